@@ -74,12 +74,16 @@ func adviseUnclear(r Reading) string {
 		return "A CUDA library failed at its first call, when it needs memory outside PyTorch's allocator. " +
 			"If the card was nearly full, a second try may pass: start the job with a short warm-up run, and reserve 1 GiB more than PyTorch's cap. " +
 			"If most of it was free, this is no out-of-memory: check that the CUDA libraries match PyTorch's build and the driver."
+	case inErrorMessage:
+		return join("The GPU, usually a MIG slice, almost certainly ran out of memory: "+
+			"PyTorch makes this NVML call while it writes its out-of-memory message, and MIG does not allow it.",
+			"Ask for a larger slice, or retry without expandable_segments if the job should fit.", suggestRemedy(r))
 	case InCompiledCode:
 		return "Compiled code or a custom operator failed, and its error does not say why; a call that creates a tensor most often fails because the GPU is full. " +
 			"Look for the reason in the lines of stderr before it, or retry with a smaller input: if that passes, it was memory."
 	}
 	return "This error can mean out of memory, but also bad indices, a broken installation or unsupported hardware. " +
-		"Retry in a fresh process with more free memory or a smaller input: if that passes, it was memory." + onMIG
+		"Retry in a fresh process with more free memory or a smaller input: if that passes, it was memory."
 }
 
 // largestCard is several times the memory of any GPU.
@@ -103,7 +107,7 @@ func NextCommand(r Reading) string {
 	case KindFreeExceedsTried, KindOtherTenant, KindUnaccounted, KindAsyncBackend:
 		return MeasureCommand
 	case KindMaybe:
-		if r.Where == InCompiledCode {
+		if r.Where == InCompiledCode || r.Where == inErrorMessage {
 			return MeasureCommand
 		}
 	}
@@ -165,7 +169,11 @@ func adviseRefusal(r Reading) string {
 		return join("More was allocated than the card has, because the driver on Windows and WSL spills GPU memory to the host.",
 			"To see the card's real limit, turn off CUDA - Sysmem Fallback Policy or run on Linux.", suggestRemedy(r))
 	case KindTruncated:
-		return join("The GPU ran out of memory, and the message is cut off (PyTorch 2.3 does this for GPU 0): "+full(r)+".",
+		missing := "the message does not say how much PyTorch held"
+		if r.cutAtDevice {
+			missing = "the message is cut off (PyTorch 2.3 does this for GPU 0)"
+		}
+		return join("The GPU ran out of memory, and "+missing+": "+full(r)+".",
 			"Check nvidia-smi for other processes on the card.", suggestRemedy(r))
 	case KindAsyncBackend:
 		return join("The cudaMallocAsync backend ran out of memory: "+full(r)+"."+held(r),

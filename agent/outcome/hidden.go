@@ -30,6 +30,15 @@ func failedInCompiledCode(f folded) bool {
 	return m != nil && !allocatesNothing().MatchString(m[1]) && !strings.Contains(m[0], "device_type_cpu")
 }
 
+// nvmlAssertion is a failed NVML call in the allocator, or one whose file name was cut off. The allocator
+// calls NVML only to list the card's processes in its out-of-memory message (reportProcessMemoryInfo).
+var nvmlAssertion = lazyregexp.New(`nvml_success==.{0,120}internalassertfailed` +
+	`(?:at.{0,200}cudacachingallocator|(?:at)?$|[^a]|a[^t])`)
+
+func failedToListProcesses(f folded) bool {
+	return f.has("nvml_success==") && nvmlAssertion().MatchString(f.compact)
+}
+
 func refusedByAsyncBackend(f folded) bool {
 	if !f.has("allocationondevice") {
 		return false
@@ -123,6 +132,8 @@ func (s *logScan) explainUnclearError() {
 	w := c.failed
 	isWarning := r.warning && r.Kind == KindOOM
 	isUnclear := r.Kind == KindMaybe && !r.warning || r.Where == InDriver && r.Kind == KindEnvFault
+	// A MIG slice can be full while nvidia-smi shows most of the card as free.
+	mayBeLibrary := r.Kind == KindMaybe && !r.warning && r.Where != inErrorMessage
 	switch {
 	case isWarning && w.errorLine > 0 && w.isUnrelated && s.around.life.steps[0] < w.errorLine && w.steps == 0:
 		s.log.EndedLater = w.errorLine
@@ -136,7 +147,7 @@ func (s *logScan) explainUnclearError() {
 			s.log.Reading.Kind = KindFreeExceedsTried
 		}
 		s.log.Line, s.log.Warning = w.errorLine, w.line
-	case r.Kind == KindMaybe && !r.warning && c.mostlyFree && c.useLine+nearby > s.log.Line:
+	case mayBeLibrary && c.mostlyFree && c.useLine+nearby > s.log.Line:
 		s.log.Reading = Reading{Kind: KindNotOOM, says: "A library failed while most of the card was free, so the job did not run out of memory. " +
 			"Check that the CUDA libraries match PyTorch's build and the driver (LD_LIBRARY_PATH may load others), and that the input has no NaN."}
 	}

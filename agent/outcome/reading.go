@@ -74,7 +74,9 @@ type Reading struct {
 	warning bool
 	// noExpandable is set if PyTorch has warned that it cannot use expandable segments.
 	noExpandable bool
-	vendor       vendor
+	// cutAtDevice is set if the allocator's sentence ends where the GPU's number should be.
+	cutAtDevice bool
+	vendor      vendor
 }
 
 // IsUnclear reports whether the text leaves open if the program failed for lack of memory.
@@ -110,4 +112,6 @@ const (
 	InCompiledCode Where = "compiled code"
 	// InAsyncBackend: the cudaMallocAsync backend refused, and named no sizes.
 	InAsyncBackend Where = "async backend"
+	// inErrorMessage: PyTorch failed while it listed the card's processes for its out-of-memory message.
+	inErrorMessage Where = "error message"
 )

@@ -41,6 +41,31 @@ var (
 	sMPS       = lazyregexp.New(`mpsbackendoutofmemory\([^)]{0,200}\)\.?$`)
 )
 
+// People shorten a sentence by hand, as in "(GPU 0; 23.52 GiB total; 0 bytes free)". Such words count only
+// in a list right after the request, since the lines after a cut sentence can speak of other memory.
+const afterRequest = `^triedtoallocate[0-9.]+[a-z]+[.,;]?\(?(?:(?:gpu|device|cuda):?[0-9]+[,;:])?` +
+	`(?:[a-z:=]{0,12}[0-9][0-9.]*[a-z]{2,24}[,;]){0,4}?`
+
+var (
+	shortTotal = lazyregexp.New(afterRequest + `(?:` + sizeText + `(?:in)?total(?:[^:=]|$)|(?:total|capacity)[:=]?` +
+		sizeText + `)`)
+	shortFree = lazyregexp.New(afterRequest + `free[:=]?` + sizeText)
+	// cutAtDevice is how PyTorch 2.3 ends: it prints the number of GPU 0 as a zero byte.
+	cutAtDevice = lazyregexp.New(`^triedtoallocate` + sizeText + `\.gpu`)
+)
+
+// readShortened fills in the card's memory from a sentence that is not in PyTorch's own words.
+func (s *sentence) readShortened(text string) {
+	if s.Total != nil {
+		return
+	}
+	s.Total, _ = find(shortTotal, text)
+	if s.Free == nil {
+		s.Free, _ = find(shortFree, text)
+	}
+	s.cutAtDevice = s.Total == nil && s.Free == nil && cutAtDevice().MatchString(text)
+}
+
 // findSentence returns the text's sentence: the first that names the card's
 // total, as later ones are often the aftermath, else the first.
 func findSentence(f folded) (sentence, bool) {
@@ -154,6 +179,7 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 	s.bogus = huge || strings.HasPrefix(text, "triedtoallocatemorethan")
 	s.Total, _ = find(sTotal, text)
 	s.Free, _ = find(sFree, text)
+	s.readShortened(text)
 	s.Allocated, _ = find(sAllocated, text)
 	s.Allowed, _ = find(sAllowed, text)
 	s.Own, _ = find(sOwn, text)

@@ -34,12 +34,12 @@ func (v vendor) translate(advice string) string {
 	tool := map[vendor]string{amd: "amd-smi (or rocm-smi)", intel: "xpu-smi", huawei: "npu-smi"}[v]
 	variable := map[vendor]string{amd: "PYTORCH_HIP_ALLOC_CONF", intel: "PYTORCH_ALLOC_CONF", huawei: "PYTORCH_NPU_ALLOC_CONF"}[v]
 	return strings.NewReplacer("nvidia-smi", tool, "PYTORCH_CUDA_ALLOC_CONF", variable, "CUDA context", "GPU context", "CUDA libraries", "GPU libraries", "CUDA library", "GPU library",
-		onMIG, "", nvidiaShares, "a GPU partition", expandableFails, "", newestCards, "", "turn off CUDA - Sysmem Fallback Policy or ", "").Replace(advice)
+		nvidiaShares, "a GPU partition", expandableFails, "", newestCards, "",
+		"turn off CUDA - Sysmem Fallback Policy or ", "").Replace(advice)
 }
 
 // Parts of advice that hold for NVIDIA only.
 const (
-	onMIG           = " For the NVML assertion on MIG, try expandable_segments:False."
 	nvidiaShares    = "a vGPU, MIG or MPS share"
 	expandableFails = ", which can fail on WSL, MIG, vGPU and Jetson"
 	newestCards     = " (an RTX 50 card needs PyTorch built for CUDA 12.8 or later)"

@@ -27,6 +27,17 @@ var warnings = []wording{
 		says: "accelerate left a part of the model on the host or the disk, as it does when the GPU's free memory is too small; the run goes on, much more slowly. Free the card, quantize the weights or use a larger card."},
 	{words: []string{"allocatorcacheflushessincelaststep"}, kind: KindNoSize,
 		says: "DeepSpeed warns that the card was full and PyTorch had to empty its cache; the run goes on, more slowly. If this is frequent, lower the batch or try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True."},
+	// Triton Inference Server takes both pools when it starts (triton-inference-server/server#1765, #7809).
+	{words: []string{"cnmem_status_out_of_memory", "failedtoallocatecudamemorywithbytesize"},
+		kind: KindAtCap, needed: true,
+		sizes: sizes(`cudamemorywithbytesize(?P<tried>[0-9]+)ongpu[0-9]+:(?:cnmem|cudamemorymanager|nopreallocated)`,
+			`cnmem_status_out_of_memory,fallingback`),
+		says: "Triton Inference Server's own CUDA memory pool is too small{}, even if the card is nearly empty. " +
+			"The server falls back to host memory, which is slower and can make a backend's requests fail. " +
+			"The pool has 64 MiB by default: raise it with --cuda-memory-pool-byte-size GPU:BYTES."},
+	{words: []string{"fallingbacktonon-pinnedsystemmemory"}, kind: KindHostOOM,
+		says: "Triton Inference Server's pool of pinned host memory is too small or missing, " +
+			"so it copies through ordinary memory, more slowly. Raise --pinned-memory-pool-byte-size."},
 	// A program falls back to memory that is not pinned, and a pod that waited may start later.
 	{words: []string{"ofpinnedmemory:"}, kind: KindHostOOM, needed: true, sizes: sizes(`failedtoallocate(?P<tried>#)ofpinnedmemory`), says: pinned},
 	{words: []string{"cardinsufficientmemory"}, kind: KindNoSize,
