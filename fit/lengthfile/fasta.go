@@ -62,8 +62,11 @@ func (s *sequence) add(line string) error {
 			}
 		case r == '-':
 			s.gaps++
-		case r == '*', r == '.' && i > 0 && unicode.IsLetter(rune(line[i-1])): // gffread writes a stop as a dot
+		case s.isStop(line[:i], r):
 			s.beforeStop = cmp.Or(s.beforeStop, len(s.residues))
+		case r == '_':
+			const problem = `"_" is not an amino acid; if it is a stop, write "*"`
+			return notProtein{errors.New(problem), problem}
 		case r == '>':
 			return errors.New("a record begins in the middle of the line: put a line break before the >")
 		case !strings.ContainsRune(". \t\n0123456789", r):
@@ -74,6 +77,17 @@ func (s *sequence) add(line string) error {
 		return fmt.Errorf("a sequence has more than %d residues: give proteins, not a genome", maxResidues)
 	}
 	return nil
+}
+
+// isStop reports whether a sign marks a stop codon, given the part of its line before it.
+func (s *sequence) isStop(before string, sign rune) bool {
+	switch sign {
+	case '.': // as gffread writes it
+		return before != "" && unicode.IsLetter(rune(before[len(before)-1]))
+	case '_': // as translation scripts write it; after small letters it is more likely part of a name
+		return s.lower == 0
+	}
+	return sign == '*'
 }
 
 const maxResidues = 1_000_000

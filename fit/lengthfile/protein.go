@@ -87,7 +87,7 @@ func (s *sequence) findProblem() string {
 	case len(s.residues) == 0:
 		return describeCell("")
 	case s.hasInnerStop():
-		return fmt.Sprintf("it has a stop (* or .) after residue %d; cut it there to fold it", s.beforeStop)
+		return fmt.Sprintf("it has a stop (*, _ or .) after residue %d; cut it there to fold it", s.beforeStop)
 	}
 	return ""
 }

@@ -236,6 +236,7 @@ func (s *scan) row(line string) error {
 func (s *scan) addRow(h *header, r Record) error {
 	if r.Sequence != "" && s.sequenceColumn == "" {
 		s.sequenceColumn = h.describeSequences() + h.describeUnread()
+		s.column = h.taken() // the row may have shown that the column of lengths holds sequences
 	}
 	r.Line = s.number
 	return s.add(r)

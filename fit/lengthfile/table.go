@@ -25,6 +25,8 @@ type header struct {
 	wantsProteins bool
 	// firstRow is the first row with a sequence.
 	firstRow []string
+	// hasLengths is set once a row has given a length as a number.
+	hasLengths bool
 	// open are the lines of a row whose quoted cell has not ended yet.
 	open []string
 }
@@ -152,6 +154,27 @@ func isMissing(cell string) bool {
 	return len(cell) <= len("unknown") && slices.Contains(missingValues, strings.ToLower(cell))
 }
 
+// clearSequence is a cell that is too long for a word, and has only what sequences have.
+var clearSequence = regexp.MustCompile(`^(?:[A-Z:/*_-]{20,}|[a-z:/*-]{30,})$`)
+
+// noticeSequences corrects a name like "residues", which can stand for a number or for the residues themselves.
+func (t *header) noticeSequences(cell string) {
+	if !t.hasLengths && !t.hasSequenceColumn() && clearSequence.MatchString(cell) {
+		t.sequences = true
+		t.sequenceAt = t.at
+	}
+}
+
+func (t *header) hasSequenceColumn() bool { return t.sequenceAt >= 0 || t.chains != nil }
+
+func (t *header) refuseLength(cell string) error {
+	err := fmt.Errorf("%.40q is %.40q, and must be a whole number like 1024", t.names[t.at], cell)
+	if t.hasLengths || t.hasSequenceColumn() || strings.ContainsAny(cell, "0123456789") {
+		return err
+	}
+	return fmt.Errorf(`%w; if the column holds sequences, call it "sequence"`, err)
+}
+
 func (t *header) readRecord(cells []string) (r Record, err error) {
 	for len(cells) > len(t.names) && cells[len(cells)-1] == "" {
 		cells = cells[:len(cells)-1]
@@ -162,6 +185,7 @@ func (t *header) readRecord(cells []string) (r Record, err error) {
 	if t.nameAt >= 0 {
 		r.Name = t.readName(cells)
 	}
+	t.noticeSequences(cells[t.at])
 	text := t.joinSequence(cells)
 	if !strings.ContainsAny(text, "0123456789") { // else a name, like P69905
 		var s sequence
@@ -190,12 +214,13 @@ func (t *header) readRecord(cells []string) (r Record, err error) {
 	if !ok && t.wantsProteins && r.Sequence != "" {
 		return r, nil
 	}
-	if !ok && t.wantsProteins && (t.sequenceAt >= 0 || t.chains != nil) {
+	if !ok && t.wantsProteins && t.hasSequenceColumn() {
 		return r, notProtein{errors.New(describeCell(text)), describeCell(text)}
 	}
 	if !ok {
-		return r, fmt.Errorf("%.40q is %.40q, and must be a whole number like 1024", t.names[t.at], cell)
+		return r, t.refuseLength(cell)
 	}
+	t.hasLengths = true
 	if n > r.Length || !strings.Contains(r.Sequence, ":") { // a stated length may lack the linkers
 		r.Length = n
 	}
