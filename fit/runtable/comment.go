@@ -26,7 +26,7 @@ func (h header) isComment(g *table.Grid, cells []string) bool {
 
 // hasLength reports whether a row's cell of the length begins with a digit.
 func (h header) hasLength(cells []string) bool {
-	c, _ := h.of(seqLen)
+	c, _ := h.of(h.named.sizeField())
 	return c.at < len(cells) && strings.IndexAny(strings.TrimLeft(cells[c.at], "# "), "0123456789") == 0
 }
 

@@ -10,7 +10,7 @@ import (
 // ended, unless the caller gave them another meaning.
 func (h header) remarks() (out []int) {
 	for i, name := range h.names {
-		if _, named := h.named[plain(name)]; !named && isRemark(name) {
+		if _, named := h.named.columns[plain(name)]; !named && isRemark(name) {
 			out = append(out, i)
 		}
 	}

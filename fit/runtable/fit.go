@@ -19,6 +19,8 @@ type RunGroup struct {
 	// other; notes hold for everything that is fitted from the table.
 	check bool
 	notes []string
+	// totalFlags are those of the Table.
+	totalFlags string
 }
 
 // Fitted are the group's runs that are fitted.
@@ -39,7 +41,7 @@ func (t Table) SplitGroups() []RunGroup {
 		for n < len(rest) && rest[n].Group == rest[0].Group {
 			n++
 		}
-		g := RunGroup{Group: t.Groups[rest[0].Group], Rows: rest[:n], check: !t.JSON}
+		g := RunGroup{Group: t.Groups[rest[0].Group], Rows: rest[:n], check: !t.JSON, totalFlags: t.totalFlags}
 		g.notes = slices.Concat(dropRunsOnSeveralGPUs(g.Rows, g.GPU), dropMissedPeaks(g.Rows), dropPeaksAtCardSize(g.Rows, g.GPU), t.Notes)
 		groups = append(groups, g)
 		rest = rest[n:]
@@ -85,6 +87,7 @@ func (g RunGroup) Fit() ([]proto.Coefficients, error) {
 		return nil, err
 	}
 	notes = append(notes, outOfCard(g.Rows, models)...)
+	notes = append(notes, noteChains(points, models[0], g.totalFlags)...)
 	if g.check {
 		notes = append(append(notes, checkImport(rows)...), lessThanWeights(points, models)...)
 	}

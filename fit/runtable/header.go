@@ -121,9 +121,7 @@ func readHeader(names []string, n named) (header, error) {
 		}
 	}
 	twice := len(problems)
-	if _, ok := h.of(seqLen); !ok {
-		problems = append(problems, "a column of lengths is missing (seq_len)")
-	}
+	problems = append(problems, h.findMissingSize()...)
 	if !slices.ContainsFunc(h.columns, func(c column) bool { return c.field.peak() }) {
 		problems = append(problems, "a column of peaks is missing (peak_allocated_gib, peak_reserved_gib or process_gib)")
 	}
@@ -137,6 +135,22 @@ func readHeader(names []string, n named) (header, error) {
 		return h, errors.New(strings.Join(problems, "; "))
 	}
 	return h, nil
+}
+
+// findMissingSize says what is missing for the runs to have a length, or nothing.
+func (h header) findMissingSize() []string {
+	const missing = "a column of lengths is missing (seq_len)"
+	_, hasLength := h.of(seqLen)
+	_, hasBatch := h.of(batch)
+	switch {
+	case hasLength, hasBatch && h.named.seqLen > 0:
+		return nil
+	case h.named.seqLen > 0:
+		return []string{"a column of batch sizes is missing (batch), and --seq-len gives all runs one length"}
+	case hasBatch:
+		return []string{missing, "if all runs have the same length, give it with --seq-len N (1 if the job has none)"}
+	}
+	return []string{missing}
 }
 
 const rowPerRun = "if the lengths are the column headings, write a row for each run instead"
@@ -324,17 +338,27 @@ func (h header) skips(cells []string) bool {
 
 // sumsUp is whether a row is a spreadsheet's total or mean of the others.
 func (h header) sumsUp(cells []string) bool {
-	return len(cells[0]) <= len("average:") && says(strings.TrimSuffix(cells[0], ":"), "total sum mean average avg median") &&
-		slices.ContainsFunc(h.columns, func(c column) bool {
-			return c.field == seqLen && (c.at == 0 || c.at >= len(cells) || cells[c.at] == "")
-		})
+	isSummary := len(cells[0]) <= len("average:") &&
+		says(strings.TrimSuffix(cells[0], ":"), "total sum mean average avg median")
+	if !isSummary {
+		return false
+	}
+	size, ok := h.of(h.named.sizeField())
+	hasNoSize := size.at == 0 || size.at >= len(cells) || cells[size.at] == ""
+	return ok && hasNoSize
 }
 
 // again is whether a row names columns once more, as files that were put together do.
 func (h header) again(cells []string) bool {
-	length, _ := h.of(seqLen)
-	return length.at < len(cells) && cells[length.at] != "" && !strings.ContainsAny(cells[length.at], "0123456789") &&
-		(cells[length.at] == length.name || h.named.meaning(cells[length.at]).field == seqLen)
+	size, _ := h.of(h.named.sizeField())
+	if size.at >= len(cells) {
+		return false
+	}
+	cell := cells[size.at]
+	if cell == "" || strings.ContainsAny(cell, "0123456789") {
+		return false
+	}
+	return cell == size.name || h.named.meaning(cell).field == h.named.sizeField()
 }
 
 // taken says which columns were taken for what, where the names do not say it in
@@ -347,6 +371,9 @@ func (h header) taken() (out []string) {
 		case c.rank > 0 && plain(c.name) != "processpeakbytes" && c.field != param:
 			out = append(out, fmt.Sprintf("%s as %s", shown(c.name), c.field.name()))
 		}
+	}
+	if h.named.seqLen > 0 {
+		out = append(out, fmt.Sprintf("length %d for every run", h.named.seqLen))
 	}
 	if h.batch > 0 {
 		out = append(out, fmt.Sprintf("batch %d from that name", h.batch))

@@ -92,13 +92,29 @@ func readVariant(name string) meaning {
 	return m
 }
 
-// named is what the caller says that columns hold, by their plain names.
-type named map[string]meaning
+// named is what the caller says of the columns.
+type named struct {
+	// columns say what columns hold, by their plain names.
+	columns map[string]meaning
+	// seqLen is the length of all runs in a table that has no column for it, or 0.
+	seqLen int
+}
 
-// readNamed reads Options.Columns.
-func readNamed(columns []string) (named, error) {
-	out := named{}
-	for _, pair := range columns {
+// sizeField is what every run must state: its length, or its batch if all have one length.
+func (n named) sizeField() field {
+	if n.seqLen > 0 {
+		return batch
+	}
+	return seqLen
+}
+
+// readNamed reads Options.Columns and Options.SeqLen.
+func readNamed(o Options) (named, error) {
+	out := named{columns: map[string]meaning{}, seqLen: o.SeqLen}
+	if o.SeqLen < 0 || o.SeqLen > maxAxis {
+		return out, fmt.Errorf("--seq-len is %d, and must be between 1 and %d", o.SeqLen, maxAxis)
+	}
+	for _, pair := range o.Columns {
 		role, name, _ := strings.Cut(pair, "=")
 		m := meaningOf(role)
 		switch role {
@@ -108,17 +124,18 @@ func readNamed(columns []string) (named, error) {
 			m.field = unused
 		}
 		if m.field == nothing || plain(name) == "" {
-			return nil, fmt.Errorf("--column %s is not ROLE=NAME: NAME is your column, and ROLE is param, ignore, or a known column like seq_len, batch or process_gib", shown(pair))
+			return out, fmt.Errorf("--column %s is not ROLE=NAME: NAME is your column, "+
+				"and ROLE is param, ignore, or a known column like seq_len, batch or process_gib", shown(pair))
 		}
 		m.rank = rankNamed
-		out[plain(name)] = m
+		out.columns[plain(name)] = m
 	}
 	return out, nil
 }
 
 // meaning is the caller's word on a column, or else its name's.
 func (n named) meaning(name string) meaning {
-	m, ok := n[plain(name)]
+	m, ok := n.columns[plain(name)]
 	if !ok {
 		return meaningOf(name)
 	}
@@ -141,6 +158,14 @@ func (h header) hasAll(columns []string) error {
 	return nil
 }
 
+// checkOneLength refuses one length for all runs in a table that gives each its own.
+func (h header) checkOneLength() error {
+	if c, ok := h.of(seqLen); ok && h.named.seqLen > 0 {
+		return fmt.Errorf("the column %s has the lengths, so leave out --seq-len", shown(c.name))
+	}
+	return nil
+}
+
 // MatchHeader implements table.Schema.
 func (n named) MatchHeader(g *table.Grid) (known int, ok bool) {
 	h, err := findHeader(g, n)
@@ -150,7 +175,7 @@ func (n named) MatchHeader(g *table.Grid) (known int, ok bool) {
 // Column implements table.Schema.
 func (n named) Column(name string) table.Column {
 	m := n.meaning(name)
-	return table.Column{Used: m.field > unused, IsLength: m.field == seqLen, Rank: m.rank,
+	return table.Column{Used: m.field > unused, IsLength: m.field == n.sizeField(), Rank: m.rank,
 		PerRow: m.field.peak() || m.field == outcome || m.field == refused, IsObject: m.field == environment}
 }
 

@@ -1,6 +1,7 @@
 package runtable
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,6 +28,8 @@ type Options struct {
 	// Columns say what columns hold, each as ROLE=NAME. ROLE is a name that is known
 	// (seq_len, process_gib), "param" for a setting that tells groups apart, or "ignore".
 	Columns []string
+	// SeqLen is the length of all runs in a table that varies only the batch, or 0.
+	SeqLen int
 }
 
 // Row is one run.
@@ -69,11 +72,14 @@ type Table struct {
 	Notes []string
 	// JSON is set for objects, whose amounts are meters' own.
 	JSON bool
+
+	// totalFlags choose an unused column like "total_residues" as the lengths, if there is one.
+	totalFlags string
 }
 
 // Read reads a file of runs. Wrong rows are told all at once, by a *Problems.
 func Read(data []byte, o Options) (Table, error) {
-	names, err := readNamed(o.Columns)
+	names, err := readNamed(o)
 	if err != nil {
 		return Table{}, err
 	}
@@ -83,12 +89,9 @@ func Read(data []byte, o Options) (Table, error) {
 	}
 	h, err := findHeader(g, names)
 	if err != nil {
-		if g.Bad.Any() {
-			return Table{}, &Problems{g.Bad}
-		}
-		return Table{}, err
+		return Table{}, explainMissingHeader(g, err)
 	}
-	if err := h.hasAll(o.Columns); err != nil {
+	if err := cmp.Or(h.hasAll(o.Columns), h.checkOneLength()); err != nil {
 		return Table{}, err
 	}
 	var all Table
@@ -146,6 +149,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 		return Table{}, &Problems{bad}
 	}
 	runs.Groups, runs.Notes = r.all, r.notes()
+	runs.totalFlags = h.findTotalFlags()
 	if taken := slices.Concat(h.taken(), settings, r.taken); len(taken) > 0 {
 		runs.Taken = append(runs.Taken, "taken: "+strings.Join(taken, ", "))
 	}

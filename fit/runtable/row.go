@@ -63,7 +63,9 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 		r.text[c.field] = cells[c.at]
 	}
 	p := &row.Point
-	p.SeqLen, p.Batch, p.Chunk = r.whole(seqLen, 1), max(1, r.batch), r.chunk
+	p.SeqLen = r.length()
+	p.Batch = max(1, r.batch)
+	p.Chunk = r.chunk
 	if _, ok := r.of(batch); ok {
 		p.Batch = r.whole(batch, 1)
 	}
@@ -110,6 +112,13 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 		r.problem("%s allocated is more than %s reserved, which is impossible: are the columns swapped?", proto.Bytes(p.Allocated), proto.Bytes(p.Reserved))
 	}
 	return row, strings.Join(r.problems, "; ")
+}
+
+func (r *rowReader) length() int {
+	if r.named.seqLen > 0 {
+		return r.named.seqLen
+	}
+	return r.whole(seqLen, 1)
 }
 
 // whole reads a whole number of at least least.

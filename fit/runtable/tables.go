@@ -19,7 +19,7 @@ func (h header) beginsTable(g *table.Grid, row int, cells []string) bool {
 // hasRuns reports whether any row below the header, up to the next table, has a plain length.
 // A table of advice has ranges instead, like "up to 500".
 func (h header) hasRuns(g *table.Grid) bool {
-	length, _ := h.of(seqLen)
+	length, _ := h.of(h.named.sizeField())
 	var cells []string
 	for i := h.row + 1; i < g.Len(); i++ {
 		if cells = g.Cells(i, cells[:0]); h.beginsTable(g, i, cells) {

@@ -19,6 +19,7 @@ type importLabels struct {
 	workload, gpu, driver string
 	decimal, unit         string
 	columns               []string
+	seqLen                int
 }
 
 func (l *importLabels) add(c *cobra.Command) {
@@ -28,12 +29,14 @@ func (l *importLabels) add(c *cobra.Command) {
 	f.StringVar(&l.driver, "driver", "", "driver of the runs")
 	f.StringVar(&l.decimal, "decimal", "", "decimal mark of the numbers, point or comma, if the file is ambiguous")
 	f.StringVar(&l.unit, "unit", "", "unit of amounts without one: bytes, MiB or GiB")
+	f.IntVar(&l.seqLen, "seq-len", 0, "length of all runs, for a table that varies only the batch")
 	f.StringArrayVar(&l.columns, "column", nil, "what a column holds, as `ROLE=NAME`: seq_len=Size, process_gib=Used, param=Kernel (one fit for each value), ignore=Memory; repeatable")
 }
 
 // options are the labels as the reader of tables takes them.
 func (l importLabels) options(name string) (runtable.Options, error) {
 	o := runtable.Options{Workload: l.workload, GPU: l.gpu, Driver: l.driver, Unit: strings.ToLower(l.unit), File: tableName(name), Columns: l.columns}
+	o.SeqLen = l.seqLen
 	switch l.decimal {
 	case "":
 	case "point", ".":
