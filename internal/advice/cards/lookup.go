@@ -53,7 +53,8 @@ func Lookup(text string) (Card, bool) {
 	return card, true
 }
 
-// Names lists the known cards for a message.
+// Names lists the known cards for a message, and says how to name a part of one.
 func Names() string {
-	return strings.Join(lists.Map(All(), func(c Card) string { return c.Name }), ", ")
+	names := lists.Map(All(), func(c Card) string { return c.Name })
+	return strings.Join(names, ", ") + ", or a MIG slice like 1g.10gb, or a vGPU like A10-24Q"
 }
