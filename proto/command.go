@@ -22,7 +22,7 @@ func (w Workload) Command() (text string, ok bool) {
 
 // What an agent puts into Evidence.Exception of a command.
 const (
-	// ExceptionOtherCommand: the agent lacks the cell's command, or has another text.
+	// ExceptionOtherCommand: the agent lacks the cell's command, or has another version of the job.
 	ExceptionOtherCommand = "OtherCommand"
 	// ExceptionCaughtOOM: the allocator refused a request, and the command went on.
 	ExceptionCaughtOOM = "CaughtOutOfMemory"

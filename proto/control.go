@@ -24,6 +24,11 @@ type Control struct {
 	// SetAside are agents that must take nothing from the work queue for SetAsideFor, because their
 	// results would not hold for the other GPUs of their model. They still run the tasks of Runs.
 	SetAside []SetAside `json:"set_aside,omitempty"`
+	// Jobs are jobs whose files the agents are to watch from now on, and ForgetJobs those that they need not.
+	Jobs       []JobWatch `json:"jobs,omitempty"`
+	ForgetJobs []JobID    `json:"forget_jobs,omitempty"`
+	// Look, unless it is 0, asks the agents to look at these files at once, and to announce this number then.
+	Look int64 `json:"look,omitempty"`
 }
 
 // DirectRun asks each of some agents to run a task once, before any task from the work queue.

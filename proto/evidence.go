@@ -91,6 +91,12 @@ type Evidence struct {
 	// Trace is the uploaded trace, TraceTruncated whether its start was lost.
 	Trace          *TraceRef `json:"trace,omitempty"`
 	TraceTruncated bool      `json:"trace_truncated,omitempty"`
+	// Allocations is a digest of the sizes and the order of a recording's allocations. It is empty for other runs.
+	Allocations string `json:"allocations,omitempty"`
+	// Manifest is nil if the run was simulated, or made by an agent before 0.8.0. It does not go into the raft log.
+	Manifest *Manifest `json:"manifest,omitempty"`
+	// Copy is the copy of the job that ran. An agent sets it if it can tell, and the coordinator from Manifest.
+	Copy CopyID `json:"copy,omitempty"`
 }
 
 // Result carries a task's evidence and outcome back to the coordinator.

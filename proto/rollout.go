@@ -16,10 +16,18 @@ type Rollout struct {
 	ReplacedBy MatrixID `json:"replaced_by,omitempty" doc:"The later sweep whose policy took the place of this one."`
 	// Trigger is nil for a sweep that a person submitted.
 	Trigger *RolloutTrigger `json:"trigger,omitempty"`
+	// Job is nil unless the sweep is the first of a new version of its job.
+	Job *JobChange `json:"job,omitempty" doc:"Set in the first sweep of a new version of the job."`
 	// Verdict is nil until the sweep has settled and was compared.
 	Verdict *SweepVerdict `json:"verdict,omitempty"`
 	// Acknowledged is nil until an operator has closed the rollout.
 	Acknowledged *Acknowledgement `json:"acknowledged,omitempty" doc:"Absent until an operator has acknowledged the rollout."`
+}
+
+// JobChange says how a sweep's job differs from the version that was swept before.
+type JobChange struct {
+	From    Workload `json:"from" doc:"The version before."`
+	Changed string   `json:"changed" doc:"The files and packages that differ, or the command line."`
 }
 
 // Acknowledgement records that an operator has dealt with a rollout.
@@ -55,6 +63,8 @@ type RolloutPolicy struct {
 	// Repeats is how many more recordings a cell gets of which a comparison
 	// says that it needs more; 0 is none.
 	Repeats int `json:"repeats,omitempty" doc:"How many more recordings a cell gets if a comparison needs more."`
+	// SpotCheckSeconds is the time between spot checks of a job whose files have not changed; 0 is never.
+	SpotCheckSeconds int `json:"spot_check_seconds,omitempty" doc:"The time between spot checks of an unchanged job."`
 }
 
 // TriggerKind says why a sweep was submitted by no person, or beside a matrix.
@@ -64,6 +74,8 @@ const (
 	// TriggerNewStack: an agent announced a stack that a standing order had
 	// not covered.
 	TriggerNewStack TriggerKind = "new-stack"
+	// TriggerNewJob: the job's command line, files or packages have changed.
+	TriggerNewJob TriggerKind = "new-job"
 	// TriggerRepeat: a comparison needs more recordings of some cells.
 	TriggerRepeat TriggerKind = "repeat"
 )

@@ -67,6 +67,11 @@ type AgentInfo struct {
 	Commands map[string]string `json:"commands,omitempty"`
 	// TakesChecks says that it runs the tasks of Control.Runs. Agents before 0.6.0 do not.
 	TakesChecks bool `json:"takes_checks,omitempty"`
+	// WatchesJobs says that its runs have a Manifest, and that it answers Control.Jobs in Jobs.
+	WatchesJobs bool               `json:"watches_jobs,omitempty" doc:"Whether the agent notices changes of the jobs' files."`
+	Jobs        map[JobID]JobState `json:"jobs,omitempty" doc:"Which copy it has of each job, by the job's id."`
+	// Looked is the last Control.Look that Jobs answers.
+	Looked int64 `json:"looked,omitempty" doc:"The last request to look at those files that it has answered."`
 	// State is what it does; Reason says why, Task what it runs.
 	State  AgentState `json:"state"`
 	Reason string     `json:"reason,omitempty"`

@@ -54,6 +54,8 @@ type Task struct {
 	// TimeoutSeconds ends a run that hangs; counted from the runner's start
 	// of this run, imports excluded.
 	TimeoutSeconds int `json:"timeout_seconds"`
+	// SpotCheck is set in a direct run that tries a job as the agent has it now, whatever version the cell names.
+	SpotCheck bool `json:"spot_check,omitempty"`
 }
 
 // Pool is the queue that this task belongs to.

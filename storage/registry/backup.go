@@ -77,6 +77,7 @@ func (v View) Replacing(now View, at uint64) View {
 	}
 	v.AppliedIndex, v.Restored, v.Members = at, at, now.Members
 	v.Inventory = v.Inventory.mergedWith(now.Inventory)
+	v.Jobs = v.Jobs.mergedWith(now.Jobs)
 	if v.LastBackup = now.LastBackup; v.Inventory.Index > 0 && v.AppliedTime.After(now.LastBackup) {
 		v.LastBackup = v.AppliedTime // only for a backup that needs version 5 anyway
 	}

@@ -24,6 +24,7 @@ type Command struct {
 	Retract         *Retract         `json:"retract,omitempty"`
 	NoteBackup      *NoteBackup      `json:"note_backup,omitempty"`
 	AddRevisions    *AddRevisions    `json:"add_revisions,omitempty"`
+	UpdateJobs      *UpdateJobs      `json:"update_jobs,omitempty"`
 }
 
 // CommandVersion is the command version that every build applies.

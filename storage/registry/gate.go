@@ -19,9 +19,13 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
-	if !reflect.DeepEqual(c, c.withoutVersion7Fields()) {
+	if c.needsJobs() || !reflect.DeepEqual(c, c.withoutVersion7Fields()) {
 		return version7
 	}
+	return c.needsUpToVersion6()
+}
+
+func (c Command) needsUpToVersion6() int {
 	if c.AddRevisions != nil || c.Acknowledge != nil && c.Acknowledge.Lapse || !reflect.DeepEqual(c, c.withoutVersion6Fields()) {
 		return baselineVersion
 	}
@@ -48,6 +52,7 @@ func (c Command) Needs() int {
 
 // withoutVersion7Fields drops the fields of version 7 that a cluster can do without during an upgrade.
 func (c Command) withoutVersion7Fields() Command {
+	c = c.withoutJobFields()
 	if c.UpdateInventory != nil {
 		c.UpdateInventory = c.UpdateInventory.withoutVersion7Fields()
 	}

@@ -83,6 +83,7 @@ func (c Command) operations() []func(*Machine) Reply {
 		operation(c.UpdateInventory, (*Machine).updateInventoryLocked),
 		operation(c.Retract, (*Machine).retractLocked),
 		operation(c.AddRevisions, (*Machine).addRevisionsLocked),
+		operation(c.UpdateJobs, (*Machine).updateJobsLocked),
 		operation(c.NoteBackup, (*Machine).noteBackupLocked),
 	)
 }

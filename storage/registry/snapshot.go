@@ -33,6 +33,7 @@ type snapshotHeader struct {
 	Restored     uint64    `json:"restored_index,omitempty"`
 	Removed      uint64    `json:"removed_index,omitempty"`
 	Inventory    uint64    `json:"inventory_index,omitempty"`
+	Jobs         uint64    `json:"jobs_index,omitempty"`
 	Forgot       time.Time `json:"forgot,omitzero"`
 	LastBackup   time.Time `json:"last_backup,omitzero"`
 	Increases    Increases `json:"increases,omitempty"`
@@ -50,6 +51,8 @@ type snapshotLine struct {
 	Member       *Member         `json:"member,omitempty"`
 	GPU          *GPU            `json:"gpu,omitempty"`
 	Revision     *Revision       `json:"revision,omitempty"`
+	Job          *Job            `json:"job,omitempty"`
+	AgentJobs    *AgentJobs      `json:"agent_jobs,omitempty"`
 	End          *snapshotEnd    `json:"end,omitempty"`
 }
 
@@ -129,6 +132,9 @@ func (v View) snapshotVersion() int {
 }
 
 func (v View) hasVersion7Fields() bool {
+	if v.hasJobFields() {
+		return true
+	}
 	for _, gpu := range v.Inventory.GPUs {
 		if gpu.Sighting != gpu.withoutVersion7Fields() {
 			return true
@@ -176,7 +182,7 @@ func (v View) hasVersion5Fields() bool {
 func (v View) header() snapshotHeader {
 	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
 		Restored: v.Restored, Removed: v.Removed, Inventory: v.Inventory.Index, Forgot: v.Inventory.Forgot, LastBackup: v.LastBackup, Increases: v.Inventory.Increases,
-		Restores: v.Restores}
+		Restores: v.Restores, Jobs: v.Jobs.Index}
 }
 
 // writeLines writes all but the end line. content, unless it is nil, also gets the lines of the results.
@@ -188,6 +194,7 @@ func (v View) writeLines(s *snapshotWriter, content io.Writer) {
 	for _, id := range slices.Sorted(maps.Keys(v.Inventory.GPUs)) {
 		s.line(snapshotLine{GPU: v.Inventory.GPUs[id]})
 	}
+	v.Jobs.writeLines(s)
 	for _, key := range slices.SortedFunc(maps.Keys(v.Served), GroupKey.Compare) {
 		for _, r := range v.Served[key] {
 			s.line(snapshotLine{Revision: r})
@@ -349,6 +356,7 @@ func (m *Machine) readHeader(text []byte) error {
 	v.AppliedIndex, v.AppliedTime, v.Late, v.LastBackup = header.AppliedIndex, header.AppliedTime, header.Late, header.LastBackup
 	v.Restored, v.Restores, v.Removed = header.Restored, header.Restores, header.Removed
 	v.Inventory.Index, v.Inventory.Forgot, v.Inventory.Increases = header.Inventory, header.Forgot, header.Increases
+	v.Jobs.Index = header.Jobs
 	return nil
 }
 
@@ -371,6 +379,10 @@ func (m *Machine) readLine(line snapshotLine) bool {
 		own(m, &m.v.Programs)[line.Program.Family] = line.Program
 	case line.Member != nil:
 		own(m, &m.v.Members)[line.Member.ID] = *line.Member
+	case line.Job != nil:
+		own(m, &m.v.Jobs.Known)[line.Job.ID] = line.Job
+	case line.AgentJobs != nil:
+		own(m, &m.v.Jobs.Agents)[line.AgentJobs.ID] = line.AgentJobs
 	case line.GPU != nil:
 		own(m, &m.v.Inventory.GPUs)[line.GPU.ID] = line.GPU
 	default:

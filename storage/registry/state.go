@@ -55,6 +55,9 @@ type Run struct {
 	Trace       *proto.TraceRef `json:"trace,omitempty"`
 	AppliedTime time.Time       `json:"applied_time"`
 	Index       uint64          `json:"index"`
+	// Copy names the files and packages that it ran; see View.Jobs. Allocations is that of proto.Evidence.
+	Copy        proto.CopyID `json:"copy,omitempty"`
+	Allocations string       `json:"allocations,omitempty"`
 }
 
 // OpenTask is a task that was issued and has no accepted result yet.
@@ -188,6 +191,7 @@ type View struct {
 	// Removed is the position at which a sweep, a result or a formula was last taken out, or 0.
 	Removed   uint64
 	Inventory Inventory
+	Jobs      Jobs
 	// LastBackup is when the newest backup was taken, or zero. Backups do not hold it.
 	LastBackup time.Time
 }

@@ -61,6 +61,11 @@ func (v View) broken() string {
 			}
 		}
 	}
+	for _, job := range v.Jobs.Known {
+		if len(job.Copies) == 0 {
+			return fmt.Sprintf("job %.80q has no copy", job.Workload.Name)
+		}
+	}
 	return v.brokenFormulas()
 }
 

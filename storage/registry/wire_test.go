@@ -74,13 +74,20 @@ func wireView() registry.View {
 	sweep, record, program := wiretest.Full[registry.Sweep](w), wiretest.Full[registry.Record](w), wiretest.Full[registry.Program](w)
 	set, member, settled := wiretest.Full[registry.CoefficientSet](w), wiretest.Full[registry.Member](w), wiretest.Full[registry.Settlement](w)
 	gpu, revision := wiretest.Full[registry.GPU](w), wiretest.Full[registry.Revision](w)
+	job := wiretest.Full[registry.Job](w)
+	agent := wiretest.Full[registry.AgentJobs](w)
+	jobs := registry.Jobs{
+		Known:  map[proto.JobID]*registry.Job{job.ID: &job},
+		Agents: map[proto.AgentID]*registry.AgentJobs{agent.ID: &agent},
+		Index:  97,
+	}
 	return registry.View{Inventory: registry.Inventory{GPUs: map[proto.AgentID]*registry.GPU{gpu.ID: &gpu}, Index: 98}, LastBackup: gpu.Seen,
 		AppliedIndex: 99, AppliedTime: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Late: 3, Restored: 7,
 		Sweeps: map[proto.MatrixID]*registry.Sweep{sweep.ID: &sweep}, Records: registry.Records{}.With(&record),
 		Coefficients: map[registry.GroupKey]*registry.CoefficientSet{set.Key: &set}, History: map[registry.GroupKey][]*registry.CoefficientSet{set.Key: {&set}},
 		Settlements: map[registry.Key][]*registry.Settlement{record.Key: {&settled}}, Programs: map[registry.FamilyKey]*registry.Program{program.Family: &program},
 		Served: map[registry.GroupKey][]*registry.Revision{revision.Key: {&revision}}, Restores: wiretest.Full[registry.Restores](w),
-		Members: map[string]registry.Member{member.ID: member}}
+		Members: map[string]registry.Member{member.ID: member}, Jobs: jobs}
 }
 
 // TestWireSnapshot: snapshots and backups of every version are read, and come

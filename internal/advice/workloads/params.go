@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // The built-in workloads.
@@ -38,6 +40,9 @@ func completeParams(workload string, given map[string]string) (map[string]string
 		return nil, fmt.Errorf("workload %q is not built in (%s and %s are): measure your job with fleetctl measure, or ask a fleet that has run it", workload, ESMFold, ESMFold2)
 	}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if name == proto.ParamJobVersion { // a fleet's name for its libraries
+			continue
+		}
 		if _, known := params[name]; !known {
 			return nil, fmt.Errorf("%s has no parameter %q; it has %s", workload, name, strings.Join(slices.Sorted(maps.Keys(params)), ", "))
 		}

@@ -1,0 +1,132 @@
+package registry
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// JobStatus says how much is known of the version of a job that an agent has.
+type JobStatus int
+
+const (
+	// JobUnreported means that the agent has not said which files it has. It is older than 0.8.0, or has only just
+	// started, or no run of the job has said yet which files matter.
+	JobUnreported JobStatus = iota
+	// JobAbsent means that the agent lacks the command or the module.
+	JobAbsent
+	// JobKnown means that the agent has one of the known copies. Its version may have no results yet.
+	JobKnown
+	// JobChanged means that its files or packages differ from those of every known copy.
+	JobChanged
+)
+
+// InstalledJob is what a GPU's agent would run under a workload's name.
+type InstalledJob struct {
+	Status JobStatus
+	// Workload is the version that it runs, that it was changed from, or that it most likely runs if it does not say.
+	// It is zero for JobAbsent.
+	Workload proto.Workload
+	// State is what the agent announced. It is zero for JobUnreported.
+	State proto.JobState
+}
+
+// JobOn returns what a GPU's agent would run in the place of w, which may be any version of a job.
+func (v View) JobOn(gpu proto.AgentID, w proto.Workload) InstalledJob {
+	known := v.Inventory.GPUs[gpu]
+	if known == nil {
+		return InstalledJob{Workload: w}
+	}
+	return v.Jobs.On(v.Jobs.Agents[gpu], known.Origin, w)
+}
+
+// On is JobOn for an agent's entry, which may be nil.
+func (j Jobs) On(agent *AgentJobs, origin proto.Origin, w proto.Workload) InstalledJob {
+	if _, isCommand := w.Command(); isCommand && agent != nil {
+		text, has := agent.Commands[w.Name]
+		if !has {
+			return InstalledJob{Status: JobAbsent}
+		}
+		w = commandWorkload(w.Name, text)
+	}
+	job := j.Known[w.JobID(origin)]
+	if job == nil {
+		return InstalledJob{Workload: w.WithJobVersion("")}
+	}
+	newest := &job.Copies[len(job.Copies)-1]
+	state, reported := cmp.Or(agent, &AgentJobs{}).States[job.ID]
+	switch {
+	case !reported:
+		return InstalledJob{Workload: w.WithJobVersion(newest.Version)}
+	case state.Copy == "":
+		return InstalledJob{Status: JobAbsent}
+	case job.Copy(state.Copy) != nil:
+		return InstalledJob{JobKnown, w.WithJobVersion(job.Copy(state.Copy).Version), state}
+	case len(agent.Versions[job.ID]) > 0:
+		return InstalledJob{JobChanged, w.WithJobVersion(agent.Versions[job.ID][0]), state}
+	}
+	return InstalledJob{JobChanged, w.WithJobVersion(cmp.Or(job.Copy(state.Base), newest).Version), state}
+}
+
+func commandWorkload(name, text string) proto.Workload {
+	return proto.Workload{Name: name, Params: map[string]string{proto.ParamCommand: text}}
+}
+
+// EarlierJobOn returns the version of a job that a GPU's agent ran before its present one, if it ran another.
+func (v View) EarlierJobOn(gpu proto.AgentID, w proto.Workload) (proto.Workload, bool) {
+	known := v.Inventory.GPUs[gpu]
+	agent := v.Jobs.Agents[gpu]
+	now := v.JobOn(gpu, w)
+	if known == nil || agent == nil || now.Status == JobAbsent {
+		return proto.Workload{}, false
+	}
+	for _, version := range agent.Versions[now.Workload.JobID(known.Origin)] {
+		if version != now.Workload.JobVersion() {
+			return now.Workload.WithJobVersion(version), true
+		}
+	}
+	text, changed := agent.EarlierCommands[w.Name]
+	if _, isCommand := w.Command(); !isCommand || !changed {
+		return proto.Workload{}, false
+	}
+	withEarlierCommand := AgentJobs{Commands: agent.EarlierCommands, States: agent.States, Versions: agent.Versions}
+	earlier := v.Jobs.On(&withEarlierCommand, known.Origin, commandWorkload(w.Name, text))
+	return earlier.Workload, earlier.Status != JobAbsent
+}
+
+// What DescribeChange says where no file or package can be named.
+const (
+	changedCommand     = "its command line"
+	changedAllocations = "it allocates differently"
+)
+
+// DescribeChange says what sets an installed job apart from another version of it, as in "job.py" or
+// "transformers 5.1 to 5.2".
+func (j Jobs) DescribeChange(origin proto.Origin, from proto.Workload, to InstalledJob) string {
+	if from.JobID(origin) != to.Workload.JobID(origin) {
+		return changedCommand
+	}
+	job := j.Known[from.JobID(origin)]
+	before := job.CopyOfVersion(from.JobVersion())
+	after := cmp.Or(job.Copy(to.State.Copy), job.Copy(to.State.Base), job.CopyOfVersion(to.Workload.JobVersion()))
+	if before == nil || after == nil {
+		return changedAllocations
+	}
+	if to.Status != JobChanged {
+		return cmp.Or(proto.DescribeChange(before.Parts, after.Parts, 0), changedAllocations)
+	}
+	if after.Version == from.JobVersion() {
+		before = after
+	}
+	now := to.State.Changed.With(after.Parts)
+	return cmp.Or(proto.DescribeChange(before.Parts, now, to.State.More), "its files")
+}
+
+// abandonedBecause begins the reason of a cell that UpdateJobs.Abandon has ended.
+const abandonedBecause = "the job changed before this cell was measured"
+
+// IsAbandoned reports whether a cell was cancelled because no agent had its version of the job any more.
+func (r *Record) IsAbandoned() bool {
+	return r.State() == proto.CellCancelled && strings.HasPrefix(r.Settled.Reason, abandonedBecause)
+}
