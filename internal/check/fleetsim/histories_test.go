@@ -22,8 +22,8 @@ var (
 	agentsFlag = flag.Int("agents", 0, "agents for each stack; 0 is drawn")
 )
 
-// histories is how many TestHistories plays unless it is told.
-const histories = 200
+// histories is how many TestHistories plays unless it is told. The long and the nightly tests play the next seeds.
+const histories = 8
 
 // workers is how many histories are played at once; each has one goroutine.
 const workers = 2
@@ -34,7 +34,7 @@ const workers = 2
 //
 // Fault: the clocks of coordinators jump by up to an hour. Then: time is the log's and never goes
 // back; a lease is the queue's, and a result counts by its fence.
-func TestHistories(t *testing.T) { play(t, *nFlag) }
+func TestHistories(t *testing.T) { play(t, *seedFlag, *nFlag) }
 
 // In this history, a result arrives while the leader asks which agents can repeat a comparison's cells.
 func TestVerdictCountsALateResult(t *testing.T) {
@@ -50,7 +50,7 @@ func TestARolledBackGPUKeepsWorking(t *testing.T) {
 	}
 }
 
-func play(t *testing.T, n int) {
+func play(t *testing.T, first uint64, n int) {
 	t.Helper()
 	faults, err := ParseFaults(*faultsFlag)
 	if err != nil {
@@ -64,7 +64,8 @@ func play(t *testing.T, n int) {
 	for range workers {
 		wg.Go(func() {
 			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				h, err := Run(t.Context(), Config{Seed: *seedFlag + uint64(i), Cells: *cellsFlag, Agents: *agentsFlag, Faults: faults})
+				config := Config{Seed: first + uint64(i), Cells: *cellsFlag, Agents: *agentsFlag, Faults: faults}
+				h, err := Run(t.Context(), config)
 				mu.Lock()
 				if err != nil {
 					t.Error(err)

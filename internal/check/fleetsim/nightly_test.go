@@ -4,6 +4,6 @@ package fleetsim
 
 import "testing"
 
-// TestManyHistories is TestHistories ten times as long. The race detector makes each
+// TestManyHistories is TestHistories for 2,000 seeds. The race detector makes each
 // history ten times slower, and they share nothing that could race.
-func TestManyHistories(t *testing.T) { play(t, 10*histories) }
+func TestManyHistories(t *testing.T) { play(t, *seedFlag, 2000) }
