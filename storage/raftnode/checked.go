@@ -40,6 +40,14 @@ func (l checkedLog) StoreLogs(entries []*raft.Log) error {
 
 // GetLog reads an entry, and fails with errRotten for one that has changed.
 func (l checkedLog) GetLog(index uint64, out *raft.Log) error {
+	// The log underneath still returns deleted entries from the segment that it writes to.
+	first, err := l.FirstIndex()
+	if err != nil {
+		return err
+	}
+	if index < first {
+		return raft.ErrLogNotFound
+	}
 	if err := l.WAL.GetLog(index, out); err != nil {
 		return err
 	}

@@ -72,6 +72,8 @@ type Config struct {
 	SnapshotEvery uint64
 	// build is the newest command version that this node applies; only tests set it, to play an older build.
 	build int
+	// lagAfter replaces lagLimit; only tests set it.
+	lagAfter time.Duration
 	// Logger takes what raft has to say; nil discards it.
 	Logger *slog.Logger
 	// Registerer takes the node's metrics until it is closed; nil takes none.
@@ -153,6 +155,8 @@ func (c Config) applies() int { return cmp.Or(c.build, registry.NewestCommandVer
 func (c Config) lookEvery() time.Duration { return cmp.Or(c.Keep.Every, 4*c.heartbeat()) }
 
 func (c Config) compareEvery() time.Duration { return cmp.Or(c.Keep.CompareEvery, 15*time.Second) }
+
+func (c Config) lagLimit() time.Duration { return cmp.Or(c.lagAfter, lagLimit) }
 
 func (c Config) removeDeadAfter() time.Duration {
 	return cmp.Or(c.RemoveDeadAfter, c.Keep.RemoveDeadAfter, 30*time.Minute)

@@ -102,12 +102,15 @@ const steady = 5 * time.Second
 // A follower that has applied all that it knows to be committed is as old as its
 // last contact with the leader, give or take the time that a message takes. One
 // that has more to apply is as old as the last entry that it has, by the clocks
-// of the two machines.
+// of the two machines. So is one that gets heartbeats, but has not got all of the
+// leader's entries for some seconds.
 func (n *Node) Standing() (age time.Duration, ready bool) {
 	if n.IsLeader() {
 		return 0, n.lead.complete.Load() == n.Term()
 	}
-	behind, leader := n.behind(), n.LeaderID() != ""
+	leader := n.LeaderID() != ""
+	starved := leader && n.starved()
+	behind := starved || n.behind()
 	age = time.Since(n.raft.LastContact())
 	if !leader {
 		// Raft counts a vote as a contact, so the leader's going counts. Before
@@ -118,6 +121,17 @@ func (n *Node) Standing() (age time.Duration, ready bool) {
 		age = max(age, time.Since(n.View().AppliedTime))
 	}
 	return max(age, 0), leader && n.lead.heard.Load() && (!behind || age < steady)
+}
+
+// starved reports whether this follower has gone for long without all that its leader
+// has committed. Raft counts a heartbeat as a contact, though it says nothing of the log.
+func (n *Node) starved() bool {
+	since := n.lead.lostAt()
+	upToDate := n.inbox.upToDate.Load()
+	if upToDate != nil && upToDate.After(since) {
+		since = *upToDate
+	}
+	return time.Since(since) > steady
 }
 
 // behind reports whether a committed command was not applied yet. Raft's own

@@ -9,6 +9,7 @@
 //	DataDir/log/            the log, with term and vote
 //	DataDir/snapshots/      the newest snapshots, at least two
 //	DataDir/reached         an entry that was committed; a shorter log was cut
+//	DataDir/abandoned/      snapshots of a restore that the cluster went on without
 //	DataDir/addresses.json  what the configuration said of addresses, and when
 //
 // Ids are stable, addresses are not: of the addresses in Config.Servers and
@@ -17,6 +18,9 @@
 // of the first start form the cluster; Node.Add and Node.Remove change it, and
 // the leader (maintain.go) gives votes, removes the dead, and compares
 // states. Recover is for a node whose cluster is gone.
+//
+// Incoming requests pass through an inbox, because raft alone does not survive one
+// that comes twice after a snapshot. What a start mends by itself is in repair.go.
 //
 // raft-wal stays at 0.4.1: 0.4.0 cannot reopen a log whose end was cut off, as a deposed
 // leader's is (TestLogThatWasCutOpensAgain), and 0.4.2 does not build with raft 1.8.

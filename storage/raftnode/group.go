@@ -30,6 +30,8 @@ type group struct {
 	reached   atomic.Uint64      // what noteReached has noted
 	hashes    hashCache
 	unwritten unwritten
+	// lagging says since when members have been behind; see noteLag. The map is never changed.
+	lagging atomic.Pointer[map[string]time.Time]
 
 	mu       sync.Mutex // guards all below
 	contacts map[raft.ServerID]contact
@@ -126,7 +128,7 @@ func (w watchedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	if err == nil {
 		match := uint64(0)
 		if out.Success {
-			match = in.PrevLogEntry + uint64(len(in.Entries))
+			match = lastIndexOf(in)
 		}
 		w.group.answered(id, in.Term, match)
 	}

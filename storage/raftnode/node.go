@@ -24,6 +24,7 @@ type Node struct {
 	fsm     *fsm
 	store   *store
 	stream  *stream
+	inbox   *inbox
 	group   *group
 	metrics *metrics
 	lead    lead
@@ -54,7 +55,7 @@ func Open(cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	logger := newLogger(n.logger)
-	if n.store, err = openStore(cfg.DataDir, logger); err != nil {
+	if n.store, err = openStore(cfg.DataDir, logger, n.refetchLostEntries); err != nil {
 		return nil, err
 	}
 	known, err := openAddresses(cfg.DataDir)
@@ -92,7 +93,9 @@ func (n *Node) start(logger hclog.Logger) error {
 	}
 	n.disk = newDisk(n.store)
 	n.fsm.stop = n.disk.unreadable
-	r, err := raft.NewRaft(config, n.fsm, n.disk, n.disk, n.store.snapshots, watchedTransport{transport, n.group})
+	n.inbox = newInbox(n, transport.Consumer())
+	guarded := inboxTransport{watchedTransport{transport, n.group}, n.inbox}
+	r, err := raft.NewRaft(config, n.fsm, n.disk, n.disk, n.store.snapshots, guarded)
 	if err != nil {
 		file, openErr := n.store.snapshots.lastOpened()
 		if why := errors.Join(openErr, n.fsm.restoreErr); why != nil {
@@ -103,6 +106,7 @@ func (n *Node) start(logger hclog.Logger) error {
 	n.disk.running.Store(true)
 	n.raft = r
 	n.lead.start(r)
+	go n.inbox.run() // joined by Close
 	maintained, end := context.WithCancel(n.stream.ctx)
 	n.group.end = end
 	if err := n.compareServers(); err != nil {
@@ -241,6 +245,7 @@ func (n *Node) shutdown() error {
 	done := n.raft.Shutdown()
 	err := n.stream.Close() // ends calls under way, or Shutdown would wait for them
 	err = errors.Join(err, done.Error())
+	<-n.inbox.joined
 	n.lead.stop()
 	return errors.Join(err, n.release())
 }

@@ -25,11 +25,13 @@ type store struct {
 	meta      *metadb.BoltMetaDB
 	log       checkedLog // raft's log and its stable store (term and vote)
 	snapshots *snapshots
+	// abandoned is the end of a restore that this node gave up; zero for none.
+	abandoned position
 }
 
 // openStore takes the folder's lock and opens what is in it. It refuses what is
-// damaged or does not fit together.
-func openStore(dir string, logger hclog.Logger) (_ *store, err error) {
+// damaged or does not fit together, unless one of the repairs mends it first.
+func openStore(dir string, logger hclog.Logger, repairs ...func(*store) error) (_ *store, err error) {
 	s := &store{dir: dir, meta: &metadb.BoltMetaDB{}}
 	defer func() {
 		if err != nil {
@@ -57,6 +59,14 @@ func openStore(dir string, logger hclog.Logger) (_ *store, err error) {
 		return nil, fmt.Errorf("open snapshots in %s: %w", dir, err)
 	}
 	s.snapshots = &snapshots{FileSnapshotStore: files, dir: s.snapshotDir()}
+	if err := s.checkMeta(); err != nil {
+		return nil, err
+	}
+	for _, repair := range repairs {
+		if err := repair(s); err != nil {
+			return nil, err
+		}
+	}
 	if err := s.check(); err != nil {
 		return nil, err
 	}
@@ -92,13 +102,15 @@ func (s *store) close() error {
 }
 
 // check refuses a folder whose parts do not meet. Raft would skip a snapshot
-// that it cannot read, and start from an older one or from nothing.
+// that it cannot read, and start from an older one or from nothing. It also
+// finishes what the last run left half done.
 func (s *store) check() error {
-	if err := s.checkMeta(); err != nil {
-		return err
-	}
 	newest, err := s.snapshots.newest()
 	if err != nil {
+		return err
+	}
+	emptied, err := s.finishAbandon(newest)
+	if emptied || err != nil {
 		return err
 	}
 	first, errFirst := s.log.FirstIndex()
@@ -112,7 +124,7 @@ func (s *store) check() error {
 	if err := s.checkEntries(newest); err != nil {
 		return s.damaged(s.logDir(), err)
 	}
-	return nil
+	return s.finishInstall(newest)
 }
 
 // mismatch says what is wrong with a newest snapshot (nil for none), the log's

@@ -1,0 +1,210 @@
+package raftnode
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+var (
+	// errRestart ends a node whose folder is in order, but whose memory holds what the cluster has discarded.
+	errRestart = errors.New("restart this coordinator, and it catches up with the leader")
+	// errOtherHistory is returned to a leader whose log contradicts this node's snapshot.
+	errOtherHistory = errors.New("the member's snapshot contradicts the leader's log")
+)
+
+// inbox passes the other members' requests to raft, one at a time, and makes it safe to receive one late or twice.
+//
+// Raft 1.8 alone is not (hashicorp/raft#697). A follower rejects entries that begin within its snapshot, so one
+// lost reply makes the leader send the snapshot again. Installing it empties the log, while raft goes on believing
+// in the entries that were there: it never accepts another, and panics under the next leader.
+type inbox struct {
+	node       *Node
+	requests   <-chan raft.RPC // from the network
+	heartbeats chan raft.RPC   // those that must not overtake the requests
+	toRaft     chan raft.RPC
+	joined     chan struct{} // closed when run has ended
+
+	// abandoned is store.abandoned.
+	abandoned position
+	// snapshot is the end of the newest snapshot that raft has applied. Only run uses it.
+	snapshot position
+	// upToDate is when this node last had all that the leader had committed, or nil if it never had.
+	upToDate atomic.Pointer[time.Time]
+}
+
+func newInbox(n *Node, requests <-chan raft.RPC) *inbox {
+	return &inbox{
+		node:       n,
+		abandoned:  n.store.abandoned,
+		requests:   requests,
+		heartbeats: make(chan raft.RPC),
+		toRaft:     make(chan raft.RPC),
+		joined:     make(chan struct{}),
+	}
+}
+
+// run answers requests until the node is closed or cannot go on.
+func (in *inbox) run() {
+	defer close(in.joined)
+	for !in.node.disk.isBroken() {
+		select {
+		case rpc := <-in.requests:
+			rpc.Respond(in.answer(rpc))
+		case rpc := <-in.heartbeats:
+			rpc.Respond(in.askRaft(rpc.Command, nil))
+		case <-in.node.stream.ctx.Done():
+			return
+		}
+	}
+}
+
+func (in *inbox) answer(rpc raft.RPC) (any, error) {
+	switch request := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		return in.appendEntries(request)
+	case *raft.InstallSnapshotRequest:
+		return in.installSnapshot(request, rpc.Reader)
+	case *raft.RequestVoteRequest:
+		return in.vote(request, position{request.LastLogIndex, request.LastLogTerm})
+	case *raft.RequestPreVoteRequest:
+		return in.vote(request, position{request.LastLogIndex, request.LastLogTerm})
+	default:
+		return in.askRaft(request, rpc.Reader)
+	}
+}
+
+func (in *inbox) vote(request any, candidate position) (any, error) {
+	if err := in.checkCandidate(candidate); err != nil {
+		return nil, err
+	}
+	return in.askRaft(request, nil)
+}
+
+// askRaft hands raft a request and waits for the response.
+func (in *inbox) askRaft(request any, body io.Reader) (any, error) {
+	responses := make(chan raft.RPCResponse, 1)
+	select {
+	case in.toRaft <- raft.RPC{Command: request, Reader: body, RespChan: responses}:
+	case <-in.node.stream.ctx.Done():
+		return nil, registry.ErrClosed
+	}
+	select {
+	case response := <-responses:
+		return response.Response, response.Error
+	case <-in.node.stream.ctx.Done():
+		return nil, registry.ErrClosed
+	}
+}
+
+// newestSnapshot returns the end of the newest snapshot that raft has applied. Raft's own record of it goes back
+// when it finishes writing an older snapshot just after it has installed a newer one (hashicorp/raft#248).
+func (in *inbox) newestSnapshot() position {
+	stats := in.node.raft.Stats() // raft gives these two numbers only as text
+	index, _ := strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
+	term, _ := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
+	if index > in.snapshot.index {
+		in.snapshot = position{index, term}
+	}
+	return in.snapshot
+}
+
+func (in *inbox) appendEntries(request *raft.AppendEntriesRequest) (any, error) {
+	if request.Term < in.node.Term() {
+		return in.askRaft(request, nil) // raft tells the sender that it was deposed
+	}
+	snapshot := in.newestSnapshot()
+	if contradictsSnapshot(request, snapshot) {
+		in.node.abandonRestore()
+		return nil, errOtherHistory
+	}
+	answer, err := in.askRaft(withoutOverlap(request, snapshot), nil)
+	if err != nil {
+		return answer, err
+	}
+	if answer.(*raft.AppendEntriesResponse).Success && lastIndexOf(request) >= request.LeaderCommitIndex {
+		now := time.Now()
+		in.upToDate.Store(&now)
+	}
+	return answer, nil
+}
+
+// installSnapshot installs a snapshot unless this node has its last entry already. In that case it keeps its log,
+// as the Raft paper says (figure 13), because the leader may count on the entries that follow.
+func (in *inbox) installSnapshot(request *raft.InstallSnapshotRequest, state io.Reader) (any, error) {
+	defer io.Copy(io.Discard, state) //nolint:errcheck // the sender reads the response only after it has sent all
+	end := position{request.LastLogIndex, request.LastLogTerm}
+	held, err := in.holds(end, request)
+	if err != nil {
+		return nil, err
+	}
+	if held {
+		return &raft.InstallSnapshotResponse{Term: request.Term, Success: true}, nil
+	}
+	lastIndex := in.node.raft.LastIndex()
+	answer, err := in.askRaft(request, state)
+	if err != nil {
+		return answer, err
+	}
+	if answer.(*raft.InstallSnapshotResponse).Success && lastIndex >= end.index {
+		// Only a new start makes raft forget the entries that it has just deleted.
+		in.node.disk.end(fmt.Errorf("the leader's snapshot replaced entries that were never committed: %w", errRestart))
+	}
+	return answer, nil
+}
+
+// holds asks raft, in the name of a snapshot's sender, whether this node has the snapshot's last entry.
+// It is false if the sender was deposed.
+func (in *inbox) holds(end position, from *raft.InstallSnapshotRequest) (bool, error) {
+	snapshot := in.newestSnapshot()
+	if end.contradicts(snapshot) {
+		return false, nil
+	}
+	probe := &raft.AppendEntriesRequest{
+		RPCHeader:    from.RPCHeader,
+		Term:         from.Term,
+		PrevLogEntry: end.index,
+		PrevLogTerm:  end.term,
+	}
+	answer, err := in.askRaft(withoutOverlap(probe, snapshot), nil)
+	if err != nil {
+		return false, err
+	}
+	return answer.(*raft.AppendEntriesResponse).Success, nil
+}
+
+// inboxTransport is a transport whose incoming requests go through an inbox.
+type inboxTransport struct {
+	watchedTransport
+	inbox *inbox
+}
+
+// Consumer returns the channel from which raft takes requests.
+func (t inboxTransport) Consumer() <-chan raft.RPC { return t.inbox.toRaft }
+
+// SetHeartbeatHandler lets only those heartbeats bypass raft's main goroutine that change neither term nor role.
+// A late one could otherwise raise the term under a leader that is writing an entry, and two different entries
+// would have the same position (hashicorp/raft#695). A node that has ended answers none, so that
+// the leader does not count on it.
+func (t inboxTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	node := t.inbox.node
+	t.watchedTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		r := node.group.raft.Load()
+		following := r != nil && r.State() == raft.Follower && !node.disk.isBroken()
+		if following && rpc.Command.(*raft.AppendEntriesRequest).Term == r.CurrentTerm() {
+			handle(rpc)
+			return
+		}
+		select {
+		case t.inbox.heartbeats <- rpc:
+		case <-node.stream.ctx.Done():
+		}
+	})
+}
