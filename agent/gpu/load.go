@@ -43,8 +43,14 @@ func load() (*nvml, error) {
 		}
 		purego.RegisterFunc(b.to, at)
 	}
-	for symbol, to := range map[string]any{"nvmlDeviceGetGraphicsRunningProcesses_v3": &n.graphicsProc,
-		"nvmlDeviceGetMemoryInfo_v2": &n.memoryV2, "nvmlDeviceGetUtilizationRates": &n.utilization, "nvmlDeviceGetMigMode": &n.migMode} {
+	optional := map[string]any{
+		"nvmlDeviceGetGraphicsRunningProcesses_v3": &n.graphicsProc,
+		"nvmlDeviceGetMemoryInfo_v2":               &n.memoryV2,
+		"nvmlDeviceGetUtilizationRates":            &n.utilization,
+		"nvmlDeviceGetComputeMode":                 &n.computeMode,
+		"nvmlDeviceGetMigMode":                     &n.migMode,
+	}
+	for symbol, to := range optional {
 		if at, err := purego.Dlsym(handle, symbol); err == nil {
 			purego.RegisterFunc(to, at)
 		}

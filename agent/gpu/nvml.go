@@ -87,5 +87,6 @@ type optionalCalls struct {
 	graphicsProc processList
 	memoryV2     func(uintptr, *memoryInfoV2) status
 	utilization  func(uintptr, *utilizationInfo) status
+	computeMode  func(card uintptr, mode *uint32) status
 	migMode      func(card uintptr, current, pending *uint32) status
 }

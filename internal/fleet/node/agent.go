@@ -107,10 +107,11 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	}
 	defer q.Close()
 	reg := NewMetrics()
-	deps := agent.Deps{Queue: q, Prober: prober, Baseline: prober, Traces: store, Log: log, Metrics: reg}
-	if f.OnlyWhenIdle {
-		deps.Neighbours = prober
-	}
+	deps := proberDeps(prober, cfg)
+	deps.Queue = q
+	deps.Traces = store
+	deps.Log = log
+	deps.Metrics = reg
 	service, err := agent.New(agent.Config{WorkDir: f.WorkDir, Host: cmp.Or(f.Host, host), PID: os.Getpid(), Version: a.Version,
 		IdleTimeout: f.Idle, ResumeAfter: f.ResumeAfter}, deps)
 	if err != nil {

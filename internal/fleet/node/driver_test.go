@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,10 +89,10 @@ func (m *machine) startAgent(onlyWhenIdle bool) {
 	m.must(err)
 	traces, err := dir.New(m.TempDir())
 	m.must(err)
-	deps := agent.Deps{Queue: m.queue.Client(), Prober: prober, Baseline: prober, Traces: trace.NewStore(traces), Log: log}
-	if onlyWhenIdle {
-		deps.Neighbours = prober
-	}
+	deps := proberDeps(prober, cfg)
+	deps.Queue = m.queue.Client()
+	deps.Traces = trace.NewStore(traces)
+	deps.Log = log
 	const soon = 50 * time.Millisecond
 	service, err := agent.New(agent.Config{WorkDir: options.WorkDir, Pause: soon, LookAgain: soon, ResumeAfter: soon}, deps)
 	m.must(err)
@@ -230,6 +231,35 @@ func TestNVMLAgentMeasuresItsOwnCard(t *testing.T) {
 		if used, _ := os.ReadFile(filepath.Join(m.folder, "used_card")); string(used) != "GPU-a1-1234" {
 			m.Errorf("the job ran on %q", used)
 		}
+	})
+}
+
+func TestNVMLCardForOneProcessGetsNoDeviceQuota(t *testing.T) {
+	onPretendDriver(t, func(m *machine) {
+		offersDevice := func(a proto.AgentInfo) bool { return slices.Contains(a.QuotaKinds, proto.QuotaDevice) }
+		m.set("mode", "3")
+		m.startAgent(false)
+		m.run("note_card", proto.OutcomePass)
+		if a := m.awaitState(proto.AgentIdle, ""); offersDevice(a) {
+			m.Errorf("it offers %v", a.QuotaKinds)
+		}
+		m.set("mode", "2")
+		m.awaitState(proto.AgentQuarantined, "compute mode is PROHIBITED")
+		m.set("mode", "0")
+		m.awaitAgent("a device quota", offersDevice)
+	})
+}
+
+func TestNVMLIdleOnlyAgentStaysOffACardForOneProcess(t *testing.T) {
+	onPretendDriver(t, func(m *machine) {
+		m.startAgent(true)
+		m.run("note_card", proto.OutcomePass)
+		m.set("mode", "3")
+		m.awaitAgent("the mode", func(a proto.AgentInfo) bool {
+			return a.State != proto.AgentIdle && strings.Contains(a.Reason, "compute mode EXCLUSIVE_PROCESS")
+		})
+		m.set("mode", "0")
+		m.run("note_card", proto.OutcomePass)
 	})
 }
 

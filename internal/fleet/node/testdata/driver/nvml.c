@@ -6,6 +6,7 @@
 //   mixed      the second card is of another model
 //   forbidden  the first card may not be opened
 //   mig        the cards are in MIG mode
+//   mode       the compute mode: 2 is PROHIBITED, and 3 EXCLUSIVE_PROCESS
 //   computing  MiB of a neighbour in the list of computing processes
 //   drawing    the same for graphics
 //   context    MiB of a process's context, once it has called startCuda
@@ -89,6 +90,12 @@ int nvmlDeviceGetName(uintptr_t card, char* text, unsigned size) {
 int nvmlDeviceGetMigMode(uintptr_t card, unsigned* current, unsigned* pending) {
   (void)card;
   *current = *pending = state("mig");
+  return state("status");
+}
+
+int nvmlDeviceGetComputeMode(uintptr_t card, unsigned* mode) {
+  (void)card;
+  *mode = state("mode");
   return state("status");
 }
 
