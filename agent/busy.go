@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/internal/desktop"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -12,16 +13,10 @@ const (
 	// steadyMargin is how far steady use may move. A CUDA context takes more on any card with
 	// room for a model, and a process is charged some MiB less than it adds to the card.
 	steadyMargin = 128 * proto.MiB
-	// maxDesktop is the most that graphics programs may hold on an idle GPU. Unlisted memory
-	// may as well be a job's, so it gets less.
-	maxDesktop  = 2 * proto.GiB
-	maxUnlisted = proto.GiB
 	// settleTime is how long use must be steady to be taken for a desktop's. Unlisted memory
 	// that has appeared while the agent watched is more likely a job's, and needs unlistedSettleTime.
 	settleTime         = 5 * time.Second
 	unlistedSettleTime = 5 * time.Minute
-	// busyUtilization is the percentage from which small graphics or unlisted use is a job and not a desktop.
-	busyUtilization = 50
 	// looksToYield is how many looks in a row must find another process. NVML reads used memory
 	// and processes one after the other, so a single look can be wrong.
 	looksToYield = 4
@@ -93,7 +88,8 @@ func (o *occupancy) observe(now time.Time, others probe.Others, err error) strin
 		}
 	}
 	// A desktop that was there at the start only needs time to prove steady.
-	mayBeDesktop := len(others.Jobs) == 0 && others.Desktop <= maxDesktop && others.Unlisted <= maxUnlisted && others.Utilization < busyUtilization
+	small := others.Desktop <= desktop.MaxListed && others.Unlisted <= desktop.MaxUnlisted
+	mayBeDesktop := len(others.Jobs) == 0 && small && others.Utilization < desktop.BusyUtilization
 	if o.idle || !o.resumeAt.IsZero() || !mayBeDesktop {
 		o.resumeAt = now.Add(o.resumeAfter)
 	}
@@ -103,8 +99,8 @@ func (o *occupancy) observe(now time.Time, others probe.Others, err error) strin
 
 // findUser says who keeps the GPU busy, "" for nobody, and how much more unlisted memory there is than usual.
 func (o *occupancy) findUser(now time.Time, others probe.Others) (user string, unlisted proto.Bytes) {
-	desktop := o.desktop.excess(now, others.Desktop, maxDesktop, settleTime)
-	limit := maxUnlisted
+	graphics := o.desktop.excess(now, others.Desktop, desktop.MaxListed, settleTime)
+	limit := desktop.MaxUnlisted
 	if others.DuringRun {
 		limit = 0 // the memory may be the run's own, and must not become the usual level
 	}
@@ -113,13 +109,13 @@ func (o *occupancy) findUser(now time.Time, others probe.Others) (user string, u
 		unlisted = 0
 	}
 	// While the agent works, the utilization is its own.
-	computing := !o.idle && others.Utilization >= busyUtilization
+	computing := !o.idle && others.Utilization >= desktop.BusyUtilization
 	switch {
 	case len(others.Jobs) > 0 && !(others.DuringRun && o.alarms.distrustsIDs()):
 		return probe.DescribeJobs(others.Jobs), unlisted
 	case unlisted > 0 || computing && others.Unlisted >= others.Desktop:
 		return fmt.Sprintf("processes that the driver does not list hold %s of the GPU", others.Unlisted.InUnits()), unlisted
-	case desktop > 0 || computing:
+	case graphics > 0 || computing:
 		return fmt.Sprintf("graphics programs hold %s of the GPU", others.Desktop.InUnits()), 0
 	}
 	return "", 0

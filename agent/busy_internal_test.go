@@ -51,6 +51,7 @@ func TestWhenAGPUIsBusy(t *testing.T) {
 		"a gap between two jobs": {empty, {jobOf(900), soon, "process"}, {empty.others, 20 * time.Second, quiet}, {jobOf(900), soon, "process"}, {empty.others, 20 * time.Second, quiet}},
 		"one wrong look":         {empty, {unlistedOf(9000), lookInterval, ""}, empty, {unlistedOf(9000), 3 * lookInterval, ""}, empty},
 		"a desktop":              {{desktopOf(1500), 6 * time.Second, ""}, {desktopOf(1600), time.Minute, ""}, {desktopOf(1450), time.Minute, ""}},
+		"a large desktop":        {{desktopOf(2311), 6 * time.Second, ""}},
 		"a login":                {empty, {desktopOf(600), soon, "graphics programs hold 600"}, {desktopOf(600), 36 * time.Second, ""}},
 		"a game":                 {{desktopOf(400), 6 * time.Second, ""}, {desktopOf(5000), time.Hour, "graphics"}},
 		"a small renderer":       {{probe.Others{Desktop: 900 * proto.MiB, Utilization: 95}, time.Hour, "graphics"}},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/desktop"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -22,11 +23,8 @@ func (p *Prober) Baseline(ctx context.Context) (proto.Baseline, error) {
 		if err != nil && sample.Total == 0 { // without a list of processes, the used memory still tells
 			return proto.Baseline{}, err
 		}
-		switch others := othersIn(sample, nil); {
-		case len(others.Jobs) > 0:
-			return proto.Baseline{}, fmt.Errorf("%w: %s", probe.ErrCardInUse, probe.DescribeJobs(others.Jobs))
-		case others.Unlisted > unlistedNoise:
-			return proto.Baseline{}, fmt.Errorf("%w: processes that the driver does not list hold %s", probe.ErrCardInUse, others.Unlisted.InUnits())
+		if err := checkCardIsFree(sample, p.utilization()); err != nil {
+			return proto.Baseline{}, err
 		}
 	}
 	seen, err := p.Run(ctx, p.ownTask(runner.WorkloadBaseline))
@@ -41,4 +39,30 @@ func (p *Prober) Baseline(ctx context.Context) (proto.Baseline, error) {
 	}
 	unknown := new(proto.Bytes)
 	return proto.Baseline{Context: max(0, *cmp.Or(e.Meters.Context, unknown)), Usable: *cmp.Or(e.Meters.DeviceTotal, unknown)}, nil
+}
+
+// utilization returns the card's, in percent, or 0 if the meter does not tell.
+func (p *Prober) utilization() int {
+	meter, ok := p.cfg.Meter.(*timeoutMeter)
+	if !ok {
+		return 0
+	}
+	return meter.utilization()
+}
+
+// checkCardIsFree returns probe.ErrCardInUse unless a card is empty, or has only a quiet desktop.
+func checkCardIsFree(sample probe.Sample, utilization int) error {
+	others := othersIn(sample, nil)
+	allowed := unlistedAllowance(sample)
+	if utilization >= desktop.BusyUtilization {
+		allowed = unlistedNoise
+	}
+	switch {
+	case len(others.Jobs) > 0:
+		return fmt.Errorf("%w: %s", probe.ErrCardInUse, probe.DescribeJobs(others.Jobs))
+	case others.Unlisted > allowed:
+		return fmt.Errorf("%w: processes that the driver does not list hold %s",
+			probe.ErrCardInUse, others.Unlisted.InUnits())
+	}
+	return nil
 }

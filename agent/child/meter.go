@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/desktop"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -216,6 +217,14 @@ const (
 	releaseTime = 2 * time.Second
 )
 
+// unlistedAllowance returns how much unlisted memory is no sign of a hidden job. A desktop always has some.
+func unlistedAllowance(sample probe.Sample) proto.Bytes {
+	if slices.ContainsFunc(sample.Processes, func(p probe.Process) bool { return p.Graphics }) {
+		return desktop.MaxUnlisted
+	}
+	return unlistedNoise
+}
+
 // countUnlisted adds the neighbours that NVML does not list, as in a container, to the evidence
 // of a run that has ended. It compares the card before and after the run: in between, unlisted
 // memory may be the run's own, like managed memory or that of an MPS client.
@@ -237,7 +246,7 @@ func (s *sampler) countUnlisted(ctx context.Context, e *proto.Evidence) {
 		return
 	}
 	low, high := min(s.before.Unlisted(), after.Unlisted()), max(s.before.Unlisted(), after.Unlisted())
-	if high > unlistedNoise {
+	if high > unlistedAllowance(after) {
 		e.Neighbours++
 	}
 	if high-low > unlistedNoise {
