@@ -24,7 +24,10 @@ func (d *Driver) KeepsDeleted(ctx context.Context) bool {
 		prefix := rule.Prefix + filter.Prefix + filter.And.Prefix // at most one is set
 		filter.Prefix, filter.And.Prefix = "", ""
 		coversTraces := strings.HasPrefix("traces/", prefix) && filter.IsNull()
-		if rule.Status == "Enabled" && coversTraces && !rule.NoncurrentVersionExpiration.IsDaysNull() {
+		// A rule that keeps some old versions at any age keeps the only one that a deleted trace has.
+		expiry := rule.NoncurrentVersionExpiration
+		endsAllVersions := !expiry.IsDaysNull() && expiry.NewerNoncurrentVersions == 0
+		if rule.Status == "Enabled" && coversTraces && endsAllVersions {
 			return false
 		}
 	}

@@ -17,6 +17,8 @@ func TestKeepsDeleted(t *testing.T) {
 	}
 	// The bundled server has neither versions nor lifecycle rules.
 	const expiry = "<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays></NoncurrentVersionExpiration>"
+	const keepsOne = "<NoncurrentVersionExpiration><NoncurrentDays>7</NoncurrentDays>" +
+		"<NewerNoncurrentVersions>1</NewerNoncurrentVersions></NoncurrentVersionExpiration>"
 	for _, c := range []struct {
 		versioning, rule, refusal string
 		want                      bool
@@ -29,6 +31,7 @@ func TestKeepsDeleted(t *testing.T) {
 		{rule: "<Status>Enabled</Status><Prefix>logs/</Prefix>" + expiry, want: true},
 		{rule: "<Status>Enabled</Status><Filter><Tag><Key>a</Key><Value>b</Value></Tag></Filter>" + expiry, want: true},
 		{rule: "<Status>Enabled</Status>" + expiry},
+		{rule: "<Status>Enabled</Status>" + keepsOne, want: true},
 		{rule: "<Status>Disabled</Status>" + expiry, want: true},
 		{rule: "<Status>Enabled</Status><Expiration><Days>7</Days></Expiration>", want: true},
 	} {
