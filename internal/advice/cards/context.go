@@ -14,6 +14,7 @@ import "github.com/oomfleet/oomfleet/proto"
 //	           RTX 4090                500   504  public out-of-memory messages
 //	           RTX 6000 Ada            555   429  DINGYANB/MTVCrafter#21
 //	Blackwell  RTX 5090                664   614  gpu-setup.md of danielLuo2/bioharbor; 595 in Wan-Video/Wan2.1#465
+//	           RTX 5090                664   619  TrajectoryCrafter/TrajectoryCrafter#20
 //
 // A message gives the context as the process's memory less what PyTorch has reserved.
 const (
@@ -23,7 +24,9 @@ const (
 	contextAllowance = 64 * proto.MiB
 )
 
-// Context returns what a PyTorch process is taken to hold outside its allocator, on the safe side.
+// Context returns what a PyTorch process is taken to hold outside its allocator. That is on the safe side,
+// except for the RTX 5090, whose amount is a typical one: published readings range from about 500 MiB to 654
+// under vLLM. Its usable memory is taken low enough to make up for that, for a job that has the card alone.
 // A card that the table lacks gets the H200's amount.
 func (c Card) Context() proto.Bytes {
 	model, _ := Lookup(c.Name)

@@ -14,3 +14,11 @@ func TestContextsCoverPublishedReadingsClosely(t *testing.T) {
 		}
 	}
 }
+
+func TestRTX5090LeavesRoomForItsLargestPublishedContext(t *testing.T) {
+	const total, context = 32109 * proto.MiB, 654 * proto.MiB // of logs with a "total capacity of 31.36 GiB"
+	card, _ := Lookup("RTX 5090")
+	if room := card.Usable - card.Context(); room > total-context {
+		t.Errorf("%s are promised to the allocator, and %s were left", room.InMiB(), (total - context).InMiB())
+	}
+}
