@@ -21,6 +21,10 @@ type Pod struct {
 	GPUs, GPUMem int64
 	// Reserve is how many MiB of a card the job takes; 0 where that is not known.
 	Reserve int64
+	// Share is what to request for Reserve from a scheduler that counts nvidia-smi's total, in MiB.
+	Share int64
+	// Overbooked is a warning if the scheduler may put more copies of the job on a card than fit.
+	Overbooked string
 	// Device is the card that a resource claim selects.
 	Device Device
 	// Replicas is how many parts MPS divides a card into, Part the size of each.
@@ -39,6 +43,7 @@ func (p Pod) Limits() []Pair {
 
 func newPod(r answer.Recommendation, o Options) Pod {
 	p := Pod{Container: containerName(r.Workload), GPUs: int64(max(1, o.GPUs)), Reserve: wholeMiBUp(r.Card)}
+	p.Share = shareOfTotal(p.Reserve, o.Card.Usable)
 	if r.Card > 0 && r.AllocatorCap > 0 {
 		p.Annotations = []Pair{{"card-bytes", fmt.Sprint(int64(r.Card))}, {"allocator-cap-bytes", fmt.Sprint(int64(r.AllocatorCap))}}
 	}
@@ -118,6 +123,7 @@ func (b *builder) fillHAMi() error {
 	}
 	b.GPUMem = wholeMiBUp(b.r.Quota)
 	b.Comments = append(b.Comments, "requests one virtual GPU; gpumem is its memory in MiB")
+	b.warnOfHAMiTotal()
 	return nil
 }
 

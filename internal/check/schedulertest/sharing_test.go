@@ -59,7 +59,8 @@ func kaiShares(t *testing.T, m *machine) {
 	m.write(t, "kai.yaml", strings.Replace(askingPod, "  containers:\n    - {name: proxy, image: proxy}\n", "  schedulerName: kai-scheduler\n  containers:\n", 1)+
 		"      env: [{name: PYTHONPATH}]\n", 0o644)
 	out := m.await(t, "oomfleet/quota-bytes", create("kai.yaml")...)
-	contains(t, out, `gpu-memory: "11832"`, "downwardAPI:", "mountPath: /oomfleet-cap\n", "value: /oomfleet-cap\n", "name: "+recorder.EnvCap)
+	contains(t, out, `gpu-memory: "11960"`) // the reserve of 11832 MiB, as a share of nvidia-smi's total
+	contains(t, out, "downwardAPI:", "mountPath: /oomfleet-cap\n", "value: /oomfleet-cap\n", "name: "+recorder.EnvCap)
 	if podIn(t, out).Metadata.Annotations["oomfleet/cap-hook"] != recorder.CapHook() || strings.Contains(out, "nvidia.com/gpu") {
 		t.Error(out)
 	}

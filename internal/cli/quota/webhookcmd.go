@@ -42,6 +42,10 @@ The container needs the limit nvidia.com/gpu: 1 or nvidia.com/gpu.shared: 1, and
   mps         MPS's limit, if a replica is large enough (--mps-replicas)
   kai         PyTorch's cap, and KAI's annotation gpu-memory in place of its whole GPU
 
+KAI and HAMi share out nvidia-smi's total, which includes what the driver keeps. So
+gpu-memory is a few percent above the reserve. HAMi's request is also its limit, so
+lower its devicePlugin.deviceMemoryScaling as quota recommend --format hami says.
+
 KAI denies pods with gpu-memory unless it was installed with global.gpuSharing=true,
 which is not its default. With --kai-account the webhook reads that setting from KAI's
 kai-config. If sharing is off or unknown, a pod gets the cap and keeps its whole GPU.
@@ -53,7 +57,8 @@ read claims: it warns unless the pod names a large enough template from --format
 By default the cap is a fraction of the card, which PyTorch before 2.10 ignores. If the
 container's env has PYTHONPATH (empty, or the image's value), the webhook adds a file
 there that sets the cap in bytes under any PyTorch. Pods under KAI's resource isolator
-need that, since they see only their part of the card.
+need that, since they see only their part of the card. If --kai-account shows that the
+isolator is on, a pod without PYTHONPATH keeps its whole GPU.
 
 Allocator settings in env are part of the question. Those in the image or in envFrom
 cannot be seen: repeat them in env. The webhook chooses no node, so where cards differ

@@ -16,7 +16,8 @@ const (
 	hookVolume     = "oomfleet-cap"
 	hookDir        = "/oomfleet-cap"
 
-	howToCap = "add PYTHONPATH (empty, or the image's value) to the container's env, or declare torch 2.10 or later in oomfleet/torch"
+	howToHook = "add PYTHONPATH (empty, or the image's value) to the container's env"
+	howToCap  = howToHook + ", or declare torch 2.10 or later in oomfleet/torch"
 )
 
 func (q Question) surelyCapped() bool {
@@ -53,4 +54,12 @@ func (p pod) mountHook(at int) []operation {
 		appendTo("/spec/volumes", len(p.Spec.Volumes), object{"name": hookVolume, "downwardAPI": object{"items": []object{file}}}),
 		appendTo(fmt.Sprintf("/spec/containers/%d/volumeMounts", at), len(p.Spec.Containers[at].VolumeMounts), object{"name": hookVolume, "mountPath": hookDir, "readOnly": true}),
 	}
+}
+
+// howToCap says what gives a pod a cap under any torch. A version alone is not enough under KAI's resource isolator.
+func (p pod) howToCap() string {
+	if p.hasKAIShare() {
+		return howToHook
+	}
+	return howToCap
 }

@@ -47,18 +47,18 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings [
 	if err != nil {
 		return nil, nil, err
 	}
-	if h.Format == KAI && !alreadyShared {
-		if patch, err = p.shareWithKAI(at, q, spec.Reserve); err != nil {
+	warnings = lists.AddNew(warnings, warning)
+	if p.hasKAIShare() || (h.Format == KAI && !alreadyShared) {
+		patch, warning, err = h.fillKAI(ctx, p, at, q, spec.Share)
+		if err != nil {
 			return nil, nil, err
 		}
-		if err := h.KAI.checkSharing(ctx); err != nil {
-			patch, warning = nil, "this pod gets its cap, but keeps a whole GPU: "+sentence(err)
-		}
+		warnings = lists.AddNew(warnings, warning)
 	}
 	if q.Hook {
 		spec.Vars, patch = append(spec.Vars, pythonPath), append(patch, p.mountHook(at)...)
 	}
-	warnings = append(lists.AddNew(nil, warning), lists.Map(spec.Warnings, shortLine)...)
+	warnings = append(warnings, lists.Map(spec.Warnings, shortLine)...)
 	return append(patch, p.merge(at, spec)...), warnings, nil
 }
 
@@ -92,15 +92,18 @@ func (h Handler) checkSharing(p pod, c container, q Question, spec jobspec.Spec)
 		return "", fmt.Errorf("the job needs %d MiB, more than one of %d MPS replicas has: use a node with at most %d", spec.Reserve, h.MPSReplicas, spec.Replicas)
 	case q.Format == jobspec.MPS && h.MPSReplicas == 0:
 		return fmt.Sprintf("the job fits only on a node with at most %d MPS replicas; start the webhook with --mps-replicas to have this checked", spec.Replicas), nil
-	case own > 0 && own < spec.Reserve:
-		return fmt.Sprintf("gpu-memory is %d, and the job needs %d: raise it, or jobs on that GPU may run out of memory", own, spec.Reserve), nil
+	case spec.Overbooked != "":
+		return spec.Overbooked, nil
+	case own > 0 && own < spec.Share:
+		const tooLow = "gpu-memory is %d, and the job needs %d: raise it, or jobs on that GPU may run out of memory"
+		return fmt.Sprintf(tooLow, own, spec.Share), nil
 	}
 	var warnings []string
 	if c.claimsGPU() && p.claimedMiB(c) < spec.Reserve {
 		warnings = append(warnings, fmt.Sprintf("on a shared GPU, the resource claim must request at least %dMi of memory: fleetctl quota recommend --format dra prints one", spec.Reserve))
 	}
 	if q.Format == jobspec.Kubernetes && !q.surelyCapped() && limits[gpus] != "1" {
-		warnings = append(warnings, "torch before 2.10 would run uncapped on a shared GPU: "+howToCap)
+		warnings = append(warnings, "torch before 2.10 would run uncapped on a shared GPU: "+p.howToCap())
 	}
 	return strings.Join(warnings, "; "), nil
 }

@@ -2,13 +2,14 @@ package webhook
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 )
 
-// KAI is the format for the KAI scheduler, which shares GPUs by annotation and limits nothing.
+// KAI is the format for the KAI scheduler, which shares GPUs by annotation and by default limits nothing.
 const KAI = "kai"
 
 // KAI's annotations. The memory is in MiB.
@@ -36,8 +37,42 @@ func (p pod) kaiContainer() (int, error) {
 	return at, nil
 }
 
+// errNeedsHook is returned for a pod whose cap would be a fraction of its share, and not of the card.
+var errNeedsHook = errors.New("KAI's resource isolator needs the cap in bytes: " + howToHook)
+
+// fillKAI returns the patch that gives a pod a shared GPU under KAI, and a warning. For a pod that has
+// asked KAI for a share itself, it only checks that the cap will hold.
+func (h Handler) fillKAI(ctx context.Context, p pod, at int, q Question, share int64) ([]operation, string, error) {
+	if p.hasKAIShare() && q.Hook {
+		return nil, "", nil
+	}
+	settings := h.KAI.settings(ctx)
+	var warning string
+	if !q.Hook && !settings.known {
+		warning = "if KAI's resource isolator is on, this cap is too low: " + howToHook
+	}
+	capTooLow := settings.isolates && !q.Hook
+	if p.hasKAIShare() {
+		if capTooLow {
+			return nil, "", errNeedsHook
+		}
+		return nil, warning, nil
+	}
+	patch, err := p.shareWithKAI(at, q, share)
+	const keepsGPU = "this pod gets its cap, but keeps a whole GPU: "
+	switch {
+	case err != nil:
+		return nil, "", err
+	case settings.refusal != nil:
+		return nil, keepsGPU + sentence(settings.refusal), nil
+	case capTooLow:
+		return nil, keepsGPU + sentence(errNeedsHook), nil
+	}
+	return patch, warning, nil
+}
+
 // shareWithKAI replaces a container's whole GPU by KAI's annotation. KAI refuses a pod with both.
-func (p pod) shareWithKAI(at int, q Question, reserve int64) ([]operation, error) {
+func (p pod) shareWithKAI(at int, q Question, share int64) ([]operation, error) {
 	c := p.Spec.Containers[at]
 	others := slices.Concat(p.Spec.InitContainers, p.Spec.Containers[:at], p.Spec.Containers[at+1:])
 	switch {
@@ -48,12 +83,15 @@ func (p pod) shareWithKAI(at int, q Question, reserve int64) ([]operation, error
 	case at > 0 && p.Metadata.Annotations[kaiContainer] != c.Name:
 		return nil, fmt.Errorf("KAI gives a shared GPU to the first container: move %q there, or name it in %s", c.Name, kaiContainer)
 	case !q.surelyCapped():
-		return nil, errors.New("a job may share a GPU only with a cap: " + howToCap)
-	case reserve == 0:
+		return nil, errors.New("a job may share a GPU only with a cap: " + howToHook)
+	case share == 0:
 		return nil, errors.New("no recording says how much GPU memory the whole process takes")
 	}
 	path := fmt.Sprintf("/spec/containers/%d/resources/", at)
-	patch := []operation{annotate(kaiMemory, fmt.Sprint(reserve)), {Op: "remove", Path: path + "limits/" + escape(gpus)}}
+	patch := []operation{
+		annotate(kaiMemory, fmt.Sprint(share)),
+		{Op: "remove", Path: path + "limits/" + escape(gpus)},
+	}
 	if c.Resources.Requests[gpus] != "" {
 		patch = append(patch, operation{Op: "remove", Path: path + "requests/" + escape(gpus)})
 	}

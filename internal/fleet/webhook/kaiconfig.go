@@ -25,21 +25,38 @@ type KAIConfig struct {
 	TokenFile string
 }
 
-// checkSharing returns an error unless KAI is known to admit pods that share a GPU. A nil KAIConfig assumes so.
-func (k *KAIConfig) checkSharing(ctx context.Context) error {
+// kaiSettings are what is known of KAI's settings.
+type kaiSettings struct {
+	// refusal says why a pod must not be given a shared GPU; nil if it may.
+	refusal error
+	// known is whether the settings were read.
+	known bool
+	// isolates is whether KAI's resource isolator shows a pod its share as the card's total.
+	isolates bool
+}
+
+// settings reads KAI's settings. A nil KAIConfig knows none, and assumes that KAI shares GPUs.
+func (k *KAIConfig) settings(ctx context.Context) kaiSettings {
 	if k == nil {
-		return nil
+		return kaiSettings{}
 	}
 	var config struct {
-		Spec struct{ Admission struct{ GPUSharing bool } }
+		Spec struct {
+			Admission struct{ GPUSharing bool }
+			Binder    struct {
+				Plugins struct{ HAMiCore struct{ Enabled bool } }
+			}
+		}
 	}
 	if err := k.read(ctx, &config); err != nil {
-		return fmt.Errorf("cannot read whether KAI shares GPUs: %w", err)
+		return kaiSettings{refusal: fmt.Errorf("cannot read whether KAI shares GPUs: %w", err)}
 	}
+	settings := kaiSettings{known: true, isolates: config.Spec.Binder.Plugins.HAMiCore.Enabled}
 	if !config.Spec.Admission.GPUSharing {
-		return errors.New("KAI was installed without global.gpuSharing=true, and would deny a pod that shares a GPU")
+		settings.refusal = errors.New(
+			"KAI was installed without global.gpuSharing=true, and would deny a pod that shares a GPU")
 	}
-	return nil
+	return settings
 }
 
 func (k *KAIConfig) read(ctx context.Context, config any) error {
