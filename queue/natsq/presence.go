@@ -61,6 +61,8 @@ type presence struct {
 	announced sync.Map
 	// signedOff is what the last call of Agents saw.
 	signedOff atomic.Pointer[[]proto.AgentInfo]
+	// silence is the error of a call of Agents that got no answer, until one succeeds.
+	silence atomic.Pointer[error]
 }
 
 // Announce implements queue.Queue. The time to live is rounded up to a second.
@@ -97,8 +99,13 @@ func (q *Queue) tellPresence(ctx context.Context, op string, id proto.AgentID, m
 }
 
 // Agents implements queue.Queue. An announcement that cannot be read is left
-// out and logged.
+// out and logged. Once a call has got no answer, the next ones fail at once until the
+// connection is back, so that pages and answers do not each wait for a server that is down.
 func (q *Queue) Agents(ctx context.Context) ([]proto.AgentInfo, error) {
+	silence := q.presence.silence.Load()
+	if silence != nil && q.nc.IsReconnecting() {
+		return nil, *silence
+	}
 	var online, signedOff []proto.AgentInfo
 	err := q.readPresence(ctx, func(entry jetstream.KeyValueEntry) {
 		var a proto.AgentInfo
@@ -116,9 +123,13 @@ func (q *Queue) Agents(ctx context.Context) ([]proto.AgentInfo, error) {
 			signedOff = append(signedOff, a)
 		}
 	})
+	if errors.Is(err, ErrNoAnswer) {
+		q.presence.silence.Store(&err)
+	}
 	if err != nil {
 		return nil, err
 	}
+	q.presence.silence.Store(nil)
 	q.presence.signedOff.Store(&signedOff)
 	slices.SortFunc(online, func(a, b proto.AgentInfo) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return online, nil
