@@ -3,10 +3,12 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -26,6 +28,8 @@ type coefficientsData struct {
 	Split   formulaset.Breakdown
 	Curl    string
 	Checks  []api.BoundaryEntry
+	// Job is the address of Home's answer for the chart's longest length.
+	Job string
 	// Missing is about all groups.
 	Missing    []proto.MissingFormula
 	NotCovered []string
@@ -51,7 +55,7 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := coefficientsData{Groups: fittedOf(list.Coefficients), NotCovered: list.NotCovered}
+	d := coefficientsData{Groups: withAllDrivers(fittedOf(list.Coefficients)), NotCovered: list.NotCovered}
 	d.Missing = slices.DeleteFunc(list.Missing, func(m proto.MissingFormula) bool { return m.Group.Workload.Name == "" })
 	if len(d.Groups) == 0 {
 		return d, nil
@@ -62,16 +66,28 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 		return nil, errNoSubject
 	}
 	d.Chosen = &d.Groups[i]
+	if d.Chosen.about.isForAllDrivers() {
+		err = d.mergeDrivers(r, client)
+	}
+	if err != nil {
+		return nil, err
+	}
 	d.Split = d.Chosen.all.Breakdown()
 	drawn := d.Chosen.all.Target(cmp.Or(d.Split.Target, d.Chosen.Target))
-	d.Curl, d.Batches = formatCurl(r, drawn[0]), drawn[0].Domain.Batch
+	pinned := drawn[0]
+	if d.Chosen.about.isForAllDrivers() {
+		pinned.Group = anyStack(pinned.Group)
+	}
+	d.Curl = formatCurl(r, pinned)
+	d.Batches = drawn[0].Domain.Batch
 	for _, c := range drawn {
 		d.Batches = proto.Range{min(d.Batches[0], c.Domain.Batch[0]), max(d.Batches[1], c.Domain.Batch[1])}
 	}
 	d.Batch = max(d.Batches[0], min(number(r.URL.Query().Get("batch"), d.Batches[0]), d.Batches[1]))
 
 	g := d.Chosen.Group
-	cells, err := client.Boundaries(r.Context(), url.Values{"origin": {string(d.Chosen.Origin)}, "driver": {g.Driver}, "workload": {g.Workload.Name}})
+	filter := url.Values{"origin": {string(d.Chosen.Origin)}, "gpu": {g.GPU}, "workload": {g.Workload.Name}}
+	cells, err := client.Boundaries(r.Context(), filter)
 	if err != nil {
 		return nil, err
 	}
@@ -79,11 +95,12 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	d.Chart = drawFormulas(drawn, d.Batch, own)
 	d.Checks = slices.DeleteFunc(own, func(b api.BoundaryEntry) bool { return b.Check == nil })
 
-	q := subjectQuery(groupCell(d.Chosen.Coefficients))
-	q.Set("seq_len", strconv.Itoa(d.Chart.Longest))
-	q.Set("batch", strconv.Itoa(d.Batch))
-	if answer, err := client.Quota(r.Context(), q); err == nil { // without one there is nothing to set rules beside
+	job := asked{Subject: *newSubject(groupCell(d.Chosen.Coefficients)), SeqLen: d.Chart.Longest, Batch: d.Batch}
+	job.Subject.Query.Set("driver", d.Chosen.about.Query.Get("driver"))
+	answer, err := client.Quota(r.Context(), job.point())
+	if err == nil { // without one there is nothing to set rules beside
 		d.Rules = answer.Article
+		d.Job = job.Address("/")
 	}
 	return d, nil
 }
@@ -102,7 +119,7 @@ func fittedOf(all []proto.Coefficients) (groups []fitted) {
 	for _, set := range formulaset.Split(all) {
 		c := slices.MaxFunc(set, func(a, b proto.Coefficients) int { return rank(a) - rank(b) })
 		groups = append(groups, fitted{Key: groupKey(c), Coefficients: c, all: set})
-		about := subject{Query: subjectQuery(groupCell(c)), Name: subjectName(groupCell(c))}
+		about := *newSubject(groupCell(c))
 		about.Query["param"] = append(about.Query["param"], "torch "+c.Group.Torch, string(c.QuotaKind)+" quotas")
 		names = append(names, about)
 	}
@@ -123,9 +140,11 @@ func groupCell(c proto.Coefficients) proto.CellReport {
 // ofGroup is whether a cell is one of those that coefficients are fitted to.
 func ofGroup(b proto.CellReport, c proto.Coefficients) bool {
 	g := c.Group
-	return b.GPU == g.GPU && b.Driver == g.Driver && b.Workload.Equal(g.Workload) && b.ChunkSize == g.ChunkSize &&
-		proto.EnvString(b.Env) == proto.EnvString(g.Env) && b.QuotaKind == c.QuotaKind && b.Origin == c.Origin &&
-		(b.Stack == nil || b.Stack.Torch == g.Torch)
+	sameJob := b.Workload.Equal(g.Workload) && b.ChunkSize == g.ChunkSize && maps.Equal(b.Env, g.Env)
+	sameKind := b.QuotaKind == c.QuotaKind && b.Origin == c.Origin
+	sameTorch := b.Stack == nil || g.Torch == "" || b.Stack.Torch == g.Torch
+	sameStack := b.GPU == g.GPU && slices.Contains(strings.Split(g.Driver, ","), b.Driver) && sameTorch
+	return sameJob && sameKind && sameStack
 }
 
 // formatCurl returns the command that pulls this revision of a formula's group and target.

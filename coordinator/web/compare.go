@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -148,8 +149,10 @@ const namedHosts = 200
 
 // groupHosts sorts the nodes of a rollout by its own counting.
 func groupHosts(gpus []gpuRow, d diff.Document) []hostGroup {
-	groups := []hostGroup{{Title: "Different", Class: "failing"}, {Title: "Upgraded, not checked", Class: "warning"},
-		{Title: "Upgraded and good", Class: good}, {Title: "Not upgraded", Class: unknown}}
+	groups := []hostGroup{
+		{Title: "Different", Class: health.Warning}, {Title: "Upgraded, not checked", Class: unknown},
+		{Title: "Upgraded and good", Class: good}, {Title: "Not upgraded", Class: unknown},
+	}
 	stacks := d.Short()
 	for _, rows := range lists.Group(gpus, gpuRow.Name) {
 		agents := lists.Map(rows, func(g gpuRow) proto.AgentInfo { return g.AgentInfo })

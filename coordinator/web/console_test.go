@@ -28,6 +28,34 @@ func TestConsole(t *testing.T) {
 	t.Run("home", func(t *testing.T) { testFromHome(b.in(t), f) })
 	t.Run("list", func(t *testing.T) { testListByKeyboard(b.in(t), f) })
 	t.Run("odd", func(t *testing.T) { testOddPagesFit(b.in(t), f) })
+	t.Run("phone", func(t *testing.T) { testListsOnAPhone(b.in(t), f) })
+	if *screenshots != "" {
+		t.Run("pictures", savePictures)
+	}
+}
+
+// testListsOnAPhone: a list has nothing off to the right, where its verdicts would be.
+func testListsOnAPhone(b *browser, f *largeFleet) {
+	b.do(chromedp.EmulateViewport(400, 800))
+	for _, name := range []string{"nodes", "sweeps", "rollouts", "health"} {
+		b.fits("phone-"+name, f.server.URL+"/"+name)
+	}
+}
+
+// savePictures takes every page at two widths, of a healthy fleet and of one in trouble.
+func savePictures(t *testing.T) {
+	troubled := newLargeFleet(t, 200, 100)
+	troubled.breakStore()
+	for state, f := range map[string]*largeFleet{"healthy": newHealthyFleet(t), "trouble": troubled} {
+		b := newBrowser(t, f.server.URL)
+		for _, width := range []int64{1280, 400} {
+			b.do(chromedp.EmulateViewport(width, 1100))
+			for name, path := range pagesOf(f) {
+				b.do(chromedp.Navigate(f.server.URL + path))
+				b.savePicture(fmt.Sprintf("%s-%d-%s", state, width, name))
+			}
+		}
+	}
 }
 
 // fits opens a page, and fails if it or one of its tables scrolls sideways.
@@ -42,22 +70,35 @@ func (b *browser) fits(name, address string) {
 	}
 	b.noErrors(name)
 	if *screenshots != "" {
-		picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
-		if err == nil {
-			err = os.WriteFile(filepath.Join(*screenshots, name+".png"), picture, 0o644)
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
+		b.savePicture(name)
+	}
+}
+
+func (b *browser) savePicture(name string) {
+	b.Helper()
+	picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
+	if err == nil {
+		err = os.WriteFile(filepath.Join(*screenshots, name+".png"), picture, 0o644)
+	}
+	if err != nil {
+		b.Fatal(err)
+	}
+}
+
+// pagesOf returns the address of each page by its name.
+func pagesOf(f *largeFleet) map[string]string {
+	c := quotatest.Cell(384, 1, 0)
+	run := f.View().Records.Get(registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}).Recording().Trace.Digest
+	return map[string]string{
+		"home": "/", "nodes": "/nodes", "sweeps": "/sweeps", "sweep": "/sweeps/rollout", "rollouts": "/rollouts",
+		"rollout": "/compare", "rollout-nodes": "/compare#hosts", "health": "/health", "coefficients": "/coefficients",
+		"runs": "/runs", "run": "/runs/" + string(run), "cell": "/cells/" + string(c.ID()) + "?sweep=rollout",
+		"plan": "/plan", "saves": "/saves", "stream": "/stream?answer&lengths=128",
 	}
 }
 
 func testPagesFit(b *browser, f *largeFleet) {
-	c := quotatest.Cell(384, 1, 0)
-	run := f.View().Records.Get(registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}).Recording().Trace.Digest
-	for name, path := range map[string]string{"home": "/", "nodes": "/nodes", "sweeps": "/sweeps", "sweep": "/sweeps/rollout", "rollouts": "/rollouts",
-		"rollout": "/compare", "rollout-nodes": "/compare#hosts", "health": "/fleet", "coefficients": "/coefficients", "runs": "/runs", "run": "/runs/" + string(run),
-		"cell": "/cells/" + string(c.ID()) + "?sweep=rollout", "plan": "/plan", "saves": "/saves", "stream": "/stream?answer&lengths=128"} {
+	for name, path := range pagesOf(f) {
 		b.fits(name, f.server.URL+path)
 	}
 }

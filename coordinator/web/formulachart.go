@@ -31,6 +31,8 @@ type formulaChart struct {
 	Bytes, Lengths []tick
 	Points         []chartPoint
 	Longest        int
+	// Total is the sum of the parts as they are shown, in whole MiB.
+	Total proto.Bytes
 }
 
 // part is one layer, with its amount at the longest length.
@@ -103,6 +105,7 @@ func drawFormulas(formulas []proto.Coefficients, batch int, cells []api.Boundary
 			}
 		}
 		chart.Parts = slices.Insert(chart.Parts, 0, p)
+		chart.Total += p.Bytes.RoundUp(proto.MiB)
 	}
 	for _, b := range cells {
 		chart.Points = append(chart.Points, chartPoint{round(100 * x.at(float64(b.SeqLen)) / side), round(100 * y.at(float64(b.Boundary.Boundary)) / side), b})

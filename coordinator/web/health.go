@@ -1,15 +1,18 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -27,7 +30,8 @@ type healthData struct {
 	Members []api.ClusterMember
 }
 
-type partHealth struct{ Name, State, Detail string }
+// partHealth is a tile. Reason says in a few words why its state is not good.
+type partHealth struct{ Name, State, Reason, Detail string }
 
 func (s *site) health(r *http.Request, client *api.Client) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), api.HealthTimeout)
@@ -52,20 +56,15 @@ func (s *site) health(r *http.Request, client *api.Client) (any, error) {
 	return healthData{found, healthTiles(found, cluster, agents.Agents, sweeps.Sweeps), cluster.Members}, nil
 }
 
-// healthTiles gives each part the state of its worst finding. The findings' words stand in the list only.
+// healthTiles gives each part the state of its worst finding. The findings' own words stand in the list only.
 func healthTiles(found api.Health, cluster api.ClusterStatus, agents []proto.AgentInfo, sweeps []registry.Summary) []partHealth {
 	findings := found.Findings
 	tile := func(part, name, figures, whenGood string) partHealth {
-		for _, f := range findings { // failures come first
-			if f.Part == part {
-				return partHealth{name, f.Severity, figures}
-			}
+		own := lists.Keep(findings, func(f api.Finding) bool { return f.Part == part })
+		if len(own) > 0 { // failures come first
+			return partHealth{name, own[0].Severity, summarize(own), figures}
 		}
-		return partHealth{name, good, figures + whenGood}
-	}
-	states := map[proto.AgentState]int{}
-	for _, a := range agents {
-		states[a.State]++
+		return partHealth{name, good, "", figures + whenGood}
 	}
 	unfinished := 0
 	for _, sweep := range sweeps {
@@ -73,9 +72,12 @@ func healthTiles(found api.Health, cluster api.ClusterStatus, agents []proto.Age
 			unfinished += sweep.Counts.Running + sweep.Counts.Pending
 		}
 	}
-	agentsTile := tile(health.PartAgents, "Agents", fmt.Sprintf("%d online: %d busy, %d idle.", len(agents), states[proto.AgentBusy], states[proto.AgentIdle]), "")
+	agentsTile := tile(health.PartAgents, "Agents", describeStates(agents), "")
 	if slices.ContainsFunc(findings, func(f api.Finding) bool { return f.Kind == health.QueueDown }) {
-		agentsTile.State, agentsTile.Detail = unknown, "They are listed through NATS."
+		agentsTile.Detail = "Without NATS, it is not known which are online."
+		if agentsTile.State == good {
+			agentsTile.State = unknown
+		}
 	}
 	backups := tile(health.PartBackups, "Backups", "The last is from "+found.LastBackup.UTC().Format(time.DateOnly)+".", "")
 	if found.LastBackup.IsZero() {
@@ -84,7 +86,7 @@ func healthTiles(found api.Health, cluster api.ClusterStatus, agents []proto.Age
 		}
 	}
 	return []partHealth{
-		tile(health.PartCoordinators, "Coordinators", fmt.Sprintf("%d of %d answer, and %d more can fail.", cluster.Answering, cluster.Voters, cluster.MayLose), ""),
+		tile(health.PartCoordinators, "Coordinators", describeVoters(cluster), ""),
 		tile(health.PartQueue, "Queue (NATS)", "", "Every server answers."),
 		tile(health.PartTraces, "Trace store", "", "It answers."),
 		agentsTile,
@@ -92,4 +94,65 @@ func healthTiles(found api.Health, cluster api.ClusterStatus, agents []proto.Age
 		tile(health.PartCertificates, "Certificates", "", "None expires soon."),
 		backups,
 	}
+}
+
+func describeVoters(cluster api.ClusterStatus) string {
+	if cluster.Voters == 0 {
+		return "This one answers."
+	}
+	return fmt.Sprintf("%d of %d answer, and %d more can fail.", cluster.Answering, cluster.Voters, cluster.MayLose)
+}
+
+// describeStates counts the online agents in each state.
+func describeStates(agents []proto.AgentInfo) string {
+	if len(agents) == 0 {
+		return "None is online."
+	}
+	states := lists.Group(agents, func(a proto.AgentInfo) proto.AgentState { return a.State })
+	counts := lists.Map(states, func(same []proto.AgentInfo) string {
+		return fmt.Sprintf("%d %s", len(same), same[0].State)
+	})
+	return fmt.Sprintf("%d online: %s.", len(agents), strings.Join(counts, ", "))
+}
+
+// summarize names the kinds of some findings, and counts what they affect.
+func summarize(findings []api.Finding) string {
+	kinds := lists.Group(findings, func(f api.Finding) health.Kind { return f.Kind })
+	sentences := lists.Map(kinds, func(same []api.Finding) string {
+		count := 0
+		for _, f := range same {
+			count += f.Count
+		}
+		return strings.Replace(headline(same[0].Kind), "#", fmt.Sprint(count), 1) + "."
+	})
+	return strings.Join(sentences, " ")
+}
+
+// headline is a kind of finding in a few words, with # for its count.
+func headline(kind health.Kind) string {
+	return cmp.Or(map[health.Kind]string{
+		health.NoLeader:           "None leads",
+		health.RegistryDiffers:    "Their states differ",
+		health.CoordinatorDisk:    "In need of help: #",
+		health.CoordinatorDown:    "Unreachable: #",
+		health.QueueDown:          "It is down",
+		health.QueueRefuses:       "It stores nothing",
+		health.QueueServerDown:    "Servers that are down: #",
+		health.QueueWeak:          "It may not survive a failure",
+		health.StoreDown:          "It cannot be used",
+		health.TracesMissing:      "Missing traces: #",
+		health.AgentsMissing:      "Vanished: #",
+		health.AgentsQuarantined:  "Quarantined: #",
+		health.GPUsDiffer:         "GPUs that differ: #",
+		health.TasksStalled:       "No task finishes",
+		health.RolloutOpen:        "Open rollouts: #",
+		health.CellsWaiting:       "Cells without an agent: #",
+		health.CellsFailed:        "Failed cells: #",
+		health.ResultsOutdated:    "Sweeps that are out of date: #",
+		health.DriverUnmeasured:   "GPUs whose driver was not swept: #",
+		health.PinsTooLow:         "Pins that are too low: #",
+		health.CertificateExpires: "Expired or expiring: #",
+		health.CertificateRefused: "New files were refused",
+		health.BackupOld:          "One is overdue",
+	}[kind], "Findings of the kind "+string(kind)+": #") // a newer coordinator may know more kinds
 }

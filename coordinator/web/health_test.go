@@ -62,5 +62,6 @@ func TestNodesWithoutNATS(t *testing.T) {
 }
 
 func TestHomeBeginsWithTheFindings(t *testing.T) {
-	nodeWithFindings(t, health.MissingTraces(3)...).shows("/", `href="/fleet">warning</a> 3 traces or memory models are missing`)
+	n := nodeWithFindings(t, health.MissingTraces(3)...)
+	n.shows("/", `href="/health">warning</a> 3 traces or memory models are missing`)
 }

@@ -10,8 +10,12 @@ import (
 	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
-// pageRows is how many rows of a list are shown at once. A fleet of 200 GPUs fits on one page.
-const pageRows = 250
+// How many rows of a list are shown at once. A fleet of 200 GPUs fits on one page. Of the sweeps and
+// rollouts, which grow every night, a reader wants the open and the newest ones.
+const (
+	nodeRows    = 250
+	historyRows = 25
+)
 
 // column is one property of the rows of a list. Its key names it in the address, as a filter (gpu=H200) and as the
 // order (sort=gpu, or sort=-gpu for the reverse).
@@ -56,8 +60,9 @@ type list[T listed] struct {
 	// Shared has the values that all rows have in common, by the key of a column with a menu.
 	Shared map[string]string
 
-	matches []T
-	columns []column[T]
+	pageRows int
+	matches  []T
+	columns  []column[T]
 }
 
 // heading is a column's title, with the address that sorts by it. Sorted is a value of aria-sort, or empty.
@@ -71,8 +76,9 @@ type menu struct {
 
 // newList applies the parameters of an address to the rows. Unless it names an order, the rows that need action
 // come first. Rows that are equal keep their order.
-func newList[T listed](rows []T, columns []column[T], query url.Values) list[T] {
+func newList[T listed](rows []T, columns []column[T], query url.Values, pageRows int) list[T] {
 	l := list[T]{Total: len(rows), Query: url.Values{}, Shared: map[string]string{}, columns: columns}
+	l.pageRows = pageRows
 	for _, key := range append(l.keys(), "q", "action", "sort") {
 		if value := query.Get(key); value != "" {
 			l.Query.Set(key, value)
@@ -172,7 +178,7 @@ func (l list[T]) Previous() string {
 	if l.First == 1 {
 		return ""
 	}
-	return l.Address("page", strconv.Itoa(l.First/pageRows))
+	return l.Address("page", strconv.Itoa(l.First/l.pageRows))
 }
 
 // Next returns the address of the page after this one, or "".
@@ -180,7 +186,7 @@ func (l list[T]) Next() string {
 	if l.Last == len(l.matches) {
 		return ""
 	}
-	return l.Address("page", strconv.Itoa(l.Last/pageRows+1))
+	return l.Address("page", strconv.Itoa(l.Last/l.pageRows+1))
 }
 
 func (l list[T]) table() [][]string {

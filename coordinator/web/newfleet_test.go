@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// oldDriver asks for newFleet's driver with the most results. Pages open on the newer one.
+// oldDriver asks for newFleet's driver with the most results. Pages open on all drivers.
 var oldDriver = "&subject=" + url.QueryEscape(url.Values{"gpu": {quotatest.GPU}, "driver": {quotatest.Driver}, "workload": {"esmfold"}, "origin": {"simulated"},
 	"param": {"model=esmfold_v1", "recycles=1", "stem=bfloat16", "trunk=float32", "weights=random"}}.Encode())
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -28,8 +29,22 @@ func (g gpuRow) Status() string {
 	return string(g.State)
 }
 
-// IsBroken reports whether the agent will not work again until somebody helps.
-func (g gpuRow) IsBroken() bool { return g.Missing || g.State == proto.AgentQuarantined }
+// IsBroken reports whether the agent will not work again until somebody looks at its node. One that waits
+// for the trace store or NATS will.
+func (g gpuRow) IsBroken() bool {
+	if g.State != proto.AgentQuarantined {
+		return g.Missing
+	}
+	return !cause.GroupAgents([]proto.AgentInfo{g.AgentInfo})[0].IsService()
+}
+
+// ShortReason returns the agent's reason without the middle of a long error chain.
+func (g gpuRow) ShortReason() string {
+	if g.State == proto.AgentQuarantined && !g.IsBroken() {
+		return cause.GroupAgents([]proto.AgentInfo{g.AgentInfo})[0].Summary() + ": " + shortError(g.Reason)
+	}
+	return cause.Shorten(g.Reason, cause.LineLimit)
+}
 
 // Differs reports whether the GPU's check found it unlike the others.
 func (g gpuRow) Differs() bool { return g.Check.Verdict == proto.GPUDiffers }
@@ -68,6 +83,11 @@ type gpuCounts struct {
 	Verdicts, States map[string]int
 }
 
+// Online counts the GPUs whose agent is known to be connected.
+func (c gpuCounts) Online() int {
+	return c.GPUs - c.States["missing"] - c.States[string(proto.AgentOffline)] - c.States[string(proto.AgentUnknown)]
+}
+
 func countGPUs(rows []gpuRow) gpuCounts {
 	counts := gpuCounts{len(rows), len(lists.Distinct(rows, gpuRow.Name)), map[string]int{}, map[string]int{}}
 	for _, g := range rows {
@@ -101,7 +121,7 @@ func (s *site) nodes(r *http.Request, client *api.Client) (any, error) {
 		{key: "verdict", title: "Verdict", menu: true, text: func(g gpuRow) string { return string(g.Check.Verdict) }},
 		{key: "origin", title: "Origin", menu: true, hidden: true, text: func(g gpuRow) string { return string(g.Origin) }},
 		{key: "why", title: "Why", hidden: true, text: explainGPU},
-	}, r.URL.Query()), countGPUs(rows), err}, nil
+	}, r.URL.Query(), nodeRows), countGPUs(rows), err}, nil
 }
 
 // explainGPU returns the reasons that a GPU's row shows. A good GPU's would match every search for a cause.

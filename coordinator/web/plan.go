@@ -20,6 +20,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
 	"github.com/oomfleet/oomfleet/internal/cache"
 	tablefile "github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // The limits of the page. The command line takes larger files.
@@ -58,11 +59,35 @@ func newPlanView() *planView {
 	return &planView{GPUs: cards.All(), Form: url.Values{"gpu": {"RTX 5090"}, "memory": {""}, "cards": {"1"}, "stem": {"float16"}, "recycles": {"3"}}}
 }
 
+// mostSweptCard returns the card of the menu that the fleet has swept most often.
+func mostSweptCard(sweeps []registry.Summary) string {
+	counts := map[string]int{}
+	for _, sweep := range sweeps {
+		for gpu := range strings.SplitSeq(sweep.GPU, ", ") {
+			counts[gpu]++
+		}
+	}
+	byCard := map[string]int{}
+	for gpu, count := range counts {
+		card, _ := cards.Lookup(gpu) // an unknown one has no name, and is not in the menu
+		byCard[card.Name] += count
+	}
+	most := usualCard
+	for _, card := range cards.All() {
+		if byCard[card.Name] > byCard[most] {
+			most = card.Name
+		}
+	}
+	return most
+}
+
 func (s *site) addPlanPages(pages *http.ServeMux) {
 	p := &planPage{site: s, slots: make(chan struct{}, maxPlanUploads)}
 	pages.HandleFunc("GET /plan", s.page("plan", func(r *http.Request, client *api.Client) (any, error) {
-		_, err := client.Sweeps(r.Context()) // asks for the token before a file is chosen
-		return newPlanView(), err
+		sweeps, err := client.Sweeps(r.Context()) // also asks for the token before a file is chosen
+		view := newPlanView()
+		view.Form.Set("gpu", mostSweptCard(sweeps.Sweeps))
+		return view, err
 	}))
 	pages.HandleFunc("POST /plan", p.uploadFASTA)
 	pages.HandleFunc("GET /plan/{id}/plan.zip", p.downloadFolder)

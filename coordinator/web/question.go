@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -26,14 +27,27 @@ type asked struct {
 	Driver string
 }
 
-// usualCard is asked about until another is chosen.
+// usualCard is asked about if the fleet's own card is not a known one.
 const usualCard = "RTX 5090"
+
+// cardOf returns the card to ask about for a GPU model, as card_memory takes it.
+func cardOf(gpu string) string {
+	card, known := cards.Lookup(gpu)
+	if !known {
+		return usualCard
+	}
+	byName, err := cards.ParseMemory(card.Name)
+	if err != nil || byName.Usable != card.Usable { // a part of a card
+		return fmt.Sprintf("%dMiB", card.Usable/proto.MiB)
+	}
+	return card.Name
+}
 
 // askedIn reads the form; what is missing gets a value that makes sense for the
 // subject.
 func askedIn(q url.Values, s subject, others []string) asked {
 	a := asked{Subject: s, SeqLen: number(q.Get("seq_len"), s.Lengths[1]), Batch: number(q.Get("batch"), max(1, s.Batches[0])),
-		Card: cmp.Or(q.Get("card"), usualCard), Driver: q.Get("other")}
+		Card: cmp.Or(q.Get("card"), cardOf(s.Query.Get("gpu"))), Driver: q.Get("other")}
 	if number(a.Card, 0) > 0 {
 		a.Card += "GB"
 	}
@@ -197,6 +211,7 @@ func update(r *http.Request, client *api.Client, a asked) (answered, error) {
 		return answered{asked: a, Refused: "This workload was measured under one driver only. Submit its matrix again under the new one."}, nil
 	}
 	q := a.point()
+	q.Set("driver", cmp.Or(a.Subject.Swept, q.Get("driver")))
 	q.Set("with", "driver="+a.Driver)
 	answer, err := client.CompareQuotas(r.Context(), q)
 	if lists.CompareNatural(answer.A.Driver, answer.B.Driver) > 0 { // the page calls them before and after
@@ -242,7 +257,8 @@ func (s *site) fragment(w http.ResponseWriter, r *http.Request) {
 	if err != nil || len(about) == 0 {
 		about = nil
 	}
-	out, err := s.answer(r, s.client(r), name, askedIn(q, subject{Query: about, Kind: proto.QuotaKind(q.Get("kind"))}, nil))
+	own := subject{Query: about, Swept: q.Get("swept"), Kind: proto.QuotaKind(q.Get("kind"))}
+	out, err := s.answer(r, s.client(r), name, askedIn(q, own, nil))
 	if err != nil {
 		s.refuse(w, r, err)
 		return

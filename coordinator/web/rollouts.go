@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 )
 
 // rolloutRow is the rollout of one GPU model and driver.
@@ -45,10 +46,8 @@ func (r rolloutRow) Status() string {
 // Class returns the style of the rollout's badge.
 func (r rolloutRow) Class() string {
 	switch {
-	case r.Open && r.Action == diff.ActionChange:
-		return "failing"
 	case r.Open:
-		return "warning"
+		return health.Warning
 	case r.Action == diff.ActionNone:
 		return good
 	}
@@ -109,5 +108,5 @@ func (s *site) rollouts(r *http.Request, client *api.Client) (any, error) {
 		{key: "status", title: "Status", menu: true, text: rolloutRow.Status},
 		{key: "conclusion", title: "Conclusion", text: func(r rolloutRow) string { return r.Conclusion }},
 		{key: "origin", title: "Origin", menu: true, hidden: true, text: func(r rolloutRow) string { return string(r.Origin) }},
-	}, r.URL.Query()), all.Policies, all.Blocked}, nil
+	}, r.URL.Query(), historyRows), all.Policies, all.Blocked}, nil
 }

@@ -119,7 +119,27 @@ func (s *site) runData(r *http.Request, client *api.Client) (runData, error) {
 		p, err = pictureOf(found, conf, max(0, quota), func() bool { return ctx.Err() != nil })
 		return cmp.Or(err, ctx.Err())
 	})
+	if err == nil && p.Cap > 0 {
+		p.Cap = cmp.Or(s.askFleetsCap(r, client, found), p.Cap)
+	}
 	return runData{Run: found, Menu: menuOf(found.Conf(), conf), Picture: p}, err
+}
+
+// askFleetsCap returns the cap that Home gives for the job of one of the fleet's runs, or 0. Its margin rests on
+// test runs, which the recording alone does not show. A run whose steps vary explains a cap of its own.
+func (s *site) askFleetsCap(r *http.Request, client *api.Client, found *run) proto.Bytes {
+	if s.api == nil || found.File != "" || found.Result.Spread != nil {
+		return 0
+	}
+	c := found.Meta.Cell
+	job := newSubject(proto.CellReport{Workload: c.Workload, GPU: c.GPU, Driver: c.Driver,
+		ChunkSize: c.ChunkSize, Env: c.Env, Origin: found.Meta.Origin})
+	question := asked{Subject: *job.forAllDrivers(), SeqLen: c.SeqLen, Batch: c.Batch}
+	answer, err := client.Quota(r.Context(), question.point())
+	if err != nil {
+		return 0
+	}
+	return answer.AllocatorCap
 }
 
 // saving is what one setting does to the memory that a run needs.

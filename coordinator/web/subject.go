@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/lists"
@@ -22,6 +23,8 @@ type subject struct {
 	// Query are the parameters that the API takes for it.
 	Query url.Values
 	Name  string
+	// Swept is its driver or, if it is for all drivers, the newest under which it has results.
+	Swept string
 	// Lengths and Batches are what cells of it were settled at.
 	Lengths, Batches [2]int
 	// Kind is set where imported runs answer for one kind of quota only.
@@ -52,12 +55,47 @@ func importedSubjects(curves []proto.Coefficients) map[string]*subject {
 		if !answers {
 			continue
 		}
-		s := &subject{Query: subjectQuery(groupCell(c)), Name: subjectName(groupCell(c)), Lengths: c.Domain.SeqLen, Batches: c.Domain.Batch, Kind: kind}
+		s := newSubject(groupCell(c))
+		s.Lengths = c.Domain.SeqLen
+		s.Batches = c.Domain.Batch
+		s.Kind = kind
 		if found[s.Key()] == nil || kind == proto.QuotaDevice {
 			found[s.Key()] = s
 		}
 	}
 	return found
+}
+
+// newSubject returns the subject of a cell, with that cell's sizes.
+func newSubject(c proto.CellReport) *subject {
+	return &subject{Query: subjectQuery(c), Name: subjectName(c), Swept: c.Driver,
+		Lengths: [2]int{c.SeqLen, c.SeqLen}, Batches: [2]int{c.Batch, c.Batch}}
+}
+
+// forAllDrivers returns the subject whose answers hold under every driver that the GPUs of its model have.
+func (s subject) forAllDrivers() *subject {
+	s.Query = maps.Clone(s.Query)
+	s.Query.Set("driver", quota.AllDrivers)
+	s.Name = strings.Replace(s.Name, " · driver "+s.Swept, " · all drivers", 1)
+	return &s
+}
+
+func (s subject) isForAllDrivers() bool { return s.Query.Get("driver") == quota.AllDrivers }
+
+// widen adds a subject, or extends the one with its key to its sizes and driver.
+func widen(found map[string]*subject, add *subject) {
+	s := cmp.Or(found[add.Key()], add)
+	found[add.Key()] = s
+	s.Lengths = [2]int{min(s.Lengths[0], add.Lengths[0]), max(s.Lengths[1], add.Lengths[1])}
+	s.Batches = [2]int{min(s.Batches[0], add.Batches[0]), max(s.Batches[1], add.Batches[1])}
+	if compareDrivers(add.Swept, s.Swept) < 0 {
+		s.Swept = add.Swept
+	}
+}
+
+// compareDrivers puts real drivers before virtual ones, and then the newest first.
+func compareDrivers(a, b string) int {
+	return cmp.Or(trueFirst(!diff.IsVirtual(a), !diff.IsVirtual(b)), lists.CompareNatural(b, a))
 }
 
 // subjectsOf lists what boundaries and imported curves tell of, in the order of compareSubjects.
@@ -67,14 +105,9 @@ func subjectsOf(cells []api.BoundaryEntry, imported []proto.Coefficients) []subj
 		if c.Boundary.Boundary == 0 { // it failed, and says nothing of others
 			continue
 		}
-		q := subjectQuery(c.CellReport)
-		s := found[q.Encode()]
-		if s == nil {
-			s = &subject{Query: q, Name: subjectName(c.CellReport), Lengths: [2]int{c.SeqLen, c.SeqLen}, Batches: [2]int{c.Batch, c.Batch}}
-			found[q.Encode()] = s
-		}
-		s.Lengths = [2]int{min(s.Lengths[0], c.SeqLen), max(s.Lengths[1], c.SeqLen)}
-		s.Batches = [2]int{min(s.Batches[0], c.Batch), max(s.Batches[1], c.Batch)}
+		own := newSubject(c.CellReport)
+		widen(found, own.forAllDrivers())
+		widen(found, own)
 	}
 	out := lists.Map(slices.Sorted(maps.Keys(found)), func(key string) subject { return *found[key] })
 	tellApart(out)
@@ -82,14 +115,15 @@ func subjectsOf(cells []api.BoundaryEntry, imported []proto.Coefficients) []subj
 	return out
 }
 
-// compareSubjects puts first what a page should open on: measured results, a real card, its newest driver,
-// and default settings.
+// compareSubjects puts first what a page should open on: measured results, a real card, all drivers or
+// else the newest, and default settings.
 func compareSubjects(a, b subject) int {
 	x, y := a.Query, b.Query
 	origins := []string{string(proto.OriginMeasured), string(proto.OriginImported), string(proto.OriginSimulated)}
 	return cmp.Or(slices.Index(origins, x.Get("origin"))-slices.Index(origins, y.Get("origin")),
-		trueFirst(!diff.IsVirtual(x.Get("driver")), !diff.IsVirtual(y.Get("driver"))),
-		cmp.Compare(x.Get("gpu"), y.Get("gpu")), lists.CompareNatural(y.Get("driver"), x.Get("driver")),
+		trueFirst(!diff.IsVirtual(a.Swept), !diff.IsVirtual(b.Swept)),
+		cmp.Compare(x.Get("gpu"), y.Get("gpu")), trueFirst(a.isForAllDrivers(), b.isForAllDrivers()),
+		lists.CompareNatural(y.Get("driver"), x.Get("driver")),
 		len(x["env"])-len(y["env"]), trueFirst(!x.Has("chunk_size"), !y.Has("chunk_size")), cmp.Compare(a.Name, b.Name))
 }
 
@@ -111,8 +145,8 @@ func tellApart(all []subject) {
 // otherDrivers are those under which the subject's workload is known on its card.
 func otherDrivers(own subject, all []subject) (drivers []string) {
 	for _, s := range all {
-		if d := s.Query.Get("driver"); d != own.Query.Get("driver") && s.sameBut(own, "driver", "env") && !slices.Contains(drivers, d) {
-			drivers = append(drivers, d)
+		if s.Swept != own.Swept && !s.isForAllDrivers() && s.sameBut(own, "driver", "env") {
+			drivers = lists.AddNew(drivers, s.Swept)
 		}
 	}
 	return drivers

@@ -77,7 +77,8 @@ func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
 		bySweep[one.Sweep.ID] = append(bySweep[one.Sweep.ID], one)
 	}
 	rows := lists.Map(sweeps.Sweeps, func(s registry.Summary) sweepRow { return sweepRow{s, bySweep[s.Matrix.ID]} })
-	return listWithPolicies[sweepRow]{newList(rows, sweepColumns(), r.URL.Query()), rollouts.Policies, rollouts.Blocked}, nil
+	shown := newList(rows, sweepColumns(), r.URL.Query(), historyRows)
+	return listWithPolicies[sweepRow]{shown, rollouts.Policies, rollouts.Blocked}, nil
 }
 
 func sweepColumns() []column[sweepRow] {

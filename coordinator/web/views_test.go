@@ -79,7 +79,8 @@ func testAnswers(b *browser, n *node) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.do(chromedp.Navigate(n.server.URL+"/?seq_len=300"+oldDriver), chromedp.Focus("#seq_len"), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight))
+	b.do(chromedp.Navigate(n.server.URL+"/?card=RTX+5090&seq_len=300"+oldDriver),
+		chromedp.Focus("#seq_len"), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight))
 	b.until("two steps to the right", `location.search.includes("seq_len=302")`)
 	question := url.Values{"driver": {quotatest.Driver}, "origin": {"simulated"}, "seq_len": {"302"}, "batch": {"1"}}
 	want, err := client.Quota(b.Context(), question)

@@ -5,14 +5,17 @@ import (
 	"fmt"
 	"html/template"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -36,7 +39,18 @@ func words() template.FuncMap {
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },
 		"finished":   func(c proto.Counts) int { return c.Settled() - c.Cancelled },
 		"jobFlags":   dropServerFlags,
+
+		"shortError": shortError, "distinctWaits": cause.DistinctWaits, "firstSentence": cause.FirstSentence,
+		"isCarriedOver": isCarriedOver,
 	}
+}
+
+// shortError returns the end of an error chain, which has its root cause.
+func shortError(chain string) string { return cause.Shorten(chain, cause.LineLimit/2) }
+
+// isCarriedOver reports whether an answer's amount under some driver is estimated from another driver's results.
+func isCarriedOver(r quota.Recommendation) bool {
+	return slices.ContainsFunc(r.Drivers, func(d answer.DriverQuota) bool { return d.CarriedFrom != "" })
 }
 
 // mibText returns an amount in whole MiB, rounded up.

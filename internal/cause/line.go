@@ -83,6 +83,15 @@ func firstLine(text string, limit int) string {
 	return string(runes[:limit])
 }
 
+// FirstSentence returns a text up to its first full stop.
+func FirstSentence(text string) string {
+	first, _, hasMore := strings.Cut(text, ". ")
+	if hasMore {
+		return first + "."
+	}
+	return text
+}
+
 // OneLine makes foreign text safe to print as one line of a terminal.
 func OneLine(text string) string {
 	isGap := func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }

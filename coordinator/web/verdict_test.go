@@ -1,0 +1,94 @@
+package web_test
+
+import (
+	"context"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/test/quotatest"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const allIsFine = "all is fine"
+
+// breakStore makes the coordinator's check of the trace store fail, and stops the busy agents with it.
+func (f *largeFleet) breakStore() {
+	down := health.New(health.StoreDown, "", "cannot use the trace store: connection refused", "start it")
+	f.monitor.Add(func(context.Context) health.Report { return health.Report{Findings: []health.Finding{down}} })
+	f.agents.mu.Lock()
+	defer f.agents.mu.Unlock()
+	for i, a := range f.agents.list {
+		if a.State == proto.AgentBusy {
+			f.agents.list[i].State = proto.AgentQuarantined
+			f.agents.list[i].Reason = "a finished run waits to be delivered: store the trace: store trace " +
+				strings.Repeat("5a", 32) + ": connection refused"
+		}
+	}
+}
+
+func TestHomeSaysWhenAllIsFine(t *testing.T) {
+	newHealthyFleet(t).shows("/", allIsFine, "GPUs online: 24 of 24", "How much memory")
+}
+
+func TestHomeIsNotFineWithAnyFinding(t *testing.T) {
+	for _, kind := range health.Kinds() {
+		page := nodeWithFindings(t, health.New(kind, "", "it is broken", "")).shows("/")
+		if strings.Contains(page, allIsFine) {
+			t.Errorf("all is fine despite %s", kind)
+		}
+	}
+	n := newNode(t, false, func(deps *api.Deps) { deps.Agents = deadQueue{} })
+	if strings.Contains(n.shows("/", "not checked"), allIsFine) {
+		t.Error("all is fine although the agents are not known")
+	}
+}
+
+func TestHomeBlamesTheStoreAndNotItsAgents(t *testing.T) {
+	f := newLargeFleet(t, 200, 8)
+	f.breakStore()
+	page := f.shows("/", "cannot use the trace store", oddHost, `banner warning"><span class="badge">action needed`)
+	if strings.Contains(page, "more GPU") || strings.Contains(page, "5a5a") {
+		t.Errorf("Home lists the agents that wait for the store:\n%s", page)
+	}
+	f.shows("/health", "Trace store", "It cannot be used", "GPUs that differ: 1", "Sweeps", "Open rollouts: 1")
+}
+
+func TestOneJobHasOneCap(t *testing.T) {
+	f := newHealthyFleet(t)
+	question := url.Values{"driver": {"all"}, "origin": {"simulated"}, "seq_len": {"384"}}
+	want, err := f.client().Quota(t.Context(), question)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.shows("/?seq_len=384", "all drivers", want.Card.String(), "Cap for PyTorch", want.AllocatorCap.String())
+	key := registry.Key{Origin: proto.OriginSimulated, Cell: quotatest.Cell(384, 1, 0).ID()}
+	run := f.View().Records.Get(key).Recording().Trace.Digest
+	f.shows("/runs/"+string(run), "Recommended cap</dt><dd>"+want.AllocatorCap.String())
+}
+
+func TestPagesOpenOnAllDriversAndTheFleetsCard(t *testing.T) {
+	f := newHealthyFleet(t)
+	f.shows("/", "all drivers · simulated</option>", `value="H200" selected`)
+	f.shows("/plan", `selected>H200`)
+}
+
+func TestCoefficientsOpenOnAllDrivers(t *testing.T) {
+	n := newNode(t, false)
+	for driver, context := range map[string]proto.Bytes{"580.1": 900 * proto.MiB, "590.1": 700 * proto.MiB} {
+		capped := proto.Coefficients{Origin: proto.OriginSimulated, QuotaKind: proto.QuotaAllocator,
+			Group:  proto.Group{Workload: proto.Workload{Name: "job"}, GPU: "NVIDIA H200", Driver: driver},
+			Domain: proto.Domain{SeqLen: proto.Range{1, 100}, Batch: proto.Range{1, 1}},
+			Target: proto.TargetCap, Terms: []proto.Term{{Name: "fixed", Value: float64(proto.GiB)}}}
+		reserve := capped
+		reserve.Target = proto.TargetReserve
+		reserve.Terms = []proto.Term{capped.Terms[0], {Name: "context", Value: float64(context)}}
+		set := registry.SetCoefficients{Key: registry.KeyOf(capped), Models: []proto.Coefficients{capped, reserve}}
+		n.apply(registry.Command{SetCoefficients: &set})
+	}
+	n.shows("/coefficients", "selected>job · NVIDIA H200 · all drivers", "driver 590.1", "driver 580.1",
+		"reserve by this formula", "900 MiB CUDA context", "driver=all")
+}
