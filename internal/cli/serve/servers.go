@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,22 +22,11 @@ import (
 	"github.com/oomfleet/oomfleet/internal/fleet/provision"
 )
 
-// s3Program is the S3 server that comes with fleetctl.
-const s3Program = "oomfleet-s3"
-
-// execS3 replaces this process by the S3 server: the one beside fleetctl, else
-// the one on the PATH. It returns only with an error.
+// execS3 replaces this process by the S3 server. It returns only with an error.
 func execS3(args, env []string) error {
-	self, err := os.Executable()
+	path, err := provision.FindStore()
 	if err != nil {
-		return fmt.Errorf("find the fleetctl executable: %w", err)
-	}
-	path, err := exec.LookPath(filepath.Join(filepath.Dir(self), s3Program))
-	if err != nil {
-		path, err = exec.LookPath(s3Program)
-	}
-	if err != nil {
-		return fmt.Errorf("the S3 server %s is neither beside fleetctl nor on the PATH: install the oomfleet package, or build it with `make store`", s3Program)
+		return err
 	}
 	return fmt.Errorf("start %s: %w", path, syscall.Exec(path, append([]string{path}, args...), env))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -81,7 +82,8 @@ message and a test object. It is safe while the fleet runs. Exit code 1: a check
 			storeWorks := slices.ContainsFunc(results, func(r preflightResult) bool { return r.Name == "traces" && r.OK })
 			if len(own) > 0 && storeWorks && node.BucketKeepsDeleted(ctx, fleet.Traces) {
 				warnings = append(warnings, warning{Name: "traces",
-					Detail: "the bucket has versioning, so trace gc frees no space: add an unfiltered lifecycle rule with NoncurrentVersionExpiration"})
+					Detail: "the bucket has versioning, so trace gc frees no space: add an unfiltered lifecycle rule " +
+						"with NoncurrentVersionExpiration, and no NewerNoncurrentVersions"})
 			}
 			failed := len(slices.DeleteFunc(slices.Clone(results), func(r preflightResult) bool { return r.OK }))
 			if err := a.writePreflights(results, warnings, failed == 0); err != nil || failed == 0 {
@@ -131,13 +133,22 @@ func (a *app) servicePreflights(fleet *config.Fleet, own []config.Coordinator, q
 		}},
 		{"traces", func(ctx context.Context) (string, error) {
 			if agent {
-				_, err := node.OpenTraces(ctx, fleet.Traces, name, a.Logger())
-				return "stores and reads", err
+				return tryTraces(ctx, fleet.Traces, name, "stores and reads")
 			}
-			_, err := node.OpenTraces(ctx, fleet.Traces, "", a.Logger())
-			return "stores, reads, lists and deletes", err
+			return tryTraces(ctx, fleet.Traces, "", "stores, reads, lists and deletes")
 		}},
 	}
+}
+
+// tryTraces opens the trace store as an agent with this name does or, without a name, as a coordinator does.
+// It says in its result, and not in a log, that a folder is new.
+func tryTraces(ctx context.Context, traces config.Traces, agent, works string) (string, error) {
+	files, _ := os.ReadDir(traces.Dir) // OpenTraces reports what is wrong with the folder
+	if traces.Dir != "" && len(files) == 0 {
+		works += "; the folder is new, so if it is meant to be a network folder, make sure that it is mounted"
+	}
+	_, err := node.OpenTraces(ctx, traces, agent, slog.New(slog.DiscardHandler))
+	return works, err
 }
 
 // runPreflights tries all at once, so that what does not answer is waited for once.

@@ -98,6 +98,10 @@ func (a *app) tellProvisioned(plan provision.Plan) error {
 	if plan.Traces != "" && !filepath.IsAbs(plan.Traces) && plan.TracesKeys == "" && !plan.Role {
 		fmt.Fprintln(t, "Without --traces-keys-file, each machine needs S3 keys in its environment (fleetctl help services).")
 	}
+	_, noStore := provision.FindStore()
+	if noStore != nil && plan.Traces == "" && len(plan.Hosts) == 0 {
+		fmt.Fprintf(t, "Warning: %v.\nOr keep the traces in a folder: run init again with --traces FOLDER.\n", noStore)
+	}
 	fmt.Fprintf(t, "The certificates expire on %s. Start NATS and S3, then run fleetctl config check.\n", time.Now().Add(provision.Validity).Format(time.DateOnly))
 	return t.Flush()
 }

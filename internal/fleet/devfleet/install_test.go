@@ -35,8 +35,14 @@ func TestInstallPage(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	program := binary(t)
+	client, err := filepath.Abs("../../../deploy/python")
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks = append(blocks, "kill $(cat *.pid); wait\n")
 	shell := exec.CommandContext(ctx, "bash", "-ec", "trap 'tail -n 100 *.log' EXIT\n"+strings.Join(blocks, ""))
 	shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), "PATH="+filepath.Dir(program)+":"+os.Getenv("PATH"))
+	shell.Env = append(shell.Env, "PYTHONPATH="+client, "PYTHONDONTWRITEBYTECODE=1")
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	shell.Cancel = func() error { return syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) }
 	out, err := shell.CombinedOutput()
@@ -52,5 +58,8 @@ func TestInstallPage(t *testing.T) {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("nothing says %q", want)
 		}
+	}
+	if !regexp.MustCompile(`revision [1-9]\d* reserves \d{11} bytes`).Match(out) {
+		t.Error("the tool has not printed its reserve")
 	}
 }
