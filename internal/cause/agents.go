@@ -66,7 +66,7 @@ func GroupAgents(agents []proto.AgentInfo) []Group {
 }
 
 func joinRareFaults(groups []Group) (kept []Group) {
-	rare := Group{Kind: Various, Key: "various"}
+	rare := Group{Kind: Various, Key: "the rarest of many faults"}
 	faults := 0
 	for _, g := range groups {
 		if g.Kind == Fault {
