@@ -1,6 +1,10 @@
-// Package plan owns what to do next: a pure function from the registry's view
-// to actions. It refuses to remember anything, to read a clock and to do I/O; a
-// new leader calls Next and goes on where the old one was.
+// Package plan decides what the fleet does next, from the registry's view alone. It reads
+// no clock and does no I/O.
+//
+// The leader keeps a Planner, which caches its decisions and looks again only at the cells
+// that have changed. The cache never changes an answer, so a new leader starts with an empty
+// Planner and goes on where the old one was. The function Next does that for a single view,
+// and only tests use it.
 //
 // The boundary has to be exact to the step, and GPU time is what costs. A bisection
 // takes 8 or 9 probes a cell and can land on the wrong edge, since a run may pass,
@@ -87,6 +91,6 @@
 // again when borrowed predictions miss so often that recording every cell would be
 // cheaper: oomfleet_tasks_issued_total of kind record, against the cells of a sweep.
 //
-// Start reading at Next, then family (who records), decide (one cell), ledger (what its
-// runs say) and search (where to probe).
+// Start reading at Planner.Plan, then family (who records), decide (one cell), ledger (what
+// its runs say) and search (where to probe).
 package plan
