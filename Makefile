@@ -52,17 +52,17 @@ wheel: build ## only the wheel, with both programs and the Python client, in dis
 	python3 deploy/package/wheel.py dist/root/usr/bin dist "$$(deploy/package/version "$$(bin/fleetctl version | cut -d ' ' -f 2)")" $(ARCH)
 
 # The packages that take longest start first, so that the others run meanwhile.
-test: ## every test but the long ones, whole fleets included; no GPU, no Docker
-	. .ci/env; go test -vet=off $(TESTFLAGS) ./cmd/fleetctl ./internal/fleet/devfleet ./queue/natsq ./...
+test: ## the quick tests, with one whole fleet; no GPU, no Docker
+	. .ci/env; go test -vet=off $(TESTFLAGS) ./coordinator ./cmd/fleetctl ./internal/fleet/devfleet ./queue/natsq ./...
 
-test-long: ## the long tests: fleets while their parts die, the web UI in Chromium, real torch
+test-long: ## the long tests: more seeds, fleets while their parts die, the web UI in Chromium, real torch; also ONLY=dir
 	@.ci/long long $(TESTFLAGS)
 
 nightly: ## the random and the very slow checks: fuzzing, chaos, thousands of simulated fleets, the race detector, old torch; also STAGES="fuzz race"
 	@.ci/nightly $(STAGES)
 
 # Gremlins limits each test run to a multiple of the first one's time, so that one must not come from the cache.
-mutants: ## plant faults in the package PKG=./dir with gremlins, and list those that its tests miss
+mutants: ## list the faults that the tests of PKG=./dir miss; the faulty code may delete files, so use a disposable machine
 	. .ci/env; GOFLAGS="$$GOFLAGS -count=1" go run github.com/go-gremlins/gremlins/cmd/gremlins@v0.6.0 \
 		unleash --timeout-coefficient 20 --output-statuses lct '$(or $(PKG),$(error name a package, as in PKG=./internal/backoff))'
 

@@ -11,6 +11,17 @@ permissions:
 
 jobs:
   ci:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      # Together these are all stages of .ci/run. The last two share the long tests between them.
+      matrix:
+        include:
+          - {name: linters, stages: linters}
+          - {name: apidiff, stages: apidiff}
+          - {name: test, stages: build test}
+          - {name: long-fleets, stages: install build long, only: internal/fleet/devfleet/}
+          - {name: long-others, stages: install build long, except: internal/fleet/devfleet/}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
@@ -19,9 +30,14 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # .ci/apidiff reads the earlier releases
+          fetch-depth: 0 # .ci/apidiff and `make lint` compare with earlier releases
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: .ci/run
+        with:
+          cache: ${{ matrix.name }}
+      - run: .ci/run ${{ matrix.stages }}
+        env:
+          ONLY: ${{ matrix.only }}
+          EXCEPT: ${{ matrix.except }}
       - run: make vulncheck
-        if: ${{ !cancelled() }}
+        if: ${{ !cancelled() && matrix.name == 'linters' }}

@@ -1,5 +1,9 @@
 name: Set up
 description: Gives a golang container on Debian what the scripts in .ci need, and restores their caches.
+inputs:
+  cache:
+    description: A name for this job's cache, since jobs that build different things must not share one.
+    default: ${{ github.job }}
 runs:
   using: composite
   steps:
@@ -17,5 +21,5 @@ runs:
           /go/pkg/mod
           ~/.cache/go-build
           ~/.cache/oomfleet-linters
-        key: ${{ github.job }}-${{ hashFiles('go.sum', '.ci/*') }}
-        restore-keys: ${{ github.job }}-
+        key: ${{ inputs.cache }}-${{ hashFiles('go.sum', '.ci/*') }}
+        restore-keys: ${{ inputs.cache }}-
