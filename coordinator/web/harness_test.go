@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -29,7 +30,20 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace/dir"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+// TestMain looks for leaks. A search whose page was left needs a moment to notice that, so it looks for a while.
+func TestMain(m *testing.M) {
+	code := m.Run()
+	deadline := time.Now().Add(time.Minute)
+	leak := goleak.Find()
+	for leak != nil && time.Now().Before(deadline) {
+		leak = goleak.Find()
+	}
+	if leak != nil && code == 0 {
+		fmt.Fprintln(os.Stderr, leak)
+		code = 1
+	}
+	os.Exit(code)
+}
 
 // node is a registry that always leads, under one coordinator's real API.
 type node struct {

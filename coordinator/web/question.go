@@ -141,10 +141,14 @@ func (s *site) fits(r *http.Request, client *api.Client, a asked) (answered, err
 	q.Set("advice", "true")
 	ask := func(c *api.Client, q url.Values) (api.Largest, error) { return c.MaxSeqLen(r.Context(), q) }
 	answer, err := askWithFallback(s, client, q, ask)
-	for _, other := range []func() (api.Largest, error){
+	others := []func() (api.Largest, error){
 		func() (api.Largest, error) { return ask(client, carryingOver(q)) },
 		func() (api.Largest, error) { return askBuiltIn(s, q, ask) },
-	} {
+	}
+	if a.Subject.isForAllDrivers() { // that question has carried over already
+		others = others[1:]
+	}
+	for _, other := range others {
 		if err != nil || answer.LimitedBy != "domain" {
 			break
 		}

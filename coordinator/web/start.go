@@ -18,7 +18,10 @@ type startData struct {
 	Subjects           []subject
 	Drivers            []string
 	Need, Fits, Update answered
-	Running, Done      []registry.Summary
+	// FitsLater leaves Fits to the page's script. On a large card that search takes seconds, which must not
+	// hold up the verdict.
+	FitsLater     bool
+	Running, Done []registry.Summary
 	// Rollouts has every open rollout, and the newest others.
 	Rollouts rolloutList
 	Fleet    fleet
@@ -68,7 +71,13 @@ func (s *site) addAnswers(r *http.Request, client *api.Client, d *startData) (er
 		return err
 	}
 	d.Drivers = otherDrivers(d.Asked.Subject, d.Subjects)
-	for name, into := range map[string]*answered{"need": &d.Need, "fits": &d.Fits, "update": &d.Update} {
+	answers := map[string]*answered{"need": &d.Need, "update": &d.Update}
+	if r.URL.Query().Has("answer") {
+		answers["fits"] = &d.Fits
+	} else {
+		d.FitsLater = true
+	}
+	for name, into := range answers {
 		*into, err = s.answer(r, client, name, d.Asked)
 		if err != nil {
 			return err

@@ -31,7 +31,9 @@ func (f *largeFleet) breakStore() {
 }
 
 func TestHomeSaysWhenAllIsFine(t *testing.T) {
-	newHealthyFleet(t).shows("/", allIsFine, "GPUs online: 24 of 24", "How much memory")
+	f := newHealthyFleet(t)
+	f.shows("/health", allIsFine) // it waits for the first round of checks, which Home would not on a slow machine
+	f.shows("/?live", allIsFine, "GPUs online: 24 of 24")
 }
 
 func TestHomeIsNotFineWithAnyFinding(t *testing.T) {
@@ -50,11 +52,12 @@ func TestHomeIsNotFineWithAnyFinding(t *testing.T) {
 func TestHomeBlamesTheStoreAndNotItsAgents(t *testing.T) {
 	f := newLargeFleet(t, 200, 8)
 	f.breakStore()
-	page := f.shows("/", "cannot use the trace store", oddHost, `banner warning"><span class="badge">action needed`)
+	f.shows("/rollouts") // compares the sweeps, for which the checks would not wait
+	f.shows("/health", "Trace store", "It cannot be used", "GPUs that differ: 1", "Sweeps", "Open rollouts: 1")
+	page := f.shows("/?live", "cannot use the trace store", oddHost, `warning"><span class="badge">action needed`)
 	if strings.Contains(page, "more GPU") || strings.Contains(page, "5a5a") {
 		t.Errorf("Home lists the agents that wait for the store:\n%s", page)
 	}
-	f.shows("/health", "Trace store", "It cannot be used", "GPUs that differ: 1", "Sweeps", "Open rollouts: 1")
 }
 
 func TestOneJobHasOneCap(t *testing.T) {
@@ -91,4 +94,12 @@ func TestCoefficientsOpenOnAllDrivers(t *testing.T) {
 	}
 	n.shows("/coefficients", "selected>job · NVIDIA H200 · all drivers", "driver 590.1", "driver 580.1",
 		"reserve by this formula", "900 MiB CUDA context", "driver=all")
+}
+
+func TestHomeDoesNotWaitForTheLongestInput(t *testing.T) {
+	f := newHealthyFleet(t)
+	if strings.Contains(f.shows("/?card=16", "data-unanswered"), "Longest, batch 1") {
+		t.Error("Home has searched for the longest input")
+	}
+	f.shows("/?card=16&answer=", "Longest, batch 1")
 }

@@ -100,6 +100,7 @@ func testAnswers(b *browser, n *node) {
 	if err != nil {
 		b.Fatal(err)
 	}
+	b.until("the longest protein", `document.querySelector("#fits [data-value]") !== null`)
 	if got := b.text(`document.querySelector("#fits [data-value]").dataset.value`); got != strconv.Itoa(largest.Value) {
 		b.Errorf("the longest protein is %s on the page and %d in the API", got, largest.Value)
 	}

@@ -46,6 +46,7 @@ for (const form of document.querySelectorAll('form[data-asks]')) {
       const page = parsed(await text('/answer/' + region.id + '?' + query).catch(() => '<p class="refused">The coordinator does not answer. Move a slider to ask again.</p>'));
       region.replaceChildren(...(page.querySelector('main') || page.body).childNodes);
     });
+    if ('unanswered' in region.dataset) ask[region.id](new URLSearchParams(new FormData(form)).toString());
   }
   for (const typed of form.querySelectorAll('[data-typed]')) typed.readOnly = false;
   form.addEventListener('input', event => {
