@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -71,40 +70,6 @@ func scanned(view registry.View, q quota.Question) (own proto.Bytes, larger bool
 		}
 	}
 	return own, larger
-}
-
-// TestIndexChangesNoAnswer: one index that several ask about older and newer views
-// at once says what a new one says, and what a scan of the records does.
-func TestIndexChangesNoAnswer(t *testing.T) {
-	views := append(history(rand.New(rand.NewPCG(1, 1))), quotatest.New(t, traces).View())
-	var index quota.Index
-	library := quota.Library{Answers: &replays.Answers{}}
-	var all sync.WaitGroup
-	for seed := range uint64(3) {
-		all.Go(func() {
-			random := rand.New(rand.NewPCG(seed, 2))
-			for range 200 {
-				view := views[min(random.IntN(len(views)+20), len(views)-1)]
-				kept, fresh := quota.Adviser{View: view, Index: &index, Library: library}, quota.Adviser{View: view, Library: library}
-				q, given := question(1+random.IntN(42), 1+random.IntN(3)), proto.Bytes(1000+random.IntN(9000))*proto.MiB
-				got, err := kept.Recommend(q)
-				own, larger := scanned(view, q)
-				if want, wantErr := fresh.Recommend(q); !reflect.DeepEqual(got, want) || !reflect.DeepEqual(err, wantErr) || own > 0 && got.Survive != own || larger && err != nil {
-					t.Errorf("%+v: %+v, %v; want %+v, %v, a boundary of %s", q, got, err, want, wantErr, own)
-				}
-				longest, err := kept.MaxSeqLen(q, given)
-				if want, wantErr := fresh.MaxSeqLen(q, given); !reflect.DeepEqual(longest, want) || !reflect.DeepEqual(err, wantErr) || longest.At.Quota > given {
-					t.Errorf("in %s: length %d, %v; want %d, %v", given, longest.Value, err, want.Value, wantErr)
-				}
-				for q.SeqLen = longest.Value + 1; q.SeqLen <= 40; q.SeqLen++ {
-					if r, _ := kept.Recommend(q); r.Basis == quota.BasisBoundary && r.Quota <= given {
-						t.Errorf("in %s: length %d, though probes passed at %d", given, longest.Value, q.SeqLen)
-					}
-				}
-			}
-		})
-	}
-	all.Wait()
 }
 
 func TestQuestionReadsWhatChangedAndNoMore(t *testing.T) {

@@ -1,0 +1,21 @@
+//go:build long
+
+package quota_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+)
+
+// Results take the same memory in any order, so they get no allowance for other orders.
+func TestKeptResultsGetNoMarginForOtherOrders(t *testing.T) {
+	j := wholeJob{loop: quota.Loop{KeepResults: 39}, lengths: slices.Repeat([]int{300}, 40)}
+	r := j.ask(t)
+	if r.AllocatorCap > r.Survive*104/100 || j.replay(t, r.AllocatorCap, 0).OOM {
+		t.Errorf("a cap of %s for a boundary of %s", r.AllocatorCap, r.Survive)
+	}
+}
+
+func TestMoreJobsFitTheirCaps(t *testing.T) { replayWholeJobs(t, 1, 6) }
