@@ -4,7 +4,7 @@
 // A result holds on a GPU only if everything that is needed to show it is known. Whatever was not measured makes the
 // coverage unknown, and is never taken for unchanged.
 //
-// Start reading at Check. A Pool applies it to all GPUs of one model and driver, and FindGaps to all parts of an answer.
+// Start reading at Check. A Pool applies it to all GPUs of one model and driver, and FindGaps to a whole answer.
 package cover
 
 import "github.com/oomfleet/oomfleet/proto"

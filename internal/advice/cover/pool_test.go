@@ -1,0 +1,193 @@
+package cover
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// poolOf returns one GPU of each named kind, on a host of that name.
+func poolOf(kinds ...string) (pool Pool) {
+	for _, kind := range gpuKinds {
+		if slices.Contains(kinds, kind.name) {
+			gpu := usualGPU()
+			kind.change(&gpu)
+			member := Member{Agent: "agent", Host: kind.name, UUID: "GPU-" + kind.name}
+			pool.Groups = append(pool.Groups, Group{GPU: gpu, Members: []Member{member}})
+		}
+	}
+	return pool.ForTorch("2.11")
+}
+
+// recordWith returns a sweep's cell that ran on the usual card with a baseline, which may be 0.
+func recordWith(baseline proto.Bytes) *registry.Record {
+	run := registry.Run{
+		Index:  10,
+		Card:   proto.Card{Total: total},
+		Meters: proto.Meters{BaselineContext: baseline, DeviceTotal: new(usable)},
+	}
+	return &registry.Record{Sweeps: []proto.MatrixID{"sweep"}, Runs: []registry.Run{run}}
+}
+
+func TestAPoolTakesTheLargestRaise(t *testing.T) {
+	raised := Change{Adjustment: Adjustment{Outside: 300 * mib}, Host: "larger context", Usable: usable}
+	outdated := raised
+	outdated.Outdated = true
+	smaller := raised
+	smaller.LessUsable = 1024 * mib
+	smaller.Usable = usable - 1024*mib
+	for _, c := range []struct {
+		kinds []string
+		want  Change
+	}{
+		{nil, Change{Usable: usable}},
+		{[]string{"usual", "larger context", "smaller context"}, raised},
+		{[]string{"usual", "larger context", "less memory"}, smaller},
+		{[]string{"larger context"}, outdated},
+		{[]string{"larger context", "never measured"}, outdated},
+		{[]string{"smaller context"}, Change{Usable: usable, Outdated: true}},
+		{[]string{"never measured"}, Change{Usable: usable}},
+		{[]string{"usual", "set aside", "other torch"}, Change{Usable: usable}},
+	} {
+		if got := poolOf(c.kinds...).Compare(usualResult().Job, recordWith(context)); got != c.want {
+			t.Errorf("%q: %+v, want %+v", c.kinds, got, c.want)
+		}
+	}
+}
+
+func TestOtherTorchesCountIfNoGPUHasThatOfTheJob(t *testing.T) {
+	if got := poolOf("other torch").Compare(usualResult().Job, recordWith(context)); got.Outside != 300*mib {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestOnlyWhatCanBeMeasuredAgainIsOutdated(t *testing.T) {
+	pool := poolOf("usual")
+	job := usualResult().Job
+	record := recordWith(0)
+	if !pool.Compare(job, record).Outdated {
+		t.Error("a cell without a baseline is not outdated")
+	}
+	record.Cell.Torch = "2.10"
+	if pool.Compare(job, record).Outdated {
+		t.Error("it is outdated although no GPU has its torch")
+	}
+	record = recordWith(0)
+	record.Sweeps = nil
+	if pool.Compare(job, record).Outdated {
+		t.Error("it is outdated although no sweep has it")
+	}
+}
+
+func TestStoredIncreasesOutliveTheGPUs(t *testing.T) {
+	record := recordWith(0)
+	record.Cell.Workload.Name = "job"
+	pool := Pool{Increases: registry.Increases{{Index: 9, Bytes: 7 * mib}, {Index: 11, Bytes: 100 * mib}}}
+	if got := pool.Compare(Job{}, record); got.Outside != 100*mib || !got.Outdated {
+		t.Errorf("%+v", got)
+	}
+	if got := pool.RaiseInside(Job{InsideIncrease: 40 * mib}); got != 40*mib {
+		t.Errorf("the raise inside the allocator is %s", got)
+	}
+	pool = poolOf("usual")
+	pool.Increases = registry.Increases{{Workload: "job", Index: 11, Bytes: 40 * mib}}
+	record.Runs[0].Meters.BaselineContext = context
+	if !pool.Compare(usualResult().Job, record).Outdated {
+		t.Error("a cell of a job that has grown is not outdated")
+	}
+}
+
+func TestTheContextOfARunStandsInOnlyWithoutVariables(t *testing.T) {
+	meters := proto.Meters{Context: new(context)}
+	if got := ContextOf(proto.Cell{}, meters); got.Bytes() != context {
+		t.Errorf("without variables it is %s", got.Bytes())
+	}
+	if got := ContextOf(proto.Cell{Env: map[string]string{"CUDA_MODULE_LOADING": "EAGER"}}, meters); got.Known() {
+		t.Errorf("with a variable it is %s", got.Bytes())
+	}
+}
+
+func reasons(gaps Gaps) string {
+	var texts []string
+	for _, gpu := range gaps.GPUs() {
+		texts = append(texts, fmt.Sprintf("%s: %s", gpu.Host, gpu.Reason))
+	}
+	return strings.Join(texts, "; ")
+}
+
+func TestAGPUIsNamedUnlessOnePartCoversIt(t *testing.T) {
+	pool := poolOf("usual", "larger context", "restarted", "other torch")
+	partFor := func(torch string, records ...*registry.Record) Part {
+		return pool.ForTorch(torch).NewPart(Job{Driver: "580", Torch: torch}, slices.Values(records))
+	}
+	checkRun := recordWith(0)
+	checkRun.Sweeps = nil
+	own := partFor("2.11", recordWith(context))
+	other := partFor("2.12", recordWith(context))
+	const restarted = "restarted: context_not_measured"
+	const tooOld = "larger context: result_without_baseline; " + restarted + "; usual: result_without_baseline"
+	for name, c := range map[string]struct {
+		parts []Part
+		want  string
+	}{
+		"one torch":              {[]Part{own}, "other torch: torch_not_measured; " + restarted},
+		"both":                   {[]Part{own, other}, restarted},
+		"both, reversed":         {[]Part{other, own}, restarted},
+		"one run is too old":     {[]Part{other, partFor("2.11", recordWith(context), recordWith(0))}, tooOld},
+		"only a check run is":    {[]Part{other, partFor("2.11", recordWith(context), checkRun)}, restarted},
+		"and there is no other":  {[]Part{other, partFor("2.11", checkRun)}, tooOld},
+		"its sweeps are removed": {[]Part{other, partFor("2.11")}, restarted},
+	} {
+		if got := reasons(pool.FindGaps(c.parts)); got != c.want {
+			t.Errorf("%s: %s; want %s", name, got, c.want)
+		}
+	}
+	if got := reasons(poolOf("usual").FindGaps(nil)); got != "usual: driver_not_measured" {
+		t.Errorf("without a part: %s", got)
+	}
+	if got := reasons(pool.FindCommonGaps()); got != restarted {
+		t.Errorf("for any job: %s", got)
+	}
+}
+
+func TestEachCauseHasItsWarning(t *testing.T) {
+	pool := poolOf("never measured", "restarted", "other torch", "other driver", "set aside", "allocates differently",
+		"occupied", "more memory")
+	job := usualResult().Job
+	job.Cap = 12 * proto.GiB
+	job.Card = ReadingOf(usable)
+	warnings := pool.FindGaps([]Part{{Job: job}}).Warnings()
+	for _, want := range []string{
+		"GPU of never measured, where the CUDA context has never been measured",
+		"GPU of restarted, where the CUDA context has not been measured since the agent restarted",
+		"GPU of other torch, because it was not measured under torch 2.12",
+		"GPU of other driver, because the job has not been measured under driver 590",
+		"GPU of set aside, where the CUDA context is 300 MiB larger",
+		"GPU of allocates differently, where jobs allocate differently",
+		"GPU of occupied, where 2048 MiB more are in use",
+		"GPU of more memory, where a cap that is set as a fraction of the card is too large",
+	} {
+		if !slices.ContainsFunc(warnings, func(warning string) bool { return strings.Contains(warning, want) }) {
+			t.Errorf("none of %q has %q", warnings, want)
+		}
+	}
+}
+
+func TestTheListHasTheGPUsThatWarningsOnlyCount(t *testing.T) {
+	gap := Gap{Reason: proto.UncoveredContext}
+	for n := range 300 {
+		gap.Members = append(gap.Members, Member{Host: fmt.Sprintf("node-%03d", n), UUID: fmt.Sprint("GPU-", n)})
+	}
+	gaps := Gaps{gap, gap}
+	if list := gaps.GPUs(); len(list) != 300 || list[299].UUID != "GPU-299" {
+		t.Errorf("the list has %d GPUs", len(list))
+	}
+	warnings := gaps.Warnings()
+	if last := warnings[len(warnings)-1]; !strings.Contains(last, "44 more hosts") {
+		t.Errorf("the last warning is %q", last)
+	}
+}
