@@ -31,10 +31,14 @@ type rigGPU struct {
 	id proto.AgentID
 	// model replaces the simulated card's name.
 	model string
+	// host replaces the name that is made of its id.
+	host string
 	// An old agent takes no checks and hears no orders. A deaf one is new, but hears nothing either.
 	offline, old, deaf, crashes bool
 	// An agent without a baseline is one of release 0.6.0.
 	noBaseline bool
+	// hidesContext makes its runs like those of a command, which do not show the context before the first tensor.
+	hidesContext bool
 	// busy says that another process uses the card.
 	busy                bool
 	direct              []proto.Task
@@ -49,7 +53,9 @@ func (g *rigGPU) info() proto.AgentInfo {
 	if !g.old && !g.noBaseline {
 		baseline = g.Baseline()
 	}
-	return proto.AgentInfo{ID: g.id, Baseline: baseline, Origin: proto.OriginSimulated, Host: "host-" + string(g.id), State: proto.AgentIdle, TakesChecks: !g.old,
+	host := cmp.Or(g.host, "host-"+string(g.id))
+	return proto.AgentInfo{ID: g.id, Baseline: baseline, Origin: proto.OriginSimulated, Host: host,
+		State: proto.AgentIdle, TakesChecks: !g.old,
 		QuotaKinds: []proto.QuotaKind{proto.QuotaAllocator}, Card: proto.Card{UUID: string(g.id), Total: g.Total()},
 		Stack: proto.Stack{GPU: cmp.Or(g.model, sim.GPU), Driver: g.Driver, CUDA: sim.CUDA, Torch: g.Torch(), Transformers: sim.Transformers}}
 }
@@ -74,6 +80,7 @@ type rig struct {
 	Queue
 	t       *testing.T
 	replica *coordinatortest.Replica
+	config  Config
 	c       *Coordinator
 	term    *Term
 	now     time.Time
@@ -107,7 +114,8 @@ func (r *rig) add(driver string) *rigGPU {
 // elect replaces the leader by one that remembers nothing.
 func (r *rig) elect() {
 	var err error
-	r.c, err = New(Config{}, Deps{Registry: r.replica, Queue: r, Traces: r.memory, Now: func() time.Time { return r.now }})
+	now := func() time.Time { return r.now }
+	r.c, err = New(r.config, Deps{Registry: r.replica, Queue: r, Traces: r.memory, Now: now})
 	r.must(err)
 	r.term = r.c.NewTerm(func(work func()) { work() })
 }
@@ -267,6 +275,9 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 	m := &result.Evidence.Meters
 	r.must(json.Unmarshal(text, m))
 	m.BaselineContext = a.Baseline.Context
+	if g.hidesContext {
+		m.Context = nil
+	}
 	*m.ProcessPeak += proto.Bytes(r.random.Int64N(int64(r.noise/proto.MiB)+1)) * proto.MiB
 	if result.Evidence.Seconds = trial.Seconds; !trial.Passed {
 		result.Outcome = proto.OutcomeOOMQuota

@@ -70,8 +70,9 @@ func (h *history) changeGPUs() string {
 	context, ecc := pick(h, 0, 300*proto.MiB, firmware), pick(h, 0, 9*proto.GiB)
 	upgraded, torch := pick(h, false, true), pick(h, "", newTorch)
 	kind, text := pick(h, "context", "context", "context", "ecc", "driver", "torch"), ""
-	for _, at := range h.choice.Perm(len(h.gpus))[:pick(h, 1, 1, 2, 5)] {
-		g := h.gpus[at]
+	online := h.online()
+	for _, at := range h.choice.Perm(len(online))[:pick(h, 1, 1, 2, len(online))] {
+		g := online[at]
 		switch kind {
 		case "context":
 			g.Odd.Context = context
@@ -96,10 +97,13 @@ func (h *history) sweepOne(name string, remeasure bool) {
 // takeStep does one random thing, and says what.
 func (h *history) takeStep() string {
 	view, name := h.replica.View(), pick(h, "short", "long")
-	kind := pick(h, "gpus", "gpus", "gpus", "gpus", "gpus", "gpus", "sweep", "remeasure", "check", "retract", "remove", "heal", "backup", "leader")
+	kind := pick(h, "gpus", "gpus", "gpus", "gpus", "gpus", "gpus", "nodes", "nodes", "nodes", "nodes",
+		"sweep", "remeasure", "check", "retract", "remove", "heal", "backup", "leader")
 	switch kind {
 	case "gpus":
 		return h.changeGPUs()
+	case "nodes":
+		return h.changeNodes(name)
 	case "sweep", "remeasure":
 		h.sweepOne(name, kind == "remeasure")
 		return kind + " " + name
@@ -158,7 +162,8 @@ func ask(a quota.Adviser, model string, length int) (s sized) {
 	merged, _ := book.MergeDrivers(family, drivers)
 	for _, c := range merged.Target(proto.TargetReserve) {
 		if c.Domain.Contains(length, 1) {
-			s.formula, s.formulaNames = c.Bytes(length, 1), strings.Join(book.FindGaps(family, drivers).Warnings(), "\n")
+			s.formula = c.Bytes(length, 1)
+			s.formulaNames = strings.Join(book.FindGaps(family, drivers).Warnings(), "\n")
 		}
 	}
 	return s
@@ -239,6 +244,7 @@ func (h *history) wantNoMemory() {
 		s.Differed = a.View.Inventory.GPUs[s.ID].Differed
 		fresh.View.Inventory.GPUs[s.ID] = &registry.GPU{Sighting: s}
 	}
+	keepOfflineGPUs(a.View.Inventory, fresh.View.Inventory)
 	if got, want := amounts(a), amounts(fresh); !slices.Equal(got, want) {
 		h.failf("the answers are %+v, and without the GPUs' past %+v", got, want)
 	}
@@ -246,6 +252,7 @@ func (h *history) wantNoMemory() {
 
 // finish makes all GPUs alike, and measures everything again.
 func (h *history) finish() []sized {
+	h.endVisits()
 	for _, g := range h.gpus {
 		g.Driver, g.ContextOffset, g.Odd = sim.Driver, 0, sim.Oddities{Context: 300 * proto.MiB}
 	}
@@ -269,7 +276,8 @@ func (h *history) rest() {
 }
 
 // TestRandomHistories plays firmware updates, ECC, drivers, torch, sweeps, retractions, removals, healing, restores and
-// changes of leader in random order. Try more with -history.seed and -history.n.
+// changes of leader in random order, with results of older releases, GPUs that are never idle, and spot nodes.
+// Try more with -history.seed and -history.n.
 func TestRandomHistories(t *testing.T) {
 	t.Parallel()
 	memory := newCardMemory()
@@ -286,6 +294,8 @@ func TestRandomHistories(t *testing.T) {
 				h.steps = append(h.steps, h.takeStep())
 				h.rest()
 				answered += h.wantCoveredOrNamed()
+				h.wantNamedTorchCovered()
+				h.wantOnlineMajoritiesCovered()
 				h.wantNoMemory()
 				h.wantPinsKept(pins)
 			}

@@ -145,14 +145,15 @@ func TestAVerdictNamesTheSweepsToMeasureAgain(t *testing.T) {
 
 func TestOneOddGPURaisesNothing(t *testing.T) {
 	r, _ := twoMatrices(t, newCardMemory())
+	want, _ := r.reserves(r.replica.View())
 	for _, odd := range r.gpus {
-		odd.Odd.Context = firmware
-		r.check()
-		odd.Odd.Context = 0
-		r.check()
-	}
-	if found := r.replica.View().Inventory.Increases; found != nil {
-		t.Errorf("%+v", found)
+		for _, context := range []proto.Bytes{firmware, 0} {
+			odd.Odd.Context = context
+			r.check()
+			if got, _ := r.reserves(r.replica.View()); !slices.Equal(got, want) {
+				t.Errorf("with %s more on %s the reserves are %v, want %v", context, odd.id, got, want)
+			}
+		}
 	}
 }
 

@@ -26,6 +26,10 @@ type gpuTerm struct {
 	compared registry.Records
 }
 
+func (c *Coordinator) newGPUTerm() *gpuTerm {
+	return &gpuTerm{Coordinator: c, tracker: inventory.Tracker{ForgetAfter: c.cfg.ForgetOfflineAfter}}
+}
+
 // audit brings the inventory up to date, starts the checks that are due, and keeps odd GPUs out of the results.
 // While a coordinator is older than 0.6.0 there is no inventory, and it does nothing.
 func (t *gpuTerm) audit(ctx context.Context, online []proto.AgentInfo) error {

@@ -49,8 +49,8 @@ func (c *Coordinator) begin(spawn func(work func())) *Term {
 	c.setAside.Store(nil)
 	return &Term{
 		c: c, planner: &plan.Planner{}, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
-		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(), gpus: &gpuTerm{Coordinator: c},
-		revisions: &revisionTerm{Coordinator: c},
+		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(),
+		gpus: c.newGPUTerm(), revisions: &revisionTerm{Coordinator: c},
 	}
 }
 
@@ -153,8 +153,7 @@ func (t *Term) forget(v registry.View) {
 	t.restored = v.Restored
 	t.predict.Forget()
 	t.rollout.Forget()
-	t.gpus = &gpuTerm{Coordinator: t.c}
-	t.gpus.tracker.ForgetAfter = t.c.cfg.ForgetOfflineAfter
+	t.gpus = t.c.newGPUTerm()
 	t.revisions = &revisionTerm{Coordinator: t.c}
 }
 

@@ -52,7 +52,7 @@ func TestValidateNamesTheField(t *testing.T) {
 		"id":                       {func(f *Fleet) { f.Coordinators[0].ID = "A B" }, "lower-case"},
 		"nobody forms the cluster": {func(f *Fleet) { f.Coordinators[0].Join = true }, "0 coordinators"},
 		"heartbeat":                {func(f *Fleet) { f.Cluster.Heartbeat = time.Millisecond }, "cluster.heartbeat"},
-		"forgets too soon":         {func(f *Fleet) { f.Cluster.ForgetOfflineAfter = time.Second }, "forget_offline_after"},
+		"forgets too soon":         {func(f *Fleet) { f.Cluster.ForgetOfflineAfter = time.Second }, "forget_offline"},
 		"removes too soon":         {func(f *Fleet) { f.Cluster.RemoveDeadAfter = time.Second }, "cluster.remove_dead_after"},
 		"replicas":                 {func(f *Fleet) { f.Queue.Replicas = 7 }, "queue.replicas"},
 	} {
