@@ -1,11 +1,18 @@
 package fit
 
 import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/test/clitest"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -33,6 +40,26 @@ func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 		}
 		if err := read.checkStrictly(c.answer); (err != nil) != c.fails {
 			t.Errorf("%s: got error %v", name, err)
+		}
+	}
+}
+
+func TestStrictGetFailsWithoutAFormula(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"coefficients": []}`)
+	}))
+	defer server.Close()
+	for _, asJSON := range []bool{false, true} {
+		app := clitest.App(nil)
+		app.JSON = asJSON
+		command := Commands(app)[0]
+		command.SetArgs([]string{"get", "--strict", "--server", server.URL})
+		command.SetErr(io.Discard)
+		command.SetOut(io.Discard)
+		err := command.ExecuteContext(t.Context())
+		if coded, ok := errors.AsType[*exitcode.Error](err); !ok || coded.Code != exitcode.Partial {
+			t.Errorf("with JSON %t: %v", asJSON, err)
 		}
 	}
 }
