@@ -40,7 +40,9 @@ func judgePool(v registry.View, members []*Verdict) {
 	}
 	markOtherTorches(members)
 	keepOneWorking(members)
+	isChecking := slices.ContainsFunc(members, func(m *Verdict) bool { return m.gpu.Check.IsRunning() })
 	for _, m := range members {
+		m.poolIsChecking = isChecking
 		m.conclude()
 	}
 }

@@ -94,7 +94,22 @@ func (m *Verdict) describe() cover.GPU {
 	for _, f := range m.findings {
 		f.addTo(&gpu.Differences)
 	}
+	gpu.Differences.Boundary = cmp.Or(gpu.Differences.Boundary, m.unsettledBoundary())
 	return gpu
+}
+
+// unsettledBoundary returns a difference inside the allocator that no finding against the other GPUs shows, and that
+// answers do not allow for either: one from a check that is outdated, or growth that has yet to be stored.
+func (m *Verdict) unsettledBoundary() (difference proto.Bytes) {
+	if m.readings == nil && m.gpu.Differed.Reading == proto.ReadingBoundary {
+		return m.gpu.Differed.Bytes
+	}
+	if m.poolIsChecking {
+		for _, f := range m.grown {
+			difference = max(difference, f.Bytes)
+		}
+	}
+	return difference
 }
 
 func (f finding) addTo(differences *cover.Differences) {

@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -16,16 +17,16 @@ const baselineNoise = tolerance / 2
 type observer struct {
 	gpus     map[proto.AgentID]*registry.GPU
 	verdicts func() Verdicts
-	// These are false while one of the coordinators is too old to store such a field.
-	storesBaselines, storesArrivals bool
+	// These are false while one of the coordinators is too old to store the fields of that version.
+	storesVersion6, storesVersion7 bool
 }
 
 func newObserver(v registry.View) observer {
 	return observer{
-		gpus:            v.Inventory.GPUs,
-		verdicts:        sync.OnceValue(func() Verdicts { return Judge(v) }),
-		storesBaselines: registry.AllApplyVersion6(v.Members),
-		storesArrivals:  registry.AllApplyVersion7(v.Members),
+		gpus:           v.Inventory.GPUs,
+		verdicts:       sync.OnceValue(func() Verdicts { return Judge(v) }),
+		storesVersion6: registry.AllApplyVersion6(v.Members),
+		storesVersion7: registry.AllApplyVersion7(v.Members),
 	}
 }
 
@@ -45,12 +46,13 @@ func (o observer) sight(a proto.AgentInfo, online bool, at time.Time) registry.S
 		Online: online,
 		Seen:   at,
 	}
-	if !o.storesBaselines {
+	if !o.storesVersion6 {
 		return s
 	}
+	s.Announced = o.storesVersion7 && a.Baseline.Context > 0
 	known := o.gpus[a.ID]
 	if known == nil || known.Stack.GPU != s.Stack.GPU {
-		if o.storesArrivals {
+		if o.storesVersion7 {
 			s.FirstSeen = at
 		}
 		return withBaseline(s, a.Baseline)
@@ -59,8 +61,17 @@ func (o observer) sight(a proto.AgentInfo, online bool, at time.Time) registry.S
 	if hasOtherVersions(s, known.Sighting) {
 		s.From = known.Stack
 		s.Differed = o.verdicts()[a.ID].lastingDifference()
+	} else if outdatesCheck(s, known) {
+		s.Differed = cmp.Or(o.verdicts()[a.ID].boundaryDifference(), s.Differed)
 	}
 	return s
+}
+
+// outdatesCheck reports whether a new entry ends the validity of the check that a GPU's verdict rests on.
+func outdatesCheck(s registry.Sighting, known *registry.GPU) bool {
+	changed := *known
+	changed.Sighting = s
+	return known.Readings() != nil && changed.Readings() == nil
 }
 
 func hasOtherVersions(s, earlier registry.Sighting) bool {
@@ -78,7 +89,9 @@ func withPast(s, earlier registry.Sighting) registry.Sighting {
 
 	upgraded := hasOtherVersions(s, earlier)
 	otherCard := s.Card != earlier.Card
-	restarted := s.Online && !earlier.Online
+	cameBack := s.Online && !earlier.Online
+	lostItsBaseline := earlier.Announced && !s.Announced // as when it restarts before the leader has missed it
+	restarted := cameBack || lostItsBaseline
 	mayHaveChanged := upgraded || otherCard || restarted
 	s.Stale = s.Baseline.Context > 0 && (earlier.Stale || mayHaveChanged)
 	s.Inherited = s.Stale && (earlier.Inherited || upgraded)
@@ -126,6 +139,16 @@ func updateAmount(stored, measured proto.Bytes) proto.Bytes {
 func (m *Verdict) lastingDifference() proto.GPUDifference {
 	for _, f := range m.findings {
 		if (f.outvoted || f.carried) && f.Reading != proto.ReadingOccupied {
+			return f.GPUDifference
+		}
+	}
+	return proto.GPUDifference{}
+}
+
+// boundaryDifference returns by how much a check found a GPU's boundary off the others', or the zero value.
+func (m *Verdict) boundaryDifference() proto.GPUDifference {
+	for _, f := range m.findings {
+		if f.Reading == proto.ReadingBoundary && !f.certified {
 			return f.GPUDifference
 		}
 	}

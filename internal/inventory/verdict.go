@@ -24,6 +24,8 @@ type Verdict struct {
 	normal []agreement
 	// peers is how many other GPUs ran one of its cells.
 	peers int
+	// poolIsChecking says that a GPU of its model and driver is being checked, so that no increase is stored yet.
+	poolIsChecking bool
 	// usualTorch is the torch of most GPUs, if this one has another.
 	usualTorch string
 }

@@ -93,12 +93,14 @@ type Sighting struct {
 	Inherited bool `json:"inherited,omitempty"`
 	// From is the stack that the GPU had before its driver or torch last changed, or zero.
 	From proto.Stack `json:"from,omitzero"`
-	// Differed is how it differed from the other GPUs under that stack, or zero.
+	// Differed is how it differed from the other GPUs under that stack, or in a check that a later change has outdated.
 	Differed proto.GPUDifference `json:"differed,omitzero"`
 	// Missing says that its agent went offline without signing off.
 	Missing bool `json:"missing,omitempty"`
 	// Seen is when an offline GPU was last seen, and when an online one was written.
 	Seen time.Time `json:"seen"`
+	// Announced says that its agent had a baseline of its own when it was last heard. It loses that when it restarts.
+	Announced bool `json:"announced,omitempty"`
 	// FirstSeen is when the GPU joined the inventory. It is zero if that was before release 0.8.0.
 	FirstSeen time.Time `json:"first_seen,omitzero"`
 	// Standing is how the GPU last compared with the others. It is empty until the leader has judged the GPU as it is.
@@ -118,6 +120,7 @@ const (
 )
 
 func (s Sighting) withoutVersion7Fields() Sighting {
+	s.Announced = false
 	s.FirstSeen = time.Time{}
 	s.Standing = ""
 	s.WasNormal = false

@@ -51,6 +51,7 @@ func TestQuotasAndFormulasFollowTheGPUs(t *testing.T) {
 		"another driver":     {[]installed{usual, {"590.1", "2.11.0", 800}}, "+300 +0 [driver_not_measured]"},
 	} {
 		record := cell(100, 1, recorded(700), passedAt(1000), certified(1000))
+		record.Sweeps = []proto.MatrixID{"sweep"}
 		a := withGPUs(fleetOf(record), c.gpus)
 		subject := quota.Subject{Workload: "toy", Driver: quota.AllDrivers}
 		r, err := a.Recommend(quota.Question{Subject: subject, SeqLen: 100, Batch: 1, Kind: proto.QuotaAllocator})
