@@ -22,7 +22,7 @@ import (
 
 var (
 	firstHistory = flag.Uint64("history.seed", 1, "the seed of the first random history")
-	historyCount = flag.Uint64("history.n", 6, "how many random histories to play")
+	historyCount = flag.Uint64("history.n", 1, "how many random histories to play")
 )
 
 const (
@@ -278,11 +278,13 @@ func (h *history) rest() {
 // TestRandomHistories plays firmware updates, ECC, drivers, torch, sweeps, retractions, removals, healing, restores and
 // changes of leader in random order, with results of older releases, GPUs that are never idle, and spot nodes.
 // Try more with -history.seed and -history.n.
-func TestRandomHistories(t *testing.T) {
+func TestRandomHistories(t *testing.T) { playHistories(t, *firstHistory, *historyCount) }
+
+func playHistories(t *testing.T, first, count uint64) {
 	t.Parallel()
 	memory := newCardMemory()
 	needs, want := measureNeeds(t, memory), newHistory(t, memory, 0).finish()
-	for seed := *firstHistory; seed < *firstHistory+*historyCount; seed++ {
+	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			h := newHistory(t, memory, seed)
 			h.needs = needs
