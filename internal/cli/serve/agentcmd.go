@@ -36,9 +36,10 @@ With --only-when-idle it shares the GPU. When another process appears, the agent
 run and frees its memory within 2 s, and the task goes back without costing an attempt.
 A job that needs that memory sooner can still fail, above all beside a device quota, which
 fills the card. Computing processes count as busy, but a quiet desktop's steady use of up to
-2 GiB does not, nor a quiet program of up to 1 GiB that also draws. A container hides other
+3 GiB does not, nor a quiet program of up to 1 GiB that also draws. A container hides other
 processes, so the agent goes by the card's used memory: up to 1 GiB counts as a desktop if
 the GPU is not computing, and if it was there at the start or has been steady for 5 minutes.
+It refuses a GPU in compute mode EXCLUSIVE_PROCESS, where no job could start beside it.
 
 On SIGTERM or Ctrl-C the agent takes no more work and waits up to --drain-time for the
 current run. Then it stops the run, requeues the task and exits with 0.`,
