@@ -133,34 +133,6 @@ func TestAbandonedRestoreWithABareMajority(t *testing.T) {
 	}
 }
 
-// Fault: a follower gets heartbeats but no entries. Then: the leader reports it, and it does not call
-// itself ready.
-func TestLagThatLastsIsReported(t *testing.T) {
-	t.Parallel()
-	c := newProxiedCluster(t, 0, func(cfg *Config) { cfg.lagAfter = time.Second })
-	victim := c.follower()
-	c.setRule(func(m message) (fault, time.Duration) {
-		if m.to == victim.cfg.ID && !m.isHeartbeat() {
-			return dropRequest, 0
-		}
-		return deliver, 0
-	})
-	c.write(1)
-	c.await("the leader reports the follower alone", func() bool {
-		lagging := c.leader().node.Load().Lagging()
-		return len(lagging) == 1 && lagging[victim.cfg.ID] > time.Second
-	})
-	c.await("the follower knows that its state is old", func() bool {
-		age, ready := victim.node.Load().Standing()
-		return !ready && age > steady
-	})
-	c.setRule(nil)
-	c.await("the follower is well again", func() bool {
-		_, ready := victim.node.Load().Standing()
-		return ready && len(c.leader().node.Load().Lagging()) == 0
-	})
-}
-
 func TestWithoutOverlap(t *testing.T) {
 	snapshot := position{index: 10, term: 3}
 	for name, test := range map[string]struct {

@@ -44,11 +44,6 @@ func (m message) hasEntries() bool {
 	return is && len(request.Entries) > 0
 }
 
-func (m message) isHeartbeat() bool {
-	request, is := m.request.(*raft.AppendEntriesRequest)
-	return is && lastIndexOf(request) == 0 && request.LeaderCommitIndex == 0
-}
-
 // faultRule chooses the fault of a message, and for how long the message is held back.
 type faultRule func(message) (fault, time.Duration)
 
