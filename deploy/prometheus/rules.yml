@@ -53,6 +53,13 @@ groups:
         annotations:
           summary: A coordinator is unreachable; another failure may cost the quorum
           do: restart it, or replace it
+      - alert: OOMFleetMemberBehind
+        expr: max(oomfleet_findings{kind="coordinator_behind"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: A coordinator does not catch up with the leader; another failure may stop all writes
+          do: restart it; fleetctl cluster status names it
       - alert: OOMFleetQueueServerDown
         expr: max(oomfleet_findings{kind="queue_server_down"}) > 0
         for: 5m

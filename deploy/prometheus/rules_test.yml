@@ -53,6 +53,17 @@ tests:
       - eval_time: 40m
         expr: count by (alertname) (ALERTS{alertstate="firing"})
         exp_samples: [{labels: '{alertname="OOMFleetUnreachable"}', value: 1}]
+  # A coordinator that takes two minutes to catch up is no alert, and one that stays behind is.
+  - interval: 1m
+    input_series:
+      - {series: 'oomfleet_leader{instance="a"}', values: '1x30'}
+      - {series: 'oomfleet_findings{instance="a",kind="coordinator_behind"}', values: '0 1x2 0x6 1x19'}
+      - {series: 'oomfleet_findings{instance="b",kind="coordinator_behind"}', values: '0x30'}
+    promql_expr_test:
+      - {eval_time: 3m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 20m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: [{labels: '{alertname="OOMFleetMemberBehind"}', value: 1}]
   # A pin that is too low fires at once, and clears five minutes after its tool has moved on.
   - interval: 1m
     input_series:

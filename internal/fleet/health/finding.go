@@ -24,6 +24,7 @@ const (
 	RegistryDiffers    Kind = "registry_differs"
 	CoordinatorDisk    Kind = "coordinator_disk"
 	CoordinatorDown    Kind = "coordinator_down"
+	CoordinatorBehind  Kind = "coordinator_behind"
 	QueueDown          Kind = "queue_down"
 	QueueRefuses       Kind = "queue_refuses"
 	QueueServerDown    Kind = "queue_server_down"
@@ -76,6 +77,7 @@ func kinds() []kindInfo {
 		{RegistryDiffers, PartCoordinators, Failing},
 		{CoordinatorDisk, PartCoordinators, Failing},
 		{CoordinatorDown, PartCoordinators, Warning},
+		{CoordinatorBehind, PartCoordinators, Warning},
 		{QueueDown, PartQueue, Failing},
 		{QueueRefuses, PartQueue, Failing},
 		{QueueServerDown, PartQueue, Warning},
