@@ -67,6 +67,8 @@ type Config struct {
 	// LookAgain is how long an idle agent waits for a task before it asks its
 	// card again what it is: a driver may change meanwhile. 0 is 1 min.
 	LookAgain time.Duration
+	// WatchEvery is the time between two looks at the jobs' files; 0 is DefaultWatchEvery.
+	WatchEvery time.Duration
 	// IdleTimeout drains an agent that has had no task for so long; 0 is never.
 	IdleTimeout time.Duration
 	// ResumeAfter is how long no other process must have used the GPU before an agent
@@ -94,6 +96,7 @@ func (c Config) withDefaults() Config {
 	c.Pause = cmp.Or(c.Pause, 5*time.Second)
 	c.LongestPause = cmp.Or(c.LongestPause, 5*time.Minute)
 	c.LookAgain = cmp.Or(c.LookAgain, time.Minute)
+	c.WatchEvery = cmp.Or(max(c.WatchEvery, 0), DefaultWatchEvery)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, math.MaxInt64)
 	c.ResumeAfter = cmp.Or(c.ResumeAfter, DefaultResumeAfter)
 	return c
@@ -124,6 +127,7 @@ type Agent struct {
 	drain   drain
 	orders  orders
 	sharing sharing
+	jobs    *jobs
 	loopState
 }
 
@@ -140,6 +144,7 @@ type loopState struct {
 	// is read once for each.
 	read     bool
 	baseline baselineState
+	edits    edits
 	// idle drains an agent that has had no task for Config.IdleTimeout, so that a batch system gets its card back.
 	// Time in quarantine counts.
 	idle *time.Timer
@@ -169,7 +174,7 @@ func New(cfg Config, deps Deps) (*Agent, error) {
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	return &Agent{cfg: cfg, deps: deps, log: deps.Log, metrics: m, outbox: box,
+	return &Agent{cfg: cfg, deps: deps, log: deps.Log, metrics: m, outbox: box, jobs: newJobs(),
 		self:  &presence{wake: make(chan struct{}, 1), first: make(chan struct{})},
 		drain: drain{wake: make(chan struct{}, 1)}, loopState: loopState{reported: map[run]bool{}},
 		sharing: sharing{turn: make(chan struct{}, 1), occupancy: occupancy{resumeAfter: cfg.ResumeAfter}}}, nil

@@ -54,6 +54,7 @@ func inBackground(ctx context.Context, work func(context.Context)) (stop func())
 const drainLimit = 10 * time.Minute
 
 func (a *Agent) heard(id proto.AgentID, c proto.Control) {
+	a.jobs.hear(c)
 	a.orders.hear(id, c)
 	if run := a.running.Load(); run != nil && c.Stops(run.task) {
 		run.end(errCancelled)

@@ -19,6 +19,9 @@
 // Coordinators may also send a task to this very GPU, which goes before the queue's
 // tasks, or set the agent aside from the queue for a while (orders).
 //
+// Coordinators name the files and packages of each job, and the agent announces which copy it has (jobs.go). It leaves
+// the tasks of other versions to other agents, and a run during which the job was edited does not count (edits.go).
+//
 // An agent that shares its GPU watches who else uses it (sharing.go, busy.go), ends
 // its run for them, and waits until they have gone.
 //

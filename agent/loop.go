@@ -42,6 +42,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer a.watchNeighbours(ctx)()
 	a.refreshBaseline(ctx)
 	defer inBackground(ctx, a.announce)()
+	defer inBackground(ctx, a.watchJobs)()
 	defer inBackground(ctx, func(ctx context.Context) { a.awaitDrain(ctx, takeNoMore, cancel) })()
 	// A task that arrives at this very moment is handed back.
 	a.idle = time.AfterFunc(a.cfg.IdleTimeout, func() { a.Drain("it has had no task for "+a.cfg.IdleTimeout.String(), 0) })
@@ -89,7 +90,8 @@ func (a *Agent) describe(ctx context.Context) (probe.Description, error) {
 func (a *Agent) info(d probe.Description) proto.AgentInfo {
 	kinds := append([]proto.QuotaKind{}, d.QuotaKinds...) // never null in JSON
 	return proto.AgentInfo{ID: IDOf(d.Card.UUID), Origin: d.Origin(), Stack: d.Stack, Card: d.Card, Host: a.cfg.Host, PID: a.cfg.PID,
-		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, TakesChecks: true, State: proto.AgentIdle}
+		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, TakesChecks: true, State: proto.AgentIdle,
+		WatchesJobs: d.WatchesJobs}
 }
 
 // quarantine stops taking work for a while and says why; the agent describes

@@ -20,9 +20,13 @@ type presence struct {
 	gpuBusy string
 }
 
-// set replaces everything.
+// set replaces everything but what is known of the jobs' files.
 func (p *presence) set(info proto.AgentInfo) {
-	p.change(func(i *proto.AgentInfo) { *i = info })
+	p.change(func(i *proto.AgentInfo) {
+		info.Jobs = i.Jobs
+		info.Looked = i.Looked
+		*i = info
+	})
 }
 
 // state changes what the agent is doing.

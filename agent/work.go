@@ -19,7 +19,7 @@ import (
 // handBackTimeout bounds the calls that must still be made when the agent ends.
 const handBackTimeout = 5 * time.Second
 
-// otherTorchDelay is how long a task for another version of torch rests before the next agent sees it.
+// otherTorchDelay is how long a task for another version of torch or of the job rests before the next agent sees it.
 const otherTorchDelay = time.Second
 
 // ending is what a delivery comes to. The zero value hands the task back at once.
@@ -57,11 +57,25 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 		a.settle(ctx, d, this, ending{delay: otherTorchDelay})
 		return nil
 	}
+	if a.hasOtherJob(task, on) {
+		a.settle(ctx, d, this, ending{delay: otherTorchDelay})
+		return nil
+	}
 	stop := a.keepLease(ctx, d)
 	end := a.attempt(ctx, task, on)
 	stop() // before the last word: a renewal after it would hold back a task that was handed back
 	a.settle(ctx, d, this, end)
 	return end.fault
+}
+
+// hasOtherJob reports whether the agent would run another version of a task's job, as it last found.
+func (a *Agent) hasOtherJob(task proto.Task, on probe.Description) bool {
+	w := task.Cell.Workload
+	if text, isCommand := w.Command(); isCommand && on.Commands[w.Name] != "" && on.Commands[w.Name] != text {
+		return true
+	}
+	id := w.JobID(task.Origin)
+	return jobLook{watch: a.jobs.watchOf(id), state: a.self.now().Jobs[id]}.hasOtherVersion(task.Cell)
 }
 
 // runDirect runs a task that a coordinator sent to this very GPU, whatever torch its cell
@@ -102,7 +116,11 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 	}
 	a.read = true
 	var seen probe.Observation
-	ended := a.useGPU(ctx, task, func(ctx context.Context) { seen, err = a.observe(ctx, task, on) })
+	ended := a.useGPU(ctx, task, func(ctx context.Context) { seen, err = a.observeJob(ctx, task, on) })
+	if errors.Is(err, errEdited) {
+		log.Info("task handed back", "why", err)
+		return ending{}
+	}
 	if err != nil {
 		seen.Evidence.Fault = err.Error()
 	}
@@ -113,7 +131,7 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 		// Whatever ended the agent, or the task, may have ended the run too.
 		return a.interrupted(log, ended)
 	}
-	if len(seen.Events) > 0 && task.Keeps(p.Result.Outcome, p.Result.Evidence.Meters) {
+	if len(seen.Events) > 0 && !task.SpotCheck && task.Keeps(p.Result.Outcome, p.Result.Evidence.Meters) {
 		p.events, p.meta = seen.Events, metaOf(task, on, seen.Evidence)
 	}
 	a.keep(&p)
@@ -143,6 +161,45 @@ func (a *Agent) interrupted(log *slog.Logger, cause error) ending {
 		log.Info("agent is stopping, task handed back to the queue")
 	}
 	return ending{}
+}
+
+// errEdited is returned for a run that does not count, and is worth another try.
+var errEdited = errors.New("the job was changed during the run")
+
+// observeJob runs the task if the agent has its version of the job, and sees to it that the job stays the same.
+func (a *Agent) observeJob(ctx context.Context, task proto.Task, on probe.Description) (probe.Observation, error) {
+	id := task.Cell.Workload.JobID(task.Origin)
+	before := a.lookAt(id)
+	if before.hasOtherVersion(task.Cell) && !task.SpotCheck {
+		a.lookAtJobs()
+		return otherJob("this agent has another version of the job"), nil
+	}
+	seen, err := a.observe(ctx, task, on)
+	if err != nil || seen.Evidence.Manifest == nil {
+		return seen, err
+	}
+	if verdict := a.edits.judge(id, seen, before, a.identify(before.watch)); len(verdict.changed) > 0 {
+		a.lookAtJobs()
+		_, name := verdict.changed.Sorted()[0].Split()
+		if verdict.again {
+			return otherJob(name + " changed during the run"), nil
+		}
+		return seen, fmt.Errorf("%w: %s", errEdited, name)
+	}
+	if omitted := seen.Evidence.Manifest.Omitted; omitted > 0 {
+		a.log.Warn("the job has too many files to watch all", "workload", task.Cell.Workload.Name, "left_out", omitted)
+	}
+	seen.Evidence.Copy = before.state.Copy
+	if task.Kind == proto.TaskRecord && len(seen.Events) > 0 {
+		seen.Evidence.Allocations = digestAllocations(seen.Events)
+	}
+	return seen, nil
+}
+
+// otherJob is what is seen of a task that could not be run with its version of the job.
+func otherJob(why string) probe.Observation {
+	evidence := proto.Evidence{Exception: proto.ExceptionOtherCommand, Phase: "start", Message: why}
+	return probe.Observation{Evidence: evidence}
 }
 
 // observe runs the task, unless this agent cannot enforce its quota.

@@ -25,6 +25,9 @@ type Command struct {
 	Dir string
 }
 
+// recordingFolder, in the work folder, holds the recorder and its reports during a command's run.
+const recordingFolder = "recording"
+
 // commandTexts is what the agent announces of its commands; nil for none.
 func (c Config) commandTexts() map[string]string {
 	if len(c.Commands) == 0 {
@@ -45,7 +48,7 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task) (probe.Observa
 		return probe.Observation{Evidence: proto.Evidence{Exception: proto.ExceptionOtherCommand, Phase: "start",
 			Message: fmt.Sprintf("this agent's command %s is missing or differs from the sweep's: give all agents the same configuration, and submit the matrix again", name)}}, nil
 	}
-	folder := filepath.Join(p.cfg.WorkDir, "recording")
+	folder := filepath.Join(p.cfg.WorkDir, recordingFolder)
 	order, err := newOrder(folder, task)
 	if err != nil {
 		return probe.Observation{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)

@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -39,6 +41,9 @@ type Prober struct {
 	read   bool
 	runs   int
 	closed bool
+	// files reads the jobs' files, and imported is what the last Python runner imported. Neither needs busy.
+	files    jobwatch.Reader
+	imported atomic.Pointer[jobwatch.Usage]
 }
 
 // New returns a prober. It starts nothing: the first call does.
@@ -108,6 +113,7 @@ func (p *Prober) describe() (probe.Description, error) {
 		Simulated: hello.Simulated || p.cfg.Virtual,
 		Commands:  p.cfg.commandTexts(),
 	}
+	d.WatchesJobs = p.imported.Load() != nil
 	for _, name := range hello.QuotaKinds {
 		kind, err := proto.ParseQuotaKind(name)
 		if err != nil {
@@ -145,15 +151,36 @@ func (p *Prober) ensure(ctx context.Context) error {
 		}
 		p.identity = id
 	}
-	if p.tree != nil {
+	return p.startUnlessFresh(ctx)
+}
+
+// startUnlessFresh starts a runner, unless there is one whose libraries are still those that are installed.
+func (p *Prober) startUnlessFresh(ctx context.Context) error {
+	if p.tree == nil {
+		return p.start(ctx)
+	}
+	stale := p.findStaleImports()
+	if len(stale) == 0 {
 		return nil
+	}
+	p.cfg.Log.Info("libraries have changed, restarting the runner", "changed", stale.Sorted())
+	if err := p.stopRunner(); err != nil {
+		return err
 	}
 	return p.start(ctx)
 }
 
 // start starts a runner and waits for its hello.
 func (p *Prober) start(ctx context.Context) error {
-	t, err := startTree(p.cfg)
+	journal, err := p.newJournal("runner")
+	if err != nil {
+		return fmt.Errorf("%w: make room in the agent's --work-dir", err)
+	}
+	cfg := p.cfg
+	if journal.Path != "" {
+		cfg.Extra = append(slices.Clip(cfg.Extra), jobwatch.EnvJournal+"="+journal.Path)
+	}
+	t, err := startTree(cfg)
 	if err != nil {
 		return err
 	}
@@ -161,6 +188,9 @@ func (p *Prober) start(ctx context.Context) error {
 	event, err := t.next(ctx, time.After(p.cfg.Timing.Hello))
 	if err == nil {
 		err = p.checkHello(event)
+	}
+	if err == nil {
+		err = p.noteImports(journal)
 	}
 	if err == nil {
 		return nil

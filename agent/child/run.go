@@ -52,8 +52,13 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	if err != nil {
 		return probe.Observation{}, err
 	}
+	journal, err := p.newJournal("run")
+	if err != nil {
+		return probe.Observation{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
+	}
 	p.runs++
 	r := &run{task: task, command: command, tree: p.tree, timing: p.cfg.Timing, id: fmt.Sprintf("%s.%d.%d", task.ID, task.Attempt, p.runs)}
+	r.journal = journal.Path
 	r.tree.stdout.begin()
 	r.tree.stderr.begin()
 	killsBefore, killsErr := oomKills()
@@ -90,7 +95,8 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 		r.seen.Evidence.Seconds = 0 // the CPU's time says nothing about a GPU's
 	}
 	r.seen.Evidence.StderrTail = printable(r.tree.stderr.bytes())
-	return r.seen, nil
+	err = p.addManifest(&r.seen, task.Cell, journal)
+	return r.seen, err
 }
 
 // explainFailure ends the runner after a run that did not end as the protocol wants, and
@@ -120,6 +126,7 @@ type run struct {
 	task    proto.Task
 	command *runner.Command
 	id      string
+	journal string
 	tree    *tree
 	timing  Timing
 	sampler *sampler
@@ -136,10 +143,12 @@ type run struct {
 
 func (r *run) request() runner.Request {
 	c := r.task.Cell
+	c.Workload = c.Workload.WithJobVersion("") // it is no parameter of the job's own
 	return runner.Request{
 		Op: runner.OpRun, ID: r.id, Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params},
 		SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env,
 		QuotaKind: string(c.QuotaKind), QuotaBytes: int64(r.task.Quota), Record: r.task.Watched(), Command: r.command,
+		Journal: r.journal,
 	}
 }
 

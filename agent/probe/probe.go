@@ -27,6 +27,8 @@ type Description struct {
 	QuotaKinds []proto.QuotaKind
 	// Commands are the texts of the commands that it may run, by name; they never change.
 	Commands map[string]string
+	// WatchesJobs says that its runs have a manifest.
+	WatchesJobs bool
 }
 
 // Origin is the origin of everything that the prober finds.
@@ -57,6 +59,8 @@ type Observation struct {
 	// Libraries has CUDA, torch and Python of a command, which may bring its own;
 	// it is zero for every other run.
 	Libraries proto.Stack
+	// Touched are the parts of the manifest that were written to during the run, but not by its Python code.
+	Touched []proto.Part
 }
 
 // On is what the run really ran on, where d is what its prober does.

@@ -174,6 +174,17 @@ def hand_on() -> None:
             sys.modules.setdefault("sitecustomize", this)
 
 
+def keep_journal(journal: str) -> None:
+    """Has the files that this process opens noted for the agent that started it."""
+    try:
+        with open(journal + ".py", encoding="utf-8") as script:
+            exec(compile(script.read(), script.name, "exec"), {})
+    except OSError as error:
+        warn("this process's files are not watched", error)
+
+
+if os.environ.get("OOMFLEET_JOURNAL"):
+    keep_journal(os.environ["OOMFLEET_JOURNAL"])
 if os.environ.get("OOMFLEET_RECORD_DIR") or os.environ.get("OOMFLEET_CAP_BYTES"):
     sys.meta_path.insert(0, Lookout())
 if __name__ == "sitecustomize":

@@ -62,6 +62,8 @@ type Request struct {
 	Record bool `json:"record"`
 	// Command takes the workload's place; nil for none.
 	Command *Command `json:"command,omitempty"`
+	// Journal is the file in which the run's Python processes note what they open; see package jobwatch.
+	Journal string `json:"journal,omitempty"`
 }
 
 // Command is a program that the run's process becomes, without a shell. It sends no

@@ -653,6 +653,23 @@ class Mps:
 # --- the warm parent ----------------------------------------------------------------------------------------------
 
 
+# These are read when CUDA starts, which is after the fork.
+READ_AFTER_FORK = ("PYTORCH_CUDA_ALLOC_CONF", "PYTORCH_ALLOC_CONF", "CUBLAS_WORKSPACE_CONFIG", "CUDA_MODULE_LOADING")
+
+
+def needs_new_interpreter(env: dict[str, str]) -> bool:
+    """Whether a variable may be read when a library is imported, which the parent has done already."""
+    return any(name not in READ_AFTER_FORK or "backend:" in value for name, value in env.items())
+
+
+def keep_journal() -> None:
+    """Notes from now on which files this process and its children open, if the agent asks for that."""
+    journal = os.environ.get("OOMFLEET_JOURNAL")
+    if journal:
+        with open(journal + ".py", encoding="utf-8") as script:
+            exec(compile(script.read(), script.name, "exec"), {})
+
+
 class Parent:
     def __init__(self):
         self.card, self.mps = open_card(), Mps()
@@ -704,10 +721,11 @@ class Parent:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
             os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
             os.environ.update(extra)
+            if request.get("journal"):
+                os.environ["OOMFLEET_JOURNAL"] = request["journal"]
             if request.get("command"):
                 become_command(request)
-            if "backend:" in str(request.get("env") or {}):
-                # Read when the library loads: a fork is too late, so begin with a new interpreter.
+            if needs_new_interpreter(request.get("env") or {}):
                 os.environ.update(request["env"])
                 os.set_inheritable(EVENTS_FD, True)
                 os.execv(sys.executable, [sys.executable, os.path.abspath(__file__), "--once", json.dumps([request, before])])
@@ -805,6 +823,7 @@ class Parent:
 
 
 def main():
+    keep_journal()
     if len(sys.argv) == 3 and sys.argv[1] == "--once":
         child(*json.loads(sys.argv[2]))
     parent = Parent()

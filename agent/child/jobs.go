@@ -1,0 +1,141 @@
+package child
+
+import (
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/internal/jobwatch"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// journalFolder, in the work folder, holds the journals of the runner and of the present run.
+const journalFolder = "journals"
+
+// newJournal begins a journal. Without a work folder there is none, and its path is empty.
+func (p *Prober) newJournal(name string) (jobwatch.Journal, error) {
+	if p.cfg.WorkDir == "" {
+		return jobwatch.Journal{}, nil
+	}
+	folder := filepath.Join(p.cfg.WorkDir, journalFolder)
+	os.MkdirAll(folder, 0o700) //nolint:errcheck // NewJournal fails too, and says why
+	return jobwatch.NewJournal(folder, name)
+}
+
+// variable returns the value of a variable in the runner's environment.
+func (c Config) variable(name string) string {
+	for _, entry := range slices.Backward(runnerEnv(c.Environ, c.Extra)) {
+		if value, found := strings.CutPrefix(entry, name+"="); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// placeOf returns where a workload lives. Its search path is nil until a runner has started.
+func (p *Prober) placeOf(w proto.Workload) jobwatch.Place {
+	place := jobwatch.Place{Folder: p.cfg.variable("OOMFLEET_WORKLOADS"), Home: p.cfg.variable("HOME")}
+	if _, isCommand := w.Command(); isCommand {
+		place.Folder = p.cfg.Commands[w.Name].Dir
+	}
+	if place.Folder != "" {
+		place.Folder, _ = filepath.Abs(place.Folder) // it fails only if the agent's own folder is gone
+	}
+	if imported := p.imported.Load(); imported != nil {
+		place.SearchPath = imported.SearchPath
+	}
+	return place
+}
+
+// ownFolders returns the folders of files that the agent brings into a run.
+func (p *Prober) ownFolders() []string {
+	work, _ := filepath.Abs(p.cfg.WorkDir) // as in placeOf
+	folders := []string{
+		filepath.Join(work, journalFolder),
+		filepath.Join(work, recordingFolder),
+		filepath.Join(work, "runner.py"),
+		p.cfg.variable("OOMFLEET_VIRTUAL_CACHE"),
+		p.cfg.variable("OOMFLEET_VIRTUAL_FOLDER"),
+	}
+	return slices.DeleteFunc(folders, func(folder string) bool { return folder == "" })
+}
+
+// noteImports reads what a new runner has imported. A simulated one keeps no journal.
+func (p *Prober) noteImports(journal jobwatch.Journal) error {
+	if journal.Path == "" {
+		return nil
+	}
+	place := p.placeOf(proto.Workload{})
+	place.SearchPath = nil
+	run := jobwatch.Run{Journal: journal, Place: place, Ignored: p.ownFolders()}
+	imported, err := p.files.Manifest(run)
+	if err == nil && len(imported.SearchPath) > 0 {
+		p.imported.Store(&imported)
+	}
+	return err
+}
+
+// findStaleImports returns what has changed since the runner imported it. Its children would still run the old code.
+func (p *Prober) findStaleImports() proto.Parts {
+	imported := p.imported.Load()
+	if imported == nil {
+		return nil
+	}
+	now := p.files.Values(p.placeOf(proto.Workload{}), imported.Parts.Sorted())
+	stale := now.ChangedSince(imported.Parts)
+	for _, part := range imported.Touched {
+		if kind, name := part.Split(); kind == proto.PartPackage || jobwatch.IsCode(name) {
+			stale[part] = now[part]
+		}
+	}
+	return stale
+}
+
+// addManifest says in an observation what its run has used.
+func (p *Prober) addManifest(seen *probe.Observation, cell proto.Cell, journal jobwatch.Journal) error {
+	imported := p.imported.Load()
+	if imported == nil || journal.Path == "" {
+		return nil
+	}
+	run := jobwatch.Run{Journal: journal, Place: p.placeOf(cell.Workload), Ignored: p.ownFolders()}
+	_, isCommand := cell.Workload.Command()
+	if isCommand {
+		run.Words = p.cfg.Commands[cell.Workload.Name].Words.For(cell)
+	}
+	used, err := p.files.Manifest(run)
+	if err != nil {
+		return err
+	}
+	if !isCommand { // it was forked from the runner
+		used.Parts = used.Parts.With(imported.Parts)
+		used.Touched = slices.AppendSeq(used.Touched, maps.Keys(p.findStaleImports()))
+	}
+	if cell.Workload.UsesAgentsTorch() {
+		maps.DeleteFunc(used.Parts, func(part proto.Part, _ string) bool { return jobwatch.IsAgentsTorch(part) })
+	}
+	seen.Evidence.Manifest = &used.Manifest
+	seen.Touched = used.Touched
+	return nil
+}
+
+// ReadParts returns the present values of a workload's files and packages, or false if the agent does not have that
+// workload. It may be called during a run.
+func (p *Prober) ReadParts(w proto.Workload, parts []proto.Part) (proto.Parts, bool) {
+	place := p.placeOf(w)
+	if !p.hasWorkload(w, place.Folder) {
+		return nil, false
+	}
+	return p.files.Values(place, parts), true
+}
+
+func (p *Prober) hasWorkload(w proto.Workload, folder string) bool {
+	if text, isCommand := w.Command(); isCommand {
+		command, known := p.cfg.Commands[w.Name]
+		return known && command.Words.String() == text
+	}
+	isFunction := strings.Contains(w.Name, ":")
+	return !isFunction || folder != ""
+}

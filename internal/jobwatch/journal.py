@@ -1,0 +1,88 @@
+"""Notes the paths that this process opens in the journal of its run, which $OOMFLEET_JOURNAL names.
+
+An entry is a letter, a path and a zero byte; journal.go explains the letters. The program is not changed, and nothing
+that goes wrong here reaches it. This file imports only what Python has loaded already, so it hides no module.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+
+CODE_ENDINGS = (".py", ".pyc", ".so")
+# A job that reads a data set opens files without end.
+MAX_DATA_FILES = 20_000
+MAX_DATA_FILES_IN_FOLDER = 64
+
+
+class Journal:
+    def __init__(self) -> None:
+        self.noted: set[str] = set()
+        self.search_path: list[str] = []
+        self.data_files = 0
+        self.data_files_in: dict[str, int] = {}
+
+    def audit(self, event: str, args: tuple) -> None:
+        if event not in {"open", "import", "os.rename", "os.remove"}:
+            return
+        try:
+            if event == "open":
+                path, mode, flags = args
+                writes = flags & (os.O_WRONLY | os.O_RDWR) or set(mode or "") & set("wax+")
+                self.note_file("w" if writes else "r", path)
+            elif event == "import":  # it has a file's name only for an extension module
+                self.note_file("r", args[1])
+            else:
+                self.note_file("w", args[1] if event == "os.rename" else args[0])
+        except (OSError, TypeError, ValueError):
+            pass  # no path, or a full disk
+
+    def note_file(self, letter: str, name: str | bytes | int | None) -> None:
+        if name is None or isinstance(name, int) or name == os.environ.get("OOMFLEET_JOURNAL"):
+            return
+        path = os.path.abspath(os.fsdecode(name))
+        if letter + path in self.noted:
+            return
+        if path.endswith(CODE_ENDINGS):
+            self.note_search_path()
+        elif not self.has_room_for(letter, path):
+            return
+        self.note(letter, path)
+
+    def has_room_for(self, letter: str, path: str) -> bool:
+        folder = letter + os.path.dirname(path)
+        in_folder = self.data_files_in.get(folder, 0)
+        if self.data_files >= MAX_DATA_FILES or in_folder >= MAX_DATA_FILES_IN_FOLDER:
+            return False
+        self.data_files += 1
+        self.data_files_in[folder] = in_folder + 1
+        return True
+
+    def note_search_path(self) -> None:
+        if sys.path == self.search_path:
+            return
+        self.search_path = list(sys.path)
+        for folder in self.search_path:
+            self.note("p", os.path.abspath(folder))
+
+    def note(self, letter: str, path: str) -> None:
+        self.noted.add(letter + path)
+        # A descriptor that stayed open could be closed by the job, and its number be used for another file.
+        descriptor = os.open(os.environ.get("OOMFLEET_JOURNAL", os.devnull), os.O_WRONLY | os.O_APPEND)
+        try:
+            os.write(descriptor, os.fsencode(letter + path) + b"\0")
+        finally:
+            os.close(descriptor)
+
+    def begin(self) -> None:
+        sys.addaudithook(self.audit)
+        try:
+            self.note("s", os.path.dirname(os.__file__))
+            self.note("l", os.environ.get("PWD", "/"))  # a shell's name for the present folder keeps its links
+            self.note("l", os.path.abspath(getattr(sys, "argv", [""])[0]))
+            self.note_search_path()
+        except OSError:
+            pass
+
+
+Journal().begin()
