@@ -11,6 +11,7 @@
 //	api       is what people and programs ask
 //
 // The loop also keeps the inventory and checks GPUs (inventory.go, gpucheck.go), as internal/inventory decides.
+// It follows the jobs' files and packages too (jobs.go, spotcheck.go), as internal/jobchange decides.
 //
 // Beside the loop are the entry points for people: Submit, Cancel, Repeat, Import, Retract,
 // CheckGPUs, Forget, Drain, Heal and Collect. Nothing here remembers what a new leader would miss; what is
@@ -157,6 +158,8 @@ type parts struct {
 	rollout  *rollout.Rollouts
 	// setAside are the agents whose results do not count, as of the leader's last audit.
 	setAside atomic.Pointer[map[proto.AgentID]proto.SetAside]
+	// spotResults wait for the leader's next audit.
+	spotResults spotResults
 }
 
 // New returns a coordinator and starts nothing. It fails on a bad

@@ -106,7 +106,11 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	if err != nil {
 		return SubmitReply{}, err
 	}
-	expansion.Cells = rollout.ForInstalledTorch(c.registry.View(), r.Origin, expansion.Cells, agents)
+	versions, err := c.forInstalledJob(ctx, r.Origin, expansion, agents)
+	if err != nil {
+		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", expansion.Name, err)
+	}
+	expansion.Cells = versions[0]
 	previous := rollout.PolicyNamed(c.registry.View(), r.Origin, expansion.Name)
 	if r.Remeasure && previous != nil && expansion.Rollout != nil {
 		// Such a submission is often limited to one model with --set, which must not narrow the policy.
@@ -121,11 +125,11 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		sweep.Rollout = &proto.Rollout{Policy: expansion.Rollout}
 	}
 	c.awaitVersions(ctx)
-	reply, err := c.add(ctx, sweep, r.Again || r.Remeasure)
+	reply, err := c.addVersions(ctx, sweep, versions, agents, r.Again || r.Remeasure)
 	if err != nil {
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
 	}
-	reply.Notices = expansion.Notices
+	reply.Notices = append(expansion.Notices, reply.Notices...)
 	if sweep.Rollout != nil && previous != nil && previous.ID != reply.Matrix.ID {
 		reply.Replaced = previous.ID
 		reply.Notices = append(reply.Notices, matrix.Problem{Message: describeReplacement(rollout.DescribePolicy(previous), policyOf(sweep))})
@@ -213,6 +217,9 @@ func freeID(v registry.View, add registry.AddSweep, again bool) proto.MatrixID {
 	usedUp := func(s *registry.Sweep) bool {
 		r := v.RolloutOf(s)
 		if again || s.Cancelled || r != nil && r.Ended {
+			return true
+		}
+		if rollout.WasAbandoned(v, s) {
 			return true
 		}
 		// On a fleet with one model, a policy for that model and one for all have the same cells.

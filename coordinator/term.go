@@ -31,6 +31,7 @@ type Term struct {
 	predict     *predict.Term
 	rollout     *rollout.Term
 	gpus        *gpuTerm
+	jobs        *jobTerm
 	revisions   *revisionTerm
 	// unjudged: cells have settled since sweeps were compared last.
 	unjudged bool
@@ -50,7 +51,7 @@ func (c *Coordinator) begin(spawn func(work func())) *Term {
 	return &Term{
 		c: c, planner: &plan.Planner{}, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
 		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(),
-		gpus: c.newGPUTerm(), revisions: &revisionTerm{Coordinator: c},
+		gpus: c.newGPUTerm(), revisions: &revisionTerm{Coordinator: c}, jobs: c.newJobTerm(),
 	}
 }
 
@@ -114,9 +115,7 @@ func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error
 	if auditDue {
 		t.unjudged = true
 		t.predict.Audited()
-		if err = t.dispatch.Audit(ctx); err == nil {
-			err = t.rollout.StartSweeps(ctx)
-		}
+		err = t.audit(ctx)
 	}
 	if online, listed := t.dispatch.Listed(); err == nil && listed && auditDue {
 		err = t.gpus.audit(ctx, online)
@@ -140,6 +139,19 @@ func (t *Term) Round(ctx context.Context, auditDue bool) (seen uint64, err error
 	return view.AppliedIndex, err
 }
 
+// audit looks at the queue and at what the agents would run, and starts the sweeps that policies ask for.
+func (t *Term) audit(ctx context.Context) error {
+	if err := t.dispatch.Audit(ctx); err != nil {
+		return err
+	}
+	if online, listed := t.dispatch.Listed(); listed {
+		if err := t.jobs.audit(ctx, online); err != nil {
+			return err
+		}
+	}
+	return t.rollout.StartSweeps(ctx)
+}
+
 // Intake commits and acks reports, one after another, until ctx ends (nil) or
 // the term does (the error). It goes on beside the rounds.
 func (t *Term) Intake(ctx context.Context) error { return t.c.intake(ctx) }
@@ -154,6 +166,7 @@ func (t *Term) forget(v registry.View) {
 	t.predict.Forget()
 	t.rollout.Forget()
 	t.gpus = t.c.newGPUTerm()
+	t.jobs = t.c.newJobTerm()
 	t.revisions = &revisionTerm{Coordinator: t.c}
 }
 

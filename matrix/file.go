@@ -149,7 +149,7 @@ type FileLimits struct {
 // FileRollout makes the coordinator sweep the matrix again by itself, and says
 // what a comparison with the sweep before takes for a change.
 type FileRollout struct {
-	// When to sweep again: new-stack, whenever an agent announces a GPU and driver that the matrix has not covered. Required.
+	// When to sweep again: new-stack, whenever an agent has a GPU, driver or job that is not covered. Required.
 	On string `json:"on"`
 	// The most sweeps that start by themselves within 24 hours; default 4.
 	MaxPerDay MaxPerDay `json:"max_per_day,omitempty"`
@@ -159,6 +159,8 @@ type FileRollout struct {
 	Confidence Confidence `json:"confidence,omitempty"`
 	// How many more recordings a cell gets that a comparison cannot decide; default 0, none.
 	Repeat Repeats `json:"repeat,omitempty"`
+	// The time between spot checks for changes that no file shows, such as new weights; default never.
+	SpotCheck Interval `json:"spot_check,omitempty"`
 }
 
 // The types of values that the schema describes in detail; nothing is decoded
@@ -184,6 +186,8 @@ type (
 	MaxPerDay int
 	// Repeats is a number of recordings.
 	Repeats int
+	// Interval is a time in minutes, hours or days, like 12h or 7d.
+	Interval string
 	// Confidence is a rate between one half and one.
 	Confidence float64
 )

@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"reflect"
+	"regexp"
 	"strconv"
 
 	"go.yaml.in/yaml/v4"
@@ -49,6 +50,7 @@ func (r *reader) rollout(n *yaml.Node, spec *Spec) {
 		policy.Confidence = r.confidence(at)
 	}
 	r.setNumber(&policy.Repeats, s, "repeat", proto.Range{0, MaxRepeats})
+	policy.SpotCheckSeconds = r.interval(s.value("spot_check"), "rollout.spot_check")
 	if spec.axes.hasDriver(Installed) { // an agent that comes later can add cells
 		spec.Rollout = policy
 	} else if drivers := spec.axes.values[driverAxis]; len(drivers) > 0 && !spec.axes.broken[driverAxis] && r.origin[drivers[0].at] == "" {
@@ -66,4 +68,27 @@ func (r *reader) confidence(at *yaml.Node) float64 {
 		r.fail(follow(at), "rollout.confidence: %q is not a number from %v to %v", text, MinConfidence, MaxConfidence)
 	}
 	return value
+}
+
+// intervalPattern is the form of an Interval.
+const intervalPattern = `^[1-9][0-9]{0,3}[mhd]$`
+
+var intervalForm = regexp.MustCompile(intervalPattern)
+
+// interval reads an Interval as seconds. It returns 0 if at is nil.
+func (r *reader) interval(at *yaml.Node, name string) int {
+	if at == nil {
+		return 0
+	}
+	text, ok := r.word(at, name)
+	if !ok {
+		return 0
+	}
+	if !intervalForm.MatchString(text) {
+		r.fail(follow(at), "%s: %q is not a whole number of minutes, hours or days, like 30m, 12h or 7d", name, text)
+		return 0
+	}
+	unit := map[byte]int{'m': 60, 'h': 60 * 60, 'd': 24 * 60 * 60}[text[len(text)-1]]
+	count, _ := strconv.Atoi(text[:len(text)-1]) // the pattern has made sure
+	return count * unit
 }

@@ -77,6 +77,8 @@ func valueTypes(t reflect.Type) *object {
 		return number(1, HardMaxCells)
 	case reflect.TypeFor[MaxPerDay]():
 		return number(1, HardMaxPerDay)
+	case reflect.TypeFor[Interval]():
+		return &object{Type: "string", Pattern: intervalPattern}
 	case reflect.TypeFor[Repeats]():
 		return number(0, MaxRepeats)
 	case reflect.TypeFor[Confidence]():

@@ -139,6 +139,8 @@ func (r *reader) freeParams(n *yaml.Node) map[string]string {
 		switch {
 		case twice:
 			r.fail(n.Content[i], "workload.params.%s is set twice", key)
+		case key == proto.ParamJobVersion:
+			r.fail(n.Content[i], "workload.params.%s is set by the fleet: give your parameter another name", key)
 		case key == "" || strings.ContainsFunc(key, isControl):
 			r.fail(n.Content[i], "workload.params: %q is not a valid parameter name", key)
 		case strings.ContainsRune(text, 0) || len(text) > maxParamText:

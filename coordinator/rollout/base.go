@@ -13,7 +13,7 @@ import (
 )
 
 // cellsOf are a sweep's cells by what they have in common with cells of another
-// stack, for each stack of the sweep.
+// stack or version of the job, for each stack of the sweep.
 func cellsOf(v registry.View, s *registry.Sweep) map[proto.Stack]map[proto.CellID]bool {
 	out := make(map[proto.Stack]map[proto.CellID]bool)
 	for _, id := range s.Cells {
@@ -23,6 +23,7 @@ func cellsOf(v registry.View, s *registry.Sweep) map[proto.Stack]map[proto.CellI
 			out[on] = make(map[proto.CellID]bool)
 		}
 		c.GPU, c.Driver, c.Torch, c.CUDA = "", "", "", ""
+		c.Workload = c.Workload.WithoutVersion()
 		out[on][c.ID()] = true
 	}
 	return out
@@ -66,7 +67,8 @@ func (b *bases) cells(v registry.View, s *registry.Sweep) map[proto.Stack]map[pr
 // BaseInService knows. Where its card has no other drivers than such unused newer ones, there
 // is nothing to compare with, and newer says so. A card is held only against one that was swept before it.
 //
-// A sweep that measured its cells again is compared with their previous measurement.
+// A sweep that measured its cells again is compared with their previous measurement, and the first sweep of a changed
+// job with the version before.
 func BaseOf(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver string, newer bool) {
 	return BaseInService(v, s, nil)
 }
@@ -90,10 +92,11 @@ func countAgents(agents []proto.AgentInfo) map[proto.Pool]int {
 // choose returns the base of a sweep that has one stack. The candidate's sweep is nil if there is none.
 func (b *bases) choose(v registry.View, s *registry.Sweep) (best candidate, newer bool) {
 	own := slices.Collect(maps.Keys(b.cells(v, s)))
-	if len(own) != 1 {
+	if len(own) != 1 || WasAbandoned(v, s) {
 		return candidate{}, false
 	}
-	if best = b.previousMeasurement(v, s, own[0]); best.sweep != nil {
+	best = b.previousOnStack(v, s, own[0])
+	if best.sweep != nil {
 		return best, false
 	}
 	return b.earlierStack(v, s, own[0])
@@ -107,6 +110,9 @@ func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on proto
 	}
 	for found := range b.earlier(v, s, on) {
 		if found.on != on || found.newest == nil || found.newest.Origin != s.Origin {
+			continue
+		}
+		if !versionOn(v, found.newest, on).Equal(versionOn(v, s, on)) {
 			continue
 		}
 		shared := 0
@@ -124,6 +130,7 @@ func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on proto
 func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack) (best candidate, newer bool) {
 	firstSwept := map[string]uint64{}
 	to, verdict := sweptWith(v, s, on), cmp.Or(s.Rollout, &proto.Rollout{}).Verdict
+	version := versionOn(v, s, on)
 	var candidates []candidate
 	sweptBefore := false
 	for found := range b.earlier(v, s, on) {
@@ -150,6 +157,7 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack)
 			continue
 		}
 		candidates = append(candidates, candidate{t, h, slices.Concat([]int{
+			oneIf(versionOn(v, t, h).Equal(version)),
 			oneIf(h.GPU == on.GPU && h.Driver == on.Driver), // it differs in torch or CUDA alone
 			oneIf(forecast), oneIf(h.GPU == on.GPU), oneIf(t.Name == s.Name),
 		}, merits, []int{oneIf(judged)})})

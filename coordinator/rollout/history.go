@@ -74,7 +74,7 @@ func (h *History) List(v registry.View, agents []proto.AgentInfo) (all []Compari
 	}
 	h.known = known
 	h.bases.gpus.markLeft(v, all)
-	return h.bases.gpus.addReturns(v, all)
+	return followJobs(v, h.bases.gpus.addReturns(v, all))
 }
 
 // rolloutsOf returns the rollouts of one sweep.
@@ -89,7 +89,7 @@ func (b *bases) rolloutsOf(v registry.View, s *registry.Sweep) []Comparison {
 		}
 		return []Comparison{{Before: verdict.Base, After: s.ID, From: verdict.From, To: verdict.To, Margin: verdict.Margin, Confidence: verdict.Confidence}}
 	}
-	if s.Cancelled || len(v.StacksOf(s)) == 1 {
+	if s.Cancelled || len(v.StacksOf(s)) == 1 || WasAbandoned(v, s) {
 		return nil
 	}
 	return b.comparisons(v, s)
@@ -121,7 +121,7 @@ func (b *bases) comparisons(v registry.View, s *registry.Sweep) (out []Compariso
 		stacks, found := byModel[gpu], len(out)
 		slices.SortFunc(stacks, func(x, y proto.Stack) int { return lists.CompareNatural(y.Driver, x.Driver) })
 		for _, on := range stacks {
-			if base := b.previousMeasurement(v, s, on); base.sweep != nil {
+			if base := b.previousOnStack(v, s, on); base.sweep != nil {
 				add(base, on)
 			}
 		}
@@ -144,8 +144,9 @@ func (b *bases) findOriginal(v registry.View, c Comparison, earlier []Comparison
 	if v.Sweeps[c.After].Remeasured {
 		return ""
 	}
+	version := versionOn(v, v.Sweeps[c.After], c.To)
 	for _, e := range earlier {
-		if e.To.Driver != c.To.Driver {
+		if e.To.Driver != c.To.Driver || !versionOn(v, v.Sweeps[e.After], e.To).Equal(version) {
 			continue
 		}
 		on, after := b.cellsOn(v, c.After, c.To)

@@ -146,7 +146,7 @@ func (p *Policies) Blocked(v registry.View, agents []proto.AgentInfo, now time.T
 	out := []Blocked{}
 	for _, order := range standingOrders(v) {
 		stacks := newStacks(order.Origin, agents)
-		for _, n := range stacks {
+		for _, n := range variantsOf(v, order, stacks) {
 			add, _, err := p.expansions.due(v, order, n, stacks)
 			if err == nil && add == nil {
 				continue

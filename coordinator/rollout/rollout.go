@@ -118,6 +118,7 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 		return nil
 	}
 	var seen strings.Builder
+	fmt.Fprintln(&seen, view.Jobs.Index, sumRevisions(agents))
 	done := true
 	byOrder := make([][]newStack, len(orders))
 	for i, order := range orders {
@@ -131,7 +132,7 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 		return nil
 	}
 	for i, order := range orders {
-		for _, n := range byOrder[i] {
+		for _, n := range variantsOf(view, order, byOrder[i]) {
 			covered, err := t.cover(ctx, order, n, byOrder[i])
 			if err != nil {
 				return err
@@ -151,7 +152,7 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all []newStack) (bool, error) {
 	view := t.Registry.View()
 	log := t.Log.With("standing", order.ID, "origin", order.Origin, "gpu", n.stack.GPU, "driver", n.stack.Driver, "agent", n.agent)
-	text := fmt.Sprint(order.ID, n.stack.GPU, n.stack.Driver, n.stack.CUDA, n.stack.Torch)
+	text := fmt.Sprint(order.ID, n.stack.GPU, n.stack.Driver, n.stack.CUDA, n.stack.Torch, n.job)
 	refuse := func(why any) (bool, error) {
 		if t.once("refused" + text) {
 			t.metrics.sweeps.WithLabelValues(sweepRefused).Inc()
@@ -195,6 +196,10 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 		return refuse(reply.Refused)
 	}
 	t.metrics.sweeps.WithLabelValues(sweepQueued).Inc()
+	if job := add.Rollout.Job; job != nil {
+		log.Info("the job has changed, starting a sweep automatically", "sweep", add.ID, "changed", job.Changed)
+		return true, nil
+	}
 	log.Info("new driver or torch version, starting a sweep automatically", "sweep", add.ID, "cells", len(add.Cells), "new", reply.New, "known", reply.Known, "settled", reply.Settled)
 	return true, nil
 }

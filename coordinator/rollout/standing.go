@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
@@ -41,6 +42,9 @@ type newStack struct {
 	// peers are the agents of its GPU and driver: one for each set of commands and
 	// kinds of quota, by that set as text.
 	peers map[string]proto.AgentInfo
+	// agents are those with this very stack, and job is the version of an order's job that the first of them has.
+	agents []proto.AgentInfo
+	job    proto.Workload
 }
 
 // commands changes when the commands of the stack's agents do.
@@ -58,13 +62,25 @@ func newStacks(origin proto.Origin, agents []proto.AgentInfo) []newStack {
 				peers[pool] = map[string]proto.AgentInfo{}
 			}
 			if a.State != proto.AgentDraining {
-				peers[pool][fmt.Sprintf("%q %q", a.Commands, a.QuotaKinds)] = a
+				peers[pool][fmt.Sprintf("%q %q %v", a.Commands, a.QuotaKinds, a.WatchesJobs)] = a
 			}
-			out = append(out, newStack{a.Stack, a.ID, peers[pool]})
+			out = append(out, newStack{stack: a.Stack, agent: a.ID, peers: peers[pool], agents: []proto.AgentInfo{a}})
 		}
 	}
 	slices.SortFunc(out, func(a, b newStack) int { return cmp.Or(compareStacks(a.stack, b.stack), cmp.Compare(a.agent, b.agent)) })
-	return slices.CompactFunc(out, func(a, b newStack) bool { return compareStacks(a.stack, b.stack) == 0 })
+	return mergeStacks(out)
+}
+
+// mergeStacks joins the neighbours of a sorted list that have the same stack.
+func mergeStacks(sorted []newStack) (merged []newStack) {
+	for _, n := range sorted {
+		if last := len(merged) - 1; last >= 0 && compareStacks(merged[last].stack, n.stack) == 0 {
+			merged[last].agents = append(merged[last].agents, n.agents...)
+		} else {
+			merged = append(merged, n)
+		}
+	}
+	return merged
 }
 
 // compareStacks orders stacks by all that memory depends on.
@@ -124,10 +140,11 @@ func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all
 	if len(e.Cells) == 0 {
 		return nil, false, nil
 	}
-	if inWork(v, order.Origin, e.Cells) {
+	cells := jobchange.WithVersion(e.Cells, n.job.JobVersion())
+	if inWork(v, order.Origin, cells) {
 		return nil, true, nil
 	}
-	cells, newTorch := tieToTorch(v, order.Origin, e.Cells, n.stack)
+	cells, newTorch := tieToTorch(v, order.Origin, cells, n.stack)
 	switch missing, cancelled := findMissing(v, order, cells); {
 	case !missing && cancelled == "":
 		return nil, false, nil
@@ -137,7 +154,11 @@ func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all
 	trigger := &proto.RolloutTrigger{Kind: proto.TriggerNewStack, Of: order.ID, Stack: &n.stack, Agent: n.agent, NewTorch: newTorch}
 	add = &registry.AddSweep{Name: order.Name, Origin: order.Origin, Search: e.Search, Source: order.Source,
 		Set: append(slices.Clone(order.Set), "target.gpu="+n.stack.GPU, "axes.driver="+n.stack.Driver), Cells: cells, Rollout: &proto.Rollout{Trigger: trigger}}
-	add.ID = SweepID(order.Origin, &matrix.Expansion{Name: e.Name, Search: e.Search, Cells: cells})
+	add.ID = unusedID(v, SweepID(order.Origin, &matrix.Expansion{Name: e.Name, Search: e.Search, Cells: cells}))
+	add.Rollout.Job = FindJobChange(v, order.Origin, cells, n.agents)
+	if add.Rollout.Job != nil {
+		trigger.Kind = proto.TriggerNewJob
+	}
 	return add, false, nil
 }
 
@@ -149,7 +170,7 @@ var errCancelled = errors.New("was cancelled")
 func findMissing(v registry.View, order *registry.Sweep, cells []proto.Cell) (missing bool, cancelled proto.MatrixID) {
 	for _, c := range cells {
 		record := v.Records.Get(registry.Key{Origin: order.Origin, Cell: c.ID()})
-		if record == nil {
+		if record == nil || record.IsAbandoned() {
 			return true, ""
 		}
 		if settled := record.InForce().Settled; settled == nil || settled.State != proto.CellCancelled {
@@ -176,7 +197,8 @@ func startedToday(v registry.View, order *registry.Sweep, gpu string, now time.T
 	n := 0
 	for _, s := range v.Sweeps {
 		t := Trigger(s)
-		if t == nil || t.Kind != proto.TriggerNewStack || t.Stack == nil || t.Stack.GPU != gpu {
+		isAutomatic := t != nil && t.Kind != proto.TriggerRepeat && t.Stack != nil
+		if !isAutomatic || t.Stack.GPU != gpu {
 			continue
 		}
 		if s.Name == order.Name && s.Origin == order.Origin && now.Sub(s.Submitted) < rolloutDay {

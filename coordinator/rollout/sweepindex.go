@@ -26,6 +26,7 @@ type seriesKey struct {
 	name   string
 	on     proto.Stack
 	cells  uint64
+	job    versionKey
 }
 
 type sweepStack struct {
@@ -57,7 +58,7 @@ func (b *bases) allSeries(v registry.View) map[seriesKey][]*registry.Sweep {
 			if !known {
 				sum = checksum(cells)
 			}
-			key := seriesKey{s.Origin, s.Name, on, sum}
+			key := seriesKey{s.Origin, s.Name, on, sum, versionKeyOf(s.Origin, versionOn(v, s, on))}
 			series[key], sums[sweepStack{s.ID, on}] = append(series[key], s), sum
 		}
 	}

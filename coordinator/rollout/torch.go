@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -31,7 +30,8 @@ func ForInstalledTorch(v registry.View, origin proto.Origin, cells []proto.Cell,
 func tieToTorch(v registry.View, origin proto.Origin, cells []proto.Cell, on proto.Stack) ([]proto.Cell, bool) {
 	tied, upgraded := slices.Clone(cells), false
 	for i, c := range cells {
-		if on.Torch == "" || c.GPU != on.GPU || c.Driver != on.Driver || !usesAgentsTorch(c.Workload) {
+		isOnStack := c.GPU == on.GPU && c.Driver == on.Driver
+		if on.Torch == "" || !isOnStack || !c.Workload.UsesAgentsTorch() {
 			continue
 		}
 		tied[i].Torch, tied[i].CUDA = on.Torch, on.CUDA
@@ -51,14 +51,5 @@ func ranOnOtherTorch(rec *registry.Record, on proto.Stack) bool {
 		verdict := run.Outcome.Verdict()
 		decided := verdict == proto.VerdictPass || verdict == proto.VerdictFail
 		return decided && run.Stack.Torch != "" && (run.Stack.Torch != on.Torch || run.Stack.CUDA != on.CUDA)
-	})
-}
-
-// usesAgentsTorch reports whether a workload runs in the agent's Python environment. A
-// command that names none of its programs may bring a torch of its own.
-func usesAgentsTorch(w proto.Workload) bool {
-	text, isCommand := w.Command()
-	return !isCommand || slices.ContainsFunc(strings.Fields(text), func(word string) bool {
-		return word == "python" || word == "python3" || word == "torchrun"
 	})
 }

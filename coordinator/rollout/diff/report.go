@@ -30,6 +30,9 @@ func (l *Lead) MarkRolledBack(from, to proto.Stack) {
 	if IsUpgraded(from, from, to) { // it was measured again
 		place = "driver " + to.Driver
 	}
+	if l.isAboutJob() {
+		place = "this version of the job"
+	}
 	l.RolledBack = true
 	l.Conclusion = fmt.Sprintf("Rolled back: no node has %s any more. If you try it again: %s", place, strings.ToLower(l.Conclusion[:1])+l.Conclusion[1:])
 }

@@ -55,7 +55,8 @@ type key struct {
 }
 
 func keyOf(c proto.CellReport) key {
-	return key{workload: c.Workload.Name + "\x00" + proto.EnvString(c.Workload.Params), env: fmt.Sprintf("%q", c.Env),
+	job := c.Workload.WithoutVersion()
+	return key{workload: job.Name + "\x00" + proto.EnvString(job.Params), env: fmt.Sprintf("%q", c.Env),
 		chunk: c.ChunkSize, seqLen: c.SeqLen, batch: c.Batch}
 }
 

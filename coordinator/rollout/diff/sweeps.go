@@ -68,6 +68,7 @@ func Sweeps(before, after Side, o Options) (Document, error) {
 		d.Summary, d.Repeat = d.Summary+" (forecast)", []Repeat{} // repeats run in one origin
 	}
 	d.writeReport(a, b, groups)
+	d.nameJobChange(a, b, groups)
 	return d, nil
 }
 

@@ -1,0 +1,67 @@
+package diff
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// jobChanged begins the Change of a report on two versions of a job.
+const jobChanged = "The job changed"
+
+// DescribeSweepChange names what a sweep's stored verdict is about: DescribeChange, and what is new in its job.
+// job may be nil.
+func DescribeSweepChange(from, to proto.Stack, job *proto.JobChange) string {
+	if job == nil {
+		return DescribeChange(from, to)
+	}
+	return describeWithJob(from, to, jobChanged+": "+job.Changed)
+}
+
+func describeWithJob(from, to proto.Stack, job string) string {
+	if IsUpgraded(from, from, to) && from.Torch == to.Torch {
+		return job
+	}
+	return DescribeChange(from, to) + ". " + job
+}
+
+// nameJobChange says in a report's lead how the two sides' versions of the job differ, if they do.
+func (d *Document) nameJobChange(before, after side, groups [][]pair) {
+	if len(groups) == 0 {
+		return
+	}
+	old := groups[0][0].before.Workload
+	next := groups[0][0].after.Workload
+	if old.Equal(next) {
+		return
+	}
+	verdict := d.Short()
+	d.Report.Change = describeWithJob(verdict.From, verdict.To, describeJobChange(before, after, old, next))
+}
+
+func describeJobChange(before, after side, old, next proto.Workload) string {
+	if changed := after.changedSince(old); changed != "" {
+		return jobChanged + ": " + changed
+	}
+	if changed := before.changedSince(next); changed != "" {
+		return jobChanged + " back to what it was before this: " + changed
+	}
+	if old.JobID("") != next.JobID("") {
+		return jobChanged + ": its command line"
+	}
+	name := func(w proto.Workload) string { return cmp.Or(w.JobVersion(), "the first") }
+	return fmt.Sprintf("%s: version %s to %s", jobChanged, name(old), name(next))
+}
+
+// changedSince returns what was new in a side's job, if it was swept to follow that version.
+func (s side) changedSince(w proto.Workload) string {
+	if r := s.Report.Rollout; r != nil && r.Job != nil && r.Job.From.Equal(w) {
+		return r.Job.Changed
+	}
+	return ""
+}
+
+// isAboutJob reports whether only the job differs between the two sides.
+func (l *Lead) isAboutJob() bool { return strings.HasPrefix(l.Change, jobChanged) }
