@@ -30,6 +30,7 @@ func (c *Coordinator) forInstalledJob(
 	view := c.registry.View()
 	versions := jobchange.ForInstalledVersions(view, origin, e.Cells, agents)
 	for i, cells := range versions {
+		cells = rollout.TieNewVersion(view, origin, cells, agents)
 		versions[i] = rollout.ForInstalledTorch(view, origin, cells, agents)
 	}
 	return versions, err

@@ -11,7 +11,8 @@ func TestAJobsFirstVersionKeepsItsCells(t *testing.T) {
 	for _, w := range []proto.Workload{{Name: "own:job"}, {Name: "fold", Params: map[string]string{"command": "a"}}} {
 		later := w.WithJobVersion("0123abcd")
 		first := proto.Cell{Workload: w}.ID()
-		if (proto.Cell{Workload: later}).ID() == first || (proto.Cell{Workload: later.WithJobVersion("")}).ID() != first {
+		back := proto.Cell{Workload: later.WithJobVersion("")}.ID()
+		if (proto.Cell{Workload: later}).ID() == first || back != first {
 			t.Errorf("the cells of %v are not kept apart by version alone", w)
 		}
 		isOneJob := later.JobID(proto.OriginMeasured) == w.JobID(proto.OriginMeasured)

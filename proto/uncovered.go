@@ -18,6 +18,10 @@ const (
 	// UncoveredDriver and UncoveredTorch mean that the job was not measured under the GPU's driver or torch.
 	UncoveredDriver UncoveredReason = "driver_not_measured"
 	UncoveredTorch  UncoveredReason = "torch_not_measured"
+	// UncoveredJobChanged means that the GPU's agent has, or may have, a version of the job that was not measured.
+	UncoveredJobChanged UncoveredReason = "job_changed"
+	// UncoveredVariable means that an agent before 0.8.0 set one of the job's variables too late for it to take effect.
+	UncoveredVariable UncoveredReason = "variable_not_in_force"
 	// UncoveredContext means that the GPU's CUDA context was never measured, or not since its agent restarted.
 	UncoveredContext UncoveredReason = "context_not_measured"
 	// UncoveredOldResult means that the job's runs did not record the CUDA context of their GPU.

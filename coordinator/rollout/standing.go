@@ -141,6 +141,7 @@ func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all
 		return nil, false, nil
 	}
 	cells := jobchange.WithVersion(e.Cells, n.job.JobVersion())
+	cells = TieNewVersion(v, order.Origin, cells, agentsOf(all))
 	if inWork(v, order.Origin, cells) {
 		return nil, true, nil
 	}

@@ -1,8 +1,10 @@
 package rollout
 
 import (
+	"maps"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -52,4 +54,46 @@ func ranOnOtherTorch(rec *registry.Record, on proto.Stack) bool {
 		decided := verdict == proto.VerdictPass || verdict == proto.VerdictFail
 		return decided && run.Stack.Torch != "" && (run.Stack.Torch != on.Torch || run.Stack.CUDA != on.CUDA)
 	})
+}
+
+// TieNewVersion ties the cells of a job's new version to a torch, if the agents of their GPU model and driver have
+// several and only those with one have this version. An agent with a rare torch takes no other cells.
+func TieNewVersion(v registry.View, origin proto.Origin, cells []proto.Cell, agents []proto.AgentInfo) []proto.Cell {
+	cells = slices.Clone(cells)
+	stacks := map[proto.Pool]proto.Stack{}
+	for i, c := range cells {
+		if c.Workload.JobVersion() == "" || c.Torch != "" || !c.Workload.UsesAgentsTorch() {
+			continue
+		}
+		pool := proto.PoolOf(origin, c.GPU, c.Driver)
+		if _, known := stacks[pool]; !known {
+			stacks[pool] = findOnlyTorch(v, origin, c, agents)
+		}
+		cells[i].Torch = stacks[pool].Torch
+		cells[i].CUDA = stacks[pool].CUDA
+	}
+	return cells
+}
+
+// findOnlyTorch returns the stack that TieNewVersion ties a cell to, or the zero value.
+func findOnlyTorch(v registry.View, origin proto.Origin, c proto.Cell, agents []proto.AgentInfo) proto.Stack {
+	if v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}) != nil {
+		return proto.Stack{}
+	}
+	all := map[proto.Stack]bool{}
+	withVersion := map[proto.Stack]bool{}
+	for _, a := range agents {
+		if a.Stack.Pool(a.Origin) != proto.PoolOf(origin, c.GPU, c.Driver) {
+			continue
+		}
+		torch := proto.Stack{Torch: a.Stack.Torch, CUDA: a.Stack.CUDA}
+		all[torch] = true
+		if jobchange.Installed(v, a, c.Workload).Workload.Equal(c.Workload) {
+			withVersion[torch] = true
+		}
+	}
+	if len(all) < 2 || len(withVersion) != 1 {
+		return proto.Stack{}
+	}
+	return slices.Collect(maps.Keys(withVersion))[0]
 }

@@ -76,3 +76,10 @@ func sumRevisions(agents []proto.AgentInfo) (sum uint64) {
 	}
 	return sum
 }
+
+func agentsOf(stacks []newStack) (agents []proto.AgentInfo) {
+	for _, n := range stacks {
+		agents = append(agents, n.agents...)
+	}
+	return agents
+}

@@ -34,7 +34,8 @@ func (s sweepRow) Cause() string { return cmp.Or(s.Trigger, "submission") }
 
 // Submitter returns the name of the submitter's token, which is empty in a fleet without tokens.
 func (s sweepRow) Submitter() string {
-	if s.By == "" && s.Rollout != nil && s.Rollout.Trigger != nil && s.Rollout.Trigger.Kind == proto.TriggerNewStack {
+	hasTrigger := s.Rollout != nil && s.Rollout.Trigger != nil
+	if s.By == "" && hasTrigger && s.Rollout.Trigger.Kind != proto.TriggerRepeat {
 		return "the fleet"
 	}
 	return s.By

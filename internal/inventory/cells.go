@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -34,11 +35,11 @@ func StartChecks(v registry.View, agents []proto.AgentInfo, onlyReady bool) (sta
 	catalogs, startOf := findCandidates(v, agents), map[string]int{}
 	for _, a := range agents {
 		pool := poolOf(a.Origin, a.Stack)
-		alike := fmt.Sprintf("%q %q %q", pool, a.Commands, a.Stack.Transformers)
+		alike := fmt.Sprintf("%q %q %q", pool, a.Commands, a.Stack.Transformers) + describeCopies(a)
 		at, known := startOf[alike]
 		if !known {
 			at, startOf[alike] = len(starts), len(starts)
-			starts = append(starts, registry.StartCheck{Cells: catalogs[pool].choose(a)})
+			starts = append(starts, registry.StartCheck{Cells: catalogs[pool].choose(v, a)})
 		}
 		if n := len(starts[at].Cells); !onlyReady || n == cellsPerCheck || n > 0 && !catalogs[pool].inWork {
 			starts[at].GPUs = append(starts[at].GPUs, a.ID)
@@ -47,16 +48,31 @@ func StartChecks(v registry.View, agents []proto.AgentInfo, onlyReady bool) (sta
 	return slices.DeleteFunc(starts, func(s registry.StartCheck) bool { return len(s.GPUs) == 0 })
 }
 
-func (c *catalog) choose(a proto.AgentInfo) (cells []registry.CheckedCell) {
+func (c *catalog) choose(v registry.View, a proto.AgentInfo) (cells []registry.CheckedCell) {
 	for _, next := range c.candidates {
 		if len(cells) == cellsPerCheck {
 			break
 		}
-		if r := next.record; canRun(a, r.Cell) {
+		if r := next.record; canRun(a, r.Cell) && hasVersion(v, a, r.Cell.Workload) {
 			cells = append(cells, registry.CheckedCell{ID: r.Key.Cell, Cell: r.Cell, Boundary: r.Settled.Boundary.Boundary, Inexact: !isExact(r)})
 		}
 	}
 	return cells
+}
+
+// hasVersion reports whether an agent has the version of a job that a result is for, as far as it tells.
+func hasVersion(v registry.View, a proto.AgentInfo, w proto.Workload) bool {
+	has := jobchange.Installed(v, a, w)
+	return has.Status != registry.JobChanged && has.Workload.Equal(w)
+}
+
+// describeCopies returns the same text for agents that have the same copies of all jobs.
+func describeCopies(a proto.AgentInfo) string {
+	copies := map[proto.JobID]proto.CopyID{}
+	for id, state := range a.Jobs {
+		copies[id] = state.Copy
+	}
+	return fmt.Sprint(copies)
 }
 
 // canRun reports whether an agent has what a cell's workload needs.

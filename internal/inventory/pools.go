@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -40,6 +41,7 @@ func (p Pools) Get(origin proto.Origin, model, driver string) cover.Pool {
 func Describe(v registry.View) Pools {
 	verdicts := Judge(v)
 	contextsInRuns := sync.OnceValue(func() map[proto.AgentID]cover.Reading { return findContextsInRuns(v) })
+	installed := sharedJobs{view: v, byText: map[string]*cover.Installed{}}
 	builders := map[poolKey]*poolBuilder{}
 	for _, id := range slices.Sorted(maps.Keys(verdicts)) {
 		stored := verdicts[id].gpu
@@ -47,6 +49,7 @@ func Describe(v registry.View) Pools {
 		if !gpu.Context.Known() && !stored.Online {
 			gpu.Context = contextsInRuns()[id]
 		}
+		gpu.Installed = installed.of(stored)
 		key := poolOf(stored.Origin, stored.Stack)
 		if builders[key] == nil {
 			builders[key] = &poolBuilder{groupOf: map[cover.GPU]int{}}
@@ -58,6 +61,28 @@ func Describe(v registry.View) Pools {
 		pools.byKey[key] = builder.pool
 	}
 	return pools
+}
+
+// sharedJobs gives GPUs whose agents have the same jobs one description of them, so that they stay in one group.
+type sharedJobs struct {
+	view   registry.View
+	byText map[string]*cover.Installed
+}
+
+func (s sharedJobs) of(gpu *registry.GPU) *cover.Installed {
+	jobs := s.view.Jobs
+	if jobs.Index == 0 {
+		return nil
+	}
+	agent := jobs.Agents[gpu.ID]
+	text := string(gpu.Origin)
+	if agent != nil {
+		text += fmt.Sprintf("%q %#v %q", agent.Commands, agent.States, agent.Versions)
+	}
+	if s.byText[text] == nil {
+		s.byText[text] = &cover.Installed{Jobs: jobs, Origin: gpu.Origin, Agent: agent}
+	}
+	return s.byText[text]
 }
 
 // poolBuilder puts the GPUs that are alike into one group.

@@ -115,7 +115,7 @@ func TestEveryWayToChangeAJobIsNoticed(t *testing.T) {
 			writes("app/net.py", "#"), "app/net.py"},
 		"settings": {files{"job.py": "open('conf/a.yaml').read()", "conf/a.yaml": "w: 1"}, python,
 			writes("conf/a.yaml", "w: 2"), "conf/a.yaml"},
-		"settings at home": {files{"job.py": "import pathlib; (pathlib.Path.home() / 'width').read_text()", "~/width": "1"},
+		"settings at home": {files{"job.py": "import os; open(os.environ['HOME'] + '/width')", "~/width": "1"},
 			python, writes("~/width", "2"), "~/width"},
 		"optional settings": {files{"job.py": "try: open('local.json')\nexcept OSError: pass"}, python,
 			writes("local.json", "{}"), "local.json"},
@@ -124,7 +124,8 @@ func TestEveryWayToChangeAJobIsNoticed(t *testing.T) {
 		"same size and time": {files{"job.py": "a = 1"}, python, editUnderCover, "job.py"},
 		"child process": {files{"job.py": "import os; os.system('python3 stage.py')", "stage.py": ""}, python,
 			writes("stage.py", "#"), "stage.py"},
-		"shell wrapper": {files{"run.sh": "python3 job.py", "job.py": ""}, "sh run.sh", writes("run.sh", "#"), "run.sh"},
+		"shell wrapper": {files{"run.sh": "python3 job.py", "job.py": ""}, "sh run.sh",
+			writes("run.sh", "#"), "run.sh"},
 		"wrapper without an ending": {files{"bin/run": "#!/bin/sh\npython3 job.py", "job.py": ""}, "bin/run",
 			writes("bin/run", "#"), "bin/run"},
 		"sourced file": {files{"bin/run.sh": `. "$(dirname $0)/sizes.sh"`, "bin/sizes.sh": "W=1"}, "sh bin/run.sh",
@@ -136,9 +137,11 @@ func TestEveryWayToChangeAJobIsNoticed(t *testing.T) {
 		"cd to a linked release": {with(with(releases, "current", "-> v1"), "run.sh", "cd current; python3 job.py"),
 			"sh run.sh", writes("current", "-> v2"), "the link current"},
 		"agent's package": {installed("env", "1.0"), python, upgrade("env"), "my-layers 1.0 to 2.0"},
-		"job's package":   {installed("site-packages", "1.0"), python, upgrade("site-packages"), "my-layers 1.0 to 2.0"},
+		"job's package": {installed("site-packages", "1.0"), python, upgrade("site-packages"),
+			"my-layers 1.0 to 2.0"},
 		"editable install": {files{
-			"job.py": "import site; site.addsitedir('env'); import layers", "env/layers.pth": "../src", "src/layers.py": "",
+			"job.py": "import site; site.addsitedir('env'); import layers", "env/layers.pth": "../src",
+			"src/layers.py":                   "",
 			"env/layers-1.0.dist-info/RECORD": "layers.pth,,\n",
 		}, python, writes("src/layers.py", "#"), "src/layers.py"},
 	} {
@@ -212,7 +215,8 @@ func TestOutputsDataAndSecretsAreLeftOut(t *testing.T) {
 }
 
 func TestWhatAShellWritesDuringTheRunIsTouched(t *testing.T) {
-	h := newHost(t, map[string]string{"job.py": "import os; open('made.yaml'); os.system('echo 2 > made.yaml')", "made.yaml": "1"})
+	job := "import os; open('made.yaml'); os.system('echo 2 > made.yaml')"
+	h := newHost(t, map[string]string{"job.py": job, "made.yaml": "1"})
 	if used := h.run("python3", "job.py"); !slices.Equal(used.Touched, []proto.Part{"file made.yaml"}) {
 		t.Errorf("touched are %q", used.Touched)
 	}

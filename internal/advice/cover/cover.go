@@ -7,7 +7,11 @@
 // Start reading at Check. A Pool applies it to all GPUs of one model and driver, and FindGaps to a whole answer.
 package cover
 
-import "github.com/oomfleet/oomfleet/proto"
+import (
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
 
 // Status is the outcome of holding one result against one GPU.
 type Status int
@@ -26,6 +30,8 @@ type Coverage struct {
 	Status Status
 	// Reason is set if the status is Unknown.
 	Reason proto.UncoveredReason
+	// Detail explains a reason that lies in the job, and is empty for the others.
+	Detail string
 	// Adjustment is zero if the result holds. With an unknown status, it has what the GPU's last readings call for.
 	Adjustment
 	Match Match
@@ -60,6 +66,9 @@ func Check(result Result, gpu GPU) Coverage {
 		Adjustment: adjust(result, gpu),
 		Match:      match(result, gpu),
 	}
+	if !isOfOtherStack(coverage.Reason) {
+		coverage.addJobReason(result, gpu)
+	}
 	switch {
 	case coverage.Reason != "":
 		coverage.Status = Unknown
@@ -69,6 +78,22 @@ func Check(result Result, gpu GPU) Coverage {
 		coverage.Status = Raise
 	}
 	return coverage
+}
+
+func isOfOtherStack(reason proto.UncoveredReason) bool {
+	return reason == proto.UncoveredDiffers || reason == proto.UncoveredDriver || reason == proto.UncoveredTorch
+}
+
+// addJobReason notes that a result is not of the job that would run on the GPU, if that is so.
+func (c *Coverage) addJobReason(result Result, gpu GPU) {
+	if why := gpu.Installed.explainOtherVersion(result.Workload); why != "" {
+		c.Reason = proto.UncoveredJobChanged
+		c.Detail = why
+	} else if result.IgnoredVariable != "" {
+		c.Reason = proto.UncoveredVariable
+		c.Detail = fmt.Sprintf("because %.64s was not in force when the job was measured; "+
+			"it is measured again once all agents are upgraded", result.IgnoredVariable)
+	}
 }
 
 // findReason says why nobody can tell what a job needs on a GPU, or returns "". Of several reasons it gives the one

@@ -47,13 +47,15 @@ func addRun(runs []Run, run Run) []Run {
 type Gap struct {
 	Group
 	Reason proto.UncoveredReason
+	// Detail is that of the Coverage.
+	Detail string
 }
 
 // FindGaps returns the GPUs on which no part of an answer is known to hold, not even after its raise.
 func (p Pool) FindGaps(parts []Part) (gaps Gaps) {
 	for _, group := range p.Groups {
-		if reason := findClosestReason(parts, group.GPU); reason != "" {
-			gaps = append(gaps, Gap{Group: group, Reason: reason})
+		if closest := findClosest(parts, group.GPU); closest.Status == Unknown {
+			gaps = append(gaps, Gap{Group: group, Reason: closest.Reason, Detail: closest.Detail})
 		}
 	}
 	return gaps
@@ -68,32 +70,40 @@ func (p Pool) FindCommonGaps() Gaps {
 	return p.FindGaps(slices.CompactFunc(parts, func(a, b Part) bool { return a.Driver == b.Driver }))
 }
 
-// findClosestReason returns "" if a part covers a GPU. Otherwise it returns the reason of the part that was meant for
-// the GPU: the one for its driver and torch, or else one for its driver.
-func findClosestReason(parts []Part, gpu GPU) proto.UncoveredReason {
-	closest := proto.UncoveredDriver
+// findClosest returns a coverage without a reason if a part covers a GPU. Otherwise it returns that of the part that
+// was meant for the GPU: the one for its driver, torch and version of the job, or else for as many of these as can be.
+func findClosest(parts []Part, gpu GPU) Coverage {
+	farthestFirst := []proto.UncoveredReason{proto.UncoveredDriver, proto.UncoveredTorch, proto.UncoveredJobChanged}
+	closeness := func(c Coverage) int {
+		if at := slices.Index(farthestFirst, c.Reason); at >= 0 {
+			return at
+		}
+		return len(farthestFirst)
+	}
+	closest := Coverage{Reason: proto.UncoveredDriver}
 	for _, part := range parts {
-		switch reason := part.findReason(gpu); {
-		case reason == "":
-			return ""
-		case reason == proto.UncoveredDriver:
-		case reason != proto.UncoveredTorch || closest == proto.UncoveredDriver:
-			closest = reason
+		coverage := part.check(gpu)
+		if coverage.Status != Unknown {
+			return coverage
+		}
+		if closeness(coverage) >= closeness(closest) {
+			closest = coverage
 		}
 	}
 	return closest
 }
 
-// findReason returns why a part is not known to hold on a GPU, or "" if it is known for each of its runs.
-func (part Part) findReason(gpu GPU) proto.UncoveredReason {
+// check returns the coverage of the first of a part's runs that is not known to hold on a GPU, or else of the last.
+func (part Part) check(gpu GPU) (coverage Coverage) {
 	runs := part.Runs
 	if len(runs) == 0 {
 		runs = []Run{gpu.ownRun()}
 	}
 	for _, run := range runs {
-		if coverage := Check(Result{Job: part.Job, Run: run}, gpu); coverage.Status == Unknown {
-			return coverage.Reason
+		coverage = Check(Result{Job: part.Job, Run: run}, gpu)
+		if coverage.Status == Unknown {
+			break
 		}
 	}
-	return ""
+	return coverage
 }

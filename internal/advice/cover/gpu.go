@@ -7,6 +7,8 @@ type GPU struct {
 	// Driver is the GPU's, and Torch its agent's.
 	Driver string
 	Torch  string
+	// Installed is nil if nothing is known of any agent's jobs.
+	Installed *Installed
 	// Context, Total and Usable are the GPU's last readings, as in Run.
 	Context Reading
 	Total   Reading

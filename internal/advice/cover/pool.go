@@ -68,9 +68,8 @@ func (p Pool) Compare(job Job, record *registry.Record) Change {
 	noGPUIsTheSame := matches[MatchChanged] && !matches[MatchSame]
 	needsStoredIncrease := change.Outside > 0 && change.Host == ""
 	hasGrown := increasesSince(record, p.Increases).Inside(0) > 0
-	if p.canMeasureAgain(record) {
-		change.Outdated = noGPUIsTheSame || needsStoredIncrease || hasGrown
-	}
+	hasChanged := noGPUIsTheSame || needsStoredIncrease || hasGrown
+	change.Outdated = hasChanged && p.canMeasureAgain(record)
 	return change
 }
 
@@ -83,6 +82,7 @@ func (p Pool) RaiseInside(job Job) proto.Bytes {
 // compareRun also returns which matches there were.
 func (p Pool) compareRun(job Job, run Run) (change Change, matches [MatchChanged + 1]bool) {
 	job.ContextTorch = p.contextTorch
+	job.Workload = proto.Workload{} // the amounts do not depend on its version, and finding that out takes time
 	result := Result{Job: job, Run: run}
 	for _, group := range p.groupsOrStandIn() {
 		coverage := Check(result, group.GPU)
@@ -111,8 +111,9 @@ func (p Pool) groupsOrStandIn() []Group {
 	return []Group{{}}
 }
 
-// canMeasureAgain reports whether a record is a sweep's cell, and a GPU still has the torch that it names.
+// canMeasureAgain reports whether a record is a sweep's cell, and a GPU still has the torch and the version
+// of the job that it names.
 func (p Pool) canMeasureAgain(record *registry.Record) bool {
 	hasTorch := record.Cell.Torch == "" || p.HasTorch(record.Cell.Torch)
-	return len(record.Sweeps) > 0 && hasTorch
+	return len(record.Sweeps) > 0 && hasTorch && p.mayRun(record.Cell.Workload)
 }

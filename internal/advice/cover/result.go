@@ -39,6 +39,8 @@ type Run struct {
 	Usable Reading
 	// OutsideIncrease is the growth outside the allocator that release 0.6.0 has stored since, for want of baselines.
 	OutsideIncrease proto.Bytes
+	// IgnoredVariable is a variable of the job that was not in force, if there was one.
+	IgnoredVariable string
 }
 
 // ContextOf returns the context that a run's GPU had before the first tensor. Agents before 0.7.0 report only the run's
@@ -66,6 +68,7 @@ func runOf(record *registry.Record, increases registry.Increases) (Run, bool) {
 		Total:           ReadingOf(metered.Card.Total),
 		Usable:          ReadingOf(metered.Card.Total),
 		OutsideIncrease: increasesSince(record, increases).Outside(),
+		IgnoredVariable: record.IgnoredVariable(),
 	}
 	if metered.Meters.DeviceTotal != nil {
 		run.Usable = ReadingOf(*metered.Meters.DeviceTotal)

@@ -86,6 +86,8 @@ func (gap Gap) explain() string {
 	case proto.UncoveredTorch:
 		return fmt.Sprintf("because it was not measured under torch %.64s; "+
 			"sweep the job there, or take that version's formula", gap.Torch)
+	case proto.UncoveredJobChanged, proto.UncoveredVariable:
+		return gap.Detail
 	case proto.UncoveredContext:
 		if gap.Stale {
 			return "where the CUDA context has not been measured since the agent restarted; " + howToMeasure

@@ -20,6 +20,7 @@ type poolCache struct {
 	gpus      map[proto.AgentID]*registry.GPU
 	records   registry.Records
 	increases registry.Increases
+	jobs      uint64
 	pools     *inventory.Pools
 }
 
@@ -33,7 +34,9 @@ func (d *Data) describeGPUs() inventory.Pools {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	sameInventory := registry.Same(cache.gpus, inv.GPUs) && slices.Equal(cache.increases, inv.Increases)
-	if cache.pools == nil || !sameInventory || cache.records != d.View.Records {
+	sameJobsAndResults := cache.jobs == d.View.Jobs.Index && cache.records == d.View.Records
+	if cache.pools == nil || !sameInventory || !sameJobsAndResults {
+		cache.jobs = d.View.Jobs.Index
 		cache.gpus = inv.GPUs
 		cache.records = d.View.Records
 		cache.increases = inv.Increases

@@ -32,6 +32,8 @@ func describeRolloutState(report proto.Report) (lines []string) {
 	}
 	if t := r.Trigger; t != nil {
 		switch {
+		case r.Job != nil:
+			say("started automatically: agent %s has a changed job, for the rollout policy of %s", t.Agent, t.Of)
 		case t.Kind == proto.TriggerNewStack && t.Stack != nil && (t.NewTorch || t.Repeats > 0):
 			say("started automatically: agent %s reported torch %s under driver %s, for the rollout policy of %s; its cells run again", t.Agent, t.Stack.Torch, t.Stack.Driver, t.Of)
 		case t.Kind == proto.TriggerNewStack && t.Stack != nil:
@@ -45,7 +47,8 @@ func describeRolloutState(report proto.Report) (lines []string) {
 		if r.Trigger != nil && r.Trigger.Kind == proto.TriggerRepeat {
 			compared = r.Trigger.Of
 		}
-		say("%s; to see which caps and reserves to change: fleetctl matrix diff %s", diff.DescribeChange(v.From, v.To), compared)
+		change := diff.DescribeSweepChange(v.From, v.To, r.Job)
+		say("%s; to see which caps and reserves to change: fleetctl matrix diff %s", change, compared)
 		say("statistics: %s (%s same, %d changed, %d inconclusive)", diff.Reword(v.Summary), cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore)
 	}
 	if ack := r.Acknowledged; ack != nil {
