@@ -137,22 +137,6 @@ func readHeader(names []string, n named) (header, error) {
 	return h, nil
 }
 
-// findMissingSize says what is missing for the runs to have a length, or nothing.
-func (h header) findMissingSize() []string {
-	const missing = "a column of lengths is missing (seq_len)"
-	_, hasLength := h.of(seqLen)
-	_, hasBatch := h.of(batch)
-	switch {
-	case hasLength, hasBatch && h.named.seqLen > 0:
-		return nil
-	case h.named.seqLen > 0:
-		return []string{"a column of batch sizes is missing (batch), and --seq-len gives all runs one length"}
-	case hasBatch:
-		return []string{missing, "if all runs have the same length, give it with --seq-len N (1 if the job has none)"}
-	}
-	return []string{missing}
-}
-
 const rowPerRun = "if the lengths are the column headings, write a row for each run instead"
 
 const nameThem = "map your own column names with --column seq_len=NAME or --column process_gib=NAME"

@@ -158,14 +158,6 @@ func (h header) hasAll(columns []string) error {
 	return nil
 }
 
-// checkOneLength refuses one length for all runs in a table that gives each its own.
-func (h header) checkOneLength() error {
-	if c, ok := h.of(seqLen); ok && h.named.seqLen > 0 {
-		return fmt.Errorf("the column %s has the lengths, so leave out --seq-len", shown(c.name))
-	}
-	return nil
-}
-
 // MatchHeader implements table.Schema.
 func (n named) MatchHeader(g *table.Grid) (known int, ok bool) {
 	h, err := findHeader(g, n)
