@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 )
 
@@ -84,7 +84,8 @@ func (s *server) fleetHealth(ctx context.Context, monitor *health.Monitor, autho
 	for i, id := range ids {
 		knownDown := slices.ContainsFunc(out.Findings, func(f Finding) bool { return f.Kind == health.CoordinatorDown && f.Subject == id })
 		if errs[i] != nil && !knownDown {
-			out.Notes = append(out.Notes, fmt.Sprintf("the checks of coordinator %s are missing: %v", id, errs[i]))
+			missing := "the checks of coordinator " + id + " are missing"
+			out.Notes = append(out.Notes, cause.Explain(missing, errs[i].Error(), cause.NoteLimit))
 		}
 	}
 	return out
@@ -117,14 +118,16 @@ func (c ClusterStatus) Findings() (found []Finding) {
 	}
 	if c.Alarm {
 		found = append(found, health.New(health.RegistryDiffers, "", "coordinators have different states at the same raft index",
-			"stop the one that fleetctl cluster status marks as differing, keep a copy of its data_dir, empty it and restart it; it then copies the leader's state"))
+			"stop the one that cluster status marks as differing, move its data_dir away, and restart it"))
 	}
 	for _, m := range c.Members {
 		if m.Role == "" {
-			found = append(found, health.New(health.CoordinatorDown, m.ID, "coordinator "+m.ID+" is unreachable: "+cmp.Or(m.Why, "no answer"), "restart it, or replace it"))
+			down := health.New(health.CoordinatorDown, m.ID, "coordinator "+m.ID+" is unreachable", "restart it")
+			found = append(found, down.Because(cmp.Or(m.Why, "no answer")))
 		}
 		if m.Trouble != "" {
-			found = append(found, health.New(health.CoordinatorDisk, m.ID, "coordinator "+m.ID+" needs help: "+m.Trouble, ""))
+			troubled := health.New(health.CoordinatorDisk, m.ID, "coordinator "+m.ID+" needs help", "")
+			found = append(found, troubled.Quoting(m.Trouble))
 		}
 	}
 	return found

@@ -73,7 +73,7 @@ func TestFindingsOfAgentsAndCells(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, messages := c.health(c.serveSeeing("n1"))
-	for _, want := range []string{"1 agent is quarantined on node-7 (ECC errors)", "2 cells wait for an agent with NVIDIA H200, driver 580.1"} {
+	for _, want := range []string{"1 agent is quarantined on node-7: ECC errors", "2 cells wait for an agent with"} {
 		if strings.Count(messages, want) != 1 {
 			t.Errorf("want %q once in\n%s", want, messages)
 		}
@@ -144,5 +144,32 @@ func TestADriverWithoutASweepIsAFinding(t *testing.T) {
 	c.addSweep("s2", proto.OriginMeasured, upgraded)
 	if _, messages := c.health(c.serveSeeing("n1")); strings.Contains(messages, "no sweep covers") {
 		t.Errorf("after its sweep: %q", messages)
+	}
+}
+
+func TestFindingsOfGPUsStayWhileNATSIsDown(t *testing.T) {
+	c := newCluster(t)
+	gpu := func(host string, total proto.Bytes) registry.Sighting {
+		return registry.Sighting{ID: proto.AgentID(host), Host: host, Origin: proto.OriginMeasured, Online: true,
+			Stack: proto.Stack{GPU: "NVIDIA H200", Driver: "580.1"}, Card: proto.Card{Total: total * proto.GiB}}
+	}
+	gone := gpu("gone", 140)
+	gone.Online = false
+	gone.Missing = true
+	gone.Seen = time.Now()
+	seen := []registry.Sighting{gpu("a", 140), gpu("b", 140), gpu("odd", 139), gone}
+	c.apply(registry.Command{UpdateInventory: &registry.UpdateInventory{Seen: seen}})
+	deps := api.Deps{ID: "n1", Sweeps: troubled{}, Registry: replica{c, "n1"}, Traces: c.traces, Agents: silentAgents{}}
+	handler, err := api.New(deps)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	_, messages := c.health(server)
+	for _, want := range []string{"1 agent vanished on gone", "1 GPU differs on odd"} {
+		if !strings.Contains(messages, want) {
+			t.Errorf("no %q in\n%s", want, messages)
+		}
 	}
 }

@@ -42,7 +42,7 @@ func (s *server) checkTroubles(context.Context) (report health.Report) {
 			}
 		}
 		wait := t.Wait()
-		report.Findings = append(report.Findings, health.New(kind, "", wait.Message+": "+wait.Detail, wait.Advice))
+		report.Findings = append(report.Findings, health.New(kind, "", wait.Message, wait.Advice).Because(wait.Detail))
 	}
 	return report
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -86,15 +85,7 @@ func (l *lowPins) findings(now time.Time) (found []Finding) {
 	}
 	for token, pins := range byToken {
 		worst := slices.MaxFunc(pins, func(a, b lowPin) int { return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Message, b.Message)) })
-		who, what := "a tool without a token", "a pin that is"
-		if token != "" {
-			who = "the token " + token
-		}
-		if len(pins) > 1 {
-			what = fmt.Sprintf("%d pins that are", len(pins))
-		}
-		message := fmt.Sprintf("%s has read %s too low; tell its owner that %s", who, what, worst.Message)
-		found = append(found, health.New(health.PinsTooLow, token, message, "").Of(len(pins)))
+		found = append(found, health.LowPins(token, len(pins), worst.Group.Workload.Name, worst.Bytes, worst.Message))
 	}
 	return found
 }

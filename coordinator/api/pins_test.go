@@ -66,7 +66,7 @@ except oomfleet.Refused as e:
 
 func joinFindings(h api.Health) (text string) {
 	for _, f := range h.Findings {
-		text += f.String() + "\n"
+		text += f.String() + "\n" + f.Detail + "\n"
 	}
 	return text
 }

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -281,9 +280,8 @@ func (r *rollouts) checkOpen(ctx context.Context) (report health.Report) {
 	defer cancel()
 	for _, o := range r.concludeAll(ctx, view, "") {
 		if o.Open {
-			message := fmt.Sprintf("a rollout on the %s is open (%s): %s", diff.ShortGPU(o.GPU), o.Change, strings.TrimSuffix(o.Conclusion, "."))
-			advice := fmt.Sprintf("follow fleetctl matrix diff %s, then close it with fleetctl matrix acknowledge %[1]s", o.Sweep.ID)
-			report.Findings = append(report.Findings, health.New(health.RolloutOpen, fmt.Sprint(o.Sweep.ID, " ", o.GPU, " ", o.Change), message, advice))
+			finding := health.OpenRollout(string(o.Sweep.ID), o.GPU, o.Change, o.Conclusion)
+			report.Findings = append(report.Findings, finding)
 		}
 	}
 	return report

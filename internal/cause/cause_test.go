@@ -32,6 +32,14 @@ func TestShortenKeepsTheRootCause(t *testing.T) {
 	}
 }
 
+func TestShortenKeepsMoreThanTheAdvice(t *testing.T) {
+	const chain = "read the card: the card GPU-5a1e has fallen off the bus just now: reset it or reboot the host"
+	want := "the card GPU-5a1e has fallen off the bus...: reset it or reboot the host"
+	if got := cause.Shorten(chain, 73); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestAnyTextFits(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := strings.Join(rapid.SliceOf(rapid.StringN(0, 300, -1)).Draw(t, "links"), ": ")

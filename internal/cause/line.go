@@ -17,6 +17,8 @@ import (
 const (
 	// LineLimit is the most characters that a line of a status has: two rows of a usual terminal.
 	LineLimit = 200
+	// NoteLimit leaves room in a line for a label like "note: ".
+	NoteLimit = LineLimit - 10
 	// leastDetail is the room below which an error is left out, since too little of it would remain.
 	leastDetail = 16
 	// separator is what Go puts between the links of an error chain.
@@ -25,6 +27,8 @@ const (
 
 // machineText matches what only a program reads: a digest, or the URL that net/http quotes.
 var machineText = lazyregexp.New(`[0-9a-f]{32}|"https?://`)
+
+var endOfClause = lazyregexp.New(`; | \(|\.( |$)`)
 
 // Explain returns a message followed by as much of an error as fits into limit characters.
 func Explain(message, chain string, limit int) string {
@@ -35,6 +39,15 @@ func Explain(message, chain string, limit int) string {
 	return message + separator + Shorten(chain, room)
 }
 
+// Summarize returns a message followed by as much of a text's first clause as fits into limit characters.
+func Summarize(message, text string, limit int) string {
+	room := limit - Length(message) - len(separator)
+	if text == "" || room < leastDetail {
+		return message
+	}
+	return message + separator + cut(endOfClause().Split(OneLine(text), 2)[0], room)
+}
+
 // Shorten returns an error chain in at most limit characters. It drops the links up to the last one
 // with a digest or URL, and then those that are farthest from the root cause.
 func Shorten(chain string, limit int) string {
@@ -42,10 +55,17 @@ func Shorten(chain string, limit int) string {
 	for len(links) > 1 && slices.ContainsFunc(links[:len(links)-1], machineText().MatchString) {
 		links = links[1:]
 	}
+	dropped := ""
 	for len(links) > 1 && Length(strings.Join(links, separator)) > limit {
+		dropped = links[0]
 		links = links[1:]
 	}
-	return cut(strings.Join(links, separator), limit)
+	kept := cut(strings.Join(links, separator), limit)
+	if dropped == "" || limit-Length(kept) < 2*leastDetail {
+		return kept
+	}
+	// So short an end may only be advice, which says little without the link before it.
+	return cut(dropped, limit-Length(kept)-len(separator)) + separator + kept
 }
 
 // cut ends a text that is too long with three dots, after a whole word if it can.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -27,6 +28,12 @@ func ListNames(names []string) string {
 	}
 	return lists.JoinFirst(names, shown)
 }
+
+// plainName matches a name that can stand in a command as it is.
+var plainName = lazyregexp.New(`^\w[\w.-]{0,47}$`)
+
+// IsPlainName reports whether a name is short, and means nothing to a shell.
+func IsPlainName(name string) bool { return plainName().MatchString(name) }
 
 // ListHosts is ListNames for the hosts of some agents. An agent without a host goes by its id.
 func ListHosts(agents []proto.AgentInfo) string {

@@ -101,8 +101,11 @@ func (m *Verdict) explainNotSetAside() string {
 	case f.inBaseline && f.Bytes < 0:
 		return "Its results are raised to the context of the others."
 	}
-	return "No majority of online GPUs contradicts it, so it is not set aside. Check more GPUs."
+	return NoMajority
 }
+
+// NoMajority ends the verdict of a GPU that differs from too few others to be called the odd one.
+const NoMajority = "No majority of online GPUs contradicts it, so it is not set aside. Check more GPUs."
 
 // maxECCShare is the most of a card that ECC takes. It is a sixteenth on recent cards with GDDR memory, and an eighth
 // on old ones.

@@ -84,12 +84,11 @@ func (q *Queue) inspectStream(ctx context.Context, name string) streamState {
 }
 
 func judgeQueue(servers []serverState, streams []streamState, wantCopies int) (found []health.Finding) {
-	const start = "start it, or check queue.url and the credentials in the configuration"
 	var down []health.Finding
 	answering := map[string]bool{}
 	for _, s := range servers {
 		if s.err != nil {
-			down = append(down, health.New(health.QueueServerDown, s.url, s.err.Error(), start))
+			down = append(down, health.QueueServerFailure(s.url, s.err.Error()))
 			continue
 		}
 		answering[s.name] = true
@@ -98,7 +97,7 @@ func judgeQueue(servers []serverState, streams []streamState, wantCopies int) (f
 		}
 	}
 	if len(down) == len(servers) && !slices.ContainsFunc(streams, func(s streamState) bool { return s.err == nil }) {
-		return []health.Finding{health.New(health.QueueDown, "", "NATS is down, so sweeps wait: "+servers[0].err.Error(), start)}
+		return []health.Finding{health.QueueFailure(servers[0].err.Error())}
 	}
 	offline := map[string]bool{}
 	for _, s := range streams {
@@ -106,7 +105,8 @@ func judgeQueue(servers []serverState, streams []streamState, wantCopies int) (f
 		case errors.Is(s.err, queue.ErrNoLeader):
 			found = append(found, health.New(health.QueueDown, "", s.err.Error()+", so sweeps wait", "start the NATS servers that are down"))
 		case s.err != nil:
-			found = append(found, health.New(health.QueueWeak, "streams", "cannot look at the NATS streams: "+s.err.Error(), "see the log of the NATS server"))
+			f := health.New(health.QueueWeak, "streams", "cannot look at the NATS streams", "see the server's log")
+			found = append(found, f.Because(s.err.Error()))
 		default:
 			found = append(found, judgeCopies(s.info, wantCopies, offline)...)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
@@ -21,19 +22,20 @@ import (
 func (a *app) clusterStatusCommand() *cobra.Command {
 	return &cobra.Command{Use: "status", Short: "Show the coordinators, and whatever is wrong with the fleet", Args: cobra.NoArgs,
 		Long: `Status asks one coordinator, which asks the others on their raft port. LAG is the
-number of log entries that a member is behind, AGE how stale its state may be, and
-HASH the start of its state's hash. If two members have different hashes at the same
-INDEX, the command says what to do and exits with 1.
+number of log entries that a member is behind, and AGE how stale its state may be. If
+two members have different states at the same INDEX, the command says what to do and
+exits with 1.
 
 Below the table it lists each weakness of the fleet, as the Health page does (fleetctl
-help metrics). These lines do not change the exit code.`,
+help metrics). These lines do not change the exit code. --verbose adds whole errors and
+explanations, and the start of each state's hash.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			status, err := client.Cluster(ctx)
 			if err != nil {
 				return a.Explain(err)
 			}
 			report := clusterReport{status, askHealth(ctx, client, status)}
-			err = a.Show(report, report.write)
+			err = a.Show(report, func(w io.Writer) { report.write(w, a.Verbose()) })
 			if err == nil && status.Leader != "" && len(report.Notes) > 0 { // all that a leader before 0.6.0 can tell
 				a.TellTroubles(ctx, client)
 			}
@@ -50,9 +52,9 @@ type clusterReport struct {
 	api.Health
 }
 
-func (r clusterReport) write(w io.Writer) {
-	writeCluster(w, r.ClusterStatus)
-	writeFindings(w, r.Health)
+func (r clusterReport) write(w io.Writer, verbose bool) {
+	writeCluster(w, r.ClusterStatus, verbose)
+	writeFindings(w, r.Health, verbose)
 }
 
 // askHealth returns the fleet's findings. Those about the coordinators come from status, so that they agree with its table.
@@ -64,7 +66,7 @@ func askHealth(ctx context.Context, client *api.Client, status api.ClusterStatus
 		err = errors.New("coordinator " + status.Asked + " runs an older version")
 	}
 	if err != nil {
-		found.Notes = []string{"only the coordinators were checked: " + err.Error()}
+		found.Notes = []string{cause.Explain("only the coordinators were checked", err.Error(), cause.NoteLimit)}
 	}
 	others := slices.DeleteFunc(found.Findings, func(f api.Finding) bool { return f.Part == health.PartCoordinators })
 	found.Findings = health.Merge(status.Findings(), others)
@@ -74,30 +76,41 @@ func askHealth(ctx context.Context, client *api.Client, status api.ClusterStatus
 // isAlarm picks the finding that is the command's error.
 func isAlarm(f api.Finding) bool { return f.Kind == health.RegistryDiffers }
 
-func writeFindings(w io.Writer, h api.Health) {
+func writeFindings(w io.Writer, h api.Health, verbose bool) {
 	for _, f := range h.Findings {
 		if !isAlarm(f) {
-			fmt.Fprintf(w, "%s: %s\n", f.Severity, f)
+			fmt.Fprintln(w, cause.Fold(f.Severity+": "+f.String()))
+		}
+		if verbose && f.Detail != "" {
+			cli.WriteNote(w, "  ", f.Detail)
 		}
 	}
 	for _, note := range h.Notes {
-		fmt.Fprintf(w, "note: %s\n", note)
+		fmt.Fprintln(w, cause.Fold("note: "+note))
 	}
 	if len(h.Findings)+len(h.Notes) == 0 {
 		fmt.Fprintln(w, "nothing needs attention")
 	}
 }
 
-func writeCluster(w io.Writer, s api.ClusterStatus) {
-	t := cli.NewTable(w, "ID", "ROLE", "VOTE", "INDEX", "LAG", "AGE", "HASH", "STATE", "RAFT", "API", "VERSION")
+func writeCluster(w io.Writer, s api.ClusterStatus, verbose bool) {
+	t := cli.NewTable(w)
+	row := func(hash string, cells ...string) {
+		if verbose {
+			cells = append(cells, hash)
+		}
+		t.Row(cells...)
+	}
+	row("HASH", "ID", "ROLE", "VOTE", "INDEX", "LAG", "AGE", "STATE", "RAFT", "API", "VERSION")
 	for _, m := range s.Members {
 		vote := map[bool]string{true: "yes", false: "not yet"}[m.Voter]
 		if m.Role == "" {
-			t.Row(m.ID, "unreachable", vote, "", "", "", "", "", m.RaftAddr, m.API, "")
+			row("", m.ID, "unreachable", vote, "", "", "", "", m.RaftAddr, m.API, "")
 			continue
 		}
 		age := time.Duration(m.Age * float64(time.Second)).Round(time.Millisecond)
-		t.Row(m.ID, m.Role, vote, fmt.Sprint(m.AppliedIndex), fmt.Sprint(m.Lag), age.String(), fmt.Sprintf("%.12s", m.Hash), m.State, m.RaftAddr, m.API, m.Version)
+		row(fmt.Sprintf("%.12s", m.Hash), m.ID, m.Role, vote, fmt.Sprint(m.AppliedIndex), fmt.Sprint(m.Lag),
+			age.String(), m.State, m.RaftAddr, m.API, m.Version)
 	}
 	t.Flush()
 	fmt.Fprintf(w, "%s; %s\n", leadText(s), answerText(s))
@@ -120,8 +133,9 @@ func leadText(s api.ClusterStatus) string {
 // answerText is what the silent ones cost.
 func answerText(s api.ClusterStatus) string {
 	if short := s.Voters/2 + 1 - s.Answering; short > 0 {
-		return fmt.Sprintf("%d of %s answer, so there is no quorum: writes are refused, reads still work, "+
-			"and agents keep their results. Start %d more; if their disks are permanently lost, see fleetctl cluster recover --help", s.Answering, cli.Counted(s.Voters, "voter"), short)
+		return fmt.Sprintf("%d of %s answer, so there is no quorum and only reads work. "+
+			"Start %d more, or see fleetctl cluster recover --help if their disks are lost",
+			s.Answering, cli.Counted(s.Voters, "voter"), short)
 	}
 	return fmt.Sprintf("%d of %s answer, %d more can fail without losing quorum", s.Answering, cli.Counted(s.Voters, "voter"), s.MayLose)
 }

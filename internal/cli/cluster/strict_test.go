@@ -30,8 +30,8 @@ func TestClusterInWords(t *testing.T) {
 			s.Members[1].Trouble, says = "its disk is full", says+"failing: coordinator b needs help: its disk is full\n"
 		}
 		var out bytes.Buffer
-		writeCluster(&out, s)
-		writeFindings(&out, api.Health{Findings: s.Findings()})
+		writeCluster(&out, s, false)
+		writeFindings(&out, api.Health{Findings: s.Findings()}, false)
 		if !strings.Contains(out.String(), says) {
 			t.Errorf("%s\nlacks %q", out.String(), says)
 		}

@@ -33,13 +33,20 @@ func (a *app) healthWarnings(ctx context.Context, fleet *config.Fleet, own []con
 	}
 	for _, f := range health.Merge(remote.Findings, monitor.Report(ctx).Findings) {
 		if f.Severity != health.Failing || !failed(f.Part) {
-			warnings = append(warnings, warning{f.Part, f.String(), f.Kind, f.Severity})
+			warnings = append(warnings, warning{f.Part, a.describeFinding(f), f.Kind, f.Severity})
 		}
 	}
 	for _, note := range remote.Notes {
 		warnings = append(warnings, warning{Name: "fleet", Detail: note, Severity: "note"})
 	}
 	return warnings
+}
+
+func (a *app) describeFinding(f health.Finding) string {
+	if f.Detail == "" || !a.Verbose() {
+		return f.String()
+	}
+	return f.String() + " (" + f.Detail + ")"
 }
 
 // askFleet sends the user's token only to the servers that the user has named for it, and not to

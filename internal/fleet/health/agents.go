@@ -4,42 +4,128 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/cause"
+	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Agents reports the GPUs of the inventory that need a person, with one finding for each kind. An
+// Agents reports the GPUs of the inventory that need a person, with one finding for each cause. An
 // agent that signed off is none of them, so a fleet may run its agents only when it has work.
-func Agents(agents []proto.AgentInfo) (found []Finding) {
-	missing := lists.Keep(agents, func(a proto.AgentInfo) bool { return a.State == proto.AgentOffline && a.Missing })
+func Agents(agents []proto.AgentInfo) []Finding {
+	swapped := lists.Keep(agents, isReplaced)
+	others := lists.Keep(agents, func(a proto.AgentInfo) bool { return !isReplaced(a) })
+	swappedAndGood := lists.Keep(swapped, func(a proto.AgentInfo) bool { return !differs(a) })
+	return slices.Concat(
+		reportVanished(lists.Keep(others, hasVanished)),
+		reportQuarantined(others),
+		reportDiffering(lists.Keep(others, differs)),
+		reportSwapped(GPUsDiffer, "odd", lists.Keep(swapped, differs)),
+		reportSwapped(AgentsMissing, "vanished", lists.Keep(swappedAndGood, hasVanished)),
+	)
+}
+
+func isReplaced(a proto.AgentInfo) bool  { return a.Check != nil && a.Check.Replaced }
+func differs(a proto.AgentInfo) bool     { return a.Check != nil && a.Check.Verdict == proto.GPUDiffers }
+func hasVanished(a proto.AgentInfo) bool { return a.State == proto.AgentOffline && a.Missing }
+
+// hostArgument returns what stands for these agents in a command: their host, if they have only one.
+func hostArgument(agents []proto.AgentInfo) string {
+	hosts := lists.Distinct(agents, func(a proto.AgentInfo) string { return a.Host })
+	if len(hosts) != 1 || !cause.IsPlainName(hosts[0]) {
+		return "HOST"
+	}
+	return hosts[0]
+}
+
+func reportVanished(gone []proto.AgentInfo) []Finding {
+	if len(gone) == 0 {
+		return nil
+	}
+	last := slices.MaxFunc(gone, func(a, b proto.AgentInfo) int { return cmp.Compare(a.SeenUnixMS, b.SeenUnixMS) })
+	message := fmt.Sprintf("%s vanished on %s (last seen %s)", lists.Counted(len(gone), "agent"),
+		cause.ListHosts(gone), time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout))
+	advice := "start each again, or run fleetctl agents forget HOST"
+	return []Finding{New(AgentsMissing, "", message, advice).Of(len(gone))}
+}
+
+func reportSwapped(kind Kind, adjective string, gone []proto.AgentInfo) []Finding {
+	if len(gone) == 0 {
+		return nil
+	}
+	message := fmt.Sprintf("%d %s GPUs on %s are offline, and their hosts have new ones",
+		len(gone), adjective, cause.ListHosts(gone))
+	advice := "if they were swapped, run fleetctl agents forget " + hostArgument(gone)
+	if len(gone) == 1 && cause.IsPlainName(string(gone[0].ID)) {
+		message = "the " + adjective + " GPU on " + cause.ListHosts(gone) + " is offline, and its host has a new one"
+		advice = "if it was swapped, run fleetctl agents forget " + string(gone[0].ID)
+	}
+	return []Finding{New(kind, "GPUs that were probably swapped", message, advice).Of(len(gone))}
+}
+
+func reportQuarantined(agents []proto.AgentInfo) []Finding {
 	quarantined := lists.Keep(agents, func(a proto.AgentInfo) bool { return a.State == proto.AgentQuarantined })
-	differing := lists.Keep(agents, func(a proto.AgentInfo) bool {
-		return a.Check != nil && a.Check.Verdict == proto.GPUDiffers
+	return lists.Map(cause.GroupAgents(quarantined), func(g cause.Group) Finding {
+		return New(AgentsQuarantined, g.Key, g.Summary(), g.Advice()).Because(g.Detail()).Of(len(g.Agents))
 	})
-	add := func(kind Kind, group []proto.AgentInfo, what, detail, advice string) {
-		hosts := lists.Map(group, func(a proto.AgentInfo) string { return cmp.Or(a.Host, string(a.ID)) })
-		found = append(found, New(kind, "", fmt.Sprintf("%s on %s (%s)", what, listed(hosts), detail), advice).Of(len(group)))
+}
+
+// reportDiffering has a finding for the GPUs that differ in the same way and need the same next step.
+func reportDiffering(odd []proto.AgentInfo) []Finding {
+	causeOf := func(a proto.AgentInfo) string {
+		return describeDifference(firstDifference(a), "some") + "; " + adviseOnDifference(a, "HOST")
 	}
-	example := func(group []proto.AgentInfo, reason string) string {
-		if len(group) > 1 {
-			return "for example: " + reason
+	return lists.Map(lists.Group(odd, causeOf), func(same []proto.AgentInfo) Finding {
+		amounts := lists.Distinct(same, func(a proto.AgentInfo) proto.Bytes {
+			return max(firstDifference(a).Bytes, -firstDifference(a).Bytes)
+		})
+		amount := slices.Max(amounts).InMiB()
+		if len(amounts) > 1 {
+			amount = "up to " + amount
 		}
-		return reason
+		message := counted(len(same), "GPU differs", "GPUs differ") + " on " + cause.ListHosts(same) +
+			describeDifference(firstDifference(same[0]), amount)
+		f := New(GPUsDiffer, causeOf(same[0]), message, adviseOnDifference(same[0], hostArgument(same)))
+		return f.WithDetail(same[0].Check.Why).Of(len(same))
+	})
+}
+
+func firstDifference(a proto.AgentInfo) proto.GPUDifference {
+	if len(a.Check.Differences) == 0 {
+		return proto.GPUDifference{}
 	}
-	if n := len(missing); n > 0 {
-		last := slices.MaxFunc(missing, func(a, b proto.AgentInfo) int { return cmp.Compare(a.SeenUnixMS, b.SeenUnixMS) })
-		add(AgentsMissing, missing, counted(n, "agent", "agents")+" vanished", "last seen "+time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout),
-			"start each again, or remove it with fleetctl agents forget HOST")
+	return a.Check.Differences[0]
+}
+
+// describeDifference returns a remark in brackets, or "" for a reading that it does not know.
+func describeDifference(d proto.GPUDifference, amount string) string {
+	what := map[proto.GPUReading]string{
+		proto.ReadingUsable:   "usable memory",
+		proto.ReadingOccupied: "memory in use while idle",
+		proto.ReadingContext:  "CUDA context",
+		proto.ReadingBoundary: "memory for a certified cell",
+	}[d.Reading]
+	switch {
+	case what == "":
+		return ""
+	case d.Bytes < 0:
+		return fmt.Sprintf(" (%s less %s)", amount, what)
 	}
-	if n := len(quarantined); n > 0 {
-		add(AgentsQuarantined, quarantined, counted(n, "agent is", "agents are")+" quarantined", example(quarantined, quarantined[0].Reason),
-			"fleetctl agents list gives each reason; an agent resumes once the cause is gone")
+	return fmt.Sprintf(" (%s more %s)", amount, what)
+}
+
+// adviseOnDifference returns the one next step for a GPU that differs.
+func adviseOnDifference(a proto.AgentInfo, host string) string {
+	switch {
+	case a.State == proto.AgentOffline:
+		return "start the agent to check again, or run fleetctl agents forget " + host
+	case strings.Contains(a.Check.Why, inventory.RemeasureCommand):
+		return "the answers are out of date, so run " + inventory.RemeasureCommand
+	case strings.Contains(a.Check.Why, inventory.NoMajority):
+		return "to tell which are normal, check more GPUs with fleetctl agents check --all"
 	}
-	if n := len(differing); n > 0 {
-		add(GPUsDiffer, differing, counted(n, "GPU differs", "GPUs differ"), example(differing, differing[0].Check.Why),
-			"fix the cause, then run fleetctl agents check HOST")
-	}
-	return found
+	return "fix the cause, then run fleetctl agents check " + host
 }

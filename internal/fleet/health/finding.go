@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
@@ -114,12 +114,43 @@ type Finding struct {
 	Count    int    `json:"count" doc:"how many servers, agents, cells or traces are affected"`
 	Message  string `json:"message" doc:"what is wrong"`
 	Advice   string `json:"advice,omitempty" doc:"what to do"`
+	Detail   string `json:"detail,omitempty" doc:"the whole error or explanation, of which the message has a part"`
 }
 
 // New returns a finding about one thing.
 func New(kind Kind, subject, message, advice string) Finding {
 	info := kinds()[slices.Index(Kinds(), kind)]
 	return Finding{Kind: kind, Part: info.part, Severity: info.severity, Subject: subject, Count: 1, Message: oneLine(message), Advice: advice}
+}
+
+// seenByLength is the room that a message about a service leaves for the coordinators that cannot reach it.
+const seenByLength = len(" (seen only by coordinator a and b)")
+
+// WithDetail returns the finding with a text that only --verbose and JSON show.
+func (f Finding) WithDetail(detail string) Finding {
+	f.Detail = oneLine(detail)
+	return f
+}
+
+// Because adds the root cause of an error to the message, as far as it fits the line, and the whole as detail.
+func (f Finding) Because(chain string) Finding {
+	f.Message = cause.Explain(f.Message, chain, f.room())
+	return f.WithDetail(chain)
+}
+
+// Quoting adds the first clause of a text to the message, as far as it fits the line, and the whole as detail.
+func (f Finding) Quoting(text string) Finding {
+	f.Message = cause.Summarize(f.Message, text, f.room())
+	return f.WithDetail(text)
+}
+
+// room is how long the message can be in a line of `cluster status`.
+func (f Finding) room() int {
+	room := cause.LineLimit - cause.Length(f.Severity+": ; "+f.Advice)
+	if f.Part == PartQueue || f.Part == PartTraces {
+		return room - seenByLength
+	}
+	return room
 }
 
 // Of returns the finding with another count.
@@ -137,7 +168,8 @@ func (f Finding) String() string {
 }
 
 // Merge joins lists, with the failures first. Of the findings with one kind and subject it
-// keeps the first. The result is never nil.
+// keeps the first, and it drops those about agents that only wait for a service that has a finding.
+// The result is never nil.
 func Merge(lists ...[]Finding) []Finding {
 	merged, seen := []Finding{}, map[[2]string]bool{}
 	for _, f := range slices.Concat(lists...) {
@@ -145,6 +177,7 @@ func Merge(lists ...[]Finding) []Finding {
 			merged, seen[key] = append(merged, f), true
 		}
 	}
+	merged = dropConsequences(merged)
 	order := Kinds()
 	slices.SortStableFunc(merged, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.Severity, b.Severity), // "failing" sorts before "warning"
@@ -153,15 +186,29 @@ func Merge(lists ...[]Finding) []Finding {
 	return merged
 }
 
-// messageLimit bounds a message, which may quote a server's error or a job's output.
-const messageLimit = 600
+func dropConsequences(findings []Finding) []Finding {
+	failing := map[string]bool{}
+	for _, f := range findings {
+		switch f.Kind {
+		case StoreDown:
+			failing[cause.StoreName] = true
+		case QueueDown, QueueRefuses:
+			failing[cause.QueueName] = true
+		}
+	}
+	isConsequence := func(f Finding) bool { return f.Kind == AgentsQuarantined && failing[f.Subject] }
+	return slices.DeleteFunc(findings, isConsequence)
+}
+
+// messageLimit bounds a message or a detail, which may quote a server's error or a job's output.
+const messageLimit = 1000
 
 // oneLine makes foreign text safe to print as one line of a terminal.
 func oneLine(text string) string {
 	if len(text) > messageLimit {
 		text = strings.ToValidUTF8(text[:messageLimit], "") + "..."
 	}
-	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }), " ")
+	return cause.OneLine(text)
 }
 
 // counted returns "1 cell has" or "3 cells have".
@@ -170,12 +217,4 @@ func counted(n int, one, several string) string {
 		return "1 " + one
 	}
 	return fmt.Sprintf("%d %s", n, several)
-}
-
-// namedLimit is how many hosts or sweeps a message names.
-const namedLimit = 5
-
-// listed joins the first distinct names, in order.
-func listed(names []string) string {
-	return lists.JoinFirst(slices.Compact(slices.Sorted(slices.Values(names))), namedLimit)
 }

@@ -91,7 +91,8 @@ func TestFailedCells(t *testing.T) {
 	for i, sweep := range strings.Fields("a a b c d e f g") {
 		cells = append(cells, health.FailedCell{Sweep: sweep, Reason: "crash\n\x1b[2J" + sweep, At: now.Add(time.Duration(i) - day)})
 	}
-	expect(t, health.FailedCells(cells, now), "8 cells failed in the last three days, in a, b, c, d, e and 2 more (latest: crash [2Jg)")
+	expect(t, health.FailedCells(cells, now),
+		"8 cells failed in the last three days, in a, b, c, d, e and 2 more: crash [2Jg;")
 }
 
 func TestAgents(t *testing.T) {
@@ -100,8 +101,8 @@ func TestAgents(t *testing.T) {
 	expect(t, with(), "")
 	gone := proto.AgentInfo{Host: "n7", State: proto.AgentOffline, Missing: true, SeenUnixMS: now.UnixMilli()}
 	expect(t, with(gone, gone), "2 agents vanished on n7 (last seen 2030-01-31 00:00 UTC)")
-	expect(t, with(proto.AgentInfo{ID: "gpu-1", State: proto.AgentQuarantined, Reason: "ECC"}), "1 agent is quarantined on gpu-1 (ECC)")
-	expect(t, with(proto.AgentInfo{Host: "n8", Check: &proto.GPUCheck{Verdict: proto.GPUDiffers, Why: "less memory"}}), "1 GPU differs on n8 (less memory)")
+	sick := proto.AgentInfo{ID: "gpu-1", State: proto.AgentQuarantined, Reason: "ECC"}
+	expect(t, with(sick), "1 agent is quarantined on gpu-1: ECC;")
 }
 
 func TestMetrics(t *testing.T) {

@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 const minuteLayout = "2006-01-02 15:04 UTC"
@@ -37,8 +40,8 @@ func (l Limits) Expiring(certificates []Certificate, now time.Time) (found []Fin
 			continue
 		}
 		hosts := slices.Concat(c.DNSNames, lists.Map(c.IPAddresses, net.IP.String))
-		name := "the certificate of " + cmp.Or(listed(hosts), c.Subject.CommonName)
-		advice := "issue a new one (fleetctl secure certificate) and replace its files; fleetctl's services need no restart"
+		name := "the certificate of " + cmp.Or(cause.ListNames(hosts), c.Subject.CommonName)
+		advice := "replace its files with new ones from fleetctl secure certificate"
 		if c.IsCA && len(hosts) == 0 {
 			name = "the certificate authority " + c.Subject.CommonName
 			advice = "add a new authority to every ca.pem, then replace the certificates that this one signed"
@@ -81,15 +84,67 @@ func OutdatedSweeps(ids []string) []Finding {
 	if len(ids) == 0 {
 		return nil
 	}
-	message := fmt.Sprintf("%s older than a change of firmware or software (%s), so answers are adjusted to the GPUs, or are too high", counted(len(ids), "sweep is", "sweeps are"), listed(ids))
-	return []Finding{New(ResultsOutdated, "", message, "measure again with fleetctl matrix submit --remeasure").Of(len(ids))}
+	message := fmt.Sprintf("%s older than a change of firmware or software (%s)",
+		counted(len(ids), "sweep is", "sweeps are"), cause.ListNames(ids))
+	f := New(ResultsOutdated, "", message, "measure again with fleetctl matrix submit --remeasure")
+	return []Finding{f.WithDetail("Until then, answers are adjusted to the GPUs, or are too high.").Of(len(ids))}
 }
 
 // UnmeasuredDriver reports the GPUs of a model whose driver no sweep covers, on these hosts.
 func UnmeasuredDriver(subject, gpu, driver string, hosts []string) Finding {
-	message := fmt.Sprintf("no sweep covers driver %s of the %s on %s, so jobs there may need more than the fleet answers", driver, gpu, listed(hosts))
-	return New(DriverUnmeasured, subject, message, "submit your matrices for that driver while one of its agents is online, "+
-		"or remove GPUs that are gone with fleetctl agents forget HOST").Of(len(hosts))
+	message := fmt.Sprintf("no sweep covers driver %s of the %s on %s, so answers may be too low",
+		driver, gpu, cause.ListNames(hosts))
+	f := New(DriverUnmeasured, subject, message, "submit your matrices for that driver")
+	return f.WithDetail("One of its agents must be online for that. " +
+		"If those GPUs are gone, remove them with fleetctl agents forget HOST.").Of(len(hosts))
+}
+
+// OpenRollout reports a rollout that nobody has acknowledged.
+func OpenRollout(sweep, gpu, change, conclusion string) Finding {
+	message := fmt.Sprintf("a rollout is open (%s, %s)", strings.TrimPrefix(gpu, "NVIDIA "), change)
+	advice := "follow fleetctl matrix diff " + sweep + ", then acknowledge it"
+	f := New(RolloutOpen, sweep+" "+gpu+" "+change, message, advice).Quoting(conclusion)
+	return f.WithDetail(conclusion + " Close it with fleetctl matrix acknowledge " + sweep + ".")
+}
+
+// LowPins reports the pins of one token that are too low. The worst is for a workload and lacks some bytes.
+// Its warning ends with what to do, after a colon.
+func LowPins(token string, pins int, workload string, lacks proto.Bytes, warning string) Finding {
+	who := "a tool without a token"
+	if token != "" {
+		who = "the token " + token
+	}
+	message := fmt.Sprintf("%s has read %s too low, by up to %s for %s",
+		who, counted(pins, "pin that is", "pins that are"), lacks.InMiB(), workload)
+	links := strings.Split(warning, ": ")
+	return New(PinsTooLow, token, message, "tell its owner: "+links[len(links)-1]).WithDetail(warning).Of(pins)
+}
+
+// StoreFailure reports that a coordinator cannot use the trace store at a URL, or in a folder.
+func StoreFailure(place, chain string) Finding {
+	advice := cause.StoreAdvice(chain)
+	if !strings.Contains(place, "://") {
+		advice = "check its disk"
+	}
+	return New(StoreDown, "", "cannot use the trace store at "+place+", so sweeps wait", advice).Because(chain)
+}
+
+// QueueFailure reports that no NATS server answers.
+func QueueFailure(chain string) Finding {
+	return New(QueueDown, "", "NATS is down, so sweeps wait", "start it, or run fleetctl config check").Because(chain)
+}
+
+// QueueServerFailure reports one NATS server that cannot be used, while others can.
+func QueueServerFailure(url, chain string) Finding {
+	message := "the NATS server " + url + " does not answer"
+	return New(QueueServerDown, url, message, "start it, or correct queue.url").Because(chain)
+}
+
+// RefusedCertificate reports a process that keeps its previous certificate. One file often has several uses,
+// so the subject is only the process.
+func RefusedCertificate(who, chain string) Finding {
+	message := who + " cannot use its new certificate files, and keeps the previous ones"
+	return New(CertificateRefused, who, message, "correct them before it restarts").Because(chain)
 }
 
 // StalledTasks reports open tasks, given how long the oldest has waited and how old the fleet's last result is.
@@ -120,6 +175,7 @@ func FailedCells(cells []FailedCell, now time.Time) []Finding {
 	}
 	sweeps := lists.Map(cells, func(c FailedCell) string { return c.Sweep })
 	last := slices.MaxFunc(cells, func(a, b FailedCell) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Reason, b.Reason)) })
-	message := fmt.Sprintf("%s failed in the last three days, in %s (latest: %s)", counted(len(cells), "cell", "cells"), listed(sweeps), last.Reason)
-	return []Finding{New(CellsFailed, "", message, "fleetctl matrix status says why; fix the cause and submit the matrix with --again").Of(len(cells))}
+	message := lists.Counted(len(cells), "cell") + " failed in the last three days, in " + cause.ListNames(sweeps)
+	f := New(CellsFailed, "", message, "see fleetctl matrix status "+last.Sweep)
+	return []Finding{f.Because(last.Reason).Of(len(cells))}
 }

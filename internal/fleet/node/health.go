@@ -61,13 +61,8 @@ func (c *storeCheck) run(ctx context.Context) health.Report {
 	if err == nil {
 		return health.Report{}
 	}
-	advice := storeAdvice(c.config, err)
-	if c.config.Dir != "" || errors.Is(err, trace.ErrFull) {
-		advice = "check its disk"
-	}
-	message := fmt.Sprintf("cannot use the trace store at %s, so sweeps wait: %s",
-		cmp.Or(c.config.Dir, c.config.URL), testObjectStep.ReplaceAllString(err.Error(), ""))
-	return health.Report{Findings: []health.Finding{health.New(health.StoreDown, "", message, advice)}}
+	chain := testObjectStep.ReplaceAllString(err.Error(), "")
+	return health.Report{Findings: []health.Finding{health.StoreFailure(cmp.Or(c.config.Dir, c.config.URL), chain)}}
 }
 
 func (c *storeCheck) try(ctx context.Context) error {
@@ -91,9 +86,8 @@ func (c Certificates) Check(who string) health.Check {
 		for _, use := range slices.Sorted(maps.Keys(c)) {
 			chain, refusal := c[use].Status()
 			report.Certificates = append(report.Certificates, health.Chain(use, chain)...)
-			if refusal != nil { // one file often has several uses, so the subject is only the process
-				report.Findings = append(report.Findings, health.New(health.CertificateRefused, who,
-					who+" cannot use its new certificate files, and still uses the previous ones: "+refusal.Error(), "correct the files before it restarts"))
+			if refusal != nil {
+				report.Findings = append(report.Findings, health.RefusedCertificate(who, refusal.Error()))
 			}
 		}
 		return report
