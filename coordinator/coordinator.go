@@ -305,6 +305,10 @@ func (g gated) Propose(ctx context.Context, cmd registry.Command) (reply registr
 		cmd.SetCoefficients = new(*set)
 		cmd.SetCoefficients.KeepAll = true
 	}
+	if set := cmd.SetCoefficients; set != nil && set.Key.Origin != proto.OriginImported {
+		cmd.SetCoefficients = new(*set)
+		cmd.SetCoefficients.OneSeries = true
+	}
 	cmd = cmd.TrimFor(view.Members)
 	if cmd.Version, err = registry.Gate(cmd, view.Members); err != nil {
 		return registry.Reply{}, err

@@ -90,13 +90,32 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 	if before == nil && len(m.v.History[cmd.Key]) > 0 && slices.ContainsFunc(evidence, m.isDiscardedLocked) {
 		return Reply{Refused: "a result that these coefficients were fitted to has been retracted"}
 	}
+	added := m.addChecksLocked(cmd.Key.Origin, cmd.Checks)
+	if before != nil && slices.Equal(before.Evidence, evidence) && canonical(before.Models) == canonical(cmd.Models) {
+		return Reply{Accepted: added}
+	}
+	if before != nil && cmd.OneSeries && before.hasSameFormulas(cmd.Models) {
+		refitted := *before
+		refitted.Models = cmd.Models
+		refitted.Evidence = evidence
+		refitted.Refitted = m.v.AppliedIndex
+		own(m, &m.v.Coefficients)[cmd.Key] = &refitted
+		return Reply{Accepted: true}
+	}
+	m.addFitLocked(cmd, evidence)
+	return Reply{Accepted: true}
+}
+
+// addFitLocked stores a fit as a group's next revision.
+func (m *Machine) addFitLocked(cmd *SetCoefficients, evidence []proto.TaskID) {
 	set := &CoefficientSet{Key: cmd.Key, Models: cmd.Models, Evidence: evidence, Revision: m.v.nextRevision(cmd.Key),
 		Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
-	added := m.addChecksLocked(cmd.Key.Origin, cmd.Checks)
-	if before != nil {
-		if slices.Equal(before.Evidence, evidence) && canonical(before.Models) == canonical(set.Models) {
-			return Reply{Accepted: added}
-		}
+	if cmd.OneSeries {
+		set.Revision = max(set.Revision, m.v.lastOfSeries(cmd.Key, cmd.Models[0].Group)+1)
+		set.Asked = m.firstAskedLocked(evidence)
+	}
+	if before := m.v.Coefficients[cmd.Key]; before != nil {
+		set.Asked = before.Asked
 		earlier := append(slices.Clip(m.v.History[cmd.Key]), before)
 		if !cmd.KeepAll && len(m.v.Served) == 0 { // revisions refer to earlier fits
 			earlier = slices.Clone(earlier[max(0, len(earlier)-HistoryLimit):])
@@ -104,7 +123,6 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 		own(m, &m.v.History)[cmd.Key] = earlier
 	}
 	own(m, &m.v.Coefficients)[cmd.Key] = set
-	return Reply{Accepted: true}
 }
 
 // refuseCoefficients holds apart what must never be mixed: a model of another

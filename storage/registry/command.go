@@ -170,6 +170,9 @@ type SetCoefficients struct {
 	KeepAll bool `json:"keep_all,omitempty"`
 	// Checks are the runs that test this fit. They are committed with it, so a new leader finds both or neither.
 	Checks []AddCheck `json:"checks,omitempty"`
+	// OneSeries asks for the rules of version 7. A fit with the same terms keeps its revision. Any other gets a
+	// number above those of all groups that differ only in the workload's parameters.
+	OneSeries bool `json:"one_series,omitempty"`
 }
 
 // SetMember makes a coordinator's API address known to all; a member without one

@@ -28,6 +28,8 @@ type Summary struct {
 	Trigger string `json:"trigger,omitempty" doc:"Why the sweep ran, in a few words."`
 	// By is the name of the submitter's token. It is empty without tokens, and for a sweep that the fleet started.
 	By string `json:"by,omitempty" doc:"The name of the submitter's token."`
+	// SettledLater counts those cells of a cancelled sweep that another sweep has finished since.
+	SettledLater int `json:"settled_later,omitempty" doc:"Cells of a cancelled sweep that another sweep has finished since."`
 }
 
 // SweepList is every sweep, the newest first; empty, never nil, for none.
@@ -51,9 +53,22 @@ func (t *Tally) SweepList(v View) []Summary {
 		if s.Trigger = s.DescribeTrigger(); sweep.Remeasured && s.Trigger == "" {
 			s.Trigger = "measured again"
 		}
+		s.SettledLater = v.countSettledLater(sweep)
 		list = append(list, s)
 	}
 	return list
+}
+
+func (v View) countSettledLater(sweep *Sweep) (n int) {
+	if sweep.CancelledIndex == 0 {
+		return 0
+	}
+	for _, id := range sweep.Cells {
+		if r := v.RecordOf(sweep, id); r.hasResult() && r.firstSettled() > sweep.CancelledIndex {
+			n++
+		}
+	}
+	return n
 }
 
 // StacksOf counts a sweep's cells by GPU model and driver. The cells are sorted, so it reads only a few of them.
@@ -83,6 +98,8 @@ func (s Summary) DescribeTrigger() string {
 		return "policy, ended"
 	case r.Policy != nil:
 		return "rollout policy"
+	case r.Job != nil:
+		return "job changed"
 	case t == nil:
 		return ""
 	case t.Kind != proto.TriggerNewStack || t.Stack == nil:

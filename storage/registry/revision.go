@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -19,7 +20,8 @@ const sharedFloorFactor = 10
 // Revision is a served formula that is not a fit as it was stored: a fit that was raised for the GPUs as they were,
 // or a formula for all drivers. It holds only what differs from its fit, since fits are kept for ever.
 type Revision struct {
-	// Key is the group's, or its AllDriversKey. A group's fits and revisions share one series of numbers.
+	// Key is the group's, or its AllDriversKey or AllVersionsKey.
+	// A group's fits and revisions share one series of numbers.
 	Key    GroupKey  `json:"key"`
 	Number int       `json:"number"`
 	Index  uint64    `json:"index"`
@@ -48,12 +50,14 @@ type Piece struct {
 	Notes []int `json:"notes,omitempty"`
 }
 
-// AddRevisions stores revisions. Each gets its number, index and time here. A formula for all drivers may bring a
-// number, which it keeps if that is unused.
+// AddRevisions stores revisions. Each gets its number, index and time here. A formula for all drivers or versions
+// may bring a number, which it keeps if that is unused.
 type AddRevisions struct {
 	// Seen is the applied index of the view that they were made from. A formula that has had a revision since is left alone.
 	Seen      uint64     `json:"seen"`
 	Revisions []Revision `json:"revisions"`
+	// OneSeries is as in SetCoefficients. Only with it may a revision have an AllVersionsKey.
+	OneSeries bool `json:"one_series,omitempty"`
 }
 
 // Restores is what keeps pins apart across restores.
@@ -80,7 +84,7 @@ func (v View) restoresAfter(now View, at uint64) Restores {
 	slices.SortFunc(imports, GroupKey.Compare)
 	for _, view := range []View{v, now} {
 		for _, key := range slices.Concat(view.GroupKeys(), slices.Collect(maps.Keys(view.Served))) {
-			if view.Revisions(key) != nil {
+			if !key.IsForAllDrivers() {
 				floor = max(floor, view.lastRevision(key))
 			} else {
 				floor = max(floor, view.lastRevision(key)/sharedFloorFactor+1)
@@ -94,9 +98,32 @@ func (v View) restoresAfter(now View, at uint64) Restores {
 func AllDriversKey(c proto.Coefficients) GroupKey {
 	c.Group.Driver, c.Group.CUDA, c.Group.Torch = "", "", ""
 	key := KeyOf(c)
-	key.Group = "all drivers " + key.Group
+	key.Group = allDriversPrefix + key.Group
 	return key
 }
+
+// AllVersionsKey returns the key of the formula that a request gets if it names no version of the job. It has
+// revisions only once a second version has been fitted.
+func AllVersionsKey(c proto.Coefficients, allDrivers bool) GroupKey {
+	c.Group.Workload = c.Group.Workload.WithoutVersion()
+	key := KeyOf(c)
+	if allDrivers {
+		key = AllDriversKey(c)
+	}
+	key.Group += allVersionsSuffix
+	return key
+}
+
+const (
+	allDriversPrefix  = "all drivers "
+	allVersionsSuffix = " all versions"
+)
+
+// IsForAllDrivers reports whether the key is that of a formula for all drivers.
+func (k GroupKey) IsForAllDrivers() bool { return strings.HasPrefix(k.Group, allDriversPrefix) }
+
+// IsForAllVersions reports whether the key is an AllVersionsKey.
+func (k GroupKey) IsForAllVersions() bool { return strings.HasSuffix(k.Group, allVersionsSuffix) }
 
 func (m *Machine) addRevisionsLocked(cmd *AddRevisions) (reply Reply) {
 	for _, r := range cmd.Revisions {
@@ -105,16 +132,29 @@ func (m *Machine) addRevisionsLocked(cmd *AddRevisions) (reply Reply) {
 		if fit == nil || fit.Revision != r.Fit || !r.suits(fit) || m.v.Restored > cmd.Seen || slices.ContainsFunc(earlier, overtakes) {
 			continue
 		}
-		switch last := m.v.lastRevision(r.Key); {
-		case fit.Key == r.Key:
-			r.Number = m.v.nextRevision(r.Key)
-		case r.Number <= last || m.v.Restores.Floor > 0:
-			r.Number = max(last, firstSharedRevision, m.v.Restores.Floor*sharedFloorFactor) + 1
-		}
+		r.Number = m.v.chooseNumber(&r, fit, cmd.OneSeries)
 		r.Index, r.Time, reply.Accepted = m.v.AppliedIndex, m.v.AppliedTime, true
 		own(m, &m.v.Served)[r.Key] = append(slices.Clip(earlier), &r)
 	}
 	return reply
+}
+
+// chooseNumber returns the number under which a revision is stored.
+func (v View) chooseNumber(r *Revision, fit *CoefficientSet, oneSeries bool) int {
+	last := v.lastRevision(r.Key)
+	if r.Key.IsForAllVersions() && r.Number > last {
+		return r.Number // that of one version's formula, which has the same terms
+	}
+	if oneSeries && r.Key.Origin != proto.OriginImported {
+		last = max(last, v.lastOfSeries(r.Key, fit.Models[0].Group))
+	}
+	switch {
+	case !r.Key.IsForAllDrivers():
+		return max(v.nextRevision(r.Key), last+1)
+	case r.Number > last && v.Restores.Floor == 0:
+		return r.Number
+	}
+	return max(last, firstSharedRevision, v.Restores.Floor*sharedFloorFactor) + 1
 }
 
 // lastRevision returns the highest number that a key has, or 0.

@@ -132,7 +132,7 @@ func (v View) snapshotVersion() int {
 }
 
 func (v View) hasVersion7Fields() bool {
-	if v.hasJobFields() {
+	if v.hasJobFields() || v.hasSeriesFields() {
 		return true
 	}
 	for _, gpu := range v.Inventory.GPUs {

@@ -135,6 +135,10 @@ type CoefficientSet struct {
 	Revision int       `json:"revision"`
 	Index    uint64    `json:"index"`
 	Fitted   time.Time `json:"fitted"`
+	// Refitted is the raft index of the last fit that gave the same terms, and replaced only the evidence. It may be 0.
+	Refitted uint64 `json:"refitted_index,omitempty"`
+	// Asked is the raft index of the group's first sweep. It is 0 for an import, and if 0.7.0 or earlier fitted it.
+	Asked uint64 `json:"asked_index,omitempty"`
 	// Retracted is the raft index at which the set was withdrawn, or 0.
 	Retracted uint64 `json:"retracted_index,omitempty"`
 	// Why and OnlyTorch are those of the Revision that this was made from. A stored fit has neither.

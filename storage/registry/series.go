@@ -1,0 +1,111 @@
+package registry
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Groups that differ only in their workload's parameters take their revisions from one series of numbers. So a number
+// stands for one set of parameters, and the numbers go on across the versions of a job.
+
+// LastFitted returns the raft index at which the set was last fitted, even if that changed no term.
+func (s *CoefficientSet) LastFitted() uint64 { return max(s.Index, s.Refitted) }
+
+// hasSameFormulas reports whether a new fit tells a client nothing new: it has the same terms, and is as well checked.
+func (s *CoefficientSet) hasSameFormulas(models []proto.Coefficients) bool {
+	return slices.EqualFunc(s.Models, models, func(old, next proto.Coefficients) bool {
+		if old.Target != next.Target || old.Domain != next.Domain {
+			return false
+		}
+		sameVerdict := old.LimitModel().Checked.Passed() == next.LimitModel().Checked.Passed()
+		return sameVerdict && slices.Equal(old.Terms, next.Terms)
+	})
+}
+
+// firstAskedLocked returns the raft index of the oldest sweep that asked for one of these runs.
+func (m *Machine) firstAskedLocked(evidence []proto.TaskID) uint64 {
+	first := m.v.AppliedIndex
+	for _, task := range evidence {
+		record := m.v.Records.Get(KeyOfTask(task))
+		if record == nil {
+			continue
+		}
+		for _, id := range record.Sweeps {
+			if sweep := m.v.Sweeps[id]; sweep != nil {
+				first = min(first, sweep.Index)
+			}
+		}
+	}
+	return first
+}
+
+// lastOfSeries returns the highest number of any key that differs from this one only in the workload's parameters.
+// group is one that the key stands for.
+func (v View) lastOfSeries(key GroupKey, group proto.Group) (last int) {
+	forAllDrivers := key.IsForAllDrivers()
+	see := func(other GroupKey, fit *CoefficientSet, number int) {
+		sameKind := other.Origin == key.Origin && other.QuotaKind == key.QuotaKind
+		if !sameKind || number <= last || other.IsForAllDrivers() != forAllDrivers {
+			return
+		}
+		if fit != nil && sharesSeries(group, fit.Models[0].Group, forAllDrivers) {
+			last = number
+		}
+	}
+	for other, fit := range v.Coefficients {
+		see(other, fit, fit.Revision)
+	}
+	for other, fits := range v.History {
+		see(other, fits[len(fits)-1], fits[len(fits)-1].Revision)
+	}
+	for other, served := range v.Served {
+		newest := served[len(served)-1]
+		see(other, v.anyFit(cmp.Or(newest.Base, other)), newest.Number)
+	}
+	return last
+}
+
+// anyFit returns one of a group's fits, or nil if it never had any.
+func (v View) anyFit(key GroupKey) *CoefficientSet {
+	if earlier := v.History[key]; len(earlier) > 0 {
+		return earlier[0]
+	}
+	return v.Coefficients[key]
+}
+
+// sharesSeries reports whether two groups are equal but for their parameters, and maybe their driver and torch.
+func sharesSeries(a, b proto.Group, anyDriver bool) bool {
+	sameJob := a.Workload.Name == b.Workload.Name && a.ChunkSize == b.ChunkSize && maps.Equal(a.Env, b.Env)
+	sameStack := a.Driver == b.Driver && a.Torch == b.Torch && a.CUDA == b.CUDA
+	sameGPUs := a.GPU == b.GPU && (anyDriver || sameStack)
+	return sameJob && sameGPUs
+}
+
+// withoutSeriesFields returns the command as release 0.7.0 would give it.
+func (c Command) withoutSeriesFields() Command {
+	if c.SetCoefficients != nil {
+		c.SetCoefficients = new(*c.SetCoefficients)
+		c.SetCoefficients.OneSeries = false
+	}
+	if c.AddRevisions != nil {
+		byName := func(r Revision) bool { return r.Key.IsForAllVersions() }
+		c.AddRevisions = new(*c.AddRevisions)
+		c.AddRevisions.OneSeries = false
+		c.AddRevisions.Revisions = slices.DeleteFunc(slices.Clone(c.AddRevisions.Revisions), byName)
+	}
+	return c
+}
+
+// hasSeriesFields reports whether the formulas have anything that release 0.7.0 cannot read.
+func (v View) hasSeriesFields() bool {
+	isNew := func(set *CoefficientSet) bool { return set.Asked > 0 || set.Refitted > 0 }
+	for _, key := range v.GroupKeys() {
+		if slices.ContainsFunc(v.Revisions(key), isNew) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(slices.Collect(maps.Keys(v.Served)), GroupKey.IsForAllVersions)
+}

@@ -1,0 +1,35 @@
+package registry
+
+import (
+	"maps"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Supersedes reports whether r makes another record's boundary useless: both measured the same job at the same size,
+// and test runs confirmed r's boundary in finer steps. The other's failed runs still count.
+func (r *Record) Supersedes(coarse *Record) bool {
+	if r.Cell.Step >= coarse.Cell.Step || !r.isConfirmed() {
+		return false
+	}
+	sameSize := r.Cell.SeqLen == coarse.Cell.SeqLen && r.Cell.Batch == coarse.Cell.Batch
+	sameSettings := r.Cell.QuotaKind == coarse.Cell.QuotaKind && maps.Equal(r.Cell.Env, coarse.Cell.Env)
+	if !sameSize || !sameSettings {
+		return false
+	}
+	// A cell that was only predicted has no version of torch.
+	if GroupOf(coarse) != GroupOf(r) && GroupOf(coarse) != AwaitedGroupOf(r) {
+		return false
+	}
+	// A run that failed at or above r's boundary shows that the job has come to need more.
+	return coarse.FailedQuota() < r.Settled.Boundary.Boundary
+}
+
+// isConfirmed reports whether the record's boundary was found by test runs.
+func (r *Record) isConfirmed() bool {
+	if r.Settled == nil || r.Settled.Boundary.Boundary == 0 {
+		return false
+	}
+	state := r.Settled.State
+	return state == proto.CellCertified || state == proto.CellBisected || state == proto.CellAdaptive
+}
