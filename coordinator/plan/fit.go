@@ -134,6 +134,7 @@ func (f *Groups) update(v registry.View) {
 			c.sortIntoGroups()
 		}
 		for _, g := range c.groups {
+			g.fit.Records = dropSuperseded(g.fit.Records)
 			g.compareWith(v)
 			f.due.keep(g, g.outdated && !g.isChecking())
 		}
@@ -196,6 +197,24 @@ func (c *cohort) sortIntoGroups() {
 			}
 		}
 	}
+}
+
+// dropSuperseded leaves out the cells whose size was also recorded and measured in finer steps. They add nothing to a
+// fit, so a coarser sweep changes no formula.
+func dropSuperseded(records []*registry.Record) (kept []*registry.Record) {
+	size := func(rec *registry.Record) [2]int { return [2]int{rec.Cell.SeqLen, rec.Cell.Batch} }
+	for _, sameSize := range lists.Group(records, size) {
+		for _, rec := range sameSize {
+			replaces := func(fine *registry.Record) bool {
+				keepsPeaks := fine.Recording() != nil || rec.Recording() == nil
+				return keepsPeaks && HasBoundary(fine) && fine.Supersedes(rec)
+			}
+			if !slices.ContainsFunc(sameSize, replaces) {
+				kept = append(kept, rec)
+			}
+		}
+	}
+	return kept
 }
 
 // HasBoundary reports whether a cell has a result from which a cap follows. A boundary of the

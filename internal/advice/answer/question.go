@@ -62,6 +62,8 @@ type Question struct {
 	Advise bool
 	// Torch is the job's PyTorch version, if known. Suggestions that need a newer version are left out.
 	Torch string
+	// ExactParams says that Params are all of a measured workload's, so that no other variant or version of it matches.
+	ExactParams bool
 }
 
 // Code tells programs why a question was refused.

@@ -28,11 +28,13 @@ func PreferDefaults[V any](workload string, variants []V, paramsOf func(V) map[s
 
 // HasParams reports whether a measured workload has all the parameter values that the user asked for. ESMFold's
 // "convert" parameter is stored only if the model is cast to 16 bits on the GPU, so values that mean no such cast also
-// match a workload without that parameter.
+// match a workload without that parameter. So does an empty value, for any parameter.
 func HasParams(w proto.Workload, asked map[string]string) bool {
 	for name, value := range asked {
 		harmless := name == "convert" && (value == "cpu" || value == "gpu" && asked["stem"] == "float32")
-		if got, ok := w.Params[name]; (!ok || got != value) && !(harmless && got == "" && w.Name == workloads.ESMFold) {
+		got := w.Params[name]
+		isImplied := harmless && got == "" && w.Name == workloads.ESMFold
+		if got != value && !isImplied {
 			return false
 		}
 	}

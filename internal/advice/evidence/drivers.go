@@ -22,10 +22,10 @@ type driverScopes struct {
 // asker answers a question from the measurements under one driver and torch.
 type asker func(scope, answer.Question) (quotaAnswer, error)
 
-// answerForEach asks about each driver and torch that the question covers, and returns an answer that holds under all.
-// It names the GPUs for which that is not known.
+// answerForEach asks about each version, driver and torch that the question covers, and returns an answer that holds
+// for all. It names the GPUs for which that is not known.
 func (s scope) answerForEach(q answer.Question, ask asker) (answer.Recommendation, error) {
-	a, err := s.answerForDrivers(q, ask)
+	a, err := s.answerForVersions(q, ask)
 	if err != nil {
 		return a.Recommendation, err
 	}
@@ -40,6 +40,7 @@ func (s scope) answerForEach(q answer.Question, ask asker) (answer.Recommendatio
 	r := a.Recommendation
 	r.NotCovered = gaps.Warnings()
 	r.NotCoveredGPUs = gaps.GPUs()
+	r.Notes = lists.AddNew(r.Notes, s.variantNote)
 	r.Notes = lists.AddNew(r.Notes, r.NotCovered...)
 	return r, nil
 }

@@ -25,7 +25,7 @@ func (f *Fleet) findDriverScopes(q answer.Question) (scope, error) {
 		return scope{}, err
 	}
 	if len(swept) == 0 {
-		return f.findScope(q) // returns an error that says which measurements are missing
+		return f.findVersionScope(q) // returns an error that says which measurements are missing
 	}
 	asked, err := answer.SplitDrivers(named)
 	if err != nil {
@@ -80,12 +80,11 @@ func (f *Fleet) sweptScopes(q answer.Question) (swept []scope, err error) {
 	return swept, nil
 }
 
-// refuseMixedVariants fails if the drivers were swept with different parameters. Those of a command are its versions.
+// refuseMixedVariants fails if the drivers were swept with different parameters.
 func refuseMixedVariants(workload string, swept []scope) error {
 	for _, s := range swept {
 		first := swept[0].subject.Params
-		_, isCommand := proto.Workload{Name: workload, Params: s.subject.Params}.Command()
-		if !isCommand && !maps.Equal(s.subject.Params, first) {
+		if !maps.Equal(s.subject.Params, first) {
 			return answer.Refusef(answer.Ambiguous,
 				"the drivers were swept with different variants of %s (%s; %s): name one with param",
 				workload, proto.EnvString(first), proto.EnvString(s.subject.Params))

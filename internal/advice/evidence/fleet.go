@@ -30,7 +30,22 @@ func (f *Fleet) WithoutGPUs() *Fleet {
 // Model returns nil, because a fleet answers from its own measurements.
 func (*Fleet) Model(answer.Question) *workloads.Model { return nil }
 
-func (f *Fleet) findScope(q answer.Question) (scope, error) {
+func (f *Fleet) findScope(q answer.Question) (s scope, err error) {
+	meant, chosen := f.findMeaning(q)
+	switch {
+	case !chosen:
+		return f.findVersionScope(q)
+	case len(meant.versions) == 1:
+		s, err = f.findVersionScope(askAbout(q, meant.versions[0]))
+	default:
+		s, err = f.findInstalledScopes(q, meant.model, meant.versions)
+	}
+	s.variantNote = meant.note
+	return s, err
+}
+
+// findVersionScope is findScope for a question that matches one variant and version of its workload.
+func (f *Fleet) findVersionScope(q answer.Question) (scope, error) {
 	if namesSeveralDrivers(q) {
 		return f.findDriverScopes(q)
 	}
@@ -96,7 +111,7 @@ func (f *Fleet) listSpans(l *Line, _ proto.Bytes) (spans [][2]int) {
 // It is empty if the job can run.
 func ExplainExcess(source Source, r *registry.Record) string {
 	c, boundary := r.Cell, predicted(r).Boundary.Boundary
-	s, err := source.data().selectScope(answer.Question{Origin: r.Key.Origin, Kind: c.QuotaKind,
+	s, err := source.data().selectScope(answer.Question{Origin: r.Key.Origin, Kind: c.QuotaKind, ExactParams: true,
 		Subject: answer.Subject{Workload: c.Workload.Name, Params: c.Workload.Params, GPU: c.GPU, Driver: c.Driver, ChunkSize: c.ChunkSize, Env: c.Env}})
 	takes := boundary
 	if c.QuotaKind == proto.QuotaAllocator {

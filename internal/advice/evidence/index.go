@@ -69,6 +69,8 @@ type known struct {
 	inWork     int                    // counts the unfinished records
 	sweeps     map[proto.MatrixID]int // counts the records by the sweep (batch of measurements) that asked for them
 	sets       map[registry.GroupKey][]*formula
+	// steps has every step that a finished measurement has had. Of each size, boundaries has only the finest.
+	steps map[proto.Bytes]bool
 }
 
 // stack is the torch and CUDA of some cells, and their allocator settings.
@@ -96,6 +98,7 @@ func (x *Index) followLocked(view registry.View) {
 		x.changeLocked(r.Key.Origin, r.Group(), func(k *known) {
 			k.file(before, -1, (*cells).without)
 			k.file(after, 1, (*cells).with)
+			k.keepFinest(r)
 		})
 	}
 	if x.records, x.sweeps = view.Records, view.Sweeps; registry.Same(view.Coefficients, x.coefficients) {
@@ -129,6 +132,7 @@ func (x *Index) changeLocked(origin proto.Origin, g proto.Group, change func(*kn
 	if k == nil {
 		g.Env, g.CUDA, g.Torch = proto.Cell{Env: g.Env}.ProgramEnv(), "", ""
 		k = &known{group: g, stacks: map[stack]int{}, sweeps: map[proto.MatrixID]int{}, boundaries: map[settingsKey]*cells{}, sets: map[registry.GroupKey][]*formula{}}
+		k.steps = map[proto.Bytes]bool{}
 		x.subjects[workload][variant] = k
 	}
 	if change(k); !k.answers() && k.waiting == 0 {
@@ -166,12 +170,37 @@ func (k *known) file(r *registry.Record, by int, move func(*cells, *registry.Rec
 		if k.boundaries[key] = move(k.boundaries[key], r); k.boundaries[key] == nil {
 			delete(k.boundaries, key)
 		}
+		k.steps[r.Cell.Step] = true
 		g := r.Group()
 		at := stack{g.Torch, g.CUDA, key.env}
 		if k.stacks[at] += by; k.stacks[at] == 0 {
 			delete(k.stacks, at)
 		}
 	}
+}
+
+// keepFinest files the finished measurements of a record's size again, without those that a finer one supersedes.
+func (k *known) keepFinest(changed *registry.Record) {
+	if len(k.steps) < 2 {
+		return
+	}
+	here := slices.Collect(k.cells.seal().in(atSize(changed.Cell.SeqLen, changed.Cell.Batch)))
+	for _, r := range here {
+		if boundaryOf(r) == 0 {
+			continue
+		}
+		key := settingsKey{keyOf(r.Cell.Env), r.Cell.QuotaKind}
+		if isSuperseded(r, here) {
+			k.boundaries[key] = k.boundaries[key].without(r)
+		} else {
+			k.boundaries[key] = k.boundaries[key].with(r)
+		}
+	}
+}
+
+// isSuperseded reports whether one of the records has the same size as r, and was measured in finer steps.
+func isSuperseded(r *registry.Record, records []*registry.Record) bool {
+	return slices.ContainsFunc(records, func(fine *registry.Record) bool { return fine.Supersedes(r) })
 }
 
 // allLocked returns the index entries of one origin (measured, simulated or imported). The caller must hold the lock.

@@ -189,5 +189,5 @@ func (f *Fleet) recommendLargest(c proto.Coefficients, drivers string) (answer.R
 		Kind:   proto.QuotaAllocator,
 		Origin: c.Origin,
 	}
-	return Recommend(f, q, Options{})
+	return Recommend(f, askAbout(q, g.Workload), Options{})
 }

@@ -37,6 +37,10 @@ type scope struct {
 	drivers *driverScopes
 	// torches holds the measurements for each torch that the GPUs have, if the user named none and there is a choice.
 	torches map[string]scope
+	// installed holds the measurements for each version of the job, if it has several.
+	installed *installedScopes
+	// variantNote says that the question matches other parameters too, or is "".
+	variantNote string
 	// model is the workload's built-in memory model. It is nil if the results come from a fleet.
 	model    *workloads.Model
 	settings jobSettings
@@ -85,7 +89,7 @@ func (d *Data) selectScope(q answer.Question) (scope, error) {
 		if err != nil {
 			return scope{}, err
 		}
-		return oneOf(x.currentLocked(matches), q)
+		return oneOf(matches, q)
 	}
 	s, err := find(lists.Keep(all, (*known).answers))
 	if err != nil {
@@ -94,23 +98,6 @@ func (d *Data) selectScope(q answer.Question) (scope, error) {
 		}
 	}
 	return s, err
-}
-
-// currentLocked handles a job whose command was edited and measured again. If all index entries are versions of one
-// command on one GPU and driver, it returns only the newest version.
-func (x *Index) currentLocked(all []*known) []*known {
-	current, newest := all, uint64(0)
-	for i, k := range all {
-		if _, command := k.group.Workload.Command(); !command || k.group.GPU != all[0].group.GPU || k.group.Driver != all[0].group.Driver {
-			return all
-		}
-		for id := range k.sweeps {
-			if s := x.sweeps[id]; s != nil && !s.Cancelled && s.Index > newest {
-				current, newest = all[i:i+1], s.Index
-			}
-		}
-	}
-	return current
 }
 
 // narrowLocked filters a workload's index entries by the job's parameters, driver, GPU and settings in turn. If no entry
@@ -246,6 +233,13 @@ func namesGPU(typed, reported string) bool {
 // withParams returns the index entries that have the job's workload parameters. If none has, the error names the
 // parameter that did not match.
 func withParams(all []*known, q answer.Question) ([]*known, error) {
+	exact := lists.Keep(all, func(k *known) bool { return maps.Equal(k.group.Workload.Params, q.Params) })
+	if q.ExactParams && len(exact) == 0 {
+		return nil, answer.Refusef(answer.NotCovered, "this version of workload %s has no results yet", q.Workload)
+	}
+	if q.ExactParams {
+		return exact, nil
+	}
 	asked := map[string]string{}
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(q.Params))) {
 		// In reverse, so that ESMFold's "stem" comes before "convert", which depends on it.

@@ -74,7 +74,7 @@ func (f *Fleet) Formulas(stored *registry.CoefficientSet) formulaset.Set {
 		return set
 	}
 	context := f.findContext(s, group.Torch)
-	increases := s.findIncreases(set[0].Origin, lowest(s.facts.oldest, stored.Index))
+	increases := s.findIncreases(set[0].Origin, lowest(s.facts.oldest, stored.LastFitted()))
 	set = slices.Clone(set)
 	for i, c := range set {
 		if !c.IsLimit() {
