@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -39,13 +40,13 @@ func (t *revisionTerm) store(ctx context.Context, view registry.View, auditDue b
 	if !all && registry.Same(t.fits, view.Coefficients) || !registry.AllApplyVersion6(view.Members) {
 		return nil
 	}
-	families := revision.Open(view, &t.index).Families(view.GroupKeys())
-	families = slices.DeleteFunc(families, func(family []registry.GroupKey) bool {
-		return !all && !slices.ContainsFunc(family, func(key registry.GroupKey) bool { return t.fits[key] != view.Coefficients[key] })
+	hasNewFit := func(key registry.GroupKey) bool { return t.fits[key] != view.Coefficients[key] }
+	jobs := lists.Keep(revision.Open(view, &t.index).Jobs(view.GroupKeys(), true), func(job []registry.GroupKey) bool {
+		return all || slices.ContainsFunc(job, hasNewFit)
 	})
-	stored, err := t.storeDue(ctx, view, families)
-	if stored && err == nil { // formulas for all drivers come after those of their groups
-		_, err = t.storeDue(ctx, t.registry.View(), families)
+	stored, err := t.storeDue(ctx, view, jobs)
+	for stage := 1; stage < revision.Stages && stored && err == nil; stage++ {
+		stored, err = t.storeDue(ctx, t.registry.View(), jobs)
 	}
 	if err != nil && recovery.Reason(err) == "" { // a panic has been logged, and must not hold up sweeps
 		return fmt.Errorf("store revisions of formulas: %w", err)
@@ -56,14 +57,17 @@ func (t *revisionTerm) store(ctx context.Context, view registry.View, auditDue b
 	return nil
 }
 
-func (t *revisionTerm) storeDue(ctx context.Context, view registry.View, families [][]registry.GroupKey) (stored bool, err error) {
+func (t *revisionTerm) storeDue(
+	ctx context.Context, view registry.View, jobs [][]registry.GroupKey,
+) (stored bool, err error) {
 	var due []registry.Revision
 	err = t.panics.Do(recovery.Fit, "a backup (fleetctl cluster backup)", func() error {
-		due = revision.Open(view, &t.index).Due(families)
+		due = revision.Open(view, &t.index).Due(jobs)
 		return nil
 	})
 	for batch := range slices.Chunk(due, revisionsAtOnce) {
-		if _, err := t.registry.Propose(ctx, registry.Command{AddRevisions: &registry.AddRevisions{Seen: view.AppliedIndex, Revisions: batch}}); err != nil {
+		add := registry.AddRevisions{Seen: view.AppliedIndex, Revisions: batch, OneSeries: true}
+		if _, err := t.registry.Propose(ctx, registry.Command{AddRevisions: &add}); err != nil {
 			return false, err
 		}
 	}

@@ -62,6 +62,7 @@ type coefficientsResponse struct {
 // PinQuery returns the parameters of /v1/coefficients that select an item's group, target and revision.
 func PinQuery(c proto.Coefficients) url.Values {
 	g := c.Group
+	g.Workload = g.Workload.WithJobVersion("") // the revision tells the version, and a later one then gives too_low
 	q := url.Values{"chunk_size": {strconv.Itoa(g.ChunkSize)}, "revision": {strconv.Itoa(c.Revision)}}
 	for name, value := range map[string]string{"workload": g.Workload.Name, "gpu": g.GPU, "driver": g.Driver, "cuda": g.CUDA,
 		"torch": g.Torch, "origin": string(c.Origin), "quota_kind": string(c.QuotaKind), "target": c.Target} {

@@ -104,9 +104,10 @@ func (q FormulaQuery) parse(view registry.View) (formulaFilter, error) {
 	return formulaFilter{q, slices.DeleteFunc(all, func(c condition) bool { return c.want == "" })}, err
 }
 
+// includes reports whether a workload has the wanted parameters. An empty value also stands for "not set".
 func includes(have, want map[string]string) bool {
 	for name, value := range want {
-		if got, ok := have[name]; !ok || got != value {
+		if have[name] != value {
 			return false
 		}
 	}

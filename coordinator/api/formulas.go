@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/cover"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/proto"
@@ -104,78 +102,6 @@ func (d *adviser) findFormulas(ctx context.Context, view registry.View, q *coeff
 	return found, err
 }
 
-// read adds the formulas of some groups. live also knows the agents that the inventory does not have yet.
-func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coefficientsRequest, keys []registry.GroupKey) {
-	listDrivers := live.DriverLister()
-	families := slices.Collect(slices.Chunk(keys, 1))
-	if f.shared {
-		families = book.Families(keys)
-	}
-	wholeFamilies := sync.OnceValue(func() map[registry.GroupKey][]registry.GroupKey {
-		byKey := map[registry.GroupKey][]registry.GroupKey{}
-		for _, family := range book.Families(book.View.GroupKeys()) {
-			byKey[registry.AllDriversKey(book.View.Newest(family[0]).Models[0])] = family
-		}
-		return byKey
-	})
-	var queries []revision.Query
-	for _, family := range families {
-		like := book.View.Newest(family[0]).Models[0]
-		query := revision.Query{Groups: family, All: q.Driver == quota.AllDrivers, Revision: q.Revision, AsOf: q.AsOf}
-		if f.shared {
-			for _, d := range listDrivers(f.drivers, like.Origin, like.Group.GPU) {
-				query.Drivers, f.Notes = append(query.Drivers, d.Version), lists.AddNew(f.Notes, d.KeptBy)
-			}
-			if query.Drivers == nil {
-				continue
-			}
-			if query.All && q.Torch+q.CUDA != "" {
-				query.OnlyTorch, query.All = findPart(book, wholeFamilies()[registry.AllDriversKey(like)], family)
-			}
-		}
-		a := book.Read(query)
-		queries = append(queries, query)
-		f.answers = append(f.answers, a)
-		f.Missing = append(f.Missing, a.Missing...)
-	}
-	gaps := f.findGaps(book, queries)
-	f.NotCovered = gaps.Warnings()
-	f.NotCoveredGPUs = gaps.GPUs()
-	f.Notes = lists.AddNew(f.Notes, f.NotCovered...)
-}
-
-// findGaps returns the GPUs on which the answers to these queries may be too low.
-func (f *foundFormulas) findGaps(book revision.Book, queries []revision.Query) (gaps cover.Gaps) {
-	var ofOneDriver []formulaset.Set
-	for i, a := range f.answers {
-		switch {
-		case len(a.Family) > 0:
-			gaps = append(gaps, book.FindGaps(a.Family, queries[i].Drivers)...)
-		case len(a.Set) == 0:
-		case f.shared: // it is a pin of formulas that have been withdrawn
-			gaps = append(gaps, book.FindCommonGaps(a.Set[0].Origin, a.Set[0].Group.GPU, queries[i].Drivers...)...)
-		default:
-			ofOneDriver = append(ofOneDriver, a.Set)
-		}
-	}
-	// A GPU is covered if one of the answers is for its torch.
-	anyTorch := func(set formulaset.Set) registry.GroupKey { return registry.AnyTorchKey(set[0]) }
-	for _, sets := range lists.Group(ofOneDriver, anyTorch) {
-		gaps = append(gaps, book.FindGaps(sets, []string{sets[0][0].Group.Driver})...)
-	}
-	return gaps
-}
-
-// findPart reports whether the groups that a request selects from a family have revisions for all drivers, and under which torch.
-func findPart(book revision.Book, whole, selected []registry.GroupKey) (onlyTorch string, found bool) {
-	for torch, part := range book.Parts(whole) {
-		if slices.Equal(part, selected) {
-			return torch, true
-		}
-	}
-	return "", false
-}
-
 // selectItems fills the list with the formulas for the wanted targets and sizes, and says which are not to be relied on.
 // Each such note is also in its items, where clients before release 0.7.0 find it.
 func (f *foundFormulas) selectItems(pinned bool) {
@@ -223,7 +149,11 @@ func findTooLow(a revision.Answer, items []proto.Coefficients) (low []TooLow) {
 }
 
 func nameFormula(c proto.Coefficients, what string) string {
-	name := fmt.Sprintf("the %s for %s on %s, driver %s", what, c.Group.Workload, c.Group.GPU, cmp.Or(c.Group.Driver, "unknown"))
+	job := c.Group.Workload.String()
+	if params := variant.Describe(c.Group.Workload.WithoutVersion()); params != "" {
+		job += " with " + params
+	}
+	name := fmt.Sprintf("the %s for %s on %s, driver %s", what, job, c.Group.GPU, cmp.Or(c.Group.Driver, "unknown"))
 	if c.Group.ChunkSize > 0 {
 		name += fmt.Sprintf(", chunk size %d", c.Group.ChunkSize)
 	}

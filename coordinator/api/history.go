@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -27,6 +28,7 @@ type CoefficientRevision struct {
 	Newest       bool                 `json:"newest"`
 	Retracted    bool                 `json:"retracted,omitempty" doc:"Whether an operator withdrew this revision. It can still be pinned."`
 	AllDrivers   bool                 `json:"all_drivers,omitempty" doc:"Whether this is a revision of the formula for driver=all."`
+	AllVersions  bool                 `json:"all_versions,omitempty" doc:"Whether this is a revision of the formula for the versions of the job that the agents run."`
 	Why          string               `json:"why" doc:"Why this revision was made."`
 	Index        uint64               `json:"index"`
 	Fitted       time.Time            `json:"fitted"`
@@ -136,11 +138,8 @@ func (s *server) registerHistory(h huma.API) {
 // history lists what the filter selects, by group and revision. Revision 0 is all.
 func (f formulaFilter) history(view registry.View, revision int) []CoefficientRevision {
 	out := []CoefficientRevision{}
-	keys := view.GroupKeys()
-	if f.Driver == quota.AllDrivers {
-		shared := slices.SortedFunc(maps.Keys(view.Served), registry.GroupKey.Compare)
-		keys = append(keys, slices.DeleteFunc(shared, func(key registry.GroupKey) bool { return view.Revisions(key) != nil })...)
-	}
+	merged := lists.Keep(slices.SortedFunc(maps.Keys(view.Served), registry.GroupKey.Compare), f.listsMerged)
+	keys := append(view.GroupKeys(), merged...)
 	for _, key := range keys {
 		sets := slices.Collect(view.NewestFirst(key))
 		for i, set := range slices.Backward(sets) {
@@ -150,12 +149,22 @@ func (f formulaFilter) history(view registry.View, revision int) []CoefficientRe
 			if items := f.selectItems(set.Items()); len(items) > 0 {
 				newest := slices.IndexFunc(sets, func(s *registry.CoefficientSet) bool { return s.OnlyTorch == set.OnlyTorch })
 				entry := revisionOf(set, i == newest && view.Coefficients[set.Key] != nil)
-				entry.Coefficients, entry.AllDrivers = items, set.Key != key
+				entry.Coefficients = items
+				entry.AllDrivers = key.IsForAllDrivers()
+				entry.AllVersions = key.IsForAllVersions()
 				out = append(out, entry)
 			}
 		}
 	}
 	return out
+}
+
+// listsMerged reports whether the history shows a formula that is merged from several groups.
+func (f formulaFilter) listsMerged(key registry.GroupKey) bool {
+	if key.IsForAllDrivers() {
+		return f.Driver == quota.AllDrivers
+	}
+	return key.IsForAllVersions()
 }
 
 func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {

@@ -29,7 +29,7 @@ type lowPins struct {
 	pins map[pinReader]lowPin
 }
 
-// pinReader is a token and a formula, under whichever driver.
+// pinReader is a token and a formula, under whichever driver and version of its job.
 type pinReader struct {
 	token, target string
 	formula       registry.GroupKey
@@ -59,7 +59,7 @@ func (l *lowPins) note(token string, list CoefficientList, moving bool, now time
 	}
 	found := map[pinReader]bool{}
 	for _, c := range list.Coefficients {
-		reader := pinReader{token, c.Target, registry.AllDriversKey(c)}
+		reader := pinReader{token, c.Target, registry.AllVersionsKey(c, true)}
 		if i := slices.IndexFunc(c.Notes, func(note string) bool { return low[note].Bytes > 0 }); i >= 0 {
 			l.pins[reader], found[reader] = lowPin{low[c.Notes[i]], now}, true
 		} else if moving && !found[reader] {

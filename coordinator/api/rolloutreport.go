@@ -58,7 +58,8 @@ func questionAbout(c proto.CellReport) quota.Question {
 		ChunkSize: c.ChunkSize,
 		Env:       c.Env,
 	}
-	return quota.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: c.Origin}
+	return quota.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: c.Origin,
+		ExactParams: true}
 }
 
 // viewBeforeRemeasuring returns the view with the results and formulas that some cells of a sweep had until a

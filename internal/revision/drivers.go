@@ -17,7 +17,8 @@ import (
 func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	for _, key := range q.Groups {
 		if group := b.current(Query{Groups: []registry.GroupKey{key}}); len(group.Set) > 0 {
-			a.Family, a.Due = append(a.Family, group.Set), a.Due || group.Due
+			a.Family = append(a.Family, group.Set)
+			a.Due = a.Due || group.Due
 		}
 	}
 	merged, base := b.merge(a.Family, q.Drivers)

@@ -34,8 +34,10 @@ func Open(view registry.View, index *quota.Index) Book {
 
 // Query asks for one formula.
 type Query struct {
-	// Groups is one group or, with Drivers, groups that differ only in driver and torch.
+	// Groups differ only in the job's version and, with Drivers, in driver and torch.
 	Groups []registry.GroupKey
+	// SomeVersions says that the request named a command line or version, so Groups may lack others.
+	SomeVersions bool
 	// Drivers are those under which the formula must hold. All means that they were asked for as "all".
 	Drivers []string
 	All     bool
@@ -50,8 +52,10 @@ type Query struct {
 type Answer struct {
 	Set     formulaset.Set
 	Missing []proto.MissingFormula
-	// Family has the groups' present formulas, if the query has drivers.
+	// Family has the present formulas that the answer is merged from, if the query has drivers or several versions.
 	Family []formulaset.Set
+	// Note says that the formula covers several versions of the job, or is "".
+	Note string
 	// Due means that the leader has yet to store this formula as a revision.
 	Due bool
 	// Newest is what the query of a pinned formula gives without its pin. It is empty if that has been withdrawn.
@@ -61,20 +65,35 @@ type Answer struct {
 }
 
 // Read answers a query.
-func (b Book) Read(q Query) (a Answer) {
-	switch {
-	case q.Revision == 0 && q.AsOf == 0:
-		return b.current(q)
-	case q.Drivers != nil:
-		a = b.pinnedShared(q)
-	default:
-		a.Set = b.pinnedGroup(q)
+func (b Book) Read(q Query) Answer {
+	if q.Revision == 0 && q.AsOf == 0 {
+		return b.newest(q)
 	}
+	a := b.pinned(q)
 	if len(a.Set) > 0 {
-		newest := b.current(q)
-		a.Newest, a.Family, a.Due = newest.Set, newest.Family, newest.Due
+		newest := b.newest(q)
+		a.Newest = newest.Set
+		a.Family = newest.Family
+		a.Due = newest.Due
 	}
 	return a
+}
+
+// newest returns what a query gives without a pin.
+func (b Book) newest(q Query) Answer {
+	if len(b.Families(q.Groups)) > 1 {
+		a, _ := b.currentByName(q)
+		return a
+	}
+	return b.current(q)
+}
+
+// pinnedVersion returns a pinned formula of one version of a job.
+func (b Book) pinnedVersion(q Query) Answer {
+	if q.Drivers != nil {
+		return b.pinnedShared(q)
+	}
+	return Answer{Set: b.pinnedGroup(q)}
 }
 
 // Lack returns the most by which a pinned cap or reserve lies below the newest one. Less than a MiB counts as 0.
@@ -85,6 +104,7 @@ func (a Answer) Lack(c proto.Coefficients) proto.Bytes {
 	return 0
 }
 
+// current returns the present formula of one version of a job.
 func (b Book) current(q Query) (a Answer) {
 	if q.Drivers == nil {
 		if fit := b.View.Coefficients[q.Groups[0]]; fit != nil {
@@ -147,8 +167,11 @@ func (b Book) number(key registry.GroupKey, onlyTorch string, set formulaset.Set
 		if stored.OnlyTorch != onlyTorch {
 			continue
 		}
-		// Only a formula for all drivers can have other checks without a fit of its own.
-		same := sameTerms(stored.Models, set) && (stored.Key == key || slices.EqualFunc(stored.Items(), set, sameChecks))
+		// Only a formula for all drivers can have another verdict without a fit of its own.
+		same := sameTerms(stored.Models, set)
+		if same && stored.Key != key {
+			same = slices.EqualFunc(stored.Items(), set, sameVerdict)
+		}
 		if newest == nil && same {
 			return withRevision(set, stored.Revision), false
 		}
@@ -177,6 +200,8 @@ func sameTerms(a, b []proto.Coefficients) bool {
 			slices.EqualFunc(x.Terms, y.Terms, func(s, t proto.Term) bool { return s.Name == t.Name && s.Value == t.Value })
 	})
 }
+
+func sameVerdict(x, y proto.Coefficients) bool { return x.Checked.Passed() == y.Checked.Passed() }
 
 func sameChecks(x, y proto.Coefficients) bool {
 	return x.Checked == y.Checked || x.Checked != nil && y.Checked != nil && *x.Checked == *y.Checked
