@@ -26,6 +26,9 @@ const (
 type Preview struct {
 	Changes []AmountChange `json:"changes" doc:"for each job whose answers change, the size at which its reserve falls most"`
 	Skipped int            `json:"jobs_skipped,omitempty" doc:"jobs that were not looked at, because there are too many"`
+
+	Formulas        []FormulaChange `json:"formulas,omitempty" doc:"the jobs whose formula for the reserve changes"`
+	FormulasSkipped int             `json:"formulas_skipped,omitempty" doc:"jobs whose formula cannot be fitted ahead, and may change"`
 }
 
 // AmountChange is the cap and the reserve of one cell before and after a request. 0 means that there is no such answer.
@@ -60,7 +63,11 @@ func (c *Coordinator) previewRetraction(ctx context.Context, before, after regis
 		touched[[2]string{old.Cell.Workload.Name, old.Cell.GPU}] = true
 	}
 	jobs := chooseCells(before, after, func(cell proto.Cell) bool { return touched[[2]string{cell.Workload.Name, cell.GPU}] })
-	return compareAnswers(ctx, c.adviser(ctx, before, known), c.adviser(ctx, after, known), jobs)
+	preview, err := compareAnswers(ctx, c.adviser(ctx, before, known), c.adviser(ctx, after, known), jobs)
+	if err == nil {
+		err = c.previewFormulas(ctx, before, after, &preview)
+	}
+	return preview, err
 }
 
 func (c *Coordinator) adviser(ctx context.Context, view registry.View, agents []proto.AgentInfo) quota.Adviser {
@@ -128,6 +135,7 @@ func compareAnswer(before, after quota.Adviser, r *registry.Record) AmountChange
 	cell.Driver, cell.Torch, cell.CUDA = quota.AllDrivers, "", ""
 	q := quota.Question{SeqLen: cell.SeqLen, Batch: cell.Batch, Kind: proto.QuotaAllocator, Origin: r.Key.Origin, Subject: quota.Subject{
 		Workload: cell.Workload.Name, Params: cell.Workload.Params, GPU: cell.GPU, Driver: cell.Driver, ChunkSize: cell.ChunkSize, Env: cell.Env}}
+	q.ExactParams = true
 	change := AmountChange{Origin: r.Key.Origin, Cell: cell}
 	if answer, err := before.Recommend(q); err == nil {
 		change.CapBefore, change.ReserveBefore = answer.AllocatorCap, answer.Card

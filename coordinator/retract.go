@@ -44,7 +44,7 @@ type Retraction struct {
 	Withdrawn []FormulaGroup `json:"withdrawn" doc:"groups whose formulas are no longer served, except by revision or as_of"`
 	Traces    int            `json:"unused_objects" doc:"traces and memory models that trace gc can then delete"`
 	StillUsed []string       `json:"drivers_in_use" doc:"drivers of withdrawn formulas that a remembered GPU of that model still has"`
-	Preview   *Preview       `json:"preview,omitempty" doc:"how the amounts would change before anything is run or fitted again; only in a dry run of a sweep or its cells"`
+	Preview   *Preview       `json:"preview,omitempty" doc:"how the amounts and formulas would change before anything is run again; only in a dry run of a sweep or its cells"`
 	Index     uint64         `json:"index"`
 }
 

@@ -52,6 +52,8 @@ type SubmitRequest struct {
 	Remeasure bool
 	// By is the name of the submitter's token, if there is one.
 	By string
+	// ReplacePolicy confirms that the matrix's rollout policy may replace one for another workload or other parameters.
+	ReplacePolicy bool
 }
 
 // SubmitReply says what a submission came to.
@@ -117,6 +119,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		expansion.Rollout = nil
 		expansion.Notices = append(expansion.Notices, matrix.Problem{Message: fmt.Sprintf("the rollout policy %s stays as it is", previous.ID)})
 	}
+	protectOtherTeams(c.registry.View(), r, spec, expansion)
 	sweep := registry.AddSweep{
 		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request, By: r.By, Remeasure: r.Remeasure,
 		Search: expansion.Search, Source: r.Source, Set: slices.Clone(r.Set), Cells: expansion.Cells,

@@ -128,7 +128,8 @@ func (f Formula) Bytes(seqLen, batch int) (int64, error) {
 		}
 		covered = append(covered, fmt.Sprintf("lengths %d to %d at batches %d to %d", d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1]))
 	}
-	return 0, fmt.Errorf("length %d at batch %d is %w (%s); sweep that size", seqLen, batch, ErrOutsideDomain, strings.Join(covered, ", "))
+	return 0, fmt.Errorf("length %d at batch %d is %w (%s); sweep that size, or ask /v1/quota",
+		seqLen, batch, ErrOutsideDomain, strings.Join(covered, ", "))
 }
 
 func (p Piece) sum(l, b float64) int64 {

@@ -109,6 +109,17 @@ type conclusionBasis struct {
 	differing                 string
 }
 
+// isRollout reports whether a comparison with this conclusion is listed.
+func (found conclusion) isRollout(view registry.View, c rollout.Comparison) bool {
+	switch {
+	case found.refused:
+		return false
+	case c.IsReturn: // going back seldom needs more
+		return found.lead.Action == diff.ActionChange
+	}
+	return found.lead.Action != diff.ActionNone || !isRemeasurement(view, c)
+}
+
 // concludedRollout is a rollout with its present severity, which is nil while there is no conclusion.
 type concludedRollout struct {
 	RolloutSummary
@@ -134,6 +145,9 @@ func (r *rollouts) list(ctx context.Context) RolloutList {
 func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only proto.MatrixID) (all []concludedRollout) {
 	agents := r.knownAgents(ctx)
 	comparisons, stacks := r.history.List(view, agents), summarizeStacks(view, agents)
+	comparisons = slices.DeleteFunc(comparisons, func(c rollout.Comparison) bool {
+		return isRemeasurement(view, c) && wasQuietNight(view, c)
+	})
 	originals, returned := map[rolloutKey]rollout.Comparison{}, map[rolloutKey]bool{}
 	for _, c := range comparisons {
 		originals[keyOf(c)] = c
@@ -148,7 +162,7 @@ func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only pro
 			original = first
 		}
 		found, known := r.conclude(ctx, view, original, stacks)
-		if found.refused || c.IsReturn && found.lead.Action != diff.ActionChange { // going back seldom needs more
+		if !found.isRollout(view, c) {
 			continue
 		}
 		one := concludedRollout{RolloutSummary: RolloutSummary{Lead: found.lead, Sweep: proto.MatrixRef{Name: s.Name, ID: s.ID}, Origin: s.Origin, Submitted: s.Submitted,

@@ -27,6 +27,8 @@ type Submission struct {
 	Again bool `json:"again,omitempty"`
 	// Remeasure makes a sweep of its own that runs finished cells again.
 	Remeasure bool `json:"remeasure,omitempty" doc:"run finished cells again; earlier sweeps keep their results. With an empty source, each request takes one sweep whose results are out of date"`
+	// ReplacePolicy confirms that the matrix's rollout policy may replace one for another workload or other parameters.
+	ReplacePolicy bool `json:"replace_policy,omitempty" doc:"replace a rollout policy of the same name even if it has another workload or other parameters"`
 	// Request makes the same again harmless also with Again. It travels as the
 	// header Idempotency-Key, which a coordinator that does not know it passes over.
 	Request string `json:"-"`
@@ -66,7 +68,8 @@ func (s *server) registerSweeps(h huma.API) {
 			Body Submission
 		}) (*body[coordinator.SubmitReply], error) {
 			reply, err := s.Sweeps.Submit(ctx, coordinator.SubmitRequest{Source: in.Body.Source, Set: in.Body.Set, Origin: in.Body.Origin,
-				Again: in.Body.Again, Remeasure: in.Body.Remeasure, Request: in.Key, By: tokenName(ctx)})
+				Again: in.Body.Again, Remeasure: in.Body.Remeasure, Request: in.Key, By: tokenName(ctx),
+				ReplacePolicy: in.Body.ReplacePolicy})
 			return respond(s, reply, err)
 		})
 	huma.Register(h, huma.Operation{OperationID: "sweeps", Method: http.MethodGet, Path: "/v1/sweeps", Summary: "List sweeps"},

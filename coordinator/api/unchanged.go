@@ -1,0 +1,55 @@
+package api
+
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// isRemeasurement reports whether a comparison holds cells against their own earlier results. That is a rollout only
+// if something has changed.
+func isRemeasurement(view registry.View, c rollout.Comparison) bool {
+	after := view.Sweeps[c.After]
+	before := view.Sweeps[c.Before]
+	if !after.Remeasured || c.IsReturn || c.From != c.To {
+		return false
+	}
+	workloadOf := func(s *registry.Sweep) proto.Workload { return view.RecordOf(s, s.Cells[0]).Cell.Workload }
+	return workloadOf(after).Equal(workloadOf(before))
+}
+
+// wasQuietNight reports whether a sweep only confirmed its cells' results, and has been repeated since. No conclusion
+// is made for it, since that takes replays, and a year of nightly sweeps would need them all after each restart.
+func wasQuietNight(view registry.View, c rollout.Comparison) bool {
+	after := view.Sweeps[c.After]
+	before := view.Sweeps[c.Before]
+	margin := cmp.Or(c.Margin, registry.Tolerance)
+	for _, id := range after.Cells {
+		now := view.RecordOf(after, id)
+		if now.Cell.GPU != c.To.GPU || now.Cell.Driver != c.To.Driver {
+			continue
+		}
+		if now.Replaced == 0 || !haveSameResult(view.RecordOf(before, id), now, margin) {
+			return false
+		}
+	}
+	return true
+}
+
+// haveSameResult reports whether two measurements of a cell have the same boundary, card and memory outside the
+// allocator. The last may differ by the margin.
+func haveSameResult(old, now *registry.Record, margin proto.Bytes) bool {
+	if old == now || old.State() != now.State() || old.LeastNeed() != now.LeastNeed() {
+		return false
+	}
+	oldRun := old.Recording()
+	newRun := now.Recording()
+	if oldRun == nil || newRun == nil || oldRun.Card.Total != newRun.Card.Total {
+		return false
+	}
+	oldOutside, _ := oldRun.Meters.OutsideAllocator()
+	newOutside, _ := newRun.Meters.OutsideAllocator()
+	return max(oldOutside-newOutside, newOutside-oldOutside) <= margin
+}

@@ -1,0 +1,45 @@
+//go:build long
+
+package coordinator
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func (r *rig) snapshotSize() int {
+	var snapshot bytes.Buffer
+	r.must(r.replica.View().WriteSnapshot(&snapshot))
+	return snapshot.Len()
+}
+
+// One matrix is measured again each night, and the sweep of the night before is removed.
+func TestTheRegistryOfATidyFleetDoesNotGrow(t *testing.T) {
+	const axes = "seq_len: [64, 68], driver: installed"
+	for _, search := range []string{"checks: 0", "checks: 24"} {
+		r := newRig(t, newCardMemory(), sim.Driver)
+		pins := pinLog{}
+		last := r.submitMatrix("nightly", axes, search, false)
+		r.settle()
+		first := r.allDrivers(0, 0).Set[0].Revision
+		var sizes []int
+		for range registry.HistoryLimit + 8 { // each cell keeps that many of its results
+			id := r.submitMatrix("nightly", axes, search, true)
+			r.settle()
+			r.removeSweep(last)
+			last = id
+			r.must(pins.check(r.replica.View()))
+			sizes = append(sizes, r.snapshotSize())
+		}
+		const forLongerNumbers = 200
+		if more := sizes[len(sizes)-1] - sizes[registry.HistoryLimit]; more > forLongerNumbers {
+			t.Errorf("%s: the snapshot keeps growing: %v", search, sizes)
+		}
+		if now := r.allDrivers(0, 0).Set[0].Revision; now != first {
+			t.Errorf("%s: the revision went from %d to %d", search, first, now)
+		}
+	}
+}

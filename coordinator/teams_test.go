@@ -1,0 +1,164 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// sweepAs runs two lengths of ESMFold under a team's name, with overrides.
+func (r *rig) sweepAs(team string, request SubmitRequest, set ...string) SubmitReply {
+	r.t.Helper()
+	request.Source = fmt.Sprintf("apiVersion: oomfleet/v1\nname: %s\nworkload: {name: esmfold}\nsearch: {checks: 0}\n"+
+		"axes: {seq_len: [64, 68], driver: installed}\n", team)
+	request.Origin = proto.OriginSimulated
+	request.Set = set
+	reply, err := r.c.Submit(r.t.Context(), request)
+	r.must(err)
+	r.settle()
+	return reply
+}
+
+// previewRemoval returns what removing a sweep would change.
+func (r *rig) previewRemoval(id proto.MatrixID) Preview {
+	r.t.Helper()
+	result, err := r.c.Retract(r.t.Context(), RetractRequest{Sweep: id, Remove: true, DryRun: true})
+	r.must(err)
+	return *result.Preview
+}
+
+const coarseStep = "quota.step=1GiB"
+
+func TestTheFinestResultOfASizeWins(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver)
+	r.sweepAs("team-a", SubmitRequest{})
+	formula := r.allDrivers(0, 0).Set
+	between := r.quotaOf(66).Card
+	r.sweepAs("team-b", SubmitRequest{}, coarseStep)
+	if now := r.allDrivers(0, 0).Set; termsOf(now) != termsOf(formula) || now[0].Revision != formula[0].Revision {
+		t.Errorf("a coarser sweep changed\n%sinto revision %d\n%s", termsOf(formula), now[0].Revision, termsOf(now))
+	}
+	if now := r.quotaOf(66).Card; now != between {
+		t.Errorf("the reserve between the cells went from %s to %s", between, now)
+	}
+
+	alone := r.formulaReserve(68)
+	r = newRig(t, r.memory, sim.Driver)
+	r.sweepAs("team-b", SubmitRequest{}, coarseStep)
+	fine := r.sweepAs("team-a", SubmitRequest{})
+	if now := r.formulaReserve(68); now != alone {
+		t.Errorf("a fine sweep after the coarse one gives %s, and alone %s", now, alone)
+	}
+	preview := r.previewRemoval(fine.Matrix.ID)
+	r.removeSweep(fine.Matrix.ID)
+	rise := r.formulaReserve(68) - alone
+	if len(preview.Formulas) != 1 || rise <= 0 || preview.Formulas[0].Rise < rise {
+		t.Errorf("without the fine results the formula rose by %s, and the preview was %+v", rise, preview)
+	}
+}
+
+func TestRemovingASweepPreviewsTheSizesThatAFormulaLoses(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver)
+	short := r.sweepAs("short", SubmitRequest{})
+	long := r.sweepAs("long", SubmitRequest{}, "axes.seq_len=72")
+	changes := r.previewRemoval(long.Matrix.ID).Formulas
+	if len(changes) != 1 || changes[0].Before.SeqLen[1] != 72 || changes[0].After.SeqLen[1] != 68 {
+		t.Errorf("removing the longest size: %+v", changes)
+	}
+	r.removeSweep(long.Matrix.ID)
+	changes = r.previewRemoval(short.Matrix.ID).Formulas
+	if len(changes) != 1 || changes[0].After != (proto.Domain{}) {
+		t.Errorf("removing the last sweep: %+v", changes)
+	}
+}
+
+func TestAQuestionKeepsTheParametersThatWereSweptFirst(t *testing.T) {
+	const wide, usual = "workload.params.stem=float32", "workload.params.stem=bfloat16"
+	for _, order := range [][2]string{{wide, usual}, {usual, wide}} {
+		r := newRig(t, newCardMemory(), sim.Driver)
+		first := r.sweepAs("team-a", SubmitRequest{}, order[0])
+		before := r.quotaOf(64)
+		later := strings.TrimPrefix(order[1], "workload.params.")
+		if reply := r.sweepAs("team-b", SubmitRequest{}, order[1]); !strings.Contains(reply.Notices.Error(), later) {
+			t.Errorf("team B is not told to name %s: %v", later, reply.Notices)
+		}
+		r.sweepAs("team-a", SubmitRequest{Remeasure: true}, order[0])
+		r.removeSweep(first.Matrix.ID)
+		after := r.quotaOf(64)
+		if after.Card != before.Card || after.Params["stem"] != before.Params["stem"] {
+			t.Errorf("%s for %v became %s for %v", before.Card, before.Params, after.Card, after.Params)
+		}
+		q := questionAbout(64)
+		q.Params = map[string]string{"stem": strings.TrimPrefix(later, "stem=")}
+		own, err := r.fullAdviser().Recommend(q)
+		if err != nil || own.Params["stem"] != q.Params["stem"] {
+			t.Errorf("team B gets %v, %v", own.Params, err)
+		}
+	}
+}
+
+func TestNoTwoVariantsHaveTheSameRevision(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver)
+	r.sweepAs("team-a", SubmitRequest{})
+	r.sweepAs("team-b", SubmitRequest{}, "workload.params.recycles=3")
+	r.setFirmware(firmware)
+	view := r.replica.View()
+	owners := map[int]registry.GroupKey{}
+	for _, key := range view.GroupKeys() {
+		for set := range view.NewestFirst(key) {
+			if other, taken := owners[set.Revision]; taken {
+				t.Errorf("revision %d is that of %s and of %s", set.Revision, other.Group, key.Group)
+			}
+			owners[set.Revision] = key
+		}
+	}
+	if len(owners) < 4 {
+		t.Errorf("want a fit and a raised formula for each team, got %v", owners)
+	}
+}
+
+func TestAnotherJobsPolicyIsReplacedOnlyIfConfirmed(t *testing.T) {
+	const policy, other = "rollout.on=new-stack", "workload.params.recycles=3"
+	r := newRig(t, newCardMemory(), sim.Driver)
+	inForce := func() proto.MatrixID {
+		return rollout.PolicyNamed(r.replica.View(), proto.OriginSimulated, "nightly").ID
+	}
+	r.sweepAs("nightly", SubmitRequest{}, policy)
+	wider := r.sweepAs("nightly", SubmitRequest{}, policy, "axes.seq_len=64,65,68")
+	if inForce() != wider.Matrix.ID {
+		t.Fatal("other sizes need a confirmation")
+	}
+	asked := r.sweepAs("nightly", SubmitRequest{}, policy, other)
+	if inForce() != wider.Matrix.ID || asked.New != 2 || !strings.Contains(asked.Notices.Error(), "add --yes") {
+		t.Errorf("without a confirmation, %s is in force after %+v", inForce(), asked)
+	}
+	confirmed := r.sweepAs("nightly", SubmitRequest{ReplacePolicy: true}, policy, other)
+	if inForce() != confirmed.Matrix.ID || confirmed.Replaced != wider.Matrix.ID {
+		t.Errorf("with one, %s is in force after %+v", inForce(), confirmed)
+	}
+}
+
+func TestEqualTermsKeepTheirRevisionAndGetTheNewEvidence(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver)
+	r.sweep("")
+	key := r.replica.View().GroupKeys()[0]
+	first := r.replica.View().Coefficients[key]
+	r.submit(true, "")
+	r.settle()
+	again := r.replica.View().Coefficients[key]
+	if again.Revision != first.Revision || again.Index != first.Index || slices.Equal(again.Evidence, first.Evidence) {
+		t.Errorf("revision %d of %v became %d of %v", first.Revision, first.Evidence, again.Revision, again.Evidence)
+	}
+	r.setFirmware(firmware)
+	r.submit(true, "")
+	r.settle()
+	if changed := r.replica.View().Coefficients[key]; changed.Revision <= first.Revision {
+		t.Errorf("other terms kept revision %d", changed.Revision)
+	}
+}
