@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -67,9 +68,10 @@ func writePeakSums(w io.Writer, set formulaset.Set) {
 	t.Flush()
 }
 
-// GroupTitle names a group with its GPU and driver.
+// GroupTitle names a group with its parameters, GPU and driver.
 func GroupTitle(g proto.Group) string {
-	title := fmt.Sprintf("%s on %s, driver %s", g.Workload, NameOr(g.GPU), NameOr(g.Driver))
+	job := g.Workload.String() + Prefixed(" with ", variant.Describe(g.Workload))
+	title := fmt.Sprintf("%s on %s, driver %s", job, NameOr(g.GPU), NameOr(g.Driver))
 	if g.ChunkSize > 0 {
 		title += fmt.Sprintf(", chunk size %d", g.ChunkSize)
 	}

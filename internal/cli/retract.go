@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -104,6 +105,11 @@ func DescribePreview(p *coordinator.Preview) (lines []string) {
 		}
 		lines = append(lines, line)
 	}
+	lines = append(lines, lists.Map(p.Formulas, describeFormulaChange)...)
+	if p.FormulasSkipped > 0 {
+		jobs := Counted(p.FormulasSkipped, "job")
+		lines = append(lines, fmt.Sprintf("the formulas of %s could not be fitted ahead, and may change", jobs))
+	}
 	switch {
 	case p.Skipped > 0:
 		lines = append(lines, fmt.Sprintf("the amounts of %s were not compared, and may change too", Counted(p.Skipped, "more job")))
@@ -111,4 +117,23 @@ func DescribePreview(p *coordinator.Preview) (lines []string) {
 		lines = []string{"no cap or reserve changes for driver=all, at the largest sizes of the jobs concerned"}
 	}
 	return lines
+}
+
+func describeFormulaChange(c coordinator.FormulaChange) string {
+	var changes []string
+	if c.Fall > 0 {
+		changes = append(changes, "falls by up to "+c.Fall.InMiB())
+	}
+	if c.Rise > 0 {
+		changes = append(changes, "rises by up to "+c.Rise.InMiB())
+	}
+	switch c.After {
+	case c.Before:
+	case proto.Domain{}:
+		changes = append(changes, "is no longer served")
+	default:
+		changes = append(changes, fmt.Sprintf("covers lengths %s at batches %s instead of %s at %s",
+			Span(c.After.SeqLen), Span(c.After.Batch), Span(c.Before.SeqLen), Span(c.Before.Batch)))
+	}
+	return OneLine(GroupTitle(c.Group)) + ": the formula for the reserve " + strings.Join(changes, ", and ")
 }

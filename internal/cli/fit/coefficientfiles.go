@@ -16,7 +16,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/fit/runtable"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/lists"
@@ -168,44 +167,4 @@ func notesOf(models []proto.Coefficients) (out []string) {
 		out = lists.AddNew(out, m.Notes...)
 	}
 	return out
-}
-
-func (a *app) coefficientHistoryCommand() *cobra.Command {
-	var read reading
-	var revision int
-	c := &cobra.Command{Use: "history", Short: "List the coefficients of each group by revision", Args: cobra.NoArgs,
-		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
-			query := read.query()
-			if revision > 0 {
-				query.Set("revision", strconv.Itoa(revision))
-			}
-			answer, err := client.CoefficientHistory(ctx, query)
-			if err != nil {
-				return a.Explain(err)
-			}
-			return a.Show(answer, func(w io.Writer) { historyTable(w, answer.History) })
-		})}
-	read.add(c)
-	c.Flags().IntVar(&revision, "revision", 0, "only this revision of each group")
-	return c
-}
-
-func historyTable(w io.Writer, all []api.CoefficientRevision) {
-	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "CHECKED BY", "NEWEST", "WHY")
-	for _, r := range all {
-		newest := ""
-		if r.Newest {
-			newest = "yes"
-		}
-		checked := ""
-		if i := slices.IndexFunc(r.Coefficients, proto.Coefficients.IsLimit); i >= 0 {
-			checked = formulaset.DescribeCheck(r.Coefficients[i])
-		}
-		if r.AllDrivers {
-			r.Group.Driver = "all"
-		}
-		t.Row(cli.GroupName(r.Group), r.Group.GPU, string(r.Origin), strconv.Itoa(r.Revision), strconv.FormatUint(r.Index, 10),
-			r.Fitted.Local().Format("2006-01-02 15:04:05"), checked, newest, r.Why)
-	}
-	t.Flush()
 }

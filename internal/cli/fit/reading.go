@@ -14,6 +14,7 @@ import (
 type reading struct {
 	filter     map[string]*string
 	env        []string
+	params     []string
 	compact    bool
 	strict     bool
 	consistent bool
@@ -32,6 +33,7 @@ func (r *reading) add(c *cobra.Command) {
 		r.filter[name] = c.Flags().String(strings.ReplaceAll(name, "_", "-"), "", help)
 	}
 	c.Flags().StringArrayVar(&r.env, "env", nil, "only this environment, as KEY=VALUE for each variable, or none")
+	c.Flags().StringArrayVar(&r.params, "param", nil, "only this workload parameter, like recycles=3; may be repeated")
 	c.Flags().BoolVar(&r.compact, "compact", false, "leave the covariances out of the JSON")
 	c.Flags().BoolVar(&r.consistent, "consistent", false, "read from the leader, so that every acknowledged write is included")
 	c.Flags().DurationVar(&r.maxAge, "max-age", 0, "fail if the coordinator's data may be older than this, like 5s")
@@ -60,6 +62,9 @@ func (r *reading) query() url.Values {
 	}
 	if len(r.env) > 0 {
 		query["env"] = r.env
+	}
+	if len(r.params) > 0 {
+		query["param"] = r.params
 	}
 	if r.compact {
 		query.Set("compact", "true")

@@ -121,10 +121,30 @@ func (a *app) planRollouts(ctx context.Context, name, gpu string) (plan diffPlan
 	switch {
 	case err == nil:
 		plan.pairs = slices.Insert(plan.pairs, 0, sides)
-	case len(plan.pairs) == 0:
+	case len(plan.pairs) == 0 && gpu == "":
+		plan.pairs = a.pairEachModel(ctx, named.client, sweeps.Sweeps, choice.newest)
+	}
+	if len(plan.pairs) == 0 {
 		return plan, a.Explain(err)
 	}
 	return plan, nil
+}
+
+// pairEachModel lets the fleet choose a baseline for each GPU model of a sweep that has several and no rollout, as
+// when it was measured again and nothing changed.
+func (a *app) pairEachModel(
+	ctx context.Context, client *api.Client, sweeps []registry.Summary, id proto.MatrixID,
+) (pairs [][2]diffSide) {
+	at := slices.IndexFunc(sweeps, func(s registry.Summary) bool { return s.Matrix.ID == id })
+	if at < 0 || len(modelsOf(sweeps[at])) < 2 {
+		return nil
+	}
+	for _, model := range modelsOf(sweeps[at]) {
+		if sides, err := a.defaultSides(ctx, client, id, model); err == nil {
+			pairs = append(pairs, sides)
+		}
+	}
+	return pairs
 }
 
 // pairDrivers pairs the two newest drivers of each GPU model of one sweep. gpu limits it to one model.

@@ -19,7 +19,7 @@ import (
 )
 
 func (a *app) matrixListCommand() *cobra.Command {
-	var onlyOpen bool
+	var onlyOpen, all bool
 	c := &cobra.Command{Use: "list", Short: "List the sweeps, the rollout policies, and what to do after each rollout", Args: cobra.NoArgs,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			answer, list, err := a.sweepsAndRollouts(ctx, client)
@@ -45,10 +45,41 @@ func (a *app) matrixListCommand() *cobra.Command {
 			case onlyOpen:
 				list.Policies, list.Blocked = nil, nil
 			}
-			return a.Show(doc, func(w io.Writer) { writeSweepList(w, answer.Sweeps, list, onlyOpen) })
+			shown := answer.Sweeps
+			if !all {
+				shown = chooseSweeps(answer.Sweeps, list)
+			}
+			return a.Show(doc, func(w io.Writer) {
+				writeSweepList(w, shown, list, onlyOpen)
+				if more := len(answer.Sweeps) - len(shown); more > 0 {
+					older := cli.Counted(more, "older sweep")
+					fmt.Fprintf(w, "... and %s; fleetctl matrix list --all shows all.\n", older)
+				}
+			})
 		})}
 	c.Flags().BoolVar(&onlyOpen, "open", false, "list only the rollouts that need a change or have no sure conclusion, and are not acknowledged")
+	c.Flags().BoolVar(&all, "all", false, "list old sweeps too; --json always does")
 	return c
+}
+
+// newestListed is how many sweeps are listed whatever their state. With the conclusions above, they fill a screen.
+const newestListed = 15
+
+// chooseSweeps returns the newest sweeps, and the older ones that still run, have an open rollout or hold a policy.
+func chooseSweeps(newestFirst []registry.Summary, list api.RolloutList) (chosen []registry.Summary) {
+	matters := map[proto.MatrixID]bool{}
+	for _, r := range list.Rollouts {
+		matters[r.Sweep.ID] = matters[r.Sweep.ID] || r.Open
+	}
+	for _, p := range list.Policies {
+		matters[p.Sweep.ID] = true
+	}
+	for i, s := range newestFirst {
+		if i < newestListed || s.State == registry.SweepRunning || matters[s.Matrix.ID] {
+			chosen = append(chosen, s)
+		}
+	}
+	return chosen
 }
 
 // sweepsAndRollouts returns both lists, the newest first.
@@ -92,7 +123,8 @@ func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList
 		if n := len(modelsOf(s)); n > 1 {
 			gpu = cli.Counted(n, "model")
 		}
-		rows = append(rows, []string{string(s.Matrix.ID), gpu, string(s.Origin), s.State, fmt.Sprintf("%d/%d", s.Counts.Settled()-s.Counts.Cancelled, s.Counts.Total),
+		settled := fmt.Sprintf("%d/%d", s.Counts.Settled()-s.Counts.Cancelled-s.SettledLater, s.Counts.Total)
+		rows = append(rows, []string{string(s.Matrix.ID), gpu, string(s.Origin), s.State, settled,
 			fmt.Sprint(s.Counts.Failed), s.Submitted.Local().Format("2006-01-02 15:04"), s.By, cmp.Or(s.Trigger, s.DescribeTrigger()), describeVerdict(s, bySweep[s.Matrix.ID])})
 	}
 	named := slices.ContainsFunc(sweeps, func(s registry.Summary) bool { return s.By != "" })

@@ -133,7 +133,7 @@ func (a *app) matrixSchemaCommand() *cobra.Command {
 func (a *app) matrixSubmitCommand() *cobra.Command {
 	var set []string
 	var origin string
-	var again, remeasure, wait bool
+	var again, remeasure, wait, yes bool
 	c := &cobra.Command{Use: "submit FILE", Short: "Submit a matrix to the fleet",
 		Args: func(c *cobra.Command, args []string) error {
 			if remeasure && len(args)+len(set) == 0 && origin == "" {
@@ -166,6 +166,7 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 				fmt.Fprintln(a.Err, "note: every agent is simulated, so the results will be simulated too")
 			}
 			s := api.Submission{Source: string(source), Set: set, Origin: o, Again: again, Remeasure: remeasure, Request: rand.Text()}
+			s.ReplacePolicy = yes
 			reply, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.SubmitReply, error) { return client.Submit(ctx, s) })
 			if err != nil {
 				return otherOrigin(ctx, client, o, a.Explain(err))
@@ -184,6 +185,7 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 	f.StringVar(&origin, "origin", "", "measured (real GPUs) or simulated (default: measured, unless all agents are simulated)")
 	f.BoolVar(&again, "again", false, "start a new sweep: retry failed cells, and update and test outdated formulas")
 	f.BoolVar(&remeasure, "remeasure", false, "start a new sweep that runs finished cells again")
+	f.BoolVar(&yes, "yes", false, "replace a rollout policy of the same name that has another workload or parameters")
 	f.BoolVar(&wait, "wait", false, "wait until the sweep finishes, then print its status")
 	return c
 }
