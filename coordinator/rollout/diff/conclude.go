@@ -41,7 +41,8 @@ func (d *Document) conclude() {
 		d.Summary += "; " + lists.Counted(d.Counts.NotCompared, "cell") + " not compared"
 	}
 	if d.Counts.NotCompared > 0 {
-		d.Basis.Notes = append(d.Basis.Notes, "in a cell that is not compared, the boundary moved by no more than the margin, but no recordings show its CUDA context")
+		d.Basis.Notes = append(d.Basis.Notes, "the statistics leave out the cells whose CUDA context no recording "+
+			"shows (\"not compared\"); their boundaries moved by no more than the margin")
 	}
 }
 

@@ -55,8 +55,8 @@ func describeLosses(r Report, lines []string) []string {
 func describeFormulas(checks []FormulaCheck) (lines []string) {
 	for _, f := range checks {
 		if len(f.TooLow) > 0 {
-			lines = append(lines, fmt.Sprintf("The old stack's %s formula is too low for %d of %s, by up to %s MiB: %s. Use the new stack's formula.",
-				f.Target, len(f.TooLow), lists.Counted(f.Cells, "cell"), inMiB(f.Shortfall), listNames(f.TooLow)))
+			lines = append(lines, fmt.Sprintf("Even with its spare room, the old stack's %s formula is up to %s MiB "+
+				"too low for %s. Use the new stack's formula.", f.Target, inMiB(f.Shortfall), listNames(f.TooLow)))
 		}
 		if len(f.AboveCard) > 0 {
 			lines = append(lines, fmt.Sprintf("The old stack's %s formula gives more than the new card has for %s. Use the new stack's formula.", f.Target, listNames(f.AboveCard)))
