@@ -104,6 +104,8 @@ func scenesOfServices() map[string]faultScene {
 			s.Members[2].Trouble = "/var/lib/oomfleet/c cannot be written: free disk space there, or the coordinator " +
 				"will exit when its log needs to grow; nothing is lost (a snapshot: " + storeError(0) + ")"
 		}},
+		"a coordinator lags": {says: "c has not caught up", lines: 1, findings: []health.Finding{
+			health.New(health.CoordinatorBehind, "c", "coordinator c has not caught up", "restart it")}},
 		"the states differ": {says: "different states", lines: 1,
 			cluster: func(s *api.ClusterStatus) { s.Alarm = true }},
 	}

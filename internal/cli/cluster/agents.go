@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/lists"
@@ -48,7 +49,7 @@ func (a *app) agentsListCommand() *cobra.Command {
 			if len(agents) == 0 {
 				return a.Print(answer, "no agent is %s; start one with `fleetctl agent --config FILE`\nan agent that is starting is listed once it has loaded PyTorch\n", which)
 			}
-			return a.Show(answer, func(w io.Writer) { agentTable(w, agents, len(args) > 0) })
+			return a.Show(answer, func(w io.Writer) { agentTable(w, agents, len(args) > 0 || a.Verbose()) })
 		})}
 	c.Flags().BoolVar(&all, "all", false, "also list the GPUs that the fleet remembers, and whose agent is offline")
 	return c
@@ -74,15 +75,21 @@ func (a *app) askForAgents(ctx context.Context, list func(context.Context) (api.
 	return answer, a.Explain(err)
 }
 
-// agentTable shows first how many do what, which take no work and why, and which differ. With everyVerdict, it explains the other verdicts too.
+// agentTable shows first how many do what, which take no work and why, and which differ.
+// With everyVerdict, it explains the other verdicts too, and gives each agent's whole reason.
 func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) {
 	agents = slices.SortedStableFunc(slices.Values(agents), func(a, b proto.AgentInfo) int { return cmp.Compare(a.Host, b.Host) })
 	states := map[proto.AgentState]int{}
 	var notes []string
+	summarized := map[proto.AgentID]bool{}
+	if !everyVerdict {
+		notes, summarized = summarizeCommonCauses(agents)
+	}
 	for _, g := range agents {
 		states[g.State]++
 		check := checkOf(g)
 		switch {
+		case summarized[g.ID]:
 		case g.Missing:
 			notes = append(notes, nameOf(g)+" vanished without signing off")
 		case g.State == proto.AgentIdle || g.State == proto.AgentBusy || g.State == proto.AgentOffline || g.State == proto.AgentUnknown:
@@ -113,6 +120,24 @@ func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) {
 			string(g.State), string(checkOf(g).Verdict), seen)
 	}
 	t.Flush()
+}
+
+// summarizeCommonCauses returns one line for each cause that is no fault of the agents which it stops,
+// and those agents.
+func summarizeCommonCauses(agents []proto.AgentInfo) (notes []string, summarized map[proto.AgentID]bool) {
+	const fewAgents = 3 // for so few, it is worth naming each job that uses a GPU
+	summarized = map[proto.AgentID]bool{}
+	for _, g := range cause.GroupAgents(agents) {
+		manyWait := g.Kind == cause.OtherJobs && len(g.Agents) > fewAgents
+		if !g.IsService() && !manyWait {
+			continue
+		}
+		notes = append(notes, cause.Explain(g.Summary(), g.Detail(), cause.NoteLimit)+"; --verbose lists each agent")
+		for _, a := range g.Agents {
+			summarized[a.ID] = true
+		}
+	}
+	return notes, summarized
 }
 
 func nameOf(g proto.AgentInfo) string {

@@ -68,7 +68,8 @@ func askHealth(ctx context.Context, client *api.Client, status api.ClusterStatus
 	if err != nil {
 		found.Notes = []string{cause.Explain("only the coordinators were checked", err.Error(), cause.NoteLimit)}
 	}
-	others := slices.DeleteFunc(found.Findings, func(f api.Finding) bool { return f.Part == health.PartCoordinators })
+	inStatus := []health.Kind{health.NoLeader, health.RegistryDiffers, health.CoordinatorDown, health.CoordinatorDisk}
+	others := slices.DeleteFunc(found.Findings, func(f api.Finding) bool { return slices.Contains(inStatus, f.Kind) })
 	found.Findings = health.Merge(status.Findings(), others)
 	return found
 }

@@ -33,3 +33,18 @@ func TestSelectAgents(t *testing.T) {
 		}
 	}
 }
+
+func TestAgentsThatWaitForTheStoreShareOneNote(t *testing.T) {
+	var agents []proto.AgentInfo
+	for _, id := range []proto.AgentID{"gpu-1", "gpu-2"} {
+		agents = append(agents, proto.AgentInfo{ID: id, State: proto.AgentQuarantined,
+			Reason: "a finished run waits to be delivered: store the trace: refused"})
+	}
+	for verbose, want := range map[bool]int{false: 1, true: 2} {
+		var out bytes.Buffer
+		agentTable(&out, agents, verbose)
+		if got := strings.Count(out.String(), "refused"); got != want {
+			t.Errorf("the reason occurs %d times, want %d:\n%s", got, want, &out)
+		}
+	}
+}
