@@ -21,6 +21,8 @@ const (
 	NoteLimit = LineLimit - 10
 	// leastDetail is the room below which an error is left out, since too little of it would remain.
 	leastDetail = 16
+	// shortEnd is the length of about six words.
+	shortEnd = 32
 	// separator is what Go puts between the links of an error chain.
 	separator = ": "
 )
@@ -61,7 +63,7 @@ func Shorten(chain string, limit int) string {
 		links = links[1:]
 	}
 	kept := cut(strings.Join(links, separator), limit)
-	if dropped == "" || limit-Length(kept) < 2*leastDetail {
+	if dropped == "" || Length(kept) > shortEnd || limit-Length(kept) < shortEnd {
 		return kept
 	}
 	// So short an end may only be advice, which says little without the link before it.
