@@ -30,8 +30,8 @@ type group struct {
 	reached   atomic.Uint64      // what noteReached has noted
 	hashes    hashCache
 	unwritten unwritten
-	// lagging says since when members have been behind; see noteLag. The map is never changed.
-	lagging atomic.Pointer[map[string]time.Time]
+	// goals are what each member that answers should get next; see setGoals. A map is replaced, never changed.
+	goals atomic.Pointer[map[raft.ServerID]goal]
 
 	mu       sync.Mutex // guards all below
 	contacts map[raft.ServerID]contact

@@ -24,7 +24,6 @@ type maintainer struct {
 	seen     map[raft.ServerID]time.Time // when a member was first there
 	steady   map[raft.ServerID]int       // looks in a row that found a member caught up
 	silent   map[raft.ServerID]bool      // at the last look
-	goals    map[raft.ServerID]goal      // what each member that answers should get next
 	compared time.Time
 	voters   int // at the last look
 	// asked is when the others were asked last because nobody leads.
@@ -53,7 +52,6 @@ func (m *maintainer) look(ctx context.Context) {
 	servers, err := m.servers()
 	if err != nil || !m.IsLeader() {
 		m.term = 0
-		m.group.lagging.Store(nil)
 		m.missLeader(ctx)
 		return
 	}
@@ -61,13 +59,12 @@ func (m *maintainer) look(ctx context.Context) {
 	if term := m.Term(); term != m.term {
 		m.term, m.seen, m.steady, m.compared, m.voters = term, map[raft.ServerID]time.Time{}, map[raft.ServerID]int{}, time.Time{}, 0
 		m.silent = nil
-		m.goals = nil
 	}
 	m.warnOfTwoVoters(servers)
 	m.group.forget(servers)
 	m.noteNew(servers)
 	m.noteSilent(servers)
-	m.noteLag(servers)
+	m.setGoals(servers)
 	if s := m.caughtUp(servers); s.ID != "" {
 		m.promote(s)
 	} else if id := m.removable(servers); id != "" {
