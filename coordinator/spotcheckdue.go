@@ -79,8 +79,7 @@ func (t *jobTerm) findDueSpotChecks(online []proto.AgentInfo) map[spotKey][]spot
 	}
 	due := map[spotKey][]spotCandidate{}
 	for _, policy := range t.spotChecks.policies.InForce(view) {
-		sweep := view.Sweeps[policy.Sweep.ID]
-		w := view.RecordOf(sweep, sweep.Cells[0]).Cell.Workload
+		w := rollout.WorkloadOf(view, view.Sweeps[policy.Sweep.ID])
 		for _, a := range able {
 			if !policy.Covers(a.Origin, a.Stack.GPU) {
 				continue

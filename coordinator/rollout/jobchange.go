@@ -83,7 +83,7 @@ func findJobChangeOn(v registry.View, origin proto.Origin, cell proto.Cell, agen
 func listSweptVersions(v registry.View, origin proto.Origin, cell proto.Cell) (swept []proto.Workload) {
 	job := cell.Workload.WithoutVersion()
 	for _, s := range byIndex(v) {
-		if s.Origin != origin || s.Cancelled || !v.RecordOf(s, s.Cells[0]).Cell.Workload.WithoutVersion().Equal(job) {
+		if s.Origin != origin || s.Cancelled || !WorkloadOf(v, s).WithoutVersion().Equal(job) {
 			continue
 		}
 		w := versionOn(v, s, proto.Stack{GPU: cell.GPU, Driver: cell.Driver})

@@ -13,7 +13,7 @@ import (
 // byJobVersion returns a stack once for each version of an order's job that its agents have. Agents whose copy waits
 // for a spot check have none yet, and neither have those that are still to say which copy they have.
 func (n newStack) byJobVersion(v registry.View, order *registry.Sweep) []newStack {
-	w := v.RecordOf(order, order.Cells[0]).Cell.Workload
+	w := WorkloadOf(v, order)
 	var variants []newStack
 	waits := false
 	for _, a := range n.agents {

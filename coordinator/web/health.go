@@ -151,6 +151,7 @@ func headline(kind health.Kind) string {
 		health.CellsFailed:        "Failed cells: #",
 		health.ResultsOutdated:    "Sweeps that are out of date: #",
 		health.DriverUnmeasured:   "GPUs whose driver was not swept: #",
+		health.JobChanged:         "GPUs whose job has changed: #",
 		health.PinsTooLow:         "Pins that are too low: #",
 		health.CertificateExpires: "Expired or expiring: #",
 		health.CertificateRefused: "New files were refused",

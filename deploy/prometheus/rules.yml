@@ -122,6 +122,13 @@ groups:
         annotations:
           summary: 'Sweeps that are older than a change of firmware or software: {{ $value }}'
           do: run fleetctl matrix submit --remeasure
+      - alert: OOMFleetJobChanged
+        expr: max(oomfleet_findings{kind="job_changed"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'GPUs with a version of a job that was not measured: {{ $value }}'
+          do: fleetctl cluster status names the change, and the matrix to submit again
       - alert: OOMFleetDriverUnmeasured
         expr: max(oomfleet_findings{kind="driver_unmeasured"}) > 0
         for: 1h

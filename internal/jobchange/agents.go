@@ -18,7 +18,7 @@ func EntryOf(v registry.View, a proto.AgentInfo) *registry.AgentJobs {
 		return nil
 	}
 	old := cmp.Or(stored, &registry.AgentJobs{})
-	entry := &registry.AgentJobs{ID: a.ID}
+	entry := &registry.AgentJobs{ID: a.ID, Updated: old.Updated}
 	for name, text := range a.Commands {
 		set(&entry.Commands, name, text)
 		earlier := old.EarlierCommands[name]

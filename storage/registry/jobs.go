@@ -77,6 +77,8 @@ type AgentJobs struct {
 	States map[proto.JobID]proto.JobState `json:"states,omitempty"`
 	// Versions has the version of the last known copy that it had of each job, and the version before that if any.
 	Versions map[proto.JobID][]string `json:"versions,omitempty"`
+	// Updated is the time of the log entry that stored this. The registry fills it in.
+	Updated time.Time `json:"updated,omitzero"`
 }
 
 // UpdateJobs changes View.Jobs. Its parts are applied in the order of the fields.
@@ -115,6 +117,7 @@ func (m *Machine) updateJobsLocked(cmd *UpdateJobs) Reply {
 		delete(own(m, &m.v.Jobs.Known), id)
 	}
 	for _, agent := range cmd.Agents {
+		agent.Updated = m.v.AppliedTime
 		own(m, &m.v.Jobs.Agents)[agent.ID] = &agent
 	}
 	for _, id := range cmd.ForgetAgents {

@@ -40,6 +40,7 @@ const (
 	CellsFailed        Kind = "cells_failed"
 	ResultsOutdated    Kind = "results_outdated"
 	DriverUnmeasured   Kind = "driver_unmeasured"
+	JobChanged         Kind = "job_changed"
 	PinsTooLow         Kind = "pins_too_low"
 	CertificateExpires Kind = "certificate_expires"
 	CertificateRefused Kind = "certificate_refused"
@@ -93,6 +94,7 @@ func kinds() []kindInfo {
 		{CellsFailed, PartSweeps, Warning},
 		{ResultsOutdated, PartSweeps, Warning},
 		{DriverUnmeasured, PartSweeps, Warning},
+		{JobChanged, PartSweeps, Warning},
 		{PinsTooLow, PartSweeps, Warning},
 		{CertificateExpires, PartCertificates, Warning},
 		{CertificateRefused, PartCertificates, Warning},
