@@ -39,6 +39,8 @@ type rigGPU struct {
 	noBaseline bool
 	// hidesContext makes its runs like those of a command, which do not show the context before the first tensor.
 	hidesContext bool
+	// job is nil for an agent that watches no files.
+	job *rigJob
 	// busy says that another process uses the card.
 	busy                bool
 	direct              []proto.Task
@@ -54,10 +56,11 @@ func (g *rigGPU) info() proto.AgentInfo {
 		baseline = g.Baseline()
 	}
 	host := cmp.Or(g.host, "host-"+string(g.id))
-	return proto.AgentInfo{ID: g.id, Baseline: baseline, Origin: proto.OriginSimulated, Host: host,
+	info := proto.AgentInfo{ID: g.id, Baseline: baseline, Origin: proto.OriginSimulated, Host: host,
 		State: proto.AgentIdle, TakesChecks: !g.old,
 		QuotaKinds: []proto.QuotaKind{proto.QuotaAllocator}, Card: proto.Card{UUID: string(g.id), Total: g.Total()},
 		Stack: proto.Stack{GPU: cmp.Or(g.model, sim.GPU), Driver: g.Driver, CUDA: sim.CUDA, Torch: g.Torch(), Transformers: sim.Transformers}}
+	return g.job.announce(info)
 }
 
 // cardMemory keeps the simulated card's runs, and is the trace store. Rigs can share one.
@@ -170,6 +173,7 @@ func (r *rig) Tell(_ context.Context, pool proto.Pool, c proto.Control) error {
 		if g.offline || g.old || g.deaf || g.info().Stack.Pool(proto.OriginSimulated) != pool {
 			continue
 		}
+		g.job.hear(c)
 		for _, run := range c.Runs {
 			if key := fmt.Sprint(run.Task.ID, " ", run.Task.Fence); slices.Contains(run.Agents, g.id) && !g.taken[key] {
 				g.direct, g.taken[key] = append(g.direct, run.Task), true
@@ -209,7 +213,7 @@ func (r *rig) step() bool {
 	}
 	for _, g := range r.inPullOrder() {
 		if task, ok := r.pull(g); ok {
-			r.must(r.c.commit(r.t.Context(), fitForLog(r.run(g, task))))
+			r.must(r.c.commit(r.t.Context(), fitForLog(g.job.addManifest(task, r.run(g, task)))))
 			ran = true
 		}
 	}
@@ -241,6 +245,9 @@ func (r *rig) pull(g *rigGPU) (task proto.Task, ok bool) {
 	}
 	stack, aside := g.info().Stack, r.now.Before(g.asideUntil)
 	at := slices.IndexFunc(r.tasks, func(task proto.Task) bool {
+		if !g.job.takes(task) {
+			return false
+		}
 		return task.Cell.GPU == stack.GPU && task.Cell.Driver == g.Driver && task.Cell.RunsOn(stack) && (!aside || g.aside.OwnTorch && task.Cell.Torch != "")
 	})
 	if at < 0 {
@@ -261,7 +268,8 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 		result.Outcome, result.Why = proto.OutcomeCrash, "segmentation fault"
 		return result
 	}
-	key := fmt.Sprint(g.Config, task.CellID, int64(task.Quota), task.Watched())
+	c.Workload.Params = g.job.paramsFor(c)
+	key := fmt.Sprint(g.Config, c.ID(), int64(task.Quota), task.Watched())
 	trial, known := r.memory.trials[key]
 	if !known {
 		var err error

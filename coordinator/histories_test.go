@@ -41,6 +41,17 @@ type history struct {
 	backup *registry.View
 	// needs has what a length takes of an ordinary card, for each torch.
 	needs map[string]map[int]proto.Bytes
+	// largeNeeds is the same for the large script.
+	largeNeeds map[string]map[int]proto.Bytes
+}
+
+// needOf returns what a length takes of a GPU, with the script that its agent has.
+func (h *history) needOf(g *rigGPU, length int) proto.Bytes {
+	needs := h.needs
+	if g.job.isLarge() {
+		needs = h.largeNeeds
+	}
+	return needs[g.Odd.Torch][length] + g.ContextOffset + g.Odd.Context
 }
 
 func newHistory(t *testing.T, memory *cardMemory, seed uint64) *history {
@@ -50,10 +61,11 @@ func newHistory(t *testing.T, memory *cardMemory, seed uint64) *history {
 }
 
 // measureNeeds sweeps every length on an ordinary card under each torch.
-func measureNeeds(t *testing.T, memory *cardMemory) map[string]map[int]proto.Bytes {
+func measureNeeds(t *testing.T, memory *cardMemory, script string) map[string]map[int]proto.Bytes {
 	needs := map[string]map[int]proto.Bytes{}
 	for _, torch := range []string{"", newTorch} {
 		r := newRig(t, memory, sim.Driver)
+		r.install(script)
 		r.gpus[0].Odd.Torch, needs[torch] = torch, map[int]proto.Bytes{}
 		r.sweepMatrix("all", "seq_len: [64, 65, 66, 67], driver: installed")
 		for length := 64; length <= 67; length++ {
@@ -181,7 +193,7 @@ func (h *history) wantCoveredOrNamed() (answered int) {
 		answers := map[string]sized{sim.GPU: ask(a, sim.GPU, length), secondModel: ask(a, secondModel, length)}
 		for _, g := range h.gpus {
 			s, host := answers[g.info().Stack.GPU], g.info().Host
-			need := h.needs[g.Odd.Torch][length] + g.ContextOffset + g.Odd.Context
+			need := h.needOf(g, length)
 			if s.quota > 0 && (s.quota < need || proto.Bytes(s.replicas)*need > g.Total()) && !strings.Contains(s.quotaNames, host) ||
 				s.formula > 0 && s.formula < need && !strings.Contains(s.formulaNames, host) {
 				h.failf("length %d needs %s of the %s of %s, and gets %+v", length, need.InMiB(), g.Total().InMiB(), host, s)
@@ -214,7 +226,7 @@ func (h *history) wantPinsKept(pins pinLog) {
 		for _, c := range a.Set.Target(proto.TargetReserve) {
 			for _, g := range h.gpus {
 				length := c.Domain.SeqLen[1]
-				need := h.needs[g.Odd.Torch][length] + g.ContextOffset + g.Odd.Context
+				need := h.needOf(g, length)
 				if g.info().Stack.GPU == c.Group.GPU && c.Bytes(length, 1)+a.Lack(c) < need && !strings.Contains(named, g.info().Host) {
 					h.failf("length %d needs %s of %s, but revision %d gives %s and admits to lack %s", length, need, g.id, pin.number, c.Bytes(length, 1), a.Lack(c))
 				}
@@ -250,13 +262,18 @@ func (h *history) wantNoMemory() {
 	}
 }
 
-// finish makes all GPUs alike, and measures everything again.
-func (h *history) finish() []sized {
+// finishGPUs makes all GPUs alike.
+func (h *history) finishGPUs() {
 	h.endVisits()
 	for _, g := range h.gpus {
 		g.Driver, g.ContextOffset, g.Odd = sim.Driver, 0, sim.Oddities{Context: 300 * proto.MiB}
 	}
 	h.rest()
+}
+
+// finish makes all GPUs alike, and measures everything again.
+func (h *history) finish() []sized {
+	h.finishGPUs()
 	for _, name := range []string{"short", "long"} {
 		h.sweepOne(name, true)
 		h.rest()
@@ -283,7 +300,8 @@ func TestRandomHistories(t *testing.T) { playHistories(t, *firstHistory, *histor
 func playHistories(t *testing.T, first, count uint64) {
 	t.Parallel()
 	memory := newCardMemory()
-	needs, want := measureNeeds(t, memory), newHistory(t, memory, 0).finish()
+	needs := measureNeeds(t, memory, smallScript)
+	want := newHistory(t, memory, 0).finish()
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			h := newHistory(t, memory, seed)

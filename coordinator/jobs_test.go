@@ -1,0 +1,303 @@
+package coordinator
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// newJobRig returns two GPUs whose small script has been swept, and its reserve.
+func newJobRig(t *testing.T, memory *cardMemory, policy string) (*rig, proto.Bytes) {
+	r := newRig(t, memory, sameDriver(2)...)
+	r.install(smallScript)
+	r.sweep(policy)
+	return r, r.quotaOf(64).Card
+}
+
+// wantChangedOn fails unless the answer names exactly these GPUs, for a changed job.py.
+func (r *rig) wantChangedOn(gpus ...*rigGPU) {
+	r.t.Helper()
+	a := r.quotaOf(64)
+	if len(a.NotCoveredGPUs) != len(gpus) || !strings.Contains(strings.Join(a.NotCovered, ""), "(job.py)") {
+		r.t.Fatalf("the answer names %+v: %q", a.NotCoveredGPUs, a.NotCovered)
+	}
+	for i, g := range gpus {
+		if named := a.NotCoveredGPUs[i]; named.Agent != g.id || named.Reason != proto.UncoveredJobChanged {
+			r.t.Fatalf("the answer names %+v, want %s", named, g.id)
+		}
+	}
+}
+
+// wantLarger fails unless the answer is well above a reserve and names no GPU. It returns the new one.
+func (r *rig) wantLarger(small proto.Bytes) proto.Bytes {
+	r.t.Helper()
+	a := r.quotaOf(64)
+	if a.Card < small+proto.GiB || a.NotCovered != nil {
+		r.t.Fatalf("the reserve is %s, and was %s; not covered are %q", a.Card, small, a.NotCovered)
+	}
+	return a.Card
+}
+
+func (r *rig) wantSweeps(want int) {
+	r.t.Helper()
+	if view := r.replica.View(); len(view.Sweeps) != want {
+		r.t.Fatalf("want %d sweeps: %+v", want, view.SweepList())
+	}
+}
+
+func (r *rig) spotRuns() (runs int) {
+	for _, g := range r.gpus {
+		runs += g.job.spotRuns
+	}
+	return runs
+}
+
+func (r *rig) rollouts() []rollout.Comparison {
+	return new(rollout.History).List(r.replica.View(), r.known())
+}
+
+func TestChangedJobs(t *testing.T) {
+	t.Parallel()
+	memory := newCardMemory()
+	for name, test := range map[string]func(*testing.T, *cardMemory){
+		"a plain submission measures an edit anew":       testPlainSubmission,
+		"a harmless edit costs two runs":                 testHarmlessEdit,
+		"a policy follows an edit and its rollback":      testEditAndRollback,
+		"hosts with different copies get the largest":    testDifferentCopies,
+		"an edit during a sweep mixes nothing":           testEditDuringSweep,
+		"a broken script starts no sweep":                testBrokenScript,
+		"the daily limit holds":                          testDailyLimit,
+		"an interval finds new weights":                  testInterval,
+		"results of 0.7.0 get their digests in silence":  testUpgrade,
+		"a cluster with an older coordinator sweeps on":  testMixedCoordinators,
+		"a variable that was ignored is measured again":  testIgnoredVariable,
+		"a removed job is forgotten, by the agents, too": testRemovedJob,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, memory) })
+	}
+}
+
+func testPlainSubmission(t *testing.T, memory *cardMemory) {
+	r, small := newJobRig(t, memory, "")
+	r.install(largeScript)
+	r.restLong()
+	r.wantChangedOn(r.gpus...)
+	if found := rollout.FindChangedJobs(r.replica.View(), r.now); len(found) != 1 || found[0].Changed != "job.py" {
+		t.Errorf("the changed jobs are %+v", found)
+	}
+	id := r.sweep("")
+	r.wantLarger(small)
+	if rollouts := r.rollouts(); len(rollouts) != 1 || rollouts[0].After != id || r.spotRuns() > 0 {
+		t.Errorf("after %d spot runs, the rollouts are %+v", r.spotRuns(), rollouts)
+	}
+	if found := rollout.FindChangedJobs(r.replica.View(), r.now); found != nil {
+		t.Errorf("after the sweep, the changed jobs are %+v", found)
+	}
+}
+
+func testHarmlessEdit(t *testing.T, memory *cardMemory) {
+	r, small := newJobRig(t, memory, withPolicy)
+	before := r.replica.View()
+	r.install(smallScript + "# tidied")
+	r.step()
+	r.wantChangedOn(r.gpus...)
+	if found := rollout.FindChangedJobs(r.replica.View(), r.now); found != nil {
+		t.Errorf("the spot check raises an alarm: %+v", found)
+	}
+	r.elect()
+	r.restLong()
+	r.wantCovered("after the spot check", small)
+	after := r.replica.View()
+	isUntouched := registry.Same(before.Sweeps, after.Sweeps) && registry.Same(before.Served, after.Served)
+	if !isUntouched || before.Records != after.Records || r.spotRuns() > 3 { // the first leader asked for one
+		t.Errorf("after %d runs, the sweeps are %+v", r.spotRuns(), after.SweepList())
+	}
+}
+
+func testEditAndRollback(t *testing.T, memory *cardMemory) {
+	r, small := newJobRig(t, memory, withPolicy)
+	r.install(largeScript)
+	r.restLong()
+	large := r.wantLarger(small)
+	made := r.replica.View().Sweeps[r.rollouts()[0].After].Rollout
+	if made.Trigger.Kind != proto.TriggerNewJob || made.Job.Changed != "job.py" || r.rollouts()[0].RolledBack {
+		t.Errorf("the sweep has %+v and %+v", made.Trigger, made.Job)
+	}
+	r.install(smallScript)
+	r.step()
+	r.wantCovered("after the rollback", small)
+	if all := r.rollouts(); len(all) != 2 || !all[0].RolledBack || !all[1].IsReturn {
+		t.Errorf("after the rollback, the rollouts are %+v", all)
+	}
+	r.install(largeScript)
+	r.step()
+	r.wantCovered("after the second attempt", large)
+	r.restLong()
+	r.wantSweeps(2)
+}
+
+func testDifferentCopies(t *testing.T, memory *cardMemory) {
+	for _, policy := range []string{"", withPolicy} {
+		r, small := newJobRig(t, memory, policy)
+		r.install(largeScript, r.gpus[1])
+		r.step()
+		r.wantChangedOn(r.gpus[1])
+		if policy == "" {
+			r.submit(false, "")
+		}
+		r.restLong()
+		r.wantLarger(small)
+		r.wantUnmixed()
+		r.check()
+		r.wantLarger(small)
+	}
+}
+
+func testEditDuringSweep(t *testing.T, memory *cardMemory) {
+	_, small := newJobRig(t, memory, "")
+	for _, policy := range []string{"", withPolicy} {
+		r := newRig(t, memory, sameDriver(1)...)
+		r.install(smallScript)
+		first := r.submit(false, policy)
+		r.step()
+		r.install(largeScript)
+		r.restLong()
+		report, _ := r.replica.View().Report(first)
+		if report.Counts.Cancelled != 2 || !strings.Contains(report.Cells[0].Reason, "job.py") {
+			t.Fatalf("the first sweep has %+v", report.Cells)
+		}
+		if policy == "" {
+			r.sweep("")
+		}
+		r.wantLarger(small)
+		r.install(smallScript)
+		if policy == "" {
+			r.submit(false, "")
+		}
+		r.restLong()
+		r.wantCovered("after the rollback", small)
+		r.wantUnmixed()
+	}
+}
+
+func testBrokenScript(t *testing.T, memory *cardMemory) {
+	r, _ := newJobRig(t, memory, withPolicy)
+	r.install(brokenScript)
+	r.restLong()
+	r.wantChangedOn(r.gpus...)
+	r.wantSweeps(1)
+	if found := rollout.FindChangedJobs(r.replica.View(), r.now.Add(time.Hour)); len(found) != 1 || r.spotRuns() != 3 {
+		t.Errorf("after %d runs, the changed jobs are %+v", r.spotRuns(), found)
+	}
+}
+
+func testDailyLimit(t *testing.T, memory *cardMemory) {
+	r, small := newJobRig(t, memory, "rollout: {on: new-stack, max_per_day: 1}")
+	r.install(largeScript)
+	r.restLong()
+	r.install(smallScript + "# written anew")
+	r.restLong()
+	r.wantSweeps(2)
+	r.wantChangedOn(r.gpus...)
+	r.wait(24 * time.Hour)
+	r.restLong()
+	r.wantCovered("a day later", small)
+}
+
+func testInterval(t *testing.T, memory *cardMemory) {
+	r, small := newJobRig(t, memory, "rollout: {on: new-stack, spot_check: 12h}")
+	r.wait(12 * time.Hour)
+	r.restLong()
+	for _, g := range r.gpus {
+		g.job.heavy = true
+	}
+	r.wait(11 * time.Hour)
+	r.restLong()
+	r.wantCovered("before the next check", small)
+	if r.spotRuns() != 2 {
+		t.Errorf("the first check made %d runs", r.spotRuns())
+	}
+	r.wait(time.Hour)
+	r.restLong()
+	r.wantLarger(small)
+}
+
+func testUpgrade(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, sameDriver(2)...)
+	r.sweep(withPolicy)
+	small := r.quotaOf(64).Card
+	r.install(smallScript, r.gpus[0])
+	for range 10 {
+		r.step()
+		r.wantCovered("during the upgrade", small)
+	}
+	r.wantSweeps(1)
+	r.install(largeScript, r.gpus[0])
+	r.step()
+	r.wantChangedOn(r.gpus[0])
+	r.restLong()
+	r.wantUnmixed()
+	if a := r.quotaOf(64); a.Card < small+proto.GiB || len(a.NotCoveredGPUs) != 1 {
+		t.Errorf("beside an agent of 0.7.0, the reserve is %s: %q", a.Card, a.NotCovered)
+	}
+}
+
+func testMixedCoordinators(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, sameDriver(2)...)
+	setVersion := func(version int) {
+		member := registry.Member{ID: "b", API: "http://b", CommandVersion: version}
+		_, err := r.c.registry.Propose(t.Context(), registry.Command{SetMember: &registry.SetMember{Member: member}})
+		r.must(err)
+	}
+	setVersion(6)
+	r.install(smallScript)
+	r.sweep(withPolicy)
+	small := r.quotaOf(64).Card
+	r.must(r.replica.View().ReadableByMembers())
+	source := "apiVersion: oomfleet/v1\nname: b\nworkload: {name: esmfold}\naxes: {seq_len: 64}\n" +
+		"rollout: {on: new-stack, spot_check: 1d}"
+	_, err := r.c.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	if !errors.Is(err, registry.ErrOldMember) {
+		t.Errorf("a policy with an interval: %v", err)
+	}
+	setVersion(7)
+	r.restLong()
+	r.wantCovered("after the upgrade", small)
+	r.install(largeScript)
+	r.restLong()
+	r.wantLarger(small)
+}
+
+func testIgnoredVariable(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, "0.0.0-virtual", "0.0.0-virtual")
+	r.sweepMatrix("env", "seq_len: 64, driver: installed, env: [{}, {TORCH_COMPILE_DISABLE: '1'}]")
+	wantNamed := func(when string, gpus int) {
+		t.Helper()
+		q := questionAbout(64)
+		q.Env = map[string]string{"TORCH_COMPILE_DISABLE": "1"}
+		a, err := r.fullAdviser().Recommend(q)
+		if err != nil || len(a.NotCoveredGPUs) != gpus || r.quotaOf(64).NotCovered != nil {
+			t.Fatalf("%s: %q, %v", when, a.NotCovered, err)
+		}
+	}
+	r.install(smallScript, r.gpus[0])
+	r.restLong()
+	wantNamed("beside an agent of 0.7.0", 2)
+	r.install(smallScript)
+	r.restLong()
+	wantNamed("after the upgrade", 0)
+}
+
+func testRemovedJob(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, sameDriver(1)...)
+	r.install(smallScript)
+	r.removeSweep(r.sweep(""))
+	if jobs := r.replica.View().Jobs.Known; len(jobs) > 0 || len(r.gpus[0].job.watches) > 0 {
+		t.Errorf("the registry has %v, and the agent %v", jobs, r.gpus[0].job.watches)
+	}
+}
