@@ -152,7 +152,7 @@ func TestVerdicts(t *testing.T) {
 		{"a tie names the worse and sets nobody aside", 0, usual, []card{usual, large}, "good context+64", "Check more GPUs"},
 		{"a tie in which the worse certified", 1, large, []card{usual, large}, "good context+64", ""},
 		{"a tie of memory in which the smaller certified", 1, ecc, []card{usual, ecc}, "good usable_memory-1536", "ECC is on"},
-		{"a GPU that is gone breaks no tie", elsewhere, usual, []card{usual, large}, "good context+64", "exceed"},
+		{"the certifying run breaks a tie", elsewhere, usual, []card{usual, large}, "good context+64!", "exceed"},
 		{"two against two", 0, usual, []card{usual, usual, large, large}, "good good context+64 context+64", "not set aside"},
 		{"a new torch is no fault", 0, usual, []card{usual, usual, torch}, "good good good", "No other GPU"},
 		{"a command has another torch", 0, usual, []card{usual, usual, ownTorch}, "good good boundary+100!", "(2.12, not 2.11)"},

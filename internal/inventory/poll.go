@@ -11,8 +11,10 @@ const tolerance = registry.Tolerance
 
 // poll finds the normal value of one reading among several GPUs. Lower values are better for jobs.
 //
-// Only online GPUs can outvote one. The offline ones keep their standing, and those that were normal say what is
-// normal until at least two online GPUs agree on something else.
+// It takes online GPUs to outvote one. The offline ones keep their standing, and those that were normal say what is
+// normal until at least two online GPUs agree on something else. For example, let one of three GPUs get a larger
+// context, so that the other two set it aside. It stays so if one of them goes offline, or all three do. While it alone
+// is online, nobody outvotes it: it still differs, but it runs cells and answers cover it.
 type poll struct {
 	// within is by how much values may differ and still agree.
 	within proto.Bytes
@@ -107,25 +109,27 @@ func (p *poll) outvotesOnline(value proto.Bytes, gpu *registry.GPU) bool {
 	if lead != 0 {
 		return lead > 0
 	}
-	// It loses a tie if it differed under its last driver, or if the majority that set it aside is only offline.
-	majorityIsOffline := p.countNear(p.counted, p.normal) > p.countNear(p.counted, value)
-	staysSetAside := gpu.Standing == registry.StandingSetAside && majorityIsOffline
-	return staysSetAside || gpu.Differed.Reading != ""
+	if gpu.Differed.Reading != "" { // one that differed under its last driver loses a tie
+		return true
+	}
+	// Offline GPUs take no verdict away. They only break a tie against a GPU that is set aside already, or is new.
+	mayLoseTie := gpu.Standing == registry.StandingSetAside || gpu.Standing == ""
+	return mayLoseTie && p.countNear(p.counted, p.normal) > p.countNear(p.counted, value)
 }
 
 func (p *poll) outvotesOffline(value proto.Bytes, gpu *registry.GPU) bool {
-	against := p.countNear(p.counted, p.normal)
 	with := p.countNear(p.counted, value)
-	switch gpu.Standing {
-	case registry.StandingNormal, registry.StandingDiffers:
-		return false
-	case registry.StandingSetAside:
+	if hasDiffered(gpu) {
 		with++ // its own vote is not among the counted ones
-	default:
-		// It left before standings were stored. If nobody is online, all votes decide, as they did then.
-		if len(p.online) > 0 {
-			against = p.countNear(p.online, p.normal)
-		}
+	}
+	var against int
+	switch gpu.Standing {
+	case registry.StandingNormal:
+		return false
+	case registry.StandingDiffers, registry.StandingChanged:
+		against = p.countNear(p.online, p.normal)
+	default: // it is set aside already, or left before standings were stored, when all votes counted
+		against = p.countNear(p.counted, p.normal)
 	}
 	losesTie := gpu.Differed.Reading != ""
 	return against > with || (against == with && losesTie)

@@ -10,13 +10,14 @@ import (
 )
 
 // fleetOf makes one GPU of each word. Its letter is the context: a is the usual one, b larger and s smaller. A capital
-// is online. The stored standing follows: "=" is normal, "?" differs, "!" is set aside, and none was never judged.
+// is online. The stored standing follows: "=" is normal, "?" differs, "!" is set aside, and "~" has changed.
 func fleetOf(t *testing.T, words string) *fleet {
 	contexts := map[string]proto.Bytes{"a": usualContext, "b": usualContext + 300*mib, "s": usualContext - 300*mib}
 	standings := map[string]registry.Standing{
 		"=": registry.StandingNormal,
 		"?": registry.StandingDiffers,
 		"!": registry.StandingSetAside,
+		"~": registry.StandingChanged,
 	}
 	f := newFleet(t, 0, card{})
 	for i, word := range strings.Fields(words) {
@@ -37,9 +38,13 @@ func TestOnlyOnlineGPUsOutvoteAndTheOthersKeepTheirVerdicts(t *testing.T) {
 		{"a smaller context", "A A S", normal + normal + "context-300"},
 		{"spot nodes that differed", "B= B= a? a? a? A", normal + normal + strings.Repeat("context-300 ", 4)},
 		{"spot nodes of before the upgrade", "B B a a a", normal + normal + strings.Repeat("context-300 ", 3)},
-		{"offline GPUs break no tie", "A= B a= a=", normal + "context+300 " + normal + normal},
-		{"an offline GPU is not outvoted", "A A A b=", strings.Repeat(normal, 4)},
-		{"nor is one that only differed", "A A A b?", strings.Repeat(normal, 3) + "context+300"},
+		{"offline GPUs break no tie", "A= B~ a= a=", normal + "context+300 " + normal + normal},
+		{"not against a normal GPU either", "A B= a= a=", normal + "context+300 " + normal + normal},
+		{"but against one that is new", "A= B a= a=", normal + "context+300! " + normal + normal},
+		{"and only beside an online one", "a= B a= a=", normal + "context+300 " + normal + normal},
+		{"an offline GPU stays normal", "A A A b=", strings.Repeat(normal, 4)},
+		{"one that differed loses to online GPUs", "A A b?", normal + normal + "context+300!"},
+		{"but not to offline ones", "A= a= a= b?", strings.Repeat(normal, 3) + "context+300"},
 		{"an odd GPU stays set aside in a tie", "A= B! a=", normal + "context+300! " + normal},
 		{"but not once the majority is forgotten", "A= B!", normal + "context+300"},
 		{"nor while it is alone", "a= B! a=", normal + "context+300 " + normal},
@@ -48,14 +53,15 @@ func TestOnlyOnlineGPUsOutvoteAndTheOthersKeepTheirVerdicts(t *testing.T) {
 		{"odd GPUs do not become normal", "B! B! A= a= a=", "context+300 context+300 " + strings.Repeat(normal, 3)},
 		{"unless another joins them", "B! B! B A= a=", strings.Repeat(normal, 3) + "context-300 " + normal},
 		{"an old backup keeps its verdicts", "a a b", normal + normal + "context+300!"},
+		{"also once a GPU is back", "A a b", normal + normal + "context+300!"},
 	} {
 		t.Run(c.name, func(t *testing.T) { fleetOf(t, c.gpus).want(strings.TrimSpace(c.want)) })
 	}
 }
 
 func TestOnlyNewStandingsAreStored(t *testing.T) {
-	got := Judge(fleetOf(t, "A= A B= S b= s").View).NewStandings()
-	want := []registry.Standing{"", "normal", "set_aside", "differs", "", "differs"}
+	got := Judge(fleetOf(t, "A= A A~ A= B= S b= s b?").View).NewStandings()
+	want := []registry.Standing{"", "normal", "normal", "", "set_aside", "differs", "", "differs", "set_aside"}
 	for i, standing := range want {
 		if got[idOf(i)] != standing {
 			t.Errorf("%s gets %q, want %q", idOf(i), got[idOf(i)], standing)

@@ -100,7 +100,7 @@ func withPast(s, earlier registry.Sighting) registry.Sighting {
 		s.Differed = proto.GPUDifference{}
 	}
 	if upgraded || otherCard {
-		return withoutStanding(s)
+		return asChanged(s)
 	}
 	return s
 }
@@ -119,12 +119,13 @@ func withBaseline(s registry.Sighting, measured proto.Baseline) registry.Sightin
 	if mayBeRepaired {
 		s.Differed = proto.GPUDifference{}
 	}
-	// A first baseline shows no repair, so a GPU that is set aside stays so.
-	staysSetAside := earlier == proto.Baseline{} && s.Standing == registry.StandingSetAside
-	if s.Baseline == earlier || staysSetAside {
+	switch earlier {
+	case s.Baseline:
 		return s
+	case proto.Baseline{}:
+		return asFirstMeasured(s)
 	}
-	return withoutStanding(s)
+	return asChanged(s)
 }
 
 // updateAmount returns the measured amount, unless there is none or it is as good as the stored one.

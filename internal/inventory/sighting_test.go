@@ -35,7 +35,8 @@ func TestAGPUThatHasChangedIsJudgedAnew(t *testing.T) {
 	if got := withBaseline(s, s.Baseline); got != s {
 		t.Errorf("with the same baseline: %+v", got)
 	}
-	if got := withBaseline(s, proto.Baseline{Context: 2 * usualContext}); got.Standing != "" || got.WasNormal {
+	got := withBaseline(s, proto.Baseline{Context: 2 * usualContext})
+	if got.Standing != registry.StandingChanged || got.WasNormal {
 		t.Errorf("with another: %+v", got)
 	}
 }

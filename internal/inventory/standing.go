@@ -7,16 +7,21 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// NewStandings returns the standings that the inventory lacks. An offline GPU keeps the one that it has.
+// NewStandings returns the standings that the inventory lacks.
 func (vs Verdicts) NewStandings() map[proto.AgentID]registry.Standing {
 	standings := map[proto.AgentID]registry.Standing{}
 	for id, m := range vs {
-		keepsItsOwn := !m.gpu.Online && m.gpu.Standing != ""
-		if standing := m.standing(); !keepsItsOwn && standing != m.gpu.Standing {
+		if standing := m.standing(); standing != m.gpu.Standing && !m.keepsStanding() {
 			standings[id] = standing
 		}
 	}
 	return standings
+}
+
+// keepsStanding reports whether a GPU is offline, was judged as it is, and has not been set aside since.
+func (m *Verdict) keepsStanding() bool {
+	wasJudged := m.gpu.Standing != "" && m.gpu.Standing != registry.StandingChanged
+	return !m.gpu.Online && wasJudged && !m.SetAside
 }
 
 func (m *Verdict) standing() registry.Standing {
@@ -38,9 +43,21 @@ func (m *Verdict) staysNormal() bool {
 	return !m.gpu.Online && m.gpu.Standing == registry.StandingNormal
 }
 
-// withoutStanding returns the entry of a GPU that has changed, and has to be judged anew.
-func withoutStanding(s registry.Sighting) registry.Sighting {
-	s.Standing = ""
+// asChanged returns the entry of a GPU that has changed, and has to be judged anew.
+func asChanged(s registry.Sighting) registry.Sighting {
 	s.WasNormal = false
+	if s.Standing != "" {
+		s.Standing = registry.StandingChanged
+	}
+	return s
+}
+
+// asFirstMeasured returns the entry of a GPU that has got its first baseline. That shows no repair, but a GPU that
+// passed as normal without one is as good as new.
+func asFirstMeasured(s registry.Sighting) registry.Sighting {
+	s.WasNormal = false
+	if s.Standing == registry.StandingNormal {
+		s.Standing = ""
+	}
 	return s
 }

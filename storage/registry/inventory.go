@@ -103,7 +103,7 @@ type Sighting struct {
 	Announced bool `json:"announced,omitempty"`
 	// FirstSeen is when the GPU joined the inventory. It is zero if that was before release 0.8.0.
 	FirstSeen time.Time `json:"first_seen,omitzero"`
-	// Standing is how the GPU last compared with the others. It is empty until the leader has judged the GPU as it is.
+	// Standing is how the GPU last compared with the others. It is empty until the leader has first judged it.
 	Standing Standing `json:"standing,omitempty"`
 	// WasNormal says that its standing has been normal at some time since it last changed.
 	WasNormal bool `json:"was_normal,omitempty"`
@@ -117,6 +117,8 @@ const (
 	StandingNormal   Standing = "normal"
 	StandingDiffers  Standing = "differs"
 	StandingSetAside Standing = "set_aside"
+	// StandingChanged means that the GPU's stack, card or baseline has changed since it was judged.
+	StandingChanged Standing = "changed"
 )
 
 func (s Sighting) withoutVersion7Fields() Sighting {
