@@ -41,6 +41,9 @@ type Comparison struct {
 	Bound string `json:"bound,omitempty"`
 	// Error says why this setting has no boundary.
 	Error string `json:"error,omitempty"`
+
+	// recordedPeak is PeakReserved under the recorded settings.
+	recordedPeak int64
 }
 
 // Prefix returns the words to print before the boundary, if it is not exact.
@@ -69,7 +72,13 @@ func DescribeBest(rows []Comparison) string {
 	if best.Setting != "" {
 		name = allocator.EnvConf + "=" + best.Setting
 	}
-	return fmt.Sprintf("%s saves %s (boundary %s%s)", name, proto.Bytes(best.Saves), best.Prefix(), best.Boundary.Boundary.Boundary)
+	text := fmt.Sprintf("%s saves %s (boundary %s%s)",
+		name, proto.Bytes(best.Saves), best.Prefix(), best.Boundary.Boundary.Boundary)
+	if best.PeakReserved > best.recordedPeak {
+		text += fmt.Sprintf(", but only under a cap: without one, PyTorch then reserves %s instead of %s",
+			proto.Bytes(best.PeakReserved), proto.Bytes(best.recordedPeak))
+	}
+	return text
 }
 
 // CompareOptions are the optional parts of a comparison.
@@ -116,10 +125,14 @@ func (r *Run) Compare(o CompareOptions) ([]Comparison, error) {
 			o.Progress(i+1, len(confs))
 		}
 	}
+	recordedPeak := r.replayUnder(allocator.Limit{}, o.Stop).PeakReserved
 	for { // a longer search can only raise a boundary
 		slices.SortStableFunc(rows, func(x, y Comparison) int { return cmp.Compare(x.rank(), y.rank()) })
 		conf := rows[0].Setting
 		if rows[0].SampledAbove == 0 || runs[conf] == nil || o.Quick {
+			for i := range rows {
+				rows[i].recordedPeak = recordedPeak
+			}
 			return rows, checkStop(o.Stop)
 		}
 		if row := runs[conf].compareWith(conf, base, mainBudget(), o.Stop); row.Error == "" {

@@ -2,9 +2,11 @@ package recording
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestShortSearchesAreMarkedAndFindTheSameBest(t *testing.T) {
@@ -44,6 +46,18 @@ func TestShortSearchesAreMarkedAndFindTheSameBest(t *testing.T) {
 		want := full[slices.IndexFunc(full, func(c Comparison) bool { return c.Setting == row.Setting })]
 		if row.Bound == AtLeast && (row.rank() > want.rank() || row.Saves > 0) || row.Bound == "" && row.Setting != "" {
 			t.Errorf("%q, quickly: %s%s, want %s", row.Setting, row.Prefix(), row.rank(), want.rank())
+		}
+	}
+}
+
+func TestTheBestSettingSaysWhatItReservesWithoutACap(t *testing.T) {
+	const cost = "without one, PyTorch then reserves 2000 MiB instead of 1000 MiB"
+	for peak, isCostly := range map[proto.Bytes]bool{2000 * proto.MiB: true, 900 * proto.MiB: false} {
+		row := Comparison{Setting: "max_split_size_mb:64", Saves: int64(18 * proto.MiB), PeakReserved: int64(peak)}
+		row.recordedPeak = int64(1000 * proto.MiB)
+		text := DescribeBest([]Comparison{row})
+		if strings.HasSuffix(text, cost) != isCostly {
+			t.Errorf("with a peak of %v: %s", peak, text)
 		}
 	}
 }
