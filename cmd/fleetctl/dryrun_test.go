@@ -28,6 +28,57 @@ if len(sys.argv) > 1 and x.mean().item() < 0.1:
 const guessingJob = `import sys, torch
 torch.fft.rfft(torch.ones(int(sys.argv[1]), 1 << 24, device="cuda"))`
 
+// catchingJob divides by a made-up count, and goes on silently when that fails.
+const catchingJob = `import torch
+x = torch.ones(1 << 20, device="cuda")
+try:
+    print(1 / int((x != x).sum()))
+except ZeroDivisionError:
+    pass
+`
+
+// samplingJob does work that needs no more memory, but only for some losses.
+const samplingJob = `import torch
+x = torch.ones(1 << 20, device="cuda")
+loss = (x * 2).mean().item()
+if 0.31 < loss < 0.32:
+    x * 2
+`
+
+func TestADoubtedLineCanBeVouchedFor(t *testing.T) {
+	python := torchtest.CUDAPython(t)
+	t.Chdir(t.TempDir())
+	measure := func(script string, wanted []string, args ...string) string {
+		t.Helper()
+		err := os.WriteFile("job.py", []byte(script), 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out bytes.Buffer
+		code := program().Run(t.Context(), args, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+		for _, want := range wanted {
+			if code != exitcode.OK || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+				t.Fatalf("exit code %d; want %q in:\n%s", code, want, &out)
+			}
+		}
+		return out.String()
+	}
+	dryRun := []string{"measure", "--no-gpu", "--gpu", "H100", "--", python, "job.py"}
+
+	screen := measure(samplingJob, []string{
+		"job.py:3 reads made-up values, job.py:4 branches on them, and job.py:5 then may use the GPU",
+		"the estimate leaves", "--vouch job.py:4 --",
+	}, dryRun...)
+	if strings.Contains(screen, "test run 1") {
+		t.Errorf("a test run cannot change this verdict:\n%s", screen)
+	}
+	lines := strings.Split(strings.TrimSpace(screen), "\n")
+	advised := strings.Fields(lines[len(lines)-1])[1:]
+	measure(samplingJob, []string{"test run 2 of 2", "safe only if what you vouched for is true"}, advised...)
+
+	measure(catchingJob, []string{"job.py:4 caught ZeroDivisionError (division by zero) and went on"}, dryRun...)
+}
+
 func TestDryRun(t *testing.T) {
 	python := torchtest.CUDAPython(t)
 	t.Chdir(t.TempDir())

@@ -2,6 +2,7 @@ package measure
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +20,7 @@ const maxGuessesShown = 3
 type dryRunFlags struct {
 	noGPU, noSandbox, fillUp bool
 	cards                    int
+	vouched                  []string
 }
 
 func (f *dryRunFlags) add(c *cobra.Command) {
@@ -26,6 +28,8 @@ func (f *dryRunFlags) add(c *cobra.Command) {
 	c.Flags().IntVar(&f.cards, "cards", 0, "with --no-gpu: the number of virtual cards (default: one, or one for each rank of torchrun)")
 	c.Flags().BoolVar(&f.fillUp, "fill-up", false, "with --no-gpu: let the card run out of memory, for a job that reacts to that")
 	c.Flags().BoolVar(&f.noSandbox, "no-sandbox", false, "with --no-gpu: let the job overwrite your files with its false results, and use the network")
+	c.Flags().StringArrayVar(&f.vouched, "vouch", nil, "with --no-gpu: promise that the job needs no more memory, "+
+		"whatever the made-up values at this `FILE:LINE`; can be repeated")
 }
 
 // parseDryRun returns nil for a run on a real GPU.
@@ -33,6 +37,8 @@ func (f *measureFlags) parseDryRun() (*measure.DryRun, error) {
 	switch d := f.dry; {
 	case !d.noGPU && (d.noSandbox || d.fillUp || d.cards != 0):
 		return nil, exitcode.Usagef("--cards, --fill-up and --no-sandbox need --no-gpu")
+	case !d.noGPU && len(d.vouched) > 0:
+		return nil, exitcode.Usagef("--vouch needs --no-gpu")
 	case !d.noGPU:
 		return nil, nil
 	case f.gpu == "":
@@ -47,7 +53,9 @@ func (f *measureFlags) parseDryRun() (*measure.DryRun, error) {
 		return nil, exitcode.Usagef("--gpu: %w", err)
 	}
 	card.Total = f.card.Usable // the safe total, or that of --card-memory
-	return &measure.DryRun{Card: card, Cards: f.dry.cards, FillsUp: f.dry.fillUp, NoSandbox: f.dry.noSandbox}, nil
+	dry := &measure.DryRun{Card: card, Cards: f.dry.cards, FillsUp: f.dry.fillUp, NoSandbox: f.dry.noSandbox}
+	dry.Vouched, err = parseVouched(f.dry.vouched)
+	return dry, err
 }
 
 // writeEstimate writes what a dry run gives in place of reserve and cap, and what it guessed.
@@ -73,9 +81,25 @@ func (s screen) writeGuesses(label string, guesses []string) {
 	}
 }
 
+const realRun = "run `fleetctl measure` without --no-gpu on a real card"
+
+// writeWayToCap writes the next step after an estimate that fits the card.
+func (s screen) writeWayToCap() {
+	switch lines := s.ListToVouch(); {
+	case s.WereTestsInterrupted():
+		s.writeField("next", "run it again, and let the test runs finish:")
+		s.writeLine("", s.repeatCommand())
+	case len(lines) > 0:
+		s.writeField("next", "for a safe cap, "+realRun+". Or, only if you know that no value at "+
+			strings.Join(lines, ", ")+" makes the job need more memory, vouch for that:")
+		s.writeLine("", s.repeatCommand(lines...))
+	default:
+		s.writeField("next", "for a safe cap, "+realRun)
+	}
+}
+
 // writeDryNextStep writes the next step where that of a real run would mislead, and reports whether it did.
 func (s screen) writeDryNextStep() bool {
-	const realRun = "run `fleetctl measure` without --no-gpu on a real card"
 	job := " -- " + jobspec.QuoteCommand(s.job.Command...)
 	switch d := s.first.Result.DryRun; {
 	case !s.Virtual:
@@ -89,7 +113,7 @@ func (s screen) writeDryNextStep() bool {
 	case d.Handler != "":
 		s.writeLine("next", s.dryRunCommand()+" --fill-up"+job)
 	case s.Estimate() > 0 && s.Estimate() <= s.card.Usable:
-		s.writeField("next", "for a safe cap, "+realRun)
+		s.writeWayToCap()
 	case d.KeepsEverything && s.first.Result.Least() > s.card.Usable:
 		s.writeField("next", realRun)
 	default:
@@ -113,5 +137,9 @@ func (s screen) dryRunCommand() string {
 		known, _ := cards.Lookup(card.Name)
 		name = known.Name
 	}
-	return jobspec.QuoteCommand("fleetctl", "measure", "--no-gpu", "--gpu", name)
+	words := []string{"fleetctl", "measure", "--no-gpu", "--gpu", name}
+	for _, line := range s.first.Result.Vouched {
+		words = append(words, "--vouch", line)
+	}
+	return jobspec.QuoteCommand(words...)
 }

@@ -32,6 +32,7 @@ type measureFlags struct {
 	cardMemory        string
 	vary              varyFlags
 	dry               dryRunFlags
+	given             []string // all of them, as words
 }
 
 func (a *app) measureCommand() *cobra.Command {
@@ -43,13 +44,17 @@ large enough and which lines hold the memory. The recording is kept for fleetctl
 
 With --no-gpu, the job runs on a virtual card that computes nothing, so you need no GPU,
 only a CUDA build of torch and a C compiler. Its writes are thrown away, and it has no
-network. A job that reads the card's made-up values runs a few more times with other
-ones, and gets no cap if its memory may depend on them. See fleetctl help dry-runs.
+network. A job gets no cap if its memory may depend on the card's made-up values. If its
+source does not show that, it runs a few more times with other ones. See fleetctl help
+dry-runs.
 
 Output, exit code and signals are the job's own, and the answer goes to stderr. With
 --json or --format, stdout has only that, and the job writes to stderr.`,
 		Example: "  fleetctl measure -- python train.py --batch-size 8\n  fleetctl measure --no-gpu --gpu \"RTX 5090\" -- python train.py\n  fleetctl measure --vary batch=2,4,6 -- python train.py --batch-size {batch}\n  fleetctl measure --for 5m -- python serve.py\n  fleetctl measure --certify -- torchrun --nproc-per-node 2 train.py",
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.measure(cmd.Context(), f, args) }}
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.given = listGivenFlags(cmd)
+			return a.measure(cmd.Context(), f, args)
+		}}
 	fl := c.Flags()
 	fl.SetInterspersed(false) // what follows the command is the command's
 	fl.BoolVar(&f.certify, "certify", false, "verify the answer by real runs, usually three; exit 1 if no cap passes")
@@ -133,7 +138,7 @@ func (a *app) measure(ctx context.Context, f measureFlags, command []string) err
 	if budget > 0 {
 		m.CheckBudget(budget)
 	}
-	printErr := a.report(ctx, f, screen{m, a.Err, job, &m.Needs[0], f.card, m.Judge(f.card)})
+	printErr := a.report(ctx, f, screen{m, a.Err, job, &m.Needs[0], f.card, m.Judge(f.card), f.given})
 	return withExitCode(m.Exit, cmp.Or(err, f.checkResult(m), printErr))
 }
 

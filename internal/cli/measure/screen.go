@@ -28,6 +28,8 @@ type screen struct {
 	first *measure.Need
 	card  cards.Card // that the answer is for; zero is the measured one
 	fit   recording.Fit
+	// givenFlags are those of the command line.
+	givenFlags []string
 }
 
 // writeLine writes a value beside its label, unbroken so that it can be pasted.
@@ -87,6 +89,7 @@ func (s screen) writeResult() {
 }
 
 // maxDryRunRemarks keeps a dry run's answer, which also lists its guesses, on one screen.
+// It hides only notes.
 const maxDryRunRemarks = 3
 
 // writeRemarks writes the warnings and notes, the most important first.
@@ -109,8 +112,9 @@ func (s screen) writeRemarks() {
 		first, second = second, first
 	}
 	remarks := slices.Concat(first, second, label("note", s.first.Result.Notes))
+	isWarning := func(r remark) bool { return r.label == "warning" }
 	for i, r := range remarks {
-		if s.Virtual && i == maxDryRunRemarks {
+		if s.Virtual && i >= maxDryRunRemarks && !slices.ContainsFunc(remarks[i:], isWarning) {
 			s.writeLine("", fmt.Sprintf("and %d more, which --json lists", len(remarks)-i))
 			return
 		}

@@ -25,11 +25,14 @@ type DryRun struct {
 	FillsUp bool
 	// NoSandbox lets the job write the user's files and use the network.
 	NoSandbox bool
+	// Vouched has the FILE:LINE at which the user says that made-up values do not change what the job needs.
+	Vouched []string
 }
 
 // dryRunFindings is what a dry run adds to a run.
 type dryRunFindings struct {
 	guesses       []virtualgpu.Guess
+	chains        []virtualgpu.Chain
 	weakerSandbox string // what the sandbox lacked
 	isolated      bool   // whether it had a network and files of its own
 	tested        testResult
@@ -47,7 +50,7 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 	defer sandbox.Remove(folder) //nolint:errcheck // it is temporary
 	machine, scratch := filepath.Join(folder, "gpu"), filepath.Join(folder, "sandbox")
 	gpu, err := virtualgpu.Open(ctx, virtualgpu.Options{Card: j.DryRun.Card, Count: j.DryRun.Cards, Limited: j.DryRun.FillsUp,
-		Compared: true, Test: j.test, Folder: machine})
+		Compared: true, Test: j.test, Vouched: j.DryRun.Vouched, Folder: machine})
 	if err != nil {
 		return err
 	}
@@ -74,11 +77,13 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 	if r.Exit, err = j.execute(gpu.Environ(env), r.folder); err != nil {
 		return err
 	}
-	if r.guesses, err = gpu.Guesses(); err != nil {
+	guesses, err := gpu.Guesses()
+	if err != nil {
 		return err
 	}
-	for i, g := range r.guesses {
-		r.guesses[i].What = sandbox.OriginalPath(g.What)
+	err = r.addGuesses(guesses)
+	if err != nil {
+		return err
 	}
 	if i := slices.IndexFunc(r.guesses, func(g virtualgpu.Guess) bool { return g.Kind == virtualgpu.Error }); i >= 0 {
 		return errors.New("the virtual GPU cannot start: " + r.guesses[i].What)
@@ -108,6 +113,12 @@ func (m *Measurement) addDryRunNotes(r run) {
 	m.addGuessNotes(r)
 	m.addNotes(r.weakerSandbox)
 }
+
+// ListToVouch returns the lines, as FILE:LINE, that alone keep a dry run from its test runs and a cap.
+func (m *Measurement) ListToVouch() []string { return m.tested.toVouch }
+
+// WereTestsInterrupted reports whether a dry run lacks its cap only because a signal ended the test runs.
+func (m *Measurement) WereTestsInterrupted() bool { return m.tested.isInterrupted }
 
 // Estimate returns the most that a dry run which guessed took of one GPU; 0 for any other run.
 func (m *Measurement) Estimate() (estimate proto.Bytes) {

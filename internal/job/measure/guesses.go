@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -18,9 +19,6 @@ import (
 func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.GuessEffects) {
 	addSafe := func(phrase string) {
 		phrases, effects.SafeGuesses = append(phrases, phrase), append(effects.SafeGuesses, phrase)
-	}
-	if f.tested.doubt != "" {
-		phrases = append(phrases, f.tested.doubt)
 	}
 	for _, g := range f.guesses {
 		switch g.Kind {
@@ -47,9 +45,12 @@ func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.G
 			effects.Slower = true
 		case virtualgpu.Handler:
 			effects.Handler = cmp.Or(effects.Handler, shortenPath(g.What))
+		case virtualgpu.Caught:
+			effects.Caught = cmp.Or(effects.Caught, shortenPath(g.What))
 		}
 	}
-	return phrases, effects
+	effects.Vouched = lists.Map(f.tested.vouched, shortenPath)
+	return append(phrases, f.tested.doubts...), effects
 }
 
 // list returns what the guesses of these kinds are about.
@@ -91,7 +92,8 @@ func shortenPath(path string) string {
 func (m *Measurement) addGuessNotes(r run) {
 	phrases, _ := r.describeGuesses()
 	m.Virtual, m.Guessed = true, append([]string{}, phrases...)
-	if m.TestRuns = r.tested.runs; m.TestRuns > 0 && r.tested.doubt == "" && r.findRead() != "" {
+	m.TestRuns = r.tested.runs
+	if m.TestRuns > 0 && len(r.tested.doubts) == 0 && r.findRead() != "" {
 		m.addNotes(fmt.Sprintf("%s reads made-up values, and %d more runs with other ones needed no more. That is a test and no proof: "+
 			"it can miss rare values that a library acts on", r.findRead(), m.TestRuns))
 	}

@@ -61,6 +61,7 @@ type source struct {
 	job     Job
 	options Options
 	unsaved []file
+	tested  testResult
 	// doubted is set if the dry run itself may have made the job fail.
 	doubted bool
 	partial bool // a process used a GPU and is not among the Needs
@@ -86,7 +87,7 @@ func Record(ctx context.Context, j Job, o Options) (*Measurement, error) {
 		ctx, stop = signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 		defer stop()
 	}
-	m := &Measurement{source: source{job: j, options: o}}
+	m := &Measurement{source: source{job: j, options: o, tested: r.tested}}
 	stopNotice := j.reportAfter(2*time.Second, func() string { return "analyzing the recording" })
 	defer stopNotice()
 	err = m.analyze(ctx, r)

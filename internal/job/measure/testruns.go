@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"regexp"
 	"runtime"
@@ -19,6 +20,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -32,8 +34,12 @@ const testTimeFactor = 10
 // testResult is what the test runs showed.
 type testResult struct {
 	runs int
-	// doubt says why the job gets no cap; it gets one without any.
-	doubt string
+	// doubts say why the job gets no cap; it gets one without any.
+	doubts []string
+	// vouched has the lines that the user has vouched for, and toVouch those that would remove the doubts.
+	vouched, toVouch []string
+	// isInterrupted says that the only doubt is a signal that ended the runs.
+	isInterrupted bool
 	// boundaries has each process's highest in the runs that allocated differently.
 	boundaries map[processKey]proto.Bytes
 	// profiles has what held the memory in those runs.
@@ -56,43 +62,55 @@ type tester struct {
 	reference usage
 	// highest is the boundary of the run that the doubt is about.
 	highest proto.Bytes
+	// planned counts the runs that have been made or are to come.
+	planned int
+	// caught is an error that the job caught in every run so far.
+	caught string
 	testResult
 }
 
-// testValues runs the tests that a dry run needs. An error or a signal leaves a doubt.
+// testValues runs the tests that a dry run needs, unless it cannot get a cap anyway.
+// An error or a signal leaves a doubt.
 func (j Job) testValues(ctx context.Context, first run) testResult {
-	tests := first.planTests()
-	if outcome, _ := j.judge(first); outcome != Passed && (outcome != Failed || !first.Stopped()) {
+	outcome, _ := j.judge(first)
+	hasEndedWell := outcome == Passed || (outcome == Failed && first.Stopped())
+	if j.DryRun == nil || !hasEndedWell {
 		return testResult{}
 	}
-	if len(tests) == 0 {
-		return testResult{doubt: first.describeSteering(nil, nil)}
+	t := tester{job: j, first: first, caught: first.findCaughtAfterRead()}
+	t.vouched = j.DryRun.Vouched
+	tests := first.planTests()
+	var leftOut []string
+	if len(tests) > 0 {
+		leftOut = tests[0].LeftOut
 	}
-	if first.findLast(unsafeGuesses...) != "" { // no test could win the cap back
-		return testResult{doubt: "the made-up values at " + first.findMadeUp() + " were not tested, since another guess already rules out a cap"}
-	}
-	t := tester{job: j, first: first, testResult: testResult{boundaries: map[processKey]proto.Bytes{}, profiles: map[processKey]memprofile.Profile{}}}
-	if err := t.runRounds(ctx, tests); err != nil {
-		t.addDoubt(fmt.Sprintf("the made-up values at %s were not tested (%v)", first.findMadeUp(), err))
+	t.checkSteering(first, nil, leftOut)
+	switch {
+	case first.findLast(unsafeGuesses...) != "":
+		t.toVouch = nil // that would not win the cap back
+		if len(tests) > 0 {
+			t.addDoubt(t.describeUntested() + ", since another guess already rules out a cap")
+		}
+	case len(tests) > 0 && len(t.doubts) == 0:
+		err := t.runTests(ctx, tests)
+		if err != nil {
+			t.isInterrupted = errors.Is(err, errInterrupted)
+			t.addDoubt(fmt.Sprintf("%s (%v)", t.describeUntested(), err))
+		}
 	}
 	return t.testResult
 }
 
-// describeSteering says where made-up values may steer the job's use of the card; "" if nowhere.
-// An early exit, of this run or an earlier one, is harmless if it was left out.
-func (f dryRunFindings) describeSteering(earlier, leftOut []string) string {
-	if lines := f.list(virtualgpu.Steers); len(lines) > 0 {
-		return shortenPath(lines[0]) + " may use the GPU in a way that depends on made-up values"
+func (t *tester) describeUntested() string {
+	return "the made-up values at " + t.first.findMadeUp() + " were not tested"
+}
+
+// checkSteering takes over what a run found in the job's source, unless there is a doubt already.
+func (t *tester) checkSteering(r run, earlierExits, leftOut []string) {
+	if len(t.doubts) == 0 {
+		t.doubts = r.describeSteering(earlierExits, leftOut)
+		t.toVouch = r.listToVouch()
 	}
-	for _, line := range append(f.list(virtualgpu.EarlyExit), earlier...) {
-		if !slices.Contains(leftOut, line) {
-			return shortenPath(line) + " may end the work early, depending on made-up values"
-		}
-	}
-	if len(f.list(virtualgpu.Following)) > len(f.list(virtualgpu.Followed)) {
-		return "the made-up values at " + cmp.Or(f.findMadeUp(), "a line that prints them") + " could not be followed through the job's source"
-	}
-	return ""
 }
 
 // unsafeGuesses are the kinds of guess that leave an estimate and no cap.
@@ -114,44 +132,81 @@ func (f dryRunFindings) planTests() (tests []*testRun) {
 
 func (f dryRunFindings) findMadeUp() string { return cmp.Or(f.findRead(), f.findLast(virtualgpu.Most)) }
 
-func (t *tester) runRounds(ctx context.Context, tests []*testRun) (err error) {
+// runTests makes as many runs at once as fit, and no more after one has ruled out a cap.
+func (t *tester) runTests(ctx context.Context, tests []*testRun) (err error) {
 	if t.first.Interrupted && t.first.Code == 128+int(syscall.SIGTERM) { // a scheduler does not wait for further runs
 		return errInterrupted
 	}
-	t.job.reportProgress(t.first.findMadeUp() + " uses made-up values, so the job runs again with others (Ctrl-C skips that, and gives an estimate)")
-	if t.reference, err = t.findReference(ctx); err != nil {
+	t.boundaries = map[processKey]proto.Bytes{}
+	t.profiles = map[processKey]memprofile.Profile{}
+	slots := t.countSlots()
+	t.announce(len(tests), slots)
+	t.reference, err = t.findReference(ctx)
+	if err != nil {
 		return err
 	}
-	steering := t.first.describeSteering(nil, t.first.list(virtualgpu.EarlyExit))
-	for len(tests) > 0 { // even without a cap, they make the estimate better
-		if err := t.runSideBySide(ctx, tests); err != nil {
+	for len(tests) > 0 && len(t.doubts) == 0 {
+		batch := tests[:min(slots, len(tests))]
+		err = t.runSideBySide(ctx, batch)
+		if err != nil {
 			return err
 		}
-		var milder []*testRun
-		for _, r := range tests {
+		for _, r := range batch {
 			t.compare(ctx, r)
-			switch {
-			case r.failure == "":
-				steering = cmp.Or(steering, r.describeSteering(r.LeftOut, r.list(virtualgpu.LeftOut)))
-			case !r.Mild && !r.TimedOut && steering == "":
-				milder = append(milder, &testRun{Test: virtualgpu.Test{Values: r.Values, Mild: true, LeftOut: r.LeftOut}})
-			case r.Values != virtualgpu.Empty || len(r.LeftOut) > 0: // a job need not survive masks that select nothing
-				t.addDoubt(fmt.Sprintf("%s, the job %s, so the made-up values at %s could not be tested", r.describe(), r.failure, t.first.findMadeUp()))
-			}
 		}
-		tests = milder
+		milder := t.checkEnds(batch)
+		t.planned += len(milder)
+		tests = slices.Concat(tests[len(batch):], milder)
 	}
-	if t.highest == 0 {
-		t.doubt = cmp.Or(steering, t.doubt)
+	if t.caught != "" {
+		t.addDoubt(t.caught + ", and no test run got by without an error")
 	}
-	t.addDoubt(steering)
 	return nil
+}
+
+// announce says how many runs will follow, and how long they should take.
+func (t *tester) announce(tests, slots int) {
+	t.planned = tests
+	rounds := (tests + slots - 1) / slots
+	if t.first.filledCompileCache() {
+		t.planned++
+		rounds++
+	}
+	length := time.Duration(math.Ceil(float64(rounds)*t.first.Seconds)) * time.Second
+	t.job.reportProgress(fmt.Sprintf("%s uses made-up values, so a cap needs %s with others, which take about %s "+
+		"(Ctrl-C skips that, and gives an estimate)",
+		t.first.findMadeUp(), lists.Counted(t.planned, "test run"), length))
+}
+
+// checkEnds looks at how runs have ended, and returns those to repeat with milder values.
+func (t *tester) checkEnds(batch []*testRun) (milder []*testRun) {
+	for _, r := range batch {
+		switch {
+		case r.failure == "":
+			t.checkSteering(r.run, r.LeftOut, r.list(virtualgpu.LeftOut))
+			if r.findCaughtAfterRead() == "" {
+				t.caught = ""
+			}
+		case !r.Mild && !r.TimedOut:
+			milder = append(milder, &testRun{Test: virtualgpu.Test{Values: r.Values, Mild: true, LeftOut: r.LeftOut}})
+		case r.Values != virtualgpu.Empty || len(r.LeftOut) > 0: // a job need not survive masks that select nothing
+			t.addDoubt(fmt.Sprintf("%s, the job %s, so the made-up values at %s could not be tested",
+				r.describe(), r.failure, t.first.findMadeUp()))
+		}
+	}
+	return milder
+}
+
+func (r run) filledCompileCache() bool {
+	return slices.ContainsFunc(r.reports, func(r recorder.Report) bool {
+		return r.ColdCompile != nil && *r.ColdCompile
+	})
 }
 
 // findReference returns what the tests are compared with. A run that fills torch.compile's cache allocates
 // differently from all later ones, so it is repeated first.
 func (t *tester) findReference(ctx context.Context) (usage, error) {
-	if !slices.ContainsFunc(t.first.reports, func(r recorder.Report) bool { return r.ColdCompile != nil && *r.ColdCompile }) {
+	if !t.first.filledCompileCache() {
 		return readUsage(t.first)
 	}
 	warm := &testRun{Test: virtualgpu.Test{Values: virtualgpu.Usual}}
@@ -163,18 +218,14 @@ func (t *tester) findReference(ctx context.Context) (usage, error) {
 }
 
 func (t *tester) runSideBySide(ctx context.Context, tests []*testRun) error {
-	errs, slots := make([]error, len(tests)), make(chan struct{}, t.countSlots())
+	errs := make([]error, len(tests))
 	var running sync.WaitGroup
 	for i, r := range tests {
-		slots <- struct{}{}
 		if ctx.Err() == nil {
 			t.runs++
-			t.job.reportProgress(fmt.Sprintf("test run %d, %s", t.runs, r.describe()))
+			t.job.reportProgress(fmt.Sprintf("test run %d of %d, %s", t.runs, t.planned, r.describe()))
 		}
-		running.Go(func() {
-			errs[i] = t.runOne(ctx, r)
-			<-slots
-		})
+		running.Go(func() { errs[i] = t.runOne(ctx, r) })
 	}
 	running.Wait()
 	return cmp.Or(errs...)
@@ -244,8 +295,10 @@ func (t *tester) compare(ctx context.Context, r *testRun) {
 	}
 	// Masks that select less are expected to allocate smaller sizes.
 	difference := r.usage.describeDifference(t.reference, r.Values != virtualgpu.Empty)
-	if difference != "" && (t.doubt == "" || highest > t.highest) {
-		t.doubt, t.highest = fmt.Sprintf("%s reads made-up values, and %s, %s", t.first.findMadeUp(), r.describe(), difference), highest
+	if difference != "" && (len(t.doubts) == 0 || highest > t.highest) {
+		doubt := fmt.Sprintf("%s reads made-up values, and %s, %s", t.first.findMadeUp(), r.describe(), difference)
+		t.doubts = []string{doubt}
+		t.highest = highest
 	}
 	// A run may meet what the first one did not.
 	for _, g := range r.guesses {
@@ -256,7 +309,12 @@ func (t *tester) compare(ctx context.Context, r *testRun) {
 	r.usage = nil
 }
 
-func (t *tester) addDoubt(doubt string) { t.doubt = cmp.Or(t.doubt, doubt) }
+// addDoubt keeps the first reason against a cap.
+func (t *tester) addDoubt(doubt string) {
+	if len(t.doubts) == 0 {
+		t.doubts = []string{doubt}
+	}
+}
 
 func (r *testRun) describe() string {
 	switch {

@@ -37,7 +37,13 @@ func runValueScripts(t *testing.T, quick bool) {
 				t.Fatal("cannot write the script")
 			}
 			var output bytes.Buffer
-			m, err := Record(t.Context(), Job{Command: []string{python, "job.py"}, Stdout: &output, Stderr: &output, DryRun: &DryRun{Card: card}}, Options{})
+			job := Job{Command: []string{python, "job.py"}, Stdout: &output, Stderr: &output}
+			job.DryRun = &DryRun{Card: card}
+			before, _, isVouched := strings.Cut(script, "# vouched")
+			if isVouched {
+				job.DryRun.Vouched = []string{fmt.Sprint("/job.py:", 1+strings.Count(before, "\n"))}
+			}
+			m, err := Record(t.Context(), job, Options{})
 			if err != nil || m.Outcome != Passed {
 				t.Fatalf("%v\n%s", err, &output)
 			}

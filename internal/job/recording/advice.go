@@ -34,15 +34,20 @@ type Advice struct {
 // CapCaveat says what the cap is limited to; empty if it is safe for later runs.
 func (a *Advice) CapCaveat() string {
 	switch {
-	case a.ColdCompile || a.Growth != nil:
+	case a.ColdCompile || a.Growth != nil || a.EndsAtFirstUpdate():
 		return "enough for this run only: see the warning"
 	case a.MayMeetLargerStep():
 		return "not safe for larger batches than were recorded: see the warning"
 	case a.Spread != nil && a.Spread.Sorted:
 		return "enough for these inputs only: see the warning"
+	case len(a.Vouched) > 0:
+		return "safe only if what you vouched for is true: see the warning"
 	}
 	return ""
 }
+
+// EndsAtFirstUpdate reports whether the recording ends before any step ran beside the optimizer's state.
+func (a *Advice) EndsAtFirstUpdate() bool { return slices.Contains(a.Warnings, firstUpdateWarning) }
 
 // MayMeetLargerStep reports whether a longer run probably has a step that the cap does not cover.
 func (a *Advice) MayMeetLargerStep() bool { return a.Spread != nil && a.Spread.LargerStepChance > 0 }

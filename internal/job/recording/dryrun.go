@@ -3,6 +3,7 @@ package recording
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
@@ -21,6 +22,10 @@ type GuessEffects struct {
 	Slower bool `json:"slower,omitempty"`
 	// Handler is the line that would catch the out-of-memory error of a job that outgrew its card.
 	Handler string `json:"out_of_memory_handler,omitempty"`
+	// Caught says which line caught which other error.
+	Caught string `json:"caught_error,omitempty"`
+	// Vouched has the lines at which the user said that made-up values do not change what the job needs.
+	Vouched []string `json:"vouched,omitempty"`
 	// SmallWorkspaces is the most that a guessed workspace of cuSOLVER or cuFFT can take, if all of them are small.
 	SmallWorkspaces proto.Bytes `json:"small_workspaces_bytes,omitempty"`
 	// OtherValuesBoundary is the highest boundary of the runs with other made-up values that allocated differently.
@@ -135,6 +140,13 @@ func (r *Run) markDryRun(a *Advice) {
 	if a.Handler != "" {
 		first = append(first, a.Handler+" catches out-of-memory errors, so on a real card the job may shrink and fit. This card never fills up, unless you add --fill-up")
 	}
+	if a.Caught != "" {
+		first = append(first, a.Caught+" and went on, so the job may have skipped work that a real run does")
+	}
+	if len(a.Vouched) > 0 && !a.IsEstimate() {
+		first = append(first, "the cap rests on your word that the job needs no more memory, whatever the values at "+
+			strings.Join(a.Vouched, ", "))
+	}
 	if a.KeepsEverything {
 		first = append(first, "masks or filters that were not computed were taken to keep everything, so the job may need far less")
 	}
@@ -144,7 +156,8 @@ func (r *Run) markDryRun(a *Advice) {
 	switch a.Warnings = append(first, a.Warnings...); {
 	case a.IsEstimate() && a.Cap > 0:
 		a.Estimate, a.Result, a.Evidence = roundUp(a.Cap+outside), sizing.Result{}, sizing.Evidence{}
-		a.Warnings = append(a.Warnings, fmt.Sprintf("this dry run on a virtual %s had to guess, so its amounts are estimates and no cap is known to be safe", r.Meta.Stack.GPU))
+		a.Warnings = append(a.Warnings, fmt.Sprintf("this is a dry run on a virtual %s that had to guess, "+
+			"so its amounts are estimates and no cap is known to be safe", r.Meta.Stack.GPU))
 	case a.Virtual:
 		a.Warnings = append(a.Warnings, fmt.Sprintf("this is a dry run on a virtual %s, whose CUDA context is taken from a table", r.Meta.Stack.GPU))
 	}

@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -71,5 +72,24 @@ func TestHandlerMattersOnlyOnAFullCard(t *testing.T) {
 		if strings.Contains(res.Warnings[0], "train.py:7 catches out-of-memory") != want {
 			t.Errorf("on a card of %v: %q", total, res.Warnings)
 		}
+	}
+}
+
+func TestAnEstimateSaysHowMuchRoomItLeaves(t *testing.T) {
+	for total, want := range map[proto.Bytes]string{3 * proto.GiB: "% more", 32 * proto.GiB: "15 times as much"} {
+		res := dryRun(t, 1000*proto.MiB, total, Hints{Guessed: []string{"a"}})
+		question := cardQuestion{Result: res, outside: 600 * proto.MiB, room: total - 600*proto.MiB}
+		text := question.describeRoom()
+		free := fmt.Sprintf("leaves %d MiB", toMiB(total-res.Estimate))
+		if !strings.Contains(text, free) || !strings.HasSuffix(text, want) {
+			t.Errorf("on a card of %v: %s; want %q and %q", total, text, free, want)
+		}
+	}
+}
+
+func TestACapSaysWhatTheUserVouchedFor(t *testing.T) {
+	res := dryRun(t, proto.GiB, 8*proto.GiB, Hints{GuessEffects: GuessEffects{Vouched: []string{"train.py:7"}}})
+	if res.Cap == 0 || res.CapCaveat() == "" || !strings.Contains(res.Warnings[0], "train.py:7") {
+		t.Errorf("cap %v, caveat %q, warnings %q", res.Cap, res.CapCaveat(), res.Warnings)
 	}
 }

@@ -124,17 +124,31 @@ func (r *Run) judge(q cardQuestion) (Verdict, string) {
 	case need > q.room:
 		return r.judgeTooLarge(q, need, end.Failed)
 	case q.IsEstimate() && q.Estimate > 0 && q.Estimate <= q.room+q.outside:
-		return Unknown, "the estimate rests on a guess, so a real run may still not fit " + card
+		return Unknown, q.describeRoom()
 	case q.IsEstimate() && q.Estimate > 0:
 		return Unknown, "the estimate is too large for " + card + ", but rests on a guess"
 	case q.Cap == 0 || end.Failed:
 		return Unknown, "the recording does not show all that the job needs"
 	case q.Cap+sizing.OutsidePyTorch.Fixed() > q.room:
 		return Barely, card + " has room for this run, but not for the margin"
+	case q.EndsAtFirstUpdate():
+		return Yes, card + " has room for this one step; later ones need more"
 	case q.isOther:
 		return Yes, card + "; assumes an empty GPU, and has a margin because the job ran on another model"
 	}
 	return Yes, card + "; assumes an empty GPU"
+}
+
+// describeRoom says by how much an estimate that fits may be too low.
+func (q cardQuestion) describeRoom() string {
+	free := q.room + q.outside - q.Estimate
+	tensors := max(q.Estimate-q.outside, proto.MiB)
+	growth := fmt.Sprintf("%d %% more", 100*free/tensors)
+	if free >= tensors {
+		growth = fmt.Sprintf("%d times as much", q.room/tensors)
+	}
+	return fmt.Sprintf("the estimate leaves %d MiB of %s free, which is room for PyTorch to need %s",
+		int64(free/proto.MiB), q.card, growth)
 }
 
 // judgeTooLarge says no, unless a dry run misses the card by less than it can err.

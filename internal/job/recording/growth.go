@@ -150,7 +150,7 @@ func (g *Growth) String() string {
 	if g.loop.guessed {
 		full += ". These steps are a guess: if they are the layers of one pass, this is no leak"
 	}
-	return fmt.Sprintf("%s. The cap covers only the recorded steps (about %d); %s", g.DescribeCause(), g.Steps, full)
+	return fmt.Sprintf("%s. The answer covers only the recorded steps (about %d); %s", g.DescribeCause(), g.Steps, full)
 }
 
 // DescribeCause says how fast memory grows and, if it is known, from which line.

@@ -65,7 +65,8 @@ func (s *Spread) describeLargerStep() string {
 		return generationWarning
 	}
 	return fmt.Sprintf("%d steps of varying size do not show the largest one. With random inputs, a run of %d steps has a larger one with a probability of %d %%, "+
-		"and may then run out of memory. Unless this run had your largest batch, %s", s.Steps, s.LongRun, int(100*s.LargerStepChance), RecordLargestStep)
+		"and may then run out of memory. Unless this run had all your inputs or your largest batch, %s",
+		s.Steps, s.LongRun, int(100*s.LargerStepChance), RecordLargestStep)
 }
 
 const (

@@ -12,7 +12,7 @@ import (
 )
 
 const firstUpdateWarning = "the recording ends after the optimizer's first step, which created its state. " +
-	"Later steps need more than this cap: record at least two"
+	"Later steps need more memory: record at least two"
 
 // endsAtFirstUpdate reports whether an optimizer created its state after the last backward
 // pass, whose allocations have no Python stack.

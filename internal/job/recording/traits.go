@@ -8,8 +8,9 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-const coldCompileWarning = "torch.compile was compiling during this run. Later runs load from its cache, allocate differently and can need more than this cap: " +
-	"record the job again and use the larger cap"
+const coldCompileWarning = "torch.compile was compiling during this run. " +
+	"Later runs load from its cache, allocate differently and can need more: " +
+	"record the job again and use the larger answer"
 
 // showsAutotuning reports whether the events look like torch.compile with a cold cache.
 // After a pause for compiling, Inductor and Triton time one kernel after another, each

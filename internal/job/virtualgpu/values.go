@@ -40,6 +40,7 @@ func (o Options) describeValues() map[string]string {
 	set := map[string]string{values: string(Usual)}
 	if o.Compared {
 		set["OOMFLEET_VIRTUAL_COMPARED"] = "1"
+		set["OOMFLEET_VIRTUAL_VOUCHED"] = strings.Join(o.Vouched, "\n")
 		set["PYTHONHASHSEED"] = cmp.Or(os.Getenv("PYTHONHASHSEED"), "0")
 	}
 	switch {

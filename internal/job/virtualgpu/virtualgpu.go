@@ -52,6 +52,8 @@ type Options struct {
 	Compared bool
 	// Test is set for a further run, which tests made-up values.
 	Test *Test
+	// Vouched has the FILE:LINE at which the user says that made-up values do not change what the job needs.
+	Vouched []string
 	// Folder is an existing folder for what the machine's processes share. The caller removes it.
 	Folder string
 }
@@ -156,9 +158,13 @@ const (
 	// made-up values.
 	Number Kind = "number"
 	Array  Kind = "array"
-	// Steers is a line of the user's where such values may steer the use of the card. EarlyExit is a break or an exit that
+	// Steers is a Chain by which such values may steer the use of the card. EarlyExit is a break or an exit that
 	// they decide, and LeftOut one that a Test did not take.
 	Steers, EarlyExit, LeftOut Kind = "steers", "early exit", "left out"
+	// ToVouch is one of the lines that would have to be Vouched, for no Chain to remain.
+	ToVouch Kind = "to vouch"
+	// Caught is a sentence that says which line caught which error.
+	Caught Kind = "caught"
 	// Following is a process that must search its source for those lines, and Followed one that has.
 	Following, Followed Kind = "following", "followed"
 	// Most is a line whose mask or filter was not computed, and was taken to keep everything.

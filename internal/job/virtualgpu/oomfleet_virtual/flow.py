@@ -1,7 +1,8 @@
 """Finds the lines of the user's code where made-up values may steer what happens on the card.
 
 The rule: code that gets a made-up value, or that runs only for some values, may just compute, store and report on the host,
-with the packages of names.py. That covers the code which no run has reached. Anything else there is doubted.
+with the packages of names.py. That covers the code which no run has reached. Anything else there is doubted,
+except that elementwise arithmetic on the card may take a made-up number, which changes no size.
 
 The one exception is an exit, or a `break` from a `for` loop. The test runs leave those out, and so bound the job up to that
 point. All that comes after such a loop falls under the rule.
@@ -10,32 +11,43 @@ point. All that comes after such a loop falls under the rule.
 from __future__ import annotations
 
 import ast
+import functools
 import time
+from collections import defaultdict
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 from . import names
-from .expressions import (
+from .calls import Calls
+from .marks import (
+    CALLS_UNKNOWN,
+    CANNOT_FOLLOW,
+    CHANGES_SETTING,
     CLASS,
     DATA,
     FUNCTIONS,
     ITERATOR,
+    KEEPS_TENSOR,
+    KEYS,
     LIBRARY,
     MADE_UP,
+    MAY_USE_CARD,
     MODULE,
     ON_CARD,
     PLAIN,
-    Expressions,
+    USES_CARD,
+    Doubt,
     Marks,
+    Observations,
     Scope,
     list_owners,
     select,
 )
-from .source import is_exit
-
-MAX_SECONDS = 30
+from .source import goes_on, is_exit
 
 
+@functools.cache
 def list_assigned(node: ast.AST) -> set[str]:
     """Returns the variables that a node assigns, without those of the functions and comprehensions in it."""
     if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load):
@@ -43,38 +55,89 @@ def list_assigned(node: ast.AST) -> set[str]:
     return set().union(*(list_assigned(part) for part in ast.iter_child_nodes(node) if not isinstance(part, (*FUNCTIONS, ast.comprehension))))
 
 
-class Flow(Expressions):
-    def __init__(self, trees: dict[str, ast.Module], seen: Any, modules: set[str]) -> None:
-        super().__init__(seen, modules)
+@functools.cache
+def takes_self(method: Any) -> bool:
+    return bool(method.args.args) and "staticmethod" not in map(ast.unparse, method.decorator_list)
+
+
+def has_same_positions(value: ast.Tuple, target: Any) -> bool:
+    parts = getattr(target, "elts", [])
+    is_spread = any(isinstance(part, ast.Starred) for part in (*value.elts, *parts))
+    return len(value.elts) == len(parts) and not is_spread
+
+
+class Flow(Calls):
+    def __init__(
+        self,
+        trees: dict[str, ast.Module],
+        observations: Observations,
+        vouched: Sequence[str] = (),
+        only_source: str = "",
+    ) -> None:
+        super().__init__(observations, vouched, only_source)
         self.trees = trees
         self.early_exits: dict[str, None] = {}
         self.loops: list[ast.AST] = []
+        self.seen_lines: defaultdict[str, set[int]] = defaultdict(set)
+        for path, line, *_ in self.seen:
+            self.seen_lines[path].add(line)
         nodes = [node for tree in trees.values() for node in ast.walk(tree)]
         self.shared = {name for node in nodes if isinstance(node, (ast.Global, ast.Nonlocal)) for name in node.names}
         self.shared |= {node.target.id for node in nodes if isinstance(node, ast.NamedExpr)}
+        for node in select(set(nodes), ast.ClassDef):
+            self.declare_attributes(node)
+        self.defined = {node.name for node in nodes if isinstance(node, (ast.FunctionDef, ast.ClassDef))}
+        # The variables that may get a value without an assignment.
+        self.imported = {node.asname or node.name.partition(".")[0] for node in nodes if isinstance(node, ast.alias)}
+        self.imported |= {node.name for node in nodes if isinstance(node, ast.ExceptHandler) and node.name}
+        if "*" in self.imported:
+            self.imported.update(*map(list_assigned, trees.values()))
 
-    def follow(self) -> bool:
-        """Goes through all files until nothing more is learnt. Returns false if that takes too long."""
-        before, deadline = -1, time.process_time() + MAX_SECONDS
+    def declare_attributes(self, node: ast.ClassDef) -> None:
+        """Notes the attributes that a class gives itself. Until it knows them, a pass takes each for any other one."""
+        for method in select(set(node.body), FUNCTIONS):
+            self.add((node, method.name, "is defined"), {True})
+            self.add((node, method.name, "is a method"), {method})
+            self.methods.add(method)
+            self.add((method, "is a method"), {True} if takes_self(method) else set())
+            for part in ast.walk(method):
+                is_stored = isinstance(part, ast.Attribute) and isinstance(part.ctx, ast.Store)
+                if is_stored and getattr(part.value, "id", "") == "self":
+                    self.add((node, part.attr, "is defined"), {True})
+
+    def follow(self, deadline: float) -> bool:
+        """Goes through all files until nothing more is learnt. Returns false at the deadline, a processor time."""
+        before = -1
+        earliest: dict[str, Doubt] = {}
         while before != self.changes:
-            before, self.doubts, self.early_exits = self.changes, {}, {}
+            before = self.changes
+            self.doubts = {}  # an early pass also doubts what it does not know yet
+            self.early_exits = {}
             for path, tree in self.trees.items():
                 self.scope, self.uses = Scope(path), 0
                 self.run_block(tree.body)
-                self.add((Path(path).stem, "ends early"), self.scope.decided & {"break"})
+                self.remember_decision((Path(path).stem, "ends early"), self.scope.decided & {"break"})
                 if time.process_time() > deadline:
                     return False
-        self.doubts.update((f"{path}:{line}", None) for path, line, *_ in self.unexplained)
+            # What arises early is near its cause, and a line that was seen to use the card is the plainest reason.
+            for doubt in sorted(self.doubts.values(), key=lambda doubt: doubt.reason != USES_CARD):
+                earliest.setdefault(doubt.use, doubt)
+        self.doubts = {use: doubt for use, doubt in earliest.items() if use in self.doubts}
+        for place in sorted(f"{path}:{line}" for path, line, *_ in self.unexplained):
+            self.add_doubt(Doubt(place, CANNOT_FOLLOW, read=place))
         return True
 
     def run_block(self, block: list[ast.stmt]) -> None:
+        outer_line = self.scope.line
         for node in block:
+            self.scope.line = node.lineno
             if not is_exit(node):
                 getattr(self, "run_" + type(node).__name__, self.evaluate_parts)(node)
             elif self.scope.decided - {"break"}:
                 self.early_exits[f"{self.scope.path}:{node.lineno}"] = None
             else:  # as in sys.exit(main())
                 self.evaluate_parts(next(ast.iter_child_nodes(node)))
+        self.scope.line = outer_line
 
     def run_branch(self, test: Marks, block: list[ast.stmt]) -> None:
         """Follows a block that may not run, or not to its end."""
@@ -90,31 +153,71 @@ class Flow(Expressions):
             self.add(MODULE, marks)
         if name not in self.shared:
             self.scope.certain[name] = marks
+        if name not in self.shared and name not in self.imported:
+            self.scope.so_far[name] = self.scope.so_far.get(name, set()) | marks
+
+    def forget(self, variables: set[str]) -> None:
+        """Lets variables hold whatever they are ever given, as a loop's next turn may find them."""
+        for name in variables:
+            self.scope.certain.pop(name, None)
+            if name not in self.shared and name not in self.imported:
+                self.scope.so_far[name] = self.marks[self.name_variable(name)]
 
     def assign(self, target: Any, marks: Marks) -> None:
         if isinstance(target, ast.Name):
             if self.is_touched(marks & {MADE_UP}) and ON_CARD in self.find_flags(marks):  # values decide what is kept
-                self.doubt(target)
+                self.doubt(target, KEEPS_TENSOR)
             self.bind(target.id, marks)
         elif isinstance(target, (ast.Attribute, ast.Subscript)):
             self.store(target, marks)
         else:
-            for part in target.elts if hasattr(target, "elts") else [target.value]:
-                self.assign(part, self.read_if_seen(self.find_held(marks), target.lineno, target))
+            self.unpack(target, marks)
+
+    def unpack(self, target: Any, marks: Marks) -> None:
+        """Assigns to several targets. The items of a tuple that the source spells out are kept apart."""
+        parts = target.elts if hasattr(target, "elts") else [target.value]
+        tuples = {node for node in select(marks, ast.Tuple) if has_same_positions(node, target)}
+        if ITERATOR in marks or any(self.marks[node] & tuples for node in tuples):  # they may be the items themselves
+            tuples = set()
+        for position, part in enumerate(parts):
+            items = self.find_held(marks - tuples)
+            for node in tuples:
+                items |= self.marks[node, position] | self.marks[node, "*"]
+            self.assign(part, self.read_if_seen(items, target.lineno, target))
+
+    def assign_turn(self, loop: Any, items: Marks) -> None:
+        """Assigns the variables of a `for`. In `for key, value in table.items()`, the key is not on the card."""
+        is_pair = isinstance(loop.target, ast.Tuple) and len(loop.target.elts) == 2
+        is_table = isinstance(loop.iter, ast.Call) and getattr(loop.iter.func, "attr", "") == "items"
+        if not (is_pair and is_table) or self.marks[KEYS]:
+            self.assign(loop.target, items)
+            return
+        key, value = loop.target.elts
+        held = self.find_held(items)
+        self.assign(key, {PLAIN} | held & {MADE_UP} | select(held, (ast.ClassDef, *FUNCTIONS)))
+        self.assign(value, self.read_if_seen(held, loop.target.lineno, loop.target))
 
     def store(self, target: Any, marks: Marks) -> None:
         """Assigns to an attribute or an item."""
         owner, seen = self.evaluate(target.value), self.find_seen(target)
         key = self.find_flags(self.evaluate(target.slice)) if isinstance(target, ast.Subscript) else set()
         is_chosen = self.is_touched(key | owner & {MADE_UP})
-        marks = {MADE_UP} if "read" in seen else marks | ({MADE_UP} if is_chosen else set())
+        if "read" in seen:
+            marks = self.add_seen(target, self.find_flags(marks), seen)
+        marks = marks | ({MADE_UP} if is_chosen else set())
+        self.add(KEYS, set() if seen else key & {ON_CARD})
         classes = select(owner, ast.ClassDef)
         is_setting = not list_owners(owner) - {LIBRARY} or isinstance(target, ast.Attribute) and LIBRARY in owner and not classes
-        if self.is_touched(marks) and (ON_CARD in self.find_flags(marks) or is_setting or seen and "read" not in seen):
-            self.doubt(target)
+        if self.is_touched(marks):
+            if seen and "read" not in seen:
+                self.doubt(target, USES_CARD)
+            elif ON_CARD in self.find_flags(marks):
+                self.doubt(target, KEEPS_TENSOR)
+            elif is_setting:
+                self.doubt(target, CHANGES_SETTING)
         if isinstance(target, ast.Subscript):
-            self.change(owner, marks)
-            self.hand_over(classes, marks)
+            self.change(owner, self.find_flags(marks) if select(owner) == {self.param_groups} else marks)
+            self.call_operators(classes, marks)
             return
         for mark in list_owners(owner):
             self.add((mark, target.attr), marks)
@@ -122,7 +225,7 @@ class Flow(Expressions):
         for mark in select(owner):
             self.add(mark, marks)
         if not classes and (MADE_UP in owner or target.attr in names.RESULTS):  # such as a new sys.stdout
-            self.hand_over(marks, {MADE_UP})
+            self.hand_over(marks, owner & {MADE_UP} or self.start_values(target.lineno, is_read=False))
 
     def run_Expr(self, node: ast.Expr) -> None:
         self.find_flags(self.evaluate_Call(node.value, is_statement=True) if isinstance(node.value, ast.Call) else self.evaluate(node.value))
@@ -133,16 +236,18 @@ class Flow(Expressions):
             pairs = zip(target.elts, node.value.elts) if is_paired else [(target, node.value)]
             for part, marks in [(part, self.evaluate(value)) for part, value in pairs]:
                 if self.scope.decided and ON_CARD in self.find_flags(self.evaluate(part)):  # values decide what is freed
-                    self.doubt(part)
+                    self.doubt(part, KEEPS_TENSOR)
                 self.assign(part, marks)
 
     run_AnnAssign = run_Assign
 
     def run_AugAssign(self, node: ast.AugAssign) -> None:
         old, value = self.evaluate(node.target), self.evaluate(node.value)
-        flags = self.operate(node, old | value)
-        self.change(old, flags | self.find_held(value) - value | ({MADE_UP} if self.scope.decided else set()))  # a list or an array changes in place
-        self.assign(node.target, old | flags)
+        flags = self.operate(node, [old, value])
+        # A list or an array changes in place. An option of the command line can only be a list.
+        changed = old if isinstance(node.op, ast.Add) else old.difference(self.options.values())
+        self.change(changed, flags | self.find_held(value) - value | ({MADE_UP} if self.scope.decided else set()))
+        self.assign(node.target, old | flags | {node} & self.card_results)
 
     def run_Delete(self, node: ast.Delete) -> None:
         for target in node.targets:
@@ -154,17 +259,22 @@ class Flow(Expressions):
 
     def run_Import(self, node: Any) -> None:
         for alias in node.names:
+            if alias.asname:
+                self.mention(alias.name)
             path = ".".join(filter(None, (getattr(node, "module", None), alias.name))).split(".")
             if getattr(node, "level", 0) or any(module.partition(".")[0] == path[0] for module in self.modules):
                 marks = self.mark_module(".".join(path)) or self.marks[MODULE, alias.name]
-                self.scope.decided.update(*(self.marks[part, "ends early"] for part in path))
+                for part in path:
+                    self.recall_decision((part, "ends early"))
             elif path[0] in names.PLAIN_PACKAGES | names.DATA_PACKAGES and not any(map(names.STATEFUL.fullmatch, path)):
-                marks = {DATA if path[0] in names.DATA_PACKAGES else PLAIN} | ({MADE_UP} if path[0] in names.LOGS or path[-1] in names.RESULTS else set())
+                marks = {DATA if path[0] in names.DATA_PACKAGES else PLAIN}
+                if path[0] in names.LOGS or path[-1] in names.RESULTS:
+                    marks |= self.start_values(node.lineno, is_read=False)
             else:
                 marks = {LIBRARY}
             self.add(self.name_variable(alias.asname or alias.name.partition(".")[0]), marks)
             if self.scope.decided and not marks & {PLAIN, DATA}:
-                self.doubt(node)
+                self.doubt(node, CALLS_UNKNOWN)
 
     run_ImportFrom = run_Import
 
@@ -177,7 +287,7 @@ class Flow(Expressions):
         subject = self.evaluate_test(node.subject)
         for case in node.cases:
             if case.guard or not isinstance(case.pattern, (ast.MatchValue, ast.MatchOr)) and ast.unparse(case.pattern) != "_":
-                self.doubt(node)
+                self.doubt(node, CANNOT_FOLLOW)
             self.run_branch(subject | self.find_flags(self.evaluate_parts(case.pattern)), case.body)
 
     def list_items(self, loop: Any, line: int) -> Marks:
@@ -185,30 +295,28 @@ class Flow(Expressions):
         source = self.evaluate(loop.iter)
         items = self.read_if_seen(self.find_held(source), line, loop.iter)
         if self.scope.decided:
-            self.hand_over(select(source, ast.ClassDef), {MADE_UP})
+            self.call_operators(source, {MADE_UP})
             if ITERATOR in source or ON_CARD in self.find_flags(source):
-                self.doubt(loop.iter)
+                self.doubt(loop.iter, MAY_USE_CARD)
         return items - {ITERATOR} | self.find_flags(items) & {MADE_UP}
 
     def run_For(self, node: Any) -> None:
         scope, before = self.scope, set(self.scope.decided)
         items = set() if isinstance(node, ast.While) else self.list_items(node, node.lineno)
-        for name in list_assigned(node):
-            scope.certain.pop(name, None)
+        self.forget(list_assigned(node))
         self.add((node, "is decided"), {MADE_UP} if before or MADE_UP in items else set())
         with self.decided_by(self.marks[node, "is decided"]):
             if isinstance(node, ast.While):
                 self.add((node, "is decided"), self.evaluate_test(node.test) & {MADE_UP})
             else:
-                self.assign(node.target, items)
+                self.assign_turn(node, items)
             self.loops.append(node)
             self.run_branch(set(), node.body)
             self.loops.pop()
-        for name in list_assigned(node):
-            scope.certain.pop(name, None)
+        self.forget(list_assigned(node))
         scope.decided -= {"continue"} - before
         self.add((node, "is decided"), {MADE_UP} if scope.decided else set())
-        scope.decided |= self.marks[node, "ends early"]
+        self.recall_decision((node, "ends early"))
         self.run_branch(self.marks[node, "is decided"], node.orelse)
 
     run_AsyncFor = run_While = run_For
@@ -218,7 +326,7 @@ class Flow(Expressions):
         if not self.scope.decided or self.marks[loop, "is decided"]:
             return
         if isinstance(loop, ast.For) and ITERATOR not in self.evaluate(loop.iter):  # an iterator may never end
-            self.add((loop, "ends early"), {"break"})
+            self.remember_decision((loop, "ends early"), {"break"})
             self.early_exits[f"{self.scope.path}:{node.lineno}"] = None
         else:
             self.add((loop, "is decided"), {MADE_UP})
@@ -237,14 +345,14 @@ class Flow(Expressions):
     evaluate_YieldFrom = evaluate_Yield
 
     def give_back(self, marks: Marks) -> None:
-        self.add(self.scope.node, marks | ({MADE_UP} if self.scope.decided else set()))
+        self.add(self.scope.node, self.mark_choice(marks | {MADE_UP}) if self.scope.decided else marks)
 
     def run_With(self, node: Any) -> None:
         can_catch = False
         for item in node.items:
             marks = self.evaluate(item.context_expr)
             if {MADE_UP, LIBRARY} <= marks:  # such as autocast
-                self.doubt(node)
+                self.doubt(node, CHANGES_SETTING)
             can_catch |= "suppress" in ast.unparse(item) or bool(select(marks, ast.ClassDef)) or ITERATOR in marks
             if item.optional_vars:
                 self.assign(item.optional_vars, marks)
@@ -262,7 +370,7 @@ class Flow(Expressions):
         self.add((node, "can fail"), {MADE_UP} if self.uses > uses else set())
 
     def run_Try(self, node: Any) -> None:
-        going_on = [handler for handler in node.handlers if not isinstance(handler.body[-1], ast.Raise) and not is_exit(handler.body[-1])]
+        going_on = filter(goes_on, node.handlers)
         if any(not (handler.type and ast.unparse(handler.type).endswith(names.OUTSIDE_ERRORS)) for handler in going_on):
             self.run_attempt(node)
         else:
@@ -279,15 +387,20 @@ class Flow(Expressions):
         outer = self.scope
         own = set().union(*(list_assigned(loop.target) for loop in node.generators))
         scope = self.scope = Scope(outer.path, node, outer, own, dict(outer.certain), set(outer.decided))
+        scope.so_far = {name: marks for name, marks in outer.so_far.items() if name not in own}
+        scope.line = outer.line
+        scope.branch = outer.branch
         for loop in node.generators:
             items = self.list_items(loop, node.lineno)
-            scope.decided |= {"if"} if MADE_UP in items else set()
-            self.assign(loop.target, items)
+            self.decide({"if"} if MADE_UP in items else set())
+            self.assign_turn(loop, items)
             for test in loop.ifs:
-                scope.decided |= {"if"} if MADE_UP in self.evaluate_test(test) else set()
+                self.decide({"if"} if MADE_UP in self.evaluate_test(test) else set())
+        if isinstance(node, ast.DictComp):
+            self.add(KEYS, self.find_flags(self.evaluate(node.key)) & {ON_CARD})
         self.give_back(self.evaluate_parts(node))
         if scope.decided and ON_CARD in self.find_flags({node}) or "break" in scope.decided - outer.decided:
-            self.doubt(node)
+            self.doubt(node, KEEPS_TENSOR)
         self.scope = outer
         return {node}
 
@@ -299,16 +412,19 @@ class Flow(Expressions):
         ordered = [*arguments.posonlyargs, *arguments.args]
         for part, default in (*zip(reversed(ordered), reversed(arguments.defaults)), *zip(arguments.kwonlyargs, arguments.kw_defaults)):
             self.add((node, part.arg), self.evaluate(default) if default else set())
-        own = list_assigned(node) - self.shared | {part.arg for part in ast.walk(arguments) if isinstance(part, ast.arg)}
-        self.scope, self.loops = Scope(outer.path, node, outer, own, decided=set(self.marks[node, "is decided"])), []
+        parameters = {part.arg for part in ast.walk(arguments) if isinstance(part, ast.arg)}
+        own = list_assigned(node) - self.shared | parameters
+        self.scope, self.loops = Scope(outer.path, node, outer, own, line=node.lineno), []
+        self.recall_decision((node, "is decided"))
+        self.forget(parameters)
         if isinstance(node, ast.Lambda):
             self.give_back(self.evaluate(node.body))
         else:
             self.run_block(node.body)
-        self.add((node, "ends early"), self.scope.decided & {"break"})
+        self.remember_decision((node, "ends early"), self.scope.decided & {"break"})
         self.add((node, "uses values"), {True} if self.uses > before[1] else set())
         if self.marks[node, "uses values"] and self.marks[node, "uses the card"] and not self.marks[node, "is called"]:
-            self.doubt(node)  # it has run, and its results go to an unknown place
+            self.doubt(node, CANNOT_FOLLOW)  # it has run, and its results go to an unknown place
         self.scope, (self.loops, self.uses) = outer, before
         return {node}
 
@@ -322,8 +438,16 @@ class Flow(Expressions):
                 marks |= {LIBRARY}
         return marks
 
+    def is_reached(self, node: Any) -> bool:
+        """Returns false for a function or class that was not seen to run, and that no followed code names or calls."""
+        if node.name in self.mentioned or node.decorator_list or self.marks[node, "is called"]:
+            return True
+        return not self.seen_lines[self.scope.path].isdisjoint(range(node.lineno, node.end_lineno + 1))
+
     def run_FunctionDef(self, node: Any) -> None:
-        self.bind(node.name, self.decorate(node, self.evaluate_Lambda(node)))
+        if self.is_reached(node):
+            self.evaluate_Lambda(node)
+        self.bind(node.name, self.decorate(node, {node}))
 
     run_AsyncFunctionDef = run_FunctionDef
 
@@ -334,16 +458,21 @@ class Flow(Expressions):
         attributes = [(name, self.marks[self.name_variable(name)]) for name in list_assigned(node)]
         for name, marks in attributes + [(method.name, self.decorate(method, {method})) for method in methods]:
             # Whoever has an instance can reach all of it. A library calls only the methods that it knows.
-            is_reached = LIBRARY not in instance or name.startswith("__") or name == "forward"
-            self.add(node, marks if is_reached else set())
+            is_held = LIBRARY not in instance or name.startswith("__") or name == "forward"
+            self.add(node, marks if is_held else set())
+            if name.startswith("__") and name not in ("__init__", "__post_init__", "__call__"):
+                self.add((node, "its operators"), select(marks, FUNCTIONS))
             for owner in list_owners(instance):
                 self.add((owner, name), marks)
                 self.add((owner, name, "is defined"), {True})
-        for method in sorted(methods, key=lambda method: method.lineno):
-            if method.args.args and "staticmethod" not in map(ast.unparse, method.decorator_list):
-                self.add((method, "is a method"), {True})
+        is_reached = self.is_reached(node) or any(self.marks[method, "is called"] for method in methods)
+        for method in sorted(methods, key=lambda method: method.lineno) if is_reached else ():
+            if takes_self(method):
                 self.add((method, method.args.args[0].arg), instance | ({CLASS} if method.args.args[0].arg == "cls" else set()))
-            if instance & {LIBRARY, MADE_UP}:  # a trainer's callback is given its results
-                self.hand_over({method}, {MADE_UP} if method.name.startswith("on_") else instance & {LIBRARY, MADE_UP})
+            given = instance & {LIBRARY, MADE_UP}
+            if given and method.name.startswith("on_"):  # a trainer's callback is given its results
+                self.hand_over({method}, self.start_values(method.lineno, is_read=False))
+            elif given:
+                self.hand_over({method}, given)
             self.evaluate_Lambda(method)
         self.bind(node.name, self.decorate(node, instance | {CLASS}))

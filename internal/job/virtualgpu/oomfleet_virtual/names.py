@@ -22,7 +22,7 @@ STATEFUL = re.compile(
 LOGS = {"logging", "warnings"}
 RESULTS = {
     *("stdout", "stderr", "redirect_stdout", "redirect_stderr", "getvalue", "getbuffer", "seek"),
-    *("state", "callback_metrics", "logged_metrics", "best_model_score", "param_groups"),
+    *("state", "callback_metrics", "logged_metrics", "best_model_score"),
 }
 # Functions and attributes that only look at a tensor, a model or anything else. Their results are on the host.
 SIZES = {"len", "shape", "size", "numel", "nelement"}
@@ -37,14 +37,35 @@ CONVERSIONS = {"float", "int", "bool"}  # only as builtins
 HARMLESS = {name for name in dir(str) if name[0] != "_"} - {"encode", "translate"} | {
     *("get", "items", "keys", "values", "decode", "batch_decode", "convert_ids_to_tokens", "convert_tokens_to_string"),
     *("log", "flush", "close", "mkdir", "makedirs", "savefig"),
+    *("save_image", "make_grid", "to_pil_image", "add_image", "add_images", "add_figure", "add_histogram"),
 }
 # Methods that store their argument.
 STORES = {"append", "appendleft", "add", "extend", "insert", "put", "update", "write", "writerow", "setdefault", "__setitem__", "heappush"}
 # Functions of tensors, arrays and metrics that draw no random numbers. If one that runs uses the card, that is seen.
 RANDOM = re.compile(r"rand|normal(?!ize)|uniform|bernoulli|dropout|multinomial|exponential|poisson|gumbel|attention")
+# The methods by which a tensor on the host draws random numbers, and so changes all later ones.
+DRAWS = re.compile(r"(random|normal|uniform|bernoulli|exponential|geometric|cauchy|log_normal)_|bernoulli|multinomial")
 ARITHMETIC = {name for name in (*dir(torch.Tensor), *dir(torch._C._VariableFunctions), *dir(torch.nn.functional), "astype", "compute") if not RANDOM.search(name)} - STORES
+# Functions that call no method of the objects that they get, except special ones like __len__.
+CALLS_ONLY_OPERATORS = (ARITHMETIC | STORES) - {"min", "max", "sort", "apply_", "map_", "map2_"} | {
+    *("range", "enumerate", "zip", "list", "tuple", "set", "dict", "reversed", "hasattr", "getattr", "setattr"),
+    *("super", "type", "ValueError", "RuntimeError", "NotImplementedError"),
+}
+REFLECTION = {"getattr", "vars", "attrgetter", "methodcaller"}
+# Functions and operators whose result has the shape of their tensors, whatever number they get beside them.
+ELEMENTWISE = re.compile(
+    r"(__[ri]?)?(add|sub|rsub|mul|div|truediv|true_divide|pow|addcmul|addcdiv|lerp|clamp|clamp_min|clamp_max|clip"
+    r"|lt|le|gt|ge|eq|ne)_{0,2}"
+)
 # Functions whose result shares nothing with their arguments.
 FRESH = {"range", "round", "abs", "open", "Path", "zeros", "ones", "empty", "full", "zeros_like", "array"}
+COMPUTED = {  # only as methods, or as functions of a package
+    *("sum", "mean", "std", "var", "norm", "any", "all", "argmax", "argmin", "softmax", "log_softmax", "clone", "dim"),
+    *("cat", "stack", "concatenate", "matmul", "bmm", "einsum", "linear", "exp", "sqrt", "sin", "cos", "tanh", "erf"),
+    *("eq", "ne", "masked_fill", "repeat", "arange", "new_zeros", "ones_like", "layer_norm", "gelu", "sigmoid"),
+}
+# Functions whose first argument is, or holds, the keys of a dictionary.
+TAKES_KEYS = {"dict", "OrderedDict", "fromkeys", "setdefault"}
 ITERATORS = {"iter", "count", "cycle"}
 # Builtins that reach variables which the source does not name.
 OPAQUE = {"exec", "eval", "globals", "locals"}

@@ -8,7 +8,7 @@ import os
 import torch
 from torch import Tensor
 
-from . import host, made_up, sites
+from . import caught, host, made_up, sites
 from .reports import report_line
 
 IS_COMPARED = bool(os.environ.get("OOMFLEET_VIRTUAL_COMPARED"))
@@ -32,6 +32,8 @@ class Reads:
             return False
         self.count += 1
         note_site("read")
+        if IS_COMPARED:
+            caught.watch_running_tries()
         return True
 
     def settle(self, tensors: list[Tensor]) -> None:

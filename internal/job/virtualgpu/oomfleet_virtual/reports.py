@@ -37,8 +37,8 @@ def is_installed(path: str) -> bool:
     """Returns whether a file belongs to Python, to the recorder or to an installed package, wherever pip has put it."""
     if re.search(r"/(site-packages|dist-packages|lib(64)?/python[\d.]+|oomfleet-hook)/|^<frozen ", path) or path.startswith(PACKAGE):
         return True
-    folder = next((entry for entry in sys.path[1:] if entry and path.startswith(entry + os.sep)), None)
-    return folder is not None and has_packages(folder)
+    folders = [entry for entry in sys.path[1:] if entry and path.startswith(entry + os.sep)]
+    return bool(folders) and has_packages(max(folders, key=len))
 
 
 @functools.cache
@@ -63,12 +63,19 @@ def name_line(frame: FrameType) -> str:
     return f"{frame.f_code.co_filename}:{frame.f_lineno}"
 
 
+def is_launcher(path: str) -> bool:
+    """Returns whether a file is a command that pip has installed, which only calls a package."""
+    return os.path.basename(os.path.dirname(path)) == "bin" and not path.endswith(".py")
+
+
 def name_users_line(frame: FrameType) -> str:
     """Returns the innermost line of the user's own code from a frame outwards, or else the frame's own line."""
     outer: FrameType | None = frame
     while outer and is_installed(outer.f_code.co_filename):
         outer = outer.f_back
-    return name_line(outer if outer and outer.f_lineno else frame)
+    if outer and outer.f_lineno and not is_launcher(outer.f_code.co_filename):
+        return name_line(outer)
+    return name_line(frame)
 
 
 def report_line(kind: str) -> bool:

@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import ast
 import atexit
+import dataclasses
 import dis
 import functools
 import itertools
+import json
 import linecache
+import numbers
 import os
 import runpy
 import sys
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from importlib.machinery import SourceFileLoader
 from types import CodeType, FrameType
 from typing import Any
@@ -21,13 +24,16 @@ from .reports import PACKAGE, is_installed, report
 from .source import is_exit
 
 # What an instruction of the user's did: "read", "use" of the card, "view" of one element, "filter", "size" by a made-up number,
-# or a "check" that raises an error for some values.
+# or a "check" that raises an error for some values. Two more are noted only where it calls torch itself: work on the
+# "host" alone, and "elementwise" arithmetic on the card whose result is made up anyway.
 instructions: set[tuple[CodeType, int, int, str]] = set()
 # A file that the job's first read makes. Any file that is newer may hold made-up values.
 MARKER = os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], "first-read")
 first_read: int | None = None
 judged: int | None = None  # how many instructions had been judged last; None before the first read
 stat = os.stat
+# The files in which torch only passes a call on to one of its functions.
+TORCH_WRAPPERS = ("/torch/_tensor.py", "/torch/overrides.py", "/torch/functional.py", "/torch/nn/functional.py")
 
 
 @functools.lru_cache(maxsize=4096)
@@ -52,6 +58,22 @@ def note(kind: str, frame: FrameType | None = None) -> None:
             atexit.register(judge)
             os.close(os.open(MARKER, os.O_CREAT))
             watch_files()
+
+
+def note_direct(kind: str, otherwise: str = "") -> None:
+    """Notes one kind if the user's code has called the running torch function itself, and else the other, if any."""
+    frame = sys._getframe(1)
+    while frame.f_back and is_wrapper(frame.f_code.co_filename):
+        frame = frame.f_back
+    if is_users(frame.f_code.co_filename):
+        note(kind, frame)
+    elif otherwise:
+        note(otherwise, frame)
+
+
+@functools.lru_cache(maxsize=4096)
+def is_wrapper(path: str) -> bool:
+    return path.startswith(PACKAGE) or path.endswith(TORCH_WRAPPERS)
 
 
 def watch_files() -> None:
@@ -113,12 +135,31 @@ def read_source(path: str) -> str:
     return "".join(linecache.getlines(path))
 
 
+def is_plain(value: Any, may_be_container: bool = True) -> bool:
+    """Returns whether a value is a number, a text or a tensor of the host, or a flat list or dictionary of such."""
+    if may_be_container and type(value) in (list, dict):
+        items = [*value, *value.values()] if isinstance(value, dict) else value
+        return bool(items) and all(item is None or is_plain(item, may_be_container=False) for item in items)
+    if type(value) is sys.modules["torch"].Tensor:
+        return bool(value.is_cpu and value.grad_fn is None)
+    return isinstance(value, (numbers.Number, str))
+
+
+def list_plain_globals(modules: Iterable[str]) -> set[str]:
+    """Returns the names that are plain in each of these modules that has them."""
+    verdicts: dict[str, bool] = {}
+    for module in modules:
+        for name, value in list(vars(sys.modules[module]).items()):
+            verdicts[name] = verdicts.get(name, True) and is_plain(value)
+    return {name for name, verdict in verdicts.items() if verdict}
+
+
 def judge() -> None:
     """Reports the lines that flow.py doubts. If it does not get to its end, the job gets no cap."""
     global judged
     if judged in (None, len(instructions)):
         return
-    from .flow import Flow
+    from .chains import Observations, judge_source
 
     judged, seen = len(instructions), list_seen()
     files = {name: str(vars(module).get("__file__")) for name, module in list(sys.modules.items()) if type(module) is type(sys)}
@@ -127,12 +168,19 @@ def judge() -> None:
     sources = {path: read_source(path) for path in sorted(paths)}
     if any(not sources[key[0]] and "read" in kinds for key, kinds in seen.items()):
         return
-    flow = Flow({path: ast.parse(text) for path, text in sources.items()}, seen, set(files))
-    if not flow.follow():
+    trees = {path: ast.parse(text) for path, text in sources.items()}
+    vouched = os.environ.get("OOMFLEET_VIRTUAL_VOUCHED", "").splitlines()
+    observations = Observations(seen, set(files), list_plain_globals(files))
+    verdict = judge_source(trees, observations, vouched)
+    if not verdict:
         return
-    for kind, places in (("steers", flow.doubts), ("early exit", flow.early_exits), ("followed", [str(os.getpid())])):
-        for place in places:
-            report(kind, place)
+    for doubt in verdict.doubts:
+        report("steers", json.dumps(dataclasses.asdict(doubt)))
+    for place in verdict.early_exits:
+        report("early exit", place)
+    for place in verdict.to_vouch:
+        report("to vouch", place)
+    report("followed", str(os.getpid()))
 
 
 def leave_out_exits(lines: list[str]) -> None:

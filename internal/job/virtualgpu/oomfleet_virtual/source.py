@@ -1,20 +1,24 @@
-"""Reads the job's source to find what catches an out-of-memory error, and what ends the job."""
+"""Reads the job's source to find what catches errors, and what ends the job."""
 
 from __future__ import annotations
 
 import ast
 import functools
 import linecache
+import os
 import re
-from types import FrameType
+from types import CodeType, FrameType
 
 OUT_OF_MEMORY = re.compile(r"out.?of.?memory|(?<![a-z])oom(?![a-z])|reduce_batch", re.IGNORECASE)
 
 
+@functools.cache
 def is_exit(node: ast.AST) -> bool:
     if isinstance(node, ast.Raise):
         return node.exc is not None and ast.unparse(node.exc).startswith("SystemExit")
-    return isinstance(node, ast.Expr) and isinstance(node.value, ast.Call) and ast.unparse(node.value.func) in ("sys.exit", "exit", "quit", "os._exit")
+    if not isinstance(node, ast.Expr) or not isinstance(node.value, ast.Call):
+        return False
+    return ast.unparse(node.value.func) in ("sys.exit", "exit", "quit", "os._exit")
 
 
 @functools.lru_cache(maxsize=64)
@@ -26,6 +30,35 @@ def list_try_statements(path: str) -> list[ast.Try]:
         return []
 
 
+@functools.lru_cache(maxsize=4096)
+def is_same_line(seen: str, named: str) -> bool:
+    """Compares a FILE:LINE of the job with one that the user named. A sandbox may put folders before the first."""
+    seen_file, _, seen_line = seen.rpartition(":")
+    named_file, _, named_line = named.rpartition(":")
+    if seen_line != named_line:
+        return False
+    return seen_file.endswith(named_file) or os.path.realpath(seen_file).endswith(os.path.realpath(named_file))
+
+
+def goes_on(handler: ast.ExceptHandler) -> bool:
+    """Returns whether the job continues after a handler."""
+    last = handler.body[-1]
+    return not isinstance(last, ast.Raise) and not is_exit(last)
+
+
+@functools.lru_cache(maxsize=4096)
+def list_forgiven_errors(code: CodeType, line: int | None) -> frozenset[str]:
+    """Returns the names of the errors after which a function goes on, if they arise at this line."""
+    if not line or not getattr(code, "co_exceptiontable", b""):  # most files then need not be parsed
+        return frozenset()
+    forgiven: set[str] = set()
+    for node in list_try_statements(code.co_filename):
+        if code.co_firstlineno <= node.lineno <= line <= (node.body[-1].end_lineno or 0):
+            for handler in filter(goes_on, node.handlers):
+                forgiven.update(re.findall(r"\w+", ast.unparse(handler.type)) if handler.type else ["Exception"])
+    return frozenset(forgiven - {"KeyboardInterrupt", "StopIteration"})
+
+
 @functools.lru_cache(maxsize=1024)
 def find_handler(path: str, line: int) -> int:
     """Returns the line of an `except` around a line that seems meant for an out-of-memory error; 0 without one."""
@@ -34,8 +67,8 @@ def find_handler(path: str, line: int) -> int:
             for handler in node.handlers:
                 caught = ast.unparse(handler.type) if handler.type else "RuntimeError"
                 leaves = any(isinstance(part, (ast.Continue, ast.Break, ast.Return)) for part in ast.walk(handler))
-                goes_on = "RuntimeError" in caught and (leaves or not isinstance(handler.body[-1], ast.Raise))
-                if goes_on or OUT_OF_MEMORY.search(ast.unparse(handler)):
+                recovers = "RuntimeError" in caught and (leaves or not isinstance(handler.body[-1], ast.Raise))
+                if recovers or OUT_OF_MEMORY.search(ast.unparse(handler)):
                     return handler.lineno
     return 0
 

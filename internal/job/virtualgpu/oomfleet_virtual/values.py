@@ -20,8 +20,8 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from . import host, made_up, sites
-from .names import RANDOM
+from . import caught, host, made_up, sites
+from .names import ELEMENTWISE, RANDOM
 from .reads import IS_COMPARED, Reads, note_site
 from .reports import find_frame, report_line
 
@@ -130,7 +130,7 @@ class Values(torch.overrides.TorchFunctionMode):
         if is_compiling() or getattr(func, "__name__", "") == "__get__":
             return func(*args, **kwargs)
         if not torch.cuda._initialized and "device" not in kwargs and func not in MOVES:
-            return func(*args, **kwargs)
+            return self.run_before_card(func, args, kwargs)
         traits = describe(getattr(func, "__name__", ""), getattr(func, "__module__", None) or "")
         if is_tracing():
             return func(*args, **kwargs)
@@ -172,13 +172,26 @@ class Values(torch.overrides.TorchFunctionMode):
             self.compute(traits, lambda values: host.call_on_host(func, values, kwargs), args, inputs, outputs, bool(changed))
         elif outputs and outputs[0].is_cpu and (sources := [tensor for tensor in inputs if tensor.is_cuda]):
             self.reads.copy_to_host(sources, outputs[0], traits.copies)
+        elif IS_COMPARED and not any(tensor.is_cuda for tensor in (*inputs, *outputs)):
+            sites.note_direct("host")
+        return result
+
+    def run_before_card(self, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        """Runs a function before the job has started CUDA."""
+        result = func(*args, **kwargs)
+        if IS_COMPARED and isinstance(result, Tensor) and not torch.cuda._initialized:
+            sites.note_direct("host")
         return result
 
     def note_use(self, name: str, args: tuple[Any, ...], inputs: list[Tensor]) -> None:
-        if any(tensor.is_cuda for tensor in inputs):
-            keys = (args[1] if type(args[1]) is tuple else args[1:]) if name == "__getitem__" else [None]
-            is_view = all(isinstance(key, numbers.Integral) for key in keys) and not self.knowledge.is_known(args[0])
-            note_site("view" if is_view else "use")
+        if not IS_COMPARED or not any(tensor.is_cuda for tensor in inputs):
+            return
+        if ELEMENTWISE.fullmatch(name) and not all(map(self.knowledge.is_known, inputs)):
+            sites.note_direct("elementwise", otherwise="use")
+            return
+        keys = (args[1] if type(args[1]) is tuple else args[1:]) if name == "__getitem__" else [None]
+        is_view = all(isinstance(key, numbers.Integral) for key in keys) and not self.knowledge.is_known(args[0])
+        sites.note("view" if is_view else "use")
 
     def has_open_floats(self, inputs: list[Tensor]) -> bool:
         return any(tensor.numel() > MAX_ARITHMETIC and self.knowledge.is_open(tensor) for tensor in inputs)
@@ -395,4 +408,5 @@ def install(library: ctypes.CDLL) -> None:
     torch.overrides.has_torch_function = has_torch_function
     if IS_COMPARED:
         sites.watch_files()  # an earlier process of the job may have read values
+        caught.watch_printed_errors()
     mode.__enter__()

@@ -1,0 +1,43 @@
+package virtualgpu
+
+import (
+	"encoding/json"
+	"fmt"
+)
+
+// Chain shows how made-up values may steer the use of the card. Its lines are FILE:LINE.
+type Chain struct {
+	// Read is where the values leave the card; empty if no single read was found to be the cause.
+	Read string
+	// Branch is where they decide whether Use runs; empty if they reach it as data.
+	Branch string
+	Use    string
+	// Reason says what Use does, such as "uses the GPU".
+	Reason string
+}
+
+// ParseChain reads the What of a guess of the kind Steers, which is a JSON object with these fields in lower case.
+func ParseChain(what string) (Chain, error) {
+	var chain Chain
+	err := json.Unmarshal([]byte(what), &chain)
+	if err != nil {
+		return Chain{}, fmt.Errorf("read where made-up values steer the job: %w", err)
+	}
+	return chain, nil
+}
+
+// Describe returns the chain as a sentence. name gives the text for each of its lines.
+func (c Chain) Describe(name func(string) string) string {
+	read := name(c.Read)
+	branch := name(c.Branch)
+	use := name(c.Use)
+	switch {
+	case c.Branch == "" && (c.Read == "" || c.Read == c.Use):
+		return fmt.Sprintf("%s gets made-up values, and %s", use, c.Reason)
+	case c.Branch == "":
+		return fmt.Sprintf("%s reads made-up values, %s depends on them, and %s", read, use, c.Reason)
+	case c.Read == "" || c.Read == c.Branch:
+		return fmt.Sprintf("%s branches on made-up values, and %s then %s", branch, use, c.Reason)
+	}
+	return fmt.Sprintf("%s reads made-up values, %s branches on them, and %s then %s", read, branch, use, c.Reason)
+}
