@@ -30,7 +30,7 @@ GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 GOBUILD ?= $(FASTGC) go build
 LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
 
-.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-formulas test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint lint-new sim chaos clean
+.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-formulas bench-programs test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint lint-new sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -105,6 +105,10 @@ bench-fleet bench-plan bench-trace bench-questions bench-formulas:
 	fi; \
 	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./internal/check/fleetbench \
 		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW))
+
+bench-programs: build ## dry-run public programs, fetched from GitHub; PYTHON needs CUDA torch, torchvision and tensorboard; also PROGRAMS=names CLONES=folder
+	python3 -B internal/check/programbench/bench.py --fleetctl bin/fleetctl --python '$(PYTHON)' \
+		$(if $(CLONES),--clones '$(CLONES)') $(PROGRAMS)
 
 demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at a terminal its page; leaves only bin/ behind
 	bin/fleetctl dev --submit deploy/examples/esmfold-small.yaml $$([ -t 0 ] && [ -t 2 ] && echo --stay)

@@ -1,0 +1,61 @@
+"""The public programs of the benchmark, and the commands that run them on the small inputs of inputs.py."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+# Repositories on GitHub, and the commits that are run.
+COMMITS = {
+    "dauparas/ProteinMPNN": "8907e6671bfbfc92303b5f79c4b5e6ce47cdef57",
+    "eriklindernoren/PyTorch-GAN": "36d3c77e5ff20ebe0aeefd322326a134a279b93e",
+    "facebookresearch/esm": "2b369911bb5b4b0dda914521b9475cad1656b2ac",
+    "karpathy/makemore": "988aa59e4d8fefa526d06f3b453ad116258398d4",
+    "karpathy/minGPT": "37baab71b9abea1b76ab957409a1cc2fbfba8a26",
+    "karpathy/nanoGPT": "3adf61e154c3fe3fca428ad6bc3818b27a3b8291",
+    "locuslab/TCN": "2f8c2b817050206397458dfd1f5a25ce8a32fe65",
+    "pytorch/examples": "77f55b912142e11fcfdf5b530231fb9c52f181e8",
+    "yunjey/pytorch-tutorial": "0500d3df5a2a8080ccfccbc00aca0eacc21818db",
+}
+
+
+class Program(NamedTuple):
+    name: str
+    repository: str
+    # Where it runs, within the repository.
+    folder: str
+    # What follows `python`. The inputs are in the folder {inputs}.
+    arguments: str
+
+
+WORDS = "main.py --accel --epochs 2 --data {inputs}/words"
+
+PROGRAMS = [
+    Program(
+        "nanoGPT",
+        "karpathy/nanoGPT",
+        ".",
+        "train.py config/train_shakespeare_char.py --max_iters=4 --eval_interval=2 --eval_iters=2 --compile=False",
+    ),
+    Program(
+        "esm",
+        "facebookresearch/esm",
+        ".",
+        "scripts/extract.py {inputs}/esm2_t6.pt examples/data/few_proteins.fasta out --include mean per_tok",
+    ),
+    Program("words-transformer", "pytorch/examples", "word_language_model", WORDS + " --model Transformer"),
+    Program("words-lstm", "pytorch/examples", "word_language_model", WORDS),
+    Program(
+        "ProteinMPNN",
+        "dauparas/ProteinMPNN",
+        ".",
+        "protein_mpnn_run.py --pdb_path inputs/PDB_monomers/pdbs/6MRR.pdb --out_folder out --seed 37"
+        " --path_to_model_weights {inputs}",
+    ),
+    Program("mnist", "pytorch/examples", "mnist", "main.py --epochs 1"),
+    Program("dcgan", "pytorch/examples", "dcgan", "main.py --dataset fake --accel --dry-run --niter 2 --workers 0"),
+    Program("vae", "pytorch/examples", "vae", "main.py --epochs 1"),
+    Program("gan", "eriklindernoren/PyTorch-GAN", "implementations/gan", "gan.py --n_epochs 1"),
+    Program("makemore", "karpathy/makemore", ".", "makemore.py --device cuda --max-steps 12 --num-workers 0"),
+    Program("TCN", "locuslab/TCN", "TCN/adding_problem", "add_test.py --epochs 1 --batch_size 10000 --seq_len 20"),
+    Program("minGPT", "karpathy/minGPT", ".", "projects/adder/adder.py --trainer.max_iters=3 --data.ndigit=1"),
+]
