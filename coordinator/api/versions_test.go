@@ -251,6 +251,11 @@ func TestRevisionsGoOnAcrossVersionsAndRollbacks(t *testing.T) {
 			last[driver] = number
 		}
 	}
+	view := f.machine.View()
+	changes := new(registry.Tally).Changes(view, view.AppliedIndex-1, view.Records)
+	if len(changes) != 1 || changes[0].Coefficients.Revision != last[oldDriver] {
+		t.Errorf("a watcher hears of the rollback as %+v", changes)
+	}
 	history, err := f.client.CoefficientHistory(t.Context(), url.Values{"driver": {oldDriver}})
 	if err != nil {
 		t.Fatal(err)
@@ -298,6 +303,21 @@ func TestARequestForOneJobKeepsItsParameters(t *testing.T) {
 	all, err := f.client.Coefficients(t.Context(), url.Values{"target": {proto.TargetReserve}})
 	if err != nil || len(all.Coefficients) != 2 {
 		t.Errorf("a list of all formulas has %d: %v", len(all.Coefficients), err)
+	}
+}
+
+func TestAJobKeepsItsPlaceWhenItsFirstResultsAreRemoved(t *testing.T) {
+	f := newJobFleet(t)
+	first := jobVersion{proto.Workload{Name: "mine:run", Params: map[string]string{"width": "2"}}, 3 * proto.GiB, 0}
+	later := jobVersion{proto.Workload{Name: "mine:run", Params: map[string]string{"width": "1"}}, proto.GiB, 0}
+	f.measure(first, oldDriver, shortest, longest)
+	oldest := f.machine.View().SweepList()[0].Matrix.ID
+	f.measure(later, newDriver, shortest, longest)
+	f.measure(first, newDriver, shortest, longest)
+	f.apply(registry.Command{Retract: &registry.Retract{Seen: f.index, Sweeps: []proto.MatrixID{oldest}}})
+	f.storeRevisions()
+	if got, _ := f.reserve(url.Values{"driver": {"all"}}); !got.Group.Workload.Equal(first.workload) {
+		t.Errorf("the request now gets %v", got.Group.Workload.Params)
 	}
 }
 

@@ -112,7 +112,7 @@ func (m *Machine) addFitLocked(cmd *SetCoefficients, evidence []proto.TaskID) {
 		Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
 	if cmd.OneSeries {
 		set.Revision = max(set.Revision, m.v.lastOfSeries(cmd.Key, cmd.Models[0].Group)+1)
-		set.Asked = m.firstAskedLocked(evidence)
+		set.Asked = m.firstAskedLocked(cmd)
 	}
 	if before := m.v.Coefficients[cmd.Key]; before != nil {
 		set.Asked = before.Asked

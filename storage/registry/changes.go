@@ -54,6 +54,7 @@ func (t *Tally) Changes(v View, since uint64, known Records) (out []Change) {
 		}
 		add(Change{Index: set.Index, Kind: ChangeCoefficients, Coefficients: set})
 	}
+	out = append(out, v.changesByName(since)...)
 	ended := make(map[proto.MatrixID]uint64) // the last entry that ended work of a sweep
 	for _, record := range v.Records.Since(known) {
 		if record == nil || record.Settled == nil || record.IsCheck() && record.Settled.Boundary.Boundary == 0 {

@@ -25,10 +25,20 @@ func (s *CoefficientSet) hasSameFormulas(models []proto.Coefficients) bool {
 	})
 }
 
-// firstAskedLocked returns the raft index of the oldest sweep that asked for one of these runs.
-func (m *Machine) firstAskedLocked(evidence []proto.TaskID) uint64 {
+// firstAskedLocked returns CoefficientSet.Asked for a group's first fit. A job keeps its place among the variants of
+// its workload when its version, driver or torch changes, even if the earlier results are removed later.
+func (m *Machine) firstAskedLocked(cmd *SetCoefficients) uint64 {
 	first := m.v.AppliedIndex
-	for _, task := range evidence {
+	group := cmd.Models[0].Group
+	job := group.Workload.WithoutVersion()
+	for key, set := range m.v.Coefficients {
+		other := set.Models[0].Group
+		isAlike := key.Origin == cmd.Key.Origin && sharesSeries(group, other, true)
+		if isAlike && job.Equal(other.Workload.WithoutVersion()) {
+			first = min(first, set.Asked)
+		}
+	}
+	for _, task := range cmd.Evidence {
 		record := m.v.Records.Get(KeyOfTask(task))
 		if record == nil {
 			continue
@@ -82,6 +92,22 @@ func sharesSeries(a, b proto.Group, anyDriver bool) bool {
 	sameStack := a.Driver == b.Driver && a.Torch == b.Torch && a.CUDA == b.CUDA
 	sameGPUs := a.GPU == b.GPU && (anyDriver || sameStack)
 	return sameJob && sameGPUs
+}
+
+// changesByName returns the newest revision of each job's name under one driver, if it came after a raft index. Only
+// those tell of a rollback, which makes no fit.
+func (v View) changesByName(since uint64) (changes []Change) {
+	for key, served := range v.Served {
+		newest := served[len(served)-1]
+		if !key.IsForAllVersions() || key.IsForAllDrivers() || newest.Index <= since {
+			continue
+		}
+		if v.Coefficients[newest.Base] != nil {
+			set := newest.Apply(v.fitOf(newest))
+			changes = append(changes, Change{Index: set.Index, Kind: ChangeCoefficients, Coefficients: set})
+		}
+	}
+	return changes
 }
 
 // withoutSeriesFields returns the command as release 0.7.0 would give it.

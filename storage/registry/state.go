@@ -137,7 +137,7 @@ type CoefficientSet struct {
 	Fitted   time.Time `json:"fitted"`
 	// Refitted is the raft index of the last fit that gave the same terms, and replaced only the evidence. It may be 0.
 	Refitted uint64 `json:"refitted_index,omitempty"`
-	// Asked is the raft index of the group's first sweep. It is 0 for an import, and if 0.7.0 or earlier fitted it.
+	// Asked is the raft index of the job's first sweep. It is 0 for an import, and if 0.7.0 or earlier fitted the job.
 	Asked uint64 `json:"asked_index,omitempty"`
 	// Retracted is the raft index at which the set was withdrawn, or 0.
 	Retracted uint64 `json:"retracted_index,omitempty"`
