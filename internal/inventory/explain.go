@@ -100,12 +100,17 @@ func (m *Verdict) explainNotSetAside() string {
 			m.gpu.From.Driver, m.gpu.From.Torch)
 	case f.inBaseline && f.Bytes < 0:
 		return "Its results are raised to the context of the others."
+	case m.normalOnesAreOffline:
+		return OthersAreOffline
 	}
 	return NoMajority
 }
 
 // NoMajority ends the verdict of a GPU that differs from too few others to be called the odd one.
 const NoMajority = "No majority of online GPUs contradicts it, so it is not set aside. Check more GPUs."
+
+// OthersAreOffline takes its place if the GPU differs only from offline ones.
+const OthersAreOffline = "Those are offline, so it is not set aside. Forget them if they are gone."
 
 // maxECCShare is the most of a card that ECC takes. It is a sixteenth on recent cards with GDDR memory, and an eighth
 // on old ones.

@@ -41,8 +41,11 @@ func judgePool(v registry.View, members []*Verdict) {
 	markOtherTorches(members)
 	keepOneWorking(members)
 	isChecking := slices.ContainsFunc(members, func(m *Verdict) bool { return m.gpu.Check.IsRunning() })
+	normal := lists.Keep(members, func(m *Verdict) bool { return !m.differsFromOthers() })
+	normalOnesAreOffline := len(normal) > 0 && !slices.ContainsFunc(normal, (*Verdict).isOnline)
 	for _, m := range members {
 		m.poolIsChecking = isChecking
+		m.normalOnesAreOffline = normalOnesAreOffline
 		m.conclude()
 	}
 }

@@ -94,3 +94,11 @@ func TestAnAgentWasLastSeenWhenItLastSpoke(t *testing.T) {
 		t.Errorf("it was last seen at %s, want %s", got.Seen, want)
 	}
 }
+
+func TestAGPUThatDiffersOnlyFromOfflineOnesSaysSo(t *testing.T) {
+	for gpus, want := range map[string]string{"B! B! a= a= a=": OthersAreOffline, "B? A=": NoMajority} {
+		if why := Judge(fleetOf(t, gpus).View)[idOf(0)].Why; !strings.HasSuffix(why, want) {
+			t.Errorf("%s: %s", gpus, why)
+		}
+	}
+}

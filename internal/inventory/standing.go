@@ -24,10 +24,13 @@ func (m *Verdict) keepsStanding() bool {
 	return !m.gpu.Online && wasJudged && !m.SetAside
 }
 
+func (m *Verdict) differsFromOthers() bool {
+	return slices.ContainsFunc(m.findings, func(f finding) bool { return !f.certified })
+}
+
 func (m *Verdict) standing() registry.Standing {
-	differsFromOthers := slices.ContainsFunc(m.findings, func(f finding) bool { return !f.certified })
 	switch {
-	case !differsFromOthers:
+	case !m.differsFromOthers():
 		return registry.StandingNormal
 	case m.SetAside:
 		return registry.StandingSetAside

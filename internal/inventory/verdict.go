@@ -26,6 +26,8 @@ type Verdict struct {
 	peers int
 	// poolIsChecking says that a GPU of its model and driver is being checked, so that no increase is stored yet.
 	poolIsChecking bool
+	// normalOnesAreOffline says that its model and driver have normal GPUs, and that none of them is online.
+	normalOnesAreOffline bool
 	// usualTorch is the torch of most GPUs, if this one has another.
 	usualTorch string
 }

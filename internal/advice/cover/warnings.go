@@ -84,8 +84,8 @@ func (gap Gap) explain() string {
 	case proto.UncoveredDriver:
 		return fmt.Sprintf("because the job has not been measured under driver %.64s; sweep it there", gap.Driver)
 	case proto.UncoveredTorch:
-		return fmt.Sprintf("because it was not measured under torch %.64s; "+
-			"sweep the job there, or take that version's formula", gap.Torch)
+		return fmt.Sprintf("because it was not measured under torch %.64s, or is for another version; "+
+			"name no torch, and sweep it with a rollout policy", gap.Torch)
 	case proto.UncoveredJobChanged, proto.UncoveredVariable:
 		return gap.Detail
 	case proto.UncoveredContext:

@@ -124,6 +124,8 @@ func adviseOnDifference(a proto.AgentInfo, host string) string {
 		return "start the agent to check again, or run fleetctl agents forget " + host
 	case strings.Contains(a.Check.Why, inventory.RemeasureCommand):
 		return "the answers are out of date, so run " + inventory.RemeasureCommand
+	case strings.Contains(a.Check.Why, inventory.OthersAreOffline):
+		return "the others are offline: if they are gone, run fleetctl agents forget HOST"
 	case strings.Contains(a.Check.Why, inventory.NoMajority):
 		return "to tell which are normal, check more GPUs with fleetctl agents check --all"
 	}
