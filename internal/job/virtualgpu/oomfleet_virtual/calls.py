@@ -109,8 +109,8 @@ class Calls(Expressions):
         is_known = name in names.HARMLESS or is_arithmetic or is_on_host
         is_move = name in ("cuda", "to") or any(part.arg == "device" for part in node.keywords)
         if is_touched:
-            only_looks = is_on_host or name in names.HARMLESS - {"get"}
-            if not (only_looks and self.is_off_card(seen, flags)):
+            only_looks = is_on_host or name in names.HARMLESS - {"get", "split"}
+            if not (only_looks and self.is_off_card(seen, operands)):
                 self.check_operands(node, seen, operands)
             if is_move:
                 self.doubt(node, MAY_USE_CARD)

@@ -158,12 +158,13 @@ class Expressions(Tracker):
             return False
         return not any({MADE_UP, ON_CARD} <= self.find_flags(marks) for marks in operands)
 
-    def is_off_card(self, seen: set[str], flags: Marks) -> bool:
+    def is_off_card(self, seen: set[str], operands: Marks) -> bool:
         """Returns whether an operation stays off the card, whatever its operands might be.
 
         That is so if the run saw nothing of it, and no made-up value decides whether it runs or which objects it gets.
         """
-        return not (seen or self.scope.decided or CHOSEN in flags)
+        may_differ = CHOSEN in self.find_flags(operands) or ITERATOR in operands
+        return not (seen or self.scope.decided or may_differ)
 
     def mark_choice(self, marks: Marks) -> Marks:
         """Adds CHOSEN to the result of a choice, if values decide it and it may be on the card."""
@@ -186,7 +187,7 @@ class Expressions(Tracker):
         if self.has_scalar_operands(seen, parts) and not self.may_get_numbers(node):
             return flags - {MADE_UP} | {ON_CARD}
         is_lookup = isinstance(node, ast.Subscript) and MADE_UP in self.find_flags(parts[1])
-        if MADE_UP in flags and self.is_off_card(seen, flags) and not is_lookup:
+        if MADE_UP in flags and self.is_off_card(seen, operands) and not is_lookup:
             self.call_operators(operands, flags)
             return flags if isinstance(node, ast.Subscript) else flags - {ON_CARD}
         if self.is_touched(flags):

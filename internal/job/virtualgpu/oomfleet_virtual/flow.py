@@ -100,9 +100,8 @@ class Flow(Calls):
             self.add((node, method.name, "is a method"), {method})
             self.methods.add(method)
             self.add((method, "is a method"), {True} if takes_self(method) else set())
-            for part in ast.walk(method):
-                is_stored = isinstance(part, ast.Attribute) and isinstance(part.ctx, ast.Store)
-                if is_stored and getattr(part.value, "id", "") == "self":
+            for part in select(set(ast.walk(method)), ast.Attribute):
+                if isinstance(part.ctx, ast.Store) and getattr(part.value, "id", "") == "self":
                     self.add((node, part.attr, "is defined"), {True})
 
     def follow(self, deadline: float) -> bool:
