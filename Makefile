@@ -107,7 +107,7 @@ bench-fleet bench-plan bench-trace bench-questions bench-formulas:
 		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW))
 
 bench-programs: build ## dry-run public programs, fetched from GitHub; PYTHON needs CUDA torch, torchvision and tensorboard; also PROGRAMS=names CLONES=folder
-	python3 -B internal/check/programbench/bench.py --fleetctl bin/fleetctl --python '$(PYTHON)' \
+	python3 -B internal/check/programbench/run_programs.py --fleetctl bin/fleetctl --python '$(PYTHON)' \
 		$(if $(CLONES),--clones '$(CLONES)') $(PROGRAMS)
 
 demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at a terminal its page; leaves only bin/ behind

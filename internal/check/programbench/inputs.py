@@ -17,7 +17,12 @@ from pathlib import Path
 import torch
 
 # The folders in which programs look for MNIST.
-MNIST_FOLDERS = ("examples/data", "PyTorch-GAN/data/mnist", "pytorch-tutorial/data")
+MNIST_FOLDERS = (
+    "examples/data",
+    "examples/mnist_forward_forward/data",
+    "PyTorch-GAN/data/mnist",
+    "pytorch-tutorial/tutorials/data",
+)
 
 
 def write(path: Path, content: bytes) -> None:

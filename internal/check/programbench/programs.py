@@ -58,4 +58,15 @@ PROGRAMS = [
     Program("makemore", "karpathy/makemore", ".", "makemore.py --device cuda --max-steps 12 --num-workers 0"),
     Program("TCN", "locuslab/TCN", "TCN/adding_problem", "add_test.py --epochs 1 --batch_size 10000 --seq_len 20"),
     Program("minGPT", "karpathy/minGPT", ".", "projects/adder/adder.py --trainer.max_iters=3 --data.ndigit=1"),
+    # The rule for made-up values was not developed on these five.
+    Program("siamese", "pytorch/examples", "siamese_network", "main.py --epochs 1 --batch-size 128"),
+    Program("forward-forward", "pytorch/examples", "mnist_forward_forward", "main.py --epochs 3"),
+    Program("wgan-gp", "eriklindernoren/PyTorch-GAN", "implementations/wgan_gp", "wgan_gp.py --n_epochs 1"),
+    Program(
+        "copy-memory",
+        "locuslab/TCN",
+        "TCN/copy_memory",
+        "copymem_test.py --epochs 1 --batch_size 2000 --blank_len 50",
+    ),
+    Program("tutorial-vae", "yunjey/pytorch-tutorial", "tutorials/03-advanced/variational_autoencoder", "main.py"),
 ]
