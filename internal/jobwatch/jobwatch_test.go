@@ -188,6 +188,7 @@ state = json.load(open("state.json"))
 for name in glob.glob("labels/*") + ["input.fasta", "weights.bin", "big.json", os.path.expanduser("~/.cache/token")]:
     open(name, "rb").read()
 open("/proc/meminfo").read()
+open("db-password.txt").read()
 logging.basicConfig(filename="train.txt")
 with open("state.new", "w") as file:
     json.dump(state, file)
@@ -200,7 +201,7 @@ with tempfile.TemporaryDirectory() as folder:
 func TestOutputsDataAndSecretsAreLeftOut(t *testing.T) {
 	files := map[string]string{
 		"job.py": training, "settings.json": "{}", "state.json": "{}", "input.fasta": ">a", "weights.bin": "\x00\x01",
-		"big.json": strings.Repeat(" ", maxSettingsBytes+1), "~/.cache/token": "secret",
+		"big.json": strings.Repeat(" ", maxSettingsBytes+1), "~/.cache/token": "secret", "db-password.txt": "secret",
 	}
 	for i := range 2 * maxSettingsInFolder {
 		files[fmt.Sprintf("labels/%d.json", i)] = "1"

@@ -17,10 +17,15 @@ MAX_DATA_FILES_IN_FOLDER = 64
 
 class Journal:
     def __init__(self) -> None:
+        self.first_path = os.environ["OOMFLEET_JOURNAL"]
         self.noted: set[str] = set()
         self.search_path: list[str] = []
         self.data_files = 0
         self.data_files_in: dict[str, int] = {}
+
+    def path(self) -> str:
+        """The runner gives each of its forks another journal. A job may also clear its environment."""
+        return os.environ.get("OOMFLEET_JOURNAL", self.first_path)
 
     def audit(self, event: str, args: tuple) -> None:
         if event not in {"open", "import", "os.rename", "os.remove"}:
@@ -34,11 +39,11 @@ class Journal:
                 self.note_file("r", args[1])
             else:
                 self.note_file("w", args[1] if event == "os.rename" else args[0])
-        except (OSError, TypeError, ValueError):
-            pass  # no path, or a full disk
+        except Exception:  # noqa: BLE001  an error here would be one of the job's own call
+            return
 
     def note_file(self, letter: str, name: str | bytes | int | None) -> None:
-        if name is None or isinstance(name, int) or name == os.environ.get("OOMFLEET_JOURNAL"):
+        if name is None or isinstance(name, int) or name == self.path():
             return
         path = os.path.abspath(os.fsdecode(name))
         if letter + path in self.noted:
@@ -68,7 +73,7 @@ class Journal:
     def note(self, letter: str, path: str) -> None:
         self.noted.add(letter + path)
         # A descriptor that stayed open could be closed by the job, and its number be used for another file.
-        descriptor = os.open(os.environ.get("OOMFLEET_JOURNAL", os.devnull), os.O_WRONLY | os.O_APPEND)
+        descriptor = os.open(self.path(), os.O_WRONLY | os.O_APPEND)
         try:
             os.write(descriptor, os.fsencode(letter + path) + b"\0")
         finally:

@@ -53,7 +53,14 @@ func isPrivate(name string) bool {
 	}
 	hiddenFolder := strings.Contains("/"+filepath.Dir(name), "/.") && filepath.Dir(name) != "."
 	hiddenFile := strings.HasPrefix(filepath.Base(name), ".") && !hasSettingsEnding(name)
-	return hiddenFolder || hiddenFile
+	return hiddenFolder || hiddenFile || isCredential(strings.ToLower(filepath.Base(name)))
+}
+
+// isCredential reports whether a file's name suggests a secret. Even a digest would help to guess a weak one.
+func isCredential(name string) bool {
+	hasWord := func(word string) bool { return strings.Contains(name, word) }
+	isToken := name == "token" || name == "stored_tokens"
+	return isToken || slices.ContainsFunc([]string{"secret", "credential", "password"}, hasWord)
 }
 
 // IsAgentsTorch reports whether a part is the torch of the agent's own Python, or comes and goes with it. The agent
