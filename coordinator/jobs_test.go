@@ -70,6 +70,7 @@ func TestChangedJobs(t *testing.T) {
 		"a policy follows an edit and its rollback":      testEditAndRollback,
 		"hosts with different copies get the largest":    testDifferentCopies,
 		"an edit during a sweep mixes nothing":           testEditDuringSweep,
+		"a spot check waits for a slow import":           testSlowImport,
 		"a broken script starts no sweep":                testBrokenScript,
 		"the daily limit holds":                          testDailyLimit,
 		"an interval finds new weights":                  testInterval,
@@ -92,6 +93,10 @@ func testPlainSubmission(t *testing.T, memory *cardMemory) {
 	}
 	id := r.sweep("")
 	r.wantLarger(small)
+	report, _ := r.replica.View().Report(id)
+	if len(report.Copies) != 1 || report.Copies[0].Parts["file job.py"] == "" {
+		t.Errorf("the sweep says that it ran %+v", report.Copies)
+	}
 	if rollouts := r.rollouts(); len(rollouts) != 1 || rollouts[0].After != id || r.spotRuns() > 0 {
 		t.Errorf("after %d spot runs, the rollouts are %+v", r.spotRuns(), rollouts)
 	}
@@ -183,6 +188,21 @@ func testEditDuringSweep(t *testing.T, memory *cardMemory) {
 		r.wantCovered("after the rollback", small)
 		r.wantUnmixed()
 	}
+}
+
+func testSlowImport(t *testing.T, memory *cardMemory) {
+	r, small := newJobRig(t, memory, withPolicy)
+	setDeaf := func(deaf bool) {
+		for _, g := range r.gpus {
+			g.deaf = deaf
+		}
+	}
+	r.install(smallScript + "# tidied")
+	setDeaf(true)
+	r.restLong()
+	setDeaf(false)
+	r.restLong()
+	r.wantCovered("two minutes later", small)
 }
 
 func testBrokenScript(t *testing.T, memory *cardMemory) {

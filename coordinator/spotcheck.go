@@ -36,8 +36,9 @@ type runningCheck struct {
 	agent proto.AgentID
 	began time.Time
 	runs  int
-	// progress is nil between two runs.
-	progress *checkProgress
+	// task is nil between two runs. asked is when it was first asked for.
+	task  *proto.Task
+	asked time.Time
 }
 
 // spotChecks are those of one term. A new leader starts them again.
@@ -91,9 +92,9 @@ func (t *jobTerm) advanceSpotChecks(ctx context.Context, online []proto.AgentInf
 	}
 	agents := indexAgents(online)
 	for key, check := range t.spotChecks.running {
-		if check.progress != nil && results[check.progress.task.ID].Agent == check.agent {
-			check.Add(results[check.progress.task.ID])
-			check.progress = nil
+		if check.task != nil && results[check.task.ID].Agent == check.agent {
+			check.Add(results[check.task.ID])
+			check.task = nil
 		}
 		if err := t.advanceSpotCheck(ctx, key, agents[check.agent]); err != nil {
 			return err
@@ -127,20 +128,21 @@ func (t *jobTerm) advanceSpotCheck(ctx context.Context, key spotKey, a proto.Age
 func (t *jobTerm) askForSpotRun(ctx context.Context, key spotKey, a proto.AgentInfo, cell proto.Cell) {
 	check := t.spotChecks.running[key]
 	now := t.now()
-	if check.progress == nil {
+	if check.task == nil {
 		check.runs++
 		name := proto.ShortDigest(fmt.Appendf(nil, "%v %d", key, check.began.UnixNano()))
-		task := proto.Task{
+		check.asked = now
+		check.task = &proto.Task{
 			ID:       proto.TaskID(fmt.Sprintf("%s%s-%d", spotTaskPrefix, name, check.runs)),
 			Protocol: proto.Version, Fence: proto.Fence(t.registry.View().AppliedIndex), Attempt: 1,
 			Kind: proto.TaskRecord, Origin: check.Origin, CellID: cell.ID(), Cell: cell,
 			TimeoutSeconds: plan.TimeoutSeconds(cell), SpotCheck: true,
 		}
-		check.progress = &checkProgress{task: task, asked: now, busy: now}
 	}
-	task := check.progress.task
-	if why := check.progress.whyStuck(a, now); why != "" {
-		t.pauseSpotCheck(key, why)
+	task := *check.task
+	// The agent first ends the run that it has, and may then take minutes to import upgraded libraries.
+	if now.Sub(check.asked) > 2*time.Duration(task.TimeoutSeconds)*time.Second+checkPatience {
+		t.pauseSpotCheck(key, "its agent reported no result")
 	} else if a.Task != task.ID {
 		run := proto.DirectRun{Task: task, Agents: []proto.AgentID{a.ID}}
 		t.tell(ctx, map[proto.Pool]proto.Control{task.Pool(): {Runs: []proto.DirectRun{run}}})

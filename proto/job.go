@@ -85,12 +85,12 @@ type CopyID string
 
 // JobCopy is one state of a job's files and packages. Copies that allocate alike have the same version.
 type JobCopy struct {
-	ID CopyID `json:"id"`
+	ID CopyID `json:"id" doc:"The id that agents announce for it."`
 	// Version is the ParamJobVersion of the results that hold for this copy.
-	Version string `json:"version,omitempty"`
+	Version string `json:"version,omitempty" doc:"The job_version of its results; absent for the first."`
 	// Parts are those of all its runs together. Until it has run, they are only those that set it apart.
-	Parts  Parts `json:"parts"`
-	HasRun bool  `json:"has_run,omitempty"`
+	Parts  Parts `json:"parts" doc:"The digest of each file and link, and the version of each package."`
+	HasRun bool  `json:"has_run,omitempty" doc:"Whether a run of it has passed."`
 }
 
 // JobWatch tells agents which copies of a job the fleet knows, so that they can say which one they have.

@@ -62,6 +62,8 @@ type Report struct {
 	Missing []MissingFormula `json:"missing,omitempty"`
 	// Rollout is nil for a sweep that has to do with no new stack.
 	Rollout *Rollout `json:"rollout,omitempty"`
+	// Copies is empty for simulated agents, and for those before 0.8.0.
+	Copies []JobCopy `json:"copies,omitempty" doc:"The files and packages of the job that the sweep's runs ran."`
 	// Open is what a running sweep has asked agents for, one entry a stack.
 	Open []OpenCells `json:"open,omitempty"`
 	// Submitted is when the sweep was, in the log's time, and Waits what keeps a

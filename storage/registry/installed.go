@@ -130,3 +130,24 @@ const abandonedBecause = "the job changed before this cell was measured"
 func (r *Record) IsAbandoned() bool {
 	return r.State() == proto.CellCancelled && strings.HasPrefix(r.Settled.Reason, abandonedBecause)
 }
+
+// copiesOf returns the copies of its job that a sweep's runs ran, as far as they are still known.
+func (v View) copiesOf(sweep *Sweep) (copies []proto.JobCopy) {
+	if len(v.Jobs.Known) == 0 {
+		return nil
+	}
+	seen := map[proto.CopyID]bool{"": true}
+	for _, id := range sweep.Cells {
+		record := v.RecordOf(sweep, id)
+		for _, run := range record.Runs {
+			if seen[run.Copy] {
+				continue
+			}
+			seen[run.Copy] = true
+			if ran := v.Jobs.Known[record.Cell.Workload.JobID(sweep.Origin)].Copy(run.Copy); ran != nil {
+				copies = append(copies, ran.JobCopy)
+			}
+		}
+	}
+	return copies
+}

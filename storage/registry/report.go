@@ -28,7 +28,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	report := proto.Report{
 		Matrix: summary.Matrix, Origin: sweep.Origin, State: summary.State, Counts: summary.Counts,
 		Cells:        make([]proto.CellReport, 0, len(sweep.Cells)),
-		AppliedIndex: v.AppliedIndex, Rollout: sweep.Rollout,
+		AppliedIndex: v.AppliedIndex, Rollout: sweep.Rollout, Copies: v.copiesOf(sweep),
 	}
 	groups, replaced := make(map[GroupKey]bool), uint64(math.MaxUint64)
 	for _, cell := range sweep.Cells {
