@@ -55,6 +55,9 @@ func TestRepeatedSnapshotChangesNothing(t *testing.T) {
 	c.agree()
 	c.write(2)
 	before := c.agree()
+	if sent.Load() == nil {
+		t.Fatal("the follower caught up without a snapshot")
+	}
 	if _, err := victim.proxy.forward(*sent.Load()); err != nil {
 		t.Fatal(err)
 	}

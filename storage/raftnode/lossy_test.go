@@ -66,7 +66,8 @@ type lossyHistory struct {
 }
 
 func runLossyHistory(t *testing.T, seed uint64) {
-	h := &lossyHistory{proxiedCluster: newProxiedCluster(t, 1, nil), random: rand.New(rand.NewPCG(seed, 0))}
+	c := newProxiedCluster(t, 1, func(cfg *Config) { cfg.Heartbeat = 400 * time.Millisecond })
+	h := &lossyHistory{proxiedCluster: c, random: rand.New(rand.NewPCG(seed, 0))}
 	counts := map[fault]int{}
 	h.setRule(randomFaults(rand.New(rand.NewPCG(seed, 1)), counts))
 	steps := []func(){

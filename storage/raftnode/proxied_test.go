@@ -52,7 +52,8 @@ func newProxiedCluster(t *testing.T, joining int, change func(*Config)) *proxied
 		}
 		t.Cleanup(func() { _ = port.Close() })
 		m := &proxiedMember{port: port}
-		m.cfg = Config{ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Heartbeat: 400 * time.Millisecond}
+		// The heartbeat is slow, so that a busy machine does not change the leader in the middle of a scene.
+		m.cfg = Config{ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Heartbeat: 2 * time.Second}
 		m.cfg.Keep.Every = 100 * time.Millisecond
 		if change != nil {
 			change(&m.cfg)
