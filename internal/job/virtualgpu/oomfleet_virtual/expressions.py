@@ -95,13 +95,16 @@ class Expressions(Tracker):
     def narrow_to_plain(self, value: PlainValue, marks: Marks) -> Marks:
         """Returns the marks of a variable that ended as a plain value, without a suspicion of being on the card.
 
-        The suspicion stands if the variable may earlier have held the result of an operation there.
+        The suspicion stands if the variable was given the result of an operation there, or was seen as its tensor.
         """
         flags = self.find_flags(marks)
-        if ON_CARD not in flags or CHOSEN in flags or not self.card_results.isdisjoint(marks):
+        if CHOSEN in flags or not self.card_results.isdisjoint(marks):
+            return marks
+        is_result_of_call = select(marks, ast.Call) and not select(marks, (ast.ClassDef, *FUNCTIONS))
+        if ON_CARD not in flags and not is_result_of_call:  # such a result may only be suspected in a later pass
             return marks
         self.change(marks, self.marks[value])
-        return {value, PLAIN} | flags - {ON_CARD}
+        return {value, PLAIN} | marks & {LIBRARY, ITERATOR} | flags - {ON_CARD}
 
     def find_attribute(self, base: Marks, name: str) -> tuple[Marks, Marks]:
         """Returns what the user's code stores under a name, and what else the attribute may be."""
@@ -217,7 +220,10 @@ class Expressions(Tracker):
             self.change({call for call in select(items, ast.Call) if ast.unparse(call.func).endswith("defaultdict")}, {MADE_UP})
         if self.param_groups in items and getattr(node.slice, "value", "") == "params":
             return {LIBRARY, ON_CARD}
-        return self.operate(node, [items, key]) | items - FLAGS
+        flags = self.operate(node, [items, key])
+        if isinstance(getattr(node.slice, "value", None), str):  # such as a counter in a checkpoint
+            items -= self.card_results
+        return flags | items - FLAGS
 
     def evaluate_Compare(self, node: ast.Compare) -> Marks:
         if len(node.ops) > 1:  # a chain ends at its first false part

@@ -154,6 +154,8 @@ class Flow(Calls):
             self.scope.certain[name] = marks
         if name not in self.shared and name not in self.imported:
             self.scope.so_far[name] = self.scope.so_far.get(name, set()) | marks
+        for loop in self.loops:
+            self.add((loop, name, "is assigned"), marks)
 
     def forget(self, variables: set[str]) -> None:
         """Lets variables hold whatever they are ever given, as a loop's next turn may find them."""
@@ -215,7 +217,8 @@ class Flow(Calls):
             elif is_setting:
                 self.doubt(target, CHANGES_SETTING)
         if isinstance(target, ast.Subscript):
-            self.change(owner, self.find_flags(marks) if select(owner) == {self.param_groups} else marks)
+            is_rate = self.param_groups in owner and getattr(target.slice, "value", "") == "lr"
+            self.change(owner, self.find_flags(marks) & {MADE_UP} if is_rate else marks)
             self.call_operators(classes, marks)
             return
         for mark in list_owners(owner):
@@ -302,7 +305,10 @@ class Flow(Calls):
     def run_For(self, node: Any) -> None:
         scope, before = self.scope, set(self.scope.decided)
         items = set() if isinstance(node, ast.While) else self.list_items(node, node.lineno)
+        certain = {name: scope.certain[name] for name in list_assigned(node) & scope.certain.keys()}
         self.forget(list_assigned(node))
+        for name in certain.keys() - self.imported:  # what they held even earlier is gone
+            scope.so_far[name] = certain[name] | self.marks[node, name, "is assigned"]
         self.add((node, "is decided"), {MADE_UP} if before or MADE_UP in items else set())
         with self.decided_by(self.marks[node, "is decided"]):
             if isinstance(node, ast.While):

@@ -98,6 +98,13 @@ def is_parsing(mark: Any) -> bool:
     return isinstance(mark, ast.Call) and getattr(mark.func, "attr", "") == "parse_args"
 
 
+def name_receiver(node: Any) -> str:
+    """Returns the variable at the start of an expression like `x[0].cpu()`; "" without one."""
+    while isinstance(node, (ast.Call, ast.Attribute, ast.Subscript)):
+        node = node.func if isinstance(node, ast.Call) else node.value
+    return node.id if isinstance(node, ast.Name) else ""
+
+
 class Tracker:
     def __init__(self, observations: Observations, vouched: Sequence[str], only_source: str) -> None:
         self.observations = observations
@@ -211,6 +218,8 @@ class Tracker:
             self.uses += 1
         if seen and "read" not in seen and node not in self.card_results:
             self.card_results.add(node)
+            self.changes += 1
+        if seen and self.plain_values.pop(name_receiver(node), None) is not None:
             self.changes += 1
         if "size" in seen:
             place = self.name_line(node.lineno)

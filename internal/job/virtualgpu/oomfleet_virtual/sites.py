@@ -170,7 +170,8 @@ def judge() -> None:
         return
     trees = {path: ast.parse(text) for path, text in sources.items()}
     vouched = os.environ.get("OOMFLEET_VIRTUAL_VOUCHED", "").splitlines()
-    observations = Observations(seen, set(files), list_plain_globals(files))
+    plain_globals = list_plain_globals({*files, "__main__"})  # a script that has ended has lost its __file__
+    observations = Observations(seen, set(files), plain_globals)
     verdict = judge_source(trees, observations, vouched)
     if not verdict:
         return
