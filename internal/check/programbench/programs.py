@@ -25,6 +25,8 @@ class Program(NamedTuple):
     folder: str
     # What follows `python`. The inputs are in the folder {inputs}.
     arguments: str
+    # A package of the repository that its README tells users to install.
+    package: str = ""
 
 
 WORDS = "main.py --accel --epochs 2 --data {inputs}/words"
@@ -41,6 +43,7 @@ PROGRAMS = [
         "facebookresearch/esm",
         ".",
         "scripts/extract.py {inputs}/esm2_t6.pt examples/data/few_proteins.fasta out --include mean per_tok",
+        package="esm",
     ),
     Program("words-transformer", "pytorch/examples", "word_language_model", WORDS + " --model Transformer"),
     Program("words-lstm", "pytorch/examples", "word_language_model", WORDS),

@@ -63,9 +63,13 @@ def measure(program: Program, work: Path, fleetctl: Path, python: str) -> dict[s
     """Returns the document of `measure --json`, or None if the program failed."""
     root = work / Path(program.repository).name
     arguments = [word.format(inputs=work / "inputs") for word in shlex.split(program.arguments)]
+    modules = root
+    if program.package:
+        modules = work / program.name / "site-packages"
+        shutil.copytree(root / program.package, modules / program.package)
     env = {
         **os.environ,
-        "PYTHONPATH": os.pathsep.join(filter(None, [str(root), os.environ.get("PYTHONPATH")])),
+        "PYTHONPATH": os.pathsep.join(filter(None, [str(modules), os.environ.get("PYTHONPATH")])),
         "TORCH_FORCE_NO_WEIGHTS_ONLY_LOAD": "1",  # ESM's checkpoints hold a Namespace
     }
     command = [str(fleetctl), "measure", "--no-gpu", "--gpu", CARD, "--json", "--", python, *arguments]
