@@ -28,6 +28,12 @@
 // that a capture also denies the retry to other streams. The self-check reports no_split
 // and checkpoints where they move a block.
 //
+// # Epochs
+//
+// A job that goes through a data set takes fewer steps at a larger size, and its last step is smaller. Its
+// recordings are cut into steps (findStepStarts), rules are found for their number and the size of the last
+// (batching), and a run of another size is put together from the recorded steps (epochs).
+//
 // # Cost
 //
 // Nothing in a trace is believed, so what one can make its reader do is bounded, and then

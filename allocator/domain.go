@@ -111,6 +111,9 @@ func (f *Family) Domains() []Domain {
 	for _, p := range f.pieces {
 		out = append(out, p.domain)
 	}
+	if f.epochs != nil {
+		out = append(out, f.epochs.domain)
+	}
 	// The variants of one chunk size share a domain. It is listed if the pieces leave a part of it out.
 	i := slices.IndexFunc(f.variants, func(v *piece) bool { return v.domain.Chunk == 0 })
 	if i >= 0 && !f.coversAll(f.variants[i].domain, func(*piece) bool { return true }) {
@@ -123,6 +126,9 @@ func (f *Family) Domains() []Domain {
 func (f *Family) Domain(seqLen, batch, chunk int) (Domain, error) {
 	if f.generate != nil {
 		return f.generate.domain(cell{seqLen, batch, chunk})
+	}
+	if f.epochs.covers(cell{seqLen, batch, chunk}) {
+		return f.epochs.domain, nil
 	}
 	p, err := f.piece(cell{seqLen, batch, chunk})
 	if err != nil {
@@ -160,7 +166,7 @@ func (f *Family) piece(c cell) (*piece, error) {
 			return p, nil
 		}
 	}
-	if len(f.pieces) == 0 && len(f.variants) > 0 {
+	if len(f.pieces) == 0 && (len(f.variants) > 0 || f.epochs != nil) {
 		return nil, fmt.Errorf("%w: %v is not between the recordings", ErrOutOfDomain, c)
 	}
 	if len(batches) > 0 {

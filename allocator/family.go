@@ -37,6 +37,7 @@ type Recording struct {
 type Family struct {
 	pieces   []*piece
 	variants []*piece  // see WithRecordings
+	epochs   *epochs   // in place of variants, for a job that goes through a data set
 	generate Generator // in place of pieces; see GenerateFamily
 	ties     TieRules
 }

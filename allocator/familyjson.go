@@ -15,11 +15,13 @@ import (
 )
 
 // The versions of the JSON form; another is refused. Only a family with private pools
-// has the second, and only one with variants the third, so that a build which would overlook them refuses it.
+// has the second, only one with variants the third, and only one with epochs the fourth, so that
+// a build which would overlook them refuses it.
 const (
 	familyVersion   = 1
 	pooledVersion   = 2
 	variantsVersion = 3
+	epochsVersion   = 4
 )
 
 // Bounds on what a file may make this process hold: deflated, a few kilobytes can
@@ -34,6 +36,7 @@ type familyDoc struct {
 	Version int        `json:"version"`
 	Pieces  []pieceDoc `json:"pieces"`
 	Ties    TieRules   `json:"tie_rules,omitempty"`
+	Epochs  *epochsDoc `json:"epochs,omitempty"`
 }
 
 // pieceDoc is one piece. Steps are packed: for each one a varint of kind and
@@ -110,6 +113,8 @@ type sizeDoc struct {
 	// Recorded has the length, batch size and bytes of each sample of an irregular size.
 	Recorded [][3]int64 `json:"recorded,omitempty"`
 	Strided  *strided   `json:"strided,omitempty"`
+	Source   sizeSource `json:"source,omitempty"`
+	Limit    int64      `json:"limit,omitempty"`
 }
 
 func (m monomial) String() string {
@@ -130,49 +135,70 @@ func (m monomial) String() string {
 func (f *Family) MarshalJSON() ([]byte, error) {
 	doc := familyDoc{Version: familyVersion, Ties: f.ties}
 	for _, p := range slices.Concat(f.pieces, f.variants) {
-		d := &p.domain
-		out := pieceDoc{
-			rangeDoc: rangeDoc{Chunk: d.Chunk, SeqLen: [2]int{d.SeqLenFrom, d.SeqLenTo}, Batch: [2]int{d.BatchFrom, d.BatchTo},
-				Partial: d.Partial, Estimated: d.Estimated},
-			Tested: []Tested{d.Tested, d.partialTested}, lanesDoc: docOfLanes(p.streams), Steps: p.pack(),
-		}
-		if out.Pools != nil {
+		doc.Pieces = append(doc.Pieces, p.document())
+		if slices.ContainsFunc(p.streams, lane.private) {
 			doc.Version = pooledVersion
 		}
-		if out.Scalable = p.scalable; len(f.variants) > 0 {
-			doc.Version = variantsVersion
-		}
-		for _, c := range p.own {
-			out.Own = append(out.Own, slices.Index(d.recorded, c))
-		}
-		for i, c := range d.recorded {
-			out.Recorded = append(out.Recorded, [2]int{c.seqLen, c.batch})
-			if c == p.base {
-				out.Base = i
-			}
-		}
-		for _, s := range p.places {
-			out.Segments = append(out.Segments, [2]uint64{s.addr, uint64(s.size)})
-		}
-		for _, s := range p.sites {
-			out.Loops = append(out.Loops, [2]int{s.at, s.length})
-		}
-		for _, size := range p.sizes {
-			s := sizeDoc{Terms: map[string]string{}, PerRow: size.perRow, Uncertain: size.uncertain, padding: size.padding}
-			for _, t := range size.terms {
-				s.Terms[t.monomial.String()] = t.coef.RatString()
-			}
-			if r := size.irregular; r != nil {
-				s.Strided = r.strided
-				for i, c := range r.cells {
-					s.Recorded = append(s.Recorded, [3]int64{int64(c.seqLen), int64(c.batch), r.sizes[i]})
-				}
-			}
-			out.Sizes = append(out.Sizes, s)
-		}
-		doc.Pieces = append(doc.Pieces, out)
+	}
+	if len(f.variants) > 0 {
+		doc.Version = variantsVersion
+	}
+	if f.epochs != nil {
+		doc.Version = epochsVersion
+		doc.Epochs = f.epochs.document()
 	}
 	return json.Marshal(doc)
+}
+
+func (p *piece) document() pieceDoc {
+	d := &p.domain
+	out := pieceDoc{
+		rangeDoc: rangeDoc{
+			Chunk:     d.Chunk,
+			SeqLen:    [2]int{d.SeqLenFrom, d.SeqLenTo},
+			Batch:     [2]int{d.BatchFrom, d.BatchTo},
+			Partial:   d.Partial,
+			Estimated: d.Estimated,
+		},
+		Tested:   []Tested{d.Tested, d.partialTested},
+		lanesDoc: docOfLanes(p.streams),
+		Steps:    p.pack(),
+	}
+	out.Scalable = p.scalable
+	for _, c := range p.own {
+		out.Own = append(out.Own, slices.Index(d.recorded, c))
+	}
+	for i, c := range d.recorded {
+		out.Recorded = append(out.Recorded, [2]int{c.seqLen, c.batch})
+		if c == p.base {
+			out.Base = i
+		}
+	}
+	for _, s := range p.places {
+		out.Segments = append(out.Segments, [2]uint64{s.addr, uint64(s.size)})
+	}
+	for _, s := range p.sites {
+		out.Loops = append(out.Loops, [2]int{s.at, s.length})
+	}
+	for _, size := range p.sizes {
+		out.Sizes = append(out.Sizes, size.document())
+	}
+	return out
+}
+
+func (p *polynomial) document() sizeDoc {
+	s := sizeDoc{PerRow: p.perRow, Uncertain: p.uncertain, padding: p.padding, Source: p.source, Limit: p.limit}
+	s.Terms = map[string]string{}
+	for _, t := range p.terms {
+		s.Terms[t.monomial.String()] = t.coef.RatString()
+	}
+	if r := p.irregular; r != nil {
+		s.Strided = r.strided
+		for i, c := range r.cells {
+			s.Recorded = append(s.Recorded, [3]int64{int64(c.seqLen), int64(c.batch), r.sizes[i]})
+		}
+	}
+	return s
 }
 
 func (p *piece) pack() []byte {
@@ -197,8 +223,9 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &doc); err != nil {
 		return fmt.Errorf("read memory model: %.300w", err)
 	}
-	if doc.Version < familyVersion || doc.Version > variantsVersion {
-		return fmt.Errorf("read memory model: version %d, this build reads versions %d to %d", doc.Version, familyVersion, variantsVersion)
+	if doc.Version < familyVersion || doc.Version > epochsVersion {
+		return fmt.Errorf("read memory model: version %d, this build reads versions %d to %d",
+			doc.Version, familyVersion, epochsVersion)
 	}
 	var pieces, variants []*piece
 	room, recordings := maxStepFile, 0
@@ -216,6 +243,11 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 			pieces = append(pieces, p)
 		}
 	}
+	epochs, err := doc.Epochs.read(&room)
+	if err != nil {
+		return fmt.Errorf("read memory model: epochs: %w", err)
+	}
+	f.epochs = epochs
 	if f.pieces, f.variants, f.ties = pieces, variants, doc.Ties; doc.Ties&^AllTieRules != 0 { // a rule of a later build
 		f.ties = AllTieRules
 	}
@@ -312,7 +344,10 @@ func (p *piece) unpack(packed []byte, room *int) error {
 }
 
 func (s *sizeDoc) polynomial() (polynomial, error) {
-	out := polynomial{perRow: s.PerRow, uncertain: s.Uncertain, padding: s.padding}
+	out := polynomial{perRow: s.PerRow, uncertain: s.Uncertain, padding: s.padding, source: s.Source, limit: s.Limit}
+	if s.Source >= sizeSources {
+		return out, errors.New("a size follows an unknown input size")
+	}
 	var recorded samples
 	for _, r := range s.Recorded {
 		recorded.cells, recorded.sizes = append(recorded.cells, cell{int(r[0]), int(r[1]), 0}), append(recorded.sizes, r[2])

@@ -13,13 +13,24 @@ func (f *Family) Growth(seqLen, batch, chunk int) (fixed int64, degree int, err 
 	if f.generate != nil {
 		return f.generate.growth(program, c)
 	}
+	if f.epochs.covers(c) {
+		return f.epochs.growth(c)
+	}
 	p, _ := f.piece(c)
 	if runs := f.listOwned(c); len(runs) > 0 {
 		p = listVariantScenarios(runs, c)[0].piece
 	}
-	grows := make([]bool, len(p.sizes))
-	for i, size := range p.sizes {
-		grows[i] = size.leading().degree() > 0 || size.irregular != nil || p.scalable > 0 && size.uncertain
+	grows, degree := findGrowing(p.sizes, p.scalable > 0)
+	order := unroll(p.sites, len(p.steps), c.chunks()-p.base.chunks())
+	return program.sumFixedAtPeak(func(i int) bool { return grows[p.sizeOf[order[i]]] }), degree, nil
+}
+
+// findGrowing returns which sizes grow with the input, and the highest power of the length in them.
+func findGrowing(sizes []polynomial, scalable bool) (grows []bool, degree int) {
+	grows = make([]bool, len(sizes))
+	for i, size := range sizes {
+		isScaled := scalable && size.uncertain
+		grows[i] = size.leading().degree() > 0 || size.irregular != nil || isScaled
 		switch r := size.irregular; {
 		case r == nil:
 			degree = max(degree, size.leading().l)
@@ -29,8 +40,27 @@ func (f *Family) Growth(seqLen, batch, chunk int) (fixed int64, degree int, err 
 			degree = max(degree, r.order.l)
 		}
 	}
-	order := unroll(p.sites, len(p.steps), c.chunks()-p.base.chunks())
-	return program.sumFixedAtPeak(func(i int) bool { return grows[p.sizeOf[order[i]]] }), degree, nil
+	return grows, degree
+}
+
+// growth is Family.Growth for a job that goes through a data set.
+func (e *epochs) growth(c cell) (fixed int64, degree int, err error) {
+	runs, err := e.planRuns(c)
+	if err != nil {
+		return 0, 0, err
+	}
+	l := e.layOut(runs[0], map[plannedStep][]sizedStep{})
+	likeliest := l.choose(0)
+	var formulas []polynomial
+	for _, s := range likeliest {
+		formulas = append(formulas, e.pieces[e.roles[s.role].Forms[s.form].Piece].sizes...)
+	}
+	program, err := e.assemble(l.order, likeliest)
+	if err != nil {
+		return 0, 0, err
+	}
+	grows, degree := findGrowing(formulas, false)
+	return program.unshared().sumFixedAtPeak(func(i int) bool { return grows[^program.ops[i].size] }), degree, nil
 }
 
 // growth is Family.Growth for a generated program. It finds the power by doubling the length.

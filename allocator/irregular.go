@@ -75,6 +75,41 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 	return polynomial{}, false
 }
 
+// fitLimited finds an exact multiple of a padded input that stops growing at the largest size. Reductions have
+// such buffers once they use every multiprocessor, and embeddings once there are more tokens than words.
+func (s samples) fitLimited(monomials []monomial) (polynomial, bool) {
+	limit := slices.Max(s.sizes)
+	for _, pad := range listPaddings() {
+		var below samples
+		for i, c := range s.cells {
+			if s.sizes[i] < limit {
+				below.cells = append(below.cells, pad.apply(c))
+				below.sizes = append(below.sizes, s.sizes[i])
+			}
+		}
+		if len(countEqual(below.sizes)) < 3 { // two samples must confirm the formula
+			break
+		}
+		p, scatter := below.fitMonomial(monomials)
+		p.padding = pad
+		p.limit = limit
+		if scatter < exactScatter && s.follow(&p) {
+			return p, true
+		}
+	}
+	return polynomial{}, false
+}
+
+// follow reports whether a formula gives every sample.
+func (s samples) follow(p *polynomial) bool {
+	for i, c := range s.cells {
+		if size, _ := p.at(c); size != s.sizes[i] {
+			return false
+		}
+	}
+	return true
+}
+
 // irregular holds the recorded sizes of an allocation that follows no polynomial.
 type irregular struct {
 	samples

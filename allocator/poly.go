@@ -38,11 +38,24 @@ type polynomial struct {
 	padding   padding
 	// irregular, if set, has the recorded sizes, which the terms only estimate.
 	irregular *irregular
+	// limit, if not 0, is a size at which it stops growing.
+	limit int64
+	// source is the input size that it takes, in a step of a model of epochs.
+	source sizeSource
 }
 
 // at is the size at a length and batch, of which the last chunk holds rows of
 // chunk. A fraction of a byte is rounded up.
 func (p *polynomial) at(c cell) (int64, error) {
+	size, err := p.sum(c)
+	if p.limit > 0 {
+		size = min(size, p.limit)
+	}
+	return size, err
+}
+
+// sum is at without the limit.
+func (p *polynomial) sum(c cell) (int64, error) {
 	c = p.padding.apply(c)
 	if size, ok := p.sumWhole(c); ok {
 		return size, nil
@@ -164,8 +177,8 @@ func mayFit(monomials []monomial, cells []cell, y []*big.Rat) bool {
 	}
 	for col := range width {
 		at := slices.IndexFunc(rows, func(row []int64) bool { return row[col] != 0 })
-		if at < 0 {
-			return true
+		if at < 0 { // y depends on the monomials, or they depend on each other, which solve refuses
+			return col == width-1
 		}
 		pivot := rows[at]
 		rows[at], rows = rows[0], rows[1:]

@@ -28,6 +28,9 @@ func (f *Family) Scenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] 
 
 // sharedScenarios is Scenarios without copying the ops.
 func (f *Family) sharedScenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] {
+	if c := (cell{seqLen, batch, chunk}); f.epochs.covers(c) {
+		return f.epochs.scenarios(c)
+	}
 	return func(yield func(*Program, error) bool) {
 		c := cell{seqLen, batch, chunk}
 		if runs := f.listOwned(c); len(runs) > 0 {

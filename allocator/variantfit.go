@@ -18,8 +18,8 @@ const (
 
 // WithRecordings returns a family that reproduces each of the recordings, and covers all lengths and batch
 // sizes between them. It adds one variant for each sequence of operations that the recordings show: kernels are
-// chosen by size, so temporary buffers come and go. f answers for larger sizes and wherever it is exact; it may
-// be empty. stop may be nil.
+// chosen by size, so temporary buffers come and go. A job that goes through a data set gets a model of its steps
+// instead; see epochs. f answers for larger sizes and wherever it is exact; it may be empty. stop may be nil.
 func (f *Family) WithRecordings(recordings []Recording, stop func() bool) (*Family, error) {
 	groups, err := groupByChunk(recordings)
 	if err != nil {
@@ -34,6 +34,14 @@ func (f *Family) WithRecordings(recordings []Recording, stop func() bool) (*Fami
 		}
 		box := spanOf(cells)
 		if f.coversAll(box, func(p *piece) bool { return !p.domain.Estimated }) {
+			continue
+		}
+		epochs, err := fitEpochs(runs, SweepOptions{Settings: Settings{Ties: f.ties}, Stop: stop})
+		if err != nil {
+			return nil, err
+		}
+		if epochs != nil {
+			out.epochs = epochs
 			continue
 		}
 		variants, err := fitVariants(runs, cells, stop)

@@ -126,10 +126,22 @@ func findNeighbours(runs []owned, c cell) []owned {
 
 // separates reports whether each variant has a range of m to itself.
 func separates(runs []owned, m monomial) bool {
-	runs = slices.SortedStableFunc(slices.Values(runs), func(a, b owned) int { return cmp.Compare(m.value(a.cell), m.value(b.cell)) })
-	for i := 1; i < len(runs); i++ {
-		if v := runs[i].variant; v != runs[i-1].variant &&
-			(m.value(runs[i].cell) == m.value(runs[i-1].cell) || slices.ContainsFunc(runs[:i], func(r owned) bool { return r.variant == v })) {
+	type extent struct {
+		variant   *piece
+		low, high float64
+	}
+	var extents []extent
+	for _, r := range runs {
+		value := m.value(r.cell)
+		i := slices.IndexFunc(extents, func(e extent) bool { return e.variant == r.variant })
+		if i < 0 {
+			extents = append(extents, extent{r.variant, value, value})
+		} else {
+			extents[i] = extent{r.variant, min(extents[i].low, value), max(extents[i].high, value)}
+		}
+	}
+	for i, a := range extents {
+		if slices.ContainsFunc(extents[:i], func(b extent) bool { return a.low <= b.high && b.low <= a.high }) {
 			return false
 		}
 	}

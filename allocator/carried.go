@@ -1,0 +1,89 @@
+package allocator
+
+import (
+	"fmt"
+	"slices"
+)
+
+// carriedBlocks counts the blocks that outlive the step which allocated them, by step, oldest first: weights,
+// optimizer state, accumulated gradients, the last loss. Steps that left none are left out. Since frees name
+// blocks by their rank, a recorded step can be used again wherever these counts are the same.
+type carriedBlocks []int32
+
+// carriedFree frees a block of an earlier step.
+type carriedFree struct {
+	// At is how many of the step's own operations come before it.
+	At int `json:"at"`
+	// Rank is how many of the carried blocks are newer.
+	Rank int32 `json:"rank"`
+}
+
+// handover is what a step does to the newest counts of the carried blocks.
+type handover struct {
+	Before carriedBlocks `json:"before"`
+	After  carriedBlocks `json:"after"`
+}
+
+// describe names the counts. Equal ones in a row count once, as when a job keeps the loss of every step.
+func (c carriedBlocks) describe() string { return fmt.Sprint(slices.Compact(slices.Clone(c))) }
+
+func (c carriedBlocks) allows(h handover) bool {
+	return len(h.Before) <= len(c) && slices.Equal(c[len(c)-len(h.Before):], h.Before)
+}
+
+// apply returns the counts after a step. It may overwrite c.
+func (c carriedBlocks) apply(h handover) carriedBlocks {
+	return append(c[:len(c)-len(h.Before)], h.After...)
+}
+
+// findHandover returns the handover of a step that frees these blocks, and leaves so many of its own.
+func (c carriedBlocks) findHandover(frees []carriedFree, survivors int32) handover {
+	var newestFirst carriedBlocks
+	for _, f := range frees {
+		rank := f.Rank
+		for i := 0; rank >= 0; i++ {
+			if i == len(newestFirst) {
+				newestFirst = append(newestFirst, c[len(c)-1-i])
+			}
+			rank -= newestFirst[i]
+			if rank < 0 {
+				newestFirst[i]--
+			}
+		}
+	}
+	slices.Reverse(newestFirst)
+	after := slices.DeleteFunc(append(newestFirst[:len(newestFirst):len(newestFirst)], survivors),
+		func(count int32) bool { return count == 0 })
+	return handover{Before: slices.Clone(c[len(c)-len(newestFirst):]), After: after}
+}
+
+// separateCarried returns the operations from one index up to another without the frees of earlier blocks, those
+// frees, and how many of its own blocks are left. It refuses frees that wait for a stream beyond the end.
+func (s *specimen) separateCarried(from, to int) (own specimen, frees []carriedFree, survivors int32, _ error) {
+	own = specimen{streams: s.streams, steps: make([]step, 0, to-from), sizes: make([]int64, 0, to-from)}
+	waiting := 0
+	for i, op := range s.steps[from:to] {
+		switch {
+		case op.kind == opAlloc:
+			survivors++
+		case op.kind == opFree && op.arg >= survivors:
+			frees = append(frees, carriedFree{len(own.steps), op.arg - survivors})
+			continue
+		case op.kind == opFree:
+			survivors--
+		case op.kind == opFreeDeferred && op.arg >= survivors:
+			return own, nil, 0, errNoPasses
+		case op.kind == opFreeDeferred:
+			survivors--
+			waiting++
+		case op.kind == opComplete:
+			waiting--
+		}
+		own.steps = append(own.steps, op)
+		own.sizes = append(own.sizes, s.sizes[from+i])
+	}
+	if waiting != 0 {
+		return own, nil, 0, errNoPasses
+	}
+	return own, frees, survivors, nil
+}

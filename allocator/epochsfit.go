@@ -1,0 +1,262 @@
+package allocator
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+const (
+	// A model of epochs must give each recording's boundary at most one part in lowWithin too low, and one in
+	// highWithin too high.
+	lowWithin, highWithin = 200, 33
+	// mostStepKinds bounds the roles and the pieces of a model.
+	mostStepKinds = 1 << 11
+)
+
+// recordedStep is one step of a recording. Its cell is the step's own size.
+type recordedStep struct {
+	specimen
+	cells [sizeSources]cell
+	// pool is the same for steps whose tensors follow the same formulas: the loop, and its multiple of the batch size.
+	pool      [3]int
+	survivors int32
+	piece     int
+}
+
+// epochsFitter collects the roles and the different steps of the recordings.
+type epochsFitter struct {
+	*epochs
+	recorded []recordedStep
+	// roleOf has the index of each role, by all that tells it from the others.
+	roleOf map[string]int
+}
+
+// fitEpochs returns the model of a job whose number of steps depends on the input size, or nil if the job is
+// of another kind or the model does not reproduce every run. The runs have no chunks, and are sorted by compareWork.
+func fitEpochs(runs []specimen, o SweepOptions) (*epochs, error) {
+	first := &runs[0]
+	last := &runs[len(runs)-1]
+	takesFewerSteps := 10*len(first.steps) > 11*len(last.steps) // the choice of kernels changes less
+	if first.chunk > 0 || !takesFewerSteps || len(runs) > maxRecordings {
+		return nil, nil
+	}
+	e, err := buildEpochs(runs, o.Stop)
+	for i := 0; err == nil && i < len(runs); i++ {
+		err = e.reproduce(&runs[i], o)
+	}
+	if errors.Is(err, ErrStopped) {
+		return nil, ErrStopped
+	}
+	if err != nil {
+		return nil, nil //nolint:nilerr // other models are tried
+	}
+	return e, nil
+}
+
+func buildEpochs(runs []specimen, stop func() bool) (*epochs, error) {
+	starts, err := findStepStarts(runs, stop)
+	if err != nil {
+		return nil, err
+	}
+	f := &epochsFitter{epochs: &epochs{}, roleOf: map[string]int{}}
+	f.passes, err = findPasses(runs, starts)
+	if err != nil {
+		return nil, err
+	}
+	var cells []cell
+	for i := len(runs) - 1; i >= 0; i-- { // the largest first, whose addresses are kept
+		cells = append(cells, runs[i].cell)
+		if !slices.EqualFunc(runs[i].streams, runs[0].streams, func(a, b lane) bool { return a.pool == b.pool }) {
+			return nil, fmt.Errorf("%w: the runs use different streams", ErrSequencesDiffer)
+		}
+		runs[i].streams = runs[0].streams // handles differ between processes
+		if err := f.addRun(&runs[i], starts[i]); err != nil {
+			return nil, fmt.Errorf("%v: %w", runs[i].cell, err)
+		}
+	}
+	if err := f.checkLengths(); err != nil {
+		return nil, err
+	}
+	f.domain = spanEstimated(cells)
+	for i := range f.pieces {
+		if stop != nil && stop() {
+			return nil, ErrStopped
+		}
+		if err := f.fitPiece(i); err != nil {
+			return nil, err
+		}
+	}
+	return f.epochs, nil
+}
+
+// spanEstimated returns the domain of an estimate that covers the sizes between the recordings.
+func spanEstimated(cells []cell) Domain {
+	d := spanOf(cells)
+	d.Estimated = true
+	d.Tested = Untested
+	d.partialTested = Untested
+	return d
+}
+
+// stepPlace says where a step lies in a run.
+type stepPlace struct {
+	from, to   int
+	loop, ends int
+	pool       [3]int
+	own        cell
+}
+
+// listStepPlaces returns the setup and the steps of a run. The frees after its last allocation are left out.
+func (f *epochsFitter) listStepPlaces(run *specimen, starts []stepStart) ([]stepPlace, error) {
+	plans, err := planRecorded(f.passes, run.cell, starts)
+	if err != nil {
+		return nil, err
+	}
+	end := len(run.steps)
+	for run.steps[end-1].kind != opAlloc {
+		end--
+	}
+	places := []stepPlace{{loop: setup, ends: noPass, pool: [3]int{setup}, own: run.cell}}
+	for pass, plan := range plans {
+		loop := f.passes[pass].Loop
+		rule := f.passes[pass].Rules[0]
+		pool := [3]int{loop, rule.Times, rule.Over}
+		for i := range plan.steps {
+			from := starts[len(places)-1].step
+			places[len(places)-1].to = from
+			places = append(places, stepPlace{from, end, loop, noPass, pool, plan.cellOf(i)})
+		}
+		places[len(places)-1].ends = pass
+	}
+	return places, nil
+}
+
+func (f *epochsFitter) addRun(run *specimen, starts []stepStart) error {
+	places, err := f.listStepPlaces(run, starts)
+	if err != nil {
+		return err
+	}
+	var carried carriedBlocks
+	state := ""
+	waited := 0
+	for i, place := range places {
+		own, frees, survivors, err := run.separateCarried(place.from, place.to)
+		if err != nil {
+			return err
+		}
+		next := run.cell
+		if i+1 < len(places) {
+			next = places[i+1].own
+		}
+		own.cell = place.own
+		if place.loop == setup {
+			own.places = run.places
+		}
+		piece := f.addStep(recordedStep{own, [sizeSources]cell{place.own, run.cell, next}, place.pool, survivors, 0})
+
+		before := state
+		state = carried.describe()
+		waited++
+		if state != before || places[i-1].ends != noPass || i == 1 {
+			waited = 0
+		}
+		h := carried.findHandover(frees, survivors)
+		carried = carried.apply(h)
+		r := f.addRole(role{Loop: place.loop, Ends: place.ends, Carried: state, handover: h, BeforeResize: true})
+		r.BeforeResize = r.BeforeResize && next != place.own && place.ends == noPass
+		r.note(run.cell, waited, stepForm{piece, frees})
+		if max(len(f.roles), len(f.pieces)) > mostStepKinds {
+			return fmt.Errorf("%w: too many different steps", ErrTooMuchWork)
+		}
+	}
+	return nil
+}
+
+func (f *epochsFitter) addRole(r role) *role {
+	key := fmt.Sprint(r.Loop, r.Ends, r.Carried, r.handover)
+	if _, known := f.roleOf[key]; !known {
+		f.roleOf[key] = len(f.roles)
+		f.roles = append(f.roles, r)
+	}
+	return &f.roles[f.roleOf[key]]
+}
+
+// note adds a recorded step to a role.
+func (r *role) note(run cell, waited int, form stepForm) {
+	if !slices.ContainsFunc(r.Forms, func(f stepForm) bool { return f.Piece == form.Piece }) {
+		r.Forms = append(r.Forms, form)
+	}
+	i := slices.IndexFunc(r.Seen, func(s roleSeen) bool { return s.SeqLen == run.seqLen && s.Batch == run.batch })
+	if i < 0 {
+		r.Seen = append(r.Seen, roleSeen{run.seqLen, run.batch, [2]int{waited, waited}})
+		return
+	}
+	r.Seen[i].Waited = [2]int{min(r.Seen[i].Waited[0], waited), max(r.Seen[i].Waited[1], waited)}
+}
+
+// addStep returns the piece with the operations of a step. It keeps one step of each piece and size. Steps of one
+// run and size that allocate different amounts, like the ends of two epochs, get different pieces.
+func (f *epochsFitter) addStep(s recordedStep) int {
+	sortFrees(s.steps)
+	var alike, taken []int
+	for i := len(f.recorded) - 1; i >= 0; i-- {
+		other := &f.recorded[i]
+		if other.pool != s.pool || !slices.Equal(other.steps, s.steps) {
+			continue
+		}
+		if other.cell == s.cell && slices.Equal(other.sizes, s.sizes) {
+			return other.piece
+		}
+		alike = append(alike, other.piece)
+		if other.cell == s.cell && other.cells[ofRun] == s.cells[ofRun] {
+			taken = append(taken, other.piece)
+		}
+	}
+	alike = slices.DeleteFunc(alike, func(piece int) bool { return slices.Contains(taken, piece) })
+	s.piece = slices.Min(append(alike, len(f.pieces)))
+	if s.piece == len(f.pieces) {
+		f.pieces = append(f.pieces, &piece{steps: s.steps, streams: s.streams, places: s.places})
+	}
+	f.recorded = append(f.recorded, s)
+	return s.piece
+}
+
+// checkLengths refuses a role whose steps differ much in length. They hold a loop that was not recognized.
+func (e *epochs) checkLengths() error {
+	const slack = 128 // operations, for short steps that kernels add to
+	for _, r := range e.roles {
+		var lengths []int
+		for _, form := range r.Forms {
+			lengths = append(lengths, len(e.pieces[form.Piece].steps))
+		}
+		if 2*slices.Max(lengths) > 3*slices.Min(lengths)+slack {
+			return errNoPasses
+		}
+	}
+	return nil
+}
+
+// reproduce returns an error unless the model predicts the boundary of a recording.
+func (e *epochs) reproduce(run *specimen, o SweepOptions) error {
+	o.OneLayout = true
+	o.BoundaryOnly = true
+	budget := Budget{Ops: 1 << 22, Replays: 32}
+	recorded, err := run.rebuild().Search(o, budget)
+	predicted := int64(0)
+	for program, failure := range e.scenarios(run.cell) {
+		if err = cmp.Or(err, failure); err != nil {
+			return err
+		}
+		var result SearchResult
+		result, err = program.Search(o, budget)
+		predicted = max(predicted, result.Boundary)
+	}
+	need := recorded.Boundary
+	if err == nil && (predicted < need-need/lowWithin || predicted > need+need/highWithin) {
+		return fmt.Errorf("%w: the run at %v needs %d MiB, and its steps give %d MiB",
+			ErrSequencesDiffer, run.cell, need>>20, predicted>>20)
+	}
+	return err
+}

@@ -1,0 +1,163 @@
+// Package epochstest makes the allocations of invented training scripts that go through a data set. It runs no
+// PyTorch: its tensors only have the lifetimes and the growth of real ones.
+//
+// Start reading at Script, then Script.Events.
+package epochstest
+
+import "github.com/oomfleet/oomfleet/allocator"
+
+const (
+	layers = 3
+	// A token takes tokenBytes as an input, and width in each layer.
+	tokenBytes, width = 8, 2048
+	// weightBytes is also the size of some activations at round lengths, as in real models.
+	weightBytes = 4 << 20
+	lossBytes   = 4
+)
+
+// Step is the length and the batch size of one step.
+type Step struct{ SeqLen, Batch int }
+
+// Data returns the steps of one pass over a data set.
+type Data func(seqLen, batch int) []Step
+
+func split(items, each int, step func(n int) Step) (steps []Step) {
+	for ; items > 0; items -= each {
+		steps = append(steps, step(min(items, each)))
+	}
+	return steps
+}
+
+// Examples is a DataLoader over so many examples, in batches of a multiple of the batch size.
+func Examples(count, times int) Data {
+	return func(seqLen, batch int) []Step {
+		return split(count, times*batch, func(n int) Step { return Step{seqLen, n} })
+	}
+}
+
+// FullBatches is a DataLoader with drop_last.
+func FullBatches(count int) Data {
+	return func(seqLen, batch int) []Step { return Examples(count/batch*batch, 1)(seqLen, batch) }
+}
+
+// Sequences cuts a stream of tokens into examples of the length.
+func Sequences(tokens int) Data {
+	return func(seqLen, batch int) []Step { return Examples(tokens/seqLen, 1)(seqLen, batch) }
+}
+
+// Stream lays tokens out in so many rows, or with 0 in one for each of the batch, and splits the columns.
+func Stream(tokens, rows int) Data {
+	return func(seqLen, batch int) []Step {
+		if rows > 0 {
+			batch = rows
+		}
+		return split(tokens/batch, seqLen, func(n int) Step { return Step{n, batch} })
+	}
+}
+
+// Script trains for some epochs, and validates after each.
+type Script struct {
+	Epochs          int
+	Train, Validate Data
+	// Accumulate is how many steps add to the gradients before each update. 0 is 1.
+	Accumulate int
+	// KeepLosses keeps the loss of every step on the GPU.
+	KeepLosses bool
+}
+
+type run struct {
+	events           []allocator.Event
+	gradients, state []allocator.Event
+	input, loss      allocator.Event
+}
+
+func (r *run) alloc(bytes int) allocator.Event {
+	e := allocator.Event{Action: allocator.Alloc, Addr: uint64(len(r.events) + 1), Size: int64(bytes)}
+	r.events = append(r.events, e)
+	return e
+}
+
+func (r *run) free(tensors ...allocator.Event) {
+	for _, e := range tensors {
+		if e.Size > 0 {
+			r.events = append(r.events,
+				allocator.Event{Action: allocator.FreeRequested, Addr: e.Addr, Size: e.Size},
+				allocator.Event{Action: allocator.FreeCompleted, Addr: e.Addr, Size: e.Size})
+		}
+	}
+}
+
+// Events returns the allocations and frees of a run. Their addresses only tell the blocks apart.
+func (s Script) Events(seqLen, batch int) []allocator.Event {
+	r := &run{}
+	for range layers {
+		r.alloc(weightBytes)
+	}
+	for range s.Epochs {
+		steps := s.Train(seqLen, batch)
+		for i, step := range steps {
+			r.train(step.SeqLen*step.Batch, s.KeepLosses)
+			if (i+1)%max(1, s.Accumulate) == 0 || i+1 == len(steps) {
+				r.update()
+			}
+		}
+		for _, step := range s.Validate(seqLen, batch) {
+			r.validate(step.SeqLen * step.Batch)
+		}
+	}
+	return r.events
+}
+
+func (r *run) load(tokens int) {
+	r.free(r.input)
+	r.input = r.alloc(tokens * tokenBytes)
+}
+
+func (r *run) train(tokens int, keepLoss bool) {
+	r.load(tokens)
+	var saved [layers][]allocator.Event
+	for i := range saved {
+		for _, times := range []int{1, 3, 4, 1} {
+			saved[i] = append(saved[i], r.alloc(times*tokens*width))
+		}
+	}
+	loss := r.alloc(lossBytes)
+	if !keepLoss {
+		r.free(r.loss)
+	}
+	r.loss = loss
+	accumulates := len(r.gradients) > 0
+	for i := layers - 1; i >= 0; i-- {
+		flowing := r.alloc(4 * tokens * width)
+		gradient := r.alloc(weightBytes)
+		r.free(r.alloc(min(tokens, 3000) * 2 * width)) // a reduction's buffer, which stops growing
+		r.free(append(saved[i], flowing)...)
+		if accumulates {
+			r.free(gradient)
+		} else {
+			r.gradients = append(r.gradients, gradient)
+		}
+	}
+}
+
+func (r *run) update() {
+	for len(r.state) < 2*layers {
+		r.state = append(r.state, r.alloc(weightBytes))
+	}
+	r.free(r.gradients...)
+	r.gradients = nil
+}
+
+func (r *run) validate(tokens int) {
+	r.load(tokens)
+	hidden := r.alloc(tokens * width)
+	for range layers {
+		attention := r.alloc(3 * tokens * width)
+		wide := r.alloc(4 * tokens * width)
+		r.free(attention)
+		next := r.alloc(tokens * width)
+		r.free(wide, hidden)
+		hidden = next
+	}
+	r.free(hidden)
+}
