@@ -1,6 +1,7 @@
 package predict
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -72,6 +73,8 @@ type simFleet struct {
 	predict *Predictor
 	index   quota.Index
 	try     func(sim.Config, runner.Request) (sim.Trial, error)
+	// torch, if set, is the version that the runs report.
+	torch string
 }
 
 func (f *simFleet) apply(cmd registry.Command) registry.Reply {
@@ -191,7 +194,7 @@ func (f *simFleet) run(task proto.Task) {
 	}
 	r := proto.Result{Task: task.ID, Protocol: task.Protocol, Fence: task.Fence, CellID: task.CellID, Origin: task.Origin, Kind: task.Kind,
 		Quota: task.Quota, Agent: "a1", Card: proto.Card{UUID: "SIM-1", Total: sim.Total}, Outcome: proto.OutcomePass,
-		Stack:    proto.Stack{GPU: c.GPU, Driver: c.Driver, CUDA: sim.CUDA, Torch: sim.Torch},
+		Stack:    proto.Stack{GPU: c.GPU, Driver: c.Driver, CUDA: sim.CUDA, Torch: cmp.Or(f.torch, sim.Torch)},
 		Evidence: proto.Evidence{Seconds: run.Seconds, Meters: metersOf(run.Meters)}}
 	if !run.Passed {
 		r.Outcome = proto.OutcomeOOMQuota

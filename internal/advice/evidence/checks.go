@@ -14,10 +14,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// A prediction counts as exact if it is too high by at most one part in exactWithin, or 3 %, and too low by at most
-// one part in lowWithin, which is half of the margin for the script.
-const exactWithin, lowWithin = 33, 200
-
 // learned is what a job's runs say about all of its sizes. Each part is worked out when it is first needed.
 type learned struct {
 	models func() []candidate
@@ -25,7 +21,9 @@ type learned struct {
 	// checks are the finished check runs with the job's settings, oldest sweep first.
 	checks  func() []*registry.Record
 	holes   func() []hole
-	inexact func() bool
+	verdict func() modelVerdict
+	// outdone reports whether estimates from the swept cells have served the check runs better than the model.
+	outdone func() bool
 	// modelShare and estimateShare raise predictions and estimates, because check runs needed more.
 	modelShare, estimateShare func() float64
 }
@@ -36,7 +34,8 @@ func (l *learned) start(s scope, q answer.Question) {
 	l.growth = sync.OnceValue(func() Growth { return findGrowth(in()) })
 	l.checks = sync.OnceValue(func() []*registry.Record { return listChecks(in()) })
 	l.holes = sync.OnceValue(func() []hole { return listHoles(in()) })
-	l.inexact = sync.OnceValue(func() bool { return isModelInexact(l.checks()) })
+	l.verdict = sync.OnceValue(func() modelVerdict { return judgeModel(l.checks()) })
+	l.outdone = sync.OnceValue(func() bool { return isModelOutdone(in()) })
 	l.modelShare = sync.OnceValue(func() float64 { return findModelShare(in()) })
 	l.estimateShare = sync.OnceValue(func() float64 { return findEstimateShare(in()) })
 }
@@ -110,41 +109,4 @@ func findModelShare(in *query) (share float64) {
 		share += checkruns.MissShare(rounds[id], sweep != nil && !sweep.Cancelled && len(rounds[id]) < sweep.Search.Checks)
 	}
 	return share
-}
-
-// isModelInexact reports whether check runs give reason to doubt the memory model at sizes that were not run. A model
-// that is seldom exact may err on the safe side at one size, and on the other at the next. After a miss the model is
-// rebuilt, and the doubt ends only if enough later runs would have passed without the allowance for it.
-func isModelInexact(checks []*registry.Record) (inexact bool) {
-	missedRounds, confirmed, balance, low := 0, 0, 0, false
-	for len(checks) > 0 {
-		first, kind := checks[0].Check, sizing.Predicted
-		if inexact { // the round's caps had the allowance
-			kind = sizing.Approximate
-		}
-		capOf := func(boundary proto.Bytes) proto.Bytes {
-			return sizing.Size(sizing.Evidence{Boundary: boundary, Kind: kind}, cards.Card{}).Quota
-		}
-		missed := false
-		for ; len(checks) > 0 && checks[0].Check.Sweep == first.Sweep && checks[0].Check.Round == first.Round; checks = checks[1:] {
-			r := checks[0]
-			switch need := r.LeastNeed(); {
-			case need == 0 || r.FilledCard() != nil:
-				continue
-			case r.Missed():
-				missed = true
-			case r.Check.Cap > capOf(need+need/exactWithin):
-				balance++
-			default:
-				low = low || inexact && r.Check.Cap < capOf(need-need/lowWithin)
-				balance--
-			}
-			confirmed++
-		}
-		if missed {
-			missedRounds, confirmed, balance = missedRounds+1, 0, 0
-		}
-		inexact = balance > 0 || low || missedRounds > 1 || missedRounds == 1 && confirmed < checkruns.FewestAfterMiss
-	}
-	return inexact
 }

@@ -31,8 +31,33 @@ func TestACorrectedModelLosesItsAllowanceOnlyOnEvidence(t *testing.T) {
 		"passed thanks to the allowance": {slices.Concat(miss, round(2, 11, raised, 10_000), round(2, 1, raised, 9900)), true},
 		"corrected twice":                {slices.Concat(miss, round(2, 1, raised, 9000), round(3, 9, raised, 10_000)), true},
 	} {
-		if got := isModelInexact(c.checks); got != c.inexact {
+		if got := judgeModel(c.checks).inexact; got != c.inexact {
 			t.Errorf("%s: inexact is %t", name, got)
+		}
+	}
+}
+
+func TestAModelIsConfirmedOnlyByExactCheckRuns(t *testing.T) {
+	// round returns n check runs that need 500 MiB, of a model that predicted so many.
+	round := func(number, n int, kind sizing.Kind, predictedMiB proto.Bytes) []*registry.Record {
+		limit := sizing.Size(sizing.Evidence{Boundary: predictedMiB * proto.MiB, Kind: kind}, cards.Card{}).Quota
+		settled := &registry.Settlement{State: proto.CellPredicted, Boundary: proto.Boundary{Boundary: 500 * proto.MiB}}
+		return slices.Repeat([]*registry.Record{{Check: &proto.Check{Round: number, Cap: limit}, Settled: settled}}, n)
+	}
+	exact := round(1, 6, sizing.Predicted, 500)
+	for name, c := range map[string]struct {
+		checks    []*registry.Record
+		confirmed bool
+	}{
+		"exact":                         {exact, true},
+		"too few":                       {exact[1:], false},
+		"too high":                      {round(1, 6, sizing.Predicted, 540), false},
+		"one was saved by the margin":   {slices.Concat(exact, round(1, 1, sizing.Predicted, 480)), false},
+		"exact with the smaller margin": {slices.Concat(exact, round(2, 6, sizing.Confirmed, 500)), true},
+		"a later miss":                  {slices.Concat(exact, round(2, 1, sizing.Confirmed, 480)), false},
+	} {
+		if got := judgeModel(c.checks).confirmed; got != c.confirmed {
+			t.Errorf("%s: confirmed is %t", name, got)
 		}
 	}
 }

@@ -24,6 +24,9 @@ func estimateFromCells(in *query) finding {
 	f := citeRecord(in, above, answer.BasisNeighbour, proto.Boundary{Boundary: need, BandsKnown: true})
 	f.CellID, f.CellState, f.Step, f.allowances.Kind = "", "", proto.DefaultStep, in.kindOfEstimate()
 	f.Evidence[0].Detail = fmt.Sprintf("the nearest larger cell; the estimate is %s", need.RoundUp(f.Step))
+	if in.scope.learned.outdone() {
+		return f.withNote("an estimate from the swept cells, since the memory model lay far above the check runs")
+	}
 	return f.withNote("an estimate from the swept cells, as no memory model covers this size; sweep it for a lower cap")
 }
 
@@ -32,6 +35,9 @@ func (in *query) kindOfEstimate() sizing.Kind {
 	s := in.scope.settings
 	if s.GCThreshold == 0 && (s.Expandable || esmfold.TraitsOf(in.q.Workload).SmoothWithoutChunks && in.q.ChunkSize == 0 && in.q.Batch == 1) {
 		return sizing.Approximate
+	}
+	if in.scope.learned.outdone() {
+		return sizing.Sparse
 	}
 	return sizing.Estimated
 }
@@ -119,12 +125,15 @@ func (in *query) needOf(r *registry.Record) proto.Bytes {
 }
 
 // findEstimateShare returns the share by which estimates are raised. It is the most by which a check run needed more
-// than the swept cells suggest, among those for which the usual margins were not enough.
+// than the swept cells suggest, among those for which the usual margins were not enough. Where the estimates have
+// outdone a memory model, and so have a smaller allowance, every check run counts.
 func findEstimateShare(in *query) (share float64) {
 	for _, r := range slices.DeleteFunc(slices.Clone(in.scope.learned.checks()), func(r *registry.Record) bool { return r.FilledCard() != nil }) {
 		estimate, above := in.interpolate(r.Cell.SeqLen, r.Cell.Batch)
 		e := sizing.Evidence{Boundary: estimate, Kind: in.kindOfEstimate(), Fixed: in.scope.learned.growth().Fixed}
-		if need := in.needOf(r); above != nil && (r.Missed() || need > sizing.Size(e, cards.Card{}).Cap) {
+		need := in.needOf(r)
+		counts := r.Missed() || in.scope.learned.outdone() || need > sizing.Size(e, cards.Card{}).Cap
+		if above != nil && counts {
 			share = max(share, float64(need)/float64(estimate)-1)
 		}
 	}

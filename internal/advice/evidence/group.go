@@ -57,7 +57,13 @@ func (g Group) Evidence(seqLen, batch int, floor proto.Bytes, screen bool) (e si
 }
 
 // Growth says how the job's memory grows with its input.
-func (g Group) Growth() Growth { return g.in.scope.learned.growth() }
+func (g Group) Growth() Growth {
+	growth := g.in.scope.learned.growth()
+	if g.in.scope.learned.outdone() { // nothing is replayed then
+		growth.Events = func() int { return 0 }
+	}
+	return growth
+}
 
 // CardMemory returns the usable memory of the group's GPU, or 0 if it is not known.
 func (g Group) CardMemory() proto.Bytes { return g.in.scope.cardTotal() }

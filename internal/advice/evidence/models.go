@@ -12,7 +12,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/model"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/cache"
 	"github.com/oomfleet/oomfleet/internal/lists"
@@ -105,7 +104,7 @@ func (in *query) trusts(c candidate) (bool, error) {
 	for r := range key.cells.in(selection{Domain: everywhere().Domain, backward: true}) {
 		if c.Covers(r.Cell) && in.isOfTorch(r) && (isTested(r) || r.PredictedFrom() != proto.FromProgram) {
 			cell, seen = r.Cell, append(seen, model.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r),
-				Adaptive: r.State() == proto.CellAdaptive})
+				Step: r.Cell.Step, Adaptive: r.State() == proto.CellAdaptive})
 		}
 		if len(seen) == mostCompared {
 			break
@@ -145,6 +144,8 @@ func (c candidate) replay(in *query) finding {
 		return finding{}
 	case !in.canReplay():
 		return explainNoReplay(in)
+	case in.scope.learned.outdone() && estimateFromCells(in).found():
+		return finding{}
 	}
 	var predicted proto.Prediction
 	source := answer.Evidence{What: string(answer.BasisProgram), Program: c.Digest, Detail: "the built-in memory model, which agrees with this fleet's runs; replayed with these settings"}
@@ -170,11 +171,7 @@ func (c candidate) replay(in *query) finding {
 			f.Domain = &proto.Domain{SeqLen: d.SeqLen, Batch: d.Batch}
 		}
 	}
-	// No check run tests a size outside the swept range.
-	if !esmfold.TraitsOf(in.q.Workload).ExactModel && (!in.scope.facts.domain.Contains(cell.SeqLen, cell.Batch) || in.scope.learned.inexact()) {
-		f.allowances.Kind = sizing.Approximate
-	}
-	return f
+	return c.applyVerdict(in, f)
 }
 
 // countRecordings says how many recordings a memory model was built from, like "5 recordings". Old models lack the number.

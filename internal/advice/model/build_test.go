@@ -277,14 +277,19 @@ func TestBatchesBetweenTwoExactPieces(t *testing.T) {
 
 func TestTrustsOnlyAModelThatPredictsWhatWasSeen(t *testing.T) {
 	m, _ := mustBuild(t, dryRuns(t, "encoder").grid([]int{256, 512, 1024}, 4, 16))
+	seen := func(length, batch int, mib, stepMiB proto.Bytes) Seen {
+		return Seen{SeqLen: length, Batch: batch, Boundary: mib * proto.MiB, Step: stepMiB * proto.MiB}
+	}
 	for _, c := range []struct {
 		seen    []Seen
 		trusted bool
 	}{
-		{[]Seen{{343, 6, 400 * proto.MiB, false}, {705, 1000, proto.GiB, false}}, true},
-		{[]Seen{{343, 6, 400 * proto.MiB, false}, {477, 12, 860 * proto.MiB, false}}, false},
-		{[]Seen{{477, 12, 800 * proto.MiB, false}}, false},
-		{[]Seen{{705, 1000, proto.GiB, false}}, false},
+		{[]Seen{seen(343, 6, 400, 2), seen(705, 1000, 1024, 2)}, true},
+		{[]Seen{seen(343, 6, 400, 2), seen(477, 12, 860, 2)}, false},
+		{[]Seen{seen(477, 12, 800, 2)}, false},
+		{[]Seen{seen(705, 1000, 1024, 2)}, false},
+		{[]Seen{seen(343, 6, 512, 256)}, true},
+		{[]Seen{seen(343, 6, 768, 256)}, false},
 	} {
 		if got := (Replayer{}).Trusts(m, proto.Cell{Torch: "2.15.0"}, c.seen); got != c.trusted {
 			t.Errorf("%v: trusted is %v", c.seen, got)

@@ -21,9 +21,17 @@ const (
 type Seen struct {
 	SeqLen, Batch int
 	Boundary      proto.Bytes
+	// Step is how far apart the limits were that were tried. The true need may lie that much below Boundary.
+	Step proto.Bytes
 	// Adaptive says that the job took smaller workspaces to get by with so little. A model keeps the usual ones,
 	// so it may be any amount higher.
 	Adaptive bool
+}
+
+// isAbove reports whether the job surely needed more than a prediction allows for.
+func (s Seen) isAbove(predicted proto.Bytes) bool {
+	least := s.Boundary - max(0, s.Step-proto.DefaultStep)
+	return float64(predicted) < (1-mostTooLow)*float64(least)
 }
 
 // Trusts reports whether a memory model's predictions agree with the measured memory needs. The cell argument gives the
@@ -41,14 +49,18 @@ func (r Replayer) Trusts(m Model, cell proto.Cell, seen []Seen) bool {
 	n, compared := min(len(seen), comparedSizes), false
 	for i := range n {
 		s := seen[i*(len(seen)-1)/max(1, n-1)]
-		ratio := float64(r.findBoundary(m, at(s), QuickShortcuts(settings))) / float64(s.Boundary)
-		if ratio < 1-mostTooLow { // sampling may have missed a higher limit that fails, so try them all
-			ratio = float64(r.findBoundary(m, at(s), replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true})) / float64(s.Boundary)
+		predicted := r.findBoundary(m, at(s), QuickShortcuts(settings))
+		if s.isAbove(predicted) { // sampling may have missed a higher limit that fails, so try them all
+			predicted = r.findBoundary(m, at(s), replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true})
 		}
-		if ratio != 0 && (ratio < 1-mostTooLow || ratio > 1+mostTooHigh && !s.Adaptive) {
+		if predicted == 0 {
+			continue
+		}
+		isTooHigh := float64(predicted) > (1+mostTooHigh)*float64(s.Boundary) && !s.Adaptive
+		if isTooHigh || s.isAbove(predicted) {
 			return false
 		}
-		compared = compared || ratio != 0
+		compared = true
 	}
 	return compared
 }

@@ -16,12 +16,14 @@ func TestAModelIsTrustedWithinItsTolerance(t *testing.T) {
 	m, _ := mustBuild(t, perToken.grid([]int{100, 200, 300, 400, 500}, 1))
 	// At length 350 the model says 1000 MiB. That may be 0.5 % too low or 3 % too high.
 	for measured, want := range map[proto.Bytes]bool{970: false, 972: true, 1004: true, 1006: false} {
-		if got := (Replayer{}).Trusts(m, proto.Cell{}, []Seen{{350, 1, measured * proto.MiB, false}}); got != want {
+		seen := []Seen{{SeqLen: 350, Batch: 1, Boundary: measured * proto.MiB}}
+		if got := (Replayer{}).Trusts(m, proto.Cell{}, seen); got != want {
 			t.Errorf("measured %d MiB: trusted is %v", measured, got)
 		}
 	}
 	for measured, want := range map[proto.Bytes]bool{700: true, 1006: false} {
-		if got := (Replayer{}).Trusts(m, proto.Cell{}, []Seen{{350, 1, measured * proto.MiB, true}}); got != want {
+		seen := []Seen{{SeqLen: 350, Batch: 1, Boundary: measured * proto.MiB, Adaptive: true}}
+		if got := (Replayer{}).Trusts(m, proto.Cell{}, seen); got != want {
 			t.Errorf("an adaptive cell got by with %d MiB: trusted is %v", measured, got)
 		}
 	}
@@ -30,7 +32,8 @@ func TestAModelIsTrustedWithinItsTolerance(t *testing.T) {
 		var seen []Seen
 		for i := range 40 {
 			length := 100 + (i*7+3)%40*10
-			if seen = append(seen, Seen{length, 1, proto.Bytes(300+2*length) * proto.MiB, false}); length == wrong {
+			seen = append(seen, Seen{SeqLen: length, Batch: 1, Boundary: proto.Bytes(300+2*length) * proto.MiB})
+			if length == wrong {
 				seen[i].Boundary *= 2
 			}
 		}

@@ -12,6 +12,7 @@ type Kind int
 // The kinds of evidence. Kinds gives their margins.
 const (
 	Measured Kind = iota
+	Confirmed
 	Predicted
 	Smooth
 	Sampled
@@ -39,6 +40,7 @@ type Allowance struct {
 func Kinds() []Allowance {
 	return []Allowance{
 		Measured:    {"measured", true, false, 0, 0, "the size was run or recorded"},
+		Confirmed:   {"confirmed", true, false, 0.02, 0, "check runs confirmed the model of a small job's epochs"},
 		Predicted:   {"predicted", true, true, 0, 0, "a trusted memory model was replayed at the size"},
 		Smooth:      {"smooth", true, true, 0.007, 0, "nearby sizes were replayed, and memory grows smoothly"},
 		Sampled:     {"sampled", true, true, 0.025, 0, "the formula covers the worst of hundreds of sizes, and none of them stands out"},
@@ -50,6 +52,15 @@ func Kinds() []Allowance {
 }
 
 var allowances = Kinds()
+
+// KindOfConfirmed returns the kind of a prediction that check runs have confirmed, and that no address can change.
+// Its margin is a share of the boundary, as far as that is less than the margin for addresses.
+func KindOfConfirmed(boundary proto.Bytes) Kind {
+	if allowances[Confirmed].OfBoundary*float64(boundary) < float64(Addresses.Fixed()) {
+		return Confirmed
+	}
+	return Predicted
+}
 
 // listKindMargins returns the margins for a boundary's kind of evidence, and for runs that missed. own is the allocator's need.
 func (e Evidence) listKindMargins(own proto.Bytes) (margins Margins) {

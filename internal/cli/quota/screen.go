@@ -91,6 +91,10 @@ func (s *screen) addAmounts() {
 	} else if r.QuotaKind != proto.QuotaAllocator {
 		label, what = "minimum", "for the whole process, with the CUDA context"
 	}
+	if r.UpperBound && r.Basis == quota.BasisProgram && !r.IsBuiltIn() {
+		label = "at most"
+		what = "an upper bound of the boundary"
+	}
 	if r.Basis == quota.BasisCoefficients || r.Basis == quota.BasisNeighbour {
 		label, what = "estimate", "which may be far from the boundary"
 	}
