@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -84,6 +85,10 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 		m.Message = fmt.Sprintf("the formulas are being tested at sizes outside the matrix: %d check runs have finished", len(g.fit.Checks))
 	case awaited && upgrading:
 		m.Reason, m.Message = proto.MissingUpgrade, "the formulas may have to wait until every coordinator is upgraded"
+	case awaited && len(g.fit.Checks) > 0:
+		m.Reason = proto.MissingFitting
+		m.Message = fmt.Sprintf("the formulas are being fitted again after %s; the earlier ones are served meanwhile",
+			lists.Counted(len(g.fit.Checks), "check run"))
 	case awaited:
 		m.Reason, m.Message = proto.MissingFitting, "the formulas are being fitted and checked by replay"
 	case g.bounded < fewestCells:

@@ -15,6 +15,8 @@ const (
 	// A floor lies a little below the envelope so far, since the final one may have other pieces. In a slow fit
 	// it lies a little above: the last percent or two of each boundary would take most of the replays.
 	floorShare, floorShareIfSlow = 0.99, 1.01
+	// Where every size is replayed, the floor of a small sample would decide the formulas, so it lies lower.
+	floorShareIfAll = 0.95
 )
 
 // setFloors makes later searches stop at the envelope of the boundaries so far. How far below it a size lies
@@ -28,6 +30,9 @@ func (s *survey) setFloors(parts []part) {
 	if s.IsSlow() && !s.traits.ExactModel {
 		share = floorShareIfSlow
 	}
+	if s.affordsAll(parts) && !s.traits.ExactModel {
+		share = floorShareIfAll
+	}
 	s.floors = nil
 	for _, p := range s.split(parts, shape, fewestForFloor) {
 		bounds := p.bounds()
@@ -36,6 +41,15 @@ func (s *survey) setFloors(parts []part) {
 		}
 		s.floors = append(s.floors, fitEnvelope(p.domain, bounds, shape))
 	}
+}
+
+// affordsAll reports whether every size of the parts is going to be replayed.
+func (s *survey) affordsAll(parts []part) bool {
+	sizes := 0
+	for _, p := range parts {
+		sizes += area(p.domain)
+	}
+	return !s.Draft && sizes <= budgetsForAll*(eventBudget/s.costOfSize())
 }
 
 // floorAt returns the cap below which a size's boundary is not searched, or 0.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -21,6 +22,9 @@ const (
 	fullSample = 2 * fewestNoisyPoints
 	// A cut must lower the excess by leastGain in the part that it cuts, and by a tenth of that over the whole range.
 	leastGain = 0.004
+	// Where every size is known, cuts could go on and on, and follow the fragmentation for little gain. There a
+	// cut must save this share of the excess that the whole range began with, or else lower it by enoughGain.
+	leastShareSaved, enoughGain = 0.05, 0.003
 	// The most used domain is cut first while its excess is above these. With the margins, they make 4 % and 10 %.
 	mostUsedExcess, mostUsedExcessInChunks = 0.025, 0.08
 	// meanWeight is how much a formula's mean excess counts, where its largest excess counts 1.
@@ -67,11 +71,20 @@ type cut struct {
 // split makes the cut that saves most until there are mostFormulas parts, or no cut is worth another formula.
 // Where boundaries jump, a sampled part keeps at least fewest points.
 func (s *survey) split(parts []part, shape fit.EnvelopeOptions, fewest int) []part {
-	var cuts []cut
 	total := 0.0
+	waste := 0.0
 	for _, p := range parts {
-		cuts, total = append(cuts, s.bestCut(p, shape, fewest)), total+weight(p.domain)
+		total += weight(p.domain)
+		waste += weight(p.domain) * excess(p.bounds(), shape)
 	}
+	findCut := func(p part) cut {
+		c := s.bestCut(p, shape, fewest)
+		if p.complete() && !s.traits.ExactModel && c.gain < min(leastShareSaved*waste, enoughGain*total) {
+			return cut{}
+		}
+		return c
+	}
+	cuts := lists.Map(parts, findCut)
 	for len(parts) < mostFormulas {
 		best := slices.MaxFunc(cuts, func(a, b cut) int { return cmp.Compare(a.gain, b.gain) })
 		if best.gain <= total*leastGain/10 {
@@ -79,7 +92,7 @@ func (s *survey) split(parts []part, shape fit.EnvelopeOptions, fewest int) []pa
 		}
 		i := slices.IndexFunc(cuts, func(c cut) bool { return c.gain == best.gain })
 		parts = slices.Replace(parts, i, i+1, best.halves...)
-		cuts = slices.Replace(cuts, i, i+1, s.bestCut(best.halves[0], shape, fewest), s.bestCut(best.halves[1], shape, fewest))
+		cuts = slices.Replace(cuts, i, i+1, findCut(best.halves[0]), findCut(best.halves[1]))
 	}
 	slices.SortFunc(parts, func(a, b part) int {
 		return cmp.Or(a.domain.Batch[0]-b.domain.Batch[0], a.domain.SeqLen[0]-b.domain.SeqLen[0])

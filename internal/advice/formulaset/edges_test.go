@@ -1,6 +1,7 @@
 package formulaset
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -50,7 +51,8 @@ func TestDefaultSettingsComeFirst(t *testing.T) {
 func TestOnlyAWastefulFormulaShowsItsNotes(t *testing.T) {
 	for waste, shown := range map[float64]int{0.10: 0, 0.11: 1} {
 		c := proto.Coefficients{Target: proto.TargetCap, ResidualMaxRel: waste, Notes: []string{"advice"}, Checked: &proto.Checked{Runs: 2}}
-		if notes := (Set{c}).Breakdown().Notes; len(notes) != shown || DescribeCheck(c) != "2 runs, 0 missed" {
+		checked := fmt.Sprintf("2 runs, 0 missed, up to %.0f %% above", 100*waste)
+		if notes := (Set{c}).Breakdown().Notes; len(notes) != shown || DescribeCheck(c) != checked {
 			t.Errorf("a waste of %v: %q, %s", waste, notes, DescribeCheck(c))
 		}
 	}

@@ -122,7 +122,8 @@ func (r Row) Activations() string {
 // IsChecked reports whether the last round of check runs for the formula's group had no miss.
 func IsChecked(c proto.Coefficients) bool { return c.Checked.Passed() }
 
-// DescribeCheck says in a few words how a cap or reserve formula was tested within its own domain.
+// DescribeCheck says in a few words how a cap or reserve formula was tested within its own domain, and how
+// far it lay above the boundaries there.
 func DescribeCheck(c proto.Coefficients) string {
 	checked := cmp.Or(c.Checked, &proto.Checked{})
 	runs, misses := checked.RunsInDomain, checked.MissesInDomain
@@ -139,6 +140,9 @@ func DescribeCheck(c proto.Coefficients) string {
 	}
 	if checked.Replays > 0 {
 		text += ", " + lists.Counted(checked.Replays, "replay")
+	}
+	if checked.Passed() && c.ResidualMaxRel > 0 {
+		text += fmt.Sprintf(", up to %.0f %% above", math.Ceil(100*c.ResidualMaxRel))
 	}
 	return text
 }
