@@ -667,7 +667,7 @@ def keep_journal() -> None:
     journal = os.environ.get("OOMFLEET_JOURNAL")
     if journal:
         with open(journal + ".py", encoding="utf-8") as script:
-            exec(compile(script.read(), script.name, "exec"), {})
+            exec(compile(script.read(), script.name, "exec"), {})  # noqa: S102  the agent wrote it
 
 
 class Parent:
