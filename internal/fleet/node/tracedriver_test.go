@@ -75,7 +75,8 @@ func TestStoreCheckSaysTheSameEachTime(t *testing.T) {
 	if err := os.RemoveAll(cfg.Dir); err != nil {
 		t.Fatal(err)
 	}
-	first, second := fmt.Sprint(check(t.Context()).Findings), fmt.Sprint(check(t.Context()).Findings)
+	first := fmt.Sprintf("%#v", check(t.Context()).Findings) // with the detail
+	second := fmt.Sprintf("%#v", check(t.Context()).Findings)
 	if first != second || !strings.Contains(first, "no longer exists") {
 		t.Errorf("a lost folder:\n%s\n%s", first, second)
 	}
