@@ -44,5 +44,7 @@ func namedTests() map[string][3]string {
 		"make bench-questions":                          {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"make bench-formulas":                           {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"make card-margins":                             {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
+
+		"make bench-programs": {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
 	}
 }
