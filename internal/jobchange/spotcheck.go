@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -27,6 +28,9 @@ const (
 // maxUselessRuns is how many runs of a spot check may crash or be disturbed.
 const maxUselessRuns = 2
 
+// maxFurtherCells is how many more cells a spot check records in search of one that reads a changed file.
+const maxFurtherCells = 4
+
 // SpotCheck records one or two cells again with the job as an agent has it now.
 type SpotCheck struct {
 	Origin proto.Origin
@@ -37,6 +41,9 @@ type SpotCheck struct {
 	// margin is by how much the memory outside the allocator may grow.
 	margin proto.Bytes
 	cells  []comparison
+	// further are cells with yet other settings. They run only while no run has used one of the suspect parts.
+	further []comparison
+	suspect []proto.Part
 	// manifest joins those of the runs.
 	manifest proto.Manifest
 	useless  int
@@ -62,7 +69,38 @@ func NewSpotCheck(v registry.View, a proto.AgentInfo, has registry.InstalledJob,
 		})
 		check.cells = append(check.cells, newComparison(records[max(0, otherSettings)]))
 	}
+	check.further = chooseFurther(records, check.cells)
+	check.suspect = findSuspect(v.Jobs.Known[has.Workload.JobID(a.Origin)], has.State)
 	return check
+}
+
+// chooseFurther returns the largest cell of each group that none of the chosen cells belongs to.
+func chooseFurther(records []*registry.Record, chosen []comparison) (further []comparison) {
+	for _, group := range lists.Group(records, registry.GroupOf) {
+		isChosen := slices.ContainsFunc(chosen, func(c comparison) bool {
+			return slices.ContainsFunc(group, func(r *registry.Record) bool { return r.Key.Cell == c.cell.ID() })
+		})
+		if !isChosen && len(further) < maxFurtherCells {
+			further = append(further, newComparison(group[len(group)-1]))
+		}
+	}
+	return further
+}
+
+// findSuspect returns the parts that may have changed. That is all of them if the agent could not name each.
+func findSuspect(job *registry.Job, state proto.JobState) []proto.Part {
+	if base := job.Copy(state.Base); base != nil && state.More > 0 {
+		return base.Parts.Sorted()
+	}
+	return state.Changed.Sorted()
+}
+
+// hasUsedAllSuspects reports whether the runs so far can speak for every change.
+func (s *SpotCheck) hasUsedAllSuspects() bool {
+	return !slices.ContainsFunc(s.suspect, func(part proto.Part) bool {
+		_, used := s.manifest.Parts[part]
+		return !used && !slices.Contains(s.manifest.Outputs, part)
+	})
 }
 
 // findRecorded returns a version's cells that have a recording and that an agent can run, the smallest first.
@@ -106,6 +144,17 @@ func (s *SpotCheck) Next() (Finding, proto.Cell) {
 			return finding, c.cell
 		}
 	}
+	for _, c := range s.further {
+		if len(c.now) == 0 && s.hasUsedAllSuspects() {
+			break
+		}
+		if finding := c.decide(s.margin); finding != Same {
+			return finding, c.cell
+		}
+	}
+	if !s.hasUsedAllSuspects() { // only a sweep can tell what the change does to the cells that read it
+		return Different, proto.Cell{}
+	}
 	return Same, proto.Cell{}
 }
 
@@ -130,9 +179,11 @@ func (s *SpotCheck) Add(r proto.Result) {
 func (s *SpotCheck) addPass(r proto.Result) {
 	s.manifest.Parts = s.manifest.Parts.With(r.Evidence.Manifest.Parts)
 	s.manifest.Outputs = append(s.manifest.Outputs, r.Evidence.Manifest.Outputs...)
-	for i, c := range s.cells {
-		if c.cell.ID() == r.CellID {
-			s.cells[i].now = append(c.now, sampleOf(r.Evidence.Meters, r.Evidence.Allocations))
+	for _, cells := range [][]comparison{s.cells, s.further} {
+		for i, c := range cells {
+			if c.cell.ID() == r.CellID {
+				cells[i].now = append(c.now, sampleOf(r.Evidence.Meters, r.Evidence.Allocations))
+			}
 		}
 	}
 }
