@@ -19,6 +19,8 @@ const (
 	PartFile PartKind = "file"
 	// PartLink is a path that leads through a symbolic link. Its value is a digest of where it leads.
 	PartLink PartKind = "link"
+	// PartFolder is one that the job has listed. Its value is a digest of the names of the settings files in it.
+	PartFolder PartKind = "folder"
 	// PartPackage is an installed Python distribution, and its value is the version. One outside the agent's own
 	// environment is named with its folder, as in venv/lib/python3.12/site-packages/numpy.
 	PartPackage PartKind = "package"
@@ -57,7 +59,7 @@ func (p Parts) ChangedSince(old Parts) Parts {
 func (p Parts) Sorted() []Part {
 	rank := func(part Part) int {
 		kind, name := part.Split()
-		if kind == PartFile {
+		if kind == PartFile || kind == PartFolder {
 			return 2 + strings.Count(name, "/")
 		}
 		return slices.Index([]PartKind{PartLink, PartPackage}, kind)
@@ -130,6 +132,8 @@ func describePart(part Part, before, after string) string {
 		return fmt.Sprintf("%s %s to %s", name, before, after)
 	case kind == PartLink:
 		return "the link " + name
+	case kind == PartFolder:
+		return "the files in " + name
 	}
 	return name
 }

@@ -95,6 +95,7 @@ func writes(name, text string) func(*host) {
 func TestEveryWayToChangeAJobIsNoticed(t *testing.T) {
 	type files = map[string]string
 	const python = "python3 job.py"
+	const readsAll = "import glob; [open(name).read() for name in glob.glob('conf.d/*.json')]"
 	releases := files{"v1/job.py": "import net", "v1/net.py": "a = 1", "v2/job.py": "import net", "v2/net.py": "a = 2"}
 	with := func(base files, name, text string) files {
 		all := files{name: text}
@@ -119,6 +120,10 @@ func TestEveryWayToChangeAJobIsNoticed(t *testing.T) {
 			python, writes("~/width", "2"), "~/width"},
 		"optional settings": {files{"job.py": "try: open('local.json')\nexcept OSError: pass"}, python,
 			writes("local.json", "{}"), "local.json"},
+		"new file among the settings": {files{"job.py": readsAll, "conf.d/10.json": "{}"}, python,
+			writes("conf.d/20.json", "{}"), "the files in conf.d"},
+		"first file among the settings": {files{"job.py": readsAll}, python,
+			writes("conf.d/20.json", "{}"), "the files in conf.d"},
 		"deleted module": {files{"job.py": "import net", "net.py": ""}, python,
 			func(h *host) { h.must(os.Remove(h.path("net.py"))) }, "net.py (missing)"},
 		"same size and time": {files{"job.py": "a = 1"}, python, editUnderCover, "job.py"},
@@ -248,4 +253,21 @@ func FuzzJournal(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestFoldersOfOutputsAndDataAreNotWatched(t *testing.T) {
+	h := newHost(t, map[string]string{
+		"job.py": "import os; [os.listdir(folder) for folder in ('.', 'data', 'runs')]; " +
+			"open('runs/%d.json' % os.getpid(), 'w'); open('runs/0.json').read()",
+		"data/labels.json": "{}",
+		"runs/0.json":      "{}",
+	})
+	used := h.run("python3", "job.py")
+	h.write(map[string]string{"matrix.yaml": "", "data/more.json": "{}", "runs/1.json": "{}"})
+	if got := h.describeChange(used); got != "" {
+		t.Errorf("%s changed", got)
+	}
+	if !slices.Contains(used.Outputs, "folder runs") {
+		t.Errorf("the outputs are %q", used.Outputs)
+	}
 }

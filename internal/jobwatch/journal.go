@@ -49,6 +49,8 @@ func NewJournal(folder, name string) (Journal, error) {
 type entries struct {
 	// read and written are files. A module's bytecode is listed as its source.
 	read, written map[string]bool
+	// listed are the folders whose entries it asked for.
+	listed []string
 	// searchPath has the folders of sys.path in order, and standard those of Python's own library.
 	searchPath, standard []string
 	// routes are further paths by which the job came to its code, and which may lead through links.
@@ -75,6 +77,8 @@ func parseJournal(text string) entries {
 			e.read[sourceOf(path)] = true
 		case 'w':
 			e.written[path] = true
+		case 'd':
+			e.listed = append(e.listed, path)
 		case 'p':
 			e.searchPath = appendNew(e.searchPath, path)
 		case 's':

@@ -13,6 +13,7 @@ CODE_ENDINGS = (".py", ".pyc", ".so")
 # A job that reads a data set opens files without end.
 MAX_DATA_FILES = 20_000
 MAX_DATA_FILES_IN_FOLDER = 64
+MAX_FOLDERS = 2_000
 
 
 class Journal:
@@ -20,6 +21,7 @@ class Journal:
         self.first_path = os.environ["OOMFLEET_JOURNAL"]
         self.noted: set[str] = set()
         self.search_path: list[str] = []
+        self.folders = 0
         self.data_files = 0
         self.data_files_in: dict[str, int] = {}
 
@@ -28,7 +30,7 @@ class Journal:
         return os.environ.get("OOMFLEET_JOURNAL", self.first_path)
 
     def audit(self, event: str, args: tuple) -> None:
-        if event not in {"open", "import", "os.rename", "os.remove"}:
+        if event not in {"open", "import", "os.rename", "os.remove", "os.listdir", "os.scandir"}:
             return
         try:
             if event == "open":
@@ -37,6 +39,8 @@ class Journal:
                 self.note_file("w" if writes else "r", path)
             elif event == "import":  # it has a file's name only for an extension module
                 self.note_file("r", args[1])
+            elif event in {"os.listdir", "os.scandir"}:
+                self.note_file("d", args[0])
             else:
                 self.note_file("w", args[1] if event == "os.rename" else args[0])
         except Exception:  # noqa: BLE001  an error here would be one of the job's own call
@@ -48,7 +52,11 @@ class Journal:
         path = os.path.abspath(os.fsdecode(name))
         if letter + path in self.noted:
             return
-        if path.endswith(CODE_ENDINGS):
+        if letter == "d":
+            if self.folders >= MAX_FOLDERS:
+                return
+            self.folders += 1
+        elif path.endswith(CODE_ENDINGS):
             self.note_search_path()
         elif not self.has_room_for(letter, path):
             return

@@ -52,6 +52,7 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	}
 	c.addScripts(run.Words, []string{run.Place.Folder}, maxScriptDepth)
 	c.addFiles()
+	c.addFolders()
 	c.addLinks()
 	kept := proto.Parts{}.With(c.parts)
 	return Usage{
@@ -79,6 +80,8 @@ type collector struct {
 	touched map[proto.Part]bool
 	// paths has the path under which each file was opened.
 	paths map[proto.Part]string
+	// outputFolders are those that the job both listed and wrote to.
+	outputFolders []proto.Part
 }
 
 func (c *collector) add(part proto.Part, value string, at stamp) {
@@ -226,6 +229,9 @@ func (c *collector) hasFileIn(folder string) bool {
 // listOutputs returns the files that the job wrote, and that a run which only reads them would take for parts.
 func (c *collector) listOutputs() []proto.Part {
 	outputs := proto.Parts{}
+	for _, folder := range c.outputFolders {
+		outputs[folder] = ""
+	}
 	for path := range c.noted.written {
 		name := c.namer.name(path)
 		if c.ignores(path) || isGenerated(name) || !(IsCode(path) || c.mayHoldSettings(path)) {

@@ -131,6 +131,8 @@ type file struct {
 type Reader struct {
 	files   memory[file]
 	folders memory[*site]
+	// listings are the folders that jobs have listed.
+	listings memory[file]
 }
 
 // memory holds what was read, by path.
@@ -165,6 +167,8 @@ func (r *Reader) Values(place Place, parts []proto.Part) proto.Parts {
 			values[part] = r.readFile(place.resolve(name), maxCodeBytes).value
 		case proto.PartLink:
 			values[part] = linkValue(place.namer(), place.resolve(name))
+		case proto.PartFolder:
+			values[part] = r.readFolder(place.resolve(name)).value
 		case proto.PartPackage:
 			values[part] = sites.version(place, name)
 		}
