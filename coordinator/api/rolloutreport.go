@@ -45,7 +45,10 @@ func findUncovered(a quota.Adviser, cells []proto.CellReport) []string {
 	if at < 0 {
 		return nil
 	}
-	answer, _ := a.Recommend(questionAbout(cells[at])) // the report says so if a cell no longer fits
+	q := questionAbout(cells[at])
+	// A host with another version of the job has results of its own.
+	q.Params = cells[at].Workload.WithoutVersion().Params
+	answer, _ := a.Recommend(q) // the report says so if a cell no longer fits
 	return answer.NotCovered
 }
 
