@@ -66,6 +66,7 @@ func (p Pool) Compare(job Job, record *registry.Record) Change {
 	}
 	change, matches := p.compareRun(job, run)
 	noGPUIsTheSame := matches[MatchChanged] && !matches[MatchSame]
+	// Only a larger context has a host. Without one, the raise is an increase that release 0.6.0 stored.
 	needsStoredIncrease := change.Outside > 0 && change.Host == ""
 	hasGrown := increasesSince(record, p.Increases).Inside(0) > 0
 	hasChanged := noGPUIsTheSame || needsStoredIncrease || hasGrown
