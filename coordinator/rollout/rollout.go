@@ -107,9 +107,7 @@ func (m *memory) once(text string) bool {
 // covered. The sweep's id follows from its cells, so that two leaders that see
 // the same agent submit one and the same sweep.
 func (t *Term) StartSweeps(ctx context.Context) error {
-	view := t.Registry.View()
-	orders := standingOrders(view)
-	if len(orders) == 0 {
+	if len(standingOrders(t.Registry.View())) == 0 {
 		return nil
 	}
 	agents, err := t.Agents.Agents(ctx)
@@ -117,6 +115,9 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 		t.Log.Debug("cannot list the agents to look for new drivers", "error", err)
 		return nil
 	}
+	// The policies are read after the agents, so that one that has ended starts nothing for an agent that came later.
+	view := t.Registry.View()
+	orders := standingOrders(view)
 	var seen strings.Builder
 	fmt.Fprintln(&seen, view.Jobs.Index, sumRevisions(agents))
 	done := true
@@ -151,6 +152,9 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 // It reports whether nothing is left to be done for the stack.
 func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all []newStack) (bool, error) {
 	view := t.Registry.View()
+	if now := view.Sweeps[order.ID]; now == nil || !now.Standing() { // it ended while other stacks were covered
+		return true, nil
+	}
 	log := t.Log.With("standing", order.ID, "origin", order.Origin, "gpu", n.stack.GPU, "driver", n.stack.Driver, "agent", n.agent)
 	text := fmt.Sprint(order.ID, n.stack.GPU, n.stack.Driver, n.stack.CUDA, n.stack.Torch, n.job)
 	refuse := func(why any) (bool, error) {
