@@ -28,7 +28,7 @@ func TestAPolicyThatEndsWhileAgentsAreListedStartsNothing(t *testing.T) {
 		return []proto.AgentInfo{{ID: "late", Origin: proto.OriginMeasured, Stack: stack}}
 	}
 	rollouts, err := rollout.New(rollout.Deps{
-		Registry: w.registry, Agents: agentsFunc(cancelThenList), Panics: w.c.panics,
+		Registry: w.c.registry, Agents: agentsFunc(cancelThenList), Panics: w.c.panics,
 		Log: slog.New(slog.DiscardHandler), Now: time.Now,
 	})
 	if err != nil {
