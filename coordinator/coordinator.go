@@ -309,6 +309,10 @@ func (g gated) Propose(ctx context.Context, cmd registry.Command) (reply registr
 		cmd.SetCoefficients = new(*set)
 		cmd.SetCoefficients.OneSeries = true
 	}
+	if add := cmd.AddSweep; add != nil && add.Remeasure {
+		cmd.AddSweep = new(*add)
+		cmd.AddSweep.MergeEqual = true
+	}
 	cmd = cmd.TrimFor(view.Members)
 	if cmd.Version, err = registry.Gate(cmd, view.Members); err != nil {
 		return registry.Reply{}, err

@@ -43,3 +43,20 @@ func TestTheRegistryOfATidyFleetDoesNotGrow(t *testing.T) {
 		}
 	}
 }
+
+// One matrix is measured again each night, and no sweep is removed.
+func TestANightWithoutChangeLeavesLittle(t *testing.T) {
+	const axes = "seq_len: [64, 68], driver: installed"
+	r := newRig(t, newCardMemory(), sim.Driver)
+	var sizes []int
+	for night := range registry.HistoryLimit + 8 {
+		r.submitMatrix("nightly", axes, "checks: 0", night > 0)
+		r.settle()
+		sizes = append(sizes, r.snapshotSize())
+	}
+	wholeNight := sizes[5] - sizes[4]
+	lastNight := sizes[len(sizes)-1] - sizes[len(sizes)-2]
+	if lastNight > wholeNight/4 {
+		t.Errorf("a night adds %d bytes, and %d while its runs are kept: %v", lastNight, wholeNight, sizes)
+	}
+}

@@ -41,7 +41,7 @@ func wasQuietNight(view registry.View, c rollout.Comparison) bool {
 // haveSameResult reports whether two measurements of a cell have the same boundary, card and memory outside the
 // allocator. The last may differ by the margin.
 func haveSameResult(old, now *registry.Record, margin proto.Bytes) bool {
-	if old == now || old.State() != now.State() || old.LeastNeed() != now.LeastNeed() {
+	if old.State() != now.State() || old.LeastNeed() != now.LeastNeed() {
 		return false
 	}
 	oldRun := old.Recording()

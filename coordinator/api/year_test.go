@@ -42,7 +42,7 @@ func (c *cluster) sweepNight(night int) {
 		cells = append(cells, cell(shortest, inGroup), cell(longest, inGroup))
 	}
 	c.apply(registry.Command{AddSweep: &registry.AddSweep{ID: nameNight(night), Name: "nightly", Cells: cells,
-		Origin: proto.OriginMeasured, Source: "matrix", Remeasure: night > 0,
+		Origin: proto.OriginMeasured, Source: "matrix", Remeasure: night > 0, MergeEqual: night > 0,
 		Search: proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyEdges}}})
 	for i := 0; i < len(cells); i += 2 {
 		evidence := []proto.TaskID{c.certify(cells[i]), c.certify(cells[i+1])}

@@ -28,6 +28,9 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	if cmd.Remeasure {
 		m.remeasureLocked(cmd.Origin, ids)
 	}
+	if cmd.MergeEqual {
+		m.mergeEqualLocked(cmd.Origin, ids)
+	}
 	created := make(map[proto.CellID]bool)
 	for i, cell := range cells {
 		key := Key{Origin: cmd.Origin, Cell: ids[i]}

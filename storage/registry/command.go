@@ -84,6 +84,9 @@ type AddSweep struct {
 	By string `json:"by,omitempty"`
 	// Remeasure runs finished cells again from the start. Earlier sweeps keep the results that they had.
 	Remeasure bool `json:"remeasure,omitempty"`
+	// MergeEqual stores a long row of equal results of a cell only once, so that nightly sweeps do not fill the
+	// registry. The newest HistoryLimit stay whole. It needs version 7.
+	MergeEqual bool `json:"merge_equal,omitempty"`
 }
 
 // CancelSweep stops a sweep: cells that no other live sweep wants are settled

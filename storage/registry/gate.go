@@ -53,6 +53,10 @@ func (c Command) needsUpToVersion6() int {
 // withoutVersion7Fields drops the fields of version 7 that a cluster can do without during an upgrade.
 func (c Command) withoutVersion7Fields() Command {
 	c = c.withoutJobFields().withoutSeriesFields()
+	if c.AddSweep != nil {
+		c.AddSweep = new(*c.AddSweep)
+		c.AddSweep.MergeEqual = false
+	}
 	if c.UpdateInventory != nil {
 		c.UpdateInventory = c.UpdateInventory.withoutVersion7Fields()
 	}
