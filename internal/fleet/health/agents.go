@@ -48,7 +48,11 @@ func reportVanished(gone []proto.AgentInfo) []Finding {
 	last := slices.MaxFunc(gone, func(a, b proto.AgentInfo) int { return cmp.Compare(a.SeenUnixMS, b.SeenUnixMS) })
 	message := fmt.Sprintf("%s vanished on %s (last seen %s)", lists.Counted(len(gone), "agent"),
 		cause.ListHosts(gone), time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout))
-	advice := "start each again, or run fleetctl agents forget HOST"
+	restart := "start each again"
+	if len(gone) == 1 {
+		restart = "start it again"
+	}
+	advice := restart + ", or run fleetctl agents forget " + hostArgument(gone)
 	return []Finding{New(AgentsMissing, "", message, advice).Of(len(gone))}
 }
 
