@@ -23,6 +23,8 @@ type rigJob struct {
 	heavy   bool
 	watches map[proto.JobID]proto.JobWatch
 	looked  int64
+	// stuck stands for a file server that does not answer.
+	stuck bool
 	// spotRuns counts its runs for spot checks.
 	spotRuns int
 }
@@ -60,7 +62,7 @@ func (j *rigJob) announce(a proto.AgentInfo) proto.AgentInfo {
 }
 
 func (j *rigJob) hear(c proto.Control) {
-	if j == nil {
+	if j == nil || j.stuck {
 		return
 	}
 	j.looked = max(j.looked, c.Look)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/jobchange"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -51,7 +52,10 @@ func (c *Coordinator) addUnknownCopies(
 	if len(workloads) == 0 {
 		return agents, nil
 	}
-	agents = c.awaitLook(ctx, workloads, agents)
+	agents, late := c.awaitLook(ctx, workloads, agents)
+	if len(late) > 0 {
+		e.Notices = append(e.Notices, matrix.Problem{Message: describeLateAgents(late)})
+	}
 	for _, a := range agents {
 		w, isAsked := workloads[a.Stack.Pool(a.Origin)]
 		if !isAsked {
@@ -71,10 +75,10 @@ func (c *Coordinator) addUnknownCopies(
 }
 
 // awaitLook has the agents of some pools look at their files, so that an edit just before a submission is not missed.
-// It returns the newest announcements that it could get.
+// It returns the newest announcements that it could get, and those of the agents that have not looked in time.
 func (c *Coordinator) awaitLook(
 	ctx context.Context, workloads map[proto.Pool]proto.Workload, agents []proto.AgentInfo,
-) []proto.AgentInfo {
+) (newest, late []proto.AgentInfo) {
 	look := c.now().UnixMilli()
 	orders := map[proto.Pool]proto.Control{}
 	for pool := range workloads {
@@ -95,7 +99,16 @@ func (c *Coordinator) awaitLook(
 			agents = now
 		}
 	}
-	return agents
+	return agents, lists.Keep(agents, isAwaited)
+}
+
+func describeLateAgents(late []proto.AgentInfo) string {
+	who := cmp.Or(late[0].Host, string(late[0].ID))
+	if len(late) > 1 {
+		who += fmt.Sprintf(" and %d more", len(late)-1)
+	}
+	const text = "%s did not check the job's files within %s: if you have just changed them, submit again in a minute"
+	return fmt.Sprintf(text, who, lookWait)
 }
 
 // addCopyOf makes a new version of the unknown copy that an agent has, if it has one, and says what has changed.

@@ -89,6 +89,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	if err != nil {
 		return err
 	}
+	var _ agent.JobFiles = prober // without this the agent would watch no job
 	defer func() { err = errors.Join(err, prober.Close()) }()
 	certificates, err := WatchCertificates(fleet, nil, a.Events)
 	if err != nil {
