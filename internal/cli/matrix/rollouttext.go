@@ -16,9 +16,9 @@ func describeRolloutState(report proto.Report) (lines []string) {
 	}
 	say := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 	if p := r.Policy; p != nil {
-		what := "new cards, drivers and torch versions"
+		what := "new cards, drivers, torch versions and changed jobs"
 		if report.PolicyGPU != "" {
-			what = "only on the " + report.PolicyGPU + ", new drivers and torch versions"
+			what = "only on the " + report.PolicyGPU + ", new drivers, torch versions and changed jobs"
 		}
 		switch {
 		case r.ReplacedBy != "":
