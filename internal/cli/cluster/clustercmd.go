@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -82,7 +83,7 @@ func writeFindings(w io.Writer, h api.Health, verbose bool) {
 		if !isAlarm(f) {
 			fmt.Fprintln(w, cause.Fold(f.Severity+": "+f.String()))
 		}
-		if verbose && f.Detail != "" {
+		if verbose && !strings.Contains(f.Message, f.Detail) {
 			cli.WriteNote(w, "  ", f.Detail)
 		}
 	}
