@@ -56,7 +56,8 @@ func (d *coefficientsData) mergeDrivers(r *http.Request, client *api.Client) err
 	if err != nil {
 		return err
 	}
-	d.NotCovered = lists.AddNew(list.NotCovered, lists.Map(list.Missing, describeMissing)...)
+	d.Uncovered = describeUncovered(list.NotCovered, list.NotCoveredGPUs)
+	d.Notices = lists.AddNew(nil, lists.Map(list.Missing, describeMissing)...)
 	merged := lists.Keep(list.Coefficients, func(c proto.Coefficients) bool {
 		return c.Group.Workload.Equal(like.Group.Workload) // a request also matches those with further parameters
 	})
@@ -65,7 +66,7 @@ func (d *coefficientsData) mergeDrivers(r *http.Request, client *api.Client) err
 		d.Chosen.Coefficients = merged[0]
 		return nil
 	}
-	d.NotCovered = append(d.NotCovered, "No formula holds under all drivers, so this is one driver's.")
+	d.Notices = append(d.Notices, "No formula holds under all drivers, so this is one driver's.")
 	newest := groupKey(d.Chosen.Coefficients)
 	d.Chosen = &d.Groups[slices.IndexFunc(d.Groups, func(f fitted) bool { return f.Key == newest })]
 	return nil

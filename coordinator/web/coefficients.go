@@ -31,9 +31,11 @@ type coefficientsData struct {
 	// Job is the address of Home's answer for the chart's longest length.
 	Job string
 	// Missing is about all groups.
-	Missing    []proto.MissingFormula
-	NotCovered []string
-	Rules      []quota.Rule // at the longest length of the chart
+	Missing   []proto.MissingFormula
+	Uncovered uncovered
+	// Notices say why the chosen group lacks formulas for all drivers.
+	Notices []string
+	Rules   []quota.Rule // at the longest length of the chart
 }
 
 // fitted is a group with all its formulas. The embedded one is the peak that counts most of a process.
@@ -55,7 +57,8 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := coefficientsData{Groups: withAllDrivers(fittedOf(list.Coefficients)), NotCovered: list.NotCovered}
+	d := coefficientsData{Groups: withAllDrivers(fittedOf(list.Coefficients))}
+	d.Uncovered = describeUncovered(list.NotCovered, list.NotCoveredGPUs)
 	d.Missing = slices.DeleteFunc(list.Missing, func(m proto.MissingFormula) bool { return m.Group.Workload.Name == "" })
 	if len(d.Groups) == 0 {
 		return d, nil

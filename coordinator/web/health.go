@@ -81,7 +81,8 @@ func healthTiles(found api.Health, cluster api.ClusterStatus, agents []proto.Age
 	}
 	backups := tile(health.PartBackups, "Backups", "The last is from "+found.LastBackup.UTC().Format(time.DateOnly)+".", "")
 	if found.LastBackup.IsZero() {
-		if backups.Detail = "None is known: run fleetctl cluster backup."; backups.State == good {
+		backups.Detail = "None is known: run fleetctl cluster backup."
+		if backups.State == good {
 			backups.State = unknown
 		}
 	}

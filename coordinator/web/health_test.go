@@ -34,6 +34,14 @@ func TestHealthListsEachFindingOnce(t *testing.T) {
 	}
 }
 
+func TestHealthHasDetailsOnlyWhereTheySayMore(t *testing.T) {
+	down := health.New(health.StoreDown, "", "cannot use the trace store", "")
+	if page := nodeWithFindings(t, down.Because("it is full")).shows("/health"); strings.Contains(page, "Details") {
+		t.Errorf("the details repeat the message:\n%s", page)
+	}
+	nodeWithFindings(t, down.Because(`Head "https://s3/bucket": refused`)).shows("/health", "Details", "s3/bucket")
+}
+
 func TestHealthDoesNotCallAgentsGoodWithoutNATS(t *testing.T) {
 	nodeWithFindings(t, health.New(health.QueueDown, "", "NATS is down", "")).shows("/fleet", `Agents <span class="badge unknown">`)
 }

@@ -87,6 +87,15 @@ func (s stack) versions() proto.Stack {
 	return proto.Stack{GPU: s.gpu, Driver: s.driver, CUDA: "13.0", Torch: "2.11.0+cu130"}
 }
 
+// baseline returns the context before the first tensor. The H200's is that of the real recordings.
+func (s stack) baseline() proto.Bytes {
+	const recorded = 648_871_936
+	if s.gpu == quotatest.GPU {
+		return recorded + s.context - oldH200.context
+	}
+	return s.context
+}
+
 var (
 	oldH200 = stack{quotatest.GPU, quotatest.Driver, 143156 * proto.MiB, 706 * proto.MiB}
 	newH200 = stack{quotatest.GPU, quotatest.Synthetic, oldH200.total, oldH200.context + quotatest.Offset}
@@ -173,9 +182,11 @@ func (f *largeFleet) submit(add registry.AddSweep, on stack) {
 			f.Fatal(issued, err)
 		}
 		task := issued.Issued[0]
+		meters := proto.Meters{PeakAllocated: &peak, PeakReserved: &peak, ProcessPeak: new(peak + on.context),
+			Context: &on.context, BaselineContext: on.baseline(), DeviceTotal: &on.total}
 		f.apply(registry.Command{TakeResult: &registry.TakeResult{Result: proto.Result{Task: task.ID, Protocol: task.Protocol, Fence: task.Fence,
 			CellID: task.CellID, Origin: task.Origin, Kind: task.Kind, Agent: "sim-1", Stack: on.versions(), Card: proto.Card{Total: on.total}, Outcome: proto.OutcomePass,
-			Evidence: proto.Evidence{Meters: proto.Meters{PeakAllocated: &peak, PeakReserved: &peak, ProcessPeak: new(peak + on.context), Context: &on.context, DeviceTotal: &on.total}}}}})
+			Evidence: proto.Evidence{Meters: meters}}}})
 		f.apply(registry.Command{Settle: &registry.Settle{Key: key, Runs: 1,
 			Settlement: registry.Settlement{State: proto.CellCertified, Boundary: proto.Boundary{Boundary: peak, LowestPass: peak, BandsKnown: true}}}})
 	}
@@ -247,6 +258,7 @@ func (f *largeFleet) addGPUs(total int) {
 			f.agents.add(a)
 		}
 		seen.Seen = append(seen.Seen, registry.Sighting{ID: a.ID, Origin: a.Origin, Host: a.Host, Stack: a.Stack, Card: a.Card,
+			Baseline: proto.Baseline{Context: on.baseline()}, Announced: true,
 			Online: online, Missing: !online && a.Host == missingHost, Seen: time.Now().Add(-3 * time.Hour)})
 		stacks = append(stacks, on)
 	}

@@ -35,13 +35,13 @@ func (g gpuRow) IsBroken() bool {
 	if g.State != proto.AgentQuarantined {
 		return g.Missing
 	}
-	return !cause.GroupAgents([]proto.AgentInfo{g.AgentInfo})[0].IsService()
+	return !cause.OfAgent(g.AgentInfo).IsService()
 }
 
 // ShortReason returns the agent's reason without the middle of a long error chain.
 func (g gpuRow) ShortReason() string {
 	if g.State == proto.AgentQuarantined && !g.IsBroken() {
-		return cause.GroupAgents([]proto.AgentInfo{g.AgentInfo})[0].Summary() + ": " + shortError(g.Reason)
+		return cause.OfAgent(g.AgentInfo).Summary() + ": " + shortError(g.Reason)
 	}
 	return cause.Shorten(g.Reason, cause.LineLimit)
 }

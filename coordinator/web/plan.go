@@ -56,7 +56,8 @@ type planView struct {
 }
 
 func newPlanView() *planView {
-	return &planView{GPUs: cards.All(), Form: url.Values{"gpu": {"RTX 5090"}, "memory": {""}, "cards": {"1"}, "stem": {"float16"}, "recycles": {"3"}}}
+	form := url.Values{"gpu": {usualCard}, "memory": {""}, "cards": {"1"}, "stem": {"float16"}, "recycles": {"3"}}
+	return &planView{GPUs: cards.All(), Form: form}
 }
 
 // mostSweptCard returns the card of the menu that the fleet has swept most often.

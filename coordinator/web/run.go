@@ -120,7 +120,11 @@ func (s *site) runData(r *http.Request, client *api.Client) (runData, error) {
 		return cmp.Or(err, ctx.Err())
 	})
 	if err == nil && p.Cap > 0 {
-		p.Cap = cmp.Or(s.askFleetsCap(r, client, found), p.Cap)
+		// The fleet answers for the job as it is today, which may need less than this run did.
+		fleetsCap := s.askFleetsCap(r, client, found)
+		if fleetsCap > 0 && fleetsCap >= p.Edges.Boundary {
+			p.Cap = fleetsCap
+		}
 	}
 	return runData{Run: found, Menu: menuOf(found.Conf(), conf), Picture: p}, err
 }

@@ -51,8 +51,13 @@ func (s sweepRow) causeKind() []string {
 	return []string{s.Cause()}
 }
 
+// countFinishedCells leaves out the cells of a cancelled sweep that another one has settled since.
+func countFinishedCells(s registry.Summary) int {
+	return s.Counts.Settled() - s.Counts.Cancelled - s.SettledLater
+}
+
 func (s sweepRow) describeCells() string {
-	text := fmt.Sprintf("%d of %d", s.Counts.Settled()-s.Counts.Cancelled, s.Counts.Total)
+	text := fmt.Sprintf("%d of %d", countFinishedCells(s.Summary), s.Counts.Total)
 	if s.Counts.Failed > 0 {
 		text += fmt.Sprintf(", %d failed", s.Counts.Failed)
 	}

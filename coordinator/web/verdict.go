@@ -40,10 +40,13 @@ func askFindings(r *http.Request, client *api.Client) api.Health {
 	ctx, cancel := context.WithTimeout(r.Context(), findingsWithin)
 	defer cancel()
 	found, err := client.Health(ctx)
-	if err != nil {
+	switch {
+	case err == nil:
+		return found
+	case ctx.Err() != nil:
 		return api.Health{Notes: []string{"the fleet's checks are slow to answer; Health waits for them"}}
 	}
-	return found
+	return api.Health{Notes: []string{cause.Explain("the fleet's checks failed", err.Error(), cause.NoteLimit)}}
 }
 
 // askWaits returns what the first running sweeps wait for.

@@ -34,6 +34,9 @@ func TestHomeSaysWhenAllIsFine(t *testing.T) {
 	f := newHealthyFleet(t)
 	f.shows("/health", allIsFine) // it waits for the first round of checks, which Home would not on a slow machine
 	f.shows("/?live", allIsFine, "GPUs online: 24 of 24")
+	if page := f.shows("/", "Cap for PyTorch"); strings.Contains(page, "Warning") {
+		t.Errorf("a healthy fleet's answer has a warning:\n%s", page)
+	}
 }
 
 func TestHomeIsNotFineWithAnyFinding(t *testing.T) {
@@ -71,6 +74,31 @@ func TestOneJobHasOneCap(t *testing.T) {
 	key := registry.Key{Origin: proto.OriginSimulated, Cell: quotatest.Cell(384, 1, 0).ID()}
 	run := f.View().Records.Get(key).Recording().Trace.Digest
 	f.shows("/runs/"+string(run), "Recommended cap</dt><dd>"+want.AllocatorCap.String())
+}
+
+func TestARunIsNotGivenACapBelowItsBoundary(t *testing.T) {
+	f := newHealthyFleet(t)
+	key := registry.Key{Origin: proto.OriginSimulated, Cell: quotatest.Cell(384, 1, 0).ID()}
+	run := f.View().Records.Get(key).Recording().Trace.Digest
+	for _, on := range []stack{oldH200, newH200} { // the job now needs 3536 MiB
+		smaller := quotatest.Cell(384, 1, 0)
+		smaller.Driver = on.driver
+		id := proto.MatrixID("again-" + strings.ReplaceAll(on.driver, ".", "-"))
+		f.submit(registry.AddSweep{ID: id, Cells: []proto.Cell{smaller}, Remeasure: true}, on)
+	}
+	f.shows("/?seq_len=384", "Cap for PyTorch", "3572 MiB")
+	f.shows("/runs/"+string(run), "11014 MiB", "Recommended cap</dt><dd>11150 MiB")
+}
+
+func TestACancelledSweepKeepsItsCount(t *testing.T) {
+	f := newEmptyFleet(t)
+	cells := cellsOn(rtx6000, "embed", 100, 200)
+	f.submit(registry.AddSweep{ID: "stopped", Cells: cells}, stack{})
+	f.apply(registry.Command{CancelSweep: &registry.CancelSweep{ID: "stopped"}})
+	f.submit(registry.AddSweep{ID: "finished", Cells: cells}, rtx6000)
+	f.shows("/", "after 0 of 2 cells")
+	f.shows("/sweeps?state=cancelled", "<td>0 of 2")
+	f.shows("/sweeps?state=cancelled&format=csv", ",0 of 2,")
 }
 
 func TestPagesOpenOnAllDriversAndTheFleetsCard(t *testing.T) {

@@ -41,7 +41,8 @@ func words() template.FuncMap {
 		"jobFlags":   dropServerFlags,
 
 		"shortError": shortError, "distinctWaits": cause.DistinctWaits, "firstSentence": cause.FirstSentence,
-		"isCarriedOver": isCarriedOver,
+		"isCarriedOver": isCarriedOver, "uncovered": describeUncovered, "finishedCells": countFinishedCells,
+		"contains": strings.Contains,
 	}
 }
 

@@ -53,6 +53,9 @@ func TakesWork(a proto.AgentInfo) bool {
 	return a.State != proto.AgentQuarantined && a.State != proto.AgentDraining && a.State != proto.AgentWaiting
 }
 
+// OfAgent returns the cause of one agent that takes no work.
+func OfAgent(a proto.AgentInfo) Group { return Group{kindOf(a), keyOf(a), []proto.AgentInfo{a}} }
+
 // GroupAgents groups the agents that take no work by cause, the largest group first.
 func GroupAgents(agents []proto.AgentInfo) []Group {
 	stopped := lists.Keep(agents, func(a proto.AgentInfo) bool { return !TakesWork(a) })
