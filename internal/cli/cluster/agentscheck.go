@@ -45,10 +45,13 @@ normal; amounts that are within 16 MiB agree, and boundaries must be equal.
 
 The verdict is good, differs or unknown. A GPU that a majority contradicts is set aside:
 it runs no cells, and the cells that it ran are measured again on the others. After a
-repair, check it again; if the others have changed too, check them all. Offline GPUs vote
-until they are forgotten, but never outvote all online ones. A rollout policy checks new
-GPUs by itself, and any GPU that was checked once is checked again when its software,
-memory or context changes.
+repair, check it again; if the others have changed too, check them all. A rollout policy
+checks new GPUs by itself, and any GPU that was checked once is checked again when its
+software, memory or context changes.
+
+Offline GPUs only break a tie against a GPU that is new to the fleet. A normal GPU stays
+normal while it is offline, and one that is set aside stays so while its majority is
+offline. Under a new driver, a verdict lasts until a normal GPU agrees.
 
 The exit code is 3 unless every GPU is good, so scripts should pass --wait. Without it,
 fleetctl agents list shows the verdicts later. A check gives up after a minute in which

@@ -25,6 +25,14 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 	var revision int
 	var all bool
 	c := &cobra.Command{Use: "history", Short: "List the coefficients of each group by revision", Args: cobra.NoArgs,
+		Long: `History lists the revisions of each group's formulas, and says why each was made.
+
+Numbers can jump, because a workload's versions and parameters share them. After a restore
+they go on from the Unix time, and those that the backup lacks are not found. A new cluster
+reuses raft indexes and the numbers of lost imports, so renew such pins there.
+
+Revision 0 is an up-to-date formula that cannot be pinned. You see it until the leader has
+stored the change, during an upgrade, and for a list of drivers that includes an estimate.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			query := read.query()
 			if revision > 0 {
