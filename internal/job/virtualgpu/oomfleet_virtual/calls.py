@@ -9,6 +9,7 @@ from .expressions import Expressions
 from .marks import (
     CALLS_UNKNOWN,
     CANNOT_FOLLOW,
+    CHANGES_SETTING,
     CLASS,
     DATA,
     FILTERED,
@@ -33,6 +34,13 @@ def is_move_to_host(call: ast.Call) -> bool:
     """Returns whether a call is `.to("cpu")` or `.to(device="cpu")`."""
     arguments = [*call.args, *(part.value for part in call.keywords)]
     return getattr(call.func, "attr", "") == "to" and [ast.unparse(part) for part in arguments] == ["'cpu'"]
+
+
+def may_name_device(call: ast.Call, name: str) -> bool:
+    """Returns whether the device may be hidden in a call's arguments: in a tensor's type, or behind `**`."""
+    if name == "type":
+        return isinstance(call.func, ast.Attribute)
+    return name in names.TORCH_FUNCTIONS and any(part.arg is None for part in call.keywords)
 
 
 class Calls(Expressions):
@@ -107,13 +115,15 @@ class Calls(Expressions):
         is_on_host = name in names.ARITHMETIC and self.ran_on_host(node)
         is_arithmetic = name in names.ARITHMETIC and not self.scope.decided
         is_known = name in names.HARMLESS or is_arithmetic or is_on_host
-        is_move = name in ("cuda", "to") or any(part.arg == "device" for part in node.keywords)
         if is_touched:
             only_looks = is_on_host or name in names.HARMLESS - {"get", "split"}
             if not (only_looks and self.is_off_card(seen, operands)):
                 self.check_operands(node, seen, operands)
-            if is_move:
+            is_move = name in ("cuda", "to") or any(part.arg == "device" for part in node.keywords)
+            if is_move or (may_name_device(node, name) and self.is_touched(given)):
                 self.doubt(node, MAY_USE_CARD)
+            elif name in names.STORES and self.param_groups in base:
+                self.doubt(node, CHANGES_SETTING)
             elif (is_library or names.DRAWS.fullmatch(name)) and not is_known:
                 self.doubt(node, CALLS_UNKNOWN)
         if name not in names.HARMLESS and not is_on_host:
@@ -146,7 +156,7 @@ class Calls(Expressions):
         functions = select(reachable, FUNCTIONS)
         called = {node for node in functions if self.marks[node, "is taken"] or node not in self.methods}
         if name in names.CALLS_ONLY_OPERATORS and name != "__init__":
-            called = set()
+            called &= given if name in names.ARITHMETIC else set()  # re.sub shares its name with torch.sub
         elif name != "__init__" and name not in self.defined:
             called |= select(self.find_held(given) & reachable, ast.ClassDef)
         classes = select(reachable, ast.ClassDef)

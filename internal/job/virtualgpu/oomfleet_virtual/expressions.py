@@ -87,7 +87,8 @@ class Expressions(Tracker):
             marks = self.narrow_to_plain(self.plain_values[node.id], marks)
         if marks or not hasattr(builtins, node.id):
             return marks
-        is_start = not self.uses and not self.scope.is_in_function()  # a script may load its settings so
+        may_run_later = bool(self.loops) or self.scope.is_in_function()
+        is_start = not self.uses and not may_run_later  # a script may load its settings so
         if node.id in names.OPAQUE and not is_start:
             self.doubt(node, CANNOT_FOLLOW)
         return {LIBRARY if names.STATEFUL.fullmatch(node.id) else PLAIN}
@@ -220,10 +221,7 @@ class Expressions(Tracker):
             self.change({call for call in select(items, ast.Call) if ast.unparse(call.func).endswith("defaultdict")}, {MADE_UP})
         if self.param_groups in items and getattr(node.slice, "value", "") == "params":
             return {LIBRARY, ON_CARD}
-        flags = self.operate(node, [items, key])
-        if isinstance(getattr(node.slice, "value", None), str):  # such as a counter in a checkpoint
-            items -= self.card_results
-        return flags | items - FLAGS
+        return self.operate(node, [items, key]) | items - FLAGS
 
     def evaluate_Compare(self, node: ast.Compare) -> Marks:
         if len(node.ops) > 1:  # a chain ends at its first false part

@@ -77,7 +77,6 @@ class Flow(Calls):
         super().__init__(observations, vouched, only_source)
         self.trees = trees
         self.early_exits: dict[str, None] = {}
-        self.loops: list[ast.AST] = []
         self.seen_lines: defaultdict[str, set[int]] = defaultdict(set)
         for path, line, *_ in self.seen:
             self.seen_lines[path].add(line)
@@ -208,7 +207,14 @@ class Flow(Calls):
         marks = marks | ({MADE_UP} if is_chosen else set())
         self.add(KEYS, set() if seen else key & {ON_CARD})
         classes = select(owner, ast.ClassDef)
-        is_setting = not list_owners(owner) - {LIBRARY} or isinstance(target, ast.Attribute) and LIBRARY in owner and not classes
+        is_item = isinstance(target, ast.Subscript)
+        # The learning rate changes no size, but an optimizer's other settings do: momentum adds state.
+        is_rate = is_item and self.param_groups in owner and getattr(target.slice, "value", "") == "lr"
+        if is_item:
+            is_setting = self.param_groups in owner and not is_rate
+        else:
+            is_setting = LIBRARY in owner and not classes
+        is_setting = is_setting or not list_owners(owner) - {LIBRARY}
         if self.is_touched(marks):
             if seen and "read" not in seen:
                 self.doubt(target, USES_CARD)
@@ -216,8 +222,7 @@ class Flow(Calls):
                 self.doubt(target, KEEPS_TENSOR)
             elif is_setting:
                 self.doubt(target, CHANGES_SETTING)
-        if isinstance(target, ast.Subscript):
-            is_rate = self.param_groups in owner and getattr(target.slice, "value", "") == "lr"
+        if is_item:
             self.change(owner, self.find_flags(marks) & {MADE_UP} if is_rate else marks)
             self.call_operators(classes, marks)
             return

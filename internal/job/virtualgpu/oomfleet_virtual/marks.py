@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import functools
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
@@ -98,11 +99,13 @@ def is_parsing(mark: Any) -> bool:
     return isinstance(mark, ast.Call) and getattr(mark.func, "attr", "") == "parse_args"
 
 
-def name_receiver(node: Any) -> str:
-    """Returns the variable at the start of an expression like `x[0].cpu()`; "" without one."""
-    while isinstance(node, (ast.Call, ast.Attribute, ast.Subscript)):
-        node = node.func if isinstance(node, ast.Call) else node.value
-    return node.id if isinstance(node, ast.Name) else ""
+@functools.cache
+def list_operands(node: Any) -> set[str]:
+    """Returns the variables that may hold the tensors of an expression, like x and y in `torch.cat([x[i], y])`."""
+    if isinstance(node, ast.Name):
+        return {node.id}
+    parts = [node.value] if isinstance(node, ast.Subscript) else ast.iter_child_nodes(node)
+    return set().union(*map(list_operands, parts))
 
 
 class Tracker:
@@ -137,6 +140,8 @@ class Tracker:
         self.changes = self.uses = 0
         self.doubts: dict[str, Doubt] = {}  # by their use, in the order in which they arose
         self.scope = Scope("")
+        # The loops around the current statement, within its function.
+        self.loops: list[ast.AST] = []
 
     def add(self, key: Any, marks: Marks) -> None:
         if isinstance(key, PlainValue):
@@ -219,7 +224,8 @@ class Tracker:
         if seen and "read" not in seen and node not in self.card_results:
             self.card_results.add(node)
             self.changes += 1
-        if seen and self.plain_values.pop(name_receiver(node), None) is not None:
+        for name in list_operands(node) & self.plain_values.keys() if seen else ():
+            del self.plain_values[name]
             self.changes += 1
         if "size" in seen:
             place = self.name_line(node.lineno)

@@ -16,7 +16,7 @@ DATA_PACKAGES = {
 # The parts of them that keep state or run other things after all.
 STATEFUL = re.compile(
     r"random|rvs|(re)?sample|shuffle|train_test_split|environ|putenv|chdir|system|popen|(exec|spawn)[lv]\w*|_?exit|quit|kill"
-    r"|(lru_)?cache|next|heap(pop|pushpop|replace)|QueueHandler|imwrite"
+    r"|(lru_)?cache|next|heap(pop|pushpop|replace)|QueueHandler|imwrite|modules"
 )
 # Packages and attributes through which a job gets back what it has reported, or what a trainer or scheduler has read.
 LOGS = {"logging", "warnings"}
@@ -41,11 +41,12 @@ HARMLESS = {name for name in dir(str) if name[0] != "_"} - {"encode", "translate
 }
 # Methods that store their argument.
 STORES = {"append", "appendleft", "add", "extend", "insert", "put", "update", "write", "writerow", "setdefault", "__setitem__", "heappush"}
-# Functions of tensors, arrays and metrics that draw no random numbers. If one that runs uses the card, that is seen.
 RANDOM = re.compile(r"rand|normal(?!ize)|uniform|bernoulli|dropout|multinomial|exponential|poisson|gumbel|attention")
 # The methods by which a tensor on the host draws random numbers, and so changes all later ones.
 DRAWS = re.compile(r"(random|normal|uniform|bernoulli|exponential|geometric|cauchy|log_normal)_|bernoulli|multinomial")
-ARITHMETIC = {name for name in (*dir(torch.Tensor), *dir(torch._C._VariableFunctions), *dir(torch.nn.functional), "astype", "compute") if not RANDOM.search(name)} - STORES
+TORCH_FUNCTIONS = {*dir(torch.Tensor), *dir(torch._C._VariableFunctions), *dir(torch.nn.functional)}
+# Functions of tensors, arrays and metrics that draw no random numbers. If one that runs uses the card, that is seen.
+ARITHMETIC = {name for name in TORCH_FUNCTIONS | {"astype", "compute"} if not RANDOM.search(name)} - STORES
 # Functions that call no method of the objects that they get, except special ones like __len__.
 CALLS_ONLY_OPERATORS = (ARITHMETIC | STORES) - {"min", "max", "sort", "apply_", "map_", "map2_"} | {
     *("range", "enumerate", "zip", "list", "tuple", "set", "dict", "reversed", "hasattr", "getattr", "setattr"),
@@ -57,6 +58,7 @@ ELEMENTWISE = re.compile(
     r"(__[ri]?)?(add|sub|rsub|mul|div|truediv|true_divide|pow|addcmul|addcdiv|lerp|clamp|clamp_min|clamp_max|clip"
     r"|lt|le|gt|ge|eq|ne)_{0,2}"
 )
+COMPARISONS = re.compile(r"_*(lt|le|gt|ge|eq|ne)_*")
 # Functions whose result shares nothing with their arguments.
 FRESH = {"range", "round", "abs", "open", "Path", "zeros", "ones", "empty", "full", "zeros_like", "array"}
 COMPUTED = {  # only as methods, or as functions of a package
@@ -65,7 +67,7 @@ COMPUTED = {  # only as methods, or as functions of a package
     *("eq", "ne", "masked_fill", "repeat", "arange", "new_zeros", "ones_like", "layer_norm", "gelu", "sigmoid"),
 }
 # Functions whose first argument is, or holds, the keys of a dictionary.
-TAKES_KEYS = {"dict", "OrderedDict", "fromkeys", "setdefault"}
+TAKES_KEYS = {"dict", "OrderedDict", "Counter", "fromkeys", "setdefault"}
 ITERATORS = {"iter", "count", "cycle"}
 # Builtins that reach variables which the source does not name.
 OPAQUE = {"exec", "eval", "globals", "locals"}

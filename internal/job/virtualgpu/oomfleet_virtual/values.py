@@ -21,7 +21,7 @@ import torch
 from torch import Tensor
 
 from . import caught, host, made_up, sites
-from .names import ELEMENTWISE, RANDOM
+from .names import COMPARISONS, ELEMENTWISE, RANDOM
 from .reads import IS_COMPARED, Reads, note_site
 from .reports import find_frame, report_line
 
@@ -119,6 +119,13 @@ def is_large(tensor: Tensor) -> bool:
     return bool(tensor.numel() > host.MAX_FLOATS and tensor.is_cuda and tensor.is_floating_point())
 
 
+def ignores_numbers(name: str, inputs: list[Tensor]) -> bool:
+    """Returns whether no number beside these tensors changes a result's size. A fraction would widen integers."""
+    if not ELEMENTWISE.fullmatch(name):
+        return False
+    return inputs[0].is_floating_point() or bool(COMPARISONS.fullmatch(name))
+
+
 class Values(torch.overrides.TorchFunctionMode):
     def __init__(self, answer: Answer) -> None:
         super().__init__()
@@ -186,7 +193,7 @@ class Values(torch.overrides.TorchFunctionMode):
     def note_use(self, name: str, args: tuple[Any, ...], inputs: list[Tensor]) -> None:
         if not IS_COMPARED or not any(tensor.is_cuda for tensor in inputs):
             return
-        if ELEMENTWISE.fullmatch(name) and not all(map(self.knowledge.is_known, inputs)):
+        if ignores_numbers(name, inputs) and not all(map(self.knowledge.is_known, inputs)):
             sites.note_direct("elementwise", otherwise="use")
             return
         keys = (args[1] if type(args[1]) is tuple else args[1:]) if name == "__getitem__" else [None]
