@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import ast
+import functools
+from dataclasses import dataclass
 
 from . import names
 from .expressions import Expressions
@@ -43,34 +45,90 @@ def may_name_device(call: ast.Call, name: str) -> bool:
     return name in names.TORCH_FUNCTIONS and any(part.arg is None for part in call.keywords)
 
 
+def name_function(call: ast.Call) -> str:
+    """Returns the last name of what is called; "" without one."""
+    return "cpu" if is_move_to_host(call) else getattr(call.func, "attr", getattr(call.func, "id", ""))
+
+
+@dataclass
+class LibraryCall:
+    """A call of a function that is not the user's."""
+
+    node: ast.Call
+    name: str
+    # The marks of the object whose method it is, of the function, and of each argument.
+    base: Marks
+    callee: Marks
+    arguments: list[Marks]
+    # Whether its result is dropped.
+    is_statement: bool
+    # What the run saw it do.
+    seen: set[str]
+
+    @functools.cached_property
+    def given(self) -> Marks:
+        return set().union(*self.arguments)
+
+    @functools.cached_property
+    def operands(self) -> Marks:
+        return self.base | self.callee | self.given
+
+    def reaches_unlisted_package(self) -> bool:
+        return LIBRARY in self.callee or any(LIBRARY in marks and not select(marks) for marks in self.arguments)
+
+    def only_reports(self) -> bool:
+        if self.name == "cpu" and self.is_statement:  # it takes a model off the card
+            return False
+        return self.name in names.REPORTS or (self.name in names.CONVERSIONS and not self.base)
+
+
 class Calls(Expressions):
     def evaluate_Call(self, node: ast.Call, is_statement: bool = False) -> Marks:
         func = node.func
-        base = self.evaluate(func.value) if isinstance(func, ast.Attribute) else set()
-        stored, other = self.find_attribute(base, func.attr) if isinstance(func, ast.Attribute) else (self.evaluate(func), set())
-        positional, named = [self.evaluate(part) for part in node.args], {part.arg: self.evaluate(part.value) for part in node.keywords}
-        if getattr(func, "id", "") == "super":
-            positional = [self.marks[self.name_variable("self")]]
-        if getattr(func, "id", "") == "vars" and not node.args:  # like locals
-            self.doubt(node, CANNOT_FOLLOW)
-        if "compute_metrics" in named:  # a trainer calls it with its results
-            self.hand_over(named.pop("compute_metrics"), self.start_values(node.lineno, is_read=False))
+        base: Marks = set()
+        other: Marks = set()
+        if isinstance(func, ast.Attribute):
+            base = self.evaluate(func.value)
+            stored, other = self.find_attribute(base, func.attr)
+        else:
+            stored = self.evaluate(func)
+        positional, named = self.evaluate_arguments(node)
         arguments = [*positional, *named.values()]
-        given, seen = set().union(*arguments), self.find_seen(node)
+        given = set().union(*arguments)
+        seen = self.find_seen(node)
         is_spread = None in named or CLASS in base or any(isinstance(part, ast.Starred) for part in node.args)
         with self.decided_by(stored):
-            result = stored & {MADE_UP} | self.call_own(stored, self.find_held(given) if is_spread else set(), positional, named)
+            anywhere = self.find_held(given) if is_spread else set()
+            result = stored & {MADE_UP} | self.call_own(stored, anywhere, positional, named)
         other = other | stored - select(stored, (*FUNCTIONS, ast.ClassDef)) - {CLASS, MADE_UP}
         if other or seen or stored == {MADE_UP}:
             base = set() if base == {MODULE} else base  # what is taken from a module does not get the rest of it
-            return result | self.call_library(node, base, other | stored & {MADE_UP}, arguments, is_statement)
+            callee = other | stored & {MADE_UP}
+            call = LibraryCall(node, name_function(node), base, callee, arguments, is_statement, seen)
+            return result | self.call_library(call)
         if not stored and self.is_touched(given):  # nothing is known of what is called
             self.doubt(node, CANNOT_FOLLOW)
         return result
 
-    def call_own(self, callee: Marks, anywhere: Marks, positional: list[Marks], named: dict[str | None, Marks]) -> Marks:
+    def evaluate_arguments(self, node: ast.Call) -> tuple[list[Marks], dict[str | None, Marks]]:
+        """Returns the positional arguments and the named ones. Those behind `**` have the name None."""
+        positional = [self.evaluate(part) for part in node.args]
+        named = {part.arg: self.evaluate(part.value) for part in node.keywords}
+        builtin = getattr(node.func, "id", "")
+        if builtin == "super":
+            positional = [self.marks[self.name_variable("self")]]
+        if builtin == "vars" and not node.args:  # like locals
+            self.doubt(node, CANNOT_FOLLOW)
+        if "compute_metrics" in named:  # a trainer calls it with its results
+            self.hand_over(named.pop("compute_metrics"), self.start_values(node.lineno, is_read=False))
+        return positional, named
+
+    def call_own(
+        self, callee: Marks, anywhere: Marks, positional: list[Marks], named: dict[str | None, Marks]
+    ) -> Marks:
         """Calls those of the marks that are the user's functions, classes or instances."""
-        functions, classes = select(callee, FUNCTIONS), select(callee, ast.ClassDef)
+        functions = select(callee, FUNCTIONS)
+        classes = select(callee, ast.ClassDef)
         for owner in classes:
             for name in ("__init__", "__post_init__") if CLASS in callee else ("__call__", "forward"):
                 functions |= select(self.marks[owner, name], FUNCTIONS)
@@ -79,74 +137,114 @@ class Calls(Expressions):
         result = set().union(*(self.enter(function, anywhere, positional, named) for function in functions))
         return classes | callee & {LIBRARY} if CLASS in callee else result
 
-    def call_library(self, node: ast.Call, base: Marks, callee: Marks, arguments: list[Marks], is_statement: bool) -> Marks:
-        """Checks a call of a function that is not the user's, and returns what it may give."""
-        name, seen = getattr(node.func, "attr", getattr(node.func, "id", "")), self.find_seen(node)
-        given = set().union(*arguments)
-        operands = base | callee | given
-        flags, is_touched = self.find_flags(operands), self.is_touched(operands)
-        if names.ELEMENTWISE.fullmatch(name) and self.has_scalar_operands(seen, [base | callee, *arguments]):
+    def call_library(self, call: LibraryCall) -> Marks:
+        """Checks a call, and returns what it may give."""
+        node = call.node
+        flags = self.find_flags(call.operands)
+        is_touched = self.is_touched(call.operands)
+        is_elementwise = names.ELEMENTWISE.fullmatch(call.name)
+        if is_elementwise and self.has_scalar_operands(call.seen, [call.base | call.callee, *call.arguments]):
             return {node, LIBRARY, ON_CARD} | flags - {MADE_UP}
-        read = self.start_values(node.lineno) if "read" in seen else set()
-        recalls_read = HAS_READ in self.find_held(base) and not seen
+        read = self.start_values(node.lineno) if "read" in call.seen else set()
+        recalls_read = HAS_READ in self.find_held(call.base) and not call.seen
         made_up = {MADE_UP} if is_touched or recalls_read else read
-        if name in names.TAKES_KEYS and node.args:
-            self.add(KEYS, self.find_flags(arguments[0]) & {ON_CARD})
-        for part in node.keywords:
-            if part.arg in ("out", "file"):
-                self.change(self.evaluate(part.value), made_up)
-        is_scheduler = name == "step" and bool(arguments)
-        is_scored = name == "step" and MADE_UP in flags and LIBRARY in callee and not (seen or self.scope.decided)  # a scheduler
-        if is_scored or is_statement and read and LIBRARY in callee and name not in names.REPORTS:
-            self.change(base, {MADE_UP if name.endswith("_") else HAS_READ})
-            self.add(self.param_groups, {MADE_UP} if is_scheduler else set())
+        self.note_keys_and_outputs(call, made_up)
+        is_scored = self.is_scored_step(call, flags)
+        keeps_read = bool(read) and call.is_statement and call.name not in names.REPORTS
+        if is_scored or (keeps_read and LIBRARY in call.callee):
+            self.remember_read(call)
+
         if is_parsing(node) and not is_touched:
             return {node, PLAIN}
-        if name == "detach":
-            return base
-        if is_move_to_host(node):
-            name = "cpu"
-        is_offload = name == "cpu" and is_statement
-        if is_scored or name in names.REPORTS and not is_offload or name in names.CONVERSIONS and not base:
-            shared = select(base, ast.Call) if name == "numpy" and not seen else set()
-            return {node, LIBRARY if name == "state_dict" else PLAIN} | shared | ({MADE_UP} if FILTERED in flags else made_up)
+        if call.name == "detach":
+            return call.base
+        if is_scored or call.only_reports():
+            shared = select(call.base, ast.Call) if call.name == "numpy" and not call.seen else set()
+            origin = LIBRARY if call.name == "state_dict" else PLAIN
+            return {node, origin} | shared | ({MADE_UP} if FILTERED in flags else made_up)
 
-        is_library = LIBRARY in callee or any(LIBRARY in marks and not select(marks) for marks in arguments)
-        is_on_host = name in names.ARITHMETIC and self.ran_on_host(node)
-        is_arithmetic = name in names.ARITHMETIC and not self.scope.decided
-        is_known = name in names.HARMLESS or is_arithmetic or is_on_host
         if is_touched:
-            only_looks = is_on_host or name in names.HARMLESS - {"get", "split"}
-            if not (only_looks and self.is_off_card(seen, operands)):
-                self.check_operands(node, seen, operands)
-            is_move = name in ("cuda", "to") or any(part.arg == "device" for part in node.keywords)
-            if is_move or (may_name_device(node, name) and self.is_touched(given)):
-                self.doubt(node, MAY_USE_CARD)
-            elif name in names.STORES and self.param_groups in base:
-                self.doubt(node, CHANGES_SETTING)
-            elif (is_library or names.DRAWS.fullmatch(name)) and not is_known:
-                self.doubt(node, CALLS_UNKNOWN)
-        if name not in names.HARMLESS and not is_on_host:
-            if is_library or not callee:
-                self.hand_over(self.find_all_held(operands), {LIBRARY} | flags & {MADE_UP})
-            else:
-                self.hand_to_plain_function(name, operands, given, is_touched)
-        if LIBRARY in callee and seen:  # it may have moved a model to the card
-            self.change(base, {ON_CARD} if is_statement else set())
-            return {node} | self.add_seen(node, flags, seen) | (set() if "read" in seen else {LIBRARY})
-        # A method may change its object. A function whose result is not used may change its arguments, as heappush does.
-        if name not in names.HARMLESS and (is_statement or name not in names.ARITHMETIC or name.endswith("_")):
-            changed = callee if select(callee) or not is_statement else set().union(*arguments[: len(node.args)])
-            contents = given if name in names.STORES else set()
-            self.change(changed, contents | (made_up if is_touched or is_statement else read))
-        shared = select(operands, ast.Call) if callee & {LIBRARY, DATA} else self.find_held(operands) - FLAGS - {DATA}  # an array's view, or any part
-        is_computed = name in names.COMPUTED and isinstance(node.func, ast.Attribute)
-        if name in names.FRESH or is_computed or (LIBRARY in callee and name not in names.ARITHMETIC):
-            shared = set()
-        is_iterator = name in names.ITERATORS and not select(base)
-        origin = set() if self.ran_on_host(node) else callee & {LIBRARY}  # a tensor on the host is like an array
-        result = {node, ITERATOR if is_iterator else PLAIN} | origin | shared
-        return result | self.add_seen(node, flags, seen) | made_up
+            self.check_touched(call)
+        self.hand_over_operands(call, flags, is_touched)
+        if LIBRARY in call.callee and call.seen:  # it may have moved a model to the card
+            self.change(call.base, {ON_CARD} if call.is_statement else set())
+            return {node} | self.add_seen(node, flags, call.seen) | (set() if "read" in call.seen else {LIBRARY})
+        self.change_operands(call, made_up if is_touched or call.is_statement else read)
+        return self.mark_result(call) | self.add_seen(node, flags, call.seen) | made_up
+
+    def note_keys_and_outputs(self, call: LibraryCall, made_up: Marks) -> None:
+        if call.name in names.TAKES_KEYS and call.node.args:
+            self.add(KEYS, self.find_flags(call.arguments[0]) & {ON_CARD})
+        for part in call.node.keywords:
+            if part.arg in ("out", "file"):
+                self.change(self.evaluate(part.value), made_up)
+
+    def is_scored_step(self, call: LibraryCall, flags: Marks) -> bool:
+        """Returns whether a call is a scheduler's step that gets a made-up score, and that always runs."""
+        is_step = call.name == "step" and LIBRARY in call.callee and not call.seen
+        return is_step and MADE_UP in flags and not self.scope.decided
+
+    def remember_read(self, call: LibraryCall) -> None:
+        """Notes that a library's object has kept made-up values. A scheduler passes them on to the optimizers."""
+        self.change(call.base, {MADE_UP if call.name.endswith("_") else HAS_READ})
+        if call.name == "step" and call.arguments:
+            self.add(self.param_groups, {MADE_UP})
+
+    def is_host_arithmetic(self, call: LibraryCall) -> bool:
+        return call.name in names.ARITHMETIC and self.ran_on_host(call.node)
+
+    def check_touched(self, call: LibraryCall) -> None:
+        """Doubts a call that gets made-up values or runs only for some, unless it is known to stay on the host."""
+        node = call.node
+        is_on_host = self.is_host_arithmetic(call)
+        only_looks = is_on_host or call.name in names.HARMLESS - {"get", "split"}
+        if not (only_looks and self.is_off_card(call.seen, call.operands)):
+            self.check_operands(node, call.seen, call.operands)
+        is_move = call.name in ("cuda", "to") or any(part.arg == "device" for part in node.keywords)
+        is_arithmetic = call.name in names.ARITHMETIC and not self.scope.decided
+        is_known = call.name in names.HARMLESS or is_arithmetic or is_on_host
+        may_keep_state = call.reaches_unlisted_package() or names.DRAWS.fullmatch(call.name)
+        if is_move or (may_name_device(node, call.name) and self.is_touched(call.given)):
+            self.doubt(node, MAY_USE_CARD)
+        elif call.name in names.STORES and self.param_groups in call.base:
+            self.doubt(node, CHANGES_SETTING)
+        elif may_keep_state and not is_known:
+            self.doubt(node, CALLS_UNKNOWN)
+
+    def change_operands(self, call: LibraryCall, made_up: Marks) -> None:
+        """A method may change its object, and a function without a result its arguments, as heappush does."""
+        only_computes = call.name in names.ARITHMETIC and not call.name.endswith("_") and not call.is_statement
+        if only_computes or call.name in names.HARMLESS:
+            return
+        changed = call.callee
+        if call.is_statement and not select(call.callee):
+            changed = set().union(*call.arguments[: len(call.node.args)])
+        self.change(changed, made_up | (call.given if call.name in names.STORES else set()))
+
+    def mark_result(self, call: LibraryCall) -> Marks:
+        """Returns the marks of a result, without its flags."""
+        is_iterator = call.name in names.ITERATORS and not select(call.base)
+        origin = set() if self.ran_on_host(call.node) else call.callee & {LIBRARY}  # a host tensor is like an array
+        return {call.node, ITERATOR if is_iterator else PLAIN} | origin | self.find_shared(call)
+
+    def find_shared(self, call: LibraryCall) -> Marks:
+        """Returns the objects that a result may be, or share its contents with."""
+        is_computed = call.name in names.COMPUTED and isinstance(call.node.func, ast.Attribute)
+        is_new_object = LIBRARY in call.callee and call.name not in names.ARITHMETIC
+        if call.name in names.FRESH or is_computed or is_new_object:
+            return set()
+        if call.callee & {LIBRARY, DATA}:  # it may be an array's view
+            return select(call.operands, ast.Call)
+        return self.find_held(call.operands) - FLAGS - {DATA}
+
+    def hand_over_operands(self, call: LibraryCall, flags: Marks, is_touched: bool) -> None:
+        """Lets the function call what it can reach of the user's code."""
+        if call.name in names.HARMLESS or self.is_host_arithmetic(call):
+            return
+        if call.reaches_unlisted_package() or not call.callee:
+            self.hand_over(self.find_all_held(call.operands), {LIBRARY} | flags & {MADE_UP})
+        else:
+            self.hand_to_plain_function(call.name, call.operands, call.given, is_touched)
 
     def hand_to_plain_function(self, name: str, operands: Marks, given: Marks, is_touched: bool) -> None:
         """Lets a builtin, or a function of a listed package, call what it can of the user's code."""

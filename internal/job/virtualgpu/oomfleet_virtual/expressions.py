@@ -141,7 +141,8 @@ class Expressions(Tracker):
             self.add(namespace, option)
             other = other - {namespace} | option
         if other and node.attr in names.HOST_ATTRIBUTES:
-            other = {MADE_UP} if self.find_flags(base) & ({MADE_UP, FILTERED} if node.attr in names.SIZES else {MADE_UP}) else {PLAIN}
+            deciding = {MADE_UP, FILTERED} if node.attr in names.SIZES else {MADE_UP}
+            other = {MADE_UP} if self.find_flags(base) & deciding else {PLAIN}
         elif other and node.attr in names.STORES:  # a method that is handed on is not followed
             other = {LIBRARY}
         elif other and node.attr == "param_groups":
@@ -218,7 +219,8 @@ class Expressions(Tracker):
     def evaluate_Subscript(self, node: ast.Subscript) -> Marks:
         items, key = self.find_held(self.evaluate(node.value)), self.evaluate(node.slice)
         if self.is_touched(key):  # such a table grows when it is read
-            self.change({call for call in select(items, ast.Call) if ast.unparse(call.func).endswith("defaultdict")}, {MADE_UP})
+            tables = {call for call in select(items, ast.Call) if ast.unparse(call.func).endswith("defaultdict")}
+            self.change(tables, {MADE_UP})
         if self.param_groups in items and getattr(node.slice, "value", "") == "params":
             return {LIBRARY, ON_CARD}
         return self.operate(node, [items, key]) | items - FLAGS
@@ -226,10 +228,14 @@ class Expressions(Tracker):
     def evaluate_Compare(self, node: ast.Compare) -> Marks:
         if len(node.ops) > 1:  # a chain ends at its first false part
             self.evaluate_BoolOp(ast.BoolOp(ast.And(), [node.left, *node.comparators]))
-        return self.evaluate_parts(node) & {MADE_UP} | {PLAIN} if isinstance(node.ops[0], (ast.Is, ast.IsNot)) else self.evaluate_BinOp(node)
+        if isinstance(node.ops[0], (ast.Is, ast.IsNot)):
+            return self.evaluate_parts(node) & {MADE_UP} | {PLAIN}
+        return self.evaluate_BinOp(node)
 
     def evaluate_UnaryOp(self, node: ast.UnaryOp) -> Marks:
-        return self.evaluate_test(node.operand) & {MADE_UP} | {PLAIN} if isinstance(node.op, ast.Not) else self.evaluate_BinOp(node)
+        if isinstance(node.op, ast.Not):
+            return self.evaluate_test(node.operand) & {MADE_UP} | {PLAIN}
+        return self.evaluate_BinOp(node)
 
     def evaluate_FormattedValue(self, node: ast.FormattedValue) -> Marks:
         flags = self.find_flags(self.read_if_seen(self.evaluate_parts(node), node.lineno - 1, node))

@@ -1,11 +1,11 @@
 """Finds the lines of the user's code where made-up values may steer what happens on the card.
 
-The rule: code that gets a made-up value, or that runs only for some values, may just compute, store and report on the host,
-with the packages of names.py. That covers the code which no run has reached. Anything else there is doubted,
-except that elementwise arithmetic on the card may take a made-up number, which changes no size.
+The rule: code that gets a made-up value, or that runs only for some values, may just compute, store and report on the
+host, with the packages of names.py. That covers the code which no run has reached. Anything else there is
+doubted, except that elementwise arithmetic on the card may take a made-up number, which changes no size.
 
-The one exception is an exit, or a `break` from a `for` loop. The test runs leave those out, and so bound the job up to that
-point. All that comes after such a loop falls under the rule.
+The one exception is an exit, or a `break` from a `for` loop. The test runs leave those out, and so bound the job up to
+that point. All that comes after such a loop falls under the rule.
 """
 
 from __future__ import annotations
@@ -52,7 +52,8 @@ def list_assigned(node: ast.AST) -> set[str]:
     """Returns the variables that a node assigns, without those of the functions and comprehensions in it."""
     if isinstance(node, ast.Name) and not isinstance(node.ctx, ast.Load):
         return {node.id}
-    return set().union(*(list_assigned(part) for part in ast.iter_child_nodes(node) if not isinstance(part, (*FUNCTIONS, ast.comprehension))))
+    parts = [part for part in ast.iter_child_nodes(node) if not isinstance(part, (*FUNCTIONS, ast.comprehension))]
+    return set().union(*map(list_assigned, parts))
 
 
 @functools.cache
@@ -235,15 +236,20 @@ class Flow(Calls):
             self.hand_over(marks, owner & {MADE_UP} or self.start_values(target.lineno, is_read=False))
 
     def run_Expr(self, node: ast.Expr) -> None:
-        self.find_flags(self.evaluate_Call(node.value, is_statement=True) if isinstance(node.value, ast.Call) else self.evaluate(node.value))
+        if isinstance(node.value, ast.Call):
+            marks = self.evaluate_Call(node.value, is_statement=True)
+        else:
+            marks = self.evaluate(node.value)
+        self.find_flags(marks)  # counts a use of made-up values
 
     def run_Assign(self, node: Any) -> None:
         for target in getattr(node, "targets", None) or [node.target] * bool(node.value):
-            is_paired = isinstance(target, ast.Tuple) and isinstance(node.value, ast.Tuple) and len(target.elts) == len(node.value.elts)
+            are_tuples = isinstance(target, ast.Tuple) and isinstance(node.value, ast.Tuple)
+            is_paired = are_tuples and len(target.elts) == len(node.value.elts)
             pairs = zip(target.elts, node.value.elts) if is_paired else [(target, node.value)]
             for part, marks in [(part, self.evaluate(value)) for part, value in pairs]:
-                if self.scope.decided and ON_CARD in self.find_flags(self.evaluate(part)):  # values decide what is freed
-                    self.doubt(part, KEEPS_TENSOR)
+                if self.scope.decided and ON_CARD in self.find_flags(self.evaluate(part)):
+                    self.doubt(part, KEEPS_TENSOR)  # values decide what is freed
                 self.assign(part, marks)
 
     run_AnnAssign = run_Assign
@@ -293,7 +299,8 @@ class Flow(Calls):
     def run_Match(self, node: Any) -> None:
         subject = self.evaluate_test(node.subject)
         for case in node.cases:
-            if case.guard or not isinstance(case.pattern, (ast.MatchValue, ast.MatchOr)) and ast.unparse(case.pattern) != "_":
+            is_simple = isinstance(case.pattern, (ast.MatchValue, ast.MatchOr)) or ast.unparse(case.pattern) == "_"
+            if case.guard or not is_simple:
                 self.doubt(node, CANNOT_FOLLOW)
             self.run_branch(subject | self.find_flags(self.evaluate_parts(case.pattern)), case.body)
 
@@ -420,7 +427,9 @@ class Flow(Calls):
         """Follows a function's body, with what all of its calls have given it."""
         arguments, outer, before = node.args, self.scope, (self.loops, self.uses)
         ordered = [*arguments.posonlyargs, *arguments.args]
-        for part, default in (*zip(reversed(ordered), reversed(arguments.defaults)), *zip(arguments.kwonlyargs, arguments.kw_defaults)):
+        defaults = list(zip(reversed(ordered), reversed(arguments.defaults)))
+        defaults += zip(arguments.kwonlyargs, arguments.kw_defaults)
+        for part, default in defaults:
             self.add((node, part.arg), self.evaluate(default) if default else set())
         parameters = {part.arg for part in ast.walk(arguments) if isinstance(part, ast.arg)}
         own = list_assigned(node) - self.shared | parameters
@@ -478,7 +487,8 @@ class Flow(Calls):
         is_reached = self.is_reached(node) or any(self.marks[method, "is called"] for method in methods)
         for method in sorted(methods, key=lambda method: method.lineno) if is_reached else ():
             if takes_self(method):
-                self.add((method, method.args.args[0].arg), instance | ({CLASS} if method.args.args[0].arg == "cls" else set()))
+                first = method.args.args[0].arg
+                self.add((method, first), instance | ({CLASS} if first == "cls" else set()))
             given = instance & {LIBRARY, MADE_UP}
             if given and method.name.startswith("on_"):  # a trainer's callback is given its results
                 self.hand_over({method}, self.start_values(method.lineno, is_read=False))

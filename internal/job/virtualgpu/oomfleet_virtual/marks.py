@@ -12,8 +12,9 @@ from typing import Any
 
 from .source import is_same_line
 
-# What an expression may give is a set of marks; an empty set means that nothing is known. An object is marked by the node
-# that made it, and all instances of a class by the class. These three also apply to whatever holds or is computed from one:
+# What an expression may give is a set of marks; an empty set means that nothing is known. An object is marked by the
+# node that made it, and all instances of a class by the class.
+# These three flags also apply to whatever holds a flagged object, or is computed from one:
 MADE_UP, ON_CARD, FILTERED = "made up", "on the card", "of a made-up size"
 # And so does this one, for something that is on the card only for some values.
 CHOSEN = "chosen by made-up values"
@@ -68,7 +69,10 @@ def select(marks: Marks, kinds: Any = ast.AST) -> Marks:
 
 
 def list_owners(marks: Marks) -> Marks:
-    """Returns the keys of these objects' attributes. Any object of a library may be, or wrap, one of a class that extends it."""
+    """Returns the keys of these objects' attributes.
+
+    Any object of a library may be, or wrap, one of a class that extends it.
+    """
     return select(marks) | marks & {LIBRARY, MODULE}
 
 
@@ -82,7 +86,8 @@ class Scope:
     own: set[str] = field(default_factory=set)
     # The variables whose last assignment is certain. Any other one may hold whatever it is ever given.
     certain: dict[str, Marks] = field(default_factory=dict)
-    # Why made-up values decide whether the current code runs: an "if" around it, or an earlier "continue", "return" or "break".
+    # Why made-up values decide whether the current code runs: an "if" around it, or an earlier "continue", "return"
+    # or "break".
     decided: set[str] = field(default_factory=set)
     # What the other variables may hold, if only this scope assigns them: all that they were given up to this point.
     so_far: dict[str, Marks] = field(default_factory=dict)
@@ -120,7 +125,8 @@ class Tracker:
         self.only_source = only_source
         # The branch that first decided whether a function runs, or whether a loop or function ends early.
         self.branches: dict[Any, str] = {}
-        # What an object holds, a function returns, or a variable or attribute may be. The last two have the key (owner, name).
+        # What an object holds, a function returns, or a variable or attribute may be.
+        # The last two have the key (owner, name).
         self.marks: defaultdict[Any, Marks] = defaultdict(set)
         # The objects that directly hold each mark, and all that hold each flag at any depth.
         self.holders: defaultdict[Any, Marks] = defaultdict(set)
@@ -214,8 +220,10 @@ class Tracker:
 
     def find_seen(self, node: Any) -> set[str]:
         """Returns what sites.py saw a node do. Before Python 3.11, it knows only lines."""
-        path, is_call = self.scope.path, isinstance(node, ast.Call)
-        keys = {(path, node.end_lineno, node.end_col_offset, is_call), *((path, line, None, is_call) for line in range(node.lineno, node.end_lineno + 1))}
+        path = self.scope.path
+        is_call = isinstance(node, ast.Call)
+        keys = {(path, line, None, is_call) for line in range(node.lineno, node.end_lineno + 1)}
+        keys.add((path, node.end_lineno, node.end_col_offset, is_call))
         self.unexplained -= keys
         seen = set().union(*(self.seen.get(key, ()) for key in keys)) - {"host"}
         self.add((self.scope.node, "uses the card"), {ON_CARD} if seen else set())
@@ -297,17 +305,22 @@ class Tracker:
         self.hand_over(set().union(*(self.marks[owner, "its operators"] for owner in classes)), arguments)
 
     def hand_over(self, marks: Marks, arguments: Marks) -> None:
-        """Lets a library call the user's functions and methods among the marks, at any time and with any of these arguments."""
+        """Lets a library call the user's functions and methods among the marks, at any time, with these arguments."""
         with self.decided_by(arguments):
             for function in select(marks | self.find_held(select(marks, ast.ClassDef)), FUNCTIONS):
-                self.enter(function, arguments | (self.marks[function, "uses the card"] if LIBRARY in arguments else set()))
+                tensors = self.marks[function, "uses the card"] if LIBRARY in arguments else set()
+                self.enter(function, arguments | tensors)
 
     def enter(self, function: Any, anywhere: Marks, positional: Any = (), named: Any = None) -> Marks:
         """Gives a function its arguments, and returns its result. Any parameter may get the marks `anywhere`."""
-        arguments, named = function.args, named or {}
-        ordered = [part.arg for part in (*arguments.posonlyargs, *arguments.args)][bool(self.marks[function, "is a method"]) :]
+        arguments = function.args
+        named = named or {}
+        ordered = [part.arg for part in (*arguments.posonlyargs, *arguments.args)]
+        if self.marks[function, "is a method"]:
+            ordered = ordered[1:]
         known = {*ordered, *(part.arg for part in arguments.kwonlyargs)}
-        rest = anywhere.union(*positional[len(ordered) :], *(marks for name, marks in named.items() if name not in known))
+        other_named = [marks for name, marks in named.items() if name not in known]
+        rest = anywhere.union(*positional[len(ordered) :], *other_named)
         for name, marks in (*zip(ordered, positional), *named.items(), *((name, anywhere) for name in known)):
             self.add((function, name), marks)
         for part in filter(None, (arguments.vararg, arguments.kwarg)):
