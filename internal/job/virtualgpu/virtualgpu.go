@@ -167,6 +167,8 @@ const (
 	Caught Kind = "caught"
 	// Following is a process that must search its source for those lines, and Followed one that has.
 	Following, Followed Kind = "following", "followed"
+	// TooSlow is a process that gave up that search at its time limit.
+	TooSlow Kind = "too slow"
 	// Most is a line whose mask or filter was not computed, and was taken to keep everything.
 	Most Kind = "most"
 	// Limit is a line that may end a loop early, and was taken not to.

@@ -174,6 +174,7 @@ def judge() -> None:
     observations = Observations(seen, set(files), plain_globals)
     verdict = judge_source(trees, observations, vouched)
     if not verdict:
+        report("too slow", str(os.getpid()))
         return
     for doubt in verdict.doubts:
         report("steers", json.dumps(dataclasses.asdict(doubt)))

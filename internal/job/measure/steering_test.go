@@ -1,0 +1,45 @@
+package measure
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+)
+
+func TestManyDoubtsGiveOneChainForEachRead(t *testing.T) {
+	chains := []virtualgpu.Chain{
+		{Read: "a:1", Branch: "a:2", Use: "a:3"},
+		{Read: "a:1", Branch: "a:2", Use: "a:4"},
+		{Read: "a:1", Use: "a:5"},
+		{Read: "b:1", Use: "b:2"},
+		{Use: "b:3"},
+	}
+	few := chooseChains(chains[:4])
+	if !slices.Equal(few, []virtualgpu.Chain{chains[0], chains[2], chains[3]}) {
+		t.Errorf("three branches give %v, want a chain for each", few)
+	}
+	many := chooseChains(chains)
+	if !slices.Equal(many, []virtualgpu.Chain{chains[0], chains[3]}) {
+		t.Errorf("four branches give %v, want a chain for each read", many)
+	}
+}
+
+func TestSourceThatIsNotFollowedGivesAReason(t *testing.T) {
+	for last, want := range map[virtualgpu.Kind]string{
+		virtualgpu.TooSlow:  "install that with pip",
+		virtualgpu.Optional: "could not be followed",
+		virtualgpu.Followed: "",
+	} {
+		findings := dryRunFindings{guesses: []virtualgpu.Guess{
+			{Kind: virtualgpu.Number, What: "job.py:7"},
+			{Kind: virtualgpu.Following, What: "1"},
+			{Kind: last, What: "1"},
+		}}
+		reason := strings.Join(findings.describeSteering(nil, nil), "")
+		if !strings.Contains(reason, want) || (reason == "") != (want == "") {
+			t.Errorf("after %q the reason is %q, want %q", last, reason, want)
+		}
+	}
+}
