@@ -106,7 +106,7 @@ bench-fleet bench-plan bench-trace bench-questions bench-formulas:
 	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./internal/check/fleetbench \
 		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW))
 
-bench-programs: build ## dry-run public programs, fetched from GitHub; PYTHON needs CUDA torch, torchvision and tensorboard; also PROGRAMS=names CLONES=folder
+bench-programs: build ## dry-run public programs, fetched from GitHub; PYTHON needs the packages of docs/measured/programs.md; also PROGRAMS=names CLONES=folder
 	python3 -B internal/check/programbench/run_programs.py --fleetctl bin/fleetctl --python '$(PYTHON)' \
 		$(if $(CLONES),--clones '$(CLONES)') $(PROGRAMS)
 

@@ -15,6 +15,7 @@ import sys
 from pathlib import Path
 
 import torch
+from PIL import Image
 
 # The folders in which programs look for MNIST.
 MNIST_FOLDERS = (
@@ -51,8 +52,25 @@ def write_characters(folder: Path) -> None:
         write(folder / f"{part}.bin", struct.pack("<9000H", *random.choices(range(letters), k=9000)))
 
 
-def write_esm(repository: Path, inputs: Path) -> None:
-    sys.path.insert(0, str(repository))
+def write_images(folder: Path) -> None:
+    """Writes a folder of noise for each of two classes."""
+    side = 256
+    for label in range(2):
+        (folder / str(label)).mkdir(parents=True, exist_ok=True)
+        for number in range(4):
+            image = Image.frombytes("RGB", (side, side), random.randbytes(3 * side * side))
+            image.save(folder / f"{label}/{number}.png")
+
+
+def write_graph(folder: Path) -> None:
+    """Writes a ring of papers in the format of Cora, whose users expect at least 1,500."""
+    papers = 1500
+    rows = (f"{paper} 1 {' '.join(random.choices('01', k=31))} topic{paper % 7}\n" for paper in range(papers))
+    write(folder / "cora.content", "".join(rows).encode())
+    write(folder / "cora.cites", "".join(f"{paper} {(paper + 1) % papers}\n" for paper in range(papers)).encode())
+
+
+def write_esm(inputs: Path) -> None:
     import esm
 
     state = esm.ESM2(6, 320, 20).state_dict()
@@ -64,13 +82,41 @@ def write_esm(repository: Path, inputs: Path) -> None:
     torch.save({"model": regression}, inputs / "esm2_t6-contact-regression.pt")
 
 
-def write_mpnn(repository: Path, inputs: Path) -> None:
-    sys.path.insert(0, str(repository))
+def write_mpnn(inputs: Path) -> None:
     from protein_mpnn_utils import ProteinMPNN
 
     model = ProteinMPNN(num_letters=21, node_features=128, edge_features=128, hidden_dim=128, k_neighbors=48)
     checkpoint = {"num_edges": 48, "noise_level": 0.2, "model_state_dict": model.state_dict()}
     torch.save(checkpoint, inputs / "v_48_020.pt")
+
+
+def write_unet(inputs: Path) -> None:
+    from unet import UNet
+
+    torch.save(UNet(n_channels=3, n_classes=2).state_dict(), inputs / "unet.pt")
+
+
+def write_srcnn(inputs: Path) -> None:
+    from models import SRCNN
+
+    torch.save(SRCNN().state_dict(), inputs / "srcnn.pt")
+
+
+def write_adain(inputs: Path) -> None:
+    import net
+
+    torch.save(net.vgg.state_dict(), inputs / "vgg.pt")
+    torch.save(net.decoder.state_dict(), inputs / "decoder.pt")
+
+
+# For each repository that needs one, what makes a checkpoint with the repository's own code.
+CHECKPOINTS = {
+    "esm": write_esm,
+    "ProteinMPNN": write_mpnn,
+    "Pytorch-UNet": write_unet,
+    "SRCNN-pytorch": write_srcnn,
+    "pytorch-AdaIN": write_adain,
+}
 
 
 def main(work: Path) -> None:
@@ -81,10 +127,12 @@ def main(work: Path) -> None:
     write_characters(work / "nanoGPT/data/shakespeare_char")
     for folder in MNIST_FOLDERS:
         write_mnist(work / folder)
-    if (work / "esm").exists():
-        write_esm(work / "esm", inputs)
-    if (work / "ProteinMPNN").exists():
-        write_mpnn(work / "ProteinMPNN", inputs)
+    write_images(inputs / "images")
+    write_graph(work / "pyGAT/data/cora")
+    for name, write_checkpoint in CHECKPOINTS.items():
+        if (work / name).exists():
+            sys.path.insert(0, str(work / name))
+            write_checkpoint(inputs)
 
 
 if __name__ == "__main__":

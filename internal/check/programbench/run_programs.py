@@ -1,6 +1,7 @@
 """Dry-runs unchanged public programs, and prints each one's answer, the reason for an estimate and the processor time.
 
-The Python needs the CUDA build of torch, torchvision and tensorboard. The exit code is 1 if a program fails.
+The Python needs the CUDA build of torch, torchvision, tensorboard, scipy, matplotlib and tqdm.
+The exit code is 1 if a program fails.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from programs import COMMITS, PROGRAMS, Program
+from programs import COMMITS, HELD_OUT, PROGRAMS, Program
 
 MIB = 2**20
 CARD = "RTX 5090"
@@ -27,7 +28,7 @@ HEADER = """|Program|Answer, MiB|Test runs|Processor seconds|Reason for an estim
 
 def find_clone(repository: str, clones: Path) -> Path | None:
     """Returns the git folder, below clones, that has the repository's pinned commit."""
-    for head in [*clones.glob("*/HEAD"), *clones.glob("*/*/HEAD")]:
+    for head in [*clones.glob("*/HEAD"), *clones.glob("*/*/HEAD"), *clones.glob("*/*/.git/HEAD")]:
         lookup = ["git", "--git-dir", str(head.parent), "cat-file", "-e", COMMITS[repository]]
         if subprocess.run(lookup, capture_output=True, check=False).returncode == 0:
             return head.parent
@@ -46,7 +47,8 @@ def check_out(repository: str, work: Path, clones: Path | None) -> None:
         clone = folder.with_suffix(".git")
         subprocess.run(["git", "init", "-q", "--bare", str(clone)], check=True)
         fetch = ["fetch", "-q", "--depth=1", f"https://github.com/{repository}", COMMITS[repository]]
-        subprocess.run(["git", "--git-dir", str(clone), *fetch], check=True)
+        if subprocess.run(["git", "--git-dir", str(clone), *fetch], check=False).returncode != 0:
+            sys.exit(f"cannot fetch {repository} from GitHub; with CLONES=folder, existing clones are used instead")
     git = ["git", "--git-dir", str(clone), "--work-tree", str(folder)]
     env = {**os.environ, "GIT_INDEX_FILE": str(folder.with_suffix(".index"))}
     subprocess.run([*git, "read-tree", COMMITS[repository]], env=env, check=True)
@@ -106,7 +108,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--clones", type=Path, help="a folder of existing clones, to use in place of GitHub")
     parser.add_argument("names", nargs="*", help="the programs to run (default: all)")
     options = parser.parse_args()
-    known = [program.name for program in PROGRAMS]
+    known = [program.name for program in PROGRAMS + HELD_OUT]
     if set(options.names) - set(known):
         parser.error("the programs are " + ", ".join(known))
     python = shutil.which(options.python)
@@ -116,26 +118,40 @@ def parse_arguments() -> argparse.Namespace:
     return options
 
 
+def print_table(programs: list[Program], title: str, work: Path, options: argparse.Namespace) -> list[str]:
+    """Runs the programs, and returns their answers."""
+    if not programs:
+        return []
+    print(HEADER, flush=True)
+    answers = []
+    for program in programs:
+        before = count_child_seconds()
+        measurement = measure(program, work, options.fleetctl.resolve(), options.python)
+        seconds = count_child_seconds() - before
+        answer, reason = describe(measurement)
+        test_runs = (measurement or {}).get("test_runs", 0)
+        print(f"|{program.name}|{answer}|{test_runs}|{seconds:.0f}|{reason}|", flush=True)
+        answers.append(answer)
+    caps = sum(answer.startswith("cap") for answer in answers)
+    print(f"\n{caps} of {len(answers)} {title} got a cap on a virtual {CARD}.\n")
+    return answers
+
+
+def keep_named(programs: list[Program], names: list[str]) -> list[Program]:
+    return [program for program in programs if program.name in names or not names]
+
+
 def main() -> int:
     options = parse_arguments()
-    programs = [program for program in PROGRAMS if program.name in options.names or not options.names]
-    answers = []
+    programs = keep_named(PROGRAMS, options.names)
+    held_out = keep_named(HELD_OUT, options.names)
     with tempfile.TemporaryDirectory(prefix="bench-programs-") as folder:
         work = Path(folder)
-        for repository in sorted({program.repository for program in programs}):
+        for repository in sorted({program.repository for program in programs + held_out}):
             check_out(repository, work, options.clones)
         subprocess.run([options.python, "-B", str(Path(__file__).with_name("inputs.py")), folder], check=True)
-        print(HEADER, flush=True)
-        for program in programs:
-            before = count_child_seconds()
-            measurement = measure(program, work, options.fleetctl.resolve(), options.python)
-            seconds = count_child_seconds() - before
-            answer, reason = describe(measurement)
-            test_runs = (measurement or {}).get("test_runs", 0)
-            print(f"|{program.name}|{answer}|{test_runs}|{seconds:.0f}|{reason}|", flush=True)
-            answers.append(answer)
-    caps = sum(answer.startswith("cap") for answer in answers)
-    print(f"\n{caps} of {len(answers)} programs got a cap on a virtual {CARD}.")
+        answers = print_table(programs, "programs", work, options)
+        answers += print_table(held_out, "held-out programs", work, options)
     return int("failed" in answers)
 
 
