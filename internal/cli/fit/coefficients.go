@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -48,11 +49,28 @@ terms instead. --driver all gives formulas that are safe under every driver in s
 
 // checkStrictly fails under --strict if the answer is empty or may be too low. Only a note tells of a withdrawn pin.
 func (r *reading) checkStrictly(answer api.CoefficientList) error {
+	if !r.strict {
+		return nil
+	}
 	pinHasNote := *r.filter["revision"]+*r.filter["as_of"] != "" && len(answer.Notes) > 0
-	if r.strict && (pinHasNote || len(answer.Coefficients) == 0 || len(answer.TooLow)+len(answer.NotCovered) > 0) {
+	if pinHasNote || len(answer.Coefficients) == 0 || len(answer.TooLow)+len(answer.NotCovered) > 0 {
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("the formulas are missing or may be too low")}
 	}
+	if slices.ContainsFunc(answer.Coefficients, isUncheckedLimit) {
+		return &exitcode.Error{Code: exitcode.Partial, Err: errUnchecked}
+	}
 	return nil
+}
+
+var errUnchecked = errors.New("a formula is UNCHECKED: wait for its sweep's check runs, " +
+	"or submit its matrix with search.checks above 0 and take the new revision")
+
+// isUncheckedLimit reports whether an item is a cap or reserve formula that no check runs have confirmed. One for
+// a single size needs none, since that size was swept.
+func isUncheckedLimit(c proto.Coefficients) bool {
+	isLimit := c.Target == proto.TargetCap || c.Target == proto.TargetReserve
+	hasOneSize := c.Domain.SeqLen[0] == c.Domain.SeqLen[1] && c.Domain.Batch[0] == c.Domain.Batch[1]
+	return isLimit && !hasOneSize && !formulaset.IsChecked(c)
 }
 
 // tellMissing says which formulas an answer lacks, or why it is empty.

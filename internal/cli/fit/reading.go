@@ -43,7 +43,8 @@ func (r *reading) add(c *cobra.Command) {
 func (r *reading) addRevision(c *cobra.Command) {
 	r.filter["revision"] = c.Flags().String("revision", "", "this revision of each group instead of the newest")
 	r.filter["as_of"] = c.Flags().String("as-of", "", "the formulas as they were at this applied_index")
-	c.Flags().BoolVar(&r.strict, "strict", false, "exit with 3 if there is no formula, a pinned one is too low or withdrawn, or a GPU is not covered")
+	c.Flags().BoolVar(&r.strict, "strict", false,
+		"exit with 3 if a formula is missing or unchecked, a pin is too low or withdrawn, or a GPU is not covered")
 }
 
 // addSize gives a command the flags that select the formulas for one size of job.

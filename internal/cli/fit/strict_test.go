@@ -44,6 +44,26 @@ func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 	}
 }
 
+func TestStrictAcceptsOnlyCheckedFormulas(t *testing.T) {
+	var read reading
+	command := &cobra.Command{}
+	read.add(command)
+	read.addRevision(command)
+	read.strict = true
+	many := proto.Domain{SeqLen: proto.Range{64, 128}, Batch: proto.Range{1, 1}}
+	for _, verdict := range []string{proto.CheckPassed, proto.CheckMissed, proto.CheckUntested} {
+		items := []proto.Coefficients{
+			{Target: "allocated", Domain: many},
+			{Target: proto.TargetCap, Domain: proto.Domain{SeqLen: proto.Range{64, 64}, Batch: proto.Range{1, 1}}},
+			{Target: proto.TargetCap, Domain: many, Checked: &proto.Checked{Verdict: verdict}},
+		}
+		err := read.checkStrictly(api.CoefficientList{Coefficients: items})
+		if accepted := err == nil; accepted != (verdict == proto.CheckPassed) {
+			t.Errorf("verdict %s: got error %v", verdict, err)
+		}
+	}
+}
+
 func TestStrictGetFailsWithoutAFormula(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
