@@ -255,11 +255,12 @@ func (h header) of(f field) (column, bool) {
 func (h header) each(g *table.Grid, do func(line int, cells []string, problem string)) (otherTables []int, err error) {
 	var buffer []string
 	var inOtherTable, hasRows, belowRule bool
+	summaries := summaries{header: h}
 	for i := h.row + 1; i < g.Len(); i++ {
 		buffer = g.Cells(i, buffer[:0])
 		cells := h.trim(g, buffer)
 		belowRule = belowRule || hasRows && g.FollowsRule(i)
-		if h.isComment(g, cells) || !g.IsHeader(i) && (h.skips(cells) || h.sumsUp(cells)) {
+		if h.isNoRun(g, i, cells, &summaries) {
 			continue
 		}
 		if h.beginsTable(g, i, cells) {
@@ -289,10 +290,19 @@ func (h header) each(g *table.Grid, do func(line int, cells []string, problem st
 		for len(cells) < h.size {
 			cells = append(cells, "")
 		}
+		summaries.addRun(cells)
 		h.applyRowUnit(cells)
 		do(g.Line(i), cells, problem)
 	}
 	return otherTables, nil
+}
+
+// isNoRun reports whether a row is a comment, a remark or a summary.
+func (h header) isNoRun(g *table.Grid, row int, cells []string, summaries *summaries) bool {
+	if h.isComment(g, cells) {
+		return true
+	}
+	return !g.IsHeader(row) && (h.skips(cells) || summaries.matches(cells))
 }
 
 // trim cuts the cells off a row that stand beside the table.
@@ -318,18 +328,6 @@ func (h header) skips(cells []string) bool {
 		}
 	}
 	return !slices.ContainsFunc(cells, isValue) || filled == 1 && h.size > 1 && !strings.ContainsAny(last[:1], "0123456789+-.,{[") && !outOfMemory(last)
-}
-
-// sumsUp is whether a row is a spreadsheet's total or mean of the others.
-func (h header) sumsUp(cells []string) bool {
-	isSummary := len(cells[0]) <= len("average:") &&
-		says(strings.TrimSuffix(cells[0], ":"), "total sum mean average avg median")
-	if !isSummary {
-		return false
-	}
-	size, ok := h.of(h.named.sizeField())
-	hasNoSize := size.at == 0 || size.at >= len(cells) || cells[size.at] == ""
-	return ok && hasNoSize
 }
 
 // again is whether a row names columns once more, as files that were put together do.
