@@ -169,6 +169,9 @@ func adviseRefusal(r Reading) string {
 		return join("More was allocated than the card has, because the driver on Windows and WSL spills GPU memory to the host.",
 			"To see the card's real limit, turn off CUDA - Sysmem Fallback Policy or run on Linux.", suggestRemedy(r))
 	case KindTruncated:
+		if exceedsCard(r) {
+			return adviseFull(r)
+		}
 		missing := "the message does not say how much PyTorch held"
 		if r.cutAtDevice {
 			missing = "the message is cut off (PyTorch 2.3 does this for GPU 0)"
@@ -201,10 +204,13 @@ func adviseUnexplained(r Reading) string {
 // rounding is the most by which a size printed as GiB is off.
 const rounding = proto.GiB / 200
 
+// exceedsCard reports whether the one request that failed is larger than the whole card.
+func exceedsCard(r Reading) bool { return r.Tried != nil && r.Total != nil && *r.Tried > *r.Total }
+
 // adviseFull is for a card that this process alone has filled.
 func adviseFull(r Reading) string {
 	switch {
-	case r.Tried != nil && r.Total != nil && *r.Tried > *r.Total:
+	case exceedsCard(r):
 		return join("This one request is larger than the card: "+full(r)+".",
 			"No allocator setting helps: check the shapes at the failing line, and use a smaller chunk or batch, a shorter input or a larger card.")
 	case scattered(r):

@@ -123,3 +123,10 @@ func TestExpandableSegmentsAreNotSuggestedWhereTheyAreNotSupported(t *testing.T)
 		}
 	}
 }
+
+func TestACutMessageStillShowsThatTheRequestExceedsTheCard(t *testing.T) {
+	const cut = "CUDA out of memory. Tried to allocate 64.00 GiB. GPU 0 has a total capacity of 39.39 GiB of whi..."
+	if advice := Advise(Read(cut)); !strings.Contains(advice, "larger than the card") {
+		t.Errorf("the advice is %q", advice)
+	}
+}
