@@ -6,7 +6,7 @@
 // evidence. The range is then split where that saves most memory.
 //
 // Start reading at Fit. range.go finds the range, survey.go the boundaries in it, and split.go the domains.
-// floor.go keeps the search for a boundary short.
+// tiling.go chooses the domains where every size is known, and floor.go keeps the search for a boundary short.
 package envelope
 
 import (

@@ -15,8 +15,6 @@ const (
 	// A floor lies a little below the envelope so far, since the final one may have other pieces. In a slow fit
 	// it lies a little above: the last percent or two of each boundary would take most of the replays.
 	floorShare, floorShareIfSlow = 0.99, 1.01
-	// Where every size is replayed, the floor of a small sample would decide the formulas, so it lies lower.
-	floorShareIfAll = 0.95
 )
 
 // setFloors makes later searches stop at the envelope of the boundaries so far. How far below it a size lies
@@ -26,12 +24,12 @@ func (s *survey) setFloors(parts []part) {
 	if s.Events == 0 || len(parts) == 0 {
 		return
 	}
+	if s.affordsAll(parts) && !s.traits.ExactModel { // floors would hide from tilePart which sizes need little
+		return
+	}
 	shape, share := s.chooseShape(parts), floorShare
 	if s.IsSlow() && !s.traits.ExactModel {
 		share = floorShareIfSlow
-	}
-	if s.affordsAll(parts) && !s.traits.ExactModel {
-		share = floorShareIfAll
 	}
 	s.floors = nil
 	for _, p := range s.split(parts, shape, fewestForFloor) {

@@ -22,9 +22,9 @@ const (
 	fullSample = 2 * fewestNoisyPoints
 	// A cut must lower the excess by leastGain in the part that it cuts, and by a tenth of that over the whole range.
 	leastGain = 0.004
-	// Where every size is known, cuts could go on and on, and follow the fragmentation for little gain. There a
-	// cut must save this share of the excess that the whole range began with, or else lower it by enoughGain.
-	leastShareSaved, enoughGain = 0.05, 0.003
+	// After tilePart, a further cut must lower the excess of the whole range by this much. That happens
+	// where the boundary jumps within a strip.
+	leastGainAfterTiling = 0.005
 	// The most used domain is cut first while its excess is above these. With the margins, they make 4 % and 10 %.
 	mostUsedExcess, mostUsedExcessInChunks = 0.025, 0.08
 	// meanWeight is how much a formula's mean excess counts, where its largest excess counts 1.
@@ -71,15 +71,14 @@ type cut struct {
 // split makes the cut that saves most until there are mostFormulas parts, or no cut is worth another formula.
 // Where boundaries jump, a sampled part keeps at least fewest points.
 func (s *survey) split(parts []part, shape fit.EnvelopeOptions, fewest int) []part {
+	parts = s.tileComplete(parts, shape)
 	total := 0.0
-	waste := 0.0
 	for _, p := range parts {
 		total += weight(p.domain)
-		waste += weight(p.domain) * excess(p.bounds(), shape)
 	}
 	findCut := func(p part) cut {
 		c := s.bestCut(p, shape, fewest)
-		if p.complete() && !s.traits.ExactModel && c.gain < min(leastShareSaved*waste, enoughGain*total) {
+		if s.canTile(p) && c.gain < leastGainAfterTiling*total {
 			return cut{}
 		}
 		return c
@@ -98,6 +97,21 @@ func (s *survey) split(parts []part, shape fit.EnvelopeOptions, fewest int) []pa
 		return cmp.Or(a.domain.Batch[0]-b.domain.Batch[0], a.domain.SeqLen[0]-b.domain.SeqLen[0])
 	})
 	return parts
+}
+
+// canTile reports whether every size of a part is known. A built-in workload has its own aims; see mostUsedExcess.
+func (s *survey) canTile(p part) bool { return p.complete() && !s.traits.ExactModel }
+
+// tileComplete replaces the parts that can be tiled. Each gets an equal share of the formulas.
+func (s *survey) tileComplete(parts []part, shape fit.EnvelopeOptions) (tiled []part) {
+	for _, p := range parts {
+		if s.canTile(p) {
+			tiled = append(tiled, tilePart(p, shape, mostFormulas/len(parts))...)
+		} else {
+			tiled = append(tiled, p)
+		}
+	}
+	return tiled
 }
 
 // bestCut returns the cut of a part that saves most, or the zero cut if none saves enough.
@@ -128,7 +142,7 @@ func (s *survey) bestCut(p part, shape fit.EnvelopeOptions, fewest int) (best cu
 		}
 	}
 	for i, h := range best.halves {
-		best.halves[i].points = slices.DeleteFunc(slices.Clone(p.points), func(pt point) bool { return !h.domain.Contains(pt.SeqLen, pt.Batch) })
+		best.halves[i] = p.within(h.domain)
 	}
 	if s.isMostUsed(p.domain) && p.complete() {
 		if _, worst, _ := shape.Fit(bounds); worst > mostUsedExcess && s.Cell.ChunkSize == 0 || worst > mostUsedExcessInChunks {

@@ -16,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -66,6 +67,12 @@ func width(r proto.Range) int { return r[1] - r[0] + 1 }
 func area(d proto.Domain) int { return width(d.SeqLen) * width(d.Batch) }
 
 func (p part) complete() bool { return len(p.points) == area(p.domain) }
+
+// within returns the part's points that lie in a domain, as a part of their own.
+func (p part) within(d proto.Domain) part {
+	inside := lists.Keep(p.points, func(pt point) bool { return d.Contains(pt.SeqLen, pt.Batch) })
+	return part{domain: d, points: inside, smooth: p.smooth}
+}
 
 func (p part) sizes() map[Size]bool {
 	sizes := map[Size]bool{}

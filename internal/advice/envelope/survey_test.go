@@ -180,3 +180,21 @@ func TestNoScenarioIsSkippedWhereAllSizesAreReplayed(t *testing.T) {
 		}
 	}
 }
+
+// Every eighth length needs a quarter more, except in one corner. No single cut sets that corner apart.
+func TestACornerThatNeedsLessGetsItsOwnFormula(t *testing.T) {
+	corner := proto.Domain{SeqLen: proto.Range{175, 228}, Batch: proto.Range{7, 9}}
+	var truth needs = func(l, b int) proto.Bytes {
+		if l%8 == 0 && !corner.Contains(l, b) {
+			return linear(l, b) * 5 / 4
+		}
+		return linear(l, b)
+	}
+	formulas := fitCaps(Group{Swept: sweep([]int{100, 228}, []int{2, 9}), Find: truth.replay, Events: 1, MaxPower: 1})
+	if least, _, _ := compare(t, formulas, truth); least < 0 || len(formulas) != 3 {
+		t.Errorf("%d formulas lie at least %.3f above the boundary, want 3 that are never below", len(formulas), least)
+	}
+	if got := capsOf(t, formulas)[Size{200, 8}]; got > truth(200, 8)*105/100 {
+		t.Errorf("the cap in the corner is %s, for a boundary of %s", got, truth(200, 8))
+	}
+}
