@@ -157,7 +157,7 @@ func listBatchings(times, over int) (rules []batching) {
 
 // findBatchings returns the rules that explain a pass in all recordings. They agree on the size of a full step.
 func findBatchings(passes []passSeen) (found []batching) {
-	for _, multiple := range [][2]int{{1, 1}, {2, 1}, {3, 1}, {4, 1}, {8, 1}, {1, 2}, {1, 4}} {
+	for _, multiple := range [][2]int{{1, 1}, {2, 1}, {3, 1}, {4, 1}, {8, 1}, {3, 2}, {1, 2}, {1, 4}} {
 		for _, b := range listBatchings(multiple[0], multiple[1]) {
 			if !slices.ContainsFunc(passes, func(seen passSeen) bool { return !b.narrow(seen) }) {
 				found = append(found, b)

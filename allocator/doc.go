@@ -32,7 +32,8 @@
 //
 // A job that goes through a data set takes fewer steps at a larger size, and its last step is smaller. Its
 // recordings are cut into steps (findStepStarts), rules are found for their number and the size of the last
-// (batching), and a run of another size is put together from the recorded steps (epochs).
+// (batching), and a run of another size is put together from the recorded steps (epochs). Steps that do more
+// at regular intervals are told apart by their numbers (period).
 //
 // # Cost
 //

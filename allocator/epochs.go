@@ -35,6 +35,8 @@ type role struct {
 	Loop int `json:"loop"`
 	// Ends is the pass of which this is the last step. Such a step includes all that comes before the next pass.
 	Ends int `json:"ends"`
+	// Marked says that the period of the pass marks the step.
+	Marked bool `json:"marked,omitempty"`
 	// Carried describes the blocks that are alive before the step.
 	Carried string `json:"carried"`
 	handover

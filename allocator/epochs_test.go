@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -83,6 +84,7 @@ func TestEpochsArePredictedAtOtherSizes(t *testing.T) {
 		"drop_last":             {Epochs: 2, Train: epochstest.FullBatches(170), Validate: examples(75, 1)},
 		"accumulation":          {Epochs: 1, Train: examples(290, 1), Validate: examples(75, 1), Accumulate: 4},
 		"losses that are kept":  {Epochs: 1, Train: examples(150, 1), Validate: examples(75, 1), KeepLosses: true},
+		"a metric now and then": {Epochs: 2, Train: examples(150, 1), Validate: examples(75, 1), MeasureEvery: 7},
 	} {
 		_, family := buildAndStore(t, s)
 		random := rand.New(rand.NewPCG(1, 2))
@@ -117,6 +119,31 @@ func TestALongEpochIsShortened(t *testing.T) {
 	}
 }
 
+// Whether gradients are left for the validation depends on the place of the last step in its round.
+func TestAShortenedEpochEndsAtTheSamePlaceInItsRound(t *testing.T) {
+	s := script{Epochs: 1, Train: epochstest.Examples(4001, 1), Validate: epochstest.Examples(300, 8)}
+	s.Accumulate = 7
+	s.KeepGradients = true
+	_, family := buildAndStore(t, s)
+	for batch := 8; batch <= 32; batch++ {
+		if predicted, actual := replayBoth(t, family, s, 333, batch); predicted[0] < actual[0] {
+			t.Errorf("batch %d: peaks of %v, want %v", batch, predicted, actual)
+		}
+	}
+}
+
+func TestASizeThatFollowsNoFormulaCountsAsAGuess(t *testing.T) {
+	s := classifier
+	s.Scratch = func(tokens int) int { return int(math.Sqrt(float64(tokens))) << 20 }
+	_, family := buildAndStore(t, s)
+	if got := family.LargestGuess(320, 20) >> 20; got < 70 || got > 100 {
+		t.Errorf("the largest guess is %d MiB, for a tensor of 80 MiB", got)
+	}
+	if _, exact := buildAndStore(t, classifier); exact.LargestGuess(320, 20) != 0 {
+		t.Error("a job whose tensors follow formulas has a guess")
+	}
+}
+
 func TestEpochsSeparateFixedMemoryFromActivations(t *testing.T) {
 	_, family := buildAndStore(t, classifier)
 	// Three weights, twice that of optimizer state, the first gradient and the loss.
@@ -148,6 +175,7 @@ func TestStoredEpochs(t *testing.T) {
 		`"total":[150,`:  `"total":[151,`,
 		`"piece":1`:      `"piece":999`,
 		`"recorded":[[5`: `"recorded":[[-5`,
+		`"rules":[`:      `"period":{"every":2,"at":2},"rules":[`,
 		`"rank":0`:       `"rank":99`,
 		`"passes":[`:     `"passes":[{},`,
 	} {

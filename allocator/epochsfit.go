@@ -31,6 +31,7 @@ type epochsFitter struct {
 	recorded []recordedStep
 	// roleOf has the index of each role, by all that tells it from the others.
 	roleOf map[string]int
+	turns  map[roleInRun][]turn
 }
 
 // fitEpochs returns the model of a job whose number of steps depends on the input size, or nil if the job is
@@ -60,11 +61,34 @@ func buildEpochs(runs []specimen, stop func() bool) (*epochs, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &epochsFitter{epochs: &epochs{}, roleOf: map[string]int{}}
-	f.passes, err = findPasses(runs, starts)
+	passes, err := findPasses(runs, starts)
 	if err != nil {
 		return nil, err
 	}
+	f, err := collectSteps(runs, starts, passes)
+	if err == nil && f.learnPeriods() {
+		f, err = collectSteps(runs, starts, f.passes)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := f.checkLengths(); err != nil {
+		return nil, err
+	}
+	for i := range f.pieces {
+		if stop != nil && stop() {
+			return nil, ErrStopped
+		}
+		if err := f.fitPiece(i); err != nil {
+			return nil, err
+		}
+	}
+	return f.epochs, nil
+}
+
+// collectSteps sorts the steps of all runs into roles and pieces.
+func collectSteps(runs []specimen, starts [][]stepStart, passes []dataPass) (*epochsFitter, error) {
+	f := &epochsFitter{epochs: &epochs{passes: passes}, roleOf: map[string]int{}, turns: map[roleInRun][]turn{}}
 	var cells []cell
 	for i := len(runs) - 1; i >= 0; i-- { // the largest first, whose addresses are kept
 		cells = append(cells, runs[i].cell)
@@ -76,19 +100,8 @@ func buildEpochs(runs []specimen, stop func() bool) (*epochs, error) {
 			return nil, fmt.Errorf("%v: %w", runs[i].cell, err)
 		}
 	}
-	if err := f.checkLengths(); err != nil {
-		return nil, err
-	}
 	f.domain = spanEstimated(cells)
-	for i := range f.pieces {
-		if stop != nil && stop() {
-			return nil, ErrStopped
-		}
-		if err := f.fitPiece(i); err != nil {
-			return nil, err
-		}
-	}
-	return f.epochs, nil
+	return f, nil
 }
 
 // spanEstimated returns the domain of an estimate that covers the sizes between the recordings.
@@ -106,6 +119,8 @@ type stepPlace struct {
 	loop, ends int
 	pool       [3]int
 	own        cell
+	number     stepNumber
+	marked     bool
 }
 
 // listStepPlaces returns the setup and the steps of a run. The frees after its last allocation are left out.
@@ -123,10 +138,13 @@ func (f *epochsFitter) listStepPlaces(run *specimen, starts []stepStart) ([]step
 		loop := f.passes[pass].Loop
 		rule := f.passes[pass].Rules[0]
 		pool := [3]int{loop, rule.Times, rule.Over}
+		first := f.numberFirstStep(pass, plans)
 		for i := range plan.steps {
+			number := first.plus(i)
+			marked := f.passes[pass].Period.marks(number)
 			from := starts[len(places)-1].step
 			places[len(places)-1].to = from
-			places = append(places, stepPlace{from, end, loop, noPass, pool, plan.cellOf(i)})
+			places = append(places, stepPlace{from, end, loop, noPass, pool, plan.cellOf(i), number, marked})
 		}
 		places[len(places)-1].ends = pass
 	}
@@ -164,9 +182,14 @@ func (f *epochsFitter) addRun(run *specimen, starts []stepStart) error {
 		}
 		h := carried.findHandover(frees, survivors)
 		carried = carried.apply(h)
-		r := f.addRole(role{Loop: place.loop, Ends: place.ends, Carried: state, handover: h, BeforeResize: true})
+		index := f.addRole(role{Loop: place.loop, Ends: place.ends, Marked: place.marked, Carried: state, handover: h})
+		r := &f.roles[index]
 		r.BeforeResize = r.BeforeResize && next != place.own && place.ends == noPass
 		r.note(run.cell, waited, stepForm{piece, frees})
+		if next == place.own && place.ends == noPass {
+			key := roleInRun{index, run.cell}
+			f.turns[key] = append(f.turns[key], turn{place.number, len(own.steps)})
+		}
 		if max(len(f.roles), len(f.pieces)) > mostStepKinds {
 			return fmt.Errorf("%w: too many different steps", ErrTooMuchWork)
 		}
@@ -174,13 +197,15 @@ func (f *epochsFitter) addRun(run *specimen, starts []stepStart) error {
 	return nil
 }
 
-func (f *epochsFitter) addRole(r role) *role {
-	key := fmt.Sprint(r.Loop, r.Ends, r.Carried, r.handover)
+// addRole returns the index of a role, which it adds if it is new.
+func (f *epochsFitter) addRole(r role) int {
+	key := fmt.Sprint(r.Loop, r.Ends, r.Marked, r.Carried, r.handover)
 	if _, known := f.roleOf[key]; !known {
+		r.BeforeResize = true // until a step shows otherwise
 		f.roleOf[key] = len(f.roles)
 		f.roles = append(f.roles, r)
 	}
-	return &f.roles[f.roleOf[key]]
+	return f.roleOf[key]
 }
 
 // note adds a recorded step to a role.

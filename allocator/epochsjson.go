@@ -70,6 +70,9 @@ func (d *epochsDoc) checkCounts() error {
 		if isInvalid || len(pass.Rules) == 0 || len(pass.Rules) > mostRules {
 			return fmt.Errorf("the rules of pass %d are invalid", i)
 		}
+		if !pass.Period.isValid() {
+			return fmt.Errorf("the period of pass %d is invalid", i)
+		}
 	}
 	return nil
 }

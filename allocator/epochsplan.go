@@ -16,11 +16,28 @@ type plannedStep struct {
 
 const (
 	// Steps that only repeat are left out in multiples of stepCycle. That keeps the place of the last step in
-	// a round of accumulation, and in the short cycles that the allocator's cache can go through.
+	// the short cycles that the allocator's cache can go through.
 	stepCycle = 48
 	// mostAddedSteps is how many steps a pass may be extended by, to reach an end that a recording shows.
 	mostAddedSteps = 1 << 10
 )
+
+// wantedStep is what a plan says about a step, before it has a role.
+type wantedStep struct {
+	loop, ends int
+	own, next  cell
+	// marked is as in role. resizes says that it counts as a step before one of another size.
+	marked, resizes bool
+}
+
+// standing is where a planner stood after a step of a pass.
+type standing struct {
+	step int
+	// depth is the length of planner.carried.
+	depth  int
+	state  string
+	waited int
+}
 
 // planner chooses the roles of one run's steps.
 type planner struct {
@@ -64,43 +81,6 @@ func (e *epochs) planRuns(c cell) (runs [][]plannedStep, _ error) {
 	return runs, nil
 }
 
-// KnowsSteps reports whether the job goes through a data set, and its steps at this size are surely among the
-// scenarios. They are not if steps were added, or if recordings of other batch sizes differ in their roles. A step of
-// a single row or column makes fewer copies than the recorded ones, which matters unless it ends the run.
-func (f *Family) KnowsSteps(seqLen, batch int) bool {
-	c := cell{seqLen, batch, 0}
-	if !f.epochs.covers(c) {
-		return false
-	}
-	isUnsure := func(s plannedStep) bool {
-		own := s.cells[ofStep]
-		return s.added || own.batch == 1 || own.seqLen < min(seqLen, 2)
-	}
-	runs, err := f.epochs.planRuns(c)
-	for _, steps := range runs {
-		if slices.ContainsFunc(steps[:len(steps)-1], isUnsure) {
-			return false
-		}
-	}
-	return err == nil && len(runs) <= f.epochs.countSurePlans(c)
-}
-
-// countSurePlans returns how many plans of a run the rules allow, or 0 if they may allow more than planRuns tries.
-// It tries the two ends of each range of totals, and changes all passes at once.
-func (e *epochs) countSurePlans(c cell) int {
-	count := 1
-	for _, pass := range e.passes {
-		plans := len(listPlans(pass.Rules, c))
-		rule := pass.Rules[0]
-		isWide := rule.Total[1]/rule.divisor(c)-rule.Total[0]/rule.divisor(c) > 1
-		if plans > 1 && (count > 1 || isWide) {
-			return 0
-		}
-		count = max(count, plans)
-	}
-	return count
-}
-
 // listGuides returns the size, and the same at the next smaller and the next larger batch size that was recorded.
 func (e *epochs) listGuides(c cell) []cell {
 	below, above := monomial{0, 1}.bracket(e.domain.recorded, c)
@@ -109,39 +89,70 @@ func (e *epochs) listGuides(c cell) []cell {
 
 // takeRun adds all steps of a run, and reports whether there were roles for them.
 func (p *planner) takeRun(plans []passPlan) bool {
-	ok := p.take(setup, noPass, p.run, p.run)
+	ok := p.take(wantedStep{loop: setup, ends: noPass, own: p.run, next: p.run})
 	for i := 0; ok && i < len(plans); i++ {
 		next := p.run
 		if i+1 < len(plans) {
 			next = plans[i+1].cellOf(0)
 		}
-		ok = p.takePass(i, plans[i], next)
+		p.waited = 0
+		first := p.numberFirstStep(i, plans)
+		ok = p.takeFullSteps(p.passes[i], plans[i], first) && p.takeLastStep(i, plans[i], first, next)
 	}
 	return ok
 }
 
-// takePass adds the steps of a pass. next is the size of the step after it.
-func (p *planner) takePass(pass int, plan passPlan, next cell) bool {
-	loop := p.passes[pass].Loop
-	depth := 0
-	p.waited = 0
+// takeFullSteps adds all steps of a pass but the last, without those that only repeat.
+func (p *planner) takeFullSteps(pass dataPass, plan passPlan, first stepNumber) bool {
+	var earlier standing
+	patience := stepCycle
 	for i := 0; i < plan.steps-1; i++ {
-		if len(p.steps) > maxSteps/startWindow || !p.take(loop, noPass, plan.full, plan.cellOf(i+1)) {
+		step := wantedStep{loop: pass.Loop, ends: noPass, own: plan.full, next: plan.cellOf(i + 1)}
+		step.marked = pass.Period.marks(first.plus(i))
+		step.resizes = step.own != step.next
+		if len(p.steps) > maxSteps/startWindow || !p.take(step) {
 			return false
 		}
-		if i == stepCycle/2 {
-			depth = len(p.carried)
+		if i%stepCycle != stepCycle/2 {
+			continue
 		}
-		if i == stepCycle/2+stepCycle && len(p.carried) == depth { // the steps keep nothing
-			i += max(0, plan.steps-3-i) / stepCycle * stepCycle
+		cycle := i - earlier.step
+		if earlier.step > 0 && cycle%max(1, pass.Period.Every) == 0 && p.isBackAt(earlier, pass.Loop) {
+			i += max(0, plan.steps-3-i) / cycle * cycle
+		} else if earlier.step == 0 || cycle >= patience { // the first rounds may differ from the later ones
+			earlier = standing{i, len(p.carried), p.state, p.waited}
+			patience *= 2
 		}
 	}
-	for range mostAddedSteps {
-		if p.take(loop, pass, plan.last, next) {
+	return true
+}
+
+// isBackAt reports whether the steps since an earlier one have kept nothing, and have left the run at the same place
+// in its round of accumulation, if it has rounds.
+func (p *planner) isBackAt(earlier standing, loop int) bool {
+	if len(p.carried) != earlier.depth || p.state != earlier.state {
+		return false
+	}
+	mayEndRound := func(r role) bool {
+		fits := r.Loop == loop && r.Ends == noPass && r.Carried == p.state
+		isDue := slices.ContainsFunc(r.Seen, func(s roleSeen) bool { return s.Waited[1] >= p.waited })
+		endsRound := !r.BeforeResize && !slices.Equal(r.Before, r.After)
+		return fits && isDue && endsRound
+	}
+	return p.waited == earlier.waited || !slices.ContainsFunc(p.roles, mayEndRound)
+}
+
+// takeLastStep ends a pass. If no recording ends at this point, it adds steps up to one where some does.
+// next is the size of the step after the pass.
+func (p *planner) takeLastStep(pass int, plan passPlan, first stepNumber, next cell) bool {
+	loop := p.passes[pass].Loop
+	for added := range mostAddedSteps {
+		marked := p.passes[pass].Period.marks(first.plus(plan.steps - 1 + added))
+		if p.take(wantedStep{loop, pass, plan.last, next, marked, plan.last != next}) {
 			return true
 		}
 		// If the recordings all end with a smaller step, the way there may lead through a new mask.
-		if !p.takeAs(loop, noPass, [sizeSources]cell{plan.cellOf(0), p.run, plan.last}, true) {
+		if !p.take(wantedStep{loop, noPass, plan.cellOf(0), plan.last, marked, true}) {
 			break
 		}
 		p.steps[len(p.steps)-1].added = true
@@ -149,23 +160,18 @@ func (p *planner) takePass(pass int, plan passPlan, next cell) bool {
 	return false
 }
 
-// take adds the step whose role is likeliest, and reports whether any fits.
-func (p *planner) take(loop, ends int, own, next cell) bool {
-	return p.takeAs(loop, ends, [sizeSources]cell{own, p.run, next}, own != next)
-}
-
-// takeAs is take for a step that counts as one before a step of another size, or does not.
-func (p *planner) takeAs(loop, ends int, cells [sizeSources]cell, resizes bool) bool {
+// take adds the step with the likeliest role, and reports whether any fits.
+func (p *planner) take(step wantedStep) bool {
 	best := -1
 	lowest := math.Inf(1)
 	for i := range p.roles {
 		r := &p.roles[i]
-		fits := r.Loop == loop && r.Ends == ends && r.Carried == p.state
-		if !fits || !p.carried.allows(r.handover) {
+		fits := r.Loop == step.loop && r.Ends == step.ends && r.Marked == step.marked
+		if !fits || r.Carried != p.state || !p.carried.allows(r.handover) {
 			continue
 		}
 		p.hadChoice = p.hadChoice || best >= 0
-		doubt := r.doubt(p.guide, p.waited, resizes)
+		doubt := r.doubt(p.guide, p.waited, step.resizes)
 		if doubt < lowest {
 			best = i
 			lowest = doubt
@@ -175,7 +181,7 @@ func (p *planner) takeAs(loop, ends int, cells [sizeSources]cell, resizes bool) 
 		return false
 	}
 	r := &p.roles[best]
-	p.steps = append(p.steps, plannedStep{role: best, cells: cells})
+	p.steps = append(p.steps, plannedStep{role: best, cells: [sizeSources]cell{step.own, p.run, step.next}})
 	p.waited++
 	if !slices.Equal(r.Before, r.After) {
 		p.carried = p.carried.apply(r.handover)

@@ -11,6 +11,8 @@ type dataPass struct {
 	Loop int `json:"loop"`
 	// Rules are those that explain all recordings, the likeliest first.
 	Rules []batching `json:"rules"`
+	// Period is the same for all passes of a loop.
+	Period period `json:"period,omitzero"`
 }
 
 // mostPasses bounds the passes of a job, and mostEpochs those that are sought in a row of equal steps.
@@ -85,7 +87,7 @@ func findPasses(runs []specimen, starts [][]stepStart) (passes []dataPass, _ err
 		if epochs == 0 {
 			return nil, errNoPasses
 		}
-		passes = append(passes, slices.Repeat([]dataPass{{example[0].loop, rules}}, epochs)...)
+		passes = append(passes, slices.Repeat([]dataPass{{Loop: example[0].loop, Rules: rules}}, epochs)...)
 	}
 	if len(passes) == 0 || len(passes) > mostPasses {
 		return nil, errNoPasses

@@ -63,6 +63,12 @@ type Script struct {
 	Accumulate int
 	// KeepLosses keeps the loss of every step on the GPU.
 	KeepLosses bool
+	// MeasureEvery is how many steps lie between those that compute a large metric. They are counted over all epochs.
+	MeasureEvery int
+	// Scratch, if set, gives the bytes of a temporary tensor in each training step.
+	Scratch func(tokens int) int
+	// KeepGradients leaves out the update after an unfinished round, whose gradients stay during the validation.
+	KeepGradients bool
 }
 
 type run struct {
@@ -93,11 +99,20 @@ func (s Script) Events(seqLen, batch int) []allocator.Event {
 	for range layers {
 		r.alloc(weightBytes)
 	}
+	taken := 0
 	for range s.Epochs {
 		steps := s.Train(seqLen, batch)
 		for i, step := range steps {
 			r.train(step.SeqLen*step.Batch, s.KeepLosses)
-			if (i+1)%max(1, s.Accumulate) == 0 || i+1 == len(steps) {
+			if s.Scratch != nil {
+				r.free(r.alloc(s.Scratch(step.SeqLen * step.Batch)))
+			}
+			taken++
+			if s.MeasureEvery > 0 && taken%s.MeasureEvery == 0 {
+				r.free(r.alloc(40 * step.SeqLen * step.Batch * width))
+			}
+			endsEpoch := i+1 == len(steps) && !s.KeepGradients
+			if (i+1)%max(1, s.Accumulate) == 0 || endsEpoch {
 				r.update()
 			}
 		}
