@@ -16,6 +16,9 @@ import (
 // one part in lowWithin, which is half of the margin for the script.
 const exactWithin, lowWithin = 33, 200
 
+// A guessed tensor counts as large above one part in largeGuessWithin of the boundary.
+const largeGuessWithin = 10
+
 // outdoneBy is how many times an estimate's cap the model's must be, to count against the model. The model knows
 // more about the job, so it is not given up for a few percent.
 const outdoneBy = 1.15
@@ -107,6 +110,8 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 	switch {
 	case v.inexact || !in.scope.facts.domain.Contains(in.q.SeqLen, in.q.Batch): // no check run tests such a size
 		f.allowances.Kind = sizing.Approximate
+	case c.guessesMuch(in, f.Survive):
+		f.allowances.Kind = max(f.allowances.Kind, sizing.Approximate)
 	case v.confirmed && f.allowances.Kind == sizing.Predicted && c.isSureAt(in):
 		f.allowances.Kind = sizing.KindOfConfirmed(f.Survive)
 	}
@@ -115,6 +120,16 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 		return f.withNote("most check runs needed less than the memory model said: sweep this size for a lower cap")
 	}
 	return f
+}
+
+// guessesMuch reports whether a model of epochs has only guesses for the size of a tensor that is a good part of the
+// boundary. A small error in it can change the fragmentation at a few sizes, which check runs are unlikely to meet.
+func (c candidate) guessesMuch(in *query, boundary proto.Bytes) bool {
+	if c.Load == nil {
+		return false
+	}
+	family, err := c.Load()
+	return err != nil || family.LargestGuess(in.q.SeqLen, in.q.Batch) > int64(boundary)/largeGuessWithin
 }
 
 // isSureAt reports whether the model knows each step of the job's epochs at the question's size, and the allocator has
