@@ -6,6 +6,8 @@ A folder holds each job as NAME.py, which takes a length and a batch size, and s
 
 Sizes are drawn at random between the swept ones and measured with dry runs, unless a job lists its own under
 "length_batch_boundary_reserved", in MiB. The exit code is 1 if any cap is too low or missing.
+
+A public script needs no file. Its entry has "repository", "folder" and "arguments"; see jobs.py.
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ import math
 import os
 import random
 import re
+import shlex
 import signal
 import statistics
 import subprocess
@@ -30,8 +33,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from jobs import Command, prepare_commands
+
 MIB = 2**20
 MEASURED = "length_batch_boundary_reserved"
+FIRST_TEST_RUN = "fleetctl: test run 1 "
 HEADER = """Medians above the boundary, in %. The formula's waste is split into the error of the memory model, the margins
 and the distance of the envelope. Seconds and MiB are the coordinator's processor time and peak memory.
 Wait is the seconds from the last cell to the first formula.
@@ -40,29 +46,41 @@ Wait is the seconds from the last cell to the first formula.
 |---|---|---|---|---|---|---|---|---|---|---|---|---|---|"""
 
 
-def measure_sizes(args: argparse.Namespace, job: str, axes: dict[str, list[int]]) -> list[list[int]]:
+def dry_run(args: argparse.Namespace, script: Command, length: int, batch: int) -> dict[str, Any]:
+    """Returns the answer of a dry run. It skips the test runs, since the fleet's agents make up no other values."""
+    job = [args.python, *script.fill_in(length, batch)]
+    command = [args.fleetctl, "measure", "--no-gpu", "--gpu", args.gpu, "--json", "--", *job]
+    with tempfile.TemporaryFile() as output:
+        with subprocess.Popen(command, cwd=script.folder, stdout=output, stderr=subprocess.PIPE, text=True) as process:
+            log = ""
+            for line in process.stderr or []:
+                log += line
+                if line.startswith(FIRST_TEST_RUN):
+                    process.send_signal(signal.SIGINT)
+        if process.returncode != 0 and FIRST_TEST_RUN not in log:
+            sys.exit(f"the dry run of {shlex.join(job)} failed:\n{log}")
+        output.seek(0)
+        return dict(json.load(output)["needs"][0]["answer"])
+
+
+def measure_sizes(args: argparse.Namespace, job: str, script: Command, axes: dict[str, list[int]]) -> list[list[int]]:
     """Returns length, batch size, boundary and peak reserved memory of random sizes that are not swept."""
     lengths, batches = (range(min(axes[name]), max(axes[name]) + 1) for name in ("seq_len", "batch"))
     unswept = [(n, b) for n in lengths for b in batches if n not in axes["seq_len"] or b not in axes["batch"]]
     rows = []
     for length, batch in sorted(random.Random(job).sample(unswept, min(args.sizes, len(unswept)))):
-        script = [args.python, str(args.folder / f"{job}.py"), str(length), str(batch)]
-        command = [args.fleetctl, "measure", "--no-gpu", "--gpu", args.gpu, "--json", "--", *script]
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            sys.exit(f"the dry run of {job} at length {length}, batch {batch} failed:\n{done.stderr}")
-        answer = json.loads(done.stdout)["needs"][0]["answer"]
+        answer = dry_run(args, script, length, batch)
         rows.append([length, batch, answer["boundary_bytes"] // MIB, answer["uncapped_reserved_bytes"] // MIB])
     return rows
 
 
 @contextlib.contextmanager
-def start_fleet(args: argparse.Namespace, program: str, job: str) -> Iterator[tuple[str, int]]:
+def start_fleet(args: argparse.Namespace, program: str, job: str, script: Command) -> Iterator[tuple[str, int]]:
     """Yields the address of a fleet that can run the job, and the id of its first process."""
     command = [program, "dev", "--agent", "virtual", "--gpu", args.gpu, "--agents", "2", "--python", args.python,
-               f"--command={job}=python {args.folder / job}.py {{seq_len}} {{batch}}"]
+               f"--command={job}=python {shlex.join(script.arguments)}"]
     with tempfile.TemporaryDirectory() as work, open(f"{work}/log", "w") as log:
-        fleet = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=work)
+        fleet = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=script.folder)
         try:
             while not (found := re.search(r"http://127\.0\.0\.1:\d+", Path(log.name).read_text())):
                 if fleet.poll() is not None:
@@ -142,10 +160,12 @@ def compare(server: str, job: str, size: list[int]) -> list[float]:
     return [100 * amount / need for amount in above]
 
 
-def run_job(args: argparse.Namespace, build: str, job: str, facts: dict[str, Any]) -> tuple[int, float]:
+def run_job(
+    args: argparse.Namespace, build: str, job: str, script: Command, facts: dict[str, Any]
+) -> tuple[int, float]:
     """Prints a job's row, and returns how many of its sizes got too little, and the coordinator's seconds."""
     program = args.fleetctl if build == "this" else args.beside
-    with start_fleet(args, program, job) as (server, pid):
+    with start_fleet(args, program, job, script) as (server, pid):
         wait = follow(program, server, job, facts["axes"])
         seconds, peak = read_coordinator_usage(pid)
         rows = [compare(server, job, size) for size in facts[MEASURED]]
@@ -167,21 +187,25 @@ def main() -> int:
     parser.add_argument("--beside", default="", help="another build, which sweeps each job in turn")
     parser.add_argument("--python", default="python3", help="needs a CUDA build of torch, and what the jobs import")
     parser.add_argument("--folder", type=lambda text: Path(text).resolve(), default=Path(__file__).resolve().with_name("testdata"))
+    parser.add_argument("--clones", type=Path, help="a folder of existing clones, to use in place of GitHub")
     parser.add_argument("--gpu", default="RTX 5090")
     parser.add_argument("--sizes", type=int, default=20, help="how many random sizes to measure")
     args = parser.parse_args()
     known = json.loads((args.folder / "sizes.json").read_text())
     if args.sizes < 1 or set(args.jobs) - set(known):
         parser.error(f"--sizes must be at least 1, and the jobs are {', '.join(known)}")
-    print(HEADER, flush=True)
-    too_low, seconds = 0, {"this": 0.0, "other": 0.0}
-    for job in args.jobs or known:
-        facts = known[job]
-        facts[MEASURED] = facts.get(MEASURED) or measure_sizes(args, job, facts["axes"])
-        for build in ["this", "other"] if args.beside else ["this"]:
-            low, spent = run_job(args, build, job, facts)
-            too_low += low if build == "this" else 0
-            seconds[build] += spent
+    chosen = {job: known[job] for job in args.jobs or known}
+    too_low = 0
+    seconds = {"this": 0.0, "other": 0.0}
+    with tempfile.TemporaryDirectory(prefix="bench-formulas-") as work:
+        scripts = prepare_commands(chosen, args.folder, Path(work), args.clones, args.python)
+        print(HEADER, flush=True)
+        for job, facts in chosen.items():
+            facts[MEASURED] = facts.get(MEASURED) or measure_sizes(args, job, scripts[job], facts["axes"])
+            for build in ["this", "other"] if args.beside else ["this"]:
+                low, spent = run_job(args, build, job, scripts[job], facts)
+                too_low += low if build == "this" else 0
+                seconds[build] += spent
     if seconds["other"]:
         print(f"\nThe coordinator took {seconds['this'] / seconds['other']:.2f} of the other build's processor time.")
     return int(too_low > 0)
