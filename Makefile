@@ -90,7 +90,7 @@ bench-fleet: build ## processor time of a cell, and quotas a second; also CELLS=
 bench-plan: build ## fleetctl plan against quota recommend --lengths of BESIDE=commit or program
 bench-trace: build ## trace what-if and trace boundary against those of BESIDE=commit or program
 bench-questions: build ## the slowest quota questions and trace show against those of BESIDE=commit or program
-bench-formulas: build ## waste and cost of formulas on a virtual GPU; PYTHON needs CUDA torch; also JOBS=names FOLDER=jobs SIZES=20 BESIDE=commit or program
+bench-formulas: build ## waste and cost of formulas on a virtual GPU; PYTHON needs CUDA torch; also JOBS=names FOLDER=jobs SIZES=20 CLONES=folder BESIDE=commit or program
 bench-fleet bench-plan bench-trace bench-questions bench-formulas:
 	@other='$(abspath $(BESIDE))'; \
 	if [ -n "$$other" ] && [ ! -f "$$other" ]; then \
@@ -100,7 +100,8 @@ bench-fleet bench-plan bench-trace bench-questions bench-formulas:
 	fi; \
 	if [ $@ = bench-formulas ]; then \
 		python3 -B internal/check/formulabench/bench.py --fleetctl bin/fleetctl --beside "$$other" --python '$(PYTHON)' \
-			$(if $(FOLDER),--folder '$(FOLDER)') $(if $(SIZES),--sizes $(SIZES)) $(JOBS); \
+			$(if $(FOLDER),--folder '$(FOLDER)') $(if $(SIZES),--sizes $(SIZES)) \
+			$(if $(CLONES),--clones '$(CLONES)') $(JOBS); \
 		exit; \
 	fi; \
 	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./internal/check/fleetbench \

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 PROGRAMBENCH = Path(__file__).resolve().parents[1] / "programbench"
 sys.path.append(str(PROGRAMBENCH))
 
-from run_programs import check_out  # noqa: E402
+from run_programs import check_out
 
 
 class Command(NamedTuple):
