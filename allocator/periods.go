@@ -37,7 +37,8 @@ func (p period) count(n stepNumber) int {
 func (p period) marks(n stepNumber) bool { return p.Every > 0 && p.count(n)%p.Every == p.At }
 
 func (p period) isValid() bool {
-	return p == period{} || (0 <= p.At && p.At < p.Every && p.Every <= maxSteps)
+	inRange := 0 <= p.At && p.At < p.Every && p.Every <= maxSteps
+	return inRange || p == period{}
 }
 
 // turn is a recorded step of full size, which another of that size follows.
