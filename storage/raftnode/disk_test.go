@@ -121,9 +121,11 @@ func TestUnwrittenIsSeen(t *testing.T) {
 		t.Error("what was noted before is gone")
 	}
 	full := &fullSink{}
-	if snapshot, err := bad.fsm.Snapshot(); err != nil || snapshot.Persist(full) == nil {
+	snapshot, err := bad.fsm.Snapshot()
+	if err != nil || snapshot.Persist(full) == nil {
 		t.Error("a snapshot was written where there is no room", err)
 	}
+	snapshot.Release()
 	if text := trouble(); !strings.Contains(text, "free disk space there") || !strings.Contains(text, "(a snapshot: ") || text != bad.Stats().Trouble {
 		t.Errorf("%s", text)
 	}

@@ -24,6 +24,8 @@ type fsm struct {
 	snapshotted func(error)
 	// restoreErr is why the last Restore failed; raft keeps it to its log.
 	restoreErr error
+	// order keeps a snapshot of an earlier state from ending after a Restore.
+	order snapshotOrder
 
 	mu sync.Mutex // guards waiters
 	// waiters are closed once the applied index is above their key.
@@ -86,11 +88,12 @@ func (f *fsm) wake() {
 // Snapshot takes a view, which costs nothing; the log goes on while it is
 // written.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	return snapshot{view: f.machine.View(), note: f.snapshotted}, nil
+	return &snapshot{view: f.machine.View(), note: f.snapshotted, turn: f.order.newTurn()}, nil
 }
 
 // Restore replaces the state by a snapshot's.
 func (f *fsm) Restore(from io.ReadCloser) error {
+	f.order.noteRestore()
 	f.restoreErr = f.restore(from)
 	return f.restoreErr
 }
@@ -113,10 +116,14 @@ type snapshot struct {
 	view registry.View
 	// note takes what came of writing it.
 	note func(error)
+	turn snapshotTurn
 }
 
 // Persist writes the view, packed. Raft keeps a failure to its log and tries again.
-func (s snapshot) Persist(sink raft.SnapshotSink) error {
+func (s *snapshot) Persist(sink raft.SnapshotSink) error {
+	if err := s.turn.begin(); err != nil {
+		return err
+	}
 	err := packSnapshot(sink, s.view)
 	if err == nil {
 		err = sink.Close()
@@ -140,5 +147,5 @@ func packSnapshot(to io.Writer, v registry.View) error {
 	return nil
 }
 
-// Release has nothing to release.
-func (s snapshot) Release() {}
+// Release is called once raft has noted the snapshot as its newest, or has given it up.
+func (s *snapshot) Release() { s.turn.end() }

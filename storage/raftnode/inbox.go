@@ -34,8 +34,6 @@ type inbox struct {
 
 	// abandoned is store.abandoned.
 	abandoned position
-	// snapshot is the end of the newest snapshot that raft has applied. Only run uses it.
-	snapshot position
 	// upToDate is when this node last had all that the leader had committed, or nil if it never had.
 	upToDate atomic.Pointer[time.Time]
 }
@@ -104,16 +102,12 @@ func (in *inbox) askRaft(request any, body io.Reader) (any, error) {
 	}
 }
 
-// newestSnapshot returns the end of the newest snapshot that raft has applied. Raft's own record of it goes back
-// when it finishes writing an older snapshot just after it has installed a newer one (hashicorp/raft#248).
+// newestSnapshot returns the end of the newest snapshot that raft has applied.
 func (in *inbox) newestSnapshot() position {
 	stats := in.node.raft.Stats() // raft gives these two numbers only as text
 	index, _ := strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
 	term, _ := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
-	if index > in.snapshot.index {
-		in.snapshot = position{index, term}
-	}
-	return in.snapshot
+	return position{index, term}
 }
 
 func (in *inbox) appendEntries(request *raft.AppendEntriesRequest) (any, error) {
