@@ -85,7 +85,11 @@ func TestOneModelOfASweepIsCompared(t *testing.T) {
 }
 
 func TestResultsAreNotComparedWithThemselves(t *testing.T) {
-	for again, want := range map[int]string{0: "Nothing was compared: no cell ran again", 3: "Nothing to do so far. 1 cell did not run again", 4: "Nothing to do: "} {
+	for again, want := range map[int]string{
+		0: "Nothing was compared: both sweeps show the same runs",
+		3: "Nothing to do so far. Both sweeps show the same runs for 1 cell",
+		4: "Nothing to do: ",
+	} {
 		before, after := sweep("a", "580", 600*mib, lengths()...), sweep("a", "580", 600*mib, lengths()...)
 		after.Matrix.ID = "b"
 		for i := range again {
@@ -93,6 +97,20 @@ func TestResultsAreNotComparedWithThemselves(t *testing.T) {
 		}
 		if r := compared(t, before, after, Options{}).Report; !strings.HasPrefix(r.Conclusion, want) || (r.Action == ActionNone) != (again == 4) {
 			t.Errorf("after %d cells ran again: %+v", again, r.Lead)
+		}
+	}
+}
+
+func TestMeasuringAPartOfAMatrixAgainLeavesNothingUnchecked(t *testing.T) {
+	for driver, want := range map[string]string{"580": ActionNone, "590": ActionUnknown} {
+		before := sweep("a", "580", 600*mib, lengths()...)
+		after := sweep("a", driver, 600*mib, lengths()[:3]...)
+		after.Matrix.ID = "b"
+		for i := range after.Cells {
+			after.Cells[i].Measurement = 1
+		}
+		if r := compared(t, before, after, Options{}).Report; r.Action != want {
+			t.Errorf("under driver %s: %+v", driver, r.Lead)
 		}
 	}
 }

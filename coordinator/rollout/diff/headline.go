@@ -20,13 +20,14 @@ func (r *Report) conclude(found findings) {
 		remarks = append(remarks, lists.Counted(found.failedBoth, "cell")+" failed on both stacks.")
 	}
 	if found.shared > 0 {
-		remarks = append(remarks, lists.Counted(found.shared, "cell")+" did not run again, so both sweeps have the same result there.")
+		remarks = append(remarks, "Both sweeps show the same runs for "+lists.Counted(found.shared, "cell")+".")
 	}
 	shorter := found.shorter
 	switch {
 	case found.shared == found.pairs:
 		r.Action, remarks = ActionUnknown, nil
-		r.Conclusion = "nothing was compared: no cell ran again, so both sweeps show the same results. To run them again, use fleetctl matrix submit --remeasure."
+		r.Conclusion = "nothing was compared: both sweeps show the same runs. Either no cell ran again " +
+			"(use fleetctl matrix submit --remeasure), or the results are old and equal, and are stored only once."
 	case len(steps) > 0:
 		r.Action, r.Conclusion = ActionChange, strings.Join(steps, "; ")+"."
 	case len(r.Limits) == 0:

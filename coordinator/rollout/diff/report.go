@@ -94,10 +94,8 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 	}
 	found := r.addLimits(before, after, groups)
 	r.Formulas = checkFormulas(d, before.formulas(), slices.Concat(groups...), r.Limits)
-	for _, u := range d.Unpaired {
-		if u.Only == "before" {
-			found.unchecked++
-		}
+	if from != to || !wereAllMeasuredAgain(groups) {
+		found.unchecked += len(lists.Keep(d.Unpaired, func(u Unpaired) bool { return u.Only == "before" }))
 	}
 	capacity := describeCapacity(r, before, after, groups)
 	found.place, found.shorter, found.noisy = describePlace(d.Before, d.After), capacity.shorter, d.Verdict == proto.VerdictNeedMore
@@ -121,6 +119,14 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 		{"Hosts and dates", []string{before.describe("Before"), after.describe("After")}},
 	}, func(s Section) bool { return len(s.Lines) == 0 })
 	d.Report = r
+}
+
+// wereAllMeasuredAgain reports whether each pair is one cell before and after --remeasure. The earlier sweep may then
+// be of a larger matrix, whose other cells nobody has asked about.
+func wereAllMeasuredAgain(groups [][]pair) bool {
+	return !slices.ContainsFunc(slices.Concat(groups...), func(p pair) bool {
+		return p.before.ID != p.after.ID || p.before.Measurement >= p.after.Measurement
+	})
 }
 
 // noteUncovered qualifies a conclusion that asks for nothing, if it is not known to hold on all GPUs. The action stays,
