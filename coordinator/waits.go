@@ -102,7 +102,7 @@ func startAgent(origin proto.Origin, w proto.Wait, simulated bool) string {
 	case origin == proto.OriginSimulated && !strings.Contains(w.GPU, "H200"):
 		return "use fleetctl agent --virtual, and driver: installed"
 	case origin == proto.OriginSimulated:
-		return "run fleetctl agent --sim --sim-driver " + w.Driver
+		return "run fleetctl agent --config FILE --sim --sim-driver " + w.Driver
 	case simulated:
 		return "submit with --origin simulated to use simulated ones"
 	}

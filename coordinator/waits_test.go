@@ -24,7 +24,8 @@ func TestWaitsNameTheMissingStack(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	r.Origin = proto.OriginSimulated
-	if got := WaitsForAgents(r, nil); got[0].Advice != "run fleetctl agent --sim --sim-driver 580.1" {
+	const startSimulated = "run fleetctl agent --config FILE --sim --sim-driver 580.1"
+	if got := WaitsForAgents(r, nil); got[0].Advice != startSimulated {
 		t.Errorf("got %q", got[0].Advice)
 	}
 	r.State = "settled"
