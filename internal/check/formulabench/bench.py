@@ -198,7 +198,7 @@ def main() -> int:
     too_low = 0
     seconds = {"this": 0.0, "other": 0.0}
     with tempfile.TemporaryDirectory(prefix="bench-formulas-") as work:
-        scripts = prepare_commands(chosen, args.folder, Path(work), args.clones, args.python)
+        scripts = prepare_commands(chosen, args.folder, Path(work), args.clones)
         print(HEADER, flush=True)
         for job, facts in chosen.items():
             facts[MEASURED] = facts.get(MEASURED) or measure_sizes(args, job, scripts[job], facts["axes"])

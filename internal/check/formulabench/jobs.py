@@ -6,15 +6,14 @@ script runs, and the "arguments" that follow `python`. These may hold {seq_len},
 
 from __future__ import annotations
 
+import pickle
 import random
 import shlex
-import subprocess
 import sys
 from pathlib import Path
 from typing import Any, NamedTuple
 
-PROGRAMBENCH = Path(__file__).resolve().parents[1] / "programbench"
-sys.path.append(str(PROGRAMBENCH))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "programbench"))
 
 from run_programs import check_out
 
@@ -38,16 +37,23 @@ def write_corpus(folder: Path) -> None:
         (folder / f"{part}.txt").write_text(" ".join(words))
 
 
+def write_characters(folder: Path) -> None:
+    """Writes a data set for nanoGPT. It draws its batches at random, so only the size of the alphabet matters."""
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "meta.pkl").write_bytes(pickle.dumps({"vocab_size": 65}))
+    for part in ("train", "val"):
+        (folder / f"{part}.bin").write_bytes(bytes(18_000))
+
+
 def prepare_commands(
-    jobs: dict[str, dict[str, Any]], scripts: Path, work: Path, clones: Path | None, python: str
+    jobs: dict[str, dict[str, Any]], scripts: Path, work: Path, clones: Path | None
 ) -> dict[str, Command]:
     """Returns the command of each job. Public scripts and their inputs go into the folder work."""
     repositories = {facts["repository"] for facts in jobs.values() if "repository" in facts}
     for repository in sorted(repositories):
         check_out(repository, work, clones)
-    if repositories:
-        subprocess.run([python, "-B", str(PROGRAMBENCH / "inputs.py"), str(work)], check=True)
-        write_corpus(work / "inputs/corpus")
+    write_corpus(work / "inputs/corpus")
+    write_characters(work / "nanoGPT/data/shakespeare_char")
     commands = {}
     for job, facts in jobs.items():
         if "repository" in facts:
