@@ -78,7 +78,7 @@ def measure_sizes(args: argparse.Namespace, job: str, script: Command, axes: dic
 def start_fleet(args: argparse.Namespace, program: str, job: str, script: Command) -> Iterator[tuple[str, int]]:
     """Yields the address of a fleet that can run the job, and the id of its first process."""
     command = [program, "dev", "--agent", "virtual", "--gpu", args.gpu, "--agents", "2", "--python", args.python,
-               f"--command={job}=python {shlex.join(script.arguments)}"]
+               f"--command={job}=python " + " ".join(script.arguments)]
     with tempfile.TemporaryDirectory() as work, open(f"{work}/log", "w") as log:
         fleet = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, cwd=script.folder)
         try:
