@@ -54,8 +54,9 @@ CALLS_ONLY_OPERATORS = (ARITHMETIC | STORES) - {"min", "max", "sort", "apply_", 
 }
 REFLECTION = {"getattr", "vars", "attrgetter", "methodcaller"}
 # Functions and operators whose result has the shape of their tensors, whatever number they get beside them.
+# A power is none of them, since its backward pass needs less for an exponent of 0.
 ELEMENTWISE = re.compile(
-    r"(__[ri]?)?(add|sub|rsub|mul|div|truediv|true_divide|pow|addcmul|addcdiv|lerp|clamp|clamp_min|clamp_max|clip"
+    r"(__[ri]?)?(add|sub|rsub|mul|div|truediv|true_divide|addcmul|addcdiv|lerp|clamp|clamp_min|clamp_max|clip"
     r"|lt|le|gt|ge|eq|ne)_{0,2}"
 )
 COMPARISONS = re.compile(r"_*(lt|le|gt|ge|eq|ne)_*")
