@@ -146,9 +146,10 @@ class Calls(Expressions):
         if is_elementwise and self.has_scalar_operands(call.seen, [call.base | call.callee, *call.arguments]):
             return {node, LIBRARY, ON_CARD} | flags - {MADE_UP}
         read = self.start_values(node.lineno) if "read" in call.seen else set()
-        recalls_read = HAS_READ in self.find_held(call.base) and not call.seen
-        made_up = {MADE_UP} if is_touched or recalls_read else read
+        made_up = {MADE_UP} if is_touched or self.may_recall_values(call) else read
         self.note_keys_and_outputs(call, made_up)
+        if names.MAKES_OPTIMIZER.search(call.name):
+            self.note_optimizers({node})
         is_scored = self.is_scored_step(call, flags)
         keeps_read = bool(read) and call.is_statement and call.name not in names.REPORTS
         if is_scored or (keeps_read and LIBRARY in call.callee):
@@ -171,6 +172,15 @@ class Calls(Expressions):
             return {node} | self.add_seen(node, flags, call.seen) | (set() if "read" in call.seen else {LIBRARY})
         self.change_operands(call, made_up if is_touched or call.is_statement else read)
         return self.mark_result(call) | self.add_seen(node, flags, call.seen) | made_up
+
+    def may_recall_values(self, call: LibraryCall) -> bool:
+        """Returns whether a library's object may give back values that it has read, or a rate that they have set."""
+        if call.seen:
+            return False
+        if HAS_READ in self.find_held(call.base):
+            return True
+        asked = call.operands if call.name in names.INSPECTION else call.base
+        return not call.is_statement and self.knows_made_up_rate(asked)
 
     def note_keys_and_outputs(self, call: LibraryCall, made_up: Marks) -> None:
         if call.name in names.TAKES_KEYS and call.node.args:

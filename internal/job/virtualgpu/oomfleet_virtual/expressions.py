@@ -110,6 +110,8 @@ class Expressions(Tracker):
     def find_attribute(self, base: Marks, name: str) -> tuple[Marks, Marks]:
         """Returns what the user's code stores under a name, and what else the attribute may be."""
         self.mention(name)
+        if name in names.OF_OPTIMIZERS:
+            self.note_optimizers(base)
         owners = list_owners(base)
         anywhere = set().union(*(self.marks[owner, "*"] for owner in owners))
         is_method = any(self.marks[owner, name, "is a method"] for owner in select(base, ast.ClassDef))
@@ -149,7 +151,7 @@ class Expressions(Tracker):
             other = {self.param_groups, LIBRARY}
         elif other and is_result(base, node.attr):
             other = {node} | other & {MADE_UP}
-        elif other and HAS_READ in self.find_held(base):
+        elif other and (HAS_READ in self.find_held(base) or self.knows_made_up_rate(base)):
             other = {node, MADE_UP}
         return stored | other | (self.start_values(node.lineno) if "read" in self.find_seen(node) else set())
 
@@ -221,8 +223,11 @@ class Expressions(Tracker):
         if self.is_touched(key):  # such a table grows when it is read
             tables = {call for call in select(items, ast.Call) if ast.unparse(call.func).endswith("defaultdict")}
             self.change(tables, {MADE_UP})
-        if self.param_groups in items and getattr(node.slice, "value", "") == "params":
+        name = getattr(node.slice, "value", "")
+        if name == "params" and self.param_groups in items:
             return {LIBRARY, ON_CARD}
+        if name == "param_groups":  # of an optimizer's state_dict
+            items = items | {self.param_groups}
         return self.operate(node, [items, key]) | items - FLAGS
 
     def evaluate_Compare(self, node: ast.Compare) -> Marks:
@@ -238,8 +243,9 @@ class Expressions(Tracker):
         return self.evaluate_BinOp(node)
 
     def evaluate_FormattedValue(self, node: ast.FormattedValue) -> Marks:
-        flags = self.find_flags(self.read_if_seen(self.evaluate_parts(node), node.lineno - 1, node))
-        return {MADE_UP} if flags - {ON_CARD} else {PLAIN}
+        marks = self.read_if_seen(self.evaluate_parts(node), node.lineno - 1, node)
+        is_made_up = self.find_flags(marks) - {ON_CARD} or self.knows_made_up_rate(marks)
+        return {MADE_UP} if is_made_up else {PLAIN}
 
     def evaluate_BoolOp(self, node: ast.BoolOp) -> Marks:
         marks: Marks = set()

@@ -138,6 +138,8 @@ class Tracker:
         self.card_results: Marks = set()
         # One object for the settings of all optimizers.
         self.param_groups = ast.Pass()
+        # The calls that may have made an optimizer or a scheduler, from which those settings can be read back.
+        self.optimizers: Marks = set()
         # The names of variables and attributes in the code that has been followed.
         self.mentioned: set[str] = set()
         # The names of the user's functions, methods and classes.
@@ -168,6 +170,15 @@ class Tracker:
     def mention(self, name: str) -> None:
         self.changes += name not in self.mentioned
         self.mentioned.add(name)
+
+    def note_optimizers(self, marks: Marks) -> None:
+        new = {call for call in select(marks, ast.Call) - self.optimizers if not is_parsing(call)}
+        self.changes += len(new)
+        self.optimizers |= new
+
+    def knows_made_up_rate(self, marks: Marks) -> bool:
+        """Returns whether an object may be an optimizer or a scheduler, and values may have set its learning rate."""
+        return not self.optimizers.isdisjoint(marks) and MADE_UP in self.find_flags({self.param_groups})
 
     def spread_flag(self, flagged: Marks, first: Any) -> None:
         waiting = [first]

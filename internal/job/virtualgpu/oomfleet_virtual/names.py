@@ -53,6 +53,10 @@ CALLS_ONLY_OPERATORS = (ARITHMETIC | STORES) - {"min", "max", "sort", "apply_", 
     *("super", "type", "ValueError", "RuntimeError", "NotImplementedError"),
 }
 REFLECTION = {"getattr", "vars", "attrgetter", "methodcaller"}
+INSPECTION = REFLECTION | {"str", "repr", "format", "deepcopy", "dumps"}
+# How an optimizer or a scheduler is recognized: by its attributes, or by the name of what makes it.
+OF_OPTIMIZERS = {"step", "param_groups", "get_last_lr", "get_lr"}
+MAKES_OPTIMIZER = re.compile(r"[Oo]ptimizer|[Ss]chedule|LR|Adam|Ada(delta|factor|grad)|SGD|R(MS)?prop|LBFGS|Muon")
 # Functions and operators whose result has the shape of their tensors, whatever number they get beside them.
 # A power is none of them, since its backward pass needs less for an exponent of 0.
 ELEMENTWISE = re.compile(
