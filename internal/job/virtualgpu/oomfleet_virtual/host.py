@@ -44,6 +44,9 @@ def is_same(a: Tensor, b: Tensor) -> bool:
 class Knowledge:
     """Remembers what the tensors on the card hold. Those on the host count as true: the runs test what reaches them.
 
+    Only a model's weights stay unknown on the host, with all that is computed from them. Torch copies them in place,
+    where flow.py cannot follow, so they count as read when the job looks at their values.
+
     A tensor is known once it is computed here from known ones. Of the others, floats are settled once the job has looked at
     them, or if they come from integers, as labels do. The rest can still be given any value.
     """
@@ -52,13 +55,21 @@ class Knowledge:
         # Weak references keep the numbers from being used again, but not the memory from being freed.
         self.storages: dict[int, tuple[StorageWeakRef, bool]] = {}
         self.clean_at = 1024
+        # Whether any tensor on the host is unknown. Such a one is among the storages, as settled.
+        self.has_unknown_on_host = False
 
     def is_known(self, tensor: Tensor) -> bool:
-        return not tensor.is_cuda or self.storages.get(storage_of(tensor), (None, False))[1] or tensor.numel() == 0
+        if not tensor.is_cuda:
+            return not self.has_unknown_on_host or storage_of(tensor) not in self.storages
+        return self.storages.get(storage_of(tensor), (None, False))[1] or tensor.numel() == 0
 
     def is_open(self, tensor: Tensor) -> bool:
         """Returns whether a tensor holds floats that are neither known nor settled."""
         return bool(tensor.is_cuda and tensor.is_floating_point() and storage_of(tensor) not in self.storages and tensor.numel())
+
+    def set_unknown_on_host(self, tensor: Tensor) -> None:
+        self.has_unknown_on_host = True
+        self.set(tensor, known=False, settled=True)
 
     def set(self, tensor: Tensor, known: bool, settled: bool = False) -> None:
         storage = storage_of(tensor)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import os
+import sys
 
 import torch
 from torch import Tensor
 
 from . import caught, host, made_up, sites
-from .reports import report_line
+from .reports import list_own_folders, report_line
 
 IS_COMPARED = bool(os.environ.get("OOMFLEET_VIRTUAL_COMPARED"))
 
@@ -17,6 +18,16 @@ IS_COMPARED = bool(os.environ.get("OOMFLEET_VIRTUAL_COMPARED"))
 def note_site(kind: str) -> None:
     if IS_COMPARED:
         sites.note(kind)
+
+
+def is_copying_weights() -> bool:
+    """Returns whether torch is moving a model, or loading its state."""
+    frame = sys._getframe(1)
+    while frame.f_back and frame.f_code.co_filename.startswith(list_own_folders()):
+        if frame.f_code.co_name in ("_apply", "_load_from_state_dict"):
+            return True
+        frame = frame.f_back
+    return False
 
 
 class Reads:
@@ -58,6 +69,8 @@ class Reads:
         is_made_up = not all(map(self.knowledge.is_known, sources)) and self.note(sources)
         if not is_copy or not host.storage_of(output):
             return
+        if is_made_up and IS_COMPARED and is_copying_weights():
+            self.knowledge.set_unknown_on_host(output)
         source, values = sources[-1], output.data
         is_open = is_made_up and any(map(self.knowledge.is_open, sources))
         is_small = len(sources) == 1 and host.is_small(source) and host.storage_of(source)

@@ -180,8 +180,17 @@ class Values(torch.overrides.TorchFunctionMode):
         elif outputs and outputs[0].is_cpu and (sources := [tensor for tensor in inputs if tensor.is_cuda]):
             self.reads.copy_to_host(sources, outputs[0], traits.copies)
         elif IS_COMPARED and not any(tensor.is_cuda for tensor in (*inputs, *outputs)):
-            sites.note_direct("host")
+            self.note_host_work(traits.name, inputs, outputs)
         return result
+
+    def note_host_work(self, name: str, inputs: list[Tensor], outputs: list[Tensor]) -> None:
+        sites.note_direct("host")
+        if all(map(self.knowledge.is_known, inputs)):
+            return
+        for output in outputs:
+            self.knowledge.set_unknown_on_host(output)
+        if name in MASKING or name in COUNTING or name in FILTERING:  # the result's size may tell the values
+            sites.note("read")
 
     def run_before_card(self, func: Function, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         """Runs a function before the job has started CUDA."""
@@ -193,6 +202,8 @@ class Values(torch.overrides.TorchFunctionMode):
     def note_use(self, name: str, args: tuple[Any, ...], inputs: list[Tensor]) -> None:
         if not IS_COMPARED or not any(tensor.is_cuda for tensor in inputs):
             return
+        if name in MASKING and not all(tensor.is_cuda or self.knowledge.is_known(tensor) for tensor in inputs):
+            sites.note("size")  # the mask may be on the host, and so keeps what it happens to select
         if ignores_numbers(name, inputs) and not all(map(self.knowledge.is_known, inputs)):
             sites.note_direct("elementwise", otherwise="use")
             return
@@ -332,6 +343,8 @@ class Values(torch.overrides.TorchFunctionMode):
         """Runs a function that turns a tensor into a Python value."""
         inputs = find_tensors(args, [])
         if not any(tensor.is_cuda for tensor in inputs):
+            if not all(map(self.knowledge.is_known, inputs)):
+                note_site("read")
             return func(*args, **kwargs)
         is_tied = name in ("equal", "allclose") and len(inputs) == 2 and host.is_same(*inputs)  # a test for tied weights
         if not is_tied and not all(map(self.knowledge.is_known, inputs)) and self.reads.note(inputs) and len(inputs) == 1:
