@@ -37,7 +37,9 @@ def judge_source(trees: dict[str, ast.Module], observations: Observations, vouch
             return None
     deadline = time.process_time() + MAX_EXPLAINING_SECONDS
     doubts = find_reads(flow, deadline)
-    return Verdict(doubts, early_exits, choose_lines(flow, doubts, deadline))
+    to_vouch = choose_lines(flow, doubts, deadline)
+    doubts = [replace(doubt, read="") if doubt.read in flow.log_imports else doubt for doubt in doubts]
+    return Verdict(doubts, early_exits, to_vouch)
 
 
 def find_reads(whole: Flow, deadline: float) -> list[Doubt]:

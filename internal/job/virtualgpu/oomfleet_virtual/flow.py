@@ -78,6 +78,8 @@ class Flow(Calls):
         super().__init__(observations, vouched, only_source)
         self.trees = trees
         self.early_exits: dict[str, None] = {}
+        # The imports of a log or a stream. Values start there, since it may give back whatever was reported.
+        self.log_imports: set[str] = set()
         self.seen_lines: defaultdict[str, set[int]] = defaultdict(set)
         for path, line, *_ in self.seen:
             self.seen_lines[path].add(line)
@@ -283,6 +285,7 @@ class Flow(Calls):
                 marks = {DATA if path[0] in names.DATA_PACKAGES else PLAIN}
                 if path[0] in names.LOGS or path[-1] in names.RESULTS:
                     marks |= self.start_values(node.lineno, is_read=False)
+                    self.log_imports.add(self.name_line(node.lineno))
             else:
                 marks = {LIBRARY}
             self.add(self.name_variable(alias.asname or alias.name.partition(".")[0]), marks)

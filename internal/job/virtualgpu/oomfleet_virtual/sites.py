@@ -32,6 +32,11 @@ MARKER = os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], "first-read")
 first_read: int | None = None
 judged: int | None = None  # how many instructions had been judged last; None before the first read
 stat = os.stat
+# Code whose looks at files are not the job's. is_installed, in reports.py, looks at some while note_file asks it.
+OWN_FILE_USERS = (
+    *("importlib", "linecache", "/gettext.py", "/logging/", "/shutil.py", "/tempfile.py", "/torch/_", "/triton/"),
+    os.path.join(PACKAGE, "reports.py"),
+)
 # The files in which torch only passes a call on to one of its functions.
 TORCH_WRAPPERS = ("/torch/_tensor.py", "/torch/overrides.py", "/torch/functional.py", "/torch/nn/functional.py")
 
@@ -100,7 +105,7 @@ def note_file(event: str, args: tuple[Any, ...]) -> None:
     frame: FrameType | None = sys._getframe(1)
     is_direct = True  # whether only Python's own library lies between
     while frame and not is_users(path := frame.f_code.co_filename):
-        if any(part in path for part in ("importlib", "linecache", "/gettext.py", "/logging/", "/shutil.py", "/tempfile.py", "/torch/_", "/triton/")):
+        if any(part in path for part in OWN_FILE_USERS):
             return
         is_direct, frame = is_direct and (path.startswith(PACKAGE) or "-packages/" not in path), frame.f_back
     try:
