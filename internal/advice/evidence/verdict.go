@@ -110,7 +110,7 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 	switch {
 	case v.inexact || !in.scope.facts.domain.Contains(in.q.SeqLen, in.q.Batch): // no check run tests such a size
 		f.allowances.Kind = sizing.Approximate
-	case c.guessesMuch(in, f.Survive):
+	case v.confirmed && c.guessesMuch(in, f.Survive):
 		f.allowances.Kind = max(f.allowances.Kind, sizing.Approximate)
 	case v.confirmed && f.allowances.Kind == sizing.Predicted && c.isSureAt(in):
 		f.allowances.Kind = sizing.KindOfConfirmed(f.Survive)
@@ -124,6 +124,7 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 
 // guessesMuch reports whether a model of epochs has only guesses for the size of a tensor that is a good part of the
 // boundary. A small error in it can change the fragmentation at a few sizes, which check runs are unlikely to meet.
+// It is asked only after them: they settle most guesses, and would take the allowance for a model that is too high.
 func (c candidate) guessesMuch(in *query, boundary proto.Bytes) bool {
 	if c.Load == nil {
 		return false
