@@ -70,9 +70,21 @@ class Expressions(Tracker):
         return {node}
 
     def evaluate_Dict(self, node: ast.Dict) -> Marks:
-        for key in filter(None, node.keys):
-            self.add(KEYS, self.find_flags(self.evaluate(key)) & {ON_CARD})
-        return self.evaluate_List(node)
+        self.add(node, set() if node.keys else {PLAIN})
+        for key, value in zip(node.keys, node.values):
+            key_marks = self.evaluate(key) if key else set()
+            marks = self.evaluate(value)
+            self.add(KEYS, self.find_flags(key_marks) & {ON_CARD})
+            self.add(node, key_marks | marks)
+            self.add((node, "item", key.value) if isinstance(key, ast.Constant) else (node, "any item"), marks)
+        return {node}
+
+    def find_other_tensors(self, tables: Marks, key: str) -> Marks:
+        """Returns the results on the card that lie under other keys, if the source spells out all these tables."""
+        if tables != select(tables, ast.Dict):
+            return set()
+        items = (self.marks[table, "item", key] | self.marks[table, "any item"] for table in tables)
+        return self.card_results.difference(*items)
 
     def evaluate_test(self, node: Any) -> Marks:
         """Returns a test's marks, which include MADE_UP if its outcome is."""
@@ -219,7 +231,9 @@ class Expressions(Tracker):
         return self.operate(node, parts) | {node}
 
     def evaluate_Subscript(self, node: ast.Subscript) -> Marks:
-        items, key = self.find_held(self.evaluate(node.value)), self.evaluate(node.slice)
+        container = self.evaluate(node.value)
+        items = self.find_held(container)
+        key = self.evaluate(node.slice)
         if self.is_touched(key):  # such a table grows when it is read
             tables = {call for call in select(items, ast.Call) if ast.unparse(call.func).endswith("defaultdict")}
             self.change(tables, {MADE_UP})
@@ -228,7 +242,10 @@ class Expressions(Tracker):
             return {LIBRARY, ON_CARD}
         if name == "param_groups":  # of an optimizer's state_dict
             items = items | {self.param_groups}
-        return self.operate(node, [items, key]) | items - FLAGS
+        flags = self.operate(node, [items, key])
+        if isinstance(name, str) and name:  # such as a counter in a checkpoint
+            items -= self.find_other_tensors(container, name)
+        return flags | items - FLAGS
 
     def evaluate_Compare(self, node: ast.Compare) -> Marks:
         if len(node.ops) > 1:  # a chain ends at its first false part

@@ -346,5 +346,7 @@ class Tracker:
         """Puts something into objects. Any attribute of an instance may then be that."""
         for mark in select(objects) - select(objects, FUNCTIONS):
             self.add(mark, marks)
+            if isinstance(mark, ast.Dict):
+                self.add((mark, "any item"), marks)
             if isinstance(mark, (ast.ClassDef, ast.Tuple)) or is_parsing(mark):
                 self.add((mark, "*"), marks)
