@@ -24,8 +24,34 @@ type handover struct {
 	After  carriedBlocks `json:"after"`
 }
 
-// describe names the counts. Equal ones in a row count once, as when a job keeps the loss of every step.
-func (c carriedBlocks) describe() string { return fmt.Sprint(slices.Compact(slices.Clone(c))) }
+// describe names the counts. Of those that pile up, a whole row counts as one.
+func (c carriedBlocks) describe(piling []int32) string {
+	isPile := func(a, b int32) bool { return a == b && slices.Contains(piling, a) }
+	return fmt.Sprint(slices.CompactFunc(slices.Clone(c), isPile))
+}
+
+func (c carriedBlocks) sum() (blocks int64) {
+	for _, count := range c {
+		blocks += int64(count)
+	}
+	return blocks
+}
+
+func (c carriedBlocks) isValid() bool {
+	return len(c) == 0 || (slices.Min(c) > 0 && c.sum() <= maxSteps)
+}
+
+// allowsFrees reports whether each free names one of these blocks.
+func (c carriedBlocks) allowsFrees(frees []carriedFree) bool {
+	left := c.sum()
+	for _, free := range frees {
+		if free.Rank < 0 || int64(free.Rank) >= left {
+			return false
+		}
+		left--
+	}
+	return true
+}
 
 func (c carriedBlocks) allows(h handover) bool {
 	return len(h.Before) <= len(c) && slices.Equal(c[len(c)-len(h.Before):], h.Before)

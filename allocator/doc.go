@@ -33,7 +33,8 @@
 // A job that goes through a data set takes fewer steps at a larger size, and its last step is smaller. Its
 // recordings are cut into steps (findStepStarts), rules are found for their number and the size of the last
 // (batching), and a run of another size is put together from the recorded steps (epochs). Steps that do more
-// at regular intervals are told apart by their numbers (period).
+// at regular intervals are told apart by their numbers (period), and what a job keeps of every step is
+// adapted to their number (roleMatch). Family.GuessesAt says what the recordings leave open.
 //
 // # Cost
 //

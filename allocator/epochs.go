@@ -16,6 +16,8 @@ type epochs struct {
 	domain Domain
 	passes []dataPass
 	roles  []role
+	// piling are the counts of carried blocks that steps add again and again.
+	piling []int32
 	// pieces hold the operations of the steps, without the frees of blocks from earlier steps.
 	pieces []*piece
 	// skeletons keeps the programs of recent sequences of steps, without their sizes.
@@ -40,6 +42,16 @@ type role struct {
 	// Carried describes the blocks that are alive before the step.
 	Carried string `json:"carried"`
 	handover
+	// WholeRow says that Before always held all of the row of equal counts that it begins with.
+	WholeRow bool `json:"whole_row,omitempty"`
+	// InRounds says that a pass came back to it after other blocks had been carried, as in gradient accumulation.
+	InRounds bool `json:"in_rounds,omitempty"`
+	// EndsRound and EndsMidRound say whether recordings ended the pass with it where an update of accumulated
+	// gradients was due, and where none was.
+	EndsRound    bool `json:"ends_round,omitempty"`
+	EndsMidRound bool `json:"ends_mid_round,omitempty"`
+	// Follows are the roles that the step before it had, in ascending order.
+	Follows []int `json:"follows,omitempty"`
 	// BeforeResize says that it was seen only before a step of another size, for which it may make a new mask.
 	BeforeResize bool       `json:"before_resize,omitempty"`
 	Seen         []roleSeen `json:"seen"`
@@ -53,6 +65,9 @@ type roleSeen struct {
 	Batch  int `json:"batch"`
 	// Waited is the least and the most steps in a row before it that began with the same carried blocks.
 	Waited [2]int `json:"waited"`
+	// FromStart says that those steps were the first of their pass. A job may begin an epoch with the gradients
+	// of an unfinished round, and then waits longer for its update.
+	FromStart bool `json:"from_start,omitempty"`
 }
 
 type stepForm struct {
@@ -207,8 +222,13 @@ func (e *epochs) buildSkeleton(order []int, steps []sizedStep, offsets []int) (*
 	first := e.pieces[formOf(0).Piece]
 	b := builder{p: Program{oomAt: -1, synthetic: true, streams: first.streams, segments: first.places}}
 	b.p.ops = make([]op, 0, total)
+	var carried carriedBlocks
 	for _, i := range order {
-		if !b.addStep(e.pieces[formOf(i).Piece], formOf(i).Frees, offsets[i]) || b.moved > mostMoved {
+		r := &e.roles[steps[i].role]
+		m, _ := e.match(r, carried) // the planner has chosen it
+		carried = m.applyRole(r, carried)
+		frees := m.adaptFrees(formOf(i).Frees, r.Before)
+		if !b.addStep(e.pieces[formOf(i).Piece], frees, offsets[i]) || b.moved > mostMoved {
 			return nil, errBroken
 		}
 	}

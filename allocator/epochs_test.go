@@ -18,12 +18,14 @@ type script = epochstest.Script
 
 var classifier = script{Epochs: 1, Train: epochstest.Examples(150, 1), Validate: epochstest.Examples(70, 2)}
 
-// recordSweep records a matrix of round sizes, and the sizes of a few check runs.
-func recordSweep(s script) (recordings []allocator.Recording) {
-	sizes := [][2]int{{179, 23}, {145, 10}, {222, 26}, {373, 11}, {467, 17}, {301, 13}}
+func matrixSizes() (sizes [][2]int) {
 	for _, length := range []int{128, 256, 512} {
 		sizes = append(sizes, [2]int{length, 8}, [2]int{length, 16}, [2]int{length, 32})
 	}
+	return sizes
+}
+
+func record(s script, sizes [][2]int) (recordings []allocator.Recording) {
 	for _, at := range sizes {
 		events := s.Events(at[0], at[1])
 		recordings = append(recordings, allocator.Recording{SeqLen: at[0], Batch: at[1], Events: events})
@@ -31,14 +33,25 @@ func recordSweep(s script) (recordings []allocator.Recording) {
 	return recordings
 }
 
-// buildAndStore returns a script's model as it is stored, and as it is read again.
-func buildAndStore(t *testing.T, s script) ([]byte, *allocator.Family) {
+// recordSweep records a matrix of round sizes, and the sizes of a few check runs.
+func recordSweep(s script) []allocator.Recording {
+	checks := [][2]int{{179, 23}, {145, 10}, {222, 26}, {373, 11}, {467, 17}, {301, 13}}
+	return record(s, append(checks, matrixSizes()...))
+}
+
+func build(t *testing.T, recordings []allocator.Recording) *allocator.Family {
 	t.Helper()
-	built, err := new(allocator.Family).WithRecordings(recordSweep(s), nil)
+	family, err := new(allocator.Family).WithRecordings(recordings, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := json.Marshal(built)
+	return family
+}
+
+// buildAndStore returns a script's model as it is stored, and as it is read again.
+func buildAndStore(t *testing.T, s script) ([]byte, *allocator.Family) {
+	t.Helper()
+	text, err := json.Marshal(build(t, recordSweep(s)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,6 +98,20 @@ func TestEpochsArePredictedAtOtherSizes(t *testing.T) {
 		"accumulation":          {Epochs: 1, Train: examples(290, 1), Validate: examples(75, 1), Accumulate: 4},
 		"losses that are kept":  {Epochs: 1, Train: examples(150, 1), Validate: examples(75, 1), KeepLosses: true},
 		"a metric now and then": {Epochs: 2, Train: examples(150, 1), Validate: examples(75, 1), MeasureEvery: 7},
+		"a moving average": {
+			Epochs: 2, Train: examples(85, 1), Validate: examples(50, 2), Accumulate: 2, MovingAverage: true,
+		},
+		"predictions that are joined": {
+			Epochs: 2, Train: examples(103, 1), Validate: examples(300, 1), KeepPredictions: true, ForgetsBatch: true,
+		},
+		"layers that begin like the step": {
+			Epochs: 2, Train: examples(100, 1), Validate: examples(45, 1), PooledLayers: 8,
+		},
+		"a last batch of one": {Epochs: 2, Train: examples(145, 1), Validate: examples(75, 1), SkipsCopies: true},
+		"gradients that outlast an epoch": {
+			Epochs: 3, Train: examples(131, 1), Validate: examples(75, 1),
+			Accumulate: 3, KeepGradients: true, ForgetsBatch: true, Momentum: true,
+		},
 	} {
 		_, family := buildAndStore(t, s)
 		random := rand.New(rand.NewPCG(1, 2))
@@ -92,6 +119,9 @@ func TestEpochsArePredictedAtOtherSizes(t *testing.T) {
 		for range 30 {
 			length := 128 + random.IntN(385)
 			batch := 8 + random.IntN(25)
+			if family.GuessesAt(length, batch).Round { // such a size gets an allowance
+				continue
+			}
 			predicted, actual := replayBoth(t, family, s, length, batch)
 			if predicted[0] < actual[0] || (family.KnowsSteps(length, batch) && predicted != actual) {
 				t.Fatalf("%s: peaks of %v at length %d, batch %d, want %v", name, predicted, length, batch, actual)
@@ -136,11 +166,52 @@ func TestASizeThatFollowsNoFormulaCountsAsAGuess(t *testing.T) {
 	s := classifier
 	s.Scratch = func(tokens int) int { return int(math.Sqrt(float64(tokens))) << 20 }
 	_, family := buildAndStore(t, s)
-	if got := family.LargestGuess(320, 20) >> 20; got < 70 || got > 100 {
+	if got := family.GuessesAt(320, 20).LargestTensor >> 20; got < 70 || got > 100 {
 		t.Errorf("the largest guess is %d MiB, for a tensor of 80 MiB", got)
 	}
-	if _, exact := buildAndStore(t, classifier); exact.LargestGuess(320, 20) != 0 {
+	if _, exact := buildAndStore(t, classifier); exact.GuessesAt(320, 20).LargestTensor != 0 {
 		t.Error("a job whose tensors follow formulas has a guess")
+	}
+}
+
+// All recorded batch sizes give an odd number of steps, so that none ends with a whole round.
+func TestAnUnseenEndOfAnEpochIsNamed(t *testing.T) {
+	s := script{Epochs: 2, Train: epochstest.Examples(85, 1), Validate: classifier.Validate, Accumulate: 2}
+	recordings := record(s, [][2]int{{128, 8}, {256, 8}, {512, 8}, {128, 20}, {256, 20}, {512, 20}, {301, 13}})
+	family := build(t, recordings)
+	even := family.GuessesAt(300, 11)
+	odd := family.GuessesAt(300, 10)
+	if !even.Round || odd.Ending {
+		t.Errorf("guesses for 8 steps: %+v, and for 9 steps: %+v", even, odd)
+	}
+	sizes := family.SizesWithUnseenEndings()
+	if len(sizes) != 1 {
+		t.Fatalf("the sizes %v are proposed for one kind of ending", sizes)
+	}
+
+	family = build(t, append(recordings, record(s, sizes)...))
+	if left := family.SizesWithUnseenEndings(); len(left) > 0 || family.GuessesAt(300, 11).Ending {
+		t.Errorf("after recording %v, endings are still unseen: %v", sizes, left)
+	}
+}
+
+// The matrix has only round sizes, and all but one of its steps lie above the limit of the reduction's buffer.
+func TestBuffersOfKernelsAreExactFromFewSamples(t *testing.T) {
+	for name, buffer := range map[string]func(tokens int) int{
+		"a sum over the tokens":        func(tokens int) int { return 3_072_000 * min((tokens+63)/64, 30) },
+		"an embedding of 6,000 words":  func(tokens int) int { return 4096 * (tokens/10 + min(tokens, 6000)) },
+		"an embedding of 500 words":    func(tokens int) int { return 4096 * (tokens/10 + min(tokens, 500)) },
+		"an embedding of 50,000 words": func(tokens int) int { return 4096 * (tokens/10 + tokens) },
+	} {
+		s := script{Epochs: 1, Train: epochstest.FullBatches(170), Validate: classifier.Validate, Scratch: buffer}
+		family := build(t, record(s, matrixSizes()))
+		for _, at := range [][2]int{{137, 9}, {171, 10}, {333, 17}, {511, 31}} {
+			trace, err := family.Trace(at[0], at[1], 0)
+			want := int64(buffer(at[0] * at[1]))
+			if err != nil || !slices.Contains(listAllocated(trace), want) {
+				t.Errorf("%s: no buffer of %d bytes at %v: %v", name, want, at, err)
+			}
+		}
 	}
 }
 

@@ -1,6 +1,9 @@
 package allocator
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // KnowsSteps reports whether the job goes through a data set, and its steps at this size are surely among the
 // scenarios. They are not if steps were added, or if recordings of other batch sizes differ in their roles. A step of
@@ -12,11 +15,12 @@ func (f *Family) KnowsSteps(seqLen, batch int) bool {
 	}
 	isUnsure := func(s plannedStep) bool {
 		own := s.cells[ofStep]
-		return s.added || own.batch == 1 || own.seqLen < min(seqLen, 2)
+		return s.unseen || own.batch == 1 || own.seqLen < min(seqLen, 2)
 	}
 	runs, err := f.epochs.planRuns(c)
 	for _, steps := range runs {
-		if slices.ContainsFunc(steps[:len(steps)-1], isUnsure) {
+		last := len(steps) - 1
+		if steps[last].unseen || slices.ContainsFunc(steps[:last], isUnsure) {
 			return false
 		}
 	}
@@ -39,14 +43,82 @@ func (e *epochs) countSurePlans(c cell) int {
 	return count
 }
 
-// LargestGuess returns the bytes of the largest tensor in a step whose size the recordings leave open at this input
-// size. It is 0 if the job does not go through a data set.
-func (f *Family) LargestGuess(seqLen, batch int) (largest int64) {
+// Guesses says what the recordings of a job with a data set leave open at one input size.
+type Guesses struct {
+	// Ending says that a pass over the data ends as in no recording, so the scenarios hold only a similar run.
+	Ending bool
+	// Round says that it even ends at another place in a round of accumulation, or of another period. Other blocks
+	// are then alive in the next pass, and the fragmentation can be far higher than predicted.
+	Round bool
+	// LargestTensor is the bytes of the largest tensor whose size is not known.
+	LargestTensor int64
+}
+
+// GuessesAt returns the guesses at an input size. There are none if the job does not go through a data set.
+func (f *Family) GuessesAt(seqLen, batch int) (g Guesses) {
 	c := cell{seqLen, batch, 0}
 	if !f.epochs.covers(c) {
-		return 0
+		return g
 	}
-	for _, p := range f.epochs.pieces {
+	runs, _ := f.epochs.planRuns(c) // a size without a plan gets no prediction
+	for _, role := range listUnseenEndings(runs) {
+		g.Ending = true
+		g.Round = g.Round || f.epochs.hasRounds(f.epochs.roles[role].Loop)
+	}
+	g.LargestTensor = f.epochs.findLargestGuess(c)
+	return g
+}
+
+// hasRounds reports whether a loop accumulates gradients, or does more in every so many steps.
+func (e *epochs) hasRounds(loop int) bool {
+	return slices.ContainsFunc(e.roles, func(r role) bool { return r.Loop == loop && (r.InRounds || r.Marked) })
+}
+
+// listUnseenEndings returns the roles that stand in for such ends.
+func listUnseenEndings(runs [][]plannedStep) (roles []int) {
+	for _, steps := range runs {
+		for i := 1; i < len(steps); i++ {
+			if steps[i].unseen && !steps[i-1].unseen {
+				roles = append(roles, steps[i].role)
+			}
+		}
+	}
+	return roles
+}
+
+// SizesWithUnseenEndings returns a length and a batch size for each kind of ending that no recording shows. It tries
+// only a sample of the sizes, so it may miss a rare kind.
+func (f *Family) SizesWithUnseenEndings() (sizes [][2]int) {
+	const mostSizes, mostPlannedSteps = 1 << 12, 1 << 17
+	const withoutRole = -1 // the kind of the sizes for which no plan is found at all
+	if f.epochs == nil {
+		return nil
+	}
+	d := f.epochs.domain
+	pick := func(from, to int, x float64) int { return from + int((x-math.Floor(x))*float64(to-from+1)) }
+	found := map[int]bool{}
+	planned := 0
+	for i := 1.0; i <= mostSizes && planned < mostPlannedSteps; i++ { // irrational steps spread the sizes evenly
+		c := cell{pick(d.SeqLenFrom, d.SeqLenTo, i*math.Phi), pick(d.BatchFrom, d.BatchTo, i*math.Sqrt2), 0}
+		runs, err := f.epochs.planRuns(c)
+		planned += len(runs) * longest(runs)
+		known := len(found)
+		if err != nil {
+			found[withoutRole] = true
+			planned += mostAddedSteps
+		}
+		for _, role := range listUnseenEndings(runs) {
+			found[role] = true
+		}
+		if len(found) > known {
+			sizes = append(sizes, [2]int{c.seqLen, c.batch})
+		}
+	}
+	return sizes
+}
+
+func (e *epochs) findLargestGuess(c cell) (largest int64) {
+	for _, p := range e.pieces {
 		for i := range p.sizes {
 			if r := p.sizes[i].irregular; r != nil && r.strided == nil && slices.Max(r.sizes) > largest {
 				guesses := r.guessAt(c, 0)

@@ -65,9 +65,13 @@ func buildEpochs(runs []specimen, stop func() bool) (*epochs, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := collectSteps(runs, starts, passes)
+	piling, err := findPiling(runs, starts)
+	if err != nil {
+		return nil, err
+	}
+	f, err := collectSteps(runs, starts, &epochs{passes: passes, piling: piling})
 	if err == nil && f.learnPeriods() {
-		f, err = collectSteps(runs, starts, f.passes)
+		f, err = collectSteps(runs, starts, &epochs{passes: f.passes, piling: piling})
 	}
 	if err != nil {
 		return nil, err
@@ -75,6 +79,7 @@ func buildEpochs(runs []specimen, stop func() bool) (*epochs, error) {
 	if err := f.checkLengths(); err != nil {
 		return nil, err
 	}
+	f.learnEndings()
 	for i := range f.pieces {
 		if stop != nil && stop() {
 			return nil, ErrStopped
@@ -86,9 +91,9 @@ func buildEpochs(runs []specimen, stop func() bool) (*epochs, error) {
 	return f.epochs, nil
 }
 
-// collectSteps sorts the steps of all runs into roles and pieces.
-func collectSteps(runs []specimen, starts [][]stepStart, passes []dataPass) (*epochsFitter, error) {
-	f := &epochsFitter{epochs: &epochs{passes: passes}, roleOf: map[string]int{}, turns: map[roleInRun][]turn{}}
+// collectSteps sorts the steps of all runs into roles and pieces, and adds them to a model that has none yet.
+func collectSteps(runs []specimen, starts [][]stepStart, model *epochs) (*epochsFitter, error) {
+	f := &epochsFitter{epochs: model, roleOf: map[string]int{}, turns: map[roleInRun][]turn{}}
 	var cells []cell
 	for i := len(runs) - 1; i >= 0; i-- { // the largest first, whose addresses are kept
 		cells = append(cells, runs[i].cell)
@@ -151,14 +156,53 @@ func (f *epochsFitter) listStepPlaces(run *specimen, starts []stepStart) ([]step
 	return places, nil
 }
 
+// runHistory is what the earlier steps of a recording leave for the next one.
+type runHistory struct {
+	carried carriedBlocks
+	// state describes carried.
+	state  string
+	waited wait
+	// previous is the role of the last step, and entered has the roles of this pass that followed a change of state.
+	previous int
+	entered  map[int]bool
+}
+
+// advance moves on to the next step, which may be the first of its pass.
+func (h *runHistory) advance(piling []int32, beginsPass bool) {
+	before := h.state
+	h.state = h.carried.describe(piling)
+	switch {
+	case beginsPass:
+		h.waited = wait{fromStart: true}
+		h.entered = map[int]bool{}
+	case h.state != before:
+		h.waited = wait{}
+	default:
+		h.waited.steps++
+	}
+}
+
+// take notes in a role how the run came to it, and applies its handover.
+func (h *runHistory) take(r *role, index int) {
+	r.WholeRow = r.WholeRow && h.carried.beginsWithWholeRow(len(r.Before))
+	at, known := slices.BinarySearch(r.Follows, h.previous)
+	if !known {
+		r.Follows = slices.Insert(r.Follows, at, h.previous)
+	}
+	if h.waited.steps == 0 {
+		r.InRounds = r.InRounds || h.entered[index]
+		h.entered[index] = true
+	}
+	h.previous = index
+	h.carried = h.carried.apply(r.handover)
+}
+
 func (f *epochsFitter) addRun(run *specimen, starts []stepStart) error {
 	places, err := f.listStepPlaces(run, starts)
 	if err != nil {
 		return err
 	}
-	var carried carriedBlocks
-	state := ""
-	waited := 0
+	var history runHistory
 	for i, place := range places {
 		own, frees, survivors, err := run.separateCarried(place.from, place.to)
 		if err != nil {
@@ -174,18 +218,14 @@ func (f *epochsFitter) addRun(run *specimen, starts []stepStart) error {
 		}
 		piece := f.addStep(recordedStep{own, [sizeSources]cell{place.own, run.cell, next}, place.pool, survivors, 0})
 
-		before := state
-		state = carried.describe()
-		waited++
-		if state != before || places[i-1].ends != noPass || i == 1 {
-			waited = 0
-		}
-		h := carried.findHandover(frees, survivors)
-		carried = carried.apply(h)
-		index := f.addRole(role{Loop: place.loop, Ends: place.ends, Marked: place.marked, Carried: state, handover: h})
+		history.advance(f.piling, i <= 1 || places[i-1].ends != noPass)
+		taken := role{Loop: place.loop, Ends: place.ends, Marked: place.marked, Carried: history.state}
+		taken.handover = history.carried.findHandover(frees, survivors)
+		index := f.addRole(taken)
 		r := &f.roles[index]
 		r.BeforeResize = r.BeforeResize && next != place.own && place.ends == noPass
-		r.note(run.cell, waited, stepForm{piece, frees})
+		r.note(run.cell, history.waited, stepForm{piece, frees})
+		history.take(r, index)
 		if next == place.own && place.ends == noPass {
 			key := roleInRun{index, run.cell}
 			f.turns[key] = append(f.turns[key], turn{place.number, len(own.steps)})
@@ -201,7 +241,8 @@ func (f *epochsFitter) addRun(run *specimen, starts []stepStart) error {
 func (f *epochsFitter) addRole(r role) int {
 	key := fmt.Sprint(r.Loop, r.Ends, r.Marked, r.Carried, r.handover)
 	if _, known := f.roleOf[key]; !known {
-		r.BeforeResize = true // until a step shows otherwise
+		r.BeforeResize = true // both until a step shows otherwise
+		r.WholeRow = true
 		f.roleOf[key] = len(f.roles)
 		f.roles = append(f.roles, r)
 	}
@@ -209,16 +250,19 @@ func (f *epochsFitter) addRole(r role) int {
 }
 
 // note adds a recorded step to a role.
-func (r *role) note(run cell, waited int, form stepForm) {
+func (r *role) note(run cell, waited wait, form stepForm) {
 	if !slices.ContainsFunc(r.Forms, func(f stepForm) bool { return f.Piece == form.Piece }) {
 		r.Forms = append(r.Forms, form)
 	}
-	i := slices.IndexFunc(r.Seen, func(s roleSeen) bool { return s.SeqLen == run.seqLen && s.Batch == run.batch })
+	steps := waited.steps
+	i := slices.IndexFunc(r.Seen, func(s roleSeen) bool {
+		return s.SeqLen == run.seqLen && s.Batch == run.batch && s.FromStart == waited.fromStart
+	})
 	if i < 0 {
-		r.Seen = append(r.Seen, roleSeen{run.seqLen, run.batch, [2]int{waited, waited}})
+		r.Seen = append(r.Seen, roleSeen{run.seqLen, run.batch, [2]int{steps, steps}, waited.fromStart})
 		return
 	}
-	r.Seen[i].Waited = [2]int{min(r.Seen[i].Waited[0], waited), max(r.Seen[i].Waited[1], waited)}
+	r.Seen[i].Waited = [2]int{min(r.Seen[i].Waited[0], steps), max(r.Seen[i].Waited[1], steps)}
 }
 
 // addStep returns the piece with the operations of a step. It keeps one step of each piece and size. Steps of one

@@ -13,11 +13,12 @@ type epochsDoc struct {
 	Recorded [][2]int   `json:"recorded"`
 	Passes   []dataPass `json:"passes"`
 	Roles    []role     `json:"roles"`
+	Piling   []int32    `json:"piling,omitempty"`
 	Pieces   []pieceDoc `json:"pieces"`
 }
 
 func (e *epochs) document() *epochsDoc {
-	doc := &epochsDoc{Passes: e.passes, Roles: e.roles}
+	doc := &epochsDoc{Passes: e.passes, Roles: e.roles, Piling: e.piling}
 	for _, c := range e.domain.recorded {
 		doc.Recorded = append(doc.Recorded, [2]int{c.seqLen, c.batch})
 	}
@@ -35,7 +36,7 @@ func (d *epochsDoc) read(room *int) (*epochs, error) {
 	if err := d.checkCounts(); err != nil {
 		return nil, err
 	}
-	e := &epochs{passes: d.Passes, roles: d.Roles}
+	e := &epochs{passes: d.Passes, roles: d.Roles, piling: d.Piling}
 	var cells []cell
 	for _, c := range d.Recorded {
 		if min(c[0], c[1]) < 1 || max(c[0], c[1]) > mostItems {
@@ -61,7 +62,7 @@ func (d *epochsDoc) checkCounts() error {
 	if min(len(d.Recorded), len(d.Passes), len(d.Pieces)) == 0 {
 		return errors.New("a required field is missing (recorded, passes or pieces)")
 	}
-	tooManySteps := max(len(d.Roles), len(d.Pieces)) > mostStepKinds
+	tooManySteps := max(len(d.Roles), len(d.Pieces), len(d.Piling)) > mostStepKinds
 	if tooManySteps || len(d.Recorded) > maxRecordings || len(d.Passes) > mostPasses {
 		return errors.New("it has too many recordings, passes or steps")
 	}
@@ -77,7 +78,7 @@ func (d *epochsDoc) checkCounts() error {
 	return nil
 }
 
-// isDamaged reports whether a role cannot be used. Frees of blocks that do not exist show when a run is built.
+// isDamaged reports whether a role cannot be used.
 func (e *epochs) isDamaged(r role) bool {
 	for _, form := range r.Forms {
 		if form.Piece < 0 || form.Piece >= len(e.pieces) {
@@ -85,9 +86,11 @@ func (e *epochs) isDamaged(r role) bool {
 		}
 		p := e.pieces[form.Piece]
 		hasOwnSizes := len(p.own) > 0 && len(p.own) <= maxRecordings && p.scalable == 0
-		if !hasOwnSizes || !slices.Equal(p.streams, e.pieces[0].streams) {
+		if !hasOwnSizes || !slices.Equal(p.streams, e.pieces[0].streams) || !r.Before.allowsFrees(form.Frees) {
 			return true
 		}
 	}
-	return len(r.Forms) == 0 || len(r.Seen) > maxRecordings
+	hasTooMany := len(r.Seen) > 2*maxRecordings || len(r.Follows) > mostStepKinds
+	hasCounts := r.Before.isValid() && r.After.isValid()
+	return len(r.Forms) == 0 || hasTooMany || !hasCounts
 }

@@ -2,7 +2,6 @@ package allocator
 
 import (
 	"fmt"
-	"math"
 	"slices"
 )
 
@@ -10,8 +9,9 @@ import (
 type plannedStep struct {
 	role  int
 	cells [sizeSources]cell
-	// added says that the run does not take this step. It leads to an end of the pass that a recording shows.
-	added bool
+	// unseen says that no recording ends the pass as this run does. Then either the step is added, to lead to an
+	// end that a recording shows, or it is an end that was seen at another place in a round of accumulation.
+	unseen bool
 }
 
 const (
@@ -28,6 +28,15 @@ type wantedStep struct {
 	own, next  cell
 	// marked is as in role. resizes says that it counts as a step before one of another size.
 	marked, resizes bool
+	// updateIsDue says, for the last step of a pass, that a round of accumulation would end with it.
+	updateIsDue bool
+}
+
+// wait counts the steps in a row that have left the description of the carried blocks unchanged.
+type wait struct {
+	steps int
+	// fromStart says that they are the first of their pass.
+	fromStart bool
 }
 
 // standing is where a planner stood after a step of a pass.
@@ -36,7 +45,7 @@ type standing struct {
 	// depth is the length of planner.carried.
 	depth  int
 	state  string
-	waited int
+	waited wait
 }
 
 // planner chooses the roles of one run's steps.
@@ -45,9 +54,9 @@ type planner struct {
 	// guide is the size whose nearest recordings are followed.
 	run, guide cell
 	carried    carriedBlocks
-	// state describes carried, and waited counts the steps in a row that have left it unchanged.
+	// state describes carried.
 	state  string
-	waited int
+	waited wait
 	steps  []plannedStep
 	// hadChoice says that several roles fitted some step.
 	hadChoice bool
@@ -66,7 +75,7 @@ func (e *epochs) planRuns(c cell) (runs [][]plannedStep, _ error) {
 			plans = append(plans, list[min(index, len(list)-1)])
 		}
 		for _, guide := range e.listGuides(c) {
-			p := &planner{epochs: e, run: c, guide: guide, state: carriedBlocks{}.describe()}
+			p := &planner{epochs: e, run: c, guide: guide, state: carriedBlocks{}.describe(nil)}
 			if !p.takeRun(plans) {
 				return nil, fmt.Errorf("%w: no recording shows the order of the steps at %v", ErrOutOfDomain, c)
 			}
@@ -95,7 +104,7 @@ func (p *planner) takeRun(plans []passPlan) bool {
 		if i+1 < len(plans) {
 			next = plans[i+1].cellOf(0)
 		}
-		p.waited = 0
+		p.waited = wait{fromStart: true}
 		first := p.numberFirstStep(i, plans)
 		ok = p.takeFullSteps(p.passes[i], plans[i], first) && p.takeLastStep(i, plans[i], first, next)
 	}
@@ -135,7 +144,7 @@ func (p *planner) isBackAt(earlier standing, loop int) bool {
 	}
 	mayEndRound := func(r role) bool {
 		fits := r.Loop == loop && r.Ends == noPass && r.Carried == p.state
-		isDue := slices.ContainsFunc(r.Seen, func(s roleSeen) bool { return s.Waited[1] >= p.waited })
+		isDue := slices.ContainsFunc(r.Seen, func(s roleSeen) bool { return s.Waited[1] >= p.waited.steps })
 		endsRound := !r.BeforeResize && !slices.Equal(r.Before, r.After)
 		return fits && isDue && endsRound
 	}
@@ -148,67 +157,17 @@ func (p *planner) takeLastStep(pass int, plan passPlan, first stepNumber, next c
 	loop := p.passes[pass].Loop
 	for added := range mostAddedSteps {
 		marked := p.passes[pass].Period.marks(first.plus(plan.steps - 1 + added))
-		if p.take(wantedStep{loop, pass, plan.last, next, marked, plan.last != next}) {
+		updateIsDue := p.isUpdateDue(loop, p.state, p.guide, p.waited)
+		if p.take(wantedStep{loop, pass, plan.last, next, marked, plan.last != next, updateIsDue}) {
+			last := &p.steps[len(p.steps)-1]
+			last.unseen = !p.roles[last.role].wasSeenEnding(updateIsDue)
 			return true
 		}
 		// If the recordings all end with a smaller step, the way there may lead through a new mask.
-		if !p.take(wantedStep{loop, noPass, plan.cellOf(0), plan.last, marked, true}) {
+		if !p.take(wantedStep{loop, noPass, plan.cellOf(0), plan.last, marked, true, false}) {
 			break
 		}
-		p.steps[len(p.steps)-1].added = true
+		p.steps[len(p.steps)-1].unseen = true
 	}
 	return false
-}
-
-// take adds the step with the likeliest role, and reports whether any fits.
-func (p *planner) take(step wantedStep) bool {
-	best := -1
-	lowest := math.Inf(1)
-	for i := range p.roles {
-		r := &p.roles[i]
-		fits := r.Loop == step.loop && r.Ends == step.ends && r.Marked == step.marked
-		if !fits || r.Carried != p.state || !p.carried.allows(r.handover) {
-			continue
-		}
-		p.hadChoice = p.hadChoice || best >= 0
-		doubt := r.doubt(p.guide, p.waited, step.resizes)
-		if doubt < lowest {
-			best = i
-			lowest = doubt
-		}
-	}
-	if best < 0 {
-		return false
-	}
-	r := &p.roles[best]
-	p.steps = append(p.steps, plannedStep{role: best, cells: [sizeSources]cell{step.own, p.run, step.next}})
-	p.waited++
-	if !slices.Equal(r.Before, r.After) {
-		p.carried = p.carried.apply(r.handover)
-		state := p.carried.describe()
-		if state != p.state {
-			p.state = state
-			p.waited = 0
-		}
-	}
-	return true
-}
-
-// doubt is low for a role that a recording of a similar size took after as many steps. The batch size counts
-// most, since a job may derive from it how many steps it accumulates.
-func (r *role) doubt(run cell, waited int, resizes bool) float64 {
-	const ofResize, ofWait, ofBatch = 1e9, 1e3, 10
-	lowest := math.Inf(1)
-	for _, s := range r.Seen {
-		length, batch := run.logFrom(cell{s.SeqLen, s.Batch, 0})
-		off := max(0, s.Waited[0]-waited, waited-s.Waited[1])
-		lowest = min(lowest, ofWait*float64(off)+ofBatch*math.Abs(batch)+math.Abs(length))
-	}
-	switch {
-	case r.BeforeResize && !resizes:
-		return lowest + ofResize
-	case r.BeforeResize && len(r.Seen) > 2:
-		return lowest - ofResize
-	}
-	return lowest
 }

@@ -14,11 +14,17 @@ type padding struct {
 	Length int `json:"pad_length,omitempty"`
 	Tokens int `json:"pad_tokens,omitempty"`
 	Patch  int `json:"patch,omitempty"`
+	// Vocabulary, if set instead, makes countPartialSums stand for the length at batch 1.
+	Vocabulary int `json:"vocabulary,omitempty"`
 }
 
 const maxPadding = 1024
 
 func (p padding) apply(c cell) cell {
+	if p.Vocabulary > 0 {
+		c.seqLen = countPartialSums(c.seqLen*c.batch, p.Vocabulary)
+		c.batch = 1
+	}
 	if p.Patch > 0 {
 		c.seqLen = max(p.Patch, c.seqLen-c.seqLen%p.Patch)
 	}

@@ -99,6 +99,9 @@ func (e *estimator) refit(formula int, examples []recordedStep, piece int) polyn
 	if limited, ok := e.fits[formula].fitLimited(e.monomials); ok {
 		return limited
 	}
+	if buffer, ok := e.fits[formula].fitKernelBuffer(); ok {
+		return buffer
+	}
 	for _, onlyOwn := range []bool{false, true} {
 		for source := range sizeSources {
 			var s samples

@@ -83,38 +83,88 @@ func findStepStarts(runs []specimen, stop func() bool) ([][]stepStart, error) {
 	f.example = slices.IndexFunc(all, func(tensors []allocation) bool { return len(tensors) == longest(all) })
 	f.inLoop = make([]bool, longest(all))
 	tried := 0
+	var left []candidateLoop
 	for _, r := range listRepeats(all[f.example], findConstants(runs, counts, f.example)) {
 		if stop != nil && stop() {
 			return nil, ErrStopped
 		}
 		if !f.inLoop[r.at] && tried < mostStarts {
-			f.tryRepeat(r)
+			left = append(left, candidateLoop{r, f.tryRepeat(r)})
 			tried++
+		}
+	}
+	for _, c := range left {
+		if len(c.places) > 0 && !f.inLoop[c.at] {
+			f.tryWithoutLayers(c)
 		}
 	}
 	return f.starts, nil
 }
 
-// tryRepeat adds the loop that begins at a repeat, if there is one. It compares as few tensors as it can, since
-// the later ones differ with the kernels.
-func (f *loopFinder) tryRepeat(r repeat) {
+// candidateLoop is a repeat with the places of each run that look just like it.
+type candidateLoop struct {
+	repeat
+	places [][]int
+}
+
+// tryRepeat adds the loop that begins at a repeat, if there is one. Otherwise it returns the places that look like
+// the repeat. It compares as few tensors as it can, since the later ones differ with the kernels.
+func (f *loopFinder) tryRepeat(r repeat) (places [][]int) {
 	example := f.tensors[f.example]
 	traits := learnTraits(f.tensors, example[r.at:])
-	var places [][]int
 	for n := fewestAtStart; n <= len(traits); n++ {
 		if traits[n-1].offset < fewestAtStart-1 {
 			continue
 		}
-		if !f.narrowPlaces(&places, traits[:n]) {
-			continue
+		if f.narrowPlaces(&places, traits[:n]) && f.tryPlaces(r, places) {
+			return nil
 		}
-		own := places[f.example]
-		isMisplaced := func(at int) bool { return f.inLoop[at] || (r.at < at && at < r.at+r.period) }
-		if !slices.ContainsFunc(own, isMisplaced) && f.addLoop(places) {
-			markTurns(f.inLoop, own, r.period)
+	}
+	return places
+}
+
+// tryWithoutLayers adds a loop whose later layers begin just like the first one. In training they lie in the first
+// half of a step, and in a validation anywhere.
+func (f *loopFinder) tryWithoutLayers(c candidateLoop) {
+	for _, distance := range []int{c.period / 2, c.period - c.period/8} {
+		places := keepApart(c.places, distance)
+		if len(places[f.example]) >= fewestSteps && f.tryPlaces(c.repeat, places) {
 			return
 		}
 	}
+}
+
+// tryPlaces adds the loop of a repeat if its steps start at these places, and reports whether they do.
+func (f *loopFinder) tryPlaces(r repeat, places [][]int) bool {
+	own := places[f.example]
+	isMisplaced := func(at int) bool { return f.inLoop[at] || (r.at < at && at < r.at+r.period) }
+	if slices.ContainsFunc(own, isMisplaced) {
+		return false
+	}
+	if !f.addLoop(places) {
+		completed, added := f.addShortSteps(places, r.period)
+		if !added || !f.addLoop(completed) {
+			return false
+		}
+		own = completed[f.example]
+	}
+	markTurns(f.inLoop, own, r.period)
+	return true
+}
+
+// keepApart returns each run's places without those that follow a kept one too closely.
+func keepApart(places [][]int, distance int) [][]int {
+	kept := make([][]int, len(places))
+	for i, run := range places {
+		next := 0
+		for _, at := range run {
+			if at >= next {
+				kept[i] = append(kept[i], at)
+				next = at + distance
+			}
+		}
+	}
+	return kept
 }
 
 // narrowPlaces keeps the places of each run that have the traits, and reports whether that changed them.
@@ -145,7 +195,7 @@ func (f *loopFinder) addLoop(places [][]int) bool {
 	}
 	starts := make([][]stepStart, len(f.runs))
 	for i := range starts {
-		starts[i] = addStarts(slices.Clone(f.starts[i]), f.tensors[i], places[i], f.loops)
+		starts[i] = f.listStartsWith(i, places[i])
 	}
 	passes, err := findPasses(f.runs, starts)
 	for i := 0; err == nil && i < len(starts); i++ {

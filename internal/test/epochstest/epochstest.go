@@ -69,12 +69,26 @@ type Script struct {
 	Scratch func(tokens int) int
 	// KeepGradients leaves out the update after an unfinished round, whose gradients stay during the validation.
 	KeepGradients bool
+	// MovingAverage keeps a copy of the weights, so that there are as many of those as the optimizer has tensors.
+	MovingAverage bool
+	// Momentum gives the optimizer as many tensors as there are gradients. Otherwise it has twice that, like Adam.
+	Momentum bool
+	// ForgetsBatch frees the input and the loss at the end of each step, as when the step is a function.
+	ForgetsBatch bool
+	// PooledLayers is how many layers a training step begins with that differ only in their size, as in a CNN.
+	PooledLayers int
+	// SkipsCopies says that a training step with a single example allocates fewer tensors, as transformers do.
+	SkipsCopies bool
+	// KeepPredictions keeps a tensor of every validation step, and joins them at the end.
+	KeepPredictions bool
 }
 
 type run struct {
 	events           []allocator.Event
 	gradients, state []allocator.Event
 	input, loss      allocator.Event
+	// steps counts the training steps of all epochs.
+	steps int
 }
 
 func (r *run) alloc(bytes int) allocator.Event {
@@ -98,29 +112,74 @@ func (s Script) Events(seqLen, batch int) []allocator.Event {
 	r := &run{}
 	for range layers {
 		r.alloc(weightBytes)
+		if s.MovingAverage {
+			r.alloc(weightBytes)
+		}
 	}
-	taken := 0
 	for range s.Epochs {
-		steps := s.Train(seqLen, batch)
-		for i, step := range steps {
-			r.train(step.SeqLen*step.Batch, s.KeepLosses)
-			if s.Scratch != nil {
-				r.free(r.alloc(s.Scratch(step.SeqLen * step.Batch)))
-			}
-			taken++
-			if s.MeasureEvery > 0 && taken%s.MeasureEvery == 0 {
-				r.free(r.alloc(40 * step.SeqLen * step.Batch * width))
-			}
-			endsEpoch := i+1 == len(steps) && !s.KeepGradients
-			if (i+1)%max(1, s.Accumulate) == 0 || endsEpoch {
-				r.update()
-			}
-		}
-		for _, step := range s.Validate(seqLen, batch) {
-			r.validate(step.SeqLen * step.Batch)
-		}
+		s.trainEpoch(r, s.Train(seqLen, batch))
+		s.validateEpoch(r, s.Validate(seqLen, batch))
 	}
 	return r.events
+}
+
+func (s Script) trainEpoch(r *run, steps []Step) {
+	for i, step := range steps {
+		tokens := step.SeqLen * step.Batch
+		var early []allocator.Event
+		for layer := range s.PooledLayers {
+			bytes := tokens * width >> layer
+			early = append(early, r.alloc(3*bytes), r.alloc(5*bytes), r.alloc(bytes))
+		}
+		widths := []int{1, 3, 4, 1}
+		if s.SkipsCopies && step.Batch == 1 {
+			widths = []int{1, 4, 1}
+		}
+		r.train(tokens, widths, s.KeepLosses)
+		r.free(early...)
+		if s.Scratch != nil {
+			r.free(r.alloc(s.Scratch(tokens)))
+		}
+		r.steps++
+		if s.MeasureEvery > 0 && r.steps%s.MeasureEvery == 0 {
+			r.free(r.alloc(40 * tokens * width))
+		}
+		if s.ForgetsBatch {
+			r.forgetBatch()
+		}
+		endsEpoch := i+1 == len(steps) && !s.KeepGradients
+		if (i+1)%max(1, s.Accumulate) == 0 || endsEpoch {
+			r.update(s.Momentum)
+		}
+	}
+}
+
+func (s Script) validateEpoch(r *run, steps []Step) {
+	var predictions []allocator.Event
+	total := 0
+	for _, step := range steps {
+		tokens := step.SeqLen * step.Batch
+		r.validate(tokens)
+		if s.KeepPredictions {
+			predictions = append(predictions, r.alloc(tokens*width))
+			total += tokens
+		}
+		if s.ForgetsBatch {
+			r.forgetBatch()
+		}
+	}
+	if s.KeepPredictions {
+		joined := r.alloc(total * width)
+		r.free(predictions...)
+		r.free(r.alloc(total * width))
+		r.free(joined)
+	}
+}
+
+func (r *run) forgetBatch() {
+	r.free(r.input, r.loss)
+	r.input = allocator.Event{}
+	r.loss = allocator.Event{}
 }
 
 func (r *run) load(tokens int) {
@@ -128,11 +187,12 @@ func (r *run) load(tokens int) {
 	r.input = r.alloc(tokens * tokenBytes)
 }
 
-func (r *run) train(tokens int, keepLoss bool) {
+// train takes a step in which each layer saves tensors of these multiples of the width.
+func (r *run) train(tokens int, widths []int, keepLoss bool) {
 	r.load(tokens)
 	var saved [layers][]allocator.Event
 	for i := range saved {
-		for _, times := range []int{1, 3, 4, 1} {
+		for _, times := range widths {
 			saved[i] = append(saved[i], r.alloc(times*tokens*width))
 		}
 	}
@@ -155,8 +215,12 @@ func (r *run) train(tokens int, keepLoss bool) {
 	}
 }
 
-func (r *run) update() {
-	for len(r.state) < 2*layers {
+func (r *run) update(momentum bool) {
+	tensors := 2 * layers
+	if momentum {
+		tensors = layers
+	}
+	for len(r.state) < tensors {
 		r.state = append(r.state, r.alloc(weightBytes))
 	}
 	r.free(r.gradients...)
