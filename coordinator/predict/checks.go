@@ -51,7 +51,7 @@ func planChecks(f plan.Fit, answers evidence.Group, draft func() []envelope.Form
 	cell := f.Records[0].Cell
 	cell.Step = proto.DefaultStep
 	for _, pick := range checkruns.NextRound(g) {
-		if quota, err := answers.Recommend(pick.SeqLen, pick.Batch); err == nil {
+		if quota, err := answers.RecommendForCheck(pick.SeqLen, pick.Batch); err == nil {
 			cell.SeqLen, cell.Batch = pick.SeqLen, pick.Batch
 			check := proto.Check{Sweep: f.Sweep.ID, Round: checkruns.LastRound(g.Runs) + 1, Why: pick.Why, Cap: quota.Quota}
 			checks = append(checks, registry.AddCheck{Cell: cell, Check: check, Strategy: strategy})

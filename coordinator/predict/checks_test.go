@@ -54,6 +54,14 @@ func fleetOf(t *testing.T, j job) *simFleet {
 	return f
 }
 
+// compareWithQuota fails unless a planned check run tests its size's quota, or less where the model guesses.
+func (f *simFleet) compareWithQuota(check *registry.Record) {
+	quota := f.quota(check.Cell.SeqLen, check.Cell.Batch)
+	if check.Check.Cap > quota || (check.Check.Cap < quota && !f.hasGuesses) {
+		f.t.Fatalf("the check run of %s tests %s, but its quota is %s", check.Cell, check.Check.Cap, quota)
+	}
+}
+
 // sweep runs some lengths at batch sizes 2 and 4 until the formulas are final, and returns those for the cap.
 func (f *simFleet) sweep(id proto.MatrixID, search proto.Search, lengths ...int) (caps []proto.Coefficients) {
 	var cells []proto.Cell
@@ -72,8 +80,8 @@ func (f *simFleet) sweep(id proto.MatrixID, search proto.Search, lengths ...int)
 				f.t.Fatal(err)
 			}
 			for _, rec := range f.replica.View().Records.All() {
-				if rec.IsCheck() && rec.Settled == nil && rec.Check.Cap != f.quota(rec.Cell.SeqLen, rec.Cell.Batch) {
-					f.t.Fatalf("the check run of %s tests %s, which is not its quota", rec.Cell, rec.Check.Cap)
+				if rec.IsCheck() && rec.Settled == nil {
+					f.compareWithQuota(rec)
 				}
 			}
 		}

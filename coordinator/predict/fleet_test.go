@@ -75,6 +75,8 @@ type simFleet struct {
 	try     func(sim.Config, runner.Request) (sim.Trial, error)
 	// torch, if set, is the version that the runs report.
 	torch string
+	// hasGuesses says that the model of the job gives some sizes an allowance, which their check runs lack.
+	hasGuesses bool
 }
 
 func (f *simFleet) apply(cmd registry.Command) registry.Reply {

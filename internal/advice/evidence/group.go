@@ -31,9 +31,10 @@ func (f *Fleet) OpenGroup(key registry.GroupKey, g proto.Group) (Group, bool) {
 	return Group{s.newQuery(q, Options{})}, s.cells != nil
 }
 
-// Recommend returns what the fleet answers for a size, without the increases since it was measured. The error is a *answer.Refusal.
-func (g Group) Recommend(seqLen, batch int) (answer.Recommendation, error) {
-	return g.in.at(seqLen, batch, Options{}).recommendAsMeasured()
+// RecommendForCheck returns the answer that a check run tests: the fleet's own for this size, without the increases
+// since it was measured and without the allowances of Options.ForCheck. The error is a *answer.Refusal.
+func (g Group) RecommendForCheck(seqLen, batch int) (answer.Recommendation, error) {
+	return g.in.at(seqLen, batch, Options{ForCheck: true}).recommendAsMeasured()
 }
 
 // Evidence returns a size's boundary with all that decides its margins, and whether a memory model was replayed for it.
@@ -86,9 +87,13 @@ func (g Group) CheckRuns(sweep proto.MatrixID) []checkruns.Run {
 	return g.in.listRounds(g.checks())[sweep]
 }
 
-// Gaps returns sizes between recordings whose allocations differ, the most uncertain first.
+// Gaps returns the sizes that a recording would say most about: first those whose epochs end as in no recording, and
+// then those between recordings whose allocations differ, the most uncertain first.
 func (g Group) Gaps() (sizes []checkruns.Size) {
 	for _, m := range g.in.loadModels() {
+		for _, at := range m.Family.SizesWithUnseenEndings() {
+			sizes = append(sizes, checkruns.Size{SeqLen: at[0], Batch: at[1]})
+		}
 		for _, gap := range m.Gaps() {
 			if s := gap.Middle(); s.Chunk == g.in.q.ChunkSize {
 				sizes = append(sizes, checkruns.Size{SeqLen: s.SeqLen, Batch: s.Batch})

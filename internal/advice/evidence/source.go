@@ -113,6 +113,9 @@ type Options struct {
 	Floor proto.Bytes
 	// Screen lets a Quick replay skip the less likely scenarios of a size that stays well below the floor.
 	Screen bool
+	// ForCheck leaves out the allowances for what a model of epochs only guesses. The check run is there to settle
+	// those guesses, and with the allowances it would find an exact model too high.
+	ForCheck bool
 }
 
 // Recommend returns the GPU memory limit for one run of a job, from the best evidence that the source has. Every error

@@ -107,11 +107,12 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 		return f
 	}
 	v := in.scope.learned.verdict()
+	guessed := c.findKindOfGuesses(in, f.Survive)
 	switch {
+	case guessed > sizing.Measured:
+		f.allowances.Kind = max(f.allowances.Kind, guessed)
 	case v.inexact || !in.scope.facts.domain.Contains(in.q.SeqLen, in.q.Batch): // no check run tests such a size
 		f.allowances.Kind = sizing.Approximate
-	case v.confirmed && c.guessesMuch(in, f.Survive):
-		f.allowances.Kind = max(f.allowances.Kind, sizing.Approximate)
 	case v.confirmed && f.allowances.Kind == sizing.Predicted && c.isSureAt(in):
 		f.allowances.Kind = sizing.KindOfConfirmed(f.Survive)
 	}
@@ -122,15 +123,25 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 	return f
 }
 
-// guessesMuch reports whether a model of epochs has only guesses for the size of a tensor that is a good part of the
-// boundary. A small error in it can change the fragmentation at a few sizes, which check runs are unlikely to meet.
-// It is asked only after them: they settle most guesses, and would take the allowance for a model that is too high.
-func (c candidate) guessesMuch(in *query, boundary proto.Bytes) bool {
-	if c.Load == nil {
-		return false
+// findKindOfGuesses returns the kind of evidence that the guesses of a model of epochs leave at the question's size,
+// or sizing.Measured if they do not matter. A small error in the size of a large tensor can change the fragmentation
+// at a few sizes, which check runs are unlikely to meet. Another end of an epoch has changed it by a seventh.
+func (c candidate) findKindOfGuesses(in *query, boundary proto.Bytes) sizing.Kind {
+	if c.Load == nil || in.options.ForCheck {
+		return sizing.Measured
 	}
 	family, err := c.Load()
-	return err != nil || family.LargestGuess(in.q.SeqLen, in.q.Batch) > int64(boundary)/largeGuessWithin
+	if err != nil {
+		return sizing.Approximate
+	}
+	guesses := family.GuessesAt(in.q.SeqLen, in.q.Batch)
+	switch {
+	case guesses.Round:
+		return sizing.Sparse
+	case guesses.Ending, guesses.LargestTensor > int64(boundary)/largeGuessWithin:
+		return sizing.Approximate
+	}
+	return sizing.Measured
 }
 
 // isSureAt reports whether the model knows each step of the job's epochs at the question's size, and the allocator has

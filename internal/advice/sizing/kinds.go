@@ -38,6 +38,7 @@ type Allowance struct {
 // The shares come from replays of every size of a job: lengths of ESMFold needed up to 4.5 % more than their
 // neighbours, and a small GPT lost nearly half of its growing memory to fragmentation.
 func Kinds() []Allowance {
+	const sparseMeaning = "few sizes were replayed, single ones stand out, or no recorded epoch ends alike"
 	return []Allowance{
 		Measured:    {"measured", true, false, 0, 0, "the size was run or recorded"},
 		Confirmed:   {"confirmed", true, false, 0.02, 0, "check runs confirmed the model of a small job's epochs"},
@@ -45,7 +46,7 @@ func Kinds() []Allowance {
 		Smooth:      {"smooth", true, true, 0.007, 0, "nearby sizes were replayed, and memory grows smoothly"},
 		Sampled:     {"sampled", true, true, 0.025, 0, "the formula covers the worst of hundreds of sizes, and none of them stands out"},
 		Approximate: {"approximate", true, true, 0.05, 0, "only nearby sizes are known, or the model is inexact or unchecked here"},
-		Sparse:      {"sparse", true, true, 0.05, 0.25, "few sizes were replayed, or single ones stand out"},
+		Sparse:      {"sparse", true, true, 0.05, 0.25, sparseMeaning},
 		Estimated:   {"estimated", true, true, 0.05, 0.5, "no memory model covers the size"},
 		Bound:       {"bound", false, false, 0, 0, "a stored formula or a fitted curve, which includes its own risk"},
 	}
