@@ -14,6 +14,8 @@ type Chain struct {
 	Use    string
 	// Reason says what Use does, such as "uses the GPU".
 	Reason string
+	// IsLoop says that Branch is a loop over something that holds the values.
+	IsLoop bool `json:"is_loop"`
 }
 
 // ParseChain reads the What of a guess of the kind Steers, which is a JSON object with these fields in lower case.
@@ -27,7 +29,21 @@ func ParseChain(what string) (Chain, error) {
 }
 
 // Describe returns the chain as a sentence. name gives the text for each of its lines.
+//
+// The source is searched for every way that values might take, and not all of these exist. So only a line that
+// was seen to do both the read and the use is stated as a fact.
 func (c Chain) Describe(name func(string) string) string {
+	if c.Branch == "" && c.Read == c.Use {
+		return c.describeLinks(name)
+	}
+	return "could not rule out this chain: " + c.describeLinks(name)
+}
+
+func (c Chain) describeLinks(name func(string) string) string {
+	verb := "branches on"
+	if c.IsLoop {
+		verb = "loops over"
+	}
 	read := name(c.Read)
 	branch := name(c.Branch)
 	use := name(c.Use)
@@ -37,7 +53,7 @@ func (c Chain) Describe(name func(string) string) string {
 	case c.Branch == "":
 		return fmt.Sprintf("%s reads made-up values, %s depends on them, and %s", read, use, c.Reason)
 	case c.Read == "" || c.Read == c.Branch:
-		return fmt.Sprintf("%s branches on made-up values, and %s then %s", branch, use, c.Reason)
+		return fmt.Sprintf("%s %s made-up values, and %s then %s", branch, verb, use, c.Reason)
 	}
-	return fmt.Sprintf("%s reads made-up values, %s branches on them, and %s then %s", read, branch, use, c.Reason)
+	return fmt.Sprintf("%s reads made-up values, %s %s them, and %s then %s", read, branch, verb, use, c.Reason)
 }

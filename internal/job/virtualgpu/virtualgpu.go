@@ -163,6 +163,8 @@ const (
 	Steers, EarlyExit, LeftOut Kind = "steers", "early exit", "left out"
 	// ToVouch is one of the lines that would have to be Vouched, for no Chain to remain.
 	ToVouch Kind = "to vouch"
+	// ReliedOn is the index of a line in Options.Vouched, without which there would be a further Chain.
+	ReliedOn Kind = "relied on"
 	// Caught is a sentence that says which line caught which error.
 	Caught Kind = "caught"
 	// Following is a process that must search its source for those lines, and Followed one that has.

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import ast
 import functools
+from collections.abc import Collection
 from dataclasses import dataclass
+from typing import Any
 
 from . import names
-from .expressions import Expressions
+from .fixed_types import FixedTypes
 from .marks import (
     CALLS_UNKNOWN,
     CANNOT_FOLLOW,
@@ -76,13 +78,18 @@ class LibraryCall:
     def reaches_unlisted_package(self) -> bool:
         return LIBRARY in self.callee or any(LIBRARY in marks and not select(marks) for marks in self.arguments)
 
+    def is_on_library_config(self) -> bool:
+        """Returns whether it is a method of something like `model.config`, whose contents are not followed."""
+        receiver = getattr(self.node.func, "value", None)
+        return getattr(receiver, "attr", "") == "config" and not select(self.base)
+
     def only_reports(self) -> bool:
         if self.name == "cpu" and self.is_statement:  # it takes a model off the card
             return False
         return self.name in names.REPORTS or (self.name in names.CONVERSIONS and not self.base)
 
 
-class Calls(Expressions):
+class Calls(FixedTypes):
     def evaluate_Call(self, node: ast.Call, is_statement: bool = False) -> Marks:
         func = node.func
         base: Marks = set()
@@ -93,16 +100,22 @@ class Calls(Expressions):
         else:
             stored = self.evaluate(func)
         positional, named = self.evaluate_arguments(node)
+        positional = self.hide_tested_value(node, stored, positional)
+        self.note_result_type(node, base, stored)
         arguments = [*positional, *named.values()]
         given = set().union(*arguments)
         seen = self.find_seen(node)
         is_spread = None in named or CLASS in base or any(isinstance(part, ast.Starred) for part in node.args)
         with self.decided_by(stored):
             anywhere = self.find_held(given) if is_spread else set()
-            result = stored & {MADE_UP} | self.call_own(stored, anywhere, positional, named)
-        other = other | stored - select(stored, (*FUNCTIONS, ast.ClassDef)) - {CLASS, MADE_UP}
+            fixed = self.list_fixed_arguments(node)
+            result = stored & {MADE_UP} | self.call_own(stored, anywhere, positional, named, fixed)
+        objects = stored - select(stored, (*FUNCTIONS, ast.ClassDef)) - {CLASS, MADE_UP}
+        # What is only kept in a module or an instance, like the model in `self.model(x)`, does not get the rest of it.
+        is_only_kept = bool(objects) and not other and not select(stored, FUNCTIONS)
+        other = other | objects
         if other or seen or stored == {MADE_UP}:
-            base = set() if base == {MODULE} else base  # what is taken from a module does not get the rest of it
+            base = set() if base == {MODULE} or is_only_kept else base
             callee = other | stored & {MADE_UP}
             call = LibraryCall(node, name_function(node), base, callee, arguments, is_statement, seen)
             return result | self.call_library(call)
@@ -124,7 +137,12 @@ class Calls(Expressions):
         return positional, named
 
     def call_own(
-        self, callee: Marks, anywhere: Marks, positional: list[Marks], named: dict[str | None, Marks]
+        self,
+        callee: Marks,
+        anywhere: Marks,
+        positional: list[Marks],
+        named: dict[str | None, Marks],
+        fixed: Collection[Any] = (),
     ) -> Marks:
         """Calls those of the marks that are the user's functions, classes or instances."""
         functions = select(callee, FUNCTIONS)
@@ -134,7 +152,7 @@ class Calls(Expressions):
                 functions |= select(self.marks[owner, name], FUNCTIONS)
             if CLASS in callee and not self.marks[owner, "__init__"]:  # such as a data class
                 self.change({owner}, anywhere.union(*positional, *named.values()))
-        result = set().union(*(self.enter(function, anywhere, positional, named) for function in functions))
+        result = set().union(*(self.enter(function, anywhere, positional, named, fixed) for function in functions))
         return classes | callee & {LIBRARY} if CLASS in callee else result
 
     def call_library(self, call: LibraryCall) -> Marks:
@@ -148,6 +166,11 @@ class Calls(Expressions):
         read = self.start_values(node.lineno) if "read" in call.seen else set()
         made_up = {MADE_UP} if is_touched or self.may_recall_values(call) else read
         self.note_keys_and_outputs(call, made_up)
+        may_stop = bool(made_up) and call.name in names.STOPS_EARLY
+        if may_stop or (self.scope.decided and call.name in names.TAKES_ALL):
+            self.stop_generators(call.given)
+        if self.may_restore_optimizer(call):
+            self.doubt(node, MAY_USE_CARD)
         if names.MAKES_OPTIMIZER.search(call.name):
             self.note_optimizers({node})
         is_scored = self.is_scored_step(call, flags)
@@ -162,6 +185,7 @@ class Calls(Expressions):
         if is_scored or call.only_reports():
             shared = select(call.base, ast.Call) if call.name == "numpy" and not call.seen else set()
             origin = LIBRARY if call.name == "state_dict" else PLAIN
+            shared |= {ON_CARD} if self.may_outlive_model(call) else set()
             return {node, origin} | shared | ({MADE_UP} if FILTERED in flags else made_up)
 
         if is_touched:
@@ -189,6 +213,21 @@ class Calls(Expressions):
             if part.arg in ("out", "file"):
                 self.change(self.evaluate(part.value), made_up)
 
+    def may_restore_optimizer(self, call: LibraryCall) -> bool:
+        """Returns whether values decide that an optimizer loads a state. Unlike a model, it makes new tensors for it.
+
+        After early stopping that needs no doubt, since every run gets there.
+        """
+        is_optimizer = not self.optimizers.isdisjoint(call.base)
+        return call.name == "load_state_dict" and is_optimizer and bool(self.scope.decided - {"break"})
+
+    def may_outlive_model(self, call: LibraryCall) -> bool:
+        """Returns whether a call gives the state of a model that a loop builds anew, which keeps that on the card."""
+        if call.name != "state_dict" or not isinstance(call.node.func, ast.Attribute):
+            return False
+        model = getattr(call.node.func.value, "id", "")
+        return any(self.marks[loop, model, "is assigned"] for loop in self.loops)
+
     def is_scored_step(self, call: LibraryCall, flags: Marks) -> bool:
         """Returns whether a call is a scheduler's step that gets a made-up score, and that always runs."""
         is_step = call.name == "step" and LIBRARY in call.callee and not call.seen
@@ -212,11 +251,12 @@ class Calls(Expressions):
             self.check_operands(node, call.seen, call.operands)
         is_move = call.name in ("cuda", "to") or any(part.arg == "device" for part in node.keywords)
         is_arithmetic = call.name in names.ARITHMETIC and not self.scope.decided
-        is_known = call.name in names.HARMLESS or is_arithmetic or is_on_host
+        takes_from_queue = call.name == "get" and not node.args
+        is_known = (call.name in names.HARMLESS and not takes_from_queue) or is_arithmetic or is_on_host
         may_keep_state = call.reaches_unlisted_package() or names.DRAWS.fullmatch(call.name)
         if is_move or (may_name_device(node, call.name) and self.is_touched(call.given)):
             self.doubt(node, MAY_USE_CARD)
-        elif call.name in names.STORES and self.param_groups in call.base:
+        elif call.name in names.STORES and (self.param_groups in call.base or call.is_on_library_config()):
             self.doubt(node, CHANGES_SETTING)
         elif may_keep_state and not is_known:
             self.doubt(node, CALLS_UNKNOWN)
@@ -227,7 +267,7 @@ class Calls(Expressions):
         if only_computes or call.name in names.HARMLESS:
             return
         changed = call.callee
-        if call.is_statement and not select(call.callee):
+        if (call.is_statement or call.name in names.CHANGES_ARGUMENT) and not select(call.callee):
             changed = set().union(*call.arguments[: len(call.node.args)])
         self.change(changed, made_up | (call.given if call.name in names.STORES else set()))
 
@@ -245,7 +285,8 @@ class Calls(Expressions):
             return set()
         if call.callee & {LIBRARY, DATA}:  # it may be an array's view
             return select(call.operands, ast.Call)
-        return self.find_held(call.operands) - FLAGS - {DATA}
+        used_up = select(set(call.node.args), ast.GeneratorExp) if call.name in names.TAKES_ALL else set()
+        return self.find_held(call.operands) - FLAGS - {DATA} - used_up
 
     def hand_over_operands(self, call: LibraryCall, flags: Marks, is_touched: bool) -> None:
         """Lets the function call what it can reach of the user's code."""

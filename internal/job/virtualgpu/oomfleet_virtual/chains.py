@@ -23,6 +23,8 @@ class Verdict:
     early_exits: list[str]
     # The lines that the user would have to vouch for, to remove all doubts.
     to_vouch: list[str]
+    # Those of the lines that the user has vouched for, without which there would be further doubts.
+    relied_on: list[str]
 
 
 def judge_source(trees: dict[str, ast.Module], observations: Observations, vouched: list[str]) -> Verdict | None:
@@ -31,6 +33,7 @@ def judge_source(trees: dict[str, ast.Module], observations: Observations, vouch
     if not flow.follow(time.process_time() + MAX_SECONDS):
         return None
     early_exits = list(flow.early_exits)  # the test runs leave out even those that the user vouches for
+    unvouched = flow
     if vouched and flow.doubts:
         flow = Flow(trees, observations, vouched)
         if not flow.follow(time.process_time() + MAX_SECONDS):
@@ -39,7 +42,20 @@ def judge_source(trees: dict[str, ast.Module], observations: Observations, vouch
     doubts = find_reads(flow, deadline)
     to_vouch = choose_lines(flow, doubts, deadline)
     doubts = [replace(doubt, read="") if doubt.read in flow.log_imports else doubt for doubt in doubts]
-    return Verdict(doubts, early_exits, to_vouch)
+    relied_on = drop_needless(unvouched, flow, time.process_time() + MAX_EXPLAINING_SECONDS)
+    return Verdict(doubts, early_exits, to_vouch, relied_on)
+
+
+def drop_needless(unvouched: Flow, whole: Flow, deadline: float) -> list[str]:
+    """Returns the vouched lines without those that remove no doubt. One that cannot be checked in time stays."""
+    needed = list(whole.vouched)
+    for line in whole.vouched:
+        others = [other for other in needed if other != line]
+        flow = Flow(whole.trees, whole.observations, others) if others else unvouched
+        is_followed = flow is unvouched or flow.follow(deadline)
+        if is_followed and set(flow.doubts.values()) <= set(whole.doubts.values()):
+            needed = others
+    return needed
 
 
 def find_reads(whole: Flow, deadline: float) -> list[Doubt]:
@@ -59,11 +75,13 @@ def find_reads(whole: Flow, deadline: float) -> list[Doubt]:
 
 def choose_lines(whole: Flow, doubts: list[Doubt], deadline: float) -> list[str]:
     """Returns the branches and uses if they are few and enough, since to vouch for a read promises more."""
-    lines = list(dict.fromkeys(doubt.branch or doubt.use for doubt in doubts))
-    if 0 < len(lines) <= MAX_LINES:
-        flow = Flow(whole.trees, whole.observations, [*whole.vouched, *lines])
-        if flow.follow(deadline) and not flow.doubts:
-            return lines
+    branches = list(dict.fromkeys(doubt.branch or doubt.use for doubt in doubts))
+    uses = [doubt.use for doubt in doubts]
+    for lines in (branches, uses):
+        if 0 < len(lines) <= MAX_LINES:
+            flow = Flow(whole.trees, whole.observations, [*whole.vouched, *lines])
+            if flow.follow(deadline) and not flow.doubts:
+                return lines
     reads: list[str] = []
     while further := sorted({doubt.read for doubt in doubts} - {"", *reads}):  # several may lead to the same use
         reads.extend(further)

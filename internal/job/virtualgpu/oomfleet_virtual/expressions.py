@@ -138,6 +138,9 @@ class Expressions(Tracker):
             stored |= self.mark_module(name)
         if base <= {MODULE} or any(self.marks[owner, name, "is defined"] for owner in own):
             return stored | base & {MADE_UP}, select(base) - own
+        for owner in own:
+            for method in select(self.marks[owner, "__getattr__"], FUNCTIONS):
+                stored |= self.enter(method, {PLAIN})
         other = base if base - own or name == "__dict__" else set()
         if other and names.STATEFUL.fullmatch(name):
             other = other | {LIBRARY}
@@ -165,6 +168,8 @@ class Expressions(Tracker):
             other = {node} | other & {MADE_UP}
         elif other and (HAS_READ in self.find_held(base) or self.knows_made_up_rate(base)):
             other = {node, MADE_UP}
+        else:  # any attribute of a library's object may be what was put into it, as by setattr
+            other = other | self.find_held(select(other, ast.Call)) & {MADE_UP}
         return stored | other | (self.start_values(node.lineno) if "read" in self.find_seen(node) else set())
 
     def has_scalar_operands(self, seen: set[str], operands: list[Marks]) -> bool:
@@ -201,7 +206,7 @@ class Expressions(Tracker):
         """Checks an operator, and returns the flags of its result."""
         operands = set().union(*parts)
         seen, flags = self.find_seen(node), self.find_flags(operands)
-        if seen == {"view"}:  # whichever element is chosen, it is made up and has the same size
+        if seen == {"view"} and CHOSEN not in flags:  # all elements of one tensor are made up, and of the same size
             return flags - {MADE_UP}
         if self.has_scalar_operands(seen, parts) and not self.may_get_numbers(node):
             return flags - {MADE_UP} | {ON_CARD}
@@ -223,9 +228,18 @@ class Expressions(Tracker):
         elif ITERATOR in operands:
             self.doubt(node, CANNOT_FOLLOW)
 
+    def stop_generators(self, marks: Marks) -> None:
+        """Notes that made-up values decide how far the generator expressions among the marks are run."""
+        with self.decided_by({MADE_UP}):
+            for generator in select(marks, ast.GeneratorExp):
+                self.remember_decision((generator, "is decided"), {"if"} if self.scope.decided else set())
+
     def evaluate_BinOp(self, node: ast.AST) -> Marks:
         parts = [self.evaluate(part) for part in ast.iter_child_nodes(node) if isinstance(part, ast.expr)]
         operands = set().union(*parts)
+        is_search = isinstance(node, ast.Compare) and isinstance(node.ops[-1], (ast.In, ast.NotIn))
+        if is_search and (self.may_vary(operands) or "read" in self.find_seen(node)):
+            self.stop_generators(parts[-1])
         if isinstance(getattr(node, "op", None), JOINING) and not self.find_seen(node):  # as when lists are joined
             self.add(node, self.find_held(operands) - operands)
         return self.operate(node, parts) | {node}

@@ -44,7 +44,7 @@ from .marks import (
     list_owners,
     select,
 )
-from .source import goes_on, is_exit
+from .source import is_exit, may_end_well, may_leave_loop, name_raised_error
 
 
 @functools.cache
@@ -59,6 +59,11 @@ def list_assigned(node: ast.AST) -> set[str]:
 @functools.cache
 def takes_self(method: Any) -> bool:
     return bool(method.args.args) and "staticmethod" not in map(ast.unparse, method.decorator_list)
+
+
+@functools.cache
+def is_setter(method: ast.FunctionDef) -> bool:
+    return any(getattr(decorator, "attr", "") == "setter" for decorator in method.decorator_list)
 
 
 def has_same_positions(value: ast.Tuple, target: Any) -> bool:
@@ -89,6 +94,11 @@ class Flow(Calls):
         for node in select(set(nodes), ast.ClassDef):
             self.declare_attributes(node)
         self.defined = {node.name for node in nodes if isinstance(node, (ast.FunctionDef, ast.ClassDef))}
+        aliases = [alias for node in nodes if isinstance(node, ast.Import) for alias in node.names]
+        self.numpy_names = {alias.asname or alias.name for alias in aliases if alias.name == "numpy"}
+        # The errors that no value can cause, since the user's code does not raise them itself.
+        raised = {name_raised_error(node) for node in nodes if isinstance(node, ast.Raise)}
+        self.outside_errors = tuple(name for name in names.OUTSIDE_ERRORS if name not in raised)
         # The variables that may get a value without an assignment.
         self.imported = {node.asname or node.name.partition(".")[0] for node in nodes if isinstance(node, ast.alias)}
         self.imported |= {node.name for node in nodes if isinstance(node, ast.ExceptHandler) and node.name}
@@ -143,13 +153,16 @@ class Flow(Calls):
     def run_branch(self, test: Marks, block: list[ast.stmt]) -> None:
         """Follows a block that may not run, or not to its end."""
         before = dict(self.scope.certain)
+        fixed_before = set(self.scope.fixed_types)
         with self.decided_by(test):
             self.run_block(block)
+        self.scope.fixed_types &= fixed_before - set().union(*map(list_assigned, block))
         self.scope.certain = {name: marks for name, marks in before.items() if self.scope.certain.get(name) is marks}
 
     def bind(self, name: str, marks: Marks) -> None:
         marks = marks | ({MADE_UP} if self.scope.decided else set())
         self.add(self.name_variable(name), marks)
+        self.scope.fixed_types.discard(name)
         if not self.scope.outer:
             self.add(MODULE, marks)
         if name not in self.shared:
@@ -161,10 +174,15 @@ class Flow(Calls):
 
     def forget(self, variables: set[str]) -> None:
         """Lets variables hold whatever they are ever given, as a loop's next turn may find them."""
+        self.scope.fixed_types -= variables
         for name in variables:
             self.scope.certain.pop(name, None)
             if name not in self.shared and name not in self.imported:
                 self.scope.so_far[name] = self.marks[self.name_variable(name)]
+
+    def fix_types(self, variables: set[str]) -> None:
+        """Notes that variables now have a fixed type, unless they can change without an assignment in this scope."""
+        self.scope.fixed_types |= variables - self.shared - self.imported
 
     def assign(self, target: Any, marks: Marks) -> None:
         if isinstance(target, ast.Name):
@@ -229,6 +247,7 @@ class Flow(Calls):
             self.change(owner, self.find_flags(marks) & {MADE_UP} if is_rate else marks)
             self.call_operators(classes, marks)
             return
+        self.call_setters(classes, target.attr, marks)
         for mark in list_owners(owner):
             self.add((mark, target.attr), marks)
             self.add((mark, target.attr, "is defined"), {True})
@@ -236,6 +255,14 @@ class Flow(Calls):
             self.add(mark, marks)
         if not classes and (MADE_UP in owner or target.attr in names.RESULTS):  # such as a new sys.stdout
             self.hand_over(marks, owner & {MADE_UP} or self.start_values(target.lineno, is_read=False))
+
+    def call_setters(self, classes: Marks, name: str, marks: Marks) -> None:
+        """Gives what is assigned to an attribute to the user's methods that Python calls for that."""
+        for owner in classes:
+            for method in filter(is_setter, select(self.marks[owner, name], ast.FunctionDef)):
+                self.enter(method, set(), [marks])
+            for method in select(self.marks[owner, "__setattr__"], FUNCTIONS):
+                self.enter(method, set(), [{PLAIN}, marks])
 
     def run_Expr(self, node: ast.Expr) -> None:
         if isinstance(node.value, ast.Call):
@@ -253,6 +280,8 @@ class Flow(Calls):
                 if self.scope.decided and ON_CARD in self.find_flags(self.evaluate(part)):
                     self.doubt(part, KEEPS_TENSOR)  # values decide what is freed
                 self.assign(part, marks)
+            if isinstance(target, ast.Name) and self.has_fixed_type(node.value):
+                self.fix_types({target.id})
 
     run_AnnAssign = run_Assign
 
@@ -307,29 +336,43 @@ class Flow(Calls):
                 self.doubt(node, CANNOT_FOLLOW)
             self.run_branch(subject | self.find_flags(self.evaluate_parts(case.pattern)), case.body)
 
-    def list_items(self, loop: Any, line: int) -> Marks:
+    def list_items(self, loop: Any, source: Marks, line: int) -> Marks:
         """Returns what the variable of a `for` may be. That includes MADE_UP if the number of turns is."""
-        source = self.evaluate(loop.iter)
         items = self.read_if_seen(self.find_held(source), line, loop.iter)
         if self.scope.decided:
             self.call_operators(source, {MADE_UP})
+            self.stop_generators(source)
             if ITERATOR in source or ON_CARD in self.find_flags(source):
                 self.doubt(loop.iter, MAY_USE_CARD)
         return items - {ITERATOR} | self.find_flags(items) & {MADE_UP}
 
+    def stop_source(self, loop: Any, source: Marks, line: int) -> None:
+        """Notes that values may end a `for` before its source has made all items, which can be work on the card."""
+        self.stop_generators(source)
+        self.call_operators(source, {MADE_UP})
+        is_lazy_library = "use" in self.seen.get((self.scope.path, line, None, None), ())
+        if self.scope.decided and (ITERATOR in source or is_lazy_library):
+            self.doubt(loop.iter, MAY_USE_CARD)
+
     def run_For(self, node: Any) -> None:
         scope, before = self.scope, set(self.scope.decided)
-        items = set() if isinstance(node, ast.While) else self.list_items(node, node.lineno)
+        is_while = isinstance(node, ast.While)
+        source = set() if is_while else self.evaluate(node.iter)
+        items = set() if is_while else self.list_items(node, source, node.lineno)
+        if MADE_UP in items and not before:
+            self.value_loops.add(self.name_line(node.lineno))
         certain = {name: scope.certain[name] for name in list_assigned(node) & scope.certain.keys()}
         self.forget(list_assigned(node))
         for name in certain.keys() - self.imported:  # what they held even earlier is gone
             scope.so_far[name] = certain[name] | self.marks[node, name, "is assigned"]
         self.add((node, "is decided"), {MADE_UP} if before or MADE_UP in items else set())
         with self.decided_by(self.marks[node, "is decided"]):
-            if isinstance(node, ast.While):
+            if is_while:
                 self.add((node, "is decided"), self.evaluate_test(node.test) & {MADE_UP})
             else:
                 self.assign_turn(node, items)
+                if scope.decided and any(map(may_leave_loop, node.body)):
+                    self.stop_source(node, source, node.lineno)
             self.loops.append(node)
             self.run_branch(set(), node.body)
             self.loops.pop()
@@ -358,6 +401,11 @@ class Flow(Calls):
         self.give_back(self.evaluate_parts(node))
         self.scope.decided |= {"return"} if self.scope.decided else set()
 
+    def run_Raise(self, node: ast.Raise) -> None:
+        self.evaluate_parts(node)
+        if self.scope.decided and name_raised_error(node) == "StopIteration":  # it ends the loop over an iterator
+            self.give_back(set())
+
     def evaluate_Yield(self, node: ast.AST) -> Marks:
         self.give_back(self.evaluate_parts(node) | {ITERATOR})
         return set()
@@ -373,6 +421,8 @@ class Flow(Calls):
             marks = self.evaluate(item.context_expr)
             if {MADE_UP, LIBRARY} <= marks:  # such as autocast
                 self.doubt(node, CHANGES_SETTING)
+            if self.scope.decided:
+                self.call_context(select(marks, ast.ClassDef))
             can_catch |= "suppress" in ast.unparse(item) or bool(select(marks, ast.ClassDef)) or ITERATOR in marks
             if item.optional_vars:
                 self.assign(item.optional_vars, marks)
@@ -383,6 +433,11 @@ class Flow(Calls):
 
     run_AsyncWith = run_With
 
+    def call_context(self, classes: Marks) -> None:
+        for owner in classes:
+            for method in select(self.marks[owner, "__enter__"] | self.marks[owner, "__exit__"], FUNCTIONS):
+                self.enter(method, set())
+
     def run_attempt(self, node: Any) -> None:
         """Follows a block whose errors are caught. If it uses made-up values, they decide how far it gets."""
         uses = self.uses
@@ -390,8 +445,8 @@ class Flow(Calls):
         self.add((node, "can fail"), {MADE_UP} if self.uses > uses else set())
 
     def run_Try(self, node: Any) -> None:
-        going_on = filter(goes_on, node.handlers)
-        if any(not (handler.type and ast.unparse(handler.type).endswith(names.OUTSIDE_ERRORS)) for handler in going_on):
+        caught = [ast.unparse(handler.type) if handler.type else "" for handler in filter(may_end_well, node.handlers)]
+        if not all(error.endswith(self.outside_errors) for error in caught):
             self.run_attempt(node)
         else:
             self.run_branch(set(), node.body)
@@ -411,7 +466,11 @@ class Flow(Calls):
         scope.line = outer.line
         scope.branch = outer.branch
         for loop in node.generators:
-            items = self.list_items(loop, node.lineno)
+            source = self.evaluate(loop.iter)
+            items = self.list_items(loop, source, node.lineno)
+            if self.marks[node, "is decided"]:  # values stop this generator early
+                self.recall_decision((node, "is decided"))
+                self.stop_source(loop, source, node.lineno)
             self.decide({"if"} if MADE_UP in items else set())
             self.assign_turn(loop, items)
             for test in loop.ifs:
@@ -433,12 +492,14 @@ class Flow(Calls):
         defaults = list(zip(reversed(ordered), reversed(arguments.defaults)))
         defaults += zip(arguments.kwonlyargs, arguments.kw_defaults)
         for part, default in defaults:
-            self.add((node, part.arg), self.evaluate(default) if default else set())
+            self.give_argument(node, part.arg, self.evaluate(default) if default else set())
         parameters = {part.arg for part in ast.walk(arguments) if isinstance(part, ast.arg)}
         own = list_assigned(node) - self.shared | parameters
         self.scope, self.loops = Scope(outer.path, node, outer, own, line=node.lineno), []
         self.recall_decision((node, "is decided"))
         self.forget(parameters)
+        given = [*ordered[bool(self.marks[node, "is a method"]) :], *arguments.kwonlyargs]
+        self.fix_types({part.arg for part in given if not self.marks[node, part.arg, "may vary in type"]})
         if isinstance(node, ast.Lambda):
             self.give_back(self.evaluate(node.body))
         else:
@@ -474,7 +535,8 @@ class Flow(Calls):
     run_AsyncFunctionDef = run_FunctionDef
 
     def run_ClassDef(self, node: ast.ClassDef) -> None:
-        instance = {node}.union(*map(self.evaluate, node.bases)) - {CLASS}
+        parents = [parent for parent in node.bases if getattr(parent, "id", "") != "object"]
+        instance = {node}.union(*map(self.evaluate, parents)) - {CLASS}
         methods = select(set(node.body), FUNCTIONS)
         self.run_branch(set(), [part for part in node.body if part not in methods])
         attributes = [(name, self.marks[self.name_variable(name)]) for name in list_assigned(node)]

@@ -6,7 +6,7 @@ import ast
 import contextlib
 import functools
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -50,6 +50,8 @@ class Doubt:
     reason: str
     branch: str = ""
     read: str = ""
+    # Whether the branch is a loop over something that holds the values.
+    is_loop: bool = False
 
 
 @dataclass
@@ -91,6 +93,8 @@ class Scope:
     decided: set[str] = field(default_factory=set)
     # What the other variables may hold, if only this scope assigns them: all that they were given up to this point.
     so_far: dict[str, Marks] = field(default_factory=dict)
+    # The variables whose current type is certain not to depend on made-up values.
+    fixed_types: set[str] = field(default_factory=set)
     # The line of the current statement, and the FILE:LINE of the outermost one that made it decided.
     line: int = 0
     branch: str = ""
@@ -125,6 +129,8 @@ class Tracker:
         self.only_source = only_source
         # The branch that first decided whether a function runs, or whether a loop or function ends early.
         self.branches: dict[Any, str] = {}
+        # The lines of the `for` loops over something that holds made-up values.
+        self.value_loops: set[str] = set()
         # What an object holds, a function returns, or a variable or attribute may be.
         # The last two have the key (owner, name).
         self.marks: defaultdict[Any, Marks] = defaultdict(set)
@@ -136,6 +142,9 @@ class Tracker:
         self.plain_values = {name: PlainValue() for name in observations.plain_globals}
         # The expressions that were seen to leave their result on the card.
         self.card_results: Marks = set()
+        # The calls whose result has the same type for all made-up values, and the names under which NumPy is imported.
+        self.fixed_results: Marks = set()
+        self.numpy_names: set[str] = set()
         # One object for the settings of all optimizers.
         self.param_groups = ast.Pass()
         # The calls that may have made an optimizer or a scheduler, from which those settings can be read back.
@@ -196,7 +205,7 @@ class Tracker:
 
     def doubt(self, node: Any, reason: str) -> None:
         branch = self.scope.branch if self.scope.decided else ""
-        self.add_doubt(Doubt(self.name_line(node.lineno), reason, branch))
+        self.add_doubt(Doubt(self.name_line(node.lineno), reason, branch, is_loop=branch in self.value_loops))
 
     def add_doubt(self, doubt: Doubt) -> None:
         earlier = self.doubts.get(doubt.use)
@@ -292,6 +301,10 @@ class Tracker:
         self.uses += MADE_UP in flags
         return flags
 
+    def may_vary(self, marks: Marks) -> bool:
+        """Returns whether something may depend on made-up values. Unlike find_flags, it counts no use of them."""
+        return any(not self.flagged[flag].isdisjoint(marks) for flag in FLAGS - {ON_CARD})
+
     def is_touched(self, marks: Marks) -> bool:
         """Returns whether an operation gets made-up values, or runs only for some."""
         return MADE_UP in self.find_flags(marks) or bool(self.scope.decided)
@@ -322,8 +335,18 @@ class Tracker:
                 tensors = self.marks[function, "uses the card"] if LIBRARY in arguments else set()
                 self.enter(function, arguments | tensors)
 
-    def enter(self, function: Any, anywhere: Marks, positional: Any = (), named: Any = None) -> Marks:
-        """Gives a function its arguments, and returns its result. Any parameter may get the marks `anywhere`."""
+    def give_argument(self, function: Any, name: str, marks: Marks, has_fixed_type: bool = False) -> None:
+        self.add((function, name), marks)
+        if not has_fixed_type and self.may_vary(marks):
+            self.add((function, name, "may vary in type"), {True})
+
+    def enter(
+        self, function: Any, anywhere: Marks, positional: Any = (), named: Any = None, fixed: Collection[Any] = ()
+    ) -> Marks:
+        """Gives a function its arguments, and returns its result. Any parameter may get the marks `anywhere`.
+
+        fixed has the positions and the names of the arguments whose type does not depend on made-up values.
+        """
         arguments = function.args
         named = named or {}
         ordered = [part.arg for part in (*arguments.posonlyargs, *arguments.args)]
@@ -332,8 +355,12 @@ class Tracker:
         known = {*ordered, *(part.arg for part in arguments.kwonlyargs)}
         other_named = [marks for name, marks in named.items() if name not in known]
         rest = anywhere.union(*positional[len(ordered) :], *other_named)
-        for name, marks in (*zip(ordered, positional), *named.items(), *((name, anywhere) for name in known)):
-            self.add((function, name), marks)
+        for position, (name, marks) in enumerate(zip(ordered, positional)):
+            self.give_argument(function, name, marks, position in fixed)
+        for name, marks in named.items():
+            self.give_argument(function, name, marks, name in fixed)
+        for name in known:
+            self.give_argument(function, name, anywhere)
         for part in filter(None, (arguments.vararg, arguments.kwarg)):
             self.add((function, part.arg), rest | self.find_held(select(rest, ast.Tuple)))
         self.add((function, "is called"), {True})

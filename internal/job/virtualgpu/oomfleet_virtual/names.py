@@ -71,9 +71,18 @@ COMPUTED = {  # only as methods, or as functions of a package
     *("cat", "stack", "concatenate", "matmul", "bmm", "einsum", "linear", "exp", "sqrt", "sin", "cos", "tanh", "erf"),
     *("eq", "ne", "masked_fill", "repeat", "arange", "new_zeros", "ones_like", "layer_norm", "gelu", "sigmoid"),
 }
+# Builtins, functions of NumPy and methods whose result has the same type, whatever values they get.
+BUILTIN_TYPES = CONVERSIONS | {"str", "list", "tuple", "dict"}
+MAKES_ARRAY = {"array", "asarray", "ascontiguousarray", "zeros", "ones", "full", "empty"}
+KEEPS_TYPE = {"cpu", "numpy", "detach", "clone", "copy", "astype", "float", "transpose", "permute", "flatten"}
 # Functions whose first argument is, or holds, the keys of a dictionary.
 TAKES_KEYS = {"dict", "OrderedDict", "Counter", "fromkeys", "setdefault"}
 ITERATORS = {"iter", "count", "cycle"}
+# Functions that take only as much of a generator as they need, and builtins that take all of it at once.
+STOPS_EARLY = {"any", "all", "takewhile", "islice"}
+TAKES_ALL = {"list", "tuple", "set", "dict", "sorted", "sum", "min", "max"}
+# Functions that change an argument, even where their result is used, as in a lambda.
+CHANGES_ARGUMENT = {"setattr", "delattr", "setitem", "heappush", "insort", "insort_left", "insort_right", "copyto"}
 # Builtins that reach variables which the source does not name.
 OPAQUE = {"exec", "eval", "globals", "locals"}
 # Errors that no value can cause.

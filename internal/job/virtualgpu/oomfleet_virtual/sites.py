@@ -174,7 +174,7 @@ def judge() -> None:
     if any(not sources[key[0]] and "read" in kinds for key, kinds in seen.items()):
         return
     trees = {path: ast.parse(text) for path, text in sources.items()}
-    vouched = os.environ.get("OOMFLEET_VIRTUAL_VOUCHED", "").splitlines()
+    vouched = [line for line in os.environ.get("OOMFLEET_VIRTUAL_VOUCHED", "").split("\n") if line]
     plain_globals = list_plain_globals({*files, "__main__"})  # a script that has ended has lost its __file__
     observations = Observations(seen, set(files), plain_globals)
     verdict = judge_source(trees, observations, vouched)
@@ -187,6 +187,8 @@ def judge() -> None:
         report("early exit", place)
     for place in verdict.to_vouch:
         report("to vouch", place)
+    for place in verdict.relied_on:
+        report("relied on", str(vouched.index(place)))
     report("followed", str(os.getpid()))
 
 

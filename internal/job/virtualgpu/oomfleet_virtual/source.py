@@ -46,6 +46,35 @@ def goes_on(handler: ast.ExceptHandler) -> bool:
     return not isinstance(last, ast.Raise) and not is_exit(last)
 
 
+@functools.cache
+def may_end_well(handler: ast.ExceptHandler) -> bool:
+    """Returns whether the job may succeed after a handler: it goes on, or exits with a status that may be 0."""
+    last = handler.body[-1]
+    if not is_exit(last):
+        return goes_on(handler)
+    arguments = getattr(next(ast.iter_child_nodes(last)), "args", [])
+    return not any(isinstance(status, ast.Constant) and status.value for status in arguments)
+
+
+def name_raised_error(node: ast.Raise) -> str:
+    """Returns the last name of the error that a statement raises; "" if it has none."""
+    error = node.exc.func if isinstance(node.exc, ast.Call) else node.exc
+    return str(getattr(error, "attr", getattr(error, "id", "")))
+
+
+@functools.cache
+def may_leave_loop(node: ast.AST, breaks_leave: bool = True) -> bool:
+    """Returns whether a statement in a loop's body has a `return`, or a `break` from that loop."""
+    if isinstance(node, (ast.Return, ast.Break)):
+        return breaks_leave or isinstance(node, ast.Return)
+    if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.expr)):
+        return False
+    if isinstance(node, (ast.For, ast.AsyncFor, ast.While)):
+        returns = any(may_leave_loop(part, False) for part in node.body)
+        return returns or any(may_leave_loop(part, breaks_leave) for part in node.orelse)
+    return any(may_leave_loop(part, breaks_leave) for part in ast.iter_child_nodes(node))
+
+
 @functools.lru_cache(maxsize=4096)
 def list_forgiven_errors(code: CodeType, line: int | None) -> frozenset[str]:
     """Returns the names of the errors after which a function goes on, if they arise at this line."""

@@ -37,10 +37,14 @@ def find_fault(title, text, observations):
 
     lines = list(enumerate(text.splitlines(), 1))
     marked = {word: f"job.py:{number}" for number, line in lines for word in re.findall(r"# (\w+)$", line)}
-    found = judge([marked["vouched"]] if "vouched" in marked else [])
+    found = judge([marked[word] for word in ("vouched", "needless") if word in marked])
     verdict = "steers" if found.doubts else "exits" if found.early_exits else "reports"
     if verdict != title.partition(":")[0]:
         return f"{verdict} {found.doubts}"
+    if marked.get("needless") in found.relied_on:
+        return f"it relies on {found.relied_on}"
+    if "vouched" in marked and marked["vouched"] not in found.relied_on:
+        return f"it relies only on {found.relied_on}"
     chain = tuple(marked.get(link, "") for link in ("read", "branch", "use"))
     if "use" in marked and chain != (found.doubts[0].read, found.doubts[0].branch, found.doubts[0].use):
         return f"the chain is {found.doubts[0]}, want {chain}"
