@@ -1,8 +1,10 @@
 package measure
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,6 +13,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
 // parseVouched returns the values of --vouch with absolute paths.
@@ -23,22 +26,34 @@ func parseVouched(values []string) ([]string, error) {
 		if !isLine || strings.Contains(value, "\n") {
 			return nil, exitcode.Usagef("--vouch is %q, and must be FILE:LINE, like train.py:42", value)
 		}
-		path, err := findSource(value[:colon])
+		path, err := findSource(value[:colon], number)
 		if err != nil {
-			return nil, exitcode.Usagef("--vouch: %w; name the file as the dry run printed it", err)
+			return nil, exitcode.Usagef("--vouch: %w; make the dry run without it, and use a line that it names", err)
 		}
-		lines = append(lines, path+":"+strconv.Itoa(number))
+		line := path + ":" + strconv.Itoa(number)
+		if !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
 	}
 	return lines, nil
 }
 
-func findSource(file string) (string, error) {
+// findSource returns the absolute path of a file that has code at the line with this number.
+func findSource(file string, number int) (string, error) {
 	if file == "<string>" { // the code of python -c
 		return file, nil
 	}
-	_, err := os.Stat(file)
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return "", err
+	}
+	lines := slices.Collect(strings.Lines(string(text)))
+	if number > len(lines) {
+		return "", fmt.Errorf("%s has %s, so there is no line %d", file, lists.Counted(len(lines), "line"), number)
+	}
+	code := strings.TrimSpace(lines[number-1])
+	if code == "" || strings.HasPrefix(code, "#") {
+		return "", fmt.Errorf("%s:%d is empty or a comment", file, number)
 	}
 	return filepath.Abs(file)
 }

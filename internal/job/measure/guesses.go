@@ -97,6 +97,10 @@ func (m *Measurement) addGuessNotes(r run) {
 		m.addNotes(fmt.Sprintf("%s reads made-up values, and %d more runs with other ones needed no more. That is a test and no proof: "+
 			"it can miss rare values that a library acts on", r.findRead(), m.TestRuns))
 	}
+	if len(r.tested.needless) > 0 {
+		lines := lists.Map(r.tested.needless, shortenPath)
+		m.addNotes("vouching for " + strings.Join(lines, ", ") + " made no difference to this answer")
+	}
 	if library := r.findLast(virtualgpu.Outside); library != "" {
 		m.addNotes("the reserve includes a cautious guess for " + library + "; the cap does not depend on it")
 	}

@@ -26,6 +26,26 @@ func TestManyDoubtsGiveOneChainForEachRead(t *testing.T) {
 	}
 }
 
+func TestAnAnswerRestsOnlyOnVouchedLinesThatARunReliedOn(t *testing.T) {
+	job := Job{DryRun: &DryRun{Vouched: []string{"job.py:1", "job.py:2", "job.py:3"}}}
+	tests := tester{job: job}
+	var r run
+	for _, index := range []string{"0", "2", "0"} {
+		r.guesses = []virtualgpu.Guess{{Kind: virtualgpu.ReliedOn, What: index}}
+		tests.noteVouched(r)
+	}
+	r.tested = tests.testResult
+	_, effects := r.describeGuesses()
+	if !slices.Equal(effects.Vouched, []string{"job.py:1", "job.py:3"}) {
+		t.Errorf("the answer rests on %q, want lines 1 and 3", effects.Vouched)
+	}
+	var m Measurement
+	m.addGuessNotes(r)
+	if !slices.Equal(m.Notes, []string{"vouching for job.py:2 made no difference to this answer"}) {
+		t.Errorf("the notes are %q, want one about line 2", m.Notes)
+	}
+}
+
 func TestSourceThatIsNotFollowedGivesAReason(t *testing.T) {
 	for last, want := range map[virtualgpu.Kind]string{
 		virtualgpu.TooSlow:  "install that with pip",

@@ -36,8 +36,10 @@ type testResult struct {
 	runs int
 	// doubts say why the job gets no cap; it gets one without any.
 	doubts []string
-	// vouched has the lines that the user has vouched for, and toVouch those that would remove the doubts.
-	vouched, toVouch []string
+	// vouched has the lines that the user has vouched for and that removed a doubt, and needless the other ones.
+	vouched, needless []string
+	// toVouch has the lines that would remove the remaining doubts.
+	toVouch []string
 	// isInterrupted says that the only doubt is a signal that ended the runs.
 	isInterrupted bool
 	// boundaries has each process's highest in the runs that allocated differently.
@@ -78,7 +80,7 @@ func (j Job) testValues(ctx context.Context, first run) testResult {
 		return testResult{}
 	}
 	t := tester{job: j, first: first, caught: first.findCaughtAfterRead()}
-	t.vouched = j.DryRun.Vouched
+	t.noteVouched(first)
 	tests := first.planTests()
 	var leftOut []string
 	if len(tests) > 0 {
@@ -103,6 +105,22 @@ func (j Job) testValues(ctx context.Context, first run) testResult {
 
 func (t *tester) describeUntested() string {
 	return "the made-up values at " + t.first.findMadeUp() + " were not tested"
+}
+
+// noteVouched keeps the vouched lines that a run has relied on.
+func (t *tester) noteVouched(r run) {
+	reliedOn := r.list(virtualgpu.ReliedOn)
+	var needless []string
+	for i, line := range t.job.DryRun.Vouched {
+		switch {
+		case slices.Contains(t.vouched, line):
+		case slices.Contains(reliedOn, strconv.Itoa(i)):
+			t.vouched = append(t.vouched, line)
+		default:
+			needless = append(needless, line)
+		}
+	}
+	t.needless = needless
 }
 
 // checkSteering takes over what a run found in the job's source, unless there is a doubt already.
@@ -181,6 +199,7 @@ func (t *tester) announce(tests, slots int) {
 // checkEnds looks at how runs have ended, and returns those to repeat with milder values.
 func (t *tester) checkEnds(batch []*testRun) (milder []*testRun) {
 	for _, r := range batch {
+		t.noteVouched(r.run)
 		switch {
 		case r.failure == "":
 			t.checkSteering(r.run, r.LeftOut, r.list(virtualgpu.LeftOut))
