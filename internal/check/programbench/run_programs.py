@@ -18,7 +18,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from programs import COMMITS, HELD_OUT, PROGRAMS, Program
+from programs import ADDED_LATER, COMMITS, PROGRAMS, Program
 
 MIB = 2**20
 CARD = "RTX 5090"
@@ -108,7 +108,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--clones", type=Path, help="a folder of existing clones, to use in place of GitHub")
     parser.add_argument("names", nargs="*", help="the programs to run (default: all)")
     options = parser.parse_args()
-    known = [program.name for program in PROGRAMS + HELD_OUT]
+    known = [program.name for program in PROGRAMS + ADDED_LATER]
     if set(options.names) - set(known):
         parser.error("the programs are " + ", ".join(known))
     python = shutil.which(options.python)
@@ -144,14 +144,14 @@ def keep_named(programs: list[Program], names: list[str]) -> list[Program]:
 def main() -> int:
     options = parse_arguments()
     programs = keep_named(PROGRAMS, options.names)
-    held_out = keep_named(HELD_OUT, options.names)
+    added_later = keep_named(ADDED_LATER, options.names)
     with tempfile.TemporaryDirectory(prefix="bench-programs-") as folder:
         work = Path(folder)
-        for repository in sorted({program.repository for program in programs + held_out}):
+        for repository in sorted({program.repository for program in programs + added_later}):
             check_out(repository, work, options.clones)
         subprocess.run([options.python, "-B", str(Path(__file__).with_name("inputs.py")), folder], check=True)
         answers = print_table(programs, "programs", work, options)
-        answers += print_table(held_out, "held-out programs", work, options)
+        answers += print_table(added_later, "programs added later", work, options)
     return int("failed" in answers)
 
 
