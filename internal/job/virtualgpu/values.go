@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/lists"
@@ -41,6 +42,7 @@ func (o Options) describeValues() map[string]string {
 	if o.Compared {
 		set["OOMFLEET_VIRTUAL_COMPARED"] = "1"
 		set["OOMFLEET_VIRTUAL_VOUCHED"] = strings.Join(o.Vouched, "\n")
+		set["OOMFLEET_VIRTUAL_STARTED_BY"] = strconv.Itoa(os.Getpid())
 		set["PYTHONHASHSEED"] = cmp.Or(os.Getenv("PYTHONHASHSEED"), "0")
 	}
 	switch {

@@ -26,6 +26,7 @@ from .marks import (
     CHANGES_SETTING,
     CLASS,
     DATA,
+    ENDS_PROCESS,
     FUNCTIONS,
     ITERATOR,
     KEEPS_TENSOR,
@@ -146,9 +147,21 @@ class Flow(Calls):
                 getattr(self, "run_" + type(node).__name__, self.evaluate_parts)(node)
             elif self.scope.decided - {"break"}:
                 self.early_exits[f"{self.scope.path}:{node.lineno}"] = None
+                self.check_exit_code(node, set())
             else:  # as in sys.exit(main())
-                self.evaluate_parts(next(ast.iter_child_nodes(node)))
+                self.check_exit_code(node, self.evaluate_parts(next(ast.iter_child_nodes(node))))
         self.scope.line = outer_line
+
+    def check_exit_code(self, node: ast.stmt, status: Marks) -> None:
+        """Doubts a statement by which values may choose how the process ends, as for `check.py || retrain.py`."""
+        if self.observations.is_exit_code_seen and (self.scope.decided - {"break"} or self.may_vary(status)):
+            self.doubt(node, ENDS_PROCESS)
+
+    def run_Assert(self, node: ast.Assert) -> None:
+        self.evaluate_parts(node)
+        if self.observations.is_exit_code_seen:
+            with self.decided_by(self.evaluate_test(node.test)):
+                self.check_exit_code(node, set())
 
     def run_branch(self, test: Marks, block: list[ast.stmt]) -> None:
         """Follows a block that may not run, or not to its end."""
@@ -403,7 +416,9 @@ class Flow(Calls):
 
     def run_Raise(self, node: ast.Raise) -> None:
         self.evaluate_parts(node)
-        if self.scope.decided and name_raised_error(node) == "StopIteration":  # it ends the loop over an iterator
+        if name_raised_error(node) != "StopIteration":
+            self.check_exit_code(node, set())
+        elif self.scope.decided:  # it ends the loop over an iterator
             self.give_back(set())
 
     def evaluate_Yield(self, node: ast.AST) -> Marks:

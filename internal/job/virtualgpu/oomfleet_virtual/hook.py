@@ -117,6 +117,8 @@ finally:
     if IS_COMPARED:
         sys.meta_path[:0] = [Finder("random", load_seeded), Finder("numpy.random", load_seeded)]
         atexit.register(report_exception)
+        if str(os.getppid()) == os.environ.get("OOMFLEET_VIRTUAL_STARTED_BY"):
+            os.environ["OOMFLEET_VIRTUAL_FIRST_PROCESS"] = str(os.getpid())
         os.rename, os.replace = Mover(os.rename), Mover(os.replace)
         if "random" in sys.modules:
             sys.modules["random"].seed(SEED)

@@ -35,6 +35,7 @@ MAY_USE_CARD = "may use the GPU"
 KEEPS_TENSOR = "may keep or free a tensor on the GPU"
 CALLS_UNKNOWN = "calls a library that may use the GPU or remember them"
 CHANGES_SETTING = "changes a library's settings"
+ENDS_PROCESS = "may end the process, whose exit code the program that started it can act on"
 CANNOT_FOLLOW = "does something that cannot be followed"
 
 
@@ -64,6 +65,8 @@ class Observations:
     modules: set[str]
     # The global variables that held only numbers, texts or tensors of the host when the process ended.
     plain_globals: set[str] = field(default_factory=set)
+    # Whether another program of the job, such as a shell, gets the exit code. Its source is not followed.
+    is_exit_code_seen: bool = False
 
 
 def select(marks: Marks, kinds: Any = ast.AST) -> Marks:

@@ -159,6 +159,14 @@ def list_plain_globals(modules: Iterable[str]) -> set[str]:
     return {name for name, verdict in verdicts.items() if verdict}
 
 
+def is_exit_code_seen() -> bool:
+    """Returns whether a program of the job may act on how this process ends. torchrun only passes a failure on."""
+    parent = str(os.getppid())
+    if "TORCHELASTIC_RUN_ID" in os.environ and parent == os.environ.get("OOMFLEET_VIRTUAL_FIRST_PROCESS"):
+        return False
+    return parent != os.environ.get("OOMFLEET_VIRTUAL_STARTED_BY")
+
+
 def judge() -> None:
     """Reports the lines that flow.py doubts. If it does not get to its end, the job gets no cap."""
     global judged
@@ -176,7 +184,7 @@ def judge() -> None:
     trees = {path: ast.parse(text) for path, text in sources.items()}
     vouched = [line for line in os.environ.get("OOMFLEET_VIRTUAL_VOUCHED", "").split("\n") if line]
     plain_globals = list_plain_globals({*files, "__main__"})  # a script that has ended has lost its __file__
-    observations = Observations(seen, set(files), plain_globals)
+    observations = Observations(seen, set(files), plain_globals, is_exit_code_seen())
     verdict = judge_source(trees, observations, vouched)
     if not verdict:
         report("too slow", str(os.getpid()))

@@ -35,6 +35,7 @@ def find_fault(title, text, observations):
     def judge(vouched):
         return chains.judge_source({"job.py": ast.parse(text)}, observations, vouched)
 
+    observations.is_exit_code_seen = "under a shell" in title
     lines = list(enumerate(text.splitlines(), 1))
     marked = {word: f"job.py:{number}" for number, line in lines for word in re.findall(r"# (\w+)$", line)}
     found = judge([marked[word] for word in ("vouched", "needless") if word in marked])
