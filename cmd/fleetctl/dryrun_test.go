@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -45,6 +47,13 @@ if 0.31 < loss < 0.32:
     x * 2
 `
 
+// guardedJob fails for some losses, which a shell may answer with another job.
+const guardedJob = `import torch
+loss = torch.ones(1 << 20, device="cuda").exp().mean().item()
+if loss < -1:
+    raise ValueError
+`
+
 func TestADoubtedLineCanBeVouchedFor(t *testing.T) {
 	python := torchtest.CUDAPython(t)
 	t.Chdir(t.TempDir())
@@ -77,6 +86,18 @@ func TestADoubtedLineCanBeVouchedFor(t *testing.T) {
 	measure(samplingJob, []string{"test run 2 of 2", "safe only if what you vouched for is true"}, advised...)
 
 	measure(catchingJob, []string{"job.py:4 caught ZeroDivisionError (division by zero) and went on"}, dryRun...)
+
+	twice := `"$0" job.py && "$0" job.py`
+	underShell := []string{"measure", "--no-gpu", "--gpu", "H100", "--", "sh", "-c", twice, python}
+	screen = measure(guardedJob, []string{"job.py:4 then may end the process"}, underShell...)
+	findMiB := func(pattern string) int {
+		mib, _ := strconv.Atoi(regexp.MustCompile(pattern).FindStringSubmatch(screen)[1])
+		return mib
+	}
+	if findMiB(`estimate +about (\d+)`)+findMiB(`leaves (\d+)`) > findMiB(`\((\d+)\s+MiB\s+usable`) {
+		t.Errorf("the room that is left ignores the second process:\n%s", screen)
+	}
+	measure(guardedJob, []string{"for PyTorch's allocator, margin included"}, dryRun...)
 }
 
 func TestDryRun(t *testing.T) {

@@ -42,6 +42,8 @@ type Job struct {
 
 	sandbox *sandbox.Sandbox
 	test    *virtualgpu.Test
+	// wasInterrupted, if set, reports whether a signal came while a further run was being prepared.
+	wasInterrupted func() bool
 }
 
 // Exit is how a job's command ended.
@@ -121,6 +123,9 @@ func (j Job) execute(env []string, reports string) (Exit, error) {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
+	if j.wasInterrupted != nil && j.wasInterrupted() { // the signal came too early to be forwarded
+		return Exit{}, errInterrupted
+	}
 	began := time.Now()
 	if err := cmd.Start(); err != nil {
 		return Exit{}, exitcode.Usagef("start %s: %w", j.Command[0], err)

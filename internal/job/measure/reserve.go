@@ -91,6 +91,9 @@ func (m *Measurement) Judge(card cards.Card) recording.Fit {
 		own := first.recommendOn(card)
 		others = max(0, reserve-max(own.Card, own.AllocatorCap))
 	}
+	if len(m.Needs) > m.CountGPUs() && m.Estimate() > 0 {
+		others = m.Estimate() - first.Result.Estimate
+	}
 	fit := first.sizeFor(card, others).Fit
 	if others > 0 { // the first process would not be all that nvidia-smi shows
 		fit.UncappedCard = 0

@@ -81,6 +81,7 @@ func (j Job) watchAgain(ctx context.Context, order recorder.Order, timeout time.
 	defer os.Remove(log.Name())
 	defer log.Close()
 	j.Stdin, j.Stdout, j.Stderr = rewind(j.Stdin), log, log
+	j.wasInterrupted = func() bool { return ctx.Err() != nil }
 	if j.Limit == 0 {
 		j.Limit = timeout
 	}

@@ -172,6 +172,11 @@ func (t *tester) runTests(ctx context.Context, tests []*testRun) (err error) {
 		for _, r := range batch {
 			t.compare(ctx, r)
 		}
+		if ctx.Err() != nil { // the replays were cut short, and gave only upper bounds
+			clear(t.boundaries)
+			clear(t.profiles)
+			return errInterrupted
+		}
 		milder := t.checkEnds(batch)
 		t.planned += len(milder)
 		tests = slices.Concat(tests[len(batch):], milder)
