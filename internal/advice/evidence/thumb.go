@@ -30,7 +30,11 @@ func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules [
 	}
 	if weights := in.weights(); weights > 0 {
 		asks := weights + (proto.Bytes(r.SeqLen)*8*proto.GiB+255)/256 + 8*proto.GiB
-		compare(ruleWeights, asks, fmt.Sprintf("weights %s; in GiB, L is the length; ignores batch size", weights))
+		basis := fmt.Sprintf("weights %s", weights)
+		if in.scope.weights == 0 {
+			basis += " by a fit, which counts optimizer state too"
+		}
+		compare(ruleWeights, asks, basis+"; in GiB, L is the length; ignores batch size")
 	} else {
 		notes = append(notes, fmt.Sprintf("the rule of thumb %q cannot be compared: the size of the weights was not measured", ruleWeights))
 	}

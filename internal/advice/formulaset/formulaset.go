@@ -122,6 +122,29 @@ func (r Row) Activations() string {
 // IsChecked reports whether the last round of check runs for the formula's group had no miss.
 func IsChecked(c proto.Coefficients) bool { return c.Checked.Passed() }
 
+// DescribeChecks is DescribeCheck for all domains of the set together. It is empty without a cap or a reserve.
+func (s Set) DescribeChecks() string {
+	i := slices.IndexFunc(s, proto.Coefficients.IsLimit)
+	if i < 0 {
+		return ""
+	}
+	all := *cmp.Or(s[i].Checked, &proto.Checked{})
+	all.RunsInDomain = all.Runs
+	all.MissesInDomain = all.Misses
+	all.Replays = 0
+	whole := proto.Coefficients{Checked: &all}
+	for _, c := range s {
+		if c.Target != s[i].Target {
+			continue
+		}
+		whole.ResidualMaxRel = max(whole.ResidualMaxRel, c.ResidualMaxRel)
+		if c.Checked != nil {
+			all.Replays += c.Checked.Replays
+		}
+	}
+	return DescribeCheck(whole)
+}
+
 // DescribeCheck says in a few words how a cap or reserve formula was tested within its own domain, and how
 // far it lay above the boundaries there.
 func DescribeCheck(c proto.Coefficients) string {

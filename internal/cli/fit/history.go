@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -14,7 +13,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/lists"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // newestRevisions is how many revisions of each group the history shows without --all.
@@ -61,10 +59,7 @@ func writeHistory(w io.Writer, history []api.CoefficientRevision, all bool) {
 		if r.Newest {
 			newest = "yes"
 		}
-		checked := ""
-		if i := slices.IndexFunc(r.Coefficients, proto.Coefficients.IsLimit); i >= 0 {
-			checked = formulaset.DescribeCheck(r.Coefficients[i])
-		}
+		checked := formulaset.Set(r.Coefficients).DescribeChecks()
 		fitted := r.Fitted.Local().Format("2006-01-02 15:04:05")
 		t.Row(nameGroup(r), r.Group.GPU, string(r.Origin), strconv.Itoa(r.Revision), strconv.FormatUint(r.Index, 10),
 			fitted, checked, newest, cli.OneLine(r.Why))

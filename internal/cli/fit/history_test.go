@@ -8,6 +8,21 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+func TestTheHistoryCountsTheChecksOfAllDomains(t *testing.T) {
+	var formulas []proto.Coefficients
+	for _, target := range []string{proto.TargetCap, proto.TargetReserve} {
+		for i, above := range []float64{0.25, 0.5} {
+			checked := &proto.Checked{Verdict: proto.CheckPassed, Runs: 10, RunsInDomain: 4 + 2*i, Replays: 100}
+			formulas = append(formulas, proto.Coefficients{Target: target, Checked: checked, ResidualMaxRel: above})
+		}
+	}
+	var text strings.Builder
+	writeHistory(&text, []api.CoefficientRevision{{Revision: 1, Coefficients: formulas}}, false)
+	if want := "10 runs, 0 missed, 200 replays, up to 50 % above"; !strings.Contains(text.String(), want) {
+		t.Errorf("want %q in:\n%s", want, &text)
+	}
+}
+
 func TestTheHistoryShowsParametersAndEachGroupsNewestRevisions(t *testing.T) {
 	var history []api.CoefficientRevision
 	for _, recycles := range []string{"1", "3"} {
