@@ -149,7 +149,9 @@ func TestDryRun(t *testing.T) {
 	}
 
 	out, _ := run(exitcode.OK, "measure", "--json", "--no-gpu", "--gpu", "H100", "--", python, "job.py", "more")
-	if readRecording(); saved.Cap != 0 || saved.Fits != "unknown" || len(saved.Guessed) != 1 || !strings.HasPrefix(saved.Guessed[0], "job.py:5 ") {
+	readRecording()
+	namesBranch := len(saved.Guessed) == 1 && strings.Contains(saved.Guessed[0], "job.py:5 branches on made-up values")
+	if saved.Cap != 0 || saved.Fits != "unknown" || !namesBranch {
 		t.Errorf("a job that decides by its loss: %+v", saved)
 	}
 	if strings.Contains(out, "allocator_cap_bytes") || !strings.Contains(out, `"estimate_bytes"`) {
