@@ -116,8 +116,10 @@ func TestSecureRefuses(t *testing.T) {
 		code int
 		says string
 	}{
-		"authority twice":        {[]string{"secure", "authority", "--dir", dir}, exitcode.Usage, "exists"},
-		"agent of every stack":   {[]string{"secure", "nkey", "--role", "agent", "--out", "x"}, exitcode.Usage, "requires --gpu and --driver"},
+		"authority twice":      {[]string{"secure", "authority", "--dir", dir}, exitcode.Usage, "exists"},
+		"agent of every stack": {[]string{"secure", "nkey", "--role", "agent", "--out", "x"}, exitcode.Usage, "requires --gpu and --driver"},
+		"shared, yet restricted": {[]string{"secure", "nkey", "--role", "agent", "--shared", "--gpu=x", "--out=x"},
+			exitcode.Usage, "shared"},
 		"coordinator of one":     {[]string{"secure", "nkey", "--role", "coordinator", "--gpu", "x", "--out", "x"}, exitcode.Usage, "apply only to --role agent"},
 		"another role":           {[]string{"secure", "nkey", "--role", "root", "--out", "x"}, exitcode.Usage, "coordinator or agent"},
 		"no seed in the file":    {[]string{"secure", "nkey", "--role", "coordinator", "--out", taken}, exitcode.Usage, "no seed"},
