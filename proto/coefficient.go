@@ -129,6 +129,8 @@ type Coefficients struct {
 	Revision int      `json:"revision,omitempty"`
 	Margins  []Margin `json:"margins,omitempty"`
 	Checked  *Checked `json:"checked,omitempty"`
+	// Split is filled in for answers too, beside a cap or reserve. It is nil if no single sum fits the group's peaks.
+	Split *Split `json:"split,omitempty"`
 }
 
 // IsLimit reports whether the target is cap or reserve.

@@ -18,6 +18,7 @@ func namedTests() map[string][3]string {
 		"fleetctl matrix acknowledge": {fleet, "TestRollout", `"matrix", "acknowledge"`},
 		"fleetctl config init":        {fleet, "TestInstallPage", "docs/install.md"},
 		"fleetctl matrix example":     {fleet, "TestInstallPage", "docs/install.md"},
+		"fleetctl coefficients get":   {".", "TestTour", `"console demo"`},
 		"fleetctl matrix status":      {fleet, "TestCommands", `"matrix", "status"`},
 		"fleetctl agents list":        {fleet, "TestCommands", `"agents", "list"`},
 		"fleetctl cluster join":       {fleet, "TestClusterCommands", `"cluster", "join"`},

@@ -15,7 +15,6 @@ import (
 // sizedAnswer is what the JSON answers of all commands say about a cap.
 type sizedAnswer struct {
 	Boundary proto.Bytes    `json:"boundary_bytes"`
-	Survive  proto.Bytes    `json:"survive_bytes"`
 	Cap      proto.Bytes    `json:"allocator_cap_bytes"`
 	Margins  sizing.Margins `json:"margins"`
 }
@@ -36,7 +35,7 @@ func readSized(t *testing.T, document, path string) (found sizedAnswer) {
 		for name, field := range fields {
 			visit(field, at+"."+name)
 		}
-		if a.Boundary += a.Survive; a.Cap > 0 && (a.Boundary+a.Margins.Total()).RoundUp(proto.DefaultStep) != a.Cap {
+		if a.Cap > 0 && (a.Boundary+a.Margins.Total()).RoundUp(proto.DefaultStep) != a.Cap {
 			t.Errorf("%s: boundary %s and margins (%s) do not add up to the cap %s", at, a.Boundary, a.Margins, a.Cap)
 		}
 		if strings.TrimPrefix(at, ".") == path {
@@ -136,7 +135,7 @@ func TestFewVaryingBatchesAreNotSafe(t *testing.T) {
 	})
 	_, out, _ := measureScript(t, script, "--json")
 	whole, quota := readSized(t, out, "needs.0"), readSized(t, out, "needs.0.quota")
-	if orders := whole.Margins.Total(sizing.InputOrders); orders == 0 || quota.Survive != whole.Boundary+orders {
+	if orders := whole.Margins.Total(sizing.InputOrders); orders == 0 || quota.Boundary != whole.Boundary+orders {
 		t.Errorf("survive_bytes must cover other orders: %+v, %+v", whole, quota)
 	}
 }

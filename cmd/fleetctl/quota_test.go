@@ -134,8 +134,10 @@ func TestSchedulerLinesWithoutADriverHoldUnderEach(t *testing.T) {
 func TestQuotaDocuments(t *testing.T) {
 	serveWorld(t, traceDir)
 	for _, args := range [][]string{
-		{"recommend", "--seq-len=384"}, {"recommend", "--seq-len=384", "--quota-kind=process"}, {"max-seq-len", "--quota=12GiB"},
-		{"max-batch", "--quota=12GiB", "--seq-len=256"}, {"replicas", "--seq-len=384"}, {"compare", "--seq-len=384", "--with=driver=" + quotatest.Synthetic},
+		{"recommend", "--seq-len=384"}, {"recommend", "--seq-len=384", "--quota-kind=process"},
+		{"max-seq-len", "--quota=10GiB"},
+		{"max-batch", "--quota=11GiB", "--seq-len=256"}, {"replicas", "--seq-len=384"},
+		{"compare", "--seq-len=384", "--with=driver=" + quotatest.Synthetic},
 	} {
 		out, errs, code := fleetctl(t, append(append([]string{"quota"}, args...), "--origin=simulated", "--driver="+quotatest.Driver, "--json")...)
 		var d map[string]any

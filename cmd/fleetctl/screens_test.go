@@ -112,7 +112,7 @@ func TestCancelByName(t *testing.T) {
 func TestMisspelt(t *testing.T) {
 	for args, says := range map[string]string{
 		"submit small.yaml":                  `did you mean matrix submit? (see fleetctl --help)`,
-		"dev small.yaml":                     "fleetctl dev takes only flags, as in `fleetctl matrix example | fleetctl dev --submit -`",
+		"dev small.yaml":                     "takes only flags, as in `fleetctl dev --submit esmfold-small`",
 		"quotta":                             `unknown command "quotta" for "fleetctl"; did you mean quota?`,
 		"quota recomend --seq-len 384":       `unknown command "recomend" for "fleetctl quota"; did you mean recommend?`,
 		"quota recommend --seqlen 384":       "unknown flag: --seqlen; did you mean --seq-len?",

@@ -24,6 +24,6 @@ func Example() {
 	case err != nil:
 		fmt.Println(err) // nobody answers
 	default:
-		fmt.Println(answer.Quota, answer.Basis, answer.AppliedIndex)
+		fmt.Println(answer.Reserve, answer.AllocatorCap, answer.Boundary)
 	}
 }

@@ -107,7 +107,7 @@ func (d *adviser) findFormulas(ctx context.Context, view registry.View, q *coeff
 func (f *foundFormulas) selectItems(pinned bool) {
 	f.Coefficients = []proto.Coefficients{}
 	for _, a := range f.answers {
-		items := f.filter.selectItems(a.Set)
+		items := f.filter.selectItems(a.Set.WithSplit(a.Family))
 		low := findTooLow(a, items)
 		for i, c := range items {
 			note := ""

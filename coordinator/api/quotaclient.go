@@ -6,11 +6,12 @@ import (
 	"net/url"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 )
 
 // Quota asks for a quota; see PointQuery for the parameters.
 func (c *Client) Quota(ctx context.Context, question url.Values) (Recommendation, error) {
-	return ask[Recommendation](ctx, c, http.MethodGet, "/v1/quota?"+question.Encode(), nil)
+	return askQuestion[Recommendation](ctx, c, "/v1/quota?"+question.Encode())
 }
 
 // StreamQuota asks for the quota of many inputs in one process, with lengths like
@@ -24,31 +25,38 @@ func (c *Client) StreamReplicas(ctx context.Context, lengths string, question ur
 	return askForLengths[Replicas](ctx, c, "replicas", lengths, question)
 }
 
+// askQuestion asks for a document with a quota in it.
+func askQuestion[T answer.Document[T]](ctx context.Context, c *Client, path string) (T, error) {
+	return answer.Finish(ask[T](ctx, c, http.MethodGet, path, nil))
+}
+
 // askForLengths asks at a path below /v1/quota that ends with lengths.
-func askForLengths[T any](ctx context.Context, c *Client, route, lengths string, question url.Values) (none T, _ error) {
+func askForLengths[T answer.Document[T]](
+	ctx context.Context, c *Client, route, lengths string, question url.Values,
+) (none T, _ error) {
 	parsed, counts, err := quota.ParseCounts(lengths) // so that nothing but numbers goes into the path
 	if err != nil {
 		return none, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
 	}
-	return ask[T](ctx, c, http.MethodGet, "/v1/quota/"+route+"/"+parsed.WithCounts(counts)+"?"+question.Encode(), nil)
+	return askQuestion[T](ctx, c, "/v1/quota/"+route+"/"+parsed.WithCounts(counts)+"?"+question.Encode())
 }
 
 // MaxSeqLen asks for the largest length that fits a quota; see lengthQuery.
 func (c *Client) MaxSeqLen(ctx context.Context, question url.Values) (Largest, error) {
-	return ask[Largest](ctx, c, http.MethodGet, "/v1/quota/max-seq-len?"+question.Encode(), nil)
+	return askQuestion[Largest](ctx, c, "/v1/quota/max-seq-len?"+question.Encode())
 }
 
 // MaxBatch asks for the largest batch that fits a quota; see batchQuery.
 func (c *Client) MaxBatch(ctx context.Context, question url.Values) (Largest, error) {
-	return ask[Largest](ctx, c, http.MethodGet, "/v1/quota/max-batch?"+question.Encode(), nil)
+	return askQuestion[Largest](ctx, c, "/v1/quota/max-batch?"+question.Encode())
 }
 
 // Replicas asks how many runs one card holds at once; see replicaQuery.
 func (c *Client) Replicas(ctx context.Context, question url.Values) (Replicas, error) {
-	return ask[Replicas](ctx, c, http.MethodGet, "/v1/quota/replicas?"+question.Encode(), nil)
+	return askQuestion[Replicas](ctx, c, "/v1/quota/replicas?"+question.Encode())
 }
 
 // CompareQuotas asks for two quotas side by side; see compareQuery.
 func (c *Client) CompareQuotas(ctx context.Context, question url.Values) (QuotaComparison, error) {
-	return ask[QuotaComparison](ctx, c, http.MethodGet, "/v1/quota/compare?"+question.Encode(), nil)
+	return askQuestion[QuotaComparison](ctx, c, "/v1/quota/compare?"+question.Encode())
 }

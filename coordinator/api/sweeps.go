@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/proto"
@@ -126,7 +127,7 @@ func servedFormulas(book revision.Book, items []proto.Coefficients) []proto.Coef
 		if stored := book.View.Coefficients[key]; stored != nil && stored.Revision == set[0].Revision {
 			set = book.Read(revision.Query{Groups: []registry.GroupKey{key}}).Set
 		}
-		served = append(served, set...)
+		served = append(served, formulaset.Set(set).WithSplit(nil)...)
 	}
 	return served
 }

@@ -88,13 +88,14 @@ func (a Adviser) Formulas(set *registry.CoefficientSet) []proto.Coefficients {
 
 // Recommend returns the quota for one run, from the best evidence that there is.
 func (a Adviser) Recommend(q Question) (Recommendation, error) {
-	return evidence.Recommend(a.finder().Source, q, evidence.Options{})
+	return answer.Finish(evidence.Recommend(a.finder().Source, q, evidence.Options{}))
 }
 
 // ForLoop returns the quota for a process that loads its model once and works through inputs of these lengths.
 // It ignores the question's own length.
 func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation, error) {
-	return evidence.RecommendLoop(a.finder().Source, Job{Question: q, Lengths: lengths, Loop: loop}, evidence.Options{})
+	job := Job{Question: q, Lengths: lengths, Loop: loop}
+	return answer.Finish(evidence.RecommendLoop(a.finder().Source, job, evidence.Options{}))
 }
 
 // ForStream is ForLoop for a plain loop in some order.
@@ -103,22 +104,24 @@ func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommenda
 }
 
 // Answer is Recommend or ForLoop, with remedies if the question asks for advice.
-func (a Adviser) Answer(j Job) (Recommendation, error) { return a.finder().Answer(j) }
+func (a Adviser) Answer(j Job) (Recommendation, error) {
+	return answer.Finish(a.finder().Answer(j))
+}
 
 // MaxSeqLen returns the largest length whose quota, margins included, is at most the given one.
 func (a Adviser) MaxSeqLen(q Question, quota proto.Bytes) (Largest, error) {
-	return largest.Find(a.finder().Source, q, evidence.SeqLen, quota)
+	return answer.Finish(largest.Find(a.finder().Source, q, evidence.SeqLen, quota))
 }
 
 // MaxBatch returns the largest batch size whose quota, margins included, is at most the given one.
 func (a Adviser) MaxBatch(q Question, quota proto.Bytes) (Largest, error) {
-	return largest.Find(a.finder().Source, q, evidence.Batch, quota)
+	return answer.Finish(largest.Find(a.finder().Source, q, evidence.Batch, quota))
 }
 
 // FindLargest is MaxSeqLen or, for a question without a batch size, MaxBatch. It adds remedies if the
 // question asks for advice. A limit of 0 means the question's card.
 func (a Adviser) FindLargest(q Question, limit proto.Bytes) (Largest, error) {
-	return a.finder().FindLargest(q, limit)
+	return answer.Finish(a.finder().FindLargest(q, limit))
 }
 
 // UsableMemory returns the memory of the card that a question names, or of the fleet's card.
@@ -143,12 +146,12 @@ func (a Adviser) CountReplicas(j Job) (Replicas, error) {
 	if err != nil {
 		return Replicas{}, err
 	}
-	return evidence.CountReplicas(f.Source, j.Question, r)
+	return answer.Finish(evidence.CountReplicas(f.Source, j.Question, r))
 }
 
 // Compare answers two questions side by side. Both must have the same kind of quota and the same origin.
 func (a Adviser) Compare(one, other Question) (SideBySide, error) {
-	return evidence.Compare(a.finder().Source, one, other)
+	return answer.Finish(evidence.Compare(a.finder().Source, one, other))
 }
 
 // Remark fills in the reason of each predicted cell that needs more memory than its card has or its matrix allows.

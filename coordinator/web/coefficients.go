@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/proto"
@@ -22,10 +23,12 @@ type coefficientsData struct {
 	Groups []fitted
 	Chosen *fitted
 	// Batch is the batch size that is drawn, out of Batches.
-	Batch   int
-	Batches proto.Range
-	Chart   formulaChart
-	Split   formulaset.Breakdown
+	Batch     int
+	Batches   proto.Range
+	Chart     formulaChart
+	Breakdown formulaset.Breakdown
+	// Loading says how the model must be loaded. It is nil except for built-in workloads.
+	Loading *quota.Loading
 	Curl    string
 	Checks  []api.BoundaryEntry
 	// Job is the address of Home's answer for the chart's longest length.
@@ -75,8 +78,9 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.Split = d.Chosen.all.Breakdown()
-	drawn := d.Chosen.all.Target(cmp.Or(d.Split.Target, d.Chosen.Target))
+	d.Breakdown = d.Chosen.all.Breakdown()
+	d.Loading = esmfold.LoadingOfFormula(d.Chosen.Coefficients)
+	drawn := d.Chosen.all.Target(cmp.Or(d.Breakdown.Target, d.Chosen.Target))
 	pinned := drawn[0]
 	if d.Chosen.about.isForAllDrivers() {
 		pinned.Group = anyStack(pinned.Group)

@@ -94,7 +94,7 @@ func drawFormulas(formulas []proto.Coefficients, batch int, cells []api.Boundary
 	for _, b := range cells {
 		y.from = min(y.from, 0.97*float64(b.Boundary.Boundary))
 	}
-	for layer, name := range []string{"fixed overhead", "activations", "slack", "CUDA context"} {
+	for layer, name := range []string{"weights and other fixed memory", "activations", "slack", "CUDA context"} {
 		p := part{Name: name, Class: fmt.Sprint("p", layer), Bytes: proto.Bytes(atLongest[layer+1] - atLongest[layer])}
 		for _, c := range formulas {
 			top, bottom := traceEdge(c, batch, layer+1), traceEdge(c, batch, layer)

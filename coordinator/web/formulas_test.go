@@ -32,7 +32,8 @@ func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
 	}
 	cells := []api.BoundaryEntry{run(200, 2, nil), run(150, 2, &proto.Check{Missed: true}), run(100, 1, nil)}
 	groups := fittedOf([]proto.Coefficients{reserve})
-	d := coefficientsData{Groups: groups, Chosen: &groups[0], Batch: 2, Split: groups[0].all.Breakdown(), Chart: drawFormulas(groups[0].all, 2, cells)}
+	d := coefficientsData{Groups: groups, Chosen: &groups[0], Batch: 2, Breakdown: groups[0].all.Breakdown(),
+		Chart: drawFormulas(groups[0].all, 2, cells)}
 	capY, _ := strconv.ParseFloat(d.Chart.Cap[strings.LastIndex(d.Chart.Cap, " ")+1:], 64)
 	if y := d.Chart.Points[0].Y; y <= 0 || math.Abs(100*capY/side-y) > 0.1 {
 		t.Errorf("the cap of 920 MiB does not end at the boundary of 920 MiB: %s, %+v", d.Chart.Cap, d.Chart.Points[0])
@@ -43,7 +44,7 @@ func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]int{"<circle": 2, `class="check missed"`: 1, `activations</th><td class="number">400 MiB`: 1,
-		"reserve = 80 MiB CUDA context + 500 MiB fixed overhead": 1, `warning">UNCHECKED`: 1, ">1000 MiB</text>": 1,
+		"600 &#43; 1*B*L": 1, "reserve less 80 MiB": 1, `warning">UNCHECKED`: 1, ">1000 MiB</text>": 1,
 		`context</th><td class="number">80 MiB`: 1, "100–200</td><td>2</td>": 1} {
 		if got := strings.Count(page.String(), text); got != want {
 			t.Errorf("%q occurs %d times, want %d", text, got, want)
@@ -60,7 +61,10 @@ func TestDefaultSettingsComeFirst(t *testing.T) {
 
 func TestSimulatedBoundaryIsCalledSimulated(t *testing.T) {
 	for origin, want := range map[proto.Origin]bool{proto.OriginSimulated: true, proto.OriginMeasured: false} {
-		if text := basisText(quota.BasisBoundary, origin); strings.Contains(text, "simulated") != want {
+		var r quota.Recommendation
+		r.Basis = quota.BasisBoundary
+		r.Origin = origin
+		if text := basisText(r); strings.Contains(text, "simulated") != want {
 			t.Errorf("%s: %s", origin, text)
 		}
 	}

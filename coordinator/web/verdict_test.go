@@ -121,7 +121,7 @@ func TestCoefficientsOpenOnAllDrivers(t *testing.T) {
 		n.apply(registry.Command{SetCoefficients: &set})
 	}
 	n.shows("/coefficients", "selected>job · NVIDIA H200 · all drivers", "driver 590.1", "driver 580.1",
-		"reserve by this formula", "900 MiB CUDA context", "driver=all")
+		"reserve less 900 MiB", "reserve by this formula", "driver=all")
 }
 
 func TestHomeDoesNotWaitForTheLongestInput(t *testing.T) {

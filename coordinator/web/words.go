@@ -66,19 +66,16 @@ func dropServerFlags(flags string) string {
 }
 
 // basisText says what an answer rests on.
-func basisText(b quota.Basis, origin proto.Origin) string {
-	if b == quota.BasisBoundary && origin == proto.OriginSimulated {
-		return "The boundary was verified by simulated runs."
-	}
+func basisText(r quota.Recommendation) string {
 	return cmp.Or(map[quota.Basis]string{
-		quota.BasisBoundary:     "The boundary was verified by test runs.",
+		quota.BasisBoundary:     "The boundary was " + r.DescribeTestRuns() + ".",
 		quota.BasisPrediction:   "Predicted by a replay of this run; not verified yet.",
 		quota.BasisRecording:    "A recording of this length was replayed just now.",
 		quota.BasisProgram:      "Predicted from recordings of other lengths.",
 		quota.BasisTranslated:   "The same run was tested under another kind of quota.",
 		quota.BasisNeighbour:    "Estimated from the swept cells around this size.",
 		quota.BasisCoefficients: "The upper bound of the fitted curves.",
-	}[b], string(b))
+	}[r.Basis], string(r.Basis))
 }
 
 // ago is how long a time lies back, roughly.

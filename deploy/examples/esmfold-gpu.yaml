@@ -2,7 +2,7 @@
 #
 # ESMFold on the GPU of this machine, whatever it is: 14 cells, some minutes.
 #
-#   fleetctl dev --agent gpu --submit deploy/examples/esmfold-gpu.yaml
+#   fleetctl dev --agent gpu --submit esmfold-gpu --data-dir results --stay
 #
 # The card needs about 16 GiB. Weights are random: memory does not depend on their
 # values, so nothing is downloaded. On a smaller card the larger cells fail with a
@@ -11,6 +11,7 @@ apiVersion: oomfleet/v1
 name: esmfold-gpu
 workload:
   name: esmfold
+  params: {stem: bfloat16} # as after model.esm.half(); a plain load is float32
 target:
   gpu: installed
 axes:

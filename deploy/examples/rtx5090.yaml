@@ -2,17 +2,19 @@
 #
 # ESMFold on an RTX 5090, over all four axes: 14 cells. With such a card:
 #
-#   fleetctl dev --agent gpu --submit deploy/examples/rtx5090.yaml
+#   fleetctl dev --agent gpu --submit rtx5090 --data-dir results --stay
 #
 # Without one, on a virtual card; this needs a C compiler and a CUDA build of torch:
 #
-#   fleetctl dev --agent virtual --gpu "RTX 5090" --submit deploy/examples/rtx5090.yaml
+#   fleetctl dev --agent virtual --gpu "RTX 5090" --submit rtx5090 --data-dir results --stay
 #
+# Then `fleetctl coefficients get` pulls the formulas, in a second terminal.
 # The last cell is meant to fail, so the exit code is 3.
 apiVersion: oomfleet/v1
 name: rtx5090
 workload:
   name: esmfold
+  params: {stem: bfloat16} # as after model.esm.half(); a plain load is float32
 target:
   gpu: NVIDIA GeForce RTX 5090
 axes:

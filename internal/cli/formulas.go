@@ -6,13 +6,14 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// WriteFormulas shows each group's reserve as CUDA context, fixed overhead and activations, with how it was
+// WriteFormulas shows what each group assumes, the fit of its memory, and the rows to reserve by, with how they were
 // checked. For a group without a cap or reserve, it calls writePeaks.
 func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer, formulaset.Set)) {
 	legend, explained := "B is the batch size and L the length.", false
@@ -27,6 +28,10 @@ func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer
 			gap = "\n  "
 		}
 		fmt.Fprintln(w, Wrapped(title)+gap+about)
+		if loading := esmfold.LoadingOfFormula(c); loading != nil {
+			WriteNote(w, "  ", OneLine("assumes "+loading.Description+":"))
+			fmt.Fprintln(w, "    "+OneLine(loading.Python))
+		}
 		if i := slices.Index(b.Notes, formulaset.UncheckedNote); i >= 0 && explained {
 			b.Notes = slices.Delete(b.Notes, i, i+1)
 		} else if i >= 0 {
@@ -34,8 +39,7 @@ func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer
 		}
 		if len(b.Rows) > 0 {
 			writeBreakdown(w, b)
-			legend = "B is the batch size and L the length. The cap is the reserve less the context.\n" +
-				"Fragmentation and margins are in the activations as far as they grow with B and L, and otherwise in the slack."
+			legend = reserveLegend
 		} else {
 			writePeaks(w, set)
 		}
@@ -44,16 +48,20 @@ func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer
 	fmt.Fprintln(w, legend)
 }
 
+const reserveLegend = "B is the batch size and L the length. Fixed overhead is the CUDA context and workspaces. " +
+	"Size jobs by the rows."
+
 func writeBreakdown(w io.Writer, b formulaset.Breakdown) {
-	fmt.Fprintf(w, "  %s = ", b.Target)
-	if b.Target == proto.TargetReserve {
-		fmt.Fprintf(w, "%d MiB CUDA context + ", b.Context/proto.MiB)
+	if fit := b.DescribeFit(); fit != "" {
+		WriteNote(w, "  ", "fit: "+fit)
 	}
-	fmt.Fprintf(w, "%d MiB fixed overhead + activations + slack\n", b.Fixed/proto.MiB)
-	t := NewTable(w, "  LENGTHS", "BATCHES", "ACTIVATIONS, MiB", "SLACK", "CHECKED BY")
+	heading := "CAP, MiB"
+	if b.Target == proto.TargetReserve {
+		heading = fmt.Sprintf("RESERVE, MiB (THE CAP IS %d LESS)", b.Context/proto.MiB)
+	}
+	t := NewTable(w, "  LENGTHS", "BATCHES", heading, "CHECKED BY")
 	for _, r := range b.Rows {
-		t.Row("  "+Span(r.Domain.SeqLen), Span(r.Domain.Batch), r.Activations(), fmt.Sprintf("%d MiB", r.Slack/proto.MiB),
-			formulaset.DescribeCheck(r.Coefficients))
+		t.Row("  "+Span(r.Domain.SeqLen), Span(r.Domain.Batch), r.Sum(), formulaset.DescribeCheck(r.Coefficients))
 	}
 	t.Flush()
 	WriteNotes(w, "  ", "note: ", lists.Map(b.Notes, OneLine))

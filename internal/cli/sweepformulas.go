@@ -8,20 +8,22 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // mostGroupsShown bounds the formulas that a sweep's status ends on, so that they do not push its cells off the screen.
 const mostGroupsShown = 6
 
 // WriteSweepFormulas says which formulas are missing, and shows the others, those for default settings first.
-// Unless allSettings is set, it leaves out those with other settings than the first.
-func WriteSweepFormulas(w io.Writer, r proto.Report, allSettings bool) {
+// Unless allSettings is set, it leaves out those with other settings than the first. It returns how many groups it
+// has left out.
+func WriteSweepFormulas(w io.Writer, r proto.Report, allSettings bool) (more int) {
 	if len(r.Missing) > 0 && r.State != "running" {
 		fmt.Fprintln(w)
-		WriteNotes(w, "", "", describeMissing(r.Missing))
+		WriteNotes(w, "", "", describeMissing(r))
 	}
 	if len(r.Coefficients) == 0 {
-		return
+		return 0
 	}
 	sets := formulaset.Split(r.Coefficients)
 	families := lists.Group(sets, describeWithoutDriver)
@@ -35,14 +37,12 @@ func WriteSweepFormulas(w io.Writer, r proto.Report, allSettings bool) {
 	fmt.Fprintln(w)
 	shown := lists.Map(families, func(family []formulaset.Set) formulaset.Set { return family[0] })
 	WriteFormulas(w, shown, writePeakSums)
-	more := len(sets)
+	more = len(sets)
 	for _, family := range families {
 		more -= len(family)
 		WriteNotes(w, "", "", describeOtherDrivers(family, len(families) > 1))
 	}
-	if more > 0 {
-		fmt.Fprintf(w, "For the formulas of %s, add --json, or ask a running fleet: fleetctl coefficients get\n", Counted(more, "more group"))
-	}
+	return more
 }
 
 func describeSettings(set formulaset.Set) string {
@@ -58,9 +58,10 @@ func describeWithoutDriver(set formulaset.Set) string {
 		group.Driver = ""
 	}
 	text := fmt.Sprintf("%#v %s %s", group, set[0].QuotaKind, set[0].Origin)
-	text += fmt.Sprint(breakdown.Target, breakdown.Fixed, breakdown.Notes)
+	text += fmt.Sprint(breakdown.Target, breakdown.Notes)
 	for _, row := range breakdown.Rows {
-		text += fmt.Sprint(row.Domain, row.Activations(), row.Slack, formulaset.IsChecked(row.Coefficients))
+		inside := row.Constant() - breakdown.Context
+		text += fmt.Sprint(row.Domain, row.Growth(), int64(inside), formulaset.IsChecked(row.Coefficients))
 	}
 	return text
 }
@@ -78,22 +79,46 @@ func describeOtherDrivers(family []formulaset.Set, named bool) []string {
 			text += " as driver " + OneLine(family[0][0].Group.Driver)
 		}
 		context := set.Breakdown().Context
-		if context != family[0].Breakdown().Context {
-			text += fmt.Sprintf(", but %s of CUDA context", context.InMiB())
+		first := family[0].Breakdown().Context
+		if context != first {
+			text += describeOtherContext(context - first)
 		}
 		return text + "."
 	})
 }
 
-// describeMissing returns one line for each reason, which names the first group that it applies to.
-func describeMissing(missing []proto.MissingFormula) (lines []string) {
-	key := func(m proto.MissingFormula) string { return strings.Join(m.Targets, ", ") + ": " + m.Message }
-	for _, group := range lists.Group(missing, key) {
+func describeOtherContext(more proto.Bytes) string {
+	if more < 0 {
+		return fmt.Sprintf(", but its CUDA context and reserve are %s smaller", (-more).InMiB())
+	}
+	return fmt.Sprintf(", but its CUDA context and reserve are %s larger", more.InMiB())
+}
+
+// describeMissing returns one line for each reason, which names the first group that it applies to. A formula that
+// only waits for a newer fit is shown below, so it is not called missing.
+func describeMissing(r proto.Report) (lines []string) {
+	type formulaKey struct {
+		group  registry.GroupKey
+		target string
+	}
+	isShown := map[formulaKey]bool{}
+	for _, c := range r.Coefficients {
+		isShown[formulaKey{registry.KeyOf(c), c.Target}] = true
+	}
+	describe := func(m proto.MissingFormula) string {
+		group := registry.KeyOf(proto.Coefficients{Group: m.Group, QuotaKind: m.QuotaKind, Origin: m.Origin})
+		lacking := lists.Keep(m.Targets, func(target string) bool { return !isShown[formulaKey{group, target}] })
+		if len(lacking) == 0 {
+			return ": " + m.Message
+		}
+		return " has no formula for " + strings.Join(lacking, ", ") + ": " + m.Message
+	}
+	for _, group := range lists.Group(r.Missing, describe) {
 		name := GroupTitle(group[0].Group)
 		if len(group) > 1 {
 			name += fmt.Sprintf(" (and %s)", Counted(len(group)-1, "other group"))
 		}
-		lines = append(lines, name+" has no formula for "+key(group[0]))
+		lines = append(lines, name+describe(group[0]))
 	}
 	return lines
 }

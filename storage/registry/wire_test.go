@@ -18,6 +18,7 @@ var _ = wiretest.Flag()
 
 func wireWords() wiretest.Words {
 	w := wiretest.Words{}
+	wiretest.LeaveOut[*proto.Split](w) // only answers have it
 	wiretest.Word(w, proto.OutcomeOOMQuota)
 	wiretest.Word(w, proto.TaskProbe)
 	wiretest.Word(w, proto.OriginSimulated)

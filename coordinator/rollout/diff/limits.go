@@ -13,6 +13,8 @@ type Size struct {
 	Boundary proto.Bytes `json:"boundary_bytes"`
 	Cap      proto.Bytes `json:"allocator_cap_bytes"`
 	Reserve  proto.Bytes `json:"card_bytes"`
+	// ReserveBytes repeats Reserve in a report, under the name that quotas have for it in JSON.
+	ReserveBytes proto.Bytes `json:"reserve_bytes"`
 	// Card is the usable memory of the stack's card.
 	Card        proto.Bytes `json:"card_total_bytes"`
 	JobsPerCard int         `json:"jobs_per_card"`
@@ -59,6 +61,8 @@ func (s side) size(c proto.CellReport, outside proto.Bytes) Size {
 // decide says whether a cell's old cap and reserve can stay. An amount stays if at least half of its usual
 // margin is left, so that a few MiB of noise do not change every job's settings.
 func decide(name string, before, after Size, kind proto.QuotaKind) Limit {
+	before.ReserveBytes = before.Reserve
+	after.ReserveBytes = after.Reserve
 	l := Limit{Cell: name, Before: before, After: after}
 	spare := sizing.OutsidePyTorch.Fixed() / 2
 	keptCap := after.Cap

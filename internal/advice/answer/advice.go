@@ -31,10 +31,11 @@ type Alternative struct {
 	Python string `json:"python,omitempty"`
 	Flags  string `json:"flags"`
 	Needs
-	// Survive is the memory that the changed job needs, and Margins are the safety margins added to that amount. Margins
-	// is a pointer so that an Alternative can be compared with ==.
-	Survive proto.Bytes `json:"survive_bytes,omitempty"`
-	Margins *[]Margin   `json:"margins,omitempty"`
+	// Boundary is the memory that the changed job needs, and Survive its older name. Margins are the safety margins
+	// added to that amount, behind a pointer so that an Alternative can be compared with ==.
+	Boundary proto.Bytes `json:"boundary_bytes,omitempty"`
+	Survive  proto.Bytes `json:"survive_bytes,omitempty"`
+	Margins  *[]Margin   `json:"margins,omitempty"`
 	// Estimated is true if the memory was estimated from the job's longest input or from the built-in measurements, or if
 	// Value may be a little below the largest size that fits.
 	Estimated bool `json:"estimated,omitempty"`

@@ -13,6 +13,28 @@ import (
 // IsBuiltIn reports whether the answer comes from the built-in measurements, and not from a fleet.
 func (r Recommendation) IsBuiltIn() bool { return r.Carried }
 
+// Command returns the text of the job's command, with its placeholders, if the workload is a command.
+func (r Recommendation) Command() (text string, isCommand bool) {
+	return proto.Workload{Name: r.Workload, Params: r.Params}.Command()
+}
+
+// IsCommand reports whether the workload is a command.
+func (r Recommendation) IsCommand() bool {
+	_, isCommand := r.Command()
+	return isCommand
+}
+
+// DescribeBeyondSweep returns the warning for a size outside those that were swept, or "".
+func (r Recommendation) DescribeBeyondSweep() string {
+	swept := r.BeyondSweep
+	if swept == nil {
+		return ""
+	}
+	return fmt.Sprintf("this size is beyond the sweep (lengths %d to %d, batches %d to %d), where the job may "+
+		"need more or not run at all: sweep it to be sure",
+		swept.SeqLen[0], swept.SeqLen[1], swept.Batch[0], swept.Batch[1])
+}
+
 // Total returns the GPU memory to set aside for the whole process or, if that is unknown, the recommended limit.
 func (r Recommendation) Total() proto.Bytes { return max(r.Card, r.Quota) }
 
@@ -107,7 +129,7 @@ func ForRecorded(r Recorded) Recommendation {
 	out := Recommendation{Amounts: f, Grounds: Grounds{Basis: basis, Torch: r.Torch, Evidence: []Evidence{}}, Notes: []string{}, Article: []Rule{}}
 	out.Subject, out.QuotaKind, out.Origin = r.Subject, proto.QuotaAllocator, proto.OriginMeasured
 	out.SetSize(sizing.Size(e, cards.Card{}))
-	return out
+	return out.WithBothNames()
 }
 
 // AmountsOf converts a measured or predicted memory need into Amounts, without adding safety margins.

@@ -72,8 +72,10 @@ type Asked struct {
 type Amounts struct {
 	// Quota is the recommended GPU memory limit: the job's need (Survive) plus Margin, rounded up to a multiple of Step.
 	Quota proto.Bytes `json:"quota_bytes"`
-	// Survive is the lowest memory limit at and above which the job always fits. With BasisCoefficients it is only an
+	// Boundary is the lowest memory limit at and above which the job always fits. With BasisCoefficients it is only an
 	// upper bound.
+	Boundary proto.Bytes `json:"boundary_bytes"`
+	// Survive is the older name of Boundary.
 	Survive   proto.Bytes `json:"survive_bytes"`
 	Margin    proto.Bytes `json:"margin_bytes"`
 	MarginWhy string      `json:"margin_why"`
@@ -106,6 +108,8 @@ type Grounds struct {
 	Domain *proto.Domain `json:"domain,omitempty"`
 	// Extrapolated is true if the job's length or batch size lies outside the range that the prediction is valid for.
 	Extrapolated bool `json:"extrapolated"`
+	// BeyondSweep is set if the job's size is predicted, and lies outside the sizes that were swept. It holds those.
+	BeyondSweep *proto.Domain `json:"beyond_sweep,omitempty"`
 	// UpperBound is true if the job could be neither run nor simulated exactly, so it may need much less memory.
 	UpperBound bool `json:"upper_bound,omitempty"`
 	// Risk is the probability that the job needs more than a fitted curve's upper bound. Other kinds of evidence have no
@@ -190,14 +194,16 @@ type Stamp struct {
 }
 
 // Needs holds the two amounts that a user sets: a job whose PyTorch allocator is limited to AllocatorCap takes at most
-// Card bytes of GPU memory in all.
+// Reserve bytes of GPU memory in all.
 type Needs struct {
-	// Card is the GPU memory that a scheduler should set aside, including the CUDA context and libraries. It is 0 if the
-	// memory outside PyTorch's allocator was never measured.
-	Card proto.Bytes `json:"card_bytes,omitempty"`
+	// Reserve is the GPU memory that a scheduler should set aside, including the CUDA context and libraries. It is 0 if
+	// the memory outside PyTorch's allocator was never measured.
+	Reserve proto.Bytes `json:"reserve_bytes,omitempty"`
 	// AllocatorCap is the limit to set for PyTorch's allocator. It is 0 if it would have to be derived from a limit on the
 	// whole process, and the memory outside the allocator is unknown.
 	AllocatorCap proto.Bytes `json:"allocator_cap_bytes,omitempty"`
+	// Card is the older name of Reserve.
+	Card proto.Bytes `json:"card_bytes,omitempty"`
 }
 
 // Timing is how long one forward pass takes, without start-up and loading. It is empty where

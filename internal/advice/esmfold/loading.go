@@ -50,7 +50,12 @@ func LoadingOf(a answer.Asked) *answer.Loading {
 		}
 		// On an H100, the esm package took 24.65 GiB while loading, and more than our cap at length 1,536 (liuhlab/liulab-protein#43 and #46).
 		const model = "ESMFold2 from transformers (Biohub's esm package can need more)"
-		return &answer.Loading{Description: fmt.Sprintf("%s, %s and num_diffusion_samples=%d (the batch size; the checkpoint has 32)", model, dtype, a.Batch),
+		samples := "B"
+		if a.Batch > 0 {
+			samples = fmt.Sprint(a.Batch)
+		}
+		const description = "%s, %s and num_diffusion_samples=%s (the batch size; the checkpoint has 32)"
+		return &answer.Loading{Description: fmt.Sprintf(description, model, dtype, samples),
 			Python: fmt.Sprintf("from_pretrained(..., dtype=torch.%s, chunk_size=%s).cuda()", dtype, chunk)}
 	}
 	mode := LoadModeOf(a)
@@ -67,6 +72,13 @@ func LoadingOf(a answer.Asked) *answer.Loading {
 	}
 	l.Python += "; torch.set_grad_enabled(False)"
 	return &l
+}
+
+// LoadingOfFormula is LoadingOf for the group of a formula, at any batch size.
+func LoadingOfFormula(c proto.Coefficients) *answer.Loading {
+	workload := c.Group.Workload
+	subject := answer.Subject{Workload: workload.Name, Params: workload.Params, ChunkSize: c.Group.ChunkSize}
+	return LoadingOf(answer.Asked{Subject: subject, Origin: c.Origin})
 }
 
 // SetChunkSize returns the Python code that turns on chunking in a built-in workload. It is empty for other workloads.

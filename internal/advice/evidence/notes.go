@@ -26,6 +26,7 @@ func buildAnswer(in *query, f finding, size sizing.Result) (answer.Recommendatio
 	card := in.findTarget()
 	r.Outside, r.CardTotal, r.CardName = in.outside.most, card.usable, card.name
 	r = addLargerContext(in, r)
+	r = markBeyondSweep(in, r)
 	r.Advice.Loading, r.Carried, r.BorrowedFor = esmfold.LoadingOf(r.Asked), in.scope.model != nil, in.scope.borrowed
 	if card.borrowed && !in.scope.otherCard {
 		r.BorrowedFor = strings.TrimSpace(card.name + " " + r.BorrowedFor)
@@ -46,6 +47,8 @@ func listCaveats(in *query, r answer.Recommendation) (notes []string) {
 		note("%s; the answer uses other data instead (%s)", in.outsideOf(c.Domain), r.Basis)
 	}
 	switch {
+	case r.BeyondSweep != nil:
+		note("NOT CHECKED: %s", r.DescribeBeyondSweep())
 	case r.Checked == nil || r.Checked.Passed():
 	case r.Checked.Misses > 0:
 		note("NOT CHECKED: the last check runs needed more than was predicted, and the correction is untested; submit the matrix again, with a higher search.checks")

@@ -88,6 +88,11 @@ func (a *quotaAnswer) keepCautions(other answer.Recommendation) {
 		a.Notes = append(slices.Clip(a.Notes), other.OutOfDate)
 	}
 	a.Extrapolated = a.Extrapolated || other.Extrapolated
+	if a.BeyondSweep == nil && other.BeyondSweep != nil {
+		a.BeyondSweep = other.BeyondSweep
+		a.Checked = other.Checked
+		a.Notes = append(slices.Clip(a.Notes), "NOT CHECKED: "+other.DescribeBeyondSweep())
+	}
 	a.BandsKnown = a.BandsKnown && other.BandsKnown
 	if answer.BeforeTorch210(other.Torch) {
 		a.Torch = other.Torch

@@ -28,6 +28,9 @@ func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules [
 	} else {
 		notes = append(notes, fmt.Sprintf("the rule of thumb %q cannot be compared: the peak of reserved memory is not known", ruleReserved))
 	}
+	if r.IsCommand() { // the other rule was made for ESMFold
+		return rules, notes
+	}
 	if weights := in.weights(); weights > 0 {
 		asks := weights + (proto.Bytes(r.SeqLen)*8*proto.GiB+255)/256 + 8*proto.GiB
 		basis := fmt.Sprintf("weights %s", weights)

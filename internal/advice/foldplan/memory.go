@@ -146,6 +146,7 @@ func (s *sizer) sizeGroup(g *Group, longest need) {
 	g.Boundary = (longest.boundary - smaller).RoundUp(proto.DefaultStep)
 	size := sizing.Sum(sizing.Evidence{Boundary: g.Boundary}, longest.margins).RaiseTo(sizing.Retries, limit, "")
 	g.Cap, g.Reserve, g.Margins = size.Cap, size.Cap+longest.outside, size.Margins
+	g.CardBytes = g.Reserve
 }
 
 // listUnfit finds the smallest known card for each of the proteins, which come longest first.

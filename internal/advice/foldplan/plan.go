@@ -69,16 +69,17 @@ type Settings struct {
 type Group struct {
 	Card int `json:"card"`
 	Settings
-	SeqLen   proto.Range       `json:"seq_len"`
-	Env      map[string]string `json:"env"`
-	Reserve  proto.Bytes       `json:"card_bytes"`
-	Cap      proto.Bytes       `json:"allocator_cap_bytes"`
-	Boundary proto.Bytes       `json:"boundary_bytes,omitempty"` // estimated from the longest batch with these settings
-	Margins  sizing.Margins    `json:"margins,omitempty"`
-	Seconds  float64           `json:"seconds"`
-	File     string            `json:"file"`
-	Names    []string          `json:"names"`
-	proteins []*protein
+	SeqLen    proto.Range       `json:"seq_len"`
+	Env       map[string]string `json:"env"`
+	Reserve   proto.Bytes       `json:"reserve_bytes"`
+	CardBytes proto.Bytes       `json:"card_bytes"` // the older name of Reserve
+	Cap       proto.Bytes       `json:"allocator_cap_bytes"`
+	Boundary  proto.Bytes       `json:"boundary_bytes,omitempty"` // estimated from the longest batch with these settings
+	Margins   sizing.Margins    `json:"margins,omitempty"`
+	Seconds   float64           `json:"seconds"`
+	File      string            `json:"file"`
+	Names     []string          `json:"names"`
+	proteins  []*protein
 }
 
 // Unfit is a protein that does not fit the card with any settings.

@@ -42,21 +42,18 @@ func (s Set) Target(target string) []proto.Coefficients {
 	return slices.DeleteFunc(slices.Clone(s), func(c proto.Coefficients) bool { return c.Target != target })
 }
 
-// Breakdown is a group's reserve as CUDA context, fixed overhead, slack and activations. Amounts are
-// rounded up, so that a limit worked out from them is never too low.
+// Breakdown is a group's reserve as people see it. Amounts are rounded up, so that a limit worked out from them is
+// never too low.
 type Breakdown struct {
 	// Target is the reserve, or the cap if the set has no reserve. Context is then 0.
-	Target         string
-	Context, Fixed proto.Bytes
-	Rows           []Row
-	Notes          []string
+	Target  string
+	Context proto.Bytes
+	Rows    []Row
+	Notes   []string
 }
 
-// Row is the part of a breakdown that differs between domains.
-type Row struct {
-	proto.Coefficients
-	Slack proto.Bytes
-}
+// Row is the formula for one domain.
+type Row struct{ proto.Coefficients }
 
 // Breakdown takes the set's limits apart. It has no rows if the set holds only peaks.
 func (s Set) Breakdown() (b Breakdown) {
@@ -67,14 +64,10 @@ func (s Set) Breakdown() (b Breakdown) {
 	if len(items) == 0 {
 		return b
 	}
-	fixed, context := math.Inf(1), 0.0
-	for _, c := range items { // before version 0.5.0, each domain had a fixed term of its own
-		fixed, context = min(fixed, termValue(c, "fixed")), max(context, termValue(c, "context"))
-	}
-	b = Breakdown{Target: items[0].Target, Context: wholeMiB(context), Fixed: wholeMiB(fixed)}
+	b.Target = items[0].Target
 	for _, c := range items {
-		slack := float64(c.Bytes(0, 0)) - termValue(c, "context") - fixed
-		b.Rows = append(b.Rows, Row{c, wholeMiB(slack)})
+		b.Context = max(b.Context, wholeMiB(termValue(c, "context")))
+		b.Rows = append(b.Rows, Row{c})
 	}
 	if slices.ContainsFunc(items, func(c proto.Coefficients) bool { return !IsChecked(c) }) {
 		b.Notes = append(b.Notes, UncheckedNote)
@@ -85,9 +78,24 @@ func (s Set) Breakdown() (b Breakdown) {
 	}
 	worst := slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(x.ResidualMaxRel, y.ResidualMaxRel) })
 	if worst.ResidualMaxRel > wasteful {
-		b.Notes = append(b.Notes, worst.Notes...)
+		b.Notes = append(b.Notes, labelNotes(worst, items)...)
 	}
 	return b
+}
+
+// labelNotes returns the notes of one piece. Those that are not true of all pieces begin with its domain.
+func labelNotes(piece proto.Coefficients, all []proto.Coefficients) []string {
+	return lists.Map(piece.Notes, func(note string) string {
+		lacksNote := func(c proto.Coefficients) bool { return !slices.Contains(c.Notes, note) }
+		if slices.ContainsFunc(all, lacksNote) {
+			return "for " + describeDomain(piece.Domain) + ": " + note
+		}
+		return note
+	})
+}
+
+func describeDomain(d proto.Domain) string {
+	return fmt.Sprintf("lengths %d-%d, batches %d-%d", d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1])
 }
 
 func termValue(c proto.Coefficients, name string) (value float64) {
@@ -106,17 +114,32 @@ func Symbol(term string) string {
 	return map[string]string{"BL": "B*L", "BL2": "B*L^2", "BL3": "B*L^3", "CL": "L", "CL2": "L^2"}[term]
 }
 
-// Activations writes the terms that grow with the input, in MiB. Each is rounded up to four digits.
-func (r Row) Activations() string {
+// Constant returns the sum of the terms that do not grow with the input, in whole MiB.
+func (r Row) Constant() proto.Bytes { return r.Bytes(0, 0).RoundUp(proto.MiB) }
+
+// Growth writes the terms that grow with the input, in MiB. It is empty if there are none.
+func (r Row) Growth() string { return describeGrowth(r.Terms) }
+
+// Sum writes the whole formula in MiB, like 9303 + 0.1893*B*L.
+func (r Row) Sum() string {
+	constant := strconv.FormatInt(int64(r.Constant()/proto.MiB), 10)
+	if growth := r.Growth(); growth != "" {
+		return constant + " + " + growth
+	}
+	return constant
+}
+
+// describeGrowth writes those of the terms that grow with the input, in MiB. Each is rounded up to four digits.
+func describeGrowth(terms []proto.Term) string {
 	var parts []string
-	for _, t := range r.Terms {
+	for _, t := range terms {
 		if mib := t.Value / float64(proto.MiB); Symbol(t.Name) != "" && mib != 0 {
 			decimals := max(0, 3-int(math.Floor(math.Log10(math.Abs(mib)))))
 			scale := math.Pow10(decimals)
 			parts = append(parts, strconv.FormatFloat(math.Ceil(mib*scale)/scale, 'f', -1, 64)+"*"+Symbol(t.Name))
 		}
 	}
-	return cmp.Or(strings.Join(parts, " + "), "0")
+	return strings.Join(parts, " + ")
 }
 
 // IsChecked reports whether the last round of check runs for the formula's group had no miss.

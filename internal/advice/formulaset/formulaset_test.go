@@ -66,14 +66,18 @@ func TestBreakdownRoundsUp(t *testing.T) {
 	small.Checked, small.Model = &proto.Checked{Runs: 1, Replays: 9}, []byte(`{"miss_share":0.05}`)
 	large.Checked, large.ResidualMaxRel, large.Notes = &proto.Checked{Replays: 1}, 0.11, []string{"try expandable segments"}
 	b := Set{{Target: "process"}, small, large}.Breakdown()
-	if b.Context != 601*proto.MiB || b.Fixed != 100*proto.MiB || b.Rows[0].Slack != 5*proto.MiB || b.Rows[1].Slack != 21*proto.MiB {
+	if b.Context != 601*proto.MiB {
 		t.Errorf("got %+v", b)
 	}
-	got := strings.Join([]string{b.Rows[0].Activations(), b.Rows[1].Activations(), DescribeCheck(small), DescribeCheck(large), DescribeCheck(proto.Coefficients{})}, "; ")
-	if want := "0.001235*B*L^2; 12346*B*L + 0.5*B*L^3; 1 run, 0 missed, 9 replays; UNCHECKED, 1 replay; UNCHECKED"; got != want {
+	got := strings.Join([]string{b.Rows[0].Sum(), b.Rows[1].Sum(),
+		DescribeCheck(small), DescribeCheck(large), DescribeCheck(proto.Coefficients{})}, "; ")
+	want := "706 + 0.001235*B*L^2; 711 + 12346*B*L + 0.5*B*L^3; " +
+		"1 run, 0 missed, 9 replays; UNCHECKED, 1 replay; UNCHECKED"
+	if got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if len(b.Notes) != 3 || !strings.Contains(b.Notes[1], "5.0 %") || b.Notes[2] != large.Notes[0] {
+	ofOneRow := "for " + describeDomain(large.Domain) + ": " + large.Notes[0]
+	if len(b.Notes) != 3 || !strings.Contains(b.Notes[1], "5.0 %") || b.Notes[2] != ofOneRow {
 		t.Errorf("notes: %q", b.Notes)
 	}
 	small.Model, small.Notes = nil, large.Notes

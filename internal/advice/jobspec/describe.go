@@ -59,13 +59,12 @@ func DescribeBasis(r answer.Recommendation) string {
 		return "EXTRAPOLATED beyond the measured runs"
 	case r.Checked != nil:
 		return r.DescribeChecks()
-	case r.Basis == answer.BasisBoundary && r.BandsKnown && r.Origin == proto.OriginSimulated:
-		return "verified by simulated runs" + onTorch(r)
-	case r.Basis == answer.BasisBoundary && !r.BandsKnown:
+	case r.Basis == answer.BasisBoundary && r.BandsKnown:
+		return r.DescribeTestRuns()
+	case r.Basis == answer.BasisBoundary:
 		return "found by test runs, but a larger one may fail again"
 	}
 	return cmp.Or(map[answer.Basis]string{
-		answer.BasisBoundary:     "verified by real runs" + onTorch(r),
 		answer.BasisPrediction:   "predicted by replay, not verified yet",
 		answer.BasisRecording:    "from a replay of this run's recording",
 		answer.BasisProgram:      "predicted from recordings of other lengths",
@@ -73,14 +72,6 @@ func DescribeBasis(r answer.Recommendation) string {
 		answer.BasisNeighbour:    "estimated from larger runs",
 		answer.BasisCoefficients: "an upper bound from a fitted curve",
 	}[r.Basis], string(r.Basis)) // of a newer coordinator
-}
-
-// onTorch names the release of PyTorch that an answer's runs used, if it is known.
-func onTorch(r answer.Recommendation) string {
-	if release, _, _ := strings.Cut(r.Torch, "+"); release != "" {
-		return " on torch " + release
-	}
-	return ""
 }
 
 // DescribeJob says which job an answer is for.

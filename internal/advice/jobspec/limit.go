@@ -139,7 +139,7 @@ func envForTorch(r answer.Recommendation, torch string) map[string]string {
 // runWithCap returns the command that starts the answer's job under a cap. The cap holds
 // only with the answer's variables.
 func runWithCap(r answer.Recommendation, limit proto.Bytes) string {
-	return FormatRun(limit, EnvForAnyTorch(r), "python", "job.py")
+	return FormatRun(limit, EnvForAnyTorch(r), commandOf(r)...)
 }
 
 // FormatRun returns the shell line that starts a command under a cap, with the variables

@@ -133,8 +133,10 @@ func (e Evidence) splitNeed() (allocator, process proto.Bytes) {
 type Result struct {
 	// Reserve is for the whole process, and Cap for PyTorch's allocator. Where the memory outside the allocator is not
 	// known, the one that is not of the boundary's kind is 0.
-	Reserve proto.Bytes `json:"card_bytes,omitempty"`
+	Reserve proto.Bytes `json:"reserve_bytes,omitempty"`
 	Cap     proto.Bytes `json:"allocator_cap_bytes,omitempty"`
+	// CardBytes repeats Reserve under its older name in JSON.
+	CardBytes proto.Bytes `json:"card_bytes,omitempty"`
 	// Quota is the boundary plus Margins, rounded up to the step: Cap, or Reserve for a whole process.
 	Quota   proto.Bytes `json:"-"`
 	Margins Margins     `json:"margins,omitempty"`
@@ -182,15 +184,15 @@ func Sum(e Evidence, margins Margins) Result {
 	} else {
 		r.Cap = r.Quota
 	}
-	if e.Outside == nil {
-		return r
+	if e.Outside != nil {
+		beside := *e.Outside + OutsidePyTorch.Fixed()
+		if e.WholeProcess {
+			r.Cap = max(0, r.Quota-beside).RoundDown(e.step())
+		} else {
+			r.Reserve = (r.Quota + beside).RoundUp(e.step())
+		}
 	}
-	beside := *e.Outside + OutsidePyTorch.Fixed()
-	if e.WholeProcess {
-		r.Cap = max(0, r.Quota-beside).RoundDown(e.step())
-	} else {
-		r.Reserve = (r.Quota + beside).RoundUp(e.step())
-	}
+	r.CardBytes = r.Reserve
 	return r
 }
 

@@ -75,10 +75,13 @@ func DescribeOthers(chosen proto.Workload, later []proto.Workload) string {
 }
 
 // Describe returns the parameters that a workload's name does not imply, as KEY=VALUE. It leaves out the defaults of a
-// built-in workload, and the model, which Workload.String shows.
+// built-in workload, the model, which Workload.String shows, and a command line, which the name stands for.
 func Describe(w proto.Workload) string {
 	defaults := workloads.Defaults(w.Name)
 	shown := maps.Clone(w.Params)
 	maps.DeleteFunc(shown, func(name, value string) bool { return name == "model" || defaults[name] == value })
+	if _, isCommand := w.Command(); isCommand {
+		delete(shown, proto.ParamCommand)
+	}
 	return proto.EnvString(shown)
 }

@@ -150,6 +150,7 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 					name, GroupLabel(c.Group), o, c.Origin)
 			}
 			origins[key] = c.Origin
+			c.Split = nil // coordinators before 0.9.0 refuse the field
 			if c.Origin != proto.OriginImported {
 				c.Notes = append(slices.Clone(c.Notes), fmt.Sprintf("%s by another fleet, imported here", c.Origin))
 				c.Origin = proto.OriginImported

@@ -21,9 +21,10 @@ import (
 func (a *app) getCommand() *cobra.Command {
 	var read reading
 	get := &cobra.Command{Use: "get", Short: "Print the fitted coefficients, from any coordinator", Args: cobra.NoArgs,
-		Long: `Get prints each group's reserve as CUDA context, fixed overhead, activations and slack,
-and how the fleet checked it. --target allocated, reserved or process prints that peak's
-terms instead. --driver all gives formulas that are safe under every driver in service.`,
+		Long: `Get prints the fit of each group's weights, fixed overhead and activations, unless it
+misses a run by more than 2 %. Below it come the rows to reserve by, and how the fleet
+checked them. --target allocated, reserved or process prints that peak's terms
+instead. --driver all gives formulas that are safe under every driver in service.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			answer, err := client.Coefficients(ctx, read.query())
 			if err != nil {

@@ -9,11 +9,15 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 )
 
-type app struct{ *cli.App }
+type app struct {
+	*cli.App
+	// fleetStops says that the fleet ends with this command, so that nothing can be asked of it afterwards.
+	fleetStops bool
+}
 
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
-	a := &app{shared}
+	a := &app{App: shared}
 	matrix := a.NewFleetGroup("matrix", "Run and compare sweeps over lengths, batch sizes and drivers",
 		a.matrixExpandCommand(), a.matrixSubmitCommand(), a.matrixStatusCommand(), a.matrixListCommand(), a.matrixCancelCommand(), a.matrixSchemaCommand(),
 		a.matrixDiffCommand(), a.matrixAcknowledgeCommand(), a.retractCommand(), a.removeCommand(), a.matrixExampleCommand())

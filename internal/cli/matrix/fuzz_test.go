@@ -13,7 +13,7 @@ import (
 func FuzzReport(f *testing.F) {
 	seeds := []string{`{"matrix":{"id":"a-1"},"state":"settled","origin":"simulated","cells":[{"id":"c","seq_len":1,"batch":1,"driver":"d","origin":"simulated","quota_kind":"allocator","state":"settled","boundary_bytes":2097152}]}`}
 	clitest.FuzzReader(f, seeds, func(t *testing.T, text []byte) error {
-		r, err := (&app{clitest.App(bytes.NewReader(text))}).readReport("-")
+		r, err := (&app{App: clitest.App(bytes.NewReader(text))}).readReport("-")
 		if err != nil || len(r.Cells) > 20 {
 			return err
 		}

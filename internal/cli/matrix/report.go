@@ -18,7 +18,7 @@ import (
 // has only states, boundaries and the formulas for the first settings. Failed cells make the exit code 3 once the
 // sweep is done.
 func (a *app) printStatus(r proto.Report, allColumns bool) error {
-	if err := a.Show(r, func(w io.Writer) { writeStatus(w, r, allColumns) }); err != nil {
+	if err := a.Show(r, func(w io.Writer) { a.writeStatus(w, r, allColumns) }); err != nil {
 		return err
 	}
 	if r.State != "running" && r.Counts.Failed > 0 {
@@ -29,12 +29,20 @@ func (a *app) printStatus(r proto.Report, allColumns bool) error {
 
 // writeStatus shows first how far the sweep is and what keeps it from its end,
 // as the cells of a large one take more than a screen.
-func writeStatus(w io.Writer, r proto.Report, allColumns bool) {
+func (a *app) writeStatus(w io.Writer, r proto.Report, allColumns bool) {
 	head := append(reportHead(r, describePace(r)), describeRolloutState(r)...)
 	fmt.Fprintln(w, cause.Fold(strings.Join(head, "\n")))
 	fmt.Fprintln(w)
 	cellTable(w, r, allColumns)
-	cli.WriteSweepFormulas(w, r, allColumns)
+	more := cli.WriteSweepFormulas(w, r, allColumns)
+	if more == 0 {
+		return
+	}
+	how := "add --json, or run fleetctl coefficients get"
+	if a.fleetStops {
+		how = "repeat the command with --json or --stay"
+	}
+	fmt.Fprintf(w, "For the formulas of %s, %s.\n", cli.Counted(more, "more group"), how)
 }
 
 // reportHead is where a sweep stands, a line each: the counts, the pace, whose

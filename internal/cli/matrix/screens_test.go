@@ -40,7 +40,7 @@ func aSweep() proto.Report {
 // far the sweep is, how long it takes, and what went wrong.
 func TestStatusSaysFirstWhatMatters(t *testing.T) {
 	var out bytes.Buffer
-	a := &app{&cli.App{Streams: cli.Streams{Out: &out, Err: &out}}}
+	a := &app{App: &cli.App{Streams: cli.Streams{Out: &out, Err: &out}}}
 	r := aSweep()
 	r.Submitted = time.Now().Add(-2 * time.Hour)
 	r.Runs = proto.RunProgress{Done: 8, Left: 4, SecondsLeft: 3600}
@@ -209,7 +209,7 @@ func TestWaitGoesOnUntilTheFormulasAreFinal(t *testing.T) {
 		t.Errorf("a group with too few cells is waited for: %s", describeFitting(r))
 	}
 	out.Reset()
-	writeStatus(&out, r, false)
+	new(app).writeStatus(&out, r, false)
 	if text := out.String(); !strings.Contains(text, "2 check runs at sizes outside the matrix, 1 missed") || !strings.Contains(text, "BOUNDARY\n") {
 		t.Error(text)
 	}

@@ -83,7 +83,8 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	s := newScreen(a.Out, q, r.At)
 	s.variants = q.CardOfAnswer(r.At).CompareVariants(answerOn)
 	if r.Next == nil {
-		s.Row("largest "+axis, fmt.Sprintf("%d, the largest that the data covers; %s are left, so a larger one may fit", r.Value, r.Quota-r.At.Quota))
+		s.Row("largest "+axis, fmt.Sprintf("%d, the largest that can be answered; %s are left, so a larger one may fit",
+			r.Value, r.Quota-r.At.Quota))
 	} else {
 		s.Row("largest "+axis, fmt.Sprint(r.Value))
 	}
@@ -100,7 +101,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 		s.Row("too large", fmt.Sprintf("length %d at batch %d needs %s", r.Next.SeqLen, r.Next.Batch, cli.MiB(r.Next.Quota)))
 	}
 	s.addRemedies("for more", quota.Alternative.Describe)
-	if ofBatch {
+	if ofBatch && !r.At.IsCommand() { // a command has its own loop
 		s.loopCap = a.describeBatchLoop(ctx, q, r)
 	}
 	if !ofBatch && limit == 0 && r.At.Workload == "esmfold" && len(q.Env) == 0 && len(r.At.Advice.Remedies) > 0 && q.ChunkSize == 0 {

@@ -119,11 +119,18 @@ func describeFit(r api.Recommendation) string {
 	case r.Card == 0:
 		return "unknown: the memory outside PyTorch was not measured"
 	case r.CardTotal > 0 && (r.CardName != "" || !r.IsBuiltIn()):
-		return "yes: " + r.DescribeCard() + "; assumes an empty GPU"
+		return describeYes(r) + ": " + r.DescribeCard() + "; assumes an empty GPU"
 	case r.BorrowedFor != "" && r.CardTotal == 0:
 		return "unknown: give --card-memory for " + cli.OneLine(r.BorrowedFor)
 	}
 	return r.DescribeFittingCards() + "; name yours with --gpu, as other cards need a larger margin"
+}
+
+func describeYes(r api.Recommendation) string {
+	if r.BeyondSweep != nil {
+		return "yes, if the prediction holds"
+	}
+	return "yes"
 }
 
 // lineWidth is the room beside a label.
@@ -162,6 +169,9 @@ func (s *screen) addAssumptions() {
 		if inputs = r.Stream.Assumption(); r.Stream.LoopStyle == (quota.LoopStyle{}) && r.Workload == "esmfold" {
 			inputs += "; for esm-fold's batches add --max-tokens-per-batch 1024"
 		}
+	}
+	if r.IsCommand() && r.Stream == nil {
+		inputs = "the command does what it did in the sweep, with the same model, settings and kind of data"
 	}
 	s.Field("assumes", inputs)
 	if l := r.Advice.Loading; l != nil {

@@ -64,7 +64,7 @@ func (p *process) run(ctx context.Context) error {
 			return nil
 		}
 		if p.currentAddress() == "" {
-			return fmt.Errorf("%s did not start: %w%s", p.spec.name, err, p.lastWords())
+			return p.explainFailedStart(err)
 		}
 		if time.Since(began) > longestPause {
 			ends.Reset()
@@ -170,14 +170,18 @@ func (p *process) currentAddress() string {
 
 func (p *process) logFile() string { return filepath.Join(p.logs, p.spec.name+".log") }
 
-// lastWords is the end of the child's log, for an error message.
-func (p *process) lastWords() string {
-	text, err := os.ReadFile(p.logFile())
-	if err != nil || len(text) == 0 {
-		return ""
-	}
+// explainFailedStart returns the error that the child printed last. If it died without one, the end of its log is
+// quoted instead.
+func (p *process) explainFailedStart(exit error) error {
+	const mostLines = 5
+	text, _ := os.ReadFile(p.logFile()) // without a log there is only the exit status to tell
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return "\n  " + strings.Join(lines[max(0, len(lines)-5):], "\n  ")
+	own, hasOwn := strings.CutPrefix(lines[len(lines)-1], "fleetctl: ")
+	if hasOwn {
+		return fmt.Errorf("%s did not start: %s", p.spec.name, own)
+	}
+	last := strings.Join(lines[max(0, len(lines)-mostLines):], "\n  ")
+	return fmt.Errorf("%s did not start: %w%s", p.spec.name, exit, strings.TrimRight("\n  "+last, "\n "))
 }
 
 // supervise runs a process until the fleet ends. Should it fail for good, the whole fleet ends

@@ -110,10 +110,7 @@ func TestBadSurroundings(t *testing.T) {
 			}
 			stderr := s.errors
 			if args[0] == "dev" && strings.Contains(stderr, "did not start") {
-				// The fleet's sentence comes before the process's own.
-				_, stderr, _ = strings.Cut(stderr, "did not start")
-				_, stderr, _ = strings.Cut(stderr, "\n")
-				stderr = strings.ReplaceAll(strings.TrimSpace(stderr), "\n  ", "\n")
+				_, stderr, _ = strings.Cut(stderr, "\n") // the first line says that the fleet is starting
 			}
 			sentence(t, stderr, c.advice)
 		})

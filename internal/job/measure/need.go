@@ -168,7 +168,7 @@ func (n *Need) recommendOn(card cards.Card) answer.Recommendation {
 	r.Needs, r.Quota, r.Survive = answer.Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota, e.Boundary
 	r.Margins, r.Margin, r.MarginWhy = size.Margins, size.Margins.Total(), size.Margins.String()
 	r.Origin = n.Run.Meta.Origin
-	return r
+	return r.WithBothNames()
 }
 
 // recommend sets cap and reserve from the boundary to cover, or clears them if that is 0.

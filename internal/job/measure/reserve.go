@@ -65,7 +65,7 @@ func (m *Measurement) Recommend(card cards.Card) answer.Recommendation {
 	if r.Card = 0; known {
 		r.Card = reserve
 	}
-	return r
+	return r.WithBothNames()
 }
 
 // SizeFor changes each process's cap and reserve to those for a card, as Recommend does for the whole job.

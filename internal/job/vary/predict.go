@@ -156,5 +156,5 @@ func (s *Study) needsOf(limit proto.Bytes) answer.Needs {
 	for _, use := range s.gpus {
 		needs.Card = max(needs.Card, (limit+s.overhead())*proto.Bytes(use.growing)+use.fixed)
 	}
-	return needs
+	return needs.WithBothNames()
 }

@@ -13,6 +13,9 @@ type Words map[reflect.Type]string
 // Word adds the value of a type.
 func Word[T ~string](w Words, value T) { w[reflect.TypeFor[T]()] = string(value) }
 
+// LeaveOut keeps every field of a type empty, because the documents never hold one.
+func LeaveOut[T any](w Words) { w[reflect.TypeFor[T]()] = "" }
+
 // Full is a value with every exported field set, each to another value where the
 // type leaves a choice, the same at every call.
 func Full[T any](words Words) T {
@@ -51,11 +54,15 @@ type filler struct {
 const deepest = 16 // types that hold themselves end there
 
 func (f *filler) fill(v reflect.Value, depth int) {
+	word, hasWord := f.words[v.Type()]
+	if hasWord && word == "" {
+		return
+	}
 	f.n++
 	if !v.CanSet() || depth > deepest {
 		return
 	}
-	if word, ok := f.words[v.Type()]; ok {
+	if hasWord {
 		v.SetString(word)
 		return
 	}

@@ -1,0 +1,32 @@
+package answer
+
+import (
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestVerifiedNeverDescribesAnEstimate(t *testing.T) {
+	for want, change := range map[string]func(*Recommendation){
+		"verified by real runs on torch 2.11.0":       func(*Recommendation) {},
+		"verified by simulated runs on torch 2.11.0":  func(r *Recommendation) { r.Origin = proto.OriginSimulated },
+		"verified by real runs on H200, torch 2.11.0": func(r *Recommendation) { r.Carried = true },
+		"estimated from real runs on H200, torch 2.11.0": func(r *Recommendation) {
+			r.BorrowedFor = "RTX 5090"
+		},
+		"estimated from real runs on torch 2.11.0, made under driver 580": func(r *Recommendation) {
+			r.Drivers = []DriverQuota{{Driver: "580"}, {Driver: "590", CarriedFrom: "580"}}
+		},
+		"estimated from real runs on torch 2.11.0, made before the GPUs changed": func(r *Recommendation) {
+			r.OutOfDate = "the context has grown"
+		},
+	} {
+		var r Recommendation
+		r.Subject = Subject{GPU: "H200", Driver: "580"}
+		r.Torch = "2.11.0+cu130"
+		change(&r)
+		if got := r.DescribeTestRuns(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

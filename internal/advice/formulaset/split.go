@@ -1,0 +1,132 @@
+package formulaset
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// worstUsefulError is the error of a fit beyond which its terms no longer explain a job's memory. The peak then
+// usually lies in another operation at some sizes, so that no single sum describes it.
+const worstUsefulError = 0.02
+
+const targetAllocated = "allocated"
+
+// WithSplit returns the set with the split of its memory beside each cap and reserve, unless the fit is bad. A set
+// that was merged from several drivers has no peaks of its own, and takes the largest of its family.
+func (s Set) WithSplit(family []Set) Set {
+	if !slices.ContainsFunc(s, proto.Coefficients.IsLimit) {
+		return s
+	}
+	peaks := s.Target(targetAllocated)
+	if len(peaks) == 0 {
+		peaks = findRelatedPeaks(s[0].Group, family)
+	}
+	if len(peaks) == 0 {
+		return s
+	}
+	split := splitPeak(slices.MaxFunc(peaks, compareAtLargestSize), s.Breakdown().Context)
+	s = slices.Clone(s)
+	for i := range s {
+		if s[i].IsLimit() {
+			s[i].Split = split
+		}
+	}
+	return s
+}
+
+// findRelatedPeaks returns the allocated peaks of a family that are for a merged group's job and one of its drivers.
+func findRelatedPeaks(merged proto.Group, family []Set) (peaks []proto.Coefficients) {
+	drivers := strings.Split(merged.Driver, ",")
+	for _, set := range family {
+		for _, peak := range set.Target(targetAllocated) {
+			if peak.Group.Workload.Equal(merged.Workload) && slices.Contains(drivers, peak.Group.Driver) {
+				peaks = append(peaks, peak)
+			}
+		}
+	}
+	return peaks
+}
+
+func compareAtLargestSize(a, b proto.Coefficients) int {
+	length := max(a.Domain.SeqLen[1], b.Domain.SeqLen[1])
+	batch := max(a.Domain.Batch[1], b.Domain.Batch[1])
+	return cmp.Compare(a.Bytes(length, batch), b.Bytes(length, batch))
+}
+
+// splitPeak sorts the terms of an allocated peak. It returns nil if they fit badly or the context is not known.
+func splitPeak(peak proto.Coefficients, context proto.Bytes) *proto.Split {
+	if peak.ResidualMaxRel > worstUsefulError || context == 0 {
+		return nil
+	}
+	split := &proto.Split{
+		Weights:         peak.Bytes(0, 0),
+		WeightsMeasured: hasMeasuredWeights(peak),
+		Context:         context,
+		Activations:     []proto.Term{},
+		ResidualMaxRel:  peak.ResidualMaxRel,
+		Domain:          peak.Domain,
+	}
+	if split.WeightsMeasured {
+		split.Weights = proto.Bytes(math.Ceil(termValue(peak, "weights")))
+		split.Workspaces = peak.Bytes(0, 0) - split.Weights
+	}
+	split.Overhead = split.Context + split.Workspaces
+	for _, term := range peak.Terms {
+		if Symbol(term.Name) != "" && term.Value != 0 {
+			split.Activations = append(split.Activations, term)
+		}
+	}
+	return split
+}
+
+// hasMeasuredWeights reports whether a fit was given the weights. Otherwise its term of that name is a free constant.
+func hasMeasuredWeights(peak proto.Coefficients) bool {
+	var model struct {
+		Components []struct {
+			Fixed []proto.Term `json:"fixed"`
+		} `json:"components"`
+	}
+	if json.Unmarshal(peak.Model, &model) != nil {
+		return false
+	}
+	for _, component := range model.Components {
+		if slices.ContainsFunc(component.Fixed, func(t proto.Term) bool { return t.Name == "weights" }) {
+			return true
+		}
+	}
+	return false
+}
+
+// DescribeFit returns the split as a sum with its worst error, or "" if there is none. Its factors are in MiB.
+func (b Breakdown) DescribeFit() string {
+	if len(b.Rows) == 0 || b.Rows[0].Split == nil {
+		return ""
+	}
+	split := b.Rows[0].Split
+	weights := split.Weights.RoundUp(proto.MiB).InMiB()
+	overhead := split.Overhead.RoundUp(proto.MiB).InMiB()
+	text := fmt.Sprintf("%s weights + %s fixed overhead", weights, overhead)
+	if !split.WeightsMeasured {
+		text = fmt.Sprintf("%s weights and other fixed memory + %s CUDA context", weights, overhead)
+	}
+	if len(split.Activations) > 0 {
+		text += " + activations " + describeGrowth(split.Activations)
+	}
+	return fmt.Sprintf("%s (worst error %.2f %%%s)", text, 100*split.ResidualMaxRel, b.describeNarrower(split.Domain))
+}
+
+// describeNarrower names the domain of a fit if some row reaches beyond it.
+func (b Breakdown) describeNarrower(fitted proto.Domain) string {
+	for _, row := range b.Rows {
+		if Area(overlap(row.Domain, fitted)) < Area(row.Domain) {
+			return " at " + describeDomain(fitted)
+		}
+	}
+	return ""
+}

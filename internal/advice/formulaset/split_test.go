@@ -1,0 +1,72 @@
+package formulaset
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// fitAllocated fits runs that take 8000 MiB of weights, 32 of workspaces, and half a MiB for each token.
+func fitAllocated(t *testing.T, driver string, statedWeights int64) proto.Coefficients {
+	t.Helper()
+	var points []fit.Point
+	for _, length := range []int{100, 200, 300, 400, 500} {
+		allocated := int64(8032+length/2) << 20
+		points = append(points, fit.Point{SeqLen: length, Batch: 1, Allocated: allocated, Weights: statedWeights})
+	}
+	models, err := fit.Fit(points, fit.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	document, err := json.Marshal(models[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	peak := proto.Coefficients{Group: proto.Group{Driver: driver}, Model: document}
+	if err := json.Unmarshal(document, &peak); err != nil {
+		t.Fatal(err)
+	}
+	return peak
+}
+
+func reserveFor(drivers string, longest int) proto.Coefficients {
+	return proto.Coefficients{
+		Group:  proto.Group{Driver: drivers},
+		Target: proto.TargetReserve,
+		Domain: proto.Domain{SeqLen: proto.Range{100, longest}, Batch: proto.Range{1, 1}},
+		Terms:  []proto.Term{{Name: "fixed", Value: 8032 * mib}, {Name: "context", Value: 700 * mib}},
+	}
+}
+
+func TestFitTellsWeightsFromOverhead(t *testing.T) {
+	weighed := fitAllocated(t, "1", 8000<<20)
+	badFit := weighed
+	badFit.ResidualMaxRel = 0.1
+	const sum = "8000 MiB weights + 732 MiB fixed overhead + activations 0.5*B*L"
+	for name, c := range map[string]struct {
+		set    Set
+		family []Set
+		want   string
+	}{
+		"measured weights": {Set{weighed, reserveFor("1", 500)}, nil, sum + " (worst error 0.00 %)"},
+		"a command": {Set{fitAllocated(t, "1", 0), reserveFor("1", 500)}, nil,
+			"8032 MiB weights and other fixed memory + 700 MiB CUDA context + activations 0.5*B*L " +
+				"(worst error 0.00 %)"},
+		"a narrower fit": {Set{weighed, reserveFor("1", 600)}, nil,
+			sum + " (worst error 0.00 % at lengths 100-500, batches 1-1)"},
+		"several drivers":     {Set{reserveFor("1,2", 500)}, []Set{{weighed}}, sum + " (worst error 0.00 %)"},
+		"only another driver": {Set{reserveFor("2,3", 500)}, []Set{{weighed}}, ""},
+		"a bad fit":           {Set{badFit, reserveFor("1", 500)}, nil, ""},
+	} {
+		served := c.set.WithSplit(c.family)
+		if got := served.Breakdown().DescribeFit(); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+		last := len(served) - 1
+		if served[last].Bytes(300, 1) != c.set[last].Bytes(300, 1) || c.set[last].Split != nil {
+			t.Errorf("%s: the split has changed the formula", name)
+		}
+	}
+}
