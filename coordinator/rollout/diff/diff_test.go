@@ -209,7 +209,8 @@ func TestJobs(t *testing.T) {
 
 // TestRepeat: one cell recorded once on each side needs more, and says how much.
 func TestRepeat(t *testing.T) {
-	a, b := sweep("a", "580", 600*mib, 128), sweep("b", "590", 600*mib, 128)
+	a := sweep("a", "580", 600*mib, 128)
+	b := sweep("b", "590", 606*mib, 128)
 	d := compared(t, a, b, Options{})
 	cells, most := d.RepeatCells()
 	if d.Verdict != proto.VerdictNeedMore || d.Summary != "need more: 1 cell to repeat" || len(cells) != 2 || most < 1 || d.Repeat[0].HalfNow != 0 {

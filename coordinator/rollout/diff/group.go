@@ -22,8 +22,8 @@ func (d *Document) group(pairs []pair, confidence float64) error {
 	}
 	g.Moved, g.Noise, g.Notes, g.Terms = said.Moved, said.Noise, said.Notes, append(g.Terms, said.Terms...)
 	var verdicts []proto.VerdictWord
-	uncertified := func(p pair) bool { return p.recorded() && !p.certified() }
-	if ok && (said.Verdict != fit.NeedMore || slices.ContainsFunc(pairs, uncertified)) {
+	needsStatistics := func(p pair) bool { return p.recorded() && !p.isExact() }
+	if ok && (said.Verdict != fit.NeedMore || slices.ContainsFunc(pairs, needsStatistics)) {
 		verdicts = append(verdicts, proto.VerdictWord(said.Verdict))
 	}
 	needs := map[[2]int]int{}
@@ -36,7 +36,7 @@ func (d *Document) group(pairs []pair, confidence float64) error {
 		c.Job = jobOf(p, d.Basis, outside)
 		verdicts = append(verdicts, c.Verdict)
 		d.Cells = append(d.Cells, c)
-		decided := p.certified() && c.Verdict != proto.VerdictNeedMore
+		decided := p.isExact() && c.Verdict != proto.VerdictNeedMore
 		if more := needs[[2]int{c.SeqLen, c.Batch}]; more > 0 && !decided && p.recorded() && repeatable(p.before) && repeatable(p.after) {
 			d.Repeat = append(d.Repeat, repeatOf(c, p, more))
 		}
@@ -56,7 +56,7 @@ func (d *Document) cell(p pair, said fit.Comparison, env map[string]string) Cell
 		}
 	}
 	context := contextVerdict(said.Terms)
-	if p.certified() {
+	if p.isExact() {
 		compareAsTheyAre(c.Measures, p, d.Basis, context)
 	}
 	has := slices.ContainsFunc(c.Measures, func(m Measure) bool { return m.Name == boundary })
@@ -111,8 +111,8 @@ func contextVerdict(terms []fit.TermChange) proto.VerdictWord {
 	return all(verdicts)
 }
 
-// compareAsTheyAre gives the measures of a certified cell the verdict of their plain difference. Test runs have
-// shown that such a cell repeats its allocations, so a change that differs from cell to cell is not noise.
+// compareAsTheyAre gives the measures of an exact pair the verdict of their plain difference, since a change that
+// differs from cell to cell is not noise there.
 // Statistics still judge a peak that varied between recordings, and whatever includes an uncertain CUDA context.
 func compareAsTheyAre(measures []Measure, p pair, basis Basis, context proto.VerdictWord) {
 	varies := func(c proto.CellReport) bool {
@@ -120,13 +120,14 @@ func compareAsTheyAre(measures []Measure, p pair, basis Basis, context proto.Ver
 		return slices.ContainsFunc(runs, func(run fit.Point) bool { return run.Reserved != runs[0].Reserved })
 	}
 	steady := !varies(p.before) && !varies(p.after)
+	hasUncertainContext := context == proto.VerdictNeedMore && !p.hasEqualRecordings()
 	for i := range measures {
 		m := &measures[i]
 		diff := int64(m.After - m.Before)
 		switch {
 		case m.Name == boundary && (basis.QuotaKind == proto.QuotaAllocator || m.Verdict == fit.NeedMore):
 			m.Change, _ = onGrid(p, basis)
-		case m.Verdict != fit.NeedMore || !steady || m.Name == "process" && context == proto.VerdictNeedMore:
+		case m.Verdict != fit.NeedMore, !steady, m.Name == "process" && hasUncertainContext:
 		case max(diff, -diff) > int64(basis.Margin):
 			m.Change = fit.Change{Verdict: fit.Changed, Diff: diff, Lo: diff, Hi: diff}
 		default:

@@ -184,6 +184,24 @@ func (p pair) certified() bool {
 	return p.before.State == proto.CellCertified && p.after.State == proto.CellCertified && p.edgesKnown()
 }
 
+// isExact reports whether a pair can be compared without an estimate of its noise. Test runs or equal recordings show
+// that a cell repeats its allocations, and an edit of a job need not change its cells alike, as a driver does.
+func (p pair) isExact() bool {
+	isOfTwoVersions := !p.before.Workload.Equal(p.after.Workload) && p.recorded() && p.edgesKnown()
+	return p.certified() || p.hasEqualRecordings() || isOfTwoVersions
+}
+
+// hasEqualRecordings reports whether all recordings of both sides have the same peaks. Those of the process may differ
+// by one step of NVML's readings.
+func (p pair) hasEqualRecordings() bool {
+	all := slices.Concat(points(p.before), points(p.after))
+	return p.recorded() && !slices.ContainsFunc(all, func(run fit.Point) bool {
+		outside := run.Process - all[0].Process
+		hasOtherPeaks := run.Allocated != all[0].Allocated || run.Reserved != all[0].Reserved
+		return hasOtherPeaks || max(outside, -outside) > int64(proto.DefaultStep)
+	})
+}
+
 // edgesKnown reports whether both boundaries are known, with their bands: an
 // edge that a bisection found may be any of several.
 func (p pair) edgesKnown() bool {
