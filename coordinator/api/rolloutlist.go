@@ -37,10 +37,12 @@ type RolloutSummary struct {
 	Before       proto.MatrixID  `json:"before"`
 	BeforeGPU    string          `json:"before_gpu" doc:"The GPU model that it was compared with."`
 	BeforeDriver string          `json:"before_driver"`
-	Open         bool            `json:"open" doc:"Whether the rollout waits for an operator: its action is not none, and it is no forecast, no duplicate, not rolled back and not acknowledged."`
+	Open         bool            `json:"open" doc:"Whether the rollout waits for an operator: its action is not none, and it is no forecast, no duplicate, not rolled back, not superseded and not acknowledged."`
 	// Acknowledged stays set when a rollout opens again.
 	Acknowledged *proto.Acknowledgement `json:"acknowledged,omitempty" doc:"The last acknowledgement. If the rollout is open, its conclusion has become worse since, or its stack was gone and has come back."`
 	SameAs       proto.MatrixID         `json:"same_as,omitempty" doc:"An earlier sweep whose rollout has the same results."`
+	// SupersededBy is set only if the later reports leave none of this one's raises untold.
+	SupersededBy proto.MatrixID `json:"superseded_by,omitempty" doc:"The sweep of a later version of the job."`
 	// Margin and Confidence are 0 for the defaults.
 	Margin     proto.Bytes `json:"margin_bytes,omitempty" doc:"The margin with which /v1/compare comes to this conclusion; absent for the default."`
 	Confidence float64     `json:"confidence,omitempty" doc:"The confidence with which /v1/compare comes to this conclusion; absent for the default."`
@@ -98,6 +100,7 @@ type conclusion struct {
 	basis    conclusionBasis
 	lead     diff.Lead
 	severity proto.Severity
+	amounts  map[amountKey]amountChange
 	// refused is set if the two sides cannot be compared.
 	refused bool
 }
@@ -183,9 +186,29 @@ func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only pro
 		// What was acknowledged stays closed while no GPU has the stack, or they came back to it from a later one.
 		outlived := one.Acknowledged != nil && (c.Left || !c.IsReturn && returned[keyOf(c)])
 		one.Open = !outlived && one.isOpen()
+		if one.Open && known {
+			one.SupersededBy = r.findSuperseding(ctx, view, found, listLaterRollouts(view, comparisons, c), stacks)
+			one.Open = one.SupersededBy == ""
+		}
 		all = append(all, one)
 	}
 	return all
+}
+
+// findSuperseding returns the last of some later rollouts, if they say all that an earlier one still has to say.
+func (r *rollouts) findSuperseding(
+	ctx context.Context, view registry.View, earlier conclusion, later []rollout.Comparison,
+	stacks map[[2]string]stackSummary,
+) proto.MatrixID {
+	var conclusions []conclusion
+	for _, c := range later {
+		found, _ := r.conclude(ctx, view, c, stacks) // without a conclusion it tells no raise
+		conclusions = append(conclusions, found)
+	}
+	if len(later) == 0 || !tellAllRaises(earlier, conclusions) {
+		return ""
+	}
+	return later[len(later)-1].After
 }
 
 func (o concludedRollout) isOpen() bool {
@@ -261,6 +284,7 @@ func (r *rollouts) conclude(ctx context.Context, view registry.View, c rollout.C
 	switch {
 	case err == nil:
 		last = conclusion{basis: basis, lead: found.Body.Report.Lead, severity: found.Body.Severity()}
+		last.amounts = listAmounts(found.Body.Report)
 	case isProblem && refusal.Code == CodeBadRequest && (stored == nil || stored.Verdict == nil):
 		last = conclusion{basis: basis, refused: true}
 	default:

@@ -35,6 +35,8 @@ func (r rolloutRow) Status() string {
 		return "forecast"
 	case r.RolledBack:
 		return "rolled back"
+	case r.SupersededBy != "":
+		return "superseded"
 	case r.Acknowledged != nil && r.Open:
 		return text + " again"
 	case r.Acknowledged != nil:

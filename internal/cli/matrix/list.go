@@ -180,6 +180,8 @@ func describeVerdict(s registry.Summary, rollouts []api.RolloutSummary) string {
 		return "see " + string(r.SameAs)
 	case r.RolledBack:
 		return "rolled back"
+	case r.SupersededBy != "":
+		return "see " + string(r.SupersededBy)
 	case r.Acknowledged != nil && r.Open:
 		return text + " again"
 	case r.Acknowledged != nil:
