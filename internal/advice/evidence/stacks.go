@@ -26,8 +26,13 @@ func (s scope) chooseTorches(measured []string) []string {
 
 // followsAgentsTorch reports whether the job would run under its agent's torch. A command may have its own.
 func (s scope) followsAgentsTorch() bool {
-	_, isCommand := proto.Workload{Name: s.subject.Workload, Params: s.subject.Params}.Command()
-	return !isCommand || s.gpus.HadTorch(s.torch())
+	w := proto.Workload{Name: s.subject.Workload, Params: s.subject.Params}
+	if _, isCommand := w.Command(); !isCommand || s.gpus.HadTorch(s.torch()) {
+		return true
+	}
+	// Its newest run may be from a trial of another torch, on a GPU that has been forgotten.
+	isInUse := func(at stack) bool { return s.gpus.HasTorch(at.torch) }
+	return w.UsesAgentsTorch() && slices.ContainsFunc(s.stacks, isInUse)
 }
 
 // findGaps returns the GPUs with some drivers that no part of an answer covers.

@@ -35,11 +35,21 @@ func (in *query) isOfTorch(r *registry.Record) bool {
 	return !in.scope.hasOwnTorch || torch == "" || in.usesTorch(torch)
 }
 
-// dropOtherTorches discards the results from other torch versions, if the job was verified on the requested version.
+// dropOtherTorches discards the results from other torch versions, if the size has a boundary for the requested one.
+// A cell that was only predicted names no torch, and stands for the requested one if that has other results.
 func (in *query) dropOtherTorches() {
-	other := func(r *registry.Record) bool { return !answer.IsVersion(verifiedOn(r, in.q.Torch), in.q.Torch) }
-	if in.q.Torch != "" && in.finest(in.q.Kind, func(r *registry.Record) bool { return isTested(r) && !other(r) }) != nil {
-		in.here = slices.DeleteFunc(in.here, other)
+	if in.q.Torch == "" {
+		return
+	}
+	isOwn := func(r *registry.Record) bool { return answer.IsVersion(verifiedOn(r, in.q.Torch), in.q.Torch) }
+	mayBeOwn := func(r *registry.Record) bool {
+		return isOwn(r) || (in.scope.hasOwnTorch && r.Group().Torch == "")
+	}
+	for _, keep := range []func(*registry.Record) bool{isOwn, mayBeOwn} {
+		if in.finest(in.q.Kind, func(r *registry.Record) bool { return boundaryOf(r) > 0 && keep(r) }) != nil {
+			in.here = lists.Keep(in.here, keep)
+			return
+		}
 	}
 }
 
@@ -107,7 +117,8 @@ func (s scope) answerForTorches(q answer.Question, ask asker) (quotaAnswer, erro
 func (s scope) measuredTorch(r answer.Recommendation, named string) string {
 	// Memory models and estimates use only the named version's cells, but a size's own cell may be another's.
 	citesCell := r.CellID != "" || r.Basis == answer.BasisRecording
-	if named != "" && s.hasOwnTorch && !citesCell {
+	mayBeAnothers := citesCell && r.Torch != ""
+	if named != "" && s.hasOwnTorch && !mayBeAnothers {
 		return s.fullTorch(named)
 	}
 	return cmp.Or(r.Torch, s.torch())
