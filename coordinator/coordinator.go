@@ -11,7 +11,7 @@
 //	api       is what people and programs ask
 //
 // The loop also keeps the inventory and checks GPUs (inventory.go, gpucheck.go), as internal/inventory decides.
-// It follows the jobs' files and packages too (jobs.go, spotcheck.go), as internal/jobchange decides.
+// It follows the jobs' files and packages too (jobs.go, spotchecks.go), as internal/jobchange and jobstatus decide.
 //
 // Beside the loop are the entry points for people: Submit, Cancel, Repeat, Import, Retract,
 // CheckGPUs, Forget, Drain, Heal and Collect. Nothing here remembers what a new leader would miss; what is
@@ -39,6 +39,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/internal/validate"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -158,8 +159,7 @@ type parts struct {
 	rollout  *rollout.Rollouts
 	// setAside are the agents whose results do not count, as of the leader's last audit.
 	setAside atomic.Pointer[map[proto.AgentID]proto.SetAside]
-	// spotResults wait for the leader's next audit.
-	spotResults spotResults
+	survey   atomic.Pointer[jobchange.Survey]
 }
 
 // New returns a coordinator and starts nothing. It fails on a bad

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -89,6 +90,7 @@ func (t *gpuTerm) advanceChecks(ctx context.Context, online []proto.AgentInfo, a
 			continue
 		}
 		task, p := next.Task(gpu, plan.TimeoutSeconds(next.Cell)), before[id]
+		task.SpotCheck = isOnTrial(view, gpu, task.Cell.Workload)
 		isNew := p == nil || p.task.ID != task.ID || p.task.Fence != task.Fence
 		if isNew {
 			p = &checkProgress{task, now, now}
@@ -112,6 +114,14 @@ func (t *gpuTerm) advanceChecks(ctx context.Context, online []proto.AgentInfo, a
 	}
 	view = t.registry.View() // whoever waited for the verdicts asks for quotas next, before the next audit
 	return t.noteIncreases(ctx, view, inventory.Judge(view))
+}
+
+// isOnTrial reports whether a spot check has a GPU's agent run its copy of a job under another version, although the
+// copy has w's. The agent would then refuse w's cells.
+func isOnTrial(v registry.View, gpu *registry.GPU, w proto.Workload) bool {
+	has := v.JobOn(gpu.ID, w)
+	trial := jobchange.FindTrialOn(v, gpu.Stack.Pool(gpu.Origin), w.JobID(gpu.Origin), has.State.Copy)
+	return trial != "" && has.Status == registry.JobKnown && has.Workload.Equal(w)
 }
 
 func runningChecks(v registry.View) (ids []proto.AgentID) {
@@ -143,7 +153,10 @@ func (p *checkProgress) whyStuck(a proto.AgentInfo, now time.Time) string {
 // gatherRuns returns one message for each pool, given a run for each agent. Agents with the same task share one copy of it.
 func gatherRuns(runs []proto.DirectRun) map[proto.Pool]proto.Control {
 	orders := map[proto.Pool]proto.Control{}
-	for _, alike := range lists.Group(runs, func(r proto.DirectRun) [4]any { return [4]any{r.Task.ID, r.Task.Fence, r.Task.Quota, r.Task.Pool()} }) {
+	keyOf := func(r proto.DirectRun) [5]any {
+		return [5]any{r.Task.ID, r.Task.Fence, r.Task.Quota, r.Task.Pool(), r.Task.SpotCheck}
+	}
+	for _, alike := range lists.Group(runs, keyOf) {
 		run, pool := proto.DirectRun{Task: alike[0].Task}, alike[0].Task.Pool()
 		for _, r := range alike {
 			run.Agents = append(run.Agents, r.Agents...)

@@ -274,7 +274,8 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 	if !known {
 		var err error
 		trial, err = sim.Try(g.Config, runner.Request{Op: runner.OpRun, ID: "run", Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params},
-			SeqLen: c.SeqLen, Batch: c.Batch, QuotaKind: string(c.QuotaKind), QuotaBytes: int64(task.Quota), Record: task.Watched()})
+			SeqLen: c.SeqLen, Batch: c.Batch, Env: c.AllocatorEnv(),
+			QuotaKind: string(c.QuotaKind), QuotaBytes: int64(task.Quota), Record: task.Watched()})
 		r.must(err)
 		r.memory.trials[key] = trial
 	}

@@ -48,7 +48,7 @@ type history struct {
 // needOf returns what a length takes of a GPU, with the script that its agent has.
 func (h *history) needOf(g *rigGPU, length int) proto.Bytes {
 	needs := h.needs
-	if g.job.isLarge() {
+	if g.job.isLarge(proto.Cell{SeqLen: length, GPU: g.info().Stack.GPU}) {
 		needs = h.largeNeeds
 	}
 	return needs[g.Odd.Torch][length] + g.ContextOffset + g.Odd.Context

@@ -4,12 +4,17 @@ package coordinator
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// changeJob edits the script on one, some or all hosts, or rolls it back. A sweep may be under way meanwhile.
+// changeJob edits the script on one, some or all hosts, or rolls it back. The edit may affect only one length, one
+// GPU model or one group. A sweep may be under way meanwhile.
 func (h *history) changeJob() string {
 	text := ""
 	if name := pick(h, "", "", "short", "long"); name != "" {
@@ -17,7 +22,8 @@ func (h *history) changeJob() string {
 		h.step()
 		text = "while " + name + " runs, "
 	}
-	script := pick(h, smallScript, largeScript) + pick(h, "", "", "# tidied")
+	limit := pick(h, "", onlyAt(64+h.choice.IntN(4)), onlyAt(64+h.choice.IntN(4)), onlyOn(secondModel), onlyWithMode)
+	script := pick(h, smallScript, largeScript+limit, largeScript+limit) + pick(h, "", "", "# tidied")
 	online := h.online()
 	for _, at := range h.choice.Perm(len(online))[:pick(h, 1, 2, len(online), len(online))] {
 		h.install(script, online[at])
@@ -26,14 +32,83 @@ func (h *history) changeJob() string {
 	return text + "get " + script
 }
 
+func (h *history) submitJobMatrix(name string) {
+	if name != "mode" {
+		h.sweepOne(name, false)
+		return
+	}
+	h.submitMatrix(name, "seq_len: 65, driver: installed, env: ["+modeEnv+"]", "checks: 0", false)
+}
+
+// wantEveryCellCoveredOrNamed holds the quota of each swept cell against the script of each GPU.
+func (h *history) wantEveryCellCoveredOrNamed() {
+	adviser := h.fullAdviser()
+	cells := append(atLengths(64, 65, 66, 67), proto.Cell{SeqLen: 65, Env: map[string]string{"MODE": "eval"}})
+	for _, cell := range cells {
+		for _, cell.GPU = range []string{sim.GPU, secondModel} {
+			q := questionAbout(cell.SeqLen)
+			q.GPU = cell.GPU
+			q.Env = cell.Env
+			a, err := adviser.Recommend(q)
+			h.must(err)
+			h.wantEnoughForEach(cell, a)
+		}
+	}
+}
+
+func (h *history) wantEnoughForEach(cell proto.Cell, a quota.Recommendation) {
+	for _, g := range h.gpus {
+		needs := h.needs
+		if g.job.isLarge(cell) {
+			needs = h.largeNeeds
+		}
+		need := needs[g.Odd.Torch][cell.SeqLen] + g.ContextOffset + g.Odd.Context
+		isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.id })
+		if g.info().Stack.GPU == cell.GPU && a.Card < need && !isNamed {
+			h.failf("%s needs %s of %s with %q, and gets %s", cell, need.InMiB(), g.id, g.job.script, a.Card.InMiB())
+		}
+	}
+}
+
+// wantWarningsExplained fails if a fleet at rest names a host for its job, and has no finding about that.
+func (h *history) wantWarningsExplained() {
+	q := questionAbout(64)
+	for _, q.GPU = range []string{sim.GPU, secondModel} {
+		a, err := h.fullAdviser().Recommend(q)
+		h.must(err)
+		isChanged := func(u proto.UncoveredGPU) bool { return u.Reason == proto.UncoveredJobChanged }
+		if slices.ContainsFunc(a.NotCoveredGPUs, isChanged) && jobstatus.Findings(h.jobStatuses()) == nil {
+			h.failf("no finding explains %q; under way is %q", a.NotCovered, jobstatus.ListActivities(h.jobStatuses()))
+		}
+	}
+}
+
+// playJobStep takes a step, and follows the fleet for a while or until it has come to rest.
+func (h *history) playJobStep() {
+	h.steps = append(h.steps, h.takeJobStep())
+	for range 1 + h.choice.IntN(8) {
+		h.step()
+		h.wantEveryCellCoveredOrNamed()
+	}
+	h.wantCoveredOrNamed()
+	if pick(h, true, false, false) {
+		h.steps = append(h.steps, "and before the fleet has come to rest,")
+		return
+	}
+	h.restLong()
+	h.wantEveryCellCoveredOrNamed()
+	h.wantCoveredOrNamed()
+	h.wantWarningsExplained()
+}
+
 // takeJobStep does one random thing to a fleet whose agents watch their job, and says what.
 func (h *history) takeJobStep() string {
 	switch kind := pick(h, "job", "job", "job", "job", "submit", "submit", "policy", "gpus", "check", "leader"); kind {
 	case "job":
 		return h.changeJob()
 	case "submit":
-		name := pick(h, "short", "long")
-		h.sweepOne(name, false)
+		name := pick(h, "short", "long", "mode")
+		h.submitJobMatrix(name)
 		return "submit " + name
 	case "policy":
 		h.submit(false, withPolicy)
@@ -50,7 +125,8 @@ func (h *history) takeJobStep() string {
 }
 
 // TestRandomJobHistories plays edits, rollbacks and hosts with different copies, among changes of the GPUs and of the
-// leader. It asks just after each step, and again when the fleet has come to rest.
+// leader. It asks about every cell while the fleet works, and when it has come to rest. Some steps follow each other
+// before that.
 // Each of -history.n stands for three histories.
 func TestRandomJobHistories(t *testing.T) {
 	t.Parallel()
@@ -66,14 +142,13 @@ func TestRandomJobHistories(t *testing.T) {
 			h.install(smallScript)
 			h.sweepOne("short", false)
 			h.sweepOne("long", false)
+			h.submitJobMatrix("mode")
+			if seed%3 > 0 {
+				h.submit(false, withPolicy)
+			}
 			h.settle()
 			for range 10 {
-				h.steps = append(h.steps, h.takeJobStep())
-				h.step()
-				h.wantCoveredOrNamed()
-				h.restLong()
-				h.wantCoveredOrNamed()
-				h.wantUnmixed()
+				h.playJobStep()
 			}
 			h.wantAllCoveredOnceSubmitted()
 		})

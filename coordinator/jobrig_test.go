@@ -1,32 +1,48 @@
 package coordinator
 
 import (
+	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// The scripts of the rig's job. Whatever follows a # is a comment.
+// The scripts of the rig's job. Whatever follows a # is a comment. A large one may end in one of the limits below.
 const (
 	smallScript  = "small"
 	largeScript  = "large"
 	brokenScript = "broken"
 )
 
+// onlyAt limits a script's effect to one length, onlyOn to one GPU model, and onlyWithMode to the cells with modeEnv.
+func onlyAt(length int) string   { return fmt.Sprintf(" at %d.", length) }
+func onlyOn(model string) string { return " on " + model + "." }
+
+const (
+	onlyWithMode = " with MODE."
+	modeEnv      = "{MODE: eval}"
+	rigCrash     = "ModuleNotFoundError: No module named 'forgotten'"
+)
+
 // rigJob is ESMFold as one agent has it. Its methods do what the real agent does, and it may be nil for one that
 // watches nothing.
 type rigJob struct {
 	script string
+	// files are those that it reads besides the script.
+	files proto.Parts
 	// heavy stands for larger weights, which no file shows.
-	heavy   bool
+	heavy bool
+	// noise, if set, gives the amount by which each run's peaks are larger.
+	noise   func() proto.Bytes
 	watches map[proto.JobID]proto.JobWatch
 	looked  int64
 	// stuck stands for a file server that does not answer.
 	stuck bool
-	// spotRuns counts its runs for spot checks.
-	spotRuns int
+	// ran lists the cells of its runs.
+	ran []proto.Cell
 }
 
 // install gives some GPUs, or all, an agent with a script.
@@ -42,11 +58,23 @@ func (r *rig) install(script string, gpus ...*rigGPU) {
 	}
 }
 
-func (j *rigJob) isLarge() bool {
-	return j != nil && (j.heavy || strings.HasPrefix(j.script, largeScript))
+// does reports whether the script is of a kind, and has its effect in a cell.
+func (j *rigJob) does(kind string, cell proto.Cell) bool {
+	code, _, _ := strings.Cut(j.script, "#")
+	limit, isOfKind := strings.CutPrefix(code, kind)
+	hasMode := limit == onlyWithMode && cell.Env["MODE"] != ""
+	return isOfKind && (hasMode || slices.Contains([]string{"", onlyAt(cell.SeqLen), onlyOn(cell.GPU)}, limit))
 }
 
-func (j *rigJob) parts() proto.Parts { return proto.Parts{"file job.py": j.script} }
+func (j *rigJob) isLarge(cell proto.Cell) bool {
+	return j != nil && (j.heavy || j.does(largeScript, cell))
+}
+
+func (j *rigJob) parts() proto.Parts {
+	parts := proto.Parts{"file job.py": j.script}
+	maps.Copy(parts, j.files)
+	return parts
+}
 
 func (j *rigJob) announce(a proto.AgentInfo) proto.AgentInfo {
 	if j == nil {
@@ -87,7 +115,7 @@ func (j *rigJob) takes(task proto.Task) bool {
 // paramsFor returns the parameters with which the simulated card stands for the script.
 func (j *rigJob) paramsFor(cell proto.Cell) map[string]string {
 	params := maps.Clone(cell.Workload.WithJobVersion("").Params)
-	if j.isLarge() {
+	if j.isLarge(cell) {
 		params["stem"] = "float32"
 	}
 	return params
@@ -103,11 +131,16 @@ func (j *rigJob) addManifest(task proto.Task, result proto.Result) proto.Result 
 		result.Evidence = proto.Evidence{}
 		return result
 	}
-	if task.SpotCheck {
-		j.spotRuns++
-	}
-	if j.script == brokenScript {
+	j.ran = append(j.ran, task.Cell)
+	if j.does(brokenScript, task.Cell) {
 		result.Outcome = proto.OutcomeCrash
+		result.Why = rigCrash
+	}
+	if j.noise != nil && task.Kind == proto.TaskRecord {
+		more := j.noise()
+		*result.Evidence.Meters.PeakAllocated += more
+		*result.Evidence.Meters.PeakReserved += more
+		*result.Evidence.Meters.ProcessPeak += more
 	}
 	result.Evidence.Manifest = &proto.Manifest{Parts: j.parts()}
 	result.Evidence.Copy = j.watches[task.Cell.Workload.JobID(task.Origin)].Identify(j.parts(), "").Copy

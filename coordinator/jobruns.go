@@ -49,8 +49,8 @@ func isOpen(record *registry.Record, r proto.Result) bool {
 	})
 }
 
-// mayBeOfOtherVersion reports whether a result comes from an agent that does not say what it ran, although the job has
-// several versions and another agent is known to have the right one.
+// mayBeOfOtherVersion reports whether a result comes from an agent that does not say what it ran, although it is for a
+// spot check, or the job has several versions and another agent is known to have the right one.
 func (c *Coordinator) mayBeOfOtherVersion(r proto.Result) bool {
 	view := c.registry.View()
 	record := view.Records.Get(registry.Key{Origin: r.Origin, Cell: r.CellID})
@@ -60,7 +60,13 @@ func (c *Coordinator) mayBeOfOtherVersion(r proto.Result) bool {
 	w := record.Cell.Workload
 	online := c.dispatch.Online()
 	isSender := func(a proto.AgentInfo) bool { return a.ID == r.Agent && a.WatchesJobs }
-	if !view.Jobs.Known[w.JobID(r.Origin)].HasSeveralVersions() || slices.ContainsFunc(online, isSender) {
+	if slices.ContainsFunc(online, isSender) {
+		return false
+	}
+	if record.Recheck != nil {
+		return true
+	}
+	if !view.Jobs.Known[w.JobID(r.Origin)].HasSeveralVersions() {
 		return false
 	}
 	return slices.ContainsFunc(online, func(a proto.AgentInfo) bool {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/internal/lists"
@@ -23,7 +24,7 @@ const abandonAfter = 30 * time.Second
 // to the goroutine of the leader's loop, and what it remembers only saves work or delays it.
 type jobTerm struct {
 	*Coordinator
-	spotChecks spotChecks
+	policies rollout.Policies
 	// removed is the View.Removed at which unused jobs were last forgotten.
 	removed uint64
 	// inWork has the unfinished cells of these records, and suspect those that may have ignored a variable.
@@ -60,7 +61,7 @@ func (t *jobTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 	if err := t.noteAgentsJobs(ctx, online); err != nil {
 		return err
 	}
-	if err := t.advanceSpotChecks(ctx, online); err != nil {
+	if err := t.followSpotChecks(ctx, online); err != nil {
 		return err
 	}
 	t.tellJobs(ctx, online)
@@ -81,6 +82,16 @@ func (c *Coordinator) updateJobs(ctx context.Context, update registry.UpdateJobs
 		return reply, fmt.Errorf("store what the agents run: %w", err)
 	}
 	return reply, nil
+}
+
+// surveyOf returns the survey of a view. The last one is kept, since most views are asked about more than once.
+func (c *Coordinator) surveyOf(v registry.View) *jobchange.Survey {
+	survey := c.survey.Load()
+	if survey == nil || survey.View().AppliedIndex != v.AppliedIndex {
+		survey = jobchange.NewSurvey(v)
+		c.survey.Store(survey)
+	}
+	return survey
 }
 
 // putJob stores a job, and reports false if it has changed since it was read.
@@ -143,7 +154,7 @@ func (t *jobTerm) followRecords() {
 			delete(t.suspect, before.Key)
 		}
 		switch {
-		case after == nil:
+		case after == nil || after.Recheck != nil:
 		case after.Settled == nil:
 			t.inWork[after.Key] = true
 		case after.IgnoredVariable() != "" && after.Settled.Resumes == 0 && after.State() != proto.CellCancelled:
@@ -177,7 +188,7 @@ func (t *jobTerm) abandonOrphans(ctx context.Context, agents map[proto.Pool][]pr
 		if earlier, was := t.orphanedSince[at]; was {
 			since[at] = earlier
 		}
-		if now.Sub(since[at]) >= abandonAfter && !t.spotChecks.isChecking(at.job) && len(abandon) < maxRetracted {
+		if now.Sub(since[at]) >= abandonAfter && !isBeingChecked(view, at) && len(abandon) < maxRetracted {
 			abandon = append(abandon, registry.Abandon{Key: key, Changed: successors[at]})
 		}
 	}
@@ -188,6 +199,12 @@ func (t *jobTerm) abandonOrphans(ctx context.Context, agents map[proto.Pool][]pr
 	t.log.Warn("cells are cancelled, since their job has changed", "cells", len(abandon), "changed", abandon[0].Changed)
 	_, err := t.updateJobs(ctx, registry.UpdateJobs{Abandon: abandon})
 	return err
+}
+
+func isBeingChecked(v registry.View, at poolVersion) bool {
+	return len(v.Jobs.ListSpotChecks(func(c *registry.SpotCheck) bool {
+		return c.IsRunning() && at == poolVersion{c.Pool(), c.Job, c.Workload.JobVersion()}
+	})) > 0
 }
 
 // rerunWithVariables has the cells measured again whose variables were not in force, once every agent that might get

@@ -3,6 +3,7 @@
 package coordinator
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -24,4 +25,29 @@ func TestASubmissionNamesAnAgentThatDidNotCheckItsFiles(t *testing.T) {
 	if notice := reply.Notices[0].Message; strings.Contains(notice, "more") {
 		t.Errorf("only one agent is late: %s", notice)
 	}
+}
+
+// Most of these cells were predicted and have no recording to compare with.
+func TestACommentCostsOneRunForEachOf60Cells(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, newCardMemory(), sameDriver(4)...)
+	r.install(smallScript)
+	var lengths []string
+	for length := 64; length < 94; length++ {
+		lengths = append(lengths, fmt.Sprint(length))
+	}
+	const settings = "env: [{}, {PYTORCH_CUDA_ALLOC_CONF: 'expandable_segments:True'}]"
+	r.submitPolicy("seq_len: ["+strings.Join(lengths, ", ")+"], driver: installed, "+settings, uncertified)
+	r.settle()
+	r.takeRuns()
+	before := r.replica.View()
+	r.install(smallScript + "# tidied")
+	r.restLong()
+	r.wantUntouched(before)
+	r.wantWarning(80, "")
+	if ran := r.takeRuns(); len(ran) != 60 {
+		t.Errorf("the comment cost %d runs", len(ran))
+	}
+	r.install(largeScript + onlyAt(80))
+	r.follow(atLengths(80)...)
 }

@@ -2,11 +2,16 @@ package coordinator
 
 import (
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
+	"github.com/oomfleet/oomfleet/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -16,6 +21,7 @@ func newJobRig(t *testing.T, memory *cardMemory, policy string) (*rig, proto.Byt
 	r := newRig(t, memory, sameDriver(2)...)
 	r.install(smallScript)
 	r.sweep(policy)
+	r.takeRuns()
 	return r, r.quotaOf(64).Card
 }
 
@@ -50,11 +56,31 @@ func (r *rig) wantSweeps(want int) {
 	}
 }
 
-func (r *rig) spotRuns() (runs int) {
+// takeRuns returns the cells that the agents have run since it was last called.
+func (r *rig) takeRuns() (ran []proto.Cell) {
 	for _, g := range r.gpus {
-		runs += g.job.spotRuns
+		if g.job != nil {
+			ran = append(ran, g.job.ran...)
+			g.job.ran = nil
+		}
 	}
-	return runs
+	return ran
+}
+
+func (r *rig) jobStatuses() []jobstatus.Status {
+	online, _ := r.Agents(r.t.Context())
+	survey := jobchange.NewSurvey(r.replica.View())
+	return jobstatus.List(jobstatus.Fleet{Survey: survey, Policies: &rollout.Policies{}, Online: online, Now: r.now})
+}
+
+// wantFinding fails unless there is one finding about jobs and it has all these texts, or none without texts.
+func (r *rig) wantFinding(texts ...string) {
+	r.t.Helper()
+	found := jobstatus.Findings(r.jobStatuses())
+	isMissing := func(text string) bool { return !strings.Contains(fmt.Sprint(found[0].Kind, found[0]), text) }
+	if len(found) != min(1, len(texts)) || slices.ContainsFunc(texts, isMissing) {
+		r.t.Fatalf("the findings are %q, want %q", found, texts)
+	}
 }
 
 func (r *rig) rollouts() []rollout.Comparison {
@@ -66,7 +92,7 @@ func TestChangedJobs(t *testing.T) {
 	memory := newCardMemory()
 	for name, test := range map[string]func(*testing.T, *cardMemory){
 		"a plain submission measures an edit anew":       testPlainSubmission,
-		"a harmless edit costs two runs":                 testHarmlessEdit,
+		"a harmless edit costs a run for each cell":      testHarmlessEdit,
 		"a policy follows an edit and its rollback":      testEditAndRollback,
 		"hosts with different copies get the largest":    testDifferentCopies,
 		"an edit during a sweep mixes nothing":           testEditDuringSweep,
@@ -91,14 +117,19 @@ func testPlainSubmission(t *testing.T, memory *cardMemory) {
 	if found := rollout.FindChangedJobs(r.replica.View(), r.now); len(found) != 1 || found[0].Changed != "job.py" {
 		t.Errorf("the changed jobs are %+v", found)
 	}
+	r.wantFinding("job_changed", "(job.py)", "submit the matrix rig again")
+	if ran := r.takeRuns(); ran != nil {
+		t.Errorf("without a policy, the fleet ran %v", ran)
+	}
 	id := r.sweep("")
 	r.wantLarger(small)
+	r.wantFinding()
 	report, _ := r.replica.View().Report(id)
 	if len(report.Copies) != 1 || report.Copies[0].Parts["file job.py"] == "" {
 		t.Errorf("the sweep says that it ran %+v", report.Copies)
 	}
-	if rollouts := r.rollouts(); len(rollouts) != 1 || rollouts[0].After != id || r.spotRuns() > 0 {
-		t.Errorf("after %d spot runs, the rollouts are %+v", r.spotRuns(), rollouts)
+	if rollouts := r.rollouts(); len(rollouts) != 1 || rollouts[0].After != id {
+		t.Errorf("the rollouts are %+v", rollouts)
 	}
 	if found := rollout.FindChangedJobs(r.replica.View(), r.now); found != nil {
 		t.Errorf("after the sweep, the changed jobs are %+v", found)
@@ -111,16 +142,23 @@ func testHarmlessEdit(t *testing.T, memory *cardMemory) {
 	r.install(smallScript + "# tidied")
 	r.step()
 	r.wantChangedOn(r.gpus...)
-	if found := rollout.FindChangedJobs(r.replica.View(), r.now); found != nil {
-		t.Errorf("the spot check raises an alarm: %+v", found)
-	}
+	r.wantFinding()
 	r.elect()
 	r.restLong()
 	r.wantCovered("after the spot check", small)
+	r.wantUntouched(before)
+	if ran := r.takeRuns(); len(ran) != 2 {
+		t.Errorf("the spot check ran %v", ran)
+	}
+}
+
+// wantUntouched fails if there are other sweeps, cells, formulas or revisions than in an earlier view.
+func (r *rig) wantUntouched(before registry.View) {
+	r.t.Helper()
 	after := r.replica.View()
-	isUntouched := registry.Same(before.Sweeps, after.Sweeps) && registry.Same(before.Served, after.Served)
-	if !isUntouched || before.Records != after.Records || r.spotRuns() > 3 { // the first leader asked for one
-		t.Errorf("after %d runs, the sweeps are %+v", r.spotRuns(), after.SweepList())
+	hasSameFormulas := maps.Equal(before.Coefficients, after.Coefficients) && registry.Same(before.Served, after.Served)
+	if !maps.Equal(before.Sweeps, after.Sweeps) || before.Records.Len() != after.Records.Len() || !hasSameFormulas {
+		r.t.Fatalf("the sweeps are %+v, after %q", after.SweepList(), jobstatus.ListRemarks(r.jobStatuses(), r.now))
 	}
 }
 
@@ -206,14 +244,25 @@ func testSlowImport(t *testing.T, memory *cardMemory) {
 }
 
 func testBrokenScript(t *testing.T, memory *cardMemory) {
-	r, _ := newJobRig(t, memory, withPolicy)
+	r, small := newJobRig(t, memory, withPolicy)
 	r.install(brokenScript)
-	r.restLong()
+	r.settle()
 	r.wantChangedOn(r.gpus...)
 	r.wantSweeps(1)
-	if found := rollout.FindChangedJobs(r.replica.View(), r.now.Add(time.Hour)); len(found) != 1 || r.spotRuns() != 3 {
-		t.Errorf("after %d runs, the changed jobs are %+v", r.spotRuns(), found)
+	for range 24 * 6 {
+		r.wantFinding("job_changed", "its runs fail", "forgotten")
+		r.wait(10 * time.Minute)
+		r.step()
+		r.wantFinding("its runs fail")
+		r.settle()
 	}
+	if ran := r.takeRuns(); len(ran) > 20*4 {
+		t.Errorf("a day of crashes took %d runs", len(ran))
+	}
+	r.install(smallScript + "# repaired")
+	r.settle()
+	r.wantCovered("after the repair", small)
+	r.wantFinding()
 }
 
 func testDailyLimit(t *testing.T, memory *cardMemory) {
@@ -224,6 +273,7 @@ func testDailyLimit(t *testing.T, memory *cardMemory) {
 	r.restLong()
 	r.wantSweeps(2)
 	r.wantChangedOn(r.gpus...)
+	r.wantFinding("job_changed", "max_per_day")
 	r.wait(24 * time.Hour)
 	r.restLong()
 	r.wantCovered("a day later", small)
@@ -239,8 +289,8 @@ func testInterval(t *testing.T, memory *cardMemory) {
 	r.wait(11 * time.Hour)
 	r.restLong()
 	r.wantCovered("before the next check", small)
-	if r.spotRuns() != 2 {
-		t.Errorf("the first check made %d runs", r.spotRuns())
+	if ran := r.takeRuns(); len(ran) != 2 {
+		t.Errorf("the first check ran %v", ran)
 	}
 	r.wait(time.Hour)
 	r.restLong()
@@ -256,6 +306,8 @@ func testUpgrade(t *testing.T, memory *cardMemory) {
 		r.step()
 		r.wantCovered("during the upgrade", small)
 	}
+	r.restLong()
+	r.wantFinding()
 	r.wantSweeps(1)
 	r.install(largeScript, r.gpus[0])
 	r.step()
@@ -285,7 +337,7 @@ func testMixedCoordinators(t *testing.T, memory *cardMemory) {
 	if !errors.Is(err, registry.ErrOldMember) {
 		t.Errorf("a policy with an interval: %v", err)
 	}
-	setVersion(7)
+	setVersion(registry.NewestCommandVersion())
 	r.restLong()
 	r.wantCovered("after the upgrade", small)
 	r.install(largeScript)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -37,7 +38,7 @@ func (c *Coordinator) forInstalledJob(
 	return versions, err
 }
 
-// addUnknownCopies makes a new version of each copy of a matrix's job that the fleet does not know, and says so in a
+// addUnknownCopies makes a new version of each copy of a matrix's job that has not been measured, and says so in a
 // notice. It returns the agents' newest announcements.
 func (c *Coordinator) addUnknownCopies(
 	ctx context.Context, origin proto.Origin, e *matrix.Expansion, agents []proto.AgentInfo,
@@ -111,20 +112,50 @@ func describeLateAgents(late []proto.AgentInfo) string {
 	return fmt.Sprintf(text, who, lookWait)
 }
 
-// addCopyOf makes a new version of the unknown copy that an agent has, if it has one, and says what has changed.
+// addCopyOf makes a new version of an agent's copy if the results are not known to hold for it, and says what has
+// changed.
 func (c *Coordinator) addCopyOf(ctx context.Context, a proto.AgentInfo, w proto.Workload) (string, error) {
 	for {
 		view := c.registry.View()
-		has := jobchange.Installed(view, a, w)
-		if has.Status != registry.JobChanged {
+		survey := c.surveyOf(view)
+		d, hasJob := survey.FindAgent(a, w)
+		if !hasJob || (d.Status != registry.JobChanged && len(d.Unchecked) == 0) {
 			return "", nil
 		}
-		job := view.Jobs.Known[has.Workload.JobID(a.Origin)]
-		stored, err := c.putJob(ctx, jobchange.WithCopy(view, *job, has.State, c.now().UTC()))
-		if stored || err != nil {
-			return view.Jobs.DescribeChange(a.Origin, has.Workload, has), err
+		reply, err := c.updateJobs(ctx, jobchange.Adopt(view, a.Origin, d.InstalledJob, c.now().UTC()))
+		if reply.Accepted || err != nil {
+			return survey.DescribeChange(d, w), err
 		}
 	}
+}
+
+// hasUndigestedResults reports whether some of these cells have results that do not say which files they come from,
+// and all agents that might run them again would say so.
+func (c *Coordinator) hasUndigestedResults(origin proto.Origin, cells []proto.Cell, agents []proto.AgentInfo) bool {
+	view := c.registry.View()
+	if !registry.AllApplyVersion7(view.Members) {
+		return false
+	}
+	asked := map[proto.CellID]bool{}
+	workloads := map[proto.Pool]proto.Workload{}
+	for _, cell := range cells {
+		asked[cell.ID()] = true
+		workloads[proto.PoolOf(origin, cell.GPU, cell.Driver)] = cell.Workload
+	}
+	isAsked := func(r *registry.Record) bool { return asked[r.Key.Cell] && r.Settled != nil }
+	hasUndigested := map[proto.Pool]bool{}
+	for _, a := range agents {
+		pool := a.Stack.Pool(a.Origin)
+		w, isSwept := workloads[pool]
+		d, hasJob := c.surveyOf(view).FindAgent(a, w)
+		if !isSwept || !hasJob || !d.Workload.Equal(w) {
+			continue
+		}
+		soFar, isFurther := hasUndigested[pool]
+		wouldTell := slices.ContainsFunc(d.FindUndigested([]proto.AgentInfo{a}), isAsked)
+		hasUndigested[pool] = wouldTell && (soFar || !isFurther)
+	}
+	return slices.Contains(slices.Collect(maps.Values(hasUndigested)), true)
 }
 
 // addVersions commits a sweep, and one more for each further version of its job that some hosts have. The reply is
@@ -153,8 +184,9 @@ func (c *Coordinator) addVersions(
 	return reply, nil
 }
 
-// withJobChange notes in a sweep what is new in its job, so that it gets a rollout report.
+// withJobChange notes in a sweep what is new in its job, so that it gets a rollout report and runs every cell.
 func withJobChange(v registry.View, sweep registry.AddSweep, agents []proto.AgentInfo) registry.AddSweep {
+	sweep.RecordAll = jobchange.ReplacesResults(v, sweep.Origin, sweep.Cells)
 	if change := rollout.FindJobChange(v, sweep.Origin, sweep.Cells, agents); change != nil {
 		sweep.Rollout = new(*cmp.Or(sweep.Rollout, &proto.Rollout{}))
 		sweep.Rollout.Job = change

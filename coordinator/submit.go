@@ -120,6 +120,11 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		expansion.Notices = append(expansion.Notices, matrix.Problem{Message: fmt.Sprintf("the rollout policy %s stays as it is", previous.ID)})
 	}
 	protectOtherTeams(c.registry.View(), r, spec, expansion)
+	if !r.Remeasure && c.hasUndigestedResults(r.Origin, expansion.Cells, agents) {
+		r.Remeasure = true
+		const message = "some results do not say which of the job's files they come from, so they are measured again"
+		expansion.Notices = append(expansion.Notices, matrix.Problem{Message: message})
+	}
 	sweep := registry.AddSweep{
 		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request, By: r.By, Remeasure: r.Remeasure,
 		Search: expansion.Search, Source: r.Source, Set: slices.Clone(r.Set), Cells: expansion.Cells,

@@ -76,6 +76,8 @@ const (
 	TriggerNewStack TriggerKind = "new-stack"
 	// TriggerNewJob: the job's command line, files or packages have changed.
 	TriggerNewJob TriggerKind = "new-job"
+	// TriggerSpotCheck: the cells of a job are recorded again, to see whether their results still hold.
+	TriggerSpotCheck TriggerKind = "spot-check"
 	// TriggerRepeat: a comparison needs more recordings of some cells.
 	TriggerRepeat TriggerKind = "repeat"
 )

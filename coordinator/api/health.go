@@ -31,12 +31,16 @@ type Finding = health.Finding
 type Health struct {
 	Findings []Finding `json:"findings" doc:"what is wrong, failures first; empty for a healthy fleet"`
 	Notes    []string  `json:"notes,omitempty" doc:"what could not be checked"`
-	// LastBackup is left out of the answer to another coordinator.
+	// The rest is left out of the answer to another coordinator.
+	UnderWay   []string  `json:"under_way,omitempty" doc:"the running spot checks, and sweeps of changed jobs"`
+	Jobs       []string  `json:"jobs,omitempty" doc:"which hosts run which version of a job, and its last spot check"`
 	LastBackup time.Time `json:"last_backup,omitzero" doc:"when the newest backup was taken; absent if none is known"`
 }
 
 func (s *server) registerHealth(h huma.API) {
 	monitor := cmp.Or(s.Monitor, &health.Monitor{})
+	jobs := &jobStatuses{server: s}
+	monitor.Add(jobs.check)
 	monitor.Add(s.checkCluster, s.checkTroubles, s.checkWork, s.checkPins, func(context.Context) health.Report { return s.checkBackup(monitor.Limits) })
 	huma.Register(h, huma.Operation{OperationID: "findings", Method: http.MethodGet, Path: healthPath, Summary: "What is wrong with the fleet"},
 		func(ctx context.Context, in *struct {
@@ -46,7 +50,9 @@ func (s *server) registerHealth(h huma.API) {
 			if in.Own {
 				return &body[Health]{Health{Findings: monitor.Report(ctx).Findings}}, nil
 			}
-			return &body[Health]{s.fleetHealth(ctx, monitor, in.Authorization)}, nil
+			found := s.fleetHealth(ctx, monitor, in.Authorization)
+			jobs.describe(ctx, &found)
+			return &body[Health]{found}, nil
 		})
 	s.Monitor = monitor // later routes add checks of their own
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/inventory"
 	"github.com/oomfleet/oomfleet/internal/lists"
@@ -64,10 +63,6 @@ func (s *server) checkWork(ctx context.Context) (report health.Report) {
 	outdated := lists.Map(inventory.FindOutdated(view), func(o inventory.Outdated) string { return string(o.Sweep.ID) })
 	report.Findings = append(report.Findings, health.OutdatedSweeps(outdated)...)
 	report.Findings = append(report.Findings, unmeasuredDrivers(view)...)
-	for _, job := range rollout.FindChangedJobs(view, time.Now()) {
-		finding := health.ChangedJob(job.Sweep.Name, job.Workload, job.Changed, job.Hosts)
-		report.Findings = append(report.Findings, finding)
-	}
 	online, err := s.recentAgents(ctx)
 	if err != nil {
 		// The inventory still knows which GPUs differ or vanished, but not whether an agent would take the work.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/lists"
@@ -35,11 +36,28 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 		f.answers = append(f.answers, job.Answer)
 		f.Missing = append(f.Missing, job.Missing...)
 		f.Notes = lists.AddNew(f.Notes, append(job.notes, job.Note)...)
+		if !q.isPinned() { // a note on a pin is taken for a warning
+			f.Notes = lists.AddNew(f.Notes, job.describeStopped(live))
+		}
 	}
 	gaps := f.findGaps(book, jobs)
 	f.NotCovered = gaps.Warnings()
 	f.NotCoveredGPUs = gaps.GPUs()
 	f.Notes = lists.AddNew(f.Notes, f.NotCovered...)
+}
+
+// describeStopped returns the note on the stopped agents that have the job, or "".
+func (job jobFormula) describeStopped(live quota.Adviser) string {
+	if len(job.Set) == 0 {
+		return ""
+	}
+	group := job.like.Group
+	drivers := job.drivers
+	if drivers == nil {
+		drivers = []string{group.Driver}
+	}
+	data := evidence.Data{View: live.View, Now: live.Now}
+	return data.DescribeStopped(job.like.Origin, group.GPU, drivers, group.Workload)
 }
 
 // isForOneJob reports whether a request is that of a scheduler, and not one for a list. Only those name a job's whole

@@ -28,6 +28,9 @@ func decide(rec *registry.Record, at place) step {
 		return step{}
 	}
 	l := readLedger(rec)
+	if rec.Recheck != nil {
+		return decideRecheck(rec, l)
+	}
 	if reason, ok := l.exhausted(); ok {
 		return l.settled(failed(reason))
 	}

@@ -63,6 +63,12 @@
 // not possible, run under the fleet's cap; if it fails there, it is bisected like any cell. Their recordings go into
 // the model, and the group is fitted again, until a fit asks for no more. Package checkruns chooses the sizes.
 //
+// # Spot checks
+//
+// The cells of a spot check (registry.Recheck) are recorded in the order of their rank, and replayed if they have a
+// limit. They never settle: package jobchange reads their runs. The cells of a changed job each record too, whether a
+// spot check began them or not.
+//
 // # Probes that teach
 //
 // The fail edge goes first, alone: a refused run is the cheapest, and a cell that adapts

@@ -87,13 +87,13 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	if rec.Recording() != nil {
 		c.recorded.keep(rec, true)
 	}
-	if before != nil && before.Settled == nil && !before.IsCheck() {
+	if before != nil && isUnfinished(before) && !before.IsCheck() {
 		c.inWork--
 	}
 	delete(c.settled, rec.Key)
 	delete(c.checking, rec.Key)
 	switch {
-	case rec.Settled != nil:
+	case !isUnfinished(rec):
 		c.settled[rec.Key] = rec
 	case rec.IsCheck():
 		c.checking[rec.Key] = rec

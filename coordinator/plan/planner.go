@@ -74,6 +74,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	for m := range p.acting.all {
 		a.add(m.record, m.step, v.AppliedIndex)
 	}
+	p.sortRechecks(a.Issue)
 	a.Issue = append(a.Issue, p.repeats.requests()...)
 	a.Predict = each(p.replaying, func(m *memo) Replay { return *m.step.replay })
 	a.Build = each(p.building, func(f *family) Build { return *f.build })

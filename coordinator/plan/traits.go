@@ -32,6 +32,9 @@ type traits struct {
 }
 
 func traitsOf(rec *registry.Record) traits {
+	if rec.Recheck != nil { // no other cell may be predicted from it
+		return traits{}
+	}
 	modelled := modelled(rec.Cell)
 	run := rec.Recording()
 	f := traits{
@@ -41,7 +44,8 @@ func traitsOf(rec *registry.Record) traits {
 	if f.isCheck = rec.IsCheck(); f.isCheck {
 		f.able = f.able && rec.Search.Strategy == proto.StrategyPredict
 	}
-	f.again = f.able && rec.MustRecord()
+	f.shares = f.shares && !rec.RecordsItself
+	f.again = f.able && (rec.MustRecord() || rec.RecordsItself)
 	f.waits = f.shares && rec.Settled == nil && run == nil
 	f.out = slices.ContainsFunc(rec.Open, func(o registry.OpenTask) bool { return o.Task.Kind == proto.TaskRecord })
 	if run != nil && run.Trace != nil && modelled {

@@ -119,6 +119,9 @@ type Blocked struct {
 	Reason string         `json:"reason"`
 }
 
+// AboutToStart is the reason of a Blocked sweep that nothing is known to hold up.
+const AboutToStart = "the sweep should start within a minute; if it does not, the leader's log says why"
+
 // String says which policy is blocked on which stack, and why.
 func (b Blocked) String() string {
 	return fmt.Sprintf("The rollout policy %s has not swept the %s (driver %s, torch %s): %s.",
@@ -154,7 +157,7 @@ func (p *Policies) Blocked(v registry.View, agents []proto.AgentInfo, now time.T
 			if err == nil {
 				_, err = registry.Gate(registry.Command{AddSweep: add}, v.Members)
 			}
-			reason := "the sweep should start within a minute; if it does not, the leader's log says why"
+			reason := AboutToStart
 			if most := order.Rollout.Policy.MaxPerDay; err != nil {
 				reason = strings.Join(strings.Fields(err.Error()), " ")
 			} else if startedToday(v, order, n.stack.GPU, now) >= most {

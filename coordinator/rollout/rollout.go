@@ -202,8 +202,20 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 	t.metrics.sweeps.WithLabelValues(sweepQueued).Inc()
 	if job := add.Rollout.Job; job != nil {
 		log.Info("the job has changed, starting a sweep automatically", "sweep", add.ID, "changed", job.Changed)
-		return true, nil
+		return true, t.startFollowers(ctx, add, n)
 	}
 	log.Info("new driver or torch version, starting a sweep automatically", "sweep", add.ID, "cells", len(add.Cells), "new", reply.New, "known", reply.Known, "settled", reply.Settled)
 	return true, nil
+}
+
+// startFollowers sweeps the other matrices of a changed job. If that fails, a finding asks for their submission.
+func (t *Term) startFollowers(ctx context.Context, first *registry.AddSweep, n newStack) error {
+	for _, add := range listFollowers(t.Registry.View(), first, n) {
+		reply, err := t.Registry.Propose(ctx, registry.Command{AddSweep: &add})
+		if err != nil {
+			return fmt.Errorf("submit %s for a changed job: %w", add.ID, err)
+		}
+		t.Log.Info("another matrix of the changed job is swept too", "sweep", add.ID, "refused", reply.Refused)
+	}
+	return nil
 }

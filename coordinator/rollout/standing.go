@@ -155,7 +155,8 @@ func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all
 	trigger := &proto.RolloutTrigger{Kind: proto.TriggerNewStack, Of: order.ID, Stack: &n.stack, Agent: n.agent, NewTorch: newTorch}
 	add = &registry.AddSweep{Name: order.Name, Origin: order.Origin, Search: e.Search, Source: order.Source,
 		Set: append(slices.Clone(order.Set), "target.gpu="+n.stack.GPU, "axes.driver="+n.stack.Driver), Cells: cells, Rollout: &proto.Rollout{Trigger: trigger}}
-	add.ID = unusedID(v, SweepID(order.Origin, &matrix.Expansion{Name: e.Name, Search: e.Search, Cells: cells}))
+	add.ID = newSweepID(v, *add)
+	add.RecordAll = registry.AllApplyVersion8(v.Members) && jobchange.ReplacesResults(v, order.Origin, cells)
 	add.Rollout.Job = FindJobChange(v, order.Origin, cells, n.agents)
 	if add.Rollout.Job != nil {
 		trigger.Kind = proto.TriggerNewJob
@@ -171,7 +172,7 @@ var errCancelled = errors.New("was cancelled")
 func findMissing(v registry.View, order *registry.Sweep, cells []proto.Cell) (missing bool, cancelled proto.MatrixID) {
 	for _, c := range cells {
 		record := v.Records.Get(registry.Key{Origin: order.Origin, Cell: c.ID()})
-		if record == nil || record.IsAbandoned() {
+		if isUnasked(record) || record.IsAbandoned() {
 			return true, ""
 		}
 		if settled := record.InForce().Settled; settled == nil || settled.State != proto.CellCancelled {
@@ -189,8 +190,12 @@ func findMissing(v registry.View, order *registry.Sweep, cells []proto.Cell) (mi
 // inWork reports whether all cells have a record, and some of them have not settled.
 func inWork(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
 	records := lists.Map(cells, func(c proto.Cell) *registry.Record { return v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}) })
-	return !slices.Contains(records, nil) && slices.ContainsFunc(records, func(r *registry.Record) bool { return r.Settled == nil })
+	isUnsettled := func(r *registry.Record) bool { return r.Settled == nil }
+	return !slices.ContainsFunc(records, isUnasked) && slices.ContainsFunc(records, isUnsettled)
 }
+
+// isUnasked reports whether no sweep has a cell, other than a spot check's. The record may be nil.
+func isUnasked(r *registry.Record) bool { return r == nil || r.Recheck != nil }
 
 // startedToday counts the sweeps that an order has started on a GPU model within a day. Each model has GPUs of
 // its own, so a driver that reaches many models at once holds none of them back.

@@ -1,20 +1,15 @@
 package rollout
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// policyPatience is how long a policy may take to check a changed job, or to start its sweep, before somebody should
-// look. A harmless edit raises no alarm within that time.
-const policyPatience = 15 * time.Minute
-
-// ChangedJob is a job that some online hosts have in a version which no sweep is for.
+// ChangedJob is a job that some hosts have in a version which no sweep is for.
 type ChangedJob struct {
 	// Sweep is the job's newest on those hosts' GPU model and driver.
 	Sweep    *registry.Sweep
@@ -24,97 +19,60 @@ type ChangedJob struct {
 	Hosts   []string
 }
 
-// sweptJob has the versions of one job that were swept on one GPU model and driver, and the last such sweep.
-type sweptJob struct {
-	versions map[versionKey]bool
-	last     proto.Workload
-	sweep    *registry.Sweep
-}
-
-// FindChangedJobs returns the jobs that wait for an operator to measure them again, one for each matrix name.
-func FindChangedJobs(v registry.View, now time.Time) (changed []ChangedJob) {
-	if v.Jobs.Index == 0 {
-		return nil
-	}
-	swept := listSweptJobs(v)
-	var policies Policies
-	positions := map[string]int{}
-	for _, id := range slices.Sorted(maps.Keys(v.Jobs.Agents)) {
-		gpu := v.Inventory.GPUs[id]
-		if gpu == nil || !gpu.Online {
+// FindChangedJobs returns the changed jobs that no spot check or sweep is measuring.
+//
+// Deprecated: the findings of /v1/health also say why.
+func FindChangedJobs(v registry.View, _ time.Time) (changed []ChangedJob) {
+	survey := jobchange.NewSurvey(v)
+	for _, d := range survey.List() {
+		var sweep *registry.Sweep
+		switch {
+		case d.LastCheck(v).IsRunning():
+			continue
+		case len(d.Unchecked) > 0:
+			sweep = v.Sweeps[d.Unchecked[0].Sweeps[len(d.Unchecked[0].Sweeps)-1]]
+		case len(d.Unswept) > 0:
+			sweep = d.Unswept[0].Sweep
+		default:
 			continue
 		}
-		isRecent := now.Sub(v.Jobs.Agents[id].Updated) < policyPatience
-		for _, job := range swept[gpu.Stack.Pool(gpu.Origin)] {
-			has := v.JobOn(id, job.last)
-			if !job.lacks(has) || (isRecent && policies.coversJob(v, gpu, job.last)) {
-				continue
-			}
-			if _, listed := positions[job.sweep.Name]; !listed {
-				positions[job.sweep.Name] = len(changed)
-				what := v.Jobs.DescribeChange(gpu.Origin, job.last, has)
-				changed = append(changed, ChangedJob{Sweep: job.sweep, Workload: job.last.Name, Changed: what})
-			}
-			found := &changed[positions[job.sweep.Name]]
-			found.Hosts = append(found.Hosts, cmp.Or(gpu.Host, string(id)))
-		}
+		what := survey.DescribeChange(d, WorkloadOf(v, sweep))
+		changed = append(changed, ChangedJob{Sweep: sweep, Workload: d.Workload.Name, Changed: what, Hosts: d.Hosts()})
 	}
 	return changed
-}
-
-// lacks reports whether an agent is known to have a version of the job that was not swept.
-func (j *sweptJob) lacks(has registry.InstalledJob) bool {
-	origin := j.sweep.Origin
-	switch has.Status {
-	case registry.JobChanged:
-		return true
-	case registry.JobKnown:
-		return !j.versions[versionKeyOf(origin, has.Workload)]
-	case registry.JobUnreported: // only its command line is known
-		return !slices.ContainsFunc(slices.Collect(maps.Keys(j.versions)), func(swept versionKey) bool {
-			return swept.job == has.Workload.JobID(origin)
-		})
-	}
-	return false
-}
-
-// listSweptJobs returns the jobs of each GPU model and driver. Sweeps that were cut short measure no version.
-func listSweptJobs(v registry.View) map[proto.Pool][]*sweptJob {
-	byPool := map[proto.Pool][]*sweptJob{}
-	for _, s := range byIndex(v) {
-		isWhole := !s.Cancelled && !WasAbandoned(v, s)
-		for _, on := range v.StacksOf(s) {
-			w := versionOn(v, s, proto.Stack{GPU: on.GPU, Driver: on.Driver})
-			pool := proto.PoolOf(s.Origin, on.GPU, on.Driver)
-			at := slices.IndexFunc(byPool[pool], func(j *sweptJob) bool {
-				return j.last.WithoutVersion().Equal(w.WithoutVersion())
-			})
-			if at < 0 && s.Cancelled {
-				continue
-			}
-			if at < 0 {
-				at = len(byPool[pool])
-				byPool[pool] = append(byPool[pool], &sweptJob{versions: map[versionKey]bool{}, last: w, sweep: s})
-			}
-			if job := byPool[pool][at]; isWhole {
-				job.versions[versionKeyOf(s.Origin, w)] = true
-				job.last = w
-				job.sweep = s
-			}
-		}
-	}
-	return byPool
-}
-
-// coversJob reports whether a policy in force is for a job on a GPU.
-func (p *Policies) coversJob(v registry.View, gpu *registry.GPU, w proto.Workload) bool {
-	return slices.ContainsFunc(p.InForce(v), func(policy Policy) bool {
-		isForJob := WorkloadOf(v, v.Sweeps[policy.Sweep.ID]).WithoutVersion().Equal(w.WithoutVersion())
-		return isForJob && policy.Covers(gpu.Origin, gpu.Stack.GPU)
-	})
 }
 
 // WorkloadOf returns a version of a sweep's job.
 func WorkloadOf(v registry.View, s *registry.Sweep) proto.Workload {
 	return v.RecordOf(s, s.Cells[0]).Cell.Workload
+}
+
+// listFollowers returns the sweeps of a changed job's other matrices, which follow the sweep that a policy has just
+// started. A matrix with a policy of its own is left to that.
+func listFollowers(v registry.View, first *registry.AddSweep, n newStack) (followers []registry.AddSweep) {
+	at := slices.IndexFunc(n.agents, func(a proto.AgentInfo) bool { return a.ID == n.agent })
+	d, hasJob := jobchange.NewSurvey(v).FindAgent(n.agents[at], first.Cells[0].Workload)
+	if !hasJob || !d.Workload.Equal(first.Cells[0].Workload) {
+		return nil
+	}
+	for _, matrix := range d.Unswept {
+		old := matrix.Sweep
+		if old.Name == first.Name || PolicyNamed(v, old.Origin, old.Name) != nil {
+			continue
+		}
+		add := *first
+		add.Name = old.Name
+		add.Search = old.Search
+		add.Source = old.Source
+		add.Set = old.Set
+		add.Cells = slices.Clone(matrix.Cells)
+		for i := range add.Cells {
+			add.Cells[i].Workload = d.Workload
+			add.Cells[i].Torch = first.Cells[0].Torch
+			add.Cells[i].CUDA = first.Cells[0].CUDA
+		}
+		add.ID = newSweepID(v, add)
+		followers = append(followers, add)
+	}
+	return followers
 }

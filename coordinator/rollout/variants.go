@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/jobchange"
+	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -57,9 +58,10 @@ func variantsOf(v registry.View, order *registry.Sweep, stacks []newStack) (vari
 	return variants
 }
 
-// unusedID returns the first of id, id-2, id-3 and so on that is not that of a sweep which lost cells to a change of
-// its job. The job may have come back.
-func unusedID(v registry.View, id proto.MatrixID) proto.MatrixID {
+// newSweepID returns a sweep's SweepID, or the first of id-2, id-3 and so on that is not that of a sweep which lost
+// cells to a change of its job. The job may have come back.
+func newSweepID(v registry.View, add registry.AddSweep) proto.MatrixID {
+	id := SweepID(add.Origin, &matrix.Expansion{Name: add.Name, Search: add.Search, Cells: add.Cells})
 	free := id
 	for n := 2; v.Sweeps[free] != nil && WasAbandoned(v, v.Sweeps[free]); n++ {
 		free = proto.MatrixID(fmt.Sprintf("%s-%d", id, n))

@@ -200,7 +200,9 @@ func Trigger(s *registry.Sweep) *proto.RolloutTrigger {
 	return s.Rollout.Trigger
 }
 
-// byIndex are the sweeps in the order of their submission.
+// byIndex are the sweeps in the order of their submission. Those of spot checks take no part in rollouts.
 func byIndex(v registry.View) []*registry.Sweep {
-	return slices.SortedFunc(maps.Values(v.Sweeps), func(a, b *registry.Sweep) int { return cmp.Compare(a.Index, b.Index) })
+	sweeps := slices.DeleteFunc(slices.Collect(maps.Values(v.Sweeps)), (*registry.Sweep).IsSpotCheck)
+	slices.SortFunc(sweeps, func(a, b *registry.Sweep) int { return cmp.Compare(a.Index, b.Index) })
+	return sweeps
 }

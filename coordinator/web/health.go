@@ -153,6 +153,7 @@ func headline(kind health.Kind) string {
 		health.ResultsOutdated:    "Sweeps that are out of date: #",
 		health.DriverUnmeasured:   "GPUs whose driver was not swept: #",
 		health.JobChanged:         "GPUs whose job has changed: #",
+		health.ResultsUnwatched:   "Cells that ran before their job was watched: #",
 		health.PinsTooLow:         "Pins that are too low: #",
 		health.CertificateExpires: "Expired or expiring: #",
 		health.CertificateRefused: "New files were refused",

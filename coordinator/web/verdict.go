@@ -93,6 +93,9 @@ func (f fleet) Warnings() []api.Finding {
 	})
 }
 
+// UnderWay lists the spot checks and the sweeps of changed jobs.
+func (f fleet) UnderWay() []string { return f.health.UnderWay }
+
 // Unchecked says what could not be looked at.
 func (f fleet) Unchecked() []string {
 	if f.gpuError == nil || f.has(health.QueueDown) {
@@ -111,9 +114,10 @@ func (f fleet) Waits() []proto.Wait {
 	})
 }
 
-// IsFine reports whether every check has answered, and nothing needs a person.
+// IsFine reports whether every check has answered, nothing needs a person, and no job is being measured again.
 func (d startData) IsFine() bool {
 	f := d.Fleet
 	troubles := len(f.health.Findings) + len(f.Unchecked()) + len(f.Urgent) + len(d.Rollouts.Blocked)
+	troubles += len(f.UnderWay())
 	return troubles == 0 && !slices.ContainsFunc(d.Rollouts.Rows, rolloutRow.NeedsAction)
 }

@@ -128,7 +128,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: 'GPUs with a version of a job that was not measured: {{ $value }}'
-          do: fleetctl cluster status names the change, and the matrix to submit again
+          do: fleetctl cluster status names the change, and says why the fleet is not measuring it
+      - alert: OOMFleetResultsUnwatched
+        expr: max(oomfleet_findings{kind="results_unwatched"}) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Cells that ran before agents watched the files of their job: {{ $value }}'
+          do: fleetctl cluster status names the matrix to submit again
       - alert: OOMFleetDriverUnmeasured
         expr: max(oomfleet_findings{kind="driver_unmeasured"}) > 0
         for: 1h

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -41,7 +42,7 @@ func (p Pools) Get(origin proto.Origin, model, driver string) cover.Pool {
 func Describe(v registry.View) Pools {
 	verdicts := Judge(v)
 	contextsInRuns := sync.OnceValue(func() map[proto.AgentID]cover.Reading { return findContextsInRuns(v) })
-	installed := sharedJobs{view: v, byText: map[string]*cover.Installed{}}
+	installed := sharedJobs{survey: jobchange.NewSurvey(v), byText: map[string]*cover.Installed{}}
 	builders := map[poolKey]*poolBuilder{}
 	for _, id := range slices.Sorted(maps.Keys(verdicts)) {
 		stored := verdicts[id].gpu
@@ -65,22 +66,22 @@ func Describe(v registry.View) Pools {
 
 // sharedJobs gives GPUs whose agents have the same jobs one description of them, so that they stay in one group.
 type sharedJobs struct {
-	view   registry.View
+	survey *jobchange.Survey
 	byText map[string]*cover.Installed
 }
 
 func (s sharedJobs) of(gpu *registry.GPU) *cover.Installed {
-	jobs := s.view.Jobs
+	jobs := s.survey.View().Jobs
 	if jobs.Index == 0 {
 		return nil
 	}
 	agent := jobs.Agents[gpu.ID]
-	text := string(gpu.Origin)
+	text := fmt.Sprintf("%q %q", gpu.Origin, gpu.Stack)
 	if agent != nil {
-		text += fmt.Sprintf("%q %#v %q", agent.Commands, agent.States, agent.Versions)
+		text += fmt.Sprintf("%q %#v %q %q", agent.Commands, agent.States, agent.Versions, agent.Copies)
 	}
 	if s.byText[text] == nil {
-		s.byText[text] = &cover.Installed{Jobs: jobs, Origin: gpu.Origin, Agent: agent}
+		s.byText[text] = &cover.Installed{Survey: s.survey, GPU: gpu}
 	}
 	return s.byText[text]
 }

@@ -43,6 +43,9 @@ func EntryOf(v registry.View, a proto.AgentInfo) *registry.AgentJobs {
 			noteState(entry, old, job, state)
 		}
 	}
+	if !registry.AllApplyVersion8(v.Members) {
+		entry.Copies = nil
+	}
 	return entry
 }
 
@@ -53,19 +56,33 @@ func trimChanged(changed proto.Parts) proto.Parts {
 	return usableParts(changed, nil).First(proto.MaxChangedParts)
 }
 
-// noteState puts a job's state into an entry, with the last two versions that the agent has had. The job may be nil.
+// noteState puts a job's state into an entry, with the last two copies and versions that the agent has had. The job
+// may be nil.
 func noteState(entry, old *registry.AgentJobs, job *registry.Job, state proto.JobState) {
 	if job == nil {
 		return
 	}
 	set(&entry.States, job.ID, state)
 	versions := old.Versions[job.ID]
-	if known := job.Copy(state.Copy); known != nil && (len(versions) == 0 || versions[0] != known.Version) {
-		versions = append([]string{known.Version}, versions[:min(1, len(versions))]...)
+	copies := old.Copies[job.ID]
+	if known := job.VersionedCopy(state.Copy); known != nil {
+		versions = withNewest(versions, known.Version)
+		copies = withNewest(copies, known.ID)
 	}
 	if len(versions) > 0 {
 		set(&entry.Versions, job.ID, versions)
 	}
+	if len(copies) > 0 {
+		set(&entry.Copies, job.ID, copies)
+	}
+}
+
+// withNewest returns the last two different values, the newest first.
+func withNewest[T comparable](last []T, newest T) []T {
+	if len(last) > 0 && last[0] == newest {
+		return last
+	}
+	return append([]T{newest}, last[:min(1, len(last))]...)
 }
 
 // set leaves a map nil until it has an entry, as it is when read from the raft log.
@@ -140,7 +157,7 @@ func Orders(v registry.View, online []proto.AgentInfo) map[proto.Pool][]proto.Co
 		for _, id := range slices.Sorted(maps.Keys(ids)) {
 			order := proto.Control{ForgetJobs: []proto.JobID{id}}
 			if job := v.Jobs.Known[id]; job != nil {
-				order = proto.Control{Jobs: []proto.JobWatch{WatchOf(job)}}
+				order = proto.Control{Jobs: []proto.JobWatch{WatchOf(v, job, pool)}}
 			}
 			orders[pool] = append(orders[pool], order)
 		}

@@ -20,25 +20,27 @@ func withOutside(s sample, outside, context proto.Bytes) sample {
 	return s
 }
 
+func thrice(s sample) []sample { return []sample{s, s, s} }
+
 func TestWhatASpotCheckDecides(t *testing.T) {
 	old := recorded("a", 1000)
 	grown := withOutside(old, 900, 500)
 	for name, c := range map[string]struct {
 		before sample
 		now    []sample
-		want   Finding
+		want   verdict
 	}{
-		"the same allocations":             {old, []sample{old}, Same},
-		"the same peaks in an old result":  {recorded("", 1000), []sample{old}, Same},
-		"far more":                         {old, []sample{recorded("b", 3000)}, Different},
-		"a little more, once":              {old, []sample{recorded("b", 1002)}, Undecided},
-		"a little more, twice":             {old, []sample{recorded("b", 1002), recorded("b", 1002)}, Different},
-		"another order with the same peak": {old, []sample{recorded("b", 1000), recorded("b", 1000)}, Different},
-		"another order in every run":       {old, []sample{recorded("b", 1000), recorded("c", 1000)}, Same},
-		"peaks that vary around the old":   {old, []sample{recorded("b", 1020), recorded("c", 990)}, Same},
-		"peaks that vary above the old":    {old, []sample{recorded("b", 1100), recorded("c", 1110)}, Undecided},
-		"more outside the allocator":       {old, []sample{grown, grown}, Different},
-		"a GPU with a larger context":      {old, []sample{withOutside(old, 900, 800)}, Same},
+		"the same allocations":             {old, []sample{old}, same},
+		"the same peaks in an old result":  {recorded("", 1000), []sample{old}, same},
+		"far more":                         {old, []sample{recorded("b", 3000)}, different},
+		"a little more, once":              {old, []sample{recorded("b", 1002)}, undecided},
+		"a little more, each time":         {old, thrice(recorded("b", 1002)), different},
+		"another order with the same peak": {old, thrice(recorded("b", 1000)), different},
+		"another order in every run":       {old, []sample{recorded("b", 1000), recorded("c", 1000)}, same},
+		"peaks that vary around the old":   {old, []sample{recorded("b", 1020), recorded("c", 990)}, same},
+		"peaks that vary above the old":    {old, []sample{recorded("b", 1100), recorded("c", 1110)}, undecided},
+		"more outside the allocator":       {old, thrice(grown), different},
+		"a GPU with a larger context":      {old, []sample{withOutside(old, 900, 800)}, same},
 	} {
 		check := comparison{before: []sample{c.before}, now: c.now}
 		if got := check.decide(registry.Tolerance); got != c.want {
@@ -55,22 +57,22 @@ func TestAJobWhoseAllocationsVary(t *testing.T) {
 		return recorded(fmt.Sprint(random.Uint64()), base+proto.Bytes(random.IntN(100)))
 	}
 	const trials = 1000
-	countSame := func(added proto.Bytes) (same int) {
+	countSame := func(added proto.Bytes) (passed int) {
 		for range trials {
-			check := comparison{before: []sample{record(1000)}}
-			for check.decide(registry.Tolerance) == Undecided {
+			check := comparison{before: []sample{record(1000)}, now: []sample{record(1000 + added)}}
+			for check.decide(registry.Tolerance) == undecided {
 				check.now = append(check.now, record(1000+added))
 			}
-			if check.decide(registry.Tolerance) == Same {
-				same++
+			if check.decide(registry.Tolerance) == same {
+				passed++
 			}
 		}
-		return same
+		return passed
 	}
-	if same := countSame(0); same < trials*9/10 {
-		t.Errorf("only %d of %d harmless edits passed", same, trials)
+	if n := countSame(0); n < trials*995/1000 {
+		t.Errorf("only %d of %d harmless edits passed", n, trials)
 	}
-	if same := countSame(201); same > 0 {
-		t.Errorf("%d of %d harmful edits passed", same, trials)
+	if n := countSame(201); n > 0 {
+		t.Errorf("%d of %d harmful edits passed", n, trials)
 	}
 }

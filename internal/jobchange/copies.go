@@ -1,6 +1,7 @@
 package jobchange
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,12 +44,12 @@ func Admit(v registry.View, w proto.Workload, r proto.Result, now time.Time) Adm
 	job := withOutputs(jobOf(v, r.Origin, w), r.Evidence.Manifest.Outputs)
 	parts := usableParts(r.Evidence.Manifest.Parts, job.Outputs)
 	if known == nil {
-		first := proto.JobCopy{ID: idOf(parts), Version: w.JobVersion(), Parts: parts, HasRun: true}
+		first := proto.JobCopy{ID: idOf(parts), Version: findFirstVersion(v, w), Parts: parts, HasRun: true}
 		job.Copies = []registry.Copy{{JobCopy: first, Added: now}}
 		return Admission{Copy: first.ID, Job: &job}
 	}
-	at := findAgreeing(job.Copies, w.JobVersion(), parts, r.Evidence.Copy)
-	if at < 0 {
+	at := findAgreeing(WatchOf(v, &job, r.Stack.Pool(r.Origin)).Copies, w.JobVersion(), parts, r.Evidence.Copy)
+	if at < 0 || isTrialOfAnother(job.Copies[at], w, r) {
 		return Admission{Conflict: describeConflict(known, w.JobVersion(), parts)}
 	}
 	ran := &job.Copies[at]
@@ -63,6 +64,23 @@ func Admit(v registry.View, w proto.Workload, r proto.Result, now time.Time) Adm
 		admitted.Job = new(withinLimits(v, job, ran.ID))
 	}
 	return admitted
+}
+
+// findFirstVersion returns the version of a job's first copy, which has run a cell of w. That may be a spot check's.
+func findFirstVersion(v registry.View, w proto.Workload) string {
+	for _, check := range v.Jobs.SpotChecks {
+		if check.Trial == w.JobVersion() {
+			return check.Workload.JobVersion()
+		}
+	}
+	return w.JobVersion()
+}
+
+// isTrialOfAnother reports whether a spot check's cell was run by an agent that has not said that it has the copy.
+// Little may be known of a pending copy, so that the files of others would agree with it.
+func isTrialOfAnother(known registry.Copy, w proto.Workload, r proto.Result) bool {
+	isTrial := known.Pending || known.Version != w.JobVersion()
+	return isTrial && r.Evidence.Copy != known.ID
 }
 
 func idOf(parts proto.Parts) proto.CopyID { return proto.NewCopyID(fmt.Appendf(nil, "%q", parts)) }
@@ -80,7 +98,7 @@ func jobOf(v registry.View, origin proto.Origin, w proto.Workload) registry.Job 
 }
 
 // findAgreeing returns the position of a version's copy that has no other value for any of these parts, or -1.
-func findAgreeing(copies []registry.Copy, version string, parts proto.Parts, preferred proto.CopyID) int {
+func findAgreeing(copies []proto.JobCopy, version string, parts proto.Parts, preferred proto.CopyID) int {
 	found := -1
 	for i, known := range copies {
 		if known.Version != version || len(parts.ChangedSince(known.Parts)) > 0 {
@@ -139,11 +157,16 @@ func withOutputs(job registry.Job, outputs []proto.Part) registry.Job {
 	return job
 }
 
-// WithCopy returns a job with the unknown copy that an agent has announced, as a version of its own.
-func WithCopy(v registry.View, job registry.Job, state proto.JobState, now time.Time) registry.Job {
-	added := proto.JobCopy{ID: state.Copy, Version: string(state.Copy), Parts: announcedParts(&job, state)}
-	job.Copies = append(slices.Clip(job.Copies), registry.Copy{JobCopy: added, Added: now})
-	return withinLimits(v, job, added.ID)
+// withCopy returns an agent's job, with the copy that it has announced. If that is new, it is pending.
+func withCopy(v registry.View, origin proto.Origin, has registry.InstalledJob, now time.Time) registry.Job {
+	job := jobOf(v, origin, has.Workload)
+	id := has.State.Copy
+	if id == "" || job.Copy(id) != nil {
+		return job
+	}
+	added := proto.JobCopy{ID: id, Version: string(id), Parts: announcedParts(&job, has.State)}
+	job.Copies = append(job.Copies, registry.Copy{JobCopy: added, Pending: true, Added: now})
+	return withinLimits(v, job, id)
 }
 
 // announcedParts returns the parts of an unknown copy as far as an announcement tells them.
@@ -161,8 +184,8 @@ func announcedParts(job *registry.Job, state proto.JobState) proto.Parts {
 	return parts.With(base.Parts)
 }
 
-// withinLimits drops copies until a job is small enough. Those that no GPU has go first, and of these the ones whose
-// version has a newer copy, and then the oldest. An agent that returns to a dropped copy gets a spot check.
+// withinLimits drops copies until a job is small enough. Those that no GPU has go first, and of these the ones that
+// are pending or whose version has a newer copy, and then the oldest. An agent that returns to one gets a spot check.
 func withinLimits(v registry.View, job registry.Job, keep proto.CopyID) registry.Job {
 	size := 0
 	for _, known := range job.Copies {
@@ -181,9 +204,14 @@ func findLeastNeeded(v registry.View, job *registry.Job, keep proto.CopyID) int 
 	needs := map[proto.CopyID]int{keep: kept}
 	for _, agent := range v.Jobs.Agents {
 		needs[agent.States[job.ID].Copy] |= inUse
+		if had := agent.Copies[job.ID]; len(had) > 0 {
+			needs[had[0]] |= inUse
+		}
 	}
 	for _, known := range job.Copies {
-		needs[job.CopyOfVersion(known.Version).ID] |= lastOfVersion
+		if !known.Pending {
+			needs[job.CopyOfVersion(known.Version).ID] |= lastOfVersion
+		}
 	}
 	least := 0
 	for i, known := range job.Copies {
@@ -194,10 +222,11 @@ func findLeastNeeded(v registry.View, job *registry.Job, keep proto.CopyID) int 
 	return least
 }
 
-// WatchOf returns what agents are told of a job.
-func WatchOf(job *registry.Job) proto.JobWatch {
+// WatchOf returns what the agents of a pool are told of a job.
+func WatchOf(v registry.View, job *registry.Job, pool proto.Pool) proto.JobWatch {
 	watch := proto.JobWatch{Job: job.ID, Workload: job.Workload, Revision: job.Revision, Outputs: job.Outputs}
 	for _, known := range job.Copies {
+		known.Version = cmp.Or(FindTrialOn(v, pool, job.ID, known.ID), known.Version)
 		watch.Copies = append(watch.Copies, known.JobCopy)
 	}
 	return watch

@@ -3,6 +3,10 @@
 //
 // A copy is one state of a job's files and packages. Each copy belongs to a version, which is a parameter of the
 // cells, so results of two versions never meet in a formula. A run's manifest must agree with a copy of its cell's
-// version (Admit). Agents announce which copy they have (EntryOf). One that the fleet does not know joins the old
-// version if a spot check finds the same allocations (SpotCheck), and otherwise starts a new one (WithCopy).
+// version (Admit), and agents announce which copy they have (EntryOf).
+//
+// One rule decides the rest: a cell's result holds for the copy that ran it, and for those that have recorded the same
+// allocations in that very cell. Survey finds the cells of which that is not known, and answers that rest on them
+// warn. A spot check records each of them (Start). If all are the same, a new copy joins the old version. Otherwise it
+// gets a version of its own, and the sweep of that version takes the recordings over (Advance).
 package jobchange

@@ -11,237 +11,198 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Finding is how far a spot check has come.
-type Finding int
-
 const (
-	// Undecided means that it needs another run.
-	Undecided Finding = iota
-	// Same means that the results hold for the copy that ran.
-	Same
-	// Different means that the job must be measured again.
-	Different
-	// Failed means that its runs crashed or were disturbed, so nothing is known.
-	Failed
+	// MaxChecksPerDay is how many spot checks a job gets on one GPU model and driver within a day, besides those at a
+	// policy's interval. A file that some other program keeps rewriting would otherwise keep the GPUs busy.
+	MaxChecksPerDay = 48
+	day             = 24 * time.Hour
+	// maxCells keeps a spot check within a raft entry. Further cells get the next one.
+	maxCells = 10_000
+	// SweepName is the name of every spot check's sweep, so that a matrix's name never stands for one.
+	SweepName = "spot-check"
 )
 
-// maxUselessRuns is how many runs of a spot check may crash or be disturbed.
-const maxUselessRuns = 2
-
-// maxFurtherCells is how many more cells a spot check records in search of one that reads a changed file.
-const maxFurtherCells = 4
-
-// SpotCheck records one or two cells again with the job as an agent has it now.
-type SpotCheck struct {
-	Origin proto.Origin
-	// Workload is the version whose results are in question.
-	Workload proto.Workload
-	// State names the copy to run. It is zero if no run of the job has had a manifest yet.
-	State proto.JobState
-	// margin is by how much the memory outside the allocator may grow.
-	margin proto.Bytes
-	cells  []comparison
-	// further are cells with yet other settings. They run only while no run has used one of the suspect parts.
-	further []comparison
-	suspect []proto.Part
-	// manifest joins those of the runs.
-	manifest proto.Manifest
-	useless  int
-	// outgrown says that a run was out of memory.
-	outgrown bool
+// Order asks for a spot check of a deployment.
+type Order struct {
+	Reason registry.SpotCheckReason
+	// Policy is the sweep whose rollout policy asks for it, if there is one, and Margin is that policy's.
+	Policy proto.MatrixID
+	Margin proto.Bytes
+	// Targets are the cells, in the order in which they are to run.
+	Targets []Target
 }
 
-// NewSpotCheck returns the check of an agent's copy against the recordings of a version on its GPU model and driver,
-// or nil if there are none. It takes the cell that needs most memory, and the one that needs least, if possible with
-// other settings.
-func NewSpotCheck(v registry.View, a proto.AgentInfo, has registry.InstalledJob, margin proto.Bytes) *SpotCheck {
-	records := findRecorded(v, a, has.Workload)
-	if len(records) == 0 {
-		return nil
-	}
-	check := &SpotCheck{Origin: a.Origin, Workload: has.Workload, State: has.State}
-	check.margin = max(margin, registry.Tolerance)
-	largest := records[len(records)-1]
-	check.cells = append(check.cells, newComparison(largest))
-	if len(records) > 1 {
-		otherSettings := slices.IndexFunc(records, func(r *registry.Record) bool {
-			return registry.GroupOf(r) != registry.GroupOf(largest)
-		})
-		check.cells = append(check.cells, newComparison(records[max(0, otherSettings)]))
-	}
-	check.further = chooseFurther(records, check.cells)
-	check.suspect = findSuspect(v.Jobs.Known[has.Workload.JobID(a.Origin)], has.State)
-	return check
+// Target is a cell to record. It is compared with the recordings of the cell Of or, if Limit is set, must need no more
+// than that.
+type Target struct {
+	Cell  proto.Cell
+	Of    proto.CellID
+	Limit proto.Bytes
 }
 
-// chooseFurther returns the largest cell of each group that none of the chosen cells belongs to.
-func chooseFurther(records []*registry.Record, chosen []comparison) (further []comparison) {
-	for _, group := range lists.Group(records, registry.GroupOf) {
-		isChosen := slices.ContainsFunc(chosen, func(c comparison) bool {
-			return slices.ContainsFunc(group, func(r *registry.Record) bool { return r.Key.Cell == c.cell.ID() })
-		})
-		if !isChosen && len(further) < maxFurtherCells {
-			further = append(further, newComparison(group[len(group)-1]))
+// ListTargets returns those of a deployment's cells that have a result, the largest first.
+func (s *Survey) ListTargets(d Deployment, records []*registry.Record) []Target {
+	job := s.view.Jobs.Known[d.JobID()]
+	records = lists.Keep(records, HasResult)
+	slices.SortFunc(records, func(a, b *registry.Record) int {
+		return cmp.Or(cmp.Compare(needOf(b), needOf(a)), b.Cell.Compare(a.Cell))
+	})
+	return lists.Map(records[:min(len(records), maxCells)], func(record *registry.Record) Target {
+		target := Target{Cell: record.Cell, Of: record.Key.Cell}
+		r := record.InForce()
+		wasPredicted := r.Recording() == nil && r.FilledCard() == nil
+		if wasPredicted || len(findStrangers(job, record)) > 0 {
+			target.Limit = max(r.FailedQuota(), cmp.Or(r.Settled, &registry.Settlement{}).Boundary.Boundary)
 		}
-	}
-	return further
-}
-
-// findSuspect returns the parts that may have changed. That is all of them if the agent could not name each.
-func findSuspect(job *registry.Job, state proto.JobState) []proto.Part {
-	if base := job.Copy(state.Base); base != nil && state.More > 0 {
-		return base.Parts.Sorted()
-	}
-	return state.Changed.Sorted()
-}
-
-// hasUsedAllSuspects reports whether the runs so far can speak for every change.
-func (s *SpotCheck) hasUsedAllSuspects() bool {
-	return !slices.ContainsFunc(s.suspect, func(part proto.Part) bool {
-		_, used := s.manifest.Parts[part]
-		return !used && !slices.Contains(s.manifest.Outputs, part)
+		return target
 	})
 }
 
-// findRecorded returns a version's cells that have a recording and that an agent can run, the smallest first.
-// Those that were recorded under another torch count only if there are no others.
-func findRecorded(v registry.View, a proto.AgentInfo, w proto.Workload) []*registry.Record {
-	var sameTorch, otherTorch []*registry.Record
-	for key, record := range v.Records.All() {
-		cell := record.Cell
-		onStack := key.Origin == a.Origin && cell.GPU == a.Stack.GPU && cell.Driver == a.Stack.Driver
-		if !onStack || !cell.Workload.Equal(w) || !slices.Contains(a.QuotaKinds, cell.QuotaKind) {
+// Start returns the update that starts a spot check. A copy that the fleet does not know is stored as pending.
+func Start(v registry.View, d Deployment, order Order, now time.Time) registry.UpdateJobs {
+	name := proto.NewCopyID(fmt.Appendf(nil, "%v %d", d.key(), v.AppliedIndex))
+	check := registry.SpotCheck{
+		Sweep:    proto.MatrixID(SweepName + "-" + name),
+		Reason:   order.Reason,
+		Origin:   d.Origin,
+		Workload: d.Workload,
+		Job:      d.JobID(),
+		Stack:    d.Stack,
+		Copy:     d.State.Copy,
+		Trial:    cmp.Or(findTrial(v, d.JobID(), d.State.Copy), string(name)),
+		Cells:    len(order.Targets),
+		Margin:   max(order.Margin, registry.Tolerance),
+		Index:    v.AppliedIndex,
+		Started:  now,
+	}
+	if last := d.LastCheck(v); last != nil && last.Outcome == registry.SpotCheckFailed {
+		check.Failures = last.Failures + 1
+		check.Why = last.Why
+	}
+	update := registry.UpdateJobs{SpotChecks: []registry.SpotCheck{check}}
+	update.Sweep = &registry.AddSweep{
+		ID:      check.Sweep,
+		Name:    SweepName,
+		Origin:  d.Origin,
+		Search:  proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyNone},
+		Rollout: &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: proto.TriggerSpotCheck, Of: order.Policy}},
+	}
+	torch := chooseTorch(v, d)
+	for rank, target := range order.Targets {
+		cell := target.Cell
+		cell.Workload = d.Workload.WithJobVersion(check.Trial)
+		cell.Torch = torch.Torch
+		cell.CUDA = torch.CUDA
+		update.Sweep.Cells = append(update.Sweep.Cells, cell)
+		update.Rechecks = append(update.Rechecks, registry.SetRecheck{
+			Key:     registry.Key{Origin: d.Origin, Cell: cell.ID()},
+			Recheck: registry.Recheck{Of: target.Of, Limit: target.Limit, Rank: rank, Recordings: 1},
+		})
+	}
+	if v.Jobs.Known[check.Job] != nil { // its new revision has the agents told of the trial
+		update.Put = []registry.Job{withCopy(v, d.Origin, d.InstalledJob, now)}
+	}
+	return update
+}
+
+// findTrial returns the version under which a copy is being checked on some stack, or "".
+func findTrial(v registry.View, job proto.JobID, id proto.CopyID) string {
+	for _, check := range v.Jobs.SpotChecks {
+		if check.IsRunning() && check.Job == job && check.Copy == id {
+			return check.Trial
+		}
+	}
+	return ""
+}
+
+// chooseTorch returns the stack that a check's cells name. It is zero unless other agents of the pool have another
+// torch, since an agent with a rare one takes only cells that name it.
+func chooseTorch(v registry.View, d Deployment) proto.Stack {
+	for _, gpu := range v.Inventory.GPUs {
+		isPeer := gpu.Online && gpu.Stack.Pool(gpu.Origin) == d.Pool()
+		if isPeer && stackFor(d.Workload, gpu.Stack) != d.Stack {
+			return d.Stack
+		}
+	}
+	return proto.Stack{}
+}
+
+// ListChecks returns the spot checks of all copies of a deployment's job on its GPU model and driver, oldest first.
+func (d Deployment) ListChecks(v registry.View) []*registry.SpotCheck {
+	id := d.JobID()
+	return v.Jobs.ListSpotChecks(func(c *registry.SpotCheck) bool { return c.Job == id && c.Pool() == d.Pool() })
+}
+
+// LastCheck returns the running or else the last spot check of a deployment's copy, or nil.
+func (d Deployment) LastCheck(v registry.View) *registry.SpotCheck {
+	for _, check := range slices.Backward(d.ListChecks(v)) {
+		isOwn := check.Copy == d.State.Copy || (check.Copy == "" && d.Status != registry.JobChanged)
+		if isOwn && (check.Stack == d.Stack || check.IsRunning()) {
+			return check
+		}
+	}
+	return nil
+}
+
+// HasReachedLimit reports whether a deployment's job has had MaxChecksPerDay.
+func (d Deployment) HasReachedLimit(v registry.View, now time.Time) bool {
+	today := lists.Keep(d.ListChecks(v), func(c *registry.SpotCheck) bool {
+		return c.Reason != registry.SpotCheckForInterval && now.Sub(c.Started) < day
+	})
+	return len(today) >= MaxChecksPerDay
+}
+
+// CountRecorded returns how many cells of a running spot check have run.
+func CountRecorded(v registry.View, check *registry.SpotCheck) int {
+	return len(lists.Keep(listRecords(v, check), hasRun))
+}
+
+// listRecords returns the cells that belong to a spot check alone, in the order of their ranks.
+func listRecords(v registry.View, check *registry.SpotCheck) (records []*registry.Record) {
+	sweep := cmp.Or(v.Sweeps[check.Sweep], &registry.Sweep{})
+	for _, id := range sweep.Cells {
+		if r := v.Records.Get(registry.Key{Origin: sweep.Origin, Cell: id}); r.Recheck != nil {
+			records = append(records, r)
+		}
+	}
+	slices.SortFunc(records, func(a, b *registry.Record) int { return a.Recheck.Rank - b.Recheck.Rank })
+	return records
+}
+
+// FindTrialOn returns the version under which the agents of a pool run a copy while it is checked there, or "".
+func FindTrialOn(v registry.View, pool proto.Pool, job proto.JobID, id proto.CopyID) string {
+	for _, check := range v.Jobs.SpotChecks {
+		if !check.IsRunning() || check.Job != job || check.Pool() != pool {
 			continue
 		}
-		switch r := record.InForce(); {
-		case r.Recording() == nil || r.Wrong || r.IgnoredVariable() != "":
-		case r.Recording().Stack.Torch == a.Stack.Torch:
-			sameTorch = append(sameTorch, r)
-		default:
-			otherTorch = append(otherTorch, r)
+		isFirstLook := check.Copy == "" && v.Jobs.Known[job].VersionedCopy(id) != nil
+		if isFirstLook || check.Copy == id {
+			return check.Trial
 		}
 	}
-	if len(sameTorch) == 0 {
-		sameTorch = otherTorch
-	}
-	return slices.SortedFunc(slices.Values(sameTorch), func(x, y *registry.Record) int {
-		return cmp.Or(cmp.Compare(peakOf(x), peakOf(y)), x.Key.Compare(y.Key))
-	})
+	return ""
 }
 
-func peakOf(r *registry.Record) proto.Bytes { return amount(r.Recording().Meters.PeakAllocated) }
-
-// Next returns the finding, and the cell to record while that is Undecided.
-func (s *SpotCheck) Next() (Finding, proto.Cell) {
-	switch {
-	case s.outgrown:
-		return Different, proto.Cell{}
-	case s.useless > maxUselessRuns:
-		return Failed, proto.Cell{}
+// FindForgettable returns the spot checks that neither the daily limit nor any status needs any more.
+func FindForgettable(v registry.View, now time.Time) (ids []proto.MatrixID) {
+	type subject struct {
+		stack   proto.Stack
+		job     proto.JobID
+		version string
+		reason  registry.SpotCheckReason
 	}
-	for _, c := range s.cells {
-		if finding := c.decide(s.margin); finding != Same {
-			return finding, c.cell
+	hasLater := map[subject]bool{}
+	all := v.Jobs.ListSpotChecks(func(*registry.SpotCheck) bool { return true })
+	for _, check := range slices.Backward(all) {
+		about := subject{check.Stack, check.Job, check.Workload.JobVersion(), check.Reason}
+		isOver := !check.IsRunning() && v.Sweeps[check.Sweep] == nil
+		isOld := now.Sub(check.Started) >= day
+		isReplaced := hasLater[about] && (isOld || check.Reason == registry.SpotCheckForInterval)
+		isOrphan := isOld && v.Jobs.Known[check.Job].CopyOfVersion(about.version) == nil
+		if isOver && (isReplaced || isOrphan) {
+			ids = append(ids, check.Sweep)
 		}
+		hasLater[about] = true
 	}
-	for _, c := range s.further {
-		if len(c.now) == 0 && s.hasUsedAllSuspects() {
-			break
-		}
-		if finding := c.decide(s.margin); finding != Same {
-			return finding, c.cell
-		}
-	}
-	if !s.hasUsedAllSuspects() { // only a sweep can tell what the change does to the cells that read it
-		return Different, proto.Cell{}
-	}
-	return Same, proto.Cell{}
-}
-
-// Add takes the result of the run that Next asked for.
-func (s *SpotCheck) Add(r proto.Result) {
-	manifest := r.Evidence.Manifest
-	isThisCopy := manifest != nil && r.Evidence.Copy == s.State.Copy
-	if !isThisCopy || len(manifest.Parts.ChangedSince(s.manifest.Parts)) > 0 {
-		s.useless++
-		return
-	}
-	switch r.Outcome.Verdict() {
-	case proto.VerdictPass:
-		s.addPass(r)
-	case proto.VerdictFail:
-		s.outgrown = true
-	default:
-		s.useless++
-	}
-}
-
-func (s *SpotCheck) addPass(r proto.Result) {
-	s.manifest.Parts = s.manifest.Parts.With(r.Evidence.Manifest.Parts)
-	s.manifest.Outputs = append(s.manifest.Outputs, r.Evidence.Manifest.Outputs...)
-	for _, cells := range [][]comparison{s.cells, s.further} {
-		for i, c := range cells {
-			if c.cell.ID() == r.CellID {
-				cells[i].now = append(c.now, sampleOf(r.Evidence.Meters, r.Evidence.Allocations))
-			}
-		}
-	}
-}
-
-// Conclude returns the job with what a check has found, which is Same or Different.
-func (s *SpotCheck) Conclude(v registry.View, finding Finding, now time.Time) registry.Job {
-	job := withOutputs(jobOf(v, s.Origin, s.Workload), s.manifest.Outputs)
-	parts := usableParts(s.manifest.Parts, job.Outputs)
-	id := cmp.Or(s.State.Copy, idOf(parts))
-	wasKnown := s.State.Copy != "" && s.State.Base == ""
-	if job.Copy(id) == nil {
-		added := proto.JobCopy{ID: id, Version: s.Workload.JobVersion(), Parts: announcedParts(&job, s.State)}
-		if finding == Different {
-			added.Version = string(id)
-		}
-		job.Copies = append(job.Copies, registry.Copy{JobCopy: added, Added: now})
-	}
-	ran := job.Copy(id)
-	ran.Parts = parts.With(ran.Parts)
-	ran.HasRun = ran.HasRun || len(parts) > 0
-	ran.Checked = now
-	if wasKnown && finding == Different {
-		renewVersion(job.Copies, s.Workload.JobVersion(), now)
-	}
-	return withinLimits(v, job, id)
-}
-
-// renewVersion gives all copies of a version a new one, after a change that no file shows.
-func renewVersion(copies []registry.Copy, old string, now time.Time) {
-	renewed := proto.NewCopyID(fmt.Appendf(nil, "%s %d", old, now.UnixNano()))
-	for i := range copies {
-		if copies[i].Version == old {
-			copies[i].Version = string(renewed)
-		}
-	}
-}
-
-// LastChecked returns when a copy of a version was last added or spot-checked.
-func LastChecked(job *registry.Job, version string) (last time.Time) {
-	for _, known := range job.Copies {
-		if known.Version == version {
-			last = slices.MaxFunc([]time.Time{last, known.Added, known.Checked}, time.Time.Compare)
-		}
-	}
-	return last
-}
-
-// MaxCopiesPerDay is how many new copies of one job are spot-checked within a day. A file that some other program
-// keeps rewriting would otherwise keep a GPU busy.
-const MaxCopiesPerDay = 48
-
-// HasChangedTooOften reports whether a job has reached MaxCopiesPerDay.
-func HasChangedTooOften(job *registry.Job, now time.Time) bool {
-	today := 0
-	for _, known := range job.Copies {
-		if now.Sub(known.Added) < 24*time.Hour {
-			today++
-		}
-	}
-	return today >= MaxCopiesPerDay
+	return ids
 }

@@ -2,9 +2,12 @@ package jobchange
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -66,7 +69,7 @@ func listVersions(v registry.View, origin proto.Origin, cell proto.Cell, agents 
 	measured := func(version string) int {
 		cell.Workload = cell.Workload.WithJobVersion(version)
 		record := v.Records.Get(registry.Key{Origin: origin, Cell: cell.ID()})
-		if record == nil || record.Settled == nil || record.IsAbandoned() {
+		if record == nil || record.Settled == nil || record.State() == proto.CellCancelled {
 			return 0
 		}
 		return 1
@@ -74,4 +77,52 @@ func listVersions(v registry.View, origin proto.Origin, cell proto.Cell, agents 
 	return slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
 		return cmp.Or(measured(a)-measured(b), counts[b]-counts[a], cmp.Compare(a, b))
 	})
+}
+
+// VersionHosts is a version of a job, with GPUs whose agents run it.
+type VersionHosts struct {
+	Version proto.Workload
+	GPUs    []*registry.GPU
+}
+
+// DescribeVersions says which hosts run which version of a job, the rarest first. It returns "" if all run the same.
+func DescribeVersions(all []VersionHosts) string {
+	const mostVersions, mostHosts = 4, 3
+	hosts := map[string][]string{}
+	for _, one := range all {
+		name := nameVersion(one.Version, all)
+		for _, gpu := range one.GPUs {
+			host := fmt.Sprintf("%.64s", cmp.Or(gpu.Host, string(gpu.ID)))
+			if !gpu.Online {
+				host += " (offline)"
+			}
+			hosts[name] = lists.AddNew(hosts[name], host)
+		}
+	}
+	if len(hosts) < 2 {
+		return ""
+	}
+	names := slices.SortedFunc(maps.Keys(hosts), func(a, b string) int {
+		return cmp.Or(len(hosts[a])-len(hosts[b]), cmp.Compare(a, b))
+	})
+	texts := lists.Map(names, func(name string) string {
+		slices.SortFunc(hosts[name], lists.CompareNatural)
+		return name + " on " + lists.JoinFirst(hosts[name], mostHosts)
+	})
+	return fmt.Sprintf("the hosts have %d versions of %s: %s",
+		len(hosts), all[0].Version.Name, strings.Join(texts[:min(len(texts), mostVersions)], "; "))
+}
+
+// nameVersion returns a version's job_version, with its command line if others have another.
+func nameVersion(w proto.Workload, all []VersionHosts) string {
+	name := "the first version"
+	if version := w.JobVersion(); version != "" {
+		name = "version " + version
+	}
+	text, _ := w.Command()
+	hasOtherCommand := func(other VersionHosts) bool { return other.Version.Params[proto.ParamCommand] != text }
+	if slices.ContainsFunc(all, hasOtherCommand) {
+		name += fmt.Sprintf(" of %.80q", text)
+	}
+	return name
 }

@@ -38,7 +38,7 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 		if record == nil {
 			created[ids[i]] = true
 			m.v.Records = m.v.Records.With(&Record{Key: key, Cell: cell, Search: cmd.Search, Sweeps: []proto.MatrixID{cmd.ID},
-				NextRun: 1, LastIndex: m.v.AppliedIndex})
+				NextRun: 1, LastIndex: m.v.AppliedIndex, RecordsItself: cmd.RecordAll})
 			continue
 		}
 		m.joinLocked(record, cmd)
@@ -104,6 +104,9 @@ func (m *Machine) joinLocked(record *Record, cmd *AddSweep) {
 		return
 	}
 	m.updateLocked(record, func(r *Record) {
+		if r.Recheck != nil {
+			r.leaveSpotCheck(cmd.Search)
+		}
 		merged := widen(r.Search, cmd.Search)
 		more := merged != r.Search
 		if r.IsCheck() {
@@ -116,6 +119,9 @@ func (m *Machine) joinLocked(record *Record, cmd *AddSweep) {
 			m.reopenLocked(r.Key, s)
 			r.Settled = nil
 			r.RunsBefore = len(r.Runs)
+		}
+		if cmd.RecordAll && r.Settled == nil {
+			r.RecordsItself = true
 		}
 	})
 }

@@ -32,7 +32,7 @@ const CommandVersion = 1
 
 // NewestCommandVersion returns the newest command version that this build applies. Needs
 // says what raises it.
-func NewestCommandVersion() int { return version7 }
+func NewestCommandVersion() int { return version8 }
 
 // version7 is the version of commands and snapshots with anything that came with release 0.8.0.
 const version7 = 7
@@ -87,6 +87,8 @@ type AddSweep struct {
 	// MergeEqual stores a long row of equal results of a cell only once, so that nightly sweeps do not fill the
 	// registry. The newest HistoryLimit stay whole. It needs version 7.
 	MergeEqual bool `json:"merge_equal,omitempty"`
+	// RecordAll gives each cell that has no result a recording of its own. It needs version 8.
+	RecordAll bool `json:"record_all,omitempty"`
 }
 
 // CancelSweep stops a sweep: cells that no other live sweep wants are settled

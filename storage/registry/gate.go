@@ -19,6 +19,9 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
+	if c.needsVersion8() {
+		return version8
+	}
 	if c.needsJobs() || !reflect.DeepEqual(c, c.withoutVersion7Fields()) {
 		return version7
 	}
@@ -100,6 +103,9 @@ func hasAnswerFields(c proto.Coefficients) bool {
 // TrimFor returns the command without the optional parts that one of these members could
 // not read, so that sweeps go on during an upgrade.
 func (c Command) TrimFor(members map[string]Member) Command {
+	if !AllApplyVersion8(members) {
+		c = c.withoutVersion8Fields()
+	}
 	if !AllApplyVersion7(members) {
 		c = c.withoutVersion7Fields()
 	}

@@ -18,7 +18,7 @@ const (
 	JobAbsent
 	// JobKnown means that the agent has one of the known copies. Its version may have no results yet.
 	JobKnown
-	// JobChanged means that its files or packages differ from those of every known copy.
+	// JobChanged means that its files or packages differ from those of every copy that has a version.
 	JobChanged
 )
 
@@ -30,6 +30,8 @@ type InstalledJob struct {
 	Workload proto.Workload
 	// State is what the agent announced. It is zero for JobUnreported.
 	State proto.JobState
+	// Previous is the copy with a version that the agent had before, if that is known.
+	Previous proto.CopyID
 }
 
 // JobOn returns what a GPU's agent would run in the place of w, which may be any version of a job.
@@ -54,19 +56,37 @@ func (j Jobs) On(agent *AgentJobs, origin proto.Origin, w proto.Workload) Instal
 	if job == nil {
 		return InstalledJob{Workload: w.WithJobVersion("")}
 	}
-	newest := &job.Copies[len(job.Copies)-1]
+	newest := cmp.Or(job.newest(func(c *Copy) bool { return !c.Pending }), &Copy{})
 	state, reported := cmp.Or(agent, &AgentJobs{}).States[job.ID]
-	switch {
-	case !reported:
+	if !reported {
 		return InstalledJob{Workload: w.WithJobVersion(newest.Version)}
-	case state.Copy == "":
-		return InstalledJob{Status: JobAbsent}
-	case job.Copy(state.Copy) != nil:
-		return InstalledJob{JobKnown, w.WithJobVersion(job.Copy(state.Copy).Version), state}
-	case len(agent.Versions[job.ID]) > 0:
-		return InstalledJob{JobChanged, w.WithJobVersion(agent.Versions[job.ID][0]), state}
 	}
-	return InstalledJob{JobChanged, w.WithJobVersion(cmp.Or(job.Copy(state.Base), newest).Version), state}
+	if state.Copy == "" {
+		return InstalledJob{Status: JobAbsent}
+	}
+	has := InstalledJob{Status: JobChanged, State: state, Previous: agent.copyBefore(job.ID, state.Copy)}
+	switch known := job.VersionedCopy(state.Copy); {
+	case known != nil:
+		has.Status = JobKnown
+		has.Workload = w.WithJobVersion(known.Version)
+	case job.VersionedCopy(has.Previous) != nil:
+		has.Workload = w.WithJobVersion(job.Copy(has.Previous).Version)
+	case len(agent.Versions[job.ID]) > 0:
+		has.Workload = w.WithJobVersion(agent.Versions[job.ID][0])
+	default:
+		has.Workload = w.WithJobVersion(cmp.Or(job.VersionedCopy(state.Base), newest).Version)
+	}
+	return has
+}
+
+// copyBefore returns the last copy of a job that the agent had before its present one, or "".
+func (a *AgentJobs) copyBefore(job proto.JobID, present proto.CopyID) proto.CopyID {
+	for _, id := range a.Copies[job] {
+		if id != present {
+			return id
+		}
+	}
+	return ""
 }
 
 func commandWorkload(name, text string) proto.Workload {
@@ -102,22 +122,24 @@ const (
 )
 
 // DescribeChange says what sets an installed job apart from another version of it, as in "job.py" or
-// "transformers 5.1 to 5.2".
+// "transformers 5.1 to 5.2". Of that version's copies it takes the one that the agent had itself, if it can.
 func (j Jobs) DescribeChange(origin proto.Origin, from proto.Workload, to InstalledJob) string {
 	if from.JobID(origin) != to.Workload.JobID(origin) {
 		return changedCommand
 	}
 	job := j.Known[from.JobID(origin)]
 	before := job.CopyOfVersion(from.JobVersion())
+	for _, own := range []*Copy{job.VersionedCopy(to.State.Base), job.VersionedCopy(to.Previous)} {
+		if own != nil && own.Version == from.JobVersion() {
+			before = own
+		}
+	}
 	after := cmp.Or(job.Copy(to.State.Copy), job.Copy(to.State.Base), job.CopyOfVersion(to.Workload.JobVersion()))
 	if before == nil || after == nil {
 		return changedAllocations
 	}
 	if to.Status != JobChanged {
 		return cmp.Or(proto.DescribeChange(before.Parts, after.Parts, 0), changedAllocations)
-	}
-	if after.Version == from.JobVersion() {
-		before = after
 	}
 	now := to.State.Changed.With(after.Parts)
 	return cmp.Or(proto.DescribeChange(before.Parts, now, to.State.More), "its files")

@@ -14,6 +14,8 @@ type Jobs struct {
 	Known map[proto.JobID]*Job
 	// Agents has an entry for each GPU of the inventory whose agent has commands or watches jobs.
 	Agents map[proto.AgentID]*AgentJobs
+	// SpotChecks has the running ones and some that have ended, by their sweeps.
+	SpotChecks map[proto.MatrixID]*SpotCheck
 	// Index is the raft index of the last UpdateJobs, or 0.
 	Index uint64
 }
@@ -35,7 +37,9 @@ type Job struct {
 // Copy is a state of a job's files and packages, with its history.
 type Copy struct {
 	proto.JobCopy
-	// Added is when the fleet met it, and Checked when a spot check last ran it, or zero.
+	// Pending says that it waits for a spot check, and that its Version only keeps it apart from the others until then.
+	Pending bool `json:"pending,omitempty"`
+	// Added is when the fleet met it, and Checked when a spot check of release 0.8.0 last ran it, or zero.
 	Added   time.Time `json:"added"`
 	Checked time.Time `json:"checked,omitzero"`
 }
@@ -45,14 +49,19 @@ func (j *Job) Copy(id proto.CopyID) *Copy {
 	return j.newest(func(c *Copy) bool { return c.ID == id })
 }
 
+// VersionedCopy is Copy, but returns nil for a copy that waits for its spot check.
+func (j *Job) VersionedCopy(id proto.CopyID) *Copy {
+	return j.newest(func(c *Copy) bool { return c.ID == id && !c.Pending })
+}
+
 // CopyOfVersion returns the newest copy of a version, or nil. The job may be nil.
 func (j *Job) CopyOfVersion(version string) *Copy {
-	return j.newest(func(c *Copy) bool { return c.Version == version })
+	return j.newest(func(c *Copy) bool { return c.Version == version && !c.Pending })
 }
 
 // HasSeveralVersions reports whether the job has changed in a way that matters. It may be nil.
 func (j *Job) HasSeveralVersions() bool {
-	return j.newest(func(c *Copy) bool { return c.Version != "" }) != nil
+	return j.newest(func(c *Copy) bool { return c.Version != "" && !c.Pending }) != nil
 }
 
 func (j *Job) newest(matches func(*Copy) bool) *Copy {
@@ -77,12 +86,16 @@ type AgentJobs struct {
 	States map[proto.JobID]proto.JobState `json:"states,omitempty"`
 	// Versions has the version of the last known copy that it had of each job, and the version before that if any.
 	Versions map[proto.JobID][]string `json:"versions,omitempty"`
+	// Copies has that copy, and the one before it if any.
+	Copies map[proto.JobID][]proto.CopyID `json:"copies,omitempty"`
 	// Updated is the time of the log entry that stored this. The registry fills it in.
 	Updated time.Time `json:"updated,omitzero"`
 }
 
 // UpdateJobs changes View.Jobs. Its parts are applied in the order of the fields.
 type UpdateJobs struct {
+	// Sweep is that of a spot check which starts. If it is refused, the whole command is.
+	Sweep *AddSweep `json:"sweep,omitempty"`
 	// Put replaces jobs. Each has the Revision that it was made from, or 0 if it is new. If one has changed since,
 	// the whole command is refused.
 	Put    []Job         `json:"put,omitempty"`
@@ -90,6 +103,11 @@ type UpdateJobs struct {
 	// Agents replaces the entries of these agents.
 	Agents       []AgentJobs     `json:"agents,omitempty"`
 	ForgetAgents []proto.AgentID `json:"forget_agents,omitempty"`
+	// SpotChecks replaces or adds those with these sweeps.
+	SpotChecks       []SpotCheck      `json:"spot_checks,omitempty"`
+	ForgetSpotChecks []proto.MatrixID `json:"forget_spot_checks,omitempty"`
+	Rechecks         []SetRecheck     `json:"rechecks,omitempty"`
+	Confirm          []Confirmation   `json:"confirm,omitempty"`
 	// Abandon ends the unfinished cells of versions that no agent has any more.
 	Abandon []Abandon `json:"abandon,omitempty"`
 }
@@ -109,6 +127,11 @@ func (m *Machine) updateJobsLocked(cmd *UpdateJobs) Reply {
 			return Reply{Refused: "job " + job.Workload.Name + " has changed in the meantime"}
 		}
 	}
+	if cmd.Sweep != nil {
+		if added := m.addSweepLocked(cmd.Sweep); !added.Accepted {
+			return added
+		}
+	}
 	for _, job := range cmd.Put {
 		job.Revision = m.v.AppliedIndex
 		own(m, &m.v.Jobs.Known)[job.ID] = &job
@@ -123,6 +146,7 @@ func (m *Machine) updateJobsLocked(cmd *UpdateJobs) Reply {
 	for _, id := range cmd.ForgetAgents {
 		delete(own(m, &m.v.Jobs.Agents), id)
 	}
+	m.updateSpotChecksLocked(cmd)
 	m.v.Jobs.Index = m.v.AppliedIndex
 	m.v.Inventory.Index = m.v.AppliedIndex // what GPUs run is part of what answers read of them
 	reply := Reply{Accepted: true}
@@ -174,5 +198,8 @@ func (j Jobs) writeLines(s *snapshotWriter) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(j.Agents)) {
 		s.line(snapshotLine{AgentJobs: j.Agents[id]})
+	}
+	for _, id := range slices.Sorted(maps.Keys(j.SpotChecks)) {
+		s.line(snapshotLine{SpotCheck: j.SpotChecks[id]})
 	}
 }

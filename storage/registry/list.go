@@ -102,6 +102,8 @@ func (s Summary) DescribeTrigger() string {
 		return "job changed"
 	case t == nil:
 		return ""
+	case t.Kind == proto.TriggerSpotCheck:
+		return "spot check"
 	case t.Kind != proto.TriggerNewStack || t.Stack == nil:
 		return "repeat of " + string(t.Of)
 	case t.NewTorch || t.Repeats > 0:

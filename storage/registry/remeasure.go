@@ -47,6 +47,7 @@ func (r *Record) hasResult() bool { return r.Settled != nil && r.Settled.State !
 func (m *Machine) restartLocked(record *Record, keep bool) {
 	old := *record
 	old.Earlier, old.Open, old.Sweeps = nil, nil, slices.Clip(record.Sweeps)
+	old.Alike = nil
 	if keep {
 		old.Replaced = m.v.AppliedIndex
 	}

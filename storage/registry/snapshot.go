@@ -53,6 +53,7 @@ type snapshotLine struct {
 	Revision     *Revision       `json:"revision,omitempty"`
 	Job          *Job            `json:"job,omitempty"`
 	AgentJobs    *AgentJobs      `json:"agent_jobs,omitempty"`
+	SpotCheck    *SpotCheck      `json:"spot_check,omitempty"`
 	End          *snapshotEnd    `json:"end,omitempty"`
 }
 
@@ -103,6 +104,9 @@ func (v View) Hashes() (hash, content string) {
 
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
+	if v.hasVersion8Fields() {
+		return version8
+	}
 	if v.hasVersion7Fields() {
 		return version7
 	}
@@ -383,6 +387,8 @@ func (m *Machine) readLine(line snapshotLine) bool {
 		own(m, &m.v.Jobs.Known)[line.Job.ID] = line.Job
 	case line.AgentJobs != nil:
 		own(m, &m.v.Jobs.Agents)[line.AgentJobs.ID] = line.AgentJobs
+	case line.SpotCheck != nil:
+		own(m, &m.v.Jobs.SpotChecks)[line.SpotCheck.Sweep] = line.SpotCheck
 	case line.GPU != nil:
 		own(m, &m.v.Inventory.GPUs)[line.GPU.ID] = line.GPU
 	default:

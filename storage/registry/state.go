@@ -76,6 +76,13 @@ type Record struct {
 	Check *proto.Check `json:"check,omitempty"`
 	// Kept is set where the record has outlived its sweeps; see IsKept.
 	Kept bool `json:"kept,omitempty"`
+	// Recheck is set while the cell belongs to a spot check alone.
+	Recheck *Recheck `json:"recheck,omitempty"`
+	// RecordsItself is set in the cells of a changed job. They are not predicted from other cells, since the change may
+	// affect just one.
+	RecordsItself bool `json:"records_itself,omitempty"`
+	// Alike are the copies of the job that spot checks have found to allocate alike in this cell.
+	Alike []proto.CopyID `json:"alike,omitempty"`
 	// Runs are accepted results in log order. NextRun numbers tasks, from 1.
 	Runs    []Run      `json:"runs,omitempty"`
 	Open    []OpenTask `json:"open,omitempty"`

@@ -77,10 +77,12 @@ func wireView() registry.View {
 	gpu, revision := wiretest.Full[registry.GPU](w), wiretest.Full[registry.Revision](w)
 	job := wiretest.Full[registry.Job](w)
 	agent := wiretest.Full[registry.AgentJobs](w)
+	check := wiretest.Full[registry.SpotCheck](w)
 	jobs := registry.Jobs{
-		Known:  map[proto.JobID]*registry.Job{job.ID: &job},
-		Agents: map[proto.AgentID]*registry.AgentJobs{agent.ID: &agent},
-		Index:  97,
+		Known:      map[proto.JobID]*registry.Job{job.ID: &job},
+		Agents:     map[proto.AgentID]*registry.AgentJobs{agent.ID: &agent},
+		Index:      97,
+		SpotChecks: map[proto.MatrixID]*registry.SpotCheck{check.Sweep: &check},
 	}
 	return registry.View{Inventory: registry.Inventory{GPUs: map[proto.AgentID]*registry.GPU{gpu.ID: &gpu}, Index: 98}, LastBackup: gpu.Seen,
 		AppliedIndex: 99, AppliedTime: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Late: 3, Restored: 7,

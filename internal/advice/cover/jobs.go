@@ -1,49 +1,65 @@
 package cover
 
 import (
-	"cmp"
 	"fmt"
 
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Installed says which version of each job a GPU's agent has. GPUs whose agents say the same share one.
+// Installed says which copy of each job a GPU's agent has. GPUs of one stack whose agents say the same share one.
 type Installed struct {
-	Jobs   registry.Jobs
-	Origin proto.Origin
-	// Agent is nil if the GPU's agent has said nothing of its jobs.
-	Agent *registry.AgentJobs
+	Survey *jobchange.Survey
+	// GPU is the first of them.
+	GPU *registry.GPU
 }
 
-// explainOtherVersion says why the agent may run another version of a job than w, or returns "" if it does not.
+// explainChange says why a job's results may not be those of what the agent would run, or returns "" if they are.
 // An agent that does not tell raises no doubt until the job is known to have changed elsewhere. i may be nil.
-func (i *Installed) explainOtherVersion(w proto.Workload) string {
+func (i *Installed) explainChange(job Job) string {
+	w := job.Workload
 	if i == nil || w.Name == "" {
 		return ""
 	}
-	has := i.Jobs.On(i.Agent, i.Origin, w)
-	id := w.JobID(i.Origin)
+	view := i.Survey.View()
+	has := view.JobOn(i.GPU.ID, w)
+	id := w.JobID(i.GPU.Origin)
+	isSilent := has.Status == registry.JobUnreported && has.Workload.JobID(i.GPU.Origin) == id
 	switch {
 	case has.Status == registry.JobAbsent:
 		return ""
-	case has.Status == registry.JobUnreported && has.Workload.JobID(i.Origin) == id:
-		if !i.Jobs.Known[id].HasSeveralVersions() {
-			return ""
-		}
+	case isSilent && view.Jobs.Known[id].HasSeveralVersions():
 		return "whose agent has not said which version of the job it has; start or upgrade that agent"
-	case has.Status == registry.JobKnown && has.Workload.Equal(w):
+	case isSilent && view.Jobs.Agents[i.GPU.ID] == nil:
 		return ""
 	}
-	changed := i.Jobs.DescribeChange(i.Origin, w, has)
-	return fmt.Sprintf("where the job has changed (%.120s); submit its matrix, unless a rollout policy does", changed)
+	d := i.Survey.Find(i.GPU, has)
+	if has.Workload.Equal(w) && d.Covers(job.Question) {
+		return ""
+	}
+	changed := i.Survey.DescribeChange(d, w)
+	return fmt.Sprintf("where the job has changed (%.120s); %s", changed, describeProgress(view, d))
+}
+
+// describeProgress says what the fleet is doing about a changed job.
+func describeProgress(v registry.View, d jobchange.Deployment) string {
+	if check := d.LastCheck(v); check.IsRunning() {
+		return fmt.Sprintf("a spot check has run %d of %d cells", jobchange.CountRecorded(v, check), check.Cells)
+	}
+	if left := d.InWork(); left > 0 && d.Status != registry.JobChanged {
+		return fmt.Sprintf("its sweep has finished %d of %d cells", len(d.Own)-left, len(d.Own))
+	}
+	return "fleetctl cluster status says whether to submit its matrix"
 }
 
 // mayRun reports whether a record's version of its job may still be on one of the pool's GPUs.
 func (p Pool) mayRun(w proto.Workload) bool {
 	for _, group := range p.Groups {
-		installed := cmp.Or(group.Installed, &Installed{})
-		has := installed.Jobs.On(installed.Agent, installed.Origin, w)
+		if group.Installed == nil {
+			return true
+		}
+		has := group.Installed.Survey.View().JobOn(group.Installed.GPU.ID, w)
 		if has.Status != registry.JobChanged && (has.Status == registry.JobAbsent || has.Workload.Equal(w)) {
 			return true
 		}

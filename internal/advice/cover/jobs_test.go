@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -48,10 +49,14 @@ func TestEachVersionOfAJobAgainstEachAgent(t *testing.T) {
 		"old agent, changed on other": {3, agent(text), first, "has not said"},
 	} {
 		gpu := usualGPU()
-		gpu.Installed = &Installed{Origin: proto.OriginMeasured, Agent: c.agent}
+		stored := &registry.GPU{Sighting: registry.Sighting{ID: "gpu", Origin: proto.OriginMeasured}}
+		var view registry.View
+		view.Inventory.GPUs = map[proto.AgentID]*registry.GPU{stored.ID: stored}
+		view.Jobs.Agents = map[proto.AgentID]*registry.AgentJobs{stored.ID: c.agent}
 		if c.copies > 0 {
-			gpu.Installed.Jobs.Known = map[proto.JobID]*registry.Job{id: {ID: id, Copies: copies[:c.copies]}}
+			view.Jobs.Known = map[proto.JobID]*registry.Job{id: {ID: id, Copies: copies[:c.copies]}}
 		}
+		gpu.Installed = &Installed{Survey: jobchange.NewSurvey(view), GPU: stored}
 		result := usualResult()
 		result.Workload = c.result
 		got := Check(result, gpu)

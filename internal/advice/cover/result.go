@@ -1,6 +1,7 @@
 package cover
 
 import (
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -14,6 +15,8 @@ type Result struct {
 // Job has what the results behind an answer have in common.
 type Job struct {
 	Workload proto.Workload
+	// Question says which of its cells an answer rests on.
+	Question jobchange.Question
 	// Driver is the one that the results are for.
 	Driver string
 	// Torch is the version that they are for. It is empty if the job brings its own, whatever the agents have.

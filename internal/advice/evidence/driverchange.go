@@ -61,6 +61,7 @@ func estimateForDriver(a quotaAnswer, from scope, driver string) quotaAnswer {
 	if !unmeasured && !data.knowsNoGPU() { // else nothing is known of that driver, and no part stands for its GPUs
 		job := there.job(cmp.Or(a.onlyTorch(), torch))
 		job.Driver = driver
+		job.Question.Sizes = oneSize(r.SeqLen, r.Batch)
 		estimate.parts = []cover.Part{there.gpus.NewPart(job, records)}
 	}
 	return estimate

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -55,6 +56,7 @@ func (s scope) job(torch string) cover.Job {
 	job := cover.Job{
 		Workload: proto.Workload{Name: s.subject.Workload, Params: s.subject.Params},
 		Driver:   s.subject.Driver,
+		Question: jobchange.Question{ChunkSize: s.subject.ChunkSize, Env: proto.Cell{Env: s.subject.Env}.ProgramEnv()},
 	}
 	if s.followsAgentsTorch() {
 		job.Torch = torch
@@ -150,6 +152,7 @@ func (in *query) fitToGPUs(r answer.Recommendation, here []*registry.Record) quo
 	s := in.scope
 	records := s.recordsBehind(here)
 	job := s.job(s.measuredTorch(r, in.q.Torch))
+	job.Question.Sizes = oneSize(in.q.SeqLen, in.q.Batch)
 	job.InsideIncrease = s.findIncreases(in.q.Origin, s.measuredSince(r, here)).Inside(r.Survive)
 
 	more := findRaise(s.gpus, job, records, r.QuotaKind)
@@ -169,6 +172,10 @@ func (in *query) fitToGPUs(r answer.Recommendation, here []*registry.Record) quo
 		fitted.parts = []cover.Part{s.gpus.NewPart(job, records)}
 	}
 	return fitted
+}
+
+func oneSize(seqLen, batch int) proto.Domain {
+	return proto.Domain{SeqLen: proto.Range{seqLen, seqLen}, Batch: proto.Range{batch, batch}}
 }
 
 func (d *Data) knowsNoGPU() bool { return len(d.View.Inventory.GPUs) == 0 }

@@ -88,13 +88,12 @@ func (x *Index) followLocked(view registry.View) {
 		x.subjects = map[workloadKey]map[variantKey]*known{}
 	}
 	for before, after := range view.Records.Since(x.records) {
-		if before != nil {
-			before = before.InForce()
-		}
-		if after != nil {
-			after = after.InForce()
-		}
+		before = inForce(before)
+		after = inForce(after)
 		r := cmp.Or(after, before)
+		if r == nil {
+			continue
+		}
 		x.changeLocked(r.Key.Origin, r.Group(), func(k *known) {
 			k.file(before, -1, (*cells).without)
 			k.file(after, 1, (*cells).with)
@@ -115,6 +114,14 @@ func (x *Index) followLocked(view registry.View) {
 		}
 	}
 	x.coefficients = view.Coefficients
+}
+
+// inForce returns the measurement of a cell that answers rest on. It is nil for nil, and for the cell of a spot check.
+func inForce(r *registry.Record) *registry.Record {
+	if r == nil || r.Recheck != nil {
+		return nil
+	}
+	return r.InForce()
 }
 
 func keysOf(origin proto.Origin, g proto.Group) (workloadKey, variantKey) {

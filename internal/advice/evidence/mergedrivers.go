@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -93,10 +94,24 @@ func (f *Fleet) FindGaps(family []formulaset.Set, drivers []string) cover.Gaps {
 
 func (f *Fleet) partOf(set formulaset.Set) cover.Part {
 	s := f.scopeOf(set[0])
-	if s.cells == nil { // its sweeps were removed, and only a pin keeps it
-		return cover.Part{Job: s.job(torchOf(set))}
+	part := cover.Part{Job: s.job(torchOf(set))}
+	if s.cells != nil { // else its sweeps were removed, and only a pin keeps it
+		part = f.findContext(s, torchOf(set)).part
 	}
-	return f.findContext(s, torchOf(set)).part
+	group := set[0].Group
+	part.Question = jobchange.Question{ChunkSize: group.ChunkSize, Env: proto.Cell{Env: group.Env}.ProgramEnv()}
+	part.Question.Sizes = spanOf(set.Target(proto.TargetCap))
+	return part
+}
+
+// spanOf returns the smallest domain that holds those of some formulas. There must be one.
+func spanOf(formulas []proto.Coefficients) proto.Domain {
+	span := formulas[0].Domain
+	for _, c := range formulas {
+		span.SeqLen = proto.Range{min(span.SeqLen[0], c.Domain.SeqLen[0]), max(span.SeqLen[1], c.Domain.SeqLen[1])}
+		span.Batch = proto.Range{min(span.Batch[0], c.Domain.Batch[0]), max(span.Batch[1], c.Domain.Batch[1])}
+	}
+	return span
 }
 
 // FindCommonGaps returns the GPUs of a model with some drivers on which any answer may be too low.

@@ -6,8 +6,10 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -120,26 +122,57 @@ func (x *Index) listVersionsLocked(entries []*known) []proto.Workload {
 // DescribeInstallations returns the note on an answer that covers several versions. used has the version that
 // answered for each installation. It is "" if they are all the same.
 func DescribeInstallations(installations []Installation, used []proto.Workload) string {
-	const mostNamed = 3
-	hosts := map[string][]string{}
+	var all []jobchange.VersionHosts
 	for i, installation := range installations {
-		key := keyOf(used[i].Params)
-		for _, gpu := range installation.GPUs {
-			host := fmt.Sprintf("%.64s", cmp.Or(gpu.Host, string(gpu.ID)))
-			if !gpu.Online {
-				host += " (offline)"
-			}
-			hosts[key] = append(hosts[key], host)
+		all = append(all, jobchange.VersionHosts{Version: used[i], GPUs: installation.GPUs})
+	}
+	if text := jobchange.DescribeVersions(all); text != "" {
+		return text + "; this holds for each"
+	}
+	return ""
+}
+
+// DescribeStopped returns the note on the GPUs whose agents are stopped, so that an edit of a job there would go
+// unnoticed. It is "" if there are none.
+func (d *Data) DescribeStopped(origin proto.Origin, model string, drivers []string, w proto.Workload) string {
+	const mostNamed = 3
+	var hosts []string
+	since := d.Now
+	for id := range d.View.Jobs.Agents {
+		gpu := d.View.Inventory.GPUs[id]
+		if gpu == nil || gpu.Online {
+			continue
+		}
+		isAsked := gpu.Origin == origin && gpu.Stack.GPU == model && slices.Contains(drivers, gpu.Stack.Driver)
+		if !isAsked || d.View.JobOn(id, w).State.Copy == "" {
+			continue
+		}
+		hosts = append(hosts, fmt.Sprintf("%.64s", cmp.Or(gpu.Host, string(id))))
+		if gpu.Seen.Before(since) {
+			since = gpu.Seen
 		}
 	}
-	if len(hosts) < 2 {
+	hosts = slices.Compact(slices.SortedFunc(slices.Values(hosts), lists.CompareNatural))
+	age := describeAge(d.Now.Sub(since))
+	switch len(hosts) {
+	case 0:
 		return ""
+	case 1:
+		return fmt.Sprintf("the agent of %s is stopped, and has not looked at the job's files for %s", hosts[0], age)
 	}
-	fewest := slices.MinFunc(slices.Collect(maps.Values(hosts)), func(a, b []string) int {
-		return cmp.Or(len(a)-len(b), slices.Compare(a, b))
-	})
-	return fmt.Sprintf("the hosts have %d versions of %s, and this holds for each; the rarest is on %s",
-		len(hosts), used[0].Name, lists.JoinFirst(slices.Compact(slices.Sorted(slices.Values(fewest))), mostNamed))
+	return fmt.Sprintf("the agents of %s are stopped, and have not looked at the job's files for up to %s",
+		lists.JoinFirst(hosts, mostNamed), age)
+}
+
+func describeAge(age time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case age >= 2*day:
+		return lists.Counted(int(age/day), "day")
+	case age >= 2*time.Hour:
+		return lists.Counted(int(age/time.Hour), "hour")
+	}
+	return lists.Counted(max(1, int(age/time.Minute)), "minute")
 }
 
 // installedScopes holds a job's installations, and the results of its versions.

@@ -28,8 +28,9 @@ two members have different states at the same INDEX, the command says what to do
 exits with 1.
 
 Below the table it lists each weakness of the fleet, as the Health page does (fleetctl
-help metrics). These lines do not change the exit code. --verbose adds whole errors and
-explanations, and the start of each state's hash.`,
+help metrics), and what is under way for jobs that have changed. These lines do not
+change the exit code. --verbose adds whole errors and explanations, and the start of
+each state's hash.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			status, err := client.Cluster(ctx)
 			if err != nil {
@@ -87,10 +88,13 @@ func writeFindings(w io.Writer, h api.Health, verbose bool) {
 			cli.WriteNote(w, "  ", f.Detail)
 		}
 	}
-	for _, note := range h.Notes {
+	for _, activity := range h.UnderWay {
+		fmt.Fprintln(w, cause.Fold("under way: "+activity))
+	}
+	for _, note := range slices.Concat(h.Jobs, h.Notes) {
 		fmt.Fprintln(w, cause.Fold("note: "+note))
 	}
-	if len(h.Findings)+len(h.Notes) == 0 {
+	if len(h.Findings)+len(h.UnderWay)+len(h.Notes) == 0 {
 		fmt.Fprintln(w, "nothing needs attention")
 	}
 }

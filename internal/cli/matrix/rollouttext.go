@@ -32,6 +32,8 @@ func describeRolloutState(report proto.Report) (lines []string) {
 	}
 	if t := r.Trigger; t != nil {
 		switch {
+		case t.Kind == proto.TriggerSpotCheck:
+			say("a spot check: it records each cell again, and is removed when it has ended")
 		case r.Job != nil:
 			say("started automatically: agent %s has a changed job, for the rollout policy of %s", t.Agent, t.Of)
 		case t.Kind == proto.TriggerNewStack && t.Stack != nil && (t.NewTorch || t.Repeats > 0):

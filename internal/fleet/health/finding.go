@@ -41,6 +41,7 @@ const (
 	ResultsOutdated    Kind = "results_outdated"
 	DriverUnmeasured   Kind = "driver_unmeasured"
 	JobChanged         Kind = "job_changed"
+	ResultsUnwatched   Kind = "results_unwatched"
 	PinsTooLow         Kind = "pins_too_low"
 	CertificateExpires Kind = "certificate_expires"
 	CertificateRefused Kind = "certificate_refused"
@@ -95,6 +96,7 @@ func kinds() []kindInfo {
 		{ResultsOutdated, PartSweeps, Warning},
 		{DriverUnmeasured, PartSweeps, Warning},
 		{JobChanged, PartSweeps, Warning},
+		{ResultsUnwatched, PartSweeps, Warning},
 		{PinsTooLow, PartSweeps, Warning},
 		{CertificateExpires, PartCertificates, Warning},
 		{CertificateRefused, PartCertificates, Warning},

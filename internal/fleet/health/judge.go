@@ -147,13 +147,6 @@ func RefusedCertificate(who, chain string) Finding {
 	return New(CertificateRefused, who, message, "correct them before it restarts").Because(chain)
 }
 
-// ChangedJob reports the hosts, one for each GPU, whose version of a matrix's job no sweep covers.
-func ChangedJob(matrix, workload, changed string, hosts []string) Finding {
-	message := fmt.Sprintf("%s has changed on %s (%.60s), and may need more than the fleet answers",
-		workload, cause.ListNames(hosts), changed)
-	return New(JobChanged, matrix, message, "submit the matrix "+matrix+" again").Of(len(hosts))
-}
-
 // StalledTasks reports open tasks, given how long the oldest has waited and how old the fleet's last result is.
 // The limits are those of the alert OOMFleetStandsStill.
 func StalledTasks(tasks int, waited, sinceResult time.Duration) []Finding {
