@@ -135,7 +135,7 @@ func (t *jobTerm) clearSweep(ctx context.Context, sweep *registry.Sweep) error {
 		}
 	}
 	before := t.registry.View()
-	remove := registry.Retract{Seen: before.AppliedIndex, Sweeps: []proto.MatrixID{sweep.ID}, KeepResults: true}
+	remove := registry.Retract{Seen: before.AppliedIndex, Sweeps: []proto.MatrixID{sweep.ID}}
 	if _, err := t.registry.Propose(ctx, registry.Command{Retract: &remove}); err != nil {
 		return err
 	}
