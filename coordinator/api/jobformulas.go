@@ -57,7 +57,7 @@ func (job jobFormula) describeStopped(live quota.Adviser) string {
 		drivers = []string{group.Driver}
 	}
 	data := evidence.Data{View: live.View, Now: live.Now}
-	return data.DescribeStopped(job.like.Origin, group.GPU, drivers, group.Workload)
+	return data.DescribeStopped(job.like.Origin, group.GPU, drivers, group.Workload.Name)
 }
 
 // isForOneJob reports whether a request is that of a scheduler, and not one for a list. Only those name a job's whole

@@ -48,6 +48,7 @@ func findUncovered(a quota.Adviser, cells []proto.CellReport) []string {
 	q := questionAbout(cells[at])
 	// A host with another version of the job has results of its own.
 	q.Params = cells[at].Workload.WithoutVersion().Params
+	q.ExactParams = false
 	answer, _ := a.Recommend(q) // the report says so if a cell no longer fits
 	return answer.NotCovered
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/jobchange"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -37,7 +38,9 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	}
 	var d startData
 	for _, one := range sweeps.Sweeps {
+		isSpotCheck := one.Matrix.Name == jobchange.SweepName && one.Rollout != nil && one.Rollout.Trigger != nil
 		switch {
+		case isSpotCheck: // the top of the page has its progress
 		case one.State == registry.SweepRunning:
 			d.Running = append(d.Running, one)
 		case len(d.Done) < shortList:

@@ -15,6 +15,7 @@ import (
 // out, and is safe for concurrent use.
 type Survey struct {
 	view registry.View
+	list func() []Deployment
 
 	mu sync.Mutex // guards the rest
 	// records has the cells of each workload that was asked about, in all variants and versions.
@@ -24,7 +25,9 @@ type Survey struct {
 
 // NewSurvey returns the survey of a view.
 func NewSurvey(v registry.View) *Survey {
-	return &Survey{view: v, records: map[string][]*registry.Record{}, cells: map[cellsKey]*Cells{}}
+	s := &Survey{view: v, records: map[string][]*registry.Record{}, cells: map[cellsKey]*Cells{}}
+	s.list = sync.OnceValue(s.findAll)
+	return s
 }
 
 // View returns the view that the survey is of.
@@ -135,7 +138,10 @@ func isSameJob(a, b proto.Workload) bool {
 }
 
 // List returns the deployments of every job that was swept, on all GPUs whose agents say which jobs they have.
-func (s *Survey) List() (all []Deployment) {
+// Nobody may change it.
+func (s *Survey) List() []Deployment { return s.list() }
+
+func (s *Survey) findAll() (all []Deployment) {
 	v := s.view
 	if len(v.Jobs.Agents) == 0 {
 		return nil

@@ -27,7 +27,10 @@ func Findings(statuses []Status) (found []health.Finding) {
 		hosts := listHosts(alike)
 		found = append(found, reportObstacle(alike[0], subjectOf(alike[0]), hosts).Of(len(hosts)))
 	}
-	undigested := lists.Keep(statuses, func(s Status) bool { return s.Undigested > 0 && s.Changed == "" })
+	undigested := lists.Keep(statuses, func(s Status) bool {
+		isBeingRepaired := s.Policy != nil && s.Activity != Idle
+		return s.Undigested > 0 && s.Changed == "" && !isBeingRepaired
+	})
 	for _, alike := range lists.Group(undigested, func(s Status) string { return s.Matrix }) {
 		found = append(found, reportUndigested(alike))
 	}

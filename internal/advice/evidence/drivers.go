@@ -40,7 +40,7 @@ func (s scope) answerForEach(q answer.Question, ask asker) (answer.Recommendatio
 	r := a.Recommendation
 	r.NotCovered = gaps.Warnings()
 	r.NotCoveredGPUs = gaps.GPUs()
-	stopped := s.source.data().DescribeStopped(q.Origin, s.subject.GPU, s.askedDrivers(), s.job("").Workload)
+	stopped := s.source.data().DescribeStopped(q.Origin, s.subject.GPU, s.askedDrivers(), q.Workload)
 	r.Notes = lists.AddNew(r.Notes, s.variantNote, stopped)
 	r.Notes = lists.AddNew(r.Notes, r.NotCovered...)
 	return r, nil

@@ -134,17 +134,17 @@ func DescribeInstallations(installations []Installation, used []proto.Workload) 
 
 // DescribeStopped returns the note on the GPUs whose agents are stopped, so that an edit of a job there would go
 // unnoticed. It is "" if there are none.
-func (d *Data) DescribeStopped(origin proto.Origin, model string, drivers []string, w proto.Workload) string {
+func (d *Data) DescribeStopped(origin proto.Origin, model string, drivers []string, workload string) string {
 	const mostNamed = 3
 	var hosts []string
 	since := d.Now
-	for id := range d.View.Jobs.Agents {
+	for id, agent := range d.View.Jobs.Agents {
 		gpu := d.View.Inventory.GPUs[id]
 		if gpu == nil || gpu.Online {
 			continue
 		}
 		isAsked := gpu.Origin == origin && gpu.Stack.GPU == model && slices.Contains(drivers, gpu.Stack.Driver)
-		if !isAsked || d.View.JobOn(id, w).State.Copy == "" {
+		if !isAsked || !d.watches(agent, workload) {
 			continue
 		}
 		hosts = append(hosts, fmt.Sprintf("%.64s", cmp.Or(gpu.Host, string(id))))
@@ -162,6 +162,16 @@ func (d *Data) DescribeStopped(origin proto.Origin, model string, drivers []stri
 	}
 	return fmt.Sprintf("the agents of %s are stopped, and have not looked at the job's files for up to %s",
 		lists.JoinFirst(hosts, mostNamed), age)
+}
+
+// watches reports whether an agent has a workload, and has looked at its files.
+func (d *Data) watches(agent *registry.AgentJobs, workload string) bool {
+	for id, state := range agent.States {
+		if job := d.View.Jobs.Known[id]; job != nil && job.Workload.Name == workload && state.Copy != "" {
+			return true
+		}
+	}
+	return false
 }
 
 func describeAge(age time.Duration) string {
