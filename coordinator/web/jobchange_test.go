@@ -8,29 +8,30 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/jobchange"
-	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // editJob has one host announce an edit of a file with this name, and returns its deployment.
 func (f *largeFleet) editJob(file string) (*jobchange.Survey, jobchange.Deployment) {
-	cell := quotatest.Cell(384, 1, 0)
+	gpus := f.View().Inventory.GPUs
+	gpu := gpus[slices.Min(slices.Collect(maps.Keys(gpus)))]
+	var cell proto.Cell
+	for _, r := range f.View().Records.All() {
+		if r.Cell.GPU == gpu.Stack.GPU && r.Cell.Driver == gpu.Stack.Driver {
+			cell = r.Cell
+		}
+	}
 	part := proto.NewPart(proto.PartFile, file)
 	job := registry.Job{ID: cell.Workload.JobID(proto.OriginSimulated), Origin: proto.OriginSimulated}
 	job.Workload = cell.Workload
 	job.Copies = []registry.Copy{{JobCopy: proto.JobCopy{ID: "old", Parts: proto.Parts{part: "1"}, HasRun: true}}}
-	gpus := f.View().Inventory.GPUs
-	ids := slices.Sorted(maps.Keys(gpus))
-	at := slices.IndexFunc(ids, func(id proto.AgentID) bool {
-		return gpus[id].Stack.GPU == cell.GPU && gpus[id].Stack.Driver == cell.Driver
-	})
 	edited := proto.JobState{Copy: "new", Base: "old", Changed: proto.Parts{part: "2"}}
-	agent := registry.AgentJobs{ID: ids[at], States: map[proto.JobID]proto.JobState{job.ID: edited}}
+	agent := registry.AgentJobs{ID: gpu.ID, States: map[proto.JobID]proto.JobState{job.ID: edited}}
 	update := registry.UpdateJobs{Put: []registry.Job{job}, Agents: []registry.AgentJobs{agent}}
 	f.apply(registry.Command{UpdateJobs: &update})
 	survey := jobchange.NewSurvey(f.View())
-	return survey, survey.Find(gpus[agent.ID], f.View().JobOn(agent.ID, job.Workload))
+	return survey, survey.Find(gpu, f.View().JobOn(agent.ID, job.Workload))
 }
 
 func TestHomeShowsASpotCheckInsteadOfAllIsFine(t *testing.T) {
