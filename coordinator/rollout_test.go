@@ -260,13 +260,16 @@ func TestAMatrixRunsAgainWhenSubmittedAfterATorchUpgrade(t *testing.T) {
 	}
 }
 
+// slightlyMore is a larger context that is within the margin, so that one recording cannot tell it from noise.
+const slightlyMore = 6 * proto.MiB
+
 // TestUndecidedCellsAreRepeated: one cell with one recording on each side tells
 // nothing about the noise, so the order's repeats are made, and then it does.
 func TestUndecidedCellsAreRepeated(t *testing.T) {
 	w := newTown(t)
 	w.settleIn(driver, 0)
 	w.settled(w.order(standing("64", "{on: new-stack, repeat: 4}")))
-	w.settleIn(newDriver, 0)
+	w.settleIn(newDriver, slightlyMore)
 	id := w.started(newDriver)
 	verdict := w.judged(id, proto.VerdictSame)
 	again := w.settled(id + "-repeat")
@@ -304,7 +307,7 @@ func TestRepeatsOutliveTheLeader(t *testing.T) {
 	w.background(w.c.Run)
 	w.settleIn(driver, 0)
 	w.settled(w.order(standing("64", "{on: new-stack, repeat: 4}")))
-	w.settleIn(newDriver, 0)
+	w.settleIn(newDriver, slightlyMore)
 	w.judged(w.started(newDriver), proto.VerdictSame)
 }
 
