@@ -51,7 +51,7 @@ func (g *group) assess(m *Model) {
 	if text := m.Misses(); text != "" {
 		m.Notes = append(slices.Clone(m.Notes), text+"; a different operation may cause the peak at that size")
 	}
-	m.Measured = measuredOf(g.points, m.Target)
+	m.Measured = spread(measuredOf(g.points, func(p Point) int64 { return p.peak(m.Target) }), mostMeasured)
 }
 
 // against compares the prediction with a point's measured peak.

@@ -48,6 +48,13 @@
 // misses by more than 1 % and holds on one batch, or from some length on, the
 // fit keeps to that part, says so, and its domain ends there.
 //
+// # The runs come first
+//
+// A curve is an average, so some runs lie above it. A model therefore lists its runs,
+// those that were left out of the fit included, and no upper bound lies below a run of
+// the same size. Between two runs whose peaks fall, the bound continues the growth of
+// the smaller runs. measured.go has these rules.
+//
 // # Comparing
 //
 // Compare sets two stacks side by side, cell by cell. It fits no curve through a

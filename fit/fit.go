@@ -43,6 +43,8 @@ func Fit(points []Point, opts Options) ([]Model, error) {
 	}
 	for i := range models {
 		models[i].Notes = append(models[i].Notes, g.notes...)
+		models[i].Unlisted = &Excess{} // the residuals need not stand in for runs, as all are covered next
+		models[i] = models[i].Covering(points)
 	}
 	return models, nil
 }

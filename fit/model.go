@@ -81,8 +81,13 @@ type Model struct {
 	RunToRun   float64     `json:"run_to_run"`
 	OutsideRel float64     `json:"outside_rel,omitempty"`
 	Components []Component `json:"components,omitempty"`
-	// Measured are peaks that the model was made of. An answer keeps between them.
+	// Measured are the peaks that the terms were fitted to, or an even sample of them if there are very many.
 	Measured []Measured `json:"measured,omitempty"`
+	// Others are further peaks that upper bounds must reach, and Unlisted covers those for which there was no room.
+	Others   []Measured `json:"others,omitempty"`
+	Unlisted *Excess    `json:"unlisted,omitempty"`
+	// Failures are sizes at which a run ran out of memory.
+	Failures []Size `json:"failures,omitempty"`
 	// Notes are what a reader should know before trusting the numbers.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -98,7 +103,8 @@ type Prediction struct {
 	InDomain bool `json:"in_domain"`
 }
 
-// Predict adds up the terms for a length and batch. A model that was stripped to
+// Predict adds up the terms for a length and batch, and corrects the sum by the runs:
+// the interval never ends below a run of that size. A model that was stripped to
 // its terms (Components empty) still predicts; its interval is then the sum
 // of the terms' own, which is wider because it cannot know how they move together.
 func (m Model) Predict(seqLen, batch int) Prediction {
@@ -117,12 +123,11 @@ func (m Model) Predict(seqLen, batch int) Prediction {
 	if !inside {
 		down, up = max(down, m.OutsideRel*value), max(up, m.OutsideRel*value)
 	}
-	least, most := m.witnessed(seqLen, batch)
-	between := func(v float64) float64 { return max(least, min(v, most)) }
+	expected := m.expectedPeak(seqLen, batch, value)
 	return Prediction{
-		Value:    whole(math.Round(between(value))),
-		Lo:       whole(math.Floor(between(max(0, value-down)))),
-		Hi:       whole(math.Ceil(between(value + up))),
+		Value:    whole(math.Round(expected)),
+		Lo:       whole(math.Floor(min(expected, m.lowerBound(seqLen, batch, value-down)))),
+		Hi:       whole(math.Ceil(max(expected, m.upperBound(seqLen, batch, value+up)))),
 		InDomain: inside,
 	}
 }

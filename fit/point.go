@@ -94,6 +94,14 @@ func (p Point) peak(t Target) int64 {
 	panic("fit: unknown target " + string(t))
 }
 
+// leastPeak is the least that the point's target can have been, since each kind of peak includes the smaller kinds.
+func (p Point) leastPeak(t Target) int64 {
+	if t == Allocated {
+		return p.Allocated
+	}
+	return max(p.Allocated, p.Reserved, p.peak(t))
+}
+
 // observation is one cell of the design: the mean of all runs of one length and
 // batch. y is what the terms should add up to, scale what errors count
 // relative to (the whole peak), round the rounding error.

@@ -32,7 +32,8 @@ type Quota struct {
 // at most risk: the end of a one-sided prediction interval. The model's target
 // says which kind of quota that is: Reserved for allocator quotas, Process for
 // process and device quotas. A run may well survive with less, as the allocator
-// can flush what it holds; it is bound to pass with this.
+// can flush what it holds; it is bound to pass with this. Whatever the risk, the
+// quota is never below a run of the same size.
 //
 // The answer is not rounded to a grid. ErrBadRisk is returned for a risk outside
 // 0.0001 to 0.5, ErrBadPoint for a length or batch below 1, ErrNoRisk by a model
@@ -54,8 +55,7 @@ func (m Model) QuotaFor(seqLen, batch int, risk float64) (Quota, error) {
 		if !p.InDomain {
 			up = max(up, m.OutsideRel*value)
 		}
-		least, most := m.witnessed(seqLen, batch)
-		q.Bytes = whole(math.Ceil(max(least, min(value+up, most))))
+		q.Bytes = max(p.Value, whole(math.Ceil(m.upperBound(seqLen, batch, value+up))))
 	} else if confidence, err := (Options{Confidence: m.Confidence}).confidence(); err != nil || risk < (1-confidence)/2 {
 		return Quota{}, fmt.Errorf("%w: these coefficients lack the error estimates needed for a risk of %v; fit the runs again", ErrNoRisk, risk)
 	}

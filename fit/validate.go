@@ -34,7 +34,8 @@ func (m Model) Validate() error {
 	if m.Confidence != 0 && !(m.Confidence >= 0.5 && m.Confidence <= 0.999) {
 		return bad("confidence %v is not between 0.5 and 0.999", m.Confidence)
 	}
-	if !amounts(m.ResidualMaxRel, m.RunToRun, m.OutsideRel) {
+	unlisted := m.unlistedExcess()
+	if !amounts(m.ResidualMaxRel, m.RunToRun, m.OutsideRel, unlisted.Inside, unlisted.Outside) {
 		return bad("an error estimate is negative or not a number")
 	}
 	if len(m.Terms) == 0 {
@@ -43,7 +44,7 @@ func (m Model) Validate() error {
 	if why := badTerms(m.Terms); why != "" {
 		return bad("%s", why)
 	}
-	for _, w := range m.Measured {
+	for _, w := range slices.Concat(m.Measured, m.Others) {
 		if w.SeqLen < 1 || w.SeqLen > maxAxis || w.Batch < 1 || w.Batch > maxAxis || w.Lo < 0 || w.Hi < w.Lo || w.Hi > Saturated {
 			return bad("it has an invalid peak of %d to %d bytes at length %d and batch %d", w.Lo, w.Hi, w.SeqLen, w.Batch)
 		}

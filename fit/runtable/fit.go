@@ -21,6 +21,8 @@ type RunGroup struct {
 	notes []string
 	// totalFlags are those of the Table.
 	totalFlags string
+	// unfitted are runs with a peak that is not fitted. It may be less than they need, but they need no less.
+	unfitted []fit.Point
 }
 
 // Fitted are the group's runs that are fitted.
@@ -42,11 +44,28 @@ func (t Table) SplitGroups() []RunGroup {
 			n++
 		}
 		g := RunGroup{Group: t.Groups[rest[0].Group], Rows: rest[:n], check: !t.JSON, totalFlags: t.totalFlags}
+		asRead := lists.Map(g.Rows, func(r Row) fit.Point { return r.Point })
 		g.notes = slices.Concat(dropRunsOnSeveralGPUs(g.Rows, g.GPU), dropMissedPeaks(g.Rows), dropPeaksAtCardSize(g.Rows, g.GPU), t.Notes)
+		for i, r := range g.Rows {
+			isFitted := r.LeftOut == "" && r.Point == asRead[i]
+			if !isFitted && !r.onSeveralGPUs {
+				g.unfitted = append(g.unfitted, asRead[i])
+			}
+		}
 		groups = append(groups, g)
 		rest = rest[n:]
 	}
 	return groups
+}
+
+// listFailures returns the sizes that ran out of memory on one GPU.
+func (g RunGroup) listFailures() (sizes []fit.Size) {
+	for _, r := range g.Rows {
+		if r.LeftOut == OutOfCard && !r.onSeveralGPUs {
+			sizes = append(sizes, fit.Size{SeqLen: r.Point.SeqLen, Batch: r.Point.Batch})
+		}
+	}
+	return sizes
 }
 
 // ErrPool is returned for a group whose every peak is a pool's size.
@@ -94,6 +113,7 @@ func (g RunGroup) Fit() ([]proto.Coefficients, error) {
 	notes = append(notes, g.notes...)
 	var out []proto.Coefficients
 	for _, m := range models {
+		m = m.Covering(g.unfitted).WithFailures(g.listFailures())
 		m.Notes = append(slices.Clone(m.Notes), notes...)
 		text, err := json.Marshal(m)
 		if err != nil {

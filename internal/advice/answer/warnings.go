@@ -8,9 +8,10 @@ import (
 )
 
 // Warnings returns what must be shown wherever the answer is handed out: the GPUs that it does not cover, and whether
-// its results are out of date or its size is beyond them. They contain host names, which may be any text.
+// its results are out of date or unreliable, or its size is beyond them. They contain host names, which may be any
+// text.
 func (r Recommendation) Warnings() []string {
-	return lists.AddNew(slices.Clone(r.NotCovered), r.OutOfDate, r.DescribeBeyondSweep())
+	return lists.AddNew(slices.Clone(r.NotCovered), r.OutOfDate, r.DescribeBeyondSweep(), r.Unreliable)
 }
 
 var amountInMiB = lazyregexp.New(`\d+ MiB`)

@@ -70,7 +70,42 @@ func findFittedBound(in *query, notes []string) (finding, error) {
 	}
 	f := useFittedBound(in, c, q, outside)
 	f.notes = slices.Concat(notes, f.notes)
+	f.Unreliable = model.Warning(in.q.SeqLen, in.q.Batch)
+	if f.Unreliable != "" {
+		f = f.withNote("%s", f.Unreliable)
+	}
+	if model.IsInFall(in.q.SeqLen, in.q.Batch) {
+		f.UpperBound = false
+		f.Risk = nil
+	}
 	return f, nil
+}
+
+// endBeforeFall ends a search just before the fitted peaks fall, if the job does not fit there.
+// Larger sizes may fit again, but every size below a result must.
+func (l *Line) endBeforeFall(quota proto.Bytes) {
+	c := l.scope.newQuery(l.q, Options{}).findPeakFormula()
+	if c == nil {
+		return
+	}
+	model, err := c.curve()
+	if err != nil {
+		return // every answer from the curve reports this
+	}
+	for _, run := range model.Measured {
+		size := run.SeqLen - 1
+		if l.Axis == Batch {
+			size = run.Batch - 1
+		}
+		q := l.question(size)
+		if size >= l.end || !model.IsInFall(q.SeqLen, q.Batch) {
+			continue
+		}
+		r, err := l.Recommend(size, Options{})
+		if err == nil && r.Basis == answer.BasisCoefficients && r.Quota > quota {
+			l.end = size
+		}
+	}
 }
 
 // allowForPadding adds a note on what a model that pads its input can need. If the runs show that the model does,
@@ -81,7 +116,7 @@ func (in *query) allowForPadding(model fit.Model, bound fit.Quota, notes []strin
 		return bound, notes
 	}
 	atNext, _ := model.QuotaFor(next, in.q.Batch, bound.Risk) // only ErrOutside is possible, with an answer
-	peak := min(mostBytes, max(atNext.Bytes, padding.MeasuredPeak(model, next, in.q.Batch)))
+	peak := min(mostBytes, atNext.Bytes)
 	if peak <= bound.Bytes {
 		return bound, notes
 	}

@@ -53,6 +53,9 @@ func NewLine(source Source, q answer.Question, axis Axis, quota proto.Bytes) (_ 
 			l.end = min(l.end, along[0]-1)
 		}
 	}
+	if l.q.Origin == proto.OriginImported {
+		l.endBeforeFall(quota)
+	}
 	return l, nil
 }
 

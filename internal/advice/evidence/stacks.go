@@ -92,6 +92,7 @@ func (a *quotaAnswer) keepCautions(other answer.Recommendation) {
 		a.OutOfDate = other.OutOfDate
 		a.Notes = append(slices.Clip(a.Notes), other.OutOfDate)
 	}
+	a.Unreliable = cmp.Or(a.Unreliable, other.Unreliable)
 	a.Extrapolated = a.Extrapolated || other.Extrapolated
 	if a.BeyondSweep == nil && other.BeyondSweep != nil {
 		a.BeyondSweep = other.BeyondSweep

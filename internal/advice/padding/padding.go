@@ -5,6 +5,7 @@ package padding
 
 import (
 	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -23,9 +24,10 @@ func IsPossible(workload proto.Workload) bool {
 // IsLikely reports whether the runs show a step: two lengths with the same peak, where the curve clearly grows.
 // False does not rule padding out, since runs at one length of each step lie on a smooth curve.
 func IsLikely(m fit.Model) bool {
-	for _, short := range m.Measured {
-		for _, long := range m.Measured {
-			if short.Batch == long.Batch && short.SeqLen < long.SeqLen && isFlat(m, short, long) {
+	curve := lists.Map(m.Measured, func(run fit.Measured) float64 { return curveAt(m, run) })
+	for i, short := range m.Measured {
+		for j, long := range m.Measured {
+			if short.Batch == long.Batch && short.SeqLen < long.SeqLen && isFlat(short, long, curve[j]-curve[i]) {
 				return true
 			}
 		}
@@ -33,8 +35,8 @@ func IsLikely(m fit.Model) bool {
 	return false
 }
 
-func isFlat(m fit.Model, short, long fit.Measured) bool {
-	expected := curveAt(m, long) - curveAt(m, short)
+// isFlat reports whether two runs took the same, although the curve grows by the expected amount between them.
+func isFlat(short, long fit.Measured, expected float64) bool {
 	measured := float64(long.Hi - short.Lo) // the most that rounding allows
 	return expected > clearGrowth*float64(long.Hi) && measured < flatShare*expected
 }
@@ -58,15 +60,4 @@ func NextLength(m fit.Model, seqLen int) (int, bool) {
 		}
 	}
 	return next, next > seqLen && seqLen != m.Domain.SeqLen[0]
-}
-
-// MeasuredPeak returns the highest peak of the runs that are no larger than the given size, or 0.
-func MeasuredPeak(m fit.Model, seqLen, batch int) int64 {
-	var peak int64
-	for _, run := range m.Measured {
-		if run.SeqLen <= seqLen && run.Batch <= batch {
-			peak = max(peak, run.Hi)
-		}
-	}
-	return peak
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/padding"
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -64,6 +65,8 @@ fit runs, coefficients get and matrix status print with --json.
 Where the document holds several groups, flags choose one. Outside the lengths
 and batches that were fitted it refuses unless told to --extrapolate.
 
+The interval never ends below a run of the same size. Between two runs whose
+peaks fall, it assumes that memory keeps growing up to the second one.
 A model that pads its input to fixed lengths can need as much as at the next
 measured length. The interval includes that if the runs grow in steps;
 otherwise a warning gives the amount.`,
@@ -93,7 +96,7 @@ otherwise a warning gives the amount.`,
 					}
 				}
 			}
-			a.warnOfMisses(group)
+			a.warnOfFits(group, f)
 			a.warnOfPadding(d)
 			return a.Show(d, d.write)
 		}}
@@ -105,20 +108,16 @@ otherwise a warning gives the amount.`,
 	return c
 }
 
-// far is a miss that nobody would plan with.
-const far = 0.05
-
-// warnOfMisses says on stderr where a fit is far off its own points.
-func (a *app) warnOfMisses(group []proto.Coefficients) {
+// warnOfFits says on stderr why a fit may be wrong at the size that was asked for.
+func (a *app) warnOfFits(group []proto.Coefficients, f predictFlags) {
+	var warnings []string
 	for _, c := range group {
-		if c.ResidualMaxRel < far || c.IsLimit() {
-			continue
+		if m, err := quota.ModelOf(c); err == nil && !c.IsLimit() {
+			warnings = lists.AddNew(warnings, m.Warning(f.seqLen, f.batch))
 		}
-		text := fmt.Sprintf("the fitted formula misses a measured %s peak by %.1f %%", c.Target, 100*c.ResidualMaxRel)
-		if m, err := quota.ModelOf(c); err == nil && m.Misses() != "" {
-			text = m.Misses()
-		}
-		cli.WriteNote(a.Err, "", "warning: "+text+"; predictions between the measured lengths are unreliable")
+	}
+	for _, warning := range warnings {
+		cli.WriteNote(a.Err, "", "warning: "+warning)
 	}
 }
 
@@ -241,5 +240,5 @@ func (d ForecastDocument) rows() []forecastRow {
 	return slices.DeleteFunc(all, func(row forecastRow) bool { return row.forecast == nil })
 }
 
-// wholeMiB is an amount to the MiB: a prediction has no decimals to show.
-func wholeMiB(b int64) string { return fmt.Sprintf("%d MiB", (b+int64(proto.MiB)/2)/int64(proto.MiB)) }
+// wholeMiB rounds an amount up to the MiB: a prediction has no decimals to show, and may be used as a cap.
+func wholeMiB(b int64) string { return fmt.Sprintf("%d MiB", (b+int64(proto.MiB)-1)/int64(proto.MiB)) }

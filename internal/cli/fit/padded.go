@@ -31,7 +31,7 @@ func (f *Forecast) allowForPadding(m fit.Model, seqLen, batch int, isLikely bool
 	if !found {
 		return
 	}
-	peak := max(m.Predict(next, batch).Hi, padding.MeasuredPeak(m, next, batch))
+	peak := m.Predict(next, batch).Hi
 	if peak <= f.Hi {
 		return
 	}
