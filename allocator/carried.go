@@ -24,10 +24,27 @@ type handover struct {
 	After  carriedBlocks `json:"after"`
 }
 
-// describe names the counts. Of those that pile up, a whole row counts as one.
-func (c carriedBlocks) describe(piling []int32) string {
-	isPile := func(a, b int32) bool { return a == b && slices.Contains(piling, a) }
-	return fmt.Sprint(slices.CompactFunc(slices.Clone(c), isPile))
+// carriedState describes carried blocks by their counts. Of those that pile up, a whole row counts as one.
+// It follows the blocks from step to step, at the cost of what each step changes.
+type carriedState struct {
+	// counts are the described counts, and starts the index in the carried blocks at which each begins.
+	counts carriedBlocks
+	starts []int
+}
+
+// describe returns the description of the blocks, of which the first counts are unchanged since the last call.
+func (s *carriedState) describe(c carriedBlocks, unchanged int, piling []int32) string {
+	kept, _ := slices.BinarySearch(s.starts, unchanged)
+	s.counts = s.counts[:kept]
+	s.starts = s.starts[:kept]
+	for i := unchanged; i < len(c); i++ {
+		continuesPile := i > 0 && c[i] == c[i-1] && slices.Contains(piling, c[i])
+		if !continuesPile {
+			s.counts = append(s.counts, c[i])
+			s.starts = append(s.starts, i)
+		}
+	}
+	return fmt.Sprint(s.counts)
 }
 
 func (c carriedBlocks) sum() (blocks int64) {
@@ -64,19 +81,23 @@ func (c carriedBlocks) apply(h handover) carriedBlocks {
 
 // findHandover returns the handover of a step that frees these blocks, and leaves so many of its own.
 func (c carriedBlocks) findHandover(frees []carriedFree, survivors int32) handover {
-	var newestFirst carriedBlocks
-	for _, f := range frees {
-		rank := f.Rank
-		for i := 0; rank >= 0; i++ {
-			if i == len(newestFirst) {
-				newestFirst = append(newestFirst, c[len(c)-1-i])
-			}
-			rank -= newestFirst[i]
-			if rank < 0 {
-				newestFirst[i]--
-			}
-		}
+	reach := 0 // the frees name only so many of the newest blocks
+	for i, f := range frees {
+		reach = max(reach, int(f.Rank)+i+1)
 	}
+	var newestFirst carriedBlocks
+	for i := len(c) - 1; i >= 0 && reach > 0; i-- {
+		newestFirst = append(newestFirst, c[i])
+		reach -= int(c[i])
+	}
+	left := newCountTree(newestFirst)
+	touched := 0
+	for _, f := range frees {
+		i := left.take(f.Rank)
+		newestFirst[i]--
+		touched = max(touched, i+1)
+	}
+	newestFirst = newestFirst[:touched]
 	slices.Reverse(newestFirst)
 	after := slices.DeleteFunc(append(newestFirst[:len(newestFirst):len(newestFirst)], survivors),
 		func(count int32) bool { return count == 0 })

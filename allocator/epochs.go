@@ -237,10 +237,10 @@ func (e *epochs) buildSkeleton(order []int, steps []sizedStep, offsets []int) (*
 
 // addStep appends the operations of one step; false if it frees a block that does not exist.
 func (b *builder) addStep(p *piece, frees []carriedFree, offset int) bool {
-	carried := len(b.live)
+	carried := b.live.len()
 	for k := 0; k <= len(p.steps); k++ {
 		for ; len(frees) > 0 && frees[0].At == k; frees = frees[1:] {
-			if !b.add(step{opFree, int32(len(b.live)-carried) + frees[0].Rank}, 0) {
+			if !b.add(step{opFree, int32(b.live.len()-carried) + frees[0].Rank}, 0) {
 				return false
 			}
 			carried--

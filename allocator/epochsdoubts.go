@@ -5,26 +5,22 @@ import (
 	"slices"
 )
 
-// KnowsSteps reports whether the job goes through a data set, and its steps at this size are surely among the
-// scenarios. They are not if steps were added, or if recordings of other batch sizes differ in their roles. A step of
-// a single row or column makes fewer copies than the recorded ones, which matters unless it ends the run.
-func (f *Family) KnowsSteps(seqLen, batch int) bool {
-	c := cell{seqLen, batch, 0}
-	if !f.epochs.covers(c) {
-		return false
-	}
+// KnowsSteps returns Guesses.KnowsSteps.
+func (f *Family) KnowsSteps(seqLen, batch int) bool { return f.GuessesAt(seqLen, batch).KnowsSteps }
+
+// areSure reports whether the steps of a run are surely among the planned ones.
+func (e *epochs) areSure(runs [][]plannedStep, c cell) bool {
 	isUnsure := func(s plannedStep) bool {
 		own := s.cells[ofStep]
-		return s.unseen || own.batch == 1 || own.seqLen < min(seqLen, 2)
+		return s.unseen || own.batch == 1 || own.seqLen < min(c.seqLen, 2)
 	}
-	runs, err := f.epochs.planRuns(c)
 	for _, steps := range runs {
 		last := len(steps) - 1
 		if steps[last].unseen || slices.ContainsFunc(steps[:last], isUnsure) {
 			return false
 		}
 	}
-	return err == nil && len(runs) <= f.epochs.countSurePlans(c)
+	return len(runs) <= e.countSurePlans(c)
 }
 
 // countSurePlans returns how many plans of a run the rules allow, or 0 if they may allow more than planRuns tries.
@@ -52,6 +48,10 @@ type Guesses struct {
 	Round bool
 	// LargestTensor is the bytes of the largest tensor whose size is not known.
 	LargestTensor int64
+	// KnowsSteps says that the job goes through a data set, and its steps at this size are surely among the scenarios.
+	// They are not if steps were added, or if recordings of other batch sizes differ in their roles. A step of a single
+	// row or column makes fewer copies than the recorded ones, which matters unless it ends the run.
+	KnowsSteps bool
 }
 
 // GuessesAt returns the guesses at an input size. There are none if the job does not go through a data set.
@@ -60,7 +60,8 @@ func (f *Family) GuessesAt(seqLen, batch int) (g Guesses) {
 	if !f.epochs.covers(c) {
 		return g
 	}
-	runs, _ := f.epochs.planRuns(c) // a size without a plan gets no prediction
+	runs, err := f.epochs.planRuns(c) // a size without a plan gets no prediction
+	g.KnowsSteps = err == nil && f.epochs.areSure(runs, c)
 	for _, role := range listUnseenEndings(runs) {
 		g.Ending = true
 		g.Round = g.Round || f.epochs.hasRounds(f.epochs.roles[role].Loop)

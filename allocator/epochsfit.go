@@ -159,9 +159,11 @@ func (f *epochsFitter) listStepPlaces(run *specimen, starts []stepStart) ([]step
 // runHistory is what the earlier steps of a recording leave for the next one.
 type runHistory struct {
 	carried carriedBlocks
-	// state describes carried.
-	state  string
-	waited wait
+	// state describes carried, of which the last step has left so many counts unchanged.
+	state     string
+	described carriedState
+	unchanged int
+	waited    wait
 	// previous is the role of the last step, and entered has the roles of this pass that followed a change of state.
 	previous int
 	entered  map[int]bool
@@ -170,7 +172,7 @@ type runHistory struct {
 // advance moves on to the next step, which may be the first of its pass.
 func (h *runHistory) advance(piling []int32, beginsPass bool) {
 	before := h.state
-	h.state = h.carried.describe(piling)
+	h.state = h.described.describe(h.carried, h.unchanged, piling)
 	switch {
 	case beginsPass:
 		h.waited = wait{fromStart: true}
@@ -194,6 +196,7 @@ func (h *runHistory) take(r *role, index int) {
 		h.entered[index] = true
 	}
 	h.previous = index
+	h.unchanged = len(h.carried) - len(r.Before)
 	h.carried = h.carried.apply(r.handover)
 }
 

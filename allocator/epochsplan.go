@@ -54,10 +54,11 @@ type planner struct {
 	// guide is the size whose nearest recordings are followed.
 	run, guide cell
 	carried    carriedBlocks
-	// state describes carried.
-	state  string
-	waited wait
-	steps  []plannedStep
+	// state describes carried, and described keeps it up to date.
+	state     string
+	described carriedState
+	waited    wait
+	steps     []plannedStep
 	// hadChoice says that several roles fitted some step.
 	hadChoice bool
 }
@@ -75,7 +76,7 @@ func (e *epochs) planRuns(c cell) (runs [][]plannedStep, _ error) {
 			plans = append(plans, list[min(index, len(list)-1)])
 		}
 		for _, guide := range e.listGuides(c) {
-			p := &planner{epochs: e, run: c, guide: guide, state: carriedBlocks{}.describe(nil)}
+			p := &planner{epochs: e, run: c, guide: guide, state: new(carriedState).describe(nil, 0, nil)}
 			if !p.takeRun(plans) {
 				return nil, fmt.Errorf("%w: no recording shows the order of the steps at %v", ErrOutOfDomain, c)
 			}

@@ -35,8 +35,9 @@ func (p *planner) take(step wantedStep) bool {
 	p.steps = append(p.steps, plannedStep{role: best, cells: [sizeSources]cell{step.own, p.run, step.next}})
 	p.waited.steps++
 	if !slices.Equal(r.Before, r.After) || bestMatch.isStretched() {
-		p.carried = bestMatch.applyRole(r, p.carried)
-		state := p.carried.describe(p.piling)
+		h := bestMatch.adaptHandover(r, p.carried)
+		p.carried = p.carried.apply(h)
+		state := p.described.describe(p.carried, len(p.carried)-len(h.After), p.piling)
 		if state != p.state {
 			p.state = state
 			p.waited = wait{}

@@ -80,10 +80,11 @@ func (e *epochs) match(r *role, carried carriedBlocks) (roleMatch, bool) {
 	for recorded := r.Before; len(recorded) > 0; {
 		count := recorded[len(recorded)-1]
 		was := recorded.countNewestRow(count)
-		now := carried.countNewestRow(count)
-		if was == len(recorded) && !mayBePile {
-			now = min(now, was)
+		row := carried
+		if was == len(recorded) && !mayBePile { // the rest of the row does not matter
+			row = carried[max(0, len(carried)-was):]
 		}
+		now := row.countNewestRow(count)
 		canStretch := now > 0 && was >= fewestToStretch && slices.Contains(e.piling, count)
 		if now != was && !canStretch {
 			return roleMatch{}, false
@@ -118,31 +119,35 @@ func (m roleMatch) adaptFrees(frees []carriedFree, before carriedBlocks) (adapte
 		firstBlock[i] = len(copies)
 		copies = append(copies, make([][]int32, before[len(before)-1-i])...)
 	}
-	var alive []int32
+	var blocks int32
 	for _, i := range m.imitated {
 		for k := range int(before[len(before)-1-i]) {
-			block := int32(len(alive))
-			copies[firstBlock[i]+k] = append(copies[firstBlock[i]+k], block)
-			alive = append(alive, block)
+			copies[firstBlock[i]+k] = append(copies[firstBlock[i]+k], blocks)
+			blocks++
 		}
 	}
+	recorded := newCountTree(slices.Repeat([]int32{1}, len(copies)))
+	alive := newCountTree(slices.Repeat([]int32{1}, int(blocks)))
 	for _, free := range frees {
-		for _, block := range copies[free.Rank] {
-			rank, _ := slices.BinarySearch(alive, block)
-			adapted = append(adapted, carriedFree{free.At, int32(rank)})
-			alive = slices.Delete(alive, rank, rank+1)
+		for _, block := range copies[recorded.take(free.Rank)] {
+			adapted = append(adapted, carriedFree{free.At, alive.sumBefore(int(block))})
+			alive.decrement(int(block))
 		}
-		copies = slices.Delete(copies, int(free.Rank), int(free.Rank)+1)
 	}
 	return adapted
 }
 
-// applyRole returns the carried blocks after a step of this role. It may overwrite them.
-func (m roleMatch) applyRole(r *role, carried carriedBlocks) carriedBlocks {
+// adaptHandover returns what a step of this role does to the carried blocks.
+func (m roleMatch) adaptHandover(r *role, carried carriedBlocks) handover {
 	if !m.isStretched() {
-		return carried.apply(r.handover)
+		return r.handover
 	}
 	frees := r.Forms[0].Frees
 	survivors := r.After.sum() - r.Before.sum() + int64(len(frees))
-	return carried.apply(carried.findHandover(m.adaptFrees(frees, r.Before), int32(survivors)))
+	return carried.findHandover(m.adaptFrees(frees, r.Before), int32(survivors))
+}
+
+// applyRole returns the carried blocks after a step of this role. It may overwrite them.
+func (m roleMatch) applyRole(r *role, carried carriedBlocks) carriedBlocks {
+	return carried.apply(m.adaptHandover(r, carried))
 }

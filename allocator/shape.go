@@ -1,7 +1,5 @@
 package allocator
 
-import "slices"
-
 // step is an operation without its size, named so that it reads the same in
 // every run of a program: an allocation by its stream, a free by how many live
 // blocks were allocated after the one it frees, a completion likewise among the
@@ -41,12 +39,12 @@ func shapeOf(p *Program) ([]step, []int64) {
 // ranks are slots in the order in which they came; each leaves at the price of a
 // logarithm, wherever it stands.
 type ranks struct {
-	at   []int32 // by slot, its place in tree
-	tree []int32 // of counts, binary indexed; from 1
-	n    int32   // slots that have not left
+	at   []int32   // by slot, its place in tree
+	tree countTree // 1 for each slot that has not left
+	n    int32     // slots that have not left
 }
 
-func newRanks(slots int) *ranks { return &ranks{at: make([]int32, slots), tree: make([]int32, 1)} }
+func newRanks(slots int) *ranks { return &ranks{at: make([]int32, slots), tree: newCountTree(nil)} }
 
 func (r *ranks) add(slot int32) {
 	i := int32(len(r.tree))
@@ -61,16 +59,12 @@ func (r *ranks) add(slot int32) {
 
 // takeOut removes a slot and returns how many stood behind it.
 func (r *ranks) takeOut(slot int32) int32 {
-	at, behind := r.at[slot], r.n
+	at := int(r.at[slot])
 	if at == 0 {
 		panic("allocator: a compiled trace frees a slot that is not live")
 	}
-	for i := at; i > 0; i -= i & -i {
-		behind -= r.tree[i]
-	}
-	for i := at; i < int32(len(r.tree)); i += i & -i {
-		r.tree[i]--
-	}
+	behind := r.n - r.tree.sumBefore(at)
+	r.tree.decrement(at - 1)
 	r.at[slot] = 0
 	r.n--
 	return behind
@@ -79,8 +73,8 @@ func (r *ranks) takeOut(slot int32) int32 {
 // builder turns steps back into a program.
 type builder struct {
 	p       Program
-	live    []int32
-	pending []int32
+	live    slotList
+	pending slotList
 	slots   slots
 	moved   int // slots, to free one from among others
 }
@@ -96,22 +90,21 @@ func (b *builder) add(s step, size int64) bool {
 	case opAlloc:
 		o.strm = s.arg
 		o.slot = b.slots.take()
-		b.live = append(b.live, o.slot)
+		b.live.push(o.slot)
 	case opRelease:
 		o.strm = s.arg
 	case opComplete, opFree, opFreeDeferred:
 		if s.kind == opComplete {
 			list = &b.pending
 		}
-		at := len(*list) - 1 - int(s.arg)
-		if at < 0 || s.arg < 0 {
+		if s.arg < 0 || int(s.arg) >= list.len() {
 			return false
 		}
-		o.slot = (*list)[at]
-		*list = slices.Delete(*list, at, at+1)
-		b.moved += int(s.arg)
+		slot, moved := list.take(int(s.arg))
+		o.slot = slot
+		b.moved += moved
 		if s.kind == opFreeDeferred {
-			b.pending = append(b.pending, o.slot)
+			b.pending.push(o.slot)
 		} else {
 			b.slots.give(o.slot)
 		}

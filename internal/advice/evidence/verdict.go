@@ -107,13 +107,17 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 		return f
 	}
 	v := in.scope.learned.verdict()
-	guessed := c.findKindOfGuesses(in, f.Survive)
+	guesses, err := c.findGuesses(in)
+	guessed := kindOfGuesses(guesses, f.Survive)
+	if err != nil {
+		guessed = sizing.Approximate
+	}
 	switch {
-	case guessed > sizing.Measured:
+	case guessed > sizing.Measured && !in.options.ForCheck:
 		f.allowances.Kind = max(f.allowances.Kind, guessed)
 	case v.inexact || !in.scope.facts.domain.Contains(in.q.SeqLen, in.q.Batch): // no check run tests such a size
 		f.allowances.Kind = sizing.Approximate
-	case v.confirmed && f.allowances.Kind == sizing.Predicted && c.isSureAt(in):
+	case v.confirmed && f.allowances.Kind == sizing.Predicted && isSure(in, guesses):
 		f.allowances.Kind = sizing.KindOfConfirmed(f.Survive)
 	}
 	if v.tooHigh {
@@ -123,18 +127,22 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 	return f
 }
 
-// findKindOfGuesses returns the kind of evidence that the guesses of a model of epochs leave at the question's size,
-// or sizing.Measured if they do not matter. A small error in the size of a large tensor can change the fragmentation
-// at a few sizes, which check runs are unlikely to meet. Another end of an epoch has changed it by a seventh.
-func (c candidate) findKindOfGuesses(in *query, boundary proto.Bytes) sizing.Kind {
-	if c.Load == nil || in.options.ForCheck {
-		return sizing.Measured
+// findGuesses returns what a model of epochs leaves open at the question's size.
+func (c candidate) findGuesses(in *query) (allocator.Guesses, error) {
+	if c.Load == nil {
+		return allocator.Guesses{}, nil
 	}
 	family, err := c.Load()
 	if err != nil {
-		return sizing.Approximate
+		return allocator.Guesses{}, err
 	}
-	guesses := family.GuessesAt(in.q.SeqLen, in.q.Batch)
+	return family.GuessesAt(in.q.SeqLen, in.q.Batch), nil
+}
+
+// kindOfGuesses returns the kind of evidence that the guesses of a model of epochs leave,
+// or sizing.Measured if they do not matter. A small error in the size of a large tensor can change the fragmentation
+// at a few sizes, which check runs are unlikely to meet. Another end of an epoch has changed it by a seventh.
+func kindOfGuesses(guesses allocator.Guesses, boundary proto.Bytes) sizing.Kind {
 	switch {
 	case guesses.Round:
 		return sizing.Sparse
@@ -144,15 +152,10 @@ func (c candidate) findKindOfGuesses(in *query, boundary proto.Bytes) sizing.Kin
 	return sizing.Measured
 }
 
-// isSureAt reports whether the model knows each step of the job's epochs at the question's size, and the allocator has
+// isSure reports whether the model knows each step of the job's epochs at the question's size, and the allocator has
 // its default settings and chooses among equal blocks by age, not by address. Only there was the smaller margin tested.
-func (c candidate) isSureAt(in *query) bool {
-	s := in.scope.settings.Settings
-	if c.Load == nil || s != (allocator.Settings{Ties: allocator.TiesBySegmentAge}) {
-		return false
-	}
-	family, err := c.Load()
-	return err == nil && family.KnowsSteps(in.q.SeqLen, in.q.Batch)
+func isSure(in *query, guesses allocator.Guesses) bool {
+	return guesses.KnowsSteps && in.scope.settings.Settings == allocator.Settings{Ties: allocator.TiesBySegmentAge}
 }
 
 // isModelOutdone reports whether the estimates from the swept cells would have held in all check runs, with far
