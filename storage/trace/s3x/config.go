@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -170,6 +171,9 @@ func (c Config) client(keys *credentials.Credentials) (*minio.Core, *certs.Trans
 	if err != nil {
 		return nil, nil, fmt.Errorf("the S3 url is invalid: %w", err)
 	}
+	// By default the client replaces AWS's hosts with their dual-stack ones, which private DNS for an IPv4 interface
+	// endpoint does not cover.
+	core.SetS3EnableDualstack(strings.Contains(u.Hostname(), "dualstack"))
 	return core, reloading, nil
 }
 
