@@ -2,6 +2,7 @@ package child
 
 import (
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -74,5 +75,12 @@ func TestCellCannotReachOut(t *testing.T) {
 	task.Cell.Workload.Params = map[string]string{"a": "; rm -rf /"}
 	if o, err := p.Run(t.Context(), task); err != nil || o.BadCell {
 		t.Errorf("%+v, %v", o, err)
+	}
+}
+
+func TestRunsGetWhatAnOfflineNodeNeeds(t *testing.T) {
+	offline := []string{"HF_HUB_OFFLINE=1", "USE_HUB_KERNELS=0", "KERNELS_CACHE=/models/kernels"}
+	if got := runnerEnv(offline, nil); !slices.Equal(got, offline) {
+		t.Errorf("a run gets only %q", got)
 	}
 }

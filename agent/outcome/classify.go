@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -145,6 +146,9 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 		return proto.OutcomeCrowded, fmt.Sprintf("ran out of memory while other processes took or freed %s of the card's memory", e.NeighbourMoved.InUnits())
 	case r.Kind != KindNotOOM:
 		return run.classifyRefusal(r, text)
+	case hubKernelError().MatchString(cmp.Or(e.Message, quoteLastWords(e.StderrTail))):
+		return proto.OutcomeCrash, "transformers needs a kernel from the Hub, and this node is offline: " +
+			"cache the kernel, or set USE_HUB_KERNELS=0 here and for the real job (see fleetctl help workloads)"
 	case e.Exception != "" || e.Message != "":
 		return proto.OutcomeCrash, fmt.Sprintf("an error other than out-of-memory, in phase %s: %s", sentenceOr(e.Phase, "start"), run.error())
 	case e.Signal != "":
@@ -156,6 +160,9 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 	}
 	return proto.OutcomeCrash, "ended without a result, an error or an exit code"
 }
+
+// hubKernelError is what the library kernels raises in offline mode.
+var hubKernelError = lazyregexp.New(`(?:^|Error: )Version [0-9]+ of '[^']+' is not available in the local cache`)
 
 // quoteLastWords returns the whole exception that ends a Python traceback, and of any other text the last line.
 func quoteLastWords(stderr string) string {

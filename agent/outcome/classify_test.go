@@ -104,6 +104,10 @@ var classifyCases = []struct {
 	{"a helper was killed, the run was not", probe("allocator", ended(true, 0), seen(func(e *proto.Evidence) { e.HostOOMKills = 1 })), proto.OutcomePass, ""},
 	{"warnings in stderr", probe("allocator", ended(true, 0), seen(func(e *proto.Evidence) { e.StderrTail = "CUDA error: out of memory" })), proto.OutcomePass, ""},
 
+	{"a kernel of the Hub on an offline node",
+		probe("allocator", failed("ValueError", "Version 2 of 'org/rotary' is not available in the local cache and")),
+		proto.OutcomeCrash, "USE_HUB_KERNELS=0"},
+
 	// Allocator quota.
 	{"refused by the cap", probe("allocator", oom(atCap)), proto.OutcomeOOMQuota, "10.75 GiB"},
 	{"refused by the cap on a shared card", probe("allocator", oom(atCap), shared), proto.OutcomeOOMQuota, ""},
