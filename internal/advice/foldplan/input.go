@@ -39,6 +39,7 @@ type Input struct {
 	spooled  int64
 	// bareLine is the first line that gives a length without a sequence, or 0.
 	bareLine int
+	unknown  unknownResidues
 }
 
 type protein struct {
@@ -108,7 +109,7 @@ func (in *Input) add(r lengthfile.Record, problem string, spool *bufio.Writer) e
 	if r.Name == "" {
 		r.Name = "protein_" + strconv.Itoa(records+1)
 	}
-	if problem == "" && r.Sequence != "" && strings.Trim(r.Sequence, "BJOUXZ:") == "" {
+	if problem == "" && r.Sequence != "" && strings.Trim(r.Sequence, nonStandard+":") == "" {
 		problem = "it has no standard amino acid"
 	}
 	switch {
@@ -124,6 +125,7 @@ func (in *Input) add(r lengthfile.Record, problem string, spool *bufio.Writer) e
 	case in.bareLine == 0:
 		in.bareLine = r.Line
 	}
+	in.unknown.see(r.Name, r.Sequence)
 	in.proteins = append(in.proteins, &protein{r.Name, source, len(in.proteins), r.Line, r.Length, in.spooled, len(r.Sequence)})
 	in.spooled += int64(len(r.Sequence))
 	_, err := spool.WriteString(r.Sequence)

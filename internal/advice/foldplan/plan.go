@@ -117,7 +117,8 @@ func New(in *Input, o Options) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{Skipped: in.skipped, TimedOn: timedOn, GPU: o.Card.Name, CardMemory: o.Card.Usable, Cards: min(o.Cards, len(batches)),
-		Params: s.model.Params, Groups: []Group{}, Notes: append([]string{}, in.notes...), input: in}
+		Params: s.model.Params, Groups: []Group{},
+		Notes: in.unknown.addNote(append([]string{}, in.notes...)), input: in}
 	p.Seconds = assignCards(batches, p.Cards)
 	p.addGroups(batches)
 	for i := range p.Groups {
