@@ -125,13 +125,16 @@ func suggestRemedy(r Reading) string {
 	if r.remedy != "" {
 		return r.remedy
 	}
+	if r.mayLeak() {
+		return suggestLeak
+	}
 	switch r.Where {
 	case AtLoading:
-		return "It failed while the model was loading, so a smaller batch will not help: load the weights on the CPU (memory-mapped), convert them to 16 bits there and then move them, or reserve enough for that peak."
+		return r.suggestForLoading()
 	case InOptimizer:
-		return "It failed in the optimizer, whose memory does not depend on the batch: try fused=True or foreach=False, an 8-bit optimizer, fewer trained parameters (LoRA) or sharding (FSDP)."
+		return r.suggestForOptimizer()
 	case InTraining:
-		return "To train in less memory, use a smaller batch with gradient accumulation, gradient checkpointing, or mixed precision (torch.autocast)."
+		return r.suggestForTraining()
 	case InESMFold:
 		return "Fold one sequence at a time and in chunks: set_chunk_size(64) on model.trunk, or esm-fold --chunk-size 64."
 	}
@@ -154,6 +157,9 @@ func adviseRefusal(r Reading) string {
 		}
 		return join(text+": raise the cap (the memory fraction) if you can"+reuse(r)+"."+held(r), suggestRemedy(r))
 	case KindOtherTenant:
+		if r.mayBeOwnRanks() {
+			return adviseOwnRanks(r)
+		}
 		return join("Other processes are using the card: "+full(r)+".", "Move to a free card, or wait.",
 			"Jobs that share a card each need an enforced cap, and room for their peak reserved memory and a CUDA context (0.5 to 1 GiB), not just for their weights.")
 	case KindFreeExceedsTried:
@@ -163,6 +169,9 @@ func adviseRefusal(r Reading) string {
 		unlisted := "Most of the card is used by something that the message does not list: " + full(r) + "."
 		if r.vendor == amd {
 			return join(unlisted, look, integratedGPU)
+		}
+		if r.isDistributed {
+			return join(unlisted, look, "If it is the job's own ranks, "+keepRanksApart+".")
 		}
 		return join(unlisted+held(r), look)
 	case KindHostSpill:
@@ -196,9 +205,14 @@ func adviseUnexplained(r Reading) string {
 	if wanted := sum(cmp.Or(r.Reserved, r.Allocated), r.Tried); wanted != nil && *r.Tried > 2*rounding {
 		quota += " while growing from " + cmp.Or(r.Reserved, r.Allocated).InUnits() + " to " + wanted.InUnits()
 	}
+	retry := "If there is none, retry with no other process on the card"
+	if r.mayExpand() {
+		retry += " and without expandable_segments" + expandableFails
+	}
 	return join("The request failed although the card had room: "+numbers+".",
-		quota+": check the scheduler's or container's limit (such as HAMi's), "+nvidiaShares+", and the memory fraction (PyTorch 2.3 does not print it).",
-		"If there is none, retry with no other process on the card and without expandable_segments"+expandableFails+".")
+		quota+": check the scheduler's or container's limit (such as HAMi's), "+nvidiaShares+
+			", and the memory fraction (some releases of PyTorch do not print it).",
+		retry+".")
 }
 
 // rounding is the most by which a size printed as GiB is off.
@@ -213,12 +227,9 @@ func adviseFull(r Reading) string {
 	case exceedsCard(r):
 		return join("This one request is larger than the card: "+full(r)+".",
 			"No allocator setting helps: check the shapes at the failing line, and use a smaller chunk or batch, a shorter input or a larger card.")
-	case scattered(r):
-		setting := "Try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True before you change the job, but not with max_split_size_mb: together they can reserve all the memory that the job may have."
-		if r.noExpandable {
-			setting = "This platform has no expandable segments, so try PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:128 alone."
-		}
-		return join("The card is full: "+full(r)+lastFree(r)+", and "+unusedPart(r).InUnits()+" is reserved but unused because of fragmentation"+together(r)+".", setting, suggestRemedy(r))
+	case scattered(r) && !r.mayLeak():
+		unused := unusedPart(r).InUnits() + " is reserved but unused because of fragmentation" + together(r)
+		return join("The card is full: "+full(r)+lastFree(r)+", and "+unused+".", r.suggestSetting(), suggestRemedy(r))
 	}
 	return join("The card is full: "+full(r)+lastFree(r)+"."+held(r), suggestRemedy(r))
 }
@@ -250,10 +261,11 @@ func scattered(r Reading) bool {
 
 // reuse is advice to use what is held already, where that would do.
 func reuse(r Reading) string {
-	if !scattered(r) || r.noExpandable {
+	if !scattered(r) || !r.mayExpand() || r.mayLeak() {
 		return ""
 	}
-	return "; " + unusedPart(r).InUnits() + " is reserved but unused, which PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True alone may recover"
+	return "; " + unusedPart(r).InUnits() + " is reserved but unused, which " + r.expandableSetting() +
+		" alone may recover"
 }
 
 // together says that it takes the free memory as well.

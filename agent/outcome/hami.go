@@ -12,13 +12,21 @@ import (
 
 const raiseHAMiLimit = "Raise the pod's nvidia.com/gpumem, or make the job smaller."
 
-// hamiLine matches the newer and the older line; its group is the limit in bytes.
-var hamiLine = lazyregexp.New(`(?:Device [0-9]+ OOM [0-9]+ / |device OOM encountered: usage=[0-9]+ limit=)([0-9]+)`)
+// hamiMiscounted explains a count of nearly 2^64 bytes (Project-HAMi/HAMi#1181).
+const hamiMiscounted = "HAMi refused memory because its own count of the container's use went wrong: " +
+	"it fell below zero, and so reads as an enormous number. A smaller job or a higher limit will not help. " +
+	"Recreate the pod to reset the count, and upgrade to HAMi 2.6.1 or later."
+
+// hamiLine matches the newer and the older line; its groups are the container's use and its limit in bytes.
+var hamiLine = lazyregexp.New(
+	`(?:Device [0-9]+ OOM |device OOM encountered: usage=)([0-9]+)(?: / | limit=)([0-9]+)`)
 
 // hamiRefusal is the last time that HAMi refused memory at its limit.
 type hamiRefusal struct {
 	line  int
 	limit *proto.Bytes
+	// isMiscounted says that the use was too large to be a size.
+	isMiscounted bool
 }
 
 func (h *hamiRefusal) see(text string, line int) {
@@ -27,7 +35,8 @@ func (h *hamiRefusal) see(text string, line int) {
 	} else if strings.Contains(text, " OOM ") {
 		if m := hamiLine().FindStringSubmatch(text); m != nil {
 			h.line = line
-			h.limit, _ = parseSize(m[1], "bytes")
+			_, h.isMiscounted = parseSize(m[1], "bytes")
+			h.limit, _ = parseSize(m[2], "bytes")
 		}
 	}
 }
@@ -46,6 +55,11 @@ func (s *logScan) blameHAMi() {
 		return
 	}
 	r.Kind, r.Allowed = KindAtCap, hami.limit
+	if hami.isMiscounted {
+		r.Kind = KindEnvFault
+		r.says = hamiMiscounted
+		return
+	}
 	r.says = "The container reached its HAMi limit of " + hami.limit.InUnits()
 	if isLimitTheTotal {
 		r.says += ", which the error shows as the card's total"

@@ -96,6 +96,9 @@ func (s *logScan) finish() {
 		s.log.Reading, s.log.Line = Reading{Kind: KindUnrecognised}, s.around.complaint
 	case s.rank > 0 && s.rank < rankSentence:
 		s.log.Line = findWords(s.log.Reading.Kind, s.window, s.windowStarts)
+		s.log.Reading.isAfterManySteps = slices.ContainsFunc(s.windowStarts, func(start lineStart) bool {
+			return start.line == s.log.Line && start.isFarAlong
+		})
 	}
 	s.explainUnclearError()
 	s.adoptWrappersRemedy()
@@ -110,6 +113,7 @@ func (s *logScan) finish() {
 	}
 	s.dismissWarning()
 	s.log.Reading.vendor, s.log.Reading.noExpandable = s.around.vendor, s.around.clues.noExpandable
+	s.log.Reading.isDistributed = s.around.isDistributed
 }
 
 // logScan is a log on its way through ReadLog.
@@ -146,17 +150,22 @@ type around struct {
 	skipped  skippedProteins
 	clues    clues
 	vendor   vendor
+	progress progress
+	// isDistributed says that the job has several ranks.
+	isDistributed bool
 }
 
 // lineStart is where a line begins; by is the process that wrote it, see speaker.
 type lineStart struct {
 	at, line, by int
+	isFarAlong   bool // the job had made many steps
 	past
 }
 
 func (s *logScan) add(piece string, continued bool) {
 	s.log.Size += int64(len(piece))
 	s.log.Odd += odd(piece)
+	s.around.progress.see(piece)
 	if !continued {
 		piece = strings.ReplaceAll(piece, "\x00", "") // every second byte of UTF-16
 		if s.around.harmless == 0 && isHarmless(piece) {
@@ -168,7 +177,11 @@ func (s *logScan) add(piece string, continued bool) {
 		if s.rank == 0 && s.around.complaint == 0 && complains(piece) {
 			s.around.complaint = s.line
 		}
-		s.starts = append(s.starts, lineStart{len(s.text.compact), s.line, speaker(piece), s.around.life.past})
+		s.starts = append(s.starts, lineStart{
+			at: len(s.text.compact), line: s.line, by: speaker(piece),
+			isFarAlong: s.around.progress.isFarAlong, past: s.around.life.past,
+		})
+		s.around.isDistributed = s.around.isDistributed || hasAny(piece, distributedWords)
 		s.around.life.see(piece, s.line)
 		s.around.clues.see(piece, s.line, &s.around.life)
 	}
@@ -214,6 +227,8 @@ func (s *logScan) sentences(text string, end int) (found bool) {
 		if one, ok := parseSentence(text[:start], text[start:stop]); ok {
 			s.count(text, start)
 			line := s.startAt(start)
+			one.isAfterManySteps = line.isFarAlong
+			one.isLaterRankOnGPU0 = line.by > 1 && card(text[start:stop]) == -1
 			if line.by == 0 {
 				line.by = card(text[start:stop])
 			}

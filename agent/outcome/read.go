@@ -16,6 +16,7 @@ func Read(text string) Reading {
 	f := fold(text)
 	r := readFolded(text, f)
 	r.vendor, r.noExpandable = findVendor(f), f.has(softFaults...)
+	r.isDistributed = hasAny(bothEnds(text), distributedWords)
 	return r
 }
 
@@ -46,6 +47,7 @@ const (
 func readOthers(f folded) (r Reading, rank int) {
 	for i, reader := range []func(folded) (Reading, bool){
 		readESMFold, readFailedStart, readRejected, readAsync, readNCCL, readXLA, readTF, readOther, readDeviceWording, readHostWording, readHostAllocation,
+		readUnknownOption,
 	} {
 		if r, ok := reader(f); ok {
 			return r, rankAllocators - i

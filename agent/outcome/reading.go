@@ -77,6 +77,12 @@ type Reading struct {
 	// cutAtDevice is set if the allocator's sentence ends where the GPU's number should be.
 	cutAtDevice bool
 	vendor      vendor
+	// torch are the releases that write such a message.
+	torch releases
+	// peers are the other processes on the card that hold most of the rest.
+	peers equalProcesses
+	// These are set if the lines around the error show it.
+	isOnWindows, isAfterManySteps, isDistributed, isLaterRankOnGPU0 bool
 }
 
 // IsUnclear reports whether the text leaves open if the program failed for lack of memory.

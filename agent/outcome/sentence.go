@@ -92,6 +92,7 @@ func findSentence(f folded) (sentence, bool) {
 // reading is what the sentence says, judged.
 func (s sentence) reading() Reading {
 	s.Kind = s.kind()
+	s.peers = s.findEqualProcesses()
 	if self := s.findSelf(); self >= 0 {
 		s.Own = &s.processes[self]
 	}
@@ -164,6 +165,7 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 	if s.Where = whereSentence(frames); s.Where == "" {
 		s.remedy = serverRemedy(frames)
 	}
+	s.isOnWindows = windowsPath().MatchString(frames)
 	before = before[max(0, len(before)-240):]
 	if strings.HasSuffix(before, "you") { // "you tried to allocate": the host's allocator
 		return s, false
@@ -174,6 +176,11 @@ func parseSentence(before, text string) (s sentence, ok bool) {
 		return s, false
 	}
 	s.xpu = strings.HasSuffix(before, "xpuoutofmemory.") || strings.Contains(before, "cannotallocatememoryblockwithsizelargerthan")
+	if !s.xpu { // Intel's extension kept the old wording
+		s.torch = findReleases(before, text)
+	} else if oldForm().MatchString(text) {
+		s.torch.newest = sinceExpandableOnIntel - 1
+	}
 	var huge bool
 	s.Tried, huge = find(sTried, text)
 	s.bogus = huge || strings.HasPrefix(text, "triedtoallocatemorethan")

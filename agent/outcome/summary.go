@@ -20,7 +20,8 @@ func readSummary(f folded) (Reading, bool) {
 	r.Allocated, _ = find(summaryAllocated, f.compact[m[1]:])
 	r.Reserved, _ = find(summaryReserved, f.compact[m[1]:])
 	if unused := orZero(unusedPart(r)); unused > orZero(r.Reserved)/4 {
-		r.says += unused.InUnits() + " is reserved but unused, which may be fragmentation: try PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True. "
+		r.says += unused.InUnits() + " is reserved but unused, which may be fragmentation: try " +
+			r.expandableSetting() + ". "
 	}
 	r.says += "For the failed request, run doctor on the error message itself."
 	return r, true

@@ -25,6 +25,8 @@ type wording struct {
 	// says is what it means and what to do, in one to three sentences; {} is where
 	// the numbers go.
 	says string
+	// ifHuge replaces says where a number is too large to be a size, and that is not the job's fault.
+	ifHuge string
 }
 
 // What is looked at around the words for sizes, and how often words are looked at.
@@ -78,6 +80,8 @@ func readHostWording(f folded) (Reading, bool) {
 // on a card (microsoft/WSL#10269, NVIDIA/cudf#14699).
 func readFailedStart(f folded) (Reading, bool) { return readWording(f, failedStart) }
 
+func readUnknownOption(f folded) (Reading, bool) { return readWording(f, []wording{unknownExpandable}) }
+
 var failedStart = []wording{{words: []string{"cuinit", "getdevicecount", "failedtoinitializecuda", "driverinit"}, kind: KindEnvFault, needed: true,
 	sizes: sizes(`(?:cuinit|getdevicecount|failedtoinitializecuda|driverinit(?:ialization)?)(?:[^a-z]|failed|with|error|resultsin|returned|code|internal|cuda)*`+
 		`(?:out_?of_?memory|memoryallocation)`, `error2:outofmemory`, `(?:cuinit|getdevicecount)(?:\(.?\))?(?:returned|failedwith)(?:error|code)?:?2(?:[^0-9]|$)`,
@@ -117,7 +121,10 @@ func (w wording) fill(r *Reading, text string) (found bool) {
 		}
 	}
 	for _, huge := range bogus {
-		if huge {
+		if huge && w.ifHuge != "" {
+			r.Kind = KindEnvFault
+			r.says = w.ifHuge
+		} else if huge {
 			r.Kind, r.says = KindBogus, ""
 		}
 	}
@@ -161,9 +168,11 @@ var deviceWordings = []wording{
 	{words: []string{"inalignedallocator"}, kind: KindOOM, needed: true, sizes: sizes(`(?:failedtoallocate|whenallocating)memoryfor[a-z0-9_]+withsize(?P<tried>#)`),
 		says: "FlashInfer's fixed-size workspace is too small for this batch{}. Allow fewer requests or shorter prompts at once, or enlarge it (SGLang: SGLANG_FLASHINFER_WORKSPACE_SIZE)."},
 	{words: []string{"oom"}, kind: KindAtCap, needed: true, sizes: sizes(`device[0-9]+oom(?P<tried>[0-9]+)/(?P<allowed>[0-9]+)`),
-		says: "The container reached its HAMi limit{}; the amount covers all of its GPU memory. " + raiseHAMiLimit},
+		ifHuge: hamiMiscounted,
+		says:   "The container reached its HAMi limit{}; the amount covers all of its GPU memory. " + raiseHAMiLimit},
 	{words: []string{"deviceoomencountered:"}, kind: KindAtCap, sizes: sizes(`usage=(?P<tried>[0-9]+)limit=(?P<allowed>[0-9]+)`),
-		says: "The container went over its HAMi limit{}; the amount covers all of its GPU memory. " + raiseHAMiLimit},
+		ifHuge: hamiMiscounted,
+		says:   "The container went over its HAMi limit{}; the amount covers all of its GPU memory. " + raiseHAMiLimit},
 	{words: []string{"oomforquery_id"}, kind: KindNoSize,
 		says: "OpenFold3 ran out of GPU memory and skipped this query, so it has no structure, even if the exit code is 0. The sizes are in the file that the line names: run doctor on it."},
 	{words: []string{"cumemoryallocatefailedres=2"}, kind: KindNoSize,

@@ -46,6 +46,8 @@ type diagnosis struct {
 	line    int      // of the log
 	endedAt int      // the line of a later failure with another cause
 	next    []string // commands
+	// needsNewerTorch says that those commands cannot record the job's torch.
+	needsNewerTorch bool
 }
 
 type app struct{ *cli.App }
@@ -97,6 +99,7 @@ func (a *app) diagnoseLog(path string) (diagnosis, error) {
 		d.Advice += fmt.Sprintf("The job was also killed for using too much host RAM (line %d), so request more of that too. ", log.HostKill)
 	}
 	d.Advice += outcome.Advise(r)
+	d.needsNewerTorch = r.IsTooOldToMeasure()
 	switch next := outcome.NextCommand(r); next {
 	case "":
 	case outcome.MeasureCommand:
@@ -113,6 +116,9 @@ func (a *app) diagnoseLog(path string) (diagnosis, error) {
 // suggestMeasuring names the command that finds the need of a job that does not fit.
 func (d *diagnosis) suggestMeasuring() {
 	d.Advice += " To learn what the job really needs, run it on a virtual GPU that never fills up."
+	if d.needsNewerTorch {
+		d.Advice += " That takes torch 2.1 or later, which is newer than this job's."
+	}
 	d.next = append(d.next, "fleetctl measure --no-gpu --gpu NAME -- COMMAND")
 }
 
