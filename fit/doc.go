@@ -53,7 +53,7 @@
 // A curve is an average, so some runs lie above it. A model therefore lists its runs,
 // those that were left out of the fit included, and no upper bound lies below a run of
 // the same size. Between two runs whose peaks fall, the bound continues the growth of
-// the smaller runs. measured.go has these rules.
+// the smaller runs. See measured.go and falls.go.
 //
 // # Comparing
 //

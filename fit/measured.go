@@ -155,15 +155,6 @@ func (m Model) findNeighbours(seqLen, batch int) (n neighbours) {
 	return n
 }
 
-// falls reports whether the larger neighbour took clearly less than the smaller one.
-func (n neighbours) falls() bool {
-	return n.smaller != nil && n.larger != nil && float64(n.larger.Hi)*(1+alike) < float64(n.smaller.Lo)
-}
-
-// IsInFall reports whether a size lies between two runs of which the larger took clearly less. That happens where a
-// job starts to save memory, and up to that point it can need far more than in either run.
-func (m Model) IsInFall(seqLen, batch int) bool { return m.findNeighbours(seqLen, batch).falls() }
-
 // plausibleRange returns the range that the neighbouring runs leave for a peak: not much less than they took, and not
 // much more than a larger run. That run counts with the highest peak up to its size, in case the peaks fall.
 func (m Model) plausibleRange(n neighbours) (least, most float64) {
@@ -209,26 +200,14 @@ func (m Model) upperBound(seqLen, batch int, bound float64) float64 {
 		bound = max(bound, min(sum*excess, float64(m.highestRun(n.larger.SeqLen, n.larger.Batch))))
 	}
 	bound = min(bound, most)
-	if n.falls() {
-		bound = max(bound, m.continueGrowth(*n.smaller, seqLen, batch)*(1+alike))
+	if m.fallsBetween(n) {
+		bound = max(bound, continueGrowth(m.listBoundsUpTo(*n.smaller), seqLen, batch)*(1+alike))
 	}
 	unlisted := m.unlistedExcess()
 	if !m.Domain.Contains(seqLen, batch) {
 		bound = max(bound, sum*unlisted.Outside)
 	}
 	return max(bound, sum*unlisted.Inside, float64(m.highestRun(seqLen, batch)))
-}
-
-// continueGrowth returns the peak at a size if memory goes on growing as it did in the runs up to last.
-func (m Model) continueGrowth(last Measured, seqLen, batch int) float64 {
-	var bounds []Bound
-	for _, run := range m.Measured {
-		if run.isAtMost(last.SeqLen, last.Batch) {
-			bounds = append(bounds, Bound{SeqLen: run.SeqLen, Batch: run.Batch, Bytes: max(1, run.Hi)})
-		}
-	}
-	terms, _ := Envelope(bounds)
-	return float64(Model{Terms: terms}.value(seqLen, batch))
 }
 
 // Flat reports whether a target's peaks do not grow at all where lengths do: a pool

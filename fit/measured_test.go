@@ -138,7 +138,7 @@ func TestPeaksThatFall(t *testing.T) {
 	}{
 		{1599, 53.1, 56, "misses"},
 		{1600, 53.2, 56, "misses"},
-		{2000, 82, 90, "falls from 53.20 GiB at L1600 B1 to 45.40 GiB at L2400 B1"},
+		{2000, 82, 90, "fall between 53.20 GiB at L1600 B1 and 45.40 GiB at L2400 B1"},
 		{2400, 53.2, 56, "misses"},
 	} {
 		bound := float64(m.Predict(c.seqLen, 1).Hi+1) / (1024 * mib)
@@ -151,6 +151,13 @@ func TestPeaksThatFall(t *testing.T) {
 	}
 	if got := m.Predict(1600, 1).Value; got != m.Measured[2].Hi {
 		t.Errorf("%d bytes are expected where %d were measured", got, m.Measured[2].Hi)
+	}
+}
+
+func TestAFallBetweenRunsThatStillGrow(t *testing.T) {
+	m := fitPeaks(t, map[int]float64{400: 5.2, 800: 14.8, 1600: 53.2, 3200: 61.5})
+	if bound := m.Predict(2000, 1).Hi; bound < 82<<30 || m.IsInFall(1200, 1) {
+		t.Errorf("length 2000 takes at most %d bytes; length 1200: %s", bound, m.Warning(1200, 1))
 	}
 }
 

@@ -32,9 +32,9 @@ func (m Model) Warning(seqLen, batch int) string {
 		return fmt.Sprintf("a run of length %d at batch %d ran out of memory, "+
 			"so this size may not fit that card either", failed.SeqLen, failed.Batch)
 	}
-	if n.falls() {
-		return fmt.Sprintf("the measured %s peak falls from %s at L%d B%d to %s at L%d B%d, as when a model starts to "+
-			"save memory; the answer assumes that it keeps growing until then, so measure this size",
+	if m.fallsBetween(n) {
+		return fmt.Sprintf("the %s peak seems to fall between %s at L%d B%d and %s at L%d B%d, as when a model starts "+
+			"to save memory; the answer assumes that it keeps growing until then, so measure this size",
 			m.Target, inUnits(n.smaller.middle()), n.smaller.SeqLen, n.smaller.Batch,
 			inUnits(n.larger.middle()), n.larger.SeqLen, n.larger.Batch)
 	}

@@ -75,7 +75,7 @@ const fallingPeaks = "tokens,peak_reserved_gib\n400,5.2\n800,14.1\n1600,49.7\n24
 
 func TestQuotaWarnsOfAPoorFit(t *testing.T) {
 	fleet := importTable(t, fallingPeaks)
-	for length, want := range map[int]string{1200: "misses a measured reserved peak by 44.4 %", 2000: "peak falls"} {
+	for length, want := range map[int]string{1200: "misses a measured reserved peak by 44.4 %", 2000: "to fall"} {
 		r, err := fleet.Answer(job(length, 1))
 		if err != nil || !strings.Contains(strings.Join(r.Warnings(), "\n"), want) {
 			t.Errorf("length %d: warnings %q (%v), want %q", length, r.Warnings(), err, want)
