@@ -61,16 +61,25 @@ type progress struct {
 	inFrame bool
 }
 
+// see takes a line of the log, in which a progress bar may have rewritten itself many times.
 func (p *progress) see(line string) {
-	line = line[max(0, len(line)-maxSign):] // a progress bar rewrites one line
-	isCode := p.inFrame
-	p.inFrame = strings.Contains(line, `File "`)
-	if p.isFarAlong || isCode || p.inFrame {
+	if p.isFarAlong {
 		return
 	}
-	if hasAny(line, resultWords) && !hasAny(strings.ToLower(line), setupWords) {
+	if hasAny(line, resultWords) && !hasAny(strings.ToLower(line[:min(len(line), maxSign)]), setupWords) {
 		p.results++
 		p.isFarAlong = p.results >= manyResults
+	}
+	for part := range strings.SplitSeq(strings.TrimRight(line, "\r\n"), "\r") {
+		p.seePart(part[:min(len(part), maxSign)])
+	}
+}
+
+func (p *progress) seePart(line string) {
+	isCode := p.inFrame
+	p.inFrame = strings.Contains(line, `File "`)
+	if isCode || p.inFrame {
+		return
 	}
 	if hasAny(line, progressWords) && strings.ContainsAny(line, "0123456789") {
 		p.unread = append(p.unread[max(0, len(p.unread)-recentLines+1):], line)

@@ -39,6 +39,8 @@ func TestAFailureAfterManyStepsMayBeALeak(t *testing.T) {
 func TestWhatIsNoLeak(t *testing.T) {
 	const progress = "Epoch [4/90] Loss: 0.52\n"
 	checkAdvice(t, "tensors", progress+fullOfTensors, "leak", "tensors use 15.30 GiB", "!fragmentation")
+	onOneLine := strings.ReplaceAll(progress+tracebackThrough("a.py", "step()")+fullOfTensors, "\n", "\r")
+	checkAdvice(t, "carriage returns", onOneLine, "leak")
 	checkAdvice(t, "no sizes", progress+"torch.OutOfMemoryError: CUDA out of memory.\n", "leak")
 	checkAdvice(t, "fragmentation", progress+torch22, "!leak", "fragmentation")
 	checkAdvice(t, "a large request", progress+strings.Replace(fullOfTensors, "32.00 MiB", "9.00 GiB", 1), "!leak")
