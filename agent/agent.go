@@ -102,13 +102,15 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Deps are what an agent works with; Log and Metrics may be nil.
+// Deps are what an agent works with; Log, Events and Metrics may be nil.
 type Deps struct {
 	Queue   Queue
 	Prober  Prober
 	Traces  Traces
 	Log     *slog.Logger
 	Metrics prometheus.Registerer
+	// Events takes the few lines that are written at every log level.
+	Events *slog.Logger
 	// Neighbours, if not nil, makes the agent work only while no other process uses the card.
 	Neighbours Neighbours
 	// Baseline, if not nil, measures the baseline that the agent announces and adds to its results.
@@ -145,6 +147,8 @@ type loopState struct {
 	read     bool
 	baseline baselineState
 	edits    edits
+	// announcedLists are the lists of left-out files that the log has named.
+	announcedLists []string
 	// idle drains an agent that has had no task for Config.IdleTimeout, so that a batch system gets its card back.
 	// Time in quarantine counts.
 	idle *time.Timer
@@ -165,6 +169,7 @@ func New(cfg Config, deps Deps) (*Agent, error) {
 		return nil, errors.New("an agent needs a queue, a prober and a trace store")
 	}
 	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
+	deps.Events = cmp.Or(deps.Events, deps.Log)
 	box, err := openOutbox(cfg.WorkDir)
 	if err != nil {
 		return nil, err

@@ -1,65 +1,117 @@
 package agent
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
-	"github.com/oomfleet/oomfleet/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// edits tells an edit during a run, which makes the run worthless, from what the job writes without Python's help,
-// for example through a shell's redirection. The difference shows when the job is run again.
+// edits tells an edit during a run, which makes the run worthless, from what the job does to its files without
+// Python's help, as with chmod, cp or a native tool. Only contents count, and a second run settles what one cannot.
 type edits struct {
-	// lastRun has, for each job, the parts that were touched during its last run.
-	lastRun map[proto.JobID]proto.Parts
+	lastRun map[proto.JobID]runEdits
+}
+
+// runEdits is what a run did to the files of its job, as far as the next one needs to know.
+type runEdits struct {
+	editVerdict
+	// touched has the values of the parts that it touched, and rewritten those that it wrote again as they were.
+	touched   proto.Parts
+	rewritten []proto.Part
+	// makesCode and makesFiles say that the job was seen to make code, or other files, that differ from run to run.
+	makesCode, makesFiles bool
 }
 
 // editVerdict says what is to become of a run.
 type editVerdict struct {
 	// changed are the parts of which it is not known what the run has seen. It counts if there are none.
 	changed proto.Parts
-	// again says that the run before it was touched too, so that trying once more may not help.
+	// repeat says that these are not watched yet, so that only a second run at once can tell whether they change.
+	repeat bool
+	// again says that the run before it did not count either, so that trying once more may not help.
 	again bool
 }
 
-// judge holds a run against the looks at its job before and after it. It moves the files that turn out to be written
-// by the job to the manifest's outputs.
+// judge holds a run against the looks at its job before and after it. It takes the files that the job makes itself
+// out of the manifest's parts, and adds them to seen.LeftOut if that is not nil.
 func (e *edits) judge(id proto.JobID, seen probe.Observation, before, after jobLook) editVerdict {
-	manifest := seen.Evidence.Manifest
-	if manifest == nil {
-		return editVerdict{}
-	}
-	lastRun := e.lastRun[id]
-	verdict := editVerdict{changed: after.values.ChangedSince(before.values), again: len(lastRun) > 0}
-	touched := proto.Parts{}
+	last := e.lastRun[id]
+	this := runEdits{touched: proto.Parts{}, makesCode: last.makesCode, makesFiles: last.makesFiles}
+	this.changed = after.values.ChangedSince(before.values)
+	this.again = len(last.changed) > 0
 	for _, part := range seen.Touched {
-		value := manifest.Parts[part]
-		touched[part] = value
-		_, isWatched := before.values[part]
-		earlier, wasTouched := lastRun[part]
-		switch {
-		case isWatched: // the two looks have decided
-		case wasTouched && earlier == value, verdict.again && isSettingsFile(part):
-			manifest.Outputs = append(manifest.Outputs, part)
-		default:
-			verdict.changed[part] = value
+		if value, isPart := seen.Evidence.Manifest.Parts[part]; isPart {
+			this.touched[part] = value
 		}
 	}
-	for _, part := range slices.Concat(manifest.Outputs, before.watch.Outputs) {
-		delete(manifest.Parts, part)
-		delete(verdict.changed, part)
-	}
-	maps.Copy(touched, verdict.changed)
+	this.takeOutputs(seen, before, last)
+	wasEdited := len(this.changed) > 0
+	this.judgeUnwatched(seen, before, last)
+	this.repeat = len(this.changed) > 0 && !wasEdited && !last.repeat
+	this.rewritten = slices.DeleteFunc(slices.Clone(seen.Rewritten), func(part proto.Part) bool {
+		return this.changed[part] != ""
+	})
 	if e.lastRun == nil {
-		e.lastRun = map[proto.JobID]proto.Parts{}
+		e.lastRun = map[proto.JobID]runEdits{}
 	}
-	e.lastRun[id] = touched
-	return verdict
+	e.lastRun[id] = this
+	return this.editVerdict
+}
+
+// takeOutputs settles which files are outputs. One that is watched becomes an output only when the job changes its
+// content: through Python, or in some other way by which it also rewrote the file in the last run.
+func (r *runEdits) takeOutputs(seen probe.Observation, before jobLook, last runEdits) {
+	manifest := seen.Evidence.Manifest
+	manifest.Outputs = slices.DeleteFunc(manifest.Outputs, func(part proto.Part) bool {
+		return before.values[part] != "" && r.changed[part] == ""
+	})
+	for _, part := range r.changed.Sorted() {
+		isRewritten := slices.Contains(last.rewritten, part) && slices.Contains(seen.Rewritten, part)
+		isWritten := slices.Contains(seen.Written, part) || (isRewritten && isSettingsFile(part))
+		if isWritten && !slices.Contains(manifest.Outputs, part) {
+			manifest.Outputs = append(manifest.Outputs, part)
+		}
+	}
+	for _, part := range slices.Concat(manifest.Outputs, before.watch.TrustedOutputs()) {
+		leaveOut(seen, part, "output")
+		delete(r.changed, part)
+		delete(r.touched, part)
+	}
+}
+
+// judgeUnwatched decides on the touched parts that no look has covered. One that the last run left with the same
+// content stays a part. The job has made those that are new or different in a repeated run too.
+func (r *runEdits) judgeUnwatched(seen probe.Observation, before jobLook, last runEdits) {
+	hasNewNames := slices.ContainsFunc(last.changed.Sorted(), func(part proto.Part) bool {
+		return part.IsCode() && seen.Evidence.Manifest.Parts[part] == ""
+	})
+	r.makesCode = r.makesCode || (last.repeat && hasNewNames)
+	for part, value := range r.touched {
+		isKnown := before.values[part] != "" || last.touched[part] == value
+		isMadeCode := part.IsCode() && r.makesCode && last.touched[part] == ""
+		isMadeAsBefore := r.makesFiles && slices.Contains(seen.Rewritten, part)
+		isMadeFile := isSettingsFile(part) && (last.repeat || isMadeAsBefore)
+		switch {
+		case isKnown:
+		case isMadeCode || isMadeFile:
+			r.makesFiles = r.makesFiles || isMadeFile
+			leaveOut(seen, part, "differs in each run")
+		default:
+			r.changed[part] = value
+		}
+	}
+}
+
+func leaveOut(seen probe.Observation, part proto.Part, why string) {
+	_, name := part.Split()
+	if seen.Evidence.Manifest.Parts[part] != "" && seen.LeftOut != nil {
+		seen.LeftOut[name] = why
+	}
+	delete(seen.Evidence.Manifest.Parts, part)
 }
 
 func isSettingsFile(part proto.Part) bool {
-	kind, name := part.Split()
-	return kind == proto.PartFile && !jobwatch.IsCode(name)
+	kind, _ := part.Split()
+	return kind == proto.PartFile && !part.IsCode()
 }

@@ -5,9 +5,11 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -18,7 +20,12 @@ type JobFiles interface {
 	ReadParts(w proto.Workload, parts []proto.Part) (proto.Parts, bool)
 }
 
-// DefaultWatchEvery leaves time, within a minute, for a file server's cache and for the leader's next audit.
+// configuredFiles is a JobFiles whose configuration names files to watch.
+type configuredFiles interface {
+	ConfiguredParts(w proto.Workload) []proto.Part
+}
+
+// DefaultWatchEvery leaves time, within a minute, for the leader's next audit. NFS may cache for another minute.
 const DefaultWatchEvery = 20 * time.Second
 
 // jobs are the jobs that coordinators have asked the agent to watch.
@@ -138,8 +145,9 @@ func (a *Agent) identify(watch proto.JobWatch) jobLook {
 	if !canRead || watch.Job == "" {
 		return look
 	}
+	complete := watch.Requiring(findRequiredParts(files, watch))
 	parts := proto.Parts{}
-	for _, known := range watch.Copies {
+	for _, known := range complete.Copies {
 		maps.Copy(parts, known.Parts)
 	}
 	values, has := files.ReadParts(watch.Workload, slices.Collect(maps.Keys(parts)))
@@ -149,11 +157,32 @@ func (a *Agent) identify(watch proto.JobWatch) jobLook {
 	a.jobs.mu.Lock()
 	defer a.jobs.mu.Unlock()
 	look.values = values
-	look.state = watch.Identify(values, a.jobs.lastKnown[watch.Job])
+	look.state = complete.Identify(values, a.jobs.lastKnown[watch.Job])
 	if look.state.Base == "" {
 		a.jobs.lastKnown[watch.Job] = look.state.Copy
 	}
 	return look
+}
+
+// findRequiredParts returns the parts without which a copy cannot vouch for the job on this agent: those that the
+// configuration names, and the files that an agent of 0.8.0 may wrongly have taken for outputs. That happened to code,
+// and to settings in the job's folder whose name the job had deleted elsewhere.
+func findRequiredParts(files JobFiles, watch proto.JobWatch) (required []proto.Part) {
+	if configured, ok := files.(configuredFiles); ok {
+		required = configured.ConfiguredParts(watch.Workload)
+	}
+	if watch.HasCurrentRules() {
+		return required
+	}
+	outputs, _ := files.ReadParts(watch.Workload, watch.Outputs)
+	for _, part := range watch.Outputs {
+		_, name := part.Split()
+		isOwnSettings := jobwatch.HoldsSettings(name) && !strings.Contains(name, "/")
+		if (part.IsCode() || isOwnSettings) && outputs[part] != proto.PartMissing {
+			required = append(required, part)
+		}
+	}
+	return required
 }
 
 // hasOtherVersion reports whether the agent is known to lack the version of the job that a cell names.

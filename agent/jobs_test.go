@@ -3,6 +3,8 @@ package agent_test
 import (
 	"context"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -33,6 +35,7 @@ func (f *fleet) startWithJob(during func(*jobCard) []proto.Part) (*jobCard, *run
 	c.run = func(_ context.Context, task proto.Task) (probe.Observation, error) {
 		seen := passed(task)
 		seen.Touched = during(c)
+		seen.LeftOut = map[string]string{}
 		parts, _ := c.ReadParts(task.Cell.Workload, nil)
 		seen.Evidence.Manifest = &proto.Manifest{Parts: parts}
 		return seen, nil
@@ -128,7 +131,7 @@ func TestARunDuringWhichTheScriptIsEditedDoesNotCount(t *testing.T) {
 	})
 }
 
-func TestAFileThatChangesInEveryRunIsAnOutput(t *testing.T) {
+func TestAFileThatChangesInEveryRunIsLeftOutAndListed(t *testing.T) {
 	const made = proto.Part("file made.yaml")
 	inFleet(t, func(f *fleet) {
 		_, a := f.startWithJob(func(c *jobCard) []proto.Part {
@@ -137,8 +140,12 @@ func TestAFileThatChangesInEveryRunIsAnOutput(t *testing.T) {
 		})
 		f.publish(f.task(1, proto.TaskRecord))
 		manifest := f.report().Evidence.Manifest
-		if len(manifest.Parts) != 1 || !slices.Equal(manifest.Outputs, []proto.Part{made}) {
+		if len(manifest.Parts) != 1 || len(manifest.Outputs) > 0 {
 			t.Errorf("%+v", manifest)
+		}
+		list, err := os.ReadFile(filepath.Join(f.workDir, "left-out", "esmfold.txt"))
+		if string(list) != "\"made.yaml\"\tdiffers in each run\n" {
+			t.Errorf("the list is %q, %v", list, err)
 		}
 		a.stop()
 	})

@@ -89,9 +89,13 @@ func (a *Agent) describe(ctx context.Context) (probe.Description, error) {
 // info is what the agent announces about itself.
 func (a *Agent) info(d probe.Description) proto.AgentInfo {
 	kinds := append([]proto.QuotaKind{}, d.QuotaKinds...) // never null in JSON
+	rules := 0
+	if d.WatchesJobs {
+		rules = proto.WatchRules
+	}
 	return proto.AgentInfo{ID: IDOf(d.Card.UUID), Origin: d.Origin(), Stack: d.Stack, Card: d.Card, Host: a.cfg.Host, PID: a.cfg.PID,
 		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, TakesChecks: true, State: proto.AgentIdle,
-		WatchesJobs: d.WatchesJobs}
+		WatchesJobs: d.WatchesJobs, WatchRules: rules}
 }
 
 // quarantine stops taking work for a while and says why; the agent describes

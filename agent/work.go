@@ -137,6 +137,10 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 	a.keep(&p)
 	r := p.Result
 	log.Info("run finished", "kind", task.Kind, "quota_bytes", int64(task.Quota), "outcome", r.Outcome, "why", r.Why)
+	measured := []proto.Verdict{proto.VerdictPass, proto.VerdictFail, proto.VerdictConfirm}
+	if !slices.Contains(measured, r.Outcome.Verdict()) {
+		log.Warn("a run gave no measurement", "workload", task.Cell.Workload.Name, "outcome", r.Outcome, "why", r.Why)
+	}
 	a.metrics.finished(task, r)
 	if err := a.deliver(ctx, p); err != nil {
 		return ending{delay: a.cfg.Pause, fault: err}
@@ -174,26 +178,43 @@ func (a *Agent) observeJob(ctx context.Context, task proto.Task, on probe.Descri
 		a.lookAtJobs()
 		return otherJob("this agent has another version of the job"), nil
 	}
-	seen, err := a.observe(ctx, task, on)
+	seen, verdict, err := a.observeAndJudge(ctx, task, on, before)
+	if verdict.repeat {
+		a.log.Info("repeating a run that touched new files", "task", task.ID, "files", len(verdict.changed))
+		seen, verdict, err = a.observeAndJudge(ctx, task, on, before)
+	}
 	if err != nil || seen.Evidence.Manifest == nil {
 		return seen, err
 	}
-	if verdict := a.edits.judge(id, seen, before, a.identify(before.watch)); len(verdict.changed) > 0 {
+	if len(verdict.changed) > 0 {
 		a.lookAtJobs()
 		_, name := verdict.changed.Sorted()[0].Split()
 		if verdict.again {
-			return otherJob(name + " changed during the run"), nil
+			return otherJob(name + " changed during the run; " + ignoreHint), nil
 		}
 		return seen, fmt.Errorf("%w: %s", errEdited, name)
 	}
-	if omitted := seen.Evidence.Manifest.Omitted; omitted > 0 {
-		a.log.Warn("the job has too many files to watch all", "workload", task.Cell.Workload.Name, "left_out", omitted)
-	}
+	a.reportLeftOut(task.Cell.Workload, seen)
 	seen.Evidence.Copy = before.state.Copy
 	if task.Kind == proto.TaskRecord && len(seen.Events) > 0 {
 		seen.Evidence.Allocations = digestAllocations(seen.Events)
 	}
 	return seen, nil
+}
+
+const ignoreHint = "if it always does, list it under files in the agents' configuration, as one to ignore"
+
+// observeAndJudge runs a task once. The verdict is zero if the run has no manifest.
+func (a *Agent) observeAndJudge(
+	ctx context.Context, task proto.Task, on probe.Description, before jobLook,
+) (probe.Observation, editVerdict, error) {
+	id := task.Cell.Workload.JobID(task.Origin)
+	seen, err := a.observe(ctx, task, on)
+	if err != nil || seen.Evidence.Manifest == nil {
+		delete(a.edits.lastRun, id) // nobody knows what this run did to the files
+		return seen, editVerdict{}, err
+	}
+	return seen, a.edits.judge(id, seen, before, a.identify(before.watch)), nil
 }
 
 // otherJob is what is seen of a task that could not be run with its version of the job.

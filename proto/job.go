@@ -137,7 +137,7 @@ func (w JobWatch) Identify(now Parts, last CopyID) JobState {
 	conflicts := make([]Parts, len(w.Copies))
 	match := -1
 	for i, known := range w.Copies {
-		conflicts[i] = now.ChangedSince(known.Parts)
+		conflicts[i] = w.findConflicts(now, known)
 		// A copy that has not run says too little to win over one that has.
 		outranks := match < 0 || known.HasRun || !w.Copies[match].HasRun
 		if len(conflicts[i]) == 0 && outranks {
@@ -159,6 +159,52 @@ func (w JobWatch) Identify(now Parts, last CopyID) JobState {
 		Changed:  changed,
 		More:     len(conflicts[base]) - len(changed),
 	}
+}
+
+// findConflicts returns the parts in which an agent differs from a copy. A copy does not vouch for the parts that it
+// lacks, so it is also held to the copies that agree with it and know more.
+func (w JobWatch) findConflicts(now Parts, known JobCopy) Parts {
+	conflicts := now.ChangedSince(known.Parts)
+	if len(conflicts) > 0 || !known.HasRun {
+		return conflicts
+	}
+	for _, other := range w.Copies {
+		isAlike := other.HasRun && len(other.Parts.ChangedSince(known.Parts)) == 0
+		if isAlike && other.Parts.HasCurrentRules() {
+			maps.Copy(conflicts, now.ChangedSince(other.Parts))
+		}
+	}
+	return conflicts
+}
+
+// Requiring returns the watch with these parts in each copy that has run. No agent matches one that lacked them.
+func (w JobWatch) Requiring(parts []Part) JobWatch {
+	unknown := Parts{}
+	for _, part := range parts {
+		unknown[part] = "not watched"
+	}
+	w.Copies = slices.Clone(w.Copies)
+	for i, known := range w.Copies {
+		if known.HasRun {
+			w.Copies[i].Parts = maps.Clone(unknown)
+			maps.Copy(w.Copies[i].Parts, known.Parts)
+		}
+	}
+	return w
+}
+
+// HasCurrentRules reports whether an agent that follows WatchRules has run the job.
+func (w JobWatch) HasCurrentRules() bool {
+	return slices.ContainsFunc(w.Copies, func(c JobCopy) bool { return c.Parts.HasCurrentRules() })
+}
+
+// TrustedOutputs returns the outputs that are not to be watched. Code never is one, and agents of 0.8.0 also named
+// files that the job had not written.
+func (w JobWatch) TrustedOutputs() []Part {
+	if !w.HasCurrentRules() {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(w.Outputs), Part.IsCode)
 }
 
 // findBase returns the position of the copy with the fewest conflicts among those that have run, if any has.

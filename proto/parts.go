@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -17,6 +19,8 @@ type PartKind string
 const (
 	// PartFile is named by its path, which is relative to the job's folder if it lies there. Its value is a digest.
 	PartFile PartKind = "file"
+	// PartFiles is a pattern, like conf/*.yaml. Its value is a digest of the names and contents of its files.
+	PartFiles PartKind = "files"
 	// PartLink is a path that leads through a symbolic link. Its value is a digest of where it leads.
 	PartLink PartKind = "link"
 	// PartFolder is one that the job has listed. Its value is a digest of the names of the settings files in it.
@@ -24,7 +28,15 @@ const (
 	// PartPackage is an installed Python distribution, and its value is the version. One outside the agent's own
 	// environment is named with its folder, as in venv/lib/python3.12/site-packages/numpy.
 	PartPackage PartKind = "package"
+	// PartInstall is named like a PartPackage. Its value is a digest of the files that the distribution has installed.
+	PartInstall PartKind = "install"
 )
+
+// WatchRules numbers the rules by which agents choose a job's parts. Those of 0.8.0 had no number.
+const WatchRules = 2
+
+// PartRules is in every manifest that follows numbered rules. Its value is WatchRules, and no agent looks it up.
+const PartRules Part = "rules watching"
 
 // PartMissing is the value of a part that does not exist.
 const PartMissing = "missing"
@@ -41,6 +53,26 @@ func (p Part) Split() (PartKind, string) {
 	return PartKind(kind), name
 }
 
+// IsCode reports whether a part is a module, an archive of modules or a shell script, as far as its name tells.
+func (p Part) IsCode() bool {
+	kind, name := p.Split()
+	endings := []string{".py", ".pyc", ".so", ".pyz", ".pex", ".egg", ".whl", ".sh", ".bash"}
+	return kind == PartFile && slices.Contains(endings, path.Ext(name))
+}
+
+// rank is lower for the parts that matter more.
+func (p Part) rank() int {
+	first := []PartKind{PartLink, PartFiles, PartPackage, PartInstall}
+	kind, _ := p.Split()
+	switch {
+	case p.IsCode():
+		return len(first)
+	case kind == PartFile || kind == PartFolder:
+		return len(first) + 1
+	}
+	return slices.Index(first, kind)
+}
+
 // Parts has the value of each part. It never holds a file's contents.
 type Parts map[Part]string
 
@@ -55,17 +87,14 @@ func (p Parts) ChangedSince(old Parts) Parts {
 	return changed
 }
 
-// Sorted returns the names: links, packages, and then files with the shortest paths first.
+// HasCurrentRules reports whether the parts were chosen by WatchRules. Those of 0.8.0 may lack files and installs.
+func (p Parts) HasCurrentRules() bool { return p[PartRules] == strconv.Itoa(WatchRules) }
+
+// Sorted returns the names: links, patterns, packages, code and other files, each with the shortest paths first.
 func (p Parts) Sorted() []Part {
-	rank := func(part Part) int {
-		kind, name := part.Split()
-		if kind == PartFile || kind == PartFolder {
-			return 2 + strings.Count(name, "/")
-		}
-		return slices.Index([]PartKind{PartLink, PartPackage}, kind)
-	}
+	depth := func(part Part) int { return strings.Count(string(part), "/") }
 	return slices.SortedFunc(maps.Keys(p), func(a, b Part) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b))
+		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(depth(a), depth(b)), cmp.Compare(a, b))
 	})
 }
 
@@ -87,16 +116,17 @@ func (p Parts) Size() int {
 	return size
 }
 
-// With returns p and as many further parts as fit into MaxPartsBytes. A part of both keeps its value from p.
+// With returns the parts of both, as far as they fit into MaxPartsBytes in the order of Sorted, so that other files
+// never keep code out. A part of both keeps its value from p.
 func (p Parts) With(more Parts) Parts {
 	merged := Parts{}
+	maps.Copy(merged, more)
 	maps.Copy(merged, p)
-	size := p.Size()
-	for _, part := range more.Sorted() {
-		needs := len(part) + len(more[part])
-		if _, has := merged[part]; !has && size+needs <= MaxPartsBytes {
-			merged[part] = more[part]
-			size += needs
+	size := 0
+	for _, part := range merged.Sorted() {
+		size += len(part) + len(merged[part])
+		if size > MaxPartsBytes {
+			delete(merged, part)
 		}
 	}
 	return merged
@@ -109,6 +139,10 @@ const describedParts = 3
 // are not known by name. It returns "" if nothing differs.
 func DescribeChange(before, after Parts, more int) string {
 	changed := after.ChangedSince(before)
+	maps.DeleteFunc(changed, func(part Part, _ string) bool {
+		kind, name := part.Split()
+		return kind == PartInstall && changed[NewPart(PartPackage, name)] != "" // the new version says it all
+	})
 	var names []string
 	for _, part := range changed.First(describedParts).Sorted() {
 		names = append(names, describePart(part, before[part], after[part]))
@@ -122,7 +156,7 @@ func DescribeChange(before, after Parts, more int) string {
 
 func describePart(part Part, before, after string) string {
 	kind, name := part.Split()
-	if kind == PartPackage {
+	if kind == PartPackage || kind == PartInstall {
 		name = name[strings.LastIndexByte(name, '/')+1:]
 	}
 	switch {
@@ -130,6 +164,8 @@ func describePart(part Part, before, after string) string {
 		return name + " (missing)"
 	case kind == PartPackage:
 		return fmt.Sprintf("%s %s to %s", name, before, after)
+	case kind == PartInstall:
+		return name + " (reinstalled)"
 	case kind == PartLink:
 		return "the link " + name
 	case kind == PartFolder:

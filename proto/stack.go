@@ -70,6 +70,8 @@ type AgentInfo struct {
 	// WatchesJobs says that its runs have a Manifest, and that it answers Control.Jobs in Jobs.
 	WatchesJobs bool               `json:"watches_jobs,omitempty" doc:"Whether the agent notices changes of the jobs' files."`
 	Jobs        map[JobID]JobState `json:"jobs,omitempty" doc:"Which copy it has of each job, by the job's id."`
+	// WatchRules is the constant of that name in the agent's build, and 0 up to 0.8.0.
+	WatchRules int `json:"watch_rules,omitempty" doc:"The number of the rules by which it chooses those files."`
 	// Looked is the last Control.Look that Jobs answers.
 	Looked int64 `json:"looked,omitempty" doc:"The last request to look at those files that it has answered."`
 	// State is what it does; Reason says why, Task what it runs.

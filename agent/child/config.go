@@ -34,6 +34,8 @@ type Config struct {
 	// WorkDir, a folder of the prober's own.
 	Commands map[string]Command
 	WorkDir  string
+	// Files has, by a workload's name, the files that are watched or ignored beyond the usual rules.
+	Files map[string]Files
 	// Meter reads the card; nil for a simulated runner, which brings its own.
 	Meter Meter
 	// Virtual says that Extra and Meter are those of a virtual GPU. Results are then

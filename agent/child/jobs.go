@@ -3,6 +3,7 @@ package child
 import (
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,11 @@ import (
 
 // journalFolder, in the work folder, holds the journals of the runner and of the present run.
 const journalFolder = "journals"
+
+// Files are patterns like conf/*.yaml, relative to a job's folder. A folder stands for all that lies below it.
+type Files struct {
+	Watch, Ignore []string
+}
 
 // newJournal begins a journal. Without a work folder there is none, and its path is empty.
 func (p *Prober) newJournal(name string) (jobwatch.Journal, error) {
@@ -44,6 +50,8 @@ func (p *Prober) placeOf(w proto.Workload) jobwatch.Place {
 	if place.Folder != "" {
 		place.Folder, _ = filepath.Abs(place.Folder) // it fails only if the agent's own folder is gone
 	}
+	place.Watch = p.cfg.Files[w.Name].Watch
+	place.Ignore = p.cfg.Files[w.Name].Ignore
 	if imported := p.imported.Load(); imported != nil {
 		place.SearchPath = imported.SearchPath
 	}
@@ -87,7 +95,7 @@ func (p *Prober) findStaleImports() proto.Parts {
 	now := p.files.Values(p.placeOf(proto.Workload{}), imported.Parts.Sorted())
 	stale := now.ChangedSince(imported.Parts)
 	for _, part := range imported.Touched {
-		if kind, name := part.Split(); kind == proto.PartPackage || jobwatch.IsCode(name) {
+		if kind, _ := part.Split(); kind == proto.PartPackage || part.IsCode() {
 			stale[part] = now[part]
 		}
 	}
@@ -104,6 +112,9 @@ func (p *Prober) addManifest(seen *probe.Observation, cell proto.Cell, journal j
 	_, isCommand := cell.Workload.Command()
 	if isCommand {
 		run.Words = p.cfg.Commands[cell.Workload.Name].Words.For(cell)
+		if program, err := exec.LookPath(run.Words[0]); err == nil && !cell.Workload.UsesAgentsTorch() {
+			run.Words = append(run.Words, program) // it may be a script on the PATH
+		}
 	}
 	used, err := p.files.Manifest(run)
 	if err != nil {
@@ -111,13 +122,20 @@ func (p *Prober) addManifest(seen *probe.Observation, cell proto.Cell, journal j
 	}
 	if !isCommand { // it was forked from the runner
 		used.Parts = used.Parts.With(imported.Parts)
+		maps.DeleteFunc(used.Parts, func(part proto.Part, _ string) bool {
+			kind, name := part.Split()
+			return kind == proto.PartFile && run.Place.Ignores(name)
+		})
 		used.Touched = slices.AppendSeq(used.Touched, maps.Keys(p.findStaleImports()))
 	}
 	if cell.Workload.UsesAgentsTorch() {
-		maps.DeleteFunc(used.Parts, func(part proto.Part, _ string) bool { return jobwatch.IsAgentsTorch(part) })
+		jobwatch.TieToTorch(used.Parts)
 	}
 	seen.Evidence.Manifest = &used.Manifest
 	seen.Touched = used.Touched
+	seen.Rewritten = used.Rewritten
+	seen.Written = used.Written
+	seen.LeftOut = used.LeftOut
 	return nil
 }
 
@@ -129,6 +147,14 @@ func (p *Prober) ReadParts(w proto.Workload, parts []proto.Part) (proto.Parts, b
 		return nil, false
 	}
 	return p.files.Values(place, parts), true
+}
+
+// ConfiguredParts returns the parts that Config.Files adds to a workload.
+func (p *Prober) ConfiguredParts(w proto.Workload) (parts []proto.Part) {
+	for _, pattern := range p.cfg.Files[w.Name].Watch {
+		parts = append(parts, proto.NewPart(proto.PartFiles, pattern))
+	}
+	return parts
 }
 
 func (p *Prober) hasWorkload(w proto.Workload, folder string) bool {

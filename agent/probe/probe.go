@@ -59,8 +59,13 @@ type Observation struct {
 	// Libraries has CUDA, torch and Python of a command, which may bring its own;
 	// it is zero for every other run.
 	Libraries proto.Stack
-	// Touched are the parts of the manifest that were written to during the run, but not by its Python code.
-	Touched []proto.Part
+	// Touched are the parts of the manifest whose files have changed in any way during the run, if only by chmod.
+	// Rewritten are those of them that got a new modification time.
+	Touched, Rewritten []proto.Part
+	// Written are the files that the job is known to have written or removed.
+	Written []proto.Part
+	// LeftOut says of each file that the run used and that is not in the manifest why it is not.
+	LeftOut map[string]string
 }
 
 // On is what the run really ran on, where d is what its prober does.

@@ -41,7 +41,7 @@ func Admit(v registry.View, w proto.Workload, r proto.Result, now time.Time) Adm
 	if known == nil && !passed {
 		return Admission{}
 	}
-	job := withOutputs(jobOf(v, r.Origin, w), r.Evidence.Manifest.Outputs)
+	job := withOutputsOf(jobOf(v, r.Origin, w), r)
 	parts := usableParts(r.Evidence.Manifest.Parts, job.Outputs)
 	if known == nil {
 		first := proto.JobCopy{ID: idOf(parts), Version: findFirstVersion(v, w), Parts: parts, HasRun: true}
@@ -171,7 +171,7 @@ func withCopy(v registry.View, origin proto.Origin, has registry.InstalledJob, n
 
 // announcedParts returns the parts of an unknown copy as far as an announcement tells them.
 func announcedParts(job *registry.Job, state proto.JobState) proto.Parts {
-	parts := usableParts(state.Changed, job.Outputs)
+	parts := usableParts(state.Changed, outputsOf(job).TrustedOutputs())
 	base := job.Copy(state.Base)
 	if base == nil || state.More > 0 {
 		return parts

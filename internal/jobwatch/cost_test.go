@@ -15,7 +15,7 @@ import (
 const looksPerMinute = 3
 
 // BenchmarkWatching measures what an idle agent spends on a job that imports transformers. Each look makes one stat
-// call for each file and each folder of the search path, and opens nothing; strace -f -c -e trace=%file shows that.
+// call for each file, package and folder of the search path, and opens nothing; strace -f -c -e trace=%file shows that.
 func BenchmarkWatching(b *testing.B) {
 	h := newHost(b, map[string]string{
 		"job.py":        "import json, model; json.load(open('settings.json'))",

@@ -2,6 +2,7 @@ package jobwatch
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/cache"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -20,7 +22,7 @@ type host struct {
 }
 
 func newHost(t testing.TB, files map[string]string) *host {
-	h := &host{t: t, place: Place{Folder: t.TempDir(), Home: t.TempDir()}}
+	h := &host{t: t, place: Place{Folder: filepath.Join(t.TempDir(), "job[1]"), Home: t.TempDir()}}
 	h.place.SearchPath = []string{h.path("env")}
 	h.write(files)
 	return h
@@ -136,11 +138,11 @@ func TestEveryWayToChangeAJobIsNoticed(t *testing.T) {
 		"sourced file": {files{"bin/run.sh": `. "$(dirname $0)/sizes.sh"`, "bin/sizes.sh": "W=1"}, "sh bin/run.sh",
 			writes("bin/sizes.sh", "W=2"), "bin/sizes.sh"},
 		"linked release": {with(releases, "current", "-> v1"), "python3 current/job.py",
-			writes("current", "-> v2"), "the link current/job.py"},
+			writes("current", "-> v2"), "current/net.py"},
 		"linked script": {with(releases, "job.py", "-> v1/job.py"), python,
 			writes("job.py", "-> v2/job.py"), "the link job.py"},
 		"cd to a linked release": {with(with(releases, "current", "-> v1"), "run.sh", "cd current; python3 job.py"),
-			"sh run.sh", writes("current", "-> v2"), "the link current"},
+			"sh run.sh", writes("current", "-> v2"), "current/net.py"},
 		"agent's package": {installed("env", "1.0"), python, upgrade("env"), "my-layers 1.0 to 2.0"},
 		"job's package": {installed("site-packages", "1.0"), python, upgrade("site-packages"),
 			"my-layers 1.0 to 2.0"},
@@ -174,16 +176,14 @@ func editUnderCover(h *host) {
 
 func TestARememberedDigestEndsWithTheInodesChangeTime(t *testing.T) {
 	h := newHost(t, map[string]string{"job.py": "a = 1"})
-	found := h.reader.readFile(h.path("job.py"), maxCodeBytes)
-	found.value = "remembered"
-	h.reader.files.put(h.path("job.py"), found)
-	if got := h.reader.readFile(h.path("job.py"), maxCodeBytes).value; got != "remembered" {
-		t.Errorf("an unchanged file was read again: %s", got)
-	}
-	found.changed--
-	h.reader.files.put(h.path("job.py"), found)
-	if got := h.reader.readFile(h.path("job.py"), maxCodeBytes).value; got == "remembered" {
-		t.Error("a file with another change time was not read again")
+	path := h.path("job.py")
+	for _, age := range []int64{1, 0} {
+		key := stampedPath{path, stampOf(path)}
+		key.at.changed -= age
+		h.reader.files.Put(key, "remembered", 0, cache.Limit{Values: 2})
+		if got := h.reader.files.get(path, digestFile); (got == "remembered") != (age == 0) {
+			t.Errorf("with a digest that is %d ns older than the last change: %s", age, got)
+		}
 	}
 }
 
@@ -208,12 +208,22 @@ func TestOutputsDataAndSecretsAreLeftOut(t *testing.T) {
 		"job.py": training, "settings.json": "{}", "state.json": "{}", "input.fasta": ">a", "weights.bin": "\x00\x01",
 		"big.json": strings.Repeat(" ", maxSettingsBytes+1), "~/.cache/token": "secret", "db-password.txt": "secret",
 	}
-	for i := range 2 * maxSettingsInFolder {
+	for i := range 2 * maxAlike {
 		files[fmt.Sprintf("labels/%d.json", i)] = "1"
 	}
 	used := newHost(t, files).run("python3", "job.py")
-	if got := used.Parts.Sorted(); !slices.Equal(got, []proto.Part{"file job.py", "file settings.json"}) {
+	want := []proto.Part{proto.PartRules, "file job.py", "file settings.json"}
+	if got := used.Parts.Sorted(); !slices.Equal(got, want) {
 		t.Errorf("the parts are %q", got)
+	}
+	for name, why := range map[string]string{
+		"state.json": "output", "input.fasta": "data or log", "weights.bin": "binary or large",
+		"big.json": "binary or large", "~/.cache/token": "secret", "db-password.txt": "secret",
+		"labels/7.json": "one of many alike", "/proc/meminfo": "system file",
+	} {
+		if used.LeftOut[name] != why {
+			t.Errorf("%s is listed as %q, want %q", name, used.LeftOut[name], why)
+		}
 	}
 	if !slices.Equal(used.Outputs, []proto.Part{"file state.json", "file train.txt"}) {
 		t.Errorf("the outputs are %q", used.Outputs)
@@ -228,26 +238,27 @@ func TestWhatAShellWritesDuringTheRunIsTouched(t *testing.T) {
 	}
 }
 
-func TestTheListIsBounded(t *testing.T) {
-	const modules = 400
-	name := strings.Repeat("m", 200)
-	files := map[string]string{"job.py": fmt.Sprintf("for i in range(%d): open(f'lib/%s{i}.py')", modules, name)}
-	for i := range modules {
-		files[fmt.Sprintf("lib/%s%d.py", name, i)] = ""
+func TestSettingsWithoutRoomAreCountedAndLeaveTheCodeItsPlace(t *testing.T) {
+	const settings = 300
+	job := "import glob, lib.deep.net; [open(name) for name in glob.glob('x*')]"
+	files := map[string]string{"job.py": job, "lib/deep/net.py": ""}
+	for i := range settings {
+		files[fmt.Sprintf("%s.%c%c", strings.Repeat("x", 240), 'a'+i/26, 'a'+i%26)] = ""
 	}
 	used := newHost(t, files).run("python3", "job.py")
-	if used.Parts.Size() > proto.MaxPartsBytes || len(used.Parts)+used.Omitted != modules+1 || used.Omitted == 0 {
-		t.Errorf("%d parts of %d bytes, and %d omitted", len(used.Parts), used.Parts.Size(), used.Omitted)
+	maps.DeleteFunc(used.LeftOut, func(_, why string) bool { return why != "no room" })
+	if used.Parts.Size() > proto.MaxPartsBytes || used.Omitted == 0 || used.Omitted != len(used.LeftOut) {
+		t.Errorf("%d bytes of parts, %d omitted and %d listed", used.Parts.Size(), used.Omitted, len(used.LeftOut))
 	}
-	if used.Parts["file job.py"] == "" {
-		t.Error("the script itself was left out")
+	if used.Parts["file lib/deep/net.py"] == "" {
+		t.Error("a module was left out")
 	}
 }
 
 func FuzzJournal(f *testing.F) {
 	f.Add("r/a/__pycache__/b.cpython-312.pyc\x00w/a\x00p/\x00l/x/../y\x00r/cut")
 	f.Fuzz(func(t *testing.T, text string) {
-		for path := range parseJournal(text).read {
+		for path := range parseJournal(text).files {
 			if !filepath.IsAbs(path) || strings.Contains(path, "\x00") {
 				t.Errorf("%q is no path", path)
 			}

@@ -1,7 +1,7 @@
-"""Notes the paths that this process opens in the journal of its run, which $OOMFLEET_JOURNAL names.
+"""Notes the paths that this process uses in the journal of its run, which $OOMFLEET_JOURNAL names.
 
-An entry is a letter, a path and a zero byte; journal.go explains the letters. The program is not changed, and nothing
-that goes wrong here reaches it. This file imports only what Python has loaded already, so it hides no module.
+An entry is a letter, a path and a zero byte; journal.go explains the letters. The program behaves as before, and
+nothing that goes wrong here reaches it. This file imports only what Python has loaded already, so it hides no module.
 """
 
 from __future__ import annotations
@@ -9,93 +9,89 @@ from __future__ import annotations
 import os
 import sys
 
-CODE_ENDINGS = (".py", ".pyc", ".so")
-# A job that reads a data set opens files without end.
-MAX_DATA_FILES = 20_000
-MAX_DATA_FILES_IN_FOLDER = 64
-MAX_FOLDERS = 2_000
+# The letters of the events whose first argument is a path.
+LETTERS = {"ctypes.dlopen": "r", "os.listdir": "d", "os.scandir": "d", "os.chdir": "l", "os.readlink": "l"}
+EVENTS = {*LETTERS, "open", "exec", "import", "os.rename", "os.remove", "subprocess.Popen", "os.system"}
+# Cached bytecode has this in its name, wherever it lies. The event "exec" names its source.
+CACHE_TAG = f".{sys.implementation.cache_tag}."
 
 
 class Journal:
     def __init__(self) -> None:
-        self.first_path = os.environ["OOMFLEET_JOURNAL"]
-        self.noted: set[str] = set()
-        self.search_path: list[str] = []
-        self.folders = 0
-        self.data_files = 0
-        self.data_files_in: dict[str, int] = {}
-
-    def path(self) -> str:
-        """The runner gives each of its forks another journal. A job may also clear its environment."""
-        return os.environ.get("OOMFLEET_JOURNAL", self.first_path)
+        self.path = ""
+        self.plain_readlink = os.readlink
 
     def audit(self, event: str, args: tuple) -> None:
-        if event not in {"open", "import", "os.rename", "os.remove", "os.listdir", "os.scandir"}:
+        if event not in EVENTS:
             return
         try:
-            if event == "open":
-                path, mode, flags = args
-                writes = flags & (os.O_WRONLY | os.O_RDWR) or set(mode or "") & set("wax+")
-                self.note_file("w" if writes else "r", path)
-            elif event == "import":  # it has a file's name only for an extension module
-                self.note_file("r", args[1])
-            elif event in {"os.listdir", "os.scandir"}:
-                self.note_file("d", args[0])
-            else:
-                self.note_file("w", args[1] if event == "os.rename" else args[0])
+            # The runner gives each of its forks another journal. A job may also clear its environment.
+            if os.environ.get("OOMFLEET_JOURNAL", self.path) != self.path:
+                self.begin()
+            self.note_event(event, args)
         except Exception:  # noqa: BLE001  an error here would be one of the job's own call
             return
 
-    def note_file(self, letter: str, name: str | bytes | int | None) -> None:
-        if name is None or isinstance(name, int) or name == self.path():
-            return
-        path = os.path.abspath(os.fsdecode(name))
-        if letter + path in self.noted:
-            return
-        if letter == "d":
-            if self.folders >= MAX_FOLDERS:
-                return
-            self.folders += 1
-        elif path.endswith(CODE_ENDINGS):
-            self.note_search_path()
-        elif not self.has_room_for(letter, path):
-            return
-        self.note(letter, path)
+    def begin(self) -> None:
+        self.noted: set[str] = set()
+        self.path = os.environ["OOMFLEET_JOURNAL"]
+        self.note("s", os.path.dirname(os.__file__))
+        self.note("l", os.environ.get("PWD"))  # a shell's name for the present folder keeps its links
+        self.note("l", sys.argv[0])
 
-    def has_room_for(self, letter: str, path: str) -> bool:
-        folder = letter + os.path.dirname(path)
-        in_folder = self.data_files_in.get(folder, 0)
-        if self.data_files >= MAX_DATA_FILES or in_folder >= MAX_DATA_FILES_IN_FOLDER:
-            return False
-        self.data_files += 1
-        self.data_files_in[folder] = in_folder + 1
-        return True
+    def note_event(self, event: str, args: tuple) -> None:
+        if event in LETTERS:
+            self.note(LETTERS[event], args[0])
+        elif event == "open":
+            self.note_open(args[0], args[2])
+        elif event in {"exec", "import"}:  # an import has a file's name only for an extension module
+            self.note_code(args[0].co_filename if event == "exec" else args[1])
+        elif event == "os.rename":
+            self.note("w", args[0], args[2])
+            self.note("w", args[1], args[3])
+        elif event == "os.remove":
+            self.note("w", *args)
+        else:
+            self.note_shell_scripts(args[1] if event == "subprocess.Popen" else args)
 
-    def note_search_path(self) -> None:
-        if sys.path == self.search_path:
+    def note_open(self, name: str | bytes | int, flags: int) -> None:
+        if not flags & (os.O_WRONLY | os.O_TRUNC | os.O_EXCL):
+            self.note("r", name)
+        if flags & (os.O_WRONLY | os.O_RDWR):
+            self.note("w", name)
+
+    def note_code(self, name: str | None) -> None:
+        if name is not None and not name.startswith("<"):
+            self.note("x", name)
+            for folder in sys.path:
+                self.note("p", folder)
+
+    def note_shell_scripts(self, command: list | tuple) -> None:
+        for word in " ".join(map(os.fsdecode, command)).split():
+            if word.endswith((".sh", ".bash")):
+                self.note("c", word)
+
+    def readlink(self, path: str, *, dir_fd: int | None = None) -> str:
+        """Stands in for os.readlink, which has no audit event. Every realpath() and resolve() calls it."""
+        self.audit("os.readlink", (path,))
+        return self.plain_readlink(path, dir_fd=dir_fd)
+
+    def note(self, letter: str, name: str | bytes | int | None, dir_fd: int = -1) -> None:
+        if name in (None, self.path) or isinstance(name, int):
             return
-        self.search_path = list(sys.path)
-        for folder in self.search_path:
-            self.note("p", os.path.abspath(folder))
-
-    def note(self, letter: str, path: str) -> None:
-        self.noted.add(letter + path)
+        folder = self.plain_readlink(f"/proc/self/fd/{dir_fd}") if dir_fd >= 0 else ""
+        entry = letter + os.path.abspath(os.path.join(folder, os.fsdecode(name)))
+        if entry in self.noted or CACHE_TAG in entry:
+            return
+        self.noted.add(entry)
         # A descriptor that stayed open could be closed by the job, and its number be used for another file.
-        descriptor = os.open(self.path(), os.O_WRONLY | os.O_APPEND)
+        descriptor = os.open(self.path, os.O_WRONLY | os.O_APPEND)
         try:
-            os.write(descriptor, os.fsencode(letter + path) + b"\0")
+            os.write(descriptor, os.fsencode(entry) + b"\0")
         finally:
             os.close(descriptor)
 
-    def begin(self) -> None:
-        sys.addaudithook(self.audit)
-        try:
-            self.note("s", os.path.dirname(os.__file__))
-            self.note("l", os.environ.get("PWD", "/"))  # a shell's name for the present folder keeps its links
-            self.note("l", os.path.abspath(getattr(sys, "argv", [""])[0]))
-            self.note_search_path()
-        except OSError:
-            pass
 
-
-Journal().begin()
+journal = Journal()
+sys.addaudithook(journal.audit)
+os.readlink = journal.readlink  # type: ignore[assignment]

@@ -1,139 +1,172 @@
 package jobwatch
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// maxRecordBytes bounds a distribution's list of files. That of torch has about 2 MB.
-const maxRecordBytes = 32 << 20
+const (
+	// maxRecordBytes bounds a distribution's list of files. That of torch has about 2 MB.
+	maxRecordBytes = 32 << 20
+	// pointers are the files by which an editable install leads to its checkout.
+	pointers = "*.pth *editable*.py"
+	// forTorch joins the name of a package and the version of the torch that it came with.
+	forTorch = " for torch "
+)
 
 // site is a folder of sys.path, with the distributions that are installed in it.
 type site struct {
-	stamp
 	// versions has each distribution's version by its normalized name.
 	versions map[string]string
-	// metadata has each distribution's name by its .dist-info or .egg-info entry.
-	metadata map[string]string
+	// records has the path of each distribution's list of files. A botched upgrade leaves two.
+	records  map[string][]string
+	pointers []string
 	// owners returns the distributions that have files under each of the folder's entries.
 	owners func() map[string][]string
 }
 
-// sites are the folders that one look has seen, so that it asks for each only once.
-type sites struct {
-	reader *Reader
-	seen   map[string]*site
-}
-
-func (r *Reader) newSites() sites { return sites{r, map[string]*site{}} }
-
-// at returns the site in a folder. One that cannot be read is empty.
-func (s sites) at(folder string) *site {
-	if s.seen[folder] == nil {
-		s.seen[folder] = s.reader.readSite(folder)
-	}
-	return s.seen[folder]
-}
-
-// readSite lists a folder again if its entries have changed, as they do whenever a distribution is installed.
-func (r *Reader) readSite(folder string) *site {
-	now, _ := stampOf(folder) // sys.path often names what does not exist
-	if known, found := r.folders.get(folder); found && known.stamp == now {
-		return known
-	}
-	settled := now.isSettled()
-	entries, err := os.ReadDir(folder)
-	versions := map[string]string{}
-	metadata := map[string]string{}
-	for _, entry := range entries {
-		name, version, isDistribution := parseDistribution(entry.Name())
-		if isDistribution {
-			metadata[entry.Name()] = name
-			// A botched upgrade leaves two versions.
-			versions[name] = strings.TrimPrefix(versions[name]+"/"+version+commitOf(folder, entry.Name()), "/")
+func readSite(folder string) (site, error) {
+	entries, err := os.ReadDir(folder) // sys.path often names what does not exist
+	s := site{versions: map[string]string{}, records: map[string][]string{}}
+	for _, entry := range lists.Map(entries, fs.DirEntry.Name) {
+		// An entry is like typing_extensions-4.12.2.dist-info or six-1.16.0-py3.12.egg-info.
+		ending := filepath.Ext(entry)
+		words := strings.Split(strings.TrimSuffix(entry, ending), "-")
+		record := map[string]string{".dist-info": "RECORD", ".egg-info": "top_level.txt"}[ending]
+		if is(pointers, entry) {
+			s.pointers = append(s.pointers, filepath.Join(folder, entry))
+		} else if record != "" && len(words) > 1 {
+			name := strings.NewReplacer("_", "-", ".", "-").Replace(strings.ToLower(words[0]))
+			s.versions[name] = strings.TrimPrefix(s.versions[name]+"/"+words[1], "/")
+			s.records[name] = append(s.records[name], filepath.Join(folder, entry, record))
 		}
 	}
-	owners := sync.OnceValue(func() map[string][]string { return findOwners(folder, metadata) })
-	found := &site{now, versions, metadata, owners}
-	if settled && (err == nil || !now.mode.IsDir()) {
-		r.folders.put(folder, found)
-	}
-	return found
+	s.owners = sync.OnceValue(s.findOwners)
+	return s, err
 }
 
-// stampOf returns the stamp of a distribution's metadata, or zero.
-func (s *site) stampOf(folder, name string) stamp {
-	for entry, owner := range s.metadata {
-		if owner == name {
-			at, _ := stampOf(filepath.Join(folder, entry)) // the next look finds that it is gone
-			return at
-		}
-	}
-	return stamp{}
-}
-
-// parseDistribution reads a name like typing_extensions-4.12.2.dist-info or six-1.16.0-py3.12.egg-info.
-func parseDistribution(entry string) (name, version string, ok bool) {
-	ending := filepath.Ext(entry)
-	words := strings.Split(strings.TrimSuffix(entry, ending), "-")
-	if len(words) < 2 || (ending != ".dist-info" && ending != ".egg-info") {
-		return "", "", false
-	}
-	return strings.NewReplacer("_", "-", ".", "-").Replace(strings.ToLower(words[0])), words[1], true
-}
-
-// findOwners reads which entries of a folder belong to each distribution. metadata has their names by their entries.
-func findOwners(folder string, metadata map[string]string) map[string][]string {
+func (s site) findOwners() map[string][]string {
 	owners := map[string][]string{}
-	for entry, name := range metadata {
-		list := "RECORD"
-		if filepath.Ext(entry) == ".egg-info" {
-			list = "top_level.txt"
-		}
-		text, _ := readAtMost(filepath.Join(folder, entry, list), maxRecordBytes) // its files then count one by one
-		for line := range strings.Lines(string(text)) {
-			top := topLevel(line)
-			if !slices.Contains(owners[top], name) {
-				owners[top] = append(owners[top], name)
-			}
+	for name, records := range s.records {
+		for _, line := range slices.Concat(lists.Map(records, readRecord)...) {
+			owners[topLevel(line)] = lists.AddNew(owners[topLevel(line)], name)
 		}
 	}
 	return owners
 }
 
-// topLevel returns the module or package that a relative path, or a line of a RECORD, begins with.
+// topLevel returns the module or package that a relative path, or a line of a record, begins with.
 func topLevel(path string) string {
-	if end := strings.IndexAny(path, "/.,\r\n"); end >= 0 {
-		return path[:end]
-	}
-	return path
+	return strings.TrimSuffix(path[:strings.IndexAny(path+"/", "/,")], ".py")
 }
 
-// find returns the first folder of a search path that has a distribution, or "".
-func (s sites) find(searchPath []string, name string) string {
-	for _, folder := range searchPath {
-		if s.at(folder).versions[name] != "" {
-			return folder
+// readRecord returns the sorted lines of a list of files, without those that depend on the installer or on the
+// environment's path: metadata, bytecode and launchers.
+func readRecord(path string) []string {
+	text, _ := readText(path, maxRecordBytes) // its modules then count one by one
+	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\r' || r == '\n' })
+	slices.Sort(lines)
+	return slices.DeleteFunc(lines, func(line string) bool {
+		first, _, _ := strings.Cut(line, "/")
+		isLauncher := first == ".." || first == "bin"
+		return isLauncher || strings.HasSuffix(first, ".dist-info") || strings.Contains(line, "__pycache__/")
+	})
+}
+
+// readInstall returns a digest of a distribution's files, followed by the text of its pointers, whose paths differ
+// between hosts. It goes by the hashes that the installer has listed, and reads a file that has none.
+func (r *Reader) readInstall(record string) (pointerText string, _ error) {
+	folder := Place{Folder: filepath.Dir(filepath.Dir(record))}
+	lines := readRecord(record)
+	for i, line := range lines {
+		switch name, hash, _ := strings.Cut(line, ","); {
+		case !strings.Contains(name, "/") && is(pointers, name):
+			text, _ := readText(folder.resolve(name), maxSettingsBytes)
+			pointerText += "\n" + text
+			lines[i] = name
+		case strings.HasPrefix(hash, ",") || hash == "":
+			lines[i] = r.digestFiles(folder, slices.Concat(folder.findFiles(name), folder.findFiles(name+".*")))
 		}
 	}
-	return ""
+	return digestLines(lines) + pointerText, nil
 }
 
-// version returns the value of a package's part.
-func (s sites) version(place Place, partName string) string {
-	folder, name := filepath.Split(partName)
-	searchPath := place.SearchPath
+// packages answers for one look at a job, and asks for each site only once.
+type packages struct {
+	reader *Reader
+	place  Place
+	namer  namer
+	seen   map[string]site
+}
+
+func (r *Reader) newPackages(place Place) packages {
+	return packages{r, place, place.namer(), map[string]site{}}
+}
+
+func (p packages) siteAt(folder string) site {
+	if _, seen := p.seen[folder]; !seen {
+		p.seen[folder] = p.reader.sites.get(folder, readSite)
+	}
+	return p.seen[folder]
+}
+
+// find returns the folder of the distribution that a part's name stands for, or "", and the name without a folder.
+func (p packages) find(partName string) (folder, name string) {
+	folder, name = filepath.Split(partName)
+	searchPath := p.place.SearchPath
 	if folder != "" {
-		searchPath = []string{filepath.Clean(place.resolve(folder))}
+		searchPath = []string{p.place.resolve(folder)}
 	}
-	found := s.find(searchPath, name)
-	if found == "" {
-		return proto.PartMissing
+	for _, folder := range searchPath {
+		if p.siteAt(folder).versions[name] != "" {
+			return folder, name
+		}
 	}
-	return s.at(found).versions[name]
+	return "", name
+}
+
+// addValue adds the value of a package's or an install's part, unless that belongs to another torch.
+func (p packages) addValue(values proto.Parts, part proto.Part) {
+	kind, partName := part.Split()
+	partName, torch, comesWithTorch := strings.Cut(partName, forTorch)
+	torchFolder, _ := p.find("torch")
+	switch folder, name := p.find(partName); {
+	case comesWithTorch && p.siteAt(torchFolder).versions["torch"] != torch:
+	case folder == "":
+		values[part] = proto.PartMissing
+	case kind == proto.PartPackage:
+		values[part] = p.siteAt(folder).versions[name]
+	default:
+		values[part] = digestLines(lists.Map(p.siteAt(folder).records[name], p.describe))
+	}
+}
+
+// describe returns a text that is the same for equal installs, wherever the job's folder and the home folder lie.
+func (p packages) describe(record string) string {
+	words := splitWords(p.reader.installs.get(record, p.reader.readInstall))
+	return strings.Join(lists.Map(words, p.namer.name), " ")
+}
+
+// TieToTorch changes the parts of a job that uses the agent's torch. The agent announces that torch with its stack, so
+// torch and what may come with it count as changed only while torch's version stays.
+func TieToTorch(parts proto.Parts) {
+	torch := parts[proto.NewPart(proto.PartPackage, "torch")]
+	for _, part := range parts.Sorted() {
+		kind, name := part.Split()
+		isPackage := kind == proto.PartPackage || kind == proto.PartInstall
+		if !isPackage || strings.Contains(name, "/") || !is("torch triton pytorch-triton* nvidia-* cuda-*", name) {
+			continue
+		}
+		if kind == proto.PartInstall {
+			parts[part+proto.Part(forTorch+torch)] = parts[part]
+		}
+		delete(parts, part)
+	}
 }

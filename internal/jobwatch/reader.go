@@ -1,96 +1,36 @@
 package jobwatch
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/cache"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 const (
-	// maxCodeBytes is the largest file that is read. It allows for a compiled extension module.
-	maxCodeBytes = 64 << 20
 	// maxSettingsBytes is the size up to which a text file may hold settings.
 	maxSettingsBytes = 256 << 10
 	// clockTick is the coarsest step of file times. A younger file could change again without getting another time.
 	clockTick = 2 * time.Second
 	// maxRemembered bounds the files whose digests are kept.
-	maxRemembered = 20_000
+	maxRemembered = 50_000
 	// unreadable is the value of a part that exists and cannot be read.
 	unreadable = "unreadable"
 )
 
-// Place is where a job lives on this host. Parts are named relative to it, so that hosts with other layouts agree.
-type Place struct {
-	// Folder is the one in which a command runs, or in which a workload function lies. It may be empty.
-	Folder string
-	Home   string
-	// SearchPath is sys.path of the agent's own Python.
-	SearchPath []string
-}
-
-// resolve returns the path that a part's name stands for.
-func (p Place) resolve(name string) string {
-	if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
-		return filepath.Join(p.Home, rest)
-	}
-	if filepath.IsAbs(name) {
-		return name
-	}
-	return filepath.Join(p.Folder, name)
-}
-
-// namer names paths for a place.
-type namer struct {
-	// prefixes has pairs of a folder and what stands for it in a name.
-	prefixes [][2]string
-}
-
-func (p Place) namer() namer {
-	var n namer
-	for _, pair := range [][2]string{{p.Folder, ""}, {p.Home, "~/"}} {
-		if pair[0] != "" && pair[0] != "/" {
-			n.prefixes = append(n.prefixes, pair, [2]string{realPath(pair[0]), pair[1]})
-		}
-	}
-	return n
-}
-
-func (n namer) name(path string) string {
-	for _, pair := range n.prefixes {
-		if rest, inside := below(pair[0], path); inside {
-			return pair[1] + rest
-		}
-	}
-	return path
-}
-
-// below returns a path relative to a folder, if it is that folder or lies in it.
-func below(folder, path string) (string, bool) {
-	if path == folder {
-		return ".", true
-	}
-	return strings.CutPrefix(path, folder+"/")
-}
-
-// realPath follows the links of a path that exists.
-func realPath(path string) string {
-	real, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return path
-	}
-	return real
-}
-
-// stamp is what stat says of a file or folder. The inode's change time shows even an edit that restores the size and
-// the modification time.
+// stamp is what stat says of a file or folder, and zero if there is none. The inode's change time shows even an edit
+// that restores the size and the modification time.
 type stamp struct {
 	inode             uint64
 	size              int64
@@ -98,129 +38,127 @@ type stamp struct {
 	modified, changed int64
 }
 
-func stampOf(path string) (stamp, error) {
-	info, err := os.Stat(path)
+func stampOf(path string) stamp { return stampFrom(os.Stat(path)) }
+
+func stampFrom(info fs.FileInfo, err error) stamp {
 	if err != nil {
-		return stamp{}, err
+		return stamp{}
 	}
-	s := stamp{size: info.Size(), mode: info.Mode(), modified: info.ModTime().UnixNano()}
-	if sys, ok := info.Sys().(*syscall.Stat_t); ok {
-		s.inode = sys.Ino
-		s.changed = sys.Ctim.Nano()
-	}
-	return s, nil
+	sys := info.Sys().(*syscall.Stat_t)
+	return stamp{sys.Ino, info.Size(), info.Mode(), info.ModTime().UnixNano(), sys.Ctim.Nano()}
 }
 
-// isSettled reports whether another change would give another stamp. A time in the future is a file server's.
-func (s stamp) isSettled() bool { return time.Since(time.Unix(0, s.changed)).Abs() > clockTick }
+func (s stamp) exists() bool { return s != stamp{} }
 
-// changedSince reports whether the last change lies between then and now.
-func (s stamp) changedSince(then time.Time) bool {
-	return s.changed >= then.UnixNano() && s.changed <= time.Now().Add(clockTick).UnixNano()
+func isFile(path string) bool {
+	at := stampOf(path)
+	return at.exists() && at.mode.IsRegular()
 }
 
-// file is what was found at a path.
-type file struct {
-	stamp
-	value  string
-	isText bool
+// memory holds what was read of files or folders, by their paths and stamps.
+type memory[T any] struct{ cache.Cache[stampedPath, T] }
+
+type stampedPath struct {
+	path string
+	at   stamp
+}
+
+// get calls read, unless it has succeeded while the path had its present stamp.
+func (m *memory[T]) get(path string, read func(string) (T, error)) T {
+	key := stampedPath{path, stampOf(path)}
+	if value, found := m.Get(key); found {
+		return value
+	}
+	isSettled := time.Since(time.Unix(0, key.at.changed)).Abs() > clockTick // a time in the future is a file server's
+	value, err := read(path)
+	if err == nil && isSettled && key.at.exists() {
+		m.Put(key, value, 0, cache.Limit{Values: maxRemembered})
+	}
+	return value
 }
 
 // Reader finds the values of parts. It reads a file or folder again only if stat shows a change. The zero value is
 // ready, and safe for concurrent use.
 type Reader struct {
-	files   memory[file]
-	folders memory[*site]
-	// listings are the folders that jobs have listed.
-	listings memory[file]
+	files    memory[string]
+	listings memory[string]
+	sites    memory[site]
+	installs memory[string]
 }
 
-// memory holds what was read, by path.
-type memory[T any] struct {
-	mu    sync.Mutex // guards known
-	known map[string]T
-}
-
-func (m *memory[T]) get(path string) (T, bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	value, found := m.known[path]
-	return value, found
-}
-
-func (m *memory[T]) put(path string, value T) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.known == nil || len(m.known) >= maxRemembered {
-		m.known = map[string]T{}
-	}
-	m.known[path] = value
-}
-
-// Values returns the present value of each part.
+// Values returns the present value of each part. It has none for those that are ignored or do not apply here.
 func (r *Reader) Values(place Place, parts []proto.Part) proto.Parts {
 	values := make(proto.Parts, len(parts))
-	sites := r.newSites()
+	packages := r.newPackages(place)
 	for _, part := range parts {
-		switch kind, name := part.Split(); kind {
-		case proto.PartFile:
-			values[part] = r.readFile(place.resolve(name), maxCodeBytes).value
-		case proto.PartLink:
-			values[part] = linkValue(place.namer(), place.resolve(name))
-		case proto.PartFolder:
-			values[part] = r.readFolder(place.resolve(name)).value
-		case proto.PartPackage:
-			values[part] = sites.version(place, name)
+		switch kind, name := part.Split(); {
+		case kind == proto.PartPackage || kind == proto.PartInstall:
+			packages.addValue(values, part)
+		case place.Ignores(name):
+		case kind == proto.PartFile:
+			values[part] = r.files.get(place.resolve(name), digestFile)
+		case kind == proto.PartFiles:
+			values[part] = r.digestFiles(place, place.findFiles(name))
+		case kind == proto.PartFolder:
+			values[part] = r.listings.get(place.resolve(name), digestListing)
+		case kind == proto.PartLink:
+			values[part] = proto.ShortDigest([]byte(place.namer().name(realPath(place.resolve(name)))))
 		}
 	}
 	return values
 }
 
-func linkValue(n namer, path string) string {
-	real, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return valueOfError(err)
-	}
-	return proto.ShortDigest([]byte(n.name(real)))
-}
-
-func valueOfError(err error) string {
+// digestFile returns what proto.ShortDigest would for a file's contents, or a word for why it cannot.
+func digestFile(path string) (string, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // it may have become a pipe
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-		return proto.PartMissing
-	}
-	return unreadable
-}
-
-// readFile returns the digest of a regular file of at most limit bytes.
-func (r *Reader) readFile(path string, limit int64) file {
-	now, err := stampOf(path)
-	if err != nil {
-		return file{value: valueOfError(err)}
-	}
-	if !now.mode.IsRegular() || now.size > limit {
-		return file{stamp: now, value: unreadable}
-	}
-	if known, found := r.files.get(path); found && known.stamp == now {
-		return known
-	}
-	settled := now.isSettled()
-	data, err := readAtMost(path, limit)
-	if err != nil {
-		return file{stamp: now, value: valueOfError(err)}
-	}
-	found := file{stamp: now, value: proto.ShortDigest(data), isText: !strings.Contains(string(data), "\x00")}
-	if settled {
-		r.files.put(path, found)
-	}
-	return found
-}
-
-// readAtMost does not wait if the file has become a pipe.
-func readAtMost(path string, limit int64) ([]byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return nil, err
+		return proto.PartMissing, err
 	}
 	defer f.Close() //nolint:errcheck // nothing was written
-	return io.ReadAll(io.LimitReader(f, limit))
+	hash := sha256.New()
+	if _, errRead := io.CopyN(hash, f, stampOf(path).size); err != nil || errRead != nil {
+		return unreadable, errors.Join(err, errRead)
+	}
+	return fmt.Sprintf("%.8x", hash.Sum(nil)), nil
+}
+
+// digestListing returns a digest of the names of a folder's settings files. One that does not exist has none.
+func digestListing(path string) (string, error) {
+	entries, err := os.ReadDir(path)
+	names := lists.Keep(lists.Map(entries, fs.DirEntry.Name), HoldsSettings)
+	return proto.ShortDigest([]byte(strings.Join(names, "/"))), err
+}
+
+// findFiles returns the names of the files that match a pattern or lie in a folder that does, without ignored ones.
+func (p Place) findFiles(pattern string) (names []string) {
+	namer := p.namer()
+	paths, _ := filepath.Glob(p.resolvePattern(pattern)) // a malformed pattern matches nothing
+	for _, path := range paths {
+		// The slash makes it follow a link to a folder. A file that cannot be read gets a value that says so.
+		_ = filepath.WalkDir(path+"/", func(path string, _ fs.DirEntry, _ error) error {
+			if path := filepath.Clean(path); !stampOf(path).mode.IsDir() {
+				names = append(names, namer.name(path))
+			}
+			return nil
+		})
+	}
+	// Kubernetes keeps a volume's files in a folder like ..2026_01_01, and has a link to each beside it.
+	return slices.DeleteFunc(names, func(name string) bool { return p.Ignores(name) || is("__pycache__ ..?*", name) })
+}
+
+func (r *Reader) digestFiles(place Place, names []string) string {
+	return digestLines(lists.Map(names, func(name string) string {
+		return name + " " + r.files.get(place.resolve(name), digestFile)
+	}))
+}
+
+func digestLines(lines []string) string { return proto.ShortDigest([]byte(strings.Join(lines, "\n"))) }
+
+// readText returns the contents of a text file of at most limit bytes, and false for anything else.
+func readText(path string, limit int64) (string, bool) {
+	if !isFile(path) || stampOf(path).size > limit {
+		return "", false
+	}
+	text, err := os.ReadFile(path)
+	return string(text), err == nil && !slices.Contains(text, 0)
 }

@@ -3,62 +3,61 @@ package jobwatch
 import (
 	"path/filepath"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
-const (
-	// maxScriptDepth is how many shell scripts may call one another and still be followed.
-	maxScriptDepth = 3
-	// maxScriptWords bounds the names that are tried for one command line or script.
-	maxScriptWords = 64
+// scripts are the names of shell scripts that need no line with "#!".
+const scripts = "*.sh *.bash *.mk makefile"
+
+var (
+	commentLine = lazyregexp.New(`(?m)^\s*#.*`)
+	// shellWord also finds the parts of --config=a.yaml and of a:b, and takes ">" for a word.
+	shellWord = lazyregexp.New("[^\\s\"'`;|&<>()=:,]+|>")
+	// variablePrefix is what "$HERE/env.sh" and "$(dirname $0)/env.sh" leave before the file's name.
+	variablePrefix = lazyregexp.New(`^(\$[^/]*)?/`)
 )
 
-// addScripts adds the shell scripts that some words name, and the scripts and settings that those name in turn.
-// A shell keeps no journal, so this goes by their text. Names are looked for in each of the folders.
-func (c *collector) addScripts(words, folders []string, depth int) {
-	for _, name := range findFileNames(words) {
-		for _, folder := range folders {
-			path := name
-			if !filepath.IsAbs(name) {
-				path = filepath.Join(folder, name)
+func splitWords(text string) []string {
+	return shellWord().FindAllString(commentLine().ReplaceAllString(text, ""), -1)
+}
+
+// readCommand notes the files that a command names, as if the job had read them or, after ">", written them. A shell
+// keeps no journal, so this goes by the words. They are tried in these folders, and in any that they name.
+func (c *collector) readCommand(words, folders []string) {
+	redirects := false
+	for _, word := range words {
+		for _, path := range c.findPaths(word, folders) {
+			c.noted.routes = append(c.noted.routes, path)
+			if stampOf(path).mode.IsDir() {
+				folders = lists.AddNew(folders, path)
+			} else if isFile(path) {
+				c.noted.note(path, use{read: !redirects, wrote: redirects, generated: redirects})
+				c.readScript(path)
 			}
-			c.addScript(path, depth)
 		}
+		redirects = word == ">"
 	}
+	c.namedFolders = lists.AddNew(c.namedFolders, folders...)
 }
 
-func (c *collector) addScript(path string, depth int) {
-	name := c.namer.name(path)
-	if c.noted.written[path] || c.noted.read[path] || isSystemFile(name) {
-		return
+// findPaths returns the paths that a word may stand for.
+func (c *collector) findPaths(word string, folders []string) []string {
+	name := variablePrefix().ReplaceAllString(word, "")
+	if word == "make" {
+		name = "Makefile"
 	}
-	found := c.reader.readFile(path, maxSettingsBytes)
-	if !found.isText {
-		return
-	}
-	text, _ := readAtMost(path, maxSettingsBytes) // it was readable a moment ago
-	isScript := hasEnding(path, ".sh", ".bash") || strings.HasPrefix(string(text), "#!")
-	if !isScript && !hasEnding(path, ".env") {
-		return
-	}
-	c.addFile(path, found)
-	c.noted.routes = appendNew(c.noted.routes, path)
-	if depth > 1 {
-		c.addScripts([]string{string(text)}, appendNew([]string{c.Place.Folder}, filepath.Dir(path)), depth-1)
-	}
+	paths := lists.Map(folders, func(folder string) string { return join(folder, name) })
+	return append(paths, c.Place.resolve(strings.NewReplacer("$HOME/", "~/", "${HOME}/", "~/").Replace(word)))
 }
 
-// findFileNames returns the words of some shell text that may name a script. Of "$HERE/env.sh" it returns env.sh too.
-func findFileNames(texts []string) []string {
-	isSeparator := func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'`;|&<>()=", r) }
-	var names []string
-	for _, word := range strings.FieldsFunc(strings.Join(texts, " "), isSeparator) {
-		if strings.HasPrefix(word, "$") {
-			_, word, _ = strings.Cut(word, "/")
-		}
-		mayBeProgram := strings.Contains(word, "/") && !hasEnding(word, ".py")
-		if mayBeProgram || hasEnding(word, ".sh", ".bash", ".env") {
-			names = appendNew(appendNew(names, word), strings.TrimPrefix(word, "/"))
-		}
+// readScript reads a file as commands, if it is a script that neither Python nor this function has run.
+func (c *collector) readScript(path string) {
+	text, _ := readText(path, maxSettingsBytes)
+	isScript := strings.HasPrefix(text, "#!") || is(scripts, filepath.Base(path))
+	if isScript && !c.noted.files[path].ran && !is(system, c.namer.name(path)) {
+		c.noted.note(path, use{ran: true})
+		c.readCommand(splitWords(text), []string{c.Place.Folder, filepath.Dir(path), filepath.Dir(realPath(path))})
 	}
-	return names[:min(len(names), maxScriptWords)]
 }

@@ -57,6 +57,9 @@ type Fleet struct {
 	Simulated []SimulatedDriver `yaml:"simulated,omitempty"`
 	// Commands are what a matrix may name as workload.command.
 	Commands Commands `yaml:"commands,omitempty"`
+	// Files has, by a workload's name, what agents watch or ignore beyond their rules. A matrix cannot say so,
+	// since a token could then probe the nodes' files.
+	Files map[string]Files `yaml:"files,omitempty"`
 	// API guards the coordinators' API, Raft the port that only they use.
 	API  API      `yaml:"api,omitempty"`
 	Raft TLSFiles `yaml:"raft,omitempty"`
@@ -279,6 +282,7 @@ func (f *Fleet) Validate() error {
 		errs.AddIf(offset != 0 && !strings.HasSuffix(d.Driver, "-synthetic"),
 			"simulated[%d]: context_offset requires a driver name that ends in -synthetic, not %q", i, d.Driver)
 	}
+	f.checkFiles(&errs)
 	f.checkGuards(&errs)
 	return errors.Join(errs...)
 }

@@ -25,7 +25,7 @@ func readable(err error) error {
 		{`, bool\b`, `; expected true or false`},
 		{`, \[\]\S+?(;|$)`, `; expected a list$1`},
 		{`, (string|int)\b`, `; expected a single value`},
-		{`, config\.\w+`, `; expected keys with values`},
+		{`, (map\[string\])?config\.\w+`, `; expected keys with values`},
 	} {
 		text = regexp.MustCompile(w.found).ReplaceAllString(text, w.said)
 	}

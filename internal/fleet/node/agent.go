@@ -112,6 +112,7 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	deps.Queue = q
 	deps.Traces = store
 	deps.Log = log
+	deps.Events = a.Events
 	deps.Metrics = reg
 	service, err := agent.New(agent.Config{WorkDir: f.WorkDir, Host: cmp.Or(f.Host, host), PID: os.Getpid(), Version: a.Version,
 		IdleTimeout: f.Idle, ResumeAfter: f.ResumeAfter}, deps)
@@ -185,7 +186,7 @@ func proberConfig(ctx context.Context, fleet *config.Fleet, f AgentOptions, log 
 		return child.Config{}, nil, fmt.Errorf("find the fleetctl executable: %w", err)
 	}
 	cfg := child.Config{Guard: []string{self, "internal", "guard"}, Environ: os.Environ(), Log: log,
-		WorkDir: f.WorkDir, Shared: f.OnlyWhenIdle}
+		WorkDir: f.WorkDir, Shared: f.OnlyWhenIdle, Files: agentFiles(fleet, f, log)}
 	if f.Virtual.Name != "" {
 		remove, err := useVirtualGPU(ctx, &cfg, f)
 		return cfg, remove, err

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // CommandUsage is the help of --command, which `dev` hands on to its agents.
@@ -50,4 +53,20 @@ func agentCommands(fleet *config.Fleet, f AgentOptions) (map[string]child.Comman
 		commands[name] = child.Command{Words: words, Dir: here}
 	}
 	return commands, nil
+}
+
+// agentFiles returns what the configuration says of each workload's files, with "conf/" and "./a" in their plain form.
+func agentFiles(fleet *config.Fleet, f AgentOptions, log *slog.Logger) map[string]child.Files {
+	files := map[string]child.Files{}
+	flagged, _ := ParseCommands(f.Commands) // agentCommands reports the error
+	for workload, named := range fleet.Files {
+		if proto.CheckCommandName(workload) == nil && fleet.Commands[workload] == nil && flagged[workload] == nil {
+			log.Warn("the configuration has files for a command that this agent lacks", "workload", workload)
+		}
+		files[workload] = child.Files{
+			Watch:  lists.Map(named.Watch, filepath.Clean),
+			Ignore: lists.Map(named.Ignore, filepath.Clean),
+		}
+	}
+	return files
 }
