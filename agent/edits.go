@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -16,7 +17,7 @@ type edits struct {
 // runEdits is what a run did to the files of its job, as far as the next one needs to know.
 type runEdits struct {
 	editVerdict
-	// touched has the values of the parts that it touched, and rewritten those that it wrote again as they were.
+	// touched has the values of the parts that it touched, and rewritten the settings that it wrote as they were.
 	touched   proto.Parts
 	rewritten []proto.Part
 	// makesCode and makesFiles say that the job was seen to make code, or other files, that differ from run to run.
@@ -49,9 +50,12 @@ func (e *edits) judge(id proto.JobID, seen probe.Observation, before, after jobL
 	wasEdited := len(this.changed) > 0
 	this.judgeUnwatched(seen, before, last)
 	this.repeat = len(this.changed) > 0 && !wasEdited && !last.repeat
-	this.rewritten = slices.DeleteFunc(slices.Clone(seen.Rewritten), func(part proto.Part) bool {
-		return this.changed[part] != ""
-	})
+	// If code was rewritten too, it may be a deploy that keeps copying all files, and not the job.
+	if !slices.ContainsFunc(seen.Rewritten, proto.Part.IsCode) {
+		this.rewritten = lists.Keep(seen.Rewritten, func(part proto.Part) bool {
+			return isSettingsFile(part) && this.changed[part] == ""
+		})
+	}
 	if e.lastRun == nil {
 		e.lastRun = map[proto.JobID]runEdits{}
 	}
@@ -68,7 +72,7 @@ func (r *runEdits) takeOutputs(seen probe.Observation, before jobLook, last runE
 	})
 	for _, part := range r.changed.Sorted() {
 		isRewritten := slices.Contains(last.rewritten, part) && slices.Contains(seen.Rewritten, part)
-		isWritten := slices.Contains(seen.Written, part) || (isRewritten && isSettingsFile(part))
+		isWritten := slices.Contains(seen.Written, part) || isRewritten
 		if isWritten && !slices.Contains(manifest.Outputs, part) {
 			manifest.Outputs = append(manifest.Outputs, part)
 		}

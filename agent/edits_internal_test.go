@@ -50,6 +50,9 @@ func TestOnlyAChangeOfContentCountsAndCodeIsNeverAnOutput(t *testing.T) {
 			[]judged{{conf("a"), conf("a"), "chmod"}, {conf("a"), conf("b"), "shell"}}, "discarded"},
 		"an edit of settings during each of two runs": {
 			[]judged{{conf("a"), conf("b"), "shell"}, {conf("b"), conf("c"), "shell"}}, "discarded"},
+		"an edit of settings by a deploy that keeps copying everything": {[]judged{
+			{conf("a").With(code("a")), conf("a").With(code("a")), "shell"},
+			{conf("a").With(code("a")), conf("b").With(code("a")), "shell"}}, "discarded"},
 		"an edit between runs that touch the file": {
 			[]judged{{nil, conf("a"), "shell"}, {nil, conf("a"), "shell"}, {nil, conf("b"), "shell"}}, "repeated"},
 		"settings that a wrapper writes for each cell": {

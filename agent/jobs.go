@@ -38,6 +38,9 @@ type jobs struct {
 	watches map[proto.JobID]proto.JobWatch
 	// lastKnown has the known copy that the agent had last of each job.
 	lastKnown map[proto.JobID]proto.CopyID
+	// unsettled has the parts that looks pass over: during a run those that the job rewrote last time, and after it
+	// the new outputs, which the coordinator has yet to take out of its copies.
+	unsettled map[proto.JobID][]proto.Part
 	// asked is the last Control.Look.
 	asked int64
 }
@@ -47,6 +50,7 @@ func newJobs() *jobs {
 		wake:      make(chan struct{}, 1),
 		watches:   map[proto.JobID]proto.JobWatch{},
 		lastKnown: map[proto.JobID]proto.CopyID{},
+		unsettled: map[proto.JobID][]proto.Part{},
 	}
 }
 
@@ -67,6 +71,7 @@ func (j *jobs) hear(c proto.Control) {
 		isNews = isNews || watched
 		delete(j.watches, id)
 		delete(j.lastKnown, id)
+		delete(j.unsettled, id)
 	}
 	if isNews {
 		select {
@@ -139,6 +144,12 @@ func (j *jobs) watchOf(id proto.JobID) proto.JobWatch {
 	return j.watches[id]
 }
 
+func (j *jobs) setUnsettled(id proto.JobID, parts []proto.Part) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.unsettled[id] = parts
+}
+
 func (a *Agent) identify(watch proto.JobWatch) jobLook {
 	look := jobLook{watch: watch, state: proto.JobState{Revision: watch.Revision}}
 	files, canRead := a.deps.Prober.(JobFiles)
@@ -157,7 +168,11 @@ func (a *Agent) identify(watch proto.JobWatch) jobLook {
 	a.jobs.mu.Lock()
 	defer a.jobs.mu.Unlock()
 	look.values = values
-	look.state = complete.Identify(values, a.jobs.lastKnown[watch.Job])
+	settled := maps.Clone(values)
+	for _, part := range a.jobs.unsettled[watch.Job] {
+		delete(settled, part)
+	}
+	look.state = complete.Identify(settled, a.jobs.lastKnown[watch.Job])
 	if look.state.Base == "" {
 		a.jobs.lastKnown[watch.Job] = look.state.Copy
 	}

@@ -35,6 +35,7 @@ func (f *fleet) startWithJob(during func(*jobCard) []proto.Part) (*jobCard, *run
 	c.run = func(_ context.Context, task proto.Task) (probe.Observation, error) {
 		seen := passed(task)
 		seen.Touched = during(c)
+		seen.Rewritten = seen.Touched
 		seen.LeftOut = map[string]string{}
 		parts, _ := c.ReadParts(task.Cell.Workload, nil)
 		seen.Evidence.Manifest = &proto.Manifest{Parts: parts}
@@ -146,6 +147,40 @@ func TestAFileThatChangesInEveryRunIsLeftOutAndListed(t *testing.T) {
 		list, err := os.ReadFile(filepath.Join(f.workDir, "left-out", "esmfold.txt"))
 		if string(list) != "\"made.yaml\"\tdiffers in each run\n" {
 			t.Errorf("the list is %q, %v", list, err)
+		}
+		a.stop()
+	})
+}
+
+func TestSettingsThatAWrapperWritesForEachCellRaiseNoAlarm(t *testing.T) {
+	const made = proto.Part("file made.yaml")
+	inFleet(t, func(f *fleet) {
+		value := "for the first cell"
+		running := make(chan struct{}, 1)
+		c, a := f.startWithJob(func(c *jobCard) []proto.Part {
+			c.write(made, value)
+			<-running
+			return []proto.Part{made}
+		})
+		c.write(made, value)
+		w := proto.Workload{Name: "esmfold"}
+		watch := proto.JobWatch{Job: w.JobID(proto.OriginSimulated), Workload: w, Revision: 1}
+		watch.Copies = []proto.JobCopy{{ID: "first", Parts: proto.Parts{script: "a", made: value}, HasRun: true}}
+		f.order(proto.Control{Jobs: []proto.JobWatch{watch}})
+		running <- struct{}{}
+		f.publish(f.task(1, proto.TaskRecord))
+		f.report()
+		value = "for the second cell"
+		f.publish(f.task(2, proto.TaskRecord))
+		f.pass(time.Minute)
+		during := f.says().Jobs[watch.Job]
+		running <- struct{}{}
+		f.wait()
+		outputs := f.report().Evidence.Manifest.Outputs
+		f.pass(time.Minute)
+		after := f.says().Jobs[watch.Job]
+		if during.Copy != "first" || after.Copy != "first" || !slices.Equal(outputs, []proto.Part{made}) {
+			t.Errorf("it announces %+v during the run and %+v after it; the outputs are %q", during, after, outputs)
 		}
 		a.stop()
 	})

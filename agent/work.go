@@ -209,12 +209,21 @@ func (a *Agent) observeAndJudge(
 	ctx context.Context, task proto.Task, on probe.Description, before jobLook,
 ) (probe.Observation, editVerdict, error) {
 	id := task.Cell.Workload.JobID(task.Origin)
+	a.jobs.setUnsettled(id, a.edits.lastRun[id].rewritten)
 	seen, err := a.observe(ctx, task, on)
 	if err != nil || seen.Evidence.Manifest == nil {
+		a.jobs.setUnsettled(id, nil)
 		delete(a.edits.lastRun, id) // nobody knows what this run did to the files
 		return seen, editVerdict{}, err
 	}
-	return seen, a.edits.judge(id, seen, before, a.identify(before.watch)), nil
+	verdict := a.edits.judge(id, seen, before, a.identify(before.watch))
+	a.jobs.setUnsettled(id, seen.Evidence.Manifest.Outputs)
+	for _, part := range seen.Evidence.Manifest.Outputs {
+		if _, name := part.Split(); before.values[part] != "" {
+			a.log.Warn("a file is no longer watched, since the job changes it", "task", task.ID, "file", name)
+		}
+	}
+	return seen, verdict, nil
 }
 
 // otherJob is what is seen of a task that could not be run with its version of the job.

@@ -1,8 +1,10 @@
 package child
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/test/torchtest"
@@ -82,5 +84,28 @@ func TestTheRunnerStartsAgainAfterAnUpgrade(t *testing.T) {
 			t.Fatalf("want transformers %s: %+v, %v", version, on, err)
 		}
 		installTransformers(t, libraries, "2.0")
+	}
+}
+
+func TestAWorkloadFunctionsRunWatchesItsOwnFilesAndPackages(t *testing.T) {
+	code := t.TempDir()
+	libraries := t.TempDir()
+	installTransformers(t, libraries, "1.0")
+	writeFiles(t, libraries, map[string]string{"late.py": "", "late-1.0.dist-info/RECORD": "late.py,sha256=a,0\n"})
+	writeFiles(t, code, map[string]string{"own.py": "import colorsys, late\ndef fold(run): pass", "width.bin": ""})
+	p := newJobProber(t, code, code+":"+libraries)
+	p.cfg.Files = map[string]Files{"own:fold": {Watch: []string{"*.bin"}}}
+	seen, err := p.Run(t.Context(), taskOf("own:fold"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	parts := seen.Evidence.Manifest.Parts
+	for _, part := range []proto.Part{"file own.py", "files *.bin", "install late", "install transformers"} {
+		if parts[part] == "" {
+			t.Errorf("%q is not among %v", part, parts)
+		}
+	}
+	if strings.Contains(fmt.Sprint(parts), "colorsys") {
+		t.Errorf("Python's own library is among %v", parts)
 	}
 }

@@ -147,7 +147,7 @@ func TestAChangeIsNoticedHoweverTheJobIsDeployed(t *testing.T) {
 				" shutil.copy('net.py', d); sys.path.insert(0, d); import net"), python, newNet, "net.py"},
 		"code that a shell copies to a temporary folder": {
 			tree{"src/job.py": "import net", "src/net.py": "",
-				"run.sh": "d=$(mktemp -d); cp -r src/. $d; (cd $d; python3 -m job); rm -r $d"}, "sh run.sh",
+				"run.sh": "d=$(mktemp -d); cp src/*.py $d; (cd $d; python3 -m job); rm -r $d"}, "sh run.sh",
 			tree{"src/net.py": "#"}, "src/net.py"},
 		"the source of generated code": {
 			with("open('made.py', 'w').write(" + readsWidth + "); import made"), python,

@@ -77,7 +77,7 @@ func (c *collector) addFile(name string, u use) (why string) {
 		c.sources[filePart(name)] = []string{path}
 	case at.exists():
 		return "binary or large"
-	case u.ran && filePart(name).IsCode():
+	case u.ran && filePart(name).IsCode() && !slices.ContainsFunc(upwards(path), isFile): // else its archive counts
 		return "gone after the run"
 	}
 	return ""

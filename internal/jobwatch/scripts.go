@@ -44,7 +44,7 @@ func (c *collector) readCommand(words, folders []string) {
 
 // findPaths returns the paths that a word may stand for.
 func (c *collector) findPaths(word string, folders []string) []string {
-	name := variablePrefix().ReplaceAllString(word, "")
+	name, _, _ := strings.Cut(variablePrefix().ReplaceAllString(word, ""), "*") // src/*.py names the folder src
 	if word == "make" {
 		name = "Makefile"
 	}
