@@ -87,11 +87,23 @@ func TestTheRunnerStartsAgainAfterAnUpgrade(t *testing.T) {
 	}
 }
 
+// idleTorch is enough of torch for the runner to call a workload function.
+const idleTorch = `from types import SimpleNamespace as Namespace
+def nothing(*_, **__): pass
+__version__, version, zeros = "2.0", Namespace(cuda="13.0"), nothing
+cuda = Namespace(is_available=lambda: True, is_initialized=nothing, init=nothing, synchronize=nothing,
+                 memory_stats=dict, get_allocator_backend=nothing, memory=Namespace(_snapshot=dict),
+                 get_device_properties=lambda _: Namespace(total_memory=1 << 30),
+                 set_per_process_memory_fraction=nothing)
+`
+
 func TestAWorkloadFunctionsRunWatchesItsOwnFilesAndPackages(t *testing.T) {
 	code := t.TempDir()
 	libraries := t.TempDir()
 	installTransformers(t, libraries, "1.0")
-	writeFiles(t, libraries, map[string]string{"late.py": "", "late-1.0.dist-info/RECORD": "late.py,sha256=a,0\n"})
+	writeFiles(t, libraries, map[string]string{
+		"torch.py": idleTorch, "late.py": "", "late-1.0.dist-info/RECORD": "late.py,sha256=a,0\n",
+	})
 	writeFiles(t, code, map[string]string{"own.py": "import colorsys, late\ndef fold(run): pass", "width.bin": ""})
 	p := newJobProber(t, code, code+":"+libraries)
 	p.cfg.Files = map[string]Files{"own:fold": {Watch: []string{"*.bin"}}}

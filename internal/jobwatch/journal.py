@@ -34,6 +34,7 @@ class Journal:
 
     def begin(self) -> None:
         self.noted: set[str] = set()
+        self.search_path: list[str] = []
         self.path = os.environ["OOMFLEET_JOURNAL"]
         self.note("s", os.path.dirname(os.__file__))
         self.note("l", os.environ.get("PWD"))  # a shell's name for the present folder keeps its links
@@ -61,9 +62,12 @@ class Journal:
             self.note("w", name)
 
     def note_code(self, name: str | None) -> None:
-        if name is not None and not name.startswith("<"):
-            self.note("x", name)
-            for folder in sys.path:
+        if name is None or name.startswith("<"):
+            return
+        self.note("x", name)
+        if sys.path != self.search_path:
+            self.search_path = list(sys.path)
+            for folder in self.search_path:
                 self.note("p", folder)
 
     def note_shell_scripts(self, command: list | tuple) -> None:
