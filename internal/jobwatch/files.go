@@ -130,7 +130,8 @@ func (c *collector) addFolders(files map[string]use) {
 	}
 }
 
+// isEmpty counts a missing folder too, if its parent exists. torch looks for its libraries in many that have none.
 func isEmpty(folder string) bool {
-	entries, _ := os.ReadDir(folder) // one that is missing is empty
-	return len(entries) == 0
+	entries, _ := os.ReadDir(folder)
+	return len(entries) == 0 && stampOf(filepath.Dir(folder)).exists()
 }
