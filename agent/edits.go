@@ -17,7 +17,7 @@ type edits struct {
 // runEdits is what a run did to the files of its job, as far as the next one needs to know.
 type runEdits struct {
 	editVerdict
-	// touched has the values of the parts that it touched, and rewritten the settings that it wrote as they were.
+	// touched has the values of the parts that it touched, and rewritten the settings that the job seems to write.
 	touched   proto.Parts
 	rewritten []proto.Part
 	// makesCode and makesFiles say that the job was seen to make code, or other files, that differ from run to run.
@@ -53,7 +53,9 @@ func (e *edits) judge(id proto.JobID, seen probe.Observation, before, after jobL
 	// If code was rewritten too, it may be a deploy that keeps copying all files, and not the job.
 	if !slices.ContainsFunc(seen.Rewritten, proto.Part.IsCode) {
 		this.rewritten = lists.Keep(seen.Rewritten, func(part proto.Part) bool {
-			return isSettingsFile(part) && this.changed[part] == ""
+			manifest := seen.Evidence.Manifest
+			isSteady := manifest.Parts[part] != "" && this.changed[part] == ""
+			return isSettingsFile(part) && (isSteady || slices.Contains(manifest.Outputs, part))
 		})
 	}
 	if e.lastRun == nil {

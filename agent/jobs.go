@@ -179,6 +179,18 @@ func (a *Agent) identify(watch proto.JobWatch) jobLook {
 	return look
 }
 
+// widenLook adds the values of parts that the last run has used, since its copy may not have reached the agent yet.
+func (a *Agent) widenLook(look jobLook, w proto.Workload, parts []proto.Part) jobLook {
+	if files, canRead := a.deps.Prober.(JobFiles); canRead && len(parts) > 0 {
+		values := proto.Parts{}
+		more, _ := files.ReadParts(w, parts)
+		maps.Copy(values, more)
+		maps.Copy(values, look.values)
+		look.values = values
+	}
+	return look
+}
+
 // findRequiredParts returns the parts without which a copy cannot vouch for the job on this agent: those that the
 // configuration names, and the files that an agent of 0.8.0 may wrongly have taken for outputs. That happened to code,
 // and to settings in the job's folder whose name the job had deleted elsewhere.

@@ -140,9 +140,11 @@ func TestAFileThatChangesInEveryRunIsLeftOutAndListed(t *testing.T) {
 			return []proto.Part{made}
 		})
 		f.publish(f.task(1, proto.TaskRecord))
+		f.report()
+		f.publish(f.task(2, proto.TaskRecord))
 		manifest := f.report().Evidence.Manifest
-		if len(manifest.Parts) != 1 || len(manifest.Outputs) > 0 {
-			t.Errorf("%+v", manifest)
+		if len(manifest.Parts) != 1 || len(manifest.Outputs) > 0 || len(f.ran()) != 3 {
+			t.Errorf("%+v after %d runs", manifest, len(f.ran()))
 		}
 		list, err := os.ReadFile(filepath.Join(f.workDir, "left-out", "esmfold.txt"))
 		if string(list) != "\"made.yaml\"\tdiffers in each run\n" {
@@ -181,6 +183,25 @@ func TestSettingsThatAWrapperWritesForEachCellRaiseNoAlarm(t *testing.T) {
 		after := f.says().Jobs[watch.Job]
 		if during.Copy != "first" || after.Copy != "first" || !slices.Equal(outputs, []proto.Part{made}) {
 			t.Errorf("it announces %+v during the run and %+v after it; the outputs are %q", during, after, outputs)
+		}
+		a.stop()
+	})
+}
+
+func TestAWrappersSettingsBecomeAnOutputBeforeTheJobIsWatched(t *testing.T) {
+	const made = proto.Part("file made.yaml")
+	inFleet(t, func(f *fleet) {
+		value := "for the first cell"
+		_, a := f.startWithJob(func(c *jobCard) []proto.Part {
+			c.write(made, value)
+			return []proto.Part{made}
+		})
+		f.publish(f.task(1, proto.TaskRecord))
+		f.report()
+		value = "for the second cell"
+		f.publish(f.task(2, proto.TaskRecord))
+		if outputs := f.report().Evidence.Manifest.Outputs; len(outputs) != 1 || len(f.ran()) != 3 {
+			t.Errorf("the outputs are %q after %d runs", outputs, len(f.ran()))
 		}
 		a.stop()
 	})

@@ -209,14 +209,17 @@ func (a *Agent) observeAndJudge(
 	ctx context.Context, task proto.Task, on probe.Description, before jobLook,
 ) (probe.Observation, editVerdict, error) {
 	id := task.Cell.Workload.JobID(task.Origin)
-	a.jobs.setUnsettled(id, a.edits.lastRun[id].rewritten)
+	rewritten := a.edits.lastRun[id].rewritten
+	a.jobs.setUnsettled(id, rewritten)
+	start := a.widenLook(before, task.Cell.Workload, rewritten)
 	seen, err := a.observe(ctx, task, on)
 	if err != nil || seen.Evidence.Manifest == nil {
 		a.jobs.setUnsettled(id, nil)
 		delete(a.edits.lastRun, id) // nobody knows what this run did to the files
 		return seen, editVerdict{}, err
 	}
-	verdict := a.edits.judge(id, seen, before, a.identify(before.watch))
+	end := a.widenLook(a.identify(before.watch), task.Cell.Workload, rewritten)
+	verdict := a.edits.judge(id, seen, start, end)
 	a.jobs.setUnsettled(id, seen.Evidence.Manifest.Outputs)
 	for _, part := range seen.Evidence.Manifest.Outputs {
 		if _, name := part.Split(); before.values[part] != "" {
