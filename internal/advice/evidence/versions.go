@@ -127,7 +127,7 @@ func DescribeInstallations(installations []Installation, used []proto.Workload) 
 		all = append(all, jobchange.VersionHosts{Version: used[i], GPUs: installation.GPUs})
 	}
 	if text := jobchange.DescribeVersions(all); text != "" {
-		return text + "; this holds for each"
+		return text + "; " + answer.HoldsForEachVersion
 	}
 	return ""
 }
@@ -158,10 +158,10 @@ func (d *Data) DescribeStopped(origin proto.Origin, model string, drivers []stri
 	case 0:
 		return ""
 	case 1:
-		return fmt.Sprintf("the agent of %s is stopped, and has not looked at the job's files for %s", hosts[0], age)
+		return fmt.Sprintf("the agent of %s is stopped, and has %s for %s", hosts[0], answer.NotLookedAtFiles, age)
 	}
-	return fmt.Sprintf("the agents of %s are stopped, and have not looked at the job's files for up to %s",
-		lists.JoinFirst(hosts, mostNamed), age)
+	return fmt.Sprintf("the agents of %s are stopped, and have %s for up to %s",
+		lists.JoinFirst(hosts, mostNamed), answer.NotLookedAtFiles, age)
 }
 
 // watches reports whether an agent has a workload, and has looked at its files.

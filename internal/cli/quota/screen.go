@@ -259,6 +259,9 @@ func (s *screen) finish() {
 			s.Field("note", cli.OneLine(d.KeptBy))
 		}
 	}
+	if !s.q.explain { // that lists all notes
+		s.Fields("note", lists.Map(s.r.HostNotes(), cli.OneLine))
+	}
 	switch command := jobspec.RunCommand(s.r); {
 	case command != "":
 		s.addRunCommand(command)
