@@ -16,9 +16,6 @@ import (
 // The entries that it acknowledged before the restore may exist on only one other member. So until it has a later
 // leader's entries, it takes part in elections as if it still had the restore.
 
-// errLogTooOld is returned to a candidate that may lack entries which this node once acknowledged.
-var errLogTooOld = errors.New("the candidate's log is older than a restore that this member has abandoned")
-
 // abandonedDir holds the snapshots that were set aside.
 func (s *store) abandonedDir() string { return filepath.Join(s.dir, "abandoned") }
 
@@ -98,22 +95,4 @@ func (s *store) lastPosition(newest *raft.SnapshotMeta) (position, error) {
 	var entry raft.Log
 	err = s.log.GetLog(last, &entry)
 	return position{entry.Index, entry.Term}, err
-}
-
-// checkCandidate refuses a candidate, this node included, whose log ends before the restore that was abandoned.
-func (in *inbox) checkCandidate(last position) error {
-	if last.olderThan(in.abandoned) {
-		return errLogTooOld
-	}
-	return nil
-}
-
-// RequestVote asks another member for its vote.
-func (t inboxTransport) RequestVote(
-	id raft.ServerID, to raft.ServerAddress, request *raft.RequestVoteRequest, response *raft.RequestVoteResponse,
-) error {
-	if err := t.inbox.checkCandidate(position{request.LastLogIndex, request.LastLogTerm}); err != nil {
-		return err
-	}
-	return t.watchedTransport.RequestVote(id, to, request, response)
 }

@@ -94,7 +94,8 @@ func (s *store) checkEntries(newest *raft.SnapshotMeta) error {
 		last = max(last, newest.Index)
 	}
 	if reached := s.reached(); reached > last {
-		return fmt.Errorf("the raft log ends at entry %d, but entry %d was committed (remove %s to start anyway and lose the entries between)",
+		return fmt.Errorf("the raft log ends at entry %d, but entry %d was committed "+
+			"(remove %s to start anyway and lose the entries between, but only if no other coordinator has them)",
 			last, reached, s.reachedFile())
 	}
 	return nil

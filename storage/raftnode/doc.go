@@ -6,7 +6,7 @@
 // is not empty.
 //
 //	DataDir/lock            held while a process uses the folder
-//	DataDir/log/            the log, with term and vote
+//	DataDir/log/            the log, with term, vote and a bound on lost entries
 //	DataDir/snapshots/      the newest snapshots, at least two
 //	DataDir/reached         an entry that was committed; a shorter log was cut
 //	DataDir/abandoned/      snapshots of a restore that the cluster went on without
@@ -20,7 +20,8 @@
 // states. Recover is for a node whose cluster is gone.
 //
 // Incoming requests pass through an inbox, because raft alone does not survive one
-// that comes twice after a snapshot. What a start mends by itself is in repair.go.
+// that comes twice after a snapshot, or a snapshot that never ends. What a start mends by
+// itself is in repair.go, and how a member without its log votes safely is in lostlog.go.
 //
 // raft-wal stays at 0.4.1: 0.4.0 cannot reopen a log whose end was cut off, as a deposed
 // leader's is (TestLogThatWasCutOpensAgain), and 0.4.2 does not build with raft 1.8.

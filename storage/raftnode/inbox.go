@@ -1,10 +1,11 @@
 package raftnode
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,7 @@ type inbox struct {
 	node       *Node
 	requests   <-chan raft.RPC // from the network
 	heartbeats chan raft.RPC   // those that must not overtake the requests
+	snapshots  chan raft.RPC   // those that have been received whole
 	toRaft     chan raft.RPC
 	joined     chan struct{} // closed when run has ended
 
@@ -44,6 +46,7 @@ func newInbox(n *Node, requests <-chan raft.RPC) *inbox {
 		abandoned:  n.store.abandoned,
 		requests:   requests,
 		heartbeats: make(chan raft.RPC),
+		snapshots:  make(chan raft.RPC),
 		toRaft:     make(chan raft.RPC),
 		joined:     make(chan struct{}),
 	}
@@ -52,35 +55,61 @@ func newInbox(n *Node, requests <-chan raft.RPC) *inbox {
 // run answers requests until the node is closed or cannot go on.
 func (in *inbox) run() {
 	defer close(in.joined)
+	var receiving sync.WaitGroup
+	defer receiving.Wait()
 	for !in.node.disk.isBroken() {
 		select {
 		case rpc := <-in.requests:
+			if request, isSnapshot := rpc.Command.(*raft.InstallSnapshotRequest); isSnapshot {
+				receiving.Go(func() { in.receiveSnapshot(rpc, request.Size) })
+				continue
+			}
+			rpc.Respond(in.answer(rpc))
+		case rpc := <-in.snapshots:
 			rpc.Respond(in.answer(rpc))
 		case rpc := <-in.heartbeats:
-			rpc.Respond(in.askRaft(rpc.Command, nil))
+			rpc.Respond(in.answerHeartbeat(rpc.Command))
 		case <-in.node.stream.ctx.Done():
 			return
 		}
 	}
 }
 
+// receiveSnapshot reads a snapshot into memory, and only then passes it on. Raft would read it on its main goroutine
+// and without a deadline, so a sender that fell silent would keep this node out of all elections. A packed snapshot
+// is much smaller than the state that it holds.
+func (in *inbox) receiveSnapshot(rpc raft.RPC, size int64) {
+	state, err := io.ReadAll(rpc.Reader)
+	if err == nil && int64(len(state)) != size {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		rpc.Respond(nil, fmt.Errorf("receive snapshot: %w", err))
+		return
+	}
+	rpc.Reader = bytes.NewReader(state)
+	select {
+	case in.snapshots <- rpc:
+	case <-in.node.stream.ctx.Done():
+	}
+}
+
 func (in *inbox) answer(rpc raft.RPC) (any, error) {
+	if err := in.admit(rpc.Command); err != nil {
+		return nil, err
+	}
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		return in.appendEntries(request)
 	case *raft.InstallSnapshotRequest:
 		return in.installSnapshot(request, rpc.Reader)
-	case *raft.RequestVoteRequest:
-		return in.vote(request, position{request.LastLogIndex, request.LastLogTerm})
-	case *raft.RequestPreVoteRequest:
-		return in.vote(request, position{request.LastLogIndex, request.LastLogTerm})
 	default:
-		return in.askRaft(request, rpc.Reader)
+		return in.askRaft(request, nil)
 	}
 }
 
-func (in *inbox) vote(request any, candidate position) (any, error) {
-	if err := in.checkCandidate(candidate); err != nil {
+func (in *inbox) answerHeartbeat(request any) (any, error) {
+	if err := in.admit(request); err != nil {
 		return nil, err
 	}
 	return in.askRaft(request, nil)
@@ -103,12 +132,7 @@ func (in *inbox) askRaft(request any, body io.Reader) (any, error) {
 }
 
 // newestSnapshot returns the end of the newest snapshot that raft has applied.
-func (in *inbox) newestSnapshot() position {
-	stats := in.node.raft.Stats() // raft gives these two numbers only as text
-	index, _ := strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
-	term, _ := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
-	return position{index, term}
-}
+func (in *inbox) newestSnapshot() position { return positionIn(in.node.raft.Stats(), "last_snapshot") }
 
 func (in *inbox) appendEntries(request *raft.AppendEntriesRequest) (any, error) {
 	if request.Term < in.node.Term() {
@@ -133,7 +157,6 @@ func (in *inbox) appendEntries(request *raft.AppendEntriesRequest) (any, error) 
 // installSnapshot installs a snapshot unless this node has its last entry already. In that case it keeps its log,
 // as the Raft paper says (figure 13), because the leader may count on the entries that follow.
 func (in *inbox) installSnapshot(request *raft.InstallSnapshotRequest, state io.Reader) (any, error) {
-	defer io.Copy(io.Discard, state) //nolint:errcheck // the sender reads the response only after it has sent all
 	end := position{request.LastLogIndex, request.LastLogTerm}
 	held, err := in.holds(end, request)
 	if err != nil {

@@ -6,16 +6,21 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Fault: single messages between members are dropped, delayed and repeated during snapshots, joins, restores
-// and changes of leader. Then: all members end with the same state, which has all that was acknowledged.
+// and changes of leader. Members lose their logs, and leaders fall silent in mid-snapshot.
+// Then: all members end with the same state, which has all that was acknowledged.
 func TestLossyNetwork(t *testing.T) { runLossySeeds(t, 3) }
 
 // runLossySeeds runs one history for each of some seeds, the first of which is RAPID_SEED. A seed fixes the
@@ -62,6 +67,7 @@ func randomFaults(random *rand.Rand, counts map[fault]int) faultRule {
 type lossyHistory struct {
 	*proxiedCluster
 	random       *rand.Rand
+	faults       faultRule
 	acknowledged []proto.MatrixID
 }
 
@@ -69,9 +75,11 @@ func runLossyHistory(t *testing.T, seed uint64) {
 	c := newProxiedCluster(t, 1, func(cfg *Config) { cfg.Heartbeat = 400 * time.Millisecond })
 	h := &lossyHistory{proxiedCluster: c, random: rand.New(rand.NewPCG(seed, 0))}
 	counts := map[fault]int{}
-	h.setRule(randomFaults(rand.New(rand.NewPCG(seed, 1)), counts))
+	h.faults = randomFaults(rand.New(rand.NewPCG(seed, 1)), counts)
+	h.setRule(h.faults)
 	steps := []func(){
 		h.join, h.restoreBackup, h.transfer, h.restartLeader, h.leaveFollowerBehind, h.deposeLeader,
+		h.loseLog, h.silenceLeader,
 	}
 	for _, i := range h.random.Perm(len(steps)) {
 		h.writeSome()
@@ -142,4 +150,75 @@ func (h *lossyHistory) deposeLeader() {
 		h.compact()
 	}
 	h.cut("")
+}
+
+// silenceLeader has the leader fall silent while it sends a snapshot. The others must go on without it.
+func (h *lossyHistory) silenceLeader() {
+	h.awaitFounders() // so that the others are a majority
+	h.deposeDuring(func(leader *Node) {
+		for _, m := range h.members {
+			if m.cfg.ID != leader.cfg.ID {
+				startEndlessSnapshot(leader, m)
+			}
+		}
+	})
+	h.writeSome()
+	h.cut("")
+}
+
+// loseLog takes its log or its whole folder from a member that has acknowledged writes which another one lacks.
+// The leader is then away for some elections.
+func (h *lossyHistory) loseLog() {
+	h.awaitFounders() // two members without a log may lose writes
+	leader := h.leader()
+	followers := slices.DeleteFunc(slices.Clone(h.members[:3]), func(m *proxiedMember) bool { return m == leader })
+	victim, lagging := followers[0], followers[1]
+	h.await("the member has a snapshot", func() bool { return victim.node.Load().Snapshot(h.ctx) == nil })
+	h.withholdEntries(lagging)
+	h.writeSome()
+	h.stop(victim)
+	h.withholdEntries(lagging, victim)
+	losses := []func(*testing.T, *proxiedMember){clearEntries, emptyFolder}
+	losses[h.random.IntN(len(losses))](h.t, victim)
+	h.await("the member starts", func() bool { return h.tryStart(victim) == nil })
+	h.cut(leader.cfg.ID)
+	h.awaitElections(leader)
+	h.cut("")
+	h.awaitFounders()
+}
+
+// awaitFounders waits until the first three members have all that was written.
+func (h *lossyHistory) awaitFounders() {
+	h.writeSome()
+	last := h.acknowledged[len(h.acknowledged)-1]
+	lacksIt := func(m *proxiedMember) bool { return m.node.Load().View().Sweeps[last] == nil }
+	h.await("the founders have caught up", func() bool { return !slices.ContainsFunc(h.members[:3], lacksIt) })
+}
+
+// withholdEntries lets no entries and snapshots reach some members, on top of the random faults.
+func (h *lossyHistory) withholdEntries(members ...*proxiedMember) {
+	h.setRule(func(m message) (fault, time.Duration) {
+		isWithheld := slices.ContainsFunc(members, func(member *proxiedMember) bool { return member.cfg.ID == m.to })
+		if isWithheld && (m.hasEntries() || m.isSnapshot()) {
+			return dropRequest, 0
+		}
+		return h.faults(m)
+	})
+}
+
+// awaitElections goes back to the random faults alone, and waits until the members other than away have a leader,
+// or have tried for one several times.
+func (h *lossyHistory) awaitElections(away *proxiedMember) {
+	const tries = 4
+	var asked atomic.Int32
+	h.setRule(func(m message) (fault, time.Duration) {
+		if _, isPreVote := m.request.(*raft.RequestPreVoteRequest); isPreVote {
+			asked.Add(1)
+		}
+		return h.faults(m)
+	})
+	leads := func(n *Node) bool { return n.cfg.ID != away.cfg.ID && n.IsLeader() }
+	h.await("the others hold elections", func() bool {
+		return asked.Load() >= tries || slices.ContainsFunc(h.nodes(), leads)
+	})
 }

@@ -25,6 +25,7 @@ type Node struct {
 	store   *store
 	stream  *stream
 	inbox   *inbox
+	guard   *lostLogGuard
 	group   *group
 	metrics *metrics
 	lead    lead
@@ -87,8 +88,13 @@ func (n *Node) start(logger hclog.Logger) error {
 		// (hashicorp/raft#612). Our writes are few; nothing is lost.
 		MaxRPCsInFlight: 1,
 	})
+	n.stream.transport = transport
 	config := n.cfg.raft(logger)
-	if err := n.bootstrap(config, transport, cluster); err != nil {
+	err := n.bootstrap(config, transport, cluster)
+	if err == nil {
+		n.guard, err = newLostLogGuard(n)
+	}
+	if err != nil {
 		return errors.Join(err, transport.Close())
 	}
 	n.disk = newDisk(n.store)
@@ -128,6 +134,15 @@ func (n *Node) bootstrap(config *raft.Config, transport raft.Transport, cluster 
 	}
 	if n.cfg.own().Join { // it waits to be added to a cluster
 		return nil
+	}
+	if !has && len(cluster.Servers) == 1 {
+		// A lone founder needs nobody's vote, so no survey would stop it from forming a second cluster.
+		if n.survey("").foundCluster() {
+			return nil
+		}
+		if err := n.store.writeLostLog(lostLog{}); err != nil {
+			return err
+		}
 	}
 	if !has {
 		if err := raft.BootstrapCluster(config, n.store.log, n.store.log, n.store.snapshots, transport, cluster); err != nil {

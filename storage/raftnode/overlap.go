@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -12,13 +13,12 @@ type position struct {
 	term  uint64
 }
 
-// olderThan compares the ends of two logs as raft does in an election.
-func (p position) olderThan(other position) bool {
-	if p.term != other.term {
-		return p.term < other.term
-	}
-	return p.index < other.index
+// compare orders the ends of two logs as raft does in an election.
+func (p position) compare(other position) int {
+	return cmp.Or(cmp.Compare(p.term, other.term), cmp.Compare(p.index, other.index))
 }
+
+func (p position) olderThan(other position) bool { return p.compare(other) < 0 }
 
 // contradicts reports whether no log can hold both this position and the last one of a snapshot.
 // It is false beyond the snapshot, where raft compares the logs itself.

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -43,6 +44,13 @@ type nodeStatus struct {
 	Applies int `json:"applies,omitempty"`
 	// Trouble is what a person has to do for it to go on; empty for nothing.
 	Trouble string `json:"trouble,omitempty"`
+	// Log is nil up to release 0.8.0.
+	Log *logStatus `json:"log,omitempty"`
+}
+
+// trouble says what a person has to do for this node to go on, or is empty.
+func (n *Node) trouble() string {
+	return cmp.Or(n.group.unwritten.trouble(n.cfg.DataDir), n.guard.trouble())
 }
 
 // status is how this node stands, once it has applied atLeast or a second has passed.
@@ -60,7 +68,7 @@ func (n *Node) status(ctx context.Context, atLeast uint64) nodeStatus {
 	hash, _ := n.Hashes(hashCtx, view)
 	age, ready := n.Standing()
 	return nodeStatus{ID: n.cfg.ID, State: n.raft.State().String(), Leader: n.LeaderID(), Applied: view.AppliedIndex, Hash: hash, Age: age, Ready: ready, Applies: n.cfg.applies(),
-		Formed: len(n.Servers()) > 0, Trouble: n.group.unwritten.trouble(n.cfg.DataDir)}
+		Formed: len(n.Servers()) > 0, Trouble: n.trouble(), Log: n.logStatus()}
 }
 
 // answer reads one request and answers it; begun is what of it was read.

@@ -63,6 +63,9 @@ func Recover(cfg Config) (out Recovered, err error) {
 	if err := s.log.SetUint64([]byte(termKey), state.term+1); err != nil {
 		return out, fmt.Errorf("recover: write the raft term: %w", err)
 	}
+	if err := s.writeLostLog(lostLog{}); err != nil { // from now on, this log is the cluster's
+		return out, fmt.Errorf("recover: %w", err)
+	}
 	entry := &raft.Log{Index: state.last + 1, Term: state.term + 1, Type: raft.LogConfiguration,
 		Data: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})}
 	if err := s.log.StoreLog(entry); err != nil {

@@ -77,7 +77,7 @@ func (s *store) lostEntries(newest *raft.SnapshotMeta) bool {
 }
 
 // refetchLostEntries makes a folder that has lost entries start from its snapshot, so that the leader sends them
-// again. It does so only while the others have a leader, which proves that they do not need this node's copy.
+// again. It does so only while the others have a leader, since otherwise the entries may be gone for good.
 func (n *Node) refetchLostEntries(s *store) error {
 	newest, err := s.snapshots.newest()
 	if err != nil {
@@ -93,6 +93,9 @@ func (n *Node) refetchLostEntries(s *store) error {
 	}
 	n.logger.Warn("entries are missing from the raft log; fetching them from the leader",
 		"after", newest.Index, "leader", leader)
+	if err := s.writeLostLog(lostLog{Unknown: true}); err != nil {
+		return err
+	}
 	return s.startFrom(newest)
 }
 

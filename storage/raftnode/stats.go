@@ -44,7 +44,7 @@ func (n *Node) Stats() Stats {
 	// Raft tells its last snapshot only as text; 0 when it is closed.
 	stats.SnapshotIndex, _ = strconv.ParseUint(n.raft.Stats()["last_snapshot_index"], 10, 64)
 	stats.Servers = n.Servers()
-	stats.Trouble = n.group.unwritten.trouble(n.cfg.DataDir)
+	stats.Trouble = n.trouble()
 	return stats
 }
 

@@ -25,6 +25,8 @@ type stream struct {
 	ctx        context.Context
 	stop       context.CancelFunc
 	status     atomic.Pointer[func(context.Context, uint64) nodeStatus] // nil until the node is open
+	// transport is raft's, once that runs on this stream.
+	transport *raft.NetworkTransport
 
 	mu    sync.Mutex // guards conns
 	conns map[net.Conn]bool
