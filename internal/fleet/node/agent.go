@@ -22,6 +22,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
 	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
 	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // AgentOptions are how one agent runs.
@@ -96,13 +97,15 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 		return err
 	}
 	host, _ := os.Hostname() // shown only; an agent without a name is one all the same
-	store, err := OpenTraces(ctx, fleet.Traces, "agent "+host+" "+f.WorkDir, log)
+	store, err := awaitService(ctx, log, func() (*trace.Store, error) {
+		return OpenTraces(ctx, fleet.Traces, "agent "+host+" "+f.WorkDir, log)
+	})
 	if err != nil {
 		return err
 	}
 	queueing := QueueConfig(fleet.Queue, "agent")
 	queueing.Agent, queueing.Log = true, log
-	q, err := natsq.Open(ctx, queueing)
+	q, err := awaitService(ctx, log, func() (*natsq.Queue, error) { return natsq.Open(ctx, queueing) })
 	if err != nil {
 		return QueueRefused(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/backoff"
 	"github.com/oomfleet/oomfleet/internal/fleet/config"
+	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -18,9 +19,9 @@ import (
 // startCheckWithin is how long a coordinator that has a registry to serve waits for NATS or S3.
 const startCheckWithin = 5 * time.Second
 
-// backends opens NATS and S3 for a coordinator. A service that is down or full is checked
-// later, in the background. Wrong keys or settings stop the start, and so does any failure
-// at a new fleet's first start, where a wrong address is likelier than an outage.
+// backends opens NATS and S3 for a coordinator. A service that is down or full is checked later, in the background.
+// Wrong keys or settings stop the start. At a new fleet's first start, where a wrong address is likelier than an
+// outage, so does a service that has not answered within startWait.
 type backends struct {
 	log         *slog.Logger
 	hasRegistry bool
@@ -32,17 +33,20 @@ func newBackends(me config.Coordinator, log *slog.Logger) *backends {
 	return &backends{log: log, hasRegistry: me.Join || len(files) > 0}
 }
 
-func (b *backends) limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	if b.hasRegistry {
-		return context.WithTimeout(ctx, startCheckWithin)
+// tryService opens a service. A coordinator that has a registry to serve tries only once, and briefly.
+func tryService[T any](ctx context.Context, b *backends, open func(context.Context) (T, error)) (T, error) {
+	if !b.hasRegistry {
+		return awaitService(ctx, b.log, func() (T, error) { return open(ctx) })
 	}
-	return context.WithCancel(ctx)
+	limited, cancel := context.WithTimeout(ctx, startCheckWithin)
+	defer cancel()
+	return open(limited)
 }
 
 func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Store, error) {
-	limited, cancel := b.limit(ctx)
-	defer cancel()
-	store, failure := OpenTraces(limited, t, "", b.log)
+	store, failure := tryService(ctx, b, func(ctx context.Context) (*trace.Store, error) {
+		return OpenTraces(ctx, t, "", b.log)
+	})
 	if failure == nil || !b.hasRegistry || t.Dir != "" || errors.Is(failure, trace.ErrRefused) || errors.Is(failure, trace.ErrClockSkew) {
 		return store, failure
 	}
@@ -59,17 +63,31 @@ func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Stor
 	return store, nil
 }
 
-func (b *backends) openQueue(ctx context.Context, cfg natsq.Config) (*natsq.Queue, error) {
-	limited, cancel := b.limit(ctx)
-	defer cancel()
-	q, failure := natsq.Open(limited, cfg)
-	if failure != nil {
-		failure = QueueRefused(failure)
-	} else if failure = q.Canary(limited); failure != nil {
-		q.Close()
-		failure = fmt.Errorf("%w: the configured NATS user must be able to publish atomic batches to JetStream (nats-server 2.12 or later)", failure)
+// openTestedQueue connects to NATS, and puts a test message through it.
+func openTestedQueue(ctx context.Context, cfg natsq.Config) (*natsq.Queue, error) {
+	q, err := natsq.Open(ctx, cfg)
+	if err != nil {
+		return nil, QueueRefused(err)
 	}
-	if failure == nil || !b.hasRegistry || !natsq.Unavailable(failure) {
+	err = q.Canary(ctx)
+	if err == nil {
+		return q, nil
+	}
+	q.Close()
+	if mayBeStarting(err) {
+		return nil, QueueRefused(err)
+	}
+	return nil, fmt.Errorf("%w: the configured NATS user must be able to publish atomic batches to JetStream "+
+		"(nats-server 2.12 or later)", err)
+}
+
+func (b *backends) openQueue(ctx context.Context, cfg natsq.Config) (*natsq.Queue, error) {
+	q, failure := tryService(ctx, b, func(ctx context.Context) (*natsq.Queue, error) {
+		return openTestedQueue(ctx, cfg)
+	})
+	isElecting := errors.Is(failure, queue.ErrNoLeader) // it has answered, so the address is right
+	canWait := isElecting || (b.hasRegistry && natsq.Unavailable(failure))
+	if !canWait {
 		return q, failure
 	}
 	b.log.Warn("starting without NATS; sweeps wait until it is back", "error", failure)
