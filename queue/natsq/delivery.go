@@ -33,7 +33,18 @@ func (q *Queue) Next(ctx context.Context, pool proto.Pool) (queue.Delivery, erro
 	if err != nil {
 		return nil, fmt.Errorf("next task: %w", err)
 	}
-	return &delivery{q: q, msg: msg, lease: lease}, nil
+	d := &delivery{q: q, msg: msg, lease: lease}
+	if meta, err := msg.Metadata(); err == nil { // every message of a stream has it
+		q.lastTask.Store(&publishedTask{id: proto.TaskID(d.id()), stored: meta.Timestamp})
+	}
+	return d, nil
+}
+
+// publishedTask tells apart the times that one task was published.
+type publishedTask struct {
+	id proto.TaskID
+	// stored is when the server stored it. Its sequence number would begin again with a new stream.
+	stored time.Time
 }
 
 func (q *Queue) poolSource(pool proto.Pool) source {

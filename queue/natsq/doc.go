@@ -14,8 +14,8 @@
 // an agent lost it, and one known id fails a whole atomic batch.
 //
 // OOMFLEET_RESULTS is a work queue on files too, with one durable consumer for
-// the leader. A result carries a Nats-Msg-Id of task, fence and agent, since a
-// report that is repeated after it was taken must not come back.
+// the leader. A result carries a Nats-Msg-Id (see reportID), so that a report
+// which is repeated after it was taken does not come back.
 //
 // oomfleet_agents holds one key per agent with a time to live of its own.
 // History is 1, without which the server raises a short time to live to that

@@ -51,6 +51,8 @@ type Queue struct {
 	// wasFull is set when a write found no room, until Room has tried every stream.
 	wasFull  atomic.Bool
 	presence presence
+	// lastTask is the task that Next has handed out last, or nil.
+	lastTask atomic.Pointer[publishedTask]
 
 	// mu guards all below.
 	mu     sync.Mutex

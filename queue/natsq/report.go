@@ -32,7 +32,8 @@ func (q *Queue) Report(ctx context.Context, r proto.Result) error {
 		if err != nil {
 			return err
 		}
-		return q.publishMending(ctx, &nats.Msg{Subject: subject, Data: data}, q.ensure, jetstream.WithMsgID(reportID(r, data)), jetstream.WithExpectStream(ResultsStream))
+		return q.publishMending(ctx, &nats.Msg{Subject: subject, Data: data}, q.ensure,
+			jetstream.WithMsgID(q.reportID(r, data)), jetstream.WithExpectStream(ResultsStream))
 	}, subject)
 }
 
@@ -43,9 +44,16 @@ func resultSubject(r proto.Result) string {
 // reportID tells one report from another. The content is in it: the server drops
 // what has a known id, whoever sent it first, and all but the content can be
 // guessed by another agent that wants a result to be dropped.
-func reportID(r proto.Result, data []byte) string {
+//
+// So is the time at which the task was published. The leader publishes a task again when it lacks
+// the result, as after a restore, and then needs the new run's even if it equals the old one.
+func (q *Queue) reportID(r proto.Result, data []byte) string {
 	sum := sha256.Sum256(data)
-	return fmt.Sprintf("%s.%d.%s.%x", r.Task, r.Fence, r.Agent, sum[:16])
+	id := fmt.Sprintf("%s.%d.%s.%x", r.Task, r.Fence, r.Agent, sum[:16])
+	if task := q.lastTask.Load(); task != nil && task.id == r.Task {
+		id += fmt.Sprintf(".%d", task.stored.UnixNano())
+	}
+	return id
 }
 
 func (q *Queue) resultSource() source {
