@@ -40,8 +40,8 @@ func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) [
 	offline := make(map[proto.AgentID]registry.Sighting, len(v.Inventory.GPUs))
 	for id, gpu := range v.Inventory.GPUs {
 		s := gpu.Sighting
-		if s.Online { // if it is gone, it has only just gone
-			s.Seen = now
+		if s.Online {
+			s.Seen = lastOnline(s, restoreTime(v, now), now)
 		}
 		offline[id] = s
 	}

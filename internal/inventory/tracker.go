@@ -52,9 +52,10 @@ func (t *Tracker) Changes(
 		seen = findInRuns(v)
 		t.seeded = len(seen) == 0
 	}
+	restored := restoreTime(v, now)
 	for id, gpu := range gpus {
 		if gpu.Online {
-			seen[id] = t.vanished(gpu.Sighting, now)
+			seen[id] = t.vanished(gpu.Sighting, restored, now)
 		}
 	}
 	o := newObserver(v)
@@ -65,12 +66,15 @@ func (t *Tracker) Changes(
 		seen[a.ID] = o.sight(a, true, now)
 	}
 	t.noteHeartbeats(gpus, online, now)
-	maps.DeleteFunc(seen, func(_ proto.AgentID, s registry.Sighting) bool { return !isNews(v.Inventory, s) })
+	maps.DeleteFunc(seen, func(id proto.AgentID, s registry.Sighting) bool {
+		isBack := s.Online && gpus[id] != nil && gpus[id].Seen.Before(restored) // see lastOnline
+		return !isBack && !isNews(v.Inventory, s)
+	})
 	for _, id := range slices.Sorted(maps.Keys(seen)) {
 		update.Seen = append(update.Seen, seen[id])
 	}
 	if len(seen) > 0 || t.ForgetAfter > 0 {
-		update.Forget = t.findExpired(listOffline(gpus, seen), now)
+		update.Forget = t.findExpired(listOffline(gpus, seen), restored, now)
 	}
 	return update
 }
@@ -90,15 +94,32 @@ func (t *Tracker) noteHeartbeats(gpus map[proto.AgentID]*registry.GPU, online []
 }
 
 // vanished returns a GPU's entry for the case that its agent is gone without a word.
-func (t *Tracker) vanished(s registry.Sighting, now time.Time) registry.Sighting {
+func (t *Tracker) vanished(s registry.Sighting, restored, now time.Time) registry.Sighting {
 	beat, known := t.last[s.ID]
 	if !known { // it went while there was no leader to see it
-		beat = heartbeat{heard: now, signsOff: true}
+		beat = heartbeat{heard: lastOnline(s, restored, now), signsOff: true}
 	}
 	s.Online = false
 	s.Missing = beat.signsOff
 	s.Seen = beat.heard
 	return s
+}
+
+// restoreTime returns when a backup was last restored, or zero if a wrong clock has put that in the future.
+func restoreTime(v registry.View, now time.Time) time.Time {
+	if v.RestoreTime().After(now) {
+		return time.Time{}
+	}
+	return v.RestoreTime()
+}
+
+// lastOnline returns when a GPU that is stored as online was last seen, if its agent is gone. Usually it has only just
+// gone. But an agent that is heard after a restore gets a new entry, so an older one is all that is known.
+func lastOnline(s registry.Sighting, restored, now time.Time) time.Time {
+	if s.Seen.Before(restored) {
+		return s.Seen
+	}
+	return now
 }
 
 // isNews reports whether a sighting belongs in the inventory, and is not there yet.
@@ -195,7 +216,11 @@ func listOffline(
 }
 
 // findExpired returns the GPUs that have been offline for too long, or are beyond the limit of their model and driver.
-func (t *Tracker) findExpired(offline map[poolKey][]registry.Sighting, now time.Time) (expired []proto.AgentID) {
+// The time counts from a restore at the earliest, since nothing is known of the time between it and its backup.
+func (t *Tracker) findExpired(
+	offline map[poolKey][]registry.Sighting, restored, now time.Time,
+) (expired []proto.AgentID) {
+	mayForget := t.ForgetAfter > 0 && now.Sub(restored) > t.ForgetAfter
 	for pool, gpus := range offline {
 		limit := maxOffline
 		if pool.origin == proto.OriginSimulated && strings.HasSuffix(pool.driver, "virtual") {
@@ -205,7 +230,7 @@ func (t *Tracker) findExpired(offline map[poolKey][]registry.Sighting, now time.
 			return cmp.Or(b.Seen.Compare(a.Seen), cmp.Compare(a.ID, b.ID))
 		})
 		for i, s := range gpus {
-			isLongGone := t.ForgetAfter > 0 && now.Sub(s.Seen) > t.ForgetAfter
+			isLongGone := mayForget && now.Sub(s.Seen) > t.ForgetAfter
 			if i >= limit || isLongGone {
 				expired = append(expired, s.ID)
 			}

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -70,10 +71,18 @@ func (m *maintainer) look(ctx context.Context) {
 	} else if id := m.removable(servers); id != "" {
 		m.removeDead(id)
 	}
-	if now := time.Now(); now.Sub(m.compared) >= m.cfg.compareAfter(m.View().Records.Len()) {
-		m.compared = now
+	isDue := time.Since(m.compared) >= m.cfg.compareAfter(m.View().Records.Len())
+	if isDue || slices.ContainsFunc(servers, m.hasUnknownVersion) {
+		m.compared = time.Now()
 		m.compare(ctx)
 	}
+}
+
+// hasUnknownVersion reports whether a member has begun to answer, but has not been asked for its version yet.
+// Until it is, the cluster writes only what its first release could read.
+func (m *maintainer) hasUnknownVersion(s raft.Server) bool {
+	_, isKnown := m.Applies()[string(s.ID)]
+	return !isKnown && m.group.contact(s.ID).last.After(m.compared) && !m.silent[s.ID]
 }
 
 // noteSilent counts the members that do not answer, and logs when one goes or returns.
@@ -211,9 +220,6 @@ func (m *maintainer) removeDead(id raft.ServerID) {
 func (m *maintainer) compare(ctx context.Context) {
 	compared, differing := 0, 0
 	for _, member := range m.Members(ctx) {
-		if member.Applies > 0 {
-			m.group.says(member.ID, member.Applies)
-		}
 		switch member.State {
 		case StateSame:
 			compared++

@@ -104,6 +104,9 @@ func (n *Node) look(ctx context.Context, m *Member, own nodeStatus) {
 			return
 		}
 		m.take(theirs)
+		if theirs.Applies > 0 {
+			n.group.says(m.ID, theirs.Applies)
+		}
 		if theirs.Applied < own.Applied {
 			return
 		}

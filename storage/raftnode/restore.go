@@ -40,9 +40,14 @@ func (n *Node) Restore(ctx context.Context, from io.Reader, force bool) (registr
 	if !force && !now.Empty() {
 		return registry.Restored{}, registry.ErrNotEmpty
 	}
+	// Revision numbers go on from this time, and the log of a new or idle cluster may have none, or an old one.
+	if clock := time.Now().UTC().Round(0); clock.After(now.AppliedTime) {
+		now.AppliedTime = clock
+	}
 	// Above every entry that there is, and those that come meanwhile: a view
 	// never goes back. Raft burns the position after it.
-	next := backup.Replacing(now, max(backup.AppliedIndex, n.raft.LastIndex())+restoreGap)
+	index := max(backup.AppliedIndex, n.raft.LastIndex()) + restoreGap
+	next := backup.Replacing(now, max(index, registry.RestoreIndex(now.AppliedTime)))
 	if err := next.ReadableByMembers(); err != nil {
 		return registry.Restored{}, fmt.Errorf("restore: %w", err)
 	}

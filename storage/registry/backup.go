@@ -4,6 +4,8 @@ import (
 	"io"
 	"maps"
 	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Restored says what a backup brought back.
@@ -53,11 +55,25 @@ func (v View) Empty() bool {
 
 // ReadableByMembers fails with ErrOldMember if a member has announced a version that cannot read the view's snapshot.
 func (v View) ReadableByMembers() error {
-	announced := maps.Clone(v.Members)
-	maps.DeleteFunc(announced, func(_ string, m Member) bool { return m.CommandVersion == 0 })
-	_, err := gate(v.snapshotVersion(), announced)
+	_, err := gate(v.snapshotVersion(), v.announcedMembers())
 	return err
 }
+
+// announcedMembers returns the members whose version is known. In a cluster that is still forming, some have yet to
+// start. They are taken to be as new as the others; one that is not stops at the snapshot, and loses nothing.
+func (v View) announcedMembers() map[string]Member {
+	announced := maps.Clone(v.Members)
+	maps.DeleteFunc(announced, func(_ string, m Member) bool { return m.CommandVersion == 0 })
+	return announced
+}
+
+// RestoreIndex returns the lowest raft index for a restore at some time, which is that time in Unix milliseconds.
+// A new cluster cannot know how far the lost one went after the backup, but none writes a thousand entries a second
+// for long. So no raft index is used twice, neither as a pin nor as the fence of a task.
+func RestoreIndex(at time.Time) uint64 { return uint64(max(at.UnixMilli(), 0)) }
+
+// RestoreTime returns when the last backup was restored. It lies in 1970 if none was since release 0.9.0.
+func (v View) RestoreTime() time.Time { return time.UnixMilli(int64(v.Restored)).UTC() }
 
 // ReadBackup reads what WriteBackup wrote. It fails as Machine.Restore does.
 func ReadBackup(r io.Reader) (View, error) {
@@ -70,13 +86,15 @@ func ReadBackup(r io.Reader) (View, error) {
 
 // Replacing is the backup v as it takes the place of now, at position at, which
 // is above both. The cluster's members stay, and log time does not run backward.
+// The AppliedTime of now must be the time of the restore.
 func (v View) Replacing(now View, at uint64) View {
 	now.Inventory.Increases = now.Inventory.Increases.Since(v.AppliedIndex) // the backup has the earlier ones
-	if AllApplyVersion6(now.Members) {
+	if AllApplyVersion6(now.announcedMembers()) {
 		v.Restores = v.restoresAfter(now, at)
 	}
 	v.AppliedIndex, v.Restored, v.Members = at, at, now.Members
 	v.Inventory = v.Inventory.mergedWith(now.Inventory)
+	noteLastOnline(v.Inventory.GPUs, v.AppliedTime, now)
 	v.Jobs = v.Jobs.mergedWith(now.Jobs)
 	if v.LastBackup = now.LastBackup; v.Inventory.Index > 0 && v.AppliedTime.After(now.LastBackup) {
 		v.LastBackup = v.AppliedTime // only for a backup that needs version 5 anyway
@@ -85,4 +103,23 @@ func (v View) Replacing(now View, at uint64) View {
 		v.AppliedTime = now.AppliedTime
 	}
 	return v
+}
+
+// noteLastOnline gives each online GPU of a restored inventory the last time at which it is known to have been online:
+// that of the backup, unless it is online now too.
+func noteLastOnline(gpus map[proto.AgentID]*GPU, backedUp time.Time, now View) {
+	for id, known := range gpus {
+		if !known.Online {
+			continue
+		}
+		last := backedUp
+		if present := now.Inventory.GPUs[id]; present != nil && present.Online {
+			last = now.AppliedTime
+		}
+		if last.After(known.Seen) {
+			gpu := *known
+			gpu.Seen = last
+			gpus[id] = &gpu
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"time"
@@ -73,16 +74,35 @@ func (r *replica) syncMembers(ctx context.Context) error {
 		if leading, _ := r.Leadership(); !leading {
 			continue
 		}
-		servers := r.Servers()
-		if len(servers) == 0 {
-			continue // closed
-		}
-		for _, m := range stale(r.View().Members, servers, r.Applies()) {
-			if err := r.announce(ctx, m); err != nil {
-				break // it leads no more, or the next look does it
-			}
+		_ = r.announceChanges(ctx) // it leads no more, or the next look does it
+	}
+}
+
+// announceChanges stores what the registry has wrong of its members.
+func (r *replica) announceChanges(ctx context.Context) error {
+	servers := r.Servers()
+	if len(servers) == 0 {
+		return registry.ErrClosed
+	}
+	for _, m := range stale(r.View().Members, servers, r.Applies()) {
+		if err := r.announce(ctx, m); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// Restore loads a backup once the registry has the members and their versions, which a cluster that has only just
+// formed may still lack. The restored state keeps the members that it finds, and suits their versions.
+func (r *replica) Restore(ctx context.Context, from io.Reader, force bool) (registry.Restored, error) {
+	if err := r.complete(ctx); err != nil {
+		return registry.Restored{}, fmt.Errorf("restore: %w", err)
+	}
+	r.Members(ctx) // asks each for its version
+	if err := r.announceChanges(ctx); err != nil {
+		return registry.Restored{}, fmt.Errorf("restore: %w", err)
+	}
+	return r.Node.Restore(ctx, from, force)
 }
 
 // stale are the members of which the registry says something else than the
