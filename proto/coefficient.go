@@ -74,6 +74,8 @@ type LimitModel struct {
 	Trusted []Digest `json:"trusted,omitempty"`
 	// MissShare is the largest part of a boundary that was added in this formula because check runs missed.
 	MissShare float64 `json:"miss_share,omitempty"`
+	// Draft marks a quick formula with a larger margin, which a full fit will replace.
+	Draft bool `json:"draft,omitempty"`
 }
 
 // Checked says how a formula was tested at sizes outside its matrix.

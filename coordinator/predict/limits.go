@@ -91,7 +91,10 @@ func describeLimits(f plan.Fit, answers evidence.Group, formulas []envelope.Form
 		}
 		checked.Replays = formula.Replays
 		c.Group, c.QuotaKind, c.Origin = f.Group, f.Key.QuotaKind, f.Key.Origin
-		if c.Model, err = json.Marshal(proto.LimitModel{Margins: formula.Margins, Inputs: inputs, Checked: checked, MissShare: formula.MissShare}); err != nil {
+		model := proto.LimitModel{
+			Margins: formula.Margins, Inputs: inputs, Checked: checked, MissShare: formula.MissShare, Draft: formula.Draft,
+		}
+		if c.Model, err = json.Marshal(model); err != nil {
 			return nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)
 		}
 		items = append(items, c)

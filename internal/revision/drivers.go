@@ -16,7 +16,8 @@ import (
 // currentShared returns the formula for several drivers, and the group whose pieces it has.
 func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	for _, key := range q.Groups {
-		if group := b.current(Query{Groups: []registry.GroupKey{key}}); len(group.Set) > 0 {
+		group := b.current(Query{Groups: []registry.GroupKey{key}, withoutDrafts: q.withoutDrafts})
+		if len(group.Set) > 0 {
 			a.Family = append(a.Family, group.Set)
 			a.Due = a.Due || group.Due
 		}

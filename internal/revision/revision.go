@@ -46,6 +46,9 @@ type Query struct {
 	// Revision and AsOf pin the formula, unless they are 0.
 	Revision int
 	AsOf     uint64
+
+	// withoutDrafts takes a group's last full fit in place of a draft.
+	withoutDrafts bool
 }
 
 // Answer is a formula. Its Set is empty if there is none.
@@ -62,6 +65,9 @@ type Answer struct {
 	Newest formulaset.Set
 	// OtherDrivers are those that a revision was for, if it was not found because they are not the query's.
 	OtherDrivers string
+
+	// known is set if Newest rests on a draft.
+	known *knownNeeds
 }
 
 // Read answers a query.
@@ -75,6 +81,7 @@ func (b Book) Read(q Query) Answer {
 		a.Newest = newest.Set
 		a.Family = newest.Family
 		a.Due = newest.Due
+		a.known = b.findKnownNeeds(q, newest)
 	}
 	return a
 }
@@ -96,9 +103,14 @@ func (b Book) pinnedVersion(q Query) Answer {
 	return Answer{Set: b.pinnedGroup(q)}
 }
 
-// Lack returns the most by which a pinned cap or reserve lies below the newest one. Less than a MiB counts as 0.
+// Lack returns the most by which a pinned cap or reserve lies below the newest one, leaving out the larger margin of
+// a draft. Less than a MiB counts as 0.
 func (a Answer) Lack(c proto.Coefficients) proto.Bytes {
-	if lack := formulaset.Lack(c, a.Newest); c.IsLimit() && lack >= proto.MiB {
+	lack := formulaset.Lack(c, a.Newest)
+	if a.known != nil {
+		lack = min(lack, a.known.lack(c))
+	}
+	if c.IsLimit() && lack >= proto.MiB {
 		return lack.RoundUp(proto.MiB)
 	}
 	return 0
@@ -107,7 +119,7 @@ func (a Answer) Lack(c proto.Coefficients) proto.Bytes {
 // current returns the present formula of one version of a job.
 func (b Book) current(q Query) (a Answer) {
 	if q.Drivers == nil {
-		if fit := b.View.Coefficients[q.Groups[0]]; fit != nil {
+		if fit := b.fitFor(q); fit != nil {
 			a.Set = b.Formulas(fit)
 			a.Set, a.Due = b.number(fit.Key, "", a.Set)
 		}

@@ -61,6 +61,8 @@ type Formula struct {
 	Replays int
 	// MissShare is the most that a size was raised by because check runs missed.
 	MissShare float64
+	// Draft is that of the group.
+	Draft bool
 }
 
 // Fit returns the formulas for the cap, then those for the reserve. The same group always gets the same formulas.
@@ -86,6 +88,7 @@ func Fit(g Group) []Formula {
 			s.climb(&p, shape)
 		}
 		caps[i], contexts[i] = s.fitCap(p, shape)
+		caps[i].Draft = g.Draft
 		fixed = min(fixed, caps[i].Terms[0].Value)
 	}
 	if g.Fixed > 0 {

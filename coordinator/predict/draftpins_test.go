@@ -1,0 +1,85 @@
+package predict
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/revision"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// draftAfterPin sweeps some lengths and then more, and stops at the draft that the second sweep's check runs test.
+// It returns what a pin of the first sweep's formula gets then, for its driver and for all drivers.
+func draftAfterPin(t *testing.T, j job, more ...int) (*simFleet, []revision.Answer) {
+	t.Helper()
+	f := fleetOf(t, j)
+	pinned := f.sweep("first", checks(0), 64, 96, 128, 192)[0]
+	var cells []proto.Cell
+	for _, length := range more {
+		for _, batch := range []int{2, 4} {
+			cells = append(cells, proto.Cell{
+				Workload: pinned.Group.Workload, GPU: sim.GPU, Driver: sim.Driver, SeqLen: length, Batch: batch,
+				QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep,
+			})
+		}
+	}
+	add := registry.AddSweep{ID: "second", Origin: proto.OriginSimulated, Cells: cells, Search: checks(24)}
+	f.apply(registry.Command{AddSweep: &add})
+	for len(plan.Next(f.replica.View()).Fit) == 0 {
+		f.round()
+	}
+	fit := plan.Next(f.replica.View()).Fit[0]
+	if err := f.predict.Fit(t.Context(), fit); err != nil {
+		t.Fatal(err)
+	}
+	book := revision.Open(f.replica.View(), nil)
+	own := revision.Query{Groups: []registry.GroupKey{fit.Key}, Revision: pinned.Revision}
+	all := own
+	all.Drivers = []string{sim.Driver}
+	all.All = true
+	return f, []revision.Answer{book.Read(own), book.Read(all)}
+}
+
+// lacks returns the most that a pinned cap is said to lack, and the most by which it lies below the newest one.
+func lacks(a revision.Answer) (said, belowNewest proto.Bytes) {
+	for _, c := range a.Set.Target(proto.TargetCap) {
+		said = max(said, a.Lack(c))
+		belowNewest = max(belowNewest, formulaset.Lack(c, a.Newest))
+	}
+	return said, belowNewest
+}
+
+func TestADraftDoesNotMakeAGoodPinTooLow(t *testing.T) {
+	_, answers := draftAfterPin(t, func(int, int) int { return 30 }, 1500, 3000)
+	for _, a := range answers {
+		said, belowDraft := lacks(a)
+		if belowDraft < 10*proto.MiB {
+			t.Fatalf("the draft lies only %s above the pin, so the test shows nothing", belowDraft)
+		}
+		if said > 0 || !slices.ContainsFunc(a.Set, a.IsBelowDraft) {
+			t.Errorf("the pin is said to lack %s, or nothing says that it lies below the draft", said)
+		}
+	}
+}
+
+func TestAPinBelowAMeasuredCellIsTooLowDuringADraft(t *testing.T) {
+	const length = 150
+	spike := func(seqLen, _ int) int {
+		if seqLen == length {
+			return 400
+		}
+		return 30
+	}
+	f, answers := draftAfterPin(t, spike, length, 3000)
+	for _, a := range answers {
+		pinned, _ := capAt(a.Set, length, 4)
+		short := f.quota(length, 4) - pinned
+		if said, _ := lacks(a); short < 100*proto.MiB || said < short {
+			t.Errorf("the pin lies %s below the quota of a measured cell, and is said to lack %s", short, said)
+		}
+	}
+}
