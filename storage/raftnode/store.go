@@ -187,6 +187,7 @@ func (s *store) damaged(file string, why error) error {
 		"Nothing was changed. To recover:\n"+
 		"  1. keep a copy of %s\n"+
 		"  2. if the other coordinators have a leader: empty %s and restart; the leader sends its state\n"+
+		"     (keep the others running until this one has caught up)\n"+
 		"  3. if others are intact but have no quorum: run fleetctl cluster recover on the one with the longest log,\n"+
 		"     then add this one with an empty data_dir and join: true\n"+
 		"  4. otherwise, if a snapshot is damaged: move its folder out of %s and restart; the node uses the previous\n"+

@@ -26,8 +26,9 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 		Long: `History lists the revisions of each group's formulas, and says why each was made.
 
 Numbers can jump, because a workload's versions and parameters share them. After a restore
-they go on from the Unix time, and those that the backup lacks are not found. A new cluster
-reuses raft indexes and the numbers of lost imports, so renew such pins there.
+they go on from the Unix time, as do raft indexes, and pins that the backup lacks are not
+found. Only a table that was first imported after the backup counts from 1 again in a new
+cluster, so renew such pins there.
 
 Revision 0 is an up-to-date formula that cannot be pinned. You see it until the leader has
 stored the change, during an upgrade, and for a list of drivers that includes an estimate.`,
