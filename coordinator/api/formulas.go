@@ -115,7 +115,7 @@ func (f *foundFormulas) selectItems(pinned bool) {
 			case at >= 0:
 				note = low[at].Message
 			case a.IsBelowDraft(c): // not in the answer's own notes, on which strict clients fail
-				c.Notes = lists.AddNew(c.Notes, "it covers every measured cell; the sizes in between are being refitted")
+				c.Notes = lists.AddNew(c.Notes, "it covers every measured cell; other sizes are being refitted")
 			case pinned && len(a.Newest) == 0:
 				note = fmt.Sprintf("%s has been withdrawn, so revision %d may be too low: sweep these settings again", nameFormula(c, "formula"), c.Revision)
 			case c.Revision == 0:

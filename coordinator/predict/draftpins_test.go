@@ -12,12 +12,17 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// draftAfterPin sweeps some lengths and then more, and stops at the draft that the second sweep's check runs test.
-// It returns what a pin of the first sweep's formula gets then, for its driver and for all drivers.
-func draftAfterPin(t *testing.T, j job, more ...int) (*simFleet, []revision.Answer) {
-	t.Helper()
+// fleetWithPin returns a fleet that has swept some lengths, and one piece of its formula.
+func fleetWithPin(t *testing.T, j job) (*simFleet, proto.Coefficients) {
 	f := fleetOf(t, j)
-	pinned := f.sweep("first", checks(0), 64, 96, 128, 192)[0]
+	return f, f.sweep("first", checks(0), 64, 96, 128, 192)[0]
+}
+
+// readDuringDraft sweeps more lengths, and stops at the draft that their check runs test.
+// It returns what a pin gets then, for its driver and for all drivers.
+func (f *simFleet) readDuringDraft(pinned proto.Coefficients, more ...int) []revision.Answer {
+	t := f.t
+	t.Helper()
 	var cells []proto.Cell
 	for _, length := range more {
 		for _, batch := range []int{2, 4} {
@@ -41,7 +46,7 @@ func draftAfterPin(t *testing.T, j job, more ...int) (*simFleet, []revision.Answ
 	all := own
 	all.Drivers = []string{sim.Driver}
 	all.All = true
-	return f, []revision.Answer{book.Read(own), book.Read(all)}
+	return []revision.Answer{book.Read(own), book.Read(all)}
 }
 
 // lacks returns the most that a pinned cap is said to lack, and the most by which it lies below the newest one.
@@ -54,8 +59,8 @@ func lacks(a revision.Answer) (said, belowNewest proto.Bytes) {
 }
 
 func TestADraftDoesNotMakeAGoodPinTooLow(t *testing.T) {
-	_, answers := draftAfterPin(t, func(int, int) int { return 30 }, 1500, 3000)
-	for _, a := range answers {
+	f, pin := fleetWithPin(t, func(int, int) int { return 30 })
+	for _, a := range f.readDuringDraft(pin, 1500, 3000) {
 		said, belowDraft := lacks(a)
 		if belowDraft < 10*proto.MiB {
 			t.Fatalf("the draft lies only %s above the pin, so the test shows nothing", belowDraft)
@@ -66,20 +71,39 @@ func TestADraftDoesNotMakeAGoodPinTooLow(t *testing.T) {
 	}
 }
 
-func TestAPinBelowAMeasuredCellIsTooLowDuringADraft(t *testing.T) {
-	const length = 150
-	spike := func(seqLen, _ int) int {
-		if seqLen == length {
-			return 400
-		}
-		return 30
+// spikeLength is the one length at which the job spike needs more.
+const spikeLength = 150
+
+func spike(seqLen, _ int) int {
+	if seqLen == spikeLength {
+		return 400
 	}
-	f, answers := draftAfterPin(t, spike, length, 3000)
-	for _, a := range answers {
-		pinned, _ := capAt(a.Set, length, 4)
-		short := f.quota(length, 4) - pinned
+	return 30
+}
+
+func TestAPinBelowAMeasuredCellIsTooLowDuringADraft(t *testing.T) {
+	f, pin := fleetWithPin(t, spike)
+	for _, a := range f.readDuringDraft(pin, spikeLength, 3000) {
+		pinned, _ := capAt(a.Set, spikeLength, 4)
+		short := f.quota(spikeLength, 4) - pinned
 		if said, _ := lacks(a); short < 100*proto.MiB || said < short {
 			t.Errorf("the pin lies %s below the quota of a measured cell, and is said to lack %s", short, said)
+		}
+	}
+}
+
+func TestAPinThatWasTooLowStaysSoDuringADraft(t *testing.T) {
+	f, pin := fleetWithPin(t, spike)
+	fitted := f.sweep("spike", checks(0), spikeLength)
+	for _, a := range f.readDuringDraft(pin, 3000) {
+		for _, c := range a.Set.Target(proto.TargetCap) {
+			want := min(formulaset.Lack(c, fitted), formulaset.Lack(c, a.Newest))
+			if want >= proto.MiB && a.Lack(c) < want {
+				t.Errorf("in %v the pin lacked %s, and is now said to lack %s", c.Domain, want, a.Lack(c))
+			}
+		}
+		if said, _ := lacks(a); said == 0 {
+			t.Error("the pin is no longer too low")
 		}
 	}
 }

@@ -92,7 +92,8 @@ func describeLimits(f plan.Fit, answers evidence.Group, formulas []envelope.Form
 		checked.Replays = formula.Replays
 		c.Group, c.QuotaKind, c.Origin = f.Group, f.Key.QuotaKind, f.Key.Origin
 		model := proto.LimitModel{
-			Margins: formula.Margins, Inputs: inputs, Checked: checked, MissShare: formula.MissShare, Draft: formula.Draft,
+			Margins: formula.Margins, Inputs: inputs, Checked: checked,
+			MissShare: formula.MissShare, Draft: formula.Draft,
 		}
 		if c.Model, err = json.Marshal(model); err != nil {
 			return nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)

@@ -29,12 +29,14 @@ func (l *leader) restoreLater(t *testing.T, after time.Duration) *leader {
 
 func TestAnAgentThatIsGoneAfterARestoreWasLastSeenAtTheBackup(t *testing.T) {
 	const day = 24 * time.Hour
-	lost, agents := newLeader(), agentsOf(proto.OriginMeasured, "580", 0, 3)
+	lost := newLeader()
+	agents := agentsOf(proto.OriginMeasured, "580", 0, 3)
 	lost.audit(agents[:2], nil)
 	lost.now = lost.now.Add(30 * day)
 	lost.audit(agents, nil)
 	backedUp := lost.now
-	gone, stays := agents[0].ID, agents[1].ID
+	gone := agents[0].ID
+	stays := agents[1].ID
 
 	l := lost.restoreLater(t, 7*day)
 	l.ForgetAfter = 3 * day
@@ -64,9 +66,11 @@ func TestAnAgentThatIsGoneAfterARestoreWasLastSeenAtTheBackup(t *testing.T) {
 }
 
 func TestARestoreOverARunningFleetKeepsItsOnlineGPUsUpToDate(t *testing.T) {
-	l, agents := newLeader(), agentsOf(proto.OriginMeasured, "580", 0, 1)
+	l := newLeader()
+	agents := agentsOf(proto.OriginMeasured, "580", 0, 1)
 	l.audit(agents, nil)
-	backup, now := l.machine.View(), l.machine.View()
+	backup := l.machine.View()
+	now := backup
 	now.AppliedTime = l.now.Add(time.Hour)
 	restored := backup.Replacing(now, registry.RestoreIndex(now.AppliedTime))
 	if seen := restored.Inventory.GPUs[agents[0].ID].Seen; !seen.Equal(now.AppliedTime) {

@@ -172,7 +172,8 @@ func (h *lossyHistory) loseLog() {
 	h.awaitFounders() // two members without a log may lose writes
 	leader := h.leader()
 	followers := slices.DeleteFunc(slices.Clone(h.members[:3]), func(m *proxiedMember) bool { return m == leader })
-	victim, lagging := followers[0], followers[1]
+	victim := followers[0]
+	lagging := followers[1]
 	h.await("the member has a snapshot", func() bool { return victim.node.Load().Snapshot(h.ctx) == nil })
 	h.withholdEntries(lagging)
 	h.writeSome()

@@ -167,7 +167,8 @@ func (s survey) silent() []Server {
 
 // check returns why the answers are not enough to bound what this node has lost, or nil.
 func (s survey) check() error {
-	voters, silent := s.voters(), s.silent()
+	voters := s.voters()
+	silent := s.silent()
 	majority := len(voters)/2 + 1
 	if !s.foundCluster() {
 		// A majority of empty folders is a new cluster, or one that has lost its data anyway.

@@ -26,7 +26,8 @@ func (f *Fleet) MeasuredNeeds(fit *registry.CoefficientSet) (needs []Need) {
 		if !group.hasSettled(r) {
 			continue
 		}
-		length, batch := r.Cell.SeqLen, r.Cell.Batch
+		length := r.Cell.SeqLen
+		batch := r.Cell.Batch
 		evidence, _ := group.Evidence(length, batch, 0, false)
 		sized := sizing.Size(evidence, cards.Card{})
 		asMeasured := map[string]proto.Bytes{proto.TargetCap: sized.Cap, proto.TargetReserve: sized.Reserve}
