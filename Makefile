@@ -28,7 +28,8 @@ NFPM      ?= go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.43.0
 GPU_FILE  ?= docs/measured/h200-esmfold/esmfold-gpu.json
 
 GOBUILD ?= $(FASTGC) go build
-LINK    := -ldflags "-s -w -X main.version=$(VERSION)"
+# With this tag and -checklinkname=0, `fleetctl run` can read which signals were ignored when it started.
+LINK    := -tags linkname -ldflags "-s -w -checklinkname=0 -X main.version=$(VERSION)"
 
 .PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-formulas bench-programs test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint lint-new sim chaos clean
 
@@ -44,7 +45,7 @@ store: ## build bin/oomfleet-s3, the S3 server for a fleet that has none
 dist: build ## wheel, tarball, .deb, .rpm and the images' files in dist/; also ARCH=arm64
 	rm -rf dist
 	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -o dist/root/usr/bin/ ./cmd/...
-	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -tags nonvml -o dist/image/usr/bin/ ./cmd/...
+	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -tags linkname,nonvml -o dist/image/usr/bin/ ./cmd/...
 	ARCH=$(ARCH) NFPM='$(NFPM)' deploy/package/pack
 
 wheel: build ## only the wheel, with both programs and the Python client, in dist/; also ARCH=arm64

@@ -17,11 +17,13 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
+	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 type runFlags struct {
 	cap      string
+	strict   bool
 	question quotaflags.Question
 	inputs   quotaflags.Inputs
 }
@@ -31,18 +33,21 @@ func (a *app) runCommand() *cobra.Command {
 	c := &cobra.Command{Use: "run [flags] -- COMMAND [ARGUMENT]...", Short: "Run a PyTorch job under a GPU memory cap", Args: cobra.MinimumNArgs(1),
 		Long: `Run starts a command with PyTorch's allocator capped at the same number of bytes on any
 GPU. The cap holds for each Python process and GPU; the script may lower it, but not
-raise it. Output, exit code and signals are the command's own.
+raise it. Output, exit code and signals are the command's own. Ignored signals stay
+ignored, but only HUP and INT if fleetctl was built by go install and not by make.
 
 The cap needs Python 3.7 and torch 1.12 or later, and arrives through PYTHONPATH: a
 script may add to that variable, but must not replace it or use Python's -I, -E or -S.
 
 With --seq-len or --lengths instead of --cap, it asks what fleetctl quota recommend
 would, for this machine's GPU and driver, and refuses a job that does not fit. Flags like
---chunk-size and --empty-cache describe the script; they do not change it.`,
+--chunk-size and --empty-cache describe the script; they do not change it. If the cap
+may be too low, as after a change of the job, it warns; with --strict it exits with 2.`,
 		Example: "  fleetctl run --cap 11126MiB -- python job.py\n  fleetctl run --seq-len 384 -- python fold.py",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.runJob(cmd, &f, args) }}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
 	cli.AmountFlag(c, &f.cap, "cap", "cap for PyTorch's allocator, like 11126MiB")
+	c.Flags().BoolVar(&f.strict, "strict", false, "do not start the job if the answer has a warning")
 	f.inputs.Add(c)
 	f.question.Add(c, false, true)
 	f.question.AddCardMemory(c)
@@ -54,8 +59,10 @@ would, for this machine's GPU and driver, and refuses a job that does not fit. F
 }
 
 func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
+	measure.KeepIgnoredSignals()
 	limit, err := cli.ParseAmountFlag("--cap", f.cap)
-	questionFlags := []string{"batch", "chunk-size", "param", "margin", "workload", "order", "max-tokens-per-batch", "keep-results", "empty-cache"}
+	questionFlags := []string{"batch", "chunk-size", "param", "margin", "workload", "order", "max-tokens-per-batch",
+		"keep-results", "empty-cache", "strict"}
 	switch unused := slices.IndexFunc(questionFlags, c.Flags().Changed); {
 	case err != nil:
 	case (limit > 0) == f.inputs.Given():
@@ -138,6 +145,10 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. fleetctl quota recommend, with the same flags, says what to change in the script",
 			r.DescribeNeed(), card, cli.MiB(r.CardTotal), advised.Advice.Hint())
 	}
+	if f.strict && len(r.Warnings()) > 0 {
+		a.printWarnings(r.Warnings())
+		return 0, exitcode.Usagef("the job was not started, because its cap may be too low; leave out --strict to run it")
+	}
 	if settings, ok := jobspec.EnvForAnyTorch(r)[allocator.EnvConf]; ok { // torch before 2.10 reads no other name
 		q.Env = append(q.Env, allocator.EnvConf+"="+settings)
 	}
@@ -145,8 +156,13 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 	for _, assumption := range jobspec.ListAssumptions(r) {
 		fmt.Fprintln(a.Err, "fleetctl:", assumption)
 	}
-	if warning := q.WarnOfMemory(r); warning != "" {
-		fmt.Fprintln(a.Err, "fleetctl: warning:", warning)
-	}
+	a.printWarnings(lists.AddNew(r.Warnings(), q.WarnOfMemory(r)))
 	return r.Quota, ctx.Err()
+}
+
+// printWarnings names this program in each line, since the job's output follows.
+func (a *app) printWarnings(warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(a.Err, "fleetctl: warning:", cli.OneLine(warning))
+	}
 }
