@@ -31,6 +31,8 @@ type auditEntry struct {
 	request, reply cappedBuffer
 	// forwarded is whether the request was left to the leader, which then writes the line.
 	forwarded bool
+	// routine is set for a job's report, unless it tells of trouble. Every job sends one, and it changes nothing.
+	routine bool
 }
 
 type auditEntryKey struct{}
@@ -42,7 +44,7 @@ func needsAudit(r *http.Request) bool {
 
 // startAudit records a request and its reply. Call finish once the reply is written.
 func (s *server) startAudit(w *response, r *http.Request) (_ *http.Request, finish func()) {
-	entry := &auditEntry{}
+	entry := &auditEntry{routine: isReport(r)}
 	r = r.WithContext(context.WithValue(r.Context(), auditEntryKey{}, entry))
 	r.Body = struct {
 		io.Reader
@@ -50,7 +52,7 @@ func (s *server) startAudit(w *response, r *http.Request) (_ *http.Request, fini
 	}{io.TeeReader(r.Body, &entry.request), r.Body}
 	w.copyTo = &entry.reply
 	return r, func() {
-		if entry.forwarded {
+		if entry.forwarded || entry.routine {
 			return
 		}
 		record := slog.NewRecord(time.Now(), slog.LevelInfo, "audit", 0)
@@ -64,6 +66,13 @@ func (s *server) startAudit(w *response, r *http.Request) (_ *http.Request, fini
 func setForwarded(ctx context.Context, forwarded bool) {
 	if entry, ok := ctx.Value(auditEntryKey{}).(*auditEntry); ok {
 		entry.forwarded = forwarded
+	}
+}
+
+// keepAuditLine gives a report its audit line.
+func keepAuditLine(ctx context.Context) {
+	if entry, ok := ctx.Value(auditEntryKey{}).(*auditEntry); ok {
+		entry.routine = false
 	}
 }
 

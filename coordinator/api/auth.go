@@ -20,6 +20,8 @@ type Role string
 const (
 	// RoleRead asks: every GET.
 	RoleRead Role = "read"
+	// RoleJob also reports how a job fared.
+	RoleJob Role = "job"
 	// RoleWrite submits and cancels too.
 	RoleWrite Role = "write"
 	// RoleAdmin changes the cluster itself and restores its state.
@@ -29,15 +31,15 @@ const (
 // ParseRole reads a role's name.
 func ParseRole(name string) (Role, error) {
 	switch r := Role(name); r {
-	case RoleRead, RoleWrite, RoleAdmin:
+	case RoleRead, RoleJob, RoleWrite, RoleAdmin:
 		return r, nil
 	}
-	return "", errors.New(`the role must be "read", "write" or "admin"`)
+	return "", errors.New(`the role must be "read", "job", "write" or "admin"`)
 }
 
 // may reports whether r includes other.
 func (r Role) may(other Role) bool {
-	roles := []Role{RoleRead, RoleWrite, RoleAdmin} // any other may nothing that needs a role
+	roles := []Role{RoleRead, RoleJob, RoleWrite, RoleAdmin} // any other may nothing that needs a role
 	return slices.Index(roles, r) >= slices.Index(roles, other)
 }
 
@@ -52,6 +54,8 @@ func roleFor(method, path string) Role {
 		return RoleAdmin
 	case read:
 		return RoleRead
+	case path == reportsPath:
+		return RoleJob
 	}
 	// Writes below these paths change the cluster itself, or delete data.
 	for _, prefix := range []string{"/v1/cluster", "/v1/backup", "/v1/restore", "/v1/registry", "/v1/retract", collectPath} {
@@ -66,7 +70,8 @@ func roleFor(method, path string) Role {
 // on the loopback interface may want none, so none is an alternative.
 func describeTokens(config *huma.Config) {
 	config.Components.SecuritySchemes = map[string]*huma.SecurityScheme{"token": {Type: "http", Scheme: "bearer",
-		Description: "Create one with fleetctl token new. Roles: read can query, write can also submit and cancel, admin can also change the cluster and take backups."}}
+		Description: "Create one with fleetctl token new. Roles: read can query, job can also report, " +
+			"write can also submit and cancel, admin can also change the cluster and take backups."}}
 	config.Security = []map[string][]string{{"token": {}}, {}}
 }
 

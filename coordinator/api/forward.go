@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/jobreport"
 )
 
 // hopHeader marks a request that a follower has passed on already.
@@ -34,6 +36,9 @@ func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method
 func maxSize(r *http.Request) int64 {
 	if r.URL.Path == restorePath {
 		return maxBackup
+	}
+	if isReport(r) {
+		return jobreport.MaxBytes
 	}
 	return maxBody
 }
@@ -116,7 +121,11 @@ func passedHeaders() []string { return []string{"Content-Type", "Etag", "Allow",
 func badBody(err error, most int64) *Problem {
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
-		return problem(http.StatusRequestEntityTooLarge, CodeBadRequest, fmt.Sprintf("the request is larger than %d MiB", most>>20))
+		limit := fmt.Sprintf("%d MiB", most>>20)
+		if most < 1<<20 {
+			limit = fmt.Sprintf("%d bytes", most)
+		}
+		return problem(http.StatusRequestEntityTooLarge, CodeBadRequest, "the request is larger than "+limit)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return problem(http.StatusRequestTimeout, CodeBadRequest, "timed out reading the request; retry on a faster connection, or split it")
 	}

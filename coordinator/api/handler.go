@@ -28,9 +28,12 @@ func (s *server) handler(next http.Handler) http.Handler {
 		body := limitBody(w, r)
 		body.timeout(anonymousBodyTimeout)
 		holder, refusal := s.authenticate(r)
+		if refusal == nil {
+			refusal = s.limitReports(r, holder)
+		}
 		r = r.WithContext(context.WithValue(r.Context(), tokenNameKey{}, holder.Name))
 		// Strangers are audited only as often as their refusals are logged, so that they cannot fill the disk.
-		mayLog := refusal == nil || s.denied.note(r, refusal, holder) || refusal.Code == CodeForbidden
+		mayLog := refusal == nil || s.denialsOf(r).note(r, refusal, holder) || refusal.Code == CodeForbidden
 		if needsAudit(r) && mayLog {
 			r, finishAudit = s.startAudit(w, r)
 		}

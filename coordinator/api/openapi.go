@@ -52,6 +52,9 @@ func schemaName(t reflect.Type, hint string) string {
 	if t == reflect.TypeFor[matrix.Problem]() {
 		return "MatrixProblem"
 	}
+	if t.Name() != "" && t.PkgPath() == reflect.TypeFor[JobReport]().PkgPath() {
+		return "Job" + t.Name()
+	}
 	if t == reflect.TypeFor[proto.Margin]() { // package sizing has one too
 		return "FormulaMargin"
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -108,6 +109,11 @@ type server struct {
 	warnings  recent[[]string]
 	troubles  recent[[]coordinator.Trouble]
 	lowPins   lowPins
+
+	reportLimits  reportLimits
+	deniedReports denials
+	reportMetrics *reportMetrics
+	recentReports jobreport.Recent
 }
 
 // New returns the handler of the whole API. It starts nothing.
@@ -118,7 +124,9 @@ func New(deps Deps) (http.Handler, error) {
 	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
 	s := &server{Deps: deps, denied: denials{log: deps.Log}, proxy: &http.Client{Timeout: time.Minute, CheckRedirect: noRedirect, Transport: peerTransport(deps.Peers)}}
 	s.lowPins.reads = metric.Counter("low_pin_reads_total", "Answers with a pinned formula that is lower than the newest one; fleetctl cluster status names the tokens.")
-	if err := metric.Register(deps.Counters, s.lowPins.reads); err != nil {
+	s.deniedReports.log = deps.Log
+	s.reportMetrics = newReportMetrics(s)
+	if err := metric.Register(deps.Counters, s.lowPins.reads, s.reportMetrics); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
 	}
 	mux := http.NewServeMux()
@@ -143,6 +151,7 @@ func New(deps Deps) (http.Handler, error) {
 	s.registerLifecycle(h)
 	s.registerAgents(h)
 	s.registerRetract(h)
+	s.registerReports(h)
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "ok\n") })
 	document(h, plain{"health", "/healthz", "Liveness check", "text/plain", nil})
 	mux.HandleFunc("GET /readyz", s.readyz)

@@ -96,6 +96,8 @@ var dependencies = []dependency{
 		use: "errgroup: goroutines that end with the first error", instead: "a WaitGroup, a channel and a context by hand"},
 	{module: "golang.org/x/sys", licence: "BSD-3", mb: "0.1",
 		use: "sub-reaper, process groups, terminal", instead: "syscall: frozen, lacks prctl"},
+	{module: "golang.org/x/time", licence: "BSD-3", mb: "0",
+		use: "the rate of reports that a token may send", instead: "nats-server links it anyway"},
 	{module: "gonum.org/v1/gonum", licence: "BSD-3", mb: "0.6",
 		use: "least squares and quantiles of `fit`", instead: "none that does both"},
 	{module: "pgregory.net/rapid", licence: "MPL-2.0", mb: "tests",

@@ -30,7 +30,7 @@ coordinator. No restart is needed. To revoke the token, remove the line.`,
 		Example: "  fleetctl token new --role read --name scheduler --expires 2160h --output scheduler.token --add /etc/oomfleet/tokens",
 		RunE:    func(*cobra.Command, []string) error { return a.makeToken(f) }}
 	fl := c.Flags()
-	fl.StringVar(&f.role, "role", "", "read, write or admin (required)")
+	fl.StringVar(&f.role, "role", "", "read, job, write or admin (required)")
 	fl.StringVar(&f.name, "name", "", "name of the token's owner, shown in logs (required)")
 	fl.DurationVar(&f.expires, "expires", 0, "validity period, like 2160h (default: never expires)")
 	fl.StringVar(&f.file, "output", "", "write the token to this new file (mode 600) instead of showing it")

@@ -1,0 +1,109 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"golang.org/x/time/rate"
+
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
+)
+
+const reportsPath = "/v1/reports"
+
+// One token may send a burst of reports, as when a job on 200 nodes with 8 GPUs each ends, and then so many a second.
+const (
+	reportBurst      = 2000
+	reportsPerSecond = 100
+)
+
+type (
+	// JobReport says how a job fared under its cap.
+	JobReport = jobreport.Report
+	// JobQuestion is the question that the cap answered.
+	JobQuestion = jobreport.Question
+)
+
+// ReportReceipt is the answer to a report.
+type ReportReceipt struct {
+	Counted bool `json:"counted" doc:"true: a report that is not counted gets an error"`
+}
+
+// reportLimits has a rate limit for each name of a token. A fleet without tokens has one for all.
+type reportLimits struct {
+	mu      sync.Mutex // guards byToken
+	byToken map[string]*rate.Limiter
+}
+
+func (l *reportLimits) allow(token string, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byToken == nil {
+		l.byToken = map[string]*rate.Limiter{}
+	}
+	if l.byToken[token] == nil {
+		l.byToken[token] = rate.NewLimiter(reportsPerSecond, reportBurst)
+	}
+	return l.byToken[token].AllowN(now, 1)
+}
+
+func isReport(r *http.Request) bool { return r.Method == http.MethodPost && r.URL.Path == reportsPath }
+
+// limitReports refuses a report beyond its token's rate, before it is read or forwarded.
+func (s *server) limitReports(r *http.Request, holder Holder) *Problem {
+	if !isReport(r) || s.reportLimits.allow(holder.Name, time.Now()) {
+		return nil
+	}
+	return problem(http.StatusTooManyRequests, CodeTooMany, "this token sends too many reports, so this one is dropped")
+}
+
+// denialsOf keeps refused reports apart in the log. Jobs without a token are common, and must not crowd out the rest.
+func (s *server) denialsOf(r *http.Request) *denials {
+	if isReport(r) {
+		return &s.deniedReports
+	}
+	return &s.denied
+}
+
+func (s *server) registerReports(h huma.API) {
+	operation := huma.Operation{OperationID: "report", Method: http.MethodPost, Path: reportsPath,
+		Summary: "Say how a job fared under its cap", MaxBodyBytes: jobreport.MaxBytes}
+	huma.Register(h, operation, func(ctx context.Context, in *body[JobReport]) (*body[ReportReceipt], error) {
+		return respond(s, ReportReceipt{Counted: true}, s.takeReport(ctx, in.Body))
+	})
+}
+
+// takeReport runs on the leader. It only counts and remembers, so that no job waits for raft or a replay.
+func (s *server) takeReport(ctx context.Context, report JobReport) error {
+	if err := report.Validate(); err != nil {
+		return problem(http.StatusUnprocessableEntity, CodeBadRequest, err.Error())
+	}
+	q := &report.Question
+	origin, isKnown := evidence.FindOrigin(s.index(), s.Registry.View(), q.Workload, q.Origin)
+	if !isKnown {
+		return problem(http.StatusNotFound, CodeNotCovered, "the fleet has not measured this workload: check its name")
+	}
+	q.Origin = origin
+	s.reportMetrics.count(report)
+	s.recentReports.Add(report, time.Now())
+	if report.Outcome == jobreport.OutOfMemory || report.Outcome == jobreport.CardFull {
+		keepAuditLine(ctx)
+	}
+	return nil
+}
+
+func (s *server) index() *evidence.Index { return (*evidence.Index)(&s.subjects) }
+
+// Report tells the fleet how a job fared. It needs the role job, and does nothing if $OOMFLEET_REPORT is 0.
+// Coordinators before 0.9.0 answer with CodeNotFound or CodeForbidden.
+func (c *Client) Report(ctx context.Context, report JobReport) error {
+	if jobreport.IsOff() {
+		return nil
+	}
+	_, err := ask[ReportReceipt](ctx, c, http.MethodPost, reportsPath, report)
+	return err
+}

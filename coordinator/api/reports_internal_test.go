@@ -1,0 +1,23 @@
+package api
+
+import (
+	"testing"
+	"time"
+)
+
+func TestEachTokenHasItsOwnRateOfReports(t *testing.T) {
+	var limits reportLimits
+	start := time.Unix(0, 0)
+	countAllowed := func(token string, now time.Time) (allowed int) {
+		for range 2 * reportBurst {
+			if limits.allow(token, now) {
+				allowed++
+			}
+		}
+		return allowed
+	}
+	got := [3]int{countAllowed("flood", start), countAllowed("other", start), countAllowed("flood", start.Add(time.Second))}
+	if want := [3]int{reportBurst, reportBurst, reportsPerSecond}; got != want {
+		t.Errorf("allowed %v, want %v", got, want)
+	}
+}
