@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"embed"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,7 +13,24 @@ const EnvCap = "OOMFLEET_CAP_BYTES"
 // CapHook returns a sitecustomize.py that needs no other file. With its folder first on
 // PYTHONPATH, it caps PyTorch's allocator at EnvCap on every GPU that a process uses. It
 // works from Python 3.7 and torch 1.12 on, and loads the sitecustomize that it hides.
-func CapHook() string { return hook }
+// When a process ends, it explains a refusal of memory, and reports to the fleet.
+func CapHook() string { return inlineParts(hook) }
+
+//go:embed oomfleet_*.py
+var hookParts embed.FS
+
+// inlineParts replaces each one-line import from a part of the hook with that part's text.
+func inlineParts(source string) string {
+	var whole strings.Builder
+	for line := range strings.Lines(source) {
+		module, _, _ := strings.Cut(strings.TrimPrefix(line, "from "), " import ")
+		if part, err := hookParts.ReadFile(module + ".py"); err == nil {
+			line = inlineParts(strings.Replace(string(part), "from __future__ import annotations\n", "", 1))
+		}
+		whole.WriteString(line)
+	}
+	return whole.String()
+}
 
 // CapEnviron returns an environment in which the CapHook in a folder sets a cap.
 func CapEnviron(environ []string, folder string, bytes int64) []string {

@@ -2,15 +2,18 @@
 
 It waits for torch to be imported, caps its allocator at $OOMFLEET_CAP_BYTES, has
 recorder.py watch it if a recording was ordered, and hands on to the sitecustomize
-that it stands in front of. The cap needs no other file, and works from Python 3.7
-and torch 1.12 on. This file imports next to nothing: what it imported, a program's
-own module of that name would no longer hide.
+that it stands in front of. The cap needs no other file once cap.go has put in the
+parts that explain and report a job's end, and works from Python 3.7 and torch 1.12
+on. This file imports next to nothing: what it imported, a program's own module of
+that name would no longer hide.
 """
 
 from __future__ import annotations
 
 import os
 import sys
+
+from oomfleet_ending import Ending
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -32,6 +35,7 @@ class Cap:
     def __init__(self, torch: Any, limit: int) -> None:
         self.cuda, self.core, self.limit = torch.cuda, torch._C, limit
         self.capped: set[int] = set()
+        self.limits: dict[int, int] = {}  # by GPU: the cap, or a lower limit of the script's
         self.chose_device = False
 
     def install(self) -> None:
@@ -41,6 +45,7 @@ class Cap:
             total = self.cuda.get_device_properties(i).total_memory
             set_fraction(min(fraction, (self.limit + 0.5) / total), i)  # torch truncates the product
             self.capped.add(i)
+            self.limits[i] = min(int(fraction * total), self.limit)
 
         self.core._cuda_setMemoryFraction = lower_fraction
         if set_device:
@@ -98,6 +103,8 @@ def watch(torch: ModuleType) -> None:
         asked = [int(os.environ.get(name) or 0) for name in ("OOMFLEET_CAP_BYTES", "OOMFLEET_RECORD_QUOTA")]
         if max(asked) > 0 and hasattr(torch._C, "_cuda_init"):  # a build for the CPU has nothing to cap
             cap = Cap(torch, min(n for n in asked if n > 0))
+            if ending:  # first, since setting the cap may already fail on a full card
+                ending.prepare(torch, cap)
             cap.install()
             limit = cap.limit
     except Exception as error:  # noqa: BLE001
@@ -183,6 +190,7 @@ def keep_journal(journal: str) -> None:
         warn("this process's files are not watched", error)
 
 
+ending = Ending() if os.environ.get("OOMFLEET_CAP_BYTES") and not os.environ.get("OOMFLEET_RECORD_DIR") else None
 if os.environ.get("OOMFLEET_JOURNAL"):
     keep_journal(os.environ["OOMFLEET_JOURNAL"])
 if os.environ.get("OOMFLEET_RECORD_DIR") or os.environ.get("OOMFLEET_CAP_BYTES"):

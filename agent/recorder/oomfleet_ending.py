@@ -1,0 +1,238 @@
+# The part of sitecustomize.py that says how a capped job fared: in one line if it was refused memory, and in a report.
+# Nothing here runs during a training step, and nothing that goes wrong here reaches the job.
+
+from __future__ import annotations
+
+import os
+from _thread import (  # now, before gevent can replace them
+    allocate_lock,
+    start_new_thread,
+)
+
+from oomfleet_exits import ExitWatch, SigtermWatch, find_uncaught_error, quietly
+from oomfleet_report import Origin, find_driver_version
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+MIB = 1 << 20
+# The manual promises that a job waits at most two seconds.
+WAIT_SECONDS = 1.8
+# PyTorch prints large sizes in GiB with two decimals.
+ROUNDING = 6 * MIB
+# What CUDA and its libraries say when the card has no room for their own memory, which no cap counts.
+FULL_CARD_ERRORS = ("CUDA error: out of memory", "CUDA driver error: out of memory", "_STATUS_ALLOC_FAILED")
+
+
+class Refusal:
+    """Why PyTorch did not get memory. cause is "cap", "card", or "script" for a lower limit that the job set itself."""
+
+    def __init__(self, cause: str, device: int, needed: int = 0) -> None:
+        self.cause = cause
+        self.device = device
+        self.needed = needed
+
+
+class Memory:
+    """What PyTorch's allocator has counted, and which of its refusals reached the job as errors."""
+
+    def __init__(self, torch: Any, cap: Any) -> None:
+        self.torch = torch
+        self.cap = cap
+        # By device: the tensors' peak and the refusals, also from before the job reset the counters.
+        self.peaks: dict[int, int] = {}
+        self.refusals: dict[int, int] = {}
+        self.raised: Refusal | None = None
+        self.sees_errors = False
+
+    def watch_resets(self) -> None:
+        def count_before(reset: Callable[[int], None]) -> Callable[[int], None]:
+            def count_and_reset(device: int) -> None:
+                quietly(self.count, device)
+                reset(device)
+
+            return count_and_reset
+
+        core = self.torch._C
+        for prefix, suffix in (("_cuda_reset", "MemoryStats"), ("_accelerator_reset", "Stats")):
+            for name in (prefix + "Peak" + suffix, prefix + "Accumulated" + suffix):
+                if hasattr(core, name):
+                    setattr(core, name, count_before(getattr(core, name)))
+
+    def watch_errors(self, on_error: Callable[[], None]) -> None:
+        """Fails before torch 1.13, which raises a plain RuntimeError."""
+        kind = self.torch.cuda.OutOfMemoryError
+        initialise = kind.__init__
+
+        def note(error: BaseException, *args: object, **options: object) -> None:
+            initialise(error, *args, **options)
+            quietly(self.read_error, error)
+            quietly(on_error)
+
+        kind.__init__ = note
+        self.sees_errors = True
+
+    def count(self, device: int) -> int:
+        """Takes note of a device's counters, and returns what the allocator holds there now."""
+        stats = self.torch.cuda.memory_stats(device)
+        self.peaks[device] = max(self.peaks.get(device, 0), stats.get("allocated_bytes.all.peak", 0))
+        self.refusals[device] = max(self.refusals.get(device, 0), stats.get("num_ooms", 0))
+        return int(stats.get("reserved_bytes.all.current", 0))
+
+    def read_error(self, error: BaseException) -> None:
+        import re
+
+        text = str(error)
+        request = re.search(r"Tried to allocate ([\d.]+) (\w+)\W+GPU (\d+)", text)
+        if request:
+            device = int(request[3])
+            size = int(float(request[1]) * {"KiB": 1 << 10, "MiB": MIB, "GiB": 1 << 30}.get(request[2], 1))
+            needed = self.count(device) + size
+            rounding = ROUNDING if request[2] == "GiB" else 0
+            if self.refusals[device]:  # else it is another process's error, which a DataLoader raises again
+                self.raised = self.blame(device, needed + rounding, needed)
+        elif text.startswith("Allocation on device"):  # the backend cudaMallocAsync, which counts no refusals
+            self.raised = self.guess_cause(self.torch.cuda.current_device())
+        elif any(words in text for words in FULL_CARD_ERRORS):
+            self.raised = Refusal("card", self.find_busiest_device())
+
+    def blame(self, device: int, reach: int, needed: int = 0) -> Refusal:
+        """Blames the limit if the allocator could reach beyond it, and otherwise the card."""
+        total = self.torch.cuda.get_device_properties(device).total_memory
+        limit = self.cap.limits.get(device, total)
+        if reach <= limit or limit >= total:
+            return Refusal("card", device, needed)
+        return Refusal("script" if limit < self.cap.limit else "cap", device, needed)
+
+    def guess_cause(self, device: int) -> Refusal:
+        """Without the size of the refused request, the card is the cause if it has no room for the whole cap."""
+        with self.torch.cuda.device(device):
+            free = self.torch.cuda.mem_get_info()[0]
+        return self.blame(device, self.count(device) + free)
+
+    def find_busiest_device(self) -> int:
+        for device in range(self.torch.cuda.device_count()):
+            self.count(device)
+        return max(self.peaks, key=lambda device: (self.refusals[device] > 0, self.peaks[device]))
+
+
+class Ending:
+    """Explains and reports the end of one process."""
+
+    def __init__(self) -> None:
+        self.origin = Origin()
+        self.exits = ExitWatch(self.finish)
+        self.sigterm: SigtermWatch | None = None
+        self.pid = 0
+        self.deadline = 0.0
+        self.failed = False
+        if self.origin.text:
+            self.exits.make_exits_visible()
+
+    def prepare(self, torch: Any, cap: Any) -> None:
+        """Waits for CUDA. A process that never starts it is left alone."""
+        self.memory = Memory(torch, cap)
+        torch.cuda._lazy_call(lambda: quietly(self.start))
+
+    def start(self) -> None:
+        # The thread starts now, because Python 3.12 starts none at exit. threading does not list it.
+        self.ended = allocate_lock()
+        self.done = allocate_lock()
+        self.ended.acquire()
+        self.done.acquire()
+        start_new_thread(self.work, ())
+        self.pid = os.getpid()
+        self.origin.read(self.memory.cap.limit)
+        self.exits.watch_os_exit()
+        self.memory.watch_resets()
+        quietly(self.memory.watch_errors, self.watch_sigterm)
+        if self.origin.wants_report():
+            quietly(self.exits.watch_exit_code)
+            self.watch_sigterm()
+
+    def watch_sigterm(self) -> None:
+        """Is called once there is something to say. The first process of a container does not end on that signal."""
+        if self.sigterm is None and os.getpid() == self.pid and self.pid != 1:
+            self.sigterm = SigtermWatch(self.finish)
+
+    def finish(self, failed: bool) -> None:
+        """Leaves the work to the thread, so that neither DNS nor a full pipe can hold the job up."""
+        if os.getpid() != self.pid:  # CUDA has not started, or this is a forked child
+            return
+        try:
+            import time
+
+            if not self.deadline:
+                self.deadline = time.monotonic() + WAIT_SECONDS
+                self.failed = failed
+                quietly(self.ended.release)
+            if self.done.acquire(timeout=max(0, self.deadline - time.monotonic())):
+                self.done.release()
+        except BaseException:  # noqa: BLE001, S110  Ctrl-C ends the wait, and the job ends as it was going to
+            pass
+
+    def work(self) -> None:
+        import signal
+
+        signal.pthread_sigmask(signal.SIG_BLOCK, range(1, signal.SIGSYS))  # so a broken pipe is only an error
+        self.ended.acquire()
+        quietly(self.conclude)
+        self.done.release()
+
+    def conclude(self) -> None:
+        memory = self.memory
+        device = memory.find_busiest_device()
+        error = find_uncaught_error()
+        if error is not None and memory.raised is None:
+            quietly(memory.read_error, error)
+        refusal = memory.raised
+        if refusal is None and memory.refusals[device]:
+            refusal = memory.guess_cause(device)
+        if refusal is None and not memory.peaks[device]:
+            return
+
+        outcome = "failed" if self.failed else "passed"
+        if refusal is not None:
+            device = refusal.device
+            # cuDNN asks for more workspace than it needs, and the fleet's own runs pass with such refusals.
+            is_harmless = memory.raised is None and memory.sees_errors
+            quietly(self.say, self.explain(refusal, is_harmless))
+            if not is_harmless:
+                outcome = {"cap": "out_of_memory", "card": "card_full"}.get(refusal.cause, outcome)
+        if self.origin.wants_report():
+            result = {
+                "outcome": outcome,
+                "peak_allocated_bytes": memory.peaks[device],
+                "gpu": memory.torch.cuda.get_device_properties(device).name,
+                "driver": find_driver_version(),
+                "torch": str(memory.torch.__version__),
+            }
+            self.origin.send(result, self.deadline)
+
+    def explain(self, refusal: Refusal, is_harmless: bool) -> str:
+        job = self.origin.job.get("description")
+        cap = f"its cap of {self.memory.cap.limit // MIB} MiB" + (f" for {job}" if job else "")
+        if refusal.cause == "card":
+            cause = f"because the card was full (GPU {refusal.device} of {self.origin.host}), and not at {cap}"
+            advice = "See with nvidia-smi what else uses the card, or run the job on another."
+        elif refusal.cause == "script":
+            cause = f"at a limit that it set itself, below {cap}"
+            advice = "Raise the fraction that it gives torch.cuda.set_per_process_memory_fraction."
+        else:
+            cause = f"at {cap}" + (f", when it needed {refusal.needed // MIB} MiB or more" if refusal.needed else "")
+            advice = "Raise the cap: fleetctl measure finds the right one."
+            if job:
+                advice = "Ask for the size that you really run; if you did, fleetctl measure finds the right cap."
+        if is_harmless:
+            return f"PyTorch was refused memory {cause}, and made do with less. More may make the job faster."
+        return f"this job ran out of GPU memory {cause}. {advice}"
+
+    @staticmethod
+    def say(line: str) -> None:
+        """Writes past sys.stderr, where a failure would change the exit code."""
+        # If standard error was closed, its number may now be that of one of the job's files, which are not inheritable.
+        if os.get_inheritable(2):
+            printable = "".join(letter if letter.isprintable() else " " for letter in line)
+            os.write(2, f"oomfleet: {printable}\n".encode())
