@@ -31,7 +31,7 @@ GOBUILD ?= $(FASTGC) go build
 # With this tag and -checklinkname=0, `fleetctl run` can read which signals were ignored when it started.
 LINK    := -tags linkname -ldflags "-s -w -checklinkname=0 -X main.version=$(VERSION)"
 
-.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-formulas bench-programs test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint lint-new sim chaos clean
+.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-reports bench-formulas bench-programs test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint lint-new sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -91,8 +91,9 @@ bench-fleet: build ## processor time of a cell, and quotas a second; also CELLS=
 bench-plan: build ## fleetctl plan against quota recommend --lengths of BESIDE=commit or program
 bench-trace: build ## trace what-if and trace boundary against those of BESIDE=commit or program
 bench-questions: build ## the slowest quota questions and trace show against those of BESIDE=commit or program
+bench-reports: build ## reports a second beside quotas a second, and what the cap's hook costs a job
 bench-formulas: build ## waste and cost of formulas on a virtual GPU; PYTHON needs CUDA torch; also JOBS=names FOLDER=jobs SIZES=20 CLONES=folder BESIDE=commit or program
-bench-fleet bench-plan bench-trace bench-questions bench-formulas:
+bench-fleet bench-plan bench-trace bench-questions bench-reports bench-formulas:
 	@other='$(abspath $(BESIDE))'; \
 	if [ -n "$$other" ] && [ ! -f "$$other" ]; then \
 		commit=$$(git rev-parse -q --verify '$(BESIDE)^{commit}') || { echo 'BESIDE is a commit or a program, not $(BESIDE)' >&2; exit 2; }; \
