@@ -2,12 +2,16 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -53,5 +57,51 @@ func TestRunPassesOnWarnings(t *testing.T) {
 		if !warnsRightly || strings.Contains(errs, "\x1b") {
 			t.Errorf("%s: want the warning %q, got %q", args, c.warns, errs)
 		}
+	}
+}
+
+func TestRunHasItsJobExplainAndReport(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	answer := foldAnswer()
+	answer.Params = map[string]string{proto.ParamCommand: "python /home/me/fold.py", "key": "a matrix's secret"}
+	reports := make(chan string, 2)
+	fleet := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); r.Method == http.MethodPost {
+			reports <- r.Header.Get("Authorization") + " " + string(body)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		json.NewEncoder(w).Encode(answer)
+	}))
+	defer fleet.Close()
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(tokenFile, []byte("the-token\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const script = "import os, torch\nprint(os.environ)\ntorch.hold(600)"
+	ask := "run --workload fold --seq-len 512 --token-file " + tokenFile + " --server " + fleet.URL
+	t.Run("under the fleet's cap", func(t *testing.T) {
+		code, out, errs := runWithScript(t, script, strings.Fields(ask+" python3 train.py")...)
+		if code != 1 || !strings.Contains(errs, "\noomfleet: this job ran out of GPU memory at its cap of 564 MiB for fold") {
+			t.Fatalf("exit %d: %s", code, errs)
+		}
+		if strings.Contains(out, "the-token") || strings.Contains(out, "secret") {
+			t.Errorf("the job was handed a secret: %s", out)
+		}
+		if len(reports) != 1 {
+			t.Fatalf("%d reports arrived", len(reports))
+		}
+		report := <-reports
+		isComplete := strings.HasPrefix(report, "Bearer the-token ") && strings.Contains(report, `"out_of_memory"`)
+		if !isComplete || strings.Contains(report, ".py") {
+			t.Errorf("the report is %s", report)
+		}
+	})
+
+	// A cap of the user's own is none of the fleet's business, even within a job that has one from it.
+	told := jobreport.Job{Cap: answer.Quota, Fleet: jobreport.Fleet{Servers: []string{fleet.URL}}}
+	t.Setenv(jobreport.EnvJob, told.Encode())
+	_, _, errs := runWithScript(t, script, strings.Fields("run --cap 564MiB python3 train.py")...)
+	if len(reports) > 0 || !strings.Contains(errs, "at its cap of 564 MiB, when it needed 600 MiB or more. Raise") {
+		t.Errorf("%d reports arrived, and the job said: %s", len(reports), errs)
 	}
 }

@@ -59,6 +59,10 @@ func Enforce(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	if hook {
 		vars[recorder.EnvCap] = fmt.Sprint(int64(r.Quota))
 	}
+	if hook && o.Reporting != nil {
+		job := o.Reporting.Variable(r)
+		vars[job.Name] = job.Value
+	}
 	s.setVars(vars)
 	return s, nil
 }

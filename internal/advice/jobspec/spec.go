@@ -51,6 +51,8 @@ type Options struct {
 	GPUs int
 	// Torch is the job's version of PyTorch; empty is that of the recording.
 	Torch string
+	// Reporting, if set, is passed on to a job that gets the import hook.
+	Reporting *Reporting
 }
 
 // Pair is a name with its value.

@@ -123,6 +123,7 @@ func testKubernetes(t *testing.T, m *machine) {
 	m.await(t, "11014", "fleetctl", "matrix", "submit", "one.yaml", "--wait")
 	agent.kill()
 	// The webhook's coordinator may be a follower, a moment behind.
+	all := strings.TrimPrefix(m.env[0], "OOMFLEET_SERVER=")
 	first, _, _ := strings.Cut(m.env[0], ",")
 	m.env[0] = first
 	m.await(t, `"basis": "boundary"`, "fleetctl", "quota", "recommend", "--seq-len=384", "--json")
@@ -130,6 +131,7 @@ func testKubernetes(t *testing.T, m *machine) {
 	for _, format := range []string{"kubernetes", "hami", "mps"} {
 		t.Run("a pod gets the form "+format, func(t *testing.T) { podGetsForm(t, m, format) })
 	}
+	t.Run("a pod explains its end and reports it", func(t *testing.T) { podReports(t, m, all) })
 	t.Run("two claims share a GPU, and a third waits", func(t *testing.T) { claimsShareAGPU(t, m) })
 	t.Run("HAMi shares the card", func(t *testing.T) { hamiShares(t, m) })
 	t.Run("KAI shares the card, under any torch", func(t *testing.T) { kaiShares(t, m) })

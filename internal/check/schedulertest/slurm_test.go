@@ -129,6 +129,8 @@ func testSlurm(t *testing.T, m *machine) {
 	contains(t, form, "--gres=shard:12\n")
 	limit := fmt.Sprint("OOMFLEET_CAP_BYTES=", 11126<<20)
 
+	t.Run("a job explains its end and reports it", func(t *testing.T) { slurmJobReports(t, m, api) })
+
 	// From here on, whoever asks the fleet hangs.
 	check(t, coordinator.Signal(syscall.SIGSTOP))
 	t.Run("jobs share a card, each with its cap", func(t *testing.T) { jobsShare(t, m, limit) })

@@ -17,6 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/internal/job/measure"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
 	"github.com/oomfleet/oomfleet/internal/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -42,7 +43,11 @@ script may add to that variable, but must not replace it or use Python's -I, -E 
 With --seq-len or --lengths instead of --cap, it asks what fleetctl quota recommend
 would, for this machine's GPU and driver, and refuses a job that does not fit. Flags like
 --chunk-size and --empty-cache describe the script; they do not change it. If the cap
-may be too low, as after a change of the job, it warns; with --strict it exits with 2.`,
+may be too low, as after a change of the job, it warns; with --strict it exits with 2.
+
+If PyTorch was refused memory, the job's last line says why. Under a cap from a fleet,
+each process that used a GPU also reports its peak and outcome there as it ends, which
+needs a token of the role job on a secured fleet. OOMFLEET_REPORT=0 turns that off.`,
 		Example: "  fleetctl run --cap 11126MiB -- python job.py\n  fleetctl run --seq-len 384 -- python fold.py",
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.runJob(cmd, &f, args) }}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
@@ -83,6 +88,9 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 	}
 	job := a.newJob(command)
 	job.Env = f.question.Env
+	if f.cap != "" && os.Getenv(jobreport.EnvJob) != "" { // it is about another cap
+		job.Env = append(job.Env, jobreport.EnvJob+"=")
+	}
 	return withExitCode(measure.RunCapped(job, limit))
 }
 
@@ -152,6 +160,12 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 	if settings, ok := jobspec.EnvForAnyTorch(r)[allocator.EnvConf]; ok { // torch before 2.10 reads no other name
 		q.Env = append(q.Env, allocator.EnvConf+"="+settings)
 	}
+	reporting := jobspec.Reporting{Fleet: a.FleetForOwnJob(), Params: map[string]string{}}
+	if err := cli.ParsePairs("--param", q.Params, reporting.Params); err != nil {
+		return 0, err
+	}
+	variable := reporting.Variable(r)
+	q.Env = append(q.Env, variable.Name+"="+variable.Value)
 	fmt.Fprintf(a.Err, "fleetctl: cap %s on %s for %s\n", cli.MiB(r.Quota), card, jobspec.DescribeJob(r))
 	for _, assumption := range jobspec.ListAssumptions(r) {
 		fmt.Fprintln(a.Err, "fleetctl:", assumption)

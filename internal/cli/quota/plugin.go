@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
 )
 
 // pluginFlags are what the Slurm table and the webhook have in common.
@@ -38,6 +39,12 @@ func (f *pluginFlags) resolve() (err error) {
 		return exitcode.Usagef("--torch: %w", err)
 	}
 	return nil
+}
+
+// reportTo has the jobs of the present question report to a fleet.
+func (f *pluginFlags) reportTo(fleet jobreport.Fleet) error {
+	f.options.Reporting = &jobspec.Reporting{Fleet: fleet, Params: map[string]string{}}
+	return cli.ParsePairs("--param", f.question.Params, f.options.Reporting.Params)
 }
 
 // ask returns the quota of one length or of a range, by default under all drivers in service.

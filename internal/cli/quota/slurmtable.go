@@ -23,6 +23,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
 	"github.com/oomfleet/oomfleet/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/internal/fleet/certs"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
 )
 
 const slurmTableHelp = `Write the file from which Slurm's job_submit plugin answers. It has a row for every
@@ -39,6 +41,10 @@ setting that people use. On any error the old table stays.
 The plugin puts --hook-dir on the job's PYTHONPATH. The file there caps any PyTorch. A
 job that does not find it runs uncapped if its PyTorch is older than 2.10, or if the
 table has allocator settings and --torch does not say 2.10 or later.
+
+That file also explains an out-of-memory error, and reports to the addresses in --server,
+so give ones that the compute nodes reach. The certificates of --ca are copied beside it.
+No token is passed on: on a secured fleet, jobs bring their own.
 
 A job stays unchanged, and sbatch says why, if it
   - has several tasks, GPUs or partitions, or comes from srun or salloc;
@@ -113,6 +119,10 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(f.out), 0o755), os.MkdirAll(header.HookDir, 0o755)); err != nil {
 		return exitcode.Usagef("--output or --hook-dir: %w", err)
 	}
+	files, err := f.prepareHook(header.HookDir, a.FleetForJobs())
+	if err != nil {
+		return err
+	}
 	table, ranges := jobspec.NewSlurmTable(header), 0
 	answered, err := f.addLengths(ctx, client, table)
 	if err == nil {
@@ -124,7 +134,7 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	if old, _ := os.ReadFile(f.out); table.ReplacesFleetTable(string(old)) && !a.NamesServer() {
 		return fmt.Errorf("no coordinator answers on this machine, so %s stays as it is: name one with --server, or give --server none for built-in data", f.out)
 	}
-	for _, file := range [][2]string{{filepath.Join(header.HookDir, "sitecustomize.py"), recorder.CapHook()}, {f.out, table.String()}} {
+	for _, file := range append(files, [2]string{f.out, table.String()}) {
 		if err := cli.ReplaceFile(file[0], func(w io.Writer) error { _, err := io.WriteString(w, file[1]); return err }); err != nil {
 			return err
 		}
@@ -148,6 +158,20 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 		}
 		fmt.Fprintf(w, "the compute nodes need %s too\n", header.HookDir)
 	})
+}
+
+// prepareHook has the table's jobs report to a fleet, and returns the paths and texts of the files that they need.
+func (f *slurmTable) prepareHook(folder string, fleet jobreport.Fleet) ([][2]string, error) {
+	files := [][2]string{{filepath.Join(folder, "sitecustomize.py"), recorder.CapHook()}}
+	if fleet.CAFile != "" {
+		certificates, err := certs.ReadCertificates(fleet.CAFile)
+		if err != nil {
+			return nil, err
+		}
+		fleet.CAFile = filepath.Join(folder, "oomfleet-ca.pem")
+		files = append(files, [2]string{fleet.CAFile, certificates})
+	}
+	return files, f.reportTo(fleet)
 }
 
 func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {

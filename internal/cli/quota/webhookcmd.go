@@ -24,6 +24,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/fleet/certs"
 	"github.com/oomfleet/oomfleet/internal/fleet/node"
 	"github.com/oomfleet/oomfleet/internal/fleet/webhook"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -59,6 +60,9 @@ container's env has PYTHONPATH (empty, or the image's value), the webhook adds a
 there that sets the cap in bytes under any PyTorch. Pods under KAI's resource isolator
 need that, since they see only their part of the card. If --kai-account shows that the
 isolator is on, a pod without PYTHONPATH keeps its whole GPU.
+
+That file also explains an out-of-memory error, and reports to the addresses in --server.
+The pod is given those and the certificates of --ca, but must bring its own token.
 
 Allocator settings in env are part of the question. Those in the image or in envFrom
 cannot be seen: repeat them in env. The webhook chooses no node, so where cards differ
@@ -150,7 +154,7 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 		if err != nil {
 			return jobspec.Spec{}, err
 		}
-		return f.answer(ctx, client, q)
+		return f.answer(ctx, client, q, a.fleetForPods())
 	}
 	mux.Handle("POST /mutate", h)
 	listener, err := net.Listen("tcp", f.listen)
@@ -164,8 +168,20 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	return node.ServeHTTP(ctx, tls.NewListener(listener, certificate.Server()), mux)
 }
 
+// fleetForPods has the authorities' certificates in place of their file, which is read anew since it may be renewed.
+func (a *app) fleetForPods() jobreport.Fleet {
+	fleet := a.FleetForJobs()
+	if fleet.CAFile != "" {
+		fleet.CA, _ = certs.ReadCertificates(fleet.CAFile) // without them the pod runs all the same, and sends no report
+		fleet.CAFile = ""
+	}
+	return fleet
+}
+
 // answer asks a pod's question. It changes only its own copy of the flags.
-func (f webhookFlags) answer(ctx context.Context, client *api.Client, pod webhook.Question) (jobspec.Spec, error) {
+func (f webhookFlags) answer(
+	ctx context.Context, client *api.Client, pod webhook.Question, fleet jobreport.Fleet,
+) (jobspec.Spec, error) {
 	q := &f.question
 	if pod.CardMemory != "" || cmp.Or(pod.GPU, q.GPU) != q.GPU { // the flag's total is of the flag's card
 		q.CardMemory = pod.CardMemory
@@ -181,6 +197,9 @@ func (f webhookFlags) answer(ctx context.Context, client *api.Client, pod webhoo
 	}
 	r, err := f.ask(ctx, client, pod.Lengths)
 	if err != nil {
+		return jobspec.Spec{}, err
+	}
+	if err := f.reportTo(fleet); err != nil {
 		return jobspec.Spec{}, err
 	}
 	return jobspec.Enforce(r, f.options, pod.Hook)

@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
 )
 
 // The Python file that sets a cap in bytes travels in an annotation, and the downward API
@@ -54,6 +55,16 @@ func (p pod) mountHook(at int) []operation {
 		appendTo("/spec/volumes", len(p.Spec.Volumes), object{"name": hookVolume, "downwardAPI": object{"items": []object{file}}}),
 		appendTo(fmt.Sprintf("/spec/containers/%d/volumeMounts", at), len(p.Spec.Containers[at].VolumeMounts), object{"name": hookVolume, "mountPath": hookDir, "readOnly": true}),
 	}
+}
+
+// nameNode tells the hook its node, since a pod's host name is the pod's.
+func (p pod) nameNode(at int) []operation {
+	if slices.ContainsFunc(p.Spec.Containers[at].Env, func(v variable) bool { return v.Name == jobreport.EnvHost }) {
+		return nil
+	}
+	fromNode := map[string]any{"fieldRef": map[string]string{"fieldPath": "spec.nodeName"}}
+	node := map[string]any{"name": jobreport.EnvHost, "valueFrom": fromNode}
+	return []operation{{"add", fmt.Sprintf("/spec/containers/%d/env/-", at), node}}
 }
 
 // howToCap says what gives a pod a cap under any torch. A version alone is not enough under KAI's resource isolator.

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
 	"github.com/oomfleet/oomfleet/internal/lists"
 )
 
@@ -57,6 +58,9 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings [
 	}
 	if q.Hook {
 		spec.Vars, patch = append(spec.Vars, pythonPath), append(patch, p.mountHook(at)...)
+	}
+	if slices.ContainsFunc(spec.Vars, func(v jobspec.Pair) bool { return v.Name == jobreport.EnvJob }) {
+		patch = append(patch, p.nameNode(at)...)
 	}
 	warnings = append(warnings, lists.Map(spec.Warnings, shortLine)...)
 	return append(patch, p.merge(at, spec)...), warnings, nil

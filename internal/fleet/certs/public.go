@@ -1,0 +1,26 @@
+package certs
+
+import (
+	"encoding/pem"
+	"fmt"
+	"os"
+)
+
+// ReadCertificates returns the certificates of a PEM file, without any key or other text that it may also hold.
+func ReadCertificates(path string) (string, error) {
+	rest, err := os.ReadFile(path)
+	if err != nil {
+		return "", fmt.Errorf("read the certificate authority: %w", err)
+	}
+	var certificates []byte
+	for {
+		block, after := pem.Decode(rest)
+		if block == nil {
+			return string(certificates), nil
+		}
+		if block.Type == "CERTIFICATE" {
+			certificates = append(certificates, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
+		}
+		rest = after
+	}
+}
