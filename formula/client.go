@@ -175,20 +175,27 @@ func (c Client) withDefaults() (Client, error) {
 	return c, nil
 }
 
+// send adds the token, and follows no redirect.
+func (c Client) send(request *http.Request) (*http.Response, error) {
+	if c.Token != "" {
+		host := request.URL.Hostname()
+		isPrivate := request.URL.Scheme == "https" || host == "localhost" || net.ParseIP(host).IsLoopback()
+		if !c.Insecure && !isPrivate {
+			const advice = "use https://, or set Insecure on a trusted network"
+			return nil, errors.New("the token would be sent unencrypted: " + advice)
+		}
+		request.Header.Set("Authorization", "Bearer "+c.Token)
+	}
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return (&http.Client{Transport: c.Transport, Timeout: serverTimeout, CheckRedirect: noRedirect}).Do(request)
+}
+
 func (c Client) get(ctx context.Context, address string) (a answer, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return a, err
 	}
-	if c.Token != "" {
-		host := request.URL.Hostname()
-		if !c.Insecure && request.URL.Scheme != "https" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
-			return a, errors.New("the token would be sent unencrypted: use https://, or set Insecure on a trusted network")
-		}
-		request.Header.Set("Authorization", "Bearer "+c.Token)
-	}
-	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	response, err := (&http.Client{Transport: c.Transport, Timeout: serverTimeout, CheckRedirect: noRedirect}).Do(request)
+	response, err := c.send(request)
 	if err != nil {
 		return a, err
 	}

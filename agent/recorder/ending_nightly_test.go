@@ -16,7 +16,8 @@ func TestEndingsOnOldestPython(t *testing.T) { checkEndings(t, torchtest.Python(
 func TestRefusalOnOldestTorch(t *testing.T) {
 	const start = "import cpu_as_cuda\ntorch.cuda.mem_get_info = cpu_as_cuda.allocator.mem_get_info\n" +
 		"torch.cuda.memory_stats = cpu_as_cuda.allocator.memory_stats\ncpu_as_cuda.book(300 << 20)\n"
-	for _, script := range []string{"cpu_as_cuda.book(400 << 20)", "try: cpu_as_cuda.book(400 << 20)\nexcept Exception: 0"} {
+	const outgrow = "cpu_as_cuda.book(400 << 20)"
+	for _, script := range []string{outgrow, "try: " + outgrow + "\nexcept Exception: pass"} {
 		fleet := &inbox{}
 		j := job{python: torchtest.Python(t, "oldest"), script: start + script, env: torchtest.Env(t)}
 		got := j.underCap(t, jobreport.Fleet{Servers: []string{serve(t, fleet)}}).run(t)

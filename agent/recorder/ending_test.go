@@ -45,7 +45,8 @@ func exitCases() map[string]endingCase {
 		"exit with 7":        {script: use + "sys.exit(7)", outcomes: "failed"},
 		"exit with a text":   {script: "from sys import exit\n" + use + "exit('no input')", outcomes: "failed"},
 		"raised SystemExit":  {script: use + "raise SystemExit(3)", outcomes: "failed"},
-		"caught exit":        {script: use + "try: sys.exit(2)\nexcept SystemExit as e: print(e.code)", outcomes: "passed"},
+		"caught exit": {outcomes: "passed",
+			script: use + "try: sys.exit(2)\nexcept SystemExit as e: print(e.code)"},
 		"changed exit": {outcomes: "passed",
 			script: use + "try: sys.exit(2)\nexcept SystemExit as e:\n    e.code = 0\n    raise"},
 		"exception":      {script: use + "1 / 0", outcomes: "failed"},
@@ -57,7 +58,7 @@ func exitCases() map[string]endingCase {
 		"forked worker": {script: use + child + "start(print).join()", outcomes: "passed"},
 		"child with a GPU": {outcomes: "passed failed",
 			script: child + "start(lambda: torch.hold(20)).join()\nstart(lambda: torch.hold(20) and 1 / 0).join()"},
-		"threads that the job sees": {script: use + "import threading\nprint(threading.active_count())", outcomes: "passed"},
+		"visible threads": {script: use + "import threading\nprint(threading.active_count())", outcomes: "passed"},
 	}
 }
 
@@ -69,7 +70,8 @@ func refusalCases() map[string]endingCase {
 		"caught, then exit": {script: caught + "os._exit(4)", outcomes: oom, line: atCap},
 		"before the job's own last words": {outcomes: oom, line: atCap,
 			script: "import atexit\natexit.register(print, 'bye', file=sys.stderr)\n" + caught},
-		"in a child":    {script: child + "start(lambda: [torch.hold(300), torch.hold(400)]).join()", outcomes: oom, line: atCap},
+		"in a child": {outcomes: oom, line: atCap,
+			script: child + "start(lambda: [torch.hold(300), torch.hold(400)]).join()"},
 		"before a fork": {script: caught + child + "start(print).join()", outcomes: oom, line: atCap},
 		"cuDNN":         {script: use + "torch.convolve(400)", outcomes: "passed", line: "made do with less"},
 		"full card":     {script: fullCard + "torch.hold(100)", outcomes: "card_full", line: cardIsFull},
@@ -82,7 +84,8 @@ func refusalCases() map[string]endingCase {
 		"closed standard error": {outcomes: oom,
 			script: caught + "os.close(2)\nos.dup(1)"}, // its number goes to another file of the job
 		"broken pipe": {outcomes: oom,
-			script: caught + "signal.signal(signal.SIGPIPE, signal.SIG_DFL)\nr, w = os.pipe(); os.close(r); os.dup2(w, 2)"},
+			script: caught + "signal.signal(signal.SIGPIPE, signal.SIG_DFL)\n" +
+				"r, w = os.pipe(); os.close(r); os.dup2(w, 2)"},
 	}
 }
 
@@ -96,15 +99,18 @@ func signalCases() map[string]endingCase {
 		"SIGTERM to itself":      {use + "os.kill(os.getpid(), 15)\nprint('alive')", 0, "failed", ""},
 		"an early handler":       {handles + use + ready + idle, term, "passed", ""},
 		"a late handler":         {use + handles + ready + idle, term, "passed", ""},
-		"ignored":                {"signal.signal(15, signal.SIG_IGN)\n" + use + "os.kill(os.getpid(), 15)", 0, "passed", ""},
+		"ignored": {"signal.signal(15, signal.SIG_IGN)\n" + use +
+			"os.kill(os.getpid(), 15)", 0, "passed", ""},
 		"a handler that gives the next signal its default": {use + "stops = []\n" +
 			"signal.signal(15, lambda *_: stops.append(signal.signal(15, signal.SIG_DFL)))\n" +
 			ready + "while not stops: time.sleep(0.01)\ntime.sleep(0.1); print('saved')", term, "passed", ""},
 		"asyncio's handler": {use + "import asyncio\nloop = asyncio.new_event_loop()\n" +
-			"loop.add_signal_handler(15, loop.stop)\n" + ready + "loop.run_forever(); loop.close()", term, "passed", ""},
+			"loop.add_signal_handler(15, loop.stop)\n" + ready +
+			"loop.run_forever(); loop.close()", term, "passed", ""},
 		"what the job sees": {use + "print(signal.getsignal(15), signal.set_wakeup_fd(-1), signal.signal(15, print))",
 			0, "passed", ""},
-		"a terminated child": {use + child + "for _ in range(20):\n    worker = start(signal.pause); worker.terminate()\n" +
+		"a terminated child": {use + child + "for _ in range(20):\n" +
+			"    worker = start(signal.pause); worker.terminate()\n" +
 			"    worker.join(); print(worker.exitcode)", 0, "passed", ""},
 		"Ctrl-C": {use + "signal.signal(2, signal.default_int_handler)\n" + ready + idle, syscall.SIGINT, "failed", ""},
 	}

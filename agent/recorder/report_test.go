@@ -52,7 +52,8 @@ func TestReportOverTLS(t *testing.T) {
 	}{
 		{jobreport.Fleet{CA: authority}, []string{"OOMFLEET_TOKEN=one"}, "one"},
 		{jobreport.Fleet{CAFile: caFile}, []string{"OOMFLEET_TOKEN_FILE=" + writeFile(t, "two\n")}, "two"},
-		{jobreport.Fleet{TokenFile: writeFile(t, "three")}, []string{"OOMFLEET_CA=" + caFile, "OOMFLEET_TOKEN=x"}, "three"},
+		{jobreport.Fleet{TokenFile: writeFile(t, "three")}, []string{"OOMFLEET_CA=" + caFile, "OOMFLEET_TOKEN=x"},
+			"three"},
 		{jobreport.Fleet{}, []string{"OOMFLEET_TOKEN=not-for-a-stranger"}, ""},
 	} {
 		_, before := fleet.taken()
@@ -83,7 +84,8 @@ func TestTroubleWithTheReportDoesNotReachTheJob(t *testing.T) {
 	const fullPipe = "r, w = os.pipe(); os.set_blocking(w, False); os.write(w, bytes(1 << 20)); " +
 		"os.set_blocking(w, True); os.dup2(w, 2); torch.convolve(400)\n"
 	// The name of another machine, which leads to this one.
-	const remote = "import socket\nfind = socket.getaddrinfo\nsocket.getaddrinfo = lambda _, *a: find('127.0.0.1', *a)\n"
+	const remote = "import socket\nfind = socket.getaddrinfo\n" +
+		"socket.getaddrinfo = lambda _, *a: find('127.0.0.1', *a)\n"
 	for name, c := range map[string]struct {
 		first   http.Handler // asked before the fleet
 		script  string
@@ -115,8 +117,10 @@ func TestTroubleWithTheReportDoesNotReachTheJob(t *testing.T) {
 			if c.script == remote {
 				told.Servers = []string{strings.Replace(told.Servers[1], "127.0.0.1", "fleet.invalid", 1)}
 			}
-			got := job{python: "python3", script: use + c.script + "sys.exit(7)", env: strings.Fields(c.env)}.underCap(t, told).run(t)
-			if reports, _ := fleet.taken(); (len(reports) == 1) != c.arrives || got != (ending{status: "exit status 7"}) {
+			failing := job{python: "python3", script: use + c.script + "sys.exit(7)", env: strings.Fields(c.env)}
+			got := failing.underCap(t, told).run(t)
+			reports, _ := fleet.taken()
+			if (len(reports) == 1) != c.arrives || got != (ending{status: "exit status 7"}) {
 				t.Errorf("the job ended with %+v, and the fleet got %+v", got, reports)
 			}
 		})

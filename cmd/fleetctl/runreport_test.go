@@ -63,7 +63,7 @@ func TestRunPassesOnWarnings(t *testing.T) {
 func TestRunHasItsJobExplainAndReport(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	answer := foldAnswer()
-	answer.Params = map[string]string{proto.ParamCommand: "python /home/me/fold.py", "key": "a matrix's secret"}
+	answer.Params = map[string]string{proto.ParamCommand: "python jobs/fold.py", "key": "a matrix's secret"}
 	reports := make(chan string, 2)
 	fleet := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); r.Method == http.MethodPost {
@@ -81,7 +81,8 @@ func TestRunHasItsJobExplainAndReport(t *testing.T) {
 	ask := "run --workload fold --seq-len 512 --token-file " + tokenFile + " --server " + fleet.URL
 	t.Run("under the fleet's cap", func(t *testing.T) {
 		code, out, errs := runWithScript(t, script, strings.Fields(ask+" python3 train.py")...)
-		if code != 1 || !strings.Contains(errs, "\noomfleet: this job ran out of GPU memory at its cap of 564 MiB for fold") {
+		const lastLine = "\noomfleet: this job ran out of GPU memory at its cap of 564 MiB for fold"
+		if code != 1 || !strings.Contains(errs, lastLine) {
 			t.Fatalf("exit %d: %s", code, errs)
 		}
 		if strings.Contains(out, "the-token") || strings.Contains(out, "secret") {

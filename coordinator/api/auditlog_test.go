@@ -52,7 +52,7 @@ func (c *auditedCluster) newLine(parts ...string) string {
 func TestEveryWriteIsAuditedOnce(t *testing.T) {
 	c := newAuditedCluster(t)
 	for _, r := range routes(t, c.cluster, c.leader.URL) {
-		if r.method == http.MethodGet {
+		if r.method == http.MethodGet || r.path == "/v1/reports" { // see TestJobTokenReportsThroughAFollower
 			continue
 		}
 		c.send(c.keys.admin, r.method, c.leader.URL+r.path, "{}")

@@ -24,8 +24,8 @@ import (
 
 // keyring is a token file with one token of each kind.
 type keyring struct {
-	path                            string
-	read, write, admin, stale, gone secret.Text
+	path                                 string
+	read, job, write, admin, stale, gone secret.Text
 }
 
 func newKeyring(t *testing.T) keyring {
@@ -39,6 +39,7 @@ func newKeyring(t *testing.T) keyring {
 		keep bool
 	}{
 		{&k.read, api.RoleRead, time.Time{}, true},
+		{&k.job, api.RoleJob, time.Time{}, true},
 		{&k.write, api.RoleWrite, time.Now().Add(time.Hour), true},
 		{&k.admin, api.RoleAdmin, time.Time{}, true},
 		{&k.stale, api.RoleAdmin, time.Now().Add(-time.Second), true},

@@ -53,14 +53,14 @@ func TestDocumentListsEverything(t *testing.T) {
 	if got := slices.Sorted(maps.Keys(roles)); !slices.Equal(got, slices.Compact(want)) {
 		t.Errorf("docs/api.md lists\n%s\nand the API has\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	ranks := []string{"none", "read", "write", "admin"}
+	ranks := []string{"none", "read", "job", "write", "admin"}
 	for op, role := range roles {
 		method, path, _ := strings.Cut(op, " ")
 		path = strings.NewReplacer("{id}", "none", "{cell}", "none", "{lengths}", "32..64", "{digest}", strings.Repeat("0", 64)).Replace(path)
 		if path == "/v1/watch" {
 			path += "?kinds=none" // else it has no end
 		}
-		for rank, token := range []secret.Text{{}, k.read, k.write, k.admin} {
+		for rank, token := range []secret.Text{{}, k.read, k.job, k.write, k.admin} {
 			if may := c.may(method, server.URL+path, token); may != (rank >= slices.Index(ranks, role)) {
 				t.Errorf("%s: a token of role %s may: %v; docs/api.md says it needs %s", op, ranks[rank], may, role)
 			}

@@ -157,6 +157,10 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 			return errors.Join(only(backup.ReadFrom(content)), content.Close())
 		},
 		"Restore": func(ctx context.Context) error { return only(client.Restore(ctx, backup.Bytes(), true)) },
+		"Report": func(ctx context.Context) error {
+			question := api.JobQuestion{Workload: "esmfold", SeqLen: 64, Batch: 1}
+			return client.Report(ctx, api.JobReport{Question: question, Cap: proto.GiB, Outcome: "passed"})
+		},
 		"Watch": func(ctx context.Context) error {
 			err := client.Watch(ctx, api.WatchOptions{Since: ptr(uint64(0))}, func(api.Event) error { return errEnough })
 			if errors.Is(err, errEnough) {

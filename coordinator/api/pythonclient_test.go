@@ -227,7 +227,7 @@ func TestPythonClient(t *testing.T) {
 		calls = append(calls, r.call)
 	}
 	methods, answers := pyAsk(t, access, calls...)
-	called := []string{"watch"} // TestPythonWatch
+	called := []string{"watch", "report"} // TestPythonWatch, TestClientsReport
 	for i, r := range reads {
 		called = append(called, r.call.Method)
 		raw := c.request("GET", follower.URL+r.path, "")

@@ -16,7 +16,8 @@ func TestEachTokenHasItsOwnRateOfReports(t *testing.T) {
 		}
 		return allowed
 	}
-	got := [3]int{countAllowed("flood", start), countAllowed("other", start), countAllowed("flood", start.Add(time.Second))}
+	later := start.Add(time.Second)
+	got := [3]int{countAllowed("flood", start), countAllowed("other", start), countAllowed("flood", later)}
 	if want := [3]int{reportBurst, reportBurst, reportsPerSecond}; got != want {
 		t.Errorf("allowed %v, want %v", got, want)
 	}

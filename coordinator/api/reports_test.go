@@ -49,7 +49,8 @@ func newReportFleet(t *testing.T) *reportFleet {
 
 func (f *reportFleet) serveSecured(id, tokenFile string) string {
 	node := replica{f.cluster, id}
-	service, err := coordinator.New(coordinator.Config{}, coordinator.Deps{Registry: node, Queue: f.queue, Traces: f.traces})
+	deps := coordinator.Deps{Registry: node, Queue: f.queue, Traces: f.traces}
+	service, err := coordinator.New(coordinator.Config{}, deps)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -86,7 +87,8 @@ func reportOf(workload, outcome, more string) string {
 
 func TestJobTokenReportsThroughAFollower(t *testing.T) {
 	f := newReportFleet(t)
-	if zero := `oomfleet_job_reports_total{outcome="out_of_memory",workload="esmfold"} 0`; !strings.Contains(f.metrics(), zero) {
+	const zero = `oomfleet_job_reports_total{outcome="out_of_memory",workload="esmfold"} 0`
+	if !strings.Contains(f.metrics(), zero) {
 		t.Errorf("a first failure would show no increase:\n%s", f.metrics())
 	}
 	before := f.machine.View().AppliedIndex
@@ -119,7 +121,8 @@ func TestRolesOfReports(t *testing.T) {
 		wantProblem(t, 403, api.CodeForbidden, "needs the role job")
 	matrix, _ := json.Marshal(api.Submission{Source: source("[128]", "580.1"), Origin: proto.OriginMeasured})
 	for _, path := range []string{"/v1/sweeps", "/v1/sweeps/first/cancel", "/v1/checks", "/v1/reports/../sweeps"} {
-		f.ask("jobs", "POST", f.follower+path, string(matrix)).wantProblem(t, 403, api.CodeForbidden, "role job may not")
+		f.ask("jobs", "POST", f.follower+path, string(matrix)).
+			wantProblem(t, 403, api.CodeForbidden, "role job may not")
 	}
 	if got := f.ask("jobs", "GET", f.follower+"/v1/sweeps", ""); got.status != 200 {
 		t.Errorf("a job token cannot read: %+v", got)

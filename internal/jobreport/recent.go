@@ -48,7 +48,8 @@ func (r *Recent) Add(report Report, now time.Time) {
 	if len(kept) == MaxRecent {
 		kept = kept[1:]
 	}
-	r.points[workload] = append(kept, Point{now, report.Host, q.SeqLen, q.Batch, report.Cap, report.Peak, report.Outcome})
+	point := Point{now, report.Host, q.SeqLen, q.Batch, report.Cap, report.Peak, report.Outcome}
+	r.points[workload] = append(kept, point)
 }
 
 // Of returns a workload's reports, oldest first.

@@ -1,7 +1,7 @@
 // Package jobreport owns what a capped job is told about its cap, and what it tells the fleet when it ends.
 //
-// A report is a hint and never evidence. It can raise a finding and have the fleet run a job again, but only the fleet's
-// own runs change an answer. Whoever has a token of the role job can send any report, so everything here is bounded.
+// A report is a hint and never evidence. It can raise a finding and have the fleet run a job again, but only the
+// fleet's own runs change an answer. Whoever has a token of the role job can send any report, so all here is bounded.
 //
 // Start reading at Report, then Job. The other side is agent/recorder/oomfleet_report.py.
 package jobreport

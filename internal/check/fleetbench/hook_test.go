@@ -21,7 +21,7 @@ import (
 const hookRounds = 41
 
 // measureHook prints how long a job takes up to its first tensor, and from its last line to its end. It runs on the
-// stand-in for torch, which imports little, so the hook pays for modules that the real one has loaded anyway.
+// stand-in for torch, which starts in a fraction of the real one's time.
 func (f *reportFleet) measureHook() {
 	folder := f.b.TempDir()
 	must(f.b, os.WriteFile(filepath.Join(folder, "sitecustomize.py"), []byte(recorder.CapHook()), 0o600))
@@ -54,7 +54,8 @@ func (f *reportFleet) measureHook() {
 }
 
 func (f *reportFleet) timeJob(env []string) (start, exit time.Duration) {
-	job := exec.Command("python3", "-c", "import torch; torch.hold(20); print(flush=True)")
+	const realTorchImports = "import ctypes, json, multiprocessing, urllib.request\n"
+	job := exec.Command("python3", "-c", realTorchImports+"import torch; torch.hold(20); print(flush=True)")
 	job.Env = env
 	output, err := job.StdoutPipe()
 	must(f.b, err)

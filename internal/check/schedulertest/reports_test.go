@@ -40,7 +40,7 @@ func podReports(t *testing.T, m *machine, coordinators string) {
 	m.write(t, "reports.yaml", askingPod+"      env: [{name: PYTHONPATH}]\n", 0o644)
 	out := m.await(t, "oomfleet/quota-bytes", create("reports.yaml")...)
 	for _, file := range []string{"keys/webhook.token", "keys/job.token"} {
-		if token := strings.TrimSpace(m.read(file)); strings.Contains(out, token) || strings.Contains(out, "PRIVATE KEY") {
+		if strings.Contains(out, strings.TrimSpace(m.read(file))) || strings.Contains(out, "PRIVATE KEY") {
 			t.Fatalf("the pod was given a key, or %s", file)
 		}
 	}

@@ -155,7 +155,7 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 	}
 	if f.strict && len(r.Warnings()) > 0 {
 		a.printWarnings(r.Warnings())
-		return 0, exitcode.Usagef("the job was not started, because its cap may be too low; leave out --strict to run it")
+		return 0, exitcode.Usagef("the job was not started: its cap may be too low; leave out --strict to run it")
 	}
 	if settings, ok := jobspec.EnvForAnyTorch(r)[allocator.EnvConf]; ok { // torch before 2.10 reads no other name
 		q.Env = append(q.Env, allocator.EnvConf+"="+settings)

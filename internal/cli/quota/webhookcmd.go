@@ -172,7 +172,7 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 func (a *app) fleetForPods() jobreport.Fleet {
 	fleet := a.FleetForJobs()
 	if fleet.CAFile != "" {
-		fleet.CA, _ = certs.ReadCertificates(fleet.CAFile) // without them the pod runs all the same, and sends no report
+		fleet.CA, _ = certs.ReadCertificates(fleet.CAFile) // without them the pod runs, but sends no report
 		fleet.CAFile = ""
 	}
 	return fleet

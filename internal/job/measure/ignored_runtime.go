@@ -8,8 +8,8 @@ import (
 )
 
 // handlersAtStart is where initsig (runtime/signal_unix.go) saves each signal's handler before it installs its own.
-// Without cgo no code of ours runs earlier. The table is not part of Go's API, and the linker allows this name only with
-// -checklinkname=0. The Makefile gives that flag together with this file's build tag.
+// Without cgo no code of ours runs earlier. The table is not part of Go's API, and the linker allows this name only
+// with -checklinkname=0. The Makefile gives that flag together with this file's build tag.
 //
 //go:linkname handlersAtStart runtime.fwdSig
 var handlersAtStart [lastSignal + 1]uintptr
