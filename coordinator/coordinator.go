@@ -40,6 +40,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/internal/jobchange"
+	"github.com/oomfleet/oomfleet/internal/suspicion"
 	"github.com/oomfleet/oomfleet/internal/validate"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -160,6 +161,8 @@ type parts struct {
 	// setAside are the agents whose results do not count, as of the leader's last audit.
 	setAside atomic.Pointer[map[proto.AgentID]proto.SetAside]
 	survey   atomic.Pointer[jobchange.Survey]
+	// jobReports wait for the leader to compare them with its answers.
+	jobReports suspicion.Inbox
 }
 
 // New returns a coordinator and starts nothing. It fails on a bad
@@ -249,7 +252,9 @@ func (c *Coordinator) lead(parent context.Context) error {
 	duties, ctx := errgroup.WithContext(parent)
 	defer c.troubles.over(allParts()...) // another leader knows its own
 	term := c.begin(nil)
-	for _, run := range []func(context.Context) error{term.run, c.intake, c.retain, c.watchStore, c.watch} {
+	reports := c.newReportTerm()
+	runs := []func(context.Context) error{term.run, c.intake, reports.run, c.retain, c.watchStore, c.watch}
+	for _, run := range runs {
 		duties.Go(func() error { return run(ctx) })
 	}
 	_ = duties.Wait() // its error is the cause, unless parent ended first

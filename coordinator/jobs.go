@@ -64,6 +64,9 @@ func (t *jobTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 	if err := t.followSpotChecks(ctx, online); err != nil {
 		return err
 	}
+	if err := t.followSuspicions(ctx, online); err != nil {
+		return err
+	}
 	t.tellJobs(ctx, online)
 	t.followRecords()
 	byPool := map[proto.Pool][]proto.AgentInfo{}

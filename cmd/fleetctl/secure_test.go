@@ -126,10 +126,11 @@ func TestSecureRefuses(t *testing.T) {
 		"certificate outside":    {[]string{"secure", "certificate", "--dir", dir, "--name", "../x", "--host", "h"}, exitcode.Usage, "without a folder"},
 		"certificate for nobody": {[]string{"secure", "certificate", "--dir", dir, "--name", "x"}, exitcode.Usage, "host"},
 		"no authority":           {[]string{"secure", "certificate", "--dir", filepath.Join(dir, "none"), "--name", "x", "--host", "h"}, exitcode.Usage, "authority"},
-		"token of no role":       {[]string{"token", "new", "--role", "root", "--name", "x"}, exitcode.Usage, `"write" or "admin"`},
-		"token of yesterday":     {[]string{"token", "new", "--role", "read", "--name", "x", "--expires", "-1h"}, exitcode.Usage, "must not be negative"},
-		"token over a file":      {[]string{"token", "new", "--role", "read", "--name", "x", "--out", taken}, exitcode.Usage, "already exists"},
-		"token for a bad name":   {[]string{"token", "new", "--role", "read", "--name", "a b"}, exitcode.Usage, "letters"},
+		"token of no role": {[]string{"token", "new", "--role", "root", "--name", "x"}, exitcode.Usage,
+			`"read", "job", "write" or "admin"`},
+		"token of yesterday":   {[]string{"token", "new", "--role", "read", "--name", "x", "--expires", "-1h"}, exitcode.Usage, "must not be negative"},
+		"token over a file":    {[]string{"token", "new", "--role", "read", "--name", "x", "--out", taken}, exitcode.Usage, "already exists"},
+		"token for a bad name": {[]string{"token", "new", "--role", "read", "--name", "a b"}, exitcode.Usage, "letters"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			code, out, errs := secureCommand(t, c.args...)

@@ -41,6 +41,7 @@ func (s *server) registerHealth(h huma.API) {
 	monitor := cmp.Or(s.Monitor, &health.Monitor{})
 	jobs := &jobStatuses{server: s}
 	monitor.Add(jobs.check)
+	jobs.register(h)
 	monitor.Add(s.checkCluster, s.checkTroubles, s.checkWork, s.checkPins, func(context.Context) health.Report { return s.checkBackup(monitor.Limits) })
 	huma.Register(h, huma.Operation{OperationID: "findings", Method: http.MethodGet, Path: healthPath, Summary: "What is wrong with the fleet"},
 		func(ctx context.Context, in *struct {

@@ -38,7 +38,13 @@ func (j *jobStatuses) list(ctx context.Context) []jobstatus.Status {
 }
 
 func (j *jobStatuses) check(ctx context.Context) health.Report {
-	return health.Report{Findings: jobstatus.Findings(j.list(ctx))}
+	view, ok := j.currentView()
+	if !ok {
+		return health.Report{}
+	}
+	statuses := j.list(ctx)
+	reported := jobstatus.ReportInquiries(jobstatus.ListInquiries(view, statuses, time.Now()))
+	return health.Report{Findings: append(jobstatus.Findings(statuses), reported...)}
 }
 
 // describe adds what is no finding.

@@ -157,6 +157,7 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 			return errors.Join(only(backup.ReadFrom(content)), content.Close())
 		},
 		"Restore": func(ctx context.Context) error { return only(client.Restore(ctx, backup.Bytes(), true)) },
+		"Jobs":    func(ctx context.Context) error { return only(client.Jobs(ctx, true)) },
 		"Report": func(ctx context.Context) error {
 			question := api.JobQuestion{Workload: "esmfold", SeqLen: 64, Batch: 1}
 			return client.Report(ctx, api.JobReport{Question: question, Cap: proto.GiB, Outcome: "passed"})

@@ -33,6 +33,11 @@ type ReportReceipt struct {
 	Counted bool `json:"counted" doc:"true: a report that is not counted gets an error"`
 }
 
+// reportTaker acts on reports; see coordinator.Coordinator.
+type reportTaker interface {
+	TakeJobReport(report jobreport.Report, token string)
+}
+
 // reportLimits has a rate limit for each name of a token. A fleet without tokens has one for all.
 type reportLimits struct {
 	mu      sync.Mutex // guards byToken
@@ -90,6 +95,9 @@ func (s *server) takeReport(ctx context.Context, report JobReport) error {
 	q.Origin = origin
 	s.reportMetrics.count(report)
 	s.recentReports.Add(report, time.Now())
+	if leader, ok := s.Sweeps.(reportTaker); ok {
+		leader.TakeJobReport(report, tokenName(ctx))
+	}
 	if report.Outcome == jobreport.OutOfMemory || report.Outcome == jobreport.CardFull {
 		keepAuditLine(ctx)
 	}

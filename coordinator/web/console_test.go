@@ -37,7 +37,7 @@ func TestConsole(t *testing.T) {
 // testListsOnAPhone: a list has nothing off to the right, where its verdicts would be.
 func testListsOnAPhone(b *browser, f *largeFleet) {
 	b.do(chromedp.EmulateViewport(400, 800))
-	for _, name := range []string{"nodes", "sweeps", "rollouts", "health"} {
+	for _, name := range []string{"nodes", "sweeps", "rollouts", "health", "jobs"} {
 		b.fits("phone-"+name, f.server.URL+"/"+name)
 	}
 }
@@ -93,7 +93,7 @@ func pagesOf(f *largeFleet) map[string]string {
 		"home": "/", "nodes": "/nodes", "sweeps": "/sweeps", "sweep": "/sweeps/rollout", "rollouts": "/rollouts",
 		"rollout": "/compare", "rollout-nodes": "/compare#hosts", "health": "/health", "coefficients": "/coefficients",
 		"runs": "/runs", "run": "/runs/" + string(run), "cell": "/cells/" + string(c.ID()) + "?sweep=rollout",
-		"plan": "/plan", "saves": "/saves", "stream": "/stream?answer&lengths=128",
+		"jobs": "/jobs", "plan": "/plan", "saves": "/saves", "stream": "/stream?answer&lengths=128",
 	}
 }
 

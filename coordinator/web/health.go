@@ -154,6 +154,8 @@ func headline(kind health.Kind) string {
 		health.DriverUnmeasured:   "GPUs whose driver was not swept: #",
 		health.JobChanged:         "GPUs whose job has changed: #",
 		health.ResultsUnwatched:   "Cells that ran before their job was watched: #",
+		health.JobsNeedMore:       "Jobs that needed more than the answer: #",
+		health.CardsFull:          "Hosts where jobs found the card full: #",
 		health.PinsTooLow:         "Pins that are too low: #",
 		health.CertificateExpires: "Expired or expiring: #",
 		health.CertificateRefused: "New files were refused",

@@ -52,6 +52,7 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	pages.HandleFunc("GET /sweeps/{id}", s.page("sweep", s.sweep))
 	pages.HandleFunc("GET /cells/{id}", s.page("cell", s.cell))
 	pages.HandleFunc("GET /nodes", s.page("nodes", s.nodes))
+	pages.HandleFunc("GET /jobs", s.page("jobs", s.jobs))
 	pages.HandleFunc("GET /health", s.page("health", s.health))
 	pages.HandleFunc("GET /fleet", s.page("health", s.health)) // its address until release 0.7.0
 	pages.HandleFunc("GET /rollouts", s.page("rollouts", s.rollouts))

@@ -136,6 +136,18 @@ groups:
         annotations:
           summary: 'Cells that ran before agents watched the files of their job: {{ $value }}'
           do: fleetctl cluster status names the matrix to submit again
+      - alert: OOMFleetJobsNeedMore
+        expr: max(oomfleet_findings{kind="jobs_need_more"}) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Jobs that hit their cap, or took more than predicted: {{ $value }}'
+          do: fleetctl cluster status names the workload, hosts and token, and says what the fleet's own run found
+      - alert: OOMFleetCardsFull
+        expr: max(oomfleet_findings{kind="cards_full"}) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Hosts on which jobs found the card full before they reached their cap: {{ $value }}'
+          do: fleetctl cluster status names the hosts; look there for processes without a cap
       - alert: OOMFleetDriverUnmeasured
         expr: max(oomfleet_findings{kind="driver_unmeasured"}) > 0
         for: 1h

@@ -36,6 +36,8 @@ func Advance(
 	hosts := findHosts(v, check)
 	isUnserved := !slices.ContainsFunc(hosts, takesWork) && now.Sub(found.lastRun) > agentPatience
 	switch {
+	case found.difference != "" && isOfUnsweptSize(v, check): // that does not tell whether the job has changed
+		update = end(v, check, registry.SpotCheckMissed, found.difference, now)
 	case found.difference != "" && job != nil:
 		return renew(v, check, found.difference, now)
 	case found.waiting == 0 && found.failure == "" && found.difference == "":
@@ -60,6 +62,10 @@ func isStillInQuestion(job *registry.Job, check *registry.SpotCheck) bool {
 		return check.Copy == ""
 	}
 	return known.Pending || known.Version == check.Workload.JobVersion()
+}
+
+func isOfUnsweptSize(v registry.View, check *registry.SpotCheck) bool {
+	return slices.ContainsFunc(listRecords(v, check), func(r *registry.Record) bool { return r.Recheck.Of == "" })
 }
 
 // findHosts returns the GPUs, online or not, whose agents could run a check's cells.

@@ -30,6 +30,8 @@ type Order struct {
 	Margin proto.Bytes
 	// Targets are the cells, in the order in which they are to run.
 	Targets []Target
+	// Reported is as in registry.SpotCheck.
+	Reported proto.CellID
 }
 
 // Target is a cell to record. It is compared with the recordings of the cell Of or, if Limit is set, must need no more
@@ -72,10 +74,11 @@ func Start(v registry.View, d Deployment, order Order, now time.Time) registry.U
 		Trial:    cmp.Or(findTrial(v, d.JobID(), d.State.Copy), string(name)),
 		Cells:    len(order.Targets),
 		Margin:   max(order.Margin, registry.Tolerance),
+		Reported: order.Reported,
 		Index:    v.AppliedIndex,
 		Started:  now,
 	}
-	if last := d.LastCheck(v); last != nil && last.Outcome == registry.SpotCheckFailed {
+	if last := d.LastCheck(v); last != nil && last.Outcome == registry.SpotCheckFailed && last.Reported == "" {
 		check.Failures = last.Failures + 1
 		check.Why = last.Why
 	}

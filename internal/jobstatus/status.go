@@ -162,6 +162,8 @@ func (j *judge) decide() Status {
 		j.checkUndigested(undigested)
 	case j.isIntervalOver():
 		j.order(registry.SpotCheckForInterval, j.Survey.ListTargets(j.Deployment, j.Own))
+	default:
+		j.checkSuspicions()
 	}
 	if j.Obstacle != NoObstacle && len(j.agents) == 0 { // nothing else can be done for these hosts
 		j.Obstacle = NoAgent

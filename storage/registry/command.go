@@ -25,6 +25,8 @@ type Command struct {
 	NoteBackup      *NoteBackup      `json:"note_backup,omitempty"`
 	AddRevisions    *AddRevisions    `json:"add_revisions,omitempty"`
 	UpdateJobs      *UpdateJobs      `json:"update_jobs,omitempty"`
+
+	UpdateSuspicions *UpdateSuspicions `json:"update_suspicions,omitempty"`
 }
 
 // CommandVersion is the command version that every build applies.

@@ -84,6 +84,7 @@ func (c Command) operations() []func(*Machine) Reply {
 		operation(c.Retract, (*Machine).retractLocked),
 		operation(c.AddRevisions, (*Machine).addRevisionsLocked),
 		operation(c.UpdateJobs, (*Machine).updateJobsLocked),
+		operation(c.UpdateSuspicions, (*Machine).updateSuspicionsLocked),
 		operation(c.NoteBackup, (*Machine).noteBackupLocked),
 	)
 }

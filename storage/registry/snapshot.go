@@ -54,6 +54,7 @@ type snapshotLine struct {
 	Job          *Job            `json:"job,omitempty"`
 	AgentJobs    *AgentJobs      `json:"agent_jobs,omitempty"`
 	SpotCheck    *SpotCheck      `json:"spot_check,omitempty"`
+	Suspicion    *Suspicion      `json:"suspicion,omitempty"`
 	End          *snapshotEnd    `json:"end,omitempty"`
 }
 
@@ -199,6 +200,7 @@ func (v View) writeLines(s *snapshotWriter, content io.Writer) {
 		s.line(snapshotLine{GPU: v.Inventory.GPUs[id]})
 	}
 	v.Jobs.writeLines(s)
+	v.writeSuspicions(s)
 	for _, key := range slices.SortedFunc(maps.Keys(v.Served), GroupKey.Compare) {
 		for _, r := range v.Served[key] {
 			s.line(snapshotLine{Revision: r})
@@ -389,6 +391,8 @@ func (m *Machine) readLine(line snapshotLine) bool {
 		own(m, &m.v.Jobs.Agents)[line.AgentJobs.ID] = line.AgentJobs
 	case line.SpotCheck != nil:
 		own(m, &m.v.Jobs.SpotChecks)[line.SpotCheck.Sweep] = line.SpotCheck
+	case line.Suspicion != nil:
+		own(m, &m.v.Suspicions)[line.Suspicion.ID] = line.Suspicion
 	case line.GPU != nil:
 		own(m, &m.v.Inventory.GPUs)[line.GPU.ID] = line.GPU
 	default:

@@ -24,6 +24,8 @@ type SpotCheck struct {
 	// Trial is the job version of the sweep's cells. It becomes the copy's if the allocations differ.
 	Trial string `json:"trial"`
 	Cells int    `json:"cells"`
+	// Reported is the cell of the suspicion that it is for, if jobs' reports are its reason.
+	Reported proto.CellID `json:"reported,omitempty"`
 	// Margin is by how much the memory outside the allocator may grow.
 	Margin proto.Bytes `json:"margin_bytes"`
 	// Failures counts the checks of this copy that have failed in a row before this one.
@@ -48,6 +50,8 @@ const (
 	SpotCheckForDigests SpotCheckReason = "digests"
 	// SpotCheckForInterval is for a policy's rollout.spot_check.
 	SpotCheckForInterval SpotCheckReason = "interval"
+	// SpotCheckForReport is for one size at which jobs have reported that they need more.
+	SpotCheckForReport SpotCheckReason = "report"
 )
 
 // SpotCheckOutcome says how a spot check ended.
@@ -58,6 +62,8 @@ const (
 	SpotCheckSame SpotCheckOutcome = "same"
 	// SpotCheckNewVersion means that the allocations differ, or that somebody had the copy measured anew.
 	SpotCheckNewVersion SpotCheckOutcome = "new_version"
+	// SpotCheckMissed means that a size which was not swept needs more than the fleet answers.
+	SpotCheckMissed SpotCheckOutcome = "missed"
 	// SpotCheckFailed means that some cells crashed, and that the others were the same.
 	SpotCheckFailed SpotCheckOutcome = "failed"
 	// SpotCheckCancelled means that an operator cancelled its sweep.

@@ -203,6 +203,8 @@ type View struct {
 	Removed   uint64
 	Inventory Inventory
 	Jobs      Jobs
+	// Suspicions are what jobs have reported of trouble, for a day after the last report.
+	Suspicions map[SuspicionID]*Suspicion
 	// LastBackup is when the newest backup was taken, or zero. Backups do not hold it.
 	LastBackup time.Time
 }

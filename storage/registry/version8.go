@@ -16,7 +16,7 @@ func AllApplyVersion8(members map[string]Member) bool {
 
 // needsVersion8 reports whether a command has anything that version 7 does not know.
 func (c Command) needsVersion8() bool {
-	if c.UpdateJobs != nil && c.UpdateJobs.hasSpotChecks() {
+	if c.UpdateSuspicions != nil || (c.UpdateJobs != nil && c.UpdateJobs.hasSpotChecks()) {
 		return true
 	}
 	return !reflect.DeepEqual(c, c.withoutVersion8Fields())
@@ -50,7 +50,7 @@ func (j *Job) hasPendingCopy() bool {
 }
 
 func (v View) hasVersion8Fields() bool {
-	if len(v.Jobs.SpotChecks) > 0 {
+	if len(v.Jobs.SpotChecks) > 0 || len(v.Suspicions) > 0 {
 		return true
 	}
 	for _, job := range v.Jobs.Known {

@@ -78,6 +78,7 @@ func wireView() registry.View {
 	job := wiretest.Full[registry.Job](w)
 	agent := wiretest.Full[registry.AgentJobs](w)
 	check := wiretest.Full[registry.SpotCheck](w)
+	suspicion := wiretest.Full[registry.Suspicion](w)
 	jobs := registry.Jobs{
 		Known:      map[proto.JobID]*registry.Job{job.ID: &job},
 		Agents:     map[proto.AgentID]*registry.AgentJobs{agent.ID: &agent},
@@ -90,7 +91,8 @@ func wireView() registry.View {
 		Coefficients: map[registry.GroupKey]*registry.CoefficientSet{set.Key: &set}, History: map[registry.GroupKey][]*registry.CoefficientSet{set.Key: {&set}},
 		Settlements: map[registry.Key][]*registry.Settlement{record.Key: {&settled}}, Programs: map[registry.FamilyKey]*registry.Program{program.Family: &program},
 		Served: map[registry.GroupKey][]*registry.Revision{revision.Key: {&revision}}, Restores: wiretest.Full[registry.Restores](w),
-		Members: map[string]registry.Member{member.ID: member}, Jobs: jobs}
+		Members: map[string]registry.Member{member.ID: member}, Jobs: jobs,
+		Suspicions: map[registry.SuspicionID]*registry.Suspicion{suspicion.ID: &suspicion}}
 }
 
 // TestWireSnapshot: snapshots and backups of every version are read, and come

@@ -42,6 +42,8 @@ const (
 	DriverUnmeasured   Kind = "driver_unmeasured"
 	JobChanged         Kind = "job_changed"
 	ResultsUnwatched   Kind = "results_unwatched"
+	JobsNeedMore       Kind = "jobs_need_more"
+	CardsFull          Kind = "cards_full"
 	PinsTooLow         Kind = "pins_too_low"
 	CertificateExpires Kind = "certificate_expires"
 	CertificateRefused Kind = "certificate_refused"
@@ -89,6 +91,7 @@ func kinds() []kindInfo {
 		{AgentsMissing, PartAgents, Warning},
 		{AgentsQuarantined, PartAgents, Warning},
 		{GPUsDiffer, PartAgents, Warning},
+		{CardsFull, PartAgents, Warning},
 		{TasksStalled, PartSweeps, Warning},
 		{RolloutOpen, PartSweeps, Warning},
 		{CellsWaiting, PartSweeps, Warning},
@@ -97,6 +100,7 @@ func kinds() []kindInfo {
 		{DriverUnmeasured, PartSweeps, Warning},
 		{JobChanged, PartSweeps, Warning},
 		{ResultsUnwatched, PartSweeps, Warning},
+		{JobsNeedMore, PartSweeps, Warning},
 		{PinsTooLow, PartSweeps, Warning},
 		{CertificateExpires, PartCertificates, Warning},
 		{CertificateRefused, PartCertificates, Warning},

@@ -1,0 +1,148 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/coordinator/recovery"
+	"github.com/oomfleet/oomfleet/internal/inventory"
+	"github.com/oomfleet/oomfleet/internal/jobreport"
+	"github.com/oomfleet/oomfleet/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/internal/suspicion"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const (
+	// judgeTime is how long the leader compares reports with its answers at each audit. The rest wait for the next.
+	judgeTime = time.Second
+	// questionTime bounds one answer, which may need the trace store and a replay.
+	questionTime = 30 * time.Second
+	// saveEvery is how often further reports of known suspicions are written to the raft log.
+	saveEvery = time.Minute
+)
+
+// TakeJobReport keeps a valid report, whose question names its origin, until the leader has looked at it. token is the
+// name of its sender's. It does not block.
+func (c *Coordinator) TakeJobReport(report jobreport.Report, token string) {
+	c.jobReports.Add(report, token, c.now().UTC())
+}
+
+// reportTerm turns reports into suspicions during one term of leadership.
+type reportTerm struct {
+	*Coordinator
+	index   quota.Index
+	unsaved suspicion.Unsaved
+	saved   time.Time
+}
+
+func (c *Coordinator) newReportTerm() *reportTerm {
+	return &reportTerm{Coordinator: c, unsaved: suspicion.Unsaved{}}
+}
+
+// run works beside the leader's loop, so that no replay for a report holds up a sweep.
+func (t *reportTerm) run(ctx context.Context) error {
+	for pause(ctx, t.cfg.AuditEvery, nil); ctx.Err() == nil; pause(ctx, t.cfg.AuditEvery, nil) {
+		t.judge(ctx)
+		err := t.save(ctx)
+		if stepDown(err) {
+			return err
+		}
+		if err != nil && ctx.Err() == nil {
+			t.log.Warn("cannot store what jobs have reported, will retry", "error", err)
+		}
+	}
+	return nil
+}
+
+func (t *reportTerm) judge(ctx context.Context) {
+	began := t.now()
+	for left := t.jobReports.Len(); left > 0 && t.now().Sub(began) < judgeTime; left-- {
+		reports, _ := t.jobReports.Take() // only this goroutine takes any
+		view := t.registry.View()
+		ask := func(q quota.Question) (quota.Recommendation, error) { return t.answer(ctx, view, q) }
+		if s, isSuspect := suspicion.Judge(view, reports, ask); isSuspect {
+			t.unsaved.Add(s)
+		}
+	}
+	t.unsaved.Trim()
+}
+
+// answer returns what the API would. Without the trace store, it is an estimate.
+func (t *reportTerm) answer(
+	ctx context.Context, v registry.View, q quota.Question,
+) (a quota.Recommendation, err error) {
+	ctx, cancel := context.WithTimeout(ctx, questionTime)
+	defer cancel()
+	programs := t.Programs()
+	adviser := quota.Adviser{View: v, Index: &t.index, Now: t.now(), Stop: func() bool { return ctx.Err() != nil }}
+	adviser.Agents = sync.OnceValue(func() []proto.AgentInfo {
+		return inventory.List(v, inventory.LastOnline(v), nil, t.now())
+	})
+	adviser.Library = quota.Library{
+		Answers: &programs.Answers,
+		Family: func(digest proto.Digest) (*allocator.Family, error) {
+			return programs.Family(ctx, t.traces, digest)
+		},
+		Recording: func(digest proto.Digest) (*allocator.Program, error) {
+			return programs.Recording(ctx, t.traces, digest)
+		},
+	}
+	err = t.panics.Do(recovery.Replay, "a backup (fleetctl cluster backup)", func() (err error) {
+		a, err = adviser.Recommend(q)
+		return err
+	})
+	if err == nil {
+		err = ctx.Err()
+	}
+	return a, err
+}
+
+// save stores new suspicions at once. While a coordinator is too old for them, they wait in memory.
+func (t *reportTerm) save(ctx context.Context) error {
+	view := t.registry.View()
+	isDue := t.unsaved.HasNew(view) || t.now().Sub(t.saved) >= saveEvery
+	if len(t.unsaved) == 0 || !isDue || !registry.AllApplyVersion8(view.Members) {
+		return nil
+	}
+	if err := t.updateSuspicions(ctx, t.unsaved.Save(view)); err != nil {
+		return err
+	}
+	clear(t.unsaved)
+	t.saved = t.now()
+	return nil
+}
+
+func (c *Coordinator) updateSuspicions(ctx context.Context, update registry.UpdateSuspicions) error {
+	if len(update.Put)+len(update.Forget)+len(update.Checks) == 0 {
+		return nil
+	}
+	if _, err := c.registry.Propose(ctx, registry.Command{UpdateSuspicions: &update}); err != nil {
+		return fmt.Errorf("store what jobs have reported: %w", err)
+	}
+	return nil
+}
+
+// followSuspicions ends those that are over, and has a size measured at which the formula has missed. The spot checks
+// for the others start like all spot checks.
+func (t *jobTerm) followSuspicions(ctx context.Context, online []proto.AgentInfo) error {
+	view := t.registry.View()
+	if len(view.Suspicions) == 0 {
+		return nil
+	}
+	fleet := jobstatus.Fleet{Survey: t.surveyOf(view), Policies: &t.policies, Online: online, Now: t.now()}
+	var update registry.UpdateSuspicions
+	for _, inquiry := range jobstatus.ListInquiries(view, jobstatus.List(fleet), t.now()) {
+		if inquiry.Stage == jobstatus.Over {
+			update.Forget = append(update.Forget, inquiry.ID)
+		}
+		if inquiry.CheckRun != nil {
+			update.Checks = append(update.Checks, *inquiry.CheckRun)
+		}
+	}
+	return t.updateSuspicions(ctx, update)
+}

@@ -1,0 +1,252 @@
+//go:build long
+
+package coordinator
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/jobreport"
+	"github.com/oomfleet/oomfleet/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/matrix"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// reportRig is a fleet under a policy, whose jobs report.
+type reportRig struct {
+	*rig
+	reports *reportTerm
+}
+
+func newReportRig(t *testing.T, memory *cardMemory, axes string) *reportRig {
+	r := newPolicyRig(t, memory, 2, axes)
+	return &reportRig{r, r.c.newReportTerm()}
+}
+
+// reportAt returns what a job says that ran under today's cap.
+func (r *reportRig) reportAt(length int, outcome jobreport.Outcome) jobreport.Report {
+	a := r.quotaOf(length)
+	question := jobreport.Question{Workload: a.Workload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin,
+		SeqLen: length, Batch: 1}
+	return jobreport.Report{Question: question, Cap: a.Quota, Peak: a.Survive / 2, Outcome: outcome, Host: "node-7"}
+}
+
+// send has the leader take reports, and look at them as at its next audit.
+func (r *reportRig) send(reports ...jobreport.Report) {
+	for _, report := range reports {
+		r.c.TakeJobReport(report, "team-a")
+	}
+	r.reports.judge(r.t.Context())
+	r.must(r.reports.save(r.t.Context()))
+}
+
+// wantReported fails unless there is one finding about reports and it has all these texts, or none without texts.
+func (r *reportRig) wantReported(texts ...string) {
+	r.t.Helper()
+	found := jobstatus.ReportInquiries(jobstatus.ListInquiries(r.replica.View(), r.jobStatuses(), r.now))
+	isRight := len(found) == min(1, len(texts))
+	for _, text := range texts {
+		isRight = isRight && strings.Contains(fmt.Sprint(found[0].Kind, " ", found[0]), text)
+	}
+	if !isRight {
+		r.t.Fatalf("the findings are %q, want %q", found, texts)
+	}
+}
+
+func (r *reportRig) wantRuns(lengths ...int) {
+	r.t.Helper()
+	ran := lists.Map(r.takeRuns(), func(c proto.Cell) int { return c.SeqLen })
+	if !reflect.DeepEqual(ran, lengths) {
+		r.t.Fatalf("the fleet ran the lengths %v, want %v", ran, lengths)
+	}
+}
+
+// describeAnswers returns all that a scheduler could notice.
+func (r *reportRig) describeAnswers(from, to int) (text string) {
+	for length := from; length <= to; length++ {
+		a := r.quotaOf(length)
+		text += fmt.Sprintln(length, a.Needs, a.Warnings(), r.formulaReserve(length))
+	}
+	view := r.replica.View()
+	revisions := 0
+	for _, served := range view.Served {
+		revisions += len(served)
+	}
+	return text + fmt.Sprintln(revisions, "revisions,", view.Records.Len(), "cells")
+}
+
+func TestJobReports(t *testing.T) {
+	t.Parallel()
+	memory := newCardMemory()
+	for name, test := range map[string]func(*testing.T, *cardMemory){
+		"new weights are measured":                       testNewWeights,
+		"other data changes no answer":                   testOtherData,
+		"a miss between the swept sizes is corrected":    testReportedMiss,
+		"a thousand false reports change nothing":        testFalseReports,
+		"passing jobs store nothing unless they grew":    testPassingReports,
+		"a full card or an old cap starts no run":        testReportsWithoutRuns,
+		"without a policy the finding says what to do":   testReportWithoutPolicy,
+		"a size at which the job crashes is quoted once": testReportedCrash,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, memory)
+		})
+	}
+}
+
+func testNewWeights(t *testing.T, memory *cardMemory) {
+	for _, length := range []int{66, 67} { // swept, and not
+		r := newReportRig(t, memory, threeLengths)
+		for _, g := range r.gpus {
+			g.job.heavy = true
+		}
+		r.send(r.reportAt(length, jobreport.OutOfMemory))
+		r.wantReported("jobs_need_more", "1 job hit the cap", "node-7", "team-a", "the fleet is running")
+		r.restLong()
+		r.wantUnmixed()
+		for _, other := range []int{64, 67, 68} {
+			if a := r.quotaOf(other); a.Card < largeReserve || a.Card > 2*largeReserve {
+				t.Errorf("after a report at %d, length %d gets %s", length, other, a.Card)
+			}
+		}
+		r.wantReported()
+	}
+}
+
+func testOtherData(t *testing.T, memory *cardMemory) {
+	r := newReportRig(t, memory, threeLengths)
+	before := r.describeAnswers(64, 68)
+	r.send(r.reportAt(66, jobreport.OutOfMemory), r.reportAt(66, jobreport.OutOfMemory))
+	r.elect()
+	r.restLong()
+	r.wantRuns(66)
+	r.wantReported("2 jobs hit the cap", "differ from what was swept")
+	if after := r.describeAnswers(64, 68); after != before {
+		t.Errorf("the answers were\n%sand are\n%s", before, after)
+	}
+	r.wait(23 * time.Hour)
+	r.settle()
+	r.wantReported("differ from what was swept")
+	r.wait(time.Hour)
+	r.settle()
+	r.wantRuns()
+	if r.wantReported(); len(r.replica.View().Suspicions) > 0 {
+		t.Error("the registry still has a suspicion after a quiet day")
+	}
+}
+
+func testReportedMiss(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, sameDriver(2)...)
+	r.install(largeScript + onlyAt(67))
+	r.submitPolicy(threeLengths, uncertified)
+	r.settle()
+	r.takeRuns()
+	reporting := &reportRig{r, r.c.newReportTerm()}
+	reporting.send(reporting.reportAt(67, jobreport.OutOfMemory))
+	r.restLong()
+	a := r.quotaOf(67)
+	if a.Card < largeReserve || r.formulaReserve(67) < largeReserve || a.Params[proto.ParamJobVersion] != "" {
+		t.Errorf("length 67 gets %s of %v, and %s by the formula", a.Card, a.Params, r.formulaReserve(67))
+	}
+	reporting.wantReported()
+}
+
+func testFalseReports(t *testing.T, memory *cardMemory) {
+	r := newReportRig(t, memory, "seq_len: [64, 84, 104], driver: installed")
+	before := r.describeAnswers(64, 104)
+	var lies []jobreport.Report
+	for length := 64; length <= 104; length++ {
+		lies = append(lies, r.reportAt(length, jobreport.OutOfMemory))
+	}
+	for i := range 1000 {
+		lie := lies[i%len(lies)]
+		lie.Host = fmt.Sprint("node-", i)
+		r.c.TakeJobReport(lie, "thief")
+		if i%25 == 24 {
+			r.send()
+			r.step()
+			r.wait(5 * time.Minute)
+		}
+	}
+	r.restLong()
+	if runs := len(r.takeRuns()); runs != matrix.DefaultMaxPerDay {
+		t.Errorf("they started %d runs, and the daily limit is %d", runs, matrix.DefaultMaxPerDay)
+	}
+	if after := r.describeAnswers(64, 104); after != before {
+		t.Errorf("the answers were\n%sand are\n%s", before, after)
+	}
+	if stored := len(r.replica.View().Suspicions); stored != 32 {
+		t.Errorf("%d suspicions are stored for 41 sizes", stored)
+	}
+}
+
+func testPassingReports(t *testing.T, memory *cardMemory) {
+	r := newReportRig(t, memory, threeLengths)
+	index := r.replica.Index
+	for length := 64; length <= 68; length++ {
+		report := r.reportAt(length, jobreport.Passed)
+		report.Peak = r.quotaOf(length).Survive - 64*proto.MiB
+		outside := r.reportAt(length, jobreport.OutOfMemory)
+		outside.Question.SeqLen = 5000
+		r.send(report, r.reportAt(length, jobreport.Failed), outside)
+	}
+	if r.replica.Index != index {
+		t.Fatalf("%d entries were written: %+v", r.replica.Index-index, r.replica.View().ListSuspicions())
+	}
+	grown := r.reportAt(66, jobreport.Passed)
+	grown.Peak = grown.Cap + grown.Cap/10
+	grown.Cap *= 2
+	r.send(grown, r.reportAt(66, jobreport.Passed))
+	r.restLong()
+	r.wantRuns(66)
+	r.wantReported("1 job took", "instead of", "differ from what was swept")
+}
+
+func testReportsWithoutRuns(t *testing.T, memory *cardMemory) {
+	r := newReportRig(t, memory, threeLengths)
+	r.send(r.reportAt(66, jobreport.CardFull))
+	r.restLong()
+	r.wantReported("cards_full", "node-7")
+	r.wait(24 * time.Hour)
+	old := r.reportAt(66, jobreport.OutOfMemory)
+	old.Cap /= 2
+	r.send(old)
+	r.restLong()
+	r.wantReported("that the fleet answers", "Slurm's tables")
+	r.wantRuns()
+}
+
+func testReportWithoutPolicy(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, sameDriver(1)...)
+	r.install(smallScript)
+	r.submitMatrix("plain", threeLengths, uncertified, false)
+	r.settle()
+	r.takeRuns()
+	r.gpus[0].job.heavy = true
+	reporting := &reportRig{r, r.c.newReportTerm()}
+	reporting.send(reporting.reportAt(66, jobreport.OutOfMemory))
+	r.restLong()
+	reporting.wantRuns()
+	reporting.wantReported("no rollout policy", "submit the matrix plain with --remeasure")
+	r.submitMatrix("plain", threeLengths, uncertified, true)
+	r.restLong()
+	reporting.wantReported()
+}
+
+func testReportedCrash(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, sameDriver(1)...)
+	r.install(brokenScript + onlyAt(67))
+	r.submitPolicy(threeLengths, uncertified)
+	r.settle()
+	reporting := &reportRig{r, r.c.newReportTerm()}
+	reporting.send(reporting.reportAt(67, jobreport.OutOfMemory))
+	r.restLong()
+	reporting.wantReported("own run of that size fails")
+	r.wantFinding()
+	r.wantWarning(67, "")
+}

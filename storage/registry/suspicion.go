@@ -1,0 +1,87 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Suspicion sums up the jobs that have reported one kind of trouble at one size, or a full card on one host. No answer
+// reads it: it is only a reason for a finding, and for a run of the fleet's own.
+type Suspicion struct {
+	ID     SuspicionID   `json:"id"`
+	Kind   SuspicionKind `json:"kind"`
+	Origin proto.Origin  `json:"origin"`
+	// Cell is what the fleet's answer was about. For a full card it has only the workload's name.
+	Cell proto.Cell `json:"cell"`
+	// Cap and Peak are those of the last report.
+	Cap  proto.Bytes `json:"cap_bytes"`
+	Peak proto.Bytes `json:"peak_allocated_bytes,omitempty"`
+	// Answer, Boundary and Predicted are the fleet's own cap, boundary and peak of the tensors at that time.
+	Answer    proto.Bytes `json:"answer_bytes,omitempty"`
+	Boundary  proto.Bytes `json:"boundary_bytes,omitempty"`
+	Predicted proto.Bytes `json:"predicted_bytes,omitempty"`
+	Reports   int         `json:"reports"`
+	// Hosts and Tokens name the last few.
+	Hosts  []string  `json:"hosts,omitempty"`
+	Tokens []string  `json:"tokens,omitempty"`
+	First  time.Time `json:"first"`
+	Last   time.Time `json:"last"`
+}
+
+// SuspicionID is the same for all reports that one Suspicion sums up.
+type SuspicionID string
+
+// SuspicionKind is the trouble that jobs have reported.
+type SuspicionKind string
+
+const (
+	// SuspectOutOfMemory is for jobs that hit a cap which the fleet holds to be enough.
+	SuspectOutOfMemory SuspicionKind = "out_of_memory"
+	// SuspectLargerTensors is for jobs that fitted, but whose tensors took clearly more than predicted.
+	SuspectLargerTensors SuspicionKind = "larger_tensors"
+	// SuspectLowCap is for jobs that hit a cap below the boundary, as from an old Slurm table or pin.
+	SuspectLowCap SuspicionKind = "low_cap"
+	// SuspectFullCard is for jobs that found their card full.
+	SuspectFullCard SuspicionKind = "full_card"
+)
+
+// UpdateSuspicions changes View.Suspicions.
+type UpdateSuspicions struct {
+	Put    []Suspicion   `json:"put,omitempty"`
+	Forget []SuspicionID `json:"forget,omitempty"`
+	// Checks are for sizes at which the fleet's own run has borne a suspicion out.
+	Checks []AddCheck `json:"checks,omitempty"`
+}
+
+func (m *Machine) updateSuspicionsLocked(cmd *UpdateSuspicions) Reply {
+	for _, suspicion := range cmd.Put {
+		own(m, &m.v.Suspicions)[suspicion.ID] = &suspicion
+	}
+	for _, id := range cmd.Forget {
+		delete(own(m, &m.v.Suspicions), id)
+	}
+	for _, add := range cmd.Checks {
+		if sweep := m.v.Sweeps[add.Check.Sweep]; sweep != nil {
+			m.addChecksLocked(sweep.Origin, []AddCheck{add})
+		}
+	}
+	return Reply{Accepted: true}
+}
+
+// ListSuspicions returns them all, the oldest first.
+func (v View) ListSuspicions() (all []*Suspicion) {
+	for _, suspicion := range v.Suspicions {
+		all = append(all, suspicion)
+	}
+	slices.SortFunc(all, func(a, b *Suspicion) int { return cmp.Or(a.First.Compare(b.First), cmp.Compare(a.ID, b.ID)) })
+	return all
+}
+
+func (v View) writeSuspicions(s *snapshotWriter) {
+	for _, suspicion := range v.ListSuspicions() {
+		s.line(snapshotLine{Suspicion: suspicion})
+	}
+}
