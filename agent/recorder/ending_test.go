@@ -75,6 +75,8 @@ func refusalCases() map[string]endingCase {
 		"before a fork": {script: caught + child + "start(print).join()", outcomes: oom, line: atCap},
 		"cuDNN":         {script: use + "torch.convolve(400)", outcomes: "passed", line: "made do with less"},
 		"full card":     {script: fullCard + "torch.hold(100)", outcomes: "card_full", line: cardIsFull},
+		"no workspace fits": {outcomes: oom, line: "ran out of GPU memory at its cap",
+			script: use + "torch.convolve(400)\nraise RuntimeError('FIND was unable to find an engine')"},
 		"no room for cuBLAS": {outcomes: "card_full", line: cardIsFull,
 			script: use + "raise RuntimeError('CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling cublasCreate')"},
 		"the script's own limit": {outcomes: "failed", line: "at a limit that it set itself",

@@ -24,6 +24,8 @@ WAIT_SECONDS = 1.8
 ROUNDING = 6 * MIB
 # What CUDA and its libraries say when the card has no room for their own memory, which no cap counts.
 FULL_CARD_ERRORS = ("CUDA error: out of memory", "CUDA driver error: out of memory", "_STATUS_ALLOC_FAILED")
+# What PyTorch says of a convolution if it was refused the workspace of every algorithm.
+NO_WORKSPACE_ERRORS = ("was unable to find an engine", "Unable to find a valid cuDNN algorithm")
 
 
 class Refusal:
@@ -97,6 +99,8 @@ class Memory:
             self.raised = self.guess_cause(self.torch.cuda.current_device())
         elif any(words in text for words in FULL_CARD_ERRORS):
             self.raised = Refusal("card", self.find_busiest_device())
+        elif any(words in text for words in NO_WORKSPACE_ERRORS) and any(self.refusals.values()):
+            self.raised = self.guess_cause(self.find_busiest_device())
 
     def blame(self, device: int, reach: int, needed: int = 0) -> Refusal:
         """Blames the limit if the allocator could reach beyond it, and otherwise the card."""

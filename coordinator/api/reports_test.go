@@ -153,3 +153,15 @@ func TestBadReportsLeaveNoTrace(t *testing.T) {
 		t.Errorf("the metrics were\n%s\nand are\n%s", before, after)
 	}
 }
+
+func TestAFloodOfReportsIsRefused(t *testing.T) {
+	f := newReportFleet(t)
+	got := answer{}
+	for sent := 0; sent < 50_000 && got.status != http.StatusTooManyRequests; sent++ {
+		got = f.ask("jobs", "POST", f.leader+"/v1/reports", "")
+	}
+	got.wantProblem(t, http.StatusTooManyRequests, api.CodeTooMany, "too many reports")
+	if got := f.ask("jobs", "GET", f.leader+"/v1/sweeps", ""); got.status != 200 {
+		t.Errorf("the token can no longer read: %+v", got)
+	}
+}
