@@ -81,6 +81,9 @@ func (j *rigJob) announce(a proto.AgentInfo) proto.AgentInfo {
 		return a
 	}
 	a.WatchesJobs = true
+	if j.parts().HasCurrentRules() {
+		a.WatchRules = proto.WatchRules
+	}
 	a.Looked = j.looked
 	a.Jobs = map[proto.JobID]proto.JobState{}
 	for id, watch := range j.watches {

@@ -152,7 +152,7 @@ func (c *Coordinator) hasUndigestedResults(origin proto.Origin, cells []proto.Ce
 			continue
 		}
 		soFar, isFurther := hasUndigested[pool]
-		wouldTell := slices.ContainsFunc(d.FindUndigested([]proto.AgentInfo{a}), isAsked)
+		wouldTell := slices.ContainsFunc(c.surveyOf(view).FindUndigested(d, []proto.AgentInfo{a}), isAsked)
 		hasUndigested[pool] = wouldTell && (soFar || !isFurther)
 	}
 	return slices.Contains(slices.Collect(maps.Values(hasUndigested)), true)

@@ -117,6 +117,7 @@ func TestSpotChecks(t *testing.T) {
 		"a large job reaches the daily limit of checks":       testCheckLimit,
 		"warnings name what changed on that host":             testOwnChanges,
 		"results without digests do not pass for an edit":     testUndigestedResults,
+		"results of 0.8.0 agents are recorded again":          testResultsOfOlderRules,
 		"an answer notes how long an agent has been stopped":  testStoppedAgents,
 		"answers come from the torch in use after a rollback": testTorchRollback,
 		"checks wait for a coordinator of 0.8.0":              testOlderCoordinator,
@@ -403,6 +404,33 @@ func testUndigestedResults(t *testing.T, memory *cardMemory) {
 	r.sweep("")
 	if ran := r.takeRuns(); ran != nil {
 		t.Errorf("the second submission ran %v", ran)
+	}
+}
+
+func testResultsOfOlderRules(t *testing.T, memory *cardMemory) {
+	for policy, runs := range map[string]int{"": 1, withPolicy: 2} {
+		r, small := newJobRig(t, memory, policy)
+		upgrade := func(g *rigGPU) {
+			g.job.files = proto.Parts{proto.PartRules: fmt.Sprint(proto.WatchRules), "install layers": "a"}
+			for range 12 {
+				r.step()
+				r.wantCovered("during the upgrade", small)
+			}
+		}
+		upgrade(r.gpus[0])
+		r.wantFinding()
+		upgrade(r.gpus[1])
+		if ran := r.takeRuns(); len(ran) != runs {
+			t.Errorf("with the policy %q, the upgrade ran %v", policy, ran)
+		}
+		if policy == "" {
+			r.wantFinding("results_unwatched", "1 cell")
+			r.sweep("")
+		}
+		r.wantFinding()
+		r.gpus[0].job.files["install layers"] = "b"
+		r.step()
+		r.wantWarning(64, "layers (reinstalled)")
 	}
 }
 

@@ -59,6 +59,10 @@ func Admit(v registry.View, w proto.Workload, r proto.Result, now time.Time) Adm
 	}
 	admitted := Admission{Copy: ran.ID}
 	before := known.Copies[at]
+	gainsRules := before.HasRun && !before.Parts.HasCurrentRules() && ran.Parts.HasCurrentRules()
+	if gainsRules && registry.AllApplyVersion8(v.Members) {
+		ran.WatchedSince = v.AppliedIndex + 1
+	}
 	isSame := ran.HasRun == before.HasRun && maps.Equal(ran.Parts, before.Parts)
 	if !isSame || !slices.Equal(job.Outputs, known.Outputs) {
 		admitted.Job = new(withinLimits(v, job, ran.ID))

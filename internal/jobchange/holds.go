@@ -85,13 +85,25 @@ func confirm(job *registry.Job, record *registry.Record, id proto.CopyID) regist
 	return registry.Confirmation{Key: record.Key, Alike: slices.Compact(alike)}
 }
 
-// FindUndigested returns the cells whose results do not say which files they come from, if one of a deployment's agents
-// would tell in a new run.
-func (d Deployment) FindUndigested(agents []proto.AgentInfo) []*registry.Record {
-	watches := slices.ContainsFunc(agents, func(a proto.AgentInfo) bool { return a.WatchesJobs })
+// FindUndigested returns the cells whose results do not say which files they come from, or say it by the rules of
+// release 0.8.0, which missed some. It returns only those that the deployment's online agents could repair.
+func (s *Survey) FindUndigested(d Deployment, agents []proto.AgentInfo) []*registry.Record {
+	watching := lists.Keep(agents, func(a proto.AgentInfo) bool { return a.WatchesJobs })
+	isOlder := func(a proto.AgentInfo) bool { return a.WatchRules < proto.WatchRules }
+	hasOlderAgent := slices.ContainsFunc(watching, isOlder)
+	known := s.view.Jobs.Known[d.JobID()].Copy(d.State.Copy)
 	return lists.Keep(d.Own, func(r *registry.Record) bool {
-		isUndigested := hasRun(r) && findMaker(r).Copy == "" && len(r.Alike) == 0
-		return watches && isUndigested && HasResult(r)
+		maker := findMaker(r)
+		isConfirmed := len(r.Alike) > 0
+		switch {
+		case len(watching) == 0 || !hasRun(r) || !HasResult(r):
+			return false
+		case maker.Copy == "" && !isConfirmed:
+			return true
+		case hasOlderAgent || known == nil:
+			return false
+		}
+		return !known.Parts.HasCurrentRules() || (maker.Index < known.WatchedSince && !isConfirmed)
 	})
 }
 

@@ -142,8 +142,8 @@ func (j *judge) decide() Status {
 	if len(j.policies) > 0 {
 		j.Policy = &j.policies[0]
 	}
-	j.Matrix = j.findMatrix()
-	undigested := j.FindUndigested(j.agents)
+	undigested := j.Survey.FindUndigested(j.Deployment, j.agents)
+	j.Matrix = j.findMatrix(undigested)
 	j.Undigested = len(undigested)
 	isNew := j.Deployment.Status == registry.JobChanged
 	if isNew || j.HasDoubts() {
@@ -172,8 +172,8 @@ func (j *judge) decide() Status {
 }
 
 // findMatrix returns the name of the matrix whose submission would help most.
-func (j *judge) findMatrix() string {
-	cells := slices.Concat(j.Unchecked, j.Crashed, j.FindUndigested(j.agents))
+func (j *judge) findMatrix(undigested []*registry.Record) string {
+	cells := slices.Concat(j.Unchecked, j.Crashed, undigested)
 	switch {
 	case len(j.Unswept) > 0:
 		return j.Unswept[0].Sweep.Name
@@ -242,11 +242,15 @@ func (j *judge) checkCopy() {
 // smallest cell runs once, only so that the agents learn which files to watch.
 func (j *judge) checkUndigested(cells []*registry.Record) {
 	targets := j.Survey.ListTargets(j.Deployment, cells)
+	job := j.view.Jobs.Known[j.JobID()]
+	known := job.Copy(j.State.Copy)
+	knowsBetter := func(a proto.AgentInfo) bool { return a.WatchRules == proto.WatchRules }
+	lacksFiles := known != nil && !known.Parts.HasCurrentRules() && slices.ContainsFunc(j.agents, knowsBetter)
 	switch {
-	case j.view.Jobs.Known[j.JobID()] == nil:
-		j.order(registry.SpotCheckForDigests, targets[len(targets)-1:])
-	case j.Policy != nil && j.Deployment.Status == registry.JobKnown:
+	case j.Policy != nil && known != nil:
 		j.order(registry.SpotCheckForDigests, targets)
+	case job == nil || lacksFiles:
+		j.order(registry.SpotCheckForDigests, targets[len(targets)-1:])
 	}
 }
 

@@ -39,6 +39,9 @@ type Copy struct {
 	proto.JobCopy
 	// Pending says that it waits for a spot check, and that its Version only keeps it apart from the others until then.
 	Pending bool `json:"pending,omitempty"`
+	// WatchedSince is set if its first runs followed the watching rules of release 0.8.0. Runs from this raft index on
+	// are those since it got the present ones.
+	WatchedSince uint64 `json:"watched_since,omitempty"`
 	// Added is when the fleet met it, and Checked when a spot check of release 0.8.0 last ran it, or zero.
 	Added   time.Time `json:"added"`
 	Checked time.Time `json:"checked,omitzero"`

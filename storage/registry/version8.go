@@ -41,12 +41,12 @@ func (c Command) withoutVersion8Fields() Command {
 // hasSpotChecks reports whether an update says anything that comes of a spot check.
 func (u *UpdateJobs) hasSpotChecks() bool {
 	items := len(u.SpotChecks) + len(u.ForgetSpotChecks) + len(u.Rechecks) + len(u.Confirm)
-	hasPendingCopy := slices.ContainsFunc(u.Put, func(job Job) bool { return job.hasPendingCopy() })
-	return items > 0 || u.Sweep != nil || hasPendingCopy
+	hasNewCopyFields := slices.ContainsFunc(u.Put, func(job Job) bool { return job.hasVersion8Fields() })
+	return items > 0 || u.Sweep != nil || hasNewCopyFields
 }
 
-func (j *Job) hasPendingCopy() bool {
-	return slices.ContainsFunc(j.Copies, func(c Copy) bool { return c.Pending })
+func (j *Job) hasVersion8Fields() bool {
+	return slices.ContainsFunc(j.Copies, func(c Copy) bool { return c.Pending || c.WatchedSince > 0 })
 }
 
 func (v View) hasVersion8Fields() bool {
@@ -54,7 +54,7 @@ func (v View) hasVersion8Fields() bool {
 		return true
 	}
 	for _, job := range v.Jobs.Known {
-		if job.hasPendingCopy() {
+		if job.hasVersion8Fields() {
 			return true
 		}
 	}
