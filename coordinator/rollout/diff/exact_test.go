@@ -45,3 +45,14 @@ func TestAnEditThatChangesCellsUnevenlyIsNoNoise(t *testing.T) {
 		t.Errorf("%s, %+v", d.Summary, d.Counts)
 	}
 }
+
+func TestAnUpgradeKeepsAStoredVerdict(t *testing.T) {
+	after := sweep("b", "590", 600*mib, 128)
+	after.Rollout = &proto.Rollout{Verdict: &proto.SweepVerdict{Base: "a", Verdict: proto.VerdictNeedMore}}
+	if d := compared(t, sweep("a", "580", 600*mib, 128), after, Options{}); d.Verdict != proto.VerdictNeedMore {
+		t.Errorf("against its base: %s", d.Summary)
+	}
+	if d := compared(t, sweep("c", "580", 600*mib, 128), after, Options{}); d.Verdict != proto.VerdictSame {
+		t.Errorf("against another sweep: %s", d.Summary)
+	}
+}

@@ -52,9 +52,29 @@ func Sweeps(before, after Side, o Options) (Document, error) {
 	if a.stack == b.stack && a.Report.Matrix.ID == b.Report.Matrix.ID {
 		return Document{}, refuse("both sides are the same: %s under driver %s", a.Name, a.stack.Driver)
 	}
+	d, err := compareSides(a, b, o, grouped(a, b))
+	if err != nil || d.Verdict != proto.VerdictSame || !wasLeftUndecided(a, b) {
+		return d, err
+	}
+	groups := grouped(a, b)
+	for _, pairs := range groups {
+		for i := range pairs {
+			pairs[i].awaitsRepeats = true
+		}
+	}
+	return compareSides(a, b, o, groups)
+}
+
+// wasLeftUndecided reports whether a fleet has stored that two sweeps need more runs. Releases up to 0.8.0 said so even
+// of equal recordings, and an upgrade must not close the rollout that they opened.
+func wasLeftUndecided(before, after side) bool {
+	stored := cmp.Or(after.Report.Rollout, &proto.Rollout{}).Verdict
+	return stored != nil && stored.Verdict == proto.VerdictNeedMore && stored.Base == before.Report.Matrix.ID
+}
+
+func compareSides(a, b side, o Options, groups [][]pair) (Document, error) {
 	d := Document{Before: a.stack, After: b.stack, Groups: []Group{}, Cells: []Cell{}, Unpaired: append(unpaired(a, b, "before"), unpaired(b, a, "after")...), Repeat: []Repeat{},
 		Basis: Basis{Origin: b.origin, QuotaKind: a.kind, Step: a.step, Margin: o.Margin, Confidence: o.Confidence, RecordingsOnly: a.Torch != ""}}
-	groups := grouped(a, b)
 	each := shared(o.Confidence, groups, &d.Basis)
 	for _, pairs := range groups {
 		if err := d.group(pairs, each); err != nil {
@@ -75,6 +95,8 @@ func Sweeps(before, after Side, o Options) (Document, error) {
 // pair is a cell that both sides have.
 type pair struct {
 	before, after proto.CellReport
+	// awaitsRepeats says that equal recordings do not settle it.
+	awaitsRepeats bool
 }
 
 // grouped are the pairs of each group, all in the order of tables.
@@ -84,7 +106,7 @@ func grouped(a, b side) [][]pair {
 		k := keyOf(before)
 		if after, ok := b.cells[k]; ok {
 			k.seqLen, k.batch = 0, 0
-			byGroup[k] = append(byGroup[k], pair{before, after})
+			byGroup[k] = append(byGroup[k], pair{before: before, after: after})
 		}
 	}
 	return slices.SortedFunc(maps.Values(byGroup), func(x, y []pair) int { return compareCells(x[0].before, y[0].before) })
@@ -195,7 +217,7 @@ func (p pair) isExact() bool {
 // by one step of NVML's readings.
 func (p pair) hasEqualRecordings() bool {
 	all := slices.Concat(points(p.before), points(p.after))
-	return p.recorded() && !slices.ContainsFunc(all, func(run fit.Point) bool {
+	return p.recorded() && !p.awaitsRepeats && !slices.ContainsFunc(all, func(run fit.Point) bool {
 		outside := run.Process - all[0].Process
 		hasOtherPeaks := run.Allocated != all[0].Allocated || run.Reserved != all[0].Reserved
 		return hasOtherPeaks || max(outside, -outside) > int64(proto.DefaultStep)
