@@ -19,9 +19,8 @@ type ChangedJob struct {
 	Hosts   []string
 }
 
-// FindChangedJobs returns the changed jobs that no spot check or sweep is measuring.
-//
-// Deprecated: the findings of /v1/health also say why.
+// FindChangedJobs returns the changed jobs that no spot check or sweep is measuring. The findings of /v1/health
+// also say why.
 func FindChangedJobs(v registry.View, _ time.Time) (changed []ChangedJob) {
 	survey := jobchange.NewSurvey(v)
 	for _, d := range survey.List() {
