@@ -54,13 +54,19 @@ func isOpen(record *registry.Record, r proto.Result) bool {
 func (c *Coordinator) mayBeOfOtherVersion(r proto.Result) bool {
 	view := c.registry.View()
 	record := view.Records.Get(registry.Key{Origin: r.Origin, Cell: r.CellID})
-	if r.Evidence.Manifest != nil || record == nil {
+	if record == nil {
 		return false
 	}
 	w := record.Cell.Workload
+	manifest := r.Evidence.Manifest
+	isOf080 := manifest != nil && !manifest.Parts.HasCurrentRules()
+	isAmbiguous := isOf080 && jobchange.IsAmbiguousTo080(view.Jobs.Known[w.JobID(r.Origin)], r.Evidence.Copy)
+	if manifest != nil && !isAmbiguous {
+		return false
+	}
 	online := c.dispatch.Online()
 	isSender := func(a proto.AgentInfo) bool { return a.ID == r.Agent && a.WatchesJobs }
-	if slices.ContainsFunc(online, isSender) {
+	if manifest == nil && slices.ContainsFunc(online, isSender) {
 		return false
 	}
 	if record.Recheck != nil {
