@@ -30,7 +30,9 @@ func TestConvertKeepsAnswers(t *testing.T) {
 			}
 			want := want
 			if form == ".pickle" { // a snapshot does not say which card it is from, or what the process held outside the allocator
-				want = regexp.MustCompile(`,\n  "(card_bytes|fits|fits_why|uncapped_\w+)": (".*"|\d+)`).ReplaceAllString(want, "")
+				const names = `card_bytes|reserve_bytes|fits|fits_why|uncapped_\w+`
+				fields := regexp.MustCompile(`,\n  "(` + names + `)": (".*"|\d+)`)
+				want = fields.ReplaceAllString(want, "")
 			}
 			if got, stderr, _ := fleetctl(t, "trace", "boundary", to, "--json"); got != want {
 				t.Errorf("%s as %s says\n%s%s\nand not\n%s", from, form, got, stderr, want)
