@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -27,6 +26,7 @@ type GuessEffects struct {
 	// Vouched has the lines at which the user said that made-up values do not change what the job needs.
 	Vouched []string `json:"vouched,omitempty"`
 	// SmallWorkspaces is the most that a guessed workspace of cuSOLVER or cuFFT can take, if all of them are small.
+	// In an Advice it is as much of that as raises the job's need.
 	SmallWorkspaces proto.Bytes `json:"small_workspaces_bytes,omitempty"`
 	// OtherValuesBoundary is the highest boundary of the runs with other made-up values that allocated differently.
 	OtherValuesBoundary proto.Bytes `json:"other_values_boundary_bytes,omitempty"`
@@ -85,10 +85,13 @@ func (r *Result) DescribeEstimatedBoundary() string {
 // SmallWorkspaces returns the room that a cap must leave for the workspaces that a dry run guessed.
 func (r *Run) SmallWorkspaces() proto.Bytes { return r.hints.SmallWorkspaces }
 
+// isOptionalWorkspace knows cuDNN's workspaces by the odd sizes that the virtual GPU gives them.
+func isOptionalWorkspace(size int64) bool { return size%2 == 1 }
+
 // makeWorkspacesOptional lets replays go on without a workspace that is refused, as PyTorch does.
 func (r *Run) makeWorkspacesOptional() {
 	if r.hints.OptionalWorkspaces && r.gaps.mismatches == 0 {
-		r.program = r.program.WithOptionalWorkspaces(func(size int64) bool { return size%2 == 1 })
+		r.program = r.program.WithOptionalWorkspaces(isOptionalWorkspace)
 		r.gaps.notes = append(r.gaps.notes, "without the cap, real convolutions can take gigabytes more for faster workspaces")
 	}
 }
@@ -99,21 +102,20 @@ func (r *Run) coverGuesses(a *Advice, stop func() bool) (err error) {
 	if a.Evidence.Need() == 0 {
 		return nil
 	}
+	a.SmallWorkspaces, err = r.findWorkspaceRoom(stop)
+	if err != nil {
+		return err
+	}
 	a.Evidence = a.Evidence.Cover(sizing.OtherRuns, a.OtherValuesBoundary, "a run with other made-up values needs more")
 	a.Evidence = a.Evidence.Cover(sizing.Workspaces, a.Evidence.Need()+a.SmallWorkspaces, "room for small workspaces of cuSOLVER or cuFFT, which the dry run guessed")
-	if len(a.SafeGuesses) == 0 {
+	if len(a.SafeGuesses) == 0 || r.hints.OnlySmallWorkspaces {
 		return nil
 	}
 	if a.OptionalWorkspaces && r.gaps.mismatches == 0 {
-		fast := *r
-		if fast.program, err = allocator.Compile(r.events); err != nil {
-			return err
-		}
-		b, _, err := fast.Sweep(stop)
+		a.FastBoundary, err = r.findBoundaryOf(r.events, false, stop)
 		if err != nil {
 			return err
 		}
-		a.FastBoundary = b.Boundary.Boundary
 	}
 	need, room := a.Evidence.Need(), findRoom(a.Evidence)
 	usual := max(need, a.FastBoundary+a.SmallWorkspaces)

@@ -30,6 +30,10 @@ type Hints struct {
 	Virtual bool     `json:"virtual,omitempty"`
 	Guessed []string `json:"guessed,omitempty"`
 	GuessEffects
+	// WorkspaceSizes has the bytes that it guessed for the SmallWorkspaces, by which they are found among the events.
+	WorkspaceSizes []int64 `json:"workspace_sizes,omitempty"`
+	// OnlySmallWorkspaces says that they are its only SafeGuesses.
+	OnlySmallWorkspaces bool `json:"only_small_workspaces,omitempty"`
 }
 
 // SetHints stores hints in a trace's metadata.
