@@ -75,7 +75,8 @@ func TestADoubtedLineCanBeVouchedFor(t *testing.T) {
 	dryRun := []string{"measure", "--no-gpu", "--gpu", "H100", "--", python, "job.py"}
 
 	screen := measure(samplingJob, []string{
-		"job.py:3 reads made-up values, job.py:4 branches on them, and job.py:5 then may use the GPU",
+		"job.py:3 (`", "`) reads made-up values, job.py:4 (`if ", "`) branches on them, and job.py:5 (`",
+		"`) then may use the GPU",
 		"the estimate leaves", "--vouch job.py:4 --",
 	}, dryRun...)
 	if strings.Contains(screen, "test run 1") {
@@ -150,7 +151,7 @@ func TestDryRun(t *testing.T) {
 
 	out, _ := run(exitcode.OK, "measure", "--json", "--no-gpu", "--gpu", "H100", "--", python, "job.py", "more")
 	readRecording()
-	namesBranch := len(saved.Guessed) == 1 && strings.Contains(saved.Guessed[0], "job.py:5 branches on made-up values")
+	namesBranch := len(saved.Guessed) == 1 && strings.Contains(saved.Guessed[0], "job.py:5 (`if ")
 	if saved.Cap != 0 || saved.Fits != "unknown" || !namesBranch {
 		t.Errorf("a job that decides by its loss: %+v", saved)
 	}

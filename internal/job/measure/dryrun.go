@@ -50,7 +50,7 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 	defer sandbox.Remove(folder) //nolint:errcheck // it is temporary
 	machine, scratch := filepath.Join(folder, "gpu"), filepath.Join(folder, "sandbox")
 	gpu, err := virtualgpu.Open(ctx, virtualgpu.Options{Card: j.DryRun.Card, Count: j.DryRun.Cards, Limited: j.DryRun.FillsUp,
-		Compared: true, Test: j.test, Vouched: j.DryRun.Vouched, Folder: machine})
+		Compared: true, Test: j.test, Vouched: j.DryRun.Vouched, Folder: machine, SharedFolder: j.sharedFolder})
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,8 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 		if err := os.Mkdir(scratch, 0o700); err != nil {
 			return fmt.Errorf("make a folder for the dry run: %w", err)
 		}
-		j.sandbox, err = sandbox.New(j.Command, sandbox.Options{Scratch: scratch, Shared: []string{r.folder, machine, gpu.Cache()}})
+		shared := []string{r.folder, machine, gpu.Cache(), j.sharedFolder}
+		j.sandbox, err = sandbox.New(j.Command, sandbox.Options{Scratch: scratch, Shared: shared})
 		if err != nil {
 			return fmt.Errorf("a dry run computes rubbish, so it needs a sandbox, but %w. With --no-sandbox it runs anyway, and may overwrite your checkpoints and upload false results", err)
 		}

@@ -53,6 +53,13 @@ func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.G
 	return append(phrases, f.tested.doubts...), effects
 }
 
+func (f dryRunFindings) listWorkspaceSizes() []int64 {
+	return lists.Map(f.list(virtualgpu.WorkspaceSize), func(text string) int64 {
+		size, _ := strconv.ParseInt(text, 10, 64) // the C library writes it
+		return size
+	})
+}
+
 // list returns what the guesses of these kinds are about.
 func (f dryRunFindings) list(kinds ...virtualgpu.Kind) (whats []string) {
 	for _, g := range f.guesses {
@@ -118,7 +125,7 @@ var (
 func (m *Measurement) explainDryFailure(r run) {
 	const blameless = ", so your code may be fine"
 	fault, call := r.findLast(virtualgpu.Fault), r.findLast(virtualgpu.Unsupported)
-	value := r.findLast(virtualgpu.Value, virtualgpu.Most, virtualgpu.Limit, virtualgpu.Number, virtualgpu.Array)
+	value := r.findBlamedLine()
 	var note string
 	switch {
 	case setupError.MatchString(m.Error):
@@ -144,6 +151,19 @@ func (m *Measurement) explainDryFailure(r run) {
 	}
 	m.addNotes(note)
 	m.doubted = note != ""
+}
+
+// findBlamedLine returns a line at which a made-up value may have made the job fail; "" if none reaches the failure.
+func (f dryRunFindings) findBlamedLine() string {
+	// A size that was guessed reaches whatever gets that tensor, and the source does not show where that is.
+	line := cmp.Or(f.findLast(virtualgpu.ReachedError), f.findLast(virtualgpu.Value, virtualgpu.Most))
+	if f.findLast(virtualgpu.Exception) == "" { // the job has ended itself
+		line = cmp.Or(line, f.findLast(virtualgpu.EarlyExit))
+	}
+	if len(f.list(virtualgpu.Following)) > len(f.list(virtualgpu.Followed)) {
+		line = cmp.Or(line, f.findLast(virtualgpu.Limit, virtualgpu.Number, virtualgpu.Array))
+	}
+	return line
 }
 
 // MayHaveFailedByDryRun reports whether the job failed in a way that a real GPU may not repeat.

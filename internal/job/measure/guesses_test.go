@@ -16,6 +16,9 @@ func TestDryFailureNamesItsLikelyCause(t *testing.T) {
 	}{
 		{"IndexError: index 0 is out of bounds", virtualgpu.Most, "here got a made-up value", true},
 		{"IndexError: index 0 is out of bounds", virtualgpu.Optional, "", false},
+		{"AssertionError", virtualgpu.ReachedError, "here got a made-up value", true},
+		{"ValueError: invalid ids", virtualgpu.Array, "", false},
+		{"exit code 1", virtualgpu.EarlyExit, "here got a made-up value", true},
 		{"ValueError: wrong shape", virtualgpu.Fault, "own code (here)", true},
 		{"exit code 139", virtualgpu.Optional, "crashed", true},
 		{"RuntimeError: CUDA error: operation not supported", virtualgpu.Unsupported, "refused here", true},

@@ -42,6 +42,8 @@ type Job struct {
 
 	sandbox *sandbox.Sandbox
 	test    *virtualgpu.Test
+	// sharedFolder is for what a dry run and its test runs tell each other.
+	sharedFolder string
 	// wasInterrupted, if set, reports whether a signal came while a further run was being prepared.
 	wasInterrupted func() bool
 }

@@ -75,6 +75,14 @@ func Record(ctx context.Context, j Job, o Options) (*Measurement, error) {
 	if err := checkInput(j, o); err != nil {
 		return nil, err
 	}
+	if j.DryRun != nil {
+		folder, err := os.MkdirTemp("", "fleetctl-test-runs-")
+		if err != nil {
+			return nil, fmt.Errorf("make a folder for the test runs: %w", err)
+		}
+		defer os.RemoveAll(folder)
+		j.sharedFolder = folder
+	}
 	r, err := j.watch(ctx, recorder.Order{Stacks: !o.NoStacks})
 	defer os.RemoveAll(r.folder)
 	if err != nil {

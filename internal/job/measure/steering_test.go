@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -17,11 +18,11 @@ func TestManyDoubtsGiveOneChainForEachRead(t *testing.T) {
 		{Use: "b:3"},
 	}
 	few := chooseChains(chains[:4])
-	if !slices.Equal(few, []virtualgpu.Chain{chains[0], chains[2], chains[3]}) {
+	if !reflect.DeepEqual(few, []virtualgpu.Chain{chains[0], chains[2], chains[3]}) {
 		t.Errorf("three branches give %v, want a chain for each", few)
 	}
 	many := chooseChains(chains)
-	if !slices.Equal(many, []virtualgpu.Chain{chains[0], chains[3]}) {
+	if !reflect.DeepEqual(many, []virtualgpu.Chain{chains[0], chains[3]}) {
 		t.Errorf("four branches give %v, want a chain for each read", many)
 	}
 }

@@ -3,6 +3,7 @@ package virtualgpu
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 )
 
 // Chain shows how made-up values may steer the use of the card. Its lines are FILE:LINE.
@@ -16,7 +17,12 @@ type Chain struct {
 	Reason string
 	// IsLoop says that Branch is a loop over something that holds the values.
 	IsLoop bool `json:"is_loop"`
+	// Code has the text of each of these lines.
+	Code map[string]string
 }
+
+// maxQuoted is the most characters of a line's code that a chain quotes.
+const maxQuoted = 60
 
 // ParseChain reads the What of a guess of the kind Steers, which is a JSON object with these fields in lower case.
 func ParseChain(what string) (Chain, error) {
@@ -39,14 +45,26 @@ func (c Chain) Describe(name func(string) string) string {
 	return "could not rule out this chain: " + c.describeLinks(name)
 }
 
+// quote returns the start of a line's code in brackets; "" if it is not known.
+func (c Chain) quote(line string) string {
+	code := []rune(strings.Join(strings.Fields(c.Code[line]), " "))
+	if len(code) == 0 {
+		return ""
+	}
+	if len(code) > maxQuoted {
+		code = append(code[:maxQuoted], []rune("...")...)
+	}
+	return " (`" + string(code) + "`)"
+}
+
 func (c Chain) describeLinks(name func(string) string) string {
 	verb := "branches on"
 	if c.IsLoop {
 		verb = "loops over"
 	}
-	read := name(c.Read)
-	branch := name(c.Branch)
-	use := name(c.Use)
+	read := name(c.Read) + c.quote(c.Read)
+	branch := name(c.Branch) + c.quote(c.Branch)
+	use := name(c.Use) + c.quote(c.Use)
 	switch {
 	case c.Branch == "" && (c.Read == "" || c.Read == c.Use):
 		return fmt.Sprintf("%s gets made-up values, and %s", use, c.Reason)

@@ -16,7 +16,7 @@ type Values string
 const (
 	// Usual floats are 1 and fall slowly, as a loss does. The winners among scores are random.
 	Usual Values = "usual"
-	// Small floats are near 0 and fall. The first score wins, and counts are 0.
+	// Small floats are near 0 and fall. The first score wins, and counts are 0. No library stops the run early.
 	Small Values = "small"
 	// Large floats are 20 to 80 and rise. The last score wins, and counts are as high as they can be.
 	Large Values = "large"
@@ -41,6 +41,7 @@ func (o Options) describeValues() map[string]string {
 	set := map[string]string{values: string(Usual)}
 	if o.Compared {
 		set["OOMFLEET_VIRTUAL_COMPARED"] = "1"
+		set["OOMFLEET_VIRTUAL_SHARED"] = o.SharedFolder
 		set["OOMFLEET_VIRTUAL_VOUCHED"] = strings.Join(o.Vouched, "\n")
 		set["OOMFLEET_VIRTUAL_STARTED_BY"] = strconv.Itoa(os.Getpid())
 		set["PYTHONHASHSEED"] = cmp.Or(os.Getenv("PYTHONHASHSEED"), "0")

@@ -56,6 +56,9 @@ type Options struct {
 	Vouched []string
 	// Folder is an existing folder for what the machine's processes share. The caller removes it.
 	Folder string
+	// SharedFolder is an existing folder in which the first run of a Compared job and its Tests tell each other
+	// what passes between the user's code and libraries. The caller removes it.
+	SharedFolder string
 }
 
 // GPU is a virtual machine's cards.
@@ -165,6 +168,8 @@ const (
 	ToVouch Kind = "to vouch"
 	// ReliedOn is the index of a line in Options.Vouched, without which there would be a further Chain.
 	ReliedOn Kind = "relied on"
+	// ReachedError is the user's line at which a process failed, if made-up values may reach that line.
+	ReachedError Kind = "reached error"
 	// Caught is a sentence that says which line caught which error.
 	Caught Kind = "caught"
 	// Following is a process that must search its source for those lines, and Followed one that has.
@@ -187,6 +192,8 @@ const (
 	Workspace Kind = "workspace"
 	// Bounded is a guessed workspace that cannot be large: the most MiB that it can take, and then the library.
 	Bounded Kind = "bounded"
+	// WorkspaceSize is the bytes that were guessed for such a workspace; 0 stands for further sizes.
+	WorkspaceSize Kind = "workspace size"
 	// Outside is a library whose memory outside PyTorch's allocator was guessed.
 	Outside Kind = "outside"
 	// Unsupported is a call that was refused with an error.

@@ -1,5 +1,7 @@
 // cuBLAS, cuSOLVER and cuFFT. PyTorch chooses the size of cuBLAS's workspaces itself, so they are exact.
 #include "virtual.h"
+// virtual.h comes first, since it selects the features of the headers below.
+#include <pthread.h>
 
 API int cublasGetMathMode(UNUSED Handle handle, int* mode) { return ANSWER(mode, 0); }
 ALIAS(cublasGetPointerMode_v2, cublasGetMathMode);
@@ -17,6 +19,21 @@ API int cublasLtMatmulAlgoGetHeuristic(UNUSED Handle handle, UNUSED Handle opera
   ((most) <= 32 * MIB    ? report("bounded", "32 " library)  \
    : (most) <= 128 * MIB ? report("bounded", "128 " library) \
                          : report("workspace", library))
+
+// Reports the size that was guessed, by which the workspace is found in the recording, or 0 after too many sizes.
+void report_workspace_size(size_t bytes) {
+  enum { MAX_SIZES = 64, MAX_DIGITS = 24 };
+  static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+  static char sizes[MAX_SIZES][MAX_DIGITS];
+  char size[MAX_DIGITS];
+  snprintf(size, sizeof size, "%zu", bytes);
+  pthread_mutex_lock(&lock);
+  int i = 0;
+  while (i < MAX_SIZES && sizes[i][0] && strcmp(sizes[i], size) != 0) i++;
+  if (i < MAX_SIZES && !sizes[i][0]) strcpy(sizes[i], size);
+  pthread_mutex_unlock(&lock);
+  report("workspace size", i < MAX_SIZES ? sizes[i] : "0");
+}
 
 // NVIDIA gives no bound, so this one is generous: eight padded square matrices of complex doubles for each in the
 // batch. The batched Jacobi solver took 8 KiB for each 4 x 4 matrix in cupy/cupy#7261, where this allows 162. Its
@@ -36,5 +53,6 @@ API int cufftXtMakePlanMany(UNUSED int plan, int rank, const int64_t* sizes, UNU
   *workspace = batch * 2 * sizeof(float);
   for (int i = 0; i < rank; i++) *workspace *= sizes[i];
   REPORT_WORKSPACE("cuFFT", 16 * *workspace);  // its manual's worst case is eight copies, here of complex doubles
+  report_workspace_size(*workspace);
   return SUCCESS;
 }

@@ -62,6 +62,7 @@ API int cudaSetDevice(int device);
 
 // libraries.c
 void report_solver(int rows, int columns, int batch, bool is_divide_and_conquer);
+void report_workspace_size(size_t bytes);
 
 // memory.c
 int add_usage(int device, int64_t bytes);

@@ -57,6 +57,8 @@ DRIVER = """
     cuMulticastAddDevice cuMulticastBindMem cuMulticastCreate cuStreamWriteValue32
 """
 
+# The letter in a cuSOLVER routine's name tells the type of its elements. Those with an X are taken to have doubles.
+ELEMENT_BYTES = {"S": 4, "D": 8, "C": 8, "Z": 16, "X": 8}
 # cuSOLVER's queries for a workspace: the positions, from 0, of the matrix's rows and columns, of the answer and of the batch size.
 SOLVER_QUERIES = {
     "gesvd": (1, 2, 3), "gesvdj": (3, 4, 12), "gesvdjBatched": (2, 3, 11, 13), "gesvdaStridedBatched": (3, 4, 16, 17), "getrf": (1, 2, 5),
@@ -91,12 +93,13 @@ def generate_solver_query(name: str, size_at: int, columns_at: int, answer_at: i
     """Guesses a square matrix and some columns. The routines with an X answer in bytes, for the card and the host."""
     parameters = ", ".join(f"intptr_t a{i}" for i in range(max(answer_at + 1, batch_at) + 1))
     elements = f"((size_t)(int)a{size_at} + 64) * ((int)a{size_at} < 4096 ? (int)a{size_at} : 4096)"
+    size = f"{ELEMENT_BYTES[name.removeprefix('cusolverDn')[0]]} * {elements}"
     if name.startswith("cusolverDnX"):
-        answer = f"*(size_t *)a{answer_at} = 8 * {elements}; *(size_t *)a{answer_at + 1} = 0;"
+        answer = f"*(size_t *)a{answer_at} = {size}; *(size_t *)a{answer_at + 1} = 0;"
     else:
         answer = f"*(int *)a{answer_at} = {elements} < INT32_MAX ? {elements} : INT32_MAX;"
     report = f"report_solver(a{size_at}, a{columns_at}, {f'a{batch_at}' if batch_at else 1}, {int('XsyevBatched' in name)})"
-    return f"API int {name}({parameters}) {{ {report}; {answer} return SUCCESS; }}"
+    return f"API int {name}({parameters}) {{ {report}; report_workspace_size({size}); {answer} return SUCCESS; }}"
 
 
 def generate_function(name: str) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import functools
+import sys
 from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Any
@@ -14,12 +15,14 @@ from .marks import (
     CALLS_UNKNOWN,
     CANNOT_FOLLOW,
     CHANGES_SETTING,
+    CHOSEN,
     CLASS,
     DATA,
     FILTERED,
     FLAGS,
     FUNCTIONS,
     HAS_READ,
+    HAS_SCORES,
     ITERATOR,
     KEYS,
     LIBRARY,
@@ -27,17 +30,23 @@ from .marks import (
     MAY_USE_CARD,
     MODULE,
     ON_CARD,
+    OPTIMIZER,
     PLAIN,
     Marks,
     is_parsing,
     select,
 )
+from .probes import ARGUMENT, ARRAY, CONSTANT, EARLY, OBJECT, SCORE, SETTING, TENSORS
 
 
 def is_move_to_host(call: ast.Call) -> bool:
     """Returns whether a call is `.to("cpu")` or `.to(device="cpu")`."""
     arguments = [*call.args, *(part.value for part in call.keywords)]
     return getattr(call.func, "attr", "") == "to" and [ast.unparse(part) for part in arguments] == ["'cpu'"]
+
+
+def is_super(node: ast.expr) -> bool:
+    return isinstance(node, ast.Call) and getattr(node.func, "id", "") == "super"
 
 
 def may_name_device(call: ast.Call, name: str) -> bool:
@@ -50,6 +59,17 @@ def may_name_device(call: ast.Call, name: str) -> bool:
 def name_function(call: ast.Call) -> str:
     """Returns the last name of what is called; "" without one."""
     return "cpu" if is_move_to_host(call) else getattr(call.func, "attr", getattr(call.func, "id", ""))
+
+
+@functools.cache
+def find_output_position(name: str, is_method: bool) -> int:
+    """Returns from which position on an argument may be `out`, the array that a function of NumPy's writes to."""
+    packages = [vars(sys.modules[package]) for package in ("numpy", "scipy.special") if package in sys.modules]
+    function: Any = next((functions[name] for functions in packages if name in functions), None)
+    if hasattr(function, "nin"):  # a ufunc
+        return int(function.nin)
+    has_output = " out : " in str(function.__doc__) or name in ("reduce", "accumulate", "reduceat")
+    return 2 - is_method if has_output else sys.maxsize
 
 
 @dataclass
@@ -75,13 +95,22 @@ class LibraryCall:
     def operands(self) -> Marks:
         return self.base | self.callee | self.given
 
+    @property
+    def receiver(self) -> ast.expr:
+        """Returns the object whose method is called, or else the function."""
+        return getattr(self.node.func, "value", self.node.func)
+
+    def list_arguments(self) -> list[tuple[ast.expr, Marks]]:
+        """Returns each argument's expression, without its `*` or its name, and its marks."""
+        positional = [part.value if isinstance(part, ast.Starred) else part for part in self.node.args]
+        return list(zip([*positional, *(part.value for part in self.node.keywords)], self.arguments))
+
     def reaches_unlisted_package(self) -> bool:
         return LIBRARY in self.callee or any(LIBRARY in marks and not select(marks) for marks in self.arguments)
 
     def is_on_library_config(self) -> bool:
         """Returns whether it is a method of something like `model.config`, whose contents are not followed."""
-        receiver = getattr(self.node.func, "value", None)
-        return getattr(receiver, "attr", "") == "config" and not select(self.base)
+        return getattr(self.receiver, "attr", "") == "config" and not select(self.base)
 
     def only_reports(self) -> bool:
         if self.name == "cpu" and self.is_statement:  # it takes a model off the card
@@ -97,12 +126,16 @@ class Calls(FixedTypes):
         if isinstance(func, ast.Attribute):
             base = self.evaluate(func.value)
             stored, other = self.find_attribute(base, func.attr)
+            other |= base if LIBRARY in base and is_super(func.value) else set()
+        elif is_super(node) and LIBRARY in self.marks[self.name_variable("self")]:
+            return self.marks[self.name_variable("self")]
         else:
             stored = self.evaluate(func)
-        positional, named = self.evaluate_arguments(node)
+        positional, keywords = self.evaluate_arguments(node)
+        named = dict(zip((part.arg for part in node.keywords), keywords))  # None stands for `**`
         positional = self.hide_tested_value(node, stored, positional)
         self.note_result_type(node, base, stored)
-        arguments = [*positional, *named.values()]
+        arguments = [*positional, *keywords]
         given = set().union(*arguments)
         seen = self.find_seen(node)
         is_spread = None in named or CLASS in base or any(isinstance(part, ast.Starred) for part in node.args)
@@ -123,18 +156,15 @@ class Calls(FixedTypes):
             self.doubt(node, CANNOT_FOLLOW)
         return result
 
-    def evaluate_arguments(self, node: ast.Call) -> tuple[list[Marks], dict[str | None, Marks]]:
-        """Returns the positional arguments and the named ones. Those behind `**` have the name None."""
+    def evaluate_arguments(self, node: ast.Call) -> tuple[list[Marks], list[Marks]]:
+        """Returns the positional arguments and the keywords."""
         positional = [self.evaluate(part) for part in node.args]
-        named = {part.arg: self.evaluate(part.value) for part in node.keywords}
-        builtin = getattr(node.func, "id", "")
-        if builtin == "super":
+        keywords = [self.evaluate(part.value) for part in node.keywords]
+        if is_super(node):
             positional = [self.marks[self.name_variable("self")]]
-        if builtin == "vars" and not node.args:  # like locals
+        if getattr(node.func, "id", "") == "vars" and not node.args:  # like locals
             self.doubt(node, CANNOT_FOLLOW)
-        if "compute_metrics" in named:  # a trainer calls it with its results
-            self.hand_over(named.pop("compute_metrics"), self.start_values(node.lineno, is_read=False))
-        return positional, named
+        return positional, keywords
 
     def call_own(
         self,
@@ -159,52 +189,91 @@ class Calls(FixedTypes):
         """Checks a call, and returns what it may give."""
         node = call.node
         flags = self.find_flags(call.operands)
-        is_touched = self.is_touched(call.operands)
+        if MADE_UP in flags and (LIBRARY in call.callee or not call.callee):
+            self.shared_at.add(self.name_line(node.lineno))
+            flags = self.find_shown_flags(call.operands)
+        is_touched = MADE_UP in flags or bool(self.scope.decided)
         is_elementwise = names.ELEMENTWISE.fullmatch(call.name)
         if is_elementwise and self.has_scalar_operands(call.seen, [call.base | call.callee, *call.arguments]):
             return {node, LIBRARY, ON_CARD} | flags - {MADE_UP}
         read = self.start_values(node.lineno) if "read" in call.seen else set()
-        made_up = {MADE_UP} if is_touched or self.may_recall_values(call) else read
+        made_up = {MADE_UP} if is_touched else read
         self.note_keys_and_outputs(call, made_up)
         may_stop = bool(made_up) and call.name in names.STOPS_EARLY
         if may_stop or (self.scope.decided and call.name in names.TAKES_ALL):
             self.stop_generators(call.given)
         if self.may_restore_optimizer(call):
             self.doubt(node, MAY_USE_CARD)
-        if names.MAKES_OPTIMIZER.search(call.name):
-            self.note_optimizers({node})
-        is_scored = self.is_scored_step(call, flags)
+        is_left_to_tests = self.is_left_to_tests(call, flags)
         keeps_read = bool(read) and call.is_statement and call.name not in names.REPORTS
-        if is_scored or (keeps_read and LIBRARY in call.callee):
+        if is_left_to_tests or (keeps_read and LIBRARY in call.callee):
             self.remember_read(call)
 
         if is_parsing(node) and not is_touched:
             return {node, PLAIN}
         if call.name == "detach":
             return call.base
-        if is_scored or call.only_reports():
+        if is_left_to_tests:
+            if not select(call.callee):  # a function may fill its arguments
+                self.change_operands(call, made_up)
+            return self.mark_result(call) | self.add_seen(node, flags, call.seen)
+        if call.only_reports():
             shared = select(call.base, ast.Call) if call.name == "numpy" and not call.seen else set()
-            origin = LIBRARY if call.name == "state_dict" else PLAIN
+            origin = {LIBRARY} | self.find_recalled(call) if call.name in ("state_dict", "get_last_lr") else {PLAIN}
             shared |= {ON_CARD} if self.may_outlive_model(call) else set()
-            return {node, origin} | shared | ({MADE_UP} if FILTERED in flags else made_up)
+            return {node} | origin | shared | ({MADE_UP} if FILTERED in flags else made_up)
 
         if is_touched:
             self.check_touched(call)
         self.hand_over_operands(call, flags, is_touched)
         if LIBRARY in call.callee and call.seen:  # it may have moved a model to the card
-            self.change(call.base, {ON_CARD} if call.is_statement else set())
+            self.change(call.base, {ON_CARD} | flags & {MADE_UP} if call.is_statement else set())
             return {node} | self.add_seen(node, flags, call.seen) | (set() if "read" in call.seen else {LIBRARY})
         self.change_operands(call, made_up if is_touched or call.is_statement else read)
-        return self.mark_result(call) | self.add_seen(node, flags, call.seen) | made_up
+        return self.mark_result(call) | self.find_recalled(call) | self.add_seen(node, flags, call.seen) | made_up
 
-    def may_recall_values(self, call: LibraryCall) -> bool:
-        """Returns whether a library's object may give back values that it has read, or a rate that they have set."""
-        if call.seen:
+    def is_left_to_tests(self, call: LibraryCall, flags: Marks) -> bool:
+        """Returns whether a library gets made-up values such that the test runs show what it does with them.
+
+        It must get scores, or arrays that differ between the runs. A whole number, a flag, a text or an object may be
+        a size or a setting that the user's code has chosen by a threshold which no run crosses.
+        """
+        if LIBRARY not in call.callee or call.name in names.TORCH_FUNCTIONS - names.STORES - {"log"}:
             return False
-        if HAS_READ in self.find_held(call.base):
-            return True
-        asked = call.operands if call.name in names.INSPECTION else call.base
-        return not call.is_statement and self.knows_made_up_rate(asked)
+        are_made_up = {part: MADE_UP in self.find_shown_flags(marks) for part, marks in call.list_arguments()}
+        probed = {part: self.probe(part, ARGUMENT if are_made_up[part] else "") for part in are_made_up}
+        shown = [kinds for part, kinds in probed.items() if are_made_up[part]]
+        is_steered = self.is_touched(self.find_shown_flags(call.callee | call.base)) or CHOSEN in flags
+        gets_code = bool(select(self.find_held(call.given), FUNCTIONS)) or ITERATOR in call.operands
+        if not shown or is_steered or gets_code:
+            return False
+        if call.only_reports() or self.is_setting(call):
+            return False
+        if call.seen - {"read"}:  # a logger may put a score on the card
+            return call.is_statement and all(SCORE in kinds or not kinds for kinds in shown)
+        return not any(kinds & {SETTING, OBJECT} or kinds == {EARLY} or {ARRAY, CONSTANT} <= kinds for kinds in shown)
+
+    def is_setting(self, call: LibraryCall) -> bool:
+        """Returns whether a call changes something of a library's whose contents are not followed."""
+        is_in_place = call.name.endswith("_") and not call.name.startswith("_")
+        if not call.base or not (is_in_place or call.name in names.STORES):
+            return False
+        is_followed = is_in_place and bool(select(call.base))
+        is_container = LIBRARY in call.base and bool(self.probe(call.receiver) & {SCORE, SETTING, ARRAY})
+        return (is_container and not is_followed) or self.param_groups in call.base or call.is_on_library_config()
+
+    def find_recalled(self, call: LibraryCall) -> Marks:
+        """Returns what a method's result knows of made-up values, unless it is made from other objects of libraries."""
+        return set() if LIBRARY in call.given else self.find_held(call.base) & {HAS_READ, HAS_SCORES}
+
+    def remember_read(self, call: LibraryCall) -> None:
+        """Notes that a library's object has kept made-up values. A scheduler passes them on to the optimizers."""
+        self.change(call.base or call.callee, {MADE_UP if call.name.endswith("_") else HAS_READ})
+        self.shared_at.add(self.name_line(call.node.lineno))
+        if call.name == "step" and call.arguments:
+            self.add(self.param_groups, {MADE_UP})
+        if call.seen and "read" not in call.seen:  # on the card they would pass for true values
+            self.add((LIBRARY, HAS_SCORES), {True})
 
     def note_keys_and_outputs(self, call: LibraryCall, made_up: Marks) -> None:
         if call.name in names.TAKES_KEYS and call.node.args:
@@ -212,32 +281,22 @@ class Calls(FixedTypes):
         for part in call.node.keywords:
             if part.arg in ("out", "file"):
                 self.change(self.evaluate(part.value), made_up)
+        if made_up and LIBRARY not in call.callee:
+            first = find_output_position(call.name, is_method=bool(select(call.base)))
+            self.change(set().union(*call.arguments[first : len(call.node.args)]), made_up)
 
     def may_restore_optimizer(self, call: LibraryCall) -> bool:
         """Returns whether values decide that an optimizer loads a state. Unlike a model, it makes new tensors for it.
 
         After early stopping that needs no doubt, since every run gets there.
         """
-        is_optimizer = not self.optimizers.isdisjoint(call.base)
+        is_optimizer = OPTIMIZER in self.find_held(call.base)
         return call.name == "load_state_dict" and is_optimizer and bool(self.scope.decided - {"break"})
 
     def may_outlive_model(self, call: LibraryCall) -> bool:
         """Returns whether a call gives the state of a model that a loop builds anew, which keeps that on the card."""
-        if call.name != "state_dict" or not isinstance(call.node.func, ast.Attribute):
-            return False
-        model = getattr(call.node.func.value, "id", "")
+        model = getattr(call.receiver, "id", "") if call.name == "state_dict" else ""
         return any(self.marks[loop, model, "is assigned"] for loop in self.loops)
-
-    def is_scored_step(self, call: LibraryCall, flags: Marks) -> bool:
-        """Returns whether a call is a scheduler's step that gets a made-up score, and that always runs."""
-        is_step = call.name == "step" and LIBRARY in call.callee and not call.seen
-        return is_step and MADE_UP in flags and not self.scope.decided
-
-    def remember_read(self, call: LibraryCall) -> None:
-        """Notes that a library's object has kept made-up values. A scheduler passes them on to the optimizers."""
-        self.change(call.base, {MADE_UP if call.name.endswith("_") else HAS_READ})
-        if call.name == "step" and call.arguments:
-            self.add(self.param_groups, {MADE_UP})
 
     def is_host_arithmetic(self, call: LibraryCall) -> bool:
         return call.name in names.ARITHMETIC and self.ran_on_host(call.node)
@@ -253,13 +312,22 @@ class Calls(FixedTypes):
         is_arithmetic = call.name in names.ARITHMETIC and not self.scope.decided
         takes_from_queue = call.name == "get" and not node.args
         is_known = (call.name in names.HARMLESS and not takes_from_queue) or is_arithmetic or is_on_host
-        may_keep_state = call.reaches_unlisted_package() or names.DRAWS.fullmatch(call.name)
+        may_keep_state = self.may_reach_library(call) or names.DRAWS.fullmatch(call.name)
         if is_move or (may_name_device(node, call.name) and self.is_touched(call.given)):
             self.doubt(node, MAY_USE_CARD)
-        elif call.name in names.STORES and (self.param_groups in call.base or call.is_on_library_config()):
+        elif self.is_setting(call):
             self.doubt(node, CHANGES_SETTING)
         elif may_keep_state and not is_known:
             self.doubt(node, CALLS_UNKNOWN)
+
+    def may_reach_library(self, call: LibraryCall) -> bool:
+        """Returns whether a call runs a library's code. It does not if the probes show only data of the library's."""
+        parts = [part for part, marks in call.list_arguments() if LIBRARY in marks and not select(marks)]
+        if LIBRARY in call.callee:
+            if call.name not in names.ARITHMETIC | names.KEEPS_TYPE or call.name.endswith("_") or not call.base:
+                return True
+            parts.append(call.receiver)
+        return any(self.probe(part) & {TENSORS, OBJECT} or not self.probe(part) - {EARLY} for part in parts)
 
     def change_operands(self, call: LibraryCall, made_up: Marks) -> None:
         """A method may change its object, and a function without a result its arguments, as heappush does."""
@@ -267,7 +335,8 @@ class Calls(FixedTypes):
         if only_computes or call.name in names.HARMLESS:
             return
         changed = call.callee
-        if (call.is_statement or call.name in names.CHANGES_ARGUMENT) and not select(call.callee):
+        is_function = not select(call.callee) and (call.callee or isinstance(call.node.func, ast.Name))
+        if (call.is_statement or call.name in names.CHANGES_ARGUMENT) and is_function:
             changed = set().union(*call.arguments[: len(call.node.args)])
         self.change(changed, made_up | (call.given if call.name in names.STORES else set()))
 

@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass, replace
 
 from .flow import Flow
-from .marks import Doubt, Observations
+from .marks import FUNCTIONS, Doubt, Observations, select
 
 # The processor time for following all values, and then that for finding out which read leads to which doubt.
 MAX_SECONDS = 30
@@ -25,6 +25,8 @@ class Verdict:
     to_vouch: list[str]
     # Those of the lines that the user has vouched for, without which there would be further doubts.
     relied_on: list[str]
+    # The analysis that led here.
+    flow: Flow
 
 
 def judge_source(trees: dict[str, ast.Module], observations: Observations, vouched: list[str]) -> Verdict | None:
@@ -40,10 +42,11 @@ def judge_source(trees: dict[str, ast.Module], observations: Observations, vouch
             return None
     deadline = time.process_time() + MAX_EXPLAINING_SECONDS
     doubts = find_reads(flow, deadline)
+    doubts = [doubt for doubt in doubts if doubt.read] or doubts  # the others mostly follow from these
     to_vouch = choose_lines(flow, doubts, deadline)
     doubts = [replace(doubt, read="") if doubt.read in flow.log_imports else doubt for doubt in doubts]
     relied_on = drop_needless(unvouched, flow, time.process_time() + MAX_EXPLAINING_SECONDS)
-    return Verdict(doubts, early_exits, to_vouch, relied_on)
+    return Verdict(doubts, early_exits, to_vouch, relied_on, unvouched)
 
 
 def drop_needless(unvouched: Flow, whole: Flow, deadline: float) -> list[str]:
@@ -68,9 +71,22 @@ def find_reads(whole: Flow, deadline: float) -> list[Doubt]:
         if not flow.follow(deadline):
             break
         for use, doubt in flow.doubts.items():
-            if use in doubts and not doubts[use].read:
+            if use in doubts and not doubts[use].read and not comes_before(flow.trees, doubt.branch or use, read):
                 doubts[use] = replace(doubt, read=read)
     return list(doubts.values())
+
+
+def comes_before(trees: dict[str, ast.Module], first: str, second: str) -> bool:
+    """Returns whether one FILE:LINE lies above another in the same function, with no loop around both.
+
+    An object is marked for its whole life, so a line can be doubted for values that it gets only later.
+    """
+    (path, _, upper), (other_path, _, lower) = first.rpartition(":"), second.rpartition(":")
+    if path != other_path or int(upper) >= int(lower):
+        return False
+    blocks = select(set(ast.walk(trees[path])), (ast.For, ast.While, *FUNCTIONS))
+    above, below = ({node for node in blocks if node.lineno <= int(line) <= node.end_lineno} for line in (upper, lower))
+    return not select(above ^ below, FUNCTIONS) and not select(above & below, (ast.For, ast.While))
 
 
 def choose_lines(whole: Flow, doubts: list[Doubt], deadline: float) -> list[str]:

@@ -12,10 +12,12 @@ from .marks import (
     CANNOT_FOLLOW,
     CHOSEN,
     CLASS,
+    DATA,
     FILTERED,
     FLAGS,
     FUNCTIONS,
     HAS_READ,
+    HAS_SCORES,
     ITERATOR,
     JOINING,
     KEYS,
@@ -25,6 +27,7 @@ from .marks import (
     MODULE,
     ON_CARD,
     OPERATORS,
+    OPTIMIZER,
     PLAIN,
     USES_CARD,
     Marks,
@@ -34,6 +37,9 @@ from .marks import (
     list_owners,
     select,
 )
+from .probes import ARRAY, CONSTANT, EARLY, HOLDS_VALUES, OBJECT, SCORE, SETTING, TENSORS, VARIES
+
+PROBED = (ast.Name, ast.Attribute, ast.Subscript, ast.Call)
 
 
 @functools.cache
@@ -41,15 +47,71 @@ def is_property(function: ast.FunctionDef) -> bool:
     return "property" in "".join(map(ast.unparse, function.decorator_list))
 
 
-def is_result(base: Marks, name: str) -> bool:
-    """Returns whether an attribute may hold what was reported or read. An optimizer's state is only tensors."""
-    parents = (parent for mark in select(base, ast.ClassDef) for parent in mark.bases)
-    return name in names.RESULTS and not any(ast.unparse(parent).endswith("Optimizer") for parent in parents)
-
-
 class Expressions(Tracker):
     def evaluate(self, node: Any) -> Marks:
-        return set(getattr(self, "evaluate_" + type(node).__name__, self.evaluate_parts)(node))
+        marks = set(getattr(self, "evaluate_" + type(node).__name__, self.evaluate_parts)(node))
+        is_import = isinstance(node, ast.Name) and node.id in self.imported and marks == {LIBRARY}
+        if LIBRARY in marks and isinstance(node, PROBED) and not is_import and node not in self.card_results:
+            return self.add_recalled(node, marks)
+        return marks
+
+    def add_recalled(self, node: Any, marks: Marks) -> Marks:
+        """Returns the marks of something that a library gives to the user's code, with MADE_UP if it may be.
+
+        That is so if it differs between the test runs. It is also so for scores from an object that knows made-up
+        values, since an accuracy can be the same in all runs. A flag or a count that never differs is a setting.
+        """
+        shown = self.probe(node)
+        marks |= {HAS_SCORES} if HOLDS_VALUES in shown and not select(marks, ast.ClassDef) else set()
+        held = self.find_held(marks)
+        has_scores = HAS_SCORES in held or bool(self.marks[LIBRARY, HAS_SCORES])
+        doubted = {VARIES, SCORE, ARRAY} if HAS_READ in held else {VARIES, SCORE} if has_scores else {VARIES}
+        if not shown & doubted or not self.start_values(node.lineno):
+            never_runs = isinstance(node, ast.Call) and not shown and not self.scope.decided
+            return marks - {ON_CARD} if never_runs and HAS_READ in held else marks
+        if not shown & {TENSORS, OBJECT}:  # unlike the object that it is from
+            marks -= self.flagged[ON_CARD]
+        if self.is_parameter(node) and shown - {EARLY, VARIES, CONSTANT} == {SCORE}:  # a callback may edit its logs
+            return marks - {LIBRARY} | {node, DATA, MADE_UP}
+        return marks | {MADE_UP}
+
+    def is_parameter(self, node: Any) -> bool:
+        arguments = ast.walk(self.scope.node.args) if isinstance(self.scope.node, FUNCTIONS) else ()
+        return isinstance(node, ast.Name) and any(getattr(part, "arg", "") == node.id for part in arguments)
+
+    def find_shown_flags(self, marks: Marks) -> Marks:
+        """Returns the flags of objects, with MADE_UP only if a library that gets them can reach such values."""
+        flags = self.find_flags(marks)
+        new = marks if MADE_UP in flags else set()
+        while new and MADE_UP not in marks:
+            new = set().union(*map(self.list_shown, new)) - marks
+            marks = marks | new
+        return flags - {MADE_UP} | marks & {MADE_UP}
+
+    def list_shown(self, mark: Any) -> Marks:
+        """Returns what a library gets from an object. If that extends its class, it uses only the names it knows."""
+        if isinstance(mark, FUNCTIONS) and self.returns_results(mark):
+            return set()
+        inherited = self.observations.inherited.get(mark.name) if isinstance(mark, ast.ClassDef) else None
+        if not inherited:
+            return self.marks[mark]
+        known = (*inherited, "*", "__call__", "its operators")
+        return set().union(*(self.marks.get((mark, name), ()) for name in known))
+
+    def is_callback(self, function: Any) -> bool:
+        """Returns whether a function can be handed to a library by itself, unlike a method that is called by name."""
+        return function not in self.methods or function.name == "__call__" or bool(self.marks[function, "is taken"])
+
+    def returns_results(self, function: Any) -> bool:
+        """Returns whether a function gives a library scores or predictions, and nothing to work on, such as a batch."""
+        is_hook = bool(self.marks[function, "is a hook"])
+        if ITERATOR in self.marks[function] or not (is_hook or self.is_callback(function)):
+            return False
+        shown = self.marks[function, "returns"] & {SCORE, SETTING, ARRAY, TENSORS, OBJECT}
+        if not shown:  # it may have run in a DataLoader's worker, which has no say
+            return self.observations.probed is None or not self.marks[function, "returns"]
+        is_step = is_hook and self.marks[function, "uses the card"]
+        return shown <= ({SCORE, ARRAY, TENSORS} if is_step else {SCORE})
 
     def evaluate_parts(self, node: ast.AST) -> Marks:
         marks = set().union(*(self.evaluate(part) for part in ast.iter_child_nodes(node) if isinstance(part, ast.expr)))
@@ -122,14 +184,17 @@ class Expressions(Tracker):
     def find_attribute(self, base: Marks, name: str) -> tuple[Marks, Marks]:
         """Returns what the user's code stores under a name, and what else the attribute may be."""
         self.mention(name)
-        if name in names.OF_OPTIMIZERS:
-            self.note_optimizers(base)
+        if name in names.OF_OPTIMIZERS:  # it can give back a rate that values have set
+            has_read = {HAS_READ} if self.may_vary({self.param_groups}) else set()
+            self.change({call for call in select(base, ast.Call) if not is_parsing(call)}, {OPTIMIZER} | has_read)
         owners = list_owners(base)
         anywhere = set().union(*(self.marks[owner, "*"] for owner in owners))
         is_method = any(self.marks[owner, name, "is a method"] for owner in select(base, ast.ClassDef))
-        if is_method or name in names.REPORTS or name in names.HOST_ATTRIBUTES:  # these never hold a tensor
-            anywhere = self.find_flags(anywhere) - {ON_CARD}
-        stored = anywhere.union(*(self.marks[owner, name] for owner in owners))
+        stored = set().union(*(self.marks[owner, name] for owner in owners))
+        is_own_data = LIBRARY in base and bool(stored) and LIBRARY not in stored  # no library moves a list to the card
+        if is_method or is_own_data or name in names.REPORTS | names.HOST_ATTRIBUTES:  # these never hold a tensor
+            anywhere = self.find_shown_flags(anywhere) - {ON_CARD}
+        stored |= anywhere
         for function in select(stored, ast.FunctionDef):
             if is_property(function):
                 stored = stored - {function} | self.enter(function, set())
@@ -144,7 +209,7 @@ class Expressions(Tracker):
         other = base if base - own or name == "__dict__" else set()
         if other and names.STATEFUL.fullmatch(name):
             other = other | {LIBRARY}
-        if other and is_result(base, name):
+        if other and name in names.STREAMS:
             other = other | self.start_values(self.scope.line, is_read=False)
         return stored, other
 
@@ -152,6 +217,9 @@ class Expressions(Tracker):
         base = self.evaluate(node.value)
         stored, other = self.find_attribute(base, node.attr)
         self.take_methods(self.find_held(base) if node.attr == "__dict__" else stored)
+        if LIBRARY in other and node.attr != "__dict__":  # an inherited attribute is the library's, not the user's
+            classes = select(other, ast.ClassDef)
+            other = other - classes | self.find_shown_flags(classes)
         parsed = set(filter(is_parsing, other))
         option = {self.options[node.attr]} if parsed and node.attr != "__dict__" else set()
         for namespace in parsed if option else ():
@@ -159,15 +227,13 @@ class Expressions(Tracker):
             other = other - {namespace} | option
         if other and node.attr in names.HOST_ATTRIBUTES:
             deciding = {MADE_UP, FILTERED} if node.attr in names.SIZES else {MADE_UP}
-            other = {MADE_UP} if self.find_flags(base) & deciding else {PLAIN}
+            other = {MADE_UP} if self.find_flags(other) & deciding else {PLAIN}
         elif other and node.attr in names.STORES:  # a method that is handed on is not followed
             other = {LIBRARY}
         elif other and node.attr == "param_groups":
             other = {self.param_groups, LIBRARY}
-        elif other and is_result(base, node.attr):
+        elif other and node.attr in names.STREAMS:
             other = {node} | other & {MADE_UP}
-        elif other and (HAS_READ in self.find_held(base) or self.knows_made_up_rate(base)):
-            other = {node, MADE_UP}
         else:  # any attribute of a library's object may be what was put into it, as by setattr
             other = other | self.find_held(select(other, ast.Call)) & {MADE_UP}
         return stored | other | (self.start_values(node.lineno) if "read" in self.find_seen(node) else set())
@@ -197,9 +263,7 @@ class Expressions(Tracker):
     def may_get_numbers(self, node: Any) -> bool:
         """Returns whether an operator's tensor is a parameter, for which another caller may pass a plain number."""
         if isinstance(node, ast.Name):
-            arguments = ast.walk(self.scope.node.args) if isinstance(self.scope.node, FUNCTIONS) else ()
-            is_parameter = any(getattr(part, "arg", "") == node.id for part in arguments)
-            return is_parameter and ON_CARD in self.evaluate(node)
+            return self.is_parameter(node) and ON_CARD in self.evaluate(node)
         return isinstance(node, OPERATORS) and any(map(self.may_get_numbers, ast.iter_child_nodes(node)))
 
     def operate(self, node: Any, parts: list[Marks]) -> Marks:
@@ -275,7 +339,7 @@ class Expressions(Tracker):
 
     def evaluate_FormattedValue(self, node: ast.FormattedValue) -> Marks:
         marks = self.read_if_seen(self.evaluate_parts(node), node.lineno - 1, node)
-        is_made_up = self.find_flags(marks) - {ON_CARD} or self.knows_made_up_rate(marks)
+        is_made_up = self.find_flags(marks) - {ON_CARD} or {OPTIMIZER, HAS_READ} <= self.find_held(marks)
         return {MADE_UP} if is_made_up else {PLAIN}
 
     def evaluate_BoolOp(self, node: ast.BoolOp) -> Marks:

@@ -1,15 +1,44 @@
-"""Helps with the errors that a dry run's sandbox causes."""
+"""Helps with the errors that a dry run's sandbox or its made-up values cause."""
 
 from __future__ import annotations
 
+import ast
+import contextlib
 import errno
+import linecache
 import os
 import shlex
 import shutil
 import traceback
+from collections import deque
 from collections.abc import Callable
+from types import FrameType
+from typing import Any
 
 from .reports import report
+
+# How the latest tensors began that came from the card with true values, such as the job's own inputs.
+true_copies: deque[list[Any]] = deque(maxlen=64)
+
+
+def list_first_items(array: Any) -> list[Any]:
+    return list(array.reshape(-1)[:16].tolist())
+
+
+def checks_true_copies(frame: FrameType, line: int) -> bool:
+    """Returns whether an error is from an `assert` or an `if` whose arrays all came from the card with true values."""
+    path = frame.f_code.co_filename
+    tree = ast.parse("".join(linecache.getlines(path)))
+    checks = [node for node in ast.walk(tree) if isinstance(node, (ast.Assert, ast.If))]
+    checks = [node for node in checks if node.lineno <= line <= (node.end_lineno or 0)]
+    is_check = bool(checks) and linecache.getline(path, line).lstrip().startswith(("raise", "assert"))
+    verdicts = []
+    for part in ast.walk(checks[-1].test) if is_check else ():
+        if isinstance(part, (ast.Name, ast.Attribute, ast.Subscript)) and "(" not in ast.unparse(part):
+            with contextlib.suppress(Exception):  # it is no array
+                value = eval(ast.unparse(part), frame.f_globals, frame.f_locals)
+                verdicts.append(not isinstance(value, float) and list_first_items(value) in true_copies)
+    return bool(verdicts) and all(verdicts)
 
 
 def report_exception(error: BaseException) -> None:

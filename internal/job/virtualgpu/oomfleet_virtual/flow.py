@@ -4,6 +4,9 @@ The rule: code that gets a made-up value, or that runs only for some values, may
 host, with the packages of names.py. That covers the code which no run has reached. Anything else there is
 doubted, except that elementwise arithmetic on the card may take a made-up number, which changes no size.
 
+What a library does with the values is left to the test runs, if it gets them in every run and they are no size or
+setting: see Calls.is_left_to_tests. What it gives back is followed again: see Expressions.add_recalled.
+
 The one exception is an exit, or a `break` from a `for` loop. The test runs leave those out, and so bound the job up to
 that point. All that comes after such a loop falls under the rule.
 """
@@ -28,6 +31,7 @@ from .marks import (
     DATA,
     ENDS_PROCESS,
     FUNCTIONS,
+    HAS_SCORES,
     ITERATOR,
     KEEPS_TENSOR,
     KEYS,
@@ -45,6 +49,7 @@ from .marks import (
     list_owners,
     select,
 )
+from .probes import RESULT
 from .source import is_exit, may_end_well, may_leave_loop, name_raised_error
 
 
@@ -100,7 +105,6 @@ class Flow(Calls):
         # The errors that no value can cause, since the user's code does not raise them itself.
         raised = {name_raised_error(node) for node in nodes if isinstance(node, ast.Raise)}
         self.outside_errors = tuple(name for name in names.OUTSIDE_ERRORS if name not in raised)
-        # The variables that may get a value without an assignment.
         self.imported = {node.asname or node.name.partition(".")[0] for node in nodes if isinstance(node, ast.alias)}
         self.imported |= {node.name for node in nodes if isinstance(node, ast.ExceptHandler) and node.name}
         if "*" in self.imported:
@@ -143,6 +147,7 @@ class Flow(Calls):
         outer_line = self.scope.line
         for node in block:
             self.scope.line = node.lineno
+            self.reached.update([self.name_line(node.lineno)] if self.scope.decided else [])
             if not is_exit(node):
                 getattr(self, "run_" + type(node).__name__, self.evaluate_parts)(node)
             elif self.scope.decided - {"break"}:
@@ -248,7 +253,9 @@ class Flow(Calls):
             is_setting = self.param_groups in owner and not is_rate
         else:
             is_setting = LIBRARY in owner and not classes
-        is_setting = is_setting or not list_owners(owner) - {LIBRARY}
+        # A hook may add to the scores that it is given. Whether they are scores, the test runs will show.
+        may_be_scores = self.is_parameter(target.value) and HAS_SCORES in owner and self.observations.probed is None
+        is_setting = is_setting or not (list_owners(owner) - {LIBRARY} or may_be_scores)
         if self.is_touched(marks):
             if seen and "read" not in seen:
                 self.doubt(target, USES_CARD)
@@ -266,7 +273,7 @@ class Flow(Calls):
             self.add((mark, target.attr, "is defined"), {True})
         for mark in select(owner):
             self.add(mark, marks)
-        if not classes and (MADE_UP in owner or target.attr in names.RESULTS):  # such as a new sys.stdout
+        if not classes and (MADE_UP in owner or target.attr in names.STREAMS):  # such as a new sys.stdout
             self.hand_over(marks, owner & {MADE_UP} or self.start_values(target.lineno, is_read=False))
 
     def call_setters(self, classes: Marks, name: str, marks: Marks) -> None:
@@ -325,7 +332,7 @@ class Flow(Calls):
                     self.recall_decision((part, "ends early"))
             elif path[0] in names.PLAIN_PACKAGES | names.DATA_PACKAGES and not any(map(names.STATEFUL.fullmatch, path)):
                 marks = {DATA if path[0] in names.DATA_PACKAGES else PLAIN}
-                if path[0] in names.LOGS or path[-1] in names.RESULTS:
+                if path[0] in names.LOGS or path[-1] in names.STREAMS:
                     marks |= self.start_values(node.lineno, is_read=False)
                     self.log_imports.add(self.name_line(node.lineno))
             else:
@@ -412,6 +419,10 @@ class Flow(Calls):
 
     def run_Return(self, node: ast.Return) -> None:
         self.give_back(self.evaluate_parts(node))
+        function = self.scope.node
+        if node.value and self.marks[function, "is called by a library"]:
+            shown = self.probe(node.value, RESULT if self.is_callback(function) else "")
+            self.add((function, "returns"), {PLAIN} | shown)
         self.scope.decided |= {"return"} if self.scope.decided else set()
 
     def run_Raise(self, node: ast.Raise) -> None:
@@ -516,7 +527,7 @@ class Flow(Calls):
         given = [*ordered[bool(self.marks[node, "is a method"]) :], *arguments.kwonlyargs]
         self.fix_types({part.arg for part in given if not self.marks[node, part.arg, "may vary in type"]})
         if isinstance(node, ast.Lambda):
-            self.give_back(self.evaluate(node.body))
+            self.run_Return(ast.Return(node.body))
         else:
             self.run_block(node.body)
         self.remember_decision((node, "ends early"), self.scope.decided & {"break"})
@@ -556,7 +567,7 @@ class Flow(Calls):
         self.run_branch(set(), [part for part in node.body if part not in methods])
         attributes = [(name, self.marks[self.name_variable(name)]) for name in list_assigned(node)]
         for name, marks in attributes + [(method.name, self.decorate(method, {method})) for method in methods]:
-            # Whoever has an instance can reach all of it. A library calls only the methods that it knows.
+            # Whoever has an instance can reach all of it. For what a library reaches, see Expressions.list_shown.
             is_held = LIBRARY not in instance or name.startswith("__") or name == "forward"
             self.add(node, marks if is_held else set())
             if name.startswith("__") and name not in ("__init__", "__post_init__", "__call__"):
@@ -569,10 +580,10 @@ class Flow(Calls):
             if takes_self(method):
                 first = method.args.args[0].arg
                 self.add((method, first), instance | ({CLASS} if first == "cls" else set()))
+            is_hook = method.name in self.observations.inherited.get(node.name, ()) and method not in self.marks[node]
+            self.add((method, "is a hook"), {HAS_SCORES} if is_hook else set())  # a trainer gives it its results
             given = instance & {LIBRARY, MADE_UP}
-            if given and method.name.startswith("on_"):  # a trainer's callback is given its results
-                self.hand_over({method}, self.start_values(method.lineno, is_read=False))
-            elif given:
-                self.hand_over({method}, given)
+            if given:
+                self.hand_over({method}, given | self.marks[method, "is a hook"])
             self.evaluate_Lambda(method)
         self.bind(node.name, self.decorate(node, instance | {CLASS}))

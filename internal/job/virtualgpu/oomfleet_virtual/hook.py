@@ -122,7 +122,7 @@ finally:
         os.rename, os.replace = Mover(os.rename), Mover(os.replace)
         if "random" in sys.modules:
             sys.modules["random"].seed(SEED)
-    if exits := os.environ.get("OOMFLEET_VIRTUAL_LEFT_OUT"):
+    if "OOMFLEET_VIRTUAL_LEFT_OUT" in os.environ:  # in a test run
         from oomfleet_virtual import sites
 
-        sites.leave_out_exits(exits.split("/"))
+        sites.rewrite_users_files(os.environ["OOMFLEET_VIRTUAL_LEFT_OUT"].split("/"))

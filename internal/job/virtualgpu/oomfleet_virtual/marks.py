@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from .probes import ARRAY, OBJECT, SCORE, name_probe
 from .source import is_same_line
 
 # What an expression may give is a set of marks; an empty set means that nothing is known. An object is marked by the
@@ -21,7 +22,10 @@ CHOSEN = "chosen by made-up values"
 FLAGS = frozenset((MADE_UP, ON_CARD, FILTERED, CHOSEN))
 # Where a function or object is from: see names.py.
 PLAIN, DATA, LIBRARY, MODULE = "plain", "of a data package", "of any other package", "a module of the user's"
-CLASS, ITERATOR, HAS_READ = "the class itself", "an iterator", "has read made-up values"
+CLASS, ITERATOR, OPTIMIZER = "the class itself", "an iterator", "an optimizer or a scheduler"
+# A library's object that has read made-up values or was given them, and one that may have learnt scores otherwise.
+# Neither is made up itself: see Expressions.add_recalled.
+HAS_READ, HAS_SCORES = "has read made-up values", "may hold made-up scores"
 # Holds ON_CARD if the user's code makes a tensor on the card the key of any dictionary.
 KEYS = "the keys of dictionaries"
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
@@ -67,6 +71,13 @@ class Observations:
     plain_globals: set[str] = field(default_factory=set)
     # Whether another program of the job, such as a shell, gets the exit code. Its source is not followed.
     is_exit_code_seen: bool = False
+    # What the probes have shown: see probes.py. The first run has none, and leaves those questions to the test runs.
+    probed: dict[str, set[str]] | None = None
+    # For each of the user's classes, the names that its base classes in libraries use.
+    inherited: dict[str, set[str]] = field(default_factory=dict)
+    # The moments at which each FILE:LINE first read made-up values, and at which it last used the card.
+    first_reads: dict[str, int] = field(default_factory=dict)
+    last_uses: dict[str, int] = field(default_factory=dict)
 
 
 def select(marks: Marks, kinds: Any = ast.AST) -> Marks:
@@ -150,13 +161,18 @@ class Tracker:
         self.numpy_names: set[str] = set()
         # One object for the settings of all optimizers.
         self.param_groups = ast.Pass()
-        # The calls that may have made an optimizer or a scheduler, from which those settings can be read back.
-        self.optimizers: Marks = set()
+        # The expressions that need a probe, and the FILE:LINE at which libraries get or keep made-up values.
+        self.probes: set[str] = set()
+        self.shared_at: set[str] = set()
+        # The FILE:LINE of the statements that get made-up values or sizes, or that run only for some.
+        self.reached: set[str] = set()
         # The names of variables and attributes in the code that has been followed.
         self.mentioned: set[str] = set()
         # The names of the user's functions, methods and classes.
         self.defined: set[str] = set()
         self.methods: set[ast.AST] = set()
+        # The variables that may get a value without an assignment.
+        self.imported: set[str] = set()
         self.changes = self.uses = 0
         self.doubts: dict[str, Doubt] = {}  # by their use, in the order in which they arose
         self.scope = Scope("")
@@ -183,15 +199,6 @@ class Tracker:
         self.changes += name not in self.mentioned
         self.mentioned.add(name)
 
-    def note_optimizers(self, marks: Marks) -> None:
-        new = {call for call in select(marks, ast.Call) - self.optimizers if not is_parsing(call)}
-        self.changes += len(new)
-        self.optimizers |= new
-
-    def knows_made_up_rate(self, marks: Marks) -> bool:
-        """Returns whether an object may be an optimizer or a scheduler, and values may have set its learning rate."""
-        return not self.optimizers.isdisjoint(marks) and MADE_UP in self.find_flags({self.param_groups})
-
     def spread_flag(self, flagged: Marks, first: Any) -> None:
         waiting = [first]
         while waiting:
@@ -208,7 +215,21 @@ class Tracker:
 
     def doubt(self, node: Any, reason: str) -> None:
         branch = self.scope.branch if self.scope.decided else ""
-        self.add_doubt(Doubt(self.name_line(node.lineno), reason, branch, is_loop=branch in self.value_loops))
+        if self.scope.decided or not self.ended_before_read(node):
+            self.add_doubt(Doubt(self.name_line(node.lineno), reason, branch, is_loop=branch in self.value_loops))
+
+    def ended_before_read(self, node: Any) -> bool:
+        """Returns whether a node has used the card, but only before the values that are followed were read."""
+        reads, uses = self.observations.first_reads, self.observations.last_uses
+        last_use = max(uses.get(self.name_line(line), 0) for line in range(node.lineno, node.end_lineno + 1))
+        return node in self.card_results and 0 < last_use <= reads.get(self.only_source, min(reads.values(), default=0))
+
+    def probe(self, node: ast.AST, ending: str = "") -> set[str]:
+        """Returns what the test runs have shown of an expression. That is nothing if it never ran."""
+        name = name_probe(self.scope.path, node)
+        self.probes |= {name, name + ending}
+        probed = self.observations.probed
+        return set() if probed is None else probed.get(name, {SCORE, ARRAY, OBJECT})
 
     def add_doubt(self, doubt: Doubt) -> None:
         earlier = self.doubts.get(doubt.use)
@@ -302,6 +323,7 @@ class Tracker:
     def find_flags(self, marks: Marks) -> Marks:
         flags = {flag for flag, flagged in self.flagged.items() if not flagged.isdisjoint(marks)}
         self.uses += MADE_UP in flags
+        self.reached.update([self.name_line(self.scope.line)] if flags - {ON_CARD} else [])
         return flags
 
     def may_vary(self, marks: Marks) -> bool:
@@ -336,6 +358,7 @@ class Tracker:
         with self.decided_by(arguments):
             for function in select(marks | self.find_held(select(marks, ast.ClassDef)), FUNCTIONS):
                 tensors = self.marks[function, "uses the card"] if LIBRARY in arguments else set()
+                self.add((function, "is called by a library"), arguments & {LIBRARY})
                 self.enter(function, arguments | tensors)
 
     def give_argument(self, function: Any, name: str, marks: Marks, has_fixed_type: bool = False) -> None:

@@ -1,4 +1,4 @@
-"""What flow.py knows of libraries. Made-up values may not reach a package that is not listed here."""
+"""What flow.py knows of libraries. Code that made-up values decide may call only what is listed here."""
 
 from __future__ import annotations
 
@@ -16,14 +16,11 @@ DATA_PACKAGES = {
 # The parts of them that keep state or run other things after all.
 STATEFUL = re.compile(
     r"random|rvs|(re)?sample|shuffle|train_test_split|environ|putenv|chdir|system|popen|(exec|spawn)[lv]\w*|_?exit|quit|kill"
-    r"|(lru_)?cache|next|heap(pop|pushpop|replace)|QueueHandler|imwrite|modules"
+    r"|(lru_)?cache|next|heap(pop|pushpop|replace)|QueueHandler|imwrite|modules|argv|sleep"
 )
-# Packages and attributes through which a job gets back what it has reported, or what a trainer or scheduler has read.
+# Packages and attributes through which a job gets back what it has printed or logged.
 LOGS = {"logging", "warnings"}
-RESULTS = {
-    *("stdout", "stderr", "redirect_stdout", "redirect_stderr", "getvalue", "getbuffer", "seek"),
-    *("state", "callback_metrics", "logged_metrics", "best_model_score"),
-}
+STREAMS = {"stdout", "stderr", "redirect_stdout", "redirect_stderr", "getvalue", "getbuffer", "seek"}
 # Functions and attributes that only look at a tensor, a model or anything else. Their results are on the host.
 SIZES = {"len", "shape", "size", "numel", "nelement"}
 HOST_ATTRIBUTES = SIZES | {"device", "dtype", "ndim", "config"}
@@ -45,18 +42,16 @@ RANDOM = re.compile(r"rand|normal(?!ize)|uniform|bernoulli|dropout|multinomial|e
 # The methods by which a tensor on the host draws random numbers, and so changes all later ones.
 DRAWS = re.compile(r"(random|normal|uniform|bernoulli|exponential|geometric|cauchy|log_normal)_|bernoulli|multinomial")
 TORCH_FUNCTIONS = {*dir(torch.Tensor), *dir(torch._C._VariableFunctions), *dir(torch.nn.functional)}
-# Functions of tensors, arrays and metrics that draw no random numbers. If one that runs uses the card, that is seen.
-ARITHMETIC = {name for name in TORCH_FUNCTIONS | {"astype", "compute"} if not RANDOM.search(name)} - STORES
+# Functions of tensors and arrays that draw no random numbers. If one that runs uses the card, that is seen.
+ARITHMETIC = {name for name in TORCH_FUNCTIONS | {"astype"} if not RANDOM.search(name)} - STORES
 # Functions that call no method of the objects that they get, except special ones like __len__.
 CALLS_ONLY_OPERATORS = (ARITHMETIC | STORES) - {"min", "max", "sort", "apply_", "map_", "map2_"} | {
     *("range", "enumerate", "zip", "list", "tuple", "set", "dict", "reversed", "hasattr", "getattr", "setattr"),
     *("super", "type", "ValueError", "RuntimeError", "NotImplementedError"),
 }
 REFLECTION = {"getattr", "vars", "attrgetter", "methodcaller"}
-INSPECTION = REFLECTION | {"str", "repr", "format", "deepcopy", "dumps"}
-# How an optimizer or a scheduler is recognized: by its attributes, or by the name of what makes it.
-OF_OPTIMIZERS = {"step", "param_groups", "get_last_lr", "get_lr"}
-MAKES_OPTIMIZER = re.compile(r"[Oo]ptimizer|[Ss]chedule|LR|Adam|Ada(delta|factor|grad)|SGD|R(MS)?prop|LBFGS|Muon")
+# The attributes by which an optimizer or a scheduler is recognized.
+OF_OPTIMIZERS = {"step", "param_groups", "get_last_lr"}
 # Functions and operators whose result has the shape of their tensors, whatever number they get beside them.
 # A power is none of them, since its backward pass needs less for an exponent of 0.
 ELEMENTWISE = re.compile(

@@ -9,7 +9,7 @@ import sys
 import torch
 from torch import Tensor
 
-from . import caught, host, made_up, sites
+from . import caught, failures, host, made_up, sites
 from .reports import list_own_folders, report_line
 
 IS_COMPARED = bool(os.environ.get("OOMFLEET_VIRTUAL_COMPARED"))
@@ -78,6 +78,7 @@ class Reads:
             if is_small:  # a slice or a cast passes through a kernel on its way
                 self.settle(sources if is_made_up else [])
                 values.copy_(host.on_host(source))
+                failures.true_copies.extend([] if is_made_up else [failures.list_first_items(values)])
             elif is_open and values.is_floating_point() and values.element_size() > 1:
                 made_up.draw_floats(values.nan_to_num_(1.0, 1.0, 1.0))
             elif is_made_up and made_up.IS_TEST and len(sources) == 1 and not values.is_floating_point():

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import atexit
+import builtins
 import dataclasses
 import dis
 import functools
@@ -14,23 +15,33 @@ import numbers
 import os
 import runpy
 import sys
+import traceback
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from importlib.machinery import SourceFileLoader
+from pathlib import Path
 from types import CodeType, FrameType
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+from . import failures, libraries, probes
 from .reports import PACKAGE, is_installed, report
 from .source import is_exit
+
+if TYPE_CHECKING:
+    from .marks import Observations
 
 # What an instruction of the user's did: "read", "use" of the card, "view" of one element, "filter", "size" by a made-up number,
 # or a "check" that raises an error for some values. Two more are noted only where it calls torch itself: work on the
 # "host" alone, and "elementwise" arithmetic on the card whose result is made up anyway.
-instructions: set[tuple[CodeType, int, int, str]] = set()
+# Their order tells when each first ran, and the value is how many there were when it last ran.
+instructions: dict[tuple[CodeType, int, int, str], int] = {}
+# A folder that all runs of a job share.
+SHARED = os.environ.get("OOMFLEET_VIRTUAL_SHARED", "")
+IS_TEST_RUN = "OOMFLEET_VIRTUAL_LEFT_OUT" in os.environ
 # A file that the job's first read makes. Any file that is newer may hold made-up values.
 MARKER = os.path.join(os.environ["OOMFLEET_VIRTUAL_FOLDER"], "first-read")
 first_read: int | None = None
-judged: int | None = None  # how many instructions had been judged last; None before the first read
+judged: object = None  # what had been seen at the last verdict; None before the first read
 stat = os.stat
 # Code whose looks at files are not the job's. is_installed, in reports.py, looks at some while note_file asks it.
 OWN_FILE_USERS = (
@@ -56,13 +67,16 @@ def note(kind: str, frame: FrameType | None = None) -> None:
             kind = "use"
         frame = frame.f_back
     if frame:
-        instructions.add((frame.f_code, frame.f_lasti, frame.f_lineno, kind))
+        instructions[frame.f_code, frame.f_lasti, frame.f_lineno, kind] = len(instructions)
         if kind in ("read", "filter", "check") and judged is None:
             judged = 0
+            probes.has_read = True
             report("following", str(os.getpid()))
             atexit.register(judge)
             os.close(os.open(MARKER, os.O_CREAT))
             watch_files()
+            if probes.VALUES == "small":
+                libraries.prevent_early_stopping()
 
 
 def note_direct(kind: str, otherwise: str = "") -> None:
@@ -102,7 +116,7 @@ def note_file(event: str, args: tuple[Any, ...]) -> None:
         return
     if event == "open" and args[2] & os.O_ACCMODE == os.O_WRONLY or str(args[0]).startswith(("/proc/", "/sys/", "/dev/", os.path.dirname(MARKER))):
         return
-    frame: FrameType | None = sys._getframe(1)
+    frame = sys._getframe().f_back  # there is none while Python prints a traceback
     is_direct = True  # whether only Python's own library lies between
     while frame and not is_users(path := frame.f_code.co_filename):
         if any(part in path for part in OWN_FILE_USERS):
@@ -140,6 +154,11 @@ def read_source(path: str) -> str:
     return "".join(linecache.getlines(path))
 
 
+def read_line(place: str) -> str:
+    path, _, line = place.rpartition(":")
+    return "".join(read_source(path).split("\n")[int(line) - 1 : int(line)])
+
+
 def is_plain(value: Any, may_be_container: bool = True) -> bool:
     """Returns whether a value is a number, a text or a tensor of the host, or a flat list or dictionary of such."""
     if may_be_container and type(value) in (list, dict):
@@ -167,14 +186,30 @@ def is_exit_code_seen() -> bool:
     return parent != os.environ.get("OOMFLEET_VIRTUAL_STARTED_BY")
 
 
+def observe(seen: dict[Any, set[str]], modules: set[str]) -> Observations:
+    from .marks import Observations
+
+    observations = Observations(seen, modules, is_exit_code_seen=is_exit_code_seen())
+    if IS_TEST_RUN:
+        observations.probed = probes.compare_runs(os.path.join(SHARED, "rank" + os.environ.get("RANK", "")))
+    for first, ((code, _, line, kind), last) in enumerate(list(instructions.items())):
+        place = f"{code.co_filename}:{line}"
+        observations.last_uses[place] = max(last, observations.last_uses.get(place, 0))
+        if kind in ("read", "filter", "check"):
+            observations.first_reads.setdefault(place, first)
+    return observations
+
+
 def judge() -> None:
     """Reports the lines that flow.py doubts. If it does not get to its end, the job gets no cap."""
     global judged
-    if judged in (None, len(instructions)):
+    failure = list(traceback.walk_tb(getattr(sys, "last_traceback", None)))
+    progress = (len(instructions), sum(probes.turns.values()), len(failure))
+    if judged in (None, progress):
         return
-    from .chains import Observations, judge_source
+    from .chains import judge_source
 
-    judged, seen = len(instructions), list_seen()
+    judged, seen = progress, list_seen()
     files = {name: str(vars(module).get("__file__")) for name, module in list(sys.modules.items()) if type(module) is type(sys)}
     files = {name: path for name, path in files.items() if path.endswith(".py") and os.path.isabs(path) and is_users(path)}
     paths = {key[0] for key in seen} | set(files.values())
@@ -183,50 +218,83 @@ def judge() -> None:
         return
     trees = {path: ast.parse(text) for path, text in sources.items()}
     vouched = [line for line in os.environ.get("OOMFLEET_VIRTUAL_VOUCHED", "").split("\n") if line]
-    plain_globals = list_plain_globals({*files, "__main__"})  # a script that has ended has lost its __file__
-    observations = Observations(seen, set(files), plain_globals, is_exit_code_seen())
+    observations = observe(seen, set(files))
+    modules = {*files, "__main__"}  # a script that has ended has lost its __file__
+    observations.plain_globals = list_plain_globals(modules)
+    observations.inherited = libraries.list_inherited(modules)
     verdict = judge_source(trees, observations, vouched)
     if not verdict:
         report("too slow", str(os.getpid()))
         return
     for doubt in verdict.doubts:
-        report("steers", json.dumps(dataclasses.asdict(doubt)))
+        code = {place: read_line(place) for place in (doubt.read, doubt.branch, doubt.use) if place}
+        report("steers", json.dumps({**dataclasses.asdict(doubt), "code": code}))
     for place in verdict.early_exits:
         report("early exit", place)
     for place in verdict.to_vouch:
         report("to vouch", place)
     for place in verdict.relied_on:
         report("relied on", str(vouched.index(place)))
+    if verdict.flow.shared_at:  # that takes test runs, even if the values were only printed or saved
+        report("number", min(verdict.flow.shared_at))
+    if SHARED and not IS_TEST_RUN:
+        Path(SHARED, f"{os.getpid()}.probes").write_text("\n".join(verdict.flow.probes), encoding="utf-8")
+    report_reached_error(failure, trees, verdict.flow.reached)
     report("followed", str(os.getpid()))
 
 
-def leave_out_exits(lines: list[str]) -> None:
-    """Makes the user's files run without their `break` or exit at these lines, each of which is NAME:LINE."""
+def report_reached_error(failure: list[tuple[FrameType, int]], trees: dict[str, ast.Module], reached: set[str]) -> None:
+    """Reports the user's innermost statement in a traceback, if made-up values reach it."""
+    users_lines = [(frame.f_code.co_filename, line) for frame, line in failure if frame.f_code.co_filename in trees]
+    for path, line in users_lines[-1:]:
+        statements = [node for node in ast.walk(trees[path]) if isinstance(node, ast.stmt)]
+        start = max((node.lineno for node in statements if node.lineno <= line <= (node.end_lineno or 0)), default=line)
+        if f"{path}:{start}" in reached and not failures.checks_true_copies(*failure[-1]):
+            report("reached error", f"{path}:{line}")
 
-    def compile_without(path: str) -> CodeType | None:
-        numbers = {int(number) for name, _, number in (line.rpartition(":") for line in lines) if name == os.path.basename(path)}
-        if not numbers or is_installed(path):
-            return None
 
-        class Remover(ast.NodeTransformer):
-            def visit(self, node: Any) -> Any:
-                if (isinstance(node, ast.Break) or is_exit(node)) and node.lineno in numbers:
-                    report("left out", f"{path}:{node.lineno}")
-                    return ast.copy_location(ast.Pass(), node)
-                return self.generic_visit(node)
+def compile_for_test(path: str, exits: list[str]) -> CodeType:
+    """Compiles a file without its `break` or exit at the lines in exits, and with the wanted probes."""
 
-        return compile(Remover().visit(ast.parse(read_source(path))), path, "exec", dont_inherit=True)  # type: ignore[no-any-return]
+    class Rewriter(ast.NodeTransformer):
+        def visit(self, node: Any) -> Any:
+            if (isinstance(node, ast.Break) or is_exit(node)) and f"{os.path.basename(path)}:{node.lineno}" in exits:
+                report("left out", f"{path}:{node.lineno}")
+                return ast.copy_location(ast.Pass(), node)
+            if type(node).__name__ != "MatchValue":  # a pattern cannot hold a call
+                self.generic_visit(node)
+            if not isinstance(node, ast.expr) or (name := probes.name_probe(path, node)) not in probes.wanted:
+                return node
+            probes.kinds.setdefault(name, set())
+            if not isinstance(getattr(node, "ctx", ast.Load()), ast.Load):
+                return node
+            return ast.copy_location(ast.Call(ast.Name("__probe__", ast.Load()), [ast.Constant(name), node], []), node)
+
+    builtins.__probe__ = probes.probe  # type: ignore[attr-defined]
+    tree = ast.fix_missing_locations(Rewriter().visit(ast.parse(read_source(path))))
+    return compile(tree, path, "exec", dont_inherit=True)  # type: ignore[no-any-return]
+
+
+def rewrite_users_files(exits: list[str]) -> None:
+    """Makes the user's files run as a test run needs them. Each exit is NAME:LINE."""
+    for listed in Path(SHARED).glob("*.probes"):
+        probes.wanted.update(listed.read_text(encoding="utf-8").splitlines())
+    names = {place.partition(":")[0] for place in (*exits, *probes.wanted)}
+
+    def recompile(path: str) -> CodeType | None:
+        is_wanted = os.path.basename(path) in names and not is_installed(path)
+        return compile_for_test(path, exits) if is_wanted else None
 
     def run_script(frame: FrameType, *_: Any) -> None:
         """Is the trace function until the main script begins. Python offers no other hook for that, so it runs the script itself."""
         if frame.f_globals.get("__name__") == "__main__":
             sys.settrace(None)
-            if frame.f_back is None and (code := compile_without(frame.f_code.co_filename)):
-                exec(code, frame.f_globals)  # noqa: S102
+            if frame.f_back is None and (code := recompile(frame.f_code.co_filename)):
+                sys.call_tracing(exec, (code, frame.f_globals))  # or else caught.py could not trace it
                 raise SystemExit
 
     get_code: Callable[..., Any] = SourceFileLoader.get_code
     run_code: Callable[..., Any] = runpy._run_code  # type: ignore[attr-defined]
-    SourceFileLoader.get_code = lambda loader, name: compile_without(loader.get_filename(name)) or get_code(loader, name)  # type: ignore[method-assign,assignment,attr-defined]
-    runpy._run_code = lambda code, *args, **kwargs: run_code(compile_without(code.co_filename) or code, *args, **kwargs)  # type: ignore[attr-defined]
+    SourceFileLoader.get_code = lambda loader, name: recompile(loader.get_filename(name)) or get_code(loader, name)  # type: ignore[method-assign,assignment,attr-defined]
+    runpy._run_code = lambda code, *args, **kwargs: run_code(recompile(code.co_filename) or code, *args, **kwargs)  # type: ignore[attr-defined]
     sys.settrace(run_script)

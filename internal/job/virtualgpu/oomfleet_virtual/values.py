@@ -20,7 +20,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from . import caught, host, made_up, sites
+from . import caught, host, made_up, probes, sites
 from .names import COMPARISONS, ELEMENTWISE, RANDOM
 from .reads import IS_COMPARED, Reads, note_site
 from .reports import find_frame, report_line
@@ -117,6 +117,20 @@ def find_tensors(values: Iterable[Any], found: list[Tensor]) -> list[Tensor]:
 
 def is_large(tensor: Tensor) -> bool:
     return bool(tensor.numel() > host.MAX_FLOATS and tensor.is_cuda and tensor.is_floating_point())
+
+
+def is_new_score(result: Tensor, inputs: list[Tensor]) -> bool:
+    """Returns whether a result is a single number that does not come from another single float."""
+    return result.dim() == 0 and not any(tensor.dim() == 0 and tensor.is_floating_point() for tensor in inputs)
+
+
+def is_kept_score(result: Tensor, inputs: list[Tensor]) -> bool:
+    """Returns whether a library computes with a score in a test run.
+
+    The score gets its value then. If that waited until it is compared, an older score could get the newer value.
+    """
+    is_derived = made_up.IS_TEST and result.dim() == 0 and not is_new_score(result, inputs)
+    return bool(is_derived and not sites.is_users(find_frame().f_code.co_filename))
 
 
 def ignores_numbers(name: str, inputs: list[Tensor]) -> bool:
@@ -325,7 +339,8 @@ class Values(torch.overrides.TorchFunctionMode):
                     if inputs[0].numel() <= 16 * host.MAX_INTEGERS:
                         result = call((made_up.make_scores(inputs[0].shape, self.reads.count, traits.name != "multinomial"), *args[1:]))
                 elif all(host.is_small(tensor, known) for tensor in (*read, *outputs)):
-                    if not known and (not first.is_floating_point() or traits.name in ROUNDING):
+                    is_discrete = not first.is_floating_point() or traits.name in ROUNDING
+                    if not known and (is_discrete or is_kept_score(first, read)):
                         self.reads.settle(read)
                     result = host.on_host(args[0]) if traits.name in ("cuda", "to") else call(args)
                     done, settled = in_place, traits.name in ROUNDING
@@ -334,6 +349,8 @@ class Values(torch.overrides.TorchFunctionMode):
                         host.on_host(output).copy_(value)
                     done = True
                 settled = settled or not any(map(knowledge.is_open, read))
+        if made_up.IS_TEST and is_new_score(first, read) and traits.name not in ROUNDING:
+            settled = False  # so that an accuracy rises or falls, as a loss does
         for output in outputs:
             knowledge.set(output, done and known, done and settled and output.is_floating_point())
             if not done and not in_place:
@@ -427,6 +444,8 @@ def install(library: ctypes.CDLL) -> None:
 
     torch.overrides.has_torch_function = has_torch_function
     if IS_COMPARED:
+        probes.is_compiling = is_compiling
+        probes.is_known = mode.knowledge.is_known
         sites.watch_files()  # an earlier process of the job may have read values
         caught.watch_printed_errors()
     mode.__enter__()
