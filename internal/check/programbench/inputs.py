@@ -22,6 +22,7 @@ MNIST_FOLDERS = (
     "examples/data",
     "examples/mnist_forward_forward/data",
     "PyTorch-GAN/data/mnist",
+    "pytorch-lightning/examples/pytorch/basics/data",
     "pytorch-tutorial/tutorials/data",
 )
 
@@ -31,8 +32,8 @@ def write(path: Path, content: bytes) -> None:
     path.write_bytes(content)
 
 
-def write_mnist(folder: Path) -> None:
-    for part, count in (("train", 384), ("t10k", 256)):
+def write_mnist(folder: Path, train: int = 384) -> None:
+    for part, count in (("train", train), ("t10k", 256)):
         images = struct.pack(">4I", 2051, count, 28, 28) + random.randbytes(count * 28 * 28)
         labels = struct.pack(">2I", 2049, count) + bytes(number % 10 for number in range(count))
         write(folder / f"MNIST/raw/{part}-images-idx3-ubyte", images)

@@ -1,6 +1,6 @@
 """Dry-runs unchanged public programs, and prints each one's answer, the reason for an estimate and the processor time.
 
-The Python needs the CUDA build of torch, torchvision, tensorboard, scipy, matplotlib and tqdm.
+The Python needs the packages that docs/measured/programs.md lists.
 The exit code is 1 if a program fails.
 """
 
@@ -18,18 +18,23 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from programs import ADDED_LATER, COMMITS, PROGRAMS, Program
+from programs import ADDED_LATER, COMMITS, FRAMEWORKS, PROGRAMS, Program
 
 MIB = 2**20
 CARD = "RTX 5090"
 HEADER = """|Program|Answer, MiB|Test runs|Processor seconds|Reason for an estimate|
 |---|---|---|---|---|"""
+TABLES = {
+    "programs": PROGRAMS,
+    "programs added later": ADDED_LATER,
+    "programs for frameworks": FRAMEWORKS,
+}
 
 
 def find_clone(repository: str, clones: Path) -> Path | None:
     """Returns the git folder, below clones, that has the repository's pinned commit."""
     for head in [*clones.glob("*/HEAD"), *clones.glob("*/*/HEAD"), *clones.glob("*/*/.git/HEAD")]:
-        lookup = ["git", "--git-dir", str(head.parent), "cat-file", "-e", COMMITS[repository]]
+        lookup = ["git", "--git-dir", str(head.parent), "cat-file", "-e", COMMITS[repository] + "^{tree}"]
         if subprocess.run(lookup, capture_output=True, check=False).returncode == 0:
             return head.parent
     return None
@@ -64,7 +69,7 @@ def count_child_seconds() -> float:
 def measure(program: Program, work: Path, fleetctl: Path, python: str) -> dict[str, Any] | None:
     """Returns the document of `measure --json`, or None if the program failed."""
     root = work / Path(program.repository).name
-    arguments = [word.format(inputs=work / "inputs") for word in shlex.split(program.arguments)]
+    arguments = [word.format(inputs=work / "inputs", root=root) for word in shlex.split(program.arguments)]
     modules = root
     if program.package:
         modules = work / program.name / "site-packages"
@@ -73,11 +78,12 @@ def measure(program: Program, work: Path, fleetctl: Path, python: str) -> dict[s
         **os.environ,
         "PYTHONPATH": os.pathsep.join(filter(None, [str(modules), os.environ.get("PYTHONPATH")])),
         "TORCH_FORCE_NO_WEIGHTS_ONLY_LOAD": "1",  # ESM's checkpoints hold a Namespace
+        "USE_HUB_KERNELS": "0",  # or else transformers downloads kernels while it runs
     }
     command = [str(fleetctl), "measure", "--no-gpu", "--gpu", CARD, "--json", "--", python, *arguments]
     done = subprocess.run(
         command,
-        cwd=root / program.folder,
+        cwd=root / program.folder.format(inputs=work / "inputs"),
         env=env,
         stdin=subprocess.DEVNULL,
         capture_output=True,
@@ -108,7 +114,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--clones", type=Path, help="a folder of existing clones, to use in place of GitHub")
     parser.add_argument("names", nargs="*", help="the programs to run (default: all)")
     options = parser.parse_args()
-    known = [program.name for program in PROGRAMS + ADDED_LATER]
+    known = [program.name for programs in TABLES.values() for program in programs]
     if set(options.names) - set(known):
         parser.error("the programs are " + ", ".join(known))
     python = shutil.which(options.python)
@@ -143,15 +149,22 @@ def keep_named(programs: list[Program], names: list[str]) -> list[Program]:
 
 def main() -> int:
     options = parse_arguments()
-    programs = keep_named(PROGRAMS, options.names)
-    added_later = keep_named(ADDED_LATER, options.names)
+    tables = {title: keep_named(programs, options.names) for title, programs in TABLES.items()}
+    chosen = [program for programs in tables.values() for program in programs]
+    repositories = {program.repository for program in chosen}
+    input_scripts = ["inputs.py"]
+    if any(program not in PROGRAMS + ADDED_LATER for program in chosen):
+        repositories.add("huggingface/evaluate")
+        input_scripts.append("framework_inputs.py")
+    answers = []
     with tempfile.TemporaryDirectory(prefix="bench-programs-") as folder:
         work = Path(folder)
-        for repository in sorted({program.repository for program in programs + added_later}):
+        for repository in sorted(repositories):
             check_out(repository, work, options.clones)
-        subprocess.run([options.python, "-B", str(Path(__file__).with_name("inputs.py")), folder], check=True)
-        answers = print_table(programs, "programs", work, options)
-        answers += print_table(added_later, "programs added later", work, options)
+        for script in input_scripts:
+            subprocess.run([options.python, "-B", str(Path(__file__).with_name(script)), folder], check=True)
+        for title, programs in tables.items():
+            answers += print_table(programs, title, work, options)
     return int("failed" in answers)
 
 
