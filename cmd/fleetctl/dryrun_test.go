@@ -90,7 +90,7 @@ func TestADoubtedLineCanBeVouchedFor(t *testing.T) {
 
 	twice := `"$0" job.py && "$0" job.py`
 	underShell := []string{"measure", "--no-gpu", "--gpu", "H100", "--", "sh", "-c", twice, python}
-	screen = measure(guardedJob, []string{"job.py:4 then may end the process"}, underShell...)
+	screen = measure(guardedJob, []string{"job.py:4 (`raise ValueError`) then may end the process"}, underShell...)
 	findMiB := func(pattern string) int {
 		mib, _ := strconv.Atoi(regexp.MustCompile(pattern).FindStringSubmatch(screen)[1])
 		return mib

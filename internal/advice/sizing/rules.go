@@ -62,7 +62,10 @@ func Rules() []Definition {
 		{InputOrders, 0, share{1, 2}, "the inputs may come in an order that was not replayed", chosen,
 			"The cap is raised until all replayed orders fit. The percentage is of what those lose to fragmentation; a recording with many steps gets half of it."},
 		{Workspaces, 0, share{1, 20}, "kernels may take other workspaces", chosen,
-			"The job is replayed with the workspaces of another GPU or size. A dry run adds those of convolutions, an upper bound for small cuSOLVER and cuFFT problems while they are solved, and this percentage of its need for other guesses, as far as the card has room."},
+			"The job is replayed with the workspaces of another GPU or size. " +
+				"A dry run adds those of convolutions, an upper bound for small cuSOLVER and cuFFT problems " +
+				"while they are solved, and this percentage of its need for other guesses, " +
+				"as far as the card has room."},
 		{Pages, 20 * mib, found, "pages of expandable segments may be partly used", measured,
 			"A boundary that was converted from another kind of quota gets one page, and each group of a plan at least twelve."},
 		{Retries, 0, found, "room to avoid allocator retries, which are slow", chosen,

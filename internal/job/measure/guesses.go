@@ -53,11 +53,14 @@ func (f dryRunFindings) describeGuesses() (phrases []string, effects recording.G
 	return append(phrases, f.tested.doubts...), effects
 }
 
-func (f dryRunFindings) listWorkspaceSizes() []int64 {
-	return lists.Map(f.list(virtualgpu.WorkspaceSize), func(text string) int64 {
+// addWorkspaceHints adds what is known of small guessed workspaces to hints that have their GuessEffects already.
+func (f dryRunFindings) addWorkspaceHints(hints *recording.Hints) {
+	for _, text := range f.list(virtualgpu.WorkspaceSize) {
 		size, _ := strconv.ParseInt(text, 10, 64) // the C library writes it
-		return size
-	})
+		hints.WorkspaceSizes = append(hints.WorkspaceSizes, size)
+	}
+	workspaces := len(f.list(virtualgpu.Bounded))
+	hints.OnlySmallWorkspaces = workspaces > 0 && workspaces == len(hints.SafeGuesses)
 }
 
 // list returns what the guesses of these kinds are about.

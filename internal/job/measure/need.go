@@ -98,8 +98,7 @@ func (m *Measurement) addNeed(ctx context.Context, of run, r recorder.Report, d 
 	hints := recording.Hints{Retries: new(int(d.Retries)), ColdCompile: r.ColdCompile, ReadCardMemory: r.ReadCardMemory,
 		HandledOOMs: d.OOMs > 0 && child.Failure(r) == "", Virtual: r.Driver == virtualgpu.Driver}
 	hints.Guessed, hints.GuessEffects = of.describeGuesses()
-	hints.WorkspaceSizes = of.listWorkspaceSizes()
-	hints.OnlySmallWorkspaces = hints.SmallWorkspaces > 0 && len(of.list(virtualgpu.Bounded)) == len(hints.SafeGuesses)
+	of.addWorkspaceHints(&hints)
 	hints.OtherValuesBoundary = of.tested.boundaries[findProcess(of.reports, r, d)]
 	if hints.Virtual {
 		meta.Origin = proto.OriginSimulated

@@ -61,6 +61,13 @@ def name_function(call: ast.Call) -> str:
     return "cpu" if is_move_to_host(call) else getattr(call.func, "attr", getattr(call.func, "id", ""))
 
 
+def may_be_setting(kinds: set[str]) -> bool:
+    """Returns whether a probe has shown something other than scores, or arrays that differ between the test runs."""
+    was_never_looked_at = kinds == {EARLY}
+    is_constant_array = {ARRAY, CONSTANT} <= kinds
+    return bool(kinds & {SETTING, OBJECT}) or was_never_looked_at or is_constant_array
+
+
 @functools.cache
 def find_output_position(name: str, is_method: bool) -> int:
     """Returns from which position on an argument may be `out`, the array that a function of NumPy's writes to."""
@@ -251,7 +258,7 @@ class Calls(FixedTypes):
             return False
         if call.seen - {"read"}:  # a logger may put a score on the card
             return call.is_statement and all(SCORE in kinds or not kinds for kinds in shown)
-        return not any(kinds & {SETTING, OBJECT} or kinds == {EARLY} or {ARRAY, CONSTANT} <= kinds for kinds in shown)
+        return not any(map(may_be_setting, shown))
 
     def is_setting(self, call: LibraryCall) -> bool:
         """Returns whether a call changes something of a library's whose contents are not followed."""

@@ -37,7 +37,17 @@ from .marks import (
     list_owners,
     select,
 )
-from .probes import ARRAY, CONSTANT, EARLY, HOLDS_VALUES, OBJECT, SCORE, SETTING, TENSORS, VARIES
+from .probes import (
+    ARRAY,
+    CONSTANT,
+    EARLY,
+    HOLDS_VALUES,
+    OBJECT,
+    SCORE,
+    SETTING,
+    TENSORS,
+    VARIES,
+)
 
 PROBED = (ast.Name, ast.Attribute, ast.Subscript, ast.Call)
 
@@ -62,10 +72,14 @@ class Expressions(Tracker):
         values, since an accuracy can be the same in all runs. A flag or a count that never differs is a setting.
         """
         shown = self.probe(node)
-        marks |= {HAS_SCORES} if HOLDS_VALUES in shown and not select(marks, ast.ClassDef) else set()
+        if HOLDS_VALUES in shown and not select(marks, ast.ClassDef):
+            marks.add(HAS_SCORES)
         held = self.find_held(marks)
-        has_scores = HAS_SCORES in held or bool(self.marks[LIBRARY, HAS_SCORES])
-        doubted = {VARIES, SCORE, ARRAY} if HAS_READ in held else {VARIES, SCORE} if has_scores else {VARIES}
+        doubted = {VARIES}
+        if HAS_READ in held:
+            doubted |= {SCORE, ARRAY}
+        elif HAS_SCORES in held or self.marks[LIBRARY, HAS_SCORES]:
+            doubted |= {SCORE}
         if not shown & doubted or not self.start_values(node.lineno):
             never_runs = isinstance(node, ast.Call) and not shown and not self.scope.decided
             return marks - {ON_CARD} if never_runs and HAS_READ in held else marks
@@ -105,7 +119,8 @@ class Expressions(Tracker):
     def returns_results(self, function: Any) -> bool:
         """Returns whether a function gives a library scores or predictions, and nothing to work on, such as a batch."""
         is_hook = bool(self.marks[function, "is a hook"])
-        if ITERATOR in self.marks[function] or not (is_hook or self.is_callback(function)):
+        makes_work = ITERATOR in self.marks[function] or CHOSEN in self.find_flags({function})
+        if makes_work or not (is_hook or self.is_callback(function)):
             return False
         shown = self.marks[function, "returns"] & {SCORE, SETTING, ARRAY, TENSORS, OBJECT}
         if not shown:  # it may have run in a DataLoader's worker, which has no say

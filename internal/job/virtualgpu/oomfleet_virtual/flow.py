@@ -147,7 +147,8 @@ class Flow(Calls):
         outer_line = self.scope.line
         for node in block:
             self.scope.line = node.lineno
-            self.reached.update([self.name_line(node.lineno)] if self.scope.decided else [])
+            if self.scope.decided:
+                self.reached.add(self.name_line(node.lineno))
             if not is_exit(node):
                 getattr(self, "run_" + type(node).__name__, self.evaluate_parts)(node)
             elif self.scope.decided - {"break"}:
@@ -575,13 +576,16 @@ class Flow(Calls):
             for owner in list_owners(instance):
                 self.add((owner, name), marks)
                 self.add((owner, name, "is defined"), {True})
-        is_reached = self.is_reached(node) or any(self.marks[method, "is called"] for method in methods)
+        inherited = self.observations.inherited.get(node.name, ())
+        hooks = {method for method in methods - self.marks[node] if method.name in inherited}
+        # A framework may make a class that only its configuration names.
+        is_reached = self.is_reached(node) or hooks or any(self.marks[method, "is called"] for method in methods)
         for method in sorted(methods, key=lambda method: method.lineno) if is_reached else ():
             if takes_self(method):
                 first = method.args.args[0].arg
                 self.add((method, first), instance | ({CLASS} if first == "cls" else set()))
-            is_hook = method.name in self.observations.inherited.get(node.name, ()) and method not in self.marks[node]
-            self.add((method, "is a hook"), {HAS_SCORES} if is_hook else set())  # a trainer gives it its results
+            if method in hooks:  # a trainer gives it its results
+                self.add((method, "is a hook"), {HAS_SCORES})
             given = instance & {LIBRARY, MADE_UP}
             if given:
                 self.hand_over({method}, given | self.marks[method, "is a hook"])

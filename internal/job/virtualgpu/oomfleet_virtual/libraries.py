@@ -8,7 +8,7 @@ import linecache
 import re
 import sys
 from collections import defaultdict
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import Any
 
 from .reports import is_installed
@@ -51,11 +51,17 @@ def list_inherited(modules: Collection[str]) -> dict[str, set[str]]:
     return inherited
 
 
-def prevent_early_stopping() -> None:
-    """Gives libraries endless patience, so that a test run gets to the last epoch even if no score improves."""
+def prevent_early_stopping(note_read: Callable[[], None]) -> None:
+    """Gives libraries endless patience, so that a test run gets to the last epoch even if no score improves.
+
+    What such an object has counted is a made-up value, so note_read is called when the user's code looks at it.
+    """
 
     def get_attribute(self: Any, name: str) -> Any:
-        return sys.maxsize if name.endswith("patience") else object.__getattribute__(self, name)
+        value = sys.maxsize if name.endswith("patience") else object.__getattribute__(self, name)
+        if isinstance(value, (int, float)) and not is_installed(sys._getframe(1).f_code.co_filename):
+            note_read()
+        return value
 
     for kind in list_classes():
         if WAITING.search(kind.__name__) and find_library_file(kind):

@@ -323,7 +323,8 @@ class Tracker:
     def find_flags(self, marks: Marks) -> Marks:
         flags = {flag for flag, flagged in self.flagged.items() if not flagged.isdisjoint(marks)}
         self.uses += MADE_UP in flags
-        self.reached.update([self.name_line(self.scope.line)] if flags - {ON_CARD} else [])
+        if flags - {ON_CARD}:
+            self.reached.add(self.name_line(self.scope.line))
         return flags
 
     def may_vary(self, marks: Marks) -> bool:

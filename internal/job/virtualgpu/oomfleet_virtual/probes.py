@@ -30,8 +30,10 @@ EARLY = "early"  # anything before the first read
 # What the comparison adds: a value differs between runs, or a float among an object's attributes does, or small and
 # large made-up values gave the same.
 VARIES, HOLDS_VALUES, CONSTANT = "varies", "holds values", "constant"
-# How much of a value is looked at, and how many different ones a probe keeps.
-MAX_DEPTH, MAX_ITEMS, MAX_PARTS, MAX_VALUES = 4, 64, 1024, 16
+# How much of a value is looked at.
+MAX_DEPTH, MAX_ITEMS, MAX_PARTS = 4, 64, 1024
+# How many different checksums a probe keeps, and for how many turns their order counts too.
+MAX_VALUES, MAX_TURNS = 24, 8
 SCALARS = (int, float, str, type(None))
 # Which values this run makes up, and how its scores move.
 VALUES = os.environ.get("OOMFLEET_VIRTUAL_VALUES", "").partition(" ")[0]
@@ -64,9 +66,10 @@ def probe(name: str, value: Any) -> Any:
         kinds[name].add(EARLY)
         return value
     turn = turns[name] = turns[name] + 1
-    if turn % (1 << (turn // MAX_ITEMS).bit_length()) == 0:
+    interval = 2 ** (turn // MAX_ITEMS).bit_length()
+    if turn % interval == 0:
         with sys.modules["torch"]._C.DisableTorchFunction():
-            look_at(name, value)
+            look_at(name, value, turn)
     is_returned = name + RESULT in wanted and is_installed(sys._getframe(2).f_code.co_filename)
     is_given = is_returned or name + ARGUMENT in wanted
     return replace_scores(value, turn) if is_given and VALUES in DIRECTIONS else value
@@ -85,7 +88,7 @@ def replace_scores(value: Any, turn: int) -> Any:
     return value * 0 + 0.5 + change if is_score else value
 
 
-def look_at(name: str, value: Any) -> None:
+def look_at(name: str, value: Any, turn: int) -> None:
     parts, attributes = [OBJECT], []
     with contextlib.suppress(Exception):  # any object may come by
         parts = list(itertools.islice(flatten(value, MAX_DEPTH), MAX_PARTS))
@@ -93,8 +96,13 @@ def look_at(name: str, value: Any) -> None:
     has_float = any(isinstance(part, float) for part in parts)
     kinds[name].add(next((kind for kind in (OBJECT, TENSORS, ARRAY) if kind in parts), SCORE if has_float else SETTING))
     for meaning, seen in ((VARIES, parts), (HOLDS_VALUES, [part for part in attributes if isinstance(part, float)])):
-        if len(checksums[f"{name}/{meaning}"]) < MAX_VALUES:
-            checksums[f"{name}/{meaning}"].add(zlib.crc32(ascii(seen).encode()))
+        kept = checksums[f"{name}/{meaning}"]
+        if len(kept) < MAX_VALUES:
+            kept |= {find_checksum(seen), find_checksum((turn, seen) if turn <= MAX_TURNS else seen)}
+
+
+def find_checksum(value: Any) -> int:
+    return zlib.crc32(ascii(value).encode())
 
 
 def flatten(value: Any, depth: int) -> Iterator[Any]:
@@ -104,7 +112,7 @@ def flatten(value: Any, depth: int) -> Iterator[Any]:
         yield 0.0 if is_logged_number else TENSORS
     elif isinstance(value, SCALARS):
         is_path = isinstance(value, str) and os.sep in value  # what the job reads from a file is watched anyway
-        yield zlib.crc32(ascii(value).encode()) * (not is_path) if isinstance(value, str) else value
+        yield find_checksum(is_path or value) if isinstance(value, str) else value
     elif hasattr(type(value), "tolist"):
         yield from flatten(value.reshape(-1)[:MAX_ITEMS].tolist() if value.ndim else value.item(), depth)
     elif depth and isinstance(value, (dict, list, tuple, deque)):
@@ -118,7 +126,7 @@ def flatten(value: Any, depth: int) -> Iterator[Any]:
 def compare_runs(path: str) -> dict[str, set[str]]:
     """Adds this run's checksums to a file, and returns what it and the earlier runs there show of each probe.
 
-    So the run that ends last knows all. A run that only goes on for longer than another does not differ from it.
+    The run that ends last therefore compares all of them.
     """
     with open(path, "a+", encoding="utf-8") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
@@ -131,8 +139,17 @@ def compare_runs(path: str) -> dict[str, set[str]]:
     found = {name: set(seen) for name, seen in kinds.items()}
     for key, by_run in runs.items():
         name, _, meaning = key.rpartition("/")
-        if any(first - second and second - first for first, second in itertools.combinations(by_run.values(), 2)):
-            found.get(name, set()).add(meaning)
+        shown = found.get(name, set())
+        pairs = itertools.combinations(by_run.values(), 2)
+        if any(runs_differ(first, second, SCORE in shown) for first, second in pairs):
+            shown.add(meaning)
         elif meaning == VARIES and by_run.get("small") == by_run.get("large", set()):
-            found.get(name, set()).add(CONSTANT)
+            shown.add(CONSTANT)
     return found
+
+
+def runs_differ(first: set[int], second: set[int], are_scores: bool) -> bool:
+    """Compares two runs' checksums. One run may go on for longer, so further values count only if they are scores."""
+    if are_scores:
+        return first != second
+    return bool(first - second and second - first)

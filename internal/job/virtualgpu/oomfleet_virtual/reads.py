@@ -78,7 +78,8 @@ class Reads:
             if is_small:  # a slice or a cast passes through a kernel on its way
                 self.settle(sources if is_made_up else [])
                 values.copy_(host.on_host(source))
-                failures.true_copies.extend([] if is_made_up else [failures.list_first_items(values)])
+                if not is_made_up:
+                    failures.true_copies.append(failures.list_first_items(values))
             elif is_open and values.is_floating_point() and values.element_size() > 1:
                 made_up.draw_floats(values.nan_to_num_(1.0, 1.0, 1.0))
             elif is_made_up and made_up.IS_TEST and len(sources) == 1 and not values.is_floating_point():

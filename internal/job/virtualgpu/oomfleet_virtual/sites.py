@@ -76,7 +76,7 @@ def note(kind: str, frame: FrameType | None = None) -> None:
             os.close(os.open(MARKER, os.O_CREAT))
             watch_files()
             if probes.VALUES == "small":
-                libraries.prevent_early_stopping()
+                libraries.prevent_early_stopping(lambda: note("read"))
 
 
 def note_direct(kind: str, otherwise: str = "") -> None:
@@ -295,6 +295,13 @@ def rewrite_users_files(exits: list[str]) -> None:
 
     get_code: Callable[..., Any] = SourceFileLoader.get_code
     run_code: Callable[..., Any] = runpy._run_code  # type: ignore[attr-defined]
-    SourceFileLoader.get_code = lambda loader, name: recompile(loader.get_filename(name)) or get_code(loader, name)  # type: ignore[method-assign,assignment,attr-defined]
-    runpy._run_code = lambda code, *args, **kwargs: run_code(recompile(code.co_filename) or code, *args, **kwargs)  # type: ignore[attr-defined]
+
+    def get_test_code(loader: SourceFileLoader, name: str) -> Any:
+        return recompile(loader.get_filename(name)) or get_code(loader, name)
+
+    def run_test_code(code: CodeType, *args: Any, **kwargs: Any) -> Any:
+        return run_code(recompile(code.co_filename) or code, *args, **kwargs)
+
+    SourceFileLoader.get_code = get_test_code  # type: ignore[method-assign,assignment]
+    runpy._run_code = run_test_code  # type: ignore[attr-defined]
     sys.settrace(run_script)
