@@ -27,7 +27,7 @@ linters:
         base:
           list-mode: lax
           files: ["${base-path}/{proto,allocator,fit,deploy}/*.go", "!$test"]
-          allow: [github.com/oomfleet/oomfleet/proto, github.com/oomfleet/oomfleet/internal/cache]
+          allow: [github.com/oomfleet/oomfleet/proto, github.com/oomfleet/oomfleet/internal/base/cache]
           deny:
             - {pkg: github.com/oomfleet/oomfleet/, desc: nearly every package imports this one}
         pure:
@@ -70,11 +70,11 @@ linters:
           list-mode: lax
           files:
             - $all
-            - "!${base-path}/{cmd,internal/check,internal/cli,internal/fleet,internal/test}/**"
+            - "!${base-path}/{cmd,internal/check,cmd/internal/cli,internal/fleet,internal/test}/**"
             - "!${base-path}/internal/job/{measure,vary}/*.go"
             - "!$test"
           allow:
-            - github.com/oomfleet/oomfleet/internal/fleet/certs
+            - github.com/oomfleet/oomfleet/internal/security/certs
             - github.com/oomfleet/oomfleet/internal/fleet/health
             - github.com/oomfleet/oomfleet/internal/fleet/metric
           deny:
@@ -83,28 +83,28 @@ linters:
             - {pkg: github.com/oomfleet/oomfleet/agent/gpu, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/agent/sim, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/internal/fleet/, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/internal/job/measure, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/internal/job/sandbox, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/internal/job/vary, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/internal/job/virtualgpu, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/measure, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/sandbox, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/vary, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/internal/bundled/virtualgpu, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/queue/natsq, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/storage/raftnode, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/storage/trace/dir, desc: *wiring}
             - {pkg: github.com/oomfleet/oomfleet/storage/trace/s3x, desc: *wiring}
         not-commands:
           list-mode: lax
-          files: [$all, "!${base-path}/{cmd,internal/check,internal/cli,internal/test}/**", "!$test"]
-          allow: [github.com/oomfleet/oomfleet/internal/cli/exitcode]
+          files: [$all, "!${base-path}/{cmd,internal/check,cmd/internal/cli,internal/test}/**", "!$test"]
+          allow: [github.com/oomfleet/oomfleet/internal/base/exitcode]
           deny:
-            - {pkg: github.com/oomfleet/oomfleet/internal/cli, desc: &cli move what you need out of the command line}
+            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/cli, desc: &cli move what you need out of the command line}
             - {pkg: github.com/spf13/, desc: *cli}
             - {pkg: github.com/vbauerster/mpb, desc: *cli}
         commands:
           list-mode: lax
-          files: ["${base-path}/internal/cli/**", "!$test"]
-          allow: [github.com/oomfleet/oomfleet/internal/cli/exitcode, github.com/oomfleet/oomfleet/internal/cli/quotaflags]
+          files: ["${base-path}/cmd/internal/cli/**", "!$test"]
+          allow: [github.com/oomfleet/oomfleet/internal/base/exitcode, github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags]
           deny:
-            - {pkg: github.com/oomfleet/oomfleet/internal/cli/, desc: only main imports a group of commands}
+            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/cli/, desc: only main imports a group of commands}
         product:
           files: [$all, "!${base-path}/internal/{check,test}/**", "!${base-path}/**test/*.go", "!${base-path}/queue/memq/*.go", "!$test"]
           deny:
@@ -126,15 +126,15 @@ linters:
           deny:
             - {pkg: github.com/danielgtaylor/huma, desc: use coordinator/api}
             - {pkg: github.com/ebitengine/purego, desc: use agent/gpu}
-            - {pkg: github.com/google/renameio, desc: use internal/atomicfile}
+            - {pkg: github.com/google/renameio, desc: use internal/base/atomicfile}
             - {pkg: github.com/hashicorp/, desc: use storage/raftnode}
-            - {pkg: github.com/landlock-lsm/, desc: use internal/job/sandbox}
+            - {pkg: github.com/landlock-lsm/, desc: use cmd/internal/sandbox}
             - {pkg: github.com/minio/, desc: use storage/trace/s3x}
-            - {pkg: github.com/nats-io/nats-server, desc: use internal/fleet/natsserver}
+            - {pkg: github.com/nats-io/nats-server, desc: use internal/bundled/natsserver}
             - {pkg: github.com/nats-io/nats.go, desc: use queue/natsq}
             - {pkg: github.com/parquet-go/, desc: use storage/trace}
-            - {pkg: github.com/versity/, desc: use internal/fleet/s3server}
-            - {pkg: github.com/xuri/excelize, desc: use internal/table}
+            - {pkg: github.com/versity/, desc: use internal/bundled/s3server}
+            - {pkg: github.com/xuri/excelize, desc: use internal/base/table}
             - {pkg: gonum.org/, desc: use fit}
         everywhere:
           files: [$all]
@@ -188,24 +188,24 @@ linters:
       - {linters: [revive], text: should be of the form} # one comment may describe a group of names
 
       # These files bind to NVML and to seccomp, for which x/sys has no wrappers.
-      - {linters: [depguard], path: ^(agent/gpu/gpu_test|internal/job/sandbox/seccomp)\.go, text: "'unsafe'"}
+      - {linters: [depguard], path: ^(agent/gpu/gpu_test|cmd/internal/sandbox/seccomp)\.go, text: "'unsafe'"}
       # The NVML structs need all fields of the C ones.
       - {linters: [unused], path: ^agent/gpu/nvml\.go, text: field}
       # net/http takes no other logger for its server's errors.
       - {linters: [depguard], path: ^storage/trace/s3x/s3x_test\.go, text: "'log'"}
       # A bad pattern must fail the tests, even if no test uses it.
-      - {linters: [depguard], path: ^internal/lazyregexp/, text: "'testing'"}
+      - {linters: [depguard], path: ^internal/base/lazyregexp/, text: "'testing'"}
       # nats-server's logger and raft's Dial pass no context.
-      - {linters: [forbidigo], path: ^(internal/fleet/natsserver/logger|storage/raftnode/stream)\.go, text: 'context\.'}
+      - {linters: [forbidigo], path: ^(internal/bundled/natsserver/logger|storage/raftnode/stream)\.go, text: 'context\.'}
       # It hands on the raft library's own messages.
       - {linters: [sloglint], path: ^storage/raftnode/logger\.go}
       # Every program that makes a sandbox must also be its helper, on the main thread.
-      - {linters: [gochecknoinits], path: ^internal/job/sandbox/helper\.go}
+      - {linters: [gochecknoinits], path: ^cmd/internal/sandbox/helper\.go}
       # The S3 server prints a banner that no option turns off.
-      - {linters: [reassign], path: ^internal/fleet/s3server/, text: Stdout}
+      - {linters: [reassign], path: ^internal/bundled/s3server/, text: Stdout}
 
       # Findings in files that are older than these checks.
       - {linters: [staticcheck], path: ^coordinator/(plan/lesson|window_test)\.go, text: SA4006}
-      - {linters: [staticcheck], path: ^internal/fleet/devfleet/failover_test\.go, text: SA1026}
+      - {linters: [staticcheck], path: ^cmd/internal/devfleet/failover_test\.go, text: SA1026}
       - {linters: [staticcheck], path: ^storage/trace/s3x/stall_internal_test\.go, text: ST1008}
-      - {linters: [unused], path: ^(fit/compare|internal/fleet/devfleet/world)_test\.go, text: rounding|logged}
+      - {linters: [unused], path: ^(fit/compare|cmd/internal/devfleet/world)_test\.go, text: rounding|logged}

@@ -54,7 +54,7 @@ wheel: build ## only the wheel, with both programs and the Python client, in dis
 
 # The packages that take longest start first, so that the others run meanwhile.
 test: ## the quick tests, with one whole fleet; no GPU, no Docker
-	. .ci/env; go test -vet=off $(TESTFLAGS) ./coordinator ./cmd/fleetctl ./internal/fleet/devfleet ./queue/natsq ./...
+	. .ci/env; go test -vet=off $(TESTFLAGS) ./coordinator ./cmd/fleetctl ./cmd/internal/devfleet ./queue/natsq ./...
 
 test-long: ## the long tests: more seeds, fleets while their parts die, the web UI in Chromium, real torch; also ONLY=dir
 	@.ci/long long $(TESTFLAGS)
@@ -65,7 +65,7 @@ nightly: ## the random and the very slow checks: fuzzing, chaos, thousands of si
 # Gremlins limits each test run to a multiple of the first one's time, so that one must not come from the cache.
 mutants: ## list the faults that the tests of PKG=./dir miss; the faulty code may delete files, so use a disposable machine
 	. .ci/env; GOFLAGS="$$GOFLAGS -count=1" go run github.com/go-gremlins/gremlins/cmd/gremlins@v0.6.0 \
-		unleash --timeout-coefficient 20 --output-statuses lct '$(or $(PKG),$(error name a package, as in PKG=./internal/backoff))'
+		unleash --timeout-coefficient 20 --output-statuses lct '$(or $(PKG),$(error name a package, as in PKG=./internal/base/backoff))'
 
 vulncheck: ## look for known vulnerabilities with govulncheck; needs its database, or a copy as VULNDB=url
 	$(FASTGC) go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 $(if $(VULNDB),-db '$(VULNDB)') ./cmd/...
@@ -101,29 +101,29 @@ bench-fleet bench-plan bench-trace bench-questions bench-reports bench-formulas:
 		git archive "$$commit" | tar -x -C "$$source"; (cd "$$source" && $(GOBUILD) -o "$$other" ./cmd/fleetctl); \
 	fi; \
 	if [ $@ = bench-formulas ]; then \
-		python3 -B internal/check/formulabench/bench.py --fleetctl bin/fleetctl --beside "$$other" --python '$(PYTHON)' \
+		python3 -B cmd/internal/check/formulabench/bench.py --fleetctl bin/fleetctl --beside "$$other" --python '$(PYTHON)' \
 			$(if $(FOLDER),--folder '$(FOLDER)') $(if $(SIZES),--sizes $(SIZES)) \
 			$(if $(CLONES),--clones '$(CLONES)') $(JOBS); \
 		exit; \
 	fi; \
-	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./internal/check/fleetbench \
+	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./coordinator/internal/fleetbench \
 		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW))
 
 bench-programs: build ## dry-run public programs, fetched from GitHub; PYTHON needs the packages of docs/measured/programs.md; also PROGRAMS=names CLONES=folder
-	python3 -B internal/check/programbench/run_programs.py --fleetctl bin/fleetctl --python '$(PYTHON)' \
+	python3 -B cmd/internal/check/programbench/run_programs.py --fleetctl bin/fleetctl --python '$(PYTHON)' \
 		$(if $(CLONES),--clones '$(CLONES)') $(PROGRAMS)
 
 demo: build ## a whole fleet on this machine, one matrix, its boundaries, and at a terminal its page; leaves only bin/ behind
 	bin/fleetctl dev --submit deploy/examples/esmfold-small.yaml $$([ -t 0 ] && [ -t 2 ] && echo --stay)
 
 gpu-check: build ## run jobs on the GPU exactly as fleetctl advises; fails on any out-of-memory; also ONLY=regex RESULTS=file
-	$(PYTHON) internal/check/gpucheck/check.py --fleetctl bin/fleetctl --only '$(ONLY)' $(if $(RESULTS),--out '$(RESULTS)')
+	$(PYTHON) cmd/internal/check/gpucheck/check.py --fleetctl bin/fleetctl --only '$(ONLY)' $(if $(RESULTS),--out '$(RESULTS)')
 
 allocators: ## compare the allocator model with each release of torch, without a GPU, and store recordings; also RELEASES=2.15
 	PYTHON=$(PYTHON) .ci/allocators $(RELEASES)
 
 card-margins: ## derive each card's margin for the built-in workloads from dry runs; PYTHONS are whole paths, each with a CUDA build of torch and transformers
-	go test -tags long -run '^$$' -bench . -benchtime 1x -timeout 0 ./internal/check/cardmargins -args $(or $(PYTHONS),$(PYTHON))
+	go test -tags long -run '^$$' -bench . -benchtime 1x -timeout 0 ./cmd/internal/check/cardmargins -args $(or $(PYTHONS),$(PYTHON))
 
 gpu-margin: gpu-check ## the earlier name of gpu-check
 
@@ -144,19 +144,19 @@ gpu: build ## measure on this machine's GPU into GPU_FILE; PYTHON needs torch an
 	mv $(GPU_FILE).part $(GPU_FILE); echo "measured into $(GPU_FILE)"; \
 	if [ $$code -eq 3 ]; then echo "some cells failed; the file says which and why" >&2; fi
 
-sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS, AGENTS (internal/check/fleetsim/doc.go)
-	@go test -count=1 -timeout 12h -run '^TestHistories$$' -v ./internal/check/fleetsim \
+sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS, AGENTS (coordinator/internal/fleetsim/doc.go)
+	@go test -count=1 -timeout 12h -run '^TestHistories$$' -v ./coordinator/internal/fleetsim \
 		-args -seed $(SEED) -n $(N) -faults '$(or $(FAULTS),all)' -cells $(or $(CELLS),0) -agents $(or $(AGENTS),0)
 
 chaos: ## 200 cells while processes are killed, paused and cut off at random, and failover times; also SEED=n
-	@go test -tags long,nightly -count=1 -timeout 10m -v -run '^(TestChaos|TestFailover)$$' ./internal/fleet/devfleet \
+	@go test -tags long,nightly -count=1 -timeout 10m -v -run '^(TestChaos|TestFailover)$$' ./cmd/internal/devfleet \
 		-args -chaos $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) | grep -v '^=== '
 
 lint: lint-new ## `lint-new`, and golangci-lint, which includes gofmt, vet and staticcheck; also PKG=./dir/...
 	@.ci/golangci-lint $(PKG)
 
 lint-new: ## in seconds: line length, complexity and dense habits in new Go and Python; also PKG=./dir/...
-	@go run ./internal/check/lint/newcode $(PKG)
+	@go run ./internal/test/lint/newcode $(PKG)
 
 linters: ## `lint`, ruff, mypy, C warnings, clang-format and actionlint, in the versions that .ci/linters installs; promtool
 	@.ci/linters

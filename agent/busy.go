@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/oomfleet/oomfleet/agent/internal/desktop"
 	"github.com/oomfleet/oomfleet/agent/probe"
-	"github.com/oomfleet/oomfleet/internal/desktop"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

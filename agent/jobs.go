@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/jobwatch"
+	"github.com/oomfleet/oomfleet/agent/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

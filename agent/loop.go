@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
-	"github.com/oomfleet/oomfleet/internal/backoff"
+	"github.com/oomfleet/oomfleet/internal/base/backoff"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 )

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/atomicfile"
+	"github.com/oomfleet/oomfleet/internal/base/atomicfile"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )

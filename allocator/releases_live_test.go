@@ -15,7 +15,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
 	"github.com/oomfleet/oomfleet/internal/test/torchtest"
 )
 

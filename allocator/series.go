@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/cache"
+	"github.com/oomfleet/oomfleet/internal/base/cache"
 )
 
 // ErrNoSeries is returned for a program in which no size grows with the length:

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/jobreport"
-	"github.com/oomfleet/oomfleet/internal/jobstatus"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 )

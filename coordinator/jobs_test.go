@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
-	"github.com/oomfleet/oomfleet/internal/jobchange"
-	"github.com/oomfleet/oomfleet/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

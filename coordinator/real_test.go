@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
-	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
+	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
+	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/queue/natsq"

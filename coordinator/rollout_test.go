@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
-	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"

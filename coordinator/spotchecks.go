@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/cause"
-	"github.com/oomfleet/oomfleet/internal/jobchange"
-	"github.com/oomfleet/oomfleet/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -21,7 +21,7 @@ func (t *jobTerm) followSpotChecks(ctx context.Context, online []proto.AgentInfo
 		return err
 	}
 	agents := indexAgents(online)
-	takesWork := func(id proto.AgentID) bool { return agents[id].ID != "" && cause.TakesWork(agents[id]) }
+	takesWork := func(id proto.AgentID) bool { return agents[id].ID != "" && statustext.TakesWork(agents[id]) }
 	for _, listed := range t.registry.View().Jobs.ListSpotChecks((*registry.SpotCheck).IsRunning) {
 		view := t.registry.View()
 		check := view.Jobs.SpotChecks[listed.Sweep]
@@ -79,7 +79,7 @@ func (t *jobTerm) startSpotCheck(
 		return false, nil
 	}
 	if reply.Accepted {
-		hosts := cause.ListNames(s.Hosts())
+		hosts := statustext.ListNames(s.Hosts())
 		log.Info("starting a spot check", "reason", order.Reason, "changed", s.Changed, "hosts", hosts)
 	}
 	return reply.Accepted, err

@@ -12,7 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
-	"github.com/oomfleet/oomfleet/internal/backoff"
+	"github.com/oomfleet/oomfleet/internal/base/backoff"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 

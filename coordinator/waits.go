@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/internal/cause"
-	"github.com/oomfleet/oomfleet/internal/inventory"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -53,7 +53,7 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 				countWaiting(w.Cells), w.GPU, w.Driver, origin, why)
 			w.Advice = startAgent(origin, w, len(pools[proto.PoolOf(proto.OriginSimulated, w.GPU, w.Driver)]) > 0)
 			waits = append(waits, w)
-		case !slices.ContainsFunc(own, cause.TakesWork):
+		case !slices.ContainsFunc(own, statustext.TakesWork):
 			waits = append(waits, waitsByCause(w, own)...)
 		}
 	}
@@ -63,7 +63,7 @@ func withoutAgents(origin proto.Origin, stacks []proto.Wait, agents []proto.Agen
 // waitsByCause returns a wait for each cause for which a stack's agents take no work. Only the first
 // counts the cells in its fields, so that a sum over all waits is right.
 func waitsByCause(stack proto.Wait, agents []proto.AgentInfo) (waits []proto.Wait) {
-	groups := cause.GroupAgents(agents)
+	groups := statustext.GroupAgents(agents)
 	for i, g := range groups {
 		w := stack
 		w.Reason = proto.WaitNoWorkingAgent
@@ -73,7 +73,7 @@ func waitsByCause(stack proto.Wait, agents []proto.AgentInfo) (waits []proto.Wai
 		if g.IsService() {
 			w.Message = g.Summary() + ", so cells wait"
 		}
-		if g.Kind == cause.SetAside && len(groups) == 1 {
+		if g.Kind == statustext.SetAside && len(groups) == 1 {
 			w.Advice = inventory.SetAsideAdvice
 		}
 		if i > 0 {
@@ -155,11 +155,11 @@ func (t Trouble) Wait() proto.Wait {
 			w.Advice = "start the NATS servers that are down"
 		}
 	case PartTraces:
-		w.Message = cause.StoreName + " cannot be read, so cells get no boundaries"
-		w.Advice = cause.StoreAdvice(t.Message)
+		w.Message = statustext.StoreName + " cannot be read, so cells get no boundaries"
+		w.Advice = statustext.StoreAdvice(t.Message)
 	case PartPrograms:
-		w.Message = cause.StoreName + " takes no memory models, so sweeps need more GPU runs"
-		w.Advice = cause.StoreAdvice(t.Message)
+		w.Message = statustext.StoreName + " takes no memory models, so sweeps need more GPU runs"
+		w.Advice = statustext.StoreAdvice(t.Message)
 	}
 	return w
 }

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/oomfleet/oomfleet/internal/plaintext"
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 )
 
 // MaxSource is the largest matrix file in bytes. Sources travel in one log entry,

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // Problem is one thing that is wrong in a matrix file, or a notice about it.

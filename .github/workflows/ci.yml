@@ -20,8 +20,8 @@ jobs:
           - {name: linters, stages: linters}
           - {name: apidiff, stages: apidiff}
           - {name: test, stages: build test}
-          - {name: long-fleets, stages: install build long, only: internal/fleet/devfleet/}
-          - {name: long-others, stages: install build long, except: internal/fleet/devfleet/}
+          - {name: long-fleets, stages: install build long, only: cmd/internal/devfleet/}
+          - {name: long-others, stages: install build long, except: cmd/internal/devfleet/}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/oomfleet/oomfleet/agent/internal/desktop"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
-	"github.com/oomfleet/oomfleet/internal/desktop"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/agent/probe"
-	"github.com/oomfleet/oomfleet/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/agent/internal/desktop"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
-	"github.com/oomfleet/oomfleet/internal/desktop"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

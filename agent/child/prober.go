@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/oomfleet/oomfleet/agent/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
-	"github.com/oomfleet/oomfleet/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
-	"github.com/oomfleet/oomfleet/internal/atomicfile"
+	"github.com/oomfleet/oomfleet/internal/base/atomicfile"
 )
 
 // PythonCommand writes the embedded runner into folder (which must exist) and

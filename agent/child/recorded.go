@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
-	"github.com/oomfleet/oomfleet/internal/atomicfile"
+	"github.com/oomfleet/oomfleet/internal/base/atomicfile"
 )
 
 // InstallRecorder writes the files that record other programs into a folder, which it

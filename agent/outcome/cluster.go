@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
 
 // Ray and the kubelet end jobs for host memory themselves, so the kernel's log shows nothing.

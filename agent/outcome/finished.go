@@ -3,7 +3,7 @@ package outcome
 import (
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
 
 // harmlessWords mark a notice that its library has dealt with: cuDNN, under TensorFlow,

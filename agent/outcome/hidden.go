@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
 
 // life watches a log for signs that a run went on after a refusal: that it says so,

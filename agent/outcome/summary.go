@@ -1,6 +1,6 @@
 package outcome
 
-import "github.com/oomfleet/oomfleet/internal/lazyregexp"
+import "github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 
 // The table of torch.cuda.memory_summary(); its first column is the current use.
 var (

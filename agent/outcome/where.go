@@ -3,7 +3,7 @@ package outcome
 import (
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
 
 // maxTraceback is how much compact text before an error its traceback may take.

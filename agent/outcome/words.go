@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
 
 // The words below are sought in compact text: lower case, no white space.

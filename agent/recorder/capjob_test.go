@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
-	"github.com/oomfleet/oomfleet/internal/jobreport"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/internal/test/torchtest"
 	"github.com/oomfleet/oomfleet/proto"
 )

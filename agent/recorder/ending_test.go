@@ -5,8 +5,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/jobreport"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
 
 // Parts of scripts.

@@ -1,4 +1,4 @@
-# The part of sitecustomize.py that sends the fleet a report. internal/jobreport describes both documents.
+# The part of sitecustomize.py that sends the fleet a report. internal/job/jobreport describes both documents.
 
 from __future__ import annotations
 

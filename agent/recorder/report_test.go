@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/jobreport"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

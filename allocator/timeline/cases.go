@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // ErrManyPaths is returned by Cases where quotas take so many ways through the

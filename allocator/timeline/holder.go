@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // Holder is one size of block among those that were held at the peak.

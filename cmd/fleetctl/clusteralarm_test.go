@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
 // TestDifferingStatesAreAnAlarm: a script that runs cluster status learns by its

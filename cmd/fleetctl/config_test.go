@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
-	"github.com/oomfleet/oomfleet/internal/fleet/config"
-	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
-	"github.com/oomfleet/oomfleet/internal/fleet/provision"
+	"github.com/oomfleet/oomfleet/cmd/internal/config"
+	"github.com/oomfleet/oomfleet/cmd/internal/provision"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 )
 
 // initialised is the fleet that `config init` writes into a new folder.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
 // TestCommandsInSentences: the commands, flags and help topics that the manual

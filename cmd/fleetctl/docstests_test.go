@@ -5,14 +5,14 @@ package main
 // stand in the file of that test. A run on a GPU is none of a test's: of it, the
 // matrix is checked, and docs/measured holds what came of it.
 func namedTests() map[string][3]string {
-	const fleet = "../../internal/fleet/devfleet"
+	const fleet = "../internal/devfleet"
 	return map[string][3]string{ // folder, test, words
 		"make demo":                   {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
 		"fleetctl dev --submit":       {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
-		"make test":                   {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"make test":                   {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
 		"fleetctl dev --agent gpu":    {"../../matrix", "TestExamplesHold", `"esmfold-gpu.yaml"`},
 		"fleetctl slurm table":        {".", "TestSlurmTable", `"slurm", "table"`},
-		"fleetctl quota recommend":    {"../../internal/check/schedulertest", "TestSchedulers", "testSlurm"},
+		"fleetctl quota recommend":    {"../internal/check/schedulertest", "TestSchedulers", "testSlurm"},
 		"fleetctl matrix submit":      {fleet, "TestRollout", `"matrix", "submit", nightlyMatrix`},
 		"fleetctl matrix list":        {fleet, "TestRollout", `"matrix", "list", "--open"`},
 		"fleetctl matrix acknowledge": {fleet, "TestRollout", `"matrix", "acknowledge"`},
@@ -38,14 +38,14 @@ func namedTests() map[string][3]string {
 		"fleetctl dev --agent virtual":                  {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
 		"curl 'http://127.0.0.1:7400/v1/coefficients":   {".", "TestTour", `"console demo"`},
 		"go test ./coordinator/predict":                 {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
-		"go test ./internal/advice/envelope":            {"../../internal/advice/envelope", "TestCapCoversEverySizeOfESMFold", "func "},
+		"go test ./coordinator/internal/envelope":       {"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func "},
 		"fleetctl internal virtual":                     {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`}, // the same virtual GPU; no test runs this command
 		"go test -tags long ./internal/advice/foldplan": {"../../internal/advice/foldplan", "TestFolderFoldsAndResumes", "func "},
-		"go test -tags long,nightly -run Attention":     {"../../internal/job/virtualgpu", "TestAttentionWorkspacesAreThoseThatCuDNNPlans", "func "},
-		"make bench-questions":                          {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
-		"make bench-formulas":                           {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
-		"make card-margins":                             {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"go test -tags long,nightly -run Attention":     {"../../internal/bundled/virtualgpu", "TestAttentionWorkspacesAreThoseThatCuDNNPlans", "func "},
+		"make bench-questions":                          {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"make bench-formulas":                           {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"make card-margins":                             {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
 
-		"make bench-programs": {"../../internal/check/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"make bench-programs": {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
 	}
 }

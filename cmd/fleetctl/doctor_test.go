@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/outcome"
-	"github.com/oomfleet/oomfleet/internal/cli"
-	doctorcmd "github.com/oomfleet/oomfleet/internal/cli/doctor"
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	doctorcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/doctor"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
 const messagesFile = "../../agent/outcome/testdata/oom_messages.jsonl"

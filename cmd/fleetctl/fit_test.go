@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
-	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
+	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
 )
 
 // TestExplainAddsUp: every fitted run of the real file is taken apart, and what

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
-	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
+	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

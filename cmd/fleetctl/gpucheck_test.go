@@ -10,7 +10,7 @@ import (
 )
 
 func TestGPUCheckReadsTheScreenOfMeasure(t *testing.T) {
-	folder, err := filepath.Abs("../../internal/check/gpucheck")
+	folder, err := filepath.Abs("../internal/check/gpucheck")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 )
 
 func TestHelpGroupsEveryCommand(t *testing.T) {

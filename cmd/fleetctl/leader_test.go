@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

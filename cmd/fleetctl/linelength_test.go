@@ -14,10 +14,10 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/cause"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/inventory"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -249,7 +249,7 @@ func TestVerboseStatusHasTheWholeError(t *testing.T) {
 	output, waits := statusesOf(t, scenesOfServices()["the store is down"].serve(t, "gpu-%d"), "--verbose")
 	_, findings, _ := strings.Cut(output, "HASH\n")
 	for _, text := range []string{waits, findings} {
-		if !strings.Contains(cause.OneLine(text), storeError(0)) {
+		if !strings.Contains(statustext.OneLine(text), storeError(0)) {
 			t.Errorf("the error is not whole in:\n%s", text)
 		}
 	}

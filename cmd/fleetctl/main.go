@@ -15,18 +15,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
-	clustercmd "github.com/oomfleet/oomfleet/internal/cli/cluster"
-	doctorcmd "github.com/oomfleet/oomfleet/internal/cli/doctor"
-	fitcmd "github.com/oomfleet/oomfleet/internal/cli/fit"
-	matrixcmd "github.com/oomfleet/oomfleet/internal/cli/matrix"
-	measurecmd "github.com/oomfleet/oomfleet/internal/cli/measure"
-	plancmd "github.com/oomfleet/oomfleet/internal/cli/plan"
-	programcmd "github.com/oomfleet/oomfleet/internal/cli/program"
-	quotacmd "github.com/oomfleet/oomfleet/internal/cli/quota"
-	servecmd "github.com/oomfleet/oomfleet/internal/cli/serve"
-	setupcmd "github.com/oomfleet/oomfleet/internal/cli/setup"
-	tracecmd "github.com/oomfleet/oomfleet/internal/cli/trace"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	clustercmd "github.com/oomfleet/oomfleet/cmd/internal/cli/cluster"
+	doctorcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/doctor"
+	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
+	matrixcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/matrix"
+	measurecmd "github.com/oomfleet/oomfleet/cmd/internal/cli/measure"
+	plancmd "github.com/oomfleet/oomfleet/cmd/internal/cli/plan"
+	programcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/program"
+	quotacmd "github.com/oomfleet/oomfleet/cmd/internal/cli/quota"
+	servecmd "github.com/oomfleet/oomfleet/cmd/internal/cli/serve"
+	setupcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/setup"
+	tracecmd "github.com/oomfleet/oomfleet/cmd/internal/cli/trace"
 )
 
 // version is set at build time (-X main.version=...).

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 )
 
 // withoutTempDirs removes the paths of t.TempDir, whose random digits can look like an amount.

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/clitest"
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
-	"github.com/oomfleet/oomfleet/internal/test/clitest"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

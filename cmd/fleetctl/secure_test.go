@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
-	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )

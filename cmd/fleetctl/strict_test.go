@@ -14,10 +14,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	clustercmd "github.com/oomfleet/oomfleet/cmd/internal/cli/cluster"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/cli"
-	clustercmd "github.com/oomfleet/oomfleet/internal/cli/cluster"
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
 // TestConvertKeepsAnswers: recordings of the fleet, written as snapshots and read

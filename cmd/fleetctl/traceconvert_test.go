@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
 // TestProgramFromSnapshots: snapshots make the program that traces make, once they

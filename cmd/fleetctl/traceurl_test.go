@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 )
 
 // TestTranscripts runs every `console` block of the documents, and of

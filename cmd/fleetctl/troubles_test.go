@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/cli/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
 // TestTroublesAreSaid: what the leader cannot use is on every screen that somebody

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/vary"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
-	"github.com/oomfleet/oomfleet/internal/job/vary"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

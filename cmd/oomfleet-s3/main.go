@@ -18,8 +18,8 @@ import (
 	"syscall"
 
 	"github.com/oomfleet/oomfleet/deploy"
-	"github.com/oomfleet/oomfleet/internal/fleet/certs"
-	"github.com/oomfleet/oomfleet/internal/fleet/s3server"
+	"github.com/oomfleet/oomfleet/internal/bundled/s3server"
+	"github.com/oomfleet/oomfleet/internal/security/certs"
 )
 
 // version is set at build time (-X main.version=...).

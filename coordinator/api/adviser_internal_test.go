@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/revision"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 

@@ -9,8 +9,8 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/certs"
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/certs"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 // Access is how a client shows who it is, and whom it trusts. The zero value

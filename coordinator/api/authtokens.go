@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/backoff"
+	"github.com/oomfleet/oomfleet/internal/base/backoff"
 )
 
 const (

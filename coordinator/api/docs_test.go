@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 func apiDocument(t *testing.T) string {

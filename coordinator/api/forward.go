@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/jobreport"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
 
 // hopHeader marks a request that a follower has passed on already.

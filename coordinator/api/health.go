@@ -12,8 +12,8 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/oomfleet/oomfleet/internal/cause"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 )
 
 const healthPath = "/v1/health"
@@ -92,7 +92,7 @@ func (s *server) fleetHealth(ctx context.Context, monitor *health.Monitor, autho
 		knownDown := slices.ContainsFunc(out.Findings, func(f Finding) bool { return f.Kind == health.CoordinatorDown && f.Subject == id })
 		if errs[i] != nil && !knownDown {
 			missing := "the checks of coordinator " + id + " are missing"
-			out.Notes = append(out.Notes, cause.Explain(missing, errs[i].Error(), cause.NoteLimit))
+			out.Notes = append(out.Notes, statustext.Explain(missing, errs[i].Error(), statustext.NoteLimit))
 		}
 	}
 	return out

@@ -5,11 +5,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/inventory"
-	"github.com/oomfleet/oomfleet/internal/jobchange"
-	"github.com/oomfleet/oomfleet/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 )
 
 // jobStatuses says where the changes of jobs stand. It keeps what saves work between requests.

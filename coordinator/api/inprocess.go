@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 // inProcess is the address that errors name where no network lies between.

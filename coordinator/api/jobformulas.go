@@ -5,13 +5,13 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
-	"github.com/oomfleet/oomfleet/internal/lists"
-	"github.com/oomfleet/oomfleet/internal/revision"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

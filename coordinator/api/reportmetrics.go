@@ -7,7 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
-	"github.com/oomfleet/oomfleet/internal/jobreport"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
 
 // reportMetrics counts the reports that this coordinator took while it led. Each workload that the fleet knows has its

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
-	"github.com/oomfleet/oomfleet/internal/jobreport"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
 
 const reportsPath = "/v1/reports"

@@ -1,6 +1,6 @@
 package api
 
-import "github.com/oomfleet/oomfleet/internal/secret"
+import "github.com/oomfleet/oomfleet/internal/security/secret"
 
 // Token is a token of the API, for Access. Printed, logged or put into JSON it is
 // the word "[secret]".

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
-	"github.com/oomfleet/oomfleet/internal/advice/envelope"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/proto"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/backoff"
+	"github.com/oomfleet/oomfleet/internal/base/backoff"
 )
 
 // longestBackoff is for how many audits of the queue a job that goes on failing is

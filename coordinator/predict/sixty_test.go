@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/internal/test/coordinatortest"
+	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -123,7 +123,7 @@ const (
 
 // TestSixtySeeds plants many deviations in the sixty cells and holds each planting
 // to no wrong or missed boundary and a share of the seconds of bisection. What
-// internal/fleet/devfleet's TestSixtyCells does with one seed and whole fleets, it does
+// cmd/internal/devfleet's TestSixtyCells does with one seed and whole fleets, it does
 // with many and in this process; both come to the same seconds.
 func TestSixtySeeds(t *testing.T) {
 	t.Parallel()

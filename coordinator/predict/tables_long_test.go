@@ -9,8 +9,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/envelope"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )

@@ -11,11 +11,11 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/largest"
+	"github.com/oomfleet/oomfleet/coordinator/internal/remedy"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
-	"github.com/oomfleet/oomfleet/internal/advice/largest"
-	"github.com/oomfleet/oomfleet/internal/advice/remedy"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
-	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

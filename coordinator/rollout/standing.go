@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/jobchange"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"

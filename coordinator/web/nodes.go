@@ -10,8 +10,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/internal/cause"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -35,15 +35,15 @@ func (g gpuRow) IsBroken() bool {
 	if g.State != proto.AgentQuarantined {
 		return g.Missing
 	}
-	return !cause.OfAgent(g.AgentInfo).IsService()
+	return !statustext.OfAgent(g.AgentInfo).IsService()
 }
 
 // ShortReason returns the agent's reason without the middle of a long error chain.
 func (g gpuRow) ShortReason() string {
 	if g.State == proto.AgentQuarantined && !g.IsBroken() {
-		return cause.OfAgent(g.AgentInfo).Summary() + ": " + shortError(g.Reason)
+		return statustext.OfAgent(g.AgentInfo).Summary() + ": " + shortError(g.Reason)
 	}
-	return cause.Shorten(g.Reason, cause.LineLimit)
+	return statustext.Shorten(g.Reason, statustext.LineLimit)
 }
 
 // Differs reports whether the GPU's check found it unlike the others.

@@ -18,8 +18,8 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
-	"github.com/oomfleet/oomfleet/internal/cache"
-	tablefile "github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/cache"
+	tablefile "github.com/oomfleet/oomfleet/internal/base/table"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // lengthChart is a histogram of lengths on a logarithmic axis, so that one giant

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 // cookie holds the token that a person signed in with. Scripts cannot read it,

@@ -1,8 +1,8 @@
 package web
 
 import (
-	"github.com/oomfleet/oomfleet/internal/cause"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -20,7 +20,7 @@ type uncovered struct {
 func describeUncovered(sentences []string, gpus []proto.UncoveredGPU) uncovered {
 	warning := uncovered{Sentences: sentences}
 	if len(sentences) > mostWarnings && len(gpus) > 0 {
-		hosts := cause.ListNames(lists.Map(gpus, func(g proto.UncoveredGPU) string { return g.Host }))
+		hosts := statustext.ListNames(lists.Map(gpus, func(g proto.UncoveredGPU) string { return g.Host }))
 		warning.Summary = "this may not hold on the GPUs of " + hosts
 	}
 	return warning

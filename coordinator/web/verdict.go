@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/cause"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -46,7 +46,7 @@ func askFindings(r *http.Request, client *api.Client) api.Health {
 	case ctx.Err() != nil:
 		return api.Health{Notes: []string{"the fleet's checks are slow to answer; Health waits for them"}}
 	}
-	return api.Health{Notes: []string{cause.Explain("the fleet's checks failed", err.Error(), cause.NoteLimit)}}
+	return api.Health{Notes: []string{statustext.Explain("the fleet's checks failed", err.Error(), statustext.NoteLimit)}}
 }
 
 // askWaits returns what the first running sweeps wait for.
@@ -58,7 +58,7 @@ func askWaits(r *http.Request, client *api.Client, running []registry.Summary) (
 		}
 		waits = append(waits, progress.Waits...)
 	}
-	return cause.DistinctWaits(waits)
+	return statustext.DistinctWaits(waits)
 }
 
 func (f *fleet) setGPUs(gpus []gpuRow, err error) {
@@ -86,7 +86,7 @@ func (f fleet) Warnings() []api.Finding {
 		case health.RolloutOpen:
 			return false
 		case health.GPUsDiffer, health.AgentsMissing, health.AgentsQuarantined:
-			blamesService := found.Subject == cause.StoreName || found.Subject == cause.QueueName
+			blamesService := found.Subject == statustext.StoreName || found.Subject == statustext.QueueName
 			return blamesService || len(f.Urgent) == 0
 		}
 		return found.Severity != health.Failing

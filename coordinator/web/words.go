@@ -15,8 +15,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
-	"github.com/oomfleet/oomfleet/internal/cause"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -40,14 +40,14 @@ func words() template.FuncMap {
 		"finished":   func(c proto.Counts) int { return c.Settled() - c.Cancelled },
 		"jobFlags":   dropServerFlags,
 
-		"shortError": shortError, "distinctWaits": cause.DistinctWaits, "firstSentence": cause.FirstSentence,
+		"shortError": shortError, "distinctWaits": statustext.DistinctWaits, "firstSentence": statustext.FirstSentence,
 		"isCarriedOver": isCarriedOver, "uncovered": describeUncovered, "finishedCells": countFinishedCells,
 		"contains": strings.Contains,
 	}
 }
 
 // shortError returns the end of an error chain, which has its root cause.
-func shortError(chain string) string { return cause.Shorten(chain, cause.LineLimit/2) }
+func shortError(chain string) string { return statustext.Shorten(chain, statustext.LineLimit/2) }
 
 // isCarriedOver reports whether an answer's amount under some driver is estimated from another driver's results.
 func isCarriedOver(r quota.Recommendation) bool {

@@ -6,7 +6,7 @@ import (
 	"io"
 	"regexp"
 
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
 // jsonStart matches an object or a list of objects, also below comments or a code fence.

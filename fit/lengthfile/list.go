@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
 var (

@@ -3,7 +3,7 @@ package lengthfile
 import (
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
 
 // findNucleotides returns the problem of a record that has a chain of DNA or RNA, or "".

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lists"
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
 // EachProtein is Each for a caller that folds the sequences. A record that is not a protein

@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
 // File is what a file of lengths says.

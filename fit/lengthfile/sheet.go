@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
 // sheetText is the one sheet of an .xlsx file that has lengths or a header for them,

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit/runtable"
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
 // header names a column of lengths or of sequences.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

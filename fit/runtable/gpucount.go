@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
 
 // A formula is for one process on one card, but tables often give the sum over a run's GPUs.

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
-	"github.com/oomfleet/oomfleet/internal/lists"
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
 // preamble is how many rows may stand above the names of the columns.

@@ -6,7 +6,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/lists"
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

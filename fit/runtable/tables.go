@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/oomfleet/oomfleet/internal/table"
+	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
 // A document may hold several tables. The first one with runs is read, along with any

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
+	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 )
 
 // serveDir and serveAddr in the environment turn the test binary into a server:

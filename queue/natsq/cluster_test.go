@@ -16,7 +16,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
+	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/validate"
+	"github.com/oomfleet/oomfleet/internal/base/validate"
 )
 
 // Defaults for the zero values of Config.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
+	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 	"github.com/oomfleet/oomfleet/internal/test/queuetest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue/natsq"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/certs"
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/certs"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 // Identity is who a client is and whom it trusts. The zero value is nobody in

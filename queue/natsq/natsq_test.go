@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
+	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 	"github.com/oomfleet/oomfleet/internal/test/queuetest"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/queue/natsq"

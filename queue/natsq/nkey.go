@@ -8,7 +8,7 @@ import (
 
 	"github.com/nats-io/nkeys"
 
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 // NewNKey draws the key pair of a queue user: the seed stays with whoever is

@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/oomfleet/oomfleet/internal/backoff"
+	"github.com/oomfleet/oomfleet/internal/base/backoff"
 )
 
 // strikesBeforeReset is how many pulls in a row may end empty while messages

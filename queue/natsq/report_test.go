@@ -3,7 +3,7 @@ package natsq_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
+	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 	"github.com/oomfleet/oomfleet/internal/test/queuetest"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )

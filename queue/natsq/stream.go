@@ -12,7 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/oomfleet/oomfleet/internal/validate"
+	"github.com/oomfleet/oomfleet/internal/base/validate"
 )
 
 // Names on the server. They are the same in every fleet: fleets that share a

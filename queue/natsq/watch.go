@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/oomfleet/oomfleet/internal/backoff"
+	"github.com/oomfleet/oomfleet/internal/base/backoff"
 	"github.com/oomfleet/oomfleet/queue"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/natsserver"
+	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 	"github.com/oomfleet/oomfleet/internal/test/queuetest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue/natsq"

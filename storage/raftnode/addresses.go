@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/oomfleet/oomfleet/internal/atomicfile"
+	"github.com/oomfleet/oomfleet/internal/base/atomicfile"
 )
 
 // addresses decides between the two places that name a server's address: the

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/oomfleet/oomfleet/internal/validate"
+	"github.com/oomfleet/oomfleet/internal/base/validate"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

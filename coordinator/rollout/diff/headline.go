@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

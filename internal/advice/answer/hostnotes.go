@@ -3,7 +3,7 @@ package answer
 import (
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // Each note on the hosts' copies of a job contains one of these phrases.

@@ -1,6 +1,6 @@
 package answer
 
-import "github.com/oomfleet/oomfleet/internal/lists"
+import "github.com/oomfleet/oomfleet/internal/base/lists"
 
 // Answers give the reserve and the boundary twice: under the manual's names, and under those of the first releases.
 // All code that works an answer out uses the older fields, Card and Survive. WithBothNames copies them once the answer

@@ -3,8 +3,8 @@ package answer
 import (
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // Warnings returns what must be shown wherever the answer is handed out: the GPUs that it does not cover, and whether

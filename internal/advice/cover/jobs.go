@@ -3,7 +3,7 @@ package cover
 import (
 	"fmt"
 
-	"github.com/oomfleet/oomfleet/internal/jobchange"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -1,7 +1,7 @@
 package cover
 
 import (
-	"github.com/oomfleet/oomfleet/internal/jobchange"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -9,8 +9,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
-	"github.com/oomfleet/oomfleet/internal/inventory"
-	"github.com/oomfleet/oomfleet/internal/jobchange"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -89,7 +89,7 @@ func TestFolderFoldsAndResumes(t *testing.T) {
 		cmd.Stderr = t.Output()
 		return cmd
 	}
-	must(command(python, "../../check/gpucheck/plan_model.py", "tiny", checkpoint).Output())
+	must(command(python, "../../../cmd/internal/check/gpucheck/plan_model.py", "tiny", checkpoint).Output())
 	o := optionsFor("T4", 1)
 	o.Card.Usable, o.Params = 30<<30, map[string]string{"stem": "float32"}
 	const peptide = "MKVLAWHEDC"

@@ -14,7 +14,7 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 //go:embed scripts/fold.py scripts/*.tmpl

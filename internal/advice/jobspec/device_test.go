@@ -9,7 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// The real scheduler evaluates these selectors in internal/check/schedulertest.
+// The real scheduler evaluates these selectors in cmd/internal/check/schedulertest.
 func TestClaimSelectsItsOwnCard(t *testing.T) {
 	// What a user types, and the name and total that nvidia-smi shows.
 	all := []struct {

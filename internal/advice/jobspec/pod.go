@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -2,7 +2,7 @@ package jobspec
 
 import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/jobreport"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
 
 // Reporting says where a job reports to.

@@ -5,7 +5,7 @@ package padding
 
 import (
 	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

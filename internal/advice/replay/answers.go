@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/cache"
+	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

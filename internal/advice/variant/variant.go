@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

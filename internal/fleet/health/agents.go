@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/cause"
-	"github.com/oomfleet/oomfleet/internal/inventory"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -35,7 +35,7 @@ func hasVanished(a proto.AgentInfo) bool { return a.State == proto.AgentOffline 
 // hostArgument returns what stands for these agents in a command: their host, if they have only one.
 func hostArgument(agents []proto.AgentInfo) string {
 	hosts := lists.Distinct(agents, func(a proto.AgentInfo) string { return a.Host })
-	if len(hosts) != 1 || !cause.IsPlainName(hosts[0]) {
+	if len(hosts) != 1 || !statustext.IsPlainName(hosts[0]) {
 		return "HOST"
 	}
 	return hosts[0]
@@ -47,7 +47,7 @@ func reportVanished(gone []proto.AgentInfo) []Finding {
 	}
 	last := slices.MaxFunc(gone, func(a, b proto.AgentInfo) int { return cmp.Compare(a.SeenUnixMS, b.SeenUnixMS) })
 	message := fmt.Sprintf("%s vanished on %s (last seen %s)", lists.Counted(len(gone), "agent"),
-		cause.ListHosts(gone), time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout))
+		statustext.ListHosts(gone), time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout))
 	restart := "start each again"
 	if len(gone) == 1 {
 		restart = "start it again"
@@ -61,10 +61,10 @@ func reportSwapped(kind Kind, adjective string, gone []proto.AgentInfo) []Findin
 		return nil
 	}
 	message := fmt.Sprintf("%d %s GPUs on %s are offline, and their hosts have new ones",
-		len(gone), adjective, cause.ListHosts(gone))
+		len(gone), adjective, statustext.ListHosts(gone))
 	advice := "if they were swapped, run fleetctl agents forget " + hostArgument(gone)
-	if len(gone) == 1 && cause.IsPlainName(string(gone[0].ID)) {
-		message = "the " + adjective + " GPU on " + cause.ListHosts(gone) + " is offline, and its host has a new one"
+	if len(gone) == 1 && statustext.IsPlainName(string(gone[0].ID)) {
+		message = "the " + adjective + " GPU on " + statustext.ListHosts(gone) + " is offline, and its host has a new one"
 		advice = "if it was swapped, run fleetctl agents forget " + string(gone[0].ID)
 	}
 	return []Finding{New(kind, "GPUs that were probably swapped", message, advice).Of(len(gone))}
@@ -72,7 +72,7 @@ func reportSwapped(kind Kind, adjective string, gone []proto.AgentInfo) []Findin
 
 func reportQuarantined(agents []proto.AgentInfo) []Finding {
 	quarantined := lists.Keep(agents, func(a proto.AgentInfo) bool { return a.State == proto.AgentQuarantined })
-	return lists.Map(cause.GroupAgents(quarantined), func(g cause.Group) Finding {
+	return lists.Map(statustext.GroupAgents(quarantined), func(g statustext.Group) Finding {
 		return New(AgentsQuarantined, g.Key, g.Summary(), g.Advice()).Because(g.Detail()).Of(len(g.Agents))
 	})
 }
@@ -90,7 +90,7 @@ func reportDiffering(odd []proto.AgentInfo) []Finding {
 		if len(amounts) > 1 {
 			amount = "up to " + amount
 		}
-		message := counted(len(same), "GPU differs", "GPUs differ") + " on " + cause.ListHosts(same) +
+		message := counted(len(same), "GPU differs", "GPUs differ") + " on " + statustext.ListHosts(same) +
 			describeDifference(firstDifference(same[0]), amount)
 		f := New(GPUsDiffer, causeOf(same[0]), message, adviseOnDifference(same[0], hostArgument(same)))
 		return f.WithDetail(same[0].Check.Why).Of(len(same))

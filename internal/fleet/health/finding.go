@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/cause"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 )
 
 // Kind is a kind of weakness. Each has an alert in deploy/prometheus/rules.yml.
@@ -142,19 +142,19 @@ func (f Finding) WithDetail(detail string) Finding {
 
 // Because adds the root cause of an error to the message, as far as it fits the line, and the whole as detail.
 func (f Finding) Because(chain string) Finding {
-	f.Message = cause.Explain(f.Message, chain, f.room())
+	f.Message = statustext.Explain(f.Message, chain, f.room())
 	return f.WithDetail(chain)
 }
 
 // Quoting adds the first clause of a text to the message, as far as it fits the line, and the whole as detail.
 func (f Finding) Quoting(text string) Finding {
-	f.Message = cause.Summarize(f.Message, text, f.room())
+	f.Message = statustext.Summarize(f.Message, text, f.room())
 	return f.WithDetail(text)
 }
 
 // room is how long the message can be in a line of `cluster status`.
 func (f Finding) room() int {
-	room := cause.LineLimit - cause.Length(f.Severity+": ; "+f.Advice)
+	room := statustext.LineLimit - statustext.Length(f.Severity+": ; "+f.Advice)
 	if f.Part == PartQueue || f.Part == PartTraces {
 		return room - seenByLength
 	}
@@ -199,9 +199,9 @@ func dropConsequences(findings []Finding) []Finding {
 	for _, f := range findings {
 		switch f.Kind {
 		case StoreDown:
-			failing[cause.StoreName] = true
+			failing[statustext.StoreName] = true
 		case QueueDown, QueueRefuses:
-			failing[cause.QueueName] = true
+			failing[statustext.QueueName] = true
 		}
 	}
 	isConsequence := func(f Finding) bool { return f.Kind == AgentsQuarantined && failing[f.Subject] }
@@ -216,7 +216,7 @@ func oneLine(text string) string {
 	if len(text) > messageLimit {
 		text = strings.ToValidUTF8(text[:messageLimit], "") + "..."
 	}
-	return cause.OneLine(text)
+	return statustext.OneLine(text)
 }
 
 // counted returns "1 cell has" or "3 cells have".

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/cause"
-	"github.com/oomfleet/oomfleet/internal/lists"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -40,7 +40,7 @@ func (l Limits) Expiring(certificates []Certificate, now time.Time) (found []Fin
 			continue
 		}
 		hosts := slices.Concat(c.DNSNames, lists.Map(c.IPAddresses, net.IP.String))
-		name := "the certificate of " + cmp.Or(cause.ListNames(hosts), c.Subject.CommonName)
+		name := "the certificate of " + cmp.Or(statustext.ListNames(hosts), c.Subject.CommonName)
 		advice := "replace its files with new ones from fleetctl secure certificate"
 		if c.IsCA && len(hosts) == 0 {
 			name = "the certificate authority " + c.Subject.CommonName
@@ -85,7 +85,7 @@ func OutdatedSweeps(ids []string) []Finding {
 		return nil
 	}
 	message := fmt.Sprintf("%s older than a change of firmware or software (%s)",
-		counted(len(ids), "sweep is", "sweeps are"), cause.ListNames(ids))
+		counted(len(ids), "sweep is", "sweeps are"), statustext.ListNames(ids))
 	f := New(ResultsOutdated, "", message, "measure again with fleetctl matrix submit --remeasure")
 	return []Finding{f.WithDetail("Until then, answers are adjusted to the GPUs, or are too high.").Of(len(ids))}
 }
@@ -93,7 +93,7 @@ func OutdatedSweeps(ids []string) []Finding {
 // UnmeasuredDriver reports the GPUs of a model whose driver no sweep covers, on these hosts.
 func UnmeasuredDriver(subject, gpu, driver string, hosts []string) Finding {
 	message := fmt.Sprintf("no sweep covers driver %s of the %s on %s, so answers may be too low",
-		driver, gpu, cause.ListNames(hosts))
+		driver, gpu, statustext.ListNames(hosts))
 	f := New(DriverUnmeasured, subject, message, "submit your matrices for that driver")
 	return f.WithDetail("One of its agents must be online for that. " +
 		"If those GPUs are gone, remove them with fleetctl agents forget HOST.").Of(len(hosts))
@@ -122,7 +122,7 @@ func LowPins(token string, pins int, workload string, lacks proto.Bytes, warning
 
 // StoreFailure reports that a coordinator cannot use the trace store at a URL, or in a folder.
 func StoreFailure(place, chain string) Finding {
-	advice := cause.StoreAdvice(chain)
+	advice := statustext.StoreAdvice(chain)
 	if !strings.Contains(place, "://") {
 		advice = "check its disk"
 	}
@@ -175,7 +175,7 @@ func FailedCells(cells []FailedCell, now time.Time) []Finding {
 	}
 	sweeps := lists.Map(cells, func(c FailedCell) string { return c.Sweep })
 	last := slices.MaxFunc(cells, func(a, b FailedCell) int { return cmp.Or(a.At.Compare(b.At), cmp.Compare(a.Reason, b.Reason)) })
-	message := lists.Counted(len(cells), "cell") + " failed in the last three days, in " + cause.ListNames(sweeps)
+	message := lists.Counted(len(cells), "cell") + " failed in the last three days, in " + statustext.ListNames(sweeps)
 	f := New(CellsFailed, "", message, "see fleetctl matrix status "+last.Sweep)
 	return []Finding{f.Because(last.Reason).Of(len(cells))}
 }

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/s3server"
+	"github.com/oomfleet/oomfleet/internal/bundled/s3server"
 )
 
 // Credentials of every server that Start starts.

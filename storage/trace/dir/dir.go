@@ -21,7 +21,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/atomicfile"
+	"github.com/oomfleet/oomfleet/internal/base/atomicfile"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )

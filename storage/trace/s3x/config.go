@@ -14,8 +14,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/certs"
-	"github.com/oomfleet/oomfleet/internal/validate"
+	"github.com/oomfleet/oomfleet/internal/base/validate"
+	"github.com/oomfleet/oomfleet/internal/security/certs"
 )
 
 // Checksums that guard a transfer.

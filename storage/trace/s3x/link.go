@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/secret"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 

@@ -1,0 +1,106 @@
+// Package jobwatch finds out which files and packages a run has used, and what has become of them since. It reads
+// files and never runs Python or touches the GPU. It refuses to keep contents, and to decide what a change means.
+//
+// Every Python process of a run loads journal.py, which notes the paths that it uses. Reader.Manifest sorts them by the
+// rules that "fleetctl help workloads" states, and Reader.Values finds the present values of the parts.
+//
+// Start reading at Journal, then Reader.Manifest.
+package jobwatch
+
+import (
+	"cmp"
+	_ "embed"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+)
+
+//go:embed journal.py
+var script []byte
+
+// EnvJournal is the variable that names a journal's file. The script that writes it has the same name, and ".py".
+const EnvJournal = "OOMFLEET_JOURNAL"
+
+// Journal is the file in which the processes of one run note what they open.
+type Journal struct {
+	Path  string
+	began time.Time
+}
+
+// NewJournal begins an empty journal in a folder that exists, in the place of any other of that name.
+func NewJournal(folder, name string) (Journal, error) {
+	path, err := filepath.Abs(filepath.Join(folder, name))
+	err = cmp.Or(err, os.WriteFile(path+".py", script, 0o600), os.WriteFile(path, nil, 0o600))
+	if err != nil {
+		return Journal{}, fmt.Errorf("begin the list of a run's files: %w", err)
+	}
+	return Journal{Path: path, began: time.Now()}, nil
+}
+
+// covers reports whether a file's time lies between the beginning of the run and now.
+func (j Journal) covers(unixNano int64) bool {
+	return unixNano >= j.began.UnixNano() && unixNano <= time.Now().Add(clockTick).UnixNano()
+}
+
+// use is what a run has done with a file.
+type use struct {
+	read, ran, wrote bool
+	// generated says that it wrote the file before it read or ran it.
+	generated bool
+}
+
+// entries are what a journal holds.
+type entries struct {
+	files map[string]use
+	// listed are the folders whose entries the job asked for.
+	listed map[string]bool
+	// searchPath has the folders of sys.path in order, and standard those of Python's own library.
+	searchPath, standard []string
+	// scripts are the shell scripts that Python has started.
+	scripts []string
+	// routes are further paths that the job has followed, and which may lead through links.
+	routes []string
+}
+
+func parseJournal(text string) entries {
+	e := entries{files: map[string]use{}, listed: map[string]bool{}}
+	whole := text[:strings.LastIndexByte(text, 0)+1]
+	for entry := range strings.SplitSeq(whole, "\x00") {
+		if len(entry) < 2 || entry[1] != '/' {
+			continue
+		}
+		switch path := filepath.Clean(entry[1:]); entry[0] {
+		case 'r':
+			e.note(path, use{read: true})
+		case 'x':
+			e.note(path, use{ran: true})
+		case 'w':
+			e.note(path, use{wrote: true, generated: e.files[path] == use{}})
+		case 'c':
+			e.scripts = lists.AddNew(e.scripts, path)
+		case 'd':
+			e.listed[path] = true
+		case 'p':
+			e.searchPath = lists.AddNew(e.searchPath, path)
+		case 's':
+			e.standard = lists.AddNew(e.standard, path)
+		case 'l':
+			e.routes = append(e.routes, path)
+		}
+	}
+	return e
+}
+
+func (e entries) note(path string, now use) {
+	was := e.files[path]
+	e.files[path] = use{
+		read:      was.read || now.read,
+		ran:       was.ran || now.ran,
+		wrote:     was.wrote || now.wrote,
+		generated: was.generated || now.generated,
+	}
+}

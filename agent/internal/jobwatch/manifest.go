@@ -1,0 +1,145 @@
+package jobwatch
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// maxOutputs bounds the outputs that a manifest names.
+	maxOutputs = 64
+	// maxCodeBytes is the room for the names and digests of single modules. It leaves some for packages and settings.
+	maxCodeBytes = proto.MaxPartsBytes / 2
+)
+
+// Run is a run whose journal is to be read.
+type Run struct {
+	Journal Journal
+	Place   Place
+	// Words is its command line, if it has one.
+	Words []string
+	// Ignored are the folders of the agent's own files.
+	Ignored []string
+}
+
+// Usage is what a run has used.
+type Usage struct {
+	proto.Manifest
+	// Touched are the parts whose inode has changed since the run began, so that it may have seen other values than the
+	// manifest has. Rewritten are those of them that also got a new modification time.
+	Touched, Rewritten []proto.Part
+	// Written are all files that the job has opened for writing, renamed or removed.
+	Written []proto.Part
+	// LeftOut says of each other file that the job used why it is not watched.
+	LeftOut map[string]string
+	// SearchPath is the run's sys.path. It is empty if no Python process kept the journal.
+	SearchPath []string
+}
+
+// collector sorts the entries of one journal into parts.
+type collector struct {
+	Run
+	used     Usage
+	reader   *Reader
+	packages packages
+	namer    namer
+	noted    entries
+	// namedFolders are those that the command line and its scripts name.
+	namedFolders []string
+	// sources has the parts that were found so far, each with the files that its value comes from.
+	sources map[proto.Part][]string
+	outputs proto.Parts
+}
+
+// Manifest reads the journal of a run that has ended. If its place has no search path, the run's own is taken.
+func (r *Reader) Manifest(run Run) (Usage, error) {
+	text, err := os.ReadFile(run.Journal.Path)
+	if err != nil {
+		return Usage{}, fmt.Errorf("read the list of a run's files: %w", err)
+	}
+	noted := parseJournal(string(text))
+	noted.searchPath = slices.DeleteFunc(noted.searchPath, func(path string) bool { return isIn(path, run.Ignored...) })
+	if run.Place.SearchPath == nil {
+		run.Place.SearchPath = noted.searchPath
+	}
+	c := collector{
+		Run: run, reader: r, packages: r.newPackages(run.Place), namer: run.Place.namer(), noted: noted,
+		used:    Usage{LeftOut: map[string]string{}, SearchPath: noted.searchPath},
+		sources: map[proto.Part][]string{}, outputs: proto.Parts{},
+	}
+	c.readCommand(append(splitWords(strings.Join(run.Words, " ")), noted.scripts...), []string{run.Place.Folder})
+	c.followRoutes()
+	c.noteSearchPath()
+	own := c.addPackages()
+	c.addFiles(own)
+	c.addFolders(own)
+	for _, pattern := range append(c.groupModules(), run.Place.Watch...) {
+		c.sources[proto.NewPart(proto.PartFiles, pattern)] = lists.Map(run.Place.findFiles(pattern), run.Place.resolve)
+	}
+	c.readValues()
+	c.used.Outputs = c.outputs.First(maxOutputs).Sorted()
+	return c.used, nil
+}
+
+// followRoutes learns the links on the job's way to its files. If a script is itself a link, no name through it
+// reaches the modules beside its target, so that link becomes a part.
+func (c *collector) followRoutes() {
+	for _, route := range c.noted.routes {
+		c.namer.follow(route, 0)
+		hasNamedFolder := c.namer[filepath.Dir(realPath(route))] != ""
+		isOwnCode := c.noted.files[route].ran && !c.findOrigin(route).isInstalled()
+		if isOwnCode && isLink(route) && !hasNamedFolder {
+			c.sources[proto.NewPart(proto.PartLink, c.namer.name(route))] = []string{route}
+		}
+	}
+}
+
+// groupModules takes out the modules of a job that has too many for a manifest, and returns patterns that cover them.
+func (c *collector) groupModules() (patterns []string) {
+	code := lists.Keep(slices.Collect(maps.Keys(c.sources)), proto.Part.IsCode)
+	if c.reader.Values(c.Place, code).Size() <= maxCodeBytes {
+		return nil
+	}
+	maps.DeleteFunc(c.sources, func(part proto.Part, _ []string) bool { return part.IsCode() })
+	return lists.Distinct(code, patternOfSiblings)
+}
+
+// patternOfSiblings turns "file a/b.py" into a/*.py.
+func patternOfSiblings(part proto.Part) string {
+	_, name := part.Split()
+	return filepath.Join(filepath.Dir(name), "*"+filepath.Ext(name))
+}
+
+// readValues looks for changes only after it has read the values, so that none can slip in between.
+func (c *collector) readValues() {
+	values := c.reader.Values(c.Place, slices.Collect(maps.Keys(c.sources)))
+	values[proto.PartRules] = strconv.Itoa(proto.WatchRules)
+	c.used.Parts = values.With(nil)
+	c.used.Omitted = len(values) - len(c.used.Parts)
+	for _, part := range values.Sorted() {
+		if _, name := part.Split(); c.used.Parts[part] == "" {
+			c.used.LeftOut[name] = "no room"
+		} else if slices.ContainsFunc(c.sources[part], c.wasTouched) {
+			c.used.Touched = append(c.used.Touched, part)
+		}
+	}
+	c.used.Rewritten = lists.Keep(c.used.Touched, func(part proto.Part) bool {
+		return c.Journal.covers(stampOf(c.sources[part][0]).modified)
+	})
+}
+
+// wasTouched reports whether a file, or a link on the way to it, has changed since the run began. An empty file does
+// not count: libraries touch those all the time.
+func (c *collector) wasTouched(path string) bool {
+	isNewLink := func(path string) bool { return isLink(path) && c.Journal.covers(stampFrom(os.Lstat(path)).changed) }
+	at := stampOf(path)
+	return (at.size > 0 && c.Journal.covers(at.changed)) || slices.ContainsFunc(upwards(path), isNewLink)
+}

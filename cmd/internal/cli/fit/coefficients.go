@@ -1,0 +1,110 @@
+package fit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func (a *app) getCommand() *cobra.Command {
+	var read reading
+	get := &cobra.Command{Use: "get", Short: "Print the fitted coefficients, from any coordinator", Args: cobra.NoArgs,
+		Long: `Get prints the fit of each group's weights, fixed overhead and activations, unless it
+misses a run by more than 2 %. Below it come the rows to reserve by, and how the fleet
+checked them. --target allocated, reserved or process prints that peak's terms
+instead. --driver all gives formulas that are safe under every driver in service.`,
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
+			answer, err := client.Coefficients(ctx, read.query())
+			if err != nil {
+				return a.Explain(err)
+			}
+			cli.WriteEscapedNotes(a.Err, answer.Notes)
+			if a.JSON {
+				return cmp.Or(cli.WriteJSON(a.Out, answer), read.checkStrictly(answer))
+			}
+			a.tellMissing(answer.Missing)
+			if len(answer.Coefficients) == 0 {
+				fmt.Fprintln(a.Out, "no coefficients match")
+				return read.checkStrictly(answer)
+			}
+			cli.WriteFormulas(a.Out, formulaset.Split(answer.Coefficients), writePeakTerms)
+			return read.checkStrictly(answer)
+		})}
+	read.add(get)
+	read.addRevision(get)
+	read.addSize(get)
+	return get
+}
+
+// checkStrictly fails under --strict if the answer is empty or may be too low. Only a note tells of a withdrawn pin.
+func (r *reading) checkStrictly(answer api.CoefficientList) error {
+	if !r.strict {
+		return nil
+	}
+	pinHasNote := *r.filter["revision"]+*r.filter["as_of"] != "" && len(answer.Notes) > 0
+	if pinHasNote || len(answer.Coefficients) == 0 || len(answer.TooLow)+len(answer.NotCovered) > 0 {
+		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("the formulas are missing or may be too low")}
+	}
+	if slices.ContainsFunc(answer.Coefficients, isUncheckedLimit) {
+		return &exitcode.Error{Code: exitcode.Partial, Err: errUnchecked}
+	}
+	return nil
+}
+
+var errUnchecked = errors.New("a formula is UNCHECKED: wait for its sweep's check runs, " +
+	"or submit its matrix with search.checks above 0 and take the new revision")
+
+// isUncheckedLimit reports whether an item is a cap or reserve formula that no check runs have confirmed. One for
+// a single size needs none, since that size was swept.
+func isUncheckedLimit(c proto.Coefficients) bool {
+	isLimit := c.Target == proto.TargetCap || c.Target == proto.TargetReserve
+	hasOneSize := c.Domain.SeqLen[0] == c.Domain.SeqLen[1] && c.Domain.Batch[0] == c.Domain.Batch[1]
+	return isLimit && !hasOneSize && !formulaset.IsChecked(c)
+}
+
+// tellMissing says which formulas an answer lacks, or why it is empty.
+func (a *app) tellMissing(missing []proto.MissingFormula) {
+	for _, m := range missing {
+		if m.Group.Workload.Name != "" {
+			m.Message = cli.GroupTitle(m.Group) + ": " + m.Message
+		}
+		fmt.Fprintln(a.Err, cli.Wrapped(cli.OneLine(m.Message)))
+	}
+}
+
+// writePeakTerms shows each term of each peak with its interval, which is in the value's unit.
+func writePeakTerms(w io.Writer, set formulaset.Set) {
+	t := cli.NewTable(w, "  TARGET", "WORST RESIDUAL", "TERM", "VALUE", "INTERVAL", "UNIT")
+	for _, c := range set {
+		target := fmt.Sprintf("  %s L%s B%s", c.Target, cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch))
+		residual := fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel)
+		for _, term := range c.Terms {
+			value, unit := termValue(term.Value, term.Unit)
+			lo, _ := termValue(term.Lo, term.Unit)
+			hi, _ := termValue(term.Hi, term.Unit)
+			t.Row(target, residual, term.Name, value, lo+" .. "+hi, unit)
+			target, residual = " ", " "
+		}
+	}
+	t.Flush()
+}
+
+// termValue shows a constant in MiB, and a factor in bytes per unit.
+func termValue(v float64, unit string) (value, shown string) {
+	if unit == "bytes" {
+		return strconv.FormatFloat(v/(1<<20), 'f', 1, 64), "MiB"
+	}
+	return strconv.FormatFloat(v, 'g', 5, 64), unit
+}

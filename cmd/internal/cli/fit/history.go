@@ -1,0 +1,96 @@
+package fit
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+)
+
+// newestRevisions is how many revisions of each group the history shows without --all.
+const newestRevisions = 10
+
+func (a *app) coefficientHistoryCommand() *cobra.Command {
+	var read reading
+	var revision int
+	var all bool
+	c := &cobra.Command{Use: "history", Short: "List the coefficients of each group by revision", Args: cobra.NoArgs,
+		Long: `History lists the revisions of each group's formulas, and says why each was made.
+
+Numbers can jump, because a workload's versions and parameters share them. After a restore
+they go on from the Unix time, as do raft indexes, and pins that the backup lacks are not
+found. Only a table that was first imported after the backup counts from 1 again in a new
+cluster, so renew such pins there.
+
+Revision 0 is an up-to-date formula that cannot be pinned. You see it until the leader has
+stored the change, during an upgrade, and for a list of drivers that includes an estimate.`,
+		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
+			query := read.query()
+			if revision > 0 {
+				query.Set("revision", strconv.Itoa(revision))
+			}
+			answer, err := client.CoefficientHistory(ctx, query)
+			if err != nil {
+				return a.Explain(err)
+			}
+			return a.Show(answer, func(w io.Writer) { writeHistory(w, answer.History, all) })
+		})}
+	read.add(c)
+	c.Flags().IntVar(&revision, "revision", 0, "only this revision of each group")
+	c.Flags().BoolVar(&all, "all", false, "list old revisions too; --json always does")
+	return c
+}
+
+func writeHistory(w io.Writer, history []api.CoefficientRevision, all bool) {
+	shown := history
+	if !all {
+		shown = keepNewest(history)
+	}
+	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "CHECKED BY", "NEWEST", "WHY")
+	for _, r := range shown {
+		newest := ""
+		if r.Newest {
+			newest = "yes"
+		}
+		checked := formulaset.Set(r.Coefficients).DescribeChecks()
+		fitted := r.Fitted.Local().Format("2006-01-02 15:04:05")
+		t.Row(nameGroup(r), r.Group.GPU, string(r.Origin), strconv.Itoa(r.Revision), strconv.FormatUint(r.Index, 10),
+			fitted, checked, newest, cli.OneLine(r.Why))
+	}
+	t.Flush()
+	if more := len(history) - len(shown); more > 0 {
+		fmt.Fprintf(w, "... and %s; add --all to see them.\n", cli.Counted(more, "older revision"))
+	}
+}
+
+// keepNewest leaves out the oldest revisions of each group. The history has them first.
+func keepNewest(history []api.CoefficientRevision) (kept []api.CoefficientRevision) {
+	groupOf := func(r api.CoefficientRevision) string {
+		return fmt.Sprintln(nameGroup(r), r.Group.GPU, r.Group.Torch, r.Origin, r.QuotaKind)
+	}
+	for _, revisions := range lists.Group(history, groupOf) {
+		kept = append(kept, revisions[max(0, len(revisions)-newestRevisions):]...)
+	}
+	return kept
+}
+
+// nameGroup names a revision's workload, driver, settings and parameters.
+func nameGroup(r api.CoefficientRevision) string {
+	if r.AllDrivers {
+		r.Group.Driver = "all"
+	}
+	suffix := ""
+	if r.AllVersions {
+		r.Group.Workload = r.Group.Workload.WithoutVersion()
+		suffix = " (versions in use)"
+	}
+	return cli.OneLine(cli.GroupName(r.Group) + cli.Prefixed(" ", variant.Describe(r.Group.Workload)) + suffix)
+}

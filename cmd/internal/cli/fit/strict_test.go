@@ -1,0 +1,85 @@
+package fit
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/clitest"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
+	formula, note := make([]proto.Coefficients, 1), []string{"it has been withdrawn"}
+	for name, c := range map[string]struct {
+		flags  []string
+		answer api.CoefficientList
+		fails  bool
+	}{
+		"good pin":           {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula}, false},
+		"too low":            {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula, TooLow: make([]api.TooLow, 1)}, true},
+		"withdrawn revision": {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
+		"withdrawn index":    {[]string{"--strict", "--as-of=70"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
+		"note without a pin": {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Notes: note}, false},
+		"no formula":         {[]string{"--strict"}, api.CoefficientList{}, true},
+		"not strict":         {[]string{"--revision=2"}, api.CoefficientList{Notes: note}, false},
+	} {
+		var read reading
+		command := &cobra.Command{}
+		read.add(command)
+		read.addRevision(command)
+		if err := command.ParseFlags(c.flags); err != nil {
+			t.Fatal(err)
+		}
+		if err := read.checkStrictly(c.answer); (err != nil) != c.fails {
+			t.Errorf("%s: got error %v", name, err)
+		}
+	}
+}
+
+func TestStrictAcceptsOnlyCheckedFormulas(t *testing.T) {
+	var read reading
+	command := &cobra.Command{}
+	read.add(command)
+	read.addRevision(command)
+	read.strict = true
+	many := proto.Domain{SeqLen: proto.Range{64, 128}, Batch: proto.Range{1, 1}}
+	for _, verdict := range []string{proto.CheckPassed, proto.CheckMissed, proto.CheckUntested} {
+		items := []proto.Coefficients{
+			{Target: "allocated", Domain: many},
+			{Target: proto.TargetCap, Domain: proto.Domain{SeqLen: proto.Range{64, 64}, Batch: proto.Range{1, 1}}},
+			{Target: proto.TargetCap, Domain: many, Checked: &proto.Checked{Verdict: verdict}},
+		}
+		err := read.checkStrictly(api.CoefficientList{Coefficients: items})
+		if accepted := err == nil; accepted != (verdict == proto.CheckPassed) {
+			t.Errorf("verdict %s: got error %v", verdict, err)
+		}
+	}
+}
+
+func TestStrictGetFailsWithoutAFormula(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"coefficients": []}`)
+	}))
+	defer server.Close()
+	for _, asJSON := range []bool{false, true} {
+		app := clitest.App(nil)
+		app.JSON = asJSON
+		command := Commands(app)[0]
+		command.SetArgs([]string{"get", "--strict", "--server", server.URL})
+		command.SetErr(io.Discard)
+		command.SetOut(io.Discard)
+		err := command.ExecuteContext(t.Context())
+		if coded, ok := errors.AsType[*exitcode.Error](err); !ok || coded.Code != exitcode.Partial {
+			t.Errorf("with JSON %t: %v", asJSON, err)
+		}
+	}
+}

@@ -1,0 +1,249 @@
+package matrix
+
+import (
+	"cmp"
+	"encoding/csv"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// writeDiffs writes comparisons in the format that the flags ask for. As text, several get an overview, and each
+// a heading with its GPU model.
+func (a *app) writeDiffs(f diffFlags, docs []diff.Document) error {
+	write, heading, text := a.writeDiffSummary, "== ", cli.Wrapped
+	switch {
+	case a.JSON || f.format == "json":
+		return a.diffJSON(docs)
+	case f.format == "csv":
+		return a.diffCSV(docs)
+	case f.format == "markdown":
+		write, heading, text = a.diffMarkdown, "# ", markdownCell
+	case f.explain:
+		write = a.diffTable
+	}
+	if len(docs) == 1 {
+		write(docs[0])
+		return nil
+	}
+	for _, d := range docs {
+		fmt.Fprintln(a.Out, text("- "+diff.ShortGPU(d.After.GPU)+": "+d.Report.Conclusion))
+	}
+	for _, d := range docs {
+		fmt.Fprintf(a.Out, "\n%s%s\n\n", heading, text(diff.ShortGPU(d.After.GPU)))
+		write(d)
+	}
+	return nil
+}
+
+func (a *app) diffJSON(docs []diff.Document) error {
+	return cli.WriteJSON(a.Out, struct {
+		diff.Document
+		Others []diff.Document `json:"others,omitempty"`
+	}{docs[0], docs[1:]})
+}
+
+// diffCSV writes one table. For several comparisons, two more columns tell them apart.
+func (a *app) diffCSV(docs []diff.Document) error {
+	rows := docs[0].Values()
+	if len(docs) > 1 {
+		rows = [][]string{append(rows[0], "gpu", "driver")}
+		for _, d := range docs {
+			for _, row := range d.Values()[1:] {
+				rows = append(rows, append(row, d.After.GPU, d.After.Driver))
+			}
+		}
+	}
+	return csv.NewWriter(a.Out).WriteAll(rows)
+}
+
+// diffTable is the whole report for a terminal, with the statistics of every term and cell.
+func (a *app) diffTable(d diff.Document) {
+	w := a.Out
+	writeReport(w, d, len(d.Report.Rows()))
+	envs := diffEnvironments(d)
+	writeTable := func(header []string, rows [][]string) {
+		if len(rows) > 0 {
+			fmt.Fprintln(w)
+			writeRows(w, slices.Insert(rows, 0, header), envs)
+		}
+	}
+	writeTable(termHeader(), termRows(d))
+	writeTable([]string{"CELL", "VERDICT", "BOUNDARY", "ALLOCATED", "RESERVED", "PROCESS", "FITS OLD BOUNDARY"}, lists.Map(d.Cells, cellRow))
+	fmt.Fprintln(w)
+	cli.WriteNotes(w, "", "", append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction, diffLegend))
+}
+
+// writeDiffSummary is the report for a terminal, without the tables of statistics.
+func (a *app) writeDiffSummary(d diff.Document) {
+	const maxRows, maxRemarks = 24, 3
+	writeReport(a.Out, d, maxRows)
+	notes := d.Caveats()
+	if more := len(notes) - maxRemarks; more > 0 {
+		notes = append(notes[:maxRemarks], "and "+cli.Counted(more, "more note"))
+	}
+	next := "--explain lists every cell and term"
+	if d.Verdict == proto.VerdictNeedMore && len(d.Repeat) > 0 {
+		next += "; in a fleet, --repeat records the inconclusive cells again"
+	}
+	cli.WriteNotes(a.Out, "  ", "", append(notes, next))
+}
+
+// writeReport writes the conclusion, at most maxRows of the caps and reserves, the sections, and last the verdict.
+func writeReport(w io.Writer, d diff.Document, maxRows int) {
+	r, envs := d.Report, diffEnvironments(d)
+	cli.WriteNotes(w, "", "", []string{d.Title(), r.Conclusion})
+	var notes []string
+	if rows := r.Table(); len(rows) > 1 {
+		for i, name := range rows[0] {
+			rows[0][i] = strings.Replace(strings.ToUpper(name), "MIB", "MiB", 1)
+		}
+		fmt.Fprintln(w)
+		writeRows(w, rows[:min(len(rows), 1+maxRows)], envs)
+		if more := len(rows) - 1 - maxRows; more > 0 {
+			notes = append(notes, fmt.Sprintf("... and %s; --explain lists all.", cli.Counted(more, "more cell")))
+		}
+	}
+	for i, env := range envs {
+		notes = append(notes, fmt.Sprintf("env %d: %s", i+1, env))
+	}
+	cli.WriteNotes(w, "", "", append(notes, r.Notes...))
+	for _, section := range append(slices.Clip(r.Sections), diff.Section{Title: "Statistics", Lines: []string{d.VerdictLine()}}) {
+		fmt.Fprintf(w, "\n%s\n", section.Title)
+		cli.WriteNotes(w, "  ", "", section.Lines)
+	}
+}
+
+// writeRows writes a table whose first column has numbers in the place of environments.
+func writeRows(w io.Writer, rows [][]string, envs []string) {
+	t := cli.NewTable(w)
+	for _, row := range rows {
+		row[0] = withoutEnvironment(row[0], envs)
+		t.Row(row...)
+	}
+	t.Flush()
+}
+
+const diffLegend = "ALLOCATED, RESERVED and PROCESS are peaks without a cap, with the change in brackets. " +
+	"BL, BL2 and BL3 are the activations that grow with length, its square and its cube; slack is reserved but unused; " +
+	"context and modules are the CUDA context and its loaded kernels."
+
+// diffEnvironments are those of the cells that set something, in their order.
+func diffEnvironments(d diff.Document) []string {
+	return distinct(d.Cells, func(c diff.Cell) string { return proto.EnvString(c.Env) })
+}
+
+// withoutEnvironment is a name whose environment has a number in its place.
+func withoutEnvironment(name string, envs []string) string {
+	for i, env := range envs {
+		if short, ok := strings.CutSuffix(name, " "+env); ok {
+			return fmt.Sprintf("%s env %d", short, i+1)
+		}
+	}
+	return name
+}
+
+// diffMarkdown is the report for a change ticket. Its statistics list only the terms that explain the verdict.
+func (a *app) diffMarkdown(d diff.Document) {
+	w, r := a.Out, d.Report
+	list := func(lines []string) {
+		fmt.Fprintln(w)
+		for _, line := range lines {
+			fmt.Fprintf(w, "- %s\n", markdownCell(line))
+		}
+	}
+	fmt.Fprintf(w, "## %s\n\n**%s**\n", markdownCell(d.Title()), markdownCell(r.Conclusion))
+	rows := r.Table()
+	markdownTable(w, rows[0], rows[1:])
+	list(r.Notes)
+	for _, section := range append(slices.Clip(r.Sections), diff.Section{Title: "Statistics", Lines: append([]string{d.VerdictLine()}, d.Caveats()...)}) {
+		fmt.Fprintf(w, "\n### %s\n", section.Title)
+		list(section.Lines)
+	}
+	otherVerdict := func(row []string) bool { return row[2] != diff.Reword(d.Verdict) || d.Verdict == proto.VerdictSame }
+	markdownTable(w, termHeader(), slices.DeleteFunc(termRows(d), otherVerdict))
+}
+
+func markdownTable(w io.Writer, header []string, rows [][]string) {
+	if len(rows) == 0 {
+		return
+	}
+	fmt.Fprintln(w)
+	line := func(cells []string) {
+		for i, c := range cells {
+			cells[i] = cmp.Or(markdownCell(c), "-")
+		}
+		fmt.Fprintf(w, "| %s |\n", strings.Join(cells, " | "))
+	}
+	line(header)
+	fmt.Fprintf(w, "|%s\n", strings.Repeat("---|", len(header)))
+	for _, row := range rows {
+		line(row)
+	}
+}
+
+// markdownCell keeps text from being read as markup.
+func markdownCell(text string) string {
+	return strings.NewReplacer(`\`, `\\`, "|", `\|`, "\n", " ", "\r", " ", "*", `\*`, "_", `\_`, "`", "\\`", "[", `\[`, "]", `\]`,
+		"~", `\~`, "$", `\$`, "&", "&amp;", "<", "&lt;").Replace(text)
+}
+
+func termHeader() []string { return []string{"GROUP", "TERM", "VERDICT", "CHANGE", "INTERVAL", "P"} }
+
+// termRows are the terms of all groups.
+func termRows(d diff.Document) [][]string {
+	var rows [][]string
+	for _, g := range d.Groups {
+		name := cli.GroupName(proto.Group{Workload: g.Workload, ChunkSize: g.ChunkSize, Env: g.Env})
+		for _, t := range g.Terms {
+			term := t.Term
+			if t.SeqLen > 0 {
+				term += fmt.Sprintf(" at L%d B%d", t.SeqLen, t.Batch)
+			}
+			rows = append(rows, []string{strings.Join(strings.Fields(name), " "), term, diff.Reword(t.Verdict), diff.Signed(proto.Bytes(t.Diff)), interval(t.Change), chance(t.P)})
+		}
+	}
+	return rows
+}
+
+// chance is a probability for people.
+func chance(p float64) string {
+	if p < 0.0001 {
+		return "<0.0001"
+	}
+	return fmt.Sprintf("%.2g", p)
+}
+
+// interval is a change's interval for people.
+func interval(c fit.Change) string {
+	if c.Lo <= -1<<60 || c.Hi >= 1<<60 {
+		return "unknown"
+	}
+	return diff.Signed(proto.Bytes(c.Lo)) + " .. " + diff.Signed(proto.Bytes(c.Hi))
+}
+
+// cellRow is a cell's verdict and what each measure came to.
+func cellRow(c diff.Cell) []string {
+	row := []string{c.Name(), diff.Reword(c.Verdict)}
+	for _, name := range []string{"boundary", "allocated", "reserved", "process"} {
+		text := ""
+		for _, m := range c.Measures {
+			if m.Name == name {
+				text = fmt.Sprintf("%s (%s)", cli.MiB(m.After), diff.Signed(m.After-m.Before))
+			}
+		}
+		row = append(row, text)
+	}
+	fits := ""
+	if c.Job != nil {
+		fits = map[bool]string{true: "yes", false: "no"}[c.Job.FitsOldQuota]
+	}
+	return append(row, fits)
+}

@@ -1,0 +1,61 @@
+package matrix
+
+import (
+	"context"
+	"time"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// sweepReader is what a follower asks; see api.Client.
+type sweepReader interface {
+	Progress(ctx context.Context, id proto.MatrixID) (api.SweepProgress, error)
+	Sweep(ctx context.Context, id proto.MatrixID) (proto.Report, error)
+}
+
+// follower looks at a sweep again and again. While that runs it asks for counts, as a
+// whole report takes both sides a time that grows with the sweep.
+type follower struct {
+	client sweepReader
+	id     proto.MatrixID
+	// cells: they are shown while the sweep runs.
+	cells bool
+	// whole is the last whole report, which was last known to be true at read.
+	whole proto.Report
+	read  time.Time
+}
+
+// staleFor is for how long the cells of a running sweep are not read again, for each
+// of them: watching takes the same share of a processor whatever the size.
+const staleFor = 5 * time.Millisecond
+
+// look gives the whole report of a sweep that has ended. Of a running one it gives the
+// present counts and waits, with the cells as they were read last.
+func (f *follower) look(ctx context.Context, now time.Time) (proto.Report, error) {
+	at, err := f.client.Progress(ctx, f.id)
+	switch {
+	case cli.HasCode(err, api.CodeNotFound): // a coordinator without that route
+		return f.readWhole(ctx, now)
+	case err != nil:
+		return proto.Report{}, err
+	case at.AppliedIndex == f.whole.AppliedIndex:
+		f.read = now
+	case at.State != registry.SweepRunning, f.cells && now.Sub(f.read) >= time.Duration(at.Counts.Total)*staleFor:
+		return f.readWhole(ctx, now)
+	}
+	r := f.whole
+	r.Matrix, r.Origin, r.State, r.Counts, r.Waits = at.Matrix, at.Origin, at.State, at.Counts, at.Waits
+	r.Runs, r.Checks = at.Runs, at.Checks
+	return r, nil
+}
+
+func (f *follower) readWhole(ctx context.Context, now time.Time) (proto.Report, error) {
+	r, err := f.client.Sweep(ctx, f.id)
+	if err == nil {
+		f.whole, f.read = r, now
+	}
+	return r, err
+}

@@ -1,0 +1,28 @@
+package matrix
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func TestTheListKeepsTheOldSweepsThatMatter(t *testing.T) {
+	sweeps := make([]registry.Summary, 200)
+	for i := range sweeps {
+		sweeps[i].Matrix.ID = proto.MatrixID(fmt.Sprint(i))
+	}
+	sweeps[50].State = registry.SweepRunning
+	list := api.RolloutList{
+		Rollouts: []api.RolloutSummary{{Sweep: sweeps[60].Matrix}, {Sweep: sweeps[70].Matrix, Open: true}},
+		Policies: []rollout.Policy{{Sweep: sweeps[199].Matrix}},
+	}
+	ids := lists.Map(chooseSweeps(sweeps, list), func(s registry.Summary) proto.MatrixID { return s.Matrix.ID })
+	if got := fmt.Sprint(ids[newestListed-1:]); got != "[14 50 70 199]" {
+		t.Errorf("the list ends with %s", got)
+	}
+}

@@ -1,0 +1,51 @@
+package quota
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/builtin"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+)
+
+// mostLoopTries bounds the search for a loop's batch size. Each try takes about a second.
+const mostLoopTries = 4
+
+// describeBatchLoop says how to run many batches in one process, which is what most people
+// want the largest batch size for. It is empty if the data cannot tell.
+func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Largest) string {
+	askAgain := "this may not fit; check with: " + q.commandFor("fleetctl quota recommend",
+		fmt.Sprintf("--seq-len 1..%d --batch %d --empty-cache", largest.At.SeqLen, largest.Value))
+	if q.ChunkSize > 0 { // a try would take ten times as long
+		return askAgain
+	}
+	open := func() (*api.Client, error) { return a.QuotaClient(ctx) }
+	if largest.At.IsBuiltIn() {
+		open = builtin.Client
+	}
+	client, errOpen := open()
+	lengths, errLengths := quota.ParseLengths(fmt.Sprintf("1..%d", largest.At.SeqLen))
+	if errOpen != nil || errLengths != nil {
+		return ""
+	}
+	inputs, values := quotaflags.Inputs{Lengths: lengths, Loop: quota.Loop{EmptyCache: true}}, q.Values()
+	_, stop := cli.ShowProgress(a.Err, "replaying a loop over batches")
+	defer stop()
+	for batch, tries := largest.Value, 0; batch > 0 && tries < mostLoopTries; tries++ {
+		values.Set("batch", fmt.Sprint(batch))
+		loop, err := inputs.Ask(client, ctx, values)
+		if err != nil || loop.AllocatorCap == 0 {
+			return ""
+		}
+		if loop.Quota <= largest.Quota {
+			return fmt.Sprintf("for lengths up to %d, use batch %d and a cap of %s; after each batch: del output; torch.cuda.empty_cache()",
+				largest.At.SeqLen, batch, cli.MiB(loop.AllocatorCap))
+		}
+		// Twice the excess, because the weights do not shrink with the batch.
+		batch -= 1 + int(2*int64(batch)*int64(loop.Quota-largest.Quota)/int64(loop.Quota))
+	}
+	return askAgain
+}

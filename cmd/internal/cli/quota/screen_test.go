@@ -1,0 +1,64 @@
+package quota
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestTablesSayWhatDoesNotFit(t *testing.T) {
+	var both api.QuotaComparison
+	both.B.Quota, both.B.CardTotal = 2*proto.GiB, proto.GiB
+	var out strings.Builder
+	newScreen(&out, &request{}, both.B).writeRecommendation()
+	writeComparison(&out, both, false)
+	if strings.Count(out.String(), "a card with 1024 MiB usable") != 2 {
+		t.Error(out.String())
+	}
+}
+
+func TestAJobThatLacksOnlyItsMarginIsNotCalledTooLarge(t *testing.T) {
+	var r api.Recommendation
+	r.Basis, r.QuotaKind, r.Survive, r.Outside, r.Card = "boundary", proto.QuotaAllocator, 9*proto.GiB, proto.GiB, 11*proto.GiB
+	for total, want := range map[proto.Bytes]string{10*proto.GiB - 1: "NO: it is too large", 10 * proto.GiB: "NO: its boundary fits"} {
+		if r.CardTotal = total; !strings.HasPrefix(describeFit(r), want) {
+			t.Errorf("on %s: %q, want %q", total, describeFit(r), want)
+		}
+	}
+}
+
+func TestShardsAreBounded(t *testing.T) {
+	for shards, ok := range map[int]bool{0: true, 1: true, jobspec.MaxShards: true, -1: false, jobspec.MaxShards + 1: false, 1 << 62: false} {
+		f := formFlags{Options: jobspec.Options{Format: jobspec.Slurm, Shards: shards}}
+		if err := f.check(&quotaflags.Question{}, false); (err == nil) != ok {
+			t.Errorf("%d: %v", shards, err)
+		}
+	}
+}
+
+func TestSuggestedPlanIsForTheSameJob(t *testing.T) {
+	var q request
+	q.inputs.File, q.inputs.Content.Total = "in.fasta", 2
+	q.Workload, q.GPU, q.Params = "esmfold", "T4", []string{"stem=float32", "convert=cpu", "recycles=8"}
+	if got := q.suggestPlan(); !strings.HasSuffix(got, "plan in.fasta --gpu T4 --param stem=float32 --param recycles=8") {
+		t.Error(got)
+	}
+	if q.Workload = "esmfold2"; q.suggestPlan() != "" {
+		t.Error(q.suggestPlan())
+	}
+}
+
+func TestAnswersNameTheGPUsThatTheyDoNotCover(t *testing.T) {
+	var both api.QuotaComparison
+	both.B.NotCovered, both.B.OutOfDate = []string{"gpu-04\x1b[2K needs more"}, "old results"
+	var out strings.Builder
+	newScreen(&out, &request{}, both.B).writeRecommendation()
+	writeComparison(&out, both, false)
+	if strings.Count(out.String(), `gpu-04\x1b[2K needs more`) != 2 || strings.Count(out.String(), "old results") != 2 {
+		t.Error(out.String())
+	}
+}

@@ -1,0 +1,222 @@
+package quota
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/internal/security/certs"
+)
+
+const slurmTableHelp = `Write the file from which Slurm's job_submit plugin answers. It has a row for every
+length, since a shorter input may need more, and one for every --range-step. A job with
+--comment=oomfleet:NAME:LENGTH or oomfleet:NAME:FROM..TO is answered from
+
+  /etc/slurm/oomfleet/PARTITION/NAME.tsv        for --gres=gpu:1
+  /etc/slurm/oomfleet/PARTITION/TYPE/NAME.tsv   for --gres=gpu:TYPE:1
+
+A table is for one card model, so a partition with several gets only the second
+kind. NAME is yours to choose: write a table for each batch, chunk size or allocator
+setting that people use. On any error the old table stays.
+
+The plugin puts --hook-dir on the job's PYTHONPATH. The file there caps any PyTorch. A
+job that does not find it runs uncapped if its PyTorch is older than 2.10, or if the
+table has allocator settings and --torch does not say 2.10 or later.
+
+That file also explains an out-of-memory error, and reports to the addresses in --server,
+so give ones that the compute nodes reach. The certificates of --ca are copied beside it.
+No token is passed on: on a secured fleet, jobs bring their own.
+
+A job stays unchanged, and sbatch says why, if it
+  - has several tasks, GPUs or partitions, or comes from srun or salloc;
+  - uses an option or variable that counts GPUs (--gpus-per-node, --mem-per-gpu,
+    srun --gres, $SLURM_JOB_GPUS), or --exclusive;
+  - has other allocator settings than the table.
+The plugin reads the batch script and slurm.conf. It cannot see srun options in files
+that the script calls, defaults changed by scontrol, or a QOS that requires gres/gpu.`
+
+// maxTableRows bounds what slurmctld reads for a job.
+const maxTableRows = 10_000
+
+// slurmTable says which table to write.
+type slurmTable struct {
+	pluginFlags
+	rangeStep int
+	hookDir   string
+	from, to  int
+	valid     time.Duration
+	out       string
+}
+
+func (a *app) slurmTableCommand() *cobra.Command {
+	f := slurmTable{pluginFlags: pluginFlags{options: jobspec.Options{Format: jobspec.Slurm}}}
+	c := &cobra.Command{Use: "table", Short: "Write the quotas that the job_submit plugin reads", Args: cobra.NoArgs, Long: slurmTableHelp,
+		Example: "  fleetctl slurm table --workload esmfold --shards-per-gpu 140 --output /etc/slurm/oomfleet/gpu/esmfold.tsv",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := f.check(); err != nil {
+				return err
+			}
+			return a.writeSlurmTable(cmd.Context(), f)
+		}}
+	f.question.Add(c, false, true)
+	fl := c.Flags()
+	fl.IntVar(&f.from, "from", 1, "shortest length")
+	fl.IntVar(&f.to, "to", 1024, "longest length")
+	fl.DurationVar(&f.valid, "valid", 7*24*time.Hour, "for how long the plugin uses the table")
+	fl.StringVarP(&f.out, "output", "o", "", "file to write (required)")
+	fl.IntVar(&f.options.Shards, "shards-per-gpu", 0, "how many shards gres.conf gives each GPU (default: jobs keep their whole GPU)")
+	fl.IntVar(&f.rangeStep, "range-step", 128, "a job's range of lengths is rounded up to a multiple of this; 0 writes no ranges")
+	fl.StringVar(&f.hookDir, "hook-dir", "", "folder for the Python file that sets the cap, at the same path on all nodes (default: python beside the table)")
+	f.add(c)
+	c.MarkFlagRequired("output")
+	return c
+}
+
+func (f *slurmTable) check() error {
+	switch {
+	case f.from < 1 || f.to < f.from || f.to-f.from >= maxTableRows:
+		return exitcode.Usagef("--from %d --to %d: lengths begin at 1, and a table holds between 1 and %d of them", f.from, f.to, maxTableRows)
+	case f.rangeStep != 0 && f.rangeStep < 16:
+		return exitcode.Usagef("--range-step is %d, and must be at least 16 (0 for no ranges)", f.rangeStep)
+	case f.options.Shards < 0 || f.options.Shards > jobspec.MaxShards:
+		return exitcode.Usagef("--shards-per-gpu is %d, and must be between 1 and %d (0 for none)", f.options.Shards, jobspec.MaxShards)
+	case f.valid <= 0:
+		return exitcode.Usagef("--valid is %s, and must be more than 0", f.valid)
+	case filepath.Ext(f.out) != ".tsv":
+		return exitcode.Usagef("--output is %q, and the plugin reads files that end in .tsv", f.out)
+	}
+	return errors.Join(f.question.Check(false, true), f.resolve())
+}
+
+func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
+	client, err := a.QuotaClient(ctx)
+	if err != nil {
+		return err
+	}
+	header, err := f.header()
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(os.MkdirAll(filepath.Dir(f.out), 0o755), os.MkdirAll(header.HookDir, 0o755)); err != nil {
+		return exitcode.Usagef("--output or --hook-dir: %w", err)
+	}
+	files, err := f.prepareHook(header.HookDir, a.FleetForJobs())
+	if err != nil {
+		return err
+	}
+	table, ranges := jobspec.NewSlurmTable(header), 0
+	answered, err := f.addLengths(ctx, client, table)
+	if err == nil {
+		ranges, err = f.addRanges(ctx, client, table, header.Ranges(f.rangeStep))
+	}
+	if err != nil {
+		return quotaflags.Explain(a.App, err)
+	}
+	if old, _ := os.ReadFile(f.out); table.ReplacesFleetTable(string(old)) && !a.NamesServer() {
+		return fmt.Errorf("no coordinator answers on this machine, so %s stays as it is: name one with --server, or give --server none for built-in data", f.out)
+	}
+	for _, file := range append(files, [2]string{f.out, table.String()}) {
+		if err := cli.ReplaceFile(file[0], func(w io.Writer) error { _, err := io.WriteString(w, file[1]); return err }); err != nil {
+			return err
+		}
+	}
+	a.Warn(table.Warnings...)
+	drivers := slices.Sorted(maps.Keys(table.Drivers))
+	for _, name := range drivers {
+		if table.Drivers[name].Unmeasured {
+			fmt.Fprintf(a.Err, "warning: nothing has run under driver %s yet; write the table again once fleetctl matrix list shows its verdict\n", jobspec.OneLine(name))
+		}
+	}
+	doc := map[string]any{"file": f.out, "from": f.from, "to": f.to, "answered": answered, "ranges": ranges, "hook_dir": header.HookDir,
+		"warnings": append([]string{}, table.Warnings...)}
+	return a.Show(doc, func(w io.Writer) {
+		fmt.Fprintf(w, "%s: quotas for %d of the lengths %d to %d, and for %s\n", f.out, answered, f.from, f.to, cli.Counted(ranges, "range"))
+		for _, name := range drivers {
+			fmt.Fprintln(w, "for driver", jobspec.OneLine(table.Drivers[name].String()))
+		}
+		if f.question.Driver == "" && len(drivers) > 0 {
+			fmt.Fprintln(w, "if a node without an online agent has another driver, add it: --driver all,VERSION")
+		}
+		fmt.Fprintf(w, "the compute nodes need %s too\n", header.HookDir)
+	})
+}
+
+// prepareHook has the table's jobs report to a fleet, and returns the paths and texts of the files that they need.
+func (f *slurmTable) prepareHook(folder string, fleet jobreport.Fleet) ([][2]string, error) {
+	files := [][2]string{{filepath.Join(folder, "sitecustomize.py"), recorder.CapHook()}}
+	if fleet.CAFile != "" {
+		certificates, err := certs.ReadCertificates(fleet.CAFile)
+		if err != nil {
+			return nil, err
+		}
+		fleet.CAFile = filepath.Join(folder, "oomfleet-ca.pem")
+		files = append(files, [2]string{fleet.CAFile, certificates})
+	}
+	return files, f.reportTo(fleet)
+}
+
+func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {
+	h = jobspec.SlurmHeader{From: f.from, To: f.to, Expires: time.Now().Add(f.valid), Env: map[string]string{}}
+	if h.HookDir, err = filepath.Abs(cmp.Or(f.hookDir, filepath.Join(filepath.Dir(f.out), "python"))); err != nil {
+		return h, err
+	}
+	if strings.Contains(h.HookDir, ":") || jobspec.OneLine(h.HookDir) != h.HookDir {
+		return h, exitcode.Usagef("%q cannot be part of PYTHONPATH: give another --hook-dir", h.HookDir)
+	}
+	if old, err := os.ReadFile(filepath.Join(h.HookDir, "sitecustomize.py")); err == nil && !strings.Contains(string(old), recorder.EnvCap) {
+		return h, exitcode.Usagef("%s has a sitecustomize.py of its own: give another --hook-dir", h.HookDir)
+	}
+	return h, cli.ParsePairs("--env", f.question.Env, h.Env)
+}
+
+func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *jobspec.SlurmTable) (answered int, err error) {
+	for i := range f.to - f.from + 1 {
+		length := strconv.Itoa(f.from + i)
+		switch r, err := f.ask(ctx, client, length); {
+		case cli.HasCode(err, quota.OutsideDomain, quota.NothingFits):
+			table.AddRefusal(length, err)
+		case err != nil:
+			return 0, err // of the fleet or of the question, not of this length
+		case table.AddAnswer(length, r, f.options):
+			answered++
+		}
+	}
+	if answered == 0 {
+		return 0, exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, table.FirstRefusal)
+	}
+	return answered, nil
+}
+
+// addRanges ends at the first range without a quota, since each holds those before it.
+func (f slurmTable) addRanges(ctx context.Context, client *api.Client, table *jobspec.SlurmTable, ranges []string) (answered int, err error) {
+	for i, lengths := range ranges {
+		r, err := f.ask(ctx, client, lengths)
+		if cli.HasCode(err, quota.OutsideDomain, quota.NothingFits, quota.NotCovered, quota.BadQuestion) || api.TookTooLong(err) {
+			table.AddRefusal(ranges[len(ranges)-1], err)
+			return i, nil
+		}
+		if err != nil || !table.AddAnswer(lengths, r, f.options) {
+			return i, err
+		}
+	}
+	return len(ranges), nil
+}

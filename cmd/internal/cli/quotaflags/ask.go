@@ -1,0 +1,146 @@
+package quotaflags
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/agent/gpu"
+	"github.com/oomfleet/oomfleet/cmd/internal/builtin"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Call is a question to the API, like (*api.Client).Quota.
+type Call[T any] func(*api.Client, context.Context, url.Values) (T, error)
+
+// Ask asks the fleet, or the built-in measurements where there is none. They also answer
+// what a fleet has not swept if nobody named that fleet, as with a demo on this machine.
+// Pass the error to Explain.
+func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (answer T, _ error) {
+	client, err := a.QuotaClient(ctx)
+	if err != nil {
+		return answer, err
+	}
+	if q.Get("driver") == quota.AllDrivers && !a.NamesServer() && a.UsesBuiltIn(ctx) {
+		fmt.Fprintln(a.Err, "warning: no coordinator answers on this machine, so this covers only the built-in driver; name your fleet with --server")
+	}
+	_, stop := cli.ShowProgress(a.Err, "replaying the job's allocations")
+	answer, err = call(client, ctx, q)
+	stop()
+	p, refused := errors.AsType[*api.Problem](err)
+	switch {
+	case !refused:
+	case p.Code == api.CodeNotFound:
+		err = errors.New("this coordinator is too old for this question: upgrade it, or ask with --server none")
+	case strings.HasPrefix(p.Message, "unknown query parameter"): // an older coordinator
+		q = maps.Clone(q)
+		q.Del("advice")
+		q.Del("card_memory")
+		q.Del("torch")
+		return call(client, ctx, q)
+	case cli.HasCode(err, quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
+		if client, errOpen := builtin.Client(); errOpen == nil {
+			other, errOther := call(client, ctx, q)
+			if errOther == nil && !a.NamesServer() && !asksForFleetDrivers(q, p) {
+				fmt.Fprintln(a.Err, "The fleet on this machine has not swept this, so the built-in measurements answer, without what your drivers add.")
+				return other, nil
+			}
+			if errOther == nil {
+				if !strings.Contains(p.Message, "--server none") {
+					p.Message += "; --server none answers from the built-in measurements"
+				}
+				if q.Get("driver") != "" {
+					p.Message += ", without what your drivers add"
+				}
+			}
+		}
+	}
+	return answer, err
+}
+
+// asksForFleetDrivers reports whether a refused question is about drivers of the fleet,
+// which may need more than the built-in one. One driver together with a GPU may instead be
+// this machine's card, of which the fleet knows nothing.
+func asksForFleetDrivers(q url.Values, refusal *api.Problem) bool {
+	driver := q.Get("driver")
+	return driver == quota.AllDrivers || strings.Contains(driver, ",") ||
+		driver != "" && (q.Get("gpu") == "" || refusal.Code != string(quota.NotCovered))
+}
+
+// UseLocalCard names this machine's first visible GPU and its driver, unless the question
+// names a card. It reports whether it did. A question that names this machine's model gets
+// this card's memory, which depends on ECC and, for some models, on the variant.
+func (f *Question) UseLocalCard() bool {
+	if f.CardMemory != "" {
+		return false
+	}
+	card, id, err := gpu.Open("")
+	if err != nil {
+		return false
+	}
+	card.Close()
+	return f.useCard(id.GPU, id.Driver, id.Total)
+}
+
+func (f *Question) useCard(name, driver string, total proto.Bytes) bool {
+	unnamed := f.GPU == ""
+	if unnamed {
+		f.GPU, f.Driver = name, cmp.Or(f.Driver, driver)
+	} else if !cards.SameGPU(f.GPU, name) {
+		return false
+	}
+	f.localCard = true
+	listed, _ := cards.Lookup(f.GPU)
+	if local := cards.WithTotal(name, total); local.Usable != listed.Usable {
+		f.CardMemory = fmt.Sprint(int64(local.Usable))
+	}
+	return unnamed
+}
+
+// Card returns the card that --card-memory describes; the zero Card without the flag.
+func (f *Question) Card() (cards.Card, error) {
+	if f.CardMemory == "" {
+		return cards.Card{}, nil
+	}
+	card, err := cards.Resolve(f.GPU, f.CardMemory)
+	if err != nil {
+		return card, exitcode.Usagef("--card-memory %w", err)
+	}
+	return card, nil
+}
+
+// CardOfAnswer returns the card that the flags name, if the answer counts on its memory. It returns
+// the zero Card if the memory was read from this machine's card, or if a fleet knows its own.
+func (f *Question) CardOfAnswer(r api.Recommendation) cards.Card {
+	given, _ := cards.Resolve(f.GPU, f.CardMemory)
+	if f.localCard || r.CardTotal < given.Usable || f.CardMemory == "" && r.CardTotal != given.Usable {
+		return cards.Card{}
+	}
+	return given
+}
+
+// WarnOfMemory returns a warning if the answer counts on more or less memory than the card may
+// have.
+func (f *Question) WarnOfMemory(r api.Recommendation) string {
+	card := f.CardOfAnswer(r)
+	if card.Usable == 0 {
+		return ""
+	}
+	return cmp.Or(card.CompareFit(r.Card), cards.WarnOfMemory(f.GPU, f.CardMemory))
+}
+
+// AddCardMemory adds --card-memory.
+func (f *Question) AddCardMemory(c *cobra.Command) {
+	c.Flags().StringVar(&f.CardMemory, "card-memory", "", "the card's memory, if --gpu does not say it: 32GB is a card sold as 32 GB; GiB and MiB are exact, unless they are nvidia-smi's total")
+}

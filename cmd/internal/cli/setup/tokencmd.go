@@ -1,0 +1,94 @@
+package setup
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
+)
+
+// newToken are the flags of one new token.
+type newToken struct {
+	role, name, file, add string
+	expires               time.Duration
+}
+
+func (a *app) tokenNewCommand() *cobra.Command {
+	var f newToken
+	c := &cobra.Command{Use: "new", Short: "Create an API token", Args: cobra.NoArgs,
+		Long: `Create an API token. It is shown once, or written to a file with --output.
+Coordinators store only its hash: add the hash line to api.tokens_file on every
+coordinator. No restart is needed. To revoke the token, remove the line.`,
+		Example: "  fleetctl token new --role read --name scheduler --expires 2160h --output scheduler.token --add /etc/oomfleet/tokens",
+		RunE:    func(*cobra.Command, []string) error { return a.makeToken(f) }}
+	fl := c.Flags()
+	fl.StringVar(&f.role, "role", "", "read, job, write or admin (required)")
+	fl.StringVar(&f.name, "name", "", "name of the token's owner, shown in logs (required)")
+	fl.DurationVar(&f.expires, "expires", 0, "validity period, like 2160h (default: never expires)")
+	fl.StringVar(&f.file, "output", "", "write the token to this new file (mode 600) instead of showing it")
+	fl.StringVar(&f.add, "add", "", "append the token's hash line to this file (api.tokens_file)")
+	c.MarkFlagRequired("role")
+	c.MarkFlagRequired("name")
+	return c
+}
+
+func (a *app) makeToken(f newToken) error {
+	role, err := api.ParseRole(f.role)
+	if err != nil {
+		return exitcode.WrongInput(err)
+	}
+	var end time.Time
+	if f.expires < 0 {
+		return exitcode.Usagef("--expires %s must not be negative", f.expires)
+	}
+	if f.expires > 0 {
+		end = time.Now().Add(f.expires)
+	}
+	token, holder, err := api.NewToken(f.name, role, end)
+	if err != nil {
+		return exitcode.WrongInput(err)
+	}
+	shown := token.Reveal()
+	if f.file != "" {
+		if err := secret.WriteNew(f.file, []byte(shown+"\n"), 0o600); errors.Is(err, fs.ErrExist) {
+			return exitcode.Usagef("%s already exists: choose another file, or remove it", f.file)
+		} else if err != nil {
+			return fmt.Errorf("write the secret: %w", err)
+		}
+		shown = ""
+	}
+	if f.add != "" {
+		if err := appendLine(f.add, holder.Line()); err != nil {
+			return fmt.Errorf("append to the token file: %w", err)
+		}
+	}
+	fmt.Fprintln(a.Err, "Each coordinator reads its own api.tokens_file, so add the line to that file on every coordinator's machine.")
+	if a.JSON {
+		return json.NewEncoder(a.Out).Encode(struct {
+			Token string `json:"token,omitempty"`
+			Line  string `json:"line"`
+		}{shown, holder.Line()})
+	}
+	if shown != "" {
+		fmt.Fprintf(a.Out, "token  %s\n", shown)
+	}
+	fmt.Fprintf(a.Out, "line   %s\n", holder.Line())
+	return nil
+}
+
+func appendLine(path, line string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(f, line)
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,38 @@
+package measure
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
+)
+
+func TestDryFailureNamesItsLikelyCause(t *testing.T) {
+	for _, c := range []struct {
+		failure string
+		guess   virtualgpu.Kind
+		note    string
+		doubted bool
+	}{
+		{"IndexError: index 0 is out of bounds", virtualgpu.Most, "here got a made-up value", true},
+		{"IndexError: index 0 is out of bounds", virtualgpu.Optional, "", false},
+		{"AssertionError", virtualgpu.ReachedError, "here got a made-up value", true},
+		{"ValueError: invalid ids", virtualgpu.Array, "", false},
+		{"exit code 1", virtualgpu.EarlyExit, "here got a made-up value", true},
+		{"ValueError: wrong shape", virtualgpu.Fault, "own code (here)", true},
+		{"exit code 139", virtualgpu.Optional, "crashed", true},
+		{"RuntimeError: CUDA error: operation not supported", virtualgpu.Unsupported, "refused here", true},
+		{"ModuleNotFoundError: No module named 'requests_http'", virtualgpu.Value, "", false},
+		{"URLError: <urlopen error [Errno -3] Temporary failure in name resolution>", virtualgpu.Value, "no network", false},
+		{"OSError: We couldn't connect to 'https://huggingface.co' to load the files", virtualgpu.Optional, "no network", false},
+		{"ValueError: Version 2 of 'kernels-community/rotary' is not available in the local cache", virtualgpu.Optional, "USE_HUB_KERNELS=0", false},
+		{"exit code 2", virtualgpu.Optional, "", false},
+	} {
+		m := &Measurement{Outcome: Failed, Error: c.failure, source: source{job: Job{DryRun: &DryRun{}}}}
+		m.addDryRunNotes(run{dryRunFindings: dryRunFindings{guesses: []virtualgpu.Guess{{Kind: c.guess, What: "here"}}}})
+		notes := strings.Join(m.Notes, "\n")
+		if !strings.Contains(notes, c.note) || (notes == "") != (c.note == "") || m.MayHaveFailedByDryRun() != c.doubted {
+			t.Errorf("%+v: notes %q", c, notes)
+		}
+	}
+}

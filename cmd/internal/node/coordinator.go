@@ -1,0 +1,117 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/builtin"
+	"github.com/oomfleet/oomfleet/cmd/internal/config"
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/web"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/storage/raftnode"
+)
+
+// LoadCoordinator reads a fleet's configuration and finds one coordinator in it.
+func LoadCoordinator(file, id string) (*config.Fleet, config.Coordinator, error) {
+	fleet, err := config.Read(file)
+	if err != nil {
+		return nil, config.Coordinator{}, exitcode.WrongInput(err)
+	}
+	found, err := fleet.Coordinator(id)
+	if err != nil {
+		return nil, config.Coordinator{}, exitcode.WrongInput(fmt.Errorf("%s: %w", file, err))
+	}
+	return fleet, found, nil
+}
+
+// RunCoordinator runs raft node, service and API until ctx ends.
+func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me config.Coordinator, ready func()) (err error) {
+	log := a.Log.With("component", "coordinator", "id", me.ID)
+	reg := NewMetrics()
+	backends := newBackends(me, log)
+	store, err := backends.openTraces(ctx, fleet.Traces)
+	if err != nil {
+		return err
+	}
+	tokens, err := OpenTokens(fleet, a.Log.With("component", "api"))
+	if err != nil {
+		return err
+	}
+	certificates, err := WatchCertificates(fleet, &me, a.Events.With("id", me.ID))
+	if err != nil {
+		return err
+	}
+	queueing := QueueConfig(fleet.Queue, "coordinator-"+me.ID)
+	queueing.Log = log
+	q, err := backends.openQueue(ctx, queueing)
+	if err != nil {
+		return err
+	}
+	defer q.Close()
+	monitor := &health.Monitor{Limits: fleet.Health}
+	monitor.Add(q.Inspect, newStoreCheck(store, fleet.Traces), certificates.Check("coordinator "+me.ID), certificates.CheckStore(fleet.Traces))
+	if err := metric.Register(reg, newFullness(ctx, q.Stats), monitor.Metrics(ctx)); err != nil {
+		return fmt.Errorf("register metrics: %w", err)
+	}
+	nodeCfg := RaftConfig(fleet, me, log, reg)
+	nodeCfg.TLS, nodeCfg.CurrentTLS = certificates.RaftTLS(), certificates.RaftTLS
+	node, err := raftnode.Open(nodeCfg)
+	if err != nil {
+		return fmt.Errorf("open the database of coordinator %s (check raft and data_dir in the configuration): %w", me.ID, err)
+	}
+	defer func() { err = errors.Join(err, node.Close()) }()
+	monitor.Add(newLagCheck(node.Lagging))
+	local := newReplica(node, fleet)
+	settings := coordinator.Config{
+		Retention:          coordinator.Retention{Keep: fleet.Traces.Keep},
+		ForgetOfflineAfter: fleet.Cluster.ForgetOfflineAfter,
+	}
+	service, err := coordinator.New(settings,
+		coordinator.Deps{Registry: local, Queue: q, Traces: store, Garbage: store, Log: log, Metrics: reg})
+	if err != nil {
+		return err
+	}
+	handler, err := api.New(api.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local, Traces: store, Agents: q, Imports: service,
+		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Counters: reg, Monitor: monitor, Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
+	if err != nil {
+		return err
+	}
+	if handler, err = web.New(handler, builtin.Client, log); err != nil {
+		return err
+	}
+	listener, err := certificates.listenForAPI(me)
+	if err != nil {
+		return err
+	}
+	a.LogStart("coordinator", "id", me.ID, "api", me.API, "raft", me.Raft, "data_dir", me.DataDir)
+	return runAll(ctx,
+		func(ctx context.Context) error { return logCluster(ctx, node, a.Events.With("id", me.ID)) },
+		service.Run,
+		backends.checkWhenUp,
+		func(ctx context.Context) error { return ServeHTTP(ctx, listener, handler) },
+		certificates.Run,
+		local.run,
+		local.syncMembers,
+		node.Wait,
+		func(ctx context.Context) error { return local.awaitLeader(ctx, ready) },
+	)
+}
+
+// RaftConfig returns the settings of a raft node, without TLS.
+func RaftConfig(fleet *config.Fleet, me config.Coordinator, log *slog.Logger, reg prometheus.Registerer) raftnode.Config {
+	cfg := raftnode.Config{ID: me.ID, RaftAddr: me.Raft, DataDir: me.DataDir, Logger: log, Registerer: reg,
+		Heartbeat: fleet.Cluster.Heartbeat, RemoveDeadAfter: fleet.Cluster.RemoveDeadAfter}
+	for _, c := range fleet.Coordinators {
+		cfg.Servers = append(cfg.Servers, raftnode.Server{ID: c.ID, RaftAddr: c.Raft, Join: c.Join})
+	}
+	return cfg
+}

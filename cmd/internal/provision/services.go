@@ -1,0 +1,73 @@
+package provision
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/config"
+)
+
+// The names under which every machine gets its copy of the operator's files.
+const (
+	queueCAFile    = "queue-ca.pem"
+	queueCredsFile = "queue.creds"
+	tracesCAFile   = "traces-ca.pem"
+	s3KeysFile     = "s3.keys"
+)
+
+// Services says how to log in to the operator's own NATS and S3. Its files are copied for each machine.
+type Services struct {
+	QueueCA, QueueCreds string
+	// QueueNoLogin is for a NATS server that has no users.
+	QueueNoLogin bool
+	Replicas     int
+
+	TracesCA, TracesKeys, Region string
+	// Role uses the AWS role of each machine in place of keys.
+	Role bool
+}
+
+// UsesNKeys reports whether each machine gets a new NATS user.
+func (s Services) UsesNKeys() bool { return s.QueueCreds == "" && !s.QueueNoLogin }
+
+// checkServices refuses the settings for a service that the plan does not name.
+func (p Plan) checkServices() error {
+	switch {
+	case p.Queue == "" && (p.QueueCA != "" || !p.UsesNKeys() || p.Replicas > 1):
+		return errors.New("the --queue-... flags are for your own NATS servers: name them with --queue")
+	case p.QueueCreds != "" && p.QueueNoLogin:
+		return errors.New("give --queue-creds-file or --queue-no-login, not both")
+	case (p.Traces == "" || filepath.IsAbs(p.Traces)) && (p.TracesCA+p.TracesKeys+p.Region != "" || p.Role):
+		return errors.New("the --traces-... flags are for your own S3 service: give its URL with --traces")
+	}
+	return nil
+}
+
+// readFiles checks the operator's files, and returns their text by the name of each copy.
+func (s Services) readFiles() (map[string]string, error) {
+	texts := map[string]string{}
+	for _, f := range []struct{ flag, path, name string }{
+		{"--queue-ca-file", s.QueueCA, queueCAFile}, {"--queue-creds-file", s.QueueCreds, queueCredsFile},
+		{"--traces-ca-file", s.TracesCA, tracesCAFile}, {"--traces-keys-file", s.TracesKeys, s3KeysFile},
+	} {
+		if f.path == "" {
+			continue
+		}
+		text, err := os.ReadFile(f.path)
+		switch {
+		case err != nil:
+		case f.name == s3KeysFile:
+			_, _, err = config.ParseKeys(f.path, string(text))
+		case filepath.Ext(f.name) == ".pem" && !x509.NewCertPool().AppendCertsFromPEM(text):
+			err = fmt.Errorf("%s holds no PEM certificate", f.path)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", f.flag, err)
+		}
+		texts[f.name] = string(text)
+	}
+	return texts, nil
+}

@@ -1,0 +1,230 @@
+// Package revision decides which number a served formula has, what a pinned number stands for, and whether that is too
+// low by now. An answer gets a number only if pinning that number returns its terms; until then its revision is 0.
+// The package reads one view of the registry, and stores nothing.
+//
+// Start reading at Book.Read, then Book.Due.
+package revision
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Book has the formulas of one view. They depend on nothing else, so the leader and every reader arrive at the same.
+// It serves one goroutine.
+type Book struct{ *evidence.Fleet }
+
+// Open returns the book of a view. The index may be nil.
+func Open(view registry.View, index *quota.Index) Book {
+	agents := func() []proto.AgentInfo {
+		return inventory.List(view, inventory.LastOnline(view), nil, view.AppliedTime)
+	}
+	data := evidence.Data{View: view, Index: (*evidence.Index)(cmp.Or(index, &quota.Index{})), Now: view.AppliedTime}
+	return Book{&evidence.Fleet{Data: data, Agents: sync.OnceValue(agents)}}
+}
+
+// Query asks for one formula.
+type Query struct {
+	// Groups differ only in the job's version and, with Drivers, in driver and torch.
+	Groups []registry.GroupKey
+	// SomeVersions says that the request named a command line or version, so Groups may lack others.
+	SomeVersions bool
+	// Drivers are those under which the formula must hold. All means that they were asked for as "all".
+	Drivers []string
+	All     bool
+	// OnlyTorch is set with All if Groups has only those of one torch version, and the family has others.
+	OnlyTorch string
+	// Revision and AsOf pin the formula, unless they are 0.
+	Revision int
+	AsOf     uint64
+
+	// withoutDrafts takes a group's last full fit in place of a draft.
+	withoutDrafts bool
+}
+
+// Answer is a formula. Its Set is empty if there is none.
+type Answer struct {
+	Set     formulaset.Set
+	Missing []proto.MissingFormula
+	// Family has the present formulas that the answer is merged from, if the query has drivers or several versions.
+	Family []formulaset.Set
+	// Note says that the formula covers several versions of the job, or is "".
+	Note string
+	// Due means that the leader has yet to store this formula as a revision.
+	Due bool
+	// Newest is what the query of a pinned formula gives without its pin. It is empty if that has been withdrawn.
+	Newest formulaset.Set
+	// OtherDrivers are those that a revision was for, if it was not found because they are not the query's.
+	OtherDrivers string
+
+	// known is set if Newest rests on a draft.
+	known *knownNeeds
+}
+
+// Read answers a query.
+func (b Book) Read(q Query) Answer {
+	if q.Revision == 0 && q.AsOf == 0 {
+		return b.newest(q)
+	}
+	a := b.pinned(q)
+	if len(a.Set) > 0 {
+		newest := b.newest(q)
+		a.Newest = newest.Set
+		a.Family = newest.Family
+		a.Due = newest.Due
+		a.known = b.findKnownNeeds(q, newest)
+	}
+	return a
+}
+
+// newest returns what a query gives without a pin.
+func (b Book) newest(q Query) Answer {
+	if len(b.Families(q.Groups)) > 1 {
+		a, _ := b.currentByName(q)
+		return a
+	}
+	return b.current(q)
+}
+
+// pinnedVersion returns a pinned formula of one version of a job.
+func (b Book) pinnedVersion(q Query) Answer {
+	if q.Drivers != nil {
+		return b.pinnedShared(q)
+	}
+	return Answer{Set: b.pinnedGroup(q)}
+}
+
+// Lack returns the most by which a pinned cap or reserve lies below the newest one, leaving out the larger margin of
+// a draft. Less than a MiB counts as 0.
+func (a Answer) Lack(c proto.Coefficients) proto.Bytes {
+	lack := formulaset.Lack(c, a.Newest)
+	if a.known != nil {
+		lack = min(lack, a.known.lack(c))
+	}
+	if c.IsLimit() && lack >= proto.MiB {
+		return lack.RoundUp(proto.MiB)
+	}
+	return 0
+}
+
+// current returns the present formula of one version of a job.
+func (b Book) current(q Query) (a Answer) {
+	if q.Drivers == nil {
+		if fit := b.fitFor(q); fit != nil {
+			a.Set = b.Formulas(fit)
+			a.Set, a.Due = b.number(fit.Key, "", a.Set)
+		}
+		return a
+	}
+	a, _ = b.currentShared(q)
+	return a
+}
+
+func (b Book) pinnedGroup(q Query) formulaset.Set {
+	key := q.Groups[0]
+	if set := b.find(key, q); set != nil {
+		return set.Items()
+	}
+	// A formula for all drivers is also found under the one driver that it names.
+	like := b.sample(key)
+	if set := b.find(registry.AllDriversKey(like), q); q.Revision > 0 && set != nil && set.Key == key &&
+		set.Models[0].Group.Driver == like.Group.Driver {
+		return set.Items()
+	}
+	return nil
+}
+
+// find returns a key's revision with the query's number, or else its newest. It must have existed, and not have been
+// withdrawn, at the query's raft index. The result is nil if there is none.
+func (b Book) find(key registry.GroupKey, q Query) *registry.CoefficientSet {
+	for set := range b.View.NewestFirst(key) {
+		if (set.Revision == q.Revision || q.Revision == 0 && set.OnlyTorch == q.OnlyTorch) && (q.AsOf == 0 || set.Index <= q.AsOf) {
+			if set.Retracted > 0 && set.Retracted <= q.AsOf {
+				break
+			}
+			return set
+		}
+	}
+	return nil
+}
+
+// sample returns any formula of a group that has or had some.
+func (b Book) sample(key registry.GroupKey) proto.Coefficients {
+	return b.View.Revisions(key)[0].Models[0]
+}
+
+// Families sorts groups into those that differ only in driver and torch.
+func (b Book) Families(groups []registry.GroupKey) [][]registry.GroupKey {
+	return lists.Group(groups, func(key registry.GroupKey) registry.GroupKey { return registry.AllDriversKey(b.sample(key)) })
+}
+
+// mostReturns is how often one formula gets a new number. After that it is served under its last one, so that a GPU
+// that keeps changing back and forth cannot fill the registry.
+const mostReturns = 4
+
+// number gives a formula the newest number that a key has for it, or 0, and reports whether it needs a new one.
+func (b Book) number(key registry.GroupKey, onlyTorch string, set formulaset.Set) (numbered formulaset.Set, due bool) {
+	var newest *registry.CoefficientSet
+	number, times := 0, 0
+	for stored := range b.View.NewestFirst(key) {
+		if stored.OnlyTorch != onlyTorch {
+			continue
+		}
+		// Only a formula for all drivers can have another verdict without a fit of its own.
+		same := sameTerms(stored.Models, set)
+		if same && stored.Key != key {
+			same = slices.EqualFunc(stored.Items(), set, sameVerdict)
+		}
+		if newest == nil && same {
+			return withRevision(set, stored.Revision), false
+		}
+		if newest == nil {
+			newest = stored
+		}
+		if same {
+			number, times = max(number, stored.Revision), times+1
+		}
+	}
+	// The highest of them is stored last all the same, because as_of finds that one.
+	return withRevision(set, number), times < mostReturns || lack(newest.Models, set) > 0 && lack(set, newest.Models) == 0
+}
+
+func withRevision(set formulaset.Set, revision int) formulaset.Set {
+	set = slices.Clone(set)
+	for i := range set {
+		set[i].Revision = revision
+	}
+	return set
+}
+
+func sameTerms(a, b []proto.Coefficients) bool {
+	return slices.EqualFunc(a, b, func(x, y proto.Coefficients) bool {
+		return x.Target == y.Target && x.Domain == y.Domain && x.Group.Driver == y.Group.Driver && x.Group.Torch == y.Group.Torch &&
+			slices.EqualFunc(x.Terms, y.Terms, func(s, t proto.Term) bool { return s.Name == t.Name && s.Value == t.Value })
+	})
+}
+
+func sameVerdict(x, y proto.Coefficients) bool { return x.Checked.Passed() == y.Checked.Passed() }
+
+func sameChecks(x, y proto.Coefficients) bool {
+	return x.Checked == y.Checked || x.Checked != nil && y.Checked != nil && *x.Checked == *y.Checked
+}
+
+// lack returns the most by which a cap or reserve of one formula lies below that of another.
+func lack(set, other []proto.Coefficients) (most proto.Bytes) {
+	for _, c := range set {
+		if c.IsLimit() {
+			most = max(most, formulaset.Lack(c, other))
+		}
+	}
+	return most
+}

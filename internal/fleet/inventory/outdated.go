@@ -1,0 +1,106 @@
+package inventory
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Outdated is a sweep with results from GPUs that have changed since.
+type Outdated struct {
+	Sweep *registry.Sweep
+	// pools are the models and drivers on which it has such results.
+	pools map[poolKey]bool
+}
+
+// FindOutdated returns the sweeps to measure again, the newest first. A cell counts for the newest sweep that has it.
+// It leaves out the cells that are in work, and those that no GPU of the inventory could run.
+func FindOutdated(v registry.View) (list []Outdated) {
+	if len(v.Inventory.GPUs) == 0 {
+		return nil
+	}
+	gpus := Describe(v)
+	stacks := stacksOf(v)
+	changedPools := map[*registry.Sweep]map[poolKey]bool{}
+	for _, r := range v.Records.All() {
+		pool := poolOfRecord(r)
+		if !hasOwnResult(r) || !slices.ContainsFunc(stacks[pool], r.Cell.RunsOn) || !gpus.isOutdated(r) {
+			continue
+		}
+		sweep := findNewestSweep(v, r)
+		if changedPools[sweep] == nil {
+			changedPools[sweep] = map[poolKey]bool{}
+		}
+		changedPools[sweep][pool] = true
+	}
+	newestFirst := func(a, b *registry.Sweep) int {
+		return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(a.ID, b.ID))
+	}
+	for _, sweep := range slices.SortedFunc(maps.Keys(changedPools), newestFirst) {
+		list = append(list, Outdated{sweep, changedPools[sweep]})
+	}
+	return list
+}
+
+// hasOwnResult reports whether a record is a sweep's cell that has run, and has settled with something to answer from.
+func hasOwnResult(r *registry.Record) bool {
+	if r.Settled == nil || len(r.Sweeps) == 0 || len(r.Runs) == 0 {
+		return false
+	}
+	return r.Recording() != nil || r.Settled.Boundary.Boundary > 0
+}
+
+func (p Pools) isOutdated(r *registry.Record) bool {
+	pool := p.Get(r.Key.Origin, r.Cell.GPU, r.Cell.Driver).ForTorch(r.Group().Torch)
+	return pool.Compare(cover.Job{Workload: r.Cell.Workload, Driver: r.Cell.Driver}, r).Outdated
+}
+
+func findNewestSweep(v registry.View, r *registry.Record) *registry.Sweep {
+	id := slices.MaxFunc(r.Sweeps, func(a, b proto.MatrixID) int {
+		return cmp.Compare(v.Sweeps[a].Index, v.Sweeps[b].Index)
+	})
+	return v.Sweeps[id]
+}
+
+// stacksOf returns the distinct stacks of the inventory's GPUs.
+func stacksOf(v registry.View) map[poolKey][]proto.Stack {
+	stacks := map[poolKey][]proto.Stack{}
+	for _, gpu := range v.Inventory.GPUs {
+		if pool := poolOf(gpu.Origin, gpu.Stack); !slices.Contains(stacks[pool], gpu.Stack) {
+			stacks[pool] = append(stacks[pool], gpu.Stack)
+		}
+	}
+	return stacks
+}
+
+// Cells returns the cells to measure again: all that the sweep has on the changed models and drivers.
+func (o Outdated) Cells(v registry.View) (cells []proto.Cell) {
+	stacks := stacksOf(v)
+	for _, id := range o.Sweep.Cells {
+		r := v.Records.Get(registry.Key{Origin: o.Sweep.Origin, Cell: id})
+		if pool := poolOfRecord(r); o.pools[pool] && slices.ContainsFunc(stacks[pool], r.Cell.RunsOn) {
+			cells = append(cells, r.Cell)
+		}
+	}
+	return cells
+}
+
+// nameOutdated returns a sentence that names the sweeps to measure again on a model and driver, or "".
+func nameOutdated(list []Outdated, pool poolKey) string {
+	const mostNamed = 5
+	var ids []string
+	for _, o := range list {
+		if o.pools[pool] {
+			ids = append(ids, string(o.Sweep.ID))
+		}
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+	return " That covers " + lists.JoinFirst(ids, mostNamed) + "."
+}

@@ -1,0 +1,185 @@
+package jobchange
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Cells sorts the cells of a job on one stack by what is known of them for one copy. Nobody may change it.
+type Cells struct {
+	// Own are those of the copy's version. The next three lists are among them.
+	Own []*registry.Record
+	// Unchecked have a result that is not known to hold for the copy.
+	Unchecked []*registry.Record
+	// Unrecorded belong to the sweep of a changed job, and are still to run.
+	Unrecorded []*registry.Record
+	// Crashed have failed, although another version has a result for them.
+	Crashed []*registry.Record
+	// Unswept are the matrices with cells that this version lacks.
+	Unswept []Unswept
+}
+
+// Unswept is the newest sweep of a matrix, with those of its cells that some version of the job lacks.
+type Unswept struct {
+	Sweep *registry.Sweep
+	Cells []proto.Cell
+}
+
+// HasDoubts reports whether any answer has to warn.
+func (c *Cells) HasDoubts() bool {
+	return len(c.Unchecked)+len(c.Unrecorded)+len(c.Crashed)+len(c.Unswept) > 0
+}
+
+// InWork returns how many of the version's cells have not settled.
+func (c *Cells) InWork() int {
+	return len(lists.Keep(c.Own, func(r *registry.Record) bool { return r.Settled == nil }))
+}
+
+// place is what a cell has in common with its twins in other versions of the job and of torch.
+type place struct {
+	seqLen, batch, chunkSize int
+	env                      string
+	kind                     proto.QuotaKind
+	step                     proto.Bytes
+}
+
+func placeOf(c proto.Cell) place {
+	return place{c.SeqLen, c.Batch, c.ChunkSize, proto.EnvString(c.Env), c.QuotaKind, c.Step}
+}
+
+// sortCells sorts the records of all versions of a deployment's job. earlier is the one that it had before, if any.
+func sortCells(v registry.View, d Deployment, earlier proto.Workload, records []*registry.Record) *Cells {
+	isOwn := func(r *registry.Record) bool { return r.Cell.Workload.Equal(d.Workload) }
+	own := lists.Keep(records, isOwn)
+	others := lists.Keep(records, func(r *registry.Record) bool { return !isOwn(r) })
+	cells := &Cells{Own: keepForTorch(own, d.Stack)}
+	if d.Status != registry.JobUnreported {
+		cells.Unchecked = findUnchecked(v.Jobs.Known[d.JobID()], d.InstalledJob, cells.Own)
+	}
+	hadResult := findPlaces(others, HasResult)
+	for _, r := range cells.Own {
+		switch {
+		case HasResult(r):
+		case r.Settled == nil && r.RecordsItself:
+			cells.Unrecorded = append(cells.Unrecorded, r)
+		case r.State() == proto.CellFailed && hadResult[placeOf(r.Cell)]:
+			cells.Crashed = append(cells.Crashed, r)
+		}
+	}
+	if len(others) > 0 || slices.ContainsFunc(own, (*registry.Record).IsAbandoned) {
+		cells.Unswept = findUnswept(v, d, earlier, records)
+	}
+	return cells
+}
+
+func findPlaces(records []*registry.Record, matches func(*registry.Record) bool) map[place]bool {
+	places := map[place]bool{}
+	for _, r := range lists.Keep(records, matches) {
+		places[placeOf(r.Cell)] = true
+	}
+	return places
+}
+
+// HasResult reports whether a cell has something that a new recording can be compared with.
+func HasResult(record *registry.Record) bool {
+	r := record.InForce()
+	hasBoundary := r.Settled != nil && r.Settled.Boundary.Boundary > 0
+	return hasBoundary || r.Recording() != nil || r.FilledCard() != nil
+}
+
+// keepForTorch returns one record for each place. Those of another torch than a stack's count only if it has none.
+func keepForTorch(records []*registry.Record, stack proto.Stack) []*registry.Record {
+	torchOf := func(r *registry.Record) string { return cmp.Or(r.Cell.Torch, r.InForce().Group().Torch) }
+	isOwn := func(r *registry.Record) bool { return stack.Torch != "" && torchOf(r) == stack.Torch }
+	if slices.ContainsFunc(records, isOwn) {
+		records = lists.Keep(records, func(r *registry.Record) bool { return isOwn(r) || torchOf(r) == "" })
+	}
+	twins := lists.Group(records, func(r *registry.Record) place { return placeOf(r.Cell) })
+	return lists.Map(twins, func(same []*registry.Record) *registry.Record {
+		return slices.MaxFunc(same, func(a, b *registry.Record) int { return cmp.Compare(a.Cell.Torch, b.Cell.Torch) })
+	})
+}
+
+// findUnswept returns the matrices whose newest sweep on a stack has cells that a deployment's version lacks. Sweeps
+// of later versions do not count, unless it has come back from one: nothing has changed for it.
+func findUnswept(v registry.View, d Deployment, earlier proto.Workload, records []*registry.Record) (all []Unswept) {
+	swept := map[place]bool{}
+	firstSweep := uint64(math.MaxUint64)
+	for _, r := range records {
+		if r.Cell.Workload.Equal(d.Workload) {
+			firstSweep = min(firstSweep, v.Sweeps[r.Sweeps[0]].Index)
+			swept[placeOf(r.Cell)] = swept[placeOf(r.Cell)] || r.State() != proto.CellCancelled || HasResult(r)
+		}
+	}
+	isAsked := func(sweep *registry.Sweep, r *registry.Record) bool {
+		if r.Cell.Workload.Equal(d.Workload) {
+			return r.IsAbandoned()
+		}
+		return sweep.Index < firstSweep || r.Cell.Workload.Equal(earlier)
+	}
+	for _, sweep := range findNewestSweeps(v, records) {
+		lacking := Unswept{Sweep: sweep}
+		for _, id := range sweep.Cells {
+			r := v.Records.Get(registry.Key{Origin: sweep.Origin, Cell: id})
+			if d.isOnStack(r) && !swept[placeOf(r.Cell)] && isAsked(sweep, r) {
+				lacking.Cells = append(lacking.Cells, r.Cell)
+			}
+		}
+		if len(lacking.Cells) > 0 {
+			all = append(all, lacking)
+		}
+	}
+	return all
+}
+
+// findNewestSweeps returns the sweep that says which of these records each matrix asks for, the oldest first.
+func findNewestSweeps(v registry.View, records []*registry.Record) []*registry.Sweep {
+	newest := map[string]*registry.Sweep{}
+	for _, r := range records {
+		for _, id := range r.Sweeps {
+			sweep := v.Sweeps[id]
+			trigger := cmp.Or(sweep.Rollout, &proto.Rollout{}).Trigger
+			isOfMatrix := !sweep.IsSpotCheck() && (trigger == nil || trigger.Kind != proto.TriggerRepeat)
+			isNewer := newest[sweep.Name] == nil || sweep.Index > newest[sweep.Name].Index
+			if isOfMatrix && isNewer && !sweep.Cancelled {
+				newest[sweep.Name] = sweep
+			}
+		}
+	}
+	return sortSweeps(slices.Collect(maps.Values(newest)))
+}
+
+// ReplacesResults reports whether a sweep of some cells would measure one for the first time in its version of the
+// job, while another version has it.
+func ReplacesResults(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
+	type poolPlace struct {
+		gpu, driver string
+		place
+	}
+	if v.Jobs.Index == 0 {
+		return false
+	}
+	fresh := map[poolPlace]proto.Workload{}
+	for _, cell := range cells {
+		r := v.Records.Get(registry.Key{Origin: origin, Cell: cell.ID()})
+		if r == nil || !HasResult(r) {
+			fresh[poolPlace{cell.GPU, cell.Driver, placeOf(cell)}] = cell.Workload
+		}
+	}
+	for key, r := range v.Records.All() {
+		if key.Origin != origin || r.Recheck != nil || !isSameJob(r.Cell.Workload, cells[0].Workload) {
+			continue
+		}
+		w, isFresh := fresh[poolPlace{r.Cell.GPU, r.Cell.Driver, placeOf(r.Cell)}]
+		if isFresh && !w.Equal(r.Cell.Workload) {
+			return true
+		}
+	}
+	return false
+}

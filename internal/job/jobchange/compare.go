@@ -1,0 +1,180 @@
+package jobchange
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// A cell whose first recording differs from the old one is recorded again, to learn whether the job varies by itself.
+const (
+	// equalRecordings is how many must agree with each other to show that it does not.
+	equalRecordings = 3
+	// maxRecordings is how many it gets if it does. With fewer, one of 60 unchanged cells would often seem to differ.
+	maxRecordings = 10
+)
+
+// verdict is what the runs of one cell of a spot check say so far.
+type verdict int
+
+const (
+	// undecided means that it takes one more recording, and awaited that a run or a replay is under way.
+	undecided verdict = iota
+	awaited
+	same
+	different
+	// failed means that its runs crashed or were disturbed, so nothing is known.
+	failed
+)
+
+// compareCell holds a cell of a spot check against the old one, which may be nil. It explains a difference or a
+// failure. anyVaries says that the recordings of some cell of the check differ from each other.
+func compareCell(r, old *registry.Record, margin proto.Bytes, anyVaries bool) (verdict, string) {
+	if r.AwaitsRecording() {
+		return awaited, ""
+	}
+	old = cmp.Or(old, &registry.Record{}).InForce()
+	fills := r.CountRuns(proto.VerdictFail, proto.VerdictConfirm) > 0
+	switch {
+	case fills && old.FilledCard() != nil:
+		return same, ""
+	case fills:
+		return different, r.Cell.String() + " no longer fits the card"
+	case r.CountRuns(proto.VerdictPass) < r.Recheck.Recordings:
+		return failed, quote(r.Runs[len(r.Runs)-1])
+	case r.Recheck.Limit > 0:
+		return compareWithLimit(r)
+	case old.FilledCard() != nil:
+		return different, r.Cell.String() + " fits the card now"
+	case old.Recording() == nil: // it was retracted or removed meanwhile
+		return same, ""
+	}
+	c := comparison{before: listSamples(old), now: listSamples(r)}
+	c.knownToVary = anyVaries || (old.Prediction != nil && old.Prediction.Varies)
+	return c.decide(margin), c.describe(r.Cell)
+}
+
+// compareWithLimit decides a cell that has no earlier recording. Its result stands if it is enough for the new one.
+func compareWithLimit(r *registry.Record) (verdict, string) {
+	if r.Prediction == nil && r.Recording().Trace != nil {
+		return awaited, ""
+	}
+	need := cmp.Or(r.Prediction, &proto.Prediction{}).Boundary.Boundary
+	switch {
+	case need <= 0:
+		return different, r.Cell.String() + " cannot be replayed"
+	case need > r.Recheck.Limit:
+		return different, fmt.Sprintf("%s needs %s instead of %s", r.Cell, need.InMiB(), r.Recheck.Limit.InMiB())
+	}
+	return same, ""
+}
+
+// sample is what a spot check compares of one recording.
+type sample struct {
+	// allocations is empty in the recordings of agents before 0.8.0.
+	allocations         string
+	allocated, reserved proto.Bytes
+	// outside is the memory outside the allocator, and context the GPU's baseline. Each is 0 if it is not known.
+	outside, context proto.Bytes
+}
+
+func sampleOf(m proto.Meters, allocations string) sample {
+	outside, _ := m.OutsideAllocator()
+	return sample{allocations, amount(m.PeakAllocated), amount(m.PeakReserved), outside, m.BaselineContext}
+}
+
+func amount(b *proto.Bytes) proto.Bytes { return *cmp.Or(b, new(proto.Bytes)) }
+
+// allocatesLike reports whether two runs made the same allocations, or had the same peaks if no more is known.
+func (s sample) allocatesLike(old sample) bool {
+	samePeaks := s.allocated == old.allocated && s.reserved == old.reserved
+	return samePeaks && (old.allocations == "" || s.allocations == old.allocations)
+}
+
+// outsideGrowth returns how much more a run holds outside the allocator, apart from what its GPU accounts for.
+func (s sample) outsideGrowth(old sample) proto.Bytes {
+	if s.outside == 0 || old.outside == 0 {
+		return 0
+	}
+	if s.context == 0 || old.context == 0 {
+		return s.outside - old.outside
+	}
+	return (s.outside - s.context) - (old.outside - old.context)
+}
+
+func listSamples(r *registry.Record) (samples []sample) {
+	for _, run := range r.Runs {
+		if run.Kind == proto.TaskRecord && run.Outcome.Verdict() == proto.VerdictPass {
+			samples = append(samples, sampleOf(run.Meters, run.Allocations))
+		}
+	}
+	return samples
+}
+
+func differ(samples []sample) bool {
+	return slices.ContainsFunc(samples, func(s sample) bool { return !s.allocatesLike(samples[0]) })
+}
+
+// comparison has one cell's recordings from before and from the spot check. Neither list is empty.
+type comparison struct {
+	before, now []sample
+	// knownToVary says that other runs of the job have differed from each other.
+	knownToVary bool
+}
+
+// decide needs one run if that allocates as before, or very differently. Otherwise further runs show whether the job
+// varies by itself. If it does, its peaks may differ from the old ones by as much as they do from run to run.
+func (c comparison) decide(margin proto.Bytes) verdict {
+	old := c.before[0]
+	contextHolds := slices.ContainsFunc(c.now, func(s sample) bool { return s.outsideGrowth(old) <= margin })
+	isRepeated := slices.ContainsFunc(c.now, func(s sample) bool {
+		return slices.ContainsFunc(c.before, s.allocatesLike)
+	})
+	first := c.now[0].allocated
+	isFarOff := first > 2*old.allocated || 2*first < old.allocated
+	mayBeNoise := c.varies() && contextHolds
+	switch {
+	case isRepeated && contextHolds:
+		return same
+	case isFarOff && !c.knownToVary:
+		return different
+	case mayBeNoise && len(c.now) > 1 && c.isWithinSpread():
+		return same
+	case len(c.now) < equalRecordings, mayBeNoise && len(c.now) < maxRecordings:
+		return undecided
+	}
+	return different
+}
+
+// describe says how the first recordings differ.
+func (c comparison) describe(cell proto.Cell) string {
+	old := c.before[0].allocated.RoundUp(proto.MiB)
+	now := c.now[0].allocated.RoundUp(proto.MiB)
+	if old == now {
+		return cell.String() + " uses its memory differently"
+	}
+	return fmt.Sprintf("%s allocates %s instead of %s", cell, now.InMiB(), old.InMiB())
+}
+
+func (s sample) peakAllocated() proto.Bytes { return s.allocated }
+func (s sample) peakReserved() proto.Bytes  { return s.reserved }
+
+func (c comparison) varies() bool { return c.knownToVary || differ(c.before) || differ(c.now) }
+
+// isWithinSpread reports whether the gap between the old and the new peaks is no wider than either's own spread.
+func (c comparison) isWithinSpread() bool {
+	for _, peak := range []func(sample) proto.Bytes{sample.peakAllocated, sample.peakReserved} {
+		before := lists.Map(c.before, peak)
+		now := lists.Map(c.now, peak)
+		spread := max(slices.Max(before)-slices.Min(before), slices.Max(now)-slices.Min(now))
+		gap := max(slices.Min(now)-slices.Max(before), slices.Min(before)-slices.Max(now))
+		if gap > spread {
+			return false
+		}
+	}
+	return true
+}
