@@ -113,6 +113,13 @@ func TestAFunctionMayNotGrowPastTheLimit(t *testing.T) {
 	wantOne(t, findings, 3, "cognitive complexity of 21")
 }
 
+func TestAMovedFileStaysOldButACopyIsNew(t *testing.T) {
+	text := function(branches(21))
+	before := sources{"a/p.go": text}
+	wantNone(t, check(before, sources{"b/p.go": text}))
+	wantOne(t, check(before, sources{"a/p.go": text, "b/p.go": text}), 3, "cognitive complexity of 21")
+}
+
 func TestATermOnANewLineCounts(t *testing.T) {
 	before := sources{"p.go": function("_ = a &&\nb &&\nc")}
 	wantOne(t, check(before, sources{"p.go": function("_ = a &&\nb &&\nd &&\nc")}), 6, "four or more terms")

@@ -12,10 +12,11 @@ import (
 
 const maxComplexity = 20
 
-// functionName identifies a function or method, whichever file of its package holds it.
+// functionName identifies a function or method. Its place is its package's folder, so that it may move to another
+// file. If its file is gone, that file's name is a place too, so that the file may move to another folder.
 type functionName struct {
-	folder string
-	name   string
+	place string
+	name  string
 }
 
 // complexFunctions returns the functions that were over the limit before, in the files that have changed since.
@@ -31,8 +32,12 @@ func complexFunctions(before, now sources) map[functionName]bool {
 			continue // without an earlier version, its functions count as new
 		}
 		for _, function := range gocognit.ComplexityStats(syntax, positions, nil) {
-			if function.Complexity > maxComplexity {
-				functions[functionName{path.Dir(file), function.FuncName}] = true
+			if function.Complexity <= maxComplexity {
+				continue
+			}
+			functions[functionName{path.Dir(file), function.FuncName}] = true
+			if _, exists := now[file]; !exists {
+				functions[functionName{path.Base(file), function.FuncName}] = true
 			}
 		}
 	}
@@ -43,7 +48,9 @@ func complexFunctions(before, now sources) map[functionName]bool {
 func (f *changedFile) checkComplexity(syntax *ast.File, alreadyComplex map[functionName]bool) {
 	for _, function := range gocognit.ComplexityStats(syntax, f.positions, nil) {
 		line := function.Pos.Line
-		exempt := alreadyComplex[functionName{path.Dir(f.name), function.FuncName}] || f.hasException(line, "gocognit")
+		wasInPackage := alreadyComplex[functionName{path.Dir(f.name), function.FuncName}]
+		cameWithFile := alreadyComplex[functionName{path.Base(f.name), function.FuncName}]
+		exempt := wasInPackage || cameWithFile || f.hasException(line, "gocognit")
 		if function.Complexity > maxComplexity && !exempt {
 			f.report(line, fmt.Sprintf("%s has a cognitive complexity of %d; split it to reach at most %d",
 				function.FuncName, function.Complexity, maxComplexity))
