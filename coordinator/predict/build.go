@@ -10,9 +10,9 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -63,7 +63,7 @@ func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 
 // program reads the recordings and adds what they determine to set.
 func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.SetProgram) (registry.SetProgram, error) {
-	var recordings []model.Recording
+	var recordings []memorymodel.Recording
 	held, leftOut := 0, 0
 	for _, in := range b.Inputs {
 		rec, err := pr.readInput(ctx, in, held)
@@ -113,7 +113,7 @@ const mostHeld = 2 * trace.MaxEvents
 
 // readInput returns a recording with the tie rules that it follows, when so many events are held already. One that the
 // simulated allocator cannot reproduce is unusable, since a model made from it would predict wrong.
-func (pr *Predictor) readInput(ctx context.Context, in plan.Input, held int) (out model.Recording, _ error) {
+func (pr *Predictor) readInput(ctx context.Context, in plan.Input, held int) (out memorymodel.Recording, _ error) {
 	rec, err := pr.readUncapped(ctx, in.Trace.Digest)
 	if err != nil {
 		return out, err
@@ -126,5 +126,5 @@ func (pr *Predictor) readInput(ctx context.Context, in plan.Input, held int) (ou
 		return out, unusableError(replay.Unmodelled(err))
 	}
 	settings, err = recording.Check(rec.Events, settings.WithTies(allocator.TieRulesOf(rec.Meta.Stack.Torch)), stopOf(ctx))
-	return model.Recording{Recording: allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Events: rec.Events}, Ties: settings.Ties}, unusable(err)
+	return memorymodel.Recording{Recording: allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Events: rec.Events}, Ties: settings.Ties}, unusable(err)
 }

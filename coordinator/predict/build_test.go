@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -110,10 +110,10 @@ func blocks(sizes ...int64) []allocator.Event {
 // TestDerive: short recordings that do other things are left out when enough
 // others are there to test the rest, and long ones never.
 func TestDerive(t *testing.T) {
-	derive := func(ctx context.Context, runs []allocator.Recording) (model.Model, bool, error) {
-		var recordings []model.Recording
+	derive := func(ctx context.Context, runs []allocator.Recording) (memorymodel.Model, bool, error) {
+		var recordings []memorymodel.Recording
 		for _, r := range runs {
-			recordings = append(recordings, model.Recording{Recording: r})
+			recordings = append(recordings, memorymodel.Recording{Recording: r})
 		}
 		return buildModel(ctx, plan.Build{}, recordings)
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -22,7 +22,7 @@ func (pr *Predictor) compare(ctx context.Context, r plan.Replay, events []alloca
 	} else if err != nil {
 		return nil, false, err
 	}
-	said, err := m.Trace(model.SizeOf(r.Cell))
+	said, err := m.Trace(memorymodel.SizeOf(r.Cell))
 	if err != nil {
 		return nil, false, nil // outside its domain
 	}

@@ -7,15 +7,15 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // buildModel builds the model as `program build` does, unless the workload must have an exact one.
 // needMore reports whether further recordings may help.
-func buildModel(ctx context.Context, b plan.Build, recordings []model.Recording) (m model.Model, needMore bool, err error) {
+func buildModel(ctx context.Context, b plan.Build, recordings []memorymodel.Recording) (m memorymodel.Model, needMore bool, err error) {
 	if b.Estimate {
-		built, err := model.Build(recordings, stopOf(ctx))
+		built, err := memorymodel.Build(recordings, stopOf(ctx))
 		if err == nil {
 			return built.Model, false, nil
 		}
@@ -23,7 +23,7 @@ func buildModel(ctx context.Context, b plan.Build, recordings []model.Recording)
 			return m, errors.Is(err, allocator.ErrTooFewTraces), err
 		}
 	}
-	return model.BuildExact(recordings, stopOf(ctx))
+	return memorymodel.BuildExact(recordings, stopOf(ctx))
 }
 
 // findShortfall says how an estimate falls short of a cell's recording, or "" if it
@@ -32,7 +32,7 @@ func findShortfall(ctx context.Context, f *allocator.Family, r plan.Replay, even
 	settings, _ := allocator.SettingsFromEnv(r.Cell.AllocatorEnv())
 	recorded, _ := allocator.SettingsFromEnv(r.Recorded)
 	o := allocator.SweepOptions{Settings: settings.WithTies(f.TieRules()), Recorded: recorded.WithTies(f.TieRules()), Stop: stopOf(ctx)}
-	predicted, err := model.Model{Family: f}.Highest(model.SizeOf(r.Cell), o)
+	predicted, err := memorymodel.Model{Family: f}.Highest(memorymodel.SizeOf(r.Cell), o)
 	seen, seenErr := allocator.Sweep(events, o)
 	if err != nil || seenErr != nil || proto.Bytes(seen.Boundary) <= predicted+predicted/100 {
 		return ""

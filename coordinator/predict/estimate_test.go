@@ -6,19 +6,19 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 func TestCommandIsEstimatedFromBatches(t *testing.T) {
-	var runs []model.Recording
+	var runs []memorymodel.Recording
 	for _, batch := range []int{16, 24, 32, 1000} {
 		rec, err := trace.Open(fmt.Sprintf("../../allocator/testdata/scaling/resnet18amp-%d.parquet", batch), trace.MostUsed)
 		if err != nil {
 			t.Fatal(err)
 		}
-		runs = append(runs, model.Recording{Recording: allocator.Recording{SeqLen: 224, Batch: batch, Events: rec.Events}})
+		runs = append(runs, memorymodel.Recording{Recording: allocator.Recording{SeqLen: 224, Batch: batch, Events: rec.Events}})
 	}
 	if _, _, err := buildModel(t.Context(), plan.Build{}, runs[:3]); err == nil {
 		t.Error("a workload that must be exact was estimated")

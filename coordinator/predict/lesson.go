@@ -7,8 +7,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -196,7 +196,7 @@ func (pr *Predictor) source(ctx context.Context, r plan.Replay) (*allocator.Prog
 		if err != nil {
 			return nil, err
 		}
-		p, err := m.Likeliest(model.SizeOf(r.Cell))
+		p, err := m.Likeliest(memorymodel.SizeOf(r.Cell))
 		return p, unusable(err)
 	}
 	rec, err := pr.readUncapped(ctx, r.Lesson.Trace)

@@ -15,9 +15,9 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -91,7 +91,7 @@ func nameOf(g proto.Group) string {
 func checkRandomCells(t *testing.T, a axes, n int) {
 	view := sweepAndFit(t, a)
 	builtin, _ := workloads.Open(workloads.ESMFold, nil)
-	truth := model.Model{Family: builtin.Family()}
+	truth := memorymodel.Model{Family: builtin.Family()}
 	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
 		items := view.Coefficients[key].Models
 		g, random := items[0].Group, rand.New(rand.NewPCG(32, 1))
@@ -102,7 +102,7 @@ func checkRandomCells(t *testing.T, a axes, n int) {
 			cell := proto.Cell{Torch: g.Torch, Env: g.Env, ChunkSize: g.ChunkSize, SeqLen: draw(a.lengths), Batch: draw(a.batches),
 				QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
 			bytes, _ := capAt(items, cell.SeqLen, cell.Batch)
-			exact, err := model.Replayer{}.Predict(truth, replay.Question{Cell: cell, Ties: allocator.TieRulesOf(g.Torch), Step: cell.Step, Shortcuts: replay.Shortcuts{EdgesOnly: true}})
+			exact, err := memorymodel.Replayer{}.Predict(truth, replay.Question{Cell: cell, Ties: allocator.TieRulesOf(g.Torch), Step: cell.Step, Shortcuts: replay.Shortcuts{EdgesOnly: true}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -191,7 +191,7 @@ func TestModelAgreesAboveAFailBand(t *testing.T) {
 	builtin, _ := workloads.Open(workloads.ESMFold, nil)
 	cell := proto.Cell{Torch: sim.Torch, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep,
 		Env: map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True,max_split_size_mb:128"}}
-	if !(model.Replayer{}).Trusts(model.BuiltIn(builtin), cell, []model.Seen{{SeqLen: 256, Batch: 1, Boundary: 9036 * proto.MiB}}) {
+	if !(memorymodel.Replayer{}).Trusts(memorymodel.BuiltIn(builtin), cell, []memorymodel.Seen{{SeqLen: 256, Batch: 1, Boundary: 9036 * proto.MiB}}) {
 		t.Error("the model is not used")
 	}
 }

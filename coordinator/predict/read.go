@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/advice/model"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -57,7 +57,7 @@ func (pr *Predictor) readUncapped(ctx context.Context, digest proto.Digest) (tra
 	return rec, err
 }
 
-func (pr *Predictor) readModel(ctx context.Context, digest proto.Digest) (m model.Model, err error) {
+func (pr *Predictor) readModel(ctx context.Context, digest proto.Digest) (m memorymodel.Model, err error) {
 	family, err := pr.programs.Family(ctx, pr.Traces, digest)
 	switch {
 	case isLasting(err):
@@ -65,5 +65,5 @@ func (pr *Predictor) readModel(ctx context.Context, digest proto.Digest) (m mode
 	case err != nil:
 		return m, fmt.Errorf("read memory model %s: %w", digest, err)
 	}
-	return model.Model{Digest: digest, Family: family}, nil
+	return memorymodel.Model{Digest: digest, Family: family}, nil
 }

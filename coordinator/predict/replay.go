@@ -8,9 +8,9 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -122,7 +122,7 @@ func (pr *Predictor) predictByProgram(ctx context.Context, r plan.Replay) (proto
 	}
 	q := question(allocator.Settings{}, r)
 	q.Ties = m.Family.TieRules()
-	p, err := model.Replayer{Answers: &pr.programs.Answers, Stop: stopOf(ctx)}.Predict(m, q)
+	p, err := memorymodel.Replayer{Answers: &pr.programs.Answers, Stop: stopOf(ctx)}.Predict(m, q)
 	return p, unusable(err)
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/cmd/internal/measure"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -39,7 +38,7 @@ func TestAnswerBracketsTheRealLargestBatch(t *testing.T) {
 }
 
 func TestPredictionsGrowAsTheRecordedRunsDid(t *testing.T) {
-	p := process{model: &memorymodel.Model{}, headroom: 1.25}
+	p := process{model: &memorymodel.File{}, headroom: 1.25}
 	if need := p.evidenceAt(8000 * proto.MiB).Need(); need != 10000*proto.MiB {
 		t.Errorf("runs that needed a quarter more than their boundary predict %s for 8000 MiB", need)
 	}
@@ -71,10 +70,10 @@ func TestValueBelowAFailBandDoesNotFit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.processes = []process{{model: &memorymodel.Model{Family: family}, headroom: 1}}
+	s.processes = []process{{model: &memorymodel.File{Family: family}, headroom: 1}}
 	p := predictor{Study: s, stop: func() bool { return false }}
 	for limit, want := range map[proto.Bytes]bool{1950: true, 2030: false, 2600: true} {
-		if got, err := p.allFit(10, limit*proto.MiB, model.LikeliestScenario); got != want || err != nil {
+		if got, err := p.allFit(10, limit*proto.MiB, memorymodel.LikeliestScenario); got != want || err != nil {
 			t.Errorf("under %d MiB: fits %t (%v)", int64(limit), got, err)
 		}
 	}

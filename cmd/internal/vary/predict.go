@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -58,11 +57,11 @@ func (p predictor) recommendCap(value int) (proto.Bytes, error) {
 
 // allFit replays a value for each process under a cap, and under a few caps around it: those
 // below are the margin, and those above find fail bands that a larger GPU would meet.
-func (p predictor) allFit(value int, limit proto.Bytes, c model.Certainty) (bool, error) {
+func (p predictor) allFit(value int, limit proto.Bytes, c memorymodel.Certainty) (bool, error) {
 	higher := limit / 33 // 3 %
 	for _, of := range p.processes {
 		caps := []proto.Bytes{sizing.LargestBoundary(of.evidenceAt, p.card, limit), limit, limit + higher/2, limit + higher}
-		if c == model.AnyScenario { // without a margin
+		if c == memorymodel.AnyScenario { // without a margin
 			caps = caps[1:2]
 		}
 		if ok, err := of.model.Replayable().Passes(p.sizeFor(of, value), caps, c, allocator.SweepOptions{Settings: p.settings, Stop: p.stop}); !ok {
@@ -73,17 +72,17 @@ func (p predictor) allFit(value int, limit proto.Bytes, c model.Certainty) (bool
 }
 
 // search returns the largest value at which all processes fit under the cap.
-func (p predictor) search(limit proto.Bytes, c model.Certainty, start int) (int, error) {
+func (p predictor) search(limit proto.Bytes, c memorymodel.Certainty, start int) (int, error) {
 	return findLargest(func(value int) (bool, error) { return p.allFit(value, limit, c) }, start)
 }
 
 // findSafe returns the largest value that fits under the cap in every scenario.
 func (p predictor) findSafe(limit proto.Bytes) (int, error) {
-	likely, err := p.search(limit, model.LikeliestScenario, p.largestRecorded())
+	likely, err := p.search(limit, memorymodel.LikeliestScenario, p.largestRecorded())
 	if err != nil || p.settings.Expandable { // these hardly fragment, so smaller workspaces do no harm
 		return likely, err
 	}
-	return p.search(limit, model.EveryScenario, likely)
+	return p.search(limit, memorymodel.EveryScenario, likely)
 }
 
 // findPossible returns the largest value that fits in some scenario, without a margin.
@@ -91,7 +90,7 @@ func (p predictor) findPossible(limit proto.Bytes, safe int) (int, error) {
 	if slices.ContainsFunc(p.processes, func(of process) bool { return of.headroom > 1 }) {
 		return safe, nil // one lucky run would say nothing about the next
 	}
-	return p.search(p.withoutGPUMargin(limit), model.AnyScenario, safe)
+	return p.search(p.withoutGPUMargin(limit), memorymodel.AnyScenario, safe)
 }
 
 // findBestSetting returns the predictor of the setting that allows the largest
@@ -105,7 +104,7 @@ func (p predictor) findBestSetting(limit proto.Bytes, largest int) (predictor, i
 			continue // that pair fills any card
 		}
 		p.settings.Ties = ties
-		if ok, err := p.allFit(largest+largest/100+1, limit, model.EveryScenario); !ok && err == nil {
+		if ok, err := p.allFit(largest+largest/100+1, limit, memorymodel.EveryScenario); !ok && err == nil {
 			continue
 		}
 		value, err := p.findSafe(limit)

@@ -21,7 +21,7 @@ const assumedContext = proto.GiB
 
 // process is the model of one of the job's processes on one GPU.
 type process struct {
-	model *memorymodel.Model
+	model *memorymodel.File
 	// chunk is the size of the chunks that the job turned out to loop over, or 0.
 	chunk int
 	// headroom is the factor by which a cap must exceed the boundary, since the
@@ -138,7 +138,7 @@ func (p *process) build(ctx context.Context, v Variable, needs []measure.Need) e
 			inputs = append(inputs, memorymodel.Input{Name: n.Trace, Size: size, Run: n.Run})
 		}
 		var err error
-		if p.model, err = memorymodel.Build(inputs, func() bool { return ctx.Err() != nil }); err == nil {
+		if p.model, err = memorymodel.BuildFile(inputs, func() bool { return ctx.Err() != nil }); err == nil {
 			if err = p.model.Limited; err == nil {
 				return nil
 			}

@@ -128,7 +128,7 @@ func checkRun(m *measure.Measurement) error {
 }
 
 // Model returns the memory model of the process that needs most.
-func (s *Study) Model() *memorymodel.Model { return s.processes[0].model }
+func (s *Study) Model() *memorymodel.File { return s.processes[0].model }
 
 func (s *Study) largestRecorded() int { return s.Values[len(s.passed)-1] }
 

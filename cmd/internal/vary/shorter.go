@@ -3,7 +3,6 @@ package vary
 import (
 	"fmt"
 
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 )
 
@@ -28,7 +27,7 @@ func (a *Answer) checkShorterLengths(p predictor) error {
 	a.CoversFrom = a.Largest
 	for i := 1; i <= shorterSamples && a.CoversFrom > shortest; i++ {
 		length := min(a.CoversFrom-1, a.Largest-(a.Largest-shortest)*i*i/(shorterSamples*shorterSamples))
-		fits, err := p.allFit(length, a.AllocatorCap, model.LikeliestScenario)
+		fits, err := p.allFit(length, a.AllocatorCap, memorymodel.LikeliestScenario)
 		if err != nil {
 			return err
 		}

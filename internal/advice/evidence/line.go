@@ -10,8 +10,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -115,7 +115,7 @@ func (l *Line) FitsCap(size int, limit proto.Bytes) bool {
 		return false
 	}
 	return !slices.ContainsFunc(append(in.listBatchModels(), l.scope.model.Family()), func(family *allocator.Family) bool {
-		return !model.Model{Family: family}.FitsCap(l.scope.cell(in.q), l.Settings(), limit)
+		return !memorymodel.Model{Family: family}.FitsCap(l.scope.cell(in.q), l.Settings(), limit)
 	})
 }
 

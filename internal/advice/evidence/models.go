@@ -11,10 +11,10 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -28,7 +28,7 @@ const (
 
 // candidate is a memory model that a fleet may use for a job: one of its own programs, or else the built-in one.
 type candidate struct {
-	model.Model
+	memorymodel.Model
 	program *registry.Program
 	single  bool // whether the program is used for batch 1, or for larger ones
 	builtIn *workloads.Model
@@ -54,7 +54,7 @@ func listModels(in *query) (models []candidate) {
 		}
 	}
 	if w := esmfold.OpenExactModel(in.q.Workload, in.scope.subject.Params); w != nil {
-		m, swept := model.BuiltIn(w), in.scope.facts.domain
+		m, swept := memorymodel.BuiltIn(w), in.scope.facts.domain
 		for r := range in.scope.unusual.in(everywhere()) { // sizes that did not fit were swept too
 			swept.SeqLen[1], swept.Batch[1] = max(swept.SeqLen[1], r.Cell.SeqLen), max(swept.Batch[1], r.Cell.Batch)
 		}
@@ -67,7 +67,7 @@ func listModels(in *query) (models []candidate) {
 
 // openProgram returns a stored memory model, for single inputs or for batches. It is read only if a replay is not cached.
 func (in *query) openProgram(p *registry.Program, batch int) candidate {
-	return candidate{program: p, single: batch == 1, Model: model.Model{Digest: p.Digest,
+	return candidate{program: p, single: batch == 1, Model: memorymodel.Model{Digest: p.Digest,
 		Load:   sync.OnceValues(func() (*allocator.Family, error) { return in.Library.Family(p.Digest) }),
 		Covers: func(c proto.Cell) bool { return (c.Batch == 1) == (batch == 1) && p.Covers(c) }}}
 }
@@ -100,10 +100,10 @@ func (in *query) trusts(c candidate) (bool, error) {
 		return verdict, nil
 	}
 	var cell proto.Cell
-	var seen []model.Seen
+	var seen []memorymodel.Seen
 	for r := range key.cells.in(selection{Domain: everywhere().Domain, backward: true}) {
 		if c.Covers(r.Cell) && in.isOfTorch(r) && (isTested(r) || r.PredictedFrom() != proto.FromProgram) {
-			cell, seen = r.Cell, append(seen, model.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r),
+			cell, seen = r.Cell, append(seen, memorymodel.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r),
 				Step: r.Cell.Step, Adaptive: r.State() == proto.CellAdaptive})
 		}
 		if len(seen) == mostCompared {
@@ -192,9 +192,9 @@ func (in *query) findModel(cell proto.Cell) *candidate {
 }
 
 // loadModels returns the trusted memory models, each once and with its allocations read.
-func (in *query) loadModels() (models []model.Model) {
+func (in *query) loadModels() (models []memorymodel.Model) {
 	for _, c := range in.scope.learned.models() {
-		if c.program != nil && !c.program.Usable() || !in.scope.settings.modelled || slices.ContainsFunc(models, func(m model.Model) bool { return m.Digest == c.Digest }) {
+		if c.program != nil && !c.program.Usable() || !in.scope.settings.modelled || slices.ContainsFunc(models, func(m memorymodel.Model) bool { return m.Digest == c.Digest }) {
 			continue
 		}
 		trusted, err := in.trusts(c)
@@ -221,7 +221,7 @@ type Growth struct {
 func findGrowth(in *query) Growth {
 	g := Growth{Fixed: in.scope.weights, Events: func() int { return 0 }}
 	if largest := in.findSwept(from(1), from(1), true); largest != nil {
-		size := model.SizeOf(largest.Cell)
+		size := memorymodel.SizeOf(largest.Cell)
 		for _, m := range in.loadModels() {
 			if fixed, power, err := m.Growth(size); err == nil {
 				unrecorded := size // which has more scenarios to replay

@@ -11,8 +11,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -150,7 +150,7 @@ func newTrials(in *query, f finding, inputs []allocator.SeriesInput, alone answe
 	if key.settings = in.scope.settings.Settings; in.q.LimitsProcess() {
 		key.kind, key.overhead = allocator.SweepDevice, in.outside.most
 	}
-	t := &trials{streamKey: key, loop: model.Model{Family: inputs[0].Family}.Loop(in.q.Batch, in.q.ChunkSize), all: inputs, stop: in.Stop, kept: &in.Index.streams}
+	t := &trials{streamKey: key, loop: memorymodel.Model{Family: inputs[0].Family}.Loop(in.q.Batch, in.q.ChunkSize), all: inputs, stop: in.Stop, kept: &in.Index.streams}
 	t.orders = t.drawOrders()
 	return t
 }

@@ -5,9 +5,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -54,8 +54,8 @@ func replayRun(in *query, r *registry.Record, run *registry.Run) finding {
 	return f
 }
 
-func (in *query) replayer() model.Replayer {
-	return model.Replayer{Answers: in.Library.Answers, Stop: in.Stop, Slots: in.Slots}
+func (in *query) replayer() memorymodel.Replayer {
+	return memorymodel.Replayer{Answers: in.Library.Answers, Stop: in.Stop, Slots: in.Slots}
 }
 
 // replayQuestion builds the request to simulate the job, with memory limits tried at the default spacing.
@@ -67,7 +67,7 @@ func (in *query) replayQuestion() replay.Question {
 func (in *query) modelQuestion() replay.Question {
 	q := in.replayQuestion()
 	if in.options.Quick {
-		q.Shortcuts = model.QuickShortcuts(in.scope.settings.Settings)
+		q.Shortcuts = memorymodel.QuickShortcuts(in.scope.settings.Settings)
 		q.Floor, q.Screen = in.options.Floor, in.options.Screen
 	}
 	return q
@@ -84,7 +84,7 @@ func (in *query) replayRecording(digest proto.Digest, recorded allocator.Setting
 func (in *query) replayBuiltIn(m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
 	q := in.modelQuestion()
 	q.EdgesOnly, q.Floor, q.Ceiling = true, max(floor, q.Floor), cmp.Or(findCeiling(in, m), in.options.Ceiling)
-	return in.replayer().Predict(model.Model{Digest: m.Digest(), Family: m.Family()}, q)
+	return in.replayer().Predict(memorymodel.Model{Digest: m.Digest(), Family: m.Family()}, q)
 }
 
 // useReplay takes a simulation's result as the job's memory need, and cites the trace or model that was simulated. It

@@ -1,9 +1,3 @@
-// Package memorymodel builds, stores and queries memory models: what a job
-// allocates at any length and batch size, learned from a few recordings. Package
-// model builds and replays them; this one adds what is known of the process and the
-// margins. It runs no job and prints nothing.
-//
-// Start reading at Build, then Model.Predict.
 package memorymodel
 
 import (
@@ -13,13 +7,9 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
-
-// NoLength is the length of a job that has none.
-const NoLength = model.NoLength
 
 // MaxValue is the largest length or batch size that is recorded or predicted.
 const MaxValue = 1 << 24
@@ -30,8 +20,8 @@ const (
 	maxFileSize = 16 << 20
 )
 
-// Model is the file that `program build` writes.
-type Model struct {
+// File is a memory model as `program build` writes it, with what is known of its recordings.
+type File struct {
 	Version  int            `json:"version"`
 	Workload proto.Workload `json:"workload"`
 	Stack    proto.Stack    `json:"stack"`
@@ -50,11 +40,8 @@ type Model struct {
 	Limited error `json:"-"`
 }
 
-// Replayable returns the model in the form that package model replays.
-func (m *Model) Replayable() model.Model { return model.Model{Family: m.Family} }
-
-// Size is what a job's memory depends on.
-type Size = model.Size
+// Replayable returns the model in the form that a Replayer takes.
+func (m *File) Replayable() Model { return Model{Family: m.Family} }
 
 // LeftOut compares the boundary of one recording with what the others predict for it.
 type LeftOut struct {
@@ -82,20 +69,20 @@ func DescribeErrors(tests []LeftOut) []string {
 const ShortInputRisk = "a job may run other code for short inputs, without chunks for example, and then need more"
 
 // IsBelowRecordings reports whether a length is shorter than all that were recorded.
-func (m *Model) IsBelowRecordings(length int) bool {
+func (m *File) IsBelowRecordings(length int) bool {
 	return !slices.ContainsFunc(m.Family.Domains(), func(d allocator.Domain) bool { return d.ShortestRecorded() <= length })
 }
 
 // DescribeRanges lists the sizes that the model covers.
-func (m *Model) DescribeRanges() []string {
+func (m *File) DescribeRanges() []string {
 	return append([]string{}, lists.Map(m.Family.Domains(), allocator.Domain.String)...)
 }
 
 // Write writes the model as one line of JSON.
-func (m *Model) Write(w io.Writer) error { return json.NewEncoder(w).Encode(m) }
+func (m *File) Write(w io.Writer) error { return json.NewEncoder(w).Encode(m) }
 
 // Read reads what Write wrote. name is for the errors.
-func Read(in io.Reader, name string) (*Model, error) {
+func Read(in io.Reader, name string) (*File, error) {
 	text, err := io.ReadAll(io.LimitReader(in, maxFileSize+1))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)
@@ -103,7 +90,7 @@ func Read(in io.Reader, name string) (*Model, error) {
 	if len(text) > maxFileSize {
 		return nil, fmt.Errorf("%s is not a memory model: it is larger than %s", name, proto.Bytes(maxFileSize))
 	}
-	m := &Model{}
+	m := &File{}
 	if err := json.Unmarshal(text, m); err != nil {
 		return nil, fmt.Errorf("%s is not a memory model from `fleetctl program build`: %w", name, err)
 	}

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/advice/model"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -20,9 +19,9 @@ type Input struct {
 	Run *recording.Run
 }
 
-// Build fits a model to whole runs of one job. stop may be nil.
-func Build(inputs []Input, stop func() bool) (*Model, error) {
-	m := &Model{Version: version}
+// BuildFile fits a model to whole runs of one job. stop may be nil.
+func BuildFile(inputs []Input, stop func() bool) (*File, error) {
+	m := &File{Version: version}
 	for _, in := range inputs {
 		if err := in.Run.RequireWhole(); err != nil {
 			return nil, fmt.Errorf("%s: %w", in.Name, err)
@@ -50,14 +49,14 @@ func Build(inputs []Input, stop func() bool) (*Model, error) {
 
 // buildModel refuses a few recordings that say nothing about larger sizes, since that is what they were made for.
 // It also refuses if one more recording would help, and the error says which.
-func buildModel(inputs []Input, stop func() bool) (model.Built, error) {
-	var recordings []model.Recording
+func buildModel(inputs []Input, stop func() bool) (Built, error) {
+	var recordings []Recording
 	for _, in := range inputs {
 		run := allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Chunk: in.Chunk, Events: in.Run.Events()}
-		recordings = append(recordings, model.Recording{Recording: run, Ties: in.Run.AllocatorSettings().Ties})
+		recordings = append(recordings, Recording{Recording: run, Ties: in.Run.AllocatorSettings().Ties})
 	}
-	built, err := model.Build(recordings, stop)
-	if err == nil && (len(inputs) < model.EnoughRecordings || errors.Is(built.Limited, allocator.ErrTooFewTraces)) {
+	built, err := Build(recordings, stop)
+	if err == nil && (len(inputs) < EnoughRecordings || errors.Is(built.Limited, allocator.ErrTooFewTraces)) {
 		err = built.Limited
 	}
 	return built, err

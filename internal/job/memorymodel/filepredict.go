@@ -39,7 +39,7 @@ type Question struct {
 }
 
 // EvidenceAt returns what package sizing needs to know about a predicted boundary of the allocator.
-func (m *Model) EvidenceAt(boundary proto.Bytes) sizing.Evidence {
+func (m *File) EvidenceAt(boundary proto.Bytes) sizing.Evidence {
 	e := sizing.Evidence{Boundary: boundary, Kind: sizing.Predicted, MeasuredOn: cards.Card{Name: m.Stack.GPU, Usable: m.Total}}
 	e = e.Add(sizing.Workspaces, m.SmallWorkspaces, "room for small workspaces of cuSOLVER or cuFFT, which the dry runs guessed")
 	if m.Outside > 0 {
@@ -49,7 +49,7 @@ func (m *Model) EvidenceAt(boundary proto.Bytes) sizing.Evidence {
 }
 
 // FixedSize returns the length and batch that all recordings share; 0 for one that varies.
-func (m *Model) FixedSize() (fixed Size) {
+func (m *File) FixedSize() (fixed Size) {
 	for i, d := range m.Family.Domains() {
 		if i == 0 {
 			fixed = Size{SeqLen: d.SeqLenFrom, Batch: d.BatchFrom}
@@ -65,7 +65,7 @@ func (m *Model) FixedSize() (fixed Size) {
 }
 
 // Predict answers for a size within the model's range, or with extrapolate beyond it.
-func (m *Model) Predict(q Question, extrapolate bool, stop func() bool) (Prediction, error) {
+func (m *File) Predict(q Question, extrapolate bool, stop func() bool) (Prediction, error) {
 	d, err := m.Family.Domain(q.SeqLen, q.Batch, q.Chunk)
 	p := Prediction{InDomain: err == nil, Estimated: d.Estimated || err != nil, Tested: string(allocator.Untested), LeftOut: m.LeftOut}
 	switch {
@@ -95,7 +95,7 @@ func (m *Model) Predict(q Question, extrapolate bool, stop func() bool) (Predict
 }
 
 // replay fills in the boundaries and peaks.
-func (m *Model) replay(q Question, p *Prediction, stop func() bool) error {
+func (m *File) replay(q Question, p *Prediction, stop func() bool) error {
 	program, err := m.Replayable().Likeliest(q.Size)
 	if err != nil {
 		return err

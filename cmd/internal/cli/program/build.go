@@ -63,7 +63,7 @@ func (a *app) build(ctx context.Context, o buildOptions, paths []string) error {
 		}
 		inputs = append(inputs, memorymodel.Input{Name: filepath.Base(path), Size: size, Run: run})
 	}
-	m, err := memorymodel.Build(inputs, stop)
+	m, err := memorymodel.BuildFile(inputs, stop)
 	if err != nil {
 		return cmp.Or(ctx.Err(), exitcode.WrongInput(err))
 	}
@@ -86,7 +86,7 @@ func (a *app) build(ctx context.Context, o buildOptions, paths []string) error {
 }
 
 // suggestFlags returns the flags of predict for twice a recorded size, if the model reaches that far.
-func suggestFlags(m *memorymodel.Model, recorded memorymodel.Size) string {
+func suggestFlags(m *memorymodel.File, recorded memorymodel.Size) string {
 	fixed, factor := m.FixedSize(), 2
 	if m.Limited != nil {
 		factor = 1

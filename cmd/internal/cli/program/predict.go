@@ -45,7 +45,7 @@ func (a *app) predictCommand() *cobra.Command {
 }
 
 // readModel reads a file of `program build`, or stdin for "-".
-func (a *app) readModel(path string) (*memorymodel.Model, error) {
+func (a *app) readModel(path string) (*memorymodel.File, error) {
 	in, name, err := a.Input(path, "the memory model")
 	if err != nil {
 		return nil, err

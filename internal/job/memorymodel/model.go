@@ -1,10 +1,19 @@
-// Package model builds and replays memory models, and decides whether to trust them. A memory model
-// lists the allocations and frees that a job makes at any length and batch size. It comes from a
-// fleet's recordings, from `program build`, or from the built-in workloads. Package allocator does
-// the fitting and simulates PyTorch's allocator. This package reads no files and runs no job.
+// Package memorymodel builds, stores and replays memory models, and decides whether to trust them.
 //
-// Start reading at Build, then Replayer.Predict and Replayer.Trusts.
-package model
+// A memory model lists the allocations and frees that a job makes at any length and batch size. Package allocator
+// fits one to recordings of a few sizes, and replays its allocations under a cap. This package chooses which
+// recordings to fit, and which replays to make. Models come from a fleet's recordings, from `program build`, and from
+// the built-in workloads.
+//
+// A model is checked as any regression is, against data that it has not seen: recordings are left out in turn, and
+// a fleet trusts a model only if it predicts the boundaries that real runs found. Two invariants hold:
+//
+//   - A prediction comes with the highest boundary of any scenario that the recordings leave open, and caps cover that.
+//   - Predictions depend only on the model and the question, so they are cached under the model's digest.
+//
+// The package reads no files and runs no job. Start reading at Build, then Replayer.Predict and Replayer.Trusts. File
+// is the form in which the commands store a model.
+package memorymodel
 
 import (
 	"fmt"
