@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/measured"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -43,7 +43,7 @@ func newAdviser(s *server) *adviser {
 }
 
 func openBuiltIn() (quota.Adviser, error) {
-	view, err := measured.Open(nil)
+	view, err := builtin.Open()
 	return quota.Adviser{View: view, Carried: true, Index: &quota.Index{}}, err
 }
 

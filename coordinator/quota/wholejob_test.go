@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/measured"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -25,7 +25,7 @@ type wholeJob struct {
 
 func builtIn(t *testing.T) quota.Adviser {
 	t.Helper()
-	view, err := measured.Open(nil)
+	view, err := builtin.Open()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/builtin"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 )
 
@@ -26,7 +25,7 @@ func (a *App) QuotaClient(ctx context.Context) (*api.Client, error) {
 	if !a.UsesBuiltIn(ctx) {
 		return a.Client()
 	}
-	return builtin.Client()
+	return api.BuiltInClient()
 }
 
 // NamesServer reports whether a flag or the environment says whom to ask.

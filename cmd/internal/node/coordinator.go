@@ -9,7 +9,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/builtin"
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -85,7 +84,7 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	if err != nil {
 		return err
 	}
-	if handler, err = web.New(handler, builtin.Client, log); err != nil {
+	if handler, err = web.New(handler, api.BuiltInClient, log); err != nil {
 		return err
 	}
 	listener, err := certificates.listenForAPI(me)

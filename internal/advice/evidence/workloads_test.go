@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/measured"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
@@ -18,7 +18,7 @@ import (
 // Most ask for a single pass of the model, which replays quickly.
 
 var openBuiltIn = sync.OnceValues(func() (quota.Adviser, error) {
-	view, err := measured.Open(nil)
+	view, err := builtin.Open()
 	return quota.Adviser{View: view, Carried: true, Index: &quota.Index{}, Library: quota.Library{Answers: new(replay.Answers)}}, err
 })
 

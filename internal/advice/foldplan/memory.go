@@ -8,9 +8,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
-	"github.com/oomfleet/oomfleet/internal/advice/measured"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -95,7 +95,7 @@ func newSizer(o Options) (*sizer, error) {
 	if err != nil {
 		return nil, err
 	}
-	view, err := measured.Open()
+	view, err := builtin.Open()
 	return &sizer{Options: o, model: model, builtin: &evidence.BuiltIn{Data: evidence.Data{View: view, Index: &evidence.Index{}, Stop: o.Stop}},
 		tensors: map[shape]proto.Bytes{}, needs: map[shape]need{}}, err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/builtin"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -24,7 +23,7 @@ func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Lar
 	}
 	open := func() (*api.Client, error) { return a.QuotaClient(ctx) }
 	if largest.At.IsBuiltIn() {
-		open = builtin.Client
+		open = api.BuiltInClient
 	}
 	client, errOpen := open()
 	lengths, errLengths := quota.ParseLengths(fmt.Sprintf("1..%d", largest.At.SeqLen))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/builtin"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 )
 
@@ -24,7 +23,7 @@ func (s *quotaSource) client(ctx context.Context) (_ *api.Client, err error) {
 	defer s.mu.Unlock()
 	if s.fleet == nil {
 		if s.usesBuiltIn(context.WithoutCancel(ctx)) { // a cancelled dial would look like a fleet
-			return builtin.Client()
+			return api.BuiltInClient()
 		}
 		s.fleet, err = s.openFleet()
 	}

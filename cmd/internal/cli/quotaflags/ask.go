@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/agent/gpu"
-	"github.com/oomfleet/oomfleet/cmd/internal/builtin"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -50,7 +49,7 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 		q.Del("torch")
 		return call(client, ctx, q)
 	case cli.HasCode(err, quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
-		if client, errOpen := builtin.Client(); errOpen == nil {
+		if client, errOpen := api.BuiltInClient(); errOpen == nil {
 			other, errOther := call(client, ctx, q)
 			if errOther == nil && !a.NamesServer() && !asksForFleetDrivers(q, p) {
 				fmt.Fprintln(a.Err, "The fleet on this machine has not swept this, so the built-in measurements answer, without what your drivers add.")

@@ -1,4 +1,4 @@
-package builtin
+package builtin_test
 
 import (
 	"fmt"
@@ -6,15 +6,15 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/measured"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 func newAdviser(t *testing.T) quota.Adviser {
 	t.Helper()
-	view, err := measured.Open(nil)
+	view, err := builtin.Open()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package measured owns what the program knows before there is a fleet: boundaries
+// Package builtin owns what the program knows before there is a fleet: boundaries
 // of ESMFold that real probes found on one NVIDIA H200.
 // It builds a view of a registry from them, so that the same
 // questions are answered in the same way. It measures nothing and mixes with no
@@ -6,7 +6,7 @@
 //
 // h200.json holds the cells and coefficients that `fleetctl matrix status --json`
 // printed (docs/measured names the runs). Start reading at Open.
-package measured
+package builtin
 
 import (
 	_ "embed"

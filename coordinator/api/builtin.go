@@ -1,6 +1,4 @@
-// Package builtin answers quota questions from the measurements that are compiled
-// into fleetctl. It contacts no fleet. Start reading at Client.
-package builtin
+package api
 
 import (
 	"bytes"
@@ -9,22 +7,21 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/coordinator/measured"
+	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// Client returns a client that answers from the built-in data. All callers in a process share
+// BuiltInClient returns a client that answers from the built-in data. All callers in a process share
 // one, so that no replay is computed twice.
-func Client() (*api.Client, error) { return sharedClient() }
+func BuiltInClient() (*Client, error) { return builtInClient() }
 
-var sharedClient = sync.OnceValues(func() (*api.Client, error) {
-	view, err := measured.Open(nil)
+var builtInClient = sync.OnceValues(func() (*Client, error) {
+	view, err := builtin.Open()
 	if err != nil {
 		return nil, err
 	}
-	return api.NewCarriedClient(view, noTraces{})
+	return NewCarriedClient(view, noTraces{})
 })
 
 // noTraces is an empty trace store: the built-in memory models are not stored ones.
