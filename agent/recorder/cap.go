@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
 
 // EnvCap is the variable that gives CapHook its cap, in bytes. Empty is no cap.
-const EnvCap = "OOMFLEET_CAP_BYTES"
+const EnvCap = jobreport.EnvCap
 
 // CapHook returns a sitecustomize.py that needs no other file. With its folder first on
 // PYTHONPATH, it caps PyTorch's allocator at EnvCap on every GPU that a process uses. It

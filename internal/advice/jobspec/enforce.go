@@ -8,9 +8,9 @@ import (
 	"math"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -57,7 +57,7 @@ func Enforce(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 		}
 	}
 	if hook {
-		vars[recorder.EnvCap] = fmt.Sprint(int64(r.Quota))
+		vars[jobreport.EnvCap] = fmt.Sprint(int64(r.Quota))
 	}
 	if hook && o.Reporting != nil {
 		job := o.Reporting.Variable(r)

@@ -9,8 +9,10 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// The variables that the cap's hook reads, beside the cap and the job's own token.
+// The variables that the cap's hook reads, beside the job's own token.
 const (
+	// EnvCap holds the cap in bytes. Empty is no cap.
+	EnvCap = "OOMFLEET_CAP_BYTES"
 	// EnvJob holds a Job.
 	EnvJob = "OOMFLEET_JOB"
 	// EnvHost replaces the host's name, which in a pod is not the node's.
