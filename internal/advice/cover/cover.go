@@ -142,13 +142,13 @@ func fractionOverflows(result Result, gpu GPU) bool {
 
 func adjust(result Result, gpu GPU) Adjustment {
 	adjustment := Adjustment{Inside: result.InsideIncrease}
-	if change, known := usableChange(result, gpu); known {
+	if change, known := usableChange(result.Run, gpu); known {
 		adjustment.LessUsable = max(0, -change)
 	}
 	if !hasComparableContext(result, gpu) {
 		return adjustment
 	}
-	if change, known := contextChange(result, gpu); known {
+	if change, known := contextChange(result.Run, gpu); known {
 		adjustment.Outside = max(0, change)
 	}
 	if !hasBaselines(result, gpu) {
@@ -162,46 +162,53 @@ func hasBaselines(result Result, gpu GPU) bool {
 	return result.HasBaseline && gpu.Context.Known()
 }
 
-// contextChange returns how much larger a GPU's context is than that of the result's run.
-func contextChange(result Result, gpu GPU) (change proto.Bytes, known bool) {
-	change, known = gpu.Context.Minus(result.Context)
+// contextChange returns how much larger a GPU's context is than that of a run.
+func contextChange(run Run, gpu GPU) (change proto.Bytes, known bool) {
+	change, known = gpu.Context.Minus(run.Context)
 	return dropNoise(change), known
 }
 
-// usableChange returns how much more usable memory a GPU has than that of the result's run. If the GPU's was not
+// usableChange returns how much more usable memory a GPU has than that of a run. If the GPU's was not
 // measured, the totals stand in for it.
-func usableChange(result Result, gpu GPU) (change proto.Bytes, known bool) {
+func usableChange(run Run, gpu GPU) (change proto.Bytes, known bool) {
 	if gpu.Usable.Known() {
-		change, known = gpu.Usable.Minus(result.Usable)
+		change, known = gpu.Usable.Minus(run.Usable)
 	} else {
-		change, known = gpu.Total.Minus(result.Total)
+		change, known = gpu.Total.Minus(run.Total)
 	}
 	return dropNoise(change), known
 }
 
 func match(result Result, gpu GPU) Match {
-	if hasOtherCard(result, gpu) {
+	if result.HasOtherCard(gpu) {
 		return MatchChanged
 	}
 	if !hasComparableContext(result, gpu) || !gpu.Context.Known() {
 		return MatchUnknown
 	}
-	change, known := contextChange(result, gpu)
+	change, known := contextChange(result.Run, gpu)
 	if !known || change != 0 { // a new run would also give a result the baseline that it lacks
 		return MatchChanged
 	}
 	return MatchSame
 }
 
-func hasOtherCard(result Result, gpu GPU) bool {
-	totalChange, _ := gpu.Total.Minus(result.Total)
+// HasOtherContext reports whether a GPU's context is known to differ from the run's.
+func (run Run) HasOtherContext(gpu GPU) bool {
+	change, _ := contextChange(run, gpu)
+	return change != 0
+}
+
+// HasOtherCard reports whether a GPU's total or usable memory is known to differ from the run's.
+func (run Run) HasOtherCard(gpu GPU) bool {
+	totalChange, _ := gpu.Total.Minus(run.Total)
 	if dropNoise(totalChange) != 0 {
 		return true
 	}
 	// Early agents stored NVML's total as the usable memory, which is no sign of a change.
-	if result.Usable == result.Total {
+	if run.Usable == run.Total {
 		return false
 	}
-	change, _ := usableChange(result, gpu)
+	change, _ := usableChange(run, gpu)
 	return change != 0
 }

@@ -95,7 +95,7 @@ func (p Pool) compareRun(job Job, run Run) (change Change, matches [MatchChanged
 		}
 		change.Outside = coverage.Outside
 		change.Host = ""
-		if larger, _ := contextChange(result, group.GPU); larger == coverage.Outside {
+		if larger, _ := contextChange(result.Run, group.GPU); larger == coverage.Outside {
 			change.Host = group.Members[0].Host
 		}
 	}

@@ -65,18 +65,24 @@ func runOf(record *registry.Record, increases registry.Increases) (Run, bool) {
 	if metered == nil {
 		return Run{}, false
 	}
-	run := Run{
-		Context:         ContextOf(record.Cell, metered.Meters),
-		HasBaseline:     metered.Meters.BaselineContext > 0,
-		Total:           ReadingOf(metered.Card.Total),
-		Usable:          ReadingOf(metered.Card.Total),
-		OutsideIncrease: increasesSince(record, increases).Outside(),
-		IgnoredVariable: record.IgnoredVariable(),
-	}
-	if metered.Meters.DeviceTotal != nil {
-		run.Usable = ReadingOf(*metered.Meters.DeviceTotal)
-	}
+	run := DescribeRun(record.Cell, metered)
+	run.OutsideIncrease = increasesSince(record, increases).Outside()
+	run.IgnoredVariable = record.IgnoredVariable()
 	return run, true
+}
+
+// DescribeRun returns what one run of a cell showed of its GPU.
+func DescribeRun(cell proto.Cell, stored *registry.Run) Run {
+	run := Run{
+		Context:     ContextOf(cell, stored.Meters),
+		HasBaseline: stored.Meters.BaselineContext > 0,
+		Total:       ReadingOf(stored.Card.Total),
+		Usable:      ReadingOf(stored.Card.Total),
+	}
+	if stored.Meters.DeviceTotal != nil {
+		run.Usable = ReadingOf(*stored.Meters.DeviceTotal)
+	}
+	return run
 }
 
 // findMeteredRun returns a record's recording, or else its first run that says which card it had, or nil.

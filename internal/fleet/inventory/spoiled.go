@@ -3,6 +3,7 @@ package inventory
 import (
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -124,13 +125,17 @@ func (m *Verdict) reportedAsNormal(f finding, r *registry.Record) bool {
 
 // showedIn reports whether the GPU may already have differed in this way at the time of a run.
 func (m *Verdict) showedIn(f finding, r *registry.Record, run *registry.Run) bool {
+	then := cover.DescribeRun(r.Cell, run)
+	now := cover.GPU{
+		Context: cover.ReadingOf(m.gpu.Baseline.Context),
+		Total:   cover.ReadingOf(m.gpu.Card.Total),
+		Usable:  cover.ReadingOf(m.gpu.Baseline.Usable),
+	}
 	switch {
 	case f.inBaseline:
-		return !disagree(contextOf(r.Cell, run.Meters), m.gpu.Baseline.Context)
+		return !then.HasOtherContext(now)
 	case f.Reading == proto.ReadingUsable:
-		usable := run.Meters.DeviceTotal
-		otherUsable := usable != nil && disagree(*usable, m.gpu.Baseline.Usable)
-		return run.Card.Total == m.gpu.Card.Total && !otherUsable
+		return !then.HasOtherCard(now)
 	case f.Reading == proto.ReadingOccupied: // only recordings count, because a device quota takes memory on purpose
 		own, _ := occupiedOf(m.gpu)
 		normal := own - f.Bytes
