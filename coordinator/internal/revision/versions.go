@@ -67,17 +67,16 @@ func (b Book) forVersion(q Query, version proto.Workload) Query {
 // installed is the formula that answers for some GPUs.
 type installed struct {
 	Answer
-	evidence.Installation
-	version proto.Workload
 	// base is the group whose pieces the formula has.
 	base registry.GroupKey
 }
 
 // readInstalled returns a formula for each version that the query's GPUs run, or none if no version has one.
-func (b Book) readInstalled(q Query) (all []installed) {
+// The note says which hosts run which version.
+func (b Book) readInstalled(q Query) (all []installed, note string) {
 	offered := lists.Keep(q.Groups, func(key registry.GroupKey) bool { return b.View.Coefficients[key] != nil })
 	if len(offered) == 0 {
-		return nil
+		return nil, ""
 	}
 	like := b.sample(offered[0])
 	drivers := q.Drivers
@@ -85,40 +84,30 @@ func (b Book) readInstalled(q Query) (all []installed) {
 		drivers = []string{like.Group.Driver}
 	}
 	groups := lists.Map(offered, func(key registry.GroupKey) proto.Group { return b.sample(key).Group })
-	versions := b.ListVersions(like.Origin, groups)
-	for _, installation := range b.FindInstallations(like.Origin, like.Group.GPU, drivers, versions) {
-		own := q
-		own.Drivers = lists.Keep(q.Drivers, installation.NeedsDriver)
-		all = append(all, b.readBestChoice(own, installation))
-	}
-	return all
+	walk := b.PlanWalk(like.Origin, like.Group.GPU, drivers, b.ListVersions(like.Origin, groups))
+	return evidence.AskEach(walk, func(step evidence.Step) (installed, bool) {
+		one := b.readVersion(q, step)
+		return one, len(one.Set.Target(proto.TargetCap)) > 0
+	})
 }
 
-// readBestChoice returns the formula of an installation's first choice that has a cap, or else of its first choice.
-func (b Book) readBestChoice(q Query, installation evidence.Installation) (best installed) {
-	for i, version := range installation.Choices {
-		own := b.forVersion(q, version)
-		own.All = false // the version's own revisions for all drivers are not waited for
-		next := installed{Installation: installation, version: version, base: own.Groups[0]}
-		if own.Drivers == nil {
-			next.Answer = b.current(own)
-			next.Family = []formulaset.Set{next.Set}
-		} else {
-			next.Answer, next.base = b.currentShared(own)
-		}
-		if len(next.Set.Target(proto.TargetCap)) > 0 {
-			return next
-		}
-		if i == 0 {
-			best = next
-		}
+// readVersion returns one version's formula for the drivers that a step needs.
+func (b Book) readVersion(q Query, step evidence.Step) installed {
+	q = b.forVersion(q, step.Version)
+	q.Drivers = lists.Keep(q.Drivers, step.NeedsDriver)
+	q.All = false // the version's own revisions for all drivers are not waited for
+	if q.Drivers != nil {
+		shared, base := b.currentShared(q)
+		return installed{shared, base}
 	}
-	return best
+	own := b.current(q)
+	own.Family = []formulaset.Set{own.Set}
+	return installed{own, q.Groups[0]}
 }
 
 // currentByName returns the formula that holds for every version in use, and the group whose pieces it has.
 func (b Book) currentByName(q Query) (a Answer, base registry.GroupKey) {
-	all := b.readInstalled(q)
+	all, note := b.readInstalled(q)
 	for _, one := range all {
 		a.Missing = append(a.Missing, one.Missing...)
 		a.Due = a.Due || one.Due
@@ -137,9 +126,7 @@ func (b Book) currentByName(q Query) (a Answer, base registry.GroupKey) {
 	for i := 0; q.Drivers != nil && i < len(a.Set); i++ {
 		a.Set[i].Group.Driver = strings.Join(q.Drivers, ",")
 	}
-	installations := lists.Map(all, func(one installed) evidence.Installation { return one.Installation })
-	versions := lists.Map(all, func(one installed) proto.Workload { return one.version })
-	a.Note = evidence.DescribeInstallations(installations, versions)
+	a.Note = note
 	return b.numberByName(q, a), largest.base
 }
 

@@ -10,84 +10,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
-
-// A job's versions are its command lines and the states of its files. A workload's name stands for the versions that
-// the agents run, and its answer is the largest of theirs.
-
-// Installation is the GPUs whose agents have one version of a job.
-type Installation struct {
-	// Choices are the measured versions that may answer for these GPUs, the best first: their own, the one that they
-	// had before, and then the others, newest first. An answer from another version than their own names the GPUs.
-	Choices []proto.Workload
-	GPUs    []*registry.GPU
-	// othersDrivers are those under which only other installations run the job.
-	othersDrivers []string
-}
-
-// NeedsDriver reports whether the installation's answer must hold under a driver that was asked for.
-func (i Installation) NeedsDriver(driver string) bool {
-	return !slices.Contains(i.othersDrivers, driver)
-}
-
-// FindInstallations sorts the GPUs of a model by the version of a job that they have. measured lists the versions
-// with results, newest first. drivers limits the GPUs, unless it is nil. If no GPU has the job, the one installation
-// has no GPUs.
-func (f *Fleet) FindInstallations(
-	origin proto.Origin, model string, drivers []string, measured []proto.Workload,
-) (installations []Installation) {
-	var gpus []*registry.GPU
-	for _, id := range slices.Sorted(maps.Keys(f.View.Inventory.GPUs)) {
-		gpu := f.View.Inventory.GPUs[id]
-		hasDriver := drivers == nil || slices.Contains(drivers, gpu.Stack.Driver)
-		isAsked := gpu.Origin == origin && gpu.Stack.GPU == model && hasDriver
-		if isAsked && f.View.JobOn(id, measured[0]).Status != registry.JobAbsent {
-			gpus = append(gpus, gpu)
-		}
-	}
-	if len(gpus) == 0 {
-		return []Installation{{Choices: measured}}
-	}
-	driverOfGPU := func(gpu *registry.GPU) string { return gpu.Stack.Driver }
-	allDrivers := lists.Distinct(gpus, driverOfGPU)
-	for _, alike := range lists.Group(gpus, func(gpu *registry.GPU) [2]int { return f.rankVersions(gpu, measured) }) {
-		own := lists.Distinct(alike, driverOfGPU)
-		installations = append(installations, Installation{
-			Choices:       putFirst(measured, f.rankVersions(alike[0], measured)),
-			GPUs:          alike,
-			othersDrivers: lists.Keep(allDrivers, func(driver string) bool { return !slices.Contains(own, driver) }),
-		})
-	}
-	return installations
-}
-
-// putFirst moves the versions at some positions to the front. It passes over -1.
-func putFirst(versions []proto.Workload, positions [2]int) (ordered []proto.Workload) {
-	for _, at := range slices.Compact(slices.Clone(positions[:])) {
-		if at >= 0 {
-			ordered = append(ordered, versions[at])
-		}
-	}
-	for at, version := range versions {
-		if at != positions[0] && at != positions[1] {
-			ordered = append(ordered, version)
-		}
-	}
-	return ordered
-}
-
-// rankVersions returns the positions in measured of a GPU's own version and of the one before, or -1 for either.
-func (f *Fleet) rankVersions(gpu *registry.GPU, measured []proto.Workload) [2]int {
-	own := slices.IndexFunc(measured, f.View.JobOn(gpu.ID, measured[0]).Workload.Equal)
-	earlier, changed := f.View.EarlierJobOn(gpu.ID, measured[0])
-	if !changed {
-		return [2]int{own, -1}
-	}
-	return [2]int{own, slices.IndexFunc(measured, earlier.Equal)}
-}
 
 // ListVersions returns the workloads of some groups, each once, the one with the newest sweep first.
 func (f *Fleet) ListVersions(origin proto.Origin, groups []proto.Group) []proto.Workload {
@@ -117,19 +42,6 @@ func (x *Index) listVersionsLocked(entries []*known) []proto.Workload {
 		return cmp.Or(cmp.Compare(newest[b], newest[a]), cmp.Compare(a, b))
 	})
 	return lists.Map(keys, func(key string) proto.Workload { return workloads[key] })
-}
-
-// DescribeInstallations returns the note on an answer that covers several versions. used has the version that
-// answered for each installation. It is "" if they are all the same.
-func DescribeInstallations(installations []Installation, used []proto.Workload) string {
-	var all []jobchange.VersionHosts
-	for i, installation := range installations {
-		all = append(all, jobchange.VersionHosts{Version: used[i], GPUs: installation.GPUs})
-	}
-	if text := jobchange.DescribeVersions(all); text != "" {
-		return text + "; " + answer.HoldsForEachVersion
-	}
-	return ""
 }
 
 // DescribeStopped returns the note on the GPUs whose agents are stopped, so that an edit of a job there would go
@@ -185,9 +97,9 @@ func describeAge(age time.Duration) string {
 	return lists.Counted(max(1, int(age/time.Minute)), "minute")
 }
 
-// installedScopes holds a job's installations, and the results of its versions.
+// installedScopes holds the walk over a job's versions, and their results.
 type installedScopes struct {
-	installations []Installation
+	walk Walk
 	// scopes looks up a version's results when they are first needed. Its key is that of the version's parameters.
 	scopes map[string]func() (scope, error)
 }
@@ -202,13 +114,13 @@ func (f *Fleet) findInstalledScopes(q answer.Question, model string, measured []
 		}
 		drivers = lists.Map(f.ListDrivers(named, q.Origin, model), func(d Driver) string { return d.Version })
 	}
-	all := &installedScopes{f.FindInstallations(q.Origin, model, drivers, measured), map[string]func() (scope, error){}}
+	all := &installedScopes{f.PlanWalk(q.Origin, model, drivers, measured), map[string]func() (scope, error){}}
 	for _, version := range measured {
 		all.scopes[keyOf(version.Params)] = sync.OnceValues(func() (scope, error) {
 			return f.findVersionScope(askAbout(q, version))
 		})
 	}
-	s, err := all.scopes[keyOf(all.installations[0].Choices[0].Params)]()
+	s, err := all.scopes[keyOf(all.walk.installations[0].choices[0].Params)]()
 	s.installed = all
 	return s, err
 }
@@ -225,53 +137,44 @@ func (s scope) answerForVersions(q answer.Question, ask asker) (quotaAnswer, err
 	if s.installed == nil {
 		return s.answerForDrivers(q, ask)
 	}
+	outcomes, note := AskEach(s.installed.walk, func(step Step) (outcome, bool) {
+		a, err := s.installed.answerFor(step, q, ask)
+		// Another version may stand in for one without results at this size, but never for one that does not fit.
+		return outcome{a, err}, !answer.IsRefusal(err, answer.NotCovered, answer.OutsideDomain, answer.UnknownDriver)
+	})
 	var answers []quotaAnswer
-	var used []proto.Workload
-	for _, installation := range s.installed.installations {
-		a, version, err := s.installed.answerFor(installation, q, ask)
-		if err != nil {
-			return a, err
+	for _, o := range outcomes {
+		if o.err != nil {
+			return quotaAnswer{}, o.err
 		}
-		answers = append(answers, a)
-		used = append(used, version)
+		answers = append(answers, o.answer)
 	}
 	if len(answers) == 1 {
 		return answers[0], nil
 	}
 	out := combine(answers)
 	out.Drivers = largestByDriver(answers)
-	out.Notes = lists.AddNew(out.Notes, DescribeInstallations(s.installed.installations, used))
+	out.Notes = lists.AddNew(out.Notes, note)
 	return out, nil
 }
 
-// answerFor asks an installation's choices in turn. Another version stands in only while the GPUs' own has no results
-// for the size, and never for one that does not fit.
-func (all *installedScopes) answerFor(
-	installation Installation, q answer.Question, ask asker,
-) (quotaAnswer, proto.Workload, error) {
-	var firstRefusal error
-	for _, version := range installation.Choices {
-		var a quotaAnswer
-		s, err := all.scopes[keyOf(version.Params)]()
-		if err == nil {
-			a, err = s.forInstallation(installation).answerForDrivers(askAbout(q, version), ask)
-		}
-		if !answer.IsRefusal(err, answer.NotCovered, answer.OutsideDomain, answer.UnknownDriver) {
-			return a, version, err
-		}
-		firstRefusal = cmp.Or(firstRefusal, err)
-	}
-	return quotaAnswer{}, proto.Workload{}, firstRefusal
+// outcome is one version's answer, or why it has none.
+type outcome struct {
+	answer quotaAnswer
+	err    error
 }
 
-// forInstallation returns the scope without the drivers that an installation does not need.
-func (s scope) forInstallation(installation Installation) scope {
+// answerFor returns one version's answer for the drivers that a step needs.
+func (all *installedScopes) answerFor(step Step, q answer.Question, ask asker) (quotaAnswer, error) {
+	s, err := all.scopes[keyOf(step.Version.Params)]()
+	if err != nil {
+		return quotaAnswer{}, err
+	}
 	if s.drivers != nil {
 		s.drivers = new(*s.drivers)
-		isNeeded := func(d Driver) bool { return installation.NeedsDriver(d.Version) }
-		s.drivers.asked = lists.Keep(s.drivers.asked, isNeeded)
+		s.drivers.asked = lists.Keep(s.drivers.asked, func(d Driver) bool { return step.NeedsDriver(d.Version) })
 	}
-	return s
+	return s.answerForDrivers(askAbout(q, step.Version), ask)
 }
 
 // largestByDriver returns the largest amounts that some answers give for each driver.
