@@ -6,10 +6,11 @@ package main
 // matrix is checked, and docs/measured holds what came of it.
 func namedTests() map[string][3]string {
 	const fleet = "../internal/devfleet"
+	makeHelp := [3]string{"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`}
 	return map[string][3]string{ // folder, test, words
 		"make demo":                   {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
 		"fleetctl dev --submit":       {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
-		"make test":                   {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"make test":                   makeHelp,
 		"fleetctl dev --agent gpu":    {"../../matrix", "TestExamplesHold", `"esmfold-gpu.yaml"`},
 		"fleetctl slurm table":        {".", "TestSlurmTable", `"slurm", "table"`},
 		"fleetctl quota recommend":    {"../internal/check/schedulertest", "TestSchedulers", "testSlurm"},
@@ -35,17 +36,20 @@ func namedTests() map[string][3]string {
 		"fleetctl run":                {".", "TestRunUnderACap", `"run", "--cap"`},
 		"fleetctl measure":            {".", "TestMeasure", `"measure"`},
 
-		"fleetctl dev --agent virtual":                  {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
-		"curl 'http://127.0.0.1:7400/v1/coefficients":   {".", "TestTour", `"console demo"`},
-		"go test ./coordinator/predict":                 {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
-		"go test ./coordinator/internal/envelope":       {"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func "},
+		"fleetctl dev --agent virtual":                {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
+		"curl 'http://127.0.0.1:7400/v1/coefficients": {".", "TestTour", `"console demo"`},
+		"go test ./coordinator/predict":               {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
+		"go test ./coordinator/internal/envelope": {
+			"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func ",
+		},
 		"fleetctl internal virtual":                     {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`}, // the same virtual GPU; no test runs this command
 		"go test -tags long ./internal/advice/foldplan": {"../../internal/advice/foldplan", "TestFolderFoldsAndResumes", "func "},
-		"go test -tags long,nightly -run Attention":     {"../../internal/bundled/virtualgpu", "TestAttentionWorkspacesAreThoseThatCuDNNPlans", "func "},
-		"make bench-questions":                          {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
-		"make bench-formulas":                           {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
-		"make card-margins":                             {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
-
-		"make bench-programs": {"../../internal/test/lint", "TestMakeHelp", `texts["Makefile"]`},
+		"go test -tags long,nightly -run Attention": {
+			"../../internal/bundled/virtualgpu", "TestAttentionWorkspacesAreThoseThatCuDNNPlans", "func ",
+		},
+		"make bench-questions": makeHelp,
+		"make bench-formulas":  makeHelp,
+		"make card-margins":    makeHelp,
+		"make bench-programs":  makeHelp,
 	}
 }

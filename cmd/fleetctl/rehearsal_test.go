@@ -14,7 +14,9 @@ func TestGPUCheckFollowsTheScreens(t *testing.T) {
 	t.Setenv("CUDA_VISIBLE_DEVICES", "")
 	t.Setenv("OOMFLEET_SERVER", "none")
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	if out, err := exec.CommandContext(t.Context(), "python3", "-B", "cmd/internal/check/gpucheck/rehearse.py", buildFleetctl(t)).CombinedOutput(); err != nil {
+	const script = "cmd/internal/check/gpucheck/rehearse.py"
+	rehearsal := exec.CommandContext(t.Context(), "python3", "-B", script, buildFleetctl(t))
+	if out, err := rehearsal.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -126,5 +126,6 @@ func (pr *Predictor) readInput(ctx context.Context, in plan.Input, held int) (ou
 		return out, unusableError(replay.Unmodelled(err))
 	}
 	settings, err = recording.Check(rec.Events, settings.WithTies(allocator.TieRulesOf(rec.Meta.Stack.Torch)), stopOf(ctx))
-	return memorymodel.Recording{Recording: allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Events: rec.Events}, Ties: settings.Ties}, unusable(err)
+	run := allocator.Recording{SeqLen: in.SeqLen, Batch: in.Batch, Events: rec.Events}
+	return memorymodel.Recording{Recording: run, Ties: settings.Ties}, unusable(err)
 }

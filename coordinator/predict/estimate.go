@@ -13,7 +13,9 @@ import (
 
 // buildModel builds the model as `program build` does, unless the workload must have an exact one.
 // needMore reports whether further recordings may help.
-func buildModel(ctx context.Context, b plan.Build, recordings []memorymodel.Recording) (m memorymodel.Model, needMore bool, err error) {
+func buildModel(
+	ctx context.Context, b plan.Build, recordings []memorymodel.Recording,
+) (m memorymodel.Model, needMore bool, err error) {
 	if b.Estimate {
 		built, err := memorymodel.Build(recordings, stopOf(ctx))
 		if err == nil {

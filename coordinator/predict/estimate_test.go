@@ -18,7 +18,8 @@ func TestCommandIsEstimatedFromBatches(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		runs = append(runs, memorymodel.Recording{Recording: allocator.Recording{SeqLen: 224, Batch: batch, Events: rec.Events}})
+		run := allocator.Recording{SeqLen: 224, Batch: batch, Events: rec.Events}
+		runs = append(runs, memorymodel.Recording{Recording: run})
 	}
 	if _, _, err := buildModel(t.Context(), plan.Build{}, runs[:3]); err == nil {
 		t.Error("a workload that must be exact was estimated")

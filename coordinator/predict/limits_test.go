@@ -102,7 +102,12 @@ func checkRandomCells(t *testing.T, a axes, n int) {
 			cell := proto.Cell{Torch: g.Torch, Env: g.Env, ChunkSize: g.ChunkSize, SeqLen: draw(a.lengths), Batch: draw(a.batches),
 				QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep}
 			bytes, _ := capAt(items, cell.SeqLen, cell.Batch)
-			exact, err := memorymodel.Replayer{}.Predict(truth, replay.Question{Cell: cell, Ties: allocator.TieRulesOf(g.Torch), Step: cell.Step, Shortcuts: replay.Shortcuts{EdgesOnly: true}})
+			exact, err := memorymodel.Replayer{}.Predict(truth, replay.Question{
+				Cell:      cell,
+				Ties:      allocator.TieRulesOf(g.Torch),
+				Step:      cell.Step,
+				Shortcuts: replay.Shortcuts{EdgesOnly: true},
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -191,7 +196,8 @@ func TestModelAgreesAboveAFailBand(t *testing.T) {
 	builtin, _ := workloads.Open(workloads.ESMFold, nil)
 	cell := proto.Cell{Torch: sim.Torch, QuotaKind: proto.QuotaAllocator, Step: proto.DefaultStep,
 		Env: map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True,max_split_size_mb:128"}}
-	if !(memorymodel.Replayer{}).Trusts(memorymodel.BuiltIn(builtin), cell, []memorymodel.Seen{{SeqLen: 256, Batch: 1, Boundary: 9036 * proto.MiB}}) {
+	seen := []memorymodel.Seen{{SeqLen: 256, Batch: 1, Boundary: 9036 * proto.MiB}}
+	if !(memorymodel.Replayer{}).Trusts(memorymodel.BuiltIn(builtin), cell, seen) {
 		t.Error("the model is not used")
 	}
 }

@@ -46,7 +46,8 @@ func askFindings(r *http.Request, client *api.Client) api.Health {
 	case ctx.Err() != nil:
 		return api.Health{Notes: []string{"the fleet's checks are slow to answer; Health waits for them"}}
 	}
-	return api.Health{Notes: []string{statustext.Explain("the fleet's checks failed", err.Error(), statustext.NoteLimit)}}
+	note := statustext.Explain("the fleet's checks failed", err.Error(), statustext.NoteLimit)
+	return api.Health{Notes: []string{note}}
 }
 
 // askWaits returns what the first running sweeps wait for.

@@ -79,7 +79,8 @@ func WaitText(w proto.Wait, now time.Time, verbose bool) string {
 	if verbose {
 		return statustext.OneLine(text + Prefixed(": ", w.Detail) + advice)
 	}
-	return statustext.Fold(statustext.Explain(statustext.OneLine(text), w.Detail, statustext.LineLimit-statustext.Length(advice)) + advice)
+	room := statustext.LineLimit - statustext.Length(advice)
+	return statustext.Fold(statustext.Explain(statustext.OneLine(text), w.Detail, room) + advice)
 }
 
 // TellWaits writes a line to standard error for each cause of some waits.

@@ -54,7 +54,8 @@ func listModels(in *query) (models []candidate) {
 		}
 	}
 	if w := esmfold.OpenExactModel(in.q.Workload, in.scope.subject.Params); w != nil {
-		m, swept := memorymodel.BuiltIn(w), in.scope.facts.domain
+		m := memorymodel.BuiltIn(w)
+		swept := in.scope.facts.domain
 		for r := range in.scope.unusual.in(everywhere()) { // sizes that did not fit were swept too
 			swept.SeqLen[1], swept.Batch[1] = max(swept.SeqLen[1], r.Cell.SeqLen), max(swept.Batch[1], r.Cell.Batch)
 		}
@@ -103,8 +104,10 @@ func (in *query) trusts(c candidate) (bool, error) {
 	var seen []memorymodel.Seen
 	for r := range key.cells.in(selection{Domain: everywhere().Domain, backward: true}) {
 		if c.Covers(r.Cell) && in.isOfTorch(r) && (isTested(r) || r.PredictedFrom() != proto.FromProgram) {
-			cell, seen = r.Cell, append(seen, memorymodel.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r),
-				Step: r.Cell.Step, Adaptive: r.State() == proto.CellAdaptive})
+			cell = r.Cell
+			seen = append(seen, memorymodel.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch,
+				Boundary: in.scope.allocatorNeed(r),
+				Step:     r.Cell.Step, Adaptive: r.State() == proto.CellAdaptive})
 		}
 		if len(seen) == mostCompared {
 			break
@@ -194,7 +197,9 @@ func (in *query) findModel(cell proto.Cell) *candidate {
 // loadModels returns the trusted memory models, each once and with its allocations read.
 func (in *query) loadModels() (models []memorymodel.Model) {
 	for _, c := range in.scope.learned.models() {
-		if c.program != nil && !c.program.Usable() || !in.scope.settings.modelled || slices.ContainsFunc(models, func(m memorymodel.Model) bool { return m.Digest == c.Digest }) {
+		isUnusable := c.program != nil && !c.program.Usable()
+		isListed := slices.ContainsFunc(models, func(m memorymodel.Model) bool { return m.Digest == c.Digest })
+		if isUnusable || isListed || !in.scope.settings.modelled {
 			continue
 		}
 		trusted, err := in.trusts(c)

@@ -150,7 +150,8 @@ func newTrials(in *query, f finding, inputs []allocator.SeriesInput, alone answe
 	if key.settings = in.scope.settings.Settings; in.q.LimitsProcess() {
 		key.kind, key.overhead = allocator.SweepDevice, in.outside.most
 	}
-	t := &trials{streamKey: key, loop: memorymodel.Model{Family: inputs[0].Family}.Loop(in.q.Batch, in.q.ChunkSize), all: inputs, stop: in.Stop, kept: &in.Index.streams}
+	loop := memorymodel.Model{Family: inputs[0].Family}.Loop(in.q.Batch, in.q.ChunkSize)
+	t := &trials{streamKey: key, loop: loop, all: inputs, stop: in.Stop, kept: &in.Index.streams}
 	t.orders = t.drawOrders()
 	return t
 }

@@ -64,7 +64,8 @@ func reportSwapped(kind Kind, adjective string, gone []proto.AgentInfo) []Findin
 		len(gone), adjective, statustext.ListHosts(gone))
 	advice := "if they were swapped, run fleetctl agents forget " + hostArgument(gone)
 	if len(gone) == 1 && statustext.IsPlainName(string(gone[0].ID)) {
-		message = "the " + adjective + " GPU on " + statustext.ListHosts(gone) + " is offline, and its host has a new one"
+		message = "the " + adjective + " GPU on " + statustext.ListHosts(gone) +
+			" is offline, and its host has a new one"
 		advice = "if it was swapped, run fleetctl agents forget " + string(gone[0].ID)
 	}
 	return []Finding{New(kind, "GPUs that were probably swapped", message, advice).Of(len(gone))}

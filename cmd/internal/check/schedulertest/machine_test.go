@@ -46,7 +46,8 @@ func TestSchedulers(t *testing.T) {
 // buildPrograms returns a folder with fleetctl and the other main packages.
 func buildPrograms(t *testing.T, others ...string) string {
 	bin := openDir(t)
-	build := exec.CommandContext(t.Context(), "go", append([]string{"build", "-o", bin, "-ldflags=-w", "../../../fleetctl"}, others...)...)
+	args := append([]string{"build", "-o", bin, "-ldflags=-w", "../../../fleetctl"}, others...)
+	build := exec.CommandContext(t.Context(), "go", args...)
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build fleetctl: %v\n%s", err, out)

@@ -132,7 +132,8 @@ func summarizeCommonCauses(agents []proto.AgentInfo) (notes []string, summarized
 		if !g.IsService() && !manyWait {
 			continue
 		}
-		notes = append(notes, statustext.Explain(g.Summary(), g.Detail(), statustext.NoteLimit)+"; --verbose lists each agent")
+		note := statustext.Explain(g.Summary(), g.Detail(), statustext.NoteLimit)
+		notes = append(notes, note+"; --verbose lists each agent")
 		for _, a := range g.Agents {
 			summarized[a.ID] = true
 		}

@@ -68,7 +68,8 @@ func askHealth(ctx context.Context, client *api.Client, status api.ClusterStatus
 		err = errors.New("coordinator " + status.Asked + " runs an older version")
 	}
 	if err != nil {
-		found.Notes = []string{statustext.Explain("only the coordinators were checked", err.Error(), statustext.NoteLimit)}
+		note := statustext.Explain("only the coordinators were checked", err.Error(), statustext.NoteLimit)
+		found.Notes = []string{note}
 	}
 	inStatus := []health.Kind{health.NoLeader, health.RegistryDiffers, health.CoordinatorDown, health.CoordinatorDisk}
 	others := slices.DeleteFunc(found.Findings, func(f api.Finding) bool { return slices.Contains(inStatus, f.Kind) })
