@@ -23,21 +23,30 @@ linters:
     # Within one list, no prefix may contain another: depguard would check only the longer one.
     depguard:
       rules:
-        # The layers, from the bottom: base packages, other pure packages, services and adapters, wiring.
-        base:
-          list-mode: lax
-          files: ["${base-path}/{proto,allocator,fit,deploy}/*.go", "!$test"]
-          allow: [github.com/oomfleet/oomfleet/proto, github.com/oomfleet/oomfleet/internal/base/cache]
+        # The compiler keeps the folders named internal apart (docs/design.md). These rules add what it cannot see.
+        shared:
+          files: ["${base-path}/{allocator,deploy,fit,internal,matrix,proto,queue,storage}/**", "!${base-path}/internal/test/**", "!$test"]
           deny:
-            - {pkg: github.com/oomfleet/oomfleet/, desc: nearly every package imports this one}
+            - {pkg: github.com/oomfleet/oomfleet/agent, desc: &shared shared code imports no service}
+            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: *shared}
+        services:
+          files: ["${base-path}/{agent,coordinator}/**", "!$test"]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/internal/bundled/, desc: &wiring only cmd connects things; declare an interface}
+            - {pkg: github.com/oomfleet/oomfleet/queue/natsq, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/storage/raftnode, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/storage/trace/dir, desc: *wiring}
+            - {pkg: github.com/oomfleet/oomfleet/storage/trace/s3x, desc: *wiring}
+        agent:
+          files: ["${base-path}/agent/**", "!$test"]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: the agent talks to the coordinator through the queue}
         pure:
           files:
-            - "${base-path}/{proto,allocator,fit,matrix}/**"
-            - "${base-path}/storage/{registry,trace/snapshot}/**"
+            - "${base-path}/{proto,allocator,fit,matrix,storage/registry,storage/trace/snapshot}/**"
             - "${base-path}/agent/{outcome,probe,recorder,runner}/**"
-            - "${base-path}/coordinator/{diff,measured,plan,quota,replay,rollout/diff}/*.go"
-            - "${base-path}/internal/{advice,backoff,cache,inventory,lazyregexp,plaintext,table}/**"
-            - "${base-path}/internal/job/{memorymodel,memprofile,recording}/**"
+            - "${base-path}/coordinator/{plan,quota,rollout/diff,internal/envelope,internal/largest,internal/remedy}/*.go"
+            - "${base-path}/internal/{advice,fleet/inventory,job/memorymodel,job/memprofile,job/recording}/**"
             - "!$test"
           deny:
             - {pkg: context, desc: &io "a pure package does no I/O; take the data as an argument"}
@@ -47,69 +56,10 @@ linters:
             - {pkg: os$, desc: *io}
             - {pkg: os/exec, desc: *io}
             - {pkg: syscall, desc: *io}
-            - {pkg: github.com/oomfleet/oomfleet/coordinator$, desc: &service a pure package imports no service}
-            - {pkg: github.com/oomfleet/oomfleet/coordinator/api, desc: *service}
-            - {pkg: github.com/oomfleet/oomfleet/coordinator/dispatch, desc: *service}
-            - {pkg: github.com/oomfleet/oomfleet/coordinator/predict, desc: *service}
-            - {pkg: github.com/oomfleet/oomfleet/coordinator/rollout$, desc: *service}
-            - {pkg: github.com/oomfleet/oomfleet/coordinator/web, desc: *service}
-        below-coordinator:
-          files: ["${base-path}/{agent,allocator,fit,matrix,queue,storage}/**", "!$test"]
-          deny:
-            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: "the coordinator imports this package, or talks to it through the queue"}
-        advice:
-          files: ["${base-path}/internal/advice/**", "!$test"]
-          deny:
-            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: the coordinator imports internal/advice}
-        job:
-          files: ["${base-path}/internal/job/**", "!$test"]
-          deny:
-            - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: measuring one job needs no fleet; import internal/advice}
-        # Only wiring chooses adapters and starts things. Services and adapters know each other through interfaces.
-        not-wiring:
-          list-mode: lax
-          files:
-            - $all
-            - "!${base-path}/{cmd,internal/check,cmd/internal/cli,internal/fleet,internal/test}/**"
-            - "!${base-path}/internal/job/{measure,vary}/*.go"
-            - "!$test"
-          allow:
-            - github.com/oomfleet/oomfleet/internal/security/certs
-            - github.com/oomfleet/oomfleet/internal/fleet/health
-            - github.com/oomfleet/oomfleet/internal/fleet/metric
-          deny:
-            - {pkg: github.com/oomfleet/oomfleet/agent$, desc: &wiring "only commands and internal/fleet import this; declare an interface"}
-            - {pkg: github.com/oomfleet/oomfleet/agent/child, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/agent/gpu, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/agent/sim, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/internal/fleet/, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/measure, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/sandbox, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/vary, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/internal/bundled/virtualgpu, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/queue/natsq, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/storage/raftnode, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/storage/trace/dir, desc: *wiring}
-            - {pkg: github.com/oomfleet/oomfleet/storage/trace/s3x, desc: *wiring}
-        not-commands:
-          list-mode: lax
-          files: [$all, "!${base-path}/{cmd,internal/check,cmd/internal/cli,internal/test}/**", "!$test"]
-          allow: [github.com/oomfleet/oomfleet/internal/base/exitcode]
-          deny:
-            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/cli, desc: &cli move what you need out of the command line}
-            - {pkg: github.com/spf13/, desc: *cli}
-            - {pkg: github.com/vbauerster/mpb, desc: *cli}
-        commands:
-          list-mode: lax
-          files: ["${base-path}/cmd/internal/cli/**", "!$test"]
-          allow: [github.com/oomfleet/oomfleet/internal/base/exitcode, github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags]
-          deny:
-            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/cli/, desc: only main imports a group of commands}
         product:
-          files: [$all, "!${base-path}/internal/{check,test}/**", "!${base-path}/**test/*.go", "!${base-path}/queue/memq/*.go", "!$test"]
+          files: [$all, "!${base-path}/{cmd/internal/check,internal/test}/**", "!${base-path}/**test/*.go", "!${base-path}/queue/memq/*.go", "!$test"]
           deny:
             - {pkg: testing, desc: &tests only tests import this}
-            - {pkg: github.com/oomfleet/oomfleet/internal/check/, desc: *tests}
             - {pkg: github.com/oomfleet/oomfleet/internal/test/, desc: *tests}
             - {pkg: github.com/anishathalye/porcupine, desc: *tests}
             - {pkg: github.com/chromedp/, desc: *tests}
@@ -120,8 +70,8 @@ linters:
           files:
             - $all
             - "!${base-path}/{agent/gpu,coordinator/api,fit,queue/natsq,storage/raftnode,storage/trace,storage/trace/s3x}/*.go"
-            - "!${base-path}/internal/{atomicfile,fleet/natsserver,fleet/s3server,job/sandbox,table}/*.go"
-            - "!${base-path}/internal/{check,test}/**"
+            - "!${base-path}/internal/{base/atomicfile,base/table,bundled/natsserver,bundled/s3server}/*.go"
+            - "!${base-path}/{cmd/internal/check,cmd/internal/sandbox,coordinator/internal/coordinatortest,internal/test}/**"
             - "!$test"
           deny:
             - {pkg: github.com/danielgtaylor/huma, desc: use coordinator/api}
@@ -180,10 +130,10 @@ linters:
     rules:
       # Where the rules do not apply.
       - {linters: [funlen, reassign], path: '_test\.go$'}
-      - {linters: [forbidigo], path: '_test\.go$|test/|^internal/check/', text: 'context\.|fmt\.Print|a pure package'}
-      - {linters: [forbidigo], path: ^cmd/, text: 'context\.'}
+      - {linters: [forbidigo], path: '_test\.go$|test/|^cmd/internal/check/|/(fleetsim|fleetbench)/', text: 'context\.|fmt\.Print|a pure package'}
+      - {linters: [forbidigo], path: ^cmd/(fleetctl|oomfleet-s3)/, text: 'context\.'}
       - linters: [forbidigo]
-        path-except: ^(proto|allocator|fit|matrix|storage/registry|agent/outcome|coordinator/(measured|plan|quota|replay|rollout/diff)|internal/(advice|inventory)|internal/job/(memorymodel|memprofile|recording))/
+        path-except: ^(proto|allocator|fit|matrix|storage/registry|agent/outcome|coordinator/(plan|quota|rollout/diff|internal/(envelope|largest|remedy))|internal/(advice|fleet/inventory)|internal/job/(memorymodel|memprofile|recording))/
         text: a pure package
       - {linters: [revive], text: should be of the form} # one comment may describe a group of names
 

@@ -1,5 +1,4 @@
-// Package diff keeps the names of the first release at their import path. It has no
-// logic of its own. Start reading at coordinator/rollout/diff.
+// Package diff exists only for released names. Start reading at coordinator/rollout/diff.
 //
 // Deprecated: Use coordinator/rollout/diff.
 package diff

@@ -1,5 +1,5 @@
-// Package replay publishes the step from a program's allocations to a boundary. Package internal/advice/replay
-// implements and documents it.
+// Package replay exists only for released names. It publishes the step from a program's allocations to a boundary,
+// which internal/advice/replay implements and documents.
 package replay
 
 import (

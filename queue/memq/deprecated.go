@@ -1,5 +1,4 @@
-// Package memq keeps the names of the first release at their import path. It has no
-// logic of its own. Start reading at internal/test/memq.
+// Package memq exists only for released names. Start reading at internal/test/memq.
 //
 // Deprecated: It remains for existing tests only, and gets no new names.
 package memq

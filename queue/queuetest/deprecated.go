@@ -1,5 +1,4 @@
-// Package queuetest keeps the names of the first release at their import path. It has no
-// logic of its own. Start reading at internal/test/queuetest.
+// Package queuetest exists only for released names. Start reading at internal/test/queuetest.
 //
 // Deprecated: It remains for existing tests only, and gets no new names.
 package queuetest

@@ -48,11 +48,14 @@ func (e expression) with(other ast.Expr) expression {
 	return expression{Expr: other, dir: e.dir, function: e.function}
 }
 
+// testSupport matches the files that are no part of the product, although they are no tests either.
+var testSupport = regexp.MustCompile(`^(internal/test|cmd/internal/check)/|/(clitest|coordinatortest|testdata)/`)
+
 func parseProduct(t *testing.T) *source {
 	s := &source{values: map[symbol][]expression{}, calls: map[symbol][]expression{}, parameters: map[symbol]symbol{},
 		fields: map[string][]expression{}, jsonNames: map[string]string{}}
 	for name, text := range load(t).product() {
-		if strings.HasPrefix(name, "internal/test/") || strings.HasPrefix(name, "internal/check/") || strings.Contains(name, "testdata/") {
+		if testSupport.MatchString(name) {
 			continue
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)

@@ -1,5 +1,4 @@
-// Package tracetest keeps the names of the first release at their import path. It has no
-// logic of its own. Start reading at internal/test/tracetest.
+// Package tracetest exists only for released names. Start reading at internal/test/tracetest.
 //
 // Deprecated: It remains for existing tests only, and gets no new names.
 package tracetest
