@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"fmt"
@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// sure is how many equal allocations in a row make it certain that two runs
+	// SureAfter is how many equal allocations in a row make it certain that two runs
 	// go the same way again; astray is how many may differ before that.
-	sure   = 8
-	astray = 64
+	SureAfter = 8
+	astray    = 64
 )
 
 // align lays allocations over those of a program: j of the program's have been
@@ -37,7 +37,7 @@ func align(have, want []request) (j, extra int, err error) {
 // sameWay is whether two runs ask for the same, as far as it takes to be sure. At
 // the end of one nothing is left to disagree.
 func sameWay(have, want []request) bool {
-	n := min(sure, len(have), len(want))
+	n := min(SureAfter, len(have), len(want))
 	return slices.Equal(have[:n], want[:n]) && (n > 0 || len(have) == 0)
 }
 
@@ -45,9 +45,9 @@ func sameWay(have, want []request) bool {
 // compiled and tuned its kernels, the other found them in a cache. Where they part, they
 // go on at the nearest place where they surely agree. differ counts what lies between.
 func alignApart(have, want []request) (j, differ int, ok bool) {
-	places := map[[sure]request][]int{}
-	for k := 0; k+sure <= len(want); k++ {
-		key := [sure]request(want[k:])
+	places := map[[SureAfter]request][]int{}
+	for k := 0; k+SureAfter <= len(want); k++ {
+		key := [SureAfter]request(want[k:])
 		places[key] = append(places[key], k)
 	}
 	for i := 0; i < len(have); {
@@ -56,8 +56,8 @@ func alignApart(have, want []request) (j, differ int, ok bool) {
 			continue
 		}
 		skip, far := -1, len(have)+len(want) // of have; of both together
-		for k := 0; k < far && i+k+sure <= len(have); k++ {
-			all := places[[sure]request(have[i+k:])]
+		for k := 0; k < far && i+k+SureAfter <= len(have); k++ {
+			all := places[[SureAfter]request(have[i+k:])]
 			if n, _ := slices.BinarySearch(all, j); n < len(all) && k+all[n]-j < far {
 				skip, far = k, k+all[n]-j
 			}

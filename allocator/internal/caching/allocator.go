@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"cmp"
@@ -76,7 +76,7 @@ func New(set Settings, limit Limit, deviceTotal int64) *Allocator {
 	a := &Allocator{arena: arena{blocks: make([]block, 1)}, place: newPlacer(LayoutAscending, nil)}
 	a.rules = rules{
 		set: set, ties: set.Ties.first(), maxSplit: cmp.Or(max(set.MaxSplit, 0), unlimited), total: cmp.Or(deviceTotal, 1<<42), plain: set.MaxSplit == 0 && !set.Expandable,
-		minRest: [2]int64{minBlock, smallSize + minBlock}, divided: set.Divisions != [16]int64{},
+		minRest: [2]int64{minBlock, SmallSize + minBlock}, divided: set.Divisions != [16]int64{},
 	}
 	if set.Expandable {
 		a.minRest[1] = minBlock
@@ -112,7 +112,7 @@ func (a *Allocator) malloc(n int64, stream int32) int32 {
 		size = a.set.round(n)
 	}
 	set := uint16(2 * stream)
-	if size > smallSize {
+	if size > SmallSize {
 		set++
 	}
 	s, blocks, bin := &a.sets[set], a.blocks, binOf(size)
@@ -294,5 +294,5 @@ func (a *Allocator) emit(action Action, addr uint64, size int64, set uint16) {
 // tell is kept apart so that emit is small enough to be inlined.
 func (a *Allocator) tell(action Action, addr uint64, size int64, set uint16) {
 	l := a.streams.lanes[set/2]
-	a.observe(Event{Action: action, Addr: addr, Size: size, Stream: l.handle, Pool: l.pool})
+	a.observe(Event{Action: action, Addr: addr, Size: size, Stream: l.Handle, Pool: l.Pool})
 }

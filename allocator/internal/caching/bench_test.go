@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"testing"
@@ -15,8 +15,8 @@ func BenchmarkReplay(b *testing.B) {
 		{"default/L384", traceDir + "/L384_B1", Settings{}},
 		{"default/L512c64", traceDir + "/L512_B1_c64", Settings{}},
 		{"default/L768c64", traceDir + "/L768_B1_c64", Settings{}},
-		{"default/gpt2", "testdata/other/gpt2_train_L512_B8", Settings{}},
-		{"default/llama", "testdata/other/llama_gen_L512_B1", Settings{}},
+		{"default/gpt2", "../../testdata/other/gpt2_train_L512_B8", Settings{}},
+		{"default/llama", "../../testdata/other/llama_gen_L512_B1", Settings{}},
 		{"expandable/L384", traceDir + "/L384_B1", Settings{Expandable: true}},
 		{"expandable/L512c64", traceDir + "/L512_B1_c64", Settings{Expandable: true}},
 		{"max_split/L512c64", traceDir + "/L512_B1_c64", Settings{MaxSplit: 128 << 20}},

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 // blockState is what a block of the arena stands for.
 type blockState uint8

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"slices"

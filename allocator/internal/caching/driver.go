@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"cmp"
@@ -232,7 +232,7 @@ func (d *driverSpace) learn(s span) {
 			}
 			// It has less room than this, if any: at its end, since the lower
 			// parts go first.
-			h.size -= max(0, s.size-roundLarge)
+			h.size -= max(0, s.size-RoundLarge)
 			d.chunks[in].shared = true
 			d.holes = cut(d.holes, h)
 			d.held = file(d.held, h, d.chunks[in])

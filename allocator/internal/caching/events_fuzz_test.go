@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"encoding/binary"
@@ -24,7 +24,7 @@ func FuzzEvents(f *testing.F) {
 		if _, err := SelfCheck(events, Settings{}); err != nil {
 			return
 		}
-		if _, err := Sweep(events, SweepOptions{Step: roundLarge}); err != nil {
+		if _, err := Sweep(events, SweepOptions{Step: RoundLarge}); err != nil {
 			return
 		}
 		ReadCapped(events) //nolint:errcheck // an error is as good

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"bufio"
@@ -177,7 +177,7 @@ func drawSegments(a *Allocator, names map[string]int32) any {
 			}
 			if open < 0 {
 				open = len(out)
-				out = append(out, drawn{Pool: []string{"S", "L"}[b.set&1], Stream: a.streams.lanes[b.set/2].handle})
+				out = append(out, drawn{Pool: []string{"S", "L"}[b.set&1], Stream: a.streams.lanes[b.set/2].Handle})
 			}
 			mark := map[blockState]string{free: "F", used: "A:" + byID[id], pending: "P"}[b.state]
 			out[open].Total += b.size

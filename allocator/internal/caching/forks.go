@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 // forks replays a program under one layout and many limits. A replay is resumed from a
 // checkpoint. Checkpoints lie along the current path, each before an allocation
@@ -66,9 +66,9 @@ func (s *forks) checkpoint() {
 	a.place.learn() // once for all paths that are resumed here
 	c.copyFrom(s.run)
 	s.meter.scan(s.run.bytes() / 16)
-	if a.ages && !s.p.streams[s.p.ops[at].strm].private() { // the op has counted its call already
+	if a.ages && !s.p.streams[s.p.ops[at].strm].Private() { // the op has counted its call already
 		pool := 0
-		if size > smallSize {
+		if size > SmallSize {
 			pool = 1
 		}
 		c.a.calls[pool]--

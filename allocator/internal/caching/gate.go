@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 // gate holds the limits of a replay and notes every comparison with them. A
 // replay depends on its limits through these comparisons alone, so that it

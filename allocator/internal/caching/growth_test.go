@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"fmt"
@@ -13,9 +13,9 @@ func longer(p *Program, n int) *Program {
 	open := map[int32]int{}
 	for i := range p.ops {
 		switch o := &p.ops[i]; o.kind {
-		case opAlloc:
+		case OpAlloc:
 			open[o.slot] = i
-		case opFree:
+		case OpFree:
 			freed[i], freed[open[o.slot]] = true, true
 		}
 	}
@@ -48,7 +48,8 @@ func BenchmarkGrowth(b *testing.B) {
 			})
 		}
 		b.Run(fmt.Sprint("compile/", n), func(b *testing.B) {
-			events := eventsOf(p)
+			var events []Event
+			p.Replay(Settings{}, ReplayOptions{Observe: func(e Event) { events = append(events, e) }})
 			var before, after runtime.MemStats
 			for b.Loop() {
 				runtime.GC()
@@ -60,29 +61,6 @@ func BenchmarkGrowth(b *testing.B) {
 				runtime.GC()
 				runtime.ReadMemStats(&after)
 				b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/float64(q.Events()), "program-B/event")
-			}
-		})
-	}
-}
-
-// BenchmarkFamily builds programs from recordings, and extends them.
-func BenchmarkFamily(b *testing.B) {
-	recordings := record(b, "L128_B1", "L192_B1", "L256_B1", "L320_B1", "L384_B1_c64", "L512_B1_c64", "L640_B1_c64")
-	var f *Family
-	b.Run("build", func(b *testing.B) {
-		for b.Loop() {
-			var err error
-			if f, err = BuildFamily(recordings); err != nil {
-				b.Fatal(err)
-			}
-		}
-	})
-	for _, chunk := range []int{0, 64} {
-		b.Run(fmt.Sprint("at/L1024c", chunk), func(b *testing.B) {
-			for b.Loop() {
-				if _, err := f.At(1024, 1, chunk); err != nil {
-					b.Fatal(err)
-				}
 			}
 		})
 	}

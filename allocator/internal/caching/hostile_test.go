@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"errors"
@@ -120,10 +120,10 @@ func TestWildPlacesAreRefused(t *testing.T) {
 
 func TestManyStreamsAreRefused(t *testing.T) {
 	var events []Event
-	for i := range int64(maxStreams + 1) {
+	for i := range int64(MaxStreams + 1) {
 		events = append(events, Event{Action: Alloc, Addr: uint64(i) << 20, Size: 512, Stream: i})
 	}
-	if _, err := Compile(events[:maxStreams]); err != nil {
+	if _, err := Compile(events[:MaxStreams]); err != nil {
 		t.Error(err)
 	}
 	if _, err := Compile(events); err == nil {
@@ -185,24 +185,14 @@ func TestWorkIsBounded(t *testing.T) {
 // as one that frees the other way round is.
 func TestFarFrees(t *testing.T) {
 	p := holes(t, 400)
-	steps, _ := shapeOf(p)
+	steps, _ := ShapeOf(p)
 	var live []int32
 	for i := range p.ops {
-		if o := &p.ops[i]; o.kind == opAlloc {
+		if o := &p.ops[i]; o.kind == OpAlloc {
 			live = append(live, o.slot)
-		} else if want := takeOut(&live, o.slot); steps[i].arg != want {
-			t.Fatalf("op %d frees the %d-th from the end, not the %d-th", i, want, steps[i].arg)
+		} else if want := takeOut(&live, o.slot); steps[i].Arg != want {
+			t.Fatalf("op %d frees the %d-th from the end, not the %d-th", i, want, steps[i].Arg)
 		}
-	}
-}
-
-// TestLoopsAreSoughtWithinBounds: two runs of which one repeats itself endlessly
-// are given up.
-func TestLoopsAreSoughtWithinBounds(t *testing.T) {
-	m := &meter{most: 1 << 20, every: 1 << 10}
-	long := make([]step, 1<<14)
-	if turnLength(m, []step{{kind: opFree}}, long, 1<<13, 1); !m.over() {
-		t.Errorf("%d steps", m.work)
 	}
 }
 

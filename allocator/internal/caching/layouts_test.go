@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"path/filepath"
@@ -11,11 +11,11 @@ import (
 // one of them, well above the boundary: replays at the edges alone miss it.)
 func TestLayoutSensitive(t *testing.T) {
 	paths, _ := filepath.Glob(traceDir + "/*.parquet")
-	others, _ := filepath.Glob("testdata/other/*.parquet")
+	others, _ := filepath.Glob("../../testdata/other/*.parquet")
 	sensitive := 0
 	for _, path := range append(paths, others...) {
 		p := compileFile(t, path)
-		o := SweepOptions{Step: roundLarge, MaxReplays: maxReplays}
+		o := SweepOptions{Step: RoundLarge, MaxReplays: DefaultMaxReplays}
 		got, err := p.Sweep(o)
 		if err != nil {
 			t.Fatal(err)

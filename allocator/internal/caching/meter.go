@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"cmp"
@@ -77,3 +77,15 @@ func (m *meter) gaveUp(what string) error {
 
 // over is whether the work has to end.
 func (m *meter) over() bool { return m != nil && m.err != nil }
+
+// WorkLimit is a meter for searches outside this package.
+type WorkLimit struct{ meter meter }
+
+// NewWorkLimit returns a limit of so many steps.
+func NewWorkLimit(steps int64) *WorkLimit { return &WorkLimit{meter{most: steps}} }
+
+// Spend counts steps.
+func (l *WorkLimit) Spend(steps int) { l.meter.spend(steps) }
+
+// Err returns ErrTooMuchWork once the limit is passed. It may notice that a few million steps late.
+func (l *WorkLimit) Err() error { return l.meter.err }

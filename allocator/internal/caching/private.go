@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"cmp"
@@ -23,15 +23,16 @@ func PoolOf(graph, user int64) PoolID {
 // Pair is torch's name of the pool.
 func (p PoolID) Pair() (graph, user int64) { return max(int64(p), 0), max(-int64(p), 0) }
 
-// lane is a stream within a pool: a free block serves requests of its own lane only.
-type lane struct {
-	handle int64
-	pool   PoolID
+// Lane is a stream within a pool: a free block serves requests of its own lane only.
+type Lane struct {
+	Handle int64
+	Pool   PoolID
 }
 
-func (l lane) private() bool { return l.pool != 0 }
+// Private reports whether the lane is in a private pool.
+func (l Lane) Private() bool { return l.Pool != 0 }
 
-func (e *Event) lane() lane { return lane{e.Stream, e.Pool} }
+func (e *Event) lane() Lane { return Lane{e.Stream, e.Pool} }
 
 // PrivateSegment is a segment, or a run of mapped pages, of a private pool.
 type PrivateSegment struct {
@@ -71,15 +72,15 @@ func MarkPools(events []Event, held []PrivateSegment) {
 // markRefusals gives a refused request, which has no address, the pool of the request
 // before it on the same stream, unless the cache was emptied in between.
 func markRefusals(events []Event) {
-	var last lane
+	var last Lane
 	for i := range events {
 		switch e := &events[i]; {
 		case e.Action == Alloc:
 			last = e.lane()
 		case e.Action.releases():
-			last = lane{}
-		case e.Action == OOM && e.Pool == 0 && e.Stream == last.handle:
-			e.Pool = last.pool
+			last = Lane{}
+		case e.Action == OOM && e.Pool == 0 && e.Stream == last.Handle:
+			e.Pool = last.Pool
 		}
 	}
 }
@@ -91,7 +92,7 @@ func (a Action) releases() bool { return a == SegmentFree || a == SegmentUnmap }
 func (a Action) inFlush() bool { return a.releases() || a == FreeCompleted }
 
 // private is whether a free set is one of a private pool.
-func (a *Allocator) private(set uint16) bool { return a.streams.lanes[set/2].private() }
+func (a *Allocator) private(set uint16) bool { return a.streams.lanes[set/2].Private() }
 
 // releasePool gives back what is unused in a lane of a pool that nobody owns any more.
 func (a *Allocator) releasePool(lane int32) {

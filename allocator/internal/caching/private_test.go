@@ -1,7 +1,6 @@
-package allocator
+package caching
 
 import (
-	"encoding/json"
 	"slices"
 	"testing"
 
@@ -20,7 +19,7 @@ func newRig(set Settings) *rig {
 	return t
 }
 
-func (t *rig) take(mib int64, pool PoolID) int32 { return t.malloc(mib<<20, t.lane(lane{pool: pool})) }
+func (t *rig) take(mib int64, pool PoolID) int32 { return t.malloc(mib<<20, t.lane(Lane{Pool: pool})) }
 
 func (t *rig) use(mib int64, pool PoolID) { t.Free(t.take(mib, pool)) }
 
@@ -62,7 +61,7 @@ func TestSweepOfPoolsIsEveryReplay(t *testing.T) {
 			case n < 150:
 				live = append(live, r.take(int64(1+n/3), PoolID(n%3)))
 			case n >= 290:
-				r.releasePool(r.lane(lane{pool: 1}))
+				r.releasePool(r.lane(Lane{Pool: 1}))
 			case len(live) > 0:
 				i := n % len(live)
 				r.Free(live[i])
@@ -96,32 +95,6 @@ func captured(mib int64) []Event {
 	r.releasePool(1)
 	r.use(2*mib, 0)
 	return r.events
-}
-
-func TestFamilyKeepsPools(t *testing.T) {
-	var recordings []Recording
-	for _, n := range []int{20, 24, 32, 40, 48} {
-		recordings = append(recordings, Recording{SeqLen: n, Batch: 1, Events: captured(int64(n))})
-	}
-	built, err := BuildFamily(recordings)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := json.Marshal(built)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var read Family
-	if err := json.Unmarshal(text, &read); err != nil {
-		t.Fatal(err)
-	}
-	p, err := read.At(60, 1, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s, err := p.Sweep(SweepOptions{}); err != nil || s.Boundary != 180<<20 {
-		t.Errorf("boundary %d MiB, want 180; %v", s.Boundary>>20, err)
-	}
 }
 
 func TestProbeKeepsTheFlushBeforeACapture(t *testing.T) {

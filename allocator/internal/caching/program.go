@@ -1,25 +1,22 @@
-package allocator
+package caching
 
-import (
-	"fmt"
-	"slices"
-)
+import "fmt"
 
-// opKind is one step of a compiled trace.
-type opKind uint8
+// OpKind is one step of a compiled trace.
+type OpKind uint8
 
 const (
-	opAlloc opKind = iota
-	opFree
-	opFreeDeferred
-	opComplete
-	opFlush
-	opRelease   // of the unused segments of a private lane
-	opWorkspace // opAlloc and opFree of a block that may be refused; see Adaptive
+	OpAlloc OpKind = iota
+	OpFree
+	OpFreeDeferred
+	OpComplete
+	OpFlush
+	OpRelease   // of the unused segments of a private lane
+	OpWorkspace // opAlloc and opFree of a block that may be refused; see Adaptive
 )
 
 // empties is whether the step gives cached memory back and concerns no block.
-func (k opKind) empties() bool { return k == opFlush || k == opRelease }
+func (k OpKind) empties() bool { return k == OpFlush || k == OpRelease }
 
 // op is one step: slot numbers name live blocks, so that a replay needs no map
 // of addresses. event is the step's index in the trace.
@@ -28,7 +25,7 @@ type op struct {
 	slot  int32
 	event int32
 	strm  int32
-	kind  opKind
+	kind  OpKind
 }
 
 // Program is a trace compiled for replay: the program's own allocations and
@@ -39,7 +36,7 @@ type Program struct {
 	// sizes, if set, holds the sizes of ops that are shared with other programs; see sizeOf.
 	sizes   []int64
 	slots   int
-	streams []lane // by number
+	streams []Lane // by number
 	// addrs are the recorded addresses of allocations, in the order of opAlloc.
 	addrs    []uint64
 	segments []recorded // segment_alloc and segment_map, in order
@@ -60,43 +57,15 @@ func (p *Program) sizeOf(o *op) int64 {
 	return o.size
 }
 
-// unshared returns the program with the sizes written into ops of its own. Only replays and sweeps can do without.
-func (p *Program) unshared() *Program {
-	if p == nil || p.sizes == nil {
-		return p
-	}
-	own := *p
-	own.ops, own.sizes = slices.Clone(p.ops), nil
-	for i := range own.ops {
-		own.ops[i].size = p.sizeOf(&own.ops[i])
-	}
-	return &own
-}
-
 // Events is how many allocations and frees a full replay executes.
 func (p *Program) Events() int {
 	n := 0
 	for i := range p.ops {
-		if k := p.ops[i].kind; k == opAlloc || k == opFree || k == opFreeDeferred {
+		if k := p.ops[i].kind; k == OpAlloc || k == OpFree || k == OpFreeDeferred {
 			n++
 		}
 	}
 	return n
-}
-
-// places are the segments with which a run of another size begins too: all of
-// them, where none was given back, or nothing for ranges. Loading is the same for
-// every size, and the driver puts the same requests into the same places.
-func (p *Program) places() []recorded {
-	if p.ranges {
-		return nil
-	}
-	for i, s := range p.segments {
-		if s.given > 0 {
-			return p.segments[:i]
-		}
-	}
-	return p.segments
 }
 
 // Compile checks a trace and turns it into a program. It refuses a trace whose
@@ -108,7 +77,8 @@ func Compile(events []Event) (*Program, error) {
 	if len(events) > 1<<30 {
 		return nil, fmt.Errorf("the trace has %d events, more than the limit of 2^30", len(events))
 	}
-	c := &compiler{p: &Program{oomAt: -1}, live: map[uint64]int32{}, deferred: map[uint64]int32{}, streams: map[lane]int32{}}
+	c := &compiler{p: &Program{oomAt: -1}, live: map[uint64]int32{}, deferred: map[uint64]int32{},
+		streams: map[Lane]int32{}}
 	// Most allocations have three events, which become two ops.
 	c.p.ops, c.p.addrs = make([]op, 0, len(events)/3*2+16), make([]uint64, 0, len(events)/3+16)
 	for i := 0; i < len(events); i++ {
@@ -136,7 +106,7 @@ type compiler struct {
 	p        *Program
 	live     map[uint64]int32
 	deferred map[uint64]int32
-	streams  map[lane]int32
+	streams  map[Lane]int32
 	slots    slots
 	given    int     // released segments so far
 	lying    spanSet // segments that are there now
@@ -151,16 +121,16 @@ type bursts struct {
 	looked  int  // events looked at so far
 }
 
-// addressEnd bounds addresses and sizes: those of 57-bit paging.
-const addressEnd = 1 << 57
+// AddressEnd bounds addresses and sizes: those of 57-bit paging.
+const AddressEnd = 1 << 57
 
 // maxSegments is how many segments may lie there at once: twice those of the
 // largest card, if it holds nothing but the smallest.
 const maxSegments = 1 << 18
 
-// maxStreams is how many streams a trace may name: each has free sets of its own,
+// MaxStreams is how many streams a trace may name: each has free sets of its own,
 // and torch takes its streams from pools of 32.
-const maxStreams = 1 << 10
+const MaxStreams = 1 << 10
 
 // step compiles event i and returns how many events behind it were consumed.
 func (c *compiler) step(events []Event, i int) (skip int, err error) {
@@ -170,7 +140,7 @@ func (c *compiler) step(events []Event, i int) (skip int, err error) {
 	}
 	burst := e.Action.releases() && e.Pool == 0
 	if burst && !c.bursts.in && c.empties(events, i) {
-		c.p.ops = append(c.p.ops, op{kind: opFlush, event: int32(i)})
+		c.p.ops = append(c.p.ops, op{kind: OpFlush, event: int32(i)})
 	}
 	c.bursts.in = burst
 	switch e.Action {
@@ -181,14 +151,14 @@ func (c *compiler) step(events []Event, i int) (skip int, err error) {
 	case FreeCompleted:
 		if slot, ok := c.deferred[e.Addr]; ok {
 			delete(c.deferred, e.Addr)
-			c.p.ops = append(c.p.ops, op{kind: opComplete, slot: slot, event: int32(i)})
+			c.p.ops = append(c.p.ops, op{kind: OpComplete, slot: slot, event: int32(i)})
 			c.slots.give(slot)
 		}
 	case SegmentAlloc, SegmentMap:
 		if e.Size <= 0 {
 			return 0, fmt.Errorf("the segment has no size")
 		}
-		if e.Addr >= addressEnd || e.Size >= addressEnd {
+		if e.Addr >= AddressEnd || e.Size >= AddressEnd {
 			return 0, fmt.Errorf("the segment lies outside any address space")
 		}
 		if c.lying.sizes.Len() >= maxSegments {
@@ -232,8 +202,8 @@ func (c *compiler) release(e Event, i int) {
 	if !used {
 		return
 	}
-	if last := c.p.ops[len(c.p.ops)-1]; last.kind != opRelease || last.strm != st {
-		c.p.ops = append(c.p.ops, op{kind: opRelease, strm: st, event: int32(i)})
+	if last := c.p.ops[len(c.p.ops)-1]; last.kind != OpRelease || last.strm != st {
+		c.p.ops = append(c.p.ops, op{kind: OpRelease, strm: st, event: int32(i)})
 	}
 }
 
@@ -250,14 +220,14 @@ func (c *compiler) alloc(e Event, i int) error {
 		st, ok = c.streams[e.lane()]
 	}
 	if !ok {
-		if len(c.p.streams) == maxStreams {
-			return fmt.Errorf("more than %d streams and private pools", maxStreams)
+		if len(c.p.streams) == MaxStreams {
+			return fmt.Errorf("more than %d streams and private pools", MaxStreams)
 		}
 		st = int32(len(c.p.streams))
 		c.streams[e.lane()] = st
 		c.p.streams = append(c.p.streams, e.lane())
 	}
-	c.p.ops = append(c.p.ops, op{kind: opAlloc, size: e.Size, slot: slot, event: int32(i), strm: st})
+	c.p.ops = append(c.p.ops, op{kind: OpAlloc, size: e.Size, slot: slot, event: int32(i), strm: st})
 	c.p.addrs = append(c.p.addrs, e.Addr)
 	return nil
 }
@@ -270,11 +240,11 @@ func (c *compiler) free(events []Event, i int) (skip int, err error) {
 	}
 	delete(c.live, e.Addr)
 	if i+1 < len(events) && events[i+1].Action == FreeCompleted && events[i+1].Addr == e.Addr {
-		c.p.ops = append(c.p.ops, op{kind: opFree, slot: slot, event: int32(i)})
+		c.p.ops = append(c.p.ops, op{kind: OpFree, slot: slot, event: int32(i)})
 		c.slots.give(slot)
 		return 1, nil
 	}
-	c.p.ops = append(c.p.ops, op{kind: opFreeDeferred, slot: slot, event: int32(i)})
+	c.p.ops = append(c.p.ops, op{kind: OpFreeDeferred, slot: slot, event: int32(i)})
 	c.deferred[e.Addr] = slot
 	return 0, nil
 }

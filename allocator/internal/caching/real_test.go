@@ -1,71 +1,32 @@
-package allocator
+package caching
 
 import (
 	"bufio"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 
-	"github.com/parquet-go/parquet-go"
+	"github.com/oomfleet/oomfleet/internal/test/tracerows"
 )
 
-const traceDir = "../agent/sim/traces"
+const traceDir = "../../../agent/sim/traces"
 
-// readTrace reads a recorded trace's columns; the product's codec is package
-// storage/trace, which stands above this one.
 func readTrace(t testing.TB, path string) []Event {
 	t.Helper()
-	events, known := decodedTraces.Load(path)
-	if !known {
-		events = decodeTrace(t, path)
-		decodedTraces.Store(path, events)
-	}
-	return slices.Clone(events.([]Event))
-}
-
-// decodedTraces holds the events of each file by its path, since many tests read the same files.
-var decodedTraces sync.Map
-
-func decodeTrace(t testing.TB, path string) []Event {
-	t.Helper()
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	r := parquet.NewReader(f)
-	defer r.Close()
-	column := map[string]int{}
-	for i, c := range r.Schema().Columns() {
-		column[c[0]] = i
-	}
-	out := make([]Event, 0, r.NumRows())
-	rows := make([]parquet.Row, 1024)
-	for {
-		n, err := r.ReadRows(rows)
-		for _, row := range rows[:n] {
-			action, perr := ParseAction(row[column["action"]].String())
-			if perr != nil {
-				t.Fatal(perr)
-			}
-			out = append(out, Event{
-				Action: action, Addr: row[column["addr"]].Uint64(),
-				Size: row[column["size"]].Int64(), Stream: row[column["stream"]].Int64(),
-			})
-		}
-		if err == io.EOF {
-			return out
-		}
+	rows := tracerows.Read(t, path)
+	events := make([]Event, len(rows))
+	for i, row := range rows {
+		action, err := ParseAction(row.Action)
 		if err != nil {
 			t.Fatal(err)
 		}
+		events[i] = Event{Action: action, Addr: row.Addr, Size: row.Size, Stream: row.Stream}
 	}
+	return events
 }
 
 func compileFile(t testing.TB, path string) *Program {
@@ -88,7 +49,7 @@ var compiledTraces sync.Map
 // its recorded place.
 func TestSelfCheckOfEveryTrace(t *testing.T) {
 	paths, _ := filepath.Glob(traceDir + "/*.parquet")
-	others, _ := filepath.Glob("testdata/other/*.parquet")
+	others, _ := filepath.Glob("../../testdata/other/*.parquet")
 	if len(paths) < 21 || len(others) < 14 {
 		t.Fatalf("found %d and %d traces", len(paths), len(others))
 	}
@@ -130,7 +91,7 @@ func (m measured) trace() string {
 
 func readRuns(t testing.TB) []measured {
 	t.Helper()
-	f, err := os.Open("../agent/sim/testdata/esmfold_h200_runs.jsonl")
+	f, err := os.Open("../../../agent/sim/testdata/esmfold_h200_runs.jsonl")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 //go:build long
 
-package allocator
+package caching
 
 import (
 	"bytes"
@@ -136,7 +136,8 @@ func (l *liveTorch) try(t *testing.T, seed int, conf string) releaseProgram {
 	free := run(0)
 	r := releaseProgram{Torch: l.version, Seed: seed, Conf: conf, Total: free.Total, Events: free.Events}
 	if boundary, ok := r.predict(t); ok {
-		r.At, r.Below = run(boundary).cardRun, run(boundary-roundLarge).cardRun
+		r.At = run(boundary).cardRun
+		r.Below = run(boundary - RoundLarge).cardRun
 		r.checkBoundary(t, boundary)
 	}
 	return r

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"cmp"
@@ -56,7 +56,7 @@ func (r *replay) repeat(s *stretch) bool {
 func allocs(ops []op) int {
 	n := 0
 	for i := range ops {
-		if ops[i].kind == opAlloc {
+		if ops[i].kind == OpAlloc {
 			n++
 		}
 	}

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"fmt"
@@ -120,7 +120,7 @@ func (r *replay) execute(end int) bool {
 			return r.fail(from) // no result: the caller asks the meter
 		}
 		switch o := &ops[i]; o.kind {
-		case opAlloc:
+		case OpAlloc:
 			size := o.size
 			if size < 0 {
 				size = r.sizes[^size]
@@ -133,7 +133,7 @@ func (r *replay) execute(end int) bool {
 			if r.check != nil {
 				r.check.alloc(r, o)
 			}
-		case opFree:
+		case OpFree:
 			a.free(live[o.slot])
 			live[o.slot] = none
 		default:
@@ -161,15 +161,15 @@ func (r *replay) rare(o *op) bool {
 		r.flushes = make([]int, r.p.slots)
 	}
 	switch o.kind {
-	case opFreeDeferred:
+	case OpFreeDeferred:
 		r.flushes[o.slot] = r.a.freeDeferred(r.live[o.slot])
-	case opComplete:
+	case OpComplete:
 		r.a.completeDeferred(r.live[o.slot], r.flushes[o.slot])
-	case opFlush:
+	case OpFlush:
 		r.a.flush()
-	case opRelease:
+	case OpRelease:
 		r.a.releasePool(o.strm)
-	case opWorkspace:
+	case OpWorkspace:
 		return r.workspace(o)
 	}
 	return true

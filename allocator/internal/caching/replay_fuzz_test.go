@@ -1,10 +1,8 @@
-package allocator
+package caching
 
 import (
-	"encoding/json"
 	"errors"
 	"math"
-	"math/big"
 	"slices"
 	"strings"
 	"testing"
@@ -95,7 +93,7 @@ func FuzzReplay(f *testing.F) {
 		}
 		o.Limit = limitOf(quota, device)
 		runChecked(t, p, set, o)
-		so := SweepOptions{Settings: set, Recorded: recorded, Step: roundLarge, MaxReplays: 2000}
+		so := SweepOptions{Settings: set, Recorded: recorded, Step: RoundLarge, MaxReplays: 2000}
 		if device {
 			so.Kind, so.Overhead = SweepDevice, 3<<20
 		}
@@ -167,131 +165,4 @@ func altered(t *testing.T, events []Event, how int, set Settings) {
 			t.Errorf("%+v", swept)
 		}
 	}
-}
-
-// sizes are polynomials in length and batch.
-func (t *tape) sizes() (sizes []polynomial) {
-	for range 1 + t.next()%3 {
-		var p polynomial
-		for _, m := range basis(2, true) {
-			if c := t.next(); c%3 == 1 {
-				p.terms = append(p.terms, term{m, big.NewRat(int64(c)*16, 1)})
-			}
-		}
-		if len(p.terms) == 0 {
-			p.terms = []term{{monomial{1, 1}, big.NewRat(512, 1)}}
-		}
-		sizes = append(sizes, p)
-	}
-	return sizes
-}
-
-// FuzzBuild: programs are built from recordings or refused for a reason that has a
-// name; what is built gives its recordings back, survives being written, and
-// predicts for each cell of its domain a trace that passes its own check.
-func FuzzBuild(f *testing.F) {
-	f.Add([]byte{0, 0, 1, 8, 0, 0, 1, 2, 1, 0, 1, 0, 1, 0})
-	f.Add([]byte{1, 0, 2, 8, 4, 1, 40, 3, 9, 0, 1, 1, 2, 0, 1, 1, 0, 0, 1})
-	f.Add([]byte{0, 131, 1, 8, 0, 0, 1, 2, 1, 0, 1, 0, 1, 0})
-	f.Fuzz(func(t *testing.T, data []byte) {
-		in := &tape{data}
-		chunk, alter := pick(in, 0, 16), in.next()
-		sizes := in.sizes()
-		steps := in.data[:min(len(in.data), 40)]
-		program := func(c cell) *Program {
-			b := builder{p: Program{oomAt: -1, streams: []lane{{}}}}
-			live, turns := 0, 1
-			if chunk > 0 {
-				turns = c.chunks()
-			}
-			for range turns {
-				for _, s := range steps {
-					if s%2 == 1 && live > 0 {
-						b.add(step{opFree, int32(int(s/2) % live)}, 0)
-						live--
-						continue
-					}
-					n, err := sizes[int(s/2)%len(sizes)].at(c)
-					if err != nil {
-						t.Fatal(err)
-					}
-					b.add(step{opAlloc, 0}, n)
-					live++
-				}
-				for ; live > 0; live-- {
-					b.add(step{opFree, 0}, 0)
-				}
-			}
-			return b.program()
-		}
-		var recordings []Recording
-		for i, l := range []int{32, 48, 61, 80}[:3+in.next()%2] {
-			r := Recording{l, 1 + i%2*(alter%2), chunk, eventsOf(program(cell{l, 1 + i%2*(alter%2), chunk}))}
-			if len(r.Events) == 0 {
-				return
-			}
-			if i == 1 && alter >= 128 {
-				e := &r.Events[alter*31%len(r.Events)]
-				e.Size += int64(alter % 3 * 512)
-				e.Addr ^= uint64(alter / 4 % 3 << 20)
-			}
-			recordings = append(recordings, r)
-		}
-		family, err := BuildFamily(recordings)
-		if err != nil {
-			if text := err.Error(); len(text) > 4000 || strings.Contains(text, "\n") {
-				t.Errorf("%.300q", text)
-			}
-			if alter < 128 && !errors.Is(err, ErrTooFewTraces) && !errors.Is(err, ErrSequencesDiffer) && !errors.Is(err, ErrNotPolynomial) {
-				t.Errorf("refused for no reason that has a name: %v", err)
-			}
-			return
-		}
-		givesBack(t, family, recordings)
-	})
-}
-
-// givesBack holds a family to its recordings, its own text, and what it predicts.
-func givesBack(t *testing.T, family *Family, recordings []Recording) {
-	t.Helper()
-	text, err := json.Marshal(family)
-	if err != nil {
-		t.Fatal(err)
-	}
-	again := &Family{}
-	if err := json.Unmarshal(text, again); err != nil {
-		t.Fatalf("what was written cannot be read: %v", err)
-	}
-	if second, err := json.Marshal(again); err != nil || string(second) != string(text) {
-		t.Errorf("it is written as %s and then as %s, %v", text, second, err)
-	}
-	for _, r := range recordings {
-		p, err := again.At(r.SeqLen, r.Batch, r.Chunk)
-		want, errWant := Compile(r.Events)
-		if err != nil || errWant != nil || !sameProgram(p, want) {
-			t.Errorf("L%d B%d is not its recording: %v, %v", r.SeqLen, r.Batch, err, errWant)
-		}
-	}
-	for _, l := range []int{32, 40, 96, 128, 1 << 20} {
-		events, err := again.Trace(l, 1, recordings[0].Chunk)
-		if err != nil {
-			if !errors.Is(err, ErrOutOfDomain) {
-				t.Errorf("L%d: %v", l, err)
-			}
-			continue
-		}
-		if len(events) > 20_000 {
-			continue
-		}
-		if check, err := SelfCheck(events, Settings{}); err != nil || check.Mismatches > 0 {
-			t.Errorf("L%d: the predicted trace fails its check: %+v, %v", l, check, err)
-		}
-	}
-}
-
-// sameProgram is whether two programs allocate and free the same.
-func sameProgram(a, b *Program) bool {
-	stepsA, sizesA := shapeOf(a)
-	stepsB, sizesB := shapeOf(b)
-	return slices.Equal(stepsA, stepsB) && slices.Equal(sizesA, sizesB)
 }

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import "math/bits"
 
@@ -27,12 +27,12 @@ func (s *Settings) round(n int64) int64 {
 // this size.
 func (s *Settings) ask(size int64) int64 {
 	switch {
-	case size <= smallSize:
+	case size <= SmallSize:
 		return smallSegment
 	case size < minLarge:
 		return s.largeSegment()
 	}
-	return upTo(size, roundLarge)
+	return upTo(size, RoundLarge)
 }
 
 // upTo rounds n up to a multiple of unit.

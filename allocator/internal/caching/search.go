@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"errors"
@@ -31,7 +31,7 @@ func (r *SearchResult) VerifiedUpTo() int64 {
 	if i < 0 {
 		return 0
 	}
-	return r.Skipped[i].From - roundLarge
+	return r.Skipped[i].From - RoundLarge
 }
 
 // Search finds the boundary within a budget. It is Sweep where that is cheap enough.
@@ -39,7 +39,10 @@ func (r *SearchResult) VerifiedUpTo() int64 {
 // meet again; Search then replays the quotas that matter most (see sampler). It uses
 // the default grid, and ignores Down, MaxReplays and MaxWork.
 func (p *Program) Search(o SweepOptions, budget Budget) (SearchResult, error) {
-	o.Step, o.Down, o.MaxReplays, o.MaxWork = roundLarge, 0, maxReplays, maxWork
+	o.Step = RoundLarge
+	o.Down = 0
+	o.MaxReplays = DefaultMaxReplays
+	o.MaxWork = maxWork
 	return p.searchEachRule(o, func(b *sweeps) (SearchResult, error) {
 		s, err := newSampler(b, budget)
 		if err != nil {
@@ -61,6 +64,7 @@ func (p *Program) Search(o SweepOptions, budget Budget) (SearchResult, error) {
 // LowerBound returns a quota below which the program certainly fails under o, because
 // its live tensors alone do not fit. It costs much less than a replay.
 func (p *Program) LowerBound(o SweepOptions) int64 {
-	o.Step, o.Down = roundLarge, 0
+	o.Step = RoundLarge
+	o.Down = 0
 	return upTo((&sweeps{o: &o, least: p.lowest(&o)}).sweeper(LayoutDriver).floor, o.Step)
 }

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"errors"
@@ -35,7 +35,8 @@ func TestSamplerAgreesWithSweep(t *testing.T) {
 			o.Kind, o.Overhead = SweepDevice, drawMiB(t, "overhead", 0, 3, 8)
 		}
 		want, errSweep := p.Sweep(o)
-		got, err := sampleWithin(p, o, Budget{Replays: rapid.SampledFrom([]int{0, 6, maxReplays}).Draw(t, "replays")})
+		replays := rapid.SampledFrom([]int{0, 6, DefaultMaxReplays}).Draw(t, "replays")
+		got, err := sampleWithin(p, o, Budget{Replays: replays})
 		if err := errors.Join(errSweep, err); err != nil {
 			t.Fatal(err)
 		}

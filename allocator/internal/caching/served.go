@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"errors"
@@ -32,7 +32,8 @@ func Served(events []Event, recorded Settings) ([]Event, error) {
 			out = append(out, events[i])
 		}
 	}
-	request := Event{Action: Alloc, Addr: addressEnd, Size: refused.Size, Stream: refused.Stream, Pool: refused.Pool, TimeUS: refused.TimeUS}
+	request := Event{Action: Alloc, Addr: AddressEnd, Size: refused.Size,
+		Stream: refused.Stream, Pool: refused.Pool, TimeUS: refused.TimeUS}
 	p, err := Compile(append(out, request))
 	if err != nil {
 		return nil, err

@@ -1,14 +1,14 @@
-package allocator
+package caching
 
 import "cmp"
 
 // Sizes of the caching allocator, in bytes (allocator source, torch 2.11).
 const (
 	minBlock       = 512      // every block is a multiple
-	smallSize      = 1 << 20  // largest rounded size of the small pool
+	SmallSize      = 1 << 20  // largest rounded size of the small pool
 	smallSegment   = 2 << 20  // driver request of the small pool
 	minLarge       = 10 << 20 // from here on the driver request follows the size
-	roundLarge     = 2 << 20  // and is rounded up to this
+	RoundLarge     = 2 << 20  // and is rounded up to this
 	defaultSegment = 20 << 20 // driver request of sizes between small and minLarge
 )
 

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"errors"
@@ -114,9 +114,9 @@ func (c CappedRun) Compare(p *Program) Change {
 // sameSteps is whether a run that allocates the same blocks as a program does up
 // to an op frees them at the same places too. Emptied caches do not count.
 func sameSteps(run, p *Program, end int) bool {
-	a, _ := shapeOf(run)
-	b, _ := shapeOf(p)
-	empties := func(s step) bool { return s.kind.empties() }
+	a, _ := ShapeOf(run)
+	b, _ := ShapeOf(p)
+	empties := func(s Step) bool { return s.Kind.empties() }
 	return slices.Equal(slices.DeleteFunc(a, empties), slices.DeleteFunc(b[:end], empties))
 }
 
@@ -129,7 +129,7 @@ type request struct {
 func allocations(p *Program) []request {
 	var out []request
 	for i := range p.ops {
-		if o := &p.ops[i]; o.kind == opAlloc {
+		if o := &p.ops[i]; o.kind == OpAlloc {
 			out = append(out, request{o.size, o.strm})
 		}
 	}
@@ -181,7 +181,7 @@ func (c CappedRun) spliceAt(whole *Program, set *Settings, j, extra int) (*Progr
 // nthAlloc is the op of the n-th allocation, from 0; len(ops) without one.
 func (p *Program) nthAlloc(n int) int {
 	for i := range p.ops {
-		if p.ops[i].kind == opAlloc {
+		if p.ops[i].kind == OpAlloc {
 			if n == 0 {
 				return i
 			}
@@ -198,15 +198,15 @@ func (p *Program) liveAt(end int) (live []*op, pending int) {
 	for i := range p.ops[:end] {
 		o := &p.ops[i]
 		switch o.kind {
-		case opAlloc:
+		case OpAlloc:
 			at[o.slot] = len(live)
 			live = append(live, o)
-		case opFree, opFreeDeferred:
+		case OpFree, OpFreeDeferred:
 			live[at[o.slot]] = nil // a compiled program frees what it holds
-			if o.kind == opFreeDeferred {
+			if o.kind == OpFreeDeferred {
 				pending++
 			}
-		case opComplete:
+		case OpComplete:
 			pending--
 		}
 	}
@@ -247,7 +247,7 @@ func (p *Program) join(whole *Program, cut int, change Change) (*Program, Change
 	}
 	out.ops = slices.Clone(p.ops)
 	for i, o := range whole.ops[cut:] {
-		if o.kind == opAlloc { // a number that may have stood for another block before
+		if o.kind == OpAlloc { // a number that may have stood for another block before
 			slot[o.slot] = int32(p.slots) + o.slot
 		}
 		if !o.kind.empties() {
@@ -256,7 +256,7 @@ func (p *Program) join(whole *Program, cut int, change Change) (*Program, Change
 		out.ops = append(out.ops, o)
 		if i == 0 && change.Extra == 0 {
 			for _, l := range left {
-				out.ops = append(out.ops, op{kind: opFree, slot: l.slot, strm: l.strm})
+				out.ops = append(out.ops, op{kind: OpFree, slot: l.slot, strm: l.strm})
 			}
 		}
 	}

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"slices"
@@ -8,7 +8,7 @@ import (
 // streams is what the allocator keeps by CUDA stream, and the frees that wait
 // for other streams than their block's own.
 type streams struct {
-	lanes    []lane    // by index
+	lanes    []Lane    // by index
 	order    []int32   // the default pool's indices by handle, as a flush goes over them
 	unmapped [][]int32 // by set: unmapped blocks of expandable ranges, by address
 	uses     map[int32][]int32
@@ -20,10 +20,10 @@ type streams struct {
 }
 
 // stream is the index of a stream in the default pool.
-func (a *Allocator) stream(handle int64) int32 { return a.lane(lane{handle: handle}) }
+func (a *Allocator) stream(handle int64) int32 { return a.lane(Lane{Handle: handle}) }
 
 // lane is the index of a lane, added on first use.
-func (a *Allocator) lane(l lane) int32 {
+func (a *Allocator) lane(l Lane) int32 {
 	s := &a.streams
 	if i := slices.Index(s.lanes, l); i >= 0 {
 		return int32(i)
@@ -34,10 +34,10 @@ func (a *Allocator) lane(l lane) int32 {
 	s.finished = append(s.finished, 0)
 	s.unmapped = append(s.unmapped, nil, nil)
 	a.sets = append(a.sets, freeSet{}, freeSet{})
-	if l.private() {
+	if l.Private() {
 		return i
 	}
-	at := sort.Search(len(s.order), func(k int) bool { return uint64(s.lanes[s.order[k]].handle) >= uint64(l.handle) })
+	at := sort.Search(len(s.order), func(k int) bool { return uint64(s.lanes[s.order[k]].Handle) >= uint64(l.Handle) })
 	s.order = slices.Insert(s.order, at, i)
 	return i
 }

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"cmp"
@@ -33,7 +33,10 @@ const (
 
 // repeats is whether op o can be o2, a turn later.
 func (o *op) repeats(o2 *op) bool {
-	return o.kind <= opFree && o.kind == o2.kind && o.slot == o2.slot && o.size == o2.size && o.strm == o2.strm
+	if o.kind > OpFree || o.kind != o2.kind {
+		return false
+	}
+	return o.slot == o2.slot && o.size == o2.size && o.strm == o2.strm
 }
 
 // findStretches returns the stretches of a program, by start. They do not
@@ -169,7 +172,7 @@ func carried(turn []op) []int32 {
 	seen := map[int32]bool{}
 	for i := range turn {
 		o := &turn[i]
-		if !seen[o.slot] && o.kind == opFree {
+		if !seen[o.slot] && o.kind == OpFree {
 			out = append(out, o.slot)
 		}
 		seen[o.slot] = true

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"cmp"
@@ -6,10 +6,10 @@ import (
 	"fmt"
 )
 
-// maxReplays bounds a sweep that names no bound of its own; only settings under
+// DefaultMaxReplays bounds a sweep that names no bound of its own; only settings under
 // which reserved memory follows the quota (expandable segments with
 // max_split_size) come near it.
-const maxReplays = 20_000
+const DefaultMaxReplays = 20_000
 
 // maxWork bounds the steps of a sweep that names no bound of its own: some
 // minutes, a hundred times what the longest sweeps of recordings take.
@@ -45,7 +45,8 @@ func Sweep(events []Event, o SweepOptions) (SweepResult, error) {
 // again under the other layouts, and LayoutSensitive says whether the edges
 // differ.
 func (p *Program) Sweep(o SweepOptions) (SweepResult, error) {
-	o.Step, o.MaxReplays = cmp.Or(max(o.Step, 0), roundLarge), cmp.Or(max(o.MaxReplays, 0), maxReplays)
+	o.Step = cmp.Or(max(o.Step, 0), RoundLarge)
+	o.MaxReplays = cmp.Or(max(o.MaxReplays, 0), DefaultMaxReplays)
 	worst, err := p.searchEachRule(o, func(b *sweeps) (SearchResult, error) { return b.all() })
 	return worst.SweepResult, err
 }

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"fmt"
@@ -149,14 +149,14 @@ func (p *Program) peakLive(set *Settings) int64 {
 			continue
 		}
 		switch o := &p.ops[i]; o.kind {
-		case opAlloc:
+		case OpAlloc:
 			sizes[o.slot] = upTo(p.sizeOf(o), minBlock)
 			if divided {
 				sizes[o.slot] = set.round(p.sizeOf(o))
 			}
 			live += sizes[o.slot]
 			peak = max(peak, live)
-		case opFree, opFreeDeferred:
+		case OpFree, OpFreeDeferred:
 			live -= sizes[o.slot]
 		}
 	}

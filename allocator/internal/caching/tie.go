@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 // noteTie reports a choice that only driver addresses decided: blocks of one
 // size in different segments, not all of them whole segments. (Whole segments of

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"cmp"
@@ -177,3 +177,6 @@ func (a *Allocator) renewAge(id int32) {
 		a.blocks[id].age = a.clock
 	}
 }
+
+// EachTieRule returns the settings once for each of their tie rules that can give another result.
+func EachTieRule(s Settings) []Settings { return s.variants() }

@@ -1,4 +1,4 @@
-package allocator
+package caching
 
 import (
 	"cmp"
@@ -38,7 +38,10 @@ func attemptsOf(events []Event) []attempt {
 
 // brief is whether op i allocates a block that the next op frees.
 func (p *Program) brief(i int) bool {
-	return p.ops[i].kind == opAlloc && i+1 < len(p.ops) && p.ops[i+1].kind == opFree && p.ops[i+1].slot == p.ops[i].slot
+	if p.ops[i].kind != OpAlloc || i+1 >= len(p.ops) {
+		return false
+	}
+	return p.ops[i+1].kind == OpFree && p.ops[i+1].slot == p.ops[i].slot
 }
 
 // Adaptive is the program of a workload that takes smaller workspaces where memory is
@@ -65,7 +68,7 @@ func (p *Program) Adaptive(set Settings, runs ...CappedRun) (*Program, bool) {
 	}
 	return p.withWorkspaces(known, func(size int64) bool {
 		_, listed := known[set.round(size)]
-		return listed || size > smallSize
+		return listed || size > SmallSize
 	}), true
 }
 
@@ -81,7 +84,7 @@ func (p *Program) withWorkspaces(known fallbacks, isOptional func(size int64) bo
 	for i := 0; i < len(p.ops); i++ {
 		o := p.ops[i]
 		if p.brief(i) && isOptional(o.size) {
-			o.kind = opWorkspace
+			o.kind = OpWorkspace
 			i++
 		}
 		out.ops = append(out.ops, o)
@@ -96,7 +99,7 @@ func (f fallbacks) learn(p *Program, set *Settings, run []attempt) bool {
 	ended := len(run) > 0 && run[len(run)-1].refused
 	for i := range p.ops {
 		switch o := &p.ops[i]; {
-		case o.kind != opAlloc:
+		case o.kind != OpAlloc:
 		case len(run) == 0:
 			return ended
 		case p.brief(i):
@@ -112,7 +115,7 @@ func (f fallbacks) learn(p *Program, set *Settings, run []attempt) bool {
 
 // requestAfter is the size of the next allocation behind op i; 0 without one.
 func (p *Program) requestAfter(i int) int64 {
-	if k := slices.IndexFunc(p.ops[i+1:], func(o op) bool { return o.kind == opAlloc }); k >= 0 {
+	if k := slices.IndexFunc(p.ops[i+1:], func(o op) bool { return o.kind == OpAlloc }); k >= 0 {
 		return p.ops[i+1+k].size
 	}
 	return 0
@@ -152,7 +155,7 @@ type plans map[int64]int64
 
 // request is what an op asks for at this point of the replay.
 func (r *replay) request(o *op) int64 {
-	if size, fell := r.plans[o.size]; fell && o.kind == opWorkspace {
+	if size, fell := r.plans[o.size]; fell && o.kind == OpWorkspace {
 		return size
 	}
 	return r.p.sizeOf(o)

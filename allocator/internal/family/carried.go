@@ -1,8 +1,11 @@
-package allocator
+package family
 
 import (
 	"fmt"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/allocator/internal/counttree"
 )
 
 // carriedBlocks counts the blocks that outlive the step which allocated them, by step, oldest first: weights,
@@ -90,10 +93,10 @@ func (c carriedBlocks) findHandover(frees []carriedFree, survivors int32) handov
 		newestFirst = append(newestFirst, c[i])
 		reach -= int(c[i])
 	}
-	left := newCountTree(newestFirst)
+	left := counttree.New(newestFirst)
 	touched := 0
 	for _, f := range frees {
-		i := left.take(f.Rank)
+		i := left.Take(f.Rank)
 		newestFirst[i]--
 		touched = max(touched, i+1)
 	}
@@ -111,19 +114,19 @@ func (s *specimen) separateCarried(from, to int) (own specimen, frees []carriedF
 	waiting := 0
 	for i, op := range s.steps[from:to] {
 		switch {
-		case op.kind == opAlloc:
+		case op.Kind == caching.OpAlloc:
 			survivors++
-		case op.kind == opFree && op.arg >= survivors:
-			frees = append(frees, carriedFree{len(own.steps), op.arg - survivors})
+		case op.Kind == caching.OpFree && op.Arg >= survivors:
+			frees = append(frees, carriedFree{len(own.steps), op.Arg - survivors})
 			continue
-		case op.kind == opFree:
+		case op.Kind == caching.OpFree:
 			survivors--
-		case op.kind == opFreeDeferred && op.arg >= survivors:
+		case op.Kind == caching.OpFreeDeferred && op.Arg >= survivors:
 			return own, nil, 0, errNoPasses
-		case op.kind == opFreeDeferred:
+		case op.Kind == caching.OpFreeDeferred:
 			survivors--
 			waiting++
-		case op.kind == opComplete:
+		case op.Kind == caching.OpComplete:
 			waiting--
 		}
 		own.steps = append(own.steps, op)

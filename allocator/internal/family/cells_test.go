@@ -1,16 +1,21 @@
-package allocator
+package family
 
 import (
+	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // cellSettings are the allocator settings of the cells that are predicted below.
 func cellSettings() []Settings {
-	return []Settings{{}, {Expandable: true}, {Divisions: all(4)}, {MaxSplit: 128 << 20}}
+	quarters := [16]int64(slices.Repeat([]int64{4}, 16))
+	return []Settings{{}, {Expandable: true}, {Divisions: quarters}, {MaxSplit: 128 << 20}}
 }
 
 // lengths are cells of a family, in an order that mixes short and long: half of
@@ -65,7 +70,7 @@ func TestManyCellsWithinTheirReplays(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if ratio := float64(r.Steps) / float64(len(p.ops)); ratio > worst {
+			if ratio := float64(r.Steps) / float64(caching.CountOps(p)); ratio > worst {
 				worst, at = ratio, c
 			}
 		}
@@ -83,7 +88,7 @@ func TestManyCellsWithinTheirReplays(t *testing.T) {
 // processor time of a cell, by the time of one replay that executes every event
 // of a recording (L640_B1) in the same run.
 func BenchmarkTenThousandCells(b *testing.B) {
-	whole := plain(compileFile(b, traceDir+"/L640_B1.parquet"))
+	whole := compileWithoutLoops(b, traceDir+"/L640_B1.parquet")
 	full := time.Hour
 	for range 20 {
 		from := time.Now()
@@ -104,6 +109,20 @@ func BenchmarkTenThousandCells(b *testing.B) {
 			b.ReportMetric(time.Since(from).Minutes()/float64(b.N)*10_000, "min/10000-cells")
 		})
 	}
+}
+
+// compileWithoutLoops returns a recording's program, of which a replay executes every op.
+func compileWithoutLoops(t testing.TB, path string) *Program {
+	p, err := caching.Compile(readTrace(t, path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	steps, sizes := caching.ShapeOf(p)
+	b := caching.NewBuilder(caching.LanesOf(p), caching.PlacesOf(p), len(steps))
+	for i := range steps {
+		b.Add(steps[i], sizes[i])
+	}
+	return b.Draft()
 }
 
 // processorTime is what this process has used so far.
@@ -137,5 +156,28 @@ func predictCells(b *testing.B, f *Family, cells []cell, sets []Settings) {
 	group.Wait()
 	if failed.Load() > 0 {
 		b.Fatalf("%d lengths failed", failed.Load())
+	}
+}
+
+// BenchmarkFamily builds programs from recordings, and extends them.
+func BenchmarkFamily(b *testing.B) {
+	recordings := record(b, "L128_B1", "L192_B1", "L256_B1", "L320_B1", "L384_B1_c64", "L512_B1_c64", "L640_B1_c64")
+	var f *Family
+	b.Run("build", func(b *testing.B) {
+		for b.Loop() {
+			var err error
+			if f, err = BuildFamily(recordings); err != nil {
+				b.Fatal(err)
+			}
+		}
+	})
+	for _, chunk := range []int{0, 64} {
+		b.Run(fmt.Sprint("at/L1024c", chunk), func(b *testing.B) {
+			for b.Loop() {
+				if _, err := f.At(1024, 1, chunk); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

@@ -1,4 +1,4 @@
-package allocator
+package family
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"iter"
 	"math"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // epochs models a job that goes through data sets in steps. The number of steps depends on the input size, and the
@@ -204,9 +206,7 @@ func (e *epochs) assemble(order []int, steps []sizedStep) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	program := skeleton.Program
-	program.sizes = sizes
-	return &program, nil
+	return caching.WithSizes(&skeleton.Program, sizes), nil
 }
 
 // buildSkeleton writes the operations of a run. Each size is the complement of its index among those of all steps.
@@ -220,27 +220,26 @@ func (e *epochs) buildSkeleton(order []int, steps []sizedStep, offsets []int) (*
 		return nil, fmt.Errorf("%w: the run would do more than %d operations", ErrOutOfDomain, maxSteps)
 	}
 	first := e.pieces[formOf(0).Piece]
-	b := builder{p: Program{oomAt: -1, synthetic: true, streams: first.streams, segments: first.places}}
-	b.p.ops = make([]op, 0, total)
+	b := caching.NewBuilder(first.streams, first.places, total)
 	var carried carriedBlocks
 	for _, i := range order {
 		r := &e.roles[steps[i].role]
 		m, _ := e.match(r, carried) // the planner has chosen it
 		carried = m.applyRole(r, carried)
 		frees := m.adaptFrees(formOf(i).Frees, r.Before)
-		if !b.addStep(e.pieces[formOf(i).Piece], frees, offsets[i]) || b.moved > mostMoved {
+		if !addStep(b, e.pieces[formOf(i).Piece], frees, offsets[i]) || b.TooCostly() {
 			return nil, errBroken
 		}
 	}
-	return &pass{Program: *b.program()}, nil
+	return &pass{Program: *b.Program()}, nil
 }
 
 // addStep appends the operations of one step; false if it frees a block that does not exist.
-func (b *builder) addStep(p *piece, frees []carriedFree, offset int) bool {
-	carried := b.live.len()
+func addStep(b *caching.Builder, p *piece, frees []carriedFree, offset int) bool {
+	carried := b.Live()
 	for k := 0; k <= len(p.steps); k++ {
 		for ; len(frees) > 0 && frees[0].At == k; frees = frees[1:] {
-			if !b.add(step{opFree, int32(b.live.len()-carried) + frees[0].Rank}, 0) {
+			if !b.Add(step{Kind: caching.OpFree, Arg: int32(b.Live()-carried) + frees[0].Rank}, 0) {
 				return false
 			}
 			carried--
@@ -249,10 +248,10 @@ func (b *builder) addStep(p *piece, frees []carriedFree, offset int) bool {
 			break
 		}
 		size := int64(0)
-		if p.steps[k].kind == opAlloc {
+		if p.steps[k].Kind == caching.OpAlloc {
 			size = ^int64(offset + int(p.sizeOf[k]))
 		}
-		if !b.add(p.steps[k], size) {
+		if !b.Add(p.steps[k], size) {
 			return false
 		}
 	}

@@ -1,19 +1,17 @@
-package allocator
+package family
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/internal/base/tolerance"
 )
 
-const (
-	// A model of epochs must give each recording's boundary at most one part in lowWithin too low, and one in
-	// highWithin too high.
-	lowWithin, highWithin = 200, 33
-	// mostStepKinds bounds the roles and the pieces of a model.
-	mostStepKinds = 1 << 11
-)
+// mostStepKinds bounds the roles and the pieces of a model.
+const mostStepKinds = 1 << 11
 
 // recordedStep is one step of a recording. Its cell is the step's own size.
 type recordedStep struct {
@@ -47,8 +45,8 @@ func fitEpochs(runs []specimen, o SweepOptions) (*epochs, error) {
 	for i := 0; err == nil && i < len(runs); i++ {
 		err = e.reproduce(&runs[i], o)
 	}
-	if errors.Is(err, ErrStopped) {
-		return nil, ErrStopped
+	if errors.Is(err, caching.ErrStopped) {
+		return nil, caching.ErrStopped
 	}
 	if err != nil {
 		return nil, nil //nolint:nilerr // other models are tried
@@ -82,7 +80,7 @@ func buildEpochs(runs []specimen, stop func() bool) (*epochs, error) {
 	f.learnEndings()
 	for i := range f.pieces {
 		if stop != nil && stop() {
-			return nil, ErrStopped
+			return nil, caching.ErrStopped
 		}
 		if err := f.fitPiece(i); err != nil {
 			return nil, err
@@ -97,7 +95,7 @@ func collectSteps(runs []specimen, starts [][]stepStart, model *epochs) (*epochs
 	var cells []cell
 	for i := len(runs) - 1; i >= 0; i-- { // the largest first, whose addresses are kept
 		cells = append(cells, runs[i].cell)
-		if !slices.EqualFunc(runs[i].streams, runs[0].streams, func(a, b lane) bool { return a.pool == b.pool }) {
+		if !slices.EqualFunc(runs[i].streams, runs[0].streams, func(a, b lane) bool { return a.Pool == b.Pool }) {
 			return nil, fmt.Errorf("%w: the runs use different streams", ErrSequencesDiffer)
 		}
 		runs[i].streams = runs[0].streams // handles differ between processes
@@ -135,7 +133,7 @@ func (f *epochsFitter) listStepPlaces(run *specimen, starts []stepStart) ([]step
 		return nil, err
 	}
 	end := len(run.steps)
-	for run.steps[end-1].kind != opAlloc {
+	for run.steps[end-1].Kind != caching.OpAlloc {
 		end--
 	}
 	places := []stepPlace{{loop: setup, ends: noPass, pool: [3]int{setup}, own: run.cell}}
@@ -234,7 +232,7 @@ func (f *epochsFitter) addRun(run *specimen, starts []stepStart) error {
 			f.turns[key] = append(f.turns[key], turn{place.number, len(own.steps)})
 		}
 		if max(len(f.roles), len(f.pieces)) > mostStepKinds {
-			return fmt.Errorf("%w: too many different steps", ErrTooMuchWork)
+			return fmt.Errorf("%w: too many different steps", caching.ErrTooMuchWork)
 		}
 	}
 	return nil
@@ -326,7 +324,7 @@ func (e *epochs) reproduce(run *specimen, o SweepOptions) error {
 		predicted = max(predicted, result.Boundary)
 	}
 	need := recorded.Boundary
-	if err == nil && (predicted < need-need/lowWithin || predicted > need+need/highWithin) {
+	if err == nil && (predicted < need-need/tolerance.Low || predicted > need+need/tolerance.High) {
 		return fmt.Errorf("%w: the run at %v needs %d MiB, and its steps give %d MiB",
 			ErrSequencesDiffer, run.cell, need>>20, predicted>>20)
 	}

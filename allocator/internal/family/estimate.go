@@ -1,4 +1,4 @@
-package allocator
+package family
 
 import (
 	"cmp"
@@ -6,6 +6,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // batchReach is how many times the largest recorded batch a model of the batch
@@ -222,7 +224,7 @@ func (e *estimator) dropRepeats() {
 	}
 	lastNew, peak := int32(0), int64(0)
 	for i, live := range sumLive(e.tensors, func(i int) int64 { return e.tensors[i].size }) {
-		if live > peak+smallSize {
+		if live > peak+caching.SmallSize {
 			lastNew, peak = e.tensors[i].from, live
 		}
 	}

@@ -1,9 +1,11 @@
-package allocator
+package family
 
 import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // Limits beyond which an estimate is refused.
@@ -105,7 +107,7 @@ func (e *estimator) checkPeaks() error {
 			return fmt.Errorf("%w: %w", ErrNotPolynomial, err)
 		}
 		peak := slices.Max(sumLive(e.tensors, func(i int) int64 { return sizes[e.sizeOf[e.tensors[i].from]] }))
-		if float64(peak+roundLarge) < (1-maxPeakShortfall)*float64(o.peak) {
+		if float64(peak+caching.RoundLarge) < (1-maxPeakShortfall)*float64(o.peak) {
 			return fmt.Errorf("%w: the run at %v holds %d MiB, but scaling down the run at %v gives %d MiB; record the same steps in every run",
 				ErrSequencesDiffer, o.cell, o.peak>>20, e.base, peak>>20)
 		}

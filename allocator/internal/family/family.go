@@ -1,10 +1,12 @@
-package allocator
+package family
 
 import (
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 var (
@@ -82,15 +84,15 @@ func groupByChunk(recordings []Recording) ([][]specimen, error) {
 		if c.seqLen < 1 || c.batch < 1 || c.chunk < 0 {
 			return nil, fmt.Errorf("%v is not a valid size", c)
 		}
-		p, err := Compile(r.Events)
+		p, err := caching.Compile(r.Events)
 		if err != nil {
 			return nil, fmt.Errorf("recording %v: %w", c, err)
 		}
-		if p.oomAt >= 0 {
+		if caching.RanOutOfMemory(p) {
 			return nil, fmt.Errorf("the run at %v ran out of memory: record it without a cap, or at a smaller size", c)
 		}
-		steps, sizes := shapeOf(p)
-		byChunk[c.chunk] = append(byChunk[c.chunk], specimen{c, steps, sizes, p.streams, p.places()})
+		steps, sizes := caching.ShapeOf(p)
+		byChunk[c.chunk] = append(byChunk[c.chunk], specimen{c, steps, sizes, caching.LanesOf(p), caching.PlacesOf(p)})
 	}
 	var groups [][]specimen
 	for _, chunk := range slices.Sorted(maps.Keys(byChunk)) {
@@ -141,7 +143,7 @@ func testedPiece(examples []specimen) (*piece, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: the other recordings do not predict the one at %v: %w", ErrNotPolynomial, out.cell, err)
 		}
-		steps, sizes := shapeOf(program)
+		steps, sizes := caching.ShapeOf(program)
 		if !slices.Equal(steps, out.steps) || !slices.Equal(sizes, out.sizes) {
 			return nil, fmt.Errorf("%w: the other recordings do not predict the one at %v", ErrNotPolynomial, out.cell)
 		}
@@ -174,7 +176,7 @@ func (f *Family) Trace(seqLen, batch, chunk int) ([]Event, error) {
 	if err != nil {
 		return nil, err
 	}
-	events := make([]Event, 0, 2*len(p.ops))
+	events := make([]Event, 0, 2*caching.CountOps(p))
 	p.Replay(Settings{Ties: f.ties}, ReplayOptions{Observe: func(e Event) { events = append(events, e) }})
 	return events, nil
 }

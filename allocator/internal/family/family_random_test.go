@@ -1,4 +1,4 @@
-package allocator
+package family
 
 import (
 	"encoding/json"
@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // drawPiece invents a program: loops that turn once a chunk, the last of them
@@ -49,14 +51,14 @@ func drawPiece(t *rapid.T, chunk int) func(cell) *Program {
 		parts = append(parts, p)
 	}
 	return func(c cell) *Program {
-		b := builder{p: Program{oomAt: -1, streams: []lane{{}}}}
+		b := caching.NewBuilder([]lane{{}}, nil, 0)
 		full := cell{c.seqLen, c.batch, c.chunk}
 		for _, p := range parts {
 			turns := 1
 			if p.loop {
 				turns = c.chunks()
 			}
-			b.add(step{opAlloc, 0}, 512) // tells the parts apart
+			b.Add(step{Kind: caching.OpAlloc}, 512) // tells the parts apart
 			for turn := range turns {
 				var at []int
 				for i, k := range p.allocs {
@@ -66,17 +68,17 @@ func drawPiece(t *rapid.T, chunk int) func(cell) *Program {
 					if err != nil {
 						t.Fatal(err)
 					}
-					b.add(step{opAlloc, 0}, n)
+					b.Add(step{Kind: caching.OpAlloc}, n)
 					at = append(at, i)
 				}
 				for _, i := range p.order {
 					k := slices.Index(at, i)
-					b.add(step{opFree, int32(len(at) - 1 - k)}, 0)
+					b.Add(step{Kind: caching.OpFree, Arg: int32(len(at) - 1 - k)}, 0)
 					at = slices.Delete(at, k, k+1)
 				}
 			}
 		}
-		return b.program()
+		return b.Program()
 	}
 }
 
@@ -120,8 +122,8 @@ func TestFamilyOfRandomPrograms(t *testing.T) {
 				}
 				compared++
 				want := truth(cell{l, b, chunk})
-				if err != nil || !slices.Equal(got.ops, want.ops) {
-					t.Fatalf("L=%d B=%d: %v, %d ops, want %d", l, b, err, len(got.ops), len(want.ops))
+				if err != nil || !sameProgram(got, want) {
+					t.Fatalf("L=%d B=%d is not the true program: %v", l, b, err)
 				}
 			}
 		}
@@ -142,10 +144,11 @@ func eventsOf(p *Program) []Event {
 // FuzzFamily: no file makes the reader panic, and what it accepts gives a
 // program for its base.
 func FuzzFamily(f *testing.F) {
-	p := builder{p: Program{oomAt: -1, streams: []lane{{}}}}
-	p.add(step{opAlloc, 0}, 512)
-	p.add(step{opFree, 0}, 0)
-	small := &piece{base: cell{64, 1, 0}, streams: []lane{{}}, steps: []step{{opAlloc, 0}, {opFree, 0}}, sizeOf: []int32{0, 0}}
+	p := caching.NewBuilder([]lane{{}}, nil, 0)
+	p.Add(step{Kind: caching.OpAlloc}, 512)
+	p.Add(step{Kind: caching.OpFree}, 0)
+	small := &piece{base: cell{64, 1, 0}, streams: []lane{{}},
+		steps: []step{{Kind: caching.OpAlloc}, {Kind: caching.OpFree}}, sizeOf: []int32{0, 0}}
 	small.sizes = []polynomial{{terms: []term{{monomial{1, 1}, big.NewRat(512, 1)}}}}
 	small.domain = Domain{SeqLenFrom: 64, SeqLenTo: 256, BatchFrom: 1, BatchTo: 1, Tested: Untested, recorded: []cell{small.base}}
 	text, err := json.Marshal(&Family{pieces: []*piece{small}})
@@ -178,4 +181,147 @@ func FuzzFamily(f *testing.F) {
 			}
 		}
 	})
+}
+
+// tape is a fuzz input, read byte by byte; behind its end it is zeros.
+type tape struct{ data []byte }
+
+func (t *tape) next() int {
+	if len(t.data) == 0 {
+		return 0
+	}
+	b := t.data[0]
+	t.data = t.data[1:]
+	return int(b)
+}
+
+// sizes are polynomials in length and batch.
+func (t *tape) sizes() (sizes []polynomial) {
+	for range 1 + t.next()%3 {
+		var p polynomial
+		for _, m := range basis(2, true) {
+			if c := t.next(); c%3 == 1 {
+				p.terms = append(p.terms, term{m, big.NewRat(int64(c)*16, 1)})
+			}
+		}
+		if len(p.terms) == 0 {
+			p.terms = []term{{monomial{1, 1}, big.NewRat(512, 1)}}
+		}
+		sizes = append(sizes, p)
+	}
+	return sizes
+}
+
+// FuzzBuild: programs are built from recordings or refused for a reason that has a
+// name; what is built gives its recordings back, survives being written, and
+// predicts for each cell of its domain a trace that passes its own check.
+func FuzzBuild(f *testing.F) {
+	f.Add([]byte{0, 0, 1, 8, 0, 0, 1, 2, 1, 0, 1, 0, 1, 0})
+	f.Add([]byte{1, 0, 2, 8, 4, 1, 40, 3, 9, 0, 1, 1, 2, 0, 1, 1, 0, 0, 1})
+	f.Add([]byte{0, 131, 1, 8, 0, 0, 1, 2, 1, 0, 1, 0, 1, 0})
+	f.Fuzz(func(t *testing.T, data []byte) {
+		in := &tape{data}
+		chunk := 16 * (in.next() % 2)
+		alter := in.next()
+		sizes := in.sizes()
+		steps := in.data[:min(len(in.data), 40)]
+		var recordings []Recording
+		for i, l := range []int{32, 48, 61, 80}[:3+in.next()%2] {
+			c := cell{l, 1 + i%2*(alter%2), chunk}
+			r := Recording{c.seqLen, c.batch, chunk, eventsOf(buildFromTape(t, steps, sizes, c))}
+			if len(r.Events) == 0 {
+				return
+			}
+			if i == 1 && alter >= 128 {
+				e := &r.Events[alter*31%len(r.Events)]
+				e.Size += int64(alter % 3 * 512)
+				e.Addr ^= uint64(alter / 4 % 3 << 20)
+			}
+			recordings = append(recordings, r)
+		}
+		family, err := BuildFamily(recordings)
+		if err != nil {
+			checkRefusal(t, err, alter >= 128)
+			return
+		}
+		givesBack(t, family, recordings)
+	})
+}
+
+// buildFromTape returns a program that does the steps once for each chunk. An odd step frees, an even one allocates.
+func buildFromTape(t *testing.T, steps []byte, sizes []polynomial, c cell) *Program {
+	b := caching.NewBuilder([]lane{{}}, nil, 0)
+	for range max(1, c.chunks()) {
+		for _, s := range steps {
+			if s%2 == 1 && b.Live() > 0 {
+				b.Add(step{Kind: caching.OpFree, Arg: int32(int(s/2) % b.Live())}, 0)
+				continue
+			}
+			n, err := sizes[int(s/2)%len(sizes)].at(c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			b.Add(step{Kind: caching.OpAlloc}, n)
+		}
+		for b.Live() > 0 {
+			b.Add(step{Kind: caching.OpFree}, 0)
+		}
+	}
+	return b.Program()
+}
+
+// checkRefusal wants an error of one line. Unless a recording was damaged, it must be one of the named errors.
+func checkRefusal(t *testing.T, err error, damaged bool) {
+	if text := err.Error(); len(text) > 4000 || strings.Contains(text, "\n") {
+		t.Errorf("%.300q", text)
+	}
+	named := errors.Is(err, ErrTooFewTraces) || errors.Is(err, ErrSequencesDiffer) || errors.Is(err, ErrNotPolynomial)
+	if !damaged && !named {
+		t.Errorf("refused for no reason that has a name: %v", err)
+	}
+}
+
+// givesBack holds a family to its recordings, its own text, and what it predicts.
+func givesBack(t *testing.T, family *Family, recordings []Recording) {
+	t.Helper()
+	text, err := json.Marshal(family)
+	if err != nil {
+		t.Fatal(err)
+	}
+	again := &Family{}
+	if err := json.Unmarshal(text, again); err != nil {
+		t.Fatalf("what was written cannot be read: %v", err)
+	}
+	if second, err := json.Marshal(again); err != nil || string(second) != string(text) {
+		t.Errorf("it is written as %s and then as %s, %v", text, second, err)
+	}
+	for _, r := range recordings {
+		p, err := again.At(r.SeqLen, r.Batch, r.Chunk)
+		want, errWant := caching.Compile(r.Events)
+		if err != nil || errWant != nil || !sameProgram(p, want) {
+			t.Errorf("L%d B%d is not its recording: %v, %v", r.SeqLen, r.Batch, err, errWant)
+		}
+	}
+	for _, l := range []int{32, 40, 96, 128, 1 << 20} {
+		events, err := again.Trace(l, 1, recordings[0].Chunk)
+		if err != nil {
+			if !errors.Is(err, ErrOutOfDomain) {
+				t.Errorf("L%d: %v", l, err)
+			}
+			continue
+		}
+		if len(events) > 20_000 {
+			continue
+		}
+		if check, err := caching.SelfCheck(events, Settings{}); err != nil || check.Mismatches > 0 {
+			t.Errorf("L%d: the predicted trace fails its check: %+v, %v", l, check, err)
+		}
+	}
+}
+
+// sameProgram is whether two programs allocate and free the same.
+func sameProgram(a, b *Program) bool {
+	stepsA, sizesA := caching.ShapeOf(a)
+	stepsB, sizesB := caching.ShapeOf(b)
+	return slices.Equal(stepsA, stepsB) && slices.Equal(sizesA, sizesB)
 }

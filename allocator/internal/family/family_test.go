@@ -1,4 +1,4 @@
-package allocator
+package family
 
 import (
 	"bytes"
@@ -9,7 +9,29 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/internal/test/tracerows"
 )
+
+const (
+	traceDir = "../../../agent/sim/traces"
+	mib      = 1 << 20
+)
+
+func readTrace(t testing.TB, path string) []Event {
+	t.Helper()
+	rows := tracerows.Read(t, path)
+	events := make([]Event, len(rows))
+	for i, row := range rows {
+		action, err := caching.ParseAction(row.Action)
+		if err != nil {
+			t.Fatal(err)
+		}
+		events[i] = Event{Action: action, Addr: row.Addr, Size: row.Size, Stream: row.Stream}
+	}
+	return events
+}
 
 // record reads the recordings of ESMFold cells, by trace names like L384_B1_c64.
 func record(t testing.TB, names ...string) []Recording {
@@ -84,12 +106,12 @@ func checkPrediction(t *testing.T, f *Family, r Recording, reserved float64) {
 		t.Error(err)
 		return
 	}
-	want, err := Compile(r.Events)
+	want, err := caching.Compile(r.Events)
 	if err != nil {
 		t.Fatal(err)
 	}
-	gotSteps, gotSizes := shapeOf(got)
-	wantSteps, wantSizes := shapeOf(want)
+	gotSteps, gotSizes := caching.ShapeOf(got)
+	wantSteps, wantSizes := caching.ShapeOf(want)
 	if !slices.Equal(gotSteps, wantSteps) || !slices.Equal(gotSizes, wantSizes) {
 		t.Errorf("L%d B%d: the operations or sizes differ", r.SeqLen, r.Batch)
 		return
@@ -152,7 +174,7 @@ func TestFamilyTrace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := Compile(events)
+	p, err := caching.Compile(events)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +213,7 @@ func TestFamilyRefuses(t *testing.T) {
 	} {
 		var recordings []Recording
 		for _, file := range strings.Fields(c.files) {
-			r := Recording{Events: readTrace(t, "testdata/other/"+file+".parquet")}
+			r := Recording{Events: readTrace(t, "../../testdata/other/"+file+".parquet")}
 			if _, err := fmt.Sscanf(file[strings.Index(file, "_L"):], "_L%d_B%d", &r.SeqLen, &r.Batch); err != nil {
 				t.Fatal(err)
 			}
@@ -235,7 +257,7 @@ func TestFamilyOfDeflatedNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := w.Write(bytes.Repeat([]byte{byte(opFlush)}, n)); err != nil {
+		if _, err := w.Write(bytes.Repeat([]byte{byte(caching.OpFlush)}, n)); err != nil {
 			t.Fatal(err)
 		}
 		if err := w.Close(); err != nil {
@@ -256,5 +278,59 @@ func TestFamilyOfDeflatedNothing(t *testing.T) {
 	}
 	if _, err := small.piece(&room); err == nil {
 		t.Error("the second took room that was not there")
+	}
+}
+
+// captured warms up, captures a graph, runs beside it, deletes it and runs again.
+func captured(size int64) []Event {
+	const ordinary, graph = 0, 1
+	b := caching.NewBuilder([]lane{ordinary: {}, graph: {Pool: 1}}, nil, 0)
+	use := func(size int64, lane int32) {
+		b.Add(step{Kind: caching.OpAlloc, Arg: lane}, size*mib)
+		b.Add(step{Kind: caching.OpFree}, 0)
+	}
+	use(2*size, ordinary)
+	b.Add(step{Kind: caching.OpFlush}, 0)
+	use(2*size, graph)
+	use(size, ordinary)
+	b.Add(step{Kind: caching.OpRelease, Arg: graph}, 0)
+	use(2*size, ordinary)
+	return eventsOf(b.Program())
+}
+
+func TestFamilyKeepsPools(t *testing.T) {
+	var recordings []Recording
+	for _, n := range []int{20, 24, 32, 40, 48} {
+		recordings = append(recordings, Recording{SeqLen: n, Batch: 1, Events: captured(int64(n))})
+	}
+	built, err := BuildFamily(recordings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := json.Marshal(built)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var read Family
+	if err := json.Unmarshal(text, &read); err != nil {
+		t.Fatal(err)
+	}
+	p, err := read.At(60, 1, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s, err := p.Sweep(SweepOptions{}); err != nil || s.Boundary != 180<<20 {
+		t.Errorf("boundary %d MiB, want 180; %v", s.Boundary>>20, err)
+	}
+}
+
+// TestLoopsAreSoughtWithinBounds: two runs of which one repeats itself endlessly
+// are given up.
+func TestLoopsAreSoughtWithinBounds(t *testing.T) {
+	m := caching.NewWorkLimit(1 << 20)
+	long := make([]step, 1<<14)
+	turnLength(m, []step{{Kind: caching.OpFree}}, long, 1<<13, 1)
+	if !errors.Is(m.Err(), caching.ErrTooMuchWork) {
+		t.Errorf("the search ends with %v", m.Err())
 	}
 }

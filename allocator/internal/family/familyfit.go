@@ -1,9 +1,11 @@
-package allocator
+package family
 
 import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // Holdout is a test of a family: one recording was left out and predicted from the others.
@@ -29,7 +31,7 @@ const maxHoldoutShortfall = 0.15
 // spare. Its errors are those of BuildFamily, and ErrStopped once stop, which may
 // be nil, returns true.
 func FitFamily(recordings []Recording, stop func() bool) (*Family, []Holdout, error) {
-	return FitFamilyWithTies(recordings, TiesByAddress, stop)
+	return FitFamilyWithTies(recordings, caching.TiesByAddress, stop)
 }
 
 // FitFamilyWithTies is FitFamily for recordings that follow these tie rules.
@@ -108,7 +110,7 @@ func (p *piece) testHoldout(runs []specimen, o SweepOptions) (*Holdout, error) {
 	runs = slices.DeleteFunc(selectTypical(runs), func(r specimen) bool { return !slices.Contains(p.domain.recorded, r.cell) })
 	for i := len(runs) - 1; i > 0 && len(runs) > 2; i-- {
 		if o.Stop != nil && o.Stop() {
-			return nil, ErrStopped
+			return nil, caching.ErrStopped
 		}
 		out := runs[i]
 		rest, err := estimatePiece(slices.Delete(slices.Clone(runs), i, i+1))
@@ -122,8 +124,8 @@ func (p *piece) testHoldout(runs []specimen, o SweepOptions) (*Holdout, error) {
 		budget := Budget{Ops: 4 << 20, Replays: 32}
 		predicted, err := program.Search(o, budget)
 		recorded, recordedErr := out.rebuild().Search(o, budget)
-		if err := errors.Join(err, recordedErr); errors.Is(err, ErrStopped) {
-			return nil, ErrStopped
+		if err := errors.Join(err, recordedErr); errors.Is(err, caching.ErrStopped) {
+			return nil, caching.ErrStopped
 		} else if err != nil {
 			return nil, nil // too costly to test
 		}
@@ -148,11 +150,11 @@ func (p *piece) noteHoldout(h *Holdout) error {
 // rebuild returns the recording's program without its addresses, so that it
 // replays under any settings.
 func (s *specimen) rebuild() *Program {
-	b := builder{p: Program{oomAt: -1, synthetic: true, streams: s.streams, segments: s.places}}
+	b := caching.NewBuilder(s.streams, s.places, len(s.steps))
 	for i := range s.steps {
-		b.add(s.steps[i], s.sizes[i])
+		b.Add(s.steps[i], s.sizes[i])
 	}
-	return b.program()
+	return b.Program()
 }
 
 // variesTo reports whether c differs from the recordings only in what they vary.

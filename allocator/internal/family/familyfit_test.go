@@ -1,4 +1,4 @@
-package allocator
+package family
 
 import (
 	"errors"
@@ -6,13 +6,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // readScaling reads real recordings from an H200. The number in a file's name is
 // the length for chunked models and the batch size for the others.
 func readScaling(t *testing.T, name string, chunk int, values ...int) (all []Recording) {
 	for _, n := range values {
-		r := Recording{SeqLen: 1, Batch: n, Events: readTrace(t, fmt.Sprintf("testdata/scaling/%s-%d.parquet", name, n))}
+		path := fmt.Sprintf("../../testdata/scaling/%s-%d.parquet", name, n)
+		r := Recording{SeqLen: 1, Batch: n, Events: readTrace(t, path)}
 		if chunk > 0 {
 			r.SeqLen, r.Batch, r.Chunk = n, 1, chunk
 		}
@@ -30,7 +33,7 @@ func mustFit(t *testing.T, recordings []Recording) (*Family, []Holdout) {
 	return reread(t, f), holdouts
 }
 
-func sweepWorst(t *testing.T, f *Family, c cell) SweepResult {
+func sweepWorst(t *testing.T, f *Family, c cell) caching.SweepResult {
 	t.Helper()
 	program, err := f.AtWorst(c.seqLen, c.batch, c.chunk, SweepOptions{})
 	if err != nil {
@@ -58,7 +61,7 @@ func TestEstimateCoversLargeBatches(t *testing.T) {
 		{"lstm", []int{8, 16, 24}, 700, -0.01, 0.01},
 	} {
 		f, holdouts := mustFit(t, readScaling(t, c.name, 0, c.from...))
-		want, err := Sweep(readScaling(t, c.name, 0, c.to)[0].Events, SweepOptions{})
+		want, err := caching.Sweep(readScaling(t, c.name, 0, c.to)[0].Events, SweepOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -91,10 +94,10 @@ func TestFitRunsOfFewChunks(t *testing.T) {
 type toyJob struct{ events []Event }
 
 func (j *toyJob) alloc(bytes int) (free func()) {
-	e := Event{Action: Alloc, Addr: uint64(len(j.events) + 1), Size: int64(bytes)}
+	e := Event{Action: caching.Alloc, Addr: uint64(len(j.events) + 1), Size: int64(bytes)}
 	j.events = append(j.events, e)
 	return func() {
-		for _, e.Action = range []Action{FreeRequested, FreeCompleted} {
+		for _, e.Action = range []caching.Action{caching.FreeRequested, caching.FreeCompleted} {
 			j.events = append(j.events, e)
 		}
 	}
@@ -172,7 +175,7 @@ func TestFitJobsThatDiffer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, _ := mustFit(t, recordToy(run, 2, 4, 6))
-			truth, err := Compile(recordToy(run, 200)[0].Events)
+			truth, err := caching.Compile(recordToy(run, 200)[0].Events)
 			if err != nil {
 				t.Fatal(err)
 			}

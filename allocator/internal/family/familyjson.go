@@ -1,4 +1,4 @@
-package allocator
+package family
 
 import (
 	"bytes"
@@ -12,6 +12,8 @@ import (
 	"math/big"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // The versions of the JSON form; another is refused. Only a family with private pools
@@ -78,23 +80,24 @@ type lanesDoc struct {
 
 func docOfLanes(lanes []lane) (d lanesDoc) {
 	for _, l := range lanes {
-		d.Streams, d.Pools = append(d.Streams, l.handle), append(d.Pools, l.pool)
+		d.Streams = append(d.Streams, l.Handle)
+		d.Pools = append(d.Pools, l.Pool)
 	}
-	if !slices.ContainsFunc(lanes, lane.private) {
+	if !slices.ContainsFunc(lanes, lane.Private) {
 		d.Pools = nil
 	}
 	return d
 }
 
 func (d lanesDoc) lanes() ([]lane, error) {
-	if len(d.Streams) > maxStreams || d.Pools != nil && len(d.Pools) != len(d.Streams) {
+	if len(d.Streams) > caching.MaxStreams || (d.Pools != nil && len(d.Pools) != len(d.Streams)) {
 		return nil, fmt.Errorf("%d streams with %d pools", len(d.Streams), len(d.Pools))
 	}
 	var lanes []lane
 	for i, handle := range d.Streams {
-		l := lane{handle: handle}
+		l := lane{Handle: handle}
 		if d.Pools != nil {
-			l.pool = d.Pools[i]
+			l.Pool = d.Pools[i]
 		}
 		if slices.Contains(lanes, l) {
 			return nil, fmt.Errorf("stream %d is named twice", handle)
@@ -136,7 +139,7 @@ func (f *Family) MarshalJSON() ([]byte, error) {
 	doc := familyDoc{Version: familyVersion, Ties: f.ties}
 	for _, p := range slices.Concat(f.pieces, f.variants) {
 		doc.Pieces = append(doc.Pieces, p.document())
-		if slices.ContainsFunc(p.streams, lane.private) {
+		if slices.ContainsFunc(p.streams, lane.Private) {
 			doc.Version = pooledVersion
 		}
 	}
@@ -174,9 +177,7 @@ func (p *piece) document() pieceDoc {
 			out.Base = i
 		}
 	}
-	for _, s := range p.places {
-		out.Segments = append(out.Segments, [2]uint64{s.addr, uint64(s.size)})
-	}
+	out.Segments = append(out.Segments, p.places.Segments()...)
 	for _, s := range p.sites {
 		out.Loops = append(out.Loops, [2]int{s.at, s.length})
 	}
@@ -204,8 +205,8 @@ func (p *polynomial) document() sizeDoc {
 func (p *piece) pack() []byte {
 	var raw []byte
 	for k, s := range p.steps {
-		raw = binary.AppendUvarint(raw, uint64(s.arg)<<3|uint64(s.kind))
-		if s.kind == opAlloc {
+		raw = binary.AppendUvarint(raw, uint64(s.Arg)<<3|uint64(s.Kind))
+		if s.Kind == caching.OpAlloc {
 			raw = binary.AppendUvarint(raw, uint64(p.sizeOf[k]))
 		}
 	}
@@ -248,8 +249,11 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 		return fmt.Errorf("read memory model: epochs: %w", err)
 	}
 	f.epochs = epochs
-	if f.pieces, f.variants, f.ties = pieces, variants, doc.Ties; doc.Ties&^AllTieRules != 0 { // a rule of a later build
-		f.ties = AllTieRules
+	f.pieces = pieces
+	f.variants = variants
+	f.ties = doc.Ties
+	if doc.Ties&^caching.AllTieRules != 0 { // a rule of a later build
+		f.ties = caching.AllTieRules
 	}
 	return nil
 }
@@ -305,14 +309,22 @@ func (d *pieceDoc) piece(room *int) (*piece, error) {
 		if s[1] == 0 || s[1] > math.MaxInt64 || s[0] > math.MaxInt64 {
 			return nil, fmt.Errorf("segment %d is damaged", i)
 		}
-		p.places = append(p.places, recorded{span: span{s[0], int64(s[1])}})
 	}
-	if err := noteHidden(p.places, hiddenWork); err != nil {
+	p.places, err = caching.NewPlaces(d.Segments)
+	if err != nil {
 		return nil, err
 	}
-	noteAgain(p.places)
+	p.places.NoteReuse()
 	_, err = p.extend(p.base)
 	return p, err
+}
+
+// canStore reports whether a step is of a kind that recordings have, and releases only a private lane of the piece.
+func (p *piece) canStore(s step) bool {
+	if s.Kind == caching.OpRelease {
+		return int(s.Arg) < len(p.streams) && p.streams[s.Arg].Private()
+	}
+	return s.Kind < caching.OpRelease
 }
 
 func (p *piece) unpack(packed []byte, room *int) error {
@@ -325,15 +337,15 @@ func (p *piece) unpack(packed []byte, room *int) error {
 	}
 	for len(raw) > 0 {
 		v, n := binary.Uvarint(raw)
-		s := step{opKind(v & 7), int32(v >> 3)}
-		if n <= 0 || v>>34 != 0 || s.kind > opRelease || s.kind == opRelease && (int(s.arg) >= len(p.streams) || !p.streams[s.arg].private()) {
+		s := step{Kind: caching.OpKind(v & 7), Arg: int32(v >> 3)}
+		if n <= 0 || v>>34 != 0 || !p.canStore(s) {
 			return fmt.Errorf("step %d is damaged", len(p.steps))
 		}
 		raw = raw[n:]
 		size := uint64(0)
-		if s.kind == opAlloc {
+		if s.Kind == caching.OpAlloc {
 			size, n = binary.Uvarint(raw)
-			if n <= 0 || size >= uint64(len(p.sizes)) || int(s.arg) >= len(p.streams) {
+			if n <= 0 || size >= uint64(len(p.sizes)) || int(s.Arg) >= len(p.streams) {
 				return fmt.Errorf("step %d has no size or stream", len(p.steps))
 			}
 			raw = raw[n:]
@@ -352,8 +364,10 @@ func (s *sizeDoc) polynomial() (polynomial, error) {
 	for _, r := range s.Recorded {
 		recorded.cells, recorded.sizes = append(recorded.cells, cell{int(r[0]), int(r[1]), 0}), append(recorded.sizes, r[2])
 	}
-	if max(s.Length, s.Tokens, s.Patch) > maxPadding || len(s.Recorded) > maxRecordings || s.Strided != nil && !s.Strided.isValid() ||
-		slices.ContainsFunc(s.Recorded, func(r [3]int64) bool { return slices.Min(r[:]) < 1 || r[2] >= addressEnd }) {
+	outOfRange := func(r [3]int64) bool { return slices.Min(r[:]) < 1 || r[2] >= caching.AddressEnd }
+	badRecorded := len(s.Recorded) > maxRecordings || slices.ContainsFunc(s.Recorded, outOfRange)
+	badStrided := s.Strided != nil && !s.Strided.isValid()
+	if max(s.Length, s.Tokens, s.Patch) > maxPadding || badRecorded || badStrided {
 		return out, errors.New("a size has an invalid padding or invalid recorded values")
 	}
 	if len(s.Recorded) > 0 {

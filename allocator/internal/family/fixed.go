@@ -1,6 +1,10 @@
-package allocator
+package family
 
-import "math"
+import (
+	"math"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+)
 
 // Growth returns the bytes that are live at the peak of a run and do not depend on the input, and the highest
 // power of the length in any allocation's size. The power is 0 if the recordings do not show it.
@@ -22,7 +26,7 @@ func (f *Family) Growth(seqLen, batch, chunk int) (fixed int64, degree int, err 
 	}
 	grows, degree := findGrowing(p.sizes, p.scalable > 0)
 	order := unroll(p.sites, len(p.steps), c.chunks()-p.base.chunks())
-	return program.sumFixedAtPeak(func(i int) bool { return grows[p.sizeOf[order[i]]] }), degree, nil
+	return caching.SumFixedAtPeak(program, func(i int) bool { return grows[p.sizeOf[order[i]]] }), degree, nil
 }
 
 // findGrowing returns which sizes grow with the input, and the highest power of the length in them.
@@ -60,7 +64,8 @@ func (e *epochs) growth(c cell) (fixed int64, degree int, err error) {
 		return 0, 0, err
 	}
 	grows, degree := findGrowing(formulas, false)
-	return program.unshared().sumFixedAtPeak(func(i int) bool { return grows[^program.ops[i].size] }), degree, nil
+	opGrows := func(i int) bool { return grows[caching.SizeIndex(program, i)] }
+	return caching.SumFixedAtPeak(caching.Unshared(program), opGrows), degree, nil
 }
 
 // growth is Family.Growth for a generated program. It finds the power by doubling the length.
@@ -75,29 +80,10 @@ func (g Generator) growth(program *Program, c cell) (fixed int64, degree int, er
 	for i := range min(len(outlines[1].Sizes), len(outlines[2].Sizes)) {
 		degree = max(degree, int(math.Round(math.Log2(float64(max(1, outlines[2].Sizes[i]))/float64(max(1, outlines[1].Sizes[i]))))))
 	}
-	marked, err := outlines[0].writeProgram() // sizes that vary are negative
+	b, err := outlines[0].write()
 	if err != nil {
 		return 0, 0, err
 	}
-	return program.sumFixedAtPeak(func(i int) bool { return marked.ops[i].size < 0 }), degree, nil
-}
-
-// sumFixedAtPeak returns the bytes that do not grow, at the moment when most bytes are live. grows takes the index of an op.
-func (p *Program) sumFixedAtPeak(grows func(op int) bool) (atPeak int64) {
-	var live, fixed, peak int64
-	sizes, fixedSizes := make([]int64, p.slots), make([]int64, p.slots)
-	for i, o := range p.ops {
-		if o.kind == opAlloc {
-			sizes[o.slot], fixedSizes[o.slot] = o.size, o.size
-			if grows(i) {
-				fixedSizes[o.slot] = 0
-			}
-			if live, fixed = live+o.size, fixed+fixedSizes[o.slot]; live >= peak {
-				peak, atPeak = live, fixed
-			}
-		} else if o.kind == opFree || o.kind == opFreeDeferred {
-			live, fixed = live-sizes[o.slot], fixed-fixedSizes[o.slot]
-		}
-	}
-	return atPeak
+	marked := b.Draft() // only the sizes that vary have an index
+	return caching.SumFixedAtPeak(program, func(i int) bool { return caching.SizeIndex(marked, i) >= 0 }), degree, nil
 }

@@ -1,9 +1,10 @@
-package allocator
+package family
 
 import (
 	"cmp"
 	"fmt"
-	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // Generator describes a run of any size of a workload whose loops are known. It returns
@@ -40,39 +41,21 @@ func GenerateFamily(g Generator) *Family { return &Family{generate: g} }
 
 // programWriter is the OpWriter that builds a Program.
 type programWriter struct {
-	builder
+	*caching.Builder
 	sizes []int64
 }
 
-func (w *programWriter) Alloc(size int32) int32 {
-	slot := w.slots.take()
-	w.p.ops = append(w.p.ops, op{kind: opAlloc, size: w.sizes[size], slot: slot, event: int32(len(w.p.ops))})
-	return slot
-}
+func (w *programWriter) Alloc(size int32) int32 { return w.Builder.Alloc(w.sizes[size]) }
 
-func (w *programWriter) Free(slot int32) {
-	w.slots.give(slot)
-	w.p.ops = append(w.p.ops, op{kind: opFree, slot: slot, event: int32(len(w.p.ops))})
-}
-
-// writeProgram writes the outline with the sizes of a pass. It does not look for stretches.
-func (o *Outline) writeProgram() (*Program, error) {
-	w := &programWriter{sizes: slices.Clone(o.Sizes)}
-	for i, varies := range o.Varies {
-		if varies {
-			w.sizes[i] = ^int64(i)
-		}
-	}
-	w.p = Program{oomAt: -1, synthetic: true, streams: []lane{{}}, ops: make([]op, 0, o.Ops)}
-	for _, s := range o.Segments {
-		w.p.segments = append(w.p.segments, recorded{span: span{s[0], int64(s[1])}})
-	}
-	if err := noteHidden(w.p.segments, hiddenWork); err != nil {
+// write writes the outline with the sizes of a pass.
+func (o *Outline) write() (*caching.Builder, error) {
+	places, err := caching.NewPlaces(o.Segments)
+	if err != nil {
 		return nil, fmt.Errorf("the segments of %s: %w", o.Key, err)
 	}
-	o.Write(w)
-	w.p.slots = w.slots.n
-	return &w.p, nil
+	b := caching.NewBuilder([]lane{{}}, places, o.Ops)
+	o.Write(&programWriter{b, markVarying(o.Sizes, o.Varies)})
+	return b, nil
 }
 
 func (g Generator) program(c cell) (*Program, error) {
@@ -81,24 +64,16 @@ func (g Generator) program(c cell) (*Program, error) {
 		return nil, err
 	}
 	shared, err := cmp.Or(o.Cache, &PassCache{}).load(passKey{outline: o.Key, whole: true}, func() (*pass, error) {
-		p, err := o.writeProgram()
+		b, err := o.write()
 		if err != nil {
 			return nil, err
 		}
-		p.repeated = findStretches(p.ops)
-		return &pass{Program: *p}, nil
+		return &pass{Program: *b.Program()}, nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	p := shared.Program
-	p.ops = slices.Clone(p.ops)
-	for i := range p.ops {
-		if size := p.ops[i].size; size < 0 {
-			p.ops[i].size = o.Sizes[^size]
-		}
-	}
-	return &p, nil
+	return caching.Unshared(caching.WithSizes(&shared.Program, o.Sizes)), nil
 }
 
 // domain returns a domain of the one cell.
@@ -114,11 +89,11 @@ func (s *Series) generatePass(c cell, first bool) (*pass, []int64, error) {
 		return nil, nil, err
 	}
 	p, err := cmp.Or(o.Cache, &s.passes).load(passKey{outline: o.Key, first: first}, func() (*pass, error) {
-		whole, err := o.writeProgram()
+		whole, err := o.write()
 		if err != nil {
 			return nil, err
 		}
-		return cutPass(whole, first)
+		return cutPass(whole.Draft(), first)
 	})
 	return p, o.Sizes, err
 }

@@ -1,6 +1,10 @@
-package allocator
+package family
 
-import "math"
+import (
+	"math"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+)
 
 // allocation is one block of a run, described so that it can be recognized in a
 // run of another size.
@@ -21,17 +25,16 @@ const longLived = 7
 // findFrees returns, for each step that allocates, the step that frees the
 // block, or len(steps).
 func findFrees(steps []step) ([]int32, error) {
-	b := builder{p: Program{ops: make([]op, 0, len(steps))}}
+	b := caching.NewBuilder(nil, nil, len(steps))
 	for _, s := range steps {
-		if !b.add(s, 0) {
+		if !b.Add(s, 0) {
 			return nil, errBroken
 		}
-		if b.moved > mostMoved {
-			return nil, ErrTooMuchWork
+		if b.TooCostly() {
+			return nil, caching.ErrTooMuchWork
 		}
 	}
-	b.p.slots = b.slots.n
-	return freedAt(&b.p), nil
+	return caching.FreedAt(b.Draft()), nil
 }
 
 // isWorkspace reports whether the block allocated at step i looks like a kernel's
@@ -57,13 +60,13 @@ func listTensors(steps []step, sizes []int64) ([]allocation, error) {
 			lifetime := min(len(tensors)-int(freesTensor[i]), longLived)
 			tensors[freesTensor[i]-1].pattern |= uint32(longLived - lifetime)
 			frees++
-		case s.kind != opAlloc:
+		case s.Kind != caching.OpAlloc:
 		case isWorkspace(freed, i) && len(tensors) > 0:
 			last := &tensors[len(tensors)-1]
 			last.workspaces = append(last.workspaces, int32(i))
 		default:
 			tensors = append(tensors, allocation{size: sizes[i], logSize: math.Log(float64(sizes[i])),
-				from: int32(i), to: freed[i], pattern: uint32(s.arg)<<8 | min(frees, 15)<<4})
+				from: int32(i), to: freed[i], pattern: uint32(s.Arg)<<8 | min(frees, 15)<<4})
 			freesTensor[freed[i]], frees = int32(len(tensors)), 0
 		}
 	}

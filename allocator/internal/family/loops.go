@@ -1,8 +1,10 @@
-package allocator
+package family
 
 import (
 	"fmt"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // site is a place where a program of more chunks does more turns of a loop: the
@@ -32,17 +34,17 @@ func findSites(short, long []step, turns int) ([]site, error) {
 // walkLoopEnds calls visit wherever the short run leaves a loop, at its step i,
 // while the long run does further turns of this length from its step j on.
 func walkLoopEnds(short, long []step, turns int, visit func(i, j, length int) error) error {
-	m := &meter{most: siteWork}
+	m := caching.NewWorkLimit(siteWork)
 	for i, j := 0, 0; ; {
 		n := agree(short[i:], long[j:])
-		m.spend(n)
+		m.Spend(n)
 		i, j = i+n, j+n
 		if i == len(short) && j == len(long) {
 			return nil
 		}
 		length := turnLength(m, short[i:], long, j, turns)
-		if m.over() {
-			return fmt.Errorf("%w: looking for a loop at operation %d: %w", ErrSequencesDiffer, i, m.err)
+		if m.Err() != nil {
+			return fmt.Errorf("%w: looking for a loop at operation %d: %w", ErrSequencesDiffer, i, m.Err())
 		}
 		if length == 0 {
 			return fmt.Errorf("%w: the difference at operation %d is not a loop over chunks; check the chunk size", ErrSequencesDiffer, i)
@@ -97,16 +99,16 @@ func agree[T comparable](a, b []T) int {
 // turnLength is the length of the body that the long run repeats from j on, 0
 // where it repeats none: further turns equal the one before, and the rest of the
 // short run follows behind them, the further the better.
-func turnLength(m *meter, rest, long []step, j, turns int) int {
+func turnLength(m *caching.WorkLimit, rest, long []step, j, turns int) int {
 	best, reach := 0, 0
-	for p := 1; p <= j && j+turns*p <= len(long) && !m.over(); p++ {
+	for p := 1; p <= j && j+turns*p <= len(long) && m.Err() == nil; p++ {
 		n := agree(long[j:j+turns*p], long[j-p:])
-		if m.spend(n + 1); n < turns*p {
+		if m.Spend(n + 1); n < turns*p {
 			continue
 		}
 		after := long[j+turns*p:]
 		n = agree(rest, after)
-		m.spend(n)
+		m.Spend(n)
 		if n == len(rest) && n == len(after) {
 			return p
 		}

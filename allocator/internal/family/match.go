@@ -1,6 +1,10 @@
-package allocator
+package family
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+)
 
 const (
 	// matchWindow is how many tensors of each run are aligned at a time. Half of
@@ -37,12 +41,12 @@ func matchTensors(ours, theirs []allocation, logRatios []float64) []int {
 	}
 	for i, j := 0, 0; i < len(ours); {
 		// The last few before a difference may agree by chance: leave them to the window.
-		for n := m.countAgreeing(i, j, len(ours)); n > sure; n-- {
+		for n := m.countAgreeing(i, j, len(ours)); n > caching.SureAfter; n-- {
 			m.pairs[i], i, j = j, i+1, j+1
 		}
 		nextI, nextJ, agreed := m.alignWindow(i, j)
 		if 4*agreed < 3*(nextI-i) {
-			if toI, toJ, ok := m.findAnchor(i+m.countAgreeing(i, j, sure), nextI, j); ok {
+			if toI, toJ, ok := m.findAnchor(i+m.countAgreeing(i, j, caching.SureAfter), nextI, j); ok {
 				nextI, nextJ = toI, toJ
 			}
 		}

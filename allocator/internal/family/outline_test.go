@@ -1,8 +1,10 @@
-package allocator
+package family
 
 import (
 	"slices"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // recordSteps turns a list into events. A positive number allocates that many bytes, and -n frees the n-th allocation.
@@ -10,12 +12,13 @@ func recordSteps(steps ...int64) (events []Event) {
 	var tensors []Event
 	for _, step := range steps {
 		if step > 0 {
-			tensors = append(tensors, Event{Action: Alloc, Addr: uint64(len(tensors)+1) << 40, Size: step})
+			tensors = append(tensors, Event{Action: caching.Alloc, Addr: uint64(len(tensors)+1) << 40, Size: step})
 			events = append(events, tensors[len(tensors)-1])
 			continue
 		}
 		t := tensors[-step-1]
-		events = append(events, Event{Action: FreeRequested, Addr: t.Addr, Size: t.Size}, Event{Action: FreeCompleted, Addr: t.Addr, Size: t.Size})
+		events = append(events, Event{Action: caching.FreeRequested, Addr: t.Addr, Size: t.Size},
+			Event{Action: caching.FreeCompleted, Addr: t.Addr, Size: t.Size})
 	}
 	return events
 }
@@ -34,12 +37,12 @@ func TestOnlyProgramsThatNeedTheSameShareAnOutline(t *testing.T) {
 		"one more small segment":   {[]int64{large, small, small}, []int64{large, small, small, small}, false},
 		"mostly small tensors":     {[]int64{2 * small, small, 512}, []int64{2 * small, 512, small}, false},
 	} {
-		a, errA := Compile(recordSteps(c.a...))
-		b, errB := Compile(recordSteps(c.b...))
+		a, errA := caching.Compile(recordSteps(c.a...))
+		b, errB := caching.Compile(recordSteps(c.b...))
 		if errA != nil || errB != nil {
 			t.Fatal(name, errA, errB)
 		}
-		if same := a.outline() == b.outline(); same != c.same {
+		if same := caching.FingerprintOf(a) == caching.FingerprintOf(b); same != c.same {
 			t.Errorf("%s: the outlines are the same: %t", name, same)
 		}
 	}

@@ -1,4 +1,4 @@
-package allocator
+package family
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // cell is what a program depends on.
@@ -43,7 +45,7 @@ type specimen struct {
 	steps   []step
 	sizes   []int64
 	streams []lane
-	places  []recorded
+	places  caching.Places
 }
 
 // piece is one program of a family: steps that all its recordings share, loops
@@ -56,7 +58,7 @@ type piece struct {
 	sites   []site
 	sizeOf  []int32 // index into sizes for allocations
 	sizes   []polynomial
-	places  []recorded // segments of the largest recording, see Program.places
+	places  caching.Places // segments of the largest recording, see caching.PlacesOf
 	// own lists the recordings that a variant reproduces; see Family.WithRecordings.
 	own []cell
 	// scalable, if not 0, marks a variant that is one recording with constant sizes. It is the
@@ -74,7 +76,7 @@ func newPiece(examples []specimen) (*piece, error) {
 	base := examples[0]
 	p := &piece{base: base.cell, steps: base.steps, streams: base.streams, places: examples[len(examples)-1].places}
 	for _, e := range examples[1:] {
-		if len(e.streams) == len(base.streams) && !slices.EqualFunc(e.streams, base.streams, func(a, b lane) bool { return a.private() == b.private() }) {
+		if len(e.streams) == len(base.streams) && !slices.EqualFunc(e.streams, base.streams, equallyPrivate) {
 			return nil, fmt.Errorf("%w: %v and %v differ in their private pools", ErrSequencesDiffer, base.cell, e.cell)
 		}
 	}
@@ -94,6 +96,8 @@ func newPiece(examples []specimen) (*piece, error) {
 	}
 	return p, p.fit(points)
 }
+
+func equallyPrivate(a, b lane) bool { return a.Private() == b.Private() }
 
 // points are what the recordings show: for each cell the size at every base
 // step.
@@ -167,7 +171,7 @@ func (p *piece) numberSizes(lists [][]int64) (firsts []int) {
 	known := map[string]int32{}
 	var key []byte
 	for k, s := range p.steps {
-		if s.kind != opAlloc {
+		if s.Kind != caching.OpAlloc {
 			continue
 		}
 		key = key[:0]
@@ -204,7 +208,7 @@ func (p *piece) extend(c cell) (*Program, error) {
 		return nil, err
 	}
 	program, err := p.assemble(c, sizes)
-	return program.unshared(), err
+	return caching.Unshared(program), err
 }
 
 // assemble gives the program of a cell with these values for the size formulas. Its ops may be shared.
@@ -235,9 +239,7 @@ func (p *piece) assemble(c cell, sizes []int64) (*Program, error) {
 		}
 		p.skeleton.Store(skeleton)
 	}
-	program := *skeleton
-	program.streams, program.segments, program.sizes = p.streams, p.places, sizes
-	return &program, nil
+	return caching.WithSizes(skeleton, sizes), nil
 }
 
 // maxSkeleton is the most steps of a piece whose skeleton is kept, at 24 bytes each.
@@ -245,22 +247,21 @@ const maxSkeleton = 1 << 21
 
 // build gives the program whose loops turn so many times more than those of the base.
 func (p *piece) build(c cell, turns int, sizeOf func(formula int32) int64) (*Program, error) {
-	b := builder{p: Program{oomAt: -1, synthetic: true, streams: p.streams, segments: p.places}}
 	order := unroll(p.sites, len(p.steps), turns)
-	b.p.ops = make([]op, 0, len(order))
+	b := caching.NewBuilder(p.streams, p.places, len(order))
 	for _, k := range order {
 		size := int64(0)
-		if p.steps[k].kind == opAlloc {
+		if p.steps[k].Kind == caching.OpAlloc {
 			size = sizeOf(p.sizeOf[k])
 		}
-		if !b.add(p.steps[k], size) {
+		if !b.Add(p.steps[k], size) {
 			return nil, errBroken
 		}
-		if b.moved > mostMoved {
-			return nil, fmt.Errorf("%w: %v frees too many blocks oldest first", ErrTooMuchWork, c)
+		if b.TooCostly() {
+			return nil, fmt.Errorf("%w: %v frees too many blocks oldest first", caching.ErrTooMuchWork, c)
 		}
 	}
-	return b.program(), nil
+	return b.Program(), nil
 }
 
 var errBroken = errors.New("the memory model is damaged: it frees a block that it never allocated")

@@ -1,6 +1,10 @@
-package allocator
+package family
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/counttree"
+)
 
 // A job that keeps something of every step, such as its loss or its predictions, builds a pile: a row of equal
 // counts among the carried blocks. The length of the pile depends on the batch size. So a recorded step that frees
@@ -126,12 +130,12 @@ func (m roleMatch) adaptFrees(frees []carriedFree, before carriedBlocks) (adapte
 			blocks++
 		}
 	}
-	recorded := newCountTree(slices.Repeat([]int32{1}, len(copies)))
-	alive := newCountTree(slices.Repeat([]int32{1}, int(blocks)))
+	recorded := counttree.New(slices.Repeat([]int32{1}, len(copies)))
+	alive := counttree.New(slices.Repeat([]int32{1}, int(blocks)))
 	for _, free := range frees {
-		for _, block := range copies[recorded.take(free.Rank)] {
-			adapted = append(adapted, carriedFree{free.At, alive.sumBefore(int(block))})
-			alive.decrement(int(block))
+		for _, block := range copies[recorded.Take(free.Rank)] {
+			adapted = append(adapted, carriedFree{free.At, alive.SumBefore(int(block))})
+			alive.Decrement(int(block))
 		}
 	}
 	return adapted

@@ -1,10 +1,12 @@
-package allocator
+package family
 
 import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // These tests compare with the plain way: a list with one entry for each block, from which frees delete.
@@ -98,41 +100,6 @@ func TestAdaptedFreesNameTheImitatingBlocks(t *testing.T) {
 	}
 }
 
-func TestSlotListKeepsTheOrder(t *testing.T) {
-	rng := rand.New(rand.NewPCG(3, 83))
-	var list slotList
-	var want []int32
-	for slot := range int32(20_000) {
-		if len(want) == 0 || (len(want) < 4*nearEnd && rng.IntN(5) < 3) {
-			list.push(slot)
-			want = append(want, slot)
-			continue
-		}
-		newer := rng.IntN(1 + rng.IntN(len(want)))
-		at := len(want) - 1 - newer
-		if got, _ := list.take(newer); got != want[at] || list.len() != len(want)-1 {
-			t.Fatalf("slot %d has %d newer ones, want %d", got, newer, want[at])
-		}
-		want = slices.Delete(want, at, at+1)
-	}
-}
-
-func TestFreeingAListMovesEachSlotOnlyAFewTimes(t *testing.T) {
-	const kept = 20_000
-	var list slotList
-	for slot := range int32(3 * kept) { // a list of other tensors, and then two that were filled in turns
-		list.push(slot)
-	}
-	total := 0
-	for i := range kept {
-		_, moved := list.take(2*kept - 1 - 2*i)
-		total += moved
-	}
-	if total > 2*kept+nearEnd*nearEnd {
-		t.Errorf("%d slots were moved to free %d", total, kept)
-	}
-}
-
 // BenchmarkAdaptStep adapts a step that frees a list of kept tensors, oldest first, to a longer list.
 func BenchmarkAdaptStep(b *testing.B) {
 	r := &role{handover: handover{Before: carriedBlocks{1, 1, 1}}, WholeRow: true,
@@ -167,7 +134,7 @@ func buildRunWithKeptTensors(t testing.TB, kept int) {
 	const keeps, joins = 1, 2
 	seen := []roleSeen{{SeqLen: 1, Batch: 1}}
 	allocate := []stepForm{{Piece: 0}}
-	e := &epochs{piling: []int32{1}, pieces: []*piece{{steps: []step{{kind: opAlloc}}, sizeOf: []int32{0}}}}
+	e := &epochs{piling: []int32{1}, pieces: []*piece{{steps: []step{{Kind: caching.OpAlloc}}, sizeOf: []int32{0}}}}
 	e.roles = []role{
 		{Loop: setup, Ends: noPass, Carried: "[]", handover: handover{After: carriedBlocks{1}}, Forms: allocate},
 		{Ends: noPass, Carried: "[1]", handover: handover{After: carriedBlocks{1}}, Forms: allocate},
@@ -188,7 +155,7 @@ func buildRunWithKeptTensors(t testing.TB, kept int) {
 		order[i] = s.role
 	}
 	run, err := e.buildSkeleton(order, []sizedStep{{}, {role: keeps}, {role: joins}}, []int{0, 0, 0})
-	if err != nil || len(run.ops) != 2*kept+1 {
+	if err != nil || caching.CountOps(&run.Program) != 2*kept+1 {
 		t.Fatalf("the run is not %d allocations and %d frees: %v", kept+1, kept, err)
 	}
 }

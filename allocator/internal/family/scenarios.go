@@ -1,4 +1,4 @@
-package allocator
+package family
 
 import (
 	"crypto/sha256"
@@ -7,6 +7,8 @@ import (
 	"iter"
 	"math"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // scenarioCount is how many programs stand for a run with uncertain sizes.
@@ -22,7 +24,9 @@ const scenarioCount = 12
 // that the recordings kept fixed.
 func (f *Family) Scenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] {
 	return func(yield func(*Program, error) bool) {
-		f.sharedScenarios(seqLen, batch, chunk)(func(p *Program, err error) bool { return yield(p.unshared(), err) })
+		f.sharedScenarios(seqLen, batch, chunk)(func(p *Program, err error) bool {
+			return yield(caching.Unshared(p), err)
+		})
 	}
 }
 
@@ -131,7 +135,7 @@ func (f *Family) FindWorst(seqLen, batch, chunk int, o SweepOptions) (worst *Pro
 		if worst == nil || result.Boundary > boundary {
 			worst, boundary = program, result.Boundary
 		}
-		o.Floor = max(o.Floor, boundary-roundLarge) // the others matter only if they fail above it
+		o.Floor = max(o.Floor, boundary-caching.RoundLarge) // the others matter only if they fail above it
 	}
-	return worst.unshared(), boundary, nil
+	return caching.Unshared(worst), boundary, nil
 }

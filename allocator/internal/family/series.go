@@ -1,10 +1,11 @@
-package allocator
+package family
 
 import (
 	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
 )
 
@@ -104,7 +105,7 @@ func (s *Series) ReplayInputs(inputs []SeriesInput, o SeriesOptions) (SeriesResu
 	if o.KeepLast {
 		o.Keep = max(o.Keep, 1)
 	}
-	variants := o.Settings.variants()
+	variants := caching.EachTieRule(o.Settings)
 	var worst SeriesResult
 	// A limit that one rule raises must be tried again under the others.
 	for i, passed := 0, 0; passed < len(variants) && !worst.OOM; i++ {
@@ -131,66 +132,66 @@ func (s *Series) replayUnderOneRule(inputs []SeriesInput, o SeriesOptions) (seri
 		return seriesOutcome{}, fmt.Errorf("%w: the list of lengths is empty", ErrOutOfDomain)
 	}
 	if o.Settings.ZeroFraction {
-		return seriesOutcome{}, ErrUncapped
+		return seriesOutcome{}, caching.ErrUncapped
 	}
-	var r *replay
+	var r *caching.Run
 	var results [][]int32 // the blocks of each input that is kept, oldest first
 	saved, done := s.findSaved(inputs, o)
 	if done > 0 {
-		r, results = &replay{}, slices.Clone(saved.results)
-		r.copyFrom(saved.run)
-		r.a.setLimit(o.Kind.of(o.Limit))
+		results = slices.Clone(saved.results)
+		r = &caching.Run{}
+		r.CopyFrom(saved.run)
+		r.SetLimit(o.Kind, o.Limit)
 	}
 	for i := done; i < len(inputs); i++ {
 		in := inputs[i]
 		if o.Stop != nil && o.Stop() {
-			return seriesOutcome{}, ErrStopped
+			return seriesOutcome{}, caching.ErrStopped
 		}
 		p, sizes, err := s.seriesOf(in.Family).pass(cell{in.SeqLen, in.Batch, s.chunk}, i == 0)
 		if err != nil {
 			return seriesOutcome{}, err
 		}
 		if i == 0 {
-			r = p.start(o.Settings, ReplayOptions{Limit: o.Kind.of(o.Limit), Layout: o.Layout})
+			r = caching.NewRun(p, o.Settings, o.Layout)
+			r.SetLimit(o.Kind, o.Limit)
 		}
-		r.p, r.sizes, r.at, r.flushes = &p.Program, sizes, 0, nil
-		r.live = slices.Grow(r.live[:0], p.slots)[:p.slots]
-		for r.run(len(p.ops)); r.oomAt >= 0 && o.Raise > 0 && o.Limit > 0 && r.a.stats.OOMs < maxReplays; r.run(len(p.ops)) {
-			o.Limit += o.Raise
-			if !o.Settings.Expandable { // else a part of what was tried may be mapped already
-				o.Limit += max(0, r.a.stats.Reserved+r.a.tried-o.Limit+o.Raise-1) / o.Raise * o.Raise
-			}
-			r.a.setLimit(o.Kind.of(o.Limit))
-			r.oomAt, saved = -1, nil // no single limit leads to this state
+		r.Begin(p, sizes)
+		passed := r.Execute()
+		for !passed && o.raiseLimit(r.Outcome()) {
+			r.SetLimit(o.Kind, o.Limit)
+			saved = nil // no single limit leads to this state
+			passed = r.Execute()
 		}
-		if r.oomAt >= 0 {
+		if !passed {
 			break
 		}
-		blocks := make([]int32, len(p.results))
-		for k, slot := range p.results {
-			blocks[k] = r.live[slot]
-		}
-		if results = append(results, blocks); len(results) > o.Keep {
-			for _, id := range results[0] {
-				r.a.free(id)
-			}
+		results = append(results, r.Results())
+		if len(results) > o.Keep {
+			r.Free(results[0])
 			results = results[1:]
 		}
 		if o.EmptyCache {
-			r.a.flush()
+			r.EmptyCache()
 		}
 		if saved != nil && i < maxSavedInputs {
 			saved = s.save(saved, in, r, results)
 		}
 	}
-	return seriesOutcome{SeriesResult{ReplayResult: r.result(), Limit: o.Limit, Asked: r.a.gate.passed}, r.a.gate}, nil
+	result := SeriesResult{ReplayResult: r.Outcome(), Limit: o.Limit, Asked: r.Limits().Lowest()}
+	return seriesOutcome{result, r.Limits()}, nil
 }
 
-// pass is what one input of a series does. All lengths of as many chunks share it: where a
-// size depends on the length, the op has the complement of the size's number.
-type pass struct {
-	Program
-	results []int32 // slots
+// raiseLimit raises o.Limit after a refused allocation, and reports whether the options allow that.
+func (o *SeriesOptions) raiseLimit(refused ReplayResult) bool {
+	if o.Raise <= 0 || o.Limit <= 0 || refused.OOMs >= caching.DefaultMaxReplays {
+		return false
+	}
+	o.Limit += o.Raise
+	if !o.Settings.Expandable { // else a part of what was tried may be mapped already
+		o.Limit += max(0, refused.Reserved+refused.Tried-o.Limit+o.Raise-1) / o.Raise * o.Raise
+	}
+	return true
 }
 
 type passKey struct {
@@ -207,13 +208,16 @@ type PassCache struct{ passes cache.Cache[passKey, *pass] }
 // maxPassOps bounds a PassCache, at 24 bytes an op.
 const maxPassOps = 4 << 20
 
+// maxPasses bounds a PassCache whose passes are very short.
+const maxPasses = 1 << 13
+
 func (c *PassCache) load(key passKey, build func() (*pass, error)) (*pass, error) {
-	return c.passes.Load(key, cache.Limit{Values: maxPassOps / leastLength, Weight: maxPassOps}, func() (*pass, int, error) {
+	return c.passes.Load(key, cache.Limit{Values: maxPasses, Weight: maxPassOps}, func() (*pass, int, error) {
 		p, err := build()
 		if err != nil {
 			return nil, 0, err
 		}
-		return p, cap(p.ops), nil
+		return p, p.Capacity(), nil
 	})
 }
 
@@ -236,56 +240,35 @@ func (s *Series) pass(c cell, first bool) (*pass, []int64, error) {
 }
 
 func (p *piece) pass(c cell, first bool) (*pass, error) {
-	whole, err := p.extend(c)
+	sizes, err := p.sizesAt(c)
 	if err != nil {
 		return nil, err
 	}
-	varies := p.varies(c)
-	for i, k := range unroll(p.sites, len(p.steps), c.chunks()-p.base.chunks()) {
-		if whole.ops[i].kind == opAlloc && varies[p.sizeOf[k]] {
-			whole.ops[i].size = ^int64(p.sizeOf[k])
-		}
+	whole, err := p.assemble(c, markVarying(sizes, p.varies(c)))
+	if err != nil {
+		return nil, err
 	}
-	return cutPass(whole, first)
+	return cutPass(caching.Unshared(whole), first)
 }
 
-// cutPass cuts a program so that it never frees the results and, unless it is the first,
-// neither loads nor allocates workspaces.
+// markVarying returns the sizes of a pass: each one that varies is replaced by the complement of its index.
+func markVarying(sizes []int64, varies []bool) []int64 {
+	marked := slices.Clone(sizes)
+	for i := range varies {
+		if varies[i] {
+			marked[i] = ^int64(i)
+		}
+	}
+	return marked
+}
+
+// cutPass is caching.CutPass, with ErrNoSeries for a program that cannot be cut.
 func cutPass(whole *Program, first bool) (*pass, error) {
-	loaded, last := slices.IndexFunc(whole.ops, func(o op) bool { return o.size < 0 }), len(whole.ops)-1
-	if loaded < 0 {
+	p, ok := caching.CutPass(whole, first)
+	if !ok {
 		return nil, ErrNoSeries
 	}
-	for whole.ops[last].kind != opAlloc {
-		last--
-	}
-	out := &pass{Program: Program{oomAt: -1, synthetic: true, streams: whole.streams, segments: whole.segments, slots: whole.slots, ops: make([]op, 0, len(whole.ops))}}
-	ends := freedAt(whole)
-	keepFree, pending := make([]bool, whole.slots), make([]bool, whole.slots)
-	for i, o := range whole.ops {
-		keep := first || i >= loaded
-		switch o.kind {
-		case opAlloc:
-			keep = keep && (first || o.size < 0 || int(ends[i]) < len(whole.ops))
-			result := o.size < 0 && int(ends[i]) > last
-			if keepFree[o.slot] = keep && !result; result {
-				out.results = append(out.results, o.slot)
-			}
-		case opFree, opFreeDeferred, opComplete:
-			keep = keepFree[o.slot]
-			pending[o.slot] = keep && o.kind == opFreeDeferred
-		}
-		if keep {
-			out.ops = append(out.ops, o)
-		}
-	}
-	for slot, waits := range pending { // the job waits for the card before it reads a result
-		if waits {
-			out.ops = append(out.ops, op{kind: opComplete, slot: int32(slot)})
-		}
-	}
-	out.repeated = findStretches(out.ops)
-	return out, nil
+	return p, nil
 }
 
 // varies is, by size, whether it depends on the length. A polynomial of degree 3
@@ -297,20 +280,6 @@ func (p *piece) varies(c cell) []bool {
 		for _, further := range []int{1, 2, 3, c.chunk} {
 			there, err := p.sizes[i].at(cell{c.seqLen + further, c.batch, c.chunk})
 			out[i] = out[i] || err != nil || there != here
-		}
-	}
-	return out
-}
-
-// freedAt is, by allocation, the op that frees it; the number of ops where none does.
-func freedAt(p *Program) []int32 {
-	out, by := make([]int32, len(p.ops)), make([]int, p.slots)
-	for i, o := range p.ops {
-		switch o.kind {
-		case opAlloc:
-			by[o.slot], out[i] = i, int32(len(p.ops))
-		case opFree, opFreeDeferred:
-			out[by[o.slot]] = int32(i)
 		}
 	}
 	return out

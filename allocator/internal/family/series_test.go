@@ -1,15 +1,35 @@
-package allocator
+package family
 
 import (
 	"errors"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
+
+// memory is what a job allocates from.
+type memory interface {
+	Malloc(size, stream int64) (int32, bool)
+	Free(block int32)
+}
+
+// jobWriter is a memory that writes down the job's program.
+type jobWriter struct{ *caching.Builder }
+
+func (w jobWriter) Malloc(size, _ int64) (int32, bool) { return w.Alloc(size), true }
+
+// recordJob returns the recording of loopJob with one input.
+func recordJob(length int, keepLast bool) Recording {
+	w := jobWriter{caching.NewBuilder([]lane{{}}, nil, 0)}
+	loopJob(w, []int{length}, keepLast)
+	return Recording{SeqLen: length, Batch: 1, Events: eventsOf(w.Program())}
+}
 
 // loopJob drives an allocator as a small job would: weights, and for each length an
 // input, a workspace that the first alone makes, scratch memory and a result. It stops
 // at the first refusal.
-func loopJob(a *Allocator, lengths []int, keepLast bool) (passed bool) {
+func loopJob(a memory, lengths []int, keepLast bool) (passed bool) {
 	passed = true
 	alloc := func(n int) (id int32) {
 		if passed {
@@ -52,10 +72,7 @@ func TestSeriesIsTheJobsLoop(t *testing.T) {
 	for _, endsWithResults := range []bool{false, true} {
 		var recordings []Recording
 		for _, l := range []int{100, 130, 170, 200, 250} {
-			r, a := Recording{SeqLen: l, Batch: 1}, New(Settings{}, Limit{}, 0)
-			a.observe = func(e Event) { r.Events = append(r.Events, e) }
-			loopJob(a, []int{l}, endsWithResults)
-			recordings = append(recordings, r)
+			recordings = append(recordings, recordJob(l, endsWithResults))
 		}
 		f, err := BuildFamily(recordings)
 		if err != nil {
@@ -63,8 +80,9 @@ func TestSeriesIsTheJobsLoop(t *testing.T) {
 		}
 		s, lengths, refused := f.Series(1, 0), []int{120, 290, 90, 300, 300, 211}, 0
 		for i := range 120 {
-			o := SeriesOptions{Settings: Settings{Expandable: i%3 == 0}, KeepLast: i%2 == 0, Limit: int64(500+6*i) << 20, Layout: LayoutAscending}
-			a := New(o.Settings, o.Kind.of(o.Limit), 0)
+			o := SeriesOptions{Settings: Settings{Expandable: i%3 == 0}, KeepLast: i%2 == 0,
+				Limit: int64(500+6*i) << 20, Layout: caching.LayoutAscending}
+			a := caching.New(o.Settings, caching.Limit{Cap: o.Limit}, 0)
 			passed := loopJob(a, lengths, o.KeepLast)
 			got, err := s.Replay(lengths, o)
 			if want := a.Stats(); err != nil || got.OOM == passed || got.PeakReserved != want.ReservedPeak || got.Allocated != want.Allocated || got.Retries != want.Retries {
@@ -84,7 +102,8 @@ func TestSeriesIsTheJobsLoop(t *testing.T) {
 		if _, err := s.Replay([]int{120, 5000}, SeriesOptions{}); !errors.Is(err, ErrOutOfDomain) {
 			t.Error(err)
 		}
-		if _, err := s.Replay(lengths, SeriesOptions{Stop: func() bool { return true }}); !errors.Is(err, ErrStopped) {
+		stopped := SeriesOptions{Stop: func() bool { return true }}
+		if _, err := s.Replay(lengths, stopped); !errors.Is(err, caching.ErrStopped) {
 			t.Error(err)
 		}
 	}
@@ -113,10 +132,7 @@ func TestSavedStatesChangeNoResult(t *testing.T) {
 	lengths := []int{100, 130, 170, 200, 250}
 	var recordings []Recording
 	for _, l := range lengths {
-		r, a := Recording{SeqLen: l, Batch: 1}, New(Settings{}, Limit{}, 0)
-		a.observe = func(e Event) { r.Events = append(r.Events, e) }
-		loopJob(a, []int{l}, true)
-		recordings = append(recordings, r)
+		recordings = append(recordings, recordJob(l, true))
 	}
 	f, err := BuildFamily(recordings)
 	if err != nil {
@@ -128,10 +144,11 @@ func TestSavedStatesChangeNoResult(t *testing.T) {
 		for i := range inputs {
 			inputs[i] = SeriesInput{SeqLen: lengths[2+random.IntN(3)], Batch: 1}
 		}
-		o := SeriesOptions{Settings: Settings{Expandable: random.IntN(4) == 0}.WithTies(AllTieRules), Limit: int64(400+random.IntN(400)) << 20,
+		o := SeriesOptions{Settings: Settings{Expandable: random.IntN(4) == 0}.WithTies(caching.AllTieRules),
+			Limit: int64(400+random.IntN(400)) << 20,
 			Raise: int64(random.IntN(2)) << 21, Keep: random.IntN(3), EmptyCache: random.IntN(4) == 0}
 		one := o
-		one.Settings = o.Settings.WithTies(TiesByAddress)
+		one.Settings = o.Settings.WithTies(caching.TiesByAddress)
 		if _, done := used.findSaved(inputs, one); done > 0 {
 			resumed++
 		}

@@ -1,8 +1,10 @@
-package allocator
+package family
 
 import (
 	"fmt"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // The orders that are replayed for one question often begin with the same inputs, and are
@@ -18,8 +20,8 @@ const (
 
 // savedState is a replay after some inputs.
 type savedState struct {
-	run     *replay   // nil before the first input
-	results [][]int32 // the blocks of the results that are kept
+	run     *caching.Run // nil before the first input
+	results [][]int32    // the blocks of the results that are kept
 	next    map[SeriesInput]*savedState
 }
 
@@ -36,7 +38,7 @@ func (o *SeriesOptions) style() seriesStyle {
 	return seriesStyle{o.Settings, o.Kind, o.Layout, o.Keep, o.EmptyCache}
 }
 
-// limitIsNoted reports whether the gate notes all that depends on the limit.
+// limitIsNoted reports whether Run.Limits notes all that depends on the limit.
 func (o *SeriesOptions) limitIsNoted() bool { return o.Limit > 0 && o.Settings.GCThreshold == 0 }
 
 // seriesRun names a replay of some inputs, apart from its limit.
@@ -45,10 +47,10 @@ type seriesRun struct {
 	inputs string
 }
 
-// seriesOutcome is the result of a replay, with the gate that says for which limits it holds.
+// seriesOutcome is the result of a replay, with the limits for which it holds.
 type seriesOutcome struct {
 	SeriesResult
-	gate gate
+	limits caching.LimitRange
 }
 
 // recallOrReplay is replayUnderOneRule, unless these inputs have passed under an equivalent limit.
@@ -62,7 +64,7 @@ func (s *Series) recallOrReplay(inputs []SeriesInput, o SeriesOptions) (SeriesRe
 		text = fmt.Appendf(text, "%d %d %p,", in.SeqLen, in.Batch, in.Family) // s.others keeps the family alive
 	}
 	key := seriesRun{o.style(), string(text)}
-	if run, known := s.passed[key]; known && run.gate.decidesAlike(o.Limit) {
+	if run, known := s.passed[key]; known && run.limits.Contains(o.Limit) {
 		run.Limit = o.Limit
 		return run.SeriesResult, nil
 	}
@@ -74,7 +76,7 @@ func (s *Series) recallOrReplay(inputs []SeriesInput, o SeriesOptions) (SeriesRe
 }
 
 // findSaved returns the latest saved state that holds under o.Limit, and how many of the inputs
-// lie behind it. It returns nil where the gate does not note all that depends on the limit.
+// lie behind it. It returns nil where Run.Limits does not note all that depends on the limit.
 func (s *Series) findSaved(inputs []SeriesInput, o SeriesOptions) (latest *savedState, done int) {
 	if !o.limitIsNoted() {
 		return nil, 0
@@ -86,7 +88,7 @@ func (s *Series) findSaved(inputs []SeriesInput, o SeriesOptions) (latest *saved
 	latest = s.saved[style]
 	for i, state := 0, latest; i < len(inputs) && state.next[inputs[i]] != nil; i++ {
 		state = state.next[inputs[i]]
-		if state.run.a.gate.decidesAlike(o.Limit) {
+		if state.run.Limits().Contains(o.Limit) {
 			latest, done = state, i+1
 		}
 	}
@@ -94,16 +96,17 @@ func (s *Series) findSaved(inputs []SeriesInput, o SeriesOptions) (latest *saved
 }
 
 // save stores r as the state that follows before by one input. It returns nil if there is no room.
-func (s *Series) save(before *savedState, in SeriesInput, r *replay, results [][]int32) *savedState {
+func (s *Series) save(before *savedState, in SeriesInput, r *caching.Run, results [][]int32) *savedState {
 	state := before.next[in]
 	if state == nil {
-		if s.savedBytes += r.bytes(); s.savedBytes > maxSavedBytes {
+		s.savedBytes += r.Bytes()
+		if s.savedBytes > maxSavedBytes {
 			return nil
 		}
-		state = &savedState{run: &replay{}, next: map[SeriesInput]*savedState{}}
+		state = &savedState{run: &caching.Run{}, next: map[SeriesInput]*savedState{}}
 		before.next[in] = state
 	}
-	state.run.copyFrom(r)
-	state.run.p, state.results = nil, slices.Clone(results) // a pass is large, and the next input brings its own
+	state.run.CopyFrom(r)
+	state.results = slices.Clone(results)
 	return state
 }

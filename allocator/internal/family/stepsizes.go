@@ -1,8 +1,10 @@
-package allocator
+package family
 
 import (
 	"fmt"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // enoughSizes is how many input sizes show how a step's tensors grow, so that no other step is needed for that.
@@ -51,7 +53,7 @@ func showGrowth(steps []recordedStep, d Domain) bool {
 func (f *epochsFitter) fitPiece(index int) error {
 	own, examples := f.chooseExamples(index)
 	if len(examples) > maxRecordings {
-		return fmt.Errorf("%w: a step was recorded at more than %d sizes", ErrTooMuchWork, maxRecordings)
+		return fmt.Errorf("%w: a step was recorded at more than %d sizes", caching.ErrTooMuchWork, maxRecordings)
 	}
 	var runs []specimen
 	var cells []cell
@@ -71,7 +73,7 @@ func (f *epochsFitter) fitPiece(index int) error {
 			p.own = append(p.own, s.cell)
 		}
 	}
-	if !slices.ContainsFunc(p.steps, func(s step) bool { return s.kind == opAlloc }) {
+	if !slices.ContainsFunc(p.steps, func(s step) bool { return s.Kind == caching.OpAlloc }) {
 		p.sizeOf = make([]int32, len(p.steps))
 		return nil
 	}
@@ -123,7 +125,7 @@ func (e *estimator) refit(formula int, examples []recordedStep, piece int) polyn
 // listRecorded returns the size of a formula's allocations in each run, or 0 where the run lacks them.
 func (e *estimator) listRecorded(formula int) (sizes []int64) {
 	first := 0
-	for e.steps[first].kind != opAlloc || int(e.sizeOf[first]) != formula {
+	for e.steps[first].Kind != caching.OpAlloc || int(e.sizeOf[first]) != formula {
 		first++
 	}
 	for _, o := range e.overlays {

@@ -1,8 +1,10 @@
-package allocator
+package family
 
 import (
 	"cmp"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // A trace does not mark the steps of a training loop. They are found by the first tensors that each step
@@ -86,7 +88,7 @@ func findStepStarts(runs []specimen, stop func() bool) ([][]stepStart, error) {
 	var left []candidateLoop
 	for _, r := range listRepeats(all[f.example], findConstants(runs, counts, f.example)) {
 		if stop != nil && stop() {
-			return nil, ErrStopped
+			return nil, caching.ErrStopped
 		}
 		if !f.inLoop[r.at] && tried < mostStarts {
 			left = append(left, candidateLoop{r, f.tryRepeat(r)})
@@ -219,7 +221,7 @@ func listStepTensors(runs []specimen, counts []map[int64]int) (all [][]allocatio
 		}
 		all = append(all, slices.DeleteFunc(tensors, func(t allocation) bool {
 			lacks := func(count map[int64]int) bool { return count[t.size] == 0 }
-			return int(t.to) == len(r.steps) && t.size >= smallSize && !slices.ContainsFunc(counts, lacks)
+			return int(t.to) == len(r.steps) && t.size >= caching.SmallSize && !slices.ContainsFunc(counts, lacks)
 		}))
 	}
 	return all, nil

@@ -1,9 +1,11 @@
-package allocator
+package family
 
 import (
 	"maps"
 	"math"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 const (
@@ -52,7 +54,7 @@ func (s *strided) at(c cell) int64 {
 	for _, t := range s.Terms {
 		sum += float64(float64(t.Bytes) * t.positions(c))
 	}
-	return int64(min(sum, addressEnd))
+	return int64(min(sum, caching.AddressEnd))
 }
 
 func (s *strided) isValid() bool {
@@ -188,7 +190,7 @@ func (s samples) fitWorkspace(shapes []featureMap) *strided {
 				aa, ab, bb, ay, by = aa+u*u, ab+u*v, bb+v*v, ay+u*y, by+v*y
 			}
 			term := func(m featureMap, bytes float64) stridedTerm {
-				if math.IsNaN(bytes) || bytes < 0 || bytes >= addressEnd {
+				if math.IsNaN(bytes) || bytes < 0 || bytes >= caching.AddressEnd {
 					bytes = 0
 				}
 				return stridedTerm{m, int64(math.Round(bytes))}

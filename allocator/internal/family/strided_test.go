@@ -1,9 +1,11 @@
-package allocator
+package family
 
 import (
 	"encoding/json"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // convLayer is a convolution or a pool, with the bytes of its output for each position.
@@ -25,10 +27,10 @@ func convnet(layers []convLayer, sides, side, batch int) (sizes []int64) {
 
 func recordConvnet(sizes []int64) (events []Event) {
 	for i, size := range sizes {
-		e := Event{Action: Alloc, Addr: uint64(i+1) << 40, Size: size}
+		e := Event{Action: caching.Alloc, Addr: uint64(i+1) << 40, Size: size}
 		if events = append(events, e); i > 0 && i%2 == 0 {
-			e.Action = FreeRequested
-			events = append(events, e, Event{Action: FreeCompleted, Addr: e.Addr, Size: size})
+			e.Action = caching.FreeRequested
+			events = append(events, e, Event{Action: caching.FreeCompleted, Addr: e.Addr, Size: size})
 		}
 	}
 	return events
@@ -63,12 +65,13 @@ func TestConvolutionsArePredictedToTheByte(t *testing.T) {
 				t.Fatal(name, err)
 			}
 			want := convnet(net.layers, net.sides, side, 7)
-			for _, o := range program.ops {
-				if o.kind != opAlloc {
+			steps, sizes := caching.ShapeOf(program)
+			for i, size := range sizes {
+				if steps[i].Kind != caching.OpAlloc {
 					continue
 				}
-				if o.size != want[0] {
-					t.Fatalf("%s at side %d: an allocation has %d bytes, want %d", name, side, o.size, want[0])
+				if size != want[0] {
+					t.Fatalf("%s at side %d: an allocation has %d bytes, want %d", name, side, size, want[0])
 				}
 				want = want[1:]
 			}

@@ -1,10 +1,12 @@
-package allocator
+package family
 
 import (
 	"fmt"
 	"maps"
 	"math/big"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 const (
@@ -55,7 +57,8 @@ func (f *Family) WithRecordings(recordings []Recording, stop func() bool) (*Fami
 		out.variants = slices.Concat(out.variants, variants)
 	}
 	if steps > maxVariantSteps || steps > 0 && len(recordings) > maxRecordings {
-		return nil, fmt.Errorf("%w: a memory model holds at most %d recordings with %d different operations; record fewer sizes or steps", ErrTooMuchWork, maxRecordings, maxVariantSteps)
+		return nil, fmt.Errorf("%w: a memory model holds at most %d recordings with %d different operations; "+
+			"record fewer sizes or steps", caching.ErrTooMuchWork, maxRecordings, maxVariantSteps)
 	}
 	return &out, nil
 }
@@ -80,11 +83,11 @@ func fitVariants(runs []specimen, cells []cell, stop func() bool) (variants []*p
 			continue
 		}
 		if stop != nil && stop() {
-			return nil, ErrStopped
+			return nil, caching.ErrStopped
 		}
 		e := &estimator{piece: &piece{base: template.cell, steps: template.steps, streams: template.streams, places: template.places}, template: template, monomials: monomials}
 		for j, r := range runs[:i+1] {
-			if slices.Equal(r.steps, template.steps) && slices.EqualFunc(r.streams, template.streams, func(a, b lane) bool { return a.private() == b.private() }) {
+			if slices.Equal(r.steps, template.steps) && slices.EqualFunc(r.streams, template.streams, equallyPrivate) {
 				owner[j], e.own = e.piece, append(e.own, r.cell)
 			}
 		}
@@ -112,10 +115,16 @@ func addsSteps(smaller, larger *specimen) bool {
 func sortFrees(steps []step) {
 	for i := 1; i < len(steps); i++ {
 		// A free names its block by the number of newer blocks that are still alive.
-		for k := i; k > 0 && steps[k].kind == opFree && steps[k-1].kind == opFree && steps[k].arg < steps[k-1].arg; k-- {
-			steps[k-1].arg, steps[k].arg = steps[k].arg, steps[k-1].arg-1
+		for k := i; k > 0 && areFreesToSwap(steps[k-1], steps[k]); k-- {
+			steps[k-1], steps[k] = steps[k], steps[k-1]
+			steps[k].Arg--
 		}
 	}
+}
+
+// areFreesToSwap reports whether two steps in a row free an older block and then a newer one.
+func areFreesToSwap(first, second step) bool {
+	return first.Kind == caching.OpFree && second.Kind == caching.OpFree && second.Arg < first.Arg
 }
 
 // fitVariant gives each allocation an exact formula if there is one. Otherwise it keeps the recorded sizes.

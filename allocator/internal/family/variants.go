@@ -1,9 +1,11 @@
-package allocator
+package family
 
 import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // scaledRuns is how many of the nearest recordings are scaled to a size, if the job's loops follow the input.
@@ -177,7 +179,7 @@ func (p *piece) listSizes(c cell, growing float64) (values [4][]int64) {
 			size += size / tokens * (padded - tokens)
 		}
 		for n, value := range [4]int64{guesses[0], guesses[1], guesses[2], size} {
-			values[n] = append(values[n], min(max(1, value), addressEnd))
+			values[n] = append(values[n], min(max(1, value), caching.AddressEnd))
 		}
 	}
 	return values

@@ -8,13 +8,10 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/tolerance"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
-
-// A prediction counts as exact if it is too high by at most one part in exactWithin, or 3 %, and too low by at most
-// one part in lowWithin, which is half of the margin for the script.
-const exactWithin, lowWithin = 33, 200
 
 // A guessed tensor counts as large above one part in largeGuessWithin of the boundary.
 const largeGuessWithin = 10
@@ -85,10 +82,10 @@ func (t *checkTally) addRound(round []*registry.Record, before modelVerdict) {
 			continue
 		case r.Missed():
 			missed = true
-		case r.Check.Cap > max(capOf(need+need/exactWithin), sizeAsPredicted(need+need/exactWithin)):
+		case r.Check.Cap > max(capOf(need+need/tolerance.High), sizeAsPredicted(need+need/tolerance.High)):
 			t.balance++
 		default:
-			isLow := r.Check.Cap < capOf(need-need/lowWithin)
+			isLow := r.Check.Cap < capOf(need-need/tolerance.Low)
 			least := sizing.Size(sizing.Evidence{Boundary: need, Kind: sizing.KindOfConfirmed(need)}, cards.Card{})
 			t.neededMargin = t.neededMargin || r.Check.Cap-(capOf(need)-least.Quota) < need
 			t.savedByAllowance = t.savedByAllowance || (isLow && before.inexact)
