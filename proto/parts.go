@@ -30,6 +30,9 @@ const (
 	PartPackage PartKind = "package"
 	// PartInstall is named like a PartPackage. Its value is a digest of the files that the distribution has installed.
 	PartInstall PartKind = "install"
+	// PartModules names modules that the job has looked for in vain, like apex,xformers. A folder may come first, as
+	// for a PartPackage. Its value lists those of them that exist.
+	PartModules PartKind = "modules"
 )
 
 // WatchRules numbers the rules by which agents choose a job's parts. Those of 0.8.0 had no number.
@@ -69,6 +72,8 @@ func (p Part) rank() int {
 		return len(first)
 	case kind == PartFile || kind == PartFolder:
 		return len(first) + 1
+	case kind == PartModules:
+		return len(first) + 2
 	}
 	return slices.Index(first, kind)
 }
@@ -166,10 +171,24 @@ func describePart(part Part, before, after string) string {
 		return fmt.Sprintf("%s %s to %s", name, before, after)
 	case kind == PartInstall:
 		return name + " (reinstalled)"
+	case kind == PartModules:
+		return "whether " + strings.Join(differingNames(before, after), ", ") + " can be imported"
 	case kind == PartLink:
 		return "the link " + name
 	case kind == PartFolder:
 		return "the files in " + name
 	}
 	return name
+}
+
+// NoModules is the value of a PartModules of which none exists.
+const NoModules = "none"
+
+// differingNames returns the modules that only one of two values of a PartModules lists.
+func differingNames(before, after string) []string {
+	was := strings.Split(before, ", ")
+	is := strings.Split(after, ", ")
+	return slices.DeleteFunc(slices.Concat(was, is), func(name string) bool {
+		return name == NoModules || (slices.Contains(was, name) && slices.Contains(is, name))
+	})
 }

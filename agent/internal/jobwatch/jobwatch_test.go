@@ -146,6 +146,19 @@ func TestEveryWayToChangeAJobIsNoticed(t *testing.T) {
 		"agent's package": {installed("env", "1.0"), python, upgrade("env"), "my-layers 1.0 to 2.0"},
 		"job's package": {installed("site-packages", "1.0"), python, upgrade("site-packages"),
 			"my-layers 1.0 to 2.0"},
+		"optional package": {files{"job.py": "try: import fast\nexcept ImportError: pass"}, python,
+			writes("env/fast/__init__.py", ""), "whether fast can be imported"},
+		"optional package that is only looked up": {
+			files{"job.py": "import importlib.util; importlib.util.find_spec('fast')"}, python,
+			writes("env/fast.abi3.so", ""), "whether fast can be imported"},
+		"optional module of the job": {files{"job.py": "try: import local\nexcept ImportError: pass"}, python,
+			writes("local.py", ""), "whether local can be imported"},
+		"output with the name of an optional package": {files{"job.py": "try: import wandb\nexcept ImportError: pass"},
+			python, writes("wandb/run.log", ""), ""},
+		"package that the job never asks for": {files{"job.py": "try: import fast\nexcept ImportError: pass"}, python,
+			writes("env/other/__init__.py", ""), ""},
+		"module that becomes a package": {files{"job.py": "import net", "net.py": ""}, python,
+			writes("net/__init__.py", ""), "net.py"},
 		"editable install": {files{
 			"job.py": "import site; site.addsitedir('env'); import layers", "env/layers.pth": "../src",
 			"src/layers.py":                   "",
@@ -213,7 +226,8 @@ func TestOutputsDataAndSecretsAreLeftOut(t *testing.T) {
 	}
 	used := newHost(t, files).run("python3", "job.py")
 	want := []proto.Part{proto.PartRules, "file job.py", "file settings.json"}
-	if got := used.Parts.Sorted(); !slices.Equal(got, want) {
+	isOfModules := func(part proto.Part) bool { return strings.HasPrefix(string(part), string(proto.PartModules)) }
+	if got := slices.DeleteFunc(used.Parts.Sorted(), isOfModules); !slices.Equal(got, want) {
 		t.Errorf("the parts are %q", got)
 	}
 	for name, why := range map[string]string{

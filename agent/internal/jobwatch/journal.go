@@ -64,6 +64,8 @@ type entries struct {
 	scripts []string
 	// routes are further paths that the job has followed, and which may lead through links.
 	routes []string
+	// missing are the top-level modules that the job has looked for in vain.
+	missing []string
 }
 
 func parseJournal(text string) entries {
@@ -88,6 +90,8 @@ func parseJournal(text string) entries {
 			e.searchPath = lists.AddNew(e.searchPath, path)
 		case 's':
 			e.standard = lists.AddNew(e.standard, path)
+		case 'm':
+			e.missing = append(e.missing, path[1:])
 		case 'l':
 			e.routes = append(e.routes, path)
 		}

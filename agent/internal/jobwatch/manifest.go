@@ -81,6 +81,7 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	own := c.addPackages()
 	c.addFiles(own)
 	c.addFolders(own)
+	c.addMissingModules()
 	for _, pattern := range append(c.groupModules(), run.Place.Watch...) {
 		c.sources[proto.NewPart(proto.PartFiles, pattern)] = lists.Map(run.Place.findFiles(pattern), run.Place.resolve)
 	}

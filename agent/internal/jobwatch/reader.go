@@ -84,6 +84,7 @@ type Reader struct {
 	listings memory[string]
 	sites    memory[site]
 	installs memory[string]
+	modules  memory[string]
 }
 
 // Values returns the present value of each part. It has none for those that are ignored or do not apply here.
@@ -96,7 +97,9 @@ func (r *Reader) Values(place Place, parts []proto.Part) proto.Parts {
 			packages.addValue(values, part)
 		case place.Ignores(name):
 		case kind == proto.PartFile:
-			values[part] = r.files.get(place.resolve(name), digestFile)
+			values[part] = r.files.get(place.resolve(name), digestFile) + markHidden(place.resolve(name))
+		case kind == proto.PartModules:
+			values[part] = packages.findModules(name)
 		case kind == proto.PartFiles:
 			values[part] = r.digestFiles(place, place.findFiles(name))
 		case kind == proto.PartFolder:

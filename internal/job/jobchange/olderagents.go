@@ -23,5 +23,5 @@ func IsAmbiguousTo080(job *registry.Job, id proto.CopyID) bool {
 
 func isKnownTo080(part proto.Part) bool {
 	kind, _ := part.Split()
-	return kind != proto.PartInstall && kind != proto.PartFiles
+	return kind != proto.PartInstall && kind != proto.PartFiles && kind != proto.PartModules
 }
