@@ -84,6 +84,7 @@ func TestJobReports(t *testing.T) {
 	memory := newCardMemory()
 	for name, test := range map[string]func(*testing.T, *cardMemory){
 		"new weights are measured":                       testNewWeights,
+		"a rollback after new weights is measured":       testRollbackAfterNewWeights,
 		"other data changes no answer":                   testOtherData,
 		"a miss between the swept sizes is corrected":    testReportedMiss,
 		"a thousand false reports change nothing":        testFalseReports,
@@ -115,6 +116,25 @@ func testNewWeights(t *testing.T, memory *cardMemory) {
 			}
 		}
 		r.wantReported()
+	}
+}
+
+func testRollbackAfterNewWeights(t *testing.T, memory *cardMemory) {
+	r := newReportRig(t, memory, threeLengths)
+	other := largeScript + onlyAt(64)
+	for _, script := range []string{other, smallScript} {
+		r.install(script)
+		r.restLong()
+	}
+	for _, g := range r.gpus {
+		g.job.heavy = true
+	}
+	r.send(r.reportAt(66, jobreport.OutOfMemory))
+	r.restLong()
+	r.install(other)
+	r.follow(atLengths(64, 66, 68)...)
+	if a := r.quotaOf(68); a.Card < largeReserve {
+		t.Errorf("the release that was measured with the old weights gets %s", a.Card)
 	}
 }
 

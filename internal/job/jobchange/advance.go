@@ -196,14 +196,19 @@ func ended(check *registry.SpotCheck, outcome registry.SpotCheckOutcome, why str
 }
 
 // renew gives a check's copy the version of its trial. If no file explains the difference, the other copies of the old
-// version get it too.
+// version get it too. Those of other versions may share the cause, such as new weights, so they need a check again.
 func renew(v registry.View, check *registry.SpotCheck, why string, now time.Time) registry.UpdateJobs {
 	job := jobOf(v, check.Origin, check.Workload)
+	isUnexplained := check.Reason != registry.SpotCheckForCopy
 	for i, known := range job.Copies {
-		sharesTheCause := check.Reason != registry.SpotCheckForCopy && known.Version == check.Workload.JobVersion()
-		if known.ID == check.Copy || sharesTheCause {
+		hadTheVersion := known.Version == check.Workload.JobVersion()
+		switch {
+		case known.ID == check.Copy, isUnexplained && hadTheVersion:
 			job.Copies[i].Pending = false
 			job.Copies[i].Version = check.Trial
+		case isUnexplained && !known.Pending:
+			job.Copies[i].Pending = true
+			job.Copies[i].Version = unusedVersion(v, known.ID)
 		}
 	}
 	return registry.UpdateJobs{Put: []registry.Job{job}, SpotChecks: endTrial(v, check.Trial, why, now)}
@@ -224,10 +229,15 @@ func Adopt(v registry.View, origin proto.Origin, has registry.InstalledJob, now 
 	adopted := job.Copy(has.State.Copy)
 	trial := findTrial(v, job.ID, adopted.ID)
 	if !adopted.Pending {
-		adopted.Version = string(proto.NewCopyID(fmt.Appendf(nil, "%s %d", adopted.ID, v.AppliedIndex)))
+		adopted.Version = unusedVersion(v, adopted.ID)
 	}
 	adopted.Version = cmp.Or(trial, adopted.Version)
 	adopted.Pending = false
 	checks := endTrial(v, trial, "its matrix was submitted", now)
 	return registry.UpdateJobs{Put: []registry.Job{job}, SpotChecks: checks}
+}
+
+// unusedVersion returns a version for a copy that no result has.
+func unusedVersion(v registry.View, id proto.CopyID) string {
+	return string(proto.NewCopyID(fmt.Appendf(nil, "%s %d", id, v.AppliedIndex)))
 }
