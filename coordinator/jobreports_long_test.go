@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // reportRig is a fleet under a policy, whose jobs report.
@@ -168,7 +169,14 @@ func testReportedMiss(t *testing.T, memory *cardMemory) {
 	r.takeRuns()
 	reporting := &reportRig{r, r.c.newReportTerm()}
 	reporting.send(reporting.reportAt(67, jobreport.OutOfMemory))
+	hasMissed := func(check *registry.SpotCheck) bool { return check.Outcome == registry.SpotCheckMissed }
+	for steps := 0; r.replica.View().Jobs.ListSpotChecks(hasMissed) == nil && steps < 20; steps++ {
+		r.step()
+	}
+	r.wantWarning(67, "the fleet's own run of length 67, batch 1 needed more")
+	r.wantWarning(66, "")
 	r.restLong()
+	r.wantWarning(67, "")
 	a := r.quotaOf(67)
 	if a.Card < largeReserve || r.formulaReserve(67) < largeReserve || a.Params[proto.ParamJobVersion] != "" {
 		t.Errorf("length 67 gets %s of %v, and %s by the formula", a.Card, a.Params, r.formulaReserve(67))

@@ -118,7 +118,7 @@ func (s summary) describeStage() (state, advice string) {
 	case RunFailed:
 		return "and the fleet's own run of that size fails", "--verbose quotes it"
 	case Confirmed:
-		return "and the fleet's own run needs more too", "wait for the new answer"
+		return "and the fleet's own run needs more too", "wait for the new answer, unless another finding asks for more"
 	case Over:
 	}
 	panic(fmt.Sprintf("jobstatus: stage %d has no finding", s.Stage))

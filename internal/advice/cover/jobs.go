@@ -35,6 +35,10 @@ func (i *Installed) explainChange(job Job) string {
 		return ""
 	}
 	d := i.Survey.Find(i.GPU, has)
+	if size, hasMissed := d.FindMiss(view, job.Question); hasMissed {
+		return fmt.Sprintf("where the fleet's own run of length %d, batch %d needed more; %s",
+			size.SeqLen, size.Batch, describeProgress(view, d))
+	}
 	if has.Workload.Equal(w) && d.Covers(job.Question) {
 		return ""
 	}
@@ -50,7 +54,7 @@ func describeProgress(v registry.View, d jobchange.Deployment) string {
 	if left := d.InWork(); left > 0 && d.Status != registry.JobChanged {
 		return fmt.Sprintf("its sweep has finished %d of %d cells", len(d.Own)-left, len(d.Own))
 	}
-	return "fleetctl cluster status says whether to submit its matrix"
+	return "fleetctl cluster status says more"
 }
 
 // mayRun reports whether a record's version of its job may still be on one of the pool's GPUs.

@@ -147,6 +147,25 @@ func (d Deployment) LastCheck(v registry.View) *registry.SpotCheck {
 	return nil
 }
 
+// FindMiss returns a size of a question at which a spot check needed more than the fleet answers, as long as that size
+// has no result of its own.
+func (d Deployment) FindMiss(v registry.View, q Question) (proto.Cell, bool) {
+	for _, s := range v.ListSuspicions() {
+		if !s.Cell.Workload.Equal(d.Workload) || !q.isAbout(s.Cell) || !q.includes(s.Cell) {
+			continue
+		}
+		id := s.Cell.ID()
+		hasMissed := slices.ContainsFunc(d.ListChecks(v), func(check *registry.SpotCheck) bool {
+			return check.Reported == id && check.Outcome == registry.SpotCheckMissed
+		})
+		result := v.Records.Get(registry.Key{Origin: d.Origin, Cell: id})
+		if hasMissed && (result == nil || result.Settled == nil) {
+			return s.Cell, true
+		}
+	}
+	return proto.Cell{}, false
+}
+
 // HasReachedLimit reports whether a deployment's job has had MaxChecksPerDay.
 func (d Deployment) HasReachedLimit(v registry.View, now time.Time) bool {
 	today := lists.Keep(d.ListChecks(v), func(c *registry.SpotCheck) bool {
