@@ -11,7 +11,7 @@
 //	api       is what people and programs ask
 //
 // The loop also keeps the inventory and checks GPUs (inventory.go, gpucheck.go), as internal/fleet/inventory decides.
-// It follows the jobs' files and packages too (jobs.go, spotchecks.go), as internal/job/jobchange and jobstatus decide.
+// It follows the jobs' files and packages too (jobs.go, spotchecks.go), as the packages jobchange and jobstatus decide.
 //
 // Beside the loop are the entry points for people: Submit, Cancel, Repeat, Import, Retract,
 // CheckGPUs, Forget, Drain, Heal and Collect. Nothing here remembers what a new leader would miss; what is

@@ -1,8 +1,8 @@
 // Package quota answers "how much GPU memory does this job need?" from a fleet's registry or from the built-in
 // measurements. Each answer names its evidence and its margins. The package reads no clock and no file.
 //
-// It is the public face of the packages in internal/advice: evidence finds the boundary, sizing adds the margins,
-// largest searches for the largest size, remedy suggests changes, and answer defines the documents.
+// It is the public face of internal/advice, where evidence finds the boundary, sizing adds the margins, and answer
+// defines the documents. In coordinator/internal, largest searches for the largest size and remedy suggests changes.
 //
 // Start reading at Adviser.Recommend.
 package quota

@@ -1,4 +1,4 @@
-// Package cover decides whether a result holds on a GPU. It is the only place where the two are compared: quotas,
+// Package cover decides whether a result holds on a GPU. No other package compares results with GPUs: quotas,
 // formulas, replicas, the sweeps to measure again and the GPUs that an answer names all follow from Check.
 //
 // A result holds on a GPU only if everything that is needed to show it is known. Whatever was not measured makes the

@@ -1,4 +1,5 @@
-// Package virtualgpu lets the real CUDA build of PyTorch run on a machine without a GPU.
+// Package virtualgpu lets the real CUDA build of PyTorch run on a machine without a GPU. Dry runs and virtual
+// agents use it, whereas agent/sim runs no PyTorch at all.
 //
 // A small C library stands in for NVIDIA's: it describes a card, hands out addresses and
 // launches nothing. Autograd, autocast, the choice of kernels and the caching allocator are
