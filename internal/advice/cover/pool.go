@@ -3,7 +3,6 @@ package cover
 import (
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -29,11 +28,6 @@ func (p Pool) ForTorch(torch string) Pool {
 		p.contextTorch = torch
 	}
 	return p
-}
-
-// Torches returns the versions that the GPUs' agents have, sorted.
-func (p Pool) Torches() []string {
-	return lists.Distinct(p.Groups, func(g Group) string { return g.Torch })
 }
 
 // HasTorch reports whether one of the GPUs' agents has a version of torch.
