@@ -36,3 +36,14 @@ func TestDryFailureNamesItsLikelyCause(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlyStoppingAddsTheRunThatGetsPastIt(t *testing.T) {
+	findings := dryRunFindings{guesses: []virtualgpu.Guess{{Kind: virtualgpu.Number, What: "job.py:3"}}}
+	if tests := findings.planTests(); len(tests) != 2 {
+		t.Errorf("a job that reads one number gets %d test runs, want 2", len(tests))
+	}
+	findings.guesses = append(findings.guesses, virtualgpu.Guess{Kind: virtualgpu.Patience, What: "EarlyStopping"})
+	if tests := findings.planTests(); len(tests) != 3 || tests[2].Values != virtualgpu.Mixed {
+		t.Errorf("with early stopping it gets %d test runs, want the mixed one as the third", len(tests))
+	}
+}

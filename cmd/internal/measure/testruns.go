@@ -134,7 +134,8 @@ func (t *tester) checkSteering(r run, earlierExits, leftOut []string) {
 // unsafeGuesses are the kinds of guess that leave an estimate and no cap.
 var unsafeGuesses = []virtualgpu.Kind{virtualgpu.Value, virtualgpu.Workspace, virtualgpu.Unsupported}
 
-// planTests returns the runs with other values. Numbers that are read one by one have no winners to mix.
+// planTests returns the runs with other values. Numbers that are read one by one have no winners to mix,
+// but only the mixed run is sure to get past a library's early stopping.
 func (f dryRunFindings) planTests() (tests []*testRun) {
 	add := func(values virtualgpu.Values, after ...virtualgpu.Kind) {
 		if f.findLast(after...) != "" {
@@ -143,7 +144,7 @@ func (f dryRunFindings) planTests() (tests []*testRun) {
 	}
 	add(virtualgpu.Small, virtualgpu.Number, virtualgpu.Array)
 	add(virtualgpu.Large, virtualgpu.Number, virtualgpu.Array)
-	add(virtualgpu.Mixed, virtualgpu.Array)
+	add(virtualgpu.Mixed, virtualgpu.Array, virtualgpu.Patience)
 	add(virtualgpu.Empty, virtualgpu.Most)
 	return tests
 }

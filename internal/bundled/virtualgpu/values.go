@@ -16,11 +16,11 @@ type Values string
 const (
 	// Usual floats are 1 and fall slowly, as a loss does. The winners among scores are random.
 	Usual Values = "usual"
-	// Small floats are near 0 and fall. The first score wins, and counts are 0. No library stops the run early.
+	// Small floats are near 0 and fall. The first score wins, and counts are 0.
 	Small Values = "small"
 	// Large floats are 20 to 80 and rise. The last score wins, and counts are as high as they can be.
 	Large Values = "large"
-	// Mixed floats have both signs and several magnitudes, and each class wins in turn.
+	// Mixed floats have both signs and several magnitudes, and each class wins in turn. Patience never ends.
 	Mixed Values = "mixed"
 	// Empty has the usual values, but a mask that was not computed selects nothing instead of everything.
 	Empty Values = "empty"

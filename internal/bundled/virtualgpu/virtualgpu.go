@@ -165,6 +165,8 @@ const (
 	// Steers is a Chain by which such values may steer the use of the card. EarlyExit is a break or an exit that
 	// they decide, and LeftOut one that a Test did not take.
 	Steers, EarlyExit, LeftOut Kind = "steers", "early exit", "left out"
+	// Patience is a library's class that stops the job, or lowers its rate, when a score has not improved for a while.
+	Patience Kind = "patience"
 	// ToVouch is one of the lines that would have to be Vouched, for no Chain to remain.
 	ToVouch Kind = "to vouch"
 	// ReliedOn is the index of a line in Options.Vouched, without which there would be a further Chain.

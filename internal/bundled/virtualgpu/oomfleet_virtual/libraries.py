@@ -9,9 +9,11 @@ import re
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Collection
+from enum import Enum
 from typing import Any
 
-from .reports import is_installed
+from . import probes
+from .reports import is_installed, report
 
 # The classes that stop a run or lower its rate when a score has not improved for so long.
 WAITING = re.compile(r"EarlyStop|Plateau")
@@ -51,18 +53,21 @@ def list_inherited(modules: Collection[str]) -> dict[str, set[str]]:
     return inherited
 
 
-def prevent_early_stopping(note_read: Callable[[], None]) -> None:
-    """Gives libraries endless patience, so that a test run gets to the last epoch even if no score improves.
+def watch_early_stopping(note_read: Callable[[], None]) -> None:
+    """Gives libraries endless patience in the mixed run, so that it gets to the last epoch even if no score improves.
 
+    The scores of the small and the large run move in opposite directions, so one of them stops as early as any can.
     What such an object has counted is a made-up value, so note_read is called when the user's code looks at it.
     """
 
     def get_attribute(self: Any, name: str) -> Any:
-        value = sys.maxsize if name.endswith("patience") else object.__getattribute__(self, name)
+        report("patience", type(self).__name__)
+        value = object.__getattribute__(self, name)
         if isinstance(value, (int, float)) and not is_installed(sys._getframe(1).f_code.co_filename):
             note_read()
-        return value
+        is_endless = probes.VALUES == "mixed" and name.endswith("patience")
+        return sys.maxsize if is_endless else value
 
     for kind in list_classes():
-        if WAITING.search(kind.__name__) and find_library_file(kind):
+        if WAITING.search(kind.__name__) and find_library_file(kind) and not issubclass(kind, Enum):
             kind.__getattribute__ = get_attribute  # type: ignore[method-assign,assignment]

@@ -35,9 +35,10 @@ MAX_DEPTH, MAX_ITEMS, MAX_PARTS = 4, 64, 1024
 # How many different checksums a probe keeps, and for how many turns their order counts too.
 MAX_VALUES, MAX_TURNS = 24, 8
 SCALARS = (int, float, str, type(None))
-# Which values this run makes up, and how its scores move.
+# Which values this run makes up.
 VALUES = os.environ.get("OOMFLEET_VIRTUAL_VALUES", "").partition(" ")[0]
-DIRECTIONS = {"small": -1, "large": 1}
+# The scores that a library gets in the small and the large run start so near to 0 or 1, and then come ever nearer.
+FIRST_DISTANCE = 0.02
 # A probe is listed once more with one of these endings, if a library may be given scores there.
 ARGUMENT, RESULT = " argument", " result"
 
@@ -72,20 +73,22 @@ def probe(name: str, value: Any) -> Any:
             look_at(name, value, turn)
     is_returned = name + RESULT in wanted and is_installed(sys._getframe(2).f_code.co_filename)
     is_given = is_returned or name + ARGUMENT in wanted
-    return replace_scores(value, turn) if is_given and VALUES in DIRECTIONS else value
+    return replace_scores(value, turn) if is_given and VALUES in ("small", "large") else value
 
 
 def replace_scores(value: Any, turn: int) -> Any:
     """Makes the scores that a library gets fall in the small run and rise in the large one.
 
-    An accuracy of made-up predictions hardly moves. A library that waits for a better one would never act.
+    An accuracy of made-up predictions hardly moves. A library that waits for a better one, or for a threshold,
+    would never act.
     """
     if type(value) is dict:
         return {key: replace_scores(item, turn) for key, item in value.items()}
     is_on_host = isinstance(value, sys.modules["torch"].Tensor) and value.is_cpu
     is_score = isinstance(value, float) or (is_on_host and value.dim() == 0 and value.is_floating_point())
-    change = DIRECTIONS[VALUES] * turn / (turn + 4) / 2
-    return value * 0 + 0.5 + change if is_score else value
+    distance = FIRST_DISTANCE / turn
+    score = distance if VALUES == "small" else 1 - distance
+    return value * 0 + score if is_score else value
 
 
 def look_at(name: str, value: Any, turn: int) -> None:

@@ -75,8 +75,7 @@ def note(kind: str, frame: FrameType | None = None) -> None:
             atexit.register(judge)
             os.close(os.open(MARKER, os.O_CREAT))
             watch_files()
-            if probes.VALUES == "small":
-                libraries.prevent_early_stopping(lambda: note("read"))
+            libraries.watch_early_stopping(lambda: note("read"))
 
 
 def note_direct(kind: str, otherwise: str = "") -> None:

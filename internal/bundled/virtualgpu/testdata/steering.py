@@ -62,7 +62,7 @@ def find_fault(title, text):
     observations = observe(text)
     found = first = judge(vouched)
     with tempfile.NamedTemporaryFile() as shared:
-        for values in ("small", "large"):
+        for values in ["small", "large"] + ["mixed"] * ("EarlyStopping" in text):
             if not found.doubts:
                 observations = observe(text, values, first, shared.name)
                 found = judge(vouched)
