@@ -1,4 +1,4 @@
-"""Makes small inputs for the programs that use a framework, and downloads their pretrained models, about 800 MB.
+"""Makes small inputs for the programs that use a framework, and downloads their pretrained models, about 900 MB.
 
     python framework_inputs.py WORK
 
@@ -22,6 +22,7 @@ MODELS = (
     "distilbert/distilgpt2",
     "facebook/esm2_t6_8M_UR50D",
     "HuggingFaceTB/SmolLM2-135M-Instruct",
+    "microsoft/resnet-50",
     "sentence-transformers/all-MiniLM-L6-v2",
 )
 WORDS = ("the", "a", "protein", "card", "memory", "model", "folds", "runs", "small", "large", "job", "needs", "batch")

@@ -22,6 +22,7 @@ MNIST_FOLDERS = (
     "examples/data",
     "examples/mnist_forward_forward/data",
     "PyTorch-GAN/data/mnist",
+    "pytorch-lightning/Datasets",
     "pytorch-lightning/examples/pytorch/basics/data",
     "pytorch-tutorial/tutorials/data",
 )

@@ -177,3 +177,36 @@ FRAMEWORKS = [
         "pipeline_any.py --model distilbert/distilgpt2 --prompt 'The protein folds' --max-length 24",
     ),
 ]
+
+# These were first run when the rule for frameworks was finished.
+FRAMEWORKS_ADDED_LATER = [
+    Program(
+        "trainer-clm",
+        "huggingface/transformers",
+        "{inputs}",
+        "{root}/examples/pytorch/language-modeling/run_clm.py --model_name_or_path distilbert/distilgpt2"
+        " --train_file words/train.txt --validation_file words/valid.txt --block_size 128 --max_eval_samples 8"
+        " --per_device_train_batch_size 4 --per_device_eval_batch_size 4 --do_train --do_eval --max_steps 3"
+        " --output_dir out",
+    ),
+    Program(
+        "accelerate-images",
+        "huggingface/transformers",
+        "{inputs}",
+        "{root}/examples/pytorch/image-classification/run_image_classification_no_trainer.py"
+        " --model_name_or_path microsoft/resnet-50 --ignore_mismatched_sizes --train_dir images"
+        " --validation_dir images --per_device_train_batch_size 4 --num_train_epochs 2 --output_dir out --seed 0",
+    ),
+    Program(
+        "lightning-autoencoder",
+        "Lightning-AI/pytorch-lightning",
+        "examples/pytorch/basics",
+        "autoencoder.py" + LIGHTNING_STEPS,
+    ),
+    Program(
+        "fabric-classifier",
+        "Lightning-AI/pytorch-lightning",
+        "examples/fabric/image_classifier",
+        "train_fabric.py --dry-run --save-model",
+    ),
+]

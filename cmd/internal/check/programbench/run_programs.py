@@ -18,7 +18,14 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from programs import ADDED_LATER, COMMITS, FRAMEWORKS, PROGRAMS, Program
+from programs import (
+    ADDED_LATER,
+    COMMITS,
+    FRAMEWORKS,
+    FRAMEWORKS_ADDED_LATER,
+    PROGRAMS,
+    Program,
+)
 
 MIB = 2**20
 CARD = "RTX 5090"
@@ -28,6 +35,7 @@ TABLES = {
     "programs": PROGRAMS,
     "programs added later": ADDED_LATER,
     "programs for frameworks": FRAMEWORKS,
+    "programs for frameworks added later": FRAMEWORKS_ADDED_LATER,
 }
 
 
@@ -153,7 +161,7 @@ def main() -> int:
     chosen = [program for programs in tables.values() for program in programs]
     repositories = {program.repository for program in chosen}
     input_scripts = ["inputs.py"]
-    if any(program not in PROGRAMS + ADDED_LATER for program in chosen):
+    if any(program in FRAMEWORKS + FRAMEWORKS_ADDED_LATER for program in chosen):
         repositories.add("huggingface/evaluate")
         input_scripts.append("framework_inputs.py")
     answers = []
