@@ -169,6 +169,7 @@ FRAMEWORKS = [
         "huggingface/sentence-transformers",
         "examples/sentence_transformer/applications/semantic-search",
         "semantic_search.py",
+        package="sentence_transformers",
     ),
     Program(
         "pipeline",
