@@ -195,8 +195,8 @@ FRAMEWORKS_ADDED_LATER = [
         "huggingface/transformers",
         "{inputs}",
         "{root}/examples/pytorch/image-classification/run_image_classification_no_trainer.py"
-        " --model_name_or_path microsoft/resnet-50 --ignore_mismatched_sizes --train_dir images"
-        " --validation_dir images --per_device_train_batch_size 4 --num_train_epochs 2 --output_dir out --seed 0",
+        " --model_name_or_path microsoft/resnet-50 --ignore_mismatched_sizes --dataset_name images"
+        " --image_column_name image --per_device_train_batch_size 4 --num_train_epochs 2 --output_dir out --seed 0",
     ),
     Program(
         "lightning-autoencoder",
