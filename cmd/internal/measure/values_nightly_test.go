@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/job/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
 	"github.com/oomfleet/oomfleet/internal/test/torchtest"
 )
 
