@@ -8,7 +8,7 @@ import (
 
 // ErrNoDriver is returned when NVML cannot be loaded: no NVIDIA driver here.
 var ErrNoDriver = errors.New("no NVIDIA driver found (libnvidia-ml.so.1): install the driver, or run this agent " +
-	"on a GPU node; to try it without a GPU, use dev --agent sim or agent --sim")
+	"on a GPU node; without a GPU, try a simulated agent (dev --agent sim, or agent --sim)")
 
 // status is an nvmlReturn_t.
 type status int32
