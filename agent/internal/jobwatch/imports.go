@@ -40,11 +40,7 @@ func (c *collector) addMissingModules() {
 
 // findModules returns those of a part's modules that exist now.
 func (p packages) findModules(partName string) string {
-	folder, names := filepath.Split(partName)
-	searchPath := p.place.SearchPath
-	if folder != "" {
-		searchPath = []string{p.place.resolve(folder)}
-	}
+	searchPath, names := p.splitName(partName)
 	listings := lists.Map(searchPath, func(folder string) string { return p.reader.modules.get(folder, listModules) })
 	found := lists.Keep(strings.Split(names, ","), func(name string) bool {
 		return slices.ContainsFunc(listings, func(all string) bool { return strings.Contains(all, "/"+name+"/") })

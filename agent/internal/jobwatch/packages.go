@@ -117,13 +117,18 @@ func (p packages) siteAt(folder string) site {
 	return p.seen[folder]
 }
 
+// splitName returns the folders in which to look for a part, and its name without a folder.
+func (p packages) splitName(partName string) (searchPath []string, name string) {
+	folder, name := filepath.Split(partName)
+	if folder == "" {
+		return p.place.SearchPath, name
+	}
+	return []string{p.place.resolve(folder)}, name
+}
+
 // find returns the folder of the distribution that a part's name stands for, or "", and the name without a folder.
 func (p packages) find(partName string) (folder, name string) {
-	folder, name = filepath.Split(partName)
-	searchPath := p.place.SearchPath
-	if folder != "" {
-		searchPath = []string{p.place.resolve(folder)}
-	}
+	searchPath, name := p.splitName(partName)
 	for _, folder := range searchPath {
 		if p.siteAt(folder).versions[name] != "" {
 			return folder, name
