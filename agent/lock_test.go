@@ -17,7 +17,7 @@ import (
 func TestWorkFolderInUse(t *testing.T) {
 	inFleet(t, func(f *fleet) {
 		a := f.start(f.deps())
-		<-a.Ready()
+		f.wait() // the first agent tidies its outbox too, just after it is ready
 		half := filepath.Join(f.workDir, "outbox", ".part-of-the-first")
 		if err := os.WriteFile(half, nil, 0o600); err != nil {
 			t.Fatal(err)
