@@ -16,6 +16,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
@@ -38,7 +40,22 @@ func NewJournal(folder, name string) (Journal, error) {
 	if err != nil {
 		return Journal{}, fmt.Errorf("begin the list of a run's files: %w", err)
 	}
-	return Journal{Path: path, began: time.Now()}, nil
+	began := time.Now()
+	awaitFileClock(began)
+	return Journal{Path: path, began: began}, nil
+}
+
+// awaitFileClock returns once files that change get no time before t. Linux takes file times from a clock that is up to
+// a few milliseconds behind, and a shell opens its output sooner than that.
+func awaitFileClock(t time.Time) {
+	for time.Since(t) < clockTick { // in case the clock is set back
+		var now unix.Timespec
+		err := unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now)
+		if err != nil || now.Nano() >= t.UnixNano() {
+			return
+		}
+		time.Sleep(time.Millisecond)
+	}
 }
 
 // covers reports whether a file's time lies between the beginning of the run and now.
