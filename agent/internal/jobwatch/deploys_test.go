@@ -343,3 +343,11 @@ func TestValuesAreThoseOf080(t *testing.T) {
 		t.Errorf("the values are %v, want %v", now, stored)
 	}
 }
+
+func TestAMissingModuleThatCannotBeWatchedIsListed(t *testing.T) {
+	name := strings.Repeat("m", maxModuleName+1)
+	h := newHost(t, tree{"job.py": "try: import " + name + "\nexcept ImportError: pass"})
+	if used := h.run("python3", "job.py"); used.LeftOut[name] == "" {
+		t.Errorf("left out are %v", used.LeftOut)
+	}
+}

@@ -22,8 +22,14 @@ const (
 // addMissingModules adds the modules that the job has looked for in vain, as it does for optional packages. They are
 // watched along the agent's search path, and in each further folder of the job's own.
 func (c *collector) addMissingModules() {
-	isPlain := func(name string) bool { return len(name) <= maxModuleName && !strings.ContainsAny(name, "/,") }
-	names := slices.Compact(slices.Sorted(slices.Values(lists.Keep(c.noted.missing, isPlain))))
+	var names []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(c.noted.missing))) {
+		if len(name) > maxModuleName || strings.ContainsAny(name, "/,") {
+			c.used.LeftOut[name] = "missing module with an unusual name"
+		} else {
+			names = append(names, name)
+		}
+	}
 	folders := []string{""}
 	for _, folder := range c.noted.searchPath {
 		isStandard := c.findOrigin(folder + "/").isBuiltIn
