@@ -8,6 +8,9 @@ import (
 // farMiss is a residual that nobody would plan with.
 const farMiss = 0.05
 
+// farAbove is a ratio of a peak to the fit that repeats of one run do not reach.
+const farAbove = 1.25
+
 // Size is a length and a batch size.
 type Size struct {
 	SeqLen int `json:"seq_len"`
@@ -38,6 +41,10 @@ func (m Model) Warning(seqLen, batch int) string {
 			m.Target, inUnits(n.smaller.middle()), n.smaller.SeqLen, n.smaller.Batch,
 			inUnits(n.larger.middle()), n.larger.SeqLen, n.larger.Batch)
 	}
+	if run, found := m.findHighNeighbour(n); found {
+		return fmt.Sprintf("a run that was not fitted took %s at L%d B%d, which is far above the fit; "+
+			"this size may need more too, so measure it", inUnits(run.middle()), run.SeqLen, run.Batch)
+	}
 	if m.ResidualMaxRel < farMiss {
 		return ""
 	}
@@ -50,6 +57,20 @@ func (m Model) Warning(seqLen, batch int) string {
 		text += "; these coefficients do not list all their runs, so fit the runs again for a closer answer"
 	}
 	return text
+}
+
+// findHighNeighbour returns a run that was not fitted, and took far more than the fit gives, between two fitted sizes.
+func (m Model) findHighNeighbour(n neighbours) (Measured, bool) {
+	if n.smaller == nil || n.larger == nil || n.smaller == n.larger {
+		return Measured{}, false
+	}
+	for _, run := range m.Others {
+		isBetween := run.isAtLeast(n.smaller.SeqLen, n.smaller.Batch) && run.isAtMost(n.larger.SeqLen, n.larger.Batch)
+		if isBetween && m.excessOf(run) > farAbove {
+			return run, true
+		}
+	}
+	return Measured{}, false
 }
 
 // findFailure returns a size, no larger than the given one, that ran out of memory.

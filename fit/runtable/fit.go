@@ -23,6 +23,8 @@ type RunGroup struct {
 	totalFlags string
 	// unfitted are runs with a peak that is not fitted. It may be less than they need, but they need no less.
 	unfitted []fit.Point
+	// borrowed are runs under other drivers or torch versions, which have no fit of their own; see shareSmallGroups.
+	borrowed []fit.Point
 }
 
 // Fitted are the group's runs that are fitted.
@@ -55,6 +57,7 @@ func (t Table) SplitGroups() []RunGroup {
 		groups = append(groups, g)
 		rest = rest[n:]
 	}
+	shareSmallGroups(groups)
 	return groups
 }
 
@@ -113,7 +116,7 @@ func (g RunGroup) Fit() ([]proto.Coefficients, error) {
 	notes = append(notes, g.notes...)
 	var out []proto.Coefficients
 	for _, m := range models {
-		m = m.Covering(g.unfitted).WithFailures(g.listFailures())
+		m = g.coverBorrowed(m.Covering(g.unfitted)).WithFailures(g.listFailures())
 		m.Notes = append(slices.Clone(m.Notes), notes...)
 		text, err := json.Marshal(m)
 		if err != nil {

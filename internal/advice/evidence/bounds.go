@@ -44,7 +44,12 @@ func findFittedBound(in *query, notes []string) (finding, error) {
 		return finding{}, answer.Refusef(answer.NotCovered, "the imported runs show only PyTorch's memory, not that of the whole process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
 	}
 	if c == nil && len(in.rankFormulas(string(fit.Process))) > 0 && in.q.Origin == proto.OriginImported {
-		return finding{}, answer.Refusef(answer.NotCovered, "the imported runs show only the memory of the whole process, not PyTorch's: ask with quota_kind process, or import reserved peaks too")
+		return finding{}, answer.Refusef(answer.NotCovered, "the imported runs show only the memory of the whole "+
+			"process, not PyTorch's: ask with --kind process (quota_kind in the API), or import reserved peaks too")
+	}
+	if c == nil && len(in.rankFormulas(string(fit.Allocated))) > 0 && in.q.Origin == proto.OriginImported {
+		return finding{}, answer.Refusef(answer.NotCovered, "the imported runs show only the memory of tensors, "+
+			"which is less than a job needs: import reserved peaks too (torch.cuda.max_memory_reserved)")
 	}
 	if c == nil {
 		return finding{}, refuseUncovered(in, notes, "")

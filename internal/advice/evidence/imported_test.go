@@ -95,3 +95,32 @@ func TestLargestLengthStaysBeforeAFall(t *testing.T) {
 		}
 	}
 }
+
+func TestAFitCoversTheRunsOfAVersionThatHasTooFew(t *testing.T) {
+	const runs = "100,3000,A\n200,4000,A\n300,5500,A\n400,7500,A\n300,9000,B\n"
+	for column, c := range map[string]struct {
+		many, few string
+		isCovered bool
+	}{
+		"torch":  {"2.4.0", "2.5.1", true},
+		"driver": {"570.1", "575.2", true},
+		"dtype":  {"bf16", "fp32", false},
+	} {
+		rows := strings.NewReplacer("A", c.many, "B", c.few).Replace(runs)
+		r, err := importTable(t, "seq_len,peak_reserved_mib,"+column+"\n"+rows).Answer(job(300, 1))
+		if err != nil || (r.Quota >= bytesOf(9000)) != c.isCovered {
+			t.Errorf("with 9000 MiB under another %s, the quota is %s (%v)", column, r.Quota, err)
+		}
+	}
+}
+
+func TestQuotaWarnsNextToAHighRunThatWasNotFitted(t *testing.T) {
+	fleet := importTable(t, "length,peak_reserved_gib,num_alloc_retries\n"+
+		"200,4.1,0\n400,6.3,0\n600,9.2,0\n600,19.7,3\n800,13.0,0\n1000,17.9,0\n")
+	for length, want := range map[int]bool{300: false, 400: false, 401: true, 599: true, 700: true, 900: false} {
+		r, err := fleet.Answer(job(length, 1))
+		if err != nil || strings.Contains(strings.Join(r.Warnings(), "\n"), "at L600 B1") != want {
+			t.Errorf("length %d: warnings %q (%v)", length, r.Warnings(), err)
+		}
+	}
+}
