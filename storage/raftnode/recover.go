@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Recovered says what Recover did.
@@ -27,8 +30,8 @@ type Recovered struct {
 // committed: nothing that anybody was told is lost if this is the member with
 // the longest log.
 //
-// It writes one entry behind the last one, in a term that nobody has seen: a
-// list of members with this node alone.
+// The lost members may have given out later raft indexes and revision numbers, so both go on as after a restore. Then
+// it writes one entry, in a term that nobody has seen: a list of members with this node alone.
 func Recover(cfg Config) (out Recovered, err error) {
 	if err := cfg.Validate(); err != nil {
 		return out, err
@@ -66,12 +69,75 @@ func Recover(cfg Config) (out Recovered, err error) {
 	if err := s.writeLostLog(lostLog{}); err != nil { // from now on, this log is the cluster's
 		return out, fmt.Errorf("recover: %w", err)
 	}
-	entry := &raft.Log{Index: state.last + 1, Term: state.term + 1, Type: raft.LogConfiguration,
+	last := state.last
+	if len(state.members) > 1 {
+		if last, err = s.skipLostHistory(state); err != nil {
+			return out, fmt.Errorf("recover: %w", err)
+		}
+	}
+	entry := &raft.Log{Index: last + 1, Term: state.term + 1, Type: raft.LogConfiguration,
 		Data: raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{self}})}
 	if err := s.log.StoreLog(entry); err != nil {
 		return out, fmt.Errorf("recover: write the new list of members: %w", err)
 	}
 	return out, nil
+}
+
+// skipLostHistory replaces the log by a snapshot at an index that no lost member has reached, and returns that index.
+// The snapshot still has the old members, so that Recover can be repeated if it is interrupted.
+func (s *store) skipLostHistory(state foundState) (uint64, error) {
+	view, err := s.applyAll()
+	if err != nil {
+		return 0, err
+	}
+	view = view.AfterLosingHistory(state.last+restoreGap, time.Now().UTC().Round(0))
+	members := raft.Configuration{Servers: state.members}
+	_, addressEncoder := raft.NewInmemTransport("")
+	sink, err := s.snapshots.Create(
+		raft.SnapshotVersionMax, view.AppliedIndex, state.term+1, members, view.AppliedIndex, addressEncoder)
+	if err != nil {
+		return 0, fmt.Errorf("begin a snapshot: %w", err)
+	}
+	if err := packSnapshot(sink, view); err != nil {
+		return 0, errors.Join(err, sink.Cancel())
+	}
+	if err := sink.Close(); err != nil {
+		return 0, fmt.Errorf("write a snapshot: %w", err)
+	}
+	return view.AppliedIndex, s.clearLog()
+}
+
+// applyAll returns the registry after the last entry of the log.
+func (s *store) applyAll() (registry.View, error) {
+	packer, err := newPacker()
+	if err != nil {
+		return registry.View{}, err
+	}
+	newest, err := s.snapshots.newest()
+	if err != nil {
+		return registry.View{}, err
+	}
+	machine := registry.New()
+	var snapshotEnd uint64
+	if newest != nil {
+		snapshotEnd = newest.Index
+		if machine, err = s.readSnapshot(newest); err != nil {
+			return registry.View{}, err
+		}
+	}
+	var unreadable error
+	_, err = s.log.eachEntry(func(entry *raft.Log) {
+		if unreadable != nil || entry.Type != raft.LogCommand || entry.Index <= snapshotEnd {
+			return
+		}
+		cmd, err := packer.unpack(entry.Data)
+		if err != nil {
+			unreadable = fmt.Errorf("read entry %d: %w; use the build that wrote it, or a newer one", entry.Index, err)
+			return
+		}
+		machine.Apply(entry.Index, entry.AppendedAt, cmd)
+	})
+	return machine.View(), errors.Join(unreadable, err)
 }
 
 // foundState is where a stopped node has come to.

@@ -28,16 +28,23 @@ func (s *store) clearLog() error {
 
 // startFrom deletes the log, but only once it has read the snapshot that is all that remains then.
 func (s *store) startFrom(snapshot *raft.SnapshotMeta) error {
+	if _, err := s.readSnapshot(snapshot); err != nil {
+		return err
+	}
+	return s.clearLog()
+}
+
+func (s *store) readSnapshot(snapshot *raft.SnapshotMeta) (*registry.Machine, error) {
+	trial := &fsm{machine: registry.New()}
 	_, state, err := s.snapshots.Open(snapshot.ID)
 	if err == nil {
-		trial := &fsm{machine: registry.New()}
 		err = errors.Join(trial.restore(state), state.Close())
 	}
 	if err != nil {
 		file, _ := s.snapshots.lastOpened()
-		return s.damaged(file, err)
+		return nil, s.damaged(file, err)
 	}
-	return s.clearLog()
+	return trial.machine, nil
 }
 
 // finishInstall deletes a log that the newest snapshot has replaced. Raft does so right after it has stored a

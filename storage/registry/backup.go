@@ -105,6 +105,21 @@ func (v View) Replacing(now View, at uint64) View {
 	return v
 }
 
+// AfterLosingHistory returns v as the state of a cluster whose lost members may have gone further. Nothing changes but
+// that indexes and revision numbers go on as after a restore, and from leastIndex at the least.
+func (v View) AfterLosingHistory(leastIndex uint64, now time.Time) View {
+	if now.After(v.AppliedTime) {
+		v.AppliedTime = now
+	}
+	at := max(leastIndex, RestoreIndex(v.AppliedTime))
+	if AllApplyVersion6(v.announcedMembers()) {
+		v.Restores = v.restoresAfter(v, at)
+	}
+	v.AppliedIndex = at
+	v.Restored = at
+	return v
+}
+
 // noteLastOnline gives each online GPU of a restored inventory the last time at which it is known to have been online:
 // that of the backup, unless it is online now too.
 func noteLastOnline(gpus map[proto.AgentID]*GPU, backedUp time.Time, now View) {

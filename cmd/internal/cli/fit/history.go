@@ -25,10 +25,10 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 	c := &cobra.Command{Use: "history", Short: "List the coefficients of each group by revision", Args: cobra.NoArgs,
 		Long: `History lists the revisions of each group's formulas, and says why each was made.
 
-Numbers can jump, because a workload's versions and parameters share them. After a restore
-they go on from the Unix time, as do raft indexes, and pins that the backup lacks are not
-found. Only a table that was first imported after the backup counts from 1 again in a new
-cluster, so renew such pins there.
+Numbers can jump, because a workload's versions and parameters share them. After cluster
+restore or recover they go on from the Unix time, as do raft indexes, and pins that were
+lost are not found. Only an imported table that was lost altogether counts from 1 again,
+so renew such pins.
 
 Revision 0 is an up-to-date formula that cannot be pinned. You see it until the leader has
 stored the change, during an upgrade, and for a list of drivers that includes an estimate.`,
