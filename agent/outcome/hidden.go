@@ -74,6 +74,8 @@ type clues struct {
 	mostlyFree   bool
 	hami         hamiRefusal
 	noExpandable bool
+	// torch is the newest release that the log says is in use, or 0.
+	torch release
 }
 
 func (c *clues) see(text string, line int, l *life) {
@@ -83,6 +85,7 @@ func (c *clues) see(text string, line int, l *life) {
 	}
 	c.noExpandable = c.noExpandable || strings.Contains(text, "expandable_segments") && fold(text).has(softFaults...)
 	text = text[:min(len(text), maxSign)]
+	c.torch = max(c.torch, findStatedRelease(text))
 	c.seeUse(text, line)
 	c.hami.see(text, line)
 	switch w := &c.latest; {

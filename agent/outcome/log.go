@@ -113,6 +113,7 @@ func (s *logScan) finish() {
 	}
 	s.dismissWarning()
 	s.log.Reading.vendor, s.log.Reading.noExpandable = s.around.vendor, s.around.clues.noExpandable
+	s.log.Reading.torch = s.log.Reading.torch.endAt(s.around.clues.torch)
 	s.log.Reading.isDistributed = s.around.isDistributed
 }
 

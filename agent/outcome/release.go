@@ -2,6 +2,7 @@ package outcome
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
@@ -66,6 +67,32 @@ func findReleases(before, text string) releases {
 		return releases{oldest: 202}
 	}
 	return releases{}
+}
+
+// statedVersion is how collect_env and many scripts print the version.
+var statedVersion = lazyregexp.New(`(?i)\b(?:py)?torch[ ._]*version_*\W{1,3}([12])\.([0-9]{1,2})\b`)
+
+// findStatedRelease returns the release that a line of a log says is in use, or 0.
+func findStatedRelease(line string) release {
+	if !hasAny(line, []string{"orch version", "orch Version", "orch_version", "orch.__version__"}) {
+		return 0
+	}
+	found := statedVersion().FindStringSubmatch(line)
+	if found == nil || strings.ContainsAny(found[0], "<>") {
+		return 0
+	}
+	major, _ := strconv.Atoi(found[1])
+	minor, _ := strconv.Atoi(found[2])
+	return release(100*major + minor)
+}
+
+// endAt leaves out the releases after one that the log states, unless the error's wording contradicts it. The lower
+// end stays, so that advice still names what it needs if the log is wrong.
+func (r releases) endAt(stated release) releases {
+	if stated > 0 && stated >= r.oldest && r.mayHave(stated) {
+		r.newest = stated
+	}
+	return r
 }
 
 // windowsPath is a file of a traceback on Windows.

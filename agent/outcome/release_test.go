@@ -59,6 +59,10 @@ func TestAdviceSuitsTheReleaseOfTheMessage(t *testing.T) {
 	for name, c := range map[string][]string{
 		"1.3":                {torch13, "!" + expandable, "!max_split_size_mb", "upgrade"},
 		"1.4 to 2.0":         {torch19, "!" + expandable, "max_split_size_mb:128 (torch 1.10 or later)"},
+		"1.9 by its log":     {"PyTorch version: 1.9.0+cu111\n" + torch19, "!max_split_size_mb", "upgrade"},
+		"1.12 by its log":    {"torch.__version__ = 1.12.1\n" + torch19, "max_split_size_mb:128"},
+		"a requirement":      {"needs torch version >= 1.9\n" + torch19, "max_split_size_mb:128"},
+		"a wrong version":    {"PyTorch version: 1.9.0\n" + torch22, expandable + ":True before"},
 		"1.10":               {torch110, "!" + expandable, "max_split_size_mb:128, or upgrade"},
 		"2.0":                {torch20, "!" + expandable, "max_split_size_mb:128, or upgrade", "torch 2.1"},
 		"2.0 at its cap":     {capped, "!" + expandable, "cap of 14.00 GiB"},
