@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -115,12 +116,19 @@ func writeCluster(w io.Writer, s api.ClusterStatus, verbose bool) {
 			row("", m.ID, "unreachable", vote, "", "", "", "", m.RaftAddr, m.API, "")
 			continue
 		}
-		age := time.Duration(m.Age * float64(time.Second)).Round(time.Millisecond)
 		row(fmt.Sprintf("%.12s", m.Hash), m.ID, m.Role, vote, fmt.Sprint(m.AppliedIndex), fmt.Sprint(m.Lag),
-			age.String(), m.State, m.RaftAddr, m.API, m.Version)
+			describeAge(m.Age), m.State, m.RaftAddr, m.API, m.Version)
 	}
 	t.Flush()
 	fmt.Fprintf(w, "%s; %s\n", leadText(s), answerText(s))
+}
+
+// describeAge leaves the cell empty for a member that has never heard from a leader, whose age is the longest duration.
+func describeAge(seconds float64) string {
+	if seconds >= time.Duration(math.MaxInt64).Seconds() {
+		return ""
+	}
+	return time.Duration(seconds * float64(time.Second)).Round(time.Millisecond).String()
 }
 
 // leadText is who leads. Of a leader that has just died the others do not know
