@@ -54,7 +54,7 @@ func awaitFileClock(t time.Time) {
 		if err != nil || now.Nano() >= t.UnixNano() {
 			return
 		}
-		time.Sleep(time.Millisecond)
+		time.Sleep(time.Millisecond) //nolint:forbidigo // the kernel announces no tick of this clock
 	}
 }
 
