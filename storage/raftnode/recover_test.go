@@ -37,8 +37,11 @@ func TestRecoverGoesOnBeyondWhatTheLostMembersGaveOut(t *testing.T) {
 	if view.Content() != before.Content() {
 		t.Errorf("the content has changed, and the sweeps are %v", view.Sweeps)
 	}
-	if view.AppliedIndex <= lostIndex || !view.Restores.HasLost(lostIndex) || view.Restores.HasLost(before.AppliedIndex) {
-		t.Errorf("index %d was lost, but the log is at %d and has lost %v", lostIndex, view.AppliedIndex, view.Restores.Lost)
+	if view.AppliedIndex <= lostIndex {
+		t.Errorf("index %d was lost, but the log goes on from %d", lostIndex, view.AppliedIndex)
+	}
+	if !view.Restores.HasLost(lostIndex) || view.Restores.HasLost(before.AppliedIndex) {
+		t.Errorf("%d was kept and %d lost, but the gap is %v", before.AppliedIndex, lostIndex, view.Restores.Lost)
 	}
 	if view.Restores.Floor < int(began.Unix()) {
 		t.Errorf("revision numbers go on from %d", view.Restores.Floor)
