@@ -3,6 +3,7 @@ package coordinator
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -238,6 +239,29 @@ func TestAFormulaThatIsNotStoredYetIsRightAndHasNoNumber(t *testing.T) {
 			if limits := slices.DeleteFunc(set, func(c proto.Coefficients) bool { return !c.IsLimit() }); termsOf(limits) != termsOf(stored) || limits[0].Revision != 0 {
 				t.Errorf("members %v: revision %d is\n%s", view.Members, limits[0].Revision, termsOf(limits))
 			}
+		}
+	}
+}
+
+// A restored cluster stores no such revision until its last member has started, and has announced its version.
+func TestANumberedFormulaIsFoundAtItsIndexWhileAMemberIsUnknown(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver)
+	r.sweep("")
+	key := registry.AllDriversKey(r.allDrivers(0, 0).Set[0])
+	before := r.replica.View().Served[key]
+	r.setFirmware(firmware)
+	r.submit(true, "")
+	r.settle()
+	view := r.replica.View()
+	view.Served = maps.Clone(view.Served)
+	view.Served[key] = before
+	view.Members = map[string]registry.Member{"a": {ID: "a"}}
+	book := revision.Open(view, nil)
+	for _, q := range formulaQueries(book) {
+		newest := book.Read(q).Set
+		q.AsOf = view.AppliedIndex
+		if pinned := book.Read(q).Set; newest[0].Revision > 0 && termsOf(pinned) != termsOf(newest) {
+			t.Errorf("the formula is\n%s\nbut its index gives\n%s", termsOf(newest), termsOf(pinned))
 		}
 	}
 }

@@ -26,8 +26,9 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	if a.Set, a.Missing = merged.Set, merged.Missing; len(a.Set) == 0 {
 		return Answer{Missing: a.Missing}, base
 	}
-	numbered, due := b.number(registry.AllDriversKey(a.Set[0]), q.OnlyTorch, a.Set)
-	if q.All && registry.AllApplyVersion6(b.View.Members) {
+	key := registry.AllDriversKey(a.Set[0])
+	numbered, due := b.number(key, q.OnlyTorch, a.Set)
+	if q.All && (registry.AllApplyVersion6(b.View.Members) || b.hasStored(key)) {
 		a.Set, a.Due = numbered, due
 	} else if numbered[0].Revision > 0 {
 		a.Set = numbered
@@ -36,6 +37,10 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	}
 	return a, base
 }
+
+// hasStored reports whether a formula has stored revisions. A pin by raft index finds only those, so it must then wait
+// for one, even while the leader can store none because a member has not announced its version.
+func (b Book) hasStored(key registry.GroupKey) bool { return len(b.View.Served[key]) > 0 }
 
 // merge returns a formula that holds under each driver, labelled with them and the sum of their revisions.
 func (b Book) merge(sets []formulaset.Set, drivers []string) (a Answer, base registry.GroupKey) {

@@ -166,7 +166,7 @@ func (b Book) numberByName(q Query, a Answer) Answer {
 	numbered, due := b.number(key, q.OnlyTorch, a.Set)
 	isStored := !q.SomeVersions && (q.All || q.Drivers == nil)
 	switch {
-	case isStored && registry.AllApplyVersion7(b.View.Members):
+	case isStored && (registry.AllApplyVersion7(b.View.Members) || b.hasStored(key)):
 		a.Set = numbered
 		a.Due = a.Due || due
 	case b.isPinnedBy(q, numbered):

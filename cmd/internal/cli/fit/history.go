@@ -31,7 +31,8 @@ lost are not found. Only an imported table that was lost altogether counts from 
 so renew such pins.
 
 Revision 0 is an up-to-date formula that cannot be pinned. You see it until the leader has
-stored the change, during an upgrade, and for a list of drivers that includes an estimate.`,
+stored the change, during an upgrade, until a new coordinator has first started, and for a
+list of drivers that includes an estimate.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			query := read.query()
 			if revision > 0 {
