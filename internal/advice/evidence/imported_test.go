@@ -124,3 +124,11 @@ func TestQuotaWarnsNextToAHighRunThatWasNotFitted(t *testing.T) {
 		}
 	}
 }
+
+func TestATableOfAllocatedPeaksAsksForReservedOnes(t *testing.T) {
+	fleet := importTable(t, "seq_len,peak_allocated_mib\n100,3000\n200,4000\n300,5500\n400,7500\n")
+	_, err := fleet.Answer(job(300, 1))
+	if err == nil || !strings.Contains(err.Error(), "only the memory of tensors") {
+		t.Errorf("the refusal is %v", err)
+	}
+}
