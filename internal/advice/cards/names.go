@@ -37,7 +37,8 @@ func (n gpuName) isPartition() bool { return n.gb > 0 && (n.migSlices > 0 || n.i
 
 func parseName(text string) (n gpuName) {
 	text = laptop.ReplaceAllString(strings.ToLower(strings.TrimSpace(text)), "laptop")
-	text = strings.ReplaceAll(text, "_", " ") // as in Slurm's "a100_3g.40gb"
+	text = strings.TrimSuffix(text, "-shared") // as NVIDIA's device plugin labels a card that it shares out
+	text = strings.ReplaceAll(text, "_", " ")  // as in Slurm's "a100_3g.40gb"
 	if m := migProfile.FindStringSubmatch(text); m != nil {
 		n.migSlices, _ = strconv.Atoi(m[1])
 	}
