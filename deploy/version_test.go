@@ -51,3 +51,16 @@ func TestVersionIsTheSameEverywhere(t *testing.T) {
 		}
 	}
 }
+
+func TestKubernetesImagesAreOfThisVersion(t *testing.T) {
+	text, err := os.ReadFile("kubernetes/kustomization.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, image := range []string{"oomfleet-coordinator", "oomfleet-agent"} {
+		pinned := `\{name: ` + image + `, .*newTag: ` + regexp.QuoteMeta(deploy.Version) + `\}`
+		if !regexp.MustCompile(pinned).Match(text) {
+			t.Errorf("kubernetes/kustomization.yaml must give %s the tag %s", image, deploy.Version)
+		}
+	}
+}

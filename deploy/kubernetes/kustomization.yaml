@@ -5,9 +5,10 @@ kind: Kustomization
 namespace: oomfleet # also in the host names of fleet.yaml, webhook.yaml and make-keys
 resources: [namespace.yaml, coordinator.yaml, agent.yaml, webhook.yaml]
 # components: [kai] # for the KAI scheduler
+# Keep a release's own tag. With one that moves, a restarted pod would upgrade itself, and could change the raft format.
 images:
-  - {name: oomfleet-coordinator, newName: registry.example/oomfleet-coordinator, newTag: latest}
-  - {name: oomfleet-agent, newName: registry.example/oomfleet-agent, newTag: latest}
+  - {name: oomfleet-coordinator, newName: registry.example/oomfleet-coordinator, newTag: 0.9.0}
+  - {name: oomfleet-agent, newName: registry.example/oomfleet-agent, newTag: 0.9.0}
 configMapGenerator:
   - {name: fleet, files: [fleet.yaml]}
 secretGenerator:
