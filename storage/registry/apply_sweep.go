@@ -23,10 +23,12 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	if known := m.v.Sweeps[cmd.ID]; known != nil {
 		return m.answerAgainLocked(known, cmd.Origin, ids, fmt.Sprintf("sweep %s exists with other cells: submit under another id", cmd.ID))
 	}
+	submission := Submission{m.v.AppliedTime, m.v.AppliedIndex, cmd.Request, cmd.By, cmd.Remeasure, cmd.Reported}
 	own(m, &m.v.Sweeps)[cmd.ID] = &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
-		Set: cmd.Set, Cells: ids, Submission: Submission{m.v.AppliedTime, m.v.AppliedIndex, cmd.Request, cmd.By, cmd.Remeasure}, Rollout: cmd.Rollout}
+		Set: cmd.Set, Cells: ids, Submission: submission, Rollout: cmd.Rollout}
 	if cmd.Remeasure {
 		m.remeasureLocked(cmd.Origin, ids)
+		m.remeasureReportedLocked(cmd.Origin, ids)
 	}
 	if cmd.MergeEqual {
 		m.mergeEqualLocked(cmd.Origin, ids)

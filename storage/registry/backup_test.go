@@ -65,7 +65,7 @@ func TestBackupTakesThePlace(t *testing.T) {
 
 func TestDamagedBackups(t *testing.T) {
 	_, file := backedUp(t)
-	newer := bytes.Replace(file, []byte(`"version":1`), []byte(`"version":9`), 1)
+	newer := bytes.Replace(file, []byte(`"version":1`), []byte(`"version":99`), 1)
 	for name, c := range map[string]struct {
 		file []byte
 		want error

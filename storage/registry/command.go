@@ -34,7 +34,7 @@ const CommandVersion = 1
 
 // NewestCommandVersion returns the newest command version that this build applies. Needs
 // says what raises it.
-func NewestCommandVersion() int { return version8 }
+func NewestCommandVersion() int { return version9 }
 
 // version7 is the version of commands and snapshots with anything that came with release 0.8.0.
 const version7 = 7
@@ -91,6 +91,8 @@ type AddSweep struct {
 	MergeEqual bool `json:"merge_equal,omitempty"`
 	// RecordAll gives each cell that has no result a recording of its own. It needs version 8.
 	RecordAll bool `json:"record_all,omitempty"`
+	// Reported is set for the sweep of a size at which jobs have reported trouble. It needs version 9.
+	Reported *ReportedSize `json:"reported,omitempty"`
 }
 
 // CancelSweep stops a sweep: cells that no other live sweep wants are settled

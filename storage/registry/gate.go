@@ -19,6 +19,9 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
+	if c.needsVersion9() {
+		return version9
+	}
 	if c.needsVersion8() {
 		return version8
 	}

@@ -32,6 +32,9 @@ func (m *Machine) removeSweepLocked(id proto.MatrixID) {
 		m.leaveLocked(m.v.Records.Get(Key{Origin: sweep.Origin, Cell: cell}), id)
 	}
 	m.handOverChecksLocked(sweep)
+	if !sweep.IsForReport() && !sweep.IsSpotCheck() {
+		m.removeLoneReportSweepsLocked()
+	}
 }
 
 // hasLaterSweepLocked reports whether a later sweep has one of this sweep's cells.

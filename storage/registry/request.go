@@ -26,6 +26,8 @@ type Submission struct {
 	By string `json:"by,omitempty"`
 	// Remeasured says that the sweep ran its finished cells again.
 	Remeasured bool `json:"remeasured,omitempty"`
+	// Reported is set if jobs' reports were the reason.
+	Reported *ReportedSize `json:"reported,omitempty"`
 }
 
 // Requested is the sweep that a request made; nil for none. It walks through all

@@ -24,7 +24,7 @@ type SpotCheck struct {
 	// Trial is the job version of the sweep's cells. It becomes the copy's if the allocations differ.
 	Trial string `json:"trial"`
 	Cells int    `json:"cells"`
-	// Reported is the cell of the suspicion that it is for, if jobs' reports are its reason.
+	// Reported is the cell of the suspicion that it was for. Only release 0.9.0 set it.
 	Reported proto.CellID `json:"reported,omitempty"`
 	// Margin is by how much the memory outside the allocator may grow.
 	Margin proto.Bytes `json:"margin_bytes"`
@@ -50,7 +50,7 @@ const (
 	SpotCheckForDigests SpotCheckReason = "digests"
 	// SpotCheckForInterval is for a policy's rollout.spot_check.
 	SpotCheckForInterval SpotCheckReason = "interval"
-	// SpotCheckForReport is for one size at which jobs have reported that they need more.
+	// SpotCheckForReport follows a miss at a reported size.
 	SpotCheckForReport SpotCheckReason = "report"
 )
 
@@ -62,7 +62,7 @@ const (
 	SpotCheckSame SpotCheckOutcome = "same"
 	// SpotCheckNewVersion means that the allocations differ, or that somebody had the copy measured anew.
 	SpotCheckNewVersion SpotCheckOutcome = "new_version"
-	// SpotCheckMissed means that a size which was not swept needs more than the fleet answers.
+	// SpotCheckMissed means that the version is the same, but that a recording took more than any before it.
 	SpotCheckMissed SpotCheckOutcome = "missed"
 	// SpotCheckFailed means that some cells crashed, and that the others were the same.
 	SpotCheckFailed SpotCheckOutcome = "failed"
@@ -123,6 +123,8 @@ type SetRecheck struct {
 type Confirmation struct {
 	Key   Key            `json:"key"`
 	Alike []proto.CopyID `json:"alike"`
+	// Runs are recordings of a spot check that exceeded the cell's own. They are added to it, which needs version 9.
+	Runs []Run `json:"runs,omitempty"`
 }
 
 // How many runs of a spot check's cell may crash, or be disturbed, before it is given up. Other cells get as many.
@@ -169,7 +171,10 @@ func (m *Machine) updateSpotChecksLocked(cmd *UpdateJobs) {
 	}
 	for _, confirmation := range cmd.Confirm {
 		if record := m.v.Records.Get(confirmation.Key); record != nil {
-			m.updateLocked(record, func(r *Record) { r.Alike = confirmation.Alike })
+			m.updateLocked(record, func(r *Record) {
+				r.Alike = confirmation.Alike
+				r.Runs = append(slices.Clip(r.Runs), confirmation.Runs...)
+			})
 		}
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Suspicion sums up the jobs that have reported one kind of trouble at one size, or a full card on one host. No answer
-// reads it: it is only a reason for a finding, and for a run of the fleet's own.
+// Suspicion sums up the jobs that have reported one kind of trouble at one size, or a full card on one host. No amount
+// rests on it: it is only a reason for a finding, a note, and a run of the fleet's own.
 type Suspicion struct {
 	ID     SuspicionID   `json:"id"`
 	Kind   SuspicionKind `json:"kind"`
 	Origin proto.Origin  `json:"origin"`
-	// Cell is what the fleet's answer was about. For a full card it has only the workload's name.
+	// Cell is what the jobs ran, in the version that the hosts had. For a full card it has only the workload's name.
 	Cell proto.Cell `json:"cell"`
 	// Cap and Peak are those of the last report.
 	Cap  proto.Bytes `json:"cap_bytes"`
@@ -52,8 +52,10 @@ const (
 type UpdateSuspicions struct {
 	Put    []Suspicion   `json:"put,omitempty"`
 	Forget []SuspicionID `json:"forget,omitempty"`
-	// Checks are for sizes at which the fleet's own run has borne a suspicion out.
+	// Checks are check runs to add. Only release 0.9.0 wrote any.
 	Checks []AddCheck `json:"checks,omitempty"`
+	// Sizes says what came of the sweeps of reported sizes. It needs version 9.
+	Sizes []SetReportedSize `json:"sizes,omitempty"`
 }
 
 func (m *Machine) updateSuspicionsLocked(cmd *UpdateSuspicions) Reply {
@@ -68,6 +70,7 @@ func (m *Machine) updateSuspicionsLocked(cmd *UpdateSuspicions) Reply {
 			m.addChecksLocked(sweep.Origin, []AddCheck{add})
 		}
 	}
+	m.setReportedSizesLocked(cmd.Sizes)
 	return Reply{Accepted: true}
 }
 

@@ -1,0 +1,130 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// TriggerReport is the trigger of a sweep that measures one size because jobs have reported that they need more there.
+const TriggerReport proto.TriggerKind = "report"
+
+// ReportedSize is what such a sweep holds beside its one cell. It outlives the reports.
+type ReportedSize struct {
+	// Limit is what the fleet had answered, or 0 if nothing. A cell that needs more is a miss.
+	Limit proto.Bytes `json:"limit_bytes,omitempty"`
+	// Automatic says that the sweep counts towards its policy's daily limit.
+	Automatic bool `json:"automatic,omitempty"`
+	// Ended is the raft index at which the leader saw the sweep's end, or 0. Missed is what it found then.
+	Ended  uint64 `json:"ended_index,omitempty"`
+	Missed bool   `json:"missed,omitempty"`
+	// Answers are those for this size and for some around it. They stay only after a miss, for its rollout report.
+	Answers []AnswerChange `json:"answers,omitempty"`
+	// Compared says that the answers after the miss have been filled in.
+	Compared bool `json:"compared,omitempty"`
+}
+
+// AnswerChange is the fleet's answer for one size before and after a miss.
+type AnswerChange struct {
+	SeqLen int    `json:"seq_len"`
+	Batch  int    `json:"batch"`
+	Before Answer `json:"before"`
+	After  Answer `json:"after,omitzero"`
+}
+
+// Answer has the amounts of a quota. It is zero if the fleet gave none.
+type Answer struct {
+	Boundary proto.Bytes `json:"boundary_bytes"`
+	Cap      proto.Bytes `json:"cap_bytes"`
+	Reserve  proto.Bytes `json:"reserve_bytes"`
+	// Card is the usable memory of the GPU.
+	Card proto.Bytes `json:"card_bytes"`
+}
+
+// SetReportedSize replaces the ReportedSize of a sweep that has one.
+type SetReportedSize struct {
+	Sweep proto.MatrixID `json:"sweep"`
+	Size  ReportedSize   `json:"size"`
+}
+
+// IsForReport reports whether the sweep measures a reported size. It may be nil.
+func (s *Sweep) IsForReport() bool { return s != nil && s.Reported != nil }
+
+// ListReportSweeps returns the sweeps of reported sizes, the oldest first.
+func (v View) ListReportSweeps() (sweeps []*Sweep) {
+	for _, sweep := range v.Sweeps {
+		if sweep.IsForReport() {
+			sweeps = append(sweeps, sweep)
+		}
+	}
+	slices.SortFunc(sweeps, func(a, b *Sweep) int { return cmp.Compare(a.Index, b.Index) })
+	return sweeps
+}
+
+// ReportedRecord returns the one cell of a reported size's sweep, with its newest measurement.
+func (v View) ReportedRecord(sweep *Sweep) *Record {
+	return v.Records.Get(Key{Origin: sweep.Origin, Cell: sweep.Cells[0]})
+}
+
+// IsOnlyReported reports whether a cell was measured for jobs' reports, and no matrix has asked for it.
+func (v View) IsOnlyReported(r *Record) bool {
+	isOther := func(id proto.MatrixID) bool { return !v.Sweeps[id].IsForReport() }
+	return len(r.Sweeps) > 0 && !slices.ContainsFunc(r.Sweeps, isOther)
+}
+
+func (m *Machine) setReportedSizesLocked(sizes []SetReportedSize) {
+	for _, set := range sizes {
+		if m.v.Sweeps[set.Sweep].IsForReport() {
+			m.updateSweepLocked(set.Sweep, func(s *Sweep) { s.Reported = &set.Size })
+		}
+	}
+}
+
+// jobOnPool is one version of a job on one GPU model and driver.
+type jobOnPool struct {
+	pool    proto.Pool
+	job     proto.JobID
+	version string
+}
+
+func jobOnPoolOf(r *Record) jobOnPool {
+	w := r.Cell.Workload
+	return jobOnPool{proto.PoolOf(r.Key.Origin, r.Cell.GPU, r.Cell.Driver), w.JobID(r.Key.Origin), w.JobVersion()}
+}
+
+// remeasureReportedLocked restarts the reported cells in the groups of a matrix's cells, since they are as old.
+func (m *Machine) remeasureReportedLocked(origin proto.Origin, ids []proto.CellID) {
+	groups := map[GroupKey]bool{}
+	for _, id := range ids {
+		if record := m.v.Records.Get(Key{Origin: origin, Cell: id}); record != nil && !m.v.IsOnlyReported(record) {
+			groups[AwaitedGroupOf(record)] = true
+		}
+	}
+	for _, sweep := range m.v.ListReportSweeps() {
+		record := m.v.ReportedRecord(sweep)
+		if m.v.IsOnlyReported(record) && record.hasResult() && groups[AwaitedGroupOf(record)] {
+			m.restartLocked(record, false)
+		}
+	}
+}
+
+// removeLoneReportSweepsLocked removes the sweeps of reported sizes whose job no matrix has any more.
+func (m *Machine) removeLoneReportSweepsLocked() {
+	sweeps := m.v.ListReportSweeps()
+	if len(sweeps) == 0 {
+		return
+	}
+	hasMatrix := map[jobOnPool]bool{}
+	isOfMatrix := func(id proto.MatrixID) bool { return m.v.Sweeps[id] != nil && !m.v.Sweeps[id].IsForReport() }
+	for _, record := range m.v.Records.All() {
+		if slices.ContainsFunc(record.Sweeps, isOfMatrix) {
+			hasMatrix[jobOnPoolOf(record)] = true
+		}
+	}
+	for _, sweep := range sweeps {
+		if !hasMatrix[jobOnPoolOf(m.v.ReportedRecord(sweep))] {
+			m.removeSweepLocked(sweep.ID)
+		}
+	}
+}

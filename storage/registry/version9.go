@@ -1,0 +1,34 @@
+package registry
+
+import "slices"
+
+// version9 is the version of commands and snapshots with anything that came after release 0.9.0.
+const version9 = 9
+
+// AllApplyVersion9 reports whether every coordinator has been upgraded to a release after 0.9.0.
+func AllApplyVersion9(members map[string]Member) bool {
+	_, err := gate(version9, members)
+	return err == nil
+}
+
+// needsVersion9 reports whether a command has anything that version 8 does not know.
+func (c Command) needsVersion9() bool {
+	switch {
+	case c.AddSweep != nil:
+		return c.AddSweep.Reported != nil
+	case c.UpdateSuspicions != nil:
+		return len(c.UpdateSuspicions.Sizes) > 0
+	case c.UpdateJobs != nil:
+		return slices.ContainsFunc(c.UpdateJobs.Confirm, func(c Confirmation) bool { return len(c.Runs) > 0 })
+	}
+	return false
+}
+
+func (v View) hasVersion9Fields() bool {
+	for _, sweep := range v.Sweeps {
+		if sweep.IsForReport() {
+			return true
+		}
+	}
+	return false
+}
