@@ -93,8 +93,8 @@ type Config struct {
 	// TasksPerPool is how many tasks of one pool may lie in the queue, where few
 	// agents serve it; 0 is 512.
 	TasksPerPool int
-	// ReplayWorkers is how many recordings are decoded and replayed at once, of
-	// up to 1 GiB or two each; 0 is the number of CPUs, 4 at most.
+	// ReplayWorkers is how many processors the sweeps share for replays, memory models and fits; 0 is all that the
+	// process may use. Fewer work if the recordings would take more than half of its memory.
 	ReplayWorkers int
 	// Retention is what becomes of stored objects that nothing refers to.
 	Retention Retention
@@ -115,7 +115,7 @@ func (c Config) withDefaults() Config {
 	c.AuditEvery = cmp.Or(c.AuditEvery, 5*time.Second)
 	c.Pause = cmp.Or(c.Pause, time.Second)
 	c.TasksPerPool = cmp.Or(c.TasksPerPool, 512)
-	c.ReplayWorkers = cmp.Or(c.ReplayWorkers, min(runtime.NumCPU(), 4))
+	c.ReplayWorkers = cmp.Or(c.ReplayWorkers, runtime.GOMAXPROCS(0))
 	c.Retention.Every = cmp.Or(c.Retention.Every, 6*time.Hour)
 	return c
 }
@@ -212,6 +212,12 @@ func (c *Coordinator) makeParts(deps Deps) (err error) {
 // Programs are the decoded programs that replays have read lately: whoever
 // answers questions from the same ones shares them.
 func (c *Coordinator) Programs() *predict.Programs { return c.predict.Programs() }
+
+// Backlogs returns what each sweep waits for this node to compute. It is empty unless the node leads.
+func (c *Coordinator) Backlogs() map[proto.MatrixID]proto.Backlog { return c.predict.Backlogs() }
+
+// BeginQuestion makes the sweeps leave a processor to a user's question, until done is called.
+func (c *Coordinator) BeginQuestion() (done func()) { return c.predict.BeginQuestion() }
 
 // Run carries out the leader's duties whenever this node leads, and blocks
 // until ctx ends and everything that it started has ended, but for what cannot be

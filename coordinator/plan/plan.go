@@ -36,6 +36,8 @@ type Agenda struct {
 	NeedsTraces bool
 	// Examined is how many cells and points the Planner looked at to say this.
 	Examined int
+	// planner is the one that made it, for BySweep.
+	planner *Planner
 }
 
 // Empty reports whether there is nothing to do.

@@ -27,6 +27,7 @@ type Planner struct {
 	building          ordered[*family]
 	fits              Groups
 	repeats           repeats
+	waiting           waiting
 }
 
 // memo is what is known of a cell.
@@ -40,7 +41,8 @@ type memo struct {
 	traits   traits
 	place    place
 	// step is what record and place come to.
-	step step
+	step    step
+	counted counted
 }
 
 func byKey(a, b *memo) int { return a.key.Compare(b.key) }
@@ -57,6 +59,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 		p.reset()
 		p.seeRecords(v.Records)
 	}
+	p.waiting.view = v
 	p.seePrograms(v.Programs)
 	p.fits.update(v)
 	p.repeats.update(v.Sweeps, p.cells)
@@ -70,6 +73,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 		p.acting.keep(m, len(m.step.wants) > 0 || m.step.settle != nil)
 		p.replaying.keep(m, m.step.replay != nil)
 		p.repeats.see(m)
+		p.waiting.see(m)
 	}
 	for m := range p.acting.all {
 		a.add(m.record, m.step, v.AppliedIndex)
@@ -79,6 +83,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	a.Predict = each(p.replaying, func(m *memo) Replay { return *m.step.replay })
 	a.Build = each(p.building, func(f *family) Build { return *f.build })
 	a.Fit = p.eachFit
+	a.planner = p
 	a.NeedsTraces = p.replaying.len()+p.building.len() > 0
 	return a
 }
@@ -86,8 +91,12 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 // eachFit gives the fits that are due. A fit waits until its memory model is built from all recordings
 // that were asked for, so the order in which results arrive does not change the formulas.
 func (p *Planner) eachFit(yield func(Fit) bool) {
+	p.fits.due.all(func(g *group) bool { return p.waitsForModel(g) || yield(g.job()) })
+}
+
+func (p *Planner) waitsForModel(g *group) bool {
 	changing := func(key registry.FamilyKey) bool { return p.families[key] != nil && p.families[key].isChanging() }
-	p.fits.due.all(func(g *group) bool { return slices.ContainsFunc(g.families[:], changing) || yield(g.job()) })
+	return slices.ContainsFunc(g.families[:], changing)
 }
 
 func (p *Planner) reset() {
@@ -95,6 +104,7 @@ func (p *Planner) reset() {
 		acting: newOrdered(byKey), replaying: newOrdered(byKey), building: newOrdered(func(a, b *family) int { return a.key.Compare(b.key) }),
 		repeats: repeats{wanted: newOrdered(byCell)}}
 	p.fits.reset()
+	p.waiting = waiting{sweeps: map[proto.MatrixID]*sweepCells{}, settings: map[*cohort]string{}}
 }
 
 // seeRecords takes what has changed. It gives up, with false, where a record is gone:

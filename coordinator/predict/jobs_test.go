@@ -25,15 +25,17 @@ func TestTermLeavesItsJobs(t *testing.T) {
 		hang := func() error { <-release; return nil }
 		ignore := func(error) {}
 		term := p.Begin(nil)
-		term.replays.start(registry.Key{Cell: "a"}, hang, ignore)
-		term.builds.start(registry.FamilyKey{Family: "a"}, hang, ignore)
+		inTurn := func(work func() error) func() error {
+			return func() error { return p.newTurn("s", 0, &cost{}).run(t.Context(), work) }
+		}
+		term.builds.start("s", registry.FamilyKey{Family: "a"}, inTurn(hang), ignore)
 		began := time.Now() // the bubble's
 		if term.End(); time.Since(began) != endTimeout || !strings.Contains(b.log.String(), "still being read") {
 			t.Errorf("ended after %v: %s", time.Since(began), b.log.String())
 		}
 		next := p.Begin(nil)
 		var ran atomic.Bool
-		next.replays.start(registry.Key{Cell: "a"}, func() error { ran.Store(true); return nil }, ignore)
+		next.replays.start("s", registry.Key{Cell: "a"}, inTurn(func() error { ran.Store(true); return nil }), ignore)
 		if synctest.Wait(); ran.Load() {
 			t.Error("a job began beside those that were left behind")
 		}
@@ -48,16 +50,16 @@ func TestTermLeavesItsJobs(t *testing.T) {
 // TestFailuresBackOff: what fails is tried again at the next audit, and less and less
 // often as it goes on; once it has not failed, it is as at first.
 func TestFailuresBackOff(t *testing.T) {
-	done := make(chan func(), 1)
-	j := newJobs[string](1, nil, done)
+	done := newEndings()
+	j := newJobs[string](1, done)
 	try := func(err error) bool {
-		began := j.start("a", func() error { return err }, func(got error) {
+		began := j.start("s", "a", func() error { return err }, func(got error) {
 			if got != err {
 				t.Errorf("ended with %v, not %v", got, err)
 			}
 		})
 		if began {
-			(<-done)()
+			(<-done.ready)()
 		}
 		return began
 	}

@@ -121,7 +121,8 @@ func (pr *Predictor) openFleet(ctx context.Context, abort context.CancelCauseFun
 			program, err := pr.programs.Recording(ctx, pr.Traces, digest)
 			return program, watch(err)
 		}}
-	return &evidence.Fleet{Data: evidence.Data{View: pr.Registry.View(), Library: library, Index: pr.index, Stop: stopOf(ctx), Slots: pr.room}}
+	return &evidence.Fleet{Data: evidence.Data{View: pr.Registry.View(), Library: library, Index: pr.index,
+		Stop: stopOf(ctx), WaitTurn: turnsOf(ctx)}}
 }
 
 func sizeOf(rec *registry.Record) envelope.Size {

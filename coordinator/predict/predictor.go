@@ -13,10 +13,12 @@ package predict
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/turns"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
@@ -59,17 +61,23 @@ type Predictor struct {
 	index   *evidence.Index
 	metrics *metrics
 	workers int
-	// room is for the jobs that hold recordings in memory, of all terms together.
-	room chan struct{}
+	// turns is shared by all terms, since a job that cannot be interrupted may outlive its own.
+	turns   *turns.Scheduler
+	backlog atomic.Pointer[backlog]
 }
 
-// New returns a Predictor that replays as many recordings at once as there are
+// New returns a Predictor whose sweeps take turns on as many processors as there are
 // workers. It fails where its metrics are registered already.
 func New(workers int, deps Deps) (*Predictor, error) {
-	pr := &Predictor{Deps: deps, programs: &Programs{}, gridAnswers: &replay.Answers{}, index: &evidence.Index{}, metrics: newMetrics(), workers: workers,
-		room: make(chan struct{}, workers+1)} // and one that makes a program
-	return pr, metric.Register(deps.Metrics, pr.metrics.replays, pr.metrics.replaySeconds, pr.metrics.builds, pr.metrics.fits)
+	pr := &Predictor{Deps: deps, programs: &Programs{}, gridAnswers: &replay.Answers{}, index: &evidence.Index{},
+		metrics: newMetrics(), workers: workers, turns: turns.New(workers, turns.MemoryBudget())}
+	pr.backlog.Store(&backlog{})
+	m := pr.metrics
+	return pr, metric.Register(deps.Metrics, m.replays, m.replaySeconds, m.builds, m.fits, pr.backlogGauge())
 }
+
+// BeginQuestion makes the sweeps leave a processor to a user's question, until done is called.
+func (pr *Predictor) BeginQuestion() (done func()) { return pr.turns.BeginQuestion() }
 
 // Programs are those that were read lately, for others who ask.
 func (pr *Predictor) Programs() *Programs { return pr.programs }

@@ -17,7 +17,9 @@ type Term struct {
 	replays *jobs[registry.Key]
 	builds  *jobs[registry.FamilyKey]
 	fits    *jobs[registry.GroupKey]
-	done    chan func()
+	done    *endings
+	// costs are what the jobs of the sweeps with work have taken.
+	costs map[proto.MatrixID]*sweepCost
 	// fitted are the recordings of the last fit of a group, so that a group with
 	// too few of them is not tried again until it has others.
 	fitted map[registry.GroupKey]string
@@ -27,47 +29,75 @@ type Term struct {
 	failures int
 }
 
-// mostFits is how many groups are fitted at once. Their replays take turns in the
-// Predictor's room, so a slow group does not hold up the others.
+// mostFits is how many groups of a sweep are fitted at once. Each of their replays waits for its own turn, so a
+// slow group does not hold up the others.
 const mostFits = 8
 
 // Begin begins a term. spawn runs a job beside the caller; nil starts a goroutine.
 func (pr *Predictor) Begin(spawn func(work func())) *Term {
-	done := make(chan func(), pr.workers+1+mostFits)
-	t := &Term{Predictor: pr, done: done, fitted: make(map[registry.GroupKey]string), cancels: make(map[registry.GroupKey]context.CancelFunc),
-		replays: newJobs[registry.Key](pr.workers, pr.room, done),
-		builds:  newJobs[registry.FamilyKey](1, pr.room, done),
-		fits:    newJobs[registry.GroupKey](mostFits, nil, done)}
+	done := newEndings()
+	t := &Term{Predictor: pr, done: done,
+		fitted: make(map[registry.GroupKey]string), cancels: make(map[registry.GroupKey]context.CancelFunc),
+		replays: newJobs[registry.Key](pr.workers, done),
+		builds:  newJobs[registry.FamilyKey](pr.workers, done),
+		fits:    newJobs[registry.GroupKey](mostFits, done)}
 	t.replays.spawn, t.builds.spawn, t.fits.spawn = spawn, spawn, spawn
 	return t
 }
 
-// Start begins what a plan asks for, as far as there is room; the rest is asked
+// Start begins what a plan asks for, as far as each sweep has room; the rest is asked
 // for again by the next plan.
 func (t *Term) Start(ctx context.Context, a plan.Agenda) {
-	for r := range a.Predict {
-		if t.replays.full() {
-			break
-		}
-		t.replays.start(r.Key, func() error { return t.Replay(ctx, r) }, func(err error) { t.note(ctx, err, "replay of cell "+string(r.Key.Cell)) })
+	queues, total := a.BySweep()
+	t.keepCostsOf(queues)
+	for _, q := range queues {
+		t.startBuilds(ctx, q)
+		t.startReplays(ctx, q)
+		t.startFits(ctx, q)
 	}
-	for b := range a.Build {
-		if t.builds.full() {
-			break
+	t.publishBacklog(queues, total)
+}
+
+func (t *Term) startReplays(ctx context.Context, q plan.Queue) {
+	for r, events := range q.Predict {
+		if t.replays.full(q.Sweep) {
+			return
 		}
-		t.builds.start(b.Family, func() error { return t.Build(ctx, b) }, func(err error) { t.note(ctx, err, "program of "+b.Family.Family) })
+		turn := t.newTurn(q.Sweep, events, &t.costs[q.Sweep].replays)
+		work := func() error { return turn.run(ctx, func() error { return t.Replay(ctx, r) }) }
+		t.replays.start(q.Sweep, r.Key, work, func(err error) {
+			turn.finish()
+			t.note(ctx, err, "replay of cell "+string(r.Key.Cell))
+		})
 	}
-	for f := range a.Fit {
-		if t.fits.full() && t.cancels[f.Key] == nil {
-			break
+}
+
+func (t *Term) startBuilds(ctx context.Context, q plan.Queue) {
+	for b, events := range q.Build {
+		if t.builds.full(q.Sweep) {
+			return
 		}
-		t.startFit(ctx, f)
+		turn := t.newTurn(q.Sweep, events, &t.costs[q.Sweep].builds)
+		work := func() error { return turn.run(ctx, func() error { return t.Build(ctx, b) }) }
+		t.builds.start(q.Sweep, b.Family, work, func(err error) {
+			turn.finish()
+			t.note(ctx, err, "program of "+b.Family.Family)
+		})
+	}
+}
+
+func (t *Term) startFits(ctx context.Context, q plan.Queue) {
+	for f, events := range q.Fit {
+		if t.fits.full(q.Sweep) && t.cancels[f.Key] == nil {
+			return
+		}
+		t.startFit(ctx, f, t.newTurn(q.Sweep, events, &t.costs[q.Sweep].fits))
 	}
 }
 
 // startFit fits a group, unless the same recordings were tried before and gave
 // nothing. A running fit of other inputs is cancelled, and the next plan starts this one.
-func (t *Term) startFit(ctx context.Context, f plan.Fit) {
+func (t *Term) startFit(ctx context.Context, f plan.Fit, turn *turn) {
 	if t.fitted[f.Key] == f.Recordings+f.Inputs {
 		return
 	}
@@ -79,18 +109,22 @@ func (t *Term) startFit(ctx context.Context, f plan.Fit) {
 	alike := proto.Coefficients{Group: f.Group}
 	alike.Group.Driver, alike.Group.GPU = "", ""
 	before := t.Registry.View().Coefficients[f.Key]
-	fitting, cancel := context.WithCancel(ctx)
+	fitting, cancel := context.WithCancel(withTurn(ctx, turn))
 	work := func() error {
 		if err := t.Fit(fitting, f); fitting.Err() == nil || ctx.Err() != nil {
 			return err
 		}
 		return nil // it was outdated, so its successor need not wait
 	}
-	began := t.fits.start(registry.KeyOf(alike), work, func(err error) {
+	began := t.fits.start(turn.sweep, registry.KeyOf(alike), work, func(err error) {
+		turn.finish()
 		cancelled := fitting.Err() != nil
 		cancel()
 		delete(t.cancels, f.Key)
-		if err != nil || cancelled || t.Registry.View().Coefficients[f.Key] != before { // it is asked for again only if it is outdated again
+		view := t.Registry.View()
+		gotChecks := f.Sweep != nil && view.Sweeps[f.Sweep.ID] != f.Sweep
+		committed := gotChecks || view.Coefficients[f.Key] != before
+		if err != nil || cancelled || committed { // it is asked for again only if it is outdated again
 			delete(t.fitted, f.Key)
 		}
 	})
@@ -114,8 +148,8 @@ func (t *Term) note(ctx context.Context, err error, job string) {
 	t.Log.Log(ctx, level, "background computation failed, will retry", "job", job, "error", err)
 }
 
-// Done gives a function for each job that has ended; whoever receives it calls it.
-func (t *Term) Done() <-chan func() { return t.done }
+// Done gives a function whenever jobs have ended; whoever receives it calls it.
+func (t *Term) Done() <-chan func() { return t.done.ready }
 
 // Audited lets what has failed be tried again, less and less often.
 func (t *Term) Audited() {
@@ -135,8 +169,9 @@ const endTimeout = 5 * time.Second
 // End joins the jobs, whose context has ended, for a while. To decode and compile
 // a recording or to make a program of several cannot be interrupted, and the
 // largest that there may be take up to half a minute: what is left behind commits
-// nothing, and no other job takes its room before it has ended.
+// nothing, and keeps its processor and memory until it has ended.
 func (t *Term) End() {
+	t.backlog.Store(&backlog{})
 	ended := make(chan struct{})
 	go func() { // ends with the work
 		t.replays.wg.Wait()

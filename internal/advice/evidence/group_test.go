@@ -17,7 +17,7 @@ func TestAGroupAnswersSeveralGoroutinesAsItAnswersOne(t *testing.T) {
 	fleet := withModels(fleetOf(swept, cell(256, 1, recorded(700), certified(812)), cell(160, 1, recorded(700), traced(160)), cell(300, 1, filledCard),
 		cell(192, 1, recorded(700), predicted(636), settled(proto.CellPredicted, 636), checked(1, 530))))
 	open := func() evidence.Group {
-		source := &evidence.Fleet{Data: evidence.Data{View: fleet.View, Index: &evidence.Index{}, Slots: make(chan struct{}, 2),
+		source := &evidence.Fleet{Data: evidence.Data{View: fleet.View, Index: &evidence.Index{},
 			Library: evidence.Library{Family: readModel, Recording: readTrace}}}
 		g, ok := source.OpenGroup(registry.KeyOf(proto.Coefficients{Group: swept.Group(), Origin: proto.OriginMeasured, QuotaKind: proto.QuotaAllocator}), swept.Group())
 		if !ok {

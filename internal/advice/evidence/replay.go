@@ -55,7 +55,7 @@ func replayRun(in *query, r *registry.Record, run *registry.Run) finding {
 }
 
 func (in *query) replayer() memorymodel.Replayer {
-	return memorymodel.Replayer{Answers: in.Library.Answers, Stop: in.Stop, Slots: in.Slots}
+	return memorymodel.Replayer{Answers: in.Library.Answers, Stop: in.Stop, WaitTurn: in.WaitTurn}
 }
 
 // replayQuestion builds the request to simulate the job, with memory limits tried at the default spacing.

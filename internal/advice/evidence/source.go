@@ -52,8 +52,8 @@ type Data struct {
 	Now time.Time
 	// Stop, if set, is polled during simulations. Once it returns true they end, and the result must be discarded.
 	Stop func() bool
-	// Slots, if set, is a semaphore that limits how many replays run at once.
-	Slots chan struct{}
+	// WaitTurn, if set, is called before each replay; see memorymodel.Replayer.
+	WaitTurn func() (done func())
 
 	// memo has what formulas and questions about several drivers have worked out, so those serve one goroutine.
 	memo map[memoKey]any

@@ -22,8 +22,8 @@ type Replayer struct {
 	Answers *replay.Answers
 	// Stop ends a replay with allocator.ErrStopped when it returns true.
 	Stop func() bool
-	// Slots is a semaphore: its capacity limits the replays that run at once.
-	Slots chan struct{}
+	// WaitTurn blocks until a replay may begin. The function that it returns is called when that has ended.
+	WaitTurn func() (done func())
 }
 
 func (r Replayer) stopped() bool { return r.Stop != nil && r.Stop() }
@@ -89,7 +89,7 @@ func (r Replayer) PredictProgram(source replay.Source, q replay.Question, read f
 	})
 }
 
-// remember returns the cached answer to a question, or else waits for a slot and calls predict.
+// remember returns the cached answer to a question, or else waits for its turn and calls predict.
 func (r Replayer) remember(source replay.Source, q replay.Question, predict func() (proto.Prediction, error)) (proto.Prediction, error) {
 	key, cached := q.Key(source)
 	if cached = cached && r.Answers != nil && source.Digest != ""; cached {
@@ -97,9 +97,9 @@ func (r Replayer) remember(source replay.Source, q replay.Question, predict func
 			return p, nil
 		}
 	}
-	if r.Slots != nil {
-		r.Slots <- struct{}{}
-		defer func() { <-r.Slots }()
+	if r.WaitTurn != nil {
+		done := r.WaitTurn()
+		defer done()
 	}
 	if r.stopped() {
 		return proto.Prediction{}, allocator.ErrStopped
