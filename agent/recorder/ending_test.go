@@ -22,6 +22,10 @@ const (
 	fullCard = use + "torch.cuda.cards[0].fresh = {}.get\n"
 	child    = "import multiprocessing\ndef start(work):\n" +
 		"    child = multiprocessing.get_context('fork').Process(target=work); child.start(); return child\n"
+	// refused has the allocator count a refusal, and catches an error with the text that follows.
+	refused = use + "torch.convolve(400)\ntry: raise torch.cuda.OutOfMemoryError(text)\nexcept RuntimeError: pass\n"
+	pool    = "import multiprocessing\ndef work(mib): torch.hold(mib)\n" +
+		"with multiprocessing.get_context('fork').Pool(1) as pool:\n    pool.map(work, [20])\n"
 )
 
 const (
@@ -55,6 +59,12 @@ func exitCases() map[string]endingCase {
 		"error that a test runner kept": {outcomes: "passed",
 			script: use + "def test():\n    try: 1 / 0\n    except Exception:\n" +
 				"        _, sys.last_value, sys.last_traceback = sys.exc_info()\ntest()"},
+		"a notebook with an earlier typo": {outcomes: "passed",
+			script: use + "async def run_cell():\n    try: exec('typo')\n    except NameError:\n" +
+				"        _, sys.last_value, sys.last_traceback = sys.exc_info()\n" +
+				"for _ in run_cell().__await__(): pass"},
+		"a worker that Ray has ended": {outcomes: "passed",
+			script: use + "sys.modules['ray._private.worker'] = sys\nsys.argv = ['default_worker.py']\nsys.exit(1)"},
 		"forked worker": {script: use + child + "start(print).join()", outcomes: "passed"},
 		"child with a GPU": {outcomes: "passed failed",
 			script: child + "start(lambda: torch.hold(20)).join()\nstart(lambda: torch.hold(20) and 1 / 0).join()"},
@@ -75,6 +85,10 @@ func refusalCases() map[string]endingCase {
 		"before a fork": {script: caught + child + "start(print).join()", outcomes: oom, line: atCap},
 		"cuDNN":         {script: use + "torch.convolve(400)", outcomes: "passed", line: "made do with less"},
 		"full card":     {script: fullCard + "torch.hold(100)", outcomes: "card_full", line: cardIsFull},
+		"torch 2.3's text, cut off": {outcomes: oom, line: atCap,
+			script: "text = 'CUDA out of memory. Tried to allocate 400.00 MiB. GPU '\n" + refused},
+		"a text that cannot be read": {outcomes: oom, line: "ran out of GPU memory at its cap",
+			script: "text = 'other words'\n" + refused},
 		"no workspace fits": {outcomes: oom, line: "ran out of GPU memory at its cap",
 			script: use + "torch.convolve(400)\nraise RuntimeError('FIND was unable to find an engine')"},
 		"no room for cuBLAS": {outcomes: "card_full", line: cardIsFull,
@@ -114,7 +128,19 @@ func signalCases() map[string]endingCase {
 		"a terminated child": {use + child + "for _ in range(20):\n" +
 			"    worker = start(signal.pause); worker.terminate()\n" +
 			"    worker.join(); print(worker.exitcode)", 0, "passed", ""},
-		"Ctrl-C": {use + "signal.signal(2, signal.default_int_handler)\n" + ready + idle, syscall.SIGINT, "failed", ""},
+		"a pool's terminated worker": {pool + "    pool.apply_async(time.sleep, [60])", 0, "passed", ""},
+		"Ctrl-C":                     {use + "signal.signal(2, signal.default_int_handler)\n" + ready + idle, syscall.SIGINT, "failed", ""},
+	}
+}
+
+func TestWorkerFailsIfItsParentIsTerminatedToo(t *testing.T) {
+	fleet := &inbox{}
+	script := child + "def work():\n    torch.hold(20)\n" +
+		"    os.kill(os.getppid(), 15); os.kill(os.getpid(), 15)\nstart(work).join()"
+	job{python: "python3", script: script}.underCap(t, jobreport.Fleet{Servers: []string{serve(t, fleet)}}).run(t)
+	reports, _ := fleet.taken()
+	if len(reports) != 1 || reports[0].Outcome != jobreport.Failed {
+		t.Errorf("reports: %+v", reports)
 	}
 }
 

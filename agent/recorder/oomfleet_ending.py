@@ -9,6 +9,7 @@ from _thread import (  # now, before gevent can replace them
     start_new_thread,
 )
 
+from oomfleet_errors import WrappedErrorWatch
 from oomfleet_exits import ExitWatch, SigtermWatch, find_uncaught_error, quietly
 from oomfleet_report import Origin, find_driver_version
 
@@ -18,10 +19,12 @@ if TYPE_CHECKING:
     from typing import Any
 
 MIB = 1 << 20
-# The manual promises that a job waits at most two seconds.
-WAIT_SECONDS = 1.8
+# The manual promises that a job waits at most two seconds, with PARENT_WAIT_SECONDS.
+WAIT_SECONDS = 1.7
 # PyTorch prints large sizes in GiB with two decimals.
 ROUNDING = 6 * MIB
+# A job stops at its first refusal, and would have needed more later. So its last line proposes this much more.
+HEADROOM = 1.25
 # What CUDA and its libraries say when the card has no room for their own memory, which no cap counts.
 FULL_CARD_ERRORS = ("CUDA error: out of memory", "CUDA driver error: out of memory", "_STATUS_ALLOC_FAILED")
 # What PyTorch says of a convolution if it was refused the workspace of every algorithm.
@@ -68,13 +71,17 @@ class Memory:
         kind = self.torch.cuda.OutOfMemoryError
         initialise = kind.__init__
 
-        def note(error: BaseException, *args: object, **options: object) -> None:
-            initialise(error, *args, **options)
-            quietly(self.read_error, error)
+        def note(error: BaseException | None) -> None:
+            quietly(self.read_refusal, str(error))
             quietly(on_error)
 
-        kind.__init__ = note
+        def initialise_and_note(error: BaseException, *args: object, **options: object) -> None:
+            initialise(error, *args, **options)
+            note(error)
+
+        kind.__init__ = initialise_and_note
         self.sees_errors = True
+        WrappedErrorWatch(self.torch, note)
 
     def count(self, device: int) -> int:
         """Takes note of a device's counters, and returns what the allocator holds there now."""
@@ -83,13 +90,21 @@ class Memory:
         self.refusals[device] = max(self.refusals.get(device, 0), stats.get("num_ooms", 0))
         return int(stats.get("reserved_bytes.all.current", 0))
 
-    def read_error(self, error: BaseException) -> None:
+    def read_refusal(self, text: str) -> None:
+        """Reads an error that is known to be about GPU memory. Where its words do not tell, the counters do."""
+        self.read_error(text)
+        if self.raised is None:
+            device = self.find_busiest_device()
+            if self.refusals[device]:
+                self.raised = self.guess_cause(device)
+
+    def read_error(self, text: str) -> None:
         import re
 
-        text = str(error)
-        request = re.search(r"Tried to allocate ([\d.]+) (\w+)\W+GPU (\d+)", text)
+        # Torch 2.3 prints the GPU's number as a raw byte, which for GPU 0 ends the text.
+        request = re.search(r"Tried to allocate ([\d.]+) (\w+)\W+GPU (\d*)", text)
         if request:
-            device = int(request[3])
+            device = int(request[3]) if request[3] else self.find_busiest_device()
             size = int(float(request[1]) * {"KiB": 1 << 10, "MiB": MIB, "GiB": 1 << 30}.get(request[2], 1))
             needed = self.count(device) + size
             rounding = ROUNDING if request[2] == "GiB" else 0
@@ -190,7 +205,7 @@ class Ending:
         device = memory.find_busiest_device()
         error = find_uncaught_error()
         if error is not None and memory.raised is None:
-            quietly(memory.read_error, error)
+            quietly(lambda: memory.read_error(str(error)))
         refusal = memory.raised
         if refusal is None and memory.refusals[device]:
             refusal = memory.guess_cause(device)
@@ -226,12 +241,25 @@ class Ending:
             advice = "Raise the fraction that it gives torch.cuda.set_per_process_memory_fraction."
         else:
             cause = f"at {cap}" + (f", when it needed {refusal.needed // MIB} MiB or more" if refusal.needed else "")
-            advice = "Raise the cap: fleetctl measure finds the right one."
-            if job:
-                advice = "Ask for the size that you really run; if you did, fleetctl measure finds the right cap."
+            advice = self.advise_on_cap(refusal.needed)
         if is_harmless:
             return f"PyTorch was refused memory {cause}, and made do with less. More may make the job faster."
         return f"this job ran out of GPU memory {cause}. {advice}"
+
+    def advise_on_cap(self, needed: int) -> str:
+        if not self.origin.job.get("description"):
+            return "Raise the cap: fleetctl measure finds the right one."
+        check_size = "Ask for the size that you really run; if you did,"
+        margin = self.origin.job.get("margin")
+        if not margin:
+            return f"{check_size} fleetctl measure finds the right cap."
+        cap = self.memory.cap.limit
+        needed = max(needed, cap + MIB)
+        proposed = margin["now_bytes"] + int(needed * HEADROOM) - cap
+        proposed = min(proposed, margin.get("most_bytes", proposed))
+        if proposed - margin["now_bytes"] < needed - cap:
+            return f"{check_size} it needs a larger card."
+        return f"{check_size} give fleetctl run --margin {proposed // MIB}MiB, or more if that fails too."
 
     @staticmethod
     def say(line: str) -> None:

@@ -4,12 +4,20 @@ from __future__ import annotations
 
 import os
 import sys
-from _thread import start_new_thread  # now, before gevent can replace it
+from _thread import (  # now, before gevent can replace them
+    allocate_lock,
+    start_new_thread,
+)
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
+
+# The flag of an async function's code, as inspect.CO_COROUTINE.
+COROUTINE = 0x80
+# How long a worker waits to see whether the SIGTERM that it got also ends its parent.
+PARENT_WAIT_SECONDS = 0.2
 
 
 def quietly(function: Callable[..., object], *args: object) -> None:
@@ -20,11 +28,23 @@ def quietly(function: Callable[..., object], *args: object) -> None:
 
 
 def find_uncaught_error() -> BaseException | None:
-    """Returns the error that ended the program. pytest also leaves errors in sys, but not from the outermost frame."""
+    """Returns the error that ended the program. Test runners and shells leave errors in sys too, and then go on."""
     traceback = getattr(sys, "last_traceback", None)
     if traceback is None or traceback.tb_frame.f_back is not None:
         return None
+    code = traceback.tb_frame.f_code
+    if code.co_flags & COROUTINE:  # IPython runs each cell in one, which forgets its caller when it ends
+        return None
+    if hasattr(sys, "ps1") and code.co_filename.startswith("<stdin"):  # Python's own prompt
+        return None
     return getattr(sys, "last_value", None)
+
+
+def is_ray_worker() -> bool:
+    """Ray hands a task's error to its caller, and has a worker exit with 1 when it is no longer needed."""
+    ray = sys.modules.get("ray._private.worker")
+    started_as_worker = "".join(getattr(sys, "argv", [])[:1]).endswith("default_worker.py")
+    return ray is not None and started_as_worker
 
 
 class ExitWatch:
@@ -42,7 +62,8 @@ class ExitWatch:
         if sys.version_info < (3, 9):  # noqa: UP036  there a traceback may still be in the buffer
             quietly(lambda: sys.stderr.flush())
         error = find_uncaught_error()
-        self.finish(error is not None if self.failed is None else self.failed)
+        failed = error is not None if self.failed is None else self.failed
+        self.finish(failed and not is_ray_worker())
         if type(error) is KeyboardInterrupt and self.failed is None:
             # Python ends on SIGINT if the last source text that it ran raised this. Our imports may have run another.
             try:
@@ -111,6 +132,7 @@ class SigtermWatch:
 
         self.finish = finish
         self.pid = os.getpid()
+        self.parent = os.getppid()
         self.number = int(signal.SIGTERM)
         self.is_active = False
         # These two see what C libraries have installed, and work in any thread.
@@ -189,9 +211,20 @@ class SigtermWatch:
         except (ValueError, OSError):
             reader.detach()  # the job has closed it
 
+    def is_stopped_by_parent(self) -> bool:
+        """multiprocessing ends the workers that it no longer needs with SIGTERM, as at the end of `with Pool()`.
+        A scheduler that ends the whole job also ends the parent."""
+        multiprocessing = sys.modules.get("multiprocessing")
+        if multiprocessing is None or not multiprocessing.current_process()._parent_pid:
+            return False
+        timer = allocate_lock()
+        timer.acquire()
+        timer.acquire(timeout=PARENT_WAIT_SECONDS)
+        return os.getppid() == self.parent
+
     def end(self, *_: object) -> None:
         try:
-            self.finish(True)
+            self.finish(not self.is_stopped_by_parent())
         finally:
             self.set_action(self.number, None)
             os.kill(os.getpid(), self.number)
