@@ -65,6 +65,8 @@ func exitCases() map[string]endingCase {
 				"for _ in run_cell().__await__(): pass"},
 		"a worker that Ray has ended": {outcomes: "passed",
 			script: use + "sys.modules['ray._private.worker'] = sys\nsys.argv = ['default_worker.py']\nsys.exit(1)"},
+		"a pool's terminated worker": {outcomes: "passed",
+			script: pool + "    pool.apply_async(time.sleep, [60])"},
 		"forked worker": {script: use + child + "start(print).join()", outcomes: "passed"},
 		"child with a GPU": {outcomes: "passed failed",
 			script: child + "start(lambda: torch.hold(20)).join()\nstart(lambda: torch.hold(20) and 1 / 0).join()"},
@@ -128,8 +130,7 @@ func signalCases() map[string]endingCase {
 		"a terminated child": {use + child + "for _ in range(20):\n" +
 			"    worker = start(signal.pause); worker.terminate()\n" +
 			"    worker.join(); print(worker.exitcode)", 0, "passed", ""},
-		"a pool's terminated worker": {pool + "    pool.apply_async(time.sleep, [60])", 0, "passed", ""},
-		"Ctrl-C":                     {use + "signal.signal(2, signal.default_int_handler)\n" + ready + idle, syscall.SIGINT, "failed", ""},
+		"Ctrl-C": {use + "signal.signal(2, signal.default_int_handler)\n" + ready + idle, syscall.SIGINT, "failed", ""},
 	}
 }
 

@@ -44,9 +44,19 @@ type Job struct {
 	Cap proto.Bytes `json:"cap_bytes"`
 	// Description names the workload and size in the job's last line.
 	Description string `json:"description"`
+	// Margin is set if the job's user can ask for another margin, as with fleetctl run.
+	Margin *Margin `json:"margin,omitempty"`
 	// Question and Fleet are empty unless the cap came from a fleet.
 	Question Question `json:"question,omitzero"`
 	Fleet
+}
+
+// Margin lets the last line of a job that ran out of memory propose a value for --margin.
+type Margin struct {
+	// Now is the value that gives the present cap.
+	Now proto.Bytes `json:"now_bytes"`
+	// Most is the largest value that the card has room for, or nil if its size is not known.
+	Most *proto.Bytes `json:"most_bytes,omitempty"`
 }
 
 // Encode returns the value of EnvJob.

@@ -2,7 +2,6 @@ package measure
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -43,7 +42,8 @@ script may add to that variable, but must not replace it or use Python's -I, -E 
 With --seq-len or --lengths instead of --cap, it asks what fleetctl quota recommend
 would, for this machine's GPU and driver, and refuses a job that does not fit. Flags like
 --chunk-size and --empty-cache describe the script; they do not change it. If the cap
-may be too low, as after a change of the job, it warns; with --strict it exits with 2.
+may be too low, as after a change of the job, or if the GPU has too little memory free
+now, it warns; with --strict it exits with 2.
 
 If PyTorch was refused memory, the job's last line says why. Under a cap from a fleet,
 each process that used a GPU also reports its peak and outcome there as it ends, which
@@ -52,10 +52,11 @@ needs a token of the role job on a secured fleet. OOMFLEET_REPORT=0 turns that o
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.runJob(cmd, &f, args) }}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
 	cli.AmountFlag(c, &f.cap, "cap", "cap for PyTorch's allocator, like 11126MiB")
-	c.Flags().BoolVar(&f.strict, "strict", false, "do not start the job if the answer has a warning")
+	c.Flags().BoolVar(&f.strict, "strict", false, "do not start the job if there is a warning")
 	f.inputs.Add(c)
 	f.question.Add(c, false, true)
 	f.question.AddCardMemory(c)
+	f.question.AddExtrapolate(c)
 	c.Flags().Lookup("kind").Hidden = true
 	c.Flags().Lookup("gpu").Usage = "GPU model (default: this machine's)"
 	c.Flags().Lookup("driver").Usage = "driver version (default: this machine's)"
@@ -67,7 +68,7 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 	measure.KeepIgnoredSignals()
 	limit, err := cli.ParseAmountFlag("--cap", f.cap)
 	questionFlags := []string{"batch", "chunk-size", "param", "margin", "workload", "order", "max-tokens-per-batch",
-		"keep-results", "empty-cache", "strict"}
+		"keep-results", "empty-cache", "extrapolate"}
 	switch unused := slices.IndexFunc(questionFlags, c.Flags().Changed); {
 	case err != nil:
 	case (limit > 0) == f.inputs.Given():
@@ -79,9 +80,10 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 	case limit > 0:
 		if err = f.question.Check(false, false); err == nil {
 			a.warnOfInheritedSettings(f.question.Env)
+			err = a.checkFreeMemory(f, limit, 0)
 		}
 	default:
-		limit, err = a.askCap(c.Context(), f)
+		limit, err = a.askCap(c, f)
 	}
 	if err != nil {
 		return err
@@ -124,7 +126,8 @@ func (a *app) warnOfInheritedSettings(given []string) {
 
 // askCap asks for the cap of the job as it will run here, and says what that assumes. It
 // adds the variables that the cap counts on to the question's.
-func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
+func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
+	ctx := c.Context()
 	q := &f.question
 	for name, value := range findInheritedSettings(q.Env) {
 		q.Env = append(q.Env, name+"="+value)
@@ -140,7 +143,7 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 	}
 	r, err := quotaflags.Ask(ctx, a.App, q.Values(), f.inputs.Ask)
 	if err != nil {
-		return 0, quotaflags.Explain(a.App, err)
+		return 0, explainRefusal(a.App, err)
 	}
 	if err := jobspec.CheckEnforceable(r, q.Origin); err != nil {
 		return 0, exitcode.Usagef("%w; --server none uses the built-in measurements", err)
@@ -150,17 +153,22 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 		values := q.Values()
 		values.Set("advice", "true")
 		advised, _ := quotaflags.Ask(ctx, a.App, values, f.inputs.Ask) // without it, the refusal names no remedy
-		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. fleetctl quota recommend, with the same flags, says what to change in the script",
-			r.DescribeNeed(), card, cli.MiB(r.CardTotal), advised.Advice.Hint())
+		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. "+
+			"To see what to change in the script, run: %s",
+			r.DescribeNeed(), card, cli.MiB(r.CardTotal), advised.Advice.Hint(), recommendCommand(c.Flags(), q))
 	}
-	if f.strict && len(r.Warnings()) > 0 {
-		a.printWarnings(r.Warnings())
+	warnings := listWarnings(r)
+	if f.strict && len(warnings) > 0 {
+		a.printWarnings(warnings)
 		return 0, exitcode.Usagef("the job was not started: its cap may be too low; leave out --strict to run it")
+	}
+	if err := a.checkFreeMemory(f, r.Quota, r.Card); err != nil {
+		return 0, err
 	}
 	if settings, ok := jobspec.EnvForAnyTorch(r)[allocator.EnvConf]; ok { // torch before 2.10 reads no other name
 		q.Env = append(q.Env, allocator.EnvConf+"="+settings)
 	}
-	reporting := jobspec.Reporting{Fleet: a.FleetForOwnJob(), Params: map[string]string{}}
+	reporting := jobspec.Reporting{Fleet: a.FleetForOwnJob(), Params: map[string]string{}, TakesMargin: true}
 	if err := cli.ParsePairs("--param", q.Params, reporting.Params); err != nil {
 		return 0, err
 	}
@@ -170,7 +178,7 @@ func (a *app) askCap(ctx context.Context, f *runFlags) (proto.Bytes, error) {
 	for _, assumption := range jobspec.ListAssumptions(r) {
 		fmt.Fprintln(a.Err, "fleetctl:", assumption)
 	}
-	a.printWarnings(lists.AddNew(r.Warnings(), q.WarnOfMemory(r)))
+	a.printWarnings(lists.AddNew(warnings, q.WarnOfMemory(r)))
 	return r.Quota, ctx.Err()
 }
 

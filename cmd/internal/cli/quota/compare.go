@@ -44,7 +44,7 @@ To tell a real change from noise, use matrix diff.`,
 		}}
 	f.addFlags(c, true, true)
 	c.Flags().StringArrayVar(&with, "with", nil, "FIELD=VALUE in which the second question differs, may be repeated (required)")
-	f.addExtrapolate(c)
+	f.AddExtrapolate(c)
 	return c
 }
 

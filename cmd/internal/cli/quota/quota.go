@@ -32,10 +32,6 @@ func (q *request) addFlags(c *cobra.Command, length, batch bool) {
 	c.Flags().BoolVar(&q.explain, "explain", false, "add the evidence, the margin's reasons and notes; with --json, add remedies")
 }
 
-func (q *request) addExtrapolate(c *cobra.Command) {
-	c.Flags().BoolVar(&q.Extrapolate, "extrapolate", false, "estimate beyond the measured lengths and batch sizes, at an unknown risk")
-}
-
 // encode returns the API's parameters. Advice takes replays, so it is asked for only when it is shown.
 func (q *request) encode(advice bool) url.Values {
 	values := q.Values()
@@ -71,7 +67,7 @@ more: give a range, a list or a file, and describe its loop with the flags below
 			"  fleetctl quota recommend --lengths proteins.fasta --max-tokens-per-batch 1024",
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.recommend(cmd.Context(), &q, &form) }}
 	q.addFlags(c, false, true)
-	q.addExtrapolate(c)
+	q.AddExtrapolate(c)
 	q.inputs.Add(c)
 	c.Flags().Lookup("kind").Usage = "kind of quota: allocator, process or device (default allocator; process for --format hami and mps)"
 	form.add(c)

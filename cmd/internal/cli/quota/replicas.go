@@ -24,7 +24,7 @@ give a range or a file: they need more than one input does.`,
 		Example: "  fleetctl quota replicas --gpu \"RTX 5090\" --seq-len 40..400 --empty-cache",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.countReplicas(cmd.Context(), &q) }}
 	q.addFlags(c, false, true)
-	q.addExtrapolate(c)
+	q.AddExtrapolate(c)
 	q.inputs.Add(c)
 	return c
 }

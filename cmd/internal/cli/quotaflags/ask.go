@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/oomfleet/oomfleet/agent/gpu"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -84,12 +83,8 @@ func (f *Question) UseLocalCard() bool {
 	if f.CardMemory != "" {
 		return false
 	}
-	card, id, err := gpu.Open("")
-	if err != nil {
-		return false
-	}
-	card.Close()
-	return f.useCard(id.GPU, id.Driver, id.Total)
+	local := f.readLocalCard()
+	return local.GPU != "" && f.useCard(local.GPU, local.Driver, local.Total)
 }
 
 func (f *Question) useCard(name, driver string, total proto.Bytes) bool {

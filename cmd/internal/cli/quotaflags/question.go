@@ -39,6 +39,7 @@ type Question struct {
 	Margin, Torch            string
 	Extrapolate              bool
 	localCard                bool // the card is this machine's, not from flags
+	cardReading              *cardReading
 }
 
 // Add adds the flags of the subject, and of length and batch where they are asked.
@@ -61,6 +62,12 @@ func (f *Question) Add(c *cobra.Command, length, batch bool) {
 	fl.StringArrayVar(&f.Env, "env", nil, "KEY=VALUE of the job's environment, may be repeated")
 	fl.StringVar(&f.Margin, "margin", "", "memory to add to the boundary, like 64MiB or 0 (default: 1 %, and more for an estimate)")
 	fl.Float64Var(&f.Risk, "risk", 0.01, "accepted probability of running out of memory, for answers from a fitted curve")
+}
+
+// AddExtrapolate adds --extrapolate, which Explain may suggest.
+func (f *Question) AddExtrapolate(c *cobra.Command) {
+	c.Flags().BoolVar(&f.Extrapolate, "extrapolate", false,
+		"estimate beyond the measured lengths and batch sizes, at an unknown risk")
 }
 
 // Check refuses what is wrong in itself, before anybody is asked.
