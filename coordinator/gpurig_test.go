@@ -58,7 +58,7 @@ func (g *rigGPU) info() proto.AgentInfo {
 	host := cmp.Or(g.host, "host-"+string(g.id))
 	info := proto.AgentInfo{ID: g.id, Baseline: baseline, Origin: proto.OriginSimulated, Host: host,
 		State: proto.AgentIdle, TakesChecks: !g.old,
-		QuotaKinds: []proto.QuotaKind{proto.QuotaAllocator}, Card: proto.Card{UUID: string(g.id), Total: g.Total()},
+		QuotaKinds: proto.QuotaKinds(), Card: proto.Card{UUID: string(g.id), Total: g.Total()},
 		Stack: proto.Stack{GPU: cmp.Or(g.model, sim.GPU), Driver: g.Driver, CUDA: sim.CUDA, Torch: g.Torch(), Transformers: sim.Transformers}}
 	return g.job.announce(info)
 }
@@ -274,7 +274,7 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 	if !known {
 		var err error
 		trial, err = sim.Try(g.Config, runner.Request{Op: runner.OpRun, ID: "run", Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params},
-			SeqLen: c.SeqLen, Batch: c.Batch, Env: c.AllocatorEnv(),
+			SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env,
 			QuotaKind: string(c.QuotaKind), QuotaBytes: int64(task.Quota), Record: task.Watched()})
 		r.must(err)
 		r.memory.trials[key] = trial

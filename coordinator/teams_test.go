@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -55,11 +56,52 @@ func TestTheFinestResultOfASizeWins(t *testing.T) {
 	if now := r.formulaReserve(68); now != alone {
 		t.Errorf("a fine sweep after the coarse one gives %s, and alone %s", now, alone)
 	}
-	preview := r.previewRemoval(fine.Matrix.ID)
 	r.removeSweep(fine.Matrix.ID)
-	rise := r.formulaReserve(68) - alone
-	if len(preview.Formulas) != 1 || rise <= 0 || preview.Formulas[0].Rise < rise {
-		t.Errorf("without the fine results the formula rose by %s, and the preview was %+v", rise, preview)
+	if now := r.formulaReserve(68); now != alone {
+		t.Errorf("the recordings of the coarse sweep give %s, and the fine results gave %s", now, alone)
+	}
+}
+
+func TestAnUpperBoundRaisesNoAnswer(t *testing.T) {
+	memory := newCardMemory()
+	for _, set := range [][]string{
+		{"quota.min=16GiB"}, {"quota.min=16GiB", "search.strategy=bisect"},
+		{coarseStep}, {coarseStep, "search.certify=none"},
+	} {
+		r := newRig(t, memory, sim.Driver)
+		r.sweepAs("team-a", SubmitRequest{})
+		answers := func() []proto.Bytes {
+			return []proto.Bytes{r.quotaOf(66).Card, r.quotaOf(67).Card, r.formulaReserve(66)}
+		}
+		before := answers()
+		reply := r.sweepAs("team-b", SubmitRequest{}, append(set, "axes.seq_len=66")...)
+		for i, now := range answers() {
+			if now > before[i]+proto.DefaultStep {
+				t.Errorf("%v: answer %d rose from %s to %s", set, i, before[i], now)
+			}
+		}
+		report, _ := r.replica.View().Report(reply.Matrix.ID)
+		if !report.Cells[0].AtMost {
+			t.Errorf("%v: %s is reported as the boundary", set, report.Cells[0].Boundary.Boundary)
+		}
+	}
+}
+
+func TestAnUpperBoundAnswersWhereNothingElseDoes(t *testing.T) {
+	r := newRig(t, newCardMemory(), sim.Driver)
+	r.sweepAs("team-b", SubmitRequest{}, "quota.min=16GiB", "workload.name=esmfold2")
+	question := questionAbout(64)
+	question.Workload = "esmfold2"
+	withoutTraces := quota.Adviser{View: r.replica.View(), Now: r.now, Agents: r.known}
+	bound, err := withoutTraces.Recommend(question)
+	r.must(err)
+	if !bound.AtMost || bound.Survive != 16*proto.GiB {
+		t.Errorf("without a replay the boundary is %s, at most: %t", bound.Survive, bound.AtMost)
+	}
+	replayed, err := r.fullAdviser().Recommend(question)
+	r.must(err)
+	if replayed.AtMost || replayed.Survive >= bound.Survive {
+		t.Errorf("with a replay the boundary is %s, at most: %t", replayed.Survive, replayed.AtMost)
 	}
 }
 

@@ -49,6 +49,14 @@ type RunProgress struct {
 	SecondsLeft float64 `json:"seconds_left,omitempty"`
 }
 
+// ExtraRuns says why a sweep records sizes that it would usually predict from a few others.
+type ExtraRuns struct {
+	Cells      string `json:"cells" doc:"The cells that this is about, in words."`
+	Reason     string `json:"reason" doc:"Why no memory model predicts them."`
+	Recordings int    `json:"recordings" doc:"How many of their sizes have been recorded."`
+	Left       int    `json:"left" doc:"The most recordings that are still to come."`
+}
+
 // Report is the status document of a sweep: what `fleetctl dev --submit --json`
 // and `matrix status --json` print, and what the API answers.
 type Report struct {
@@ -76,6 +84,8 @@ type Report struct {
 	PolicyGPU string `json:"policy_gpu,omitempty" doc:"The one GPU model that the sweep's rollout policy covers; absent if it covers all."`
 	// Runs is absent unless the sweep is running.
 	Runs RunProgress `json:"runs,omitzero"`
+	// ExtraRuns is filled in by the coordinator that answers.
+	ExtraRuns []ExtraRuns `json:"extra_runs,omitempty" doc:"Why the sweep needs more recordings than usual."`
 	// Checks counts the check runs, which follow the cells and are not among them.
 	Checks CheckProgress `json:"checks,omitzero"`
 	// AppliedIndex is the log position that this answer was read at, Role the

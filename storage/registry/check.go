@@ -74,17 +74,42 @@ func (r *Record) FilledCard() *Run {
 
 // LeastNeed returns a quota that the cell is known to need at least, or 0. That is its boundary, the boundary
 // that a recording shows if a search ended below it, or one step above a quota that failed.
-func (r *Record) LeastNeed() (need proto.Bytes) {
+// An upper bound does not count.
+func (r *Record) LeastNeed() proto.Bytes {
+	switch {
+	case r.IsCoarse():
+		return r.aboveFailures()
+	case r.IsBound():
+		return max(r.replayedNeed(), r.aboveFailures())
+	}
+	return r.statedNeed()
+}
+
+// statedNeed is LeastNeed with an upper bound taken for the boundary. Commands in the log depend on it.
+func (r *Record) statedNeed() proto.Bytes {
+	need := max(r.replayedNeed(), r.aboveFailures())
 	if r.Settled != nil {
-		need = r.Settled.Boundary.Boundary
-	}
-	if p := r.Prediction; p != nil && p.Program == "" && r.State() != proto.CellAdaptive {
-		need = max(need, p.Boundary.Boundary)
-	}
-	if failed := r.FailedQuota(); failed > 0 {
-		need = max(need, failed+proto.DefaultStep)
+		need = max(need, r.Settled.Boundary.Boundary)
 	}
 	return need
+}
+
+// replayedNeed returns the boundary that a recording shows, or 0. A job that adapts can do with less.
+func (r *Record) replayedNeed() proto.Bytes {
+	p := r.Prediction
+	if p == nil || p.Program != "" || r.State() == proto.CellAdaptive {
+		return 0
+	}
+	return p.Boundary.Boundary
+}
+
+// aboveFailures returns the smallest quota above all that have failed, or 0 if none has.
+func (r *Record) aboveFailures() proto.Bytes {
+	failed := r.FailedQuota()
+	if failed == 0 {
+		return 0
+	}
+	return failed + proto.DefaultStep
 }
 
 // Tested reports whether the record is a finished check run that showed whether the fleet's answer was enough.

@@ -112,13 +112,13 @@ func (r *Record) firstSettled() uint64 { return cmp.Or(r.Settled.Resumes, r.Sett
 // outlivesRerun reports whether a measurement stays in force although its rerun has settled. It does if the rerun
 // failed without showing that the job needs more.
 func (r *Record) outlivesRerun(rerun *Record) bool {
-	hasAnswer := r.State() != proto.CellFailed || r.LeastNeed() > 0
-	return hasAnswer && !r.Wrong && rerun.failedWithin(r.LeastNeed())
+	hasAnswer := r.State() != proto.CellFailed || r.statedNeed() > 0
+	return hasAnswer && !r.Wrong && rerun.failedWithin(r.statedNeed())
 }
 
 // failedWithin reports whether a cell has failed without filling its card or showing that it needs more than this.
 func (r *Record) failedWithin(need proto.Bytes) bool {
-	return r.State() == proto.CellFailed && r.FilledCard() == nil && r.LeastNeed() <= need
+	return r.State() == proto.CellFailed && r.FilledCard() == nil && r.statedNeed() <= need
 }
 
 // beforeWideningLocked returns a record as it was before a later sweep reopened it to ask for more, such as test runs

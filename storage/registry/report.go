@@ -140,6 +140,7 @@ func (r *Record) Report() proto.CellReport {
 	}
 	if r.Settled != nil {
 		row.Boundary, row.Reason = r.Settled.Boundary, r.Settled.Reason
+		row.AtMost = r.IsBound() && row.Boundary.Boundary > 0
 	}
 	row.FailBands = notNil(row.FailBands)
 	for i := range r.Runs {

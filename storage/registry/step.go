@@ -6,6 +6,19 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// IsCoarse reports whether the cell is predicted and searched in steps that are larger than the allocator's own.
+func (r *Record) IsCoarse() bool { return r.Cell.Step > proto.DefaultStep }
+
+// IsBound reports whether the cell's boundary says only what it needs at most. That is so if its steps are coarse, or
+// if its search ended with a pass at quota.min.
+func (r *Record) IsBound() bool {
+	if r.IsCoarse() {
+		return true
+	}
+	wasSearched := r.isConfirmed() && r.Settled.State != proto.CellCertified
+	return wasSearched && r.Settled.Boundary.Boundary <= r.Search.Min.RoundUp(proto.DefaultStep)
+}
+
 // Supersedes reports whether r makes another record's boundary useless: both measured the same job at the same size,
 // and test runs confirmed r's boundary in finer steps. The other's failed runs still count.
 func (r *Record) Supersedes(coarse *Record) bool {

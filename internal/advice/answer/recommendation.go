@@ -112,6 +112,8 @@ type Grounds struct {
 	BeyondSweep *proto.Domain `json:"beyond_sweep,omitempty"`
 	// UpperBound is true if the job could be neither run nor simulated exactly, so it may need much less memory.
 	UpperBound bool `json:"upper_bound,omitempty"`
+	// AtMost is true if the boundary is that of a search which did not reach it.
+	AtMost bool `json:"at_most,omitempty" doc:"The search stopped at quota.min or took coarse steps: it may need less."`
 	// Unreliable is a warning if the answer comes from a fitted curve that the measured runs do not bear out.
 	Unreliable string `json:"unreliable,omitempty"`
 	// Risk is the probability that the job needs more than a fitted curve's upper bound. Other kinds of evidence have no

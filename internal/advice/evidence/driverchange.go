@@ -197,6 +197,12 @@ func (p driverPair) comparePair(change *driverChange, before, after *registry.Re
 	if isWholeProcess(after) {
 		inside -= recordedOutside
 	}
+	if before.IsBound() || after.IsBound() { // only a run that failed shows an increase then
+		inside -= boundaryOf(after) - after.LeastNeed()
+		if inside <= 0 {
+			return
+		}
+	}
 	change.pairs++
 	change.inside = max(change.inside, inside)
 	if cmp.Or(cmp.Compare(was, change.largest), cmp.Compare(inside, change.insideAtLargest)) > 0 {

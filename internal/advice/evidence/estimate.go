@@ -44,12 +44,36 @@ func (in *query) kindOfEstimate() sizing.Kind {
 
 // interpolate returns an amount that a size's tensors do not exceed, and the larger cell that it rests on. That cell is
 // nil if none is at least as long and as large. Batch size 1 says nothing about other batch sizes.
-func (in *query) interpolate(seqLen, batch int) (lowest proto.Bytes, above *registry.Record) {
+//
+// Cells with an upper bound can lower what the exact ones give. They raise it only by what they are known to need.
+func (in *query) interpolate(seqLen, batch int) (proto.Bytes, *registry.Record) {
+	most, above := sweptNeeds{in, in.needAtMost}.interpolate(seqLen, batch)
+	if !in.scope.measured.summary().hasBounds {
+		return most, above
+	}
+	exact, exactAbove := sweptNeeds{in, in.exactNeed}.interpolate(seqLen, batch)
+	least, _ := sweptNeeds{in, in.needOf}.interpolate(seqLen, batch)
+	need := max(exact, least)
+	if exactAbove == nil || most < need {
+		return most, above
+	}
+	return need, exactAbove
+}
+
+// sweptNeeds is one way to read what the swept cells need. It leaves out the cells for which need returns 0.
+type sweptNeeds struct {
+	*query
+	need func(*registry.Record) proto.Bytes
+}
+
+func (in sweptNeeds) interpolate(seqLen, batch int) (lowest proto.Bytes, above *registry.Record) {
 	var below proto.Bytes
 	var belowBatch int
-	for row := in.findSwept(from(seqLen), from(1), false); row != nil; row = in.findSwept(from(seqLen), from(row.Cell.Batch+1), false) {
-		rowBatch, bytes := row.Cell.Batch, in.needOf(row)
-		shorter := in.findSwept(proto.Range{1, seqLen}, only(rowBatch), true)
+	nextRow := func(after int) *registry.Record { return in.find(from(seqLen), from(after+1), false) }
+	for row := nextRow(0); row != nil; row = nextRow(row.Cell.Batch) {
+		rowBatch := row.Cell.Batch
+		bytes := in.need(row)
+		shorter := in.find(proto.Range{1, seqLen}, only(rowBatch), true)
 		if shorter != nil {
 			bytes = in.interpolateLengths(shorter, row, seqLen)
 		}
@@ -72,8 +96,10 @@ func (in *query) interpolate(seqLen, batch int) (lowest proto.Bytes, above *regi
 
 // interpolateLengths interpolates between two cells of one batch size. Memory is a sum of powers of the length.
 // Divided by any whole power it is convex, so every such chord lies above it, and the lowest chord is taken.
-func (in *query) interpolateLengths(shorter, longer *registry.Record, seqLen int) proto.Bytes {
-	a, b, fixed := in.needOf(shorter), in.needOf(longer), in.scope.learned.growth().Fixed
+func (in sweptNeeds) interpolateLengths(shorter, longer *registry.Record, seqLen int) proto.Bytes {
+	a := in.need(shorter)
+	b := in.need(longer)
+	fixed := in.scope.learned.growth().Fixed
 	if shorter.Cell.SeqLen == longer.Cell.SeqLen {
 		return max(a, b)
 	}
@@ -93,8 +119,12 @@ func (in *query) interpolateLengths(shorter, longer *registry.Record, seqLen int
 // findSwept returns the first or last cell of a matrix within some lengths and batch sizes, or nil. It passes over
 // other versions of torch, unless the job's version has no cell.
 func (in *query) findSwept(lengths, batches proto.Range, last bool) *registry.Record {
+	return sweptNeeds{in, boundaryOf}.find(lengths, batches, last)
+}
+
+func (in sweptNeeds) find(lengths, batches proto.Range, last bool) *registry.Record {
 	for r := range in.scope.measured.in(selection{Domain: proto.Domain{SeqLen: lengths, Batch: batches}, backward: last}) {
-		if !r.IsCheck() && in.isOfTorch(r) {
+		if !r.IsCheck() && in.isOfTorch(r) && in.need(r) > 0 {
 			return r
 		}
 	}
@@ -107,21 +137,31 @@ func isWholeProcess(r *registry.Record) bool { return r.Cell.QuotaKind != proto.
 // replay knows, so a higher prediction counts too.
 func (s scope) allocatorNeed(r *registry.Record) proto.Bytes {
 	need := r.LeastNeed()
-	if r.Prediction != nil {
+	if r.Prediction != nil && !r.IsCoarse() {
 		need = max(need, r.Prediction.Boundary.Boundary)
 	}
+	return s.inAllocator(r, need)
+}
+
+// inAllocator returns the allocator's part of an amount under a cell's kind of quota.
+func (s scope) inAllocator(r *registry.Record, need proto.Bytes) proto.Bytes {
 	if isWholeProcess(r) && need > 0 {
 		need = max(proto.DefaultStep, need-cmp.Or(outsideOf(r.Recording()), s.facts.outside).least)
 	}
 	return need
 }
 
-// needOf returns what a cell needs under the question's kind of quota.
+// needOf returns what a cell is known to need under the question's kind of quota, or 0.
 func (in *query) needOf(r *registry.Record) proto.Bytes {
-	if in.q.LimitsProcess() {
-		return in.scope.allocatorNeed(r) + in.scope.facts.outside.most
+	return in.underQuotaKind(in.scope.allocatorNeed(r))
+}
+
+// underQuotaKind converts an allocator's need to the question's kind of quota. 0 stays 0.
+func (in *query) underQuotaKind(need proto.Bytes) proto.Bytes {
+	if in.q.LimitsProcess() && need > 0 {
+		return need + in.scope.facts.outside.most
 	}
-	return in.scope.allocatorNeed(r)
+	return need
 }
 
 // findEstimateShare returns the share by which estimates are raised. It is the most by which a check run needed more

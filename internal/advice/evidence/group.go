@@ -47,7 +47,7 @@ func (g Group) Evidence(seqLen, batch int, floor proto.Bytes, screen bool) (e si
 	}
 	e = describeEvidence(in, f)
 	for _, r := range in.here { // a quota may lie below a fail band, but a formula may come to lie in it
-		if isSuperseded(r, in.here) {
+		if isSuperseded(r, in.here) || r.IsCoarse() {
 			continue
 		}
 		if in.sameSettings(r) && in.isOfTorch(r) && r.Prediction != nil && r.Cell.QuotaKind == in.q.Kind {

@@ -30,10 +30,11 @@ func addMargins(in *query, f finding) sizing.Result {
 // describeEvidence returns all that decides the margins of a finding.
 func describeEvidence(in *query, f finding) sizing.Evidence {
 	e := f.allowances
+	wasRun := func(r *registry.Record) bool { return r.Recording() != nil || (isTested(r) && r.IsBound() == f.AtMost) }
 	switch {
 	case f.Basis == answer.BasisNeighbour || f.Extrapolated:
 		e.Fixed, e.Missed = in.scope.learned.growth().Fixed, in.scope.learned.estimateShare()
-	case e.Kind != sizing.Bound && (f.stream != nil || !slices.ContainsFunc(in.here, func(r *registry.Record) bool { return r.Recording() != nil || isTested(r) })):
+	case e.Kind != sizing.Bound && (f.stream != nil || !slices.ContainsFunc(in.here, wasRun)):
 		e.Missed = in.scope.learned.modelShare()
 	}
 	if in.q.Margin == nil && f.Basis != answer.BasisCoefficients {
@@ -73,7 +74,9 @@ func (in *query) findHighestBoundary(step proto.Bytes) (widest proto.Bytes, reco
 		if !in.sameSettings(r) || r.Cell.QuotaKind != in.q.Kind || r.Cell.Step > step {
 			continue // a search over coarser memory limits gives a higher result only through rounding
 		}
-		widest = max(widest, predicted(r).Boundary.Boundary, boundaryOf(r))
+		if !r.IsBound() {
+			widest = max(widest, predicted(r).Boundary.Boundary, boundaryOf(r))
+		}
 		traces := map[proto.Digest]bool{}
 		for _, run := range r.Runs {
 			if run.Kind == proto.TaskRecord && run.Trace != nil && run.Outcome.Verdict() == proto.VerdictPass {

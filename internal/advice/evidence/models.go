@@ -101,19 +101,24 @@ func (in *query) trusts(c candidate) (bool, error) {
 		return verdict, nil
 	}
 	var cell proto.Cell
-	var seen []memorymodel.Seen
+	var exact, bounds []memorymodel.Seen
 	for r := range key.cells.in(selection{Domain: everywhere().Domain, backward: true}) {
 		if c.Covers(r.Cell) && in.isOfTorch(r) && (isTested(r) || r.PredictedFrom() != proto.FromProgram) {
 			cell = r.Cell
-			seen = append(seen, memorymodel.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch,
-				Boundary: in.scope.allocatorNeed(r),
-				Step:     r.Cell.Step, Adaptive: r.State() == proto.CellAdaptive})
+			seen := memorymodel.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r),
+				AtLeast: r.IsBound() || r.State() == proto.CellAdaptive}
+			if !r.IsBound() {
+				exact = append(exact, seen)
+			} else if r.LeastNeed() > 0 && len(bounds) < mostCompared {
+				seen.Boundary = in.scope.inAllocator(r, r.LeastNeed())
+				bounds = append(bounds, seen)
+			}
 		}
-		if len(seen) == mostCompared {
+		if len(exact) == mostCompared {
 			break
 		}
 	}
-	if seen == nil {
+	if exact == nil && bounds == nil {
 		return c.program != nil, nil
 	}
 	cell.Torch = key.torch
@@ -124,7 +129,9 @@ func (in *query) trusts(c candidate) (bool, error) {
 			return family, errLoad
 		}
 	}
-	verdict := in.replayer().Trusts(c.Model, cell, seen)
+	// Only a sample of each list is compared, so the bounds must not take the place of exact boundaries.
+	agrees := func(seen []memorymodel.Seen) bool { return seen == nil || in.replayer().Trusts(c.Model, cell, seen) }
+	verdict := agrees(exact) && agrees(bounds)
 	if errLoad != nil || in.Stop != nil && in.Stop() { // such a verdict lacks some comparisons
 		return false, cmp.Or(errLoad, allocator.ErrStopped)
 	}
@@ -239,7 +246,7 @@ func findGrowth(in *query) Growth {
 	}
 	least := in.scope.measured.summary().least
 	if smallest := in.findSwept(from(1), from(1), false); smallest != nil {
-		least = min(least, in.scope.allocatorNeed(smallest))
+		least = min(least, in.scope.allocatorNeedAtMost(smallest))
 	}
 	g.Fixed = min(g.Fixed, least)
 	return g

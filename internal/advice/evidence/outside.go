@@ -119,7 +119,11 @@ func translateOtherKind(in *query) finding {
 	usable := func(r *registry.Record) bool { return boundaryOf(r) > 0 }
 	var best *registry.Record
 	for _, kind := range proto.QuotaKinds() {
-		if r := in.finest(kind, usable); kind != in.q.Kind && r != nil && (best == nil || isTested(r) && !isTested(best)) {
+		r := in.findCell(kind, usable)
+		if kind == in.q.Kind || r == nil {
+			continue
+		}
+		if best == nil || (isTested(r) && !isTested(best)) {
 			best = r
 		}
 	}

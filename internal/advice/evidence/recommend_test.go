@@ -37,7 +37,7 @@ func TestMeasuredAndPredictedSizes(t *testing.T) {
 		{"a rule of thumb within the margin", one(certified(1340)), job(100, 1, margin(20)), "boundary 1340 1360 2076"},
 		{"a rule of thumb far too low", one(certified(2000)), here, "boundary 2000 2020 2736"},
 		{"the finer search counts", fleetOf(tested, cell(100, 1, inSteps(64), certified(1024))), here, "boundary 1000 1010 1726"},
-		{"a coarse search", fleetOf(cell(100, 1, inSteps(64), recorded(700), certified(1024))), here, "boundary 1024 1088 1856"},
+		{"a coarse search", fleetOf(cell(100, 1, inSteps(64), recorded(700), certified(1024))), here, "boundary 1024 1036 1752"},
 		{"other settings do not count", fleetOf(tested, cell(100, 1, withConf(expands), certified(3000))), here, "boundary 1000 1010 1726"},
 		{"the higher of two searches counts", fleetOf(tested, cell(100, 1, func(r *registry.Record) { r.Cell.CUDA = "13" }, certified(1200))), here, "boundary 1200 1212 1928"},
 		{"a predicted fail band", one(predicted(1000, withBand), certified(1000)), here, "boundary 1000 1024 1740"},

@@ -11,6 +11,8 @@ import (
 type summary struct {
 	count  int
 	domain proto.Domain
+	// hasBounds says that the boundary of some measurement is only an upper bound.
+	hasBounds bool
 	// least is the lowest memory need among the finished measurements, or 0 if none has finished.
 	least proto.Bytes
 	// oldest is the raft index of the earliest run, or 0 if there is none.
@@ -37,6 +39,7 @@ func boundaryOf(r *registry.Record) proto.Bytes {
 
 func summaryOf(r *registry.Record) summary {
 	s := summary{count: 1, domain: proto.Domain{SeqLen: only(r.Cell.SeqLen), Batch: only(r.Cell.Batch)}, least: boundaryOf(r)}
+	s.hasBounds = r.IsBound()
 	for i := range r.Runs {
 		run := &r.Runs[i]
 		s.oldest = lowest(s.oldest, run.Index)
@@ -74,6 +77,7 @@ func (s summary) and(o summary) summary {
 		domain: proto.Domain{SeqLen: around(s.domain.SeqLen, o.domain.SeqLen), Batch: around(s.domain.Batch, o.domain.Batch)},
 		least:  lowest(s.least, o.least), torchTotal: lowest(s.torchTotal, o.torchTotal), outside: s.outside.and(o.outside),
 		card: newer(s.card, o.card), torch: newer(s.torch, o.torch), weights: newer(s.weights, o.weights), free: newer(s.free, o.free)}
+	sum.hasBounds = s.hasBounds || o.hasBounds
 	if sum.cardCell = s.cardCell; sum.card == o.card {
 		sum.cardCell = o.cardCell
 	}

@@ -191,7 +191,7 @@ func (in *query) growsSteadily() bool {
 	for r := range in.scope.measured.in(everywhere()) {
 		length := r.Cell.SeqLen
 		batch := r.Cell.Batch
-		needsLess := func(larger *registry.Record) bool { return larger != nil && in.needOf(larger) < in.needOf(r) }
+		needsLess := func(larger *registry.Record) bool { return larger != nil && in.needAtMost(larger) < in.needOf(r) }
 		switch {
 		case r.IsCheck() || !in.isOfTorch(r):
 		case r.State() == proto.CellAdaptive,

@@ -39,7 +39,10 @@ func (in *query) recommendAsMeasured() (answer.Recommendation, error) {
 // findBoundary is the one way from a size to its boundary and the kind of evidence for it. Quotas, formulas and check
 // runs all use it. It tries the methods in order, from real runs down to estimates. The error is a *answer.Refusal.
 func findBoundary(in *query) (f finding, err error) {
-	f = findFirst(in, findTested, findPrediction, replayRecordings, in.scope.source.replayModel, translateOtherKind, estimateFromCells, useStoredFormula)
+	f = findFirst(in, findTested, findPrediction, replayRecordings, in.scope.source.replayModel, translateOtherKind,
+		estimateFromCells)
+	f = limitToUpperBound(in, f)
+	f = findFirst(in, func(*query) finding { return f }, useStoredFormula)
 	if !f.found() {
 		f, err = findFittedBound(in, f.notes)
 	}
@@ -71,6 +74,8 @@ type query struct {
 	here []*registry.Record
 	// twin is the built-in memory model used to compute safety margins for other GPUs and calling code, or nil.
 	twin *workloads.Model
+	// wantsBounds makes the methods read only the cells whose boundary is an upper bound, which they otherwise skip.
+	wantsBounds bool
 }
 
 func (s scope) newQuery(q answer.Question, o Options) *query {
@@ -140,7 +145,7 @@ func isTested(r *registry.Record) bool {
 
 // findTested returns the memory need that real runs found for exactly the job's input size and settings.
 func findTested(in *query) finding {
-	r := in.finest(in.q.Kind, isTested)
+	r := in.findCell(in.q.Kind, isTested)
 	if r == nil {
 		return finding{}
 	}
@@ -177,7 +182,7 @@ func findUsualWorkspaces(r *registry.Record) proto.Bytes {
 
 // findPrediction returns the stored prediction of the memory need for exactly the job's input size and settings.
 func findPrediction(in *query) finding {
-	r := in.finest(in.q.Kind, func(r *registry.Record) bool { return predicted(r).Boundary.Boundary > 0 })
+	r := in.findCell(in.q.Kind, func(r *registry.Record) bool { return predicted(r).Boundary.Boundary > 0 })
 	if r == nil {
 		return finding{}
 	}

@@ -278,7 +278,8 @@ func TestBatchesBetweenTwoExactPieces(t *testing.T) {
 func TestTrustsOnlyAModelThatPredictsWhatWasSeen(t *testing.T) {
 	m, _ := mustBuild(t, dryRuns(t, "encoder").grid([]int{256, 512, 1024}, 4, 16))
 	seen := func(length, batch int, mib, stepMiB proto.Bytes) Seen {
-		return Seen{SeqLen: length, Batch: batch, Boundary: mib * proto.MiB, Step: stepMiB * proto.MiB}
+		least := (mib - stepMiB + 2) * proto.MiB
+		return Seen{SeqLen: length, Batch: batch, Boundary: least, AtLeast: stepMiB > 2}
 	}
 	for _, c := range []struct {
 		seen    []Seen

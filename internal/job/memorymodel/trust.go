@@ -21,17 +21,14 @@ const (
 type Seen struct {
 	SeqLen, Batch int
 	Boundary      proto.Bytes
-	// Step is how far apart the limits were that were tried. The true need may lie that much below Boundary.
-	Step proto.Bytes
-	// Adaptive says that the job took smaller workspaces to get by with so little. A model keeps the usual ones,
-	// so it may be any amount higher.
-	Adaptive bool
+	// AtLeast says that a model may be any amount higher. The search did not reach the boundary, or the job got by
+	// with smaller workspaces than a model has.
+	AtLeast bool
 }
 
 // isAbove reports whether the job surely needed more than a prediction allows for.
 func (s Seen) isAbove(predicted proto.Bytes) bool {
-	least := s.Boundary - max(0, s.Step-proto.DefaultStep)
-	return float64(predicted) < (1-mostTooLow)*float64(least)
+	return float64(predicted) < (1-mostTooLow)*float64(s.Boundary)
 }
 
 // Trusts reports whether a memory model's predictions agree with the measured memory needs. The cell argument gives the
@@ -56,7 +53,7 @@ func (r Replayer) Trusts(m Model, cell proto.Cell, seen []Seen) bool {
 		if predicted == 0 {
 			continue
 		}
-		isTooHigh := float64(predicted) > (1+mostTooHigh)*float64(s.Boundary) && !s.Adaptive
+		isTooHigh := float64(predicted) > (1+mostTooHigh)*float64(s.Boundary) && !s.AtLeast
 		if isTooHigh || s.isAbove(predicted) {
 			return false
 		}

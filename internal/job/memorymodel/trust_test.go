@@ -22,7 +22,7 @@ func TestAModelIsTrustedWithinItsTolerance(t *testing.T) {
 		}
 	}
 	for measured, want := range map[proto.Bytes]bool{700: true, 1006: false} {
-		seen := []Seen{{SeqLen: 350, Batch: 1, Boundary: measured * proto.MiB, Adaptive: true}}
+		seen := []Seen{{SeqLen: 350, Batch: 1, Boundary: measured * proto.MiB, AtLeast: true}}
 		if got := (Replayer{}).Trusts(m, proto.Cell{}, seen); got != want {
 			t.Errorf("an adaptive cell got by with %d MiB: trusted is %v", measured, got)
 		}

@@ -79,7 +79,17 @@ func reportHead(r proto.Report, pace string) []string {
 	for i, env := range environments(r.Cells) {
 		lines = append(lines, fmt.Sprintf("env %d: %s", i+1, env))
 	}
+	lines = append(lines, lists.Map(r.ExtraRuns, describeExtraRuns)...)
 	return append(lines, reasons(r.Cells)...)
+}
+
+// describeExtraRuns says why some cells need more recordings than usual, and how many.
+func describeExtraRuns(extra proto.ExtraRuns) string {
+	count := "took " + cli.Counted(extra.Recordings, "recording")
+	if extra.Left > 0 {
+		count = "need up to " + cli.Counted(extra.Left, "more recording")
+	}
+	return cli.Wrapped(fmt.Sprintf("%s %s: %s", extra.Cells, count, extra.Reason))
 }
 
 // reasons groups the cells that say something of themselves by what it is.
@@ -152,8 +162,12 @@ func cellTable(w io.Writer, r proto.Report, allColumns bool) {
 		if c.Boundary.Boundary > 0 {
 			failBands = cli.ShortBands(c.Boundary)
 		}
-		rows = append(rows, []string{cli.CellPlace(c), diff.ShortGPU(c.GPU), env, c.Driver, describeState(c, r.Waits), cli.MiB(c.Boundary.Boundary), cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved),
-			fmt.Sprint(c.Probes), forward})
+		boundary := cli.MiB(c.Boundary.Boundary)
+		if c.AtMost {
+			boundary = "at most " + boundary
+		}
+		rows = append(rows, []string{cli.CellPlace(c), diff.ShortGPU(c.GPU), env, c.Driver, describeState(c, r.Waits),
+			boundary, cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved), fmt.Sprint(c.Probes), forward})
 	}
 	if !allColumns && !hidden["DRIVER"] {
 		rows = mergeDrivers(rows, r.Cells)

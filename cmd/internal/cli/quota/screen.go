@@ -91,7 +91,8 @@ func (s *screen) addAmounts() {
 	} else if r.QuotaKind != proto.QuotaAllocator {
 		label, what = "minimum", "for the whole process, with the CUDA context"
 	}
-	if r.UpperBound && r.Basis == quota.BasisProgram && !r.IsBuiltIn() {
+	isModelTooHigh := r.UpperBound && r.Basis == quota.BasisProgram && !r.IsBuiltIn()
+	if isModelTooHigh || r.AtMost {
 		label = "at most"
 		what = "an upper bound of the boundary"
 	}
