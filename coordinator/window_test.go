@@ -44,10 +44,10 @@ func TestNobodyStarves(t *testing.T) {
 	f.agents(2, f.honest)
 	f.check(f.settled(f.submit(c, lengths)))
 	waiting, err := f.queue.Waiting(f.ctx)
-	if err != nil || len(waiting) != 40 {
-		t.Errorf("%d tasks wait in the queue, %v, want a window of 40", len(waiting), err)
+	if err != nil || len(waiting) != 4 {
+		t.Errorf("%d tasks wait in the queue, %v, want two for each of two agents", len(waiting), err)
 	}
-	f.counted(map[string]float64{"oomfleet_tasks_held": 260})
+	f.counted(map[string]float64{"oomfleet_tasks_held": 296})
 	// An agent comes. Everything is done although little of it is in the queue
 	// at once, and a leader that follows knows what was held back.
 	stop()
@@ -141,8 +141,8 @@ func TestCancelledBacklogIsForgotten(t *testing.T) {
 			}
 		}
 	}
-	if n != 10 {
-		t.Errorf("%d tasks of the cancelled sweep were published, want the window of 10", n)
+	if n != 4 {
+		t.Errorf("%d tasks of the cancelled sweep were published, want the first 4", n)
 	}
 	f.counted(map[string]float64{"oomfleet_tasks_held": 0})
 }

@@ -73,12 +73,18 @@ func (t *Term) auditTasks(ctx context.Context) error {
 			return asked.Sub(open.missingSince).Abs() < reportGrace
 		})
 	}
+	inherited := !t.tookOver
+	t.tookOver = t.tookOver || pending == 0 || len(lost) > 0
 	if len(lost) == 0 {
 		t.Queue.Probe(ctx, inWork)
 		return nil
 	}
 	now := t.windows.admit(view, lost)
-	t.Log.Warn("unfinished tasks were missing from NATS, publishing them again", "tasks", len(now), "held", len(lost)-len(now))
+	if inherited { // the previous leader held most tasks back
+		t.Log.Info("taking over the unfinished tasks that are not in NATS", "tasks", len(lost))
+	} else {
+		t.Log.Warn("unfinished tasks were missing from NATS, publishing them again", "tasks", len(lost))
+	}
 	t.metrics.republished.Add(float64(len(now)))
 	return t.publish(ctx, now)
 }

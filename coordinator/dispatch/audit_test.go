@@ -19,7 +19,7 @@ func TestCompare(t *testing.T) {
 	v := registry.View{Records: registry.Records{}.With(rec)}
 	measured := proto.TaskID("m-" + string(cell.ID()) + "-1") // the same cell, another origin
 
-	w := newWindows(nil)
+	w := newWindows(nil, nil)
 	audit := func(waiting map[proto.TaskID]bool) (missing []proto.Task, stale map[proto.Pool][]proto.TaskID, strangers int) {
 		missing = w.audited(v, waiting)
 		stale, strangers = compare(v, waiting, w.open)

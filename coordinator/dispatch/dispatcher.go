@@ -85,6 +85,8 @@ type Term struct {
 	strangers int
 	// listed says that the last audit could list the agents.
 	listed bool
+	// tookOver says that the open tasks of the previous leader have been published or held.
+	tookOver bool
 }
 
 // Listed returns the agents that an audit saw last, and whether that was the newest audit.
@@ -93,7 +95,7 @@ func (t *Term) Listed() ([]proto.AgentInfo, bool) { return t.Online(), t.listed 
 // Begin begins a term.
 func (d *Dispatcher) Begin() *Term {
 	d.reportsTaken.Store(nil)
-	return &Term{Dispatcher: d, windows: newWindows(d.windowOf)}
+	return &Term{Dispatcher: d, windows: newWindows(d.windowOf, d.depthOf)}
 }
 
 // End forgets the agents and what is held back: another leader looks after them.

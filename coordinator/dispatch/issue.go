@@ -48,7 +48,7 @@ func (t *Term) Refill(ctx context.Context) error {
 	if t.windows.count() == 0 {
 		return nil
 	}
-	return t.publish(ctx, t.windows.more(t.Registry.View()))
+	return t.publish(ctx, t.windows.admit(t.Registry.View(), nil))
 }
 
 // publish hands tasks to the queue. A full queue, or disk of its, is no error: what is open and

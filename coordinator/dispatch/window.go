@@ -16,12 +16,12 @@ const perAgent = 4
 
 // windows bound what lies in the queue for each pool: a huge sweep that nobody
 // serves would fill the queue, which all pools share, and starve every other
-// sweep without a word. What is over the bound is held back here, in the order of
-// issue, and published as the pool's tasks are done. It only saves work: the
+// sweep without a word. Within the bound, sweeps take turns (see lane). The rest is held
+// back here, in the order of issue, and published as the pool's tasks are done. It only saves work: the
 // audit of a new term finds the same tasks in the registry.
 type windows struct {
-	// limit is how many tasks of a pool may lie in the queue.
-	limit func(proto.Pool) int
+	// limit is how many tasks of a pool may lie in the queue, and depth how many keep its agents busy.
+	limit, depth func(proto.Pool) int
 	// records are those that follow has seen last, and open their open tasks.
 	records registry.Records
 	open    map[proto.TaskID]*openTask
@@ -35,13 +35,15 @@ type window struct {
 	pool proto.Pool
 	// out is how many open tasks were published, held how many are held back.
 	out, held int
-	// line has the held tasks in order, between others that were held once.
-	line []*openTask
+	lanes     map[laneKey]*lane
+	// clock is for lane.served.
+	clock uint64
 }
 
 type openTask struct {
 	*proto.Task
 	window *window
+	lane   *lane
 	state  taskState
 	// missingSince is when an audit first missed it in the queue while reports were pending.
 	missingSince time.Time
@@ -56,8 +58,9 @@ const (
 	taskClosed
 )
 
-func newWindows(limit func(proto.Pool) int) *windows {
-	return &windows{limit: limit, open: map[proto.TaskID]*openTask{}, due: map[proto.TaskID]*openTask{}, pools: map[proto.Pool]*window{}}
+func newWindows(limit, depth func(proto.Pool) int) *windows {
+	return &windows{limit: limit, depth: depth,
+		open: map[proto.TaskID]*openTask{}, due: map[proto.TaskID]*openTask{}, pools: map[proto.Pool]*window{}}
 }
 
 // move is the one place where a task's state, and what is counted of it, changes.
@@ -66,8 +69,10 @@ func (w *windows) move(t *openTask, to taskState) {
 	switch t.state {
 	case taskHeld:
 		win.held--
+		t.lane.held--
 	case taskOut:
 		win.out--
+		t.lane.out--
 	}
 	switch t.state = to; to {
 	case taskUnsent:
@@ -75,14 +80,17 @@ func (w *windows) move(t *openTask, to taskState) {
 	case taskOut:
 		w.due[t.ID] = t
 		win.out++
+		t.lane.out++
 		t.missingSince = time.Time{}
 	case taskHeld:
 		delete(w.due, t.ID)
-		win.line = append(win.line, t)
+		t.lane.line = append(t.lane.line, t)
+		t.lane.held++
 		win.held++
 	case taskClosed:
 		delete(w.due, t.ID)
 		delete(w.open, t.ID)
+		win.leave(t.lane)
 	}
 }
 
@@ -97,17 +105,30 @@ func (w *windows) follow(v registry.View) {
 			}
 		}
 		for i := range now {
-			if task := &now[i].Task; w.open[task.ID] == nil {
-				pool := task.Pool()
-				if w.pools[pool] == nil {
-					w.pools[pool] = &window{pool: pool}
-				}
-				w.open[task.ID] = &openTask{Task: task, window: w.pools[pool]}
-				w.move(w.open[task.ID], taskUnsent)
-			}
+			w.place(&now[i].Task, laneKeyOf(v, after))
 		}
 	}
 	w.records = v.Records
+}
+
+// place notes a new open task, or moves a held one to the lane of a sweep that has joined its cell.
+func (w *windows) place(task *proto.Task, key laneKey) {
+	t := w.open[task.ID]
+	if t == nil {
+		pool := task.Pool()
+		if w.pools[pool] == nil {
+			w.pools[pool] = &window{pool: pool, lanes: map[laneKey]*lane{}}
+		}
+		w.open[task.ID] = &openTask{Task: task, window: w.pools[pool], lane: w.pools[pool].join(key)}
+		w.move(w.open[task.ID], taskUnsent)
+		return
+	}
+	if t.state == taskHeld && t.lane.key != key {
+		w.move(t, taskUnsent)
+		t.window.leave(t.lane)
+		t.lane = t.window.join(key)
+		w.move(t, taskHeld)
+	}
 }
 
 func openOf(r *registry.Record) []registry.OpenTask {
@@ -117,37 +138,17 @@ func openOf(r *registry.Record) []registry.OpenTask {
 	return r.Open
 }
 
-// admit returns those of the tasks that may be published now, and holds back the
-// others that are open in the view.
+// admit holds back those of the tasks that are open in the view, and returns the held tasks that there is room for.
 func (w *windows) admit(v registry.View, tasks []proto.Task) (now []proto.Task) {
 	w.follow(v)
 	for _, task := range tasks {
-		switch t := w.open[task.ID]; {
-		case t == nil:
-		case t.window.held > 0 || t.window.out >= w.limit(t.window.pool):
-			w.move(t, taskHeld)
-		default:
-			w.move(t, taskOut)
-			now = append(now, *t.Task)
+		if w.open[task.ID] != nil {
+			w.move(w.open[task.ID], taskHeld)
 		}
 	}
-	return now
-}
-
-// more returns the held tasks that there is room for by now. A window is filled
-// up once half of it is free, so that tasks go in batches.
-func (w *windows) more(v registry.View) (now []proto.Task) {
-	w.follow(v)
 	for _, pool := range slices.Sorted(maps.Keys(w.pools)) {
-		win, limit := w.pools[pool], w.limit(pool)
-		if win.out > limit/2 {
-			continue
-		}
-		for ; len(win.line) > 0 && win.out < limit; win.line = win.line[1:] {
-			if t := win.line[0]; t.state == taskHeld {
-				w.move(t, taskOut)
-				now = append(now, *t.Task)
-			}
+		if w.pools[pool].held > 0 {
+			now = append(now, w.fill(w.pools[pool])...)
 		}
 	}
 	return now
@@ -166,11 +167,6 @@ func (w *windows) audited(v registry.View, waiting map[proto.TaskID]bool) (lost 
 		if !waiting[id] {
 			w.move(t, taskUnsent)
 			lost = append(lost, *t.Task)
-		}
-	}
-	for _, win := range w.pools {
-		if len(win.line) > 2*win.held { // a sweep was cancelled
-			win.line = slices.DeleteFunc(win.line, func(t *openTask) bool { return t.state != taskHeld })
 		}
 	}
 	slices.SortFunc(lost, func(a, b proto.Task) int { return cmp.Compare(a.ID, b.ID) })
