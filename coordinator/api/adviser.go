@@ -126,6 +126,10 @@ func questionRoute[In, Question, Out any](d *adviser, parse func(*In) (Question,
 		if err != nil {
 			return nil, err
 		}
-		return answered(ctx, d, func(a quota.Adviser) (Out, error) { return ask(a, q, in) })
+		out, err := answered(ctx, d, func(a quota.Adviser) (Out, error) { return ask(a, q, in) })
+		if err != nil {
+			d.reportMetrics.countUnanswered(in, err)
+		}
+		return out, err
 	}
 }

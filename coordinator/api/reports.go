@@ -93,7 +93,7 @@ func (s *server) takeReport(ctx context.Context, report JobReport) error {
 		return problem(http.StatusNotFound, CodeNotCovered, "the fleet has not measured this workload: check its name")
 	}
 	q.Origin = origin
-	s.reportMetrics.count(report)
+	s.reportMetrics.count(report, tokenName(ctx))
 	s.recentReports.Add(report, time.Now())
 	if leader, ok := s.Sweeps.(reportTaker); ok {
 		leader.TakeJobReport(report, tokenName(ctx))
