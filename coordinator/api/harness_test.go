@@ -48,6 +48,7 @@ type cluster struct {
 	believes map[string]string
 	ages     map[string]time.Duration
 	behind   map[string]bool
+	starting string          // the node that cannot answer yet
 	watch    api.WatchLimits // of servers that are started
 	// changed is closed at the next entry.
 	changed chan struct{}
@@ -130,6 +131,12 @@ func (r replica) Standing() (time.Duration, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.ages[r.id], !r.behind[r.id]
+}
+
+func (r replica) CanAnswer() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.starting != r.id
 }
 
 func (r replica) Restore(_ context.Context, from io.Reader, force bool) (registry.Restored, error) {

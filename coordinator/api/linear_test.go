@@ -242,6 +242,7 @@ func (n current) View() registry.View                  { return n.c.node(n.id).V
 func (n current) LeaderID() string                     { return n.c.node(n.id).LeaderID() }
 func (n current) Changed(after uint64) <-chan struct{} { return n.c.node(n.id).Changed(after) }
 func (n current) Standing() (time.Duration, bool)      { return n.c.node(n.id).Standing() }
+func (n current) CanAnswer() bool                      { return n.c.node(n.id).CanAnswer() }
 func (n current) Consistent(ctx context.Context) error { return n.c.node(n.id).Consistent(ctx) }
 func (n current) Leadership() (bool, <-chan struct{})  { return n.c.node(n.id).Leading() }
 func (n current) Propose(ctx context.Context, cmd registry.Command) (registry.Reply, error) {

@@ -166,6 +166,9 @@ func (s *server) check(mux *http.ServeMux, known queries) http.Handler {
 		if slices.Contains(known[pattern].names, paramConsistent) {
 			return s.serveRead(w, r, mux, pattern)
 		}
+		if p := s.refuseWhileCatchingUp(pattern); p != nil {
+			return p
+		}
 		mux.ServeHTTP(w, r)
 		return nil
 	})
@@ -194,6 +197,9 @@ func (s *server) serveRead(w http.ResponseWriter, r *http.Request, mux http.Hand
 				age.Round(time.Millisecond), limit))
 		}
 	}
+	if p := s.refuseWhileCatchingUp(pattern); p != nil {
+		return p
+	}
 	if p := s.awaitWrite(r); p != nil {
 		return p
 	}
@@ -206,6 +212,36 @@ func (s *server) serveRead(w http.ResponseWriter, r *http.Request, mux http.Hand
 	w.Header().Set(headerRole, at.Role)
 	mux.ServeHTTP(w, r)
 	return nil
+}
+
+// CatchingUp is a Registry that may hold an earlier state after its start than it has served before.
+type CatchingUp interface {
+	// CanAnswer reports whether View may be served. Once true, it stays so.
+	CanAnswer() bool
+}
+
+const catchingUpMessage = "this coordinator has just started and is catching up with the raft log; " +
+	"ask another one, or see fleetctl cluster status if this lasts"
+
+// IsCatchingUp reports whether a coordinator refused a request because it has not caught up since its start.
+func IsCatchingUp(err error) bool { return hasMessage(err, catchingUpMessage) }
+
+// refuseWhileCatchingUp keeps a coordinator from answering from its past. It lets only those requests through
+// that ask how the coordinator or its cluster stands.
+func (s *server) refuseWhileCatchingUp(pattern string) *Problem {
+	node, catchesUp := s.Registry.(CatchingUp)
+	if !catchesUp || node.CanAnswer() {
+		return nil
+	}
+	method, path, _ := strings.Cut(pattern, " ")
+	isAboutState := slices.Contains([]string{"/v1/status", clusterPath, healthPath}, path)
+	switch {
+	case isAboutState || !strings.HasPrefix(path, "/v1/"):
+		return nil
+	case method != http.MethodGet: // only a leader gets these, and clients wait for one
+		return noLeader()
+	}
+	return unavailable(catchingUpMessage)
 }
 
 // freshness reads the two parameters; a limit below 0 is none.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -132,6 +133,37 @@ func TestCatchingUp(t *testing.T) {
 	}
 	if got := c.request("GET", server.URL+"/v1/sweeps/none", ""); got.status != 503 || !strings.Contains(got.body, "the cluster has no leader") || strings.Contains(got.body, "catching up") {
 		t.Errorf("without a leader: %+v", got)
+	}
+}
+
+func TestStartingCoordinatorAnswersOnlyAboutItsState(t *testing.T) {
+	c := newCluster(t)
+	leader := c.serve("n1", nil)
+	starting := c.serve("n2", nil)
+	c.mu.Lock()
+	c.starting = "n2"
+	c.mu.Unlock()
+	var document struct{ Paths map[string]struct{ Get any } }
+	if err := json.Unmarshal([]byte(c.request("GET", starting.URL+"/openapi.json", "").body), &document); err != nil {
+		t.Fatal(err)
+	}
+	goOn := []string{"/healthz", "/readyz", "/metrics", "/v1/status", "/v1/cluster", "/v1/health"}
+	for path, item := range document.Paths {
+		if item.Get == nil {
+			continue
+		}
+		got := c.request("GET", starting.URL+path, "")
+		isRefused := got.status == 503 && strings.Contains(got.body, "has just started")
+		if isRefused == slices.Contains(goOn, path) {
+			t.Errorf("%s: %+v", path, got)
+		}
+	}
+	if got := c.request("GET", starting.URL+"/v1/sweeps?consistent=true", ""); got.status != 200 {
+		t.Errorf("the leader can answer this: %+v", got)
+	}
+	list, err := c.client(starting, leader).Sweeps(t.Context())
+	if err != nil || list.Role != "leader" {
+		t.Errorf("the client got %+v, %v", list, err)
 	}
 }
 

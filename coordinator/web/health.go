@@ -37,7 +37,7 @@ func (s *site) health(r *http.Request, client *api.Client) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), api.HealthTimeout)
 	defer cancel()
 	sweeps, err := client.Sweeps(ctx)
-	if err != nil { // sends a caller without a token to the sign-in form
+	if err != nil && !api.IsCatchingUp(err) { // sends a caller without a token to the sign-in form
 		return nil, err
 	}
 	// These two only add figures. If they fail, a finding says why.

@@ -3,9 +3,7 @@ package raftnode
 import (
 	"context"
 	"fmt"
-	"time"
 
-	"github.com/hashicorp/raft"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -88,66 +86,4 @@ func (c *calls) takeRead() *read {
 	next := c.reads.next
 	c.reads.next, c.reads.running = nil, next != nil
 	return next
-}
-
-// steady is how far behind a node may be that counts as caught up: one that
-// follows a busy log is always an entry behind.
-const steady = 5 * time.Second
-
-// Standing is how old View may be at most, and whether this node is of use: it
-// leads and has applied all of its log, or it follows a leader and is at most
-// some seconds behind. A node that has just started on a long log is not.
-//
-// A leader's View has age 0 as long as it leads, which only Consistent proves.
-// A follower that has applied all that it knows to be committed is as old as its
-// last contact with the leader, give or take the time that a message takes. One
-// that has more to apply is as old as the last entry that it has, by the clocks
-// of the two machines. So is one that gets heartbeats, but has not got all of the
-// leader's entries for some seconds.
-func (n *Node) Standing() (age time.Duration, ready bool) {
-	if n.IsLeader() {
-		return 0, n.lead.complete.Load() == n.Term()
-	}
-	leader := n.LeaderID() != ""
-	starved := leader && n.starved()
-	behind := starved || n.behind()
-	age = time.Since(n.raft.LastContact())
-	if !leader {
-		// Raft counts a vote as a contact, so the leader's going counts. Before
-		// a node gives its leader up, it waits for up to two heartbeats.
-		age = time.Since(n.lead.lostAt()) + 2*n.cfg.heartbeat()
-	}
-	if behind || !n.lead.heard.Load() { // what it holds is of before
-		age = max(age, time.Since(n.View().AppliedTime))
-	}
-	return max(age, 0), leader && n.lead.heard.Load() && (!behind || age < steady)
-}
-
-// starved reports whether this follower has gone for long without all that its leader
-// has committed. Raft counts a heartbeat as a contact, though it says nothing of the log.
-func (n *Node) starved() bool {
-	since := n.lead.lostAt()
-	upToDate := n.inbox.upToDate.Load()
-	if upToDate != nil && upToDate.After(since) {
-		since = *upToDate
-	}
-	return time.Since(since) > steady
-}
-
-// behind reports whether a committed command was not applied yet. Raft's own
-// count of applied entries runs ahead of the registry: it counts what was handed
-// over.
-func (n *Node) behind() bool {
-	applied, top := n.View().AppliedIndex, n.raft.CommitIndex()
-	for index := top; index > max(applied, n.lead.emptyUpTo.Load()); index-- {
-		var entry raft.Log
-		if err := n.disk.GetLog(index, &entry); err != nil {
-			break // compacted, hence in a snapshot, which was applied
-		}
-		if entry.Type == raft.LogCommand {
-			return true
-		}
-	}
-	n.lead.emptyUpTo.Store(top) // raft's own entries are looked at once
-	return false
 }

@@ -9,6 +9,7 @@
 //	DataDir/log/            the log, with term, vote and a bound on lost entries
 //	DataDir/snapshots/      the newest snapshots, at least two
 //	DataDir/reached         an entry that was committed; a shorter log was cut
+//	DataDir/served          the last entry that readers may have seen (served.go)
 //	DataDir/abandoned/      snapshots of a restore that the cluster went on without
 //	DataDir/addresses.json  what the configuration said of addresses, and when
 //

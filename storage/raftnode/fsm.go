@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 	"github.com/klauspost/compress/zstd"
@@ -13,7 +14,7 @@ import (
 
 // fsm is the bridge from raft to the registry's machine: it unpacks entries,
 // hands out snapshots, and wakes those that wait for a log position. Raft calls
-// it from one goroutine.
+// it from one goroutine, and Node.replayPast from another.
 type fsm struct {
 	machine *registry.Machine
 	packer  *packer
@@ -26,6 +27,16 @@ type fsm struct {
 	restoreErr error
 	// order keeps a snapshot of an earlier state from ending after a Restore.
 	order snapshotOrder
+
+	// served gets each entry before it is applied, once isServed is set.
+	served   servedFile
+	isServed atomic.Bool
+
+	applying sync.Mutex // is held while the machine changes, and guards the two fields below
+	// last is the last command that was applied.
+	last position
+	// handed is the last entry that raft has handed over. replay may be ahead of it.
+	handed uint64
 
 	mu sync.Mutex // guards waiters
 	// waiters are closed once the applied index is above their key.
@@ -44,14 +55,54 @@ func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 		if entry.Type != raft.LogCommand {
 			continue // configurations are raft's own
 		}
-		cmd, err := f.packer.unpack(entry.Data)
+		reply, err := f.apply(entry)
 		if err != nil {
 			f.stop(fmt.Errorf("entry %d of the log cannot be read by this build: %w; start the build that wrote it or a newer one, nothing is lost", entry.Index, err))
 		}
-		replies[i] = f.machine.Apply(entry.Index, entry.AppendedAt, cmd)
+		replies[i] = reply
+		f.applying.Lock()
+		f.handed = entry.Index
+		f.applying.Unlock()
 	}
 	f.wake()
 	return replies
+}
+
+// replay applies a committed command ahead of raft. It is false for one that this build cannot read.
+func (f *fsm) replay(entry *raft.Log) bool {
+	_, err := f.apply(entry)
+	f.wake()
+	return err == nil
+}
+
+// apply applies a command, unless the machine has it already. Nobody waits for the reply to such an old one.
+func (f *fsm) apply(entry *raft.Log) (registry.Reply, error) {
+	f.applying.Lock()
+	defer f.applying.Unlock()
+	if entry.Index <= f.last.index {
+		return registry.Reply{}, nil
+	}
+	cmd, err := f.packer.unpack(entry.Data)
+	if err != nil {
+		return registry.Reply{}, err
+	}
+	f.setLastLocked(position{entry.Index, entry.Term})
+	return f.machine.Apply(entry.Index, entry.AppendedAt, cmd), nil
+}
+
+func (f *fsm) setLastLocked(last position) {
+	f.last = last
+	if f.isServed.Load() {
+		f.served.write(last)
+	}
+}
+
+// startServing notes the present entry as served, and from now on each new one.
+func (f *fsm) startServing() {
+	f.applying.Lock()
+	defer f.applying.Unlock()
+	f.served.write(f.last)
+	f.isServed.Store(true)
 }
 
 // changed returns a channel that is closed once the applied index is above
@@ -88,6 +139,11 @@ func (f *fsm) wake() {
 // Snapshot takes a view, which costs nothing; the log goes on while it is
 // written.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
+	f.applying.Lock()
+	defer f.applying.Unlock()
+	if f.last.index > f.handed { // raft would store this state under an earlier index
+		return nil, raft.ErrNothingNewToSnapshot
+	}
 	return &snapshot{view: f.machine.View(), note: f.snapshotted, turn: f.order.newTurn()}, nil
 }
 
@@ -104,9 +160,13 @@ func (f *fsm) restore(from io.Reader) error {
 		return fmt.Errorf("unpack snapshot: %w", err)
 	}
 	defer unpacked.Close()
+	f.applying.Lock()
+	defer f.applying.Unlock()
 	if err := f.machine.Restore(unpacked); err != nil {
 		return err
 	}
+	f.handed = f.machine.View().AppliedIndex
+	f.setLastLocked(position{index: f.handed})
 	f.wake()
 	return nil
 }

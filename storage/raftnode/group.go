@@ -19,6 +19,8 @@ type contact struct {
 	last  time.Time // of the last answer
 	term  uint64    // in which match was found
 	match uint64    // last entry that is known to be on its disk
+	// followed is when the last request was sent whose sender it took for its leader.
+	followed time.Time
 }
 
 // group is what a node knows of its cluster beside raft.
@@ -54,6 +56,17 @@ func (g *group) answered(id raft.ServerID, term, match uint64) {
 		c.term, c.match = term, 0
 	}
 	c.last, c.match = time.Now(), max(c.match, match)
+	g.contacts[id] = c
+}
+
+// followed notes that a member has taken this node for its leader at some time after sent.
+func (g *group) followed(id raft.ServerID, sent time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	c := g.contacts[id]
+	if sent.After(c.followed) {
+		c.followed = sent
+	}
 	g.contacts[id] = c
 }
 
@@ -124,7 +137,11 @@ type watchedTransport struct {
 
 // AppendEntries sends entries, or a heartbeat, which has none and no place.
 func (w watchedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, in *raft.AppendEntriesRequest, out *raft.AppendEntriesResponse) error {
+	sent := time.Now()
 	err := w.NetworkTransport.AppendEntries(id, to, in, out)
+	if err == nil && out.Term <= in.Term {
+		w.group.followed(id, sent)
+	}
 	if err == nil {
 		match := uint64(0)
 		if out.Success {

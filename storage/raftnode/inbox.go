@@ -7,7 +7,6 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -36,8 +35,8 @@ type inbox struct {
 
 	// abandoned is store.abandoned.
 	abandoned position
-	// upToDate is when this node last had all that the leader had committed, or nil if it never had.
-	upToDate atomic.Pointer[time.Time]
+	// upToDate is nil until this node has had all that a leader had committed.
+	upToDate atomic.Pointer[upToDate]
 }
 
 func newInbox(n *Node, requests <-chan raft.RPC) *inbox {
@@ -147,9 +146,8 @@ func (in *inbox) appendEntries(request *raft.AppendEntriesRequest) (any, error) 
 	if err != nil {
 		return answer, err
 	}
-	if answer.(*raft.AppendEntriesResponse).Success && lastIndexOf(request) >= request.LeaderCommitIndex {
-		now := time.Now()
-		in.upToDate.Store(&now)
+	if answer.(*raft.AppendEntriesResponse).Success {
+		in.noteUpToDate(request, snapshot)
 	}
 	return answer, nil
 }

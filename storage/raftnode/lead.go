@@ -28,9 +28,8 @@ type lead struct {
 
 	// complete is the term of which a barrier has passed: all that was committed
 	// before it has been applied. emptyUpTo is a position up to which no command is
-	// left to apply, heard whether a leader was ever heard of.
+	// left to apply.
 	complete, emptyUpTo atomic.Uint64
-	heard               atomic.Bool
 
 	mu      sync.Mutex // guards all below
 	changed chan struct{}
@@ -78,9 +77,7 @@ func (l *lead) setLeader(known bool) {
 	if l.known && !known {
 		l.lost = time.Now()
 	}
-	if l.known = known; known {
-		l.heard.Store(true)
-	}
+	l.known = known
 	close(l.changed)
 	l.changed = make(chan struct{})
 }

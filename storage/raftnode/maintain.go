@@ -36,6 +36,7 @@ type maintainer struct {
 // members' states against each other. It changes one thing at a look.
 func (n *Node) maintain(ctx context.Context) {
 	defer close(n.group.joined)
+	n.replayPast(ctx)
 	m := &maintainer{Node: n}
 	for tick := time.Tick(n.cfg.lookEvery()); ; {
 		select {
@@ -43,6 +44,7 @@ func (n *Node) maintain(ctx context.Context) {
 			return
 		case <-tick:
 			n.noteReached()
+			n.CanAnswer() // so that the node notes how far it is, even if nobody asks
 			n.paceSnapshots(n.View().Records.Len())
 			m.look(ctx)
 		}

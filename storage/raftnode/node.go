@@ -31,12 +31,13 @@ type Node struct {
 	lead    lead
 	calls   calls
 	disk    *disk
+	past    past
 	close   func() error // once
 }
 
 // Open opens the data folder, forms the cluster if the folder is empty, and
 // starts the node; it does not wait for a leader. What the folder held is in
-// View once the node has heard from a leader, or leads.
+// View once CanAnswer says so.
 //
 // A folder that is damaged or incomplete is refused with the file's name and
 // the steps to recover, one that is in use by another process at once. The
@@ -70,6 +71,8 @@ func Open(cfg Config) (_ *Node, err error) {
 	}
 	n.fsm = &fsm{machine: registry.New(), packer: packer, waiters: map[uint64]chan struct{}{},
 		snapshotted: func(err error) { n.group.unwritten.note("a snapshot", err) }}
+	n.fsm.served = newServedFile(cfg.DataDir)
+	n.past = readPast(n.store.log, n.fsm.served)
 	if err := n.start(logger); err != nil {
 		return nil, err
 	}

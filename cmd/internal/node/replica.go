@@ -93,13 +93,12 @@ func (r *replica) setLeadership(now raftnode.Leadership) {
 	r.changed = make(chan struct{})
 }
 
-// awaitLeader calls ready once this node knows a leader that has announced the
-// cluster's members; from then on any request can be answered.
+// awaitLeader calls ready once this node has caught up, and knows a leader that has
+// announced the cluster's members; from then on any request can be answered.
 func (r *replica) awaitLeader(ctx context.Context, ready func()) error {
-	for {
-		view := r.View()
-		_, changed := r.Node.Leadership()
-		if leader := r.LeaderID(); leader != "" && view.Members[leader].API != "" {
+	for tick := time.Tick(10 * time.Millisecond); ; {
+		leader := r.LeaderID()
+		if r.CanAnswer() && r.View().Members[leader].API != "" {
 			ready()
 			<-ctx.Done()
 			return nil
@@ -107,8 +106,7 @@ func (r *replica) awaitLeader(ctx context.Context, ready func()) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-changed:
-		case <-r.Changed(view.AppliedIndex):
+		case <-tick:
 		}
 	}
 }
