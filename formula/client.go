@@ -26,7 +26,8 @@ var (
 	ErrNotFound = errors.New("no formula matches")
 	// ErrAmbiguous is returned when formulas of several groups match a query.
 	ErrAmbiguous = errors.New("several groups match")
-	// ErrTooLow is returned for a strict query if the pinned revision is too low, or a GPU is not covered.
+	// ErrTooLow is returned for a strict query if the pinned revision is too low, a GPU is not covered, or
+	// every coordinator's answer is old.
 	ErrTooLow = errors.New("the formula may be too low")
 )
 
@@ -54,7 +55,7 @@ type Query struct {
 	// Revision pins one of the group's revisions, and AsOf the whole fleet at an applied_index. 0 is the newest.
 	Revision int
 	AsOf     uint64
-	// Strict makes Fetch fail with ErrTooLow instead of warning that a pin is too low or a GPU is not covered.
+	// Strict makes Fetch fail with ErrTooLow instead of warning.
 	Strict bool
 }
 
@@ -95,6 +96,7 @@ type Client struct {
 
 // answer holds the fields of a list of coefficients and those of a refusal.
 type answer struct {
+	stamp
 	Coefficients []struct {
 		Formula
 		Piece
@@ -108,39 +110,66 @@ type answer struct {
 	NotCoveredGPUs []UncoveredGPU `json:"not_covered_gpus"`
 }
 
-// Fetch returns the formula that a query selects. It passes over coordinators that are down, behind or
-// too old. It fails with ErrNotFound, ErrAmbiguous or ErrTooLow, or with what each coordinator said.
+// reply is what one coordinator's registry has for a query: a formula, or why there is none.
+type reply struct {
+	answer
+	formula Formula
+	err     error
+}
+
+// Fetch returns the formula that a query selects. It passes over coordinators that are down, or have not heard from a
+// leader for five seconds. If all that answer are that old, it takes the freshest and warns.
+// It fails with ErrNotFound, ErrAmbiguous or ErrTooLow, or with what each coordinator said.
 func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 	c, err := c.withDefaults()
 	if err != nil {
 		return Formula{}, err
 	}
 	var failures []error
+	var best *reply
 	for server := range strings.SplitSeq(c.Servers, ",") {
 		server = strings.TrimRight(strings.TrimSpace(server), "/")
-		a, err := c.get(ctx, server+"/v1/coefficients?"+q.encode())
-		if err == nil {
-			var f Formula
-			if f, err = a.pick(q); err == nil {
-				return c.warn(ctx, f, a, q.Strict)
-			} else if !errors.Is(err, ErrNotFound) {
-				return f, err
-			}
+		var got reply
+		got.answer, got.err = c.get(ctx, server+"/v1/coefficients?"+q.encode())
+		if got.err == nil {
+			got.formula, got.err = got.pick(q)
 		}
-		failures = append(failures, fmt.Errorf("%s: %w", server, err))
+		if got.err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", server, got.err))
+		}
+		isFinal := got.err == nil || errors.Is(got.err, ErrAmbiguous)
+		if isFinal && !got.isOld() {
+			best = &got
+			break
+		}
+		isReply := isFinal || errors.Is(got.err, ErrNotFound) // another coordinator may be a little ahead
+		if isReply && (best == nil || got.isFresherThan(best.stamp)) {
+			best = &got
+		}
 	}
-	return Formula{}, errors.Join(failures...)
+	switch {
+	case best == nil || errors.Is(best.err, ErrNotFound):
+		return Formula{}, errors.Join(failures...)
+	case best.err != nil:
+		return Formula{}, best.err
+	}
+	return c.warn(ctx, best.formula, best.answer, q.Strict)
 }
 
 // warn adds an answer's notes to its formula, and logs them or fails on them.
 func (c Client) warn(ctx context.Context, f Formula, a answer, strict bool) (Formula, error) {
 	f.Warnings = a.Notes
+	f.AgeSeconds = a.AgeSeconds
+	if a.isOld() {
+		f.Warnings = append(f.Warnings, a.describeAge())
+	}
 	f.NotCovered = a.NotCovered
 	f.NotCoveredGPUs = a.NotCoveredGPUs
 	if i := slices.IndexFunc(a.TooLow, func(low TooLow) bool { return slices.ContainsFunc(f.Pieces, low.isAbout) }); i >= 0 {
 		f.TooLow = &a.TooLow[i]
 	}
-	if strict && (f.TooLow != nil || len(f.NotCovered) > 0) {
+	mayBeTooLow := f.TooLow != nil || len(f.NotCovered) > 0 || a.isOld()
+	if strict && mayBeTooLow {
 		return Formula{}, fmt.Errorf("%w: %s", ErrTooLow, strings.Join(f.Warnings, "; "))
 	}
 	for _, note := range f.Warnings {
@@ -200,6 +229,7 @@ func (c Client) get(ctx context.Context, address string) (a answer, err error) {
 		return a, err
 	}
 	defer response.Body.Close()
+	a.stamp = readStamp(response.Header)
 	err = json.NewDecoder(io.LimitReader(response.Body, maxAnswer)).Decode(&a)
 	switch {
 	case err != nil:

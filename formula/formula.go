@@ -61,7 +61,8 @@ type Checked struct {
 	MissesInDomain int `json:"misses_in_domain,omitempty"`
 	// Replays counts the sizes that were checked by replaying a memory model.
 	Replays int `json:"replays"`
-	// Verdict is "passed" or "missed" for the formula's last round of check runs, or "untested". Fleets before 0.6.0 give none.
+	// Verdict is "passed" or "missed" for the last round of check runs, "untested", or "draft" while a sweep is still
+	// fitting this piece. Later releases may add others, and those before 0.6.0 give none.
 	Verdict string `json:"verdict,omitempty"`
 }
 
@@ -82,13 +83,17 @@ type Formula struct {
 	Revision int    `json:"revision"`
 	// Pieces have domains that do not overlap.
 	Pieces []Piece `json:"pieces"`
+	// Split is the fit of weights, fixed overhead and activations. It is nil if that misses a run by more than 2 %.
+	Split *Split `json:"split,omitempty"`
+	// AgeSeconds is how far the coordinator may have been behind its leader when the formula was fetched.
+	AgeSeconds float64 `json:"age_seconds,omitempty"`
 	// TooLow is set if the formula was pinned, and the fleet has come to give a higher one.
 	TooLow *TooLow `json:"too_low,omitempty"`
 	// NotCovered has sentences that name the GPUs on which the formula may be too low.
 	NotCovered []string `json:"not_covered,omitempty"`
 	// NotCoveredGPUs lists the same GPUs, so that a scheduler can keep the job off them. Fleets before 0.8.0 omit it.
 	NotCoveredGPUs []UncoveredGPU `json:"not_covered_gpus,omitempty"`
-	// Warnings are all the notes that came with the formula, including those of TooLow and NotCovered.
+	// Warnings are all the notes that came with the formula, including those of TooLow, NotCovered and its age.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -109,33 +114,52 @@ type TooLow struct {
 	Message string `json:"message"`
 }
 
-// IsChecked reports whether the formula's last round of check runs had no miss. If not, a job between the swept sizes
-// may need more. A formula without a verdict must have runs, and no miss in any round.
+// IsChecked reports whether the last round of check runs had no miss, in every piece. If not, a job between the swept
+// sizes may need more. A formula without a verdict must have runs, and no miss in any round.
 func (f Formula) IsChecked() bool {
-	return len(f.Pieces) > 0 && !slices.ContainsFunc(f.Pieces, func(p Piece) bool {
-		c := p.Checked
-		return c.Verdict != "passed" && (c.Verdict != "" || c.Runs == 0 || c.Misses > 0)
+	return len(f.Pieces) > 0 && !slices.ContainsFunc(f.Pieces, func(p Piece) bool { return !p.Checked.hasPassed() })
+}
+
+// IsCheckedAt is IsChecked for one size. A formula that has grown stays checked at its earlier sizes.
+func (f Formula) IsCheckedAt(seqLen, batch int) bool {
+	return slices.ContainsFunc(f.Pieces, func(p Piece) bool {
+		return p.Domain.contains(seqLen, batch) && p.Checked.hasPassed()
 	})
+}
+
+func (c Checked) hasPassed() bool {
+	if c.Verdict == "" {
+		return c.Runs > 0 && c.Misses == 0
+	}
+	return c.Verdict == "passed"
 }
 
 // Bytes evaluates the formula, rounded up. It fails with ErrOutsideDomain, and never extrapolates.
 func (f Formula) Bytes(seqLen, batch int) (int64, error) {
 	var covered []string
 	for _, p := range f.Pieces {
-		d := p.Domain
-		if seqLen >= d.SeqLen[0] && seqLen <= d.SeqLen[1] && batch >= d.Batch[0] && batch <= d.Batch[1] {
-			return p.sum(float64(seqLen), float64(batch)), nil
+		if p.Domain.contains(seqLen, batch) {
+			return sumTerms(p.Terms, float64(seqLen), float64(batch)), nil
 		}
-		covered = append(covered, fmt.Sprintf("lengths %d to %d at batches %d to %d", d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1]))
+		covered = append(covered, p.Domain.describe())
 	}
 	return 0, fmt.Errorf("length %d at batch %d is %w (%s); sweep that size, or ask /v1/quota",
 		seqLen, batch, ErrOutsideDomain, strings.Join(covered, ", "))
 }
 
-func (p Piece) sum(l, b float64) int64 {
+func (d Domain) contains(seqLen, batch int) bool {
+	hasLength := seqLen >= d.SeqLen[0] && seqLen <= d.SeqLen[1]
+	return hasLength && batch >= d.Batch[0] && batch <= d.Batch[1]
+}
+
+func (d Domain) describe() string {
+	return fmt.Sprintf("lengths %d to %d at batches %d to %d", d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1])
+}
+
+func sumTerms(terms []Term, l, b float64) int64 {
 	variables := map[string]float64{"BL": b * l, "BL2": b * l * l, "BL3": b * l * l * l, "CL": l, "CL2": l * l}
 	sum := 0.0
-	for _, t := range p.Terms {
+	for _, t := range terms {
 		x, varies := variables[t.Name]
 		if !varies {
 			x = 1

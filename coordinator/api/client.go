@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,8 +23,8 @@ import (
 const answerWithin = 90 * time.Second
 
 // Client talks to the coordinators of one fleet. It tries each base URL in turn
-// and stays with the one that answered. What it has written it reads, whichever
-// coordinator answers. It is safe for concurrent use. A fleet that was made anew
+// and stays with the one that answered, unless that one's answers are old. What it
+// has written it reads, whichever coordinator answers. It is safe for concurrent use. A fleet that was made anew
 // behind the same addresses needs a new Client: its log counts from 1 again.
 type Client struct {
 	bases []string
@@ -33,6 +34,9 @@ type Client struct {
 	// wrote is the log position of the newest write that this client was
 	// answered; its reads are answered from there on.
 	wrote atomic.Uint64
+	// silentSince says, by place in bases, when a coordinator last kept the search for a fresh answer waiting.
+	silentSince sync.Map
+	warn        func(string) // may be nil
 }
 
 // NewClient returns a client for base URLs like "http://127.0.0.1:7400",

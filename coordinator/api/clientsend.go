@@ -36,6 +36,7 @@ type request struct {
 	accept       string // the media type of a good answer
 	lastEvent    string // header Last-Event-ID; empty for none
 	key          string // header Idempotency-Key; empty for none
+	isQuestion   bool   // the answer has a quota in it
 }
 
 // unreachedError is one coordinator that gave no answer of its own.
@@ -55,21 +56,27 @@ func (e *unreachedError) Unwrap() error { return e.err }
 
 // do sends a request to the coordinators in turn until one answers. What one of
 // them refuses, all refuse; a server that is none of them, one that is silent
-// and one that knows no leader are passed over.
+// and one that knows no leader are passed over, and so is an old answer if there is a fresher one.
 func (c *Client) do(ctx context.Context, r request) (*http.Response, error) {
 	var answered, silent []error
 	first := int(c.first.Load())
-	for i := range c.bases {
-		n := (first + i) % len(c.bases)
+	order := make([]int, len(c.bases))
+	for i := range order {
+		order[i] = (first + i) % len(c.bases)
+	}
+	for i, n := range order {
 		answer, err := c.send(ctx, c.bases[n], r)
-		if err == nil {
-			c.first.Store(int32(n))
-			if r.method != http.MethodGet {
-				c.remember(answer.Header.Get(headerIndex))
-			}
-			return answer, nil
+		if err == nil && r.method != http.MethodGet {
+			c.remember(answer.Header.Get(headerIndex))
 		}
-		if ctx.Err() != nil || isRefusal(err) {
+		if err == nil || isRefusal(err) {
+			best := c.preferFresh(ctx, r, reply{n, answer, err}, order[i+1:])
+			if best.err == nil {
+				c.first.Store(int32(best.base))
+			}
+			return best.response, best.err
+		}
+		if ctx.Err() != nil {
 			return nil, err
 		}
 		// Another one may know the leader, or reach what this one cannot.
@@ -201,7 +208,7 @@ func (b *cancelBody) Close() error {
 // coordinator's problem, or that this is no coordinator.
 func refusal(answer *http.Response, base string) error {
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<20))
-	p := &Problem{status: answer.StatusCode}
+	p := &Problem{status: answer.StatusCode, stamp: readStamp(answer.Header)}
 	if answer.StatusCode >= 300 && json.Unmarshal(text, p) == nil && p.Code != "" && p.Message != "" {
 		return p
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -45,6 +46,8 @@ type Problem struct {
 	Message string          `json:"message"`
 	Details matrix.Problems `json:"details,omitempty"`
 	status  int
+	// stamp says how fresh the registry was from which a client got this.
+	stamp answer.Stamp
 }
 
 // Error is the sentence.

@@ -174,6 +174,10 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 		"Join":    func(ctx context.Context) error { return without(client.Join(ctx, api.NewMember{ID: "n3"})) },
 		"Remove":  func(ctx context.Context) error { return without(client.Remove(ctx, "n3")) },
 		"With":    func(context.Context) error { return only(client.With(api.Access{})) },
+		"WarnOfOldAnswers": func(context.Context) error {
+			client.WarnOfOldAnswers(func(warning string) { t.Error(warning) })
+			return nil
+		},
 	}
 	var names []string
 	for m := range reflect.TypeFor[*api.Client]().Methods() {

@@ -27,7 +27,7 @@ func (c *Client) StreamReplicas(ctx context.Context, lengths string, question ur
 
 // askQuestion asks for a document with a quota in it.
 func askQuestion[T answer.Document[T]](ctx context.Context, c *Client, path string) (T, error) {
-	return answer.Finish(ask[T](ctx, c, http.MethodGet, path, nil))
+	return answer.Finish(exchange[T](ctx, c, request{method: http.MethodGet, path: path, isQuestion: true}, nil))
 }
 
 // askForLengths asks at a path below /v1/quota that ends with lengths.

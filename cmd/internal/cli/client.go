@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -30,7 +31,12 @@ func (a *App) Client() (*api.Client, error) {
 		return nil, exitcode.WrongInput(err)
 	}
 	c, err = c.With(access)
-	return c, exitcode.WrongInput(err)
+	if err != nil {
+		return nil, exitcode.WrongInput(err)
+	}
+	var once sync.Once // a command may ask many times
+	c.WarnOfOldAnswers(func(warning string) { once.Do(func() { a.Warn(warning) }) })
+	return c, nil
 }
 
 // WithClient returns the RunE of a command that talks to a fleet.

@@ -8,21 +8,22 @@ import (
 )
 
 // Warnings returns what must be shown wherever the answer is handed out: the GPUs that it does not cover, and whether
-// its results are out of date or unreliable, or its size is beyond them. They contain host names, which may be any
-// text.
+// it is old, its results are out of date or unreliable, or its size is beyond them. They contain host names, which may
+// be any text.
 func (r Recommendation) Warnings() []string {
-	return lists.AddNew(slices.Clone(r.NotCovered), r.OutOfDate, r.DescribeBeyondSweep(), r.Unreliable)
+	return lists.AddNew(slices.Clone(r.NotCovered), r.DescribeAge(), r.OutOfDate, r.DescribeBeyondSweep(), r.Unreliable)
 }
 
-var amountInMiB = lazyregexp.New(`\d+ MiB`)
+var amountInText = lazyregexp.New(`\d+ (MiB|seconds)`)
 
 // MergeWarnings joins the warnings of two answers. Of those that differ only in their amounts it keeps the later one,
 // so that a table of many lengths does not warn once for each.
 func MergeWarnings(earlier, later []string) []string {
 	merged := slices.Clone(earlier)
 	for _, warning := range later {
-		words := amountInMiB().ReplaceAllString(warning, "")
-		if i := slices.IndexFunc(merged, func(w string) bool { return amountInMiB().ReplaceAllString(w, "") == words }); i >= 0 {
+		words := amountInText().ReplaceAllString(warning, "")
+		hasSameWords := func(w string) bool { return amountInText().ReplaceAllString(w, "") == words }
+		if i := slices.IndexFunc(merged, hasSameWords); i >= 0 {
 			merged[i] = warning
 		} else {
 			merged = append(merged, warning)
