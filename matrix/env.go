@@ -17,17 +17,26 @@ const (
 	maxEnvValue  = 4096
 )
 
-// pair is one variable of an environment. rest is what YAML cut off its value at
-// a comma, piece by piece.
+// pair is one variable of an item of env.
 type pair struct {
-	key, value *yaml.Node
-	name, text string
-	rest       []string
+	key  *yaml.Node
+	name string
+	// choices has one value, or those of a list.
+	choices []choice
+	// rest is what YAML cut off the value at a comma, piece by piece.
+	rest []string
 }
 
-// environment reads one item of an env list: a mapping of variables, or the text
-// of tables and overrides, KEY=VALUE pairs separated by single spaces.
-func (r *reader) environment(n *yaml.Node, path string) (map[string]string, bool) {
+// choice is one value of a variable. A null in a list leaves the variable unset.
+type choice struct {
+	value *yaml.Node
+	text  string
+	unset bool
+}
+
+// environments reads one item of an env list: a mapping of variables, or the text of tables and overrides, KEY=VALUE
+// pairs separated by single spaces. It returns an environment for each combination of the variables' values.
+func (r *reader) environments(n *yaml.Node, path string) []entry {
 	before := len(r.problems)
 	var pairs []pair
 	switch {
@@ -42,20 +51,24 @@ func (r *reader) environment(n *yaml.Node, path string) (map[string]string, bool
 	}
 	if len(pairs) > maxVariables {
 		r.fail(n, "%s: %d variables in one item; at most %d are allowed", path, len(pairs), maxVariables)
-		return nil, false
+		return nil
 	}
-	vars := map[string]string{}
+	seen := map[string]bool{}
 	for _, p := range pairs {
-		if _, twice := vars[p.name]; twice {
+		if seen[p.name] {
 			r.fail(p.key, "%s: %s is set twice in one item", path, p.name)
 		}
-		vars[p.name] = p.text
+		seen[p.name] = true
 		if len(p.rest) == 0 {
 			r.variable(p, path)
 		}
 	}
-	r.bothNames(n, vars, path)
-	return vars, len(r.problems) == before
+	entries := r.multiply(n, pairs, path)
+	r.bothNames(n, entries, path)
+	if len(r.problems) > before {
+		return nil
+	}
+	return entries
 }
 
 // variables reads a mapping. A value that YAML cut at a comma shows as keys
@@ -80,19 +93,20 @@ func (r *reader) variables(n *yaml.Node, path string) []pair {
 		case isNull(value):
 			r.fail(value, `%s: %s is null; leave it out for unset, write "" for set to the empty text`, path, name)
 		case value.Kind == yaml.SequenceNode:
-			r.listValue(value, path, name)
+			if choices := r.listValue(value, path, name); len(choices) > 0 {
+				pairs = append(pairs, pair{key: key, name: name, choices: choices})
+			}
 		case value.Kind == yaml.MappingNode:
 			r.mappingValue(value, path, name)
 		default:
 			if text, ok := r.text(value, path+"."+name); ok {
-				pairs = append(pairs, pair{key: key, value: value, name: name, text: text})
+				pairs = append(pairs, pair{key: key, name: name, choices: []choice{{value: value, text: text}}})
 			}
 		}
 	}
 	for _, p := range pairs {
 		if len(p.rest) > 0 {
-			r.fail(p.value, `%s: %s looks like the rest of %s, cut off at the comma; quote the whole: %s: "%s"`,
-				path, strings.Join(p.rest, ","), p.name, p.name, whole(p.text, p.rest))
+			r.failCutValue(p, path)
 		}
 	}
 	return pairs
@@ -116,8 +130,7 @@ func (r *reader) withoutTails(n *yaml.Node, path string) *yaml.Node {
 			pieces = append(pieces, n.Content[i].Value)
 		}
 		if first <= i {
-			r.fail(n.Content[first], `%s: %s looks like the rest of the item before, cut off at the comma; quote the whole: "%s"`,
-				path, n.Content[first].Value, strings.Join(pieces, ","))
+			r.failCutItem(n.Content[first], path, pieces)
 			continue
 		}
 		kept.Content = append(kept.Content, n.Content[i])
@@ -151,26 +164,9 @@ func (r *reader) pairs(n *yaml.Node, path string) []pair {
 			r.fail(n, "%s: %q is not KEY=VALUE; an item is a mapping, or KEY=VALUE pairs with single spaces between them", path, part)
 			return nil
 		}
-		pairs = append(pairs, pair{key: n, value: n, name: name, text: value})
+		pairs = append(pairs, pair{key: n, name: name, choices: []choice{{value: n, text: value}}})
 	}
 	return pairs
-}
-
-// listValue reports a list in the place of a value: one value cut at its commas,
-// or several settings that need an item each.
-func (r *reader) listValue(n *yaml.Node, path, name string) {
-	parts := make([]string, 0, len(n.Content))
-	for _, item := range n.Content {
-		if item = follow(item); item.Kind == yaml.ScalarNode {
-			parts = append(parts, item.Value)
-		}
-	}
-	if slices.ContainsFunc(parts[min(1, len(parts)):], isTail) {
-		r.fail(n, `%s.%s: the commas cut this value into a list; quote the whole: %s: "%s"`, path, name, name, strings.Join(parts, ","))
-		return
-	}
-	r.fail(n, `%s.%s is a list; write one item of %s for each value, %s: "%s" and so on, or quote the whole if it is one value`,
-		path, name, path, name, strings.Join(parts[:min(1, len(parts))], ""))
 }
 
 func (r *reader) mappingValue(n *yaml.Node, path, name string) {
@@ -208,26 +204,44 @@ func whole(head string, rest []string) string {
 
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-// variable checks one variable: its name, who owns it, and its value.
+// variable checks one variable: its name, who owns it, and its values.
 func (r *reader) variable(p pair, path string) {
-	name := path + "." + p.name
-	switch reason := owner(p.name); {
-	case !variableName.MatchString(p.name):
-		r.fail(p.key, "%s: %q is not a valid variable name; names have letters, digits and _ and do not begin with a digit", path, p.name)
-	case reason != "":
-		r.fail(p.key, "%s: %s cannot be an axis: %s", path, p.name, reason)
-	case strings.ContainsAny(p.text, "\n\r"):
-		r.fail(p.value, "%s has a line break in its value; write it on one line", name)
-	case strings.ContainsFunc(p.text, func(c rune) bool { return isControl(c) && c != '\t' }):
-		r.fail(p.value, "%s has a NUL or another control character in its value", name)
-	case len(p.text) > maxEnvValue:
-		r.fail(p.value, "%s has %d bytes in its value; at most %d are allowed", name, len(p.text), maxEnvValue)
-	case p.name == allocator.EnvConf || p.name == allocator.EnvConfNew:
-		r.allocatorSettings(p, name)
-	case p.name == workspaceConf && !workspaceForm.MatchString(p.text):
-		r.fail(p.value, "%s: %q is not of the form :SIZE:COUNT, repeated as needed; torch would warn and use its default%s",
-			name, p.text, workspaceCure(p.text))
+	if !variableName.MatchString(p.name) {
+		r.fail(p.key, "%s: %q is not a valid variable name; names have letters, digits and _ "+
+			"and do not begin with a digit", path, p.name)
+		return
 	}
+	if reason := owner(p.name); reason != "" {
+		r.fail(p.key, "%s: %s cannot be an axis: %s", path, p.name, reason)
+		return
+	}
+	r.warnOfMisspeltName(p, path)
+	for _, c := range p.choices {
+		if !c.unset {
+			r.value(p.name, c, path+"."+p.name)
+		}
+	}
+}
+
+// value checks one value of a variable. name is the variable's place in the file.
+func (r *reader) value(variable string, c choice, name string) {
+	switch {
+	case strings.ContainsAny(c.text, "\n\r"):
+		r.fail(c.value, "%s has a line break in its value; write it on one line", name)
+	case strings.ContainsFunc(c.text, func(c rune) bool { return isControl(c) && c != '\t' }):
+		r.fail(c.value, "%s has a NUL or another control character in its value", name)
+	case len(c.text) > maxEnvValue:
+		r.fail(c.value, "%s has %d bytes in its value; at most %d are allowed", name, len(c.text), maxEnvValue)
+	case isAllocatorVariable(variable):
+		r.allocatorSettings(c, name)
+	case variable == workspaceConf && !workspaceForm.MatchString(c.text):
+		r.fail(c.value, "%s: %q is not of the form :SIZE:COUNT, repeated as needed; "+
+			"torch would warn and use its default%s", name, c.text, workspaceCure(c.text))
+	}
+}
+
+func isAllocatorVariable(name string) bool {
+	return name == allocator.EnvConf || name == allocator.EnvConfNew
 }
 
 // workspaceConf is the variable that sizes cuBLAS's own memory.
@@ -242,13 +256,24 @@ func workspaceCure(text string) string {
 
 // bothNames checks the two names of the allocator's variable: some versions of
 // torch read one, some the other, so two values would mean two settings.
-func (r *reader) bothNames(n *yaml.Node, vars map[string]string, path string) {
-	old, oldSet := vars[allocator.EnvConf]
-	fresh, freshSet := vars[allocator.EnvConfNew]
+func (r *reader) bothNames(n *yaml.Node, environments []entry, path string) {
+	var differ, lacksOldName bool
+	for _, e := range environments {
+		old, oldSet := e.vars[allocator.EnvConf]
+		fresh, freshSet := e.vars[allocator.EnvConfNew]
+		if oldSet && freshSet && old != fresh {
+			differ = true
+		}
+		if freshSet && !oldSet {
+			lacksOldName = true
+		}
+	}
 	switch {
-	case oldSet && freshSet && old != fresh:
-		r.fail(n, "%s: %s and %s are set to different values; set both to the same one, or one of them", path, allocator.EnvConf, allocator.EnvConfNew)
-	case freshSet && !oldSet:
-		r.notice(n, "%s: some versions of torch ignore %s on CUDA; set %s to the same value beside it", path, allocator.EnvConfNew, allocator.EnvConf)
+	case differ:
+		r.fail(n, "%s: %s and %s are set to different values; set both to the same one, or one of them",
+			path, allocator.EnvConf, allocator.EnvConfNew)
+	case lacksOldName:
+		r.notice(n, "%s: some versions of torch ignore %s on CUDA; set %s to the same value beside it",
+			path, allocator.EnvConfNew, allocator.EnvConf)
 	}
 }

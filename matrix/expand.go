@@ -60,6 +60,11 @@ func (r *reader) leave(spec *Spec) {
 		r.notice(spec.axes.at, "installed stands for the GPU models and drivers of the registered agents, which only a fleet knows; each pair gets cells of its own")
 		spec.allowUnknownDrivers()
 	}
+	if at := spec.findBranch(); at != nil {
+		r.notice(at, "%s stands for the installed drivers of that branch, which only a fleet knows; "+
+			"each gets cells of its own", at.Value)
+		spec.allowUnknownDrivers()
+	}
 	spec.targets = []target{{gpu: spec.GPU, workload: spec.Workload}}
 }
 

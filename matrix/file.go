@@ -101,9 +101,11 @@ type FileAxes struct {
 	Batch Batches `json:"batch,omitempty"`
 	// The trunk's chunk sizes; 0 (default) is no chunking.
 	ChunkSize ChunkSizes `json:"chunk_size,omitempty"`
-	// Driver versions as NVML prints them, taken as text; default installed, every driver that registered agents have on the target GPU.
+	// Driver versions as NVML prints them, taken as text, or a branch such as 580 for its installed drivers.
+	// Default installed, every driver that registered agents have on the target GPU.
 	Driver Drivers `json:"driver,omitempty"`
 	// Environments that the runner gets; default one item {}, which adds nothing.
+	// A list of values for a variable gives an environment for each, and null in it leaves the variable unset.
 	Env Envs `json:"env,omitempty"`
 }
 

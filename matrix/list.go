@@ -27,7 +27,11 @@ func (r *reader) list(n *yaml.Node, name string, axis int) []entry {
 	var entries []entry
 	for _, item := range items {
 		item = follow(item)
-		if isNull(item) && axis != chunkAxis && axis != envAxis {
+		if axis == envAxis {
+			entries = append(entries, r.environments(item, name)...)
+			continue
+		}
+		if isNull(item) && axis != chunkAxis {
 			r.fail(item, "%s has an empty item; give it a value or remove it", name)
 			continue
 		}

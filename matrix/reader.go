@@ -23,6 +23,8 @@ type reader struct {
 	// units say what the units of amounts were taken for: notices of a good file,
 	// and beside the problems of another one.
 	units Problems
+	// listed counts the environments that lists of values have made so far, and listedBytes their text.
+	listed, listedBytes int
 }
 
 // fail records a problem in the place of n.

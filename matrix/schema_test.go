@@ -62,6 +62,22 @@ func enum(words ...string) *object {
 	return schema
 }
 
+// environmentsType describes env. An entry of a Kubernetes manifest is a mapping like any other, but its list may be
+// an item.
+func environmentsType() *object {
+	least := uint64(1)
+	choices := &object{Type: "array", Items: &object{AnyOf: []*object{plain(), {Type: "null"}}}, MinItems: &least}
+	vars := &object{
+		Type:                 "object",
+		PropertyNames:        &object{Pattern: variableName.String()},
+		AdditionalProperties: &object{AnyOf: []*object{plain(), choices}},
+	}
+	pairs := &object{Type: "string", Pattern: `^[A-Za-z_][A-Za-z0-9_]*=`}
+	manifest := &object{Type: "array", Items: &object{Type: "object", Required: []string{"name"}}, MinItems: &least}
+	items := &object{Type: "array", Items: &object{OneOf: []*object{vars, pairs, manifest}}, MinItems: &least}
+	return &object{OneOf: []*object{vars, pairs, items}}
+}
+
 // valueTypes describes the types that File uses for values.
 func valueTypes(t reflect.Type) *object {
 	switch t {
@@ -89,9 +105,7 @@ func valueTypes(t reflect.Type) *object {
 	case reflect.TypeFor[Drivers]():
 		return oneOrMany(&object{OneOf: []*object{{Type: "string", Pattern: `^(installed|[0-9][A-Za-z0-9._+-]*)$`}, {Type: "number"}}})
 	case reflect.TypeFor[Envs]():
-		vars := &object{Type: "object", PropertyNames: &object{Pattern: variableName.String()}, AdditionalProperties: plain()}
-		pairs := &object{Type: "string", Pattern: `^[A-Za-z_][A-Za-z0-9_]*=`}
-		return oneOrMany(&object{OneOf: []*object{vars, pairs}})
+		return environmentsType()
 	case reflect.TypeFor[Amount]():
 		return &object{OneOf: []*object{{Type: "integer", Minimum: "0"}, {Type: "string", Pattern: `^[0-9]+([.,][0-9]+)? ?([KMGTkmgt][Ii]?)?[Bb]?$`}}}
 	case reflect.TypeFor[map[string]string]():

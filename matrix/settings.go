@@ -12,7 +12,7 @@ import (
 // would refuse it or read it as something else; package allocator knows the
 // options. The text itself is passed on unchanged. An option that this build
 // does not know is a notice: the agents' torch may know it.
-func (r *reader) allocatorSettings(p pair, name string) {
+func (r *reader) allocatorSettings(p choice, name string) {
 	if strings.TrimSpace(p.text) == "" {
 		return // set to the empty text: default settings
 	}
@@ -52,7 +52,7 @@ func (r *reader) allocatorSettings(p pair, name string) {
 }
 
 // option checks the value of one option that is known.
-func (r *reader) option(p pair, name, item, large string) {
+func (r *reader) option(p choice, name, item, large string) {
 	read, err := allocator.ReadEnv(map[string]string{allocator.EnvConf: item + large}, "") // the agents' torch is not known yet
 	for _, note := range read.Notes {
 		r.notice(p.value, "%s: %s", name, note)
@@ -75,7 +75,7 @@ func (r *reader) option(p pair, name, item, large string) {
 
 // poorSettings gives notice of settings that torch accepts and that seldom do
 // what their author means.
-func (r *reader) poorSettings(p pair, name string, values map[string]string) {
+func (r *reader) poorSettings(p choice, name string, values map[string]string) {
 	if values["expandable_segments"] == "True" && values["max_split_size_mb"] != "" {
 		r.notice(p.value, "%s: expandable_segments with max_split_size_mb is not recommended: together they can reserve all the memory that the job may have", name)
 	}

@@ -64,7 +64,9 @@ type layout struct {
 
 // NeedsInstalled reports whether cells of the spec depend on which agents are
 // registered.
-func (s *Spec) NeedsInstalled() bool { return s.commandAt != nil || s.saysInstalled() }
+func (s *Spec) NeedsInstalled() bool {
+	return s.commandAt != nil || s.saysInstalled() || s.findBranch() != nil
+}
 
 // saysInstalled reports whether the GPU or a driver is `installed`.
 func (s *Spec) saysInstalled() bool {

@@ -54,45 +54,12 @@ func (r *reader) resolve(spec *Spec, stacks []proto.Stack) {
 	}
 	drivers = sortedTexts(slices.Values(drivers))
 	r.drivers("axes.driver", spec.GPU, &spec.axes, drivers)
+	r.requireDriver(spec, drivers)
 	for _, rules := range [][]selection{spec.exclude, spec.include} {
 		for i := range rules {
 			r.drivers("driver", spec.GPU, &rules[i], drivers)
 		}
 	}
-}
-
-// drivers resolves the driver versions of one selection. gpu is Installed for several
-// models. An unknown GPU leaves the versions unresolved.
-func (r *reader) drivers(name, gpu string, sel *selection, installed []string) {
-	if gpu == "" {
-		sel.broken[driverAxis] = true
-	}
-	if sel.values[driverAxis] == nil || sel.broken[driverAxis] {
-		return
-	}
-	var resolved []entry
-	for _, e := range sel.values[driverAxis] {
-		switch {
-		case e.text == Installed && len(installed) == 0:
-			r.fail(e.at, "%s is installed, but no registered agent has the GPU %s; start one, or name the version", name, gpu)
-			sel.broken[driverAxis] = true
-			continue
-		case e.text == Installed:
-			for _, version := range installed {
-				resolved = append(resolved, entry{at: e.at, text: version})
-			}
-			continue
-		case len(installed) == 0 || slices.Contains(installed, e.text):
-		case gpu == Installed:
-			r.notice(e.at, "no registered agent has driver %s (there is %s), so it gets no cells; set target.gpu to let them wait for one",
-				e.text, strings.Join(installed, ", "))
-		default:
-			r.notice(e.at, "no registered agent has driver %s on the GPU %s (there is %s); its cells wait until one comes online",
-				e.text, gpu, strings.Join(installed, ", "))
-		}
-		resolved = append(resolved, e)
-	}
-	sel.values[driverAxis] = r.distinct(name, resolved)
 }
 
 // dropUnusableTargets leaves out, with a notice, each GPU model whose agents cannot run the
@@ -152,7 +119,7 @@ func (s *Spec) countStacks(sel selection) int {
 	n := 0
 	for _, t := range s.targets {
 		for _, driver := range sel.values[driverAxis] {
-			if t.hasDriver(driver.text) {
+			if !driver.absent && t.hasDriver(driver.text) {
 				n++
 			}
 		}

@@ -80,7 +80,9 @@ type expandedCell struct {
 
 // expandedID is a cell's id; empty where only a fleet knows the GPU or the driver.
 func expandedID(c proto.Cell) proto.CellID {
-	if _, command := c.Workload.Command(); command || c.GPU == matrix.Installed || c.Driver == matrix.Installed {
+	_, isCommand := c.Workload.Command()
+	isDriverOpen := c.Driver == matrix.Installed || matrix.IsDriverBranch(c.Driver)
+	if isCommand || c.GPU == matrix.Installed || isDriverOpen {
 		return ""
 	}
 	return c.ID()

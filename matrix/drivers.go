@@ -1,0 +1,106 @@
+package matrix
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+)
+
+var driverBranch = regexp.MustCompile(`^[0-9]+$`)
+
+// IsDriverBranch reports whether a value of the driver axis is a branch such as 580. No driver has such a version.
+func IsDriverBranch(version string) bool { return driverBranch.MatchString(version) }
+
+// findBranch returns the first place where the spec names a driver branch, or nil.
+func (s *Spec) findBranch() *yaml.Node {
+	for _, sel := range slices.Concat([]selection{s.axes}, s.exclude, s.include) {
+		for _, e := range sel.values[driverAxis] {
+			if IsDriverBranch(e.text) {
+				return e.at
+			}
+		}
+	}
+	return nil
+}
+
+// matchDrivers returns the installed drivers that a value of the driver axis stands for. As in a query, a version
+// that no agent has exactly stands for those that continue it.
+func matchDrivers(version string, installed []string) []string {
+	if version == Installed {
+		return installed
+	}
+	if slices.Contains(installed, version) {
+		return []string{version}
+	}
+	return lists.Keep(installed, func(driver string) bool { return strings.HasPrefix(driver, version+".") })
+}
+
+// drivers resolves the driver versions of one selection. gpu is Installed for several
+// models. An unknown GPU leaves the versions unresolved.
+func (r *reader) drivers(name, gpu string, sel *selection, installed []string) {
+	if gpu == "" {
+		sel.broken[driverAxis] = true
+	}
+	if sel.values[driverAxis] == nil || sel.broken[driverAxis] {
+		return
+	}
+	var resolved []entry
+	for _, e := range sel.values[driverAxis] {
+		matches := matchDrivers(e.text, installed)
+		for _, version := range matches {
+			resolved = append(resolved, entry{at: e.at, text: version})
+		}
+		if len(matches) > 0 {
+			continue
+		}
+		if e.text == Installed {
+			r.fail(e.at, "%s is installed, but no registered agent has the GPU %s; start one, or name the version",
+				name, gpu)
+			sel.broken[driverAxis] = true
+			continue
+		}
+		e.absent = IsDriverBranch(e.text)
+		r.noticeMissingDriver(e, gpu, installed)
+		resolved = append(resolved, e)
+	}
+	sel.values[driverAxis] = r.distinct(name, resolved)
+}
+
+// noticeMissingDriver says what becomes of the cells of a driver that no agent has.
+func (r *reader) noticeMissingDriver(e entry, gpu string, installed []string) {
+	there := strings.Join(installed, ", ")
+	switch {
+	case e.absent:
+		r.notice(e.at, "%s, so it gets no cells", describeAbsentBranch(e.text, installed))
+	case len(installed) == 0:
+	case gpu == Installed:
+		r.notice(e.at, "no registered agent has driver %s (there is %s), so it gets no cells; "+
+			"set target.gpu to let them wait for one", e.text, there)
+	default:
+		r.notice(e.at, "no registered agent has driver %s on the GPU %s (there is %s); "+
+			"its cells wait until one comes online", e.text, gpu, there)
+	}
+}
+
+// requireDriver reports a driver axis that has only branches which no agent has.
+func (r *reader) requireDriver(spec *Spec, installed []string) {
+	drivers := spec.axes.values[driverAxis]
+	if len(drivers) == 0 || slices.ContainsFunc(drivers, func(e entry) bool { return !e.absent }) {
+		return
+	}
+	r.fail(drivers[0].at, "axes.driver: %s; start one, or give the full version that nvidia-smi prints, "+
+		"to let the cells wait for one", describeAbsentBranch(drivers[0].text, installed))
+	spec.axes.broken[driverAxis] = true
+}
+
+func describeAbsentBranch(branch string, installed []string) string {
+	text := "no registered agent has a driver of branch " + branch
+	if len(installed) == 0 {
+		return text
+	}
+	return text + " (there is " + strings.Join(installed, ", ") + ")"
+}
