@@ -105,7 +105,7 @@ func TestSettingsThatTakeAnyQuota(t *testing.T) {
 
 func TestRefusalsNameWhatIsNotCovered(t *testing.T) {
 	workspace := question(256, 1, 0)
-	workspace.Env = map[string]string{"CUBLAS_WORKSPACE_CONFIG": ":16:8"}
+	workspace.Env = map[string]string{"CUBLAS_WORKSPACE_CONFIG": "16:8"}
 	for want, q := range map[string]quota.Question{"trunk": question(256, 1, 0, "trunk=float16"), "CUBLAS": workspace, "any GPU": question(1_000_000, 100_000, 0)} {
 		if _, err := newAdviser(t).Recommend(q); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v; want a refusal that names %s", err, want)

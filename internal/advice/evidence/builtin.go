@@ -17,7 +17,7 @@ type BuiltIn struct{ Data }
 
 // Model returns the memory model of the question's workload, or nil if that workload is not built in.
 func (*BuiltIn) Model(q answer.Question) *workloads.Model {
-	m, _ := workloads.Open(q.Workload, q.Params)
+	m, _ := openBuiltIn(q)
 	return m
 }
 
@@ -35,12 +35,9 @@ func (b *BuiltIn) findScope(q answer.Question) (scope, error) {
 			return scope{}, err
 		}
 	}
-	m, err := workloads.Open(q.Workload, q.Params)
+	m, err := openBuiltIn(q)
 	if err != nil {
-		return scope{}, answer.Refusef(answer.NotCovered, "%v", err)
-	}
-	if env := (proto.Cell{Env: q.Env}).ProgramEnv(); len(env) > 0 {
-		return scope{}, answer.Refusef(answer.NotCovered, "the built-in data does not cover %s, only the allocator's own settings: leave it out, or measure your job with fleetctl measure", proto.EnvString(env))
+		return scope{}, err
 	}
 	q.Params = m.Params
 	s, err := b.selectOnAnyGPU(q)
@@ -72,7 +69,8 @@ func describeStack(q answer.Question) string { return strings.TrimSpace(q.GPU + 
 // describeModel describes a built-in workload that has a memory model but no measurements. It takes the GPU and torch
 // version from ESMFold's measurements, since all built-in models were recorded on that same setup.
 func (b *BuiltIn) describeModel(q answer.Question, m *workloads.Model) (scope, error) {
-	s, err := b.selectOnAnyGPU(answer.Question{Subject: answer.Subject{Workload: workloads.ESMFold, GPU: q.GPU, Env: q.Env}, Origin: q.Origin})
+	measured := answer.Subject{Workload: workloads.ESMFold, GPU: q.GPU, Env: proto.Cell{Env: q.Env}.AllocatorEnv()}
+	s, err := b.selectOnAnyGPU(answer.Question{Subject: measured, Origin: q.Origin})
 	run := s.facts.outside.newest
 	if err != nil || run == nil {
 		return scope{}, answer.Refusef(answer.NotCovered, "the built-in data has no recording of %s", q.Workload)
@@ -81,6 +79,9 @@ func (b *BuiltIn) describeModel(q answer.Question, m *workloads.Model) (scope, e
 	o.most, o.least = m.Outside(), m.Outside()
 	s.results, s.facts, s.weights = results{}, summary{card: run, torch: run, outside: o}, m.Weights()
 	s.subject.Workload, s.subject.Params, s.subject.ChunkSize, s.subject.Driver = q.Workload, m.Params, q.ChunkSize, workloads.Driver
+	if len(q.Env) > 0 {
+		s.subject.Env = q.Env
+	}
 	if q.Driver != "" && (q.Driver != workloads.Driver || s.otherCard) {
 		s.borrowed = describeStack(q)
 	}

@@ -34,7 +34,7 @@ type options struct {
 	passes, blocks int
 	residues       string
 	padded         bool
-	smallWorkspace bool
+	workspace      workspace
 	everyChunk     bool
 }
 
@@ -57,7 +57,7 @@ func (m *Model) Digest() proto.Digest {
 }
 
 // Outside is the most GPU memory that the process was seen to hold outside PyTorch's allocator.
-func (m *Model) Outside() proto.Bytes { return m.process.Outside }
+func (m *Model) Outside() proto.Bytes { return m.process.Outside + m.workspace.extraOutside() }
 
 // Family returns the programs of all runs whose tensors are no larger than MaxTensor.
 // They leave out chunks that change nothing in the allocator; see WithEveryChunk.

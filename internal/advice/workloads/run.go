@@ -7,16 +7,13 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 )
 
-// PyTorch's cuBLAS workspace on Hopper GPUs such as the H200, and on most others.
-const hopperWorkspace, otherWorkspace = 32 << 20, 8320 << 10
-
 // run is one load and forward pass: the templates of its code path, and its dimensions.
 type run struct {
 	name          string
 	loadName      string
 	load, forward *template
 	shape
-	smallWorkspace bool
+	workspace workspace
 }
 
 func (m *Model) describeRun(seqLen, batch, chunk int) run {
@@ -28,7 +25,14 @@ func (m *Model) describeRun(seqLen, batch, chunk int) run {
 	s := shape{length: seqLen, batch: batch, atoms: countAtoms(m.residues, seqLen), rows: [2]int{full, (rows-1)%full + 1},
 		turns: turns{passes: m.passes, blocks: m.blocks, chunks: (rows + full - 1) / full}}
 	name, templates := m.forwardName(s, chunk), openArchive().templates
-	return run{name: name, loadName: m.loadName(), load: templates[m.loadName()](), forward: templates[name](), shape: s, smallWorkspace: m.smallWorkspace}
+	return run{
+		name:      name,
+		loadName:  m.loadName(),
+		load:      templates[m.loadName()](),
+		forward:   templates[name](),
+		shape:     s,
+		workspace: m.workspace,
+	}
 }
 
 // settledChunks is how many of ESMFold's chunks a replay needs. Four were enough in every
@@ -103,14 +107,15 @@ func (r *run) shorten() {
 
 func (r run) outline() allocator.Outline {
 	sizes := 2 * (len(r.load.Sizes) + len(r.forward.Sizes))
-	o := allocator.Outline{Key: fmt.Sprint(r.loadName, r.name, r.turns, r.smallWorkspace), Ops: r.countOps(), Segments: r.load.Segments,
+	key := fmt.Sprint(r.loadName, r.name, r.turns, r.workspace)
+	o := allocator.Outline{Key: key, Ops: r.countOps(), Segments: r.load.Segments,
 		Sizes: make([]int64, 0, sizes), Varies: make([]bool, 0, sizes), Cache: openArchive().passes}
 	r.load.appendSizes(&o, &r.shape)
 	loadSizes := len(o.Sizes)
 	r.forward.appendSizes(&o, &r.shape)
-	for i := loadSizes; r.smallWorkspace && i < len(o.Sizes); i++ {
-		if o.Sizes[i] == hopperWorkspace && !o.Varies[i] {
-			o.Sizes[i] = otherWorkspace
+	for i := loadSizes; i < len(o.Sizes); i++ {
+		if !o.Varies[i] {
+			o.Sizes[i] = r.workspace.resize(o.Sizes[i])
 		}
 	}
 	o.Write = func(w allocator.OpWriter) {

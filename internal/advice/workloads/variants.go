@@ -18,13 +18,6 @@ func (m Model) WithPadding() *Model {
 	return &m
 }
 
-// WithSmallWorkspace returns the model of a GPU on which PyTorch gives cuBLAS a smaller
-// workspace than on the H200. Every later tensor may then land elsewhere.
-func (m Model) WithSmallWorkspace() *Model {
-	m.smallWorkspace = true
-	return &m
-}
-
 // WithEveryChunk returns the model whose programs have all the operations of a real run.
 // They need the same memory as the usual ones, but take longer to replay.
 func (m Model) WithEveryChunk() *Model {
