@@ -208,10 +208,10 @@ func TestArticle(t *testing.T) {
 	}
 	_, meta := w.Events(384, 1, 0)
 	tenth, weights := r.Article[0], r.Article[1]
-	if want := (meta.PeakReserved*11 + 9) / 10; tenth.Asks != want || tenth.Waste != want-r.Quota || tenth.Verdict != quota.Passes {
+	if want := (meta.PeakReserved*11 + 9) / 10; tenth.Asks != want || tenth.Waste != want-r.Card || tenth.Verdict != quota.Passes {
 		t.Errorf("%+v, want %d", tenth, want)
 	}
-	if want := meta.Weights + 20*proto.GiB; weights.Asks != want || weights.Waste != want-r.Quota || weights.Verdict != quota.Passes {
+	if want := meta.Weights + 20*proto.GiB; weights.Asks != want || weights.Waste != want-r.Card || weights.Verdict != quota.Passes {
 		t.Errorf("%+v, want %d", weights, want)
 	}
 	// The chunked length has passing quotas below its band: what is less than
@@ -222,10 +222,9 @@ func TestArticle(t *testing.T) {
 	if err != nil || fitted.Article[0].Asks < fitted.Survive && fitted.Article[0].Verdict != quota.NotAssured {
 		t.Errorf("%+v, %v", fitted, err)
 	}
-	// Under a process quota the first rule forgets the context: here it is
-	// enough all the same, by luck; its figure is the same.
+	// Under a process quota the rule asks for the same, and is held against the reserve too.
 	p, err := adviser(w).Recommend(question(384, 1, process))
-	if err != nil || p.Article[0].Asks != tenth.Asks || p.Article[0].Waste >= tenth.Waste {
+	if err != nil || p.Article[0].Asks != tenth.Asks || p.Article[0].Waste != tenth.Asks-p.Card {
 		t.Errorf("%+v, %v", p.Article, err)
 	}
 }

@@ -38,6 +38,7 @@ func (s scope) answerForEach(q answer.Question, ask asker) (answer.Recommendatio
 	}
 	gaps := s.source.data().findGaps(q.Origin, s.subject.GPU, s.askedDrivers(), a.parts)
 	r := a.Recommendation
+	r.Article = judgeRulesAgain(r)
 	r.NotCovered = gaps.Warnings()
 	r.NotCoveredGPUs = gaps.GPUs()
 	stopped := s.source.data().DescribeStopped(q.Origin, s.subject.GPU, s.askedDrivers(), q.Workload)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -15,12 +16,15 @@ const (
 	ruleWeights  = "weights + L/256 x 8 + 8"
 )
 
-// compareRulesOfThumb returns the memory limits that common rules of thumb give for the job. A rule is left out, with a
+// compareRulesOfThumb returns what common rules of thumb would set aside for the whole job. A rule is left out, with a
 // note, if it needs a number that was not measured, such as the size of the weights.
 func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules []answer.Rule, notes []string) {
 	rules = []answer.Rule{}
 	compare := func(name string, asks proto.Bytes, basis string) {
-		rules = append(rules, answer.Rule{Rule: name, Asks: asks, Basis: basis, Waste: asks - r.Quota, Verdict: judgeQuota(r, asks)})
+		rules = append(rules, judgeRule(r, answer.Rule{Rule: name, Asks: asks, Basis: basis}))
+	}
+	if r.Card == 0 { // another note says that the reserve is not known
+		return rules, nil
 	}
 	if peak, basis := findReservedPeak(in, f); peak > 0 {
 		// Multiply by 1.1 and round up in integers, so that all machines get the same result.
@@ -44,16 +48,36 @@ func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules [
 	return rules, notes
 }
 
-// judgeQuota says whether a job would fit under a memory limit other than the recommended limit, as far as is known.
-func judgeQuota(r answer.Recommendation, quota proto.Bytes) answer.Verdict {
-	bound := r.Basis == answer.BasisCoefficients || r.Basis == answer.BasisNeighbour
-	switch {
-	case quota >= r.Survive+r.Margin && !r.Extrapolated && r.BandsKnown:
-		return answer.Passes
-	case quota < r.Survive-r.Margin && !bound && r.BandsKnown && len(r.FailBands) == 0:
-		return answer.Fails
+// judgeRule holds a rule of thumb against the reserve, since both are for the whole process.
+func judgeRule(r answer.Recommendation, rule answer.Rule) answer.Rule {
+	rule.Waste = rule.Asks - r.Card
+	leastNeed := r.Survive - r.Margin
+	if r.QuotaKind == proto.QuotaAllocator {
+		leastNeed += r.Outside - sizing.OutsidePyTorch.Fixed()
 	}
-	return answer.NotAssured
+	isBound := r.Basis == answer.BasisCoefficients || r.Basis == answer.BasisNeighbour || r.UpperBound
+	isEdge := !isBound && r.BandsKnown && len(r.FailBands) == 0
+	switch {
+	case rule.Waste >= 0 && !r.Extrapolated && r.BandsKnown:
+		rule.Verdict = answer.Passes
+	case rule.Asks < leastNeed && isEdge:
+		rule.Verdict = answer.Fails
+	default:
+		rule.Verdict = answer.NotAssured
+	}
+	return rule
+}
+
+// judgeRulesAgain returns an answer's rules of thumb after its reserve was raised for other GPUs or drivers.
+func judgeRulesAgain(r answer.Recommendation) []answer.Rule {
+	rules := []answer.Rule{}
+	if r.Card == 0 {
+		return rules
+	}
+	for _, rule := range r.Article {
+		rules = append(rules, judgeRule(r, rule))
+	}
+	return rules
 }
 
 // findReservedPeak returns PyTorch's peak reserved memory in a run without a limit, and how it was found. It prefers a

@@ -60,7 +60,7 @@ func writeExplanation(w io.Writer, r api.Recommendation) {
 	t.Flush()
 	if len(r.Article) > 0 {
 		fmt.Fprintln(w)
-		t = cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE QUOTA", "FROM")
+		t = cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE RESERVE", "FROM")
 		for _, rule := range r.Article {
 			t.Row(rule.Rule, gib(rule.Asks), againstText(rule), rule.Basis)
 		}
