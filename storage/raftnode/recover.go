@@ -28,7 +28,7 @@ type Recovered struct {
 // must never come back with what they hold: empty their folders and add them
 // anew. Entries that were written and never committed are kept and will be
 // committed: nothing that anybody was told is lost if this is the member with
-// the longest log.
+// the longest log. It refuses a node that has lost its own log and not caught up.
 //
 // The lost members may have given out later raft indexes and revision numbers, so both go on as after a restore. Then
 // it writes one entry, in a term that nobody has seen: a list of members with this node alone.
@@ -55,6 +55,10 @@ func Recover(cfg Config) (out Recovered, err error) {
 	}
 	if !slices.Contains(out.Was, cfg.ID) {
 		return out, fmt.Errorf("recover: %s is not a member of the cluster stored in %s (%v)", cfg.ID, cfg.DataDir, out.Was)
+	}
+	if state.lacksEntries {
+		return out, fmt.Errorf("recover: %s has lost its raft log and has not got it back, so recovering it would "+
+			"drop writes; run this on a coordinator that has its data, or restore a backup if none has", cfg.ID)
 	}
 	if err := os.CopyFS(out.Copy, os.DirFS(cfg.DataDir)); err != nil {
 		return out, fmt.Errorf("recover: back up the data folder: %w", err)
@@ -144,6 +148,8 @@ func (s *store) applyAll() (registry.View, error) {
 type foundState struct {
 	last, term uint64
 	members    []raft.Server
+	// lacksEntries is set if the node has lost its log, and may not have caught up since.
+	lacksEntries bool
 }
 
 func findState(s *store) (out foundState, err error) {
@@ -154,7 +160,9 @@ func findState(s *store) (out foundState, err error) {
 	if out.term, err = s.term(); err != nil {
 		return out, err
 	}
+	var end position
 	if newest != nil {
+		end = position{newest.Index, newest.Term}
 		out.last, out.term, out.members = newest.Index, max(out.term, newest.Term), newest.Configuration.Servers
 	}
 	last, err := s.log.eachEntry(func(entry *raft.Log) {
@@ -162,6 +170,9 @@ func findState(s *store) (out foundState, err error) {
 			out.members = raft.DecodeConfiguration(entry.Data).Servers
 		}
 		out.term = max(out.term, entry.Term)
+		if entry.Index > end.index {
+			end = position{entry.Index, entry.Term}
+		}
 	})
 	if err != nil {
 		return out, err
@@ -169,5 +180,7 @@ func findState(s *store) (out foundState, err error) {
 	if out.last = max(out.last, last); out.last == 0 {
 		return out, errors.New("the folder is empty, there is nothing to recover")
 	}
-	return out, nil
+	lost, err := s.readLostLog()
+	out.lacksEntries = lost.Unknown || end.olderThan(lost.end())
+	return out, err
 }
