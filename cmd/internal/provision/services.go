@@ -16,6 +16,8 @@ const (
 	queueCredsFile = "queue.creds"
 	tracesCAFile   = "traces-ca.pem"
 	s3KeysFile     = "s3.keys"
+	// agentKeysFile is written only to the folder of the GPU nodes, as s3KeysFile.
+	agentKeysFile = "agent-s3.keys"
 )
 
 // Services says how to log in to the operator's own NATS and S3. Its files are copied for each machine.
@@ -26,6 +28,8 @@ type Services struct {
 	Replicas     int
 
 	TracesCA, TracesKeys, Region string
+	// AgentKeys takes the place of TracesKeys on the GPU nodes.
+	AgentKeys string
 	// Role uses the AWS role of each machine in place of keys.
 	Role bool
 }
@@ -42,6 +46,10 @@ func (p Plan) checkServices() error {
 		return errors.New("give --queue-creds-file or --queue-no-login, not both")
 	case (p.Traces == "" || filepath.IsAbs(p.Traces)) && (p.TracesCA+p.TracesKeys+p.Region != "" || p.Role):
 		return errors.New("the --traces-... flags are for your own S3 service: give its URL with --traces")
+	case p.AgentKeys != "" && p.TracesKeys == "":
+		return errors.New("--traces-agent-keys-file needs the coordinators' keys too: give --traces-keys-file")
+	case p.AgentKeys != "" && p.local():
+		return errors.New("--traces-agent-keys-file is for the folder of the GPU nodes, which only --hosts writes")
 	}
 	return nil
 }
@@ -52,6 +60,7 @@ func (s Services) readFiles() (map[string]string, error) {
 	for _, f := range []struct{ flag, path, name string }{
 		{"--queue-ca-file", s.QueueCA, queueCAFile}, {"--queue-creds-file", s.QueueCreds, queueCredsFile},
 		{"--traces-ca-file", s.TracesCA, tracesCAFile}, {"--traces-keys-file", s.TracesKeys, s3KeysFile},
+		{"--traces-agent-keys-file", s.AgentKeys, agentKeysFile},
 	} {
 		if f.path == "" {
 			continue
@@ -59,7 +68,7 @@ func (s Services) readFiles() (map[string]string, error) {
 		text, err := os.ReadFile(f.path)
 		switch {
 		case err != nil:
-		case f.name == s3KeysFile:
+		case f.name == s3KeysFile || f.name == agentKeysFile:
 			_, _, err = config.ParseKeys(f.path, string(text))
 		case filepath.Ext(f.name) == ".pem" && !x509.NewCertPool().AppendCertsFromPEM(text):
 			err = fmt.Errorf("%s holds no PEM certificate", f.path)

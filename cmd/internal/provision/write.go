@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,6 +27,17 @@ type shared struct {
 	ca, tokens string
 	// files are the texts of those for NATS and S3, by name.
 	files map[string]string
+}
+
+// filesFor returns the files for NATS and S3 that one machine gets.
+func (s shared) filesFor(m Machine) map[string]string {
+	files := maps.Clone(s.files)
+	delete(files, agentKeysFile)
+	agentKeys, hasAgentKeys := s.files[agentKeysFile]
+	if hasAgentKeys && m.Host == "" {
+		files[s3KeysFile] = agentKeys
+	}
+	return files
 }
 
 // Write draws the keys and fills Dir. Only its owner can read the secrets.
@@ -102,7 +114,7 @@ func (p Plan) writeMachine(m Machine, common shared) (natsq.User, error) {
 		public, err = natsq.EnsureSeed(in(keyFile))
 	}
 	err = errors.Join(err, p.Fleet().Write(in("fleet.yaml")), write(in("ca.pem"), common.ca))
-	for name, text := range common.files {
+	for name, text := range common.filesFor(m) {
 		err = errors.Join(err, write(in(name), text))
 	}
 	if m.Host == "" {

@@ -26,6 +26,8 @@ for all GPU nodes. Without it, three coordinators run on this machine.
 
 For your own NATS and S3, give --queue and --traces with the flags that begin like them.
 Their files are copied into each folder. NATS must be nats-server 2.12 or later.
+Jobs can read the S3 keys of a GPU node, so give those nodes weaker ones with
+--traces-agent-keys-file; fleetctl help services lists what they need.
 
 All agents share one NATS user, which may report results for any GPU. If GPU nodes
 should not trust one another, give each its own with fleetctl secure nkey.
@@ -58,6 +60,8 @@ fleetctl help config-file explains every key of fleet.yaml.`,
 	f.StringVar(&plan.Bucket, "bucket", "oomfleet", "the S3 bucket")
 	f.StringVar(&plan.TracesCA, "traces-ca-file", "", "PEM file of the authority that signed the S3 service's certificate")
 	f.StringVar(&plan.TracesKeys, "traces-keys-file", "", "file with ACCESS_KEY:SECRET_KEY (default: AWS's variables and files)")
+	f.StringVar(&plan.AgentKeys, "traces-agent-keys-file", "",
+		"file with weaker S3 keys for the GPU nodes (default: those of --traces-keys-file)")
 	f.StringVar(&plan.Region, "traces-region", "", "the bucket's region")
 	f.BoolVar(&plan.Role, "traces-role", false, "use the AWS role of each machine in place of keys")
 	f.BoolVar(&plan.Insecure, "insecure", false, "allow NATS and S3 without TLS or login, on a trusted private network")

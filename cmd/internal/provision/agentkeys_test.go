@@ -1,0 +1,40 @@
+package provision_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/provision"
+)
+
+func writeKeys(t *testing.T, keys string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "keys")
+	if err := os.WriteFile(path, []byte(keys), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestGPUNodesGetOnlyTheirOwnS3Keys(t *testing.T) {
+	const strong, weak = "coordinator:strong-secret\n", "agent:weak-secret\n"
+	p := provision.Plan{Dir: t.TempDir(), Hosts: []string{"one.example"}, Traces: "https://s3.example", Bucket: "fleet"}
+	p.AgentKeys = writeKeys(t, weak)
+	if err := p.Write(); !strings.Contains(fmt.Sprint(err), "give --traces-keys-file") {
+		t.Errorf("without the coordinators' keys: %v", err)
+	}
+	p.TracesKeys = writeKeys(t, strong)
+	if err := p.Write(); err != nil {
+		t.Fatal(err)
+	}
+	for folder, want := range map[string]string{"a": strong, "agent": weak} {
+		files, _ := filepath.Glob(filepath.Join(p.Dir, folder, "*.keys"))
+		got, err := os.ReadFile(filepath.Join(p.Dir, folder, "s3.keys"))
+		if len(files) != 1 || string(got) != want {
+			t.Errorf("%s has %v with %q (%v), want only %q", folder, files, got, err, want)
+		}
+	}
+}
