@@ -54,6 +54,9 @@ func readOthers(f folded) (r Reading, rank int) {
 		}
 	}
 	kind, rank := wordsKind(f)
+	if r, ok := readDriverFault(f, kind); ok {
+		return r, rank
+	}
 	if rank < rankWarning {
 		if r, ok := readWarning(f); ok {
 			return r, rankWarning

@@ -80,8 +80,6 @@ func readHostWording(f folded) (Reading, bool) {
 // on a card (microsoft/WSL#10269, NVIDIA/cudf#14699).
 func readFailedStart(f folded) (Reading, bool) { return readWording(f, failedStart) }
 
-func readUnknownOption(f folded) (Reading, bool) { return readWording(f, []wording{unknownExpandable}) }
-
 var failedStart = []wording{{words: []string{"cuinit", "getdevicecount", "failedtoinitializecuda", "driverinit"}, kind: KindEnvFault, needed: true,
 	sizes: sizes(`(?:cuinit|getdevicecount|failedtoinitializecuda|driverinit(?:ialization)?)(?:[^a-z]|failed|with|error|resultsin|returned|code|internal|cuda)*`+
 		`(?:out_?of_?memory|memoryallocation)`, `error2:outofmemory`, `(?:cuinit|getdevicecount)(?:\(.?\))?(?:returned|failedwith)(?:error|code)?:?2(?:[^0-9]|$)`,

@@ -17,6 +17,7 @@ var hardFaults = []string{
 	"ecc_uncorrectable", "eccuncorrectable",
 	// The driver does not answer, or is not the one that is loaded.
 	"driver/libraryversionmismatch", "couldn'tcommunicatewiththenvidiadriver", "failedtoinitializenvml",
+	"nvmlerror_librmversionmismatch", "nvml_error_lib_rm_version_mismatch", "nvrm:apimismatch",
 	"nodeviceswerefound", "nocuda-capabledevice", "cuda_error_no_device", "cudaerrornodevice", "nohipgpusareavailable", "nocudagpusareavailable",
 	"foundnonvidiadriver", "driveronyoursystemistooold", "driverversionisinsufficient", "unsupporteddisplaydriver",
 	"system_driver_mismatch", "systemdrivermismatch", "forwardcompatibilitywasattempted", "systemnotyetinitialized",
