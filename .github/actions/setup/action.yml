@@ -12,7 +12,7 @@ runs:
         git config --global --add safe.directory "$GITHUB_WORKSPACE"
         apt-get -q update
         apt-get -qy install python3-venv zstd
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
     - uses: actions/cache@v5
