@@ -7,7 +7,7 @@
 #
 # The default is PyPI's torch, which brings CUDA 13 and needs driver 580. For an older driver, or a V100,
 # build on an image with a torch for CUDA 12, as above.
-ARG BASE=docker.io/library/debian:bookworm-slim
+ARG BASE=docker.io/library/debian:trixie-slim
 FROM ${BASE}
 USER root
 ARG PACKAGES="torch==2.11.0 transformers==5.17.0"
