@@ -10,13 +10,11 @@ const overview = `fleetctl tells you how much GPU memory a PyTorch job needs, an
 It runs sweeps on a fleet of GPU agents, and also works on a single machine.
 
 Start here:
-  fleetctl dev                                   start a fleet here, without a GPU
-  fleetctl matrix submit FILE                    sweep lengths, batches and drivers
-  fleetctl coefficients get                      get the fitted formulas
-  fleetctl measure -- python train.py            measure your own script
-  fleetctl doctor job.log                        explain an out-of-memory error
-  fleetctl plan proteins.fasta --gpu "RTX 5090"  plan an ESMFold job
-  fleetctl matrix diff NAME                      see what a new driver changed
+  fleetctl dev --submit esmfold-small --stay  run the demo, which needs no GPU
+  fleetctl matrix submit FILE                 sweep lengths, batches and drivers
+  fleetctl coefficients get                   pull the fitted formulas
+  fleetctl matrix diff NAME                   see what a new driver changed
+  fleetctl quota recommend --seq-len 384      get the reserve and cap for a size
 
 Exit codes: 0 done (even if the answer is "does not fit"), 1 failed, 2 wrong input
 or no answer, 3 done, but something failed, changed, is over budget or was left out.`
