@@ -26,7 +26,7 @@ func TestTermLeavesItsJobs(t *testing.T) {
 		ignore := func(error) {}
 		term := p.Begin(nil)
 		inTurn := func(work func() error) func() error {
-			return func() error { return p.newTurn("s", 0, &cost{}).run(t.Context(), work) }
+			return func() error { return term.newTurn("s", 0, &cost{}).run(t.Context(), work) }
 		}
 		term.builds.start("s", registry.FamilyKey{Family: "a"}, inTurn(hang), ignore)
 		began := time.Now() // the bubble's

@@ -19,19 +19,27 @@ const (
 
 // turn lets one job compute when it is its sweep's turn, and adds up the time that it does.
 type turn struct {
-	scheduler *turns.Scheduler
+	scheduler *turns.Scheduler // nil never waits
 	sweep     proto.MatrixID
 	bytes     int64
 	cost      *cost
 	spent     atomic.Int64 // a time.Duration
 }
 
-func (pr *Predictor) newTurn(sweep proto.MatrixID, events int64, c *cost) *turn {
-	return &turn{scheduler: pr.turns, sweep: sweep, bytes: bytesPerJob + events*bytesPerEvent, cost: c}
+func (t *Term) newTurn(sweep proto.MatrixID, events int64, c *cost) *turn {
+	next := &turn{sweep: sweep, bytes: bytesPerJob + events*bytesPerEvent, cost: c}
+	// A simulator runs one job at a time and may suspend it, so a job that waited for another would wait for ever.
+	if t.replays.spawn == nil {
+		next.scheduler = t.turns
+	}
+	return next
 }
 
 // wait blocks until the job may compute, or ctx ends. A fit calls it for each replay, from several goroutines.
 func (t *turn) wait(ctx context.Context) (done func()) {
+	if t.scheduler == nil {
+		return func() {}
+	}
 	release, err := t.scheduler.Wait(ctx, t.sweep, t.bytes)
 	if err != nil {
 		return func() {}
