@@ -30,19 +30,25 @@ type revisionTerm struct {
 	fits      map[registry.GroupKey]*registry.CoefficientSet
 	whole     registry.View
 	restUntil time.Time
+	// records are those whose runs have been compared with the formulas.
+	records registry.Records
 }
 
-// store looks at the formulas that have a new fit. It looks at all when the GPUs have changed, and at an audit.
+// store looks at the formulas that have a new fit, or that a new run has exceeded.
+// It looks at all when the GPUs have changed, and at an audit.
 func (t *revisionTerm) store(ctx context.Context, view registry.View, auditDue bool) error {
 	began := t.now()
 	changed := view.Inventory.Index != t.whole.Inventory.Index || view.Removed != t.whole.Removed || auditDue && view.AppliedIndex != t.whole.AppliedIndex
 	all := changed && !began.Before(t.restUntil)
-	if !all && registry.Same(t.fits, view.Coefficients) || !registry.AllApplyVersion6(view.Members) {
+	exceeded := t.findExceeded(view)
+	hasNews := all || len(exceeded) > 0 || !registry.Same(t.fits, view.Coefficients)
+	if !hasNews || !registry.AllApplyVersion6(view.Members) {
+		t.records = view.Records
 		return nil
 	}
-	hasNewFit := func(key registry.GroupKey) bool { return t.fits[key] != view.Coefficients[key] }
+	hasChanged := func(key registry.GroupKey) bool { return exceeded[key] || t.fits[key] != view.Coefficients[key] }
 	jobs := lists.Keep(revision.Open(view, &t.index).Jobs(view.GroupKeys(), true), func(job []registry.GroupKey) bool {
-		return all || slices.ContainsFunc(job, hasNewFit)
+		return all || slices.ContainsFunc(job, hasChanged)
 	})
 	stored, err := t.storeDue(ctx, view, jobs)
 	for stage := 1; stage < revision.Stages && stored && err == nil; stage++ {
@@ -51,10 +57,26 @@ func (t *revisionTerm) store(ctx context.Context, view registry.View, auditDue b
 	if err != nil && recovery.Reason(err) == "" { // a panic has been logged, and must not hold up sweeps
 		return fmt.Errorf("store revisions of formulas: %w", err)
 	}
+	t.records = view.Records
 	if t.fits = view.Coefficients; all {
 		t.whole, t.restUntil = view, t.now().Add(restFactor*t.now().Sub(began)-freeLook)
 	}
 	return nil
+}
+
+// findExceeded returns the groups whose fit is too low for a record that has changed since the last look.
+func (t *revisionTerm) findExceeded(view registry.View) map[registry.GroupKey]bool {
+	groups := map[registry.GroupKey]bool{}
+	for _, rec := range view.Records.Since(t.records) {
+		if rec == nil || rec.ProvenNeed() == 0 {
+			continue
+		}
+		set := view.Coefficients[registry.GroupOf(rec)]
+		if set != nil && slices.ContainsFunc(set.Models, rec.Exceeds) {
+			groups[set.Key] = true
+		}
+	}
+	return groups
 }
 
 func (t *revisionTerm) storeDue(

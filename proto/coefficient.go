@@ -90,15 +90,16 @@ type Checked struct {
 	MissesInDomain int `json:"misses_in_domain,omitempty"`
 	// Replays counts the sizes in the formula's domain that were checked by replaying a memory model.
 	Replays int `json:"replays"`
-	// Verdict says how the group's last round of check runs ended. Builds before 0.6.0 stored none.
+	// Verdict says how far the sizes of this formula's domain can be trusted. Builds before 0.6.0 stored none.
 	Verdict string `json:"verdict,omitempty"`
 }
 
 // The values of Checked.Verdict.
 const (
-	CheckPassed   = "passed"   // no run of the last round missed
-	CheckMissed   = "missed"   // one did, and the correction has not been tested
+	CheckPassed   = "passed"   // runs have tested this range of sizes, and none of the last round missed
+	CheckMissed   = "missed"   // a run needed more, and the correction has not been tested
 	CheckUntested = "untested" // no check run was made, or none for this range of sizes
+	CheckDraft    = "draft"    // the formula is a draft, which the finished one will replace
 )
 
 // Passed reports whether the last round of check runs had no miss. Without a verdict, no round may have had one.

@@ -103,6 +103,8 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	// A repeated recording changes no fit, and a sweep may bring thousands of them.
 	if before == nil || before.Settled != rec.Settled || (before.Recording() == nil) != (rec.Recording() == nil) || len(before.Sweeps) != len(rec.Sweeps) {
 		f.changed.add(c)
+	} else if before.Excess() != rec.Excess() {
+		f.changed.add(c)
 	}
 }
 
@@ -136,6 +138,7 @@ func (f *Groups) update(v registry.View) {
 		for _, g := range c.groups {
 			g.fit.Records = dropSuperseded(g.fit.Records)
 			g.compareWith(v)
+			g.outdated = g.outdated && !g.differsOnlyByCancelled(v)
 			f.due.keep(g, g.outdated && !g.isChecking())
 		}
 	}
@@ -249,6 +252,12 @@ func (g *group) compareWith(v registry.View) {
 		// A new measurement may have the same boundary and another CUDA context. And what 0.5.0 made of a miss is not kept.
 		if len(rec.Earlier) > 0 || rec.Missed() || rec.FilledCard() != nil {
 			fmt.Fprintln(inputs, rec.Settled.Index)
+		}
+		if excess := rec.Excess(); excess > 0 {
+			fmt.Fprintln(inputs, int64(excess))
+		}
+		if len(rec.Earlier) == 0 && rec.Settled.Revision > 1 { // a cell that is certified later may stand in for a check run
+			fmt.Fprintln(inputs, rec.Settled.State)
 		}
 		if rec.Recording() != nil {
 			recordings++

@@ -18,7 +18,7 @@ func fleetWithPin(t *testing.T, j job) (*simFleet, proto.Coefficients) {
 	return f, f.sweep("first", checks(0), 64, 96, 128, 192)[0]
 }
 
-// readDuringDraft sweeps more lengths, and stops at the draft that their check runs test.
+// readDuringDraft sweeps more lengths, and stops at a draft for their check runs, as release 0.9.0 always made one.
 // It returns what a pin gets then, for its driver and for all drivers.
 func (f *simFleet) readDuringDraft(pinned proto.Coefficients, more ...int) []revision.Answer {
 	t := f.t
@@ -38,9 +38,13 @@ func (f *simFleet) readDuringDraft(pinned proto.Coefficients, more ...int) []rev
 		f.round()
 	}
 	fit := plan.Next(f.replica.View()).Fit[0]
-	if err := f.predict.Fit(t.Context(), fit); err != nil {
+	view := f.replica.View()
+	view.Coefficients = nil
+	draft, err := lastLimits(t, newBench(t).with(fixedView{view: view}, f.memory), fit)
+	if err != nil {
 		t.Fatal(err)
 	}
+	f.apply(registry.Command{SetCoefficients: &registry.SetCoefficients{Key: fit.Key, Models: draft}})
 	book := revision.Open(f.replica.View(), nil)
 	own := revision.Query{Groups: []registry.GroupKey{fit.Key}, Revision: pinned.Revision}
 	all := own

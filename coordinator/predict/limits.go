@@ -12,92 +12,132 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// draftInputs is added to the inputs of a draft that the full fit follows, so that the planner still finds that due.
+// draftInputs is added to the inputs of a draft, so that the planner still finds the full fit due.
 const draftInputs = "-draft"
 
-// fitLimits calls commit with the formulas for cap and reserve, and the check runs that test them next. Check runs
-// change the memory model, so the formulas are a quick draft until the last of them. If the full fit is slow, a draft
-// is committed before it too. The error is that of commit, or means that the store could not be read.
+// fitInputs is what one fit of cap and reserve works from.
+type fitInputs struct {
+	plan.Fit
+	view    registry.View
+	answers evidence.Group
+	// swept are the cells that set the formulas' range.
+	swept []*registry.Record
+	group envelope.Group
+}
+
+// fitLimits calls commit with a group's finished formulas for cap and reserve. Check runs change the memory model, so
+// until the last of them it only asks for the next round. Meanwhile, and during a slow fit, the committed formulas stay
+// in service. Only if there are none, or they are too low, does it commit a quick draft. The error is that of a commit,
+// or means that the store could not be read.
 func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit, commit func([]proto.Coefficients, []registry.AddCheck) error) error {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	answers, ok := pr.openFleet(ctx, abort).OpenGroup(f.Key, f.Group)
+	in, ok := openInputs(ctx, pr.openFleet(ctx, abort), f)
 	if !ok {
 		return errors.New("the group's cells were retracted meanwhile")
 	}
-	growth := answers.Growth()
-	g := envelope.Group{Cell: f.Records[0].Cell, Find: answers.Evidence, Stop: stopOf(ctx), Holes: answers.Holes(),
-		Fixed: growth.Fixed, MaxPower: growth.MaxPower, Events: growth.Events()}
-	for i, rec := range slices.Concat(f.Records, f.Checks, f.Failed, f.Related) {
-		if i < len(f.Records) && plan.HasBoundary(rec) {
-			g.Swept = append(g.Swept, sizeOf(rec))
-		} else {
-			g.Others = append(g.Others, sizeOf(rec))
-		}
-	}
-	publish := func(formulas []envelope.Formula, inputs string, checks []registry.AddCheck) error {
-		items, err := describeLimits(f, answers, formulas, inputs)
+	quick := in.group
+	quick.Draft = true
+	draft := sync.OnceValue(func() []envelope.Formula { return envelope.Fit(quick) })
+	picker := newPicker(in, draft)
+	covered := findCoverage(in, picker)
+	publish := func(formulas []envelope.Formula, checks []registry.AddCheck) error {
+		items, err := describeLimits(in, formulas, covered)
 		if err = cmp.Or(context.Cause(ctx), err); err != nil {
 			return fmt.Errorf("fit cap and reserve: %w", err)
 		}
 		return commit(items, checks)
 	}
-	quick := g
-	quick.Draft = true
-	draft := sync.OnceValue(func() []envelope.Formula { return envelope.Fit(quick) })
-	if f.Sweep != nil {
-		if checks := planChecks(f, answers, draft); len(checks) > 0 {
-			return publish(draft(), f.Inputs, checks)
+	checks := planChecks(in, picker, covered)
+	if len(checks) > 0 || in.group.IsSlow() {
+		var err error
+		served := pr.Registry.View().Coefficients[f.Key]
+		if staysInService(served, in.group) && context.Cause(ctx) == nil {
+			err = pr.addChecks(ctx, served, checks)
+		} else {
+			err = publish(draft(), checks)
 		}
-	}
-	if g.IsSlow() && needsDraft(pr.Registry.View().Coefficients[f.Key], f, answers) {
-		if err := publish(draft(), f.Inputs+draftInputs, nil); err != nil {
+		if err != nil || len(checks) > 0 {
 			return err
 		}
 	}
-	return publish(envelope.Fit(g), f.Inputs, nil)
+	in.group.Checked = covered.checked
+	if in.mayBeMerged() {
+		in.group.Earlier = covered.earlierRanges()
+	}
+	return publish(envelope.Fit(in.group), nil)
 }
 
-// needsDraft reports whether the committed formulas lack a size that was run, or give one too little. Otherwise
-// they serve better than a draft until the full fit is done.
-func needsDraft(set *registry.CoefficientSet, f plan.Fit, answers evidence.Group) bool {
-	return set == nil || slices.ContainsFunc(slices.Concat(f.Records, f.Checks, f.Failed), func(rec *registry.Record) bool {
-		length, batch := rec.Cell.SeqLen, rec.Cell.Batch
-		e, _ := answers.Evidence(length, batch, 0, false)
-		sized := sizing.Size(e, cards.Card{})
-		needs := map[string]proto.Bytes{proto.TargetCap: sized.Cap, proto.TargetReserve: sized.Reserve}
-		for _, c := range set.Models {
-			if c.Domain.Contains(length, batch) && c.Bytes(length, batch) >= needs[c.Target] {
-				delete(needs, c.Target)
-			}
+// openInputs returns false if the fleet no longer has the fit's cells.
+func openInputs(ctx context.Context, fleet *evidence.Fleet, f plan.Fit) (fitInputs, bool) {
+	answers, ok := fleet.OpenGroup(f.Key, f.Group)
+	if !ok {
+		return fitInputs{}, false
+	}
+	in := fitInputs{Fit: f, view: fleet.View, answers: answers}
+	in.swept = leaveOutAbandoned(in.view, f.Key, lists.Keep(f.Records, plan.HasBoundary))
+	growth := answers.Growth()
+	in.group = envelope.Group{Cell: f.Records[0].Cell, Find: answers.Evidence, Stop: stopOf(ctx),
+		Holes: answers.Holes(), Fixed: growth.Fixed, MaxPower: growth.MaxPower, Events: growth.Events()}
+	isSwept := map[*registry.Record]bool{}
+	for _, rec := range in.swept {
+		isSwept[rec] = true
+		in.group.Swept = append(in.group.Swept, sizeOf(rec))
+	}
+	for _, rec := range slices.Concat(f.Records, f.Checks, f.Failed, f.Related) {
+		if !isSwept[rec] {
+			in.group.Others = append(in.group.Others, sizeOf(rec))
 		}
-		return e.Boundary > 0 && needs[proto.TargetCap]+needs[proto.TargetReserve] > 0
-	})
+	}
+	return in, true
+}
+
+// mayBeMerged reports whether the job has formulas under another driver, torch or version. Those may still have an
+// earlier range, and a merged piece that reaches beyond it is unchecked as a whole.
+func (in fitInputs) mayBeMerged() bool {
+	own := proto.Coefficients{Origin: in.Key.Origin, QuotaKind: in.Key.QuotaKind, Group: in.Group}
+	job := registry.AllVersionsKey(own, true)
+	for key, set := range in.view.Coefficients {
+		sameName := set.Models[0].Group.Workload.Name == in.Group.Workload.Name
+		if key != in.Key && sameName && registry.AllVersionsKey(set.Models[0], true) == job {
+			return true
+		}
+	}
+	return false
 }
 
 // describeLimits returns the formulas as they are stored.
-func describeLimits(f plan.Fit, answers evidence.Group, formulas []envelope.Formula, inputs string) (items []proto.Coefficients, err error) {
+func describeLimits(in fitInputs, formulas []envelope.Formula, covered coverage) ([]proto.Coefficients, error) {
+	var items []proto.Coefficients
+	advice := covered.advise()
 	for _, formula := range formulas {
-		c, checked := formula.Coefficients, answers.Checked(formula.Domain)
-		if !wasChecked(f, formula.Domain) { // without runs, so that clients of version 0.5.0 do not take it for checked
-			checked = &proto.Checked{Verdict: proto.CheckUntested}
-		}
-		checked.Replays = formula.Replays
-		c.Group, c.QuotaKind, c.Origin = f.Group, f.Key.QuotaKind, f.Key.Origin
+		c := formula.Coefficients
+		c.Group, c.QuotaKind, c.Origin = in.Group, in.Key.QuotaKind, in.Key.Origin
 		model := proto.LimitModel{
-			Margins: formula.Margins, Inputs: inputs, Checked: checked,
+			Margins: formula.Margins, Inputs: in.Inputs, Checked: in.answers.Checked(c.Domain),
 			MissShare: formula.MissShare, Draft: formula.Draft,
 		}
-		if c.Model, err = json.Marshal(model); err != nil {
+		if formula.Draft {
+			model.Inputs += draftInputs
+			model.Checked.Verdict = proto.CheckDraft
+		} else {
+			model.Checked = covered.judge(c.Domain, *model.Checked)
+		}
+		model.Checked.Replays = formula.Replays
+		if model.Checked.Verdict == proto.CheckUntested {
+			c.Notes = lists.AddNew(c.Notes, advice)
+		}
+		encoded, err := json.Marshal(model)
+		if err != nil {
 			return nil, fmt.Errorf("encode the formula for the %s: %w", c.Target, err)
 		}
+		c.Model = encoded
 		items = append(items, c)
 	}
 	return items, nil
@@ -127,15 +167,6 @@ func (pr *Predictor) openFleet(ctx context.Context, abort context.CancelCauseFun
 
 func sizeOf(rec *registry.Record) envelope.Size {
 	return envelope.Size{SeqLen: rec.Cell.SeqLen, Batch: rec.Cell.Batch}
-}
-
-// wasChecked reports whether a domain lies in the range of the sweeps that had check runs. A sweep without any can widen a group.
-func wasChecked(f plan.Fit, d proto.Domain) bool {
-	reaches := func(end func(proto.Cell) bool) bool {
-		return slices.ContainsFunc(f.Records, func(rec *registry.Record) bool { return rec.Search.Checks > 0 && end(rec.Cell) })
-	}
-	return reaches(func(c proto.Cell) bool { return c.SeqLen <= d.SeqLen[0] }) && reaches(func(c proto.Cell) bool { return c.SeqLen >= d.SeqLen[1] }) &&
-		reaches(func(c proto.Cell) bool { return c.Batch <= d.Batch[0] }) && reaches(func(c proto.Cell) bool { return c.Batch >= d.Batch[1] })
 }
 
 // fixedMemory returns the smallest weights and the most memory outside the allocator among a fit's recordings; 0 is not known.

@@ -159,6 +159,10 @@ func (s *CoefficientSet) Items() []proto.Coefficients {
 	for i, c := range s.Models {
 		model := c.LimitModel()
 		c.Revision, c.Margins, c.Checked = s.Revision, model.Margins, cmp.Or(c.Checked, model.Checked)
+		if model.Draft && c.Checked != nil { // releases up to 0.9.0 stored a draft with the verdict of its check runs
+			c.Checked = new(*c.Checked)
+			c.Checked.Verdict = proto.CheckDraft
+		}
 		items[i] = c
 	}
 	return items

@@ -32,8 +32,8 @@ func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer
 			WriteNote(w, "  ", OneLine("assumes "+loading.Description+":"))
 			fmt.Fprintln(w, "    "+OneLine(loading.Python))
 		}
-		if i := slices.Index(b.Notes, formulaset.UncheckedNote); i >= 0 && explained {
-			b.Notes = slices.Delete(b.Notes, i, i+1)
+		if i := slices.Index(b.Warnings, formulaset.UncheckedNote); i >= 0 && explained {
+			b.Warnings = slices.Delete(b.Warnings, i, i+1)
 		} else if i >= 0 {
 			explained = true
 		}
@@ -57,14 +57,17 @@ func writeBreakdown(w io.Writer, b formulaset.Breakdown) {
 	}
 	heading := "CAP, MiB"
 	if b.Target == proto.TargetReserve {
-		heading = fmt.Sprintf("RESERVE, MiB (THE CAP IS %d LESS)", b.Context/proto.MiB)
+		heading = "RESERVE, MiB"
 	}
 	t := NewTable(w, "  LENGTHS", "BATCHES", heading, "CHECKED BY")
 	for _, r := range b.Rows {
 		t.Row("  "+Span(r.Domain.SeqLen), Span(r.Domain.Batch), r.Sum(), formulaset.DescribeCheck(r.Coefficients))
 	}
 	t.Flush()
-	WriteNotes(w, "  ", "note: ", lists.Map(b.Notes, OneLine))
+	if b.Target == proto.TargetReserve {
+		fmt.Fprintf(w, "  Set PyTorch's cap to the reserve minus %s of CUDA context.\n", b.Context.InMiB())
+	}
+	WriteNotes(w, "  ", "note: ", lists.Map(slices.Concat(b.Warnings, b.Notes), OneLine))
 }
 
 // writePeakSums shows one line for each peak: the sum of its terms.

@@ -58,7 +58,7 @@ func describeWithoutDriver(set formulaset.Set) string {
 		group.Driver = ""
 	}
 	text := fmt.Sprintf("%#v %s %s", group, set[0].QuotaKind, set[0].Origin)
-	text += fmt.Sprint(breakdown.Target, breakdown.Notes)
+	text += fmt.Sprint(breakdown.Target, breakdown.Warnings, breakdown.Notes)
 	for _, row := range breakdown.Rows {
 		inside := row.Constant() - breakdown.Context
 		text += fmt.Sprint(row.Domain, row.Growth(), int64(inside), formulaset.IsChecked(row.Coefficients))

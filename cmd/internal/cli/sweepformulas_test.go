@@ -23,7 +23,7 @@ func TestStatusEndsOnAFormulaForEachGroup(t *testing.T) {
 	if more := WriteSweepFormulas(&out, r, true); more != 2 {
 		t.Errorf("%d groups were left out, want 2", more)
 	}
-	for text, want := range map[string]int{"THE CAP IS 6 LESS": 6, "14 + 0.5*B*L^2": 6,
+	for text, want := range map[string]int{"reserve minus 6 MiB": 6, "14 + 0.5*B*L^2": 6,
 		"on T4": 3, "4 runs, 1 missed": 3,
 		"UNCHECKED\n": 3, "UNCHECKED means": 1, "process": 0,
 		"chunk size 64": 0, "sweep more lengths": 1, "3 other groups": 1} {

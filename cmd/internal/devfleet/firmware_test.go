@@ -17,15 +17,15 @@ func TestFirmwareUpdateWithTwoMatrices(t *testing.T) {
 	wide := w.submitJob("wide", "[256, 384]")
 	w.finish(wide)
 	w.want(0, "no result is known to be out of date", "matrix submit --remeasure")
-	w.want(0, "THE CAP IS 706 LESS", "coefficients get")
+	w.want(0, "minus 706 MiB", "coefficients get")
 
 	w.replaceAgent(0, "--sim-odd", "context=500MiB")
 	w.want(3, "next: fleetctl matrix submit --remeasure", "agents check --all --wait")
 	await(t, "the quota is raised", func() bool { return strings.Contains(w.quotas("--seq-len 256"), "reserve "+(10474*proto.MiB).String()) })
 	for _, command := range []string{"coefficients get", "coefficients get --driver all", "matrix status wide"} {
-		w.want(0, "THE CAP IS 1206 LESS", command)
+		w.want(0, "minus 1206 MiB", command)
 	}
-	w.want(0, "THE CAP IS 706 LESS", "coefficients get --revision 1")
+	w.want(0, "minus 706 MiB", "coefficients get --revision 1")
 
 	w.finish(w.submitJob("short", "[128, 192]", "--remeasure"))
 	w.want(0, "include 500 MiB", "quota recommend --seq-len 256")

@@ -103,7 +103,7 @@ func TestGPUCheck(t *testing.T) {
 		return slices.ContainsFunc(w.knownGPUs(), func(a proto.AgentInfo) bool { return a.Host == "gpu-03" && a.State == proto.AgentWaiting })
 	})
 	await(t, "the formula has the usual context", func() bool {
-		return strings.Contains(w.cli("coefficients", "get").out, "THE CAP IS 706 LESS")
+		return strings.Contains(w.cli("coefficients", "get").out, "minus 706 MiB")
 	})
 	w.want(0, "gpu-03: differs. Its CUDA context is 64 MiB larger", "agents list")
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -35,6 +36,10 @@ type Group struct {
 	Swept, Others []Size
 	// Holes are left out of the range.
 	Holes []proto.Domain
+	// Checked are the sizes that runs vouch for. No formula has both these and others.
+	Checked formulaset.Sizes
+	// Earlier are other ranges whose edges the formulas keep to if they can, the most important first.
+	Earlier []formulaset.Sizes
 	// Find returns a size's evidence, whose boundary is 0 if there is none, and whether a memory model covers the
 	// size. Sizes that were run are asked for one at a time, since their recordings may have to be read.
 	// The others are asked for from several goroutines.
@@ -71,7 +76,7 @@ func Fit(g Group) []Formula {
 		return nil
 	}
 	s := newSurvey(g)
-	parts := s.explore(s.findRange())
+	parts := s.explore(s.cutRange())
 	if len(parts) == 0 || s.stopped() {
 		return nil
 	}

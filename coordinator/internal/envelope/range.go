@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -38,9 +39,7 @@ func (s *survey) findRange() (boxes []proto.Domain) {
 	for len(boxes) > mostFormulas {
 		boxes = dropStep(boxes)
 	}
-	for _, hole := range s.Holes {
-		boxes = subtract(boxes, hole)
-	}
+	boxes = formulaset.Sizes(boxes).Without(s.Holes...)
 	if len(boxes) == 0 {
 		c := s.Swept[0]
 		return []proto.Domain{{SeqLen: proto.Range{c.SeqLen, c.SeqLen}, Batch: proto.Range{c.Batch, c.Batch}}}
@@ -68,21 +67,4 @@ func dropStep(boxes []proto.Domain) []proto.Domain {
 		}
 	}
 	return slices.Replace(boxes, best, best+2, joined(best))
-}
-
-// subtract returns the parts of the boxes that lie outside a hole.
-func subtract(boxes []proto.Domain, hole proto.Domain) (left []proto.Domain) {
-	overlap := func(a, b proto.Range) proto.Range { return proto.Range{max(a[0], b[0]), min(a[1], b[1])} }
-	for _, d := range boxes {
-		lengths, batches := overlap(d.SeqLen, hole.SeqLen), overlap(d.Batch, hole.Batch)
-		if width(lengths) <= 0 || width(batches) <= 0 {
-			left = append(left, d)
-			continue
-		}
-		left = append(left, proto.Domain{SeqLen: d.SeqLen, Batch: proto.Range{d.Batch[0], batches[0] - 1}},
-			proto.Domain{SeqLen: proto.Range{d.SeqLen[0], lengths[0] - 1}, Batch: batches},
-			proto.Domain{SeqLen: proto.Range{lengths[1] + 1, d.SeqLen[1]}, Batch: batches},
-			proto.Domain{SeqLen: d.SeqLen, Batch: proto.Range{batches[1] + 1, d.Batch[1]}})
-	}
-	return slices.DeleteFunc(left, func(d proto.Domain) bool { return area(d) == 0 })
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// mostFormulas is how many formulas a group has for one target, at most.
+	// mostFormulas is how many formulas a group has for one target, unless it takes more to set the checked sizes apart.
 	mostFormulas = 12
 	// cutsPerAxis is how many evenly spaced cuts of a part are tried, along the lengths and along the batch sizes.
 	cutsPerAxis = 15
@@ -106,7 +106,7 @@ func (s *survey) canTile(p part) bool { return p.complete() && !s.traits.ExactMo
 func (s *survey) tileComplete(parts []part, shape fit.EnvelopeOptions) (tiled []part) {
 	for _, p := range parts {
 		if s.canTile(p) {
-			tiled = append(tiled, tilePart(p, shape, mostFormulas/len(parts))...)
+			tiled = append(tiled, tilePart(p, shape, max(1, mostFormulas/len(parts)))...)
 		} else {
 			tiled = append(tiled, p)
 		}

@@ -40,7 +40,7 @@ func (b Book) findKnownNeeds(q Query, newest Answer) *knownNeeds {
 	for _, part := range parts {
 		fit := b.View.Coefficients[registry.KeyOf(part[0])]
 		isAskedFor := q.Drivers == nil || slices.Contains(q.Drivers, part[0].Group.Driver)
-		if isAskedFor && isDraft(fit) {
+		if isAskedFor && fit.IsDraft() {
 			drafts = append(drafts, fit)
 		}
 	}
@@ -55,19 +55,14 @@ func (b Book) findKnownNeeds(q Query, newest Answer) *knownNeeds {
 	return known
 }
 
-// isDraft reports whether a fit is a draft. It may be nil.
-func isDraft(fit *registry.CoefficientSet) bool {
-	return fit != nil && fit.Models[len(fit.Models)-1].LimitModel().Draft // caps and reserves come last
-}
-
 // fitFor returns the fit that a query takes from its first group, or nil.
 func (b Book) fitFor(q Query) *registry.CoefficientSet {
 	key := q.Groups[0]
-	if fit := b.View.Coefficients[key]; !q.withoutDrafts || !isDraft(fit) {
+	if fit := b.View.Coefficients[key]; !q.withoutDrafts || !fit.IsDraft() {
 		return fit
 	}
 	for _, fit := range slices.Backward(b.View.History[key]) {
-		if fit.Retracted == 0 && !isDraft(fit) {
+		if fit.Retracted == 0 && !fit.IsDraft() {
 			return fit
 		}
 	}

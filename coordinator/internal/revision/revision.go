@@ -213,7 +213,9 @@ func sameTerms(a, b []proto.Coefficients) bool {
 	})
 }
 
-func sameVerdict(x, y proto.Coefficients) bool { return x.Checked.Passed() == y.Checked.Passed() }
+func sameVerdict(x, y proto.Coefficients) bool {
+	return x.Checked.Passed() == y.Checked.Passed() && formulaset.IsDraft(x) == formulaset.IsDraft(y)
+}
 
 func sameChecks(x, y proto.Coefficients) bool {
 	return x.Checked == y.Checked || x.Checked != nil && y.Checked != nil && *x.Checked == *y.Checked

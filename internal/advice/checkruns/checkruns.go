@@ -55,6 +55,8 @@ type Group struct {
 	Swept []Size
 	// Gaps are input sizes at which the memory model is unsure of the job's allocations, the most uncertain first.
 	Gaps []Size
+	// Zones each need a run, even if that makes more runs than were planned.
+	Zones []Zone
 	// Runs are the job's earlier check runs. They count towards the planned and the maximum number of runs.
 	Runs []Run
 	// Planned is the number of check runs if all predictions hold, and Limit is the most that are allowed.
@@ -71,10 +73,11 @@ type Pick struct {
 	Why string
 }
 
-// NextRound returns the input sizes to check next. It returns none once the planned runs are done and no run of the
-// last round needed more memory than predicted, or once the limit on runs is reached.
+// NextRound returns the input sizes to check next. It returns none once the planned runs are done, no zone lacks one
+// and no run of the last round needed more memory than predicted, or once the limit on runs is reached.
 func NextRound(g Group) (picks []Pick) {
 	c := newChooser(g)
+	picks = c.pickInZones(g.roomForZones())
 	sources := []func() (Pick, bool){c.nearMiss, c.inGap, c.atRandom, c.atSmallEnd, c.inGap, c.atRandom}
 	if len(g.Runs) == 0 && len(g.Gaps) == 0 {
 		sources = []func() (Pick, bool){c.atRandom, c.atSmallEnd, c.atRandom, c.atRandom}
@@ -89,13 +92,26 @@ func NextRound(g Group) (picks []Pick) {
 }
 
 // IsOver reports whether NextRound would return nothing, whatever the sizes and gaps.
-func (g Group) IsOver() bool { return countRuns(g) <= 0 }
+func (g Group) IsOver() bool { return countRuns(g) <= 0 && g.roomForZones() <= 0 }
 
-// countRuns returns how many check runs the next round should have.
+// roomForZones returns how many runs of the next round may go to the zones.
+func (g Group) roomForZones() int {
+	if g.rejectsTooMany() {
+		return 0
+	}
+	return min(len(g.Zones), g.Limit-len(g.Runs))
+}
+
+// rejectsTooMany reports whether the job has rejected so many input sizes that no replacements are tried.
+func (g Group) rejectsTooMany() bool {
+	return len(lists.Keep(g.Runs, func(r Run) bool { return r.Rejected })) > g.Planned
+}
+
+// countRuns returns how many check runs the next round should have, if its zones take no more.
 func countRuns(g Group) int {
 	tested := len(lists.Keep(g.Runs, func(r Run) bool { return !r.Rejected }))
 	wanted := g.Planned - tested
-	if len(g.Runs)-tested > g.Planned { // the job rejected too many input sizes, so stop trying replacements
+	if g.rejectsTooMany() {
 		wanted = 0
 	}
 	if misses := len(lastMisses(g.Runs)); misses > 0 {
@@ -199,7 +215,7 @@ func gcd(a, b int) int {
 func (c *chooser) accept(s Size) (Size, bool) {
 	s.SeqLen -= s.SeqLen % c.stride
 	inRange := s.SeqLen >= c.low.SeqLen && s.SeqLen <= c.high.SeqLen && s.Batch >= c.low.Batch && s.Batch <= c.high.Batch
-	return s, inRange && !slices.Contains(c.known, s) && c.Usable(s)
+	return s, inRange && c.Usable(s) && !slices.Contains(c.known, s)
 }
 
 // draw returns a random, usable input size whose length and batch size lie within the given bounds.

@@ -87,6 +87,9 @@ func compareWithFormula(in *query, f finding) finding {
 	}
 	f.Checked = countChecks(in.scope.learned.checks(), proto.Domain{})
 	c := in.findFormula()
+	if f.Checked.Passed() && in.isUntested(c) {
+		f.Checked = &proto.Checked{Verdict: proto.CheckUntested}
+	}
 	if c == nil || !in.usesTorch(c.Group.Torch) {
 		return f
 	}
@@ -95,4 +98,14 @@ func compareWithFormula(in *query, f finding) finding {
 		return f.withNote("the cap formula gives only %s for this size, which may be too low: use this answer, and sweep this size to correct the formula", limit.RoundUp(f.Step))
 	}
 	return f
+}
+
+// isUntested reports whether the job's check runs were made for other sizes than the one asked about. c is the cap
+// formula for that size, or nil.
+func (in *query) isUntested(c *formula) bool {
+	if c == nil {
+		return len(in.rankFormulas(proto.TargetCap)) > 0
+	}
+	checked := c.limit().Checked
+	return checked != nil && checked.Verdict == proto.CheckUntested
 }

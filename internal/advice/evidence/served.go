@@ -65,8 +65,13 @@ func lacksBaseline(r *registry.Record) bool {
 	return r.Recording() != nil && r.Recording().Meters.BaselineContext == 0
 }
 
-// Formulas returns a group's stored formulas, raised as its quotas are until they hold on the GPUs as they are now.
+// Formulas returns a group's stored formulas as they are served: they hold on today's GPUs, and for every run so far.
 func (f *Fleet) Formulas(stored *registry.CoefficientSet) formulaset.Set {
+	return f.raiseToRuns(stored.Key, f.raiseToGPUs(stored))
+}
+
+// raiseToGPUs returns a group's stored formulas, raised as its quotas are until they hold on the GPUs as they are now.
+func (f *Fleet) raiseToGPUs(stored *registry.CoefficientSet) formulaset.Set {
 	set := formulaset.Set(stored.Items())
 	group := set[0].Group
 	s := f.scopeOf(set[0])

@@ -22,6 +22,17 @@ const wasteful = 0.10
 // UncheckedNote is among the notes of a breakdown with an unchecked formula.
 const UncheckedNote = "UNCHECKED means that no check run has tested the formula, or that the last ones missed, so a job between the swept sizes may need more"
 
+// DraftNote is among the notes of a breakdown with a draft.
+const DraftNote = "a DRAFT has a larger margin and is not checked yet; the finished formula will replace it"
+
+// These begin the notes of a piece that are always shown.
+const (
+	// MissNote says which run has shown the formula to be too low.
+	MissNote = "a run exceeded this formula: "
+	// CheckAdvice says how to get it checked.
+	CheckAdvice = "to have this formula checked, "
+)
+
 // Set is the formulas of one group, quota kind and origin. It is never empty.
 type Set []proto.Coefficients
 
@@ -49,7 +60,8 @@ type Breakdown struct {
 	Target  string
 	Context proto.Bytes
 	Rows    []Row
-	Notes   []string
+	// Warnings say why the rows may be too low, and Notes what else there is to know about them.
+	Warnings, Notes []string
 }
 
 // Row is the formula for one domain.
@@ -69,8 +81,9 @@ func (s Set) Breakdown() (b Breakdown) {
 		b.Context = max(b.Context, wholeMiB(termValue(c, "context")))
 		b.Rows = append(b.Rows, Row{c})
 	}
-	if slices.ContainsFunc(items, func(c proto.Coefficients) bool { return !IsChecked(c) }) {
-		b.Notes = append(b.Notes, UncheckedNote)
+	b.Warnings = listWarnings(items)
+	if slices.ContainsFunc(items, IsDraft) {
+		b.Notes = append(b.Notes, DraftNote)
 	}
 	missShare := func(c proto.Coefficients) float64 { return c.LimitModel().MissShare }
 	if share := missShare(slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(missShare(x), missShare(y)) })); share > 0 {
@@ -83,9 +96,24 @@ func (s Set) Breakdown() (b Breakdown) {
 	return b
 }
 
-// labelNotes returns the notes of one piece. Those that are not true of all pieces begin with its domain.
+// listWarnings says why some of the pieces may be too low.
+func listWarnings(pieces []proto.Coefficients) (warnings []string) {
+	if slices.ContainsFunc(pieces, func(c proto.Coefficients) bool { return !IsChecked(c) && !IsDraft(c) }) {
+		warnings = append(warnings, UncheckedNote)
+	}
+	for _, c := range pieces {
+		warnings = lists.AddNew(warnings, lists.Keep(c.Notes, isWarning)...)
+	}
+	return warnings
+}
+
+func isWarning(note string) bool {
+	return strings.HasPrefix(note, MissNote) || strings.HasPrefix(note, CheckAdvice)
+}
+
+// labelNotes returns the other notes of one piece. Those that are not true of all pieces begin with its domain.
 func labelNotes(piece proto.Coefficients, all []proto.Coefficients) []string {
-	return lists.Map(piece.Notes, func(note string) string {
+	return lists.Map(slices.DeleteFunc(slices.Clone(piece.Notes), isWarning), func(note string) string {
 		lacksNote := func(c proto.Coefficients) bool { return !slices.Contains(c.Notes, note) }
 		if slices.ContainsFunc(all, lacksNote) {
 			return "for " + describeDomain(piece.Domain) + ": " + note
@@ -142,8 +170,13 @@ func describeGrowth(terms []proto.Term) string {
 	return strings.Join(parts, " + ")
 }
 
-// IsChecked reports whether the last round of check runs for the formula's group had no miss.
+// IsChecked reports whether runs vouch for the sizes of a finished formula.
 func IsChecked(c proto.Coefficients) bool { return c.Checked.Passed() }
+
+// IsDraft reports whether a served formula is a draft, or was merged from one.
+func IsDraft(c proto.Coefficients) bool { return isDraft(c.Checked) }
+
+func isDraft(c *proto.Checked) bool { return c != nil && c.Verdict == proto.CheckDraft }
 
 // DescribeChecks is DescribeCheck for all domains of the set together. It is empty without a cap or a reserve.
 func (s Set) DescribeChecks() string {
@@ -151,7 +184,11 @@ func (s Set) DescribeChecks() string {
 	if i < 0 {
 		return ""
 	}
-	all := *cmp.Or(s[i].Checked, &proto.Checked{})
+	least := s[i].Checked
+	for _, c := range s.Target(s[i].Target) {
+		least = leastChecked(least, c.Checked)
+	}
+	all := *least
 	all.RunsInDomain = all.Runs
 	all.MissesInDomain = all.Misses
 	all.Replays = 0
@@ -178,7 +215,11 @@ func DescribeCheck(c proto.Coefficients) string {
 	}
 	text := fmt.Sprintf("%s, %d missed", lists.Counted(runs, "run"), misses)
 	switch {
+	case checked.Passed() && checked.Runs == 0:
+		text = "the cells' test runs"
 	case checked.Passed():
+	case isDraft(checked):
+		text = "DRAFT"
 	case misses > 0:
 		text = "UNCHECKED: " + text
 	default:

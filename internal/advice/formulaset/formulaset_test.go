@@ -77,8 +77,11 @@ func TestBreakdownRoundsUp(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	ofOneRow := "for " + describeDomain(large.Domain) + ": " + large.Notes[0]
-	if len(b.Notes) != 3 || !strings.Contains(b.Notes[1], "5.0 %") || b.Notes[2] != ofOneRow {
+	if len(b.Notes) != 2 || !strings.Contains(b.Notes[0], "5.0 %") || b.Notes[1] != ofOneRow {
 		t.Errorf("notes: %q", b.Notes)
+	}
+	if len(b.Warnings) != 1 || b.Warnings[0] != UncheckedNote {
+		t.Errorf("warnings: %q", b.Warnings)
 	}
 	small.Model, small.Notes = nil, large.Notes
 	if notes := (Set{small}).Breakdown().Notes; len(notes) > 0 {

@@ -102,14 +102,25 @@ func largestGap(c, other proto.Coefficients, d proto.Domain) proto.Bytes {
 	return most
 }
 
-// leastChecked returns the counts of the formula that was tested less. One that has not passed comes first.
+// leastChecked returns the counts of the formula that was tested less. A draft comes first, then one that has not passed.
 func leastChecked(a, b *proto.Checked) *proto.Checked {
 	x, y := *cmp.Or(a, &proto.Checked{}), *cmp.Or(b, &proto.Checked{})
-	if x.Passed() != y.Passed() && x.Passed() || x.Passed() == y.Passed() && cmp.Or(x.RunsInDomain-y.RunsInDomain, x.Runs-y.Runs, y.Misses-x.Misses) > 0 {
+	if cmp.Or(trust(x)-trust(y), x.RunsInDomain-y.RunsInDomain, x.Runs-y.Runs, y.Misses-x.Misses) > 0 {
 		x, y = y, x
 	}
 	x.Replays = min(x.Replays, y.Replays)
 	return &x
+}
+
+// trust ranks the verdicts, from a draft's up to one that has passed.
+func trust(c proto.Checked) int {
+	switch {
+	case isDraft(&c):
+		return 0
+	case !c.Passed():
+		return 1
+	}
+	return 2
 }
 
 // Lack returns the most by which a cap or reserve formula lies below others of its target, where their domains overlap.

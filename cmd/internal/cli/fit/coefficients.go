@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -57,10 +58,23 @@ func (r *reading) checkStrictly(answer api.CoefficientList) error {
 	if pinHasNote || len(answer.Coefficients) == 0 || len(answer.TooLow)+len(answer.NotCovered) > 0 {
 		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("the formulas are missing or may be too low")}
 	}
-	if slices.ContainsFunc(answer.Coefficients, isUncheckedLimit) {
-		return &exitcode.Error{Code: exitcode.Partial, Err: errUnchecked}
+	if unchecked := lists.Keep(answer.Coefficients, isUncheckedLimit); len(unchecked) > 0 {
+		return &exitcode.Error{Code: exitcode.Partial, Err: explainUnchecked(unchecked[0])}
 	}
 	return nil
+}
+
+// explainUnchecked says what would get a formula checked.
+func explainUnchecked(c proto.Coefficients) error {
+	if formulaset.IsDraft(c) {
+		return errors.New("a formula is still a DRAFT: wait until its sweep's check runs and fit have finished")
+	}
+	for _, note := range c.Notes {
+		if strings.HasPrefix(note, formulaset.CheckAdvice) {
+			return errors.New("a formula is UNCHECKED: " + cli.OneLine(note))
+		}
+	}
+	return errUnchecked
 }
 
 var errUnchecked = errors.New("a formula is UNCHECKED: wait for its sweep's check runs, " +
