@@ -1,10 +1,8 @@
 package web
 
 import (
-	"net/http"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -19,7 +17,7 @@ func anyStack(g proto.Group) proto.Group {
 }
 
 // withAllDrivers adds an entry for all drivers to the groups that have a cap and differ only in driver and
-// torch. It has the formulas of the newest driver until mergeDrivers replaces them.
+// torch. It has the formulas of the newest driver until showMerged replaces them.
 func withAllDrivers(groups []fitted) []fitted {
 	sharedKey := func(f fitted) string {
 		f.Group = anyStack(f.Group)
@@ -44,32 +42,18 @@ func withAllDrivers(groups []fitted) []fitted {
 	return groups
 }
 
-// mergeDrivers gives the chosen entry the formulas that hold under all drivers. If the fleet has none, the
-// page says why, and shows those of the newest driver under that driver's name.
-func (d *coefficientsData) mergeDrivers(r *http.Request, client *api.Client) error {
-	like := d.Chosen.Coefficients
-	like.Group = anyStack(like.Group)
-	query := api.PinQuery(like)
-	query.Del("revision")
-	query.Del("target")
-	list, err := client.Coefficients(r.Context(), query)
-	if err != nil {
-		return err
-	}
-	d.Uncovered = describeUncovered(list.NotCovered, list.NotCoveredGPUs)
-	d.Notices = lists.AddNew(nil, lists.Map(list.Missing, describeMissing)...)
-	merged := lists.Keep(list.Coefficients, func(c proto.Coefficients) bool {
-		return c.Group.Workload.Equal(like.Group.Workload) // a request also matches those with further parameters
+// showMerged gives the chosen entry the formulas that hold under all drivers. If the fleet has none, the
+// page says so, and shows those of the newest driver under that driver's name.
+func (d *coefficientsData) showMerged(found []proto.Coefficients) {
+	merged := lists.Keep(found, func(c proto.Coefficients) bool {
+		return c.Group.Workload.Equal(d.Chosen.Group.Workload) // a request also matches those with further parameters
 	})
 	if len(merged) > 0 {
 		d.Chosen.all = merged
 		d.Chosen.Coefficients = merged[0]
-		return nil
+		return
 	}
-	d.Notices = append(d.Notices, "No formula holds under all drivers, so this is one driver's.")
+	d.Warnings = append(d.Warnings, "no formula holds under all drivers, so this is one driver's")
 	newest := groupKey(d.Chosen.Coefficients)
 	d.Chosen = &d.Groups[slices.IndexFunc(d.Groups, func(f fitted) bool { return f.Key == newest })]
-	return nil
 }
-
-func describeMissing(m proto.MissingFormula) string { return m.Message }

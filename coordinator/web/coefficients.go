@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -36,9 +37,9 @@ type coefficientsData struct {
 	// Missing is about all groups.
 	Missing   []proto.MissingFormula
 	Uncovered uncovered
-	// Notices say why the chosen group lacks formulas for all drivers.
-	Notices []string
-	Rules   []quota.Rule // at the longest length of the chart
+	// Warnings say why the shown formulas may be too low, and Progress how far the fleet is with their successors.
+	Warnings, Progress []string
+	Rules              []quota.Rule // at the longest length of the chart
 }
 
 // fitted is a group with all its formulas. The embedded one is the peak that counts most of a process.
@@ -61,7 +62,6 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 		return nil, err
 	}
 	d := coefficientsData{Groups: withAllDrivers(fittedOf(list.Coefficients))}
-	d.Uncovered = describeUncovered(list.NotCovered, list.NotCoveredGPUs)
 	d.Missing = slices.DeleteFunc(list.Missing, func(m proto.MissingFormula) bool { return m.Group.Workload.Name == "" })
 	if len(d.Groups) == 0 {
 		return d, nil
@@ -72,13 +72,11 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 		return nil, errNoSubject
 	}
 	d.Chosen = &d.Groups[i]
-	if d.Chosen.about.isForAllDrivers() {
-		err = d.mergeDrivers(r, client)
-	}
-	if err != nil {
+	if err := d.askAboutChosen(r, client); err != nil {
 		return nil, err
 	}
 	d.Breakdown = d.Chosen.all.Breakdown()
+	d.Warnings = append(d.Warnings, d.Breakdown.Warnings...)
 	d.Loading = esmfold.LoadingOfFormula(d.Chosen.Coefficients)
 	drawn := d.Chosen.all.Target(cmp.Or(d.Breakdown.Target, d.Chosen.Target))
 	pinned := drawn[0]
@@ -110,6 +108,34 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 		d.Job = job.Address("/")
 	}
 	return d, nil
+}
+
+// askAboutChosen finds what a scheduler would be told with the chosen formulas. Warnings about others are left out.
+func (d *coefficientsData) askAboutChosen(r *http.Request, client *api.Client) error {
+	like := d.Chosen.Coefficients
+	if d.Chosen.about.isForAllDrivers() {
+		like.Group = anyStack(like.Group)
+	}
+	query := api.PinQuery(like)
+	query.Del("revision")
+	query.Del("target")
+	list, err := client.Coefficients(r.Context(), query)
+	if err != nil {
+		return err
+	}
+	d.Uncovered = describeUncovered(list.NotCovered, list.NotCoveredGPUs)
+	for _, m := range list.Missing {
+		switch m.Reason {
+		case string(quota.UnknownDriver):
+			d.Warnings = lists.AddNew(d.Warnings, m.Message)
+		case proto.MissingRunning, proto.MissingFitting:
+			d.Progress = lists.AddNew(d.Progress, m.Message)
+		}
+	}
+	if d.Chosen.about.isForAllDrivers() {
+		d.showMerged(list.Coefficients)
+	}
+	return nil
 }
 
 func groupKey(c proto.Coefficients) string {

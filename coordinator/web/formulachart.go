@@ -66,7 +66,8 @@ func stackAt(c proto.Coefficients, length, batch int) (edges [layers + 1]float64
 	return edges
 }
 
-// drawFormulas draws those formulas of one target, and those boundaries, that are for this batch size.
+// drawFormulas draws those formulas of one target, and those boundaries, that are for this batch size. The layers
+// start at zero, so that their heights can be compared.
 func drawFormulas(formulas []proto.Coefficients, batch int, cells []api.BoundaryEntry) (chart formulaChart) {
 	formulas = slices.DeleteFunc(slices.Clone(formulas), func(c proto.Coefficients) bool { return !c.Domain.Contains(c.Domain.SeqLen[0], batch) })
 	cells = slices.DeleteFunc(slices.Clone(cells), func(b api.BoundaryEntry) bool {
@@ -89,11 +90,6 @@ func drawFormulas(formulas []proto.Coefficients, batch int, cells []api.Boundary
 	}
 	room := max(1, (x.to-x.from)/25)
 	x.from, x.to, y.to = x.from-room, x.to+room, 1.03*y.to
-	fixed := atLongest[activationLayer]
-	y.from = max(0, fixed-(y.to-fixed)/3) // large weights would flatten the rest
-	for _, b := range cells {
-		y.from = min(y.from, 0.97*float64(b.Boundary.Boundary))
-	}
 	for layer, name := range []string{"weights and other fixed memory", "activations", "slack", "CUDA context"} {
 		p := part{Name: name, Class: fmt.Sprint("p", layer), Bytes: proto.Bytes(atLongest[layer+1] - atLongest[layer])}
 		for _, c := range formulas {
@@ -130,6 +126,6 @@ func traceEdge(c proto.Coefficients, batch, layer int) (points [][2]float64) {
 
 // pathThrough returns the SVG path of a line through the points.
 func pathThrough(points [][2]float64, x, y scale) string {
-	places := lists.Map(points, func(p [2]float64) string { return fmt.Sprint(round(x.at(p[0])), round(y.at(max(y.from, p[1])))) })
+	places := lists.Map(points, func(p [2]float64) string { return fmt.Sprint(round(x.at(p[0])), round(y.at(p[1]))) })
 	return "M" + strings.Join(places, "L")
 }
