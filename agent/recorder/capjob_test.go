@@ -21,7 +21,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-const jobCap = 500 * proto.MiB
+const jobCap, jobReserve = 500 * proto.MiB, 1200 * proto.MiB
 
 // inbox stands in for a coordinator. Like one, it refuses unknown fields.
 type inbox struct {
@@ -73,7 +73,7 @@ func (j job) underCap(t *testing.T, fleet jobreport.Fleet) job {
 	if err := os.WriteFile(filepath.Join(folder, "sitecustomize.py"), []byte(recorder.CapHook()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	told := jobreport.Job{Cap: jobCap, Description: "fold, length 512, batch 1", Fleet: fleet,
+	told := jobreport.Job{Cap: jobCap, Reserve: jobReserve, Description: "fold, length 512, batch 1", Fleet: fleet,
 		Question: jobreport.Question{Workload: "fold", SeqLen: 512, Batch: 1}}
 	env := append([]string{"PYTHONPATH=" + torchtest.StandIn(t), jobreport.EnvJob + "=" + told.Encode()}, j.env...)
 	j.env = recorder.CapEnviron(env, folder, int64(jobCap))

@@ -9,6 +9,7 @@ from _thread import (  # now, before gevent can replace them
     start_new_thread,
 )
 
+from oomfleet_arrival import Arrival
 from oomfleet_errors import WrappedErrorWatch
 from oomfleet_exits import ExitWatch, SigtermWatch, find_uncaught_error, quietly
 from oomfleet_report import Origin, find_driver_version
@@ -142,6 +143,7 @@ class Ending:
 
     def __init__(self) -> None:
         self.origin = Origin()
+        self.arrival = Arrival()
         self.exits = ExitWatch(self.finish)
         self.sigterm: SigtermWatch | None = None
         self.pid = 0
@@ -164,12 +166,19 @@ class Ending:
         start_new_thread(self.work, ())
         self.pid = os.getpid()
         self.origin.read(self.memory.cap.limit)
+        quietly(self.check_arrival)
         self.exits.watch_os_exit()
         self.memory.watch_resets()
         quietly(self.memory.watch_errors, self.watch_sigterm)
         if self.origin.wants_report():
             quietly(self.exits.watch_exit_code)
             self.watch_sigterm()
+
+    def check_arrival(self) -> None:
+        torch = self.memory.torch
+        line = self.arrival.check(self.origin.job, torch.cuda.get_device_properties(0).name, str(torch.__version__))
+        if line:
+            self.say(line)
 
     def watch_sigterm(self) -> None:
         """Is called once there is something to say. The first process of a container does not end on that signal."""
@@ -221,10 +230,12 @@ class Ending:
             if not is_harmless:
                 outcome = {"cap": "out_of_memory", "card": "card_full"}.get(refusal.cause, outcome)
         if self.origin.wants_report():
+            card = memory.torch.cuda.get_device_properties(device)
             result = {
                 "outcome": outcome,
                 "peak_allocated_bytes": memory.peaks[device],
-                "gpu": memory.torch.cuda.get_device_properties(device).name,
+                "gpu": card.name,
+                "card_bytes": card.total_memory,
                 "driver": find_driver_version(),
                 "torch": str(memory.torch.__version__),
             }
@@ -242,6 +253,8 @@ class Ending:
         else:
             cause = f"at {cap}" + (f", when it needed {refusal.needed // MIB} MiB or more" if refusal.needed else "")
             advice = self.advise_on_cap(refusal.needed)
+            if self.origin.job.get("assumes"):
+                advice += f" The cap assumes {self.origin.job['assumes']}"
         if is_harmless:
             return f"PyTorch was refused memory {cause}, and made do with less. More may make the job faster."
         return f"this job ran out of GPU memory {cause}. {advice}"

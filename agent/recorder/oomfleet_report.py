@@ -8,6 +8,9 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
+# Coordinators before 0.10.0 refuse a report with these fields.
+NEWER_FIELDS = ("duration_seconds", "reserve_bytes", "card_bytes")
+
 
 def is_reporting_off() -> bool:
     return os.environ.get("OOMFLEET_REPORT", "").lower() in ("0", "off", "false", "no")
@@ -33,6 +36,8 @@ class Origin:
         self.text = os.environ.get("OOMFLEET_JOB", "")
         self.job: dict[str, Any] = {}
         self.host = os.environ.get("OOMFLEET_HOST") or os.uname().nodename
+        self.machine = os.uname().nodename
+        self.began = 0.0
         self.token = os.environ.get("OOMFLEET_TOKEN", "")
         self.token_file = self.find_file("OOMFLEET_TOKEN_FILE")
         self.ca_file = self.find_file("OOMFLEET_CA")
@@ -45,7 +50,9 @@ class Origin:
     def read(self, cap: int) -> None:
         """Reads the description of the job, unless it was inherited from a job with another cap."""
         import json
+        import time
 
+        self.began = time.monotonic()
         try:
             job = json.loads(self.text)
         except ValueError:
@@ -57,11 +64,19 @@ class Origin:
         return bool(self.job.get("servers")) and not is_reporting_off()
 
     def send(self, result: dict[str, Any], deadline: float) -> None:
-        """Tries the coordinators in turn, but never after one may have counted the report."""
-        import json
         import time
 
         report = {"question": self.job["question"], "cap_bytes": self.job["cap_bytes"], "host": self.host, **result}
+        report["duration_seconds"] = round(time.monotonic() - self.began, 3)
+        report["reserve_bytes"] = self.job.get("reserve_bytes", 0)
+        if self.post(report, deadline) == 422:
+            self.post({name: value for name, value in report.items() if name not in NEWER_FIELDS}, deadline)
+
+    def post(self, report: dict[str, Any], deadline: float) -> int:
+        """Tries the coordinators in turn, but never after one may have counted the report. Returns its status, or 0."""
+        import json
+        import time
+
         body = json.dumps(report).encode()
         servers = self.job["servers"]
         for i, server in enumerate(servers):
@@ -74,9 +89,10 @@ class Origin:
             try:
                 answer = connection.getresponse()
                 if answer.status != 503 or b'"uncertain"' in answer.read(4096):
-                    return
+                    return int(answer.status)
             finally:
                 connection.close()
+        return 0
 
     def connect(self, server: str, timeout: float) -> tuple[Any, str, dict[str, str]]:
         """Connects directly: a job's proxy is there for the internet, and must not see the token."""
@@ -84,6 +100,9 @@ class Origin:
         import urllib.parse
 
         url = urllib.parse.urlsplit(server)
+        is_local = self.is_this_machine(url.hostname or "")
+        if is_local and self.job.get("loopback_host", self.machine) != self.machine:
+            raise ValueError("this address led to the fleet on another machine")
         headers = {"Content-Type": "application/json"}
         token = self.read_token()
         if token:
@@ -91,7 +110,7 @@ class Origin:
         connection: http.client.HTTPConnection
         if url.scheme == "https":
             connection = http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self.load_authorities())
-        elif not token or self.job.get("insecure") or self.is_this_machine(url.hostname or ""):
+        elif not token or self.job.get("insecure") or is_local:
             connection = http.client.HTTPConnection(url.netloc, timeout=timeout)
         else:
             raise ValueError("the token would be sent unencrypted")
@@ -107,9 +126,10 @@ class Origin:
         import ipaddress
 
         try:
-            return host == "localhost" or ipaddress.ip_address(host).is_loopback
+            address = ipaddress.ip_address(host)
         except ValueError:
-            return False
+            return host == "localhost"
+        return address.is_loopback or address.is_unspecified
 
     def read_token(self) -> str:
         """Takes the same token as fleetctl would: from its flag, else from the job's own variables."""

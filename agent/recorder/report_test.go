@@ -1,6 +1,7 @@
 package recorder_test
 
 import (
+	"bytes"
 	"encoding/pem"
 	"io"
 	"net/http"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -18,13 +20,16 @@ import (
 func TestReportHoldsOnlyWhatIsPromised(t *testing.T) {
 	fleet := &inbox{}
 	script := "torch.hold(400)\ntorch.cuda.reset_peak_memory_stats()\ntorch.hold(20)\nos.environ.clear()"
+	script += "\ntime.sleep(0.002)"
 	j := job{python: "python3", script: script, env: []string{"OOMFLEET_HOST=node-7", "http_proxy=http://127.0.0.1:1"}}
 	j.underCap(t, jobreport.Fleet{Servers: []string{serve(t, fleet)}}).run(t)
 	got, _ := fleet.taken()
 	want := jobreport.Report{Question: jobreport.Question{Workload: "fold", SeqLen: 512, Batch: 1}, Cap: jobCap,
-		Peak: 400 * proto.MiB, Outcome: jobreport.Passed, Host: "node-7", GPU: "Stand-in GPU", Torch: "2.11.0+cu130"}
+		Peak: 400 * proto.MiB, Outcome: jobreport.Passed, Host: "node-7", GPU: "Stand-in GPU", Torch: "2.11.0+cu130",
+		Reserve: jobReserve, Card: 24 * proto.GiB}
 	if len(got) == 1 {
 		want.Driver = got[0].Driver // this machine's, if it has one
+		want.Seconds = max(got[0].Seconds, 0.001)
 	}
 	if !reflect.DeepEqual(got, []jobreport.Report{want}) {
 		t.Errorf("got %+v, want %+v", got, want)
@@ -124,5 +129,37 @@ func TestTroubleWithTheReportDoesNotReachTheJob(t *testing.T) {
 				t.Errorf("the job ended with %+v, and the fleet got %+v", got, reports)
 			}
 		})
+	}
+}
+
+func TestLoopbackAddressOfAnotherMachineIsNotUsed(t *testing.T) {
+	here, err := os.Hostname()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for host, want := range map[string]int{here: 1, "login-" + here: 0} {
+		listener := &inbox{}
+		told := jobreport.Fleet{Servers: []string{serve(t, listener)}, LoopbackHost: host}
+		job{python: "python3", script: use, env: []string{"OOMFLEET_TOKEN=secret"}}.underCap(t, told).run(t)
+		if _, tokens := listener.taken(); len(tokens) != want {
+			t.Errorf("with an address from %s, the listener on %s got %q", host, here, tokens)
+		}
+	}
+}
+
+func TestOlderCoordinatorGetsTheReportWithoutNewerFields(t *testing.T) {
+	fleet := &inbox{}
+	older := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if regexp.MustCompile(`duration_seconds|reserve_bytes|card_bytes`).Match(body) {
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		fleet.ServeHTTP(w, r)
+	})
+	job{python: "python3", script: use}.underCap(t, jobreport.Fleet{Servers: []string{serve(t, older)}}).run(t)
+	if reports, _ := fleet.taken(); len(reports) != 1 {
+		t.Errorf("the fleet got %+v", reports)
 	}
 }

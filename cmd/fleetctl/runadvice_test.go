@@ -25,7 +25,7 @@ func TestMarginInTheLastLineLetsTheJobPass(t *testing.T) {
 			t.Errorf("with --margin %s: exit %d\n%s", proposed[1], code, said)
 		}
 	}
-	if _, said := run(16000); !strings.HasSuffix(said, "it needs a larger card.\n") {
+	if _, said := run(16000); !strings.Contains(said, "it needs a larger card. The cap assumes a 16-bit") {
 		t.Errorf("the job said: %s", said)
 	}
 }

@@ -24,14 +24,15 @@ type savings struct {
 
 func newSavings() *savings {
 	counter := func(name, help string) *prometheus.CounterVec {
-		options := prometheus.CounterOpts{Namespace: metric.Namespace, Name: name, Help: help + " Only the leader counts."}
+		help += " Only the leader counts."
+		options := prometheus.CounterOpts{Namespace: metric.Namespace, Name: name, Help: help}
 		return prometheus.NewCounterVec(options, []string{"workload", "token"})
 	}
 	return &savings{
 		reserved: counter("job_reserved_byte_seconds_total", "Each job's reserve times its duration."),
 		peak:     counter("job_peak_byte_seconds_total", "The peak of each job's tensors times its duration."),
 		cards:    counter("job_card_byte_seconds_total", "The memory of each job's whole card times its duration."),
-		died:     counter("jobs_out_of_memory_total", "Processes that ran out of memory, at their cap or on a full card."),
+		died:     counter("jobs_out_of_memory_total", "Processes that ran out of memory, at their cap or the card's."),
 		accounts: map[account]bool{},
 	}
 }

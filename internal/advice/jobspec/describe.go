@@ -34,6 +34,11 @@ func ListAssumptions(r answer.Recommendation) (out []string) {
 	return out
 }
 
+// describeAssumptions is ListAssumptions in one phrase, to follow the word "assumes".
+func describeAssumptions(r answer.Recommendation) string {
+	return strings.TrimPrefix(strings.Join(ListAssumptions(r), "; it also "), "assumes ")
+}
+
 // Summary is the answer in a line, for a comment.
 func Summary(r answer.Recommendation) string {
 	text := fmt.Sprintf("%s quota %s for %s (%s data; %s)", r.QuotaKind, r.Quota.InMiB(), DescribeJob(r), r.Origin, DescribeBasis(r))

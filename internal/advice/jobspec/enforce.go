@@ -34,6 +34,14 @@ func CheckTorch(version string) error {
 // older versions ignore. With hook, recorder.CapHook will be on the job's PYTHONPATH and
 // caps every version.
 func Enforce(r answer.Recommendation, o Options, hook bool) (Spec, error) {
+	s, err := limit(r, o, hook)
+	if assumptions := describeAssumptions(r); assumptions != "" {
+		s.Annotations = append(s.Annotations, Pair{"assumes", assumptions})
+	}
+	return s, err
+}
+
+func limit(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	if r.QuotaKind != proto.QuotaAllocator {
 		return build(r, o)
 	}

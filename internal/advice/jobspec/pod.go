@@ -21,6 +21,8 @@ type Pod struct {
 	GPUs, GPUMem int64
 	// Reserve is how many MiB of a card the job takes; 0 where that is not known.
 	Reserve int64
+	// CardMiB is the card's usable memory; 0 where that is not known.
+	CardMiB int64
 	// Share is what to request for Reserve from a scheduler that counts nvidia-smi's total, in MiB.
 	Share int64
 	// Overbooked is a warning if the scheduler may put more copies of the job on a card than fit.
@@ -44,6 +46,7 @@ func (p Pod) Limits() []Pair {
 func newPod(r answer.Recommendation, o Options) Pod {
 	p := Pod{Container: containerName(r.Workload), GPUs: int64(max(1, o.GPUs)), Reserve: wholeMiBUp(r.Card)}
 	p.Share = shareOfTotal(p.Reserve, o.Card.Usable)
+	p.CardMiB = int64(o.Card.Usable / proto.MiB)
 	if r.Card > 0 && r.AllocatorCap > 0 {
 		p.Annotations = []Pair{{"card-bytes", fmt.Sprint(int64(r.Card))}, {"allocator-cap-bytes", fmt.Sprint(int64(r.AllocatorCap))}}
 	}

@@ -1,7 +1,9 @@
 package jobspec
 
 import (
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -18,7 +20,15 @@ type Reporting struct {
 
 // Variable returns what tells the import hook which job an answer's cap is for, and where to report.
 func (to Reporting) Variable(r answer.Recommendation) Pair {
-	job := jobreport.Job{Cap: r.Quota, Description: DescribeJob(r)}
+	return Pair{jobreport.EnvJob, to.describe(r, []answer.Recommendation{r}).Encode()}
+}
+
+// describe returns the job that gets the cap of r. onEachCard has the answers for all cards that the cap holds on.
+func (to Reporting) describe(r answer.Recommendation, onEachCard []answer.Recommendation) jobreport.Job {
+	job := jobreport.Job{Cap: r.Quota, Reserve: r.Card, Description: DescribeJob(r), Assumes: describeAssumptions(r)}
+	job.Cards = listCards(onEachCard)
+	job.Settings = listSettings(r)
+	_, job.IsSweptProgram = r.Command()
 	if to.TakesMargin {
 		job.Margin = describeMargin(r)
 	}
@@ -30,7 +40,29 @@ func (to Reporting) Variable(r answer.Recommendation) Pair {
 			SeqLen: r.SeqLen, Batch: r.Batch, ManyInputs: r.Stream != nil,
 		}
 	}
-	return Pair{jobreport.EnvJob, job.Encode()}
+	return job
+}
+
+// listCards returns the cards of some answers, or nil if one of them has only a size.
+func listCards(answers []answer.Recommendation) (all []jobreport.Card) {
+	for _, r := range answers {
+		model := deviceOf(cards.Card{Name: nameCard(r)}).Model
+		if model == "" {
+			return nil
+		}
+		all = append(all, jobreport.Card{Name: nameCard(r), Model: model})
+	}
+	return all
+}
+
+// listSettings returns the variables that change what PyTorch allocates, as an answer has them.
+func listSettings(r answer.Recommendation) map[string]string {
+	env := EnvForAnyTorch(r)
+	settings := map[string]string{}
+	for _, name := range []string{allocator.EnvConf, "PYTORCH_NO_CUDA_MEMORY_CACHING", "CUBLAS_WORKSPACE_CONFIG"} {
+		settings[name] = env[name]
+	}
+	return settings
 }
 
 // describeMargin returns the part of an answer's margins that --margin replaces, and how far it may grow.

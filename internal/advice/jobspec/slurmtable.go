@@ -71,6 +71,9 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 	if t.builtin = r.IsBuiltIn(); t.builtin {
 		row[2] += builtinMark
 	}
+	if assumptions := describeAssumptions(r); assumptions != "" {
+		row[2] += "; assumes " + assumptions
+	}
 	for _, warning := range s.Warnings {
 		row[2] += "; warning: " + warning
 	}

@@ -2,6 +2,8 @@ package jobreport
 
 import (
 	"encoding/json"
+	"net/netip"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -29,6 +31,9 @@ func IsOff() bool {
 // Fleet says how a job reaches the coordinators. It holds no secret.
 type Fleet struct {
 	Servers []string `json:"servers,omitempty"`
+	// LoopbackHost is the machine on which the loopback addresses in Servers lead to the fleet. A job on any other
+	// does not use them, since anybody may listen there.
+	LoopbackHost string `json:"loopback_host,omitempty"`
 	// Insecure lets the job send its token without TLS.
 	Insecure bool `json:"insecure,omitempty"`
 	// TokenFile is set only by a command that the job's own user runs.
@@ -38,12 +43,43 @@ type Fleet struct {
 	CA     string `json:"ca,omitempty"`
 }
 
+// ReachesOtherMachines reports whether a job on another machine has an address to report to.
+func (f Fleet) ReachesOtherMachines() bool {
+	return slices.ContainsFunc(f.Servers, func(server string) bool { return !IsLoopback(server) })
+}
+
+// IsLoopback reports whether a URL leads to whichever machine uses it.
+func IsLoopback(server string) bool {
+	address, err := url.Parse(server)
+	if err != nil {
+		return false
+	}
+	ip, _ := netip.ParseAddr(address.Hostname())
+	return strings.EqualFold(address.Hostname(), "localhost") || ip.IsLoopback() || ip.IsUnspecified()
+}
+
+// Card is a GPU model that a cap was made for.
+type Card struct {
+	Name string `json:"name"`
+	// Model is the word by which the hook knows it among the driver's name, like "5090".
+	Model string `json:"model"`
+}
+
 // Job is what a job is told about its cap.
 type Job struct {
 	// Cap tells the hook whether the rest is about the cap in force, or was inherited from another job.
 	Cap proto.Bytes `json:"cap_bytes"`
 	// Description names the workload and size in the job's last line.
 	Description string `json:"description"`
+	// Assumes says what the job must do for the cap to hold, in words that follow "the cap assumes".
+	Assumes string `json:"assumes,omitempty"`
+	// Reserve goes into the job's report.
+	Reserve proto.Bytes `json:"reserve_bytes,omitempty"`
+	// Cards and Settings are compared with what the job finds when CUDA starts. An empty setting is unset.
+	Cards    []Card            `json:"cards,omitempty"`
+	Settings map[string]string `json:"settings,omitempty"`
+	// IsSweptProgram says that the settings which the job's own Python makes were part of the measurement.
+	IsSweptProgram bool `json:"swept_program,omitempty"`
 	// Margin is set if the job's user can ask for another margin, as with fleetctl run.
 	Margin *Margin `json:"margin,omitempty"`
 	// Question and Fleet are empty unless the cap came from a fleet.
@@ -63,5 +99,7 @@ type Margin struct {
 func (j Job) Encode() string {
 	text, _ := json.Marshal(j) // of strings and numbers, which cannot fail
 	// Kubernetes expands $(NAME) in a value, and the Slurm plugin lists variables between semicolons.
-	return strings.NewReplacer("$", `\u0024`, ";", `\u003b`).Replace(string(text))
+	// Apptainer evaluates a value like a shell's text in double quotes.
+	escapes := []string{"$", `\u0024`, ";", `\u003b`, "`", `\u0060`, `\\`, `\u005c`, `\"`, `\u0022`}
+	return strings.NewReplacer(escapes...).Replace(string(text))
 }
