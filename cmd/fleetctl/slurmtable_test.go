@@ -47,3 +47,18 @@ func TestSlurmTableUnderTwoDrivers(t *testing.T) {
 		t.Errorf("exit code %d: %s%s%s", code, out, errs, table)
 	}
 }
+
+func TestSlurmTableSaysWhatTheCapAssumesAndWhoCannotReport(t *testing.T) {
+	serveWorld(t, traceDir)
+	file := filepath.Join(t.TempDir(), "esmfold.tsv")
+	_, errs, _ := fleetctl(t, "slurm", "table", "--out", file, "--from=384", "--to=384", "--origin=simulated")
+	if !strings.Contains(errs, "jobs on other machines cannot report") {
+		t.Errorf("no warning of a fleet on loopback: %s", errs)
+	}
+	table, _ := os.ReadFile(file)
+	for _, want := range []string{"; assumes a 16-bit language model", `"loopback_host":"`, `"model":"H200"`} {
+		if !strings.Contains(string(table), want) {
+			t.Errorf("no %s in %s", want, table)
+		}
+	}
+}

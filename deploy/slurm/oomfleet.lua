@@ -1,177 +1,48 @@
--- Gives a batch job with --gres=gpu:1 --comment=oomfleet:NAME:LENGTH (or FROM..TO) its
--- share of the card and its allocator cap. job_submit.lua calls it. For Lua 5.1 and later.
+-- Gives a batch job with one GPU and --comment=oomfleet:NAME:LENGTH (or FROM..TO) its share
+-- of the card and its allocator cap. job_submit.lua calls it. For Lua 5.1 and later.
 --
--- slurmctld holds its locks while this runs, so it only reads slurm.conf and one table
--- that `fleetctl slurm table` wrote. Keep the tables on a local disk. It rejects no job:
--- without an answer the job stays as it was submitted, and sbatch prints why.
+-- A job gets a share only if its cap will reach it. The plugin rejects no job: otherwise
+-- the job stays as it was submitted, and sbatch prints what to change.
+--
+-- slurmctld holds its locks while this runs, so it only reads slurm.conf and the tables
+-- that `fleetctl slurm table` wrote. Keep those on a local disk.
 local oomfleet = {}
 
 local FORMAT = "oomfleet-slurm-table/1"
-local NAME = "%w[%w_.-]*" -- of a file or folder: no slash, and no dot in front
-local LIMITS = { CUDA_MPS_PINNED_DEVICE_MEM_LIMIT = true, OOMFLEET_MEMORY_FRACTION = true, OOMFLEET_CAP_BYTES = true }
 
-local function skip(...)
-	error(string.format(...), 0)
-end
-
-local function split(text, separator)
-	local fields = {}
-	for field in (text .. separator):gmatch("(.-)" .. separator) do
-		fields[#fields + 1] = field
+-- The other parts lie beside this file. Without one of them, jobs must still be accepted.
+local common, batch_script, request, environment
+local here = debug.getinfo(1, "S").source:match("^@(.*/)") or ""
+local is_complete, why_incomplete = pcall(function()
+	common = dofile(here .. "oomfleet_common.lua")
+	batch_script = assert(loadfile(here .. "oomfleet_script.lua"))(common)
+	request = assert(loadfile(here .. "oomfleet_request.lua"))(common)
+	environment = assert(loadfile(here .. "oomfleet_env.lua"))(common)
+end)
+if not is_complete then
+	function oomfleet.submit(job)
+		if (job.comment or ""):find("oomfleet:", 1, true) then
+			slurm.log_user("oomfleet: job unchanged: %s: tell your administrator", tostring(why_incomplete))
+		end
 	end
-	return fields
+	return oomfleet
 end
+local NAME, given, read_file, skip, split = common.NAME, common.given, common.read_file, common.skip, common.split
 
-local function given(value, unset)
-	return value ~= unset and value or nil
-end
-
-local function read_file(path)
-	local file = io.open(path)
-	if not file then
-		return nil
-	end
-	local text = file:read("*a")
-	file:close()
-	return text or ""
-end
-
-local function partition_of(job, partitions)
-	local name = job.partition
+local function partitions_of(job, partitions)
+	local list = job.partition
 	for key, partition in pairs(partitions) do
-		if not name and partition.flag_default == 1 then
-			name = key
+		if not list and partition.flag_default == 1 then
+			list = key
 		end
 	end
-	if not (name or ""):match("^" .. NAME .. "$") then
-		skip("a quota is for one card model: name one partition")
-	end
-	return name
-end
-
--- Finds the request for one GPU. Versions of Slurm write "gres:" or "gres/" before it,
--- and the job's own spelling is kept.
-local function gpu_of(job)
-	local found = {}
-	local items = split(job.tres_per_node or "", ",")
-	for at, item in ipairs(items) do
-		local prefix = item:match("^gres[:/]") or ""
-		local words = split(item:sub(#prefix + 1):gsub("=", ":"), ":")
-		if words[1] == "gpu" then
-			local count = words[#words]:match("^%d+$") and table.remove(words) or "1"
-			found[#found + 1] = { items = items, at = at, prefix = prefix, type = words[2], one = count == "1" and #words <= 2 }
+	local names = split(list or "", ",")
+	for _, name in ipairs(names) do
+		if not name:match("^" .. NAME .. "$") then
+			skip("a quota is for one card model: name one partition")
 		end
 	end
-	local gpu = found[1]
-	if #found ~= 1 or not gpu.one or gpu.type and not gpu.type:match("^" .. NAME .. "$") then
-		skip("ask for one GPU, with --gres=gpu:1")
-	end
-	for field, unset in pairs({ num_tasks = slurm.NO_VAL, min_nodes = slurm.NO_VAL, ntasks_per_node = slurm.NO_VAL16, ntasks_per_tres = slurm.NO_VAL16 }) do
-		if (given(job[field], unset) or 1) > 1 then
-			skip("a quota is for one process, and the job has several tasks")
-		end
-	end
-	if given(job.het_job_offset, slurm.NO_VAL) then
-		skip("a quota is for one process, and the job is heterogeneous")
-	end
-	return gpu
-end
-
--- Refuses what counts by GPUs, in the job or in its steps: a job with shards has none.
-local function check_shareable(job, commands)
-	if job.shared == 0 then
-		skip("a job with --exclusive shares no GPU")
-	end
-	local counts_gpus = given(job.ntasks_per_tres, slurm.NO_VAL16)
-	for _, field in ipairs({ "tres_per_job", "tres_per_task", "tres_per_socket", "cpus_per_tres", "mem_per_tres", "tres_freq", "tres_bind" }) do
-		counts_gpus = counts_gpus or (job[field] or ""):find("gpu", 1, true)
-	end
-	if counts_gpus then
-		skip("leave out --gpus, --gpu-bind, --gpu-freq and the --...-per-gpu options, which need a whole GPU")
-	end
-	for _, name in ipairs({ "GPUS_PER_NODE", "GPUS", "GPUS_PER_TASK", "GPUS_PER_SOCKET", "GRES" }) do
-		if job.environment["SLURM_" .. name] then
-			skip("SLURM_%s would make srun ask for a whole GPU: submit with --gres=gpu:1 alone", name)
-		end
-	end
-	local has_steps = commands:find("%f[%w]srun%f[%W]")
-	for _, option in ipairs({ "%-%-gres", "%-%-gpus", "%-%-gpu%-[bf]%a+", "%-%-%a+%-per%-gpu", "%-%-tres%-", "%f[%-]%-G" }) do
-		if has_steps and commands:find(option) then
-			skip("the script has srun and %s, which would need a whole GPU: leave it out, steps inherit the job's share", commands:match(option))
-		end
-	end
-	local variable = commands:match("%f[%u_]SLURM_[%u_]*GPUS[%u_]*")
-	if variable then
-		skip("the script uses %s, which a job with shards may not have", variable)
-	end
-end
-
--- Calls visit with the settings of each line of a file of Slurm's, by lower-case key.
-local function read_conf(path, visit, state)
-	local text = read_file(path) or skip("%s cannot be read, so DefCpuPerGPU and DefMemPerGPU are unknown: tell your administrator", path)
-	for line in text:gsub("#[^\n]*", ""):gsub("\\[ \t\r]*\n", ""):gmatch("[^\n]+") do
-		local word, included = line:match("^%s*(%a+)%s+(%S+)")
-		if word and word:lower() == "include" then
-			included = included:gsub("%%c", state.cluster or "")
-			read_conf(included:find("^/") and included or path:match("^(.-)[^/]*$") .. included, visit, state)
-		elseif not line:find("^%s*NodeName") then
-			local settings = {}
-			for key, value in line:gmatch('(%a+)%s*=%s*"?([^%s"]*)') do
-				settings[key:lower()] = value
-			end
-			state.cluster = settings.clustername and settings.clustername:lower() or state.cluster
-			visit(settings)
-		end
-	end
-end
-
--- Returns a partition's defaults and limits. Slurm does not show them all to plugins.
-local function read_partition(conf, name)
-	local cluster, default, own = {}, {}, nil
-	read_conf(conf, function(settings)
-		local to = cluster
-		if settings.partitionname == name then
-			own = {}
-			to = own
-		elseif settings.partitionname then
-			to = not own and settings.partitionname:upper() == "DEFAULT" and default or {}
-		end
-		for key, value in pairs(settings) do
-			to[key] = value
-		end
-	end, {})
-	local found = {}
-	for _, key in ipairs({ "defcpupergpu", "defmempergpu", "maxmempercpu", "maxmempernode" }) do
-		local text = own and (own[key] or default[key]) or cluster[key] or "0"
-		if not tonumber(text) and key:find("^def") then
-			skip("%s=%s in slurm.conf is not a plain number: tell your administrator", key, text)
-		end
-		found[key] = given(tonumber(text), 0)
-	end
-	return found
-end
-
--- Returns the job's fields that keep what DefCpuPerGPU and DefMemPerGPU would give it.
--- Slurm applies neither to shards.
-local function keep_host_resources(job, partition)
-	local fields = {}
-	local per_task = given(job.cpus_per_task, slurm.NO_VAL16)
-	local cpus = math.max(per_task or 1, given(job.pn_min_cpus, slurm.NO_VAL16) or 1)
-	if partition.defcpupergpu and not per_task then
-		if cpus > partition.defcpupergpu then
-			skip("--mincpus could give other CPUs with shards: use --cpus-per-task")
-		end
-		cpus = partition.defcpupergpu
-		-- As sbatch fills them in for --cpus-per-task.
-		fields = { cpus_per_task = cpus, min_cpus = cpus, pn_min_cpus = cpus }
-	end
-	if partition.defmempergpu and not job.min_mem_per_node and not job.min_mem_per_cpu then
-		if partition.defmempergpu > math.min(partition.maxmempernode or math.huge, cpus * (partition.maxmempercpu or math.huge)) then
-			skip("DefMemPerGPU is above the partition's memory limit: give --mem")
-		end
-		fields.pn_min_memory = partition.defmempergpu
-	end
-	return fields
+	return names
 end
 
 -- Returns the key of the narrowest row that holds a range. Rows go from narrow to wide.
@@ -208,34 +79,6 @@ local function look_up(path, length, range_end)
 	return row, head
 end
 
--- A job that is submitted from within a job inherits that one's variables, and a cap
--- that was for another run. OOMFLEET_SET lists what this plugin set there.
-local function forget_inherited(env)
-	for name, value in (env.OOMFLEET_SET or ""):gmatch("([%w_]+)=([^;]*)") do
-		if env[name] == value and name:find("^PYTORCH_") then
-			env[name] = value:gsub(",?per_process_memory_fraction:[%d.]+", "")
-		elseif env[name] == value and LIMITS[name] then
-			env[name] = "" -- a plugin cannot unset one
-		end
-	end
-end
-
--- Sets a variable for the script and its steps. srun applies sbatch's --export again,
--- which would drop the variable or put back its value without the cap.
-local function export(env, name, value)
-	env[name] = value
-	local list = env.SLURM_EXPORT_ENV or "ALL"
-	if list:upper() == "NONE" or list:upper() == "NIL" then
-		env.SLURM_EXPORT_ENV = name
-	elseif list:upper() ~= "ALL" then
-		list = "," .. list
-		for _, item in ipairs({ '"%s=[^"]*"', "'%s=[^']*'", "%s=[^,]*" }) do
-			list = list:gsub("," .. item:format(name), "")
-		end
-		env.SLURM_EXPORT_ENV = (list .. "," .. name):sub(2)
-	end
-end
-
 local function parse_comment(comment)
 	local name, lengths = comment:match("oomfleet:(" .. NAME .. "):(%S+)")
 	local first, last = (lengths or ""):match("^(%d+)%.%.(%d+)$")
@@ -246,25 +89,6 @@ local function parse_comment(comment)
 	return name, first, last
 end
 
-local function check_settings(env, commands, settings)
-	for _, variable in ipairs({ "PYTORCH_CUDA_ALLOC_CONF", "PYTORCH_ALLOC_CONF" }) do
-		local own = env[variable] or ""
-		local differs = own ~= "" and own ~= settings
-		for value in commands:gmatch(variable .. "=[\"']?([^%s;\"']*)") do
-			differs = differs or value ~= settings
-		end
-		if differs then
-			skip("the table does not hold under your %s: unset it, or ask for a table with it", variable)
-		end
-	end
-	for variable in pairs(LIMITS) do
-		if (env[variable] or "") ~= "" then
-			skip("the job has its own limit in %s", variable)
-		end
-	end
-end
-
--- hook is the folder of the Python file that sets a cap in bytes under any torch.
 -- Returns the row with only the variables that are marked for use with the import hook.
 -- The others are for older plugins, and an older table has no marked ones.
 local function select_variables(row)
@@ -275,60 +99,99 @@ local function select_variables(row)
 	return #selected > 2 and selected or row
 end
 
-local function set_variables(env, row, hook)
-	for i = 3, #row do
-		local variable, value = row[i]:match("^([^=]+)=(.*)$")
-		export(env, variable, value)
-		-- torch reads the old name first, even where it is empty.
-		if not hook and variable == "PYTORCH_ALLOC_CONF" and env.PYTORCH_CUDA_ALLOC_CONF then
-			export(env, "PYTORCH_CUDA_ALLOC_CONF", value)
-		end
+-- Returns what the job would get in a partition: the row of its table, and the fields to change.
+local function plan_for(job, gpu, partition, site)
+	local name, length, range_end = parse_comment(job.comment)
+	local path = site.folder .. "/" .. partition .. (gpu.type and "/" .. gpu.type or "") .. "/" .. name .. ".tsv"
+	local row, head = look_up(path, length, range_end)
+	local kind, count = row[1]:match("^(%a+):(%d+)$")
+	local plan = { row = select_variables(row), settings = head[4], hook = given(head[5], ""), fields = {} }
+	plan.gres = kind .. (gpu.type and ":" .. gpu.type or "") .. ":" .. count
+	plan.is_share = kind ~= "gpu"
+	if plan.is_share then
+		plan.fields = request.share(job, gpu, plan.gres, site.conf, partition)
 	end
-	if hook then
-		local path = given(env.PYTHONPATH, "") or hook
-		export(env, "PYTHONPATH", split(path, ":")[1] == hook and path or hook .. ":" .. path)
-	end
-	env.OOMFLEET_SET = table.concat(row, ";", 3)
+	return plan
 end
 
-local function apply(job, partitions, folder, conf)
-	local name, length, range_end = parse_comment(job.comment)
+local function describe(plan)
+	local fields = {}
+	for field, value in pairs(plan.fields) do
+		fields[#fields + 1] = field .. "=" .. value
+	end
+	table.sort(fields)
+	return table.concat({ table.concat(plan.row, " "), table.concat(fields, " "), plan.hook }, " ")
+end
+
+-- Returns the plan that holds in each of the job's partitions.
+local function choose_plan(job, gpu, partitions, site)
+	local names = partitions_of(job, partitions)
+	local plan = plan_for(job, gpu, names[1], site)
+	for i = 2, #names do
+		local has_plan, other = pcall(plan_for, job, gpu, names[i], site)
+		if not has_plan or describe(other) ~= describe(plan) then
+			skip("the quota for %s is not that for %s: name one partition", names[1], names[i])
+		end
+	end
+	return plan
+end
+
+-- Returns the shell commands that must run first, so that the steps of a job with shards ask for no GPU.
+local function prepare_steps(job, script)
+	local kept, commands = request.hide_from_steps(job.environment)
+	batch_script.check_needs_no_gpu(script, kept)
+	if not (script.has_steps or script.calls_script) then
+		return {}
+	end
+	if next(kept) and not script.is_shell then
+		skip("%s would make srun ask for a whole GPU: submit with --gres=gpu:1, --mem and --cpus-per-task", next(kept))
+	end
+	return commands
+end
+
+local function apply(job, partitions, site)
+	parse_comment(job.comment)
 	if not job.script then
 		skip("Slurm lets a plugin set the cap for sbatch only, not for srun or salloc")
 	end
-	local gpu, partition = gpu_of(job), partition_of(job, partitions)
-	local path = folder .. "/" .. partition .. (gpu.type and "/" .. gpu.type or "") .. "/" .. name .. ".tsv"
-	local row, head = look_up(path, length, range_end)
-	local commands = job.script:gsub("\n[ \t]*#[^\n]*", "")
-	check_settings(job.environment, commands, head[4])
-	local kind, count = row[1]:match("^(%a+):(%d+)$")
-	local gres = kind .. (gpu.type and ":" .. gpu.type or "") .. ":" .. count
-	local fields = {}
-	if kind ~= "gpu" then
-		check_shareable(job, commands)
-		fields = keep_host_resources(job, read_partition(conf, partition))
+	local env, script, gpu = job.environment, batch_script.read(job.script), request.find_gpu(job)
+	batch_script.check_one_process(script, gpu.tasks)
+	local plan = choose_plan(job, gpu, partitions, site)
+	environment.check_settings(env, script.commands, plan.settings)
+	-- sbatch notes the options of Pyxis in this variable, also those of its command line.
+	if job.container or env._SLURM_SPANK_OPTION_pyxis_container_image then
+		skip("the cap does not reach into a container of sbatch (Pyxis): use Apptainer or Singularity")
 	end
+	local extended = batch_script.check_cap_arrives(script)
+	local first_commands = plan.is_share and prepare_steps(job, script) or {}
 
-	for field, value in pairs(fields) do
+	-- Nothing below refuses, so a job is changed wholly or not at all.
+	environment.set(env, plan.row, plan.hook, script, extended)
+	if script.has_container and script.is_shell then
+		first_commands[#first_commands + 1] = environment.mount_token(env)
+	end
+	if plan.hook and script.is_shell then
+		job.script = batch_script.keep_first_on_path(job.script, plan.hook)
+	end
+	job.script = batch_script.prepend(job.script, first_commands)
+	for field, value in pairs(plan.fields) do
 		job[field] = value
 	end
-	set_variables(job.environment, select_variables(row), given(head[5], ""))
-	gpu.items[gpu.at] = gpu.prefix .. gres
-	job.tres_per_node = table.concat(gpu.items, ",")
-	return "--gres=" .. gres .. ", " .. row[2]
+	return "--gres=" .. plan.gres .. ", " .. plan.row[2]
 end
 
 -- Changes job_desc if its comment asks. folder holds the tables.
 function oomfleet.submit(job, partitions, folder)
 	if job.script then
-		pcall(forget_inherited, job.environment)
+		pcall(environment.forget_inherited, job.environment)
 	end
 	if not (job.comment or ""):find("oomfleet:", 1, true) then
 		return
 	end
 	-- The caller is job_submit.lua, which lies beside slurm.conf.
 	local beside = debug.getinfo(2, "S").source:match("^@(.*/)") or "/etc/slurm/"
-	local ok, sentence = pcall(apply, job, partitions, folder, os.getenv("SLURM_CONF") or beside .. "slurm.conf")
+	local site = { folder = folder, conf = os.getenv("SLURM_CONF") or beside .. "slurm.conf" }
+	local ok, sentence = pcall(apply, job, partitions, site)
 	slurm.log_user("oomfleet: %s%s", ok and "" or "job unchanged: ", tostring(sentence))
 end
 

@@ -42,6 +42,7 @@ GresTypes=gpu,shard,scratch
 JobSubmitPlugins=lua
 NodeName=node NodeHostname=$host NodeAddr=$address CPUs=16 RealMemory=65536 Gres=gpu:h200:1,shard:h200:140,scratch:9
 PartitionName=other Nodes=node
+PartitionName=twin Nodes=node
 PartitionName=gpu Nodes=node Default=YES
 Include $dir/partitions.conf
 `
@@ -120,7 +121,9 @@ func testSlurm(t *testing.T, m *machine) {
 		m.run(t, strings.Fields("fleetctl slurm table --origin=simulated --from=384 --to=384 --shards-per-gpu=140 --out=oomfleet/gpu/"+file+".tsv "+flags)...)
 	}
 	m.run(t, strings.Fields("fleetctl slurm table --server=none --from=383 --to=385 --card-memory=24GiB --shards-per-gpu=140 --out=oomfleet/gpu/carried.tsv")...)
-	m.write(t, "oomfleet/pergpu/esmfold.tsv", m.read("oomfleet/gpu/esmfold.tsv"), 0o644)
+	for _, folder := range []string{"pergpu", "pergpu/h200", "twin"} {
+		m.write(t, "oomfleet/"+folder+"/esmfold.tsv", m.read("oomfleet/gpu/esmfold.tsv"), 0o644)
+	}
 	m.write(t, "oomfleet/gpu/released.tsv", "oomfleet-slurm-table/1\t99999999999\t384 to 384\t\n384\tshard:12\tquota\t"+releasedCap+"\n", 0o644)
 	head, _, _ := strings.Cut(m.read("oomfleet/gpu/esmfold.tsv"), "\n")
 	m.write(t, "oomfleet/gpu/large.tsv", head+"\n384\t-\t100 %s: it does not fit\n", 0o644)
@@ -136,6 +139,9 @@ func testSlurm(t *testing.T, m *machine) {
 	t.Run("jobs share a card, each with its cap", func(t *testing.T) { jobsShare(t, m, limit) })
 	t.Run("jobs keep their CPUs, memory and steps", func(t *testing.T) { jobsAreUnharmed(t, m) })
 	t.Run("a share or a sentence", func(t *testing.T) { shareOrSentence(t, m) })
+	t.Run("a script gets a share only if its cap arrives", func(t *testing.T) { scriptsAreRead(t, m) })
+	t.Run("a module does not hide the hook", func(t *testing.T) { hookStaysFirst(t, m) })
+	t.Run("containers are handed the cap", func(t *testing.T) { containersGetTheCap(t, m, limit) })
 }
 
 func agentAsJob(t *testing.T, m *machine) {
@@ -196,7 +202,14 @@ func jobsAreUnharmed(t *testing.T, m *machine) {
 		{oneGPU, "srun --gres=gpu:1", "srun and --gres"},
 		{oneGPU, "srun -G1", "srun and -G"},
 		{oneGPU + " --ntasks-per-gpu=1", "", "need a whole GPU"},
-		{"--gpus-per-node=1", "srun", "SLURM_GPUS_PER_NODE"},
+		{"--gpus-per-node=1", "srun", "shard:12"},
+		{"--gpus=1 --mem-per-gpu=24G", "srun", "shard:12"},
+		{"-Gh200:1 --cpus-per-gpu=3", "srun", "shard:h200:12"},
+		{"--gpus-per-task=1 --ntasks=1", "srun", "shard:12"},
+		{"--gpus=1 --ntasks=2", "", "shard:12"},
+		{oneGPU + " --ntasks-per-node=2", "", "shard:12"},
+		{"--gpus=1 --ntasks=3", "", "cannot be divided"},
+		{"--gpus=1 --ntasks=6 --mem-per-cpu=300", "", "shard:12"},
 		{oneGPU, "PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:64", "does not hold"},
 	} {
 		var got []string
@@ -235,11 +248,13 @@ func shareOrSentence(t *testing.T, m *machine) {
 		{"--partition=other", "gpu:1", "there is no table"},
 		{"--partition=gpu,other", "gpu:1", "name one partition"},
 		{"--gres=shard:3", "shard:3", "ask for one GPU"},
-		{"--cpus-per-gpu=2", "gpu:1", "need a whole GPU"},
+		{"--cpus-per-gpu=2", "shard:12", "16-bit"},
+		{"--partition=gpu,twin", "shard:12", "length 384"},
 		{"--comment=oomfleet:esmfold:100..384", "gpu:1", "no range that holds 100..384"},
 		{"--comment=oomfleet:esmfold:384..100", "gpu:1", "oomfleet:NAME:LENGTH"},
 		{"--gpu-freq=high", "gpu:1", "need a whole GPU"},
-		{"--ntasks=2", "gpu:1", "several tasks"},
+		{"--ntasks=2", "shard:12", "length 384"},
+		{"--ntasks=2 --wrap=srun", "gpu:1", "several tasks"},
 	} {
 		id, told := sbatch(t, m, append([]string{"--hold", "--wrap=true", oneGPU, asks}, strings.Fields(c.flags)...)...)
 		if gres := gresOf(t, m, id); gres != c.gres || !strings.Contains(told, c.told) || c.told == "" && strings.Contains(told, "oomfleet") {

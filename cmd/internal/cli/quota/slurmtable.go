@@ -31,8 +31,8 @@ const slurmTableHelp = `Write the file from which Slurm's job_submit plugin answ
 length, since a shorter input may need more, and one for every --range-step. A job with
 --comment=oomfleet:NAME:LENGTH or oomfleet:NAME:FROM..TO is answered from
 
-  /etc/slurm/oomfleet/PARTITION/NAME.tsv        for --gres=gpu:1
-  /etc/slurm/oomfleet/PARTITION/TYPE/NAME.tsv   for --gres=gpu:TYPE:1
+  /etc/slurm/oomfleet/PARTITION/NAME.tsv        for --gres=gpu:1 or --gpus=1
+  /etc/slurm/oomfleet/PARTITION/TYPE/NAME.tsv   for --gres=gpu:TYPE:1 or --gpus=TYPE:1
 
 A table is for one card model, so a partition with several gets only the second
 kind. NAME is yours to choose: write a table for each batch, chunk size or allocator
@@ -46,13 +46,21 @@ That file also explains an out-of-memory error, and reports to the addresses in 
 so give ones that the compute nodes reach. The certificates of --ca are copied beside it.
 No token is passed on: on a secured fleet, jobs bring their own.
 
-A job stays unchanged, and sbatch says why, if it
-  - has several tasks, GPUs or partitions, or comes from srun or salloc;
-  - uses an option or variable that counts GPUs (--gpus-per-node, --mem-per-gpu,
-    srun --gres, $SLURM_JOB_GPUS), or --exclusive;
+The plugin takes --gres, --gpus, --gpus-per-node and --gpus-per-task, and keeps what
+--cpus-per-gpu and --mem-per-gpu would give. It carries the cap into Apptainer and into
+Singularity 3.9 or later, with the token that sbatch finds in its environment. It may add
+commands to a shell script, on the script's own lines: to mount that token, to keep srun
+from asking for a whole GPU, and to put the hook first again after module load.
+
+A job gets a share only if its cap will reach it. It stays unchanged, and sbatch says
+what to change, if it
+  - has several GPUs or runs several processes, or comes from srun or salloc;
+  - counts on a whole GPU (--exclusive, --gpu-bind, srun --gres, $SLURM_JOB_GPUS);
+  - replaces PYTHONPATH, or uses python -I, env -i, srun --export, Docker or Pyxis;
   - has other allocator settings than the table.
-The plugin reads the batch script and slurm.conf. It cannot see srun options in files
-that the script calls, defaults changed by scontrol, or a QOS that requires gres/gpu.`
+The plugin reads the batch script and slurm.conf. It cannot see into files that the script
+calls, defaults changed by scontrol, or a QOS that requires gres/gpu. If the job finds
+another card or other allocator settings than its cap was made for, it says so at once.`
 
 // maxTableRows bounds what slurmctld reads for a job.
 const maxTableRows = 10_000
@@ -119,7 +127,8 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	if err := errors.Join(os.MkdirAll(filepath.Dir(f.out), 0o755), os.MkdirAll(header.HookDir, 0o755)); err != nil {
 		return exitcode.Usagef("--output or --hook-dir: %w", err)
 	}
-	files, err := f.prepareHook(header.HookDir, a.FleetForJobs())
+	fleet, cannotReport := a.fleetForNodes(ctx, client)
+	files, err := f.prepareHook(header.HookDir, fleet)
 	if err != nil {
 		return err
 	}
@@ -139,7 +148,7 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 			return err
 		}
 	}
-	a.Warn(table.Warnings...)
+	a.Warn(append(table.Warnings, cannotReport)...)
 	drivers := slices.Sorted(maps.Keys(table.Drivers))
 	for _, name := range drivers {
 		if table.Drivers[name].Unmeasured {
@@ -179,7 +188,7 @@ func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {
 	if h.HookDir, err = filepath.Abs(cmp.Or(f.hookDir, filepath.Join(filepath.Dir(f.out), "python"))); err != nil {
 		return h, err
 	}
-	if strings.Contains(h.HookDir, ":") || jobspec.OneLine(h.HookDir) != h.HookDir {
+	if strings.ContainsAny(h.HookDir, ":\"$`") || jobspec.OneLine(h.HookDir) != h.HookDir {
 		return h, exitcode.Usagef("%q cannot be part of PYTHONPATH: give another --hook-dir", h.HookDir)
 	}
 	if old, err := os.ReadFile(filepath.Join(h.HookDir, "sitecustomize.py")); err == nil && !strings.Contains(string(old), recorder.EnvCap) {
