@@ -40,6 +40,9 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings [
 	}
 	pythonPath, canHook := p.pythonPath(at)
 	q.Hook = canHook && q.Format == jobspec.Kubernetes
+	if err := p.Spec.Containers[at].checkCommand(q); err != nil {
+		return nil, nil, err
+	}
 	spec, err := h.ask(ctx, q)
 	if err != nil {
 		return nil, nil, err
@@ -77,6 +80,8 @@ func (h Handler) ask(ctx context.Context, q Question) (jobspec.Spec, error) {
 	switch {
 	case errors.Is(err, jobspec.ErrNeedsHook):
 		err = fmt.Errorf("%w: %s", err, howToCap)
+	case errors.Is(err, jobspec.ErrSeveralCards):
+		err = fmt.Errorf("%w; for a cap in bytes, %s", err, howToHook)
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		err = fmt.Errorf("the fleet did not answer within %s", timeout)
 	}
@@ -102,7 +107,7 @@ func (h Handler) checkSharing(p pod, c container, q Question, spec jobspec.Spec)
 		const tooLow = "gpu-memory is %d, and the job needs %d: raise it, or jobs on that GPU may run out of memory"
 		return fmt.Sprintf(tooLow, own, spec.Share), nil
 	}
-	var warnings []string
+	warnings := lists.AddNew(nil, p.checkKAIFraction(spec))
 	if c.claimsGPU() && p.claimedMiB(c) < spec.Reserve {
 		warnings = append(warnings, fmt.Sprintf("on a shared GPU, the resource claim must request at least %dMi of memory: fleetctl quota recommend --format dra prints one", spec.Reserve))
 	}

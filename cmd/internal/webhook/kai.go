@@ -5,8 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 )
 
 // KAI is the format for the KAI scheduler, which shares GPUs by annotation and by default limits nothing.
@@ -22,6 +26,23 @@ const (
 
 func (p pod) hasKAIShare() bool {
 	return p.Metadata.Annotations[kaiMemory] != "" || p.Metadata.Annotations[kaiFraction] != ""
+}
+
+// checkKAIFraction returns a warning if the pod's own gpu-fraction does not cover its reserve.
+func (p pod) checkKAIFraction(spec jobspec.Spec) string {
+	own, err := strconv.ParseFloat(p.Metadata.Annotations[kaiFraction], 64)
+	if err != nil { // there is none, or KAI refuses it
+		return ""
+	}
+	if spec.Reserve == 0 || spec.CardMiB == 0 {
+		return "gpu-fraction is not checked, because the card or the job's reserve is not known: select a card"
+	}
+	needed := float64(spec.Reserve) / float64(spec.CardMiB)
+	if own >= needed {
+		return ""
+	}
+	const tooLow = "gpu-fraction is %g, and the job needs %.2f: raise it, or jobs on that GPU may run out of memory"
+	return fmt.Sprintf(tooLow, own, math.Ceil(needed*100)/100)
 }
 
 // kaiContainer finds the container that KAI gives the GPU: the named one, or the first.

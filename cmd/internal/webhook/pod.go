@@ -25,6 +25,8 @@ const (
 // Question is what a pod asks. What it leaves out is zero.
 type Question struct {
 	Workload, GPU, Driver, CardMemory string
+	// OtherGPUs are the models beside GPU that the pod may land on.
+	OtherGPUs []string
 	// Lengths is one length, or lengths and ranges of many inputs in one process.
 	Lengths          string
 	Batch, ChunkSize int
@@ -35,6 +37,9 @@ type Question struct {
 	Params, Env []string
 }
 
+// capIsFraction reports whether all that limits the job is a fraction among the allocator's settings.
+func (q Question) capIsFraction() bool { return q.Format == jobspec.Kubernetes && !q.Hook }
+
 // pod is as much of a pod as is read.
 type pod struct {
 	Metadata struct {
@@ -42,6 +47,7 @@ type pod struct {
 		Annotations        map[string]string
 	}
 	Spec struct {
+		placement
 		SchedulerName              string
 		Containers, InitContainers []container
 		Volumes                    []struct{ Name string }
@@ -50,10 +56,11 @@ type pod struct {
 }
 
 type container struct {
-	Name         string
-	Env          []variable
-	VolumeMounts []struct{ MountPath string }
-	Resources    struct {
+	Name          string
+	Command, Args []string
+	Env           []variable
+	VolumeMounts  []struct{ MountPath string }
+	Resources     struct {
 		Limits, Requests map[string]string
 		Claims           []struct{ Name string }
 	}
@@ -150,6 +157,9 @@ func (p pod) question(at int) (q Question, err error) {
 			q.Params = append(q.Params, param)
 		}
 	}
+	if err := p.Spec.chooseCards(&q); err != nil {
+		return q, err
+	}
 	q.Env, err = p.Spec.Containers[at].settings()
 	return q, err
 }
@@ -158,7 +168,8 @@ func (p pod) question(at int) (q Question, err error) {
 // over, oomfleet/batch-size: "8" would get the quota of one sequence.
 func (p pod) misspelt() error {
 	read := []string{"workload", "seq-len", "batch", "chunk-size", "params", "container", "gpu", "driver", "card-memory", "torch"}
-	written := []string{"skipped", "card-bytes", "allocator-cap-bytes", "quota-kind", "quota-bytes", "basis", "origin", "run", "applied-index", "borrowed-for", "drivers", "warning", hookAnnotation}
+	written := []string{"skipped", "card-bytes", "allocator-cap-bytes", "quota-kind", "quota-bytes", "basis",
+		"origin", "run", "applied-index", "borrowed-for", "drivers", "warning", "assumes", hookAnnotation}
 	for _, key := range slices.Sorted(maps.Keys(p.Metadata.Annotations)) {
 		if name, ours := strings.CutPrefix(key, prefix); ours && !slices.Contains(read, name) && !slices.Contains(written, name) {
 			return fmt.Errorf("the annotation %s is not known; there are %s", key, strings.Join(read, ", "))

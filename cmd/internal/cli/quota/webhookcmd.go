@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -20,12 +19,10 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/cmd/internal/node"
 	"github.com/oomfleet/oomfleet/cmd/internal/webhook"
-	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 const webhookHelp = `Run the mutating admission webhook for Kubernetes. A new pod asks by annotations:
@@ -65,8 +62,16 @@ That file also explains an out-of-memory error, and reports to the addresses in 
 The pod is given those and the certificates of --ca, but must bring its own token.
 
 Allocator settings in env are part of the question. Those in the image or in envFrom
-cannot be seen: repeat them in env. The webhook chooses no node, so where cards differ
-a pod selects its card and names it in oomfleet/gpu.
+cannot be seen: repeat them in env. A pod whose command changes them, or drops the
+PYTHONPATH that loads its cap, stays as it is.
+
+The quota is for the card that the pod selects, by nodeSelector or a required affinity:
+with nvidia.com/gpu.product, a cloud's label for the model, or its machine type. If the
+labels do not tell, name the card in oomfleet/gpu. A pod that selects none may land on
+any model in the fleet, or on that of --gpu. For several models it gets the largest
+quota, and needs PYTHONPATH unless the format is hami or mps.
+
+The annotation oomfleet/assumes says how the job must load its model.
 
 The webhook denies no pod. Without an answer its spec stays as it is, and a warning and
 the annotation oomfleet/skipped say why.
@@ -78,6 +83,7 @@ reads a renewed certificate without a restart. Whoever reaches it can read quota
 type webhookFlags struct {
 	pluginFlags
 	handler                   webhook.Handler
+	models                    *fleetModels
 	listen                    string
 	files                     certs.Files
 	kaiAccount, kubernetesAPI string
@@ -85,6 +91,7 @@ type webhookFlags struct {
 
 func (a *app) webhookCommand() *cobra.Command {
 	f := webhookFlags{pluginFlags: pluginFlags{question: quotaflags.Question{Risk: 0.01}}}
+	f.models = &fleetModels{}
 	c := &cobra.Command{Use: "webhook", Short: "Fill in the GPU memory of Kubernetes pods", Args: cobra.NoArgs, Long: webhookHelp,
 		Example: "  fleetctl webhook --format hami --listen :8443 --cert-file tls.crt --key-file tls.key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -113,7 +120,7 @@ func (a *app) webhookCommand() *cobra.Command {
 	fl.StringVar(&f.files.Cert, "cert-file", "", "PEM file of the webhook's certificate (required)")
 	fl.StringVar(&f.files.Key, "key-file", "", "PEM file of its key (required)")
 	fl.DurationVar(&f.handler.Timeout, "timeout", 3*time.Second, "timeout for getting a pod's quota; ranges of lengths get five times this, which must stay below the webhook's timeoutSeconds")
-	fl.StringVar(&f.question.GPU, "gpu", "", "GPU model (needed when several are known)")
+	fl.StringVar(&f.question.GPU, "gpu", "", "GPU model of pods that select none, beside those in the fleet")
 	fl.StringVar(&f.question.Driver, "driver", "", "driver version (needed when several are known)")
 	fl.StringVar(&f.question.Origin, "origin", "", "measured, imported or simulated; simulated numbers limit no pod unless named here")
 	fl.StringVar(&f.question.Margin, "margin", "", "memory to add to the boundary, like 64MiB (default: as quota recommend)")
@@ -165,6 +172,9 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	if h.Format == webhook.KAI && h.KAI == nil {
 		log.Warn("KAI denies the patched pods unless it was installed with global.gpuSharing=true; give --kai-account to have that checked")
 	}
+	if !a.UsesBuiltIn(ctx) && !a.FleetForJobs().ReachesOtherMachines() {
+		log.Warn("pods cannot report; give --server an address that they reach")
+	}
 	return node.ServeHTTP(ctx, tls.NewListener(listener, certificate.Server()), mux)
 }
 
@@ -176,31 +186,4 @@ func (a *app) fleetForPods() jobreport.Fleet {
 		fleet.CAFile = ""
 	}
 	return fleet
-}
-
-// answer asks a pod's question. It changes only its own copy of the flags.
-func (f webhookFlags) answer(
-	ctx context.Context, client *api.Client, pod webhook.Question, fleet jobreport.Fleet,
-) (jobspec.Spec, error) {
-	q := &f.question
-	if pod.CardMemory != "" || cmp.Or(pod.GPU, q.GPU) != q.GPU { // the flag's total is of the flag's card
-		q.CardMemory = pod.CardMemory
-	}
-	q.Workload, q.Params, q.Env = pod.Workload, pod.Params, pod.Env
-	q.Batch, q.ChunkSize = cmp.Or(pod.Batch, 1), pod.ChunkSize
-	q.GPU, q.Driver = cmp.Or(pod.GPU, q.GPU), cmp.Or(pod.Driver, q.Driver)
-	if f.options.Format, f.options.Torch = pod.Format, pod.Torch; jobspec.LimitsProcess(pod.Format) {
-		q.Kind = string(proto.QuotaProcess)
-	}
-	if err := f.resolve(); err != nil {
-		return jobspec.Spec{}, errors.New(strings.Replace(err.Error(), "--", "oomfleet/", 1))
-	}
-	r, err := f.ask(ctx, client, pod.Lengths)
-	if err != nil {
-		return jobspec.Spec{}, err
-	}
-	if err := f.reportTo(fleet); err != nil {
-		return jobspec.Spec{}, err
-	}
-	return jobspec.Enforce(r, f.options, pod.Hook)
 }

@@ -1,0 +1,127 @@
+package quota
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/webhook"
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// inventoryAge is for how long the webhook goes by one list of the fleet's GPUs.
+	inventoryAge = time.Minute
+	// inventoryWait leaves most of a pod's time for its question.
+	inventoryWait = time.Second
+)
+
+// fleetModels remembers the models of the fleet's GPUs. A pod that selects no card may land on any of them.
+type fleetModels struct {
+	mu     sync.Mutex // guards the rest
+	models []string
+	until  time.Time
+}
+
+// list returns the models of one origin. While the fleet does not say, its last list holds.
+func (m *fleetModels) list(ctx context.Context, client *api.Client, origin proto.Origin) []string {
+	m.mu.Lock()
+	models := m.models
+	isFresh := time.Now().Before(m.until)
+	m.mu.Unlock()
+	if isFresh {
+		return models
+	}
+	ctx, cancel := context.WithTimeout(ctx, inventoryWait)
+	defer cancel()
+	all, err := client.AllAgents(ctx)
+	if err != nil {
+		return models
+	}
+	models = nil
+	for _, agent := range all.Agents {
+		if agent.Origin == origin {
+			models = lists.AddNew(models, agent.Stack.GPU)
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.models = models
+	m.until = time.Now().Add(inventoryAge)
+	return models
+}
+
+// possibleCards returns the models that a pod may land on. An empty name leaves the choice to whoever answers.
+func (f webhookFlags) possibleCards(ctx context.Context, client *api.Client, pod webhook.Question) []string {
+	if pod.GPU != "" {
+		return append([]string{pod.GPU}, pod.OtherGPUs...)
+	}
+	usual := f.question.GPU
+	if pod.CardMemory != "" {
+		return []string{usual}
+	}
+	models := f.models.list(ctx, client, cmp.Or(proto.Origin(f.question.Origin), proto.OriginMeasured))
+	hasUsual := slices.ContainsFunc(models, func(model string) bool { return cards.SameGPU(usual, model) })
+	if len(models) == 0 || (usual != "" && !hasUsual) {
+		return append([]string{usual}, models...)
+	}
+	return models
+}
+
+// answer asks a pod's question for each card that it may get. It changes only its own copy of the flags.
+func (f webhookFlags) answer(
+	ctx context.Context, client *api.Client, pod webhook.Question, fleet jobreport.Fleet,
+) (jobspec.Spec, error) {
+	usual := f.question.Subject
+	models := f.possibleCards(ctx, client, pod)
+	q := &f.question
+	q.Workload, q.Params, q.Env = pod.Workload, pod.Params, pod.Env
+	q.Batch, q.ChunkSize = cmp.Or(pod.Batch, 1), pod.ChunkSize
+	q.Driver = cmp.Or(pod.Driver, q.Driver)
+	f.options.Format = pod.Format
+	f.options.Torch = pod.Torch
+	if jobspec.LimitsProcess(pod.Format) {
+		q.Kind = string(proto.QuotaProcess)
+	}
+	if err := f.reportTo(fleet); err != nil {
+		return jobspec.Spec{}, err
+	}
+	var answers []api.Recommendation
+	for _, model := range models {
+		q.GPU = model
+		q.CardMemory = pod.CardMemory
+		isUsual := cards.SameGPU(usual.GPU, model) || (usual.GPU == "" && pod.GPU == "")
+		if isUsual && q.CardMemory == "" { // the flag's total is of the flag's card
+			q.CardMemory = usual.CardMemory
+		}
+		if err := f.resolve(); err != nil {
+			return jobspec.Spec{}, errors.New(strings.Replace(err.Error(), "--", "oomfleet/", 1))
+		}
+		r, err := f.ask(ctx, client, pod.Lengths)
+		if err != nil {
+			return jobspec.Spec{}, explainChoice(models, err)
+		}
+		answers = append(answers, r)
+	}
+	spec, err := jobspec.EnforceOnEach(answers, f.options, pod.Hook)
+	return spec, explainChoice(models, err)
+}
+
+// explainChoice adds to an error that the pod's card is not certain.
+func explainChoice(models []string, err error) error {
+	if err == nil || len(models) == 1 {
+		return err
+	}
+	const form = "the pod may land on %s, so select one with the label nvidia.com/gpu.product: %w"
+	return fmt.Errorf(form, strings.Join(models, " or "), err)
+}

@@ -1,0 +1,99 @@
+package webhook
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
+)
+
+const (
+	// productLabel is set by NVIDIA's GPU feature discovery, to the name that the driver reports.
+	productLabel = "nvidia.com/gpu.product"
+	gkeLabel     = "cloud.google.com/gke-accelerator"
+	// gkeSliceLabel holds a MIG profile, like 1g.5gb. The node has gkeLabel too, for the whole card.
+	gkeSliceLabel = "cloud.google.com/gke-gpu-partition-size"
+)
+
+var (
+	machineLabel = lazyregexp.New(`instance-type$|instance-family$|machine-family$|sku-name$`)
+	// modelLabel matches those of EKS, AKS, Karpenter and others, and most that clusters make up.
+	modelLabel = lazyregexp.New(`(?i)accelerator|gpu`)
+	// propertyLabel says something about the GPU that sets some models apart, but does not name one.
+	propertyLabel = lazyregexp.New(`(?i)(gpu.*(memory|vram|family|compute|machine)|mig\.config)[^/]*$`)
+	// neutralLabel is about a GPU, but says nothing of its model.
+	neutralLabel = lazyregexp.New(`(?i)(driver|count|present|replicas|deploy|sharing|shared|manufacturer)[^/]*$`)
+	// modelWord is like a100, rtx4090 or 2080ti, but not like the 01 in gpu-01.
+	modelWord = lazyregexp.New(`^(?:[a-z]+\d+[a-z]*|\d{4}(?:ti)?)$`)
+	// azureSize is like Standard_NC4as_T4_v3.
+	azureSize = lazyregexp.New(`(?i)^standard_n[^_]*_([a-z]\d+)_v\d+$`)
+)
+
+// cardsOfMachine returns the cards in a machine type of AWS, Google Cloud or Azure; nil if it is not known.
+func cardsOfMachine(machine string) []string {
+	if size := azureSize().FindStringSubmatch(machine); size != nil && !strings.EqualFold(size[1], "A10") {
+		return cardsOfName(size[1]) // most sizes with an A10 have only a part of it
+	}
+	byFamily := map[string]string{
+		"g4dn": "T4", "g5": "A10G", "g6": "L4", "gr6": "L4", "g6e": "L40S", "p3": "V100", "p3dn": "V100 32GB",
+		"p4d": "A100", "p4de": "A100 80GB", "p5": "H100", "p5e": "H200", "p5en": "H200", "p6-b200": "B200",
+		"g2": "L4", "g2-standard": "L4", "a2-highgpu": "A100", "a2-megagpu": "A100", "a2-ultragpu": "A100 80GB",
+		"a3-highgpu": "H100", "a3-megagpu": "H100", "a3-ultragpu": "H200", "a4-highgpu": "B200",
+	}
+	family, _, _ := strings.Cut(machine, ".")
+	if at := strings.LastIndexByte(family, '-'); byFamily[family] == "" && at > 0 {
+		family = family[:at]
+	}
+	if byFamily[family] == "" {
+		return nil
+	}
+	return []string{byFamily[family]}
+}
+
+// cardsOfName returns the cards that a short name may stand for; nil if it is not known.
+func cardsOfName(name string) []string {
+	switch strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(name), "nvidia-"), "tesla-") {
+	case "a100":
+		return []string{"A100", "A100 80GB"}
+	case "h100":
+		return []string{"H100", "H100 NVL"}
+	case "v100":
+		return []string{"V100", "V100 32GB"}
+	}
+	if _, known := cards.Lookup(name); !known {
+		return nil
+	}
+	return []string{name}
+}
+
+// readLabel returns the cards of a node with this label. isAboutCard is true, even where no cards are returned, if the
+// label seems to choose between models.
+func readLabel(key, value string) (models []string, isAboutCard bool) {
+	switch {
+	case key == productLabel || key == gkeSliceLabel:
+		return []string{value}, true // the fleet may know a card that the built-in list lacks
+	case key == gkeLabel:
+		return []string{strings.NewReplacer("-mega-", "-", "-vws", "").Replace(value)}, true
+	case machineLabel().MatchString(key):
+		return cardsOfMachine(value), true
+	case propertyLabel().MatchString(key):
+		return nil, true
+	case neutralLabel().MatchString(key):
+		return nil, false
+	case modelLabel().MatchString(key):
+		return cardsOfName(value), slices.ContainsFunc(wordsOf(value), modelWord().MatchString)
+	}
+	return nil, mentionsCard(value)
+}
+
+// mentionsCard reports whether the name of a node or pool has a card's in it, as a100-pool does.
+func mentionsCard(name string) bool {
+	return slices.ContainsFunc(wordsOf(name), func(word string) bool {
+		return modelWord().MatchString(word) && cardsOfName(word) != nil
+	})
+}
+
+func wordsOf(value string) []string {
+	return strings.FieldsFunc(strings.ToLower(value), func(r rune) bool { return strings.ContainsRune("-_.", r) })
+}
