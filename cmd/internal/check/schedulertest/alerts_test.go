@@ -60,15 +60,10 @@ func startPrometheus(t *testing.T, m *machine) *monitoredFleet {
 		m.write(t, "rules.yml", regexp.MustCompile(`(?m)for: \d+m$`).ReplaceAllString(m.read("rules.yml"), "for: 30s"), 0o644)
 	}
 	m.run(t, "fleetctl", "token", "new", "--role=read", "--name=prometheus", "--output=prometheus.token", "--add=fleet/tokens")
-	m.write(t, "prometheus.yml", fmt.Sprintf(`global: {scrape_interval: 10s, evaluation_interval: 5s}
-rule_files: [rules.yml]
-scrape_configs:
-  - job_name: oomfleet
-    scheme: https
-    tls_config: {ca_file: fleet/admin/ca.pem}
-    authorization: {credentials_file: prometheus.token}
-    static_configs: [{targets: [%s]}]
-`, strings.ReplaceAll(strings.Join(f.servers, ","), "https://", "")), 0o644)
+	m.write(t, "ca.pem", m.read("fleet/admin/ca.pem"), 0o644)
+	targets := strings.ReplaceAll(strings.Join(f.servers, ","), "https://", "")
+	here := strings.NewReplacer("a.example:7400, b.example:7400, c.example:7400", targets, "30s", "5s")
+	m.write(t, "prometheus.yml", here.Replace(m.read("prometheus.yml")), 0o644)
 	m.start(t, "prometheus", "--config.file=prometheus.yml", "--web.listen-address="+f.prometheus)
 	eventually(t, patience, func() string {
 		if n := len(f.query(t, "oomfleet_leader", "instance")); n != len(f.servers) {
@@ -168,6 +163,7 @@ func TestAlerts(t *testing.T) {
 	m.await(t, "nothing needs attention", "fleetctl", "cluster", "status")
 	f := startPrometheus(t, m)
 	f.clears(t)
+	t.Run("the dashboard adds up what jobs took", f.showsSavings)
 
 	nats[1].kill()
 	f.fires(t, "OOMFleetQueueServerDown", "queue_server_down")
