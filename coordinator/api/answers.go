@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -48,6 +49,22 @@ type CoefficientQuery struct {
 	Workload  string `query:"workload"`
 	Origin    string `query:"origin" enum:"measured,simulated,imported"`
 	QuotaKind string `query:"quota_kind" enum:"allocator,process,device"`
+}
+
+// noEnv is the value of the parameter env for a job that sets no variables.
+const noEnv = "none"
+
+// isPlainEnv reports whether the values of the parameter env name no variable.
+func isPlainEnv(texts []string) bool {
+	return len(texts) == 0 || slices.Equal(texts, []string{noEnv}) || slices.Equal(texts, []string{""})
+}
+
+// parseEnv reads the parameter env.
+func parseEnv(texts []string) (map[string]string, error) {
+	if isPlainEnv(texts) {
+		return map[string]string{}, nil
+	}
+	return pairs("env", texts)
 }
 
 // pairs reads KEY=VALUE pairs; a value may hold anything.

@@ -41,16 +41,21 @@ type coefficientsRequest struct {
 	IfNoneMatch string `header:"If-None-Match" doc:"the ETag of an earlier answer; the status is 304 if nothing has changed"`
 }
 
-// Resolve implements huma.Resolver. Several If-None-Match lines form one list, and huma reads only the first.
+// Resolve implements huma.Resolver.
 func (q *coefficientsRequest) Resolve(ctx huma.Context) []error {
+	q.IfNoneMatch = joinETags(ctx)
+	return q.FormulaQuery.Resolve(ctx)
+}
+
+// joinETags returns all If-None-Match lines as one list. huma reads only the first.
+func joinETags(ctx huma.Context) string {
 	var tags []string
 	ctx.EachHeader(func(name, value string) {
 		if strings.EqualFold(name, "If-None-Match") {
 			tags = append(tags, value)
 		}
 	})
-	q.IfNoneMatch = strings.Join(tags, ", ")
-	return q.FormulaQuery.Resolve(ctx)
+	return strings.Join(tags, ", ")
 }
 
 type coefficientsResponse struct {
@@ -85,11 +90,23 @@ func (q *coefficientsRequest) isPinned() bool { return q.Revision > 0 || q.AsOf 
 
 func (d *adviser) registerCoefficients(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "coefficients", Method: http.MethodGet, Path: "/v1/coefficients",
-		Summary:   "Formulas for the cap, the reserve and the peaks",
-		Responses: map[string]*huma.Response{"304": {Description: "The formulas are those of the ETag in If-None-Match"}}}, d.listCoefficients)
+		Summary: "List the formulas for the cap, the reserve and the peaks",
+		Description: "A parameter that is left out matches everything, so this list mixes settings and targets, " +
+			"and is empty if nothing matches. To size a job, use /v1/formula.",
+		Responses: unchangedResponse()}, d.listCoefficients)
+	d.registerOneFormula(h)
 }
 
 func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) (*coefficientsResponse, error) {
+	found, err := d.collectFormulas(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return withETag(found.CoefficientList, q.IfNoneMatch)
+}
+
+// collectFormulas returns the formulas that a request selects. If there are none, Missing says why.
+func (d *adviser) collectFormulas(ctx context.Context, q *coefficientsRequest) (*foundFormulas, error) {
 	if at := d.reach(ctx, q.AsOf); at < q.AsOf {
 		return nil, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
 			"this replica is at raft index %d, behind the as_of of %d; check the number, or ask another coordinator", at, q.AsOf))
@@ -99,10 +116,11 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 		return nil, err
 	}
 	found.selectItems(q.isPinned())
-	out := found.CoefficientList
+	out := &found.CoefficientList
 	if len(out.Coefficients) > 0 {
-		d.lowPins.note(tokenName(ctx), out, q.isPinned() || q.Driver != "", time.Now()) // whoever lists all formulas is only looking
-		return withETag(out, q.IfNoneMatch)
+		// Whoever lists all formulas is only looking.
+		d.lowPins.note(tokenName(ctx), *out, q.isPinned() || q.Driver != "", time.Now())
+		return &found, nil
 	}
 	var items []proto.Coefficients
 	for _, a := range found.answers {
@@ -125,14 +143,18 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 		out.Missing = append(out.Missing, proto.MissingFormula{Group: proto.Group{Env: map[string]string{}},
 			Targets: append([]string{}, q.Target...), Reason: string(reason), Message: message})
 	}
-	return withETag(out, q.IfNoneMatch)
+	return &found, nil
 }
 
 // withETag tags an answer by its content without its position, so all coordinators give the same tag. Of the notes, it
-// counts only whether a pin is too low and which GPUs are not covered, so that a tool that polls hears of either once.
+// counts only whether a pin is too low, which GPUs are not covered and whether it is old, so that a tool that polls
+// hears of each once.
 func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, error) {
 	tagged := CoefficientList{Coefficients: slices.Clone(list.Coefficients), Missing: list.Missing, NotCovered: list.NotCovered, TooLow: make([]TooLow, min(1, len(list.TooLow)))}
 	tagged.NotCoveredGPUs = list.NotCoveredGPUs
+	if list.IsOld() {
+		tagged.AgeSeconds = 1
+	}
 	for i := range tagged.Coefficients {
 		tagged.Coefficients[i].Notes = nil
 	}

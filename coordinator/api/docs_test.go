@@ -148,7 +148,7 @@ func TestAnswersSayWhereTheyStand(t *testing.T) {
 				want = want[1:2]
 			case !strings.HasPrefix(path, "/v1/"), slices.Contains([]string{"cluster", "findings", "trace", "watch"}, op.OperationID):
 				want = nil
-			case op.OperationID == "coefficients":
+			case op.OperationID == "coefficients", op.OperationID == "formula":
 				reads++
 				want = append([]string{"ETag"}, want...)
 			case op.OperationID == "trace-url":

@@ -11,7 +11,7 @@ import (
 //go:embed fields.txt
 var fieldsText string
 
-// describeFields gives each field of the OpenAPI document that has no doc tag its description from fields.txt.
+// describeFields gives each field and parameter that has no doc tag its description from fields.txt.
 func describeFields(h huma.API) {
 	texts := map[string]string{}
 	for line := range strings.Lines(fieldsText) {
@@ -21,6 +21,7 @@ func describeFields(h huma.API) {
 			}
 		}
 	}
+	describeParameters(h, texts)
 	for schemaName, schema := range h.OpenAPI().Components.Schemas.Map() {
 		for name, field := range schema.Properties {
 			field.Description = cmp.Or(field.Description, texts[schemaName+"."+name], texts[name])

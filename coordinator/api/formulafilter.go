@@ -65,10 +65,7 @@ func (q FormulaQuery) parse(view registry.View) (formulaFilter, error) {
 	if err != nil {
 		return formulaFilter{}, err
 	}
-	env, err := pairs("env", q.Env)
-	if slices.Equal(q.Env, []string{"none"}) {
-		env, err = nil, nil
-	}
+	env, err := parseEnv(q.Env)
 	var wantEnv, wantChunk string
 	if len(q.Env) > 0 {
 		wantEnv = cmp.Or(proto.EnvString(env), "none")

@@ -22,7 +22,7 @@ type SubjectQuery struct {
 	Workload   string   `query:"workload" default:"esmfold"`
 	Params     []string `query:"param,explode" doc:"KEY=VALUE of the workload, may be repeated; needed where several variants are known"`
 	ChunkSize  int      `query:"chunk_size" minimum:"0" default:"0"`
-	Env        []string `query:"env,explode" doc:"KEY=VALUE, may be repeated"`
+	Env        []string `query:"env,explode"`
 	Kind       string   `query:"quota_kind" enum:"allocator,process,device" default:"allocator"`
 	Origin     string   `query:"origin" enum:"measured,simulated,imported" doc:"default: measured where there is any measured number of the workload, else simulated, else imported"`
 	Risk       float64  `query:"risk" minimum:"0.0001" maximum:"0.5" default:"0.01" doc:"how probable an out-of-memory may be where the answer is a fit's bound"`
@@ -62,7 +62,7 @@ func (q *SubjectQuery) question() (quota.Question, error) {
 			out.CardName = card.Name
 		}
 	}
-	if out.Env, err = pairs("env", q.Env); err != nil {
+	if out.Env, err = parseEnv(q.Env); err != nil {
 		return out, err
 	}
 	out.Params, err = pairs("param", q.Params)

@@ -25,14 +25,14 @@ type (
 // lengthQuery asks for the largest length.
 type lengthQuery struct {
 	SubjectQuery
-	Quota int64 `query:"quota_bytes" minimum:"1" doc:"default: the whole card that gpu or card_memory names, CUDA context included"`
+	Quota int64 `query:"quota_bytes" minimum:"1"`
 	Batch int   `query:"batch" minimum:"1" default:"1"`
 }
 
 // batchQuery asks for the largest batch.
 type batchQuery struct {
 	SubjectQuery
-	Quota  int64 `query:"quota_bytes" minimum:"1" doc:"default: the whole card that gpu or card_memory names, CUDA context included"`
+	Quota  int64 `query:"quota_bytes" minimum:"1"`
 	SeqLen int   `query:"seq_len" required:"true" minimum:"1"`
 }
 
@@ -107,7 +107,7 @@ func differing(q quota.Question, with []string) (quota.Question, error) {
 	}
 	var err error
 	if envGiven {
-		if q.Env, err = pairs("with env", env); err != nil {
+		if q.Env, err = parseEnv(env); err != nil {
 			return q, err
 		}
 	}

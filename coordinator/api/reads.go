@@ -176,6 +176,7 @@ func (s *server) check(mux *http.ServeMux, known queries) http.Handler {
 
 // serveRead answers a read of the registry from a state as new as it asks for: this node's, or the leader's.
 func (s *server) serveRead(w http.ResponseWriter, r *http.Request, mux http.Handler, pattern string) *Problem {
+	forbidStaleCopies(w)
 	consistent, limit, p := freshness(r.URL.Query())
 	switch {
 	case p != nil:

@@ -131,7 +131,7 @@ func New(deps Deps) (http.Handler, error) {
 	}
 	mux := http.NewServeMux()
 	config := huma.DefaultConfig("OOMFleet", "1")
-	config.Info.Description = "How much GPU memory a workload really needs: sweeps, boundaries, coefficients, traces."
+	describeDocument(&config)
 	config.CreateHooks = nil // documents without $schema links
 	config.DocsPath = ""     // its page would load scripts from elsewhere
 	config.Transformers = []huma.Transformer{ours}
@@ -162,6 +162,7 @@ func New(deps Deps) (http.Handler, error) {
 	}
 	documentProblems(h)
 	describeFields(h)
+	refineSchemas(h)
 	return s.handler(s.check(mux, queriesOf(h))), nil
 }
 

@@ -43,7 +43,7 @@ type Event struct {
 	// Kind is coefficients, boundaries, sweeps or programs; or hello (the
 	// stream begins), reset (a backup was restored, or something was removed: forget what you know, all
 	// that is there follows), dropped (you were too slow) or end (this
-	// coordinator stops).
+	// coordinator stops, or the watcher asked only for the changes so far).
 	Kind string `json:"kind"`
 	// Index is the log position since which this is so. Everything up to it was
 	// sent once an event came that has it as its id.
@@ -71,13 +71,7 @@ func (s *server) registerWatch(h huma.API, mux *http.ServeMux) {
 	s.watchers = make(chan struct{}, max(0, s.Watch.Most))
 	mux.HandleFunc("GET /v1/watch", refusing(s.watch))
 	document(h, plain{"watch", "/v1/watch", "Watch changes as server-sent events", "text/event-stream", nil})
-	op := h.OpenAPI().Paths["/v1/watch"].Get
-	for name, about := range map[string]string{
-		"since": "raft index to resume from, or 0 for everything; a Last-Event-ID header overrides it; by default only new changes are sent",
-		"kinds": "comma-separated kinds of event: coefficients, boundaries, sweeps, programs; all by default",
-	} {
-		op.Parameters = append(op.Parameters, &huma.Param{Name: name, In: "query", Schema: &huma.Schema{Type: huma.TypeString}, Description: about})
-	}
+	describeWatch(h)
 }
 
 // watch sends changes until the watcher goes, is too slow, or the process ends.
@@ -86,21 +80,72 @@ func (s *server) watch(w http.ResponseWriter, r *http.Request) *Problem {
 	if p != nil {
 		return p
 	}
+	follows, err := strconv.ParseBool(cmp.Or(r.URL.Query().Get("follow"), "true"))
+	if err != nil {
+		return problem(http.StatusUnprocessableEntity, CodeBadRequest, "follow must be true or false")
+	}
 	select {
 	case s.watchers <- struct{}{}:
 		defer func() { <-s.watchers }()
 	default:
 		return problem(http.StatusServiceUnavailable, CodeTooMany, fmt.Sprintf("this coordinator has reached its limit of %d watchers: watch another one", s.Watch.Most))
 	}
+	isUnknown, p := s.isUnknownID(r.Context(), since)
+	if p != nil {
+		return p
+	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // proxies that gather would hold events back
 	since = cmp.Or(since, new(s.Registry.View().AppliedIndex))
 	stream := &stream{w: w, control: http.NewResponseController(w), limits: s.Watch, tally: &s.tally}
-	if err := s.follow(r.Context(), stream, *since, kinds); err != nil {
+	wanted := subscription{since: *since, kinds: kinds, isUnknown: isUnknown, follows: follows}
+	if err := s.follow(r.Context(), stream, wanted); err != nil {
 		s.Log.Debug("watch ended", "why", err)
 	}
 	return nil
+}
+
+// subscription is what a watcher has asked for.
+type subscription struct {
+	since uint64
+	kinds []registry.ChangeKind
+	// isUnknown says that the fleet has never given since as an id.
+	isUnknown bool
+	// follows is false for a stream that ends after the changes so far.
+	follows bool
+}
+
+// isUnknownID reports whether an id lies beyond the fleet's log, as one does from before the fleet was rebuilt.
+// It fails if this coordinator may only be behind.
+func (s *server) isUnknownID(ctx context.Context, id *uint64) (bool, *Problem) {
+	if id == nil || s.reach(ctx, *id) >= *id {
+		return false, nil
+	}
+	age, _ := s.Registry.Standing()
+	at := s.Registry.View().AppliedIndex
+	if at < *id && age >= knownWithin { // it has not heard from a leader since the request came
+		message := fmt.Sprintf("this replica is at raft index %d, behind the id %d; watch another coordinator", at, *id)
+		return false, problem(http.StatusServiceUnavailable, CodeTooOld, message)
+	}
+	return at < *id, nil
+}
+
+// findReset returns the event for a watcher whose state no longer holds, or nil.
+func (w subscription) findReset(view registry.View) *Event {
+	index := max(view.Restored, view.Removed)
+	var why string
+	switch {
+	case w.isUnknown:
+		why = fmt.Sprintf("this fleet has never given the id %d", w.since)
+	case w.since == 0 || index <= w.since:
+		return nil
+	case index > view.Restored:
+		why = "results or formulas were taken back"
+	default:
+		why = "a backup was restored"
+	}
+	return &Event{Kind: EventReset, Index: index, Message: why + ": discard cached state; the full state follows"}
 }
 
 // watched reads the parameters; a nil index begins now.
@@ -131,50 +176,86 @@ func watched(r *http.Request) (since *uint64, kinds []registry.ChangeKind, p *Pr
 }
 
 // follow sends everything above since, and then what comes.
-func (s *server) follow(ctx context.Context, to *stream, since uint64, kinds []registry.ChangeKind) error {
+func (s *server) follow(ctx context.Context, to *stream, w subscription) error {
 	view := s.Registry.View()
 	// The id is where the stream goes on, which is all that a browser's EventSource
 	// has to come back with when the line is cut before the first change.
-	if err := to.send(Event{Kind: EventHello, Index: view.AppliedIndex, Role: s.role(), ID: since}); err != nil {
+	if err := to.send(Event{Kind: EventHello, Index: view.AppliedIndex, Role: s.role(), ID: w.since}); err != nil {
 		return err
 	}
 	beat := time.Tick(s.Watch.Heartbeat)
 	var sent registry.Records // those that the watcher has heard all of
-	if since >= view.AppliedIndex {
+	if w.since >= view.AppliedIndex {
 		sent = view.Records
 	}
 	for {
 		view := s.Registry.View()
 		changed := s.Registry.Changed(view.AppliedIndex)
-		if reset := max(view.Restored, view.Removed); reset > since && since > 0 {
-			why := "a backup was restored"
-			if reset > view.Restored {
-				why = "results or formulas were taken back"
-			}
-			if err := to.send(Event{Kind: EventReset, Index: reset, Message: why + ": discard cached state; the full state follows"}); err != nil {
+		if reset := w.findReset(view); reset != nil {
+			if err := to.send(*reset); err != nil {
 				return err
 			}
-			since, sent = 0, registry.Records{}
+			w.since = 0
+			w.isUnknown = false
+			sent = registry.Records{}
 		}
-		if err := to.changes(ctx, s.tally.Changes(view, since, sent), view, kinds); err != nil {
+		changes := addAllDrivers(s.tally.Changes(view, w.since, sent), view, w.since)
+		if err := to.changes(ctx, changes, view, w.kinds); err != nil {
 			return err
 		}
-		since, sent = max(since, view.AppliedIndex), view.Records
-		for waiting := true; waiting; {
-			select {
-			case <-ctx.Done():
-				return to.send(Event{Kind: EventEnd, Index: since, Message: "this coordinator is shutting down; reconnect to another one with this id as Last-Event-ID", ID: since})
-			case <-beat:
-				if err := to.write(": alive\n\n"); err != nil {
-					return err
-				}
-			case <-changed:
-				waiting = false
-			}
+		w.since = max(w.since, view.AppliedIndex)
+		sent = view.Records
+		end := Event{Kind: EventEnd, Index: w.since, ID: w.since}
+		if !w.follows {
+			end.Message = "these are all changes so far; ask again with this id as since"
+			return to.send(end)
 		}
+		if err := to.await(ctx, changed, beat); err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			end.Message = "this coordinator is shutting down; reconnect to another one with this id as Last-Event-ID"
+			return to.send(end)
+		}
+	}
+}
+
+// addAllDrivers adds the newest revision of each formula for driver=all, if it came after a raft index.
+func addAllDrivers(changes []registry.Change, view registry.View, since uint64) []registry.Change {
+	var keys []registry.GroupKey
+	for key, served := range view.Served {
+		newest := served[len(served)-1]
+		if key.IsForAllDrivers() && newest.Index > since && view.Coefficients[newest.Base] != nil {
+			keys = append(keys, key)
+		}
+	}
+	slices.SortFunc(keys, registry.GroupKey.Compare)
+	for _, key := range keys {
+		set := *view.Newest(key)
+		set.Key = key
+		change := registry.Change{Index: set.Index, Kind: registry.ChangeCoefficients, Coefficients: &set}
+		changes = append(changes, change)
+	}
+	slices.SortStableFunc(changes, func(a, b registry.Change) int { return cmp.Compare(a.Index, b.Index) })
+	return changes
+}
+
+// await shows that the stream lives until something has changed or ctx ends, and then lets more changes gather.
+func (t *stream) await(ctx context.Context, changed <-chan struct{}, beat <-chan time.Time) error {
+	var gathered <-chan time.Time
+	for {
 		select {
 		case <-ctx.Done():
-		case <-time.After(s.Watch.Gather):
+			return nil
+		case <-gathered:
+			return nil
+		case <-changed:
+			changed = nil
+			gathered = time.After(t.limits.Gather)
+		case <-beat:
+			if err := t.write(": alive\n\n"); err != nil {
+				return err
+			}
 		}
 	}
 }
@@ -202,8 +283,8 @@ func (t *stream) changes(ctx context.Context, all []registry.Change, view regist
 		if err := t.send(event); err != nil {
 			return err
 		}
-		if ctx.Err() != nil {
-			return nil // follow says the last word
+		if ctx.Err() != nil { // an end event would give an id beyond what was sent
+			return context.Cause(ctx)
 		}
 	}
 	return nil
@@ -261,6 +342,7 @@ func eventOf(tally *registry.Tally, view registry.View, c registry.Change) Event
 	switch c.Kind {
 	case registry.ChangeCoefficients:
 		e.Coefficients = new(revisionOf(c.Coefficients, true))
+		e.Coefficients.AllDrivers = c.Coefficients.Key.IsForAllDrivers()
 	case registry.ChangeBoundary:
 		e.Boundary = new(boundaryOf(c.Record))
 	case registry.ChangeSweep:

@@ -28,7 +28,8 @@ func EstimateTimeRatio(before, after answer.Job) float64 {
 // estimateSeconds sums the forward time of the job's inputs. A length without a count is taken to occur once.
 func estimateSeconds(j answer.Job) (seconds float64) {
 	model, err := workloads.Open(j.Workload, j.Params)
-	if err != nil || j.Batch < 1 {
+	hasInput := j.SeqLen > 0 || j.Lengths != nil // a search that found nothing has none
+	if err != nil || j.Batch < 1 || !hasInput {
 		return 0
 	}
 	if j.Lengths == nil {

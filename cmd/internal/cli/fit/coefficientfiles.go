@@ -79,9 +79,11 @@ func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 	for _, c := range all {
 		g, checked := c.Group, cmp.Or(c.Checked, &proto.Checked{})
+		env := inCell(cmp.Or(proto.EnvString(g.Env), "none")) // pandas drops the rows of an empty one when it groups
 		for _, t := range c.Terms {
 			out.Write([]string{string(c.Origin), inCell(g.Workload.Name), inCell(proto.EnvString(g.Workload.Params)), inCell(g.GPU), inCell(g.Driver),
-				inCell(g.CUDA), inCell(g.Torch), strconv.Itoa(g.ChunkSize), inCell(proto.EnvString(g.Env)), string(c.QuotaKind), inCell(c.Target), inCell(t.Name), number(t.Value), inCell(t.Unit), number(t.Lo), number(t.Hi),
+				inCell(g.CUDA), inCell(g.Torch), strconv.Itoa(g.ChunkSize), env, string(c.QuotaKind),
+				inCell(c.Target), inCell(t.Name), number(t.Value), inCell(t.Unit), number(t.Lo), number(t.Hi),
 				number(c.ResidualMaxRel), strconv.Itoa(c.Domain.SeqLen[0]), strconv.Itoa(c.Domain.SeqLen[1]), strconv.Itoa(c.Domain.Batch[0]),
 				strconv.Itoa(c.Domain.Batch[1]), strconv.Itoa(c.Points), strconv.Itoa(c.Revision),
 				strconv.Itoa(checked.Runs), strconv.Itoa(checked.Misses), strconv.Itoa(checked.Replays), inCell(checked.Verdict), strconv.Itoa(checked.RunsInDomain)})

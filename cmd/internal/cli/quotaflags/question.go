@@ -97,6 +97,9 @@ func (f *Question) Check(length, batch bool) error {
 	if err := jobspec.CheckTorch(f.Torch); err != nil {
 		return exitcode.Usagef("--torch: %w", err)
 	}
+	if slices.Equal(f.Env, []string{"none"}) { // as for formulas
+		f.Env = nil
+	}
 	return errors.Join(exitcode.WrongInput(cli.ParsePairs("--env", f.Env, map[string]string{})), exitcode.WrongInput(cli.ParsePairs("--param", f.Params, map[string]string{})))
 }
 

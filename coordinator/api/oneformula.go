@@ -1,0 +1,150 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// oneFormulaRequest names a job with the parameters and the defaults of PointQuery, so that a parameter which a
+// client leaves out means the same for a formula as for a quota.
+type oneFormulaRequest struct {
+	GPU       string   `query:"gpu"`
+	Driver    string   `query:"driver"`
+	Workload  string   `query:"workload" default:"esmfold"`
+	Params    []string `query:"param,explode"`
+	ChunkSize int      `query:"chunk_size" minimum:"0" default:"0"`
+	Env       []string `query:"env,explode"`
+	Kind      string   `query:"quota_kind" enum:"allocator,process,device" default:"allocator"`
+	Origin    string   `query:"origin" enum:"measured,simulated,imported"`
+	Torch     string   `query:"torch"`
+	CUDA      string   `query:"cuda"`
+	SeqLen    int      `query:"seq_len" minimum:"1"`
+	Batch     int      `query:"batch" minimum:"1"`
+
+	Target      string `query:"target" enum:"allocated,reserved,process,cap,reserve" default:"reserve"`
+	Revision    int    `query:"revision" minimum:"0"`
+	AsOf        uint64 `query:"as_of"`
+	IfNoneMatch string `header:"If-None-Match"`
+}
+
+// Resolve implements huma.Resolver.
+func (q *oneFormulaRequest) Resolve(ctx huma.Context) []error {
+	q.IfNoneMatch = joinETags(ctx)
+	return nil
+}
+
+const formulaDescription = "Use this route to size jobs. It takes a job's parameters as /v1/quota does, and one " +
+	"that is left out describes the plain job. It fails with the code ambiguous if several formulas match, and with " +
+	"not_covered, unknown_driver or outside_domain if none does.\n\n" +
+	"The items of coefficients are the pieces of that one formula. Take the piece whose domain holds the job's " +
+	"length and batch size; with seq_len, there is only that one. Add up each term's value times its variable, and " +
+	"round up to get bytes. Before relying on it, see that checked.verdict is passed, that not_covered and too_low " +
+	"are absent, and that age_seconds is at most 5."
+
+func (d *adviser) registerOneFormula(h huma.API) {
+	huma.Register(h, huma.Operation{
+		OperationID: "formula", Method: http.MethodGet, Path: "/v1/formula",
+		Summary: "The one formula for a job's reserve or cap", Description: formulaDescription,
+		Responses: unchangedResponse(),
+	}, d.findOneFormula)
+}
+
+// asList returns the request for the list that has only this job's formulas.
+func (q *oneFormulaRequest) asList(view registry.View) *coefficientsRequest {
+	list := &coefficientsRequest{Revision: q.Revision, AsOf: q.AsOf, FormulaQuery: FormulaQuery{
+		CoefficientQuery: CoefficientQuery{
+			GPU: q.GPU, Driver: q.Driver, Workload: q.Workload, Origin: q.Origin, QuotaKind: q.Kind,
+		},
+		CUDA: q.CUDA, Torch: q.Torch, Env: q.Env, Param: q.Params, ChunkSize: q.ChunkSize,
+		Target: []string{q.Target}, SeqLen: q.SeqLen, Batch: q.Batch, Compact: true,
+	}}
+	if isPlainEnv(q.Env) {
+		list.Env = []string{noEnv}
+	}
+	if q.SeqLen > 0 && q.Batch == 0 {
+		list.Batch = 1
+	}
+	if q.Origin == "" {
+		list.Origin = string(bestOrigin(view, q.Workload))
+	}
+	return list
+}
+
+// bestOrigin returns the most trusted origin that has formulas for a workload, or "".
+func bestOrigin(view registry.View, workload string) proto.Origin {
+	has := map[proto.Origin]bool{}
+	for key, set := range view.Coefficients {
+		if len(set.Models) > 0 && set.Models[0].Group.Workload.Name == workload {
+			has[key.Origin] = true
+		}
+	}
+	for _, origin := range []proto.Origin{proto.OriginMeasured, proto.OriginSimulated, proto.OriginImported} {
+		if has[origin] {
+			return origin
+		}
+	}
+	return ""
+}
+
+func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*coefficientsResponse, error) {
+	found, err := d.collectFormulas(ctx, q.asList(d.Registry.View()))
+	if err != nil {
+		return nil, err
+	}
+	// Groups count even if they lack the size, or a long job would get another GPU's formula than a short one.
+	matching := lists.Keep(found.answers, func(a revision.Answer) bool { return len(a.Set.Target(q.Target)) > 0 })
+	if len(matching) > 1 {
+		return nil, refuseAmbiguous(lists.Map(matching, func(a revision.Answer) proto.Coefficients { return a.Set[0] }))
+	}
+	if len(found.Coefficients) == 0 {
+		return nil, refuseMissing(found.Missing)
+	}
+	found.Notes = lists.AddNew(found.Notes, quota.Stamp(found.Position).DescribeAge())
+	return withETag(found.CoefficientList, q.IfNoneMatch)
+}
+
+// refuseAmbiguous names the first parameter that tells some groups apart, and its values.
+func refuseAmbiguous(groups []proto.Coefficients) *Problem {
+	type item = proto.Coefficients
+	advice := "name the job more exactly"
+	for _, parameter := range []condition{
+		{name: "origin", value: func(c item) string { return string(c.Origin) }},
+		{name: "gpu", value: func(c item) string { return c.Group.GPU }},
+		{name: "driver", value: func(c item) string { return c.Group.Driver }},
+		{name: "torch", value: func(c item) string { return c.Group.Torch }},
+		{name: "cuda", value: func(c item) string { return c.Group.CUDA }},
+		{name: "param", value: func(c item) string { return proto.EnvString(c.Group.Workload.Params) }},
+	} {
+		differs := func(c item) bool { return parameter.value(c) != parameter.value(groups[0]) }
+		if slices.ContainsFunc(groups, differs) {
+			advice = fmt.Sprintf("set %s to one of these: %s", parameter.name, listChoices(groups, parameter.value))
+			break
+		}
+	}
+	if strings.HasPrefix(advice, "set driver") {
+		advice += "; or to all, for a formula that is safe under each"
+	}
+	message := fmt.Sprintf("%d formulas match; %s", len(groups), advice)
+	return problem(statusOf(quota.Ambiguous), string(quota.Ambiguous), message)
+}
+
+// refuseMissing turns the reasons for an empty list into an error. The last reason is the most specific.
+func refuseMissing(missing []proto.MissingFormula) *Problem {
+	last := missing[len(missing)-1]
+	code := quota.Code(last.Reason)
+	if code != quota.OutsideDomain && code != quota.UnknownDriver {
+		code = quota.NotCovered
+	}
+	return problem(statusOf(code), string(code), last.Message)
+}
