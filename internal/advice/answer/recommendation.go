@@ -168,14 +168,14 @@ type Translation struct {
 	Recordings int `json:"recordings"`
 }
 
-// Rule is the quota that a rule of thumb gives, shown for comparison with the recommended quota.
+// Rule is what a rule of thumb would set aside for the whole job, shown for comparison with the reserve.
 type Rule struct {
 	Rule  string      `json:"rule"`
 	Asks  proto.Bytes `json:"asks_bytes"`
 	Basis string      `json:"basis"`
-	// Waste is how much more memory the rule of thumb asks for than we recommend. It is negative if it asks for less.
+	// Waste is how much more memory the rule of thumb asks for than the reserve. It is negative if it asks for less.
 	Waste proto.Bytes `json:"waste_bytes"`
-	// Verdict says whether the job would fit under the memory limit that the rule of thumb gives.
+	// Verdict says whether the whole process would fit into what the rule of thumb asks for.
 	Verdict Verdict `json:"verdict"`
 }
 

@@ -1,6 +1,7 @@
 package evidence
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/fit"
@@ -22,9 +23,6 @@ func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules [
 	rules = []answer.Rule{}
 	compare := func(name string, asks proto.Bytes, basis string) {
 		rules = append(rules, judgeRule(r, answer.Rule{Rule: name, Asks: asks, Basis: basis}))
-	}
-	if r.Card == 0 { // another note says that the reserve is not known
-		return rules, nil
 	}
 	if peak, basis := findReservedPeak(in, f); peak > 0 {
 		// Multiply by 1.1 and round up in integers, so that all machines get the same result.
@@ -48,17 +46,20 @@ func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules [
 	return rules, notes
 }
 
-// judgeRule holds a rule of thumb against the reserve, since both are for the whole process.
+// judgeRule holds a rule of thumb against the reserve, since both are for the whole process. If only the cap
+// is known, the waste is an upper bound, and the rule never passes.
 func judgeRule(r answer.Recommendation, rule answer.Rule) answer.Rule {
-	rule.Waste = rule.Asks - r.Card
+	rule.Waste = rule.Asks - cmp.Or(r.Card, r.Quota)
+	knowsProcess := r.Card > 0 || r.QuotaKind != proto.QuotaAllocator
+	isAssured := knowsProcess && !r.Extrapolated && r.BandsKnown
 	leastNeed := r.Survive - r.Margin
 	if r.QuotaKind == proto.QuotaAllocator {
-		leastNeed += r.Outside - sizing.OutsidePyTorch.Fixed()
+		leastNeed += max(0, r.Outside-sizing.OutsidePyTorch.Fixed())
 	}
 	isBound := r.Basis == answer.BasisCoefficients || r.Basis == answer.BasisNeighbour || r.UpperBound
 	isEdge := !isBound && r.BandsKnown && len(r.FailBands) == 0
 	switch {
-	case rule.Waste >= 0 && !r.Extrapolated && r.BandsKnown:
+	case rule.Waste >= 0 && isAssured:
 		rule.Verdict = answer.Passes
 	case rule.Asks < leastNeed && isEdge:
 		rule.Verdict = answer.Fails
@@ -71,9 +72,6 @@ func judgeRule(r answer.Recommendation, rule answer.Rule) answer.Rule {
 // judgeRulesAgain returns an answer's rules of thumb after its reserve was raised for other GPUs or drivers.
 func judgeRulesAgain(r answer.Recommendation) []answer.Rule {
 	rules := []answer.Rule{}
-	if r.Card == 0 {
-		return rules
-	}
 	for _, rule := range r.Article {
 		rules = append(rules, judgeRule(r, rule))
 	}

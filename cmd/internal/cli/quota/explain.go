@@ -118,6 +118,8 @@ func againstText(rule quota.Rule) string {
 		return gib(-rule.Waste) + " short: runs out of memory"
 	case rule.Waste < 0:
 		return gib(-rule.Waste) + " short: may run out of memory"
+	case rule.Verdict != quota.Passes:
+		return "at most " + gib(rule.Waste) + " wasted, but not sure to fit"
 	}
 	return gib(rule.Waste) + " wasted"
 }
