@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -35,8 +36,16 @@ func findShortfall(ctx context.Context, f *allocator.Family, r plan.Replay, even
 	recorded, _ := allocator.SettingsFromEnv(r.Recorded)
 	o := allocator.SweepOptions{Settings: settings.WithTies(f.TieRules()), Recorded: recorded.WithTies(f.TieRules()), Stop: stopOf(ctx)}
 	predicted, err := memorymodel.Model{Family: f}.Highest(memorymodel.SizeOf(r.Cell), o)
-	seen, seenErr := allocator.Sweep(events, o)
-	if err != nil || seenErr != nil || proto.Bytes(seen.Boundary) <= predicted+predicted/100 {
+	program, compileErr := allocator.Compile(events)
+	if err != nil || compileErr != nil {
+		return ""
+	}
+	allowed := predicted + predicted/100
+	o.Floor = int64(allowed.RoundDown(proto.DefaultStep)) // how far below it the boundary lies does not matter
+	o.BoundaryOnly = true
+	o.OneLayout = true
+	seen, err := replay.Search(program, o, 0)
+	if err != nil || proto.Bytes(seen.Boundary) <= allowed {
 		return ""
 	}
 	return fmt.Sprintf("it needs %s, and the model estimates %s", proto.Bytes(seen.Boundary), predicted)

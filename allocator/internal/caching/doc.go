@@ -26,7 +26,7 @@
 // # Replays
 //
 // [Compile] turns a trace into ops, in which slot numbers stand for addresses. A replay executes them and stops at the
-// first refusal. It detects cycles: once the turns of a loop return to an earlier state without asking the driver,
+// first refusal. It detects cycles: once the turns of a loop return to an earlier state,
 // it skips the rest (stretch.go). The self-check is a replay under the recorded settings that compares every address.
 //
 // # Searches
@@ -34,7 +34,8 @@
 // Passing is not monotonic in the quota, so bisection would miss fail bands. A sweep is a parametric search instead.
 // A replay notes its comparisons with the limit, and so answers for the whole interval of quotas that decide them
 // alike. The next replay starts just below, from a checkpoint before the first comparison that changes (sweeper.go,
-// forks.go). Each distinct path is thus replayed once. With max_split_size_mb there are hundreds or thousands.
+// forks.go). Each distinct path is thus replayed once. With max_split_size_mb there are hundreds, and with expandable
+// segments too there are thousands, but most of those can be proven to pass without a replay (safe.go).
 // Where addresses broke a tie, the whole sweep is repeated under the other layouts; replaying only the quotas at the
 // edges would be quicker, but miss fail bands. A job whose steps all differ in size has hundreds of paths that share
 // little. [Program.Search] bounds the work on it, and says which quotas it left out.

@@ -54,8 +54,9 @@ func (s *forks) checkpoint() {
 	if a.set.Expandable {
 		v = a.stats.Reserved + upTo(size, a.set.largeSegment())
 	}
-	raises := v > g.passed && v >= max(s.least, s.o.Floor-s.o.Overhead) || a.ages && a.stats.Reserved > g.idle
-	if !raises {
+	lowest := max(s.least, s.o.Floor-s.o.Overhead)
+	raisesLimit := v > g.passed && v >= lowest
+	if !raisesLimit && !a.raisesThreshold(lowest) {
 		return
 	}
 	s.raised++
@@ -73,6 +74,16 @@ func (s *forks) checkpoint() {
 		}
 		c.a.calls[pool]--
 	}
+}
+
+// raisesThreshold reports whether the current request leaves garbage in the cache with more memory reserved than
+// ever before, where a cap as low as lowest would collect it.
+func (a *Allocator) raisesThreshold(lowest int64) bool {
+	if !a.ages {
+		return false
+	}
+	above := max(a.gate.idle, collectAbove(a.set.GCThreshold, lowest))
+	return above < a.stats.Reserved && a.stats.Reserved <= a.gate.collect && a.hasGarbage()
 }
 
 // slot is the checkpoint to write to, nil when there are enough. One that is
@@ -103,7 +114,7 @@ func (s *forks) slot(g *gate, at int) *replay {
 // to which its path is the one just replayed.
 func (s *forks) resume(limit int64) {
 	idle := int64(unlimited)
-	if s.o.Kind == SweepCap && s.o.Settings.GCThreshold > 0 {
+	if s.o.Kind == SweepCap && s.o.Settings.collects() {
 		idle = collectAbove(s.o.Settings.GCThreshold, limit)
 	}
 	n := len(s.checkpoints)

@@ -23,7 +23,8 @@ func (a *Allocator) setLimit(limit Limit) {
 	if limit.Device > 0 {
 		g.device = limit.Device
 	}
-	if a.ages = g.cap != unlimited && a.set.GCThreshold > 0; a.ages {
+	a.ages = g.cap != unlimited && a.set.collects()
+	if a.ages {
 		g.collect = collectAbove(a.set.GCThreshold, g.cap)
 	}
 }

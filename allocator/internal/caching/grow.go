@@ -103,11 +103,27 @@ func (a *Allocator) giveBack(list []int32) {
 	}
 }
 
+// hasGarbage reports whether the large pools cache a whole segment. Without one the threshold decides nothing, so
+// it must not be noted in the gate: each segment of a model's weights would start another path of a sweep.
+func (a *Allocator) hasGarbage() bool {
+	for _, st := range a.streams.order {
+		// No segment of a large pool is smaller, and most free blocks are.
+		smallest := binOf(min(minLarge, a.set.largeSegment()))
+		for id := a.sets[2*st+1].firstFrom(int(smallest)); id != none; id = a.following(id) {
+			a.walked++
+			if a.blocks[id].whole() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // collect is garbage collection: of the unsplit cached blocks of the large
 // pools, those at or above the average age go until reserved bytes are down to
 // the threshold's share of the cap. A pass that has begun is finished.
 func (a *Allocator) collect() {
-	if a.gate.resting(a.stats.Reserved) {
+	if !a.hasGarbage() || a.gate.resting(a.stats.Reserved) {
 		return
 	}
 	list := a.listCached(1, a.scratch[:0])

@@ -40,6 +40,9 @@ func TestLayoutSensitive(t *testing.T) {
 // mapWhole sweeps under one layout.
 func mapWhole(t interface{ Fatal(...any) }, p *Program, o SweepOptions, layout Layout) *SweepResult {
 	s := (&sweeps{p: p, o: &o, least: p.lowest(&o)}).sweeper(layout)
+	if err := s.begin(); err != nil {
+		t.Fatal(err)
+	}
 	if err := s.walk(); err != nil {
 		t.Fatal(err)
 	}

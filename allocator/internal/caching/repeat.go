@@ -15,6 +15,13 @@ type place struct {
 	size int64
 }
 
+// snapshot is what a replay notes between two turns.
+type snapshot struct {
+	places []place
+	stats  Stats
+	calls  [2]int32
+}
+
 // repeat executes a stretch, or what is left of it; false when an allocation is
 // refused. Turns that would go round a cycle of states are left out: they
 // change neither the allocator nor any peak.
@@ -24,33 +31,53 @@ func (r *replay) repeat(s *stretch) bool {
 		return false
 	}
 	since := r.a.clock
-	seen := r.places(s, since, nil)
-	ends := []int{0, len(seen)} // of the states in seen, at the begin of turns, oldest first
-	for driver := r.driverCalls(); turn < s.turns; turn++ {
-		if !r.execute(s.start + (turn+1)*s.period) {
-			return false
+	var seen []snapshot // oldest first
+	for changes := r.hiddenChanges(); ; turn++ {
+		if now := r.hiddenChanges(); now != changes {
+			changes = now
+			seen = seen[:0]
 		}
-		if d := r.driverCalls(); d != driver {
-			driver, ends, seen = d, ends[:1], seen[:0]
-		}
-		seen = r.places(s, since, seen)
-		ends = append(ends, len(seen))
-		last := len(ends) - 1
-		for back := 1; back <= longestCycle && back < last; back++ {
-			if slices.Equal(seen[ends[last-back-1]:ends[last-back]], seen[ends[last-1]:]) {
-				left := (s.turns - turn - 1) % back // turns to execute
-				if r.check != nil {
-					n := allocs(r.p.ops[s.start : s.start+s.period])
-					if !r.check.again(r.p.addrs, (s.turns-turn-1-left)*n, back*n) {
-						return r.execute(s.end())
-					}
-				}
-				r.at = s.end() - left*s.period
+		state := snapshot{r.places(s, since, nil), r.a.stats, r.a.calls}
+		for back := 1; back <= min(longestCycle, len(seen)); back++ {
+			if before := &seen[len(seen)-back]; slices.Equal(before.places, state.places) {
+				r.skipCycles(s, before, back, s.turns-turn)
 				return r.execute(s.end())
 			}
 		}
+		if turn >= s.turns {
+			return true
+		}
+		if len(seen) == longestCycle {
+			seen = slices.Delete(seen, 0, 1)
+		}
+		seen = append(seen, state)
+		if !r.execute(s.start + (turn+1)*s.period) {
+			return false
+		}
 	}
-	return true
+}
+
+// skipCycles leaves out whole cycles of the turns that are left. The last one began at before, and had length turns.
+func (r *replay) skipCycles(s *stretch, before *snapshot, length, left int) {
+	a := r.a
+	cycles := left / length
+	if a.ages { // one more cycle gives the blocks that it frees their ages
+		cycles = max(0, cycles-1)
+	}
+	if r.check != nil {
+		n := length * allocs(r.p.ops[s.start:s.start+s.period])
+		if !r.check.again(r.p.addrs, cycles*n, n) {
+			return
+		}
+	}
+	r.at += cycles * length * s.period
+	for pool := range a.calls {
+		a.calls[pool] += int32(cycles) * (a.calls[pool] - before.calls[pool])
+	}
+	a.stats.Retries += cycles * (a.stats.Retries - before.stats.Retries)
+	a.stats.DeviceAllocs += cycles * (a.stats.DeviceAllocs - before.stats.DeviceAllocs)
+	a.stats.DeviceFrees += cycles * (a.stats.DeviceFrees - before.stats.DeviceFrees)
+	a.stats.SyncAllStreams += cycles * (a.stats.SyncAllStreams - before.stats.SyncAllStreams)
 }
 
 func allocs(ops []op) int {
@@ -78,11 +105,19 @@ func (r *replay) places(s *stretch, since uint32, list []place) []place {
 		newer = r.listNewerBlocks(s, since)
 	}
 	ranked := newer
-	if r.check != nil || a.set.Expandable {
+	if r.check != nil || a.set.Expandable || a.ages {
 		ranked = nil
 	}
 	for _, slot := range s.carried {
 		list = append(list, a.identify(r.live[slot], ranked))
+	}
+	if r.comparesPages() {
+		for _, unmapped := range a.streams.unmapped {
+			for _, id := range unmapped {
+				list = append(list, place{a.blocks[id].addr, a.blocks[id].size})
+			}
+		}
+		a.meter.scan(len(list))
 	}
 	for _, id := range newer {
 		b := &a.blocks[id]
@@ -124,8 +159,17 @@ func (a *Allocator) identify(id int32, ranked []int32) place {
 	return place{a.blocks[id].addr, a.blocks[id].size}
 }
 
-// driverCalls grows with everything that changes what is mapped.
-func (r *replay) driverCalls() int {
-	s := &r.a.stats
-	return s.DeviceAllocs + s.DeviceFrees + s.SyncAllStreams
+// comparesPages reports whether places also says which pages are mapped, so that a cycle may map and unmap some.
+// The self-check must see every page that is mapped, and under TiesByBlockAge unmapped blocks have ages too.
+func (r *replay) comparesPages() bool {
+	return r.a.set.Expandable && r.check == nil && r.a.ties != TiesByBlockAge
+}
+
+// hiddenChanges counts what changes the allocator without showing in places. No cycle reaches across such a change.
+func (r *replay) hiddenChanges() [3]int {
+	a := r.a
+	if r.comparesPages() {
+		return [3]int{len(a.ranges), len(a.streams.deferred), a.place.k}
+	}
+	return [3]int{a.stats.DeviceAllocs, a.stats.DeviceFrees, a.stats.SyncAllStreams}
 }

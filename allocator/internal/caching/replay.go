@@ -89,7 +89,7 @@ func (p *Program) start(s Settings, o ReplayOptions) *replay {
 // leaves out turns of a loop that would change nothing, unless someone watches
 // (a check looks after the turns itself).
 func (r *replay) run(end int) {
-	if r.a.observe == nil && !r.a.ages { // ages count each allocation
+	if r.a.observe == nil {
 		ahead := sort.Search(len(r.p.repeated), func(i int) bool { return r.p.repeated[i].end() > r.at })
 		for _, s := range r.p.repeated[ahead:] { // many runs are short: most stretches lie before or behind
 			if s.start >= end {

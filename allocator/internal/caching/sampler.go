@@ -17,46 +17,61 @@ type sampler struct {
 	*sweeper
 	budget Budget
 
-	top     int64      // quotas from here on refuse nothing
-	highest int64      // largest quota to look at
 	failing int64      // highest quota that is known to fail
 	known   []Interval // in the order of their replay
 	gaps    []Band     // quotas with an unknown outcome, ascending
 }
 
-// newSampler replays the program without a quota.
-func newSampler(b *sweeps, budget Budget) (*sampler, error) {
-	s := &sampler{sweeper: b.sweeper(LayoutDriver), budget: budget}
-	top, err := s.begin()
-	if err != nil {
-		return nil, err
-	}
-	s.top, s.highest = top, s.ceiling()
-	if s.highest == 0 || s.highest >= s.top {
-		s.highest = s.top - s.o.Step
+// newSampler goes on from a sweeper that has begun.
+func newSampler(begun *sweeper, budget Budget) *sampler {
+	s := &sampler{sweeper: begun, budget: budget}
+	step := s.o.Step
+	highest := s.ceiling()
+	if highest == 0 || highest >= s.top {
+		highest = s.top - step
 		s.known = []Interval{{From: s.top, To: math.MaxInt64, Pass: true, PeakReserved: s.result.Uncapped.PeakReserved}}
 	}
-	bottom := upTo(s.floor, s.o.Step)
-	if s.failing = bottom - s.o.Step; bottom <= s.highest {
-		s.gaps = []Band{{From: bottom, To: s.highest}}
+	if s.safe <= highest { // they lie below top, so they retry
+		safe := Interval{From: s.safe, To: highest + step, Pass: true, Retries: 1, PeakReserved: s.safe}
+		s.known = append(s.known, safe)
+		highest = s.safe - step
 	}
-	return s, nil
+	bottom := upTo(s.floor, step)
+	s.failing = bottom - step
+	if bottom <= highest {
+		s.gaps = []Band{{From: bottom, To: highest}}
+	}
+	return s
 }
 
 func (s *sampler) sample() (SearchResult, error) {
 	for len(s.gaps) > 0 && !s.meter.over() {
 		gap, atEdge := s.nextGap()
 		if !atEdge && s.result.Replays >= s.budget.Replays && s.meter.work >= opSteps*s.budget.Ops {
+			gap = slices.IndexFunc(s.gaps, s.mustVerify)
+		}
+		if gap < 0 {
 			break
 		}
 		s.fill(gap)
 	}
 	s.summarize()
+	return s.conclude(s.gaps)
+}
+
+// conclude returns the map so far. It tries the other layouts only at the boundary.
+func (s *sweeper) conclude(skipped []Band) (SearchResult, error) {
+	s.result.Steps = s.steps
 	s.result.LayoutSensitive = s.decided && !s.o.OneLayout && !s.result.AboveDevice && s.edgeDependsOnLayout()
 	if s.meter.over() {
 		return SearchResult{}, s.meter.gaveUp("to search the quotas")
 	}
-	return SearchResult{SweepResult: s.result, Skipped: s.gaps}, nil
+	return SearchResult{SweepResult: s.result, Skipped: skipped}, nil
+}
+
+// mustVerify reports whether a gap begins within Budget.Verify above the highest failure.
+func (s *sampler) mustVerify(gap Band) bool {
+	return gap.From > s.failing && float64(gap.From) <= (1+s.budget.Verify)*float64(s.failing)
 }
 
 // nearEdge is the distance from the edge within which all quotas count about the same.
@@ -104,7 +119,7 @@ func (s *sampler) fill(index int) {
 	}
 	quota = min(max(quota/step*step, g.From), g.To)
 
-	collects := s.o.Settings.GCThreshold > 0 // the gate notes no upper limit of such a path
+	collects := s.o.Kind == SweepCap && s.o.Settings.collects() // the gate notes no upper limit of such a path
 	if collects {
 		s.checkpoints = nil
 	}
@@ -132,12 +147,11 @@ func (s *sampler) summarize() {
 		s.note(v.From, ReplayResult{OOM: !v.Pass, Retries: v.Retries, PeakReserved: v.PeakReserved})
 	}
 	s.finish(s.top)
-	s.result.Steps = s.steps
 }
 
 // edgeDependsOnLayout reports whether other addresses change the outcome at the
 // boundary or one step below it.
-func (s *sampler) edgeDependsOnLayout() bool {
+func (s *sweeper) edgeDependsOnLayout() bool {
 	for _, layout := range otherLayouts {
 		other := forks{sweeps: s.sweeps, layout: layout, decided: true}
 		limit := s.result.Boundary - s.overhead()

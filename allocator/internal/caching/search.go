@@ -1,6 +1,7 @@
 package caching
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 )
@@ -12,6 +13,8 @@ type Budget struct {
 	Ops int64
 	// Replays is how many replays may be made, however long the recording is.
 	Replays int
+	// Verify goes beyond the budget to replay every quota from the boundary up to this share above it.
+	Verify float64
 }
 
 // SearchResult is a sweep that may have left out some quotas.
@@ -36,29 +39,49 @@ func (r *SearchResult) VerifiedUpTo() int64 {
 
 // Search finds the boundary within a budget. It is Sweep where that is cheap enough.
 // Where every step of a job has another size, there are hundreds of paths that never
-// meet again; Search then replays the quotas that matter most (see sampler). It uses
-// the default grid, and ignores Down, MaxReplays and MaxWork.
+// meet again; Search then replays the quotas that matter most (see sampler). It
+// ignores Down, MaxReplays and MaxWork.
 func (p *Program) Search(o SweepOptions, budget Budget) (SearchResult, error) {
-	o.Step = RoundLarge
+	o.Step = cmp.Or(max(o.Step, 0), RoundLarge)
 	o.Down = 0
 	o.MaxReplays = DefaultMaxReplays
 	o.MaxWork = maxWork
-	return p.searchEachRule(o, func(b *sweeps) (SearchResult, error) {
-		s, err := newSampler(b, budget)
-		if err != nil {
-			return SearchResult{}, err
-		}
-		// So far s has replayed once, and a full sweep needs a replay for each new high too.
-		replayOps := int64(max(s.steps, 1))
-		if allowed := max(budget.Ops, int64(budget.Replays)*replayOps); (1+s.raised)*replayOps <= allowed {
-			exact := *b
-			exact.meter = &meter{most: 2 * opSteps * allowed, stop: o.Stop}
-			if full, err := exact.all(); !errors.Is(err, ErrTooMuchWork) && !errors.Is(err, ErrTooManyReplays) {
-				return full, err
-			}
-		}
-		return s.sample()
-	})
+	return p.searchEachRule(o, func(b *sweeps) (SearchResult, error) { return b.search(budget) })
+}
+
+// search sweeps in full if that is likely to stay within the budget. It samples if not, or if the sweep overruns it.
+func (b *sweeps) search(budget Budget) (SearchResult, error) {
+	s, err := b.start()
+	if err != nil {
+		return SearchResult{}, err
+	}
+	// So far s has replayed once, and a full sweep needs a replay for each new high too.
+	replays := 1 + min(s.raised, (s.safe-s.floor)/b.o.Step)
+	replayOps := int64(max(s.steps, 1))
+	allowed := max(budget.Ops, int64(budget.Replays)*replayOps)
+	if replays*replayOps > allowed {
+		return newSampler(s, budget).sample()
+	}
+	most := b.meter.most
+	b.meter.most = min(most, b.meter.work+2*opSteps*min(allowed, most))
+	var full SearchResult
+	err = s.walk()
+	hasWalked := err == nil
+	if hasWalked {
+		full, err = b.compareLayouts(s)
+	}
+	if !errors.Is(err, ErrTooMuchWork) && !errors.Is(err, ErrTooManyReplays) {
+		return full, err
+	}
+	b.meter = &meter{most: most, stop: b.o.Stop}
+	if hasWalked { // only the other layouts took too long
+		return s.conclude(nil)
+	}
+	s, err = b.start()
+	if err != nil {
+		return SearchResult{}, err
+	}
+	return newSampler(s, budget).sample()
 }
 
 // LowerBound returns a quota below which the program certainly fails under o, because

@@ -12,11 +12,11 @@ import (
 
 func sampleWithin(p *Program, o SweepOptions, budget Budget) (SearchResult, error) {
 	return p.searchEachRule(o, func(b *sweeps) (SearchResult, error) {
-		s, err := newSampler(b, budget)
+		s, err := b.start()
 		if err != nil {
 			return SearchResult{}, err
 		}
-		return s.sample()
+		return newSampler(s, budget).sample()
 	})
 }
 

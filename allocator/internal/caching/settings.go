@@ -43,6 +43,9 @@ type Settings struct {
 	Ties TieRules
 }
 
+// collects reports whether garbage collection can release anything. It leaves expandable segments alone.
+func (s *Settings) collects() bool { return s.GCThreshold > 0 && !s.Expandable }
+
 // largeSegment is LargeSegment with its default.
 func (s *Settings) largeSegment() int64 { return cmp.Or(max(s.LargeSegment, 0), defaultSegment) }
 

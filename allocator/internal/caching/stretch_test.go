@@ -144,6 +144,9 @@ func TestStretchesChangeNothing(t *testing.T) {
 			if fast.result() != slow.result() || fast.at != slow.at {
 				t.Fatalf("cap %d: with stretches %+v, without %+v", o.Limit.Cap, fast.result(), slow.result())
 			}
+			if fast.a.stats != slow.a.stats || fast.a.gate != slow.a.gate {
+				t.Fatalf("got %+v %+v, want %+v %+v", fast.a.stats, fast.a.gate, slow.a.stats, slow.a.gate)
+			}
 			checkInvariants(t, fast.a)
 			// Where addresses decide nothing, whole segments may have swapped their roles.
 			addressesCount := set.Ties != TiesByBlockAge || set.Expandable
@@ -179,8 +182,11 @@ func TestStretchesOfRealTraces(t *testing.T) {
 		if length < len(p.ops)/3 {
 			t.Errorf("%s: %d of %d ops lie in stretches", path, length, len(p.ops))
 		}
-		for _, set := range []Settings{{}, {Expandable: true}, {MaxSplit: 128 << 20}, {GCThreshold: 0.8}, {Ties: TiesByBlockAge}} {
-			top := p.Replay(set, ReplayOptions{}).PeakReserved
+		for _, set := range []Settings{
+			{}, {Expandable: true}, {MaxSplit: 128 << 20}, {GCThreshold: 0.8}, {Ties: TiesByBlockAge},
+			{Expandable: true, MaxSplit: 128 << 20},
+		} {
+			top := min(p.Replay(set, ReplayOptions{}).PeakReserved, p.peakLive(&set)*5/4)
 			for k := range int64(4) {
 				o := ReplayOptions{Limit: Limit{Cap: top * (100 - 4*k) / 100}}
 				if fast, slow := p.Replay(set, o), plain(p).Replay(set, o); fast != slow {

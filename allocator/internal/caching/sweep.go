@@ -80,19 +80,37 @@ type sweeps struct {
 	meter      *meter
 }
 
+// ignoresAddresses reports whether ties between segments go by their age.
+func (b *sweeps) ignoresAddresses() bool {
+	return b.o.Settings.Ties.first() != TiesByAddress && !b.o.Settings.Expandable
+}
+
+// start returns a sweeper that has begun under the driver's layout, or under the cheapest if addresses do not matter.
+func (b *sweeps) start() (*sweeper, error) {
+	layout := LayoutDriver
+	if b.ignoresAddresses() {
+		layout = LayoutAscending
+	}
+	s := b.sweeper(layout)
+	return s, s.begin()
+}
+
 // all sweeps under the driver's layout, and under the others as far as it takes
 // to know whether they differ.
 func (b *sweeps) all() (SearchResult, error) {
-	// Where segments go by age, addresses do not matter, and ascending ones cost least.
-	byAge := b.o.Settings.Ties.first() != TiesByAddress && !b.o.Settings.Expandable
-	layout := LayoutDriver
-	if byAge {
-		layout = LayoutAscending
+	first, err := b.start()
+	if err != nil {
+		return SearchResult{}, err
 	}
-	first := b.sweeper(layout)
 	if err := first.walk(); err != nil {
 		return SearchResult{}, err
 	}
+	return b.compareLayouts(first)
+}
+
+// compareLayouts returns the map of a sweeper that has walked, and says whether the other layouts give another.
+func (b *sweeps) compareLayouts(first *sweeper) (SearchResult, error) {
+	byAge := b.ignoresAddresses()
 	result := first.result
 	result.Steps = b.checkSteps + first.steps
 	for _, layout := range otherLayouts {
@@ -101,6 +119,9 @@ func (b *sweeps) all() (SearchResult, error) {
 		}
 		other := b.sweeper(layout)
 		other.against = &result
+		if err := other.begin(); err != nil {
+			return SearchResult{}, err
+		}
 		if err := other.walk(); err != nil {
 			return SearchResult{}, err
 		}

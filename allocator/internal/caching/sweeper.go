@@ -16,6 +16,8 @@ import (
 type sweeper struct {
 	forks
 	floor int64 // every quota below fails
+	top   int64 // quotas from here on refuse nothing
+	safe  int64 // quotas from here on are proven to pass
 
 	edges
 	against *SweepResult // under another layout: stop when the edges differ
@@ -46,25 +48,25 @@ func (s *sweeper) overhead() int64 {
 	return 0
 }
 
-// begin replays the program without a quota, and returns the smallest quota that refuses nothing.
-func (s *sweeper) begin() (top int64, err error) {
+// begin replays the program without a quota, and sets top and safe.
+func (s *sweeper) begin() error {
 	first := s.replay(noQuota)
 	if s.meter.over() {
-		return 0, s.meter.gaveUp("to start the quota search")
+		return s.meter.gaveUp("to start the quota search")
 	}
 	if first.OOM {
-		return 0, ErrUncapped
+		return ErrUncapped
 	}
-	s.result.NoRetry, s.result.Uncapped = s.lowest(noQuota), first
-	return s.result.NoRetry, nil
+	s.top = s.lowest(noQuota)
+	s.safe = max(s.safeQuota(), upTo(s.floor, s.o.Step))
+	s.result.NoRetry = s.top
+	s.result.Uncapped = first
+	return nil
 }
 
-// walk goes down from no quota, or from the card's total where that is lower.
+// walk goes down from no quota, or from the card's total where that is lower. It follows begin.
 func (s *sweeper) walk() error {
-	top, err := s.begin()
-	if err != nil {
-		return err
-	}
+	top := s.top
 	quota := top - s.o.Step
 	if highest := s.ceiling(); highest > 0 && highest < top {
 		quota = highest
@@ -72,6 +74,7 @@ func (s *sweeper) walk() error {
 	} else {
 		s.note(top, s.result.Uncapped)
 	}
+	quota = min(quota, s.safe) // its interval then reaches up to those noted before
 	for quota >= s.floor && !s.differs {
 		if s.o.Stop != nil && s.o.Stop() {
 			return ErrStopped

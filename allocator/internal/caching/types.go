@@ -157,6 +157,9 @@ type SweepOptions struct {
 	Floor int64
 	// BoundaryOnly ends a Sweep at the highest quota that fails, so LowestPass and FailBands are not known.
 	BoundaryOnly bool
+	// SkipSafe leaves out high quotas that are proven to pass, and changes no edge. Map joins them into
+	// one interval, whose Retries and PeakReserved are not those of each quota.
+	SkipSafe bool
 	// OneLayout saves the sweeps under other layouts, so LayoutSensitive is not known.
 	OneLayout bool
 	// MaxReplays bounds the replays, for each layout; 0 is 20,000.

@@ -124,6 +124,7 @@ func (f *Family) AtWorst(seqLen, batch, chunk int, o SweepOptions) (*Program, er
 // Quotas are sampled where an exact sweep is slow: a second for each scenario of a deep network.
 func (f *Family) FindWorst(seqLen, batch, chunk int, o SweepOptions) (worst *Program, boundary int64, err error) {
 	o.OneLayout, o.BoundaryOnly = true, true
+	o.SkipSafe = true
 	for program, err := range f.DistinctScenarios(seqLen, batch, chunk) {
 		if err != nil {
 			return nil, 0, err

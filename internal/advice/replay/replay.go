@@ -11,6 +11,14 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+const (
+	// A search that can be sampled may replay mostOps allocations and frees, which takes about a second, or
+	// the whole job fewestReplays times.
+	mostOps, fewestReplays = 1 << 24, 64
+	// verifiedShare is how far above the boundary it tries every quota in any case.
+	verifiedShare = 0.03
+)
+
 // Question is what a program is asked.
 type Question struct {
 	// Cell gives the allocator's settings and the kind of quota; its length and
@@ -88,12 +96,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
 	}
-	var result allocator.SearchResult
-	if q.Replays > 0 {
-		result, err = program.Search(o, allocator.Budget{Replays: q.Replays})
-	} else {
-		result.SweepResult, err = program.Sweep(o)
-	}
+	result, err := Search(program, o, q.Replays)
 	switch {
 	case stop():
 		return proto.Prediction{}, allocator.ErrStopped
@@ -117,6 +120,27 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 		}
 	}
 	return p, nil
+}
+
+// CanSample reports whether a sample of the quotas is worth having under these settings. With max_split_size_mb there
+// are hundreds of paths, and those that fail lie close together. With garbage collection a job can fail far above
+// the lowest quota that works, unless its segments are expandable, which are never collected.
+func CanSample(s allocator.Settings) bool {
+	return s.MaxSplit > 0 && (s.GCThreshold == 0 || s.Expandable)
+}
+
+// Search tries about the given number of quotas. If that is 0, it tries all that may fail, unless they are too
+// many and can be sampled.
+func Search(p *allocator.Program, o allocator.SweepOptions, replays int) (allocator.SearchResult, error) {
+	o.SkipSafe = true
+	switch {
+	case replays > 0:
+		return p.Search(o, allocator.Budget{Replays: replays})
+	case CanSample(o.Settings):
+		return p.Search(o, allocator.Budget{Ops: mostOps, Replays: fewestReplays, Verify: verifiedShare})
+	}
+	result, err := p.Sweep(o)
+	return allocator.SearchResult{SweepResult: result}, err
 }
 
 // Unmodelled is the refusal where the allocator's settings are not known to the

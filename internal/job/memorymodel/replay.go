@@ -114,8 +114,7 @@ func (r Replayer) remember(source replay.Source, q replay.Question, predict func
 // QuickShortcuts returns the shortcuts for finding only the boundaries of many sizes.
 // Under max_split_size_mb they try only a sample of the caps.
 func QuickShortcuts(s allocator.Settings) replay.Shortcuts {
-	// With garbage_collection_threshold, a job can fail far above the lowest limit that works, so do not sample.
-	if s.MaxSplit > 0 && (s.GCThreshold == 0 || s.Expandable) {
+	if replay.CanSample(s) {
 		return replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true, Replays: sampledQuotas}
 	}
 	return replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true}

@@ -22,8 +22,12 @@ func TestShortSearchesAreMarkedAndFindTheSameBest(t *testing.T) {
 	if last := rows[len(full)]; last.Setting != refusesAll || last.Error == "" || rows[0].Setting != full[0].Setting {
 		t.Fatalf("best %q, want %q; last %+v", rows[0].Setting, full[0].Setting, last)
 	}
+	const manyPaths = "max_split_size_mb:64"
+	other, err := r.WithConf(manyPaths)
+	check(t, err)
+	short := other.compareWith(manyPaths, Boundary{}, allocator.Budget{Replays: 4}, nil)
 	sampled := 0
-	for _, row := range rows {
+	for _, row := range append(rows, short) {
 		if row.SampledAbove > 0 {
 			sampled++
 		}

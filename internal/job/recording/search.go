@@ -63,6 +63,7 @@ func (r *Run) search(o allocator.SweepOptions, budget allocator.Budget) (Boundar
 
 func (r *Run) completeOptions(o allocator.SweepOptions) allocator.SweepOptions {
 	o.Settings, o.Recorded, o.Overhead, o.DeviceTotal = r.wanted, r.recorded, int64(r.overhead), int64(r.Meta.DeviceTotal)
+	o.SkipSafe = true
 	if r.kind != proto.QuotaAllocator {
 		o.Kind = allocator.SweepDevice
 	}

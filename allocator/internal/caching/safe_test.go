@@ -1,0 +1,90 @@
+package caching
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func describeEdges(r SweepResult) string {
+	return fmt.Sprint(r.Boundary, r.LowestPass, r.NoRetry, r.FailBands, r.AboveDevice)
+}
+
+func TestSkippingSafeQuotasChangesNoEdge(t *testing.T) {
+	shortened := 0
+	rapid.Check(t, func(t *rapid.T) {
+		var events []Event
+		if rapid.Bool().Draw(t, "loop") {
+			events = drawLoop(t)
+		} else {
+			events = drawTrace(t, Settings{}, 150)
+		}
+		p, err := Compile(events)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.peakLive(&Settings{}) == 0 {
+			return
+		}
+		p.synthetic = true // a loop has made-up addresses
+		o := SweepOptions{Settings: drawSettings(t), Ceiling: drawMiB(t, "ceiling", 0, 300, 700)}
+		o.Settings.Expandable = true
+		o.Settings.MaxSplit = drawMiB(t, "max split", 20, 32)
+		if rapid.Bool().Draw(t, "device") {
+			o.Kind = SweepDevice
+			o.Overhead = drawMiB(t, "overhead", 0, 3)
+		}
+		want, errAll := p.Sweep(o)
+		o.SkipSafe = true
+		got, errSafe := p.Sweep(o)
+		o.Step = RoundLarge
+		sampled, errSampled := sampleWithin(p, o, Budget{Replays: DefaultMaxReplays})
+		if err := errors.Join(errAll, errSafe, errSampled); err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range []SweepResult{got, sampled.SweepResult} {
+			if describeEdges(r) != describeEdges(want) {
+				t.Fatalf("got %s, want %s", describeEdges(r), describeEdges(want))
+			}
+		}
+		if got.Replays < want.Replays {
+			shortened++
+		}
+	})
+	if shortened == 0 {
+		t.Error("no quota was ever skipped")
+	}
+}
+
+// The boundaries are those of sweeps that skipped nothing, and took 9,604, 271 and 180 replays.
+func TestCostlySettingsTakeFewReplays(t *testing.T) {
+	p := compileFile(t, traceDir+"/L384_B1.parquet")
+	for _, c := range []struct {
+		settings Settings
+		boundary int64
+		replays  int
+	}{
+		{Settings{Expandable: true, MaxSplit: 128 * mib}, 10656 * mib, 150},
+		{Settings{GCThreshold: 0.6}, 10844 * mib, 100},
+		{Settings{GCThreshold: 0.6, Expandable: true}, 10602 * mib, 30},
+	} {
+		r, err := p.Sweep(SweepOptions{Settings: c.settings, OneLayout: true, SkipSafe: true})
+		if err != nil || r.Boundary != c.boundary || r.Replays > c.replays {
+			t.Errorf("%+v: boundary %d MiB in %d replays (%v)", c.settings, r.Boundary/mib, r.Replays, err)
+		}
+	}
+}
+
+func TestSearchVerifiesQuotasNearTheBoundary(t *testing.T) {
+	p := compileFile(t, "../../testdata/other/gpt2_train_L512_B8.parquet")
+	o := SweepOptions{Settings: Settings{Expandable: true, MaxSplit: 128 * mib}, SkipSafe: true}
+	r, err := p.Search(o, Budget{Verify: 0.01})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Boundary != 16028*mib || r.VerifiedUpTo() < r.Boundary*1009/1000 {
+		t.Errorf("boundary %d MiB, verified up to %d MiB", r.Boundary/mib, r.VerifiedUpTo()/mib)
+	}
+}
