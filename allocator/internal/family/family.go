@@ -139,6 +139,10 @@ func testedPiece(examples []specimen) (*piece, error) {
 		if slices.Contains(rest.domain.recorded, out.cell) {
 			continue // recorded twice: no test
 		}
+		if rest.domain.BatchFrom == rest.domain.BatchTo && out.batch != rest.domain.BatchFrom {
+			return nil, fmt.Errorf("%w: only the one at %v has another batch size; record a second such run",
+				ErrTooFewTraces, out.cell)
+		}
 		program, err := rest.extend(out.cell)
 		if err != nil {
 			return nil, fmt.Errorf("%w: the other recordings do not predict the one at %v: %w", ErrNotPolynomial, out.cell, err)

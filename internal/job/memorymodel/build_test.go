@@ -3,6 +3,7 @@ package memorymodel
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -330,5 +331,21 @@ func TestARecordingOfAnotherPathRaisesItsNeighbours(t *testing.T) {
 				t.Errorf("%s: length %d is predicted at %s, and needs %s", name, length, got, want)
 			}
 		}
+	}
+}
+
+func TestOneRecordingOfAnotherBatchAsksForASecond(t *testing.T) {
+	j := toy(func(alloc func(int) func(), length, batch int) {
+		alloc(4096 * length * batch)
+		alloc(512 * length * length * batch)
+	})
+	recordings := append(j.grid([]int{100, 102, 104, 106, 108}, 2), j.grid([]int{100}, 3)...)
+	_, needMore, err := BuildExact(recordings, nil)
+	if !needMore || !errors.Is(err, allocator.ErrTooFewTraces) {
+		t.Errorf("with one recording at batch 3: %v, more may help: %t", err, needMore)
+	}
+	_, _, err = BuildExact(append(recordings, j.grid([]int{108}, 3)...), nil)
+	if err != nil {
+		t.Errorf("with two: %v", err)
 	}
 }
