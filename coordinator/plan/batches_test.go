@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -39,14 +40,14 @@ func TestCommandRecordsEverySizeForOneModel(t *testing.T) {
 	})
 }
 
-func TestCommandOverManyBatchesRecordsOnlyTheSmallOnes(t *testing.T) {
+func TestCommandOverManyBatchesRecordsFourThatSpanThem(t *testing.T) {
 	var batches []int
 	for i := range mostRecorded + 1 {
 		batches = append(batches, 10+i)
 	}
 	rapid.MakeFuzz(func(t *rapid.T) {
 		w, last := sweepCommand(t, batches)
-		if n := w.recordings(); n != 4 || w.builds != 1 || last.Inputs[3].Batch != 13 {
+		if n := w.recordings(); n != 4 || w.builds != 1 || last.Inputs[3].Batch != slices.Max(batches) {
 			t.Fatalf("%d recordings and %d builds, want 4 and 1: %+v", n, w.builds, last)
 		}
 	})(t, make([]byte, 1<<16))

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"hash/fnv"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -27,9 +26,6 @@ type claim struct {
 func certify(rec *registry.Record, l ledger, lim limits) (s step, missed miss) {
 	p := *rec.Prediction
 	b := p.Boundary.Boundary
-	if !probed(rec) {
-		return l.settled(predicted(p)), miss{}
-	}
 	if b < lim.min || b > lim.max {
 		return step{}, miss{why: fmt.Sprintf("the predicted boundary is %s, outside the range from %s to %s", b, lim.min, lim.max)}
 	}
@@ -124,18 +120,12 @@ func adapted(rec *registry.Record, l ledger, f finding) bool {
 	return slices.ContainsFunc(l.points().passes, func(q proto.Bytes) bool { return q+margin < b.Boundary && says(b, q) == fails })
 }
 
-// probed reports whether the matrix wants this cell's prediction probed. A
-// sample is drawn by the cell's own id: the same cells on every leader.
-func probed(rec *registry.Record) bool {
-	switch rec.Search.Certify {
-	case proto.CertifyNone:
-		return false
-	case proto.CertifySample:
-		h := fnv.New64a()
-		h.Write([]byte("certify sample " + rec.Key.Cell)) // hash.Hash never errs
-		return h.Sum64()%100 < uint64(max(0, rec.Search.SamplePercent))
+// probed reports whether a matrix wants this cell's prediction probed.
+func probed(rec *registry.Record, at place) bool {
+	if rec.Search.Certify == proto.CertifySample {
+		return at.sampled
 	}
-	return true
+	return rec.Search.Certify != proto.CertifyNone
 }
 
 // claimsOf lists what is to be probed: both edges of the boundary first, the fail

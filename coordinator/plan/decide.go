@@ -44,7 +44,7 @@ func decide(rec *registry.Record, at place) step {
 	case unknown:
 		return borrow(rec, l, at)
 	case fails:
-		return l.settled(failed("needs more memory than the card has: it ran out of memory without a cap (" + l.tallies[recording].last + ")"))
+		return l.settled(failed(tooLarge + ": it ran out of memory without a cap (" + l.tallies[recording].last + ")"))
 	}
 	run := rec.Recording()
 	lim := limitsOf(rec, totalOf(run))
@@ -62,6 +62,9 @@ func decide(rec *registry.Record, at place) step {
 	}
 	if p := rec.Prediction; p.Lesson != nil && unusable(*p) != "" {
 		return wholeRun(rec, l, lim)
+	}
+	if !probed(rec, at) {
+		return l.settled(untested(rec, card{})) // it has run, so it fits the card
 	}
 	s, missed := certify(rec, l, lim)
 	if missed.why == "" {
@@ -86,7 +89,10 @@ func borrow(rec *registry.Record, l ledger, at place) step {
 		if unusable(*p) != "" {
 			return recording
 		}
-		lim := limitsOf(rec, at.total)
+		if !probed(rec, at) {
+			return l.settled(untested(rec, at.card))
+		}
+		lim := limitsOf(rec, at.card.total)
 		s, missed := certify(rec, l, lim)
 		if missed.why == "" {
 			return s

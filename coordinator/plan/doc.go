@@ -14,7 +14,7 @@
 // lengths that were never run.
 //
 // Cells that differ in length, batch, allocator settings and quota alone are a
-// family. It records a few of them, the cheapest, and predicts the rest: a cell
+// family. It records a few of them, which span the sweep, and predicts the rest: a cell
 // whose length and batch were recorded from that recording, any other from the
 // program that the recordings came to. Each cell then goes through these
 // states, read off its record anew every time:
@@ -42,10 +42,11 @@
 //
 // Of each length and batch one cell: one that must record in any case, else the one
 // with default settings. The first recording made stands for its point from then on,
-// so that what a program was made from does not change under it. For ESMFold and for large matrices, the cheapest points
-// of four lengths are recorded, and one of a second batch; if they determine no program,
-// or one that does not reach a length, one further recording at a time, up to twelve.
-// Recordings that contradict each other give no program: then every point records, once
+// so that what a program was made from does not change under it. For ESMFold and for large matrices,
+// four lengths are recorded, the shortest and the longest among them, and the largest batch at a
+// short length. A size that does not fit the card is replaced by a much smaller one. If the
+// recordings give no program, or one that leaves sizes out, the size farthest from them is
+// recorded next, up to twelve. Then every point that is left records, once
 // for all settings. The cheapest recordings may be left out, as a loop that turns once
 // does not show its body; a long one never is. Where no cell waits, the recordings of four lengths
 // become a program all the same, which answers questions for lengths that no matrix has.

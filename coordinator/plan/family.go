@@ -54,38 +54,16 @@ type rule struct {
 	everyOpen, everyUncovered bool
 	// building: a program is being built.
 	building bool
-	// total is the memory of the card of the most expensive recording.
-	total proto.Bytes
-}
-
-// census is what a family's points come to.
-type census struct {
-	// By cost; the uncovered are among the open.
-	recorded, open, uncovered ordered[*point]
-	// lengths and batches are of the recorded and the open points, the other two of
-	// the recorded.
-	lengths, batches, recordedLengths multiset[int]
-	stacks                            multiset[[2]string]
-	// estimated is whether the workload's model may be an estimate.
-	estimated bool
-	// checking is how many points are about to be recorded by a check run, or again.
-	checking int
-	// swept is how many points a matrix has asked for.
-	swept int
+	// card is that of the most expensive recording.
+	card card
 }
 
 // mayEstimate reports whether a workload cannot be expected to have an exact model.
 func mayEstimate(w proto.Workload) bool { return !esmfold.TraitsOf(w.Name).ExactModel }
 
-// variesBatch reports whether batches take the place of lengths in the design:
-// a training script is usually swept over batches at one or two lengths.
-func (c *census) variesBatch() bool {
-	return c.estimated && len(c.lengths) < fewestLengths && len(c.batches) >= fewestLengths
-}
-
 func newFamily(key registry.FamilyKey, chunkSize int, program *registry.Program) *family {
 	return &family{key: key, chunkSize: chunkSize, stored: program, points: make(map[[2]int]*point),
-		census: census{recorded: newOrdered(byCost), open: newOrdered(byCost), uncovered: newOrdered(byCost)}}
+		census: newCensus()}
 }
 
 // join puts a cell into its point.
@@ -97,29 +75,6 @@ func (f *family) join(m *memo, c proto.Cell) {
 	}
 	m.point = f.points[at]
 	m.point.members = append(m.point.members, m)
-}
-
-// count adds a point (1) or takes it out (-1).
-func (c *census) count(pt *point, by int) {
-	if pt.checking {
-		c.checking += by
-	}
-	if pt.swept {
-		c.swept += by
-	}
-	switch {
-	case pt.donor != nil:
-		c.recorded.keep(pt, by > 0)
-		c.recordedLengths.add(pt.cell.SeqLen, by)
-		c.stacks.add(pt.stack, by)
-	case pt.waits:
-		c.open.keep(pt, by > 0)
-		c.uncovered.keep(pt, by > 0 && !pt.covered)
-	default:
-		return
-	}
-	c.lengths.add(pt.cell.SeqLen, by)
-	c.batches.add(pt.cell.Batch, by)
 }
 
 func (f *family) changeAll() {
@@ -162,34 +117,38 @@ func (f *family) arrange(moved *pending[*memo]) int {
 // choose sets the rule, the picked points and the build.
 //
 // Without a program the design points are recorded, and one is built when they
-// are in. A program leaves out what it does not cover; then the cheapest such
-// point is recorded and the program built again. Recordings that give none, a
-// stale program and recordings of two stacks leave nothing to guess from: every
-// point is recorded, once.
+// are in. If it leaves points uncovered or is refused, one more is recorded and it
+// is built again, up to mostInputs. After that, and with a stale program or
+// recordings of two stacks, every point is recorded, once.
 //
 // A job whose model is an estimate has every point recorded, unless there are many.
 // Where no cell waits, the model is built all the same: it answers what a person or
 // a scheduler asks of sizes that no matrix holds. See finalBuild.
 func (f *family) choose() {
-	p, inputs := f.program, inputsOf(f.recorded.all)
+	p, inputs := f.program, f.fewInputs()
 	recorded, open, uncovered := f.recorded.len(), f.open.len(), f.uncovered.len()
 	f.rule, f.picked, f.build = rule{trusted: len(f.stacks) <= 1}, nil, nil
 	if recorded > 0 {
-		f.rule.total = f.recorded.last().donor.traits.total
+		f.rule.card = f.recorded.last().donor.traits.card
 	}
+	isRefused := p != nil && p.Refused != "" && !p.NeedMore
+	isUpToDate := p.MadeFrom(digestsOf(inputs))
 	switch {
-	case !f.rule.trusted || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore):
+	case !f.rule.trusted || (p != nil && p.Stale != ""):
+		f.rule.everyOpen = true
+	case isRefused && recorded+open <= mostInputs: // further attempts would save little
 		f.rule.everyOpen = true
 	case f.estimated && f.swept <= mostRecorded:
 		f.rule.everyOpen = true
 	case p == nil && (recorded+open <= designLengths || len(f.lengths) < fewestLengths && !f.variesBatch()):
 		f.rule.everyOpen = true // a program would save nothing, or there can be none
+	case p == nil && open == 0:
 	case p == nil:
 		f.picked = f.design()
-	case recorded >= mostInputs:
+	case recorded >= mostInputs && (isUpToDate || len(p.Inputs) >= mostInputs):
 		f.rule.everyUncovered = true
-	case uncovered > 0 && p.MadeFrom(digestsOf(inputs)):
-		f.picked = []*point{f.uncovered.first()}
+	case uncovered > 0 && isUpToDate:
+		f.picked = f.pickNext()
 	}
 	wanted := uncovered > 0 && !f.rule.everyOpen && !f.rule.everyUncovered && len(f.picked) == 0
 	switch {
@@ -209,12 +168,12 @@ func (f *family) newBuild(inputs []Input, estimate bool) *Build {
 }
 
 // finalBuild returns the build that is due once all recordings are in, or nil. An exact model is made
-// from the cheapest recordings, and stays until one contradicts it. Then an estimate is made, which uses every recording.
-func (f *family) finalBuild(cheapest []Input) *Build {
+// from a few recordings, and stays until one contradicts it. Then an estimate is made, which uses every recording.
+func (f *family) finalBuild(few []Input) *Build {
 	p := f.program
 	if !f.estimated && (p == nil || p.Usable() || p.NeedMore) {
-		if len(f.recordedLengths) >= designLengths && unbuilt(p, digestsOf(cheapest)) {
-			return f.newBuild(cheapest, false)
+		if len(f.recordedLengths) >= designLengths && unbuilt(p, digestsOf(few)) {
+			return f.newBuild(few, false)
 		}
 		return nil
 	}
@@ -233,49 +192,22 @@ func (f *family) replacingBuild() *Build {
 	if f.estimated {
 		return f.newBuild(spreadInputs(slices.Values(points)), true)
 	}
-	return f.newBuild(inputsOf(slices.Values(points)), false)
+	return f.newBuild(spreadPoints(len(points), mostInputs, func(i int) *point { return points[i] }), false)
 }
 
 // isChanging reports whether the family's memory model is about to be built, or waits for recordings.
 func (f *family) isChanging() bool {
-	return f.build != nil || f.checking > 0 || f.estimated && f.rule.everyOpen && f.open.len() > 0
+	return f.build != nil || f.checking > 0 || f.estimated && f.recordsAllOpen()
+}
+
+func (f *family) recordsAllOpen() bool {
+	open := f.open.len()
+	return open > 0 && (f.rule.everyOpen || (f.rule.everyUncovered && f.uncovered.len() == open))
 }
 
 // records reports whether a recording of the point is to be made.
 func (f *family) records(pt *point) bool {
 	return pt.open() && (f.rule.everyOpen || f.rule.everyUncovered && !pt.covered || slices.Contains(f.picked, pt))
-}
-
-// design picks the points that a program is made from: what is recorded
-// already, then the cheapest, of designLengths lengths and, where batches
-// differ, of two batches. It returns those that are still to be recorded.
-func (c *census) design() (record []*point) {
-	if c.open.len() == 0 {
-		return nil
-	}
-	lengths, batches := make(map[int]bool), make(map[int]bool)
-	fill := func(seen map[int]bool, want int, of func(*proto.Cell) int) {
-		for _, points := range []ordered[*point]{c.recorded, c.open} {
-			for pt := range points.all {
-				if len(seen) >= want {
-					return
-				}
-				if seen[of(pt.cell)] {
-					continue
-				}
-				if lengths[pt.cell.SeqLen], batches[pt.cell.Batch] = true, true; pt.donor == nil {
-					record = append(record, pt)
-				}
-			}
-		}
-	}
-	fill(lengths, min(designLengths, len(c.lengths)), func(c *proto.Cell) int { return c.SeqLen })
-	wanted := 2
-	if c.variesBatch() {
-		wanted = designLengths
-	}
-	fill(batches, min(wanted, len(c.batches)), func(c *proto.Cell) int { return c.Batch })
-	return record
 }
 
 // unbuilt reports whether these recordings, sorted, may give a program where
@@ -284,28 +216,26 @@ func unbuilt(p *registry.Program, inputs []proto.Digest) bool {
 	return p == nil || p.NeedMore && p.Stale == "" && !p.MadeFrom(inputs)
 }
 
-// inputsOf are the recordings that a program is made from, the cheapest first.
-func inputsOf(recorded iter.Seq[*point]) []Input {
-	var inputs []Input
-	for pt := range recorded {
-		if len(inputs) == mostInputs {
-			break
-		}
-		inputs = append(inputs, pt.input())
-	}
-	return inputs
+// fewInputs are the recordings that a program is made from, the cheapest first.
+func (f *family) fewInputs() []Input {
+	return spreadPoints(f.recorded.len(), mostInputs, f.recorded.at)
 }
 
-// spreadInputs returns all recordings, the cheapest first. If they are too many or too large, it keeps
-// the cheapest, the most expensive and some that are evenly spread between them.
+// spreadInputs returns all recordings, the cheapest first, unless they are too many or too large.
 func spreadInputs(recorded iter.Seq[*point]) []Input {
 	points, largest := slices.Collect(recorded), int64(1)
 	for _, pt := range points {
 		largest = max(largest, pt.donor.traits.trace.Events)
 	}
-	inputs := make([]Input, min(len(points), mostEstimateInputs, int(mostEstimateEvents/largest)))
+	most := min(mostEstimateInputs, int(mostEstimateEvents/largest))
+	return spreadPoints(len(points), most, func(i int) *point { return points[i] })
+}
+
+// spreadPoints returns the recordings of some of n points: the first, the last, and others evenly between them.
+func spreadPoints(n, most int, at func(int) *point) []Input {
+	inputs := make([]Input, min(n, most))
 	for i := range inputs {
-		inputs[i] = points[i*(len(points)-1)/max(1, len(inputs)-1)].input()
+		inputs[i] = at(i * (n - 1) / max(1, len(inputs)-1)).input()
 	}
 	return inputs
 }

@@ -236,7 +236,7 @@ func taught(p proto.Prediction) string {
 	if t.Passed {
 		came = "passed"
 	}
-	said := fmt.Sprintf("predicted boundary %s; the test run at %s %s", t.Said.Boundary, t.Quota, came)
+	said := fmt.Sprintf("predicted boundary %s; the test run at %s %s", t.Said.Boundary.InMiB(), t.Quota.InMiB(), came)
 	showed := map[proto.LessonKind]string{
 		proto.LessonCaught:    "caught an out-of-memory error and continued with less",
 		proto.LessonWorkspace: "fell back to smaller workspaces, as convolutions do",

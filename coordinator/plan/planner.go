@@ -28,6 +28,7 @@ type Planner struct {
 	fits              Groups
 	repeats           repeats
 	waiting           waiting
+	samples           samples
 }
 
 // memo is what is known of a cell.
@@ -61,6 +62,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	}
 	p.waiting.view = v
 	p.seePrograms(v.Programs)
+	p.samples.forgetRemoved(v.Sweeps)
 	p.fits.update(v)
 	p.repeats.update(v.Sweeps, p.cells)
 	for f := range p.unarranged.take() {
@@ -69,7 +71,9 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	}
 	for m := range p.undecided.take() {
 		a.Examined++
-		m.step = decide(m.record, m.place)
+		at := m.place
+		at.sampled = p.samples.includes(v.Sweeps, m.record)
+		m.step = decide(m.record, at)
 		p.acting.keep(m, len(m.step.wants) > 0 || m.step.settle != nil)
 		p.replaying.keep(m, m.step.replay != nil)
 		p.repeats.see(m)
@@ -104,6 +108,7 @@ func (p *Planner) reset() {
 		acting: newOrdered(byKey), replaying: newOrdered(byKey), building: newOrdered(func(a, b *family) int { return a.key.Compare(b.key) }),
 		repeats: repeats{wanted: newOrdered(byCell)}}
 	p.fits.reset()
+	p.samples = samples{}
 	p.waiting = waiting{sweeps: map[proto.MatrixID]*sweepCells{}, settings: map[*cohort]string{}}
 }
 

@@ -25,6 +25,8 @@ type point struct {
 	// checking: a check run, or a cell that is measured again, is about to record the point.
 	// swept: a matrix has asked for it.
 	checking, swept bool
+	// started: its recording is under way. misfit: it ran out of memory on the whole card.
+	started, misfit bool
 }
 
 // place is what a family says of one of its cells.
@@ -33,13 +35,15 @@ type place struct {
 	// when it does not share.
 	record bool
 	// source is what it is predicted from without a recording of its own, and
-	// total the memory of the card that the source was recorded on.
+	// card is where the source was recorded.
 	source source
-	total  proto.Bytes
+	card   card
 	// check is a program that its own recording is to be held against, and
 	// checkSoon says that one is being built.
 	check     proto.Digest
 	checkSoon bool
+	// sampled: a sweep that tests a sample of its cells has drawn this one.
+	sampled bool
 }
 
 // source is a recording of the same point, with its allocator's settings, or a
@@ -61,6 +65,8 @@ func (pt *point) read(program *registry.Program) {
 			pt.recorder = m
 		}
 		pt.waits = pt.waits || m.traits.waits
+		pt.started = pt.started || m.traits.out
+		pt.misfit = pt.misfit || m.traits.misfit
 		pt.checking = pt.checking || m.traits.isCheck && m.traits.able || m.traits.again
 		pt.swept = pt.swept || !m.traits.isCheck
 		pt.covered = pt.covered && m.traits.refusedBy != program.Digest
@@ -79,9 +85,11 @@ func (pt *point) assign(moved *pending[*memo]) {
 		switch {
 		case !m.traits.waits:
 		case pt.donor != nil:
-			next.source, next.total = source{trace: pt.donor.traits.trace, donor: pt.donor}, pt.donor.traits.total
+			next.source = source{trace: pt.donor.traits.trace, donor: pt.donor}
+			next.card = pt.donor.traits.card
 		case f.rule.trusted && pt.covered:
-			next.source, next.total = source{program: f.program.Digest}, f.rule.total
+			next.source = source{program: f.program.Digest}
+			next.card = f.rule.card
 		}
 		if own := m.traits.trace.Digest; own != "" && inDomain && !slices.Contains(f.program.Inputs, own) {
 			next.check = f.program.Digest
@@ -94,10 +102,12 @@ func (pt *point) assign(moved *pending[*memo]) {
 	}
 }
 
-// byCost: the work of a run grows with the batch and the cube of the length.
+// cost: the work of a run grows with the batch and the cube of the length.
+func (pt *point) cost() float64 {
+	length := float64(pt.cell.SeqLen)
+	return float64(pt.cell.Batch) * length * length * length
+}
+
 func byCost(a, b *point) int {
-	cost := func(c *proto.Cell) float64 {
-		return float64(c.Batch) * float64(c.SeqLen) * float64(c.SeqLen) * float64(c.SeqLen)
-	}
-	return cmp.Or(cmp.Compare(cost(a.cell), cost(b.cell)), a.cell.SeqLen-b.cell.SeqLen, a.cell.Batch-b.cell.Batch)
+	return cmp.Or(cmp.Compare(a.cost(), b.cost()), a.cell.SeqLen-b.cell.SeqLen, a.cell.Batch-b.cell.Batch)
 }

@@ -33,6 +33,7 @@ func reference(v registry.View) (a Actions) {
 	slices.SortFunc(cells, byKey)
 	var now Agenda
 	for _, m := range cells {
+		m.place.sampled = samples{}.includes(v.Sweeps, m.record)
 		s := decide(m.record, m.place)
 		if now.add(m.record, s, v.AppliedIndex); s.replay != nil {
 			a.Predict = append(a.Predict, *s.replay)
@@ -68,20 +69,29 @@ func (f *wholeFamily) arrange() {
 			}
 		}
 	}
-	inputs := inputsOf(slices.Values(recorded))
+	inputs := spreadPoints(len(recorded), mostInputs, func(i int) *point { return recorded[i] })
+	fresh := newCensus()
+	fresh.estimated = estimated
+	for _, pt := range points {
+		pt.covered = f.covers(pt)
+		fresh.count(pt, 1)
+	}
+	few := len(recorded)+len(open) <= mostInputs
 	p, trusted := f.program, oneStack(recorded)
 	var record []*point
 	f.build = nil
 	switch {
 	case len(open) == 0:
-	case !trusted || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore) || estimated && swept <= mostRecorded:
+	case !trusted, estimated && swept <= mostRecorded, p == nil && needsNoProgram(slices.Concat(recorded, open)):
 		record = open
 	case p == nil:
-		record = design(recorded, open)
-	case len(uncovered) > 0 && len(recorded) >= mostInputs:
+		record = fresh.design()
+	case p.Stale != "", p.Refused != "" && !p.NeedMore && few:
+		record = open
+	case len(recorded) >= mostInputs && (len(p.Inputs) >= mostInputs || p.MadeFrom(digestsOf(inputs))):
 		record = uncovered
 	case len(uncovered) > 0 && p.MadeFrom(digestsOf(inputs)):
-		record = uncovered[:1]
+		record = fresh.pickNext()
 	}
 	wanted := len(open) > 0 && len(record) == 0 && (p == nil || len(uncovered) > 0)
 	finished := len(open) == 0 && !checking && trusted
@@ -94,7 +104,7 @@ func (f *wholeFamily) arrange() {
 		f.build = &Build{Family: f.key, Also: f.also, ChunkSize: points[0].cell.ChunkSize, Inputs: inputs, Estimate: estimated}
 	}
 	for _, pt := range points {
-		f.assign(pt, slices.Contains(record, pt), trusted, lastTotal(recorded))
+		f.assign(pt, slices.Contains(record, pt), trusted, lastCard(recorded))
 	}
 }
 
@@ -123,38 +133,16 @@ func (f *wholeFamily) points() []*point {
 				pt.recorder = m
 			}
 			pt.waits = pt.waits || m.traits.waits
+			pt.started = pt.started || m.traits.out
+			pt.misfit = pt.misfit || m.traits.misfit
 		}
 	}
 	slices.SortFunc(points, byCost)
 	return points
 }
 
-func design(recorded, open []*point) []*point {
-	all := slices.Concat(recorded, open)
-	if len(all) <= designLengths || lengthsOf(all) < fewestLengths && !variesBatch(all) {
-		return open
-	}
-	batches := make(map[int]bool)
-	for _, pt := range all {
-		batches[pt.cell.Batch] = true
-	}
-	var picked []*point
-	seen, seenBatches := make(map[int]bool), make(map[int]bool)
-	pick := func(pt *point) {
-		seen[pt.cell.SeqLen], seenBatches[pt.cell.Batch] = true, true
-		picked = append(picked, pt)
-	}
-	for _, pt := range all {
-		if len(seen) < designLengths && !seen[pt.cell.SeqLen] {
-			pick(pt)
-		}
-	}
-	for _, pt := range all {
-		if (len(batches) > 1 && len(seenBatches) == 1 || variesBatch(all) && len(seenBatches) < designLengths) && !seenBatches[pt.cell.Batch] {
-			pick(pt)
-		}
-	}
-	return slices.DeleteFunc(picked, func(pt *point) bool { return pt.donor != nil })
+func needsNoProgram(points []*point) bool {
+	return len(points) <= designLengths || (lengthsOf(points) < fewestLengths && !variesBatch(points))
 }
 
 func (f *wholeFamily) covers(pt *point) bool {
@@ -163,16 +151,18 @@ func (f *wholeFamily) covers(pt *point) bool {
 }
 
 // assign gives each member of a point its place.
-func (f *wholeFamily) assign(pt *point, record, trusted bool, total proto.Bytes) {
+func (f *wholeFamily) assign(pt *point, record, trusted bool, on card) {
 	covered := trusted && f.covers(pt)
 	for _, m := range pt.members {
 		next := place{record: !m.traits.shares || record && m == pt.recorder}
 		switch {
 		case !m.traits.waits:
 		case pt.donor != nil:
-			next.source, next.total = source{trace: pt.donor.traits.trace, donor: pt.donor}, pt.donor.traits.total
+			next.source = source{trace: pt.donor.traits.trace, donor: pt.donor}
+			next.card = pt.donor.traits.card
 		case covered:
-			next.source, next.total = source{program: f.program.Digest}, total
+			next.source = source{program: f.program.Digest}
+			next.card = on
 		}
 		if own := m.traits.trace.Digest; own != "" && f.program.Covers(*pt.cell) && !slices.Contains(f.program.Inputs, own) {
 			next.check = f.program.Digest
@@ -210,12 +200,12 @@ func oneStack(recorded []*point) bool {
 	return true
 }
 
-// lastTotal is the memory of the card of the most expensive recording.
-func lastTotal(recorded []*point) proto.Bytes {
+// lastCard is the card of the most expensive recording.
+func lastCard(recorded []*point) card {
 	if n := len(recorded); n > 0 {
-		return recorded[n-1].donor.traits.total
+		return recorded[n-1].donor.traits.card
 	}
-	return 0
+	return card{}
 }
 
 // allFits are those of a planner that has seen nothing before.

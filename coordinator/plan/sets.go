@@ -30,6 +30,11 @@ func (o ordered[T]) first() T {
 	return item
 }
 
+func (o ordered[T]) at(index int) T {
+	item, _ := o.tree.GetAt(index)
+	return item
+}
+
 func (o ordered[T]) last() T {
 	item, _ := o.tree.Max()
 	return item

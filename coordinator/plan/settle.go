@@ -16,6 +16,20 @@ func failed(reason string) registry.Settlement {
 	}
 }
 
+const tooLarge = "needs more memory than the card has"
+
+// untested settles a cell that gets no probe. It fails where probes would show that it is too large.
+func untested(rec *registry.Record, on card) registry.Settlement {
+	need := rec.Prediction.Boundary.Boundary
+	switch {
+	case on.total > 0 && need+on.outside > on.total:
+		return failed(tooLarge + ": that is predicted, and was not tested")
+	case rec.Search.Max > 0 && need > rec.Search.Max:
+		return failed(fmt.Sprintf("needs more than quota.max, %s: that is predicted, and was not tested", rec.Search.Max))
+	}
+	return predicted(*rec.Prediction)
+}
+
 // predicted is final where the matrix wants no probe of this cell.
 func predicted(p proto.Prediction) registry.Settlement {
 	return registry.Settlement{State: proto.CellPredicted, Boundary: document(p)}
@@ -86,7 +100,9 @@ func (c claim) contradicted(b proto.Bytes, seen string) string {
 	if c.says == fails {
 		said = "out of memory"
 	}
-	return fmt.Sprintf("the prediction was wrong: predicted boundary %s and %s at %s; the test run gave: %s", b, said, c.quota, seen)
+	// In GiB, two quotas that are a step apart would look the same.
+	return fmt.Sprintf("the prediction was wrong: predicted boundary %s and %s at %s; the test run gave: %s",
+		b.InMiB(), said, c.quota.InMiB(), seen)
 }
 
 func sentences(first, second string) string {

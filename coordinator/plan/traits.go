@@ -26,9 +26,19 @@ type traits struct {
 	trace       proto.TraceRef
 	index       uint64
 	cuda, torch string
-	total       proto.Bytes
+	card        card
+	// misfit: it ran out of memory on the whole card.
+	misfit bool
 	// refusedBy is the program that would not predict the cell.
 	refusedBy proto.Digest
+}
+
+// card is the memory of a recording's GPU, and how much of it the process held outside the allocator. 0 is not known.
+type card struct{ total, outside proto.Bytes }
+
+func cardOf(run *registry.Run) card {
+	outside, _ := run.Meters.OutsideAllocator()
+	return card{total: totalOf(run), outside: outside}
 }
 
 func traitsOf(rec *registry.Record) traits {
@@ -50,8 +60,11 @@ func traitsOf(rec *registry.Record) traits {
 	f.out = slices.ContainsFunc(rec.Open, func(o registry.OpenTask) bool { return o.Task.Kind == proto.TaskRecord })
 	if run != nil && run.Trace != nil && modelled {
 		f.trace, f.index = *run.Trace, run.Index
-		f.cuda, f.torch, f.total = run.Stack.CUDA, run.Stack.Torch, totalOf(run)
+		f.cuda = run.Stack.CUDA
+		f.torch = run.Stack.Torch
+		f.card = cardOf(run)
 	}
+	f.misfit = rec.FilledCard() != nil
 	if p := rec.Prediction; p != nil && p.Program != "" && unusable(*p) != "" {
 		f.refusedBy = p.Program
 	}
