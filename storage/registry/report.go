@@ -31,8 +31,10 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		AppliedIndex: v.AppliedIndex, Rollout: sweep.Rollout, Copies: v.copiesOf(sweep),
 	}
 	groups, replaced := make(map[GroupKey]bool), uint64(math.MaxUint64)
+	var records []*Record
 	for _, cell := range sweep.Cells {
 		record := v.RecordOf(sweep, cell)
+		records = append(records, record)
 		row := record.Report()
 		if record.Replaced > 0 {
 			row.Measurement = slices.Index(v.Records.Get(record.Key).Earlier, record)
@@ -48,6 +50,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		report.Open = v.open(sweep)
 	}
 	report.Coefficients = v.coefficientsOf(groups, replaced)
+	report.ExtraRuns = v.explainExtraRuns(records)
 	report.Checks, _ = v.CheckProgress(sweep)
 	return report, true
 }
