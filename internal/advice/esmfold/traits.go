@@ -18,12 +18,3 @@ func TraitsOf(workload string) Traits {
 	known := workload == workloads.ESMFold
 	return Traits{ExactModel: known, SmoothWithoutChunks: known, MostlyBatchOne: known}
 }
-
-// OpenExactModel returns the built-in memory model that may stand in for a fleet's own, or nil if the workload has none.
-func OpenExactModel(workload string, params map[string]string) *workloads.Model {
-	if !TraitsOf(workload).ExactModel {
-		return nil
-	}
-	m, _ := workloads.Open(workload, params) // nil for parameters that are not built in
-	return m
-}

@@ -73,7 +73,14 @@ func (f *Fleet) findDriverScope(q answer.Question) (scope, error) {
 func (f *Fleet) findLoopModel(in *query, batch int) (*allocator.Family, answer.Evidence, error) {
 	p := in.findProgram(batch)
 	if !p.Usable() {
-		return nil, answer.Evidence{}, answer.Refusef(answer.NotCovered, "predicting a job with several inputs needs a memory model, and %s has none at batch %d: sweep four or more lengths, or record the whole job with fleetctl measure", in.q.Workload, batch)
+		cure := "sweep four or more lengths, or record the whole job with fleetctl measure"
+		isRefused := func(p *registry.Program) bool { return p.Refused != "" && !p.NeedMore }
+		if slices.ContainsFunc(in.listPrograms(batch), isRefused) {
+			cure = "fleetctl matrix status says why; record the whole job with fleetctl measure"
+		}
+		return nil, answer.Evidence{}, answer.Refusef(answer.NotCovered,
+			"predicting a job with several inputs needs a memory model, and %s has none at batch %d: %s",
+			in.q.Workload, batch, cure)
 	}
 	var family *allocator.Family
 	trusted, err := in.trusts(in.openProgram(p, batch))

@@ -53,7 +53,8 @@ func listModels(in *query) (models []candidate) {
 			models = append(models, in.openProgram(p, batch))
 		}
 	}
-	if w := esmfold.OpenExactModel(in.q.Workload, in.scope.subject.Params); w != nil {
+	w, _ := workloads.Open(in.q.Workload, in.scope.subject.Params) // nil for a job that is not built in
+	if w != nil {
 		m := memorymodel.BuiltIn(w)
 		swept := in.scope.facts.domain
 		for r := range in.scope.unusual.in(everywhere()) { // sizes that did not fit were swept too
