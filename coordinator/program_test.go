@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// TestProgramOfAMatrix: recordings are made of the cheapest lengths alone, and
+// TestProgramOfAMatrix: recordings are made of four lengths alone, and
 // serve every setting of the allocator.
 func TestProgramOfAMatrix(t *testing.T) {
 	f := newFleet(t)
@@ -56,9 +56,9 @@ func TestProgramTurnsStale(t *testing.T) {
 			return err
 		}
 		r := runOf(task, agent)
-		if at := proto.Bytes(72) * proto.MiB; task.Cell.SeqLen == 74 { // its program is that of L = 72
+		if at := proto.Bytes(58) * proto.MiB; task.Cell.SeqLen == 64 { // its program is that of L = 58
 			if task.Kind == proto.TaskRecord {
-				ref := proto.TraceRef{Digest: proto.Digest(fmt.Sprintf("%064x", 72))}
+				ref := proto.TraceRef{Digest: proto.Digest(fmt.Sprintf("%064x", 58))}
 				r.Evidence.Trace = &ref
 			} else if r.Outcome = proto.OutcomePass; task.Quota < at {
 				r.Outcome = proto.OutcomeOOMQuota
@@ -70,8 +70,8 @@ func TestProgramTurnsStale(t *testing.T) {
 	r := f.settled(id)
 	for _, row := range r.Cells {
 		want := proto.Bytes(row.SeqLen) * proto.MiB
-		if row.SeqLen == 74 {
-			want = 72 * proto.MiB
+		if row.SeqLen == 64 {
+			want = 58 * proto.MiB
 		}
 		if row.State != proto.CellCertified || row.Boundary.Boundary != want {
 			t.Errorf("L%d settled as %s at %s (%s)", row.SeqLen, row.State, row.Boundary.Boundary, row.Reason)

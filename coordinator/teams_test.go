@@ -89,9 +89,8 @@ func TestAnUpperBoundRaisesNoAnswer(t *testing.T) {
 
 func TestAnUpperBoundAnswersWhereNothingElseDoes(t *testing.T) {
 	r := newRig(t, newCardMemory(), sim.Driver)
-	r.sweepAs("team-b", SubmitRequest{}, "quota.min=16GiB", "workload.name=esmfold2")
+	r.sweepAs("team-b", SubmitRequest{}, "quota.min=16GiB", "search.strategy=bisect")
 	question := questionAbout(64)
-	question.Workload = "esmfold2"
 	withoutTraces := quota.Adviser{View: r.replica.View(), Now: r.now, Agents: r.known}
 	bound, err := withoutTraces.Recommend(question)
 	r.must(err)
