@@ -16,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -39,6 +40,8 @@ type rigGPU struct {
 	noBaseline bool
 	// hidesContext makes its runs like those of a command, which do not show the context before the first tensor.
 	hidesContext bool
+	// isFaithful makes it heed all of a cell's variables and report the weights, as a simulated agent does.
+	isFaithful bool
 	// job is nil for an agent that watches no files.
 	job *rigJob
 	// busy says that another process uses the card.
@@ -272,9 +275,13 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 	key := fmt.Sprint(g.Config, c.ID(), int64(task.Quota), task.Watched())
 	trial, known := r.memory.trials[key]
 	if !known {
+		env := c.AllocatorEnv()
+		if g.isFaithful {
+			env = c.Env
+		}
 		var err error
 		trial, err = sim.Try(g.Config, runner.Request{Op: runner.OpRun, ID: "run", Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params},
-			SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env,
+			SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: env,
 			QuotaKind: string(c.QuotaKind), QuotaBytes: int64(task.Quota), Record: task.Watched()})
 		r.must(err)
 		r.memory.trials[key] = trial
@@ -284,6 +291,11 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 	m := &result.Evidence.Meters
 	r.must(json.Unmarshal(text, m))
 	m.BaselineContext = a.Baseline.Context
+	if g.isFaithful {
+		job, err := workloads.Open(c.Workload.Name, c.Workload.Params)
+		r.must(err)
+		m.Weights = new(job.Weights())
+	}
 	if g.hidesContext {
 		m.Context = nil
 	}
