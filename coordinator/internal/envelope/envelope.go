@@ -18,11 +18,15 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // wasteful is the excess over a boundary above which a formula's notes say how to save memory.
 const wasteful = 0.10
+
+// lengthsForModel is how many lengths are enough to fit and test an exact memory model.
+const lengthsForModel = 5
 
 // Size is a length and a batch size.
 type Size struct{ SeqLen, Batch int }
@@ -223,7 +227,11 @@ func (p part) holdsUp(shape fit.EnvelopeOptions) bool {
 
 // describe returns a formula's notes: how it was checked, and how to save memory if it wastes much.
 func (s *survey) describe(f Formula, p part) []string {
-	const noModel = "the cap is estimated from the swept cells, with an allowance; sweeping 5 or more lengths may give a model"
+	noModel := "the cap is estimated from the swept cells, with an allowance"
+	lengths := lists.Distinct(s.Swept, func(at Size) int { return at.SeqLen })
+	if s.traits.ExactModel && len(lengths) < lengthsForModel { // other jobs get a model from any two sizes, or a reason
+		noModel += fmt.Sprintf("; sweeping %d or more lengths may give a model", lengthsForModel)
+	}
 	found := fmt.Sprintf("the cap is never below their boundaries, and up to %.1f %% above", 100*f.ResidualMaxRel)
 	sizes, estimated := area(p.domain), f.Points < len(p.points)
 	var check string
