@@ -31,7 +31,9 @@ func Fit(points []Point, opts Options) ([]Model, error) {
 		}
 	}
 	g := newGroup(sorted(points), confidence)
-	g.narrow()
+	if !opts.WholeRange {
+		g.narrow()
+	}
 	var models []Model
 	for _, t := range []Target{Allocated, Reserved, Process} {
 		if m, ok := g.build(g.recipe(t, models), models); ok {

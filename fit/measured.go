@@ -50,12 +50,12 @@ const (
 	mostShortfall = 0.9
 )
 
-// measuredOf sums up sorted points by size. It skips those whose peak is 0.
+// measuredOf sums up sorted points by size. It skips those that are predicted or whose peak is 0.
 func measuredOf(points []Point, peak func(Point) int64) []Measured {
 	var out []Measured
 	for _, p := range points {
 		v := peak(p)
-		if v <= 0 {
+		if v <= 0 || p.Predicted {
 			continue
 		}
 		lo, hi := max(0, v-p.Rounding), v+p.Rounding

@@ -31,6 +31,8 @@ type Point struct {
 	// Rounding is the largest error that rounding left in the peaks, for
 	// example 50 MB for a table with one decimal of GB; 0 for exact bytes.
 	Rounding int64
+	// Predicted says that the peaks come from a replay. Such a point is fitted, but not listed as a run.
+	Predicted bool
 }
 
 // Options are the choices of a fit; the zero value is the default.
@@ -38,6 +40,8 @@ type Options struct {
 	// Confidence is the rate at which intervals should hold, between 0.5 and
 	// 0.999; 0 means 0.95.
 	Confidence float64
+	// WholeRange fits all points, even where a part of them could be fitted much better.
+	WholeRange bool
 }
 
 func (o Options) confidence() (float64, error) {

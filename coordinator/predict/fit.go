@@ -2,7 +2,6 @@ package predict
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -23,7 +21,11 @@ func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
 	var failed error
 	committed := false
 	err := pr.Panics.Do(recovery.Fit, aboutTraces(tracesBehind(f.Records)), func() error {
-		peaks, err := fitPeaks(f)
+		peaks, err := pr.fitPeaks(ctx, f)
+		if errors.Is(err, errNoPeaksYet) {
+			failed = err
+			return nil
+		}
 		commit := func(limits []proto.Coefficients, checks []registry.AddCheck) error {
 			if committed = len(peaks)+len(limits) > 0; !committed {
 				return nil
@@ -78,50 +80,6 @@ func tracesBehind(records []*registry.Record) (out []proto.Digest) {
 		}
 	}
 	return out
-}
-
-// fitPeaks fits the peaks of a group's recordings. One recording serves all allocator settings,
-// so a group may have too few of its own. Then the peaks that replay gave are used too.
-func fitPeaks(f plan.Fit) ([]proto.Coefficients, error) {
-	var recorded, replayed []fit.Point
-	weights, outside := fixedMemory(f)
-	for _, rec := range f.Records {
-		if p := rec.Prediction; rec.Recording() != nil {
-			recorded = append(recorded, pointOf(rec))
-		} else if p != nil && p.PeakReserved > 0 {
-			point := fit.Point{SeqLen: rec.Cell.SeqLen, Batch: rec.Cell.Batch, Chunk: rec.Cell.ChunkSize,
-				Allocated: int64(p.PeakAllocated), Reserved: int64(p.PeakReserved), Weights: int64(weights)}
-			if outside > 0 {
-				point.Process, point.Context = int64(p.PeakReserved+outside), int64(outside)
-			}
-			replayed = append(replayed, point)
-		}
-	}
-	models, err := fit.Fit(recorded, fit.Options{})
-	if errors.Is(err, fit.ErrTooFewPoints) && len(replayed) > 0 {
-		models, err = fit.Fit(append(recorded, replayed...), fit.Options{})
-		for i := range models {
-			models[i].Notes = append(models[i].Notes, fmt.Sprintf("the peaks of %d cells are replayed under these settings, not measured", len(replayed)))
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	documents := make([]proto.Coefficients, 0, len(models))
-	for _, m := range models {
-		text, err := json.Marshal(m)
-		if err != nil {
-			return nil, fmt.Errorf("encode the fitted formula for %s memory: %w", m.Target, err)
-		}
-		documents = append(documents, proto.Coefficients{
-			Group: f.Group, QuotaKind: f.Key.QuotaKind, Origin: f.Key.Origin, Target: string(m.Target),
-			ResidualMaxRel: m.ResidualMaxRel,
-			Domain:         proto.Domain{SeqLen: m.Domain.SeqLen, Batch: m.Domain.Batch},
-			Points:         m.Points, Notes: m.Notes, Model: text,
-			Terms: lists.Map(m.Terms, func(t fit.Term) proto.Term { return proto.Term(t) }),
-		})
-	}
-	return documents, nil
 }
 
 // pointOf is a recording as a fit takes it; what was not metered is 0.

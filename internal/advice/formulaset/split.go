@@ -15,9 +15,12 @@ import (
 // usually lies in another operation at some sizes, so that no single sum describes it.
 const worstUsefulError = 0.02
 
+// mostOverheadError is the share by which a split's fixed overhead may be uncertain.
+const mostOverheadError = 0.05
+
 const targetAllocated = "allocated"
 
-// WithSplit returns the set with the split of its memory beside each cap and reserve, unless the fit is bad. A set
+// WithSplit returns the set with the split of its memory beside each cap and reserve, or a note on why not. A set
 // that was merged from several drivers has no peaks of its own, and takes the largest of its family.
 func (s Set) WithSplit(family []Set) Set {
 	if !slices.ContainsFunc(s, proto.Coefficients.IsLimit) {
@@ -30,14 +33,42 @@ func (s Set) WithSplit(family []Set) Set {
 	if len(peaks) == 0 {
 		return s
 	}
-	split := splitPeak(slices.MaxFunc(peaks, compareAtLargestSize), s.Breakdown().Context)
+	context := s.Breakdown().Context
+	if context == 0 {
+		return s
+	}
+	peak := slices.MaxFunc(peaks, compareAtLargestSize)
+	split := splitPeak(peak, context)
+	doubt := findDoubt(peak, split)
 	s = slices.Clone(s)
 	for i := range s {
-		if s[i].IsLimit() {
+		switch {
+		case !s[i].IsLimit():
+		case doubt != "":
+			s[i].Notes = append(slices.Clip(s[i].Notes), "no split into overhead and activations: "+doubt)
+		default:
 			s[i].Split = split
 		}
 	}
 	return s
+}
+
+// findDoubt says why a split cannot be relied on, or returns "".
+func findDoubt(peak proto.Coefficients, split *proto.Split) string {
+	if peak.ResidualMaxRel > worstUsefulError {
+		return "no single sum fits the peaks of all sizes"
+	}
+	whole := split.Overhead
+	if !split.WeightsMeasured {
+		whole += split.Weights
+	}
+	for _, term := range peak.Terms {
+		uncertainty := max(term.Hi-term.Value, term.Value-term.Lo)
+		if Symbol(term.Name) == "" && uncertainty > mostOverheadError*float64(whole) {
+			return "the swept sizes cannot tell them apart"
+		}
+	}
+	return ""
 }
 
 // findRelatedPeaks returns the allocated peaks of a family that are for a merged group's job and one of its drivers.
@@ -59,11 +90,8 @@ func compareAtLargestSize(a, b proto.Coefficients) int {
 	return cmp.Compare(a.Bytes(length, batch), b.Bytes(length, batch))
 }
 
-// splitPeak sorts the terms of an allocated peak. It returns nil if they fit badly or the context is not known.
+// splitPeak sorts the terms of an allocated peak.
 func splitPeak(peak proto.Coefficients, context proto.Bytes) *proto.Split {
-	if peak.ResidualMaxRel > worstUsefulError || context == 0 {
-		return nil
-	}
 	split := &proto.Split{
 		Weights:         peak.Bytes(0, 0),
 		WeightsMeasured: hasMeasuredWeights(peak),

@@ -2,6 +2,7 @@ package formulaset
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/fit"
@@ -16,6 +17,11 @@ func fitAllocated(t *testing.T, driver string, statedWeights int64) proto.Coeffi
 		allocated := int64(8032+length/2) << 20
 		points = append(points, fit.Point{SeqLen: length, Batch: 1, Allocated: allocated, Weights: statedWeights})
 	}
+	return fitPoints(t, driver, points)
+}
+
+func fitPoints(t *testing.T, driver string, points []fit.Point) proto.Coefficients {
+	t.Helper()
 	models, err := fit.Fit(points, fit.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -37,6 +43,19 @@ func reserveFor(drivers string, longest int) proto.Coefficients {
 		Target: proto.TargetReserve,
 		Domain: proto.Domain{SeqLen: proto.Range{100, longest}, Batch: proto.Range{1, 1}},
 		Terms:  []proto.Term{{Name: "fixed", Value: 8032 * mib}, {Name: "context", Value: 700 * mib}},
+	}
+}
+
+func TestLengthsCloseTogetherGiveNoSplit(t *testing.T) {
+	var points []fit.Point
+	for length := 1564; length <= 1576; length += 2 {
+		wobble := int64(length%3) << 20
+		allocated := 8032<<20 + int64(length*length)*(4000+32*int64(length)) + wobble
+		points = append(points, fit.Point{SeqLen: length, Batch: 1, Allocated: allocated, Weights: 8000 << 20})
+	}
+	reserve := Set{fitPoints(t, "1", points), reserveFor("1", 1576)}.WithSplit(nil)[1]
+	if reserve.Split != nil || !strings.Contains(strings.Join(reserve.Notes, ""), "cannot tell them apart") {
+		t.Errorf("the split is %+v, with the notes %q", reserve.Split, reserve.Notes)
 	}
 }
 
