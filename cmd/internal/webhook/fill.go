@@ -84,6 +84,8 @@ func (h Handler) ask(ctx context.Context, q Question) (jobspec.Spec, error) {
 		err = fmt.Errorf("%w; for a cap in bytes, %s", err, howToHook)
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		err = fmt.Errorf("the fleet did not answer within %s", timeout)
+	case err != nil && strings.Contains(err.Error(), "--card-memory"): // a pod's author has no flags
+		err = errors.New(strings.ReplaceAll(err.Error(), "--card-memory", "the annotation oomfleet/card-memory"))
 	}
 	return spec, err
 }

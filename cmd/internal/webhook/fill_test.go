@@ -89,3 +89,14 @@ func TestPodsAreToldOfGPUsThatTheirQuotaDoesNotCover(t *testing.T) {
 		t.Errorf("%q: %s", warnings, text)
 	}
 }
+
+func TestPodWithAnUnknownCardIsToldOfTheAnnotation(t *testing.T) {
+	h := Handler{Timeout: time.Hour, Answer: func(context.Context, Question) (jobspec.Spec, error) {
+		_, err := jobspec.Fraction(proto.GiB, 0)
+		return jobspec.Spec{}, err
+	}}
+	_, err := h.ask(t.Context(), Question{})
+	if err == nil || !strings.HasSuffix(err.Error(), "give the annotation oomfleet/card-memory") {
+		t.Error(err)
+	}
+}
