@@ -51,6 +51,7 @@ func (f *simFleet) served() []proto.Coefficients {
 			query.Drivers = append(query.Drivers, set.Models[0].Group.Driver)
 		}
 		slices.Sort(query.Drivers)
+		query.All = true
 	}
 	return book.Read(query).Set.Target(proto.TargetCap)
 }
@@ -148,7 +149,8 @@ func TestACancelledSweepHarmsNothing(t *testing.T) {
 			f.step()
 		}
 	}
-	for name, work := range map[string]func(*simFleet){"among its cells": settleSomeCells, "in its checks": startChecks} {
+	moments := map[string]func(*simFleet){"among its cells": settleSomeCells, "in its checks": startChecks}
+	for name, work := range moments {
 		t.Run(name, func(t *testing.T) {
 			f := sweptFleet(t, steady)
 			before := formulaset.Set(f.served()).Sizes().Span()
@@ -204,5 +206,40 @@ func TestACorrectedModelEndsTheServiceOfAFormula(t *testing.T) {
 	f.step()
 	if limit, _ := capAt(f.served(), 151, 3); limit < f.quota(151, 3) {
 		t.Errorf("the formula gives %s, and the quota is %s", limit, f.quota(151, 3))
+	}
+}
+
+// storeForAllDrivers stores what is served as a revision, as the leader would.
+func (f *simFleet) storeForAllDrivers() {
+	view := f.replica.View()
+	pieces := f.served()
+	fit := view.Coefficients[view.GroupKeys()[0]]
+	stored := registry.Revision{Key: registry.AllDriversKey(pieces[0]), Base: fit.Key, Fit: fit.Revision}
+	for i, c := range fit.Models {
+		if c.IsLimit() {
+			stored.Pieces = append(stored.Pieces, registry.Piece{Item: i})
+		}
+	}
+	add := registry.AddRevisions{Seen: view.AppliedIndex, Revisions: []registry.Revision{stored}}
+	f.apply(registry.Command{AddRevisions: &add})
+}
+
+func TestTheFormulaForAllDriversGrowsWhenEachHasFinished(t *testing.T) {
+	const other = "600.1"
+	f := sweptFleet(t, steady)
+	f.submit("other", checks(24), grid{firstGrid.lengths, firstGrid.batches, other})
+	f.finish()
+	f.storeForAllDrivers()
+	f.submit("wider", checks(24), grid{lengths: []int{256}, batches: []int{2, 4}})
+	f.finish()
+	f.submit("wider-too", checks(24), grid{[]int{256}, []int{2, 4}, other})
+	seen := f.finish()
+	if got := slices.Compact(verdictsAt(seen, 200, 3)); !slices.Equal(got, []string{"", proto.CheckPassed}) {
+		t.Errorf("a new size had the verdicts %q", got)
+	}
+	for _, pieces := range seen {
+		if _, passed := countChecks(pieces); !passed {
+			t.Errorf("the formula for %v is unchecked", formulaset.Set(pieces).Sizes())
+		}
 	}
 }

@@ -23,6 +23,11 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 		}
 	}
 	merged, base := b.merge(a.Family, q.Drivers)
+	if q.All && len(merged.Set) > 0 && len(merged.Missing) > 0 {
+		if finished := b.withoutEarlySizes(q, a.Family, merged.Set); finished != nil {
+			merged, base = b.merge(finished, q.Drivers)
+		}
+	}
 	if a.Set, a.Missing = merged.Set, merged.Missing; len(a.Set) == 0 {
 		return Answer{Missing: a.Missing}, base
 	}
