@@ -118,9 +118,10 @@ func (in fitInputs) listCheckRuns(s stage) (sizes []checkruns.Size) {
 	return sizes
 }
 
-// wasTested reports whether a cell has run under the boundary that it was given.
+// wasTested reports whether a cell's test runs have found its boundary, and not only a bound.
 func wasTested(rec *registry.Record) bool {
-	return slices.Contains([]proto.CellState{proto.CellCertified, proto.CellBisected, proto.CellAdaptive}, rec.State())
+	tested := []proto.CellState{proto.CellCertified, proto.CellBisected, proto.CellAdaptive}
+	return slices.Contains(tested, rec.State()) && !rec.IsBound()
 }
 
 func checkSizeOf(rec *registry.Record) checkruns.Size { return checkruns.Size(sizeOf(rec)) }

@@ -40,7 +40,8 @@ func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
 		return err
 	})
 	stays := pr.Registry.View().Coefficients[f.Key] != nil && f.Inputs != "" // the served formulas needed no draft
-	if failed == nil && (!committed && !stays || recovery.Reason(err) != "") {
+	hasFormulas := committed || stays
+	if failed == nil && (!hasFormulas || recovery.Reason(err) != "") {
 		pr.metrics.fits.WithLabelValues(fitRefused).Inc()
 		pr.Log.Info("no memory formula could be fitted for this group of cells", "group", f.Key.Group, "quota_kind", f.Key.QuotaKind, "origin", f.Key.Origin,
 			"recordings", len(f.Records), "why", err)

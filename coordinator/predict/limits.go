@@ -118,7 +118,9 @@ func describeLimits(in fitInputs, formulas []envelope.Formula, covered coverage)
 	advice := covered.advise()
 	for _, formula := range formulas {
 		c := formula.Coefficients
-		c.Group, c.QuotaKind, c.Origin = in.Group, in.Key.QuotaKind, in.Key.Origin
+		c.Group = in.Group
+		c.QuotaKind = in.Key.QuotaKind
+		c.Origin = in.Key.Origin
 		model := proto.LimitModel{
 			Margins: formula.Margins, Inputs: in.Inputs, Checked: in.answers.Checked(c.Domain),
 			MissShare: formula.MissShare, Draft: formula.Draft,

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// mostFormulas is how many formulas a group has for one target, unless it takes more to set the checked sizes apart.
+	// mostFormulas is how many formulas a group has for one target, unless the checked sizes call for more.
 	mostFormulas = 12
 	// cutsPerAxis is how many evenly spaced cuts of a part are tried, along the lengths and along the batch sizes.
 	cutsPerAxis = 15

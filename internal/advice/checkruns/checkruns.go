@@ -80,7 +80,7 @@ func NextRound(g Group) (picks []Pick) {
 	picks = c.pickInZones(g.roomForZones())
 	sources := []func() (Pick, bool){c.nearMiss, c.inGap, c.atRandom, c.atSmallEnd, c.inGap, c.atRandom}
 	if len(g.Runs) == 0 && len(g.Gaps) == 0 {
-		sources = []func() (Pick, bool){c.atRandom, c.atSmallEnd, c.atRandom, c.atRandom}
+		sources = []func() (Pick, bool){c.atLargeBatch, c.atSmallEnd, c.atRandom, c.atRandom}
 	}
 	for i, idle, wanted := 0, 0, countRuns(g); len(picks) < wanted && idle < len(sources); i++ {
 		pick, ok := sources[i%len(sources)]()
@@ -255,6 +255,15 @@ func (c *chooser) atSmallEnd() (Pick, bool) {
 	eighth := func(low, high int) int { return low + (high-low+7)/8 }
 	s, ok := c.draw(c.low, Size{eighth(c.low.SeqLen, c.high.SeqLen), eighth(c.low.Batch, c.high.Batch)})
 	return Pick{s, "at the small end"}, ok
+}
+
+// atLargeBatch picks from the upper half of the batch sizes, if there are several.
+func (c *chooser) atLargeBatch() (Pick, bool) {
+	if c.low.Batch == c.high.Batch {
+		return Pick{}, false
+	}
+	s, ok := c.draw(Size{c.low.SeqLen, (c.low.Batch + c.high.Batch + 1) / 2}, c.high)
+	return Pick{s, "at a large batch size"}, ok
 }
 
 func (c *chooser) atRandom() (Pick, bool) {

@@ -21,7 +21,7 @@ type Zone struct {
 func (z Zone) Contains(s Size) bool { return z.Sizes.Contains(s.SeqLen, s.Batch) }
 
 // ListZones returns the zones of the sizes that a formula has gained beside those that are checked. They are the
-// longest quarter of the new sizes, the upper half of any larger batches, and each side on which it has grown downwards.
+// longest quarter of the new sizes, the upper half of any larger batches, and each side that grew downwards.
 func ListZones(gained, checked formulaset.Sizes) (zones []Zone) {
 	span := gained.Span()
 	var old proto.Domain
@@ -34,7 +34,7 @@ func ListZones(gained, checked formulaset.Sizes) (zones []Zone) {
 		}
 	}
 	add(topPart(span.SeqLen, old.SeqLen[1], 4), span.Batch, "at the long end")
-	if span.Batch[1] > old.Batch[1] {
+	if len(checked) > 0 && span.Batch[1] > old.Batch[1] {
 		add(span.SeqLen, topPart(span.Batch, old.Batch[1], 2), "at a large batch size")
 	}
 	add(proto.Range{span.SeqLen[0], old.SeqLen[0] - 1}, span.Batch, "among the new, shorter lengths")
@@ -71,11 +71,12 @@ func (c *chooser) pickInZones(most int) (picks []Pick) {
 	return picks
 }
 
-// pickIn returns a random size of a zone. If few of its sizes are usable, it returns the first of them.
+// pickIn returns a random length of a zone at its smallest batch size, which costs least and is used most. If few of
+// those are usable, it returns the zone's first usable size.
 func (c *chooser) pickIn(z Zone) (Size, bool) {
 	span := z.Sizes.Span()
 	for range candidates {
-		s, found := c.draw(Size{span.SeqLen[0], span.Batch[0]}, Size{span.SeqLen[1], span.Batch[1]})
+		s, found := c.draw(Size{span.SeqLen[0], span.Batch[0]}, Size{span.SeqLen[1], span.Batch[0]})
 		if found && z.Contains(s) {
 			return s, true
 		}

@@ -86,3 +86,16 @@ func TestSizesThatNoNewerFormulaCoversLackItsContext(t *testing.T) {
 		}
 	}
 }
+
+func TestARowSaysWhatCheckedIt(t *testing.T) {
+	for want, checked := range map[string]proto.Checked{
+		"2 runs, 0 missed":      {Verdict: proto.CheckPassed, Runs: 5, RunsInDomain: 2},
+		"5 runs at other sizes": {Verdict: proto.CheckPassed, Runs: 5},
+		"the cells' test runs":  {Verdict: proto.CheckPassed},
+		"DRAFT":                 {Verdict: proto.CheckDraft, Runs: 5, RunsInDomain: 2},
+	} {
+		if got := DescribeCheck(proto.Coefficients{Checked: &checked}); got != want {
+			t.Errorf("%+v is described as %q, want %q", checked, got, want)
+		}
+	}
+}

@@ -217,6 +217,8 @@ func DescribeCheck(c proto.Coefficients) string {
 	switch {
 	case checked.Passed() && checked.Runs == 0:
 		text = "the cells' test runs"
+	case checked.Passed() && runs == 0:
+		text = lists.Counted(checked.Runs, "run") + " at other sizes"
 	case checked.Passed():
 	case isDraft(checked):
 		text = "DRAFT"

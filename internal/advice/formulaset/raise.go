@@ -102,7 +102,7 @@ func largestGap(c, other proto.Coefficients, d proto.Domain) proto.Bytes {
 	return most
 }
 
-// leastChecked returns the counts of the formula that was tested less. A draft comes first, then one that has not passed.
+// leastChecked returns the counts of the formula that was tested less, going by its verdict first.
 func leastChecked(a, b *proto.Checked) *proto.Checked {
 	x, y := *cmp.Or(a, &proto.Checked{}), *cmp.Or(b, &proto.Checked{})
 	if cmp.Or(trust(x)-trust(y), x.RunsInDomain-y.RunsInDomain, x.Runs-y.Runs, y.Misses-x.Misses) > 0 {
