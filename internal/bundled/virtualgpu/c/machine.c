@@ -56,9 +56,26 @@ int list_usage(int card_index, Usage* list) {
   return count;
 }
 
+// Tests put these two files into the machine's folder; desktop.go describes them.
+size_t read_desktop(void) {
+  char path[PATH_SIZE], mib[32] = "";
+  snprintf(path, sizeof path, "%s/desktop", card.folder);
+  int file = open(path, O_RDONLY | O_CLOEXEC);
+  if (file < 0) return 0;
+  bool is_read = read(file, mib, sizeof mib - 1) > 0;
+  close(file);
+  return is_read ? strtoul(mib, NULL, 10) * MIB : 0;
+}
+
+bool imitates_wsl(void) {
+  char path[PATH_SIZE];
+  snprintf(path, sizeof path, "%s/wsl", card.folder);
+  return access(path, F_OK) == 0;
+}
+
 size_t sum_usage(int card_index) {
   Usage list[MAX_PROCESSES];
-  size_t sum = 0;
+  size_t sum = read_desktop();
   for (int i = list_usage(card_index, list); i-- > 0;) sum += list[i].bytes;
   return sum;
 }

@@ -56,7 +56,8 @@ int add_usage(int device, int64_t bytes) {
   int index = card_of(device), status = OUT_OF_MEMORY;
   if (index < 0) return INVALID_DEVICE;
   pthread_mutex_lock(&lock);
-  if (bytes <= 0 || !card.limited || sum_usage(index) + bytes <= card.total) {
+  bool can_refuse = bytes > 0 && card.limited && !imitates_wsl();
+  if (!can_refuse || sum_usage(index) + bytes <= card.total) {
     usage[device] += bytes;
     publish_usage(index, usage[device]);
     status = SUCCESS;

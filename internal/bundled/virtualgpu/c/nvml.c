@@ -56,6 +56,7 @@ typedef struct {
 
 API int nvmlDeviceGetMemoryInfo(Handle handle, MemoryInfo* info) {
   size_t used = sum_usage(index_of(handle));
+  if (used > card.total && imitates_wsl()) used = card.total;
   *info = (MemoryInfo){card.total, used < card.total ? card.total - used : 0, used};
   return SUCCESS;
 }
@@ -109,7 +110,11 @@ static int list_processes(Handle handle, unsigned* count, char* records, size_t 
   unsigned room = *count;
   *count = list_usage(index_of(handle), list);
   if (*count > room) return NVML_INSUFFICIENT_SIZE;
-  for (unsigned i = 0; i < *count; i++) memcpy(records + i * record_size, &list[i], sizeof(Usage));
+  bool hides_sizes = imitates_wsl();
+  for (unsigned i = 0; i < *count; i++) {
+    if (hides_sizes) list[i].bytes = SIZE_MAX;  // NVML_VALUE_NOT_AVAILABLE
+    memcpy(records + i * record_size, &list[i], sizeof(Usage));
+  }
   return SUCCESS;
 }
 

@@ -51,6 +51,8 @@ typedef struct {
 void write_uuid(int card_index, char* text, size_t size);
 int list_usage(int card_index, Usage* list);
 size_t sum_usage(int card_index);
+size_t read_desktop(void);
+bool imitates_wsl(void);
 void publish_usage(int card_index, size_t bytes);
 void report(const char* kind, const char* what);
 int refuse(const char* function, int status);
