@@ -50,7 +50,8 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 	defer sandbox.Remove(folder) //nolint:errcheck // it is temporary
 	machine, scratch := filepath.Join(folder, "gpu"), filepath.Join(folder, "sandbox")
 	gpu, err := virtualgpu.Open(ctx, virtualgpu.Options{Card: j.DryRun.Card, Count: j.DryRun.Cards, Limited: j.DryRun.FillsUp,
-		Compared: true, Test: j.test, Vouched: j.DryRun.Vouched, Folder: machine, SharedFolder: j.sharedFolder})
+		CheckKernels: true,
+		Compared:     true, Test: j.test, Vouched: j.DryRun.Vouched, Folder: machine, SharedFolder: j.sharedFolder})
 	if err != nil {
 		return err
 	}

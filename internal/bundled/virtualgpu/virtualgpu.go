@@ -46,6 +46,8 @@ type Options struct {
 	// Limited makes a card refuse memory when its processes together have filled it.
 	// Otherwise a job gets whatever it asks for.
 	Limited bool
+	// CheckKernels stops a torch that has no kernels for the card.
+	CheckKernels bool
 	// NoValues computes nothing on the processor, for programs that read no tensor.
 	NoValues bool
 	// Compared makes the job repeatable, so that its runs can be compared. It seeds the random
@@ -114,6 +116,7 @@ func (g *GPU) Environ(environ []string) []string {
 		"TRITON_CACHE_DIR":          filepath.Join(g.cache, "triton"),
 		"PYTORCH_KERNEL_CACHE_PATH": g.cache,
 	}
+	set["OOMFLEET_VIRTUAL_CHECK_KERNELS"] = fmt.Sprint(o.CheckKernels)
 	maps.Copy(set, o.describeValues())
 	var env []string
 	for _, entry := range environ {

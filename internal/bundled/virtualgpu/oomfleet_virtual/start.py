@@ -6,6 +6,7 @@ import atexit
 import ctypes
 import itertools
 import os
+import re
 import sys
 import traceback
 from pathlib import Path
@@ -30,6 +31,20 @@ def before_torch(torch_folder: str) -> ctypes.CDLL:
     return ctypes.CDLL(str(path), mode=ctypes.RTLD_GLOBAL)
 
 
+def check_kernels(torch: Any) -> None:
+    """Stops a torch that would fail on the real card. A kernel serves its major version, and PTX any later card."""
+    described = os.environ["OOMFLEET_VIRTUAL_CARD"].split(maxsplit=13)
+    major, minor = int(described[0]), int(described[1])
+    built_for = re.findall(r"(sm|compute)_(\d+)(\d)", torch._C._cuda_getArchFlags() or "")
+    for kind, built_major, built_minor in built_for:
+        is_no_newer = (int(built_major), int(built_minor)) <= (major, minor)
+        if is_no_newer and (kind == "compute" or int(built_major) == major):
+            return
+    if built_for:
+        stop(f"torch {torch.__version__} has no kernels for the {described[-1]}, so the job would fail on a real one: "
+             f"install a torch that is built for sm_{major}{minor}")
+
+
 def after_torch(torch: Any, library: ctypes.CDLL) -> None:
     def check_layout() -> None:
         card = torch.cuda._get_device_properties(0)
@@ -37,6 +52,8 @@ def after_torch(torch: Any, library: ctypes.CDLL) -> None:
         if [card.major, card.minor, card.multi_processor_count] != described:
             stop(f"CUDA {torch.version.cuda} describes cards in a layout that this fleetctl does not know; upgrade fleetctl")
 
+    if os.environ.get("OOMFLEET_VIRTUAL_CHECK_KERNELS") == "true":
+        torch.cuda._lazy_call(lambda: check_kernels(torch))
     torch.cuda._lazy_call(check_layout)
     if os.environ.get("OOMFLEET_VIRTUAL_VALUES") != "0":
         from . import values
