@@ -247,7 +247,8 @@ func (a *Agent) observe(ctx context.Context, task proto.Task, on probe.Descripti
 func (a *Agent) result(task proto.Task, on probe.Description, seen probe.Observation) proto.Result {
 	r := proto.Result{Task: task.ID, Protocol: proto.Version, Fence: task.Fence, CellID: task.CellID, Origin: on.Origin(), Kind: task.Kind,
 		Quota: task.Quota, Agent: IDOf(on.Card.UUID), Stack: on.Stack, Card: on.Card, Evidence: seen.Evidence}
-	r.Outcome, r.Why = outcome.Classify(outcome.Run{Task: task, Stack: on.Stack, Evidence: seen.Evidence, BadCell: seen.BadCell})
+	r.Outcome, r.Why = outcome.Classify(outcome.Run{
+		Task: task, Stack: on.Stack, Evidence: seen.Evidence, BadCell: seen.BadCell, Room: seen.Room})
 	return r
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// baselineNoise is how much the memory of other processes may move during a measurement of the baseline.
-const baselineNoise = 16 * proto.MiB
+// baselineTries is how often the context is measured if other programs keep changing what the driver tells of it.
+const baselineTries = 5
 
 // Baseline makes a run that only starts CUDA, and returns what it found. Beside another job it returns
 // probe.ErrCardInUse. With Config.Shared the caller, who watches the card all the time, decides what is a job.
@@ -27,18 +27,22 @@ func (p *Prober) Baseline(ctx context.Context) (proto.Baseline, error) {
 			return proto.Baseline{}, err
 		}
 	}
-	seen, err := p.Run(ctx, p.ownTask(runner.WorkloadBaseline))
-	e := seen.Evidence
-	switch {
-	case err != nil:
-		return proto.Baseline{}, err
-	case e.Phase != "done" || e.Exception != "":
-		return proto.Baseline{}, errors.New(failing(e))
-	case e.NeighbourMoved > baselineNoise:
-		return proto.Baseline{}, fmt.Errorf("the memory of other processes changed by %s meanwhile", e.NeighbourMoved.InUnits())
+	var e proto.Evidence
+	for range baselineTries {
+		seen, err := p.Run(ctx, p.ownTask(runner.WorkloadBaseline))
+		e = seen.Evidence
+		switch {
+		case err != nil:
+			return proto.Baseline{}, err
+		case e.Phase != "done" || e.Exception != "":
+			return proto.Baseline{}, errors.New(failing(e))
+		case e.Meters.Context != nil || e.NeighbourMoved <= sizeNoise:
+			known := func(meter *proto.Bytes) proto.Bytes { return max(0, *cmp.Or(meter, new(proto.Bytes))) }
+			return proto.Baseline{Context: known(e.Meters.Context), Usable: known(e.Meters.DeviceTotal)}, nil
+		}
 	}
-	unknown := new(proto.Bytes)
-	return proto.Baseline{Context: max(0, *cmp.Or(e.Meters.Context, unknown)), Usable: *cmp.Or(e.Meters.DeviceTotal, unknown)}, nil
+	return proto.Baseline{}, fmt.Errorf("the memory of other processes changed by %s meanwhile",
+		e.NeighbourMoved.InUnits())
 }
 
 // utilization returns the card's, in percent, or 0 if the meter does not tell.

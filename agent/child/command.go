@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/recorder"
@@ -41,17 +42,20 @@ func (c Config) commandTexts() map[string]string {
 }
 
 // runCommand runs the agent's own command of the task's name, if its text is the cell's.
-func (p *Prober) runCommand(ctx context.Context, task proto.Task) (probe.Observation, error) {
+func (p *Prober) runCommand(ctx context.Context, task proto.Task) (observed, error) {
 	name := task.Cell.Workload.Name
 	command, known := p.cfg.Commands[name]
 	if text, _ := task.Cell.Workload.Command(); !known || command.Words.String() != text {
-		return probe.Observation{Evidence: proto.Evidence{Exception: proto.ExceptionOtherCommand, Phase: "start",
-			Message: fmt.Sprintf("this agent's command %s is missing or differs from the sweep's: give all agents the same configuration, and submit the matrix again", name)}}, nil
+		var seen observed
+		seen.Evidence = proto.Evidence{Exception: proto.ExceptionOtherCommand, Phase: "start",
+			Message: fmt.Sprintf("this agent's command %s is missing or differs from the sweep's: "+
+				"give all agents the same configuration, and submit the matrix again", name)}
+		return seen, nil
 	}
 	folder := filepath.Join(p.cfg.WorkDir, recordingFolder)
 	order, err := newOrder(folder, task)
 	if err != nil {
-		return probe.Observation{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
+		return observed{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
 	}
 	defer os.RemoveAll(folder) //nolint:errcheck // the next run tries again, and tells
 	seen, err := p.run(ctx, task, &runner.Command{Args: command.Words.For(task.Cell), Dir: command.Dir, Env: order.Environ(runnerEnv(p.cfg.Environ, p.cfg.Extra))})
@@ -81,7 +85,7 @@ func newOrder(folder string, task proto.Task) (order recorder.Order, err error) 
 
 // takeRecording adds what the recorder says to what was seen of a command's process.
 // An exit code of 0 proves nothing without a whole report: the error says what is missing.
-func takeRecording(seen *probe.Observation, order recorder.Order) error {
+func takeRecording(seen *observed, order recorder.Order) error {
 	reports, err := Reports(order.Answers)
 	if err != nil {
 		return err
@@ -113,7 +117,7 @@ func takeRecording(seen *probe.Observation, order recorder.Order) error {
 	seen.Events = recording.Events
 	e.TraceTruncated = r.BeginningOnly || recording.Missing.Start || recording.Missing.Before > 0
 	if e.Exception != "" {
-		cutAtRefusal(seen)
+		cutAtRefusal(&seen.Observation)
 	}
 	return nil
 }
@@ -128,7 +132,7 @@ func cutAtRefusal(seen *probe.Observation) {
 
 // takeReport takes meters and error from the one process that used the card; well is
 // whether the command's exit code was 0.
-func takeReport(seen *probe.Observation, r recorder.Report, well bool) {
+func takeReport(seen *observed, r recorder.Report, well bool) {
 	e, d := &seen.Evidence, r.Devices[0]
 	seen.Libraries = proto.Stack{CUDA: r.CUDA, Torch: r.Torch, Python: r.Python}
 	meters := runner.Meters{PeakAllocated: &d.PeakAllocated, PeakReserved: &d.PeakReserved, NumAllocRetries: &d.Retries, NumOOMs: &d.OOMs}
@@ -141,7 +145,8 @@ func takeReport(seen *probe.Observation, r recorder.Report, well bool) {
 		}
 		delete(e.Meters.Missing, "process_peak_bytes")
 	}
-	mergeMeters(&e.Meters, meters)
+	meters.OutsideFell = d.OutsideFell
+	seen.takeMeters(meters)
 	e.Settings, e.Phase = r.Settings, "forward"
 	if exception := Failure(r); exception != "" {
 		e.Exception, e.Message, e.Traceback = exception, r.Message, e.StderrTail
@@ -156,7 +161,8 @@ func takeReport(seen *probe.Observation, r recorder.Report, well bool) {
 // handled below Python is no failure.
 func Failure(r recorder.Report) string {
 	raised := slices.ContainsFunc(r.Devices, func(d recorder.Device) bool { return *cmp.Or(d.RaisedOOMs, &d.OOMs) > 0 })
-	if raised && r.Exception != "OutOfMemoryError" {
+	endedInTorchScript := strings.Contains(r.Message, "TorchScript interpreter") // it raises a plain RuntimeError
+	if raised && r.Exception != "OutOfMemoryError" && !endedInTorchScript {
 		return proto.ExceptionCaughtOOM
 	}
 	return r.Exception

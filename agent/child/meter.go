@@ -49,6 +49,10 @@ type sampler struct {
 	err       error
 	started   bool
 	stopped   bool
+
+	// seen is set by finish, and after by countUnlisted.
+	seen  sampled
+	after *probe.Sample
 }
 
 // sampled is what the sampler saw.
@@ -60,7 +64,11 @@ type sampled struct {
 	looks     int
 	// ours is the most processes that the run and its company were seen to be.
 	ours int
-	err  error
+	// leastFree holds if there were looks.
+	leastFree        proto.Bytes
+	hasWindowsDriver bool
+	hasOtherJob      bool
+	err              error
 }
 
 // newSampler takes the look before the run.
@@ -145,6 +153,7 @@ func (s *sampler) add(seen *sampled, sample probe.Sample, pid int, own map[int]b
 		}
 		if s.strangers[p.PID] {
 			sum += used
+			seen.hasOtherJob = seen.hasOtherJob || !p.Graphics
 		} else if !own[p.PID] {
 			untold = append(untold, used)
 		}
@@ -152,7 +161,10 @@ func (s *sampler) add(seen *sampled, sample probe.Sample, pid int, own map[int]b
 	sum += s.surplus(seen, untold)
 	if seen.looks == 0 {
 		seen.low, seen.high = sum, sum
+		seen.leastFree = sample.Free
 	}
+	seen.leastFree = min(seen.leastFree, sample.Free)
+	seen.hasWindowsDriver = seen.hasWindowsDriver || sample.HasWindowsDriver()
 	seen.low, seen.high, seen.looks = min(seen.low, sum), max(seen.high, sum), seen.looks+1
 	seen.strangers = len(s.strangers)
 }
@@ -197,6 +209,7 @@ func (s *sampler) finish(e *proto.Evidence) {
 		e.Meters.DeviceFreeBefore = cmp.Or(e.Meters.DeviceFreeBefore, &s.before.Free)
 		e.Meters.DeviceTotal = cmp.Or(e.Meters.DeviceTotal, &s.before.Total)
 	}
+	s.seen = seen
 	e.Neighbours, e.NeighbourMoved = seen.strangers, seen.high-seen.low
 	if seen.ownPeak != nil && (e.Meters.ProcessPeak == nil || *seen.ownPeak > *e.Meters.ProcessPeak) {
 		e.Meters.ProcessPeak = seen.ownPeak
@@ -219,6 +232,9 @@ const (
 
 // unlistedAllowance returns how much unlisted memory is no sign of a hidden job. A desktop always has some.
 func unlistedAllowance(sample probe.Sample) proto.Bytes {
+	if sample.HasWindowsDriver() { // all of the desktop is unlisted
+		return desktop.MaxListed + desktop.MaxUnlisted
+	}
 	if slices.ContainsFunc(sample.Processes, func(p probe.Process) bool { return p.Graphics }) {
 		return desktop.MaxUnlisted
 	}
@@ -232,8 +248,12 @@ func (s *sampler) countUnlisted(ctx context.Context, e *proto.Evidence) {
 	if s == nil || s.before == nil {
 		return
 	}
+	released := s.before.Used + unlistedNoise
+	if s.seen.ownPeak == nil && isShared(*s.before) { // what is left over would count as a neighbour's change
+		released = s.before.Used + sizeNoise
+	}
 	after, err := s.meter.Sample()
-	for deadline := time.Now().Add(releaseTime); err == nil && after.Used > s.before.Used+unlistedNoise && time.Now().Before(deadline); {
+	for deadline := time.Now().Add(releaseTime); err == nil && after.Used > released && time.Now().Before(deadline); {
 		select {
 		case <-ctx.Done():
 			deadline = time.Time{}
@@ -241,12 +261,14 @@ func (s *sampler) countUnlisted(ctx context.Context, e *proto.Evidence) {
 			after, err = s.meter.Sample()
 		}
 	}
-	unsized := func(p probe.Process) bool { return p.Used == nil } // its memory would count twice
-	if err != nil || slices.ContainsFunc(s.before.Processes, unsized) || slices.ContainsFunc(after.Processes, unsized) {
+	if err != nil {
 		return
 	}
+	s.after = &after
 	low, high := min(s.before.Unlisted(), after.Unlisted()), max(s.before.Unlisted(), after.Unlisted())
-	if high > unlistedAllowance(after) {
+	mayBeCounted := after.HasWindowsDriver() && e.Neighbours > 0 // as a process without a size
+	isHidden := high > unlistedAllowance(after) || (after.HasWindowsDriver() && high > unlistedNoise)
+	if isHidden && !mayBeCounted {
 		e.Neighbours++
 	}
 	if high-low > unlistedNoise {

@@ -29,32 +29,48 @@ func (p *Prober) Run(ctx context.Context, task proto.Task) (probe.Observation, e
 		return probe.Observation{}, err
 	}
 	defer p.release()
-	var seen probe.Observation
+	var seen observed
 	var err error
 	if isCommand {
 		seen, err = p.runCommand(ctx, task)
 	} else if seen, err = p.run(ctx, task, nil); seen.Evidence.Exception == proto.ExceptionCaughtOOM {
-		cutAtRefusal(&seen)
+		cutAtRefusal(&seen.Observation)
 	}
+	seen.sampler.checkSizes(task, &seen.Evidence, seen.outsideFell)
+	seen.Room = seen.sampler.describeRoom()
 	if err == nil && seen.Evidence.Phase != "done" && p.cfg.Meter != nil {
 		// CUDA's errors do not tell a lost card from a job's own fault, but the driver does.
 		if _, err = p.cfg.Meter.Identify(); err != nil {
 			err = fmt.Errorf("the run failed, and the card does not answer: %w", err)
 		}
 	}
-	return seen, err
+	return seen.Observation, err
+}
+
+// observed is an observation whose sizes have yet to be checked against the card.
+type observed struct {
+	probe.Observation
+	sampler *sampler
+	// outsideFell is runner.Meters.OutsideFell.
+	outsideFell *int64
+}
+
+// takeMeters copies what the runner or the recorder has read over what was known.
+func (o *observed) takeMeters(from runner.Meters) {
+	mergeMeters(&o.Evidence.Meters, from)
+	o.outsideFell = cmp.Or(from.OutsideFell, o.outsideFell)
 }
 
 // run has the runner run a task's workload, or else a command.
-func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Command) (probe.Observation, error) {
+func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Command) (observed, error) {
 	err := p.ensure(ctx)
 	p.read = false
 	if err != nil {
-		return probe.Observation{}, err
+		return observed{}, err
 	}
 	journal, err := p.newJournal("run")
 	if err != nil {
-		return probe.Observation{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
+		return observed{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
 	}
 	p.runs++
 	r := &run{task: task, command: command, tree: p.tree, timing: p.cfg.Timing, id: fmt.Sprintf("%s.%d.%d", task.ID, task.Attempt, p.runs)}
@@ -72,7 +88,7 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	err = r.drive(ctx)
 	if err != nil && ctx.Err() != nil { // kill at once: another process may need the memory
 		r.sampler.stop()
-		return probe.Observation{}, cmp.Or(p.kill(), err)
+		return observed{}, cmp.Or(p.kill(), err)
 	}
 	r.sampler.finish(&r.seen.Evidence)
 	if err == nil {
@@ -89,13 +105,14 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 		err = p.kill() // the next run must find the card as this one did
 	}
 	if err != nil {
-		return probe.Observation{}, err
+		return observed{}, err
 	}
 	if p.cfg.Virtual {
 		r.seen.Evidence.Seconds = 0 // the CPU's time says nothing about a GPU's
 	}
 	r.seen.Evidence.StderrTail = printable(r.tree.stderr.bytes())
-	err = p.addManifest(&r.seen, task.Cell, journal)
+	r.seen.sampler = r.sampler
+	err = p.addManifest(&r.seen.Observation, task.Cell, journal)
 	return r.seen, err
 }
 
@@ -130,7 +147,7 @@ type run struct {
 	tree    *tree
 	timing  Timing
 	sampler *sampler
-	seen    probe.Observation
+	seen    observed
 	// began is the start time of the run's process in clock ticks since boot,
 	// 0 when it could not be read; since is when we heard of it.
 	began uint64
@@ -213,7 +230,7 @@ func (r *run) take(event runner.Event) (over bool, err error) {
 		r.sampler.start(e.PID)
 	case *runner.Phase:
 		evidence.Phase = e.Phase
-		mergeMeters(&evidence.Meters, e.Meters)
+		r.seen.takeMeters(e.Meters)
 		if e.Phase == runner.PhaseCompare {
 			r.sampler.stop()
 		}
@@ -225,14 +242,14 @@ func (r *run) take(event runner.Event) (over bool, err error) {
 		r.ended, evidence.Phase = true, "done"
 		evidence.OutputFinite, evidence.Settings, evidence.Dtypes = e.OutputFinite, e.Settings, e.Dtypes
 		evidence.Seconds, evidence.TraceTruncated, evidence.Message = e.Seconds, e.TraceTruncated, e.Compared
-		mergeMeters(&evidence.Meters, e.Meters)
+		r.seen.takeMeters(e.Meters)
 		r.sampler.stop()
 	case *runner.Failed:
 		r.ended, r.seen.BadCell = true, e.BadCell
 		evidence.Exception, evidence.Message, evidence.Traceback = e.Exception, e.Message, e.Traceback
 		evidence.Settings, evidence.Seconds = e.Settings, e.Seconds
 		evidence.Phase = cmp.Or(e.Phase, evidence.Phase)
-		mergeMeters(&evidence.Meters, e.Meters)
+		r.seen.takeMeters(e.Meters)
 		r.sampler.stop()
 	case *runner.Fault:
 		r.fault = e.Message

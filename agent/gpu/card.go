@@ -19,6 +19,7 @@ import (
 type Card struct {
 	lib    *nvml
 	handle uintptr
+	isWSL  bool
 }
 
 const (
@@ -28,6 +29,9 @@ const (
 	// closeWithin is the same for the end, which nobody needs to wait for.
 	closeWithin = 5 * time.Second
 )
+
+// wslDevice is how WSL2 reaches the GPUs of its Windows host.
+const wslDevice = "/dev/dxg"
 
 // Open finds a card: by UUID ("GPU-..."), by index ("0", "1"), or, when which is empty, the first one that
 // CUDA_VISIBLE_DEVICES allows; and says what it is. It returns ErrNoDriver without a driver, and a sentence
@@ -69,7 +73,8 @@ func start(load func() (*nvml, error), which string) (*Card, probe.Identity, err
 	if s := lib.initV2(); s != statusOK {
 		return nil, probe.Identity{}, fmt.Errorf("start NVML: %s", s.explain())
 	}
-	c := &Card{lib: lib}
+	_, err = os.Stat(wslDevice)
+	c := &Card{lib: lib, isWSL: err == nil}
 	var id probe.Identity
 	if err = c.choose(which); err == nil && c.isSplit() {
 		err = errMIG
@@ -175,6 +180,7 @@ func (c *Card) Sample() (probe.Sample, error) {
 	if err != nil {
 		return out, err
 	}
+	out.WSL = c.isWSL
 	out.Reserved = min(c.readReserved(), out.Used)
 	out.Processes, err = c.listProcesses(c.lib.computeProc)
 	if err != nil || c.lib.graphicsProc == nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/internal/desktop"
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -21,6 +22,8 @@ type Run struct {
 	Evidence proto.Evidence
 	// BadCell says that the runner rejected the cell's environment itself.
 	BadCell bool
+	// Room is what other programs left of the card.
+	Room desktop.Room
 }
 
 // neighbourMargin is by how much the memory of other processes may move during
@@ -49,6 +52,8 @@ func Classify(run Run) (proto.Outcome, string) {
 		return proto.OutcomeBadCell, "the cell's environment was rejected: " + run.error()
 	case e.Exception == "Unsupported":
 		return proto.OutcomeUnsupported, sentenceOr(e.Message, "the runner does not support this cell")
+	case run.ended() && run.mayHaveSpilled():
+		return run.classifySpill()
 	case run.overdrawn() != "":
 		return proto.OutcomeAgentFault, run.overdrawn()
 	case e.Exception == "WrongOutput":
@@ -62,7 +67,7 @@ func Classify(run Run) (proto.Outcome, string) {
 	if run.ended() {
 		return run.classifyEnded()
 	}
-	return run.classifyFailed()
+	return run.blameDisplay(run.classifyFailed())
 }
 
 func (run Run) isCommand() bool {
@@ -98,16 +103,25 @@ func (run Run) classifyEnded() (proto.Outcome, string) {
 	return proto.OutcomePass, "ended with " + output
 }
 
-// neighbourMatters reports whether a pass beside a moving neighbour is void: the
-// card's free memory is what a device quota limits, and every recording measures by
-// it what the job takes of the card.
+// triesForSize is how many recordings are made for the process's size. The last one counts without it, so that its
+// cell gets a cap, and its reserve from other recordings or none.
+const triesForSize = 3
+
+// neighbourMatters reports whether a pass beside a moving neighbour is void. The card's free memory is what a device
+// quota limits. A recording is void if it has lost the process's size, or if its boundary depends on that to the MiB.
 func (run Run) neighbourMatters() bool {
-	return run.Task.Cell.QuotaKind == proto.QuotaDevice || run.Task.Kind == proto.TaskRecord
+	kind := run.Task.Cell.QuotaKind
+	if run.Task.Kind != proto.TaskRecord {
+		return kind == proto.QuotaDevice
+	}
+	lacksSize := run.Evidence.Meters.ProcessPeak == nil
+	return kind != proto.QuotaAllocator || (lacksSize && run.Task.Attempt < triesForSize)
 }
 
 // spills is what to do about a machine whose driver moves GPU memory to the host. It
 // is that agent's fault: another one may run the cell.
-const spills = "the driver moves GPU memory to the host here, as under WSL: turn its system memory fallback off, or take this agent out"
+const spills = "the driver moves GPU memory to the host here, as under WSL2: " +
+	"measure sizes that fill the card, and device quotas, under Linux"
 
 // overdrawn says why a run proves nothing, however it ended: it held more than the
 // driver had to give. It is empty for all others.
@@ -142,7 +156,7 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 		return run.classifyFault(raw)
 	case r.Kind == KindBogus:
 		return proto.OutcomeCrash, "the job requested an impossible tensor size, which is a bug in the job: " + text
-	case r.Kind != KindNotOOM && e.NeighbourMoved > neighbourMargin:
+	case r.Kind != KindNotOOM && e.NeighbourMoved > neighbourMargin && run.mayBeRefusedForOthers(r):
 		return proto.OutcomeCrowded, fmt.Sprintf("ran out of memory while other processes took or freed %s of the card's memory", e.NeighbourMoved.InUnits())
 	case r.Kind != KindNotOOM:
 		return run.classifyRefusal(r, text)

@@ -50,6 +50,8 @@ func (run Run) classifyCaught() (proto.Outcome, string) {
 	free := e.Meters.DeviceFreeBefore
 	cardRefuses := quota == 0 || run.Task.Cell.QuotaKind != proto.QuotaDevice && free != nil && *free < quota+maxContext
 	switch {
+	case run.hadRoomForCap():
+		return proto.OutcomeOOMQuota, why
 	case e.NeighbourMoved > neighbourMargin || e.Neighbours > 0 && cardRefuses:
 		return proto.OutcomeCrowded, why + "; other processes share the card"
 	case quota > 0 && run.Task.Cell.QuotaKind == proto.QuotaAllocator:
@@ -133,10 +135,12 @@ func unexplained(run Run, r Reading) (proto.Outcome, string) {
 // difference. They did not where the request and what this process reserved are
 // more than the card has.
 func (run Run) shared(r Reading) bool {
-	if r.Total != nil && r.Reserved != nil && *r.Reserved+orZero(r.Tried) > *r.Total+slack {
-		return false
-	}
-	return run.Evidence.Neighbours > 0
+	return !r.exceedsCard() && run.Evidence.Neighbours > 0
+}
+
+// exceedsCard reports whether the request and what the process had reserved are more than the whole card.
+func (r Reading) exceedsCard() bool {
+	return r.Total != nil && r.Reserved != nil && *r.Reserved+orZero(r.Tried) > *r.Total+slack
 }
 
 // wellUnder reports whether what was held and asked for stays below the quota

@@ -43,6 +43,11 @@ func (s Sample) Unlisted() proto.Bytes {
 	return max(0, rest)
 }
 
+// HasWindowsDriver reports whether the card may be under Windows' driver model, which tells no process's size.
+func (s Sample) HasWindowsDriver() bool {
+	return s.WSL || slices.ContainsFunc(s.Processes, func(p Process) bool { return p.Used == nil })
+}
+
 // Held returns what the process holds, or 0 if NVML does not tell.
 func (p Process) Held() proto.Bytes {
 	if p.Used == nil {

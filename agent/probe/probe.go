@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/agent/internal/desktop"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -56,6 +57,8 @@ type Observation struct {
 	// BadCell says that the runner rejected the cell's environment itself,
 	// before anything ran: no agent can run the cell.
 	BadCell bool
+	// Room is what other programs left of the card.
+	Room desktop.Room
 	// Libraries has CUDA, torch and Python of a command, which may bring its own;
 	// it is zero for every other run.
 	Libraries proto.Stack
@@ -97,6 +100,8 @@ type Sample struct {
 	// Processes are those that hold memory on the card, ours and others', with
 	// the ids that NVML gives (inside a pid namespace they may be unknown here, or left out).
 	Processes []Process
+	// WSL says that the card is a Windows host's, whose programs are not listed.
+	WSL bool
 }
 
 // Process is one process that holds memory on the card; Used is nil where NVML

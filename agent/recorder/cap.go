@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
 
@@ -16,7 +17,7 @@ const EnvCap = jobreport.EnvCap
 // PYTHONPATH, it caps PyTorch's allocator at EnvCap on every GPU that a process uses. It
 // works from Python 3.7 and torch 1.12 on, and loads the sitecustomize that it hides.
 // When a process ends, it explains a refusal of memory, and reports to the fleet.
-func CapHook() string { return inlineParts(hook) }
+func CapHook() string { return runner.InlineErrorWatch(inlineParts(hook)) }
 
 //go:embed oomfleet_*.py
 var hookParts embed.FS

@@ -180,6 +180,8 @@ type Device struct {
 	// ByDifference says that Outside comes from the whole card's use, before and
 	// after: what other processes did meanwhile is in it.
 	ByDifference bool `json:"outside_by_difference"`
+	// OutsideFell is as in runner.Meters.
+	OutsideFell *int64 `json:"outside_fell_bytes"`
 }
 
 // ParseReport reads a report.

@@ -26,7 +26,10 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
 
-from oomfleet_gpu import Card, RaisedOOMs, driver_version, list_cards, read_counters, report_to_agent  # isort: skip
+# isort: off
+from oomfleet_gpu import Card, LargestFall, RaisedOOMs, driver_version, list_cards, read_counters, report_to_agent
+
+# isort: on
 
 # An event takes some hundred bytes of the host's memory, and twice as much while
 # the snapshot is written. Where a run has more events, PyTorch keeps the newest.
@@ -65,6 +68,7 @@ class OutsideMeter:
         # By device and by whether it is the whole GPU's difference: the peak, and the reading that was last accounted for.
         self.peaks: dict[tuple[int, bool], int] = {}
         self.last: dict[int, tuple[int, bool]] = {}
+        self.falls: dict[int, LargestFall] = {}
         # A child that was forked in the middle of a call would inherit the locks of NVIDIA's libraries.
         self.calling = threading.RLock()
         os.register_at_fork(before=self.calling.acquire, after_in_parent=self.calling.release, after_in_child=self.calling.release)
@@ -131,6 +135,8 @@ class OutsideMeter:
         if reading and before == after:
             held, by_difference = self.last[i] = reading
             self.peaks[i, by_difference] = max(held - after[0], self.peaks.get((i, by_difference), 0))
+            if by_difference:
+                self.falls.setdefault(i, LargestFall()).note(held - after[0])
 
     def describe(self, i: int, peak_allocated: int) -> dict[str, Any]:
         """Returns a device's part of the report. An early stage could use the room that the allocator took later."""
@@ -139,7 +145,12 @@ class OutsideMeter:
         for by_difference in (False, True):
             if (i, by_difference) in self.peaks:
                 peak = max(self.peaks[i, by_difference], self.early.get(self.uuids[i], 0) - peak_allocated)
-                return {"uuid": self.uuids[i], "outside_allocator_bytes": peak, "outside_by_difference": by_difference}
+                return {
+                    "uuid": self.uuids[i],
+                    "outside_allocator_bytes": peak,
+                    "outside_by_difference": by_difference,
+                    "outside_fell_bytes": self.falls[i].bytes if by_difference else None,
+                }
         return {"uuid": self.uuids[i]}
 
 

@@ -85,11 +85,17 @@ const VirtualOption = "OOMFLEET_VIRTUAL_AGENT=1"
 // keeps writing to that file how many bytes of the GPU are in use outside its allocator.
 const SharedOption = "OOMFLEET_SHARED_GPU="
 
+// InspectOption makes the Python runner print what its torch is, as one line of JSON, and exit.
+const InspectOption = "--inspect"
+
 //go:embed runner.py
 var script string
 
 //go:embed oomfleet_gpu.py
 var shared string
+
+//go:embed oomfleet_errors.py
+var errorWatch string
 
 // Script returns the Python runner's source text, which needs no other file.
 func Script() string { return InlineShared(script) }
@@ -97,10 +103,19 @@ func Script() string { return InlineShared(script) }
 // InlineShared replaces a Python script's one-line import from oomfleet_gpu with
 // the text of that module.
 func InlineShared(script string) string {
-	before, rest, found := strings.Cut(script, "\nfrom oomfleet_gpu import ")
+	return InlineErrorWatch(inlineModule(script, "oomfleet_gpu", shared))
+}
+
+// InlineErrorWatch does the same for oomfleet_errors.
+func InlineErrorWatch(script string) string {
+	return inlineModule(script, "oomfleet_errors", errorWatch)
+}
+
+func inlineModule(script, name, text string) string {
+	before, rest, found := strings.Cut(script, "\nfrom "+name+" import ")
 	if !found {
 		return script
 	}
 	_, after, _ := strings.Cut(rest, "\n")
-	return before + "\n" + shared + after
+	return before + "\n" + text + after
 }

@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from oomfleet_errors import WrappedErrorWatch
+
 # The counters that a run reports, and their names in torch.cuda.memory_stats.
 COUNTERS = {
     "peak_allocated_bytes": "allocated_bytes.all.peak", "peak_reserved_bytes": "reserved_bytes.all.peak",
@@ -88,6 +90,19 @@ def driver_version() -> str:
     return text.value.decode() if lib is not None and lib.nvmlSystemGetDriverVersion(text, len(text)) == 0 else ""
 
 
+class LargestFall:
+    """Follows what a process seems to hold outside its allocator. That hardly ever shrinks, so where it is taken
+    from the whole card's use, a fall shows that another process has freed memory."""
+
+    def __init__(self) -> None:
+        self.peak = 0
+        self.bytes = 0
+
+    def note(self, outside: int) -> None:
+        self.peak = max(self.peak, outside)
+        self.bytes = max(self.bytes, self.peak - outside)
+
+
 # Set by an agent that works only while its GPU is idle: the file for report_to_agent.
 SHARED_GPU_REPORT = os.environ.get("OOMFLEET_SHARED_GPU", "")
 
@@ -130,6 +145,15 @@ class RaisedOOMs:
             torch.cuda.OutOfMemoryError.__init__ = note
         except (AttributeError, TypeError):  # this torch cannot tell, so every refusal counts
             self.seen = float("inf")
+        with contextlib.suppress(AttributeError):
+            torch.cuda._lazy_call(lambda: self.watch_wrapped_errors(torch))
+
+    def watch_wrapped_errors(self, torch: Any) -> None:
+        def note(_error: object) -> None:
+            self.seen += 1
+
+        with contextlib.suppress(AttributeError):  # this torch has no observer for refusals
+            WrappedErrorWatch(torch, note)
 
     def count(self, num_ooms: int) -> int:
         return int(min(self.seen, num_ooms))

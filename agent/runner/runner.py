@@ -24,12 +24,13 @@ import struct
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import traceback
 import warnings
 from typing import Any
 
-from oomfleet_gpu import SHARED_GPU_REPORT, Card, RaisedOOMs, cap_fraction, read_counters, report_to_agent
+from oomfleet_gpu import SHARED_GPU_REPORT, Card, LargestFall, RaisedOOMs, cap_fraction, read_counters, report_to_agent
 
 PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
@@ -63,8 +64,9 @@ def write_line(line: bytes) -> None:
 # --- the card, seen from outside any CUDA context -----------------------------------------------------------
 
 
-# What a process adds to a card's use and what the driver charges it are some MiB apart. More than this is a neighbour's doing.
-OWN_USE_SLACK = 64 << 20
+# A process adds up to 10 MiB more to a card's use than the driver charges it. Any other difference is a neighbour's.
+OWN_USE_SLACK = 16 << 20
+SAMPLE_SECONDS = 0.05
 
 
 def open_card() -> Card:
@@ -80,6 +82,34 @@ def check_driver() -> None:
     with contextlib.suppress(OSError):
         if ctypes.CDLL("libnvidia-ml.so.1").nvmlInit_v2() == NVML_LIB_RM_VERSION_MISMATCH:
             raise RuntimeError("the driver's libraries and its kernel module have different versions, as after an upgrade: reboot this machine")
+
+
+def explain_missing_device(torch: Any) -> str:
+    """Returns why torch finds no GPU, in its own words, or "" if it finds one."""
+    with warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always")
+        if torch.cuda.is_available():
+            return ""
+    reasons = [str(warning.message) for warning in caught]
+    try:
+        torch.cuda.init()  # torch warns only once, and a library may have asked before
+    except (AssertionError, RuntimeError) as error:
+        reasons.append(str(error))
+    reason = reasons[0] if reasons else "no device is available"
+    return " ".join(reason.partition("(Triggered internally")[0].split())
+
+
+def inspect_torch() -> None:
+    """Prints what Torch in package child describes."""
+    import torch
+
+    found: dict[str, Any] = {"version": str(torch.__version__), "cuda": torch.version.cuda or ""}
+    found["problem"] = explain_missing_device(torch)
+    with contextlib.suppress(Exception):  # whatever else is wrong with a card, its agent reports
+        if not found["problem"]:
+            found["kernels"] = torch.cuda.get_arch_list()
+            found["capabilities"] = [torch.cuda.get_device_capability(i) for i in range(torch.cuda.device_count())]
+    print("\n" + json.dumps(found))
 
 
 # --- ESMFold ------------------------------------------------------------------------------------------------
@@ -275,6 +305,7 @@ class Run:
         self.quota = request.get("quota_bytes") or 0
         self.now, self._torch, self._card, self._before = "start", torch, card, used_before
         self._meters, self._peak = {}, 0
+        self._fall = LargestFall()
         self.forward_began, self.repeat = None, None  # repeat does the forward pass once more
 
     def phase(self, name):
@@ -302,7 +333,10 @@ class Run:
         used = self._card.used()
         if used is not None and self._before is not None:
             held, own = used - self._before, self._card.own()
-            if own is not None and abs(held - own) > OWN_USE_SLACK:
+            if own is None:
+                self._fall.note(held - stats.get("reserved_bytes.all.current", 0))
+                meters["outside_fell_bytes"] = self._fall.bytes
+            elif not 0 <= held - own <= OWN_USE_SLACK:
                 held = own
             # What the allocator gave back before this reading was held at the same time as its peak.
             given_back = meters["peak_reserved_bytes"] - stats.get("reserved_bytes.all.current", 0)
@@ -311,6 +345,28 @@ class Run:
                 meters["context_bytes"] = held
             meters["process_peak_bytes"] = self._peak
         return meters
+
+    def watch_neighbours(self) -> None:
+        """Looks between the phases too, if the driver does not tell our size. It needs the native allocator."""
+
+        def read_allocator() -> list[int]:
+            stats = self._torch.cuda.memory_stats(0)
+            return [stats.get(key, 0) for key in ("reserved_bytes.all.current", "reserved_bytes.all.allocated")]
+
+        def watch() -> None:
+            noted = None
+            with contextlib.suppress(Exception):  # the run must not notice
+                while self.now not in ("compare", "done"):
+                    time.sleep(SAMPLE_SECONDS)
+                    if self._card.used() == noted:
+                        continue
+                    before, used, after = read_allocator(), self._card.used(), read_allocator()
+                    if used is not None and before == after:
+                        noted = used
+                        self._fall.note(used - self._before - after[0])
+
+        if "outside_fell_bytes" in self._meters:
+            threading.Thread(target=watch, daemon=True).start()
 
 
 def packed(column: list[int]) -> bytes:
@@ -466,8 +522,10 @@ def child(request, used_before):
         import torch
 
         run = Run(request, torch, open_card(), used_before)
-        if not torch.cuda.is_available():
-            emit("fault", id=request["id"], message="torch finds no CUDA device: check the driver with nvidia-smi, and that torch was built for CUDA")
+        problem = explain_missing_device(torch)
+        if problem:
+            message = f'torch {torch.__version__} finds no CUDA device, and says: "{problem}"'
+            emit("fault", id=request["id"], message=message)
             os._exit(1)
         code = guarded_run(request, run, torch, began)
     except BaseException as error:  # everything is reported; the process ends either way
@@ -483,6 +541,7 @@ def guarded_run(request, run, torch, began):
     run.phase("start")
     if torch.cuda.get_allocator_backend() == "native":
         report_to_agent(torch.cuda, run._card.used)
+        run.watch_neighbours()
     if request.get("record") and torch.cuda.get_allocator_backend() == "native":  # any other raises an error here
         torch.cuda.memory._record_memory_history(enabled="all", context=None, stacks="python", max_entries=MAX_TRACE_ENTRIES)
     if request.get("quota_kind") == "allocator" and request.get("quota_bytes"):
@@ -823,6 +882,9 @@ class Parent:
 
 
 def main():
+    if sys.argv[1:] == ["--inspect"]:
+        inspect_torch()
+        return 0
     keep_journal()
     if len(sys.argv) == 3 and sys.argv[1] == "--once":
         child(*json.loads(sys.argv[2]))

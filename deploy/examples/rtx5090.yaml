@@ -9,7 +9,8 @@
 #   fleetctl dev --agent virtual --gpu "RTX 5090" --submit rtx5090 --data-dir results --stay
 #
 # Then `fleetctl coefficients get` pulls the formulas, in a second terminal.
-# The last cell is meant to fail, so the exit code is 3.
+# Length 880 is meant to fail, so the exit code is 3. Length 850 leaves only about 100 MiB
+# of the card, so it fails too beside a desktop or under WSL2, and says so.
 apiVersion: oomfleet/v1
 name: rtx5090
 workload:

@@ -103,11 +103,20 @@ func (m *virtualMeter) logGuesses() {
 
 // Sample adds up what the card's processes hold.
 func (m *virtualMeter) Sample() (probe.Sample, error) {
-	sample := probe.Sample{Total: m.card.Total}
+	const desktopPID = 5_000_001 // above the largest that Linux gives
+	sample := probe.Sample{Total: m.card.Total, Used: m.gpu.Desktop(), WSL: m.gpu.ImitatesWSL()}
+	if sample.Used > 0 && !sample.WSL {
+		sample.Processes = []probe.Process{{PID: desktopPID, Used: new(sample.Used), Graphics: true}}
+	}
 	for pid, held := range m.gpu.Processes(0) {
 		sample.Used += held
-		sample.Processes = append(sample.Processes, probe.Process{PID: pid, Used: &held})
+		process := probe.Process{PID: pid}
+		if !sample.WSL {
+			process.Used = &held
+		}
+		sample.Processes = append(sample.Processes, process)
 	}
+	sample.Used = min(sample.Used, sample.Total)
 	sample.Free = max(0, sample.Total-sample.Used)
 	return sample, nil
 }

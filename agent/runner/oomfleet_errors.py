@@ -1,6 +1,5 @@
-# The part of sitecustomize.py that finds refusals of memory which reach the job as another error than OutOfMemoryError.
-
-from __future__ import annotations
+# Finds refusals of memory that reach the job as another error than OutOfMemoryError. InlineErrorWatch puts this text
+# into the runner, the recorder and the cap's hook, so it works from Python 3.7 on and imports next to nothing.
 
 import sys
 
@@ -18,7 +17,7 @@ class WrappedErrorWatch:
     refusal this class traces the calling frame for one step, unless a debugger is tracing it.
     """
 
-    def __init__(self, torch: Any, on_error: Callable[[BaseException | None], None]) -> None:
+    def __init__(self, torch: "Any", on_error: "Callable[[BaseException | None], None]") -> None:
         self.core = torch._C
         self.on_error = on_error
         self.core._cuda_attach_out_of_memory_observer(self.note_refusal)
@@ -38,8 +37,8 @@ class WrappedErrorWatch:
         if "DifferentiableGraph" in self.core._current_autograd_node().name():
             self.on_error(None)
 
-    def trace_next_step(self, caller: FrameType) -> None:
-        def trace(_frame: FrameType, event: str, detail: Any) -> None:
+    def trace_next_step(self, caller: "FrameType") -> None:
+        def trace(_frame: "FrameType", event: str, detail: "Any") -> None:
             sys.settrace(None)
             caller.f_trace = None
             if event == "exception" and detail[0] is RuntimeError and "out of memory" in str(detail[1]):

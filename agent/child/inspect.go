@@ -1,0 +1,143 @@
+package child
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
+)
+
+// Torch is what an interpreter's PyTorch says of itself and of the cards that it sees.
+type Torch struct {
+	Version string `json:"version"`
+	// CUDA is empty for a build that has none.
+	CUDA string `json:"cuda"`
+	// Problem is torch's own reason why it finds no GPU.
+	Problem string `json:"problem"`
+	// Kernels are the architectures that it was built for, like sm_90 and compute_90.
+	Kernels []string `json:"kernels"`
+	// Capabilities has the major and minor compute capability of each card.
+	Capabilities [][2]int `json:"capabilities"`
+}
+
+// InspectTorch imports torch in the environment that a runner would get from environ and extra.
+func InspectTorch(ctx context.Context, interpreter string, environ, extra []string) (Torch, error) {
+	folder, err := os.MkdirTemp("", "oomfleet-inspect-")
+	if err != nil {
+		return Torch{}, fmt.Errorf("make a folder for the runner: %w", err)
+	}
+	defer os.RemoveAll(folder) //nolint:errcheck // one small file
+	command, err := PythonCommand(interpreter, folder)
+	if err != nil {
+		return Torch{}, err
+	}
+	limit := Timing{}.withDefaults().Hello
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	python := exec.CommandContext(limited, command[0], append(command[1:], runner.InspectOption)...)
+	python.Env = runnerEnv(environ, extra)
+	python.WaitDelay = time.Second
+	var stderr bytes.Buffer
+	python.Stderr = &stderr
+	stdout, err := python.Output()
+	var torch Torch
+	switch {
+	case ctx.Err() != nil:
+		return torch, context.Cause(ctx)
+	case limited.Err() != nil:
+		return torch, fmt.Errorf("%s did not load torch within %v: check nvidia-smi and dmesg", interpreter, limit)
+	case json.Unmarshal([]byte(findLastLine(stdout)), &torch) != nil:
+		return torch, fmt.Errorf("%s cannot import torch (%s): install it there, or name another interpreter "+
+			"with --python", interpreter, cmp.Or(findLastLine(stderr.Bytes()), fmt.Sprint(err)))
+	}
+	return torch, nil
+}
+
+func findLastLine(output []byte) string {
+	output = bytes.TrimSpace(output)
+	return printable(output[bytes.LastIndexByte(output, '\n')+1:])
+}
+
+// Check returns why this torch cannot drive a card, and the remedy. device is the card's number in torch.
+func (t Torch) Check(device int, card probe.Identity) error {
+	switch {
+	case t.CUDA == "":
+		return fmt.Errorf("torch %s was built without CUDA: install a CUDA build, or name another interpreter "+
+			"with --python", t.Version)
+	case t.Problem != "":
+		return t.explainProblem(card.Driver)
+	case device < len(t.Capabilities) && !t.hasKernelsFor(t.Capabilities[device]):
+		capability := t.Capabilities[device]
+		return fmt.Errorf("torch %s has no kernels for the %s: install a torch that is built for sm_%d%d%s",
+			t.Version, card.GPU, capability[0], capability[1], suggestRelease(capability))
+	}
+	return nil
+}
+
+func suggestRelease(capability [2]int) string {
+	const blackwell, rtx50 = 10, 12
+	if capability[0] == blackwell || capability[0] == rtx50 {
+		return " (2.7 or later, for CUDA 12.8 or later)"
+	}
+	return ""
+}
+
+// oldestDrivers has the first Linux driver for each major version of CUDA, from NVIDIA's release notes.
+var oldestDrivers = map[int]int{11: 450, 12: 525, 13: 580}
+
+func (t Torch) explainProblem(driver string) error {
+	cuda := readMajorVersion(t.CUDA)
+	needed := oldestDrivers[cuda]
+	if readMajorVersion(driver) >= needed && !strings.Contains(t.Problem, "too old") {
+		return fmt.Errorf("torch %s finds no CUDA device, and says: %s", t.Version, t.Problem)
+	}
+	upgrade := "upgrade the driver"
+	if readMajorVersion(driver) < needed {
+		upgrade += fmt.Sprintf(" to %d or later", needed)
+	}
+	other := "a build of torch for an older CUDA"
+	for major := cuda - 1; oldestDrivers[major] > 0; major-- {
+		if oldestDrivers[major] <= readMajorVersion(driver) {
+			other = fmt.Sprintf("a build of torch for the latest CUDA %d", major)
+			break
+		}
+	}
+	return fmt.Errorf("driver %s is too old for torch %s, which is built for CUDA %s: %s, "+
+		"or install %s", driver, t.Version, t.CUDA, upgrade, other)
+}
+
+func readMajorVersion(version string) int {
+	text, _, _ := strings.Cut(version, ".")
+	major, _ := strconv.Atoi(text) // 0 is older than any
+	return major
+}
+
+var architecture = lazyregexp.New(`^(sm|compute)_(\d+)(\d)`)
+
+// hasKernelsFor also reports true if the architectures are not known. A kernel runs on later cards of its own major
+// version, and PTX is compiled for any later card.
+func (t Torch) hasKernelsFor(capability [2]int) bool {
+	for _, name := range t.Kernels {
+		parts := architecture().FindStringSubmatch(name)
+		if parts == nil {
+			return true
+		}
+		major, _ := strconv.Atoi(parts[2]) // both are digits
+		minor, _ := strconv.Atoi(parts[3])
+		runsAsItIs := major == capability[0] && minor <= capability[1]
+		if runsAsItIs || (parts[1] == "compute" && major < capability[0]) {
+			return true
+		}
+	}
+	return len(t.Kernels) == 0
+}
