@@ -27,6 +27,9 @@ Simulated agents (the default) replay recordings of ESMFold and need no GPU; the
 results are marked simulated. With --submit the fleet exits when the sweep finishes.
 Add --stay to keep it and its web page running, and --data-dir to keep its results.
 
+With --agent gpu it first names the card, its free memory, the driver and torch, and
+stops if that torch cannot drive the card.
+
 Virtual agents (--agent virtual --gpu NAME) need no GPU either. They run the real jobs
 under real caps, with a C compiler and a CUDA build of torch, but compute nothing. Their
 results are marked simulated and have no timings; what a --command saves is rubbish.`,
@@ -58,6 +61,11 @@ results are marked simulated and have no timings; what a --command saves is rubb
 			}
 			if submit != "" {
 				if err := a.readSubmission(submit, &what); err != nil {
+					return err
+				}
+			}
+			if cfg.Agent == devfleet.AgentGPU {
+				if err := node.InspectMachine(cmd.Context(), a.Err, what.python, pythonPath, cfg.Agents); err != nil {
 					return err
 				}
 			}
