@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"runtime"
 	"sync"
 	"time"
 
@@ -17,8 +16,8 @@ import (
 const (
 	// questionWithin bounds the replays of one question to a fleet.
 	questionWithin = time.Minute
-	// maxReplays is how many questions replay at once, however many cores there are,
-	// because each takes memory. Half as many may be about many inputs.
+	// maxReplays is how many questions replay at once, however many cores there are: each takes memory, and with
+	// fewer a slow one would hold up the others. Half as many may be about many inputs.
 	maxReplays = 4
 
 	tooLongMessage = "the answer takes more than a minute to compute: ask for single lengths and batches, or try again when the machine is less busy"
@@ -38,8 +37,21 @@ type adviser struct {
 }
 
 func newAdviser(s *server) *adviser {
-	slots := min(max(1, runtime.GOMAXPROCS(0)/2), maxReplays)
-	return &adviser{server: s, programs: programsOf(s.Sweeps), slots: make(chan struct{}, slots), slotWait: 20 * time.Second, builtIn: sync.OnceValues(openBuiltIn)}
+	return &adviser{server: s, programs: programsOf(s.Sweeps), slots: make(chan struct{}, maxReplays),
+		slotWait: 20 * time.Second, builtIn: sync.OnceValues(openBuiltIn)}
+}
+
+// useSlot makes the sweeps leave a processor to a question that has taken a slot. release gives both back.
+func (d *adviser) useSlot() (release func()) {
+	done := func() {}
+	sweeps, ok := d.Sweeps.(interface{ BeginQuestion() (done func()) })
+	if ok {
+		done = sweeps.BeginQuestion()
+	}
+	return func() {
+		done()
+		<-d.slots
+	}
 }
 
 func openBuiltIn() (quota.Adviser, error) {
@@ -78,24 +90,20 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	if limited {
 		defer time.AfterFunc(questionWithin, func() { abort(unavailable(tooLongMessage)) }).Stop()
 	}
-	held := false
+	release := func() {}
 	takeSlot := sync.OnceFunc(func() {
 		if !limited {
 			return
 		}
 		select {
 		case d.slots <- struct{}{}:
-			held = true
+			release = d.useSlot()
 		case <-time.After(d.slotWait):
 			abort(unavailable(busyMessage))
 		case <-ctx.Done():
 		}
 	})
-	defer func() {
-		if held {
-			<-d.slots
-		}
-	}()
+	defer func() { release() }()
 	view, at := d.look()
 	answer, err := ask(quota.Adviser{View: view, At: quota.Stamp(at), Library: d.library(ctx, abort, takeSlot), Index: &d.subjects, Now: time.Now(), Carried: builtin,
 		BuiltIn: d.builtIn,
