@@ -86,6 +86,9 @@ type Report struct {
 	Runs RunProgress `json:"runs,omitzero"`
 	// ExtraRuns is filled in by the coordinator that answers.
 	ExtraRuns []ExtraRuns `json:"extra_runs,omitempty" doc:"Why the sweep needs more recordings than usual."`
+	// Backlog and Comparison are filled in by the coordinator that answers.
+	Backlog    Backlog              `json:"backlog,omitzero" doc:"What the sweep waits for the leader to compute."`
+	Comparison []SettingsComparison `json:"comparison,omitempty" doc:"The settings of a finished sweep, by GPU model."`
 	// Checks counts the check runs, which follow the cells and are not among them.
 	Checks CheckProgress `json:"checks,omitzero"`
 	// AppliedIndex is the log position that this answer was read at, Role the

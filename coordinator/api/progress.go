@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -19,6 +18,8 @@ type SweepProgress struct {
 	registry.Summary
 	// Runs is how far it is in runs; absent unless it is running.
 	Runs proto.RunProgress `json:"runs,omitzero"`
+	// Backlog is as in a report.
+	Backlog proto.Backlog `json:"backlog,omitzero" doc:"What the sweep waits for the leader to compute."`
 	// Checks counts the check runs, which follow the cells.
 	Checks proto.CheckProgress `json:"checks,omitzero"`
 	// Waits are what keeps a running sweep from going on.
@@ -40,8 +41,10 @@ func (s *server) registerProgress(h huma.API) {
 			out := SweepProgress{Summary: s.tally.Summary(view, sweep), Position: at}
 			var left []registry.StackCells
 			out.Checks, left = view.CheckProgress(sweep)
+			out.Backlog = s.leaderWork(ctx, in.Authorization).Backlogs[sweep.ID]
 			if out.State == registry.SweepRunning {
-				out.Runs, left = s.tally.Runs(view, sweep, time.Now()), s.tally.InWork(view, sweep)
+				out.Runs = s.estimateRuns(view, sweep, out.Backlog)
+				left = s.tally.InWork(view, sweep)
 			}
 			out.Waits = s.waits(ctx, len(left) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
 				return coordinator.Unserved(sweep.Origin, left, agents)

@@ -98,17 +98,17 @@ type Deps struct {
 // server holds what the operations share.
 type server struct {
 	Deps
-	proxy     *http.Client
-	watchers  chan struct{} // a slot for each
-	tally     registry.Tally
-	subjects  quota.Index
-	missing   missingFormulas
-	denied    denials
-	agentList recent[[]proto.AgentInfo]
-	gpus      knownGPUs
-	warnings  recent[[]string]
-	troubles  recent[[]coordinator.Trouble]
-	lowPins   lowPins
+	proxy        *http.Client
+	watchers     chan struct{} // a slot for each
+	tally        registry.Tally
+	subjects     quota.Index
+	missing      missingFormulas
+	denied       denials
+	agentList    recent[[]proto.AgentInfo]
+	gpus         knownGPUs
+	warnings     recent[[]string]
+	leaderStatus recent[Status]
+	lowPins      lowPins
 
 	reportLimits  reportLimits
 	deniedReports denials

@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -29,6 +30,8 @@ type Status struct {
 	// Troubles are the parts of the fleet that this coordinator cannot use; only a
 	// leader has any.
 	Troubles []coordinator.Trouble `json:"troubles,omitempty" doc:"unavailable services that are blocking sweeps; reported only by the leader"`
+	// Backlogs are only a leader's too.
+	Backlogs map[proto.MatrixID]proto.Backlog `json:"backlogs,omitempty" doc:"what each sweep waits for the leader to do"`
 	// QueueWarnings are those of `fleetctl config check`; empty where they were not asked for.
 	QueueWarnings []string `json:"queue_warnings,omitempty" doc:"with queue=true: the NATS servers that are down or too old, and what makes the queue depend on one server"`
 }
@@ -60,9 +63,9 @@ func (s *server) registerStatus(h huma.API) {
 			} else if in.Hashes {
 				out.Hash, out.Content = view.Hashes()
 			}
-			if troubled, ok := s.Sweeps.(Troubled); ok {
-				out.Troubles = troubled.Troubles()
-			}
+			work := s.describeWork()
+			out.Troubles = work.Troubles
+			out.Backlogs = work.Backlogs
 			if in.Queue {
 				out.QueueWarnings = s.queueWarnings(ctx)
 			}

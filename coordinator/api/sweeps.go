@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/comparison"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -98,8 +98,14 @@ func (s *server) registerSweeps(h huma.API) {
 			adviser := quota.Adviser{View: view, Index: &s.subjects}
 			adviser.Remark(report.Cells)
 			report.Coefficients = servedFormulas(revision.Open(view, &s.subjects), report.Coefficients)
-			if report.State == registry.SweepRunning {
-				report.Runs = s.tally.Runs(view, sweep, time.Now())
+			if report.State == registry.SweepRunning || len(report.Missing) > 0 {
+				report.Backlog = s.leaderWork(ctx, in.Authorization).Backlogs[sweep.ID]
+			}
+			switch report.State {
+			case registry.SweepRunning:
+				report.Runs = s.estimateRuns(view, sweep, report.Backlog)
+			case registry.SweepSettled:
+				report.Comparison = comparison.OfSweep(view, sweep)
 			}
 			_, checks := view.CheckProgress(sweep)
 			report.Waits = s.waits(ctx, report.State == registry.SweepRunning || len(checks) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {

@@ -31,7 +31,7 @@ func (s *server) waits(ctx context.Context, running bool, authorization string, 
 		return nil
 	}
 	ctx = context.WithoutCancel(ctx) // others get the answer too; each question has its own end
-	troubles := s.leaderTroubles(ctx, authorization)
+	troubles := s.leaderWork(ctx, authorization).Troubles
 	out := lists.Map(troubles, coordinator.Trouble.Wait)
 	if slices.ContainsFunc(troubles, func(t coordinator.Trouble) bool { return t.Part == coordinator.PartQueue }) {
 		return out // agents cannot be announced there either
@@ -58,20 +58,6 @@ func (s *server) recentAgents(ctx context.Context) ([]proto.AgentInfo, error) {
 		defer cancel()
 		return s.Agents.Agents(limited)
 	})
-}
-
-// leaderTroubles is what the leader cannot use; none where nobody says.
-func (s *server) leaderTroubles(ctx context.Context, authorization string) (troubles []coordinator.Trouble) {
-	if troubled, ok := s.Sweeps.(Troubled); ok && s.leads() {
-		return troubled.Troubles()
-	}
-	if leader, known := s.Registry.View().Members[s.Registry.LeaderID()]; known && !s.leads() {
-		troubles, _ = s.troubles.get(func() ([]coordinator.Trouble, error) {
-			status, err := s.peerStatus(ctx, leader.API, authorization)
-			return status.Troubles, err
-		})
-	}
-	return troubles
 }
 
 // recent is an answer that stands for a while. Two that ask at once may both ask.

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/comparison"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -23,6 +24,7 @@ const heatSteps = 8
 type sweepData struct {
 	Report   proto.Report
 	Rollouts []rolloutRow
+	Compared []compared
 	Grids    []grid
 	Formulas []fitted
 	Failed   []proto.CellReport
@@ -34,6 +36,12 @@ type sweepData struct {
 	Part, Folded bool
 	// Least and Most are the ends of the shades.
 	Least, Most proto.Bytes
+}
+
+// compared is the comparison of a sweep's settings on one GPU model.
+type compared struct {
+	proto.SettingsComparison
+	comparison.Table
 }
 
 // grid is the heatmap of one setting on one card and driver: a row for each length, a column
@@ -94,6 +102,9 @@ func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 
 func sweepOf(report proto.Report) sweepData {
 	d := sweepData{Report: report, Formulas: fittedOf(report.Coefficients), Beyond: map[string]int{}}
+	for _, c := range report.Comparison {
+		d.Compared = append(d.Compared, compared{c, comparison.Tabulate(c)})
+	}
 	groups := map[[3]string][]proto.CellReport{}
 	for _, c := range report.Cells {
 		name := [3]string{c.GPU, c.Driver, gridName(c)}

@@ -49,6 +49,7 @@ func (f *follower) look(ctx context.Context, now time.Time) (proto.Report, error
 	r := f.whole
 	r.Matrix, r.Origin, r.State, r.Counts, r.Waits = at.Matrix, at.Origin, at.State, at.Counts, at.Waits
 	r.Runs, r.Checks = at.Runs, at.Checks
+	r.Backlog = at.Backlog
 	return r, nil
 }
 

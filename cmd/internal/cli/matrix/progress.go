@@ -29,7 +29,7 @@ type progress struct {
 	verbose  bool
 	settledBar
 	settled int
-	stage   string    // the finished runs, and what the formulas wait for
+	stage   string    // the finished runs, the backlog, and what the formulas wait for
 	moved   time.Time // when either changed last
 	began   time.Time
 	warned  []string     // to what is no screen, each once
@@ -64,7 +64,8 @@ func newProgress(w io.Writer) *progress {
 func (p *progress) show(r proto.Report) {
 	settled := r.Counts.Settled()
 	fitting := describeFitting(r)
-	settledMore, stage := settled != p.settled, fmt.Sprint(r.Runs.Done, fitting)
+	settledMore := settled != p.settled
+	stage := fmt.Sprint(r.Runs.Done, r.Backlog.Jobs(), fitting)
 	if settledMore || stage != p.stage {
 		p.settled, p.stage, p.moved = settled, stage, time.Now()
 	}
@@ -75,7 +76,9 @@ func (p *progress) show(r proto.Report) {
 	if !p.terminal {
 		quiet := min(quietFor, max(firstQuiet, time.Since(p.began)*2/3))
 		finished := settledMore && r.State != "running"
-		if !finished && (!p.moved.After(p.printed) && fitting == "" || time.Since(p.printed) < quiet) {
+		computing := fitting != "" || r.Backlog.Jobs() > 0
+		hasNews := computing || p.moved.After(p.printed)
+		if !finished && (!hasNews || time.Since(p.printed) < quiet) {
 			return
 		}
 		p.printed = time.Now()
@@ -148,7 +151,8 @@ func (p *progress) screen(r proto.Report) {
 	for _, w := range p.waits {
 		head = append(head, cli.Wrapped(cli.WaitText(w, time.Now(), p.verbose)))
 	}
-	if still := time.Since(p.moved); still > stillLimit && len(p.waits) == 0 {
+	still := time.Since(p.moved)
+	if still > stillLimit && len(p.waits) == 0 && r.Backlog.Jobs() == 0 {
 		head = append(head, fmt.Sprintf("no run has finished for %s; fleetctl agents list shows what runs", cli.Roughly(still)))
 	}
 	for _, line := range head {

@@ -34,6 +34,11 @@ func (a *app) writeStatus(w io.Writer, r proto.Report, allColumns bool) {
 	fmt.Fprintln(w, statustext.Fold(strings.Join(head, "\n")))
 	fmt.Fprintln(w)
 	cellTable(w, r, allColumns)
+	a.writeFormulas(w, r, allColumns)
+	writeComparisons(w, r)
+}
+
+func (a *app) writeFormulas(w io.Writer, r proto.Report, allColumns bool) {
 	more := cli.WriteSweepFormulas(w, r, allColumns)
 	if more == 0 {
 		return

@@ -1,0 +1,56 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// backlogged knows what each sweep waits for a leader to compute. Sweeps that have this method are asked.
+type backlogged interface {
+	Backlogs() map[proto.MatrixID]proto.Backlog
+}
+
+// describeWork returns the part of a status that only a leader has.
+func (s *server) describeWork() (status Status) {
+	troubled, ok := s.Sweeps.(Troubled)
+	if ok {
+		status.Troubles = troubled.Troubles()
+	}
+	busy, ok := s.Sweeps.(backlogged)
+	if ok {
+		status.Backlogs = busy.Backlogs()
+	}
+	return status
+}
+
+// leaderWork returns the leader's troubles and backlogs; none if it does not say.
+func (s *server) leaderWork(ctx context.Context, authorization string) (status Status) {
+	if s.leads() {
+		return s.describeWork()
+	}
+	leader, known := s.Registry.View().Members[s.Registry.LeaderID()]
+	if known {
+		status, _ = s.leaderStatus.get(func() (Status, error) {
+			// Other requests share the answer, so it does not end with this one.
+			return s.peerStatus(context.WithoutCancel(ctx), leader.API, authorization)
+		})
+	}
+	return status
+}
+
+// estimateRuns counts the runs of a running sweep, and estimates its time left with the leader's work.
+func (s *server) estimateRuns(view registry.View, sweep *registry.Sweep, backlog proto.Backlog) proto.RunProgress {
+	runs := s.tally.Runs(view, sweep, time.Now())
+	runsUntimed := runs.Left > 0 && runs.SecondsLeft == 0
+	replaysUntimed := backlog.Replays+backlog.MemoryModels > 0 && backlog.ReplaySeconds == 0
+	if runsUntimed || replaysUntimed {
+		runs.SecondsLeft = 0
+		return runs
+	}
+	// Runs and replays go on side by side, and the fits follow both.
+	runs.SecondsLeft = max(runs.SecondsLeft, backlog.ReplaySeconds) + backlog.FitSeconds
+	return runs
+}
