@@ -256,7 +256,8 @@ func (g *group) compareWith(v registry.View) {
 		if excess := rec.Excess(); excess > 0 {
 			fmt.Fprintln(inputs, int64(excess))
 		}
-		if len(rec.Earlier) == 0 && rec.Settled.Revision > 1 { // a cell that is certified later may stand in for a check run
+		// A cell that is certified later may stand in for a check run.
+		if len(rec.Earlier) == 0 && rec.Settled.Revision > 1 {
 			fmt.Fprintln(inputs, rec.Settled.State)
 		}
 		if rec.Recording() != nil {

@@ -243,3 +243,16 @@ func TestTheFormulaForAllDriversGrowsWhenEachHasFinished(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEstimateFromADraftIsADraft(t *testing.T) {
+	f := fleetOf(t, steady)
+	f.submit("first", checks(24), firstGrid)
+	for f.served() == nil {
+		f.step()
+	}
+	book := revision.Open(f.replica.View(), nil)
+	answer := book.Read(revision.Query{Groups: book.View.GroupKeys(), Drivers: []string{sim.Driver, "600.1"}})
+	if got := verdictAt(answer.Set, 100, 3); got != proto.CheckDraft || len(answer.Missing) == 0 {
+		t.Errorf("the verdict is %q, and missing are %+v", got, answer.Missing)
+	}
+}

@@ -158,11 +158,10 @@ func (s *CoefficientSet) Items() []proto.Coefficients {
 	items := make([]proto.Coefficients, len(s.Models))
 	for i, c := range s.Models {
 		model := c.LimitModel()
-		c.Revision, c.Margins, c.Checked = s.Revision, model.Margins, cmp.Or(c.Checked, model.Checked)
-		if model.Draft && c.Checked != nil { // releases up to 0.9.0 stored a draft with the verdict of its check runs
-			c.Checked = new(*c.Checked)
-			c.Checked.Verdict = proto.CheckDraft
+		if model.Draft && model.Checked != nil { // releases up to 0.9.0 gave a draft the verdict of its check runs
+			model.Checked.Verdict = proto.CheckDraft
 		}
+		c.Revision, c.Margins, c.Checked = s.Revision, model.Margins, cmp.Or(c.Checked, model.Checked)
 		items[i] = c
 	}
 	return items

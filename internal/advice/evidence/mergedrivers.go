@@ -181,7 +181,11 @@ func (f *Fleet) carryOver(c, merged proto.Coefficients, driver string) proto.Coe
 		c = formulaset.Add(c, "context", float64(both.Card-own.Card-inside))
 	}
 	merged, _ = formulaset.Raise(merged, []proto.Coefficients{c})
-	merged.Checked = &proto.Checked{Verdict: proto.CheckUntested}
+	verdict := proto.CheckUntested
+	if formulaset.IsDraft(merged) {
+		verdict = proto.CheckDraft
+	}
+	merged.Checked = &proto.Checked{Verdict: verdict}
 	note := fmt.Sprintf("NOT MEASURED yet under driver %s: estimated from driver %s", driver, c.Group.Driver)
 	merged.Notes = append(slices.Clip(merged.Notes), note)
 	return merged
