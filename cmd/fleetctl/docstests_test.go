@@ -36,9 +36,9 @@ func namedTests() map[string][3]string {
 		"fleetctl run":                {".", "TestRunUnderACap", `"run", "--cap"`},
 		"fleetctl measure":            {".", "TestMeasure", `"measure"`},
 
-		"fleetctl dev --agent virtual":                {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
-		"curl 'http://127.0.0.1:7400/v1/coefficients": {".", "TestTour", `"console demo"`},
-		"go test ./coordinator/predict":               {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
+		"fleetctl dev --agent virtual":           {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
+		"curl 'http://127.0.0.1:7400/v1/formula": {".", "TestTour", `"console demo"`},
+		"go test ./coordinator/predict":          {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
 		"go test ./coordinator/internal/envelope": {
 			"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func ",
 		},

@@ -183,7 +183,6 @@ func ofGroup(b proto.CellReport, c proto.Coefficients) bool {
 // formatCurl returns the command that pulls this revision of a formula's group and target.
 func formatCurl(r *http.Request, c proto.Coefficients) string {
 	query := api.PinQuery(c)
-	query.Set("compact", "true")
 	command, scheme := "curl -s ", "http"
 	if r.TLS != nil {
 		command, scheme = command+`--cacert "$OOMFLEET_CA" `, "https"
@@ -191,7 +190,7 @@ func formatCurl(r *http.Request, c proto.Coefficients) string {
 	if !tokenOf(r).Empty() {
 		command += `-H "Authorization: Bearer $(cat "$OOMFLEET_TOKEN_FILE")" `
 	}
-	return command + jobspec.QuoteShell(scheme+"://"+r.Host+"/v1/coefficients?"+query.Encode())
+	return command + jobspec.QuoteShell(scheme+"://"+r.Host+"/v1/formula?"+query.Encode())
 }
 
 func (d coefficientsData) table() [][]string {

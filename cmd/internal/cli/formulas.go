@@ -72,7 +72,7 @@ func writeBreakdown(w io.Writer, b formulaset.Breakdown) {
 
 // writePeakSums shows one line for each peak: the sum of its terms.
 func writePeakSums(w io.Writer, set formulaset.Set) {
-	t := NewTable(w, "  PEAK", "LENGTHS", "BATCHES", "BYTES = SUM OF")
+	t := NewTable(w, "  PEAK", "LENGTHS", "BATCHES", "IN MiB")
 	for _, c := range set {
 		t.Formula(c, Span(c.Domain.SeqLen), Span(c.Domain.Batch))
 	}
@@ -119,13 +119,14 @@ func formulaLines(c proto.Coefficients) []string {
 	return lines
 }
 
-// formulaTerm is a constant in MiB with its name, or a factor and its variable.
+// formulaTerm is a constant with its name, or a factor and its variable. Both are in MiB.
 func formulaTerm(t proto.Term) string {
+	mib := t.Value / float64(proto.MiB)
 	variable := formulaset.Symbol(t.Name)
 	if variable == "" {
-		return strconv.FormatFloat(t.Value/(1<<20), 'f', 1, 64) + " MiB " + t.Name
+		return strconv.FormatFloat(mib, 'f', 1, 64) + " " + t.Name
 	}
-	return strconv.FormatFloat(t.Value, 'g', 5, 64) + "*" + variable
+	return strconv.FormatFloat(mib, 'g', 5, 64) + "*" + variable
 }
 
 func GroupName(g proto.Group) string {

@@ -25,7 +25,9 @@ func (a *app) getCommand() *cobra.Command {
 		Long: `Get prints the fit of each group's weights, fixed overhead and activations, unless it
 misses a run by more than 2 %. Below it come the rows to reserve by, and how the fleet
 checked them. --target allocated, reserved or process prints that peak's terms
-instead. --driver all gives formulas that are safe under every driver in service.`,
+instead. --driver all gives formulas that are safe under every driver in service.
+
+If no formula matches, it says why and exits with 0; with --strict, it exits with 3.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			answer, err := client.Coefficients(ctx, read.query())
 			if err != nil {
@@ -49,10 +51,14 @@ instead. --driver all gives formulas that are safe under every driver in service
 	return get
 }
 
-// checkStrictly fails under --strict if the answer is empty or may be too low. Only a note tells of a withdrawn pin.
+// checkStrictly fails under --strict if the answer is empty, old or may be too low. Only a note tells of a
+// withdrawn pin.
 func (r *reading) checkStrictly(answer api.CoefficientList) error {
 	if !r.strict {
 		return nil
+	}
+	if answer.IsOld() {
+		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("the formulas may be out of date")}
 	}
 	pinHasNote := *r.filter["revision"]+*r.filter["as_of"] != "" && len(answer.Notes) > 0
 	if pinHasNote || len(answer.Coefficients) == 0 || len(answer.TooLow)+len(answer.NotCovered) > 0 {

@@ -32,7 +32,7 @@ says what any other means.
 
 Only successful runs without a memory limit are fitted. Stderr says how the
 columns were read and what was left out. Results are marked "imported", because
-the fleet did not measure them.`,
+the fleet did not measure them. If no group can be fitted, it exits with 2.`,
 		Example: "  fleetctl fit runs my_runs.csv --json >coefficients.json",
 		RunE: func(_ *cobra.Command, args []string) error {
 			data, name, err := a.ReadInput(args[0], "the runs", runtable.Limit)
@@ -174,7 +174,7 @@ func GroupLabel(g proto.Group) string {
 func writeFits(w io.Writer, all []groupFit) {
 	for _, g := range all {
 		fmt.Fprintf(w, "%s (%s)\n", GroupLabel(g.Group), proto.OriginImported)
-		t := cli.NewTable(w, "  TARGET", "WORST RESIDUAL", "LENGTHS", "BATCHES", "POINTS", "BYTES = SUM OF")
+		t := cli.NewTable(w, "  TARGET", "WORST RESIDUAL", "LENGTHS", "BATCHES", "POINTS", "PEAK IN MiB")
 		for _, c := range g.coefficients {
 			t.Formula(c, fmt.Sprintf("%.2f %%", 100*c.ResidualMaxRel), cli.Span(c.Domain.SeqLen), cli.Span(c.Domain.Batch), fmt.Sprint(c.Points))
 		}

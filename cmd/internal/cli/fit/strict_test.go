@@ -18,6 +18,7 @@ import (
 
 func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 	formula, note := make([]proto.Coefficients, 1), []string{"it has been withdrawn"}
+	old := api.Position{AgeSeconds: 60}
 	for name, c := range map[string]struct {
 		flags  []string
 		answer api.CoefficientList
@@ -28,6 +29,7 @@ func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 		"withdrawn revision": {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
 		"withdrawn index":    {[]string{"--strict", "--as-of=70"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
 		"note without a pin": {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Notes: note}, false},
+		"old":                {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Position: old}, true},
 		"no formula":         {[]string{"--strict"}, api.CoefficientList{}, true},
 		"not strict":         {[]string{"--revision=2"}, api.CoefficientList{Notes: note}, false},
 	} {
