@@ -1,6 +1,7 @@
 package predict
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -37,6 +38,22 @@ type cost struct {
 	jobs           int
 	total, longest time.Duration
 	unfinished     atomic.Int64 // a time.Duration
+	// running has the *time.Time at which each turn began that has not ended.
+	running sync.Map
+}
+
+// secondsFor estimates the time of so many jobs, or returns 0 if none has been timed. A job that has already run for
+// longer than that is expected to take as long again.
+func (c *cost) secondsFor(jobs, processors int) float64 {
+	if c.jobs == 0 || jobs == 0 {
+		return 0
+	}
+	rounds := (jobs + processors - 1) / processors
+	seconds := float64(rounds) * c.meanSeconds()
+	for began := range c.running.Range {
+		seconds = max(seconds, time.Since(*began.(*time.Time)).Seconds())
+	}
+	return seconds
 }
 
 func (c *cost) meanSeconds() float64 { return c.total.Seconds() / float64(max(1, c.jobs)) }
@@ -85,8 +102,7 @@ const replaysPerFit = 20
 
 // estimate returns how many seconds the replays and models will take on so many processors, and the fits after them.
 func (c *sweepCost) estimate(ahead proto.Backlog, processors int) (replays, fits float64) {
-	inRounds := func(jobs int) float64 { return float64((jobs + processors - 1) / processors) }
-	replays = inRounds(ahead.Replays)*c.replays.meanSeconds() + inRounds(ahead.MemoryModels)*c.builds.meanSeconds()
+	replays = c.replays.secondsFor(ahead.Replays, processors) + c.builds.secondsFor(ahead.MemoryModels, processors)
 	if ahead.Fits == 0 {
 		return replays, 0
 	}

@@ -45,9 +45,11 @@ func (t *turn) wait(ctx context.Context) (done func()) {
 		return func() {}
 	}
 	began := time.Now()
+	t.cost.running.Store(&began, nil)
 	return func() {
 		took := int64(time.Since(began))
 		release()
+		t.cost.running.Delete(&began)
 		t.spent.Add(took)
 		t.cost.unfinished.Add(took)
 	}

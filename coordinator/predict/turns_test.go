@@ -2,6 +2,7 @@ package predict
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -96,4 +97,20 @@ func TestTheEstimateCountsReplaysModelsAndFits(t *testing.T) {
 	expect(proto.Backlog{Fits: 2}, 0, 80)
 	c.fits.unfinished.Store(int64(400 * time.Second))
 	expect(proto.Backlog{Fits: 2}, 0, 100)
+}
+
+func TestAReplayThatOutlastsTheOthersRaisesTheEstimate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &cost{jobs: 10, total: 10 * time.Second}
+		slow := newBench(t).predictor().Begin(nil).newTurn("s", 0, c)
+		done := slow.wait(t.Context())
+		<-time.After(80 * time.Second)
+		during := c.secondsFor(1, 2)
+		done()
+		slow.finish()
+		after := c.secondsFor(11, 1)
+		if during != 80 || int(after+0.5) != 90 {
+			t.Errorf("%v seconds are left while it runs, and %v for eleven more", during, after)
+		}
+	})
 }
