@@ -22,19 +22,37 @@ const (
 // addMissingModules adds the modules that the job has looked for in vain, as it does for optional packages. They are
 // watched along the agent's search path, and in each further folder of the job's own.
 func (c *collector) addMissingModules() {
-	var names []string
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(c.noted.missing))) {
-		if len(name) > maxModuleName || strings.ContainsAny(name, "/,") {
-			c.used.LeftOut[name] = "missing module with an unusual name"
-		} else {
-			names = append(names, name)
-		}
-	}
 	folders := []string{""}
 	for _, folder := range c.noted.searchPath {
 		isStandard := c.findOrigin(folder + "/").isBuiltIn
 		if !isStandard && !slices.Contains(c.Place.SearchPath, folder) && stampOf(folder).mode.IsDir() {
 			folders = append(folders, c.namer.name(folder)+"/")
+		}
+	}
+	c.watchModules(folders, c.noted.missing)
+}
+
+// addMissingSubmodules adds those that the job's own packages have looked for in vain, such as an optional extension.
+// An installed package gets a new one only by being installed again.
+func (c *collector) addMissingSubmodules() {
+	for _, paths := range lists.Group(c.noted.missingSubmodules, filepath.Dir) {
+		folder := filepath.Dir(paths[0])
+		name := c.namer.name(folder)
+		isOthers := c.findOrigin(folder+"/").isInstalled() || is(compiled, name) || c.Place.Ignores(name)
+		if !isOthers && stampOf(folder).mode.IsDir() {
+			c.watchModules([]string{name + "/"}, lists.Map(paths, filepath.Base))
+		}
+	}
+}
+
+// watchModules adds the parts that say which of some modules each folder has. "" stands for the agent's search path.
+func (c *collector) watchModules(folders, modules []string) {
+	var names []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(modules))) {
+		if len(name) > maxModuleName || strings.ContainsAny(name, "/,") {
+			c.used.LeftOut[name] = "missing module with an unusual name"
+		} else {
+			names = append(names, name)
 		}
 	}
 	for some := range slices.Chunk(names, modulesPerPart) {

@@ -153,6 +153,15 @@ func TestEveryWayToChangeAJobIsNoticed(t *testing.T) {
 			writes("env/fast.abi3.so", ""), "whether fast can be imported"},
 		"optional module of the job": {files{"job.py": "try: import local\nexcept ImportError: pass"}, python,
 			writes("local.py", ""), "whether local can be imported"},
+		"optional submodule": {
+			files{"job.py": "import ops", "ops/__init__.py": "try: from . import _C\nexcept ImportError: pass"}, python,
+			writes("ops/_C.abi3.so", ""), "whether _C can be imported"},
+		"settings whose folder and name only begin like a secret": {
+			files{"job.py": "open('secretome/secretion.yaml').read()", "secretome/secretion.yaml": "w: 1"}, python,
+			writes("secretome/secretion.yaml", "w: 2"), "secretome/secretion.yaml"},
+		"file in a folder of secrets": {
+			files{"job.py": "open('secrets-prod/db.yaml').read()", "secrets-prod/db.yaml": "a"}, python,
+			writes("secrets-prod/db.yaml", "b"), ""},
 		"output with the name of an optional package": {files{"job.py": "try: import wandb\nexcept ImportError: pass"},
 			python, writes("wandb/run.log", ""), ""},
 		"package that the job never asks for": {files{"job.py": "try: import fast\nexcept ImportError: pass"}, python,

@@ -83,6 +83,8 @@ type entries struct {
 	routes []string
 	// missing are the top-level modules that the job has looked for in vain.
 	missing []string
+	// missingSubmodules are those of packages, each as its package's folder and its name.
+	missingSubmodules []string
 }
 
 func parseJournal(text string) entries {
@@ -109,6 +111,8 @@ func parseJournal(text string) entries {
 			e.standard = lists.AddNew(e.standard, path)
 		case 'm':
 			e.missing = append(e.missing, path[1:])
+		case 'u':
+			e.missingSubmodules = append(e.missingSubmodules, path)
 		case 'l':
 			e.routes = append(e.routes, path)
 		}

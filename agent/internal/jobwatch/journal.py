@@ -11,7 +11,7 @@ import sys
 
 # The letters of the events whose first argument is a path.
 LETTERS = {"ctypes.dlopen": "r", "os.listdir": "d", "os.scandir": "d", "os.chdir": "l", "os.readlink": "l"}
-LETTERS["missing module"] = "m"
+LETTERS.update({"missing module": "m", "missing submodule": "u"})
 EVENTS = {*LETTERS, "open", "exec", "import", "os.rename", "os.remove", "subprocess.Popen", "os.system"}
 # Cached bytecode has this in its name, wherever it lies. The event "exec" names its source.
 CACHE_TAG = f".{sys.implementation.cache_tag}."
@@ -81,10 +81,12 @@ class Journal:
         self.audit("os.readlink", (path,))
         return self.plain_readlink(path, dir_fd=dir_fd)
 
-    def find_spec(self, name: str, path: object = None, target: object = None) -> None:
+    def find_spec(self, name: str, path: list[str] | None = None, target: object = None) -> None:
         """As the last finder of sys.meta_path, this hears of each module that no other has found."""
         if path is None:
             self.audit("missing module", ("/" + name,))
+        for folder in path or ():
+            self.audit("missing submodule", (f"{folder}/{name.rpartition('.')[2]}",))
 
     def note(self, letter: str, name: str | bytes | int | None, dir_fd: int = -1) -> None:
         if name in (None, self.path) or isinstance(name, int):

@@ -82,6 +82,7 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	c.addFiles(own)
 	c.addFolders(own)
 	c.addMissingModules()
+	c.addMissingSubmodules()
 	for _, pattern := range append(c.groupModules(), run.Place.Watch...) {
 		c.sources[proto.NewPart(proto.PartFiles, pattern)] = lists.Map(run.Place.findFiles(pattern), run.Place.resolve)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
@@ -18,7 +19,7 @@ const (
 	data = "*.log *.out *.err *.lock *.pid *.csv *.tsv *.jsonl *.fasta *.fa *.a3m *.pdb *.cif " +
 		"*.pt *.pth *.ckpt *.pkl *.pickle *.npy"
 	// secrets are left out because even a digest would help to guess a weak one.
-	secrets = "*secret* *credential* *password* token stored_tokens *.pem *.crt *.key .ssh .aws .kube .netrc .pgpass"
+	secrets = "token stored_tokens *.pem *.crt *.key .ssh .aws .kube .netrc .pgpass"
 	// caches belong to other tools, except for the settings of models and of accelerate.
 	caches       = ".cache .git"
 	cachedModels = "models--* accelerate"
@@ -61,10 +62,23 @@ func (p Place) Ignores(name string) bool {
 // HoldsSettings reports whether a file's ending is one of those for settings.
 func HoldsSettings(name string) bool { return is(settings, filepath.Base(name)) }
 
+var (
+	secretFile   = lazyregexp.New(`secret|credential|password`)
+	secretFolder = lazyregexp.New(`(secret|credential|password)(s|keys?|store)?([^a-z]|$)`)
+	// otherWords only begin like those.
+	otherWords = lazyregexp.New(`secret(om|ion|ory|ed|ase|ary)|credentialing|passwordless`)
+)
+
+// isCalledSecret reports whether a file's name holds a word like "secret", or one of its folders has that very word.
+func isCalledSecret(name string) bool {
+	folder, file := filepath.Split(strings.ToLower(name))
+	return secretFolder().MatchString(folder) || secretFile().MatchString(otherWords().ReplaceAllString(file, ""))
+}
+
 // whyNoSettings says what a file is if its name shows that it holds no settings of the job, and else returns "".
 func whyNoSettings(name string) string {
 	switch {
-	case is(secrets, name):
+	case is(secrets, name), isCalledSecret(name):
 		return "secret"
 	case is(data, filepath.Base(name)):
 		return "data or log"
