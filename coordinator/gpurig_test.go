@@ -89,6 +89,7 @@ type rig struct {
 	config  Config
 	c       *Coordinator
 	term    *Term
+	reports *reportTerm
 	now     time.Time
 	random  *rand.Rand
 	// noise is the most by which a run's context is larger than the card's.
@@ -124,6 +125,7 @@ func (r *rig) elect() {
 	r.c, err = New(r.config, Deps{Registry: r.replica, Queue: r, Traces: r.memory, Now: now})
 	r.must(err)
 	r.term = r.c.NewTerm(func(work func()) { work() })
+	r.reports = r.c.newReportTerm()
 }
 
 func (r *rig) must(err error) {
@@ -214,9 +216,11 @@ func (r *rig) step() bool {
 		_, err := r.term.Round(r.t.Context(), audit)
 		r.must(err)
 	}
+	r.must(r.reports.round(r.t.Context()))
 	for _, g := range r.inPullOrder() {
 		if task, ok := r.pull(g); ok {
-			r.must(r.c.commit(r.t.Context(), fitForLog(g.job.addManifest(task, r.run(g, task)))))
+			result := g.job.addManifest(task, r.addNoise(g, r.run(g, task)))
+			r.must(r.c.commit(r.t.Context(), fitForLog(result)))
 			ran = true
 		}
 	}

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -32,12 +32,13 @@ func (c *Coordinator) TakeJobReport(report jobreport.Report, token string) {
 	c.jobReports.Add(report, token, c.now().UTC())
 }
 
-// reportTerm turns reports into suspicions during one term of leadership.
+// reportTerm turns reports into suspicions, and has their sizes measured, during one term of leadership.
 type reportTerm struct {
 	*Coordinator
-	index   quota.Index
-	unsaved suspicion.Unsaved
-	saved   time.Time
+	index    quota.Index
+	policies rollout.Policies
+	unsaved  suspicion.Unsaved
+	saved    time.Time
 }
 
 func (c *Coordinator) newReportTerm() *reportTerm {
@@ -47,16 +48,23 @@ func (c *Coordinator) newReportTerm() *reportTerm {
 // run works beside the leader's loop, so that no replay for a report holds up a sweep.
 func (t *reportTerm) run(ctx context.Context) error {
 	for pause(ctx, t.cfg.AuditEvery, nil); ctx.Err() == nil; pause(ctx, t.cfg.AuditEvery, nil) {
-		t.judge(ctx)
-		err := t.save(ctx)
+		err := t.round(ctx)
 		if stepDown(err) {
 			return err
 		}
 		if err != nil && ctx.Err() == nil {
-			t.log.Warn("cannot store what jobs have reported, will retry", "error", err)
+			t.log.Warn("cannot act on what jobs have reported, will retry", "error", err)
 		}
 	}
 	return nil
+}
+
+func (t *reportTerm) round(ctx context.Context) error {
+	t.judge(ctx)
+	if err := t.save(ctx); err != nil {
+		return err
+	}
+	return t.followSizes(ctx)
 }
 
 func (t *reportTerm) judge(ctx context.Context) {
@@ -70,6 +78,10 @@ func (t *reportTerm) judge(ctx context.Context) {
 		}
 	}
 	t.unsaved.Trim()
+	if dropped := t.jobReports.TakeDropped(); dropped > 0 {
+		t.log.Warn("jobs of too many sizes ran out of memory at once, so some reports were only counted",
+			"reports", dropped)
+	}
 }
 
 // answer returns what the API would. Without the trace store, it is an estimate.
@@ -99,14 +111,19 @@ func (t *reportTerm) answer(
 	if err == nil {
 		err = ctx.Err()
 	}
-	return a, err
+	if err != nil {
+		return quota.Recommendation{}, err
+	}
+	return a, nil
 }
 
 // save stores new suspicions at once. While a coordinator is too old for them, they wait in memory.
 func (t *reportTerm) save(ctx context.Context) error {
 	view := t.registry.View()
-	isDue := t.unsaved.HasNew(view) || t.now().Sub(t.saved) >= saveEvery
-	if len(t.unsaved) == 0 || !isDue || !registry.AllApplyVersion8(view.Members) {
+	if len(t.unsaved) == 0 || !registry.AllApplyVersion8(view.Members) {
+		return nil
+	}
+	if t.now().Sub(t.saved) < saveEvery && !t.unsaved.HasNews(view) {
 		return nil
 	}
 	if err := t.updateSuspicions(ctx, t.unsaved.Save(view)); err != nil {
@@ -118,31 +135,11 @@ func (t *reportTerm) save(ctx context.Context) error {
 }
 
 func (c *Coordinator) updateSuspicions(ctx context.Context, update registry.UpdateSuspicions) error {
-	if len(update.Put)+len(update.Forget)+len(update.Checks) == 0 {
+	if len(update.Put)+len(update.Forget)+len(update.Sizes) == 0 {
 		return nil
 	}
 	if _, err := c.registry.Propose(ctx, registry.Command{UpdateSuspicions: &update}); err != nil {
 		return fmt.Errorf("store what jobs have reported: %w", err)
 	}
 	return nil
-}
-
-// followSuspicions ends those that are over, and has a size measured at which the formula has missed. The spot checks
-// for the others start like all spot checks.
-func (t *jobTerm) followSuspicions(ctx context.Context, online []proto.AgentInfo) error {
-	view := t.registry.View()
-	if len(view.Suspicions) == 0 {
-		return nil
-	}
-	fleet := jobstatus.Fleet{Survey: t.surveyOf(view), Policies: &t.policies, Online: online, Now: t.now()}
-	var update registry.UpdateSuspicions
-	for _, inquiry := range jobstatus.ListInquiries(view, jobstatus.List(fleet), t.now()) {
-		if inquiry.Stage == jobstatus.Over {
-			update.Forget = append(update.Forget, inquiry.ID)
-		}
-		if inquiry.CheckRun != nil {
-			update.Checks = append(update.Checks, *inquiry.CheckRun)
-		}
-	}
-	return t.updateSuspicions(ctx, update)
 }

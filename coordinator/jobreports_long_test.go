@@ -11,25 +11,14 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// reportRig is a fleet under a policy, whose jobs report.
-type reportRig struct {
-	*rig
-	reports *reportTerm
-}
-
-func newReportRig(t *testing.T, memory *cardMemory, axes string) *reportRig {
-	r := newPolicyRig(t, memory, 2, axes)
-	return &reportRig{r, r.c.newReportTerm()}
-}
-
 // reportAt returns what a job says that ran under today's cap.
-func (r *reportRig) reportAt(length int, outcome jobreport.Outcome) jobreport.Report {
+func (r *rig) reportAt(length int, outcome jobreport.Outcome) jobreport.Report {
 	a := r.quotaOf(length)
 	question := jobreport.Question{Workload: a.Workload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin,
 		SeqLen: length, Batch: 1}
@@ -37,7 +26,7 @@ func (r *reportRig) reportAt(length int, outcome jobreport.Outcome) jobreport.Re
 }
 
 // send has the leader take reports, and look at them as at its next audit.
-func (r *reportRig) send(reports ...jobreport.Report) {
+func (r *rig) send(reports ...jobreport.Report) {
 	for _, report := range reports {
 		r.c.TakeJobReport(report, "team-a")
 	}
@@ -45,10 +34,14 @@ func (r *reportRig) send(reports ...jobreport.Report) {
 	r.must(r.reports.save(r.t.Context()))
 }
 
+func (r *rig) listReported() []health.Finding {
+	return jobstatus.ReportInquiries(jobstatus.ListInquiries(r.describeFleet()))
+}
+
 // wantReported fails unless there is one finding about reports and it has all these texts, or none without texts.
-func (r *reportRig) wantReported(texts ...string) {
+func (r *rig) wantReported(texts ...string) {
 	r.t.Helper()
-	found := jobstatus.ReportInquiries(jobstatus.ListInquiries(r.replica.View(), r.jobStatuses(), r.now))
+	found := r.listReported()
 	isRight := len(found) == min(1, len(texts))
 	for _, text := range texts {
 		isRight = isRight && strings.Contains(fmt.Sprint(found[0].Kind, " ", found[0]), text)
@@ -58,7 +51,7 @@ func (r *reportRig) wantReported(texts ...string) {
 	}
 }
 
-func (r *reportRig) wantRuns(lengths ...int) {
+func (r *rig) wantRuns(lengths ...int) {
 	r.t.Helper()
 	ran := lists.Map(r.takeRuns(), func(c proto.Cell) int { return c.SeqLen })
 	if !reflect.DeepEqual(ran, lengths) {
@@ -67,7 +60,7 @@ func (r *reportRig) wantRuns(lengths ...int) {
 }
 
 // describeAnswers returns all that a scheduler could notice.
-func (r *reportRig) describeAnswers(from, to int) (text string) {
+func (r *rig) describeAnswers(from, to int) (text string) {
 	for length := from; length <= to; length++ {
 		a := r.quotaOf(length)
 		text += fmt.Sprintln(length, a.Needs, a.Warnings(), r.formulaReserve(length))
@@ -88,7 +81,7 @@ func TestJobReports(t *testing.T) {
 		"a rollback after new weights is measured":       testRollbackAfterNewWeights,
 		"other data changes no answer":                   testOtherData,
 		"a miss between the swept sizes is corrected":    testReportedMiss,
-		"a thousand false reports change nothing":        testFalseReports,
+		"a thousand false reports raise nothing":         testFalseReports,
 		"passing jobs store nothing unless they grew":    testPassingReports,
 		"a full card or an old cap starts no run":        testReportsWithoutRuns,
 		"without a policy the finding says what to do":   testReportWithoutPolicy,
@@ -103,14 +96,16 @@ func TestJobReports(t *testing.T) {
 
 func testNewWeights(t *testing.T, memory *cardMemory) {
 	for _, length := range []int{66, 67} { // swept, and not
-		r := newReportRig(t, memory, threeLengths)
+		r := newPolicyRig(t, memory, 2, threeLengths)
 		for _, g := range r.gpus {
 			g.job.heavy = true
 		}
 		r.send(r.reportAt(length, jobreport.OutOfMemory))
 		r.wantReported("jobs_need_more", "1 job hit the cap", "node-7", "team-a", "the fleet is running")
 		r.restLong()
-		r.wantUnmixed()
+		if all := r.rollouts(); len(all) != 1 || r.replica.View().Sweeps[all[0].After].Rollout.Verdict.Changed != 3 {
+			t.Errorf("after a report at %d, no rollout says that all 3 cells have changed: %+v", length, all)
+		}
 		for _, other := range []int{64, 67, 68} {
 			if a := r.quotaOf(other); a.Card < largeReserve || a.Card > 2*largeReserve {
 				t.Errorf("after a report at %d, length %d gets %s", length, other, a.Card)
@@ -121,7 +116,7 @@ func testNewWeights(t *testing.T, memory *cardMemory) {
 }
 
 func testRollbackAfterNewWeights(t *testing.T, memory *cardMemory) {
-	r := newReportRig(t, memory, threeLengths)
+	r := newPolicyRig(t, memory, 2, threeLengths)
 	other := largeScript + onlyAt(64)
 	for _, script := range []string{other, smallScript} {
 		r.install(script)
@@ -140,7 +135,7 @@ func testRollbackAfterNewWeights(t *testing.T, memory *cardMemory) {
 }
 
 func testOtherData(t *testing.T, memory *cardMemory) {
-	r := newReportRig(t, memory, threeLengths)
+	r := newPolicyRig(t, memory, 2, threeLengths)
 	before := r.describeAnswers(64, 68)
 	r.send(r.reportAt(66, jobreport.OutOfMemory), r.reportAt(66, jobreport.OutOfMemory))
 	r.elect()
@@ -167,29 +162,41 @@ func testReportedMiss(t *testing.T, memory *cardMemory) {
 	r.submitPolicy(threeLengths, uncertified)
 	r.settle()
 	r.takeRuns()
-	reporting := &reportRig{r, r.c.newReportTerm()}
-	reporting.send(reporting.reportAt(67, jobreport.OutOfMemory))
-	hasMissed := func(check *registry.SpotCheck) bool { return check.Outcome == registry.SpotCheckMissed }
-	for steps := 0; r.replica.View().Jobs.ListSpotChecks(hasMissed) == nil && steps < 20; steps++ {
+	r.send(r.reportAt(67, jobreport.OutOfMemory))
+	before := r.quotaOf(65)
+	for len(r.gpus[0].job.ran)+len(r.gpus[1].job.ran) == 0 {
+		r.wantWarning(65, "")
 		r.step()
 	}
-	r.wantWarning(67, "the fleet's own run of length 67, batch 1 needed more")
-	r.wantWarning(66, "")
+	if a := r.quotaOf(67); a.Card < largeReserve {
+		t.Errorf("right after its run, length 67 gets %s", a.Card)
+	}
 	r.restLong()
 	r.wantWarning(67, "")
 	a := r.quotaOf(67)
 	if a.Card < largeReserve || r.formulaReserve(67) < largeReserve || a.Params[proto.ParamJobVersion] != "" {
 		t.Errorf("length 67 gets %s of %v, and %s by the formula", a.Card, a.Params, r.formulaReserve(67))
 	}
-	reporting.wantReported()
+	if after := r.quotaOf(65); after.Card > before.Card+before.Card/10 {
+		t.Errorf("length 65, between two swept sizes, got %s and now gets %s", before.Card, after.Card)
+	}
+	if ran := r.takeRuns(); len(ran) != 5 {
+		t.Errorf("the size and a spot check of 4 cells ran %v", ran)
+	}
+	all := r.rollouts()
+	if len(all) != 1 || r.replica.View().Sweeps[all[0].After].Reported.Answers[0].After.Reserve != a.Card {
+		t.Errorf("no rollout has the new reserve of %s: %+v", a.Card, all)
+	}
+	r.wantReported()
 }
 
 func testFalseReports(t *testing.T, memory *cardMemory) {
-	r := newReportRig(t, memory, "seq_len: [64, 84, 104], driver: installed")
-	before := r.describeAnswers(64, 104)
+	r := newPolicyRig(t, memory, 2, "seq_len: [64, 84, 104], driver: installed")
+	before := map[int]proto.Bytes{}
 	var lies []jobreport.Report
 	for length := 64; length <= 104; length++ {
 		lies = append(lies, r.reportAt(length, jobreport.OutOfMemory))
+		before[length] = r.quotaOf(length).Card
 	}
 	for i := range 1000 {
 		lie := lies[i%len(lies)]
@@ -205,8 +212,13 @@ func testFalseReports(t *testing.T, memory *cardMemory) {
 	if runs := len(r.takeRuns()); runs != matrix.DefaultMaxPerDay {
 		t.Errorf("they started %d runs, and the daily limit is %d", runs, matrix.DefaultMaxPerDay)
 	}
-	if after := r.describeAnswers(64, 104); after != before {
-		t.Errorf("the answers were\n%sand are\n%s", before, after)
+	for length, reserve := range before {
+		if a := r.quotaOf(length); a.Card > reserve || a.Warnings() != nil {
+			t.Errorf("length %d got %s, and now gets %s with the warnings %q", length, reserve, a.Card, a.Warnings())
+		}
+	}
+	if all := r.rollouts(); len(all) > 0 {
+		t.Errorf("they have made rollouts: %+v", all)
 	}
 	if stored := len(r.replica.View().Suspicions); stored != 32 {
 		t.Errorf("%d suspicions are stored for 41 sizes", stored)
@@ -214,12 +226,12 @@ func testFalseReports(t *testing.T, memory *cardMemory) {
 }
 
 func testPassingReports(t *testing.T, memory *cardMemory) {
-	r := newReportRig(t, memory, threeLengths)
+	r := newPolicyRig(t, memory, 2, threeLengths)
 	index := r.replica.Index
 	for length := 64; length <= 68; length++ {
 		report := r.reportAt(length, jobreport.Passed)
 		report.Peak = r.quotaOf(length).Survive - 64*proto.MiB
-		outside := r.reportAt(length, jobreport.OutOfMemory)
+		outside := r.reportAt(length, jobreport.Passed)
 		outside.Question.SeqLen = 5000
 		r.send(report, r.reportAt(length, jobreport.Failed), outside)
 	}
@@ -236,7 +248,7 @@ func testPassingReports(t *testing.T, memory *cardMemory) {
 }
 
 func testReportsWithoutRuns(t *testing.T, memory *cardMemory) {
-	r := newReportRig(t, memory, threeLengths)
+	r := newPolicyRig(t, memory, 2, threeLengths)
 	r.send(r.reportAt(66, jobreport.CardFull))
 	r.restLong()
 	r.wantReported("cards_full", "node-7")
@@ -256,14 +268,20 @@ func testReportWithoutPolicy(t *testing.T, memory *cardMemory) {
 	r.settle()
 	r.takeRuns()
 	r.gpus[0].job.heavy = true
-	reporting := &reportRig{r, r.c.newReportTerm()}
-	reporting.send(reporting.reportAt(66, jobreport.OutOfMemory))
+	r.send(r.reportAt(66, jobreport.OutOfMemory))
 	r.restLong()
-	reporting.wantRuns()
-	reporting.wantReported("no rollout policy", "submit the matrix plain with --remeasure")
-	r.submitMatrix("plain", threeLengths, uncertified, true)
+	r.wantRuns()
+	r.wantReported("no rollout policy", "fleetctl matrix submit --remeasure")
+	r.remeasureWhatIsDue()
 	r.restLong()
-	reporting.wantReported()
+	r.wantReported()
+	r.wantWarning(64, "it allocates differently")
+	r.wantFinding("submit the matrix plain again")
+	r.must(r.findAnswerBelowRun())
+	r.submitMatrix("plain", threeLengths, uncertified, false)
+	r.restLong()
+	r.wantReported()
+	r.wantReserve(64, largeReserve)
 }
 
 func testReportedCrash(t *testing.T, memory *cardMemory) {
@@ -271,10 +289,9 @@ func testReportedCrash(t *testing.T, memory *cardMemory) {
 	r.install(brokenScript + onlyAt(67))
 	r.submitPolicy(threeLengths, uncertified)
 	r.settle()
-	reporting := &reportRig{r, r.c.newReportTerm()}
-	reporting.send(reporting.reportAt(67, jobreport.OutOfMemory))
+	r.send(r.reportAt(67, jobreport.OutOfMemory))
 	r.restLong()
-	reporting.wantReported("own run of that size fails")
+	r.wantReported("own run of that size fails")
 	r.wantFinding()
 	r.wantWarning(67, "")
 }

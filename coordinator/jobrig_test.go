@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
+	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // The scripts of the rig's job. Whatever follows a # is a comment. A large one may end in one of the limits below.
@@ -35,7 +37,7 @@ type rigJob struct {
 	files proto.Parts
 	// heavy stands for larger weights, which no file shows.
 	heavy bool
-	// noise, if set, gives the amount by which each run's peaks are larger.
+	// noise, if set, gives the amount that each recording holds besides: 0, or a multiple of 2 MiB from 10 MiB on.
 	noise   func() proto.Bytes
 	watches map[proto.JobID]proto.JobWatch
 	looked  int64
@@ -43,6 +45,14 @@ type rigJob struct {
 	stuck bool
 	// ran lists the cells of its runs.
 	ran []proto.Cell
+	// recordings are those that have passed since the script was installed.
+	recordings []rigRecording
+}
+
+// rigRecording is a cell, with the peak of its tensors in one run.
+type rigRecording struct {
+	cell proto.Cell
+	peak proto.Bytes
 }
 
 // install gives some GPUs, or all, an agent with a script.
@@ -55,6 +65,7 @@ func (r *rig) install(script string, gpus ...*rigGPU) {
 			g.job = &rigJob{watches: map[proto.JobID]proto.JobWatch{}}
 		}
 		g.job.script = script
+		g.job.recordings = nil
 	}
 }
 
@@ -124,6 +135,30 @@ func (j *rigJob) paramsFor(cell proto.Cell) map[string]string {
 	return params
 }
 
+// addNoise makes a recording hold one more tensor from its start, in its meters and in its trace.
+func (r *rig) addNoise(g *rigGPU, result proto.Result) proto.Result {
+	if g.job == nil || g.job.noise == nil || result.Kind != proto.TaskRecord {
+		return result
+	}
+	more := g.job.noise()
+	if more == 0 {
+		return result
+	}
+	*result.Evidence.Meters.PeakAllocated += more
+	*result.Evidence.Meters.PeakReserved += more
+	*result.Evidence.Meters.ProcessPeak += more
+	const unusedAddress = 1 << 40
+	events := []allocator.Event{
+		{Action: allocator.SegmentAlloc, Addr: unusedAddress, Size: int64(more)},
+		{Action: allocator.Alloc, Addr: unusedAddress, Size: int64(more)},
+	}
+	events = append(events, r.memory.events[result.Evidence.Trace.Digest]...)
+	digest := trace.DigestOf(fmt.Append(nil, result.Evidence.Trace.Digest, int64(more)))
+	r.memory.events[digest] = events
+	result.Evidence.Trace = &proto.TraceRef{Digest: digest, Size: 1, Events: int64(len(events))}
+	return result
+}
+
 // addManifest says in a result what ran.
 func (j *rigJob) addManifest(task proto.Task, result proto.Result) proto.Result {
 	if j == nil {
@@ -139,11 +174,8 @@ func (j *rigJob) addManifest(task proto.Task, result proto.Result) proto.Result 
 		result.Outcome = proto.OutcomeCrash
 		result.Why = rigCrash
 	}
-	if j.noise != nil && task.Kind == proto.TaskRecord {
-		more := j.noise()
-		*result.Evidence.Meters.PeakAllocated += more
-		*result.Evidence.Meters.PeakReserved += more
-		*result.Evidence.Meters.ProcessPeak += more
+	if task.Kind == proto.TaskRecord && result.Outcome == proto.OutcomePass {
+		j.recordings = append(j.recordings, rigRecording{task.Cell, *result.Evidence.Meters.PeakAllocated})
 	}
 	result.Evidence.Manifest = &proto.Manifest{Parts: j.parts()}
 	result.Evidence.Copy = j.watches[task.Cell.Workload.JobID(task.Origin)].Identify(j.parts(), "").Copy

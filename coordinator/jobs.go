@@ -61,10 +61,10 @@ func (t *jobTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 	if err := t.noteAgentsJobs(ctx, online); err != nil {
 		return err
 	}
-	if err := t.followSpotChecks(ctx, online); err != nil {
+	if err := t.keepReportedSizes(ctx, online); err != nil { // before their runs are cleared away with a spot check
 		return err
 	}
-	if err := t.followSuspicions(ctx, online); err != nil {
+	if err := t.followSpotChecks(ctx, online); err != nil {
 		return err
 	}
 	t.tellJobs(ctx, online)

@@ -67,11 +67,13 @@ func (r *rig) takeRuns() (ran []proto.Cell) {
 	return ran
 }
 
-func (r *rig) jobStatuses() []jobstatus.Status {
+func (r *rig) describeFleet() jobstatus.Fleet {
 	online, _ := r.Agents(r.t.Context())
 	survey := jobchange.NewSurvey(r.replica.View())
-	return jobstatus.List(jobstatus.Fleet{Survey: survey, Policies: &rollout.Policies{}, Online: online, Now: r.now})
+	return jobstatus.Fleet{Survey: survey, Policies: &rollout.Policies{}, Online: online, Now: r.now}
 }
+
+func (r *rig) jobStatuses() []jobstatus.Status { return jobstatus.List(r.describeFleet()) }
 
 // wantFinding fails unless there is one finding about jobs and it has all these texts, or none without texts.
 func (r *rig) wantFinding(texts ...string) {
@@ -271,7 +273,7 @@ func testDailyLimit(t *testing.T, memory *cardMemory) {
 	r.restLong()
 	r.install(smallScript + "# written anew")
 	r.restLong()
-	r.wantSweeps(2)
+	r.wantSweeps(3) // with the spot check, whose runs wait for the new version's sweep
 	r.wantChangedOn(r.gpus...)
 	r.wantFinding("job_changed", "max_per_day")
 	r.wait(24 * time.Hour)

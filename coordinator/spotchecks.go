@@ -107,12 +107,12 @@ func (t *jobTerm) versionIncomparable(ctx context.Context, view registry.View, s
 }
 
 // clearSpotChecks cancels the sweeps of the checks that have ended, and removes them at the next audit. By then their
-// tasks have left the queue. Those of a new version stay for a while, so that its sweep can take their cells over.
+// tasks have left the queue. Those of a new version stay until its sweep has taken their cells over.
 func (t *jobTerm) clearSpotChecks(ctx context.Context) error {
 	view := t.registry.View()
 	hasEnded := func(c *registry.SpotCheck) bool { return !c.IsRunning() && view.Sweeps[c.Sweep] != nil }
 	for _, check := range view.Jobs.ListSpotChecks(hasEnded) {
-		if check.Outcome == registry.SpotCheckNewVersion && t.now().Sub(check.Ended) < abandonAfter {
+		if check.Outcome == registry.SpotCheckNewVersion && t.awaitsSweep(view, check) {
 			continue
 		}
 		if err := t.clearSweep(ctx, view.Sweeps[check.Sweep]); err != nil {
@@ -125,6 +125,16 @@ func (t *jobTerm) clearSpotChecks(ctx context.Context) error {
 	}
 	_, err := t.updateJobs(ctx, registry.UpdateJobs{ForgetSpotChecks: forget})
 	return err
+}
+
+// awaitsSweep reports whether the version that a check has found is only moments old, or is on some host and has no
+// cells yet, as when its policy has reached the daily limit.
+func (t *jobTerm) awaitsSweep(view registry.View, check *registry.SpotCheck) bool {
+	isUnswept := func(d jobchange.Deployment) bool {
+		hasVersion := d.Status == registry.JobKnown && d.Workload.Equal(check.Workload.WithJobVersion(check.Trial))
+		return hasVersion && d.Pool() == check.Pool() && len(d.Own) == 0
+	}
+	return t.now().Sub(check.Ended) < abandonAfter || slices.ContainsFunc(t.surveyOf(view).List(), isUnswept)
 }
 
 func (t *jobTerm) clearSweep(ctx context.Context, sweep *registry.Sweep) error {

@@ -304,15 +304,15 @@ func testVaryingJob(t *testing.T, memory *cardMemory) {
 	r := newRig(t, memory, sameDriver(2)...)
 	r.install(smallScript)
 	for _, g := range r.gpus {
-		g.job.noise = func() proto.Bytes { return proto.Bytes(r.random.IntN(50)) * 2 * proto.MiB }
+		g.job.noise = func() proto.Bytes { return proto.Bytes(r.random.IntN(25)) * 10 * proto.MiB }
 	}
 	r.submitPolicy(threeLengths, uncertified)
 	r.settle()
-	before := r.replica.View()
 	for edit := range 3 {
 		r.install(fmt.Sprint(smallScript, "# edit ", edit))
 		r.follow(atLengths(66)...)
-		r.wantUntouched(before)
+		r.wantSweeps(1)
+		r.must(r.findAnswerBelowRun())
 	}
 	r.install(largeScript + onlyAt(66))
 	r.follow(atLengths(66)...)

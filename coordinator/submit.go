@@ -138,6 +138,11 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
 	}
 	reply.Notices = append(expansion.Notices, reply.Notices...)
+	if r.Remeasure {
+		if err := c.measureWaitingSizesOf(ctx, r.Origin, sweep.Cells[0].Workload); err != nil {
+			reply.Notices = append(reply.Notices, matrix.Problem{Message: "cannot " + err.Error()})
+		}
+	}
 	if sweep.Rollout != nil && previous != nil && previous.ID != reply.Matrix.ID {
 		reply.Replaced = previous.ID
 		reply.Notices = append(reply.Notices, matrix.Problem{Message: describeReplacement(rollout.DescribePolicy(previous), policyOf(sweep))})
@@ -153,22 +158,34 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 // NothingOutdated is why a request to measure again is refused if it has no matrix, and no sweep needs it.
 const NothingOutdated = "no result is known to be out of date: name a matrix file to measure its cells again, or look for a change with fleetctl agents check --all"
 
-// remeasureOutdated starts a sweep for one of the sweeps whose results are out of date.
+// remeasureOutdated starts a sweep for one of the sweeps whose results are out of date, or else for a size at
+// which jobs have reported trouble.
 func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
 	view := c.registry.View()
-	if made := view.Requested(r.Request); made != nil && made.Remeasured {
+	if made := view.Requested(r.Request); made != nil && (made.Remeasured || made.IsForReport()) {
 		return c.made(made)
 	} else if made != nil {
 		return SubmitReply{}, otherRequest(made)
 	}
 	outdated := inventory.FindOutdated(view)
 	if len(outdated) == 0 {
-		return SubmitReply{}, &RefusedError{Why: NothingOutdated}
+		return c.measureWaitingSize(ctx, r)
 	}
 	old, cells := outdated[0].Sweep, outdated[0].Cells(view)
-	reply, err := c.add(ctx, registry.AddSweep{ID: rollout.SweepID(old.Origin, &matrix.Expansion{Name: old.Name, Search: old.Search, Cells: cells}),
-		Name: old.Name, Origin: old.Origin, Request: r.Request, By: r.By, Remeasure: true, Search: old.Search, Source: old.Source, Set: old.Set, Cells: cells}, true)
-	reply.Origin, reply.Last = old.Origin, len(outdated) == 1 || len(inventory.FindOutdated(c.registry.View())) == 0
+	sweep := registry.AddSweep{
+		ID:   rollout.SweepID(old.Origin, &matrix.Expansion{Name: old.Name, Search: old.Search, Cells: cells}),
+		Name: old.Name, Origin: old.Origin, Request: r.Request, By: r.By, Remeasure: true,
+		Search: old.Search, Source: old.Source, Set: old.Set, Cells: cells,
+	}
+	if old.IsForReport() {
+		sweep.Reported = &registry.ReportedSize{}
+		sweep.Rollout = &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: registry.TriggerReport}}
+	}
+	reply, err := c.add(ctx, sweep, true)
+	view = c.registry.View()
+	isLastOutdated := len(outdated) == 1 || len(inventory.FindOutdated(view)) == 0
+	reply.Origin = old.Origin
+	reply.Last = isLastOutdated && len(c.newReportTerm().listWaitingSizes(ctx, view)) == 0
 	return reply, err
 }
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // jobStatuses says where the changes of jobs stand. It keeps what saves work between requests.
@@ -19,12 +21,8 @@ type jobStatuses struct {
 	survey   atomic.Pointer[jobchange.Survey]
 }
 
-// list returns nothing while this coordinator is catching up.
-func (j *jobStatuses) list(ctx context.Context) []jobstatus.Status {
-	view, ok := j.currentView()
-	if !ok || len(view.Jobs.Agents) == 0 {
-		return nil
-	}
+// describeFleet returns what statuses are made from.
+func (j *jobStatuses) describeFleet(ctx context.Context, view registry.View) jobstatus.Fleet {
 	survey := j.survey.Load()
 	if survey == nil || survey.View().AppliedIndex != view.AppliedIndex {
 		survey = jobchange.NewSurvey(view)
@@ -34,7 +32,34 @@ func (j *jobStatuses) list(ctx context.Context) []jobstatus.Status {
 	if err != nil { // NATS has a finding of its own
 		online = inventory.LastOnline(view)
 	}
-	return jobstatus.List(jobstatus.Fleet{Survey: survey, Policies: &j.policies, Online: online, Now: time.Now()})
+	return jobstatus.Fleet{Survey: survey, Policies: &j.policies, Online: online, Now: time.Now()}
+}
+
+// list returns nothing while this coordinator is catching up.
+func (j *jobStatuses) list(ctx context.Context) []jobstatus.Status {
+	view, ok := j.currentView()
+	if !ok || len(view.Jobs.Agents) == 0 {
+		return nil
+	}
+	return jobstatus.List(j.describeFleet(ctx, view))
+}
+
+func (j *jobStatuses) listInquiries(ctx context.Context, view registry.View) []jobstatus.Inquiry {
+	if len(view.Suspicions) == 0 {
+		return nil
+	}
+	return jobstatus.ListInquiries(j.describeFleet(ctx, view))
+}
+
+// withReportNote tells a job if its cap was just too low for another, and what the fleet is doing about that.
+func (j *jobStatuses) withReportNote(ctx context.Context, view registry.View, r Recommendation) Recommendation {
+	for _, s := range jobstatus.ListCapsTooLow(view, r) {
+		if note := j.describeFleet(ctx, view).Inquire(s).Note(); note != "" {
+			r.Notes = append(slices.Clip(r.Notes), note)
+			break
+		}
+	}
+	return r
 }
 
 func (j *jobStatuses) check(ctx context.Context) health.Report {
@@ -42,9 +67,8 @@ func (j *jobStatuses) check(ctx context.Context) health.Report {
 	if !ok {
 		return health.Report{}
 	}
-	statuses := j.list(ctx)
-	reported := jobstatus.ReportInquiries(jobstatus.ListInquiries(view, statuses, time.Now()))
-	return health.Report{Findings: append(jobstatus.Findings(statuses), reported...)}
+	reported := jobstatus.ReportInquiries(j.listInquiries(ctx, view))
+	return health.Report{Findings: append(jobstatus.Findings(j.list(ctx)), reported...)}
 }
 
 // describe adds what is no finding.

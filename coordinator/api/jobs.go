@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -62,7 +61,7 @@ func (j *jobStatuses) summarize(ctx context.Context) JobList {
 		hosts[workload] = append(hosts[workload], describeHosts(s))
 	}
 	inquiries := map[jobreport.Workload][]jobstatus.Inquiry{}
-	for _, i := range jobstatus.ListInquiries(view, statuses, time.Now()) {
+	for _, i := range j.listInquiries(ctx, view) {
 		workload := jobreport.Workload{Name: i.Cell.Workload.Name, Origin: i.Origin}
 		inquiries[workload] = append(inquiries[workload], i)
 	}

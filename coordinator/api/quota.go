@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -91,10 +92,15 @@ func statusOf(code quota.Code) int {
 
 func (s *server) registerQuota(h huma.API) {
 	d := newAdviser(s)
+	jobs := &jobStatuses{server: s}
 	huma.Register(h, huma.Operation{OperationID: "quota", Method: http.MethodGet, Path: "/v1/quota", Summary: "A quota for one workload, with its evidence"},
-		questionRoute(d, (*PointQuery).question, func(a quota.Adviser, q quota.Question, _ *PointQuery) (Recommendation, error) {
-			return a.Answer(quota.Job{Question: q})
-		}))
+		func(ctx context.Context, in *PointQuery) (*body[Recommendation], error) {
+			ask := func(a quota.Adviser, q quota.Question, _ *PointQuery) (Recommendation, error) {
+				r, err := a.Answer(quota.Job{Question: q})
+				return jobs.withReportNote(ctx, a.View, r), err
+			}
+			return questionRoute(d, (*PointQuery).question, ask)(ctx, in)
+		})
 	d.registerCoefficients(h)
 	d.registerSearches(h)
 	d.registerStream(h)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -105,6 +106,9 @@ func (r *rollouts) markRolledBack(ctx context.Context, d *diff.Document) {
 }
 
 func compareSweeps(a quota.Adviser, q compareSweepsQuery) (diff.Document, error) {
+	if s := a.View.Sweeps[proto.MatrixID(q.After)]; rollout.IsCorrection(s) && cmp.Or(q.Before, q.After) == q.After {
+		return describeCorrection(s, a.View.ReportedRecord(s).Cell), nil
+	}
 	if q.Before == "" {
 		if err := chooseBaseline(a.View, &q, a.Agents()); err != nil {
 			return diff.Document{}, err
@@ -122,6 +126,23 @@ func compareSweeps(a quota.Adviser, q compareSweepsQuery) (diff.Document, error)
 		return diff.Document{}, err
 	}
 	return diff.Sweeps(before, after, diff.Options{Margin: proto.Bytes(q.Margin), Confidence: q.Confidence, Card: proto.Bytes(q.Card)})
+}
+
+// describeCorrection returns the rollout report of a miss at a reported size.
+func describeCorrection(s *registry.Sweep, cell proto.Cell) diff.Document {
+	sizeOf := func(a registry.Answer) diff.Size {
+		size := diff.Size{Boundary: a.Boundary, Cap: a.Cap, Reserve: a.Reserve, Card: a.Card}
+		if a.Reserve > 0 {
+			size.JobsPerCard = int(a.Card / a.Reserve)
+		}
+		return size
+	}
+	correction := diff.Correction{Sweep: proto.MatrixRef{Name: s.Name, ID: s.ID}, Origin: s.Origin, Cell: cell}
+	for _, a := range s.Reported.Answers {
+		change := diff.SizeChange{SeqLen: a.SeqLen, Batch: a.Batch, Before: sizeOf(a.Before), After: sizeOf(a.After)}
+		correction.Sizes = append(correction.Sizes, change)
+	}
+	return correction.Document()
 }
 
 // sameModel returns the GPU model of a side if one of these stacks has it, and "" otherwise.

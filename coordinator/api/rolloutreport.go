@@ -20,6 +20,10 @@ func fleetSide(a quota.Adviser, id proto.MatrixID, gpu, driver string) (diff.Sid
 	if sweep == nil {
 		return diff.Side{}, fmt.Errorf("compare %q: %w", id, coordinator.ErrUnknownSweep)
 	}
+	if earlier, hasChanged := a.View.WithoutRunsOfNextVersions(sweep); hasChanged {
+		a.View = earlier
+		a.Index = &quota.Index{}
+	}
 	side := diff.Side{Name: string(id), GPU: gpu, Driver: driver, Agents: a.Agents()}
 	side.Report, _ = a.View.Report(id)
 	cells := side.Report.Cells

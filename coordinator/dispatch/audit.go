@@ -64,6 +64,7 @@ func (t *Term) auditTasks(ctx context.Context) error {
 		t.Log.Info("finished and cancelled tasks removed from the queue", "tasks", len(stale[pool]))
 	}
 	inWork := len(waiting)+len(lost) > 0
+	lost = t.sendToHosts(ctx, lost)
 	if pending > 0 {
 		lost = slices.DeleteFunc(lost, func(task proto.Task) bool {
 			open := t.windows.open[task.ID]

@@ -35,7 +35,8 @@ func (t *Term) Issue(ctx context.Context, seen uint64, requests []registry.Issue
 			t.metrics.issued.WithLabelValues(string(task.Kind)).Inc()
 			t.Log.Debug("task issued", "task", task.ID, "cell", task.CellID, "fence", task.Fence)
 		}
-		if err := t.publish(ctx, t.windows.admit(t.Registry.View(), reply.Issued)); err != nil {
+		queued := t.sendToHosts(ctx, reply.Issued)
+		if err := t.publish(ctx, t.windows.admit(t.Registry.View(), queued)); err != nil {
 			return err
 		}
 	}

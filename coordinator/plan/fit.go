@@ -39,6 +39,8 @@ type cohort struct {
 	checking map[registry.Key]*registry.Record // unfinished check runs, which are not counted in inWork
 	recorded ordered[*registry.Record]
 	groups   []*group // none while cells are in work
+	// othersMisses are the reported cells that have missed under other allocator settings.
+	othersMisses []proto.CellID
 }
 
 // group are the settled cells that are fitted together.
@@ -111,6 +113,7 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 // update takes the committed coefficients and memory models, and finds what is due by now.
 func (f *Groups) update(v registry.View) {
 	if before := f.sweeps; !registry.Same(before, v.Sweeps) {
+		f.followMisses(v)
 		if f.sweeps = v.Sweeps; wasAnyStoppedOrResumed(before, v.Sweeps) { // another sweep may now pay for check runs
 			for _, c := range f.cohorts {
 				f.changed.add(c)
@@ -263,6 +266,9 @@ func (g *group) compareWith(v registry.View) {
 		if rec.Recording() != nil {
 			recordings++
 		}
+	}
+	for _, id := range g.cohort.othersMisses {
+		fmt.Fprintln(inputs, id)
 	}
 	for _, rec := range g.fit.Records {
 		if run := rec.Recording(); run != nil {

@@ -74,7 +74,30 @@ func (h *History) List(v registry.View, agents []proto.AgentInfo) (all []Compari
 	}
 	h.known = known
 	h.bases.gpus.markLeft(v, all)
-	return followJobs(v, h.bases.gpus.addReturns(v, all))
+	return addCorrections(v, followJobs(v, h.bases.gpus.addReturns(v, all)))
+}
+
+// addCorrections adds a rollout for each miss at a reported size, while some GPU has that version of the job. Its sweep
+// holds the answers before and after, and so is on both sides.
+func addCorrections(v registry.View, all []Comparison) []Comparison {
+	for _, s := range v.ListReportSweeps() {
+		record := v.ReportedRecord(s)
+		if !IsCorrection(s) || !v.HasVersionOf(record) {
+			continue
+		}
+		on := proto.Stack{GPU: record.Cell.GPU, Driver: record.Cell.Driver}
+		at := slices.IndexFunc(all, func(c Comparison) bool { return c.IsReturn || v.Sweeps[c.After].Index > s.Index })
+		if at < 0 {
+			at = len(all)
+		}
+		all = slices.Insert(all, at, Comparison{Before: s.ID, After: s.ID, From: on, To: on})
+	}
+	return all
+}
+
+// IsCorrection reports whether a sweep has the answers from before and after a miss at a reported size. It may be nil.
+func IsCorrection(s *registry.Sweep) bool {
+	return s.IsForReport() && s.Reported.Compared && len(s.Reported.Answers) > 0
 }
 
 // rolloutsOf returns the rollouts of one sweep.

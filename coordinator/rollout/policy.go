@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -142,6 +143,12 @@ func DescribeBlocked(all []Blocked) (sentences []string) {
 	return sentences
 }
 
+// isHeldBack reports whether a policy's daily limit keeps it from sweeping a stack now.
+func isHeldBack(v registry.View, order *registry.Sweep, n newStack, now time.Time) bool {
+	isAtLimit := startedToday(v, order, n.stack.GPU, now) >= order.Rollout.Policy.MaxPerDay
+	return isAtLimit && !jobchange.FollowsMiss(v, n.job)
+}
+
 // Blocked lists the sweeps that are due on the stacks of these agents.
 func (p *Policies) Blocked(v registry.View, agents []proto.AgentInfo, now time.Time) []Blocked {
 	p.mu.Lock()
@@ -160,7 +167,7 @@ func (p *Policies) Blocked(v registry.View, agents []proto.AgentInfo, now time.T
 			reason := AboutToStart
 			if most := order.Rollout.Policy.MaxPerDay; err != nil {
 				reason = strings.Join(strings.Fields(err.Error()), " ")
-			} else if startedToday(v, order, n.stack.GPU, now) >= most {
+			} else if isHeldBack(v, order, n, now) {
 				reason = fmt.Sprintf("it has reached its max_per_day of %d for this model; wait, or submit the matrix yourself", most)
 			}
 			out = append(out, Blocked{order.ID, n.stack, reason})

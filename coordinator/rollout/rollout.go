@@ -178,7 +178,7 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 	case add == nil:
 		return !waits, nil
 	}
-	if most := order.Rollout.Policy.MaxPerDay; startedToday(view, order, n.stack.GPU, t.Now()) >= most {
+	if most := order.Rollout.Policy.MaxPerDay; isHeldBack(view, order, n, t.Now()) {
 		if t.once("held" + text) {
 			t.metrics.sweeps.WithLabelValues(sweepHeld).Inc()
 			log.Warn("automatic sweep postponed: the rollout policy has reached its daily limit", "max_per_day", most)

@@ -154,6 +154,7 @@ func (b *bases) difference(v registry.View, s *registry.Sweep) (doc diff.Documen
 		options.Margin, options.Confidence = p.Margin, p.Confidence
 	}
 	before.Name, after.Name = string(base.ID), string(s.ID)
+	v, _ = v.WithoutRunsOfNextVersions(base)
 	before.Report, _ = v.Report(base.ID)
 	after.Report, _ = v.Report(s.ID)
 	doc, err = diff.Sweeps(before, after, options)
@@ -200,9 +201,11 @@ func Trigger(s *registry.Sweep) *proto.RolloutTrigger {
 	return s.Rollout.Trigger
 }
 
-// byIndex are the sweeps in the order of their submission. Those of spot checks take no part in rollouts.
+// byIndex are the sweeps in the order of their submission. Those of spot checks and of reported sizes are compared
+// with no other.
 func byIndex(v registry.View) []*registry.Sweep {
-	sweeps := slices.DeleteFunc(slices.Collect(maps.Values(v.Sweeps)), (*registry.Sweep).IsSpotCheck)
+	standsAlone := func(s *registry.Sweep) bool { return s.IsSpotCheck() || s.IsForReport() }
+	sweeps := slices.DeleteFunc(slices.Collect(maps.Values(v.Sweeps)), standsAlone)
 	slices.SortFunc(sweeps, func(a, b *registry.Sweep) int { return cmp.Compare(a.Index, b.Index) })
 	return sweeps
 }

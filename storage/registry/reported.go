@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -71,6 +72,35 @@ func (v View) ReportedRecord(sweep *Sweep) *Record {
 func (v View) IsOnlyReported(r *Record) bool {
 	isOther := func(id proto.MatrixID) bool { return !v.Sweeps[id].IsForReport() }
 	return len(r.Sweeps) > 0 && !slices.ContainsFunc(r.Sweeps, isOther)
+}
+
+// HasVersionOf reports whether a GPU of a cell's model and driver may still have its version of the job.
+func (v View) HasVersionOf(r *Record) bool {
+	for id, gpu := range v.Inventory.GPUs {
+		isOnPool := gpu.Stack.Pool(gpu.Origin) == proto.PoolOf(r.Key.Origin, r.Cell.GPU, r.Cell.Driver)
+		if isOnPool && v.JobOn(id, r.Cell.Workload).Workload.Equal(r.Cell.Workload) {
+			return true
+		}
+	}
+	return false
+}
+
+// WithoutRunsOfNextVersions returns the view without the runs for reports that showed a sweep's version of its job to
+// be over, as when its weights were replaced. They were stored with its cells before that was known, and would hide the
+// change from a comparison with the next version. It reports whether there were any.
+func (v View) WithoutRunsOfNextVersions(of *Sweep) (_ View, hasChanged bool) {
+	for _, sweep := range slices.Backward(v.ListReportSweeps()) {
+		record := v.ReportedRecord(sweep)
+		isLaterMiss := sweep.Reported.Missed && repeats(sweep.Rollout) > 0 && sweep.Index > of.Index
+		if !isLaterMiss || !slices.Contains(record.Sweeps, of.ID) || v.HasVersionOf(record) {
+			continue
+		}
+		earlier := *record
+		earlier.Runs = lists.Keep(record.Runs, func(run Run) bool { return run.Index < sweep.Index })
+		v.Records = v.Records.With(&earlier)
+		hasChanged = true
+	}
+	return v, hasChanged
 }
 
 func (m *Machine) setReportedSizesLocked(sizes []SetReportedSize) {

@@ -20,12 +20,12 @@ func DescribeCheck(s Status) string {
 		registry.SpotCheckForCopy:     "after a change of its files",
 		registry.SpotCheckForDigests:  "to learn its files",
 		registry.SpotCheckForInterval: "at the policy's interval",
-		registry.SpotCheckForReport:   "after jobs' reports",
+		registry.SpotCheckForReport:   "after a reported size needed more",
 	}[s.Check.Reason]
 	outcome := map[registry.SpotCheckOutcome]string{
 		registry.SpotCheckSame:        "no change in " + lists.Counted(s.Check.Cells, "cell"),
 		registry.SpotCheckNewVersion:  "a new version, since " + s.Check.Why,
-		registry.SpotCheckMissed:      "the answer was too low, since " + s.Check.Why,
+		registry.SpotCheckMissed:      "higher answers, since " + s.Check.Why,
 		registry.SpotCheckFailed:      "it failed with " + s.Check.Why,
 		registry.SpotCheckCancelled:   "it was cancelled",
 		registry.SpotCheckInterrupted: "it was cut short, since " + s.Check.Why,

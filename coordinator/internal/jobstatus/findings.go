@@ -148,6 +148,8 @@ func describeLastCheck(job []Status, now time.Time) string {
 		return ended + ", with the same allocations in " + lists.Counted(last.Cells, "cell")
 	case registry.SpotCheckNewVersion:
 		return ended + ", with a new version: " + strings.TrimSpace(last.Why)
+	case registry.SpotCheckMissed:
+		return ended + ", with higher answers: " + last.Why
 	default: // a finding or a later check says more
 		return ""
 	}

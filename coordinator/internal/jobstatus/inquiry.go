@@ -2,297 +2,214 @@ package jobstatus
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Stage is how far the fleet has got with a suspicion.
-//
-// Under a policy, it records the reported size in a spot check of that one cell. For a swept size, any difference is a
-// new version of the job. If another size needs more than the answer, the nearest swept cell is recorded next.
-// That tells a changed job from a formula that has missed. Only in the second case does a check run follow, whose
-// result is evidence.
+// Stage is where a suspicion stands. It is read off the cell of the reported size, which is measured like any other.
 type Stage int
 
 const (
 	// Reported means that no run could tell anything: the card was full, or the cap was known to be too low.
 	Reported Stage = iota
-	// Unmeasured means that the fleet does not record the size by itself.
-	Unmeasured
-	// AtLimit means that the policy has had its runs for the day.
-	AtLimit
-	// Recording means that the fleet's own run is under way, or about to start.
-	Recording
-	// Waiting means that no agent takes that run.
+	// Unswept means that no matrix has run the job with these settings, on this GPU model and driver.
+	Unswept
+	// Changed means that the hosts have another version of the job by now, which is not measured yet.
+	Changed
+	// Waiting means that no agent takes the run, and Upgrading that a coordinator is too old to store it.
 	Waiting
-	// Fits means that the fleet's own run needed no more than before.
+	Upgrading
+	// NoPolicy, AtLimit and Paused mean that the size is measured now only if an operator asks.
+	NoPolicy
+	AtLimit
+	Paused
+	// Due means that a policy is about to measure the size, and Running that this is under way.
+	Due
+	Running
+	// Fits and RunFailed say how a run ended that was asked for after the last report.
 	Fits
-	// RunFailed means that the fleet's own run crashed.
 	RunFailed
-	// Confirmed means that the fleet's own run needed more too, and that the answer is being corrected.
-	Confirmed
 	// Over means that the answer has been corrected, or that no job has reported for a day.
 	Over
 )
 
-// Inquiry is where a suspicion stands.
+// Inquiry is a suspicion with what the fleet is doing about it.
 type Inquiry struct {
 	*registry.Suspicion
 	Stage Stage
-	// Check is the last spot check of its size, or nil.
-	Check *registry.SpotCheck
-	// Matrix is the name of the matrix that has the job, if any is known.
-	Matrix string
-	// CheckRun is the check run to add now, or nil.
-	CheckRun *registry.AddCheck
+	// Size is how to measure it. It is set from the stage Upgrading on, except for Over.
+	Size ReportedSize
+	// Run is set for Fits and RunFailed.
+	Run *registry.Run
+	// sweeps counts those that a policy has started for these reports, and next is when it may start another.
+	sweeps int
+	next   time.Time
 }
+
+// CanStart reports whether the size is waiting to be measured, and could be now.
+func (i Inquiry) CanStart() bool { return i.Stage >= NoPolicy && i.Stage <= Due }
 
 // ListInquiries returns one for each suspicion, the oldest first.
-func ListInquiries(v registry.View, statuses []Status, now time.Time) []Inquiry {
-	return lists.Map(v.ListSuspicions(), func(s *registry.Suspicion) Inquiry {
-		c := newCase(v, s, now)
-		onPool := lists.Keep(statuses, func(status Status) bool { return c.isOnPool(status.Deployment) })
-		inquiry := Inquiry{Suspicion: s, Check: c.last()}
-		inquiry.Stage = c.findStage(onPool)
-		for _, status := range onPool {
-			inquiry.Matrix = status.Matrix
-			if inquiry.Stage == Confirmed && c.isRunBy(status) {
-				inquiry.CheckRun = c.planCheckRun(status)
-			}
-		}
-		return inquiry
-	})
+func ListInquiries(f Fleet) []Inquiry {
+	return lists.Map(f.Survey.View().ListSuspicions(), f.Inquire)
 }
 
-// reportCase is a suspicion with the spot checks that its size has had.
-type reportCase struct {
-	*registry.Suspicion
-	view   registry.View
-	now    time.Time
-	checks []*registry.SpotCheck
-}
-
-func newCase(v registry.View, s *registry.Suspicion, now time.Time) reportCase {
-	id := s.Cell.ID()
-	checks := v.Jobs.ListSpotChecks(func(check *registry.SpotCheck) bool {
-		isCurrent := check.IsRunning() || check.Ended.After(s.First) || now.Sub(check.Started) < recentFor
-		return check.Reported == id && check.Origin == s.Origin && isCurrent
-	})
-	return reportCase{s, v, now, checks}
-}
-
-func (c reportCase) last() *registry.SpotCheck {
-	if len(c.checks) == 0 {
-		return nil
-	}
-	return c.checks[len(c.checks)-1]
-}
-
-// outcome returns how the last spot check ended, or the one so many before it. It is "" if there is none.
-func (c reportCase) outcome(before int) registry.SpotCheckOutcome {
-	if before >= len(c.checks) {
-		return ""
-	}
-	return c.checks[len(c.checks)-1-before].Outcome
-}
-
-func (c reportCase) needsRun() bool {
-	return c.Kind == registry.SuspectOutOfMemory || c.Kind == registry.SuspectLargerTensors
-}
-
-func (c reportCase) isOnPool(d jobchange.Deployment) bool {
-	isSameJob := d.Workload.WithoutVersion().Equal(c.Cell.Workload.WithoutVersion())
-	return isSameJob && d.Pool() == proto.PoolOf(c.Origin, c.Cell.GPU, c.Cell.Driver)
-}
-
-// isRunBy reports whether a deployment has the version that the answer was for, and a policy.
-func (c reportCase) isRunBy(s Status) bool {
-	return s.Policy != nil && c.isOnPool(s.Deployment) && s.Workload.Equal(c.Cell.Workload)
-}
-
-// hasMissed reports whether the reported size needed more, while the swept cell that followed was the same.
-func (c reportCase) hasMissed() bool {
-	return c.outcome(1) == registry.SpotCheckMissed && c.outcome(0) == registry.SpotCheckSame
-}
-
-func (c reportCase) findStage(onPool []Status) Stage {
-	at := slices.IndexFunc(onPool, c.isRunBy)
-	isDue := at >= 0 && c.findTarget(onPool[at].Deployment) != nil
+// Inquire finds out where one suspicion stands.
+func (f Fleet) Inquire(s *registry.Suspicion) Inquiry {
+	i := Inquiry{Suspicion: s}
+	v := f.Survey.View()
+	gpu := suspicion.FindGPU(v, s)
 	switch {
-	case c.now.Sub(c.Last) >= suspicion.QuietTime, c.needsRun() && c.isCorrected(onPool):
-		return Over
-	case !c.needsRun():
-		return Reported
-	case c.last().IsRunning() && at >= 0 && onPool[at].Obstacle == NoAgent:
-		return Waiting
-	case c.last().IsRunning():
-		return Recording
-	case isDue && hasHadItsRuns(c.view, onPool[at], c.now) && c.outcome(0) != registry.SpotCheckSame:
-		return AtLimit
-	case c.outcome(0) == registry.SpotCheckNewVersion, c.outcome(0) == registry.SpotCheckMissed:
-		return Confirmed
-	case c.hasMissed() && c.findResult() == nil:
-		return Confirmed
-	case c.outcome(0) == registry.SpotCheckSame:
-		return Fits
-	case c.outcome(0) == registry.SpotCheckFailed:
-		return RunFailed
-	case isDue && (onPool[at].Activity != Idle || c.now.Sub(c.First) < startPatience):
-		return Recording
-	case isDue:
-		return Waiting
+	case f.Now.Sub(s.Last) >= suspicion.QuietTime:
+		i.Stage = Over
+	case s.Kind == registry.SuspectLowCap, s.Kind == registry.SuspectFullCard:
+		i.Stage = Reported
+	case gpu == nil:
+		i.Stage = Unswept
+	default:
+		i.Stage = i.findStage(f, f.Survey.Find(gpu, v.JobOn(gpu.ID, s.Cell.Workload)))
 	}
-	return Unmeasured
+	return i
 }
 
-// isCorrected reports whether all hosts have another version that is measured, or the size is known to need more than
-// the answer was.
-func (c reportCase) isCorrected(onPool []Status) bool {
-	isPending := func(s Status) bool { return s.Workload.Equal(c.Cell.Workload) || s.Changed != "" || s.InWork() > 0 }
-	if len(onPool) > 0 && !slices.ContainsFunc(onPool, isPending) {
+// findStage also fills in the rest of the inquiry. d is the job on the GPU that would measure the size.
+func (i *Inquiry) findStage(f Fleet, d jobchange.Deployment) Stage {
+	v := f.Survey.View()
+	size, isSwept := findReportedSize(i.Suspicion, d)
+	hasMovedOn := !d.Workload.Equal(i.Cell.Workload)
+	switch {
+	case d.Status == registry.JobChanged, d.HasDoubts() && (hasMovedOn || !isSwept):
+		return Changed
+	case !isSwept:
+		return Unswept
+	case hasMovedOn:
+		return Over
+	}
+	i.Size = size
+	record := cmp.Or(v.Records.Get(size.key()), &registry.Record{})
+	isRunning := len(record.Sweeps) > 0 && !hasFinished(v, record)
+	i.Run = findRunSince(v, record, i.Last)
+	switch {
+	case i.isExplainedBy(record):
+		return Over
+	case !isRunning && i.Run != nil && i.Run.Outcome.Verdict() == proto.VerdictPass:
+		return Fits
+	case !isRunning && i.Run != nil:
+		return RunFailed
+	case !f.hasAgentFor(d):
+		return Waiting
+	case isRunning:
+		return Running
+	case !registry.AllApplyVersion9(v.Members):
+		return Upgrading
+	}
+	return i.askPolicy(f, d, record)
+}
+
+// isExplainedBy reports whether the fleet has found since the first report that the size needs as much as jobs say.
+func (i *Inquiry) isExplainedBy(record *registry.Record) bool {
+	if !slices.ContainsFunc(record.Runs, func(run registry.Run) bool { return !run.AppliedTime.Before(i.First) }) {
+		return false
+	}
+	if i.Kind == registry.SuspectLargerTensors && !suspicion.IsLarger(i.Peak, suspicion.PeakOfTensors(record)) {
 		return true
 	}
-	result := c.findResult()
-	return result != nil && result.LeastNeed() > c.Answer
+	return record.AllocatorNeed() > i.Cap
 }
 
-// findResult returns the finished cell or check run of the reported size, or nil.
-func (c reportCase) findResult() *registry.Record {
-	record := c.view.Records.Get(registry.Key{Origin: c.Origin, Cell: c.Cell.ID()})
-	if record == nil || record.Settled == nil {
-		return nil
-	}
-	return record
+// hasFinished reports whether a cell has settled, and no sweep waits for another recording of it.
+func hasFinished(v registry.View, r *registry.Record) bool {
+	waits := func(id proto.MatrixID) bool { return v.Sweeps[id].Missing(r) > 0 }
+	return r.Settled != nil && !slices.ContainsFunc(r.Sweeps, waits)
 }
 
-// findTarget returns the cell that a deployment should record now, or nil.
-func (c reportCase) findTarget(d jobchange.Deployment) *registry.Record {
-	if !c.needsRun() || c.last().IsRunning() {
-		return nil
-	}
-	last := c.last()
-	isCutShort := c.outcome(0) == registry.SpotCheckMissed || c.outcome(0) == registry.SpotCheckInterrupted
-	if last == nil || isCutShort {
-		return c.findNearest(d)
-	}
-	// Jobs that keep failing for a reason of their own must not use up the day's runs at once.
-	pauses := []time.Duration{time.Minute, time.Hour, 6 * time.Hour}
-	if c.Last.After(last.Ended) && c.now.Sub(last.Ended) >= pauses[min(len(c.checks), len(pauses))-1] {
-		return c.findNearest(d)
+// findRunSince returns the last recording of a cell that a sweep has asked for since some time, or nil.
+func findRunSince(v registry.View, r *registry.Record, since time.Time) *registry.Run {
+	at := slices.IndexFunc(r.Sweeps, func(id proto.MatrixID) bool { return !v.Sweeps[id].Submitted.Before(since) })
+	for i, run := range slices.Backward(r.Runs) {
+		if at >= 0 && run.Index > v.Sweeps[r.Sweeps[at]].Index && run.Kind == proto.TaskRecord {
+			return &r.Runs[i]
+		}
 	}
 	return nil
 }
 
-// findNearest returns the swept cell of the same program that is most like the reported one, or nil.
-func (c reportCase) findNearest(d jobchange.Deployment) *registry.Record {
-	alike := lists.Keep(d.Own, func(r *registry.Record) bool {
-		isSameProgram := r.Cell.ChunkSize == c.Cell.ChunkSize && maps.Equal(r.Cell.ProgramEnv(), c.Cell.ProgramEnv())
-		return isSameProgram && jobchange.HasResult(r) && r.InForce().FilledCard() == nil
-	})
-	if len(alike) == 0 {
-		return nil
-	}
-	ratio := func(a, b int) float64 { return float64(max(a, b)) / float64(max(1, min(a, b))) }
-	distance := func(r *registry.Record) float64 {
-		return ratio(r.Cell.SeqLen, c.Cell.SeqLen) * ratio(r.Cell.Batch, c.Cell.Batch)
-	}
-	if sameSettings := lists.Keep(alike, c.hasSameSettings); len(sameSettings) > 0 {
-		alike = sameSettings
-	}
-	return slices.MinFunc(alike, func(a, b *registry.Record) int {
-		return cmp.Or(cmp.Compare(distance(a), distance(b)), b.Cell.Compare(a.Cell))
+// hasAgentFor reports whether an agent with a deployment's version of the job takes work on its GPU model and driver.
+func (f Fleet) hasAgentFor(d jobchange.Deployment) bool {
+	return slices.ContainsFunc(f.Online, func(a proto.AgentInfo) bool {
+		if a.Stack.Pool(a.Origin) != d.Pool() || !statustext.TakesWork(a) {
+			return false
+		}
+		has := f.Survey.View().JobOn(a.ID, d.Workload)
+		return has.Status != registry.JobChanged && has.Workload.Equal(d.Workload)
 	})
 }
 
-// hasSameSettings reports whether a cell's boundary can be compared with the answer. No run ever gets settings that
-// only a report has named.
-func (c reportCase) hasSameSettings(r *registry.Record) bool {
-	return r.Cell.QuotaKind == proto.QuotaAllocator && maps.Equal(r.Cell.Env, c.Cell.Env)
-}
-
-// atReportedSize returns a swept cell with the reported size.
-func (c reportCase) atReportedSize(swept *registry.Record) proto.Cell {
-	cell := swept.Cell
-	cell.SeqLen = c.Cell.SeqLen
-	cell.Batch = c.Cell.Batch
-	cell.Step = proto.DefaultStep
-	return cell
-}
-
-// planCheckRun returns the run that makes evidence of a miss, unless that size has one.
-func (c reportCase) planCheckRun(s Status) *registry.AddCheck {
-	nearest := c.findNearest(s.Deployment)
-	if !c.hasMissed() || nearest == nil || !c.hasSameSettings(nearest) {
-		return nil
+// askPolicy returns the stage of a size that is waiting to be measured.
+func (i *Inquiry) askPolicy(f Fleet, d jobchange.Deployment, record *registry.Record) Stage {
+	v := f.Survey.View()
+	policies := findPolicies(v, f.Policies, d)
+	if len(policies) == 0 {
+		return NoPolicy
 	}
-	add := registry.AddCheck{Cell: c.atReportedSize(nearest), Strategy: proto.StrategyBisect}
-	sweep := c.view.Sweeps[nearest.Sweeps[len(nearest.Sweeps)-1]]
-	if sweep.Cancelled || c.view.Records.Get(registry.Key{Origin: c.Origin, Cell: add.Cell.ID()}) != nil {
-		return nil
-	}
-	if nearest.Prediction != nil && nearest.Prediction.Boundary.Boundary > 0 {
-		add.Strategy = proto.StrategyPredict
-	}
-	add.Check = proto.Check{Sweep: sweep.ID, Round: 1, Why: "where jobs needed more", Cap: c.Answer}
-	for _, id := range sweep.Checks {
-		earlier := c.view.Records.Get(registry.Key{Origin: c.Origin, Cell: id})
-		if earlier != nil && earlier.Check != nil {
-			add.Check.Round = max(add.Check.Round, earlier.Check.Round+1)
+	i.Size.Policy = policies[0].Sweep.ID
+	// Jobs that keep failing for a reason of their own must not use up the day's runs at once.
+	pauses := []time.Duration{time.Minute, time.Hour, 6 * time.Hour}
+	for _, id := range record.Sweeps {
+		sweep := v.Sweeps[id]
+		if sweep.IsForReport() && sweep.Reported.Automatic && !sweep.Submitted.Before(i.First) {
+			i.next = sweep.Submitted.Add(pauses[min(i.sweeps, len(pauses)-1)])
+			i.sweeps++
 		}
 	}
-	return &add
+	switch {
+	case countToday(v, d, f.Now) >= policies[0].MaxPerDay:
+		return AtLimit
+	case f.Now.Before(i.next):
+		return Paused
+	}
+	return Due
 }
 
-// hasHadItsRuns reports whether reports have started as many spot checks of a job today as its policy allows sweeps.
-func hasHadItsRuns(v registry.View, s Status, now time.Time) bool {
-	job := s.Workload.WithoutVersion()
-	today := v.Jobs.ListSpotChecks(func(check *registry.SpotCheck) bool {
-		isOnModel := check.Origin == s.Origin && check.Stack.GPU == s.Stack.GPU
-		isForReport := check.Reported != "" && now.Sub(check.Started) < recentFor
-		return isOnModel && isForReport && check.Workload.WithoutVersion().Equal(job)
-	})
-	return len(today) >= s.Policy.MaxPerDay || s.HasReachedLimit(v, now)
-}
-
-// checkSuspicions has one reported size recorded. Sizes that have had no run come first, and among them the largest.
-func (j *judge) checkSuspicions() {
-	var due []reportCase
-	for _, s := range j.view.ListSuspicions() {
-		if !(reportCase{Suspicion: s}).isRunBy(j.Status) {
-			continue
-		}
-		c := newCase(j.view, s, j.Now)
-		if c.findTarget(j.Deployment) != nil && c.findStage([]Status{j.Status}) != Over {
-			due = append(due, c)
+// countToday counts the sweeps that reports have started for a job on a GPU model within a day.
+func countToday(v registry.View, d jobchange.Deployment, now time.Time) (count int) {
+	for _, sweep := range v.Sweeps {
+		isRecent := sweep.IsForReport() && sweep.Reported.Automatic && now.Sub(sweep.Submitted) < recentFor
+		if isRecent && isOfJob(v.ReportedRecord(sweep), d) {
+			count++
 		}
 	}
-	if len(due) == 0 || !j.hasAgent() || hasHadItsRuns(j.view, j.Status, j.Now) {
-		return
-	}
-	c := slices.MinFunc(due, func(a, b reportCase) int {
-		return cmp.Or(a.countFruitless()-b.countFruitless(), cmp.Compare(b.Boundary, a.Boundary))
-	})
-	swept := c.findTarget(j.Deployment)
-	targets := j.Survey.ListTargets(j.Deployment, []*registry.Record{swept})
-	isSwept := swept.Cell.SeqLen == c.Cell.SeqLen && swept.Cell.Batch == c.Cell.Batch
-	if !isSwept && c.hasSameSettings(swept) && c.outcome(0) != registry.SpotCheckMissed {
-		targets = []jobchange.Target{{Cell: c.atReportedSize(swept), Limit: c.Answer}}
-	}
-	j.Activity = Starting
-	j.start(jobchange.Order{Reason: registry.SpotCheckForReport, Targets: targets, Reported: c.Cell.ID()})
+	return count
 }
 
-// countFruitless counts the size's spot checks, but is below 0 if the last one has to be followed up.
-func (c reportCase) countFruitless() int {
-	if c.outcome(0) == registry.SpotCheckMissed {
-		return -1
+// FindDue returns the size that a policy should measure now. A job has one measured at a time, and waits for its spot
+// checks and sweeps, since their outcome may explain all its reports. Sizes that have had no run come first, and among
+// them the largest.
+func FindDue(v registry.View, inquiries []Inquiry, statuses []Status) (Inquiry, bool) {
+	open := lists.Keep(v.ListReportSweeps(), func(s *registry.Sweep) bool { return s.Reported.Ended == 0 })
+	due := lists.Keep(inquiries, func(i Inquiry) bool {
+		isRunning := func(s *registry.Sweep) bool { return i.Size.isOfJob(v.ReportedRecord(s)) }
+		return i.Stage == Due && !slices.ContainsFunc(open, isRunning) && !IsBusy(statuses, i.Origin, i.Cell)
+	})
+	if len(due) == 0 {
+		return Inquiry{}, false
 	}
-	return len(c.checks)
+	return slices.MinFunc(due, func(a, b Inquiry) int {
+		return cmp.Or(a.sweeps-b.sweeps, cmp.Compare(b.Boundary, a.Boundary))
+	}), true
+}
+
+// IsBusy reports whether a cell's version of its job is being checked or swept on its GPU model and driver.
+func IsBusy(statuses []Status, origin proto.Origin, cell proto.Cell) bool {
+	return slices.ContainsFunc(statuses, func(s Status) bool {
+		isOfCell := s.Pool() == proto.PoolOf(origin, cell.GPU, cell.Driver) && s.Workload.Equal(cell.Workload)
+		return isOfCell && s.Activity != Idle && s.Obstacle == NoObstacle
+	})
 }

@@ -3,10 +3,13 @@ package jobstatus
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -30,7 +33,11 @@ func (i Inquiry) subject() string {
 	if i.Kind == registry.SuspectFullCard {
 		return string(i.Origin)
 	}
-	return fmt.Sprint(i.Origin, " ", i.Cell.Workload.Name, " ", i.Kind, " ", i.Stage)
+	stage := i.Stage
+	if stage == Due {
+		stage = Running
+	}
+	return fmt.Sprint(i.Origin, " ", i.Cell.Workload.Name, " ", i.Kind, " ", stage)
 }
 
 // summary is the latest of some inquiries, with the reports of all.
@@ -89,39 +96,98 @@ func (s summary) reportJobs() health.Finding {
 	message := fmt.Sprintf("%s: %s %s %s, %s",
 		s.Cell.Workload.Name, lists.Counted(s.reports, "job"), trouble, s.where(), state)
 	finding := health.New(health.JobsNeedMore, s.subject(), message, advice).Of(s.reports)
-	detail := fmt.Sprintf("The last job's tensors took %s. The fleet expects at most %s, and its boundary is %s. %s",
-		inMiB(s.Peak), inMiB(s.Predicted), inMiB(s.Boundary), s.detail())
-	if s.Check != nil && s.Check.Why != "" {
-		detail = "The fleet's own run: " + s.Check.Why + ". " + detail
+	detail := s.detail()
+	if s.Boundary > 0 {
+		detail = fmt.Sprintf("The fleet expected at most %s of tensors, and its boundary was %s. %s",
+			inMiB(s.Predicted), inMiB(s.Boundary), detail)
+	}
+	if s.Peak > 0 {
+		detail = fmt.Sprintf("The last job's tensors took %s. %s", inMiB(s.Peak), detail)
+	}
+	if s.Stage == Fits || s.Stage == RunFailed {
+		detail = s.describeRun() + " " + detail
 	}
 	return finding.WithDetail(detail)
 }
 
-func (s summary) describeStage() (state, advice string) {
-	remeasure := "submit its matrix with --remeasure"
-	if s.Matrix != "" {
-		remeasure = "submit the matrix " + s.Matrix + " with --remeasure"
+// describeRun names the cell that the fleet ran, and says how that went.
+func (i Inquiry) describeRun() string {
+	outcome := "failed: " + cmp.Or(i.Run.Why, string(i.Run.Outcome))
+	if i.Stage == Fits {
+		outcome = "passed"
 	}
-	switch s.Stage {
+	if peak := i.Run.Meters.PeakAllocated; i.Stage == Fits && peak != nil {
+		outcome += " with " + inMiB(*peak) + " of tensors"
+	}
+	return fmt.Sprintf("The fleet's own run of %s on agent %s, at %s, %s.",
+		i.Size.Cell, i.Run.Agent, i.Run.AppliedTime.UTC().Format(minuteLayout), outcome)
+}
+
+func (i Inquiry) describeStage() (state, advice string) {
+	const (
+		measure = "run " + inventory.RemeasureCommand
+		renew   = "renew Slurm's tables and pinned formulas"
+	)
+	switch i.Stage {
 	case Reported:
-		return "below the " + inMiB(s.Answer) + " that the fleet answers", "renew Slurm's tables and pinned formulas"
-	case Unmeasured:
-		return "and no rollout policy is measuring it", remeasure
-	case AtLimit:
-		return "and the fleet has made its runs for today", remeasure
-	case Recording:
-		return "so the fleet is running that size", "wait for it"
+		if i.Answer == 0 {
+			return "which the fleet knows not to fit the card", renew
+		}
+		return "below the " + inMiB(i.Answer) + " that the fleet answers", renew
+	case Unswept:
+		return "and the fleet has not swept it with these settings and driver", "submit a matrix that has them"
+	case Changed:
+		return "and the job has changed", "wait for its new answers, unless another finding asks for more"
 	case Waiting:
 		return "and the fleet's own run waits for an agent", "start or free one"
+	case Upgrading:
+		return "and the fleet's own run waits until all coordinators are upgraded", "upgrade them"
+	case NoPolicy:
+		return "and no rollout policy is measuring it", measure
+	case AtLimit:
+		return "and the fleet has made its runs for today", measure
+	case Paused:
+		return "and the fleet runs it again at " + i.next.UTC().Format("15:04 UTC"), "wait, or " + measure
+	case Due, Running:
+		return "so the fleet is running that size", "wait for it"
 	case Fits:
 		return "while the fleet's own run fits", "these jobs differ from what was swept, so compare inputs and weights"
 	case RunFailed:
 		return "and the fleet's own run of that size fails", "--verbose quotes it"
-	case Confirmed:
-		return "and the fleet's own run needs more too", "wait for the new answer, unless another finding asks for more"
 	case Over:
 	}
-	panic(fmt.Sprintf("jobstatus: stage %d has no finding", s.Stage))
+	panic(fmt.Sprintf("jobstatus: stage %d has no finding", i.Stage))
+}
+
+// ListCapsTooLow returns the suspicions of jobs like an answer's that ran out of memory with at least as much.
+func ListCapsTooLow(v registry.View, a answer.Recommendation) (alike []*registry.Suspicion) {
+	job := proto.Workload{Name: a.Workload, Params: a.Params}
+	for _, s := range v.Suspicions {
+		c := s.Cell
+		isSameSize := c.SeqLen == a.SeqLen && c.Batch == a.Batch && c.ChunkSize == a.ChunkSize
+		wasTooLow := s.Kind == registry.SuspectOutOfMemory && a.AllocatorCap <= s.Cap
+		if !isSameSize || !wasTooLow {
+			continue
+		}
+		isSameJob := c.Workload.WithoutVersion().Equal(job.WithoutVersion()) && maps.Equal(c.Env, a.Env)
+		if isSameJob && s.Origin == a.Origin && c.GPU == a.GPU {
+			alike = append(alike, s)
+		}
+	}
+	slices.SortFunc(alike, func(a, b *registry.Suspicion) int {
+		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.ID, b.ID))
+	})
+	return alike
+}
+
+// Note tells the next job of a size that its cap was just too low for another. It is "" if the inquiry is over.
+func (i Inquiry) Note() string {
+	if i.Stage == Over {
+		return ""
+	}
+	state, _ := i.describeStage()
+	return fmt.Sprintf("a cap of %s %s at %s, %s; if this job is like it, give it more with --margin",
+		inMiB(i.Cap), answer.TooLowForAnother, i.Last.UTC().Format(minuteLayout), state)
 }
 
 func inMiB(b proto.Bytes) string { return b.RoundUp(proto.MiB).InMiB() }

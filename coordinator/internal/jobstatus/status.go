@@ -1,8 +1,9 @@
 // Package jobstatus says where each change of a job stands: what the fleet is doing about it, what it is to do next,
 // or why it does nothing. It is pure. The leader starts the spot checks that it calls for, and the findings, `cluster
 // status` and the web UI show the same statuses, so that they cannot disagree.
+// It does the same for the sizes at which jobs have reported trouble.
 //
-// Start reading at List.
+// Start reading at List, then ListInquiries.
 package jobstatus
 
 import (
@@ -103,8 +104,10 @@ func List(f Fleet) (all []Status) {
 	for _, a := range f.Online {
 		online[a.ID] = a
 	}
+	misses := lists.Keep(view.ListReportSweeps(), func(s *registry.Sweep) bool { return s.Reported.Missed })
 	for _, d := range f.Survey.List() {
 		j := judge{Fleet: f, view: view, blocked: blocked, Status: Status{Deployment: d, Check: d.LastCheck(view)}}
+		j.miss = findUncheckedMiss(view, d, misses)
 		j.policies = findPolicies(view, f.Policies, d)
 		if len(d.Own)+len(d.Unswept)+len(j.policies) == 0 {
 			continue
@@ -136,6 +139,8 @@ type judge struct {
 	// policies are all that cover the deployment, and agents those of its GPUs that are online.
 	policies []rollout.Policy
 	agents   []proto.AgentInfo
+	// miss is the sweep of a reported size that needed more, if no spot check has followed it yet.
+	miss *registry.Sweep
 }
 
 func (j *judge) decide() Status {
@@ -158,12 +163,12 @@ func (j *judge) decide() Status {
 		j.checkCopy()
 	case j.HasDoubts():
 		j.awaitSweep()
+	case j.miss != nil:
+		j.order(registry.SpotCheckForReport, j.Survey.ListTargets(j.Deployment, j.Own))
 	case len(undigested) > 0:
 		j.checkUndigested(undigested)
 	case j.isIntervalOver():
 		j.order(registry.SpotCheckForInterval, j.Survey.ListTargets(j.Deployment, j.Own))
-	default:
-		j.checkSuspicions()
 	}
 	if j.Obstacle != NoObstacle && len(j.agents) == 0 { // nothing else can be done for these hosts
 		j.Obstacle = NoAgent
@@ -180,8 +185,14 @@ func (j *judge) findMatrix(undigested []*registry.Record) string {
 	case len(cells) == 0 && j.Policy != nil:
 		return j.Policy.Sweep.Name
 	}
-	sweeps := append(cells, j.Own...)[0].Sweeps
-	return j.view.Sweeps[sweeps[len(sweeps)-1]].Name
+	for _, r := range append(cells, j.Own...) {
+		for _, id := range slices.Backward(r.Sweeps) {
+			if sweep := j.view.Sweeps[id]; !sweep.IsForReport() {
+				return sweep.Name
+			}
+		}
+	}
+	return "of " + j.Workload.Name // only reported sizes have run under this torch
 }
 
 // findOtherVersion returns the version of the job that was swept instead of the deployment's.
@@ -289,13 +300,14 @@ func (j *judge) order(reason registry.SpotCheckReason, targets []jobchange.Targe
 	last := cmp.Or(j.Check, &registry.SpotCheck{})
 	hasFailed := last.Outcome == registry.SpotCheckFailed && last.Reason == reason
 	isPeriodic := reason == registry.SpotCheckForInterval
+	isLimited := !isPeriodic && reason != registry.SpotCheckForReport
 	switch {
 	case !registry.AllApplyVersion8(j.view.Members):
 		j.Obstacle = OldCoordinator
-	case last.Outcome == registry.SpotCheckCancelled && last.Reason == reason && !isPeriodic:
+	case last.Outcome == registry.SpotCheckCancelled && last.Reason == reason && isLimited:
 		j.Obstacle = NeedsSubmission
 	case hasFailed && j.Now.Before(findRetryTime(last)):
-	case !isPeriodic && j.HasReachedLimit(j.view, j.Now):
+	case isLimited && j.HasReachedLimit(j.view, j.Now):
 		j.Obstacle = CheckLimit
 	case !j.hasAgent():
 		j.Obstacle = NoAgent
@@ -320,6 +332,9 @@ func (j *judge) start(order jobchange.Order) {
 	if j.Policy != nil {
 		order.Policy = j.Policy.Sweep.ID
 		order.Margin = j.Policy.Margin
+	}
+	if order.Reason == registry.SpotCheckForReport {
+		order.Agent = j.miss.Rollout.Trigger.Agent
 	}
 	j.Due = &order
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
 
-// maxWaiting bounds each of an inbox's two lists. Reports of a further question are dropped until there is room.
+// maxWaiting bounds each of an inbox's two lists. Reports of a further question are dropped and counted until
+// there is room.
 const maxWaiting = 1024
 
 // Reports are some that are alike. Of jobs that had their memory, only the one with the highest peak is kept.
@@ -25,6 +26,7 @@ type Inbox struct {
 	mu sync.Mutex // guards the rest
 	// refused are the jobs that ran out of memory. They are apart, so that the many others cannot crowd them out.
 	refused, others map[string]Reports
+	dropped         int
 }
 
 // Add takes a report that was sent with the token of this name.
@@ -41,9 +43,9 @@ func (in *Inbox) Add(report jobreport.Report, token string, now time.Time) {
 	case report.Outcome == jobreport.CardFull:
 		in.addRefusedLocked(fmt.Sprintf("%q %q", report.Question.Origin, report.Host), one)
 	case report.Outcome == jobreport.OutOfMemory:
-		in.addRefusedLocked(fmt.Sprintf("%#v %d", one.Ask(), report.Cap), one)
+		in.addRefusedLocked(fmt.Sprintf("%#v %q %d", one.Ask(), report.Driver, report.Cap), one)
 	case !report.Question.ManyInputs: // the fleet predicts no peak of tensors for a loop
-		key := fmt.Sprintf("%#v", one.Ask())
+		key := fmt.Sprintf("%#v %q", one.Ask(), report.Driver)
 		earlier, isWaiting := in.others[key]
 		if report.Peak > earlier.Peak && (isWaiting || len(in.others) < maxWaiting) {
 			in.others[key] = one
@@ -61,7 +63,18 @@ func (in *Inbox) addRefusedLocked(key string, one Reports) {
 	}
 	if isWaiting || len(in.refused) < maxWaiting {
 		in.refused[key] = one
+	} else {
+		in.dropped++
 	}
+}
+
+// TakeDropped returns for how many reports of jobs that ran out of memory there was no room since the last call.
+func (in *Inbox) TakeDropped() int {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	dropped := in.dropped
+	in.dropped = 0
+	return dropped
 }
 
 // Len returns how often Take would return something now.

@@ -12,10 +12,20 @@ const (
 	NotLookedAtFiles    = "not looked at the job's files"
 )
 
-// HostNotes returns the notes on which hosts run which version of the job, and on stopped agents. They are no warnings,
-// but explain an amount that has moved, or one that may have to.
+// TooLowForAnother is in the note that a job of the same size has just run out of memory under this cap.
+const TooLowForAnother = "was too low for another job of this size"
+
+// ReportNotes returns the notes on how other jobs have fared under this cap. They are no warnings, since a job's report
+// is only a hint.
+func (r Recommendation) ReportNotes() []string {
+	return lists.Keep(r.Notes, func(note string) bool { return strings.Contains(note, TooLowForAnother) })
+}
+
+// HostNotes returns the notes on which hosts run which version of the job, on stopped agents, and on other jobs. They
+// are no warnings, but explain an amount that has moved, or one that may have to.
 func (r Recommendation) HostNotes() []string {
-	return lists.Keep(r.Notes, func(note string) bool {
+	onHosts := lists.Keep(r.Notes, func(note string) bool {
 		return strings.Contains(note, HoldsForEachVersion) || strings.Contains(note, NotLookedAtFiles)
 	})
+	return append(onHosts, r.ReportNotes()...)
 }

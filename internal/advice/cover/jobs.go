@@ -35,10 +35,6 @@ func (i *Installed) explainChange(job Job) string {
 		return ""
 	}
 	d := i.Survey.Find(i.GPU, has)
-	if size, hasMissed := d.FindMiss(view, job.Question); hasMissed {
-		return fmt.Sprintf("where the fleet's own run of length %d, batch %d needed more; %s",
-			size.SeqLen, size.Batch, describeProgress(view, d))
-	}
 	if has.Workload.Equal(w) && d.Covers(job.Question) {
 		return ""
 	}

@@ -140,7 +140,7 @@ func (s scope) allocatorNeed(r *registry.Record) proto.Bytes {
 	if r.Prediction != nil && !r.IsCoarse() {
 		need = max(need, r.Prediction.Boundary.Boundary)
 	}
-	return s.inAllocator(r, need)
+	return max(s.inAllocator(r, need), furtherNeed(r))
 }
 
 // inAllocator returns the allocator's part of an amount under a cell's kind of quota.

@@ -50,7 +50,7 @@ func findBoundary(in *query) (f finding, err error) {
 		return finding{}, err
 	}
 	f.Survive = f.Survive.RoundUp(f.Step)
-	return coverScripts(in, raiseAboveFailures(in, f)), nil
+	return coverScripts(in, raiseAboveFailures(in, raiseToFurtherRuns(in, f))), nil
 }
 
 // findFirst tries methods of finding a job's memory need until one succeeds. It keeps the notes of those that failed.

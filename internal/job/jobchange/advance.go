@@ -26,21 +26,23 @@ func Advance(
 	v registry.View, check *registry.SpotCheck, takesWork func(proto.AgentID) bool, now time.Time,
 ) (update registry.UpdateJobs) {
 	job := v.Jobs.Known[check.Job]
-	if sweep := v.Sweeps[check.Sweep]; sweep == nil || sweep.Cancelled {
-		return end(v, check, registry.SpotCheckCancelled, "", now)
-	}
-	if !isStillInQuestion(job, check) {
+	sweep := v.Sweeps[check.Sweep]
+	isCancelled := sweep == nil || sweep.Cancelled
+	if !isCancelled && !isStillInQuestion(job, check) {
 		return end(v, check, registry.SpotCheckInterrupted, "the job has another version now", now)
 	}
 	found := compareCells(v, check)
 	hosts := findHosts(v, check)
 	isUnserved := !slices.ContainsFunc(hosts, takesWork) && now.Sub(found.lastRun) > agentPatience
+	isSameVersion := found.waiting == 0 && found.failure == "" && found.difference == ""
 	switch {
-	case found.difference != "" && isOfUnsweptSize(v, check): // that does not tell whether the job has changed
-		update = end(v, check, registry.SpotCheckMissed, found.difference, now)
+	case isCancelled:
+		update = end(v, check, registry.SpotCheckCancelled, "", now)
 	case found.difference != "" && job != nil:
 		return renew(v, check, found.difference, now)
-	case found.waiting == 0 && found.failure == "" && found.difference == "":
+	case isSameVersion && found.higher != "":
+		update = end(v, check, registry.SpotCheckMissed, found.higher, now)
+	case isSameVersion:
 		update = end(v, check, registry.SpotCheckSame, "", now)
 	case len(hosts) == 0:
 		update = end(v, check, registry.SpotCheckInterrupted, "its hosts have another copy now", now)
@@ -49,9 +51,12 @@ func Advance(
 	case isUnserved:
 		update = end(v, check, registry.SpotCheckInterrupted, "none of its agents took work", now)
 	default:
-		update.Rechecks = found.chooseRepeats()
+		return registry.UpdateJobs{Rechecks: found.chooseRepeats(), Confirm: found.confirmations}
 	}
 	update.Confirm = found.confirmations
+	if check.Reason != registry.SpotCheckForCopy { // the copy ran as the version that it has
+		update.Confirm = append(update.Confirm, found.leftOver...)
+	}
 	return update
 }
 
@@ -62,10 +67,6 @@ func isStillInQuestion(job *registry.Job, check *registry.SpotCheck) bool {
 		return check.Copy == ""
 	}
 	return known.Pending || known.Version == check.Workload.JobVersion()
-}
-
-func isOfUnsweptSize(v registry.View, check *registry.SpotCheck) bool {
-	return slices.ContainsFunc(listRecords(v, check), func(r *registry.Record) bool { return r.Recheck.Of == "" })
 }
 
 // findHosts returns the GPUs, online or not, whose agents could run a check's cells.
@@ -91,11 +92,14 @@ type findings struct {
 	// isRepeating says that a cell is being recorded again, and varies that one was the same only by its variation.
 	isRepeating, varies bool
 	confirmations       []registry.Confirmation
-	// difference describes the first cell that differs, and failure the first that was given up.
-	difference, failure string
-	passes, crashes     int
-	lastCrash           string
-	lastRun             time.Time
+	// leftOver has the higher runs of the cells that are not confirmed.
+	leftOver []registry.Confirmation
+	// difference describes the first cell that differs, and failure the first that was given up. higher describes one
+	// that is of the same version, but took more in some run.
+	difference, failure, higher string
+	passes, crashes             int
+	lastCrash                   string
+	lastRun                     time.Time
 }
 
 func compareCells(v registry.View, check *registry.SpotCheck) findings {
@@ -105,9 +109,14 @@ func compareCells(v registry.View, check *registry.SpotCheck) findings {
 	for _, r := range records {
 		found.countRuns(r)
 		old := v.Records.Get(registry.Key{Origin: check.Origin, Cell: r.Recheck.Of})
-		switch verdict, why := compareCell(r, old, check.Margin, anyVaries); verdict {
+		verdict, why := compareCell(r, old, rulesOf(v, check, anyVaries))
+		higher := findHigherRuns(v, r, old)
+		if verdict != same && higher != nil {
+			found.leftOver = append(found.leftOver, registry.Confirmation{Key: old.Key, Alike: old.Alike, Runs: higher})
+		}
+		switch verdict {
 		case same:
-			found.addSame(v.Jobs.Known[check.Job], r, old)
+			found.addSame(v.Jobs.Known[check.Job], r, old, higher)
 		case different:
 			found.difference = cmp.Or(found.difference, why)
 		case failed:
@@ -138,15 +147,20 @@ func (f *findings) countRuns(r *registry.Record) {
 
 func quote(run registry.Run) string { return cmp.Or(run.Why, string(run.Outcome)) }
 
-// addSame notes that a cell's copy allocates as the old one did. job and old may be nil.
-func (f *findings) addSame(job *registry.Job, r, old *registry.Record) {
+// addSame notes that a cell's copy is of the old one's version, which gets its higher runs. job and old may be nil.
+func (f *findings) addSame(job *registry.Job, r, old *registry.Record, higher []registry.Run) {
 	f.varies = f.varies || r.Recheck.Recordings > 1
 	if job == nil || old == nil {
 		return
 	}
+	if higher != nil || slices.ContainsFunc(r.Runs, isRunOf(old)) {
+		f.higher = r.Cell.String() + " took more than in any earlier run"
+	}
 	// A run that filled the card says which copy it was, too.
 	ran := cmp.Or(findMaker(r).Copy, r.Runs[len(r.Runs)-1].Copy)
-	if confirmation := confirm(job, old, ran); !slices.Equal(confirmation.Alike, old.Alike) {
+	confirmation := confirm(job, old, ran)
+	confirmation.Runs = higher
+	if higher != nil || !slices.Equal(confirmation.Alike, old.Alike) {
 		f.confirmations = append(f.confirmations, confirmation)
 	}
 }
@@ -179,7 +193,8 @@ func end(
 		return update
 	}
 	job := jobOf(v, check.Origin, check.Workload)
-	if known := job.Copy(check.Copy); known != nil && outcome == registry.SpotCheckSame {
+	isSameVersion := outcome == registry.SpotCheckSame || outcome == registry.SpotCheckMissed
+	if known := job.Copy(check.Copy); known != nil && isSameVersion {
 		known.Pending = false
 		known.Version = check.Workload.JobVersion()
 	}

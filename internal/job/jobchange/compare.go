@@ -16,6 +16,9 @@ const (
 	equalRecordings = 3
 	// maxRecordings is how many it gets if it does. With fewer, one of 60 unchanged cells would often seem to differ.
 	maxRecordings = 10
+	// An edit that raises a peak by more than this share and amount makes a new version, however much the job varies.
+	editShare = 0.1
+	editBytes = 32 * proto.MiB
 )
 
 // verdict is what the runs of one cell of a spot check say so far.
@@ -31,9 +34,23 @@ const (
 	failed
 )
 
+// rules are the same for all cells of a spot check.
+type rules struct {
+	reason registry.SpotCheckReason
+	margin proto.Bytes
+	// knownToVary says that runs of the job have differed from each other.
+	knownToVary bool
+	// losesRuns says that a coordinator is too old for higher runs to be added to the old cell.
+	losesRuns bool
+}
+
+func rulesOf(v registry.View, check *registry.SpotCheck, anyVaries bool) rules {
+	return rules{check.Reason, check.Margin, anyVaries, !registry.AllApplyVersion9(v.Members)}
+}
+
 // compareCell holds a cell of a spot check against the old one, which may be nil. It explains a difference or a
-// failure. anyVaries says that the recordings of some cell of the check differ from each other.
-func compareCell(r, old *registry.Record, margin proto.Bytes, anyVaries bool) (verdict, string) {
+// failure.
+func compareCell(r, old *registry.Record, by rules) (verdict, string) {
 	if r.AwaitsRecording() {
 		return awaited, ""
 	}
@@ -53,9 +70,12 @@ func compareCell(r, old *registry.Record, margin proto.Bytes, anyVaries bool) (v
 	case old.Recording() == nil: // it was retracted or removed meanwhile
 		return same, ""
 	}
-	c := comparison{before: listSamples(old), now: listSamples(r)}
-	c.knownToVary = anyVaries || (old.Prediction != nil && old.Prediction.Varies)
-	return c.decide(margin), c.describe(r.Cell)
+	c := comparison{before: listSamples(old), now: listSamples(r), rules: by}
+	if by.reason == registry.SpotCheckForReport { // the run that missed is in question, and shows no usual variation
+		c.before = c.before[:1]
+	}
+	c.knownToVary = c.knownToVary || (old.Prediction != nil && old.Prediction.Varies)
+	return c.decide(), c.describe(r.Cell)
 }
 
 // compareWithLimit decides a cell that has no earlier recording. Its result stands if it is enough for the new one.
@@ -122,23 +142,23 @@ func differ(samples []sample) bool {
 // comparison has one cell's recordings from before and from the spot check. Neither list is empty.
 type comparison struct {
 	before, now []sample
-	// knownToVary says that other runs of the job have differed from each other.
-	knownToVary bool
+	rules
 }
 
 // decide needs one run if that allocates as before, or very differently. Otherwise further runs show whether the job
 // varies by itself. If it does, its peaks may differ from the old ones by as much as they do from run to run.
-func (c comparison) decide(margin proto.Bytes) verdict {
+func (c comparison) decide() verdict {
 	old := c.before[0]
-	contextHolds := slices.ContainsFunc(c.now, func(s sample) bool { return s.outsideGrowth(old) <= margin })
+	contextHolds := slices.ContainsFunc(c.now, func(s sample) bool { return s.outsideGrowth(old) <= c.margin })
 	isRepeated := slices.ContainsFunc(c.now, func(s sample) bool {
 		return slices.ContainsFunc(c.before, s.allocatesLike)
 	})
 	first := c.now[0].allocated
 	isFarOff := first > 2*old.allocated || 2*first < old.allocated
-	mayBeNoise := c.varies() && contextHolds
+	mayBeSame := contextHolds && !c.hasOutgrown()
+	mayBeNoise := c.varies() && mayBeSame
 	switch {
-	case isRepeated && contextHolds:
+	case isRepeated && mayBeSame:
 		return same
 	case isFarOff && !c.knownToVary:
 		return different
@@ -150,10 +170,21 @@ func (c comparison) decide(margin proto.Bytes) verdict {
 	return different
 }
 
-// describe says how the first recordings differ.
+// hasOutgrown reports whether a new recording lies too far above all old ones to be of the same version.
+func (c comparison) hasOutgrown() bool {
+	before := slices.Max(lists.Map(c.before, sample.peakAllocated))
+	growth := slices.Max(lists.Map(c.now, sample.peakAllocated)) - before
+	if c.losesRuns {
+		reserved := func(samples []sample) proto.Bytes { return slices.Max(lists.Map(samples, sample.peakReserved)) }
+		return growth > 0 || reserved(c.now) > reserved(c.before)
+	}
+	return c.reason == registry.SpotCheckForCopy && growth > max(editBytes, proto.Bytes(editShare*float64(before)))
+}
+
+// describe says how the highest new recording differs from the first old one.
 func (c comparison) describe(cell proto.Cell) string {
 	old := c.before[0].allocated.RoundUp(proto.MiB)
-	now := c.now[0].allocated.RoundUp(proto.MiB)
+	now := slices.Max(lists.Map(c.now, sample.peakAllocated)).RoundUp(proto.MiB)
 	if old == now {
 		return cell.String() + " uses its memory differently"
 	}
@@ -166,12 +197,16 @@ func (s sample) peakReserved() proto.Bytes  { return s.reserved }
 func (c comparison) varies() bool { return c.knownToVary || differ(c.before) || differ(c.now) }
 
 // isWithinSpread reports whether the gap between the old and the new peaks is no wider than either's own spread.
+// Unless the job was edited, lower peaks are no gap: its highest run so far may come again.
 func (c comparison) isWithinSpread() bool {
 	for _, peak := range []func(sample) proto.Bytes{sample.peakAllocated, sample.peakReserved} {
 		before := lists.Map(c.before, peak)
 		now := lists.Map(c.now, peak)
 		spread := max(slices.Max(before)-slices.Min(before), slices.Max(now)-slices.Min(now))
-		gap := max(slices.Min(now)-slices.Max(before), slices.Min(before)-slices.Max(now))
+		gap := slices.Min(now) - slices.Max(before)
+		if c.reason == registry.SpotCheckForCopy {
+			gap = max(gap, slices.Min(before)-slices.Max(now))
+		}
 		if gap > spread {
 			return false
 		}

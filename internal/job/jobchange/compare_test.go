@@ -20,6 +20,8 @@ func withOutside(s sample, outside, context proto.Bytes) sample {
 	return s
 }
 
+var afterEdit = rules{reason: registry.SpotCheckForCopy, margin: registry.Tolerance}
+
 func thrice(s sample) []sample { return []sample{s, s, s} }
 
 func TestWhatASpotCheckDecides(t *testing.T) {
@@ -38,12 +40,14 @@ func TestWhatASpotCheckDecides(t *testing.T) {
 		"another order with the same peak": {old, thrice(recorded("b", 1000)), different},
 		"another order in every run":       {old, []sample{recorded("b", 1000), recorded("c", 1000)}, same},
 		"peaks that vary around the old":   {old, []sample{recorded("b", 1020), recorded("c", 990)}, same},
-		"peaks that vary above the old":    {old, []sample{recorded("b", 1100), recorded("c", 1110)}, undecided},
+		"peaks that vary above the old":    {old, []sample{recorded("b", 1050), recorded("c", 1060)}, undecided},
+		"one equal run after a higher one": {old, []sample{recorded("b", 1500), old, old}, different},
+		"peaks that vary far above":        {old, []sample{recorded("b", 1400), recorded("c", 1200), old}, different},
 		"more outside the allocator":       {old, thrice(grown), different},
 		"a GPU with a larger context":      {old, []sample{withOutside(old, 900, 800)}, same},
 	} {
-		check := comparison{before: []sample{c.before}, now: c.now}
-		if got := check.decide(registry.Tolerance); got != c.want {
+		check := comparison{before: []sample{c.before}, now: c.now, rules: afterEdit}
+		if got := check.decide(); got != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
@@ -59,11 +63,11 @@ func TestAJobWhoseAllocationsVary(t *testing.T) {
 	const trials = 1000
 	countSame := func(added proto.Bytes) (passed int) {
 		for range trials {
-			check := comparison{before: []sample{record(1000)}, now: []sample{record(1000 + added)}}
-			for check.decide(registry.Tolerance) == undecided {
+			check := comparison{before: []sample{record(1000)}, now: []sample{record(1000 + added)}, rules: afterEdit}
+			for check.decide() == undecided {
 				check.now = append(check.now, record(1000+added))
 			}
-			if check.decide(registry.Tolerance) == same {
+			if check.decide() == same {
 				passed++
 			}
 		}

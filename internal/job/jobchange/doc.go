@@ -8,5 +8,6 @@
 // One rule decides the rest: a cell's result holds for the copy that ran it, and for those that have recorded the same
 // allocations in that very cell. Survey finds the cells of which that is not known, and answers that rest on them
 // warn. A spot check records each of them (Start). If all are the same, a new copy joins the old version. Otherwise it
-// gets a version of its own, and the sweep of that version takes the recordings over (Advance).
+// gets a version of its own, and the sweep of that version takes the recordings over (Advance). A recording
+// that is higher than any before it is never lost: it goes to the new version's cell, or else to the old one.
 package jobchange

@@ -30,8 +30,8 @@ type Order struct {
 	Margin proto.Bytes
 	// Targets are the cells, in the order in which they are to run.
 	Targets []Target
-	// Reported is as in registry.SpotCheck.
-	Reported proto.CellID
+	// Agent, if set, is to make the runs if it can.
+	Agent proto.AgentID
 }
 
 // Target is a cell to record. It is compared with the recordings of the cell Of or, if Limit is set, must need no more
@@ -74,21 +74,21 @@ func Start(v registry.View, d Deployment, order Order, now time.Time) registry.U
 		Trial:    cmp.Or(findTrial(v, d.JobID(), d.State.Copy), string(name)),
 		Cells:    len(order.Targets),
 		Margin:   max(order.Margin, registry.Tolerance),
-		Reported: order.Reported,
 		Index:    v.AppliedIndex,
 		Started:  now,
 	}
-	if last := d.LastCheck(v); last != nil && last.Outcome == registry.SpotCheckFailed && last.Reported == "" {
+	if last := d.LastCheck(v); last != nil && last.Outcome == registry.SpotCheckFailed {
 		check.Failures = last.Failures + 1
 		check.Why = last.Why
 	}
 	update := registry.UpdateJobs{SpotChecks: []registry.SpotCheck{check}}
+	trigger := proto.RolloutTrigger{Kind: proto.TriggerSpotCheck, Of: order.Policy, Agent: order.Agent}
 	update.Sweep = &registry.AddSweep{
 		ID:      check.Sweep,
 		Name:    SweepName,
 		Origin:  d.Origin,
 		Search:  proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyNone},
-		Rollout: &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: proto.TriggerSpotCheck, Of: order.Policy}},
+		Rollout: &proto.Rollout{Trigger: &trigger},
 	}
 	torch := chooseTorch(v, d)
 	for rank, target := range order.Targets {
@@ -147,23 +147,11 @@ func (d Deployment) LastCheck(v registry.View) *registry.SpotCheck {
 	return nil
 }
 
-// FindMiss returns a size of a question at which a spot check needed more than the fleet answers, as long as that size
-// has no result of its own.
-func (d Deployment) FindMiss(v registry.View, q Question) (proto.Cell, bool) {
-	for _, s := range v.ListSuspicions() {
-		if !s.Cell.Workload.Equal(d.Workload) || !q.isAbout(s.Cell) || !q.includes(s.Cell) {
-			continue
-		}
-		id := s.Cell.ID()
-		hasMissed := slices.ContainsFunc(d.ListChecks(v), func(check *registry.SpotCheck) bool {
-			return check.Reported == id && check.Outcome == registry.SpotCheckMissed
-		})
-		result := v.Records.Get(registry.Key{Origin: d.Origin, Cell: id})
-		if hasMissed && (result == nil || result.Settled == nil) {
-			return s.Cell, true
-		}
-	}
-	return proto.Cell{}, false
+// FollowsMiss reports whether a version was found by the spot check after a miss. No daily limit holds its sweep back.
+func FollowsMiss(v registry.View, w proto.Workload) bool {
+	return len(v.Jobs.ListSpotChecks(func(c *registry.SpotCheck) bool {
+		return c.Reason == registry.SpotCheckForReport && c.Trial == w.JobVersion()
+	})) > 0
 }
 
 // HasReachedLimit reports whether a deployment's job has had MaxChecksPerDay.

@@ -111,13 +111,17 @@ func (s *Survey) FindAgent(a proto.AgentInfo, w proto.Workload) (Deployment, boo
 }
 
 // listRecordsLocked returns the cells of all versions of a deployment's job on its GPU model and driver. Check runs
-// are left out, and so are the cells of spot checks.
+// are left out, and so are the cells of spot checks, and reported sizes until they have a result.
 func (s *Survey) listRecordsLocked(d Deployment) []*registry.Record {
 	name := d.Workload.Name
 	if _, known := s.records[name]; !known {
 		var all []*registry.Record
 		for _, r := range s.view.Records.All() {
-			if r.Cell.Workload.Name == name && len(r.Sweeps) > 0 && r.Recheck == nil {
+			if r.Cell.Workload.Name != name || len(r.Sweeps) == 0 || r.Recheck != nil {
+				continue
+			}
+			isFinished := r.InForce().Settled != nil && HasResult(r)
+			if isFinished || !s.view.IsOnlyReported(r) {
 				all = append(all, r)
 			}
 		}

@@ -101,11 +101,11 @@ func (a *app) runDiff(ctx context.Context, plan diffPlan, f diffFlags, asked dif
 		if r := sides[1].Report.Rollout; f.asJudged && r != nil && r.Verdict != nil {
 			options.Margin, options.Confidence = r.Verdict.Margin, r.Verdict.Confidence
 		}
-		doc, err := diff.Sweeps(sides[0].Side, sides[1].Side, options)
+		doc, err := a.compareSides(ctx, sides, options)
 		if err != nil {
-			return exitcode.WrongInput(err)
+			return err
 		}
-		docs = append(docs, a.askFleet(ctx, sides, doc))
+		docs = append(docs, doc)
 	}
 	byUrgency := slices.SortedStableFunc(slices.Values(docs), func(x, y diff.Document) int { return diff.Urgency(y.Report.Action) - diff.Urgency(x.Report.Action) })
 	if err := a.writeDiffs(f, byUrgency); err != nil {

@@ -14,12 +14,29 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // diffSide is one side of a comparison; client is nil for a file.
 type diffSide struct {
 	diff.Side
 	client *api.Client
+}
+
+// compareSides returns the report on two sides. Only the fleet has that of a miss, whose sweep is on both.
+func (a *app) compareSides(ctx context.Context, sides [2]diffSide, options diff.Options) (diff.Document, error) {
+	after := sides[1].Report
+	trigger := cmp.Or(after.Rollout, &proto.Rollout{}).Trigger
+	isOfReport := trigger != nil && trigger.Kind == registry.TriggerReport
+	if isOfReport && sides[1].client != nil && sides[0].Report.Matrix.ID == after.Matrix.ID {
+		found, err := sides[1].client.CompareSweeps(ctx, url.Values{"after": {string(after.Matrix.ID)}})
+		return found.Document, a.Explain(err)
+	}
+	doc, err := diff.Sweeps(sides[0].Side, sides[1].Side, options)
+	if err != nil {
+		return doc, exitcode.WrongInput(err)
+	}
+	return a.askFleet(ctx, sides, doc), nil
 }
 
 // askFleet returns the fleet's version of a comparison of its own sweeps, which has the caps and reserves that it

@@ -6,6 +6,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // describeRolloutState says what a sweep has to do with a new stack, a line each.
@@ -34,6 +35,8 @@ func describeRolloutState(report proto.Report) (lines []string) {
 		switch {
 		case t.Kind == proto.TriggerSpotCheck:
 			say("a spot check: it records each cell again, and is removed when it has ended")
+		case t.Kind == registry.TriggerReport:
+			say("it measures a size at which jobs have reported that they need more")
 		case r.Job != nil:
 			say("started automatically: agent %s has a changed job, for the rollout policy of %s", t.Agent, t.Of)
 		case t.Kind == proto.TriggerNewStack && t.Stack != nil && (t.NewTorch || t.Repeats > 0):

@@ -179,6 +179,9 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 		fmt.Fprintln(a.Err, "fleetctl:", assumption)
 	}
 	a.printWarnings(lists.AddNew(warnings, q.WarnOfMemory(r)))
+	for _, note := range r.ReportNotes() {
+		fmt.Fprintln(a.Err, "fleetctl: note:", cli.OneLine(note))
+	}
 	return r.Quota, ctx.Err()
 }
 

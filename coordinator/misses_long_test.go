@@ -1,0 +1,388 @@
+//go:build long
+
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// findAnswerBelowRun holds the caps against every recording of the scripts that the GPUs have now.
+func (r *rig) findAnswerBelowRun() error {
+	adviser := r.fullAdviser()
+	peaks := map[int]proto.Bytes{}
+	for _, g := range r.gpus {
+		for _, run := range g.job.recordings {
+			peaks[run.cell.SeqLen] = max(peaks[run.cell.SeqLen], run.peak)
+		}
+	}
+	for length, peak := range peaks {
+		a, err := adviser.Recommend(questionAbout(length))
+		if err != nil || a.AllocatorCap < peak {
+			return fmt.Errorf("a run of length %d took %s, and its cap is %s (%v)",
+				length, peak.InMiB(), a.AllocatorCap.InMiB(), err)
+		}
+		formula := r.formulaReserve(length)
+		if formula > 0 && formula < peak && a.NotCovered == nil && r.isAtRest() {
+			return fmt.Errorf("a run of length %d took %s, and the formula gives %s", length, peak.InMiB(), formula.InMiB())
+		}
+	}
+	return nil
+}
+
+// isAtRest reports whether the last entry of the log is older than a step.
+func (r *rig) isAtRest() bool { return r.now.Sub(r.replica.View().AppliedTime) > 5*time.Second }
+
+// remeasureWhatIsDue does what "fleetctl matrix submit --remeasure" does without a file.
+func (r *rig) remeasureWhatIsDue() {
+	r.t.Helper()
+	for {
+		reply, err := r.c.Submit(r.t.Context(), SubmitRequest{Origin: proto.OriginMeasured, Remeasure: true})
+		if refused, isRefused := errors.AsType[*RefusedError](err); isRefused && refused.Why == NothingOutdated {
+			return
+		}
+		r.must(err)
+		if reply.Last {
+			return
+		}
+	}
+}
+
+// wantReserve fails unless a length gets at least some amount, without a warning.
+func (r *rig) wantReserve(length int, least proto.Bytes) {
+	r.t.Helper()
+	if a := r.quotaOf(length); a.Card < least || a.Warnings() != nil {
+		r.t.Fatalf("length %d gets %s, want %s; its warnings are %q, and the findings %q",
+			length, a.Card, least, a.Warnings(), r.listReported())
+	}
+}
+
+// newMissRig returns a GPU whose script is large at one length only, and has been swept under a policy.
+func newMissRig(t *testing.T, memory *cardMemory, length int) *rig {
+	r := newRig(t, memory, sameDriver(1)...)
+	r.install(largeScript + onlyAt(length))
+	r.submitPolicy("seq_len: [64, 68, 72], driver: installed", uncertified)
+	r.settle()
+	r.takeRuns()
+	return r
+}
+
+func TestNoRunIsForgotten(t *testing.T) {
+	t.Parallel()
+	memory := newCardMemory()
+	for name, test := range map[string]func(*testing.T, *cardMemory){
+		"an edit that makes the peak vary is not the same":   testVaryingEdit,
+		"a higher run at an interval stays with its cell":    testHigherRunAtInterval,
+		"an edit's run counts while its sweep has to wait":   testRunOfUnsweptVersion,
+		"a recording counts although test runs took less":    testRecordingAboveTestRuns,
+		"a miss of the day's last run outlives its report":   testMissAtTheLimit,
+		"a miss outlives a flood of reports and its leader":  testMissAmongManyReports,
+		"a miss is measured for a new version and driver":    testMissIsKept,
+		"no daily limit holds back what follows from a miss": testMissIgnoresLimit,
+		"the finding's command measures an unswept size":     testRemedyReachesTheSize,
+		"a report is run under its own driver":               testReportsDriver,
+		"a report is run on its own host":                    testReportsHost,
+		"a report is run with its own settings and size":     testReportsSettings,
+		"a report gets no variable of its own into a run":    testReportsVariables,
+		"a report of a size without an answer is measured":   testReportWithoutAnswer,
+		"a finding cites no run from before the report":      testFindingCitesNoOlderRun,
+		"the next job is told until its cap has risen":       testNextJobIsTold,
+		"reports wait for a coordinator of 0.9.0":            testReportsWaitForUpgrade,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, memory) })
+	}
+}
+
+func testVaryingEdit(t *testing.T, memory *cardMemory) {
+	for _, byTurns := range [][2]proto.Bytes{{4 * proto.GiB, 0}, {2 * proto.GiB, 4 * proto.GiB}} {
+		r := newPolicyRig(t, memory, 1, "seq_len: 64, driver: installed")
+		before := r.quotaOf(64)
+		r.install(smallScript + "# now with random crops")
+		job := r.gpus[0].job
+		job.noise = func() proto.Bytes { return byTurns[len(job.recordings)%2] }
+		r.restLong()
+		r.wantReserve(64, before.Survive+4*proto.GiB)
+		if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckNewVersion {
+			t.Errorf("with %v more by turns, the spot check says %q", byTurns, check.Outcome)
+		}
+	}
+}
+
+func testHigherRunAtInterval(t *testing.T, memory *cardMemory) {
+	r, _ := newJobRig(t, memory, "rollout: {on: new-stack, spot_check: 12h}")
+	before := r.quotaOf(65)
+	isFirst := true
+	for _, g := range r.gpus {
+		g.job.noise = func() (more proto.Bytes) {
+			if isFirst {
+				more = proto.GiB
+			}
+			isFirst = false
+			return more
+		}
+	}
+	for _, want := range []registry.SpotCheckOutcome{registry.SpotCheckMissed, registry.SpotCheckSame} {
+		r.wait(13 * time.Hour)
+		r.elect()
+		r.restLong()
+		r.must(r.findAnswerBelowRun())
+		if got := r.lastSpotCheck().Outcome; got != want {
+			t.Errorf("the spot check says %q, want %q", got, want)
+		}
+	}
+	r.wantSweeps(1)
+	if largest := max(r.quotaOf(64).Survive, r.quotaOf(65).Survive); largest < before.Survive+proto.GiB/2 {
+		t.Errorf("the boundary was %s, and is %s", before.Survive, largest)
+	}
+}
+
+func testRunOfUnsweptVersion(t *testing.T, memory *cardMemory) {
+	r, _ := newJobRig(t, memory, "rollout: {on: new-stack, max_per_day: 1}")
+	r.install(largeScript + onlyAt(64))
+	r.restLong()
+	r.install(largeScript)
+	r.restLong()
+	r.wait(time.Hour)
+	r.restLong()
+	r.wantFinding("max_per_day")
+	if a := r.quotaOf(65); a.Card < largeReserve {
+		t.Errorf("length 65 gets %s", a.Card)
+	}
+}
+
+func testMissAtTheLimit(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 65)
+	for _, length := range []int{71, 70, 69, 65} {
+		r.send(r.reportAt(length, jobreport.OutOfMemory))
+		r.settle()
+	}
+	r.wantReserve(65, largeReserve)
+	if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckSame {
+		t.Errorf("the spot check after the miss is %+v", check)
+	}
+	r.wait(26 * time.Hour)
+	r.restLong()
+	r.wantReported()
+	r.wantReserve(65, largeReserve)
+}
+
+func testMissAmongManyReports(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 65)
+	r.send(r.reportAt(65, jobreport.OutOfMemory))
+	for len(r.gpus[0].job.ran) == 0 {
+		r.step()
+	}
+	r.elect()
+	lie := r.reportAt(64, jobreport.OutOfMemory)
+	for range 32 {
+		lie.Question.ChunkSize++
+		r.send(lie)
+	}
+	r.restLong()
+	r.wantReserve(65, largeReserve)
+	if check := r.lastSpotCheck(); check.Reason != registry.SpotCheckForReport {
+		t.Errorf("the last spot check is %+v", check)
+	}
+}
+
+func testMissIsKept(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 65)
+	r.send(r.reportAt(65, jobreport.OutOfMemory))
+	r.restLong()
+	r.install(largeScript + onlyAt(65) + "# and a little larger")
+	r.gpus[0].job.noise = func() proto.Bytes { return 100 * proto.MiB }
+	r.restLong()
+	r.wantReserve(65, largeReserve)
+	r.gpus[0].Driver = nextDriver
+	r.restLong()
+	r.wantReserve(65, largeReserve)
+	if a := r.quotaOf(65); a.Driver != nextDriver || a.Params[proto.ParamJobVersion] == "" {
+		t.Errorf("the answer is for driver %s and %v", a.Driver, a.Params)
+	}
+	r.wantFinding()
+}
+
+func testMissIgnoresLimit(t *testing.T, memory *cardMemory) {
+	r, _ := newJobRig(t, memory, "rollout: {on: new-stack, max_per_day: 1}")
+	r.install(largeScript + onlyAt(64))
+	r.restLong()
+	for _, g := range r.gpus {
+		g.job.heavy = true
+	}
+	r.send(r.reportAt(65, jobreport.OutOfMemory))
+	r.restLong()
+	r.wantReserve(65, largeReserve)
+	r.wantFinding()
+	if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckNewVersion {
+		t.Errorf("the spot check after the miss is %+v", check)
+	}
+}
+
+func testRecordingAboveTestRuns(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, sameDriver(1)...)
+	r.install(smallScript)
+	r.gpus[0].job.noise = func() proto.Bytes { return proto.GiB }
+	r.sweepMatrix("plain", "seq_len: 64, driver: installed")
+	if err := r.findAnswerBelowRun(); err != nil {
+		t.Errorf("%v; the cell is %s", err, r.quotaOf(64).CellState)
+	}
+}
+
+func testRemedyReachesTheSize(t *testing.T, memory *cardMemory) {
+	withMatrix := func(r *rig) { r.submitMatrix("plain", threeLengths, uncertified, true) }
+	for _, remedy := range []func(*rig){(*rig).remeasureWhatIsDue, withMatrix} {
+		r := newRig(t, memory, sameDriver(1)...)
+		r.install(largeScript + onlyAt(67))
+		r.submitMatrix("plain", threeLengths, uncertified, false)
+		r.settle()
+		r.send(r.reportAt(67, jobreport.OutOfMemory))
+		r.restLong()
+		r.wantReported("run fleetctl matrix submit --remeasure")
+		remedy(r)
+		r.restLong()
+		r.wantReserve(67, largeReserve)
+		r.wantReported()
+	}
+}
+
+func testReportsDriver(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, sim.Driver, nextDriver)
+	r.install(smallScript)
+	r.submitPolicy(threeLengths, uncertified)
+	r.settle()
+	r.gpus[0].job.heavy = true
+	report := r.reportAt(66, jobreport.OutOfMemory)
+	if report.Question.Driver != nextDriver {
+		t.Fatalf("the question names driver %s", report.Question.Driver)
+	}
+	report.Driver = sim.Driver
+	r.send(report)
+	r.restLong()
+	r.wantReserve(66, largeReserve)
+}
+
+func testReportsHost(t *testing.T, memory *cardMemory) {
+	r := newPolicyRig(t, memory, 6, threeLengths)
+	host := r.gpus[4]
+	for _, length := range []int{65, 66, 67} {
+		report := r.reportAt(length, jobreport.OutOfMemory)
+		report.Host = host.info().Host
+		r.send(report)
+	}
+	r.restLong()
+	if onHost := len(host.job.ran); onHost != 3 || len(r.takeRuns()) != 3 {
+		t.Errorf("%d of 3 runs were made on the host that reported", onHost)
+	}
+	host.deaf = true
+	report := r.reportAt(64, jobreport.OutOfMemory)
+	report.Host = host.info().Host
+	r.send(report)
+	r.settle()
+	r.wait(time.Hour)
+	r.settle()
+	r.wantRuns(64)
+}
+
+func testReportsSettings(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 67)
+	q := questionAbout(67)
+	q.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True"}
+	before, err := r.fullAdviser().Recommend(q)
+	r.must(err)
+	report := r.reportAt(67, jobreport.OutOfMemory)
+	report.Question.Env = before.Env
+	report.Cap = before.Quota
+	r.send(report)
+	r.restLong()
+	if first := r.takeRuns()[0]; first.SeqLen != 67 || !maps.Equal(first.Env, before.Env) {
+		t.Errorf("the fleet ran %s", first)
+	}
+	after, err := r.fullAdviser().Recommend(q)
+	if err != nil || after.Card < largeReserve {
+		t.Errorf("with these settings it gets %s (%v)", after.Card, err)
+	}
+	r.wantReserve(67, largeReserve)
+	if formula := r.formulaReserve(67); formula < largeReserve {
+		t.Errorf("with the swept settings, the formula gives %s", formula)
+	}
+}
+
+func testReportsVariables(t *testing.T, memory *cardMemory) {
+	r := newPolicyRig(t, memory, 1, threeLengths)
+	report := r.reportAt(66, jobreport.OutOfMemory)
+	report.Question.Env = map[string]string{"MODE": "eval"}
+	r.send(report)
+	r.restLong()
+	r.wantRuns()
+	r.wantReported("has not swept it with these settings")
+}
+
+func testReportWithoutAnswer(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 80)
+	report := r.reportAt(72, jobreport.OutOfMemory)
+	report.Question.SeqLen = 80
+	r.send(report)
+	r.wantReported("L80 B1", "the fleet is running that size")
+	r.restLong()
+	r.wantReserve(80, largeReserve)
+}
+
+func testFindingCitesNoOlderRun(t *testing.T, memory *cardMemory) {
+	r := newPolicyRig(t, memory, 1, threeLengths)
+	for _, pause := range []time.Duration{0, time.Minute, time.Hour, 6 * time.Hour} {
+		r.wait(pause)
+		r.send(r.reportAt(66, jobreport.OutOfMemory))
+		r.settle()
+		r.wantReported("the fleet's own run fits")
+	}
+	r.gpus[0].job.heavy = true
+	r.send(r.reportAt(66, jobreport.OutOfMemory))
+	r.settle()
+	r.wantReported("has made its runs for today", "fleetctl matrix submit --remeasure")
+	r.remeasureWhatIsDue()
+	r.restLong()
+	r.wantReserve(64, largeReserve)
+}
+
+func testNextJobIsTold(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 65)
+	listNotes := func(length int) (notes []string) {
+		for _, s := range jobstatus.ListCapsTooLow(r.replica.View(), r.quotaOf(length)) {
+			notes = append(notes, r.describeFleet().Inquire(s).Note())
+		}
+		return notes
+	}
+	r.send(r.reportAt(65, jobreport.OutOfMemory))
+	if notes := listNotes(65); len(notes) != 1 || !strings.Contains(notes[0], "the fleet is running that size") {
+		t.Errorf("its own size gets the notes %q", notes)
+	}
+	if notes := listNotes(66); notes != nil {
+		t.Errorf("another size gets the notes %q", notes)
+	}
+	r.restLong()
+	if notes := listNotes(65); notes != nil {
+		t.Errorf("with its new cap it gets the notes %q", notes)
+	}
+}
+
+func testReportsWaitForUpgrade(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 65)
+	r.must(r.setMember("b", 8))
+	r.send(r.reportAt(65, jobreport.OutOfMemory))
+	r.restLong()
+	r.wantReported("until all coordinators are upgraded")
+	r.must(r.replica.View().ReadableByMembers())
+	r.must(r.setMember("b", registry.NewestCommandVersion()))
+	r.restLong()
+	r.wantReserve(65, largeReserve)
+}

@@ -1,0 +1,212 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// refitPatience is how long the rollout report of a miss waits for the fit that follows it. Some groups get none.
+const refitPatience = 2 * time.Minute
+
+func (t *reportTerm) describeFleet(view registry.View, online []proto.AgentInfo) jobstatus.Fleet {
+	return jobstatus.Fleet{Survey: t.surveyOf(view), Policies: &t.policies, Online: online, Now: t.now()}
+}
+
+// followSizes stores what came of the sweeps of reported sizes, ends the suspicions that are over, and starts the next
+// sweep. The spot check after a miss starts like all spot checks.
+func (t *reportTerm) followSizes(ctx context.Context) error {
+	view := t.registry.View()
+	open := lists.Keep(view.ListReportSweeps(), func(s *registry.Sweep) bool {
+		return s.Reported.Ended == 0 || (s.Reported.Missed && !s.Reported.Compared)
+	})
+	if len(view.Suspicions)+len(open) == 0 {
+		return nil
+	}
+	fleet := t.describeFleet(view, t.dispatch.Online())
+	statuses := jobstatus.List(fleet)
+	inquiries := jobstatus.ListInquiries(fleet)
+	var update registry.UpdateSuspicions
+	for _, inquiry := range inquiries {
+		if inquiry.Stage == jobstatus.Over {
+			update.Forget = append(update.Forget, inquiry.ID)
+		}
+	}
+	for _, sweep := range open {
+		if err := t.cancelIfOrphaned(ctx, view, sweep); err != nil {
+			return err
+		}
+		if size, hasChanged := t.advanceSize(ctx, view, sweep, statuses); hasChanged {
+			update.Sizes = append(update.Sizes, registry.SetReportedSize{Sweep: sweep.ID, Size: size})
+		}
+	}
+	if err := t.updateSuspicions(ctx, update); err != nil {
+		return err
+	}
+	due, isDue := jobstatus.FindDue(view, inquiries, statuses)
+	if !isDue {
+		return nil
+	}
+	sweep := t.planSweep(ctx, view, due, true)
+	return t.startReportSweep(ctx, sweep)
+}
+
+// cancelIfOrphaned ends a further recording of a version that no GPU has any more. The audit does that for new cells.
+func (t *reportTerm) cancelIfOrphaned(ctx context.Context, view registry.View, sweep *registry.Sweep) error {
+	record := view.ReportedRecord(sweep)
+	if sweep.Missing(record) == 0 || view.HasVersionOf(record) {
+		return nil
+	}
+	_, err := t.Cancel(ctx, sweep.ID)
+	return err
+}
+
+// advanceSize notes the end of a sweep. After a miss it also notes the new answers, once the spot check and the fit have
+// ended. If the whole job has changed, the rollout report of its new version says more.
+func (t *reportTerm) advanceSize(
+	ctx context.Context, view registry.View, sweep *registry.Sweep, statuses []jobstatus.Status,
+) (size registry.ReportedSize, hasChanged bool) {
+	if sweep.Reported.Ended == 0 {
+		return jobstatus.FindEnd(view, sweep)
+	}
+	record := view.ReportedRecord(sweep)
+	size = *sweep.Reported
+	size.Compared = true
+	if !view.HasVersionOf(record) || len(record.Runs) == 0 {
+		size.Answers = nil
+		return size, true
+	}
+	last := record.Runs[len(record.Runs)-1]
+	fit := cmp.Or(view.Coefficients[registry.GroupOf(record)], &registry.CoefficientSet{})
+	awaitsFit := fit.LastFitted() < last.Index && t.now().Sub(last.AppliedTime) < refitPatience
+	if awaitsFit || jobstatus.IsBusy(statuses, sweep.Origin, record.Cell) {
+		return size, false
+	}
+	size.Answers = slices.Clone(size.Answers)
+	for i, change := range size.Answers {
+		after, err := t.answerAt(ctx, view, sweep.Origin, record.Cell, change)
+		if err != nil {
+			return size, false
+		}
+		size.Answers[i].After = after
+	}
+	return size, true
+}
+
+// planSweep returns the sweep of an inquiry's size, with what the fleet answers until it has run.
+func (t *reportTerm) planSweep(
+	ctx context.Context, view registry.View, i jobstatus.Inquiry, isAutomatic bool,
+) registry.AddSweep {
+	ctx, cancel := context.WithTimeout(ctx, questionTime)
+	defer cancel()
+	answers := i.Size.ListCompared()
+	for at, change := range answers {
+		answers[at].Before, _ = t.answerAt(ctx, view, i.Origin, i.Size.Cell, change) // the run matters more
+	}
+	limit := cmp.Or(answers[0].Before.Cap, i.Answer)
+	if i.Kind == registry.SuspectLargerTensors { // the jobs have used up the margin
+		limit = cmp.Or(answers[0].Before.Boundary, i.Boundary)
+	}
+	answers = lists.Keep(answers, func(change registry.AnswerChange) bool { return change.Before.Cap > 0 })
+	return i.Size.Sweep(view, registry.ReportedSize{Limit: limit, Automatic: isAutomatic, Answers: answers})
+}
+
+// answerAt returns what a job like a cell's gets at some size. It is zero if the fleet refuses to answer.
+func (t *reportTerm) answerAt(
+	ctx context.Context, view registry.View, origin proto.Origin, like proto.Cell, size registry.AnswerChange,
+) (registry.Answer, error) {
+	subject := quota.Subject{Workload: like.Workload.Name, Params: like.Workload.WithoutVersion().Params,
+		GPU: like.GPU, Driver: like.Driver, ChunkSize: like.ChunkSize, Env: like.Env}
+	q := quota.Question{Subject: subject, SeqLen: size.SeqLen, Batch: size.Batch,
+		Kind: proto.QuotaAllocator, Origin: origin}
+	a, err := t.answer(ctx, view, q)
+	if _, isRefusal := errors.AsType[*quota.Refusal](err); isRefusal {
+		err = ctx.Err()
+	}
+	return registry.Answer{Boundary: a.Survive, Cap: a.AllocatorCap, Reserve: a.Card, Card: a.CardTotal}, err
+}
+
+func (c *Coordinator) startReportSweep(ctx context.Context, sweep registry.AddSweep) error {
+	if _, err := c.add(ctx, sweep, false); err != nil {
+		return fmt.Errorf("measure a reported size: %w", err)
+	}
+	cell := sweep.Cells[0]
+	c.log.Info("measuring a reported size", "workload", cell.Workload.Name, "cell", cell.String(), "sweep", sweep.ID)
+	return nil
+}
+
+// listWaitingSizes returns the reported sizes that could be measured now, whatever their policies say. Reports of both
+// kinds may be about one size, which is listed once.
+func (t *reportTerm) listWaitingSizes(ctx context.Context, view registry.View) []jobstatus.Inquiry {
+	if len(view.Suspicions) == 0 {
+		return nil
+	}
+	online, err := t.queue.Agents(ctx)
+	if err != nil {
+		online = t.dispatch.Online()
+	}
+	waiting := lists.Keep(jobstatus.ListInquiries(t.describeFleet(view, online)), jobstatus.Inquiry.CanStart)
+	sameSize := lists.Group(waiting, func(i jobstatus.Inquiry) registry.Key {
+		return registry.Key{Origin: i.Origin, Cell: i.Size.Cell.ID()}
+	})
+	return lists.Map(sameSize, func(same []jobstatus.Inquiry) jobstatus.Inquiry { return same[0] })
+}
+
+// measureWaitingSize starts the sweep of one reported size for an operator, and refuses if none is waiting.
+func (c *Coordinator) measureWaitingSize(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
+	t := c.newReportTerm()
+	view := c.registry.View()
+	waiting := t.listWaitingSizes(ctx, view)
+	if len(waiting) == 0 {
+		return SubmitReply{}, &RefusedError{Why: NothingOutdated}
+	}
+	sweep := t.planSweep(ctx, view, waiting[0], false)
+	sweep.Request = r.Request
+	sweep.By = r.By
+	reply, err := c.add(ctx, sweep, false)
+	reply.Origin = sweep.Origin
+	reply.Last = len(waiting) == 1
+	return reply, err
+}
+
+// measureWaitingSizesOf starts the sweeps of a job's reported sizes, since an operator has it measured again.
+func (c *Coordinator) measureWaitingSizesOf(ctx context.Context, origin proto.Origin, job proto.Workload) error {
+	t := c.newReportTerm()
+	view := c.registry.View()
+	for _, i := range t.listWaitingSizes(ctx, view) {
+		if i.Origin != origin || !i.Cell.Workload.WithoutVersion().Equal(job.WithoutVersion()) {
+			continue
+		}
+		if err := c.startReportSweep(ctx, t.planSweep(ctx, view, i, false)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepReportedSizes gives each new version of a job, and each new driver, the sizes at which it has missed before.
+func (t *jobTerm) keepReportedSizes(ctx context.Context, online []proto.AgentInfo) error {
+	for {
+		view := t.registry.View()
+		if len(view.ListReportSweeps()) == 0 || !registry.AllApplyVersion9(view.Members) {
+			return nil
+		}
+		fleet := jobstatus.Fleet{Survey: t.surveyOf(view), Policies: &t.policies, Online: online, Now: t.now()}
+		size, isLeftBehind := jobstatus.FindLeftBehind(fleet, jobstatus.List(fleet))
+		if !isLeftBehind {
+			return nil
+		}
+		if err := t.startReportSweep(ctx, size.Sweep(view, registry.ReportedSize{})); err != nil {
+			return err
+		}
+	}
+}

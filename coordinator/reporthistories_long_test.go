@@ -1,0 +1,118 @@
+//go:build long
+
+package coordinator
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// The histories sweep 64, 68 and 72, and their jobs report at these lengths.
+const shortestReported, longestReported = 62, 74
+
+// reportHistory is a fleet whose jobs report, truly and falsely.
+type reportHistory struct {
+	history
+	// large is the length at which the script is large.
+	large int
+}
+
+func (h *reportHistory) pickLength() int {
+	return shortestReported + h.choice.IntN(longestReported-shortestReported+1)
+}
+
+// report says that a job of some length hit its cap. One beyond the sweep had the cap of the longest length.
+func (h *reportHistory) report(length int) {
+	report := h.reportAt(min(length, 72), jobreport.OutOfMemory)
+	report.Question.SeqLen = length
+	report.Host = pick(&h.history, h.gpus...).info().Host
+	h.send(report)
+}
+
+// edit moves the script's large length, and makes its peak vary or not.
+func (h *reportHistory) edit() string {
+	h.large = pick(&h.history, h.large, h.pickLength())
+	isNoisy := pick(&h.history, false, true)
+	h.install(fmt.Sprint(largeScript, onlyAt(h.large), "# edit ", len(h.steps)))
+	for _, g := range h.gpus {
+		g.job.noise = nil
+		if isNoisy {
+			g.job.noise = func() proto.Bytes { return proto.Bytes(h.random.IntN(20)) * 30 * proto.MiB }
+		}
+	}
+	return fmt.Sprintf("an edit, large at %d, noisy: %v", h.large, isNoisy)
+}
+
+// takeStep does one random thing, and says what.
+func (h *reportHistory) takeStep() string {
+	kind := pick(&h.history, "true", "true", "any", "any", "many", "edit", "edit", "weights", "day", "leader")
+	switch kind {
+	case "true":
+		h.report(h.large)
+		return fmt.Sprint("a report at the large length ", h.large)
+	case "any":
+		length := h.pickLength()
+		h.report(length)
+		return fmt.Sprint("a report at ", length)
+	case "many":
+		for range 5 {
+			h.report(h.pickLength())
+		}
+		return "five reports, which spend the day's runs"
+	case "edit":
+		return h.edit()
+	case "weights":
+		for _, g := range h.gpus {
+			g.job.heavy = true
+		}
+		return "larger weights"
+	case "day":
+		h.wait(25 * time.Hour)
+		return "a day passes"
+	}
+	h.elect()
+	return "another leader"
+}
+
+// follow lets the fleet work for some steps, or until it is at rest, and holds its answers against its runs after each.
+func (h *reportHistory) follow() {
+	for steps, quiet := pick(&h.history, 3, 8, 200, 200), 0; steps > 0 && quiet < 8; steps-- {
+		quiet++
+		if h.step() {
+			quiet = 0
+		} else if quiet < 8 {
+			continue
+		}
+		if err := h.findAnswerBelowRun(); err != nil {
+			h.failf("%v", err)
+		}
+	}
+}
+
+// TestRandomReportHistories plays reports at any size among edits, noisy jobs, spent limits and passing days. No answer
+// may ever lie below a run of the job as it is now. Each of -history.n stands for three histories.
+func TestRandomReportHistories(t *testing.T) {
+	t.Parallel()
+	memory := newCardMemory()
+	count := 3 * *historyCount
+	for seed := *firstHistory; seed < *firstHistory+count; seed++ {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			h := reportHistory{}
+			h.rig = newRig(t, memory, sameDriver(2)...)
+			h.choice = rand.New(rand.NewPCG(seed, 89))
+			h.large = h.pickLength()
+			h.install(largeScript + onlyAt(h.large))
+			h.submitPolicy("seq_len: [64, 68, 72], driver: installed", uncertified)
+			h.settle()
+			for range 8 {
+				h.steps = append(h.steps, h.takeStep())
+				h.follow()
+			}
+		})
+	}
+}
