@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -37,6 +38,8 @@ type inbox struct {
 	abandoned position
 	// upToDate is nil until this node has had all that a leader had committed.
 	upToDate atomic.Pointer[upToDate]
+	// arrivals belongs to the goroutine of run.
+	arrivals arrivals
 }
 
 func newInbox(n *Node, requests <-chan raft.RPC) *inbox {
@@ -137,6 +140,7 @@ func (in *inbox) appendEntries(request *raft.AppendEntriesRequest) (any, error) 
 	if request.Term < in.node.Term() {
 		return in.askRaft(request, nil) // raft tells the sender that it was deposed
 	}
+	in.arrivals.note(time.Now())
 	snapshot := in.newestSnapshot()
 	if contradictsSnapshot(request, snapshot) {
 		in.node.abandonRestore()

@@ -41,3 +41,33 @@ func TestLagThatLastsIsReported(t *testing.T) {
 		return ready && len(c.leader().node.Load().Lagging()) == 0
 	})
 }
+
+// Fault: a follower is paused or cut off, and then gets a request that has waited all that time. Then: it does not
+// take its state for new.
+func TestLateRequestMakesNoStateFresh(t *testing.T) {
+	t.Parallel()
+	const waited = longSilence + time.Second
+	c := newProxiedCluster(t, 0, nil)
+	victim := c.follower()
+	c.awaitServing(0, victim)
+	held := 0
+	followed := make(chan struct{})
+	c.setRule(func(m message) (fault, time.Duration) {
+		_, isAppend := m.request.(*raft.AppendEntriesRequest)
+		if m.to != victim.cfg.ID || !isAppend || m.isHeartbeat() {
+			return deliver, 0
+		}
+		held++
+		switch held {
+		case 1:
+			return delay, waited
+		case 2: // the leader sends one at a time
+			close(followed)
+		}
+		return dropRequest, 0
+	})
+	<-followed
+	if age, _ := victim.node.Load().Standing(); age < waited {
+		t.Errorf("its state is %s old, want at least %s", age, waited)
+	}
+}

@@ -39,6 +39,9 @@ func (c *proxiedCluster) firstAnswer(m *proxiedMember) uint64 {
 		if c.ctx.Err() != nil {
 			c.t.Fatalf("%s never answers", m.cfg.ID)
 		}
+		if n.IsLeader() {
+			_ = n.Barrier(c.ctx) // as a coordinator does; it is tried again if it fails
+		}
 		select {
 		case <-n.Changed(n.View().AppliedIndex):
 		case <-time.After(time.Millisecond):

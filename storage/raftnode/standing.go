@@ -20,11 +20,33 @@ type upToDate struct {
 	firstCommit uint64
 }
 
-// noteUpToDate takes a request that raft has accepted. A new leader's commit index says nothing until it has
-// reached an entry of that leader's own term: after a restart of the whole cluster, it begins at 0.
+// A request does not say when it was sent. Those that waited out a pause of this process, or of the network, arrive
+// in a burst after a long silence, and tell of the past. A leader that is there sends more, many times a second.
+const (
+	longSilence = 2 * time.Second
+	burst       = 500 * time.Millisecond
+)
+
+// arrivals follows when a leader's entries, or its empty requests for the commit index, arrive.
+type arrivals struct {
+	last time.Time
+	// lateUntil is the end of the burst after the last long silence.
+	lateUntil time.Time
+}
+
+func (a *arrivals) note(now time.Time) {
+	if !a.last.IsZero() && now.Sub(a.last) > longSilence {
+		a.lateUntil = now.Add(burst)
+	}
+	a.last = now
+}
+
+// noteUpToDate takes the request that has arrived last, once raft has accepted it. A new leader's commit index says
+// nothing until it has reached an entry of that leader's own term: after a restart of all, it begins at 0.
 func (in *inbox) noteUpToDate(request *raft.AppendEntriesRequest, snapshot position) {
 	commit := position{request.LeaderCommitIndex, request.Term}
-	if lastIndexOf(request) < commit.index {
+	mayBeLate := in.arrivals.last.Before(in.arrivals.lateUntil)
+	if mayBeLate || lastIndexOf(request) < commit.index {
 		return
 	}
 	before := in.upToDate.Load()
@@ -32,7 +54,7 @@ func (in *inbox) noteUpToDate(request *raft.AppendEntriesRequest, snapshot posit
 	if !isSameLeader && commit != snapshot && !in.node.disk.holds(commit) {
 		return
 	}
-	now := upToDate{at: time.Now(), term: commit.term, firstCommit: commit.index}
+	now := upToDate{at: in.arrivals.last, term: commit.term, firstCommit: commit.index}
 	if before != nil {
 		now.firstCommit = before.firstCommit
 	}
