@@ -106,7 +106,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	options.Installed = lists.Map(options.Agents, func(a proto.AgentInfo) proto.Stack { return a.Stack })
 	expansion, err := matrix.Expand([]byte(r.Source), options)
 	if err != nil {
-		return SubmitReply{}, err
+		return SubmitReply{}, addOriginHint(err, r.Origin, agents)
 	}
 	versions, err := c.forInstalledJob(ctx, r.Origin, expansion, agents)
 	if err != nil {
@@ -282,4 +282,16 @@ func (c *Coordinator) Cancel(ctx context.Context, id proto.MatrixID) (closed int
 	}
 	c.log.Info("sweep cancelled", "sweep", id, "closed", len(reply.Closed))
 	return len(reply.Closed), nil
+}
+
+// addOriginHint adds to a matrix's problems that no agent counts for it, if all have another origin.
+func addOriginHint(err error, origin proto.Origin, agents []proto.AgentInfo) error {
+	problems, isOfMatrix := errors.AsType[matrix.Problems](err)
+	hasOrigin := func(a proto.AgentInfo) bool { return a.Origin == origin }
+	if !isOfMatrix || len(agents) == 0 || slices.ContainsFunc(agents, hasOrigin) {
+		return err
+	}
+	hint := fmt.Sprintf("no agent has the origin %s; to use those that are online, submit with the origin %s",
+		origin, agents[0].Origin)
+	return append(problems, matrix.Problem{Message: hint})
 }

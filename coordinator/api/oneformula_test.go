@@ -218,6 +218,22 @@ func TestWatchTellsOfTheFormulaForAllDrivers(t *testing.T) {
 	}
 }
 
+func TestSubmissionWithTheWrongOriginIsToldSo(t *testing.T) {
+	c := newCluster(t)
+	stack := proto.Stack{GPU: "NVIDIA H200", Driver: "1.1"}
+	agent := proto.AgentInfo{ID: "a", Origin: proto.OriginSimulated, Stack: stack}
+	if err := c.queue.Announce(t.Context(), agent, time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	source := "{apiVersion: oomfleet/v1, name: a, workload: {name: esmfold}, target: {gpu: H200}, axes: {seq_len: 64}}"
+	client := c.client(c.serve("n1", nil))
+	_, err := client.Submit(t.Context(), api.Submission{Source: source, Origin: proto.OriginMeasured})
+	refusal, isProblem := errors.AsType[*api.Problem](err)
+	if !isProblem || !strings.Contains(refusal.Details.String(), "submit with the origin simulated") {
+		t.Errorf("got %+v", err)
+	}
+}
+
 func TestSmallCardWithAdviceIsRefused(t *testing.T) {
 	client, err := api.BuiltInClient()
 	if err != nil {

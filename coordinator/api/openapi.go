@@ -44,6 +44,8 @@ func describePlain(mediaType string) map[string]*huma.MediaType {
 func documentProblems(h huma.API) {
 	schema := h.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[Problem](), true, "Problem")
 	content := map[string]*huma.MediaType{"application/json": {Schema: schema}}
+	delete(h.OpenAPI().Components.Schemas.Map(), "ErrorModel") // huma's own form, which no answer has
+	delete(h.OpenAPI().Components.Schemas.Map(), "ErrorDetail")
 	for _, item := range h.OpenAPI().Paths {
 		for _, op := range operationsOf(item) {
 			op.Responses["4XX"] = &huma.Response{Description: "Every coordinator refuses this", Content: content}
