@@ -19,7 +19,7 @@ jobs:
         include:
           - {name: linters, stages: linters}
           - {name: apidiff, stages: apidiff}
-          - {name: test, stages: build test}
+          - {name: test, stages: build test openapi}
           - {name: long-fleets, stages: install build long, only: cmd/internal/devfleet/}
           - {name: long-others, stages: install build long, except: cmd/internal/devfleet/}
     runs-on: ubuntu-24.04
