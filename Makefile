@@ -148,8 +148,8 @@ sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS
 	@go test -count=1 -timeout 12h -run '^TestHistories$$' -v ./coordinator/internal/fleetsim \
 		-args -seed $(SEED) -n $(N) -faults '$(or $(FAULTS),all)' -cells $(or $(CELLS),0) -agents $(or $(AGENTS),0)
 
-chaos: ## 200 cells while processes are killed, paused and cut off at random, and failover times; also SEED=n
-	@go test -tags long,nightly -count=1 -timeout 10m -v -run '^(TestChaos|TestFailover)$$' ./cmd/internal/devfleet \
+chaos: ## 200 cells while processes are killed, paused and cut off at random; failover times; readers of a growing job; also SEED=n
+	@go test -tags long,nightly -count=1 -timeout 20m -v -run '^(TestChaos|TestFailover|TestReadersInChaos)$$' ./cmd/internal/devfleet \
 		-args -chaos $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) | grep -v '^=== '
 
 lint: lint-new ## `lint-new`, and golangci-lint, which includes gofmt, vet and staticcheck; also PKG=./dir/...
