@@ -26,21 +26,24 @@ const (
 
 func drivers() []string { return []string{sim.Driver, sim.Driver + sim.SyntheticSuffix} }
 
-// agents pull, report and ack through the real queue, and run nothing.
+// agents pull, report and ack through the real queue, and run nothing. Without a job they report what was expected.
 type agents struct {
 	store  *trace.Store
+	play   job
 	probes atomic.Int64
+	// busy is how long the job's runs would have taken the GPUs, in nanoseconds.
+	busy atomic.Int64
 	// passed is the first cell that had its last probe.
 	passed atomic.Pointer[proto.Cell]
 	stop   func()
 }
 
-func startAgents(b *testing.B, url, traces string) *agents {
+func startAgents(b *testing.B, url, traces string, play job) *agents {
 	folder, err := dir.New(traces)
 	must(b, err)
 	ctx, cancel := context.WithCancel(b.Context())
 	var wg sync.WaitGroup
-	a := &agents{store: trace.NewStore(folder), stop: func() { cancel(); wg.Wait() }}
+	a := &agents{store: trace.NewStore(folder), play: play, stop: func() { cancel(); wg.Wait() }}
 	for d, driver := range drivers() {
 		q, err := natsq.Open(ctx, natsq.Config{URL: url, Name: "bench", Agent: true})
 		must(b, err)
@@ -77,6 +80,10 @@ func (a *agents) work(ctx context.Context, q *natsq.Queue, me proto.AgentInfo) e
 		Agent: me.ID, Stack: me.Stack, Card: me.Card, Outcome: proto.OutcomePass, Why: "ended with finite output",
 		Evidence: proto.Evidence{Seconds: 1, Meters: meters(t.Quota, t.Quota)}}
 	switch {
+	case a.play != nil:
+		if err := a.run(ctx, t, &r); err != nil {
+			return err
+		}
 	case t.Kind == proto.TaskRecord:
 		if err := a.record(ctx, t.Cell, &r); err != nil {
 			return err
@@ -93,6 +100,29 @@ func (a *agents) work(ctx context.Context, q *natsq.Queue, me proto.AgentInfo) e
 		a.probes.Add(1)
 	}
 	return delivery.Ack(ctx)
+}
+
+// run plays the job under the task's quota, and stores the trace of a recording.
+func (a *agents) run(ctx context.Context, t proto.Task, r *proto.Result) error {
+	trial, err := a.play(t)
+	if err != nil {
+		return err
+	}
+	a.busy.Add(int64(trial.Seconds * float64(time.Second)))
+	allocated := proto.Bytes(*trial.Meters.PeakAllocated)
+	reserved := proto.Bytes(*trial.Meters.PeakReserved)
+	r.Evidence = proto.Evidence{Seconds: trial.Seconds, Meters: meters(allocated, reserved)}
+	if !trial.Passed {
+		r.Outcome = proto.OutcomeOOMQuota
+		r.Why = "refused by the quota"
+	}
+	if t.Kind != proto.TaskRecord {
+		return nil
+	}
+	meta := trace.Meta{Cell: t.Cell, Stack: r.Stack, Origin: r.Origin, PeakAllocated: allocated, PeakReserved: reserved}
+	ref, err := a.store.PutTrace(ctx, trial.Events, meta)
+	r.Evidence.Trace = &ref
+	return err
 }
 
 // record stores the simulator's trace of ESMFold, or that of one block.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,7 +20,7 @@ import (
 var (
 	fleetctl = flag.String("fleetctl", "", "the program that is measured")
 	beside   = flag.String("beside", "", "another build of it, measured in turn")
-	loads    = flag.String("cells", "esmfold,1000,10000,100000", "the loads: esmfold, or thousands of cells without replay")
+	loads    = flag.String("cells", "default,article,training,esmfold,1000,10000,100000", "the loads; see doc.go")
 	window   = flag.Duration("window", 3*time.Minute, "how long a sweep may run; a sixth of it for the other build, without replay")
 )
 
@@ -37,7 +38,8 @@ func loadOf(name string) (load, error) {
 	}
 	n, err := strconv.Atoi(name)
 	if err != nil || n < 1000 || n > 100_000 || n%1000 != 0 {
-		return load{}, fmt.Errorf("a load is esmfold, or whole thousands of cells up to 100000, not %q", name)
+		const known = "default, article, training, esmfold, or whole thousands of cells up to 100000"
+		return load{}, fmt.Errorf("a load is %s, not %q", known, name)
 	}
 	return load{name, `{name: "block:run"}`, 500, n / 1000, 800 * proto.MiB}, nil
 }
@@ -83,13 +85,28 @@ func BenchmarkFleet(b *testing.B) {
 		b.Fatal("no -fleetctl: run make bench-fleet")
 	}
 	var all []load
+	var whole []wholeLoad
 	for name := range strings.SplitSeq(*loads, ",") {
+		i := slices.IndexFunc(wholeLoads(), func(l wholeLoad) bool { return l.name == name })
+		if i >= 0 {
+			whole = append(whole, wholeLoads()[i])
+			continue
+		}
 		l, err := loadOf(name)
 		if err != nil {
 			b.Fatal(err)
 		}
 		all = append(all, l)
 	}
+	if len(whole) > 0 {
+		compareWholeCosts(b, whole)
+	}
+	if len(all) > 0 {
+		compareLargeSweeps(b, all)
+	}
+}
+
+func compareLargeSweeps(b *testing.B, all []load) {
 	t := table{Writer: tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)}
 	fmt.Fprintln(t, "cells\tbuild\tdone\tcells/s\tcoordinator\tqueue\tboth\tagents\tpeak MiB\tquotas/s\tp50 ms\tfirst ms\tmax-seq-len/s\tp50 ms\tfirst ms\t")
 	for _, l := range all {
@@ -136,7 +153,7 @@ func (t *table) measure(b *testing.B, l load, build, program string) (r result) 
 		limit /= 6
 	}
 	if !b.Run(l.name+"/"+build, func(b *testing.B) {
-		r = startFleet(b, program).sweep(l, limit)
+		r = startFleet(b, program, nil).sweep(l, limit)
 		b.ReportMetric(r.both(), "cpu-ms/cell")
 	}) {
 		b.FailNow()

@@ -1,9 +1,14 @@
 // Package fleetbench measures what a settled cell costs a coordinator and its queue:
 // make bench-fleet. Both are real processes of any build of fleetctl, with raft on
-// disk and a folder as trace store. The agents are goroutines that report at once
-// what was predicted, so it says nothing of GPUs, agents or boundaries.
+// disk and a folder as trace store. The agents are goroutines that report at once,
+// so it says nothing of real GPUs or agents.
 //
-// A load is "esmfold", 898 cells with the simulator's recordings, where replay is most
+// The loads "default", "article" and "training" give the whole cost of an ordinary sweep,
+// up to its checked formulas: ESMFold by default and under the article's settings, and a
+// generated training run. Their agents replay each run under its quota.
+//
+// The other loads are large, and their agents report what was predicted.
+// Such a load is "esmfold", 898 cells with the simulator's recordings, where replay is most
 // of the work; or a number of cells whose trace has four events, which leaves replay
 // out. Each runs on a new fleet of each build in turn. Processor time counts from the
 // submission on. Then the coordinator is asked for the quota of a certified cell, one

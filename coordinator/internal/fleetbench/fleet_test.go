@@ -29,7 +29,7 @@ type fleet struct {
 	agents             *agents
 }
 
-func startFleet(b *testing.B, program string) *fleet {
+func startFleet(b *testing.B, program string, play job) *fleet {
 	f, traces, data := &fleet{b: b}, b.TempDir(), b.TempDir()
 	var queue string
 	f.queue, queue = startQueue(b, program)
@@ -50,7 +50,7 @@ coordinators: [{id: a, raft: %q, api: %q, data_dir: %q}]
 	}) {
 		b.Fatal("the coordinator does not lead")
 	}
-	f.agents = startAgents(b, queue, traces)
+	f.agents = startAgents(b, queue, traces, play)
 	return f
 }
 

@@ -49,7 +49,7 @@ func startReportFleet(b *testing.B) *reportFleet {
 	must(b, err)
 	f.client, err = client.With(api.Access{Token: admin})
 	must(b, err)
-	f.agents = startAgents(b, queue, traces)
+	f.agents = startAgents(b, queue, traces, nil)
 	matrix := load{workload: `{name: "block:run"}`, lengths: 20, settings: 1}.matrix()
 	isSwept := func() bool {
 		reply, err := f.client.Submit(b.Context(), api.Submission{Source: matrix, Origin: proto.OriginSimulated})
