@@ -25,14 +25,15 @@ func (a *Allocator) page(set uint16) int64 {
 // prefer: one at the growing end counts with all the unmapped space behind it,
 // so that a fitting inner block goes first. It stops at the first non-decrease.
 func (a *Allocator) innermost(id int32) int32 {
-	for {
+	for a.blocks[a.blocks[id].next].state == unmapped { // otherwise no later block of the set counts as smaller
 		next := a.following(id)
 		a.walked++
 		if next == none || a.extent(next) >= a.extent(id) {
-			return id
+			break
 		}
 		id = next
 	}
+	return id
 }
 
 // extent is a block's size with the unmapped space right behind it.

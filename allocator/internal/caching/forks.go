@@ -13,6 +13,7 @@ type forks struct {
 	spare       []*replay // memory of dropped checkpoints
 	decided     bool      // by addresses, on some path
 	raised      int64     // requests above the floor that set a new high; each starts a path
+	safeLimit   int64     // no higher limit needs a replay; 0 before the first checkpoint
 }
 
 const (
@@ -30,8 +31,7 @@ func (s *forks) options(limit int64) ReplayOptions {
 	return ReplayOptions{Limit: s.o.Kind.of(limit), Layout: s.layout, DeviceTotal: s.o.DeviceTotal, meter: s.meter}
 }
 
-// replay runs under a limit, leaving checkpoints. With garbage collection the limit
-// must be lower than those before.
+// replay runs under a limit, leaving checkpoints.
 func (s *forks) replay(limit int64) ReplayResult {
 	s.resume(limit)
 	s.run.a.sweep.want = s.checkpoint
@@ -49,6 +49,9 @@ func (s *forks) replay(limit int64) ReplayResult {
 func (s *forks) checkpoint() {
 	a, at := s.run.a, s.run.at
 	g := &a.gate
+	if s.safeLimit > 0 && g.passed > s.safeLimit {
+		return
+	}
 	size := a.set.round(s.run.request(&s.p.ops[at]))
 	v := a.stats.Reserved + a.set.ask(size)
 	if a.set.Expandable {
@@ -73,6 +76,9 @@ func (s *forks) checkpoint() {
 			pool = 1
 		}
 		c.a.calls[pool]--
+	}
+	if s.safeLimit == 0 {
+		s.safeLimit = s.findSafeLimit(c)
 	}
 }
 
@@ -102,9 +108,11 @@ func (s *forks) slot(g *gate, at int) *replay {
 	if n == maxCheckpoints || n > 0 && (n+1)*s.run.bytes() > keptBytes {
 		return nil
 	}
-	c := &replay{}
+	c := &replay{a: &Allocator{}}
 	if k := len(s.spare); k > 0 {
 		c, s.spare = s.spare[k-1], s.spare[:k-1]
+	} else {
+		c.a.blocks = takeBlocks(cap(s.run.a.blocks))
 	}
 	s.checkpoints = append(s.checkpoints, c)
 	return c
@@ -120,13 +128,14 @@ func (s *forks) resume(limit int64) {
 	n := len(s.checkpoints)
 	for ; n > 0; n-- {
 		c := s.checkpoints[n-1]
-		if g := &c.a.gate; g.decidesAlike(limit) && g.idle <= idle {
+		if g := &c.a.gate; g.decidesAlike(limit) && g.collectsAlike(idle) {
 			break
 		}
 		s.spare = append(s.spare, c)
 	}
 	s.checkpoints = s.checkpoints[:n]
 	if n == 0 {
+		s.run.release()
 		s.run = s.p.start(s.o.Settings, s.options(limit))
 		return
 	}

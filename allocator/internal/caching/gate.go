@@ -1,5 +1,7 @@
 package caching
 
+import "cmp"
+
 // gate holds the limits of a replay and notes every comparison with them. A
 // replay depends on its limits through these comparisons alone, so that it
 // answers for every limit between the largest value that passed and the
@@ -11,6 +13,7 @@ type gate struct {
 	passed  int64 // largest value that cap or device let through
 	refused int64 // smallest value that they refused; 0 if none
 	idle    int64 // largest value that collect let through
+	busy    int64 // smallest value that it did not; 0 if none
 }
 
 // setLimit puts limits in force. It keeps what has been noted.
@@ -52,6 +55,11 @@ func (g *gate) decidesAlike(limit int64) bool {
 	return g.passed <= limit && (g.refused == 0 || limit < g.refused)
 }
 
+// collectsAlike reports whether another threshold, in bytes, would have collected the same garbage so far.
+func (g *gate) collectsAlike(threshold int64) bool {
+	return g.idle <= threshold && (g.busy == 0 || threshold < g.busy)
+}
+
 // admitCap asks the cap only.
 func (g *gate) admitCap(v int64) bool { return g.cap == unlimited || g.admit(v, g.cap) }
 
@@ -61,6 +69,7 @@ func (g *gate) admitDevice(v int64) bool { return g.device == unlimited || g.adm
 // resting is whether v is small enough for collection to do nothing more.
 func (g *gate) resting(v int64) bool {
 	if v > g.collect {
+		g.busy = min(cmp.Or(g.busy, v), v)
 		return false
 	}
 	g.idle = max(g.idle, v)

@@ -66,7 +66,7 @@ type replay struct {
 
 func (p *Program) start(s Settings, o ReplayOptions) *replay {
 	a := New(s, o.Limit, o.DeviceTotal)
-	a.blocks = make([]block, 1, p.slots+p.slots/8+64)
+	a.blocks = takeBlocks(p.slots + p.slots/8 + 64)
 	a.observe, a.retried = o.Observe, o.Retried
 	a.meter = o.meter
 	if o.meter == nil && o.Stop != nil {

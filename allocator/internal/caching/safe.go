@@ -2,26 +2,22 @@ package caching
 
 import "slices"
 
-// safeQuota returns a quota from which on the program is proven to pass, or noQuota if there is no proof.
-// It must be called right after begin.
+// findSafeLimit returns a limit from which on the program is proven to pass, or noQuota if there is no proof.
+// shared is a checkpoint of the replay without a limit.
 //
 // With expandable segments and max_split_size_mb the cache grows until it meets any limit, so nearly every quota has
 // a path of its own. But a request fails only after a flush, which unmaps every page that no live block touches. All
-// quotas share the path up to the first checkpoint, so the pages of the blocks before it are known. Each later block
+// high limits share the path up to the checkpoint, so the pages of the blocks before it are known. Each later block
 // is charged the most pages that it could touch, wherever it lies.
-func (s *sweeper) safeQuota() int64 {
-	settings := &s.o.Settings
+func (b *sweeps) findSafeLimit(shared *replay) int64 {
+	settings := &b.o.Settings
 	fillsAnyCap := settings.Expandable && settings.MaxSplit > 0
-	alwaysFlushes := !settings.NoRetry && !slices.ContainsFunc(s.p.streams, Lane.Private)
-	if !s.o.SkipSafe || !fillsAnyCap || !alwaysFlushes {
+	alwaysFlushes := !settings.NoRetry && !slices.ContainsFunc(b.p.streams, Lane.Private)
+	if !b.o.SkipSafe || !fillsAnyCap || !alwaysFlushes {
 		return noQuota
 	}
-	if len(s.checkpoints) == 0 {
-		return noQuota
-	}
-	shared := s.checkpoints[0]
-	s.meter.spend(len(s.p.ops))
-	return s.quotaUp(max(shared.a.gate.passed, shared.mostAfterFlush()))
+	b.meter.spend(len(b.p.ops))
+	return max(shared.a.gate.passed, shared.mostAfterFlush())
 }
 
 // mostAfterFlush returns an upper bound of what any later request needs in all, once the cache has been flushed.

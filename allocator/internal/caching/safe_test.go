@@ -77,6 +77,14 @@ func TestCostlySettingsTakeFewReplays(t *testing.T) {
 	}
 }
 
+func TestHeadroomLeavesOutHighThresholds(t *testing.T) {
+	p := compileFile(t, traceDir+"/L384_B1.parquet")
+	r, err := p.Sweep(SweepOptions{Settings: Settings{GCThreshold: 0.6}, OneLayout: true, Headroom: 0.15})
+	if err != nil || r.Boundary != 10844*mib || r.Replays > 40 {
+		t.Errorf("boundary %d MiB in %d replays (%v)", r.Boundary/mib, r.Replays, err)
+	}
+}
+
 func TestSearchVerifiesQuotasNearTheBoundary(t *testing.T) {
 	p := compileFile(t, "../../testdata/other/gpt2_train_L512_B8.parquet")
 	o := SweepOptions{Settings: Settings{Expandable: true, MaxSplit: 128 * mib}, SkipSafe: true}
@@ -86,5 +94,8 @@ func TestSearchVerifiesQuotasNearTheBoundary(t *testing.T) {
 	}
 	if r.Boundary != 16028*mib || r.VerifiedUpTo() < r.Boundary*1009/1000 {
 		t.Errorf("boundary %d MiB, verified up to %d MiB", r.Boundary/mib, r.VerifiedUpTo()/mib)
+	}
+	if r.Skipped[0].From < r.Boundary || r.LowestPass != 16000*mib {
+		t.Errorf("lowest pass %d MiB, skipped %v", r.LowestPass/mib, r.Skipped)
 	}
 }

@@ -31,7 +31,7 @@ func newSampler(begun *sweeper, budget Budget) *sampler {
 		highest = s.top - step
 		s.known = []Interval{{From: s.top, To: math.MaxInt64, Pass: true, PeakReserved: s.result.Uncapped.PeakReserved}}
 	}
-	if s.safe <= highest { // they lie below top, so they retry
+	if s.safe <= highest { // below top, a quota may retry
 		safe := Interval{From: s.safe, To: highest + step, Pass: true, Retries: 1, PeakReserved: s.safe}
 		s.known = append(s.known, safe)
 		highest = s.safe - step
@@ -45,6 +45,7 @@ func newSampler(begun *sweeper, budget Budget) *sampler {
 }
 
 func (s *sampler) sample() (SearchResult, error) {
+	defer s.release()
 	for len(s.gaps) > 0 && !s.meter.over() {
 		gap, atEdge := s.nextGap()
 		if !atEdge && s.result.Replays >= s.budget.Replays && s.meter.work >= opSteps*s.budget.Ops {
@@ -69,9 +70,12 @@ func (s *sweeper) conclude(skipped []Band) (SearchResult, error) {
 	return SearchResult{SweepResult: s.result, Skipped: skipped}, nil
 }
 
-// mustVerify reports whether a gap begins within Budget.Verify above the highest failure.
+// mustVerify reports whether Budget.Verify asks for a gap to be filled.
 func (s *sampler) mustVerify(gap Band) bool {
-	return gap.From > s.failing && float64(gap.From) <= (1+s.budget.Verify)*float64(s.failing)
+	if gap.From < s.failing {
+		return s.budget.Verify > 0 && !s.o.BoundaryOnly
+	}
+	return float64(gap.From) <= (1+s.budget.Verify)*float64(s.failing)
 }
 
 // nearEdge is the distance from the edge within which all quotas count about the same.
@@ -119,10 +123,7 @@ func (s *sampler) fill(index int) {
 	}
 	quota = min(max(quota/step*step, g.From), g.To)
 
-	collects := s.o.Kind == SweepCap && s.o.Settings.collects() // the gate notes no upper limit of such a path
-	if collects {
-		s.checkpoints = nil
-	}
+	collects := s.o.Kind == SweepCap && s.o.Settings.collects() // a higher quota may then take another path sooner
 	r := s.replay(max(quota-s.overhead(), 1))
 	v := Interval{From: max(s.lowest(quota), g.From), To: quota + step, Pass: !r.OOM, Retries: r.Retries, PeakReserved: r.PeakReserved}
 	if !collects {
@@ -153,7 +154,7 @@ func (s *sampler) summarize() {
 // boundary or one step below it.
 func (s *sweeper) edgeDependsOnLayout() bool {
 	for _, layout := range otherLayouts {
-		other := forks{sweeps: s.sweeps, layout: layout, decided: true}
+		other := forks{sweeps: s.sweeps, layout: layout, decided: true, safeLimit: noQuota}
 		limit := s.result.Boundary - s.overhead()
 		if other.replay(limit).OOM || limit-s.o.Step >= max(s.least, 1) && !other.replay(limit-s.o.Step).OOM {
 			return true

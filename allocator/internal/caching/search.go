@@ -13,7 +13,7 @@ type Budget struct {
 	Ops int64
 	// Replays is how many replays may be made, however long the recording is.
 	Replays int
-	// Verify goes beyond the budget to replay every quota from the boundary up to this share above it.
+	// Verify, if not 0, goes beyond the budget to replay every quota up to this share above the boundary.
 	Verify float64
 }
 
@@ -49,6 +49,9 @@ func (p *Program) Search(o SweepOptions, budget Budget) (SearchResult, error) {
 	return p.searchEachRule(o, func(b *sweeps) (SearchResult, error) { return b.search(budget) })
 }
 
+// quotasOfAPath is about how wide the quotas of one path are, in bytes, where the cache fills any cap.
+const quotasOfAPath = 8 << 20
+
 // search sweeps in full if that is likely to stay within the budget. It samples if not, or if the sweep overruns it.
 func (b *sweeps) search(budget Budget) (SearchResult, error) {
 	s, err := b.start()
@@ -56,7 +59,10 @@ func (b *sweeps) search(budget Budget) (SearchResult, error) {
 		return SearchResult{}, err
 	}
 	// So far s has replayed once, and a full sweep needs a replay for each new high too.
-	replays := 1 + min(s.raised, (s.safe-s.floor)/b.o.Step)
+	replays := 1 + s.raised
+	if b.o.Settings.Expandable && s.safe < s.top { // new highs are few then, but every few quotas have their own path
+		replays = 1 + (s.safe-s.floor)/max(b.o.Step, quotasOfAPath)
+	}
 	replayOps := int64(max(s.steps, 1))
 	allowed := max(budget.Ops, int64(budget.Replays)*replayOps)
 	if replays*replayOps > allowed {

@@ -1,6 +1,7 @@
 package caching
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 )
@@ -17,7 +18,7 @@ type sweeper struct {
 	forks
 	floor int64 // every quota below fails
 	top   int64 // quotas from here on refuse nothing
-	safe  int64 // quotas from here on are proven to pass
+	safe  int64 // quotas from here on are taken to pass; see SkipSafe and Headroom
 
 	edges
 	against *SweepResult // under another layout: stop when the edges differ
@@ -58,7 +59,11 @@ func (s *sweeper) begin() error {
 		return ErrUncapped
 	}
 	s.top = s.lowest(noQuota)
-	s.safe = max(s.safeQuota(), upTo(s.floor, s.o.Step))
+	s.safeLimit = cmp.Or(s.safeLimit, noQuota)
+	if s.o.Headroom > 0 && s.run.a.ages {
+		s.safeLimit = int64((1 + s.o.Headroom) * float64(first.PeakReserved))
+	}
+	s.safe = max(s.quotaUp(s.safeLimit), upTo(s.floor, s.o.Step))
 	s.result.NoRetry = s.top
 	s.result.Uncapped = first
 	return nil
@@ -66,6 +71,7 @@ func (s *sweeper) begin() error {
 
 // walk goes down from no quota, or from the card's total where that is lower. It follows begin.
 func (s *sweeper) walk() error {
+	defer s.release()
 	top := s.top
 	quota := top - s.o.Step
 	if highest := s.ceiling(); highest > 0 && highest < top {

@@ -160,6 +160,9 @@ type SweepOptions struct {
 	// SkipSafe leaves out high quotas that are proven to pass, and changes no edge. Map joins them into
 	// one interval, whose Retries and PeakReserved are not those of each quota.
 	SkipSafe bool
+	// Headroom, if not 0, shortens a sweep under garbage collection. Quotas that lie more than this share above
+	// the reserved peak without a limit are then taken to pass, which is likely but not proven.
+	Headroom float64
 	// OneLayout saves the sweeps under other layouts, so LayoutSensitive is not known.
 	OneLayout bool
 	// MaxReplays bounds the replays, for each layout; 0 is 20,000.

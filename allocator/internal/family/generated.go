@@ -59,6 +59,12 @@ func (o *Outline) write() (*caching.Builder, error) {
 }
 
 func (g Generator) program(c cell) (*Program, error) {
+	p, err := g.sharedProgram(c)
+	return caching.Unshared(p), err
+}
+
+// sharedProgram returns a program that shares its ops with those of other sizes.
+func (g Generator) sharedProgram(c cell) (*Program, error) {
 	o, err := g(c.seqLen, c.batch, c.chunk)
 	if err != nil {
 		return nil, err
@@ -73,7 +79,7 @@ func (g Generator) program(c cell) (*Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	return caching.Unshared(caching.WithSizes(&shared.Program, o.Sizes)), nil
+	return caching.WithSizes(&shared.Program, o.Sizes), nil
 }
 
 // domain returns a domain of the one cell.

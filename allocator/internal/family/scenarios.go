@@ -32,6 +32,9 @@ func (f *Family) Scenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] 
 
 // sharedScenarios is Scenarios without copying the ops.
 func (f *Family) sharedScenarios(seqLen, batch, chunk int) iter.Seq2[*Program, error] {
+	if f.generate != nil {
+		return func(yield func(*Program, error) bool) { yield(f.generate.sharedProgram(cell{seqLen, batch, chunk})) }
+	}
 	if c := (cell{seqLen, batch, chunk}); f.epochs.covers(c) {
 		return f.epochs.scenarios(c)
 	}
@@ -52,7 +55,7 @@ func (f *Family) sharedScenarios(seqLen, batch, chunk int) iter.Seq2[*Program, e
 			}
 		}
 		if p == nil {
-			yield(f.At(seqLen, batch, chunk)) // a generated family, or the reason
+			yield(f.At(seqLen, batch, chunk)) // the reason
 			return
 		}
 		likely, err := p.sizesAt(c)

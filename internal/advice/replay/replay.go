@@ -17,6 +17,8 @@ const (
 	mostOps, fewestReplays = 1 << 24, 64
 	// verifiedShare is how far above the boundary it tries every quota in any case.
 	verifiedShare = 0.03
+	// nearPeakShare is how far above the peak Shortcuts.NearPeak looks.
+	nearPeakShare = 0.15
 )
 
 // Question is what a program is asked.
@@ -52,6 +54,8 @@ type Shortcuts struct {
 	Screen bool
 	// Replays, if not 0, is about how many quotas are tried. Narrow fail bands may then be missed.
 	Replays int
+	// NearPeak skips the quotas far above the uncapped peak under garbage collection, unless one above it fails.
+	NearPeak bool
 }
 
 func (q Question) settings() (allocator.Settings, error) {
@@ -96,7 +100,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	if q.Cell.QuotaKind != proto.QuotaAllocator {
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
 	}
-	result, err := Search(program, o, q.Replays)
+	result, err := q.search(program, o)
 	switch {
 	case stop():
 		return proto.Prediction{}, allocator.ErrStopped
@@ -122,10 +126,23 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 	return p, nil
 }
 
-// CanSample reports whether a sample of the quotas is worth having under these settings. With max_split_size_mb there
+func (c Shortcuts) search(p *allocator.Program, o allocator.SweepOptions) (allocator.SearchResult, error) {
+	if c.NearPeak {
+		near := o
+		near.Headroom = nearPeakShare
+		result, err := Search(p, near, c.Replays)
+		passesAbovePeak := result.Boundary <= max(result.Uncapped.PeakReserved+o.Overhead, o.Floor)+o.Step
+		if err != nil || passesAbovePeak {
+			return result, err
+		}
+	}
+	return Search(p, o, c.Replays)
+}
+
+// canSample reports whether a sample of the quotas is worth having under these settings. With max_split_size_mb there
 // are hundreds of paths, and those that fail lie close together. With garbage collection a job can fail far above
 // the lowest quota that works, unless its segments are expandable, which are never collected.
-func CanSample(s allocator.Settings) bool {
+func canSample(s allocator.Settings) bool {
 	return s.MaxSplit > 0 && (s.GCThreshold == 0 || s.Expandable)
 }
 
@@ -136,7 +153,7 @@ func Search(p *allocator.Program, o allocator.SweepOptions, replays int) (alloca
 	switch {
 	case replays > 0:
 		return p.Search(o, allocator.Budget{Replays: replays})
-	case CanSample(o.Settings):
+	case canSample(o.Settings):
 		return p.Search(o, allocator.Budget{Ops: mostOps, Replays: fewestReplays, Verify: verifiedShare})
 	}
 	result, err := p.Sweep(o)

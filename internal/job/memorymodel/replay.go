@@ -44,8 +44,9 @@ func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) 
 				return proto.Prediction{}, err
 			}
 		}
-		if d, err := m.Family.Domain(c.SeqLen, c.Batch, c.ChunkSize); err == nil && d.Estimated && q.BoundaryOnly {
-			return r.findHighest(m, q)
+		d, err := m.Family.Domain(c.SeqLen, c.Batch, c.ChunkSize)
+		if err == nil && (q.BoundaryOnly || !d.Estimated) {
+			return r.findHighest(m, q, d.Estimated)
 		}
 		key, _ := q.Key(source) // replay.Predict reports allocator settings that cannot be simulated
 		program, err := m.Family.AtWorst(c.SeqLen, c.Batch, c.ChunkSize, allocator.SweepOptions{Settings: key.Settings, Stop: r.Stop})
@@ -57,14 +58,14 @@ func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) 
 }
 
 // findHighest returns the highest prediction among the scenarios of a size. Each is searched only above the
-// floor and the boundaries before it, which mostly takes a single replay.
-func (r Replayer) findHighest(m Model, q replay.Question) (worst proto.Prediction, _ error) {
+// floor and the boundaries before it, which mostly takes a single replay. An exact model has only the likeliest.
+func (r Replayer) findHighest(m Model, q replay.Question, isEstimate bool) (worst proto.Prediction, _ error) {
 	for program, err := range m.Family.DistinctScenarios(q.Cell.SeqLen, q.Cell.Batch, q.Cell.ChunkSize) {
 		if err != nil {
 			return proto.Prediction{}, err
 		}
 		p, err := replay.Predict(program, q, r.stopped)
-		if err != nil || p.Refused != "" {
+		if err != nil || p.Refused != "" || !isEstimate {
 			return p, err
 		}
 		if q.Screen && worst.Boundary.Boundary == 0 && p.Boundary.Boundary < q.Floor-q.Floor/screenWithin {
@@ -112,12 +113,17 @@ func (r Replayer) remember(source replay.Source, q replay.Question, predict func
 }
 
 // QuickShortcuts returns the shortcuts for finding only the boundaries of many sizes.
-// Under max_split_size_mb they try only a sample of the caps.
+// Under max_split_size_mb they try only a sample of the caps, and under garbage collection none that are far too high.
 func QuickShortcuts(s allocator.Settings) replay.Shortcuts {
-	if replay.CanSample(s) {
-		return replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true, Replays: sampledQuotas}
+	collects := s.GCThreshold > 0 && !s.Expandable
+	quick := replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true, NearPeak: collects}
+	if s.MaxSplit > 0 {
+		quick.Replays = sampledQuotas
+		if collects { // failures may then lie further apart
+			quick.Replays *= 2
+		}
 	}
-	return replay.Shortcuts{EdgesOnly: true, BoundaryOnly: true}
+	return quick
 }
 
 // findBoundary predicts the allocator's boundary of a cell, or returns 0 if it cannot.

@@ -176,7 +176,8 @@ func (r *Run) removeRetries(releases []release, stop func() bool) error {
 			*r = *reading
 			break
 		}
-		b, _, err := reading.Sweep(stop)
+		boundaryOnly := allocator.SweepOptions{BoundaryOnly: true, OneLayout: true, Stop: stop}
+		b, _, err := reading.search(boundaryOnly, mainBudget())
 		if err != nil {
 			return err
 		}
