@@ -35,6 +35,15 @@ func predicted(p proto.Prediction) registry.Settlement {
 	return registry.Settlement{State: proto.CellPredicted, Boundary: document(p)}
 }
 
+// describeSampling says so if replay left out some quotas. Lessons and runs that vary have reasons of their own.
+func describeSampling(p proto.Prediction) string {
+	hasOwnReason := p.Lesson != nil || p.Varies
+	if p.BandsKnown || p.LowestPass == 0 || hasOwnReason {
+		return ""
+	}
+	return "every quota close to the boundary was replayed, but only a sample of the larger ones"
+}
+
 // certified is the prediction's own word, as far as probes hold it. Of a cell
 // that adapts they hold one edge: what it does above depends on where it is
 // refused. The same goes for one whose runs differ, and where some probe, one
@@ -42,6 +51,7 @@ func predicted(p proto.Prediction) registry.Settlement {
 func certified(rec *registry.Record, l ledger, lim limits) registry.Settlement {
 	p := *rec.Prediction
 	s := registry.Settlement{State: proto.CellCertified, Boundary: document(p), Reason: taught(p)}
+	s.Reason = cmp.Or(s.Reason, describeSampling(p))
 	if caught(rec) {
 		s.State = proto.CellAdaptive
 		s.Reason = cmp.Or(s.Reason, "the job catches an out-of-memory error and then passes")
