@@ -120,6 +120,7 @@ func (a *agents) run(ctx context.Context, t proto.Task, r *proto.Result) error {
 		return nil
 	}
 	meta := trace.Meta{Cell: t.Cell, Stack: r.Stack, Origin: r.Origin, PeakAllocated: allocated, PeakReserved: reserved}
+	meta.DeviceTotal = r.Card.Total // a recording may have filled the card
 	ref, err := a.store.PutTrace(ctx, trial.Events, meta)
 	r.Evidence.Trace = &ref
 	return err
