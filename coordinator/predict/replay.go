@@ -31,7 +31,7 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	if err == nil && a.doubt != nil {
 		err = pr.raise(ctx, a.doubt)
 	}
-	prediction := a.Prediction
+	prediction := fitToCard(a.Prediction, r, pr.Registry.View().Inventory)
 	if err == nil {
 		prediction.Trace, prediction.Program = r.Trace.Digest, r.Program
 		var reply registry.Reply

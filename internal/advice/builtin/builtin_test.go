@@ -98,8 +98,15 @@ func TestESMFold2CoversEveryProtein(t *testing.T) {
 func TestSettingsThatTakeAnyQuota(t *testing.T) {
 	q := question(384, 1, 0, "stem=float16")
 	q.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True,max_split_size_mb:128"}
-	if r, err := newAdviser(t).Recommend(q); err != nil || r.BandsKnown || r.Survive < 10514*proto.MiB || r.Survive > 11*proto.GiB {
-		t.Errorf("%+v, %v", r.Amounts, err)
+	r, err := newAdviser(t).Recommend(q)
+	if err != nil || r.Survive < 10514*proto.MiB || r.Survive > 11*proto.GiB {
+		t.Fatalf("%+v, %v", r.Amounts, err)
+	}
+	if !r.BandsKnown || r.NoRetry != nil {
+		t.Errorf("every quota can be checked, and all of them retry: %+v", r.Amounts)
+	}
+	if rule := r.Article[0]; rule.Asks > r.CardTotal/10*11 {
+		t.Errorf("the peak exceeds the card's %s: %+v", r.CardTotal, rule)
 	}
 }
 

@@ -101,9 +101,9 @@ func (*BuiltIn) replayModel(in *query) finding {
 		return finding{}
 	}
 	f := useReplay(in, p, answer.Evidence{What: string(answer.BasisProgram), Program: m.Digest(), Detail: "built in, and replayed now with these settings"})
-	if ceiling := findCeiling(in, m); ceiling > 0 {
-		f = f.withNote("expandable_segments with max_split_size_mb is not recommended: together they can reserve all the memory that the job may have; quotas above %s were not replayed",
-			ceiling.RoundDown(proto.DefaultStep))
+	if in.fillsAnyCap() {
+		f = f.withNote("expandable_segments with max_split_size_mb is not recommended: " +
+			"together they can reserve all the memory that the job may have")
 	}
 	if doubt := m.Doubt(q.SeqLen, q.Batch, q.ChunkSize); doubt != "" && f.found() {
 		f.UpperBound, f.allowances.Kind = true, sizing.Approximate
@@ -126,15 +126,6 @@ func boundWithoutReplay(in *query) finding {
 	f.UpperBound, f.Torch = true, in.scope.torch()
 	f.Evidence = []answer.Evidence{{What: "program", Program: in.scope.model.Digest(), Bytes: f.Survive, Detail: "built in; the peak of its tensors, plus a third for fragmentation"}}
 	return f.withNote("an upper bound: the run is too large to replay, and its tensors alone take %s", peak.RoundDown(proto.MiB))
-}
-
-// findCeiling returns the highest memory limit worth simulating, or 0 if all are. With both expandable segments and
-// max_split_size_mb, reserved memory grows to fill any limit, so every limit would need its own simulation.
-func findCeiling(in *query, m *workloads.Model) proto.Bytes {
-	if set := in.scope.settings; set.Expandable && set.MaxSplit > 0 {
-		return m.PeakAllocated(in.q.SeqLen, in.q.Batch, in.q.ChunkSize)/10*11 + in.outside.most
-	}
-	return 0
 }
 
 // refuseBuiltIn returns the error for a job whose memory the built-in memory model cannot predict.

@@ -1,8 +1,6 @@
 package evidence
 
 import (
-	"cmp"
-
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
@@ -83,7 +81,9 @@ func (in *query) replayRecording(digest proto.Digest, recorded allocator.Setting
 // replayBuiltIn predicts the job's memory need from a built-in memory model, skipping limits below the given floor.
 func (in *query) replayBuiltIn(m *workloads.Model, floor proto.Bytes) (proto.Prediction, error) {
 	q := in.modelQuestion()
-	q.EdgesOnly, q.Floor, q.Ceiling = true, max(floor, q.Floor), cmp.Or(findCeiling(in, m), in.options.Ceiling)
+	q.EdgesOnly = true
+	q.Floor = max(floor, q.Floor)
+	q.Ceiling = in.options.Ceiling
 	return in.replayer().Predict(memorymodel.Model{Digest: m.Digest(), Family: m.Family()}, q)
 }
 
@@ -104,8 +104,30 @@ func useReplay(in *query, p proto.Prediction, source answer.Evidence) finding {
 	source.Bytes = f.Survive
 	f.Evidence, f.Torch = []answer.Evidence{source}, in.scope.torch()
 	f.peak, f.peakBasis = p.PeakReserved, "replayed reserved peak"
+	if !in.options.Quick {
+		f = keepWithinCard(in, f)
+	}
 	if in.q.LimitsProcess() {
 		f.Translation, f.Evidence = in.outside.translation(proto.QuotaAllocator, in.q.Kind), append(f.Evidence, citeOverhead(in))
+	}
+	return f
+}
+
+// fillsAnyCap reports whether the job's allocator settings let reserved memory grow to whatever limit there is.
+func (in *query) fillsAnyCap() bool {
+	return in.scope.settings.Expandable && in.scope.settings.MaxSplit > 0
+}
+
+// keepWithinCard lowers a replayed peak to what the job's card can hold. Where the cache fills any card, the
+// allocator retries under every quota.
+func keepWithinCard(in *query, f finding) finding {
+	usable := in.findTarget().usable
+	if usable == 0 {
+		return f
+	}
+	f.peak = replay.PeakOnCard(f.peak, f.Survive, usable-in.outside.most)
+	if in.fillsAnyCap() && f.NoRetry != nil && *f.NoRetry > usable {
+		f.NoRetry = nil
 	}
 	return f
 }

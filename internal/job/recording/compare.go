@@ -125,7 +125,7 @@ func (r *Run) Compare(o CompareOptions) ([]Comparison, error) {
 			o.Progress(i+1, len(confs))
 		}
 	}
-	recordedPeak := r.replayUnder(allocator.Limit{}, o.Stop).PeakReserved
+	recordedPeak := r.peakOnCard(r.replayUnder(allocator.Limit{}, o.Stop).PeakReserved, base.Boundary.Boundary)
 	for { // a longer search can only raise a boundary
 		slices.SortStableFunc(rows, func(x, y Comparison) int { return cmp.Compare(x.rank(), y.rank()) })
 		conf := rows[0].Setting
@@ -201,6 +201,7 @@ func (r *Run) estimateWith(conf string, least, base proto.Bytes, stop func() boo
 		}
 	}
 	row.Boundary.Boundary = proto.Boundary{Boundary: boundary, NoRetry: max(boundary, roundUp(proto.Bytes(row.PeakReserved)+r.overhead))}
+	row.PeakReserved = r.peakOnCard(row.PeakReserved, boundary)
 	row.Saves = int64(base - boundary)
 	if fillsAnyCap(r.wanted) {
 		row.Warning = warnOfPair(row.PeakReserved)
@@ -228,6 +229,7 @@ func (r *Run) compareWith(conf string, base Boundary, budget allocator.Budget, s
 	b, uncapped, err := base, allocator.ReplayResult{}, error(nil)
 	if r.wanted == r.recorded {
 		uncapped = r.replayUnder(allocator.Limit{}, stop)
+		uncapped.PeakReserved = r.peakOnCard(uncapped.PeakReserved, base.Boundary.Boundary)
 	} else if b, uncapped, err = r.search(o, budget); err != nil {
 		row.Error = "not compared: " + err.Error()
 		return row
