@@ -37,9 +37,11 @@ type coefficientsData struct {
 	// Missing is about all groups.
 	Missing   []proto.MissingFormula
 	Uncovered uncovered
-	// Warnings say why the shown formulas may be too low, and Progress how far the fleet is with their successors.
-	Warnings, Progress []string
-	Rules              []quota.Rule // at the longest length of the chart
+	// Warnings say why the shown formulas may be too low.
+	Warnings []string
+	// AwaitsSuccessor says that a sweep or a fit is going to replace them.
+	AwaitsSuccessor bool
+	Rules           []quota.Rule // at the longest length of the chart
 }
 
 // fitted is a group with all its formulas. The embedded one is the peak that counts most of a process.
@@ -129,7 +131,7 @@ func (d *coefficientsData) askAboutChosen(r *http.Request, client *api.Client) e
 		case string(quota.UnknownDriver):
 			d.Warnings = lists.AddNew(d.Warnings, m.Message)
 		case proto.MissingRunning, proto.MissingFitting:
-			d.Progress = lists.AddNew(d.Progress, m.Message)
+			d.AwaitsSuccessor = true
 		}
 	}
 	if d.Chosen.about.isForAllDrivers() {

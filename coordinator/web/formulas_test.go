@@ -52,6 +52,26 @@ func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
 	}
 }
 
+func TestOnlyWhatMakesTheNumbersUnsafeComesBeforeThem(t *testing.T) {
+	for verdict, boxes := range map[string]int{proto.CheckPassed: 0, proto.CheckDraft: 0, proto.CheckUntested: 1} {
+		groups := fittedOf([]proto.Coefficients{{
+			Target: proto.TargetCap, Origin: proto.OriginSimulated, Checked: &proto.Checked{Verdict: verdict},
+			ResidualMaxRel: 0.2, Notes: []string{"it wastes memory"},
+		}})
+		d := coefficientsData{Groups: groups, Chosen: &groups[0], Breakdown: groups[0].all.Breakdown()}
+		d.Warnings = d.Breakdown.Warnings
+		var page strings.Builder
+		if err := parseViews()["coefficients"].Execute(&page, frame{Data: d}); err != nil {
+			t.Fatal(err)
+		}
+		_, main, _ := strings.Cut(page.String(), "<h1>")
+		above, below, _ := strings.Cut(main, "<table>")
+		if strings.Count(above, `class="notice`) != boxes || !strings.Contains(below, "it wastes memory") {
+			t.Errorf("a formula that is %s begins with %s", verdict, above)
+		}
+	}
+}
+
 func TestDefaultSettingsComeFirst(t *testing.T) {
 	groups := fittedOf([]proto.Coefficients{{Group: proto.Group{Env: map[string]string{"A": "b"}}}, {Group: proto.Group{ChunkSize: 64}}, {Revision: 7}})
 	if len(groups) != 3 || groups[0].Revision != 7 {

@@ -84,7 +84,7 @@ func explainUnchecked(c proto.Coefficients) error {
 }
 
 var errUnchecked = errors.New("a formula is UNCHECKED: wait for its sweep's check runs, " +
-	"or submit its matrix with search.checks above 0 and take the new revision")
+	"or submit its matrix with a higher search.checks and take the new revision")
 
 // isUncheckedLimit reports whether an item is a cap or reserve formula that no check runs have confirmed. One for
 // a single size needs none, since that size was swept.
