@@ -4,13 +4,12 @@
 #
 #   fleetctl dev --agent gpu --submit article --data-dir results --stay
 #
-# Without a card of 32 GiB or more, use --agent virtual --gpu "RTX 5090". On that
-# card batch 4 is meant to fail, so the exit code is 3.
+# Without a card of 32 GiB or more, use --agent virtual --gpu "RTX 5090".
 apiVersion: oomfleet/v1
 name: article
 workload:
   name: esmfold
-  # The article's model is not public. This one has as many weights, which are random.
+  # We do not have the article's model. This one is about as large, and has random weights.
   params: {model: esmfold_8b, stem: bfloat16}
 target:
   gpu: installed
