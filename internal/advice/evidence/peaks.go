@@ -42,15 +42,11 @@ func (g Group) PredictPeaks(seqLen, batch int) (allocated, reserved proto.Bytes)
 	return proto.Bytes(result.PeakAllocated), proto.Bytes(result.PeakReserved)
 }
 
-// FixedAtPeak returns the tensors at a run's peak that do not grow with the input. It is 0 unless an exact memory
+// FixedAtPeak returns the tensors at a run's peak that do not grow with the input. It is 0 unless a trusted memory
 // model covers the size.
 func (g Group) FixedAtPeak(seqLen, batch int) proto.Bytes {
 	family := g.findFamily(seqLen, batch)
 	if family == nil {
-		return 0
-	}
-	domain, err := family.Domain(seqLen, batch, g.in.q.ChunkSize)
-	if err != nil || domain.Estimated {
 		return 0
 	}
 	fixed, _, _ := family.Growth(seqLen, batch, g.in.q.ChunkSize) // 0 after an error
