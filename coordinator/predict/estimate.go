@@ -26,7 +26,30 @@ func buildModel(
 			return m, errors.Is(err, allocator.ErrTooFewTraces), err
 		}
 	}
-	return memorymodel.BuildExact(recordings, stopOf(ctx))
+	m, needMore, err = memorymodel.BuildExact(recordings, stopOf(ctx))
+	if err != nil && chunksIgnoreBatch(recordings) {
+		return m, false, errChunksIgnoreBatch
+	}
+	return m, needMore, err
+}
+
+var errChunksIgnoreBatch = errors.New("a larger batch does not take more chunks, as a memory model assumes; " +
+	"more recordings cannot change that")
+
+// chunksIgnoreBatch reports whether two recordings of one length have about as many events, although one would have
+// many more chunks if length times batch size were divided into them. ESMFold2 divides only its length.
+func chunksIgnoreBatch(recordings []memorymodel.Recording) bool {
+	const manyChunks, aboutAsMany = 4, 1.05
+	for _, small := range recordings {
+		for _, large := range recordings {
+			moreRows := (large.Batch - small.Batch) * small.SeqLen
+			hasMoreChunks := small.Chunk > 0 && large.SeqLen == small.SeqLen && moreRows >= manyChunks*small.Chunk
+			if hasMoreChunks && float64(len(large.Events)) < aboutAsMany*float64(len(small.Events)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // findShortfall says how an estimate falls short of a cell's recording, or "" if it

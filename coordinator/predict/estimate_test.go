@@ -1,11 +1,13 @@
 package predict
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -34,6 +36,28 @@ func TestCommandIsEstimatedFromBatches(t *testing.T) {
 	for batch, stale := range map[int]bool{1000: false, 800: true} {
 		if why := findShortfall(t.Context(), m.Family, plan.Replay{Cell: proto.Cell{SeqLen: 224, Batch: batch}}, runs[3].Events); (why != "") != stale {
 			t.Errorf("the recording of batch 1000 against the model's batch %d: %q", batch, why)
+		}
+	}
+}
+
+func TestMoreRecordingsAreAskedForOnlyWhereTheyHelp(t *testing.T) {
+	for name, helps := range map[string]bool{workloads.ESMFold: true, workloads.ESMFold2: false} {
+		job, err := workloads.Open(name, map[string]string{"recycles": "0"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var runs []memorymodel.Recording
+		for _, batch := range []int{2, 4} {
+			run := allocator.Recording{SeqLen: 128, Batch: batch, Chunk: 64}
+			run.Events, err = job.WithEveryChunk().Family().Trace(run.SeqLen, run.Batch, run.Chunk)
+			if err != nil {
+				t.Fatal(err)
+			}
+			runs = append(runs, memorymodel.Recording{Recording: run})
+		}
+		_, more, err := buildModel(t.Context(), plan.Build{ChunkSize: 64}, runs)
+		if more != helps || errors.Is(err, errChunksIgnoreBatch) == helps {
+			t.Errorf("%s: more recordings may help: %t, %v", name, more, err)
 		}
 	}
 }

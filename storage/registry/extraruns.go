@@ -3,6 +3,7 @@ package registry
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -17,11 +18,16 @@ func (v View) explainExtraRuns(records []*Record) (extras []proto.ExtraRuns) {
 	borrowing := lists.Keep(records, func(r *Record) bool {
 		return r.Search.Strategy == proto.StrategyPredict && r.Cell.QuotaKind == proto.QuotaAllocator
 	})
-	for _, family := range lists.Group(borrowing, func(r *Record) FamilyKey { return FamilyOf(r.Key.Origin, r.Cell) }) {
-		program := v.Programs[FamilyOf(family[0].Key.Origin, family[0].Cell)]
-		if program == nil {
-			continue
-		}
+	families := lists.Group(borrowing, func(r *Record) FamilyKey { return FamilyOf(r.Key.Origin, r.Cell) })
+	programOf := func(family []*Record) *Program { return v.Programs[FamilyOf(family[0].Key.Origin, family[0].Cell)] }
+	families = lists.Keep(families, func(family []*Record) bool { return programOf(family) != nil })
+	// A user's job has one memory model for batch 1 and for larger batches.
+	modelOf := func(family []*Record) string {
+		return fmt.Sprint(family[0].Cell.GPU, family[0].Cell.Driver, programOf(family).Inputs)
+	}
+	for _, sharing := range lists.Group(families, modelOf) {
+		family := slices.Concat(sharing...)
+		program := programOf(family)
 		extra := countRecordings(family, program)
 		switch {
 		case program.Stale != "":
@@ -34,7 +40,7 @@ func (v View) explainExtraRuns(records []*Record) (extras []proto.ExtraRuns) {
 		default:
 			continue
 		}
-		extra.Cells = describeFamily(family[0].Cell)
+		extra.Cells = describeFamily(family)
 		extras = append(extras, extra)
 	}
 	return extras
@@ -73,11 +79,13 @@ func countRecordings(family []*Record, program *Program) (extra proto.ExtraRuns)
 	return extra
 }
 
-func describeFamily(c proto.Cell) string {
-	text := "the cells of batch 1"
-	if c.Batch > 1 {
-		text = "the cells of batch 2 and more"
+func describeFamily(family []*Record) string {
+	batches := lists.Distinct(family, func(r *Record) int { return r.Cell.Batch })
+	text := fmt.Sprintf("the cells of batch %d", batches[0])
+	if len(batches) > 1 {
+		text += fmt.Sprintf(" to %d", slices.Max(batches))
 	}
+	c := family[0].Cell
 	if c.ChunkSize > 0 {
 		text += fmt.Sprintf(" in chunks of %d", c.ChunkSize)
 	}
