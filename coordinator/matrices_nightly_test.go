@@ -1,0 +1,22 @@
+//go:build nightly
+
+package coordinator
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"testing"
+)
+
+// TestRandomMatrices draws 200 matrices, two for each fleet.
+func TestRandomMatrices(t *testing.T) {
+	const fleets = 100
+	first, _ := strconv.ParseUint(os.Getenv("RAPID_SEED"), 10, 64) // 0 if it is not set
+	for seed := first; seed < first+fleets; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			checkRandomMatrices(t, seed)
+		})
+	}
+}

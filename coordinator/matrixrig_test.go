@@ -1,0 +1,232 @@
+//go:build long
+
+package coordinator
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// matrixRig is a fleet whose answers are held against what the simulated card really does.
+type matrixRig struct {
+	*rig
+	replays replay.Answers
+}
+
+func newMatrixRig(t *testing.T) *matrixRig {
+	drivers := slices.Concat(slices.Repeat([]string{sim.Driver}, 8), slices.Repeat([]string{nextDriver}, 8))
+	r := newRig(t, newCardMemory(), drivers...)
+	for _, gpu := range r.gpus {
+		gpu.isFaithful = true
+	}
+	return &matrixRig{rig: r}
+}
+
+// checkRandomMatrices sweeps the matrices of two teams on one fleet.
+func checkRandomMatrices(t *testing.T, seed uint64) {
+	r := newMatrixRig(t)
+	first, second := drawTeams(seed)
+	ofFirst := r.sweepMatrix(first)
+	r.checkAnswers(ofFirst)
+	before := r.adviser()
+	ofSecond := r.sweepMatrix(second)
+	r.checkAnswers(ofSecond)
+	r.checkNothingRose(before, ofFirst)
+}
+
+func (r *matrixRig) adviser() quota.Adviser {
+	adviser := r.fullAdviser()
+	adviser.Index = &quota.Index{}
+	adviser.Library.Answers = &r.replays
+	return adviser
+}
+
+// sweepMatrix runs a matrix until its formulas are final, and compares its runs with those that were announced.
+func (r *matrixRig) sweepMatrix(matrix document) proto.Report {
+	source, err := json.Marshal(matrix)
+	r.must(err)
+	r.t.Log(string(source))
+	reply, err := r.c.Submit(r.t.Context(), SubmitRequest{Source: string(source), Origin: proto.OriginSimulated})
+	r.must(err)
+	countRuns := func() proto.RunProgress {
+		view := r.replica.View()
+		return new(registry.Tally).Runs(view, view.Sweeps[reply.Matrix.ID], r.now)
+	}
+	r.step()
+	atFirst := countRuns()
+	r.settle()
+	announced := atFirst.Done + atFirst.Left
+	made := countRuns().Done
+	report, _ := r.replica.View().Report(reply.Matrix.ID)
+	r.t.Logf("%d runs were announced and %d made, with %d check runs", announced, made, report.Checks.Runs)
+	hasReason := func(c proto.CellReport) bool { return c.Reason != "" }
+	isExplained := len(report.ExtraRuns) > 0 || slices.ContainsFunc(report.Cells, hasReason)
+	if made > 2*announced && !isExplained {
+		r.t.Errorf("%d runs were announced and %d made, without a reason", announced, made)
+	}
+	return report
+}
+
+// pickSizes returns the first and last cell of a sweep under one driver, one more, and some sizes between them.
+func (r *matrixRig) pickSizes(report proto.Report) (sizes []proto.Cell) {
+	var swept []proto.Cell
+	for _, row := range report.Cells {
+		if row.Driver == sim.Driver && row.Boundary.Boundary > 0 {
+			cell := r.replica.View().Records.Get(registry.Key{Origin: row.Origin, Cell: row.ID}).Cell
+			cell.Step = proto.DefaultStep
+			swept = append(swept, cell)
+		}
+	}
+	if len(swept) == 0 {
+		return nil
+	}
+	sizes = []proto.Cell{swept[0], swept[len(swept)-1], swept[r.random.IntN(len(swept))]}
+	for range 3 {
+		a := swept[r.random.IntN(len(swept))]
+		b := swept[r.random.IntN(len(swept))]
+		a.SeqLen = min(a.SeqLen, b.SeqLen) + r.random.IntN(max(a.SeqLen-b.SeqLen, b.SeqLen-a.SeqLen)+1)
+		a.Batch = (a.Batch + b.Batch) / 2
+		sizes = append(sizes, a)
+	}
+	return sizes
+}
+
+func askAbout(adviser quota.Adviser, c proto.Cell) (quota.Recommendation, error) {
+	subject := quota.Subject{Workload: c.Workload.Name, Params: c.Workload.Params, Driver: c.Driver,
+		ChunkSize: c.ChunkSize, Env: c.Env}
+	return adviser.Recommend(quota.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind,
+		Origin: proto.OriginSimulated})
+}
+
+// findFormula returns the piece of the served formula that limits a cell's kind of quota.
+func findFormula(adviser quota.Adviser, c proto.Cell) (proto.Coefficients, bool) {
+	target := proto.TargetReserve
+	if c.QuotaKind == proto.QuotaAllocator {
+		target = proto.TargetCap
+	}
+	for key, set := range adviser.View.Coefficients {
+		if key.QuotaKind != c.QuotaKind || set.Models[0].Group.Driver != c.Driver {
+			continue
+		}
+		for _, piece := range formulaset.Set(adviser.Formulas(set)).WithSplit(nil) {
+			if piece.Target == target && piece.Domain.Contains(c.SeqLen, c.Batch) {
+				return piece, true
+			}
+		}
+	}
+	return proto.Coefficients{}, false
+}
+
+// checkAnswers checks that formula, quota and true boundary are in that order, and that the fit is right.
+func (r *matrixRig) checkAnswers(report proto.Report) {
+	adviser := r.adviser()
+	for _, c := range r.pickSizes(report) {
+		truth, err := sim.TruthOf(r.gpus[0].Config, c)
+		if err != nil { // the size does not fit the card
+			continue
+		}
+		piece, hasFormula := findFormula(adviser, c)
+		answer, err := askAbout(adviser, c)
+		if err != nil {
+			if hasFormula {
+				r.t.Errorf("%s has a formula but no quota: %v", c, err)
+			}
+			continue
+		}
+		passes, _ := truth.Passes(answer.Quota)
+		isBelowBand := passes && !answer.BandsKnown // as the answer warns, a bisection can miss a fail band
+		if answer.Quota < truth.Boundary() && !isBelowBand {
+			r.t.Errorf("%s needs %s, and gets %s from a %s", c, truth.Boundary(), answer.Quota, answer.Basis)
+		}
+		if !hasFormula {
+			continue
+		}
+		if formula := piece.Bytes(c.SeqLen, c.Batch); formula < answer.Quota {
+			r.t.Errorf("%s gets %s from a %s, above its formula's %s", c, answer.Quota, answer.Basis, formula)
+		}
+		if piece.Split != nil {
+			r.checkSplit(*piece.Split, c)
+		}
+	}
+}
+
+// checkSplit compares a fit with a run at one size, and its fixed overhead with that of the simulated job.
+func (r *matrixRig) checkSplit(split proto.Split, c proto.Cell) {
+	const printedPrecision, overheadTolerance = 0.0001, 0.05
+	if !split.Domain.Contains(c.SeqLen, c.Batch) {
+		r.t.Errorf("the fit for %v leaves out %s", split.Domain, c)
+		return
+	}
+	run, err := sim.Try(r.gpus[0].Config, runner.Request{Op: runner.OpRun, ID: "run", SeqLen: c.SeqLen, Batch: c.Batch,
+		Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params}, ChunkSize: c.ChunkSize, Env: c.Env,
+		QuotaKind: string(proto.QuotaAllocator)})
+	r.must(err)
+	fitted := split.Weights + split.Workspaces + proto.Coefficients{Terms: split.Activations}.Bytes(c.SeqLen, c.Batch)
+	off := math.Abs(float64(fitted)/float64(*run.Meters.PeakAllocated) - 1)
+	if off > split.ResidualMaxRel+printedPrecision {
+		r.t.Errorf("the fit is %.2f %% off at %s, and states %.2f %%", 100*off, c, 100*split.ResidualMaxRel)
+	}
+	job, err := workloads.Open(c.Workload.Name, c.Workload.Params)
+	r.must(err)
+	fixed, _, err := job.Family().Growth(c.SeqLen, c.Batch, c.ChunkSize)
+	r.must(err)
+	overhead := proto.Bytes(fixed+*run.Meters.ProcessPeak-*run.Meters.PeakReserved) - split.Weights
+	if math.Abs(float64(split.Overhead)/float64(overhead)-1) > overheadTolerance {
+		r.t.Errorf("the fixed overhead at %s is %s, and the fit gives %s", c, overhead, split.Overhead)
+	}
+}
+
+// checkNothingRose compares the answers for a sweep's sizes with those of an earlier state of the fleet.
+func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) {
+	// A formula is cut into other pieces when it is fitted again.
+	const refitTolerance = 0.01
+	now := r.adviser()
+	if why := r.findRunThatNeededMore(before); why != "" {
+		r.t.Log(why)
+		return
+	}
+	for _, c := range r.pickSizes(report) {
+		old, err := askAbout(before, c)
+		if err != nil {
+			continue
+		}
+		answer, err := askAbout(now, c)
+		if err != nil || answer.Quota > old.Quota {
+			r.t.Errorf("the quota of %s went from %s (%s) to %s (%s): %v",
+				c, old.Quota, old.Basis, answer.Quota, answer.Basis, err)
+		}
+		oldPiece, hadFormula := findFormula(before, c)
+		piece, hasFormula := findFormula(now, c)
+		was := oldPiece.Bytes(c.SeqLen, c.Batch)
+		is := piece.Bytes(c.SeqLen, c.Batch)
+		if hadFormula && (!hasFormula || float64(is) > (1+refitTolerance)*float64(was)) {
+			r.t.Errorf("the formula of %s went from %s to %s", c, was, is)
+		}
+	}
+}
+
+// findRunThatNeededMore names a new run that failed under the boundary which an earlier state gave for its size.
+func (r *matrixRig) findRunThatNeededMore(before quota.Adviser) string {
+	for key, record := range r.replica.View().Records.All() {
+		if before.View.Records.Get(key) == record {
+			continue
+		}
+		old, err := askAbout(before, record.Cell)
+		if err == nil && (record.FailedQuota() >= old.Survive || record.Missed()) {
+			return fmt.Sprintf("%s needed more than %s", record.Cell, old.Survive)
+		}
+	}
+	return ""
+}
