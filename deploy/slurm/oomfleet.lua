@@ -11,11 +11,12 @@ local oomfleet = {}
 local FORMAT = "oomfleet-slurm-table/1"
 
 -- The other parts lie beside this file. Without one of them, jobs must still be accepted.
-local common, batch_script, request, environment
+local common, batch_script, edit, request, environment
 local here = debug.getinfo(1, "S").source:match("^@(.*/)") or ""
 local is_complete, why_incomplete = pcall(function()
 	common = dofile(here .. "oomfleet_common.lua")
 	batch_script = assert(loadfile(here .. "oomfleet_script.lua"))(common)
+	edit = dofile(here .. "oomfleet_edit.lua")
 	request = assert(loadfile(here .. "oomfleet_request.lua"))(common)
 	environment = assert(loadfile(here .. "oomfleet_env.lua"))(common)
 end)
@@ -171,9 +172,9 @@ local function apply(job, partitions, site)
 		first_commands[#first_commands + 1] = environment.mount_token(env)
 	end
 	if plan.hook and script.is_shell then
-		job.script = batch_script.keep_first_on_path(job.script, plan.hook)
+		job.script = edit.keep_first_on_path(job.script, plan.hook)
 	end
-	job.script = batch_script.prepend(job.script, first_commands)
+	job.script = edit.prepend(job.script, first_commands)
 	for field, value in pairs(plan.fields) do
 		job[field] = value
 	end

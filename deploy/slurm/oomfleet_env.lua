@@ -5,6 +5,9 @@ local environment = {}
 
 local LIMITS = { CUDA_MPS_PINNED_DEVICE_MEM_LIMIT = true, OOMFLEET_MEMORY_FRACTION = true, OOMFLEET_CAP_BYTES = true }
 
+-- With this, PyTorch takes memory straight from CUDA, past the allocator and its cap.
+local NO_CACHING = "PYTORCH_NO_CUDA_MEMORY_CACHING"
+
 -- A variable with one of the last two prefixes is set in a container, even under --cleanenv.
 local PREFIXES = { "", "APPTAINERENV_", "SINGULARITYENV_" }
 
@@ -51,9 +54,20 @@ function environment.check_settings(env, commands, settings)
 		for value in commands:gmatch(variable .. "=[\"']?([^%s;\"']*)") do
 			differs = differs or value ~= settings
 		end
-		if differs then
+		local is_removed = settings ~= "" and commands:find("%f[%w_]unset%s[^\n;&|]*" .. variable)
+		if is_removed then
+			skip("the table holds only under the settings in %s: do not unset it", variable)
+		end
+		if differs or commands:find(variable .. "[\\\"']+%]%s*=[^=]") then -- the latter is Python's os.environ
 			skip("the table does not hold under your %s: unset it, or ask for a table with it", variable)
 		end
+	end
+	local is_uncached = commands:find(NO_CACHING .. "=[\"']?%w")
+	for _, prefix in ipairs(PREFIXES) do
+		is_uncached = is_uncached or given(env[prefix .. NO_CACHING], "")
+	end
+	if is_uncached then
+		skip("no cap holds under %s: unset it", NO_CACHING)
 	end
 	for variable in pairs(LIMITS) do
 		if (env[variable] or "") ~= "" then

@@ -10,9 +10,22 @@ local SHELLS = { sh = true, bash = true, dash = true, ksh = true, zsh = true }
 
 -- Programs that start another without the job's variables or the hook's folder.
 local OTHER_RUNTIMES = {
-	"docker%s+run", "docker%s+exec", "docker%s+start", "docker[%s-]compose", "podman[%w-]*%s+run", "podman%s+exec",
-	"enroot%s+start", "sarus%s+run", "%f[%w]shifter%s", "%f[%w]ch%-run%s",
+	"%f[%w](enroot)%s+start", "%f[%w](sarus)%s+run", "%f[%w](shifter)%s", "%f[%w](ch%-run)%s",
+	"(docker)[%s-]compose", "run_(docker)%.py",
 }
+-- These take options before their command, and are often named by a variable.
+for _, name in ipairs({ "docker", "podman", "nerdctl" }) do
+	for _, command in ipairs({ "run", "exec", "start" }) do
+		OTHER_RUNTIMES[#OTHER_RUNTIMES + 1] = "(" .. name .. ")[%w_-]*[}\"]*%f[%s][^\n;&|]-%s" .. command .. "%s"
+	end
+end
+
+-- Programs that scripts run beside their job, and that take no GPU memory.
+local HELPERS = {}
+for name in ([[nvidia-smi dcgmi gpustat nvitop top vmstat iostat watch sleep tail tee echo printf cat cp mv rm rsync
+	tar unzip gzip wget curl tensorboard done]]):gmatch("%S+") do
+	HELPERS[name] = true
+end
 
 -- Options under which a container inherits no variables.
 local CLEAN_OPTIONS = { "%-%-cleanenv", "%-%-containall", "%-%-compat", "%-%-oci", "%s%-%a?%a?[eC]%a?%a?%s" }
@@ -97,6 +110,19 @@ function script.read(text)
 	return found
 end
 
+-- Reports whether a value for PYTHONPATH has the present one among its folders, whole.
+local function keeps_python_path(value)
+	value = value:gsub("\\%$", "$"):gsub("%$%b{}", function(expansion)
+		return expansion:match("^%${[%u_]*PYTHONPATH:?%+(.*)}$")
+	end)
+	local function mark(name)
+		return (name == "PYTHONPATH" or name:find("^%u+ENV_PYTHONPATH$")) and "\1" or nil
+	end
+	value = value:gsub("%${([%w_]+):?[=?-][^}]*}", mark):gsub("%${([%w_]+)}", mark):gsub("%$([%w_]+)", mark)
+	-- A value within quotes that opened before it is followed by the rest of its line.
+	return (":" .. value .. ":"):find(":\1[:,%s]") ~= nil
+end
+
 -- Refuses a value for PYTHONPATH that drops the present one. Returns the names of the variables that the script
 -- extends, apart from those in a container's own command.
 local function check_python_path(lines)
@@ -111,7 +137,7 @@ local function check_python_path(lines)
 			local value
 			value, at = read_word(line, last + 1)
 			local is_ours = name == "PYTHONPATH" or name:find("^%u+ENV_PYTHONPATH$")
-			if is_ours and operator == "=" and not value:find("%${?[%u_]*PYTHONPATH%f[^%w_]") then
+			if is_ours and not keeps_python_path(operator == "=" and value or "${PYTHONPATH}" .. value) then
 				skip("the script replaces %s, which loads the cap: write %s=yours:$%s", name, name, name)
 			end
 			extended[name] = extended[name] or not starts_container(line:sub(1, first))
@@ -125,6 +151,7 @@ end
 
 -- Returns the option, if any, that makes a Python on this line ignore PYTHONPATH or sitecustomize.
 local function find_isolating_option(line)
+	line = line:gsub("%${?PY%f[^%a]", "python"):gsub("%${?PYBIN", "python")
 	for start in line:gmatch("%f[%w]" .. PYTHON .. "[%w_.]*[}\"']*()%s") do
 		local at = start
 		while true do
@@ -145,15 +172,48 @@ local function find_isolating_option(line)
 	end
 end
 
+-- Returns the variable that carries the cap, or the start of such names, that a line removes.
+local function find_removed(line)
+	local removers = { "%f[%w_]unset%s", "%f[%w_]unsetenv%s", "%f[%w_]export%s+%-n%s", "env%s[^;&|]*%-u", "%-%-unset=" }
+	if not match_any(line, removers) then
+		return nil
+	end
+	for _, name in ipairs({ "[%u_]*PYTHONPATH", "[%u_]*OOMFLEET_CAP_BYTES", "APPTAINER_MOUNT", "SINGULARITY_MOUNT" }) do
+		local found = line:match("[%su=\"'](" .. name .. ")[%s;&|)\"']")
+		if found then
+			return found
+		end
+	end
+	-- As in ${!PYTHON*} or $(env | grep ^PYTHON).
+	for start in line:gmatch("[!^%s\"'](%u+)_?[*@%s)|\"']") do
+		if match_any(start, { "^PYTHON$", "^OOMFLEET$", "^APPTAINER", "^SINGULARITY" }) then
+			return start .. "*"
+		end
+	end
+end
+
+-- Returns the command, if any, with which a line starts a program without the job's variables.
+local function find_clearing_command(line)
+	for options in line:gmatch("%f[%w]env(%s+%-[^;&|]*)") do
+		local own = options:gsub("%s%-[uC]%s+%S+", ""):gsub("%s+[^%s-].*", "") .. " "
+		if match_any(own, { "%s%-i", "%s%-%s", "%-%-ignore%-environment" }) then
+			return "env -i"
+		end
+	end
+	local as_user = {
+		"%f[%w_-](su)%s+%-l?%s", "%f[%w_-](su)%s+%-%-login", "%f[%w](runuser)%s", "%f[%w](sudo)%s+%-[iu]",
+	}
+	local clears = match_any(line, as_user) or match_any(line, { "%f[%w](exec%s+%-c)%s", "%s(tox)%s" })
+	clears = clears or line:match("%f[%w](nextflow)%s.-%f[%w]run%s") -- it starts containers with env -
+	return clears or (line:find(PYTHON) and match_any(line, { "%s(sudo)%s", "%s(ssh)%s" }))
+end
+
 local function check_variables_are_kept(line)
-	local removes = match_any(line, { "%sunset%s", "%sunsetenv%s", "%sexport%s+%-n%s", "env%s+%-u", "%-%-unset[=%s]" })
-	local name = removes and match_any(line, { "[%su=]([%u_]*PYTHONPATH)[%s;]", "[%su=]([%u_]*OOMFLEET_CAP_BYTES)" })
-	name = name or line:match("%f[%w_]([%u_]*OOMFLEET_CAP_BYTES)=")
+	local name = find_removed(line) or line:match("%f[%w_]([%u_]*OOMFLEET_CAP_BYTES)=")
 	if name then
 		skip("the script changes or removes %s, which carries the cap: leave it as it is", name)
 	end
-	local clears = match_any(line, { "%f[%w](env%s+%-i)", "%f[%w](env%s+%-)%s", "%-%-ignore%-environment", "%s(exec%s+%-c)%s" })
-	clears = clears or (line:find(PYTHON) and match_any(line, { "%s(sudo)%s", "%s(ssh)%s" }))
+	local clears = find_clearing_command(line)
 	if clears then
 		skip("%s drops the variables that carry the cap: start Python without it", clears)
 	end
@@ -170,16 +230,20 @@ local function check_steps_inherit(found)
 end
 
 local function check_containers(found, extended)
-	local runtime = match_any(found.commands, OTHER_RUNTIMES)
+	local runtime = match_any(found.commands:lower(), OTHER_RUNTIMES)
 	if runtime then
-		skip("the cap does not reach into %s: use Apptainer or Singularity", runtime:match("^[%w-]+"))
+		skip("the cap does not reach into %s: use Apptainer or Singularity", runtime)
 	end
-	if found.options:find("%-%-container") or found.text:find("\n#SBATCH[^\n]*%s%-%-container") then
+	local in_step = match_any(found.options, { "%-%-container", SRUN .. "[^\n]*%s%-%-environment[=%s]" })
+	if in_step or match_any(found.text, { "\n#SBATCH[^\n]*%s%-%-container", "\n#SBATCH[^\n]*%s%-%-environment" }) then
 		skip("the cap does not reach into a container of srun or sbatch (Pyxis): use Apptainer or Singularity")
 	end
 	local variable = match_any(found.commands, { "(APPTAINER_MOUNT)=", "(SINGULARITY_MOUNT)=" })
 	if variable then
 		skip("the script sets %s, which mounts the code that sets the cap: use --mount or --bind", variable)
+	end
+	if found.has_container and found.options:find("%-%-env%-file") then
+		skip("a file in --env-file may replace PYTHONPATH, which loads the cap: use --env")
 	end
 	-- Neither can create the folder on which the hook's is mounted.
 	local unmountable = match_any(found.options, { "(%-%-writable)%s", "apptainer%s+build", "singularity%s+build" })
@@ -223,6 +287,23 @@ local function count_processes(line, tasks)
 	return copies * tonumber(own or 1)
 end
 
+-- Reports whether a script leaves several programs, or one in a loop, running in the background.
+local function repeats_in_background(commands)
+	local loops, count = 0, 0
+	commands = commands:gsub("&&", ";"):gsub("[<>]&", ">"):gsub("&([^%s)])", "%1")
+	for command, ending in (commands .. "\n"):gmatch("([^;&\n]*)([;&\n])") do
+		local rest, opened = command:gsub("^%s*do%s", "")
+		local program = rest:gsub("^[%s({]*nohup%s", ""):match("^[%s({]*([^%s)]*)"):match("[^/]*$")
+		loops = math.max(0, loops + opened - (program == "done" and 1 or 0))
+		if ending == "&" and not HELPERS[program] then
+			-- A group is often a monitor, unless a loop starts it.
+			local is_group = program == "" or program == "}"
+			count = count + (loops > 0 and 2 or is_group and 0 or 1)
+		end
+	end
+	return count > 1
+end
+
 -- Refuses a script that runs several processes at once, since each would take the whole cap.
 -- Many ask for tasks only to get CPUs, which is fine.
 function script.check_one_process(found, tasks)
@@ -240,7 +321,8 @@ function script.check_one_process(found, tasks)
 			end
 		end
 	end
-	if in_background and (starts > 1 or found.commands:find("%sdone[%s;]")) then
+	local repeats_python = in_background and (starts > 1 or found.commands:find("%sdone[%s;]"))
+	if repeats_python or repeats_in_background(found.commands) then
 		skip("a quota is for one process, and the script starts several with &: submit each as a job")
 	end
 end
@@ -257,30 +339,6 @@ function script.check_needs_no_gpu(found, kept)
 			skip("the script uses %s, which a job with shards may not have: leave it out", variable)
 		end
 	end
-end
-
--- Returns a shell script with some commands before its first. They share its line, so that line numbers stay.
-function script.prepend(text, commands)
-	local at = text:match("\n[ \t]*()[^#%s]")
-	if not at or #commands == 0 then
-		return text
-	end
-	return text:sub(1, at - 1) .. table.concat(commands, "; ") .. "; " .. text:sub(at)
-end
-
--- Returns a shell script that puts a folder first on PYTHONPATH again after it has loaded a module. EasyBuild's
--- modules for Python put a sitecustomize.py of their own in front, which would hide the one that sets the cap.
-function script.keep_first_on_path(text, folder)
-	local again = string.format('; export PYTHONPATH="%s${PYTHONPATH:+:$PYTHONPATH}"', folder)
-	local is_continued = false
-	local function extend(line)
-		local command = strip_comment(line)
-		local loads = match_any(command, { "^%s*module%s+load%s", "^%s*module%s+add%s", "^%s*ml%s", "^%s*spack%s+load%s" })
-		local stands_alone = not is_continued and not command:find("[^%w%s_./@+:=${}-]")
-		is_continued = line:find("\\$")
-		return loads and stands_alone and command .. again .. " " .. line:sub(#command + 1) or line
-	end
-	return (text:gsub("[^\n]+", extend))
 end
 
 return script

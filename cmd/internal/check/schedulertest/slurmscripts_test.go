@@ -19,7 +19,25 @@ func scriptsAreRead(t *testing.T, m *machine) {
 		"singularity exec -e --nv docker://torch python a.py":                     share,
 		"export PYTHONPATH=$PYTHONPATH:.\napptainer exec -C a.sif python a.py":    share,
 		"apptainer exec a.sif sh -c 'PYTHONPATH=/a:$PYTHONPATH python a.py'":      share,
+		"export PYTHONPATH=${PYTHONPATH:+$PYTHONPATH:}/a":                         share,
+		"nvidia-smi -l 1 &\nvmstat 1 &\npython a.py":                              share,
+		"env -u HOME python a.py -i in.fa":                                        share,
 
+		"export PYTHONPATH=$PYTHONPATH/src":                              "replaces PYTHONPATH",
+		"PYTHONPATH+=/src":                                               "replaces PYTHONPATH",
+		"export PYTHONPATH=$MY_PYTHONPATH:/src":                          "replaces PYTHONPATH",
+		`bash -c "unset PYTHONPATH; python a.py"`:                        "removes PYTHONPATH",
+		"unset ${!PYTHON*}":                                              "removes PYTHON*",
+		"env -u HOME -i python a.py":                                     "env -i",
+		"su - me -c 'python a.py'":                                       "su drops",
+		"$PY -I a.py":                                                    "python -I",
+		"$DOCKER --context a container run torch":                        "into docker",
+		"nextflow run fold -profile singularity":                         "nextflow drops",
+		"srun --environment=torch python a.py":                           "Pyxis",
+		"apptainer exec --env-file a.env a.sif fold":                     "--env-file",
+		"export PYTORCH_NO_CUDA_MEMORY_CACHING=1":                        "no cap holds",
+		"fold a &\nfold b &\nwait":                                       "starts several",
+		"for i in 1 2; do\n(python a.py $i) &\ndone; wait":               "starts several",
 		"export PYTHONPATH=/mine; echo $PYTHONPATH":                      "replaces PYTHONPATH",
 		"PYTHONPATH='$PYTHONPATH' python a.py":                           "replaces PYTHONPATH",
 		"echo 'a #'; PYTHONPATH=$PYTHONPATH_OLD python a.py":             "replaces PYTHONPATH",
@@ -73,13 +91,25 @@ func containersGetTheCap(t *testing.T, m *machine, limit string) {
 	}
 }
 
+// hookStaysFirst runs commands that change PYTHONPATH unseen, and text that only looks like them.
 func hookStaysFirst(t *testing.T, m *machine) {
 	const script = `#!/bin/bash
 module() { export PYTHONPATH=/easybuild:$PYTHONPATH; }
 module load Python/3.11 # which has a sitecustomize.py
 echo "line $LINENO: $PYTHONPATH"
+true && source ./mine.env && echo "sourced: $PYTHONPATH"
+bash -c "source ./mine.env; printenv PYTHONPATH | sed 's/^/inner: /'"
+. ./missing.env
+echo "status: $?"
+cat <<EOF
+ml load text
+EOF
+echo "a; source b"
 `
+	m.write(t, "mine.env", "export PYTHONPATH=/mine\n", 0o644)
 	m.write(t, "module.sh", script, 0o644)
 	id, _ := sbatch(t, m, oneGPU, asks, "module.sh")
-	contains(t, completed(t, m, id), "line 4: "+m.at("oomfleet/gpu/python")+":/easybuild:")
+	hook := m.at("oomfleet/gpu/python")
+	contains(t, completed(t, m, id), "line 4: "+hook+":/easybuild:", "sourced: "+hook+":/mine\n",
+		"inner: "+hook+":/mine\n", "status: 1\nml load text\na; source b\n")
 }

@@ -50,13 +50,15 @@ The plugin takes --gres, --gpus, --gpus-per-node and --gpus-per-task, and keeps 
 --cpus-per-gpu and --mem-per-gpu would give. It carries the cap into Apptainer and into
 Singularity 3.9 or later, with the token that sbatch finds in its environment. It may add
 commands to a shell script, on the script's own lines: to mount that token, to keep srun
-from asking for a whole GPU, and to put the hook first again after module load.
+from asking for a whole GPU, and to put the hook first again after source, module load and
+conda activate.
 
 A job gets a share only if its cap will reach it. It stays unchanged, and sbatch says
 what to change, if it
   - has several GPUs or runs several processes, or comes from srun or salloc;
   - counts on a whole GPU (--exclusive, --gpu-bind, srun --gres, $SLURM_JOB_GPUS);
-  - replaces PYTHONPATH, or uses python -I, env -i, srun --export, Docker or Pyxis;
+  - replaces PYTHONPATH, or uses python -I, env -i, srun --export, --env-file, Docker,
+    Pyxis or Nextflow;
   - has other allocator settings than the table.
 The plugin reads the batch script and slurm.conf. It cannot see into files that the script
 calls, defaults changed by scontrol, or a QOS that requires gres/gpu. If the job finds
