@@ -17,15 +17,22 @@ const (
 )
 
 var (
-	machineLabel = lazyregexp.New(`instance-type$|instance-family$|machine-family$|sku-name$`)
+	machineLabel = lazyregexp.New(
+		`(instance|sku)-(type|family|category|generation|name)$|machine-family$|compute-class$`)
 	// modelLabel matches those of EKS, AKS, Karpenter and others, and most that clusters make up.
 	modelLabel = lazyregexp.New(`(?i)accelerator|gpu`)
 	// propertyLabel says something about the GPU that sets some models apart, but does not name one.
 	propertyLabel = lazyregexp.New(`(?i)(gpu.*(memory|vram|family|compute|machine)|mig\.config)[^/]*$`)
 	// neutralLabel is about a GPU, but says nothing of its model.
 	neutralLabel = lazyregexp.New(`(?i)(driver|count|present|replicas|deploy|sharing|shared|manufacturer)[^/]*$`)
+	// anyGPU matches the values that only say that a node has a GPU, or that number such nodes.
+	anyGPU = lazyregexp.New(`(?i)^(true|false|yes|no|on|off|enabled|nvidia|cuda|gpus?|\d{1,2}|[-_.])*$`)
+	// cardInWord finds a card's name at the end of a word, as in gpua10 or nc24adsa100.
+	cardInWord = lazyregexp.New(`[a-z]\d+[a-z]?$`)
 	// modelWord is like a100, rtx4090 or 2080ti, but not like the 01 in gpu-01.
 	modelWord = lazyregexp.New(`^(?:[a-z]+\d+[a-z]*|\d{4}(?:ti)?)$`)
+	// partialMachine matches the machine types of AWS and Azure that have a part of a card.
+	partialMachine = lazyregexp.New(`(?i)^gr?6f\b|^standard_nv(6|12|18)ads_a10`)
 	// azureSize is like Standard_NC4as_T4_v3.
 	azureSize = lazyregexp.New(`(?i)^standard_n[^_]*_([a-z]\d+)_v\d+$`)
 )
@@ -82,18 +89,35 @@ func readLabel(key, value string) (models []string, isAboutCard bool) {
 	case neutralLabel().MatchString(key):
 		return nil, false
 	case modelLabel().MatchString(key):
-		return cardsOfName(value), slices.ContainsFunc(wordsOf(value), modelWord().MatchString)
+		return cardsOfName(value), !anyGPU().MatchString(value) || mentionsCard(key)
 	}
-	return nil, mentionsCard(value)
+	return nil, mentionsCard(key) || mentionsCard(value)
 }
 
-// mentionsCard reports whether the name of a node or pool has a card's in it, as a100-pool does.
+// splitsCard reports whether a node with this label offers parts of its cards as GPUs.
+func splitsCard(key, value string) bool {
+	switch {
+	case strings.HasSuffix(key, "/mig.config"):
+		return value != "all-disabled"
+	case strings.HasSuffix(key, "/mig.strategy"):
+		return value == "single"
+	case strings.HasSuffix(key, "/vgpu.present"):
+		return value == "true"
+	}
+	return machineLabel().MatchString(key) && partialMachine().MatchString(value)
+}
+
+// mentionsCard reports whether the name of a node or pool has a card's or a GPU machine's in it, as a100-pool and
+// g5-2xlarge do.
 func mentionsCard(name string) bool {
 	return slices.ContainsFunc(wordsOf(name), func(word string) bool {
-		return modelWord().MatchString(word) && cardsOfName(word) != nil
+		isCard := modelWord().MatchString(word) && cardsOfName(word) != nil
+		end := cardInWord().FindString(word)
+		endsInCard := len(end) > len("t4") && cardsOfName(end) != nil // shorter ones end names like host4
+		return isCard || endsInCard || cardsOfMachine(word) != nil
 	})
 }
 
 func wordsOf(value string) []string {
-	return strings.FieldsFunc(strings.ToLower(value), func(r rune) bool { return strings.ContainsRune("-_.", r) })
+	return strings.FieldsFunc(strings.ToLower(value), func(r rune) bool { return strings.ContainsRune("-_./", r) })
 }

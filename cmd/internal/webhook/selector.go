@@ -19,7 +19,7 @@ type placement struct {
 	Affinity     struct {
 		NodeAffinity struct {
 			Required struct {
-				NodeSelectorTerms []struct{ MatchExpressions []requirement }
+				NodeSelectorTerms []struct{ MatchExpressions, MatchFields []requirement }
 			} `json:"requiredDuringSchedulingIgnoredDuringExecution"`
 		}
 	}
@@ -41,7 +41,7 @@ func (p placement) alternatives() [][]requirement {
 	}
 	var all [][]requirement
 	for _, term := range p.Affinity.NodeAffinity.Required.NodeSelectorTerms {
-		all = append(all, slices.Concat(always, term.MatchExpressions))
+		all = append(all, slices.Concat(always, term.MatchExpressions, term.MatchFields))
 	}
 	if all == nil {
 		return [][]requirement{always}
@@ -52,7 +52,7 @@ func (p placement) alternatives() [][]requirement {
 // allowedCards returns the models that meet a requirement, or nil if it does not list them all.
 func (r requirement) allowedCards() (models []string, isAboutCard bool) {
 	if r.Operator == "Exists" || r.Operator == "DoesNotExist" {
-		return nil, false
+		return nil, mentionsCard(r.Key)
 	}
 	isComplete := r.Operator == "In"
 	for _, value := range r.Values {
@@ -87,6 +87,12 @@ func narrowest(requirements []requirement) (models []string, unclear string) {
 	for _, label := range []string{productLabel, gkeSliceLabel} {
 		if byLabel[label] != nil {
 			return byLabel[label], ""
+		}
+	}
+	for _, r := range requirements {
+		splits := func(value string) bool { return splitsCard(r.Key, value) }
+		if r.Operator == "In" && slices.ContainsFunc(r.Values, splits) {
+			return nil, r.Key
 		}
 	}
 	return models, unclear

@@ -22,6 +22,7 @@ func expression(key, operator, values string) string {
 func TestPodIsAskedForTheCardsThatItSelects(t *testing.T) {
 	const unclear = "left alone"
 	l4 := expression(productLabel, "In", `"NVIDIA-L4"`)
+	byName := expression("metadata.name", "In", `"l40s-1"`)
 	inZone := expression("zone", "In", `"a"`)
 	for _, c := range []struct{ placement, named, want string }{
 		{selector(`"nvidia.com/gpu.product": "Tesla-T4-SHARED"`), "", "Tesla-T4-SHARED"},
@@ -41,6 +42,19 @@ func TestPodIsAskedForTheCardsThatItSelects(t *testing.T) {
 		{selector(`"node.kubernetes.io/instance-type": "new.large"`), "L4", "L4"},
 		{selector(`"pool": "l40s-spot"`), "", unclear},
 		{selector(`"gpu": "z900"`), "", unclear},
+		{selector(`"gpu-type": "small"`), "", unclear},
+		{selector(`"accelerator": "ampere"`), "", unclear},
+		{selector(`"example.com/rtx4090": "true"`), "", unclear},
+		{selector(`"agentpool": "nc24adsa100"`), "", unclear},
+		{selector(`"eks.amazonaws.com/nodegroup": "g5-2xlarge"`), "", unclear},
+		{selector(`"karpenter.k8s.aws/instance-category": "g"`), "", unclear},
+		{selector(`"instance-gpu-name": "l4", "instance-family": "g6f"`), "", unclear},
+		{selector(`"instance-type": "p5.48xlarge", "nvidia.com/mig.config": "all-2g.20gb"`), "", unclear},
+		{selector(`"instance-type": "p5.48xlarge", "nvidia.com/mig.config": "all-disabled"`), "", "H100"},
+		{selector(`"kubernetes.io/hostname": "host4", "kubernetes.io/arch": "amd64", "gpu": "1"`), "", ""},
+		{selector(`"topology.kubernetes.io/zone": "us-east4-a"`), "", ""},
+		{affinity(expression("example.com/a100", "Exists", "")), "", unclear},
+		{strings.Replace(affinity(byName), "Expressions", "Fields", 1), "", unclear},
 		{`"nodeName": "rtx5090-3"`, "", unclear},
 		{affinity(l4+","+inZone, expression(productLabel, "In", `"A10", "NVIDIA-L4"`)), "", "NVIDIA-L4|A10"},
 		{affinity(inZone) + "," + selector(`"nvidia.com/gpu.product": "A10"`), "", "A10"},

@@ -33,20 +33,24 @@ type fleetModels struct {
 	until  time.Time
 }
 
-// list returns the models of one origin. While the fleet does not say, its last list holds.
-func (m *fleetModels) list(ctx context.Context, client *api.Client, origin proto.Origin) []string {
+// list returns the models of one origin. While the fleet does not say, its last list holds, if there is one.
+func (m *fleetModels) list(ctx context.Context, client *api.Client, origin proto.Origin) ([]string, error) {
 	m.mu.Lock()
 	models := m.models
+	wasListed := !m.until.IsZero()
 	isFresh := time.Now().Before(m.until)
 	m.mu.Unlock()
 	if isFresh {
-		return models
+		return models, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, inventoryWait)
 	defer cancel()
 	all, err := client.AllAgents(ctx)
+	if err != nil && wasListed {
+		return models, nil
+	}
 	if err != nil {
-		return models
+		return nil, fmt.Errorf("the pod selects no card, and the fleet did not list its GPUs: %w", err)
 	}
 	models = nil
 	for _, agent := range all.Agents {
@@ -58,24 +62,27 @@ func (m *fleetModels) list(ctx context.Context, client *api.Client, origin proto
 	defer m.mu.Unlock()
 	m.models = models
 	m.until = time.Now().Add(inventoryAge)
-	return models
+	return models, nil
 }
 
 // possibleCards returns the models that a pod may land on. An empty name leaves the choice to whoever answers.
-func (f webhookFlags) possibleCards(ctx context.Context, client *api.Client, pod webhook.Question) []string {
+func (f webhookFlags) possibleCards(ctx context.Context, client *api.Client, pod webhook.Question) ([]string, error) {
 	if pod.GPU != "" {
-		return append([]string{pod.GPU}, pod.OtherGPUs...)
+		return append([]string{pod.GPU}, pod.OtherGPUs...), nil
 	}
 	usual := f.question.GPU
-	if pod.CardMemory != "" {
-		return []string{usual}
+	if pod.CardMemory != "" || f.usesBuiltIn(ctx) {
+		return []string{usual}, nil
 	}
-	models := f.models.list(ctx, client, cmp.Or(proto.Origin(f.question.Origin), proto.OriginMeasured))
+	models, err := f.models.list(ctx, client, cmp.Or(proto.Origin(f.question.Origin), proto.OriginMeasured))
+	if err != nil {
+		return nil, err
+	}
 	hasUsual := slices.ContainsFunc(models, func(model string) bool { return cards.SameGPU(usual, model) })
 	if len(models) == 0 || (usual != "" && !hasUsual) {
-		return append([]string{usual}, models...)
+		return append([]string{usual}, models...), nil
 	}
-	return models
+	return models, nil
 }
 
 // answer asks a pod's question for each card that it may get. It changes only its own copy of the flags.
@@ -83,7 +90,10 @@ func (f webhookFlags) answer(
 	ctx context.Context, client *api.Client, pod webhook.Question, fleet jobreport.Fleet,
 ) (jobspec.Spec, error) {
 	usual := f.question.Subject
-	models := f.possibleCards(ctx, client, pod)
+	models, err := f.possibleCards(ctx, client, pod)
+	if err != nil {
+		return jobspec.Spec{}, err
+	}
 	q := &f.question
 	q.Workload, q.Params, q.Env = pod.Workload, pod.Params, pod.Env
 	q.Batch, q.ChunkSize = cmp.Or(pod.Batch, 1), pod.ChunkSize

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -29,7 +30,7 @@ func TestPodThatSelectsNoCardMayLandOnAnyOfTheFleet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := webhookFlags{models: &fleetModels{}}
+	f := webhookFlags{models: &fleetModels{}, usesBuiltIn: func(context.Context) bool { return false }}
 	for _, c := range []struct{ flag, selected, want string }{
 		{"", "", "NVIDIA H200|NVIDIA L4"},
 		{"H200", "", "NVIDIA H200|NVIDIA L4"},
@@ -37,9 +38,14 @@ func TestPodThatSelectsNoCardMayLandOnAnyOfTheFleet(t *testing.T) {
 		{"H200", "A10", "A10"},
 	} {
 		f.question.GPU = c.flag
-		got := strings.Join(f.possibleCards(t.Context(), client, webhook.Question{GPU: c.selected}), "|")
-		if got != c.want {
-			t.Errorf("%+v: %s", c, got)
+		got, err := f.possibleCards(t.Context(), client, webhook.Question{GPU: c.selected})
+		if err != nil || strings.Join(got, "|") != c.want {
+			t.Errorf("%+v: %s, %v", c, got, err)
 		}
+	}
+	fleet.Close()
+	f.models = &fleetModels{}
+	if got, err := f.possibleCards(t.Context(), client, webhook.Question{}); err == nil {
+		t.Errorf("without the fleet's list, the pod is assumed to land on %s", got)
 	}
 }

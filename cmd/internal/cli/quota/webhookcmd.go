@@ -84,6 +84,7 @@ type webhookFlags struct {
 	pluginFlags
 	handler                   webhook.Handler
 	models                    *fleetModels
+	usesBuiltIn               func(context.Context) bool
 	listen                    string
 	files                     certs.Files
 	kaiAccount, kubernetesAPI string
@@ -92,6 +93,7 @@ type webhookFlags struct {
 func (a *app) webhookCommand() *cobra.Command {
 	f := webhookFlags{pluginFlags: pluginFlags{question: quotaflags.Question{Risk: 0.01}}}
 	f.models = &fleetModels{}
+	f.usesBuiltIn = a.UsesBuiltIn
 	c := &cobra.Command{Use: "webhook", Short: "Fill in the GPU memory of Kubernetes pods", Args: cobra.NoArgs, Long: webhookHelp,
 		Example: "  fleetctl webhook --format hami --listen :8443 --cert-file tls.crt --key-file tls.key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
