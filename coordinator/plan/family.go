@@ -125,7 +125,8 @@ func (f *family) arrange(moved *pending[*memo]) int {
 // Where no cell waits, the model is built all the same: it answers what a person or
 // a scheduler asks of sizes that no matrix holds. See finalBuild.
 func (f *family) choose() {
-	p, inputs := f.program, f.fewInputs()
+	p := f.program
+	inputs := f.fewInputs()
 	recorded, open, uncovered := f.recorded.len(), f.open.len(), f.uncovered.len()
 	f.rule, f.picked, f.build = rule{trusted: len(f.stacks) <= 1}, nil, nil
 	if recorded > 0 {
@@ -197,12 +198,14 @@ func (f *family) replacingBuild() *Build {
 
 // isChanging reports whether the family's memory model is about to be built, or waits for recordings.
 func (f *family) isChanging() bool {
-	return f.build != nil || f.checking > 0 || f.estimated && f.recordsAllOpen()
+	return f.build != nil || f.checking > 0 || f.waitsForEstimate()
 }
 
-func (f *family) recordsAllOpen() bool {
+// waitsForEstimate reports whether an estimate is going to be built once all open points are recorded.
+func (f *family) waitsForEstimate() bool {
 	open := f.open.len()
-	return open > 0 && (f.rule.everyOpen || (f.rule.everyUncovered && f.uncovered.len() == open))
+	recordsAll := f.rule.everyOpen || (f.rule.everyUncovered && f.uncovered.len() == open)
+	return f.estimated && open > 0 && recordsAll
 }
 
 // records reports whether a recording of the point is to be made.

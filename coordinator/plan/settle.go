@@ -16,16 +16,19 @@ func failed(reason string) registry.Settlement {
 	}
 }
 
-const tooLarge = "needs more memory than the card has"
+const (
+	tooLarge  = "needs more memory than the card has"
+	notTested = ": that is predicted, and was not tested"
+)
 
 // untested settles a cell that gets no probe. It fails where probes would show that it is too large.
 func untested(rec *registry.Record, on card) registry.Settlement {
 	need := rec.Prediction.Boundary.Boundary
 	switch {
 	case on.total > 0 && need+on.outside > on.total:
-		return failed(tooLarge + ": that is predicted, and was not tested")
+		return failed(tooLarge + notTested)
 	case rec.Search.Max > 0 && need > rec.Search.Max:
-		return failed(fmt.Sprintf("needs more than quota.max, %s: that is predicted, and was not tested", rec.Search.Max))
+		return failed(fmt.Sprintf("needs more than quota.max, %s", rec.Search.Max) + notTested)
 	}
 	return predicted(*rec.Prediction)
 }

@@ -63,7 +63,8 @@ func isAnyUncovered(family []*Record, program *Program) bool {
 
 // countRecordings counts the sizes of a family that were run without a cap, and those that wait for it.
 func countRecordings(family []*Record, program *Program) (extra proto.ExtraRuns) {
-	for _, sameSize := range lists.Group(family, func(r *Record) [2]int { return [2]int{r.Cell.SeqLen, r.Cell.Batch} }) {
+	sizeOf := func(r *Record) [2]int { return [2]int{r.Cell.SeqLen, r.Cell.Batch} }
+	for _, sameSize := range lists.Group(family, sizeOf) {
 		wasRun := false
 		waits := false
 		for _, r := range sameSize {

@@ -101,24 +101,7 @@ func (in *query) trusts(c candidate) (bool, error) {
 	if verdict, ok := in.Index.verdicts.Get(key); ok {
 		return verdict, nil
 	}
-	var cell proto.Cell
-	var exact, bounds []memorymodel.Seen
-	for r := range key.cells.in(selection{Domain: everywhere().Domain, backward: true}) {
-		if c.Covers(r.Cell) && in.isOfTorch(r) && (isTested(r) || r.PredictedFrom() != proto.FromProgram) {
-			cell = r.Cell
-			seen := memorymodel.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r),
-				AtLeast: r.IsBound() || r.State() == proto.CellAdaptive}
-			if !r.IsBound() {
-				exact = append(exact, seen)
-			} else if r.LeastNeed() > 0 && len(bounds) < mostCompared {
-				seen.Boundary = in.scope.inAllocator(r, r.LeastNeed())
-				bounds = append(bounds, seen)
-			}
-		}
-		if len(exact) == mostCompared {
-			break
-		}
-	}
+	cell, exact, bounds := in.listSeen(c)
 	if exact == nil && bounds == nil {
 		return c.program != nil, nil
 	}
@@ -138,6 +121,30 @@ func (in *query) trusts(c candidate) (bool, error) {
 	}
 	in.Index.verdicts.Put(key, verdict, 0, cache.Limit{Values: maxVerdicts})
 	return verdict, nil
+}
+
+// listSeen returns the measurements that a memory model is compared with, and the cell of one of them. Of a cell with
+// an upper bound it takes only what that is known to need.
+func (in *query) listSeen(c candidate) (cell proto.Cell, exact, bounds []memorymodel.Seen) {
+	for r := range in.scope.reference.in(selection{Domain: everywhere().Domain, backward: true}) {
+		isIndependent := isTested(r) || r.PredictedFrom() != proto.FromProgram
+		if !c.Covers(r.Cell) || !in.isOfTorch(r) || !isIndependent {
+			continue
+		}
+		cell = r.Cell
+		seen := memorymodel.Seen{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Boundary: in.scope.allocatorNeed(r),
+			AtLeast: r.IsBound() || r.State() == proto.CellAdaptive}
+		if !r.IsBound() {
+			exact = append(exact, seen)
+		} else if r.LeastNeed() > 0 && len(bounds) < mostCompared {
+			seen.Boundary = in.scope.inAllocator(r, r.LeastNeed())
+			bounds = append(bounds, seen)
+		}
+		if len(exact) == mostCompared {
+			break
+		}
+	}
+	return cell, exact, bounds
 }
 
 // replayModel predicts the job's boundary with the first trusted memory model that covers its size.
