@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/agent/internal/desktop"
 	"github.com/oomfleet/oomfleet/agent/probe"
@@ -13,7 +14,7 @@ import (
 )
 
 // baselineTries is how often the context is measured if other programs keep changing what the driver tells of it.
-const baselineTries = 5
+const baselineTries = 8
 
 // Baseline makes a run that only starts CUDA, and returns what it found. Beside another job it returns
 // probe.ErrCardInUse. With Config.Shared the caller, who watches the card all the time, decides what is a job.
@@ -27,22 +28,39 @@ func (p *Prober) Baseline(ctx context.Context) (proto.Baseline, error) {
 			return proto.Baseline{}, err
 		}
 	}
-	var e proto.Evidence
+	found, err := p.measureBaseline(ctx)
+	if err == nil {
+		p.knownContext.Store(int64(found.Context))
+	}
+	return found, err
+}
+
+// measureBaseline takes the first undisturbed run, or two that agree if a desktop may have changed their sizes.
+func (p *Prober) measureBaseline(ctx context.Context) (proto.Baseline, error) {
+	known := func(meter *proto.Bytes) proto.Bytes { return max(0, *cmp.Or(meter, new(proto.Bytes))) }
+	var contexts []proto.Bytes
+	var moved proto.Bytes
 	for range baselineTries {
-		seen, err := p.Run(ctx, p.ownTask(runner.WorkloadBaseline))
-		e = seen.Evidence
+		seen, err := p.observe(ctx, p.ownTask(runner.WorkloadBaseline))
+		e := seen.Evidence
 		switch {
 		case err != nil:
 			return proto.Baseline{}, err
 		case e.Phase != "done" || e.Exception != "":
 			return proto.Baseline{}, errors.New(failing(e))
-		case e.Meters.Context != nil || e.NeighbourMoved <= sizeNoise:
-			known := func(meter *proto.Bytes) proto.Bytes { return max(0, *cmp.Or(meter, new(proto.Bytes))) }
-			return proto.Baseline{Context: known(e.Meters.Context), Usable: known(e.Meters.DeviceTotal)}, nil
+		case e.Meters.Context == nil && e.NeighbourMoved > sizeNoise:
+			moved = max(moved, e.NeighbourMoved)
+			continue
 		}
+		found := proto.Baseline{Context: known(e.Meters.Context), Usable: known(e.Meters.DeviceTotal)}
+		agrees := func(other proto.Bytes) bool { return max(found.Context-other, other-found.Context) <= sizeNoise }
+		if !seen.mayIncludeOthers() || slices.ContainsFunc(contexts, agrees) {
+			return found, nil
+		}
+		contexts = append(contexts, found.Context)
+		moved = max(moved, slices.Max(contexts)-slices.Min(contexts))
 	}
-	return proto.Baseline{}, fmt.Errorf("the memory of other processes changed by %s meanwhile",
-		e.NeighbourMoved.InUnits())
+	return proto.Baseline{}, fmt.Errorf("the memory of other processes changed by %s meanwhile", moved.InUnits())
 }
 
 // utilization returns the card's, in percent, or 0 if the meter does not tell.

@@ -44,6 +44,8 @@ type Prober struct {
 	// files reads the jobs' files, and imported is what the last Python runner imported. Neither needs busy.
 	files    jobwatch.Reader
 	imported atomic.Pointer[jobwatch.Usage]
+	// knownContext is the bytes of the last baseline's CUDA context, or 0.
+	knownContext atomic.Int64
 }
 
 // New returns a prober. It starts nothing: the first call does.

@@ -51,6 +51,29 @@ func (s *sampler) describeRoom() desktop.Room {
 	return room
 }
 
+// mayIncludeOthers reports whether the run's sizes came from the use of a whole card that other programs were on.
+func (o *observed) mayIncludeOthers() bool {
+	if o.outsideFell == nil || o.sampler == nil {
+		return false
+	}
+	return o.sampler.before != nil && isShared(*o.sampler.before)
+}
+
+// addMissingContext raises a run's size by what its context seems smaller than the known one. No other reading shows
+// a desktop that frees memory while CUDA starts, and takes it back as the run ends.
+func addMissingContext(m *proto.Meters, known proto.Bytes) {
+	if m.ProcessPeak == nil || m.PeakReserved == nil {
+		return
+	}
+	seemed := *m.ProcessPeak - *m.PeakReserved // a command's context is not read by itself
+	if m.Context != nil {
+		seemed = *m.Context
+	}
+	if known > 0 && seemed < known {
+		m.ProcessPeak = new(*m.ProcessPeak + known - seemed)
+	}
+}
+
 // checkSizes deals with a run whose size is the change in the whole card's use, because the driver does not tell
 // its own. fell is runner.Meters.OutsideFell. The size stands if the card is as full after the run as before it, and
 // nothing was freed in between. Otherwise it becomes an upper bound, or unknown.

@@ -41,6 +41,17 @@ func TestSizesFromTheWholeCardsUse(t *testing.T) {
 	}
 }
 
+func TestSizeOfACommandIncludesTheKnownContext(t *testing.T) {
+	const mib = proto.MiB
+	for read, want := range map[proto.Bytes]proto.Bytes{900: 1614, 1264: 1614, 1700: 1700} {
+		m := proto.Meters{ProcessPeak: new(read * mib), PeakReserved: new(1000 * mib)}
+		addMissingContext(&m, 614*mib)
+		if *m.ProcessPeak != want*mib {
+			t.Errorf("a reading of %d MiB became %s", read, *m.ProcessPeak)
+		}
+	}
+}
+
 func TestDisplayIsToldFromAJob(t *testing.T) {
 	drawing := holding(1<<24, 1100)
 	drawing.Graphics = true

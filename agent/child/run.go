@@ -21,12 +21,18 @@ import (
 // Run runs one task and returns what was seen of it. Under a cancelled context
 // it kills the run with everything that it started and returns the cause.
 func (p *Prober) Run(ctx context.Context, task proto.Task) (probe.Observation, error) {
+	seen, err := p.observe(ctx, task)
+	return seen.Observation, err
+}
+
+func (p *Prober) observe(ctx context.Context, task proto.Task) (observed, error) {
 	_, isCommand := task.Cell.Workload.Command()
 	if why := refuseEnv(task.Cell.Env, isCommand); why != "" {
-		return probe.Observation{BadCell: true, Evidence: proto.Evidence{Exception: "EnvironmentRefused", Message: why, Phase: "start"}}, nil
+		refusal := proto.Evidence{Exception: "EnvironmentRefused", Message: why, Phase: "start"}
+		return observed{Observation: probe.Observation{BadCell: true, Evidence: refusal}}, nil
 	}
 	if err := p.acquire(ctx); err != nil {
-		return probe.Observation{}, err
+		return observed{}, err
 	}
 	defer p.release()
 	var seen observed
@@ -36,6 +42,9 @@ func (p *Prober) Run(ctx context.Context, task proto.Task) (probe.Observation, e
 	} else if seen, err = p.run(ctx, task, nil); seen.Evidence.Exception == proto.ExceptionCaughtOOM {
 		cutAtRefusal(&seen.Observation)
 	}
+	if seen.mayIncludeOthers() {
+		addMissingContext(&seen.Evidence.Meters, proto.Bytes(p.knownContext.Load()))
+	}
 	seen.sampler.checkSizes(task, &seen.Evidence, seen.outsideFell)
 	seen.Room = seen.sampler.describeRoom()
 	if err == nil && seen.Evidence.Phase != "done" && p.cfg.Meter != nil {
@@ -44,7 +53,7 @@ func (p *Prober) Run(ctx context.Context, task proto.Task) (probe.Observation, e
 			err = fmt.Errorf("the run failed, and the card does not answer: %w", err)
 		}
 	}
-	return seen.Observation, err
+	return seen, err
 }
 
 // observed is an observation whose sizes have yet to be checked against the card.

@@ -336,6 +336,8 @@ class Run:
             if own is None:
                 self._fall.note(held - stats.get("reserved_bytes.all.current", 0))
                 meters["outside_fell_bytes"] = self._fall.bytes
+                # Only watch_neighbours has seen what another library took and freed between two phases.
+                self._peak = max(self._peak, self._fall.peak + meters["peak_reserved_bytes"])
             elif not 0 <= held - own <= OWN_USE_SLACK:
                 held = own
             # What the allocator gave back before this reading was held at the same time as its peak.

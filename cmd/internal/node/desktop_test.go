@@ -21,7 +21,7 @@ import (
 
 // desktopJob holds seq_len MiB of tensors, and 70 MiB outside the allocator from its middle on. It also plays the
 // desktop, so that this changes at a known step.
-const desktopJob = `import ctypes, os, pathlib, torch
+const desktopJob = `import ctypes, os, pathlib, time, torch
 
 def hold(run):
     folder = pathlib.Path(os.environ["OOMFLEET_VIRTUAL_FOLDER"])
@@ -36,10 +36,38 @@ def hold(run):
             kept.append(torch.empty(run.seq_len << 19, dtype=torch.uint8, device="cuda"))
         run.phase("forward")
 
+def use_scratch(run):
+    cuda, scratch = ctypes.CDLL(None), ctypes.c_void_p()
+    cuda.cudaMalloc(ctypes.byref(scratch), ctypes.c_size_t(400 << 20))
+    deadline = time.monotonic() + 30
+    while run._fall.peak < 700 << 20 and time.monotonic() < deadline:  # until the runner has looked
+        time.sleep(0.01)
+    cuda.cudaFree(scratch)
+
 def skip_input(run):
     unit = torch.jit.CompilationUnit("def grow(x):\n    return x.repeat(600)\n")
     try: unit.grow(torch.empty(1 << 20, dtype=torch.uint8, device="cuda"))
     except RuntimeError: pass
+`
+
+// dippingDesktop stands in for transformers, which takes longest to import. If there is a file named dip, the desktop
+// of the next run frees 350 MiB before CUDA starts, and takes them back when the run has ended.
+const dippingDesktop = `import os, pathlib
+
+def dip():
+    folder = pathlib.Path(os.environ["OOMFLEET_VIRTUAL_FOLDER"])
+    if not (folder / "dip").exists():
+        return
+    (folder / "dip").unlink()
+    def move(mib):
+        (folder / "new").write_text(str(int((folder / "desktop").read_text()) + mib))
+        os.replace(folder / "new", folder / "desktop")
+    move(-350)
+    leave = os._exit
+    os._exit = lambda code: (move(350), leave(code))
+
+os.register_at_fork(after_in_child=dip)
+raise ImportError
 `
 
 // workstation is the real runner and torch on a virtual RTX 5090.
@@ -54,7 +82,7 @@ func startWorkstation(t *testing.T) workstation {
 	jobs := t.TempDir()
 	w := workstation{T: t, folder: jobs}
 	w.set("job.py", desktopJob)
-	w.set("transformers.py", "raise ImportError") // it takes longest to import
+	w.set("transformers.py", dippingDesktop)
 	var err error
 	w.card, err = virtualgpu.FindCard("RTX 5090")
 	w.must(err)
@@ -114,6 +142,20 @@ func (w workstation) checkCaughtTorchScriptError() {
 	}
 }
 
+// checkScratchMemory needs a driver that tells no process's size.
+func (w workstation) checkScratchMemory() {
+	w.set(virtualgpu.DesktopFile, "0")
+	task := proto.Task{ID: "t", Kind: proto.TaskRecord, TimeoutSeconds: 120,
+		Cell: proto.Cell{Workload: proto.Workload{Name: "job:use_scratch"}, SeqLen: 1, Batch: 1,
+			QuotaKind: proto.QuotaAllocator}}
+	seen, err := w.prober.Run(w.Context(), task)
+	w.must(err)
+	outside, _ := seen.Evidence.Meters.OutsideAllocator()
+	if outside != w.card.Context+400*proto.MiB {
+		w.Errorf("a job that took and freed 400 MiB by itself held %s outside the allocator", outside)
+	}
+}
+
 func TestRunsOnAWorkstation(t *testing.T) {
 	const mib, tensors = proto.MiB, 1200
 	w := startWorkstation(t)
@@ -141,9 +183,15 @@ func TestRunsOnAWorkstation(t *testing.T) {
 	if got, why, _ := w.run(31200, 0, steady); got.Verdict() == proto.VerdictPass {
 		t.Errorf("a job that spilled: %s (%s)", got, why)
 	}
+	w.checkScratchMemory()
 	w.set(virtualgpu.DesktopFile, "1500")
+	w.set("dip", "")
 	if baseline, err := w.prober.Baseline(t.Context()); err != nil || baseline.Context != w.card.Context {
 		t.Errorf("the baseline under WSL2: %+v, %v", baseline, err)
+	}
+	w.set("dip", "")
+	if got, why, peak := w.run(tensors, 0, desktopChange{1500, 1500, -1}); got != proto.OutcomePass || peak != holds {
+		t.Errorf("beside a desktop that dips: %s (%s), with %s instead of %s", got, why, peak, holds)
 	}
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
