@@ -49,7 +49,7 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task) (observed, err
 		var seen observed
 		seen.Evidence = proto.Evidence{Exception: proto.ExceptionOtherCommand, Phase: "start",
 			Message: fmt.Sprintf("this agent's command %s is missing or differs from the sweep's: "+
-				"give all agents the same configuration, and submit the matrix again", name)}
+				"give all agents the same configuration, and run matrix submit --again", name)}
 		return seen, nil
 	}
 	folder := filepath.Join(p.cfg.WorkDir, recordingFolder)

@@ -22,7 +22,8 @@ func (c *Card) choose(which string) error {
 	}
 	first, _, _ := strings.Cut(visible, ",")
 	if err := c.findVisible(strings.TrimSpace(first)); err != nil {
-		return fmt.Errorf("CUDA_VISIBLE_DEVICES=%q: %w; change the variable, or name a card with --card", visible, err)
+		return fmt.Errorf("CUDA_VISIBLE_DEVICES=%q: %w; change the variable, or name a card with agent --card",
+			visible, err)
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ func (run Run) mayBeRefusedForOthers(r Reading) bool {
 }
 
 // blameDisplay replaces the judgement of a run that other processes left no room, if those were a desktop.
-// A desktop stays, so more runs would end alike.
+// A desktop stays, so more runs would end alike, unless it took the room only for a moment.
 func (run Run) blameDisplay(result proto.Outcome, why string) (proto.Outcome, string) {
 	isAllocatorCell := run.Task.Cell.QuotaKind == proto.QuotaAllocator
 	if result != proto.OutcomeCrowded || run.Room.Display == 0 || !isAllocatorCell {
@@ -55,10 +55,15 @@ func (run Run) blameDisplay(result proto.Outcome, why string) (proto.Outcome, st
 	if r, _ := run.read(); r.Reserved != nil {
 		need = *r.Reserved + orZero(r.Tried)
 	}
+	need += run.outside()
+	hasRoomAgain := need <= run.Room.Free
+	if hasRoomAgain && run.Evidence.NeighbourMoved > neighbourMargin {
+		return result, why
+	}
 	return run.lacksRoom(fmt.Sprintf("out of memory beside a display that takes %s: "+
 		"the job needs %s or more, and %s were free; "+
-		"close programs or use a card without a display, and submit the matrix again",
-		wholeMiB(run.Room.Display), wholeMiB(need+run.outside()), wholeMiB(run.Room.Free)))
+		"close programs or use a card without a display, and run matrix submit --again",
+		wholeMiB(run.Room.Display), wholeMiB(need), wholeMiB(run.Room.Free)))
 }
 
 // mayHaveSpilled reports whether a part of the run may have been in the host's memory.
@@ -84,8 +89,13 @@ func (run Run) classifySpill() (proto.Outcome, string) {
 		return proto.OutcomeOOMDevice, fmt.Sprintf("its tensors took %s on a card with %s, and the driver moved "+
 			"the rest to the host", wholeMiB(tensors), wholeMiB(total))
 	}
-	amounts := fmt.Sprintf("it took %s, and %s were free",
-		wholeMiB(orZero(m.PeakReserved)+run.outside()), wholeMiB(run.Room.Free))
+	took := orZero(m.PeakReserved) + run.outside()
+	if run.Room.Free-took >= spillMargin {
+		return proto.OutcomeCrowded, fmt.Sprintf("for a moment only %s of the card were free, "+
+			"so the driver may have moved a part of the run to the host", wholeMiB(run.Room.LeastFree))
+	}
+	amounts := fmt.Sprintf("it took %s and must leave %s, and %s were free",
+		wholeMiB(took), wholeMiB(spillMargin), wholeMiB(run.Room.Free))
 	if run.Room.Display > 0 {
 		amounts += " beside a display that takes " + wholeMiB(run.Room.Display)
 	}

@@ -38,6 +38,10 @@ func TestRunsBesideADisplay(t *testing.T) {
 	wsl := func(r *Run) { r.Room.Spills = true }
 	noSize := func(r *Run) { r.Evidence.Meters.ProcessPeak = nil }
 	job := func(r *Run) { r.Room.Display = 0 }
+	spike := func(r *Run) {
+		r.Evidence.NeighbourMoved = 2000 * proto.MiB
+		r.Room.LeastFree = 90 * proto.MiB
+	}
 	passed := ended(true, 0)
 	tooLarge := oom(strings.Replace(besideDisplay, "1000.00", "3000.00", 1))
 	type edits = []func(*Run)
@@ -58,7 +62,12 @@ func TestRunsBesideADisplay(t *testing.T) {
 		"no room for the job": {edits{onWorkstation(300, 30358), recording, oom(besideDisplay)},
 			"crowded", "display that takes 300 MiB: the job needs 31972 MiB or more, and 31820 MiB were free"},
 		"no room again": {
-			edits{onWorkstation(300, 30358), recording, oom(besideDisplay), moved, attempt(2)}, "unsupported", "300"},
+			edits{onWorkstation(300, 30358), recording, oom(besideDisplay), moved, attempt(2)}, "unsupported",
+			"matrix submit --again"},
+		"no room for a moment": {edits{onWorkstation(100, 30358), recording, oom(besideDisplay), spike, attempt(2)},
+			"crowded", "took or freed"},
+		"full for a moment under WSL2": {
+			edits{onWorkstation(1200, 28000), passed, wsl, spike, attempt(2)}, "crowded", "only 90 MiB"},
 		"another job may end": {
 			edits{onWorkstation(300, 30358), recording, oom(besideDisplay), job, attempt(2)}, "crowded", "share"},
 		"too large for any 5090": {edits{onWorkstation(300, 30358), recording, tooLarge, moved}, "oom_device", ""},

@@ -52,6 +52,9 @@ func (f *Question) WarnOfFreeMemory(limit, reserve proto.Bytes) string {
 	if reserve <= *local.free {
 		return ""
 	}
+	if local.Total > 0 && reserve > local.Total {
+		return fmt.Sprintf("%s, which is more than all of %s", need, local.GPU)
+	}
 	return fmt.Sprintf("%s, and %s has only %s free now; nvidia-smi shows what else uses it",
 		need, local.GPU, cli.MiB(local.free.RoundDown(proto.MiB)))
 }

@@ -10,7 +10,7 @@ import (
 
 func TestWarningOfFreeMemory(t *testing.T) {
 	const mib = proto.MiB
-	besideDesktop := cardReading{probe.Identity{GPU: "NVIDIA GeForce RTX 5090"}, new(30920 * mib)}
+	besideDesktop := cardReading{probe.Identity{GPU: "NVIDIA GeForce RTX 5090", Total: 32607 * mib}, new(30920 * mib)}
 	for name, c := range map[string]struct {
 		local          cardReading
 		named          string
@@ -21,6 +21,7 @@ func TestWarningOfFreeMemory(t *testing.T) {
 		"it does not": {besideDesktop, "RTX 5090", 31200 * mib, 31972 * mib,
 			"needs 31972 MiB, and NVIDIA GeForce RTX 5090 has only 30920 MiB free"},
 		"only the cap fits": {besideDesktop, "", 30900 * mib, 0, "a CUDA context take about 31514 MiB"},
+		"too large for it":  {besideDesktop, "", 40000 * mib, 0, "more than all of NVIDIA GeForce RTX 5090"},
 		"another card":      {besideDesktop, "H200", 31200 * mib, 31972 * mib, ""},
 		"no card":           {cardReading{}, "", 31200 * mib, 31972 * mib, ""},
 	} {
