@@ -45,3 +45,11 @@ func TestRunSuggestsOnlyWhatWorks(t *testing.T) {
 		t.Errorf("--extrapolate: exit %d\n%s", code, said)
 	}
 }
+
+func TestStrictRunRefusesInheritedSettings(t *testing.T) {
+	t.Setenv("PYTORCH_CUDA_ALLOC_CONF", "max_split_size_mb:64")
+	out, said, code := fleetctl(t, strings.Fields("run --strict --cap 1GiB echo started")...)
+	if code != 2 || out != "" {
+		t.Errorf("exit %d\n%s%s", code, out, said)
+	}
+}

@@ -79,8 +79,7 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 		err = exitcode.Usagef("--kind must be allocator: run sets no other limit")
 	case limit > 0:
 		if err = f.question.Check(false, false); err == nil {
-			a.warnOfInheritedSettings(f.question.Env)
-			err = a.checkFreeMemory(f, limit, 0)
+			err = a.checkGivenCap(f, limit)
 		}
 	default:
 		limit, err = a.askCap(c, f)
@@ -108,9 +107,18 @@ func findInheritedSettings(given []string) map[string]string {
 	return inherited
 }
 
+// checkGivenCap warns of what may keep a job from running under --cap, and under --strict refuses the job.
+func (a *app) checkGivenCap(f *runFlags, limit proto.Bytes) error {
+	warned := a.warnOfInheritedSettings(f.question.Env)
+	if warned && f.strict {
+		return exitcode.Usagef("the job was not started: its cap may be too low; leave out --strict to run it")
+	}
+	return a.checkFreeMemory(f, limit, 0)
+}
+
 // warnOfInheritedSettings warns of settings that change how much memory the job needs. A
 // cap is often computed in another shell than the one that starts the job.
-func (a *app) warnOfInheritedSettings(given []string) {
+func (a *app) warnOfInheritedSettings(given []string) (warned bool) {
 	inherited := findInheritedSettings(given)
 	for _, name := range slices.Sorted(maps.Keys(inherited)) {
 		if slices.Contains(given, allocator.EnvConf+"="+inherited[name]) { // printed lines use this name for both
@@ -120,8 +128,10 @@ func (a *app) warnOfInheritedSettings(given []string) {
 		if settings.Fraction = 0; err != nil || settings != (allocator.Settings{}) {
 			fmt.Fprintf(a.Err, "fleetctl: warning: the job inherits %s=%s, which changes how much memory it needs: unset it, or pass it with --env if the cap was computed with it\n",
 				name, cli.OneLine(inherited[name]))
+			warned = true
 		}
 	}
+	return warned
 }
 
 // askCap asks for the cap of the job as it will run here, and says what that assumes. It
