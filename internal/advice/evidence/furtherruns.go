@@ -40,7 +40,11 @@ func raiseToFirstRun(in *query, f finding) finding {
 			continue
 		}
 		tensors := run.Meters.PeakAllocated
-		if tensors != nil && *tensors > f.Survive+registry.Tolerance {
+		tookLess := func(test registry.Run) bool {
+			hasPassed := test.Kind == proto.TaskProbe && test.Outcome.Verdict() == proto.VerdictPass
+			return hasPassed && test.Quota == f.Survive
+		}
+		if tensors != nil && *tensors > f.Survive+registry.Tolerance && slices.ContainsFunc(r.Runs, tookLess) {
 			f.Survive = in.underQuotaKind(*cmp.Or(run.Meters.PeakReserved, tensors)).RoundUp(f.Step)
 			f.NoRetry = nil
 			return f.withNote("its recording took more than its test runs, so the answer was raised to that")

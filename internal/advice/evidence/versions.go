@@ -137,8 +137,15 @@ func (s scope) answerForVersions(q answer.Question, ask asker) (quotaAnswer, err
 	if s.installed == nil {
 		return s.answerForDrivers(q, ask)
 	}
+	isOwnFinished := false
 	outcomes, note := AskEach(s.installed.walk, func(step Step) (outcome, bool) {
 		a, err := s.installed.answerFor(step, q, ask)
+		if !step.isStandIn {
+			own, errScope := s.installed.scopes[keyOf(step.Version.Params)]()
+			isOwnFinished = errScope == nil && !own.inWork
+		} else if isOwnFinished && a.BeyondSweep != nil { // no sweep would replace this guess about another job
+			return outcome{}, false
+		}
 		// Another version may stand in for one without results at this size, but never for one that does not fit.
 		return outcome{a, err}, !answer.IsRefusal(err, answer.NotCovered, answer.OutsideDomain, answer.UnknownDriver)
 	})

@@ -29,7 +29,9 @@ type installation struct {
 
 // Step is one version that a walk asks about.
 type Step struct {
-	Version       proto.Workload
+	Version proto.Workload
+	// isStandIn says that the steps before it had no results for the same GPUs.
+	isStandIn     bool
 	othersDrivers []string
 }
 
@@ -57,7 +59,7 @@ func AskEach[A any](w Walk, ask func(Step) (a A, hasResults bool)) (answers []A,
 func askInTurn[A any](installed installation, ask func(Step) (A, bool)) (A, proto.Workload) {
 	var first A
 	for i, version := range installed.choices {
-		a, hasResults := ask(Step{Version: version, othersDrivers: installed.othersDrivers})
+		a, hasResults := ask(Step{Version: version, isStandIn: i > 0, othersDrivers: installed.othersDrivers})
 		if hasResults {
 			return a, version
 		}
