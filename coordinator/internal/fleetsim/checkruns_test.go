@@ -39,14 +39,22 @@ func (s *sim) checkFormulas(v registry.View) {
 	}
 	spent, tested := map[payer]int{}, map[registry.GroupKey][]proto.Cell{}
 	widened := map[registry.GroupKey]bool{} // by a sweep without check runs, so that some pieces count as untested
+	// A formula may be older than the check runs of a cancelled sweep.
+	hasCancelledRuns := map[registry.GroupKey]bool{}
 	for _, rec := range v.Records.All() {
-		if !rec.IsCheck() && rec.Search.Checks == 0 {
+		if !rec.IsCheck() && (rec.Search.Checks == 0 || v.IsAbandoned(rec)) {
 			widened[registry.GroupOf(rec)] = true
+		}
+		if rec.Tested() && v.IsAbandoned(rec) {
+			hasCancelledRuns[registry.AwaitedGroupOf(rec)] = true
 		}
 		if rec.Check != nil {
 			by := payer{rec.Check.Sweep, registry.AwaitedGroupOf(rec)}
 			if spent[by]++; rec.IsCheck() && rec.Settled == nil {
 				s.check.fail("lost", fmt.Sprintf("the check run %s never finished", rec.Cell))
+			}
+			if !rec.Tested() || spent[by] == v.Sweeps[by.sweep].Search.Checks { // the long end may lack a run then
+				widened[by.group] = true
 			}
 			if limit := v.Sweeps[by.sweep].Search.Checks; spent[by] > limit {
 				s.check.fail("waste", fmt.Sprintf("sweep %s has more than %d check runs for the group of %s", by.sweep, limit, rec.Cell))
@@ -79,6 +87,9 @@ func (s *sim) checkFormulas(v registry.View) {
 			own := len(slices.DeleteFunc(slices.Clone(runs), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
 			c := f.Checked
 			if !f.IsLimit() || c != nil && isWidened && c.Runs == 0 && c.Verdict == proto.CheckUntested {
+				continue
+			}
+			if hasCancelledRuns[registry.KeyOf(anyTorch)] {
 				continue
 			}
 			if c == nil || c.Runs != len(runs) || c.RunsInDomain != own {

@@ -63,7 +63,7 @@ func (s *sim) checkQuiet(v registry.View) {
 	}
 	for _, rec := range v.Records.All() {
 		run := rec.Recording()
-		if run == nil {
+		if run == nil || v.IsAbandoned(rec) { // a cancelled sweep leaves a finished formula alone
 			continue
 		}
 		if set := v.Coefficients[registry.GroupOf(rec)]; set != nil && !slices.Contains(set.Evidence, run.Task) {
