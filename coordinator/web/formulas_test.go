@@ -15,7 +15,8 @@ import (
 func TestCurlLineIsPinned(t *testing.T) {
 	c := proto.Coefficients{Target: proto.TargetReserve, Revision: 3, Group: proto.Group{Env: map[string]string{"A": "it's"}}}
 	got := formatCurl(httptest.NewRequest("GET", "http://fleet:7400/coefficients", nil), c)
-	for _, want := range []string{"curl -s 'http://fleet:7400/v1/formula?", "env=A%3Dit%27s", "revision=3", "target=reserve"} {
+	const start = "curl -s 'http://fleet:7400/v1/formula?"
+	for _, want := range []string{start, "env=A%3Dit%27s", "revision=3", "target=reserve"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in %s", want, got)
 		}
