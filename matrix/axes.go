@@ -140,6 +140,7 @@ var driverVersion = regexp.MustCompile(`^[0-9][A-Za-z0-9._+-]{0,63}$`)
 // driver reads a version as text: 580.10 and 580.1 are two versions.
 func (r *reader) driver(n *yaml.Node, name string) (string, bool) {
 	text, ok := r.word(n, name)
+	text = driverWildcard.ReplaceAllString(text, "$1")
 	if !ok || text == Installed || driverVersion.MatchString(text) {
 		return text, ok
 	}

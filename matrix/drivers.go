@@ -12,6 +12,9 @@ import (
 
 var driverBranch = regexp.MustCompile(`^[0-9]+$`)
 
+// driverWildcard matches 580.x and 580.*, which mean 580.
+var driverWildcard = regexp.MustCompile(`^([0-9][0-9.]*?)(\.([xX]+|\*))+$`)
+
 // IsDriverBranch reports whether a value of the driver axis is a branch such as 580. No driver has such a version.
 func IsDriverBranch(version string) bool { return driverBranch.MatchString(version) }
 
@@ -67,7 +70,26 @@ func (r *reader) drivers(name, gpu string, sel *selection, installed []string) {
 		r.noticeMissingDriver(e, gpu, installed)
 		resolved = append(resolved, e)
 	}
-	sel.values[driverAxis] = r.distinct(name, resolved)
+	sel.values[driverAxis] = dropOverlaps(resolved)
+}
+
+// dropOverlaps keeps each driver once. It gives no notice, since values like 580 and installed may well overlap.
+func dropOverlaps(drivers []entry) []entry {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(drivers, func(e entry) bool {
+		isRepeat := seen[e.text]
+		seen[e.text] = true
+		return isRepeat
+	})
+}
+
+// describeFixedDrivers says why a matrix with rollout.on cannot have these drivers alone.
+func describeFixedDrivers(drivers []entry) string {
+	if slices.ContainsFunc(drivers, func(e entry) bool { return IsDriverBranch(e.text) }) {
+		return "a branch in axes.driver stands only for the drivers that agents have now; " +
+			"write installed, which covers new drivers of every branch"
+	}
+	return "axes.driver names only fixed versions; add installed to it"
 }
 
 // noticeMissingDriver says what becomes of the cells of a driver that no agent has.

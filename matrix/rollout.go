@@ -54,7 +54,7 @@ func (r *reader) rollout(n *yaml.Node, spec *Spec) {
 	if spec.axes.hasDriver(Installed) { // an agent that comes later can add cells
 		spec.Rollout = policy
 	} else if drivers := spec.axes.values[driverAxis]; len(drivers) > 0 && !spec.axes.broken[driverAxis] && r.origin[drivers[0].at] == "" {
-		r.fail(drivers[0].at, "rollout.on waits for new drivers, but axes.driver names only fixed versions; add installed to it")
+		r.fail(drivers[0].at, "rollout.on waits for new drivers, but %s", describeFixedDrivers(drivers))
 	}
 }
 
