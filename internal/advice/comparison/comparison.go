@@ -42,6 +42,8 @@ type settings struct {
 	outside map[place]proto.Bytes
 	// tooLarge counts the places where the job does not fit, though it does under other settings.
 	tooLarge int
+	// overgrown says that the cache grows far beyond the need without a cap, though it does not fill the card.
+	overgrown bool
 }
 
 func (s *settings) hasBoundary() bool {
@@ -117,6 +119,7 @@ func compare(gpu string, all []*settings) proto.SettingsComparison {
 		s.Time = compareTime(base, s)
 	}
 	countFailures(all)
+	markOvergrown(all)
 	summary := summarize(all, findLeast(all))
 	described := lists.Map(all, func(s *settings) proto.ComparedSettings { return s.ComparedSettings })
 	return proto.SettingsComparison{GPU: gpu, Summary: summary, Settings: described}
@@ -206,3 +209,25 @@ func countFailures(all []*settings) {
 		}
 	}
 }
+
+// markOvergrown marks the settings whose peak at some place is over twice their boundary, and also over twice the peak
+// of other settings. A cache that would fill a smaller card deserves a warning on a large one too.
+func markOvergrown(all []*settings) {
+	lowest := map[place]proto.Bytes{}
+	for _, s := range all {
+		for at, r := range s.results {
+			if r.peak > 0 {
+				lowest[at] = min(cmp.Or(lowest[at], r.peak), r.peak)
+			}
+		}
+	}
+	for _, s := range all {
+		for at, r := range s.results {
+			if !s.FillsCard && r.boundary > 0 && r.peak > 2*max(r.boundary, lowest[at]) {
+				s.overgrown = true
+			}
+		}
+	}
+}
+
+func (s *settings) needsCap() bool { return s.FillsCard || s.overgrown }

@@ -87,6 +87,11 @@ func TestComparisons(t *testing.T) {
 					"+100 % at the boundary"},
 			`The job needs least under "` + expandable + `", 10.0 % less than under the default settings; ` +
 				`without a cap, the cache fills the card under "` + recipe + `".`},
+		"a cache that grows, on a card that it cannot fill": {
+			[]*registry.Record{cell("", 1, 1000, 1100), cell(recipe, 1, 900, 7700)},
+			[]string{recipe + " | -100 MiB (-10.0 %) | +6600 MiB (+600.0 %)"},
+			`The job needs least under "` + recipe + `", 10.0 % less than under the default settings; ` +
+				`without a cap, the job takes over twice what it needs under "` + recipe + `".`},
 		"no gain, and simulated times": {
 			[]*registry.Record{cell("", 1, 100, 200, took(1), simulated),
 				cell(recipe, 1, 100, 200, took(2), simulated)},

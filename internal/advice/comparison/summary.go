@@ -30,7 +30,7 @@ func (s *settings) needAt(at place) proto.Bytes {
 	return s.results[at].boundary + extraOutside(s.Outside)
 }
 
-// findLeast marks the settings that need least and returns them, the plainest first, but those that fill the card
+// findLeast marks the settings that need least and returns them, the plainest first, but those that need a cap
 // last. Settings that fit at more sizes win. Among those, the sum decides, over the sizes at which all have a boundary.
 func findLeast(all []*settings) (least []*settings) {
 	candidates := lists.Keep(all, (*settings).hasBoundary)
@@ -58,16 +58,20 @@ func findLeast(all []*settings) (least []*settings) {
 		s.NeedsLeast = sums[s] <= lowest+precision
 	}
 	return slices.Concat(
-		lists.Keep(candidates, func(s *settings) bool { return s.NeedsLeast && !s.FillsCard }),
-		lists.Keep(candidates, func(s *settings) bool { return s.NeedsLeast && s.FillsCard }))
+		lists.Keep(candidates, func(s *settings) bool { return s.NeedsLeast && !s.needsCap() }),
+		lists.Keep(candidates, func(s *settings) bool { return s.NeedsLeast && s.needsCap() }))
 }
 
-// summarize says in one sentence which settings need least, and warns of those that fill the card or fail.
+// summarize says in one sentence which settings need least, and warns of those that need a cap or fail.
 func summarize(all, least []*settings) string {
 	clauses := []string{describeLeast(all[0], least)}
 	filling := lists.Keep(all, func(s *settings) bool { return s.FillsCard })
 	if len(filling) > 0 {
 		clauses = append(clauses, "without a cap, the cache fills the card under "+listNames(filling))
+	}
+	overgrown := lists.Keep(all, func(s *settings) bool { return s.overgrown })
+	if len(overgrown) > 0 {
+		clauses = append(clauses, "without a cap, the job takes over twice what it needs under "+listNames(overgrown))
 	}
 	failing := lists.Keep(all, func(s *settings) bool { return s.Failed > 0 })
 	if len(failing) > 0 {
