@@ -202,6 +202,7 @@ func (r *Run) estimateWith(conf string, least, base proto.Bytes, stop func() boo
 	}
 	row.Boundary.Boundary = proto.Boundary{Boundary: boundary, NoRetry: max(boundary, roundUp(proto.Bytes(row.PeakReserved)+r.overhead))}
 	row.PeakReserved = r.peakOnCard(row.PeakReserved, boundary)
+	row.NoRetry = r.noRetryOnCard(row.Boundary.Boundary)
 	row.Saves = int64(base - boundary)
 	if fillsAnyCap(r.wanted) {
 		row.Warning = warnOfPair(row.PeakReserved)
@@ -217,6 +218,7 @@ func warnOfPair(uncapped int64) string {
 }
 
 func (r *Run) compareWith(conf string, base Boundary, budget allocator.Budget, stop func() bool) Comparison {
+	baseNoRetry := cmp.Or(base.NoRetry, r.Meta.DeviceTotal) // there is none if the cache fills the card
 	row, o := Comparison{Setting: conf}, allocator.SweepOptions{Stop: stop}
 	if r.estimated {
 		row.Bound = Estimate
@@ -224,7 +226,7 @@ func (r *Run) compareWith(conf string, base Boundary, budget allocator.Budget, s
 		row.Bound = AtLeast
 	}
 	if fillsAnyCap(r.wanted) && r.wanted != r.recorded {
-		o.Ceiling = int64(base.NoRetry)
+		o.Ceiling = int64(baseNoRetry)
 	}
 	b, uncapped, err := base, allocator.ReplayResult{}, error(nil)
 	if r.wanted == r.recorded {
@@ -241,7 +243,7 @@ func (r *Run) compareWith(conf string, base Boundary, budget allocator.Budget, s
 		warnings = append(warnings, warnOfPair(row.PeakReserved))
 	case r.wanted.GCThreshold > 0:
 		warnings = append(warnings, "garbage collection acts under a cap only")
-	case r.wanted.MaxSplit > 0 && row.Saves > 0 && row.PeakReserved > int64(base.NoRetry):
+	case r.wanted.MaxSplit > 0 && row.Saves > 0 && row.PeakReserved > int64(baseNoRetry):
 		warnings = append(warnings, "needs less under a cap, but reserves more without one")
 	}
 	if int64(b.Boundary.Boundary) <= o.Ceiling {

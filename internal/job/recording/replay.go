@@ -39,7 +39,7 @@ func (r *Run) Replay(quota proto.Bytes, stop func() bool) (Outcome, error) {
 	if g.mismatches > 0 {
 		return r.outcomeFromSums(quota), nil
 	}
-	res := r.replayUnder(r.limit(quota), stop)
+	res := r.replayOnCard(r.limit(quota), stop)
 	o := Outcome{Outcome: Fits, PeakRes: res.PeakReserved, PeakAlloc: res.PeakAllocated, Retries: res.Retries, OOMs: res.OOMs, TriedBytes: res.Tried, Notes: r.notes}
 	if res.OOM {
 		o.Outcome = OutOfMemory

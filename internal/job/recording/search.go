@@ -59,16 +59,8 @@ func (r *Run) search(o allocator.SweepOptions, budget allocator.Budget) (Boundar
 	b := Boundary{Boundary: replay.Boundary(s.SweepResult), Replays: s.Replays, Layout: s.LayoutSensitive, SelfCheck: s.SelfCheckMismatches}
 	b.BandsKnown, b.SampledAbove = len(s.Skipped) == 0, proto.Bytes(s.VerifiedUpTo())
 	s.Uncapped.PeakReserved = r.peakOnCard(s.Uncapped.PeakReserved, b.Boundary.Boundary)
+	b.NoRetry = r.noRetryOnCard(b.Boundary)
 	return b, s.Uncapped, err
-}
-
-// peakOnCard lowers a replayed peak to what the recorded card can hold.
-func (r *Run) peakOnCard(peak int64, boundary proto.Bytes) int64 {
-	room := r.Meta.DeviceTotal
-	if r.outside != nil {
-		room -= *r.outside
-	}
-	return int64(replay.PeakOnCard(proto.Bytes(peak), boundary, room))
 }
 
 func (r *Run) completeOptions(o allocator.SweepOptions) allocator.SweepOptions {
