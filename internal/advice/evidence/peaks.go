@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -39,7 +40,13 @@ func (g Group) PredictPeaks(seqLen, batch int) (allocated, reserved proto.Bytes)
 	if result.Stopped {
 		return 0, 0
 	}
-	return proto.Bytes(result.PeakAllocated), proto.Bytes(result.PeakReserved)
+	allocated = proto.Bytes(result.PeakAllocated)
+	return allocated, g.in.peakOnCard(proto.Bytes(result.PeakReserved), allocated)
+}
+
+// peakOnCard lowers a predicted peak to what the job's card can hold, but not below what the job needs.
+func (in *query) peakOnCard(peak, need proto.Bytes) proto.Bytes {
+	return replay.PeakOnCard(peak, need, in.findTarget().usable-in.outside.most)
 }
 
 // FixedAtPeak returns the tensors at a run's peak that do not grow with the input. It is 0 unless a trusted memory

@@ -87,16 +87,17 @@ func findReservedPeak(in *query, f finding) (proto.Bytes, string) {
 		}
 	}
 	if f.peak > 0 {
-		return f.peak, f.peakBasis
+		return in.peakOnCard(f.peak, f.Survive), f.peakBasis
 	}
 	for _, r := range in.here {
 		if in.sameSettings(r) && r.Prediction != nil && r.Prediction.PeakReserved > 0 {
-			return r.Prediction.PeakReserved, "predicted reserved peak"
+			return in.peakOnCard(r.Prediction.PeakReserved, f.Survive), "predicted reserved peak"
 		}
 	}
 	for _, c := range in.scope.formulas {
 		if model, err := c.curve(); err == nil && c.Target == string(fit.Reserved) {
-			return proto.Bytes(model.Predict(in.q.SeqLen, in.q.Batch).Value), "fitted reserved peak"
+			peak := proto.Bytes(model.Predict(in.q.SeqLen, in.q.Batch).Value)
+			return in.peakOnCard(peak, f.Survive), "fitted reserved peak"
 		}
 	}
 	return 0, ""
