@@ -33,8 +33,9 @@ func (r *rig) findAnswerBelowRun() error {
 				length, peak.InMiB(), a.AllocatorCap.InMiB(), err)
 		}
 		formula := r.formulaReserve(length)
-		if formula > 0 && formula < peak && a.NotCovered == nil && r.isAtRest() {
-			return fmt.Errorf("a run of length %d took %s, and the formula gives %s", length, peak.InMiB(), formula.InMiB())
+		isTooLow := formula > 0 && formula < peak
+		if isTooLow && a.NotCovered == nil && r.isAtRest() {
+			return fmt.Errorf("a run of length %d took %s, and the formula gives %s", length, peak, formula)
 		}
 	}
 	return nil

@@ -70,8 +70,8 @@ func (t *reportTerm) cancelIfOrphaned(ctx context.Context, view registry.View, s
 	return err
 }
 
-// advanceSize notes the end of a sweep. After a miss it also notes the new answers, once the spot check and the fit have
-// ended. If the whole job has changed, the rollout report of its new version says more.
+// advanceSize notes the end of a sweep. After a miss it also notes the new answers, once the spot check and the fit
+// have ended. If the whole job has changed, the rollout report of its new version says more.
 func (t *reportTerm) advanceSize(
 	ctx context.Context, view registry.View, sweep *registry.Sweep, statuses []jobstatus.Status,
 ) (size registry.ReportedSize, hasChanged bool) {

@@ -81,7 +81,8 @@ func (h *reportHistory) takeStep() string {
 
 // follow lets the fleet work for some steps, or until it is at rest, and holds its answers against its runs after each.
 func (h *reportHistory) follow() {
-	for steps, quiet := pick(&h.history, 3, 8, 200, 200), 0; steps > 0 && quiet < 8; steps-- {
+	quiet := 0
+	for steps := pick(&h.history, 3, 8, 200, 200); steps > 0 && quiet < 8; steps-- {
 		quiet++
 		if h.step() {
 			quiet = 0

@@ -52,7 +52,8 @@ func (t *Term) findHostAgent(v registry.View, task proto.Task) proto.AgentID {
 	isRecent := slices.ContainsFunc(record.Open, func(open registry.OpenTask) bool {
 		return open.Task.ID == task.ID && t.Now().Sub(open.Issued) < hostPatience
 	})
-	if a.Task == task.ID || (canRun && isRecent && statustext.TakesWork(a)) {
+	mayStillStart := canRun && isRecent && statustext.TakesWork(a)
+	if a.Task == task.ID || mayStillStart {
 		return id
 	}
 	return ""

@@ -95,5 +95,6 @@ func findLacking(v registry.View, sweep *registry.Sweep, s Status) (ReportedSize
 	twin := v.Records.Get(size.key())
 	isUnasked := twin == nil || twin.Recheck != nil || twin.IsAbandoned()
 	hasRun := twin != nil && twin.Recheck != nil && len(twin.Runs) > 0
-	return size, hasRun || (isUnasked && sweep.Reported.Missed && s.Policy != nil)
+	mayMissAgain := isUnasked && sweep.Reported.Missed && s.Policy != nil
+	return size, hasRun || mayMissAgain
 }

@@ -31,8 +31,8 @@ type ReportedSize struct {
 	swept []*registry.Record
 }
 
-// findReportedSize returns the cell for a suspicion. Of what only a report has named, a run gets just the size and valid
-// settings of the allocator, so it returns false unless a swept cell has all the rest.
+// findReportedSize returns the cell for a suspicion. Of what only a report has named, a run gets just the size and
+// valid settings of the allocator, so it returns false unless a swept cell has all the rest.
 func findReportedSize(s *registry.Suspicion, d jobchange.Deployment) (ReportedSize, bool) {
 	size := ReportedSize{Origin: s.Origin, Cell: s.Cell}
 	size.swept = lists.Keep(d.Own, func(r *registry.Record) bool {
@@ -94,10 +94,12 @@ func (s ReportedSize) ListCompared() []registry.AnswerChange {
 	length := s.Cell.SeqLen
 	batch := s.Cell.Batch
 	sizes := []registry.AnswerChange{{SeqLen: length, Batch: batch}}
-	for _, other := range listAround(length, lists.Map(s.swept, func(r *registry.Record) int { return r.Cell.SeqLen })) {
+	lengths := lists.Map(s.swept, func(r *registry.Record) int { return r.Cell.SeqLen })
+	batches := lists.Map(s.swept, func(r *registry.Record) int { return r.Cell.Batch })
+	for _, other := range listAround(length, lengths) {
 		sizes = append(sizes, registry.AnswerChange{SeqLen: other, Batch: batch})
 	}
-	for _, other := range listAround(batch, lists.Map(s.swept, func(r *registry.Record) int { return r.Cell.Batch })) {
+	for _, other := range listAround(batch, batches) {
 		sizes = append(sizes, registry.AnswerChange{SeqLen: length, Batch: other})
 	}
 	return sizes

@@ -76,13 +76,13 @@ func (c Correction) report() Report {
 		r.Conclusion = fmt.Sprintf("The answers have risen there and at %s: renew Slurm's tables and pinned formulas.",
 			lists.Counted(len(others), "other size"))
 	case r.Action == ActionChange:
-		r.Conclusion = "The answer has risen there, and at no other size below: renew Slurm's tables and pinned formulas."
+		r.Conclusion = "Only the answer for that size has risen: renew Slurm's tables and pinned formulas."
 	default:
 		r.Conclusion = "No change is needed: the old caps and reserves still hold."
 	}
 	r.Notes = []string{"L is the length and B the batch size. The table has a sample of the sizes around " + own +
 		", and those between two rows may have moved too."}
-	why := fmt.Sprintf("Jobs of %s reported that they need more at %s, and the fleet's own run under driver %s did too.",
+	why := fmt.Sprintf("Jobs of %s reported that they need more at %s, and so did the fleet's run under driver %s.",
 		c.Cell.Workload.Name, own, c.Cell.Driver)
 	r.Sections = []Section{{"Why", []string{why}}}
 	return r

@@ -27,7 +27,7 @@ func raiseToFurtherRuns(in *query, f finding) finding {
 	if f.peak > 0 {
 		f.peak += excess
 	}
-	return f.withNote("a further run of this size took %s more than the first, so the answer was raised by that", excess)
+	return f.withNote("a further run of this size took %s more than the first, so the answer includes that", excess)
 }
 
 // raiseToFirstRun raises a boundary that test runs found below the tensors of the cell's own recording, as they can if

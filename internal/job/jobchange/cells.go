@@ -145,7 +145,8 @@ func findNewestSweeps(v registry.View, records []*registry.Record) []*registry.S
 		for _, id := range r.Sweeps {
 			sweep := v.Sweeps[id]
 			trigger := cmp.Or(sweep.Rollout, &proto.Rollout{}).Trigger
-			isOfMatrix := !sweep.IsSpotCheck() && !sweep.IsForReport() && (trigger == nil || trigger.Kind != proto.TriggerRepeat)
+			isRepeat := trigger != nil && trigger.Kind == proto.TriggerRepeat
+			isOfMatrix := !sweep.IsSpotCheck() && !sweep.IsForReport() && !isRepeat
 			isNewer := newest[sweep.Name] == nil || sweep.Index > newest[sweep.Name].Index
 			if isOfMatrix && isNewer && !sweep.Cancelled {
 				newest[sweep.Name] = sweep

@@ -25,7 +25,9 @@ func findHigherRuns(v registry.View, r, old *registry.Record) []registry.Run {
 // findHighestRun returns the run of r that lies farthest above the result of old. r must have runs.
 func findHighestRun(r, old *registry.Record) registry.Run {
 	peaks := peaksOf(old)
-	return slices.MaxFunc(r.Runs, func(a, b registry.Run) int { return cmp.Compare(a.Exceeds(peaks), b.Exceeds(peaks)) })
+	return slices.MaxFunc(r.Runs, func(a, b registry.Run) int {
+		return cmp.Compare(a.Exceeds(peaks), b.Exceeds(peaks))
+	})
 }
 
 // peaksOf returns the peaks that a cell's result comes from, as far as they are known.
