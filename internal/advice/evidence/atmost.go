@@ -45,7 +45,7 @@ func findUpperBound(in *query) finding {
 	f.AtMost = true
 	f.UpperBound = true
 	f.Step = proto.DefaultStep // the margins need no coarse rounding
-	return f.withNote("the search stopped at quota.min or took coarse steps; sweep this size without them for a lower cap")
+	return f.withNote("the search stopped at quota.min or took coarse steps; sweep without them for a lower cap")
 }
 
 // allocatorNeedAtMost is allocatorNeed with an upper bound taken for the boundary.
