@@ -31,6 +31,8 @@ const (
 	MissNote = "a run exceeded this formula: "
 	// CheckAdvice says how to get it checked.
 	CheckAdvice = "to have this formula checked, "
+	// noSplitNote says why there is no fit of overhead and activations.
+	noSplitNote = "no split into overhead and activations: "
 )
 
 // Set is the formulas of one group, quota kind and origin. It is never empty.
@@ -85,13 +87,16 @@ func (s Set) Breakdown() (b Breakdown) {
 	if slices.ContainsFunc(items, IsDraft) {
 		b.Notes = append(b.Notes, DraftNote)
 	}
+	for _, c := range items {
+		b.Notes = lists.AddNew(b.Notes, lists.Keep(c.Notes, explainsMissingSplit)...)
+	}
 	missShare := func(c proto.Coefficients) float64 { return c.LimitModel().MissShare }
 	if share := missShare(slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(missShare(x), missShare(y)) })); share > 0 {
 		b.Notes = append(b.Notes, fmt.Sprintf("check runs needed more than predicted, so sizes that were not run have a margin of %.1f %% more", 100*share))
 	}
 	worst := slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(x.ResidualMaxRel, y.ResidualMaxRel) })
 	if worst.ResidualMaxRel > wasteful {
-		b.Notes = append(b.Notes, labelNotes(worst, items)...)
+		b.Notes = lists.AddNew(b.Notes, labelNotes(worst, items)...)
 	}
 	return b
 }
@@ -110,6 +115,8 @@ func listWarnings(pieces []proto.Coefficients) (warnings []string) {
 func isWarning(note string) bool {
 	return strings.HasPrefix(note, MissNote) || strings.HasPrefix(note, CheckAdvice)
 }
+
+func explainsMissingSplit(note string) bool { return strings.HasPrefix(note, noSplitNote) }
 
 // labelNotes returns the other notes of one piece. Those that are not true of all pieces begin with its domain.
 func labelNotes(piece proto.Coefficients, all []proto.Coefficients) []string {

@@ -45,7 +45,7 @@ func (s Set) WithSplit(family []Set) Set {
 		switch {
 		case !s[i].IsLimit():
 		case doubt != "":
-			s[i].Notes = append(slices.Clip(s[i].Notes), "no split into overhead and activations: "+doubt)
+			s[i].Notes = append(slices.Clip(s[i].Notes), noSplitNote+doubt)
 		default:
 			s[i].Split = split
 		}

@@ -59,6 +59,19 @@ func TestLengthsCloseTogetherGiveNoSplit(t *testing.T) {
 	}
 }
 
+func TestBreakdownSaysOnceWhyThereIsNoSplit(t *testing.T) {
+	badFit := fitAllocated(t, "1", 8000<<20)
+	badFit.ResidualMaxRel = 0.1
+	for _, waste := range []float64{0, 2 * wasteful} {
+		reserve := reserveFor("1", 500)
+		reserve.ResidualMaxRel = waste
+		notes := Set{badFit, reserve, reserve}.WithSplit(nil).Breakdown().Notes
+		if len(notes) != 1 || !strings.Contains(notes[0], "no single sum fits") {
+			t.Errorf("a formula that is up to %v too high has the notes %q", waste, notes)
+		}
+	}
+}
+
 func TestFitTellsWeightsFromOverhead(t *testing.T) {
 	weighed := fitAllocated(t, "1", 8000<<20)
 	badFit := weighed
