@@ -49,7 +49,12 @@ func TestEnvIsReadAsPeopleWriteIt(t *testing.T) {
 			want: []string{"A=1 B=x C=z", "A=1 B=y C=z", "B=x C=z", "B=y C=z"},
 		},
 		{name: "a list beside other items", env: " [{}, {A: [1, 2]}, B=3]", want: []string{"", "A=1", "A=2", "B=3"}},
-		{name: "a list in a rule", env: " {A: [1, 2, 3]}", rest: "exclude: [{env: {A: [1, 3]}}]", want: []string{"A=2"}},
+		{
+			name: "a list in a rule",
+			env:  " {A: [1, 2, 3]}",
+			rest: "exclude: [{env: {A: [1, 3]}}]",
+			want: []string{"A=2"},
+		},
 		{name: "a pod's entry", env: ` {name: CONF, value: "expandable_segments:True"}`, want: []string{expandable}},
 		{name: "a pod's entries", env: " [{name: A, value: 1}, {value: 2, name: B}]", want: []string{"A=1 B=2"}},
 		{name: "an entry beside the default", env: " [{}, {name: A, value: 1}]", want: []string{"", "A=1"}},

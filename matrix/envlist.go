@@ -114,7 +114,8 @@ func (r *reader) failCutItem(at *yaml.Node, path string, pieces []string) {
 		`For one value, write "%s"`, path, at.Value, strings.Join(pieces, ","))
 	name, first, _ := strings.Cut(pieces[0], "=")
 	if isAllocatorVariable(name) {
-		each := lists.Map(append([]string{first}, pieces[1:]...), func(text string) choice { return choice{text: text} })
+		values := append([]string{first}, pieces[1:]...)
+		each := lists.Map(values, func(text string) choice { return choice{text: text} })
 		message += fmt.Sprintf(". For a cell with each, write {%s: %s}", name, quoteChoices(each))
 	}
 	r.fail(at, "%s", message)
