@@ -14,8 +14,12 @@ import (
 // samples remembers, for each sweep that tests a sample of its cells, the highest lot in that sample.
 type samples map[proto.MatrixID]uint64
 
-// lotOf draws by the cell's own id, so that every leader tests the same cells.
-func lotOf(id proto.CellID) uint64 {
+// lotOf draws by the cell's own id, so that every leader tests the same cells. A sweep's first cell, which has its
+// smallest size, is always drawn. Otherwise the whole sample could be too large for the card, and test no boundary.
+func lotOf(sweep *registry.Sweep, id proto.CellID) uint64 {
+	if id == sweep.Cells[0] {
+		return 0
+	}
 	sum := sha256.Sum256([]byte("certify sample " + id))
 	return binary.BigEndian.Uint64(sum[:])
 }
@@ -31,12 +35,12 @@ func (s samples) includes(sweeps map[proto.MatrixID]*registry.Sweep, rec *regist
 			return false
 		}
 		if _, known := s[id]; !known {
-			lots := lists.Map(sweep.Cells, lotOf)
+			lots := lists.Map(sweep.Cells, func(cell proto.CellID) uint64 { return lotOf(sweep, cell) })
 			slices.Sort(lots)
 			size := (len(lots)*sweep.Search.SamplePercent + 99) / 100
 			s[id] = lots[min(max(size, 1), len(lots))-1]
 		}
-		return lotOf(rec.Key.Cell) <= s[id]
+		return lotOf(sweep, rec.Key.Cell) <= s[id]
 	})
 }
 
