@@ -83,7 +83,8 @@ type Formula struct {
 	Revision int    `json:"revision"`
 	// Pieces have domains that do not overlap.
 	Pieces []Piece `json:"pieces"`
-	// Split is the fit of weights, fixed overhead and activations. It is nil if that misses a run by more than 2 %.
+	// Split is the fit of weights, fixed overhead and activations. It is nil if that misses a size by more than 2 %,
+	// or if the sizes cannot tell overhead from activations.
 	Split *Split `json:"split,omitempty"`
 	// AgeSeconds is how far the coordinator may have been behind its leader when the formula was fetched.
 	AgeSeconds float64 `json:"age_seconds,omitempty"`

@@ -19,7 +19,8 @@ type CoefficientList struct {
 	NotCovered []string               `json:"not_covered,omitempty" doc:"sentences that name the GPUs on which these formulas may be too low"`
 	// NotCoveredGPUs lists the same GPUs for programs.
 	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus,omitempty"`
-	// Notes repeat both lists, and say which offline GPUs keep a driver in an answer for all drivers.
+	// Notes repeat both lists, and say which offline GPUs keep a driver in an answer for all drivers, and at which
+	// sizes one job's formula is unchecked.
 	Notes []string `json:"notes,omitempty"`
 	Position
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -118,6 +119,9 @@ func (d *adviser) collectFormulas(ctx context.Context, q *coefficientsRequest) (
 	found.selectItems(q.isPinned())
 	out := &found.CoefficientList
 	if len(out.Coefficients) > 0 {
+		if q.isForOneJob() && !q.isPinned() { // whoever pins a revision was told when choosing it
+			out.Notes = lists.AddNew(out.Notes, describeUnchecked(out.Coefficients)...)
+		}
 		// Whoever lists all formulas is only looking.
 		d.lowPins.note(tokenName(ctx), *out, q.isPinned() || q.Driver != "", time.Now())
 		return &found, nil

@@ -173,10 +173,7 @@ func (f formulaFilter) explainNoItem(items []proto.Coefficients) (quota.Code, st
 		left = slices.DeleteFunc(left, func(c proto.Coefficients) bool { return !c.IsLimit() })
 	}
 	return quota.OutsideDomain, "this size is outside every formula's domain, so submit a matrix that covers it; the domains are: " +
-		listChoices(left, func(c proto.Coefficients) string {
-			d := c.Domain
-			return fmt.Sprintf("lengths %d to %d at batches %d to %d", d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1])
-		})
+		listChoices(left, func(c proto.Coefficients) string { return describeSizes(c.Domain) })
 }
 
 func listChoices(items []proto.Coefficients, value func(proto.Coefficients) string) string {

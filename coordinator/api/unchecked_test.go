@@ -1,0 +1,88 @@
+package api_test
+
+import (
+	"fmt"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/formula"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// printWarnings prints the warnings of a call. The client is strict, because these must not make it fail.
+const printWarnings = `
+import sys, warnings, oomfleet
+warnings.showwarning = lambda message, *_: print(message)
+fleet = oomfleet.Fleet(sys.argv[1], strict=True)
+eval(sys.argv[2])
+`
+
+func warningsInPython(t *testing.T, server, call string) string {
+	t.Helper()
+	out, err := python(t, "-c", printWarnings, server, call).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(out)
+}
+
+// hasOnlyIfWanted reports whether a text has the wanted words, and is empty if there are none.
+func hasOnlyIfWanted(text, want string) bool {
+	return strings.Contains(text, want) && (text == "") == (want == "")
+}
+
+func TestFormulaThatHasNotPassedComesWithAWarning(t *testing.T) {
+	c := newCluster(t)
+	server := c.serve("n1", nil).URL
+	client := formula.Client{Servers: server, Log: slog.New(slog.DiscardHandler)}
+	const sizes = " for lengths 10 to 100 at batches 2 to 2: "
+	for _, test := range []struct {
+		checked proto.Checked
+		want    string
+	}{
+		{proto.Checked{Verdict: proto.CheckDraft}, "is a draft" + sizes},
+		{proto.Checked{Verdict: proto.CheckUntested}, "is unchecked" + sizes},
+		{proto.Checked{Verdict: proto.CheckMissed, Runs: 1, Misses: 1}, "is unchecked" + sizes},
+		{proto.Checked{Verdict: proto.CheckPassed, Runs: 1}, ""},
+	} {
+		c.commitLike(900, func(f *proto.Coefficients) {
+			f.Checked = &proto.Checked{Verdict: proto.CheckPassed, Runs: 1}
+			if f.Domain.Batch[0] == 2 {
+				f.Checked = &test.checked
+			}
+		})
+		f, err := client.Fetch(t.Context(), formula.Query{Strict: true})
+		if err != nil || !hasOnlyIfWanted(strings.Join(f.Warnings, ""), test.want) {
+			t.Errorf("Go got the warnings %q and %v, want %q", f.Warnings, err, test.want)
+		}
+		if got := warningsInPython(t, server, "fleet.formula()"); !hasOnlyIfWanted(got, test.want) {
+			t.Errorf("Python got the warnings %q, want %q", got, test.want)
+		}
+		if got := c.request("GET", server+"/v1/formula", "").body; !strings.Contains(got, test.want) {
+			t.Errorf("/v1/formula lacks %q: %s", test.want, got)
+		}
+		if got := c.request("GET", server+"/v1/formula?batch=1", "").body; strings.Contains(got, "notes") {
+			t.Errorf("a checked size has a warning: %s", got)
+		}
+	}
+}
+
+func TestPythonClientPassesOnAQuotasWarnings(t *testing.T) {
+	for _, test := range []struct{ call, answer, want string }{
+		{"fleet.quota(1)", `{"checked": {"verdict": "passed"}}`, ""},
+		{"fleet.quota(1)", `{"checked": {"verdict": "untested"}}`, "is unchecked"},
+		{"fleet.quota(1)", `{"out_of_date": "new firmware"}`, "new firmware"},
+		{"fleet.stream_quota([1])", `{"unreliable": "a poor fit"}`, "a poor fit"},
+		{"fleet.max_seq_len()", `{"at": {"beyond_sweep": {"seq_len": [1, 2], "batch": [1, 1]}}}`, "beyond the sweep"},
+	} {
+		server := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, test.answer)
+		}))
+		if got := warningsInPython(t, server, test.call); !hasOnlyIfWanted(got, test.want) {
+			t.Errorf("%s gives the warnings %q, want %q", test.answer, got, test.want)
+		}
+	}
+}
