@@ -29,7 +29,7 @@ func TestUnknownParametersAreNamed(t *testing.T) {
 		"/v1/quota?seq_len=1&seqlen=2&bach=1":            `"bach", "seqlen"; known here: advice, batch,`,
 		"/v1/agents?origin=measured":                     `"origin"; known here: all, consistent, max_age`,
 		"/v1/status?verbose=1":                           `"verbose"`,
-		"/v1/watch?form=3":                               `"form"; known here: kinds, since`,
+		"/v1/watch?form=3":                               `"form"; known here: follow, kinds, since`,
 		"/v1/backup?force=true":                          `"force"; known here: consistent, max_age`,
 		"/v1/coefficients/history?version=2":             `"version"; known here: batch, chunk_size, compact, consistent,`,
 		"/v1/traces/" + strings.Repeat("0", 64) + "?x=1": `"x"; known here: none`,
