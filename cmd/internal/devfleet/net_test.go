@@ -51,6 +51,9 @@ func newNetwork(t *testing.T) *network {
 func (n *network) via(from, to, address string) (string, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if known := n.wires[from+" "+to]; known != nil { // the process is started again
+		return known.Addr().String(), nil
+	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
