@@ -208,10 +208,12 @@ func TestArticle(t *testing.T) {
 	}
 	_, meta := w.Events(384, 1, 0)
 	tenth, weights := r.Article[0], r.Article[1]
-	if want := (meta.PeakReserved*11 + 9) / 10; tenth.Asks != want || tenth.Waste != want-r.Card || tenth.Verdict != quota.Passes {
+	want := (meta.PeakReserved*11 + 9) / 10
+	if tenth.Asks != want || tenth.Waste != want-r.Card || tenth.Verdict != quota.Passes {
 		t.Errorf("%+v, want %d", tenth, want)
 	}
-	if want := meta.Weights + 20*proto.GiB; weights.Asks != want || weights.Waste != want-r.Card || weights.Verdict != quota.Passes {
+	want = meta.Weights + 20*proto.GiB
+	if weights.Asks != want || weights.Waste != want-r.Card || weights.Verdict != quota.Passes {
 		t.Errorf("%+v, want %d", weights, want)
 	}
 	// The chunked length has passing quotas below its band: what is less than

@@ -67,7 +67,8 @@ var (
 // WithWorkspaceConfig returns the model of a job that sets WorkspaceVariable to a value.
 func (m Model) WithWorkspaceConfig(value string) (*Model, error) {
 	if !workspaceForm.MatchString(value) {
-		return nil, fmt.Errorf("%s is %.60q, but must have the form :SIZE:COUNT, as in :4096:8", WorkspaceVariable, value)
+		return nil, fmt.Errorf("%s is %.60q, but must have the form :SIZE:COUNT, as in :4096:8",
+			WorkspaceVariable, value)
 	}
 	m.workspace = workspace{isConfigured: true}
 	for _, pair := range workspacePair.FindAllStringSubmatch(value, -1) {
