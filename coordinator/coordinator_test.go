@@ -20,11 +20,10 @@ import (
 
 // lengths hold six cells that keep to their recordings, two that adapt and two
 // that need more than their recording shows. Four are recorded for their
-// program, and the two that adapt and one of those that need more once their
-// probes disagree with it.
+// program, among them both ends, and one more once its probes disagree with it.
 const lengths = "[64, 66, 68, 72, 74, 76, 80, 90, 56, 98]"
 
-const recorded = 7
+const recorded = 5
 
 func TestMatrixSettles(t *testing.T) {
 	f := newFleet(t)
@@ -34,7 +33,9 @@ func TestMatrixSettles(t *testing.T) {
 	f.check(f.settled(id))
 	r := f.fitted(id)
 	for _, set := range r.Coefficients {
-		if set.Origin != proto.OriginMeasured || set.Points != recorded && !set.IsLimit() || set.Group.Torch != "2.11.0" || len(set.Model) == 0 {
+		coversEveryCell := set.Points == len(r.Cells) || set.IsLimit()
+		isOfTheSweep := set.Origin == proto.OriginMeasured && set.Group.Torch == "2.11.0"
+		if !coversEveryCell || !isOfTheSweep || len(set.Model) == 0 {
 			t.Errorf("coefficients of %+v from %d points", set.Group, set.Points)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 
 func TestACellSaysThatItsQuotasWereSampled(t *testing.T) {
 	for _, bandsKnown := range []bool{true, false} {
-		p := proto.Prediction{Boundary: proto.Boundary{Boundary: proto.GiB, LowestPass: proto.GiB, BandsKnown: bandsKnown}}
+		boundary := proto.Boundary{Boundary: proto.GiB, LowestPass: proto.GiB, BandsKnown: bandsKnown}
+		p := proto.Prediction{Boundary: boundary}
 		s := certified(&registry.Record{Prediction: &p}, ledger{}, limits{})
 		if strings.Contains(s.Reason, "only a sample") == bandsKnown {
 			t.Errorf("with bands known %t: %q", bandsKnown, s.Reason)

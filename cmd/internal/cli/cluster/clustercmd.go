@@ -148,7 +148,7 @@ func leadText(s api.ClusterStatus) string {
 // answerText is what the silent ones cost.
 func answerText(s api.ClusterStatus) string {
 	if short := s.Voters/2 + 1 - s.Answering; short > 0 {
-		return fmt.Sprintf("%d of %s answer, so there is no quorum and only reads work. "+
+		return fmt.Sprintf("%d of %s answer, so there is no quorum and nothing can be written. "+
 			"Start %d more, or see fleetctl cluster recover --help if their disks are lost",
 			s.Answering, cli.Counted(s.Voters, "voter"), short)
 	}
