@@ -124,7 +124,7 @@ func formulaTerm(t proto.Term) string {
 	mib := t.Value / float64(proto.MiB)
 	variable := formulaset.Symbol(t.Name)
 	if variable == "" {
-		return strconv.FormatFloat(mib, 'f', 1, 64) + " " + t.Name
+		return strconv.FormatFloat(mib, 'f', 1, 64) + " MiB " + t.Name
 	}
 	return strconv.FormatFloat(mib, 'g', 5, 64) + "*" + variable
 }
