@@ -86,7 +86,7 @@ func TestSixtyCells(t *testing.T) {
 	t.Logf("predict took %.3f of the GPU-seconds of bisect", p/b)
 	// Over all cells, those that deviate included. Other seeds plant more of what
 	// costs most; what they come to is below otherSeeds in the document.
-	most := 0.25
+	most := 0.26 // a quarter, and a little for recording the longest sizes, which the fit needs
 	if *deviationSeed != defaultDeviationSeed {
 		most = 0.33
 	}
