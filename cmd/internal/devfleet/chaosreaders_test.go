@@ -29,8 +29,8 @@ import (
 
 var otherBuild = flag.String("fleetctl", "", "run TestReadersInChaos with this fleetctl, such as an earlier release")
 
-// fewSeconds is for how long a client may go on giving a lower amount without a warning. Clients allow five seconds.
-const fewSeconds = 7 * time.Second
+// allowedLag is for how long a client may go on giving a lower amount without a warning. Clients allow five seconds.
+const allowedLag = 7 * time.Second
 
 // pull is one answer for the reserve at length 256.
 type pull struct {
@@ -123,7 +123,7 @@ func (r *readers) grow() {
 	r.endAgent(syscall.SIGTERM)
 	r.endAgent = r.replaceAgent(0, "--sim-odd", fmt.Sprintf("context=%dMiB", 200*r.growths))
 	await(r.t, "the formula is raised", func() bool { return r.most("formula", time.Now()) > before })
-	r.awaitClients(time.Now().Add(fewSeconds))
+	r.awaitClients(time.Now().Add(allowedLag))
 }
 
 func (r *readers) restart(victim int) {
@@ -229,7 +229,7 @@ func (r *readers) judge() {
 				backwards++
 			case p.Warned:
 				warned++
-			case !one.isDirect && p.Bytes < r.most(one.kind, p.began.Add(-fewSeconds)):
+			case !one.isDirect && p.Bytes < r.most(one.kind, p.began.Add(-allowedLag)):
 				tooLow++
 			}
 			furthest = max(furthest, p.Index)

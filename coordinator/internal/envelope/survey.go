@@ -115,7 +115,7 @@ func newSurvey(g Group) *survey {
 	}
 	s.ran = ran
 	s.settings, _ = allocator.SettingsFromEnv(g.Cell.AllocatorEnv()) // nothing is replayed under unknown settings
-	if s.settings.Expandable { // such segments are never collected
+	if s.settings.Expandable {                                       // such segments are never collected
 		s.settings.GCThreshold = 0
 	}
 	switch cost := s.costOfSize(); {
