@@ -9,6 +9,10 @@ from __future__ import annotations
 import os
 import sys
 
+TYPE_CHECKING = False  # as in typing, which must not be imported here
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
 # The letters of the events whose first argument is a path.
 LETTERS = {"ctypes.dlopen": "r", "os.listdir": "d", "os.scandir": "d", "os.chdir": "l", "os.readlink": "l"}
 LETTERS.update({"missing module": "m", "missing submodule": "u"})
@@ -81,7 +85,7 @@ class Journal:
         self.audit("os.readlink", (path,))
         return self.plain_readlink(path, dir_fd=dir_fd)
 
-    def find_spec(self, name: str, path: list[str] | None = None, target: object = None) -> None:
+    def find_spec(self, name: str, path: Sequence[str] | None = None, target: object = None) -> None:
         """As the last finder of sys.meta_path, this hears of each module that no other has found."""
         if path is None:
             self.audit("missing module", ("/" + name,))

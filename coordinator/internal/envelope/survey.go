@@ -115,8 +115,8 @@ func newSurvey(g Group) *survey {
 	}
 	s.ran = ran
 	s.settings, _ = allocator.SettingsFromEnv(g.Cell.AllocatorEnv()) // nothing is replayed under unknown settings
-	if s.settings.Expandable {                                       // such segments are never collected
-		s.settings.GCThreshold = 0
+	if s.settings.Expandable {
+		s.settings.GCThreshold = 0 // such segments are never collected
 	}
 	switch cost := s.costOfSize(); {
 	case g.Events == 0:

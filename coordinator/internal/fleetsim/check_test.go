@@ -194,6 +194,11 @@ func (c *checker) unjustified(rec *registry.Record, reason string) string {
 	if strings.HasPrefix(reason, "does not pass at the largest quota") && rec.Search.Max > 0 && t.mayFail(rec.Search.Max.RoundDown(t.cell.Step)) {
 		return ""
 	}
+	isPredictedAboveMax := rec.Prediction != nil && rec.Search.Max > 0 &&
+		rec.Prediction.Boundary.Boundary > rec.Search.Max
+	if strings.HasPrefix(reason, "needs more than quota.max") && isPredictedAboveMax {
+		return ""
+	}
 	least := 3
 	switch {
 	case rec.IsCheck() && rec.FailedQuota() > 0 && t.mayFail(rec.FailedQuota()):
