@@ -24,20 +24,11 @@ type plain struct {
 // document adds a plain path to the OpenAPI document.
 func document(h huma.API, p plain) {
 	op := &huma.Operation{OperationID: p.id, Method: http.MethodGet, Path: p.path, Summary: p.summary,
-		Responses: map[string]*huma.Response{"200": {Description: "OK", Content: describePlain(p.mediaType)}}}
+		Responses: map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{p.mediaType: {}}}}}
 	for _, name := range p.inPath {
 		op.Parameters = append(op.Parameters, &huma.Param{Name: name, In: "path", Required: true, Schema: &huma.Schema{Type: huma.TypeString}})
 	}
 	h.OpenAPI().AddOperation(op)
-}
-
-// describePlain tells a generated client whether to decode a body as text.
-func describePlain(mediaType string) map[string]*huma.MediaType {
-	schema := &huma.Schema{Type: huma.TypeString}
-	if !strings.HasPrefix(mediaType, "text/") {
-		schema.Format = "binary"
-	}
-	return map[string]*huma.MediaType{mediaType: {Schema: schema}}
 }
 
 // documentProblems says of every operation that its errors are Problems.

@@ -65,7 +65,6 @@ func refineSchemas(h huma.API) {
 		known.PrecomputeMessages()
 		schemas[set.name] = known
 		for _, field := range fieldsOf(set.fields) {
-			field.Type = ""
 			field.AnyOf = []*huma.Schema{{Ref: "#/components/schemas/" + set.name}, {Type: huma.TypeString}}
 			field.PrecomputeMessages()
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -155,6 +156,9 @@ func (p *peakFit) describe(m fit.Model) (proto.Coefficients, error) {
 	}
 	if m.Target == fit.Allocated && p.fixed > 0 {
 		widenConstant(c, p.fixed)
+	}
+	if m.Target == fit.Allocated {
+		c = formulaset.NoteUncertainOverhead(c, p.outside)
 	}
 	return c, nil
 }

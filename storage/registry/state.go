@@ -158,9 +158,6 @@ func (s *CoefficientSet) Items() []proto.Coefficients {
 	items := make([]proto.Coefficients, len(s.Models))
 	for i, c := range s.Models {
 		model := c.LimitModel()
-		if model.Draft && model.Checked != nil { // releases up to 0.9.0 gave a draft the verdict of its check runs
-			model.Checked.Verdict = proto.CheckDraft
-		}
 		c.Revision, c.Margins, c.Checked = s.Revision, model.Margins, cmp.Or(c.Checked, model.Checked)
 		items[i] = c
 	}

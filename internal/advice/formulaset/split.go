@@ -39,7 +39,7 @@ func (s Set) WithSplit(family []Set) Set {
 	}
 	peak := slices.MaxFunc(peaks, compareAtLargestSize)
 	split := splitPeak(peak, context)
-	doubt := findDoubt(peak, split)
+	doubt := findDoubt(peak)
 	s = slices.Clone(s)
 	for i := range s {
 		switch {
@@ -54,21 +54,35 @@ func (s Set) WithSplit(family []Set) Set {
 }
 
 // findDoubt says why a split cannot be relied on, or returns "".
-func findDoubt(peak proto.Coefficients, split *proto.Split) string {
+func findDoubt(peak proto.Coefficients) string {
 	if peak.ResidualMaxRel > worstUsefulError {
 		return "no single sum fits the peaks of all sizes"
 	}
+	if slices.Contains(peak.Notes, uncertainConstant) {
+		return "the swept sizes cannot tell them apart"
+	}
+	return ""
+}
+
+// uncertainConstant is the note of a fit that gives no split.
+const uncertainConstant = "the swept sizes cannot tell the fixed memory from the activations"
+
+// NoteUncertainOverhead returns a new fit of allocated peaks, with a note if its fixed overhead is too uncertain for
+// a split. That is decided once, so a stored revision keeps the split that it was served with.
+func NoteUncertainOverhead(peak proto.Coefficients, context proto.Bytes) proto.Coefficients {
+	split := splitPeak(peak, context)
 	whole := split.Overhead
 	if !split.WeightsMeasured {
 		whole += split.Weights
 	}
-	for _, term := range peak.Terms {
+	isUncertain := func(term proto.Term) bool {
 		uncertainty := max(term.Hi-term.Value, term.Value-term.Lo)
-		if Symbol(term.Name) == "" && uncertainty > mostOverheadError*float64(whole) {
-			return "the swept sizes cannot tell them apart"
-		}
+		return Symbol(term.Name) == "" && uncertainty > mostOverheadError*float64(whole)
 	}
-	return ""
+	if slices.ContainsFunc(peak.Terms, isUncertain) {
+		peak.Notes = append(slices.Clip(peak.Notes), uncertainConstant)
+	}
+	return peak
 }
 
 // findRelatedPeaks returns the allocated peaks of a family that are for a merged group's job and one of its drivers.

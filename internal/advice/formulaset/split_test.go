@@ -53,7 +53,11 @@ func TestLengthsCloseTogetherGiveNoSplit(t *testing.T) {
 		allocated := 8032<<20 + int64(length*length)*(4000+32*int64(length)) + wobble
 		points = append(points, fit.Point{SeqLen: length, Batch: 1, Allocated: allocated, Weights: 8000 << 20})
 	}
-	reserve := Set{fitPoints(t, "1", points), reserveFor("1", 1576)}.WithSplit(nil)[1]
+	stored := fitPoints(t, "1", points)
+	if earlier := (Set{stored, reserveFor("1", 1576)}).WithSplit(nil)[1]; earlier.Split == nil {
+		t.Error("a fit that an earlier release has stored lost its split")
+	}
+	reserve := Set{NoteUncertainOverhead(stored, 700*mib), reserveFor("1", 1576)}.WithSplit(nil)[1]
 	if reserve.Split != nil || !strings.Contains(strings.Join(reserve.Notes, ""), "cannot tell them apart") {
 		t.Errorf("the split is %+v, with the notes %q", reserve.Split, reserve.Notes)
 	}
