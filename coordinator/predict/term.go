@@ -108,7 +108,13 @@ func (t *Term) startFit(ctx context.Context, f plan.Fit, turn *turn) {
 	// Groups that differ only in driver or card need the same replays, so they are fitted one after another.
 	alike := proto.Coefficients{Group: f.Group}
 	alike.Group.Driver, alike.Group.GPU = "", ""
-	before := t.Registry.View().Coefficients[f.Key]
+	// The plan may hold an older copy of the sweep, so what the fit changes shows only against the registry's own.
+	before := t.Registry.View()
+	setBefore := before.Coefficients[f.Key]
+	var sweepBefore *registry.Sweep
+	if f.Sweep != nil {
+		sweepBefore = before.Sweeps[f.Sweep.ID]
+	}
 	fitting, cancel := context.WithCancel(withTurn(ctx, turn))
 	work := func() error {
 		if err := t.Fit(fitting, f); fitting.Err() == nil || ctx.Err() != nil {
@@ -122,8 +128,8 @@ func (t *Term) startFit(ctx context.Context, f plan.Fit, turn *turn) {
 		cancel()
 		delete(t.cancels, f.Key)
 		view := t.Registry.View()
-		gotChecks := f.Sweep != nil && view.Sweeps[f.Sweep.ID] != f.Sweep
-		committed := gotChecks || view.Coefficients[f.Key] != before
+		gotChecks := f.Sweep != nil && view.Sweeps[f.Sweep.ID] != sweepBefore
+		committed := gotChecks || view.Coefficients[f.Key] != setBefore
 		if err != nil || cancelled || committed { // it is asked for again only if it is outdated again
 			delete(t.fitted, f.Key)
 		}
