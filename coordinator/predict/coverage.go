@@ -50,8 +50,15 @@ func findCoverage(in fitInputs, picker checkruns.Group) coverage {
 		}
 		runs := in.listCheckRuns(*s)
 		// Cells stand in for check runs only where none can be made, and not because the job rejects all other sizes.
-		cellsCount := slices.ContainsFunc(runs, checkruns.Zone{Sizes: gained}.Contains) || c.isAllSwept(gained)
-		for _, z := range checkruns.ListZones(gained, c.checked) {
+		hasRun := slices.ContainsFunc(runs, checkruns.Zone{Sizes: gained}.Contains)
+		cellsCount := hasRun || c.isAllSwept(gained)
+		zones := checkruns.ListZones(gained, c.checked)
+		// Releases up to 0.9.0 could spend a sweep's last run below the long end. Such a formula stays checked.
+		keepsOldVerdict := i == 0 && len(zones) == 1 && hasRun
+		if keepsOldVerdict && in.hasSpentChecks(*s, len(runs)) {
+			zones = nil
+		}
+		for _, z := range zones {
 			if slices.ContainsFunc(runs, z.Contains) {
 				continue
 			}
@@ -116,6 +123,17 @@ func (in fitInputs) listCheckRuns(s stage) (sizes []checkruns.Size) {
 		}
 	}
 	return sizes
+}
+
+// hasSpentChecks reports whether a stage's runs are as many as the sweep that paid for them allows.
+func (in fitInputs) hasSpentChecks(s stage, runs int) bool {
+	return slices.ContainsFunc(slices.Concat(in.Records, in.Checks), func(rec *registry.Record) bool {
+		if !rec.Tested() {
+			return false
+		}
+		sweep := in.view.Sweeps[rec.Check.Sweep]
+		return sweep != nil && s.spans(sweep.Index) && runs >= sweep.Search.Checks
+	})
 }
 
 // wasTested reports whether a cell's test runs have found its boundary, and not only a bound.
