@@ -53,9 +53,7 @@ func findCoverage(in fitInputs, picker checkruns.Group) coverage {
 		hasRun := slices.ContainsFunc(runs, checkruns.Zone{Sizes: gained}.Contains)
 		cellsCount := hasRun || c.isAllSwept(gained)
 		zones := checkruns.ListZones(gained, c.checked)
-		// Releases up to 0.9.0 could spend a sweep's last run below the long end. Such a formula stays checked.
-		keepsOldVerdict := i == 0 && len(zones) == 1 && hasRun
-		if keepsOldVerdict && in.hasSpentChecks(*s, len(runs)) {
+		if hasRun && in.keepsOldVerdict(*s, len(zones), len(runs)) {
 			zones = nil
 		}
 		for _, z := range zones {
@@ -125,8 +123,12 @@ func (in fitInputs) listCheckRuns(s stage) (sizes []checkruns.Size) {
 	return sizes
 }
 
-// hasSpentChecks reports whether a stage's runs are as many as the sweep that paid for them allows.
-func (in fitInputs) hasSpentChecks(s stage, runs int) bool {
+// keepsOldVerdict reports whether the first stage has one zone, and as many runs as its sweep allows. Releases up to
+// 0.9.0 could spend those below the long end, and such a formula stays checked.
+func (in fitInputs) keepsOldVerdict(s stage, zones, runs int) bool {
+	if s.from > 0 || zones != 1 {
+		return false
+	}
 	return slices.ContainsFunc(slices.Concat(in.Records, in.Checks), func(rec *registry.Record) bool {
 		if !rec.Tested() {
 			return false
