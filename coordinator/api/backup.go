@@ -52,7 +52,7 @@ func (s *server) registerBackup(h huma.API, mux *http.ServeMux) {
 	schema := h.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[registry.Restored](), true, "Restored")
 	h.OpenAPI().AddOperation(&huma.Operation{OperationID: "restore", Method: http.MethodPost, Path: restorePath, Summary: "Restore the fleet's database from a backup",
 		Parameters:  []*huma.Param{{Name: "force", In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean}, Description: "overwrite a database that is not empty"}},
-		RequestBody: &huma.RequestBody{Required: true, Content: map[string]*huma.MediaType{backupType: {}}},
+		RequestBody: &huma.RequestBody{Required: true, Content: describePlain(backupType)},
 		Responses:   map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{"application/json": {Schema: schema}}}}})
 	mux.HandleFunc("POST "+restorePath, refusing(s.restore))
 }

@@ -24,11 +24,21 @@ type plain struct {
 // document adds a plain path to the OpenAPI document.
 func document(h huma.API, p plain) {
 	op := &huma.Operation{OperationID: p.id, Method: http.MethodGet, Path: p.path, Summary: p.summary,
-		Responses: map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{p.mediaType: {}}}}}
+		Responses: map[string]*huma.Response{"200": {Description: "OK", Content: describePlain(p.mediaType)}}}
 	for _, name := range p.inPath {
 		op.Parameters = append(op.Parameters, &huma.Param{Name: name, In: "path", Required: true, Schema: &huma.Schema{Type: huma.TypeString}})
 	}
 	h.OpenAPI().AddOperation(op)
+}
+
+// describePlain describes a body that is not JSON. Generated clients drop a body that has no schema.
+// The schema names no type, since no release has.
+func describePlain(mediaType string) map[string]*huma.MediaType {
+	schema := &huma.Schema{Description: "Text."}
+	if !strings.HasPrefix(mediaType, "text/") {
+		schema.Description = "A file. If a generator does not know its media type, map that to application/octet-stream."
+	}
+	return map[string]*huma.MediaType{mediaType: {Schema: schema}}
 }
 
 // documentProblems says of every operation that its errors are Problems.

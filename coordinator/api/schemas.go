@@ -111,8 +111,7 @@ func describeWatch(h huma.API) {
 		op.Parameters = append(op.Parameters, &huma.Param{Name: p.name, In: p.in, Schema: &huma.Schema{Type: p.kind}})
 	}
 	event := h.OpenAPI().Components.Schemas.Schema(reflect.TypeFor[Event](), true, "Event")
-	stream := &huma.Schema{}
-	op.Responses["200"].Content["text/event-stream"].Schema = stream
+	stream := op.Responses["200"].Content["text/event-stream"].Schema
 	stream.Description = "Server-sent events. contentSchema describes the data of each."
 	stream.Extensions = map[string]any{"contentSchema": event}
 }

@@ -1,4 +1,4 @@
-"""Holds what two generated clients pull against the shipped client and the quota.
+"""Holds what two generated clients pull against the shipped client and the quota, and moves files with one.
 
 Usage: pull.py SERVER EXAMPLE RESERVES_FROM_TYPESCRIPT
 """
@@ -6,12 +6,14 @@ Usage: pull.py SERVER EXAMPLE RESERVES_FROM_TYPESCRIPT
 import json
 import math
 import sys
+from io import BytesIO
 from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
 from generated import Client
-from generated.api.default import formula, watch
-from generated.models import CoefficientList
+from generated.api.default import backup, formula, metrics, restore, trace, watch
+from generated.models import CoefficientList, Restored
+from generated.types import File
 from oomfleet import Fleet
 
 POWERS = {"BL": 1, "BL2": 2, "BL3": 3}
@@ -33,3 +35,12 @@ for text, in_typescript in json.loads(Path(from_typescript).read_text()).items()
     assert in_typescript == in_python == shipped.bytes(length) >= quota
 
 assert "event: coefficients" in watch.sync(client=client, since="0", follow=False)
+assert "oomfleet_" in metrics.sync(client=client)
+
+digest = fleet.traces()["traces"][0]["ref"]["digest"]
+assert trace.sync(digest, client=client) == fleet.trace(digest)
+
+saved = File(BytesIO(backup.sync(client=client)))
+restored = restore.sync(client=client, body=saved, force=True)
+assert isinstance(restored, Restored), restored
+print(f"downloaded a trace and a backup, and restored {restored.cells} cells")
