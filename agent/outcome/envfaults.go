@@ -3,6 +3,7 @@ package outcome
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -31,10 +32,18 @@ var oldDriver = wording{
 		"or install a build of torch for that version.",
 }
 
-// readDriverFault explains the faults of a driver that have one known remedy. kind is what the text's words say.
-func readDriverFault(f folded, kind string) (Reading, bool) {
-	if kind != KindEnvFault || f.has(badOptions...) {
+// refusedOption is the advice for an allocator setting that torch has refused, where its exact fault is not known.
+const refusedOption = "This is not a memory problem: torch has refused an option in " + allocator.EnvConf +
+	" or PYTORCH_ALLOC_CONF. Check the option's spelling and value, and that this release of torch has it. " +
+	"The variable must hold only pairs like max_split_size_mb:128, separated by commas, and no quotes."
+
+// readEnvFault explains the faults of a setting or a driver that have a remedy. kind is what the text's words say.
+func readEnvFault(f folded, kind string) (Reading, bool) {
+	if kind != KindEnvFault {
 		return Reading{}, false
+	}
+	if f.has(badOptions...) {
+		return Reading{Kind: KindEnvFault, says: refusedOption}, true
 	}
 	return readWording(f, []wording{upgradedDriver, oldDriver})
 }
@@ -49,7 +58,7 @@ func readUnknownOption(f folded) (Reading, bool) {
 		return Reading{}, false
 	}
 	match := equalsSign().FindStringSubmatch(f.compact)
-	if match == nil {
+	if match == nil || !slices.Contains(allocator.Keys(), match[1]) {
 		return readWording(f, []wording{unknownExpandable})
 	}
 	capitals := strings.NewReplacer("true", "True", "false", "False", "cudamallocasync", "cudaMallocAsync")

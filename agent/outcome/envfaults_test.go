@@ -18,3 +18,18 @@ func TestAFaultOfTheDriverOrASettingGetsItsRemedy(t *testing.T) {
 		checkAdvice(t, text, text, remedy, "!dmesg", "!torch 2.1")
 	}
 }
+
+func TestEveryRefusedOptionPointsToTheVariable(t *testing.T) {
+	const refused = "RuntimeError: Unrecognized CachingAllocator option: "
+	for _, text := range []string{
+		refused + "max_split_size",
+		refused + "max_split_size=128",
+		refused + `"max_split_size_mb`,
+		refused + "PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb",
+		"ValueError: Unrecognized key 'expandable_segment' in CUDA allocator config.",
+		"RuntimeError: Expected a single True/False argument for expandable_segments",
+		"RuntimeError: CachingAllocator option max_split_size_mb too small, must be > 20",
+	} {
+		checkAdvice(t, text, text, "refused an option in PYTORCH_CUDA_ALLOC_CONF", "!dmesg", "!wants a colon")
+	}
+}

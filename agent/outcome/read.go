@@ -54,7 +54,7 @@ func readOthers(f folded) (r Reading, rank int) {
 		}
 	}
 	kind, rank := wordsKind(f)
-	if r, ok := readDriverFault(f, kind); ok {
+	if r, ok := readEnvFault(f, kind); ok {
 		return r, rank
 	}
 	if rank < rankWarning {
