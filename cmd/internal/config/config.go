@@ -126,6 +126,8 @@ type Traces struct {
 	CAFile    string `yaml:"ca_file,omitempty"`
 	// KeysFile holds ACCESS_KEY:SECRET_KEY; see Keys.
 	KeysFile string `yaml:"keys_file,omitempty"`
+	// AgentKeysFile replaces KeysFile for agents, so that one machine can have both keys.
+	AgentKeysFile string `yaml:"agent_keys_file,omitempty"`
 	// Role asks AWS for the keys of the role that this machine, container or pod
 	// has, where neither the environment nor ~/.aws has any.
 	Role bool `yaml:"role,omitempty"`
@@ -242,6 +244,8 @@ func (f *Fleet) Validate() error {
 		errs.Add("traces.role, traces.path_style and traces.checksum apply only to S3 (traces.url), not to traces.dir")
 	case t.KeysFile != "" && (t.URL == "" || t.Role):
 		errs.Add("traces.keys_file cannot be used with traces.dir or traces.role: keep one")
+	case t.AgentKeysFile != "" && t.KeysFile == "":
+		errs.Add("traces.agent_keys_file needs traces.keys_file, which names the coordinators' keys")
 	case t.Checksum != "" && t.Checksum != "crc32c" && t.Checksum != "md5":
 		errs.Add("traces.checksum must be crc32c or md5, not %q", t.Checksum)
 	case t.URL != "" && t.Bucket == "":

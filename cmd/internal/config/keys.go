@@ -1,12 +1,19 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
+
+// ForAgent returns the settings with which an agent opens the store.
+func (t Traces) ForAgent() Traces {
+	t.KeysFile = cmp.Or(t.AgentKeysFile, t.KeysFile)
+	return t
+}
 
 // Keys are the fleet's own keys for the S3 service: those of the environment, else
 // those of KeysFile. Both are empty where neither has any.
@@ -18,12 +25,16 @@ func (t Traces) Keys() (access string, key secret.Text, err error) {
 	if access != "" || t.KeysFile == "" {
 		return access, key, nil
 	}
+	setting := "traces.keys_file"
+	if t.KeysFile == t.AgentKeysFile {
+		setting = "traces.agent_keys_file"
+	}
 	line, err := secret.ReadFile(t.KeysFile)
 	if err != nil {
-		return "", secret.Text{}, fmt.Errorf("traces.keys_file: %w", err)
+		return "", secret.Text{}, fmt.Errorf("%s: %w", setting, err)
 	}
 	if access, key, err = ParseKeys(t.KeysFile, line.Reveal()); err != nil {
-		err = fmt.Errorf("traces.keys_file: %w", err)
+		err = fmt.Errorf("%s: %w", setting, err)
 	}
 	return access, key, err
 }

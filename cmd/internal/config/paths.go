@@ -11,6 +11,7 @@ import (
 // people begin a path; without a shell nobody else does.
 func (f *Fleet) atHome() error {
 	paths := []*string{&f.Traces.Dir, &f.Traces.CAFile, &f.Traces.KeysFile, &f.Queue.NKeyFile, &f.Queue.AgentNKeyFile, &f.Queue.CredsFile, &f.API.TokensFile}
+	paths = append(paths, &f.Traces.AgentKeysFile)
 	for _, files := range []*TLSFiles{&f.Queue.TLSFiles, &f.API.TLSFiles, &f.Raft} {
 		paths = append(paths, &files.CAFile, &files.CertFile, &files.KeyFile)
 	}

@@ -96,6 +96,9 @@ func storeAdvice(t config.Traces, err error) string {
 // not empty, is the name of one: its keys may do no more than put and read
 // traces, so it lists and deletes nothing.
 func OpenTraces(ctx context.Context, t config.Traces, agent string, log *slog.Logger) (*trace.Store, error) {
+	if agent != "" {
+		t = t.ForAgent()
+	}
 	driver, err := traceDriver(ctx, t, log)
 	if err != nil {
 		return nil, err

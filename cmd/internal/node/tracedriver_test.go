@@ -89,3 +89,26 @@ func TestMain(m *testing.M) {
 	s3servertest.Main()
 	m.Run()
 }
+
+func TestOnlyAgentsUseTheAgentsKeys(t *testing.T) {
+	t.Setenv(config.EnvAccessKey, "")
+	t.Setenv(config.EnvSecretKey, "")
+	server := s3servertest.Start(t, s3servertest.Options{})
+	folder := t.TempDir()
+	traces := config.Traces{
+		URL: server.URL(), Bucket: "traces",
+		KeysFile: filepath.Join(folder, "absent.keys"), AgentKeysFile: filepath.Join(folder, "agent.keys"),
+	}
+	keys := s3servertest.AccessKey + ":" + s3servertest.SecretKey
+	if err := os.WriteFile(traces.AgentKeysFile, []byte(keys), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	log := slog.New(slog.DiscardHandler)
+	if _, err := OpenTraces(t.Context(), traces, "agent", log); err != nil {
+		t.Errorf("an agent: %v", err)
+	}
+	_, err := OpenTraces(t.Context(), traces, "", log)
+	if !strings.Contains(fmt.Sprint(err), "absent.keys") {
+		t.Errorf("a coordinator must miss its own keys, but got %v", err)
+	}
+}

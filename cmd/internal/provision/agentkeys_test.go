@@ -30,9 +30,14 @@ func TestGPUNodesGetOnlyTheirOwnS3Keys(t *testing.T) {
 	if err := p.Write(); err != nil {
 		t.Fatal(err)
 	}
+	traces := p.Fleet().Traces
+	reads := map[string]string{"a": traces.KeysFile, "agent": traces.ForAgent().KeysFile}
+	if reads["a"] == reads["agent"] {
+		t.Errorf("on a machine with both folders, one would overwrite the other's %s", reads["a"])
+	}
 	for folder, want := range map[string]string{"a": strong, "agent": weak} {
 		files, _ := filepath.Glob(filepath.Join(p.Dir, folder, "*.keys"))
-		got, err := os.ReadFile(filepath.Join(p.Dir, folder, "s3.keys"))
+		got, err := os.ReadFile(filepath.Join(p.Dir, folder, filepath.Base(reads[folder])))
 		if len(files) != 1 || string(got) != want {
 			t.Errorf("%s has %v with %q (%v), want only %q", folder, files, got, err, want)
 		}

@@ -124,6 +124,7 @@ func (p Plan) Fleet() *config.Fleet {
 	default:
 		f.Traces = config.Traces{URL: p.Traces, Bucket: p.Bucket, Region: p.Region, Role: p.Role,
 			CAFile: copyOf(p.TracesCA, tracesCAFile), KeysFile: copyOf(p.TracesKeys, s3KeysFile)}
+		f.Traces.AgentKeysFile = copyOf(p.AgentKeys, agentKeysFile)
 	}
 	for i, host := range hosts {
 		id := string(rune('a' + i))

@@ -16,7 +16,7 @@ const (
 	queueCredsFile = "queue.creds"
 	tracesCAFile   = "traces-ca.pem"
 	s3KeysFile     = "s3.keys"
-	// agentKeysFile is written only to the folder of the GPU nodes, as s3KeysFile.
+	// agentKeysFile has a name of its own, since one machine may get both folders.
 	agentKeysFile = "agent-s3.keys"
 )
 

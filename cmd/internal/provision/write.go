@@ -32,10 +32,11 @@ type shared struct {
 // filesFor returns the files for NATS and S3 that one machine gets.
 func (s shared) filesFor(m Machine) map[string]string {
 	files := maps.Clone(s.files)
-	delete(files, agentKeysFile)
-	agentKeys, hasAgentKeys := s.files[agentKeysFile]
-	if hasAgentKeys && m.Host == "" {
-		files[s3KeysFile] = agentKeys
+	_, hasAgentKeys := files[agentKeysFile]
+	if m.Host != "" {
+		delete(files, agentKeysFile)
+	} else if hasAgentKeys {
+		delete(files, s3KeysFile)
 	}
 	return files
 }
