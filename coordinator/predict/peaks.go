@@ -139,6 +139,19 @@ func (p *peakFit) describe(m fit.Model) (proto.Coefficients, error) {
 		m.Notes = append(m.Notes, fmt.Sprintf("the peaks of %s are replayed, not measured",
 			lists.Counted(p.predicted, "size")))
 	}
+	c, err := p.encode(storedModel{Model: m})
+	if err != nil || m.Target != fit.Allocated {
+		return c, err
+	}
+	if p.fixed > 0 {
+		widenConstant(c, p.fixed)
+	}
+	doubted, err := p.encode(storedModel{m, formulaset.FindDoubts(c, p.outside)})
+	c.Model = doubted.Model
+	return c, err
+}
+
+func (p *peakFit) encode(m storedModel) (proto.Coefficients, error) {
 	text, err := json.Marshal(m)
 	if err != nil {
 		return proto.Coefficients{}, fmt.Errorf("encode the fitted formula for %s memory: %w", m.Target, err)
@@ -154,13 +167,13 @@ func (p *peakFit) describe(m fit.Model) (proto.Coefficients, error) {
 	if c.Points < width(c.Domain.SeqLen)*width(c.Domain.Batch) {
 		c.ResidualMaxRel *= unseenError
 	}
-	if m.Target == fit.Allocated && p.fixed > 0 {
-		widenConstant(c, p.fixed)
-	}
-	if m.Target == fit.Allocated {
-		c = formulaset.NoteUncertainOverhead(c, p.outside)
-	}
 	return c, nil
+}
+
+// storedModel is the Model of a fit of peaks.
+type storedModel struct {
+	fit.Model
+	formulaset.Doubts
 }
 
 // widenConstant makes the interval of a fit's free constant reach the memory that is known not to grow. Where the peak

@@ -58,18 +58,21 @@ func findDoubt(peak proto.Coefficients) string {
 	if peak.ResidualMaxRel > worstUsefulError {
 		return "no single sum fits the peaks of all sizes"
 	}
-	if slices.Contains(peak.Notes, uncertainConstant) {
+	if readPeakModel(peak).UncertainOverhead {
 		return "the swept sizes cannot tell them apart"
 	}
 	return ""
 }
 
-// uncertainConstant is the note of a fit that gives no split.
-const uncertainConstant = "the swept sizes cannot tell the fixed memory from the activations"
+// Doubts are stored in the Model of a fit of allocated peaks. They are decided once, so a stored revision keeps the
+// split that it was served with. Releases up to 0.9.0 store none.
+type Doubts struct {
+	// UncertainOverhead says that the swept sizes cannot tell the fixed memory from the activations.
+	UncertainOverhead bool `json:"uncertain_overhead,omitempty"`
+}
 
-// NoteUncertainOverhead returns a new fit of allocated peaks, with a note if its fixed overhead is too uncertain for
-// a split. That is decided once, so a stored revision keeps the split that it was served with.
-func NoteUncertainOverhead(peak proto.Coefficients, context proto.Bytes) proto.Coefficients {
+// FindDoubts judges a new fit of allocated peaks.
+func FindDoubts(peak proto.Coefficients, context proto.Bytes) Doubts {
 	split := splitPeak(peak, context)
 	whole := split.Overhead
 	if !split.WeightsMeasured {
@@ -79,10 +82,7 @@ func NoteUncertainOverhead(peak proto.Coefficients, context proto.Bytes) proto.C
 		uncertainty := max(term.Hi-term.Value, term.Value-term.Lo)
 		return Symbol(term.Name) == "" && uncertainty > mostOverheadError*float64(whole)
 	}
-	if slices.ContainsFunc(peak.Terms, isUncertain) {
-		peak.Notes = append(slices.Clip(peak.Notes), uncertainConstant)
-	}
-	return peak
+	return Doubts{UncertainOverhead: slices.ContainsFunc(peak.Terms, isUncertain)}
 }
 
 // findRelatedPeaks returns the allocated peaks of a family that are for a merged group's job and one of its drivers.
@@ -127,17 +127,25 @@ func splitPeak(peak proto.Coefficients, context proto.Bytes) *proto.Split {
 	return split
 }
 
+// peakModel is what a split needs of a fit's Model.
+type peakModel struct {
+	Doubts
+	Components []struct {
+		Fixed []proto.Term `json:"fixed"`
+	} `json:"components"`
+}
+
+// readPeakModel returns the zero value if the Model cannot be read.
+func readPeakModel(peak proto.Coefficients) (model peakModel) {
+	if json.Unmarshal(peak.Model, &model) != nil {
+		return peakModel{}
+	}
+	return model
+}
+
 // hasMeasuredWeights reports whether a fit was given the weights. Otherwise its term of that name is a free constant.
 func hasMeasuredWeights(peak proto.Coefficients) bool {
-	var model struct {
-		Components []struct {
-			Fixed []proto.Term `json:"fixed"`
-		} `json:"components"`
-	}
-	if json.Unmarshal(peak.Model, &model) != nil {
-		return false
-	}
-	for _, component := range model.Components {
+	for _, component := range readPeakModel(peak).Components {
 		if slices.ContainsFunc(component.Fixed, func(t proto.Term) bool { return t.Name == "weights" }) {
 			return true
 		}

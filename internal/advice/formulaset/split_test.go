@@ -57,7 +57,12 @@ func TestLengthsCloseTogetherGiveNoSplit(t *testing.T) {
 	if earlier := (Set{stored, reserveFor("1", 1576)}).WithSplit(nil)[1]; earlier.Split == nil {
 		t.Error("a fit that an earlier release has stored lost its split")
 	}
-	reserve := Set{NoteUncertainOverhead(stored, 700*proto.MiB), reserveFor("1", 1576)}.WithSplit(nil)[1]
+	model, err := json.Marshal(FindDoubts(stored, 700*proto.MiB))
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored.Model = model
+	reserve := Set{stored, reserveFor("1", 1576)}.WithSplit(nil)[1]
 	if reserve.Split != nil || !strings.Contains(strings.Join(reserve.Notes, ""), "cannot tell them apart") {
 		t.Errorf("the split is %+v, with the notes %q", reserve.Split, reserve.Notes)
 	}
