@@ -123,10 +123,10 @@ func (in fitInputs) listCheckRuns(s stage) (sizes []checkruns.Size) {
 	return sizes
 }
 
-// keepsOldVerdict reports whether the first stage has one zone, and as many runs as its sweep allows. Releases up to
-// 0.9.0 could spend those below the long end, and such a formula stays checked.
+// keepsOldVerdict reports whether the first stage has one zone, has as many runs as its sweep allows, and was stored as
+// checked. Only releases up to 0.9.0 did that without a run at the long end, and such a formula stays checked.
 func (in fitInputs) keepsOldVerdict(s stage, zones, runs int) bool {
-	if s.from > 0 || zones != 1 {
+	if s.from > 0 || zones != 1 || !in.wasStoredAsChecked(s.sizes) {
 		return false
 	}
 	return slices.ContainsFunc(slices.Concat(in.Records, in.Checks), func(rec *registry.Record) bool {
@@ -135,6 +135,14 @@ func (in fitInputs) keepsOldVerdict(s stage, zones, runs int) bool {
 		}
 		sweep := in.view.Sweeps[rec.Check.Sweep]
 		return sweep != nil && s.spans(sweep.Index) && runs >= sweep.Search.Checks
+	})
+}
+
+// wasStoredAsChecked reports whether a revision of the group's formulas was checked at all of these sizes.
+func (in fitInputs) wasStoredAsChecked(sizes formulaset.Sizes) bool {
+	return slices.ContainsFunc(in.view.Revisions(in.Key), func(set *registry.CoefficientSet) bool {
+		passed := lists.Keep(set.Models, func(c proto.Coefficients) bool { return c.LimitModel().Checked.Passed() })
+		return len(sizes.Without(formulaset.Set(passed).Sizes()...)) == 0
 	})
 }
 

@@ -1,12 +1,15 @@
 package predict
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // hasCheckRun reports whether a check run was made at one of some sizes.
@@ -25,6 +28,44 @@ func TestEvenOneCheckRunLiesAtTheLongEnd(t *testing.T) {
 	f.finish()
 	if !f.hasCheckRun(proto.Range{416, 512}, proto.Range{2, 2}) || verdictAt(f.served(), 200, 2) != proto.CheckPassed {
 		t.Errorf("the verdict is %q, or no run lies at the long end", verdictAt(f.served(), 200, 2))
+	}
+}
+
+// Releases up to 0.9.0 called a formula checked wherever its runs lay.
+func TestARunBelowTheLongEndKeepsOnlyAnOlderReleasesVerdict(t *testing.T) {
+	for _, stored := range []string{proto.CheckPassed, proto.CheckUntested} {
+		f := fleetOf(t, steady)
+		f.submit("first", checks(1), grid{lengths: []int{128, 256, 384, 512}, batches: []int{2}})
+		for len(plan.Next(f.replica.View()).Fit) == 0 {
+			f.round()
+		}
+		f.storeWithCheckRun(plan.Next(f.replica.View()).Fit[0], stored, 200)
+		f.finish()
+		if f.hasCheckRun(proto.Range{416, 512}, proto.Range{2, 2}) {
+			t.Fatal("the sweep had a run left for the long end")
+		}
+		if got := verdictAt(f.served(), 500, 2); got != stored {
+			t.Errorf("a formula that was stored as %q is %q after its next fit", stored, got)
+		}
+	}
+}
+
+// storeWithCheckRun commits a group's formulas with a verdict, and asks for one check run at a length.
+func (f *simFleet) storeWithCheckRun(fit plan.Fit, verdict string, length int) {
+	model, err := json.Marshal(proto.LimitModel{Inputs: "earlier", Checked: &proto.Checked{Verdict: verdict}})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	commit := func(limits []proto.Coefficients, checks []registry.AddCheck) error {
+		for i := range limits {
+			limits[i].Model = model
+		}
+		checks[0].Cell.SeqLen = length
+		checks[0].Check.Cap = f.quota(length, checks[0].Cell.Batch)
+		return f.predict.commit(f.t.Context(), fit, limits, checks)
+	}
+	if err := f.predict.fitLimits(f.t.Context(), fit, commit); err != nil {
+		f.t.Fatal(err)
 	}
 }
 
