@@ -60,6 +60,25 @@ func TestAFitOfOutdatedInputsIsCancelled(t *testing.T) {
 	}
 }
 
+// A plan may hold an older copy of the sweep, which is no sign that the fit has added check runs.
+func TestAFitThatGivesNothingIsNotRepeated(t *testing.T) {
+	f, fit := heldFit(t)
+	fit.Sweep = new(*f.replica.View().Sweeps["s"])
+	fit.Records = fit.Records[:1]
+	fit.Inputs = ""
+	var jobs []func()
+	term := f.predict.Begin(func(work func()) { jobs = append(jobs, work) })
+	agenda := plan.Agenda{Predict: slices.Values([]plan.Replay{}), Build: slices.Values([]plan.Build{}),
+		Fit: slices.Values([]plan.Fit{fit})}
+	term.Start(t.Context(), agenda)
+	jobs[0]()
+	(<-term.Done())()
+	term.Start(t.Context(), agenda)
+	if len(f.replica.View().Coefficients) > 0 || len(jobs) != 1 {
+		t.Errorf("%d groups have formulas, and %d fits were started", len(f.replica.View().Coefficients), len(jobs))
+	}
+}
+
 func TestASlowFitCommitsADraftFirst(t *testing.T) {
 	f, fit := heldFit(t)
 	var replays []int
