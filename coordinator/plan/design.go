@@ -11,6 +11,9 @@ import (
 // of it, so that few attempts find one that fits.
 const misfitRatio = 3
 
+// clusterShare says which values of an axis count as one: those within one part in this many of the whole axis.
+const clusterShare = 16
+
 // census is what a family's points come to.
 type census struct {
 	// By cost. The uncovered are among the open, and so are the started, whose recordings are under way.
@@ -98,9 +101,10 @@ func (c *census) spanAxis(chosen []*point, want int, valueOf func(*point) int) [
 		values = append(values, value)
 	}
 	slices.Sort(values)
-	for i, value := range spreadValues(slices.Compact(values), want) {
+	values = slices.Compact(values)
+	for i, value := range spreadValues(values, want) {
 		isEnd := i < 2
-		if cheapest[value] != nil && (isEnd || len(taken) < want) {
+		if cheapest[value] != nil && (isEnd || countClusters(taken, values) < want) {
 			take(cheapest[value])
 		}
 	}
@@ -111,6 +115,20 @@ func (c *census) spanAxis(chosen []*point, want int, valueOf func(*point) int) [
 		take(pt)
 	}
 	return chosen
+}
+
+// countClusters counts some values of a sorted axis, those that lie close together as one. They tell a fit little
+// more than one of them would.
+func countClusters(values, axis []int) (clusters int) {
+	reach := math.Pow(float64(axis[len(axis)-1])/float64(axis[0]), 1.0/clusterShare)
+	end := 0.0
+	for _, value := range slices.Sorted(slices.Values(values)) {
+		if float64(value) > end {
+			clusters++
+			end = reach * float64(value)
+		}
+	}
+	return clusters
 }
 
 // spreadValues picks up to n of some sorted values: both ends first, then those nearest to equal ratios between them.
