@@ -43,6 +43,9 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		if sweep.Cancelled && record.Settled == nil {
 			row.State, row.Reason = proto.CellCancelled, "this sweep was cancelled; the cell keeps running for another sweep"
 		}
+		if sweep.isExceededBy(record) {
+			row = failAboveMax(row, sweep.Search.Max)
+		}
 		report.Cells = append(report.Cells, row)
 		groups[GroupOf(record)] = true
 	}

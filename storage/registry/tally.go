@@ -25,6 +25,8 @@ type sweepTally struct {
 	counts proto.Counts
 	runs   runTally
 	gpus   []string
+	// checked are the groups whose check runs the sweep pays for; nil until they are asked for.
+	checked []CheckedGroup
 	// inWork are the cells that have not settled, or are to be recorded again, by GPU
 	// and driver; never 0.
 	inWork map[[2]string]int
@@ -104,6 +106,9 @@ func (s *sweepTally) count(r *Record, by int) {
 	r = r.seenBy(s.sweep)
 	s.runs.count(s.sweep, r, by)
 	state := r.State()
+	if s.sweep.isExceededBy(r) {
+		state = proto.CellFailed
+	}
 	if s.sweep.Cancelled && r.Settled == nil {
 		state = proto.CellCancelled
 	}

@@ -1,0 +1,54 @@
+package registry
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// CheckedGroup is a group whose check runs a sweep pays for.
+type CheckedGroup struct {
+	Workload string
+	// Sizes is how many of the group's sizes the sweep pays for, and Unswept how many others lie between its cells.
+	Sizes, Unswept int
+}
+
+// CheckedGroups returns the groups whose check runs follow a sweep's cells. The caller must not change them.
+func (t *Tally) CheckedGroups(v View, sweep *Sweep) []CheckedGroup {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	counted := t.ofLocked(v, sweep)
+	if counted.checked == nil {
+		counted.checked = v.listCheckedGroups(sweep)
+	}
+	return counted.checked
+}
+
+func (v View) listCheckedGroups(sweep *Sweep) []CheckedGroup {
+	groups := []CheckedGroup{}
+	if sweep.Search.Checks == 0 {
+		return groups
+	}
+	paysInstead := func(id proto.MatrixID) bool {
+		other := v.Sweeps[id]
+		isEarlier := other != nil && other.Index < sweep.Index
+		return isEarlier && !other.Cancelled && other.Search.Checks >= sweep.Search.Checks
+	}
+	isPaidFor := func(r *Record) bool { return !slices.ContainsFunc(r.Sweeps, paysInstead) }
+	records := lists.Map(sweep.Cells, func(id proto.CellID) *Record { return v.RecordOf(sweep, id) })
+	for _, group := range lists.Group(records, AwaitedGroupOf) {
+		sizes := len(lists.Keep(group, isPaidFor))
+		if sizes > 0 {
+			groups = append(groups, CheckedGroup{group[0].Cell.Workload.Name, sizes, countUnswept(group)})
+		}
+	}
+	return groups
+}
+
+func countUnswept(group []*Record) int {
+	lengths := lists.Map(group, func(r *Record) int { return r.Cell.SeqLen })
+	batches := lists.Map(group, func(r *Record) int { return r.Cell.Batch })
+	width := func(values []int) int { return slices.Max(values) - slices.Min(values) + 1 }
+	return max(0, width(lengths)*width(batches)-len(group))
+}
