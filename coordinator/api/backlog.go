@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -43,7 +44,7 @@ func (s *server) leaderWork(ctx context.Context, authorization string) (status S
 
 // estimateRuns counts the runs of a running sweep, and estimates its time left with the leader's work.
 func (s *server) estimateRuns(view registry.View, sweep *registry.Sweep, backlog proto.Backlog) proto.RunProgress {
-	runs := s.tally.Runs(view, sweep, time.Now())
+	runs := plan.CountRuns(&s.tally, view, sweep, time.Now())
 	runsUntimed := runs.Left > 0 && runs.SecondsLeft == 0
 	replaysUntimed := backlog.Replays+backlog.MemoryModels > 0 && backlog.ReplaySeconds == 0
 	if runsUntimed || replaysUntimed {

@@ -7,19 +7,9 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
-	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
-)
-
-const (
-	// If nothing misses, check runs add this part of the runs that certify a sweep. A job with an exact model needs fewer.
-	checkShare, checkShareIfExact = 0.4, 0.125
-	// runsPerCertifiedCell is a recording and the two runs around the boundary.
-	runsPerCertifiedCell = 3
-	// fewestChecks is one run for each way of choosing a size.
-	fewestChecks = 3
 )
 
 // newPicker returns what check runs are chosen from. draft is called only if its formulas are needed.
@@ -41,7 +31,7 @@ func newPicker(in fitInputs, draft func() []envelope.Formula) checkruns.Group {
 	}
 	if in.Sweep != nil {
 		g.Runs = in.answers.CheckRuns(in.Sweep.ID)
-		g.Planned = countPlannedChecks(in.Fit)
+		g.Planned = plan.CountChecks(in.Group.Workload.Name, in.Sizes, in.Sweep.Search.Checks)
 		g.Limit = in.Sweep.Search.Checks
 	}
 	return g
@@ -93,14 +83,4 @@ func fitsCard(formulas []envelope.Formula, s checkruns.Size, card proto.Bytes) (
 		}
 	}
 	return covered
-}
-
-// countPlannedChecks returns how many check runs are made if none misses. It grows with a limit above the default.
-func countPlannedChecks(f plan.Fit) int {
-	share, fewest := checkShare, fewestChecks
-	if esmfold.TraitsOf(f.Group.Workload.Name).ExactModel {
-		share, fewest = checkShareIfExact, 1
-	}
-	ownRuns := f.Sizes * runsPerCertifiedCell
-	return max(fewest, int(share*float64(ownRuns*max(f.Sweep.Search.Checks, proto.DefaultChecks))/proto.DefaultChecks))
 }

@@ -58,17 +58,22 @@ func percentOfRunsLeft(r *Record) int {
 	return max(left, 100*len(r.Open))
 }
 
-// Runs counts a sweep's runs and estimates how long the rest takes at the pace so far.
+// Runs counts the runs of a sweep's cells and estimates how long the rest takes at the pace so far.
 func (t *Tally) Runs(v View, sweep *Sweep, now time.Time) proto.RunProgress {
+	return t.RunsWith(v, sweep, now, proto.RunProgress{})
+}
+
+// RunsWith is Runs with some other runs of the sweep added, which are taken to go at the same pace.
+func (t *Tally) RunsWith(v View, sweep *Sweep, now time.Time, others proto.RunProgress) proto.RunProgress {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	runs := t.ofLocked(v, sweep).runs
-	p := proto.RunProgress{Done: runs.done, Left: (runs.leftPercent + 99) / 100}
-	if p.Done < 3 {
+	p := proto.RunProgress{Done: runs.done + others.Done, Left: (runs.leftPercent+99)/100 + others.Left}
+	if runs.done < 3 {
 		return p
 	}
 	// Time in which the sweep waited, for agents or through an outage, is no pace.
 	elapsed := min(now.Sub(sweep.Submitted), 2*runs.busy/time.Duration(len(runs.byAgent)))
-	p.SecondsLeft = max(0, elapsed.Seconds()) * float64(p.Left) / float64(p.Done)
+	p.SecondsLeft = max(0, elapsed.Seconds()) * float64(p.Left) / float64(runs.done)
 	return p
 }

@@ -1,0 +1,40 @@
+package plan
+
+import (
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const (
+	// If nothing misses, check runs add this part of the runs that certify a sweep. An exact model needs fewer.
+	checkShare, checkShareIfExact = 0.4, 0.125
+	// runsPerCertifiedCell is a recording and the two runs around the boundary.
+	runsPerCertifiedCell = 3
+	// fewestChecks is one run for each way of choosing a size.
+	fewestChecks = 3
+)
+
+// CountChecks returns how many check runs a group of so many sizes is to get if none misses, before they are cut to
+// the sweep's limit. It grows with a limit above the default.
+func CountChecks(workload string, sizes, limit int) int {
+	share, fewest := checkShare, fewestChecks
+	if esmfold.TraitsOf(workload).ExactModel {
+		share, fewest = checkShareIfExact, 1
+	}
+	ownRuns := sizes * runsPerCertifiedCell
+	return max(fewest, int(share*float64(ownRuns*max(limit, proto.DefaultChecks))/proto.DefaultChecks))
+}
+
+// CountRuns returns a sweep's progress: the runs of its cells, and the check runs that follow them.
+func CountRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, now time.Time) proto.RunProgress {
+	planned := 0
+	limit := sweep.Search.Checks
+	for _, g := range tally.CheckedGroups(v, sweep) {
+		planned += min(CountChecks(g.Workload, g.Sizes, limit), limit, g.Unswept)
+	}
+	checks, _ := v.CheckProgress(sweep)
+	return tally.RunsWith(v, sweep, now, proto.RunProgress{Done: checks.Runs, Left: max(checks.Left, planned-checks.Runs)})
+}

@@ -1,0 +1,38 @@
+package plan
+
+import (
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func TestRunsLeftIncludeTheCheckRuns(t *testing.T) {
+	for name, c := range map[string]struct {
+		lengths             []int
+		limit, earlierLimit int
+		want                int
+	}{
+		"as planned":            {[]int{100, 200, 300, 400}, 24, 0, 4},
+		"up to the limit":       {[]int{100, 200, 300, 400}, 2, 0, 2},
+		"none are allowed":      {[]int{100, 200, 300, 400}, 0, 0, 0},
+		"one size is left":      {[]int{100, 101, 102, 104}, 24, 0, 1},
+		"an earlier sweep pays": {[]int{100, 200, 300, 400}, 24, 24, 0},
+	} {
+		earlier := &registry.Sweep{ID: "earlier", Search: proto.Search{Checks: c.earlierLimit}}
+		sweep := &registry.Sweep{ID: "s", Search: proto.Search{Checks: c.limit}}
+		sweep.Index = 1
+		view := registry.View{Sweeps: map[proto.MatrixID]*registry.Sweep{"earlier": earlier, "s": sweep}}
+		for _, length := range c.lengths {
+			cell := proto.Cell{Workload: proto.Workload{Name: "my:job"}, SeqLen: length, Batch: 1}
+			view.Records = view.Records.With(&registry.Record{Key: registry.Key{Cell: cell.ID()}, Cell: cell,
+				Sweeps: []proto.MatrixID{"earlier", "s"}})
+			sweep.Cells = append(sweep.Cells, cell.ID())
+		}
+		testRuns := 2 * len(c.lengths)
+		if got := CountRuns(new(registry.Tally), view, sweep, time.Time{}).Left - testRuns; got != c.want {
+			t.Errorf("%s: %d check runs are announced, want %d", name, got, c.want)
+		}
+	}
+}
