@@ -84,7 +84,8 @@ func openInputs(ctx context.Context, fleet *evidence.Fleet, f plan.Fit) (fitInpu
 	in.swept = leaveOutAbandoned(in.view, f.Key, lists.Keep(f.Records, plan.HasBoundary))
 	growth := answers.Growth()
 	in.group = envelope.Group{Cell: f.Records[0].Cell, Find: answers.Evidence, Stop: stopOf(ctx),
-		Holes: answers.Holes(), Fixed: growth.Fixed, MaxPower: growth.MaxPower, Events: growth.Events()}
+		Holes: answers.Holes(), Fixed: growth.Fixed, MaxPower: growth.MaxPower, Events: growth.Events(),
+		Card: answers.CardMemory()}
 	isSwept := map[*registry.Record]bool{}
 	for _, rec := range in.swept {
 		isSwept[rec] = true

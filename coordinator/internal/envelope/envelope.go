@@ -56,6 +56,8 @@ type Group struct {
 	Events int
 	// Fixed is the memory that does not grow with the input, or 0 if it is not known.
 	Fixed proto.Bytes
+	// Card is the usable memory of the GPU, or 0 if it is not known.
+	Card proto.Bytes
 	// MaxPower is the highest power of the length in the job's tensors, or 0 if it is not known.
 	MaxPower int
 	// Draft asks for quick formulas from few replays, which get a larger allowance.
@@ -97,9 +99,9 @@ func Fit(g Group) []Formula {
 			s.climb(&p, shape)
 		}
 		caps[i], contexts[i] = s.fitCap(p, shape)
-		caps[i].Draft = g.Draft
 		fixed = min(fixed, caps[i].Terms[0].Value)
 	}
+	caps = s.separateFittingCells(caps, slices.Max(contexts), shape)
 	if g.Fixed > 0 {
 		fixed = float64(g.Fixed)
 	}
@@ -138,6 +140,7 @@ func constant(name string, bytes float64) proto.Term {
 // fitCap returns a part's formula for the cap, with a single constant, and what the reserve adds to it.
 func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context proto.Bytes) {
 	f.Target, f.Domain = proto.TargetCap, p.domain
+	f.Draft = s.Draft
 	var largest sizing.Result
 	bounds, unseen, least := p.bounds(), s.kindOfUnseen(p), sizing.Estimated
 	if unseen == sizing.Approximate && !s.Draft && p.holdsUp(shape) {
