@@ -5,10 +5,28 @@ package coordinator
 import (
 	"fmt"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestSomeRandomMatrices(t *testing.T) {
 	for _, seed := range []uint64{1, 3} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
+	}
+}
+
+func TestAWiderSweepGivesTheSplitThatCloseLengthsLack(t *testing.T) {
+	r := newMatrixRig(t)
+	for i, lengths := range [][]int{{100, 101, 102}, {100, 170, 250, 300}} {
+		report := r.sweepMatrix(document{"apiVersion": "oomfleet/v1", "name": fmt.Sprint("sweep-", i),
+			"workload": document{"name": "esmfold"}, "axes": document{"seq_len": lengths, "driver": sim.Driver},
+			"search": document{"certify": "none", "checks": 0}})
+		cell := proto.Cell{Driver: sim.Driver, QuotaKind: proto.QuotaAllocator, SeqLen: 100, Batch: 1}
+		piece, _ := findFormula(r.adviser(), cell)
+		if isWide := i == 1; (piece.Split != nil) != isWide {
+			t.Fatalf("after lengths %v the split is %+v", lengths, piece.Split)
+		}
+		r.checkAnswers(report)
 	}
 }

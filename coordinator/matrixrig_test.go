@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
@@ -62,7 +63,7 @@ func (r *matrixRig) sweepMatrix(matrix document) proto.Report {
 	r.must(err)
 	countRuns := func() proto.RunProgress {
 		view := r.replica.View()
-		return new(registry.Tally).Runs(view, view.Sweeps[reply.Matrix.ID], r.now)
+		return plan.CountRuns(new(registry.Tally), view, view.Sweeps[reply.Matrix.ID], r.now)
 	}
 	r.step()
 	atFirst := countRuns()
@@ -70,13 +71,32 @@ func (r *matrixRig) sweepMatrix(matrix document) proto.Report {
 	announced := atFirst.Done + atFirst.Left
 	made := countRuns().Done
 	report, _ := r.replica.View().Report(reply.Matrix.ID)
-	r.t.Logf("%d runs were announced and %d made, with %d check runs", announced, made, report.Checks.Runs)
-	hasReason := func(c proto.CellReport) bool { return c.Reason != "" }
-	isExplained := len(report.ExtraRuns) > 0 || slices.ContainsFunc(report.Cells, hasReason)
-	if made > 2*announced && !isExplained {
-		r.t.Errorf("%d runs were announced and %d made, without a reason", announced, made)
+	explained := r.countExplainedRuns(report)
+	r.t.Logf("%d runs were announced and %d made, %d of them with a reason", announced, made, explained)
+	if made-explained > 2*announced {
+		r.t.Error("that is more than twice as many")
 	}
 	return report
+}
+
+// countExplainedRuns counts the runs for which a status gives the cause: recordings for want of a memory model, test
+// runs of a cell whose prediction did not hold, and check runs once one has missed.
+func (r *matrixRig) countExplainedRuns(report proto.Report) (runs int) {
+	for _, extra := range report.ExtraRuns {
+		runs += extra.Recordings
+	}
+	for _, row := range report.Cells {
+		record := r.replica.View().Records.Get(registry.Key{Origin: row.Origin, Cell: row.ID})
+		wasSearched := row.State == proto.CellBisected && record.Search.Strategy == proto.StrategyPredict
+		wasCorrected := record.Prediction != nil && record.Prediction.Lesson != nil
+		if row.Reason != "" && (wasSearched || wasCorrected) {
+			runs += row.Probes
+		}
+	}
+	if report.Checks.Misses > 0 {
+		runs += report.Checks.Runs
+	}
+	return runs
 }
 
 // pickSizes returns the first and last cell of a sweep under one driver, one more, and some sizes between them.
@@ -211,6 +231,9 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 		piece, hasFormula := findFormula(now, c)
 		was := oldPiece.Bytes(c.SeqLen, c.Batch)
 		is := piece.Bytes(c.SeqLen, c.Batch)
+		if hadFormula && is > was {
+			r.t.Logf("ROSE %.3f %% at %s: %v to %v", 100*(float64(is)/float64(was)-1), c, oldPiece.Domain, piece.Domain)
+		}
 		if hadFormula && (!hasFormula || float64(is) > (1+refitTolerance)*float64(was)) {
 			r.t.Errorf("the formula of %s went from %s to %s", c, was, is)
 		}

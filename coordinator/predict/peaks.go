@@ -25,6 +25,9 @@ const (
 	mostPeakBatches = 4
 	// unseenError is how many times the worst error of a sample is stated for the sizes outside it.
 	unseenError = 1.5
+	// leastSpan is the ratio of lengths from which a memory model is believed about what does not grow. Over less, a
+	// tensor that is padded may keep its size.
+	leastSpan = 1.5
 )
 
 // errNoPeaksYet is returned when the memory model cannot be read for now, so that the fit must be made again.
@@ -40,6 +43,8 @@ type peakFit struct {
 	weights, outside proto.Bytes
 	// fixed is what the memory model says does not grow with the input, or 0.
 	fixed proto.Bytes
+	// fixedAtEnds is the same at the shortest and the longest length, if those lie far enough apart.
+	fixedAtEnds []proto.Bytes
 }
 
 // fitPeaks fits a group's peaks over the whole range of its cells. Runs alone would not do: any sum of terms passes
@@ -120,6 +125,9 @@ func (p *peakFit) addSizesBetween(answers evidence.Group) {
 		}
 	}
 	p.fixed = answers.FixedAtPeak(slices.Max(lengths), slices.Min(batches))
+	if float64(slices.Max(lengths)) >= leastSpan*float64(slices.Min(lengths)) {
+		p.fixedAtEnds = []proto.Bytes{answers.FixedAtPeak(slices.Min(lengths), slices.Min(batches)), p.fixed}
+	}
 }
 
 // spreadOver returns up to n numbers in equal ratios, from the first to the last of some sorted ones.
@@ -146,7 +154,7 @@ func (p *peakFit) describe(m fit.Model) (proto.Coefficients, error) {
 	if p.fixed > 0 {
 		widenConstant(c, p.fixed)
 	}
-	doubted, err := p.encode(storedModel{m, formulaset.FindDoubts(c, p.outside)})
+	doubted, err := p.encode(storedModel{m, formulaset.FindDoubts(c, p.outside, p.fixedAtEnds)})
 	c.Model = doubted.Model
 	return c, err
 }

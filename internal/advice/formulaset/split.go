@@ -71,12 +71,19 @@ type Doubts struct {
 	UncertainOverhead bool `json:"uncertain_overhead,omitempty"`
 }
 
-// FindDoubts judges a new fit of allocated peaks.
-func FindDoubts(peak proto.Coefficients, context proto.Bytes) Doubts {
+// FindDoubts judges a new fit of allocated peaks. modelled is the fixed memory that a memory model shows at some sizes,
+// if any. Where the fit agrees with that closely, it does not matter that other constants would fit the peaks too.
+func FindDoubts(peak proto.Coefficients, context proto.Bytes, modelled []proto.Bytes) Doubts {
 	split := splitPeak(peak, context)
 	whole := split.Overhead
 	if !split.WeightsMeasured {
 		whole += split.Weights
+	}
+	differs := func(fixed proto.Bytes) bool {
+		return math.Abs(float64(fixed-peak.Bytes(0, 0))) > mostOverheadError/2*float64(whole)
+	}
+	if len(modelled) > 0 && !slices.ContainsFunc(modelled, differs) {
+		return Doubts{}
 	}
 	isUncertain := func(term proto.Term) bool {
 		uncertainty := max(term.Hi-term.Value, term.Value-term.Lo)

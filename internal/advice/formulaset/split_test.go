@@ -57,7 +57,7 @@ func TestLengthsCloseTogetherGiveNoSplit(t *testing.T) {
 	if earlier := (Set{stored, reserveFor("1", 1576)}).WithSplit(nil)[1]; earlier.Split == nil {
 		t.Error("a fit that an earlier release has stored lost its split")
 	}
-	model, err := json.Marshal(FindDoubts(stored, 700*proto.MiB))
+	model, err := json.Marshal(FindDoubts(stored, 700*proto.MiB, nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,6 +65,19 @@ func TestLengthsCloseTogetherGiveNoSplit(t *testing.T) {
 	reserve := Set{stored, reserveFor("1", 1576)}.WithSplit(nil)[1]
 	if reserve.Split != nil || !strings.Contains(strings.Join(reserve.Notes, ""), "cannot tell them apart") {
 		t.Errorf("the split is %+v, with the notes %q", reserve.Split, reserve.Notes)
+	}
+}
+
+func TestAMemoryModelConfirmsAnUncertainOverhead(t *testing.T) {
+	peak := fitAllocated(t, "1", 8000<<20)
+	for i := range peak.Terms {
+		peak.Terms[i].Lo = 0
+	}
+	for fixed, want := range map[proto.Bytes]bool{8027 * proto.MiB: false, 8100 * proto.MiB: true} {
+		doubts := FindDoubts(peak, 700*proto.MiB, []proto.Bytes{8032 * proto.MiB, fixed})
+		if doubts.UncertainOverhead != want {
+			t.Errorf("a model with %s of fixed memory leaves %+v", fixed, doubts)
+		}
 	}
 }
 
