@@ -42,6 +42,7 @@ func drawTeams(seed uint64) (first, second document) {
 			"quota": d.drawQuota(), "search": d.drawSearch()}
 		d.drawSizes(matrix, axes)
 		if d.oneIn(6) {
+			axes["driver"] = "installed" // a policy for fixed drivers is refused
 			matrix["rollout"] = document{"on": "new-stack", "max_per_day": 2, "spot_check": "7d", "margin": "32MiB",
 				"confidence": 0.9, "repeat": 1}
 		}
