@@ -36,5 +36,6 @@ func CountRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, no
 		planned += min(CountChecks(g.Workload, g.Sizes, limit), limit, g.Unswept)
 	}
 	checks, _ := v.CheckProgress(sweep)
-	return tally.RunsWith(v, sweep, now, proto.RunProgress{Done: checks.Runs, Left: max(checks.Left, planned-checks.Runs)})
+	left := max(checks.Left, planned-checks.Runs)
+	return tally.RunsWith(v, sweep, now, proto.RunProgress{Done: checks.Runs, Left: left})
 }

@@ -156,7 +156,9 @@ func TestPredictableJobCostsFewCheckRuns(t *testing.T) {
 	caps := fleetOf(t, func(int, int) int { return 30 }).sweep("s", checks(24), 64, 96, 128, 192)
 	c, passed := countChecks(caps)
 	const own = 8 * 3 // a recording and two test runs for each cell
-	if !passed || c.Misses > 0 || c.Runs < 3 || c.Runs > own*6/10 || caps[0].LimitModel().MissShare > 0 {
+	hasMissed := c.Misses > 0 || caps[0].LimitModel().MissShare > 0
+	isAsPlanned := c.Runs >= 3 && c.Runs <= own*6/10
+	if !passed || hasMissed || !isAsPlanned {
 		t.Errorf("after %d runs of its own: %+v", own, c)
 	}
 }
