@@ -224,8 +224,7 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 		}
 		answer, err := askAbout(now, c)
 		if err != nil || answer.Quota > old.Quota {
-			r.t.Errorf("the quota of %s went from %s (%s) to %s (%s): %v",
-				c, old.Quota, old.Basis, answer.Quota, answer.Basis, err)
+			r.t.Errorf("the quota of %s went from %s to %s: %v", c, describeQuota(old), describeQuota(answer), err)
 		}
 		oldPiece, hadFormula := findFormula(before, c)
 		piece, hasFormula := findFormula(now, c)
@@ -238,6 +237,10 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 			r.t.Errorf("the formula of %s went from %s to %s", c, was, is)
 		}
 	}
+}
+
+func describeQuota(answer quota.Recommendation) string {
+	return fmt.Sprintf("%s (%s from %+v, and %+v)", answer.Quota, answer.Survive, answer.Evidence, answer.Margins)
 }
 
 // findRunThatNeededMore names a new run that failed under the boundary which an earlier state gave for its size.
