@@ -156,6 +156,10 @@ func TestClusterRecovered(t *testing.T) {
 	w.midway(id)
 	w.sameState()
 	survivor, lost := w.conf.Coordinators[0], w.conf.Coordinators[1:]
+	early := w.cli("cluster", "recover", "--config", w.ConfigFile(), "--id", survivor.ID, "--yes")
+	if early.code != 1 || !strings.Contains(early.errors, "still has a leader") {
+		t.Errorf("while the others work: %d %s", early.code, early.errors)
+	}
 	w.down("coordinator-"+survivor.ID, "coordinator-"+lost[0].ID, "coordinator-"+lost[1].ID)
 	for _, c := range lost {
 		if err := os.RemoveAll(c.DataDir); err != nil {

@@ -211,6 +211,7 @@ func (a *app) clusterRecoverCommand() *cobra.Command {
 		Long: `Use recover when most coordinators are permanently lost. Stop the remaining one with
 the longest raft log and run this on its machine. It backs up data_dir, then makes
 this coordinator the only member. Every acknowledged write that reached it is kept.
+It refuses if this coordinator has lost its log, or if another still has a leader.
 
 Then start it. For each other coordinator: empty its data_dir, set join: true in its
 configuration, start it and run cluster join. Never start one with its old data.`,
@@ -221,6 +222,15 @@ configuration, start it and run cluster join. Never start one with its old data.
 			}
 			if !sure {
 				return exitcode.Usagef("this makes %s the only coordinator, and the others must never start with their old data again: confirm with --yes", me.ID)
+			}
+			peer, err := node.FindPeerWithLeader(cmd.Context(), fleet, me)
+			if err != nil {
+				return fmt.Errorf("ask the other coordinators: %w", err)
+			}
+			if peer != "" {
+				return fmt.Errorf("coordinator %s still has a leader, so recovering %s could drop writes; "+
+					"start %[2]s to let it catch up, or stop the others first if you mean to discard their data",
+					peer, me.ID)
 			}
 			done, err := raftnode.Recover(node.RaftConfig(fleet, me, a.Logger(), nil))
 			if err != nil {
