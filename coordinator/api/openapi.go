@@ -36,7 +36,7 @@ func document(h huma.API, p plain) {
 func describePlain(mediaType string) map[string]*huma.MediaType {
 	schema := &huma.Schema{Description: "Text."}
 	if !strings.HasPrefix(mediaType, "text/") {
-		schema.Description = "A file. If a generator does not know its media type, map that to application/octet-stream."
+		schema.Description = "A file. If a generator does not know its media type, map it to application/octet-stream."
 	}
 	return map[string]*huma.MediaType{mediaType: {Schema: schema}}
 }
