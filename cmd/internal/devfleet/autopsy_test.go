@@ -169,7 +169,7 @@ func differ(a, b proto.Report) string {
 // the report, against itself, and against a fleet where nothing was killed.
 func (w *world) judge(r proto.Report) *autopsy {
 	w.t.Helper()
-	return w.judgeAgainst(undisturbedReport(w.t), r)
+	return w.judgeAgainst(undisturbedShortReport(w.t), r)
 }
 
 // judgeAgainst is judge with the report of another fleet where nothing was killed.

@@ -5,6 +5,7 @@ package devfleet
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -50,11 +51,9 @@ func (w *world) coordinator(id string, change func(*config.Fleet)) (*begun, stri
 	if err := own.Write(file); err != nil {
 		w.t.Fatal(err)
 	}
-	for _, pair := range w.keys { // of the trace store
-		name, value, _ := strings.Cut(pair, "=")
-		w.t.Setenv(name, value)
-	}
-	return begin(w.t, w.program, "coordinator", "--config", file, "--id", id, "--child"), file
+	// env adds the keys of the trace store.
+	args := slices.Concat(w.keys, []string{w.program, "coordinator", "--config", file, "--id", id, "--child"})
+	return beginAs(w.t, w.program, "env", args...), file
 }
 
 // places are two free addresses, for raft and API.
@@ -80,6 +79,7 @@ func places(t *testing.T) (raft, url string) {
 // Fault: a coordinator comes back at another address. Then: cluster join tells the others, whose
 // files need no change.
 func TestClusterCommands(t *testing.T) {
+	t.Parallel()
 	w := start(t, Config{Coordinators: 3})
 	id := w.submit()
 	w.midway(id)
@@ -140,7 +140,7 @@ func TestClusterCommands(t *testing.T) {
 	if text := w.cli("cluster", "status").out; !strings.Contains(text, "3 of 3 voters answer, 1 more can fail without losing quorum") {
 		t.Errorf("status says\n%s", text)
 	}
-	if why := differ(undisturbedReport(t), report); why != "" {
+	if why := differ(undisturbedShortReport(t), report); why != "" {
 		t.Error(why)
 	}
 }
@@ -151,6 +151,7 @@ func TestClusterCommands(t *testing.T) {
 // Fault: two of three coordinators, with their disks. Then: cluster recover makes the third a
 // cluster of its own; empty ones join it.
 func TestClusterRecovered(t *testing.T) {
+	t.Parallel()
 	w := start(t, Config{Coordinators: 3})
 	id := w.submit()
 	w.midway(id)
@@ -193,7 +194,7 @@ func TestClusterRecovered(t *testing.T) {
 		m := w.member(again.ID)
 		return m != nil && m.Voter && m.State == "same"
 	})
-	if why := differ(undisturbedReport(t), report); why != "" {
+	if why := differ(undisturbedShortReport(t), report); why != "" {
 		t.Error(why)
 	}
 	// Backup and restore are here as well.
@@ -201,7 +202,7 @@ func TestClusterRecovered(t *testing.T) {
 	if s := w.cli("cluster", "backup", "-o", file); s.code != 0 {
 		t.Errorf("backup: %s", s.errors)
 	}
-	if r := ask[registry.Restored](w, "cluster", "restore", "--force", file); r.Cells != smallCells {
+	if r := ask[registry.Restored](w, "cluster", "restore", "--force", file); r.Cells != shortCells {
 		t.Errorf("restored %+v", r)
 	}
 }

@@ -34,7 +34,7 @@ func TestCommands(t *testing.T) {
 	t.Parallel()
 	w := start(t, Config{})
 	w.gate.open()
-	id := w.submit()
+	id := w.submitFile(smallMatrix)
 	report := w.finish(id)
 	sub := func(name string, test func(t *testing.T, w *world)) {
 		t.Run(name, func(t *testing.T) {

@@ -72,3 +72,11 @@ func TestIdleOnlyAgentBesideAProcess(t *testing.T) {
 		}
 	}
 }
+
+// identity is the cell that a row of a report describes.
+func identity(c proto.CellReport) proto.Cell {
+	return proto.Cell{
+		Workload: c.Workload, GPU: c.GPU, Driver: c.Driver, SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize,
+		Env: c.Env, QuotaKind: c.QuotaKind, Step: proto.DefaultStep,
+	}
+}

@@ -63,6 +63,7 @@ func (w *world) verdictOf(driver string) (s proto.SweepVerdict, id proto.MatrixI
 // TestRollout is a driver's rollout, from the standing order to the verdict: an
 // agent with another driver joins a fleet, and nobody does anything.
 func TestRollout(t *testing.T) {
+	t.Parallel()
 	w := start(t, Config{Agents: 3, Drivers: rolloutDrivers()})
 	w.onlyFirst()
 	first := ask[coordinator.SubmitReply](w, "matrix", "submit", nightlyMatrix, "--origin", "simulated").Matrix.ID

@@ -96,7 +96,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 		}
 	}
 	report := w.finish(id)
-	if why := differ(undisturbedReport(t), report); why != "" {
+	if why := differ(undisturbedShortReport(t), report); why != "" {
 		t.Errorf("a secure fleet comes to something else: %s", why)
 	}
 	w.answers(places)

@@ -220,7 +220,7 @@ func TestTraceStoreKilled(t *testing.T) {
 func TestLeaderKilled(t *testing.T) {
 	t.Parallel()
 	w := start(t, Config{Coordinators: 3})
-	id := w.submit()
+	id := w.submitFile(smallMatrix)
 	w.midway(id)
 	leader := w.leader()
 	w.down("coordinator-" + leader)
@@ -282,7 +282,7 @@ func TestLeaderKilled(t *testing.T) {
 	w.settleAll(follower)
 	w.up("coordinator-" + leader)
 	w.sameState()
-	w.judge(report)
+	w.judgeAgainst(undisturbedReport(t), report)
 }
 
 // leader is the id of the coordinator that leads now.

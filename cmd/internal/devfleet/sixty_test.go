@@ -1,4 +1,4 @@
-//go:build long
+//go:build nightly && long
 
 package devfleet
 
@@ -25,6 +25,8 @@ const (
 	sixtyDocument = "../../../docs/measured/sixty-simulated.txt"
 	sixtyPatience = 8 * time.Minute
 )
+
+const rewriteCommand = "go test -tags long,nightly ./cmd/internal/devfleet -run TestSixtyCells -rewrite"
 
 // The deviations of the document: one cell in five, as few as a search may be
 // judged by. Of the seeds from 1 on, 4 is the first that plants exactly twelve.
@@ -120,7 +122,7 @@ func holdDocument(t *testing.T, text string) {
 		return
 	}
 	if !bytes.Equal(written, []byte(text)) {
-		t.Errorf("%s tells of another run: go test ./cmd/internal/devfleet -run TestSixtyCells -rewrite", sixtyDocument)
+		t.Errorf("%s tells of another run: %s", sixtyDocument, rewriteCommand)
 	}
 }
 
@@ -184,12 +186,6 @@ func (w *world) settledWithin(id proto.MatrixID, patience time.Duration) proto.R
 			}
 		}
 	}
-}
-
-// identity is the cell that a row tells of.
-func identity(c proto.CellReport) proto.Cell {
-	return proto.Cell{Workload: c.Workload, GPU: c.GPU, Driver: c.Driver, SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize,
-		Env: c.Env, QuotaKind: c.QuotaKind, Step: proto.DefaultStep}
 }
 
 func judgeCell(c proto.CellReport, truth sim.Truth) judged {

@@ -6,12 +6,10 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
-	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -169,8 +167,7 @@ func TestBrokenMatrix(t *testing.T) {
 func TestWrongKeys(t *testing.T) {
 	t.Parallel()
 	w := start(t, Config{})
-	// The ten plain cells are enough for a sweep that is under way.
-	id := ask[coordinator.SubmitReply](w, "matrix", "submit", smallMatrix, "--origin", "simulated", "--set", "include=[]").Matrix.ID
+	id := w.submit()
 	w.midway(id)
 	access, secret := w.keys[0], w.keys[1]
 	for name, c := range map[string]struct {
@@ -193,9 +190,7 @@ func TestWrongKeys(t *testing.T) {
 			sentence(t, s.errors, c.advice)
 		})
 	}
-	calm := undisturbedReport(t)
-	calm.Cells = slices.DeleteFunc(calm.Cells, func(c proto.CellReport) bool { return c.ChunkSize > 0 || len(c.Env) > 0 || c.SeqLen == 301 })
-	w.judgeAgainst(calm, w.finish(id))
+	w.judge(w.finish(id))
 }
 
 // lonely is the configuration file of one coordinator with a queue and a trace

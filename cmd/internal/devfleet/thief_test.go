@@ -74,6 +74,7 @@ func (w *world) openTasks(pool proto.Pool) map[string]proto.Task {
 // Attack, by thief of an agent's key: all of these, knowing every open task of another stack with
 // its fence. Stopped by: all of the above: no boundary of that stack changes.
 func TestThiefOverwritesNothing(t *testing.T) {
+	t.Parallel()
 	w := start(t, Config{})
 	id := w.submit()
 	w.running(w.cfg.Agents)
@@ -137,7 +138,7 @@ func TestThiefOverwritesNothing(t *testing.T) {
 			t.Errorf("their task %s is gone or another", subject)
 		}
 	}
-	if why := differ(undisturbedReport(t), w.finish(id)); why != "" {
+	if why := differ(undisturbedShortReport(t), w.finish(id)); why != "" {
 		t.Errorf("the thief changed what comes out: %s", why)
 	}
 }

@@ -23,7 +23,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// The matrix of these tests, with how many cells it has.
+// The demo's matrix, with how many cells it has.
 const (
 	smallMatrix = "../../../deploy/examples/esmfold-small.yaml"
 	smallCells  = 20
@@ -381,10 +381,15 @@ func decode[T any](t *testing.T, text string) T {
 	return v
 }
 
-// submit submits the small matrix.
+// submit submits the short matrix.
 func (w *world) submit() proto.MatrixID {
 	w.t.Helper()
-	return ask[coordinator.SubmitReply](w, "matrix", "submit", smallMatrix, "--origin", "simulated").Matrix.ID
+	return w.submitFile(shortMatrix)
+}
+
+func (w *world) submitFile(matrix string) proto.MatrixID {
+	w.t.Helper()
+	return ask[coordinator.SubmitReply](w, "matrix", "submit", matrix, "--origin", "simulated").Matrix.ID
 }
 
 // client talks to all coordinators, or to one.
@@ -407,16 +412,6 @@ func (w *world) client(servers ...string) *api.Client {
 	return c
 }
 
-// settledCells waits until so many cells have settled.
-func (w *world) settledCells(id proto.MatrixID, n int) {
-	w.t.Helper()
-	client := w.client()
-	await(w.t, fmt.Sprintf("%d cells of %s settle", n, id), func() bool {
-		r, err := client.Sweep(w.t.Context(), id)
-		return err == nil && r.Counts.Settled() >= n
-	})
-}
-
 // running waits until every agent is in the middle of a run.
 func (w *world) running(agents int) {
 	w.t.Helper()
@@ -435,9 +430,14 @@ func (w *world) running(agents int) {
 // settled, and each agent is in a run that does not go on before the gate opens.
 func (w *world) midway(id proto.MatrixID) {
 	w.t.Helper()
-	w.gate.open()
-	w.settledCells(id, 3)
-	w.gate.close()
+	client := w.client()
+	await(w.t, "three cells settle", func() bool {
+		// Only the runs that wait now pass, so the sweep cannot end while this process waits for a processor.
+		w.gate.open()
+		w.gate.close()
+		r, err := client.Sweep(w.t.Context(), id)
+		return err == nil && r.Counts.Settled() >= 3
+	})
 	w.running(w.cfg.Agents)
 }
 
