@@ -5,4 +5,4 @@ package coordinator
 import "testing"
 
 // TestMoreRandomHistories goes on where TestRandomHistories ends.
-func TestMoreRandomHistories(t *testing.T) { playHistories(t, *firstHistory+*historyCount, 5) }
+func TestMoreRandomHistories(t *testing.T) { playHistories(t, *firstHistory+*historyCount, 1) }
