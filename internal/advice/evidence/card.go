@@ -100,14 +100,16 @@ func (s scope) measuredTotal() proto.Bytes {
 		return 0
 	}
 	total := sum.card.Card.Total
-	switch card, known := cards.Lookup(s.subject.GPU); {
+	switch {
 	case sum.torchTotal > 0:
 		return sum.torchTotal
 	case sum.usable == 0 || sum.usable > total:
 		return total
 	case sum.usable >= total-answer.MostDriverReserve:
 		return sum.usable
-	case known:
+	}
+	card, known := cards.Lookup(s.subject.GPU)
+	if known {
 		return min(total, card.Usable)
 	}
 	return total - answer.MostDriverReserve
