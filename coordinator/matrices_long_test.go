@@ -11,7 +11,7 @@ import (
 )
 
 func TestSomeRandomMatrices(t *testing.T) {
-	for _, seed := range []uint64{1, 3} {
+	for _, seed := range []uint64{3, 50} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
 	}
 }

@@ -9,6 +9,13 @@ import (
 	"testing"
 )
 
+// Seed 1 found a wrong overhead of ESMFold2, and seed 82 has a quota that rises to its true boundary.
+func TestMatricesThatOnceFailed(t *testing.T) {
+	for _, seed := range []uint64{1, 82} {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
+	}
+}
+
 // TestRandomMatrices draws 200 matrices, two for each fleet.
 func TestRandomMatrices(t *testing.T) {
 	const fleets = 100

@@ -210,7 +210,8 @@ func (r *matrixRig) checkSplit(split proto.Split, c proto.Cell) {
 
 // checkNothingRose compares the answers for a sweep's sizes with those of an earlier state of the fleet.
 func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) {
-	// A formula is cut into other pieces when it is fitted again.
+	// A formula is the envelope that wastes least on average. With a wider range or other sizes in its sample, it is
+	// cut elsewhere and touches other sizes, so it may rise a little where it used to touch.
 	const refitTolerance = 0.01
 	now := r.adviser()
 	if why := r.findRunThatNeededMore(before); why != "" {
@@ -223,6 +224,9 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 			continue
 		}
 		answer, err := askAbout(now, c)
+		if answer.Survive > old.Survive && r.isTrueBoundary(answer.Survive, c) {
+			continue // a memory model of the new recordings shows that the size needs more
+		}
 		if err != nil || answer.Quota > old.Quota {
 			r.t.Errorf("the quota of %s went from %s to %s: %v", c, describeQuota(old), describeQuota(answer), err)
 		}
@@ -230,13 +234,15 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 		piece, hasFormula := findFormula(now, c)
 		was := oldPiece.Bytes(c.SeqLen, c.Batch)
 		is := piece.Bytes(c.SeqLen, c.Batch)
-		if hadFormula && is > was {
-			r.t.Logf("ROSE %.3f %% at %s: %v to %v", 100*(float64(is)/float64(was)-1), c, oldPiece.Domain, piece.Domain)
-		}
 		if hadFormula && (!hasFormula || float64(is) > (1+refitTolerance)*float64(was)) {
 			r.t.Errorf("the formula of %s went from %s to %s", c, was, is)
 		}
 	}
+}
+
+func (r *matrixRig) isTrueBoundary(boundary proto.Bytes, c proto.Cell) bool {
+	truth, err := sim.TruthOf(r.gpus[0].Config, c)
+	return err == nil && truth.Boundary() == boundary
 }
 
 func describeQuota(answer quota.Recommendation) string {
