@@ -12,12 +12,13 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// findAnswerBelowRun holds the caps against every recording of the scripts that the GPUs have now.
+// findAnswerBelowRun holds the quotas and the formula against every recording of the scripts that the GPUs have now.
 func (r *rig) findAnswerBelowRun() error {
 	adviser := r.fullAdviser()
 	peaks := map[int]proto.Bytes{}
@@ -26,23 +27,32 @@ func (r *rig) findAnswerBelowRun() error {
 			peaks[run.cell.SeqLen] = max(peaks[run.cell.SeqLen], run.peak)
 		}
 	}
+	caps := r.servedCaps()
 	for length, peak := range peaks {
 		a, err := adviser.Recommend(questionAbout(length))
 		if err != nil || a.AllocatorCap < peak {
 			return fmt.Errorf("a run of length %d took %s, and its cap is %s (%v)",
 				length, peak.InMiB(), a.AllocatorCap.InMiB(), err)
 		}
-		formula := r.formulaReserve(length)
-		isTooLow := formula > 0 && formula < peak
-		if isTooLow && a.NotCovered == nil && r.isAtRest() {
-			return fmt.Errorf("a run of length %d took %s, and the formula gives %s", length, peak, formula)
+		for _, c := range caps {
+			if c.Domain.Contains(length, 1) && c.Bytes(length, 1) < peak {
+				return fmt.Errorf("a run of length %d took %s, and the formula gives %s",
+					length, peak.InMiB(), c.Bytes(length, 1).InMiB())
+			}
 		}
 	}
 	return nil
 }
 
-// isAtRest reports whether the last entry of the log is older than a step.
-func (r *rig) isAtRest() bool { return r.now.Sub(r.replica.View().AppliedTime) > 5*time.Second }
+// servedCaps returns the pieces of the cap formula that the API gives for the job's name, under the first GPU's driver.
+func (r *rig) servedCaps() (caps []proto.Coefficients) {
+	book := revision.Open(r.replica.View(), nil)
+	for _, groups := range book.Jobs(book.View.GroupKeys(), true) {
+		query := revision.Query{Groups: groups, Drivers: []string{r.gpus[0].Driver}}
+		caps = append(caps, book.Read(query).Set.Target(proto.TargetCap)...)
+	}
+	return caps
+}
 
 // remeasureWhatIsDue does what "fleetctl matrix submit --remeasure" does without a file.
 func (r *rig) remeasureWhatIsDue() {

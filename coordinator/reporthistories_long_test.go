@@ -10,10 +10,13 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // The histories sweep 64, 68 and 72, and their jobs report at these lengths.
 const shortestReported, longestReported = 62, 74
+
+const reportedLengths = "seq_len: [64, 68, 72], driver: installed"
 
 // reportHistory is a fleet whose jobs report, truly and falsely.
 type reportHistory struct {
@@ -48,10 +51,28 @@ func (h *reportHistory) edit() string {
 	return fmt.Sprintf("an edit, large at %d, noisy: %v", h.large, isNoisy)
 }
 
+// editAndCancel cancels the spot check of an edit after its first runs, unless those have decided it.
+func (h *reportHistory) editAndCancel() string {
+	edit := h.edit()
+	for range 3 {
+		h.step()
+	}
+	for _, check := range h.replica.View().Jobs.ListSpotChecks((*registry.SpotCheck).IsRunning) {
+		_, err := h.c.Cancel(h.t.Context(), check.Sweep)
+		h.must(err)
+	}
+	return edit + "; its spot check is cancelled"
+}
+
 // takeStep does one random thing, and says what.
 func (h *reportHistory) takeStep() string {
-	kind := pick(&h.history, "true", "true", "any", "any", "many", "edit", "edit", "weights", "day", "leader")
-	switch kind {
+	kinds := []string{"true", "true", "any", "any", "many", "edit", "edit", "cancel", "submit", "weights", "day", "leader"}
+	switch pick(&h.history, kinds...) {
+	case "cancel":
+		return h.editAndCancel()
+	case "submit":
+		h.submitPolicy(reportedLengths, uncertified)
+		return "the matrix is submitted again"
 	case "true":
 		h.report(h.large)
 		return fmt.Sprint("a report at the large length ", h.large)
@@ -95,20 +116,21 @@ func (h *reportHistory) follow() {
 	}
 }
 
-// TestRandomReportHistories plays reports at any size among edits, noisy jobs, spent limits and passing days. No answer
-// may ever lie below a run of the job as it is now. Each of -history.n stands for three histories.
-func TestRandomReportHistories(t *testing.T) {
+func TestRandomReportHistories(t *testing.T) { playReportHistories(t, *firstHistory, 2**historyCount) }
+
+// playReportHistories plays reports at any size among edits, noisy jobs, spent limits and passing days. After no step
+// may a quota or a formula lie below a run of the job as it is now.
+func playReportHistories(t *testing.T, first, count uint64) {
 	t.Parallel()
 	memory := newCardMemory()
-	count := 3 * *historyCount
-	for seed := *firstHistory; seed < *firstHistory+count; seed++ {
+	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			h := reportHistory{}
 			h.rig = newRig(t, memory, sameDriver(2)...)
 			h.choice = rand.New(rand.NewPCG(seed, 89))
 			h.large = h.pickLength()
 			h.install(largeScript + onlyAt(h.large))
-			h.submitPolicy("seq_len: [64, 68, 72], driver: installed", uncertified)
+			h.submitPolicy(reportedLengths, uncertified)
 			h.settle()
 			for range 8 {
 				h.steps = append(h.steps, h.takeStep())

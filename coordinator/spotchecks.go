@@ -115,7 +115,7 @@ func (t *jobTerm) clearSpotChecks(ctx context.Context) error {
 		if check.Outcome == registry.SpotCheckNewVersion && t.awaitsSweep(view, check) {
 			continue
 		}
-		if err := t.clearSweep(ctx, view.Sweeps[check.Sweep]); err != nil {
+		if err := t.clearSweep(ctx, check); err != nil {
 			return fmt.Errorf("clear away the spot check %s: %w", check.Sweep, err)
 		}
 	}
@@ -137,7 +137,9 @@ func (t *jobTerm) awaitsSweep(view registry.View, check *registry.SpotCheck) boo
 	return t.now().Sub(check.Ended) < abandonAfter || slices.ContainsFunc(t.surveyOf(view).List(), isUnswept)
 }
 
-func (t *jobTerm) clearSweep(ctx context.Context, sweep *registry.Sweep) error {
+// clearSweep removes a check's sweep once its higher runs are stored with other cells.
+func (t *jobTerm) clearSweep(ctx context.Context, check *registry.SpotCheck) error {
+	sweep := t.registry.View().Sweeps[check.Sweep]
 	if !sweep.Cancelled {
 		_, err := t.Cancel(ctx, sweep.ID)
 		if hasFinished := errors.As(err, new(*RefusedError)); !hasFinished {
@@ -145,6 +147,10 @@ func (t *jobTerm) clearSweep(ctx context.Context, sweep *registry.Sweep) error {
 		}
 	}
 	before := t.registry.View()
+	handed, mustStay := jobchange.HandOver(before, check)
+	if len(handed) > 0 || mustStay {
+		return t.storeProgress(ctx, registry.UpdateJobs{Confirm: handed})
+	}
 	remove := registry.Retract{Seen: before.AppliedIndex, Sweeps: []proto.MatrixID{sweep.ID}}
 	if _, err := t.registry.Propose(ctx, registry.Command{Retract: &remove}); err != nil {
 		return err

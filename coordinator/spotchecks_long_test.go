@@ -257,14 +257,13 @@ func testSubmissionDuringCheck(t *testing.T, memory *cardMemory) {
 func testCancelledCheck(t *testing.T, memory *cardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
 	before := r.replica.View()
-	r.install(largeScript)
+	r.install(smallScript + "# tidied")
 	r.step()
 	r.step()
-	_, err := r.c.Cancel(t.Context(), r.lastSpotCheck().Sweep)
-	r.must(err)
+	r.cancelSpotCheck()
 	r.restLong()
 	r.wantUntouched(before)
-	r.wantWarning(68, "(job.py)")
+	r.wantWarning(65, "(job.py)")
 	r.wantFinding("submit the matrix rig again")
 }
 

@@ -49,6 +49,7 @@ type SubmitRequest struct {
 	Request string
 	// Remeasure makes a sweep of its own that runs finished cells again. Without a
 	// Source, it takes the cells of the newest sweep whose results are out of date.
+	// A cell whose runs have varied keeps the highest, unless Again is set too.
 	Remeasure bool
 	// By is the name of the submitter's token, if there is one.
 	By string
@@ -128,6 +129,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	sweep := registry.AddSweep{
 		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request, By: r.By, Remeasure: r.Remeasure,
 		Search: expansion.Search, Source: r.Source, Set: slices.Clone(r.Set), Cells: expansion.Cells,
+		KeepVariation: r.Remeasure && !r.Again,
 	}
 	if expansion.Rollout != nil {
 		sweep.Rollout = &proto.Rollout{Policy: expansion.Rollout}
@@ -175,7 +177,7 @@ func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (S
 	sweep := registry.AddSweep{
 		ID:   rollout.SweepID(old.Origin, &matrix.Expansion{Name: old.Name, Search: old.Search, Cells: cells}),
 		Name: old.Name, Origin: old.Origin, Request: r.Request, By: r.By, Remeasure: true,
-		Search: old.Search, Source: old.Source, Set: old.Set, Cells: cells,
+		Search: old.Search, Source: old.Source, Set: old.Set, Cells: cells, KeepVariation: true,
 	}
 	if old.IsForReport() {
 		sweep.Reported = &registry.ReportedSize{}

@@ -27,8 +27,12 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	own(m, &m.v.Sweeps)[cmd.ID] = &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
 		Set: cmd.Set, Cells: ids, Submission: submission, Rollout: cmd.Rollout}
 	if cmd.Remeasure {
+		before := m.v.Records
 		m.remeasureLocked(cmd.Origin, ids)
 		m.remeasureReportedLocked(cmd.Origin, ids)
+		if cmd.KeepVariation {
+			m.keepVariationLocked(before)
+		}
 	}
 	if cmd.MergeEqual {
 		m.mergeEqualLocked(cmd.Origin, ids)

@@ -89,6 +89,8 @@ type AddSweep struct {
 	// MergeEqual stores a long row of equal results of a cell only once, so that nightly sweeps do not fill the
 	// registry. The newest HistoryLimit stay whole. It needs version 7.
 	MergeEqual bool `json:"merge_equal,omitempty"`
+	// KeepVariation leaves the cells of Remeasure the range of their earlier peaks. It needs version 9.
+	KeepVariation bool `json:"keep_variation,omitempty"`
 	// RecordAll gives each cell that has no result a recording of its own. It needs version 8.
 	RecordAll bool `json:"record_all,omitempty"`
 	// Reported is set for the sweep of a size at which jobs have reported trouble. It needs version 9.

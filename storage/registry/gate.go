@@ -106,6 +106,9 @@ func hasAnswerFields(c proto.Coefficients) bool {
 // TrimFor returns the command without the optional parts that one of these members could
 // not read, so that sweeps go on during an upgrade.
 func (c Command) TrimFor(members map[string]Member) Command {
+	if !AllApplyVersion9(members) {
+		c = c.withoutVersion9Fields()
+	}
 	if !AllApplyVersion8(members) {
 		c = c.withoutVersion8Fields()
 	}

@@ -83,6 +83,8 @@ type Record struct {
 	RecordsItself bool `json:"records_itself,omitempty"`
 	// Alike are the copies of the job that spot checks have found to allocate alike in this cell.
 	Alike []proto.CopyID `json:"alike,omitempty"`
+	// Variation is set if the cell has been measured again, and its earlier runs differed from each other.
+	Variation *Variation `json:"variation,omitempty"`
 	// Runs are accepted results in log order. NextRun numbers tasks, from 1.
 	Runs    []Run      `json:"runs,omitempty"`
 	Open    []OpenTask `json:"open,omitempty"`

@@ -15,7 +15,7 @@ func AllApplyVersion9(members map[string]Member) bool {
 func (c Command) needsVersion9() bool {
 	switch {
 	case c.AddSweep != nil:
-		return c.AddSweep.Reported != nil
+		return c.AddSweep.Reported != nil || c.AddSweep.KeepVariation
 	case c.UpdateSuspicions != nil:
 		return len(c.UpdateSuspicions.Sizes) > 0
 	case c.UpdateJobs != nil:
@@ -24,7 +24,22 @@ func (c Command) needsVersion9() bool {
 	return false
 }
 
+// withoutVersion9Fields drops what a command can do without.
+func (c Command) withoutVersion9Fields() Command {
+	if c.AddSweep != nil && c.AddSweep.KeepVariation {
+		c.AddSweep = new(*c.AddSweep)
+		c.AddSweep.KeepVariation = false
+	}
+	return c
+}
+
 func (v View) hasVersion9Fields() bool {
+	hasVariation := func(r *Record) bool { return r.Variation != nil }
+	for _, r := range v.Records.All() {
+		if hasVariation(r) || slices.ContainsFunc(r.Earlier, hasVariation) {
+			return true
+		}
+	}
 	for _, sweep := range v.Sweeps {
 		if sweep.IsForReport() {
 			return true

@@ -321,10 +321,11 @@ func (j *judge) order(reason registry.SpotCheckReason, targets []jobchange.Targe
 	}
 }
 
-// start makes an order due once the agents know the job's copies, and the copy's last sweep has been removed.
+// start makes an order due once the agents know the job's copies, and the copy's last sweep has been stopped.
 func (j *judge) start(order jobchange.Order) {
 	isClear := !slices.ContainsFunc(j.ListChecks(j.view), func(check *registry.SpotCheck) bool {
-		return check.IsFor(j.State.Copy) && j.view.Sweeps[check.Sweep] != nil
+		sweep := j.view.Sweeps[check.Sweep]
+		return check.IsFor(j.State.Copy) && sweep != nil && !sweep.Cancelled
 	})
 	if !isClear || !j.hasAnswered() {
 		return

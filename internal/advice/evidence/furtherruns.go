@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -27,7 +25,7 @@ func raiseToFurtherRuns(in *query, f finding) finding {
 	if f.peak > 0 {
 		f.peak += excess
 	}
-	return f.withNote("a further run of this size took %s more than the first, so the answer includes that", excess)
+	return f.withNote("another run of this size took %s more, so the answer includes that", excess)
 }
 
 // raiseToFirstRun raises a boundary that test runs found below the tensors of the cell's own recording, as they can if
@@ -59,16 +57,6 @@ func furtherNeed(r *registry.Record) proto.Bytes {
 		return 0
 	}
 	return r.AllocatorNeed()
-}
-
-// coverSpotChecks raises an answer to the runs of a spot check that no cell has taken over yet.
-func (in *query) coverSpotChecks(r answer.Recommendation, here []*registry.Record) answer.Recommendation {
-	inSpotChecks := func(record *registry.Record) proto.Bytes { return jobchange.FindSpotCheckExcess(in.View, record) }
-	excess := in.findExcess(here, inSpotChecks).RoundUp(r.Step)
-	if excess == 0 {
-		return r
-	}
-	return addChange(r, excess, 0, "a spot check's run of this size took this much more")
 }
 
 // findExcess returns the largest excess among some records of one size. Those with other allocator settings count only

@@ -161,7 +161,7 @@ func (in *query) fitToGPUs(r answer.Recommendation, here []*registry.Record) quo
 	if more.inside+more.outside > 0 {
 		r = addChange(r, more.inside, more.outside, "the increase since these results were measured")
 	}
-	r = in.coverSpotChecks(r, here)
+	r = in.coverPendingRuns(r, here)
 	if note := more.describe(s.subject.Driver); note != "" {
 		r.Notes = append(slices.Clip(r.Notes), note)
 		if more.isOutOfDate() {

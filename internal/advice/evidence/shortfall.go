@@ -29,7 +29,7 @@ func (f *Fleet) raiseToRuns(key registry.GroupKey, set formulaset.Set) formulase
 			set = group.raiseTo(set, r)
 		}
 	}
-	return set
+	return f.raiseToPendingRuns(group, set)
 }
 
 // listExceeding returns the group's records whose runs needed more than its formulas give, the largest need first.
@@ -54,24 +54,39 @@ func (g Group) listExceeding(set formulaset.Set) (records []*registry.Record) {
 func (g Group) raiseTo(set formulaset.Set, r *registry.Record) formulaset.Set {
 	length := r.Cell.SeqLen
 	batch := r.Cell.Batch
-	isForSize := func(c proto.Coefficients) bool { return c.IsLimit() && c.Domain.Contains(length, batch) }
-	served := set[slices.IndexFunc(set, isForSize)].Bytes(length, batch) // caps come before reserves
+	served, _ := findServed(set, length, batch)
 	evidence, _ := g.Evidence(length, batch, 0, false)
-	var more proto.Bytes
-	var note string
 	switch {
 	case evidence.Boundary > 0 && evidence.AllocatorNeed() > served:
-		more = (sizing.Size(evidence, cards.Card{}).Cap - served).RoundUp(proto.MiB)
-		note = fmt.Sprintf("%slength %d at batch %d needed more, so its row is %d MiB higher until the next fit",
-			formulaset.MissNote, length, batch, more/proto.MiB)
+		return raisePiece(set, length, batch, sizing.Size(evidence, cards.Card{}).Cap-served)
 	case r.FilledCard() != nil:
-		note = fmt.Sprintf("%slength %d at batch %d does not fit the card, and the next fit will leave it out",
-			formulaset.MissNote, length, batch)
-	default:
-		return set
+		return markMissed(set, length, batch, 0, "does not fit the card, and the next fit will leave it out")
 	}
+	return set
+}
+
+// findServed returns the cap that a group's formulas give a size, and false if their domains lack it.
+func findServed(set formulaset.Set, length, batch int) (proto.Bytes, bool) {
+	for _, c := range set {
+		if c.IsLimit() && c.Domain.Contains(length, batch) { // caps come before reserves
+			return c.Bytes(length, batch), true
+		}
+	}
+	return 0, false
+}
+
+// raisePiece raises the cap and the reserve whose domain has a size.
+func raisePiece(set formulaset.Set, length, batch int, more proto.Bytes) formulaset.Set {
+	more = more.RoundUp(proto.MiB)
+	why := fmt.Sprintf("needed more, so its row is %d MiB higher until the next fit", more/proto.MiB)
+	return markMissed(set, length, batch, more, why)
+}
+
+// markMissed adds an amount and a note to the piece that has a size, and takes the verdict of all pieces back.
+func markMissed(set formulaset.Set, length, batch int, more proto.Bytes, why string) formulaset.Set {
+	note := fmt.Sprintf("%slength %d at batch %d %s", formulaset.MissNote, length, batch, why)
 	return lists.Map(set, func(c proto.Coefficients) proto.Coefficients {
-		if isForSize(c) {
+		if c.IsLimit() && c.Domain.Contains(length, batch) {
 			c = formulaset.Add(c, "slack", float64(more))
 			c.Notes = lists.AddNew(c.Notes, note)
 		}

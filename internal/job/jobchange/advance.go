@@ -54,9 +54,6 @@ func Advance(
 		return registry.UpdateJobs{Rechecks: found.chooseRepeats(), Confirm: found.confirmations}
 	}
 	update.Confirm = found.confirmations
-	if check.Reason != registry.SpotCheckForCopy { // the copy ran as the version that it has
-		update.Confirm = append(update.Confirm, found.leftOver...)
-	}
 	return update
 }
 
@@ -92,8 +89,6 @@ type findings struct {
 	// isRepeating says that a cell is being recorded again, and varies that one was the same only by its variation.
 	isRepeating, varies bool
 	confirmations       []registry.Confirmation
-	// leftOver has the higher runs of the cells that are not confirmed.
-	leftOver []registry.Confirmation
 	// difference describes the first cell that differs, and failure the first that was given up. higher describes one
 	// that is of the same version, but took more in some run.
 	difference, failure, higher string
@@ -110,13 +105,9 @@ func compareCells(v registry.View, check *registry.SpotCheck) findings {
 		found.countRuns(r)
 		old := v.Records.Get(registry.Key{Origin: check.Origin, Cell: r.Recheck.Of})
 		verdict, why := compareCell(r, old, rulesOf(v, check, anyVaries))
-		higher := findHigherRuns(v, r, old)
-		if verdict != same && higher != nil {
-			found.leftOver = append(found.leftOver, registry.Confirmation{Key: old.Key, Alike: old.Alike, Runs: higher})
-		}
 		switch verdict {
 		case same:
-			found.addSame(v.Jobs.Known[check.Job], r, old, higher)
+			found.addSame(v.Jobs.Known[check.Job], r, old, findHigherRuns(v, r, old))
 		case different:
 			found.difference = cmp.Or(found.difference, why)
 		case failed:

@@ -9,5 +9,6 @@
 // allocations in that very cell. Survey finds the cells of which that is not known, and answers that rest on them
 // warn. A spot check records each of them (Start). If all are the same, a new copy joins the old version. Otherwise it
 // gets a version of its own, and the sweep of that version takes the recordings over (Advance). A recording
-// that is higher than any before it is never lost: it goes to the new version's cell, or else to the old one.
+// that is higher than any before it is never lost: it goes to the new version's cell, or else to the old one. Until
+// one of them holds for the copy, the check's sweep stays, also if it was cancelled (HandOver).
 package jobchange

@@ -12,11 +12,11 @@ import (
 // be added to it. old may be nil.
 func findHigherRuns(v registry.View, r, old *registry.Record) []registry.Run {
 	hasRecording := old != nil && old.InForce() == old && old.Recording() != nil
-	if !hasRecording || len(r.Runs) == 0 || !registry.AllApplyVersion9(v.Members) {
+	if !hasRecording || FindExcess(r, old) == 0 || !registry.AllApplyVersion9(v.Members) {
 		return nil
 	}
 	highest := findHighestRun(r, old)
-	if highest.Exceeds(peaksOf(old)) <= old.Excess() || isRunOf(old)(highest) {
+	if isRunOf(old)(highest) {
 		return nil
 	}
 	return []registry.Run{highest}
@@ -44,25 +44,89 @@ func isRunOf(r *registry.Record) func(registry.Run) bool {
 	}
 }
 
+// FindExcess returns by how much the runs of one cell exceed all those of another, or 0. Either may be nil.
+func FindExcess(r, old *registry.Record) proto.Bytes {
+	if r == nil || old == nil || len(r.Runs) == 0 {
+		return 0
+	}
+	highest := findHighestRun(r, old)
+	return max(0, highest.Exceeds(peaksOf(old))-old.Excess())
+}
+
+// findVersionNow returns the version that a check's copy has by now. While it has none, that is the one checked.
+func findVersionNow(v registry.View, check *registry.SpotCheck) proto.Workload {
+	known := v.Jobs.Known[check.Job].VersionedCopy(check.Copy)
+	if known == nil {
+		return check.Workload
+	}
+	return check.Workload.WithJobVersion(known.Version)
+}
+
+// listChecksOf returns the spot checks that still have their runs, and whose runs count for a version of a job.
+func listChecksOf(v registry.View, w proto.Workload) []*registry.SpotCheck {
+	return v.Jobs.ListSpotChecks(func(check *registry.SpotCheck) bool {
+		return v.Sweeps[check.Sweep] != nil && (check.Workload.Equal(w) || findVersionNow(v, check).Equal(w))
+	})
+}
+
+// ListCheckedCells returns the cells that spot checks have for a version of a job, on all GPU models and drivers.
+func ListCheckedCells(v registry.View, w proto.Workload) (records []*registry.Record) {
+	for _, check := range listChecksOf(v, w) {
+		records = append(records, listRecords(v, check)...)
+	}
+	return records
+}
+
 // FindSpotCheckExcess returns by how much a cell's runs in spot checks exceed all its own. Answers add that until the
 // runs have been stored with a cell.
 func FindSpotCheckExcess(v registry.View, old *registry.Record) (most proto.Bytes) {
-	for _, check := range v.Jobs.SpotChecks {
+	for _, check := range listChecksOf(v, old.Cell.Workload) {
 		sweep := v.Sweeps[check.Sweep]
-		if sweep == nil || !check.Workload.Equal(old.Cell.Workload) {
-			continue
-		}
 		like := v.RecordOf(sweep, sweep.Cells[0]).Cell
 		twin := old.Cell
 		twin.Workload = like.Workload
 		twin.Torch = like.Torch
 		twin.CUDA = like.CUDA
 		r := v.Records.Get(registry.Key{Origin: old.Key.Origin, Cell: twin.ID()})
-		isOfCheck := r != nil && r.Recheck != nil && r.Recheck.Of == old.Key.Cell
-		if isOfCheck && len(r.Runs) > 0 {
-			highest := findHighestRun(r, old)
-			most = max(most, highest.Exceeds(peaksOf(old))-old.Excess())
+		if r != nil && r.Recheck != nil && isSameTorch(r, old) {
+			most = max(most, FindExcess(r, old))
 		}
 	}
 	return most
+}
+
+// isSameTorch reports whether a spot check's cell was made for another cell, or for its twin in an earlier version.
+func isSameTorch(r, other *registry.Record) bool {
+	return r.Recheck.Of == other.Key.Cell || r.Group().Torch == other.Group().Torch
+}
+
+// HandOver returns the higher runs of a spot check that has ended, each for the cell that holds for the check's copy.
+// If a run has no such cell yet while some host has that copy, the check's sweep must stay, since answers rest on it.
+func HandOver(v registry.View, check *registry.SpotCheck) (handed []registry.Confirmation, mustStay bool) {
+	for _, r := range listRecords(v, check) {
+		old := v.Records.Get(registry.Key{Origin: check.Origin, Cell: r.Recheck.Of})
+		heir := findHeir(v, check, r, old)
+		if higher := findHigherRuns(v, r, heir); higher != nil {
+			handed = append(handed, registry.Confirmation{Key: heir.Key, Alike: heir.Alike, Runs: higher})
+		}
+		mustStay = mustStay || (heir == nil && FindExcess(r, old) > 0)
+	}
+	return handed, mustStay && len(findHosts(v, check)) > 0
+}
+
+// findHeir returns the cell whose result holds for a check's copy in the place of r, or nil. old may be nil.
+func findHeir(v registry.View, check *registry.SpotCheck, r, old *registry.Record) *registry.Record {
+	for _, like := range []*registry.Record{cmp.Or(old, r), r} { // they may differ in whether they name their torch
+		cell := like.Cell
+		cell.Workload = findVersionNow(v, check)
+		heir := v.Records.Get(registry.Key{Origin: check.Origin, Cell: cell.ID()})
+		if heir == nil || heir.Recheck != nil || heir.InForce() != heir {
+			continue
+		}
+		hasCopy := findMaker(heir).Copy == check.Copy || slices.Contains(heir.Alike, check.Copy)
+		if HasResult(heir) && (hasCopy || check.Reason != registry.SpotCheckForCopy) {
+			return heir
+		}
+	}
+	return nil
 }

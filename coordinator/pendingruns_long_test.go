@@ -1,0 +1,217 @@
+//go:build long
+
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// settleAboveRuns is settle, and fails if an answer lies below a run after any step.
+func (r *rig) settleAboveRuns() {
+	r.t.Helper()
+	for quiet := 0; quiet < 2; quiet++ {
+		if r.step() {
+			quiet = -1
+		}
+		r.must(r.findAnswerBelowRun())
+	}
+}
+
+// stepUntilRun lets the fleet work until the first GPU has made another recording.
+func (r *rig) stepUntilRun() {
+	r.t.Helper()
+	job := r.gpus[0].job
+	for before, steps := len(job.recordings), 0; len(job.recordings) == before; steps++ {
+		if steps > 20 {
+			r.t.Fatal("the fleet makes no run")
+		}
+		r.step()
+	}
+}
+
+// holdMore makes each further recording of the first GPU hold an amount besides.
+func (r *rig) holdMore(more proto.Bytes) {
+	r.gpus[0].job.noise = func() proto.Bytes { return more }
+}
+
+func TestRunsCountAtOnceAndForGood(t *testing.T) {
+	t.Parallel()
+	memory := newCardMemory()
+	for name, test := range map[string]func(*testing.T, *cardMemory){
+		"the formula covers an edit's runs at every step":   testFormulaCoversEdit,
+		"a cancelled check hands its run to a new version":  testRunOfCancelledCheck,
+		"an interrupted check hands its run to the old one": testRunOfInterruptedCheck,
+		"a rollback ends what a cancelled check has raised": testRollbackAfterCancel,
+		"a miss's report has every size that has moved":     testReportOfMiss,
+		"measuring again keeps the runs of a varying job":   testRemeasureKeepsRuns,
+		"measuring again follows a job that does not vary":  testRemeasureFollowsJob,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, memory) })
+	}
+}
+
+func testFormulaCoversEdit(t *testing.T, memory *cardMemory) {
+	r := newPolicyRig(t, memory, 1, threeLengths)
+	r.install(largeScript)
+	r.stepUntilRun()
+	if caps := r.servedCaps(); len(caps) == 0 {
+		t.Fatal("there is no formula")
+	}
+	r.must(r.findAnswerBelowRun())
+	r.settleAboveRuns()
+	r.wantReserve(64, largeReserve)
+}
+
+// newEditRig returns a fleet whose spot check of an edit has made one run, which took a little more than any later one.
+func newEditRig(t *testing.T, memory *cardMemory) *rig {
+	r := newPolicyRig(t, memory, 1, threeLengths)
+	r.install(smallScript + "# now with random crops")
+	r.holdMore(600 * proto.MiB)
+	r.stepUntilRun()
+	r.holdMore(0)
+	return r
+}
+
+func (r *rig) cancelSpotCheck() {
+	r.t.Helper()
+	_, err := r.c.Cancel(r.t.Context(), r.lastSpotCheck().Sweep)
+	r.must(err)
+}
+
+// wantNoCheckedCells fails if a spot check's sweep has not been cleared away.
+func (r *rig) wantNoCheckedCells() {
+	r.t.Helper()
+	for id, sweep := range r.replica.View().Sweeps {
+		if sweep.IsSpotCheck() {
+			r.t.Errorf("the sweep %s is left", id)
+		}
+	}
+}
+
+func testRunOfCancelledCheck(t *testing.T, memory *cardMemory) {
+	r := newEditRig(t, memory)
+	r.cancelSpotCheck()
+	r.settleAboveRuns()
+	r.wait(48 * time.Hour)
+	r.elect()
+	r.settleAboveRuns()
+	r.submitPolicy(threeLengths, uncertified)
+	r.settleAboveRuns()
+	r.restLong()
+	r.must(r.findAnswerBelowRun())
+	r.wantNoCheckedCells()
+	r.wantFinding()
+}
+
+func testRunOfInterruptedCheck(t *testing.T, memory *cardMemory) {
+	r := newEditRig(t, memory)
+	r.leave(r.gpus[0])
+	r.wait(time.Hour)
+	r.settleAboveRuns()
+	if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckInterrupted {
+		t.Fatalf("the spot check is %+v", check)
+	}
+	r.gpus[0].offline = false
+	r.signedOff = nil
+	r.settleAboveRuns()
+	r.restLong()
+	r.must(r.findAnswerBelowRun())
+	r.wantNoCheckedCells()
+	r.wantReserve(68, 0)
+}
+
+func testRollbackAfterCancel(t *testing.T, memory *cardMemory) {
+	r := newEditRig(t, memory)
+	r.cancelSpotCheck()
+	r.restLong()
+	length := r.gpus[0].job.recordings[0].cell.SeqLen
+	raised := r.quotaOf(length).AllocatorCap
+	r.install(smallScript)
+	r.restLong()
+	r.wantNoCheckedCells()
+	if got := r.quotaOf(length).AllocatorCap; got != raised-600*proto.MiB {
+		t.Errorf("the cap was %s, and is %s", raised.InMiB(), got.InMiB())
+	}
+}
+
+func testReportOfMiss(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 76)
+	capOf := func(length int) proto.Bytes {
+		a, _ := r.fullAdviser().Recommend(questionAbout(length))
+		return a.AllocatorCap
+	}
+	before := map[int]proto.Bytes{}
+	for _, length := range []int{32, 66, 72, 74, 76, 77, 152} {
+		before[length] = capOf(length)
+	}
+	report := r.reportAt(72, jobreport.OutOfMemory)
+	report.Question.SeqLen = 76
+	r.send(report)
+	r.restLong()
+	r.restLong()
+	rows := map[int]registry.AnswerChange{}
+	for _, row := range r.replica.View().ListReportSweeps()[0].Reported.Answers {
+		if row.Batch == 1 {
+			rows[row.SeqLen] = row
+		}
+	}
+	for length, old := range before {
+		if row := rows[length]; row.Before.Cap != old || (old > 0 && row.After.Cap != capOf(length)) {
+			t.Errorf("length %d went from %s to %s, and its row is %+v", length, old, capOf(length), row)
+		}
+	}
+	if before[77] == 0 || capOf(77) == before[77] {
+		t.Errorf("length 77 has not moved from %s", before[77])
+	}
+}
+
+// remeasure submits one length with --remeasure, and with --again if asked to.
+func (r *rig) remeasure(again bool) {
+	r.t.Helper()
+	const text = "apiVersion: oomfleet/v1\nname: rig\nworkload: {name: esmfold}\nsearch: {%s}\naxes: {%s}"
+	request := SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true, Again: again}
+	request.Source = fmt.Sprintf(text, uncertified, oneLength)
+	_, err := r.c.Submit(r.t.Context(), request)
+	r.must(err)
+}
+
+const oneLength = "seq_len: 64, driver: installed"
+
+func testRemeasureKeepsRuns(t *testing.T, memory *cardMemory) {
+	r := newPolicyRig(t, memory, 1, oneLength)
+	before := r.quotaOf(64).Survive
+	r.install(smallScript + "# now with random crops")
+	r.holdMore(600 * proto.MiB)
+	r.stepUntilRun()
+	r.holdMore(0)
+	r.restLong()
+	for range 2 {
+		r.remeasure(false)
+		r.settleAboveRuns()
+	}
+	r.remeasure(true)
+	r.settle()
+	if got := r.quotaOf(64).Survive; got != before {
+		t.Errorf("with --again the boundary is %s, want %s", got.InMiB(), before.InMiB())
+	}
+}
+
+func testRemeasureFollowsJob(t *testing.T, memory *cardMemory) {
+	r := newPolicyRig(t, memory, 1, oneLength)
+	before := r.quotaOf(64).Survive
+	r.gpus[0].job.heavy = true
+	r.remeasure(false)
+	r.settleAboveRuns()
+	r.gpus[0].job.heavy = false
+	r.remeasure(false)
+	r.settle()
+	if got := r.quotaOf(64).Survive; got != before {
+		t.Errorf("with its old weights the boundary is %s, want %s", got.InMiB(), before.InMiB())
+	}
+}

@@ -1,0 +1,152 @@
+package evidence
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// A run counts from the moment that it is stored. It is pending while the results that answer for its job do not
+// include it: it belongs to a spot check, to a cell that is being measured, or to a version that has no formula yet.
+
+// coverPendingRuns raises a quota to the pending runs of its size.
+func (in *query) coverPendingRuns(r answer.Recommendation, here []*registry.Record) answer.Recommendation {
+	excess := in.findExcess(here, func(record *registry.Record) proto.Bytes {
+		inRerun := jobchange.FindExcess(findRerun(in.View, record), record)
+		return max(inRerun, jobchange.FindSpotCheckExcess(in.View, record))
+	})
+	if excess == 0 {
+		return r
+	}
+	return addChange(r, excess.RoundUp(r.Step), 0, "a newer run of this size took this much more")
+}
+
+// findRerun returns the measurement that is about to replace a cell's, or nil.
+func findRerun(v registry.View, r *registry.Record) *registry.Record {
+	newest := v.Records.Get(r.Key)
+	if newest == nil || newest.InForce() == newest {
+		return nil
+	}
+	return newest
+}
+
+// listPending returns the records with pending runs that a group's formulas must cover. like is one of the formulas.
+func (f *Fleet) listPending(g Group, like proto.Coefficients) []*registry.Record {
+	records := jobchange.ListCheckedCells(f.View, like.Group.Workload)
+	for r := range g.in.scope.cells.in(everywhere()) {
+		if rerun := findRerun(f.View, r); rerun != nil {
+			records = append(records, rerun)
+		} else if r.Settled == nil && r.Prediction == nil {
+			records = append(records, r)
+		}
+	}
+	for _, version := range f.listVersionsWithoutFormula(like) {
+		if f.mayStandIn(like, version.workload) {
+			records = slices.AppendSeq(records, version.cells.in(everywhere()))
+			records = append(records, jobchange.ListCheckedCells(f.View, version.workload)...)
+		}
+	}
+	return lists.Keep(records, func(r *registry.Record) bool {
+		c := r.Cell
+		isOnPool := r.Key.Origin == like.Origin && c.GPU == like.Group.GPU && c.Driver == like.Group.Driver
+		hasSettings := c.ChunkSize == like.Group.ChunkSize && maps.Equal(c.Env, like.Group.Env)
+		return isOnPool && hasSettings && g.in.isOfTorch(r)
+	})
+}
+
+// versionCells is a version of a job with its cells.
+type versionCells struct {
+	workload proto.Workload
+	cells    *cells
+}
+
+// listVersionsWithoutFormula returns the other versions of a formula's job that have runs, but no such formula.
+func (f *Fleet) listVersionsWithoutFormula(like proto.Coefficients) (versions []versionCells) {
+	workload, own := keysOf(like.Origin, like.Group)
+	job := like.Group.Workload.WithoutVersion()
+	x := f.lockIndex()
+	defer x.mu.Unlock()
+	for variant, k := range x.subjects[workload] {
+		variant.params = own.params
+		w := k.group.Workload
+		isOfJob := variant == own && k.cells != nil && w.WithoutVersion().Equal(job)
+		if isOfJob && !w.Equal(like.Group.Workload) && !f.hasFormula(like, w) {
+			versions = append(versions, versionCells{w, k.cells.seal()})
+		}
+	}
+	return versions
+}
+
+// hasFormula reports whether a version of the job has a cap for the same GPU, driver and settings as another formula.
+func (f *Fleet) hasFormula(like proto.Coefficients, version proto.Workload) bool {
+	like.Group.Workload = version
+	set := f.View.Coefficients[registry.KeyOf(like)]
+	return set != nil && slices.ContainsFunc(set.Models, proto.Coefficients.IsLimit)
+}
+
+// mayStandIn reports whether a formula may answer for a GPU that has a version without one; see installation.choices.
+func (f *Fleet) mayStandIn(c proto.Coefficients, version proto.Workload) bool {
+	for id, gpu := range f.View.Inventory.GPUs {
+		isOnPool := gpu.Stack.Pool(gpu.Origin) == proto.PoolOf(c.Origin, c.Group.GPU, c.Group.Driver)
+		if !isOnPool || !f.View.JobOn(id, version).Workload.Equal(version) {
+			continue
+		}
+		earlier, hadAnother := f.View.EarlierJobOn(id, version)
+		if !hadAnother || earlier.Equal(c.Group.Workload) || !f.hasFormula(c, earlier) {
+			return true
+		}
+	}
+	return false
+}
+
+// pendingNeed is what the pending runs of one size show. They fail under a cap below least, and pass under enough.
+type pendingNeed struct {
+	seqLen, batch int
+	least, enough proto.Bytes
+}
+
+// findPendingNeed goes by the group's own result for the size if there is one, since a recording's peaks alone do not
+// give its boundary.
+func (g Group) findPendingNeed(r *registry.Record) pendingNeed {
+	need := pendingNeed{seqLen: r.Cell.SeqLen, batch: r.Cell.Batch}
+	own := lists.Keep(slices.Collect(g.in.scope.cells.in(atSize(need.seqLen, need.batch))), g.hasSettled)
+	switch run := r.Recording(); {
+	case len(own) > 0:
+		if excess := jobchange.FindExcess(r, own[0]); excess > 0 {
+			need.least = own[0].AllocatorNeed() + excess
+		}
+	case run == nil:
+	case r.Settled != nil:
+		need.least = r.AllocatorNeed()
+	default:
+		need.least = *cmp.Or(run.Meters.PeakAllocated, new(proto.Bytes)) + r.Excess()
+		need.enough = *cmp.Or(run.Meters.PeakReserved, new(proto.Bytes)) + r.Excess()
+	}
+	need.enough = max(need.enough, need.least)
+	return need
+}
+
+// raiseToPendingRuns raises each piece of a group's formulas that is too low for a pending run, the largest first.
+func (f *Fleet) raiseToPendingRuns(g Group, set formulaset.Set) formulaset.Set {
+	needs := lists.Map(f.listPending(g, set[0]), g.findPendingNeed)
+	slices.SortFunc(needs, func(a, b pendingNeed) int {
+		return cmp.Or(cmp.Compare(b.enough, a.enough), cmp.Compare(b.least, a.least), a.seqLen-b.seqLen, a.batch-b.batch)
+	})
+	for _, need := range needs {
+		served, isInDomain := findServed(set, need.seqLen, need.batch)
+		if isInDomain && need.least > served {
+			wanted := sizing.Size(sizing.Evidence{Boundary: need.enough}, cards.Card{}).Cap
+			set = raisePiece(set, need.seqLen, need.batch, wanted-served)
+		}
+	}
+	return set
+}
