@@ -48,12 +48,14 @@ func TestTheRolloutReportOfAMissNamesTheSizesThatMoved(t *testing.T) {
 		{SeqLen: 1000, Batch: 1, Before: amounts(2 * proto.GiB), After: amounts(6 * proto.GiB)},
 		{SeqLen: 300, Batch: 1, Before: amounts(proto.GiB), After: amounts(proto.GiB)},
 		{SeqLen: 756, Batch: 1, Before: amounts(2 * proto.GiB), After: amounts(4 * proto.GiB)},
+		{SeqLen: 2000, Batch: 1, Before: amounts(4 * proto.GiB)},
 	}}
 	c.apply(registry.Command{AddSweep: &registry.AddSweep{
 		ID: "miss", Name: "miss", Origin: proto.OriginMeasured, Cells: []proto.Cell{cell(1000)}, Reported: &size,
 	}})
 	found, err := client.CompareSweeps(t.Context(), url.Values{"after": {"miss"}})
-	if err != nil || found.Report.Action != "change" || !strings.Contains(found.Report.Conclusion, "1 other size") {
+	const moves = "has risen at L1000 B1, L756 B1, and is gone at L2000 B1"
+	if err != nil || found.Report.Action != "change" || !strings.Contains(found.Report.Conclusion, moves) {
 		t.Fatalf("the report begins with %+v (%v)", found.Report.Lead, err)
 	}
 	for _, row := range found.Report.Limits {

@@ -186,8 +186,8 @@ func (i Inquiry) Note() string {
 		return ""
 	}
 	state, _ := i.describeStage()
-	return fmt.Sprintf("a cap of %s %s at %s, %s; if this job is like it, give it more with --margin",
-		inMiB(i.Cap), answer.TooLowForAnother, i.Last.UTC().Format(minuteLayout), state)
+	return fmt.Sprintf("a cap of %s %s at %s, %s; if this job is like it, give it more with %s",
+		inMiB(i.Cap), answer.TooLowForAnother, i.Last.UTC().Format(minuteLayout), state, answer.MoreWithMargin)
 }
 
 func inMiB(b proto.Bytes) string { return b.RoundUp(proto.MiB).InMiB() }

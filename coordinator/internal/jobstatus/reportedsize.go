@@ -89,7 +89,7 @@ func (s ReportedSize) Sweep(v registry.View, reported registry.ReportedSize) reg
 }
 
 // ListCompared returns the sizes whose answers a miss might move, the reported one first: the nearest swept lengths and
-// batch sizes, and those halfway between.
+// batch sizes, those halfway between, and some beyond them all.
 func (s ReportedSize) ListCompared() []registry.AnswerChange {
 	length := s.Cell.SeqLen
 	batch := s.Cell.Batch
@@ -105,7 +105,8 @@ func (s ReportedSize) ListCompared() []registry.AnswerChange {
 	return sizes
 }
 
-// listAround returns some of the swept values and of those halfway between, without own.
+// listAround returns some of the swept values and of those halfway between, without own. Memory models also answer
+// beyond the sweep, so it adds a value below it, one just above it, and one far above.
 func listAround(own int, swept []int) []int {
 	swept = slices.Compact(slices.Sorted(slices.Values(append(swept, own))))
 	values := slices.Clone(swept)
@@ -114,6 +115,10 @@ func listAround(own int, swept []int) []int {
 	}
 	distance := func(value int) int { return max(value-own, own-value) }
 	slices.SortFunc(values, func(a, b int) int { return cmp.Or(distance(a)-distance(b), a-b) })
-	values = slices.Compact(values)[1:]
-	return slices.Sorted(slices.Values(values[:min(len(values), comparedPerAxis)]))
+	values = slices.Compact(values)
+	largest := slices.Max(swept)
+	beyond := []int{(swept[0] + 1) / 2, largest + 1, 2 * largest}
+	values = slices.Concat(values[:min(len(values), 1+comparedPerAxis)], beyond)
+	values = slices.DeleteFunc(values, func(value int) bool { return value == own })
+	return slices.Compact(slices.Sorted(slices.Values(values)))
 }

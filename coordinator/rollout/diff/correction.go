@@ -3,6 +3,7 @@ package diff
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -53,37 +54,47 @@ func (c Correction) report() Report {
 	own := c.nameAt(c.Cell.SeqLen, c.Cell.Batch)
 	r := Report{Limits: []Limit{}, Formulas: []FormulaCheck{}}
 	r.Change = "Correction at " + own
-	r.Action = ActionNone
-	var others []string
+	var risen, refused []string
 	for _, size := range c.Sizes {
 		l := decide(c.nameAt(size.SeqLen, size.Batch), size.Before, size.After, proto.QuotaAllocator)
 		if size.After.Boundary == 0 {
-			r.Lost = append(r.Lost, l)
-		} else {
-			r.Limits = append(r.Limits, l)
-		}
-		if l.runs() && l.urgency() == 0 {
+			refused = append(refused, l.Cell)
 			continue
 		}
-		r.Action = ActionChange
-		if l.Cell != own {
-			others = append(others, l.Cell)
+		r.Limits = append(r.Limits, l)
+		if l.urgency() > 0 {
+			risen = append(risen, l.Cell)
 		}
 	}
 	slices.SortStableFunc(r.Limits, func(a, b Limit) int { return b.urgency() - a.urgency() })
-	switch {
-	case len(others) > 0:
-		r.Conclusion = fmt.Sprintf("The answers have risen there and at %s: renew Slurm's tables and pinned formulas.",
-			lists.Counted(len(others), "other size"))
-	case r.Action == ActionChange:
-		r.Conclusion = "Only the answer for that size has risen: renew Slurm's tables and pinned formulas."
-	default:
-		r.Conclusion = "No change is needed: the old caps and reserves still hold."
+	r.Action = ActionNone
+	r.Conclusion = "No change is needed: the old caps and reserves still hold."
+	if len(risen)+len(refused) > 0 {
+		r.Action = ActionChange
+		r.Conclusion = describeMoves(risen, refused) + ": renew Slurm's tables and pinned formulas."
 	}
 	r.Notes = []string{"L is the length and B the batch size. The table has a sample of the sizes around " + own +
 		", and those between two rows may have moved too."}
 	why := fmt.Sprintf("Jobs of %s reported that they need more at %s, and so did the fleet's run under driver %s.",
 		c.Cell.Workload.Name, own, c.Cell.Driver)
 	r.Sections = []Section{{"Why", []string{why}}}
+	if len(refused) > 0 {
+		advice := "Add the sizes that jobs use to the matrix, and submit it again."
+		lost := "The fleet no longer answers for " + strings.Join(refused, ", ") + "."
+		r.Sections = append(r.Sections, Section{"Sizes without an answer", []string{lost, advice}})
+	}
 	return r
+}
+
+// describeMoves begins a sentence about the sizes whose answers have risen or are gone. There must be some.
+func describeMoves(risen, refused []string) string {
+	const mostNamed = 3
+	var moves []string
+	if len(risen) > 0 {
+		moves = append(moves, "has risen at "+lists.JoinFirst(risen, mostNamed))
+	}
+	if len(refused) > 0 {
+		moves = append(moves, "is gone at "+lists.JoinFirst(refused, mostNamed))
+	}
+	return "The answer " + strings.Join(moves, ", and ")
 }
