@@ -67,6 +67,9 @@ func exitCases() map[string]endingCase {
 			script: use + "sys.modules['ray._private.worker'] = sys\nsys.argv = ['default_worker.py']\nsys.exit(1)"},
 		"a pool's terminated worker": {outcomes: "passed",
 			script: pool + "    pool.apply_async(time.sleep, [60])"},
+		"a fork server's terminated worker": {outcomes: "passed",
+			script: "import multiprocessing\nwith multiprocessing.get_context('forkserver').Pool(1) as pool:\n" +
+				"    pool.map(exec, ['import torch; torch.hold(20)'])\n    pool.apply_async(time.sleep, [60])"},
 		"forked worker": {script: use + child + "start(print).join()", outcomes: "passed"},
 		"child with a GPU": {outcomes: "passed failed",
 			script: child + "start(lambda: torch.hold(20)).join()\nstart(lambda: torch.hold(20) and 1 / 0).join()"},
@@ -78,6 +81,7 @@ func refusalCases() map[string]endingCase {
 	const oom = "out_of_memory"
 	return map[string]endingCase{
 		"uncaught":          {script: use + "torch.hold(400)", outcomes: oom, line: atCap},
+		"under Slurm":       {script: use + "torch.hold(400)", outcomes: oom, line: "a longer length in --comment"},
 		"caught":            {script: caught + "print('done')", outcomes: oom, line: atCap},
 		"caught, then exit": {script: caught + "os._exit(4)", outcomes: oom, line: atCap},
 		"before the job's own last words": {outcomes: oom, line: atCap,
@@ -134,14 +138,19 @@ func signalCases() map[string]endingCase {
 	}
 }
 
-func TestWorkerFailsIfItsParentIsTerminatedToo(t *testing.T) {
-	fleet := &inbox{}
-	script := child + "def work():\n    torch.hold(20)\n" +
+func TestWorkerFailsIfItIsTerminatedWithItsJob(t *testing.T) {
+	const work = "def work():\n    signal.signal(15, signal.SIG_DFL); torch.hold(20)\n" +
 		"    os.kill(os.getppid(), 15); os.kill(os.getpid(), 15)\nstart(work).join()"
-	job{python: "python3", script: script}.underCap(t, jobreport.Fleet{Servers: []string{serve(t, fleet)}}).run(t)
-	reports, _ := fleet.taken()
-	if len(reports) != 1 || reports[0].Outcome != jobreport.Failed {
-		t.Errorf("reports: %+v", reports)
+	for name, handler := range map[string]string{
+		"the parent ends at once": "",
+		"the parent outlives it":  "signal.signal(15, print)\n",
+	} {
+		fleet := &inbox{}
+		capped := job{python: "python3", script: handler + child + work}
+		capped.underCap(t, jobreport.Fleet{Servers: []string{serve(t, fleet)}}).run(t)
+		if reports, _ := fleet.taken(); len(reports) != 1 || reports[0].Outcome != jobreport.Failed {
+			t.Errorf("%s: the reports are %+v", name, reports)
+		}
 	}
 }
 

@@ -11,7 +11,7 @@ from _thread import (  # now, before gevent can replace them
 
 from oomfleet_arrival import Arrival
 from oomfleet_errors import WrappedErrorWatch
-from oomfleet_exits import ExitWatch, SigtermWatch, find_uncaught_error, quietly
+from oomfleet_exits import Dismissal, ExitWatch, SigtermWatch, find_uncaught_error, quietly
 from oomfleet_report import Origin, find_driver_version
 
 TYPE_CHECKING = False
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from typing import Any
 
 MIB = 1 << 20
-# The manual promises that a job waits at most two seconds, with PARENT_WAIT_SECONDS.
+# The manual promises that a job waits at most two seconds.
 WAIT_SECONDS = 1.7
 # PyTorch prints large sizes in GiB with two decimals.
 ROUNDING = 6 * MIB
@@ -151,6 +151,7 @@ class Ending:
         self.failed = False
         if self.origin.text:
             self.exits.make_exits_visible()
+            Dismissal.announce_kills()
 
     def prepare(self, torch: Any, cap: Any) -> None:
         """Waits for CUDA. A process that never starts it is left alone."""
@@ -265,14 +266,15 @@ class Ending:
         check_size = "Ask for the size that you really run; if you did,"
         margin = self.origin.job.get("margin")
         if not margin:
-            return f"{check_size} fleetctl measure finds the right cap."
+            # Only Slurm's tables have no margin to choose.
+            return f"{check_size} name a longer length in --comment, or leave that out to get a whole GPU."
         cap = self.memory.cap.limit
         needed = max(needed, cap + MIB)
         proposed = margin["now_bytes"] + int(needed * HEADROOM) - cap
         proposed = min(proposed, margin.get("most_bytes", proposed))
         if proposed - margin["now_bytes"] < needed - cap:
             return f"{check_size} it needs a larger card."
-        return f"{check_size} give fleetctl run --margin {proposed // MIB}MiB, or more if that fails too."
+        return f"{check_size} give {margin['setting']} {proposed // MIB}MiB, or more if that fails too."
 
     @staticmethod
     def say(line: str) -> None:

@@ -4,10 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from _thread import (  # now, before gevent can replace them
-    allocate_lock,
-    start_new_thread,
-)
+from _thread import start_new_thread  # now, before gevent can replace it
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -16,8 +13,7 @@ if TYPE_CHECKING:
 
 # The flag of an async function's code, as inspect.CO_COROUTINE.
 COROUTINE = 0x80
-# How long a worker waits to see whether the SIGTERM that it got also ends its parent.
-PARENT_WAIT_SECONDS = 0.2
+SIGTERM = 15
 
 
 def quietly(function: Callable[..., object], *args: object) -> None:
@@ -117,6 +113,69 @@ class ExitWatch:
             sys.exit = exit  # type: ignore[assignment]
 
 
+class Dismissal:
+    """Tells a worker of multiprocessing that its SIGTERM comes from its parent, as at the end of `with Pool()`.
+
+    Python does not say who sent a signal, and a parent that a scheduler ends too may live on for long. So the parent
+    sends a datagram to the worker first.
+    """
+
+    def __init__(self) -> None:
+        self.inbox: Any = None
+        multiprocessing = sys.modules.get("multiprocessing")
+        if multiprocessing is not None and multiprocessing.current_process()._parent_pid:
+            quietly(self.listen)
+
+    @staticmethod
+    def open_socket() -> Any:
+        import _socket
+
+        opened = _socket.socket(_socket.AF_UNIX, _socket.SOCK_DGRAM)
+        opened.setblocking(False)
+        return opened
+
+    @staticmethod
+    def address_of(pid: int) -> str:
+        """It is in Linux's abstract namespace, so it leaves no file. Containers may share that, but not their ids."""
+        return f"\0oomfleet-worker-{os.stat('/proc/self/ns/pid').st_ino}-{pid}"
+
+    def listen(self) -> None:
+        self.inbox = self.open_socket()
+        self.inbox.bind(self.address_of(os.getpid()))
+
+    def has_come(self) -> bool:
+        import _socket
+
+        try:
+            return self.inbox is not None and bool(self.inbox.recv(1, _socket.MSG_PEEK))
+        except OSError:
+            return False
+
+    @classmethod
+    def send(cls, pid: int) -> None:
+        sender = cls.open_socket()
+        try:
+            sender.sendto(b"!", cls.address_of(pid))
+        finally:
+            sender.close()
+
+    @classmethod
+    def announce_kills(cls) -> None:
+        """Runs when Python starts, since the parent of a pool may never use a GPU."""
+        send_signal = os.kill
+
+        def kill(pid: int, number: int) -> None:
+            caller = sys._getframe().f_back
+            package = caller.f_globals.get("__package__") if caller else None
+            if number == SIGTERM and package == "multiprocessing":
+                quietly(cls.send, pid)
+            send_signal(pid, number)
+
+        kill.__module__ = "os"  # for pickle
+        kill.__qualname__ = "kill"
+        os.kill = kill  # type: ignore[assignment]
+
+
 class SigtermWatch:
     """Calls finish before SIGTERM's default action ends the process. The job still sees the default.
 
@@ -132,8 +191,8 @@ class SigtermWatch:
 
         self.finish = finish
         self.pid = os.getpid()
-        self.parent = os.getppid()
-        self.number = int(signal.SIGTERM)
+        self.dismissal = Dismissal()
+        self.number = SIGTERM
         self.is_active = False
         # These two see what C libraries have installed, and work in any thread.
         pointer = ctypes.c_void_p
@@ -211,20 +270,9 @@ class SigtermWatch:
         except (ValueError, OSError):
             reader.detach()  # the job has closed it
 
-    def is_stopped_by_parent(self) -> bool:
-        """multiprocessing ends the workers that it no longer needs with SIGTERM, as at the end of `with Pool()`.
-        A scheduler that ends the whole job also ends the parent."""
-        multiprocessing = sys.modules.get("multiprocessing")
-        if multiprocessing is None or not multiprocessing.current_process()._parent_pid:
-            return False
-        timer = allocate_lock()
-        timer.acquire()
-        timer.acquire(timeout=PARENT_WAIT_SECONDS)
-        return os.getppid() == self.parent
-
     def end(self, *_: object) -> None:
         try:
-            self.finish(not self.is_stopped_by_parent())
+            self.finish(not self.dismissal.has_come())
         finally:
             self.set_action(self.number, None)
             os.kill(os.getpid(), self.number)

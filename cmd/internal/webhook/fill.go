@@ -20,15 +20,15 @@ import (
 // seconds the first time.
 const rangeFactor = 5
 
-// fill returns the patch that gives a pod its quota, and what its author should know.
-func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings []string, err error) {
+// fill returns the patch that gives a pod its quota, and what its author should know. A note is only a hint.
+func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings, notes []string, err error) {
 	at, err := p.gpuContainer()
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	q, err := p.question(at)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	alreadyShared := p.hasKAIShare() || p.Spec.Containers[at].claimsGPU()
 	q.Format, q.Torch = h.Format, cmp.Or(q.Torch, h.Torch)
@@ -41,21 +41,21 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings [
 	pythonPath, canHook := p.pythonPath(at)
 	q.Hook = canHook && q.Format == jobspec.Kubernetes
 	if err := p.Spec.Containers[at].checkCommand(q); err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	spec, err := h.ask(ctx, q)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	warning, err := h.checkSharing(p, p.Spec.Containers[at], q, spec)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	warnings = lists.AddNew(warnings, warning)
 	if p.hasKAIShare() || (h.Format == KAI && !alreadyShared) {
 		patch, warning, err = h.fillKAI(ctx, p, at, q, spec.Share)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, nil, err
 		}
 		warnings = lists.AddNew(warnings, warning)
 	}
@@ -66,7 +66,7 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings [
 		patch = append(patch, p.nameNode(at)...)
 	}
 	warnings = append(warnings, lists.Map(spec.Warnings, shortLine)...)
-	return append(patch, p.merge(at, spec)...), warnings, nil
+	return append(patch, p.merge(at, spec)...), warnings, lists.Map(spec.ReportNotes, shortLine), nil
 }
 
 func (h Handler) ask(ctx context.Context, q Question) (jobspec.Spec, error) {

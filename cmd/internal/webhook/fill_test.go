@@ -40,6 +40,8 @@ func TestWaysOfSharing(t *testing.T) {
 		{"kubernetes", 0, torch + `"2.6"`, plain, "add PYTHONPATH", "/spec"},
 		{"kubernetes", 0, torch + `"2.6"`, withEnv(`{"name": "PYTHONPATH", "value": "/app"}`), `"/oomfleet-cap:/app"`, "fraction:0"},
 		{"kubernetes", 0, "", withEnv(`{"name": "PYTHONPATH", "valueFrom": {}}`), fraction, "PYTHONPATH"},
+		{"kubernetes", 0, `, "oomfleet/margin": "2GiB"`, plain, fraction, "skipped"},
+		{"kubernetes", 0, `, "oomfleet/margin": "more"`, plain, "must be an amount", "/spec"},
 		{"dra", 0, "", claims("large"), fraction, "must request"},
 		{"hami", 0, "", claims("large"), fraction, "/limits"},
 		{"kai", 0, "", claims("large"), fraction, "gpu-memory"},
@@ -98,5 +100,24 @@ func TestPodWithAnUnknownCardIsToldOfTheAnnotation(t *testing.T) {
 	_, err := h.ask(t.Context(), Question{})
 	if err == nil || !strings.HasSuffix(err.Error(), "give the annotation oomfleet/card-memory") {
 		t.Error(err)
+	}
+}
+
+func TestANoteIsShownButIsNoWarning(t *testing.T) {
+	var in review
+	if err := json.Unmarshal([]byte(reviewOf(asking, plain)), &in); err != nil {
+		t.Fatal(err)
+	}
+	h := Handler{Format: jobspec.Kubernetes, Timeout: time.Hour, Count: func(string) {}}
+	h.Answer = func(ctx context.Context, q Question) (jobspec.Spec, error) {
+		spec, err := quarterCard(ctx, q)
+		spec.ReportNotes = []string{"too\nlow"}
+		return spec, err
+	}
+	patch, shown := h.admit(t.Context(), in.Request)
+	text, _ := json.Marshal(patch)
+	hasOnlyNote := strings.Contains(string(text), `note","value":"too low"`) && !strings.Contains(string(text), "warning")
+	if strings.Join(shown, "|") != "oomfleet: note: too low" || !hasOnlyNote {
+		t.Errorf("%q: %s", shown, text)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 const (
@@ -22,9 +23,14 @@ const (
 	sharedGPUs = "nvidia.com/gpu.shared"
 )
 
+// MarginAnnotation gives a pod another margin, as --margin does elsewhere.
+const MarginAnnotation = prefix + "margin"
+
 // Question is what a pod asks. What it leaves out is zero.
 type Question struct {
 	Workload, GPU, Driver, CardMemory string
+	// Margin is an amount like 2GiB.
+	Margin string
 	// OtherGPUs are the models beside GPU that the pod may land on.
 	OtherGPUs []string
 	// Lengths is one length, or lengths and ranges of many inputs in one process.
@@ -135,6 +141,10 @@ func (p pod) question(at int) (q Question, err error) {
 		return q, errors.New("give both annotations, oomfleet/workload and oomfleet/seq-len")
 	}
 	q.Lengths, q.Torch = p.annotation("seq-len"), p.annotation("torch")
+	q.Margin = p.annotation("margin")
+	if bytes, err := proto.ParseBytes(q.Margin); q.Margin != "" && (err != nil || bytes < 0) {
+		return q, fmt.Errorf("%s is %q, and must be an amount like 512MiB or 2GiB", MarginAnnotation, q.Margin)
+	}
 	if _, err := quota.ParseLengths(q.Lengths); err != nil {
 		return q, fmt.Errorf("oomfleet/seq-len: %w", err)
 	}
@@ -167,9 +177,10 @@ func (p pod) question(at int) (q Question, err error) {
 // misspelt refuses an annotation of ours that nobody reads or writes. If it were passed
 // over, oomfleet/batch-size: "8" would get the quota of one sequence.
 func (p pod) misspelt() error {
-	read := []string{"workload", "seq-len", "batch", "chunk-size", "params", "container", "gpu", "driver", "card-memory", "torch"}
+	read := []string{"workload", "seq-len", "batch", "chunk-size", "params", "container", "gpu", "driver",
+		"card-memory", "torch", "margin"}
 	written := []string{"skipped", "card-bytes", "allocator-cap-bytes", "quota-kind", "quota-bytes", "basis",
-		"origin", "run", "applied-index", "borrowed-for", "drivers", "warning", "assumes", hookAnnotation}
+		"origin", "run", "applied-index", "borrowed-for", "drivers", "warning", "note", "assumes", hookAnnotation}
 	for _, key := range slices.Sorted(maps.Keys(p.Metadata.Annotations)) {
 		if name, ours := strings.CutPrefix(key, prefix); ours && !slices.Contains(read, name) && !slices.Contains(written, name) {
 			return fmt.Errorf("the annotation %s is not known; there are %s", key, strings.Join(read, ", "))

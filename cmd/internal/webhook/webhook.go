@@ -89,7 +89,7 @@ func (h Handler) admit(ctx context.Context, r *request) (patch []operation, warn
 	if r.Operation != "CREATE" || r.Kind.Group != "" || r.Kind.Kind != "Pod" || json.Unmarshal(r.Object, &p) != nil || !p.asks() {
 		return nil, nil
 	}
-	patch, found, err := h.fill(ctx, p)
+	patch, found, notes, err := h.fill(ctx, p)
 	if err != nil {
 		why := sentence(err)
 		h.Count("skipped")
@@ -103,6 +103,10 @@ func (h Handler) admit(ctx context.Context, r *request) (patch []operation, warn
 	}
 	for _, warning := range found {
 		warnings = append(warnings, "oomfleet: "+warning)
+	}
+	if len(notes) > 0 {
+		patch = append(patch, annotate(prefix+"note", notes[0]))
+		warnings = append(warnings, "oomfleet: note: "+notes[0])
 	}
 	return patch, warnings
 }

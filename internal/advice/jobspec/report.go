@@ -14,8 +14,8 @@ type Reporting struct {
 	Fleet jobreport.Fleet
 	// Params are those of the question. The answer's also have a command line, and may have a matrix's secrets.
 	Params map[string]string
-	// TakesMargin says that the job is started by a command with the flag --margin.
-	TakesMargin bool
+	// MarginSetting is where the job's user can choose another margin, if anywhere; see jobreport.Margin.
+	MarginSetting string
 }
 
 // Variable returns what tells the import hook which job an answer's cap is for, and where to report.
@@ -29,8 +29,9 @@ func (to Reporting) describe(r answer.Recommendation, onEachCard []answer.Recomm
 	job.Cards = listCards(onEachCard)
 	job.Settings = listSettings(r)
 	_, job.IsSweptProgram = r.Command()
-	if to.TakesMargin {
+	if to.MarginSetting != "" {
 		job.Margin = describeMargin(r)
+		job.Margin.Setting = to.MarginSetting
 	}
 	if !r.IsBuiltIn() {
 		job.Fleet = to.Fleet

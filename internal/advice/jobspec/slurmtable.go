@@ -77,6 +77,9 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 	for _, warning := range s.Warnings {
 		row[2] += "; warning: " + warning
 	}
+	for _, note := range r.ReportNotesWith("a longer length") {
+		row[2] += "; note from when this table was written: " + note
+	}
 	t.Warnings = answer.MergeWarnings(t.Warnings, s.Warnings)
 	for _, v := range s.Vars {
 		row = append(row, v.Name+"="+v.Value)

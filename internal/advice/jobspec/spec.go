@@ -66,6 +66,8 @@ type Spec struct {
 	Vars               []Pair
 	// Warnings are those of the answer. Comments has them too.
 	Warnings []string
+	// ReportNotes say that this cap was just too low for another job. The webhook sets and shows them.
+	ReportNotes []string
 	// Unset is a variable that would hide one of Vars from torch.
 	Unset string
 	// Gres is Slurm's generic resource, like "shard:12".

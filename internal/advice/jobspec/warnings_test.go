@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -45,5 +46,14 @@ func TestSlurmTableWarnsInEachRowAndOnceInAll(t *testing.T) {
 	}
 	if strings.Count(table.String(), "; warning: gpu-04") != 3 {
 		t.Errorf("a row has no warning:\n%s", table)
+	}
+}
+
+func TestSlurmTableSaysThatACapWasTooLow(t *testing.T) {
+	table := NewSlurmTable(SlurmHeader{})
+	note := "this cap " + answer.TooLowForAnother + "; give it more with " + answer.MoreWithMargin
+	table.AddAnswer("64", ofCap(func(r *result) { r.Notes = []string{note} }), Options{Format: Slurm})
+	if !strings.Contains(table.String(), "give it more with a longer length\t") || table.Warnings != nil {
+		t.Errorf("with the warnings %q, the table is\n%s", table.Warnings, table)
 	}
 }

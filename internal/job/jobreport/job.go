@@ -80,15 +80,17 @@ type Job struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// IsSweptProgram says that the settings which the job's own Python makes were part of the measurement.
 	IsSweptProgram bool `json:"swept_program,omitempty"`
-	// Margin is set if the job's user can ask for another margin, as with fleetctl run.
+	// Margin is set if the job's user can ask for another margin, as with fleetctl run or in a pod.
 	Margin *Margin `json:"margin,omitempty"`
 	// Question and Fleet are empty unless the cap came from a fleet.
 	Question Question `json:"question,omitzero"`
 	Fleet
 }
 
-// Margin lets the last line of a job that ran out of memory propose a value for --margin.
+// Margin lets the last line of a job that ran out of memory propose another margin.
 type Margin struct {
+	// Setting is where its user chooses one, in words that stand between "give" and an amount.
+	Setting string `json:"setting"`
 	// Now is the value that gives the present cap.
 	Now proto.Bytes `json:"now_bytes"`
 	// Most is the largest value that the card has room for, or nil if its size is not known.

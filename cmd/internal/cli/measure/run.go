@@ -178,7 +178,8 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 	if settings, ok := jobspec.EnvForAnyTorch(r)[allocator.EnvConf]; ok { // torch before 2.10 reads no other name
 		q.Env = append(q.Env, allocator.EnvConf+"="+settings)
 	}
-	reporting := jobspec.Reporting{Fleet: a.FleetForOwnJob(), Params: map[string]string{}, TakesMargin: true}
+	reporting := jobspec.Reporting{Fleet: a.FleetForOwnJob(), Params: map[string]string{}}
+	reporting.MarginSetting = "fleetctl run --margin"
 	if err := cli.ParsePairs("--param", q.Params, reporting.Params); err != nil {
 		return 0, err
 	}

@@ -98,6 +98,7 @@ func (f webhookFlags) answer(
 	q.Workload, q.Params, q.Env = pod.Workload, pod.Params, pod.Env
 	q.Batch, q.ChunkSize = cmp.Or(pod.Batch, 1), pod.ChunkSize
 	q.Driver = cmp.Or(pod.Driver, q.Driver)
+	q.Margin = cmp.Or(pod.Margin, q.Margin)
 	f.options.Format = pod.Format
 	f.options.Torch = pod.Torch
 	if jobspec.LimitsProcess(pod.Format) {
@@ -106,7 +107,9 @@ func (f webhookFlags) answer(
 	if err := f.reportTo(fleet); err != nil {
 		return jobspec.Spec{}, err
 	}
+	f.options.Reporting.MarginSetting = "the pod the annotation " + webhook.MarginAnnotation + ":"
 	var answers []api.Recommendation
+	var notes []string
 	for _, model := range models {
 		q.GPU = model
 		q.CardMemory = pod.CardMemory
@@ -122,8 +125,10 @@ func (f webhookFlags) answer(
 			return jobspec.Spec{}, explainChoice(models, err)
 		}
 		answers = append(answers, r)
+		notes = append(notes, r.ReportNotesWith("the annotation "+webhook.MarginAnnotation)...)
 	}
 	spec, err := jobspec.EnforceOnEach(answers, f.options, pod.Hook)
+	spec.ReportNotes = notes
 	return spec, explainChoice(models, err)
 }
 

@@ -3,13 +3,17 @@ package quota
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/webhook"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -47,5 +51,35 @@ func TestPodThatSelectsNoCardMayLandOnAnyOfTheFleet(t *testing.T) {
 	f.models = &fleetModels{}
 	if got, err := f.possibleCards(t.Context(), client, webhook.Question{}); err == nil {
 		t.Errorf("without the fleet's list, the pod is assumed to land on %s", got)
+	}
+}
+
+func TestPodIsToldOfAnotherJobAndCanAskForMore(t *testing.T) {
+	fleet := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+		margin, _ := strconv.ParseInt(request.URL.Query().Get("margin_bytes"), 10, 64)
+		var r api.Recommendation
+		r.QuotaKind = proto.QuotaAllocator
+		r.Quota = 500*proto.MiB + proto.Bytes(margin)
+		r.Card = r.Quota + 500*proto.MiB
+		r.CardTotal = 4000 * proto.MiB
+		r.Notes = []string{"this cap " + answer.TooLowForAnother + "; give it more with " + answer.MoreWithMargin}
+		w.Header().Set("Content-Type", "application/json")
+		json.NewEncoder(w).Encode(r)
+	}))
+	defer fleet.Close()
+	client, err := api.NewClient(fleet.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pod := webhook.Question{Workload: "fold", GPU: "L4", Lengths: "64", Format: "kubernetes", Hook: true, Margin: "1GiB"}
+	spec, err := webhookFlags{}.answer(t.Context(), client, pod, jobreport.Fleet{})
+	if err != nil || spec.Bytes != int64(1524*proto.MiB) {
+		t.Fatalf("the cap is %d (%v)", spec.Bytes, err)
+	}
+	if notes := strings.Join(spec.ReportNotes, "|"); !strings.HasSuffix(notes, "with the annotation oomfleet/margin") {
+		t.Errorf("the notes are %q", notes)
+	}
+	if vars := fmt.Sprint(spec.Vars); !strings.Contains(vars, `"setting":"the pod the annotation oomfleet/margin:"`) {
+		t.Errorf("the job is told %s", vars)
 	}
 }

@@ -31,7 +31,7 @@ const webhookHelp = `Run the mutating admission webhook for Kubernetes. A new po
   oomfleet/batch, oomfleet/chunk-size    default 1, and no chunks
   oomfleet/params                        KEY=VALUE,KEY=VALUE
   oomfleet/container                     needed when several have a GPU
-  oomfleet/gpu, /driver, /card-memory, /torch    in place of the flags
+  oomfleet/gpu, /driver, /card-memory, /torch, /margin    in place of the flags
 
 The container needs the limit nvidia.com/gpu: 1 or nvidia.com/gpu.shared: 1, and gets
 
@@ -71,7 +71,8 @@ labels do not tell, name the card in oomfleet/gpu. A pod that selects none may l
 any model in the fleet, or on that of --gpu. For several models it gets the largest
 quota, and needs PYTHONPATH unless the format is hami or mps.
 
-The annotation oomfleet/assumes says how the job must load its model.
+The annotation oomfleet/assumes says how the job must load its model, and oomfleet/note
+that its cap was just too low for another job of that size.
 
 The webhook denies no pod. Without an answer its spec stays as it is, and a warning and
 the annotation oomfleet/skipped say why.
