@@ -42,6 +42,8 @@ type Family struct {
 	epochs   *epochs   // in place of variants, for a job that goes through a data set
 	generate Generator // in place of pieces; see GenerateFamily
 	ties     TieRules
+	// outliers are lengths and batch sizes; see WithOutliers. They are not stored.
+	outliers [][2]int
 }
 
 // TieRules returns the rules that the family's recordings follow.

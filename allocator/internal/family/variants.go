@@ -57,7 +57,26 @@ func (f *Family) listOwned(c cell) (runs []owned) {
 		}
 	}
 	slices.SortStableFunc(runs, func(a, b owned) int { return cmp.Compare(a.distance, b.distance) })
-	return runs
+	if len(f.outliers) == 0 {
+		return runs
+	}
+	return slices.DeleteFunc(slices.Clone(runs), func(r owned) bool {
+		isBetween := func(other owned) bool { return other.cell != r.cell && other.liesBetween(c, r.cell) }
+		return slices.Contains(f.outliers, [2]int{r.seqLen, r.batch}) && slices.ContainsFunc(runs, isBetween)
+	})
+}
+
+// WithOutliers returns the family for a job that was recorded at some lengths and batch sizes only because it seemed to
+// need more there. Such a recording is no fair sample, so it speaks only for the sizes up to the next recordings.
+func (f *Family) WithOutliers(sizes [][2]int) *Family {
+	out := *f
+	out.outliers = sizes
+	return &out
+}
+
+// liesBetween reports whether neither a cell's length nor its batch size is outside those of two others.
+func (c cell) liesBetween(a, b cell) bool {
+	return (c.seqLen-a.seqLen)*(c.seqLen-b.seqLen) <= 0 && (c.batch-a.batch)*(c.batch-b.batch) <= 0
 }
 
 // logFrom returns the logarithms of c's length and batch size, relative to another cell.
@@ -192,9 +211,7 @@ func estimateScalable(runs []owned, c cell) float64 {
 	smooth := interpolateScalable(runs, c)
 	most := smooth
 	for i, r := range runs {
-		between := func(other owned) bool {
-			return (other.seqLen-c.seqLen)*(other.seqLen-r.seqLen) <= 0 && (other.batch-c.batch)*(other.batch-r.batch) <= 0
-		}
+		between := func(other owned) bool { return other.liesBetween(c, r.cell) }
 		if i >= 2*scaledRuns && r.batch != c.batch || slices.ContainsFunc(runs[:i], between) {
 			continue
 		}

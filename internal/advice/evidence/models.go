@@ -69,9 +69,35 @@ func listModels(in *query) (models []candidate) {
 
 // openProgram returns a stored memory model, for single inputs or for batches. It is read only if a replay is not cached.
 func (in *query) openProgram(p *registry.Program, batch int) candidate {
-	return candidate{program: p, single: batch == 1, Model: memorymodel.Model{Digest: p.Digest,
-		Load:   sync.OnceValues(func() (*allocator.Family, error) { return in.Library.Family(p.Digest) }),
-		Covers: func(c proto.Cell) bool { return (c.Batch == 1) == (batch == 1) && p.Covers(c) }}}
+	outliers := in.listReportedSizes()
+	digest := p.Digest
+	if outliers != nil { // predictions are cached under it
+		digest = proto.Digest(fmt.Sprint(digest, outliers))
+	}
+	load := func() (*allocator.Family, error) {
+		family, err := in.Library.Family(p.Digest)
+		if err != nil || outliers == nil {
+			return family, err
+		}
+		return family.WithOutliers(outliers), nil
+	}
+	covers := func(c proto.Cell) bool { return (c.Batch == 1) == (batch == 1) && p.Covers(c) }
+	model := memorymodel.Model{Digest: digest, Load: sync.OnceValues(load), Covers: covers}
+	return candidate{program: p, single: batch == 1, Model: model}
+}
+
+// listReportedSizes returns the lengths and batch sizes that the job has run only because of jobs' reports.
+func (in *query) listReportedSizes() (sizes [][2]int) {
+	isAskedOtherwise := func(r *registry.Record) bool { return r.Check != nil || !in.View.IsOnlyReported(r) }
+	for _, sweep := range in.View.ListReportSweeps() {
+		c := in.View.ReportedRecord(sweep).Cell
+		size := [2]int{c.SeqLen, c.Batch}
+		here := slices.Collect(in.scope.cells.in(atSize(c.SeqLen, c.Batch)))
+		if len(here) > 0 && !slices.ContainsFunc(here, isAskedOtherwise) && !slices.Contains(sizes, size) {
+			sizes = append(sizes, size)
+		}
+	}
+	return sizes
 }
 
 // listPrograms returns the stored memory models for the job at a batch size: first those of matrices that named the
@@ -176,6 +202,7 @@ func (c candidate) replay(in *query) finding {
 		predicted, err = in.replayBuiltIn(c.builtIn, 0)
 	default:
 		predicted, err = in.replayer().Predict(c.Model, in.modelQuestion())
+		source.Program = p.Digest
 		source.Index, source.AgeSeconds, source.Detail = p.Index, in.age(p.Set), fmt.Sprintf("built from %s, replayed with these settings", countRecordings(p))
 	}
 	if errors.Is(err, allocator.ErrOutOfDomain) || p == nil && (err != nil || !trusted) {
