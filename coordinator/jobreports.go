@@ -24,6 +24,8 @@ const (
 	questionTime = 30 * time.Second
 	// saveEvery is how often further reports of known suspicions are written to the raft log.
 	saveEvery = time.Minute
+	// lastSaveTime is how long a leader that stops may take to store the reports that it has accepted.
+	lastSaveTime = 2 * time.Second
 )
 
 // TakeJobReport keeps a valid report, whose question names its origin, until the leader has looked at it. token is the
@@ -39,6 +41,8 @@ type reportTerm struct {
 	policies rollout.Policies
 	unsaved  suspicion.Unsaved
 	saved    time.Time
+	// followed is the raft index at which the reported sizes were last looked at.
+	followed uint64
 }
 
 func (c *Coordinator) newReportTerm() *reportTerm {
@@ -47,6 +51,7 @@ func (c *Coordinator) newReportTerm() *reportTerm {
 
 // run works beside the leader's loop, so that no replay for a report holds up a sweep.
 func (t *reportTerm) run(ctx context.Context) error {
+	defer t.saveLast(ctx)
 	for pause(ctx, t.cfg.AuditEvery, nil); ctx.Err() == nil; pause(ctx, t.cfg.AuditEvery, nil) {
 		err := t.round(ctx)
 		if stepDown(err) {
@@ -57,6 +62,19 @@ func (t *reportTerm) run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// saveLast stores the reports that are still in memory when the term ends, or else says that it could not.
+func (t *reportTerm) saveLast(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSaveTime) // the term's context has ended
+	defer cancel()
+	t.judge(ctx)
+	t.saved = time.Time{}
+	err := t.save(ctx)
+	if lost := len(t.unsaved) + t.jobReports.Len(); lost > 0 {
+		t.log.Warn("this coordinator no longer leads, and could not store some job reports",
+			"sizes", lost, "error", err)
+	}
 }
 
 func (t *reportTerm) round(ctx context.Context) error {

@@ -101,7 +101,7 @@ func testNewWeights(t *testing.T, memory *cardMemory) {
 			g.job.heavy = true
 		}
 		r.send(r.reportAt(length, jobreport.OutOfMemory))
-		r.wantReported("jobs_need_more", "1 job hit the cap", "node-7", "team-a", "the fleet is running")
+		r.wantReported("jobs_need_more", "1 job hit the cap", "node-7", "team-a", "about to run")
 		r.restLong()
 		if all := r.rollouts(); len(all) != 1 || r.replica.View().Sweeps[all[0].After].Rollout.Verdict.Changed != 3 {
 			t.Errorf("after a report at %d, no rollout says that all 3 cells have changed: %+v", length, all)

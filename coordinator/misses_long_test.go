@@ -343,7 +343,7 @@ func testReportWithoutAnswer(t *testing.T, memory *cardMemory) {
 	report := r.reportAt(72, jobreport.OutOfMemory)
 	report.Question.SeqLen = 80
 	r.send(report)
-	r.wantReported("L80 B1", "the fleet is running that size")
+	r.wantReported("L80 B1", "the fleet is about to run that size")
 	r.restLong()
 	r.wantReserve(80, largeReserve)
 }
@@ -374,7 +374,7 @@ func testNextJobIsTold(t *testing.T, memory *cardMemory) {
 		return notes
 	}
 	r.send(r.reportAt(65, jobreport.OutOfMemory))
-	if notes := listNotes(65); len(notes) != 1 || !strings.Contains(notes[0], "the fleet is running that size") {
+	if notes := listNotes(65); len(notes) != 1 || !strings.Contains(notes[0], "the fleet is about to run that size") {
 		t.Errorf("its own size gets the notes %q", notes)
 	}
 	if notes := listNotes(66); notes != nil {

@@ -3,10 +3,13 @@
 package coordinator
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -27,7 +30,8 @@ func (r *rig) settleAboveRuns() {
 func (r *rig) stepUntilRun() {
 	r.t.Helper()
 	job := r.gpus[0].job
-	for before, steps := len(job.recordings), 0; len(job.recordings) == before; steps++ {
+	before := len(job.recordings)
+	for steps := 0; len(job.recordings) == before; steps++ {
 		if steps > 20 {
 			r.t.Fatal("the fleet makes no run")
 		}
@@ -49,6 +53,9 @@ func TestRunsCountAtOnceAndForGood(t *testing.T) {
 		"an interrupted check hands its run to the old one": testRunOfInterruptedCheck,
 		"a rollback ends what a cancelled check has raised": testRollbackAfterCancel,
 		"a miss's report has every size that has moved":     testReportOfMiss,
+		"a miss's report follows a further miss":            testReportFollowsAnswers,
+		"a leader that stops stores its last reports":       testLastReportsAreStored,
+		"a job with many inputs covers the runs of each":    testRangeCoversRuns,
 		"measuring again keeps the runs of a varying job":   testRemeasureKeepsRuns,
 		"measuring again follows a job that does not vary":  testRemeasureFollowsJob,
 	} {
@@ -64,6 +71,10 @@ func testFormulaCoversEdit(t *testing.T, memory *cardMemory) {
 		t.Fatal("there is no formula")
 	}
 	r.must(r.findAnswerBelowRun())
+	ran := r.gpus[0].job.recordings[0].cell.SeqLen
+	if a := r.quotaOf(min(ran+1, 67)); a.Card < largeReserve {
+		t.Errorf("beside length %d, which has run, the reserve is %s", ran, a.Card.InMiB())
+	}
 	r.settleAboveRuns()
 	r.wantReserve(64, largeReserve)
 }
@@ -141,18 +152,16 @@ func testRollbackAfterCancel(t *testing.T, memory *cardMemory) {
 }
 
 func testReportOfMiss(t *testing.T, memory *cardMemory) {
-	r := newMissRig(t, memory, 76)
+	r := newMissRig(t, memory, 66)
 	capOf := func(length int) proto.Bytes {
 		a, _ := r.fullAdviser().Recommend(questionAbout(length))
 		return a.AllocatorCap
 	}
 	before := map[int]proto.Bytes{}
-	for _, length := range []int{32, 66, 72, 74, 76, 77, 152} {
+	for _, length := range []int{32, 65, 66, 67, 70, 73, 144} {
 		before[length] = capOf(length)
 	}
-	report := r.reportAt(72, jobreport.OutOfMemory)
-	report.Question.SeqLen = 76
-	r.send(report)
+	r.send(r.reportAt(66, jobreport.OutOfMemory))
 	r.restLong()
 	r.restLong()
 	rows := map[int]registry.AnswerChange{}
@@ -166,8 +175,53 @@ func testReportOfMiss(t *testing.T, memory *cardMemory) {
 			t.Errorf("length %d went from %s to %s, and its row is %+v", length, old, capOf(length), row)
 		}
 	}
-	if before[77] == 0 || capOf(77) == before[77] {
-		t.Errorf("length 77 has not moved from %s", before[77])
+	if before[32] == 0 || capOf(67) == before[67] {
+		t.Errorf("length 32 had no answer, or length 67 has not moved: %v", before)
+	}
+}
+
+func testReportFollowsAnswers(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 65)
+	r.send(r.reportAt(65, jobreport.OutOfMemory))
+	r.restLong()
+	r.holdMore(proto.GiB)
+	r.send(r.reportAt(66, jobreport.OutOfMemory))
+	r.stepUntilRun()
+	r.holdMore(0)
+	r.restLong()
+	for _, row := range r.replica.View().ListReportSweeps()[0].Reported.Answers {
+		if row.SeqLen == 66 && row.After.Cap == r.quotaOf(66).AllocatorCap {
+			return
+		}
+	}
+	t.Errorf("the first report does not have the cap of length 66, which is %s", r.quotaOf(66).AllocatorCap.InMiB())
+}
+
+func testLastReportsAreStored(t *testing.T, memory *cardMemory) {
+	r := newPolicyRig(t, memory, 1, oneLength)
+	r.c.TakeJobReport(r.reportAt(64, jobreport.OutOfMemory), "")
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	r.must(r.reports.run(stopped))
+	if stored := r.replica.View().Suspicions; len(stored) != 1 {
+		t.Errorf("the registry has %v", stored)
+	}
+}
+
+func testRangeCoversRuns(t *testing.T, memory *cardMemory) {
+	r := newPolicyRig(t, memory, 1, "seq_len: [64, 66, 68, 70, 72], driver: installed")
+	r.install(largeScript + onlyAt(66))
+	job := quota.Job{Question: questionAbout(72), Lengths: []int{64, 66, 72}}
+	isLarge := func(run rigRecording) bool { return run.cell.SeqLen == 66 }
+	for !slices.ContainsFunc(r.gpus[0].job.recordings, isLarge) {
+		r.stepUntilRun()
+	}
+	for range 3 { // the spot check has the run at first, and then the new version
+		if a, err := r.fullAdviser().Answer(job); err != nil || a.Card < largeReserve {
+			t.Fatalf("the reserve is %s (%v)", a.Card.InMiB(), err)
+		}
+		r.step()
+		r.step()
 	}
 }
 

@@ -18,6 +18,9 @@ import (
 // refitPatience is how long the rollout report of a miss waits for the fit that follows it. Some groups get none.
 const refitPatience = 2 * time.Minute
 
+// followFor is how long that report then follows the answers, which move again with check runs and further misses.
+const followFor = time.Hour
+
 func (t *reportTerm) describeFleet(view registry.View, online []proto.AgentInfo) jobstatus.Fleet {
 	return jobstatus.Fleet{Survey: t.surveyOf(view), Policies: &t.policies, Online: online, Now: t.now()}
 }
@@ -27,8 +30,11 @@ func (t *reportTerm) describeFleet(view registry.View, online []proto.AgentInfo)
 func (t *reportTerm) followSizes(ctx context.Context) error {
 	view := t.registry.View()
 	open := lists.Keep(view.ListReportSweeps(), func(s *registry.Sweep) bool {
-		return s.Reported.Ended == 0 || (s.Reported.Missed && !s.Reported.Compared)
+		mayHaveMoved := view.AppliedIndex != t.followed && t.now().Sub(s.Submitted) < followFor
+		needsAnswers := s.Reported.Missed && (!s.Reported.Compared || mayHaveMoved)
+		return s.Reported.Ended == 0 || needsAnswers
 	})
+	t.followed = view.AppliedIndex
 	if len(view.Suspicions)+len(open) == 0 {
 		return nil
 	}
@@ -83,7 +89,7 @@ func (t *reportTerm) advanceSize(
 	size.Compared = true
 	if !view.HasVersionOf(record) || len(record.Runs) == 0 {
 		size.Answers = nil
-		return size, true
+		return size, !sweep.Reported.Compared
 	}
 	last := record.Runs[len(record.Runs)-1]
 	fit := cmp.Or(view.Coefficients[registry.GroupOf(record)], &registry.CoefficientSet{})
@@ -99,7 +105,7 @@ func (t *reportTerm) advanceSize(
 		}
 		size.Answers[i].After = after
 	}
-	return size, true
+	return size, !sweep.Reported.Compared || !slices.Equal(size.Answers, sweep.Reported.Answers)
 }
 
 // planSweep returns the sweep of an inquiry's size, with what the fleet answers until it has run.
@@ -112,8 +118,8 @@ func (t *reportTerm) planSweep(
 	for at, change := range answers {
 		answers[at].Before, _ = t.answerAt(ctx, view, i.Origin, i.Size.Cell, change) // the run matters more
 	}
-	limit := cmp.Or(answers[0].Before.Cap, i.Answer)
-	if i.Kind == registry.SuspectLargerTensors { // the jobs have used up the margin
+	limit := cmp.Or(answers[0].Before.Cap, i.Answer, i.Cap) // a job may have asked to extrapolate
+	if i.Kind == registry.SuspectLargerTensors {            // the jobs have used up the margin
 		limit = cmp.Or(answers[0].Before.Boundary, i.Boundary)
 	}
 	answers = lists.Keep(answers, func(change registry.AnswerChange) bool { return change.Before.Cap > 0 })

@@ -66,7 +66,9 @@ func (h *reportHistory) editAndCancel() string {
 
 // takeStep does one random thing, and says what.
 func (h *reportHistory) takeStep() string {
-	kinds := []string{"true", "true", "any", "any", "many", "edit", "edit", "cancel", "submit", "weights", "day", "leader"}
+	kinds := []string{
+		"true", "true", "any", "any", "many", "edit", "edit", "cancel", "submit", "weights", "day", "leader",
+	}
 	switch pick(&h.history, kinds...) {
 	case "cancel":
 		return h.editAndCancel()

@@ -24,7 +24,8 @@ type Submission struct {
 	Set    []string `json:"set,omitempty"`
 	// Origin is measured or simulated: which agents are to run it.
 	Origin proto.Origin `json:"origin" enum:"measured,simulated"`
-	// Again makes a sweep of its own of a matrix that was submitted before.
+	// Again makes a sweep of its own of a matrix that was submitted before. With Remeasure, cells whose runs
+	// have varied forget the earlier ones.
 	Again bool `json:"again,omitempty"`
 	// Remeasure makes a sweep of its own that runs finished cells again.
 	Remeasure bool `json:"remeasure,omitempty" doc:"run finished cells again; earlier sweeps keep their results. With an empty source, each request takes one sweep whose results are out of date"`

@@ -116,8 +116,9 @@ func TestANoteIsShownButIsNoWarning(t *testing.T) {
 	}
 	patch, shown := h.admit(t.Context(), in.Request)
 	text, _ := json.Marshal(patch)
-	hasOnlyNote := strings.Contains(string(text), `note","value":"too low"`) && !strings.Contains(string(text), "warning")
-	if strings.Join(shown, "|") != "oomfleet: note: too low" || !hasOnlyNote {
+	hasNote := strings.Contains(string(text), `note","value":"too low"`)
+	hasWarning := strings.Contains(string(text), "warning")
+	if strings.Join(shown, "|") != "oomfleet: note: too low" || !hasNote || hasWarning {
 		t.Errorf("%q: %s", shown, text)
 	}
 }

@@ -148,7 +148,9 @@ func (i Inquiry) describeStage() (state, advice string) {
 		return "and the fleet has made its runs for today", measure
 	case Paused:
 		return "and the fleet runs it again at " + i.next.UTC().Format("15:04 UTC"), "wait, or " + measure
-	case Due, Running:
+	case Due:
+		return "so the fleet is about to run that size", "wait for it"
+	case Running:
 		return "so the fleet is running that size", "wait for it"
 	case Fits:
 		return "while the fleet's own run fits", "these jobs differ from what was swept, so compare inputs and weights"

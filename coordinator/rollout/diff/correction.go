@@ -53,7 +53,7 @@ func (c Correction) nameAt(seqLen, batch int) string {
 func (c Correction) report() Report {
 	own := c.nameAt(c.Cell.SeqLen, c.Cell.Batch)
 	r := Report{Limits: []Limit{}, Formulas: []FormulaCheck{}}
-	r.Change = "Correction at " + own
+	r.Change = "Correction of " + c.Cell.Workload.Name + " at " + own
 	var risen, refused []string
 	for _, size := range c.Sizes {
 		l := decide(c.nameAt(size.SeqLen, size.Batch), size.Before, size.After, proto.QuotaAllocator)

@@ -26,7 +26,9 @@ func (r Recommendation) ReportNotes() []string {
 
 // ReportNotesWith is ReportNotes for a job that gets more memory in another way than with --margin.
 func (r Recommendation) ReportNotesWith(way string) []string {
-	return lists.Map(r.ReportNotes(), func(note string) string { return strings.TrimSuffix(note, MoreWithMargin) + way })
+	return lists.Map(r.ReportNotes(), func(note string) string {
+		return strings.TrimSuffix(note, MoreWithMargin) + way
+	})
 }
 
 // HostNotes returns the notes on which hosts run which version of the job, on stopped agents, and on other jobs. They

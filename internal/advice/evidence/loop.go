@@ -31,7 +31,7 @@ func RecommendLoop(source Source, j answer.Job, o Options) (answer.Recommendatio
 		if err != nil {
 			return quotaAnswer{Recommendation: r}, err
 		}
-		a := in.fitToGPUs(r, nil)
+		a := in.fitToGPUs(in.coverRunsOfInputs(r, lengths), nil)
 		for i := range a.parts { // it rests on the memory model, even if its longest input was swept
 			a.parts[i].Question.Sizes.SeqLen[0] = min(slices.Min(lengths), q.SeqLen-1)
 		}

@@ -18,16 +18,61 @@ import (
 // A run counts from the moment that it is stored. It is pending while the results that answer for its job do not
 // include it: it belongs to a spot check, to a cell that is being measured, or to a version that has no formula yet.
 
-// coverPendingRuns raises a quota to the pending runs of its size.
+// coverPendingRuns raises a quota to the pending runs of its size or, if that has no cell, of the lengths beside it.
 func (in *query) coverPendingRuns(r answer.Recommendation, here []*registry.Record) answer.Recommendation {
-	excess := in.findExcess(here, func(record *registry.Record) proto.Bytes {
-		inRerun := jobchange.FindExcess(findRerun(in.View, record), record)
-		return max(inRerun, jobchange.FindSpotCheckExcess(in.View, record))
-	})
+	why := "a newer run of this size took this much more"
+	if len(here) == 0 && r.Stream == nil {
+		shorter := in.findSwept(proto.Range{1, in.q.SeqLen}, only(in.q.Batch), true)
+		longer := in.findSwept(from(in.q.SeqLen), only(in.q.Batch), false)
+		here = lists.Keep([]*registry.Record{shorter, longer}, func(r *registry.Record) bool { return r != nil })
+		why = "a newer run of the next swept length took this much more"
+	}
+	excess := in.findExcess(here, in.findPendingExcess)
 	if excess == 0 {
 		return r
 	}
-	return addChange(r, excess.RoundUp(r.Step), 0, "a newer run of this size took this much more")
+	return addChange(r, excess.RoundUp(r.Step), 0, why)
+}
+
+// findPendingExcess returns by how much the pending runs of a cell exceed its own.
+func (in *query) findPendingExcess(r *registry.Record) proto.Bytes {
+	inRerun := jobchange.FindExcess(findRerun(in.View, r), r)
+	return max(inRerun, jobchange.FindSpotCheckExcess(in.View, r))
+}
+
+// coverRunsOfInputs raises the quota of a job with many inputs if one of them alone has needed more. That quota comes
+// from a memory model, which knows one recording of a size at most, and may stand in for a newer version's.
+func (in *query) coverRunsOfInputs(r answer.Recommendation, lengths []int) answer.Recommendation {
+	versions := []versionCells{{cells: in.scope.cells}}
+	if f, isFleet := in.scope.source.(*Fleet); isFleet {
+		own := registry.Record{Cell: in.scope.cell(in.q)}
+		versions = append(versions, f.listOtherVersions(in.q.Origin, own.Group())...)
+	}
+	var most proto.Bytes
+	for i, version := range versions {
+		for record := range version.cells.in(everywhere()) {
+			_, isInput := slices.BinarySearch(lengths, record.Cell.SeqLen)
+			isLikeJob := record.Cell.Batch == in.q.Batch && in.sameSettings(record) && in.isOfTorch(record)
+			isInUse := isInput && (i == 0 || in.View.HasVersionOf(record))
+			if isInUse && isLikeJob {
+				need := cmp.Or(in.needOf(record), in.underQuotaKind(findRecordedPeak(record)))
+				most = max(most, need+in.findPendingExcess(record))
+			}
+		}
+	}
+	if most <= r.Quota {
+		return r
+	}
+	return addChange(r, (most - r.Survive).RoundUp(r.Step), 0, "a run of one of these inputs took this much more")
+}
+
+// findRecordedPeak returns a cap under which all recordings of a cell pass, or 0 if it has none.
+func findRecordedPeak(r *registry.Record) proto.Bytes {
+	run := r.Recording()
+	if run == nil || run.Meters.PeakReserved == nil {
+		return 0
+	}
+	return *run.Meters.PeakReserved + r.Excess()
 }
 
 // findRerun returns the measurement that is about to replace a cell's, or nil.
@@ -49,8 +94,8 @@ func (f *Fleet) listPending(g Group, like proto.Coefficients) []*registry.Record
 			records = append(records, r)
 		}
 	}
-	for _, version := range f.listVersionsWithoutFormula(like) {
-		if f.mayStandIn(like, version.workload) {
+	for _, version := range f.listOtherVersions(like.Origin, like.Group) {
+		if !f.hasFormula(like, version.workload) && f.mayStandIn(like, version.workload) {
 			records = slices.AppendSeq(records, version.cells.in(everywhere()))
 			records = append(records, jobchange.ListCheckedCells(f.View, version.workload)...)
 		}
@@ -69,17 +114,17 @@ type versionCells struct {
 	cells    *cells
 }
 
-// listVersionsWithoutFormula returns the other versions of a formula's job that have runs, but no such formula.
-func (f *Fleet) listVersionsWithoutFormula(like proto.Coefficients) (versions []versionCells) {
-	workload, own := keysOf(like.Origin, like.Group)
-	job := like.Group.Workload.WithoutVersion()
+// listOtherVersions returns the other versions of a group's job that have run on its GPU model and driver.
+func (f *Fleet) listOtherVersions(origin proto.Origin, g proto.Group) (versions []versionCells) {
+	workload, own := keysOf(origin, g)
+	job := g.Workload.WithoutVersion()
 	x := f.lockIndex()
 	defer x.mu.Unlock()
 	for variant, k := range x.subjects[workload] {
 		variant.params = own.params
 		w := k.group.Workload
 		isOfJob := variant == own && k.cells != nil && w.WithoutVersion().Equal(job)
-		if isOfJob && !w.Equal(like.Group.Workload) && !f.hasFormula(like, w) {
+		if isOfJob && !w.Equal(g.Workload) {
 			versions = append(versions, versionCells{w, k.cells.seal()})
 		}
 	}
@@ -129,7 +174,7 @@ func (g Group) findPendingNeed(r *registry.Record) pendingNeed {
 		need.least = r.AllocatorNeed()
 	default:
 		need.least = *cmp.Or(run.Meters.PeakAllocated, new(proto.Bytes)) + r.Excess()
-		need.enough = *cmp.Or(run.Meters.PeakReserved, new(proto.Bytes)) + r.Excess()
+		need.enough = findRecordedPeak(r)
 	}
 	need.enough = max(need.enough, need.least)
 	return need
@@ -139,7 +184,8 @@ func (g Group) findPendingNeed(r *registry.Record) pendingNeed {
 func (f *Fleet) raiseToPendingRuns(g Group, set formulaset.Set) formulaset.Set {
 	needs := lists.Map(f.listPending(g, set[0]), g.findPendingNeed)
 	slices.SortFunc(needs, func(a, b pendingNeed) int {
-		return cmp.Or(cmp.Compare(b.enough, a.enough), cmp.Compare(b.least, a.least), a.seqLen-b.seqLen, a.batch-b.batch)
+		byNeed := cmp.Or(cmp.Compare(b.enough, a.enough), cmp.Compare(b.least, a.least))
+		return cmp.Or(byNeed, a.seqLen-b.seqLen, a.batch-b.batch)
 	})
 	for _, need := range needs {
 		served, isInDomain := findServed(set, need.seqLen, need.batch)

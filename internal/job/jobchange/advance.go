@@ -107,7 +107,7 @@ func compareCells(v registry.View, check *registry.SpotCheck) findings {
 		verdict, why := compareCell(r, old, rulesOf(v, check, anyVaries))
 		switch verdict {
 		case same:
-			found.addSame(v.Jobs.Known[check.Job], r, old, findHigherRuns(v, r, old))
+			found.addSame(v.Jobs.Known[check.Job], r, old)
 		case different:
 			found.difference = cmp.Or(found.difference, why)
 		case failed:
@@ -138,20 +138,19 @@ func (f *findings) countRuns(r *registry.Record) {
 
 func quote(run registry.Run) string { return cmp.Or(run.Why, string(run.Outcome)) }
 
-// addSame notes that a cell's copy is of the old one's version, which gets its higher runs. job and old may be nil.
-func (f *findings) addSame(job *registry.Job, r, old *registry.Record, higher []registry.Run) {
+// addSame notes that a cell's copy is of the old one's version. job and old may be nil.
+func (f *findings) addSame(job *registry.Job, r, old *registry.Record) {
 	f.varies = f.varies || r.Recheck.Recordings > 1
 	if job == nil || old == nil {
 		return
 	}
-	if higher != nil || slices.ContainsFunc(r.Runs, isRunOf(old)) {
+	if old.Recording() != nil && FindExcess(r, old) > 0 {
 		f.higher = r.Cell.String() + " took more than in any earlier run"
 	}
 	// A run that filled the card says which copy it was, too.
 	ran := cmp.Or(findMaker(r).Copy, r.Runs[len(r.Runs)-1].Copy)
 	confirmation := confirm(job, old, ran)
-	confirmation.Runs = higher
-	if higher != nil || !slices.Equal(confirmation.Alike, old.Alike) {
+	if !slices.Equal(confirmation.Alike, old.Alike) {
 		f.confirmations = append(f.confirmations, confirmation)
 	}
 }

@@ -16,7 +16,7 @@ func findHigherRuns(v registry.View, r, old *registry.Record) []registry.Run {
 		return nil
 	}
 	highest := findHighestRun(r, old)
-	if isRunOf(old)(highest) {
+	if slices.ContainsFunc(old.Runs, func(own registry.Run) bool { return own.Task == highest.Task }) {
 		return nil
 	}
 	return []registry.Run{highest}
@@ -36,12 +36,6 @@ func peaksOf(r *registry.Record) proto.Meters {
 		return run.Meters
 	}
 	return proto.Meters{PeakAllocated: &cmp.Or(r.Prediction, &proto.Prediction{}).PeakAllocated}
-}
-
-func isRunOf(r *registry.Record) func(registry.Run) bool {
-	return func(run registry.Run) bool {
-		return slices.ContainsFunc(r.Runs, func(own registry.Run) bool { return own.Task == run.Task })
-	}
 }
 
 // FindExcess returns by how much the runs of one cell exceed all those of another, or 0. Either may be nil.

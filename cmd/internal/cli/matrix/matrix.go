@@ -149,7 +149,8 @@ same file twice is safe: you get the same sweep, and finished cells do not run a
 With --remeasure they do, as after a firmware change. Earlier sweeps keep their results,
 and matrix diff compares the new ones with them. Without FILE, --remeasure runs every
 sweep that cluster status calls out of date, and each size that jobs have reported as too
-tight; --json prints one document for each.
+tight; --json prints one document for each. A cell whose runs have varied keeps the highest
+of them; if the job needs less now, give FILE with --remeasure and --again.
 
 A matrix without target.gpu runs on every GPU model that has an agent.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {

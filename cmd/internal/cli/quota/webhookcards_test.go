@@ -71,7 +71,8 @@ func TestPodIsToldOfAnotherJobAndCanAskForMore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pod := webhook.Question{Workload: "fold", GPU: "L4", Lengths: "64", Format: "kubernetes", Hook: true, Margin: "1GiB"}
+	pod := webhook.Question{Workload: "fold", GPU: "L4", Lengths: "64", Format: "kubernetes", Hook: true}
+	pod.Margin = "1GiB"
 	spec, err := webhookFlags{}.answer(t.Context(), client, pod, jobreport.Fleet{})
 	if err != nil || spec.Bytes != int64(1524*proto.MiB) {
 		t.Fatalf("the cap is %d (%v)", spec.Bytes, err)
