@@ -77,6 +77,9 @@ func findRecordedPeak(r *registry.Record) proto.Bytes {
 
 // findRerun returns the measurement that is about to replace a cell's, or nil.
 func findRerun(v registry.View, r *registry.Record) *registry.Record {
+	if r.Replaced == 0 && !r.RecordsItself { // a reported size records itself, and is replaced without that mark
+		return nil
+	}
 	newest := v.Records.Get(r.Key)
 	if newest == nil || newest.InForce() == newest {
 		return nil
