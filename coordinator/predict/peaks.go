@@ -154,7 +154,7 @@ func (p *peakFit) describe(m fit.Model) (proto.Coefficients, error) {
 	if p.fixed > 0 {
 		widenConstant(c, p.fixed)
 	}
-	doubted, err := p.encode(storedModel{m, formulaset.FindDoubts(c, p.outside, p.fixedAtEnds)})
+	doubted, err := p.encode(storedModel{m, formulaset.FindDoubts(c, p.outside, p.weights, p.fixedAtEnds)})
 	c.Model = doubted.Model
 	return c, err
 }

@@ -73,11 +73,12 @@ type Doubts struct {
 
 // FindDoubts judges a new fit of allocated peaks. modelled is the fixed memory that a memory model shows at some sizes,
 // if any. Where the fit agrees with that closely, it does not matter that other constants would fit the peaks too.
-func FindDoubts(peak proto.Coefficients, context proto.Bytes, modelled []proto.Bytes) Doubts {
+// weights are those that the runs reported, or 0.
+func FindDoubts(peak proto.Coefficients, context, weights proto.Bytes, modelled []proto.Bytes) Doubts {
 	split := splitPeak(peak, context)
 	whole := split.Overhead
 	if !split.WeightsMeasured {
-		whole += split.Weights
+		whole += max(0, split.Weights-weights)
 	}
 	differs := func(fixed proto.Bytes) bool {
 		return math.Abs(float64(fixed-peak.Bytes(0, 0))) > mostOverheadError/2*float64(whole)

@@ -57,7 +57,7 @@ func TestLengthsCloseTogetherGiveNoSplit(t *testing.T) {
 	if earlier := (Set{stored, reserveFor("1", 1576)}).WithSplit(nil)[1]; earlier.Split == nil {
 		t.Error("a fit that an earlier release has stored lost its split")
 	}
-	model, err := json.Marshal(FindDoubts(stored, 700*proto.MiB, nil))
+	model, err := json.Marshal(FindDoubts(stored, 700*proto.MiB, 0, nil))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,9 +74,18 @@ func TestAMemoryModelConfirmsAnUncertainOverhead(t *testing.T) {
 		peak.Terms[i].Lo = 0
 	}
 	for fixed, want := range map[proto.Bytes]bool{8027 * proto.MiB: false, 8100 * proto.MiB: true} {
-		doubts := FindDoubts(peak, 700*proto.MiB, []proto.Bytes{8032 * proto.MiB, fixed})
+		doubts := FindDoubts(peak, 700*proto.MiB, 0, []proto.Bytes{8032 * proto.MiB, fixed})
 		if doubts.UncertainOverhead != want {
 			t.Errorf("a model with %s of fixed memory leaves %+v", fixed, doubts)
+		}
+	}
+}
+
+func TestAConstantBelowTheWeightsIsJudgedWithoutThem(t *testing.T) {
+	peak := proto.Coefficients{Terms: []proto.Term{{Name: "weights", Value: 7884 * mib, Lo: 7878 * mib, Hi: 8077 * mib}}}
+	for weights, want := range map[proto.Bytes]bool{0: false, 8045 * proto.MiB: true} {
+		if doubts := FindDoubts(peak, 700*proto.MiB, weights, nil); doubts.UncertainOverhead != want {
+			t.Errorf("weights of %s leave %+v", weights, doubts)
 		}
 	}
 }
