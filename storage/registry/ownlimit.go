@@ -10,7 +10,8 @@ import (
 // isExceededBy reports whether a cell's boundary lies above the sweep's quota.max. A cell is searched as far as any
 // of its sweeps allows, so it fails only in the status of this one, and its result goes on answering questions.
 func (s *Sweep) isExceededBy(r *Record) bool {
-	if s.Search.Max == 0 || r.Settled == nil {
+	wasSearchedFurther := s.Search.Max > 0 && r.Search.Max != s.Search.Max
+	if !wasSearchedFurther || r.Settled == nil {
 		return false
 	}
 	smallestTried := s.Search.Min.RoundUp(cmp.Or(r.Cell.Step, proto.DefaultStep))
