@@ -50,7 +50,6 @@ target: {gpu: NVIDIA GeForce RTX 5090}
 
 // The cell has the allocator settings of the example rtx5090.
 func TestSweepOnAVirtualRTX5090(t *testing.T) {
-	t.Parallel()
 	const axes = `axes:
   seq_len: 256
   driver: installed
