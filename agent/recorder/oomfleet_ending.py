@@ -199,6 +199,8 @@ class Ending:
                 quietly(self.ended.release)
             if self.done.acquire(timeout=max(0, self.deadline - time.monotonic())):
                 self.done.release()
+            else:
+                self.origin.give_up()
         except BaseException:  # noqa: BLE001, S110  Ctrl-C ends the wait, and the job ends as it was going to
             pass
 

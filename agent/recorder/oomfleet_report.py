@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from _thread import allocate_lock  # now, before gevent can replace it
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -10,6 +11,8 @@ if TYPE_CHECKING:
 
 # Coordinators before 0.10.0 refuse a report with these fields.
 NEWER_FIELDS = ("duration_seconds", "reserve_bytes", "card_bytes")
+# Loading certificates takes milliseconds, unless the machine is overloaded or their file system hangs.
+LOADING_SECONDS = 5
 
 
 def is_reporting_off() -> bool:
@@ -41,6 +44,8 @@ class Origin:
         self.token = os.environ.get("OOMFLEET_TOKEN", "")
         self.token_file = self.find_file("OOMFLEET_TOKEN_FILE")
         self.ca_file = self.find_file("OOMFLEET_CA")
+        self.loading = allocate_lock()
+        self.has_given_up = False
 
     @staticmethod
     def find_file(variable: str) -> str:
@@ -71,6 +76,13 @@ class Origin:
         report["reserve_bytes"] = self.job.get("reserve_bytes", 0)
         if self.post(report, deadline) == 422:
             self.post({name: value for name, value in report.items() if name not in NEWER_FIELDS}, deadline)
+
+    def give_up(self) -> None:
+        """Lets the process exit during a report. OpenSSL frees its data at exit, which crashes a thread that loads
+        certificates. So this waits for such a thread, and keeps the lock."""
+        if not self.has_given_up:
+            self.has_given_up = True
+            self.loading.acquire(timeout=LOADING_SECONDS)
 
     def post(self, report: dict[str, Any], deadline: float) -> int:
         """Tries the coordinators in turn, but never after one may have counted the report. Returns its status, or 0."""
@@ -109,7 +121,9 @@ class Origin:
             headers["Authorization"] = "Bearer " + token
         connection: http.client.HTTPConnection
         if url.scheme == "https":
-            connection = http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self.load_authorities())
+            with self.loading:
+                context = self.load_authorities()
+            connection = http.client.HTTPSConnection(url.netloc, timeout=timeout, context=context)
         elif not token or self.job.get("insecure") or is_local:
             connection = http.client.HTTPConnection(url.netloc, timeout=timeout)
         else:

@@ -72,6 +72,25 @@ func TestReportOverTLS(t *testing.T) {
 	}
 }
 
+// OpenSSL would crash the job if it exited meanwhile.
+func TestJobDoesNotExitWhileCertificatesAreLoaded(t *testing.T) {
+	t.Parallel()
+	const slowCertificates = `import ssl
+def load_slowly(context):
+    os.write(1, b"loading, ")
+    time.sleep(2)
+    os.write(1, b"loaded")
+ssl.SSLContext.load_default_certs = load_slowly
+`
+	server := httptest.NewTLSServer(&inbox{})
+	defer server.Close()
+	fleet := jobreport.Fleet{Servers: []string{server.URL}}
+	got := job{python: "python3", script: slowCertificates + use}.underCap(t, fleet).run(t)
+	if want := (ending{status: "exit status 0", stdout: "loading, loaded"}); got != want {
+		t.Errorf("the job ended with %+v, want %+v", got, want)
+	}
+}
+
 func answerWith(status int, body string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
