@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -20,6 +21,8 @@ type Index struct {
 	streams  cache.Cache[streamKey, fitting]
 	verdicts cache.Cache[trustKey, bool]
 	pools    poolCache
+	// builtInReplays serves those who have no library, such as the readers of formulas.
+	builtInReplays replay.Answers
 
 	mu           sync.Mutex // guards the fields below, and the contents of subjects
 	records      registry.Records

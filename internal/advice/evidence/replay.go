@@ -84,7 +84,11 @@ func (in *query) replayBuiltIn(m *workloads.Model, floor proto.Bytes) (proto.Pre
 	q.EdgesOnly = true
 	q.Floor = max(floor, q.Floor)
 	q.Ceiling = in.options.Ceiling
-	return in.replayer().Predict(memorymodel.Model{Digest: m.Digest(), Family: m.Family()}, q)
+	replayer := in.replayer()
+	if replayer.Answers == nil {
+		replayer.Answers = &in.Index.builtInReplays
+	}
+	return replayer.Predict(memorymodel.Model{Digest: m.Digest(), Family: m.Family()}, q)
 }
 
 // useReplay takes a simulation's result as the job's memory need, and cites the trace or model that was simulated. It
