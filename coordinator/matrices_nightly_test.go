@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// Seeds 1 and 79 found wrong overheads, and seed 82 has a quota that rises to its true boundary.
+// Seeds 1 and 79 found wrong overheads. In seed 60 a formula shifts, and in 82 a quota rises to its true boundary.
 func TestMatricesThatOnceFailed(t *testing.T) {
-	for _, seed := range []uint64{1, 79, 82} {
+	for _, seed := range []uint64{1, 60, 79, 82} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
 	}
 }

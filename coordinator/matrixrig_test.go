@@ -210,9 +210,6 @@ func (r *matrixRig) checkSplit(split proto.Split, c proto.Cell) {
 
 // checkNothingRose compares the answers for a sweep's sizes with those of an earlier state of the fleet.
 func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) {
-	// A formula is the envelope that wastes least on average. With a wider range or other sizes in its sample, it is
-	// cut elsewhere and touches other sizes, so it may rise a little where it used to touch.
-	const refitTolerance = 0.01
 	now := r.adviser()
 	if why := r.findRunThatNeededMore(before); why != "" {
 		r.t.Log(why)
@@ -234,8 +231,15 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 		piece, hasFormula := findFormula(now, c)
 		was := oldPiece.Bytes(c.SeqLen, c.Batch)
 		is := piece.Bytes(c.SeqLen, c.Batch)
-		if hadFormula && (!hasFormula || float64(is) > (1+refitTolerance)*float64(was)) {
-			r.t.Errorf("the formula of %s went from %s to %s", c, was, is)
+		if !hadFormula || (hasFormula && is <= was) {
+			continue
+		}
+		// A formula has at most twelve pieces, so one for a wider range is cut elsewhere and touches other sizes.
+		// It may then rise where it used to touch, but by no more than the waste that it states.
+		rise := float64(is)/float64(was) - 1
+		r.t.Logf("the formula of %s went from %s to %s, by %.2f %%", c, was, is, 100*rise)
+		if !hasFormula || rise > piece.ResidualMaxRel {
+			r.t.Errorf("it has no formula now, or states a waste of only %.2f %%", 100*piece.ResidualMaxRel)
 		}
 	}
 }
