@@ -53,8 +53,9 @@ wheel: build ## only the wheel, with both programs and the Python client, in dis
 	python3 deploy/package/wheel.py dist/root/usr/bin dist "$$(deploy/package/version "$$(bin/fleetctl version | cut -d ' ' -f 2)")" $(ARCH)
 
 # The packages that take longest start first, so that the others run meanwhile.
+SLOWEST := ./storage/raftnode ./coordinator ./cmd/fleetctl ./queue/natsq ./coordinator/api ./cmd/internal/devfleet
 test: ## the quick tests, with one whole fleet; no GPU, no Docker
-	. .ci/env; go test -vet=off $(TESTFLAGS) ./coordinator ./cmd/fleetctl ./cmd/internal/devfleet ./queue/natsq ./...
+	. .ci/env; go test -vet=off $(TESTFLAGS) $(SLOWEST) ./...
 
 test-long: ## the long tests: more seeds, fleets while their parts die, the web UI in Chromium, real torch; also ONLY=dir
 	@.ci/long long $(TESTFLAGS)
