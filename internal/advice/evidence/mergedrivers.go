@@ -58,8 +58,8 @@ type answerOrRefusal struct {
 
 // raiseToDriver raises each merged formula to a driver's groups, or else to an estimate from its base. It reports
 // whether no estimate was needed.
-func (m driverMerge) raiseToDriver(merged, base formulaset.Set, groups []formulaset.Set, driver string) (complete bool) {
-	complete = true
+func (m driverMerge) raiseToDriver(merged, base formulaset.Set, groups []formulaset.Set, driver string) bool {
+	complete := true
 	for i := range merged {
 		if !merged[i].IsLimit() { // it was left out for an earlier driver
 			continue

@@ -82,7 +82,8 @@ func TestAMemoryModelConfirmsAnUncertainOverhead(t *testing.T) {
 }
 
 func TestAConstantBelowTheWeightsIsJudgedWithoutThem(t *testing.T) {
-	peak := proto.Coefficients{Terms: []proto.Term{{Name: "weights", Value: 7884 * mib, Lo: 7878 * mib, Hi: 8077 * mib}}}
+	fitted := proto.Term{Name: "weights", Value: 7884 * mib, Lo: 7878 * mib, Hi: 8077 * mib}
+	peak := proto.Coefficients{Terms: []proto.Term{fitted}}
 	for weights, want := range map[proto.Bytes]bool{0: false, 8045 * proto.MiB: true} {
 		if doubts := FindDoubts(peak, 700*proto.MiB, weights, nil); doubts.UncertainOverhead != want {
 			t.Errorf("weights of %s leave %+v", weights, doubts)
