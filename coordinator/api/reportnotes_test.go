@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"fmt"
 	"net/url"
 	"strings"
 	"testing"
@@ -61,6 +62,35 @@ func TestTheRolloutReportOfAMissNamesTheSizesThatMoved(t *testing.T) {
 	for _, row := range found.Report.Limits {
 		if row.ChangeCap == strings.HasPrefix(row.Cell, "L300") {
 			t.Errorf("the row of %s has change_cap %v", row.Cell, row.ChangeCap)
+		}
+	}
+	if table := fmt.Sprint(found.Report.Table()); strings.Contains(table, "fails") {
+		t.Errorf("no size has failed, and the table is %s", table)
+	}
+	if !strings.Contains(found.Title(), cell(1000).Workload.Name) {
+		t.Errorf("the heading is %q", found.Title())
+	}
+}
+
+func TestTheListOfRolloutsFollowsTheAnswersOfAMiss(t *testing.T) {
+	c := newCluster(t)
+	client := c.client(c.serve("n1", nil))
+	missed := cell(1000)
+	gpu := registry.Sighting{ID: "gpu", Origin: proto.OriginMeasured, Online: true}
+	gpu.Stack = proto.Stack{GPU: missed.GPU, Driver: missed.Driver}
+	c.apply(registry.Command{UpdateInventory: &registry.UpdateInventory{Seen: []registry.Sighting{gpu}}})
+	c.apply(registry.Command{AddSweep: &registry.AddSweep{
+		ID: "miss", Name: "miss", Origin: gpu.Origin, Cells: []proto.Cell{missed}, Reported: &registry.ReportedSize{},
+	}})
+	small := registry.Answer{Boundary: proto.GiB, Cap: proto.GiB}
+	large := registry.Answer{Boundary: 2 * proto.GiB, Cap: 2 * proto.GiB}
+	for want, after := range map[string]registry.Answer{"is gone": {}, "has risen": large, "No change": small} {
+		set := registry.SetReportedSize{Sweep: "miss", Size: registry.ReportedSize{Missed: true, Compared: true}}
+		set.Size.Answers = []registry.AnswerChange{{SeqLen: 1000, Batch: 1, Before: small, After: after}}
+		c.apply(registry.Command{UpdateSuspicions: &registry.UpdateSuspicions{Sizes: []registry.SetReportedSize{set}}})
+		list, err := client.Rollouts(t.Context())
+		if err != nil || len(list.Rollouts) != 1 || !strings.Contains(list.Rollouts[0].Conclusion, want) {
+			t.Errorf("the list has %+v (%v), want %q", list.Rollouts, err, want)
 		}
 	}
 }

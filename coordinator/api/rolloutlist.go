@@ -110,6 +110,8 @@ type conclusionBasis struct {
 	comparison                rollout.Comparison
 	restored, results, fitted uint64
 	differing                 string
+	// reported has the answers of a correction, which follow the fits a little later. Each change replaces it.
+	reported *registry.ReportedSize
 }
 
 // isRollout reports whether a comparison with this conclusion is listed.
@@ -248,6 +250,7 @@ func summarizeStacks(view registry.View, agents []proto.AgentInfo) map[[2]string
 // basisOf returns what the conclusion of a comparison rests on.
 func basisOf(view registry.View, c rollout.Comparison, stacks map[[2]string]stackSummary) conclusionBasis {
 	basis := conclusionBasis{comparison: c, restored: view.Restored, differing: stacks[[2]string{c.To.GPU, c.To.Driver}].differing}
+	basis.reported = view.Sweeps[c.After].Reported
 	add := func(sweep *registry.Sweep, on proto.Stack) {
 		fitted := stacks[[2]string{on.GPU, on.Driver}].fitted
 		for _, id := range sweep.Cells {

@@ -89,7 +89,8 @@ func (s ReportedSize) Sweep(v registry.View, reported registry.ReportedSize) reg
 }
 
 // ListCompared returns the sizes whose answers a miss might move, the reported one first: the nearest swept lengths and
-// batch sizes, those halfway between, and some beyond them all.
+// batch sizes, those halfway between, and some beyond them all. The reported batch size may have had no answers, so the
+// lengths are also taken at another one.
 func (s ReportedSize) ListCompared() []registry.AnswerChange {
 	length := s.Cell.SeqLen
 	batch := s.Cell.Batch
@@ -102,7 +103,25 @@ func (s ReportedSize) ListCompared() []registry.AnswerChange {
 	for _, other := range listAround(batch, batches) {
 		sizes = append(sizes, registry.AnswerChange{SeqLen: length, Batch: other})
 	}
+	if otherBatch, found := findMostSwept(batch, batches); found {
+		for _, other := range listAround(length, lengths) {
+			sizes = append(sizes, registry.AnswerChange{SeqLen: other, Batch: otherBatch})
+		}
+	}
 	return sizes
+}
+
+// findMostSwept returns the value other than own that has the most cells, and among equals the nearest.
+func findMostSwept(own int, swept []int) (value int, found bool) {
+	others := lists.Keep(swept, func(value int) bool { return value != own })
+	if len(others) == 0 {
+		return 0, false
+	}
+	distance := func(value int) int { return max(value-own, own-value) }
+	most := slices.MinFunc(lists.Group(others, func(value int) int { return value }), func(a, b []int) int {
+		return cmp.Or(len(b)-len(a), distance(a[0])-distance(b[0]), a[0]-b[0])
+	})
+	return most[0], true
 }
 
 // listAround returns some of the swept values and of those halfway between, without own. Memory models also answer
