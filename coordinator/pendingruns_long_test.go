@@ -49,10 +49,13 @@ func TestRunsCountAtOnceAndForGood(t *testing.T) {
 	memory := newCardMemory()
 	for name, test := range map[string]func(*testing.T, *cardMemory){
 		"the formula covers an edit's runs at every step":   testFormulaCoversEdit,
+		"answers cover weights that grow during a check":    testWeightsGrowDuringCheck,
+		"the size of a check run rises with its neighbours": testCheckRunRisesWithCells,
 		"a cancelled check hands its run to a new version":  testRunOfCancelledCheck,
 		"an interrupted check hands its run to the old one": testRunOfInterruptedCheck,
 		"a rollback ends what a cancelled check has raised": testRollbackAfterCancel,
 		"a miss's report has every size that has moved":     testReportOfMiss,
+		"a miss at an unswept batch size has a report":      testReportOfUnsweptBatch,
 		"a miss's report follows a further miss":            testReportFollowsAnswers,
 		"a leader that stops stores its last reports":       testLastReportsAreStored,
 		"a job with many inputs covers the runs of each":    testRangeCoversRuns,
@@ -77,6 +80,72 @@ func testFormulaCoversEdit(t *testing.T, memory *cardMemory) {
 	}
 	r.settleAboveRuns()
 	r.wantReserve(64, largeReserve)
+}
+
+// wantGrown fails unless the quota and the formula of some lengths cover 600 MiB more than a boundary for each.
+func (r *rig) wantGrown(boundaries map[int]proto.Bytes) {
+	r.t.Helper()
+	caps := r.servedCaps()
+	for length, boundary := range boundaries {
+		need := boundary + 600*proto.MiB
+		if got := r.quotaOf(length).AllocatorCap; got < need {
+			r.t.Errorf("length %d needs %s, and its cap is %s", length, need.InMiB(), got.InMiB())
+		}
+		for _, c := range caps {
+			if got := c.Bytes(length, 1); c.Domain.Contains(length, 1) && got < need {
+				r.t.Errorf("length %d needs %s, and the formula gives %s", length, need.InMiB(), got.InMiB())
+			}
+		}
+	}
+}
+
+// stepUntilRunsOf lets the fleet work until the first GPU has recorded some lengths.
+func (r *rig) stepUntilRunsOf(lengths ...int) {
+	r.t.Helper()
+	for _, length := range lengths {
+		isOfLength := func(run rigRecording) bool { return run.cell.SeqLen == length }
+		for !slices.ContainsFunc(r.gpus[0].job.recordings, isOfLength) {
+			r.stepUntilRun()
+		}
+	}
+}
+
+func testWeightsGrowDuringCheck(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 71)
+	r.send(r.reportAt(71, jobreport.OutOfMemory))
+	r.stepUntilRun()
+	r.gpus[0].job.recordings = nil
+	r.holdMore(600 * proto.MiB)
+	r.step()
+	between := map[int]proto.Bytes{66: r.quotaOf(66).Survive, 69: r.quotaOf(69).Survive}
+	r.elect()
+	r.stepUntilRunsOf(64, 68, 71, 72)
+	r.wantGrown(between)
+	for r.lastSpotCheck().IsRunning() {
+		r.step()
+	}
+	r.must(r.findAnswerBelowRun()) // the new version does not have the reported size yet
+	job := quota.Job{Question: questionAbout(72), Lengths: []int{64, 71, 72}}
+	if a, err := r.fullAdviser().Answer(job); err == nil && a.Card < largeReserve {
+		t.Errorf("a job with many inputs gets %s", a.Card.InMiB())
+	}
+	r.step()
+	r.must(r.findAnswerBelowRun())
+}
+
+func testCheckRunRisesWithCells(t *testing.T, memory *cardMemory) {
+	r := newRig(t, memory, sameDriver(1)...)
+	r.install(smallScript)
+	r.submitPolicy("seq_len: [64, 66], driver: installed", "checks: 1, certify: none")
+	r.settle()
+	if !slices.ContainsFunc(r.takeRuns(), func(c proto.Cell) bool { return c.SeqLen == 65 }) {
+		t.Fatal("length 65 has had no check run")
+	}
+	between := map[int]proto.Bytes{65: r.quotaOf(65).Survive}
+	r.install(smallScript + "# with larger weights")
+	r.holdMore(600 * proto.MiB)
+	r.stepUntilRunsOf(64, 66)
+	r.wantGrown(between)
 }
 
 // newEditRig returns a fleet whose spot check of an edit has made one run, which took a little more than any later one.
@@ -180,6 +249,28 @@ func testReportOfMiss(t *testing.T, memory *cardMemory) {
 	}
 }
 
+func testReportOfUnsweptBatch(t *testing.T, memory *cardMemory) {
+	r := newMissRig(t, memory, 66)
+	report := r.reportAt(66, jobreport.OutOfMemory)
+	report.Question.Batch = 3
+	r.send(report)
+	r.restLong()
+	all := r.rollouts()
+	if len(all) != 1 {
+		t.Fatalf("the rollouts are %+v", all)
+	}
+	rows := r.replica.View().Sweeps[all[0].After].Reported.Answers
+	for _, length := range []int{65, 66, 67} {
+		now := r.quotaOf(length).AllocatorCap
+		isCurrent := func(row registry.AnswerChange) bool {
+			return row.SeqLen == length && row.Batch == 1 && row.After.Cap == now
+		}
+		if !slices.ContainsFunc(rows, isCurrent) {
+			t.Errorf("no row has the cap of length %d at batch 1: %+v", length, rows)
+		}
+	}
+}
+
 func testReportFollowsAnswers(t *testing.T, memory *cardMemory) {
 	r := newMissRig(t, memory, 65)
 	r.send(r.reportAt(65, jobreport.OutOfMemory))
@@ -212,10 +303,7 @@ func testRangeCoversRuns(t *testing.T, memory *cardMemory) {
 	r := newPolicyRig(t, memory, 1, "seq_len: [64, 66, 68, 70, 72], driver: installed")
 	r.install(largeScript + onlyAt(66))
 	job := quota.Job{Question: questionAbout(72), Lengths: []int{64, 66, 72}}
-	isLarge := func(run rigRecording) bool { return run.cell.SeqLen == 66 }
-	for !slices.ContainsFunc(r.gpus[0].job.recordings, isLarge) {
-		r.stepUntilRun()
-	}
+	r.stepUntilRunsOf(66)
 	for range 3 { // the spot check has the run at first, and then the new version
 		if a, err := r.fullAdviser().Answer(job); err != nil || a.Card < largeReserve {
 			t.Fatalf("the reserve is %s (%v)", a.Card.InMiB(), err)

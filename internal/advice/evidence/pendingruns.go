@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -21,17 +22,47 @@ import (
 // coverPendingRuns raises a quota to the pending runs of its size or, if that has no cell, of the lengths beside it.
 func (in *query) coverPendingRuns(r answer.Recommendation, here []*registry.Record) answer.Recommendation {
 	why := "a newer run of this size took this much more"
-	if len(here) == 0 && r.Stream == nil {
+	excess := in.findExcess(here, in.findPendingExcess)
+	if r.Stream == nil && !slices.ContainsFunc(here, isCell) {
 		shorter := in.findSwept(proto.Range{1, in.q.SeqLen}, only(in.q.Batch), true)
 		longer := in.findSwept(from(in.q.SeqLen), only(in.q.Batch), false)
-		here = lists.Keep([]*registry.Record{shorter, longer}, func(r *registry.Record) bool { return r != nil })
-		why = "a newer run of the next swept length took this much more"
+		beside := lists.Keep([]*registry.Record{shorter, longer}, func(r *registry.Record) bool { return r != nil })
+		if more := in.findExcess(beside, in.findPendingExcess); more > excess {
+			excess = more
+			why = "a newer run of the next swept length took this much more"
+		}
+		if peak := in.findPeakWithoutCell([]int{in.q.SeqLen}); peak > r.Quota+excess {
+			excess = peak - r.Survive
+			why = "a spot check's run of this size took this much more"
+		}
 	}
-	excess := in.findExcess(here, in.findPendingExcess)
 	if excess == 0 {
 		return r
 	}
 	return addChange(r, excess.RoundUp(r.Step), 0, why)
+}
+
+// isCell reports whether a record is more than a check run, which no spot check repeats.
+func isCell(r *registry.Record) bool { return !r.IsCheck() }
+
+// findPeakWithoutCell returns the most that spot checks have recorded at those of some sorted lengths that have no
+// cell. A new version gets its reported sizes later than the cells of its matrix.
+func (in *query) findPeakWithoutCell(lengths []int) (most proto.Bytes) {
+	own := in.scope.cell(in.q)
+	for _, r := range jobchange.ListInheritedCells(in.View, own.Workload) {
+		c := r.Cell
+		_, isAsked := slices.BinarySearch(lengths, c.SeqLen)
+		hasSize := isAsked && c.Batch == own.Batch && c.ChunkSize == own.ChunkSize
+		isOnPool := r.Key.Origin == in.q.Origin && c.GPU == own.GPU && c.Driver == own.Driver
+		hasSettings := in.sameSettings(r) && in.isOfTorch(r)
+		if !hasSize || !isOnPool || !hasSettings {
+			continue
+		}
+		if !slices.ContainsFunc(slices.Collect(in.scope.cells.in(atSize(c.SeqLen, c.Batch))), isCell) {
+			most = max(most, in.underQuotaKind(findRecordedPeak(r)))
+		}
+	}
+	return most
 }
 
 // findPendingExcess returns by how much the pending runs of a cell exceed its own.
@@ -48,7 +79,7 @@ func (in *query) coverRunsOfInputs(r answer.Recommendation, lengths []int) answe
 		own := registry.Record{Cell: in.scope.cell(in.q)}
 		versions = append(versions, f.listOtherVersions(in.q.Origin, own.Group())...)
 	}
-	var most proto.Bytes
+	most := in.findPeakWithoutCell(lengths)
 	for i, version := range versions {
 		for record := range version.cells.in(everywhere()) {
 			_, isInput := slices.BinarySearch(lengths, record.Cell.SeqLen)
@@ -160,6 +191,8 @@ func (f *Fleet) mayStandIn(c proto.Coefficients, version proto.Workload) bool {
 type pendingNeed struct {
 	seqLen, batch int
 	least, enough proto.Bytes
+	// excess is by how much they exceed the group's own result for the size, if it has one.
+	excess proto.Bytes
 }
 
 // findPendingNeed goes by the group's own result for the size if there is one, since a recording's peaks alone do not
@@ -169,8 +202,9 @@ func (g Group) findPendingNeed(r *registry.Record) pendingNeed {
 	own := lists.Keep(slices.Collect(g.in.scope.cells.in(atSize(need.seqLen, need.batch))), g.hasSettled)
 	switch run := r.Recording(); {
 	case len(own) > 0:
-		if excess := jobchange.FindExcess(r, own[0]); excess > 0 {
-			need.least = own[0].AllocatorNeed() + excess
+		need.excess = jobchange.FindExcess(r, own[0])
+		if need.excess > 0 {
+			need.least = own[0].AllocatorNeed() + need.excess
 		}
 	case run == nil:
 	case r.Settled != nil:
@@ -190,11 +224,46 @@ func (f *Fleet) raiseToPendingRuns(g Group, set formulaset.Set) formulaset.Set {
 		byNeed := cmp.Or(cmp.Compare(b.enough, a.enough), cmp.Compare(b.least, a.least))
 		return cmp.Or(byNeed, a.seqLen-b.seqLen, a.batch-b.batch)
 	})
+	fitted := set
 	for _, need := range needs {
 		served, isInDomain := findServed(set, need.seqLen, need.batch)
 		if isInDomain && need.least > served {
 			wanted := sizing.Size(sizing.Evidence{Boundary: need.enough}, cards.Card{}).Cap
 			set = raisePiece(set, need.seqLen, need.batch, wanted-served)
+		}
+	}
+	for _, need := range needs {
+		served, isInDomain := findServed(fitted, need.seqLen, need.batch)
+		if isInDomain && need.least > served && need.excess > 0 {
+			set = g.raiseBeside(set, fitted, need)
+		}
+	}
+	return set
+}
+
+// raiseBeside raises the pieces between a pending run and the next swept lengths by its excess, as their quotas are.
+// They may have no cell, and so no run of their own. fitted has the same pieces as they were before any pending run.
+func (g Group) raiseBeside(set, fitted formulaset.Set, need pendingNeed) formulaset.Set {
+	gap := from(1)
+	if shorter := g.in.findSwept(proto.Range{0, need.seqLen - 1}, only(need.batch), true); shorter != nil {
+		gap[0] = shorter.Cell.SeqLen + 1
+	}
+	if longer := g.in.findSwept(from(need.seqLen+1), only(need.batch), false); longer != nil {
+		gap[1] = longer.Cell.SeqLen - 1
+	}
+	for _, piece := range fitted.Target(proto.TargetCap) {
+		length := max(piece.Domain.SeqLen[0], gap[0])
+		isOnlyOfRun := piece.Domain.SeqLen == only(need.seqLen)
+		if length > gap[1] || !piece.Domain.Contains(length, need.batch) || isOnlyOfRun {
+			continue
+		}
+		served, _ := findServed(set, length, need.batch)
+		lack := piece.Bytes(length, need.batch) + need.excess - served
+		if lack > sizing.Script.ShareOf(served)/2 { // a smaller lack leaves half of the margin
+			lack = lack.RoundUp(proto.MiB)
+			why := fmt.Sprintf("lies beside a run that needed more, so its row is %d MiB higher until the next fit",
+				lack/proto.MiB)
+			set = markMissed(set, length, need.batch, lack, why)
 		}
 	}
 	return set

@@ -71,6 +71,16 @@ func ListCheckedCells(v registry.View, w proto.Workload) (records []*registry.Re
 	return records
 }
 
+// ListInheritedCells is ListCheckedCells for those spot checks that began before their copy got this version.
+func ListInheritedCells(v registry.View, w proto.Workload) (records []*registry.Record) {
+	for _, check := range listChecksOf(v, w) {
+		if !check.Workload.Equal(w) {
+			records = append(records, listRecords(v, check)...)
+		}
+	}
+	return records
+}
+
 // FindSpotCheckExcess returns by how much a cell's runs in spot checks exceed all its own. Answers add that until the
 // runs have been stored with a cell.
 func FindSpotCheckExcess(v registry.View, old *registry.Record) (most proto.Bytes) {
