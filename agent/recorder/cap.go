@@ -2,6 +2,7 @@ package recorder
 
 import (
 	"embed"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,10 +23,13 @@ func CapHook() string { return runner.InlineErrorWatch(inlineParts(hook)) }
 //go:embed oomfleet_*.py
 var hookParts embed.FS
 
-// inlineParts replaces each one-line import from a part of the hook with that part's text.
+// wrappedImport matches an import from a part of the hook that the formatter has spread over several lines.
+var wrappedImport = regexp.MustCompile(`(?m)^(from oomfleet_\w+ import )\([^)]*\)`)
+
+// inlineParts replaces each import from a part of the hook with that part's text.
 func inlineParts(source string) string {
 	var whole strings.Builder
-	for line := range strings.Lines(source) {
+	for line := range strings.Lines(wrappedImport.ReplaceAllString(source, "$1")) {
 		module, _, _ := strings.Cut(strings.TrimPrefix(line, "from "), " import ")
 		if part, err := hookParts.ReadFile(module + ".py"); err == nil {
 			line = inlineParts(strings.Replace(string(part), "from __future__ import annotations\n", "", 1))

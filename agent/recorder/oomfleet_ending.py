@@ -11,7 +11,13 @@ from _thread import (  # now, before gevent can replace them
 
 from oomfleet_arrival import Arrival
 from oomfleet_errors import WrappedErrorWatch
-from oomfleet_exits import Dismissal, ExitWatch, SigtermWatch, find_uncaught_error, quietly
+from oomfleet_exits import (
+    Dismissal,
+    ExitWatch,
+    SigtermWatch,
+    find_uncaught_error,
+    quietly,
+)
 from oomfleet_report import Origin, find_driver_version
 
 TYPE_CHECKING = False
