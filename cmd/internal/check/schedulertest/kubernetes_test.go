@@ -131,10 +131,11 @@ func testKubernetes(t *testing.T, m *machine) {
 	for _, format := range []string{"kubernetes", "hami", "mps"} {
 		t.Run("a pod gets the form "+format, func(t *testing.T) { podGetsForm(t, m, format) })
 	}
-	t.Run("a pod explains its end and reports it", func(t *testing.T) { podReports(t, m, all) })
 	t.Run("two claims share a GPU, and a third waits", func(t *testing.T) { claimsShareAGPU(t, m) })
 	t.Run("HAMi shares the card", func(t *testing.T) { hamiShares(t, m) })
 	t.Run("KAI shares the card, under any torch", func(t *testing.T) { kaiShares(t, m) })
+	// From here on, pods of this size get a warning about the report.
+	t.Run("a pod explains its end and reports it", func(t *testing.T) { podReports(t, m, all) })
 	t.Run("a renewed certificate is read", func(t *testing.T) {
 		startPod(t, m, "deployment/webhook", "renewed", "--origin=simulated")
 		m.await(t, "oomfleet/quota-bytes", create("pod.yaml")...)

@@ -57,4 +57,6 @@ func podReports(t *testing.T, m *machine, coordinators string) {
 	t.Log(output)
 	contains(t, output, lastLine)
 	contains(t, m.run(t, "python3", "-c", readMetrics, coordinators), counted)
+	const note = "Warning: oomfleet: note: a cap of 11126 MiB was too low for another job"
+	m.await(t, note, create("reports.yaml")...)
 }
