@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// Seeds 1 and 79 found wrong overheads. In seed 60 a formula shifts, and in 82 a quota rises to its true boundary.
+// Seeds 1 and 79 found wrong overheads. In seed 60 a formula shifts, and in 4 and 82 a new model moves a quota.
 func TestMatricesThatOnceFailed(t *testing.T) {
-	for _, seed := range []uint64{1, 60, 79, 82} {
+	for _, seed := range []uint64{1, 4, 60, 79, 82} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
 	}
 }

@@ -224,6 +224,10 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 		if answer.Survive > old.Survive && r.isTrueBoundary(answer.Survive, c) {
 			continue // a memory model of the new recordings shows that the size needs more
 		}
+		if isSmallRiseByNewModel(old, answer) {
+			r.t.Logf("a new memory model moves the quota of %s from %s to %s", c, old.Quota, answer.Quota)
+			continue
+		}
 		if err != nil || answer.Quota > old.Quota {
 			r.t.Errorf("the quota of %s went from %s to %s: %v", c, describeQuota(old), describeQuota(answer), err)
 		}
@@ -247,6 +251,16 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 func (r *matrixRig) isTrueBoundary(boundary proto.Bytes, c proto.Cell) bool {
 	truth, err := sim.TruthOf(r.gpus[0].Config, c)
 	return err == nil && truth.Boundary() == boundary
+}
+
+// isSmallRiseByNewModel reports whether a memory model of more recordings predicts more, but no more than the old quota
+// had allowed for. The fleet takes the better model, even if no run was made at that size.
+func isSmallRiseByNewModel(old, now quota.Recommendation) bool {
+	if old.Basis != quota.BasisProgram || now.Basis != quota.BasisProgram {
+		return false
+	}
+	isNewModel := old.Evidence[0].Program != now.Evidence[0].Program
+	return isNewModel && now.Survive > old.Survive && now.Survive <= old.Quota
 }
 
 func describeQuota(answer quota.Recommendation) string {
