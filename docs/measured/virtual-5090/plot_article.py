@@ -10,7 +10,6 @@ from matplotlib.axes import Axes
 HERE = Path(__file__).resolve().parent
 TABLE = HERE.parents[2] / "fit/testdata/article_rtx5090.csv"
 GIB = 1 << 30
-CARD = 32120 << 20  # what torch can use of the virtual card; a cache that fills it cannot take more
 OURS = "tab:blue"
 THEIRS = "tab:orange"
 
@@ -40,7 +39,7 @@ def draw_settings(axes: Axes, cells: list[dict]) -> None:
     ]
     for field, label, color, shift in bars:
         places = [place + shift for place in range(len(tried))]
-        amounts = [min(cell[field], CARD) / GIB for cell in tried]
+        amounts = [cell[field] / GIB for cell in tried]
         drawn = axes.barh(places, amounts, height=0.4, color=color, label=label)
         axes.bar_label(drawn, fmt="%.1f", padding=3)
     axes.set(title="Settings at length 384, virtual RTX 5090", xlabel="GiB", xlim=(0, 40))
