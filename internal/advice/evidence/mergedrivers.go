@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // MergeDrivers raises the formulas of the group that covers most sizes until they hold under each of the drivers.
@@ -29,37 +30,18 @@ func (f *Fleet) MergeDrivers(
 	}
 	base = lists.Keep(base, proto.Coefficients.IsLimit)
 	merged = slices.Clone(base)
-	m := driverMerge{fleet: f, answers: map[largestSize]answerOrRefusal{}}
 	for _, driver := range drivers {
-		if !m.raiseToDriver(merged, base, chosen[driver], driver) {
+		if !f.raiseToDriver(merged, base, chosen[driver], driver) {
 			missing = append(missing, describeMissing(base[0], driver))
 		}
 	}
 	return lists.Keep(merged, proto.Coefficients.IsLimit), missing
 }
 
-// driverMerge raises the formulas of one group. It remembers the quotas that it has asked for, because a cap and its
-// reserve need the same ones, and so does each driver.
-type driverMerge struct {
-	fleet   *Fleet
-	answers map[largestSize]answerOrRefusal
-}
-
-type largestSize struct {
-	seqLen  int
-	batch   int
-	drivers string
-}
-
-type answerOrRefusal struct {
-	answer  answer.Recommendation
-	refusal error
-}
-
 // raiseToDriver raises each merged formula to a driver's groups, or else to an estimate from its base. It reports
 // whether no estimate was needed.
-func (m driverMerge) raiseToDriver(merged, base formulaset.Set, groups []formulaset.Set, driver string) bool {
-	complete := true
+func (f *Fleet) raiseToDriver(merged, base formulaset.Set, groups []formulaset.Set, driver string) (complete bool) {
+	complete = true
 	for i := range merged {
 		if !merged[i].IsLimit() { // it was left out for an earlier driver
 			continue
@@ -67,7 +49,7 @@ func (m driverMerge) raiseToDriver(merged, base formulaset.Set, groups []formula
 		var covered bool
 		merged[i], covered = combineFormulas(merged[i], groups)
 		if !covered {
-			merged[i] = m.carryOver(base[i], merged[i], driver)
+			merged[i] = f.carryOver(base[i], merged[i], driver)
 			complete = false
 		}
 	}
@@ -185,12 +167,12 @@ func widest(sets []formulaset.Set) (best formulaset.Set) {
 
 // carryOver adds to a formula what the quota for its largest size grows by under another driver. It returns merged,
 // raised to that and marked as unchecked. Without such a quota it returns an item that has no target.
-func (m driverMerge) carryOver(c, merged proto.Coefficients, driver string) proto.Coefficients {
-	own, err := m.recommendLargest(c, c.Group.Driver)
+func (f *Fleet) carryOver(c, merged proto.Coefficients, driver string) proto.Coefficients {
+	own, err := f.recommendLargest(c, c.Group.Driver)
 	if err != nil {
 		return proto.Coefficients{}
 	}
-	both, err := m.recommendLargest(c, c.Group.Driver+","+driver)
+	both, err := f.recommendLargest(c, c.Group.Driver+","+driver)
 	if err != nil {
 		return proto.Coefficients{}
 	}
@@ -210,13 +192,9 @@ func (m driverMerge) carryOver(c, merged proto.Coefficients, driver string) prot
 	return merged
 }
 
-// recommendLargest returns the quota for the largest size of a formula, under a list of drivers.
-func (m driverMerge) recommendLargest(c proto.Coefficients, drivers string) (answer.Recommendation, error) {
-	size := largestSize{seqLen: c.Domain.SeqLen[1], batch: c.Domain.Batch[1], drivers: drivers}
-	known, isKnown := m.answers[size]
-	if isKnown {
-		return known.answer, known.refusal
-	}
+// recommendLargest returns the quota for the largest size of a formula, under a list of drivers. It is
+// remembered, because a cap and its reserve need the same one, and so does each driver.
+func (f *Fleet) recommendLargest(c proto.Coefficients, drivers string) (answer.Recommendation, error) {
 	g := c.Group
 	q := answer.Question{
 		Subject: answer.Subject{
@@ -227,12 +205,19 @@ func (m driverMerge) recommendLargest(c proto.Coefficients, drivers string) (ans
 			ChunkSize: g.ChunkSize,
 			Env:       g.Env,
 		},
-		SeqLen: size.seqLen,
-		Batch:  size.batch,
+		SeqLen: c.Domain.SeqLen[1],
+		Batch:  c.Domain.Batch[1],
 		Kind:   proto.QuotaAllocator,
 		Origin: c.Origin,
 	}
-	known.answer, known.refusal = Recommend(m.fleet, askAbout(q, g.Workload), Options{})
-	m.answers[size] = known
+	type answerOrRefusal struct {
+		answer  answer.Recommendation
+		refusal error
+	}
+	key := memoKey{"largest", registry.KeyOf(c), q.SeqLen, q.Batch, drivers}
+	known := remember(&f.Data, key, func() answerOrRefusal {
+		r, err := Recommend(f, askAbout(q, g.Workload), Options{})
+		return answerOrRefusal{r, err}
+	})
 	return known.answer, known.refusal
 }
