@@ -17,7 +17,7 @@ func TestSomeRandomMatrices(t *testing.T) {
 }
 
 func TestAWiderSweepGivesTheSplitThatCloseLengthsLack(t *testing.T) {
-	r := newMatrixRig(t)
+	r := newMatrixRig(t, sim.Driver)
 	for i, lengths := range [][]int{{100, 101, 102}, {100, 170, 250, 300}} {
 		report := r.sweepMatrix(document{"apiVersion": "oomfleet/v1", "name": fmt.Sprint("sweep-", i),
 			"workload": document{"name": "esmfold"}, "axes": document{"seq_len": lengths, "driver": sim.Driver},

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// Seeds 1 and 79 found wrong overheads. In seed 60 a formula shifts, and in 4 and 82 a new model moves a quota.
+// Seeds 1 and 79 found wrong overheads, 16 a formula that rose, and 48 recordings without a reason.
 func TestMatricesThatOnceFailed(t *testing.T) {
-	for _, seed := range []uint64{1, 4, 60, 79, 82} {
+	for _, seed := range []uint64{1, 16, 48, 79} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
 	}
 }

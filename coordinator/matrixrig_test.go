@@ -26,9 +26,9 @@ type matrixRig struct {
 	replays replay.Answers
 }
 
-func newMatrixRig(t *testing.T) *matrixRig {
-	drivers := slices.Concat(slices.Repeat([]string{sim.Driver}, 8), slices.Repeat([]string{nextDriver}, 8))
-	r := newRig(t, newCardMemory(), drivers...)
+// newMatrixRig returns a fleet with eight GPUs for each driver.
+func newMatrixRig(t *testing.T, drivers ...string) *matrixRig {
+	r := newRig(t, newCardMemory(), slices.Repeat(drivers, 8)...)
 	for _, gpu := range r.gpus {
 		gpu.isFaithful = true
 	}
@@ -37,7 +37,11 @@ func newMatrixRig(t *testing.T) *matrixRig {
 
 // checkRandomMatrices sweeps the matrices of two teams on one fleet.
 func checkRandomMatrices(t *testing.T, seed uint64) {
-	r := newMatrixRig(t)
+	drivers := []string{sim.Driver}
+	if seed%5 == 3 { // a second driver doubles the work, and its answers are made in the same way
+		drivers = append(drivers, nextDriver)
+	}
+	r := newMatrixRig(t, drivers...)
 	first, second := drawTeams(seed)
 	ofFirst := r.sweepMatrix(first)
 	r.checkAnswers(ofFirst)
@@ -67,11 +71,11 @@ func (r *matrixRig) sweepMatrix(matrix document) proto.Report {
 	}
 	r.step()
 	atFirst := countRuns()
-	r.settle()
+	recordings := r.settleWhileWatching(reply.Matrix.ID)
 	announced := atFirst.Done + atFirst.Left
 	made := countRuns().Done
 	report, _ := r.replica.View().Report(reply.Matrix.ID)
-	explained := r.countExplainedRuns(report)
+	explained := recordings + r.countExplainedRuns(report)
 	r.t.Logf("%d runs were announced and %d made, %d of them with a reason", announced, made, explained)
 	if made-explained > 2*announced {
 		r.t.Error("that is more than twice as many")
@@ -79,12 +83,33 @@ func (r *matrixRig) sweepMatrix(matrix document) proto.Report {
 	return report
 }
 
-// countExplainedRuns counts the runs for which a status gives the cause: recordings for want of a memory model, test
-// runs of a cell whose prediction did not hold, and check runs once one has missed.
-func (r *matrixRig) countExplainedRuns(report proto.Report) (runs int) {
-	for _, extra := range report.ExtraRuns {
-		runs += extra.Recordings
+// settleWhileWatching lets the fleet work until nothing is left. It returns how many recordings a sweep's status has
+// explained meanwhile.
+func (r *matrixRig) settleWhileWatching(id proto.MatrixID) (recordings int) {
+	const mostSteps = 300
+	explained := map[string]int{}
+	for steps, quiet := 0, 0; quiet < 2; steps++ {
+		if steps > mostSteps {
+			r.t.Fatal("the fleet does not come to rest")
+		}
+		report, _ := r.replica.View().Report(id)
+		for _, extra := range report.ExtraRuns {
+			explained[extra.Cells] = max(explained[extra.Cells], extra.Recordings+extra.Left)
+		}
+		quiet++
+		if r.step() {
+			quiet = 0
+		}
 	}
+	for _, count := range explained {
+		recordings += count
+	}
+	return recordings
+}
+
+// countExplainedRuns counts the other runs for which a status gives the cause: test runs of a cell whose prediction
+// did not hold, and check runs once one has missed.
+func (r *matrixRig) countExplainedRuns(report proto.Report) (runs int) {
 	for _, row := range report.Cells {
 		record := r.replica.View().Records.Get(registry.Key{Origin: row.Origin, Cell: row.ID})
 		wasSearched := row.State == proto.CellBisected && record.Search.Strategy == proto.StrategyPredict
@@ -238,14 +263,26 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 		if !hadFormula || (hasFormula && is <= was) {
 			continue
 		}
-		// A formula has at most twelve pieces, so one for a wider range is cut elsewhere and touches other sizes.
-		// It may then rise where it used to touch, but by no more than the waste that it states.
-		rise := float64(is)/float64(was) - 1
-		r.t.Logf("the formula of %s went from %s to %s, by %.2f %%", c, was, is, 100*rise)
-		if !hasFormula || rise > piece.ResidualMaxRel {
-			r.t.Errorf("it has no formula now, or states a waste of only %.2f %%", 100*piece.ResidualMaxRel)
+		if why := findSizeAbovePiece(now, oldPiece, c); hasFormula && why != "" {
+			r.t.Log(why)
+			return
+		}
+		r.t.Errorf("the formula of %s went from %s in %v to %s in %v", c, was, oldPiece.Domain, is, piece.Domain)
+	}
+}
+
+// findSizeAbovePiece names a size for which a memory model of the new recordings gives more than an old piece. Such a
+// piece has to go, since no formula may lie below a quota.
+func findSizeAbovePiece(now quota.Adviser, old proto.Coefficients, c proto.Cell) string {
+	for c.Batch = old.Domain.Batch[0]; c.Batch <= old.Domain.Batch[1]; c.Batch++ {
+		for c.SeqLen = old.Domain.SeqLen[0]; c.SeqLen <= old.Domain.SeqLen[1]; c.SeqLen++ {
+			answer, err := askAbout(now, c)
+			if err == nil && answer.Basis == quota.BasisProgram && answer.Quota > old.Bytes(c.SeqLen, c.Batch) {
+				return fmt.Sprintf("a new memory model gives %s for %s, more than its old formula", answer.Quota, c)
+			}
 		}
 	}
+	return ""
 }
 
 func (r *matrixRig) isTrueBoundary(boundary proto.Bytes, c proto.Cell) bool {

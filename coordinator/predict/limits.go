@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -68,6 +69,9 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit, commit func([]pr
 		}
 	}
 	in.group.Checked = covered.checked
+	if served := in.view.Coefficients[f.Key]; served.IsFinished() {
+		in.group.Served = formulaset.Set(served.Models).Target(proto.TargetCap)
+	}
 	if in.mayBeMerged() {
 		in.group.Earlier = covered.earlierRanges()
 	}

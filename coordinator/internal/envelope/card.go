@@ -2,6 +2,7 @@ package envelope
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/fit"
@@ -24,28 +25,27 @@ func (s *survey) separateFittingCells(caps []Formula, context proto.Bytes, shape
 		}
 		alone := proto.Domain{SeqLen: proto.Range{at.SeqLen, at.SeqLen}, Batch: proto.Range{at.Batch, at.Batch}}
 		own, _ := s.fitCap(part{domain: alone, points: []point{pt}}, shape)
-		pieces := append(s.cutOut(caps[i], alone), own)
+		pieces := append(cutOut(caps[i], slices.Collect(maps.Values(s.ran)), alone), own)
 		if fits(own, at) && len(caps)-1+len(pieces) <= mostFormulas {
 			caps = slices.Replace(caps, i, i+1, pieces...)
 		}
 	}
-	slices.SortStableFunc(caps, func(a, b Formula) int {
-		return cmp.Or(a.Domain.Batch[0]-b.Domain.Batch[0], a.Domain.SeqLen[0]-b.Domain.SeqLen[0])
-	})
+	sortFormulas(caps)
 	return caps
 }
 
-// cutOut returns a formula that rests on runs alone in pieces, which leave out a domain.
-func (s *survey) cutOut(f Formula, out proto.Domain) (pieces []Formula) {
-	for _, d := range (formulaset.Sizes{f.Domain}).Without(out) {
+func sortFormulas(formulas []Formula) {
+	slices.SortStableFunc(formulas, func(a, b Formula) int {
+		return cmp.Or(a.Domain.Batch[0]-b.Domain.Batch[0], a.Domain.SeqLen[0]-b.Domain.SeqLen[0])
+	})
+}
+
+// cutOut returns a formula in pieces that leave out some domains. Each counts those of the points that lie in it.
+func cutOut(f Formula, points []point, out ...proto.Domain) (pieces []Formula) {
+	for _, d := range (formulaset.Sizes{f.Domain}).Without(out...) {
 		piece := f
 		piece.Domain = d
-		piece.Points = 0
-		for at, pt := range s.ran {
-			if d.Contains(at.SeqLen, at.Batch) && pt.cap > 0 && !pt.isEstimate() {
-				piece.Points++
-			}
-		}
+		piece.count(part{points: points}.within(d))
 		pieces = append(pieces, piece)
 	}
 	return pieces

@@ -7,6 +7,7 @@
 //
 // Start reading at Fit. range.go finds the range, survey.go the boundaries in it, and split.go the domains.
 // tiling.go chooses the domains where every size is known, and floor.go keeps the search for a boundary short.
+// served.go keeps a new fit from raising sizes that need no more than before.
 package envelope
 
 import (
@@ -44,6 +45,8 @@ type Group struct {
 	Checked formulaset.Sizes
 	// Earlier are other ranges whose edges the formulas keep to if they can, the most important first.
 	Earlier []formulaset.Sizes
+	// Served are the finished formulas for the cap that are in service.
+	Served []proto.Coefficients
 	// Find returns a size's evidence, whose boundary is 0 if there is none, and whether a memory model covers the
 	// size. Sizes that were run are asked for one at a time, since their recordings may have to be read.
 	// The others are asked for from several goroutines.
@@ -92,27 +95,37 @@ func Fit(g Group) []Formula {
 	s.screens = false // the sizes that climb tries are the likeliest to need more
 	parts = slices.DeleteFunc(parts, func(p part) bool { return len(p.points) == 0 })
 
-	caps, contexts := make([]Formula, len(parts)), make([]proto.Bytes, len(parts))
-	fixed := math.Inf(1)
-	for i, p := range parts {
+	var caps []Formula
+	var points []point
+	var context proto.Bytes
+	for _, p := range parts {
 		if s.kindOfUnseen(p) > sizing.Smooth && !g.Draft {
 			s.climb(&p, shape)
 		}
-		caps[i], contexts[i] = s.fitCap(p, shape)
-		fixed = min(fixed, caps[i].Terms[0].Value)
+		f, outside := s.fitCap(p, shape)
+		caps = append(caps, f)
+		points = append(points, p.points...)
+		context = max(context, outside)
 	}
-	caps = s.separateFittingCells(caps, slices.Max(contexts), shape)
-	if g.Fixed > 0 {
-		fixed = float64(g.Fixed)
+	caps = s.separateFittingCells(caps, context, shape)
+	caps, outside := s.keepServed(caps, points, shape)
+	return s.addReserves(caps, max(context, outside))
+}
+
+// addReserves divides the constant of each cap into fixed memory and slack, and adds the formulas for the reserve.
+func (s *survey) addReserves(caps []Formula, context proto.Bytes) []Formula {
+	fixed := float64(s.Fixed)
+	if s.Fixed == 0 {
+		fixed = slices.Min(lists.Map(caps, func(f Formula) float64 { return f.Terms[0].Value }))
 	}
 	var reserves []Formula
 	for i := range caps {
 		terms := caps[i].Terms
 		caps[i].Terms = append([]proto.Term{constant(fit.FixedTerm, fixed), constant("slack", terms[0].Value-fixed)}, terms[1:]...)
-		if slices.Max(contexts) > 0 {
+		if context > 0 {
 			reserve := caps[i]
 			reserve.Target = proto.TargetReserve
-			reserve.Terms = slices.Insert(slices.Clone(reserve.Terms), 1, constant("context", float64(slices.Max(contexts))))
+			reserve.Terms = slices.Insert(slices.Clone(reserve.Terms), 1, constant("context", float64(context)))
 			reserves = append(reserves, reserve)
 		}
 	}
@@ -147,13 +160,8 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 		unseen = sizing.Sampled
 	}
 	fullySampled := unseen <= sizing.Approximate && len(p.points)-len(s.ran) >= fullSample
+	f.count(p)
 	for i, pt := range p.points {
-		if pt.replayed {
-			f.Replays++
-		}
-		if !pt.isEstimate() {
-			f.Points++
-		}
 		e := pt.evidence
 		// A full sample stands for the other sizes. If a size that was run needs more, it is what the allowance is for.
 		if _, ran := s.ran[pt.Size]; !ran || !fullySampled {
@@ -179,11 +187,23 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 		f.Margins = append(f.Margins, proto.Margin{Rule: string(m.Rule), Bytes: m.Bytes, Why: m.Why})
 	}
 	f.Terms = fitEnvelope(p.domain, bounds, shape).Terms
+	return s.withWaste(f, p), context
+}
+
+// count sets how many of a part's sizes were replayed, and how many are more than an estimate.
+func (f *Formula) count(p part) {
+	f.Replays = len(lists.Keep(p.points, func(pt point) bool { return pt.replayed }))
+	f.Points = len(lists.Keep(p.points, func(pt point) bool { return pt.cap > 0 && !pt.isEstimate() }))
+}
+
+// withWaste returns a formula with its largest excess over a part's boundaries, and with its notes.
+func (s *survey) withWaste(f Formula, p part) Formula {
+	f.ResidualMaxRel = 0
 	for _, pt := range p.points {
 		f.ResidualMaxRel = max(f.ResidualMaxRel, float64(f.Bytes(pt.SeqLen, pt.Batch))/float64(pt.boundary)-1)
 	}
 	f.Notes = s.describe(f, p)
-	return f, context
+	return f
 }
 
 // kindOfUnseen returns what the replayed sizes of a part are worth as evidence for its other sizes.

@@ -341,12 +341,15 @@ func (s *survey) findAll(sizes []Size) []point {
 	return points
 }
 
-func (s *survey) find(at Size) point {
+func (s *survey) find(at Size) point { return s.findAbove(at, s.floorAt(at), s.screens) }
+
+// findAbove returns a size's point. Group.Find explains floor and screen.
+func (s *survey) findAbove(at Size, floor proto.Bytes, screen bool) point {
 	if pt, found := s.ran[at]; found {
 		return pt
 	}
 	pt := point{Size: at}
-	if pt.evidence, pt.replayed = s.Find(at.SeqLen, at.Batch, s.floorAt(at), s.screens); pt.evidence.Boundary > 0 {
+	if pt.evidence, pt.replayed = s.Find(at.SeqLen, at.Batch, floor, screen); pt.evidence.Boundary > 0 {
 		sized := sizing.Size(pt.evidence, cards.Card{})
 		pt.boundary, pt.cap = pt.evidence.AllocatorNeed(), sized.Cap
 	}
