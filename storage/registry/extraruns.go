@@ -35,7 +35,7 @@ func (v View) explainExtraRuns(records []*Record) (extras []proto.ExtraRuns) {
 		case program.Refused != "":
 			extra.Reason = fmt.Sprintf("%s gave no memory model: %s",
 				lists.Counted(len(program.Inputs), "recording"), program.Refused)
-		case extra.Recordings+extra.Left > usualRecordings && isAnyUncovered(family, program):
+		case extra.Left > 0, extra.Recordings > usualRecordings && isAnyUncovered(family, program):
 			extra.Reason = "the memory model leaves some of their sizes out, so each of those is recorded"
 		default:
 			continue

@@ -20,6 +20,7 @@ func TestReportSaysWhyMoreRecordingsAreNeeded(t *testing.T) {
 	}{
 		"a refused model": {refuse, "1 recording gave no memory model: they differ", 8},
 		"a narrow model":  {func(c *SetProgram) { c.Domains[0].SeqLen[1] = 64 }, "leaves some of their sizes out", 7},
+		"one size less":   {func(c *SetProgram) { c.Domains[0].SeqLen[1] = 240 }, "leaves some of their sizes out", 1},
 		"a full model":    {},
 	} {
 		l := newLog(t)
