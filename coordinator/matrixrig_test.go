@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -88,7 +89,8 @@ func (r *matrixRig) sweepMatrix(matrix document) proto.Report {
 func (r *matrixRig) settleWhileWatching(id proto.MatrixID) (recordings int) {
 	const mostSteps = 300
 	explained := map[string]int{}
-	for steps, quiet := 0, 0; quiet < 2; steps++ {
+	quiet := 0
+	for steps := 0; quiet < 2; steps++ {
 		if steps > mostSteps {
 			r.t.Fatal("the fleet does not come to rest")
 		}
@@ -227,7 +229,9 @@ func (r *matrixRig) checkSplit(split proto.Split, c proto.Cell) {
 	r.must(err)
 	fixed, _, err := job.Family().Growth(c.SeqLen, c.Batch, c.ChunkSize)
 	r.must(err)
-	overhead := proto.Bytes(fixed+*run.Meters.ProcessPeak-*run.Meters.PeakReserved) - split.Weights
+	// A split's context is that of the reserve, which has a fixed margin.
+	context := proto.Bytes(*run.Meters.ProcessPeak-*run.Meters.PeakReserved) + sizing.OutsidePyTorch.Fixed()
+	overhead := proto.Bytes(fixed) - split.Weights + context
 	if math.Abs(float64(split.Overhead)/float64(overhead)-1) > overheadTolerance {
 		r.t.Errorf("the fixed overhead at %s is %s, and the fit gives %s", c, overhead, split.Overhead)
 	}
@@ -249,7 +253,7 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 		if answer.Survive > old.Survive && r.isTrueBoundary(answer.Survive, c) {
 			continue // a memory model of the new recordings shows that the size needs more
 		}
-		if isSmallRiseByNewModel(old, answer) {
+		if isRiseByNewModel(old, answer) && answer.Survive <= old.Quota {
 			r.t.Logf("a new memory model moves the quota of %s from %s to %s", c, old.Quota, answer.Quota)
 			continue
 		}
@@ -263,7 +267,7 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 		if !hadFormula || (hasFormula && is <= was) {
 			continue
 		}
-		if why := findSizeAbovePiece(now, oldPiece, c); hasFormula && why != "" {
+		if why := findRiseByNewModel(before, now, oldPiece.Domain, c); hasFormula && why != "" {
 			r.t.Log(why)
 			return
 		}
@@ -271,14 +275,15 @@ func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) 
 	}
 }
 
-// findSizeAbovePiece names a size for which a memory model of the new recordings gives more than an old piece. Such a
-// piece has to go, since no formula may lie below a quota.
-func findSizeAbovePiece(now quota.Adviser, old proto.Coefficients, c proto.Cell) string {
-	for c.Batch = old.Domain.Batch[0]; c.Batch <= old.Domain.Batch[1]; c.Batch++ {
-		for c.SeqLen = old.Domain.SeqLen[0]; c.SeqLen <= old.Domain.SeqLen[1]; c.SeqLen++ {
-			answer, err := askAbout(now, c)
-			if err == nil && answer.Basis == quota.BasisProgram && answer.Quota > old.Bytes(c.SeqLen, c.Batch) {
-				return fmt.Sprintf("a new memory model gives %s for %s, more than its old formula", answer.Quota, c)
+// findRiseByNewModel names a size in a domain for which a memory model of the new recordings predicts more than the old
+// one did. The piece there may have to go, since no formula may lie below a quota.
+func findRiseByNewModel(before, now quota.Adviser, d proto.Domain, c proto.Cell) string {
+	for c.Batch = d.Batch[0]; c.Batch <= d.Batch[1]; c.Batch++ {
+		for c.SeqLen = d.SeqLen[0]; c.SeqLen <= d.SeqLen[1]; c.SeqLen++ {
+			old, _ := askAbout(before, c) // a refusal has no basis
+			answer, _ := askAbout(now, c)
+			if isRiseByNewModel(old, answer) {
+				return fmt.Sprintf("a new model moves %s from %s to %s", c, old.Survive, answer.Survive)
 			}
 		}
 	}
@@ -290,14 +295,14 @@ func (r *matrixRig) isTrueBoundary(boundary proto.Bytes, c proto.Cell) bool {
 	return err == nil && truth.Boundary() == boundary
 }
 
-// isSmallRiseByNewModel reports whether a memory model of more recordings predicts more, but no more than the old quota
-// had allowed for. The fleet takes the better model, even if no run was made at that size.
-func isSmallRiseByNewModel(old, now quota.Recommendation) bool {
+// isRiseByNewModel reports whether a memory model of more recordings predicts more. The fleet takes the better model,
+// even if no run was made at that size.
+func isRiseByNewModel(old, now quota.Recommendation) bool {
 	if old.Basis != quota.BasisProgram || now.Basis != quota.BasisProgram {
 		return false
 	}
 	isNewModel := old.Evidence[0].Program != now.Evidence[0].Program
-	return isNewModel && now.Survive > old.Survive && now.Survive <= old.Quota
+	return isNewModel && now.Survive > old.Survive
 }
 
 func describeQuota(answer quota.Recommendation) string {

@@ -51,7 +51,7 @@ func (s *survey) keepServed(caps []Formula, points []point, shape fit.EnvelopeOp
 	return kept, context
 }
 
-// listExceeded returns the served pieces that lie below the new formulas at some size. None crosses the edge of Checked.
+// listExceeded returns the served pieces that lie below the new formulas at some size, cut at the edge of Checked.
 func (s *survey) listExceeded(caps []Formula) (exceeded []proto.Coefficients) {
 	fitted := formulaset.Set(lists.Map(caps, func(f Formula) proto.Coefficients { return f.Coefficients }))
 	for _, piece := range s.Served {
@@ -71,8 +71,10 @@ func (s *survey) listExceeded(caps []Formula) (exceeded []proto.Coefficients) {
 // trimWaste cuts a served piece down to the lengths at which the new formulas exceed it, if they save much elsewhere.
 func trimWaste(piece proto.Coefficients, fitted formulaset.Set) proto.Coefficients {
 	savesMuch := slices.ContainsFunc(fitted, func(c proto.Coefficients) bool {
-		largest := c.Bytes(min(c.Domain.SeqLen[1], piece.Domain.SeqLen[1]), min(c.Domain.Batch[1], piece.Domain.Batch[1]))
-		return float64(formulaset.Lack(c, formulaset.Set{piece})) > wasteful*float64(largest)
+		longest := min(c.Domain.SeqLen[1], piece.Domain.SeqLen[1])
+		batch := min(c.Domain.Batch[1], piece.Domain.Batch[1])
+		saved := formulaset.Lack(c, formulaset.Set{piece})
+		return float64(saved) > wasteful*float64(c.Bytes(longest, batch))
 	})
 	if !savesMuch {
 		return piece

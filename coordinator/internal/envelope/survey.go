@@ -349,7 +349,8 @@ func (s *survey) findAbove(at Size, floor proto.Bytes, screen bool) point {
 		return pt
 	}
 	pt := point{Size: at}
-	if pt.evidence, pt.replayed = s.Find(at.SeqLen, at.Batch, floor, screen); pt.evidence.Boundary > 0 {
+	pt.evidence, pt.replayed = s.Find(at.SeqLen, at.Batch, floor, screen)
+	if pt.evidence.Boundary > 0 {
 		sized := sizing.Size(pt.evidence, cards.Card{})
 		pt.boundary, pt.cap = pt.evidence.AllocatorNeed(), sized.Cap
 	}

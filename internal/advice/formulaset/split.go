@@ -88,7 +88,8 @@ func FindDoubts(peak proto.Coefficients, context, weights proto.Bytes, modelled 
 	}
 	isUncertain := func(term proto.Term) bool {
 		uncertainty := max(term.Hi-term.Value, term.Value-term.Lo)
-		return Symbol(term.Name) == "" && uncertainty > mostOverheadError*float64(whole)
+		leastOverhead := float64(whole) - (term.Value - term.Lo) // the error is a share of the true amount
+		return Symbol(term.Name) == "" && uncertainty > mostOverheadError*leastOverhead
 	}
 	return Doubts{UncertainOverhead: slices.ContainsFunc(peak.Terms, isUncertain)}
 }

@@ -91,6 +91,16 @@ func TestAConstantBelowTheWeightsIsJudgedWithoutThem(t *testing.T) {
 	}
 }
 
+func TestAnOverheadsErrorIsAShareOfTheTrueAmount(t *testing.T) {
+	for tooHigh, want := range map[float64]bool{35: false, 37: true} { // 37 MiB are 4.9 % of 759, but 5.1 % of 722
+		fitted := proto.Term{Name: "weights", Value: 8059 * mib, Lo: (8059 - tooHigh) * mib, Hi: 8059 * mib}
+		peak := proto.Coefficients{Terms: []proto.Term{fitted}}
+		if doubts := FindDoubts(peak, 700*proto.MiB, 8000*proto.MiB, nil); doubts.UncertainOverhead != want {
+			t.Errorf("a constant that may be %v MiB too high leaves %+v", tooHigh, doubts)
+		}
+	}
+}
+
 func TestBreakdownSaysOnceWhyThereIsNoSplit(t *testing.T) {
 	badFit := fitAllocated(t, "1", 8000<<20)
 	badFit.ResidualMaxRel = 0.1
