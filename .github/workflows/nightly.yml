@@ -19,5 +19,6 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # .ci/apidiff compares with earlier releases
       - uses: ./.github/actions/setup
       - run: make nightly FUZZTIME=60s

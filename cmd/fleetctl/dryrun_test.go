@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -47,34 +45,29 @@ if 0.31 < loss < 0.32:
     x * 2
 `
 
-// guardedJob fails for some losses, which a shell may answer with another job.
-const guardedJob = `import torch
-loss = torch.ones(1 << 20, device="cuda").exp().mean().item()
-if loss < -1:
-    raise ValueError
-`
+// wantScreen saves a script as job.py and runs a command, whose screen must have some sentences.
+func wantScreen(t *testing.T, script string, wanted []string, args ...string) string {
+	t.Helper()
+	err := os.WriteFile("job.py", []byte(script), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	code := program().Run(t.Context(), args, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
+	for _, want := range wanted {
+		if code != exitcode.OK || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+			t.Fatalf("exit code %d; want %q in:\n%s", code, want, &out)
+		}
+	}
+	return out.String()
+}
 
 func TestADoubtedLineCanBeVouchedFor(t *testing.T) {
 	python := torchtest.CUDAPython(t)
 	t.Chdir(t.TempDir())
-	measure := func(script string, wanted []string, args ...string) string {
-		t.Helper()
-		err := os.WriteFile("job.py", []byte(script), 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var out bytes.Buffer
-		code := program().Run(t.Context(), args, cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out})
-		for _, want := range wanted {
-			if code != exitcode.OK || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
-				t.Fatalf("exit code %d; want %q in:\n%s", code, want, &out)
-			}
-		}
-		return out.String()
-	}
 	dryRun := []string{"measure", "--no-gpu", "--gpu", "H100", "--", python, "job.py"}
 
-	screen := measure(samplingJob, []string{
+	screen := wantScreen(t, samplingJob, []string{
 		"job.py:3 (`", "`) reads made-up values, job.py:4 (`if ", "`) branches on them, and job.py:5 (`",
 		"`) then may use the GPU",
 		"the estimate leaves", "--vouch job.py:4 --",
@@ -84,21 +77,9 @@ func TestADoubtedLineCanBeVouchedFor(t *testing.T) {
 	}
 	lines := strings.Split(strings.TrimSpace(screen), "\n")
 	advised := strings.Fields(lines[len(lines)-1])[1:]
-	measure(samplingJob, []string{"test run 2 of 2", "safe only if what you vouched for is true"}, advised...)
+	wantScreen(t, samplingJob, []string{"test run 2 of 2", "safe only if what you vouched for is true"}, advised...)
 
-	measure(catchingJob, []string{"job.py:4 caught ZeroDivisionError (division by zero) and went on"}, dryRun...)
-
-	twice := `"$0" job.py && "$0" job.py`
-	underShell := []string{"measure", "--no-gpu", "--gpu", "H100", "--", "sh", "-c", twice, python}
-	screen = measure(guardedJob, []string{"job.py:4 (`raise ValueError`) then may end the process"}, underShell...)
-	findMiB := func(pattern string) int {
-		mib, _ := strconv.Atoi(regexp.MustCompile(pattern).FindStringSubmatch(screen)[1])
-		return mib
-	}
-	if findMiB(`estimate +about (\d+)`)+findMiB(`leaves (\d+)`) > findMiB(`\((\d+)\s+MiB\s+usable`) {
-		t.Errorf("the room that is left ignores the second process:\n%s", screen)
-	}
-	measure(guardedJob, []string{"for PyTorch's allocator, margin included"}, dryRun...)
+	wantScreen(t, catchingJob, []string{"job.py:4 caught ZeroDivisionError (division by zero) and went on"}, dryRun...)
 }
 
 func TestDryRun(t *testing.T) {

@@ -88,7 +88,7 @@ func TestCommands(t *testing.T) {
 		}
 	})
 	sub("formula for one size", formulaForOneSize)
-	sub("traces", tracesAreWhole)
+	sub("traces", func(t *testing.T, w *world) { tracesAreWhole(t, w, report) })
 	sub("quota recommend", quotaRecommend)
 	sub("metrics", metricsAreServed)
 	sub("cancel", func(t *testing.T, w *world) { cancelMidway(t, w) })
@@ -96,13 +96,13 @@ func TestCommands(t *testing.T) {
 
 // tracesAreWhole fetches every trace, and replays them: a trace's own boundary is
 // what its cell came to.
-func tracesAreWhole(t *testing.T, w *world) {
+func tracesAreWhole(t *testing.T, w *world, report proto.Report) {
 	list := ask[api.TraceList](w, "trace", "list").Traces
 	if len(list) == 0 {
 		t.Fatal("there is no trace")
 	}
 	known := map[proto.CellID]proto.Bytes{}
-	for _, c := range undisturbedReport(t).Cells {
+	for _, c := range report.Cells {
 		known[c.ID] = c.Boundary.Boundary
 	}
 	boundaries, err := w.client().Boundaries(t.Context(), nil)

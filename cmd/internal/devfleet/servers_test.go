@@ -220,7 +220,7 @@ func TestTraceStoreKilled(t *testing.T) {
 func TestLeaderKilled(t *testing.T) {
 	t.Parallel()
 	w := start(t, Config{Coordinators: 3})
-	id := w.submitFile(smallMatrix)
+	id := w.submit()
 	w.midway(id)
 	leader := w.leader()
 	w.down("coordinator-" + leader)
@@ -228,11 +228,11 @@ func TestLeaderKilled(t *testing.T) {
 	if now := w.leader(); now == leader {
 		t.Errorf("%s is down and leads", now)
 	}
-	if want := undisturbedReport(t).Checks; report.Checks != want || want.Runs == 0 {
+	if want := undisturbedShortReport(t).Checks; report.Checks != want || want.Runs == 0 {
 		t.Errorf("check runs: %+v, and %+v in an undisturbed fleet", report.Checks, want)
 	}
 	// Any remaining replica answers, and all answer the same once they have applied the last fit.
-	want := len(undisturbedReport(t).Coefficients)
+	want := len(undisturbedShortReport(t).Coefficients)
 	await(t, "every remaining replica has all coefficients", func() bool {
 		for _, c := range w.conf.Coordinators {
 			if c.ID == leader {
@@ -268,9 +268,9 @@ func TestLeaderKilled(t *testing.T) {
 		t.Fatal("no remaining replica is a follower")
 	}
 	// A follower passes writes on.
-	other := "axes.seq_len=160,320"
+	other := "axes.seq_len=168,224"
 	for _, n := range []int{2, 0} { // new at first, known then
-		s := w.cli("matrix", "submit", smallMatrix, "--origin", "simulated", "--set", other, "--set", "include=[]", "--set", "exclude=[]", "--set", "axes.batch=1",
+		s := w.cli("matrix", "submit", shortMatrix, "--origin", "simulated", "--set", other,
 			"--set", "axes.driver="+RecordedDriver, "--server", follower, "--json")
 		if s.code != 0 {
 			t.Fatalf("submit to a follower: exit code %d\n%s", s.code, s.errors)
@@ -282,7 +282,7 @@ func TestLeaderKilled(t *testing.T) {
 	w.settleAll(follower)
 	w.up("coordinator-" + leader)
 	w.sameState()
-	w.judgeAgainst(undisturbedReport(t), report)
+	w.judge(report)
 }
 
 // leader is the id of the coordinator that leads now.

@@ -7,7 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// The matrix that most tests disturb. TestLeaderKilled and TestChaos take the demo's, which has more kinds of cells.
+// The matrix that most tests disturb. TestChaos takes the demo's, which has more kinds of cells.
 const (
 	shortMatrix = "testdata/short.yaml"
 	shortCells  = 12

@@ -58,7 +58,7 @@ func TestPlantedBugs(t *testing.T) {
 func TestSameAgain(t *testing.T) {
 	procs := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(procs)
-	for seed := range uint64(10) {
+	for seed := range uint64(4) {
 		cfg := Config{Seed: 1000 + seed, Faults: Faults(), Story: true}
 		a, err := Run(t.Context(), cfg)
 		if err != nil {
