@@ -16,6 +16,25 @@ func TestSomeRandomMatrices(t *testing.T) {
 	}
 }
 
+func TestUntestedBoundsOfAnotherTeamLeaveTheBuiltInModelTrusted(t *testing.T) {
+	r := newMatrixRig(t, sim.Driver)
+	sweep := func(name string, lengths []int, quota, search document) {
+		r.sweepMatrix(document{"apiVersion": "oomfleet/v1", "name": name, "workload": document{"name": "esmfold"},
+			"axes": document{"seq_len": lengths, "driver": sim.Driver}, "quota": quota, "search": search})
+	}
+	between := proto.Cell{Workload: proto.Workload{Name: "esmfold"}, Driver: sim.Driver, QuotaKind: proto.QuotaDevice,
+		SeqLen: 100, Batch: 1}
+	sweep("team-a", []int{64, 200}, document{"kind": "device"}, document{"strategy": "bisect", "checks": 0})
+	before, err := askAbout(r.adviser(), between)
+	r.must(err)
+	sweep("team-b", []int{40}, document{"step": "64MiB"}, document{"certify": "none", "checks": 0})
+	after, err := askAbout(r.adviser(), between)
+	r.must(err)
+	if after.Quota > before.Quota {
+		t.Errorf("the quota went from %s to %s", describeQuota(before), describeQuota(after))
+	}
+}
+
 func TestAWiderSweepGivesTheSplitThatCloseLengthsLack(t *testing.T) {
 	r := newMatrixRig(t, sim.Driver)
 	for i, lengths := range [][]int{{100, 101, 102}, {100, 170, 250, 300}} {

@@ -237,6 +237,11 @@ func (k *known) scope(q answer.Question) scope {
 		s.measured = cmp.Or(s.measured, k.boundaries[settingsKey{env, kind}].seal())
 	}
 	s.reference = cmp.Or(k.boundaries[settingsKey{env, proto.QuotaAllocator}], k.boundaries[settingsKey{keyOf(k.group.Env), proto.QuotaAllocator}], s.measured).seal()
+	s.standIns = [...]*cells{
+		k.boundaries[settingsKey{keyOf(k.group.Env), proto.QuotaAllocator}].seal(),
+		k.boundaries[settingsKey{env, proto.QuotaDevice}].seal(),
+		k.boundaries[settingsKey{env, proto.QuotaProcess}].seal(),
+	}
 	s.failures, s.unusual = k.failures.seal(), k.unusual.seal()
 	s.stacks = slices.SortedFunc(maps.Keys(k.stacks), func(a, b stack) int { return cmp.Or(cmp.Compare(b.torch, a.torch), cmp.Compare(b.cuda, a.cuda)) })
 	s.hasOwnTorch = slices.ContainsFunc(s.stacks, func(at stack) bool { return at.env == env && answer.IsVersion(at.torch, cmp.Or(q.Torch, s.torch())) })

@@ -36,10 +36,11 @@ type candidate struct {
 
 // trustKey is the cache key for whether a memory model agrees with a set of measurements on one torch version.
 type trustKey struct {
-	model  proto.Digest
-	single bool
-	cells  *cells
-	torch  string
+	model    proto.Digest
+	single   bool
+	cells    *cells
+	standIns [3]*cells
+	torch    string
 }
 
 // listModels returns the memory models of a fleet's job in the order of preference: its own for single inputs and for
@@ -123,11 +124,16 @@ func (in *query) findProgram(batch int) *registry.Program {
 // trusts reports whether a memory model agrees well enough with the fleet's measurements to be used. A model
 // that there is nothing to compare with is trusted if it was made from the job's own recordings.
 func (in *query) trusts(c candidate) (bool, error) {
-	key := trustKey{c.Digest, c.single, in.scope.reference, cmp.Or(in.q.Torch, in.scope.torch())}
+	key := trustKey{c.Digest, c.single, in.scope.reference, in.scope.standIns, cmp.Or(in.q.Torch, in.scope.torch())}
 	if verdict, ok := in.Index.verdicts.Get(key); ok {
 		return verdict, nil
 	}
-	cell, exact, bounds := in.listSeen(c)
+	cell, exact, bounds := in.listSeen(c, in.scope.reference)
+	for _, standIn := range in.scope.standIns {
+		if exact == nil && bounds == nil {
+			cell, exact, bounds = in.listSeen(c, standIn)
+		}
+	}
 	if exact == nil && bounds == nil {
 		return c.program != nil, nil
 	}
@@ -151,8 +157,8 @@ func (in *query) trusts(c candidate) (bool, error) {
 
 // listSeen returns the measurements that a memory model is compared with, and the cell of one of them. Of a cell with
 // an upper bound it takes only what that is known to need.
-func (in *query) listSeen(c candidate) (cell proto.Cell, exact, bounds []memorymodel.Seen) {
-	for r := range in.scope.reference.in(selection{Domain: everywhere().Domain, backward: true}) {
+func (in *query) listSeen(c candidate, among *cells) (cell proto.Cell, exact, bounds []memorymodel.Seen) {
+	for r := range among.in(selection{Domain: everywhere().Domain, backward: true}) {
 		isIndependent := isTested(r) || r.PredictedFrom() != proto.FromProgram
 		if !c.Covers(r.Cell) || !in.isOfTorch(r) || !isIndependent {
 			continue

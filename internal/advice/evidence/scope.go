@@ -63,6 +63,9 @@ type results struct {
 	// reference holds the finished measurements of allocator limits that memory models are checked against. They have the
 	// job's allocator settings or, if no such measurements exist, the default settings.
 	reference *cells
+	// standIns are tried in turn if reference has nothing to compare a model with, such as only untested upper bounds.
+	// They are the cells with the default settings, and those with the other kinds of quota.
+	standIns [3]*cells
 	// formulas were fitted to runs with exactly the job's environment variables.
 	formulas []*formula
 	// inWork is true while the fleet is still measuring this workload.
