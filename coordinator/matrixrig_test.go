@@ -315,8 +315,11 @@ func (r *matrixRig) findRunThatNeededMore(before quota.Adviser) string {
 		if before.View.Records.Get(key) == record {
 			continue
 		}
+		if record.Missed() {
+			return fmt.Sprintf("the check run of %s needed more than %s", record.Cell, record.Check.Cap)
+		}
 		old, err := askAbout(before, record.Cell)
-		if err == nil && (record.FailedQuota() >= old.Survive || record.Missed()) {
+		if err == nil && record.FailedQuota() >= old.Survive {
 			return fmt.Sprintf("%s needed more than %s", record.Cell, old.Survive)
 		}
 	}

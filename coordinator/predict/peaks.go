@@ -1,10 +1,13 @@
 package predict
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"math"
 	"slices"
 
@@ -28,6 +31,9 @@ const (
 	// leastSpan is the ratio of lengths from which a memory model is believed about what does not grow. Over less, a
 	// tensor that is padded may keep its size.
 	leastSpan = 1.5
+	// fewestWithoutModel is how many sizes it takes to tell overhead from activations without a memory model: twice as
+	// many as a sum has terms.
+	fewestWithoutModel = 8
 )
 
 // errNoPeaksYet is returned when the memory model cannot be read for now, so that the fit must be made again.
@@ -124,10 +130,38 @@ func (p *peakFit) addSizesBetween(answers evidence.Group) {
 			}
 		}
 	}
-	p.fixed = answers.FixedAtPeak(slices.Max(lengths), slices.Min(batches))
-	if float64(slices.Max(lengths)) >= leastSpan*float64(slices.Min(lengths)) {
-		p.fixedAtEnds = []proto.Bytes{answers.FixedAtPeak(slices.Min(lengths), slices.Min(batches)), p.fixed}
+	p.readFixed(answers)
+}
+
+// readFixed asks what does not grow with the input, at the ends of the lengths that a memory model covers. That may be
+// only a part of the range, or only some of its batch sizes.
+func (p *peakFit) readFixed(answers evidence.Group) {
+	sizes := slices.SortedFunc(maps.Keys(p.known), func(a, b envelope.Size) int {
+		return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen)
+	})
+	for _, sameBatch := range lists.Group(sizes, func(at envelope.Size) int { return at.Batch }) {
+		shortest, atShortest := findFixed(answers, slices.All(sameBatch))
+		if atShortest == 0 {
+			continue
+		}
+		longest, atLongest := findFixed(answers, slices.Backward(sameBatch))
+		p.fixed = atLongest
+		if float64(longest) >= leastSpan*float64(shortest) {
+			p.fixedAtEnds = []proto.Bytes{atShortest, atLongest}
+		}
+		return
 	}
+}
+
+// findFixed returns the length of the first size that a memory model covers, and its fixed memory. Both may be 0.
+func findFixed(answers evidence.Group, sizes iter.Seq2[int, envelope.Size]) (length int, fixed proto.Bytes) {
+	for _, at := range sizes {
+		fixed = answers.FixedAtPeak(at.SeqLen, at.Batch)
+		if fixed > 0 {
+			return at.SeqLen, fixed
+		}
+	}
+	return 0, 0
 }
 
 // spreadOver returns up to n numbers in equal ratios, from the first to the last of some sorted ones.
@@ -154,7 +188,11 @@ func (p *peakFit) describe(m fit.Model) (proto.Coefficients, error) {
 	if p.fixed > 0 {
 		widenConstant(c, p.fixed)
 	}
-	doubted, err := p.encode(storedModel{m, formulaset.FindDoubts(c, p.outside, p.weights, p.fixedAtEnds)})
+	doubts := formulaset.FindDoubts(c, p.outside, p.weights, p.fixedAtEnds)
+	if p.fixed == 0 && len(p.known) < fewestWithoutModel {
+		doubts.UncertainOverhead = true
+	}
+	doubted, err := p.encode(storedModel{m, doubts})
 	c.Model = doubted.Model
 	return c, err
 }
