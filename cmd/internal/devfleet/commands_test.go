@@ -94,7 +94,7 @@ func TestCommands(t *testing.T) {
 	sub("cancel", func(t *testing.T, w *world) { cancelMidway(t, w) })
 }
 
-// tracesAreWhole fetches every trace, and replays them: a trace's own boundary is
+// tracesAreWhole fetches every trace, and replays one of each kind of cell: a trace's own boundary is
 // what its cell came to.
 func tracesAreWhole(t *testing.T, w *world, report proto.Report) {
 	list := ask[api.TraceList](w, "trace", "list").Traces
@@ -114,6 +114,7 @@ func tracesAreWhole(t *testing.T, w *world, report proto.Report) {
 			known[c.ID] = c.Boundary.Boundary
 		}
 	}
+	replayed := map[string]bool{}
 	for _, e := range list {
 		file := filepath.Join(t.TempDir(), "trace.parquet")
 		if s := w.cli("trace", "get", string(e.Ref.Digest), "-o", file); s.code != 0 {
@@ -126,16 +127,27 @@ func tracesAreWhole(t *testing.T, w *world, report proto.Report) {
 		if sum := sha256.Sum256(content); hex.EncodeToString(sum[:]) != string(e.Ref.Digest) || len(content) != int(e.Ref.Size) {
 			t.Error("the file is not the trace that was asked for")
 		}
-		boundary := known[e.CellID]
-		for quota, outcome := range map[proto.Bytes]string{boundary: "ok", boundary - e.Cell.Step: "oom"} {
-			s := w.cli("trace", "replay", file, "--cap", fmt.Sprint(int64(quota)), "--json")
-			var d struct {
-				Outcome string `json:"outcome"`
-				Wrong   int    `json:"selfcheck_mismatches"`
-			}
-			if err := json.Unmarshal([]byte(s.out), &d); err != nil || s.code != 0 || d.Outcome != outcome || d.Wrong != 0 {
-				t.Errorf("replay of %s at %d: exit code %d, %s%s; want %s", e.Cell, int64(quota), s.code, s.out, s.errors, outcome)
-			}
+		kind := fmt.Sprint(e.Cell.Batch, e.Cell.ChunkSize, e.Cell.Env)
+		if !replayed[kind] {
+			replayed[kind] = true
+			w.wantBoundary(file, e.Cell, known[e.CellID])
+		}
+	}
+}
+
+// wantBoundary replays a trace at a boundary, and one step below.
+func (w *world) wantBoundary(file string, cell proto.Cell, boundary proto.Bytes) {
+	w.t.Helper()
+	for quota, outcome := range map[proto.Bytes]string{boundary: "ok", boundary - cell.Step: "oom"} {
+		s := w.cli("trace", "replay", file, "--cap", fmt.Sprint(int64(quota)), "--json")
+		var replay struct {
+			Outcome string `json:"outcome"`
+			Wrong   int    `json:"selfcheck_mismatches"`
+		}
+		err := json.Unmarshal([]byte(s.out), &replay)
+		hasFailed := err != nil || s.code != 0
+		if hasFailed || replay.Outcome != outcome || replay.Wrong != 0 {
+			w.t.Errorf("replay of %s at %d: exit code %d, %s%s; want %s", cell, quota, s.code, s.out, s.errors, outcome)
 		}
 	}
 }

@@ -44,7 +44,7 @@
 // knows; replicas have one state at one entry; check runs finish and keep their limit, and no
 // formula is below what a run at that size has shown.
 //
-// TestPlantedBugs, a long test, plants bugs by a switch and wants each found within 20 seeds, most of them.
+// TestPlantedBugs, at night, plants bugs by a switch and wants each found within 20 seeds, most of them.
 // Edits that no seed finds, as a second guard stands behind them or no promise is about them: an Issue from an
 // older view, a second Settle, how many crowded runs are too many, closed tasks that stay in
 // the queue, a recording whose trace is lost, a fit that is made too early.

@@ -26,6 +26,18 @@ def list_scripts():
         yield title, start.split(" --\n", 1)[1] + "\n" + text
 
 
+def only_after_imports(watch):
+    """A library's classes stay watched, so it is enough to search for them again when there are new modules."""
+    modules = set()
+
+    def watch_again(note_read):
+        if not modules.issuperset(sys.modules):
+            modules.update(sys.modules)
+            watch(note_read)
+
+    return watch_again
+
+
 def observe(text, values="usual", first=None, shared=None):
     """Runs a script, as a test run if the first run's verdict is given."""
     probes.VALUES, made_up.KIND, made_up.IS_TEST = values, values, bool(first)
@@ -83,5 +95,6 @@ def find_fault(title, text):
 
 if __name__ == "__main__":
     sys.path.append(str(pathlib.Path(__file__).resolve().with_name("site-packages")))
+    libraries.watch_early_stopping = only_after_imports(libraries.watch_early_stopping)
     faults = {title: find_fault(title, text) for title, text in list_scripts() if "".join(sys.argv[1:]) in title}
     sys.exit("\n".join(f"{title}: {fault}" for title, fault in faults.items() if fault) or 0)
