@@ -3,6 +3,7 @@ package raftnode
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 	"time"
@@ -11,6 +12,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
+
+// recoverElsewhere is the advice for a node that cannot be recovered.
+const recoverElsewhere = "run this on a coordinator that has its data, or restore a backup if none has"
 
 // Recovered says what Recover did.
 type Recovered struct {
@@ -37,8 +41,13 @@ func Recover(cfg Config) (out Recovered, err error) {
 		return out, err
 	}
 	logger := newLogger(cfg.Logger)
-	if _, err := os.Stat(cfg.DataDir); err != nil {
+	files, err := os.ReadDir(cfg.DataDir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return out, fmt.Errorf("recover: %w", err)
+	}
+	errEmpty := fmt.Errorf("recover: %s has no raft log in %s; %s", cfg.ID, cfg.DataDir, recoverElsewhere)
+	if len(files) == 0 {
+		return out, errEmpty
 	}
 	s, err := openStore(cfg.DataDir, logger) // nobody else has it, and it is whole
 	if err != nil {
@@ -47,6 +56,9 @@ func Recover(cfg Config) (out Recovered, err error) {
 	state, err := findState(s)
 	if err = errors.Join(err, s.close()); err != nil {
 		return out, fmt.Errorf("recover: %w", err)
+	}
+	if state.last == 0 {
+		return out, errEmpty
 	}
 	out = Recovered{ID: cfg.ID, LastIndex: state.last, Copy: fmt.Sprintf("%s-before-recover-%d", cfg.DataDir, state.last)}
 	self := raft.Server{ID: raft.ServerID(cfg.ID), Address: raft.ServerAddress(cfg.listenAddr())}
@@ -58,7 +70,7 @@ func Recover(cfg Config) (out Recovered, err error) {
 	}
 	if state.lacksEntries {
 		return out, fmt.Errorf("recover: %s has lost its raft log and has not got it back, so recovering it would "+
-			"drop writes; run this on a coordinator that has its data, or restore a backup if none has", cfg.ID)
+			"drop writes; %s", cfg.ID, recoverElsewhere)
 	}
 	if err := os.CopyFS(out.Copy, os.DirFS(cfg.DataDir)); err != nil {
 		return out, fmt.Errorf("recover: back up the data folder: %w", err)
@@ -177,9 +189,7 @@ func findState(s *store) (out foundState, err error) {
 	if err != nil {
 		return out, err
 	}
-	if out.last = max(out.last, last); out.last == 0 {
-		return out, errors.New("the folder is empty, there is nothing to recover")
-	}
+	out.last = max(out.last, last)
 	lost, err := s.readLostLog()
 	out.lacksEntries = lost.Unknown || end.olderThan(lost.end())
 	return out, err

@@ -2,6 +2,8 @@ package raftnode
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -24,5 +26,19 @@ func TestRecoverRefusesAMemberThatHasLostItsLog(t *testing.T) {
 	}
 	if _, err := Recover(w.writer.cfg); err != nil {
 		t.Errorf("the member that has the data: %v", err)
+	}
+}
+
+func TestRecoverSaysWhatToDoWithoutData(t *testing.T) {
+	t.Parallel()
+	empty := t.TempDir()
+	for _, cfg := range configs(t, empty, filepath.Join(t.TempDir(), "missing")) {
+		_, err := Recover(cfg)
+		if text := fmt.Sprint(err); !strings.Contains(text, cfg.DataDir) || !strings.Contains(text, recoverElsewhere) {
+			t.Errorf("recovering %s gives: %v", cfg.DataDir, err)
+		}
+	}
+	if left, _ := os.ReadDir(empty); len(left) > 0 {
+		t.Errorf("the refusal has left %v", left)
 	}
 }
