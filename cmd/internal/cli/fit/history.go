@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // newestRevisions is how many revisions of each group the history shows without --all.
@@ -83,7 +84,7 @@ func keepNewest(history []api.CoefficientRevision) (kept []api.CoefficientRevisi
 	return kept
 }
 
-// nameGroup names a revision's workload, driver, settings and parameters.
+// nameGroup names a revision's workload, driver, settings and parameters, and an unusual kind of quota.
 func nameGroup(r api.CoefficientRevision) string {
 	if r.AllDrivers {
 		r.Group.Driver = "all"
@@ -92,6 +93,9 @@ func nameGroup(r api.CoefficientRevision) string {
 	if r.AllVersions {
 		r.Group.Workload = r.Group.Workload.WithoutVersion()
 		suffix = " (versions in use)"
+	}
+	if r.QuotaKind == proto.QuotaDevice || r.QuotaKind == proto.QuotaProcess {
+		suffix += fmt.Sprintf(" (%s quotas)", r.QuotaKind)
 	}
 	return cli.OneLine(cli.GroupName(r.Group) + cli.Prefixed(" ", variant.Describe(r.Group.Workload)) + suffix)
 }

@@ -42,3 +42,12 @@ func TestTheHistoryShowsParametersAndEachGroupsNewestRevisions(t *testing.T) {
 		t.Errorf("with --all:\n%s", text)
 	}
 }
+
+func TestTheHistoryTellsKindsOfQuotaApart(t *testing.T) {
+	var text strings.Builder
+	history := []api.CoefficientRevision{{QuotaKind: proto.QuotaAllocator}, {QuotaKind: proto.QuotaDevice}}
+	writeHistory(&text, history, false)
+	if strings.Count(text.String(), "quotas)") != 1 || !strings.Contains(text.String(), "(device quotas)") {
+		t.Errorf("the history is:\n%s", &text)
+	}
+}
