@@ -60,9 +60,13 @@ func startPrometheus(t *testing.T, m *machine) *monitoredFleet {
 		m.write(t, "rules.yml", regexp.MustCompile(`(?m)for: \d+m$`).ReplaceAllString(m.read("rules.yml"), "for: 30s"), 0o644)
 	}
 	m.run(t, "fleetctl", "token", "new", "--role=read", "--name=prometheus", "--output=prometheus.token", "--add=fleet/tokens")
-	m.write(t, "ca.pem", m.read("fleet/admin/ca.pem"), 0o644)
+	m.write(t, "fleet-ca.pem", m.read("fleet/admin/ca.pem"), 0o644) // ca.pem is the NATS servers' authority
 	targets := strings.ReplaceAll(strings.Join(f.servers, ","), "https://", "")
-	here := strings.NewReplacer("a.example:7400, b.example:7400, c.example:7400", targets, "30s", "5s")
+	here := strings.NewReplacer(
+		"a.example:7400, b.example:7400, c.example:7400", targets,
+		"30s", "5s",
+		"ca_file: ca.pem", "ca_file: fleet-ca.pem",
+	)
 	m.write(t, "prometheus.yml", here.Replace(m.read("prometheus.yml")), 0o644)
 	m.start(t, "prometheus", "--config.file=prometheus.yml", "--web.listen-address="+f.prometheus)
 	eventually(t, patience, func() string {
