@@ -143,7 +143,21 @@ func (r *readers) empty(victim int) {
 	r.up(r.nameOf(victim))
 }
 
+// useOwnRelays makes each coordinator dial the addresses in its own configuration again. A snapshot, as after
+// a restore, brings it those of the leader's relays, and these would carry its raft traffic past a cut.
+func (r *readers) useOwnRelays() {
+	for i, coordinator := range r.conf.Coordinators {
+		r.down(r.nameOf(i))
+		if err := os.Remove(filepath.Join(coordinator.DataDir, "addresses.json")); err != nil {
+			r.t.Fatal(err)
+		}
+		r.up(r.nameOf(i))
+		r.awaitAll(time.Now())
+	}
+}
+
 func (r *readers) cutOff(victim int) {
+	r.useOwnRelays()
 	r.t.Logf("%s is cut off", r.nameOf(victim))
 	r.net.cut(r.nameOf(victim))
 	r.grow()
