@@ -160,8 +160,12 @@ func (c *checker) settles(key registry.Key, rec *registry.Record, after registry
 		c.fail("settled twice", fmt.Sprintf("cell %s settled at entry %d and again", rec.Cell, at))
 	}
 	c.settled[key] = after.AppliedIndex
-	c.revises(after.Records.Get(key))
 	s := after.Records.Get(key).Settled
+	if s.Resumes > 0 {
+		c.resumes(rec, after)
+		return
+	}
+	c.revises(after.Records.Get(key))
 	switch s.State {
 	case proto.CellFailed:
 		if why := c.unjustified(rec, s.Reason); why != "" {
@@ -174,6 +178,30 @@ func (c *checker) settles(key registry.Key, rec *registry.Record, after registry
 	}
 	if why := c.unproven(rec, s); s.State != proto.CellFailed && s.State != proto.CellCancelled && why != "" {
 		c.fail("unproven", fmt.Sprintf("cell %s settled %s at %s (%s), and %s", rec.Cell, s.State, s.Boundary.Boundary, s.Reason, why))
+	}
+}
+
+// resumes checks an entry that settles a cell twice: its rerun fails, and its earlier result comes back unchanged.
+func (c *checker) resumes(rerun *registry.Record, after registry.View) {
+	history := after.Settlements[rerun.Key]
+	if len(history) < 2 {
+		c.fail("lost", fmt.Sprintf("cell %s has a result back, but only %d earlier ones", rerun.Cell, len(history)))
+		return
+	}
+	earlier := history[len(history)-2]
+	failed := *rerun
+	failed.Settled = history[len(history)-1]
+	c.revises(&failed)
+	if failed.Settled.State != proto.CellFailed {
+		c.fail("lost", fmt.Sprintf("cell %s settled %s, and an earlier result came back", rerun.Cell, failed.State()))
+	}
+	if why := c.unjustified(rerun, failed.Settled.Reason); why != "" {
+		c.fail("unjustified", fmt.Sprintf("cell %s failed: %s; %s", rerun.Cell, failed.Settled.Reason, why))
+	}
+	resumed := after.Records.Get(rerun.Key)
+	c.revises(resumed)
+	if resumed.State() != earlier.State || resumed.Settled.Boundary.Boundary != earlier.Boundary.Boundary {
+		c.fail("lost", fmt.Sprintf("cell %s was %+v, and came back as %+v", rerun.Cell, earlier, resumed.Settled))
 	}
 }
 
