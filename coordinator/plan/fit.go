@@ -19,13 +19,15 @@ const fewestCells = 2
 // them have outdated coefficients. Its work goes by what has changed. The zero value is ready.
 // One goroutine at a time may use it.
 type Groups struct {
-	records   registry.Records // of the last call of Missing
-	committed map[registry.GroupKey]*registry.CoefficientSet
-	programs  map[registry.FamilyKey]*registry.Program
-	sweeps    map[proto.MatrixID]*registry.Sweep
-	cohorts   map[registry.GroupKey]*cohort // by registry.AwaitedGroupOf
+	records    registry.Records // of the last call of Missing
+	committed  map[registry.GroupKey]*registry.CoefficientSet
+	noFormulas map[registry.GroupKey]string
+	programs   map[registry.FamilyKey]*registry.Program
+	sweeps     map[proto.MatrixID]*registry.Sweep
+	cohorts    map[registry.GroupKey]*cohort // by registry.AwaitedGroupOf
 	// recorded has the recorded cells of cohorts that differ only in allocator settings and quota kind, oldest first.
 	recorded map[registry.FamilyKey]ordered[*registry.Record]
+	misfits  map[registry.GroupKey]*misfits // without the kind of quota
 	changed  pending[*cohort]
 	due      ordered[*group]
 }
@@ -41,6 +43,7 @@ type cohort struct {
 	groups   []*group // none while cells are in work
 	// othersMisses are the reported cells that have missed under other allocator settings.
 	othersMisses []proto.CellID
+	misfits      *misfits
 }
 
 // group are the settled cells that are fitted together.
@@ -56,11 +59,14 @@ type group struct {
 	outdated bool
 	// inherited says that an older build swept the group. Its coefficients stay as they are until a new sweep asks for it.
 	inherited bool
+	// gaveNoFormula says that a fit of the present inputs has given no cap or reserve.
+	gaveNoFormula bool
 }
 
 func (f *Groups) reset() {
 	*f = Groups{cohorts: make(map[registry.GroupKey]*cohort), recorded: make(map[registry.FamilyKey]ordered[*registry.Record]),
 		due: newOrdered(func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })}
+	f.misfits = map[registry.GroupKey]*misfits{}
 }
 
 func (f *Groups) cohortOf(rec *registry.Record) *cohort {
@@ -78,6 +84,7 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 		})
 	}
 	c.recorded, f.cohorts[key] = f.recorded[family], c
+	f.shareMisfits(c, key)
 	return c
 }
 
@@ -92,6 +99,7 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	if before != nil && isUnfinished(before) && !before.IsCheck() {
 		c.inWork--
 	}
+	f.seeMisfit(c.misfits, rec)
 	delete(c.settled, rec.Key)
 	delete(c.checking, rec.Key)
 	switch {
@@ -118,6 +126,12 @@ func (f *Groups) update(v registry.View) {
 			for _, c := range f.cohorts {
 				f.changed.add(c)
 			}
+		}
+	}
+	if !registry.Same(f.noFormulas, v.NoFormulas) {
+		f.noFormulas = v.NoFormulas
+		for _, c := range f.cohorts {
+			f.changed.add(c)
 		}
 	}
 	if !registry.Same(f.committed, v.Coefficients) || !registry.Same(f.programs, v.Programs) {
@@ -270,6 +284,9 @@ func (g *group) compareWith(v registry.View) {
 	for _, id := range g.cohort.othersMisses {
 		fmt.Fprintln(inputs, id)
 	}
+	for _, key := range g.cohort.listOthersMisfits() {
+		fmt.Fprintln(inputs, key.Cell, "filled the card")
+	}
 	for _, rec := range g.fit.Records {
 		if run := rec.Recording(); run != nil {
 			tasks = append(tasks, string(run.Task))
@@ -283,6 +300,11 @@ func (g *group) compareWith(v registry.View) {
 	g.outdated = g.outdated || set != nil && len(set.Evidence) > recordings
 	if g.bounded >= fewestCells || g.bounded > 0 && set != nil && limitInputsOf(set) != "" { // formulas shrink with their evidence
 		g.fit.Inputs = fmt.Sprintf("%x", inputs.Sum(nil)[:16])
+		if v.NoFormulas[g.fit.Key] == g.fit.Inputs {
+			g.gaveNoFormula = true
+			g.outdated = false
+			return
+		}
 		g.inherited = !g.outdated && g.isInherited(v)
 		g.outdated = !g.inherited && (g.outdated || set == nil || limitInputsOf(set) != g.fit.Inputs)
 	}

@@ -98,6 +98,10 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 		}
 		m.Reason = proto.MissingTooFewCells
 		m.Message = fmt.Sprintf("a formula needs boundaries at %d or more lengths or batch sizes, and these settings have %d%s", fewestCells, g.bounded, cure)
+	case g.gaveNoFormula:
+		m.Reason = proto.MissingTooFewCells
+		m.Message = "a run with these settings filled the card, and none of the swept sizes is known to fit it: " +
+			"sweep them or smaller ones with search.certify: all"
 	default:
 		m.Reason = proto.MissingTooFewCells
 		m.Message = fmt.Sprintf("too few runs have measured the peaks for %s: sweep more lengths", strings.Join(m.Targets, ", "))

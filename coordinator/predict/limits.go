@@ -75,7 +75,23 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit, commit func([]pr
 	if in.mayBeMerged() {
 		in.group.Earlier = covered.earlierRanges()
 	}
-	return publish(envelope.Fit(in.group), nil)
+	formulas := envelope.Fit(in.group)
+	if err := publish(formulas, nil); err != nil || len(formulas) > 0 {
+		return err
+	}
+	return pr.noteNoFormula(ctx, f)
+}
+
+// noteNoFormula ends the wait for formulas that a fit did not give. During an upgrade it is left to a later leader.
+func (pr *Predictor) noteNoFormula(ctx context.Context, f plan.Fit) error {
+	if !registry.AllApplyVersion9(pr.Registry.View().Members) {
+		return nil
+	}
+	note := registry.NoFormula{Key: f.Key, Inputs: f.Inputs}
+	if _, err := pr.Registry.Propose(ctx, registry.Command{NoteNoFormula: &note}); err != nil {
+		return fmt.Errorf("note that the fit gave no formula: %w", err)
+	}
+	return nil
 }
 
 // openInputs returns false if the fleet no longer has the fit's cells.

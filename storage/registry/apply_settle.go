@@ -123,6 +123,7 @@ func (m *Machine) addFitLocked(cmd *SetCoefficients, evidence []proto.TaskID) {
 		own(m, &m.v.History)[cmd.Key] = earlier
 	}
 	own(m, &m.v.Coefficients)[cmd.Key] = set
+	m.forgetNoFormulaLocked(cmd.Key)
 }
 
 // refuseCoefficients holds apart what must never be mixed: a model of another

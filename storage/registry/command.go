@@ -27,6 +27,7 @@ type Command struct {
 	UpdateJobs      *UpdateJobs      `json:"update_jobs,omitempty"`
 
 	UpdateSuspicions *UpdateSuspicions `json:"update_suspicions,omitempty"`
+	NoteNoFormula    *NoFormula        `json:"note_no_formula,omitempty"`
 }
 
 // CommandVersion is the command version that every build applies.

@@ -85,6 +85,7 @@ func (c Command) operations() []func(*Machine) Reply {
 		operation(c.AddRevisions, (*Machine).addRevisionsLocked),
 		operation(c.UpdateJobs, (*Machine).updateJobsLocked),
 		operation(c.UpdateSuspicions, (*Machine).updateSuspicionsLocked),
+		operation(c.NoteNoFormula, (*Machine).noteNoFormulaLocked),
 		operation(c.NoteBackup, (*Machine).noteBackupLocked),
 	)
 }

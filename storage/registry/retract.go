@@ -198,6 +198,7 @@ func (m *Machine) dropUnsupportedLocked(before Records, retracted bool) {
 	if len(cohorts) == 0 {
 		return
 	}
+	m.v.NoFormulas = nil // the groups that are left are fitted again
 	sizes := map[GroupKey]int{}
 	for _, record := range m.v.Records.All() {
 		for _, key := range FamiliesOf(record.Key.Origin, record.Cell) {

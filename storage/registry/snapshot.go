@@ -186,6 +186,7 @@ func (v View) writeLines(s *snapshotWriter, content io.Writer) {
 	}
 	v.Jobs.writeLines(s)
 	v.writeSuspicions(s)
+	v.writeNoFormulas(s)
 	for _, key := range slices.SortedFunc(maps.Keys(v.Served), GroupKey.Compare) {
 		for _, r := range v.Served[key] {
 			s.line(snapshotLine{Revision: r})

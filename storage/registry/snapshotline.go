@@ -15,6 +15,7 @@ type snapshotLine struct {
 	AgentJobs    *AgentJobs      `json:"agent_jobs,omitempty"`
 	SpotCheck    *SpotCheck      `json:"spot_check,omitempty"`
 	Suspicion    *Suspicion      `json:"suspicion,omitempty"`
+	NoFormula    *NoFormula      `json:"no_formula,omitempty"`
 	End          *snapshotEnd    `json:"end,omitempty"`
 }
 
@@ -45,6 +46,8 @@ func (m *Machine) readLine(line snapshotLine) bool {
 		own(m, &m.v.Jobs.SpotChecks)[line.SpotCheck.Sweep] = line.SpotCheck
 	case line.Suspicion != nil:
 		own(m, &m.v.Suspicions)[line.Suspicion.ID] = line.Suspicion
+	case line.NoFormula != nil:
+		own(m, &m.v.NoFormulas)[line.NoFormula.Key] = line.NoFormula.Inputs
 	case line.GPU != nil:
 		own(m, &m.v.Inventory.GPUs)[line.GPU.ID] = line.GPU
 	default:

@@ -187,6 +187,8 @@ type View struct {
 	// it, oldest first; see SetCoefficients.KeepAll.
 	Coefficients map[GroupKey]*CoefficientSet
 	History      map[GroupKey][]*CoefficientSet
+	// NoFormulas are the inputs of each group whose last fit gave no cap or reserve; see NoFormula.
+	NoFormulas map[GroupKey]string
 	// Served are the revisions that are not fits, oldest first.
 	Served map[GroupKey][]*Revision
 	// Settlements are those of before a cell was reopened, oldest first, at

@@ -14,6 +14,8 @@ func AllApplyVersion9(members map[string]Member) bool {
 // needsVersion9 reports whether a command has anything that version 8 does not know.
 func (c Command) needsVersion9() bool {
 	switch {
+	case c.NoteNoFormula != nil:
+		return true
 	case c.AddSweep != nil:
 		return c.AddSweep.Reported != nil || c.AddSweep.KeepVariation
 	case c.UpdateSuspicions != nil:
@@ -45,5 +47,5 @@ func (v View) hasVersion9Fields() bool {
 			return true
 		}
 	}
-	return false
+	return len(v.NoFormulas) > 0
 }

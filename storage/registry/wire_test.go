@@ -92,6 +92,7 @@ func wireView() registry.View {
 		Settlements: map[registry.Key][]*registry.Settlement{record.Key: {&settled}}, Programs: map[registry.FamilyKey]*registry.Program{program.Family: &program},
 		Served: map[registry.GroupKey][]*registry.Revision{revision.Key: {&revision}}, Restores: wiretest.Full[registry.Restores](w),
 		Members: map[string]registry.Member{member.ID: member}, Jobs: jobs,
+		NoFormulas: map[registry.GroupKey]string{set.Key: "inputs"},
 		Suspicions: map[registry.SuspicionID]*registry.Suspicion{suspicion.ID: &suspicion}}
 }
 

@@ -50,6 +50,20 @@ func TestARolledBackGPUKeepsWorking(t *testing.T) {
 	}
 }
 
+// In this history, a later sweep asks more of a settled cell, and the new runs fail.
+func TestAResultOutlivesItsFailedRerun(t *testing.T) {
+	if h, err := Run(t.Context(), Config{Seed: 618, Faults: Faults()}); err != nil || h.Violation != nil {
+		t.Errorf("%v: %+v", err, h.Violation)
+	}
+}
+
+// In this history, a run fills the card, so that none of a group's predicted sizes can have a formula.
+func TestAGroupWithoutFormulasFinishes(t *testing.T) {
+	if h, err := Run(t.Context(), Config{Seed: 718, Faults: Faults()}); err != nil || h.Violation != nil {
+		t.Errorf("%v: %+v", err, h.Violation)
+	}
+}
+
 func play(t *testing.T, first uint64, n int) {
 	t.Helper()
 	faults, err := ParseFaults(*faultsFlag)
