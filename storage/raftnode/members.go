@@ -95,7 +95,7 @@ func (m *Member) take(s nodeStatus) {
 // is looked at anew.
 func (n *Node) look(ctx context.Context, m *Member, own nodeStatus) {
 	for range compareTries {
-		theirs, err := n.askStatus(ctx, raft.ServerAddress(m.RaftAddr), own.Applied)
+		theirs, err := n.stream.askStatus(ctx, raft.ServerAddress(m.RaftAddr), own.Applied)
 		if err == nil && theirs.ID != m.ID {
 			err = fmt.Errorf("%s is the address of %q", m.RaftAddr, theirs.ID)
 		}
@@ -170,7 +170,7 @@ func (n *Node) Add(ctx context.Context, s Server) error {
 
 // fits asks the server itself.
 func (n *Node) fits(ctx context.Context, s Server, member bool) error {
-	theirs, err := n.askStatus(ctx, raft.ServerAddress(s.RaftAddr), 0)
+	theirs, err := n.stream.askStatus(ctx, raft.ServerAddress(s.RaftAddr), 0)
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: no coordinator answers at %s, start it first (with join: true in its configuration): %w", ErrNotFit, s.RaftAddr, err)

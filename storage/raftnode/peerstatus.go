@@ -89,8 +89,8 @@ func (s *stream) answer(conn net.Conn, begun []byte) {
 }
 
 // askStatus asks the node at an address how it stands, once it has applied atLeast.
-func (n *Node) askStatus(ctx context.Context, at raft.ServerAddress, atLeast uint64) (out nodeStatus, err error) {
-	conn, err := n.stream.Dial(at, statusTimeout)
+func (s *stream) askStatus(ctx context.Context, at raft.ServerAddress, atLeast uint64) (out nodeStatus, err error) {
+	conn, err := s.Dial(at, statusTimeout)
 	if err != nil {
 		return out, err
 	}

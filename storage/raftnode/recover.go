@@ -25,6 +25,8 @@ type Recovered struct {
 	LastIndex uint64 `json:"last_index"`
 	// Copy is the folder's content of before.
 	Copy string `json:"copy"`
+	// Unreachable are the other servers that could not be asked whether their logs are newer.
+	Unreachable []string `json:"unreachable,omitempty"`
 }
 
 // Recover makes a node that has lost the majority of its cluster a cluster of
@@ -32,7 +34,8 @@ type Recovered struct {
 // must never come back with what they hold: empty their folders and add them
 // anew. Entries that were written and never committed are kept and will be
 // committed: nothing that anybody was told is lost if this is the member with
-// the longest log. It refuses a node that has lost its own log and not caught up.
+// the longest log. It refuses a node that has lost its own log and not caught up, and any node while another one
+// that runs has a leader or a newer log. It needs the raft port's TLS settings to ask for that.
 //
 // The lost members may have given out later raft indexes and revision numbers, so both go on as after a restore. Then
 // it writes one entry, in a term that nobody has seen: a list of members with this node alone.
@@ -71,6 +74,10 @@ func Recover(cfg Config) (out Recovered, err error) {
 	if state.lacksEntries {
 		return out, fmt.Errorf("recover: %s has lost its raft log and has not got it back, so recovering it would "+
 			"drop writes; %s", cfg.ID, recoverElsewhere)
+	}
+	out.Unreachable, err = checkOthers(cfg, state.end)
+	if err != nil {
+		return out, fmt.Errorf("recover: %w", err)
 	}
 	if err := os.CopyFS(out.Copy, os.DirFS(cfg.DataDir)); err != nil {
 		return out, fmt.Errorf("recover: back up the data folder: %w", err)
@@ -159,6 +166,7 @@ func (s *store) applyAll() (registry.View, error) {
 // foundState is where a stopped node has come to.
 type foundState struct {
 	last, term uint64
+	end        position
 	members    []raft.Server
 	// lacksEntries is set if the node has lost its log, and may not have caught up since.
 	lacksEntries bool
@@ -190,6 +198,7 @@ func findState(s *store) (out foundState, err error) {
 		return out, err
 	}
 	out.last = max(out.last, last)
+	out.end = end
 	lost, err := s.readLostLog()
 	out.lacksEntries = lost.Unknown || end.olderThan(lost.end())
 	return out, err

@@ -2,6 +2,7 @@ package raftnode
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,8 +25,46 @@ func TestRecoverRefusesAMemberThatHasLostItsLog(t *testing.T) {
 			t.Fatalf("got %+v, %v; want a refusal", done, err)
 		}
 	}
+	w.writer.cfg.Servers = []Server{w.writer.cfg.own()} // the proxies of stopped members still listen
 	if _, err := Recover(w.writer.cfg); err != nil {
 		t.Errorf("the member that has the data: %v", err)
+	}
+}
+
+func TestRecoverAsksTheOthers(t *testing.T) {
+	t.Parallel()
+	nodes := cluster(t, configs(t, t.TempDir(), t.TempDir(), t.TempDir()), nil)
+	newer := leader(t, nodes...)
+	stale := others(nodes, newer)[0]
+	lost := others(nodes, newer)[1]
+	propose(t, newer, sweep("early", 1))
+	caughtUp(t, stale, newer)
+	closeNode(t, stale)
+	propose(t, newer, sweep("late", 1))
+	wantRefusal := func(words string) {
+		t.Helper()
+		done, err := Recover(stale.cfg)
+		if !strings.Contains(fmt.Sprint(err), words) {
+			t.Fatalf("got %+v, %v; want a refusal with %q", done, err, words)
+		}
+	}
+	wantRefusal("still has a leader")
+
+	closeNode(t, lost)
+	until(t, "the last one knows of no leader", func() bool { return newer.LeaderID() == "" })
+	wantRefusal("coordinator " + newer.cfg.ID + " has a newer raft log")
+
+	closeNode(t, newer)
+	mute, err := net.Listen("tcp", newer.cfg.own().RaftAddr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantRefusal("does not say how far its log goes")
+
+	mute.Close()
+	done, err := Recover(newer.cfg)
+	if err != nil || len(done.Unreachable) != 2 {
+		t.Errorf("got %+v, %v; want two unreachable members", done, err)
 	}
 }
 

@@ -112,7 +112,7 @@ func (n *Node) findLeader() (string, bool) {
 		if server.ID == n.cfg.ID {
 			continue
 		}
-		status, err := n.askStatus(n.stream.ctx, raft.ServerAddress(server.RaftAddr), 0)
+		status, err := n.stream.askStatus(n.stream.ctx, raft.ServerAddress(server.RaftAddr), 0)
 		if err == nil && status.State == raft.Leader.String() {
 			return status.ID, true
 		}

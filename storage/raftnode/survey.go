@@ -104,7 +104,7 @@ func (n *Node) askForLogs(servers []Server, asked map[string]bool, answers map[s
 
 // askForLog returns a member's status with its Log.
 func (n *Node) askForLog(at raft.ServerAddress) (nodeStatus, error) {
-	status, err := n.askStatus(n.stream.ctx, at, 0)
+	status, err := n.stream.askStatus(n.stream.ctx, at, 0)
 	if err != nil || status.Log != nil {
 		return status, err
 	}

@@ -211,10 +211,12 @@ func (a *app) clusterRecoverCommand() *cobra.Command {
 		Long: `Use recover when most coordinators are permanently lost. Stop the remaining one with
 the longest raft log and run this on its machine. It backs up data_dir, then makes
 this coordinator the only member. Every acknowledged write that reached it is kept.
-It refuses if this coordinator has lost its log, or if another still has a leader.
+It refuses if this coordinator has lost its log, or if another one that runs has a
+leader or a newer log. A stopped one cannot be asked, so leave the others running.
 
-Then start it. For each other coordinator: empty its data_dir, set join: true in its
-configuration, start it and run cluster join. Never start one with its old data.`,
+Then start it. For each other coordinator: stop it, move its data_dir away, set
+join: true in its configuration, start it and run cluster join. Never start one with
+its old data.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fleet, me, err := node.LoadCoordinator(file, id)
 			if err != nil {
@@ -229,17 +231,13 @@ configuration, start it and run cluster join. Never start one with its old data.
 			}
 			if peer != "" {
 				return fmt.Errorf("coordinator %s still has a leader, so recovering %s could drop writes; "+
-					"start %[2]s to let it catch up, or stop the others first if you mean to discard their data",
-					peer, me.ID)
+					"start %[2]s to let it catch up", peer, me.ID)
 			}
-			done, err := raftnode.Recover(node.RaftConfig(fleet, me, a.Logger(), nil))
+			done, err := node.Recover(fleet, me, a.Logger())
 			if err != nil {
 				return err
 			}
-			return a.Print(done, "%s is now the only member, with the raft log up to entry %d; the members were %v\n"+
-				"backup of its data_dir: %s\n"+
-				"next: start it; then empty the others' data_dir, start them with join: true, and add each with fleetctl cluster join\n",
-				done.ID, done.LastIndex, done.Was, done.Copy)
+			return a.Show(done, func(w io.Writer) { writeRecovered(w, done) })
 		}}
 	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file (required)")
 	c.Flags().StringVar(&id, "id", "", "this coordinator's id in the configuration (required)")
@@ -247,4 +245,17 @@ configuration, start it and run cluster join. Never start one with its old data.
 	c.MarkFlagRequired("config")
 	c.MarkFlagRequired("id")
 	return c
+}
+
+func writeRecovered(w io.Writer, done raftnode.Recovered) {
+	fmt.Fprintf(w, "%s is now the only member, with the raft log up to entry %d; the members were %v\n",
+		done.ID, done.LastIndex, done.Was)
+	fmt.Fprintf(w, "backup of its data_dir: %s\n", done.Copy)
+	if len(done.Unreachable) > 0 {
+		fmt.Fprintf(w, "warning: %s did not answer, and may have had newer writes; "+
+			"if that data still exists, put the backup back and start all coordinators instead\n",
+			strings.Join(done.Unreachable, " and "))
+	}
+	fmt.Fprintln(w, "next: stop the others and move their data_dir away; start this one, then the others with "+
+		"join: true, and add each with fleetctl cluster join ID --config FILE")
 }
