@@ -63,3 +63,18 @@ func TestEstimatedLoadingsCanBeAskedAbout(t *testing.T) {
 		}
 	}
 }
+
+// Release 0.9.0 accepted such a sweep, whose cells no agent takes.
+func TestASweepOfABranchHidesNoResults(t *testing.T) {
+	a := adviser(quotatest.New(t, traces))
+	branch := question(384, 1, func(q *quota.Question) { q.Driver = "580" })
+	want := mustRecommend(t, a, branch)
+	cell := quotatest.Cell(384, 1, 0)
+	cell.Driver = "580"
+	for _, settled := range []*registry.Settlement{nil, {State: proto.CellCancelled}} {
+		got := mustRecommend(t, withRecord(a, cell, registry.Record{Settled: settled}), branch)
+		if got.Needs != want.Needs || len(got.Drivers) != len(want.Drivers) {
+			t.Errorf("settled as %v: %+v for %v, want %+v", settled, got.Needs, got.Drivers, want.Needs)
+		}
+	}
+}

@@ -15,6 +15,20 @@ func namesSeveralDrivers(q answer.Question) bool {
 	return q.Driver == answer.AllDrivers || strings.Contains(q.Driver, ",")
 }
 
+// namesBranch reports whether the question's driver is a branch such as 580, of which some versions were swept.
+func (f *Fleet) namesBranch(q answer.Question) bool {
+	if q.Driver == "" || strings.Contains(q.Driver, ".") {
+		return false
+	}
+	swept := f.sweptDrivers(q.Origin, "")
+	return !slices.Contains(swept, q.Driver) && isShortFor(q.Driver, swept)
+}
+
+// isShortFor reports whether a version is the start of one of some drivers.
+func isShortFor(version string, drivers []string) bool {
+	return slices.ContainsFunc(drivers, func(driver string) bool { return strings.HasPrefix(driver, version+".") })
+}
+
 // findDriverScopes returns a job's measurements under the driver that ran the largest inputs, with the measurements
 // under all other drivers attached.
 func (f *Fleet) findDriverScopes(q answer.Question) (scope, error) {

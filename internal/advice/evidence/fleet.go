@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -46,12 +45,11 @@ func (f *Fleet) findScope(q answer.Question) (s scope, err error) {
 
 // findVersionScope is findScope for a question that matches one variant and version of its workload.
 func (f *Fleet) findVersionScope(q answer.Question) (scope, error) {
-	if namesSeveralDrivers(q) {
+	if namesSeveralDrivers(q) || f.namesBranch(q) {
 		return f.findDriverScopes(q)
 	}
 	s, err := f.findDriverScope(q)
-	if answer.IsRefusal(err, answer.UnknownDriver) &&
-		slices.ContainsFunc(f.sweptDrivers(q.Origin, ""), func(driver string) bool { return strings.HasPrefix(driver, q.Driver+".") }) {
+	if answer.IsRefusal(err, answer.UnknownDriver) && isShortFor(q.Driver, f.sweptDrivers(q.Origin, "")) {
 		return f.findDriverScopes(q) // a shortened version may mean several drivers
 	}
 	return s, err

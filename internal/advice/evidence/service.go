@@ -114,5 +114,10 @@ func (f *Fleet) sweptDrivers(origin proto.Origin, gpu string) []string {
 	x := f.lockIndex()
 	defer x.mu.Unlock()
 	swept := lists.Keep(x.allLocked(origin), func(k *known) bool { return k.answers() && k.group.Driver != "" && (gpu == "" || k.group.GPU == gpu) })
-	return lists.Distinct(swept, driverOf)
+	drivers := lists.Distinct(swept, driverOf)
+	// Up to release 0.9.0, a matrix could name a branch such as 580 as if it were a driver. Those cells never run.
+	isBranch := func(k *known) bool {
+		return !k.settled() && !strings.Contains(k.group.Driver, ".") && isShortFor(k.group.Driver, drivers)
+	}
+	return lists.Distinct(slices.DeleteFunc(swept, isBranch), driverOf)
 }
