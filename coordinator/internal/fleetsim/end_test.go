@@ -104,12 +104,23 @@ func (t *town) unfitted(alone, disturbed registry.View) *Violation {
 			awaited.Group.CUDA, awaited.Group.Torch = "", ""
 			return plan.HasBoundary(there) && !plan.HasBoundary(here) && registry.AwaitedGroupOf(there) == registry.KeyOf(awaited)
 		})
-		if disturbed.Coefficients[key] != nil || fewer {
+		if disturbed.Coefficients[key] != nil || fewer || countBoundaries(alone, key) == 1 {
 			continue
 		}
 		return &Violation{Kind: "lost", What: fmt.Sprintf("the group %s has no coefficients, and has them when nothing comes in between", key.Group)}
 	}
 	return nil
+}
+
+// countBoundaries returns how many cells of a group have a boundary. With only one, the group has no cap. It has
+// formulas for the peaks if a memory model happened to cover its failed cells when it was fitted.
+func countBoundaries(v registry.View, key registry.GroupKey) (count int) {
+	for _, rec := range v.Records.All() {
+		if plan.HasBoundary(rec) && registry.GroupOf(rec) == key {
+			count++
+		}
+	}
+	return count
 }
 
 func gaveUp(rec *registry.Record) bool {
