@@ -14,7 +14,8 @@ Start here:
   fleetctl matrix submit FILE                 sweep lengths, batches and drivers
   fleetctl coefficients get                   pull the fitted formulas
   fleetctl matrix diff NAME                   see what a new driver changed
-  fleetctl quota recommend --seq-len 384      get the reserve and cap for a size
+  fleetctl quota recommend --seq-len 384 --driver all
+                                              get the reserve and cap for a size
 
 Exit codes: 0 done (even if the answer is "does not fit"), 1 failed, 2 wrong input
 or no answer, 3 done, but something failed, changed, is over budget or was left out.`
