@@ -146,7 +146,7 @@ linters:
       # A bad pattern must fail the tests, even if no test uses it.
       - {linters: [depguard], path: ^internal/base/lazyregexp/, text: "'testing'"}
       # nats-server's logger and raft's Dial pass no context.
-      - {linters: [forbidigo], path: ^(internal/bundled/natsserver/logger|storage/raftnode/stream)\.go, text: 'context\.'}
+      - {linters: [forbidigo], path: ^(internal/bundled/natsserver/logger|storage/raftnode/(stream|recoverpeers))\.go, text: 'context\.'}
       # It hands on the raft library's own messages.
       - {linters: [sloglint], path: ^storage/raftnode/logger\.go}
       # Every program that makes a sandbox must also be its helper, on the main thread.
