@@ -145,7 +145,7 @@ linters:
       - {linters: [depguard], path: ^storage/trace/s3x/s3x_test\.go, text: "'log'"}
       # A bad pattern must fail the tests, even if no test uses it.
       - {linters: [depguard], path: ^internal/base/lazyregexp/, text: "'testing'"}
-      # nats-server's logger and raft's Dial pass no context.
+      # nats-server's logger, raft's Dial and the callers of raftnode.Recover pass no context.
       - {linters: [forbidigo], path: ^(internal/bundled/natsserver/logger|storage/raftnode/(stream|recoverpeers))\.go, text: 'context\.'}
       # It hands on the raft library's own messages.
       - {linters: [sloglint], path: ^storage/raftnode/logger\.go}
