@@ -214,9 +214,9 @@ this coordinator the only member. Every acknowledged write that reached it is ke
 It refuses if this coordinator has lost its log, or if another one that runs has a
 leader or a newer log. A stopped one cannot be asked, so leave the others running.
 
-Then start it. For each other coordinator: stop it, move its data_dir away, set
-join: true in its configuration, start it and run cluster join. Never start one with
-its old data.`,
+Then stop the others, move their data_dir away, and start this one. For each other
+coordinator, set join: true in its configuration, start it and run cluster join.
+Never start one with its old data.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fleet, me, err := node.LoadCoordinator(file, id)
 			if err != nil {
