@@ -87,6 +87,9 @@ func (v View) Hashes() (hash, content string) {
 
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
+	if v.hasVersion10Fields() {
+		return version10
+	}
 	if v.hasVersion9Fields() {
 		return version9
 	}

@@ -2,10 +2,10 @@ package registry
 
 import "slices"
 
-// version9 is the version of commands and snapshots with anything that came after release 0.9.0.
+// version9 is the version of commands and snapshots with anything that came with release 0.10.0.
 const version9 = 9
 
-// AllApplyVersion9 reports whether every coordinator has been upgraded to a release after 0.9.0.
+// AllApplyVersion9 reports whether every coordinator has been upgraded to release 0.10.0 or later.
 func AllApplyVersion9(members map[string]Member) bool {
 	_, err := gate(version9, members)
 	return err == nil
