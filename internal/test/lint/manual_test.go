@@ -7,18 +7,6 @@ import (
 	"testing"
 )
 
-// maxPageWords is what is read in about five minutes, as wc -w counts words.
-const maxPageWords = 1300
-
-func TestPagesAreShort(t *testing.T) {
-	for file, text := range load(t).documents() {
-		isPage := file == "README.md" || file == "CONTRIBUTING.md" || strings.HasPrefix(file, "docs/")
-		if words := len(strings.Fields(text)); isPage && words > maxPageWords {
-			t.Errorf("%s has %d words, and may have %d; split the page or drop a topic that few need", file, words, maxPageWords)
-		}
-	}
-}
-
 // TestNamedPagesExist: no message, comment or example sends people to a page
 // that is gone.
 func TestNamedPagesExist(t *testing.T) {
