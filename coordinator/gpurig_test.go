@@ -84,7 +84,7 @@ func (m *cardMemory) GetTrace(_ context.Context, d proto.Digest) ([]allocator.Ev
 // rig is the real coordinator with simulated cards, on one goroutine and with a clock of its own. It is also their queue.
 type rig struct {
 	Queue
-	t       *testing.T
+	t       testing.TB
 	replica *coordinatortest.Replica
 	config  Config
 	c       *Coordinator
@@ -98,9 +98,11 @@ type rig struct {
 	gpus      []*rigGPU
 	tasks     []proto.Task
 	signedOff []proto.AgentInfo
+	// toy runs the cells of toyWorkload.
+	toy *toyJob
 }
 
-func newRig(t *testing.T, memory *cardMemory, drivers ...string) *rig {
+func newRig(t testing.TB, memory *cardMemory, drivers ...string) *rig {
 	r := &rig{t: t, replica: coordinatortest.NewReplica(), now: time.Unix(1_800_000_000, 0), random: rand.New(rand.NewPCG(1, 1)), memory: memory}
 	for _, driver := range drivers {
 		r.add(driver)
@@ -274,6 +276,9 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 	if g.crashes {
 		result.Outcome, result.Why = proto.OutcomeCrash, "segmentation fault"
 		return result
+	}
+	if c.Workload.Name == toyWorkload {
+		return r.runToy(g, task, result)
 	}
 	c.Workload.Params = g.job.paramsFor(c)
 	key := fmt.Sprint(g.Config, c.ID(), int64(task.Quota), task.Watched())

@@ -25,6 +25,21 @@ type reportHistory struct {
 	large int
 }
 
+func newReportHistory(t *testing.T, memory *cardMemory, seed uint64) *reportHistory {
+	h := &reportHistory{}
+	h.rig = newRig(t, memory, sameDriver(2)...)
+	h.choice = rand.New(rand.NewPCG(seed, 89))
+	return h
+}
+
+// begin sweeps the job under a policy.
+func (h *reportHistory) begin() {
+	h.large = h.pickLength()
+	h.install(largeScript + onlyAt(h.large))
+	h.submitPolicy(reportedLengths, uncertified)
+	h.settle()
+}
+
 func (h *reportHistory) pickLength() int {
 	return shortestReported + h.choice.IntN(longestReported-shortestReported+1)
 }
@@ -127,13 +142,8 @@ func playReportHistories(t *testing.T, first, count uint64) {
 	memory := newCardMemory()
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			h := reportHistory{}
-			h.rig = newRig(t, memory, sameDriver(2)...)
-			h.choice = rand.New(rand.NewPCG(seed, 89))
-			h.large = h.pickLength()
-			h.install(largeScript + onlyAt(h.large))
-			h.submitPolicy(reportedLengths, uncertified)
-			h.settle()
+			h := newReportHistory(t, memory, seed)
+			h.begin()
 			for range 8 {
 				h.steps = append(h.steps, h.takeStep())
 				h.follow()

@@ -1,0 +1,226 @@
+//go:build nightly
+
+package coordinator
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+var comparedHistories = flag.Uint64("compare.n", 10, "how many histories of each kind to compare with the last release")
+
+// reply has what the comparison reads of a quota, a formula or a refusal.
+type reply struct {
+	Code    string      `json:"code"`
+	Cap     proto.Bytes `json:"allocator_cap_bytes"`
+	Reserve proto.Bytes `json:"reserve_bytes"`
+	Card    proto.Bytes `json:"card_total_bytes"`
+	Checked *proto.Checked
+
+	Coefficients []proto.Coefficients
+	TooLow       []struct{ Bytes proto.Bytes } `json:"too_low"`
+
+	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus"`
+	OutOfDate      string               `json:"out_of_date"`
+	BeyondSweep    *proto.Domain        `json:"beyond_sweep"`
+	Reasons        []struct{ Code string }
+}
+
+// amounts returns the cap and the reserve of a quota, or the amount of a formula for one size.
+func (r reply) amounts(q question) []proto.Bytes {
+	if len(r.Coefficients) > 0 {
+		return []proto.Bytes{r.Coefficients[0].Bytes(q.length, q.batch)}
+	}
+	return []proto.Bytes{r.Cap, r.Reserve}
+}
+
+// warnings lists what a client of the last release would be warned of.
+func (r reply) warnings() (found []string) {
+	for _, gpu := range r.NotCoveredGPUs {
+		found = append(found, "not covered: "+gpu.Host)
+	}
+	checked := r.Checked
+	if len(r.Coefficients) > 0 {
+		checked = r.Coefficients[0].Checked
+	}
+	for name, isSet := range map[string]bool{
+		"unchecked":    checked != nil && !checked.Passed(),
+		"too low":      len(r.TooLow) > 0,
+		"out of date":  r.OutOfDate != "",
+		"beyond sweep": r.BeyondSweep != nil,
+	} {
+		if isSet {
+			found = append(found, name)
+		}
+	}
+	return found
+}
+
+// question is one request to both builds.
+type question struct {
+	path          string
+	length, batch int
+}
+
+// listQuestions asks for the quota and the formula of each size, under each list of drivers.
+func listQuestions(job string, lengths, batches []int) (questions []question) {
+	for _, driver := range []string{"all", sim.Driver, "all,590.44"} {
+		for _, length := range lengths {
+			for _, batch := range batches {
+				query := fmt.Sprintf("?%s&driver=%s&seq_len=%d&batch=%d", job, driver, length, batch)
+				for _, path := range []string{"/v1/quota" + query, "/v1/formula" + query, "/v1/formula" + query + "&revision=1"} {
+					questions = append(questions, question{path, length, batch})
+				}
+			}
+		}
+	}
+	return questions
+}
+
+// comparison counts the differences between two builds by their kind.
+type comparison struct {
+	builds   *builds
+	answers  int
+	kinds    map[string]int
+	examples map[string]string
+}
+
+// compare saves a fleet's data, and asks both builds about it.
+func (c *comparison) compare(r *rig, questions []question) {
+	folder := c.builds.save(r)
+	for _, q := range questions {
+		var old, now reply
+		oldText := c.builds.get(c.builds.old, folder, q.path)
+		nowText := c.builds.get(c.builds.now, folder, q.path)
+		r.must(json.Unmarshal(oldText, &old))
+		r.must(json.Unmarshal(nowText, &now))
+		c.answers++
+		for _, kind := range listDifferences(q, old, now) {
+			c.kinds[kind]++
+			if c.examples[kind] == "" {
+				c.examples[kind] = fmt.Sprintf("%s, %s\n  was %s  is  %s", r.t.Name(), q.path, oldText, nowText)
+			}
+		}
+	}
+}
+
+func listDifferences(q question, old, now reply) (kinds []string) {
+	route, _, _ := strings.Cut(strings.TrimPrefix(q.path, "/v1/"), "?")
+	if strings.Contains(q.path, "revision=") {
+		route = "pin"
+	}
+	add := func(format string, args ...any) { kinds = lists.AddNew(kinds, route+": "+fmt.Sprintf(format, args...)) }
+	if old.Code != now.Code {
+		add("the refusal %q became %q", old.Code, now.Code)
+		return kinds
+	}
+	for i, was := range old.amounts(q) {
+		switch is := now.amounts(q)[i]; {
+		case is < was:
+			add("an amount fell")
+		case is > was:
+			add("an amount rose")
+		}
+	}
+	for _, warning := range old.warnings() {
+		if !slices.Contains(now.warnings(), warning) {
+			name, _, _ := strings.Cut(warning, ":")
+			add("a warning is gone: %s", name)
+		}
+	}
+	for _, warning := range now.warnings() {
+		if !slices.Contains(old.warnings(), warning) {
+			name, _, _ := strings.Cut(warning, ":")
+			add("a warning is new: %s", name)
+		}
+	}
+	return kinds
+}
+
+// isIntended reports whether this release is meant to differ from the last one in this way.
+func isIntended(kind string) bool {
+	return strings.Contains(kind, "a warning is new")
+}
+
+// TestAnswersMatchTheLastRelease opens the data of random histories with the last release and with this build, asks
+// both the same questions, and lists every kind of difference. It needs the repository's history.
+func TestAnswersMatchTheLastRelease(t *testing.T) {
+	c := comparison{builds: startBuilds(t), kinds: map[string]int{}, examples: map[string]string{}}
+	memory := newCardMemory()
+	needs := measureNeeds(t, memory, smallScript)
+	for seed := *firstHistory; seed < *firstHistory+*comparedHistories; seed++ {
+		t.Run(fmt.Sprint("runs ", seed), func(t *testing.T) { c.playRuns(t, seed) })
+		t.Run(fmt.Sprint("GPUs ", seed), func(t *testing.T) {
+			h := newHistory(t, memory, seed)
+			h.needs = needs
+			c.playGPUs(h)
+		})
+		t.Run(fmt.Sprint("reports ", seed), func(t *testing.T) { c.playReports(t, memory, seed) })
+	}
+	t.Logf("%d answers were compared", c.answers)
+	for _, kind := range slices.Sorted(maps.Keys(c.kinds)) {
+		if isIntended(kind) {
+			t.Logf("%6d  %s", c.kinds[kind], kind)
+		} else {
+			t.Errorf("%6d  %s, as in %s", c.kinds[kind], kind, c.examples[kind])
+		}
+	}
+}
+
+func (c *comparison) playRuns(t *testing.T, seed uint64) {
+	h := newRunHistory(t, seed)
+	h.keepToLastRelease()
+	draw := rand.New(rand.NewPCG(seed, 0))
+	h.afterStep = func() {
+		if draw.IntN(8) > 0 {
+			return
+		}
+		var lengths []int
+		for range 6 {
+			lengths = append(lengths, shortestSwept-4+draw.IntN(longestSwept-shortestSwept+8))
+		}
+		c.compare(h.rig, listQuestions("workload="+toyWorkload, lengths, []int{1, 2 + draw.IntN(largestSwept-1)}))
+	}
+	h.play(12)
+}
+
+func (c *comparison) playGPUs(h *history) {
+	h.keepToLastRelease()
+	h.sweepOne("short", false)
+	h.sweepOne("long", false)
+	h.settle()
+	questions := listQuestions("gpu="+strings.ReplaceAll(sim.GPU, " ", "+"), []int{64, 67}, []int{1})
+	for range 12 {
+		h.takeStep()
+		h.step()
+		c.compare(h.rig, questions)
+		h.rest()
+		c.compare(h.rig, questions)
+	}
+}
+
+func (c *comparison) playReports(t *testing.T, memory *cardMemory, seed uint64) {
+	h := newReportHistory(t, memory, seed)
+	h.keepToLastRelease()
+	h.begin()
+	questions := listQuestions("workload=esmfold", []int{63, 64, 66, 68, 71, 73}, []int{1})
+	for range 8 {
+		h.takeStep()
+		for range 3 {
+			h.step()
+			c.compare(h.rig, questions)
+		}
+		h.settle()
+		c.compare(h.rig, questions)
+	}
+}

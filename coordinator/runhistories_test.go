@@ -1,0 +1,201 @@
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// The teams of a history sweep lengths and batch sizes within these limits.
+const (
+	shortestSwept = 32
+	longestSwept  = 91
+	largestSwept  = 6
+	teamCount     = 3
+)
+
+// oversizedAxes is a size that fills the card.
+const oversizedAxes = "seq_len: 900, batch: 64"
+
+// runHistory is a fleet in which several teams sweep the toy job at random, while the job grows, shrinks, varies from
+// run to run and fails. Their ranges overlap, but no two teams sweep the same length.
+type runHistory struct {
+	history
+	// matrices has what each team last submitted, and sweeps all that it has submitted.
+	matrices [teamCount]toyMatrix
+	sweeps   [teamCount][]proto.MatrixID
+	// afterStep is called whenever the fleet or its operator has done something.
+	afterStep func()
+}
+
+func newRunHistory(t *testing.T, seed uint64) *runHistory {
+	h := &runHistory{afterStep: func() {}}
+	h.rig = newToyRig(t, sameDriver(2)...)
+	h.choice = rand.New(rand.NewPCG(seed, 97))
+	return h
+}
+
+// play takes some random steps. After each, the fleet works for a short while or until it is at rest.
+func (h *runHistory) play(steps int) {
+	h.steps = append(h.steps, h.sweepNewSizes(0))
+	h.work(untilAtRest)
+	for range steps {
+		h.steps = append(h.steps, h.takeStep())
+		h.afterStep()
+		h.work(pick(&h.history, 1, 3, 6, untilAtRest, untilAtRest))
+	}
+	h.toy.spoil = nil
+	h.work(untilAtRest)
+}
+
+const untilAtRest = 400
+
+func (h *runHistory) work(steps int) {
+	for quiet := 0; steps > 0 && quiet < 2; steps-- {
+		quiet++
+		if h.step() {
+			quiet = 0
+			h.afterStep()
+		}
+	}
+}
+
+// takeStep does one random thing, and says what.
+func (h *runHistory) takeStep() string {
+	team := h.choice.IntN(teamCount)
+	kind := pick(&h.history, "sweep", "sweep", "sweep", "remeasure", "remeasure", "remeasure", "remeasure",
+		"cancel", "cancel", "oversized", "driver", "remove", "leader")
+	switch kind {
+	case "sweep":
+		return h.sweepNewSizes(team)
+	case "remeasure":
+		return h.remeasure(team)
+	case "cancel":
+		text := h.remeasure(team)
+		h.afterStep()
+		h.work(pick(&h.history, 1, 2, 4))
+		return text + ", and " + h.cancelAll()
+	case "oversized":
+		h.submitToy(toyMatrix{name: "oversized", axes: oversizedAxes, search: "checks: 0"})
+		return "a size that fills the card is swept"
+	case "driver":
+		return h.switchDriver()
+	case "remove":
+		return h.removeSweeps(team)
+	}
+	h.elect()
+	return "another leader"
+}
+
+// drawAxes returns a few of a team's lengths, and a few batch sizes.
+func (h *runHistory) drawAxes(team int) string {
+	var lengths []int
+	for _, i := range h.choice.Perm((longestSwept - shortestSwept + 1) / teamCount)[:pick(&h.history, 2, 2, 3, 4)] {
+		lengths = append(lengths, shortestSwept+i*teamCount+team)
+	}
+	slices.Sort(lengths)
+	batches := pick(&h.history, "1", "1", "1, 2", "2, 4", "1, 3, 6", "4")
+	return fmt.Sprintf("seq_len: [%s], batch: [%s]", strings.Join(lists.Map(lengths, describeInt), ", "), batches)
+}
+
+func describeInt(n int) string { return fmt.Sprint(n) }
+
+func (h *runHistory) sweepNewSizes(team int) string {
+	search := pick(&h.history, "", "", "certify: none", "checks: 0", "checks: 0, certify: none", "strategy: bisect")
+	h.matrices[team] = toyMatrix{name: fmt.Sprint("team-", team), axes: h.drawAxes(team), search: search}
+	return h.submitFor(team, h.matrices[team])
+}
+
+func (h *runHistory) submitFor(team int, m toyMatrix) string {
+	h.sweeps[team] = append(h.sweeps[team], h.submitToy(m))
+	return fmt.Sprintf("%+v is submitted", m)
+}
+
+// remeasure changes the job, and measures a team's last matrix again.
+func (h *runHistory) remeasure(team int) string {
+	if h.matrices[team].name == "" {
+		return h.sweepNewSizes(team)
+	}
+	change := h.changeJob()
+	m := h.matrices[team]
+	m.remeasure = true
+	m.again = h.choice.IntN(4) == 0
+	return change + ", and " + h.submitFor(team, m)
+}
+
+func (h *runHistory) changeJob() string {
+	job := h.toy
+	job.spoil = nil
+	job.noise = nil
+	job.weights = pick(&h.history, job.weights, 400*proto.MiB, 600*proto.MiB, 2000*proto.MiB)
+	manner := pick(&h.history, "steady", "steady", "steady", "noisy", "noisy", "crashing", "short of room", "refused")
+	switch manner {
+	case "noisy":
+		job.noise = func() proto.Bytes { return proto.Bytes(h.random.IntN(6)) * 60 * proto.MiB }
+	case "crashing":
+		job.spoil = crash
+	case "short of room":
+		job.spoil = lackRoom
+	case "refused":
+		job.spoil = refuseOnce
+	}
+	return fmt.Sprintf("the job has %s of weights and is %s", job.weights.InMiB(), manner)
+}
+
+// cancelAll cancels every sweep that is still running.
+func (h *runHistory) cancelAll() string {
+	for _, id := range slices.Concat(h.sweeps[:]...) {
+		if _, err := h.c.Cancel(h.t.Context(), id); !errors.As(err, new(*RefusedError)) {
+			h.must(err)
+		}
+	}
+	return "all sweeps are cancelled"
+}
+
+// switchDriver upgrades the second GPU, or rolls it back. Sweeps that would wait for its old driver are cancelled.
+func (h *runHistory) switchDriver() string {
+	h.cancelAll()
+	g := h.gpus[1]
+	if g.Driver == sim.Driver {
+		g.Driver = nextDriver
+		g.ContextOffset = 48 * proto.MiB
+	} else {
+		g.Driver = sim.Driver
+		g.ContextOffset = 0
+	}
+	return "all sweeps are cancelled, and a GPU gets driver " + g.Driver
+}
+
+// removeSweeps removes all that a team has submitted.
+func (h *runHistory) removeSweeps(team int) string {
+	h.cancelAll()
+	for _, id := range slices.Backward(h.sweeps[team]) {
+		if h.replica.View().Sweeps[id] != nil {
+			_, err := h.c.Retract(h.t.Context(), RetractRequest{Sweep: id, Remove: true})
+			h.must(err)
+		}
+	}
+	h.sweeps[team] = nil
+	h.matrices[team] = toyMatrix{}
+	return fmt.Sprintf("all sweeps are cancelled, and those of team %d are removed", team)
+}
+
+// keepToLastRelease makes the fleet write only what the last release can read.
+func (r *rig) keepToLastRelease() {
+	r.must(r.setMember("old", registry.NewestCommandVersion()-1))
+}
+
+func TestRandomRunHistories(t *testing.T) {
+	t.Parallel()
+	h := newRunHistory(t, *firstHistory)
+	h.play(12)
+	h.must(pinLog{}.check(h.replica.View()))
+}
