@@ -94,10 +94,11 @@ func countWaiting(cells int) string {
 // startAgent is what ends the wait for an agent; simulated is whether there are
 // simulated ones of that stack.
 func startAgent(origin proto.Origin, w proto.Wait, simulated bool) string {
+	isVirtual := proto.GPUKindOf(w.Driver) == proto.GPUVirtual
 	switch {
-	case strings.HasSuffix(w.Driver, "virtual") && origin != proto.OriginSimulated:
+	case isVirtual && origin != proto.OriginSimulated:
 		return "submit with --origin simulated for a virtual GPU"
-	case strings.HasSuffix(w.Driver, "virtual"):
+	case isVirtual:
 		return "start one with fleetctl agent --virtual --gpu NAME"
 	case origin == proto.OriginSimulated && !strings.Contains(w.GPU, "H200"):
 		return "use fleetctl agent --virtual, and driver: installed"

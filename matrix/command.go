@@ -62,7 +62,7 @@ func resolveCommand(w proto.Workload, asked, all []proto.AgentInfo) (resolved pr
 
 // commandAdvice says how to come by a command that is missing.
 func commandAdvice(name string, agents []proto.AgentInfo) string {
-	if len(agents) > 0 && strings.HasSuffix(agents[0].Stack.Driver, "virtual") {
+	if len(agents) > 0 && agents[0].Stack.GPUKind() == proto.GPUVirtual {
 		return "give it to the virtual agents with --command; they run none from the configuration"
 	}
 	if len(agents) > 0 && agents[0].Origin == proto.OriginSimulated {

@@ -16,7 +16,7 @@ func (r *Record) IgnoredVariable() string {
 		return ""
 	}
 	for _, run := range r.Runs {
-		isReplay := r.Key.Origin == proto.OriginSimulated && !strings.HasSuffix(run.Stack.Driver, "virtual")
+		isReplay := r.Key.Origin == proto.OriginSimulated && run.Stack.GPUKind() != proto.GPUVirtual
 		if run.Copy == "" && run.Outcome.Verdict() == proto.VerdictPass && !isReplay {
 			return name
 		}

@@ -181,7 +181,7 @@ func settled(state proto.CellState) bool {
 }
 
 // IsVirtual reports whether a driver is that of a virtual GPU.
-func IsVirtual(driver string) bool { return strings.HasSuffix(driver, "virtual") }
+func IsVirtual(driver string) bool { return proto.GPUKindOf(driver) == proto.GPUVirtual }
 
 // isForecast reports whether real cards are compared with a virtual one. No other origins may be compared.
 func isForecast(before, after side) bool {

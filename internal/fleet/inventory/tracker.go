@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -223,7 +222,7 @@ func (t *Tracker) findExpired(
 	mayForget := t.ForgetAfter > 0 && now.Sub(restored) > t.ForgetAfter
 	for pool, gpus := range offline {
 		limit := maxOffline
-		if pool.origin == proto.OriginSimulated && strings.HasSuffix(pool.driver, "virtual") {
+		if pool.origin == proto.OriginSimulated && proto.GPUKindOf(pool.driver) == proto.GPUVirtual {
 			limit = maxOfflineVirtual
 		}
 		slices.SortFunc(gpus, func(a, b registry.Sighting) int {

@@ -88,7 +88,7 @@ func (m *File) Predict(q Question, extrapolate bool, stop func() bool) (Predicti
 	if p.Guessed = m.Guessed; len(p.Guessed) > 0 {
 		p.Virtual, p.Estimate, p.Result = true, p.Reserve, sizing.Result{}
 		p.Notes = append(p.Notes, "the model comes from dry runs that had to guess, so no cap is known to be safe: "+strings.Join(p.Guessed, "; "))
-	} else if p.Virtual = strings.HasSuffix(m.Stack.Driver, "virtual"); p.Virtual {
+	} else if p.Virtual = m.Stack.GPUKind() == proto.GPUVirtual; p.Virtual {
 		p.Notes = append(p.Notes, "the model comes from dry runs on a virtual GPU")
 	}
 	return p, nil
