@@ -138,10 +138,10 @@ func compareAnswer(before, after quota.Adviser, r *registry.Record) AmountChange
 	q.ExactParams = true
 	change := AmountChange{Origin: r.Key.Origin, Cell: cell}
 	if answer, err := before.Recommend(q); err == nil {
-		change.CapBefore, change.ReserveBefore = answer.AllocatorCap, answer.Card
+		change.CapBefore, change.ReserveBefore = answer.AllocatorCap, answer.Reserve
 	}
 	if answer, err := after.Recommend(q); err == nil {
-		change.CapAfter, change.ReserveAfter = answer.AllocatorCap, answer.Card
+		change.CapAfter, change.ReserveAfter = answer.AllocatorCap, answer.Reserve
 	}
 	return change
 }

@@ -138,7 +138,7 @@ func (t *reportTerm) answerAt(
 	if _, isRefusal := errors.AsType[*quota.Refusal](err); isRefusal {
 		err = ctx.Err()
 	}
-	return registry.Answer{Boundary: a.Survive, Cap: a.AllocatorCap, Reserve: a.Card, Card: a.CardTotal}, err
+	return registry.Answer{Boundary: a.Boundary, Cap: a.AllocatorCap, Reserve: a.Reserve, Card: a.CardTotal}, err
 }
 
 func (c *Coordinator) startReportSweep(ctx context.Context, sweep registry.AddSweep) error {

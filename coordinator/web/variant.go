@@ -34,7 +34,7 @@ type variant struct {
 
 // Reserve returns the amount that the start page shows: the reserve, or the quota where
 // that is not known.
-func (v variant) Reserve() proto.Bytes { return cmp.Or(v.Need.Card, v.Need.Quota) }
+func (v variant) Reserve() proto.Bytes { return cmp.Or(v.Need.Reserve, v.Need.Quota) }
 
 // variantsOf is the subject itself, then the same with expandable segments, which
 // replay answers without a sweep, then all that differ from it by settings alone.
@@ -95,7 +95,7 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 			own = row.Reserve()
 		case row.Need.IsBuiltIn() && !d.BuiltIn: // subtract only answers from the same source
 			if builtIn, err := askBuiltIn(s, a.point(), ask); err == nil {
-				row.Saves = builtIn.Card - row.Reserve()
+				row.Saves = builtIn.Reserve - row.Reserve()
 			}
 		case own > 0:
 			row.Saves = own - row.Reserve()

@@ -31,7 +31,7 @@ func (m *Measurement) CountGPUs() int { return len(m.groupByGPU()) }
 func (m *Measurement) reserveOn(card cards.Card) (reserve proto.Bytes, known bool) {
 	marginFor := func(n *Need) proto.Bytes {
 		there := sizing.Size(recording.OnCard(n.Evidence(), card), card)
-		if n.Card == 0 {
+		if n.Reserve == 0 {
 			return there.Margins.Total(sizing.OtherGPU)
 		}
 		return there.Reserve - sizing.Size(n.Evidence(), cards.Card{}).Reserve
@@ -43,10 +43,10 @@ func (m *Measurement) reserveOn(card cards.Card) (reserve proto.Bytes, known boo
 			for _, n := range needs {
 				if at := starting.activity.Started; n.activity.Started <= at && at <= max(n.activity.Started, n.activity.Ended) {
 					cached := min(m.Needs[0].AllocatorCap, n.Run.Meta.PeakReserved)
-					sum += max(n.AllocatorCap, cached) + marginFor(&n) + max(0, n.Card-n.AllocatorCap)
+					sum += max(n.AllocatorCap, cached) + marginFor(&n) + max(0, n.Reserve-n.AllocatorCap)
 				}
 			}
-			reserve, known = max(reserve, sum), known && starting.Card > 0
+			reserve, known = max(reserve, sum), known && starting.Reserve > 0
 		}
 	}
 	return reserve, known
@@ -62,8 +62,9 @@ func (m *Measurement) Recommend(card cards.Card) answer.Recommendation {
 	} else if card.Usable > 0 {
 		r.CardTotal = min(cmp.Or(r.CardTotal, card.Usable), card.Usable)
 	}
-	if r.Card = 0; known {
-		r.Card = reserve
+	r.Needs = answer.Needs{AllocatorCap: r.AllocatorCap}
+	if known {
+		r.Reserve = reserve
 	}
 	return r.WithBothNames()
 }
@@ -89,7 +90,7 @@ func (m *Measurement) Judge(card cards.Card) recording.Fit {
 	if m.HasCap() && len(m.Needs) > m.CountGPUs() {
 		reserve, _ := m.reserveOn(card)
 		own := first.recommendOn(card)
-		others = max(0, reserve-max(own.Card, own.AllocatorCap))
+		others = max(0, reserve-max(own.Reserve, own.AllocatorCap))
 	}
 	if len(m.Needs) > m.CountGPUs() && m.Estimate() > 0 {
 		others = m.Estimate() - first.Result.Estimate

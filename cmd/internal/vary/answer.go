@@ -136,7 +136,7 @@ func (a *Answer) markDryRun(d recording.DryRun) {
 	if a.Virtual, a.Guessed, a.SafeGuesses = d.Virtual, d.Guessed, d.SafeGuesses; !d.IsEstimate() {
 		return
 	}
-	a.Estimate, a.AllocatorCap, a.Margins = a.Card, 0, nil
+	a.Estimate, a.AllocatorCap, a.Margins = a.Reserve, 0, nil
 	for i := range a.Predicted {
 		p := &a.Predicted[i]
 		p.AllocatorCap, p.Margins, p.WithSetting.AllocatorCap, p.WithSetting.Margins = 0, nil, 0, nil
@@ -179,7 +179,7 @@ func (p predictor) checkFailedRun() error {
 	needed, err := p.recommendCap(failed)
 	if err == nil && needed <= p.chooseTarget(Question{}).limit {
 		return exitcode.Usagef("%s %d ran out of memory, although the smaller runs predict only %d MiB for it. Check that nothing else uses or limits the GPU; "+
-			"or leave that value out and add --certify", p.Noun(), failed, p.needsOf(needed).Card/proto.MiB)
+			"or leave that value out and add --certify", p.Noun(), failed, p.needsOf(needed).Reserve/proto.MiB)
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (s *Study) chooseTarget(q Question) Fit {
 	}
 	if q.Cap > 0 {
 		f.limit = q.Cap.RoundDown(proto.DefaultStep)
-		f.Usable = s.needsOf(f.limit).Card
+		f.Usable = s.needsOf(f.limit).Reserve
 	}
 	return f
 }

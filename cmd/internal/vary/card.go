@@ -52,6 +52,6 @@ func (s *Study) listFittingCards(limit proto.Bytes) string {
 	boundary := s.breakDown(limit).Boundary
 	return sizing.FittingCards(func(card cards.Card) proto.Bytes {
 		more := sizing.Size(s.processes[0].evidenceAt(boundary), card).Margins.Total(sizing.OtherGPU)
-		return s.forCard(card).needsOf(limit + more).Card
+		return s.forCard(card).needsOf(limit + more).Reserve
 	})
 }

@@ -153,7 +153,7 @@ func (s *Study) capFor(usable proto.Bytes) proto.Bytes {
 func (s *Study) needsOf(limit proto.Bytes) answer.Needs {
 	needs := answer.Needs{AllocatorCap: limit}
 	for _, use := range s.gpus {
-		needs.Card = max(needs.Card, (limit+s.overhead())*proto.Bytes(use.growing)+use.fixed)
+		needs.Reserve = max(needs.Reserve, (limit+s.overhead())*proto.Bytes(use.growing)+use.fixed)
 	}
 	return needs.WithBothNames()
 }

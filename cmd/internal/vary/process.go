@@ -117,7 +117,7 @@ func (s *Study) noteUse(n measure.Need, constant bool) {
 	name := cmp.Or(n.UUID, fmt.Sprint(n.Device))
 	use := s.gpus[name]
 	if constant {
-		use.fixed += cmp.Or(n.Card, n.AllocatorCap+assumedContext)
+		use.fixed += cmp.Or(n.Reserve, n.AllocatorCap+assumedContext)
 		use.constant = append(use.constant, n.Evidence())
 		s.leastCap = max(s.leastCap, n.AllocatorCap)
 	} else if use.growing++; use.growing == 2 {

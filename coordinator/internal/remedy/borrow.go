@@ -63,9 +63,9 @@ func (a Finder) borrowRemedy(j answer.Job, r *answer.Recommendation) {
 	}
 	closest := r.Total()
 	for _, alt := range r.Advice.Remedies {
-		closest = min(closest, max(alt.Card, alt.AllocatorCap))
+		closest = min(closest, max(alt.Reserve, alt.AllocatorCap))
 	}
-	if remedies := other.findRemedies(j, own); len(remedies) > 0 && remedies[0].Card < closest {
+	if remedies := other.findRemedies(j, own); len(remedies) > 0 && remedies[0].Reserve < closest {
 		r.Advice.Remedies = markBorrowed(remedies, flags)
 	}
 }

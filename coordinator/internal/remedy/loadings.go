@@ -47,9 +47,9 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 			alt.Flags += " " + a.builtInFlags
 		}
 		alt = withAmounts(alt, r)
-		alt.Needs = answer.Needs{Card: r.Card + more.Card, AllocatorCap: r.AllocatorCap + more.AllocatorCap}
-		alt.Survive += cmp.Or(more.AllocatorCap, more.Card)
-		alt.Estimated, alt.TooLarge = true, r.CardTotal > 0 && alt.Card > r.CardTotal
+		alt.Needs = answer.Needs{Reserve: r.Reserve + more.Reserve, AllocatorCap: r.AllocatorCap + more.AllocatorCap}
+		alt.Boundary += cmp.Or(more.AllocatorCap, more.Reserve)
+		alt.Estimated, alt.TooLarge = true, r.CardTotal > 0 && alt.Reserve > r.CardTotal
 		out = append(out, alt)
 	}
 	return out
@@ -60,9 +60,9 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 func (a Finder) diffLoading(j answer.Job, r answer.Recommendation, c change) (more answer.Needs, ok bool) {
 	own, errOwn := a.recommendLongest(j)
 	if other, err := a.recommendLongest(apply(j, c)); errOwn == nil && err == nil {
-		return answer.Needs{Card: other.Card - own.Card, AllocatorCap: other.AllocatorCap - own.AllocatorCap}, true
+		return answer.Needs{Reserve: other.Reserve - own.Reserve, AllocatorCap: other.AllocatorCap - own.AllocatorCap}, true
 	}
-	if r.Card == 0 || r.AllocatorCap == 0 {
+	if r.Reserve == 0 || r.AllocatorCap == 0 {
 		return answer.Needs{}, false
 	}
 	j.SeqLen, j.Subject = r.SeqLen, r.Subject
@@ -72,7 +72,7 @@ func (a Finder) diffLoading(j answer.Job, r answer.Recommendation, c change) (mo
 	}
 	diff := (after - before) / proto.MiB
 	diff = (diff + sizing.Script.ShareOf(diff)) * proto.MiB
-	return answer.Needs{Card: diff, AllocatorCap: diff}, true
+	return answer.Needs{Reserve: diff, AllocatorCap: diff}, true
 }
 
 // switchLoading returns the change that loads ESMFold differently. It suggests bfloat16 in place of float16 if the

@@ -126,7 +126,7 @@ func newRemedy(j answer.Job, changes []change, r answer.Recommendation) answer.A
 }
 
 func withAmounts(alt answer.Alternative, r answer.Recommendation) answer.Alternative {
-	alt.Needs, alt.Survive, alt.TooLarge = r.Needs, r.Survive, r.OverCard()
+	alt.Needs, alt.Boundary, alt.TooLarge = r.Needs, r.Boundary, r.OverCard()
 	if r.Margins != nil {
 		alt.Margins = &r.Margins
 	}

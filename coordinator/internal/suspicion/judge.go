@@ -50,9 +50,9 @@ func Judge(v registry.View, r Reports, ask Asker) (registry.Suspicion, bool) {
 	q.Driver = cmp.Or(findDriver(v, q, r.Report), q.Driver)
 	a, err := ask(q)
 	s.Answer = a.Quota
-	s.Boundary = a.Survive
+	s.Boundary = a.Boundary
 	s.Predicted = predictTensors(v, a)
-	isTooLow := r.Cap < a.Survive || answer.IsRefusal(err, answer.NothingFits)
+	isTooLow := r.Cap < a.Boundary || answer.IsRefusal(err, answer.NothingFits)
 	switch {
 	case r.Outcome == jobreport.OutOfMemory && isTooLow:
 		s.Kind = registry.SuspectLowCap
@@ -141,9 +141,9 @@ func makeID(s registry.Suspicion, subject string) registry.SuspicionID {
 func predictTensors(v registry.View, a answer.Recommendation) proto.Bytes {
 	record := v.Records.Get(registry.Key{Origin: a.Origin, Cell: a.CellID})
 	if record == nil || record.Cell.SeqLen != a.SeqLen || record.Cell.Batch != a.Batch {
-		return a.Survive
+		return a.Boundary
 	}
-	return cmp.Or(PeakOfTensors(record), a.Survive)
+	return cmp.Or(PeakOfTensors(record), a.Boundary)
 }
 
 // PeakOfTensors returns the most that a cell's tensors took in any run or prediction, or 0.

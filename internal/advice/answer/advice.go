@@ -52,7 +52,7 @@ func (alt Alternative) Describe() string {
 	if alt.Needs == (Needs{}) {
 		return "nothing fits with " + alt.Change
 	}
-	text := fmt.Sprintf("%d MiB", max(alt.Card, alt.AllocatorCap)/proto.MiB)
+	text := fmt.Sprintf("%d MiB", max(alt.reserve(), alt.AllocatorCap)/proto.MiB)
 	if alt.Value > 0 {
 		text = fmt.Sprint(alt.Value)
 	}

@@ -36,7 +36,7 @@ func (r Recommendation) DescribeBeyondSweep() string {
 }
 
 // Total returns the GPU memory to set aside for the whole process or, if that is unknown, the recommended limit.
-func (r Recommendation) Total() proto.Bytes { return max(r.Card, r.Quota) }
+func (r Recommendation) Total() proto.Bytes { return max(r.reserve(), r.Quota) }
 
 // OverCard reports whether the job needs more memory than its card has.
 func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && r.Total() > r.CardTotal }
@@ -44,12 +44,12 @@ func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && r.Total() > 
 // IsLoose reports whether the recommendation is rough: it is only an estimate from other cells or from a fitted
 // curve, or the GPU memory of the whole process is unknown.
 func (r Recommendation) IsLoose() bool {
-	return r.Basis == BasisNeighbour || r.Basis == BasisCoefficients && r.Checked == nil || r.Card == 0
+	return r.Basis == BasisNeighbour || r.Basis == BasisCoefficients && r.Checked == nil || r.reserve() == 0
 }
 
 // SetSize stores the allocator limit, the memory of the whole process and the safety margins in the recommendation.
 func (r *Recommendation) SetSize(size sizing.Result) {
-	r.Needs, r.Quota = Needs{Card: size.Reserve, AllocatorCap: size.Cap}, size.Quota
+	r.Needs, r.Quota = Needs{Reserve: size.Reserve, AllocatorCap: size.Cap}, size.Quota
 	r.Margins, r.Margin, r.MarginWhy = append([]Margin{}, size.Margins...), size.Margins.Total(), size.Margins.String()
 	if len(r.Margins) == 0 && r.Checked != nil {
 		r.MarginWhy = "none beyond the cap formula, which includes its own margins"
@@ -60,8 +60,8 @@ func (r *Recommendation) SetSize(size sizing.Result) {
 
 // SizingEvidence returns the job's memory need before safety margins, as input for package sizing, which adds them.
 func (r Recommendation) SizingEvidence() sizing.Evidence {
-	e := sizing.Evidence{Boundary: r.Survive, Step: r.Step, WholeProcess: r.QuotaKind != proto.QuotaAllocator, MeasuredOn: cards.Card{Name: r.GPU}}
-	if r.Card > 0 && r.AllocatorCap > 0 {
+	e := sizing.Evidence{Boundary: r.boundary(), Step: r.Step, WholeProcess: r.QuotaKind != proto.QuotaAllocator, MeasuredOn: cards.Card{Name: r.GPU}}
+	if r.reserve() > 0 && r.AllocatorCap > 0 {
 		e.Outside = &r.Outside
 	}
 	return e
@@ -121,7 +121,7 @@ func ForRecorded(r Recorded) Recommendation {
 		basis, r.Boundary.LayoutSensitive = BasisBoundary, false
 	}
 	f := AmountsOf(r.Boundary)
-	f.Survive, f.CardTotal = f.Survive.RoundUp(f.Step), r.CardTotal
+	f.Boundary, f.CardTotal = f.Boundary.RoundUp(f.Step), r.CardTotal
 	e := sizing.FromReplay(r.Boundary)
 	if e.Outside = r.Outside; r.Outside != nil {
 		f.Outside = *r.Outside
@@ -134,7 +134,7 @@ func ForRecorded(r Recorded) Recommendation {
 
 // AmountsOf converts a measured or predicted memory need into Amounts, without adding safety margins.
 func AmountsOf(b proto.Boundary) Amounts {
-	a := Amounts{Survive: b.Boundary, BandsKnown: b.BandsKnown, Step: proto.DefaultStep, FailBands: append([]proto.Band{}, b.FailBands...)}
+	a := Amounts{Boundary: b.Boundary, BandsKnown: b.BandsKnown, Step: proto.DefaultStep, FailBands: append([]proto.Band{}, b.FailBands...)}
 	if b.NoRetry > 0 {
 		a.NoRetry = &b.NoRetry
 	}

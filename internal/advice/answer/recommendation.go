@@ -36,12 +36,12 @@ type Recommendation struct {
 	Amounts
 	Grounds
 	Timing
-	// Margins lists the safety margins that were added to Survive to give Quota. Their sum is Margin.
+	// Margins lists the safety margins that were added to Boundary to give Quota. Their sum is Margin.
 	Margins []Margin `json:"margins"`
 	// Drivers lists the memory limit under each driver version, if the user named several. Driver is then the version
 	// whose measurements were used.
 	Drivers []DriverQuota `json:"drivers,omitempty"`
-	// Stream is set for a job with many inputs. SeqLen is then the longest input, and Survive is a memory limit under
+	// Stream is set for a job with many inputs. SeqLen is then the longest input, and Boundary is a memory limit under
 	// which all simulated orders of the inputs fit.
 	Stream *Stream `json:"stream,omitempty"`
 	Advice Advice  `json:"advice,omitzero"`
@@ -70,7 +70,7 @@ type Asked struct {
 
 // Amounts holds the memory sizes of an answer, in bytes.
 type Amounts struct {
-	// Quota is the recommended GPU memory limit: the job's need (Survive) plus Margin, rounded up to a multiple of Step.
+	// Quota is the recommended GPU memory limit: the job's need (Boundary) plus Margin, rounded up to a multiple of Step.
 	Quota proto.Bytes `json:"quota_bytes"`
 	// Boundary is the lowest memory limit at and above which the job always fits. With BasisCoefficients it is only an
 	// upper bound.
@@ -82,11 +82,11 @@ type Amounts struct {
 	// NoRetry is the lowest memory limit at which PyTorch's allocator never has to empty its cache and retry an
 	// allocation. It is nil if unknown.
 	NoRetry *proto.Bytes `json:"no_retry_bytes,omitempty"`
-	// BandsKnown is false if the job may still run out of memory under some limits above Survive. A binary search finds
+	// BandsKnown is false if the job may still run out of memory under some limits above Boundary. A binary search finds
 	// one limit that works, but does not try all larger limits.
 	BandsKnown bool         `json:"bands_known"`
 	FailBands  []proto.Band `json:"fail_bands"`
-	// Predicted is a fitted curve's best estimate of the memory need. Survive then holds the curve's upper bound.
+	// Predicted is a fitted curve's best estimate of the memory need. Boundary then holds the curve's upper bound.
 	Predicted proto.Bytes `json:"predicted_bytes,omitempty"`
 	// Outside is the most GPU memory that the process held outside PyTorch's allocator, such as the CUDA context.
 	// CardTotal and CardName are the usable memory and the name of the job's GPU. Unknown amounts are 0. If the built-in

@@ -24,7 +24,7 @@ func limitToUpperBound(in *query, f finding) finding {
 	if !bound.found() {
 		return f
 	}
-	if !f.found() || raiseAboveFailures(in, f).Survive > f.Survive {
+	if !f.found() || raiseAboveFailures(in, f).Boundary > f.Boundary {
 		return bound
 	}
 	// A replay also knows the fail bands above the quotas that were tried, but not how a job adapts.

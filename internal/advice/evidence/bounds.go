@@ -19,7 +19,7 @@ import (
 func useFittedBound(in *query, c *formula, b fit.Quota, extrapolated bool) finding {
 	f := newFinding(answer.BasisCoefficients, proto.Boundary{Boundary: proto.Bytes(b.Bytes).RoundUp(proto.DefaultStep), BandsKnown: true})
 	f.Torch, f.Predicted, f.Extrapolated, f.Domain = c.Group.Torch, proto.Bytes(b.Expected), extrapolated, new(c.Domain)
-	f.Evidence = []answer.Evidence{{What: "coefficients", Bytes: f.Survive, Index: c.set.Index, AgeSeconds: in.age(c.set.Fitted),
+	f.Evidence = []answer.Evidence{{What: "coefficients", Bytes: f.Boundary, Index: c.set.Index, AgeSeconds: in.age(c.set.Fitted),
 		Detail: fmt.Sprintf("%s peak fitted to %d recordings, lengths %d to %d, batches %d to %d; worst residual %.2f %%", c.Target, c.Points,
 			c.Domain.SeqLen[0], c.Domain.SeqLen[1], c.Domain.Batch[0], c.Domain.Batch[1], 100*c.ResidualMaxRel)}}
 	if extrapolated {
@@ -27,7 +27,7 @@ func useFittedBound(in *query, c *formula, b fit.Quota, extrapolated bool) findi
 		return f.withNote("EXTRAPOLATED: %s; the formula may be wrong there, and the risk of running out of memory is not known", in.outsideOf(c.Domain))
 	}
 	f.UpperBound, f.Risk, f.allowances.Kind = true, &b.Risk, sizing.Bound
-	if room := f.Survive - f.Predicted; room > f.Predicted/10 {
+	if room := f.Boundary - f.Predicted; room > f.Predicted/10 {
 		f = f.withNote("the upper bound is %s above the best estimate, because few runs are near this size; measure this length and batch to narrow it", room.RoundDown(proto.MiB))
 	}
 	return f

@@ -121,10 +121,10 @@ func boundWithoutReplay(in *query) finding {
 	}
 	f := newFinding(answer.BasisProgram, proto.Boundary{Boundary: peak + peak/3})
 	if in.q.LimitsProcess() {
-		f.Survive += in.outside.most
+		f.Boundary += in.outside.most
 	}
 	f.UpperBound, f.Torch = true, in.scope.torch()
-	f.Evidence = []answer.Evidence{{What: "program", Program: in.scope.model.Digest(), Bytes: f.Survive, Detail: "built in; the peak of its tensors, plus a third for fragmentation"}}
+	f.Evidence = []answer.Evidence{{What: "program", Program: in.scope.model.Digest(), Bytes: f.Boundary, Detail: "built in; the peak of its tensors, plus a third for fragmentation"}}
 	return f.withNote("an upper bound: the run is too large to replay, and its tensors alone take %s", peak.RoundDown(proto.MiB))
 }
 

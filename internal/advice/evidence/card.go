@@ -118,12 +118,12 @@ func (s scope) measuredTotal() proto.Bytes {
 // CountReplicas returns how many copies of a job fit on its GPU at once, given the recommendation for one copy. The
 // error is a *answer.Refusal.
 func CountReplicas(source Source, q answer.Question, r answer.Recommendation) (answer.Replicas, error) {
-	out, limit := answer.Replicas{Card: r.CardTotal, Each: r.Card, At: r, Stamp: r.Stamp}, cmp.Or(r.AllocatorCap, r.Quota)
+	out, limit := answer.Replicas{Card: r.CardTotal, Each: r.Reserve, At: r, Stamp: r.Stamp}, cmp.Or(r.AllocatorCap, r.Quota)
 	s, err := source.findScope(WithOrigin(source, q))
 	switch {
 	case out.Card == 0:
 		return answer.Replicas{}, refuseUnknownCard(q.GPU)
-	case r.Card == 0:
+	case r.Reserve == 0:
 		return answer.Replicas{}, answer.Refusef(answer.NotCovered, "replicas cannot be counted, because the memory that each process uses outside the allocator is not known: sweep this workload first")
 	case out.Each < 0 || limit <= 0:
 		return answer.Replicas{}, answer.Refusef(answer.NotCovered, "the stored size of one run is invalid (%d bytes): record the cell again", int64(out.Each))

@@ -94,7 +94,7 @@ func (in *query) listRounds(checks []*registry.Record) map[proto.MatrixID][]chec
 
 // predictAt returns the boundary that a trusted memory model gives at a cell's size, or 0.
 func (in *query) predictAt(c proto.Cell) proto.Bytes {
-	return in.scope.source.replayModel(in.at(c.SeqLen, c.Batch, Options{})).Survive
+	return in.scope.source.replayModel(in.at(c.SeqLen, c.Batch, Options{})).Boundary
 }
 
 func sizeAsPredicted(boundary proto.Bytes) proto.Bytes {

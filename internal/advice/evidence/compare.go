@@ -28,7 +28,7 @@ func Compare(source Source, one, other answer.Question) (answer.SideBySide, erro
 	if out.B, err = Recommend(source, other, Options{}); err != nil {
 		return answer.SideBySide{}, err
 	}
-	out.Difference, out.Survive = out.B.Quota-out.A.Quota, out.B.Survive-out.A.Survive
+	out.Difference, out.Survive = out.B.Quota-out.A.Quota, out.B.Boundary-out.A.Boundary
 	if out.A.Outside > 0 && out.B.Outside > 0 {
 		out.Outside = out.B.Outside - out.A.Outside
 	}

@@ -42,7 +42,7 @@ func estimateForDriver(a quotaAnswer, from scope, driver string) quotaAnswer {
 	forGPUs := max(0, raiseThere.outside-raiseHere.outside)
 
 	change := data.measureChange(r.Origin, from.subject, driver, torch)
-	inside := change.insideAt(r.Survive, from.weights).RoundUp(r.Step)
+	inside := change.insideAt(r.Boundary, from.weights).RoundUp(r.Step)
 	outside := (forGPUs + change.outside).RoundUp(r.Step)
 	r = addChange(r, inside, outside, "the change measured under driver "+driver)
 	if r.CardTotal == from.cardTotal() {
@@ -52,7 +52,7 @@ func estimateForDriver(a quotaAnswer, from scope, driver string) quotaAnswer {
 	r.Drivers = []answer.DriverQuota{{
 		Driver:      driver,
 		Quota:       r.Quota,
-		Card:        r.Card,
+		Reserve:     r.Reserve,
 		CarriedFrom: from.subject.Driver,
 		Change:      inside + outside,
 		Unmeasured:  unmeasured,
@@ -87,7 +87,7 @@ func addChange(r answer.Recommendation, inside, outside proto.Bytes, why string)
 	if more > 0 && r.NoRetry != nil {
 		r.NoRetry = new(*r.NoRetry + more)
 	}
-	if r.Card > 0 {
+	if r.Reserve > 0 {
 		r.Outside += outside
 	}
 	r.SetSize(sizing.Sum(r.SizingEvidence(), sizing.Margins(r.Margins).With(sizing.OtherVersion, more, why)))

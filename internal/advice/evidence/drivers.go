@@ -154,7 +154,7 @@ func (d *driverAnswers) ownAnswer(driver string) *quotaAnswer {
 		return nil
 	}
 	own := *d.answerFrom(d.swept[at])
-	own.Drivers = []answer.DriverQuota{{Driver: driver, Quota: own.Quota, Card: own.Card}}
+	own.Drivers = []answer.DriverQuota{{Driver: driver, Quota: own.Quota, Reserve: own.Reserve}}
 	return &own
 }
 
@@ -173,5 +173,5 @@ func (a quotaAnswer) improvesOn(best quotaAnswer) bool {
 		return !unmeasured
 	}
 	isMoreExact := best.IsLoose() && !a.IsLoose()
-	return isMoreExact && (best.Card == 0 || a.Quota < best.Quota)
+	return isMoreExact && (best.Reserve == 0 || a.Quota < best.Quota)
 }

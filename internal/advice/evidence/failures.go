@@ -40,20 +40,20 @@ func raiseAboveFailures(in *query, f finding) finding {
 			failed = max(failed, quota-in.outside.most)
 		}
 	}
-	if failed == 0 || failed < f.Survive {
+	if failed == 0 || failed < f.Boundary {
 		return f
 	}
-	f.Survive = (failed + 1).RoundUp(f.Step)
+	f.Boundary = (failed + 1).RoundUp(f.Step)
 	for _, r := range in.here { // the failure says only what is too little, but a recording's peak is enough
 		if run := r.Recording(); run != nil && run.Meters.PeakReserved != nil && in.sameSettings(r) && f.Basis != answer.BasisBoundary && !in.q.LimitsProcess() {
-			f.Survive = max(f.Survive, run.Meters.PeakReserved.RoundUp(f.Step))
+			f.Boundary = max(f.Boundary, run.Meters.PeakReserved.RoundUp(f.Step))
 		}
 	}
-	if f.NoRetry != nil && *f.NoRetry < f.Survive {
+	if f.NoRetry != nil && *f.NoRetry < f.Boundary {
 		f.NoRetry = nil
 	}
 	if f.Basis != answer.BasisBoundary {
-		f.allowances.Boundary = f.Survive
+		f.allowances.Boundary = f.Boundary
 		f.allowances, f.BandsKnown = f.allowances.Allow(sizing.FailedRun, "a real run ran out of memory under a lower cap"), false
 	}
 	return f.withNote("a run of this size ran out of memory under %s, so the answer was raised above that", failed)

@@ -70,10 +70,10 @@ func useStoredFormula(in *query) finding {
 	f := newFinding(answer.BasisCoefficients, proto.Boundary{Boundary: c.Bytes(in.q.SeqLen, in.q.Batch), BandsKnown: true})
 	f.UpperBound, f.Torch, f.Domain, f.Checked = true, c.Group.Torch, new(c.Domain), new(*cmp.Or(c.limit().Checked, &proto.Checked{}))
 	f.allowances.Kind = sizing.Bound
-	f.Evidence = []answer.Evidence{{What: "coefficients", Bytes: f.Survive.RoundUp(f.Step), Index: c.set.Index, AgeSeconds: in.age(c.set.Fitted),
+	f.Evidence = []answer.Evidence{{What: "coefficients", Bytes: f.Boundary.RoundUp(f.Step), Index: c.set.Index, AgeSeconds: in.age(c.set.Fitted),
 		Detail: fmt.Sprintf("revision %d of the cap formula, which includes its margins", c.set.Revision)}}
 	if in.q.LimitsProcess() {
-		f.Survive += in.outside.most + sizing.OutsidePyTorch.Fixed()
+		f.Boundary += in.outside.most + sizing.OutsidePyTorch.Fixed()
 		f.Evidence = append(f.Evidence, citeOverhead(in))
 	}
 	return f
@@ -94,7 +94,7 @@ func compareWithFormula(in *query, f finding) finding {
 		return f
 	}
 	f.Domain, f.Checked.Replays = cmp.Or(f.Domain, new(c.Domain)), cmp.Or(c.limit().Checked, &proto.Checked{}).Replays
-	if limit := c.Bytes(in.q.SeqLen, in.q.Batch); limit < f.Survive && !in.q.LimitsProcess() {
+	if limit := c.Bytes(in.q.SeqLen, in.q.Batch); limit < f.Boundary && !in.q.LimitsProcess() {
 		return f.withNote("the cap formula gives only %s for this size, which may be too low: use this answer, and sweep this size to correct the formula", limit.RoundUp(f.Step))
 	}
 	return f

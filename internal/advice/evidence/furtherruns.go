@@ -19,7 +19,7 @@ func raiseToFurtherRuns(in *query, f finding) finding {
 	if excess == 0 {
 		return f
 	}
-	f.Survive += excess
+	f.Boundary += excess
 	f.BandsKnown = false
 	f.NoRetry = nil
 	if f.peak > 0 {
@@ -40,10 +40,10 @@ func raiseToFirstRun(in *query, f finding) finding {
 		tensors := run.Meters.PeakAllocated
 		tookLess := func(test registry.Run) bool {
 			hasPassed := test.Kind == proto.TaskProbe && test.Outcome.Verdict() == proto.VerdictPass
-			return hasPassed && test.Quota == f.Survive
+			return hasPassed && test.Quota == f.Boundary
 		}
-		if tensors != nil && *tensors > f.Survive+registry.Tolerance && slices.ContainsFunc(r.Runs, tookLess) {
-			f.Survive = in.underQuotaKind(*cmp.Or(run.Meters.PeakReserved, tensors)).RoundUp(f.Step)
+		if tensors != nil && *tensors > f.Boundary+registry.Tolerance && slices.ContainsFunc(r.Runs, tookLess) {
+			f.Boundary = in.underQuotaKind(*cmp.Or(run.Meters.PeakReserved, tensors)).RoundUp(f.Step)
 			f.NoRetry = nil
 			return f.withNote("its recording took more than its test runs, so the answer was raised to that")
 		}

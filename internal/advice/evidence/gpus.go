@@ -153,7 +153,7 @@ func (in *query) fitToGPUs(r answer.Recommendation, here []*registry.Record) quo
 	records := s.recordsBehind(here)
 	job := s.job(s.measuredTorch(r, in.q.Torch))
 	job.Question.Sizes = oneSize(in.q.SeqLen, in.q.Batch)
-	job.InsideIncrease = s.findIncreases(in.q.Origin, s.measuredSince(r, here)).Inside(r.Survive)
+	job.InsideIncrease = s.findIncreases(in.q.Origin, s.measuredSince(r, here)).Inside(r.Boundary)
 
 	more := findRaise(s.gpus, job, records, r.QuotaKind)
 	more.inside = more.inside.RoundUp(r.Step)

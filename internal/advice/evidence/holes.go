@@ -96,7 +96,7 @@ func refuseMisfit(in *query, f finding) error {
 	length, batch := in.q.SeqLen, in.q.Batch
 	for _, h := range in.scope.learned.holes() {
 		isReplay := f.found() && f.allowances.Kind <= sizing.Approximate && f.Basis != answer.BasisNeighbour
-		if !h.around.Contains(length, batch) || !h.sizes().Contains(length, batch) || isReplay && in.exceedsCard(f.Survive, h.misfit) {
+		if !h.around.Contains(length, batch) || !h.sizes().Contains(length, batch) || isReplay && in.exceedsCard(f.Boundary, h.misfit) {
 			continue
 		}
 		c := h.misfit.Cell

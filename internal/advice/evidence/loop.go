@@ -141,12 +141,12 @@ func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (answer.Re
 		return answer.Recommendation{}, err
 	}
 	t := newTrials(in, f, inputs, alone)
-	least := t.findQuota(alone.Survive)
-	f.Survive = least.quota
+	least := t.findQuota(alone.Boundary)
+	f.Boundary = least.quota
 	f = coverScripts(in, f)
 	size := addMargins(in, f)
 	if q.Margin == nil {
-		more := sizing.InputOrders.ShareOf(f.Survive - alone.Survive - least.results).RoundUp(f.Step)
+		more := sizing.InputOrders.ShareOf(f.Boundary - alone.Boundary - least.results).RoundUp(f.Step)
 		size = size.RaiseTo(sizing.InputOrders, size.Quota+more, "")
 	}
 	size = coverSmallerInputs(in, inputs, alone, size.RaiseTo(sizing.OtherInputs, alone.Quota, "to reach the cap recommended for the largest input alone"))
@@ -161,13 +161,13 @@ func replayLoop(in *query, f finding, inputs []allocator.SeriesInput) (answer.Re
 	// Finding the limit at which the allocator never retries means simulating every input, which is the slowest step.
 	if !in.options.SkipNoRetry && leftOut == nil && (!q.Advise || len(inputs) <= drawnOrders) {
 		if noRetry := t.findQuota(0).quota; noRetry > 0 {
-			f.NoRetry = new(max(noRetry, f.Survive))
+			f.NoRetry = new(max(noRetry, f.Boundary))
 		}
 	}
 	if t.err != nil {
 		return answer.Recommendation{}, answer.Refusef(answer.NotCovered, "these inputs cannot be replayed (%v): record the whole job with fleetctl measure", t.err)
 	}
-	stream.Alone, stream.Orders, stream.Inputs, stream.Flushes = alone.Survive, len(t.orders), held.inputs, held.flushes
+	stream.Alone, stream.Orders, stream.Inputs, stream.Flushes = alone.Boundary, len(t.orders), held.inputs, held.flushes
 	f.stream, f.UpperBound, f.notes = &stream, f.UpperBound || alone.UpperBound, slices.Concat(f.notes, leftOut)
 	if t.draws == 0 {
 		f = f.withNote("the largest input alone is too large for the card, so only one order was replayed: other orders may need more")

@@ -39,9 +39,9 @@ func describeEvidence(in *query, f finding) sizing.Evidence {
 	}
 	if in.q.Margin == nil && f.Basis != answer.BasisCoefficients {
 		widest, of := in.findHighestBoundary(f.Step)
-		e = e.Add(sizing.OtherRuns, widest-f.Survive, fmt.Sprintf("the largest of %d recordings of this cell needs %s", of, widest))
+		e = e.Add(sizing.OtherRuns, widest-f.Boundary, fmt.Sprintf("the largest of %d recordings of this cell needs %s", of, widest))
 	}
-	e.Boundary, e.Step, e.WholeProcess, e.Asked = f.Survive, f.Step, in.q.LimitsProcess(), in.q.Margin
+	e.Boundary, e.Step, e.WholeProcess, e.Asked = f.Boundary, f.Step, in.q.LimitsProcess(), in.q.Margin
 	e.MeasuredOn = cards.Card{Name: in.scope.subject.GPU, Usable: in.scope.cardTotal()}
 	if e.Kind != sizing.Bound {
 		e.FailBands = slices.Concat(f.FailBands, in.predictedBands())
@@ -50,7 +50,7 @@ func describeEvidence(in *query, f finding) sizing.Evidence {
 		e.Outside = &in.outside.most
 	}
 	if in.twin != nil {
-		e.Compared = findAllowance(in.q.Workload, in.findTarget().asked, f.Survive)
+		e.Compared = findAllowance(in.q.Workload, in.findTarget().asked, f.Boundary)
 	}
 	return e
 }
@@ -115,5 +115,5 @@ func coverOtherTorches(in *query, f finding, size sizing.Result) sizing.Result {
 	if in.scope.model == nil || in.q.Torch != "" || in.q.Margin == nil || f.CellID == "" {
 		return size
 	}
-	return size.RaiseTo(sizing.OtherVersion, in.scope.source.replayModel(in).Survive, "another release of torch needs more; name yours with --torch")
+	return size.RaiseTo(sizing.OtherVersion, in.scope.source.replayModel(in).Boundary, "another release of torch needs more; name yours with --torch")
 }

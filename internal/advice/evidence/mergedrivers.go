@@ -179,7 +179,7 @@ func (f *Fleet) carryOver(c, merged proto.Coefficients, driver string) proto.Coe
 	inside := both.AllocatorCap - own.AllocatorCap
 	c = formulaset.Add(c, "slack", float64(inside))
 	if c.Target == proto.TargetReserve {
-		c = formulaset.Add(c, "context", float64(both.Card-own.Card-inside))
+		c = formulaset.Add(c, "context", float64(both.Reserve-own.Reserve-inside))
 	}
 	merged, _ = formulaset.Raise(merged, []proto.Coefficients{c})
 	verdict := proto.CheckUntested

@@ -16,7 +16,7 @@ import (
 // buildAnswer assembles the final recommendation from the memory amounts, evidence and warnings. The error is a
 // *answer.Refusal.
 func buildAnswer(in *query, f finding, size sizing.Result) (answer.Recommendation, error) {
-	if f.Survive <= 0 || size.Quota <= 0 {
+	if f.Boundary <= 0 || size.Quota <= 0 {
 		return answer.Recommendation{}, answer.Refusef(answer.NotCovered, "the stored data (%s) gives an impossible quota of %d bytes: record the cell again", f.Basis, int64(size.Quota))
 	}
 	f = compareWithFormula(in, f)
@@ -55,17 +55,17 @@ func listCaveats(in *query, r answer.Recommendation) (notes []string) {
 	default:
 		note("NOT CHECKED: no run has tested this prediction at a size outside the matrix; submit the matrix again, with search.checks above 0")
 	}
-	if r.Card == 0 {
+	if r.Reserve == 0 {
 		note("the reserve is not known: no recording shows how much memory the process uses outside PyTorch")
 	}
 	notes = append(notes, in.scope.settings.notes...)
 	if r.OverCard() {
 		note("this is more than the card has (%s): the run does not fit on it", r.CardTotal)
 	}
-	if strings.HasSuffix(r.Driver, "-synthetic") {
+	if proto.GPUKindOf(r.Driver) == proto.GPUSynthetic {
 		note("driver %s is synthetic: it does not exist, and stands for a rollout in simulations", r.Driver)
 	}
-	if strings.HasSuffix(r.Driver, "virtual") {
+	if proto.GPUKindOf(r.Driver) == proto.GPUVirtual {
 		note("simulated: run on a virtual GPU, which assumes the size of the CUDA context; not measured on a real card")
 	} else if r.Origin == proto.OriginSimulated {
 		note("simulated: replayed from recordings of real runs, not measured on a card of this fleet")

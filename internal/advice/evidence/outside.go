@@ -48,8 +48,8 @@ func addLargerContext(in *query, r answer.Recommendation) answer.Recommendation 
 	if in.outside.recordings > 0 {
 		r.Outside += extra
 	}
-	if r.Card > 0 {
-		r.Card += extra
+	if r.Reserve > 0 {
+		r.Reserve += extra
 	}
 	if in.q.LimitsProcess() {
 		r.Amounts, r.Quota = shiftBoundary(r.Amounts, extra), r.Quota+extra
@@ -59,7 +59,7 @@ func addLargerContext(in *query, r answer.Recommendation) answer.Recommendation 
 
 // shiftBoundary moves a boundary, with its fail bands and its no-retry quota.
 func shiftBoundary(a answer.Amounts, by proto.Bytes) answer.Amounts {
-	if a.Survive += by; a.NoRetry != nil {
+	if a.Boundary += by; a.NoRetry != nil {
 		a.NoRetry = new(*a.NoRetry + by)
 	}
 	a.FailBands = slices.Clone(a.FailBands)

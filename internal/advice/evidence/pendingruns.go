@@ -32,7 +32,7 @@ func (in *query) coverPendingRuns(r answer.Recommendation, here []*registry.Reco
 			why = "a newer run of the next swept length took this much more"
 		}
 		if peak := in.findPeakWithoutCell([]int{in.q.SeqLen}); peak > r.Quota+excess {
-			excess = peak - r.Survive
+			excess = peak - r.Boundary
 			why = "a spot check's run of this size took this much more"
 		}
 	}
@@ -94,7 +94,7 @@ func (in *query) coverRunsOfInputs(r answer.Recommendation, lengths []int) answe
 	if most <= r.Quota {
 		return r
 	}
-	return addChange(r, (most - r.Survive).RoundUp(r.Step), 0, "a run of one of these inputs took this much more")
+	return addChange(r, (most - r.Boundary).RoundUp(r.Step), 0, "a run of one of these inputs took this much more")
 }
 
 // findRecordedPeak returns a cap under which all recordings of a cell pass, or 0 if it has none.

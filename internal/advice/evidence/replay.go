@@ -105,7 +105,7 @@ func useReplay(in *query, p proto.Prediction, source answer.Evidence) finding {
 	default:
 		return finding{} // real runs contradict the simulation, so a later step uses their result
 	}
-	source.Bytes = f.Survive
+	source.Bytes = f.Boundary
 	f.Evidence, f.Torch = []answer.Evidence{source}, in.scope.torch()
 	f.peak, f.peakBasis = p.PeakReserved, "replayed reserved peak"
 	if !in.options.Quick {
@@ -129,7 +129,7 @@ func keepWithinCard(in *query, f finding) finding {
 	if usable == 0 {
 		return f
 	}
-	f.peak = replay.PeakOnCard(f.peak, f.Survive, usable-in.outside.most)
+	f.peak = replay.PeakOnCard(f.peak, f.Boundary, usable-in.outside.most)
 	if in.fillsAnyCap() && f.NoRetry != nil && *f.NoRetry > usable {
 		f.NoRetry = nil
 	}

@@ -38,17 +38,17 @@ func coverScripts(in *query, f finding) finding {
 	}
 	var scripts []esmfold.Script
 	for _, s := range esmfold.ListScripts(m, q, in.findTarget().otherGPU()) {
-		if p, err := in.replayBuiltIn(s.Model, f.Survive+sizing.Addresses.Fixed()); err == nil && p.Refused == "" {
+		if p, err := in.replayBuiltIn(s.Model, f.Boundary+sizing.Addresses.Fixed()); err == nil && p.Refused == "" {
 			s.Need = p.Boundary
 			scripts = append(scripts, s)
 		}
 	}
 	room := proto.Bytes(mostBytes) // by default, the limit must lie above every limit that fails
 	if in.options.OneBatchSize && !q.LimitsProcess() && !f.UpperBound {
-		room = esmfold.RoomBelowBand(f.Survive)
+		room = esmfold.RoomBelowBand(f.Boundary)
 	}
-	need, by, above := esmfold.FindSharedNeed(scripts, f.Survive, room)
-	f.allowances = f.allowances.Add(by.Reason, need-f.Survive, fmt.Sprintf("%s needs %s", by.Name, need))
+	need, by, above := esmfold.FindSharedNeed(scripts, f.Boundary, room)
+	f.allowances = f.allowances.Add(by.Reason, need-f.Boundary, fmt.Sprintf("%s needs %s", by.Name, need))
 	if above != nil {
 		f = f.withNote("set exactly this cap, and only for this batch size: with real proteins, caps from %s to %s can run out of memory", above.From, above.To)
 	}

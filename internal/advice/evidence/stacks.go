@@ -53,7 +53,7 @@ type quotaAnswer struct {
 // combine joins the answers for several drivers or versions of torch, so that each amount is safe under all.
 func combine(answers []quotaAnswer) quotaAnswer {
 	out := slices.MaxFunc(answers, func(x, y quotaAnswer) int {
-		return cmp.Or(cmp.Compare(x.Quota, y.Quota), cmp.Compare(x.Card, y.Card))
+		return cmp.Or(cmp.Compare(x.Quota, y.Quota), cmp.Compare(x.Reserve, y.Reserve))
 	})
 	out.Drivers = nil
 	out.parts = nil
@@ -62,12 +62,12 @@ func combine(answers []quotaAnswer) quotaAnswer {
 		out.parts = append(out.parts, r.parts...)
 		out.raiseTo(r.Recommendation)
 		out.keepCautions(r.Recommendation)
-		if r.Card > 0 && r.AllocatorCap > 0 {
-			largestContext = max(largestContext, r.Card-r.AllocatorCap)
+		if r.Reserve > 0 && r.AllocatorCap > 0 {
+			largestContext = max(largestContext, r.Reserve-r.AllocatorCap)
 		}
 	}
 	if largestContext > 0 { // a job may fill the largest cap on the GPU with the largest context
-		out.Card = max(out.Card, out.AllocatorCap+largestContext)
+		out.Reserve = max(out.Reserve, out.AllocatorCap+largestContext)
 	}
 	return out
 }

@@ -49,10 +49,10 @@ func compareRulesOfThumb(in *query, f finding, r answer.Recommendation) (rules [
 // judgeRule holds a rule of thumb against the reserve, since both are for the whole process. If only the cap
 // is known, the waste is an upper bound, and the rule never passes.
 func judgeRule(r answer.Recommendation, rule answer.Rule) answer.Rule {
-	rule.Waste = rule.Asks - cmp.Or(r.Card, r.Quota)
-	knowsProcess := r.Card > 0 || r.QuotaKind != proto.QuotaAllocator
+	rule.Waste = rule.Asks - cmp.Or(r.Reserve, r.Quota)
+	knowsProcess := r.Reserve > 0 || r.QuotaKind != proto.QuotaAllocator
 	isAssured := knowsProcess && !r.Extrapolated && r.BandsKnown
-	leastNeed := r.Survive - r.Margin
+	leastNeed := r.Boundary - r.Margin
 	if r.QuotaKind == proto.QuotaAllocator {
 		leastNeed += max(0, r.Outside-sizing.OutsidePyTorch.Fixed())
 	}
@@ -87,17 +87,17 @@ func findReservedPeak(in *query, f finding) (proto.Bytes, string) {
 		}
 	}
 	if f.peak > 0 {
-		return in.peakOnCard(f.peak, f.Survive), f.peakBasis
+		return in.peakOnCard(f.peak, f.Boundary), f.peakBasis
 	}
 	for _, r := range in.here {
 		if in.sameSettings(r) && r.Prediction != nil && r.Prediction.PeakReserved > 0 {
-			return in.peakOnCard(r.Prediction.PeakReserved, f.Survive), "predicted reserved peak"
+			return in.peakOnCard(r.Prediction.PeakReserved, f.Boundary), "predicted reserved peak"
 		}
 	}
 	for _, c := range in.scope.formulas {
 		if model, err := c.curve(); err == nil && c.Target == string(fit.Reserved) {
 			peak := proto.Bytes(model.Predict(in.q.SeqLen, in.q.Batch).Value)
-			return in.peakOnCard(peak, f.Survive), "fitted reserved peak"
+			return in.peakOnCard(peak, f.Boundary), "fitted reserved peak"
 		}
 	}
 	return 0, ""

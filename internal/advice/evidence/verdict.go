@@ -105,7 +105,7 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 	}
 	v := in.scope.learned.verdict()
 	guesses, err := c.findGuesses(in)
-	guessed := kindOfGuesses(guesses, f.Survive)
+	guessed := kindOfGuesses(guesses, f.Boundary)
 	if err != nil {
 		guessed = sizing.Approximate
 	}
@@ -115,7 +115,7 @@ func (c candidate) applyVerdict(in *query, f finding) finding {
 	case v.inexact || !in.scope.facts.domain.Contains(in.q.SeqLen, in.q.Batch): // no check run tests such a size
 		f.allowances.Kind = sizing.Approximate
 	case v.confirmed && f.allowances.Kind == sizing.Predicted && isSure(in, guesses):
-		f.allowances.Kind = sizing.KindOfConfirmed(f.Survive)
+		f.allowances.Kind = sizing.KindOfConfirmed(f.Boundary)
 	}
 	if v.tooHigh {
 		f.UpperBound = true

@@ -193,7 +193,7 @@ func largestByDriver(answers []quotaAnswer) (drivers []answer.DriverQuota) {
 	for _, same := range lists.Group(all, func(d answer.DriverQuota) string { return d.Driver }) {
 		largest := slices.MaxFunc(same, func(a, b answer.DriverQuota) int { return cmp.Compare(a.Quota, b.Quota) })
 		for _, d := range same {
-			largest.Card = max(largest.Card, d.Card)
+			largest.Reserve = max(largest.Reserve, d.Reserve)
 		}
 		drivers = append(drivers, largest)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -49,7 +48,7 @@ func findBoundary(in *query) (f finding, err error) {
 	if err = cmp.Or(refuseMisfit(in, f), err); err != nil {
 		return finding{}, err
 	}
-	f.Survive = f.Survive.RoundUp(f.Step)
+	f.Boundary = f.Boundary.RoundUp(f.Step)
 	return coverScripts(in, raiseAboveFailures(in, raiseToFurtherRuns(in, f))), nil
 }
 
@@ -170,7 +169,9 @@ func findTested(in *query) finding {
 
 // findUsualWorkspaces returns what a virtual GPU saved by falling back to smaller workspaces, which a real one may not have.
 func findUsualWorkspaces(r *registry.Record) proto.Bytes {
-	if p := r.Prediction; p == nil || p.Lesson == nil || p.Lesson.Kind != proto.LessonWorkspace || !strings.HasSuffix(r.Cell.Driver, "virtual") {
+	p := r.Prediction
+	savedWorkspaces := p != nil && p.Lesson != nil && p.Lesson.Kind == proto.LessonWorkspace
+	if !savedWorkspaces || proto.GPUKindOf(r.Cell.Driver) != proto.GPUVirtual {
 		return 0
 	}
 	usual := r.Prediction.Lesson.Said.Boundary

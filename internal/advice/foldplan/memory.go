@@ -68,14 +68,14 @@ func (n need) reserve() proto.Bytes { return n.cap + n.outside }
 // cover raises the need to that of an answer.
 func (n *need) cover(r answer.Recommendation) {
 	pageRoom := partPages * sizing.Pages.Fixed()
-	size := sizing.Sum(sizing.Evidence{Boundary: r.Survive}, r.Margins).
+	size := sizing.Sum(sizing.Evidence{Boundary: r.Boundary}, r.Margins).
 		RaiseTo(sizing.OtherRuns, r.AllocatorCap, "to reach the cap that the fleet recommends").
-		RaiseTo(sizing.Pages, r.Survive+pageRoom, "")
+		RaiseTo(sizing.Pages, r.Boundary+pageRoom, "")
 	if size.Cap > n.cap {
-		n.cap, n.boundary, n.margins = size.Cap, r.Survive, size.Margins
+		n.cap, n.boundary, n.margins = size.Cap, r.Boundary, size.Margins
 	}
 	n.warnings = answer.MergeWarnings(n.warnings, r.Warnings())
-	n.outside = max(n.outside, r.Card-r.AllocatorCap)
+	n.outside = max(n.outside, r.Reserve-r.AllocatorCap)
 	if r.NoRetry != nil {
 		n.noRetry = max(n.noRetry, *r.NoRetry+pageRoom)
 	}

@@ -29,10 +29,10 @@ func EnforceOnEach(answers []answer.Recommendation, o Options, hook bool) (Spec,
 	var warnings []string
 	smallest := answers[0]
 	for _, r := range answers {
-		if r.Card == 0 || r.CardTotal == 0 {
+		if r.Reserve == 0 || r.CardTotal == 0 {
 			return Spec{}, fmt.Errorf("it is not known how much of a %s the job takes", nameCard(r))
 		}
-		largest.Card = max(largest.Card, r.Card+largest.Quota-r.Quota)
+		largest.Reserve = max(largest.Reserve, r.Reserve+largest.Quota-r.Quota)
 		if r.CardTotal < smallest.CardTotal {
 			smallest = r
 		}

@@ -44,11 +44,11 @@ func (p Pod) Limits() []Pair {
 }
 
 func newPod(r answer.Recommendation, o Options) Pod {
-	p := Pod{Container: containerName(r.Workload), GPUs: int64(max(1, o.GPUs)), Reserve: wholeMiBUp(r.Card)}
+	p := Pod{Container: containerName(r.Workload), GPUs: int64(max(1, o.GPUs)), Reserve: wholeMiBUp(r.Reserve)}
 	p.Share = shareOfTotal(p.Reserve, o.Card.Usable)
 	p.CardMiB = int64(o.Card.Usable / proto.MiB)
-	if r.Card > 0 && r.AllocatorCap > 0 {
-		p.Annotations = []Pair{{"card-bytes", fmt.Sprint(int64(r.Card))}, {"allocator-cap-bytes", fmt.Sprint(int64(r.AllocatorCap))}}
+	if r.Reserve > 0 && r.AllocatorCap > 0 {
+		p.Annotations = []Pair{{"card-bytes", fmt.Sprint(int64(r.Reserve))}, {"allocator-cap-bytes", fmt.Sprint(int64(r.AllocatorCap))}}
 	}
 	p.Annotations = append(p.Annotations, []Pair{{"quota-kind", string(r.QuotaKind)}, {"quota-bytes", fmt.Sprint(int64(r.Quota))}, {"basis", string(r.Basis)},
 		{"origin", string(r.Origin)}, {"run", DescribeJob(r)}, {"gpu", r.GPU}, {"driver", r.Driver}, {"applied-index", fmt.Sprint(r.AppliedIndex)}}...)

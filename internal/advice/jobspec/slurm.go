@@ -40,8 +40,8 @@ func (b *builder) fillSlurm() error {
 // reserveOf is what the run takes of the card: what a scheduler that counts memory
 // must count.
 func reserveOf(r answer.Recommendation) (proto.Bytes, error) {
-	if r.Card > 0 {
-		return r.Card, nil
+	if r.Reserve > 0 {
+		return r.Reserve, nil
 	}
 	if r.QuotaKind != proto.QuotaAllocator { // an older coordinator names no card_bytes
 		return r.Quota, nil

@@ -100,7 +100,7 @@ func build(r answer.Recommendation, o Options) (Spec, error) {
 		return Spec{}, fmt.Errorf("the coordinator answered with an invalid quota of %d bytes", int64(r.Quota))
 	}
 	o.Card = chooseCard(r, o.Card)
-	if o.Card.Usable > 0 && max(r.Quota, r.Card) > o.Card.Usable {
+	if o.Card.Usable > 0 && max(r.Quota, r.Reserve) > o.Card.Usable {
 		return Spec{}, fmt.Errorf("the run needs %s, and the card has %s: it does not fit%s", r.DescribeNeed(), o.Card.Usable.InMiB(), r.Advice.Hint())
 	}
 	b := &builder{r: r, o: o, vars: envForTorch(r, o.Torch), Spec: Spec{Format: o.Format, Bytes: int64(r.Quota), Pod: newPod(r, o)}}

@@ -172,7 +172,7 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 		a.printWarnings(warnings)
 		return 0, exitcode.Usagef("the job was not started: its cap may be too low; leave out --strict to run it")
 	}
-	if err := a.checkFreeMemory(f, r.Quota, r.Card); err != nil {
+	if err := a.checkFreeMemory(f, r.Quota, r.Reserve); err != nil {
 		return 0, err
 	}
 	if settings, ok := jobspec.EnvForAnyTorch(r)[allocator.EnvConf]; ok { // torch before 2.10 reads no other name

@@ -105,7 +105,7 @@ func (s screen) writeRemarks() {
 	}
 	reserve := s.Estimate()
 	if s.HasCap() {
-		reserve = s.Recommend(s.card).Card
+		reserve = s.Recommend(s.card).Reserve
 	}
 	first, second := label("warning", append([]string{s.card.CompareFit(reserve)}, s.first.Result.Warnings...)), label("note", s.Notes)
 	if s.Outcome == measure.Failed && !s.Stopped() { // the notes say why
@@ -153,9 +153,9 @@ func (s screen) writeProcesses() {
 			boundary = "about " + cli.MiB(max(n.Result.Least(), n.Result.OtherValuesBoundary))
 		}
 		if !s.HasCap() {
-			n.Card, n.AllocatorCap = 0, 0
+			n.Reserve, n.AllocatorCap = 0, 0
 		}
-		t.Row(who, fmt.Sprint(n.Device), cli.MiB(n.Card), cli.MiB(n.AllocatorCap), boundary, n.Trace)
+		t.Row(who, fmt.Sprint(n.Device), cli.MiB(n.Reserve), cli.MiB(n.AllocatorCap), boundary, n.Trace)
 	}
 	t.Row()
 	t.Flush()
@@ -166,8 +166,8 @@ func (s screen) writeAmounts() {
 	if r.OverCard() {
 		s.writeField("fits", s.describeFit(r))
 	}
-	if r.Card > 0 {
-		s.writeField("reserve", cli.MiB(r.Card)+" of GPU memory, CUDA context and libraries included, while the cap is set")
+	if r.Reserve > 0 {
+		s.writeField("reserve", cli.MiB(r.Reserve)+" of GPU memory, CUDA context and libraries included, while the cap is set")
 	} else {
 		s.writeField("reserve", "unknown: the driver does not report how much GPU memory the process uses")
 	}
@@ -185,10 +185,10 @@ func (s screen) describeFit(r answer.Recommendation) string {
 		return s.fit.String()
 	case s.first.Result.SizedFromCard:
 		return "this GPU; on others it is unknown (see the warning)"
-	case r.Card == 0:
+	case r.Reserve == 0:
 		return ""
 	}
-	return sizing.FittingCards(func(card cards.Card) proto.Bytes { return s.Recommend(card).Card })
+	return sizing.FittingCards(func(card cards.Card) proto.Bytes { return s.Recommend(card).Reserve })
 }
 
 func (s screen) describeBoundary() string {

@@ -30,10 +30,10 @@ func (s varyScreen) write(w io.Writer, recordedOn string) {
 	t := cli.NewTable(w)
 	t.Field("largest "+noun, s.describeLargest())
 	if s.Largest > 0 && s.IsEstimate() {
-		t.Field("estimate", "about "+cli.MiB(s.Card)+" for the whole job")
+		t.Field("estimate", "about "+cli.MiB(s.Reserve)+" for the whole job")
 		t.Field("guessed", strings.Join(s.ListUnsafe()[:min(len(s.ListUnsafe()), maxGuessesShown)], "; "))
 	} else if s.Largest > 0 {
-		t.Field("reserve", fmt.Sprintf("%s for the whole job, with a cap of %s for PyTorch's allocator", cli.MiB(s.Card), cli.MiB(s.AllocatorCap)))
+		t.Field("reserve", fmt.Sprintf("%s for the whole job, with a cap of %s for PyTorch's allocator", cli.MiB(s.Reserve), cli.MiB(s.AllocatorCap)))
 	}
 	if s.Largest > 0 && s.LargerStepChance > 0 {
 		t.Field("warning", "not safe for longer inputs than were recorded: "+recording.RecordLargestStep)
@@ -66,8 +66,8 @@ func (s varyScreen) write(w io.Writer, recordedOn string) {
 func (s varyScreen) describeLargest() string {
 	gpu := fmt.Sprintf("%s with %s free", s.GPU, cli.MiB(s.Usable))
 	switch {
-	case s.Largest == 0 && s.Card > s.Usable:
-		return fmt.Sprintf("none on %s: %s 1 needs %s", gpu, s.variable.Noun(), cli.MiB(s.Card))
+	case s.Largest == 0 && s.Reserve > s.Usable:
+		return fmt.Sprintf("none on %s: %s 1 needs %s", gpu, s.variable.Noun(), cli.MiB(s.Reserve))
 	case s.Largest == 0:
 		return "none on " + gpu
 	case s.Virtual:
@@ -118,9 +118,9 @@ func (s varyScreen) describeRuns(runs []vary.Run) string {
 }
 
 func describePredicted(p vary.Predicted) string {
-	text := "needs " + cli.MiB(p.Card)
-	if p.WithSetting.Card < p.Card {
-		text += " (" + cli.MiB(p.WithSetting.Card) + " with the best setting)"
+	text := "needs " + cli.MiB(p.Reserve)
+	if p.WithSetting.Reserve < p.Reserve {
+		text += " (" + cli.MiB(p.WithSetting.Reserve) + " with the best setting)"
 	}
 	return text + "; fits " + p.Fits
 }

@@ -65,13 +65,13 @@ func writeComparison(w io.Writer, r api.QuotaComparison, explain bool) {
 	sides.Flush()
 	fmt.Fprintln(w)
 	t := cli.NewTable(w, " ", "A", "B", "B - A")
-	if min(r.A.Card, r.B.Card, r.A.AllocatorCap, r.B.AllocatorCap) > 0 {
-		t.Row("reserve", cli.MiB(r.A.Card), cli.MiB(r.B.Card), moved(r.B.Card-r.A.Card))
+	if min(r.A.Reserve, r.B.Reserve, r.A.AllocatorCap, r.B.AllocatorCap) > 0 {
+		t.Row("reserve", cli.MiB(r.A.Reserve), cli.MiB(r.B.Reserve), moved(r.B.Reserve-r.A.Reserve))
 		t.Row("cap", cli.MiB(r.A.AllocatorCap), cli.MiB(r.B.AllocatorCap), moved(r.B.AllocatorCap-r.A.AllocatorCap))
 	} else {
 		t.Row("quota", cli.MiB(r.A.Quota), cli.MiB(r.B.Quota), moved(r.Difference))
 	}
-	t.Row("boundary", cli.MiB(r.A.Survive), cli.MiB(r.B.Survive), moved(r.Survive))
+	t.Row("boundary", cli.MiB(r.A.Boundary), cli.MiB(r.B.Boundary), moved(r.Survive))
 	if r.A.Outside > 0 && r.B.Outside > 0 {
 		t.Row("outside PyTorch", cli.MiB(r.A.Outside), cli.MiB(r.B.Outside), moved(r.Outside))
 	}

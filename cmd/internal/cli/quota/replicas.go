@@ -64,7 +64,7 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 	s.Field("each", jobspec.DescribeJob(r.At))
 	s.addAmounts()
 	s.addRemedies("to save", func(remedy quota.Alternative) string {
-		if more := int((r.Card - r.Taken) / max(1, remedy.Card)); remedy.Card > 0 && more > r.Replicas {
+		if more := int((r.Card - r.Taken) / max(1, remedy.Reserve)); remedy.Reserve > 0 && more > r.Replicas {
 			return fmt.Sprintf("%d replicas of %s", more, remedy.Describe())
 		}
 		return describeSaving(remedy)

@@ -69,12 +69,12 @@ func (s *screen) writeRecommendation() {
 func (s *screen) addAmounts() {
 	r := s.r
 	switch {
-	case r.Card > 0 && r.IsLowerBound():
+	case r.Reserve > 0 && r.IsLowerBound():
 		s.Row("reserve", r.DescribeNeed()+" of GPU memory; --gpu with a card that holds this gives the full amount")
-	case r.Card > 0 && r.AllocatorCap > 0:
-		s.Row("reserve", cli.MiB(r.Card)+" of GPU memory for the whole process; holds only while the cap is set")
-	case r.Card > 0:
-		s.Row("reserve", cli.MiB(r.Card)+" of GPU memory for the whole process")
+	case r.Reserve > 0 && r.AllocatorCap > 0:
+		s.Row("reserve", cli.MiB(r.Reserve)+" of GPU memory for the whole process; holds only while the cap is set")
+	case r.Reserve > 0:
+		s.Row("reserve", cli.MiB(r.Reserve)+" of GPU memory for the whole process")
 	case r.AllocatorCap == 0:
 		s.Row("quota", fmt.Sprintf("%s (%s)", cli.MiB(r.Quota), r.QuotaKind))
 	}
@@ -85,7 +85,7 @@ func (s *screen) addAmounts() {
 	default:
 		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, margin included")
 	}
-	label, least, what := "boundary", r.Survive, "the minimum for PyTorch"
+	label, least, what := "boundary", r.Boundary, "the minimum for PyTorch"
 	if r.QuotaKind != proto.QuotaAllocator && r.Outside > 0 {
 		least = max(0, least-r.Outside).RoundDown(r.Step)
 	} else if r.QuotaKind != proto.QuotaAllocator {
@@ -106,7 +106,7 @@ func (s *screen) addAmounts() {
 }
 
 func describeFit(r api.Recommendation) string {
-	need := r.Survive
+	need := r.Boundary
 	if r.QuotaKind == proto.QuotaAllocator {
 		need += r.Outside
 	}
@@ -117,7 +117,7 @@ func describeFit(r api.Recommendation) string {
 		return "NO: its boundary fits " + r.DescribeCard() + ", but its safety margin does not"
 	case r.OverCard():
 		return "NO: it is too large for " + r.DescribeCard()
-	case r.Card == 0:
+	case r.Reserve == 0:
 		return "unknown: the memory outside PyTorch was not measured"
 	case r.CardTotal > 0 && (r.CardName != "" || !r.IsBuiltIn()):
 		return describeYes(r) + ": " + r.DescribeCard() + "; assumes an empty GPU"

@@ -131,7 +131,7 @@ func (f *Question) WarnOfMemory(r api.Recommendation) string {
 	if card.Usable == 0 {
 		return ""
 	}
-	return cmp.Or(card.CompareFit(r.Card), cards.WarnOfMemory(f.GPU, f.CardMemory))
+	return cmp.Or(card.CompareFit(r.Reserve), cards.WarnOfMemory(f.GPU, f.CardMemory))
 }
 
 // AddCardMemory adds --card-memory.
