@@ -324,6 +324,7 @@ func (g gated) Propose(ctx context.Context, cmd registry.Command) (reply registr
 		cmd.AddSweep = new(*add)
 		cmd.AddSweep.MergeEqual = true
 	}
+	cmd.CarryRuns = cmd.MayLoseRuns()
 	cmd = cmd.TrimFor(view.Members)
 	if cmd.Version, err = registry.Gate(cmd, view.Members); err != nil {
 		return registry.Reply{}, err

@@ -132,6 +132,9 @@ type Coefficients struct {
 	Revision int      `json:"revision,omitempty"`
 	Margins  []Margin `json:"margins,omitempty"`
 	Checked  *Checked `json:"checked,omitempty"`
+	// Trusted and Reasons are filled in for answers too, in a cap or reserve.
+	Trusted *bool    `json:"trusted,omitempty" doc:"whether a job can rely on this piece; if not, reasons says why"`
+	Reasons []Reason `json:"reasons,omitempty"`
 	// Split is filled in for answers too, beside a cap or reserve. It is nil if no single sum fits the group's peaks.
 	Split *Split `json:"split,omitempty"`
 }

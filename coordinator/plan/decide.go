@@ -24,6 +24,16 @@ type step struct {
 
 // decide says what the record's cell needs next, from where its family puts it.
 func decide(rec *registry.Record, at place) step {
+	next := seekBoundary(rec, at)
+	hasResult := next.settle != nil && next.settle.Boundary.Boundary > 0
+	if hasResult && rec.AwaitsSecondRecording() {
+		return step{wants: []aim{{kind: proto.TaskRecord}}}
+	}
+	return next
+}
+
+// seekBoundary takes the next step towards the cell's boundary.
+func seekBoundary(rec *registry.Record, at place) step {
 	if rec.Settled != nil {
 		return step{}
 	}

@@ -30,7 +30,10 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 		before := m.v.Records
 		m.remeasureLocked(cmd.Origin, ids)
 		m.remeasureReportedLocked(cmd.Origin, ids)
-		if cmd.KeepVariation {
+		switch {
+		case !cmd.KeepVariation:
+			m.forgetCarriedLocked(before)
+		case !m.carriesRuns:
 			m.keepVariationLocked(before)
 		}
 	}

@@ -47,8 +47,9 @@ func (v View) CountCells() (n int) {
 
 // FailedQuota returns the largest quota under which a run of the cell ran out of memory, or 0.
 // A run without a quota counts with the memory of its card.
-func (r *Record) FailedQuota() (largest proto.Bytes) {
-	filled := r.FilledCard()
+func (r *Record) FailedQuota() proto.Bytes { return r.failedQuota(r.FilledCard()) }
+
+func (r *Record) failedQuota(filled *Run) (largest proto.Bytes) {
 	for i := range r.Runs {
 		if run := &r.Runs[i]; run.Outcome.Verdict() == proto.VerdictFail || run == filled {
 			largest = max(largest, cmp.Or(run.Quota, run.Card.Total))
@@ -58,8 +59,30 @@ func (r *Record) FailedQuota() (largest proto.Bytes) {
 }
 
 // FilledCard returns the run that shows that the cell does not fit its card, or nil. That run had no quota and ran
-// out of memory, and the cell has failed without a recording.
+// out of memory, and the cell has failed without a recording. A refusal outside the allocator counts only if a second
+// run agrees.
 func (r *Record) FilledCard() *Run {
+	last := r.lastRefusal()
+	if last == nil {
+		return nil
+	}
+	refusals := 0
+	for _, run := range r.Runs {
+		switch verdict := run.Outcome.Verdict(); {
+		case run.Quota == 0 && verdict == proto.VerdictFail:
+			return last
+		case run.Quota == 0 && verdict == proto.VerdictConfirm:
+			refusals++
+		}
+	}
+	if refusals < 2 {
+		return nil
+	}
+	return last
+}
+
+// lastRefusal is FilledCard without the need for a second run. Commands before version 10 depend on it.
+func (r *Record) lastRefusal() *Run {
 	if r.State() != proto.CellFailed || r.Recording() != nil {
 		return nil
 	}
@@ -82,12 +105,16 @@ func (r *Record) LeastNeed() proto.Bytes {
 	case r.IsBound():
 		return max(r.replayedNeed(), r.aboveFailures())
 	}
-	return r.statedNeed()
+	return r.statedNeed(r.FilledCard())
 }
 
-// statedNeed is LeastNeed with an upper bound taken for the boundary. Commands in the log depend on it.
-func (r *Record) statedNeed() proto.Bytes {
-	need := max(r.replayedNeed(), r.aboveFailures())
+// statedNeed is LeastNeed with an upper bound taken for the boundary. filled is the run that filled the card, or nil.
+// Commands in the log depend on it.
+func (r *Record) statedNeed(filled *Run) proto.Bytes {
+	need := r.replayedNeed()
+	if failed := r.failedQuota(filled); failed > 0 {
+		need = max(need, failed+proto.DefaultStep)
+	}
 	if r.Settled != nil {
 		need = max(need, r.Settled.Boundary.Boundary)
 	}

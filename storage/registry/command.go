@@ -4,7 +4,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Command is one entry of the replicated log: exactly one field beside Version
+// Command is one entry of the replicated log: exactly one operation
 // is set. Commands are data; times, ids and fits are computed before they are
 // proposed and travel as they are.
 type Command struct {
@@ -28,6 +28,10 @@ type Command struct {
 
 	UpdateSuspicions *UpdateSuspicions `json:"update_suspicions,omitempty"`
 	NoteNoFormula    *NoFormula        `json:"note_no_formula,omitempty"`
+
+	// CarryRuns asks for the rules of version 10: the runs of a measurement that the operation replaces or discards go
+	// on counting, and a rerun replaces a result with "too large" only if that is confirmed.
+	CarryRuns bool `json:"carry_runs,omitempty"`
 }
 
 // CommandVersion is the command version that every build applies.

@@ -1,31 +1,65 @@
 package registry
 
-import "github.com/oomfleet/oomfleet/proto"
+import (
+	"slices"
 
-// Excess returns by how much the cell's other recordings exceed the one that its result comes from, or its prediction
-// if it had none. Answers add it to the result, so that none lies below a run.
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Excess returns by how much the runs that count for a cell exceed the recording that its result comes from, or its
+// prediction if it had none. Answers add it to the result, so that none lies below a run.
 func (r *Record) Excess() (most proto.Bytes) {
-	first := r.Recording()
-	if first == nil {
+	if len(r.Carried) == 0 && r.Recording() == nil {
 		return 0
 	}
-	base := first.Meters
-	wasPredicted := r.Settled != nil && r.Prediction != nil && first.Index > r.firstSettled()
-	if wasPredicted {
-		base = proto.Meters{PeakAllocated: &r.Prediction.PeakAllocated}
-	}
-	if r.Variation.explains(first) {
-		most = growthOver(base, r.Variation.Allocated.Highest, r.Variation.Reserved.Highest)
-	}
-	isFurther := false // a spot check's run may be older than those before it in the list
-	for i := range r.Runs {
-		run := &r.Runs[i]
-		isFurther = isFurther || run == first
-		if isFurther && run.Stack.Torch == first.Stack.Torch {
-			most = max(most, run.Exceeds(base))
-		}
+	for _, run := range dropRetired(r.listRuns()) {
+		most = max(most, r.ExcessOf(run))
 	}
 	return most
+}
+
+// ExcessOf returns by how much one run, of this measurement or another, exceeds what the result comes from.
+func (r *Record) ExcessOf(run CountedRun) proto.Bytes {
+	torch := r.Group().Torch
+	if torch != "" && run.Torch != "" && run.Torch != torch {
+		return 0
+	}
+	base := r.basePeaks()
+	switch {
+	case run.IsRecording:
+		return growthOver(base, run.Allocated, run.Reserved)
+	case run.FilledCard > 0:
+		return growthOver(base, run.FilledCard, 0)
+	case r.State() == proto.CellAdaptive || r.wasTestedBy(run):
+		return 0
+	}
+	// Tensors take a little more or less under another cap, since blocks are split differently.
+	excess := growthOver(base, run.Allocated, 0)
+	if excess <= Tolerance {
+		return 0
+	}
+	if run.PassedUnder > 0 && r.Settled != nil {
+		return max(0, min(excess, run.PassedUnder-r.Settled.Boundary.Boundary))
+	}
+	return excess
+}
+
+// wasTestedBy reports whether a run is one of the measurement's own test runs, which its result allows for.
+func (r *Record) wasTestedBy(run CountedRun) bool {
+	return slices.ContainsFunc(r.Runs, func(own Run) bool { return own.Task == run.Task && own.Kind == proto.TaskProbe })
+}
+
+// basePeaks returns the peaks that the cell's result comes from, as far as they are known.
+func (r *Record) basePeaks() proto.Meters {
+	first := r.Recording()
+	wasRecordedLater := first != nil && r.Settled != nil && first.Index > r.firstSettled()
+	switch {
+	case r.Prediction != nil && (first == nil || wasRecordedLater):
+		return proto.Meters{PeakAllocated: &r.Prediction.PeakAllocated}
+	case first != nil:
+		return first.Meters
+	}
+	return proto.Meters{}
 }
 
 // Exceeds returns by how much a recording's peaks lie above some others, or 0. One that ran out of memory has taken the

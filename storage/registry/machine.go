@@ -24,6 +24,8 @@ type Machine struct {
 	v View
 	// owned points to those of its maps that no other view shares.
 	owned []any
+	// carriesRuns is the CarryRuns of the command that is being applied.
+	carriesRuns bool
 }
 
 // New returns an empty machine at index 0.
@@ -61,7 +63,12 @@ func (m *Machine) Apply(index uint64, at time.Time, cmd Command) Reply {
 	if err := cmd.Validate(); err != nil {
 		return Reply{Index: index, Refused: err.Error()}
 	}
+	before := m.v.Records
+	m.carriesRuns = cmd.CarryRuns
 	reply := cmd.operations()[0](m)
+	if cmd.CarryRuns {
+		m.carryRunsLocked(before)
+	}
 	reply.Index = index
 	return reply
 }

@@ -99,6 +99,7 @@ func (m *Machine) resumeLocked(record, old *Record) {
 		r.clearResults()
 		r.Runs, r.RunsBefore, r.Prediction = old.Runs, old.RunsBefore, old.Prediction
 		r.Variation = old.Variation
+		r.Carried = old.Carried
 		r.Settled = new(*old.Settled)
 		r.Settled.Index, r.Settled.Revision = m.v.AppliedIndex, m.revisionLocked(r.Key)
 	})
@@ -111,16 +112,25 @@ func (r *Record) Resumes(earlier *Record) bool {
 
 func (r *Record) firstSettled() uint64 { return cmp.Or(r.Settled.Resumes, r.Settled.Index) }
 
-// outlivesRerun reports whether a measurement stays in force although its rerun has settled. It does if the rerun
-// failed without showing that the job needs more.
-func (r *Record) outlivesRerun(rerun *Record) bool {
-	hasAnswer := r.State() != proto.CellFailed || r.statedNeed() > 0
-	return hasAnswer && !r.Wrong && rerun.failedWithin(r.statedNeed())
+// outlivesRerunLocked reports whether a measurement stays in force although its rerun has settled. It does if the
+// rerun failed without showing that the job needs more.
+func (m *Machine) outlivesRerunLocked(old, rerun *Record) bool {
+	need := old.statedNeed(m.filledCardLocked(old))
+	hasAnswer := old.State() != proto.CellFailed || need > 0
+	return hasAnswer && !old.Wrong && m.failedWithinLocked(rerun, need)
 }
 
-// failedWithin reports whether a cell has failed without filling its card or showing that it needs more than this.
-func (r *Record) failedWithin(need proto.Bytes) bool {
-	return r.State() == proto.CellFailed && r.FilledCard() == nil && r.statedNeed() <= need
+// failedWithinLocked reports whether a cell has failed without filling its card or showing that it needs more than this.
+func (m *Machine) failedWithinLocked(r *Record, need proto.Bytes) bool {
+	return r.State() == proto.CellFailed && m.filledCardLocked(r) == nil && r.statedNeed(nil) <= need
+}
+
+// filledCardLocked is FilledCard by the rules of the command that is being applied.
+func (m *Machine) filledCardLocked(r *Record) *Run {
+	if m.carriesRuns {
+		return r.FilledCard()
+	}
+	return r.lastRefusal()
 }
 
 // beforeWideningLocked returns a record as it was before a later sweep reopened it to ask for more, such as test runs
@@ -145,10 +155,10 @@ func (m *Machine) beforeWideningLocked(record *Record) *Record {
 func (m *Machine) keepResultLocked(before *Record) bool {
 	rerun, old, widened := m.v.Records.Get(before.Key), before.InForce(), m.beforeWideningLocked(before)
 	switch {
-	case widened != nil && rerun.failedWithin(widened.Settled.Boundary.Boundary):
+	case widened != nil && m.failedWithinLocked(rerun, widened.Settled.Boundary.Boundary):
 		old, rerun = widened, new(*rerun)
 		rerun.Search, rerun.Earlier = old.Search, append(slices.Clip(rerun.Earlier), old)
-	case widened != nil || old == before || !old.outlivesRerun(rerun):
+	case widened != nil || old == before || !m.outlivesRerunLocked(old, rerun):
 		return false
 	}
 	m.undoFailedRerunLocked(rerun, old)

@@ -70,9 +70,11 @@ func (m *Machine) leaveLocked(record *Record, id proto.MatrixID) {
 		return seen[r] || slices.ContainsFunc(record.Earlier, func(original *Record) bool { return seen[original] && r.Resumes(original) })
 	}
 	next.Earlier = slices.DeleteFunc(slices.Clone(record.Earlier), func(r *Record) bool { return r.Replaced > 0 && !isSeen(r) })
+	next.dropCarriedFor(id)
 	last := len(next.Earlier) - 1
 	if last >= 0 && !seen[record] && next.Settled != nil && (!isSeen(record) || record.Resumes(next.Earlier[last])) {
 		m.revertLocked(&next)
+		m.updateLocked(m.v.Records.Get(next.Key), func(r *Record) { r.dropCarriedFor(id) })
 		return
 	}
 	m.updateLocked(&next, func(*Record) {})

@@ -158,6 +158,7 @@ func (m *Machine) retractCellLocked(record *Record) {
 	m.reopenLocked(record.Key, record.Settled)
 	m.updateLocked(record, func(r *Record) {
 		r.clearResults()
+		r.Carried = nil
 		r.Settled = &Settlement{State: proto.CellCancelled, Reason: "its result was retracted; submit the matrix with --again to measure it anew",
 			Boundary: proto.Boundary{FailBands: []proto.Band{}}, Index: m.v.AppliedIndex, Revision: m.revisionLocked(r.Key)}
 	})

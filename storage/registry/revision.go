@@ -41,6 +41,8 @@ type Revision struct {
 // Piece is one item of a fit, with what a revision changes in it.
 type Piece struct {
 	Item int `json:"item"`
+	// Domain is set if the piece has only some of the item's sizes. It needs version 10.
+	Domain *proto.Domain `json:"domain,omitempty"`
 	// Values has the changed terms by position. Added names the terms that follow the fit's.
 	Values   map[int]float64 `json:"values,omitempty"`
 	Added    []string        `json:"added,omitempty"`
@@ -194,6 +196,9 @@ func (r *Revision) Apply(fit *CoefficientSet) *CoefficientSet {
 		c := fit.Models[p.Item]
 		c.Group.Driver, c.Group.CUDA, c.Group.Torch = r.Versions[0], r.Versions[1], r.Versions[2]
 		c.Terms, c.Checked, c.ResidualMaxRel = slices.Clone(c.Terms), p.Checked, max(c.ResidualMaxRel, p.Residual)
+		if p.Domain != nil {
+			c.Domain = *p.Domain
+		}
 		for _, name := range p.Added {
 			c.Terms = append(c.Terms, proto.Term{Name: name, Unit: "bytes"})
 		}

@@ -85,6 +85,8 @@ type Record struct {
 	Alike []proto.CopyID `json:"alike,omitempty"`
 	// Variation is set if the cell has been measured again, and its earlier runs differed from each other.
 	Variation *Variation `json:"variation,omitempty"`
+	// Carried are the runs of other measurements of the cell that still count; see CountedRuns.
+	Carried []CountedRun `json:"carried,omitempty"`
 	// Runs are accepted results in log order. NextRun numbers tasks, from 1.
 	Runs    []Run      `json:"runs,omitempty"`
 	Open    []OpenTask `json:"open,omitempty"`

@@ -1,8 +1,10 @@
 package answer
 
 import (
-	"fmt"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 )
 
 // freshFor is how long a coordinator may go without word from a leader before its answers count as old. An election
@@ -20,11 +22,13 @@ func (s Stamp) IsFresherThan(other Stamp) bool {
 	return s.AgeSeconds < other.AgeSeconds
 }
 
-// DescribeAge returns the warning for an old answer, and "" for a fresh one.
-func (s Stamp) DescribeAge() string {
+// Staleness returns the warning for an old answer. It has no message for a fresh one.
+func (s Stamp) Staleness() warning.Warning {
 	if !s.IsOld() {
-		return ""
+		return warning.Warning{}
 	}
-	return fmt.Sprintf("this answer may be %.0f seconds old, because its coordinator has not heard from a leader; "+
-		"see fleetctl cluster status", s.AgeSeconds)
+	return wording.Stale(s.AgeSeconds)
 }
+
+// DescribeAge returns the message of Staleness.
+func (s Stamp) DescribeAge() string { return s.Staleness().Message }

@@ -24,34 +24,33 @@ func (r Recommendation) IsCommand() bool {
 	return isCommand
 }
 
-// DescribeBeyondSweep returns the warning for a size outside those that were swept, or "".
-func (r Recommendation) DescribeBeyondSweep() string {
-	swept := r.BeyondSweep
-	if swept == nil {
-		return ""
-	}
-	return fmt.Sprintf("this size is beyond the sweep (lengths %d to %d, batches %d to %d), where the job may "+
-		"need more or not run at all: sweep it to be sure",
-		swept.SeqLen[0], swept.SeqLen[1], swept.Batch[0], swept.Batch[1])
-}
-
 // Total returns the GPU memory to set aside for the whole process or, if that is unknown, the recommended limit.
 func (r Recommendation) Total() proto.Bytes { return max(r.reserve(), r.Quota) }
 
 // OverCard reports whether the job needs more memory than its card has.
 func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && r.Total() > r.CardTotal }
 
+// IsFromFittedCurve reports whether the boundary is the upper bound of a curve that was fitted to peaks.
+func (r Recommendation) IsFromFittedCurve() bool {
+	return r.Basis == BasisCoefficients && r.Predicted > 0
+}
+
+// IsFromCapFormula reports whether the boundary is the value of a stored formula, which includes its margins.
+func (r Recommendation) IsFromCapFormula() bool {
+	return r.Basis == BasisCoefficients && r.Predicted == 0
+}
+
 // IsLoose reports whether the recommendation is rough: it is only an estimate from other cells or from a fitted
 // curve, or the GPU memory of the whole process is unknown.
 func (r Recommendation) IsLoose() bool {
-	return r.Basis == BasisNeighbour || r.Basis == BasisCoefficients && r.Checked == nil || r.reserve() == 0
+	return r.Basis == BasisNeighbour || r.IsFromFittedCurve() || r.reserve() == 0
 }
 
 // SetSize stores the allocator limit, the memory of the whole process and the safety margins in the recommendation.
 func (r *Recommendation) SetSize(size sizing.Result) {
 	r.Needs, r.Quota = Needs{Reserve: size.Reserve, AllocatorCap: size.Cap}, size.Quota
 	r.Margins, r.Margin, r.MarginWhy = append([]Margin{}, size.Margins...), size.Margins.Total(), size.Margins.String()
-	if len(r.Margins) == 0 && r.Checked != nil {
+	if len(r.Margins) == 0 && r.IsFromCapFormula() {
 		r.MarginWhy = "none beyond the cap formula, which includes its own margins"
 	} else if len(r.Margins) == 0 {
 		r.MarginWhy = "none: the upper bound already includes the risk"
@@ -126,10 +125,10 @@ func ForRecorded(r Recorded) Recommendation {
 	if e.Outside = r.Outside; r.Outside != nil {
 		f.Outside = *r.Outside
 	}
-	out := Recommendation{Amounts: f, Grounds: Grounds{Basis: basis, Torch: r.Torch, Evidence: []Evidence{}}, Notes: []string{}, Article: []Rule{}}
+	out := Recommendation{Amounts: f, Grounds: Grounds{Basis: basis, Torch: r.Torch, Evidence: []Evidence{}}, Article: []Rule{}}
 	out.Subject, out.QuotaKind, out.Origin = r.Subject, proto.QuotaAllocator, proto.OriginMeasured
 	out.SetSize(sizing.Size(e, cards.Card{}))
-	return out.WithBothNames()
+	return out.WithWarnings(nil).WithBothNames()
 }
 
 // AmountsOf converts a measured or predicted memory need into Amounts, without adding safety margins.

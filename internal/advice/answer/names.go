@@ -34,6 +34,9 @@ func (r Recommendation) WithBothNames() Recommendation {
 	r.Needs = r.Needs.WithBothNames()
 	r.Boundary = r.boundary()
 	r.Survive = r.Boundary
+	if r.Reasons == nil {
+		r.Trusted = r.WarningList().Trusted()
+	}
 	r.Drivers = lists.Map(r.Drivers, DriverQuota.withBothNames)
 	r.Advice.Remedies = lists.Map(r.Advice.Remedies, Alternative.withBothNames)
 	r.Advice.OtherLoadings = lists.Map(r.Advice.OtherLoadings, Alternative.withBothNames)

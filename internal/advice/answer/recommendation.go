@@ -47,6 +47,10 @@ type Recommendation struct {
 	Advice Advice  `json:"advice,omitzero"`
 	// Article lists the quotas that common rules of thumb give for this job, for comparison.
 	Article []Rule `json:"article"`
+	// Trusted says whether a job can rely on the answer, and Reasons has all that there is to know before it does.
+	// The four fields below, and the warnings in Grounds, repeat some of the reasons.
+	Trusted bool           `json:"trusted" doc:"whether a job can rely on this answer; if not, reasons says why"`
+	Reasons []proto.Reason `json:"reasons"`
 	// OutOfDate is a warning if the firmware or software has changed since the evidence was measured. The amounts then
 	// include what the GPUs need more now, and may be too high after a rollback.
 	OutOfDate string `json:"out_of_date,omitempty"`
@@ -54,7 +58,7 @@ type Recommendation struct {
 	NotCovered []string `json:"not_covered,omitempty"`
 	// NotCoveredGPUs lists the same GPUs for programs.
 	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus,omitempty"`
-	// Notes are warnings about the evidence, written for people.
+	// Notes are the messages of all the reasons.
 	Notes []string `json:"notes"`
 	Stamp
 }
@@ -120,7 +124,7 @@ type Grounds struct {
 	// such probability.
 	Risk *float64 `json:"risk,omitempty"`
 	// Checked counts the real runs that tested the fleet's predictions at input sizes that were not measured before. It is
-	// set only if the recommendation comes from such a prediction. Its verdict says whether they passed.
+	// set if the recommendation comes from such a prediction, or if its verdict is another than passed.
 	Checked *proto.Checked `json:"checked,omitempty"`
 	// Translation is set if a limit on PyTorch's allocator, on the process or on the GPU was converted to another kind.
 	Translation *Translation `json:"translation,omitempty"`

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
@@ -31,7 +32,7 @@ const (
 )
 
 // Size is a length and a batch size.
-type Size struct{ SeqLen, Batch int }
+type Size = formulaset.Size
 
 // Run is the result of a real run that checked the memory prediction for one input size.
 type Run struct {

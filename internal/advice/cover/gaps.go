@@ -1,11 +1,9 @@
 package cover
 
 import (
-	"iter"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Part is the part of an answer that is for one driver and torch: a job with the runs that it rests on.
@@ -15,18 +13,17 @@ type Part struct {
 	Runs []Run
 }
 
-// NewPart returns the part that rests on some records. It passes over a record that has no baseline and cannot be
-// measured again, if another one has a baseline: that shows the job's context too, and nothing else would end the gap.
-func (p Pool) NewPart(job Job, records iter.Seq[*registry.Record]) Part {
+// NewPart returns the part that rests on some measurements. It passes over one that has no baseline and cannot be
+// made again, if another one has a baseline: that shows the job's context too, and nothing else would end the gap.
+func (p Pool) NewPart(job Job, measurements []*Measurement) Part {
 	var runs, beyondRepair []Run
-	for record := range records {
-		run, hasRun := runOf(record, p.Increases)
+	for _, m := range measurements {
 		switch {
-		case !hasRun:
-		case run.Context.Known() || p.canMeasureAgain(record):
-			runs = addRun(runs, run)
+		case m == nil:
+		case m.Run.Context.Known() || p.canMeasureAgain(m):
+			runs = addRun(runs, m.describe(p.Increases))
 		default:
-			beyondRepair = addRun(beyondRepair, run)
+			beyondRepair = addRun(beyondRepair, m.describe(p.Increases))
 		}
 	}
 	if len(runs) == 0 {
@@ -50,6 +47,9 @@ type Gap struct {
 	// Detail is that of the Coverage.
 	Detail string
 }
+
+// Gaps are the GPUs that an answer does not cover.
+type Gaps []Gap
 
 // FindGaps returns the GPUs on which no part of an answer is known to hold, not even after its raise.
 func (p Pool) FindGaps(parts []Part) (gaps Gaps) {

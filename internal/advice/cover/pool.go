@@ -52,19 +52,18 @@ type Change struct {
 	Outdated bool
 }
 
-// Compare holds a record against every GPU. One that is nil, or has no run of its own, shows no change.
-func (p Pool) Compare(job Job, record *registry.Record) Change {
-	run, hasRun := runOf(record, p.Increases)
-	if !hasRun {
+// Compare holds a measurement against every GPU. One that is nil shows no change.
+func (p Pool) Compare(job Job, m *Measurement) Change {
+	if m == nil {
 		return Change{}
 	}
-	change, matches := p.compareRun(job, run)
+	change, matches := p.compareRun(job, m.describe(p.Increases))
 	noGPUIsTheSame := matches[MatchChanged] && !matches[MatchSame]
 	// Only a larger context has a host. Without one, the raise is an increase that release 0.6.0 stored.
 	needsStoredIncrease := change.Outside > 0 && change.Host == ""
-	hasGrown := increasesSince(record, p.Increases).Inside(0) > 0
+	hasGrown := m.increasesSince(p.Increases).Inside(0) > 0
 	hasChanged := noGPUIsTheSame || needsStoredIncrease || hasGrown
-	change.Outdated = hasChanged && p.canMeasureAgain(record)
+	change.Outdated = hasChanged && p.canMeasureAgain(m)
 	return change
 }
 
@@ -106,9 +105,9 @@ func (p Pool) groupsOrStandIn() []Group {
 	return []Group{{}}
 }
 
-// canMeasureAgain reports whether a record is a sweep's cell, and a GPU still has the torch and the version
+// canMeasureAgain reports whether a measurement is a sweep's cell, and a GPU still has the torch and the version
 // of the job that it names.
-func (p Pool) canMeasureAgain(record *registry.Record) bool {
-	hasTorch := record.Cell.Torch == "" || p.HasTorch(record.Cell.Torch)
-	return len(record.Sweeps) > 0 && hasTorch && p.mayRun(record.Cell.Workload)
+func (p Pool) canMeasureAgain(m *Measurement) bool {
+	hasTorch := m.Cell.Torch == "" || p.HasTorch(m.Cell.Torch)
+	return m.IsSwept && hasTorch && p.mayRun(m.Cell.Workload)
 }

@@ -58,51 +58,26 @@ func ContextOf(cell proto.Cell, meters proto.Meters) Reading {
 	return Reading{}
 }
 
-// runOf describes the GPU on which a record was measured. It returns false if the record is nil or has no run of its
-// own, like a prediction.
-func runOf(record *registry.Record, increases registry.Increases) (Run, bool) {
-	metered := findMeteredRun(record)
-	if metered == nil {
-		return Run{}, false
-	}
-	run := DescribeRun(record.Cell, metered)
-	run.OutsideIncrease = increasesSince(record, increases).Outside()
-	run.IgnoredVariable = record.IgnoredVariable()
-	return run, true
+// Measurement is one cell that has run.
+type Measurement struct {
+	Origin proto.Origin
+	Cell   *proto.Cell
+	// Run describes the GPU of its recording, or else of its first run. Its OutsideIncrease is not filled in.
+	Run Run
+	// Since is the raft index of its first run.
+	Since uint64
+	// IsSwept says that a sweep has the cell, which a check run lacks.
+	IsSwept bool
 }
 
-// DescribeRun returns what one run of a cell showed of its GPU.
-func DescribeRun(cell proto.Cell, stored *registry.Run) Run {
-	run := Run{
-		Context:     ContextOf(cell, stored.Meters),
-		HasBaseline: stored.Meters.BaselineContext > 0,
-		Total:       ReadingOf(stored.Card.Total),
-		Usable:      ReadingOf(stored.Card.Total),
-	}
-	if stored.Meters.DeviceTotal != nil {
-		run.Usable = ReadingOf(*stored.Meters.DeviceTotal)
-	}
+// describe returns the measurement's run, with the increases that have been stored since.
+func (m *Measurement) describe(increases registry.Increases) Run {
+	run := m.Run
+	run.OutsideIncrease = m.increasesSince(increases).Outside()
 	return run
 }
 
-// findMeteredRun returns a record's recording, or else its first run that says which card it had, or nil.
-func findMeteredRun(record *registry.Record) *registry.Run {
-	if record == nil {
-		return nil
-	}
-	if recording := record.Recording(); recording != nil {
-		return recording
-	}
-	for i := range record.Runs {
-		if record.Runs[i].Card.Total > 0 {
-			return &record.Runs[i]
-		}
-	}
-	return nil
-}
-
-// increasesSince returns the increases that a record's runs do not include. It must have a run.
-func increasesSince(record *registry.Record, all registry.Increases) registry.Increases {
-	cell := record.Cell
-	return all.For(record.Key.Origin, cell.GPU, cell.Driver, cell.Workload.Name).Since(record.Runs[0].Index)
+// increasesSince returns the increases that the measurement's runs do not include.
+func (m *Measurement) increasesSince(all registry.Increases) registry.Increases {
+	return all.For(m.Origin, m.Cell.GPU, m.Cell.Driver, m.Cell.Workload.Name).Since(m.Since)
 }

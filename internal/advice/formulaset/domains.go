@@ -1,10 +1,56 @@
 package formulaset
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
+
+// Size is a length and a batch size.
+type Size struct{ SeqLen, Batch int }
+
+// Domain returns the domain that has only this size.
+func (s Size) Domain() proto.Domain {
+	return proto.Domain{SeqLen: proto.Range{s.SeqLen, s.SeqLen}, Batch: proto.Range{s.Batch, s.Batch}}
+}
+
+// Compare orders sizes by batch size, and then by length.
+func (s Size) Compare(other Size) int { return cmp.Or(s.Batch-other.Batch, s.SeqLen-other.SeqLen) }
+
+// Between returns the sizes for which one of some others is at least as long and as large, and another at most.
+func Between(sizes []Size) (between Sizes) {
+	rows := lists.Group(slices.SortedFunc(slices.Values(sizes), Size.Compare), func(s Size) int { return s.Batch })
+	longestFrom := make([]int, len(rows)+1)
+	for i, row := range slices.Backward(rows) {
+		longestFrom[i] = max(longestFrom[i+1], row[len(row)-1].SeqLen)
+	}
+	shortest := math.MaxInt
+	for i, row := range rows {
+		batch := row[0].Batch
+		shortest = min(shortest, row[0].SeqLen)
+		between = between.withRow(proto.Range{shortest, longestFrom[i]}, proto.Range{batch, batch})
+		if i+1 < len(rows) {
+			between = between.withRow(proto.Range{shortest, longestFrom[i+1]}, proto.Range{batch + 1, rows[i+1][0].Batch - 1})
+		}
+	}
+	return between
+}
+
+// withRow adds a domain above all others, and joins it to the last one if they have the same lengths.
+func (s Sizes) withRow(lengths, batches proto.Range) Sizes {
+	last := len(s) - 1
+	switch {
+	case lengths[0] > lengths[1] || batches[0] > batches[1]:
+		return s
+	case last >= 0 && s[last].SeqLen == lengths && s[last].Batch[1]+1 == batches[0]:
+		s[last].Batch[1] = batches[1]
+		return s
+	}
+	return append(s, proto.Domain{SeqLen: lengths, Batch: batches})
+}
 
 // Sizes is a set of lengths and batch sizes, as domains that do not overlap. None of them is empty.
 type Sizes []proto.Domain
@@ -78,4 +124,19 @@ func (s Set) Sizes() (sizes Sizes) {
 		sizes = append(sizes, c.Domain)
 	}
 	return sizes
+}
+
+// CutAt returns the set with each cap and reserve cut into pieces that lie wholly inside or outside some sizes.
+func (s Set) CutAt(sizes Sizes) (cut Set) {
+	for _, c := range s {
+		outside := Sizes{c.Domain}.Without(sizes...)
+		if !c.IsLimit() || len(outside) == 0 {
+			cut = append(cut, c)
+			continue
+		}
+		for _, c.Domain = range slices.Concat(Sizes{c.Domain}.Without(outside...), outside) {
+			cut = append(cut, c)
+		}
+	}
+	return cut
 }

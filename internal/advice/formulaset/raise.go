@@ -10,9 +10,9 @@ import (
 
 // Raise returns a cap or reserve formula that is at least c, and at least each of the others, wherever their
 // domains overlap. The CUDA context becomes the largest of all, because a job may fill the largest cap under
-// the driver with the largest context. The result counts as checked only as far as every part was.
-// covered reports whether the others' domains, which must not overlap each other, fill that of c.
-func Raise(c proto.Coefficients, others []proto.Coefficients) (raised proto.Coefficients, covered bool) {
+// the driver with the largest context. The result has the warnings of all of them, and the fewest check runs.
+func Raise(c proto.Coefficients, others []proto.Coefficients) proto.Coefficients {
+	warnings := Warnings(c)
 	c.Terms = slices.Clone(c.Terms)
 	length, batch := c.Domain.SeqLen[1], c.Domain.Batch[1]
 	// Growing terms go first, so that a difference at the largest size does not cost the small ones as much.
@@ -22,16 +22,30 @@ func Raise(c proto.Coefficients, others []proto.Coefficients) (raised proto.Coef
 			scaleGrowth(c.Terms, max(1, min(other, own+shortfall(c, others[i], corner))/own))
 		}
 	}
-	uncovered := Area(c.Domain)
 	for _, o := range others {
 		if shared := overlap(c.Domain, o.Domain); Area(shared) > 0 {
-			uncovered -= Area(shared)
 			c = Add(c, "context", termValue(o, "context")-termValue(c, "context"))
 			c = Add(c, "slack", shortfall(c, o, shared))
-			c.Checked, c.ResidualMaxRel = leastChecked(c.Checked, o.Checked), max(c.ResidualMaxRel, o.ResidualMaxRel)
+			c.Checked = leastChecked(c.Checked, o.Checked)
+			c.ResidualMaxRel = max(c.ResidualMaxRel, o.ResidualMaxRel)
+			warnings = warnings.With(Warnings(o)...)
 		}
 	}
-	return c, uncovered <= 0
+	return WithWarnings(c, warnings)
+}
+
+// Context returns the part of a reserve that lies outside the allocator. It is 0 for a cap.
+func Context(c proto.Coefficients) proto.Bytes { return proto.Bytes(termValue(c, "context")) }
+
+// WithContext returns a reserve with another context.
+func WithContext(c proto.Coefficients, context proto.Bytes) proto.Coefficients {
+	c.Terms = slices.Clone(c.Terms)
+	for i, t := range c.Terms {
+		if t.Name == "context" && proto.Bytes(t.Value) != context {
+			c.Terms[i] = proto.Term{Name: t.Name, Unit: t.Unit, Value: float64(context), Lo: float64(context), Hi: float64(context)}
+		}
+	}
+	return c
 }
 
 // Add returns the formula with more bytes in a constant term. It ignores an amount below zero.
@@ -52,7 +66,7 @@ func Add(c proto.Coefficients, name string, bytes float64) proto.Coefficients {
 
 // Area counts the sizes in a domain.
 func Area(d proto.Domain) float64 {
-	return float64(max(0, d.SeqLen[1]-d.SeqLen[0]+1)) * float64(max(0, d.Batch[1]-d.Batch[0]+1))
+	return max(0, float64(d.SeqLen[1]-d.SeqLen[0])+1) * max(0, float64(d.Batch[1]-d.Batch[0])+1)
 }
 
 func overlap(a, b proto.Domain) proto.Domain {
@@ -138,6 +152,16 @@ func Lack(c proto.Coefficients, others []proto.Coefficients) (most proto.Bytes) 
 	}
 	if uncovered > 0 {
 		most = max(most, proto.Bytes(context-termValue(c, "context")))
+	}
+	return most
+}
+
+// Lack returns the most by which one of the set's caps or reserves lies below that of another set.
+func (s Set) Lack(other Set) (most proto.Bytes) {
+	for _, c := range s {
+		if c.IsLimit() {
+			most = max(most, Lack(c, other))
+		}
 	}
 	return most
 }

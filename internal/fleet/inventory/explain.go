@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -117,7 +118,7 @@ const OthersAreOffline = "Those are offline, so it is not set aside. Forget them
 const maxECCShare = 0.13
 
 // RemeasureCommand measures every sweep again whose results are out of date.
-const RemeasureCommand = "fleetctl matrix submit --remeasure"
+const RemeasureCommand = wording.RemeasureCommand
 
 // remeasureAdvice follows a difference from the run that certified a cell.
 const remeasureAdvice = "The fleet's answers are out of date: run " + RemeasureCommand + " to measure again."

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -57,7 +58,7 @@ func hasOwnResult(r *registry.Record) bool {
 
 func (p Pools) isOutdated(r *registry.Record) bool {
 	pool := p.Get(r.Key.Origin, r.Cell.GPU, r.Cell.Driver).ForTorch(r.Group().Torch)
-	return pool.Compare(cover.Job{Workload: r.Cell.Workload, Driver: r.Cell.Driver}, r).Outdated
+	return pool.Compare(cover.Job{Workload: r.Cell.Workload, Driver: r.Cell.Driver}, facts.Measure(r)).Outdated
 }
 
 func findNewestSweep(v registry.View, r *registry.Record) *registry.Sweep {

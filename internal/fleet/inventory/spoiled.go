@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -125,7 +126,7 @@ func (m *Verdict) reportedAsNormal(f finding, r *registry.Record) bool {
 
 // showedIn reports whether the GPU may already have differed in this way at the time of a run.
 func (m *Verdict) showedIn(f finding, r *registry.Record, run *registry.Run) bool {
-	then := cover.DescribeRun(r.Cell, run)
+	then := facts.DescribeRun(r.Cell, run)
 	now := cover.GPU{
 		Context: cover.ReadingOf(m.gpu.Baseline.Context),
 		Total:   cover.ReadingOf(m.gpu.Card.Total),

@@ -1,0 +1,187 @@
+package boundary
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// The sources in this file read the job's cells.
+
+// tested returns the boundary that real runs found for exactly this size and these settings.
+func tested(q *Query) Finding {
+	cell := q.findCell(q.Kind, (*facts.Fact).IsTested)
+	if cell == nil {
+		return Finding{}
+	}
+	torch := cell.TestedUnder(q.Torch)
+	if !answer.IsVersion(torch, q.Torch) {
+		return predictForOtherTorch(q, cell).Warn(wording.StandInTorch(q.Torch, torch))
+	}
+	f := q.cite(cell, answer.BasisBoundary, cell.Result.Boundary)
+	f.Torch = torch
+	if cell.State == proto.CellAdaptive {
+		const why = "room for the usual workspaces of convolutions, since only a virtual GPU did with less"
+		f.Allowances = f.Allowances.Add(sizing.Workspaces, cell.SavedWorkspaces(), why)
+		return f.Remark("adaptive: this workload falls back to using less memory when an allocation fails, " +
+			"so it may be slower near the quota")
+	}
+	if cell.State != proto.CellBisected {
+		return f
+	}
+	f = f.Warn(wording.BandsUnknown())
+	if run := cell.Recording; run != nil && run.PeakReserved != nil && !q.LimitsProcess() {
+		f = f.Remark("a cap of %s or more is safe: that is its reserved peak without a quota", *run.PeakReserved)
+	}
+	return f
+}
+
+// predictForOtherTorch replays the job if it can, and otherwise takes the cell's boundary for a prediction.
+func predictForOtherTorch(q *Query, cell *facts.Fact) Finding {
+	return findFirst(q, recording, model, func(q *Query) Finding {
+		f := q.cite(cell, answer.BasisPrediction, cell.Result.Boundary)
+		f.Allowances.Kind = sizing.Predicted
+		return f
+	})
+}
+
+// prediction returns the stored prediction for exactly this size and these settings.
+func prediction(q *Query) Finding {
+	cell := q.findCell(q.Kind, func(f *facts.Fact) bool { return f.Predicted().Boundary.Boundary > 0 })
+	if cell == nil {
+		return Finding{}
+	}
+	p := cell.Predicted()
+	f := q.cite(cell, answer.BasisPrediction, p.Boundary)
+	e := &f.Evidence[0]
+	e.What = "prediction"
+	e.Trace = p.Trace
+	e.Program = p.Program
+	e.Bytes = p.Boundary.Boundary
+	e.Detail = "predicted from a " + string(cell.PredictedFrom()) + "; not verified by real runs yet"
+	f.Allowances.Kind = kindOfReplay(p.Program != "", p.LayoutSensitive)
+	f.Peak = p.PeakReserved
+	f.PeakBasis = "predicted reserved peak"
+	return f
+}
+
+// otherKind converts the result for another kind of quota, such as a cap into a quota for the whole process.
+func otherKind(q *Query) Finding {
+	cell := q.findCellOfOtherKind()
+	if cell == nil || !q.Outside.IsKnown() {
+		return Finding{}
+	}
+	f := q.cite(cell, answer.BasisTranslated, cell.Result.Boundary)
+	f = q.citeTranslation(f, cell.Cell.QuotaKind)
+	switch {
+	case !q.LimitsProcess():
+		f = f.Shift(-q.Outside.Least)
+		f.Allowances = f.Allowances.Allow(sizing.OutsidePyTorch, "")
+	case cell.IsWholeProcess(): // quotas for the process and for the GPU count the same memory
+		f.Translation.Outside = 0
+	default:
+		f = f.Shift(q.Outside.Most)
+	}
+	if !cell.IsTested() {
+		f.Allowances.Kind = kindOfReplay(cell.PredictedFrom() == proto.FromProgram, cell.Result.LayoutSensitive)
+	}
+	if q.Models.Settings.Expandable {
+		f.Allowances = f.Allowances.Allow(sizing.Pages, "expandable segments may reserve beyond an allocator quota")
+	}
+	return f.Remark("converted from the %s quota of the same cell, using the measured memory outside the allocator; "+
+		"not verified under a %s quota", cell.Cell.QuotaKind, q.Kind)
+}
+
+// findCellOfOtherKind prefers a tested one.
+func (q *Query) findCellOfOtherKind() (best *facts.Fact) {
+	for _, kind := range proto.QuotaKinds() {
+		cell := q.findCell(kind, func(f *facts.Fact) bool { return f.Result != nil })
+		if kind == q.Kind || cell == nil {
+			continue
+		}
+		if best == nil || (cell.IsTested() && !best.IsTested()) {
+			best = cell
+		}
+	}
+	return best
+}
+
+// neighbours estimates the boundary from the swept cells around the size.
+func neighbours(q *Query) Finding {
+	estimate := q.Models.Estimate(q.Size)
+	if estimate.Above == nil {
+		return Finding{}
+	}
+	if needsOutside := q.LimitsProcess() != estimate.Above.IsWholeProcess(); needsOutside && !q.Outside.IsKnown() {
+		return Finding{}
+	}
+	f := NewFinding(answer.BasisNeighbour, proto.Boundary{Boundary: estimate.Boundary, BandsKnown: true})
+	f.Torch = estimate.Above.Torch
+	f.Allowances.Kind = q.Models.KindOfEstimate(q.Size)
+	f.Evidence = []answer.Evidence{estimate.Above.Cite(q.Now)}
+	f.Evidence[0].Detail = fmt.Sprintf("the nearest larger cell; the estimate is %s", f.Boundary.RoundUp(f.Step))
+	if q.Models.IsOutdone() {
+		return f.Remark("an estimate from the swept cells, since the memory model lay far above the check runs")
+	}
+	return f.Remark("an estimate from the swept cells, as no memory model covers this size; sweep it for a lower cap")
+}
+
+// findCell is findFinest among the cells with an exact boundary, or among the others if the query wants bounds.
+func (q *Query) findCell(kind proto.QuotaKind, keep func(*facts.Fact) bool) *facts.Fact {
+	return q.findFinest(kind, func(f *facts.Fact) bool { return f.IsBound() == q.wantsBounds && keep(f) })
+}
+
+// findFinest returns the cell with the job's settings and a kind of quota that was searched in the smallest steps. Of
+// several, it takes the one with the highest boundary.
+func (q *Query) findFinest(kind proto.QuotaKind, keep func(*facts.Fact) bool) (best *facts.Fact) {
+	for _, f := range q.Here {
+		if !q.HasSettings(f) || f.Cell.QuotaKind != kind || !keep(f) {
+			continue
+		}
+		if best == nil || cmp.Or(best.Cell.Step-f.Cell.Step, f.Boundary()-best.Boundary()) > 0 {
+			best = f
+		}
+	}
+	return best
+}
+
+// cite returns a boundary as a finding, with a cell as its evidence.
+func (q *Query) cite(cell *facts.Fact, basis answer.Basis, b proto.Boundary) Finding {
+	f := NewFinding(basis, b)
+	f.CellID = cell.ID
+	f.CellState = cell.State
+	f.Torch = cell.Torch
+	f.Step = cmp.Or(cell.Cell.Step, f.Step)
+	f.Evidence = []answer.Evidence{cell.Cite(q.Now)}
+	return f
+}
+
+// citeTranslation says how a finding was converted from another kind of quota.
+func (q *Query) citeTranslation(f Finding, from proto.QuotaKind) Finding {
+	o := q.Outside
+	t := &answer.Translation{From: from, To: q.Kind, Outside: o.Most, Context: o.Context, Recordings: o.Recordings}
+	if !q.LimitsProcess() {
+		t.Outside = o.Least
+	}
+	if o.Context > 0 {
+		t.Modules = max(0, t.Outside-o.Context)
+	}
+	f.Translation = t
+	f.Evidence = append(f.Evidence, q.citeOutside())
+	return f
+}
+
+func (q *Query) citeOutside() answer.Evidence {
+	return answer.Evidence{
+		What:       "overhead",
+		Bytes:      q.Outside.Most,
+		Index:      q.Outside.Newest.Index,
+		AgeSeconds: facts.Age(q.Outside.Newest.Time, q.Now),
+		Detail:     "process peak minus reserved peak; the largest among the recordings",
+	}
+}

@@ -1,0 +1,108 @@
+package boundary
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Describe returns all that decides the margins of a finding.
+func (q *Query) Describe(f Finding) sizing.Evidence {
+	e := f.Allowances
+	wasRun := slices.ContainsFunc(q.Here, func(cell *facts.Fact) bool {
+		return cell.Recording != nil || (cell.IsTested() && cell.IsBound() == f.AtMost)
+	})
+	switch {
+	case f.Basis == answer.BasisNeighbour || f.Extrapolated:
+		e.Fixed = q.Models.Growth().Fixed
+		e.Missed = q.Models.EstimateShare()
+	case e.Kind != sizing.Bound && (f.Stream != nil || !wasRun):
+		e.Missed = q.Models.ModelShare()
+	}
+	if q.Margin() == nil && f.Basis != answer.BasisCoefficients {
+		highest, recordings := q.findHighestBoundary(f.Step)
+		why := fmt.Sprintf("the largest of %d recordings of this cell needs %s", recordings, highest)
+		e = e.Add(sizing.OtherRuns, highest-f.Boundary, why)
+	}
+	e.Boundary = f.Boundary
+	e.Step = f.Step
+	e.WholeProcess = q.LimitsProcess()
+	e.Asked = q.Margin()
+	e.MeasuredOn = q.MeasuredCard()
+	if e.Kind != sizing.Bound {
+		e.FailBands = slices.Concat(f.FailBands, q.listPredictedBands())
+	}
+	if q.Outside.IsKnown() {
+		e.Outside = new(q.Outside.Most)
+	}
+	if q.Twin != nil {
+		e.Compared = findAllowance(q.Group.Workload.Name, q.Card.Asked, f.Boundary)
+	}
+	return e
+}
+
+// findAllowance returns how much more a built-in workload needed on a card's virtual twin than on a virtual H200. It is
+// nil if that card was never compared.
+func findAllowance(workload string, card cards.Card, boundary proto.Bytes) map[string]answer.Margin {
+	model, _ := cards.Lookup(card.Name)
+	allowance, isCompared := workloads.Allowances()[model.Name]
+	if !isCompared {
+		return nil
+	}
+	return map[string]answer.Margin{model.Name: {
+		Rule:  sizing.OtherGPU,
+		Bytes: (boundary / 1000 * proto.Bytes(allowance.PerMille[workload])).RoundUp(proto.DefaultStep),
+		Why:   "a virtual " + model.Name + " needed this much more than a virtual H200",
+	}}
+}
+
+// findHighestBoundary returns the highest boundary among all recordings of the size, and their number. Identical runs
+// can differ by a few MiB, because the driver assigns other addresses.
+func (q *Query) findHighestBoundary(step proto.Bytes) (highest proto.Bytes, recordings int) {
+	for _, cell := range q.Here {
+		// A search in coarser steps gives a higher result only through rounding.
+		if !q.HasSettings(cell) || cell.Cell.QuotaKind != q.Kind || cell.Cell.Step > step {
+			continue
+		}
+		if !cell.IsBound() {
+			highest = max(highest, cell.Predicted().Boundary.Boundary, cell.Boundary())
+		}
+		traces := cell.Traces()
+		recordings += len(traces)
+		if len(traces) > 1 { // a single one is in the stored prediction already
+			highest = max(highest, q.replayAll(cell, traces, step))
+		}
+	}
+	return highest, recordings
+}
+
+// replayAll returns the highest boundary of those of a cell's traces that can be replayed.
+func (q *Query) replayAll(cell *facts.Fact, traces []proto.Digest, step proto.Bytes) (highest proto.Bytes) {
+	recorded, err := allocator.SettingsFromEnv(cell.Cell.AllocatorEnv())
+	if err != nil || q.Models.Recording == nil {
+		return 0
+	}
+	for _, trace := range traces {
+		p, _ := q.Models.ReplayRecording(q.Request(), trace, recorded, step) // zero after an error
+		highest = max(highest, p.Boundary.Boundary)
+	}
+	return highest
+}
+
+// listPredictedBands returns the quotas under which replays of the size failed although a lower one worked. A binary
+// search with real runs can miss them.
+func (q *Query) listPredictedBands() (bands []proto.Band) {
+	for _, cell := range q.Here {
+		if q.HasSettings(cell) && cell.Cell.QuotaKind == q.Kind && cell.Prediction != nil {
+			bands = append(bands, cell.Prediction.FailBands...)
+		}
+	}
+	return bands
+}

@@ -1,0 +1,113 @@
+package boundary
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Formula is one stored formula, for one target and domain.
+type Formula struct {
+	*proto.Coefficients
+	Fit *facts.Fit
+	// Curve decodes a formula for a peak.
+	Curve func() (fit.Model, error)
+}
+
+// Formulas returns those that were fitted to runs with exactly the job's variables.
+func (j *Job) Formulas() []Formula { return j.formulas() }
+
+func (j *Job) listFormulas() (formulas []Formula) {
+	for _, fitted := range j.Fits {
+		if !maps.Equal(fitted.Group().Env, j.Env) {
+			continue
+		}
+		items := fitted.Items()
+		for i := range items {
+			formulas = append(formulas, Formula{&items[i], fitted, fitted.Curve[i]})
+		}
+	}
+	return formulas
+}
+
+// rankFormulas returns the job's formulas for a target: those for its torch first, then those for its kind of quota,
+// and then the newest.
+func (j *Job) rankFormulas(target string) []Formula {
+	rank := func(c Formula) (points int) {
+		if j.UsesTorch(c.Group.Torch) {
+			points += 2
+		}
+		if c.Fit.Stored.Key.QuotaKind == j.Kind {
+			points++
+		}
+		return points
+	}
+	found := lists.Keep(j.Formulas(), func(c Formula) bool { return c.Target == target })
+	slices.SortStableFunc(found, func(a, b Formula) int {
+		return cmp.Or(rank(b)-rank(a), cmp.Compare(b.Fit.Stored.Index, a.Fit.Stored.Index))
+	})
+	return found
+}
+
+// FindCapFormula returns the job's cap formula for the query's size.
+func (q *Query) FindCapFormula() (_ Formula, isFound bool) {
+	for _, c := range q.rankFormulas(proto.TargetCap) {
+		if c.Domain.Contains(q.SeqLen, q.Batch) {
+			return c, true
+		}
+	}
+	return Formula{}, false
+}
+
+// FindPeakFormula returns the job's best fitted curve: that of the whole process if its quota counts that, and
+// otherwise that of PyTorch's reserved memory.
+func (j *Job) FindPeakFormula() (_ Formula, isFound bool) {
+	target := fit.Reserved
+	if j.LimitsProcess() {
+		target = fit.Process
+	}
+	ranked := j.rankFormulas(string(target))
+	if len(ranked) == 0 {
+		return Formula{}, false
+	}
+	return ranked[0], true
+}
+
+// storedFormula takes the cap from a formula whose cells and memory models are not at hand, as after an import.
+func storedFormula(q *Query) Finding {
+	c, isFound := q.FindCapFormula()
+	if !isFound || (q.LimitsProcess() && !q.Outside.IsKnown()) {
+		return Finding{}
+	}
+	f := q.citeFormula(c, c.Bytes(q.SeqLen, q.Batch))
+	f.UpperBound = true
+	f.Allowances.Kind = sizing.Bound
+	f.Checked = new(*cmp.Or(c.Checked, &proto.Checked{}))
+	f.Evidence[0].Detail = fmt.Sprintf("revision %d of the cap formula, which includes its margins", c.Fit.Stored.Revision)
+	if q.LimitsProcess() {
+		f.Boundary += q.Outside.Most + sizing.OutsidePyTorch.Fixed()
+		f.Evidence = append(f.Evidence, q.citeOutside())
+	}
+	return f
+}
+
+func (q *Query) citeFormula(c Formula, bytes proto.Bytes) Finding {
+	f := NewFinding(answer.BasisCoefficients, proto.Boundary{Boundary: bytes, BandsKnown: true})
+	f.Torch = c.Group.Torch
+	f.Domain = new(c.Domain)
+	f.Evidence = []answer.Evidence{{
+		What:       string(answer.BasisCoefficients),
+		Bytes:      bytes.RoundUp(f.Step),
+		Index:      c.Fit.Stored.Index,
+		AgeSeconds: facts.Age(c.Fit.Stored.Fitted, q.Now),
+	}}
+	return f
+}

@@ -1,0 +1,163 @@
+package boundary
+
+import (
+	"cmp"
+	"sync"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Job is some results as one question sees them, at any size. It is safe for concurrent use if its tools are.
+type Job struct {
+	parts.Job
+	Placement
+	Models *models.Set
+	// Now is the time from which the age of evidence is counted.
+	Now time.Time
+
+	fleet    *parts.Fleet
+	question answer.Question
+	formulas func() []Formula
+	holes    func() []hole
+}
+
+// Placement says how the measurements relate to the GPU that the job will run on.
+type Placement struct {
+	// BuiltIn is the workload's memory model if the results are built-in data, and nil if they are a fleet's.
+	BuiltIn *workloads.Model
+	// Borrowed names the job's GPU and driver if the measurements were made on others.
+	Borrowed string
+	// IsOtherModel says that the question names another GPU model than the measured one.
+	IsOtherModel bool
+	// IsOnMeasuredGPU says that the job runs on the measured model, unless the question has a CardName.
+	IsOnMeasuredGPU bool
+}
+
+// Open prepares some results for a question. The error is a *answer.Refusal if the job's torch rejects its allocator
+// settings. The job can be used all the same, but is never replayed.
+func Open(fleet *parts.Fleet, results parts.Job, q answer.Question, place Placement, tools models.Tools) (*Job, error) {
+	settings, err := models.ReadSettings(results.Job, place.BuiltIn != nil)
+	q.Torch = results.Torch
+	j := &Job{
+		Job:       results,
+		Placement: place,
+		Models:    models.Open(fleet.Reader, results.Job, settings, tools),
+		Now:       fleet.Now,
+		fleet:     fleet,
+		question:  q,
+	}
+	j.formulas = sync.OnceValue(j.listFormulas)
+	j.holes = sync.OnceValue(j.listHoles)
+	return j, answer.RefuseSettings(err)
+}
+
+// Fleet returns the one that the results are from.
+func (j *Job) Fleet() *parts.Fleet { return j.fleet }
+
+// Subject names the job, with the GPU, driver and parameters of its results.
+func (j *Job) Subject() answer.Subject {
+	env := j.Env
+	if env == nil {
+		env = map[string]string{}
+	}
+	return answer.Subject{
+		Workload:  j.Group.Workload.Name,
+		Params:    j.Group.Workload.Params,
+		GPU:       j.Group.GPU,
+		Driver:    j.Group.Driver,
+		ChunkSize: j.Group.ChunkSize,
+		Env:       env,
+	}
+}
+
+// Query is a job at one size. It never changes.
+type Query struct {
+	*Job
+	facts.Size
+	Options models.Options
+	// Here has the cells of that size, with any allocator settings and kind of quota.
+	Here []*facts.Fact
+	// Outside is what the job holds outside the allocator.
+	Outside facts.Outside
+	// Card is the GPU that the job will run on.
+	Card Card
+	// Twin is the built-in memory model from which the margins for other GPUs and scripts are found, or nil.
+	Twin *workloads.Model
+
+	// wantsBounds makes the sources read only the cells whose boundary is an upper bound, which they otherwise skip.
+	wantsBounds bool
+}
+
+// Ask returns the query for one size.
+func (j *Job) Ask(size facts.Size, o models.Options) *Query {
+	q := &Query{Job: j, Size: size, Options: o, Here: j.At(size), Card: j.FindCard()}
+	q.Twin = q.findTwin()
+	q.Outside = q.findOutside(q.Here)
+	return q
+}
+
+// ForManyInputs returns the query for a process that loads the kernels for every length.
+func (q *Query) ForManyInputs() *Query {
+	many := *q
+	many.Outside = q.findOutside(nil)
+	return &many
+}
+
+// Question returns what was asked, at the query's size.
+func (q *Query) Question() answer.Question {
+	question := q.question
+	question.SeqLen = q.SeqLen
+	question.Batch = q.Batch
+	return question
+}
+
+// Margin returns what the question wants in place of the usual margins, or nil.
+func (q *Query) Margin() *proto.Bytes { return q.question.Margin }
+
+// Request returns what a replay of the size needs.
+func (q *Query) Request() models.Request {
+	return models.Request{Size: q.Size, Options: q.Options, Outside: q.Outside}
+}
+
+// UnderQuotaKind converts an amount inside the allocator to the job's kind of quota. 0 stays 0.
+func (q *Query) UnderQuotaKind(need proto.Bytes) proto.Bytes {
+	if q.LimitsProcess() && need > 0 {
+		return need + q.Outside.Most
+	}
+	return need
+}
+
+// findTwin also gives a fleet the built-in model, if it measured a built-in workload on an H200 and the job runs on
+// another GPU. The margins are then the same with and without a fleet.
+func (q *Query) findTwin() *workloads.Model {
+	isFleetsH200 := q.BuiltIn == nil && q.Group.GPU == workloads.GPU && q.Origin != proto.OriginImported
+	if !isFleetsH200 || !q.Card.IsBorrowed {
+		return q.BuiltIn
+	}
+	twin, _ := workloads.Open(q.Group.Workload.Name, q.Group.Workload.Params) // nil unless it is built in
+	return twin
+}
+
+// findOutside returns what some cells held outside the allocator or, if none was recorded, what all the job's cells
+// did. It depends on which kernels were loaded, and hardly on the size.
+func (q *Query) findOutside(cells []*facts.Fact) facts.Outside {
+	o := cmp.Or(facts.OutsideOf(cells), q.Summary.Outside)
+	if q.Twin == nil || q.Group.GPU != workloads.GPU {
+		return o
+	}
+	// The table gives each GPU's context relative to the H200's, so only an H200's measurement may be lowered by it.
+	card, _ := cards.Lookup(q.Card.Asked.Name)
+	if less := -workloads.Allowances()[card.Name].Context; less > 0 && o.Most > less {
+		o.Most -= less
+		o.Least = min(o.Least, o.Most)
+		o.Context = min(o.Context, o.Most)
+	}
+	return o
+}

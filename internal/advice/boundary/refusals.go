@@ -1,0 +1,102 @@
+package boundary
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// refuse returns the error for a size that no source has a boundary for. remarks say why some could not be used.
+func (q *Query) refuse(remarks warning.List) error {
+	var reason error
+	if c, hasCurve := q.FindPeakFormula(); hasCurve {
+		_, _, reason = q.evaluate(c)
+	} else if q.Origin == proto.OriginImported {
+		reason = q.refuseImport()
+	}
+	switch {
+	case answer.IsRefusal(reason, answer.BadQuestion):
+		return reason
+	case q.BuiltIn != nil:
+		return q.refuseBuiltIn()
+	case answer.IsRefusal(reason, answer.OutsideDomain, answer.NotCovered):
+		return reason
+	case reason != nil:
+		return answer.Refusef(answer.OutsideDomain, "%v%s; add it to the matrix, or ask to extrapolate",
+			reason, q.describeKnown(remarks))
+	}
+	return answer.Refusef(answer.NotCovered, "this length and batch have not been measured, and there are too few other "+
+		"runs for an estimate%s; %s", q.describeKnown(remarks), q.SuggestSweep())
+}
+
+// refuseImport returns an error if runs were imported, but without the peak that the job's kind of quota needs.
+func (q *Query) refuseImport() error {
+	switch {
+	case len(q.Formulas()) > 0 && q.LimitsProcess():
+		return answer.Refusef(answer.NotCovered, "the imported runs show only PyTorch's memory, not that of the whole "+
+			"process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
+	case len(q.rankFormulas(string(fit.Process))) > 0:
+		return answer.Refusef(answer.NotCovered, "the imported runs show only the memory of the whole "+
+			"process, not PyTorch's: ask with --kind process (quota_kind in the API), or import reserved peaks too")
+	case len(q.rankFormulas(string(fit.Allocated))) > 0:
+		return answer.Refusef(answer.NotCovered, "the imported runs show only the memory of tensors, "+
+			"which is less than a job needs: import reserved peaks too (torch.cuda.max_memory_reserved)")
+	}
+	return nil
+}
+
+func (q *Query) refuseBuiltIn() error {
+	if q.BuiltIn.PeakAllocated(q.SeqLen, q.Batch, q.Group.ChunkSize) >= MostBytes {
+		return answer.Refusef(answer.OutsideDomain, "length %d at batch %d needs thousands of times the memory of any "+
+			"GPU: split the protein into domains, or use a smaller batch", q.SeqLen, q.Batch)
+	}
+	return answer.Refusef(answer.NotCovered, "the allocator settings %s cannot be replayed for this run: leave them "+
+		"out, or measure your job with fleetctl measure", proto.EnvString(q.Env))
+}
+
+// describeKnown continues a refusal with the largest measured sizes, those of the memory model, and some remarks.
+func (q *Query) describeKnown(remarks warning.List) (text string) {
+	const mostNamed = 3
+	var cells []string
+	for f := range q.Results.Backward() {
+		cells = slices.Insert(cells, 0, fmt.Sprintf("L%d B%d", f.SeqLen, f.Batch))
+		if len(cells) == mostNamed {
+			break
+		}
+	}
+	if len(cells) > 0 {
+		text += "; measured so far, none at least as large: " + strings.Join(cells, ", ")
+	}
+	if more := q.Results.Summary().Count - len(cells); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	if p := q.Models.Program(q.Batch); p != nil {
+		var spans []string
+		for _, d := range p.Domains {
+			const form = "lengths %d to %d, batches %d to %d"
+			spans = append(spans, fmt.Sprintf(form, d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1]))
+		}
+		text += "; its memory model covers " + strings.Join(spans, " and ")
+	}
+	if len(remarks) > 0 {
+		text += " (" + strings.Join(remarks.Messages(), "; ") + ")"
+	}
+	return text
+}
+
+// SuggestSweep tells the user how to get results for a job that lacks some.
+func (j *Job) SuggestSweep() string {
+	advice := "no sweep is working on it: submit a matrix that has it, or see in matrix status why its cells failed"
+	switch {
+	case j.Origin == proto.OriginImported:
+		advice = "import runs of several lengths with these settings"
+	case j.IsInWork:
+		advice = "wait until the sweep has finished, or add lengths to the matrix"
+	}
+	return advice + j.fleet.Elsewhere(j.question)
+}

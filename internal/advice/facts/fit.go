@@ -1,0 +1,84 @@
+package facts
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/oomfleet/oomfleet/fit"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Fit is the stored formulas of one group. Each part of it is decoded when it is first needed.
+type Fit struct {
+	Stored *registry.CoefficientSet
+	// Items returns the formulas as answers show them. The caller must not change them.
+	Items func() []proto.Coefficients
+	// Needs returns what the sizes needed when they were fitted. A fit of release 0.10.0 or earlier has none.
+	Needs func() []formulaset.Need
+	// Curve returns an item for a peak as a curve that can be evaluated.
+	Curve []func() (fit.Model, error)
+}
+
+// NewFit prepares to decode a stored set, which must have a formula.
+func NewFit(set *registry.CoefficientSet) *Fit {
+	f := &Fit{Stored: set}
+	f.Items = sync.OnceValue(func() []proto.Coefficients { return lists.Map(set.Items(), formulaset.WithoutNeeds) })
+	f.Needs = sync.OnceValue(func() (needs []formulaset.Need) {
+		for _, c := range formulaset.Set(set.Models).Target(proto.TargetCap) {
+			needs = append(needs, formulaset.ReadNeeds(c)...)
+		}
+		return needs
+	})
+	for _, c := range set.Models {
+		f.Curve = append(f.Curve, sync.OnceValues(func() (fit.Model, error) { return CurveOf(c) }))
+	}
+	return f
+}
+
+// Group returns what the formulas hold for.
+func (f *Fit) Group() proto.Group { return f.Stored.Models[0].Group }
+
+// FitOf returns a stored set as a Fit. If it is the table's own, what has been decoded of it is kept.
+func (t *Table) FitOf(set *registry.CoefficientSet) *Fit {
+	for _, f := range t.Fits {
+		if f.Stored == set {
+			return f
+		}
+	}
+	return NewFit(set)
+}
+
+// CurveOf decodes stored coefficients into a curve that can be evaluated. It uses the stored covariances if there are
+// any, which give tighter intervals. An error's text continues a sentence that starts with "the coefficients".
+func CurveOf(c proto.Coefficients) (fit.Model, error) {
+	m := fit.Model{
+		Target:         fit.Target(c.Target),
+		ResidualMaxRel: c.ResidualMaxRel,
+		Domain:         fit.Domain{SeqLen: c.Domain.SeqLen, Batch: c.Domain.Batch},
+		Terms:          lists.Map(c.Terms, func(t proto.Term) fit.Term { return fit.Term(t) }),
+	}
+	if len(m.Terms) == 0 {
+		return m, errors.New("are empty (no terms), so nothing can be predicted: create them again with fleetctl fit runs")
+	}
+	if len(c.Model) > 0 && string(c.Model) != "null" {
+		var stored fit.Model
+		if err := json.Unmarshal(c.Model, &stored); err != nil {
+			return m, fmt.Errorf("have a model that cannot be read (%.300w): remove it to predict from the terms", err)
+		}
+		if stored.Target != m.Target || stored.Domain != m.Domain || !slices.Equal(stored.Terms, m.Terms) {
+			return m, errors.New("have terms, a target or a domain that disagree with their model, as after an edit by " +
+				"hand: remove the model to predict from the terms")
+		}
+		m = stored
+	}
+	if err := m.Validate(); err != nil {
+		return m, fmt.Errorf("cannot be used for a prediction: %w", err)
+	}
+	return m, nil
+}

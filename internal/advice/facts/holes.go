@@ -1,0 +1,105 @@
+package facts
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Hole is the sizes that cannot be relied on to fit the card, because one of them ran out of memory without a cap.
+// It ends at the next sizes that have run. It never takes in a size that lies between two of those, unless the misfit
+// lies between the same two.
+type Hole struct {
+	Misfit *Fact
+	// Bounds holds all of it.
+	Bounds proto.Domain
+	// Larger returns the sizes from the misfit upwards. Around returns the smaller ones too.
+	Larger, Around func() formulaset.Sizes
+}
+
+// Holes returns those of the job.
+func (j *Job) Holes() []Hole { return j.learned.holes() }
+
+func (j *Job) findHoles() (holes []Hole) {
+	for f := range j.misfits.All() {
+		isKnown := func(h Hole) bool {
+			return h.Bounds.Contains(f.SeqLen, f.Batch) && h.Larger().Contains(f.SeqLen, f.Batch)
+		}
+		if j.Owns(f) && !slices.ContainsFunc(holes, isKnown) {
+			holes = append(holes, j.findHole(f))
+		}
+	}
+	return holes
+}
+
+func (j *Job) findHole(misfit *Fact) Hole {
+	var around, larger proto.Domain
+	around.SeqLen = j.findUnrun(misfit.SeqLen, lengthOf, func(lengths proto.Range) proto.Domain {
+		return proto.Domain{SeqLen: lengths, Batch: From(misfit.Batch)}
+	})
+	larger.SeqLen = proto.Range{misfit.SeqLen, around.SeqLen[1]}
+	around.Batch = j.findUnrun(misfit.Batch, batchOf, func(batches proto.Range) proto.Domain {
+		return proto.Domain{SeqLen: larger.SeqLen, Batch: batches}
+	})
+	larger.Batch = proto.Range{misfit.Batch, around.Batch[1]}
+	sizes := sync.OnceValue(func() formulaset.Sizes {
+		return formulaset.Sizes{around}.Without(j.listFittingBeside(misfit.Size)...)
+	})
+	return Hole{
+		Misfit: misfit,
+		Bounds: around,
+		Around: sizes,
+		Larger: sync.OnceValue(func() formulaset.Sizes { return sizes().Within(larger) }),
+	}
+}
+
+// findUnrun returns the widest range around a length or batch size in which no size has run. sizesOf says which sizes a
+// range means.
+func (j *Job) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Range) proto.Domain) proto.Range {
+	gap := From(1)
+	findRun := func(within proto.Range, isBelow bool) *Fact {
+		for f := range j.Cells.Select(Filter{Domain: sizesOf(within), Backward: isBelow}) {
+			if j.HasRun(f) {
+				return f
+			}
+		}
+		return nil
+	}
+	for {
+		below := findRun(proto.Range{gap[0], at - 1}, true)
+		if below != nil {
+			gap[0] = valueOf(below) + 1
+		}
+		above := findRun(proto.Range{at + 1, gap[1]}, false)
+		if above != nil {
+			gap[1] = valueOf(above) - 1
+		}
+		if below == nil && above == nil {
+			return gap
+		}
+	}
+}
+
+// listFittingBeside returns the sizes between those that have run on one side of a misfit, for each of its four sides.
+// On the two smaller sides, all sizes below one that has run count too.
+func (j *Job) listFittingBeside(misfit Size) (fitting []proto.Domain) {
+	var ran []Size
+	for f := range j.Cells.All() {
+		if j.HasRun(f) {
+			ran = append(ran, f.Size)
+		}
+	}
+	shorter := lists.Keep(ran, func(s Size) bool { return s.SeqLen < misfit.SeqLen })
+	smaller := lists.Keep(ran, func(s Size) bool { return s.Batch < misfit.Batch })
+	longer := lists.Keep(ran, func(s Size) bool { return s.SeqLen > misfit.SeqLen })
+	larger := lists.Keep(ran, func(s Size) bool { return s.Batch > misfit.Batch })
+	for _, side := range [][]Size{shorter, smaller} {
+		if len(side) > 0 {
+			fitting = append(fitting, formulaset.Between(append(side, Size{SeqLen: 1, Batch: 1}))...)
+		}
+	}
+	return slices.Concat(fitting, formulaset.Between(longer), formulaset.Between(larger))
+}

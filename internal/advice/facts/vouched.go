@@ -1,0 +1,80 @@
+package facts
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Vouched is the sizes that a job's runs vouch for. An answer is trusted only at these.
+//
+// A size is vouched for if it has run. Any other must lie between sizes that have run: one at least as long and as
+// large, and one at most. And check runs must have shown that predictions hold that far: one that has passed must have
+// three quarters of its length, and one half of its batch size.
+type Vouched struct {
+	// Range has the sizes that need not have run themselves.
+	Range formulaset.Sizes
+	// Between is the same without the need for check runs, and Checked the sizes up to which those reach.
+	Between formulaset.Sizes
+	Checked Size
+
+	ran []Size
+}
+
+// LeastCheck returns the length that a check run must have to vouch for a size, and the batch size that one must have.
+func LeastCheck(size Size) Size {
+	return Size{SeqLen: size.SeqLen - size.SeqLen/4, Batch: size.Batch - size.Batch/2}
+}
+
+// Vouched returns the sizes that the job's own runs vouch for.
+func (j *Job) Vouched() Vouched { return j.learned.vouched() }
+
+func (j *Job) findVouched() Vouched {
+	var v Vouched
+	// A recording is replayed under any allocator settings that can be simulated.
+	_, err := allocator.SettingsFromEnv(proto.Cell{Env: j.Env}.AllocatorEnv())
+	replays := err == nil
+	for f := range j.ran.All() {
+		hasPassedCheck := f.Check != nil && f.Check.IsTest && !f.Check.HasMissed && j.Owns(f)
+		isReplayed := replays && f.Recording != nil && j.HasTorch(f)
+		if j.HasRun(f) || hasPassedCheck || isReplayed {
+			v.ran = append(v.ran, f.Size)
+		}
+		if hasPassedCheck {
+			v.Checked.SeqLen = max(v.Checked.SeqLen, f.SeqLen*4/3)
+			v.Checked.Batch = max(v.Checked.Batch, f.Batch*2)
+		}
+	}
+	v.ran = slices.Compact(v.ran)
+	v.Between = formulaset.Between(v.ran)
+	v.Range = v.Between.Within(proto.Domain{SeqLen: proto.Range{1, v.Checked.SeqLen}, Batch: proto.Range{1, v.Checked.Batch}})
+	return v
+}
+
+// HasRun reports whether a size has run.
+func (v Vouched) HasRun(size Size) bool {
+	_, found := slices.BinarySearchFunc(v.ran, size, Size.Compare)
+	return found
+}
+
+// Covers reports whether runs vouch for all sizes of a domain.
+func (v Vouched) Covers(d proto.Domain) bool { return len(v.Lacking(formulaset.Sizes{d})) == 0 }
+
+// Lacking returns the parts of some sizes in which there is one that nothing vouches for.
+func (v Vouched) Lacking(sizes formulaset.Sizes) formulaset.Sizes {
+	return slices.DeleteFunc(slices.Clone(sizes.Without(v.Range...)), v.HasAllRun)
+}
+
+// HasAllRun reports whether every size of a domain has run.
+func (v Vouched) HasAllRun(d proto.Domain) bool {
+	for batch := d.Batch[0]; batch <= d.Batch[1]; batch++ {
+		for length := d.SeqLen[0]; length <= d.SeqLen[1]; length++ {
+			if !v.HasRun(Size{SeqLen: length, Batch: batch}) {
+				return false
+			}
+		}
+	}
+	return true
+}

@@ -1,0 +1,162 @@
+package lift
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/advice/raises"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// context is what a job holds outside the allocator on the GPUs as they are now.
+type context struct {
+	// cells are the recordings that show it, and bytes the most that any of them would hold.
+	cells  []*facts.Fact
+	bytes  proto.Bytes
+	change raises.GPUChange
+	// mayFall says that every recording has a baseline, so that a formula may be lowered to bytes.
+	mayFall bool
+	cover   cover.Part
+}
+
+// findContext reads the recordings of the group's torch, or all if that has none. As for a quota, any allocator settings
+// count.
+func (g *Group) findContext() context {
+	torch := g.Group().Torch
+	return parts.Remember(g.fleet, parts.MemoKey{"context", g.table, torch}, func() context {
+		job := g.job()
+		all := slices.Collect(g.table.Cells.All())
+		cells := lists.Keep(all, func(f *facts.Fact) bool { return f.Recording != nil && f.Torch == torch })
+		if len(cells) == 0 {
+			cells = all
+		}
+		described := job.Describe(torch)
+		bytes := raises.MostOutside(job.GPUs, described, slices.Values(cells))
+		lacksBaseline := func(f *facts.Fact) bool { return f.Recording != nil && f.Recording.BaselineContext == 0 }
+		return context{
+			cells:   cells,
+			bytes:   bytes,
+			change:  raises.FindGPUChange(job.GPUs, described, slices.Values(cells), proto.QuotaAllocator),
+			mayFall: bytes > 0 && !slices.ContainsFunc(cells, lacksBaseline),
+			cover:   job.Cover(described, slices.Values(cells)),
+		}
+	})
+}
+
+// raiseToGPUs returns a cap or reserve with today's context, and with what jobs have come to need more inside the
+// allocator.
+func (g *Group) raiseToGPUs(c proto.Coefficients) (proto.Coefficients, raises.GPUChange) {
+	if g.job().GPUs.IsZero() {
+		return c, raises.GPUChange{}
+	}
+	today := g.findContext()
+	added := today.change
+	added.Inside = g.findInside(c)
+	added.Outside = 0
+	if c.Target == proto.TargetReserve && formulaset.Context(c) > 0 {
+		c = formulaset.WithContext(c, today.update(formulaset.Context(c)))
+		added.Outside = today.change.Outside.RoundUp(proto.DefaultStep)
+	}
+	return formulaset.Add(c, "slack", float64(added.Inside)), added
+}
+
+// update returns a reserve's context for the GPUs as they are now. It is set and not added to, because the fit may have
+// seen other recordings than there are now. A change within the tolerance is noise and makes no new revision, unless a
+// GPU needs more than the recordings.
+func (today context) update(fitted proto.Bytes) proto.Bytes {
+	wanted := withMargin(today.bytes)
+	more := wanted - fitted
+	rises := more > registry.Tolerance || (more > 0 && today.change.Outside > 0)
+	falls := more < -registry.Tolerance && today.mayFall
+	if rises || falls {
+		return wanted
+	}
+	return fitted
+}
+
+func withMargin(outside proto.Bytes) proto.Bytes {
+	return (outside + sizing.OutsidePyTorch.Fixed()).RoundUp(proto.DefaultStep)
+}
+
+// findInside returns what a piece's largest size needs more inside the allocator than when it was measured.
+func (g *Group) findInside(c proto.Coefficients) proto.Bytes {
+	job := g.job()
+	if job.GPUs.IsZero() {
+		return 0
+	}
+	described := job.Describe(c.Group.Torch)
+	increases := job.IncreasesSince(facts.Lowest(job.Summary.OldestRun, g.Stored.LastFitted()))
+	described.InsideIncrease = increases.Inside(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]))
+	return job.GPUs.RaiseInside(described)
+}
+
+// findContextLack returns by how much a pinned reserve's context must rise, if it lies below today's at its own sizes.
+// A job may fill its cap, so spare room in that does not help.
+func (g *Group) findContextLack(pinned proto.Coefficients) proto.Bytes {
+	if pinned.Target != proto.TargetReserve {
+		return 0
+	}
+	job := g.job()
+	all := g.findContext().cells
+	cells := lists.Keep(all, func(f *facts.Fact) bool { return pinned.Domain.Contains(f.SeqLen, f.Batch) })
+	if !facts.OutsideOf(cells).IsKnown() {
+		cells = all
+	}
+	today := raises.MostOutside(job.GPUs, job.Describe(g.Group().Torch), slices.Values(cells))
+	if change, isStandIn := g.findDriverChange(); isStandIn {
+		today += change.Outside
+	}
+	if has := formulaset.Context(pinned); has < today {
+		return withMargin(today) - has
+	}
+	return 0
+}
+
+// findDriverChange returns false unless the group stands in for another driver.
+func (g *Group) findDriverChange() (raises.DriverChange, bool) {
+	part := g.standsInFor
+	if part == nil || part.Driver.Version == g.Group().Driver {
+		return raises.DriverChange{}, false
+	}
+	torch := g.Group().Torch
+	key := parts.MemoKey{"driver change", g.table, torch, g.Stored.Key.QuotaKind, part.Driver.Version}
+	return parts.Remember(g.fleet, key, func() raises.DriverChange {
+		return raises.FindDriverChange(g.fleet, g.job(), part.Driver.Version, torch, g.table.Cells.All())
+	}), true
+}
+
+func (g *Group) findDriverInside(c proto.Coefficients) proto.Bytes {
+	change, _ := g.findDriverChange()
+	largest := c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]) - formulaset.Context(c)
+	return change.InsideAt(largest).RoundUp(proto.DefaultStep)
+}
+
+// addDriverChange adds what a piece needs more under the driver that the group stands in for.
+func (g *Group) addDriverChange(c proto.Coefficients) proto.Coefficients {
+	change, isStandIn := g.findDriverChange()
+	if !isStandIn {
+		return c
+	}
+	c = formulaset.Add(c, "slack", float64(g.findDriverInside(c)))
+	if c.Target == proto.TargetReserve {
+		c = formulaset.Add(c, "context", float64(change.Outside.RoundUp(proto.DefaultStep)))
+	}
+	return c
+}
+
+// Cover returns what package cover holds against each GPU.
+func (g *Group) Cover() cover.Part {
+	job := g.job()
+	part := cover.Part{Job: job.Describe(g.Group().Torch)}
+	if len(job.GPUs.Groups) > 0 && g.table.Cells != nil { // else its sweeps were removed, and only a pin keeps it
+		part = g.findContext().cover
+	}
+	part.Question.Sizes = g.Sizes().Span()
+	return part
+}

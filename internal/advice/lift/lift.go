@@ -1,0 +1,173 @@
+// Package lift keeps stored formulas safe between fits. A fit takes a while, and the GPUs and the runs go on changing,
+// so each reader raises a stored piece to what is known now. It reads no trace, so all coordinators serve the same
+// terms at one raft index.
+//
+// Start reading at Group.Serve. findLack is the only test for "too low", for served and pinned formulas alike. Merge
+// joins the groups that answer for several drivers, torches or versions of a job.
+package lift
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Group is one stored fit, with all that is known of its job now. It serves one goroutine.
+type Group struct {
+	*facts.Fit
+
+	fleet *parts.Fleet
+	table *facts.Table
+	// isAsStored says that nothing raises its pieces.
+	isAsStored bool
+	// standsInFor is the part that it answers for, if that has another driver or version.
+	standsInFor *parts.Part
+
+	// The rest is worked out when it is first needed.
+	job    func() parts.Job
+	checks func() []*facts.Fact
+	needs  func() []need
+	serve  func() formulaset.Set
+}
+
+// Open returns a group as it is served today.
+func Open(fleet *parts.Fleet, stored *registry.CoefficientSet) *Group {
+	table := fleet.TableOf(stored.Key.Origin, stored.Models[0].Group)
+	return Group{Fit: table.FitOf(stored), fleet: fleet, table: table}.start()
+}
+
+// OpenAsStored returns a group whose pieces stay as they were stored, as a pin needs them.
+func OpenAsStored(fleet *parts.Fleet, stored *registry.CoefficientSet) *Group {
+	g := Open(fleet, stored)
+	g.isAsStored = true
+	return g
+}
+
+func (g Group) start() *Group {
+	g.job = sync.OnceValue(g.openJob)
+	g.checks = sync.OnceValue(func() []*facts.Fact { return models.ListChecks(g.fleet.View, g.job().Job) })
+	g.needs = sync.OnceValue(g.listNeeds)
+	g.serve = sync.OnceValue(g.liftAll)
+	return &g
+}
+
+// forPart returns the group as it answers for a part, whose own runs then count too.
+func (g *Group) forPart(part parts.Part) *Group {
+	if part.OwnTable() == g.table {
+		return g
+	}
+	standIn := *g
+	standIn.standsInFor = &part
+	return standIn.start()
+}
+
+// openJob also takes in the runs of the job's newer versions, as long as this formula answers for those.
+func (g *Group) openJob() parts.Job {
+	group := g.Group()
+	job := g.fleet.Open(g.table, facts.Settings{Env: group.Env, Kind: g.Stored.Key.QuotaKind, Torch: group.Torch})
+	others := g.fleet.ListSuccessors(g.table, g.hasFormulaFor)
+	if part := g.standsInFor; part != nil && part.OwnTable() != nil {
+		others = lists.AddNew(others, part.OwnTable())
+	}
+	for _, other := range others {
+		job.Job = g.fleet.WithRunsOf(job.Job, other)
+	}
+	return job
+}
+
+// hasFormulaFor reports whether a version of the job has a cap for the group's GPU, driver and settings.
+func (g *Group) hasFormulaFor(version proto.Workload) bool {
+	like := g.Stored.Models[0]
+	like.Group.Workload = version
+	set := g.fleet.View.Coefficients[registry.KeyOf(like)]
+	return set != nil && slices.ContainsFunc(set.Models, proto.Coefficients.IsLimit)
+}
+
+// HasCap reports whether the fit has more than peaks.
+func (g *Group) HasCap() bool {
+	return slices.ContainsFunc(g.Stored.Models, proto.Coefficients.IsLimit)
+}
+
+// Sizes returns those that the fit has a cap for.
+func (g *Group) Sizes() formulaset.Sizes { return formulaset.Set(g.Stored.Models).Sizes() }
+
+// Serve returns the group's formulas, raised until they hold on today's GPUs and for every run so far. Each cap and
+// reserve has its warnings. The caller must not change the set.
+func (g *Group) Serve() formulaset.Set { return g.serve() }
+
+func (g *Group) liftAll() formulaset.Set {
+	set := slices.Clone(formulaset.Set(g.Items()))
+	lacks := map[proto.Domain]lack{}
+	for _, c := range set.Target(proto.TargetCap) {
+		if g.isAsStored {
+			break
+		}
+		if found := findLack(c, g.needs()); found.bytes > 0 {
+			lacks[c.Domain] = found
+		}
+	}
+	for i, c := range set {
+		switch {
+		case !c.IsLimit():
+		case g.isAsStored:
+			set[i] = g.addDriverChange(formulaset.Warn(c))
+		default:
+			set[i] = g.lift(c, lacks)
+		}
+	}
+	return set
+}
+
+// lift raises one cap or reserve. lacks has the pieces of the fit that are too low.
+func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Coefficients {
+	var warnings warning.List
+	if formulaset.IsDraft(c) {
+		warnings = warnings.With(wording.Draft())
+	} else {
+		warnings = g.ListDoubts(c.Domain)
+	}
+	if found, isTooLow := lacks[c.Domain]; isTooLow {
+		c = formulaset.Add(c, "slack", float64(found.bytes))
+		warnings = warnings.With(wording.RaisedPiece(found.SeqLen, found.Batch, found.bytes), found.explain())
+	} else if len(lacks) > 0 {
+		warnings = warnings.With(wording.MissedRun())
+	}
+	c, change := g.raiseToGPUs(c)
+	warnings = warnings.With(change.Warning(c.Group.Driver), wording.Simulated(c.Origin, c.Group.Driver))
+	c = g.addDriverChange(c)
+	return formulaset.WithWarnings(c, warnings.With(g.findOverCard(c)))
+}
+
+// ListDoubts says why the group's runs do not vouch for a domain, if they do not.
+func (g *Group) ListDoubts(d proto.Domain) warning.List {
+	job := g.job()
+	doubts := models.ListDoubts(job.Job, g.checks(), d)
+	for _, hole := range job.Holes() {
+		if at := hole.Misfit.Size; d.Contains(at.SeqLen, at.Batch) {
+			doubts = doubts.With(wording.PieceWithMisfit(at.SeqLen, at.Batch))
+		}
+	}
+	return doubts
+}
+
+// findOverCard returns a warning if a piece gives more than the card has at its largest size.
+func (g *Group) findOverCard(c proto.Coefficients) warning.Warning {
+	job := g.job()
+	process := c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1])
+	if c.Target == proto.TargetCap {
+		process += job.Summary.Outside.Most
+	}
+	if card := job.CardTotal(); card > 0 && process > card {
+		return wording.PieceOverCard(card)
+	}
+	return warning.Warning{}
+}

@@ -1,0 +1,115 @@
+package models
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// ListChecks returns a job's finished check runs in the order of their rounds.
+func ListChecks(view registry.View, job *facts.Job) []*facts.Fact {
+	submitted := func(f *facts.Fact) uint64 { return cmp.Or(view.Sweeps[f.Check.Sweep], &registry.Sweep{}).Index }
+	checks := job.Checks()
+	slices.SortStableFunc(checks, func(a, b *facts.Fact) int {
+		return cmp.Or(cmp.Compare(submitted(a), submitted(b)), a.Check.Round-b.Check.Round)
+	})
+	return checks
+}
+
+// Checks returns those of the job.
+func (s *Set) Checks() []*facts.Fact { return s.checks() }
+
+// splitRounds groups the check runs that ListChecks returns by their round.
+func splitRounds(checks []*facts.Fact) [][]*facts.Fact {
+	type round struct {
+		sweep  proto.MatrixID
+		number int
+	}
+	return lists.Group(checks, func(f *facts.Fact) round { return round{f.Check.Sweep, f.Check.Round} })
+}
+
+func isTest(f *facts.Fact) bool    { return f.Check.IsTest }
+func hasMissed(f *facts.Fact) bool { return f.Check.HasMissed }
+
+// hasLastRoundMissed reports whether one of the newest check runs needed more than the fleet had said.
+func hasLastRoundMissed(checks []*facts.Fact) bool {
+	rounds := splitRounds(lists.Keep(checks, isTest))
+	return len(rounds) > 0 && slices.ContainsFunc(rounds[len(rounds)-1], hasMissed)
+}
+
+// ListDoubts says why a job's runs do not vouch for all sizes of a domain, if they do not. Quotas and formulas both
+// take their verdict from it. checks are those that ListChecks returns.
+func ListDoubts(job *facts.Job, checks []*facts.Fact, d proto.Domain) (doubts warning.List) {
+	vouched := job.Vouched()
+	switch {
+	case job.Origin == proto.OriginImported:
+		return doubts.With(wording.UntestedImport())
+	case vouched.HasAllRun(d):
+		return nil
+	case hasLastRoundMissed(checks):
+		doubts = doubts.With(wording.MissedChecks())
+	}
+	if !vouched.Covers(d) {
+		doubts = doubts.With(wording.Untested())
+	}
+	return doubts
+}
+
+// CountChecks counts some check runs, and those among them that lie in a domain. It gives no verdict.
+func CountChecks(checks []*facts.Fact, d proto.Domain) *proto.Checked {
+	tests := lists.Keep(checks, isTest)
+	inside := lists.Keep(tests, func(f *facts.Fact) bool { return d.Contains(f.SeqLen, f.Batch) })
+	return &proto.Checked{
+		Runs:           len(tests),
+		Misses:         len(lists.Keep(tests, hasMissed)),
+		RunsInDomain:   len(inside),
+		MissesInDomain: len(lists.Keep(inside, hasMissed)),
+	}
+}
+
+// RunsBySweep sorts some check runs by the sweep that paid for them.
+func (s *Set) RunsBySweep(checks []*facts.Fact) map[proto.MatrixID][]checkruns.Run {
+	bySweep := map[proto.MatrixID][]checkruns.Run{}
+	for _, f := range checks {
+		run := checkruns.Run{Size: f.Size, Round: f.Check.Round, Rejected: !f.Check.IsTest, Misfit: f.IsTooLarge()}
+		if !run.Misfit {
+			run.Used = float64(f.LeastNeed()) / float64(f.Check.Cap)
+		}
+		if f.Check.HasMissed && !run.Misfit {
+			run.Shortfall = run.Used - 1
+			run.Unexplained = CapAsPredicted(s.BoundaryAt(f.Size)) < s.needOf(f)
+		}
+		bySweep[f.Check.Sweep] = append(bySweep[f.Check.Sweep], run)
+	}
+	return bySweep
+}
+
+// CapAsPredicted returns the cap that a boundary gets if a trusted memory model predicted it.
+func CapAsPredicted(boundary proto.Bytes) proto.Bytes { return capOf(boundary, sizing.Predicted) }
+
+func capOf(boundary proto.Bytes, kind sizing.Kind) proto.Bytes {
+	return sizing.Size(sizing.Evidence{Boundary: boundary, Kind: kind}, cards.Card{}).Quota
+}
+
+// ModelShare returns the share by which a memory model's predictions are raised, because check runs kept missing.
+func (s *Set) ModelShare() float64 { return s.modelShare() }
+
+func (s *Set) findModelShare() (share float64) {
+	bySweep := s.RunsBySweep(s.checks())
+	for _, id := range slices.Sorted(maps.Keys(bySweep)) { // in a fixed order, so that the sum is always the same
+		sweep := s.reader.View.Sweeps[id]
+		mayHaveMore := sweep != nil && !sweep.Cancelled && len(bySweep[id]) < sweep.Search.Checks
+		share += checkruns.MissShare(bySweep[id], mayHaveMore)
+	}
+	return share
+}

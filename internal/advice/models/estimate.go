@@ -1,0 +1,205 @@
+package models
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Estimate is an amount that a size's tensors do not exceed, from the swept cells around it or from a larger one. It
+// says nothing about fragmentation, which can make a smaller size need more than a larger one.
+type Estimate struct {
+	Boundary proto.Bytes
+	// Above is the larger cell that it rests on. It is nil if none is at least as long and as large.
+	Above *facts.Fact
+}
+
+// Estimate interpolates between the swept cells. Batch size 1 says nothing about other batch sizes.
+//
+// Cells with an upper bound can lower what the exact ones give. They raise it only by what they are known to need.
+func (s *Set) Estimate(size facts.Size) Estimate { return s.estimateWith(size, s.allocatorNeed) }
+
+// NoiseIn returns the part of an estimate that comes from the cells' repeated recordings.
+func (s *Set) NoiseIn(size facts.Size, e Estimate) proto.Bytes {
+	if len(s.job.Higher()) == 0 {
+		return 0
+	}
+	return max(0, e.Boundary-s.estimateWith(size, s.resultNeed).Boundary)
+}
+
+// estimateWith reads what each cell's allocator needs with a function.
+func (s *Set) estimateWith(size facts.Size, needOf func(*facts.Fact) proto.Bytes) Estimate {
+	atMost := func(f *facts.Fact) proto.Bytes { return max(needOf(f), s.inAllocator(f, f.Boundary())) }
+	most := grid{s, atMost}.interpolate(size)
+	if !s.job.Measured.Summary().HasBounds {
+		return most
+	}
+	ifExact := func(f *facts.Fact) proto.Bytes {
+		if f.IsBound() {
+			return 0
+		}
+		return needOf(f)
+	}
+	exact := grid{s, ifExact}.interpolate(size)
+	exact.Boundary = max(exact.Boundary, grid{s, needOf}.interpolate(size).Boundary)
+	if exact.Above == nil || most.Boundary < exact.Boundary {
+		return most
+	}
+	return exact
+}
+
+// KindOfEstimate returns how uncertain the job's fragmentation is at a size that cannot be replayed.
+func (s *Set) KindOfEstimate(size facts.Size) sizing.Kind {
+	isSmoothJob := s.traits().SmoothWithoutChunks && s.job.Group.ChunkSize == 0 && size.Batch == 1
+	switch {
+	case s.Settings.GCThreshold == 0 && (s.Settings.Expandable || isSmoothJob):
+		return sizing.Approximate
+	case s.isOutdone():
+		return sizing.Sparse
+	}
+	return sizing.Estimated
+}
+
+// grid is one way to read the swept cells. It leaves out those whose allocator needs 0.
+type grid struct {
+	*Set
+	allocatorNeedOf func(*facts.Fact) proto.Bytes
+}
+
+func (g grid) needOf(f *facts.Fact) proto.Bytes { return g.underQuotaKind(g.allocatorNeedOf(f)) }
+
+func (g grid) interpolate(size facts.Size) (lowest Estimate) {
+	var below proto.Bytes
+	var belowBatch int
+	nextRow := func(after int) *facts.Fact {
+		return g.find(proto.Domain{SeqLen: facts.From(size.SeqLen), Batch: facts.From(after + 1)}, false)
+	}
+	for row := nextRow(0); row != nil; row = nextRow(row.Batch) {
+		bytes := g.needOf(row)
+		shorter := g.find(proto.Domain{SeqLen: proto.Range{1, size.SeqLen}, Batch: facts.Only(row.Batch)}, true)
+		if shorter != nil {
+			bytes = g.interpolateLengths(shorter, row, size.SeqLen)
+		}
+		switch {
+		case row.Batch == size.Batch && shorter != nil:
+			return Estimate{bytes, row}
+		case row.Batch >= size.Batch:
+			if below > 0 && below < bytes {
+				part := float64(size.Batch-belowBatch) / float64(row.Batch-belowBatch)
+				bytes = below + proto.Bytes(math.Ceil(part*float64(bytes-below)))
+			}
+			if lowest.Above == nil || bytes < lowest.Boundary {
+				lowest = Estimate{bytes, row}
+			}
+		case row.Batch > 1:
+			below = bytes
+			belowBatch = row.Batch
+		}
+	}
+	return lowest
+}
+
+// interpolateLengths interpolates between two cells of one batch size. Memory is a sum of powers of the length.
+// Divided by any whole power it is convex, so every such chord lies above it, and the lowest chord is taken.
+func (g grid) interpolateLengths(shorter, longer *facts.Fact, seqLen int) proto.Bytes {
+	a := g.needOf(shorter)
+	b := g.needOf(longer)
+	fixed := g.growth().Fixed
+	if shorter.SeqLen == longer.SeqLen {
+		return max(a, b)
+	}
+	if g.job.LimitsProcess() {
+		fixed += g.job.Summary.Outside.Least
+	}
+	part := float64(seqLen-shorter.SeqLen) / float64(longer.SeqLen-shorter.SeqLen)
+	lowest := math.Inf(1)
+	for power := range 3 {
+		scaled := func(need proto.Bytes, f *facts.Fact) float64 {
+			return float64(need-fixed) * math.Pow(float64(seqLen)/float64(f.SeqLen), float64(power))
+		}
+		lowest = min(lowest, (1-part)*scaled(a, shorter)+part*scaled(b, longer))
+	}
+	return max(fixed+proto.Bytes(lowest), min(a, b))
+}
+
+// findSwept returns the first or last cell of a matrix in a domain, or nil. It passes over other versions of torch,
+// unless the job's version has no cell.
+func (s *Set) findSwept(d proto.Domain, last bool) *facts.Fact {
+	return grid{s, (*facts.Fact).Boundary}.find(d, last)
+}
+
+func (g grid) find(d proto.Domain, last bool) *facts.Fact {
+	for f := range g.job.Measured.Select(facts.Filter{Domain: d, Backward: last}) {
+		if f.IsSwept() && g.job.HasTorch(f) && g.allocatorNeedOf(f) > 0 {
+			return f
+		}
+	}
+	return nil
+}
+
+// resultNeed returns the least that a cell's result shows its allocator to need. A bisection can end below a fail
+// band that a replay knows, so a higher prediction counts too.
+func (s *Set) resultNeed(f *facts.Fact) proto.Bytes {
+	need := f.LeastNeed()
+	if f.Prediction != nil && !f.IsCoarse() {
+		need = max(need, f.Prediction.Boundary.Boundary)
+	}
+	return s.inAllocator(f, need)
+}
+
+// allocatorNeed is resultNeed with the cell's repeated recordings.
+func (s *Set) allocatorNeed(f *facts.Fact) proto.Bytes {
+	noise := f.Noise()
+	if noise == 0 {
+		return s.resultNeed(f)
+	}
+	return max(s.resultNeed(f), s.inAllocator(f, f.Boundary()+noise))
+}
+
+// allocatorNeedAtMost is allocatorNeed with an upper bound taken for the boundary.
+func (s *Set) allocatorNeedAtMost(f *facts.Fact) proto.Bytes {
+	return max(s.allocatorNeed(f), s.inAllocator(f, f.Boundary()))
+}
+
+// inAllocator returns the allocator's part of an amount under a cell's kind of quota.
+func (s *Set) inAllocator(f *facts.Fact, need proto.Bytes) proto.Bytes {
+	if f.IsWholeProcess() && need > 0 {
+		return max(proto.DefaultStep, need-cmp.Or(f.Outside(), s.job.Summary.Outside).Least)
+	}
+	return need
+}
+
+// needOf returns what a cell is known to need under the job's kind of quota, or 0.
+func (s *Set) needOf(f *facts.Fact) proto.Bytes { return s.underQuotaKind(s.allocatorNeed(f)) }
+
+// underQuotaKind converts an allocator's need to the job's kind of quota. 0 stays 0.
+func (s *Set) underQuotaKind(need proto.Bytes) proto.Bytes {
+	if s.job.LimitsProcess() && need > 0 {
+		return need + s.job.Summary.Outside.Most
+	}
+	return need
+}
+
+// EstimateShare returns the share by which estimates are raised. It is the most by which a check run needed more
+// than the swept cells suggest, among those for which the usual margins were not enough. Where the estimates have
+// outdone a memory model, and so have a smaller allowance, every check run counts.
+func (s *Set) EstimateShare() float64 { return s.estimateShare() }
+
+func (s *Set) findEstimateShare() (share float64) {
+	for _, f := range s.checks() {
+		estimate := s.Estimate(f.Size)
+		if f.IsTooLarge() || estimate.Above == nil {
+			continue
+		}
+		e := sizing.Evidence{Boundary: estimate.Boundary, Kind: s.KindOfEstimate(f.Size), Fixed: s.growth().Fixed}
+		need := s.needOf(f)
+		if f.Check.HasMissed || s.isOutdone() || need > sizing.Size(e, cards.Card{}).Cap {
+			share = max(share, float64(need)/float64(estimate.Boundary)-1)
+		}
+	}
+	return share
+}

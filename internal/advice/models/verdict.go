@@ -1,0 +1,203 @@
+package models
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/tolerance"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// A guessed tensor counts as large above one part in largeGuessWithin of the boundary.
+	largeGuessWithin = 10
+	// outdoneBy is how many times an estimate's cap the model's must be, to count against the model. The model knows
+	// more about the job, so it is not given up for a few percent.
+	outdoneBy = 1.15
+)
+
+// verdict is what check runs say about a memory model at the sizes that were not run.
+type verdict struct {
+	// isInexact gives its predictions an allowance. A model that is seldom exact may err on the safe side at one
+	// size, and on the other at the next. After a miss the model is rebuilt, and the doubt ends only if enough
+	// later runs would have passed without the allowance.
+	isInexact bool
+	// isTooHigh says that most predictions lay well above the need.
+	isTooHigh bool
+	// isConfirmed says that enough runs were made, that most were exact, and that all would have passed with the
+	// smaller margin of sizing.Confirmed.
+	isConfirmed bool
+}
+
+// capOf returns the cap that a prediction gets under the verdict.
+func (v verdict) capOf(boundary proto.Bytes) proto.Bytes {
+	switch {
+	case v.isInexact:
+		return capOf(boundary, sizing.Approximate)
+	case v.isConfirmed:
+		return capOf(boundary, sizing.KindOfConfirmed(boundary))
+	}
+	return CapAsPredicted(boundary)
+}
+
+// tally counts check runs. All but missedRounds and the two flags begin again after a miss.
+type tally struct {
+	missedRounds, passed int
+	// balance is the predictions that were too high, less the others.
+	balance int
+	// neededMargin says that a run would have failed with the margin of a confirmed model. savedByAllowance says
+	// that a prediction was too low although the model was in doubt.
+	neededMargin, savedByAllowance bool
+}
+
+func judgeModel(checks []*facts.Fact) (v verdict) {
+	var t tally
+	for _, round := range splitRounds(checks) {
+		t.addRound(round, v)
+		hasEnough := t.passed >= checkruns.FewestAfterMiss
+		isUnproven := t.missedRounds > 1 || (t.missedRounds == 1 && !hasEnough)
+		v.isTooHigh = t.balance > 0
+		v.isInexact = v.isTooHigh || t.savedByAllowance || isUnproven
+		v.isConfirmed = hasEnough && !v.isInexact && !t.neededMargin
+	}
+	return v
+}
+
+// addRound counts a round of check runs, whose caps had the margins of the verdict before it.
+func (t *tally) addRound(round []*facts.Fact, before verdict) {
+	round = lists.Keep(round, func(f *facts.Fact) bool { return f.LeastNeed() > 0 && !f.IsTooLarge() })
+	for _, f := range round {
+		if !f.Check.HasMissed {
+			t.addPass(f.LeastNeed(), f.Check.Cap, before)
+		}
+	}
+	if slices.ContainsFunc(round, hasMissed) {
+		*t = tally{missedRounds: t.missedRounds + 1, neededMargin: true, savedByAllowance: t.savedByAllowance}
+	}
+}
+
+// addPass counts a run that had this need, and passed under this cap.
+func (t *tally) addPass(need, tested proto.Bytes, before verdict) {
+	t.passed++
+	wellAbove := need + need/tolerance.High
+	if tested > max(before.capOf(wellAbove), CapAsPredicted(wellAbove)) {
+		t.balance++
+		return
+	}
+	t.balance--
+	saved := before.capOf(need) - capOf(need, sizing.KindOfConfirmed(need))
+	t.neededMargin = t.neededMargin || tested-saved < need
+	wasLow := tested < before.capOf(need-need/tolerance.Low)
+	t.savedByAllowance = t.savedByAllowance || (wasLow && before.isInexact)
+}
+
+// Judge returns the kind of evidence that the check runs justify for a prediction, given the kind that it has without
+// them. isTooHigh says that most check runs needed well less than the model said.
+func (s *Set) Judge(p Prediction, r Request, kind sizing.Kind) (_ sizing.Kind, isTooHigh bool) {
+	if s.traits().ExactModel {
+		return kind, false
+	}
+	v := s.verdict()
+	guesses, err := p.model.findGuesses(r.Size)
+	guessed := kindOfGuesses(guesses, p.Boundary.Boundary)
+	if err != nil {
+		guessed = sizing.Approximate
+	}
+	isBeyondChecks := !s.job.Summary.Domain.Contains(r.SeqLen, r.Batch)
+	switch {
+	case guessed > sizing.Measured && !r.ForCheck:
+		kind = max(kind, guessed)
+	case v.isInexact || isBeyondChecks:
+		kind = sizing.Approximate
+	case v.isConfirmed && kind == sizing.Predicted && s.isSure(guesses):
+		kind = sizing.KindOfConfirmed(p.Boundary.Boundary)
+	}
+	return kind, v.isTooHigh
+}
+
+// findGuesses returns what a model of epochs leaves open at a size.
+func (c candidate) findGuesses(size facts.Size) (allocator.Guesses, error) {
+	if c.Load == nil {
+		return allocator.Guesses{}, nil
+	}
+	family, err := c.Load()
+	if err != nil {
+		return allocator.Guesses{}, err
+	}
+	return family.GuessesAt(size.SeqLen, size.Batch), nil
+}
+
+// kindOfGuesses returns the kind of evidence that the guesses of a model of epochs leave, or sizing.Measured if they
+// do not matter. A small error in the size of a large tensor can change the fragmentation at a few sizes, which check
+// runs are unlikely to meet. Another end of an epoch has changed it by a seventh.
+func kindOfGuesses(guesses allocator.Guesses, boundary proto.Bytes) sizing.Kind {
+	switch {
+	case guesses.Round:
+		return sizing.Sparse
+	case guesses.Ending, guesses.LargestTensor > int64(boundary)/largeGuessWithin:
+		return sizing.Approximate
+	}
+	return sizing.Measured
+}
+
+// isSure reports whether the model knows each step of the job's epochs, and the allocator has its default settings and
+// chooses among equal blocks by age, not by address. Only there was the smaller margin tested.
+func (s *Set) isSure(guesses allocator.Guesses) bool {
+	return guesses.KnowsSteps && s.Settings.Settings == allocator.Settings{Ties: allocator.TiesBySegmentAge}
+}
+
+// IsOutdone reports whether the estimates from the swept cells would have held in all check runs, with far lower caps
+// than most of them were given. The estimates know nothing of those runs, so that is a fair test.
+func (s *Set) IsOutdone() bool { return s.isOutdone() }
+
+func (s *Set) findIfOutdone() bool {
+	if !s.verdict().isTooHigh || !s.growsSteadily() {
+		return false
+	}
+	tested := 0
+	lost := 0
+	for _, f := range s.checks() {
+		if f.Check.HasMissed || f.State == proto.CellAdaptive {
+			return false
+		}
+		estimate := s.Estimate(f.Size)
+		if f.LeastNeed() == 0 || estimate.Above == nil {
+			continue
+		}
+		e := sizing.Evidence{Boundary: estimate.Boundary, Kind: sizing.Sparse, Fixed: s.growth().Fixed}
+		limit := sizing.Size(e, cards.Card{}).Quota
+		if s.needOf(f) > limit {
+			return false
+		}
+		tested++
+		if float64(f.Check.Cap) > outdoneBy*float64(limit) {
+			lost++
+		}
+	}
+	return tested >= checkruns.FewestAfterMiss && 2*lost >= tested
+}
+
+// growsSteadily reports whether no swept cell needs more than the next longer or the next larger one. Otherwise the
+// job changes its path somewhere, or fell back to smaller workspaces, and a line between cells may lie far too low.
+func (s *Set) growsSteadily() bool {
+	for f := range s.job.Measured.All() {
+		if !f.IsSwept() || !s.job.HasTorch(f) {
+			continue
+		}
+		needsLess := func(d proto.Domain) bool {
+			next := s.findSwept(d, false)
+			return next != nil && s.allocatorNeedAtMost(next) < s.allocatorNeed(f)
+		}
+		longer := proto.Domain{SeqLen: facts.From(f.SeqLen + 1), Batch: facts.Only(f.Batch)}
+		larger := proto.Domain{SeqLen: facts.Only(f.SeqLen), Batch: facts.From(f.Batch + 1)}
+		if f.State == proto.CellAdaptive || needsLess(longer) || needsLess(larger) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,124 @@
+package parts
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Fleet is one view of the registry, with the GPUs that the fleet knows. It is safe for concurrent use.
+type Fleet struct {
+	facts.Reader
+	// Now is the current time.
+	Now time.Time
+	// Agents, if set, lists the GPUs that the fleet knows, online or not. Asking for all drivers means their drivers.
+	Agents func() []proto.AgentInfo
+	// Pools is kept from one question to the next. It must not be nil.
+	Pools *PoolCache
+
+	memo sync.Map
+}
+
+// WithoutGPUs returns the fleet as if it knew no GPU, so that it answers from its results alone.
+func (f *Fleet) WithoutGPUs() *Fleet {
+	bare := &Fleet{Reader: f.Reader, Now: f.Now, Pools: f.Pools}
+	bare.View.Inventory = registry.Inventory{}
+	return bare
+}
+
+// MemoKey is the name of a value, and all that it depends on.
+type MemoKey [7]any
+
+// Remember computes a value once for each key. With it, a look at all formulas does not repeat for each group what
+// they have in common.
+func Remember[T any](f *Fleet, key MemoKey, compute func() T) T {
+	value, isKnown := f.memo.Load(key)
+	if !isKnown {
+		value, _ = f.memo.LoadOrStore(key, compute())
+	}
+	return value.(T)
+}
+
+// PoolCache keeps the description of the GPUs until the inventory or the results change. The zero value is ready, and
+// safe for concurrent use.
+type PoolCache struct {
+	mu        sync.Mutex // guards the rest
+	gpus      map[proto.AgentID]*registry.GPU
+	increases registry.Increases
+	runs      facts.Version
+	jobs      uint64
+	pools     *inventory.Pools
+}
+
+// describeGPUs returns the fleet's GPUs as they are now.
+func (f *Fleet) describeGPUs() inventory.Pools {
+	known := f.View.Inventory
+	if len(known.GPUs) == 0 && len(known.Increases) == 0 {
+		return inventory.Pools{}
+	}
+	cache := f.Pools
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	sameInventory := registry.Same(cache.gpus, known.GPUs) && slices.Equal(cache.increases, known.Increases)
+	sameJobsAndRuns := cache.jobs == f.View.Jobs.Index && cache.runs == f.Version()
+	if cache.pools == nil || !sameInventory || !sameJobsAndRuns {
+		cache.gpus = known.GPUs
+		cache.increases = known.Increases
+		cache.runs = f.Version()
+		cache.jobs = f.View.Jobs.Index
+		cache.pools = new(inventory.Describe(f.View))
+	}
+	return *cache.pools
+}
+
+// pool returns the GPUs of a table's model that have a driver.
+func (f *Fleet) pool(t *facts.Table, driver string) cover.Pool {
+	return f.describeGPUs().Get(t.Origin, t.Group.GPU, driver)
+}
+
+// Gaps is what an answer does not cover.
+type Gaps struct {
+	GPUs cover.Gaps
+	// Drivers were asked for, and have neither results nor a GPU.
+	Drivers []string
+}
+
+// FindGaps returns what an answer that rests on some results does not cover, among the GPUs of a model and some drivers.
+func (f *Fleet) FindGaps(origin proto.Origin, model string, drivers []string, covered []cover.Part) (gaps Gaps) {
+	for _, driver := range drivers {
+		gpus := f.describeGPUs().Get(origin, model, driver)
+		gaps.GPUs = append(gaps.GPUs, gpus.FindGaps(covered)...)
+		isMeasured := slices.ContainsFunc(covered, func(part cover.Part) bool { return part.Driver == driver })
+		if len(gpus.Groups) == 0 && !isMeasured {
+			gaps.Drivers = append(gaps.Drivers, driver)
+		}
+	}
+	return gaps
+}
+
+// FindCommonGaps returns the GPUs of a model with some drivers on which any answer may be too low.
+func (f *Fleet) FindCommonGaps(origin proto.Origin, model string, drivers ...string) (gaps Gaps) {
+	for _, driver := range drivers {
+		gaps.GPUs = append(gaps.GPUs, f.describeGPUs().Get(origin, model, driver).FindCommonGaps()...)
+	}
+	return gaps
+}
+
+// Warnings names all the gaps.
+func (g Gaps) Warnings() warning.List {
+	return wording.NotCovered(g.GPUs).With(lists.Map(g.Drivers, wording.UnmeasuredDriver)...)
+}
+
+// WarningsInBrief has one sentence for each cause.
+func (g Gaps) WarningsInBrief() warning.List {
+	return wording.NotCoveredInBrief(g.GPUs).With(lists.Map(g.Drivers, wording.UnmeasuredDriver)...)
+}

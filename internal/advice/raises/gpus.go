@@ -1,0 +1,132 @@
+package raises
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/boundary"
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// todaysGPUs raises an answer until it holds on the GPUs as they are now, and says which of them it covers.
+func todaysGPUs(in Input, f boundary.Finding) boundary.Finding {
+	cells := listCellsBehind(in, f)
+	job := describe(in, in.Job.Job, f)
+	job.InsideIncrease = in.IncreasesSince(findOldestRun(in, f)).Inside(f.Boundary)
+	change := FindGPUChange(in.GPUs, job, cells, in.Kind)
+	change.Inside = change.Inside.RoundUp(f.Step)
+	change.Outside = change.Outside.RoundUp(f.Step)
+	if change.Inside+change.Outside > 0 {
+		f = add(f, change.Inside, change.Outside, "the increase since these results were measured")
+	}
+	f.Covers = []cover.Part{in.Cover(job, cells)}
+	return f.Warn(change.Warning(in.Group.Driver))
+}
+
+// describe returns what package cover needs to know of an answer.
+func describe(in Input, results parts.Job, f boundary.Finding) cover.Job {
+	job := results.Describe(MeasuredTorch(in.Job, f))
+	job.Question.Sizes = in.Size.Domain()
+	if f.Stream != nil { // it rests on the memory model, even if its longest input was swept
+		job.Question.Sizes.SeqLen[0] = min(f.Stream.Shortest, in.SeqLen-1)
+	}
+	return job
+}
+
+// MeasuredTorch returns the version under which a finding's evidence was measured.
+func MeasuredTorch(j *boundary.Job, f boundary.Finding) string {
+	// Memory models and estimates use only the named version's cells, but a size's own cell may be another's.
+	mayBeAnothers := citesOwnCell(f) && f.Torch != ""
+	if j.Torch != "" && j.HasOwnTorch && !mayBeAnothers {
+		return j.FullTorch(j.Torch)
+	}
+	return cmp.Or(f.Torch, j.Summary.Torch())
+}
+
+func citesOwnCell(f boundary.Finding) bool { return f.CellID != "" || f.Basis == answer.BasisRecording }
+
+// listCellsBehind returns those that show the job's context: the cells of its size if one was recorded, or else all.
+func listCellsBehind(in Input, f boundary.Finding) iter.Seq[*facts.Fact] {
+	if f.Stream == nil && facts.OutsideOf(in.Here).IsKnown() {
+		return slices.Values(in.Here)
+	}
+	return in.Cells.All()
+}
+
+// findOldestRun returns the raft index of the oldest run that an answer may rest on.
+func findOldestRun(in Input, f boundary.Finding) uint64 {
+	own := facts.Summarize(in.Here...)
+	restsOnOwnRuns := f.Basis == answer.BasisBoundary || (citesOwnCell(f) && own.Outside.IsKnown())
+	if restsOnOwnRuns {
+		return cmp.Or(own.OldestRun, in.Summary.OldestRun)
+	}
+	return in.Summary.OldestRun
+}
+
+// GPUChange is what a job needs on the GPUs as they are now, beyond what its results say.
+type GPUChange struct {
+	// Inside and Outside are the additional memory inside and outside the allocator.
+	Inside, Outside proto.Bytes
+	// host has the GPU that needs most outside it, if that is known.
+	host string
+	// isOutdated says that measuring the results again would change the answer.
+	isOutdated bool
+}
+
+// FindGPUChange holds some cells of a job against a pool. kind is that of the quota which is asked for.
+func FindGPUChange(gpus cover.Pool, job cover.Job, cells iter.Seq[*facts.Fact], kind proto.QuotaKind) (c GPUChange) {
+	if gpus.IsZero() {
+		return GPUChange{}
+	}
+	var largest proto.Bytes
+	for cell := range cells {
+		change := gpus.Compare(job, cell.Measurement)
+		c.isOutdated = c.isOutdated || change.Outdated
+		if change.Outside > largest {
+			largest = change.Outside
+			c.host = change.Host
+		}
+		// The boundary of a whole process has the context of its own runs in it, whatever newer recordings show.
+		if kind != proto.QuotaAllocator && cell.IsWholeProcess() {
+			c.Outside = max(c.Outside, change.Outside)
+		}
+	}
+	asMeasured := MostOutside(cover.Pool{}, job, cells)
+	c.Outside = max(c.Outside, MostOutside(gpus, job, cells)-asMeasured)
+	c.Inside = gpus.RaiseInside(job)
+	return c
+}
+
+// MostOutside returns the most memory outside the allocator that some cells' recordings would hold on these GPUs.
+func MostOutside(gpus cover.Pool, job cover.Job, cells iter.Seq[*facts.Fact]) (most proto.Bytes) {
+	for cell := range cells {
+		if recorded := cell.Outside(); recorded.IsKnown() {
+			most = max(most, recorded.Most+gpus.Compare(job, cell.Measurement).Outside)
+		}
+	}
+	return most
+}
+
+// Warning returns the one for an answer that was raised by these amounts. It has no message if nothing has changed.
+func (c GPUChange) Warning(driver string) warning.Warning {
+	added := c.Inside + c.Outside
+	isOutOfDate := c.isOutdated || c.Inside > 0
+	switch {
+	case !isOutOfDate && added == 0:
+		return warning.Warning{}
+	case !isOutOfDate && c.host != "":
+		return wording.Remark("the amounts include %s for the GPU of %.64s, whose CUDA context is the largest",
+			added.InMiB(), c.host)
+	case !isOutOfDate:
+		return wording.Remark("the amounts include %s for a larger CUDA context than the job was measured with",
+			added.InMiB())
+	}
+	return wording.OutOfDate(driver, added)
+}

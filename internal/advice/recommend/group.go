@@ -1,0 +1,110 @@
+package recommend
+
+import (
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/boundary"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/advice/raises"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Group answers for every size of one group of cells, as Recommend does. Its formulas and check runs are made from these
+// answers. It is safe for concurrent use if the source's Library is.
+type Group struct{ *boundary.Job }
+
+// OpenGroup returns a group of the fleet, with its own runs alone and on the GPUs as they were measured. It returns
+// false if the fleet has no results for it.
+func (s *Source) OpenGroup(key registry.GroupKey, g proto.Group) (Group, bool) {
+	table := s.TableOf(key.Origin, g)
+	results := parts.Job{Job: s.OpenOwn(table, facts.Settings{Env: g.Env, Kind: key.QuotaKind, Torch: g.Torch})}
+	subject := answer.Subject{Workload: g.Workload.Name, ChunkSize: g.ChunkSize, Env: g.Env}
+	q := answer.Question{Subject: subject, Origin: key.Origin, Kind: key.QuotaKind}
+	// Settings that cannot be replayed still get estimates.
+	j, _ := boundary.Open(s.Fleet, results, q, boundary.Placement{IsOnMeasuredGPU: true}, s.Tools)
+	return Group{j}, table.Cells != nil
+}
+
+// QuotaForCheck returns the quota that a check run tests: the fleet's own for its size, without the allowances of
+// models.Options.ForCheck. The error is a *answer.Refusal.
+func (g Group) QuotaForCheck(size facts.Size) (proto.Bytes, error) {
+	f, err := findSingle(g.Ask(size, models.Options{ForCheck: true}))
+	return f.Quota, err
+}
+
+// Evidence returns a size's boundary with all that decides its margins, and whether a memory model was replayed for it.
+// The boundary is 0 unless it comes from the group's cells or memory models. models.Options explains floor and screen.
+func (g Group) Evidence(seqLen, batch int, floor proto.Bytes, screen bool) (e sizing.Evidence, isReplayed bool) {
+	q := g.Ask(facts.Size{SeqLen: seqLen, Batch: batch}, models.Options{Quick: true, Floor: floor, Screen: screen})
+	f, err := raises.Find(raises.Input{Query: q}, raises.Scripts)
+	if err != nil || f.Basis == answer.BasisCoefficients {
+		return e, false
+	}
+	e = q.Describe(f)
+	for _, cell := range q.Here { // a quota may lie below a fail band, but a formula may come to lie in it
+		isFinest := !cell.IsSuperseded(q.Here) && !cell.IsCoarse()
+		if isFinest && g.Owns(cell) && cell.Prediction != nil && cell.Cell.QuotaKind == g.Kind {
+			e = e.Cover(sizing.FailBand, cell.Prediction.Boundary.Boundary, "a replay found larger caps that fail")
+		}
+	}
+	return e, f.Basis == answer.BasisProgram || (f.Basis != answer.BasisNeighbour && g.Models.Covers(q.Size))
+}
+
+// Checks returns the group's own check runs. Those under another kind of quota inform its answers, but another sweep has
+// paid for them.
+func (g Group) Checks() []*facts.Fact {
+	return lists.Keep(g.Models.Checks(), func(f *facts.Fact) bool { return f.Cell.QuotaKind == g.Kind })
+}
+
+// Gaps returns the sizes that a recording would say most about: first those whose epochs end as in no recording, and
+// then those between recordings whose allocations differ, the most uncertain first.
+func (g Group) Gaps() (sizes []facts.Size) {
+	for _, m := range g.Models.Load() {
+		for _, at := range m.Family.SizesWithUnseenEndings() {
+			sizes = append(sizes, facts.Size{SeqLen: at[0], Batch: at[1]})
+		}
+		for _, gap := range m.Gaps() {
+			if middle := gap.Middle(); middle.Chunk == g.Group.ChunkSize {
+				sizes = append(sizes, facts.Size{SeqLen: middle.SeqLen, Batch: middle.Batch})
+			}
+		}
+	}
+	return sizes
+}
+
+// PredictPeaks returns the allocated and the reserved peak of a run without a cap. Both are 0 unless a trusted memory
+// model covers the size.
+func (g Group) PredictPeaks(seqLen, batch int) (allocated, reserved proto.Bytes) {
+	size := facts.Size{SeqLen: seqLen, Batch: batch}
+	family := g.Models.FindFamily(size)
+	if family == nil {
+		return 0, 0
+	}
+	program, err := family.At(seqLen, batch, g.Group.ChunkSize)
+	if err != nil {
+		return 0, 0
+	}
+	result := program.Replay(g.Models.Settings.Settings, allocator.ReplayOptions{Stop: g.Models.Stop})
+	if result.Stopped {
+		return 0, 0
+	}
+	allocated = proto.Bytes(result.PeakAllocated)
+	q := g.Ask(size, models.Options{}).ForManyInputs()
+	return allocated, q.PeakOnCard(proto.Bytes(result.PeakReserved), allocated)
+}
+
+// FixedAtPeak returns the tensors at a run's peak that do not grow with the input. It is 0 unless a trusted memory model
+// covers the size.
+func (g Group) FixedAtPeak(seqLen, batch int) proto.Bytes {
+	family := g.Models.FindFamily(facts.Size{SeqLen: seqLen, Batch: batch})
+	if family == nil {
+		return 0
+	}
+	fixed, _, _ := family.Growth(seqLen, batch, g.Group.ChunkSize) // 0 after an error
+	return proto.Bytes(fixed)
+}

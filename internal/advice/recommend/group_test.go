@@ -1,0 +1,41 @@
+package recommend_test
+
+import (
+	"reflect"
+	"sync"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// A fit asks from several goroutines, and the first questions work out what all others share. Run it with -race too.
+func TestAGroupAnswersSeveralGoroutinesAsItAnswersOne(t *testing.T) {
+	swept := cell(64, 1, recorded(700), certified(380))
+	fleet := withModels(fleetOf(swept, cell(256, 1, recorded(700), certified(812)), cell(160, 1, recorded(700), traced(160)), cell(300, 1, filledCard),
+		cell(192, 1, recorded(700), predicted(636), settled(proto.CellPredicted, 636), checked(1, 530))))
+	open := func() evidence.Group {
+		source := &evidence.Fleet{Data: evidence.Data{View: fleet.View, Index: &evidence.Index{},
+			Library: evidence.Library{Family: readModel, Recording: readTrace}}}
+		g, ok := source.OpenGroup(registry.KeyOf(proto.Coefficients{Group: swept.Group(), Origin: proto.OriginMeasured, QuotaKind: proto.QuotaAllocator}), swept.Group())
+		if !ok {
+			t.Fatal("the fleet lacks the group")
+		}
+		return g
+	}
+	lengths := []int{16, 64, 100, 128, 160, 192, 256, 280, 300}
+	alone, shared := open(), open()
+	got := make([]sizing.Evidence, len(lengths))
+	var workers sync.WaitGroup
+	for i, length := range lengths {
+		workers.Go(func() { got[i], _ = shared.Evidence(length, 1, 0, false) })
+	}
+	workers.Wait()
+	for i, length := range lengths {
+		if want, _ := alone.Evidence(length, 1, 0, false); !reflect.DeepEqual(got[i], want) || (want.Boundary > 0) != (length <= 256) {
+			t.Errorf("length %d: %+v, want %+v", length, got[i], want)
+		}
+	}
+}

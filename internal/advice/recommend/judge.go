@@ -1,0 +1,54 @@
+package recommend
+
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/boundary"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// judge adds the warnings that a size gets unless runs vouch for it. Built-in data vouches for all that it can replay.
+func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
+	if q.BuiltIn != nil {
+		return f
+	}
+	if f.Basis == answer.BasisProgram || f.Basis == answer.BasisNeighbour {
+		f = countChecks(q, f)
+	}
+	doubts := models.ListDoubts(q.Job.Job.Job, q.Models.Checks(), q.Size.Domain())
+	if swept, isBeyond := findSweep(q, f); isBeyond {
+		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
+	}
+	return f.Warn(doubts...)
+}
+
+// findSweep returns the swept sizes, and whether a finding is a prediction for a size outside them.
+func findSweep(q *boundary.Query, f boundary.Finding) (_ proto.Domain, isBeyond bool) {
+	swept := q.Measured.Summary()
+	if swept.Count == 0 || q.IsInWork { // recordings count until the job's own settings have their boundaries
+		swept = q.Summary
+	}
+	isPredicted := f.Basis == answer.BasisProgram || f.Basis == answer.BasisNeighbour || f.Basis == answer.BasisStream
+	return swept.Domain, isPredicted && swept.Count > 0 && !swept.Domain.Contains(q.SeqLen, q.Batch)
+}
+
+// countChecks adds the numbers of check runs and replays to a prediction, and remarks on a formula that is lower.
+func countChecks(q *boundary.Query, f boundary.Finding) boundary.Finding {
+	f.Checked = models.CountChecks(q.Models.Checks(), proto.Domain{})
+	formula, hasFormula := q.FindCapFormula()
+	if !hasFormula || !q.UsesTorch(formula.Group.Torch) {
+		return f
+	}
+	f.Domain = cmp.Or(f.Domain, new(formula.Domain))
+	f.Checked.Replays = cmp.Or(formula.Checked, &proto.Checked{}).Replays
+	limit := formula.Bytes(q.SeqLen, q.Batch)
+	if limit < f.Boundary && !q.LimitsProcess() && !f.Warnings.Has(warning.HighRun) {
+		return f.Remark("the cap formula gives only %s for this size, which may be too low: use this answer, and sweep "+
+			"this size to correct the formula", limit.RoundUp(f.Step))
+	}
+	return f
+}

@@ -1,0 +1,144 @@
+// Package stream sizes a process that loads its model once and then works through many inputs. Blocks that are cached
+// from one input seldom fit the next, so it replays the inputs in many orders, and finds a cap under which all fit.
+//
+// Start reading at Find.
+package stream
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/boundary"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/raises"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/cache"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Cache keeps the results of replays from one question to the next. The zero value is ready, and safe for concurrent use.
+type Cache struct {
+	fittings cache.Cache[streamKey, fitting]
+}
+
+// Job is the inputs of one process.
+type Job struct {
+	Lengths answer.Lengths
+	Loop    answer.Loop
+}
+
+// NewJob checks what a question says about its inputs. The error is a *answer.Refusal.
+func NewJob(j answer.Job) (Job, error) {
+	lengths, errLengths := answer.LengthsOf(j.Lengths)
+	loop, errLoop := normalizeLoop(j.Loop, j.Batch)
+	return Job{lengths, loop}, cmp.Or(errLengths, errLoop)
+}
+
+// Find returns the quota for a job, with the raises up to raises.OtherCard. q is for its longest input. The error is a
+// *answer.Refusal.
+func Find(q *boundary.Query, job Job, kept *Cache) (boundary.Finding, error) {
+	q = q.ForManyInputs()
+	f := boundary.NewFinding(answer.BasisStream, proto.Boundary{})
+	f.Torch = q.Summary.Torch()
+	f.Stream = job.describe()
+	inputs, err := attachModels(q, &f, listInputs(job.Loop, job.Lengths, q.Batch))
+	if err != nil {
+		return boundary.Finding{}, err
+	}
+	if !q.Models.CanReplay(q.Request()) {
+		return boundary.Finding{}, answer.Refusef(answer.NotCovered,
+			"a job with several inputs cannot be predicted with these environment variables and this kind of quota: "+
+				"record the whole job with fleetctl measure")
+	}
+	if !f.Stream.Counted {
+		inputs = slices.Compact(inputs)
+	}
+	alone, err := findAlone(q, slices.MaxFunc(inputs, bySize(q.Group.ChunkSize)))
+	if err != nil {
+		return boundary.Finding{}, err
+	}
+	f, err = replayOrders(q, f, newTrials(q, f, inputs, alone, kept), alone)
+	if err != nil {
+		return boundary.Finding{}, err
+	}
+	return raises.Apply(raises.Input{Query: q}, f, raises.OtherCard, raises.OtherCard), nil
+}
+
+func (job Job) describe() *answer.Stream {
+	return &answer.Stream{
+		Shortest: job.Lengths[0],
+		Longest:  job.Lengths.Longest(),
+		Lengths:  len(job.Lengths),
+		Order:    job.Loop.Order,
+		LoopStyle: answer.LoopStyle{
+			MaxTokens:   job.Loop.MaxTokens,
+			KeepResults: job.Loop.KeepResults,
+			EmptyCache:  job.Loop.EmptyCache,
+			Counted:     job.Loop.Counts != nil,
+		},
+	}
+}
+
+// findAlone returns the quota of one input in a process of its own.
+func findAlone(q *boundary.Query, input allocator.SeriesInput) (boundary.Finding, error) {
+	return raises.Find(raises.Input{Query: q.Ask(sizeOf(input), q.Options)}, raises.OtherCard)
+}
+
+func sizeOf(input allocator.SeriesInput) facts.Size {
+	return facts.Size{SeqLen: input.SeqLen, Batch: input.Batch}
+}
+
+// replayOrders finds the boundary and the quota under which all orders fit. alone is for the largest input.
+func replayOrders(q *boundary.Query, f boundary.Finding, t *trials, alone boundary.Finding) (boundary.Finding, error) {
+	least := t.findQuota(alone.Boundary)
+	f.Boundary = least.quota
+	f = raises.Apply(raises.Input{Query: q}, f, raises.Scripts, raises.Margins)
+	if q.Margin() == nil {
+		more := sizing.InputOrders.ShareOf(f.Boundary - alone.Boundary - least.results).RoundUp(f.Step)
+		f = raiseTo(f, sizing.InputOrders, f.Quota+more, "")
+	}
+	f = raiseTo(f, sizing.OtherInputs, alone.Quota, "to reach the cap recommended for the largest input alone")
+	f = f.Warn(alone.Warnings.Only(warning.HighRun, warning.Untested)...)
+	f = coverRunsOfInputs(q, f, t.all, alone)
+	f = coverSmallerInputs(q, f, t.all, alone)
+
+	leftOut := t.addNearBatches(q)
+	held := t.findQuota(f.Quota)
+	if held.quota > f.Quota {
+		if q.Margin() == nil { // so that the order that failed has the usual room to spare
+			held = t.findQuota((held.quota + sizing.Script.ShareOf(held.quota)).RoundUp(f.Step))
+		}
+		f = raiseTo(f, sizing.InputOrders, held.quota, fmt.Sprintf("one order runs out of memory at %s", f.Quota))
+	}
+	// Finding the cap at which the allocator never retries means replaying every input, which is the slowest step.
+	isWanted := !q.Options.SkipNoRetry && (!q.Question().Advise || len(t.all) <= drawnOrders)
+	if isWanted && leftOut == nil {
+		if noRetry := t.findQuota(0).quota; noRetry > 0 {
+			f.NoRetry = new(max(noRetry, f.Boundary))
+		}
+	}
+	if t.err != nil {
+		return f, answer.Refusef(answer.NotCovered,
+			"these inputs cannot be replayed (%v): record the whole job with fleetctl measure", t.err)
+	}
+
+	f.Stream.Alone = alone.Boundary
+	f.Stream.Orders = len(t.orders)
+	f.Stream.Inputs = held.inputs
+	f.Stream.Flushes = held.flushes
+	f.UpperBound = f.UpperBound || alone.UpperBound
+	f = f.Warn(leftOut...)
+	if t.draws == 0 {
+		f = f.Remark("the largest input alone is too large for the card, so only one order was replayed: " +
+			"other orders may need more")
+	}
+	return f.Remark("replayed from recordings of single inputs: this job was not run on a GPU"), nil
+}
+
+func raiseTo(f boundary.Finding, rule sizing.Rule, quota proto.Bytes, why string) boundary.Finding {
+	return f.WithSize(f.Sized.RaiseTo(rule, quota, why))
+}

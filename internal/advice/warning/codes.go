@@ -1,0 +1,88 @@
+package warning
+
+import "github.com/oomfleet/oomfleet/proto"
+
+// Code names a kind of warning. The names appear in JSON.
+type Code = proto.ReasonCode
+
+// The codes. Definitions gives the level and the meaning of each.
+const (
+	NotCovered Code = "not_covered"
+	TooLow     Code = "too_low"
+	Stale      Code = "stale"
+
+	Draft        Code = "draft"
+	Missed       Code = "missed"
+	Untested     Code = "untested"
+	BeyondSweep  Code = "beyond_sweep"
+	Extrapolated Code = "extrapolated"
+	Unreliable   Code = "unreliable"
+	OutOfDate    Code = "out_of_date"
+	StandIn      Code = "stand_in"
+	OtherCard    Code = "other_card"
+	Withdrawn    Code = "withdrawn"
+
+	HighRun         Code = "high_run"
+	AtMost          Code = "at_most"
+	BandsUnknown    Code = "bands_unknown"
+	OverCard        Code = "over_card"
+	Simulated       Code = "simulated"
+	SeveralVersions Code = "several_versions"
+	AgentStopped    Code = "agent_stopped"
+	JobReported     Code = "job_reported"
+	BelowNewest     Code = "below_newest"
+	NoRevision      Code = "no_revision"
+	Remark          Code = "remark"
+)
+
+// Definition is one row of the table of codes.
+type Definition struct {
+	Code    Code
+	Level   proto.ReasonLevel
+	Meaning string
+}
+
+// Definitions returns every code, the gravest first. `fleetctl help answers` prints this table.
+func Definitions() []Definition {
+	const (
+		unsafe    = proto.LevelUnsafe
+		unchecked = proto.LevelUnchecked
+		note      = proto.LevelNote
+	)
+	return []Definition{
+		{NotCovered, unsafe, "the answer may not hold on some GPUs, or under a driver that was asked for"},
+		{TooLow, unsafe, "a pinned formula is lower than one of its sizes is known to need"},
+		{Stale, unsafe, "the coordinator has not heard from a leader for five seconds"},
+
+		{Draft, unchecked, "the formula is a quick one, which the finished one will replace"},
+		{Missed, unchecked, "a run needed more than was predicted, and the correction is not tested yet"},
+		{Untested, unchecked, "no run vouches for this size"},
+		{BeyondSweep, unchecked, "the size lies outside the swept ones"},
+		{Extrapolated, unchecked, "a curve was followed beyond the runs that it was fitted to"},
+		{Unreliable, unchecked, "imported runs do not bear out the curve that was fitted to them"},
+		{OutOfDate, unchecked, "the firmware or software has changed since the job was measured"},
+		{StandIn, unchecked, "the answer comes from another driver, torch or version of the job"},
+		{OtherCard, unchecked, "the job was measured on another GPU model, or built-in data under another driver"},
+		{Withdrawn, unchecked, "the results behind a pinned formula were retracted or removed"},
+
+		{HighRun, note, "one run took more than the others, and the answer covers it"},
+		{AtMost, note, "the search did not reach the boundary, so the job may need less"},
+		{BandsUnknown, note, "only a few caps were tried, and a larger one may fail"},
+		{OverCard, note, "the amount is more than the card has"},
+		{Simulated, note, "the results come from a simulated or virtual GPU"},
+		{SeveralVersions, note, "the hosts run several versions of the job, and the answer holds for each"},
+		{AgentStopped, note, "an agent is stopped, so a change of the job on its host would go unnoticed"},
+		{JobReported, note, "a job of this size has just run out of memory under this cap"},
+		{BelowNewest, note, "a pinned formula is lower than the newest one, but enough for all that is known"},
+		{NoRevision, note, "the formula has no revision that could be pinned"},
+		{Remark, note, "anything else"},
+	}
+}
+
+var levels = func() map[Code]proto.ReasonLevel {
+	byCode := map[Code]proto.ReasonLevel{}
+	for _, definition := range Definitions() {
+		byCode[definition.Code] = definition.Level
+	}
+	return byCode
+}()

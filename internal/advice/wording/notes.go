@@ -1,0 +1,119 @@
+package wording
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Clients of 0.10.0 find four kinds of notes by these phrases, so their messages must keep them.
+const (
+	holdsForEachVersion = "this holds for each"
+	notLookedAtFiles    = "not looked at the job's files"
+	// TooLowForAnother is in the note that a job of the same size has just run out of memory under this cap.
+	TooLowForAnother = "was too low for another job of this size"
+	// MoreWithMargin ends that note.
+	MoreWithMargin = "--margin"
+)
+
+// Remark is a note without a code of its own. It is written where it arises.
+func Remark(format string, args ...any) warning.Warning {
+	return newf(warning.Remark, format, args...)
+}
+
+// Run names one run.
+type Run struct {
+	SeqLen, Batch int
+	// Task is empty and Time is zero if an older release has kept only the run's peaks.
+	Task proto.TaskID
+	Time time.Time
+}
+
+// HighRun is for an answer that one run has raised.
+func HighRun(run Run, by proto.Bytes) warning.Warning {
+	name := "an earlier run"
+	if run.Task != "" {
+		name = fmt.Sprintf("run %s of %s", run.Task, run.Time.UTC().Format(time.DateOnly))
+	}
+	return newf(warning.HighRun, "this includes %s for %s, which took more than expected at length %d and batch %d; "+
+		"if the job no longer does that, submit its matrix with --remeasure --again",
+		inMiB(by), name, run.SeqLen, run.Batch)
+}
+
+// AtMost is for a boundary that is only an upper bound.
+func AtMost() warning.Warning {
+	return warning.New(warning.AtMost,
+		"the search stopped at quota.min or took coarse steps; sweep without them for a lower cap")
+}
+
+// BandsUnknown is for a boundary that a binary search found.
+func BandsUnknown() warning.Warning {
+	return warning.New(warning.BandsUnknown,
+		"bisected: only a few quotas were tried, so some larger ones may still run out of memory")
+}
+
+// OverCard is for a quota that exceeds the card.
+func OverCard(card proto.Bytes) warning.Warning {
+	return newf(warning.OverCard, "this is more than the card has (%s): the run does not fit on it", card)
+}
+
+// PieceOverCard is for a piece of a formula that exceeds the card at some of its sizes.
+func PieceOverCard(card proto.Bytes) warning.Warning {
+	return newf(warning.OverCard, "at some sizes this gives more than the card has (%s); "+
+		"a quota may show that they fit all the same", card.InMiB())
+}
+
+// Simulated says how results came about that no real card has measured. It has no message for any others.
+func Simulated(origin proto.Origin, driver string) warning.Warning {
+	switch {
+	case proto.GPUKindOf(driver) == proto.GPUVirtual:
+		return warning.New(warning.Simulated,
+			"simulated: run on a virtual GPU, which assumes the size of the CUDA context; not measured on a real card")
+	case origin == proto.OriginSimulated:
+		return warning.New(warning.Simulated,
+			"simulated: replayed from recordings of real runs, not measured on a card of this fleet")
+	}
+	return warning.Warning{}
+}
+
+// SeveralVersions is for a job whose hosts differ. whoHasWhich says how.
+func SeveralVersions(whoHasWhich string) warning.Warning {
+	return warning.New(warning.SeveralVersions, whoHasWhich+"; "+holdsForEachVersion)
+}
+
+// AgentsStopped is for some hosts whose agents stopped up to so long ago.
+func AgentsStopped(hosts []string, longest time.Duration) warning.Warning {
+	const mostNamed = 3
+	if len(hosts) == 1 {
+		return newf(warning.AgentStopped, "the agent of %s is stopped, and has %s for %s",
+			hosts[0], notLookedAtFiles, describeAge(longest))
+	}
+	return newf(warning.AgentStopped, "the agents of %s are stopped, and have %s for up to %s",
+		lists.JoinFirst(hosts, mostNamed), notLookedAtFiles, describeAge(longest))
+}
+
+func describeAge(age time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case age >= 2*day:
+		return lists.Counted(int(age/day), "day")
+	case age >= 2*time.Hour:
+		return lists.Counted(int(age/time.Hour), "hour")
+	}
+	return lists.Counted(max(1, int(age/time.Minute)), "minute")
+}
+
+// BelowNewest is for a pinned formula that is still enough.
+func BelowNewest() warning.Warning {
+	return warning.New(warning.BelowNewest,
+		"the newest formula is higher at some sizes, but this one covers all that its sizes are known to need")
+}
+
+// NoRevision is for a formula that cannot be pinned.
+func NoRevision() warning.Warning {
+	return warning.New(warning.NoRevision,
+		"this formula is up to date, but cannot be pinned: ask again later, or for one driver or all")
+}
