@@ -1,7 +1,6 @@
 package envelope
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -23,21 +22,15 @@ func (s *survey) separateFittingCells(caps []Formula, context proto.Bytes, shape
 		if pt.cap == 0 {
 			continue
 		}
-		alone := proto.Domain{SeqLen: proto.Range{at.SeqLen, at.SeqLen}, Batch: proto.Range{at.Batch, at.Batch}}
+		alone := at.domain()
 		own, _ := s.fitCap(part{domain: alone, points: []point{pt}}, shape)
 		pieces := append(cutOut(caps[i], slices.Collect(maps.Values(s.ran)), alone), own)
-		if fits(own, at) && len(caps)-1+len(pieces) <= mostFormulas {
+		if fits(own, at) && len(caps)-1+len(pieces) <= s.mostParts {
 			caps = slices.Replace(caps, i, i+1, pieces...)
 		}
 	}
-	sortFormulas(caps)
+	slices.SortStableFunc(caps, func(a, b Formula) int { return compareDomains(a.Domain, b.Domain) })
 	return caps
-}
-
-func sortFormulas(formulas []Formula) {
-	slices.SortStableFunc(formulas, func(a, b Formula) int {
-		return cmp.Or(a.Domain.Batch[0]-b.Domain.Batch[0], a.Domain.SeqLen[0]-b.Domain.SeqLen[0])
-	})
 }
 
 // cutOut returns a formula in pieces that leave out some domains. Each counts those of the points that lie in it.

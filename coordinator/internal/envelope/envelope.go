@@ -5,9 +5,9 @@
 // the budget allows it. Otherwise each size of a sample stands for its neighbours, which is a weaker kind of
 // evidence. The range is then split where that saves most memory.
 //
-// Start reading at Fit. range.go finds the range, survey.go the boundaries in it, and split.go the domains.
+// Start reading at Fit. range.go finds the range, boxes.go keeps its shape simple, survey.go finds the boundaries in
+// it, and split.go the domains.
 // tiling.go chooses the domains where every size is known, and floor.go keeps the search for a boundary short.
-// served.go keeps a new fit from raising sizes that need no more than before.
 package envelope
 
 import (
@@ -32,6 +32,11 @@ const lengthsForModel = 5
 // Size is a length and a batch size.
 type Size struct{ SeqLen, Batch int }
 
+// domain returns the domain that has only this size.
+func (at Size) domain() proto.Domain {
+	return proto.Domain{SeqLen: proto.Range{at.SeqLen, at.SeqLen}, Batch: proto.Range{at.Batch, at.Batch}}
+}
+
 // Group is what formulas are made from.
 type Group struct {
 	// Cell is any cell of the group. It gives the workload, the chunk size and the allocator's settings.
@@ -41,12 +46,9 @@ type Group struct {
 	Swept, Others []Size
 	// Holes are left out of the range.
 	Holes []proto.Domain
-	// Checked are the sizes that runs vouch for. No formula has both these and others.
-	Checked formulaset.Sizes
-	// Earlier are other ranges whose edges the formulas keep to if they can, the most important first.
-	Earlier []formulaset.Sizes
-	// Served are the finished formulas for the cap that are in service.
-	Served []proto.Coefficients
+	// Vouched are the sizes that runs vouch for, in boxes that may overlap. No formula has both these and others,
+	// except that the smallest steps of a long staircase count as not vouched for.
+	Vouched formulaset.Sizes
 	// Find returns a size's evidence, whose boundary is 0 if there is none, and whether a memory model covers the
 	// size. Sizes that were run are asked for one at a time, since their recordings may have to be read.
 	// The others are asked for from several goroutines.
@@ -85,7 +87,10 @@ func Fit(g Group) []Formula {
 		return nil
 	}
 	s := newSurvey(g)
-	parts := s.explore(s.cutRange())
+	whole := s.findRange()
+	boxes := cutAtEdge(whole, g.Vouched)
+	s.mostParts += max(0, len(boxes)-len(whole))
+	parts := s.explore(boxes)
 	if len(parts) == 0 || s.stopped() {
 		return nil
 	}
@@ -96,7 +101,6 @@ func Fit(g Group) []Formula {
 	parts = slices.DeleteFunc(parts, func(p part) bool { return len(p.points) == 0 })
 
 	var caps []Formula
-	var points []point
 	var context proto.Bytes
 	for _, p := range parts {
 		if s.kindOfUnseen(p) > sizing.Smooth && !g.Draft {
@@ -104,12 +108,10 @@ func Fit(g Group) []Formula {
 		}
 		f, outside := s.fitCap(p, shape)
 		caps = append(caps, f)
-		points = append(points, p.points...)
 		context = max(context, outside)
 	}
 	caps = s.separateFittingCells(caps, context, shape)
-	caps, outside := s.keepServed(caps, points, shape)
-	return s.addReserves(caps, max(context, outside))
+	return s.addReserves(caps, context)
 }
 
 // addReserves divides the constant of each cap into fixed memory and slack, and adds the formulas for the reserve.

@@ -1,13 +1,18 @@
 package envelope
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 )
+
+// Range returns the sizes that Fit would make formulas for. The group must have a swept size.
+func (g Group) Range() formulaset.Sizes {
+	s := survey{Group: g}
+	return s.findRange()
+}
 
 // findRange returns boxes that together hold the sizes between the smallest and the largest swept ones that have a
 // boundary, without the holes. Batch size 1 gets a box of its own, because it often takes other code paths.
@@ -36,35 +41,39 @@ func (s *survey) findRange() (boxes []proto.Domain) {
 			boxes = append(boxes, box)
 		}
 	}
-	for len(boxes) > mostFormulas {
-		boxes = dropStep(boxes)
-	}
-	boxes = formulaset.Sizes(boxes).Without(s.Holes...)
+	boxes = regroup(formulaset.Sizes(boxes).Without(s.Holes...))
 	if len(boxes) == 0 {
-		c := s.Swept[0]
-		return []proto.Domain{{SeqLen: proto.Range{c.SeqLen, c.SeqLen}, Batch: proto.Range{c.Batch, c.Batch}}}
+		return []proto.Domain{s.Swept[0].domain()}
 	}
 	for len(boxes) > mostFormulas {
-		i := slices.Index(boxes, slices.MinFunc(boxes, func(a, b proto.Domain) int { return cmp.Compare(weight(a), weight(b)) }))
-		boxes = slices.Delete(boxes, i, i+1)
+		boxes = dropSmallestStep(boxes)
 	}
 	return boxes
 }
 
 func (s *survey) reaches(at Size) bool { return s.find(at).evidence.Boundary > 0 }
 
-// dropStep joins a box with the next one at the shorter of their lengths, where that loses fewest sizes. It spares the first box.
-func dropStep(boxes []proto.Domain) []proto.Domain {
-	joined := func(i int) proto.Domain {
-		a, b := boxes[i], boxes[i+1]
-		return proto.Domain{SeqLen: proto.Range{a.SeqLen[0], min(a.SeqLen[1], b.SeqLen[1])}, Batch: proto.Range{a.Batch[0], b.Batch[1]}}
+// cutAtEdge returns a range in boxes that each lie within the vouched sizes or outside them. That may add
+// mostFormulas boxes. If it would add more, the smallest steps of the vouched sizes go to the outside.
+func cutAtEdge(whole, vouched formulaset.Sizes) formulaset.Sizes {
+	var inside formulaset.Sizes
+	for _, box := range whole {
+		inside = append(inside, vouched.Within(box)...)
 	}
-	lost := func(i int) int { return area(boxes[i]) + area(boxes[i+1]) - area(joined(i)) }
-	best := 1
-	for i := 2; i < len(boxes)-1; i++ {
-		if lost(i) < lost(best) {
-			best = i
+	inside = regroup(inside)
+	if len(inside) == 0 {
+		return whole
+	}
+	most := len(whole) + mostFormulas
+	for len(inside) > most {
+		inside = dropSmallestStep(inside)
+	}
+	for {
+		boxes := slices.Concat(inside, regroup(whole.Without(inside...)))
+		if len(boxes) <= most || len(inside) == 0 {
+			slices.SortFunc(boxes, compareDomains)
+			return boxes
 		}
+		inside = dropSmallestStep(inside)
 	}
-	return slices.Replace(boxes, best, best+2, joined(best))
 }

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// mostFormulas is how many formulas a group has for one target, unless the checked sizes call for more.
+	// mostFormulas is how many formulas a group has for one target. The edge of Vouched may add as many again.
 	mostFormulas = 12
 	// cutsPerAxis is how many evenly spaced cuts of a part are tried, along the lengths and along the batch sizes.
 	cutsPerAxis = 15
@@ -68,7 +68,7 @@ type cut struct {
 	gain   float64
 }
 
-// split makes the cut that saves most until there are mostFormulas parts, or no cut is worth another formula.
+// split makes the cut that saves most until there are enough parts, or no cut is worth another formula.
 // Where boundaries jump, a sampled part keeps at least fewest points.
 func (s *survey) split(parts []part, shape fit.EnvelopeOptions, fewest int) []part {
 	parts = s.tileComplete(parts, shape)
@@ -84,7 +84,7 @@ func (s *survey) split(parts []part, shape fit.EnvelopeOptions, fewest int) []pa
 		return c
 	}
 	cuts := lists.Map(parts, findCut)
-	for len(parts) < mostFormulas {
+	for len(parts) < s.mostParts {
 		best := slices.MaxFunc(cuts, func(a, b cut) int { return cmp.Compare(a.gain, b.gain) })
 		if best.gain <= total*leastGain/10 {
 			break
@@ -93,9 +93,7 @@ func (s *survey) split(parts []part, shape fit.EnvelopeOptions, fewest int) []pa
 		parts = slices.Replace(parts, i, i+1, best.halves...)
 		cuts = slices.Replace(cuts, i, i+1, findCut(best.halves[0]), findCut(best.halves[1]))
 	}
-	slices.SortFunc(parts, func(a, b part) int {
-		return cmp.Or(a.domain.Batch[0]-b.domain.Batch[0], a.domain.SeqLen[0]-b.domain.SeqLen[0])
-	})
+	slices.SortFunc(parts, func(a, b part) int { return compareDomains(a.domain, b.domain) })
 	return parts
 }
 
@@ -106,7 +104,7 @@ func (s *survey) canTile(p part) bool { return p.complete() && !s.traits.ExactMo
 func (s *survey) tileComplete(parts []part, shape fit.EnvelopeOptions) (tiled []part) {
 	for _, p := range parts {
 		if s.canTile(p) {
-			tiled = append(tiled, tilePart(p, shape, max(1, mostFormulas/len(parts)))...)
+			tiled = append(tiled, tilePart(p, shape, max(1, s.mostParts/len(parts)))...)
 		} else {
 			tiled = append(tiled, p)
 		}

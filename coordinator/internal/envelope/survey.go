@@ -97,6 +97,8 @@ type survey struct {
 	traits   esmfold.Traits
 	// budget is how many more sizes may be replayed.
 	budget int
+	// mostParts is how many formulas there may be for one target.
+	mostParts int
 	// ran has the points of the sizes that were run.
 	ran map[Size]point
 	// floors are what setFloors has found.
@@ -106,7 +108,7 @@ type survey struct {
 }
 
 func newSurvey(g Group) *survey {
-	s := &survey{Group: g, traits: esmfold.TraitsOf(g.Cell.Workload.Name)}
+	s := &survey{Group: g, traits: esmfold.TraitsOf(g.Cell.Workload.Name), mostParts: mostFormulas}
 	ran := map[Size]point{}
 	for _, at := range slices.Concat(g.Swept, g.Others) {
 		if _, found := ran[at]; !found {
