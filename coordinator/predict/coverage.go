@@ -181,14 +181,6 @@ func (c coverage) openZones(sweep *registry.Sweep) []checkruns.Zone {
 	return nil
 }
 
-// earlierRanges returns the ranges that the group had before its present one, the newest first.
-func (c coverage) earlierRanges() (ranges []formulaset.Sizes) {
-	for _, s := range slices.Backward(c.stages[:len(c.stages)-1]) {
-		ranges = append(ranges, s.sizes)
-	}
-	return ranges
-}
-
 // judge returns how a finished piece was tested, given the counts and the last round of the group's check runs.
 func (c coverage) judge(d proto.Domain, counted proto.Checked) *proto.Checked {
 	switch {

@@ -13,7 +13,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/evidence"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -68,13 +67,7 @@ func (pr *Predictor) fitLimits(ctx context.Context, f plan.Fit, commit func([]pr
 			return err
 		}
 	}
-	in.group.Checked = covered.checked
-	if served := in.view.Coefficients[f.Key]; served.IsFinished() {
-		in.group.Served = formulaset.Set(served.Models).Target(proto.TargetCap)
-	}
-	if in.mayBeMerged() {
-		in.group.Earlier = covered.earlierRanges()
-	}
+	in.group.Vouched = covered.checked
 	formulas := envelope.Fit(in.group)
 	if err := publish(formulas, nil); err != nil || len(formulas) > 0 {
 		return err
@@ -117,20 +110,6 @@ func openInputs(ctx context.Context, fleet *evidence.Fleet, f plan.Fit) (fitInpu
 		}
 	}
 	return in, true
-}
-
-// mayBeMerged reports whether the job has formulas under another driver, torch or version. Those may still have an
-// earlier range, and a merged piece that reaches beyond it is unchecked as a whole.
-func (in fitInputs) mayBeMerged() bool {
-	own := proto.Coefficients{Origin: in.Key.Origin, QuotaKind: in.Key.QuotaKind, Group: in.Group}
-	job := registry.AllVersionsKey(own, true)
-	for key, set := range in.view.Coefficients {
-		sameName := set.Models[0].Group.Workload.Name == in.Group.Workload.Name
-		if key != in.Key && sameName && registry.AllVersionsKey(set.Models[0], true) == job {
-			return true
-		}
-	}
-	return false
 }
 
 // describeLimits returns the formulas as they are stored.
