@@ -35,11 +35,7 @@ margins below that apply, rounded up to 2 MiB. The reserve adds the memory outsi
 
 The kind of evidence for a boundary decides its margin for addresses and for fragmentation.
 The latter is the larger of a share of the boundary and a share of its part that grows with
-the input. A new formula gives each size at least what a quota does.
-
-A formula that is already served stays as long as it is enough, so that pins stay valid. If it
-rests on a sample of sizes, it needs only half of its margin for fragmentation left, and of
-an approximate one a quarter. It goes on listing the margins that it was made with.
+the input. A formula gives each size at least what a quota does.
 
   KIND         ADDRESSES  BOUNDARY  GROWING  MEANING
 `
