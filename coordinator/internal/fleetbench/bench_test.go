@@ -38,7 +38,8 @@ func loadOf(name string) (load, error) {
 	}
 	n, err := strconv.Atoi(name)
 	if err != nil || n < 1000 || n > 100_000 || n%1000 != 0 {
-		const known = "default, article, training, esmfold, or whole thousands of cells up to 100000"
+		const known = "demo, default, article, training, settings, settings-training, esmfold, " +
+			"or whole thousands of cells up to 100000"
 		return load{}, fmt.Errorf("a load is %s, not %q", known, name)
 	}
 	return load{name, `{name: "block:run"}`, 500, n / 1000, 800 * proto.MiB}, nil
@@ -86,10 +87,15 @@ func BenchmarkFleet(b *testing.B) {
 	}
 	var all []load
 	var whole []wholeLoad
+	known := wholeLoads(b)
 	for name := range strings.SplitSeq(*loads, ",") {
-		i := slices.IndexFunc(wholeLoads(), func(l wholeLoad) bool { return l.name == name })
+		if strings.HasPrefix(name, "settings") {
+			compareSettings(b, name)
+			continue
+		}
+		i := slices.IndexFunc(known, func(l wholeLoad) bool { return l.name == name })
 		if i >= 0 {
-			whole = append(whole, wholeLoads()[i])
+			whole = append(whole, known[i])
 			continue
 		}
 		l, err := loadOf(name)

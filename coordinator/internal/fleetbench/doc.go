@@ -3,9 +3,11 @@
 // disk and a folder as trace store. The agents are goroutines that report at once,
 // so it says nothing of real GPUs or agents.
 //
-// The loads "default", "article" and "training" give the whole cost of an ordinary sweep,
-// up to its checked formulas: ESMFold by default and under the article's settings, and a
-// generated training run. Their agents replay each run under its quota.
+// The loads "demo", "default", "article" and "training" give the whole cost of an ordinary sweep,
+// up to its tested formulas: the matrix of make demo, ESMFold by default and under the article's
+// settings, and a generated training run. Their agents replay each run under its quota.
+// "settings" and "settings-training" compare twenty random allocator settings with the default.
+// All of these fail if a formula lies below the exact boundary of a random size.
 //
 // The other loads are large, and their agents report what was predicted.
 // Such a load is "esmfold", 898 cells with the simulator's recordings, where replay is most

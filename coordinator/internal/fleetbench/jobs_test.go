@@ -19,7 +19,7 @@ func playESMFold(t proto.Task) (sim.Trial, error) {
 	return sim.Try(sim.Config{Driver: c.Driver}, runner.Request{
 		Op: runner.OpRun, ID: string(t.ID), Record: t.Kind == proto.TaskRecord,
 		Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params},
-		SeqLen:   c.SeqLen, Batch: c.Batch, Env: c.Env,
+		SeqLen:   c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env,
 		QuotaKind: string(c.QuotaKind), QuotaBytes: int64(t.Quota),
 	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // wholeLimit is how long a sweep and its formulas may take, on an overloaded machine too.
@@ -21,18 +22,30 @@ const wholeLimit = 30 * time.Minute
 
 // wholeLoad is an ordinary sweep, which is measured until its formulas are final.
 type wholeLoad struct {
-	name, workload, axes string
-	play                 job
+	name, matrix string
+	play         job
 }
 
-func wholeLoads() []wholeLoad {
-	const sizes = "seq_len: [128, 256, 384], batch: [1, 2]"
+const (
+	esmfoldSizes  = "seq_len: [128, 256, 384], batch: [1, 2]"
+	trainingSizes = "seq_len: [128, 192, 256, 320, 384], batch: [2, 4]"
+)
+
+func writeMatrix(workload, axes string) string {
+	return fmt.Sprintf("{apiVersion: oomfleet/v1, name: bench, workload: {name: %q}, target: {gpu: %s}, "+
+		"axes: {%s, driver: [%s]}}", workload, gpu, axes, drivers()[0])
+}
+
+func wholeLoads(b *testing.B) []wholeLoad {
+	demo, err := os.ReadFile("../../../deploy/examples/esmfold-small.yaml")
+	must(b, err)
 	const article = `{PYTORCH_CUDA_ALLOC_CONF: "expandable_segments:True,max_split_size_mb:128", ` +
 		`CUBLAS_WORKSPACE_CONFIG: ":4096:8"}`
 	return []wholeLoad{
-		{"default", "esmfold", sizes, playESMFold},
-		{"article", "esmfold", sizes + ", env: [" + article + "]", playESMFold},
-		{"training", "gpt:train", "seq_len: [128, 192, 256, 320, 384], batch: [2, 4]", playTraining},
+		{"demo", string(demo), playESMFold},
+		{"default", writeMatrix("esmfold", esmfoldSizes), playESMFold},
+		{"article", writeMatrix("esmfold", esmfoldSizes+", env: ["+article+"]"), playESMFold},
+		{"training", writeMatrix("gpt:train", trainingSizes), playTraining},
 	}
 }
 
@@ -40,16 +53,18 @@ func wholeLoads() []wholeLoad {
 type wholeCost struct {
 	cells                        int
 	processorSeconds, gpuSeconds float64
+	// waste is the median share by which the formulas for the cap lie above the boundary.
+	waste float64
 }
 
 // compareWholeCosts prints the cost of each load under this build, and under the other if there is one.
 func compareWholeCosts(b *testing.B, loads []wholeLoad) {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "sweep\tbuild\tcells\tprocessor s a cell\tGPU s a cell\tH200s a processor\tto the other\t")
+	fmt.Fprintln(w, "sweep\tbuild\tcells\tprocessor s a cell\tGPU s a cell\tH200s a processor\twaste %\tto the other\t")
 	printRow := func(l wholeLoad, build string, c wholeCost, ratio string) {
 		cells := float64(c.cells)
-		fmt.Fprintf(w, "%s\t%s\t%d\t%.2f\t%.1f\t%.1f\t%s\t\n", l.name, build, c.cells,
-			c.processorSeconds/cells, c.gpuSeconds/cells, c.gpuSeconds/c.processorSeconds, ratio)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%.2f\t%.1f\t%.1f\t%.2f\t%s\t\n", l.name, build, c.cells,
+			c.processorSeconds/cells, c.gpuSeconds/cells, c.gpuSeconds/c.processorSeconds, 100*c.waste, ratio)
 	}
 	for _, l := range loads {
 		this := measureWholeCost(b, l, "this", *fleetctl)
@@ -79,11 +94,9 @@ func measureWholeCost(b *testing.B, l wholeLoad, build, program string) (cost wh
 func (f *fleet) sweepWhole(l wholeLoad) wholeCost {
 	b := f.b
 	before := f.usedSince(usage{})
-	source := fmt.Sprintf("{apiVersion: oomfleet/v1, name: bench, workload: {name: %q}, target: {gpu: %s}, "+
-		"axes: {%s, driver: [%s]}}", l.workload, gpu, l.axes, drivers()[0])
-	reply, err := f.client.Submit(b.Context(), api.Submission{Source: source, Origin: proto.OriginSimulated})
+	reply, err := f.client.Submit(b.Context(), api.Submission{Source: l.matrix, Origin: proto.OriginSimulated})
 	must(b, err)
-	if !within(wholeLimit, time.Second, func() bool { return b.Failed() || f.hasFinalFormulas() }) {
+	if !within(wholeLimit, time.Second, func() bool { return b.Failed() || f.hasFinalFormulas(reply.Matrix.ID) }) {
 		b.Fatalf("no checked formulas after %v", wholeLimit)
 	}
 	f.rest()
@@ -97,11 +110,17 @@ func (f *fleet) sweepWhole(l wholeLoad) wholeCost {
 		cells:            reply.New,
 		processorSeconds: (used.coordinator + used.queue).Seconds(),
 		gpuSeconds:       time.Duration(f.agents.busy.Load()).Seconds(),
+		waste:            f.measureWaste(l.play),
 	}
 }
 
-// hasFinalFormulas reports whether there are formulas for the reserve, which are checked and no drafts.
-func (f *fleet) hasFinalFormulas() bool {
+// hasFinalFormulas reports whether a sweep has ended with formulas for the reserve, which are tested and no drafts.
+func (f *fleet) hasFinalFormulas(sweep proto.MatrixID) bool {
+	report, err := f.client.Sweep(f.b.Context(), sweep)
+	must(f.b, err)
+	if report.State != registry.SweepSettled || len(report.Missing) > 0 {
+		return false
+	}
 	query := url.Values{"origin": {"simulated"}, "target": {proto.TargetReserve}}
 	list, err := f.client.Coefficients(f.b.Context(), query)
 	if err != nil { // there are none yet
