@@ -5,9 +5,9 @@
 // the budget allows it. Otherwise each size of a sample stands for its neighbours, which is a weaker kind of
 // evidence. The range is then split where that saves most memory.
 //
-// Start reading at Fit. range.go finds the range, boxes.go keeps its shape simple, survey.go finds the boundaries in
-// it, and split.go the domains.
-// tiling.go chooses the domains where every size is known, and floor.go keeps the search for a boundary short.
+// Start reading at Fit. range.go finds the range, and boxes.go keeps its shape simple. survey.go finds the boundaries
+// in it, and floor.go keeps each search short. split.go chooses the domains, or tiling.go where every size is known.
+// needs.go picks the sizes whose exact needs go with each formula.
 package envelope
 
 import (
@@ -79,6 +79,15 @@ type Formula struct {
 	MissShare float64
 	// Draft is that of the group.
 	Draft bool
+	// Needs says what some sizes of the domain need, sorted by batch size and length. It has those that were run, and
+	// those that lie closest to the formula. Only a formula for the cap has any.
+	Needs []Point
+}
+
+// Point is a size with what Find returned for it, without a floor and without screening.
+type Point struct {
+	Size
+	Evidence sizing.Evidence
 }
 
 // Fit returns the formulas for the cap, then those for the reserve. The same group always gets the same formulas.
@@ -100,17 +109,22 @@ func Fit(g Group) []Formula {
 	s.screens = false // the sizes that climb tries are the likeliest to need more
 	parts = slices.DeleteFunc(parts, func(p part) bool { return len(p.points) == 0 })
 
+	for i := range parts {
+		if s.kindOfUnseen(parts[i]) > sizing.Smooth && !g.Draft {
+			s.climb(&parts[i], shape)
+		}
+	}
+	s.makeClosestExact(parts, shape)
+
 	var caps []Formula
 	var context proto.Bytes
 	for _, p := range parts {
-		if s.kindOfUnseen(p) > sizing.Smooth && !g.Draft {
-			s.climb(&p, shape)
-		}
 		f, outside := s.fitCap(p, shape)
 		caps = append(caps, f)
 		context = max(context, outside)
 	}
 	caps = s.separateFittingCells(caps, context, shape)
+	s.addNeeds(caps, parts)
 	return s.addReserves(caps, context)
 }
 
@@ -127,6 +141,7 @@ func (s *survey) addReserves(caps []Formula, context proto.Bytes) []Formula {
 		if context > 0 {
 			reserve := caps[i]
 			reserve.Target = proto.TargetReserve
+			reserve.Needs = nil
 			reserve.Terms = slices.Insert(slices.Clone(reserve.Terms), 1, constant("context", float64(context)))
 			reserves = append(reserves, reserve)
 		}

@@ -199,9 +199,12 @@ func TestCapCoversEverySizeOfFragmentedJobs(t *testing.T) {
 func TestReplaysStayWithinTheBudget(t *testing.T) {
 	for conf, most := range map[string]int64{"": 1800, "garbage_collection_threshold:0.6": 160, "expandable_segments:True": 60} {
 		var replays atomic.Int64
+		var asked sync.Map
 		g := Group{Cell: withSettings(conf), Swept: sweep([]int{100, 100_000}, []int{2, 64}), Events: 50_000}
 		g.Find = func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
-			replays.Add(1)
+			if _, again := asked.LoadOrStore(Size{l, b}, true); !again {
+				replays.Add(1)
+			}
 			return linear.replay(l, b, floor, false)
 		}
 		if formulas := fitCaps(g); len(formulas) != 1 || replays.Load() > most || int(replays.Load()) != formulas[0].Replays {

@@ -50,6 +50,8 @@ type point struct {
 	// boundary is the allocator's part of the need, and cap is the quota's.
 	boundary, cap proto.Bytes
 	replayed      bool
+	// exact says that the size was asked for without a floor and without screening.
+	exact bool
 }
 
 func (pt point) isEstimate() bool { return !pt.replayed && pt.evidence.Kind >= sizing.Approximate }
@@ -309,7 +311,7 @@ func (s *survey) climb(p *part, shape fit.EnvelopeOptions) {
 
 func (s *survey) addPoints(p *part, sizes []Size) {
 	slices.SortFunc(sizes, compareSizes)
-	p.points = append(p.points, slices.DeleteFunc(s.findAll(sizes), func(pt point) bool { return pt.boundary <= 0 })...)
+	p.points = append(p.points, slices.DeleteFunc(s.findAll(sizes, s.find), func(pt point) bool { return pt.boundary <= 0 })...)
 }
 
 // pick returns the value of a range that the fractional part of x stands for.
@@ -319,7 +321,7 @@ func pick(r proto.Range, x float64) int {
 }
 
 // findAll returns the points of the sizes, in their order. A panic in a worker is raised again in the caller, who may recover.
-func (s *survey) findAll(sizes []Size) []point {
+func (s *survey) findAll(sizes []Size, find func(Size) point) []point {
 	points := make([]point, len(sizes))
 	var workers sync.WaitGroup
 	var next atomic.Int64
@@ -332,7 +334,7 @@ func (s *survey) findAll(sizes []Size) []point {
 				}
 			}()
 			for i := int(next.Add(1)) - 1; i < len(sizes) && panicked.Load() == nil && !s.stopped(); i = int(next.Add(1)) - 1 {
-				points[i] = s.find(sizes[i])
+				points[i] = find(sizes[i])
 			}
 		})
 	}
@@ -345,12 +347,14 @@ func (s *survey) findAll(sizes []Size) []point {
 
 func (s *survey) find(at Size) point { return s.findAbove(at, s.floorAt(at), s.screens) }
 
+func (s *survey) findExact(at Size) point { return s.findAbove(at, 0, false) }
+
 // findAbove returns a size's point. Group.Find explains floor and screen.
 func (s *survey) findAbove(at Size, floor proto.Bytes, screen bool) point {
 	if pt, found := s.ran[at]; found {
 		return pt
 	}
-	pt := point{Size: at}
+	pt := point{Size: at, exact: floor == 0 && !screen}
 	pt.evidence, pt.replayed = s.Find(at.SeqLen, at.Batch, floor, screen)
 	if pt.evidence.Boundary > 0 {
 		sized := sizing.Size(pt.evidence, cards.Card{})
