@@ -35,7 +35,8 @@
 // A replay notes its comparisons with the limit, and so answers for the whole interval of quotas that decide them
 // alike. The next replay starts just below, from a checkpoint before the first comparison that changes (sweeper.go,
 // forks.go). Each distinct path is thus replayed once. With max_split_size_mb there are hundreds, and with expandable
-// segments too there are thousands, but most of those can be proven to pass without a replay (safe.go).
+// segments or garbage collection too there are thousands, but many of those can be proven to pass without a replay
+// (safe.go, garbage.go).
 // Where addresses broke a tie, the whole sweep is repeated under the other layouts; replaying only the quotas at the
 // edges would be quicker, but miss fail bands. A job whose steps all differ in size has hundreds of paths that share
 // little. [Program.Search] bounds the work on it, and says which quotas it left out.

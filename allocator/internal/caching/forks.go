@@ -10,10 +10,10 @@ type forks struct {
 	steps       int // ops executed so far
 	run         *replay
 	checkpoints []*replay
-	spare       []*replay // memory of dropped checkpoints
-	decided     bool      // by addresses, on some path
-	raised      int64     // requests above the floor that set a new high; each starts a path
-	safeLimit   int64     // no higher limit needs a replay; 0 before the first checkpoint
+	spare       []*replay  // memory of dropped checkpoints
+	decided     bool       // by addresses, on some path
+	raised      int64      // requests above the floor that set a new high; each starts a path
+	proven      safeLimits // 0 before the first checkpoint
 }
 
 const (
@@ -49,7 +49,7 @@ func (s *forks) replay(limit int64) ReplayResult {
 func (s *forks) checkpoint() {
 	a, at := s.run.a, s.run.at
 	g := &a.gate
-	if s.safeLimit > 0 && g.passed > s.safeLimit {
+	if s.proven.settled > 0 && g.passed > s.proven.settled {
 		return
 	}
 	size := a.set.round(s.run.request(&s.p.ops[at]))
@@ -77,8 +77,8 @@ func (s *forks) checkpoint() {
 		}
 		c.a.calls[pool]--
 	}
-	if s.safeLimit == 0 {
-		s.safeLimit = s.findSafeLimit(c)
+	if s.proven.settled == 0 {
+		s.proven = s.findSafeLimits(c)
 	}
 }
 

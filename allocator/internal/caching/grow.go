@@ -105,35 +105,37 @@ func (a *Allocator) giveBack(list []int32) {
 
 // hasGarbage reports whether the large pools cache a whole segment. Without one the threshold decides nothing, so
 // it must not be noted in the gate: each segment of a model's weights would start another path of a sweep.
-func (a *Allocator) hasGarbage() bool {
+func (a *Allocator) hasGarbage() bool { return len(a.listGarbage()) > 0 }
+
+// listGarbage returns the whole segments that the large pools cache, in a list that the next one overwrites.
+func (a *Allocator) listGarbage() []int32 {
+	list := a.scratch[:0]
+	// No segment of a large pool is smaller, and most free blocks are.
+	smallest := binOf(min(minLarge, a.set.largeSegment()))
 	for _, st := range a.streams.order {
-		// No segment of a large pool is smaller, and most free blocks are.
-		smallest := binOf(min(minLarge, a.set.largeSegment()))
 		for id := a.sets[2*st+1].firstFrom(int(smallest)); id != none; id = a.following(id) {
 			a.walked++
 			if a.blocks[id].whole() {
-				return true
+				list = append(list, id)
 			}
 		}
 	}
-	return false
+	a.scratch = list
+	return list
 }
 
 // collect is garbage collection: of the unsplit cached blocks of the large
 // pools, those at or above the average age go until reserved bytes are down to
 // the threshold's share of the cap. A pass that has begun is finished.
 func (a *Allocator) collect() {
-	if !a.hasGarbage() || a.gate.resting(a.stats.Reserved) {
+	list := a.listGarbage()
+	if len(list) == 0 || a.gate.resting(a.stats.Reserved) {
 		return
 	}
-	list := a.listCached(1, a.scratch[:0])
-	a.scratch = list
-	var ages, count int64
+	var ages int64
+	count := len(list)
 	for _, id := range list {
-		if b := &a.blocks[id]; !b.split() {
-			ages += int64(a.calls[1] - b.gcBase)
-			count++
-		}
+		ages += int64(a.calls[1] - a.blocks[id].gcBase)
 	}
 	for freed := true; freed && count > 0 && !a.gate.resting(a.stats.Reserved); {
 		freed = false
@@ -141,7 +143,7 @@ func (a *Allocator) collect() {
 		average := float64(ages) / float64(count)
 		for i, id := range list {
 			b := &a.blocks[id]
-			if id == none || !b.whole() || float64(a.calls[1]-b.gcBase) < average {
+			if id == none || float64(a.calls[1]-b.gcBase) < average {
 				continue
 			}
 			ages -= int64(a.calls[1] - b.gcBase)

@@ -18,9 +18,11 @@ var ErrTooMuchWork = errors.New("the trace is too complex to analyze")
 // what lies there (lists, copies) is counted where it is done, once it is long.
 type meter struct {
 	work int64
-	most int64       // 0 is no bound
-	stop func() bool // asked every lookEvery steps; may be nil
-	next int64       // work at which it is asked
+	// earlier is the work before the last call of resume.
+	earlier int64
+	most    int64       // 0 is no bound
+	stop    func() bool // asked every lookEvery steps; may be nil
+	next    int64       // work at which it is asked
 	// every is how many steps lie between looks at most and stop; 0 is lookEvery.
 	every int64
 	err   error // why the work has to end
@@ -65,6 +67,11 @@ func (m *meter) look() {
 	case m.most > 0 && m.work > m.most:
 		m.err = ErrTooMuchWork
 	}
+}
+
+// resume lets the work go on after it has passed its bound. It counts from 0 again, up to a new bound.
+func (m *meter) resume(most int64) {
+	*m = meter{earlier: m.earlier + m.work, most: most, stop: m.stop}
 }
 
 // gaveUp is why the work ended, with what it was for.

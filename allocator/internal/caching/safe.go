@@ -2,22 +2,52 @@ package caching
 
 import "slices"
 
-// findSafeLimit returns a limit from which on the program is proven to pass, or noQuota if there is no proof.
-// shared is a checkpoint of the replay without a limit.
+// safeLimits are limits from which on something is proven for every replay. Without a proof they are noQuota.
+type safeLimits struct {
+	// passes is for the program passing.
+	passes int64
+	// settled is for all that the sweep reports. Between the two, the search for NoRetry has to go on.
+	settled int64
+}
+
+// findSafeLimits proves what it can from shared, a checkpoint of the replay without a limit.
 //
-// With expandable segments and max_split_size_mb the cache grows until it meets any limit, so nearly every quota has
-// a path of its own. But a request fails only after a flush, which unmaps every page that no live block touches. All
-// high limits share the path up to the checkpoint, so the pages of the blocks before it are known. Each later block
-// is charged the most pages that it could touch, wherever it lies.
-func (b *sweeps) findSafeLimit(shared *replay) int64 {
-	settings := &b.o.Settings
-	fillsAnyCap := settings.Expandable && settings.MaxSplit > 0
-	alwaysFlushes := !settings.NoRetry && !slices.ContainsFunc(b.p.streams, Lane.Private)
-	if !b.o.SkipSafe || !fillsAnyCap || !alwaysFlushes {
-		return noQuota
+// With max_split_size_mb the cache grows far beyond what the job needs, and with garbage collection much higher caps
+// still change what it holds. So there are hundreds or thousands of paths. But a request fails only after a flush,
+// which leaves just the pages or segments that live blocks touch. All high limits share the path up to the checkpoint,
+// so that is known for the blocks before it. Each later block is charged the most that it could hold, wherever it lies.
+func (b *sweeps) findSafeLimits(shared *replay) safeLimits {
+	a := shared.a
+	hasManyPaths := a.set.MaxSplit > 0 || a.ages
+	alwaysFlushes := !a.set.NoRetry && !slices.ContainsFunc(b.p.streams, Lane.Private)
+	if !b.o.SkipSafe || !hasManyPaths || !alwaysFlushes {
+		return safeLimits{noQuota, noQuota}
 	}
 	b.meter.spend(len(b.p.ops))
-	return max(shared.a.gate.passed, shared.mostAfterFlush())
+	if a.set.Expandable { // the cache fills any cap, so all of these limits retry
+		passes := max(a.gate.passed, shared.mostAfterFlush())
+		return safeLimits{passes, passes}
+	}
+	most, largestAsk := shared.mostWithoutGarbage()
+	safe := safeLimits{passes: max(a.gate.passed, most), settled: noQuota}
+	if a.ages {
+		// A collection ends at the threshold or with no garbage left. No retry follows if the request fits either way.
+		threshold := a.set.GCThreshold
+		safe.passes = max(safe.passes, divideUp(a.gate.idle, threshold))
+		safe.settled = max(safe.passes, divideUp(largestAsk, 1-threshold))
+	}
+	if b.o.BoundaryOnly {
+		safe.settled = safe.passes
+	}
+	return safe
+}
+
+// divideUp returns a little more than bytes divided by a share, and at most noQuota.
+func divideUp(bytes int64, share float64) int64 {
+	if share <= 0 {
+		return noQuota
+	}
+	return int64(min(float64(bytes)/share+RoundLarge, float64(noQuota)))
 }
 
 // mostAfterFlush returns an upper bound of what any later request needs in all, once the cache has been flushed.

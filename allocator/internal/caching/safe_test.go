@@ -13,7 +13,7 @@ func describeEdges(r SweepResult) string {
 }
 
 func TestSkippingSafeQuotasChangesNoEdge(t *testing.T) {
-	shortened := 0
+	shortened := map[bool]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		var events []Event
 		if rapid.Bool().Draw(t, "loop") {
@@ -30,8 +30,10 @@ func TestSkippingSafeQuotasChangesNoEdge(t *testing.T) {
 		}
 		p.synthetic = true // a loop has made-up addresses
 		o := SweepOptions{Settings: drawSettings(t), Ceiling: drawMiB(t, "ceiling", 0, 300, 700)}
-		o.Settings.Expandable = true
-		o.Settings.MaxSplit = drawMiB(t, "max split", 20, 32)
+		if o.Settings.GCThreshold == 0 || o.Settings.Expandable {
+			o.Settings.MaxSplit = drawMiB(t, "max split", 20, 21, 32)
+		}
+		o.Settings.MaxNonSplit = drawMiB(t, "max non-split", 0, 24, 64)
 		if rapid.Bool().Draw(t, "device") {
 			o.Kind = SweepDevice
 			o.Overhead = drawMiB(t, "overhead", 0, 3)
@@ -44,21 +46,28 @@ func TestSkippingSafeQuotasChangesNoEdge(t *testing.T) {
 		if err := errors.Join(errAll, errSafe, errSampled); err != nil {
 			t.Fatal(err)
 		}
+		if !o.Settings.Expandable { // a sample gives only an upper bound
+			sampled.NoRetry = min(sampled.NoRetry, want.NoRetry)
+		}
 		for _, r := range []SweepResult{got, sampled.SweepResult} {
 			if describeEdges(r) != describeEdges(want) {
 				t.Fatalf("got %s, want %s", describeEdges(r), describeEdges(want))
 			}
 		}
+		o.BoundaryOnly = true
+		if quick, err := p.Sweep(o); err != nil || quick.Boundary != want.Boundary {
+			t.Fatalf("the boundary alone is %d (%v), want %d", quick.Boundary, err, want.Boundary)
+		}
 		if got.Replays < want.Replays {
-			shortened++
+			shortened[o.Settings.Expandable]++
 		}
 	})
-	if shortened == 0 {
-		t.Error("no quota was ever skipped")
+	if len(shortened) < 2 {
+		t.Errorf("quotas were skipped in %v sweeps, want some with and some without expandable segments", shortened)
 	}
 }
 
-// The boundaries are those of sweeps that skipped nothing, and took 9,604, 271 and 180 replays.
+// The boundaries are those of sweeps that skipped nothing, and took up to 9,604 replays.
 func TestCostlySettingsTakeFewReplays(t *testing.T) {
 	p := compileFile(t, traceDir+"/L384_B1.parquet")
 	for _, c := range []struct {
@@ -68,6 +77,7 @@ func TestCostlySettingsTakeFewReplays(t *testing.T) {
 	}{
 		{Settings{Expandable: true, MaxSplit: 128 * mib}, 10656 * mib, 150},
 		{Settings{GCThreshold: 0.6}, 10844 * mib, 100},
+		{Settings{GCThreshold: 0.6, MaxSplit: 64 * mib}, 10742 * mib, 10},
 		{Settings{GCThreshold: 0.6, Expandable: true}, 10602 * mib, 30},
 	} {
 		r, err := p.Sweep(SweepOptions{Settings: c.settings, OneLayout: true, SkipSafe: true})

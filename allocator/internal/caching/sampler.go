@@ -154,7 +154,7 @@ func (s *sampler) summarize() {
 // boundary or one step below it.
 func (s *sweeper) edgeDependsOnLayout() bool {
 	for _, layout := range otherLayouts {
-		other := forks{sweeps: s.sweeps, layout: layout, decided: true, safeLimit: noQuota}
+		other := forks{sweeps: s.sweeps, layout: layout, decided: true, proven: safeLimits{noQuota, noQuota}}
 		limit := s.result.Boundary - s.overhead()
 		if other.replay(limit).OOM || limit-s.o.Step >= max(s.least, 1) && !other.replay(limit-s.o.Step).OOM {
 			return true

@@ -79,7 +79,7 @@ func (b *sweeps) search(budget Budget) (SearchResult, error) {
 	if !errors.Is(err, ErrTooMuchWork) && !errors.Is(err, ErrTooManyReplays) {
 		return full, err
 	}
-	b.meter = &meter{most: most, stop: b.o.Stop}
+	b.meter.resume(most)
 	if hasWalked { // only the other layouts took too long
 		return s.conclude(nil)
 	}

@@ -3,6 +3,7 @@ package caching
 import (
 	"cmp"
 	"hash/maphash"
+	"iter"
 	"maps"
 	"math/bits"
 	"slices"
@@ -178,4 +179,30 @@ func carried(turn []op) []int32 {
 		seen[o.slot] = true
 	}
 	return out
+}
+
+// distinctOps yields the ops from an index on, but only the first whole turns of each stretch. The blocks that live
+// during the last of those all stem from turns that had seen every size, so later turns add nothing.
+func (p *Program) distinctOps(from int) iter.Seq[*op] {
+	return func(yield func(*op) bool) {
+		const turns = 3
+		next := from
+		for _, s := range p.repeated {
+			begun := (max(0, next-s.start) + s.period - 1) / s.period
+			if begun+turns >= s.turns {
+				continue
+			}
+			for ; next < s.start+(begun+turns)*s.period; next++ {
+				if !yield(&p.ops[next]) {
+					return
+				}
+			}
+			next = s.end()
+		}
+		for ; next < len(p.ops); next++ {
+			if !yield(&p.ops[next]) {
+				return
+			}
+		}
+	}
 }

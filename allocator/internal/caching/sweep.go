@@ -53,9 +53,11 @@ func (p *Program) Sweep(o SweepOptions) (SweepResult, error) {
 
 // searchEachRule runs the self-check, and then a search under each tie rule; see searchWorstRule.
 func (p *Program) searchEachRule(o SweepOptions, search func(*sweeps) (SearchResult, error)) (SearchResult, error) {
-	return searchWorstRule(o, func(o SweepOptions) (r SearchResult, err error) {
+	var steps int64
+	worst, err := searchWorstRule(o, func(o SweepOptions) (r SearchResult, err error) {
 		m := &meter{most: cmp.Or(o.MaxWork, maxWork), stop: o.Stop}
-		check, steps := p.selfCheck(o.Recorded, m)
+		defer func() { steps += m.earlier + m.work }()
+		check, checkSteps := p.selfCheck(o.Recorded, m)
 		switch {
 		case m.over():
 			return r, m.gaveUp("to check the recording")
@@ -67,8 +69,10 @@ func (p *Program) searchEachRule(o SweepOptions, search func(*sweeps) (SearchRes
 		case o.Settings.ZeroFraction:
 			return r, ErrUncapped
 		}
-		return search(&sweeps{p: p, o: &o, least: p.lowest(&o), checkSteps: steps, meter: m})
+		return search(&sweeps{p: p, o: &o, least: p.lowest(&o), checkSteps: checkSteps, meter: m})
 	})
+	worst.Work = steps / opSteps
+	return worst, err
 }
 
 // sweeps are the sweeps of one program under all layouts.

@@ -42,6 +42,11 @@ func (b *sweeps) sweeper(layout Layout) *sweeper {
 // quotaUp is the smallest quota on the grid whose limit is at least limit.
 func (s *sweeper) quotaUp(limit int64) int64 { return upTo(limit+s.overhead(), s.o.Step) }
 
+// quotaAboveFloor is quotaUp, or the lowest quota to look at if that is higher.
+func (s *sweeper) quotaAboveFloor(limit int64) int64 {
+	return max(s.quotaUp(limit), upTo(s.floor, s.o.Step))
+}
+
 func (s *sweeper) overhead() int64 {
 	if s.o.Kind == SweepDevice {
 		return s.o.Overhead
@@ -59,11 +64,11 @@ func (s *sweeper) begin() error {
 		return ErrUncapped
 	}
 	s.top = s.lowest(noQuota)
-	s.safeLimit = cmp.Or(s.safeLimit, noQuota)
+	s.proven = cmp.Or(s.proven, safeLimits{noQuota, noQuota})
 	if s.o.Headroom > 0 && s.run.a.ages {
-		s.safeLimit = int64((1 + s.o.Headroom) * float64(first.PeakReserved))
+		s.proven.settled = min(s.proven.settled, int64((1+s.o.Headroom)*float64(first.PeakReserved)))
 	}
-	s.safe = max(s.quotaUp(s.safeLimit), upTo(s.floor, s.o.Step))
+	s.safe = s.quotaAboveFloor(s.proven.settled)
 	s.result.NoRetry = s.top
 	s.result.Uncapped = first
 	return nil
@@ -98,6 +103,9 @@ func (s *sweeper) walk() error {
 			break
 		}
 		quota = low - s.o.Step
+		if s.retried { // NoRetry is known now
+			quota = min(quota, s.quotaAboveFloor(s.proven.passes))
+		}
 	}
 	s.finish(top)
 	s.differs = s.differs || s.against != nil && s.result.NoRetry != s.against.NoRetry

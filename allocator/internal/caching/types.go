@@ -156,6 +156,7 @@ type SweepOptions struct {
 	// Floor, if not 0, is a quota below which none is looked at. A Boundary above it is exact.
 	Floor int64
 	// BoundaryOnly ends a Sweep at the highest quota that fails, so LowestPass and FailBands are not known.
+	// With SkipSafe, NoRetry is not known either.
 	BoundaryOnly bool
 	// SkipSafe leaves out high quotas that are proven to pass, and changes no edge. Map joins them into
 	// one interval, whose Retries and PeakReserved are not those of each quota.
@@ -194,6 +195,9 @@ type SweepResult struct {
 	// Steps is how many allocations and frees were executed for it in all, the
 	// self-check included.
 	Steps int
+	// Work is what the whole search cost under all tie rules and layouts, in events. It counts each allocation and
+	// free that was executed, and as many as take the time of its copies and scans. It is the same on every machine.
+	Work int64
 	// LayoutSensitive is whether the map depends on the addresses that the
 	// driver hands out (ties between equal segments).
 	LayoutSensitive bool
