@@ -13,8 +13,8 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -159,26 +159,28 @@ func ask(a quota.Adviser, model string, length int) (s sized) {
 	if r, err := a.ReplicasOn(q, 0); err == nil {
 		s.quota, s.replicas, s.quotaNames = r.At.Card, r.Replicas, strings.Join(r.At.NotCovered, "\n")
 	}
-	var family []formulaset.Set
-	for _, key := range a.View.GroupKeys() {
-		if set := a.View.Coefficients[key]; set != nil && set.Models[0].Group.GPU == model {
-			family = append(family, a.Formulas(set))
-		}
-	}
-	if len(family) == 0 {
+	book := revision.Open(a.View, a.Index)
+	query := revision.Query{Drivers: a.ListDrivers([]string{quota.AllDrivers}, proto.OriginSimulated, model)}
+	query.Groups = lists.Keep(a.View.GroupKeys(), func(key registry.GroupKey) bool {
+		set := a.View.Coefficients[key]
+		return set != nil && set.Models[0].Group.GPU == model
+	})
+	if len(query.Groups) == 0 {
 		return s
 	}
-	drivers := a.ListDrivers([]string{quota.AllDrivers}, proto.OriginSimulated, model)
-	book := revision.Open(a.View, a.Index)
-	book.Library, book.Agents = evidence.Library(a.Library), a.Agents
-	merged, _ := book.MergeDrivers(family, drivers)
-	for _, c := range merged.Target(proto.TargetReserve) {
+	merged := book.Read(query)
+	for _, c := range merged.Set.Target(proto.TargetReserve) {
 		if c.Domain.Contains(length, 1) {
 			s.formula = c.Bytes(length, 1)
-			s.formulaNames = strings.Join(book.FindGaps(family, drivers).Warnings(), "\n")
+			s.formulaNames = nameGaps(book, merged, query, c)
 		}
 	}
 	return s
+}
+
+// nameGaps returns the warnings of the GPUs that one piece of a formula does not cover.
+func nameGaps(book revision.Book, a revision.Answer, q revision.Query, c proto.Coefficients) string {
+	return strings.Join(lift.NewGapFinder(book.Fleet, a.Groups, q.Drivers).Find(c).Warnings().Messages(), "\n")
 }
 
 func (h *history) failf(format string, args ...any) {
@@ -222,8 +224,8 @@ func (h *history) wantPinsKept(pins pinLog) {
 		if len(a.Newest) == 0 { // it is lost, or says that it was withdrawn
 			continue
 		}
-		named := strings.Join(book.FindGaps(a.Family, q.Drivers).Warnings(), "\n")
 		for _, c := range a.Set.Target(proto.TargetReserve) {
+			named := nameGaps(book, a, q, c)
 			for _, g := range h.gpus {
 				length := c.Domain.SeqLen[1]
 				need := h.needOf(g, length)

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
+	"github.com/oomfleet/oomfleet/internal/advice/lift"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -64,16 +65,20 @@ func (t *revisionTerm) store(ctx context.Context, view registry.View, auditDue b
 	return nil
 }
 
-// findExceeded returns the groups whose fit is too low for a record that has changed since the last look.
+// findExceeded returns the groups whose fit is too low, among those of the jobs that have had a run since the last look.
 func (t *revisionTerm) findExceeded(view registry.View) map[registry.GroupKey]bool {
-	groups := map[registry.GroupKey]bool{}
-	for _, rec := range view.Records.Since(t.records) {
-		if rec == nil || rec.ProvenNeed() == 0 {
-			continue
+	hasRun := map[[3]string]bool{}
+	for before, rec := range view.Records.Since(t.records) {
+		if rec != nil && (before == nil || len(before.Runs) != len(rec.Runs)) {
+			hasRun[[3]string{rec.Cell.Workload.Name, rec.Cell.GPU, rec.Cell.Driver}] = true
 		}
-		set := view.Coefficients[registry.GroupOf(rec)]
-		if set != nil && slices.ContainsFunc(set.Models, rec.Exceeds) {
-			groups[set.Key] = true
+	}
+	book := revision.Open(view, &t.index)
+	groups := map[registry.GroupKey]bool{}
+	for key, fit := range view.Coefficients {
+		g := fit.Models[0].Group
+		if hasRun[[3]string{g.Workload.Name, g.GPU, g.Driver}] && lift.Open(book.Fleet, fit).IsTooLow() {
+			groups[key] = true
 		}
 	}
 	return groups

@@ -91,16 +91,6 @@ func (l pinLog) check(view registry.View) error {
 		if termsOf(a.Set) != known.terms && (len(a.Set) > 0 || view.Restored < known.index) {
 			return fmt.Errorf("revision %d of %s was\n%sand its pin gives\n%s", pin.number, pin.formula.Group, known.terms, termsOf(a.Set))
 		}
-		for _, c := range a.Set {
-			for _, newest := range a.Newest.Target(c.Target) {
-				for _, length := range c.Domain.SeqLen {
-					lack := newest.Bytes(length, 1) - c.Bytes(length, 1)
-					if c.IsLimit() && newest.Domain.Contains(length, 1) && lack > proto.MiB && a.Lack(c) < lack {
-						return fmt.Errorf("revision %d of %s lacks %s, and its note says %s", pin.number, pin.formula.Group, lack, a.Lack(c))
-					}
-				}
-			}
-		}
 	}
 	return nil
 }

@@ -97,17 +97,26 @@ type Client struct {
 // answer holds the fields of a list of coefficients and those of a refusal.
 type answer struct {
 	stamp
-	Coefficients []struct {
-		Formula
-		Piece
-	}
-	Missing    []struct{ Message string }
-	Message    string
-	TooLow     []TooLow `json:"too_low"`
-	NotCovered []string `json:"not_covered"`
-	Notes      []string
+	Coefficients []item
+	Reasons      []Reason
+	Missing      []struct{ Message string }
+	Message      string
+	TooLow       []TooLow `json:"too_low"`
+	NotCovered   []string `json:"not_covered"`
+	Notes        []string
 
 	NotCoveredGPUs []UncoveredGPU `json:"not_covered_gpus"`
+}
+
+// item is one piece, with the fields of its formula.
+type item struct {
+	Formula
+	piece Piece
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (i *item) UnmarshalJSON(text []byte) error {
+	return errors.Join(json.Unmarshal(text, &i.Formula), json.Unmarshal(text, &i.piece))
 }
 
 // reply is what one coordinator's registry has for a query: a formula, or why there is none.
@@ -160,7 +169,8 @@ func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 func (c Client) warn(ctx context.Context, f Formula, a answer, strict bool) (Formula, error) {
 	f.Warnings = a.Notes
 	f.AgeSeconds = a.AgeSeconds
-	if a.isOld() {
+	isStale := func(reason Reason) bool { return reason.Code == "stale" } // the notes then say so already
+	if a.isOld() && !slices.ContainsFunc(a.Reasons, isStale) {
 		f.Warnings = append(f.Warnings, a.describeAge())
 	}
 	f.NotCovered = a.NotCovered
@@ -168,6 +178,7 @@ func (c Client) warn(ctx context.Context, f Formula, a answer, strict bool) (For
 	if i := slices.IndexFunc(a.TooLow, func(low TooLow) bool { return slices.ContainsFunc(f.Pieces, low.isAbout) }); i >= 0 {
 		f.TooLow = &a.TooLow[i]
 	}
+	f = f.withTrust(a)
 	mayBeTooLow := f.TooLow != nil || len(f.NotCovered) > 0 || a.isOld()
 	if strict && mayBeTooLow {
 		return Formula{}, fmt.Errorf("%w: %s", ErrTooLow, strings.Join(f.Warnings, "; "))
@@ -270,7 +281,7 @@ func (a answer) pick(q Query) (f Formula, err error) {
 		case f.Origin != item.Origin || !reflect.DeepEqual(f.Group, item.Group):
 			return Formula{}, fmt.Errorf("%w: choose between %s", ErrAmbiguous, describeDifferences(f, item.Formula))
 		}
-		f.Pieces = append(f.Pieces, item.Piece)
+		f.Pieces = append(f.Pieces, item.piece)
 	}
 	switch {
 	case f.Pieces != nil:

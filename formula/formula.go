@@ -72,6 +72,9 @@ type Piece struct {
 	Domain  Domain   `json:"domain"`
 	Checked Checked  `json:"checked"`
 	Notes   []string `json:"notes,omitempty"`
+	// Trusted says whether a job in the domain can rely on the piece. If not, Reasons says why.
+	Trusted bool     `json:"trusted"`
+	Reasons []Reason `json:"reasons,omitempty"`
 }
 
 // Formula is one revision of one target of a group. It can be stored as JSON.
@@ -81,6 +84,9 @@ type Formula struct {
 	Origin   string `json:"origin"`
 	Target   string `json:"target"`
 	Revision int    `json:"revision"`
+	// Trusted says whether every piece is, and Reasons has those of all pieces. A peak is never trusted.
+	Trusted bool     `json:"trusted"`
+	Reasons []Reason `json:"reasons,omitempty"`
 	// Pieces have domains that do not overlap.
 	Pieces []Piece `json:"pieces"`
 	// Split is the fit of weights, fixed overhead and activations. It is nil if that misses a size by more than 2 %,
@@ -88,7 +94,7 @@ type Formula struct {
 	Split *Split `json:"split,omitempty"`
 	// AgeSeconds is how far the coordinator may have been behind its leader when the formula was fetched.
 	AgeSeconds float64 `json:"age_seconds,omitempty"`
-	// TooLow is set if the formula was pinned, and the fleet has come to give a higher one.
+	// TooLow is set if the formula was pinned, and one of its sizes is known to need more.
 	TooLow *TooLow `json:"too_low,omitempty"`
 	// NotCovered has sentences that name the GPUs on which the formula may be too low.
 	NotCovered []string `json:"not_covered,omitempty"`

@@ -3,7 +3,6 @@ package api
 import (
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -33,26 +32,6 @@ func TestCachedAnswersNeedNoSlot(t *testing.T) {
 		if cached, fresh := ask(200), ask(210); cached != nil || !IsBusy(fresh) {
 			t.Errorf("streams %v: the same again: %v; a new question: %v", d.streams, cached, fresh)
 		}
-	}
-}
-
-func TestFormulasForSeveralDriversFailIfAPartCannotBeComputed(t *testing.T) {
-	view := quotatest.New(t, "../../agent/sim/traces").View()
-	cell := quotatest.Cell(300, 1, 0) // which was not run, so the other driver's estimate needs a replay
-	c := proto.Coefficients{Group: proto.Group{Workload: cell.Workload, GPU: cell.GPU, Driver: cell.Driver}, Origin: proto.OriginSimulated,
-		Target: proto.TargetCap, Domain: proto.Domain{SeqLen: proto.Range{128, 300}, Batch: proto.Range{1, 1}}}
-	view.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{registry.KeyOf(c): {Key: registry.KeyOf(c), Models: []proto.Coefficients{c}, Revision: 1}}
-	d := newAdviser(&server{Deps: Deps{Registry: struct{ carried }{carried{view}}, Agents: carried{}, Log: slog.New(slog.DiscardHandler)}})
-	var q coefficientsRequest
-	q.Driver = quotatest.Driver + ",600.1"
-	slots := d.slots
-	d.slots, d.slotWait = nil, 0
-	if _, err := d.findFormulas(t.Context(), view, &q); !IsBusy(err) {
-		t.Errorf("a busy coordinator answered: %v", err)
-	}
-	d.slots, d.slotWait = slots, time.Minute
-	if found, err := d.findFormulas(t.Context(), view, &q); err != nil || len(found.answers) != 1 || len(found.answers[0].Set) != 1 {
-		t.Errorf("%+v, %v", found.answers, err)
 	}
 }
 

@@ -13,9 +13,12 @@ import (
 // CoefficientList is the answer of the coefficients.
 type CoefficientList struct {
 	Coefficients []proto.Coefficients `json:"coefficients"`
+	// Trusted and Reasons sum up those of the caps and reserves. A list without any is not trusted.
+	Trusted bool           `json:"trusted" doc:"whether a job can rely on every piece; if not, reasons says why"`
+	Reasons []proto.Reason `json:"reasons"`
 	// Missing lists the groups that lack a formula, and says why an answer is empty.
 	Missing    []proto.MissingFormula `json:"missing,omitempty"`
-	TooLow     []TooLow               `json:"too_low,omitempty" doc:"the pinned caps and reserves that are lower than the newest ones"`
+	TooLow     []TooLow               `json:"too_low,omitempty" doc:"the pinned caps and reserves that are lower than a size is known to need"`
 	NotCovered []string               `json:"not_covered,omitempty" doc:"sentences that name the GPUs on which these formulas may be too low"`
 	// NotCoveredGPUs lists the same GPUs for programs.
 	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus,omitempty"`

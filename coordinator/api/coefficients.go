@@ -16,6 +16,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -116,18 +117,15 @@ func (d *adviser) collectFormulas(ctx context.Context, q *coefficientsRequest) (
 	if err != nil {
 		return nil, err
 	}
-	found.selectItems(q.isPinned())
+	found.selectItems(q)
 	out := &found.CoefficientList
 	if len(out.Coefficients) > 0 {
-		if q.isForOneJob() && !q.isPinned() { // whoever pins a revision was told when choosing it
-			out.Notes = lists.AddNew(out.Notes, describeUnchecked(out.Coefficients)...)
-		}
 		// Whoever lists all formulas is only looking.
 		d.lowPins.note(tokenName(ctx), *out, q.isPinned() || q.Driver != "", time.Now())
 		return &found, nil
 	}
 	var items []proto.Coefficients
-	for _, a := range found.answers {
+	for _, a := range found.jobs {
 		if items = append(items, a.Set...); len(a.Set) == 0 && a.OtherDrivers != "" && q.Revision > 0 {
 			return nil, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf(
 				"revision %d was for other drivers: ask for driver=%s&revision=%d, or take the newest formula", q.Revision, a.OtherDrivers, q.Revision))
@@ -150,17 +148,20 @@ func (d *adviser) collectFormulas(ctx context.Context, q *coefficientsRequest) (
 	return &found, nil
 }
 
-// withETag tags an answer by its content without its position, so all coordinators give the same tag. Of the notes, it
-// counts only whether a pin is too low, which GPUs are not covered and whether it is old, so that a tool that polls
-// hears of each once.
+// withETag tags an answer by its content without its position, so all coordinators give the same tag. Of the warnings,
+// it counts only the codes of those that make it untrusted, and which GPUs are not covered. So a tool that polls hears of
+// each once.
 func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, error) {
-	tagged := CoefficientList{Coefficients: slices.Clone(list.Coefficients), Missing: list.Missing, NotCovered: list.NotCovered, TooLow: make([]TooLow, min(1, len(list.TooLow)))}
-	tagged.NotCoveredGPUs = list.NotCoveredGPUs
-	if list.IsOld() {
-		tagged.AgeSeconds = 1
+	tagged := CoefficientList{
+		Coefficients:   slices.Clone(list.Coefficients),
+		Reasons:        listCodes(list.Reasons),
+		Missing:        list.Missing,
+		NotCovered:     list.NotCovered,
+		NotCoveredGPUs: list.NotCoveredGPUs,
 	}
-	for i := range tagged.Coefficients {
+	for i, c := range tagged.Coefficients {
 		tagged.Coefficients[i].Notes = nil
+		tagged.Coefficients[i].Reasons = listCodes(c.Reasons)
 	}
 	sum := sha256.New()
 	if err := json.NewEncoder(sum).Encode(tagged); err != nil {
@@ -172,4 +173,12 @@ func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, 
 		out.Status = http.StatusNotModified
 	}
 	return out, nil
+}
+
+// listCodes returns the reasons that are no notes, without their messages.
+func listCodes(reasons []proto.Reason) (codes []proto.Reason) {
+	for _, doubt := range warning.FromReasons(reasons).Doubts() {
+		codes = lists.AddNew(codes, proto.Reason{Code: doubt.Code})
+	}
+	return codes
 }

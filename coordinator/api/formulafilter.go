@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -173,7 +174,7 @@ func (f formulaFilter) explainNoItem(items []proto.Coefficients) (quota.Code, st
 		left = slices.DeleteFunc(left, func(c proto.Coefficients) bool { return !c.IsLimit() })
 	}
 	return quota.OutsideDomain, "this size is outside every formula's domain, so submit a matrix that covers it; the domains are: " +
-		listChoices(left, func(c proto.Coefficients) string { return describeSizes(c.Domain) })
+		listChoices(left, func(c proto.Coefficients) string { return wording.Sizes(c.Domain) })
 }
 
 func listChoices(items []proto.Coefficients, value func(proto.Coefficients) string) string {

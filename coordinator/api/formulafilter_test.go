@@ -75,9 +75,6 @@ func (c *cluster) commitLimits(driver string, longest int, fixed, context float6
 func TestFormulasForSeveralDrivers(t *testing.T) {
 	c := newCluster(t)
 	server := c.serve("n1", nil)
-	c.addSweep("old", proto.OriginMeasured, cell(128))
-	c.record(proto.OriginMeasured, cell(128), proto.Digest(strings.Repeat("a", 64)))
-	c.settle(proto.OriginMeasured, cell(128), registry.Settlement{State: proto.CellCertified, Boundary: proto.Boundary{Boundary: 7 * proto.GiB}})
 	c.commitLimits("580.1", 128, 2000, 100)
 	c.commitLimits("580.2", 128, 1000, 300)
 	c.commitLimits("5800.1", 128, 5000, 0)

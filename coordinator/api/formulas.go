@@ -12,7 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -20,7 +20,7 @@ import (
 // revisionWithin is how long a request waits for the leader to give a changed formula its number.
 const revisionWithin = 2 * time.Second
 
-// TooLow says that a pinned cap or reserve is lower than the one that the fleet gives now.
+// TooLow says that a pinned cap or reserve is lower than one of its sizes is known to need.
 type TooLow struct {
 	Group    proto.Group `json:"group"`
 	Target   string      `json:"target"`
@@ -35,8 +35,10 @@ type foundFormulas struct {
 	CoefficientList
 	filter formulaFilter
 	// groups has one formula of every group in the fleet.
-	groups  []proto.Coefficients
-	answers []revision.Answer
+	groups []proto.Coefficients
+	jobs   []jobFormula
+	// warnings are those of the answer as a whole.
+	warnings warning.List
 	// shared means that the answers hold for several drivers, which the request names.
 	shared  bool
 	drivers []string
@@ -49,7 +51,7 @@ func (d *adviser) awaitFormulas(ctx context.Context, q *coefficientsRequest) (fo
 		view, at := d.look()
 		found, err := d.findFormulas(ctx, view, q)
 		found.Position = at
-		if err != nil || !slices.ContainsFunc(found.answers, func(a revision.Answer) bool { return a.Due }) ||
+		if err != nil || !slices.ContainsFunc(found.jobs, func(job jobFormula) bool { return job.Due }) ||
 			d.Registry.LeaderID() == "" || !registry.AllApplyVersion6(view.Members) {
 			return found, err
 		}
@@ -92,62 +94,13 @@ func (d *adviser) findFormulas(ctx context.Context, view registry.View, q *coeff
 	if found.drivers, err = answer.SplitDrivers(q.Driver); found.shared && err != nil {
 		return found, problem(http.StatusBadRequest, CodeBadRequest, err.Error())
 	}
-	// A formula for several drivers may need replays. It fails, as a quota does, if they cannot be made in time.
+	// It replays nothing, but the adviser knows the agents.
 	_, err = answered(ctx, d, func(live quota.Adviser) (struct{}, error) {
-		book := revision.Open(view, &d.subjects)
-		live.View, book.Stop = view, live.Stop
-		found.read(book, live, q, keys)
+		live.View = view
+		found.read(revision.Open(view, &d.subjects), live, q, keys)
 		return struct{}{}, nil
 	})
 	return found, err
-}
-
-// selectItems fills the list with the formulas for the wanted targets and sizes, and says which are not to be relied on.
-// Each such note is also in its items, where clients before release 0.7.0 find it.
-func (f *foundFormulas) selectItems(pinned bool) {
-	f.Coefficients = []proto.Coefficients{}
-	for _, a := range f.answers {
-		items := f.filter.selectItems(a.Set.WithSplit(a.Family))
-		low := findTooLow(a, items)
-		for i, c := range items {
-			note := ""
-			switch at := slices.IndexFunc(low, func(l TooLow) bool { return l.Target == c.Target }); {
-			case at >= 0:
-				note = low[at].Message
-			case a.IsBelowDraft(c): // not in the answer's own notes, on which strict clients fail
-				c.Notes = lists.AddNew(c.Notes, "it covers every measured cell; other sizes are being refitted")
-			case pinned && len(a.Newest) == 0:
-				note = fmt.Sprintf("%s has been withdrawn, so revision %d may be too low: sweep these settings again", nameFormula(c, "formula"), c.Revision)
-			case c.Revision == 0:
-				note = "a formula of revision 0 is up to date, but has no number to pin: ask again later, or for one driver or all"
-			}
-			items[i].Notes, f.Notes = lists.AddNew(c.Notes, note), lists.AddNew(f.Notes, note)
-		}
-		f.Coefficients, f.TooLow = append(f.Coefficients, items...), append(f.TooLow, low...)
-	}
-}
-
-// findTooLow returns one entry for each target of which one of these items is too low.
-func findTooLow(a revision.Answer, items []proto.Coefficients) (low []TooLow) {
-	for _, target := range []string{proto.TargetCap, proto.TargetReserve} {
-		var worst proto.Coefficients
-		var most proto.Bytes
-		for _, c := range items {
-			if lack := a.Lack(c); c.Target == target && lack > most {
-				worst, most = c, lack
-			}
-		}
-		if most == 0 {
-			continue
-		}
-		take, advice := a.Newest[0].Revision, "ask without a pin"
-		if take > 0 {
-			advice = fmt.Sprintf("take revision %d", take)
-		}
-		low = append(low, TooLow{worst.Group, target, worst.Revision, most, take,
-			fmt.Sprintf("revision %d of %s is up to %d MiB too low: %s", worst.Revision, nameFormula(worst, target), most/proto.MiB, advice)})
-	}
-	return low
 }
 
 func nameFormula(c proto.Coefficients, what string) string {

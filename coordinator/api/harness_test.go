@@ -303,6 +303,12 @@ func ptr[T any](v T) *T { return &v }
 // record runs the recording of a cell, with a trace of that digest.
 func (c *cluster) record(origin proto.Origin, cell proto.Cell, digest proto.Digest) proto.Task {
 	c.Helper()
+	return c.recordTensors(origin, cell, digest, reserved(cell.SeqLen, cell.Batch)-100*proto.MiB)
+}
+
+// recordTensors is record for a cell whose boundary will lie far below its reserved peak.
+func (c *cluster) recordTensors(origin proto.Origin, cell proto.Cell, digest proto.Digest, tensors proto.Bytes) proto.Task {
+	c.Helper()
 	key := registry.Key{Origin: origin, Cell: cell.ID()}
 	view := c.machine.View()
 	issued := c.apply(registry.Command{Issue: &registry.Issue{Seen: view.AppliedIndex,
@@ -315,7 +321,7 @@ func (c *cluster) record(origin proto.Origin, cell proto.Cell, digest proto.Dige
 		CellID: issued[0].CellID, Origin: origin, Kind: proto.TaskRecord, Agent: "gpu-1", Outcome: proto.OutcomePass,
 		Stack: proto.Stack{GPU: cell.GPU, Driver: cell.Driver, CUDA: "13.0", Torch: "2.11.0"},
 		Evidence: proto.Evidence{Seconds: 3, Trace: &proto.TraceRef{Digest: digest, Size: 10, Events: 2},
-			Meters: proto.Meters{PeakAllocated: ptr(peak - 100*proto.MiB), PeakReserved: ptr(peak), ProcessPeak: ptr(peak + proto.GiB),
+			Meters: proto.Meters{PeakAllocated: &tensors, PeakReserved: ptr(peak), ProcessPeak: ptr(peak + proto.GiB),
 				Weights: ptr(6 * proto.GiB), Context: ptr(500 * proto.MiB)}}}}})
 	return issued[0]
 }

@@ -2,12 +2,12 @@ package api
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
@@ -55,7 +55,7 @@ func (j *jobStatuses) listInquiries(ctx context.Context, view registry.View) []j
 func (j *jobStatuses) withReportNote(ctx context.Context, view registry.View, r Recommendation) Recommendation {
 	for _, s := range jobstatus.ListCapsTooLow(view, r) {
 		if note := j.describeFleet(ctx, view).Inquire(s).Note(); note != "" {
-			r.Notes = append(slices.Clip(r.Notes), note)
+			r = r.WithWarnings(warning.List{warning.New(warning.JobReported, note)})
 			break
 		}
 	}

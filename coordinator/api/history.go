@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -146,7 +147,7 @@ func (f formulaFilter) history(view registry.View, revision int) []CoefficientRe
 			if revision != 0 && revision != set.Revision || !f.matchesSet(set) {
 				continue
 			}
-			if items := f.selectItems(set.Items()); len(items) > 0 {
+			if items := f.selectItems(lists.Map(set.Items(), formulaset.WithoutNeeds)); len(items) > 0 {
 				newest := slices.IndexFunc(sets, func(s *registry.CoefficientSet) bool { return s.OnlyTorch == set.OnlyTorch })
 				entry := revisionOf(set, i == newest && view.Coefficients[set.Key] != nil)
 				entry.Coefficients = items
@@ -173,7 +174,7 @@ func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {
 		why = "imported"
 	}
 	return CoefficientRevision{Why: cmp.Or(set.Why, why), Origin: set.Key.Origin, QuotaKind: set.Key.QuotaKind, Group: set.Models[0].Group, Revision: set.Revision, Newest: newest, Retracted: set.Retracted > 0,
-		Index: set.Index, Fitted: set.Fitted, Evidence: append([]proto.TaskID{}, set.Evidence...), Coefficients: set.Items()}
+		Index: set.Index, Fitted: set.Fitted, Evidence: append([]proto.TaskID{}, set.Evidence...), Coefficients: lists.Map(set.Items(), formulaset.WithoutNeeds)}
 }
 
 // of lists the settled cells that the query selects, by cell.

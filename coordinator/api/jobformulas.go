@@ -7,10 +7,11 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/cover"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -22,42 +23,43 @@ type jobFormula struct {
 	// like is any formula of the job, and firstAsked the raft index of its first sweep.
 	like       proto.Coefficients
 	firstAsked uint64
-	// drivers are those that a shared formula holds under, and notes say which offline GPUs keep one among them.
-	drivers, notes []string
+	// drivers are those that a shared formula holds under.
+	drivers []parts.Driver
+	// findGaps returns what an item does not cover.
+	findGaps func(proto.Coefficients) parts.Gaps
 }
 
 // read adds the formulas of some groups. live also knows the agents that the inventory does not have yet.
 func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coefficientsRequest, keys []registry.GroupKey) {
-	jobs := f.readJobs(book, live, q, keys)
+	f.jobs = f.readJobs(book, live, q, keys)
 	if q.isForOneJob() {
-		jobs = f.keepFirstVariants(jobs, q.isPinned())
+		f.jobs = f.keepFirstVariants(f.jobs, q.isPinned())
 	}
-	for _, job := range jobs {
-		f.answers = append(f.answers, job.Answer)
+	today := &parts.Fleet{Reader: book.Reader, Now: live.Now}
+	for _, job := range f.jobs {
 		f.Missing = append(f.Missing, job.Missing...)
-		f.Notes = lists.AddNew(f.Notes, append(job.notes, job.Note)...)
-		if !q.isPinned() { // a note on a pin is taken for a warning
-			f.Notes = lists.AddNew(f.Notes, job.describeStopped(live))
+		for _, driver := range job.drivers {
+			f.warnings = f.warnings.With(wording.Remark("%s", driver.KeptBy))
+		}
+		f.warnings = f.warnings.With(job.Versions)
+		if !q.isPinned() && len(job.Set) > 0 { // a note on a pin is taken for a warning
+			group := job.like.Group
+			f.warnings = f.warnings.With(today.DescribeStopped(job.like.Origin, group.GPU, job.listDrivers(), group.Workload.Name))
 		}
 	}
-	gaps := f.findGaps(book, jobs)
-	f.NotCovered = gaps.Warnings()
-	f.NotCoveredGPUs = gaps.GPUs()
-	f.Notes = lists.AddNew(f.Notes, f.NotCovered...)
+	f.prepareGaps(book)
 }
 
-// describeStopped returns the note on the stopped agents that have the job, or "".
-func (job jobFormula) describeStopped(live quota.Adviser) string {
-	if len(job.Set) == 0 {
-		return ""
+func (job jobFormula) listDrivers() []string {
+	if job.drivers == nil {
+		return []string{job.like.Group.Driver}
 	}
-	group := job.like.Group
-	drivers := job.drivers
-	if drivers == nil {
-		drivers = []string{group.Driver}
-	}
-	data := evidence.Data{View: live.View, Now: live.Now}
-	return data.DescribeStopped(job.like.Origin, group.GPU, drivers, group.Workload.Name)
+	return parts.Versions(job.drivers)
+}
+
+// listFits returns the stored formulas that the job's is merged from.
+func (job jobFormula) listFits() []formulaset.Set {
+	return lists.Map(job.Groups, func(g *lift.Group) formulaset.Set { return g.Items() })
 }
 
 // isForOneJob reports whether a request is that of a scheduler, and not one for a list. Only those name a job's whole
@@ -82,13 +84,11 @@ func (f *foundFormulas) readJobs(
 		query := revision.Query{Groups: groups, SomeVersions: q.namesVersion(), All: q.Driver == quota.AllDrivers,
 			Revision: q.Revision, AsOf: q.AsOf}
 		if f.shared {
-			drivers := listDrivers(f.drivers, job.like.Origin, job.like.Group.GPU)
-			if len(drivers) == 0 {
+			job.drivers = listDrivers(f.drivers, job.like.Origin, job.like.Group.GPU)
+			if len(job.drivers) == 0 {
 				continue
 			}
-			query.Drivers = lists.Map(drivers, func(d quota.Driver) string { return d.Version })
-			job.drivers = query.Drivers
-			job.notes = lists.Map(drivers, func(d quota.Driver) string { return d.KeptBy })
+			query.Drivers = parts.Versions(job.drivers)
 		}
 		if query.All && q.Torch+q.CUDA != "" {
 			query.OnlyTorch, query.All = findPart()(groups)
@@ -121,36 +121,29 @@ func (f *foundFormulas) keepFirstVariants(jobs []jobFormula, pinned bool) (kept 
 		first, later := variant.KeepFirst(answered, workloadOf, firstAsked)
 		kept = append(kept, first...)
 		if !pinned { // a note on a pin is taken for a warning
-			f.Notes = lists.AddNew(f.Notes, variant.DescribeOthers(workloadOf(first[0]), lists.Map(later, workloadOf)))
+			others := variant.DescribeOthers(workloadOf(first[0]), lists.Map(later, workloadOf))
+			f.warnings = f.warnings.With(wording.Remark("%s", others))
 		}
 	}
 	return kept
 }
 
-// findGaps returns the GPUs on which the jobs' formulas may be too low.
-func (f *foundFormulas) findGaps(book revision.Book, jobs []jobFormula) (gaps cover.Gaps) {
-	var ofOneDriver []formulaset.Set
-	for _, job := range jobs {
-		switch {
-		case len(job.Set) == 0:
-		case !f.shared && len(job.Family) > 0:
-			ofOneDriver = append(ofOneDriver, job.Family...)
-		case !f.shared:
-			ofOneDriver = append(ofOneDriver, job.Set)
-		case len(job.Family) > 0:
-			gaps = append(gaps, book.FindGaps(job.Family, job.drivers)...)
-		default: // it is a pin of formulas that have been withdrawn
-			gaps = append(gaps, book.FindCommonGaps(job.like.Origin, job.like.Group.GPU, job.drivers...)...)
-		}
-	}
-	// A GPU is covered if one of the answers is for its torch and its version of the job.
-	anyTorchOrVersion := func(set formulaset.Set) registry.GroupKey {
-		like := set[0]
+// prepareGaps sets findGaps. If an answer has a job's formulas for several torches, a GPU is covered if one of them is
+// for its own.
+func (f *foundFormulas) prepareGaps(book revision.Book) {
+	keyOf := func(job jobFormula) registry.GroupKey {
+		like := job.like
 		like.Group.Workload = like.Group.Workload.WithoutVersion()
+		if f.shared {
+			return registry.AllDriversKey(like)
+		}
 		return registry.AnyTorchKey(like)
 	}
-	for _, sets := range lists.Group(ofOneDriver, anyTorchOrVersion) {
-		gaps = append(gaps, book.FindGaps(sets, []string{sets[0][0].Group.Driver})...)
+	groups := map[registry.GroupKey][]*lift.Group{}
+	for _, job := range f.jobs {
+		groups[keyOf(job)] = append(groups[keyOf(job)], job.Groups...)
 	}
-	return gaps
+	for i, job := range f.jobs {
+		f.jobs[i].findGaps = lift.NewGapFinder(book.Fleet, groups[keyOf(job)], job.listDrivers()).Find
+	}
 }

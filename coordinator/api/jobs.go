@@ -9,7 +9,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -66,7 +65,7 @@ func (j *jobStatuses) summarize(ctx context.Context) JobList {
 		inquiries[workload] = append(inquiries[workload], i)
 	}
 	list := JobList{Jobs: []JobSummary{}, Position: at}
-	origins := evidence.ListWorkloads(j.index(), view)
+	origins := j.index().Open(view).ListWorkloads()
 	for _, name := range slices.Sorted(maps.Keys(origins)) {
 		for _, origin := range slices.Sorted(slices.Values(origins[name])) {
 			workload := jobreport.Workload{Name: name, Origin: origin}

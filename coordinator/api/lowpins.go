@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -60,8 +61,8 @@ func (l *lowPins) note(token string, list CoefficientList, moving bool, now time
 	found := map[pinReader]bool{}
 	for _, c := range list.Coefficients {
 		reader := pinReader{token, c.Target, registry.AllVersionsKey(c, true)}
-		if i := slices.IndexFunc(c.Notes, func(note string) bool { return low[note].Bytes > 0 }); i >= 0 {
-			l.pins[reader], found[reader] = lowPin{low[c.Notes[i]], now}, true
+		if tooLow := warning.FromReasons(c.Reasons).Only(warning.TooLow); len(tooLow) > 0 {
+			l.pins[reader], found[reader] = lowPin{low[tooLow[0].Message], now}, true
 		} else if moving && !found[reader] {
 			delete(l.pins, reader)
 		}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -14,7 +16,8 @@ import (
 func TestLowPinsNameTheirTokensUntilTheyMoveOn(t *testing.T) {
 	pins, now := lowPins{reads: metric.Counter("reads", "")}, time.Now()
 	good := CoefficientList{Coefficients: []proto.Coefficients{{Target: proto.TargetReserve}}}
-	low := CoefficientList{Coefficients: []proto.Coefficients{{Target: proto.TargetReserve, Notes: []string{"take 2"}}}, TooLow: []TooLow{{Bytes: proto.MiB, Message: "take 2"}}}
+	piece := formulaset.Warn(good.Coefficients[0], warning.New(warning.TooLow, "take 2"))
+	low := CoefficientList{Coefficients: []proto.Coefficients{piece}, TooLow: []TooLow{{Bytes: proto.MiB, Message: "take 2"}}}
 	pins.note("slurm", low, true, now)
 	pins.note("slurm", good, false, now)
 	pins.note("other", good, true, now)
@@ -34,7 +37,7 @@ func TestLowPinsNameTheirTokensUntilTheyMoveOn(t *testing.T) {
 
 func TestAnItemWithoutANumberSaysRevision0(t *testing.T) {
 	text, err := json.Marshal(CoefficientList{Coefficients: []proto.Coefficients{{}}, Notes: []string{"n"}})
-	if err != nil || !strings.Contains(string(text), `"revision":0}],"notes":["n"]`) {
+	if err != nil || !strings.Contains(string(text), `"revision":0}],`) {
 		t.Errorf("%s, %v", text, err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -49,8 +48,7 @@ const formulaDescription = "Use this route to size jobs. It takes a job's parame
 	"not_covered, unknown_driver or outside_domain if none does.\n\n" +
 	"The items of coefficients are the pieces of that one formula. Take the piece whose domain holds the job's " +
 	"length and batch size; with seq_len, there is only that one. Add up each term's value times its variable, and " +
-	"round up to get bytes. Before relying on it, see that checked.verdict is passed, that not_covered and too_low " +
-	"are absent, and that age_seconds is at most 5."
+	"round up to get bytes. Rely on a piece only if its field trusted is true; otherwise reasons says why not."
 
 func (d *adviser) registerOneFormula(h huma.API) {
 	huma.Register(h, huma.Operation{
@@ -103,14 +101,13 @@ func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*co
 		return nil, err
 	}
 	// Groups count even if they lack the size, or a long job would get another GPU's formula than a short one.
-	matching := lists.Keep(found.answers, func(a revision.Answer) bool { return len(a.Set.Target(q.Target)) > 0 })
+	matching := lists.Keep(found.jobs, func(a jobFormula) bool { return len(a.Set.Target(q.Target)) > 0 })
 	if len(matching) > 1 {
-		return nil, refuseAmbiguous(lists.Map(matching, func(a revision.Answer) proto.Coefficients { return a.Set[0] }))
+		return nil, refuseAmbiguous(lists.Map(matching, func(a jobFormula) proto.Coefficients { return a.Set[0] }))
 	}
 	if len(found.Coefficients) == 0 {
 		return nil, refuseMissing(found.Missing)
 	}
-	found.Notes = lists.AddNew(found.Notes, quota.Stamp(found.Position).DescribeAge())
 	return withETag(found.CoefficientList, q.IfNoneMatch)
 }
 

@@ -33,7 +33,7 @@ func measuredFleet(t *testing.T) (*cluster, *api.Client) {
 	large := cell(64, func(c *proto.Cell) { c.Workload = proto.Workload{Name: "esm", Params: map[string]string{"model": "b"}} })
 	c.addSweep("all", m, append(row, pending, env, chunked, coarse, older, newer, small, large)...)
 	for _, cell := range row {
-		c.record(m, cell, "")
+		c.recordTensors(m, cell, "", proto.Bytes(cell.SeqLen)*proto.MiB)
 	}
 	c.fit(m, row...)
 	settle := func(cell proto.Cell, state proto.CellState, b proto.Boundary) {

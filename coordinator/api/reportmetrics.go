@@ -7,7 +7,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
@@ -60,7 +59,7 @@ func (m *reportMetrics) count(report JobReport, token string) {
 func (m *reportMetrics) followWorkloads() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	known := evidence.ListWorkloads(m.server.index(), m.server.Registry.View())
+	known := m.server.index().Open(m.server.Registry.View()).ListWorkloads()
 	for workload := range m.labelled {
 		if known[workload] == nil {
 			m.reports.DeletePartialMatch(prometheus.Labels{"workload": workload})

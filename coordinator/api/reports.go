@@ -9,7 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"golang.org/x/time/rate"
 
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 )
 
@@ -88,7 +88,7 @@ func (s *server) takeReport(ctx context.Context, report JobReport) error {
 		return problem(http.StatusUnprocessableEntity, CodeBadRequest, err.Error())
 	}
 	q := &report.Question
-	origin, isKnown := evidence.FindOrigin(s.index(), s.Registry.View(), q.Workload, q.Origin)
+	origin, isKnown := s.index().Open(s.Registry.View()).FindOrigin(q.Workload, q.Origin)
 	if !isKnown {
 		return problem(http.StatusNotFound, CodeNotCovered, "the fleet has not measured this workload: check its name")
 	}
@@ -104,7 +104,7 @@ func (s *server) takeReport(ctx context.Context, report JobReport) error {
 	return nil
 }
 
-func (s *server) index() *evidence.Index { return (*evidence.Index)(&s.subjects) }
+func (s *server) index() *recommend.Index { return (*recommend.Index)(&s.subjects) }
 
 // Report tells the fleet how a job fared. It needs the role job, and does nothing if $OOMFLEET_REPORT is 0.
 // Coordinators before 0.9.0 answer with CodeNotFound or CodeForbidden.

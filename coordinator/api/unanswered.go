@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 )
 
 // unknownWorkload is the label of every workload that the fleet does not know, since anybody can make up a name.
@@ -29,7 +28,7 @@ func (m *reportMetrics) countUnanswered(query any, err error) {
 		reason = refusal.Code
 	}
 	workload := unknownWorkload
-	known := evidence.ListWorkloads(m.server.index(), m.server.Registry.View())
+	known := m.server.index().Open(m.server.Registry.View()).ListWorkloads()
 	subject, ok := query.(interface{ askedWorkload() string })
 	if ok && known[subject.askedWorkload()] != nil {
 		workload = subject.askedWorkload()

@@ -62,8 +62,8 @@ func (f jobFleet) measure(v jobVersion, driver string, lengths ...int) {
 	f.addSweep(proto.MatrixID(fmt.Sprint("sweep-", f.machine.View().AppliedIndex)), proto.OriginMeasured, cells...)
 	set := registry.SetCoefficients{OneSeries: true}
 	for _, each := range cells {
-		task := f.record(proto.OriginMeasured, each, proto.Digest(strings.Repeat("a", 64)))
 		need := v.need(each.SeqLen)
+		task := f.recordTensors(proto.OriginMeasured, each, proto.Digest(strings.Repeat("a", 64)), need)
 		boundary := proto.Boundary{Boundary: need, LowestPass: need, BandsKnown: true}
 		f.settle(proto.OriginMeasured, each, registry.Settlement{State: proto.CellCertified, Boundary: boundary})
 		set.Evidence = append(set.Evidence, task.ID)
@@ -155,12 +155,13 @@ func amountsOf(c proto.Coefficients) [2]proto.Bytes {
 }
 
 // checkPins reads a formula again by its revision and by its raft index.
-func (f jobFleet) checkPins(old servedFormula) {
+func (f jobFleet) checkPins(old servedFormula, inUse []jobVersion) {
 	f.Helper()
 	query := url.Values{"workload": {"fold"}, "driver": {old.driver}}
-	newest, _ := f.reserve(query)
-	lack := max(newest.Bytes(shortest, 1)-old.formula.Bytes(shortest, 1),
-		newest.Bytes(longest, 1)-old.formula.Bytes(longest, 1))
+	var lack proto.Bytes
+	for _, v := range inUse {
+		lack = max(lack, v.need(shortest)-old.formula.Bytes(shortest, 1), v.need(longest)-old.formula.Bytes(longest, 1))
+	}
 	byNumber := withPin(query, "revision", uint64(old.formula.Revision))
 	for _, pin := range []url.Values{byNumber, withPin(query, "as_of", old.index), api.PinQuery(old.formula)} {
 		got, list := f.reserve(pin)
@@ -227,7 +228,8 @@ func TestANameMeansWhatTheHostsRunAndPinsKeepTheirTerms(t *testing.T) {
 					f.checkCovers(oldDriver, running[:2]))
 			}
 			for i := 0; i < len(served); i += 1 + random.IntN(3) {
-				f.checkPins(served[i])
+				inUse := map[string][]jobVersion{"all": running, oldDriver: running[:2], newDriver: running[2:]}
+				f.checkPins(served[i], inUse[served[i].driver])
 			}
 		}
 	}
@@ -356,9 +358,12 @@ func TestAHostIsNamedAtTheSizesThatItsVersionLacks(t *testing.T) {
 		t.Errorf("at a size that only the old version has: %+v", long)
 	}
 	for _, driver := range []string{"all", oldDriver} {
-		formula, list := f.reserve(url.Values{"driver": {driver}})
-		if formula.Bytes(shortest, 1) < narrow.need(shortest) || !namesOnlyNode1(list.NotCovered) {
-			t.Errorf("driver %s has %v, and warns: %v", driver, formula.Terms, list.NotCovered)
+		short, list := f.reserve(url.Values{"driver": {driver}, "seq_len": {fmt.Sprint(shortest)}})
+		if short.Bytes(shortest, 1) < narrow.need(shortest) || len(list.NotCovered) > 0 {
+			t.Errorf("driver %s has %v, and warns: %v", driver, short.Terms, list.NotCovered)
+		}
+		if _, list := f.reserve(url.Values{"driver": {driver}, "seq_len": {fmt.Sprint(longest)}}); !namesOnlyNode1(list.NotCovered) {
+			t.Errorf("at a size that only the old version has, driver %s warns: %v", driver, list.NotCovered)
 		}
 	}
 }

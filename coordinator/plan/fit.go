@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -33,14 +34,18 @@ type Groups struct {
 }
 
 // cohort are the groups that differ in CUDA and torch alone. The group of a cell with
-// no recording is not known, so a cell in work holds back all of them.
+// no recording is not known, so a cell in work holds back its sweep's cells in all of them.
 type cohort struct {
-	example  *registry.Record
-	inWork   int
+	example *registry.Record
+	inWork  int
+	// inWorkOf counts the unfinished cells of each sweep that has any in the cohort, finished or not.
+	inWorkOf map[proto.MatrixID]int
 	settled  map[registry.Key]*registry.Record
 	checking map[registry.Key]*registry.Record // unfinished check runs, which are not counted in inWork
 	recorded ordered[*registry.Record]
-	groups   []*group // none while cells are in work
+	groups   []*group // of the sweeps whose cells have all finished
+	// isWaiting says that they are fitted only when the other sweeps have finished too.
+	isWaiting bool
 	// othersMisses are the reported cells that have missed under other allocator settings.
 	othersMisses []proto.CellID
 	misfits      *misfits
@@ -75,6 +80,7 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 		return f.cohorts[key]
 	}
 	c := &cohort{example: rec, settled: make(map[registry.Key]*registry.Record), checking: make(map[registry.Key]*registry.Record)}
+	c.inWorkOf = map[proto.MatrixID]int{}
 	cell := rec.Cell
 	cell.CUDA, cell.Torch = "", ""
 	family := registry.FamiliesOf(rec.Key.Origin, cell)[0]
@@ -96,9 +102,8 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	if rec.Recording() != nil {
 		c.recorded.keep(rec, true)
 	}
-	if before != nil && isUnfinished(before) && !before.IsCheck() {
-		c.inWork--
-	}
+	wasFitted := before != nil && c.isFitted(before)
+	hasSweepChanged := c.countWork(before, rec)
 	f.seeMisfit(c.misfits, rec)
 	delete(c.settled, rec.Key)
 	delete(c.checking, rec.Key)
@@ -107,8 +112,13 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 		c.settled[rec.Key] = rec
 	case rec.IsCheck():
 		c.checking[rec.Key] = rec
-	default:
-		c.inWork++
+	}
+	isOldestRecording := rec.Recording() != nil && c.recorded.first() == rec // predicted cells take its torch
+	if hasSweepChanged || isOldestRecording {
+		f.changed.add(c)
+	}
+	if !wasFitted && !c.isFitted(rec) {
+		return
 	}
 	// A repeated recording changes no fit, and a sweep may bring thousands of them.
 	if before == nil || before.Settled != rec.Settled || (before.Recording() == nil) != (rec.Recording() == nil) || len(before.Sweeps) != len(rec.Sweeps) {
@@ -116,6 +126,60 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	} else if before.Excess() != rec.Excess() {
 		f.changed.add(c)
 	}
+}
+
+// countWork follows a cell that has changed. It reports whether a sweep has begun or ended its work in the cohort.
+func (c *cohort) countWork(before, now *registry.Record) bool {
+	wasIdle := map[proto.MatrixID]bool{}
+	count := func(rec *registry.Record, by int) {
+		if rec == nil || rec.IsCheck() {
+			return
+		}
+		if !isUnfinished(rec) {
+			by = 0
+		}
+		c.inWork += by
+		for _, id := range rec.Sweeps {
+			if _, isSeen := wasIdle[id]; !isSeen {
+				wasIdle[id] = c.inWorkOf[id] == 0
+			}
+			c.inWorkOf[id] += by
+		}
+	}
+	wasAllIdle := c.inWork == 0
+	count(before, -1)
+	count(now, 1)
+	for id, was := range wasIdle {
+		if was != (c.inWorkOf[id] == 0) {
+			return true
+		}
+	}
+	return wasAllIdle != (c.inWork == 0)
+}
+
+// isFitted reports whether a cell counts for a fit now. So a small sweep need not wait for a large one.
+func (c *cohort) isFitted(rec *registry.Record) bool {
+	isFinished := func(id proto.MatrixID) bool { return c.inWorkOf[id] == 0 }
+	return c.inWork == 0 || len(rec.Sweeps) == 0 || slices.ContainsFunc(rec.Sweeps, isFinished)
+}
+
+// isAwaitingCells reports whether a fit should wait for the sweeps that are still in work. It does if the finished sweeps
+// have nothing new, and if it would lose recordings that the committed formulas rest on.
+func (g *group) isAwaitingCells() bool {
+	if g.cohort.inWork == 0 || g.committed == nil {
+		return false
+	}
+	hasNews := g.committed.IsDraft() || g.isChecking() || formulaset.Set(g.committed.Models).ReadSurvey().IsNewerThanFit
+	kept := 0
+	for _, rec := range slices.Concat(g.fit.Records, g.fit.Checks) {
+		run := rec.Recording()
+		if run != nil && isEvidence(g.committed, run.Task) {
+			kept++
+			continue
+		}
+		hasNews = hasNews || run != nil || rec.Settled.Index > g.committed.LastFitted()
+	}
+	return !hasNews || kept < len(g.committed.Evidence)
 }
 
 // update takes the committed coefficients and memory models, and finds what is due by now.
@@ -149,14 +213,15 @@ func (f *Groups) update(v registry.View) {
 		for _, g := range c.groups {
 			f.due.keep(g, false)
 		}
-		if c.groups = nil; c.inWork == 0 {
-			c.sortIntoGroups()
-		}
+		c.groups = nil
+		c.sortIntoGroups()
 		for _, g := range c.groups {
 			g.fit.Records = dropSuperseded(g.fit.Records)
 			g.compareWith(v)
-			g.outdated = g.outdated && !g.differsOnlyByCancelled(v)
-			f.due.keep(g, g.outdated && !g.isChecking())
+		}
+		c.isWaiting = slices.ContainsFunc(c.groups, (*group).isAwaitingCells)
+		for _, g := range c.groups {
+			f.due.keep(g, g.outdated && !g.isChecking() && !c.isWaiting)
 		}
 	}
 }
@@ -186,6 +251,9 @@ func (c *cohort) sortIntoGroups() {
 	var others []*registry.Record
 	for _, rec := range c.settled {
 		if rec.IsKept() { // its matrix was removed, so it only lends its recording
+			continue
+		}
+		if !c.isFitted(rec) {
 			continue
 		}
 		if rec.IsCheck() || rec.Recording() == nil && !HasBoundary(rec) {
@@ -272,6 +340,9 @@ func (g *group) compareWith(v registry.View) {
 		}
 		if excess := rec.Excess(); excess > 0 {
 			fmt.Fprintln(inputs, int64(excess))
+		}
+		if rec.Excess() > registry.Tolerance { // up to release 0.10.0, a fit did not spread it over the sizes around
+			fmt.Fprintln(inputs, "spread")
 		}
 		// A cell that is certified later may stand in for a check run.
 		if len(rec.Earlier) == 0 && rec.Settled.Revision > 1 {

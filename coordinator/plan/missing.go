@@ -31,7 +31,7 @@ func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
 			continue // all cells were cancelled before they gave anything, so nobody waits for a formula
 		}
 		groups := slices.SortedFunc(slices.Values(c.groups), func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })
-		if len(groups) == 0 {
+		if len(groups) == 0 || c.isWaiting {
 			groups = []*group{{cohort: c, fit: Fit{Key: key, Group: c.example.Group()}}}
 			groups[0].fit.Group.CUDA, groups[0].fit.Group.Torch = "", ""
 		}
@@ -70,14 +70,15 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 	m := proto.MissingFormula{Group: g.fit.Group, QuotaKind: g.fit.Key.QuotaKind, Origin: g.fit.Key.Origin,
 		Targets: []string{"allocated", "reserved", "process", proto.TargetCap, proto.TargetReserve}}
 	awaited := (g.outdated || g.isChecking()) && g.bounded >= fewestCells
-	if g.committed != nil && !awaited {
+	if g.committed != nil && !awaited && g.cohort.inWork == 0 {
 		m.Targets = slices.DeleteFunc(m.Targets, func(target string) bool {
 			return slices.ContainsFunc(g.committed.Models, func(c proto.Coefficients) bool { return c.Target == target })
 		})
 	}
 	switch {
-	case g.cohort.inWork > 0:
-		m.Reason, m.Message = proto.MissingRunning, "the formulas are fitted when all cells with these settings have finished"
+	case g.cohort.inWork > 0 && !awaited:
+		m.Reason = proto.MissingRunning
+		m.Message = "the formulas are fitted when all of a sweep's cells with these settings have finished"
 	case g.inherited:
 		m.Reason, m.Message = proto.MissingUpgrade, "an older version swept these settings: submit the matrix again under a new name to fit the formulas"
 	case awaited && g.isChecking():

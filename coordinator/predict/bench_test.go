@@ -53,5 +53,8 @@ type versioned struct{ Registry }
 
 func (v versioned) Propose(ctx context.Context, cmd registry.Command) (registry.Reply, error) {
 	cmd.Version = registry.CommandVersion
+	if cmd.SetCoefficients != nil {
+		cmd.SetCoefficients.OneSeries = true
+	}
 	return v.Registry.Propose(ctx, cmd)
 }

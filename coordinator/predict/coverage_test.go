@@ -1,15 +1,11 @@
 package predict
 
 import (
-	"encoding/json"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // hasCheckRun reports whether a check run was made at one of some sizes.
@@ -26,57 +22,18 @@ func TestEvenOneCheckRunLiesAtTheLongEnd(t *testing.T) {
 	f := fleetOf(t, steady)
 	f.submit("first", checks(1), grid{lengths: []int{128, 256, 384, 512}, batches: []int{2}})
 	f.finish()
-	if !f.hasCheckRun(proto.Range{416, 512}, proto.Range{2, 2}) || verdictAt(f.served(), 200, 2) != proto.CheckPassed {
+	if !f.hasCheckRun(proto.Range{384, 512}, proto.Range{2, 2}) || verdictAt(f.served(), 200, 2) != proto.CheckPassed {
 		t.Errorf("the verdict is %q, or no run lies at the long end", verdictAt(f.served(), 200, 2))
 	}
 }
 
-// Releases up to 0.9.0 called a formula checked wherever its runs lay.
-func TestARunBelowTheLongEndKeepsOnlyAnOlderReleasesVerdict(t *testing.T) {
-	for _, stored := range []string{proto.CheckPassed, proto.CheckUntested} {
-		f := fleetOf(t, steady)
-		f.submit("first", checks(1), grid{lengths: []int{128, 256, 384, 512}, batches: []int{2}})
-		for len(plan.Next(f.replica.View()).Fit) == 0 {
-			f.round()
-		}
-		f.storeWithCheckRun(plan.Next(f.replica.View()).Fit[0], stored, 200)
-		f.finish()
-		if f.hasCheckRun(proto.Range{416, 512}, proto.Range{2, 2}) {
-			t.Fatal("the sweep had a run left for the long end")
-		}
-		if got := verdictAt(f.served(), 500, 2); got != stored {
-			t.Errorf("a formula that was stored as %q is %q after its next fit", stored, got)
-		}
-	}
-}
-
-// storeWithCheckRun commits a group's formulas with a verdict, and asks for one check run at a length.
-func (f *simFleet) storeWithCheckRun(fit plan.Fit, verdict string, length int) {
-	model, err := json.Marshal(proto.LimitModel{Inputs: "earlier", Checked: &proto.Checked{Verdict: verdict}})
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	commit := func(limits []proto.Coefficients, checks []registry.AddCheck) error {
-		for i := range limits {
-			limits[i].Model = model
-		}
-		checks[0].Cell.SeqLen = length
-		checks[0].Check.Cap = f.quota(length, checks[0].Cell.Batch)
-		return f.predict.commit(f.t.Context(), fit, limits, checks)
-	}
-	if err := f.predict.fitLimits(f.t.Context(), fit, commit); err != nil {
-		f.t.Fatal(err)
-	}
-}
-
-func TestNewSizesAreCheckedOnlyByTheirOwnRuns(t *testing.T) {
+func TestSizesBeyondTheReachOfCheckRunsNeedTheirOwn(t *testing.T) {
 	for name, c := range map[string]struct {
 		more             grid
 		lengths, batches proto.Range // of the new sizes
 	}{
-		"a little longer": {grid{lengths: []int{200}, batches: []int{2, 4}}, proto.Range{193, 200}, proto.Range{2, 4}},
-		"shorter":         {grid{lengths: []int{32}, batches: []int{2, 4}}, proto.Range{32, 63}, proto.Range{2, 4}},
-		"larger batches":  {grid{lengths: []int{64, 192}, batches: []int{8}}, proto.Range{64, 192}, proto.Range{5, 8}},
+		"much longer":    {grid{lengths: []int{400}, batches: []int{2, 4}}, proto.Range{300, 400}, proto.Range{2, 4}},
+		"larger batches": {grid{lengths: []int{64, 192}, batches: []int{32}}, proto.Range{64, 192}, proto.Range{16, 32}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := sweptFleet(t, steady)
@@ -127,19 +84,15 @@ func TestAFormulaWhoseEverySizeIsCertifiedIsChecked(t *testing.T) {
 	}
 }
 
-func TestASweepThatLeavesNoSizeSaysHowToGetItChecked(t *testing.T) {
-	f := fleetOf(t, steady)
-	search := checks(24)
-	search.Certify = proto.CertifyNone
-	f.submit("all", search, grid{lengths: []int{100, 101, 102, 103, 104, 105}, batches: []int{2}})
-	f.finish()
-	warnings := strings.Join(formulaset.Set(f.served()).Breakdown().Warnings, "\n")
-	if !strings.Contains(warnings, "sweep length 105 at batch 2 with search.certify: edges") {
-		t.Fatalf("the warnings are %q", warnings)
+func TestTestedCellsVouchForASweepThatLeavesNoSizeForACheckRun(t *testing.T) {
+	var lengths []int
+	for length := 100; length <= 160; length++ {
+		lengths = append(lengths, length)
 	}
-	f.submit("advised", checks(24), grid{lengths: []int{105}, batches: []int{2}})
+	f := fleetOf(t, steady)
+	f.submit("all", checks(24), grid{lengths: lengths, batches: []int{2}})
 	f.finish()
-	if _, passed := countChecks(f.served()); !passed {
-		t.Error("the advice did not help")
+	if warnings := formulaset.Set(f.served()).Warnings(); !warnings.Trusted() {
+		t.Errorf("the warnings are %q", warnings.Messages())
 	}
 }

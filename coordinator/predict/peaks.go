@@ -14,8 +14,8 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/fit"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -112,10 +112,10 @@ func (p *peakFit) addPredicted(at envelope.Size, allocated, reserved proto.Bytes
 }
 
 // addSizesBetween adds a grid of sizes over the range of the points.
-func (p *peakFit) addSizesBetween(answers evidence.Group) {
+func (p *peakFit) addSizesBetween(answers recommend.Group) {
 	lengths := lists.Distinct(p.points, func(point fit.Point) int { return point.SeqLen })
 	batches := lists.Distinct(p.points, func(point fit.Point) int { return point.Batch })
-	sizes := min(max(peakEvents/max(1, answers.Growth().Events()), fewestPeakSizes), mostPeakSizes)
+	sizes := min(max(peakEvents/max(1, answers.Models.Growth().Events()), fewestPeakSizes), mostPeakSizes)
 	if len(lengths) > 1 {
 		batches = spreadOver(batches, mostPeakBatches)
 	} else {
@@ -135,7 +135,7 @@ func (p *peakFit) addSizesBetween(answers evidence.Group) {
 
 // readFixed asks what does not grow with the input, at the ends of the lengths that a memory model covers. That may be
 // only a part of the range, or only some of its batch sizes.
-func (p *peakFit) readFixed(answers evidence.Group) {
+func (p *peakFit) readFixed(answers recommend.Group) {
 	sizes := slices.SortedFunc(maps.Keys(p.known), func(a, b envelope.Size) int {
 		return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen)
 	})
@@ -154,7 +154,7 @@ func (p *peakFit) readFixed(answers evidence.Group) {
 }
 
 // findFixed returns the length of the first size that a memory model covers, and its fixed memory. Both may be 0.
-func findFixed(answers evidence.Group, sizes iter.Seq2[int, envelope.Size]) (length int, fixed proto.Bytes) {
+func findFixed(answers recommend.Group, sizes iter.Seq2[int, envelope.Size]) (length int, fixed proto.Bytes) {
 	for _, at := range sizes {
 		fixed = answers.FixedAtPeak(at.SeqLen, at.Batch)
 		if fixed > 0 {

@@ -20,7 +20,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/turns"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
@@ -58,7 +58,7 @@ type Predictor struct {
 	// gridAnswers are the replays that formulas were checked with.
 	gridAnswers *replay.Answers
 	// index is kept from one fit to the next.
-	index   *evidence.Index
+	index   *recommend.Index
 	metrics *metrics
 	workers int
 	// turns is shared by all terms, since a job that cannot be interrupted may outlive its own.
@@ -69,7 +69,7 @@ type Predictor struct {
 // New returns a Predictor whose sweeps take turns on as many processors as there are
 // workers. It fails where its metrics are registered already.
 func New(workers int, deps Deps) (*Predictor, error) {
-	pr := &Predictor{Deps: deps, programs: &Programs{}, gridAnswers: &replay.Answers{}, index: &evidence.Index{},
+	pr := &Predictor{Deps: deps, programs: &Programs{}, gridAnswers: &replay.Answers{}, index: &recommend.Index{},
 		metrics: newMetrics(), workers: workers, turns: turns.New(workers, turns.MemoryBudget())}
 	pr.backlog.Store(&backlog{})
 	m := pr.metrics

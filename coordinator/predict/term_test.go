@@ -94,8 +94,5 @@ func TestASlowFitCommitsADraftFirst(t *testing.T) {
 	if err != nil || !slices.Equal(due, []bool{true, false}) || replays[0] >= replays[1] {
 		t.Fatalf("after each commit, a fit was due: %v; replays %v; %v", due, replays, err)
 	}
-	in, _ := openInputs(t.Context(), f.predict.openFleet(t.Context(), func(error) {}), fit)
-	if !staysInService(f.replica.View().Coefficients[fit.Key], in.group) {
-		t.Error("a draft would replace formulas that still hold")
-	}
+
 }

@@ -9,22 +9,25 @@ package quota
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/largest"
 	"github.com/oomfleet/oomfleet/coordinator/internal/remedy"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Library reads stored memory models and recordings. Without its functions, nothing stored is replayed.
-type Library evidence.Library
+type Library models.Library
 
 // Index speeds up questions about large registries. The zero value is ready, and safe for concurrent use.
-type Index evidence.Index
+type Index recommend.Index
 
 // Adviser answers questions from one view of a registry. It is safe for concurrent use if its Library is.
 // Every error from its methods is a *Refusal.
@@ -47,24 +50,24 @@ type Adviser struct {
 	BuiltIn func() (Adviser, error)
 }
 
-func (a Adviser) fleet() *evidence.Fleet {
-	index := (*evidence.Index)(cmp.Or(a.Index, &Index{}))
-	data := evidence.Data{View: a.View, Library: evidence.Library(a.Library), Index: index, At: a.At, Now: a.Now, Stop: a.Stop}
-	return &evidence.Fleet{Data: data, Agents: a.Agents}
+func (a Adviser) source() *recommend.Source {
+	s := (*recommend.Index)(cmp.Or(a.Index, &Index{})).Open(a.View)
+	s.Library = models.Library(a.Library)
+	s.At = a.At
+	s.Now = a.Now
+	s.Stop = a.Stop
+	s.Agents = a.Agents
+	s.IsBuiltIn = a.Carried
+	return s
 }
 
-// finder chooses the source of the answers.
 func (a Adviser) finder() remedy.Finder {
-	fleet := a.fleet()
-	if a.Carried {
-		return remedy.Finder{Source: &evidence.BuiltIn{Data: fleet.Data}}
-	}
-	f := remedy.Finder{Source: fleet}
-	if a.BuiltIn != nil {
-		f.Fallback = func() (evidence.Source, error) {
+	f := remedy.Finder{Source: a.source()}
+	if !a.Carried && a.BuiltIn != nil {
+		f.Fallback = func() (*recommend.Source, error) {
 			builtIn, err := a.BuiltIn()
 			builtIn.Stop = a.Stop
-			return builtIn.finder().Source, err
+			return builtIn.source(), err
 		}
 	}
 	return f
@@ -78,24 +81,24 @@ func (a Adviser) ListDrivers(names []string, origin proto.Origin, gpu string) []
 // DriverLister returns a ListDrivers that also names the offline GPUs that keep a driver in the list.
 // It calls Agents at most once, and serves one goroutine.
 func (a Adviser) DriverLister() func(names []string, origin proto.Origin, gpu string) []Driver {
-	return a.fleet().ListDrivers
+	return a.source().ListDrivers
 }
 
 // Formulas returns a group's formulas as the fleet serves them: raised until they hold on the GPUs as they are now.
 func (a Adviser) Formulas(set *registry.CoefficientSet) []proto.Coefficients {
-	return a.fleet().Formulas(set)
+	return slices.Clone(lift.Open(a.source().Fleet, set).Serve())
 }
 
 // Recommend returns the quota for one run, from the best evidence that there is.
 func (a Adviser) Recommend(q Question) (Recommendation, error) {
-	return answer.Finish(evidence.Recommend(a.finder().Source, q, evidence.Options{}))
+	return answer.Finish(a.source().Recommend(q, models.Options{}))
 }
 
 // ForLoop returns the quota for a process that loads its model once and works through inputs of these lengths.
 // It ignores the question's own length.
 func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation, error) {
 	job := Job{Question: q, Lengths: lengths, Loop: loop}
-	return answer.Finish(evidence.RecommendLoop(a.finder().Source, job, evidence.Options{}))
+	return answer.Finish(a.source().RecommendLoop(job, models.Options{}))
 }
 
 // ForStream is ForLoop for a plain loop in some order.
@@ -110,12 +113,12 @@ func (a Adviser) Answer(j Job) (Recommendation, error) {
 
 // MaxSeqLen returns the largest length whose quota, margins included, is at most the given one.
 func (a Adviser) MaxSeqLen(q Question, quota proto.Bytes) (Largest, error) {
-	return answer.Finish(largest.Find(a.finder().Source, q, evidence.SeqLen, quota))
+	return answer.Finish(largest.Find(a.source(), q, recommend.SeqLen, quota))
 }
 
 // MaxBatch returns the largest batch size whose quota, margins included, is at most the given one.
 func (a Adviser) MaxBatch(q Question, quota proto.Bytes) (Largest, error) {
-	return answer.Finish(largest.Find(a.finder().Source, q, evidence.Batch, quota))
+	return answer.Finish(largest.Find(a.source(), q, recommend.Batch, quota))
 }
 
 // FindLargest is MaxSeqLen or, for a question without a batch size, MaxBatch. It adds remedies if the
@@ -126,7 +129,7 @@ func (a Adviser) FindLargest(q Question, limit proto.Bytes) (Largest, error) {
 
 // UsableMemory returns the memory of the card that a question names, or of the fleet's card.
 func (a Adviser) UsableMemory(q Question) (proto.Bytes, error) {
-	return evidence.UsableMemory(a.finder().Source, q)
+	return a.source().UsableMemory(q)
 }
 
 // ReplicasOn returns how many copies of a run fit on a card with this much memory. 0 means the question's card, or else
@@ -146,20 +149,20 @@ func (a Adviser) CountReplicas(j Job) (Replicas, error) {
 	if err != nil {
 		return Replicas{}, err
 	}
-	return answer.Finish(evidence.CountReplicas(f.Source, j.Question, r))
+	return answer.Finish(f.Source.CountReplicas(j.Question, r))
 }
 
 // Compare answers two questions side by side. Both must have the same kind of quota and the same origin.
 func (a Adviser) Compare(one, other Question) (SideBySide, error) {
-	return answer.Finish(evidence.Compare(a.finder().Source, one, other))
+	return answer.Finish(a.source().Compare(one, other))
 }
 
 // Remark fills in the reason of each predicted cell that needs more memory than its card has or its matrix allows.
 func (a Adviser) Remark(cells []proto.CellReport) {
-	source := a.finder().Source
+	source := a.source()
 	for i, c := range cells {
-		if r := a.View.Records.Get(registry.Key{Origin: c.Origin, Cell: c.ID}); r != nil && c.State == proto.CellPredicted && c.Reason == "" {
-			cells[i].Reason = evidence.ExplainExcess(source, r)
+		if c.State == proto.CellPredicted && c.Reason == "" {
+			cells[i].Reason = source.ExplainExcess(registry.Key{Origin: c.Origin, Cell: c.ID})
 		}
 	}
 }

@@ -92,16 +92,16 @@ func TestUnfinishedSweepKeepsTheRefusal(t *testing.T) {
 	}
 }
 
-func TestACarriedOverAnswerNamesTheGPUsWithAnotherTorch(t *testing.T) {
+func TestACarriedOverAnswerNamesTheGPUsOfADriverThatTheJobHasNotRunUnder(t *testing.T) {
 	a := adviser(quotatest.New(t, traces))
 	q := question(512, 1, chunk64)
 	measured := mustRecommend(t, a, q).Torch
 	q.Driver = quotatest.Synthetic + ","
-	for torch, named := range map[string]bool{measured: false, "2.99.0": true} {
+	for _, torch := range []string{measured, "2.99.0"} {
 		gpu := registry.Sighting{ID: "gpu-1", Host: "node-1", Origin: proto.OriginSimulated, Stack: proto.Stack{GPU: quotatest.GPU, Driver: quotatest.Synthetic, Torch: torch}}
 		a.View.Inventory.GPUs = map[proto.AgentID]*registry.GPU{gpu.ID: {Sighting: gpu}}
 		r := mustRecommend(t, a, q)
-		if r.Drivers[0].CarriedFrom == "" || r.Drivers[0].Unmeasured || hasNote(r, "node-1, because it was not measured under torch") != named {
+		if r.Drivers[0].CarriedFrom == "" || r.Drivers[0].Unmeasured || !hasNote(r, "node-1, because") {
 			t.Errorf("a GPU with torch %q: %+v, %q", torch, r.Drivers, r.Notes)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -156,7 +157,7 @@ func TestLadder(t *testing.T) {
 	_, err = a.Recommend(question(500, 1))
 	wantRefusal(t, err, quota.OutsideDomain, "length 500 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); measured so far, none at least as large: L384 B1, L256 B2; its memory model covers ")
 	far, err := a.Recommend(question(500, 1, func(q *quota.Question) { q.Extrapolate = true }))
-	if err != nil || !far.Extrapolated || far.Risk != nil || !has(far.Notes, "EXTRAPOLATED") {
+	if err != nil || !far.Extrapolated || far.Risk != nil || !far.WarningList().Has(warning.Extrapolated) {
 		t.Errorf("%+v, %v", far, err)
 	}
 	// A certified cell outside the fit's domain answers for itself and below.

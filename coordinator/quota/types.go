@@ -3,7 +3,8 @@ package quota
 import (
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -16,7 +17,7 @@ type (
 	Asked          = answer.Asked
 	Basis          = answer.Basis
 	Code           = answer.Code
-	Driver         = evidence.Driver
+	Driver         = parts.Driver
 	DriverQuota    = answer.DriverQuota
 	Evidence       = answer.Evidence
 	Grounds        = answer.Grounds
@@ -98,4 +99,4 @@ func BorrowedMargin(process proto.Bytes) proto.Bytes { return sizing.BorrowedMar
 
 // ModelOf decodes stored coefficients into a curve that can be evaluated. An error's text continues
 // a sentence that starts with "the coefficients".
-func ModelOf(c proto.Coefficients) (fit.Model, error) { return evidence.ModelOf(c) }
+func ModelOf(c proto.Coefficients) (fit.Model, error) { return facts.CurveOf(c) }

@@ -1,10 +1,10 @@
 package quota_test
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -16,7 +16,7 @@ func TestABoundaryIsVerifiedOnlyForTheTorchThatRanIt(t *testing.T) {
 	check := func(named string, verified bool, ranOn string, least proto.Bytes) {
 		t.Helper()
 		r, err := a.Recommend(question(384, 1, func(q *quota.Question) { q.Torch = named }))
-		warned := strings.Contains(strings.Join(r.Notes, "\n"), "NOT VERIFIED on torch "+named)
+		warned := r.WarningList().Has(warning.StandIn)
 		if err != nil || (r.Basis == quota.BasisBoundary) != verified || warned == verified || r.Quota < least {
 			t.Errorf("torch %q: %s of %v, notes %q, %v", named, r.Basis, r.Quota, r.Notes, err)
 		}

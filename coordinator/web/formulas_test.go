@@ -54,7 +54,7 @@ func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
 }
 
 func TestOnlyWhatMakesTheNumbersUnsafeComesBeforeThem(t *testing.T) {
-	for verdict, boxes := range map[string]int{proto.CheckPassed: 0, proto.CheckDraft: 0, proto.CheckUntested: 1} {
+	for verdict, boxes := range map[string]int{proto.CheckPassed: 0, proto.CheckDraft: 1, proto.CheckUntested: 1} {
 		groups := fittedOf([]proto.Coefficients{{
 			Target: proto.TargetCap, Origin: proto.OriginSimulated, Checked: &proto.Checked{Verdict: verdict},
 			ResidualMaxRel: 0.2, Notes: []string{"it wastes memory"},

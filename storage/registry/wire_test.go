@@ -19,6 +19,7 @@ var _ = wiretest.Flag()
 func wireWords() wiretest.Words {
 	w := wiretest.Words{}
 	wiretest.LeaveOut[*proto.Split](w) // only answers have it
+	wiretest.LeaveOut[[]proto.Reason](w)
 	wiretest.Word(w, proto.OutcomeOOMQuota)
 	wiretest.Word(w, proto.TaskProbe)
 	wiretest.Word(w, proto.OriginSimulated)
@@ -44,14 +45,16 @@ func snake(name string) string {
 // version 1 reads, field for field.
 func TestWireCommands(t *testing.T) {
 	full := wiretest.Full[registry.Command](wireWords())
+	full.SetCoefficients.Models[0].Trusted = nil // only answers have it
 	all := reflect.ValueOf(full)
 	var documents []wiretest.Document
 	for i := range all.NumField() {
-		if all.Type().Field(i).Name == "Version" {
+		if name := all.Type().Field(i).Name; name == "Version" || name == "CarryRuns" {
 			continue
 		}
 		var c registry.Command
 		reflect.ValueOf(&c).Elem().Field(i).Set(all.Field(i))
+		c.CarryRuns = c.MayLoseRuns()
 		c.Version = c.Needs()
 		text, err := registry.EncodeCommand(c)
 		if err != nil {
@@ -75,6 +78,7 @@ func wireView() registry.View {
 	sweep, record, program := wiretest.Full[registry.Sweep](w), wiretest.Full[registry.Record](w), wiretest.Full[registry.Program](w)
 	set, member, settled := wiretest.Full[registry.CoefficientSet](w), wiretest.Full[registry.Member](w), wiretest.Full[registry.Settlement](w)
 	gpu, revision := wiretest.Full[registry.GPU](w), wiretest.Full[registry.Revision](w)
+	set.Models[0].Trusted = nil
 	job := wiretest.Full[registry.Job](w)
 	agent := wiretest.Full[registry.AgentJobs](w)
 	check := wiretest.Full[registry.SpotCheck](w)

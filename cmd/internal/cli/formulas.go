@@ -16,7 +16,8 @@ import (
 // WriteFormulas shows what each group assumes, the fit of its memory, and the rows to reserve by, with how they were
 // checked. For a group without a cap or reserve, it calls writePeaks.
 func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer, formulaset.Set)) {
-	legend, explained := "B is the batch size and L the length.", false
+	legend := "B is the batch size and L the length."
+	var explained []string
 	for _, set := range sets {
 		c, b := set[0], set.Breakdown()
 		about := fmt.Sprintf("(%s, revision %d)", c.Origin, c.Revision)
@@ -32,11 +33,8 @@ func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer
 			WriteNote(w, "  ", OneLine("assumes "+loading.Description+":"))
 			fmt.Fprintln(w, "    "+OneLine(loading.Python))
 		}
-		if i := slices.Index(b.Warnings, formulaset.UncheckedNote); i >= 0 && explained {
-			b.Warnings = slices.Delete(b.Warnings, i, i+1)
-		} else if i >= 0 {
-			explained = true
-		}
+		b.Warnings = slices.DeleteFunc(b.Warnings, func(warning string) bool { return slices.Contains(explained, warning) })
+		explained = append(explained, b.Warnings...)
 		if len(b.Rows) > 0 {
 			writeBreakdown(w, b)
 			legend = reserveLegend

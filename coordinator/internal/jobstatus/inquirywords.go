@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
@@ -189,7 +190,7 @@ func (i Inquiry) Note() string {
 	}
 	state, _ := i.describeStage()
 	return fmt.Sprintf("a cap of %s %s at %s, %s; if this job is like it, give it more with %s",
-		inMiB(i.Cap), answer.TooLowForAnother, i.Last.UTC().Format(minuteLayout), state, answer.MoreWithMargin)
+		inMiB(i.Cap), wording.TooLowForAnother, i.Last.UTC().Format(minuteLayout), state, wording.MoreWithMargin)
 }
 
 func inMiB(b proto.Bytes) string { return b.RoundUp(proto.MiB).InMiB() }

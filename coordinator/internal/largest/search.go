@@ -6,13 +6,15 @@ package largest
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sort"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -35,7 +37,7 @@ const (
 
 // search looks for the largest length or batch size that fits a memory limit. It caches the result for each size.
 type search struct {
-	line  *evidence.Line
+	line  *recommend.Line
 	quota proto.Bytes
 	// answers holds the recommendation for each length or batch size tried, or nil where no prediction exists.
 	answers map[int]*answer.Recommendation
@@ -47,19 +49,19 @@ type search struct {
 
 // Find returns the largest length or batch size that fits a GPU memory limit, safety margins included. Every error is a
 // *answer.Refusal.
-func Find(source evidence.Source, q answer.Question, axis evidence.Axis, quota proto.Bytes) (answer.Largest, error) {
+func Find(source *recommend.Source, q answer.Question, axis recommend.Axis, quota proto.Bytes) (answer.Largest, error) {
 	if quota <= 0 {
 		return answer.Largest{}, answer.Refusef(answer.BadQuestion, "the quota is %d bytes, and must be more than 0", int64(quota))
 	}
 	if q.Extrapolate {
 		return answer.Largest{}, answer.Refusef(answer.BadQuestion, "the search for the largest %s cannot extrapolate; ask for a single length and batch instead", axis)
 	}
-	line, err := evidence.NewLine(source, q, axis, quota)
+	line, err := source.NewLine(q, axis, quota)
 	if err != nil {
 		return answer.Largest{}, err
 	}
 	s := &search{line: line, quota: quota, answers: map[int]*answer.Recommendation{}}
-	if line.KnowsTensors() && axis == evidence.Batch {
+	if line.KnowsTensors() && axis == recommend.Batch {
 		s.quick = map[int]*answer.Recommendation{}
 	}
 	stretches := line.Stretches()
@@ -91,18 +93,18 @@ func Find(source evidence.Source, q answer.Question, axis evidence.Axis, quota p
 }
 
 // AxisOf returns the dimension to search: the batch size if the question gives none, and otherwise the length.
-func AxisOf(q answer.Question) evidence.Axis {
+func AxisOf(q answer.Question) recommend.Axis {
 	if q.Batch == 0 {
-		return evidence.Batch
+		return recommend.Batch
 	}
-	return evidence.SeqLen
+	return recommend.SeqLen
 }
 
 // Estimate is Find for comparing many variants of a job. With a built-in memory model it takes about four simulations
 // where Find needs fifteen: it works downwards from the largest size whose tensors fit, stops close to the largest
 // size that fits, and gives up on sizes below least.
-func Estimate(source evidence.Source, q answer.Question, quota proto.Bytes, least int) (answer.Largest, error) {
-	line, err := evidence.NewLine(source, q, AxisOf(q), quota)
+func Estimate(source *recommend.Source, q answer.Question, quota proto.Bytes, least int) (answer.Largest, error) {
+	line, err := source.NewLine(q, AxisOf(q), quota)
 	if err != nil || !line.KnowsTensors() {
 		return Find(source, q, AxisOf(q), quota)
 	}
@@ -129,7 +131,7 @@ func (s *search) fits(r *answer.Recommendation) bool { return r != nil && r.Quot
 func (s *search) ask(n int) *answer.Recommendation {
 	r, seen := s.answers[n]
 	if !seen {
-		if got, err := s.line.Recommend(n, evidence.Options{Ceiling: s.ceiling}); err == nil && !s.isModelGap(got, n) {
+		if got, err := s.line.Recommend(n, models.Options{Ceiling: s.ceiling}); err == nil && !s.isModelGap(got, n) {
 			r = &got
 		}
 		s.answers[n] = r
@@ -144,7 +146,7 @@ func (s *search) askQuickly(n int) *answer.Recommendation {
 		return s.ask(n)
 	}
 	if s.quick[n] == nil {
-		if r, err := s.line.Recommend(n, evidence.Options{Ceiling: s.ceiling, SkipOtherScripts: true}); err == nil {
+		if r, err := s.line.Recommend(n, models.Options{Ceiling: s.ceiling, SkipOtherScripts: true}); err == nil {
 			s.quick[n] = &r
 		}
 	}
@@ -160,7 +162,7 @@ func (s *search) isModelGap(r answer.Recommendation, n int) bool {
 	if r.Basis != answer.BasisNeighbour && r.Basis != answer.BasisCoefficients || r.ChunkSize < 2 || r.SeqLen*r.Batch%r.ChunkSize != 1 {
 		return false
 	}
-	next, err := s.line.Recommend(n+1, evidence.Options{})
+	next, err := s.line.Recommend(n+1, models.Options{})
 	return err == nil && next.Basis == answer.BasisProgram
 }
 
@@ -242,16 +244,17 @@ func (s *search) findTestedAbove(n int) int {
 func (s *search) describe(n int) answer.Largest {
 	at := *s.ask(n)
 	out := answer.Largest{Axis: string(s.line.Axis), Value: n, Quota: s.quota, LimitedBy: "quota", At: at, Stamp: at.Stamp}
-	if excess := esmfold.BoundExcess(at.Asked, s.line.Settings()); excess != nil && s.line.Axis == evidence.SeqLen {
+	if excess := esmfold.BoundExcess(at.Asked, s.line.Settings()); excess != nil && s.line.Axis == recommend.SeqLen {
 		out.CoversUpTo = new(sort.Search(n, func(i int) bool { return excess(i+1, at.Batch) > 0 }))
 	}
 	after := n + 1
 	for ; out.Next == nil && after <= n+1+longestGap && s.line.Next(after) == after; after++ {
 		out.Next = s.ask(after)
 	}
-	if further := s.line.Next(after); out.Next == nil && (further == after || further == evidence.NoSize) {
+	if further := s.line.Next(after); out.Next == nil && (further == after || further == recommend.NoSize) {
 		out.LimitedBy = "domain"
-		out.At.Notes = append(out.At.Notes, fmt.Sprintf("nothing was measured beyond %s %d, so larger ones may fit too", s.line.Axis, n))
+		remark := wording.Remark("nothing was measured beyond %s %d, so larger ones may fit too", s.line.Axis, n)
+		out.At = out.At.WithWarnings(warning.List{remark})
 	}
 	for _, r := range s.answers {
 		if r != nil {

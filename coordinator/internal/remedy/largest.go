@@ -3,7 +3,6 @@ package remedy
 import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/largest"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -15,14 +14,14 @@ func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.La
 		if !q.LimitsProcess() {
 			q.Kind = proto.QuotaDevice // the GPU must also hold the CUDA context, so count all of its memory
 		}
-		if limit, err = evidence.UsableMemory(a.Source, q); err != nil {
+		if limit, err = a.Source.UsableMemory(q); err != nil {
 			return out, err
 		}
 	}
 	if out, err = largest.Find(a.Source, q, largest.AxisOf(q), limit); !q.Advise || err != nil && !answer.IsRefusal(err, answer.NothingFits) {
 		return out, err
 	}
-	j, asked, advice := answer.Job{Question: evidence.WithOrigin(a.Source, q)}, out.At.Asked, &out.At.Advice
+	j, asked, advice := answer.Job{Question: a.Source.WithOrigin(q)}, out.At.Asked, &out.At.Advice
 	if err != nil {
 		asked = answer.Asked{Subject: q.Subject, Origin: j.Origin}
 	}

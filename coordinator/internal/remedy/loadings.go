@@ -5,7 +5,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -42,7 +41,7 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 		if esmfold.LoadModeOf(r.Asked) == 0 && more.AllocatorCap < 0 {
 			more = answer.Needs{} // the default loading needs least, so an estimated saving is only noise
 		}
-		if !evidence.Knows(a.Source, changed.Question) {
+		if !a.Source.Knows(changed.Question) {
 			// The fleet has not measured this loading, so point to the built-in data.
 			alt.Flags += " " + a.builtInFlags
 		}
@@ -66,7 +65,7 @@ func (a Finder) diffLoading(j answer.Job, r answer.Recommendation, c change) (mo
 		return answer.Needs{}, false
 	}
 	j.SeqLen, j.Subject = r.SeqLen, r.Subject
-	before, after := evidence.EstimateBoundary(a.Source, j.Question), evidence.EstimateBoundary(a.Source, apply(j, c).Question)
+	before, after := a.Source.EstimateBoundary(j.Question), a.Source.EstimateBoundary(apply(j, c).Question)
 	if before == 0 || after == 0 {
 		return answer.Needs{}, false
 	}
@@ -82,7 +81,7 @@ func (a Finder) switchLoading(j answer.Job, m esmfold.LoadMode, now answer.Asked
 		other := m
 		other.Stem = "bfloat16"
 		swept := func(m esmfold.LoadMode) bool {
-			return evidence.Knows(a.Source, apply(j, loadAs(m, now)).Question)
+			return a.Source.Knows(apply(j, loadAs(m, now)).Question)
 		}
 		if !swept(m) && swept(other) {
 			m = other

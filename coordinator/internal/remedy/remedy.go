@@ -10,17 +10,18 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Finder recommends memory limits and, on request, suggests changes to the job that save memory.
 type Finder struct {
-	Source evidence.Source
+	Source *recommend.Source
 	// Fallback, if set, opens the built-in measurements, for suggestions that the fleet has not measured.
-	Fallback func() (evidence.Source, error)
+	Fallback func() (*recommend.Source, error)
 
-	options evidence.Options
+	options models.Options
 	// builtInFlags are the fleetctl flags that repeat the user's request against the built-in measurements.
 	builtInFlags string
 }
@@ -40,14 +41,14 @@ func (a Finder) Answer(j answer.Job) (answer.Recommendation, error) {
 
 func (a Finder) recommendJob(j answer.Job) (answer.Recommendation, error) {
 	if j.Lengths == nil {
-		return evidence.Recommend(a.Source, j.Question, a.options)
+		return a.Source.Recommend(j.Question, a.options)
 	}
-	return evidence.RecommendLoop(a.Source, j, a.options)
+	return a.Source.RecommendLoop(j, a.options)
 }
 
 // recommendLongest sizes only the job's longest input. That is quick, and the whole job needs at least as much memory.
 func (a Finder) recommendLongest(j answer.Job) (answer.Recommendation, error) {
-	return evidence.Recommend(a.Source, longestOf(j), a.options)
+	return a.Source.Recommend(longestOf(j), a.options)
 }
 
 func longestOf(j answer.Job) answer.Question {

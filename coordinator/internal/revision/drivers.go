@@ -6,7 +6,10 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -15,28 +18,29 @@ import (
 
 // currentShared returns the formula for several drivers, and the group whose pieces it has.
 func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
-	for _, key := range q.Groups {
-		group := b.current(Query{Groups: []registry.GroupKey{key}, withoutDrafts: q.withoutDrafts})
-		if len(group.Set) > 0 {
-			a.Family = append(a.Family, group.Set)
-			a.Due = a.Due || group.Due
+	groups := b.openGroups(q.Groups)
+	a, base = b.merge(groups, q.Drivers, registry.AllApplyVersion10(b.View.Members))
+	if len(a.Set) == 0 {
+		return a, base
+	}
+	var numbered []formulaset.Set
+	for _, g := range groups {
+		if slices.Contains(q.Drivers, g.Group().Driver) || g.Stored.Key == base {
+			set, due := b.numberGroup(g)
+			numbered = append(numbered, set)
+			a.Due = a.Due || due
 		}
 	}
-	merged, base := b.merge(a.Family, q.Drivers)
-	if q.All && len(merged.Set) > 0 && len(merged.Missing) > 0 {
-		if finished := b.withoutEarlySizes(q, a.Family, merged.Set); finished != nil {
-			merged, base = b.merge(finished, q.Drivers)
-		}
-	}
-	if a.Set, a.Missing = merged.Set, merged.Missing; len(a.Set) == 0 {
-		return Answer{Missing: a.Missing}, base
+	a.Set = label(a.Set, numbered, q.Drivers)
+	if q.All && len(a.Missing) > 0 {
+		a = b.withoutEarlySizes(q, a)
 	}
 	key := registry.AllDriversKey(a.Set[0])
-	numbered, due := b.number(key, q.OnlyTorch, a.Set)
+	stored, due := b.number(key, q.OnlyTorch, a.Set)
 	if q.All && (registry.AllApplyVersion6(b.View.Members) || b.hasStored(key)) {
-		a.Set, a.Due = numbered, due
-	} else if numbered[0].Revision > 0 {
-		a.Set = numbered
+		a.Set, a.Due = stored, due
+	} else if stored[0].Revision > 0 {
+		a.Set = stored
 	} else {
 		a.Set = withRevision(a.Set, b.sumFor(q, a))
 	}
@@ -47,13 +51,32 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 // for one, even while the leader can store none because a member has not announced its version.
 func (b Book) hasStored(key registry.GroupKey) bool { return len(b.View.Served[key]) > 0 }
 
-// merge returns a formula that holds under each driver, labelled with them and the sum of their revisions.
-func (b Book) merge(sets []formulaset.Set, drivers []string) (a Answer, base registry.GroupKey) {
-	if a.Set, a.Missing = b.MergeDrivers(sets, drivers); len(a.Set) == 0 {
-		return a, base
+// merge returns a formula that holds under each driver, and the group whose pieces it has.
+func (b Book) merge(groups []*lift.Group, drivers []string, mayCut bool) (Answer, registry.GroupKey) {
+	asked := lists.Map(drivers, func(version string) parts.Driver { return parts.Driver{Version: version} })
+	merged := lift.Merge(b.Fleet, groups, asked, mayCut)
+	if len(merged.Set) == 0 {
+		return Answer{}, registry.GroupKey{}
 	}
-	base = registry.KeyOf(a.Set[0])
-	g, sum := a.Set[0].Group, 0
+	a := Answer{Set: merged.Set, Missing: merged.Missing, Groups: merged.Groups, Versions: merged.Versions}
+	return a, merged.Base.Stored.Key
+}
+
+// mergeStored is merge for some fits as they were stored.
+func (b Book) mergeStored(fits []*registry.CoefficientSet, drivers []string) Answer {
+	a, _ := b.merge(lists.Map(fits, func(fit *registry.CoefficientSet) *lift.Group {
+		return lift.OpenAsStored(b.Fleet, fit)
+	}), drivers, false)
+	if len(a.Set) > 0 {
+		a.Set = label(a.Set, lists.Map(fits, itemsOf), drivers)
+	}
+	return a
+}
+
+// label returns the caps and reserves of a merged formula, with its drivers and the sum of their revisions.
+func label(merged formulaset.Set, sets []formulaset.Set, drivers []string) formulaset.Set {
+	merged = lists.Keep(merged, proto.Coefficients.IsLimit)
+	g, sum := merged[0].Group, 0
 	for _, set := range sets {
 		if other := set[0].Group; slices.Contains(drivers, other.Driver) {
 			sum += set[0].Revision
@@ -66,10 +89,10 @@ func (b Book) merge(sets []formulaset.Set, drivers []string) (a Answer, base reg
 		}
 	}
 	g.Driver = strings.Join(drivers, ",")
-	for i := range a.Set {
-		a.Set[i].Group, a.Set[i].Revision = g, sum
+	for i := range merged {
+		merged[i].Group, merged[i].Revision = g, sum
 	}
-	return a, base
+	return merged
 }
 
 // sumFor returns the sum of the drivers' revisions if that will always stand for this formula, and else 0.
@@ -96,14 +119,13 @@ func (b Book) pinnedShared(q Query) (a Answer) {
 	}
 	if stored != nil && slices.Contains(q.Groups, stored.Key) {
 		if a.OtherDrivers = stored.Models[0].Group.Driver; q.All || a.OtherDrivers == strings.Join(q.Drivers, ",") {
-			return Answer{Set: stored.Items()}
+			return Answer{Set: itemsOf(stored)}
 		}
 	}
 	b = Book{b.WithoutGPUs()} // what was pinned must not follow the GPUs
 	histories, moments := b.histories(q.Groups)
 	if q.Revision == 0 {
-		a, _ = b.merge(itemsOf(setsAt(histories, q.AsOf)), q.Drivers)
-		return a
+		return b.mergeStored(setsAt(histories, q.AsOf), q.Drivers)
 	}
 	for _, index := range moments {
 		sets, sum := setsAt(histories, index), 0
@@ -121,8 +143,7 @@ func (b Book) pinnedShared(q Query) (a Answer) {
 			return slices.Contains(q.Drivers, driver) && !slices.Contains(drivers, driver)
 		}
 		if !slices.ContainsFunc(q.Groups, cameLater) {
-			a, _ = b.merge(itemsOf(sets), q.Drivers)
-			return a
+			return b.mergeStored(sets, q.Drivers)
 		}
 		a.OtherDrivers = strings.Join(slices.Compact(slices.Sorted(slices.Values(drivers))), ",")
 	}
@@ -150,8 +171,4 @@ func setsAt(histories [][]*registry.CoefficientSet, index uint64) (sets []*regis
 		}
 	}
 	return sets
-}
-
-func itemsOf(stored []*registry.CoefficientSet) []formulaset.Set {
-	return lists.Map(stored, func(set *registry.CoefficientSet) formulaset.Set { return set.Items() })
 }

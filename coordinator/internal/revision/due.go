@@ -110,11 +110,16 @@ func (b Book) describe(key, base registry.GroupKey, onlyTorch string, set formul
 	items := fit.Items()
 	for _, c := range set {
 		p := registry.Piece{Values: map[int]float64{}}
-		p.Item = slices.IndexFunc(items, func(o proto.Coefficients) bool { return o.Target == c.Target && o.Domain == c.Domain })
+		p.Item = slices.IndexFunc(items, func(item proto.Coefficients) bool {
+			return item.Target == c.Target && formulaset.Sizes{item.Domain}.Covers(c.Domain)
+		})
 		if p.Item < 0 {
 			return nil
 		}
 		fitted := items[p.Item]
+		if c.Domain != fitted.Domain {
+			p.Domain = &c.Domain
+		}
 		for i, t := range c.Terms {
 			if i >= len(fitted.Terms) {
 				p.Added = append(p.Added, t.Name)
@@ -128,12 +133,6 @@ func (b Book) describe(key, base registry.GroupKey, onlyTorch string, set formul
 		}
 		if c.ResidualMaxRel > fitted.ResidualMaxRel {
 			p.Residual = c.ResidualMaxRel
-		}
-		for _, note := range slices.DeleteFunc(slices.Clone(c.Notes), func(note string) bool { return slices.Contains(fitted.Notes, note) }) {
-			if !slices.Contains(r.Notes, note) {
-				r.Notes = append(r.Notes, note)
-			}
-			p.Notes = append(p.Notes, slices.Index(r.Notes, note))
 		}
 		r.Pieces = append(r.Pieces, p)
 	}
@@ -167,10 +166,10 @@ func explain(before *registry.CoefficientSet, key, base registry.GroupKey, set f
 	case oneGroup:
 		why = "checks or later sweeps showed a change in what jobs need"
 	}
-	if more := lack(before.Models, set); more > 0 {
+	if more := formulaset.Set(before.Models).Lack(set); more > 0 {
 		return fmt.Sprintf("%s: up to %d MiB more", why, more.RoundUp(proto.MiB)/proto.MiB)
 	}
-	if less := lack(set, before.Models); less > 0 {
+	if less := set.Lack(before.Models); less > 0 {
 		return fmt.Sprintf("%s: up to %d MiB less", why, less.RoundUp(proto.MiB)/proto.MiB)
 	}
 	return why

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -12,21 +13,24 @@ import (
 // In a sweep of more sizes under several drivers, one driver finishes first. The formula for all drivers would then
 // gain estimates for the others, and be unchecked until they have finished too. So it waits for them.
 
-// withoutEarlySizes returns a family's formulas without the pieces that the last revision for all drivers lacks, as
-// long as one of the drivers is still being swept at new sizes. Otherwise it returns nil.
-func (b Book) withoutEarlySizes(q Query, family []formulaset.Set, merged formulaset.Set) []formulaset.Set {
-	last := b.find(registry.AllDriversKey(merged[0]), Query{OnlyTorch: q.OnlyTorch})
+// withoutEarlySizes returns a formula without the estimated pieces that the last revision for all drivers lacks, as long
+// as one of the drivers is still being swept at new sizes.
+func (b Book) withoutEarlySizes(q Query, a Answer) Answer {
+	last := b.find(registry.AllDriversKey(a.Set[0]), Query{OnlyTorch: q.OnlyTorch})
 	if last == nil || last.Retracted > 0 {
-		return nil
+		return a
 	}
 	served := formulaset.Set(last.Models).Sizes()
-	isNew := func(c proto.Coefficients) bool { return c.IsLimit() && len(served.Within(c.Domain)) == 0 }
-	isOld := func(c proto.Coefficients) bool { return !isNew(c) }
-	if !slices.ContainsFunc(merged, isNew) || !slices.ContainsFunc(merged, isOld) || !b.isGrowing(q) {
-		return nil
+	isEstimate := func(c proto.Coefficients) bool { return formulaset.Warnings(c).Has(warning.StandIn) }
+	kept := lists.Keep(a.Set, func(c proto.Coefficients) bool { return !isEstimate(c) || len(served.Within(c.Domain)) > 0 })
+	if len(kept) == 0 || len(kept) == len(a.Set) || !b.isGrowing(q) {
+		return a
 	}
-	trimmed := lists.Map(family, func(set formulaset.Set) formulaset.Set { return lists.Keep(set, isOld) })
-	return lists.Keep(trimmed, func(set formulaset.Set) bool { return len(set) > 0 })
+	a.Set = kept
+	if !slices.ContainsFunc(kept, isEstimate) {
+		a.Missing = nil
+	}
+	return a
 }
 
 // isGrowing reports whether a finished formula of one of the query's drivers has yet to take in cells beyond its sizes.
@@ -53,8 +57,9 @@ func (b Book) isGrowing(q Query) bool {
 func (b Book) awaitsCells(anyTorch registry.GroupKey, fit *registry.CoefficientSet) bool {
 	sizes := formulaset.Set(fit.Models).Sizes()
 	group := fit.Models[0].Group
+	isUpToDate := !formulaset.Set(fit.Models).ReadSurvey().IsNewerThanFit
 	for _, r := range b.View.Records.All() {
-		wasFitted := r.Settled != nil && r.Settled.Index <= fit.LastFitted()
+		wasFitted := isUpToDate && r.Settled != nil && r.Settled.Index <= fit.LastFitted()
 		if wasFitted || r.Cell.Driver != group.Driver || sizes.Contains(r.Cell.SeqLen, r.Cell.Batch) {
 			continue
 		}

@@ -11,8 +11,11 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
@@ -21,15 +24,17 @@ import (
 
 // Book has the formulas of one view. They depend on nothing else, so the leader and every reader arrive at the same.
 // It serves one goroutine.
-type Book struct{ *evidence.Fleet }
+type Book struct{ *parts.Fleet }
 
 // Open returns the book of a view. The index may be nil.
 func Open(view registry.View, index *quota.Index) Book {
 	agents := func() []proto.AgentInfo {
 		return inventory.List(view, inventory.LastOnline(view), nil, view.AppliedTime)
 	}
-	data := evidence.Data{View: view, Index: (*evidence.Index)(cmp.Or(index, &quota.Index{})), Now: view.AppliedTime}
-	return Book{&evidence.Fleet{Data: data, Agents: sync.OnceValue(agents)}}
+	fleet := (*recommend.Index)(cmp.Or(index, &quota.Index{})).Open(view).Fleet
+	fleet.Now = view.AppliedTime
+	fleet.Agents = sync.OnceValue(agents)
+	return Book{fleet}
 }
 
 // Query asks for one formula.
@@ -46,28 +51,22 @@ type Query struct {
 	// Revision and AsOf pin the formula, unless they are 0.
 	Revision int
 	AsOf     uint64
-
-	// withoutDrafts takes a group's last full fit in place of a draft.
-	withoutDrafts bool
 }
 
 // Answer is a formula. Its Set is empty if there is none.
 type Answer struct {
 	Set     formulaset.Set
 	Missing []proto.MissingFormula
-	// Family has the present formulas that the answer is merged from, if the query has drivers or several versions.
-	Family []formulaset.Set
-	// Note says that the formula covers several versions of the job, or is "".
-	Note string
+	// Groups are those that answer for the query today, even if it is pinned.
+	Groups []*lift.Group
+	// Versions says that the formula covers several versions of the job. It may have no message.
+	Versions warning.Warning
 	// Due means that the leader has yet to store this formula as a revision.
 	Due bool
 	// Newest is what the query of a pinned formula gives without its pin. It is empty if that has been withdrawn.
 	Newest formulaset.Set
 	// OtherDrivers are those that a revision was for, if it was not found because they are not the query's.
 	OtherDrivers string
-
-	// known is set if Newest rests on a draft.
-	known *knownNeeds
 }
 
 // Read answers a query.
@@ -79,9 +78,9 @@ func (b Book) Read(q Query) Answer {
 	if len(a.Set) > 0 {
 		newest := b.newest(q)
 		a.Newest = newest.Set
-		a.Family = newest.Family
+		a.Groups = newest.Groups
 		a.Due = newest.Due
-		a.known = b.findKnownNeeds(q, newest)
+		a.Set = lists.Map(a.Set, a.judgePin)
 	}
 	return a
 }
@@ -103,25 +102,12 @@ func (b Book) pinnedVersion(q Query) Answer {
 	return Answer{Set: b.pinnedGroup(q)}
 }
 
-// Lack returns the most by which a pinned cap or reserve lies below the newest one, leaving out the larger margin of
-// a draft. Less than a MiB counts as 0.
-func (a Answer) Lack(c proto.Coefficients) proto.Bytes {
-	lack := formulaset.Lack(c, a.Newest)
-	if a.known != nil {
-		lack = min(lack, a.known.lack(c))
-	}
-	if c.IsLimit() && lack >= proto.MiB {
-		return lack.RoundUp(proto.MiB)
-	}
-	return 0
-}
-
 // current returns the present formula of one version of a job.
 func (b Book) current(q Query) (a Answer) {
 	if q.Drivers == nil {
-		if fit := b.fitFor(q); fit != nil {
-			a.Set = b.Formulas(fit)
-			a.Set, a.Due = b.number(fit.Key, "", a.Set)
+		a.Groups = b.openGroups(q.Groups[:1])
+		if len(a.Groups) > 0 {
+			a.Set, a.Due = b.numberGroup(a.Groups[0])
 		}
 		return a
 	}
@@ -129,16 +115,37 @@ func (b Book) current(q Query) (a Answer) {
 	return a
 }
 
+// openGroups returns those of some groups that have a fit.
+func (b Book) openGroups(keys []registry.GroupKey) (groups []*lift.Group) {
+	for _, key := range keys {
+		if fit := b.View.Coefficients[key]; fit != nil {
+			groups = append(groups, parts.Remember(b.Fleet, parts.MemoKey{"group", key}, func() *lift.Group {
+				return lift.Open(b.Fleet, fit)
+			}))
+		}
+	}
+	return groups
+}
+
+func (b Book) numberGroup(g *lift.Group) (numbered formulaset.Set, due bool) {
+	return b.number(g.Stored.Key, "", g.Serve())
+}
+
+// itemsOf returns a stored revision as answers show it.
+func itemsOf(stored *registry.CoefficientSet) formulaset.Set {
+	return lists.Map(stored.Items(), formulaset.WithoutNeeds)
+}
+
 func (b Book) pinnedGroup(q Query) formulaset.Set {
 	key := q.Groups[0]
 	if set := b.find(key, q); set != nil {
-		return set.Items()
+		return itemsOf(set)
 	}
 	// A formula for all drivers is also found under the one driver that it names.
 	like := b.sample(key)
 	if set := b.find(registry.AllDriversKey(like), q); q.Revision > 0 && set != nil && set.Key == key &&
 		set.Models[0].Group.Driver == like.Group.Driver {
-		return set.Items()
+		return itemsOf(set)
 	}
 	return nil
 }
@@ -195,7 +202,8 @@ func (b Book) number(key registry.GroupKey, onlyTorch string, set formulaset.Set
 		}
 	}
 	// The highest of them is stored last all the same, because as_of finds that one.
-	return withRevision(set, number), times < mostReturns || lack(newest.Models, set) > 0 && lack(set, newest.Models) == 0
+	isHighest := newest != nil && formulaset.Set(newest.Models).Lack(set) > 0 && set.Lack(newest.Models) == 0
+	return withRevision(set, number), times < mostReturns || isHighest
 }
 
 func withRevision(set formulaset.Set, revision int) formulaset.Set {
@@ -219,14 +227,4 @@ func sameVerdict(x, y proto.Coefficients) bool {
 
 func sameChecks(x, y proto.Coefficients) bool {
 	return x.Checked == y.Checked || x.Checked != nil && y.Checked != nil && *x.Checked == *y.Checked
-}
-
-// lack returns the most by which a cap or reserve of one formula lies below that of another.
-func lack(set, other []proto.Coefficients) (most proto.Bytes) {
-	for _, c := range set {
-		if c.IsLimit() {
-			most = max(most, formulaset.Lack(c, other))
-		}
-	}
-	return most
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/lift"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -64,99 +64,35 @@ func (b Book) forVersion(q Query, version proto.Workload) Query {
 	return q
 }
 
-// installed is the formula that answers for some GPUs.
-type installed struct {
-	Answer
-	// base is the group whose pieces the formula has.
-	base registry.GroupKey
-}
-
-// readInstalled returns a formula for each version that the query's GPUs run, or none if no version has one.
-// The note says which hosts run which version.
-func (b Book) readInstalled(q Query) (all []installed, note string) {
-	offered := lists.Keep(q.Groups, func(key registry.GroupKey) bool { return b.View.Coefficients[key] != nil })
-	if len(offered) == 0 {
-		return nil, ""
-	}
-	like := b.sample(offered[0])
-	drivers := q.Drivers
-	if drivers == nil {
-		drivers = []string{like.Group.Driver}
-	}
-	groups := lists.Map(offered, func(key registry.GroupKey) proto.Group { return b.sample(key).Group })
-	walk := b.PlanWalk(like.Origin, like.Group.GPU, drivers, b.ListVersions(like.Origin, groups))
-	return evidence.AskEach(walk, func(step evidence.Step) (installed, bool) {
-		one := b.readVersion(q, step)
-		return one, len(one.Set.Target(proto.TargetCap)) > 0
-	})
-}
-
-// readVersion returns one version's formula for the drivers that a step needs.
-func (b Book) readVersion(q Query, step evidence.Step) installed {
-	q = b.forVersion(q, step.Version)
-	q.Drivers = lists.Keep(q.Drivers, step.NeedsDriver)
-	q.All = false // the version's own revisions for all drivers are not waited for
-	if q.Drivers != nil {
-		shared, base := b.currentShared(q)
-		return installed{shared, base}
-	}
-	own := b.current(q)
-	own.Family = []formulaset.Set{own.Set}
-	return installed{own, q.Groups[0]}
-}
-
 // currentByName returns the formula that holds for every version in use, and the group whose pieces it has.
 func (b Book) currentByName(q Query) (a Answer, base registry.GroupKey) {
-	all, note := b.readInstalled(q)
-	for _, one := range all {
-		a.Missing = append(a.Missing, one.Missing...)
-		a.Due = a.Due || one.Due
-	}
-	if !slices.ContainsFunc(all, func(one installed) bool { return len(one.Set) > 0 }) {
+	groups := b.openGroups(q.Groups)
+	if len(groups) == 0 {
 		return a, base
 	}
-	largest := slices.MaxFunc(all, func(x, y installed) int { return compareSets(x.Set, y.Set) })
-	a.Set = slices.Clone(largest.Set)
-	for _, one := range all {
-		// A version that lacks some of the sizes is no part of the formula, so its GPUs are named.
-		if raise(a.Set, one.Set) && len(one.Set) > 0 {
-			a.Family = append(a.Family, one.Family...)
-		}
+	drivers := q.Drivers
+	if drivers == nil {
+		drivers = []string{groups[0].Group().Driver}
 	}
-	for i := 0; q.Drivers != nil && i < len(a.Set); i++ {
-		a.Set[i].Group.Driver = strings.Join(q.Drivers, ",")
+	a, base = b.merge(groups, drivers, registry.AllApplyVersion10(b.View.Members))
+	if len(a.Set) == 0 && q.Drivers == nil { // no version has a cap yet
+		base = slices.MaxFunc(groups, func(x, y *lift.Group) int { return cmp.Compare(x.Stored.Index, y.Stored.Index) }).Stored.Key
+		a = b.current(Query{Groups: []registry.GroupKey{base}})
 	}
-	a.Note = note
-	return b.numberByName(q, a), largest.base
-}
-
-// compareSets is above 0 if the first formula covers more sizes or, for as many, asks for more.
-func compareSets(x, y formulaset.Set) int {
-	area := func(set formulaset.Set) (sizes float64) {
-		for _, c := range set.Target(proto.TargetCap) {
-			sizes += formulaset.Area(c.Domain)
-		}
-		return sizes
+	if len(a.Set) == 0 {
+		return a, base
 	}
-	return cmp.Or(cmp.Compare(area(x), area(y)), cmp.Compare(lack(y, x), lack(x, y)), min(len(x), 1)-min(len(y), 1))
-}
-
-// raise changes the caps and reserves of a set until they are at least another's. It reports whether the other
-// covers all of their sizes.
-func raise(set, other formulaset.Set) (covered bool) {
-	covered = true
-	for i, c := range set {
-		if !c.IsLimit() {
-			continue
-		}
-		raised, filled := formulaset.Raise(c, other.Target(c.Target))
-		if formulaset.Lack(c, other) > 0 {
-			set[i] = raised
-		}
-		set[i].Checked = raised.Checked
-		covered = covered && filled
+	// It has the number of its base's version until it gets one of its own. That version's revisions for all drivers are
+	// not waited for.
+	own := b.forVersion(q, b.sample(base).Group.Workload)
+	own.All = false
+	version := b.current(own)
+	if q.Drivers != nil {
+		a.Set = label(a.Set, lists.Map(a.Groups, (*lift.Group).Serve), q.Drivers)
 	}
-	return covered
+	a.Set = withRevision(a.Set, version.Set[0].Revision)
+	a.Due = version.Due
+	return b.numberByName(q, a), base
 }
 
 // numberByName gives a formula the number of the name's revision. A query that has no stored revisions gets the number
@@ -189,7 +125,7 @@ func (b Book) pinned(q Query) Answer {
 	stored := b.findByName(q)
 	meansName := q.Revision > 0 || !q.SomeVersions
 	if stored != nil && meansName && hasDrivers(stored, q, b.sample(q.Groups[0])) {
-		return Answer{Set: stored.Items()}
+		return Answer{Set: itemsOf(stored)}
 	}
 	if stored != nil && q.Revision == 0 { // it is not what was asked for, but tells which version was in use
 		return b.pinnedVersion(b.forVersion(q, stored.Models[0].Group.Workload))

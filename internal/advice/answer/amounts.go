@@ -32,12 +32,12 @@ func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && r.Total() > 
 
 // IsFromFittedCurve reports whether the boundary is the upper bound of a curve that was fitted to peaks.
 func (r Recommendation) IsFromFittedCurve() bool {
-	return r.Basis == BasisCoefficients && r.Predicted > 0
+	return r.Basis == BasisCoefficients && !r.IsFromCapFormula()
 }
 
 // IsFromCapFormula reports whether the boundary is the value of a stored formula, which includes its margins.
 func (r Recommendation) IsFromCapFormula() bool {
-	return r.Basis == BasisCoefficients && r.Predicted == 0
+	return r.Basis == BasisCoefficients && r.Predicted == 0 && r.Checked != nil
 }
 
 // IsLoose reports whether the recommendation is rough: it is only an estimate from other cells or from a fitted

@@ -105,3 +105,11 @@ func MergeWarnings(earlier, later []string) []string {
 	}
 	return merged
 }
+
+// DescribeBeyondSweep returns the warning for a size outside those that were swept, or "".
+func (r Recommendation) DescribeBeyondSweep() string {
+	if r.BeyondSweep == nil {
+		return ""
+	}
+	return wording.BeyondSweep(*r.BeyondSweep).Message
+}

@@ -21,7 +21,7 @@ func tested(q *Query) Finding {
 	}
 	torch := cell.TestedUnder(q.Torch)
 	if !answer.IsVersion(torch, q.Torch) {
-		return predictForOtherTorch(q, cell).Warn(wording.StandInTorch(q.Torch, torch))
+		return predictForOtherTorch(q, cell, torch)
 	}
 	f := q.cite(cell, answer.BasisBoundary, cell.Result.Boundary)
 	f.Torch = torch
@@ -42,12 +42,17 @@ func tested(q *Query) Finding {
 }
 
 // predictForOtherTorch replays the job if it can, and otherwise takes the cell's boundary for a prediction.
-func predictForOtherTorch(q *Query, cell *facts.Fact) Finding {
-	return findFirst(q, recording, model, func(q *Query) Finding {
+func predictForOtherTorch(q *Query, cell *facts.Fact, tested string) Finding {
+	f := findFirst(q, recording, model, func(q *Query) Finding {
 		f := q.cite(cell, answer.BasisPrediction, cell.Result.Boundary)
 		f.Allowances.Kind = sizing.Predicted
 		return f
 	})
+	standIn := wording.StandInTorch(q.Torch, tested)
+	if q.BuiltIn != nil { // its models were compared with every release of torch
+		return f.Remark("%s", standIn.Message)
+	}
+	return f.Warn(standIn)
 }
 
 // prediction returns the stored prediction for exactly this size and these settings.

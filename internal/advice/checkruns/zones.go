@@ -1,6 +1,7 @@
 package checkruns
 
 import (
+	"math"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -10,56 +11,72 @@ import (
 // mostUnusable is how many sizes of a domain that were never run may be unusable, before the rest is taken to be.
 const mostUnusable = 10_000
 
-// Zone is a part of a formula's sizes in which a run must lie before they count as checked.
+// Zone is some sizes among which a check run must lie, before runs vouch for all sizes of a formula.
 type Zone struct {
 	Sizes formulaset.Sizes
 	// Why is the reason that a run in the zone is given.
 	Why string
+	// aim says which of its sizes is best.
+	aim aim
+}
+
+type aim int
+
+const (
+	anywhere aim = iota
+	largest
+	smallest
+)
+
+// isReachedBy reports whether a size is at least as long and as large as one of the zone's.
+func (z Zone) isReachedBy(s Size) bool {
+	return len(z.Sizes.Within(proto.Domain{SeqLen: proto.Range{1, s.SeqLen}, Batch: proto.Range{1, s.Batch}})) > 0
 }
 
 // Contains reports whether a size lies in the zone.
 func (z Zone) Contains(s Size) bool { return z.Sizes.Contains(s.SeqLen, s.Batch) }
 
-// ListZones returns the zones of the sizes that a formula has gained beside those that are checked. They are the
-// longest quarter of the new sizes, the upper half of any larger batches, and each side that grew downwards.
-func ListZones(gained, checked formulaset.Sizes) (zones []Zone) {
-	span := gained.Span()
-	var old proto.Domain
-	if len(checked) > 0 {
-		old = checked.Span()
-	}
-	add := func(lengths, batches proto.Range, why string) {
-		if sizes := gained.Within(proto.Domain{SeqLen: lengths, Batch: batches}); len(sizes) > 0 {
-			zones = append(zones, Zone{sizes, why})
+// ListCorners returns a zone for each corner of a formula's sizes that no run lies beyond. lacking are those of its
+// sizes that do not lie between runs.
+func ListCorners(lacking, between formulaset.Sizes) (zones []Zone) {
+	all := slices.Concat(lacking, between)
+	for _, d := range lacking {
+		above := proto.Domain{SeqLen: proto.Range{d.SeqLen[1], math.MaxInt}, Batch: proto.Range{d.Batch[1], math.MaxInt}}
+		below := proto.Domain{SeqLen: proto.Range{1, d.SeqLen[0]}, Batch: proto.Range{1, d.Batch[0]}}
+		if all.Within(above).Count() == 1 {
+			zones = append(zones, Zone{formulaset.Sizes{d}, "at a corner that has not run", largest})
+		}
+		if all.Within(below).Count() == 1 {
+			zones = append(zones, Zone{formulaset.Sizes{d}, "at the smallest size, which has not run", smallest})
 		}
 	}
-	add(topPart(span.SeqLen, old.SeqLen[1], 4), span.Batch, "at the long end")
-	if len(checked) > 0 && span.Batch[1] > old.Batch[1] {
-		add(span.SeqLen, topPart(span.Batch, old.Batch[1], 2), "at a large batch size")
-	}
-	add(proto.Range{span.SeqLen[0], old.SeqLen[0] - 1}, span.Batch, "among the new, shorter lengths")
-	add(span.SeqLen, proto.Range{span.Batch[0], old.Batch[0] - 1}, "among the new, smaller batch sizes")
 	return zones
 }
 
-// topPart returns the last of n equal parts of a range. If the range reaches above an old end, only that part counts.
-func topPart(r proto.Range, oldEnd, n int) proto.Range {
-	if r[1] > oldEnd {
-		r[0] = max(r[0], oldEnd+1)
+// ListFarEnds returns the zones in which check runs must pass, so that they reach as far as the sizes between runs do.
+// checked is how far they reach already.
+func ListFarEnds(sizes, between formulaset.Sizes, checked Size) (zones []Zone) {
+	wanted := sizes.Without(sizes.Without(between...)...)
+	if len(wanted) == 0 {
+		return nil
 	}
-	return proto.Range{r[1] - (r[1]-r[0])/n, r[1]}
-}
-
-// CanRunIn reports whether a zone has a size left for a check run.
-func (g Group) CanRunIn(z Zone) bool {
-	_, found := newChooser(g).findFirst(z)
-	return found
+	span := wanted.Span()
+	least := formulaset.LeastCheck(Size{SeqLen: span.SeqLen[1], Batch: span.Batch[1]})
+	if checked.SeqLen < span.SeqLen[1] {
+		longest := proto.Domain{SeqLen: proto.Range{least.SeqLen, span.SeqLen[1]}, Batch: span.Batch}
+		zones = append(zones, Zone{Sizes: wanted.Within(longest), Why: "at the long end"})
+	}
+	if checked.Batch < span.Batch[1] {
+		largest := proto.Domain{SeqLen: span.SeqLen, Batch: proto.Range{least.Batch, span.Batch[1]}}
+		zones = append(zones, Zone{Sizes: wanted.Within(largest), Why: "at a large batch size"})
+	}
+	return zones
 }
 
 // pickInZones returns a size for each of the group's zones. One size may serve several.
 func (c *chooser) pickInZones(most int) (picks []Pick) {
 	for _, z := range c.Zones {
-		isServed := slices.ContainsFunc(picks, func(p Pick) bool { return z.Contains(p.Size) })
+		isServed := z.aim == anywhere && slices.ContainsFunc(picks, func(p Pick) bool { return z.isReachedBy(p.Size) })
 		if isServed || len(picks) >= most {
 			continue
 		}
@@ -71,9 +88,16 @@ func (c *chooser) pickInZones(most int) (picks []Pick) {
 	return picks
 }
 
-// pickIn returns a random length of a zone at its smallest batch size, which costs least and is used most. If few of
-// those are usable, it returns the zone's first usable size.
+// pickIn returns the size that a zone aims at. Without an aim, that is a random length at its smallest batch size, which
+// costs least and is used most. If few of those are usable, it is the zone's first usable size.
 func (c *chooser) pickIn(z Zone) (Size, bool) {
+	switch z.aim {
+	case largest:
+		return c.findLast(z)
+	case smallest:
+		return c.findFirst(z)
+	case anywhere:
+	}
 	span := z.Sizes.Span()
 	for range candidates {
 		s, found := c.draw(Size{span.SeqLen[0], span.Batch[0]}, Size{span.SeqLen[1], span.Batch[0]})
@@ -95,6 +119,21 @@ func (c *chooser) findFirst(z Zone) (Size, bool) {
 				if s, usable := c.accept(Size{length, batch}); usable {
 					return s, true
 				}
+			}
+		}
+	}
+	return Size{}, false
+}
+
+// findLast returns the longest usable size at a zone's largest batch size that has one.
+func (c *chooser) findLast(z Zone) (Size, bool) {
+	d := z.Sizes.Span()
+	tries := len(c.known) + mostUnusable
+	for batch := d.Batch[1]; batch >= d.Batch[0]; batch-- {
+		for length := d.SeqLen[1]; length >= d.SeqLen[0] && tries > 0; length -= c.stride {
+			tries--
+			if s, usable := c.accept(Size{SeqLen: length, Batch: batch}); usable && z.Contains(s) {
+				return s, true
 			}
 		}
 	}

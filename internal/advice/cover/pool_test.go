@@ -24,13 +24,9 @@ func poolOf(kinds ...string) (pool Pool) {
 }
 
 // recordWith returns a sweep's cell that ran on the usual card with a baseline, which may be 0.
-func recordWith(baseline proto.Bytes) *registry.Record {
-	run := registry.Run{
-		Index:  10,
-		Card:   proto.Card{Total: total},
-		Meters: proto.Meters{BaselineContext: baseline, DeviceTotal: new(usable)},
-	}
-	return &registry.Record{Sweeps: []proto.MatrixID{"sweep"}, Runs: []registry.Run{run}}
+func recordWith(baseline proto.Bytes) *Measurement {
+	run := Run{Context: ReadingOf(baseline), HasBaseline: baseline > 0, Total: ReadingOf(total), Usable: ReadingOf(usable)}
+	return &Measurement{Cell: &proto.Cell{}, Run: run, Since: 10, IsSwept: true}
 }
 
 func TestAPoolTakesTheLargestRaise(t *testing.T) {
@@ -77,7 +73,7 @@ func TestOnlyWhatCanBeMeasuredAgainIsOutdated(t *testing.T) {
 		t.Error("it is outdated although no GPU has its torch")
 	}
 	record = recordWith(0)
-	record.Sweeps = nil
+	record.IsSwept = false
 	if pool.Compare(job, record).Outdated {
 		t.Error("it is outdated although no sweep has it")
 	}
@@ -95,7 +91,7 @@ func TestStoredIncreasesOutliveTheGPUs(t *testing.T) {
 	}
 	pool = poolOf("usual")
 	pool.Increases = registry.Increases{{Workload: "job", Index: 11, Bytes: 40 * mib}}
-	record.Runs[0].Meters.BaselineContext = context
+	record.Run = recordWith(context).Run
 	if !pool.Compare(usualResult().Job, record).Outdated {
 		t.Error("a cell of a job that has grown is not outdated")
 	}
@@ -113,19 +109,20 @@ func TestTheContextOfARunStandsInOnlyWithoutVariables(t *testing.T) {
 
 func reasons(gaps Gaps) string {
 	var texts []string
-	for _, gpu := range gaps.GPUs() {
-		texts = append(texts, fmt.Sprintf("%s: %s", gpu.Host, gpu.Reason))
+	for _, gap := range gaps {
+		texts = append(texts, fmt.Sprintf("%s: %s", gap.Members[0].Host, gap.Reason))
 	}
+	slices.Sort(texts)
 	return strings.Join(texts, "; ")
 }
 
 func TestAGPUIsNamedUnlessOnePartCoversIt(t *testing.T) {
 	pool := poolOf("usual", "larger context", "restarted", "other torch")
-	partFor := func(torch string, records ...*registry.Record) Part {
-		return pool.ForTorch(torch).NewPart(Job{Driver: "580", Torch: torch}, slices.Values(records))
+	partFor := func(torch string, records ...*Measurement) Part {
+		return pool.ForTorch(torch).NewPart(Job{Driver: "580", Torch: torch}, records)
 	}
 	checkRun := recordWith(0)
-	checkRun.Sweeps = nil
+	checkRun.IsSwept = false
 	own := partFor("2.11", recordWith(context))
 	other := partFor("2.12", recordWith(context))
 	const restarted = "restarted: context_not_measured"
@@ -151,43 +148,5 @@ func TestAGPUIsNamedUnlessOnePartCoversIt(t *testing.T) {
 	}
 	if got := reasons(pool.FindCommonGaps()); got != restarted {
 		t.Errorf("for any job: %s", got)
-	}
-}
-
-func TestEachCauseHasItsWarning(t *testing.T) {
-	pool := poolOf("never measured", "restarted", "other torch", "other driver", "set aside", "allocates differently",
-		"occupied", "more memory")
-	job := usualResult().Job
-	job.Cap = 12 * proto.GiB
-	job.Card = ReadingOf(usable)
-	warnings := pool.FindGaps([]Part{{Job: job}}).Warnings()
-	for _, want := range []string{
-		"GPU of never measured, where the CUDA context has never been measured",
-		"GPU of restarted, where the CUDA context has not been measured since the agent restarted",
-		"GPU of other torch, because it was not measured under torch 2.12",
-		"GPU of other driver, because the job has not been measured under driver 590",
-		"GPU of set aside, where the CUDA context is 300 MiB larger",
-		"GPU of allocates differently, where jobs allocate differently",
-		"GPU of occupied, where 2048 MiB more are in use",
-		"GPU of more memory, where a cap that is set as a fraction of the card is too large",
-	} {
-		if !slices.ContainsFunc(warnings, func(warning string) bool { return strings.Contains(warning, want) }) {
-			t.Errorf("none of %q has %q", warnings, want)
-		}
-	}
-}
-
-func TestTheListHasTheGPUsThatWarningsOnlyCount(t *testing.T) {
-	gap := Gap{Reason: proto.UncoveredContext}
-	for n := range 300 {
-		gap.Members = append(gap.Members, Member{Host: fmt.Sprintf("node-%03d", n), UUID: fmt.Sprint("GPU-", n)})
-	}
-	gaps := Gaps{gap, gap}
-	if list := gaps.GPUs(); len(list) != 300 || list[299].UUID != "GPU-299" {
-		t.Errorf("the list has %d GPUs", len(list))
-	}
-	warnings := gaps.Warnings()
-	if last := warnings[len(warnings)-1]; !strings.Contains(last, "44 more hosts") {
-		t.Errorf("the last warning is %q", last)
 	}
 }

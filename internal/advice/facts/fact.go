@@ -75,10 +75,11 @@ func readRecord(newest *registry.Record) *Fact {
 	if newest == nil || newest.Recheck != nil {
 		return nil
 	}
-	return newFact(newest)
+	return Read(newest)
 }
 
-func newFact(newest *registry.Record) *Fact {
+// Read returns what a record shows.
+func Read(newest *registry.Record) *Fact {
 	r := newest.InForce()
 	f := &Fact{
 		Size:        Size{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch},

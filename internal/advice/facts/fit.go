@@ -29,12 +29,7 @@ type Fit struct {
 func NewFit(set *registry.CoefficientSet) *Fit {
 	f := &Fit{Stored: set}
 	f.Items = sync.OnceValue(func() []proto.Coefficients { return lists.Map(set.Items(), formulaset.WithoutNeeds) })
-	f.Needs = sync.OnceValue(func() (needs []formulaset.Need) {
-		for _, c := range formulaset.Set(set.Models).Target(proto.TargetCap) {
-			needs = append(needs, formulaset.ReadNeeds(c)...)
-		}
-		return needs
-	})
+	f.Needs = sync.OnceValue(func() []formulaset.Need { return formulaset.Set(set.Models).ReadSurvey().Needs })
 	for _, c := range set.Models {
 		f.Curve = append(f.Curve, sync.OnceValues(func() (fit.Model, error) { return CurveOf(c) }))
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // Hole is the sizes that cannot be relied on to fit the card, because one of them ran out of memory without a cap.
-// It ends at the next sizes that have run. It never takes in a size that lies between two of those, unless the misfit
-// lies between the same two.
+// It ends at the next sizes that have run. It takes in no size that lies between two of those, unless the misfit lies
+// between the same two, or below that size.
 type Hole struct {
 	Misfit *Fact
 	// Bounds holds all of it.
@@ -83,8 +83,9 @@ func (j *Job) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Rang
 	}
 }
 
-// listFittingBeside returns the sizes between those that have run on one side of a misfit, for each of its four sides.
-// On the two smaller sides, all sizes below one that has run count too.
+// listFittingBeside returns the sizes that a misfit says nothing about, because they lie between runs on one side of it.
+// On the two smaller sides, all sizes below a run count too. A size that is at least as long and as large as the misfit
+// needs such runs above and below it.
 func (j *Job) listFittingBeside(misfit Size) (fitting []proto.Domain) {
 	var ran []Size
 	for f := range j.Cells.All() {
@@ -101,5 +102,11 @@ func (j *Job) listFittingBeside(misfit Size) (fitting []proto.Domain) {
 			fitting = append(fitting, formulaset.Between(append(side, Size{SeqLen: 1, Batch: 1}))...)
 		}
 	}
-	return slices.Concat(fitting, formulaset.Between(longer), formulaset.Between(larger))
+	above := proto.Domain{SeqLen: From(misfit.SeqLen), Batch: From(misfit.Batch)}
+	return slices.Concat(
+		fitting,
+		formulaset.Between(longer).Without(above),
+		formulaset.Between(larger).Without(above),
+		formulaset.Between(lists.Keep(ran, func(s Size) bool { return above.Contains(s.SeqLen, s.Batch) })),
+	)
 }

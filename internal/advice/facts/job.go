@@ -107,7 +107,7 @@ func (r Reader) listSpotChecked(t *Table) (cells []*Fact) {
 		isOnPool := record.Key.Origin == t.Origin && c.GPU == t.Group.GPU && c.Driver == t.Group.Driver
 		isOfJob := c.ChunkSize == t.Group.ChunkSize && maps.Equal(c.ProgramEnv(), t.Group.Env)
 		if isOnPool && isOfJob && len(record.Runs) > 0 {
-			cells = append(cells, newFact(record))
+			cells = append(cells, Read(record))
 		}
 	}
 	return cells
@@ -215,5 +215,5 @@ func (r Reader) FindPredicted(key registry.Key) (f *Fact, mostQuota proto.Bytes)
 	if record == nil {
 		return nil, 0
 	}
-	return newFact(record), record.Search.Max
+	return Read(record), record.Search.Max
 }

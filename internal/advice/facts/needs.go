@@ -88,6 +88,9 @@ func (j *Job) NeedAt(size Size) Need {
 			if !j.speaksForTorch(run.Torch) {
 				continue
 			}
+			if !answer.IsVersion(run.Torch, j.Torch) { // another torch may fragment differently, but has the same tensors
+				run.FailedUnder = 0
+			}
 			need.add(f, run, adapts, slices.Contains(own, f))
 			if !hasCell {
 				need.Unreplayed = need.Unreplayed.Higher(f.peakOf(run, run.Reserved))

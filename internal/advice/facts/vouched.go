@@ -23,11 +23,6 @@ type Vouched struct {
 	ran []Size
 }
 
-// LeastCheck returns the length that a check run must have to vouch for a size, and the batch size that one must have.
-func LeastCheck(size Size) Size {
-	return Size{SeqLen: size.SeqLen - size.SeqLen/4, Batch: size.Batch - size.Batch/2}
-}
-
 // Vouched returns the sizes that the job's own runs vouch for.
 func (j *Job) Vouched() Vouched { return j.learned.vouched() }
 
@@ -49,6 +44,7 @@ func (j *Job) findVouched() Vouched {
 	}
 	v.ran = slices.Compact(v.ran)
 	v.Between = formulaset.Between(v.ran)
+	v.Checked = j.reachWithoutChecks(v)
 	v.Range = v.Between.Within(proto.Domain{SeqLen: proto.Range{1, v.Checked.SeqLen}, Batch: proto.Range{1, v.Checked.Batch}})
 	return v
 }
@@ -77,4 +73,34 @@ func (v Vouched) HasAllRun(d proto.Domain) bool {
 		}
 	}
 	return true
+}
+
+// reachWithoutChecks returns Vouched.Checked for a sweep so dense that it leaves no size for a check run at the far end
+// of an axis. A tested cell there stands in for one.
+func (j *Job) reachWithoutChecks(v Vouched) Size {
+	if len(v.Between) == 0 {
+		return v.Checked
+	}
+	span := v.Between.Span()
+	least := formulaset.LeastCheck(Size{SeqLen: span.SeqLen[1], Batch: span.Batch[1]})
+	if j.isFullySwept(v.Between.Within(proto.Domain{SeqLen: From(least.SeqLen), Batch: From(1)})) {
+		v.Checked.SeqLen = max(v.Checked.SeqLen, span.SeqLen[1])
+	}
+	if j.isFullySwept(v.Between.Within(proto.Domain{SeqLen: From(1), Batch: From(least.Batch)})) {
+		v.Checked.Batch = max(v.Checked.Batch, span.Batch[1])
+	}
+	return v.Checked
+}
+
+// isFullySwept reports whether each of some sizes has a result, and one of them was tested.
+func (j *Job) isFullySwept(sizes formulaset.Sizes) bool {
+	if sizes.Count() > float64(j.Measured.Summary().Count) {
+		return false
+	}
+	var cells []*Fact
+	for _, d := range sizes {
+		cells = slices.AppendSeq(cells, j.Measured.In(d))
+	}
+	isTested := func(f *Fact) bool { return f.IsTested() && !f.IsBound() && j.Owns(f) }
+	return float64(len(listSizes(slices.Values(cells)))) == sizes.Count() && slices.ContainsFunc(cells, isTested)
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -85,7 +86,7 @@ func (n *need) cover(r answer.Recommendation) {
 type sizer struct {
 	Options
 	model   *workloads.Model
-	builtin evidence.Source
+	builtin *recommend.Source
 	tensors map[shape]proto.Bytes
 	needs   map[shape]need // on the plan's card
 }
@@ -96,7 +97,10 @@ func newSizer(o Options) (*sizer, error) {
 		return nil, err
 	}
 	view, err := builtin.Open()
-	return &sizer{Options: o, model: model, builtin: &evidence.BuiltIn{Data: evidence.Data{View: view, Index: &evidence.Index{}, Stop: o.Stop}},
+	source := new(recommend.Index).Open(view)
+	source.IsBuiltIn = true
+	source.Stop = o.Stop
+	return &sizer{Options: o, model: model, builtin: source,
 		tensors: map[shape]proto.Bytes{}, needs: map[shape]need{}}, err
 }
 
@@ -117,7 +121,7 @@ func (s *sizer) findNeed(b shape, card cards.Card) (need, error) {
 	if _, known := cards.Lookup(card.Name); known {
 		q.GPU = card.Name
 	}
-	r, err := evidence.Recommend(s.builtin, q, evidence.Options{})
+	r, err := s.builtin.Recommend(q, models.Options{})
 	if s.Stop != nil && s.Stop() {
 		err = allocator.ErrStopped
 	}

@@ -23,8 +23,8 @@ func TestCapAvoidsRetriesAsFarAsTheCardHasRoom(t *testing.T) {
 }
 
 func TestANeedTakesTheLargestCapAndTheMostMemoryOutside(t *testing.T) {
-	moreInside := quota.Recommendation{Needs: quota.Needs{AllocatorCap: 10000 * proto.MiB, Card: 10700 * proto.MiB}}
-	moreOutside := quota.Recommendation{Needs: quota.Needs{AllocatorCap: 9000 * proto.MiB, Card: 9900 * proto.MiB}}
+	moreInside := quota.Recommendation{Needs: quota.Needs{AllocatorCap: 10000 * proto.MiB, Reserve: 10700 * proto.MiB}}
+	moreOutside := quota.Recommendation{Needs: quota.Needs{AllocatorCap: 9000 * proto.MiB, Reserve: 9900 * proto.MiB}}
 	for i, answers := range [][2]quota.Recommendation{{moreInside, moreOutside}, {moreOutside, moreInside}} {
 		var n need
 		n.cover(answers[0])

@@ -140,3 +140,8 @@ func (s Set) CutAt(sizes Sizes) (cut Set) {
 	}
 	return cut
 }
+
+// LeastCheck returns the length that a check run must have to vouch for a size, and the batch size that one must have.
+func LeastCheck(size Size) Size {
+	return Size{SeqLen: size.SeqLen - size.SeqLen/4, Batch: size.Batch - size.Batch/2}
+}

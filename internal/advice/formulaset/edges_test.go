@@ -28,11 +28,11 @@ func TestRaiseLooksOnlyAtOverlappingDomains(t *testing.T) {
 	own := reserve(proto.Range{10, 20}, map[string]float64{"fixed": 100})
 	same, higher := reserve(proto.Range{10, 19}, map[string]float64{"fixed": 100}), reserve(proto.Range{20, 30}, map[string]float64{"fixed": 150})
 	apart := reserve(proto.Range{21, 30}, map[string]float64{"context": 900})
-	if raised, covered := Raise(own, []proto.Coefficients{same, apart}); covered || raised.Bytes(10, 1) != 100 {
-		t.Errorf("length 20 has no other formula, but covered is %v, with %v", covered, raised.Terms)
+	if raised := Raise(own, []proto.Coefficients{same, apart}); raised.Bytes(10, 1) != 100 {
+		t.Errorf("a formula for other lengths has raised it to %v", raised.Terms)
 	}
-	if raised, covered := Raise(own, []proto.Coefficients{same, higher}); !covered || raised.Bytes(10, 1) != 151 { // one byte is for rounding
-		t.Errorf("covered is %v, with %v", covered, raised.Terms)
+	if raised := Raise(own, []proto.Coefficients{same, higher}); raised.Bytes(10, 1) != 151 { // one byte is for rounding
+		t.Errorf("got %v", raised.Terms)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -19,21 +20,8 @@ import (
 // wasteful is the excess over a boundary from which a formula's notes are shown, since they say what to change.
 const wasteful = 0.10
 
-// UncheckedNote is among the notes of a breakdown with an unchecked formula.
-const UncheckedNote = "UNCHECKED means that no check run has tested the formula, or that the last ones missed, so a job between the swept sizes may need more"
-
-// DraftNote is among the notes of a breakdown with a draft.
-const DraftNote = "a DRAFT has a larger margin and is not checked yet; the finished formula will replace it"
-
-// These begin the notes of a piece that are always shown.
-const (
-	// MissNote says which run has shown the formula to be too low.
-	MissNote = "a run exceeded this formula: "
-	// CheckAdvice says how to get it checked.
-	CheckAdvice = "to have this formula checked, "
-	// noSplitNote says why there is no fit of overhead and activations.
-	noSplitNote = "no split into overhead and activations: "
-)
+// noSplitNote begins the note that says why there is no fit of overhead and activations.
+const noSplitNote = "no split into overhead and activations: "
 
 // Set is the formulas of one group, quota kind and origin. It is never empty.
 type Set []proto.Coefficients
@@ -83,10 +71,10 @@ func (s Set) Breakdown() (b Breakdown) {
 		b.Context = max(b.Context, wholeMiB(termValue(c, "context")))
 		b.Rows = append(b.Rows, Row{c})
 	}
-	b.Warnings = listWarnings(items)
-	if slices.ContainsFunc(items, IsDraft) {
-		b.Notes = append(b.Notes, DraftNote)
-	}
+	// The warnings for a whole answer are shown once, with that.
+	warnings := Set(items).Warnings().Without(warning.NotCovered, warning.Stale, warning.TooLow, warning.Withdrawn)
+	b.Warnings = warnings.Doubts().Messages()
+	b.Notes = warnings.Only(warning.HighRun, warning.OverCard).Messages()
 	for _, c := range items {
 		b.Notes = lists.AddNew(b.Notes, lists.Keep(c.Notes, explainsMissingSplit)...)
 	}
@@ -101,26 +89,13 @@ func (s Set) Breakdown() (b Breakdown) {
 	return b
 }
 
-// listWarnings says why some of the pieces may be too low.
-func listWarnings(pieces []proto.Coefficients) (warnings []string) {
-	if slices.ContainsFunc(pieces, func(c proto.Coefficients) bool { return !IsChecked(c) && !IsDraft(c) }) {
-		warnings = append(warnings, UncheckedNote)
-	}
-	for _, c := range pieces {
-		warnings = lists.AddNew(warnings, lists.Keep(c.Notes, isWarning)...)
-	}
-	return warnings
-}
-
-func isWarning(note string) bool {
-	return strings.HasPrefix(note, MissNote) || strings.HasPrefix(note, CheckAdvice)
-}
-
 func explainsMissingSplit(note string) bool { return strings.HasPrefix(note, noSplitNote) }
 
 // labelNotes returns the other notes of one piece. Those that are not true of all pieces begin with its domain.
 func labelNotes(piece proto.Coefficients, all []proto.Coefficients) []string {
-	return lists.Map(slices.DeleteFunc(slices.Clone(piece.Notes), isWarning), func(note string) string {
+	warnings := Warnings(piece).Messages()
+	isOther := func(note string) bool { return !slices.Contains(warnings, note) }
+	return lists.Map(lists.Keep(piece.Notes, isOther), func(note string) string {
 		lacksNote := func(c proto.Coefficients) bool { return !slices.Contains(c.Notes, note) }
 		if slices.ContainsFunc(all, lacksNote) {
 			return "for " + describeDomain(piece.Domain) + ": " + note

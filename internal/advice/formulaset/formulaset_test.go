@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -29,10 +30,7 @@ func TestRaisedFormulaHoldsUnderBothDrivers(t *testing.T) {
 	}
 	for range 200 {
 		own, others := draw(proto.Range{10, 200}), []proto.Coefficients{draw(proto.Range{1, 120}), draw(proto.Range{121, 300})}
-		raised, covered := Raise(own, others)
-		if !covered {
-			t.Fatal("the others fill the domain")
-		}
+		raised := Raise(own, others)
 		for _, c := range append(others, own) {
 			for length := max(10, c.Domain.SeqLen[0]); length <= min(200, c.Domain.SeqLen[1]); length++ {
 				for batch := 1; batch <= 4; batch++ {
@@ -50,13 +48,13 @@ func TestRaiseWastesLittleAndKeepsTheWeakestCheck(t *testing.T) {
 	own := reserve(proto.Range{10, 1000}, map[string]float64{"fixed": 1e8, "context": 6e8, "BL": 1e6})
 	other := reserve(proto.Range{10, 1000}, map[string]float64{"fixed": 1e8, "context": 7e8, "BL": 1.1e6})
 	own.Checked, other.Checked = &proto.Checked{Runs: 5, Replays: 3}, &proto.Checked{Runs: 2, Misses: 1, Replays: 9}
-	raised, _ := Raise(own, []proto.Coefficients{other})
-	if excess := raised.Bytes(10, 1) - other.Bytes(10, 1); excess > 10 || *raised.Checked != (proto.Checked{Runs: 2, Misses: 1, Replays: 3}) {
+	raised := Raise(own, []proto.Coefficients{other})
+	if excess := raised.Bytes(10, 1) - other.Bytes(10, 1); excess > 10 || *raised.Checked != (proto.Checked{Replays: 3, Verdict: proto.CheckUntested}) {
 		t.Errorf("%d bytes too many at the small end, and %+v", excess, raised.Checked)
 	}
 	other.Checked, other.Domain.SeqLen[1] = nil, 999
-	if raised, covered := Raise(own, []proto.Coefficients{other}); covered || IsChecked(raised) || own.Terms[1].Value != 6e8 {
-		t.Errorf("covered %v, %+v; the input is now %v", covered, raised.Checked, own.Terms)
+	if raised := Raise(own, []proto.Coefficients{other}); IsChecked(raised) || own.Terms[1].Value != 6e8 {
+		t.Errorf("%+v; the input is now %v", raised.Checked, own.Terms)
 	}
 }
 
@@ -80,7 +78,7 @@ func TestBreakdownRoundsUp(t *testing.T) {
 	if len(b.Notes) != 2 || !strings.Contains(b.Notes[0], "5.0 %") || b.Notes[1] != ofOneRow {
 		t.Errorf("notes: %q", b.Notes)
 	}
-	if len(b.Warnings) != 1 || b.Warnings[0] != UncheckedNote {
+	if len(b.Warnings) != 1 || b.Warnings[0] != wording.Untested().Message {
 		t.Errorf("warnings: %q", b.Warnings)
 	}
 	small.Model, small.Notes = nil, large.Notes

@@ -3,8 +3,9 @@ package formulaset
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
+	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -18,44 +19,67 @@ type Need struct {
 	Excess proto.Bytes
 }
 
-// storedModel is the Model of a formula for the cap. Older builds store its needs without reading them.
+// Survey is what a fit knows of its sizes.
+type Survey struct {
+	Needs []Need
+	// IsNewerThanFit says that the needs were found after the formulas, whose successor is not finished yet.
+	IsNewerThanFit bool
+}
+
+// storedModel is the Model of a group's first formula for the cap. Older builds store its survey without reading it.
 type storedModel struct {
 	proto.LimitModel
 	// Needs has the length, the batch size, and then Bytes, Cap and Excess in MiB.
-	Needs [][5]int64 `json:"needs,omitempty"`
+	Needs          [][5]int64 `json:"needs,omitempty"`
+	IsNewerThanFit bool       `json:"needs_are_newer,omitempty"`
 }
 
-// EncodeModel returns the Model of a formula for a cap or a reserve.
-func EncodeModel(model proto.LimitModel, needs []Need) (json.RawMessage, error) {
-	inMiB := func(amount proto.Bytes) int64 { return int64(amount.RoundUp(proto.MiB) / proto.MiB) }
-	rows := lists.Map(needs, func(n Need) [5]int64 {
-		return [5]int64{int64(n.SeqLen), int64(n.Batch), inMiB(n.Bytes), inMiB(n.Cap), inMiB(n.Excess)}
-	})
-	return json.Marshal(storedModel{model, rows})
-}
+func isCap(c proto.Coefficients) bool { return c.Target == proto.TargetCap }
 
-// ReadNeeds returns the needs that were stored with a formula for the cap.
-func ReadNeeds(c proto.Coefficients) []Need {
-	var model storedModel
-	if json.Unmarshal(c.Model, &model) != nil {
-		return nil
+// WithNeeds returns the formulas as they are stored with a survey.
+func (s Set) WithNeeds(survey Survey) (_ Set, err error) {
+	first := slices.IndexFunc(s, isCap)
+	if first < 0 {
+		return s, nil
 	}
-	return lists.Map(model.Needs, func(row [5]int64) Need {
-		return Need{
+	model := storedModel{LimitModel: s[first].LimitModel(), IsNewerThanFit: survey.IsNewerThanFit}
+	up := func(amount proto.Bytes) int64 { return int64(amount.RoundUp(proto.MiB) / proto.MiB) }
+	for _, n := range slices.SortedFunc(slices.Values(survey.Needs), func(a, b Need) int { return a.Compare(b.Size) }) {
+		model.Needs = append(model.Needs, [5]int64{int64(n.SeqLen), int64(n.Batch), int64(n.Bytes / proto.MiB), up(n.Cap), up(n.Excess)})
+	}
+	s = slices.Clone(s)
+	s[first].Model, err = json.Marshal(model)
+	if err != nil {
+		return nil, fmt.Errorf("encode the needs of a formula: %w", err)
+	}
+	return s, nil
+}
+
+// ReadSurvey returns the one that was stored with the formulas. Those of release 0.10.0 or earlier have none.
+func (s Set) ReadSurvey() (survey Survey) {
+	var model storedModel
+	first := slices.IndexFunc(s, isCap)
+	if first < 0 || json.Unmarshal(s[first].Model, &model) != nil {
+		return Survey{}
+	}
+	for _, row := range model.Needs {
+		survey.Needs = append(survey.Needs, Need{
 			Size:   Size{SeqLen: int(row[0]), Batch: int(row[1])},
 			Bytes:  proto.Bytes(row[2]) * proto.MiB,
 			Cap:    proto.Bytes(row[3]) * proto.MiB,
 			Excess: proto.Bytes(row[4]) * proto.MiB,
-		}
-	})
+		})
+	}
+	survey.IsNewerThanFit = model.IsNewerThanFit
+	return survey
 }
 
 // WithoutNeeds returns a formula as answers show it. Its needs are only for the fleet that has measured them.
 func WithoutNeeds(c proto.Coefficients) proto.Coefficients {
-	if c.Target != proto.TargetCap || !bytes.Contains(c.Model, []byte(`"needs"`)) {
+	if !isCap(c) || !bytes.Contains(c.Model, []byte(`"needs"`)) {
 		return c
 	}
-	if model, err := EncodeModel(c.LimitModel(), nil); err == nil {
+	if model, err := json.Marshal(c.LimitModel()); err == nil {
 		c.Model = model
 	}
 	return c

@@ -14,7 +14,7 @@ func answerOn(card string, capMiB, reserveMiB, totalMiB proto.Bytes) (r answer.R
 	r.GPU = card
 	r.QuotaKind = proto.QuotaAllocator
 	r.Quota = capMiB * proto.MiB
-	r.Card = reserveMiB * proto.MiB
+	r.Reserve = reserveMiB * proto.MiB
 	r.CardTotal = totalMiB * proto.MiB
 	return r
 }

@@ -17,7 +17,7 @@ func TestFormsAreNotInjected(t *testing.T) {
 	for _, format := range Formats() {
 		r := recommendation(func(r *result) {
 			r.Torch, r.Driver, r.GPU, r.Workload = evil, evil, evil, evil
-			r.Card = r.Quota
+			r.Reserve = r.Quota
 			r.Basis, r.Origin = "boundary"+evil, "measured"+evil
 			if slices.Contains([]string{HAMi, MPS, Dmem, ECS}, format) {
 				r.QuotaKind = proto.QuotaProcess
@@ -121,7 +121,7 @@ func TestUntriedForms(t *testing.T) {
 // TestFormsForAnotherCard: the context has to fit too, and a fraction is never of the
 // card that an answer was borrowed from.
 func TestFormsForAnotherCard(t *testing.T) {
-	r := recommendation(func(r *result) { r.BorrowedFor, r.Card = "RTX 4090", 11720*proto.MiB })
+	r := recommendation(func(r *result) { r.BorrowedFor, r.Reserve = "RTX 4090", 11720*proto.MiB })
 	for total, want := range map[proto.Bytes]string{0: "give --card-memory", 11 * proto.GiB: "it does not fit", 24 * proto.GiB: "BORROWED from NVIDIA H200"} {
 		text, err := form(t, Slurm, r, Options{Card: cards.Card{Usable: total}, Shards: 24})
 		if err != nil {
@@ -149,7 +149,7 @@ func TestQuotaWithNvidiaSmisTotal(t *testing.T) {
 // TestNamesStayTextInYAML: YAML 1.1, which Kubernetes reads, takes "no" for false and U+0085 for a line break.
 func TestNamesStayTextInYAML(t *testing.T) {
 	r := recommendation(func(r *result) {
-		r.Workload, r.Card, r.Env = "1e3", 11720*proto.MiB, map[string]string{"NO": "a\u0085b: c"}
+		r.Workload, r.Reserve, r.Env = "1e3", 11720*proto.MiB, map[string]string{"NO": "a\u0085b: c"}
 	})
 	for _, format := range []string{Kubernetes, DRA} {
 		text, err := form(t, format, r, Options{})
@@ -162,13 +162,13 @@ func TestNamesStayTextInYAML(t *testing.T) {
 }
 
 func TestClaimIsForTheReserve(t *testing.T) {
-	text, err := form(t, DRA, recommendation(func(r *result) { r.Card = 11719*proto.MiB + 1 }), Options{GPUs: 2})
+	text, err := form(t, DRA, recommendation(func(r *result) { r.Reserve = 11719*proto.MiB + 1 }), Options{GPUs: 2})
 	for _, want := range []string{"\n  name: esmfold-2gpus-11720mi\n", "productName.matches(", "need Kubernetes 1.36", " count: 2\n", " memory: 11720Mi\n", "per_process_memory_fraction:"} {
 		if err != nil || !strings.Contains(text, want) {
 			t.Errorf("no %q: %v\n%s", want, err, text)
 		}
 	}
-	if _, err := form(t, DRA, recommendation(func(r *result) { r.Card = 0 }), Options{}); err == nil {
+	if _, err := form(t, DRA, recommendation(func(r *result) { r.Reserve = 0 }), Options{}); err == nil {
 		t.Error("a claim without a reserve")
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -51,8 +52,9 @@ func TestSlurmTableWarnsInEachRowAndOnceInAll(t *testing.T) {
 
 func TestSlurmTableSaysThatACapWasTooLow(t *testing.T) {
 	table := NewSlurmTable(SlurmHeader{})
-	note := "this cap " + answer.TooLowForAnother + "; give it more with " + answer.MoreWithMargin
-	table.AddAnswer("64", ofCap(func(r *result) { r.Notes = []string{note} }), Options{Format: Slurm})
+	note := "this cap " + wording.TooLowForAnother + "; give it more with " + wording.MoreWithMargin
+	reported := warning.List{warning.New(warning.JobReported, note)}
+	table.AddAnswer("64", ofCap(func(r *result) { *r = r.WithWarnings(reported) }), Options{Format: Slurm})
 	if !strings.Contains(table.String(), "give it more with a longer length\t") || table.Warnings != nil {
 		t.Errorf("with the warnings %q, the table is\n%s", table.Warnings, table)
 	}

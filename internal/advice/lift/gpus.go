@@ -125,7 +125,7 @@ func (g *Group) findDriverChange() (raises.DriverChange, bool) {
 		return raises.DriverChange{}, false
 	}
 	torch := g.Group().Torch
-	key := parts.MemoKey{"driver change", g.table, torch, g.Stored.Key.QuotaKind, part.Driver.Version}
+	key := parts.MemoKey{"driver change", g.table, torch, g.Stored.Models[0].QuotaKind, part.Driver.Version}
 	return parts.Remember(g.fleet, key, func() raises.DriverChange {
 		return raises.FindDriverChange(g.fleet, g.job(), part.Driver.Version, torch, g.table.Cells.All())
 	}), true
@@ -150,8 +150,8 @@ func (g *Group) addDriverChange(c proto.Coefficients) proto.Coefficients {
 	return c
 }
 
-// Cover returns what package cover holds against each GPU.
-func (g *Group) Cover() cover.Part {
+// cover returns what package cover holds against each GPU.
+func (g *Group) cover() cover.Part {
 	job := g.job()
 	part := cover.Part{Job: job.Describe(g.Group().Torch)}
 	if len(job.GPUs.Groups) > 0 && g.table.Cells != nil { // else its sweeps were removed, and only a pin keeps it

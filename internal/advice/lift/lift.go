@@ -31,9 +31,12 @@ type Group struct {
 	isAsStored bool
 	// standsInFor is the part that it answers for, if that has another driver or version.
 	standsInFor *parts.Part
+	// ownSizes are those at which that part has a formula of its own, and needs no stand-in.
+	ownSizes formulaset.Sizes
 
 	// The rest is worked out when it is first needed.
 	job    func() parts.Job
+	sizes  func() formulaset.Sizes
 	checks func() []*facts.Fact
 	needs  func() []need
 	serve  func() formulaset.Set
@@ -41,7 +44,7 @@ type Group struct {
 
 // Open returns a group as it is served today.
 func Open(fleet *parts.Fleet, stored *registry.CoefficientSet) *Group {
-	table := fleet.TableOf(stored.Key.Origin, stored.Models[0].Group)
+	table := fleet.TableOf(stored.Models[0].Origin, stored.Models[0].Group)
 	return Group{Fit: table.FitOf(stored), fleet: fleet, table: table}.start()
 }
 
@@ -54,26 +57,29 @@ func OpenAsStored(fleet *parts.Fleet, stored *registry.CoefficientSet) *Group {
 
 func (g Group) start() *Group {
 	g.job = sync.OnceValue(g.openJob)
+	g.sizes = sync.OnceValue(formulaset.Set(g.Stored.Models).Sizes)
 	g.checks = sync.OnceValue(func() []*facts.Fact { return models.ListChecks(g.fleet.View, g.job().Job) })
 	g.needs = sync.OnceValue(g.listNeeds)
 	g.serve = sync.OnceValue(g.liftAll)
 	return &g
 }
 
-// forPart returns the group as it answers for a part, whose own runs then count too.
-func (g *Group) forPart(part parts.Part) *Group {
+// forPart returns the group as it answers for a part, whose own runs then count too. ownSizes are those that the part
+// has other formulas for.
+func (g *Group) forPart(part parts.Part, ownSizes formulaset.Sizes) *Group {
 	if part.OwnTable() == g.table {
 		return g
 	}
 	standIn := *g
 	standIn.standsInFor = &part
+	standIn.ownSizes = ownSizes
 	return standIn.start()
 }
 
 // openJob also takes in the runs of the job's newer versions, as long as this formula answers for those.
 func (g *Group) openJob() parts.Job {
 	group := g.Group()
-	job := g.fleet.Open(g.table, facts.Settings{Env: group.Env, Kind: g.Stored.Key.QuotaKind, Torch: group.Torch})
+	job := g.fleet.Open(g.table, facts.Settings{Env: group.Env, Kind: g.Stored.Models[0].QuotaKind, Torch: group.Torch})
 	others := g.fleet.ListSuccessors(g.table, g.hasFormulaFor)
 	if part := g.standsInFor; part != nil && part.OwnTable() != nil {
 		others = lists.AddNew(others, part.OwnTable())
@@ -94,11 +100,11 @@ func (g *Group) hasFormulaFor(version proto.Workload) bool {
 
 // HasCap reports whether the fit has more than peaks.
 func (g *Group) HasCap() bool {
-	return slices.ContainsFunc(g.Stored.Models, proto.Coefficients.IsLimit)
+	return len(g.Sizes()) > 0
 }
 
 // Sizes returns those that the fit has a cap for.
-func (g *Group) Sizes() formulaset.Sizes { return formulaset.Set(g.Stored.Models).Sizes() }
+func (g *Group) Sizes() formulaset.Sizes { return g.sizes() }
 
 // Serve returns the group's formulas, raised until they hold on today's GPUs and for every run so far. Each cap and
 // reserve has its warnings. The caller must not change the set.
@@ -107,13 +113,8 @@ func (g *Group) Serve() formulaset.Set { return g.serve() }
 func (g *Group) liftAll() formulaset.Set {
 	set := slices.Clone(formulaset.Set(g.Items()))
 	lacks := map[proto.Domain]lack{}
-	for _, c := range set.Target(proto.TargetCap) {
-		if g.isAsStored {
-			break
-		}
-		if found := findLack(c, g.needs()); found.bytes > 0 {
-			lacks[c.Domain] = found
-		}
+	if !g.isAsStored {
+		lacks = g.findLacks()
 	}
 	for i, c := range set {
 		switch {
@@ -127,14 +128,29 @@ func (g *Group) liftAll() formulaset.Set {
 	return set
 }
 
+// findLacks returns the pieces of the fit that are too low, by their domain.
+func (g *Group) findLacks() map[proto.Domain]lack {
+	lacks := map[proto.Domain]lack{}
+	for _, c := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
+		if found := findLack(c, g.needs()); found.bytes > 0 {
+			lacks[c.Domain] = found
+		}
+	}
+	return lacks
+}
+
+// IsTooLow reports whether a stored piece has to be raised for what one of its sizes needs.
+func (g *Group) IsTooLow() bool { return len(g.findLacks()) > 0 }
+
 // lift raises one cap or reserve. lacks has the pieces of the fit that are too low.
 func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Coefficients {
 	var warnings warning.List
-	if formulaset.IsDraft(c) {
-		warnings = warnings.With(wording.Draft())
+	if formulaset.IsDraft(c) || g.hasLostItsCells() {
+		warnings = formulaset.Warnings(c)
 	} else {
-		warnings = g.ListDoubts(c.Domain)
+		warnings = models.ListDoubts(g.job().Job, g.checks(), c.Domain)
 	}
+	warnings = warnings.With(g.listMisfits(c.Domain)...)
 	if found, isTooLow := lacks[c.Domain]; isTooLow {
 		c = formulaset.Add(c, "slack", float64(found.bytes))
 		warnings = warnings.With(wording.RaisedPiece(found.SeqLen, found.Batch, found.bytes), found.explain())
@@ -147,16 +163,32 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	return formulaset.WithWarnings(c, warnings.With(g.findOverCard(c)))
 }
 
-// ListDoubts says why the group's runs do not vouch for a domain, if they do not.
-func (g *Group) ListDoubts(d proto.Domain) warning.List {
-	job := g.job()
-	doubts := models.ListDoubts(job.Job, g.checks(), d)
-	for _, hole := range job.Holes() {
-		if at := hole.Misfit.Size; d.Contains(at.SeqLen, at.Batch) {
-			doubts = doubts.With(wording.PieceWithMisfit(at.SeqLen, at.Batch))
-		}
+// ListPinDoubts returns the warnings that a pinned piece gets from the group today. A miss since then shows in Lack.
+func (g *Group) ListPinDoubts(d proto.Domain) warning.List {
+	doubts := g.listMisfits(d)
+	if !g.hasLostItsCells() {
+		doubts = doubts.With(models.ListDoubts(g.job().Job, nil, d)...)
+	}
+	if g.standsInFor != nil && len(formulaset.Sizes{d}.Without(g.ownSizes...)) > 0 {
+		doubts = doubts.With(g.standsInFor.Warnings(g.key())...)
 	}
 	return doubts
+}
+
+// hasLostItsCells reports whether only the stored verdict tells how the fleet has tested its formula.
+func (g *Group) hasLostItsCells() bool {
+	return g.table.Cells == nil && g.table.Origin != proto.OriginImported
+}
+
+func (g *Group) key() parts.Key { return parts.Key{Table: g.table, Torch: g.Group().Torch} }
+
+func (g *Group) listMisfits(d proto.Domain) (warnings warning.List) {
+	for _, hole := range g.job().Holes() {
+		if at := hole.Misfit.Size; d.Contains(at.SeqLen, at.Batch) {
+			warnings = warnings.With(wording.PieceWithMisfit(at.SeqLen, at.Batch))
+		}
+	}
+	return warnings
 }
 
 // findOverCard returns a warning if a piece gives more than the card has at its largest size.

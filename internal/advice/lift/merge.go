@@ -88,7 +88,7 @@ func compareVersions(a, b *Group) int {
 
 // add raises the formula until it holds for one more part. Where the part's groups have no piece, the base stands in.
 func (m *Merged) add(a parts.Answered[[]*Group], mayCut bool) {
-	groups := lists.Map(a.Answer, func(g *Group) *Group { return g.forPart(a.Part) })
+	groups := lists.Map(a.Answer, func(g *Group) *Group { return g.forPart(a.Part, nil) })
 	m.Groups = lists.AddNew(m.Groups, groups...)
 	var sizes formulaset.Sizes
 	for _, g := range groups {
@@ -97,7 +97,7 @@ func (m *Merged) add(a parts.Answered[[]*Group], mayCut bool) {
 	if mayCut {
 		m.Set = m.Set.CutAt(sizes)
 	}
-	standIn := m.Base.forPart(a.Part)
+	standIn := m.Base.forPart(a.Part, sizes)
 	isEstimated := !a.HasDriverOf(a.From)
 	for i, c := range m.Set {
 		if !c.IsLimit() {
@@ -108,7 +108,7 @@ func (m *Merged) add(a parts.Answered[[]*Group], mayCut bool) {
 		}
 		c = formulaset.Warn(c, a.Part.Warnings(a.From)...)
 		if !sizes.Covers(c.Domain) {
-			from := parts.Key{Table: m.Base.table, Torch: m.Base.Group().Torch}
+			from := m.Base.key()
 			c = formulaset.Warn(formulaset.Raise(c, standIn.Serve().Target(c.Target)), a.Part.Warnings(from)...)
 			m.Groups = lists.AddNew(m.Groups, standIn)
 			isEstimated = isEstimated || !a.HasDriverOf(from)

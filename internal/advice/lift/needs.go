@@ -137,6 +137,9 @@ func (g *Group) spread(growth facts.Peak, reach formulaset.Sizes) (needs []need)
 
 // Lack returns by how much a pinned cap or reserve is too low for this group today, or 0.
 func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
+	if g.standsInFor != nil && g.ownSizes.Covers(pinned.Domain) {
+		return 0
+	}
 	if len(g.Needs()) == 0 { // the fit of an older release
 		return formulaset.Lack(pinned, g.Serve())
 	}

@@ -113,6 +113,20 @@ func (f *Fleet) FindCommonGaps(origin proto.Origin, model string, drivers ...str
 	return gaps
 }
 
+// With returns the gaps of two answers, each once.
+func (g Gaps) With(more Gaps) Gaps {
+	g.Drivers = lists.AddNew(g.Drivers, more.Drivers...)
+	for _, gap := range more.GPUs {
+		isSame := func(known cover.Gap) bool {
+			return known.Reason == gap.Reason && known.Detail == gap.Detail && known.Members[0] == gap.Members[0]
+		}
+		if !slices.ContainsFunc(g.GPUs, isSame) {
+			g.GPUs = append(slices.Clip(g.GPUs), gap)
+		}
+	}
+	return g
+}
+
 // Warnings names all the gaps.
 func (g Gaps) Warnings() warning.List {
 	return wording.NotCovered(g.GPUs).With(lists.Map(g.Drivers, wording.UnmeasuredDriver)...)

@@ -138,7 +138,7 @@ func (p Part) HasDriverOf(key Key) bool { return key.Table.Group.Driver == p.Dri
 
 // hasTorchOf is false only if the key's table has results for the part's torch, and they were passed over.
 func (p Part) hasTorchOf(key Key) bool {
-	return key.Torch == p.Torch || !slices.Contains(p.From, Key{key.Table, p.Torch})
+	return p.Torch == "" || key.Torch == p.Torch || !slices.Contains(p.From, Key{key.Table, p.Torch})
 }
 
 // Warnings says that some results only stand in for the part, if that is so.

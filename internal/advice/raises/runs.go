@@ -1,8 +1,6 @@
 package raises
 
 import (
-	"cmp"
-
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
@@ -41,7 +39,10 @@ func findExcessAround(q *boundary.Query, f boundary.Finding) (most facts.Peak) {
 func FindSurplus(j *boundary.Job, need facts.Need) facts.Peak {
 	expected := need.Result
 	if !need.HasResult {
-		expected = cmp.Or(j.Models.BoundaryAt(need.Size), j.Models.Estimate(need.Size).Boundary)
+		expected = j.Models.BoundaryAt(need.Size)
+		if expected == 0 {
+			expected = j.Models.Estimate(need.Size).Boundary
+		}
 		if j.LimitsProcess() {
 			expected -= j.Summary.Outside.Most
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -341,9 +342,10 @@ func describeAnswer(r quota.Recommendation, err error) (amounts, details string)
 	for _, rule := range r.Article {
 		add(true, "%.8s %d (%+d) %s", rule.Rule, rule.Asks/mib, rule.Waste/mib, rule.Verdict)
 	}
-	for _, note := range r.Notes { // the first words say which note it is
-		words := strings.Fields(note)
-		add(true, "%q", strings.Join(words[:min(3, len(words))], " "))
+	for _, reason := range r.Reasons {
+		words := strings.Fields(reason.Message) // the first words say which remark it is
+		add(reason.Code == warning.Remark, "%q", strings.Join(words[:min(3, len(words))], " "))
+		add(reason.Code != warning.Remark, "[%s]", reason.Code)
 	}
 	for _, alt := range append(r.Advice.Remedies, r.Advice.OtherLoadings...) {
 		add(true, "%s [%s] need %d cap %d", alt.Describe(), alt.Flags, alt.Survive/mib, alt.AllocatorCap/mib)

@@ -5,7 +5,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -16,9 +17,9 @@ func TestAGroupAnswersSeveralGoroutinesAsItAnswersOne(t *testing.T) {
 	swept := cell(64, 1, recorded(700), certified(380))
 	fleet := withModels(fleetOf(swept, cell(256, 1, recorded(700), certified(812)), cell(160, 1, recorded(700), traced(160)), cell(300, 1, filledCard),
 		cell(192, 1, recorded(700), predicted(636), settled(proto.CellPredicted, 636), checked(1, 530))))
-	open := func() evidence.Group {
-		source := &evidence.Fleet{Data: evidence.Data{View: fleet.View, Index: &evidence.Index{},
-			Library: evidence.Library{Family: readModel, Recording: readTrace}}}
+	open := func() recommend.Group {
+		source := new(recommend.Index).Open(fleet.View)
+		source.Library = models.Library{Family: readModel, Recording: readTrace}
 		g, ok := source.OpenGroup(registry.KeyOf(proto.Coefficients{Group: swept.Group(), Origin: proto.OriginMeasured, QuotaKind: proto.QuotaAllocator}), swept.Group())
 		if !ok {
 			t.Fatal("the fleet lacks the group")

@@ -117,9 +117,9 @@ func answerPart(in raises.Input, from parts.Key, find finder) (boundary.Finding,
 }
 
 // isExact reports whether an answer is as good as any that other results could give. One that was raised above a failed
-// run is, however rough.
+// run is, however rough, and so is one that runs vouch for.
 func isExact(f boundary.Finding) bool {
-	if f.Drivers[0].Unmeasured {
+	if f.Drivers[0].Unmeasured || f.Reserve == 0 {
 		return false
 	}
 	return !f.IsLoose() || f.Warnings.Trusted() || sizing.Margins(f.Margins).Total(sizing.FailedRun) > 0

@@ -6,6 +6,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
 	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -22,6 +23,9 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	doubts := models.ListDoubts(q.Job.Job.Job, q.Models.Checks(), q.Size.Domain())
 	if swept, isBeyond := findSweep(q, f); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
+	}
+	if torch := raises.MeasuredTorch(q.Job, f); torch != "" && !answer.IsVersion(torch, q.Torch) {
+		doubts = doubts.With(wording.StandInTorch(q.Torch, torch))
 	}
 	return f.Warn(doubts...)
 }

@@ -3,7 +3,8 @@ package recommend_test
 import (
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/advice/evidence"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -12,8 +13,8 @@ func TestThePeaksOfAFitHaveNoCacheBeyondTheCard(t *testing.T) {
 	findCache := func(card int) proto.Bytes {
 		onCard := lastRun(func(run *registry.Run) { run.Meters.DeviceTotal = new(bytesOf(card)) })
 		swept := cell(64, 1, recorded(700), onCard, certified(380))
-		source := &evidence.Fleet{Data: evidence.Data{View: withModels(fleetOf(swept)).View, Index: &evidence.Index{},
-			Library: evidence.Library{Family: readModel, Recording: readTrace}}}
+		source := new(recommend.Index).Open(withModels(fleetOf(swept)).View)
+		source.Library = models.Library{Family: readModel, Recording: readTrace}
 		key := proto.Coefficients{Group: swept.Group(), Origin: proto.OriginMeasured, QuotaKind: proto.QuotaAllocator}
 		group, _ := source.OpenGroup(registry.KeyOf(key), swept.Group())
 		allocated, reserved := group.PredictPeaks(501, 1)

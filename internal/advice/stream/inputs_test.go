@@ -9,7 +9,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 )
 
 // The batches that counts give are those of packing the sorted inputs one by one, and
@@ -49,16 +48,5 @@ func TestSampleOfLastBatchesSpansTheRange(t *testing.T) {
 	}
 	if sizes, sampled := listPartialSizes(18000); !sampled || len(sizes) != sampledPartial || sizes[0] != 17999 || sizes[len(sizes)-1] != 12600 {
 		t.Errorf("of 18000: %v", sizes)
-	}
-}
-
-func TestABuiltInSearchEndsAtTheLargestBatchThatMayBeAsked(t *testing.T) {
-	m, err := workloads.Open(workloads.ESMFold, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := &Line{Axis: Batch, scope: scope{model: m}, q: answer.Question{SeqLen: 1}}
-	if got, want := new(BuiltIn).listSpans(l, l.Tensors(2*answer.MaxBatch)), [][2]int{{1, answer.MaxBatch}}; !slices.Equal(got, want) {
-		t.Errorf("the search covers the batches %v, want %v", got, want)
 	}
 }

@@ -49,11 +49,12 @@ func Distinct[T any, V cmp.Ordered](items []T, property func(T) V) []V {
 	return slices.Compact(values)
 }
 
-// AddNew returns a list with those of the texts that it lacks, except for empty ones.
-func AddNew(list []string, texts ...string) []string {
-	for _, text := range texts {
-		if text != "" && !slices.Contains(list, text) {
-			list = append(slices.Clip(list), text)
+// AddNew returns the list with the items that it lacks, leaving out zero values. It does not change the list.
+func AddNew[T comparable](list []T, items ...T) []T {
+	var zero T
+	for _, item := range items {
+		if item != zero && !slices.Contains(list, item) {
+			list = append(slices.Clip(list), item)
 		}
 	}
 	return list

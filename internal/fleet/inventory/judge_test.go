@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -324,5 +325,5 @@ func TestGrowthThatTheBaselineDoesNotShowIsNamed(t *testing.T) {
 }
 
 func (f *fleet) warnings() []string {
-	return Describe(f.View).Get(proto.OriginMeasured, "L4", "580").FindCommonGaps().Warnings()
+	return wording.NotCovered(Describe(f.View).Get(proto.OriginMeasured, "L4", "580").FindCommonGaps()).Messages()
 }

@@ -152,7 +152,9 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 					name, GroupLabel(c.Group), o, c.Origin)
 			}
 			origins[key] = c.Origin
-			c.Split = nil // coordinators before 0.9.0 refuse the field
+			c.Split = nil // older coordinators refuse these fields
+			c.Trusted = nil
+			c.Reasons = nil
 			if c.Origin != proto.OriginImported {
 				c.Notes = append(slices.Clone(c.Notes), fmt.Sprintf("%s by another fleet, imported here", c.Origin))
 				c.Origin = proto.OriginImported

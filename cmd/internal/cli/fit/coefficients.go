@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +14,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -51,47 +49,22 @@ If no formula matches, it says why and exits with 0; with --strict, it exits wit
 	return get
 }
 
-// checkStrictly fails under --strict if the answer is empty, old or may be too low. Only a note tells of a
-// withdrawn pin.
+// checkStrictly fails under --strict if the answer is empty, or cannot be trusted.
 func (r *reading) checkStrictly(answer api.CoefficientList) error {
 	if !r.strict {
 		return nil
 	}
-	if answer.IsOld() {
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("the formulas may be out of date")}
+	reasons := answer.WarningList().Strict().Messages()
+	if isPinned := *r.filter["revision"]+*r.filter["as_of"] != ""; isPinned && answer.Reasons == nil {
+		reasons = append(reasons, answer.Notes...) // up to release 0.10.0, only a note tells of a withdrawn pin
 	}
-	pinHasNote := *r.filter["revision"]+*r.filter["as_of"] != "" && len(answer.Notes) > 0
-	if pinHasNote || len(answer.Coefficients) == 0 || len(answer.TooLow)+len(answer.NotCovered) > 0 {
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("the formulas are missing or may be too low")}
-	}
-	if unchecked := lists.Keep(answer.Coefficients, isUncheckedLimit); len(unchecked) > 0 {
-		return &exitcode.Error{Code: exitcode.Partial, Err: explainUnchecked(unchecked[0])}
+	switch {
+	case len(answer.Coefficients) == 0:
+		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("no formula matches")}
+	case len(reasons) > 0:
+		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("not trusted: " + cli.OneLine(reasons[0]))}
 	}
 	return nil
-}
-
-// explainUnchecked says what would get a formula checked.
-func explainUnchecked(c proto.Coefficients) error {
-	if formulaset.IsDraft(c) {
-		return errors.New("a formula is still a DRAFT: wait until its sweep's check runs and fit have finished")
-	}
-	for _, note := range c.Notes {
-		if strings.HasPrefix(note, formulaset.CheckAdvice) {
-			return errors.New("a formula is UNCHECKED: " + cli.OneLine(note))
-		}
-	}
-	return errUnchecked
-}
-
-var errUnchecked = errors.New("a formula is UNCHECKED: wait for its sweep's check runs, " +
-	"or submit its matrix with a higher search.checks and take the new revision")
-
-// isUncheckedLimit reports whether an item is a cap or reserve formula that no check runs have confirmed. One for
-// a single size needs none, since that size was swept.
-func isUncheckedLimit(c proto.Coefficients) bool {
-	isLimit := c.Target == proto.TargetCap || c.Target == proto.TargetReserve
-	hasOneSize := c.Domain.SeqLen[0] == c.Domain.SeqLen[1] && c.Domain.Batch[0] == c.Domain.Batch[1]
-	return isLimit && !hasOneSize && !formulaset.IsChecked(c)
 }
 
 // tellMissing says which formulas an answer lacks, or why it is empty.

@@ -167,7 +167,7 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 			"To see what to change in the script, run: %s",
 			r.DescribeNeed(), card, cli.MiB(r.CardTotal), advised.Advice.Hint(), recommendCommand(c.Flags(), q))
 	}
-	warnings := listWarnings(r)
+	warnings := r.Warnings()
 	if f.strict && len(warnings) > 0 {
 		a.printWarnings(warnings)
 		return 0, exitcode.Usagef("the job was not started: its cap may be too low; leave out --strict to run it")

@@ -29,14 +29,6 @@ func (a *app) checkFreeMemory(f *runFlags, limit, reserve proto.Bytes) error {
 	return nil
 }
 
-// listWarnings returns the reasons why an answer's cap may be too low.
-func listWarnings(r api.Recommendation) []string {
-	if r.Extrapolated && r.BeyondSweep == nil {
-		return append(r.Warnings(), "the cap is extrapolated beyond the measured sizes, and may be too low")
-	}
-	return r.Warnings()
-}
-
 // explainRefusal is quotaflags.Explain without the advice to ask for another kind of quota, which run cannot set.
 func explainRefusal(a *cli.App, err error) error {
 	problem, refused := errors.AsType[*api.Problem](err)

@@ -60,7 +60,7 @@ func TestPodIsToldOfAnotherJobAndCanAskForMore(t *testing.T) {
 		var r api.Recommendation
 		r.QuotaKind = proto.QuotaAllocator
 		r.Quota = 500*proto.MiB + proto.Bytes(margin)
-		r.Card = r.Quota + 500*proto.MiB
+		r.Reserve = r.Quota + 500*proto.MiB
 		r.CardTotal = 4000 * proto.MiB
 		r.Notes = []string{"this cap " + answer.TooLowForAnother + "; give it more with " + answer.MoreWithMargin}
 		w.Header().Set("Content-Type", "application/json")

@@ -1,7 +1,6 @@
 package predict
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -18,9 +17,9 @@ func fleetWithPin(t *testing.T, j job) (*simFleet, proto.Coefficients) {
 	return f, f.sweep("first", checks(0), 64, 96, 128, 192)[0]
 }
 
-// readDuringDraft sweeps more lengths, and stops at a draft for their check runs, as release 0.9.0 always made one.
-// It returns what a pin gets then, for its driver and for all drivers.
-func (f *simFleet) readDuringDraft(pinned proto.Coefficients, more ...int) []revision.Answer {
+// readDuringChecks sweeps more lengths, and stops when their first check runs have been planned. It returns what a pin gets
+// then, for its driver and for all drivers.
+func (f *simFleet) readDuringChecks(pinned proto.Coefficients, more ...int) []revision.Answer {
 	t := f.t
 	t.Helper()
 	var cells []proto.Cell
@@ -38,13 +37,9 @@ func (f *simFleet) readDuringDraft(pinned proto.Coefficients, more ...int) []rev
 		f.round()
 	}
 	fit := plan.Next(f.replica.View()).Fit[0]
-	view := f.replica.View()
-	view.Coefficients = nil
-	draft, err := lastLimits(t, newBench(t).with(fixedView{view: view}, f.memory), fit)
-	if err != nil {
+	if err := f.predict.Fit(t.Context(), fit); err != nil {
 		t.Fatal(err)
 	}
-	f.apply(registry.Command{SetCoefficients: &registry.SetCoefficients{Key: fit.Key, Models: draft}})
 	book := revision.Open(f.replica.View(), nil)
 	own := revision.Query{Groups: []registry.GroupKey{fit.Key}, Revision: pinned.Revision}
 	all := own
@@ -62,16 +57,18 @@ func lacks(a revision.Answer) (said, belowNewest proto.Bytes) {
 	return said, belowNewest
 }
 
-func TestADraftDoesNotMakeAGoodPinTooLow(t *testing.T) {
-	f, pin := fleetWithPin(t, func(int, int) int { return 30 })
-	for _, a := range f.readDuringDraft(pin, 1500, 3000) {
-		said, belowDraft := lacks(a)
-		if belowDraft < 10*proto.MiB {
-			t.Fatalf("the draft lies only %s above the pin, so the test shows nothing", belowDraft)
+func TestAWiderSweepDoesNotMakeAGoodPinTooLow(t *testing.T) {
+	f, pin := fleetWithPin(t, steady)
+	for _, a := range f.readDuringChecks(pin, 32, 230) {
+		if said, _ := lacks(a); said > 0 {
+			t.Errorf("during its check runs, the pin is said to lack %s", said)
 		}
-		if said > 0 || !slices.ContainsFunc(a.Set, a.IsBelowDraft) {
-			t.Errorf("the pin is said to lack %s, or nothing says that it lies below the draft", said)
-		}
+	}
+	f.finish()
+	book := revision.Open(f.replica.View(), nil)
+	said, belowNewest := lacks(book.Read(revision.Query{Groups: book.View.GroupKeys(), Revision: pin.Revision}))
+	if said > 0 || belowNewest == 0 {
+		t.Errorf("the pin lies %s below the newest formula, and is said to lack %s", belowNewest, said)
 	}
 }
 
@@ -85,9 +82,9 @@ func spike(seqLen, _ int) int {
 	return 30
 }
 
-func TestAPinBelowAMeasuredCellIsTooLowDuringADraft(t *testing.T) {
+func TestAPinBelowAMeasuredCellIsTooLowDuringCheckRuns(t *testing.T) {
 	f, pin := fleetWithPin(t, spike)
-	for _, a := range f.readDuringDraft(pin, spikeLength, 3000) {
+	for _, a := range f.readDuringChecks(pin, spikeLength, 3000) {
 		pinned, _ := capAt(a.Set, spikeLength, 4)
 		short := f.quota(spikeLength, 4) - pinned
 		if said, _ := lacks(a); short < 100*proto.MiB || said < short {
@@ -96,16 +93,10 @@ func TestAPinBelowAMeasuredCellIsTooLowDuringADraft(t *testing.T) {
 	}
 }
 
-func TestAPinThatWasTooLowStaysSoDuringADraft(t *testing.T) {
+func TestAPinThatWasTooLowStaysSoDuringCheckRuns(t *testing.T) {
 	f, pin := fleetWithPin(t, spike)
-	fitted := f.sweep("spike", checks(0), spikeLength)
-	for _, a := range f.readDuringDraft(pin, 3000) {
-		for _, c := range a.Set.Target(proto.TargetCap) {
-			want := min(formulaset.Lack(c, fitted), formulaset.Lack(c, a.Newest))
-			if want >= proto.MiB && a.Lack(c) < want {
-				t.Errorf("in %v the pin lacked %s, and is now said to lack %s", c.Domain, want, a.Lack(c))
-			}
-		}
+	f.sweep("spike", checks(0), spikeLength)
+	for _, a := range f.readDuringChecks(pin, 3000) {
 		if said, _ := lacks(a); said == 0 {
 			t.Error("the pin is no longer too low")
 		}

@@ -1,0 +1,135 @@
+package api
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// A formula's pieces come with the warnings of package lift. This file adds those that depend on the request: its pin,
+// its drivers and the coordinator's age. It then derives the older fields from them.
+
+// selectItems fills the list with the formulas for the wanted targets and sizes, and with their warnings.
+func (f *foundFormulas) selectItems(q *coefficientsRequest) {
+	f.Coefficients = []proto.Coefficients{}
+	stale := quota.Stamp(f.Position).Staleness()
+	var gaps parts.Gaps
+	for _, job := range f.jobs {
+		items := f.filter.selectItems(job.Set.WithSplit(job.listFits()))
+		f.warnOfPin(job.Answer, items, q.isPinned())
+		for i, c := range items {
+			own := job.findGaps(c)
+			gaps = gaps.With(own)
+			items[i] = withNotes(formulaset.Warn(c, own.WarningsInBrief().With(stale)...))
+		}
+		f.Coefficients = append(f.Coefficients, items...)
+	}
+	f.warnings = f.warnings.With(gaps.Warnings()...).With(stale)
+
+	pieces := formulaset.Set(f.Coefficients)
+	all := f.warnings.With(pieces.Warnings().Without(warning.NotCovered)...)
+	f.Trusted = all.Trusted() && slices.ContainsFunc(pieces, proto.Coefficients.IsLimit)
+	f.Reasons = all.Reasons()
+	f.NotCovered = all.Only(warning.NotCovered).Messages()
+	f.NotCoveredGPUs = all.GPUs()
+	f.Notes = f.warnings.Messages()
+	if q.isForOneJob() && !q.isPinned() { // whoever pins a revision was told when choosing it
+		f.Notes = append(f.Notes, describeUnchecked(pieces)...)
+	}
+}
+
+// withNotes repeats a piece's warnings in its notes, apart from those that are the same for the whole answer.
+func withNotes(c proto.Coefficients) proto.Coefficients {
+	own := warning.FromReasons(c.Reasons).Without(warning.NotCovered, warning.Stale, warning.Simulated)
+	c.Notes = lists.AddNew(c.Notes, own.Messages()...)
+	return c
+}
+
+// warnOfPin says which items are too low or withdrawn, if they are pinned, and which cannot be pinned otherwise.
+func (f *foundFormulas) warnOfPin(a revision.Answer, items []proto.Coefficients, isPinned bool) {
+	lacks := lists.Map(items, a.Lack)
+	low := findTooLow(a, items, lacks)
+	f.TooLow = append(f.TooLow, low...)
+	for i, c := range items {
+		var w warning.Warning
+		at := slices.IndexFunc(low, func(l TooLow) bool { return l.Target == c.Target })
+		if at >= 0 { // clients before release 0.7.0 look for it in the notes of any piece
+			c.Notes = lists.AddNew(c.Notes, low[at].Message)
+		}
+		switch {
+		case lacks[i] > 0:
+			w = warning.New(warning.TooLow, low[at].Message)
+		case isPinned && len(a.Newest) == 0:
+			w = wording.Withdrawn(nameFormula(c, "formula"), c.Revision)
+		case c.Revision == 0:
+			w = wording.NoRevision()
+		case isPinned && formulaset.Lack(c, a.Newest) >= proto.MiB:
+			// Not in the answer's own notes, which strict clients take for warnings on a pin.
+			c = formulaset.Warn(c, wording.BelowNewest())
+		}
+		if w.Message != "" && !c.IsLimit() {
+			c.Notes = lists.AddNew(c.Notes, w.Message)
+		}
+		f.warnings = f.warnings.With(w)
+		items[i] = formulaset.Warn(c, w)
+	}
+}
+
+// findTooLow returns one entry for each target of which one of these items is too low.
+func findTooLow(a revision.Answer, items []proto.Coefficients, lacks []proto.Bytes) (low []TooLow) {
+	for _, target := range []string{proto.TargetCap, proto.TargetReserve} {
+		var worst TooLow
+		for i, c := range items {
+			if c.Target != target || lacks[i] <= worst.Bytes {
+				continue
+			}
+			worst = TooLow{Group: c.Group, Target: target, Revision: c.Revision, Bytes: lacks[i], Take: a.Newest[0].Revision}
+			worst.Message = wording.TooLow(nameFormula(c, target), c.Revision, worst.Bytes, worst.Take).Message
+		}
+		if worst.Bytes > 0 {
+			low = append(low, worst)
+		}
+	}
+	return low
+}
+
+// describeUnchecked returns a note for each group with a piece whose verdict is not passed. Clients of all releases pass
+// an answer's notes on as warnings, whereas a caller can overlook a piece's verdict.
+func describeUnchecked(pieces formulaset.Set) (notes []string) {
+	isUnchecked := func(c proto.Coefficients) bool { return c.IsLimit() && !formulaset.IsChecked(c) }
+	for _, set := range formulaset.Split(lists.Keep(pieces, isUnchecked)) {
+		state := "is unchecked"
+		if formulaset.IsDraft(set[0]) {
+			state = "is a draft"
+		}
+		sizes := listChoices(set, func(c proto.Coefficients) string { return wording.Sizes(c.Domain) })
+		why := set.Warnings().Only(warning.Draft, warning.Missed, warning.Untested, warning.StandIn).Messages()
+		notes = append(notes, fmt.Sprintf("%s %s for %s: %s", nameFormula(set[0], "formula"), state, sizes, cmp.Or(why...)))
+	}
+	return notes
+}
+
+// WarningList returns all the warnings of an answer, also if it comes from a coordinator that sends no reasons.
+func (l CoefficientList) WarningList() warning.List {
+	stale := quota.Stamp(l.Position).Staleness()
+	if l.Reasons != nil {
+		return warning.FromReasons(l.Reasons).With(stale)
+	}
+	all := formulaset.Set(l.Coefficients).Warnings().With(stale)
+	for _, message := range l.NotCovered {
+		all = all.With(warning.New(warning.NotCovered, message))
+	}
+	for _, low := range l.TooLow {
+		all = all.With(warning.New(warning.TooLow, low.Message))
+	}
+	return all
+}

@@ -1,0 +1,101 @@
+package fitting
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
+	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// PlanChecks returns the next round of check runs, or none if the testing is over. Each tests the quota that the fleet
+// answers for its size.
+func (f *Fit) PlanChecks() (checks []registry.AddCheck) {
+	if f.Sweep == nil {
+		return nil
+	}
+	g := f.describeChecks()
+	if g.IsOver() {
+		return nil
+	}
+	g.Gaps = f.answers.Gaps()
+	round := checkruns.LastRound(g.Runs) + 1
+	for _, pick := range checkruns.NextRound(g) {
+		if quota, err := f.answers.QuotaForCheck(pick.Size); err == nil {
+			check := proto.Check{Sweep: f.Sweep.ID, Round: round, Why: pick.Why, Cap: quota}
+			checks = append(checks, registry.AddCheck{Cell: f.cellAt(pick.Size), Check: check, Strategy: f.chooseStrategy()})
+		}
+	}
+	return checks
+}
+
+func (f *Fit) describeChecks() checkruns.Group {
+	g := checkruns.Group{
+		Swept:   lists.Map(f.group.Swept, func(at envelope.Size) facts.Size { return facts.Size(at) }),
+		Runs:    f.answers.Models.RunsBySweep(f.answers.Checks())[f.Sweep.ID],
+		Planned: plan.CountChecks(f.Group.Workload.Name, f.Sizes, f.Sweep.Search.Checks),
+		Limit:   f.Sweep.Search.Checks,
+		Seed:    fmt.Sprint(f.Group.Workload, f.Group.ChunkSize, proto.EnvString(f.Group.Env)),
+	}
+	isKnown := map[facts.Size]bool{}
+	for _, at := range slices.Concat(f.group.Swept, f.group.Others) {
+		isKnown[facts.Size(at)] = true
+	}
+	g.Usable = func(size facts.Size) bool {
+		// The registry adds no check run for a cell that it has, even if that was cancelled.
+		key := registry.Key{Origin: f.Key.Origin, Cell: f.cellAt(size).ID()}
+		return !isKnown[size] && f.fitsCard(size) && f.view.Records.Get(key) == nil
+	}
+	vouched := f.answers.Vouched()
+	sizes := f.group.Range().Within(f.findSponsoredSizes())
+	if len(g.Runs) == 0 {
+		g.Zones = checkruns.ListCorners(sizes.Without(vouched.Between...), vouched.Between)
+	}
+	g.Zones = append(g.Zones, checkruns.ListFarEnds(sizes, vouched.Between, vouched.Checked)...)
+	return g
+}
+
+// findSponsoredSizes returns those up to the largest cells of the sweep that pays for the check runs. It does not pay for
+// a later sweep that wanted none.
+func (f *Fit) findSponsoredSizes() proto.Domain {
+	sizes := proto.Domain{SeqLen: proto.Range{1, 0}, Batch: proto.Range{1, 0}}
+	for _, rec := range f.Records {
+		if slices.Contains(rec.Sweeps, f.Sweep.ID) {
+			sizes.SeqLen[1] = max(sizes.SeqLen[1], rec.Cell.SeqLen)
+			sizes.Batch[1] = max(sizes.Batch[1], rec.Cell.Batch)
+		}
+	}
+	return sizes
+}
+
+// chooseStrategy returns StrategyPredict if the job's recordings can be replayed.
+func (f *Fit) chooseStrategy() proto.Strategy {
+	isPredicted := func(rec *registry.Record) bool { return rec.Prediction != nil && rec.Prediction.Boundary.Boundary > 0 }
+	if slices.ContainsFunc(f.Records, isPredicted) {
+		return proto.StrategyPredict
+	}
+	return proto.StrategyBisect
+}
+
+// cellAt returns the cell of a check run.
+func (f *Fit) cellAt(size facts.Size) proto.Cell {
+	cell := f.Records[0].Cell
+	cell.SeqLen = size.SeqLen
+	cell.Batch = size.Batch
+	cell.Step = proto.DefaultStep
+	return cell
+}
+
+// fitsCard reports whether the draft covers a size, and gives it no more than the card has.
+func (f *Fit) fitsCard(size facts.Size) bool {
+	formulas := lists.Keep(f.draft(), func(c envelope.Formula) bool { return c.Domain.Contains(size.SeqLen, size.Batch) })
+	exceeds := func(c envelope.Formula) bool {
+		return f.group.Card > 0 && c.Bytes(size.SeqLen, size.Batch) > f.group.Card
+	}
+	return len(formulas) > 0 && !slices.ContainsFunc(formulas, exceeds)
+}

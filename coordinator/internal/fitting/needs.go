@@ -1,0 +1,65 @@
+package fitting
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/raises"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Refreshed returns a group's finished formulas with the needs that a quick survey finds today. Their terms stay, and so
+// does their revision. Package lift raises those that are too low, until the next fit has finished.
+func (f *Fit) Refreshed(served *registry.CoefficientSet) ([]proto.Coefficients, error) {
+	stored := formulaset.Set(served.Models).ReadSurvey().Needs
+	// Around a run that the formulas do not include yet, package lift adds its excess to the stored needs itself.
+	var lifted formulaset.Sizes
+	for _, higher := range f.answers.Higher() {
+		surplus := raises.FindSurplus(f.answers.Job, higher.Need).Bytes
+		isIncluded := func(need formulaset.Need) bool { return need.Size == higher.Size && need.Excess >= surplus }
+		if surplus > 0 && !slices.ContainsFunc(stored, isIncluded) {
+			lifted = append(lifted, higher.Reach()...)
+		}
+	}
+	needs := lists.Keep(f.listNeeds(f.draft()), func(need formulaset.Need) bool {
+		return !lifted.Contains(need.SeqLen, need.Batch)
+	})
+	isSurveyed := map[facts.Size]bool{}
+	for _, need := range needs {
+		isSurveyed[need.Size] = true
+	}
+	needs = append(needs, lists.Keep(stored, func(old formulaset.Need) bool { return !isSurveyed[old.Size] })...)
+	return formulaset.Set(served.Models).WithNeeds(formulaset.Survey{Needs: needs, IsNewerThanFit: true})
+}
+
+// listNeeds returns what the sizes of some formulas need, and how much of that is for runs that took more than others.
+func (f *Fit) listNeeds(formulas []envelope.Formula) []formulaset.Need {
+	bySize := map[facts.Size]formulaset.Need{}
+	for _, formula := range formulas {
+		for _, point := range formula.Needs {
+			size := facts.Size(point.Size)
+			boundary := float64(point.Evidence.AllocatorNeed())
+			bySize[size] = formulaset.Need{
+				Size:  size,
+				Bytes: proto.Bytes(boundary * (1 + point.Evidence.Missed)),
+				Cap:   sizing.Size(point.Evidence, cards.Card{}).Cap,
+			}
+		}
+	}
+	for _, higher := range f.answers.Higher() {
+		need := bySize[higher.Size]
+		need.Size = higher.Size
+		need.Excess = raises.FindSurplus(f.answers.Job, higher.Need).Bytes
+		if need.Excess > 0 {
+			bySize[higher.Size] = need
+		}
+	}
+	return slices.Collect(maps.Values(bySize))
+}

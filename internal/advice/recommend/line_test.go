@@ -1,0 +1,22 @@
+package recommend
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/boundary"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+)
+
+func TestABuiltInSearchEndsAtTheLargestBatchThatMayBeAsked(t *testing.T) {
+	m, err := workloads.Open(workloads.ESMFold, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	results := &boundary.Job{Placement: boundary.Placement{BuiltIn: m}}
+	l := &Line{Axis: Batch, job: &job{question: answer.Question{SeqLen: 1}, main: results}}
+	if got, want := l.listSpans(l.Tensors(2*answer.MaxBatch)), [][2]int{{1, answer.MaxBatch}}; !slices.Equal(got, want) {
+		t.Errorf("the search covers the batches %v, want %v", got, want)
+	}
+}
