@@ -12,8 +12,8 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
-	"github.com/oomfleet/oomfleet/internal/advice/comparison"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/comparison"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -1,5 +1,5 @@
 // Package largest finds the largest sequence length or batch size that fits a GPU memory limit. It only chooses which
-// sizes to try; package evidence says how much memory each size needs.
+// sizes to try; package recommend says how much memory each size needs.
 //
 // Start reading at Find.
 package largest

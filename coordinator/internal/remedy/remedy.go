@@ -1,5 +1,5 @@
 // Package remedy suggests changes that make a job fit its card or save memory, such as chunks, smaller batches or
-// another way of loading the model. It asks package evidence about each changed job.
+// another way of loading the model. It asks package recommend about each changed job.
 //
 // Start reading at Finder.Answer, then listRemedies.
 package remedy

@@ -8,8 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/internal/advice/comparison"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/comparison"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
