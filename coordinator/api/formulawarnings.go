@@ -23,13 +23,17 @@ func (f *foundFormulas) selectItems(q *coefficientsRequest) {
 	f.Coefficients = []proto.Coefficients{}
 	stale := quota.Stamp(f.Position).Staleness()
 	var gaps parts.Gaps
+	warn := formulaset.Warn
+	if q.isPinned() {
+		warn = formulaset.WarnPin
+	}
 	for _, job := range f.jobs {
 		items := f.filter.selectItems(job.Set.WithSplit(job.listFits()))
 		f.warnOfPin(job.Answer, items, q.isPinned())
 		for i, c := range items {
 			own := job.findGaps(c)
 			gaps = gaps.With(own)
-			items[i] = withNotes(formulaset.Warn(c, own.WarningsInBrief().With(stale)...))
+			items[i] = withNotes(warn(c, own.WarningsInBrief().With(stale)...))
 		}
 		f.Coefficients = append(f.Coefficients, items...)
 	}
@@ -74,13 +78,16 @@ func (f *foundFormulas) warnOfPin(a revision.Answer, items []proto.Coefficients,
 			w = wording.NoRevision()
 		case isPinned && formulaset.Lack(c, a.Newest) >= proto.MiB:
 			// Not in the answer's own notes, which strict clients take for warnings on a pin.
-			c = formulaset.Warn(c, wording.BelowNewest())
+			c = formulaset.WarnPin(c, wording.BelowNewest())
 		}
 		if w.Message != "" && !c.IsLimit() {
 			c.Notes = lists.AddNew(c.Notes, w.Message)
 		}
 		f.warnings = f.warnings.With(w)
-		items[i] = formulaset.Warn(c, w)
+		if isPinned && formulaset.IsChecked(c) { // older clients cannot tell these from its verdict
+			f.warnings = f.warnings.With(formulaset.Warnings(c).Only(warning.Untested, warning.StandIn)...)
+		}
+		items[i] = formulaset.WarnPin(c, w)
 	}
 }
 

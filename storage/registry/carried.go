@@ -184,7 +184,11 @@ func (m *Machine) carryRunsLocked(before Records) {
 			continue
 		}
 		kept := now.listRuns()
-		lost := lists.Keep(old.listRuns(), func(run CountedRun) bool { return !slices.ContainsFunc(kept, run.isSame) })
+		had := old.listRuns()
+		if now.Settled != nil && now.State() == proto.CellFailed { // not even --again retires runs without a new result
+			had = old.CountedRuns()
+		}
+		lost := lists.Keep(had, func(run CountedRun) bool { return !slices.ContainsFunc(kept, run.isSame) })
 		if len(lost) == 0 {
 			continue
 		}

@@ -43,8 +43,8 @@ func (f *Fit) describeChecks() checkruns.Group {
 		Seed:    fmt.Sprint(f.Group.Workload, f.Group.ChunkSize, proto.EnvString(f.Group.Env)),
 	}
 	isKnown := map[facts.Size]bool{}
-	for _, at := range slices.Concat(f.group.Swept, f.group.Others) {
-		isKnown[facts.Size(at)] = true
+	for _, rec := range slices.Concat(f.Records, f.Checks, f.Failed, f.Related) {
+		isKnown[facts.Size(sizeOf(rec))] = true
 	}
 	g.Usable = func(size facts.Size) bool {
 		// The registry adds no check run for a cell that it has, even if that was cancelled.

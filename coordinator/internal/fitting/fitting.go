@@ -13,8 +13,10 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -80,7 +82,28 @@ func (f *Fit) listSwept() []*registry.Record {
 	return wanted
 }
 
-// listOthers returns the other sizes that have a cell of the group, or a run under any settings.
+// listEdgesOfExcess returns the corners of the sizes that high runs raise. Quotas jump there, so a sample must have them.
+func (f *Fit) listEdgesOfExcess() (corners []envelope.Size) {
+	span := formulaset.Sizes(lists.Map(f.group.Swept, func(at envelope.Size) proto.Domain { return facts.Size(at).Domain() }))
+	if len(span) == 0 {
+		return nil
+	}
+	for _, higher := range f.answers.Higher() {
+		if raises.FindSurplus(f.answers.Job, higher.Need).Bytes <= registry.Tolerance {
+			continue
+		}
+		for _, d := range higher.Reach().Within(span.Span()) {
+			for _, length := range d.SeqLen {
+				corners = append(corners, envelope.Size{SeqLen: length, Batch: d.Batch[0]})
+				corners = append(corners, envelope.Size{SeqLen: length, Batch: d.Batch[1]})
+			}
+		}
+	}
+	return corners
+}
+
+// listOthers returns the other sizes that every sample must have: those with a cell of the group, or with a run under any
+// settings.
 func (f *Fit) listOthers() (others []envelope.Size) {
 	isListed := map[envelope.Size]bool{}
 	for _, at := range f.group.Swept {
@@ -92,7 +115,7 @@ func (f *Fit) listOthers() (others []envelope.Size) {
 			sizes = append(sizes, envelope.Size(need.Size))
 		}
 	}
-	for _, at := range sizes {
+	for _, at := range slices.Concat(sizes, f.listEdgesOfExcess()) {
 		if !isListed[at] {
 			isListed[at] = true
 			others = append(others, at)
@@ -138,7 +161,8 @@ func (f *Fit) describe(formulas []envelope.Formula) (items []proto.Coefficients,
 // describeModel stores a verdict for the clients and coordinators of older releases, and for pins.
 func (f *Fit) describeModel(formula envelope.Formula) proto.LimitModel {
 	model := proto.LimitModel{Margins: formula.Margins, Inputs: f.Inputs, MissShare: formula.MissShare, Draft: formula.Draft}
-	doubts := models.ListDoubts(f.answers.Job.Job.Job, f.answers.Models.Checks(), formula.Domain)
+	job := f.answers.Job.Job.Job
+	doubts := models.ListDoubts(job, job.Vouched(), f.answers.Models.Checks(), formula.Domain)
 	if formula.Draft {
 		model.Inputs += draftInputs
 		doubts = doubts.With(wording.Draft())

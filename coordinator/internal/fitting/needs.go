@@ -1,6 +1,7 @@
 package fitting
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -23,8 +24,7 @@ func (f *Fit) Refreshed(served *registry.CoefficientSet) ([]proto.Coefficients, 
 	var lifted formulaset.Sizes
 	for _, higher := range f.answers.Higher() {
 		surplus := raises.FindSurplus(f.answers.Job, higher.Need).Bytes
-		isIncluded := func(need formulaset.Need) bool { return need.Size == higher.Size && need.Excess >= surplus }
-		if surplus > 0 && !slices.ContainsFunc(stored, isIncluded) {
+		if surplus > higher.IncludedIn(stored) {
 			lifted = append(lifted, higher.Reach()...)
 		}
 	}
@@ -54,11 +54,16 @@ func (f *Fit) listNeeds(formulas []envelope.Formula) []formulaset.Need {
 		}
 	}
 	for _, higher := range f.answers.Higher() {
-		need := bySize[higher.Size]
-		need.Size = higher.Size
-		need.Excess = raises.FindSurplus(f.answers.Job, higher.Need).Bytes
-		if need.Excess > 0 {
-			bySize[higher.Size] = need
+		surplus := raises.FindSurplus(f.answers.Job, higher.Need).Bytes
+		if surplus <= 0 {
+			continue
+		}
+		bySize[higher.Size] = cmp.Or(bySize[higher.Size], formulaset.Need{Size: higher.Size})
+		for size, need := range bySize {
+			if higher.Reach().Contains(size.SeqLen, size.Batch) {
+				need.Excess = max(need.Excess, surplus)
+				bySize[size] = need
+			}
 		}
 	}
 	return slices.Collect(maps.Values(bySize))

@@ -28,9 +28,9 @@ func (a Answer) judgePin(c proto.Coefficients) proto.Coefficients {
 	if !c.IsLimit() {
 		return c
 	}
-	c = formulaset.Warn(c, wording.Simulated(c.Origin, c.Group.Driver))
+	c = formulaset.WarnPin(c, wording.Simulated(c.Origin, c.Group.Driver))
 	for _, g := range a.Groups {
-		c = formulaset.Warn(c, g.ListPinDoubts(c.Domain)...)
+		c = formulaset.WarnPin(c, g.ListPinDoubts(c.Domain)...)
 	}
 	return c
 }

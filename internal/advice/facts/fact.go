@@ -158,8 +158,10 @@ func (f *Fact) IsTooLarge() bool { return f.record.FilledCard() != nil }
 // Predicted returns the cell's prediction. It is zero if there is none, or if real runs have replaced it.
 func (f *Fact) Predicted() proto.Prediction {
 	settled := f.record.Settled
+	// To cancel a cell changes nothing that its recording has shown.
+	wasCancelled := f.State == proto.CellCancelled && f.Recording != nil
 	switch {
-	case settled != nil && settled.State != proto.CellPredicted:
+	case settled != nil && settled.State != proto.CellPredicted && !wasCancelled:
 		return proto.Prediction{}
 	case f.Prediction != nil && f.Prediction.Refused == "":
 		return *f.Prediction

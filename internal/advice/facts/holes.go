@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Hole is the sizes that cannot be relied on to fit the card, because one of them ran out of memory without a cap.
@@ -35,6 +36,12 @@ func (j *Job) findHoles() (holes []Hole) {
 	return holes
 }
 
+// hasFitted reports whether a run of a cell with the job's settings has found room on the card.
+func (j *Job) hasFitted(f *Fact) bool {
+	hasPassed := func(run registry.CountedRun) bool { return run.IsRecording || run.PassedUnder > 0 }
+	return j.HasRun(f) || (j.Owns(f) && !f.IsTooLarge() && slices.ContainsFunc(f.runs, hasPassed))
+}
+
 func (j *Job) findHole(misfit *Fact) Hole {
 	var around, larger proto.Domain
 	around.SeqLen = j.findUnrun(misfit.SeqLen, lengthOf, func(lengths proto.Range) proto.Domain {
@@ -61,8 +68,8 @@ func (j *Job) findHole(misfit *Fact) Hole {
 func (j *Job) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Range) proto.Domain) proto.Range {
 	gap := From(1)
 	findRun := func(within proto.Range, isBelow bool) *Fact {
-		for f := range j.Cells.Select(Filter{Domain: sizesOf(within), Backward: isBelow}) {
-			if j.HasRun(f) {
+		for f := range j.ran.Select(Filter{Domain: sizesOf(within), Backward: isBelow}) {
+			if j.hasFitted(f) {
 				return f
 			}
 		}
@@ -88,8 +95,8 @@ func (j *Job) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Rang
 // needs such runs above and below it.
 func (j *Job) listFittingBeside(misfit Size) (fitting []proto.Domain) {
 	var ran []Size
-	for f := range j.Cells.All() {
-		if j.HasRun(f) {
+	for f := range j.ran.All() {
+		if j.hasFitted(f) {
 			ran = append(ran, f.Size)
 		}
 	}

@@ -82,7 +82,7 @@ func (j *Job) NeedAt(size Size) Need {
 	need.Result, need.HasResult = j.findResult(own)
 	need.Excess = j.findExcess(own, others)
 	hasCell := slices.ContainsFunc(own, func(f *Fact) bool { return f.Recording != nil || (f.Result != nil && f.IsSwept()) })
-	adapts := slices.ContainsFunc(own, func(f *Fact) bool { return j.HasSettings(f) && f.State == proto.CellAdaptive })
+	adapts := slices.ContainsFunc(own, func(f *Fact) bool { return j.HasSettings(f) && f.adapts() })
 	for _, f := range lists.Keep(slices.Concat(own, others), j.HasSettings) {
 		for _, run := range f.runs {
 			if !j.speaksForTorch(run.Torch) {
@@ -98,6 +98,16 @@ func (j *Job) NeedAt(size Size) Need {
 		}
 	}
 	return need
+}
+
+// adapts reports whether a cell's job does with fewer tensors under a lower quota. A job whose peak varies from run to
+// run can look the same, so a run under a cap must have caught an out-of-memory error. Under the other kinds of quota, a
+// job can see how much memory there is.
+func (f *Fact) adapts() bool {
+	hasCaught := func(run registry.Run) bool {
+		return run.Outcome.Verdict() == proto.VerdictPass && run.Meters.NumOOMs != nil && *run.Meters.NumOOMs > 0
+	}
+	return f.State == proto.CellAdaptive && (f.IsWholeProcess() || slices.ContainsFunc(f.record.Runs, hasCaught))
 }
 
 func (n *Need) add(f *Fact, run registry.CountedRun, adapts, isOwn bool) {

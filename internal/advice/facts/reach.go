@@ -1,6 +1,8 @@
 package facts
 
 import (
+	"math"
+	"slices"
 	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -14,6 +16,20 @@ type Higher struct {
 	Need
 	// Reach returns the sizes that share its excess; see Job.Reach.
 	Reach func() formulaset.Sizes
+}
+
+// IncludedIn returns the excess that a fit has allowed for throughout the size's reach, given its stored needs.
+func (h Higher) IncludedIn(stored []formulaset.Need) (least proto.Bytes) {
+	if !slices.ContainsFunc(stored, func(n formulaset.Need) bool { return n.Size == h.Size }) {
+		return 0
+	}
+	least = math.MaxInt64
+	for _, need := range stored {
+		if need.Size == h.Size || h.Reach().Contains(need.SeqLen, need.Batch) {
+			least = min(least, need.Excess)
+		}
+	}
+	return least
 }
 
 // Surplus returns by how much the size's runs exceed what is expected of it. If that is not known, it is 0.

@@ -49,6 +49,21 @@ func (j *Job) findVouched() Vouched {
 	return v
 }
 
+// WithoutChecks returns the sizes that are vouched for if check runs need not reach them.
+func (v Vouched) WithoutChecks() Vouched {
+	v.Range = v.Between
+	return v
+}
+
+// Extend returns the sizes that are vouched for in one of the fit's pieces. Releases up to 0.10.0 chose their check
+// runs by other rules, so a piece that passed those keeps its verdict, as far as it lies between sizes that have run.
+func (f *Fit) Extend(v Vouched, piece proto.Coefficients) Vouched {
+	if len(f.Needs()) == 0 && piece.Checked.Passed() {
+		return v.WithoutChecks()
+	}
+	return v
+}
+
 // HasRun reports whether a size has run.
 func (v Vouched) HasRun(size Size) bool {
 	_, found := slices.BinarySearchFunc(v.ran, size, Size.Compare)

@@ -32,6 +32,13 @@ func Warn(c proto.Coefficients, more ...warning.Warning) proto.Coefficients {
 	return WithWarnings(c, Warnings(c).With(more...))
 }
 
+// WarnPin is Warn for a piece of a pinned revision, whose field Checked always stays as it was stored.
+func WarnPin(c proto.Coefficients, more ...warning.Warning) proto.Coefficients {
+	warned := Warn(c, more...)
+	warned.Checked = c.Checked
+	return warned
+}
+
 // Warnings returns those of all the set's caps and reserves, each once.
 func (s Set) Warnings() (warnings warning.List) {
 	for _, c := range s {

@@ -86,14 +86,19 @@ func withMargin(outside proto.Bytes) proto.Bytes {
 
 // findInside returns what a piece's largest size needs more inside the allocator than when it was measured.
 func (g *Group) findInside(c proto.Coefficients) proto.Bytes {
+	return g.increaseAt()(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]))
+}
+
+// prepareIncrease returns the function that says how much a boundary has grown since it was measured.
+func (g *Group) prepareIncrease() func(boundary proto.Bytes) proto.Bytes {
 	job := g.job()
-	if job.GPUs.IsZero() {
-		return 0
-	}
-	described := job.Describe(c.Group.Torch)
 	increases := job.IncreasesSince(facts.Lowest(job.Summary.OldestRun, g.Stored.LastFitted()))
-	described.InsideIncrease = increases.Inside(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]))
-	return job.GPUs.RaiseInside(described)
+	described := job.Describe(g.Group().Torch)
+	described.InsideIncrease = 1
+	if coversNoGPU := job.GPUs.RaiseInside(described) == 0; coversNoGPU {
+		increases = nil
+	}
+	return func(boundary proto.Bytes) proto.Bytes { return increases.Inside(boundary).RoundUp(proto.DefaultStep) }
 }
 
 // findContextLack returns by how much a pinned reserve's context must rise, if it lies below today's at its own sizes.

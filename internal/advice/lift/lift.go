@@ -35,11 +35,12 @@ type Group struct {
 	ownSizes formulaset.Sizes
 
 	// The rest is worked out when it is first needed.
-	job    func() parts.Job
-	sizes  func() formulaset.Sizes
-	checks func() []*facts.Fact
-	needs  func() []need
-	serve  func() formulaset.Set
+	job        func() parts.Job
+	sizes      func() formulaset.Sizes
+	checks     func() []*facts.Fact
+	needs      func() []need
+	increaseAt func() func(boundary proto.Bytes) proto.Bytes
+	serve      func() formulaset.Set
 }
 
 // Open returns a group as it is served today.
@@ -60,6 +61,7 @@ func (g Group) start() *Group {
 	g.sizes = sync.OnceValue(formulaset.Set(g.Stored.Models).Sizes)
 	g.checks = sync.OnceValue(func() []*facts.Fact { return models.ListChecks(g.fleet.View, g.job().Job) })
 	g.needs = sync.OnceValue(g.listNeeds)
+	g.increaseAt = sync.OnceValue(g.prepareIncrease)
 	g.serve = sync.OnceValue(g.liftAll)
 	return &g
 }
@@ -132,7 +134,7 @@ func (g *Group) liftAll() formulaset.Set {
 func (g *Group) findLacks() map[proto.Domain]lack {
 	lacks := map[proto.Domain]lack{}
 	for _, c := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
-		if found := findLack(c, g.needs()); found.bytes > 0 {
+		if found := g.findOwnLack(c, g.needs()); found.bytes > 0 {
 			lacks[c.Domain] = found
 		}
 	}
@@ -148,26 +150,28 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	if formulaset.IsDraft(c) || g.hasLostItsCells() {
 		warnings = formulaset.Warnings(c)
 	} else {
-		warnings = models.ListDoubts(g.job().Job, g.checks(), c.Domain)
+		warnings = models.ListDoubts(g.job().Job, g.Extend(g.job().Vouched(), c), g.checks(), c.Domain)
 	}
 	warnings = warnings.With(g.listMisfits(c.Domain)...)
 	if found, isTooLow := lacks[c.Domain]; isTooLow {
 		c = formulaset.Add(c, "slack", float64(found.bytes))
-		warnings = warnings.With(wording.RaisedPiece(found.SeqLen, found.Batch, found.bytes), found.explain())
+		warnings = warnings.With(wording.RaisedPiece(found.SeqLen, found.Batch, found.bytes))
 	} else if len(lacks) > 0 {
 		warnings = warnings.With(wording.MissedRun())
 	}
+	warnings = warnings.With(g.findHighRun(c.Domain))
 	c, change := g.raiseToGPUs(c)
 	warnings = warnings.With(change.Warning(c.Group.Driver), wording.Simulated(c.Origin, c.Group.Driver))
 	c = g.addDriverChange(c)
 	return formulaset.WithWarnings(c, warnings.With(g.findOverCard(c)))
 }
 
-// ListPinDoubts returns the warnings that a pinned piece gets from the group today. A miss since then shows in Lack.
+// ListPinDoubts returns the warnings that a pinned piece gets from the group today. Its stored verdict says how far
+// check runs have reached, and a miss since then shows in Lack.
 func (g *Group) ListPinDoubts(d proto.Domain) warning.List {
 	doubts := g.listMisfits(d)
 	if !g.hasLostItsCells() {
-		doubts = doubts.With(models.ListDoubts(g.job().Job, nil, d)...)
+		doubts = doubts.With(models.ListDoubts(g.job().Job, g.job().Vouched().WithoutChecks(), nil, d)...)
 	}
 	if g.standsInFor != nil && len(formulaset.Sizes{d}.Without(g.ownSizes...)) > 0 {
 		doubts = doubts.With(g.standsInFor.Warnings(g.key())...)
@@ -189,6 +193,21 @@ func (g *Group) listMisfits(d proto.Domain) (warnings warning.List) {
 		}
 	}
 	return warnings
+}
+
+// findHighRun names the run that holds a piece up most, if there is one.
+func (g *Group) findHighRun(d proto.Domain) warning.Warning {
+	highest := facts.Peak{Bytes: registry.Tolerance}
+	for _, higher := range g.job().Higher() {
+		surplus := g.findSurplus(higher.Need, g.needs())
+		if surplus.Bytes > highest.Bytes && len(higher.Reach().Within(d)) > 0 {
+			highest = surplus
+		}
+	}
+	if highest.Bytes == registry.Tolerance {
+		return warning.Warning{}
+	}
+	return wording.HighRun(highest.Run, highest.Bytes)
 }
 
 // findOverCard returns a warning if a piece gives more than the card has at its largest size.

@@ -1,22 +1,24 @@
 package lift
 
 import (
+	"slices"
+
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/advice/warning"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// need is what one size is known to need inside the allocator, on the GPUs as they were measured.
+// need is what one size is known to need inside the allocator.
 type need struct {
 	formulaset.Need
-	// run is the one that has shown it since the fit, or nil.
-	run *wording.Run
+	// isOfHighRun says that it comes from a run that took more than its size's result, or than was expected of it.
+	isOfHighRun bool
+	// isOfFit says that it is as old as the fit, so that the increases since then come on top.
+	isOfFit bool
 }
 
 // lack is by how much a piece must rise to reach the quota of a size at which it is too low.
@@ -26,14 +28,18 @@ type lack struct {
 }
 
 // findLack is the only test for "too low". A piece is too low if it lies below what one of its sizes needs, without any
-// margin. It then lacks all the way up to that size's quota. Of a reserve, the part inside the allocator counts.
-func findLack(c proto.Coefficients, needs []need) (most lack) {
+// margin. It then lacks all the way up to that size's quota. Of a reserve, the part inside the allocator counts. increaseAt
+// says how much a boundary has grown since the fit.
+func findLack(c proto.Coefficients, needs []need, increaseAt func(proto.Bytes) proto.Bytes) (most lack) {
 	context := formulaset.Context(c)
 	for _, n := range needs {
 		if !c.Domain.Contains(n.SeqLen, n.Batch) {
 			continue
 		}
 		gives := c.Bytes(n.SeqLen, n.Batch) - context
+		if n.isOfFit {
+			gives -= increaseAt(n.Bytes)
+		}
 		if missing := (n.Cap - gives).RoundUp(proto.MiB); gives < n.Bytes && missing > most.bytes {
 			most = lack{n, missing}
 		}
@@ -41,19 +47,16 @@ func findLack(c proto.Coefficients, needs []need) (most lack) {
 	return most
 }
 
-// explain names the run behind a lack. It has no message if there is none.
-func (l lack) explain() warning.Warning {
-	if l.run == nil {
-		return warning.Warning{}
-	}
-	return wording.HighRun(*l.run, l.bytes)
+// findOwnLack is findLack for one of the fit's own pieces, which is served with the increase.
+func (g *Group) findOwnLack(c proto.Coefficients, needs []need) lack {
+	return findLack(formulaset.Add(c, "slack", float64(g.findInside(c))), needs, g.increaseAt())
 }
 
 // listNeeds returns the needs that the fit has stored, those that runs show, and those around the runs that have
 // exceeded what the fit knew.
 func (g *Group) listNeeds() (needs []need) {
 	for _, stored := range g.Needs() {
-		needs = append(needs, need{Need: stored})
+		needs = append(needs, need{Need: stored, isOfFit: true})
 	}
 	job := g.job()
 	for _, known := range job.Needs() {
@@ -61,9 +64,10 @@ func (g *Group) listNeeds() (needs []need) {
 			needs = append(needs, readNeed(known))
 		}
 	}
+	known := needs
 	for _, higher := range job.Higher() {
-		if growth := g.findGrowth(higher.Need); growth.Bytes > 0 {
-			needs = append(needs, g.spread(growth, higher.Reach())...)
+		if surplus := g.findSurplus(higher.Need, known); surplus.Bytes > g.findIncluded(higher) {
+			needs = append(needs, g.spread(surplus.Bytes, higher)...)
 		}
 	}
 	return needs
@@ -73,13 +77,10 @@ func (g *Group) listNeeds() (needs []need) {
 func readNeed(known facts.Need) need {
 	n := need{Need: formulaset.Need{Size: known.Size, Bytes: known.AtLeast()}}
 	enough := max(n.Bytes, known.Unreplayed.Bytes)
-	switch floor := known.Floor(); {
-	case floor.Bytes > known.Result+known.Excess.Bytes:
-		n.run = &floor.Run
+	if known.Floor().Bytes > known.Result+known.Excess.Bytes {
 		enough = max(enough, known.Enough)
-	case known.Excess.Bytes > 0:
-		n.run = &known.Excess.Run
 	}
+	n.isOfHighRun = n.Bytes > known.Result
 	n.Cap = capOf(enough)
 	return n
 }
@@ -88,34 +89,37 @@ func capOf(boundary proto.Bytes) proto.Bytes {
 	return sizing.Size(sizing.Evidence{Boundary: boundary}, cards.Card{}).Cap
 }
 
-// findGrowth returns the part of a size's excess that the fit does not include.
-func (g *Group) findGrowth(known facts.Need) facts.Peak {
+// findSurplus returns by how much a size's runs exceed its result. Without one, they are held against its piece, raised
+// to the needs of its other sizes.
+func (g *Group) findSurplus(known facts.Need, needs []need) facts.Peak {
 	expected := known.Result
 	for _, c := range g.Stored.Models {
 		if !known.HasResult && c.Target == proto.TargetCap && c.Domain.Contains(known.SeqLen, known.Batch) {
-			expected = c.Bytes(known.SeqLen, known.Batch)
+			others := lists.Keep(needs, func(n need) bool { return !n.isOfHighRun })
+			expected = c.Bytes(known.SeqLen, known.Batch) + g.findInside(c) + g.findOwnLack(c, others).bytes
 		}
 	}
-	growth := known.Surplus(expected)
-	if len(g.Needs()) == 0 { // an older release fits a group again only for a larger excess than this
-		growth.Bytes -= registry.Tolerance
-	}
-	for _, stored := range g.Needs() {
-		if stored.Size == known.Size {
-			growth.Bytes -= stored.Excess
-		}
-	}
-	return growth
+	return known.Surplus(expected)
 }
 
-// spread returns the needs within a run's reach after they have grown. The stored needs are only a sample, so each piece
-// also gets one at its first size there, from how far it is known to lie above the boundaries.
-func (g *Group) spread(growth facts.Peak, reach formulaset.Sizes) (needs []need) {
-	grow := func(n formulaset.Need) {
-		n.Bytes += growth.Bytes
-		n.Cap += capOf(growth.Bytes)
-		needs = append(needs, need{n, &growth.Run})
+// findIncluded returns the excess that the fit has allowed for around a size.
+func (g *Group) findIncluded(higher facts.Higher) proto.Bytes {
+	if len(g.Needs()) == 0 { // the fit of an older release is made again only for a larger excess than this
+		return registry.Tolerance
 	}
+	return higher.IncludedIn(g.Needs())
+}
+
+// spread returns the needs within a run's reach after they have grown. The stored needs are only a sample. Where a piece
+// has none within that reach, its first size there gets one, from how far the piece can lie above the boundaries.
+func (g *Group) spread(surplus proto.Bytes, from facts.Higher) (needs []need) {
+	grow := func(n formulaset.Need) {
+		growth := max(0, surplus-n.Excess)
+		n.Bytes += growth
+		n.Cap += capOf(growth)
+		needs = append(needs, need{Need: n, isOfHighRun: true, isOfFit: true})
+	}
+	reach := from.Reach()
 	for _, stored := range g.Needs() {
 		if stored.Bytes > 0 && reach.Contains(stored.SeqLen, stored.Batch) {
 			grow(stored)
@@ -123,13 +127,16 @@ func (g *Group) spread(growth facts.Peak, reach formulaset.Sizes) (needs []need)
 	}
 	for _, c := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
 		for _, d := range reach.Within(c.Domain) {
+			if slices.ContainsFunc(needs, func(n need) bool { return d.Contains(n.SeqLen, n.Batch) }) {
+				continue
+			}
 			size := facts.Size{SeqLen: d.SeqLen[0], Batch: d.Batch[0]}
 			fitted := c.Bytes(size.SeqLen, size.Batch)
 			least := proto.Bytes(float64(fitted) / (1 + c.ResidualMaxRel))
 			if len(g.Needs()) == 0 { // nothing says where it lies closest to them
 				least = fitted - sizing.Script.ShareOf(fitted)/2
 			}
-			grow(formulaset.Need{Size: size, Bytes: least, Cap: fitted})
+			grow(formulaset.Need{Size: size, Bytes: least, Cap: fitted, Excess: g.findIncluded(from)})
 		}
 	}
 	return needs
@@ -143,11 +150,8 @@ func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
 	if len(g.Needs()) == 0 { // the fit of an older release
 		return formulaset.Lack(pinned, g.Serve())
 	}
-	more := g.findInside(pinned) + g.findDriverInside(pinned)
-	grown := lists.Map(g.needs(), func(n need) need {
-		n.Bytes += more
-		n.Cap += more
-		return n
-	})
-	return findLack(pinned, grown).bytes + g.findContextLack(pinned)
+	change, _ := g.findDriverChange()
+	onOwnGPUs := g.increaseAt()
+	increaseAt := func(boundary proto.Bytes) proto.Bytes { return onOwnGPUs(boundary) + change.InsideAt(boundary) }
+	return findLack(pinned, g.needs(), increaseAt).bytes + g.findContextLack(pinned)
 }

@@ -49,8 +49,7 @@ func hasLastRoundMissed(checks []*facts.Fact) bool {
 
 // ListDoubts says why a job's runs do not vouch for all sizes of a domain, if they do not. Quotas and formulas both
 // take their verdict from it. checks are those that ListChecks returns.
-func ListDoubts(job *facts.Job, checks []*facts.Fact, d proto.Domain) (doubts warning.List) {
-	vouched := job.Vouched()
+func ListDoubts(job *facts.Job, vouched facts.Vouched, checks []*facts.Fact, d proto.Domain) (doubts warning.List) {
 	switch {
 	case job.Origin == proto.OriginImported:
 		return doubts.With(wording.UntestedImport())

@@ -20,7 +20,11 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if f.Basis == answer.BasisProgram || f.Basis == answer.BasisNeighbour {
 		f = countChecks(q, f)
 	}
-	doubts := models.ListDoubts(q.Job.Job.Job, q.Models.Checks(), q.Size.Domain())
+	vouched := q.Vouched()
+	if formula, hasFormula := q.FindCapFormula(); hasFormula && q.UsesTorch(formula.Group.Torch) {
+		vouched = formula.Fit.Extend(vouched, *formula.Coefficients)
+	}
+	doubts := models.ListDoubts(q.Job.Job.Job, vouched, q.Models.Checks(), q.Size.Domain())
 	if swept, isBeyond := findSweep(q, f); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
 	}
