@@ -100,6 +100,23 @@ type rig struct {
 	signedOff []proto.AgentInfo
 	// toy runs the cells of toyWorkload.
 	toy *toyJob
+	// afterCommand, if set, sees each command of the coordinator with the registry before it.
+	afterCommand func(command registry.Command, before registry.View)
+}
+
+// watchedReplica calls its rig's afterCommand.
+type watchedReplica struct {
+	*coordinatortest.Replica
+	rig *rig
+}
+
+func (w watchedReplica) Propose(ctx context.Context, command registry.Command) (registry.Reply, error) {
+	before := w.View()
+	reply, err := w.Replica.Propose(ctx, command)
+	if w.rig.afterCommand != nil {
+		w.rig.afterCommand(command, before)
+	}
+	return reply, err
 }
 
 func newRig(t testing.TB, memory *cardMemory, drivers ...string) *rig {
@@ -124,7 +141,7 @@ func (r *rig) add(driver string) *rigGPU {
 func (r *rig) elect() {
 	var err error
 	now := func() time.Time { return r.now }
-	r.c, err = New(r.config, Deps{Registry: r.replica, Queue: r, Traces: r.memory, Now: now})
+	r.c, err = New(r.config, Deps{Registry: watchedReplica{r.replica, r}, Queue: r, Traces: r.memory, Now: now})
 	r.must(err)
 	r.term = r.c.NewTerm(func(work func()) { work() })
 	r.reports = r.c.newReportTerm()

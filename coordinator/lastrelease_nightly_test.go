@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -33,7 +34,7 @@ type reply struct {
 	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus"`
 	OutOfDate      string               `json:"out_of_date"`
 	BeyondSweep    *proto.Domain        `json:"beyond_sweep"`
-	Reasons        []struct{ Code string }
+	Reasons        []proto.Reason
 }
 
 // amounts returns the cap and the reserve of a quota, or the amount of a formula for one size.
@@ -64,6 +65,16 @@ func (r reply) warnings() (found []string) {
 		}
 	}
 	return found
+}
+
+// explain returns the reason with which an answer accounts for its amount, if it has one.
+func (r reply) explain() string {
+	for _, code := range []warning.Code{warning.HighRun, warning.Missed, warning.StandIn, warning.OutOfDate} {
+		if warning.FromReasons(r.Reasons).Has(code) {
+			return ", with " + string(code)
+		}
+	}
+	return ""
 }
 
 // question is one request to both builds.
@@ -127,20 +138,20 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	for i, was := range old.amounts(q) {
 		switch is := now.amounts(q)[i]; {
 		case is < was:
-			add("an amount fell")
+			add("an amount fell%s", now.explain())
 		case is > was:
-			add("an amount rose")
+			add("an amount rose%s", now.explain())
 		}
 	}
-	for _, warning := range old.warnings() {
-		if !slices.Contains(now.warnings(), warning) {
-			name, _, _ := strings.Cut(warning, ":")
+	for _, text := range old.warnings() {
+		if !slices.Contains(now.warnings(), text) {
+			name, _, _ := strings.Cut(text, ":")
 			add("a warning is gone: %s", name)
 		}
 	}
-	for _, warning := range now.warnings() {
-		if !slices.Contains(old.warnings(), warning) {
-			name, _, _ := strings.Cut(warning, ":")
+	for _, text := range now.warnings() {
+		if !slices.Contains(old.warnings(), text) {
+			name, _, _ := strings.Cut(text, ":")
 			add("a warning is new: %s", name)
 		}
 	}

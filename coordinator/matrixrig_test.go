@@ -46,10 +46,9 @@ func checkRandomMatrices(t *testing.T, seed uint64) {
 	first, second := drawTeams(seed)
 	ofFirst := r.sweepMatrix(first)
 	r.checkAnswers(ofFirst)
-	before := r.adviser()
 	ofSecond := r.sweepMatrix(second)
 	r.checkAnswers(ofSecond)
-	r.checkNothingRose(before, ofFirst)
+	r.checkAnswers(ofFirst)
 }
 
 func (r *matrixRig) adviser() quota.Adviser {
@@ -234,44 +233,6 @@ func (r *matrixRig) checkSplit(split proto.Split, c proto.Cell) {
 	overhead := proto.Bytes(fixed) - split.Weights + context
 	if math.Abs(float64(split.Overhead)/float64(overhead)-1) > overheadTolerance {
 		r.t.Errorf("the fixed overhead at %s is %s, and the fit gives %s", c, overhead, split.Overhead)
-	}
-}
-
-// checkNothingRose compares the answers for a sweep's sizes with those of an earlier state of the fleet.
-func (r *matrixRig) checkNothingRose(before quota.Adviser, report proto.Report) {
-	now := r.adviser()
-	if why := r.findRunThatNeededMore(before); why != "" {
-		r.t.Log(why)
-		return
-	}
-	for _, c := range r.pickSizes(report) {
-		old, err := askAbout(before, c)
-		if err != nil {
-			continue
-		}
-		answer, err := askAbout(now, c)
-		if answer.Survive > old.Survive && r.isTrueBoundary(answer.Survive, c) {
-			continue // a memory model of the new recordings shows that the size needs more
-		}
-		if isRiseByNewModel(old, answer) && answer.Survive <= old.Quota {
-			r.t.Logf("a new memory model moves the quota of %s from %s to %s", c, old.Quota, answer.Quota)
-			continue
-		}
-		if err != nil || answer.Quota > old.Quota {
-			r.t.Errorf("the quota of %s went from %s to %s: %v", c, describeQuota(old), describeQuota(answer), err)
-		}
-		oldPiece, hadFormula := findFormula(before, c)
-		piece, hasFormula := findFormula(now, c)
-		was := oldPiece.Bytes(c.SeqLen, c.Batch)
-		is := piece.Bytes(c.SeqLen, c.Batch)
-		if !hadFormula || (hasFormula && is <= was) {
-			continue
-		}
-		if why := findRiseByNewModel(before, now, oldPiece.Domain, c); hasFormula && why != "" {
-			r.t.Log(why)
-			return
-		}
-		r.t.Errorf("the formula of %s went from %s in %v to %s in %v", c, was, oldPiece.Domain, is, piece.Domain)
 	}
 }
 

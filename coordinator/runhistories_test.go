@@ -34,10 +34,13 @@ type runHistory struct {
 	sweeps   [teamCount][]proto.MatrixID
 	// afterStep is called whenever the fleet or its operator has done something.
 	afterStep func()
+	// afterSubmit and afterRemoval tell of the operator's steps that can retire runs.
+	afterSubmit  func(m toyMatrix, id proto.MatrixID)
+	afterRemoval func()
 }
 
 func newRunHistory(t *testing.T, seed uint64) *runHistory {
-	h := &runHistory{afterStep: func() {}}
+	h := &runHistory{afterStep: func() {}, afterSubmit: func(toyMatrix, proto.MatrixID) {}, afterRemoval: func() {}}
 	h.rig = newToyRig(t, sameDriver(2)...)
 	h.choice = rand.New(rand.NewPCG(seed, 97))
 	return h
@@ -115,7 +118,9 @@ func (h *runHistory) sweepNewSizes(team int) string {
 }
 
 func (h *runHistory) submitFor(team int, m toyMatrix) string {
-	h.sweeps[team] = append(h.sweeps[team], h.submitToy(m))
+	id := h.submitToy(m)
+	h.sweeps[team] = append(h.sweeps[team], id)
+	h.afterSubmit(m, id)
 	return fmt.Sprintf("%+v is submitted", m)
 }
 
@@ -183,6 +188,7 @@ func (h *runHistory) removeSweeps(team int) string {
 			h.must(err)
 		}
 	}
+	h.afterRemoval()
 	h.sweeps[team] = nil
 	h.matrices[team] = toyMatrix{}
 	return fmt.Sprintf("all sweeps are cancelled, and those of team %d are removed", team)
@@ -191,11 +197,4 @@ func (h *runHistory) removeSweeps(team int) string {
 // keepToLastRelease makes the fleet write only what the last release can read.
 func (r *rig) keepToLastRelease() {
 	r.must(r.setMember("old", registry.NewestCommandVersion()-1))
-}
-
-func TestRandomRunHistories(t *testing.T) {
-	t.Parallel()
-	h := newRunHistory(t, *firstHistory)
-	h.play(12)
-	h.must(pinLog{}.check(h.replica.View()))
 }

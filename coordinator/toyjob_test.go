@@ -1,10 +1,12 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -21,6 +23,16 @@ type toyJob struct {
 	kernels func(length int) proto.Bytes
 	// spoil, if set, changes a result as an agent in trouble would report it.
 	spoil func(proto.Task, *proto.Result)
+	// runs are all that it has made.
+	runs []*toyRun
+}
+
+// toyRun is one run, as the job itself knows it.
+type toyRun struct {
+	proto.Task
+	outcome proto.Outcome
+	// weights include the noise. tensors and reserved are the peaks that it reported, or 0.
+	weights, tensors, reserved proto.Bytes
 }
 
 // allocations returns those of one run: the weights, and two layers whose tensors fragment the cache.
@@ -97,7 +109,30 @@ func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Resu
 	if job.spoil != nil {
 		job.spoil(task, &result)
 	}
+	reported := result.Evidence.Meters
+	job.runs = append(job.runs, &toyRun{
+		Task:     task,
+		outcome:  result.Outcome,
+		weights:  job.weights + noise,
+		tensors:  *cmp.Or(reported.PeakAllocated, new(proto.Bytes)),
+		reserved: *cmp.Or(reported.PeakReserved, new(proto.Bytes)),
+	})
 	return result
+}
+
+// tensorsAt returns the peak of the job's tensors at a size, if it had some weights.
+func tensorsAt(size facts.Size, weights proto.Bytes) (peak proto.Bytes) {
+	var live proto.Bytes
+	job := toyJob{weights: weights}
+	for _, event := range job.allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, 0) {
+		if event.Action == allocator.Alloc {
+			live += proto.Bytes(event.Size)
+		} else if event.Action == allocator.FreeCompleted {
+			live -= proto.Bytes(event.Size)
+		}
+		peak = max(peak, live)
+	}
+	return peak
 }
 
 // crash is a job that dies before it has shown anything.
@@ -133,18 +168,28 @@ func newToyRig(t testing.TB, drivers ...string) *rig {
 // toyMatrix is a sweep of the toy job.
 type toyMatrix struct {
 	name, axes, search string
-	remeasure, again   bool
+	// more has further lines.
+	more             string
+	remeasure, again bool
 }
 
 func (r *rig) submitToy(m toyMatrix) proto.MatrixID {
 	r.t.Helper()
-	const form = "apiVersion: oomfleet/v1\nname: %s\nworkload: {name: %q}\nsearch: {%s}\naxes: {%s, driver: installed}\n"
+	const form = "apiVersion: oomfleet/v1\nname: %s\nworkload: {name: %q}\nsearch: {%s}\naxes: {%s, driver: installed}\n%s"
 	reply, err := r.c.Submit(r.t.Context(), SubmitRequest{
-		Source:    fmt.Sprintf(form, m.name, toyWorkload, m.search, m.axes),
+		Source:    fmt.Sprintf(form, m.name, toyWorkload, m.search, m.axes, m.more),
 		Origin:    proto.OriginSimulated,
 		Remeasure: m.remeasure,
 		Again:     m.again,
 	})
 	r.must(err)
 	return reply.Matrix.ID
+}
+
+// sweepToy submits a matrix, and runs it.
+func (r *rig) sweepToy(m toyMatrix) proto.MatrixID {
+	r.t.Helper()
+	id := r.submitToy(m)
+	r.settle()
+	return id
 }

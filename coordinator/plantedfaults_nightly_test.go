@@ -1,0 +1,107 @@
+//go:build nightly
+
+package coordinator
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// plantedFaults has one change to the source for each invariant, which breaks it.
+var plantedFaults = []struct {
+	invariant        int
+	name             string
+	file, old, wrong string
+}{
+	{
+		1, "a quota ignores the other runs of its size", "internal/advice/raises/runs.go",
+		"need := in.NeedAt(in.Size)", "need := facts.Need{}",
+	},
+	{
+		2, "a cancelled sweep loses its runs", "storage/registry/carried.go",
+		"return c.CancelSweep != nil || c.Settle != nil", "return c.Settle != nil",
+	},
+	{
+		3, "a piece that is too low is served as it is", "internal/advice/lift/lift.go",
+		"found.bytes > 0 {", "found.bytes < 0 {",
+	},
+	{
+		4, "an excess spreads only along the lengths", "internal/advice/raises/runs.go",
+		"if higher.Size != q.Size &&", "if higher.Batch == q.Batch && higher.Size != q.Size &&",
+	},
+	{
+		5, "a hole takes the sizes between runs", "internal/advice/facts/holes.go",
+		"return formulaset.Sizes{around}.Without(j.listFittingBeside(misfit.Size)...)", "return formulaset.Sizes{around}",
+	},
+	{
+		6, "a formula for all drivers is that of one", "internal/advice/lift/merge.go",
+		"c = formulaset.Raise(c, g.Serve().Target(c.Target))", "_ = g",
+	},
+	{
+		7, "every size is trusted", "internal/advice/models/checks.go",
+		"if !vouched.Covers(d) {", "if false {",
+	},
+	{
+		8, "a fit follows the formula that was served", "coordinator/internal/fitting/fitting.go",
+		"c.Origin = f.Key.Origin", "c.Origin = f.Key.Origin\n" +
+			"if served := f.view.Coefficients[f.Key]; served != nil {\n" +
+			"c = formulaset.Raise(c, formulaset.Set(served.Models).Target(c.Target))\n}",
+	},
+	{
+		9, "a pin is too low below the newest formula", "internal/advice/lift/needs.go",
+		"if len(g.Needs()) == 0 { // the fit of an older release\n", "if true {\n",
+	},
+	{
+		10, "a snapshot leaves out the carried runs", "storage/registry/state.go",
+		`json:"carried,omitempty"`, `json:"-"`,
+	},
+	{
+		11, "a pin is raised like the newest formula", "internal/advice/lift/lift.go",
+		"g.isAsStored = true", "g.isAsStored = false",
+	},
+}
+
+// TestEachInvariantCatchesAFault shows that the checks of the random histories can fail.
+func TestEachInvariantCatchesAFault(t *testing.T) {
+	for _, fault := range plantedFaults {
+		t.Run(fmt.Sprint(fault.invariant, " ", fault.name), func(t *testing.T) {
+			overlay := writeOverlay(t, filepath.Join("..", fault.file), fault.old, fault.wrong)
+			output, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-failfast", "-overlay", overlay,
+				"-run", "^TestRandomRunHistories$", ".",
+				"-history.n=30", fmt.Sprint("-history.invariant=", fault.invariant)).CombinedOutput()
+			if !strings.Contains(string(output), fmt.Sprintf("invariant %d: ", fault.invariant)) {
+				t.Errorf("the histories do not notice it:\n%.2000s", output)
+			}
+		})
+	}
+}
+
+// writeOverlay returns a file for go's flag -overlay, which changes one text in a source file.
+func writeOverlay(t *testing.T, path, old, wrong string) string {
+	must := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	path, err := filepath.Abs(path)
+	must(err)
+	source, err := os.ReadFile(path)
+	must(err)
+	if count := strings.Count(string(source), old); count != 1 {
+		t.Fatalf("%s has %q %d times, expected once", path, old, count)
+	}
+	changed := filepath.Join(t.TempDir(), "changed.go")
+	must(os.WriteFile(changed, []byte(strings.Replace(string(source), old, wrong, 1)), 0o600))
+	text, err := json.Marshal(map[string]any{"Replace": map[string]string{path: changed}})
+	must(err)
+	overlay := filepath.Join(t.TempDir(), "overlay.json")
+	must(os.WriteFile(overlay, text, 0o600))
+	return overlay
+}
+
+func TestManyRandomRunHistories(t *testing.T) { playRunHistories(t, 1000+*firstHistory, 60) }

@@ -1,0 +1,239 @@
+//go:build long
+
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
+	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// reasonCase is a fleet, and a question whose answer has some reason.
+type reasonCase struct {
+	*rig
+	// query is for both routes, and quotaOnly has the parameters that formulas lack.
+	query, quotaOnly url.Values
+	// age is how long the coordinator has not heard from a leader.
+	age time.Duration
+}
+
+// Where says which routes give a reason.
+type Where int
+
+const (
+	InBoth Where = iota
+	// InQuota is for a reason that formulas do not have. They agree on trust all the same, or have no piece.
+	InQuota
+	// InDraft is for a formula whose quota is untested meanwhile.
+	InDraft
+	// InPin is for the revision of a formula, which quotas do not have.
+	InPin
+	// OnQuota is for a question that formulas cannot be asked.
+	OnQuota
+)
+
+var usualMatrix = toyMatrix{name: "usual", axes: "seq_len: [40, 60, 80]"}
+
+func (c *reasonCase) sweepWith(search string) {
+	c.sweepToy(toyMatrix{name: "usual", axes: usualMatrix.axes, search: search})
+}
+func (c *reasonCase) sweepUsual() { c.sweepToy(usualMatrix) }
+
+func (c *reasonCase) remeasureWith(more proto.Bytes) {
+	c.toy.weights += more
+	matrix := usualMatrix
+	matrix.remeasure = true
+	c.sweepToy(matrix)
+}
+
+func (c *reasonCase) sweepAndPin() proto.MatrixID {
+	id := c.sweepToy(usualMatrix)
+	c.query.Set("revision", strconv.Itoa(c.toyAnswers().caps(sim.Driver)[0].Revision))
+	c.query.Set("driver", sim.Driver)
+	return id
+}
+
+func (c *reasonCase) askComingDriver() {
+	c.sweepUsual()
+	c.query.Set("driver", "all,590.44")
+}
+
+// useWatchedJob replaces the toy job by one whose files the agents watch.
+func (c *reasonCase) useWatchedJob(axes string) {
+	c.install(smallScript)
+	c.submitPolicy(axes+", driver: installed", uncertified)
+	c.settle()
+	c.query.Set("workload", "esmfold")
+	c.query.Set("seq_len", "64")
+}
+
+func (c *reasonCase) importRuns(peaks ...int) {
+	table := "seq_len,batch,peak_reserved_mib\n"
+	for i, peak := range peaks {
+		table += fmt.Sprintf("%d,1,%d\n", 10*(i+1), peak)
+	}
+	runs, err := runtable.Read([]byte(table), runtable.Options{Workload: toyWorkload, GPU: sim.GPU})
+	c.must(err)
+	formulas, err := runs.SplitGroups()[0].Fit()
+	c.must(err)
+	_, err = c.c.Import(c.t.Context(), formulas)
+	c.must(err)
+	c.query.Set("origin", string(proto.OriginImported))
+	c.query.Del("driver")
+}
+
+var reasonCases = map[warning.Code]struct {
+	where   Where
+	prepare func(*reasonCase)
+}{
+	warning.NotCovered: {InBoth, (*reasonCase).askComingDriver},
+	warning.TooLow: {InPin, func(c *reasonCase) {
+		c.sweepAndPin()
+		c.remeasureWith(proto.GiB)
+	}},
+	warning.Stale: {InBoth, func(c *reasonCase) {
+		c.sweepUsual()
+		c.age = time.Minute
+	}},
+	warning.Draft: {InDraft, func(c *reasonCase) {
+		c.submitToy(usualMatrix)
+		for c.toyFormula(50, 1) == 0 {
+			c.step()
+		}
+		c.query.Set("seq_len", "79")
+	}},
+	warning.Missed: {InBoth, func(c *reasonCase) {
+		c.submitToy(toyMatrix{name: "usual", axes: usualMatrix.axes, search: "checks: 1"})
+		c.afterCommand = func(command registry.Command, _ registry.View) {
+			if command.SetCoefficients != nil {
+				c.toy.weights = proto.GiB
+			}
+		}
+		c.settle()
+	}},
+	warning.Untested: {InBoth, func(c *reasonCase) { c.sweepWith(uncheckedSearch) }},
+	warning.BeyondSweep: {InQuota, func(c *reasonCase) {
+		c.sweepUsual()
+		c.query.Set("seq_len", "20")
+	}},
+	warning.Extrapolated: {OnQuota, func(c *reasonCase) {
+		c.importRuns(1010, 1040, 1090, 1160)
+		c.quotaOnly.Set("extrapolate", "true")
+	}},
+	warning.Unreliable: {InQuota, func(c *reasonCase) { c.importRuns(1000, 3000, 1200, 5000, 1400, 7000, 1600) }},
+	warning.OutOfDate: {InBoth, func(c *reasonCase) {
+		c.sweepUsual()
+		c.setFirmware(firmware)
+	}},
+	warning.StandIn: {InBoth, (*reasonCase).askComingDriver},
+	warning.OtherCard: {OnQuota, func(c *reasonCase) {
+		c.sweepUsual()
+		c.quotaOnly.Set("card_memory", "RTX 4090")
+	}},
+	warning.Withdrawn: {InPin, func(c *reasonCase) {
+		_, err := c.c.Retract(c.t.Context(), RetractRequest{Sweep: c.sweepAndPin(), Remove: true})
+		c.must(err)
+	}},
+	warning.HighRun: {InBoth, func(c *reasonCase) {
+		c.sweepUsual()
+		c.toy.weights += 200 * proto.MiB
+		c.cancelAfterOneRun(toyMatrix{name: "usual", axes: "seq_len: [60]", remeasure: true})
+		c.query.Set("seq_len", "60")
+	}},
+	warning.AtMost: {InQuota, func(c *reasonCase) {
+		c.toy.spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Trace = nil }
+		c.sweepToy(toyMatrix{name: "usual", axes: usualMatrix.axes, search: "strategy: bisect", more: "quota: {min: 2GiB}"})
+		c.query.Set("seq_len", "60")
+	}},
+	warning.BandsUnknown: {InQuota, func(c *reasonCase) {
+		c.sweepWith("strategy: bisect")
+		c.query.Set("seq_len", "60")
+	}},
+	warning.OverCard: {InBoth, func(c *reasonCase) {
+		c.toy.weights = c.gpus[0].Baseline().Usable - 1500*proto.MiB
+		c.sweepToy(toyMatrix{name: "usual", axes: "seq_len: [49, 50]"})
+	}},
+	warning.Simulated: {InBoth, (*reasonCase).sweepUsual},
+	warning.SeveralVersions: {InQuota, func(c *reasonCase) {
+		c.useWatchedJob("seq_len: [64, 65]")
+		c.install(largeScript, c.gpus[0])
+		c.restLong()
+	}},
+	warning.AgentStopped: {InQuota, func(c *reasonCase) {
+		c.useWatchedJob("seq_len: [64, 65]")
+		c.leave(c.gpus[0])
+		c.restLong()
+	}},
+	warning.JobReported: {InQuota, func(c *reasonCase) {
+		c.useWatchedJob("seq_len: [64, 65]")
+		c.send(c.reportAt(64, jobreport.OutOfMemory))
+	}},
+	warning.BelowNewest: {InPin, func(c *reasonCase) {
+		c.sweepAndPin()
+		c.remeasureWith(4 * proto.MiB)
+	}},
+	warning.NoRevision: {InPin, (*reasonCase).askComingDriver},
+	warning.Remark: {InQuota, func(c *reasonCase) {
+		c.sweepUsual()
+		c.gpus[1].Odd.Context = 300 * proto.MiB
+		c.check()
+	}},
+}
+
+// ReasonFleet lets the API read a rig. It is exported because package api imports this package.
+type ReasonFleet struct {
+	*coordinatortest.Replica
+	*cardMemory
+	*Coordinator
+	Where            Where
+	Query, QuotaOnly url.Values
+	prepared         *reasonCase
+}
+
+// NewReasonFleet returns a fleet whose answer to its query has a reason.
+func NewReasonFleet(t *testing.T, code warning.Code) ReasonFleet {
+	row, hasRow := reasonCases[code]
+	if !hasRow {
+		t.Fatalf("reasonCases has no row for %s", code)
+	}
+	c := &reasonCase{rig: newToyRig(t, sameDriver(2)...), quotaOnly: url.Values{}}
+	c.query = url.Values{
+		"workload": {toyWorkload},
+		"gpu":      {sim.GPU},
+		"driver":   {sim.Driver},
+		"origin":   {string(proto.OriginSimulated)},
+		"seq_len":  {"50"},
+	}
+	row.prepare(c)
+	return ReasonFleet{c.replica, c.memory, c.c, row.where, c.query, c.quotaOnly, c}
+}
+
+func (ReasonFleet) LeaderID() string                  { return "" }
+func (ReasonFleet) Consistent(context.Context) error  { return nil }
+func (f ReasonFleet) Standing() (time.Duration, bool) { return f.prepared.age, f.prepared.age == 0 }
+
+func (f ReasonFleet) Agents(ctx context.Context) ([]proto.AgentInfo, error) {
+	return f.prepared.Agents(ctx)
+}
+
+func (ReasonFleet) Open(context.Context, proto.Digest) (io.ReadCloser, proto.Bytes, error) {
+	return nil, 0, trace.ErrNotFound
+}
+
+func (ReasonFleet) Restore(context.Context, io.Reader, bool) (registry.Restored, error) {
+	return registry.Restored{}, errors.ErrUnsupported
+}
