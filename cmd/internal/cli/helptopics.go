@@ -8,6 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 //go:embed help/*.txt
@@ -20,9 +23,22 @@ func helpTopics() (topics []*cobra.Command) {
 	for _, file := range files {
 		text, _ := helpFiles.ReadFile("help/" + file.Name())
 		title, _, _ := strings.Cut(string(text), "\n")
-		topics = append(topics, &cobra.Command{Use: strings.TrimSuffix(file.Name(), ".txt"), Short: title, Long: string(text)})
+		long := strings.Replace(string(text), "{reasons}\n", describeReasons(), 1)
+		topics = append(topics, &cobra.Command{Use: strings.TrimSuffix(file.Name(), ".txt"), Short: title, Long: long})
 	}
 	return append(topics, &cobra.Command{Use: "margins", Short: marginsTitle, Long: describeMargins()})
+}
+
+// describeReasons lists the codes of reasons, under their levels.
+func describeReasons() (text string) {
+	for _, level := range lists.Group(warning.Definitions(), func(d warning.Definition) proto.ReasonLevel { return d.Level }) {
+		text += fmt.Sprintf("\n  %s\n", level[0].Level)
+		for _, d := range level {
+			meaning := strings.TrimSpace(Wrap(d.Meaning, 66))
+			text += fmt.Sprintf("    %-18s%s\n", d.Code, strings.ReplaceAll(meaning, "\n", "\n"+strings.Repeat(" ", 22)))
+		}
+	}
+	return text
 }
 
 const marginsTitle = "Every margin between a boundary and a cap"
