@@ -14,7 +14,8 @@ type Suspicion struct {
 	ID     SuspicionID   `json:"id"`
 	Kind   SuspicionKind `json:"kind"`
 	Origin proto.Origin  `json:"origin"`
-	// Cell is what the jobs ran, in the version that the hosts had. For a full card it has only the workload's name.
+	// Cell is what the jobs ran, in the version that the hosts had. For a full card and for several processes, it
+	// has only the workload's name.
 	Cell proto.Cell `json:"cell"`
 	// Cap and Peak are those of the last report.
 	Cap  proto.Bytes `json:"cap_bytes"`
@@ -46,6 +47,9 @@ const (
 	SuspectLowCap SuspicionKind = "low_cap"
 	// SuspectFullCard is for jobs that found their card full.
 	SuspectFullCard SuspicionKind = "full_card"
+	// SuspectSeveralProcesses is for jobs that had several processes on a GPU under one share. It needs version 10,
+	// since an older leader would take it for a cap that was hit.
+	SuspectSeveralProcesses SuspicionKind = "several_processes"
 )
 
 // UpdateSuspicions changes View.Suspicions.
@@ -72,6 +76,24 @@ func (m *Machine) updateSuspicionsLocked(cmd *UpdateSuspicions) Reply {
 	}
 	m.setReportedSizesLocked(cmd.Sizes)
 	return Reply{Accepted: true}
+}
+
+func (s Suspicion) needsVersion10() bool { return s.Kind == SuspectSeveralProcesses }
+
+func (c Command) hasVersion10Suspicions() bool {
+	return c.UpdateSuspicions != nil && slices.ContainsFunc(c.UpdateSuspicions.Put, Suspicion.needsVersion10)
+}
+
+func (c Command) withoutVersion10Suspicions() Command {
+	if c.hasVersion10Suspicions() {
+		c.UpdateSuspicions = new(*c.UpdateSuspicions)
+		c.UpdateSuspicions.Put = slices.DeleteFunc(slices.Clone(c.UpdateSuspicions.Put), Suspicion.needsVersion10)
+	}
+	return c
+}
+
+func (v View) hasVersion10Suspicions() bool {
+	return slices.ContainsFunc(v.ListSuspicions(), (*Suspicion).needsVersion10)
 }
 
 // ListSuspicions returns them all, the oldest first.

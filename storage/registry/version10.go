@@ -14,12 +14,13 @@ func AllApplyVersion10(members map[string]Member) bool {
 // needsVersion10 reports whether a command has anything that version 9 does not know.
 func (c Command) needsVersion10() bool {
 	cutsPieces := c.AddRevisions != nil && slices.ContainsFunc(c.AddRevisions.Revisions, Revision.cutsPieces)
-	return c.CarryRuns || cutsPieces
+	return c.CarryRuns || cutsPieces || c.hasVersion10Suspicions()
 }
 
 // withoutVersion10Fields drops what a command can do without while a coordinator still runs 0.10.0.
 func (c Command) withoutVersion10Fields() Command {
 	c.CarryRuns = false
+	c = c.withoutVersion10Suspicions()
 	return c
 }
 
@@ -35,7 +36,7 @@ func (v View) hasVersion10Fields() bool {
 			return true
 		}
 	}
-	return false
+	return v.hasVersion10Suspicions()
 }
 
 func (r Revision) cutsPieces() bool {
