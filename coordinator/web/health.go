@@ -156,6 +156,7 @@ func headline(kind health.Kind) string {
 		health.ResultsUnwatched:   "Cells that ran before their job was watched: #",
 		health.JobsNeedMore:       "Jobs that needed more than the answer: #",
 		health.CardsFull:          "Hosts where jobs found the card full: #",
+		health.SeveralProcesses:   "Processes that were not alone on their share: #",
 		health.PinsTooLow:         "Pins that are too low: #",
 		health.CertificateExpires: "Expired or expiring: #",
 		health.CertificateRefused: "New files were refused",

@@ -148,6 +148,12 @@ groups:
         annotations:
           summary: 'Hosts on which jobs found the card full before they reached their cap: {{ $value }}'
           do: fleetctl cluster status names the hosts; look there for processes without a cap
+      - alert: OOMFleetSeveralProcesses
+        expr: max(oomfleet_findings{kind="several_processes"}) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Processes that used a share of a GPU together with another of their job: {{ $value }}'
+          do: fleetctl cluster status names the workload, hosts and token; have those jobs run one process each
       - alert: OOMFleetDriverUnmeasured
         expr: max(oomfleet_findings{kind="driver_unmeasured"}) > 0
         for: 1h

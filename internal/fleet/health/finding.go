@@ -44,6 +44,7 @@ const (
 	ResultsUnwatched   Kind = "results_unwatched"
 	JobsNeedMore       Kind = "jobs_need_more"
 	CardsFull          Kind = "cards_full"
+	SeveralProcesses   Kind = "several_processes"
 	PinsTooLow         Kind = "pins_too_low"
 	CertificateExpires Kind = "certificate_expires"
 	CertificateRefused Kind = "certificate_refused"
@@ -101,6 +102,7 @@ func kinds() []kindInfo {
 		{JobChanged, PartSweeps, Warning},
 		{ResultsUnwatched, PartSweeps, Warning},
 		{JobsNeedMore, PartSweeps, Warning},
+		{SeveralProcesses, PartSweeps, Warning},
 		{PinsTooLow, PartSweeps, Warning},
 		{CertificateExpires, PartCertificates, Warning},
 		{CertificateRefused, PartCertificates, Warning},
