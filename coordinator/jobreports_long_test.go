@@ -253,6 +253,12 @@ func testReportsWithoutRuns(t *testing.T, memory *cardMemory) {
 	r.restLong()
 	r.wantReported("cards_full", "node-7")
 	r.wait(24 * time.Hour)
+	several := r.reportAt(66, jobreport.Passed)
+	several.SeveralProcesses = true
+	r.send(several)
+	r.restLong()
+	r.wantReported("several_processes", "node-7")
+	r.wait(24 * time.Hour)
 	old := r.reportAt(66, jobreport.OutOfMemory)
 	old.Cap /= 2
 	r.send(old)

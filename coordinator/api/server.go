@@ -16,6 +16,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
@@ -114,6 +115,7 @@ type server struct {
 	deniedReports denials
 	reportMetrics *reportMetrics
 	recentReports jobreport.Recent
+	heldReports   suspicion.Held
 }
 
 // New returns the handler of the whole API. It starts nothing.

@@ -17,7 +17,8 @@ import (
 type Stage int
 
 const (
-	// Reported means that no run could tell anything: the card was full, or the cap was known to be too low.
+	// Reported means that no run could tell anything: the card was full, the cap was known to be too low, or the job
+	// had several processes.
 	Reported Stage = iota
 	// Unswept means that no matrix has run the job with these settings, on this GPU model and driver.
 	Unswept
@@ -69,7 +70,8 @@ func (f Fleet) Inquire(s *registry.Suspicion) Inquiry {
 	switch {
 	case f.Now.Sub(s.Last) >= suspicion.QuietTime:
 		i.Stage = Over
-	case s.Kind == registry.SuspectLowCap, s.Kind == registry.SuspectFullCard:
+	case s.Kind == registry.SuspectLowCap, s.Kind == registry.SuspectFullCard,
+		s.Kind == registry.SuspectSeveralProcesses:
 		i.Stage = Reported
 	case gpu == nil:
 		i.Stage = Unswept

@@ -21,9 +21,12 @@ func ReportInquiries(inquiries []Inquiry) (found []health.Finding) {
 	open := lists.Keep(inquiries, func(i Inquiry) bool { return i.Stage != Over })
 	for _, alike := range lists.Group(open, Inquiry.subject) {
 		sum := sumUp(alike)
-		if sum.Kind == registry.SuspectFullCard {
+		switch sum.Kind {
+		case registry.SuspectFullCard:
 			found = append(found, sum.reportFullCards())
-		} else {
+		case registry.SuspectSeveralProcesses:
+			found = append(found, sum.reportSeveralProcesses())
+		default:
 			found = append(found, sum.reportJobs())
 		}
 	}
@@ -82,6 +85,14 @@ func (s summary) reportFullCards() health.Finding {
 	advice := "look there for processes without a cap, or for more reserves than the card holds"
 	detail := s.detail() + " Workloads: " + statustext.ListNames(s.workloads) + "."
 	return health.New(health.CardsFull, s.subject(), message, advice).Of(s.sizes).WithDetail(detail)
+}
+
+func (s summary) reportSeveralProcesses() health.Finding {
+	message := fmt.Sprintf("%s: jobs ran several processes on one share of a GPU %s", s.Cell.Workload.Name, s.where())
+	advice := "have their users run one process in each job"
+	detail := fmt.Sprintf("Each process may take the whole cap of %s, so other jobs may find the card full. "+
+		"%s said so. %s", inMiB(s.Cap), lists.Counted(s.reports, "report"), s.detail())
+	return health.New(health.SeveralProcesses, s.subject(), message, advice).Of(s.reports).WithDetail(detail)
 }
 
 func (s summary) reportJobs() health.Finding {

@@ -24,20 +24,29 @@ type Reports struct {
 // The zero value is ready, and safe for concurrent use.
 type Inbox struct {
 	mu sync.Mutex // guards the rest
-	// refused are the jobs that ran out of memory. They are apart, so that the many others cannot crowd them out.
+	// refused are the jobs that ran out of memory or had several processes. They are apart, so that the many others
+	// cannot crowd them out.
 	refused, others map[string]Reports
 	dropped         int
 }
 
+func newReports(report jobreport.Report, token string, now time.Time) Reports {
+	return Reports{Report: report, Count: 1, First: now, Last: now,
+		Hosts: addNames(nil, report.Host), Tokens: addNames(nil, token)}
+}
+
 // Add takes a report that was sent with the token of this name.
 func (in *Inbox) Add(report jobreport.Report, token string, now time.Time) {
-	one := Reports{Report: report, Count: 1, First: now, Last: now,
-		Hosts: addNames(nil, report.Host), Tokens: addNames(nil, token)}
+	one := newReports(report, token, now)
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.refused == nil {
 		in.refused = map[string]Reports{}
 		in.others = map[string]Reports{}
+	}
+	if report.SeveralProcesses { // which is judged apart from how the process fared
+		in.addRefusedLocked(fmt.Sprintf("several %q %q", report.Question.Origin, report.Question.Workload), one)
+		one.SeveralProcesses = false
 	}
 	switch {
 	case report.Outcome == jobreport.CardFull:

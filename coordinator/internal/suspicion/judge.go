@@ -38,8 +38,10 @@ type Asker func(answer.Question) (answer.Recommendation, error)
 
 // Judge returns the suspicion that some reports raise, if they raise one. A job that ran out of memory always does.
 func Judge(v registry.View, r Reports, ask Asker) (registry.Suspicion, bool) {
-	s := registry.Suspicion{Origin: r.Question.Origin, Cap: r.Cap, Peak: r.Peak,
-		Reports: r.Count, Hosts: r.Hosts, Tokens: r.Tokens, First: r.First, Last: r.Last}
+	if r.SeveralProcesses {
+		return r.suspectSeveralProcesses(), true
+	}
+	s := r.summarize()
 	if r.Outcome == jobreport.CardFull {
 		s.Kind = registry.SuspectFullCard
 		s.Cell.Workload.Name = r.Question.Workload
@@ -74,6 +76,20 @@ func Judge(v registry.View, r Reports, ask Asker) (registry.Suspicion, bool) {
 	}
 	s.ID = makeID(s, string(s.Cell.ID()))
 	return s, true
+}
+
+// summarize returns a suspicion without its kind and subject.
+func (r Reports) summarize() registry.Suspicion {
+	return registry.Suspicion{Origin: r.Question.Origin, Cap: r.Cap, Peak: r.Peak,
+		Reports: r.Count, Hosts: r.Hosts, Tokens: r.Tokens, First: r.First, Last: r.Last}
+}
+
+func (r Reports) suspectSeveralProcesses() registry.Suspicion {
+	s := r.summarize()
+	s.Kind = registry.SuspectSeveralProcesses
+	s.Cell.Workload.Name = r.Question.Workload
+	s.ID = makeID(s, r.Question.Workload)
+	return s
 }
 
 // findDriver returns the driver that a job ran under if the fleet has it, or else that of its host, or "".

@@ -17,6 +17,11 @@ const (
 	EnvCap = "OOMFLEET_CAP_BYTES"
 	// EnvJob holds a Job.
 	EnvJob = "OOMFLEET_JOB"
+	// EnvShare is the same for all processes that have one reserve between them, so that the hook notices a second.
+	// The hook puts Slurm's job id in place of %j, and the process's GPU in place of %g. Empty is no share.
+	EnvShare = "OOMFLEET_SHARE"
+	// EnvEmptyPath is set if the job's PYTHONPATH was empty before the hook's folder was put on it.
+	EnvEmptyPath = "OOMFLEET_EMPTY_PATH"
 	// EnvHost replaces the host's name, which in a pod is not the node's.
 	EnvHost = "OOMFLEET_HOST"
 	// EnvReport turns reports off if it is 0.
@@ -73,6 +78,9 @@ type Job struct {
 	Description string `json:"description"`
 	// Assumes says what the job must do for the cap to hold, in words that follow "the cap assumes".
 	Assumes string `json:"assumes,omitempty"`
+	// Alternatives says how to get the cap for a job that does otherwise, in words that follow "use".
+	// Under Slurm, the plugin adds it.
+	Alternatives string `json:"alternatives,omitempty"`
 	// Reserve goes into the job's report.
 	Reserve proto.Bytes `json:"reserve_bytes,omitempty"`
 	// Cards and Settings are compared with what the job finds when CUDA starts. An empty setting is unset.

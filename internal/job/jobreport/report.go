@@ -62,6 +62,9 @@ type Report struct {
 	Seconds float64     `json:"duration_seconds,omitempty" minimum:"0" maximum:"100000000"`
 	Reserve proto.Bytes `json:"reserve_bytes,omitempty" minimum:"0" maximum:"17592186044416"`
 	Card    proto.Bytes `json:"card_bytes,omitempty" minimum:"0" maximum:"17592186044416"`
+	// SeveralProcesses says that another process used the GPU under the same share meanwhile. Coordinators before
+	// 0.11.0 refuse a report with it.
+	SeveralProcesses bool `json:"several_processes,omitempty"`
 	// The rest says where the process ran.
 	Host   string `json:"host,omitempty" maxLength:"253"`
 	GPU    string `json:"gpu,omitempty" maxLength:"100"`
