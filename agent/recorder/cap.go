@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"crypto/rand"
 	"embed"
 	"regexp"
 	"slices"
@@ -39,9 +40,19 @@ func inlineParts(source string) string {
 	return whole.String()
 }
 
-// CapEnviron returns an environment in which the CapHook in a folder sets a cap.
+// CapEnviron returns an environment in which the CapHook in a folder sets a cap. A job that is within another's share
+// stays in that, and any other gets one of its own.
 func CapEnviron(environ []string, folder string, bytes int64) []string {
-	return append(withHook(environ, folder, EnvCap), EnvCap+"="+strconv.FormatInt(bytes, 10))
+	env := append(withHook(environ, folder, EnvCap), EnvCap+"="+strconv.FormatInt(bytes, 10))
+	hasShare := slices.ContainsFunc(env, func(entry string) bool {
+		name, value, _ := strings.Cut(entry, "=")
+		return name == jobreport.EnvShare && value != ""
+	})
+	if hasShare {
+		return env
+	}
+	env = slices.DeleteFunc(env, func(entry string) bool { return entry == jobreport.EnvShare+"=" })
+	return append(env, jobreport.EnvShare+"="+rand.Text()+"-%g")
 }
 
 // withHook returns an environment whose PYTHONPATH begins with a folder, without the

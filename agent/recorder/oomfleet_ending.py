@@ -19,6 +19,7 @@ from oomfleet_exits import (
     quietly,
 )
 from oomfleet_report import Origin, find_driver_version
+from oomfleet_share import Share
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -150,6 +151,7 @@ class Ending:
     def __init__(self) -> None:
         self.origin = Origin()
         self.arrival = Arrival()
+        self.share = Share()
         self.exits = ExitWatch(self.finish)
         self.sigterm: SigtermWatch | None = None
         self.pid = 0
@@ -174,6 +176,7 @@ class Ending:
         self.pid = os.getpid()
         self.origin.read(self.memory.cap.limit)
         quietly(self.check_arrival)
+        quietly(self.check_share)
         self.exits.watch_os_exit()
         self.memory.watch_resets()
         quietly(self.memory.watch_errors, self.watch_sigterm)
@@ -186,6 +189,15 @@ class Ending:
         line = self.arrival.check(self.origin.job, torch.cuda.get_device_properties(0).name, str(torch.__version__))
         if line:
             self.say(line)
+
+    def check_share(self) -> None:
+        self.share.enter(self.memory.torch.cuda.device_count())
+        if self.share.is_second:
+            self.say(
+                f"process {self.pid} is not the only one of this job on the GPU. The job's reserve is for one, "
+                f"but each may take the cap of {self.memory.cap.limit // MIB} MiB, so jobs on this GPU may run out of "
+                "memory. Run them one after another, or as separate jobs."
+            )
 
     def watch_sigterm(self) -> None:
         """Is called once there is something to say. The first process of a container does not end on that signal."""
@@ -219,6 +231,7 @@ class Ending:
         self.done.release()
 
     def conclude(self) -> None:
+        had_company = self.share.leave()
         memory = self.memory
         device = memory.find_busiest_device()
         error = find_uncaught_error()
@@ -227,7 +240,8 @@ class Ending:
         refusal = memory.raised
         if refusal is None and memory.refusals[device]:
             refusal = memory.guess_cause(device)
-        if refusal is None and not memory.peaks[device]:
+        has_used_memory = refusal is not None or memory.peaks[device] > 0
+        if not (has_used_memory or had_company):
             return
 
         outcome = "failed" if self.failed else "passed"
@@ -248,6 +262,8 @@ class Ending:
                 "driver": find_driver_version(),
                 "torch": str(memory.torch.__version__),
             }
+            if had_company:
+                result["several_processes"] = True
             self.origin.send(result, self.deadline)
 
     def explain(self, refusal: Refusal, is_harmless: bool) -> str:
@@ -264,6 +280,8 @@ class Ending:
             advice = self.advise_on_cap(refusal.needed)
             if self.origin.job.get("assumes"):
                 advice += f" The cap assumes {self.origin.job['assumes']}"
+            if self.origin.job.get("alternatives"):
+                advice = f"{advice.rstrip('.')}. If your job differs, use {self.origin.job['alternatives']}."
         if is_harmless:
             return f"PyTorch was refused memory {cause}, and made do with less. More may make the job faster."
         return f"this job ran out of GPU memory {cause}. {advice}"

@@ -9,8 +9,9 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
-# Coordinators before 0.10.0 refuse a report with these fields.
-NEWER_FIELDS = ("duration_seconds", "reserve_bytes", "card_bytes")
+# A coordinator refuses a report with a field that it does not know. These came with 0.11.0, and with 0.10.0.
+NEWER_FIELDS = (("several_processes",), ("duration_seconds", "reserve_bytes", "card_bytes"))
+REFUSED = 422
 # Loading certificates takes milliseconds, unless the machine is overloaded or their file system hangs.
 LOADING_SECONDS = 5
 
@@ -74,8 +75,12 @@ class Origin:
         report = {"question": self.job["question"], "cap_bytes": self.job["cap_bytes"], "host": self.host, **result}
         report["duration_seconds"] = round(time.monotonic() - self.began, 3)
         report["reserve_bytes"] = self.job.get("reserve_bytes", 0)
-        if self.post(report, deadline) == 422:
-            self.post({name: value for name, value in report.items() if name not in NEWER_FIELDS}, deadline)
+        status = self.post(report, deadline)
+        for fields in NEWER_FIELDS:
+            older = {name: value for name, value in report.items() if name not in fields}
+            if status == REFUSED and older != report:
+                report = older
+                status = self.post(report, deadline)
 
     def give_up(self) -> None:
         """Lets the process exit during a report. OpenSSL frees its data at exit, which crashes a thread that loads
@@ -85,12 +90,14 @@ class Origin:
             self.loading.acquire(timeout=LOADING_SECONDS)
 
     def post(self, report: dict[str, Any], deadline: float) -> int:
-        """Tries the coordinators in turn, but never after one may have counted the report. Returns its status, or 0."""
+        """Tries the coordinators in turn, but never after one may have counted the report. Returns its status, or 0.
+        During an upgrade, one may take what another has refused."""
         import json
         import time
 
         body = json.dumps(report).encode()
         servers = self.job["servers"]
+        status = 0
         for i, server in enumerate(servers):
             try:
                 connection, path, headers = self.connect(server, (deadline - time.monotonic()) / (len(servers) - i))
@@ -100,11 +107,13 @@ class Origin:
                 continue
             try:
                 answer = connection.getresponse()
-                if answer.status != 503 or b'"uncertain"' in answer.read(4096):
+                if answer.status == REFUSED:
+                    status = REFUSED
+                elif answer.status != 503 or b'"uncertain"' in answer.read(4096):
                     return int(answer.status)
             finally:
                 connection.close()
-        return 0
+        return status
 
     def connect(self, server: str, timeout: float) -> tuple[Any, str, dict[str, str]]:
         """Connects directly: a job's proxy is there for the internet, and must not see the token."""

@@ -181,6 +181,18 @@ def hand_on() -> None:
             sys.modules.setdefault("sitecustomize", this)
 
 
+def restore_working_directory() -> None:
+    """An empty PYTHONPATH that a script extends, as with $PYTHONPATH:src, gains the working directory, and jobs rely on
+    that. With this file's folder in it, it does not. The directory comes last, so that it hides nothing."""
+    if not os.environ.get("OOMFLEET_EMPTY_PATH"):
+        return
+    try:
+        if any(os.path.abspath(entry) != FOLDER for entry in os.environ.get("PYTHONPATH", "").split(os.pathsep)):
+            sys.path.append(os.getcwd())
+    except OSError:
+        pass  # the directory has been removed
+
+
 def keep_journal(journal: str) -> None:
     """Has the files that this process opens noted for the agent that started it."""
     try:
@@ -197,3 +209,4 @@ if os.environ.get("OOMFLEET_RECORD_DIR") or os.environ.get("OOMFLEET_CAP_BYTES")
     sys.meta_path.insert(0, Lookout())
 if __name__ == "sitecustomize":
     hand_on()
+    restore_working_directory()
