@@ -35,7 +35,13 @@ func CheckTorch(version string) error {
 // caps every version.
 func Enforce(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	s, err := limit(r, o, hook)
-	if assumptions := describeAssumptions(r); assumptions != "" {
+	assumptions := describeAssumptions(r)
+	if o.Reporting != nil {
+		if others := o.Reporting.describeOtherLoadings(r); others != "" {
+			assumptions += ". If your job differs, use " + others
+		}
+	}
+	if assumptions != "" {
 		s.Annotations = append(s.Annotations, Pair{"assumes", assumptions})
 	}
 	return s, err

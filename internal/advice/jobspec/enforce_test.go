@@ -12,6 +12,18 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+func TestPodIsToldHowToAskForAnotherLoading(t *testing.T) {
+	var r answer.Recommendation
+	r.Workload = "esmfold"
+	r.Params = map[string]string{"stem": "float32"}
+	job := Reporting{ParamsSetting: "the annotation:"}.Variable(r).Value
+	for _, want := range []string{"the annotation: stem=bfloat16 for a 16-bit", "or stem=float16,convert=gpu for"} {
+		if !strings.Contains(job, want) {
+			t.Errorf("got %s, want %q in it", job, want)
+		}
+	}
+}
+
 func TestEnforceStartsUnderEveryTorch(t *testing.T) {
 	const older, newer, settings = allocator.EnvConf, allocator.EnvConfNew, "expandable_segments:True"
 	const fraction, bytes = "per_process_memory_fraction:0.25", "OOMFLEET_CAP_BYTES=1073741824"

@@ -1,9 +1,12 @@
 package jobspec
 
 import (
+	"strings"
+
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -16,6 +19,8 @@ type Reporting struct {
 	Params map[string]string
 	// MarginSetting is where the job's user can choose another margin, if anywhere; see jobreport.Margin.
 	MarginSetting string
+	// ParamsSetting is where its user can choose the workload's parameters, in words that follow "use".
+	ParamsSetting string
 }
 
 // Variable returns what tells the import hook which job an answer's cap is for, and where to report.
@@ -26,6 +31,7 @@ func (to Reporting) Variable(r answer.Recommendation) Pair {
 // describe returns the job that gets the cap of r. onEachCard has the answers for all cards that the cap holds on.
 func (to Reporting) describe(r answer.Recommendation, onEachCard []answer.Recommendation) jobreport.Job {
 	job := jobreport.Job{Cap: r.Quota, Reserve: r.Reserve, Description: DescribeJob(r), Assumes: describeAssumptions(r)}
+	job.Alternatives = to.describeOtherLoadings(r)
 	job.Cards = listCards(onEachCard)
 	job.Settings = listSettings(r)
 	_, job.IsSweptProgram = r.Command()
@@ -42,6 +48,27 @@ func (to Reporting) describe(r answer.Recommendation, onEachCard []answer.Recomm
 		}
 	}
 	return job
+}
+
+// describeOtherLoadings says how to ask for each other way of loading an answer's model, if there are any.
+func (to Reporting) describeOtherLoadings(r answer.Recommendation) string {
+	present := esmfold.LoadModeOf(r.Asked)
+	if present < 0 || to.ParamsSetting == "" {
+		return ""
+	}
+	var others []string
+	for i, mode := range esmfold.LoadModes() {
+		params := "stem=" + mode.Stem
+		if mode.Convert == "gpu" {
+			params += ",convert=gpu"
+		} else if i == 0 {
+			params = "stem=bfloat16" // which takes as much memory as float16, and is what the example matrices sweep
+		}
+		if i != present {
+			others = append(others, params+" for "+mode.Description)
+		}
+	}
+	return to.ParamsSetting + " " + strings.Join(others, ", or ")
 }
 
 // listCards returns the cards of some answers, or nil if one of them has only a size.

@@ -9,6 +9,8 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // SlurmHeader is the first line of a SlurmTable.
@@ -22,8 +24,9 @@ type SlurmHeader struct {
 
 // SlurmTable is the file that Slurm's job_submit plugin reads, in lines with tabs. The
 // first has the format's name and version, the time at which it expires, the lengths, the
-// allocator settings that were asked, and the hook's folder. Each other has a length or a
-// range, its GRES or "-", a sentence, and NAME=VALUE for each variable.
+// allocator settings that were asked, the hook's folder, the workload, and what sets this
+// table apart from others for it. Each other line has a length or a range, its GRES or "-",
+// a sentence, and NAME=VALUE for each variable.
 type SlurmTable struct {
 	// FirstRefusal is why the first row without a quota has none.
 	FirstRefusal error
@@ -32,8 +35,18 @@ type SlurmTable struct {
 	// Warnings are those of all rows. Each row's sentence has its own too, so every version of the plugin prints them.
 	Warnings []string
 	builtin  bool
-	text     strings.Builder
+	header   SlurmHeader
+	// workload and variant are those of the answers.
+	workload, variant string
+	rows              strings.Builder
 }
+
+// SlurmIndex is the name of the file that lists the tables in a folder, one name on a line. The plugin cannot list a
+// folder itself.
+const SlurmIndex = "tables.txt"
+
+// slurmShare is the value of jobreport.EnvShare for a job with shards.
+const slurmShare = "slurm-%j"
 
 // hookPrefix marks the variables for a plugin that loads the import hook: it sets only
 // these, without the prefix. An older plugin caps the job with the unmarked ones.
@@ -44,9 +57,7 @@ const builtinMark = "; from built-in data"
 
 // NewSlurmTable begins a table.
 func NewSlurmTable(h SlurmHeader) *SlurmTable {
-	t := &SlurmTable{Drivers: map[string]answer.DriverQuota{}}
-	t.addLine("oomfleet-slurm-table/1", fmt.Sprint(h.Expires.Unix()), fmt.Sprintf("%d to %d", h.From, h.To), cmp.Or(h.Env[allocator.EnvConf], h.Env[allocator.EnvConfNew]), h.HookDir)
-	return t
+	return &SlurmTable{Drivers: map[string]answer.DriverQuota{}, header: h}
 }
 
 // Ranges returns the table's ranges, narrowest first. Each begins at the shortest length,
@@ -87,19 +98,24 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 	for _, v := range withHook.Vars {
 		row = append(row, hookPrefix+v.Name+"="+v.Value)
 	}
+	if o.Shards > 0 {
+		row = append(row, hookPrefix+jobreport.EnvShare+"="+slurmShare)
+	}
+	t.workload = r.Workload
+	t.variant = describeVariant(r, o)
 	for _, d := range r.Drivers {
 		if t.Drivers[d.Driver].CarriedFrom == "" {
 			t.Drivers[d.Driver] = d
 		}
 	}
-	t.addLine(row...)
+	t.rows.WriteString(formatLine(row...))
 	return true
 }
 
 // AddRefusal adds the row of a length or range that has no quota.
 func (t *SlurmTable) AddRefusal(lengths string, why error) {
 	t.FirstRefusal = cmp.Or(t.FirstRefusal, why)
-	t.addLine(lengths, "-", why.Error())
+	t.rows.WriteString(formatLine(lengths, "-", why.Error()))
 }
 
 // ReplacesFleetTable reports whether this table is of built-in data and the old one is known
@@ -110,8 +126,33 @@ func (t *SlurmTable) ReplacesFleetTable(old string) bool {
 }
 
 // String returns the file's content.
-func (t *SlurmTable) String() string { return t.text.String() }
+func (t *SlurmTable) String() string {
+	h := t.header
+	lengths := fmt.Sprintf("%d to %d", h.From, h.To)
+	settings := cmp.Or(h.Env[allocator.EnvConf], h.Env[allocator.EnvConfNew])
+	expires := fmt.Sprint(h.Expires.Unix())
+	first := formatLine("oomfleet-slurm-table/1", expires, lengths, settings, h.HookDir, t.workload, t.variant)
+	return first + t.rows.String()
+}
 
-func (t *SlurmTable) addLine(fields ...string) {
-	t.text.WriteString(strings.Join(lists.Map(fields, OneLine), "\t") + "\n")
+func formatLine(fields ...string) string {
+	return strings.Join(lists.Map(fields, OneLine), "\t") + "\n"
+}
+
+// describeVariant says which of a workload's jobs an answer is for, whatever their length.
+func describeVariant(r answer.Recommendation, o Options) string {
+	var parts []string
+	switch {
+	case r.Advice.Loading != nil:
+		parts = append(parts, r.Advice.Loading.Description)
+	case o.Reporting != nil:
+		parts = lists.AddNew(parts, proto.EnvString(o.Reporting.Params))
+	}
+	if r.Batch > 1 || len(parts) == 0 {
+		parts = append(parts, fmt.Sprintf("batch %d", r.Batch))
+	}
+	if r.ChunkSize > 0 {
+		parts = append(parts, fmt.Sprintf("chunk %d", r.ChunkSize))
+	}
+	return strings.Join(lists.AddNew(parts, proto.EnvString(r.Env)), ", ")
 }
