@@ -1,4 +1,4 @@
--- What all parts of the plugin use. oomfleet.lua loads them.
+-- What all parts of the plugin use. oomfleet.lua loads them, and hands each the function that loads the others.
 local common = {}
 
 -- NAME matches the name of a file or folder: no slash, and no dot in front.
@@ -17,17 +17,37 @@ function common.split(text, separator)
 	return fields
 end
 
+-- Returns the set of the words in a text.
+function common.set_of(text)
+	local set = {}
+	for word in text:gmatch("%S+") do
+		set[word] = true
+	end
+	return set
+end
+
+-- Returns the first text that one of the patterns matches.
+function common.match_any(text, patterns)
+	for _, pattern in ipairs(patterns) do
+		local found = text:match(pattern)
+		if found then
+			return found
+		end
+	end
+end
+
 -- Returns nil for a value that stands for "not set".
 function common.given(value, unset)
 	return value ~= unset and value or nil
 end
 
-function common.read_file(path)
+-- Returns a file's text, or only what a format of file:read says. It is nil if the file cannot be opened.
+function common.read_file(path, format)
 	local file = io.open(path)
 	if not file then
 		return nil
 	end
-	local text = file:read("*a")
+	local text = file:read(format or "*a")
 	file:close()
 	return text or ""
 end

@@ -1,5 +1,6 @@
 -- Turns a job's request for one GPU into one for shards, with the same CPUs and host memory.
-local common = ...
+local import = ...
+local common = import("common")
 local given, read_file, skip, split = common.given, common.read_file, common.skip, common.split
 local request = {}
 

@@ -26,6 +26,40 @@ func slurmJobReports(t *testing.T, m *machine, api string) {
 	contains(t, m.run(t, "python3", "-c", readMetrics, api), counted)
 }
 
+// secondProcessIsReported runs a job whose script cannot show that it starts another process.
+func secondProcessIsReported(t *testing.T, m *machine) {
+	const starts = `import subprocess, sys, torch
+weights = torch.hold(100)
+subprocess.run([sys.executable, "-c", "import torch; torch.hold(100)"], check=True)
+`
+	m.write(t, "starts.py", starts, 0o644)
+	id, _ := sbatch(t, m, oneGPU, asks, "--export=ALL,PYTHONPATH="+torchtest.StandIn(t), "--wrap=python3 starts.py")
+	contains(t, completed(t, m, id), "is not the only one of this job on the GPU")
+	m.await(t, "esmfold: jobs ran several processes", "sh", "-c", "fleetctl cluster status; true")
+}
+
+// otherTablesAreNamed follows the advice that a job gets when it dies at its cap.
+func otherTablesAreNamed(t *testing.T, m *machine) {
+	const table = "fleetctl slurm table --server=none --gpu=H200 --from=384 --to=384 --shards-per-gpu=140 "
+	for _, flags := range []string{"esmfold.tsv", "float32.tsv --param=stem=float32", "old.tsv --valid=1ns"} {
+		m.run(t, strings.Fields(table+"--output=oomfleet/loadings/"+flags)...)
+	}
+	submit := func(comment string) (id, told string) {
+		return sbatch(t, m, oneGPU, comment, "--partition=loadings", "--export=ALL,PYTHONPATH="+torchtest.StandIn(t),
+			"--wrap=python3 outgrows.py && echo fits; true")
+	}
+	const other = "--comment=oomfleet:float32:384"
+	const advice = "our job differs, use " + other + " for a float32 language model and no gradients"
+	id, told := submit(asks)
+	contains(t, told, advice+"\n")
+	contains(t, completed(t, m, id), lastLine, advice+".\n")
+	if strings.Count(told, "--comment=") != 1 {
+		t.Errorf("got %s\nwant only %s", told, other)
+	}
+	id, _ = submit(other)
+	contains(t, completed(t, m, id), "fits")
+}
+
 // readMetrics prints those of the coordinators in its argument.
 const readMetrics = `import os, ssl, sys, urllib.request
 token = open(os.environ["OOMFLEET_TOKEN_FILE"]).read().strip() if "OOMFLEET_TOKEN_FILE" in os.environ else "none"

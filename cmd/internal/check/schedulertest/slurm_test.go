@@ -43,6 +43,7 @@ JobSubmitPlugins=lua
 NodeName=node NodeHostname=$host NodeAddr=$address CPUs=16 RealMemory=65536 Gres=gpu:h200:1,shard:h200:140,scratch:9
 PartitionName=other Nodes=node
 PartitionName=twin Nodes=node
+PartitionName=loadings Nodes=node
 PartitionName=gpu Nodes=node Default=YES
 Include $dir/partitions.conf
 `
@@ -134,6 +135,8 @@ func testSlurm(t *testing.T, m *machine) {
 
 	t.Run("a job explains its end and reports it", func(t *testing.T) { slurmJobReports(t, m, api) })
 
+	t.Run("a second process raises a finding", func(t *testing.T) { secondProcessIsReported(t, m) })
+
 	// From here on, whoever asks the fleet hangs.
 	check(t, coordinator.Signal(syscall.SIGSTOP))
 	t.Run("jobs share a card, each with its cap", func(t *testing.T) { jobsShare(t, m, limit) })
@@ -141,6 +144,10 @@ func testSlurm(t *testing.T, m *machine) {
 	t.Run("a share or a sentence", func(t *testing.T) { shareOrSentence(t, m) })
 	t.Run("a script gets a share only if its cap arrives", func(t *testing.T) { scriptsAreRead(t, m) })
 	t.Run("a module does not hide the hook", func(t *testing.T) { hookStaysFirst(t, m) })
+	t.Run("jobs see their own PYTHONPATH", func(t *testing.T) { jobsSeeTheirOwnPath(t, m) })
+	t.Run("a job submits itself", func(t *testing.T) { jobSubmitsItself(t, m) })
+	t.Run("a job's variables are read", func(t *testing.T) { variablesAreRead(t, m) })
+	t.Run("the other tables are named", func(t *testing.T) { otherTablesAreNamed(t, m) })
 	t.Run("containers are handed the cap", func(t *testing.T) { containersGetTheCap(t, m, limit) })
 }
 
@@ -199,8 +206,8 @@ func jobsAreUnharmed(t *testing.T, m *machine) {
 		{oneGPU + " --nodes=1 --ntasks-per-node=1", "srun", "shard:12"},
 		{oneGPU + " --mincpus=6", "srun", "use --cpus-per-task"},
 		{oneGPU + " --exclusive", "srun", "--exclusive"},
-		{oneGPU, "srun --gres=gpu:1", "srun and --gres"},
-		{oneGPU, "srun -G1", "srun and -G"},
+		{oneGPU, "srun --gres=gpu:1", "srun --gres would need"},
+		{oneGPU, "srun -G1", "srun -G would need"},
 		{oneGPU + " --ntasks-per-gpu=1", "", "need a whole GPU"},
 		{"--gpus-per-node=1", "srun", "shard:12"},
 		{"--gpus=1 --mem-per-gpu=24G", "srun", "shard:12"},

@@ -1,0 +1,67 @@
+//go:build long
+
+package schedulertest
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// scriptsAreRead submits each script of testdata/scripts.txt. It must get a share, or else stay unchanged with a
+// sentence that has some words.
+func scriptsAreRead(t *testing.T, m *machine) {
+	text, err := os.ReadFile("testdata/scripts.txt")
+	check(t, err)
+	for _, entry := range strings.Split(string(text), "\n=== ")[1:] {
+		want, scripts, _ := strings.Cut(entry, "\n")
+		for script := range strings.SplitSeq(strings.TrimSpace(scripts), "\n\n") {
+			if !strings.HasPrefix(script, "#!") {
+				script = "#!/bin/bash\n" + script
+			}
+			m.write(t, "script.sh", script+"\n", 0o644)
+			if told := submitHeld(t, m, "script.sh"); !strings.Contains(told, want) {
+				t.Errorf("%s\ngot %s\nwant %q", script, told, want)
+			}
+		}
+	}
+}
+
+// submitHeld returns what the user of a job is told that never runs.
+func submitHeld(t *testing.T, m *machine, args ...string) string {
+	_, told := sbatch(t, m, append([]string{"--hold", oneGPU, asks}, args...)...)
+	return told
+}
+
+func variablesAreRead(t *testing.T, m *machine) {
+	const share = "--gres=shard:12"
+	for variable, want := range map[string]string{
+		"APPTAINER_BINDPATH=/data":           share,
+		"SINGULARITY_CACHEDIR=/cache":        share,
+		"SRUN_EXPORT_ENV=ALL":                share,
+		"OPTIONS=--nv":                       share,
+		"OPTIONS=--compat":                   "apptainer --compat is not among",
+		"APPTAINER_NO_EVAL=1":                "APPTAINER_NO_EVAL configures",
+		"SINGULARITY_OCI=1":                  "SINGULARITY_OCI configures",
+		"PYXIS_CONTAINER_NAME=a":             "PYXIS_CONTAINER_NAME configures",
+		"SLURM_TASK_PROLOG=a":                "SLURM_TASK_PROLOG configures",
+		"SRUN_EXPORT_ENV=NONE":               "SRUN_EXPORT_ENV=NONE would hide",
+		"APPTAINERENV_OOMFLEET_CAP_BYTES=12": "its own limit",
+	} {
+		told := submitHeld(t, m, "--export=ALL,"+variable, "--wrap=srun apptainer exec ${OPTIONS:-} a.sif python a.py")
+		if !strings.Contains(told, want) {
+			t.Errorf("%s: got %s\nwant %q", variable, told, want)
+		}
+	}
+	m.write(t, "wrapper.sh", "#!/bin/sh\nexec \"$@\"\n", 0o644)
+	contains(t, submitHeld(t, m, "wrapper.sh", "python", "a.py"), share)
+	contains(t, submitHeld(t, m, "wrapper.sh", "python", "-I", "a.py"), "python -I")
+	for script, want := range map[string]string{
+		strings.Repeat("(", 60_000):                       "cannot read",
+		"A=a\n" + strings.Repeat("A=$A$A\n", 100):         "too long",
+		strings.Repeat("python a.py --long-name\n", 3000): "scripts of up to",
+	} {
+		m.write(t, "script.sh", "#!/bin/bash\n"+script, 0o644)
+		contains(t, submitHeld(t, m, "script.sh"), want)
+	}
+}

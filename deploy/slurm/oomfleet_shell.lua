@@ -1,0 +1,351 @@
+-- Parses a script for sh or bash into a list of statements. It runs nothing.
+--
+-- A statement has
+--   words        those of a simple command, without its redirections
+--   inputs       its here-documents and here-strings, as words
+--   body         the statements in it, if it is a block such as ( ), if or for
+--   is_loop      whether that block repeats
+--   ending       the operator after it: ";", "&", "&&", "||" or "|"
+--   first, last  where it stands in the text
+--
+-- A word has first and last too, and a list of parts. A part is one of
+--   { text }                            what stands for itself
+--   { source, name, operator, operand } a variable, as in ${name:-operand}
+--   { source, body }                    any other expansion; body is set if it runs commands
+--   { elements }                        the words of an array
+local import = ...
+local common = import("common")
+local shell = {}
+
+-- No ordinary script nests this deep. The limit keeps the time for any script in proportion to its length.
+local MAX_DEPTH = 40
+
+local CLOSERS = {
+	["{"] = "}", ["if"] = "fi", ["case"] = "esac",
+	["for"] = "done", ["select"] = "done", ["while"] = "done", ["until"] = "done",
+}
+-- These stay in the first statement of their block, so that its other words are not taken for a command.
+local HEADERS = common.set_of("case for select")
+local FILLERS = common.set_of("then else elif do ! time")
+local PATH_VARIABLES = common.set_of("PYTHONPATH APPTAINERENV_PYTHONPATH SINGULARITYENV_PYTHONPATH")
+
+-- These commands take assignments as their arguments.
+shell.DECLARERS = common.set_of("export declare typeset local readonly")
+
+-- How text is read in each place: which characters are special, which end it, and which a backslash protects.
+local PLAIN = { special = "[%s;&|()<>\\'\"`$]", ends = "[%s;&|()<>]", escapes = "." }
+local OPERAND = { special = "[}\\'\"`$]", ends = "}", escapes = "." }
+local QUOTED = { special = '[\\"`$]', ends = '"', escapes = '[\\"`$]', is_quoted = true }
+local DOCUMENT = { special = "[\\`$]", ends = "^$", escapes = "[\\`$]", is_quoted = true }
+
+local Reader = {}
+Reader.__index = Reader
+
+local function new_reader(text, depth)
+	local reader = { text = text .. "\n", at = 1, statement_start = 0, depth = depth, documents = {} }
+	return setmetatable(reader, Reader)
+end
+
+function Reader:fail()
+	local _, line_ends = self.text:sub(1, self.statement_start):gsub("\n", "")
+	common.skip("the plugin cannot read the script near line %d: check its quotes and brackets", line_ends + 1)
+end
+
+-- Has each pattern with ^ in front. It saves joining them at each use.
+local ANCHORED = setmetatable({}, {
+	__index = function(all, pattern)
+		all[pattern] = "^" .. pattern
+		return all[pattern]
+	end,
+})
+
+function Reader:sees(pattern)
+	return self.text:match(ANCHORED[pattern], self.at)
+end
+
+-- Moves past a pattern and returns what it matched, or nil.
+function Reader:take(pattern)
+	local found = self:sees(pattern)
+	self.at = self.at + #(found or "")
+	return found
+end
+
+function Reader:expect(pattern)
+	return self:take(pattern) or self:fail()
+end
+
+function Reader:descend(method, ...)
+	self.depth = self.depth + 1
+	if self.depth > MAX_DEPTH then
+		self:fail()
+	end
+	local result = method(self, ...)
+	self.depth = self.depth - 1
+	return result
+end
+
+-- Moves past (( )), but not past two subshells that open at once.
+function Reader:take_arithmetic()
+	local whole = self:sees("%(%(") and self:sees("%b()")
+	local is_arithmetic = whole and whole:find("^%(%b()%)$")
+	return is_arithmetic and self:take("%b()")
+end
+
+function Reader:read_braces()
+	local part = { name = self:take("[%a_][%w_]*") }
+	self:take("%[[@*]%]")
+	part.operator = self:take(":?[-=?+]")
+	local is_simple = part.operator or self:sees("}")
+	part.operand = { parts = self:read_parts({}, OPERAND) }
+	self:expect("}")
+	return is_simple and part or {}
+end
+
+-- Returns the part for what follows a dollar sign.
+function Reader:read_dollar(mode)
+	if self:take_arithmetic() or self:take("[%d@*#?$!-]") then
+		return {}
+	elseif self:take("%(") then
+		return { body = self:descend(self.read_list, ")") }
+	elseif self:take("{") then
+		return self:descend(self.read_braces)
+	elseif not mode.is_quoted and self:take("'") then
+		local first = self.at
+		while not self:take("'") do
+			local _ = self:take("\\.") or self:expect("[^\\']+")
+		end
+		return { text = self.text:sub(first, self.at - 2):gsub("\\n", "\n") }
+	end
+	local name = self:take("[%a_][%w_]*")
+	return name and { name = name } or { text = "$" }
+end
+
+function Reader:read_backquotes()
+	local first = self.at
+	while not self:take("`") do
+		local _ = self:take("\\.") or self:expect("[^\\`]+")
+	end
+	local inner = self.text:sub(first, self.at - 2):gsub("\\([\\`$])", "%1")
+	return { body = new_reader(inner, self.depth + 1):read_list() }
+end
+
+-- Returns the part for what starts with a special character, which has been taken.
+function Reader:read_special(letter, mode)
+	if letter == "$" then
+		return self:read_dollar(mode)
+	elseif letter == "`" then
+		return self:read_backquotes()
+	elseif letter == "'" then
+		return { text = self:expect("[^']*'"):sub(1, -2) }
+	elseif self:take("\n") then
+		return { text = "" }
+	end
+	return { text = self:take(mode.escapes) or "\\" }
+end
+
+-- Adds to parts until the text ends as its mode says.
+function Reader:read_parts(parts, mode)
+	while true do
+		local stop = self.text:find(mode.special, self.at) or #self.text + 1
+		if stop > self.at then
+			parts[#parts + 1] = { text = self.text:sub(self.at, stop - 1) }
+		end
+		self.at = stop
+		local letter = self.text:sub(stop, stop)
+		if letter == "" or letter:find(mode.ends) then
+			return parts
+		end
+		self.at = stop + 1
+		if letter == '"' then
+			self:read_parts(parts, QUOTED)
+			self:expect('"')
+		else
+			local part = self:read_special(letter, mode)
+			part.source = self.text:sub(stop, self.at - 1)
+			part.is_quoted = mode.is_quoted
+			parts[#parts + 1] = part
+		end
+	end
+end
+
+function Reader:read_elements()
+	local elements = {}
+	while not self:take("%)") do
+		if not (self:take("%s+") or self:take("\\\n") or self:take("#[^\n]*")) then
+			elements[#elements + 1] = self:read_word()
+		end
+	end
+	return elements
+end
+
+function Reader:read_word()
+	local word = { first = self.at, parts = {} }
+	if self:take("[<>]%(") then
+		word.parts[1] = { source = "<(...)", body = self:descend(self.read_list, ")") }
+	end
+	self:read_parts(word.parts, PLAIN)
+	while self:sees("%(") and self.text:find("^[=@!+*?]", self.at - 1) do
+		if self.text:find("^=", self.at - 1) then
+			self:take("%(")
+			word.parts[#word.parts + 1] = { elements = self:descend(self.read_elements) }
+		else
+			word.parts[#word.parts + 1] = { text = self:expect("%b()") } -- a pattern, as in !(*.py)
+		end
+		self:read_parts(word.parts, PLAIN)
+	end
+	if self.at == word.first then
+		self:fail()
+	end
+	word.last = self.at - 1
+	word.source = self.text:sub(word.first, word.last)
+	return word
+end
+
+-- Reads the here-documents of the line that has just ended.
+function Reader:read_documents()
+	for _, document in ipairs(self.documents) do
+		document.first = self.at
+		document.last = self.at - 1
+		local line = self:take("[^\n]*\n")
+		while line and line:match(document.line_pattern) ~= document.delimiter do
+			document.last = self.at - 1
+			line = self:take("[^\n]*\n")
+		end
+		local text = self.text:sub(document.first, document.last)
+		document.parts = { { text = text } }
+		if document.is_expanded then
+			document.parts = new_reader(text, self.depth + 1):read_parts({}, DOCUMENT)
+		end
+	end
+	self.documents = {}
+end
+
+-- Reads a redirection if one comes next, and reports whether it did.
+function Reader:read_redirection(statement)
+	local operator = not self:sees("[<>]%(") and (self:take("%d*[<>][<>&|]*") or self:take("&>>?"))
+	if not operator then
+		return false
+	end
+	local is_document = operator:find("^%d*<<$")
+	local strips_tabs = is_document and self:take("%-")
+	self:take("[ \t]*")
+	while self:take("\\\n[ \t]*") do end
+	local target = self:read_word()
+	if is_document then
+		local delimiter, quotes = target.source:gsub("[\\'\"]", "")
+		local document = { is_document = true, parts = {}, delimiter = delimiter, is_expanded = quotes == 0 }
+		document.line_pattern = strips_tabs and "^\t*(.*)\n" or "^(.*)\n"
+		table.insert(self.documents, document)
+		table.insert(statement.inputs, document)
+	elseif operator:find("<<<") or target.source:find("^[<>]") then
+		table.insert(statement.inputs, target)
+	end
+	return true
+end
+
+function Reader:sees_keyword()
+	return self:sees("([%l{}!]+)[%s;&|()<>]")
+end
+
+function Reader:read_block(statement, keyword)
+	local closer = CLOSERS[keyword] or ")"
+	if not HEADERS[keyword] then
+		self.at = self.at + #keyword
+	end
+	statement.is_loop = closer == "done"
+	statement.body = self:descend(self.read_list, closer, HEADERS[keyword])
+end
+
+-- Reads words and redirections up to the operator that ends a statement.
+function Reader:read_command(statement)
+	while true do
+		while self:take("[ \t\r\f\v]+") or self:take("\\\n") do end
+		if self:take_arithmetic() or self:read_redirection(statement) then
+			statement.last = self.at - 1
+		elseif self:take("%([ \t]*%)") then
+			statement.words = {} -- it was the name of a function, whose body comes next
+			return
+		elseif self.at > #self.text or self:sees("[\n#;&|()]") then
+			return
+		elseif statement.body then
+			return -- a keyword may follow a block at once, as in "} fi"
+		else
+			table.insert(statement.words, self:read_word())
+			statement.last = self.at - 1
+		end
+	end
+end
+
+function Reader:read_statement(is_header)
+	local statement = { words = {}, inputs = {}, first = self.at }
+	local keyword = self:sees_keyword()
+	if CLOSERS[keyword] and not is_header then
+		self:read_block(statement, keyword)
+	elseif not self:take_arithmetic() and self:sees("%(") then
+		self:read_block(statement, "(")
+	end
+	self:read_command(statement)
+	statement.ending = self:take("&&?") or self:take("||?") or ";"
+	local _ = statement.ending == "|" and self:take("&") or self:take(";[;&]*")
+	return statement
+end
+
+-- Moves past all that may stand before a statement.
+function Reader:skip_to_statement()
+	while true do
+		if self:take("\n") then
+			self:read_documents()
+		elseif FILLERS[self:sees_keyword()] then
+			self:take("[%l!]+")
+		elseif self:take("function[ \t]+[^%s({]+") then
+			self:take("[ \t]*%([ \t]*%)")
+		elseif not (self:take("[ \t\r\f\v]+") or self:take("\\\n") or self:take("#[^\n]*")) then
+			return
+		end
+	end
+end
+
+-- Returns the statements up to a closing word or bracket, or without one up to the end of the text.
+function Reader:read_list(closer, has_header)
+	local list = {}
+	while true do
+		self:skip_to_statement()
+		if self.at > #self.text then
+			return closer and self:fail() or list
+		elseif closer and (self:sees_keyword() or self:sees("%)")) == closer then
+			self.at = self.at + #closer
+			return list
+		end
+		local first = self.at
+		self.statement_start = first
+		local statement = self:read_statement(has_header and #list == 0)
+		if closer == "esac" and self:take("%)") then
+			statement.words = {} -- it was a pattern
+		elseif self.at == first then
+			self:fail()
+		end
+		list[#list + 1] = statement
+	end
+end
+
+-- Reports whether a statement only sets variables, among them PYTHONPATH or its form for containers.
+function shell.sets_python_path(statement)
+	local first = statement.words[1]
+	local is_declaration = first and shell.DECLARERS[first.source]
+	local is_found = false
+	for _, word in ipairs(statement.words) do
+		local name = word.source:match('^"?([%a_][%w_]*)%+?=')
+		if not (name or is_declaration) then
+			return false
+		end
+		is_found = is_found or PATH_VARIABLES[name] == true
+	end
+	return is_found
+end
+
+-- Returns the statements of a script. It refuses the job if it cannot read them.
+function shell.parse(text)
+	return new_reader(text, 0):read_list()
+end
+
+return shell
