@@ -100,6 +100,9 @@ var dependencies = []dependency{
 		use: "the rate of reports that a token may send", instead: "nats-server links it anyway"},
 	{module: "gonum.org/v1/gonum", licence: "BSD-3", mb: "0.6",
 		use: "least squares and quantiles of `fit`", instead: "none that does both"},
+	{module: "mvdan.cc/sh/v3", licence: "BSD-3", mb: "0.7",
+		use:     "parses a pod's shell command, to see whether it starts several processes",
+		instead: "regular expressions: they cannot tell what is quoted, or in a loop"},
 	{module: "pgregory.net/rapid", licence: "MPL-2.0", mb: "tests",
 		use: "property tests that shrink and print their seed", instead: "testing/quick: no shrinking"},
 }
