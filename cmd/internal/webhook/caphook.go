@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"crypto/rand"
 	"fmt"
 	"slices"
 
@@ -39,6 +40,16 @@ func (p pod) pythonPath(at int) (path jobspec.Pair, ok bool) {
 	taken := slices.Contains(p.Spec.Volumes, struct{ Name string }{hookVolume}) ||
 		slices.Contains(p.Spec.Containers[at].VolumeMounts, struct{ MountPath string }{hookDir})
 	return path, ok && !taken
+}
+
+// listHookVariables returns what the hook needs beside the quota.
+func listHookVariables(pythonPath jobspec.Pair) []jobspec.Pair {
+	// Pods on their node's network would otherwise take each other for one job.
+	vars := []jobspec.Pair{pythonPath, {Name: jobreport.EnvShare, Value: "pod-" + rand.Text()}}
+	if pythonPath.Value == hookDir {
+		vars = append(vars, jobspec.Pair{Name: jobreport.EnvEmptyPath, Value: "1"})
+	}
+	return vars
 }
 
 func (p pod) mountHook(at int) []operation {

@@ -14,6 +14,7 @@ const (
 	gkeLabel     = "cloud.google.com/gke-accelerator"
 	// gkeSliceLabel holds a MIG profile, like 1g.5gb. The node has gkeLabel too, for the whole card.
 	gkeSliceLabel = "cloud.google.com/gke-gpu-partition-size"
+	azureLabel    = "karpenter.azure.com/sku-gpu-name"
 )
 
 var (
@@ -94,9 +95,11 @@ func readLabel(key, value string) (models []string, isAboutCard bool) {
 	return nil, mentionsCard(key) || mentionsCard(value)
 }
 
-// splitsCard reports whether a node with this label offers parts of its cards as GPUs.
+// splitsCard reports whether a node with this label may offer parts of its cards as GPUs.
 func splitsCard(key, value string) bool {
 	switch {
+	case key == azureLabel: // it is taken from the machine's size, and most sizes with an A10 have only a part of it
+		return strings.EqualFold(value, "A10")
 	case strings.HasSuffix(key, "/mig.config"):
 		return value != "all-disabled"
 	case strings.HasSuffix(key, "/mig.strategy"):

@@ -43,6 +43,9 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings, 
 	if err := p.Spec.Containers[at].checkCommand(q); err != nil {
 		return nil, nil, nil, err
 	}
+	if err := p.Spec.Containers[at].checkOneProcess(); err != nil {
+		return nil, nil, nil, err
+	}
 	spec, err := h.ask(ctx, q)
 	if err != nil {
 		return nil, nil, nil, err
@@ -60,7 +63,8 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings, 
 		warnings = lists.AddNew(warnings, warning)
 	}
 	if q.Hook {
-		spec.Vars, patch = append(spec.Vars, pythonPath), append(patch, p.mountHook(at)...)
+		spec.Vars = append(spec.Vars, listHookVariables(pythonPath)...)
+		patch = append(patch, p.mountHook(at)...)
 	}
 	if slices.ContainsFunc(spec.Vars, func(v jobspec.Pair) bool { return v.Name == jobreport.EnvJob }) {
 		patch = append(patch, p.nameNode(at)...)

@@ -26,6 +26,9 @@ const (
 // MarginAnnotation gives a pod another margin, as --margin does elsewhere.
 const MarginAnnotation = prefix + "margin"
 
+// ParamsAnnotation has the workload's parameters, such as how ESMFold is loaded.
+const ParamsAnnotation = prefix + "params"
+
 // Question is what a pod asks. What it leaves out is zero.
 type Question struct {
 	Workload, GPU, Driver, CardMemory string
