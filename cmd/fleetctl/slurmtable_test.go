@@ -38,6 +38,25 @@ func TestSlurmTable(t *testing.T) {
 	}
 }
 
+func TestSlurmTablesOfOneFolderAreListed(t *testing.T) {
+	folder := t.TempDir()
+	for name, params := range map[string]string{"half": "stem=bfloat16", "full": "stem=float32"} {
+		_, errs, code := fleetctl(t, "slurm", "table", "--server=none", "--gpu=H200", "--from=384", "--to=384",
+			"--param="+params, "--output", filepath.Join(folder, name+".tsv"))
+		if code != exitcode.OK {
+			t.Fatalf("got exit code %d, want 0: %s", code, errs)
+		}
+	}
+	for name, want := range map[string]string{
+		"tables.txt": "full\nhalf\n",
+		"full.tsv":   "\tesmfold\ta float32 language model and no gradients\n",
+	} {
+		if got, _ := os.ReadFile(filepath.Join(folder, name)); !strings.Contains(string(got), want) {
+			t.Errorf("%s: got %.300q, want %q in it", name, got, want)
+		}
+	}
+}
+
 func TestSlurmTableUnderTwoDrivers(t *testing.T) {
 	serveWorld(t, traceDir)
 	file := filepath.Join(t.TempDir(), "esmfold.tsv")

@@ -35,8 +35,10 @@ length, since a shorter input may need more, and one for every --range-step. A j
   /etc/slurm/oomfleet/PARTITION/TYPE/NAME.tsv   for --gres=gpu:TYPE:1 or --gpus=TYPE:1
 
 A table is for one card model, so a partition with several gets only the second
-kind. NAME is yours to choose: write a table for each batch, chunk size or allocator
-setting that people use. On any error the old table stays.
+kind. NAME is yours to choose: write a table for each way of loading the model, batch,
+chunk size or allocator setting that people use. sbatch names up to six other tables in
+the folder for the same workload, and so does a job that dies at its cap. It finds them
+in the file tables.txt, which is written beside them. On any error the old table stays.
 
 The plugin puts --hook-dir on the job's PYTHONPATH. The file there caps any PyTorch. A
 job that does not find it runs uncapped if its PyTorch is older than 2.10, or if the
@@ -48,21 +50,33 @@ No token is passed on: on a secured fleet, jobs bring their own.
 
 The plugin takes --gres, --gpus, --gpus-per-node and --gpus-per-task, and keeps what
 --cpus-per-gpu and --mem-per-gpu would give. It carries the cap into Apptainer and into
-Singularity 3.9 or later, with the token that sbatch finds in its environment. It may add
-commands to a shell script, on the script's own lines: to mount that token, to keep srun
-from asking for a whole GPU, and to put the hook first again after source, module load and
-conda activate.
+Singularity 3.9 or later, with the token that sbatch finds in its environment. To do so it
+mounts --hook-dir there, so choose a path over which users bind nothing of their own.
 
-A job gets a share only if its cap will reach it. It stays unchanged, and sbatch says
+It adds commands to a shell script, on the script's own lines. They mount that token, keep
+srun from asking for a whole GPU, and put the hook first on PYTHONPATH: when the script
+starts, and again after source, module load, conda activate and export PYTHONPATH. The
+path of the user's profile, of a module or of an image stays behind it.
+
+A job gets a share only if the plugin understands it. It stays unchanged, and sbatch says
 what to change, if it
-  - has several GPUs or runs several processes, or comes from srun or salloc;
+  - has several GPUs, or comes from srun or salloc;
+  - is not a script for sh, bash or Python of at most 64 KiB;
+  - gives srun or a container an option that is not in oomfleet_harmless.lua, or has any
+    other variable of Apptainer, Singularity, Pyxis or srun;
+  - takes such options from a variable that neither the script nor sbatch's environment has;
+  - has an option of one of Slurm's own plugins (SPANK), such as --container-image;
+  - gives only some of its containers --cleanenv or --containall;
+  - starts several processes: with &, in a pipeline, or with a count other than 1 for
+    srun, mpirun, torchrun, accelerate, deepspeed, xargs or parallel;
   - counts on a whole GPU (--exclusive, --gpu-bind, srun --gres, $SLURM_JOB_GPUS);
-  - replaces PYTHONPATH, or uses python -I, env -i, srun --export, --env-file, Docker,
-    Pyxis or Nextflow;
+  - replaces PYTHONPATH, or uses python -I, env -i, su, Docker or Nextflow;
   - has other allocator settings than the table.
-The plugin reads the batch script and slurm.conf. It cannot see into files that the script
-calls, defaults changed by scontrol, or a QOS that requires gres/gpu. If the job finds
-another card or other allocator settings than its cap was made for, it says so at once.`
+The plugin reads the batch script, its environment and slurm.conf. It cannot see into files
+that the script calls, variables that a module or profile sets on the node, defaults
+changed by scontrol, or a QOS that requires gres/gpu. A job that finds another card or
+other allocator settings than its cap was made for says so at once. So does a second
+process on the GPU, unless one of the two is in a container with a network of its own.`
 
 // maxTableRows bounds what slurmctld reads for a job.
 const maxTableRows = 10_000
@@ -149,6 +163,9 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 		if err := cli.ReplaceFile(file[0], func(w io.Writer) error { _, err := io.WriteString(w, file[1]); return err }); err != nil {
 			return err
 		}
+	}
+	if err := writeSlurmIndex(filepath.Dir(f.out)); err != nil {
+		return err
 	}
 	a.Warn(append(table.Warnings, cannotReport)...)
 	drivers := slices.Sorted(maps.Keys(table.Drivers))

@@ -108,6 +108,7 @@ func (f webhookFlags) answer(
 		return jobspec.Spec{}, err
 	}
 	f.options.Reporting.MarginSetting = "the pod the annotation " + webhook.MarginAnnotation + ":"
+	f.options.Reporting.ParamsSetting = "the annotation " + webhook.ParamsAnnotation + ":"
 	var answers []api.Recommendation
 	var notes []string
 	for _, model := range models {

@@ -63,16 +63,20 @@ The pod is given those and the certificates of --ca, but must bring its own toke
 
 Allocator settings in env are part of the question. Those in the image or in envFrom
 cannot be seen: repeat them in env. A pod whose command changes them, or drops the
-PYTHONPATH that loads its cap, stays as it is.
+PYTHONPATH that loads its cap, stays as it is. So does one whose command starts several
+processes: with &, in a pipeline, or with a count other than 1 for torchrun, mpirun and
+the like. The file notices others when they run.
 
 The quota is for the card that the pod selects, by nodeSelector or a required affinity:
 with nvidia.com/gpu.product, a cloud's label for the model, or its machine type. If the
-labels do not tell, name the card in oomfleet/gpu. A pod that selects none may land on
-any model in the fleet, or on that of --gpu. For several models it gets the largest
-quota, and needs PYTHONPATH unless the format is hami or mps.
+labels do not tell, name the card in oomfleet/gpu. Azure's label for an A10 does not, since
+it may mean a part of one. A pod that selects none may land on any model in the fleet, or
+on that of --gpu. For several models it gets the largest quota, and needs PYTHONPATH
+unless the format is hami or mps.
 
-The annotation oomfleet/assumes says how the job must load its model, and oomfleet/note
-that its cap was just too low for another job of that size.
+The annotation oomfleet/assumes says how the job must load its model, and which
+oomfleet/params ask for another way. oomfleet/note says that its cap was just too low for
+another job of that size.
 
 The webhook denies no pod. Without an answer its spec stays as it is, and a warning and
 the annotation oomfleet/skipped say why.
