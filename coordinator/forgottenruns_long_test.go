@@ -25,7 +25,13 @@ func TestAnOversizedJobReportLeavesTheFormulaAlone(t *testing.T) {
 		SeqLen:   2000,
 		Batch:    8,
 	}
-	r.send(jobreport.Report{Question: question, Cap: before, Peak: before, Outcome: jobreport.OutOfMemory, Host: "node-7"})
+	r.send(jobreport.Report{
+		Question: question,
+		Cap:      before,
+		Peak:     before,
+		Outcome:  jobreport.OutOfMemory,
+		Host:     "node-7",
+	})
 	for range 3 {
 		r.settle()
 		r.wait(2 * abandonAfter)

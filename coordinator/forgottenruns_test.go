@@ -44,7 +44,8 @@ func (r *rig) wantRunsCovered() {
 		limit := r.toyCap(run.Cell.SeqLen, run.Cell.Batch)
 		formula := r.toyFormula(run.Cell.SeqLen, run.Cell.Batch)
 		if min(limit, formula) < run.tensors {
-			r.t.Fatalf("a run of %s took %s; its cap is %s, and its formula gives %s", run.Cell, run.tensors, limit, formula)
+			r.t.Fatalf("a run of %s took %s; its cap is %s, and its formula gives %s",
+				run.Cell, run.tensors, limit, formula)
 		}
 	}
 }
@@ -173,7 +174,11 @@ func TestLongerSizesWithMoreKernelsLeaveAPinAlone(t *testing.T) {
 
 func TestASmallSweepGetsItsFormulaBeforeALargeOneEnds(t *testing.T) {
 	r := newToyRig(t, sim.Driver)
-	large := r.submitToy(toyMatrix{name: "team-b", axes: "seq_len: 70..99 step 1", search: "checks: 0, strategy: bisect"})
+	large := r.submitToy(toyMatrix{
+		name:   "team-b",
+		axes:   "seq_len: 70..99 step 1",
+		search: "checks: 0, strategy: bisect",
+	})
 	r.submitToy(toyMatrix{name: "team-a", axes: "seq_len: [60, 66]", search: "certify: none"})
 	for range 60 {
 		r.step()

@@ -53,7 +53,11 @@ func playRunHistories(t *testing.T, first, count uint64) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			h := newRunHistory(t, seed)
-			in := &invariants{runList: newRunList(h), draw: rand.New(rand.NewPCG(seed, 11)), terms: map[servedPin]string{}}
+			in := &invariants{
+				runList: newRunList(h),
+				draw:    rand.New(rand.NewPCG(seed, 11)),
+				terms:   map[servedPin]string{},
+			}
 			h.afterStep = in.checkAll
 			h.afterCommand = in.checkCommand
 			h.play(12)
@@ -224,7 +228,9 @@ func (in *invariants) findExcess(run listedRun) proto.Bytes {
 	if record == nil || record.InForce().Settled == nil || record.InForce().Recording() == nil {
 		return 0
 	}
-	at := slices.IndexFunc(in.toy.runs, func(first *toyRun) bool { return first.ID == record.InForce().Recording().Task })
+	at := slices.IndexFunc(in.toy.runs, func(first *toyRun) bool {
+		return first.ID == record.InForce().Recording().Task
+	})
 	return run.weights - in.toy.runs[at].weights
 }
 
@@ -236,7 +242,8 @@ func (in *invariants) listUnsweptBeside(run listedRun) (sizes []facts.Size) {
 		cell.SeqLen = length
 		cell.Batch = batch
 		record := in.recordOf(cell.ID())
-		return record != nil && !record.IsCheck() && (length != run.Cell.SeqLen || batch != run.Cell.Batch)
+		isOwnSize := length == run.Cell.SeqLen && batch == run.Cell.Batch
+		return record != nil && !record.IsCheck() && !isOwnSize
 	}
 	for length := run.Cell.SeqLen - 1; length <= run.Cell.SeqLen+1; length++ {
 		for batch := max(1, run.Cell.Batch-1); batch <= run.Cell.Batch+1; batch++ {
@@ -284,8 +291,10 @@ func (in *invariants) checkParts(a answers, sizes []facts.Size) {
 			own, hasOwn := pieceAt(caps, size)
 			piece, hasPiece := pieceAt(merged, size)
 			isLower := piece.Bytes(size.SeqLen, size.Batch) < own.Bytes(size.SeqLen, size.Batch)
-			if hasOwn && hasPiece && (isLower || lacksDoubt(formulaset.Warnings(piece), formulaset.Warnings(own))) {
-				in.breakf(6, "at %+v, the formula for all drivers is %+v, and that of %s is %+v", size, piece, driver, own)
+			isWrong := isLower || lacksDoubt(formulaset.Warnings(piece), formulaset.Warnings(own))
+			if hasOwn && hasPiece && isWrong {
+				in.breakf(6, "at %+v, the formula for all drivers is %+v, and that of %s is %+v",
+					size, piece, driver, own)
 			}
 		}
 	}
@@ -311,8 +320,10 @@ func (in *invariants) checkPins(a answers, driver string, runs []listedRun) {
 		isAbove := func(size facts.Size, need proto.Bytes) bool {
 			return c.Domain.Contains(size.SeqLen, size.Batch) && need > c.Bytes(size.SeqLen, size.Batch)
 		}
-		isKnownTooLow := slices.ContainsFunc(runs, func(run listedRun) bool { return isAbove(run.size(), run.least()) }) ||
-			slices.ContainsFunc(a.storedNeeds(driver), func(need formulaset.Need) bool { return isAbove(need.Size, need.Bytes) })
+		isHigherRun := func(run listedRun) bool { return isAbove(run.size(), run.least()) }
+		isHigherNeed := func(need formulaset.Need) bool { return isAbove(need.Size, need.Bytes) }
+		isKnownTooLow := slices.ContainsFunc(runs, isHigherRun) ||
+			slices.ContainsFunc(a.storedNeeds(driver), isHigherNeed)
 		lack := pinned.Lack(c)
 		if isKnownTooLow && lack == 0 {
 			in.breakf(9, "revision %d under %s is too low in %v, and does not say so", q.Revision, driver, c.Domain)
@@ -326,7 +337,8 @@ func (in *invariants) checkPins(a answers, driver string, runs []listedRun) {
 			return (err == nil && isAbove(size, today)) || isAbove(size, in.findGrownNeed(a, q.Groups[0], size))
 		}
 		if lack > 0 && !isKnownTooLow && !slices.ContainsFunc(listAllSizes(), needsMore) {
-			in.breakf(9, "revision %d under %s is said to lack %s in %v, and no size needs more", q.Revision, driver, lack, c.Domain)
+			in.breakf(9, "revision %d under %s is said to lack %s in %v, and no size needs more",
+				q.Revision, driver, lack, c.Domain)
 		}
 	}
 }
@@ -374,7 +386,9 @@ func (in *invariants) checkOtherCoordinator(a answers) {
 	in.must(err)
 	other := answers{quota.Adviser{View: view, Agents: a.Agents}, revision.Open(view, nil)}
 	for _, driver := range append([]string{quota.AllDrivers}, historyDrivers...) {
-		if own, others := a.caps(driver), other.caps(driver); !reflect.DeepEqual(own, others) {
+		own := a.caps(driver)
+		others := other.caps(driver)
+		if !reflect.DeepEqual(own, others) {
 			in.breakf(10, "one coordinator serves\n%+v\nand another\n%+v", own, others)
 		}
 	}
@@ -452,7 +466,8 @@ func (in *invariants) checkVouchedGrew(before, after registry.View) {
 	vouchedIn := func(view registry.View, driver string) facts.Vouched {
 		reader := facts.Reader{View: view, Index: &facts.Index{}}
 		group := proto.Group{Workload: proto.Workload{Name: toyWorkload}, GPU: sim.GPU, Driver: driver}
-		return reader.Open(reader.TableOf(proto.OriginSimulated, group), facts.Settings{Kind: proto.QuotaAllocator}).Vouched()
+		table := reader.TableOf(proto.OriginSimulated, group)
+		return reader.Open(table, facts.Settings{Kind: proto.QuotaAllocator}).Vouched()
 	}
 	for _, driver := range historyDrivers {
 		was := vouchedIn(before, driver)
@@ -493,7 +508,9 @@ func (in *invariants) checkFreshFits() {
 		})
 		afterHigher := a.View
 		afterHigher.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{planned.Key: &higher}
-		if one, other := in.fitAgain(a, a.View, planned), in.fitAgain(a, afterHigher, planned); one != other {
+		one := in.fitAgain(a, a.View, planned)
+		other := in.fitAgain(a, afterHigher, planned)
+		if one != other {
 			in.breakf(8, "the same cells give\n%sand after a higher formula\n%s", one, other)
 		}
 	}

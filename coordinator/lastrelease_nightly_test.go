@@ -89,7 +89,11 @@ func listQuestions(job string, lengths, batches []int) (questions []question) {
 		for _, length := range lengths {
 			for _, batch := range batches {
 				query := fmt.Sprintf("?%s&driver=%s&seq_len=%d&batch=%d", job, driver, length, batch)
-				for _, path := range []string{"/v1/quota" + query, "/v1/formula" + query, "/v1/formula" + query + "&revision=1"} {
+				for _, path := range []string{
+					"/v1/quota" + query,
+					"/v1/formula" + query,
+					"/v1/formula" + query + "&revision=1",
+				} {
 					questions = append(questions, question{path, length, batch})
 				}
 			}

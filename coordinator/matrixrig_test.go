@@ -236,53 +236,6 @@ func (r *matrixRig) checkSplit(split proto.Split, c proto.Cell) {
 	}
 }
 
-// findRiseByNewModel names a size in a domain for which a memory model of the new recordings predicts more than the old
-// one did. The piece there may have to go, since no formula may lie below a quota.
-func findRiseByNewModel(before, now quota.Adviser, d proto.Domain, c proto.Cell) string {
-	for c.Batch = d.Batch[0]; c.Batch <= d.Batch[1]; c.Batch++ {
-		for c.SeqLen = d.SeqLen[0]; c.SeqLen <= d.SeqLen[1]; c.SeqLen++ {
-			old, _ := askAbout(before, c) // a refusal has no basis
-			answer, _ := askAbout(now, c)
-			if isRiseByNewModel(old, answer) {
-				return fmt.Sprintf("a new model moves %s from %s to %s", c, old.Survive, answer.Survive)
-			}
-		}
-	}
-	return ""
-}
-
-func (r *matrixRig) isTrueBoundary(boundary proto.Bytes, c proto.Cell) bool {
-	truth, err := sim.TruthOf(r.gpus[0].Config, c)
-	return err == nil && truth.Boundary() == boundary
-}
-
-// isRiseByNewModel reports whether a memory model of more recordings predicts more. The fleet takes the better model,
-// even if no run was made at that size.
-func isRiseByNewModel(old, now quota.Recommendation) bool {
-	if old.Basis != quota.BasisProgram || now.Basis != quota.BasisProgram {
-		return false
-	}
-	isNewModel := old.Evidence[0].Program != now.Evidence[0].Program
-	return isNewModel && now.Survive > old.Survive
-}
-
 func describeQuota(answer quota.Recommendation) string {
 	return fmt.Sprintf("%s (%s from %+v, and %+v)", answer.Quota, answer.Survive, answer.Evidence, answer.Margins)
-}
-
-// findRunThatNeededMore names a new run that failed under the boundary which an earlier state gave for its size.
-func (r *matrixRig) findRunThatNeededMore(before quota.Adviser) string {
-	for key, record := range r.replica.View().Records.All() {
-		if before.View.Records.Get(key) == record {
-			continue
-		}
-		if record.Missed() {
-			return fmt.Sprintf("the check run of %s needed more than %s", record.Cell, record.Check.Cap)
-		}
-		old, err := askAbout(before, record.Cell)
-		if err == nil && record.FailedQuota() >= old.Survive {
-			return fmt.Sprintf("%s needed more than %s", record.Cell, old.Survive)
-		}
-	}
-	return ""
 }

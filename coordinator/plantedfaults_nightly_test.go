@@ -36,7 +36,7 @@ var plantedFaults = []struct {
 	},
 	{
 		5, "a hole takes the sizes between runs", "internal/advice/facts/holes.go",
-		"return formulaset.Sizes{around}.Without(j.listFittingBeside(misfit.Size)...)", "return formulaset.Sizes{around}",
+		".Without(j.listFittingBeside(misfit.Size)...)", "",
 	},
 	{
 		6, "a formula for all drivers is that of one", "internal/advice/lift/merge.go",

@@ -138,10 +138,12 @@ func compareAnswer(before, after quota.Adviser, r *registry.Record) AmountChange
 	q.ExactParams = true
 	change := AmountChange{Origin: r.Key.Origin, Cell: cell}
 	if answer, err := before.Recommend(q); err == nil {
-		change.CapBefore, change.ReserveBefore = answer.AllocatorCap, answer.Reserve
+		change.CapBefore = answer.AllocatorCap
+		change.ReserveBefore = answer.Reserve
 	}
 	if answer, err := after.Recommend(q); err == nil {
-		change.CapAfter, change.ReserveAfter = answer.AllocatorCap, answer.Reserve
+		change.CapAfter = answer.AllocatorCap
+		change.ReserveAfter = answer.Reserve
 	}
 	return change
 }

@@ -156,7 +156,12 @@ var reasonCases = map[warning.Code]struct {
 	}},
 	warning.AtMost: {InQuota, func(c *reasonCase) {
 		c.toy.spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Trace = nil }
-		c.sweepToy(toyMatrix{name: "usual", axes: usualMatrix.axes, search: "strategy: bisect", more: "quota: {min: 2GiB}"})
+		c.sweepToy(toyMatrix{
+			name:   "usual",
+			axes:   usualMatrix.axes,
+			search: "strategy: bisect",
+			more:   "quota: {min: 2GiB}",
+		})
 		c.query.Set("seq_len", "60")
 	}},
 	warning.BandsUnknown: {InQuota, func(c *reasonCase) {

@@ -65,7 +65,8 @@ func (t *revisionTerm) store(ctx context.Context, view registry.View, auditDue b
 	return nil
 }
 
-// findExceeded returns the groups whose fit is too low, among those of the jobs that have had a run since the last look.
+// findExceeded returns the groups whose fit is too low, among those of the jobs that have had a run since the last
+// look.
 func (t *revisionTerm) findExceeded(view registry.View) map[registry.GroupKey]bool {
 	hasRun := map[[3]string]bool{}
 	for before, rec := range view.Records.Since(t.records) {

@@ -59,7 +59,9 @@ func (l *runList) update() {
 	for ; l.seen < len(l.toy.runs); l.seen++ {
 		run := listedRun{toyRun: l.toy.runs[l.seen], number: l.seen}
 		record := l.recordOf(run.CellID)
-		if record == nil || !slices.ContainsFunc(record.Runs, func(stored registry.Run) bool { return stored.Task == run.ID }) {
+		if record == nil || !slices.ContainsFunc(record.Runs, func(stored registry.Run) bool {
+			return stored.Task == run.ID
+		}) {
 			continue // it came too late
 		}
 		if record.IsCheck() {
@@ -102,10 +104,13 @@ func (l *runList) retireAfterAgain() {
 		}
 		delete(l.startedAnew, cell)
 		isNew := func(run listedRun) bool { return run.CellID == cell && run.number >= first }
-		hasNewResult := record != nil && record.InForce() == record && record.State() != proto.CellFailed &&
-			record.State() != proto.CellCancelled &&
+		isInForce := record != nil && record.InForce() == record
+		hasResult := isInForce && record.State() != proto.CellFailed && record.State() != proto.CellCancelled
+		hasNewResult := hasResult &&
 			!slices.ContainsFunc(record.Runs, func(stored registry.Run) bool {
-				return !slices.ContainsFunc(l.counted, func(run listedRun) bool { return isNew(run) && run.ID == stored.Task })
+				return !slices.ContainsFunc(l.counted, func(run listedRun) bool {
+					return isNew(run) && run.ID == stored.Task
+				})
 			})
 		if hasNewResult {
 			l.retire(func(run listedRun) bool { return run.CellID == cell && !isNew(run) })
@@ -131,7 +136,9 @@ func (l *runList) retireAfterFall(runs []listedRun) {
 	}
 	earlier := peaks[:first]
 	if slices.Max(peaks[first:]) < slices.Min(earlier)-(slices.Max(earlier)-slices.Min(earlier)) {
-		l.retire(func(run listedRun) bool { return run.CellID == runs[0].CellID && run.number < recordings[first].number })
+		l.retire(func(run listedRun) bool {
+			return run.CellID == runs[0].CellID && run.number < recordings[first].number
+		})
 	}
 }
 

@@ -175,7 +175,8 @@ type toyMatrix struct {
 
 func (r *rig) submitToy(m toyMatrix) proto.MatrixID {
 	r.t.Helper()
-	const form = "apiVersion: oomfleet/v1\nname: %s\nworkload: {name: %q}\nsearch: {%s}\naxes: {%s, driver: installed}\n%s"
+	const form = "apiVersion: oomfleet/v1\nname: %s\nworkload: {name: %q}\n" +
+		"search: {%s}\naxes: {%s, driver: installed}\n%s"
 	reply, err := r.c.Submit(r.t.Context(), SubmitRequest{
 		Source:    fmt.Sprintf(form, m.name, toyWorkload, m.search, m.axes, m.more),
 		Origin:    proto.OriginSimulated,

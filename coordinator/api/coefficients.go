@@ -149,8 +149,8 @@ func (d *adviser) collectFormulas(ctx context.Context, q *coefficientsRequest) (
 }
 
 // withETag tags an answer by its content without its position, so all coordinators give the same tag. Of the warnings,
-// it counts only the codes of those that make it untrusted, and which GPUs are not covered. So a tool that polls hears of
-// each once.
+// it counts only the codes of those that make it untrusted, and which GPUs are not covered. So a tool that polls hears
+// of each once.
 func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, error) {
 	tagged := CoefficientList{
 		Coefficients:   slices.Clone(list.Coefficients),

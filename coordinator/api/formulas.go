@@ -51,8 +51,9 @@ func (d *adviser) awaitFormulas(ctx context.Context, q *coefficientsRequest) (fo
 		view, at := d.look()
 		found, err := d.findFormulas(ctx, view, q)
 		found.Position = at
-		if err != nil || !slices.ContainsFunc(found.jobs, func(job jobFormula) bool { return job.Due }) ||
-			d.Registry.LeaderID() == "" || !registry.AllApplyVersion6(view.Members) {
+		isDue := slices.ContainsFunc(found.jobs, func(job jobFormula) bool { return job.Due })
+		canBeStored := d.Registry.LeaderID() != "" && registry.AllApplyVersion6(view.Members)
+		if err != nil || !isDue || !canBeStored {
 			return found, err
 		}
 		select {

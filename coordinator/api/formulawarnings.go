@@ -99,7 +99,13 @@ func findTooLow(a revision.Answer, items []proto.Coefficients, lacks []proto.Byt
 			if c.Target != target || lacks[i] <= worst.Bytes {
 				continue
 			}
-			worst = TooLow{Group: c.Group, Target: target, Revision: c.Revision, Bytes: lacks[i], Take: a.Newest[0].Revision}
+			worst = TooLow{
+				Group:    c.Group,
+				Target:   target,
+				Revision: c.Revision,
+				Bytes:    lacks[i],
+				Take:     a.Newest[0].Revision,
+			}
 			worst.Message = wording.TooLow(nameFormula(c, target), c.Revision, worst.Bytes, worst.Take).Message
 		}
 		if worst.Bytes > 0 {
@@ -109,8 +115,8 @@ func findTooLow(a revision.Answer, items []proto.Coefficients, lacks []proto.Byt
 	return low
 }
 
-// describeUnchecked returns a note for each group with a piece whose verdict is not passed. Clients of all releases pass
-// an answer's notes on as warnings, whereas a caller can overlook a piece's verdict.
+// describeUnchecked returns a note for each group with a piece whose verdict is not passed. Clients of all releases
+// pass an answer's notes on as warnings, whereas a caller can overlook a piece's verdict.
 func describeUnchecked(pieces formulaset.Set) (notes []string) {
 	isUnchecked := func(c proto.Coefficients) bool { return c.IsLimit() && !formulaset.IsChecked(c) }
 	for _, set := range formulaset.Split(lists.Keep(pieces, isUnchecked)) {
@@ -120,7 +126,8 @@ func describeUnchecked(pieces formulaset.Set) (notes []string) {
 		}
 		sizes := listChoices(set, func(c proto.Coefficients) string { return wording.Sizes(c.Domain) })
 		why := set.Warnings().Only(warning.Draft, warning.Missed, warning.Untested, warning.StandIn).Messages()
-		notes = append(notes, fmt.Sprintf("%s %s for %s: %s", nameFormula(set[0], "formula"), state, sizes, cmp.Or(why...)))
+		notes = append(notes,
+			fmt.Sprintf("%s %s for %s: %s", nameFormula(set[0], "formula"), state, sizes, cmp.Or(why...)))
 	}
 	return notes
 }

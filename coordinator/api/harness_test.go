@@ -307,7 +307,9 @@ func (c *cluster) record(origin proto.Origin, cell proto.Cell, digest proto.Dige
 }
 
 // recordTensors is record for a cell whose boundary will lie far below its reserved peak.
-func (c *cluster) recordTensors(origin proto.Origin, cell proto.Cell, digest proto.Digest, tensors proto.Bytes) proto.Task {
+func (c *cluster) recordTensors(
+	origin proto.Origin, cell proto.Cell, digest proto.Digest, tensors proto.Bytes,
+) proto.Task {
 	c.Helper()
 	key := registry.Key{Origin: origin, Cell: cell.ID()}
 	view := c.machine.View()

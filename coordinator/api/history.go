@@ -174,7 +174,8 @@ func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {
 		why = "imported"
 	}
 	return CoefficientRevision{Why: cmp.Or(set.Why, why), Origin: set.Key.Origin, QuotaKind: set.Key.QuotaKind, Group: set.Models[0].Group, Revision: set.Revision, Newest: newest, Retracted: set.Retracted > 0,
-		Index: set.Index, Fitted: set.Fitted, Evidence: append([]proto.TaskID{}, set.Evidence...), Coefficients: lists.Map(set.Items(), formulaset.WithoutNeeds)}
+		Index: set.Index, Fitted: set.Fitted, Evidence: append([]proto.TaskID{},
+			set.Evidence...), Coefficients: lists.Map(set.Items(), formulaset.WithoutNeeds)}
 }
 
 // of lists the settled cells that the query selects, by cell.

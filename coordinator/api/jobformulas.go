@@ -44,7 +44,8 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 		f.warnings = f.warnings.With(job.Versions)
 		if !q.isPinned() && len(job.Set) > 0 { // a note on a pin is taken for a warning
 			group := job.like.Group
-			f.warnings = f.warnings.With(today.DescribeStopped(job.like.Origin, group.GPU, job.listDrivers(), group.Workload.Name))
+			f.warnings = f.warnings.With(today.DescribeStopped(job.like.Origin, group.GPU, job.listDrivers(),
+				group.Workload.Name))
 		}
 	}
 	f.prepareGaps(book)

@@ -62,7 +62,8 @@ func (l *lowPins) note(token string, list CoefficientList, moving bool, now time
 	for _, c := range list.Coefficients {
 		reader := pinReader{token, c.Target, registry.AllVersionsKey(c, true)}
 		if tooLow := warning.FromReasons(c.Reasons).Only(warning.TooLow); len(tooLow) > 0 {
-			l.pins[reader], found[reader] = lowPin{low[tooLow[0].Message], now}, true
+			l.pins[reader] = lowPin{low[tooLow[0].Message], now}
+			found[reader] = true
 		} else if moving && !found[reader] {
 			delete(l.pins, reader)
 		}

@@ -17,7 +17,10 @@ func TestLowPinsNameTheirTokensUntilTheyMoveOn(t *testing.T) {
 	pins, now := lowPins{reads: metric.Counter("reads", "")}, time.Now()
 	good := CoefficientList{Coefficients: []proto.Coefficients{{Target: proto.TargetReserve}}}
 	piece := formulaset.Warn(good.Coefficients[0], warning.New(warning.TooLow, "take 2"))
-	low := CoefficientList{Coefficients: []proto.Coefficients{piece}, TooLow: []TooLow{{Bytes: proto.MiB, Message: "take 2"}}}
+	low := CoefficientList{
+		Coefficients: []proto.Coefficients{piece},
+		TooLow:       []TooLow{{Bytes: proto.MiB, Message: "take 2"}},
+	}
 	pins.note("slurm", low, true, now)
 	pins.note("slurm", good, false, now)
 	pins.note("other", good, true, now)

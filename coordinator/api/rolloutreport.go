@@ -128,7 +128,12 @@ func askFleet(a quota.Adviser, side *diff.Side) {
 		if err != nil { // the job does not fit the card, or the card is not known
 			answer, err = a.Recommend(question(c))
 		}
-		return diff.Size{Cap: answer.AllocatorCap, Reserve: answer.Reserve, Card: answer.CardTotal, JobsPerCard: replicas.Replicas}, err == nil
+		return diff.Size{
+			Cap:         answer.AllocatorCap,
+			Reserve:     answer.Reserve,
+			Card:        answer.CardTotal,
+			JobsPerCard: replicas.Replicas,
+		}, err == nil
 	}
 	side.Longest = func(c proto.CellReport) int {
 		if largest, err := a.FindLargest(question(c), 0); err == nil && largest.LimitedBy != "domain" {

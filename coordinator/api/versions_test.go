@@ -362,7 +362,8 @@ func TestAHostIsNamedAtTheSizesThatItsVersionLacks(t *testing.T) {
 		if short.Bytes(shortest, 1) < narrow.need(shortest) || len(list.NotCovered) > 0 {
 			t.Errorf("driver %s has %v, and warns: %v", driver, short.Terms, list.NotCovered)
 		}
-		if _, list := f.reserve(url.Values{"driver": {driver}, "seq_len": {fmt.Sprint(longest)}}); !namesOnlyNode1(list.NotCovered) {
+		_, list = f.reserve(url.Values{"driver": {driver}, "seq_len": {fmt.Sprint(longest)}})
+		if !namesOnlyNode1(list.NotCovered) {
 			t.Errorf("at a size that only the old version has, driver %s warns: %v", driver, list.NotCovered)
 		}
 	}

@@ -163,8 +163,8 @@ func (c *cohort) isFitted(rec *registry.Record) bool {
 	return c.inWork == 0 || len(rec.Sweeps) == 0 || slices.ContainsFunc(rec.Sweeps, isFinished)
 }
 
-// isAwaitingCells reports whether a fit should wait for the sweeps that are still in work. It does if the finished sweeps
-// have nothing new, and if it would lose recordings that the committed formulas rest on.
+// isAwaitingCells reports whether a fit should wait for the sweeps that are still in work. It does if the finished
+// sweeps have nothing new, and if it would lose recordings that the committed formulas rest on.
 func (g *group) isAwaitingCells() bool {
 	if g.cohort.inWork == 0 || g.committed == nil {
 		return false
@@ -250,10 +250,7 @@ func (c *cohort) sortIntoGroups() {
 	byVersions := map[[2]string]*group{}
 	var others []*registry.Record
 	for _, rec := range c.settled {
-		if rec.IsKept() { // its matrix was removed, so it only lends its recording
-			continue
-		}
-		if !c.isFitted(rec) {
+		if rec.IsKept() || !c.isFitted(rec) { // the cell of a removed matrix only lends its recording
 			continue
 		}
 		if rec.IsCheck() || rec.Recording() == nil && !HasBoundary(rec) {
@@ -273,6 +270,11 @@ func (c *cohort) sortIntoGroups() {
 		}
 		byVersions[versions].fit.Records = append(byVersions[versions].fit.Records, rec)
 	}
+	c.addOthers(others)
+}
+
+// addOthers gives each group the check runs and the failed cells with its versions.
+func (c *cohort) addOthers(others []*registry.Record) {
 	for _, rec := range others {
 		of := rec.Group() // without versions if no run got far enough to tell them
 		for _, g := range c.groups {

@@ -32,8 +32,9 @@ func TestSizesBeyondTheReachOfCheckRunsNeedTheirOwn(t *testing.T) {
 		more             grid
 		lengths, batches proto.Range // of the new sizes
 	}{
-		"much longer":    {grid{lengths: []int{400}, batches: []int{2, 4}}, proto.Range{300, 400}, proto.Range{2, 4}},
-		"larger batches": {grid{lengths: []int{64, 192}, batches: []int{32}}, proto.Range{64, 192}, proto.Range{16, 32}},
+		"much longer": {grid{lengths: []int{400}, batches: []int{2, 4}}, proto.Range{300, 400}, proto.Range{2, 4}},
+		"larger batches": {grid{lengths: []int{64, 192}, batches: []int{32}}, proto.Range{64, 192},
+			proto.Range{16, 32}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := sweptFleet(t, steady)

@@ -48,7 +48,8 @@ func (pr *Predictor) fitLimits(
 
 // serveMeanwhile commits some check runs, together with what is served until the fit has finished.
 func (pr *Predictor) serveMeanwhile(
-	ctx context.Context, f *fitting.Fit, checks []registry.AddCheck, commit func([]proto.Coefficients, []registry.AddCheck) error,
+	ctx context.Context, f *fitting.Fit, checks []registry.AddCheck,
+	commit func([]proto.Coefficients, []registry.AddCheck) error,
 ) error {
 	served := pr.Registry.View().Coefficients[f.Key]
 	if !served.IsFinished() {

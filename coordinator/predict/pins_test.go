@@ -17,8 +17,8 @@ func fleetWithPin(t *testing.T, j job) (*simFleet, proto.Coefficients) {
 	return f, f.sweep("first", checks(0), 64, 96, 128, 192)[0]
 }
 
-// readDuringChecks sweeps more lengths, and stops when their first check runs have been planned. It returns what a pin gets
-// then, for its driver and for all drivers.
+// readDuringChecks sweeps more lengths, and stops when their first check runs have been planned. It returns what a pin
+// gets then, for its driver and for all drivers.
 func (f *simFleet) readDuringChecks(pinned proto.Coefficients, more ...int) []revision.Answer {
 	t := f.t
 	t.Helper()

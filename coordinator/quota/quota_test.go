@@ -157,7 +157,8 @@ func TestLadder(t *testing.T) {
 	_, err = a.Recommend(question(500, 1))
 	wantRefusal(t, err, quota.OutsideDomain, "length 500 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); measured so far, none at least as large: L384 B1, L256 B2; its memory model covers ")
 	far, err := a.Recommend(question(500, 1, func(q *quota.Question) { q.Extrapolate = true }))
-	if err != nil || !far.Extrapolated || far.Risk != nil || !far.WarningList().Has(warning.Extrapolated) {
+	isMarked := far.Extrapolated && far.WarningList().Has(warning.Extrapolated)
+	if err != nil || !isMarked || far.Risk != nil {
 		t.Errorf("%+v, %v", far, err)
 	}
 	// A certified cell outside the fit's domain answers for itself and below.

@@ -46,7 +46,9 @@ func (r *Record) ExcessOf(run CountedRun) proto.Bytes {
 
 // wasTestedBy reports whether a run is one of the measurement's own test runs, which its result allows for.
 func (r *Record) wasTestedBy(run CountedRun) bool {
-	return slices.ContainsFunc(r.Runs, func(own Run) bool { return own.Task == run.Task && own.Kind == proto.TaskProbe })
+	return slices.ContainsFunc(r.Runs, func(own Run) bool {
+		return own.Task == run.Task && own.Kind == proto.TaskProbe
+	})
 }
 
 // basePeaks returns the peaks that the cell's result comes from, as far as they are known.

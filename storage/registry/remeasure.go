@@ -120,7 +120,8 @@ func (m *Machine) outlivesRerunLocked(old, rerun *Record) bool {
 	return hasAnswer && !old.Wrong && m.failedWithinLocked(rerun, need)
 }
 
-// failedWithinLocked reports whether a cell has failed without filling its card or showing that it needs more than this.
+// failedWithinLocked reports whether a cell has failed without filling its card or showing that it needs more than
+// this.
 func (m *Machine) failedWithinLocked(r *Record, need proto.Bytes) bool {
 	return r.State() == proto.CellFailed && m.filledCardLocked(r) == nil && r.statedNeed(nil) <= need
 }

@@ -33,7 +33,9 @@ func WriteFormulas(w io.Writer, sets []formulaset.Set, writePeaks func(io.Writer
 			WriteNote(w, "  ", OneLine("assumes "+loading.Description+":"))
 			fmt.Fprintln(w, "    "+OneLine(loading.Python))
 		}
-		b.Warnings = slices.DeleteFunc(b.Warnings, func(warning string) bool { return slices.Contains(explained, warning) })
+		b.Warnings = slices.DeleteFunc(b.Warnings, func(warning string) bool {
+			return slices.Contains(explained, warning)
+		})
 		explained = append(explained, b.Warnings...)
 		if len(b.Rows) > 0 {
 			writeBreakdown(w, b)

@@ -31,11 +31,14 @@ func helpTopics() (topics []*cobra.Command) {
 
 // describeReasons lists the codes of reasons, under their levels.
 func describeReasons() (text string) {
-	for _, level := range lists.Group(warning.Definitions(), func(d warning.Definition) proto.ReasonLevel { return d.Level }) {
+	for _, level := range lists.Group(warning.Definitions(), func(d warning.Definition) proto.ReasonLevel {
+		return d.Level
+	}) {
 		text += fmt.Sprintf("\n  %s\n", level[0].Level)
 		for _, d := range level {
 			meaning := strings.TrimSpace(Wrap(d.Meaning, 66))
-			text += fmt.Sprintf("    %-18s%s\n", d.Code, strings.ReplaceAll(meaning, "\n", "\n"+strings.Repeat(" ", 22)))
+			text += fmt.Sprintf("    %-18s%s\n",
+				d.Code, strings.ReplaceAll(meaning, "\n", "\n"+strings.Repeat(" ", 22)))
 		}
 	}
 	return text

@@ -166,7 +166,9 @@ func (n *Need) Evidence() sizing.Evidence {
 func (n *Need) recommendOn(card cards.Card) answer.Recommendation {
 	r, e := answer.ForRecorded(n.recorded), recording.OnCard(n.Evidence(), card).AtNeed()
 	size := sizing.Size(e, card)
-	r.Needs, r.Quota, r.Boundary = answer.Needs{Reserve: size.Reserve, AllocatorCap: size.Cap}, size.Quota, e.Boundary
+	r.Needs = answer.Needs{Reserve: size.Reserve, AllocatorCap: size.Cap}
+	r.Quota = size.Quota
+	r.Boundary = e.Boundary
 	r.Margins, r.Margin, r.MarginWhy = size.Margins, size.Margins.Total(), size.Margins.String()
 	r.Origin = n.Run.Meta.Origin
 	return r.WithBothNames()

@@ -46,7 +46,8 @@ func (m *Measurement) reserveOn(card cards.Card) (reserve proto.Bytes, known boo
 					sum += max(n.AllocatorCap, cached) + marginFor(&n) + max(0, n.Reserve-n.AllocatorCap)
 				}
 			}
-			reserve, known = max(reserve, sum), known && starting.Reserve > 0
+			reserve = max(reserve, sum)
+			known = known && starting.Reserve > 0
 		}
 	}
 	return reserve, known

@@ -136,7 +136,9 @@ func (a *Answer) markDryRun(d recording.DryRun) {
 	if a.Virtual, a.Guessed, a.SafeGuesses = d.Virtual, d.Guessed, d.SafeGuesses; !d.IsEstimate() {
 		return
 	}
-	a.Estimate, a.AllocatorCap, a.Margins = a.Reserve, 0, nil
+	a.Estimate = a.Reserve
+	a.AllocatorCap = 0
+	a.Margins = nil
 	for i := range a.Predicted {
 		p := &a.Predicted[i]
 		p.AllocatorCap, p.Margins, p.WithSetting.AllocatorCap, p.WithSetting.Margins = 0, nil, 0, nil

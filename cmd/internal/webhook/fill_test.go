@@ -16,9 +16,14 @@ import (
 // quarterCard answers with 1000 MiB of a card of 4000.
 func quarterCard(_ context.Context, q Question) (jobspec.Spec, error) {
 	var r quota.Recommendation
-	r.QuotaKind, r.Quota, r.Reserve, r.CardTotal, r.GPU = proto.QuotaAllocator, 500*proto.MiB, 1000*proto.MiB, 4000*proto.MiB, "card"
+	r.QuotaKind = proto.QuotaAllocator
+	r.Quota = 500 * proto.MiB
+	r.Reserve = 1000 * proto.MiB
+	r.CardTotal = 4000 * proto.MiB
+	r.GPU = "card"
 	if jobspec.LimitsProcess(q.Format) {
-		r.QuotaKind, r.Quota = proto.QuotaProcess, r.Reserve
+		r.QuotaKind = proto.QuotaProcess
+		r.Quota = r.Reserve
 	}
 	return jobspec.Enforce(r, jobspec.Options{Format: q.Format, Torch: q.Torch}, q.Hook)
 }

@@ -28,7 +28,11 @@ func (f *Fit) PlanChecks() (checks []registry.AddCheck) {
 	for _, pick := range checkruns.NextRound(g) {
 		if quota, err := f.answers.QuotaForCheck(pick.Size); err == nil {
 			check := proto.Check{Sweep: f.Sweep.ID, Round: round, Why: pick.Why, Cap: quota}
-			checks = append(checks, registry.AddCheck{Cell: f.cellAt(pick.Size), Check: check, Strategy: f.chooseStrategy()})
+			checks = append(checks, registry.AddCheck{
+				Cell:     f.cellAt(pick.Size),
+				Check:    check,
+				Strategy: f.chooseStrategy(),
+			})
 		}
 	}
 	return checks
@@ -60,8 +64,8 @@ func (f *Fit) describeChecks() checkruns.Group {
 	return g
 }
 
-// findSponsoredSizes returns those up to the largest cells of the sweep that pays for the check runs. It does not pay for
-// a later sweep that wanted none.
+// findSponsoredSizes returns those up to the largest cells of the sweep that pays for the check runs. It does not pay
+// for a later sweep that wanted none.
 func (f *Fit) findSponsoredSizes() proto.Domain {
 	sizes := proto.Domain{SeqLen: proto.Range{1, 0}, Batch: proto.Range{1, 0}}
 	for _, rec := range f.Records {
@@ -75,7 +79,9 @@ func (f *Fit) findSponsoredSizes() proto.Domain {
 
 // chooseStrategy returns StrategyPredict if the job's recordings can be replayed.
 func (f *Fit) chooseStrategy() proto.Strategy {
-	isPredicted := func(rec *registry.Record) bool { return rec.Prediction != nil && rec.Prediction.Boundary.Boundary > 0 }
+	isPredicted := func(rec *registry.Record) bool {
+		return rec.Prediction != nil && rec.Prediction.Boundary.Boundary > 0
+	}
 	if slices.ContainsFunc(f.Records, isPredicted) {
 		return proto.StrategyPredict
 	}
@@ -93,7 +99,9 @@ func (f *Fit) cellAt(size facts.Size) proto.Cell {
 
 // fitsCard reports whether the draft covers a size, and gives it no more than the card has.
 func (f *Fit) fitsCard(size facts.Size) bool {
-	formulas := lists.Keep(f.draft(), func(c envelope.Formula) bool { return c.Domain.Contains(size.SeqLen, size.Batch) })
+	formulas := lists.Keep(f.draft(), func(c envelope.Formula) bool {
+		return c.Domain.Contains(size.SeqLen, size.Batch)
+	})
 	exceeds := func(c envelope.Formula) bool {
 		return f.group.Card > 0 && c.Bytes(size.SeqLen, size.Batch) > f.group.Card
 	}

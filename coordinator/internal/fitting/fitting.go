@@ -82,9 +82,12 @@ func (f *Fit) listSwept() []*registry.Record {
 	return wanted
 }
 
-// listEdgesOfExcess returns the corners of the sizes that high runs raise. Quotas jump there, so a sample must have them.
+// listEdgesOfExcess returns the corners of the sizes that high runs raise. Quotas jump there, so a sample must have
+// them.
 func (f *Fit) listEdgesOfExcess() (corners []envelope.Size) {
-	span := formulaset.Sizes(lists.Map(f.group.Swept, func(at envelope.Size) proto.Domain { return facts.Size(at).Domain() }))
+	span := formulaset.Sizes(lists.Map(f.group.Swept, func(at envelope.Size) proto.Domain {
+		return facts.Size(at).Domain()
+	}))
 	if len(span) == 0 {
 		return nil
 	}
@@ -102,8 +105,8 @@ func (f *Fit) listEdgesOfExcess() (corners []envelope.Size) {
 	return corners
 }
 
-// listOthers returns the other sizes that every sample must have: those with a cell of the group, or with a run under any
-// settings.
+// listOthers returns the other sizes that every sample must have: those with a cell of the group, or with a run under
+// any settings.
 func (f *Fit) listOthers() (others []envelope.Size) {
 	isListed := map[envelope.Size]bool{}
 	for _, at := range f.group.Swept {
@@ -160,7 +163,12 @@ func (f *Fit) describe(formulas []envelope.Formula) (items []proto.Coefficients,
 
 // describeModel stores a verdict for the clients and coordinators of older releases, and for pins.
 func (f *Fit) describeModel(formula envelope.Formula) proto.LimitModel {
-	model := proto.LimitModel{Margins: formula.Margins, Inputs: f.Inputs, MissShare: formula.MissShare, Draft: formula.Draft}
+	model := proto.LimitModel{
+		Margins:   formula.Margins,
+		Inputs:    f.Inputs,
+		MissShare: formula.MissShare,
+		Draft:     formula.Draft,
+	}
 	job := f.answers.Job.Job.Job
 	doubts := models.ListDoubts(job, job.Vouched(), f.answers.Models.Checks(), formula.Domain)
 	if formula.Draft {

@@ -16,8 +16,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Refreshed returns a group's finished formulas with the needs that a quick survey finds today. Their terms stay, and so
-// does their revision. Package lift raises those that are too low, until the next fit has finished.
+// Refreshed returns a group's finished formulas with the needs that a quick survey finds today. Their terms stay, and
+// so does their revision. Package lift raises those that are too low, until the next fit has finished.
 func (f *Fit) Refreshed(served *registry.CoefficientSet) ([]proto.Coefficients, error) {
 	stored := formulaset.Set(served.Models).ReadSurvey().Needs
 	// Around a run that the formulas do not include yet, package lift adds its excess to the stored needs itself.

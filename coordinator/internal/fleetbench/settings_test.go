@@ -15,7 +15,8 @@ import (
 
 var (
 	settingsSeed  = flag.Uint64("seed", 1, "the seed of the random allocator settings")
-	givenSettings = flag.String("settings", "", "allocator settings to use instead of random ones, joined by semicolons")
+	givenSettings = flag.String("settings", "",
+		"allocator settings to use instead of random ones, joined by semicolons")
 )
 
 const (

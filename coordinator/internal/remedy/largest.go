@@ -21,7 +21,9 @@ func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.La
 	if out, err = largest.Find(a.Source, q, largest.AxisOf(q), limit); !q.Advise || err != nil && !answer.IsRefusal(err, answer.NothingFits) {
 		return out, err
 	}
-	j, asked, advice := answer.Job{Question: a.Source.WithOrigin(q)}, out.At.Asked, &out.At.Advice
+	j := answer.Job{Question: a.Source.WithOrigin(q)}
+	asked := out.At.Asked
+	advice := &out.At.Advice
 	if err != nil {
 		asked = answer.Asked{Subject: q.Subject, Origin: j.Origin}
 	}

@@ -48,7 +48,8 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 		alt = withAmounts(alt, r)
 		alt.Needs = answer.Needs{Reserve: r.Reserve + more.Reserve, AllocatorCap: r.AllocatorCap + more.AllocatorCap}
 		alt.Boundary += cmp.Or(more.AllocatorCap, more.Reserve)
-		alt.Estimated, alt.TooLarge = true, r.CardTotal > 0 && alt.Reserve > r.CardTotal
+		alt.Estimated = true
+		alt.TooLarge = r.CardTotal > 0 && alt.Reserve > r.CardTotal
 		out = append(out, alt)
 	}
 	return out
@@ -59,13 +60,17 @@ func (a Finder) compareLoadings(j answer.Job, r answer.Recommendation) (out []an
 func (a Finder) diffLoading(j answer.Job, r answer.Recommendation, c change) (more answer.Needs, ok bool) {
 	own, errOwn := a.recommendLongest(j)
 	if other, err := a.recommendLongest(apply(j, c)); errOwn == nil && err == nil {
-		return answer.Needs{Reserve: other.Reserve - own.Reserve, AllocatorCap: other.AllocatorCap - own.AllocatorCap}, true
+		return answer.Needs{
+			Reserve:      other.Reserve - own.Reserve,
+			AllocatorCap: other.AllocatorCap - own.AllocatorCap,
+		}, true
 	}
 	if r.Reserve == 0 || r.AllocatorCap == 0 {
 		return answer.Needs{}, false
 	}
 	j.SeqLen, j.Subject = r.SeqLen, r.Subject
-	before, after := a.Source.EstimateBoundary(j.Question), a.Source.EstimateBoundary(apply(j, c).Question)
+	before := a.Source.EstimateBoundary(j.Question)
+	after := a.Source.EstimateBoundary(apply(j, c).Question)
 	if before == 0 || after == 0 {
 		return answer.Needs{}, false
 	}

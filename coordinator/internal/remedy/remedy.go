@@ -127,7 +127,9 @@ func newRemedy(j answer.Job, changes []change, r answer.Recommendation) answer.A
 }
 
 func withAmounts(alt answer.Alternative, r answer.Recommendation) answer.Alternative {
-	alt.Needs, alt.Boundary, alt.TooLarge = r.Needs, r.Boundary, r.OverCard()
+	alt.Needs = r.Needs
+	alt.Boundary = r.Boundary
+	alt.TooLarge = r.OverCard()
 	if r.Margins != nil {
 		alt.Margins = &r.Margins
 	}

@@ -38,7 +38,8 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	key := registry.AllDriversKey(a.Set[0])
 	stored, due := b.number(key, q.OnlyTorch, a.Set)
 	if q.All && (registry.AllApplyVersion6(b.View.Members) || b.hasStored(key)) {
-		a.Set, a.Due = stored, due
+		a.Set = stored
+		a.Due = due
 	} else if stored[0].Revision > 0 {
 		a.Set = stored
 	} else {
@@ -76,7 +77,8 @@ func (b Book) mergeStored(fits []*registry.CoefficientSet, drivers []string) Ans
 // label returns the caps and reserves of a merged formula, with its drivers and the sum of their revisions.
 func label(merged formulaset.Set, sets []formulaset.Set, drivers []string) formulaset.Set {
 	merged = lists.Keep(merged, proto.Coefficients.IsLimit)
-	g, sum := merged[0].Group, 0
+	g := merged[0].Group
+	sum := 0
 	for _, set := range sets {
 		if other := set[0].Group; slices.Contains(drivers, other.Driver) {
 			sum += set[0].Revision
@@ -90,7 +92,8 @@ func label(merged formulaset.Set, sets []formulaset.Set, drivers []string) formu
 	}
 	g.Driver = strings.Join(drivers, ",")
 	for i := range merged {
-		merged[i].Group, merged[i].Revision = g, sum
+		merged[i].Group = g
+		merged[i].Revision = sum
 	}
 	return merged
 }

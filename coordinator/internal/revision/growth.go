@@ -13,8 +13,8 @@ import (
 // In a sweep of more sizes under several drivers, one driver finishes first. The formula for all drivers would then
 // gain estimates for the others, and be unchecked until they have finished too. So it waits for them.
 
-// withoutEarlySizes returns a formula without the estimated pieces that the last revision for all drivers lacks, as long
-// as one of the drivers is still being swept at new sizes.
+// withoutEarlySizes returns a formula without the estimated pieces that the last revision for all drivers lacks, as
+// long as one of the drivers is still being swept at new sizes.
 func (b Book) withoutEarlySizes(q Query, a Answer) Answer {
 	last := b.find(registry.AllDriversKey(a.Set[0]), Query{OnlyTorch: q.OnlyTorch})
 	if last == nil || last.Retracted > 0 {
@@ -22,7 +22,9 @@ func (b Book) withoutEarlySizes(q Query, a Answer) Answer {
 	}
 	served := formulaset.Set(last.Models).Sizes()
 	isEstimate := func(c proto.Coefficients) bool { return formulaset.Warnings(c).Has(warning.StandIn) }
-	kept := lists.Keep(a.Set, func(c proto.Coefficients) bool { return !isEstimate(c) || len(served.Within(c.Domain)) > 0 })
+	kept := lists.Keep(a.Set, func(c proto.Coefficients) bool {
+		return !isEstimate(c) || len(served.Within(c.Domain)) > 0
+	})
 	if len(kept) == 0 || len(kept) == len(a.Set) || !b.isGrowing(q) {
 		return a
 	}

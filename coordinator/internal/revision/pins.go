@@ -6,8 +6,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// A pinned formula keeps its terms and the verdict that it was stored with. It is too low only if it lies below what one
-// of its sizes is known to need. To lie below the newest formula is no fault, since each fit moves a little.
+// A pinned formula keeps its terms and the verdict that it was stored with. It is too low only if it lies below what
+// one of its sizes is known to need. To lie below the newest formula is no fault, since each fit moves a little.
 
 // Lack returns by how much a pinned cap or reserve is too low, in whole MiB.
 func (a Answer) Lack(c proto.Coefficients) (most proto.Bytes) {

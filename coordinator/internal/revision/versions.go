@@ -76,14 +76,16 @@ func (b Book) currentByName(q Query) (a Answer, base registry.GroupKey) {
 	}
 	a, base = b.merge(groups, drivers, registry.AllApplyVersion10(b.View.Members))
 	if len(a.Set) == 0 && q.Drivers == nil { // no version has a cap yet
-		base = slices.MaxFunc(groups, func(x, y *lift.Group) int { return cmp.Compare(x.Stored.Index, y.Stored.Index) }).Stored.Key
+		base = slices.MaxFunc(groups, func(x, y *lift.Group) int {
+			return cmp.Compare(x.Stored.Index, y.Stored.Index)
+		}).Stored.Key
 		a = b.current(Query{Groups: []registry.GroupKey{base}})
 	}
 	if len(a.Set) == 0 {
 		return a, base
 	}
-	// It has the number of its base's version until it gets one of its own. That version's revisions for all drivers are
-	// not waited for.
+	// It has the number of its base's version until it gets one of its own. That version's revisions for all drivers
+	// are not waited for.
 	own := b.forVersion(q, b.sample(base).Group.Workload)
 	own.All = false
 	version := b.current(own)

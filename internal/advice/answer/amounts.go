@@ -48,7 +48,8 @@ func (r Recommendation) IsLoose() bool {
 
 // SetSize stores the allocator limit, the memory of the whole process and the safety margins in the recommendation.
 func (r *Recommendation) SetSize(size sizing.Result) {
-	r.Needs, r.Quota = Needs{Reserve: size.Reserve, AllocatorCap: size.Cap}, size.Quota
+	r.Needs = Needs{Reserve: size.Reserve, AllocatorCap: size.Cap}
+	r.Quota = size.Quota
 	r.Margins, r.Margin, r.MarginWhy = append([]Margin{}, size.Margins...), size.Margins.Total(), size.Margins.String()
 	if len(r.Margins) == 0 && r.IsFromCapFormula() {
 		r.MarginWhy = "none beyond the cap formula, which includes its own margins"
@@ -59,7 +60,12 @@ func (r *Recommendation) SetSize(size sizing.Result) {
 
 // SizingEvidence returns the job's memory need before safety margins, as input for package sizing, which adds them.
 func (r Recommendation) SizingEvidence() sizing.Evidence {
-	e := sizing.Evidence{Boundary: r.boundary(), Step: r.Step, WholeProcess: r.QuotaKind != proto.QuotaAllocator, MeasuredOn: cards.Card{Name: r.GPU}}
+	e := sizing.Evidence{
+		Boundary:     r.boundary(),
+		Step:         r.Step,
+		WholeProcess: r.QuotaKind != proto.QuotaAllocator,
+		MeasuredOn:   cards.Card{Name: r.GPU},
+	}
 	if r.reserve() > 0 && r.AllocatorCap > 0 {
 		e.Outside = &r.Outside
 	}
@@ -120,12 +126,17 @@ func ForRecorded(r Recorded) Recommendation {
 		basis, r.Boundary.LayoutSensitive = BasisBoundary, false
 	}
 	f := AmountsOf(r.Boundary)
-	f.Boundary, f.CardTotal = f.Boundary.RoundUp(f.Step), r.CardTotal
+	f.Boundary = f.Boundary.RoundUp(f.Step)
+	f.CardTotal = r.CardTotal
 	e := sizing.FromReplay(r.Boundary)
 	if e.Outside = r.Outside; r.Outside != nil {
 		f.Outside = *r.Outside
 	}
-	out := Recommendation{Amounts: f, Grounds: Grounds{Basis: basis, Torch: r.Torch, Evidence: []Evidence{}}, Article: []Rule{}}
+	out := Recommendation{
+		Amounts: f,
+		Grounds: Grounds{Basis: basis, Torch: r.Torch, Evidence: []Evidence{}},
+		Article: []Rule{},
+	}
 	out.Subject, out.QuotaKind, out.Origin = r.Subject, proto.QuotaAllocator, proto.OriginMeasured
 	out.SetSize(sizing.Size(e, cards.Card{}))
 	return out.WithWarnings(nil).WithBothNames()
@@ -133,7 +144,12 @@ func ForRecorded(r Recorded) Recommendation {
 
 // AmountsOf converts a measured or predicted memory need into Amounts, without adding safety margins.
 func AmountsOf(b proto.Boundary) Amounts {
-	a := Amounts{Boundary: b.Boundary, BandsKnown: b.BandsKnown, Step: proto.DefaultStep, FailBands: append([]proto.Band{}, b.FailBands...)}
+	a := Amounts{
+		Boundary:   b.Boundary,
+		BandsKnown: b.BandsKnown,
+		Step:       proto.DefaultStep,
+		FailBands:  append([]proto.Band{}, b.FailBands...),
+	}
 	if b.NoRetry > 0 {
 		a.NoRetry = &b.NoRetry
 	}

@@ -79,7 +79,10 @@ func TestDescriptionsSayWhatTheAnswerAssumes(t *testing.T) {
 }
 
 func TestAnAnswerWithoutMarginsSaysWhy(t *testing.T) {
-	for want, r := range map[string]Recommendation{"cap formula": {Grounds: Grounds{Basis: BasisCoefficients, Checked: &proto.Checked{}}}, "includes the risk": {}} {
+	for want, r := range map[string]Recommendation{
+		"cap formula":       {Grounds: Grounds{Basis: BasisCoefficients, Checked: &proto.Checked{}}},
+		"includes the risk": {},
+	} {
 		if r.SetSize(sizing.Result{}); !strings.Contains(r.MarginWhy, want) {
 			t.Errorf("%q lacks %q", r.MarginWhy, want)
 		}

@@ -74,7 +74,8 @@ type Asked struct {
 
 // Amounts holds the memory sizes of an answer, in bytes.
 type Amounts struct {
-	// Quota is the recommended GPU memory limit: the job's need (Boundary) plus Margin, rounded up to a multiple of Step.
+	// Quota is the recommended GPU memory limit: the job's need (Boundary) plus Margin, rounded up to a multiple of
+	// Step.
 	Quota proto.Bytes `json:"quota_bytes"`
 	// Boundary is the lowest memory limit at and above which the job always fits. With BasisCoefficients it is only an
 	// upper bound.
@@ -86,8 +87,8 @@ type Amounts struct {
 	// NoRetry is the lowest memory limit at which PyTorch's allocator never has to empty its cache and retry an
 	// allocation. It is nil if unknown.
 	NoRetry *proto.Bytes `json:"no_retry_bytes,omitempty"`
-	// BandsKnown is false if the job may still run out of memory under some limits above Boundary. A binary search finds
-	// one limit that works, but does not try all larger limits.
+	// BandsKnown is false if the job may still run out of memory under some limits above Boundary. A binary search
+	// finds one limit that works, but does not try all larger limits.
 	BandsKnown bool         `json:"bands_known"`
 	FailBands  []proto.Band `json:"fail_bands"`
 	// Predicted is a fitted curve's best estimate of the memory need. Boundary then holds the curve's upper bound.

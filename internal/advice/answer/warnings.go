@@ -64,8 +64,8 @@ func (r Recommendation) readOlderFields() (list warning.List) {
 	return list
 }
 
-// Warnings returns what must be shown wherever the answer is handed out. They are the reasons for which --strict refuses
-// it. They contain host names, which may be any text.
+// Warnings returns what must be shown wherever the answer is handed out. They are the reasons for which --strict
+// refuses it. They contain host names, which may be any text.
 func (r Recommendation) Warnings() []string { return r.WarningList().Strict().Messages() }
 
 // ReportNotes returns the notes on how other jobs have fared under this cap. They are no warnings, since a job's report

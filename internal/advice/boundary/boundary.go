@@ -48,7 +48,8 @@ func findFirst(q *Query, sources ...source) (f Finding) {
 	return f
 }
 
-// Finding is an answer in the making. A source fills in its boundary and the grounds for it, and the raises add the rest.
+// Finding is an answer in the making. A source fills in its boundary and the grounds for it, and the raises add the
+// rest.
 type Finding struct {
 	answer.Recommendation
 	Warnings warning.List

@@ -63,7 +63,8 @@ func (j *Job) FindCard() Card {
 	}
 	// The total in nvidia-smi is a little more than torch can use.
 	more := card.Usable - measured.Usable
-	isNVMLTotal := !card.IsBorrowed && measured.Usable > 0 && more > 0 && more <= answer.MostDriverReserve
+	isALittleMore := more > 0 && more <= answer.MostDriverReserve
+	isNVMLTotal := !card.IsBorrowed && measured.Usable > 0 && isALittleMore
 	if card.Usable == 0 || isNVMLTotal {
 		card.Usable = measured.Usable
 	}

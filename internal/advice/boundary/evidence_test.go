@@ -45,7 +45,8 @@ func TestModulesAreKnownOnlyIfTheContextIs(t *testing.T) {
 func TestAWideBoundHasARemark(t *testing.T) {
 	curve := Formula{Coefficients: &proto.Coefficients{}, Fit: &facts.Fit{Stored: &registry.CoefficientSet{}}}
 	for mib, remarks := range map[proto.Bytes]int{22000: 0, 22002: 1} {
-		f := emptyQuery(proto.QuotaAllocator).useBound(curve, fit.Quota{Expected: 20000 << 20, Bytes: int64(mib * proto.MiB)})
+		f := emptyQuery(proto.QuotaAllocator).useBound(curve,
+			fit.Quota{Expected: 20000 << 20, Bytes: int64(mib * proto.MiB)})
 		if len(f.Warnings) != remarks {
 			t.Errorf("%d MiB: %q", mib, f.Warnings.Messages())
 		}

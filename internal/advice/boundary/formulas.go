@@ -91,7 +91,8 @@ func storedFormula(q *Query) Finding {
 	f.UpperBound = true
 	f.Allowances.Kind = sizing.Bound
 	f.Checked = new(*cmp.Or(c.Checked, &proto.Checked{}))
-	f.Evidence[0].Detail = fmt.Sprintf("revision %d of the cap formula, which includes its margins", c.Fit.Stored.Revision)
+	f.Evidence[0].Detail = fmt.Sprintf("revision %d of the cap formula, which includes its margins",
+		c.Fit.Stored.Revision)
 	if q.LimitsProcess() {
 		f.Boundary += q.Outside.Most + sizing.OutsidePyTorch.Fixed()
 		f.Evidence = append(f.Evidence, q.citeOutside())

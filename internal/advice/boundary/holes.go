@@ -37,7 +37,9 @@ func (h hole) contains(size facts.Size) bool {
 
 func (j *Job) listHoles() []hole {
 	return lists.Map(j.Job.Holes(), func(h facts.Hole) hole {
-		return hole{h, sync.OnceValue(func() bool { return j.exceedsCard(j.Models.BoundaryAt(h.Misfit.Size), h.Misfit) })}
+		return hole{h, sync.OnceValue(func() bool {
+			return j.exceedsCard(j.Models.BoundaryAt(h.Misfit.Size), h.Misfit)
+		})}
 	})
 }
 
@@ -84,11 +86,11 @@ func (q *Query) refuseMisfit(f Finding) error {
 		}
 		card := fmt.Sprintf("the %s (%s)", q.Group.GPU, q.cardOf(h.Misfit))
 		if h.Misfit.Size == q.Size {
-			return answer.Refusef(answer.NothingFits, "length %d at batch %d does not fit %s: it ran out of memory there "+
-				"without a cap; use a smaller input, or sweep it on a larger card", q.SeqLen, q.Batch, card)
+			return answer.Refusef(answer.NothingFits, "length %d at batch %d does not fit %s: it ran out of memory "+
+				"there without a cap; use a smaller input, or sweep it on a larger card", q.SeqLen, q.Batch, card)
 		}
-		return answer.Refusef(answer.NothingFits, "length %d at batch %d may not fit %s: length %d at batch %d does not "+
-			"fit it, and no size in between has run; sweep this size to find out",
+		return answer.Refusef(answer.NothingFits, "length %d at batch %d may not fit %s: length %d at batch %d does "+
+			"not fit it, and no size in between has run; sweep this size to find out",
 			q.SeqLen, q.Batch, card, h.Misfit.SeqLen, h.Misfit.Batch)
 	}
 	return nil

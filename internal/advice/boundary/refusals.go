@@ -30,8 +30,8 @@ func (q *Query) refuse(remarks warning.List) error {
 		return answer.Refusef(answer.OutsideDomain, "%v%s; add it to the matrix, or ask to extrapolate",
 			reason, q.describeKnown(remarks))
 	}
-	return answer.Refusef(answer.NotCovered, "this length and batch have not been measured, and there are too few other "+
-		"runs for an estimate%s; %s", q.describeKnown(remarks), q.SuggestSweep())
+	return answer.Refusef(answer.NotCovered, "this length and batch have not been measured, and there are too few "+
+		"other runs for an estimate%s; %s", q.describeKnown(remarks), q.SuggestSweep())
 }
 
 // refuseImport returns an error if runs were imported, but without the peak that the job's kind of quota needs.

@@ -146,8 +146,8 @@ func kindOfReplay(ofModel, layoutSensitive bool) sizing.Kind {
 	return sizing.Measured
 }
 
-// useReplay takes a replay's result as the boundary, and cites what was replayed. It finds nothing if the replay failed,
-// or if real runs contradict it. A later source then uses those.
+// useReplay takes a replay's result as the boundary, and cites what was replayed. It finds nothing if the replay
+// failed, or if real runs contradict it. A later source then uses those.
 func (q *Query) useReplay(p proto.Prediction, replayed answer.Evidence) Finding {
 	if p.Refused != "" {
 		return Finding{}.Remark("the replay failed: %s", p.Refused)

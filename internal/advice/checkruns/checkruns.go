@@ -195,8 +195,8 @@ func newChooser(g Group) *chooser {
 	c := &chooser{Group: g, random: rand.New(rand.NewPCG(seed.Sum64(), uint64(len(g.Runs)))), low: g.Swept[0], high: g.Swept[0],
 		known: slices.Concat(g.Swept, lists.Map(g.Runs, func(r Run) Size { return r.Size })), misses: lastMisses(g.Runs)}
 	for _, s := range g.Swept {
-		c.low = Size{min(c.low.SeqLen, s.SeqLen), min(c.low.Batch, s.Batch)}
-		c.high = Size{max(c.high.SeqLen, s.SeqLen), max(c.high.Batch, s.Batch)}
+		c.low = Size{SeqLen: min(c.low.SeqLen, s.SeqLen), Batch: min(c.low.Batch, s.Batch)}
+		c.high = Size{SeqLen: max(c.high.SeqLen, s.SeqLen), Batch: max(c.high.Batch, s.Batch)}
 		c.stride = gcd(c.stride, s.SeqLen)
 	}
 	if !slices.ContainsFunc(g.Runs, func(r Run) bool { return r.Rejected }) {
@@ -222,7 +222,10 @@ func (c *chooser) accept(s Size) (Size, bool) {
 // draw returns a random, usable input size whose length and batch size lie within the given bounds.
 func (c *chooser) draw(low, high Size) (Size, bool) {
 	for range mostDraws {
-		s := Size{low.SeqLen + c.random.IntN(high.SeqLen-low.SeqLen+1), low.Batch + c.random.IntN(high.Batch-low.Batch+1)}
+		s := Size{
+			SeqLen: low.SeqLen + c.random.IntN(high.SeqLen-low.SeqLen+1),
+			Batch:  low.Batch + c.random.IntN(high.Batch-low.Batch+1),
+		}
 		if s, ok := c.accept(s); ok {
 			return s, true
 		}
@@ -236,8 +239,11 @@ func (c *chooser) nearMiss() (Pick, bool) {
 	}
 	at := c.misses[0].Size
 	c.misses = c.misses[1:]
-	reach := Size{at.SeqLen/8 + c.stride, at.Batch/8 + 1}
-	s, ok := c.draw(Size{at.SeqLen - reach.SeqLen, at.Batch - reach.Batch}, Size{at.SeqLen + reach.SeqLen, at.Batch + reach.Batch})
+	reach := Size{SeqLen: at.SeqLen/8 + c.stride, Batch: at.Batch/8 + 1}
+	s, ok := c.draw(Size{
+		SeqLen: at.SeqLen - reach.SeqLen,
+		Batch:  at.Batch - reach.Batch,
+	}, Size{SeqLen: at.SeqLen + reach.SeqLen, Batch: at.Batch + reach.Batch})
 	return Pick{s, "near a miss"}, ok
 }
 
@@ -254,7 +260,7 @@ func (c *chooser) inGap() (Pick, bool) {
 // atSmallEnd picks from the lowest eighth of the lengths and batch sizes, where libraries choose other kernels.
 func (c *chooser) atSmallEnd() (Pick, bool) {
 	eighth := func(low, high int) int { return low + (high-low+7)/8 }
-	s, ok := c.draw(c.low, Size{eighth(c.low.SeqLen, c.high.SeqLen), eighth(c.low.Batch, c.high.Batch)})
+	s, ok := c.draw(c.low, Size{SeqLen: eighth(c.low.SeqLen, c.high.SeqLen), Batch: eighth(c.low.Batch, c.high.Batch)})
 	return Pick{s, "at the small end"}, ok
 }
 
@@ -263,7 +269,7 @@ func (c *chooser) atLargeBatch() (Pick, bool) {
 	if c.low.Batch == c.high.Batch {
 		return Pick{}, false
 	}
-	s, ok := c.draw(Size{c.low.SeqLen, (c.low.Batch + c.high.Batch + 1) / 2}, c.high)
+	s, ok := c.draw(Size{SeqLen: c.low.SeqLen, Batch: (c.low.Batch + c.high.Batch + 1) / 2}, c.high)
 	return Pick{s, "at a large batch size"}, ok
 }
 

@@ -9,7 +9,7 @@ import (
 func sweep() Group {
 	g := Group{Planned: 12, Limit: 24, Seed: "job", Usable: func(Size) bool { return true }}
 	for _, length := range []int{128, 256, 512, 1024} {
-		g.Swept = append(g.Swept, Size{length, 2}, Size{length, 16})
+		g.Swept = append(g.Swept, Size{SeqLen: length, Batch: 2}, Size{SeqLen: length, Batch: 16})
 	}
 	return g
 }
@@ -26,7 +26,11 @@ func finish(g *Group, picks []Pick, judge func(*Run)) {
 
 func TestFirstRoundCoversGapsSmallEndAndRandomSizes(t *testing.T) {
 	g := sweep()
-	g.Gaps = []Size{{256, 2}, {333, 2}, {2000, 2}} // swept, new, and outside the range
+	g.Gaps = []Size{
+		{SeqLen: 256, Batch: 2},
+		{SeqLen: 333, Batch: 2},
+		{SeqLen: 2000, Batch: 2},
+	} // swept, new, and outside the range
 	picks := NextRound(g)
 	if len(picks) != g.Planned || !reflect.DeepEqual(picks, NextRound(g)) {
 		t.Fatalf("want the same %d sizes twice, got %v", g.Planned, picks)
@@ -45,7 +49,7 @@ func TestFirstRoundCoversGapsSmallEndAndRandomSizes(t *testing.T) {
 		seen[p.Size] = true
 		reasons[p.Why]++
 	}
-	if !seen[Size{333, 2}] || reasons["at the small end"] == 0 || reasons["at random"] == 0 {
+	if !seen[Size{SeqLen: 333, Batch: 2}] || reasons["at the small end"] == 0 || reasons["at random"] == 0 {
 		t.Errorf("a kind of size is missing: %v", picks)
 	}
 	finish(&g, picks, func(*Run) {})
@@ -94,7 +98,10 @@ func TestRejectedSizesAreReplacedByRoundLengths(t *testing.T) {
 }
 
 func TestSmallRangesAndUnusableSizes(t *testing.T) {
-	g := Group{Swept: []Size{{64, 1}, {64, 5}}, Planned: 10, Limit: 10, Usable: func(s Size) bool { return s.Batch != 3 }}
+	g := Group{Swept: []Size{{SeqLen: 64, Batch: 1}, {SeqLen: 64, Batch: 5}}, Planned: 10, Limit: 10,
+		Usable: func(s Size) bool {
+			return s.Batch != 3
+		}}
 	picks := NextRound(g)
 	if len(picks) != 2 || picks[0].Batch+picks[1].Batch != 6 {
 		t.Errorf("want batches 2 and 4, got %v", picks)

@@ -41,7 +41,10 @@ func (z Zone) Contains(s Size) bool { return z.Sizes.Contains(s.SeqLen, s.Batch)
 func ListCorners(lacking, between formulaset.Sizes) (zones []Zone) {
 	all := slices.Concat(lacking, between)
 	for _, d := range lacking {
-		above := proto.Domain{SeqLen: proto.Range{d.SeqLen[1], math.MaxInt}, Batch: proto.Range{d.Batch[1], math.MaxInt}}
+		above := proto.Domain{
+			SeqLen: proto.Range{d.SeqLen[1], math.MaxInt},
+			Batch:  proto.Range{d.Batch[1], math.MaxInt},
+		}
 		below := proto.Domain{SeqLen: proto.Range{1, d.SeqLen[0]}, Batch: proto.Range{1, d.Batch[0]}}
 		if all.Within(above).Count() == 1 {
 			zones = append(zones, Zone{formulaset.Sizes{d}, "at a corner that has not run", largest})
@@ -88,8 +91,8 @@ func (c *chooser) pickInZones(most int) (picks []Pick) {
 	return picks
 }
 
-// pickIn returns the size that a zone aims at. Without an aim, that is a random length at its smallest batch size, which
-// costs least and is used most. If few of those are usable, it is the zone's first usable size.
+// pickIn returns the size that a zone aims at. Without an aim, that is a random length at its smallest batch size,
+// which costs least and is used most. If few of those are usable, it is the zone's first usable size.
 func (c *chooser) pickIn(z Zone) (Size, bool) {
 	switch z.aim {
 	case largest:
@@ -100,7 +103,8 @@ func (c *chooser) pickIn(z Zone) (Size, bool) {
 	}
 	span := z.Sizes.Span()
 	for range candidates {
-		s, found := c.draw(Size{span.SeqLen[0], span.Batch[0]}, Size{span.SeqLen[1], span.Batch[0]})
+		s, found := c.draw(Size{SeqLen: span.SeqLen[0], Batch: span.Batch[0]},
+			Size{SeqLen: span.SeqLen[1], Batch: span.Batch[0]})
 		if found && z.Contains(s) {
 			return s, true
 		}
@@ -116,7 +120,7 @@ func (c *chooser) findFirst(z Zone) (Size, bool) {
 		for batch := d.Batch[0]; batch <= d.Batch[1] && tries > 0; batch++ {
 			for length := shortest; length <= d.SeqLen[1] && tries > 0; length += c.stride {
 				tries--
-				if s, usable := c.accept(Size{length, batch}); usable {
+				if s, usable := c.accept(Size{SeqLen: length, Batch: batch}); usable {
 					return s, true
 				}
 			}

@@ -25,7 +25,12 @@ func poolOf(kinds ...string) (pool Pool) {
 
 // recordWith returns a sweep's cell that ran on the usual card with a baseline, which may be 0.
 func recordWith(baseline proto.Bytes) *Measurement {
-	run := Run{Context: ReadingOf(baseline), HasBaseline: baseline > 0, Total: ReadingOf(total), Usable: ReadingOf(usable)}
+	run := Run{
+		Context:     ReadingOf(baseline),
+		HasBaseline: baseline > 0,
+		Total:       ReadingOf(total),
+		Usable:      ReadingOf(usable),
+	}
 	return &Measurement{Cell: &proto.Cell{}, Run: run, Since: 10, IsSwept: true}
 }
 

@@ -67,8 +67,8 @@ func CurveOf(c proto.Coefficients) (fit.Model, error) {
 			return m, fmt.Errorf("have a model that cannot be read (%.300w): remove it to predict from the terms", err)
 		}
 		if stored.Target != m.Target || stored.Domain != m.Domain || !slices.Equal(stored.Terms, m.Terms) {
-			return m, errors.New("have terms, a target or a domain that disagree with their model, as after an edit by " +
-				"hand: remove the model to predict from the terms")
+			return m, errors.New("have terms, a target or a domain that disagree with their model, as after an edit " +
+				"by hand: remove the model to predict from the terms")
 		}
 		m = stored
 	}

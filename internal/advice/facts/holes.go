@@ -39,7 +39,8 @@ func (j *Job) findHoles() (holes []Hole) {
 // hasFitted reports whether a run of a cell with the job's settings has found room on the card.
 func (j *Job) hasFitted(f *Fact) bool {
 	hasPassed := func(run registry.CountedRun) bool { return run.IsRecording || run.PassedUnder > 0 }
-	return j.HasRun(f) || (j.Owns(f) && !f.IsTooLarge() && slices.ContainsFunc(f.runs, hasPassed))
+	hasOwnPass := j.Owns(f) && !f.IsTooLarge() && slices.ContainsFunc(f.runs, hasPassed)
+	return j.HasRun(f) || hasOwnPass
 }
 
 func (j *Job) findHole(misfit *Fact) Hole {
@@ -90,9 +91,9 @@ func (j *Job) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Rang
 	}
 }
 
-// listFittingBeside returns the sizes that a misfit says nothing about, because they lie between runs on one side of it.
-// On the two smaller sides, all sizes below a run count too. A size that is at least as long and as large as the misfit
-// needs such runs above and below it.
+// listFittingBeside returns the sizes that a misfit says nothing about, because they lie between runs on one side of
+// it. On the two smaller sides, all sizes below a run count too. A size that is at least as long and as large as the
+// misfit needs such runs above and below it.
 func (j *Job) listFittingBeside(misfit Size) (fitting []proto.Domain) {
 	var ran []Size
 	for f := range j.ran.All() {

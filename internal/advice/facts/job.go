@@ -88,10 +88,11 @@ func (r Reader) WithRunsOf(j *Job, other *Table) *Job {
 	isOnlyOtherDriver := other.Group.Workload.Equal(j.Group.Workload)
 	isCompared := func(f *Fact) bool {
 		hasTwin := slices.ContainsFunc(j.Cells.At(f.Size), func(own *Fact) bool {
-			return own.Result != nil && own.Cell.QuotaKind == f.Cell.QuotaKind && own.Cell.Step == f.Cell.Step &&
-				maps.Equal(own.Cell.Env, f.Cell.Env)
+			hasSameSearch := own.Cell.QuotaKind == f.Cell.QuotaKind && own.Cell.Step == f.Cell.Step
+			return own.Result != nil && hasSameSearch && maps.Equal(own.Cell.Env, f.Cell.Env)
 		})
-		return isOnlyOtherDriver && hasTwin && f.Result != nil && f.findExcessOf(f).Bytes == 0
+		resultCoversRuns := f.Result != nil && f.findExcessOf(f).Bytes == 0
+		return isOnlyOtherDriver && hasTwin && resultCoversRuns
 	}
 	cells := slices.DeleteFunc(slices.Collect(other.ran.All()), isCompared)
 	return j.withOthers(append(cells, r.listSpotChecked(other)...))

@@ -81,14 +81,17 @@ func (j *Job) NeedAt(size Size) Need {
 	need := Need{Size: size}
 	need.Result, need.HasResult = j.findResult(own)
 	need.Excess = j.findExcess(own, others)
-	hasCell := slices.ContainsFunc(own, func(f *Fact) bool { return f.Recording != nil || (f.Result != nil && f.IsSwept()) })
+	hasCell := slices.ContainsFunc(own, func(f *Fact) bool {
+		return f.Recording != nil || (f.Result != nil && f.IsSwept())
+	})
 	adapts := slices.ContainsFunc(own, func(f *Fact) bool { return j.HasSettings(f) && f.adapts() })
 	for _, f := range lists.Keep(slices.Concat(own, others), j.HasSettings) {
 		for _, run := range f.runs {
 			if !j.speaksForTorch(run.Torch) {
 				continue
 			}
-			if !answer.IsVersion(run.Torch, j.Torch) { // another torch may fragment differently, but has the same tensors
+			if !answer.IsVersion(run.Torch, j.Torch) {
+				// another torch may fragment differently, but has the same tensors
 				run.FailedUnder = 0
 			}
 			need.add(f, run, adapts, slices.Contains(own, f))
@@ -101,8 +104,8 @@ func (j *Job) NeedAt(size Size) Need {
 }
 
 // adapts reports whether a cell's job does with fewer tensors under a lower quota. A job whose peak varies from run to
-// run can look the same, so a run under a cap must have caught an out-of-memory error. Under the other kinds of quota, a
-// job can see how much memory there is.
+// run can look the same, so a run under a cap must have caught an out-of-memory error. Under the other kinds of quota,
+// a job can see how much memory there is.
 func (f *Fact) adapts() bool {
 	hasCaught := func(run registry.Run) bool {
 		return run.Outcome.Verdict() == proto.VerdictPass && run.Meters.NumOOMs != nil && *run.Meters.NumOOMs > 0
@@ -134,7 +137,9 @@ func (j *Job) othersAt(size Size) []*Fact {
 // job's own, and for the least that they can mean.
 func (j *Job) findResult(here []*Fact) (least proto.Bytes, hasResult bool) {
 	hasResult = slices.ContainsFunc(here, func(f *Fact) bool { return f.Result != nil })
-	cells := lists.Keep(here, func(f *Fact) bool { return j.HasSettings(f) && !f.IsTooLarge() && !f.IsSuperseded(here) })
+	cells := lists.Keep(here, func(f *Fact) bool {
+		return j.HasSettings(f) && !f.IsTooLarge() && !f.IsSuperseded(here)
+	})
 	ofKind := lists.Keep(cells, func(f *Fact) bool { return f.Cell.QuotaKind == j.Kind && f.Result != nil })
 	if len(ofKind) > 0 {
 		cells = ofKind

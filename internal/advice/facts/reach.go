@@ -48,7 +48,7 @@ func (j *Job) Higher() []Higher { return j.higher() }
 func (j *Job) findHigher(needs []Need) (higher []Higher) {
 	for _, need := range needs {
 		isOpen := !need.HasResult && need.Floor().Bytes > 0
-		exceedsResult := need.Excess.Bytes > 0 || (need.Result > 0 && need.Floor().Bytes > need.Result+registry.Tolerance)
+		exceedsResult := need.Surplus(need.Result).Bytes > 0
 		if (isOpen || exceedsResult) && !j.IsMisfit(need.Size) {
 			higher = append(higher, Higher{need, sync.OnceValue(func() formulaset.Sizes { return j.Reach(need.Size) })})
 		}
@@ -71,14 +71,18 @@ func (j *Job) Reach(from Size) formulaset.Sizes {
 	reach := formulaset.Sizes{box}
 	for f := range j.ran.In(box) {
 		if j.endsReach(f) && f.Size != from && reach.Contains(f.SeqLen, f.Batch) {
-			reach = reach.Without(proto.Domain{SeqLen: behind(from.SeqLen, f.SeqLen), Batch: behind(from.Batch, f.Batch)})
+			reach = reach.Without(proto.Domain{
+				SeqLen: behind(from.SeqLen, f.SeqLen),
+				Batch:  behind(from.Batch, f.Batch),
+			})
 		}
 	}
 	return reach
 }
 
 func (j *Job) endsReach(f *Fact) bool {
-	return f.IsSwept() && j.HasTorch(f) && (f.IsTested() || f.Recording != nil)
+	hasRun := f.IsTested() || f.Recording != nil
+	return f.IsSwept() && j.HasTorch(f) && hasRun
 }
 
 func lengthOf(f *Fact) int { return f.SeqLen }

@@ -149,7 +149,8 @@ func (s *Set) walk(filter *Filter, yield func(*Fact) bool) bool {
 	if s == nil || !filter.meets(s.summary.Domain, s.summary.LeastBoundary) {
 		return true
 	}
-	first, second := s.left, s.right
+	first := s.left
+	second := s.right
 	if filter.Backward {
 		first, second = second, first
 	}

@@ -96,7 +96,13 @@ func Summarize(cells ...*Fact) (sum Summary) {
 }
 
 func (f *Fact) summarize() Summary {
-	s := Summary{Count: 1, Domain: f.Domain(), HasBounds: f.IsBound(), LeastBoundary: f.Boundary(), Outside: f.Outside()}
+	s := Summary{
+		Count:         1,
+		Domain:        f.Domain(),
+		HasBounds:     f.IsBound(),
+		LeastBoundary: f.Boundary(),
+		Outside:       f.Outside(),
+	}
 	for i := range f.record.Runs {
 		run := &f.record.Runs[i]
 		s.OldestRun = Lowest(s.OldestRun, run.Index)

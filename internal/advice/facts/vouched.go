@@ -32,7 +32,8 @@ func (j *Job) findVouched() Vouched {
 	_, err := allocator.SettingsFromEnv(proto.Cell{Env: j.Env}.AllocatorEnv())
 	replays := err == nil
 	for f := range j.ran.All() {
-		hasPassedCheck := f.Check != nil && f.Check.IsTest && !f.Check.HasMissed && j.Owns(f)
+		isOwnCheck := f.Check != nil && f.Check.IsTest && j.Owns(f)
+		hasPassedCheck := isOwnCheck && !f.Check.HasMissed
 		isReplayed := replays && f.Recording != nil && j.HasTorch(f)
 		if j.HasRun(f) || hasPassedCheck || isReplayed {
 			v.ran = append(v.ran, f.Size)
@@ -45,7 +46,10 @@ func (j *Job) findVouched() Vouched {
 	v.ran = slices.Compact(v.ran)
 	v.Between = formulaset.Between(v.ran)
 	v.Checked = j.reachWithoutChecks(v)
-	v.Range = v.Between.Within(proto.Domain{SeqLen: proto.Range{1, v.Checked.SeqLen}, Batch: proto.Range{1, v.Checked.Batch}})
+	v.Range = v.Between.Within(proto.Domain{
+		SeqLen: proto.Range{1, v.Checked.SeqLen},
+		Batch:  proto.Range{1, v.Checked.Batch},
+	})
 	return v
 }
 

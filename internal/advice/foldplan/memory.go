@@ -73,7 +73,9 @@ func (n *need) cover(r answer.Recommendation) {
 		RaiseTo(sizing.OtherRuns, r.AllocatorCap, "to reach the cap that the fleet recommends").
 		RaiseTo(sizing.Pages, r.Boundary+pageRoom, "")
 	if size.Cap > n.cap {
-		n.cap, n.boundary, n.margins = size.Cap, r.Boundary, size.Margins
+		n.cap = size.Cap
+		n.boundary = r.Boundary
+		n.margins = size.Margins
 	}
 	n.warnings = answer.MergeWarnings(n.warnings, r.Warnings())
 	n.outside = max(n.outside, r.Reserve-r.AllocatorCap)

@@ -112,7 +112,10 @@ func TestLargerNeedOfAFleetCounts(t *testing.T) {
 	swept := proto.Coefficients{Origin: proto.OriginMeasured, Group: proto.Group{GPU: "NVIDIA GeForce RTX 5090", Workload: proto.Workload{Name: "esmfold"}}}
 	var failure error
 	o.Fleet = Fleet{Swept: []proto.Coefficients{swept}, Quota: func(url.Values) (quota.Recommendation, error) {
-		return quota.Recommendation{Needs: quota.Needs{Reserve: 21 * proto.GiB, AllocatorCap: 20 * proto.GiB}, NotCovered: []string{"gpu-04"}}, failure
+		return quota.Recommendation{
+			Needs:      quota.Needs{Reserve: 21 * proto.GiB, AllocatorCap: 20 * proto.GiB},
+			NotCovered: []string{"gpu-04"},
+		}, failure
 	}}
 	p := planOf(fastaOf(200), o)
 	if !p.FleetChecked || p.Reserve() != 21*proto.GiB || !slices.Equal(p.Warnings, []string{"gpu-04"}) {

@@ -33,7 +33,8 @@ func Between(sizes []Size) (between Sizes) {
 		shortest = min(shortest, row[0].SeqLen)
 		between = between.withRow(proto.Range{shortest, longestFrom[i]}, proto.Range{batch, batch})
 		if i+1 < len(rows) {
-			between = between.withRow(proto.Range{shortest, longestFrom[i+1]}, proto.Range{batch + 1, rows[i+1][0].Batch - 1})
+			between = between.withRow(proto.Range{shortest, longestFrom[i+1]},
+				proto.Range{batch + 1, rows[i+1][0].Batch - 1})
 		}
 	}
 	return between

@@ -31,7 +31,8 @@ func TestRaiseLooksOnlyAtOverlappingDomains(t *testing.T) {
 	if raised := Raise(own, []proto.Coefficients{same, apart}); raised.Bytes(10, 1) != 100 {
 		t.Errorf("a formula for other lengths has raised it to %v", raised.Terms)
 	}
-	if raised := Raise(own, []proto.Coefficients{same, higher}); raised.Bytes(10, 1) != 151 { // one byte is for rounding
+	if raised := Raise(own, []proto.Coefficients{same, higher}); raised.Bytes(10, 1) != 151 {
+		// one byte is for rounding
 		t.Errorf("got %v", raised.Terms)
 	}
 }

@@ -49,7 +49,8 @@ func TestRaiseWastesLittleAndKeepsTheWeakestCheck(t *testing.T) {
 	other := reserve(proto.Range{10, 1000}, map[string]float64{"fixed": 1e8, "context": 7e8, "BL": 1.1e6})
 	own.Checked, other.Checked = &proto.Checked{Runs: 5, Replays: 3}, &proto.Checked{Runs: 2, Misses: 1, Replays: 9}
 	raised := Raise(own, []proto.Coefficients{other})
-	if excess := raised.Bytes(10, 1) - other.Bytes(10, 1); excess > 10 || *raised.Checked != (proto.Checked{Replays: 3, Verdict: proto.CheckUntested}) {
+	excess := raised.Bytes(10, 1) - other.Bytes(10, 1)
+	if excess > 10 || *raised.Checked != (proto.Checked{Replays: 3, Verdict: proto.CheckUntested}) {
 		t.Errorf("%d bytes too many at the small end, and %+v", excess, raised.Checked)
 	}
 	other.Checked, other.Domain.SeqLen[1] = nil, 999

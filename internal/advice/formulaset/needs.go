@@ -45,7 +45,13 @@ func (s Set) WithNeeds(survey Survey) (_ Set, err error) {
 	model := storedModel{LimitModel: s[first].LimitModel(), IsNewerThanFit: survey.IsNewerThanFit}
 	up := func(amount proto.Bytes) int64 { return int64(amount.RoundUp(proto.MiB) / proto.MiB) }
 	for _, n := range slices.SortedFunc(slices.Values(survey.Needs), func(a, b Need) int { return a.Compare(b.Size) }) {
-		model.Needs = append(model.Needs, [5]int64{int64(n.SeqLen), int64(n.Batch), int64(n.Bytes / proto.MiB), up(n.Cap), up(n.Excess)})
+		model.Needs = append(model.Needs, [5]int64{
+			int64(n.SeqLen),
+			int64(n.Batch),
+			int64(n.Bytes / proto.MiB),
+			up(n.Cap),
+			up(n.Excess),
+		})
 	}
 	s = slices.Clone(s)
 	s[first].Model, err = json.Marshal(model)

@@ -42,7 +42,13 @@ func WithContext(c proto.Coefficients, context proto.Bytes) proto.Coefficients {
 	c.Terms = slices.Clone(c.Terms)
 	for i, t := range c.Terms {
 		if t.Name == "context" && proto.Bytes(t.Value) != context {
-			c.Terms[i] = proto.Term{Name: t.Name, Unit: t.Unit, Value: float64(context), Lo: float64(context), Hi: float64(context)}
+			c.Terms[i] = proto.Term{
+				Name:  t.Name,
+				Unit:  t.Unit,
+				Value: float64(context),
+				Lo:    float64(context),
+				Hi:    float64(context),
+			}
 		}
 	}
 	return c

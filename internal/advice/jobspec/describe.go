@@ -14,7 +14,8 @@ import (
 // describeAnswer returns the comments that every format begins with.
 func describeAnswer(r answer.Recommendation) (out []string) {
 	if r.Reserve > 0 && r.AllocatorCap > 0 {
-		out = append(out, fmt.Sprintf("reserve %s of GPU memory; holds only while a limit is set (PyTorch's cap is %s)", r.Reserve.InMiB(), r.AllocatorCap.InMiB()))
+		out = append(out, fmt.Sprintf("reserve %s of GPU memory; holds only while a limit is set (PyTorch's cap is %s)",
+			r.Reserve.InMiB(), r.AllocatorCap.InMiB()))
 	}
 	out = append(append(out, Summary(r)), ListAssumptions(r)...)
 	for _, warning := range r.Warnings() {

@@ -15,7 +15,11 @@ import (
 // ofCap is an answer with a cap of 1000 MiB and a reserve of 1700 MiB, on a card of 4000 MiB.
 func ofCap(edit ...func(*result)) result {
 	return recommendation(append([]func(*result){func(r *result) {
-		r.Quota, r.AllocatorCap, r.Reserve, r.CardTotal, r.BandsKnown = 1000*proto.MiB, 1000*proto.MiB, 1700*proto.MiB, 4000*proto.MiB, true
+		r.Quota = 1000 * proto.MiB
+		r.AllocatorCap = 1000 * proto.MiB
+		r.Reserve = 1700 * proto.MiB
+		r.CardTotal = 4000 * proto.MiB
+		r.BandsKnown = true
 	}}, edit...)...)
 }
 
@@ -42,7 +46,9 @@ func TestSummarySaysHowSureTheQuotaIs(t *testing.T) {
 }
 
 func TestOnlyAKnownReserveIsStated(t *testing.T) {
-	for name, edit := range map[string]func(*result){"both": func(*result) {}, "no reserve": func(r *result) { r.Reserve = 0 }, "no cap": func(r *result) { r.AllocatorCap = 0 }} {
+	for name, edit := range map[string]func(*result){"both": func(*result) {}, "no reserve": func(r *result) {
+		r.Reserve = 0
+	}, "no cap": func(r *result) { r.AllocatorCap = 0 }} {
 		s, err := New(ofCap(edit), Options{Format: Kubernetes})
 		if known := name == "both"; err != nil || strings.HasPrefix(s.Comments[0], "reserve 1700 MiB") != known || (s.Annotations[0].Name == "card-bytes") != known {
 			t.Errorf("%s: %q, %v: %v", name, s.Comments, s.Annotations, err)
@@ -65,7 +71,11 @@ func TestTheFractionIsOfTheTotalThatTorchSees(t *testing.T) {
 	}{
 		{ofCap(), 1700, 1700, false}, {ofCap(), 4000 + 1024, 4000, false}, {ofCap(), 4000 + 1026, 5026, false},
 		{ofCap(onT4), 14908, 14908, false}, {ofCap(onT4), 14906, 14906, true}, {ofCap(onT4), 15000, 15000, false},
-		{ofCap(func(r *result) { r.CardTotal, r.Quota, r.Reserve = 0, 500*proto.MiB, 0 }), 900, 900, false},
+		{ofCap(func(r *result) {
+			r.CardTotal = 0
+			r.Quota = 500 * proto.MiB
+			r.Reserve = 0
+		}), 900, 900, false},
 	} {
 		s, err := New(c.r, Options{Format: Env, Card: cards.Card{Name: "T4", Usable: c.given * proto.MiB}})
 		share, _ := Fraction(c.r.Quota, c.want*proto.MiB)
@@ -94,12 +104,19 @@ func TestABuiltInAnswerSetsACapOnlyForANamedCard(t *testing.T) {
 
 func TestSharesOfACardHoldTheReserve(t *testing.T) {
 	for outside, want := range map[proto.Bytes]string{984: "shard:2", 985: "shard:3"} { // an older coordinator gives no reserve
-		s, err := New(ofCap(func(r *result) { r.Reserve, r.Outside = 0, outside*proto.MiB }), Options{Format: Slurm, Shards: 4})
+		s, err := New(ofCap(func(r *result) {
+			r.Reserve = 0
+			r.Outside = outside * proto.MiB
+		}), Options{Format: Slurm, Shards: 4})
 		if err != nil || s.Gres != want {
 			t.Errorf("%d MiB outside: %s, want %s: %v", outside, s.Gres, want, err)
 		}
 	}
-	if s, err := New(ofCap(func(r *result) { r.QuotaKind, r.Quota = proto.QuotaProcess, r.Reserve }), Options{Format: MPS}); err != nil || s.Replicas != 2 || s.Part != "2000 MiB" {
+	s, err := New(ofCap(func(r *result) {
+		r.QuotaKind = proto.QuotaProcess
+		r.Quota = r.Reserve
+	}), Options{Format: MPS})
+	if err != nil || s.Replicas != 2 || s.Part != "2000 MiB" {
 		t.Errorf("%d parts of %s: %v", s.Replicas, s.Part, err)
 	}
 }
@@ -137,7 +154,9 @@ func TestSlurmTableRowsAndRanges(t *testing.T) {
 			t.Fatal(fleets.FirstRefusal)
 		}
 	}
-	if fleets.AddAnswer("31", ofCap(func(r *result) { r.Reserve = 4002 * proto.MiB }), o) || !strings.Contains(fleets.String(), "\n31\t-\t") || fleets.Drivers["2"].CarriedFrom != "1" {
+	if fleets.AddAnswer("31", ofCap(func(r *result) {
+		r.Reserve = 4002 * proto.MiB
+	}), o) || !strings.Contains(fleets.String(), "\n31\t-\t") || fleets.Drivers["2"].CarriedFrom != "1" {
 		t.Errorf("drivers %v in\n%s", fleets.Drivers, fleets)
 	}
 	builtIn.AddAnswer("30", ofCap(func(r *result) { r.Carried = true }), o)

@@ -121,7 +121,10 @@ func TestUntriedForms(t *testing.T) {
 // TestFormsForAnotherCard: the context has to fit too, and a fraction is never of the
 // card that an answer was borrowed from.
 func TestFormsForAnotherCard(t *testing.T) {
-	r := recommendation(func(r *result) { r.BorrowedFor, r.Reserve = "RTX 4090", 11720*proto.MiB })
+	r := recommendation(func(r *result) {
+		r.BorrowedFor = "RTX 4090"
+		r.Reserve = 11720 * proto.MiB
+	})
 	for total, want := range map[proto.Bytes]string{0: "give --card-memory", 11 * proto.GiB: "it does not fit", 24 * proto.GiB: "BORROWED from NVIDIA H200"} {
 		text, err := form(t, Slurm, r, Options{Card: cards.Card{Usable: total}, Shards: 24})
 		if err != nil {
@@ -149,7 +152,9 @@ func TestQuotaWithNvidiaSmisTotal(t *testing.T) {
 // TestNamesStayTextInYAML: YAML 1.1, which Kubernetes reads, takes "no" for false and U+0085 for a line break.
 func TestNamesStayTextInYAML(t *testing.T) {
 	r := recommendation(func(r *result) {
-		r.Workload, r.Reserve, r.Env = "1e3", 11720*proto.MiB, map[string]string{"NO": "a\u0085b: c"}
+		r.Workload = "1e3"
+		r.Reserve = 11720 * proto.MiB
+		r.Env = map[string]string{"NO": "a\u0085b: c"}
 	})
 	for _, format := range []string{Kubernetes, DRA} {
 		text, err := form(t, format, r, Options{})

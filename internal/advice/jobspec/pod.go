@@ -48,7 +48,10 @@ func newPod(r answer.Recommendation, o Options) Pod {
 	p.Share = shareOfTotal(p.Reserve, o.Card.Usable)
 	p.CardMiB = int64(o.Card.Usable / proto.MiB)
 	if r.Reserve > 0 && r.AllocatorCap > 0 {
-		p.Annotations = []Pair{{"card-bytes", fmt.Sprint(int64(r.Reserve))}, {"allocator-cap-bytes", fmt.Sprint(int64(r.AllocatorCap))}}
+		p.Annotations = []Pair{
+			{"card-bytes", fmt.Sprint(int64(r.Reserve))},
+			{"allocator-cap-bytes", fmt.Sprint(int64(r.AllocatorCap))},
+		}
 	}
 	p.Annotations = append(p.Annotations, []Pair{{"quota-kind", string(r.QuotaKind)}, {"quota-bytes", fmt.Sprint(int64(r.Quota))}, {"basis", string(r.Basis)},
 		{"origin", string(r.Origin)}, {"run", DescribeJob(r)}, {"gpu", r.GPU}, {"driver", r.Driver}, {"applied-index", fmt.Sprint(r.AppliedIndex)}}...)

@@ -23,7 +23,8 @@ func NewGapFinder(fleet *parts.Fleet, groups []*Group, drivers []string) GapFind
 	return GapFinder{fleet, lists.Keep(groups, (*Group).HasCap), drivers, map[string]parts.Gaps{}}
 }
 
-// Find returns the gaps of one piece. A group covers its own GPUs if it has each of the piece's sizes that any group has.
+// Find returns the gaps of one piece. A group covers its own GPUs if it has each of the piece's sizes that any group
+// has.
 func (f GapFinder) Find(c proto.Coefficients) parts.Gaps {
 	var sizes formulaset.Sizes
 	for _, g := range f.groups {

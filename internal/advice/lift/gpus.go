@@ -25,8 +25,8 @@ type context struct {
 	cover   cover.Part
 }
 
-// findContext reads the recordings of the group's torch, or all if that has none. As for a quota, any allocator settings
-// count.
+// findContext reads the recordings of the group's torch, or all if that has none. As for a quota, any allocator
+// settings count.
 func (g *Group) findContext() context {
 	torch := g.Group().Torch
 	return parts.Remember(g.fleet, parts.MemoKey{"context", g.table, torch}, func() context {

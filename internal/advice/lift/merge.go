@@ -28,19 +28,20 @@ type Merged struct {
 }
 
 // Merge raises the pieces of the group that has most sizes until they hold for every part. groups are those of one job,
-// in any version and under any driver and torch. With mayCut, a piece is cut where the sizes of a part's own formula end,
-// so that no more of it is an estimate than need be.
+// in any version and under any driver and torch. With mayCut, a piece is cut where the sizes of a part's own formula
+// end, so that no more of it is an estimate than need be.
 func Merge(fleet *parts.Fleet, groups []*Group, drivers []parts.Driver, mayCut bool) (m Merged) {
 	groups = lists.Keep(groups, (*Group).HasCap)
 	if len(groups) == 0 {
 		return m
 	}
-	answers, _ := parts.Ask(fleet.List(describeScope(groups, drivers)), func(_ parts.Part, from parts.Key) ([]*Group, bool, error) {
-		isAsked := func(g *Group) bool {
-			return g.table == from.Table && (from.Torch == "" || g.Group().Torch == from.Torch)
-		}
-		return lists.Keep(groups, isAsked), true, nil // the scope has only results with a formula
-	})
+	answers, _ := parts.Ask(fleet.List(describeScope(groups, drivers)),
+		func(_ parts.Part, from parts.Key) ([]*Group, bool, error) {
+			isAsked := func(g *Group) bool {
+				return g.table == from.Table && (from.Torch == "" || g.Group().Torch == from.Torch)
+			}
+			return lists.Keep(groups, isAsked), true, nil // the scope has only results with a formula
+		})
 	if len(answers) == 0 {
 		return m
 	}
@@ -71,7 +72,8 @@ func chooseBase(answers []parts.Answered[[]*Group]) (base *Group) {
 	}
 	for _, a := range candidates {
 		for _, g := range a.Answer {
-			if base == nil || cmp.Or(cmp.Compare(g.Sizes().Count(), base.Sizes().Count()), compareVersions(g, base)) > 0 {
+			if base == nil || cmp.Or(cmp.Compare(g.Sizes().Count(), base.Sizes().Count()),
+				compareVersions(g, base)) > 0 {
 				base = g
 			}
 		}

@@ -28,8 +28,8 @@ type lack struct {
 }
 
 // findLack is the only test for "too low". A piece is too low if it lies below what one of its sizes needs, without any
-// margin. It then lacks all the way up to that size's quota. Of a reserve, the part inside the allocator counts. increaseAt
-// says how much a boundary has grown since the fit.
+// margin. It then lacks all the way up to that size's quota. Of a reserve, the part inside the allocator counts.
+// increaseAt says how much a boundary has grown since the fit.
 func findLack(c proto.Coefficients, needs []need, increaseAt func(proto.Bytes) proto.Bytes) (most lack) {
 	context := formulaset.Context(c)
 	for _, n := range needs {
@@ -110,8 +110,8 @@ func (g *Group) findIncluded(higher facts.Higher) proto.Bytes {
 	return higher.IncludedIn(g.Needs())
 }
 
-// spread returns the needs within a run's reach after they have grown. The stored needs are only a sample. Where a piece
-// has none within that reach, its first size there gets one, from how far the piece can lie above the boundaries.
+// spread returns the needs within a run's reach after they have grown. The stored needs are only a sample. Where a
+// piece has none within that reach, its first size there gets one, from how far the piece can lie above the boundaries.
 func (g *Group) spread(surplus proto.Bytes, from facts.Higher) (needs []need) {
 	grow := func(n formulaset.Need) {
 		growth := max(0, surplus-n.Excess)

@@ -251,7 +251,11 @@ func (s *Set) listSeen(c candidate, among *facts.Set) (seen seenCells) {
 			continue
 		}
 		seen.cell = *f.Cell
-		next := memorymodel.Seen{SeqLen: f.SeqLen, Batch: f.Batch, AtLeast: f.IsBound() || f.State == proto.CellAdaptive}
+		next := memorymodel.Seen{
+			SeqLen:  f.SeqLen,
+			Batch:   f.Batch,
+			AtLeast: f.IsBound() || f.State == proto.CellAdaptive,
+		}
 		switch {
 		case !f.IsBound():
 			next.Boundary = s.allocatorNeed(f)

@@ -70,8 +70,8 @@ func (s *Set) ExplainNoReplay(r Request) warning.Warning {
 	if !s.Settings.IsModelled || s.CanReplay(r) {
 		return warning.Warning{}
 	}
-	return wording.Remark("no recording shows how much memory the process uses outside PyTorch, which a %s quota counts",
-		s.job.Kind)
+	return wording.Remark("no recording shows how much memory the process uses outside PyTorch, "+
+		"which a %s quota counts", s.job.Kind)
 }
 
 // Predict replays the trusted memory models that cover a size in turn, until use takes one. It returns remarks on those
@@ -114,7 +114,8 @@ func (s *Set) replayCandidate(c candidate, r Request) (*Prediction, warning.Warn
 	case err != nil:
 		return nil, wording.Remark("the memory model could not be read: %v", err)
 	case !isTrusted:
-		return nil, wording.Remark("the fleet's memory model does not predict its measured boundaries, and was not used")
+		return nil, wording.Remark("the fleet's memory model does not predict its measured boundaries, " +
+			"and was not used")
 	}
 	return p, none
 }

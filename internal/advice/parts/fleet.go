@@ -92,7 +92,8 @@ type Gaps struct {
 	Drivers []string
 }
 
-// FindGaps returns what an answer that rests on some results does not cover, among the GPUs of a model and some drivers.
+// FindGaps returns what an answer that rests on some results does not cover, among the GPUs of a model and some
+// drivers.
 func (f *Fleet) FindGaps(origin proto.Origin, model string, drivers []string, covered []cover.Part) (gaps Gaps) {
 	for _, driver := range drivers {
 		gpus := f.describeGPUs().Get(origin, model, driver)

@@ -131,7 +131,9 @@ func (f *Fleet) narrow(tables []*facts.Table, q answer.Question) ([]*facts.Table
 	if err != nil {
 		return nil, err
 	}
-	underDriver := lists.Keep(withParams, func(t *facts.Table) bool { return q.Driver == "" || driverOf(t) == q.Driver })
+	underDriver := lists.Keep(withParams, func(t *facts.Table) bool {
+		return q.Driver == "" || driverOf(t) == q.Driver
+	})
 	if len(underDriver) == 0 {
 		return nil, f.refuseDriver(q, withParams)
 	}

@@ -101,7 +101,8 @@ func listTorches(tables []*facts.Table, inUse map[*facts.Table][]string) (torche
 	return torches
 }
 
-// listKeys returns the ways to ask a table about a torch, the best first. inUse are the versions that it can tell apart.
+// listKeys returns the ways to ask a table about a torch, the best first. inUse are the versions that it can tell
+// apart.
 func listKeys(t *facts.Table, torch string, inUse []string) (keys []Key) {
 	if slices.Contains(inUse, torch) {
 		keys = append(keys, Key{t, torch})

@@ -19,7 +19,8 @@ import (
 func (f *Fleet) refuseWorkload(q answer.Question) error {
 	others := lists.Keep(f.AllTables(q.Origin), (*facts.Table).CanAnswer)
 	if len(others) == 0 {
-		return answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s", q.Origin, f.Elsewhere(q))
+		return answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s",
+			q.Origin, f.Elsewhere(q))
 	}
 	names := listSettled(others, func(t *facts.Table) string { return t.Group.Workload.Name })
 	return answer.Refusef(answer.NotCovered, "no %s sweep covers workload %s; workloads covered: %s%s",
@@ -31,7 +32,9 @@ func refuseParam(q answer.Question, name string, others []*facts.Table) error {
 	if _, err := workloads.Open(q.Workload, q.Params); err == nil {
 		hint = ", or use the built-in data (--server none)"
 	}
-	values := listSettled(others, func(t *facts.Table) string { return cmp.Or(workloadOf(t).Params[name], "(not set)") })
+	values := listSettled(others, func(t *facts.Table) string {
+		return cmp.Or(workloadOf(t).Params[name], "(not set)")
+	})
 	return answer.Refusef(answer.NotCovered,
 		"no %s sweep covers workload %s with %s=%s; values of %s covered: %s. Add it to a matrix%s",
 		q.Origin, q.Workload, name, q.Params[name], name, values, hint)
@@ -53,7 +56,9 @@ func (f *Fleet) refuseGPU(q answer.Question, others []*facts.Table) error {
 
 func (f *Fleet) refuseSettings(q answer.Question, others []*facts.Table) error {
 	asked := describeSettings(q.ChunkSize, proto.Cell{Env: q.Env}.ProgramEnv())
-	covered := listSettled(others, func(t *facts.Table) string { return describeSettings(t.Group.ChunkSize, t.Group.Env) })
+	covered := listSettled(others, func(t *facts.Table) string {
+		return describeSettings(t.Group.ChunkSize, t.Group.Env)
+	})
 	return answer.Refusef(answer.NotCovered, "no %s sweep covers %s; covered: %s%s",
 		q.Origin, asked, covered, f.Elsewhere(q))
 }
@@ -71,7 +76,8 @@ func refuseSeveralModels(tables []*facts.Table) error {
 		return nil
 	}
 	return answer.Refusef(answer.Ambiguous,
-		"several GPU models are known (%s), and a quota is for one model: name one with gpu", strings.Join(models, "; "))
+		"several GPU models are known (%s), and a quota is for one model: name one with gpu", strings.Join(models,
+			"; "))
 }
 
 func refuseSeveralDrivers(model string, drivers []string) error {

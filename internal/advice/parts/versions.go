@@ -56,7 +56,8 @@ func (f *Fleet) sortVersions(tables []*facts.Table) [][]*facts.Table {
 		lastAsked[paramsOf(t)] = max(lastAsked[paramsOf(t)], f.LastAsked(t))
 	}
 	slices.SortFunc(versions, func(a, b []*facts.Table) int {
-		first, second := paramsOf(a[0]), paramsOf(b[0])
+		first := paramsOf(a[0])
+		second := paramsOf(b[0])
 		return cmp.Or(cmp.Compare(lastAsked[second], lastAsked[first]), cmp.Compare(first, second))
 	})
 	return versions
@@ -79,10 +80,12 @@ func (f *Fleet) listInstallations(s Scope) (installations []*installation) {
 	for _, alike := range lists.Group(gpus, func(gpu *registry.GPU) [2]int { return f.rankVersions(gpu, versions) }) {
 		ownDrivers := lists.Distinct(alike, driverOfGPU)
 		installations = append(installations, &installation{
-			version:       f.View.JobOn(alike[0].ID, newest).Workload,
-			choices:       putFirst(versions, f.rankVersions(alike[0], versions)),
-			gpus:          alike,
-			othersDrivers: lists.Keep(allDrivers, func(driver string) bool { return !slices.Contains(ownDrivers, driver) }),
+			version: f.View.JobOn(alike[0].ID, newest).Workload,
+			choices: putFirst(versions, f.rankVersions(alike[0], versions)),
+			gpus:    alike,
+			othersDrivers: lists.Keep(allDrivers, func(driver string) bool {
+				return !slices.Contains(ownDrivers, driver)
+			}),
 		})
 	}
 	return installations

@@ -63,7 +63,9 @@ type DriverChange struct {
 
 // FindDriverChange adds up what the GPUs with another driver need beyond those with the job's own, and the rest of the
 // difference that runs under both have shown. cells are those that show the job's context.
-func FindDriverChange(fleet *parts.Fleet, from parts.Job, driver, torch string, cells iter.Seq[*facts.Fact]) DriverChange {
+func FindDriverChange(
+	fleet *parts.Fleet, from parts.Job, driver, torch string, cells iter.Seq[*facts.Fact],
+) DriverChange {
 	there := fleet.OnDriver(from.Job, driver)
 	there.GPUs = there.GPUs.ForTorch(torch)
 	change := measureChange(fleet, driverPair{there, from.Group.Driver, driver}, torch)

@@ -73,7 +73,13 @@ func Find(in Input, last Step) (boundary.Finding, error) {
 
 // margins also fills in what the job is, since the later raises need its kind of quota.
 func margins(in Input, f boundary.Finding) boundary.Finding {
-	f.Asked = answer.Asked{Subject: in.Subject(), SeqLen: in.SeqLen, Batch: in.Batch, QuotaKind: in.Kind, Origin: in.Origin}
+	f.Asked = answer.Asked{
+		Subject:   in.Subject(),
+		SeqLen:    in.SeqLen,
+		Batch:     in.Batch,
+		QuotaKind: in.Kind,
+		Origin:    in.Origin,
+	}
 	f.Outside = in.Outside.Most
 	f.CardTotal = in.Card.Usable
 	f.CardName = in.Card.Name

@@ -59,8 +59,8 @@ func coverResidues(in Input, f boundary.Finding) boundary.Finding {
 	f = f.Remark("an upper bound for any single chain of this length, without an alignment. " +
 		"The batch is num_diffusion_samples, which the published checkpoint sets to 32")
 	if in.BuiltIn != nil {
-		f = f.Remark("ESMFold2 was measured with random weights, in the sizes that public copies of its configuration " +
-			"give; the checkpoint itself was not tried")
+		f = f.Remark("ESMFold2 was measured with random weights, in the sizes that public copies of its " +
+			"configuration give; the checkpoint itself was not tried")
 	}
 	return f
 }

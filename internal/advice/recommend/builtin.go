@@ -111,8 +111,8 @@ func (s *Source) findMeasured(q answer.Question) (*facts.Table, boundary.Placeme
 
 func describeStack(q answer.Question) string { return strings.TrimSpace(q.GPU + " " + q.Driver) }
 
-// lendMeasured is for a workload that has a memory model but no measurements. It gets the GPU and the torch of ESMFold's,
-// since all built-in models were recorded with those.
+// lendMeasured is for a workload that has a memory model but no measurements. It gets the GPU and the torch of
+// ESMFold's, since all built-in models were recorded with those.
 func (s *Source) lendMeasured(q answer.Question, m *workloads.Model) (*facts.Table, boundary.Placement, error) {
 	lender := answer.Subject{Workload: workloads.ESMFold, GPU: q.GPU, Env: proto.Cell{Env: q.Env}.AllocatorEnv()}
 	table, place, err := s.findMeasured(answer.Question{Subject: lender, Origin: q.Origin})
@@ -132,15 +132,20 @@ func (s *Source) lendMeasured(q answer.Question, m *workloads.Model) (*facts.Tab
 	return table.Lend(group, m.Weights(), m.Outside()), place, nil
 }
 
-// EstimateBoundary predicts a job's boundary with the built-in memory model, even if the source is a fleet. It returns 0
-// if the workload is not built in, or if the run cannot be replayed.
+// EstimateBoundary predicts a job's boundary with the built-in memory model, even if the source is a fleet. It returns
+// 0 if the workload is not built in, or if the run cannot be replayed.
 func (s *Source) EstimateBoundary(q answer.Question) proto.Bytes {
 	m, err := workloads.Open(q.Workload, q.Params)
 	if err != nil {
 		return 0
 	}
 	workload := proto.Workload{Name: q.Workload, Params: q.Params}
-	empty := facts.EmptyTable(q.Origin, proto.Group{Workload: workload, GPU: q.GPU, Driver: q.Driver, ChunkSize: q.ChunkSize})
+	empty := facts.EmptyTable(q.Origin, proto.Group{
+		Workload:  workload,
+		GPU:       q.GPU,
+		Driver:    q.Driver,
+		ChunkSize: q.ChunkSize,
+	})
 	results := s.OpenOwn(empty, facts.Settings{Env: q.Env, Kind: q.Kind})
 	settings, _ := models.ReadSettings(results, false) // the defaults, if they cannot be simulated
 	request := models.Request{Size: facts.Size{SeqLen: q.SeqLen, Batch: q.Batch}}

@@ -40,8 +40,8 @@ func (s *Source) CountReplicas(q answer.Question, r answer.Recommendation) (answ
 	case r.CardTotal == 0:
 		return answer.Replicas{}, refuseUnknownCard(q.GPU)
 	case r.Reserve == 0:
-		return answer.Replicas{}, answer.Refusef(answer.NotCovered, "replicas cannot be counted, because the memory that "+
-			"each process uses outside the allocator is not known: sweep this workload first")
+		return answer.Replicas{}, answer.Refusef(answer.NotCovered, "replicas cannot be counted, because the memory "+
+			"that each process uses outside the allocator is not known: sweep this workload first")
 	case r.Reserve < 0 || limit <= 0:
 		return answer.Replicas{}, answer.Refusef(answer.NotCovered,
 			"the stored size of one run is invalid (%d bytes): record the cell again", int64(r.Reserve))

@@ -30,7 +30,8 @@ func (s *Source) Compare(one, other answer.Question) (answer.SideBySide, error) 
 	if out.B, err = s.Recommend(other, models.Options{}); err != nil {
 		return answer.SideBySide{}, err
 	}
-	out.Difference, out.Survive = out.B.Quota-out.A.Quota, out.B.Boundary-out.A.Boundary
+	out.Difference = out.B.Quota - out.A.Quota
+	out.Survive = out.B.Boundary - out.A.Boundary
 	if out.A.Outside > 0 && out.B.Outside > 0 {
 		out.Outside = out.B.Outside - out.A.Outside
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Group answers for every size of one group of cells, as Recommend does. Its formulas and check runs are made from these
-// answers. It is safe for concurrent use if the source's Library is.
+// Group answers for every size of one group of cells, as Recommend does. Its formulas and check runs are made from
+// these answers. It is safe for concurrent use if the source's Library is.
 type Group struct{ *boundary.Job }
 
 // OpenGroup returns a group of the fleet, with its own runs alone and on the GPUs as they were measured. It returns
@@ -48,15 +48,16 @@ func (g Group) Evidence(seqLen, batch int, floor proto.Bytes, screen bool) (e si
 	e = q.Describe(f)
 	for _, cell := range q.Here { // a quota may lie below a fail band, but a formula may come to lie in it
 		isFinest := !cell.IsSuperseded(q.Here) && !cell.IsCoarse()
-		if isFinest && g.Owns(cell) && cell.Prediction != nil && cell.Cell.QuotaKind == g.Kind {
+		isOwn := g.Owns(cell) && cell.Cell.QuotaKind == g.Kind
+		if isFinest && isOwn && cell.Prediction != nil {
 			e = e.Cover(sizing.FailBand, cell.Prediction.Boundary.Boundary, "a replay found larger caps that fail")
 		}
 	}
 	return e, f.Basis == answer.BasisProgram || (f.Basis != answer.BasisNeighbour && g.Models.Covers(q.Size))
 }
 
-// Checks returns the group's own check runs. Those under another kind of quota inform its answers, but another sweep has
-// paid for them.
+// Checks returns the group's own check runs. Those under another kind of quota inform its answers, but another sweep
+// has paid for them.
 func (g Group) Checks() []*facts.Fact {
 	return lists.Keep(g.Models.Checks(), func(f *facts.Fact) bool { return f.Cell.QuotaKind == g.Kind })
 }
@@ -98,8 +99,8 @@ func (g Group) PredictPeaks(seqLen, batch int) (allocated, reserved proto.Bytes)
 	return allocated, q.PeakOnCard(proto.Bytes(result.PeakReserved), allocated)
 }
 
-// FixedAtPeak returns the tensors at a run's peak that do not grow with the input. It is 0 unless a trusted memory model
-// covers the size.
+// FixedAtPeak returns the tensors at a run's peak that do not grow with the input. It is 0 unless a trusted memory
+// model covers the size.
 func (g Group) FixedAtPeak(seqLen, batch int) proto.Bytes {
 	family := g.Models.FindFamily(facts.Size{SeqLen: seqLen, Batch: batch})
 	if family == nil {

@@ -102,7 +102,8 @@ func answerPart(in raises.Input, from parts.Key, find finder) (boundary.Finding,
 	}
 	if f.Boundary <= 0 || f.Quota <= 0 {
 		return f, answer.Refusef(answer.NotCovered,
-			"the stored data (%s) gives an impossible quota of %d bytes: record the cell again", f.Basis, int64(f.Quota))
+			"the stored data (%s) gives an impossible quota of %d bytes: record the cell again",
+			f.Basis, int64(f.Quota))
 	}
 	f = judge(in.Query, f)
 	if in.Part.IsFinishedWithout(from) && f.Warnings.Has(warning.BeyondSweep) {

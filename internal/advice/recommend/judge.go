@@ -55,8 +55,8 @@ func countChecks(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	f.Checked.Replays = cmp.Or(formula.Checked, &proto.Checked{}).Replays
 	limit := formula.Bytes(q.SeqLen, q.Batch)
 	if limit < f.Boundary && !q.LimitsProcess() && !f.Warnings.Has(warning.HighRun) {
-		return f.Remark("the cap formula gives only %s for this size, which may be too low: use this answer, and sweep "+
-			"this size to correct the formula", limit.RoundUp(f.Step))
+		return f.Remark("the cap formula gives only %s for this size, which may be too low: use this answer, and "+
+			"sweep this size to correct the formula", limit.RoundUp(f.Step))
 	}
 	return f
 }

@@ -66,8 +66,8 @@ func (s *Source) NewLine(q answer.Question, axis Axis, quota proto.Bytes) (*Line
 	return l, nil
 }
 
-// listSpans returns Line.spans. For the built-in data, that is one range up to the first size whose tensors alone exceed
-// the quota.
+// listSpans returns Line.spans. For the built-in data, that is one range up to the first size whose tensors alone
+// exceed the quota.
 func (l *Line) listSpans(quota proto.Bytes) (spans [][2]int) {
 	if l.KnowsTensors() {
 		limit := answer.MaxSeqLen
@@ -152,8 +152,8 @@ func (l *Line) Refuse() error {
 	first := l.Next(1)
 	switch {
 	case first == NoSize && l.end != NoSize:
-		return answer.Refusef(answer.NothingFits, "no %s is known to fit the card: a run ran out of memory without a cap, "+
-			"and no smaller size has run", l.Axis)
+		return answer.Refusef(answer.NothingFits, "no %s is known to fit the card: a run ran out of memory without a "+
+			"cap, and no smaller size has run", l.Axis)
 	case first == NoSize:
 		return answer.Refusef(answer.NotCovered, "these settings have not been measured yet, at any %s; %s",
 			l.Axis, l.job.main.SuggestSweep())
@@ -193,7 +193,10 @@ func (l *Line) FitsCap(n int, limit proto.Bytes) bool {
 func (l *Line) selectCells(cells *facts.Set, along proto.Range, filter facts.Filter) iter.Seq[*facts.Fact] {
 	first := l.sizeAt(along[0])
 	last := l.sizeAt(min(along[1], l.end))
-	filter.Domain = proto.Domain{SeqLen: proto.Range{first.SeqLen, last.SeqLen}, Batch: proto.Range{first.Batch, last.Batch}}
+	filter.Domain = proto.Domain{
+		SeqLen: proto.Range{first.SeqLen, last.SeqLen},
+		Batch:  proto.Range{first.Batch, last.Batch},
+	}
 	return cells.Select(filter)
 }
 
@@ -239,7 +242,12 @@ func (l *Line) TestedAbove(n int, quota proto.Bytes) iter.Seq[int] {
 	outside := results.Summary.Outside
 	withLeastMargins := func(boundary proto.Bytes) sizing.Evidence {
 		isProcess := results.LimitsProcess()
-		return sizing.Evidence{Boundary: boundary, WholeProcess: isProcess, Outside: &outside.Most, Asked: l.job.question.Margin}
+		return sizing.Evidence{
+			Boundary:     boundary,
+			WholeProcess: isProcess,
+			Outside:      &outside.Most,
+			Asked:        l.job.question.Margin,
+		}
 	}
 	most := sizing.LargestBoundary(withLeastMargins, cards.Card{}, quota) + proto.DefaultStep
 	cells := results.Results

@@ -16,7 +16,9 @@ func TestABuiltInSearchEndsAtTheLargestBatchThatMayBeAsked(t *testing.T) {
 	}
 	results := &boundary.Job{Placement: boundary.Placement{BuiltIn: m}}
 	l := &Line{Axis: Batch, job: &job{question: answer.Question{SeqLen: 1}, main: results}}
-	if got, want := l.listSpans(l.Tensors(2*answer.MaxBatch)), [][2]int{{1, answer.MaxBatch}}; !slices.Equal(got, want) {
+	got := l.listSpans(l.Tensors(2 * answer.MaxBatch))
+	want := [][2]int{{1, answer.MaxBatch}}
+	if !slices.Equal(got, want) {
 		t.Errorf("the search covers the batches %v, want %v", got, want)
 	}
 }

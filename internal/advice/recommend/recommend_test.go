@@ -258,7 +258,12 @@ func TestSeveralDrivers(t *testing.T) {
 		{"pairs of process limits", fleetOf(cell(100, 1, ofProcess, recorded(700), certified(2000)), cell(50, 1, ofProcess, recorded(700), certified(1500)),
 			cell(100, 1, ofProcess, next, recorded(740), certified(2060))), job(50, 1, driver("590"), process), "boundary 1500 828 1584"},
 		{"another workload's change is not scaled", beside(cell(9, 1, ofWorkload("other"), certified(500)), cell(9, 1, ofWorkload("other"), next, certified(520))), job(200, 1, all), "boundary 3300 3354 4070"},
-		{"an untested estimate of its own gives way to a run under another driver", beside(cell(300, 1, next, recorded(700), certified(2000))), job(200, 1, driver("590")), "boundary 3300 3334 4050"},
+		{
+			"an untested estimate of its own gives way to a run under another driver",
+			beside(cell(300, 1, next, recorded(700), certified(2000))),
+			job(200, 1, driver("590")),
+			"boundary 3300 3334 4050",
+		},
 		{"a loose answer of its own that is higher", beside(cell(300, 1, next, recorded(700), certified(9000))), job(200, 1, driver("590")), "boundary 3300 3334 4050"},
 		{"a failure of its own", beside(cell(300, 1, next, recorded(700), certified(9000)), cell(200, 1, next, failedAt(9998))), job(200, 1, driver("590")), "neighbour 10000 15474 16190"},
 		{"the older driver lacks a recording", fleetOf(cell(100, 1, certified(1300)), cell(200, 1, certified(3300)), cell(100, 1, next, recorded(740), certified(1320))), job(200, 1, all), "boundary 3300 3386 0"},

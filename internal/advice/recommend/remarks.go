@@ -30,7 +30,8 @@ func listRemarks(q *boundary.Query, f boundary.Finding) (remarks warning.List) {
 	curve, hasCurve := q.FindPeakFormula()
 	usesOtherData := f.Basis != answer.BasisCoefficients && f.Stream == nil
 	if hasCurve && usesOtherData && !curve.Domain.Contains(q.SeqLen, q.Batch) {
-		remark("%s; the answer uses other data instead (%s)", wording.OutsideFit(q.SeqLen, q.Batch, curve.Domain), f.Basis)
+		remark("%s; the answer uses other data instead (%s)",
+			wording.OutsideFit(q.SeqLen, q.Batch, curve.Domain), f.Basis)
 	}
 	if f.Reserve == 0 {
 		remark("the reserve is not known: no recording shows how much memory the process uses outside PyTorch")

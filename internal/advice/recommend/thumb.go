@@ -24,7 +24,11 @@ const (
 func addRulesOfThumb(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if peak, basis := findReservedPeak(q, f); peak > 0 {
 		asks := peak + (peak+9)/10 // in integers, so that all machines get the same result
-		f.Article = append(f.Article, answer.Rule{Rule: ruleReserved, Asks: asks, Basis: fmt.Sprintf("%s %s", basis, peak)})
+		f.Article = append(f.Article, answer.Rule{
+			Rule:  ruleReserved,
+			Asks:  asks,
+			Basis: fmt.Sprintf("%s %s", basis, peak),
+		})
 	} else {
 		f = f.Remark("the rule of thumb %q cannot be compared: the peak of reserved memory is not known", ruleReserved)
 	}
@@ -33,7 +37,8 @@ func addRulesOfThumb(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	}
 	weights := findWeights(q)
 	if weights == 0 {
-		return f.Remark("the rule of thumb %q cannot be compared: the size of the weights was not measured", ruleWeights)
+		return f.Remark("the rule of thumb %q cannot be compared: the size of the weights was not measured",
+			ruleWeights)
 	}
 	basis := fmt.Sprintf("weights %s", weights)
 	if q.Summary.Weights() == 0 {

@@ -17,8 +17,8 @@ import (
 // A job with many inputs never gets less than any of them would get alone. Asking about each would take too long, so
 // this file picks those that may need more than the largest.
 
-// mostAskedAlone is how many of a job's smaller inputs are replayed one by one. If more might need it, an upper bound is
-// used for all of them.
+// mostAskedAlone is how many of a job's smaller inputs are replayed one by one. If more might need it, an upper bound
+// is used for all of them.
 const mostAskedAlone = 4
 
 // coverRunsOfInputs raises a quota for the inputs at which a run has needed more, and for those within its reach. The
@@ -38,7 +38,9 @@ func coverRunsOfInputs(
 		}
 	}
 	for _, higher := range q.Higher() {
-		isReached := func(input allocator.SeriesInput) bool { return higher.Reach().Contains(input.SeqLen, input.Batch) }
+		isReached := func(input allocator.SeriesInput) bool {
+			return higher.Reach().Contains(input.SeqLen, input.Batch)
+		}
 		at := slices.IndexFunc(ranked, isReached)
 		if at >= 0 && largest.Quota+raises.FindSurplus(q.Job, higher.Need).Bytes > f.Quota {
 			f = coverInput(q, f, ranked[at])

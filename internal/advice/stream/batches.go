@@ -70,7 +70,8 @@ func (t *trials) addNearBatches(of *boundary.Query) (leftOut warning.List) {
 		leftOut = append(leftOut, wording.Remark("%d sizes of a smaller last batch were replayed: "+
 			"another may need more, unless you use expandable segments", sampledPartial))
 	}
-	families, work := ListBatchModels(of), 0
+	families := ListBatchModels(of)
+	work := 0
 	for batches := range slices.Chunk(near, batchesPerTrial) {
 		for _, family := range families {
 			next := trial{inputs: slices.Clone(batches)}
@@ -90,6 +91,7 @@ func (t *trials) addNearBatches(of *boundary.Query) (leftOut warning.List) {
 			break
 		}
 	}
-	t.batchModels, t.defaultRecycles = len(families), of.Question().Params["recycles"] == ""
+	t.batchModels = len(families)
+	t.defaultRecycles = of.Question().Params["recycles"] == ""
 	return leftOut
 }

@@ -15,7 +15,9 @@ import (
 
 // attachModels gives each input its memory model, and cites those in the finding. It puts a larger input in the place
 // of one that the model does not cover.
-func attachModels(q *boundary.Query, f *boundary.Finding, asked []allocator.SeriesInput) ([]allocator.SeriesInput, error) {
+func attachModels(
+	q *boundary.Query, f *boundary.Finding, asked []allocator.SeriesInput,
+) ([]allocator.SeriesInput, error) {
 	var inputs []allocator.SeriesInput
 	families := map[bool]*allocator.Family{} // single inputs and batches have separate models
 	for _, input := range asked {
@@ -46,8 +48,8 @@ func attachModels(q *boundary.Query, f *boundary.Finding, asked []allocator.Seri
 		}
 	}
 	if f.Stream.StandIns > 0 {
-		*f = f.Remark("the memory model does not cover %d of the inputs: each is replayed as the next larger one that it "+
-			"does cover", f.Stream.StandIns)
+		*f = f.Remark("the memory model does not cover %d of the inputs: each is replayed as the next larger one that "+
+			"it does cover", f.Stream.StandIns)
 	}
 	return inputs, nil
 }

@@ -20,7 +20,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Cache keeps the results of replays from one question to the next. The zero value is ready, and safe for concurrent use.
+// Cache keeps the results of replays from one question to the next. The zero value is ready, and safe for concurrent
+// use.
 type Cache struct {
 	fittings cache.Cache[streamKey, fitting]
 }

@@ -25,12 +25,16 @@ func TestEachCauseHasItsWarning(t *testing.T) {
 		"because it was not measured under torch 2.12":             on(proto.UncoveredTorch, cover.GPU{Torch: "2.12"}),
 		"because the job has not been measured under driver 590":   on(proto.UncoveredDriver, cover.GPU{Driver: "590"}),
 		"where a cap that is set as a fraction of the card is too": on(proto.UncoveredFraction, cover.GPU{}),
-		"where the CUDA context is 300 MiB larger":                 differs(cover.Differences{Context: 300 * proto.MiB}, true),
-		"where jobs allocate differently":                          differs(cover.Differences{Boundary: -proto.MiB}, true),
-		"where 2048 MiB more are in use":                           differs(cover.Differences{Occupied: 2 * proto.GiB}, false),
+		"where the CUDA context is 300 MiB larger": differs(cover.Differences{Context: 300 * proto.MiB},
+			true),
+		"where jobs allocate differently": differs(cover.Differences{Boundary: -proto.MiB},
+			true),
+		"where 2048 MiB more are in use": differs(cover.Differences{Occupied: 2 * proto.GiB},
+			false),
 	} {
 		gap.Members = []cover.Member{{Host: "node-1"}}
-		if got := NotCovered(cover.Gaps{gap}).Messages(); len(got) != 1 || !strings.Contains(got[0], "GPU of node-1, "+want) {
+		got := NotCovered(cover.Gaps{gap}).Messages()
+		if len(got) != 1 || !strings.Contains(got[0], "GPU of node-1, "+want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -56,7 +56,8 @@ func TestARestartBetweenTwoAuditsIsNoticed(t *testing.T) {
 
 // namedAsDifferent returns the GPUs that answers name because of what a check found.
 func (f *fleet) namedAsDifferent() (ids []proto.AgentID) {
-	for _, gpu := range wording.NotCovered(Describe(f.View).Get(proto.OriginMeasured, "L4", "580").FindCommonGaps()).GPUs() {
+	for _, gpu := range wording.NotCovered(Describe(f.View).Get(proto.OriginMeasured, "L4",
+		"580").FindCommonGaps()).GPUs() {
 		if gpu.Reason == proto.UncoveredDiffers {
 			ids = append(ids, gpu.Agent)
 		}

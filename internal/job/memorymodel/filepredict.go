@@ -88,7 +88,8 @@ func (m *File) Predict(q Question, extrapolate bool, stop func() bool) (Predicti
 	if p.Guessed = m.Guessed; len(p.Guessed) > 0 {
 		p.Virtual, p.Estimate, p.Result = true, p.Reserve, sizing.Result{}
 		p.Notes = append(p.Notes, "the model comes from dry runs that had to guess, so no cap is known to be safe: "+strings.Join(p.Guessed, "; "))
-	} else if p.Virtual = m.Stack.GPUKind() == proto.GPUVirtual; p.Virtual {
+	} else if m.Stack.GPUKind() == proto.GPUVirtual {
+		p.Virtual = true
 		p.Notes = append(p.Notes, "the model comes from dry runs on a virtual GPU")
 	}
 	return p, nil

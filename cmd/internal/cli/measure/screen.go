@@ -153,7 +153,8 @@ func (s screen) writeProcesses() {
 			boundary = "about " + cli.MiB(max(n.Result.Least(), n.Result.OtherValuesBoundary))
 		}
 		if !s.HasCap() {
-			n.Reserve, n.AllocatorCap = 0, 0
+			n.Reserve = 0
+			n.AllocatorCap = 0
 		}
 		t.Row(who, fmt.Sprint(n.Device), cli.MiB(n.Reserve), cli.MiB(n.AllocatorCap), boundary, n.Trace)
 	}
@@ -167,7 +168,8 @@ func (s screen) writeAmounts() {
 		s.writeField("fits", s.describeFit(r))
 	}
 	if r.Reserve > 0 {
-		s.writeField("reserve", cli.MiB(r.Reserve)+" of GPU memory, CUDA context and libraries included, while the cap is set")
+		s.writeField("reserve",
+			cli.MiB(r.Reserve)+" of GPU memory, CUDA context and libraries included, while the cap is set")
 	} else {
 		s.writeField("reserve", "unknown: the driver does not report how much GPU memory the process uses")
 	}

@@ -33,7 +33,8 @@ func (s varyScreen) write(w io.Writer, recordedOn string) {
 		t.Field("estimate", "about "+cli.MiB(s.Reserve)+" for the whole job")
 		t.Field("guessed", strings.Join(s.ListUnsafe()[:min(len(s.ListUnsafe()), maxGuessesShown)], "; "))
 	} else if s.Largest > 0 {
-		t.Field("reserve", fmt.Sprintf("%s for the whole job, with a cap of %s for PyTorch's allocator", cli.MiB(s.Reserve), cli.MiB(s.AllocatorCap)))
+		t.Field("reserve", fmt.Sprintf("%s for the whole job, with a cap of %s for PyTorch's allocator",
+			cli.MiB(s.Reserve), cli.MiB(s.AllocatorCap)))
 	}
 	if s.Largest > 0 && s.LargerStepChance > 0 {
 		t.Field("warning", "not safe for longer inputs than were recorded: "+recording.RecordLargestStep)
