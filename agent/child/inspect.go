@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/agent/internal/torchbuild"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
@@ -75,7 +76,7 @@ func (t Torch) Check(device int, card probe.Identity) error {
 		return fmt.Errorf("torch %s was built without CUDA: install a CUDA build, or name another interpreter "+
 			"with --python", t.Version)
 	case t.Problem != "":
-		return t.explainProblem(card.Driver)
+		return t.explainProblem(card)
 	case device < len(t.Capabilities) && !t.hasKernelsFor(t.Capabilities[device]):
 		capability := t.Capabilities[device]
 		return fmt.Errorf("torch %s has no kernels for the %s: install a torch that is built for sm_%d%d%s",
@@ -85,41 +86,19 @@ func (t Torch) Check(device int, card probe.Identity) error {
 }
 
 func suggestRelease(capability [2]int) string {
-	const blackwell, rtx50 = 10, 12
-	if capability[0] == blackwell || capability[0] == rtx50 {
-		return " (2.7 or later, for CUDA 12.8 or later)"
+	builds := torchbuild.GenerationOfCapability(capability[0], capability[1]).Needs()
+	if builds == "" {
+		return ""
 	}
-	return ""
+	return " (" + builds + ")"
 }
 
-// oldestDrivers has the first Linux driver for each major version of CUDA, from NVIDIA's release notes.
-var oldestDrivers = map[int]int{11: 450, 12: 525, 13: 580}
-
-func (t Torch) explainProblem(driver string) error {
-	cuda := readMajorVersion(t.CUDA)
-	needed := oldestDrivers[cuda]
-	if readMajorVersion(driver) >= needed && !strings.Contains(t.Problem, "too old") {
+func (t Torch) explainProblem(card probe.Identity) error {
+	if !torchbuild.IsDriverTooOld(card.Driver, t.CUDA) && !strings.Contains(t.Problem, "too old") {
 		return fmt.Errorf("torch %s finds no CUDA device, and says: %s", t.Version, t.Problem)
 	}
-	upgrade := "upgrade the driver"
-	if readMajorVersion(driver) < needed {
-		upgrade += fmt.Sprintf(" to %d or later", needed)
-	}
-	other := "a build of torch for an older CUDA"
-	for major := cuda - 1; oldestDrivers[major] > 0; major-- {
-		if oldestDrivers[major] <= readMajorVersion(driver) {
-			other = fmt.Sprintf("a build of torch for the latest CUDA %d", major)
-			break
-		}
-	}
-	return fmt.Errorf("driver %s is too old for torch %s, which is built for CUDA %s: %s, "+
-		"or install %s", driver, t.Version, t.CUDA, upgrade, other)
-}
-
-func readMajorVersion(version string) int {
-	text, _, _ := strings.Cut(version, ".")
-	major, _ := strconv.Atoi(text) // 0 is older than any
-	return major
+	return fmt.Errorf("driver %s is too old for torch %s, which is built for CUDA %s: %s",
+		card.Driver, t.Version, t.CUDA, torchbuild.AdviseOldDriver(card.GPU, card.Driver, t.CUDA))
 }
 
 var architecture = lazyregexp.New(`^(sm|compute)_(\d+)(\d)`)

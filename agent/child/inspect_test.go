@@ -24,14 +24,14 @@ func TestWhetherTorchCanDriveACard(t *testing.T) {
 		"PTX":                 {on(12, 0, "sm_90 compute_90"), ""},
 		"no list":             {on(12, 0, ""), ""},
 		"torch 2.3 on a 5090": {on(12, 0, "sm_50 sm_86 sm_90"), "built for sm_120 (2.7 or later"},
-		"a card that is old":  {on(7, 0, "sm_75 sm_120 compute_120"), "built for sm_70"},
+		"a card that is old":  {on(7, 0, "sm_75 sm_120 compute_120"), "sm_70 (a build for CUDA 12.6"},
 		"for the CPU":         {Torch{Problem: "not compiled"}, "built without CUDA"},
 		"another problem":     {Torch{CUDA: "12.8", Problem: "Error 803"}, "says: Error 803"},
 		"CUDA 13": {Torch{CUDA: "13.0", Problem: tooOld},
-			"to 580 or later, or install a build of torch for the latest CUDA 12"},
+			"to 580 or later, or install torch for CUDA 12.8"},
 		"a future CUDA": {Torch{CUDA: "14.0", Problem: tooOld}, "upgrade the driver, or install"},
 	} {
-		err := c.torch.Check(0, probe.Identity{GPU: "Card", Driver: "575.57.08"})
+		err := c.torch.Check(0, probe.Identity{GPU: "NVIDIA GeForce RTX 5090", Driver: "575.57.08"})
 		if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
