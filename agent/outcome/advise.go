@@ -78,6 +78,9 @@ func adviseUnclear(r Reading) string {
 		return join("The GPU, usually a MIG slice, almost certainly ran out of memory: "+
 			"PyTorch makes this NVML call while it writes its out-of-memory message, and MIG does not allow it.",
 			"Ask for a larger slice, or retry without expandable_segments if the job should fit.", suggestRemedy(r))
+	case withoutNVML:
+		return join("The GPU probably ran out of memory, since PyTorch makes this call while it writes its "+
+			"out-of-memory message. The message was lost to a second fault: "+failedNVMLAdvice, suggestRemedy(r))
 	case InCompiledCode:
 		return "Compiled code or a custom operator failed, and its error does not say why; a call that creates a tensor most often fails because the GPU is full. " +
 			"Look for the reason in the lines of stderr before it, or retry with a smaller input: if that passes, it was memory."
@@ -107,7 +110,7 @@ func NextCommand(r Reading) string {
 	case KindFreeExceedsTried, KindOtherTenant, KindUnaccounted, KindAsyncBackend:
 		return MeasureCommand
 	case KindMaybe:
-		if r.Where == InCompiledCode || r.Where == inErrorMessage {
+		if r.Where == InCompiledCode || r.failedInErrorMessage() {
 			return MeasureCommand
 		}
 	}

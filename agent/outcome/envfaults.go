@@ -1,41 +1,61 @@
 package outcome
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
+	"github.com/oomfleet/oomfleet/agent/internal/torchbuild"
 )
 
-// upgradedDriver is how CUDA and NVML fail after an upgrade has replaced the libraries of a running driver.
-var upgradedDriver = wording{
-	words: []string{
-		"driver/libraryversionmismatch", "nvmlerror_librmversionmismatch", "nvml_error_lib_rm_version_mismatch",
-		"doesnotmatchdsoversion", "nvrm:apimismatch", "unsupporteddisplaydriver/cudadrivercombination",
-		"system_driver_mismatch", "systemdrivermismatch", "forwardcompatibilitywasattempted",
-	},
-	kind: KindEnvFault,
-	says: "This is not a memory problem: NVIDIA's libraries and the loaded kernel module have different versions, " +
+const (
+	notMemory   = "This is not a memory problem: "
+	mayFallBack = " Until then, a script may fall back to the CPU, and run out of host RAM there."
+)
+
+// What is wrong with a driver, and what to do. Each follows a colon.
+const (
+	upgradedDriverAdvice = "NVIDIA's libraries and the loaded kernel module have different versions, " +
 		"usually because the driver was upgraded while the node was running. Reboot the node, or stop all that " +
-		"uses the GPU and reload the kernel module. In a container, also check that its image brings no driver.",
+		"uses the GPU and reload the kernel module. In a container, also check that its image brings no driver."
+	oldDriverAdvice = "the driver is too old for this build's CUDA, or missing. " +
+		"If torch.version.cuda is higher than the CUDA version that nvidia-smi shows, upgrade the driver " +
+		"or install a build of torch for an older CUDA. " + torchbuild.CardRule
+	failedNVMLAdvice = "NVML, the driver's management library, did not start. The usual cause is a driver that " +
+		"was upgraded while the node was running: if nvidia-smi reports a version mismatch, reboot the node, " +
+		"and otherwise check that the job's libnvidia-ml.so.1 belongs to the loaded driver."
+)
+
+// How NVML and CUDA fail after an upgrade has replaced the libraries of a running driver. CUDA often works where only
+// NVML complains.
+var (
+	nvmlMismatchWords = []string{
+		"driver/libraryversionmismatch", "nvmlerror_librmversionmismatch", "nvml_error_lib_rm_version_mismatch",
+		"nvrm:apimismatch",
+	}
+	cudaMismatchWords = []string{
+		"doesnotmatchdsoversion", "unsupporteddisplaydriver/cudadrivercombination",
+		"system_driver_mismatch", "systemdrivermismatch", "forwardcompatibilitywasattempted",
+	}
+)
+
+var upgradedDriver = wording{
+	words: slices.Concat(nvmlMismatchWords, cudaMismatchWords),
+	kind:  KindEnvFault,
+	says:  notMemory + upgradedDriverAdvice + mayFallBack,
 }
 
 // oldDriver is how CUDA fails under a driver from before its own release.
 var oldDriver = wording{
 	words: []string{"driveronyoursystemistooold", "driverversionisinsufficient"},
 	kind:  KindEnvFault,
-	says: "This is not a memory problem: the driver is missing, or older than this build's CUDA needs. " +
-		"Compare the CUDA version that nvidia-smi shows with torch.version.cuda, and upgrade the driver " +
-		"or install a build of torch for that version.",
+	says:  notMemory + oldDriverAdvice + mayFallBack,
 }
 
-// refusedOption is the advice for an allocator setting that torch has refused, where its exact fault is not known.
-const refusedOption = "This is not a memory problem: torch has refused an option in " + allocator.EnvConf +
-	" or PYTORCH_ALLOC_CONF. Check the option's spelling and value, and that this release of torch has it. " +
-	"The variable must hold only pairs like max_split_size_mb:128, separated by commas, and no quotes."
+// failedNVML is how torch fails where it needs NVML, as for expandable segments, and cannot start it.
+var failedNVML = wording{
+	words: []string{"nvmlinit_v2_()internalassertfailed", "nvmlinit_v2_internalassertfailed"},
+	kind:  KindEnvFault,
+	says:  notMemory + failedNVMLAdvice,
+}
 
 // readEnvFault explains the faults of a setting or a driver that have a remedy. kind is what the text's words say.
 func readEnvFault(f folded, kind string) (Reading, bool) {
@@ -43,26 +63,7 @@ func readEnvFault(f folded, kind string) (Reading, bool) {
 		return Reading{}, false
 	}
 	if f.has(badOptions...) {
-		return Reading{Kind: KindEnvFault, says: refusedOption}, true
+		return Reading{Kind: KindEnvFault, says: notMemory + refusedOption}, true
 	}
-	return readWording(f, []wording{upgradedDriver, oldDriver})
-}
-
-// equalsSign finds an allocator option that torch refused because it has an = in place of its colon.
-var equalsSign = lazyregexp.New(`(?:cachingallocatoroption:|unrecognizedkey')([a-z_0-9]+)=` +
-	`([0-9]+(?:\.[0-9]+)?|true|false|native|cudamallocasync)?`)
-
-// readUnknownOption explains why torch has refused an option of its allocator.
-func readUnknownOption(f folded) (Reading, bool) {
-	if !f.has(badOptions...) {
-		return Reading{}, false
-	}
-	match := equalsSign().FindStringSubmatch(f.compact)
-	if match == nil || !slices.Contains(allocator.Keys(), match[1]) {
-		return readWording(f, []wording{unknownExpandable})
-	}
-	capitals := strings.NewReplacer("true", "True", "false", "False", "cudamallocasync", "cudaMallocAsync")
-	says := fmt.Sprintf("This is not a memory problem: torch wants a colon between an option and its value, not an =. "+
-		"Write %s=%.40s:%s.", allocator.EnvConf, match[1], cmp.Or(capitals.Replace(match[2]), "VALUE"))
-	return Reading{Kind: KindEnvFault, says: says}, true
+	return readWording(f, []wording{upgradedDriver, oldDriver, failedNVML})
 }

@@ -39,6 +39,11 @@ func failedToListProcesses(f folded) bool {
 	return f.has("nvml_success==") && nvmlAssertion().MatchString(f.compact)
 }
 
+// isNVMLBroken reports whether NVML fails as a whole. Under MIG it starts, and only refuses to list the processes.
+func isNVMLBroken(f folded) bool {
+	return f.has("nvmlinit", "can'tinitializenvml", "failedtoinitializenvml") || f.has(upgradedDriver.words...)
+}
+
 func refusedByAsyncBackend(f folded) bool {
 	if !f.has("allocationondevice") {
 		return false
@@ -136,7 +141,7 @@ func (s *logScan) explainUnclearError() {
 	isWarning := r.warning && r.Kind == KindOOM
 	isUnclear := r.Kind == KindMaybe && !r.warning || r.Where == InDriver && r.Kind == KindEnvFault
 	// A MIG slice can be full while nvidia-smi shows most of the card as free.
-	mayBeLibrary := r.Kind == KindMaybe && !r.warning && r.Where != inErrorMessage
+	mayBeLibrary := r.Kind == KindMaybe && !r.warning && !r.failedInErrorMessage()
 	switch {
 	case isWarning && w.errorLine > 0 && w.isUnrelated && s.around.life.steps[0] < w.errorLine && w.steps == 0:
 		s.log.EndedLater = w.errorLine

@@ -43,6 +43,8 @@ type Log struct {
 	// Warning is the line of a warning about memory in a log without a failure, or of
 	// the one that Reading comes from where the error in Line gives no reason; 0 for none.
 	Warning int
+	// NoGPU is set if the host's RAM ran out in a job that could not use its GPU.
+	NoGPU NoGPU
 	// Size is how many bytes were read, Odd how many of them no log has.
 	Size, Odd int64
 }
@@ -112,6 +114,7 @@ func (s *logScan) finish() {
 		*r, s.log.WentOn = s.around.skipped.reading(), 0 // counted in the whole log; the advice says that it went on
 	}
 	s.dismissWarning()
+	s.blameMissingGPU()
 	s.log.Reading.vendor, s.log.Reading.noExpandable = s.around.vendor, s.around.clues.noExpandable
 	s.log.Reading.torch = s.log.Reading.torch.endAt(s.around.clues.torch)
 	s.log.Reading.isDistributed = s.around.isDistributed
@@ -152,6 +155,7 @@ type around struct {
 	clues    clues
 	vendor   vendor
 	progress progress
+	gpu      gpuAccess
 	// isDistributed says that the job has several ranks.
 	isDistributed bool
 }
@@ -184,6 +188,7 @@ func (s *logScan) add(piece string, continued bool) {
 		})
 		s.around.isDistributed = s.around.isDistributed || hasAny(piece, distributedWords)
 		s.around.life.see(piece, s.line)
+		s.around.gpu.seeUse(piece, s.line)
 		s.around.clues.see(piece, s.line, &s.around.life)
 	}
 	s.line += strings.Count(piece, "\n")
@@ -199,6 +204,7 @@ func (s *logScan) look(last bool) {
 	if s.around.vendor == nvidia {
 		s.around.vendor = findVendor(f)
 	}
+	s.findGPUFaults(f)
 	end := len(f.compact)
 	if !last {
 		end -= maxSentence

@@ -96,6 +96,11 @@ func (r Reading) refused() bool {
 	return r.Kind != KindNotOOM && r.Kind != KindUnrecognised && !r.warning
 }
 
+// failedInErrorMessage reports whether PyTorch failed while it wrote its out-of-memory message.
+func (r Reading) failedInErrorMessage() bool {
+	return r.Where == inErrorMessage || r.Where == withoutNVML
+}
+
 // Where is a place in a program that explains a refusal.
 type Where string
 
@@ -120,4 +125,6 @@ const (
 	InAsyncBackend Where = "async backend"
 	// inErrorMessage: PyTorch failed while it listed the card's processes for its out-of-memory message.
 	inErrorMessage Where = "error message"
+	// withoutNVML: the same, because NVML did not start at all.
+	withoutNVML Where = "error message without NVML"
 )

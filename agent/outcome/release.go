@@ -180,9 +180,3 @@ func (r Reading) suggestForTraining() string {
 
 // IsTooOldToMeasure reports whether the error is from a torch that fleetctl measure cannot record.
 func (r Reading) IsTooOldToMeasure() bool { return !r.torch.mayHave(sinceMeasure) }
-
-// unknownExpandable is how torch 2.0 and older refuse to start with expandable segments.
-var unknownExpandable = wording{words: []string{"unrecognizedcachingallocatoroption:expandable_segments"},
-	kind: KindEnvFault,
-	says: "This torch is too old for expandable segments, which need torch 2.1. Take them out of " +
-		"PYTORCH_CUDA_ALLOC_CONF, and try max_split_size_mb:128 against fragmentation, or upgrade."}

@@ -41,7 +41,7 @@ func TestTheNVMLAssertionMeansAFullSlice(t *testing.T) {
 	for text, isFull := range map[string]bool{
 		"RuntimeError: NVML_SUCCESS == r" + inAllocator:                                        true,
 		wholeCard + "RuntimeError: NVML_SUCCESS == r" + inAllocator:                            true,
-		"RuntimeError: NVML_SUCCESS == DriverAPI::get()->nvmlInit_v2_()" + inAllocator:         true,
+		"RuntimeError: NVML_SUCCESS == DriverAPI::get()->nvmlInit_v2_()" + inAllocator:         false,
 		"RuntimeError: NVML_SUCCESS == r INTERNAL ASSERT FAILED":                               true,
 		`RuntimeError: NVML_SUCCESS == r INTERNAL ASSERT FAILED at "/c10/cuda/PeerToPeer.cpp"`: false,
 		"RuntimeError: !handles_.at(i)" + inAllocator:                                          false,

@@ -56,6 +56,8 @@ func whereKind(kind string, f folded) Where {
 		return InOldBuild
 	case kind == KindEnvFault && f.has("cudadrivererror:", "cudaerror:unknownerror"):
 		return InDriver
+	case kind == KindMaybe && failedToListProcesses(f) && isNVMLBroken(f):
+		return withoutNVML
 	case kind == KindMaybe && failedToListProcesses(f):
 		return inErrorMessage
 	case kind == KindMaybe && failedInCompiledCode(f):

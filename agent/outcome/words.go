@@ -26,6 +26,7 @@ var hardFaults = []string{
 	"invaliddeviceordinal", "driverisshuttingdown", "drivershuttingdown",
 	"doesnotmatchdsoversion", "rminitadapterfailed", "failedcalltocuinit", "cuda_error_unknown", "cudaerrorinitializationerror",
 	"nvidia-container-cli", "couldnotselectdevicedriver", "unabletodeterminethedevicehandle",
+	"nvmlinit_v2_()internalassertfailed", "nvmlinit_v2_internalassertfailed",
 	// Another user or mode of the card.
 	"busyorunavailable", "devicesunavailable", "devicenotready", "mpsclient", "mpsserver", "mpscontrol",
 	// The library was not built for this card.

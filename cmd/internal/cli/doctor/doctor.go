@@ -48,6 +48,8 @@ type diagnosis struct {
 	next    []string // commands
 	// needsNewerTorch says that those commands cannot record the job's torch.
 	needsNewerTorch bool
+	// lackedGPU says that the host's RAM ran out in a job that could not use its GPU.
+	lackedGPU bool
 }
 
 type app struct{ *cli.App }
@@ -97,6 +99,10 @@ func (a *app) diagnoseLog(path string) (diagnosis, error) {
 	}
 	if log.HostKill > 0 {
 		d.Advice += fmt.Sprintf("The job was also killed for using too much host RAM (line %d), so request more of that too. ", log.HostKill)
+	}
+	if log.NoGPU.Line > 0 {
+		d.lackedGPU = log.NoGPU.IsSure
+		d.Advice += log.NoGPU.Advice + " "
 	}
 	d.Advice += outcome.Advise(r)
 	d.needsNewerTorch = r.IsTooOldToMeasure()
@@ -184,6 +190,9 @@ func (d diagnosis) headline() string {
 	meaning := kindMeanings[d.Kind]
 	if d.Kind == outcome.KindOOM && d.Tried != nil && d.Total != nil && *d.Tried > *d.Total {
 		meaning = "The GPU ran out of memory: one request is larger than the whole card"
+	}
+	if d.lackedGPU {
+		meaning = "The job could not use a GPU, and probably ran out of host RAM on the CPU"
 	}
 	if d.endedAt > 0 {
 		meaning += fmt.Sprintf(". The job went on, and failed in line %d", d.endedAt)
