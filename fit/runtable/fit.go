@@ -21,6 +21,8 @@ type RunGroup struct {
 	notes []string
 	// totalFlags are those of the Table.
 	totalFlags string
+	// unusedSettings are the names of the unused columns that may be settings.
+	unusedSettings []string
 	// unfitted are runs with a peak that is not fitted. It may be less than they need, but they need no less.
 	unfitted []fit.Point
 	// borrowed are runs under other drivers or torch versions, which have no fit of their own; see shareSmallGroups.
@@ -46,6 +48,7 @@ func (t Table) SplitGroups() []RunGroup {
 			n++
 		}
 		g := RunGroup{Group: t.Groups[rest[0].Group], Rows: rest[:n], check: !t.JSON, totalFlags: t.totalFlags}
+		g.unusedSettings = t.unusedSettings[rest[0].Group]
 		asRead := lists.Map(g.Rows, func(r Row) fit.Point { return r.Point })
 		g.notes = slices.Concat(dropRunsOnSeveralGPUs(g.Rows, g.GPU), dropMissedPeaks(g.Rows), dropPeaksAtCardSize(g.Rows, g.GPU), t.Notes)
 		for i, r := range g.Rows {
@@ -108,6 +111,7 @@ func (g RunGroup) Fit() ([]proto.Coefficients, error) {
 	if err != nil {
 		return nil, err
 	}
+	notes = append(notes, noteUnusedSettings(models, g.unusedSettings)...)
 	notes = append(notes, outOfCard(g.Rows, models)...)
 	notes = append(notes, noteChains(points, models[0], g.totalFlags)...)
 	if g.check {

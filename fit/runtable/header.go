@@ -45,7 +45,7 @@ func findHeader(g *table.Grid, n named) (header, error) {
 	}
 	var nearest header
 	var withoutRuns *header
-	why := errors.New("there is no header that names a length and a peak, as in seq_len,batch,peak_reserved_gib; " + rowPerRun + "; " + nameThem)
+	why := errors.New(noHeader)
 	var cells []string
 	for i := range min(g.Len(), preamble) {
 		cells = g.Cells(i, cells[:0])
@@ -101,7 +101,7 @@ func readHeader(names []string, n named) (header, error) {
 	for i, m := range n.meanings(names) {
 		name := names[i]
 		if m.field != nothing && m.field != unused && seen[plain(name)] {
-			problems = append(problems, fmt.Sprintf("column %q appears twice", name))
+			problems = lists.AddNew(problems, fmt.Sprintf("column %q appears twice", name))
 			continue
 		}
 		seen[plain(name)] = true
@@ -138,6 +138,9 @@ func readHeader(names []string, n named) (header, error) {
 }
 
 const rowPerRun = "if the lengths are the column headings, write a row for each run instead"
+
+const noHeader = "there is no header that names a length and a peak, as in seq_len,batch,peak_reserved_gib; " +
+	rowPerRun + "; " + nameThem
 
 const nameThem = "map your own column names with --column seq_len=NAME or --column process_gib=NAME"
 

@@ -16,7 +16,7 @@ var (
 )
 
 // explainMissingHeader returns the best reason why a file has no header, given what the nearest row lacks.
-func explainMissingHeader(g *table.Grid, nearest error) error {
+func explainMissingHeader(g *table.Grid, names named, nearest error) error {
 	if g.Bad.Any() {
 		return &Problems{g.Bad}
 	}
@@ -28,7 +28,7 @@ func explainMissingHeader(g *table.Grid, nearest error) error {
 		}
 	}
 	if len(labelled) < 2 || g.JSON || haveOneHeader(g, labelled) {
-		return nearest
+		return explainSideways(g, names, nearest)
 	}
 	return fmt.Errorf("this is not a table with a header: lines %d and %d name their own values; "+
 		"write a header like seq_len,batch,peak_reserved_mib, and below it a row of numbers for each run",

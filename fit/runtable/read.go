@@ -75,6 +75,8 @@ type Table struct {
 
 	// totalFlags choose an unused column like "total_residues" as the lengths, if there is one.
 	totalFlags string
+	// unusedSettings are the names of the unused columns that may be settings, for each group.
+	unusedSettings map[int][]string
 }
 
 // Read reads a file of runs. Wrong rows are told all at once, by a *Problems.
@@ -88,13 +90,21 @@ func Read(data []byte, o Options) (Table, error) {
 		return Table{}, err
 	}
 	h, err := findHeader(g, names)
-	if err != nil {
-		return Table{}, explainMissingHeader(g, err)
+	if err == nil {
+		return readRuns(g, h, o)
 	}
+	if runs, ok := readSideways(g, names, o); ok {
+		return runs, nil
+	}
+	return Table{}, explainMissingHeader(g, names, err)
+}
+
+// readRuns reads the table below a header, once for each setup whose peaks it has.
+func readRuns(g *table.Grid, h header, o Options) (Table, error) {
 	if err := cmp.Or(h.hasAll(o.Columns), h.checkOneLength()); err != nil {
 		return Table{}, err
 	}
-	var all Table
+	all := Table{unusedSettings: map[int][]string{}}
 	variants, places := h.splitVariants(), map[string]int{}
 	for _, one := range variants {
 		runs, err := readRows(g, one, o)
@@ -108,6 +118,7 @@ func Read(data []byte, o Options) (Table, error) {
 				places[key], all.Groups = len(all.Groups), append(all.Groups, group)
 			}
 			placeOf[i] = places[key]
+			all.unusedSettings[placeOf[i]] = runs.unusedSettings[i]
 		}
 		for _, row := range runs.Rows {
 			row.Group = placeOf[row.Group]
@@ -127,6 +138,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 	}
 	runs, bad := Table{JSON: g.JSON, Rows: make([]Row, 0, g.Len())}, g.Bad
 	mixed := mixture{first: map[[3]int]seenRun{}}
+	unusedValues := newUnusedColumns(h)
 	var errorCells []string
 	otherTables, err := h.each(g, func(line int, cells []string, problem string) {
 		var row Row
@@ -139,6 +151,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 		}
 		row.Line = line
 		mixed.see(h, row, cells)
+		unusedValues.see(row, cells)
 		errorCells = append(errorCells, h.listErrorCells(line, cells)...)
 		runs.Rows = append(runs.Rows, row)
 	})
@@ -150,6 +163,7 @@ func readRows(g *table.Grid, h header, o Options) (Table, error) {
 	}
 	runs.Groups, runs.Notes = r.all, r.notes()
 	runs.totalFlags = h.findTotalFlags()
+	runs.unusedSettings = unusedValues.listSettings()
 	if taken := slices.Concat(h.taken(), settings, r.taken); len(taken) > 0 {
 		runs.Taken = append(runs.Taken, "taken: "+strings.Join(taken, ", "))
 	}

@@ -57,7 +57,7 @@ func TestLengthsAsHeadingsAreExplained(t *testing.T) {
 	for text, want := range map[string]bool{
 		"| Method | 512 | 1024 |\n|-|-|-|\n| full | 21.3 GB | 22.4 GB |\n": true,
 		"Model,Method,1k,2k,8k\n7B,LoRA,20.1G,20.4G,21.5G\n":               true,
-		"seq_len;128;256;512\nmemory_gb;1,5;2,5;4,5\n":                     true,
+		"seq_len;128;256;512\nsmall;1,5;2,5;4,5\n":                         true,
 		"model   L=128   L=256   L=512\na   1.5   2.5   4.5\n":             true,
 		"Method,512,1024,2048,Notes\na,5,6,7,slow\n":                       true,
 		"length,speed\n128,900\n":                                          false,
