@@ -75,7 +75,7 @@ func Find(source *recommend.Source, q answer.Question, axis recommend.Axis, quot
 			n = s.bisect(n, stretch[1])
 		}
 		if smallest = s.ask(n); s.fits(smallest) {
-			return s.describe(n), nil
+			return s.describe(s.passFragmentation(source, q, n)), nil
 		}
 	}
 	if n := s.findTestedAbove(0); n > 0 {
@@ -123,6 +123,26 @@ func Estimate(source *recommend.Source, q answer.Question, quota proto.Bytes, le
 		}
 	}
 	return answer.Largest{}, answer.Refusef(answer.NothingFits, "nothing fits %s", quota)
+}
+
+// passFragmentation returns a length above n that fits, if Estimate finds one, or else n. With chunks, a whole range of
+// lengths can need more than longer ones, and a bisection may end below it. Advice that quotes Estimate would then
+// promise more than Find gives.
+func (s *search) passFragmentation(source *recommend.Source, q answer.Question, n int) int {
+	isUneven := s.line.Axis == recommend.SeqLen && esmfold.BoundExcess(s.ask(n).Asked, s.line.Settings()) != nil
+	if !isUneven || !s.line.KnowsTensors() {
+		return n
+	}
+	longer, err := Estimate(source, q, s.quota, n+1)
+	if err != nil {
+		return n
+	}
+	s.answers[longer.Value] = &longer.At
+	n = longer.Value
+	for s.fits(s.ask(n + 1)) {
+		n++
+	}
+	return n
 }
 
 func (s *search) fits(r *answer.Recommendation) bool { return r != nil && r.Quota <= s.quota }

@@ -95,7 +95,9 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	s.Field("job", jobspec.DescribeJob(r.At)+", "+where)
 	s.addAmounts()
 	if r.CoversUpTo != nil && *r.CoversUpTo+1 < r.Value {
-		s.Field("warning", fmt.Sprintf("with chunks, some lengths from %d to %d may need more than this, because of fragmentation: check each with quota recommend, or use fleetctl plan", *r.CoversUpTo+1, r.Value-1))
+		s.Field("warning", fmt.Sprintf("with chunks, some lengths from %d to %d may need more than this, because of "+
+			"fragmentation, and a few longer ones may fit too: check each with quota recommend, or use fleetctl plan",
+			*r.CoversUpTo+1, r.Value-1))
 	}
 	if r.Next != nil && q.explain {
 		s.Row("too large", fmt.Sprintf("length %d at batch %d needs %s", r.Next.SeqLen, r.Next.Batch, cli.MiB(r.Next.Quota)))
