@@ -30,9 +30,10 @@ func (s *Spec) findBranch() *yaml.Node {
 	return nil
 }
 
-// matchDrivers returns the installed drivers that a value of the driver axis stands for. As in a query, a version
+// MatchDrivers returns the installed drivers that a value of the driver axis stands for. As in a query, a version
 // that no agent has exactly stands for those that continue it.
-func matchDrivers(version string, installed []string) []string {
+func MatchDrivers(version string, installed []string) []string {
+	version = driverWildcard.ReplaceAllString(version, "$1")
 	if version == Installed {
 		return installed
 	}
@@ -53,7 +54,7 @@ func (r *reader) drivers(name, gpu string, sel *selection, installed []string) {
 	}
 	var resolved []entry
 	for _, e := range sel.values[driverAxis] {
-		matches := matchDrivers(e.text, installed)
+		matches := MatchDrivers(e.text, installed)
 		for _, version := range matches {
 			resolved = append(resolved, entry{at: e.at, text: version})
 		}

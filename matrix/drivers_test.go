@@ -57,3 +57,24 @@ func TestABranchIsLeftOpenWithoutAFleet(t *testing.T) {
 		t.Errorf("got %+v, %v; want a notice about the branch", e, err)
 	}
 }
+
+func TestTheNoticeAboutInstalledPointsAtItsCause(t *testing.T) {
+	for body, want := range map[string]string{
+		"target:\n  gpu: installed\naxes:\n  seq_len: 1\n  driver: 580.95.05":          "installed",
+		"target:\n  gpu: NVIDIA H200\naxes:\n  seq_len: 1\n  driver: [1.2, installed]": "installed]",
+		"target:\n  gpu: NVIDIA H200\naxes:\n  seq_len: 1":                             "",
+		"axes:\n  seq_len: 1\n  driver: 580.95.05":                                     "",
+	} {
+		e, err := Expand([]byte(head+body), Options{Placeholder: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		notice, got := e.Notices[0], ""
+		if notice.Line > 0 {
+			got = strings.Split(head+body, "\n")[notice.Line-1][notice.Column-1:]
+		}
+		if got != want || !strings.Contains(notice.Message, "installed") {
+			t.Errorf("%q: %q points at %q, want %q", body, notice.Message, got, want)
+		}
+	}
+}

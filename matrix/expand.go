@@ -4,6 +4,8 @@ import (
 	"iter"
 	"slices"
 
+	"go.yaml.in/yaml/v4"
+
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -57,7 +59,7 @@ func (r *reader) leave(spec *Spec) {
 		r.notice(spec.commandAt, "cell ids depend on the command line in the agents' configuration, which only a fleet knows")
 	}
 	if spec.saysInstalled() {
-		r.notice(spec.axes.at, "installed stands for the GPU models and drivers of the registered agents, which only a fleet knows; each pair gets cells of its own")
+		r.noticeInstalled(spec)
 		spec.allowUnknownDrivers()
 	}
 	if at := spec.findBranch(); at != nil {
@@ -66,6 +68,25 @@ func (r *reader) leave(spec *Spec) {
 		spec.allowUnknownDrivers()
 	}
 	spec.targets = []target{{gpu: spec.GPU, workload: spec.Workload}}
+}
+
+// noticeInstalled explains `installed` where the file says it. As a default it has no place in the file.
+func (r *reader) noticeInstalled(spec *Spec) {
+	const meaning = "stands for the GPU models and drivers of the registered agents, which only a fleet knows; " +
+		"each pair gets cells of its own"
+	places := []*yaml.Node{spec.gpuAt}
+	for _, sel := range slices.Concat([]selection{spec.axes}, spec.exclude, spec.include) {
+		for _, e := range sel.values[driverAxis] {
+			places = append(places, e.at)
+		}
+	}
+	for _, at := range places {
+		if at != nil && follow(at).Value == Installed {
+			r.notice(at, "installed %s", meaning)
+			return
+		}
+	}
+	r.notices = append(r.notices, Problem{Message: "target.gpu and axes.driver default to installed; that " + meaning})
 }
 
 // allowUnknownDrivers lets exclude rules name drivers that the axis does not have now.

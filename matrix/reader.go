@@ -97,7 +97,7 @@ func (r *reader) section(n *yaml.Node, path string, shape reflect.Type) (section
 		case s.values[key] != nil:
 			r.fail(n.Content[i], "%s is set twice%s", s.name(key), onLine(s.values[key]))
 		case !slices.Contains(known, key):
-			r.unknown(n.Content[i], s.name(key), key, known)
+			r.unknown(n.Content[i], s, key, known)
 		default:
 			s.values[key] = n.Content[i+1]
 		}
@@ -119,10 +119,13 @@ func (r *reader) mapping(n *yaml.Node, path string) bool {
 	return false
 }
 
-func (r *reader) unknown(n *yaml.Node, name, key string, known []string) {
+func (r *reader) unknown(n *yaml.Node, s section, key string, known []string) {
+	name, instead := s.name(key), explainMisplacedKey(s.path, key)
 	switch word, near := Nearest(key, known); {
 	case key == "<<":
 		r.fail(n, "%s: YAML merge keys are not supported; write the keys out", name)
+	case instead != "":
+		r.fail(n, "unknown key %q; %s", name, instead)
 	case near:
 		r.fail(n, `unknown key %q; did you mean %q?`, name, word)
 	default:

@@ -51,7 +51,8 @@ The most urgent report comes first; in JSON, the rest are under "others".
 
 BEFORE and AFTER are sweep ids, matrix names (meaning the newest sweep), or files with
 the --json output of dev --submit or matrix status; - is stdin. Files need no fleet.
-To compare two drivers or GPU models of one sweep, give --driver or --gpu twice.
+To compare two drivers or GPU models of one sweep, give --driver or --gpu twice. A branch
+like 580 will do if the sweep has only one driver of it.
 Both sides must have the same origin (measured or simulated), kind of quota and quota
 step. The exception is a forecast, in which BEFORE is measured and AFTER ran on a
 virtual GPU.
@@ -78,7 +79,8 @@ an earlier rollout of NAME is still open.`,
 		}}
 	fl := c.Flags()
 	fl.StringArrayVar(&f.gpus, "gpu", nil, "GPU model to compare: once for both sides, or twice for before and after")
-	fl.StringArrayVar(&f.drivers, "driver", nil, "driver version to compare: once for both sides, or twice for before and after")
+	fl.StringArrayVar(&f.drivers, "driver", nil,
+		"driver version or branch to compare: once for both sides, or twice for before and after")
 	fl.StringArrayVar(&f.torches, "torch", nil, "torch version to compare within one sweep; give it twice, for before and after")
 	f.margin = "16MiB"
 	cli.AmountFlag(c, &f.margin, "margin", "largest difference in memory that counts as the same")

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -55,7 +57,39 @@ func (a *app) planDiff(ctx context.Context, args []string, f diffFlags) (plan di
 	if len(plan.pairs) == 0 {
 		plan.pairs = [][2]diffSide{sides}
 	}
+	for i := range plan.pairs {
+		if err := cmp.Or(plan.pairs[i][0].resolveBranch(), plan.pairs[i][1].resolveBranch()); err != nil {
+			return plan, err
+		}
+	}
 	return plan, nil
+}
+
+// matchDrivers returns the drivers of the side's GPU model that its --driver stands for, or all without one.
+func (s *diffSide) matchDrivers() []string {
+	report := s.Report
+	if s.GPU != "" {
+		report = diff.OnGPU(report, s.GPU)
+	}
+	if s.Driver == "" {
+		return diff.Drivers(report)
+	}
+	return matrix.MatchDrivers(s.Driver, diff.Drivers(report))
+}
+
+// resolveBranch replaces a branch like 580 by the side's one driver of that branch. If the side has none, the
+// comparison says so.
+func (s *diffSide) resolveBranch() error {
+	drivers := s.matchDrivers()
+	switch {
+	case s.Driver == "" || len(drivers) == 0:
+		return nil
+	case len(drivers) > 1:
+		return exitcode.Usagef("--driver %s stands for several drivers of %s: name one of %s",
+			s.Driver, s.Name, strings.Join(drivers, ", "))
+	}
+	s.Driver = drivers[0]
+	return nil
 }
 
 // pick returns a flag's value for one side: it is given once for both, or twice.
@@ -69,11 +103,10 @@ func pick(values []string, side int) string {
 // splitByModel returns a pair for each GPU model that both sides have under their drivers.
 func splitByModel(sides [2]diffSide) (pairs [][2]diffSide) {
 	for _, gpu := range diff.GPUs(sides[1].Report) {
-		has := func(s diffSide) bool {
-			return slices.ContainsFunc(s.Report.Cells, func(c proto.CellReport) bool { return c.GPU == gpu && (s.Driver == "" || c.Driver == s.Driver) })
-		}
-		if has(sides[0]) && has(sides[1]) {
-			sides[0].GPU, sides[1].GPU = gpu, gpu
+		sides[0].GPU = gpu
+		sides[1].GPU = gpu
+		isOnBothSides := slices.Contains(diff.GPUs(sides[0].Report), gpu)
+		if isOnBothSides && len(sides[0].matchDrivers()) > 0 && len(sides[1].matchDrivers()) > 0 {
 			pairs = append(pairs, sides)
 		}
 	}
