@@ -81,6 +81,9 @@ func Resolve(gpu, memory string) (Card, error) {
 		sized.Name = cmp.Or(sized.Name, gpu)
 		return sized, nil
 	}
+	if err := refuseMachine(gpu); err != nil {
+		return Card{}, err
+	}
 	if severalCards.MatchString(parseName(gpu).model) {
 		return Card{}, fmt.Errorf("%.60q names several GPUs: name one of them, as a job has only one card's memory", gpu)
 	}

@@ -36,6 +36,9 @@ type gpuName struct {
 func (n gpuName) isPartition() bool { return n.gb > 0 && (n.migSlices > 0 || n.isVGPU) }
 
 func parseName(text string) (n gpuName) {
+	if card, isMachine := readMachine(text); isMachine {
+		text = card // without one there is no model, and the 8g of a3-edgegpu-8g is not taken for a size
+	}
 	text = laptop.ReplaceAllString(strings.ToLower(strings.TrimSpace(text)), "laptop")
 	text = strings.TrimSuffix(text, "-shared") // as NVIDIA's device plugin labels a card that it shares out
 	text = strings.ReplaceAll(text, "_", " ")  // as in Slurm's "a100_3g.40gb"
