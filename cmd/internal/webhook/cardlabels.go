@@ -43,20 +43,14 @@ func cardsOfMachine(machine string) []string {
 	if size := azureSize().FindStringSubmatch(machine); size != nil && !strings.EqualFold(size[1], "A10") {
 		return cardsOfName(size[1]) // most sizes with an A10 have only a part of it
 	}
-	byFamily := map[string]string{
-		"g4dn": "T4", "g5": "A10G", "g6": "L4", "gr6": "L4", "g6e": "L40S", "p3": "V100", "p3dn": "V100 32GB",
-		"p4d": "A100", "p4de": "A100 80GB", "p5": "H100", "p5e": "H200", "p5en": "H200", "p6-b200": "B200",
-		"g2": "L4", "g2-standard": "L4", "a2-highgpu": "A100", "a2-megagpu": "A100", "a2-ultragpu": "A100 80GB",
-		"a3-highgpu": "H100", "a3-megagpu": "H100", "a3-ultragpu": "H200", "a4-highgpu": "B200",
-	}
 	family, _, _ := strings.Cut(machine, ".")
-	if at := strings.LastIndexByte(family, '-'); byFamily[family] == "" && at > 0 {
+	if at := strings.LastIndexByte(family, '-'); cards.OfMachineFamily(family) == "" && at > 0 {
 		family = family[:at]
 	}
-	if byFamily[family] == "" {
+	if cards.OfMachineFamily(family) == "" {
 		return nil
 	}
-	return []string{byFamily[family]}
+	return []string{cards.OfMachineFamily(family)}
 }
 
 // cardsOfName returns the cards that a short name may stand for; nil if it is not known.
