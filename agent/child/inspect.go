@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,6 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/stall"
 )
 
 // Torch is what an interpreter's PyTorch says of itself and of the cards that it sees.
@@ -42,26 +44,43 @@ func InspectTorch(ctx context.Context, interpreter string, environ, extra []stri
 	if err != nil {
 		return Torch{}, err
 	}
-	limit := Timing{}.withDefaults().Hello
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	python := exec.CommandContext(limited, command[0], append(command[1:], runner.InspectOption)...)
+	python := exec.CommandContext(ctx, command[0], append(command[1:], runner.InspectOption)...)
 	python.Env = runnerEnv(environ, extra)
 	python.WaitDelay = time.Second
-	var stderr bytes.Buffer
+	var stdout, stderr bytes.Buffer
+	python.Stdout = &stdout
 	python.Stderr = &stderr
-	stdout, err := python.Output()
+	err = runUnlessStalled(python, Timing{}.withDefaults().Hello)
 	var torch Torch
 	switch {
 	case ctx.Err() != nil:
 		return torch, context.Cause(ctx)
-	case limited.Err() != nil:
-		return torch, fmt.Errorf("%s did not load torch within %v: check nvidia-smi and dmesg", interpreter, limit)
-	case json.Unmarshal([]byte(findLastLine(stdout)), &torch) != nil:
+	case errors.Is(err, errTimeout):
+		return torch, fmt.Errorf("%s was stuck while it loaded torch: check nvidia-smi and dmesg", interpreter)
+	case json.Unmarshal([]byte(findLastLine(stdout.Bytes())), &torch) != nil:
 		return torch, fmt.Errorf("%s cannot import torch (%s): install it there, or name another interpreter "+
 			"with --python", interpreter, cmp.Or(findLastLine(stderr.Bytes()), fmt.Sprint(err)))
 	}
 	return torch, nil
+}
+
+// runUnlessStalled runs a command. If that stops making progress, it is killed, and the error is errTimeout.
+func runUnlessStalled(command *exec.Cmd, patience time.Duration) error {
+	if err := command.Start(); err != nil {
+		return fmt.Errorf("start it: %w", err)
+	}
+	stalled, stopWatch := stall.Watch(command.Process.Pid, patience)
+	defer stopWatch()
+	ended := make(chan error, 1)
+	go func() { ended <- command.Wait() }()
+	select {
+	case err := <-ended:
+		return err
+	case <-stalled:
+		command.Process.Kill()
+		<-ended
+		return errTimeout
+	}
 }
 
 func findLastLine(output []byte) string {

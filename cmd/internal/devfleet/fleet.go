@@ -71,6 +71,8 @@ type Config struct {
 	// ConfigOf, if not nil, returns the configuration file of a process, in place of
 	// the fleet's own. Tests put a network that can be cut between processes with it.
 	ConfigOf func(f *Fleet, process string) string
+	// Starting, if not nil, gets a line now and then about a process that is slow to start.
+	Starting func(line string)
 }
 
 // Validate returns every problem at once.
@@ -95,6 +97,8 @@ type Fleet struct {
 	stops []func() // each ends a process, in the order of their start
 	fail  context.CancelCauseFunc
 	ready chan struct{}
+	// patience is how long a process may make no progress before it is ready.
+	patience time.Duration
 }
 
 // New checks the configuration and makes the data folder. It starts nothing.
@@ -103,6 +107,7 @@ func New(cfg Config) (*Fleet, error) {
 		return nil, err
 	}
 	f := &Fleet{cfg: cfg, dir: cfg.DataDir, procs: map[string]*process{}, ready: make(chan struct{})}
+	f.patience = startPatience
 	f.cfg.Coordinators = cmp.Or(cfg.Coordinators, 1)
 	f.cfg.Agents = cmp.Or(cfg.Agents, map[AgentKind]int{AgentSim: 2, AgentGPU: 1, AgentVirtual: 1}[cfg.Agent])
 	if cfg.ConfigOf == nil {
@@ -174,7 +179,7 @@ func (f *Fleet) startAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	queueURL, err := queue.awaitReady(ctx)
+	queueURL, err := f.awaitReady(ctx, queue)
 	if err != nil {
 		return err
 	}
@@ -195,7 +200,7 @@ func (f *Fleet) startAll(ctx context.Context) error {
 		waiting = append(waiting, f.supervise(ctx, f.agentSpec(i)))
 	}
 	for _, p := range waiting {
-		if _, err := p.awaitReady(ctx); err != nil {
+		if _, err := f.awaitReady(ctx, p); err != nil {
 			return err
 		}
 	}
@@ -211,7 +216,7 @@ func (f *Fleet) startTraces(ctx context.Context) (config.Traces, error) {
 	}
 	// The keys live in the environment of this fleet's processes and nowhere else.
 	f.keys = []string{config.EnvAccessKey + "=dev" + rand.Text(), config.EnvSecretKey + "=" + rand.Text()}
-	address, err := f.supervise(ctx, f.serverSpec("s3", "s3", f.keys, f.tlsFlags()...)).awaitReady(ctx)
+	address, err := f.awaitReady(ctx, f.supervise(ctx, f.serverSpec("s3", "s3", f.keys, f.tlsFlags()...)))
 	traces := config.Traces{URL: f.scheme() + address, Bucket: bucket, Region: "us-east-1"}
 	if f.cfg.Secure {
 		traces.CAFile = f.CAFile()
@@ -279,7 +284,7 @@ func (f *Fleet) agentSpec(i int) spec {
 	}
 	args = append(args, f.cfg.AgentArgs...)
 	return spec{name: agentName(i), env: append(env, config.EnvQueueKeyFile+"="+f.keyFile(agentName(i)+".nk")),
-		args: func(string) []string { return args }}
+		loadsTorch: f.cfg.Agent != AgentSim, args: func(string) []string { return args }}
 }
 
 // hostPort is an address without its scheme.

@@ -18,13 +18,13 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/backoff"
 )
 
-// How long a child may take to be ready, to end when asked to, and how long the
-// supervisor waits before it starts one again.
+// How long a child may make no progress before it is ready, how long it may take to end
+// when asked to, and how long the supervisor waits before it starts one again.
 const (
-	readyTimeout = 3 * time.Minute // a GPU agent imports torch first
-	stopTimeout  = 15 * time.Second
-	firstPause   = 100 * time.Millisecond
-	longestPause = 3 * time.Second
+	startPatience = 4 * time.Minute // longer than an agent waits for its runner, since its own error says more
+	stopTimeout   = 15 * time.Second
+	firstPause    = 100 * time.Millisecond
+	longestPause  = 3 * time.Second
 )
 
 // spec says how to start a child. args is asked at every start, with the address
@@ -33,6 +33,8 @@ type spec struct {
 	name string
 	args func(address string) []string
 	env  []string
+	// loadsTorch is set for an agent on a real or virtual GPU.
+	loadsTorch bool
 }
 
 // process is one supervised child.
@@ -40,7 +42,9 @@ type process struct {
 	spec   spec
 	binary string
 	logs   string
-	ready  chan struct{} // closed at the first readiness
+	// patience is how long it may make no progress before it is ready.
+	patience time.Duration
+	ready    chan struct{} // closed at the first readiness
 	// starting is a lock that each start takes. A test holds it to keep the child down.
 	starting chan struct{}
 
@@ -105,17 +109,10 @@ func (p *process) once(ctx context.Context) error {
 		return err
 	}
 	defer close(gone)
-	late := time.AfterFunc(readyTimeout, func() {
-		if p.currentAddress() == "" {
-			cmd.Process.Kill()
-		}
-	})
+	finishWatch := p.watchStart(cmd.Process)
 	p.listen(out) // ends with the child, which holds the other end
 	err = cmd.Wait()
-	if !late.Stop() && p.currentAddress() == "" {
-		return fmt.Errorf("not ready within %s", readyTimeout)
-	}
-	return cmp.Or(err, errors.New("it exited unexpectedly"))
+	return cmp.Or(finishWatch(), err, errors.New("it exited unexpectedly"))
 }
 
 // start starts the child unless it is kept down; gone is to be closed when it
@@ -152,16 +149,6 @@ func (p *process) listen(out io.Reader) {
 	io.Copy(io.Discard, r)
 }
 
-// awaitReady waits for the first readiness and returns the address.
-func (p *process) awaitReady(ctx context.Context) (string, error) {
-	select {
-	case <-p.ready:
-		return p.currentAddress(), nil
-	case <-ctx.Done():
-		return "", context.Cause(ctx)
-	}
-}
-
 func (p *process) currentAddress() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -187,7 +174,8 @@ func (p *process) explainFailedStart(exit error) error {
 // supervise runs a process until the fleet ends. Should it fail for good, the whole fleet ends
 // with its error. The process outlives ctx, so that all can be ended in order.
 func (f *Fleet) supervise(ctx context.Context, s spec) *process {
-	p := &process{spec: s, binary: f.cfg.Binary, logs: f.Logs(), ready: make(chan struct{}), starting: make(chan struct{}, 1)}
+	p := &process{spec: s, binary: f.cfg.Binary, logs: f.Logs(), patience: f.patience,
+		ready: make(chan struct{}), starting: make(chan struct{}, 1)}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var running sync.WaitGroup
 	running.Go(func() {

@@ -32,7 +32,10 @@ stops if that torch cannot drive the card.
 
 Virtual agents (--agent virtual --gpu NAME) need no GPU either. They run the real jobs
 under real caps, with a C compiler and a CUDA build of torch, but compute nothing. Their
-results are marked simulated and have no timings; what a --command saves is rubbish.`,
+results are marked simulated and have no timings; what a --command saves is rubbish.
+
+On a busy machine the start can take long. Dev waits while a process uses the processor,
+for half an hour or a little more, and says every 30 seconds what the process is doing.`,
 		Example: "  fleetctl dev --submit esmfold-small\n" +
 			"  fleetctl dev --agent gpu --submit esmfold-gpu --data-dir results --stay",
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -36,6 +36,7 @@ func (a *app) runDev(ctx context.Context, cfg devfleet.Config, what submission) 
 	if err != nil {
 		return fmt.Errorf("find the fleetctl executable: %w", err)
 	}
+	cfg.Starting = func(line string) { fmt.Fprintln(a.Err, "still starting:", line) }
 	fleet, err := devfleet.New(cfg)
 	if err != nil {
 		return err
