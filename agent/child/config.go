@@ -72,7 +72,7 @@ func (c Config) Validate() error {
 // Timing holds how long a Prober waits for what. A zero field is its default.
 type Timing struct {
 	// Hello is for a runner to import its libraries and say hello: 3 minutes
-	// (20 s when warm; a cold network disk takes minutes).
+	// without progress, and ten times as long in all (see package stall).
 	Hello time.Duration
 	// Start is for a run's process to exist once it was asked for: 1 minute
 	// (a device quota fills the card first).

@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/oomfleet/oomfleet/agent/internal/jobwatch"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/base/stall"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -187,7 +187,9 @@ func (p *Prober) start(ctx context.Context) error {
 		return err
 	}
 	p.tree = t
-	event, err := t.next(ctx, time.After(p.cfg.Timing.Hello))
+	stalled, stopWatch := stall.Watch(t.cmd.Process.Pid, p.cfg.Timing.Hello)
+	event, err := t.next(ctx, stalled)
+	stopWatch()
 	if err == nil {
 		err = p.checkHello(event)
 	}
