@@ -42,6 +42,10 @@ build: ## build bin/fleetctl, one static-as-can-be program with every role
 store: ## build bin/oomfleet-s3, the S3 server for a fleet that has none
 	$(GOBUILD) $(LINK) -o bin/oomfleet-s3 ./cmd/oomfleet-s3
 
+# What users get is built and checked with at least the Go of go.mod's toolchain line, which has the fixes for known
+# vulnerabilities. Go fetches it if needed, even where the environment says GOTOOLCHAIN=local, as that of CI does.
+dist wheel vulncheck: export GOTOOLCHAIN := auto
+
 dist: build ## wheel, tarball, .deb, .rpm and the images' files in dist/; also ARCH=arm64
 	rm -rf dist
 	GOARCH=$(ARCH) $(GOBUILD) $(LINK) -o dist/root/usr/bin/ ./cmd/...

@@ -2,6 +2,8 @@ module github.com/oomfleet/oomfleet
 
 go 1.26.0
 
+toolchain go1.26.12
+
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/chromedp/cdproto v0.161.4

@@ -26,6 +26,7 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false
+      - run: make vulncheck # with the very Go that builds the packages
       - run: deploy/package/release "$GITHUB_REF_NAME" "$RUNNER_TEMP/release"
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file "$RUNNER_TEMP/release/notes.md" "$RUNNER_TEMP"/release/files/*
         env:
@@ -55,7 +56,7 @@ jobs:
           buildah login --username "$GITHUB_ACTOR" --password-stdin "${REGISTRY%%/*}" <<<"$PASSWORD"
         env:
           PASSWORD: ${{ secrets.IMAGE_REGISTRY_PASSWORD || github.token }}
-      - run: make dist
+      - run: make vulncheck dist
       - name: Build and push both images
         run: |
           for role in coordinator agent; do
