@@ -56,5 +56,6 @@ func Lookup(text string) (Card, bool) {
 // Names lists the known cards for a message, and says how to name a part of one.
 func Names() string {
 	names := lists.Map(All(), func(c Card) string { return c.Name })
-	return strings.Join(names, ", ") + ", or a MIG slice like 1g.10gb, or a vGPU like A10-24Q"
+	return strings.Join(names, ", ") + ", or a MIG slice like 1g.10gb, or a vGPU like A10-24Q, " +
+		"or a cloud's machine type with whole cards, like g6.xlarge"
 }
