@@ -69,7 +69,8 @@ func TestTheNoticeAboutInstalledPointsAtItsCause(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		notice, got := e.Notices[0], ""
+		notice := e.Notices[0]
+		got := ""
 		if notice.Line > 0 {
 			got = strings.Split(head+body, "\n")[notice.Line-1][notice.Column-1:]
 		}

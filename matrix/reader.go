@@ -120,7 +120,8 @@ func (r *reader) mapping(n *yaml.Node, path string) bool {
 }
 
 func (r *reader) unknown(n *yaml.Node, s section, key string, known []string) {
-	name, instead := s.name(key), explainMisplacedKey(s.path, key)
+	name := s.name(key)
+	instead := explainMisplacedKey(s.path, key)
 	switch word, near := Nearest(key, known); {
 	case key == "<<":
 		r.fail(n, "%s: YAML merge keys are not supported; write the keys out", name)

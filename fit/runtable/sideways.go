@@ -86,7 +86,7 @@ func hasSizeHeadings(cells []string) bool {
 	if len(cells) == 0 || isNumber(cells[0]) {
 		return false
 	}
-	sizes, others := 0, 0
+	var sizes, others int
 	for _, cell := range cells[1:] {
 		if sizeHeading().MatchString(written(cell)) {
 			sizes++
