@@ -10,7 +10,7 @@ import (
 
 // A sideways table has a run in each column, and the names in the first one.
 
-const sidewaysNote = "taken: each column as a run, so a line in these notes means that column"
+const sidewaysNote = "taken: the table as transposed, with a run in each column (a line in these notes means a column)"
 
 // readSideways reads the first table that has a row of lengths, if it is a sound table of runs once it is turned.
 func readSideways(g *table.Grid, names named, o Options) (Table, bool) {
