@@ -63,9 +63,14 @@ var gpuFaults = [...]gpuFault{
 	}},
 }
 
-// usesGPU matches a line that says that the job works on a GPU. A list of arguments with device='cuda' does not.
-var usesGPU = lazyregexp.New(`(?:\b[Uu]sing(?: device)?:?|\bon(?: device)?:?) cuda(?::[0-9]+)?\W*$|` +
-	`(?:GPU|CUDA|cuda)(?: is)? available: True|Running on GPU|found [1-9] CUDA devices|Created device .*GPU:`)
+// usesGPUWords say that the job works on a GPU.
+var usesGPUWords = []string{
+	"GPU available: True", "CUDA available: True", "cuda available: True", "CUDA is available: True",
+	"Running on GPU", "Created device /job:",
+}
+
+// namesCUDADevice matches the end of a line like "Using device: cuda:0", but no list of arguments with device='cuda'.
+var namesCUDADevice = lazyregexp.New(`(?:\b[Uu]sing|\bon)(?: device)?:? cuda(?::[0-9]+)?\W*$`)
 
 // gpuAccess has the last line that shows each of the gpuFaults, and the last that shows a GPU in use.
 type gpuAccess struct {
@@ -74,9 +79,10 @@ type gpuAccess struct {
 }
 
 func (a *gpuAccess) seeUse(text string, line int) {
-	text = text[:min(len(text), maxSign)]
-	mayMatch := hasAny(text, []string{" cuda", ": True", "on GPU", "CUDA devices", "Created device"})
-	if mayMatch && usesGPU().MatchString(text) {
+	const longestEnd = 32 // matching whole lines would slow down every log
+	end := text[max(0, len(text)-longestEnd):]
+	endsInDevice := strings.Contains(end, " cuda") && namesCUDADevice().MatchString(end)
+	if endsInDevice || hasAny(text, usesGPUWords) {
 		a.useLine = line
 	}
 }
