@@ -54,7 +54,8 @@ var plantedFaults = []struct {
 	},
 	{
 		9, "a pin is too low below the newest formula", "internal/advice/lift/needs.go",
-		"if len(g.Needs()) == 0 { // the fit of an older release\n", "if true {\n",
+		"if len(g.Needs()) == 0 {\n\t\treturn g.findLackWithoutNeeds(pinned)",
+		"if true {\nreturn formulaset.Lack(pinned, g.Serve())",
 	},
 	{
 		10, "a snapshot leaves out the carried runs", "storage/registry/state.go",

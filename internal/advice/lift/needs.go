@@ -147,11 +147,23 @@ func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
 	if g.standsInFor != nil && g.ownSizes.Covers(pinned.Domain) {
 		return 0
 	}
-	if len(g.Needs()) == 0 { // the fit of an older release
-		return formulaset.Lack(pinned, g.Serve())
+	if len(g.Needs()) == 0 {
+		return g.findLackWithoutNeeds(pinned)
 	}
 	change, _ := g.findDriverChange()
 	onOwnGPUs := g.increaseAt()
 	increaseAt := func(boundary proto.Bytes) proto.Bytes { return onOwnGPUs(boundary) + change.InsideAt(boundary) }
 	return findLack(pinned, g.needs(), increaseAt).bytes + g.findContextLack(pinned)
+}
+
+// findLackWithoutNeeds is Lack under the fit of an older release. That lies at least a margin above every need, so a pin
+// is enough if it lacks no more than the margin.
+func (g *Group) findLackWithoutNeeds(pinned proto.Coefficients) proto.Bytes {
+	lack := formulaset.Lack(pinned, g.Serve())
+	smallest := pinned.Bytes(pinned.Domain.SeqLen[0], pinned.Domain.Batch[0]) - formulaset.Context(pinned)
+	margin := sizing.Script.ShareOf(smallest - g.findInside(pinned) - g.findDriverInside(pinned))
+	if lack <= margin && g.findContextLack(pinned) == 0 {
+		return 0
+	}
+	return lack
 }

@@ -12,7 +12,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/webhook"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -62,7 +63,8 @@ func TestPodIsToldOfAnotherJobAndCanAskForMore(t *testing.T) {
 		r.Quota = 500*proto.MiB + proto.Bytes(margin)
 		r.Reserve = r.Quota + 500*proto.MiB
 		r.CardTotal = 4000 * proto.MiB
-		r.Notes = []string{"this cap " + answer.TooLowForAnother + "; give it more with " + answer.MoreWithMargin}
+		note := "this cap " + wording.TooLowForAnother + "; give it more with " + wording.MoreWithMargin
+		r.Reasons = warning.List{warning.New(warning.JobReported, note)}.Reasons()
 		w.Header().Set("Content-Type", "application/json")
 		json.NewEncoder(w).Encode(r)
 	}))
