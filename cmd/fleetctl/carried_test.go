@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -36,7 +37,8 @@ func TestAnswersWithoutAFleet(t *testing.T) {
 	if r := ask("--seq-len=768", "--chunk-size=64", "--gpu=H200"); r.Survive != 13666*proto.MiB || r.BorrowedFor != "" {
 		t.Errorf("%+v", r)
 	}
-	if r := ask("--seq-len=500", "--gpu=RTX 4090"); r.Basis != quota.BasisProgram || r.BorrowedFor != "RTX 4090" || !strings.Contains(strings.Join(r.Notes, " "), "BORROWED") {
+	r := ask("--seq-len=500", "--gpu=RTX 4090")
+	if r.Basis != quota.BasisProgram || r.BorrowedFor != "RTX 4090" || !r.WarningList().Has(warning.OtherCard) {
 		t.Errorf("%+v", r)
 	}
 	// A fleet that is named and does not answer is no reason to answer for it.

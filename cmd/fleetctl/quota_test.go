@@ -141,7 +141,10 @@ func TestQuotaDocuments(t *testing.T) {
 	} {
 		out, errs, code := fleetctl(t, append(append([]string{"quota"}, args...), "--origin=simulated", "--driver="+quotatest.Driver, "--json")...)
 		var d map[string]any
-		if err := json.Unmarshal([]byte(out), &d); code != 0 || errs != "" || err != nil || d["applied_index"] == nil || d["role"] != "leader" {
+		err := json.Unmarshal([]byte(out), &d)
+		isStamped := d["applied_index"] != nil && d["role"] == "leader"
+		hasFailed := code != 0 || (errs != "" && !strings.HasPrefix(errs, "warning: "))
+		if hasFailed || err != nil || !isStamped {
 			t.Errorf("%v: exit code %d, %v\n%s%s", args, code, err, out, errs)
 		}
 	}

@@ -138,7 +138,10 @@ func (l CoefficientList) WarningList() warning.List {
 	if l.Reasons != nil {
 		return warning.FromReasons(l.Reasons).With(stale)
 	}
-	all := formulaset.Set(l.Coefficients).Warnings().With(stale)
+	// A piece of one size is a swept cell, which older releases called untested all the same.
+	hasManySizes := func(c proto.Coefficients) bool { return formulaset.Sizes{c.Domain}.Count() > 1 }
+	ranges := lists.Keep(l.Coefficients, hasManySizes)
+	all := formulaset.Set(ranges).Warnings().With(stale)
 	for _, message := range l.NotCovered {
 		all = all.With(warning.New(warning.NotCovered, message))
 	}

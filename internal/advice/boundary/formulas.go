@@ -105,7 +105,7 @@ func (q *Query) citeFormula(c Formula, bytes proto.Bytes) Finding {
 	f.Torch = c.Group.Torch
 	f.Domain = new(c.Domain)
 	f.Evidence = []answer.Evidence{{
-		What:       string(answer.BasisCoefficients),
+		What:       "coefficients",
 		Bytes:      bytes.RoundUp(f.Step),
 		Index:      c.Fit.Stored.Index,
 		AgeSeconds: facts.Age(c.Fit.Stored.Fitted, q.Now),

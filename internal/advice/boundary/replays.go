@@ -68,7 +68,7 @@ func model(q *Query) (f Finding) {
 }
 
 func (q *Query) usePrediction(p models.Prediction) Finding {
-	e := answer.Evidence{What: string(answer.BasisProgram), Program: p.Digest}
+	e := answer.Evidence{What: "program", Program: p.Digest}
 	e.Detail = "the built-in memory model, which agrees with this fleet's runs; replayed with these settings"
 	if p.Program != nil {
 		e.Index = p.Program.Index
@@ -105,7 +105,7 @@ func ReplayBuiltIn(q *Query) Finding {
 		return Finding{}
 	}
 	const detail = "built in, and replayed now with these settings"
-	f := q.useReplay(p, answer.Evidence{What: string(answer.BasisProgram), Program: m.Digest(), Detail: detail})
+	f := q.useReplay(p, answer.Evidence{What: "program", Program: m.Digest(), Detail: detail})
 	if q.Models.Settings.FillsAnyCap() {
 		f = f.Remark("expandable_segments with max_split_size_mb is not recommended: " +
 			"together they can reserve all the memory that the job may have")
@@ -129,7 +129,7 @@ func (q *Query) boundWithoutReplay() Finding {
 	f.UpperBound = true
 	f.Torch = q.Summary.Torch()
 	f.Evidence = []answer.Evidence{{
-		What:    string(answer.BasisProgram),
+		What:    "program",
 		Program: q.BuiltIn.Digest(),
 		Bytes:   f.Boundary,
 		Detail:  "built in; the peak of its tensors, plus a third for fragmentation",

@@ -24,11 +24,8 @@ const (
 func addRulesOfThumb(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if peak, basis := findReservedPeak(q, f); peak > 0 {
 		asks := peak + (peak+9)/10 // in integers, so that all machines get the same result
-		f.Article = append(f.Article, answer.Rule{
-			Rule:  ruleReserved,
-			Asks:  asks,
-			Basis: fmt.Sprintf("%s %s", basis, peak),
-		})
+		basis += " " + peak.String()
+		f.Article = append(f.Article, answer.Rule{Rule: ruleReserved, Asks: asks, Basis: basis})
 	} else {
 		f = f.Remark("the rule of thumb %q cannot be compared: the peak of reserved memory is not known", ruleReserved)
 	}
@@ -77,7 +74,7 @@ func judgeRule(r answer.Recommendation, rule answer.Rule) answer.Rule {
 
 // findReservedPeak returns PyTorch's peak reserved memory in a run without a limit, and how it was found. It prefers a
 // real run to a simulation, and a simulation to a fitted curve.
-func findReservedPeak(q *boundary.Query, f boundary.Finding) (proto.Bytes, string) {
+func findReservedPeak(q *boundary.Query, f boundary.Finding) (_ proto.Bytes, basis string) {
 	cells := lists.Keep(q.Here, q.HasSettings)
 	for _, cell := range cells {
 		if run := cell.Recording; run != nil && run.PeakReserved != nil {

@@ -55,7 +55,7 @@ func attachModels(
 }
 
 func loadModel(q *boundary.Query, batch int) (*allocator.Family, answer.Evidence, error) {
-	cited := answer.Evidence{What: string(answer.BasisProgram)}
+	cited := answer.Evidence{What: "program"}
 	if m := q.BuiltIn; m != nil {
 		cited.Program = m.Digest()
 		cited.Detail = "a memory model built from recordings"

@@ -18,6 +18,7 @@ import (
 
 func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 	formula, note := make([]proto.Coefficients, 1), []string{"it has been withdrawn"}
+	tooLow := api.CoefficientList{Coefficients: formula, TooLow: []api.TooLow{{Message: "take revision 3"}}}
 	old := api.Position{AgeSeconds: 60}
 	for name, c := range map[string]struct {
 		flags  []string
@@ -25,7 +26,7 @@ func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 		fails  bool
 	}{
 		"good pin":           {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula}, false},
-		"too low":            {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula, TooLow: make([]api.TooLow, 1)}, true},
+		"too low":            {[]string{"--strict", "--revision=2"}, tooLow, true},
 		"withdrawn revision": {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
 		"withdrawn index":    {[]string{"--strict", "--as-of=70"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
 		"note without a pin": {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Notes: note}, false},
