@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -162,9 +163,28 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	return kinds
 }
 
-// isIntended reports whether this release is meant to differ from the last one in this way.
-func isIntended(kind string) bool {
-	return strings.Contains(kind, "a warning is new")
+// intended has the ways in which this release is meant to differ from the last one, and the reason for each.
+var intended = [][2]string{
+	{`a warning is new`, "a size is trusted only if runs vouch for it"},
+	{`an amount rose, with high_run`, "the last release left out a run, which the answer names"},
+	{`^formula: an amount rose, with`, "a piece covers each known need and increase, and says so"},
+	{`^formula: an amount fell, with`, "a raised piece reaches the quota of the size that lacks most, and no further"},
+	{`the refusal "(nothing_fits|outside_domain|not_found)" became "(|outside_domain)"`,
+		"an oversized cell no longer takes away the sizes between runs"},
+	{`the refusal "unknown_driver" became "(|outside_domain)"`,
+		"a driver without a formula gets an untrusted estimate, as for a quota"},
+	{`^pin: a warning is gone: too low`, "the pin covers every known need, and lies only below the newest formula"},
+	{`a warning is gone: unchecked`, "the size lies between runs, and check runs reach it"},
+}
+
+// explainDifference returns "" unless a kind of difference is intended.
+func explainDifference(kind string) string {
+	for _, row := range intended {
+		if regexp.MustCompile(row[0]).MatchString(kind) {
+			return row[1]
+		}
+	}
+	return ""
 }
 
 // TestAnswersMatchTheLastRelease opens the data of random histories with the last release and with this build, asks
@@ -184,8 +204,8 @@ func TestAnswersMatchTheLastRelease(t *testing.T) {
 	}
 	t.Logf("%d answers were compared", c.answers)
 	for _, kind := range slices.Sorted(maps.Keys(c.kinds)) {
-		if isIntended(kind) {
-			t.Logf("%6d  %s", c.kinds[kind], kind)
+		if why := explainDifference(kind); why != "" {
+			t.Logf("%6d  %s (%s)", c.kinds[kind], kind, why)
 		} else {
 			t.Errorf("%6d  %s, as in %s", c.kinds[kind], kind, c.examples[kind])
 		}
