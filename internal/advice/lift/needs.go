@@ -156,8 +156,8 @@ func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
 	return findLack(pinned, g.needs(), increaseAt).bytes + g.findContextLack(pinned)
 }
 
-// findLackWithoutNeeds is Lack under the fit of an older release. That lies at least a margin above every need, so a pin
-// is enough if it lacks no more than the margin.
+// findLackWithoutNeeds is Lack under the fit of an older release. That lies at least a margin above every need, so a
+// pin is enough if it lacks no more than the margin.
 func (g *Group) findLackWithoutNeeds(pinned proto.Coefficients) proto.Bytes {
 	lack := formulaset.Lack(pinned, g.Serve())
 	smallest := pinned.Bytes(pinned.Domain.SeqLen[0], pinned.Domain.Batch[0]) - formulaset.Context(pinned)

@@ -85,7 +85,9 @@ func (s *screen) addAmounts() {
 	default:
 		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, margin included")
 	}
-	label, least, what := "boundary", r.Boundary, "the minimum for PyTorch"
+	label := "boundary"
+	least := r.Boundary
+	what := "the minimum for PyTorch"
 	if r.QuotaKind != proto.QuotaAllocator && r.Outside > 0 {
 		least = max(0, least-r.Outside).RoundDown(r.Step)
 	} else if r.QuotaKind != proto.QuotaAllocator {

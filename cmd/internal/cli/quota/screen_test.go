@@ -23,7 +23,11 @@ func TestTablesSayWhatDoesNotFit(t *testing.T) {
 
 func TestAJobThatLacksOnlyItsMarginIsNotCalledTooLarge(t *testing.T) {
 	var r api.Recommendation
-	r.Basis, r.QuotaKind, r.Boundary, r.Outside, r.Reserve = "boundary", proto.QuotaAllocator, 9*proto.GiB, proto.GiB, 11*proto.GiB
+	r.Basis = "boundary"
+	r.QuotaKind = proto.QuotaAllocator
+	r.Boundary = 9 * proto.GiB
+	r.Outside = proto.GiB
+	r.Reserve = 11 * proto.GiB
 	for total, want := range map[proto.Bytes]string{10*proto.GiB - 1: "NO: it is too large", 10 * proto.GiB: "NO: its boundary fits"} {
 		if r.CardTotal = total; !strings.HasPrefix(describeFit(r), want) {
 			t.Errorf("on %s: %q, want %q", total, describeFit(r), want)
