@@ -12,32 +12,43 @@ func describeEdges(r SweepResult) string {
 	return fmt.Sprint(r.Boundary, r.LowestPass, r.NoRetry, r.FailBands, r.AboveDevice)
 }
 
+func drawLoopOrTrace(t *rapid.T) *Program {
+	var events []Event
+	if rapid.Bool().Draw(t, "loop") {
+		events = drawLoop(t)
+	} else {
+		events = drawTrace(t, Settings{}, 150)
+	}
+	p, err := Compile(events)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.synthetic = true // a loop has made-up addresses
+	return p
+}
+
+// drawCostlySweep returns options under which a sweep has many paths.
+func drawCostlySweep(t *rapid.T) SweepOptions {
+	o := SweepOptions{Settings: drawSettings(t), Ceiling: drawMiB(t, "ceiling", 0, 300, 700)}
+	if o.Settings.GCThreshold == 0 || o.Settings.Expandable {
+		o.Settings.MaxSplit = drawMiB(t, "max split", 20, 21, 32)
+	}
+	o.Settings.MaxNonSplit = drawMiB(t, "max non-split", 0, 24, 64)
+	if rapid.Bool().Draw(t, "device") {
+		o.Kind = SweepDevice
+		o.Overhead = drawMiB(t, "overhead", 0, 3)
+	}
+	return o
+}
+
 func TestSkippingSafeQuotasChangesNoEdge(t *testing.T) {
 	shortened := map[bool]int{}
 	rapid.Check(t, func(t *rapid.T) {
-		var events []Event
-		if rapid.Bool().Draw(t, "loop") {
-			events = drawLoop(t)
-		} else {
-			events = drawTrace(t, Settings{}, 150)
-		}
-		p, err := Compile(events)
-		if err != nil {
-			t.Fatal(err)
-		}
+		p := drawLoopOrTrace(t)
 		if p.peakLive(&Settings{}) == 0 {
 			return
 		}
-		p.synthetic = true // a loop has made-up addresses
-		o := SweepOptions{Settings: drawSettings(t), Ceiling: drawMiB(t, "ceiling", 0, 300, 700)}
-		if o.Settings.GCThreshold == 0 || o.Settings.Expandable {
-			o.Settings.MaxSplit = drawMiB(t, "max split", 20, 21, 32)
-		}
-		o.Settings.MaxNonSplit = drawMiB(t, "max non-split", 0, 24, 64)
-		if rapid.Bool().Draw(t, "device") {
-			o.Kind = SweepDevice
-			o.Overhead = drawMiB(t, "overhead", 0, 3)
-		}
+		o := drawCostlySweep(t)
 		want, errAll := p.Sweep(o)
 		o.SkipSafe = true
 		got, errSafe := p.Sweep(o)

@@ -29,11 +29,12 @@ func TestFormulasAreCutAtTheEdgeOfVouchedSizes(t *testing.T) {
 	g := Group{Swept: sweep([]int{100, 500}, []int{1, 8}), Find: linear.replay, Events: 1 << 22, MaxPower: 1}
 	g.Vouched = formulaset.Sizes{box(100, 400, 1, 2), box(100, 300, 1, 4), box(500, 500, 8, 8)}
 	formulas := fitCaps(g)
-	if got, want := sumVouched(formulas, g.Vouched), 2*301+2*201+1; got != want {
-		t.Errorf("%d sizes have a formula that is vouched for, want %d", got, want)
+	const vouchedSizes, allSizes = 2*301 + 2*201 + 1, 401 * 8
+	if got := sumVouched(formulas, g.Vouched); got != vouchedSizes {
+		t.Errorf("%d sizes have a formula that is vouched for, want %d", got, vouchedSizes)
 	}
-	if got, want := len(capsOf(t, formulas)), 401*8; got != want {
-		t.Errorf("%d sizes have a formula, want %d", got, want)
+	if got := len(capsOf(t, formulas)); got != allSizes {
+		t.Errorf("%d sizes have a formula, want %d", got, allSizes)
 	}
 }
 

@@ -311,7 +311,8 @@ func (s *survey) climb(p *part, shape fit.EnvelopeOptions) {
 
 func (s *survey) addPoints(p *part, sizes []Size) {
 	slices.SortFunc(sizes, compareSizes)
-	p.points = append(p.points, slices.DeleteFunc(s.findAll(sizes, s.find), func(pt point) bool { return pt.boundary <= 0 })...)
+	found := lists.Keep(s.findAll(sizes, s.find), func(pt point) bool { return pt.boundary > 0 })
+	p.points = append(p.points, found...)
 }
 
 // pick returns the value of a range that the fractional part of x stands for.
