@@ -215,8 +215,9 @@ func testRollbackAfterCancel(t *testing.T, memory *cardMemory) {
 	r.install(smallScript)
 	r.restLong()
 	r.wantNoCheckedCells()
-	if got := r.quotaOf(length).AllocatorCap; got != raised-600*proto.MiB {
-		t.Errorf("the cap was %s, and is %s", raised.InMiB(), got.InMiB())
+	unedited := newPolicyRig(t, memory, 1, threeLengths).quotaOf(length).AllocatorCap
+	if got := r.quotaOf(length).AllocatorCap; got != unedited || raised < got+600*proto.MiB {
+		t.Errorf("the cap was %s, then %s, and is %s", unedited.InMiB(), raised.InMiB(), got.InMiB())
 	}
 }
 
@@ -346,14 +347,19 @@ func testRemeasureKeepsRuns(t *testing.T, memory *cardMemory) {
 
 func testRemeasureFollowsJob(t *testing.T, memory *cardMemory) {
 	r := newPolicyRig(t, memory, 1, oneLength)
-	before := r.quotaOf(64).Survive
-	r.gpus[0].job.heavy = true
-	r.remeasure(false)
-	r.settleAboveRuns()
-	r.gpus[0].job.heavy = false
-	r.remeasure(false)
-	r.settle()
-	if got := r.quotaOf(64).Survive; got != before {
-		t.Errorf("with its old weights the boundary is %s, want %s", got.InMiB(), before.InMiB())
+	light := r.quotaOf(64).Survive
+	measure := func(isHeavy, again bool) proto.Bytes {
+		r.gpus[0].job.heavy = isHeavy
+		r.remeasure(again)
+		r.settle()
+		return r.quotaOf(64).Survive
+	}
+	heavy := measure(true, false)
+	if got := measure(false, false); got < heavy || heavy <= light {
+		t.Errorf("a job that went up and down again may vary, but went from %s to %s", heavy.InMiB(), got.InMiB())
+	}
+	measure(true, true)
+	if got := measure(false, false); got != light {
+		t.Errorf("a job that only went down has the boundary %s, want %s", got.InMiB(), light.InMiB())
 	}
 }

@@ -226,15 +226,23 @@ func keepDeciding(runs []CountedRun) []CountedRun {
 		kept = slices.Concat(kept,
 			findHighest(sameTorch, func(run CountedRun) proto.Bytes { return run.FailedUnder + run.FilledCard }),
 			findHighest(sameTorch, func(run CountedRun) proto.Bytes { return tensorsBeyond(run, recordings) }),
-			findHighest(recordings, allocatedOf),
-			findHighest(recordings, reservedOf),
-			findLowest(recordings, allocatedOf),
-			findLowest(recordings, reservedOf),
-			earlier[max(0, len(earlier)-1):],
-			later[max(0, len(later)-1):],
+			summarize(earlier),
+			summarize(later),
 		)
 	}
 	return mergeRuns(nil, kept)
+}
+
+// summarize returns the highest, the lowest and the newest of some recordings. The earlier recordings need a summary of
+// their own, because the third rule asks how much they differed.
+func summarize(recordings []CountedRun) []CountedRun {
+	return slices.Concat(
+		findHighest(recordings, allocatedOf),
+		findHighest(recordings, reservedOf),
+		findLowest(recordings, allocatedOf),
+		findLowest(recordings, reservedOf),
+		recordings[max(0, len(recordings)-1):],
+	)
 }
 
 // tensorsBeyond returns a run's tensors, or 0 if a recording had as many.
