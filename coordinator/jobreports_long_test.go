@@ -5,11 +5,13 @@ package coordinator
 import (
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
@@ -192,11 +194,11 @@ func testReportedMiss(t *testing.T, memory *cardMemory) {
 
 func testFalseReports(t *testing.T, memory *cardMemory) {
 	r := newPolicyRig(t, memory, 2, "seq_len: [64, 84, 104], driver: installed")
-	before := map[int]proto.Bytes{}
+	before := map[int]quota.Recommendation{}
 	var lies []jobreport.Report
 	for length := 64; length <= 104; length++ {
 		lies = append(lies, r.reportAt(length, jobreport.OutOfMemory))
-		before[length] = r.quotaOf(length).Card
+		before[length] = r.quotaOf(length)
 	}
 	for i := range 1000 {
 		lie := lies[i%len(lies)]
@@ -212,9 +214,11 @@ func testFalseReports(t *testing.T, memory *cardMemory) {
 	if runs := len(r.takeRuns()); runs != matrix.DefaultMaxPerDay {
 		t.Errorf("they started %d runs, and the daily limit is %d", runs, matrix.DefaultMaxPerDay)
 	}
-	for length, reserve := range before {
-		if a := r.quotaOf(length); a.Card > reserve || a.Warnings() != nil {
-			t.Errorf("length %d got %s, and now gets %s with the warnings %q", length, reserve, a.Card, a.Warnings())
+	for length, old := range before {
+		a := r.quotaOf(length)
+		isNew := func(warning string) bool { return !slices.Contains(old.Warnings(), warning) }
+		if a.Card > old.Card || slices.ContainsFunc(a.Warnings(), isNew) {
+			t.Errorf("length %d got %s, and now gets %s with the warnings %q", length, old.Card, a.Card, a.Warnings())
 		}
 	}
 	if all := r.rollouts(); len(all) > 0 {
