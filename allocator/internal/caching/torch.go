@@ -9,6 +9,9 @@ import (
 // TorchBefore reports whether a version of torch ("2.9.1+cu128") is older than
 // major.minor. A version that is empty or cannot be read is older than none.
 func TorchBefore(version string, major, minor int) bool {
+	if version == "" { // most questions name none, and Sscanf is slow
+		return false
+	}
 	var have [2]int
 	if _, err := fmt.Sscanf(version, "%d.%d", &have[0], &have[1]); err != nil {
 		return false

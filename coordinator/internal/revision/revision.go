@@ -133,7 +133,9 @@ func (b Book) numberGroup(g *lift.Group) (numbered formulaset.Set, due bool) {
 
 // itemsOf returns a stored revision as answers show it.
 func itemsOf(stored *registry.CoefficientSet) formulaset.Set {
-	return lists.Map(stored.Items(), formulaset.WithoutNeeds)
+	shown := *stored
+	shown.Models = lists.Map(stored.Models, formulaset.WithoutNeeds)
+	return shown.Items()
 }
 
 func (b Book) pinnedGroup(q Query) formulaset.Set {

@@ -18,9 +18,17 @@ import (
 
 // ListChecks returns a job's finished check runs in the order of their rounds.
 func ListChecks(view registry.View, job *facts.Job) []*facts.Fact {
-	submitted := func(f *facts.Fact) uint64 { return cmp.Or(view.Sweeps[f.Check.Sweep], &registry.Sweep{}).Index }
+	submitted := func(f *facts.Fact) uint64 {
+		if sweep := view.Sweeps[f.Check.Sweep]; sweep != nil {
+			return sweep.Index
+		}
+		return 0
+	}
 	checks := job.Checks()
 	slices.SortStableFunc(checks, func(a, b *facts.Fact) int {
+		if a.Check.Sweep == b.Check.Sweep {
+			return a.Check.Round - b.Check.Round
+		}
 		return cmp.Or(cmp.Compare(submitted(a), submitted(b)), a.Check.Round-b.Check.Round)
 	})
 	return checks
