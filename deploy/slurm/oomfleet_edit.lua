@@ -90,9 +90,12 @@ function follow_changes(statements, place, insertions)
 	local is_outermost = place.offset == 0
 	for _, statement in ipairs(statements) do
 		local changes_this_shell = statement.ending ~= "&" and statement.ending ~= "|"
-		if changes_this_shell and is_loader(statement) then
+		local needs_own_path = shell.sets_python_path(statement) or shell.tests_python_path(statement)
+		if shell.gives_command_a_default_path(statement) then
+			common.skip("the plugin would hide your default for PYTHONPATH: export it on a line of its own")
+		elseif changes_this_shell and is_loader(statement) then
 			wrap(statement, "", place, insertions)
-		elseif changes_this_shell and shell.sets_python_path(statement) then
+		elseif changes_this_shell and needs_own_path then
 			wrap(statement, evaluate("OOMFLEET_WITHDRAW") .. "; ", place, insertions)
 		elseif is_outermost then
 			for _, span in ipairs(list_inner_scripts(statement)) do
@@ -103,8 +106,9 @@ function follow_changes(statements, place, insertions)
 	end
 end
 
--- Returns a shell script that evaluates OOMFLEET_START first, OOMFLEET_WITHDRAW before each assignment to PYTHONPATH,
--- and OOMFLEET_RESTORE after that and after each loader, such as source, module load and conda activate.
+-- Returns a shell script that evaluates OOMFLEET_START first, OOMFLEET_WITHDRAW before each statement that sets or
+-- tests PYTHONPATH, and OOMFLEET_RESTORE after that and after each loader, such as source and conda activate.
+-- A loader may start Python, so it keeps the hook.
 -- statements are those of the text, and put_first is a command without quotes that puts the hook first on PYTHONPATH.
 function edit.add_commands(text, statements, put_first)
 	local insertions = {}

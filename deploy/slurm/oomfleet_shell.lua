@@ -28,6 +28,7 @@ local CLOSERS = {
 local HEADERS = common.set_of("case for select")
 local FILLERS = common.set_of("then else elif do ! time")
 local PATH_VARIABLES = common.set_of("PYTHONPATH APPTAINERENV_PYTHONPATH SINGULARITYENV_PYTHONPATH")
+local TESTS = common.set_of(": [ test")
 
 -- These commands take assignments as their arguments.
 shell.DECLARERS = common.set_of("export declare typeset local readonly")
@@ -341,6 +342,32 @@ function shell.sets_python_path(statement)
 		is_found = is_found or PATH_VARIABLES[name] == true
 	end
 	return is_found
+end
+
+-- Reports whether a statement only looks at PYTHONPATH or gives it a default, as [ -z "$PYTHONPATH" ] does.
+function shell.tests_python_path(statement)
+	local words = statement.words
+	local program = words[1] and words[1].source
+	local is_whole_condition = program == "[[" and words[#words].source == "]]"
+	if not (TESTS[program] or is_whole_condition) then
+		return false
+	end
+	for _, word in ipairs(words) do
+		if word.source:find("%${?PYTHONPATH") then
+			return true
+		end
+	end
+	return false
+end
+
+-- Reports whether a statement gives PYTHONPATH a default for one command, as in PYTHONPATH=${PYTHONPATH:-src} python.
+function shell.gives_command_a_default_path(statement)
+	for _, word in ipairs(statement.words) do
+		if word.source:find("^PYTHONPATH=.*%${PYTHONPATH:?[-=][^}]") then
+			return not shell.sets_python_path(statement)
+		end
+	end
+	return false
 end
 
 -- Returns the statements of a script. It refuses the job if it cannot read them.

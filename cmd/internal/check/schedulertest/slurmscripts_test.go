@@ -64,6 +64,9 @@ func jobsSeeTheirOwnPath(t *testing.T, m *machine) {
 	want := map[string]string{}
 	for _, c := range []struct{ flag, script, prints string }{
 		{"--export=ALL", "export PYTHONPATH=$PYTHONPATH:/src; echo $PYTHONPATH", hook + "::/src\n"},
+		{"--export=ALL", `: "${PYTHONPATH:=/src}"; printenv PYTHONPATH`, hook + ":/src\n"},
+		{"--export=ALL", `if [[ -z $PYTHONPATH ]]; then echo "was empty: $PYTHONPATH"; fi`, "was empty: " + hook},
+		{"--export=ALL", "PYTHONPATH=${PYTHONPATH:-/src} printenv PYTHONPATH | sed 's/^/path /'", "path /src\n"},
 		{"--export=ALL", ". ./extend.env; python3 src/job.py", "imported"},
 		{"--export=ALL", ". ./extend.env; " + inContainer + "a.sif", hook + ":${PYTHONPATH:-" + hook + ":/src}\n"},
 		{"--export=ALL", ". ./extend.env; " + inContainer + "-e a.sif", hook + ":${PYTHONPATH:-" + hook + "}\n"},

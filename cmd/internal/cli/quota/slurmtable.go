@@ -76,7 +76,9 @@ The plugin reads the batch script, its environment and slurm.conf. It cannot see
 that the script calls, variables that a module or profile sets on the node, defaults
 changed by scontrol, or a QOS that requires gres/gpu. A job that finds another card or
 other allocator settings than its cap was made for says so at once. So does a second
-process on the GPU, unless one of the two is in a container with a network of its own.`
+process on the GPU, unless one of the two is in a container with a network of its own.
+A file that the script sources finds PYTHONPATH set, so a default such as
+${PYTHONPATH:-src} in that file is not used. Write src:$PYTHONPATH there instead.`
 
 // maxTableRows bounds what slurmctld reads for a job.
 const maxTableRows = 10_000
