@@ -85,6 +85,7 @@ func readNeed(known facts.Need) need {
 	return n
 }
 
+// capOf adds only the margins that every boundary gets. The others wait for the fit that a new run starts.
 func capOf(boundary proto.Bytes) proto.Bytes {
 	return sizing.Size(sizing.Evidence{Boundary: boundary}, cards.Card{}).Cap
 }

@@ -5,7 +5,8 @@
 // A fit gets those up to Margins. When a formula is served, package lift uses this package's FindGPUChange and
 // FindDriverChange for the last two, since they read no traces.
 //
-// To add a raise, write a function and give it a Step. A new margin also needs a rule in package sizing.
+// To add a raise, write a function and give it a Step. A new margin is instead a rule in package sizing, which
+// reads the evidence that package boundary describes. Fits include it, and store it with their needs.
 package raises
 
 import (

@@ -4,7 +4,7 @@
 // Only a warning's code and level decide anything. Its message is for people, and comes from package wording.
 //
 // To add a warning, give it a code and a row in Definitions, word it in package wording, and add it to the list at the
-// place that notices it.
+// place that notices it. A doubt about the measurements belongs in models.ListDoubts, which quotas and formulas share.
 package warning
 
 import (
