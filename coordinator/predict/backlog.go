@@ -56,6 +56,15 @@ func (c *cost) secondsFor(jobs, processors int) float64 {
 	return seconds
 }
 
+// secondsSoFar returns how long the unfinished jobs have computed, with the turns that have not ended.
+func (c *cost) secondsSoFar() float64 {
+	spent := time.Duration(c.unfinished.Load())
+	for began := range c.running.Range {
+		spent += time.Since(*began.(*time.Time))
+	}
+	return spent.Seconds()
+}
+
 func (c *cost) meanSeconds() float64 { return c.total.Seconds() / float64(max(1, c.jobs)) }
 
 type sweepCost struct{ replays, builds, fits cost }
@@ -101,13 +110,13 @@ func (t *Term) publishBacklog(queues []plan.Queue, total proto.Backlog) {
 const replaysPerFit = 20
 
 // estimate returns how many seconds the replays and models will take on so many processors, and the fits after them.
+// Fits that have outlasted their estimate get none, since nothing is known about the rest.
 func (c *sweepCost) estimate(ahead proto.Backlog, processors int) (replays, fits float64) {
 	replays = c.replays.secondsFor(ahead.Replays, processors) + c.builds.secondsFor(ahead.MemoryModels, processors)
 	if ahead.Fits == 0 {
 		return replays, 0
 	}
 	each := max(c.fits.longest.Seconds(), replaysPerFit*c.replays.meanSeconds())
-	spent := time.Duration(c.fits.unfinished.Load()).Seconds()
-	left := max(float64(ahead.Fits)*each-spent, spent/2) // what has outlasted its estimate is seldom about to end
+	left := max(0, float64(ahead.Fits)*each-c.fits.secondsSoFar())
 	return replays, left / float64(processors)
 }

@@ -96,7 +96,21 @@ func TestTheEstimateCountsReplaysModelsAndFits(t *testing.T) {
 	c.fits.unfinished.Store(int64(40 * time.Second))
 	expect(proto.Backlog{Fits: 2}, 0, 80)
 	c.fits.unfinished.Store(int64(400 * time.Second))
-	expect(proto.Backlog{Fits: 2}, 0, 100)
+	expect(proto.Backlog{Fits: 2}, 0, 0)
+}
+
+func TestTheEstimateOfAFitFallsDuringALongSearchAndThenEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &sweepCost{replays: cost{jobs: 1, total: 3 * time.Second}}
+		done := newBench(t).predictor().Begin(nil).newTurn("s", 0, &c.fits).wait(t.Context())
+		defer done()
+		for _, want := range []float64{60, 35, 10, 0, 0} {
+			if _, left := c.estimate(proto.Backlog{Fits: 1}, 1); left != want {
+				t.Errorf("%v seconds are left, want %v", left, want)
+			}
+			<-time.After(25 * time.Second)
+		}
+	})
 }
 
 func TestAReplayThatOutlastsTheOthersRaisesTheEstimate(t *testing.T) {
