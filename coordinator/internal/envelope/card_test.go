@@ -11,7 +11,7 @@ import (
 func TestASweptSizeThatFitsTheCardGetsAFormulaThatFits(t *testing.T) {
 	largest := Size{384, 4}
 	g := Group{Swept: append(sweep([]int{128, 384}, []int{1}), largest), Fixed: 18000 * mib}
-	g.Find = func(l, b int, _ proto.Bytes, _ bool) (sizing.Evidence, bool) {
+	g.Find = func(l, b int, _ proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
 		e := sizing.Evidence{Boundary: 28000 * mib, Kind: sizing.Estimated, Fixed: g.Fixed, Outside: new(600 * mib)}
 		if b == 1 {
 			e.Boundary = 21000 * mib
@@ -19,7 +19,7 @@ func TestASweptSizeThatFitsTheCardGetsAFormulaThatFits(t *testing.T) {
 		if (Size{l, b}) == largest {
 			e.Kind = sizing.Measured
 		}
-		return e, false
+		return e, false, 0
 	}
 	before := capsOf(t, Fit(g))
 	g.Card = 32000 * mib

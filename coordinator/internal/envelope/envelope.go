@@ -7,7 +7,8 @@
 //
 // Start reading at Fit. range.go finds the range, and boxes.go keeps its shape simple. survey.go finds the boundaries
 // in it, and floor.go keeps each search short. split.go chooses the domains, or tiling.go where every size is known.
-// needs.go picks the sizes whose exact needs go with each formula.
+// needs.go picks the sizes whose exact needs go with each formula. work.go counts what the replays cost, and ends a
+// sample when that is too much.
 package envelope
 
 import (
@@ -54,7 +55,8 @@ type Group struct {
 	// The others are asked for from several goroutines.
 	// A boundary below the floor may be given as any amount between the two. With screen, the size is only
 	// one of a sample, and may get just its likeliest boundary if that lies well below the floor.
-	Find func(seqLen, batch int, floor proto.Bytes, screen bool) (e sizing.Evidence, replayed bool)
+	// The work is in events, and must depend on nothing but the arguments.
+	Find func(seqLen, batch int, floor proto.Bytes, screen bool) (e sizing.Evidence, replayed bool, work int64)
 	// Stop, if set, ends the fit early. Its formulas are then of no use.
 	Stop func() bool
 	// Events is how many allocations and frees it takes to replay the largest swept size, or 0 without a model.
@@ -111,6 +113,7 @@ func Fit(g Group) []Formula {
 
 	for i := range parts {
 		if s.kindOfUnseen(parts[i]) > sizing.Smooth && !g.Draft {
+			s.work.beginClimb(len(parts))
 			s.climb(&parts[i], shape)
 		}
 	}
@@ -151,16 +154,20 @@ func (s *survey) addReserves(caps []Formula, context proto.Bytes) []Formula {
 
 // IsSlow reports whether Fit would take more than a second or so, which makes a draft worth publishing first.
 func (g Group) IsSlow() bool {
+	return g.Events > 0 && g.countSizes()*float64(max(g.Events, fewestEvents)) > eventBudget/2
+}
+
+// countSizes returns how many sizes lie between the smallest and the largest swept ones.
+func (g Group) countSizes() float64 {
 	if len(g.Swept) == 0 {
-		return false
+		return 0
 	}
 	low, high := g.Swept[0], g.Swept[0]
 	for _, at := range g.Swept {
 		low = Size{min(low.SeqLen, at.SeqLen), min(low.Batch, at.Batch)}
 		high = Size{max(high.SeqLen, at.SeqLen), max(high.Batch, at.Batch)}
 	}
-	sizes := float64(high.SeqLen-low.SeqLen+1) * float64(high.Batch-low.Batch+1)
-	return g.Events > 0 && sizes*float64(max(g.Events, fewestEvents)) > eventBudget/2
+	return float64(high.SeqLen-low.SeqLen+1) * float64(high.Batch-low.Batch+1)
 }
 
 func constant(name string, bytes float64) proto.Term {
@@ -173,7 +180,8 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 	f.Draft = s.Draft
 	var largest sizing.Result
 	bounds, unseen, least := p.bounds(), s.kindOfUnseen(p), sizing.Estimated
-	if unseen == sizing.Approximate && !s.Draft && p.holdsUp(shape) {
+	isAsPlanned := !s.Draft && !s.work.ranOut
+	if unseen == sizing.Approximate && isAsPlanned && p.holdsUp(shape) {
 		unseen = sizing.Sampled
 	}
 	fullySampled := unseen <= sizing.Approximate && len(p.points)-len(s.ran) >= fullSample
@@ -226,10 +234,14 @@ func (s *survey) withWaste(f Formula, p part) Formula {
 // kindOfUnseen returns what the replayed sizes of a part are worth as evidence for its other sizes.
 func (s *survey) kindOfUnseen(p part) sizing.Kind {
 	switch {
-	case p.complete() || !slices.ContainsFunc(p.points, func(pt point) bool { return pt.replayed }):
+	case p.complete() && !p.screened:
+		return sizing.Measured
+	case !slices.ContainsFunc(p.points, func(pt point) bool { return pt.replayed }):
 		return sizing.Measured // estimates have their own allowance
 	case p.smooth:
 		return sizing.Smooth
+	case s.work.ranOut && len(p.points) < fullSample:
+		return sizing.Sparse
 	case s.hasSpikes() || len(p.points) < fullSample && !s.expectsSmooth(p.domain) && !s.traits.SmoothWithoutChunks:
 		return sizing.Sparse
 	}
@@ -286,6 +298,9 @@ func (s *survey) describe(f Formula, p part) []string {
 		check = "checked by replay at all sizes of the domain: " + found
 	default:
 		check = fmt.Sprintf("checked by replay at a sample of %d of %d sizes: %s", f.Replays, sizes, found)
+	}
+	if s.work.ranOut && s.kindOfUnseen(p) > sizing.Smooth {
+		check += "; the fit's budget of work was spent, so the margin is larger"
 	}
 	if f.ResidualMaxRel <= wasteful {
 		return []string{check}

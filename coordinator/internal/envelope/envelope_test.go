@@ -23,14 +23,15 @@ const mib = proto.MiB
 type needs func(l, b int) proto.Bytes
 
 // replay is the Find of a job whose memory model is exact. Below the floor, it says up to 3 % too much.
-func (truth needs) replay(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
+func (truth needs) replay(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
 	need := truth(l, b)
-	return sizing.Evidence{Boundary: max(need, min(floor, need*103/100)), Kind: sizing.Predicted, Outside: new(600 * mib)}, true
+	boundary := max(need, min(floor, need*103/100))
+	return sizing.Evidence{Boundary: boundary, Kind: sizing.Predicted, Outside: new(600 * mib)}, true, 0
 }
 
 // estimate is the Find of a job without a memory model.
-func (truth needs) estimate(l, b int, _ proto.Bytes, _ bool) (sizing.Evidence, bool) {
-	return sizing.Evidence{Boundary: truth(l, b), Kind: sizing.Estimated}, false
+func (truth needs) estimate(l, b int, _ proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
+	return sizing.Evidence{Boundary: truth(l, b), Kind: sizing.Estimated}, false, 0
 }
 
 // fitCaps returns a group's formulas for the cap.
@@ -201,7 +202,7 @@ func TestReplaysStayWithinTheBudget(t *testing.T) {
 		var replays atomic.Int64
 		var asked sync.Map
 		g := Group{Cell: withSettings(conf), Swept: sweep([]int{100, 100_000}, []int{2, 64}), Events: 50_000}
-		g.Find = func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
+		g.Find = func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
 			if _, again := asked.LoadOrStore(Size{l, b}, true); !again {
 				replays.Add(1)
 			}
@@ -327,24 +328,26 @@ func TestAPanicInAReplayReachesTheCaller(t *testing.T) {
 			t.Errorf("recovered %s", got)
 		}
 	}()
-	Fit(Group{Swept: sweep([]int{64, 128}, []int{1}), Events: 1, Find: func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
+	find := func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
 		if l%64 != 0 { // only these sizes are left to the workers
 			panic("a broken invariant")
 		}
 		return needs(linear).replay(l, b, floor, false)
-	}})
+	}
+	Fit(Group{Swept: sweep([]int{64, 128}, []int{1}), Events: 1, Find: find})
 }
 
 // Answering such a size may read its recording from the trace store, which the workers must not do.
 func TestSizesThatWereRunAreAskedOnceAndBeforeAllOthers(t *testing.T) {
 	var mu sync.Mutex
 	var asked []Size
-	g := Group{Swept: sweep([]int{64, 128}, []int{2, 4}), Others: []Size{{100, 3}}, Events: 1, Find: func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
+	g := Group{Swept: sweep([]int{64, 128}, []int{2, 4}), Others: []Size{{100, 3}}, Events: 1}
+	g.Find = func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
 		mu.Lock()
 		defer mu.Unlock()
 		asked = append(asked, Size{l, b})
 		return needs(linear).replay(l, b, floor, false)
-	}}
+	}
 	Fit(g)
 	run := slices.Concat(g.Swept, g.Others)
 	if !slices.Equal(asked[:len(run)], run) || slices.ContainsFunc(asked[len(run):], func(at Size) bool { return slices.Contains(run, at) }) {

@@ -24,7 +24,7 @@ func (s *survey) setFloors(parts []part) {
 	if s.Events == 0 || len(parts) == 0 {
 		return
 	}
-	if s.affordsAll(parts) && !s.traits.ExactModel { // floors would hide from tilePart which sizes need little
+	if s.affordsAll(parts) { // floors would hide which sizes need little, and the closest would be searched twice
 		return
 	}
 	shape, share := s.chooseShape(parts), floorShare

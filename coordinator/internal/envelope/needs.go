@@ -81,18 +81,19 @@ func compareRoom(a, b candidate) int {
 func (s *survey) makeClosestExact(parts []part, shape fit.EnvelopeOptions) {
 	isInexact := func(c candidate) bool { return !c.exact }
 	left := max(len(parts), eventBudget/16/s.costOfSize())
-	for left > 0 && !s.stopped() {
+	for needed := len(parts); left > 0 && !s.stopped(); needed = 0 {
 		caps := lists.Map(parts, func(p part) Formula {
 			f, _ := s.fitCap(p, shape)
 			return f
 		})
 		inexact := lists.Keep(s.rankClosest(caps, parts, func(*point) bool { return true }), isInexact)
 		inexact = inexact[:min(len(inexact), left, max(len(parts), exactAtOnce))]
-		if len(inexact) == 0 {
+		sizes := lists.Map(inexact, func(c candidate) Size { return c.Size })
+		exact := s.findAll(sizes, needed, s.findExact)
+		if len(exact) == 0 {
 			return
 		}
-		sizes := lists.Map(inexact, func(c candidate) Size { return c.Size })
-		for i, found := range s.findAll(sizes, s.findExact) {
+		for i, found := range exact {
 			if found.boundary <= 0 { // the fit was stopped, or the model could not be read
 				return
 			}

@@ -14,12 +14,12 @@ var jumpy needs = func(l, b int) proto.Bytes {
 }
 
 // replayOrScreen is replay, but a screened size seems to need 1 % less.
-func (truth needs) replayOrScreen(l, b int, floor proto.Bytes, screen bool) (sizing.Evidence, bool) {
-	e, replayed := truth.replay(l, b, floor, screen)
+func (truth needs) replayOrScreen(l, b int, floor proto.Bytes, screen bool) (sizing.Evidence, bool, int64) {
+	e, replayed, work := truth.replay(l, b, floor, screen)
 	if screen {
 		e.Boundary -= e.Boundary / 100
 	}
-	return e, replayed
+	return e, replayed, work
 }
 
 func TestNeedsAreExactAndHaveEverySizeThatRan(t *testing.T) {

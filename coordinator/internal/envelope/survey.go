@@ -2,14 +2,9 @@ package envelope
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"math"
-	"runtime"
-	"runtime/debug"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/fit"
@@ -52,6 +47,8 @@ type point struct {
 	replayed      bool
 	// exact says that the size was asked for without a floor and without screening.
 	exact bool
+	// work is what it took to find, in events.
+	work int64
 }
 
 func (pt point) isEstimate() bool { return !pt.replayed && pt.evidence.Kind >= sizing.Approximate }
@@ -62,6 +59,8 @@ type part struct {
 	points []point
 	// smooth says that a small sample stands for the whole box.
 	smooth bool
+	// screened says that some scenarios of its sizes may have been skipped, so even a complete part needs a margin.
+	screened bool
 }
 
 func width(r proto.Range) int { return r[1] - r[0] + 1 }
@@ -97,8 +96,9 @@ type survey struct {
 	Group
 	settings allocator.Settings
 	traits   esmfold.Traits
-	// budget is how many more sizes may be replayed.
+	// budget is how many more sizes may be replayed, going by an estimate of their cost. work counts the real cost.
 	budget int
+	work   workBudget
 	// mostParts is how many formulas there may be for one target.
 	mostParts int
 	// ran has the points of the sizes that were run.
@@ -111,10 +111,13 @@ type survey struct {
 
 func newSurvey(g Group) *survey {
 	s := &survey{Group: g, traits: esmfold.TraitsOf(g.Cell.Workload.Name), mostParts: mostFormulas}
+	s.work = newWorkBudget(g)
 	ran := map[Size]point{}
 	for _, at := range slices.Concat(g.Swept, g.Others) {
 		if _, found := ran[at]; !found {
-			ran[at] = s.find(at)
+			pt := s.find(at)
+			pt.work = 0 // every sample gets it for nothing
+			ran[at] = pt
 		}
 	}
 	s.ran = ran
@@ -197,9 +200,10 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 }
 
 // sampleFirst returns the boxes with a small sample of exact boundaries, and sets the floors from them.
-// A draft's floors come from the sizes that were run.
+// A draft's floors come from the sizes that were run. It needs none for an exact model, which has one scenario, and
+// the finished fit then finds the same sample cached.
 func (s *survey) sampleFirst(boxes []proto.Domain) (parts []part) {
-	if s.Draft && s.Events > 0 {
+	if s.Draft && s.Events > 0 && !s.traits.ExactModel {
 		for _, d := range boxes {
 			ran := slices.SortedFunc(maps.Values(s.ran), func(a, b point) int { return compareSizes(a.Size, b.Size) })
 			parts = append(parts, part{domain: d, points: slices.DeleteFunc(ran, func(pt point) bool { return !d.Contains(pt.SeqLen, pt.Batch) })})
@@ -214,7 +218,8 @@ func (s *survey) sampleFirst(boxes []proto.Domain) (parts []part) {
 		}
 		if s.sample(&p, n); len(p.points) > 0 {
 			_, scatter, _ := fit.EnvelopeOptions{MaxPower: 3, MeanWeight: 1}.Fit(p.bounds())
-			p.smooth = s.expectsSmooth(d) && scatter <= smoothScatter && area(d)*s.costOfSize() > eventBudget/8 && !s.Draft
+			looksSmooth := s.expectsSmooth(d) && scatter <= smoothScatter && !s.work.ranOut
+			p.smooth = looksSmooth && area(d)*s.costOfSize() > eventBudget/8 && !s.Draft
 			parts = append(parts, p)
 		}
 	}
@@ -235,11 +240,25 @@ func (s *survey) finishSamples(parts []part) {
 	s.spend(parts, s.budget)
 	screened := s.screens
 	for i := range parts {
-		if p := &parts[i]; screened && p.complete() { // it gets no allowance, so no scenario may be skipped
-			p.points, s.screens = nil, false
-			s.sample(p, area(p.domain))
+		p := &parts[i]
+		p.screened = screened
+		if screened && p.complete() {
+			s.replayEveryScenario(p)
 		}
 	}
+}
+
+// replayEveryScenario finds the sizes of a complete part again, without screening. Those for which no work is left keep
+// their points.
+func (s *survey) replayEveryScenario(p *part) {
+	screened := p.points
+	p.points = nil
+	s.screens = false
+	s.sample(p, area(p.domain))
+	isFound := p.sizes()
+	rest := lists.Keep(screened, func(pt point) bool { return !isFound[pt.Size] })
+	p.points = append(p.points, rest...)
+	p.screened = len(rest) > 0
 }
 
 func compareSizes(a, b Size) int { return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen) }
@@ -256,17 +275,21 @@ func (s *survey) spend(parts []part, replays int) {
 	}
 	missing := func(p *part) int { return area(p.domain) - len(p.points) }
 	slices.SortStableFunc(open, func(a, b *part) int { return missing(a) - missing(b) })
+	var sizes []Size
 	for i, p := range open {
 		n := min(missing(p), max(0, replays)/(len(open)-i))
-		s.sample(p, n)
+		sizes = append(sizes, s.chooseSample(p, n)...)
 		replays -= n
 	}
+	s.addPoints(sizes, open...)
 }
 
 // sample adds to a part the sizes in it that were run, and n sizes more. It always adds the corners.
-func (s *survey) sample(p *part, n int) {
+func (s *survey) sample(p *part, n int) { s.addPoints(s.chooseSample(p, n), p) }
+
+// chooseSample returns the sizes that sample adds.
+func (s *survey) chooseSample(p *part, n int) (sizes []Size) {
 	d, seen := p.domain, p.sizes()
-	var sizes []Size
 	add := func(at Size) {
 		if !seen[at] && d.Contains(at.SeqLen, at.Batch) {
 			sizes, seen[at] = append(sizes, at), true
@@ -285,7 +308,7 @@ func (s *survey) sample(p *part, n int) {
 	for i := 1.0; len(seen) < min(n, area(d)); i++ {
 		add(Size{pick(d.SeqLen, i*math.Phi), pick(d.Batch, i*math.Sqrt2)})
 	}
-	s.addPoints(p, sizes)
+	return sizes
 }
 
 // climb replays the neighbours of the points that lie closest to a sample's envelope, again and again, because a size
@@ -305,45 +328,14 @@ func (s *survey) climb(p *part, shape fit.EnvelopeOptions) {
 				}
 			}
 		}
-		s.addPoints(p, sizes)
+		s.addPoints(sizes, p)
 	}
-}
-
-func (s *survey) addPoints(p *part, sizes []Size) {
-	slices.SortFunc(sizes, compareSizes)
-	found := lists.Keep(s.findAll(sizes, s.find), func(pt point) bool { return pt.boundary > 0 })
-	p.points = append(p.points, found...)
 }
 
 // pick returns the value of a range that the fractional part of x stands for.
 func pick(r proto.Range, x float64) int {
 	_, fraction := math.Modf(x)
 	return r[0] + int(fraction*float64(width(r)))
-}
-
-// findAll returns the points of the sizes, in their order. A panic in a worker is raised again in the caller, who may recover.
-func (s *survey) findAll(sizes []Size, find func(Size) point) []point {
-	points := make([]point, len(sizes))
-	var workers sync.WaitGroup
-	var next atomic.Int64
-	var panicked atomic.Pointer[string]
-	for range min(len(sizes), runtime.GOMAXPROCS(0)) {
-		workers.Go(func() {
-			defer func() {
-				if value := recover(); value != nil {
-					panicked.CompareAndSwap(nil, new(fmt.Sprintf("%v\n%s", value, debug.Stack())))
-				}
-			}()
-			for i := int(next.Add(1)) - 1; i < len(sizes) && panicked.Load() == nil && !s.stopped(); i = int(next.Add(1)) - 1 {
-				points[i] = find(sizes[i])
-			}
-		})
-	}
-	if workers.Wait(); panicked.Load() != nil {
-		panic(*panicked.Load())
-	}
-	s.budget -= len(sizes)
-	return points
 }
 
 func (s *survey) find(at Size) point { return s.findAbove(at, s.floorAt(at), s.screens) }
@@ -356,13 +348,13 @@ func (s *survey) findAbove(at Size, floor proto.Bytes, screen bool) point {
 		return pt
 	}
 	pt := point{Size: at, exact: floor == 0 && !screen}
-	pt.evidence, pt.replayed = s.Find(at.SeqLen, at.Batch, floor, screen)
+	pt.evidence, pt.replayed, pt.work = s.Find(at.SeqLen, at.Batch, floor, screen)
 	if pt.evidence.Boundary > 0 {
 		sized := sizing.Size(pt.evidence, cards.Card{})
 		pt.boundary, pt.cap = pt.evidence.AllocatorNeed(), sized.Cap
 	}
 	if pt.cap == 0 { // the allocator's part of a whole process is not known
-		return point{}
+		return point{work: pt.work}
 	}
 	return pt
 }

@@ -82,9 +82,11 @@ func TestASampleHasBothEndsOfSeveralBatchSizes(t *testing.T) {
 func TestNotesAndMarginsSayHowAFormulaWasChecked(t *testing.T) {
 	// kinds gives the lengths from 10 on these kinds of evidence.
 	kinds := func(all ...sizing.Kind) Group {
-		return Group{Swept: sweep([]int{10, 9 + len(all)}, []int{1}), Find: func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool) {
-			return sizing.Evidence{Boundary: linear(l, b), Kind: all[l-10], Outside: new(600 * mib)}, all[l-10] == sizing.Predicted
-		}}
+		find := func(l, b int, _ proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
+			e := sizing.Evidence{Boundary: linear(l, b), Kind: all[l-10], Outside: new(600 * mib)}
+			return e, e.Kind == sizing.Predicted, 0
+		}
+		return Group{Swept: sweep([]int{10, 9 + len(all)}, []int{1}), Find: find}
 	}
 	var dip needs = func(l, _ int) proto.Bytes { return map[bool]proto.Bytes{true: 800 * mib, false: 1000 * mib}[l%2 == 0] }
 	for _, c := range []struct {
@@ -172,7 +174,7 @@ func TestNoScenarioIsSkippedWhereAllSizesAreReplayed(t *testing.T) {
 	for _, draft := range []bool{false, true} {
 		g := Group{Swept: sweep([]int{100, 130}, []int{1}), Events: 1000, MaxPower: 1, Draft: draft}
 		var truth needs = func(l, b int) proto.Bytes { return linear(l, b) + map[int]proto.Bytes{117: 500 * mib}[l] }
-		g.Find = func(l, b int, floor proto.Bytes, screen bool) (sizing.Evidence, bool) {
+		g.Find = func(l, b int, floor proto.Bytes, screen bool) (sizing.Evidence, bool, int64) {
 			return map[bool]needs{true: linear, false: truth}[screen].replay(l, b, floor, screen)
 		}
 		if least, _, _ := compare(t, Fit(g), truth); least < 0 {

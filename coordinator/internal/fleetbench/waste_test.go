@@ -3,6 +3,7 @@
 package fleetbench
 
 import (
+	"maps"
 	"math/rand/v2"
 	"net/url"
 	"slices"
@@ -48,10 +49,14 @@ func (f *fleet) compareWithBoundary(pieces []proto.Coefficients, cell proto.Cell
 	settings, err := allocator.SettingsFromEnv(cell.AllocatorEnv())
 	must(f.b, err)
 	settings = settings.WithTies(allocator.TieRulesOf(sim.Torch))
-	trial, err := play(proto.Task{Kind: proto.TaskRecord, Cell: cell})
+	// Under some settings a recording fills the card, and cannot be replayed. The job's tensors are the same under all.
+	recorded := cell
+	recorded.Env = maps.Clone(cell.Env)
+	delete(recorded.Env, allocator.EnvConf)
+	trial, err := play(proto.Task{Kind: proto.TaskRecord, Cell: recorded})
 	must(f.b, err)
-	exact, err := allocator.Sweep(trial.Events, allocator.SweepOptions{Settings: settings, Recorded: settings,
-		OneLayout: true, BoundaryOnly: true, SkipSafe: true})
+	exact, err := allocator.Sweep(trial.Events, allocator.SweepOptions{Settings: settings,
+		Recorded: allocator.Settings{Ties: settings.Ties}, OneLayout: true, BoundaryOnly: true, SkipSafe: true})
 	must(f.b, err)
 	limit := pieces[i].Bytes(cell.SeqLen, cell.Batch)
 	if exact.Boundary == 0 || limit < proto.Bytes(exact.Boundary) {

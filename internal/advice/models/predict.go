@@ -39,6 +39,8 @@ type Options struct {
 	// ForCheck leaves out the allowances for what a model of epochs only guesses. The check run is there to settle
 	// those guesses, and with the allowances it would find an exact model too high.
 	ForCheck bool
+	// Work, if set, is increased by what the replays of this size cost, whether or not they were cached.
+	Work *int64
 }
 
 // Request asks for a replay of one size.
@@ -143,6 +145,19 @@ func (s *Set) BoundaryAt(size facts.Size) (boundary proto.Bytes) {
 	return boundary
 }
 
+// PredictPeaks returns the allocated and the reserved peak of a run without a cap, on a GPU of any size. Both are 0
+// unless a trusted memory model covers the size.
+func (s *Set) PredictPeaks(size facts.Size) (allocated, reserved proto.Bytes) {
+	c := s.findModel(size)
+	family := s.FindFamily(size)
+	if c == nil || family == nil {
+		return 0, 0
+	}
+	model := memorymodel.Model{Digest: c.Digest, Family: family}
+	p, _ := s.replayer().PredictPeaks(model, memorymodel.SizeOf(s.Cell(size)), s.Settings.Settings) // 0 after an error
+	return p.PeakAllocated, p.PeakReserved
+}
+
 func (s *Set) replayer() memorymodel.Replayer {
 	return memorymodel.Replayer{Answers: s.Answers, Stop: s.Stop, WaitTurn: s.WaitTurn}
 }
@@ -153,6 +168,7 @@ func (s *Set) replayQuestion(r Request) replay.Question {
 		Settings: &s.Settings.Settings,
 		Overhead: r.Outside.Most,
 		Step:     proto.DefaultStep,
+		Work:     r.Work,
 	}
 }
 

@@ -1,7 +1,6 @@
 package recommend
 
 import (
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
@@ -37,13 +36,17 @@ func (g Group) QuotaForCheck(size facts.Size) (proto.Bytes, error) {
 	return f.Quota, err
 }
 
-// Evidence returns a size's boundary with all that decides its margins, and whether a memory model was replayed for it.
-// The boundary is 0 unless it comes from the group's cells or memory models. models.Options explains floor and screen.
-func (g Group) Evidence(seqLen, batch int, floor proto.Bytes, screen bool) (e sizing.Evidence, isReplayed bool) {
-	q := g.Ask(facts.Size{SeqLen: seqLen, Batch: batch}, models.Options{Quick: true, Floor: floor, Screen: screen})
+// Evidence returns a size's boundary with all that decides its margins, whether a memory model was replayed for it,
+// and the work of that. The boundary is 0 unless it comes from the group's cells or memory models. models.Options
+// explains floor, screen and work.
+func (g Group) Evidence(
+	seqLen, batch int, floor proto.Bytes, screen bool,
+) (e sizing.Evidence, isReplayed bool, work int64) {
+	options := models.Options{Quick: true, Floor: floor, Screen: screen, Work: &work}
+	q := g.Ask(facts.Size{SeqLen: seqLen, Batch: batch}, options)
 	f, err := raises.Find(raises.Input{Query: q}, raises.Scripts)
 	if err != nil || f.Basis == answer.BasisCoefficients {
-		return e, false
+		return e, false, work
 	}
 	e = q.Describe(f)
 	for _, cell := range q.Here { // a quota may lie below a fail band, but a formula may come to lie in it
@@ -53,7 +56,7 @@ func (g Group) Evidence(seqLen, batch int, floor proto.Bytes, screen bool) (e si
 			e = e.Cover(sizing.FailBand, cell.Prediction.Boundary.Boundary, "a replay found larger caps that fail")
 		}
 	}
-	return e, f.Basis == answer.BasisProgram || (f.Basis != answer.BasisNeighbour && g.Models.Covers(q.Size))
+	return e, f.Basis == answer.BasisProgram || (f.Basis != answer.BasisNeighbour && g.Models.Covers(q.Size)), work
 }
 
 // Checks returns the group's own check runs. Those under another kind of quota inform its answers, but another sweep
@@ -82,21 +85,12 @@ func (g Group) Gaps() (sizes []facts.Size) {
 // model covers the size.
 func (g Group) PredictPeaks(seqLen, batch int) (allocated, reserved proto.Bytes) {
 	size := facts.Size{SeqLen: seqLen, Batch: batch}
-	family := g.Models.FindFamily(size)
-	if family == nil {
+	allocated, reserved = g.Models.PredictPeaks(size)
+	if reserved == 0 {
 		return 0, 0
 	}
-	program, err := family.At(seqLen, batch, g.Group.ChunkSize)
-	if err != nil {
-		return 0, 0
-	}
-	result := program.Replay(g.Models.Settings.Settings, allocator.ReplayOptions{Stop: g.Models.Stop})
-	if result.Stopped {
-		return 0, 0
-	}
-	allocated = proto.Bytes(result.PeakAllocated)
 	q := g.Ask(size, models.Options{}).ForManyInputs()
-	return allocated, q.PeakOnCard(proto.Bytes(result.PeakReserved), allocated)
+	return allocated, q.PeakOnCard(reserved, allocated)
 }
 
 // FixedAtPeak returns the tensors at a run's peak that do not grow with the input. It is 0 unless a trusted memory

@@ -31,11 +31,12 @@ func TestAGroupAnswersSeveralGoroutinesAsItAnswersOne(t *testing.T) {
 	got := make([]sizing.Evidence, len(lengths))
 	var workers sync.WaitGroup
 	for i, length := range lengths {
-		workers.Go(func() { got[i], _ = shared.Evidence(length, 1, 0, false) })
+		workers.Go(func() { got[i], _, _ = shared.Evidence(length, 1, 0, false) })
 	}
 	workers.Wait()
 	for i, length := range lengths {
-		if want, _ := alone.Evidence(length, 1, 0, false); !reflect.DeepEqual(got[i], want) || (want.Boundary > 0) != (length <= 256) {
+		want, _, _ := alone.Evidence(length, 1, 0, false)
+		if !reflect.DeepEqual(got[i], want) || (want.Boundary > 0) != (length <= 256) {
 			t.Errorf("length %d: %+v, want %+v", length, got[i], want)
 		}
 	}

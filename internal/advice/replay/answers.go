@@ -49,19 +49,34 @@ const (
 // value is ready and safe for concurrent use. What it returns is shared and must
 // not be changed.
 type Answers struct {
-	known cache.Cache[Key, proto.Prediction]
+	known cache.Cache[Key, Answer]
 	made  atomic.Int64
 }
 
-// Known is the answer that was kept for the key.
-func (a *Answers) Known(k Key) (proto.Prediction, bool) { return a.known.Get(k) }
-
-// Keep keeps an answer. Two that were asked the same at once may both keep theirs,
-// which are the same.
-func (a *Answers) Keep(k Key, p proto.Prediction) {
-	a.made.Add(1)
-	a.known.Put(k, p, len(p.FailBands), cache.Limit{Values: maxAnswers, Weight: maxBands})
+// Answer is a prediction with the work that it took. Whoever has a budget counts that again when it is cached, so that
+// what a cache holds changes no result.
+type Answer struct {
+	proto.Prediction
+	Work int64
 }
+
+// Get returns the answer that was kept for the key.
+func (a *Answers) Get(k Key) (Answer, bool) { return a.known.Get(k) }
+
+// Put keeps an answer. Two that were asked the same at once may both keep theirs, which are the same.
+func (a *Answers) Put(k Key, answer Answer) {
+	a.made.Add(1)
+	a.known.Put(k, answer, len(answer.FailBands), cache.Limit{Values: maxAnswers, Weight: maxBands})
+}
+
+// Known is Get without the work.
+func (a *Answers) Known(k Key) (proto.Prediction, bool) {
+	answer, isKnown := a.Get(k)
+	return answer.Prediction, isKnown
+}
+
+// Keep is Put for a prediction whose work is not known.
+func (a *Answers) Keep(k Key, p proto.Prediction) { a.Put(k, Answer{Prediction: p}) }
 
 // Made is how many answers were made, not found here.
 func (a *Answers) Made() int { return int(a.made.Load()) }

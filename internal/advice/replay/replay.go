@@ -38,6 +38,15 @@ type Question struct {
 	// the grid of quotas.
 	Overhead, Step proto.Bytes
 	Shortcuts
+	// Work, if set, is increased by what the searches cost; see allocator.SweepResult.Work.
+	Work *int64
+}
+
+// AddWork increases q.Work, if that is set.
+func (q Question) AddWork(work int64) {
+	if q.Work != nil {
+		*q.Work += work
+	}
 }
 
 // Shortcuts leave out work whose result the caller does not need.
@@ -54,6 +63,8 @@ type Shortcuts struct {
 	Screen bool
 	// Replays, if not 0, is about how many quotas are tried. Narrow fail bands may then be missed.
 	Replays int
+	// PeaksOnly marks the key of an answer that has only the peaks without a quota.
+	PeaksOnly bool
 	// NearPeak skips the quotas far above the uncapped peak under garbage collection, unless one above it fails.
 	NearPeak bool
 }
@@ -101,6 +112,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 		o.Kind, o.Overhead = allocator.SweepDevice, int64(q.Overhead)
 	}
 	result, err := q.search(program, o)
+	q.AddWork(result.Work)
 	switch {
 	case stop():
 		return proto.Prediction{}, allocator.ErrStopped
@@ -127,6 +139,7 @@ func Predict(program *allocator.Program, q Question, stop func() bool) (proto.Pr
 }
 
 func (c Shortcuts) search(p *allocator.Program, o allocator.SweepOptions) (allocator.SearchResult, error) {
+	var nearWork int64
 	if c.NearPeak {
 		near := o
 		near.Headroom = nearPeakShare
@@ -135,8 +148,11 @@ func (c Shortcuts) search(p *allocator.Program, o allocator.SweepOptions) (alloc
 		if err != nil || passesAbovePeak {
 			return result, err
 		}
+		nearWork = result.Work
 	}
-	return Search(p, o, c.Replays)
+	result, err := Search(p, o, c.Replays)
+	result.Work += nearWork
+	return result, err
 }
 
 // canSample reports whether a sample of the quotas is worth having under these settings. With max_split_size_mb there

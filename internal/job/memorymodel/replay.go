@@ -38,7 +38,7 @@ func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) 
 	}
 	q.OneLayout = true // nobody has seen this size's addresses, so it gets their margin in any case
 	source := replay.Source{Digest: m.Digest, SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize}
-	return r.remember(source, q, func() (_ proto.Prediction, err error) {
+	return r.remember(source, q, func(q replay.Question) (_ proto.Prediction, err error) {
 		if m.Load != nil {
 			if m.Family, err = m.Load(); err != nil {
 				return proto.Prediction{}, err
@@ -54,6 +54,32 @@ func (r Replayer) Predict(m Model, q replay.Question) (proto.Prediction, error) 
 			return proto.Prediction{}, err
 		}
 		return replay.Predict(program, q, r.stopped)
+	})
+}
+
+// PredictPeaks replays the likeliest scenario of a size once, without a limit. Only the two peaks of the prediction are
+// set. The model must have its Family.
+func (r Replayer) PredictPeaks(m Model, s Size, settings allocator.Settings) (proto.Prediction, error) {
+	source := replay.Source{Digest: m.Digest, SeqLen: s.SeqLen, Batch: s.Batch, ChunkSize: s.Chunk}
+	q := replay.Question{Settings: &settings, Shortcuts: replay.Shortcuts{PeaksOnly: true}}
+	return r.remember(source, q, func(replay.Question) (p proto.Prediction, err error) {
+		if _, err := m.Family.Domain(s.SeqLen, s.Batch, s.Chunk); err != nil {
+			return p, err
+		}
+		var likeliest *allocator.Program
+		for likeliest, err = range m.Family.DistinctScenarios(s.SeqLen, s.Batch, s.Chunk) { // At would copy its events
+			break
+		}
+		if err != nil {
+			return p, err
+		}
+		result := likeliest.Replay(settings, allocator.ReplayOptions{Stop: r.Stop})
+		if result.Stopped {
+			return p, allocator.ErrStopped
+		}
+		p.PeakAllocated = proto.Bytes(result.PeakAllocated)
+		p.PeakReserved = proto.Bytes(result.PeakReserved)
+		return p, nil
 	})
 }
 
@@ -81,7 +107,7 @@ func (r Replayer) findHighest(m Model, q replay.Question, isEstimate bool) (wors
 // PredictProgram finds the memory limits under which one fixed sequence of allocations fits, such as a recorded run. It
 // calls the read function to load that sequence only if the result is not cached.
 func (r Replayer) PredictProgram(source replay.Source, q replay.Question, read func() (*allocator.Program, error)) (proto.Prediction, error) {
-	return r.remember(source, q, func() (proto.Prediction, error) {
+	return r.remember(source, q, func(q replay.Question) (proto.Prediction, error) {
 		program, err := read()
 		if err != nil {
 			return proto.Prediction{}, err
@@ -90,12 +116,16 @@ func (r Replayer) PredictProgram(source replay.Source, q replay.Question, read f
 	})
 }
 
-// remember returns the cached answer to a question, or else waits for its turn and calls predict.
-func (r Replayer) remember(source replay.Source, q replay.Question, predict func() (proto.Prediction, error)) (proto.Prediction, error) {
+// remember returns the cached answer to a question, or else waits for its turn and calls predict. The question's work
+// grows by the same amount either way.
+func (r Replayer) remember(
+	source replay.Source, q replay.Question, predict func(replay.Question) (proto.Prediction, error),
+) (proto.Prediction, error) {
 	key, cached := q.Key(source)
 	if cached = cached && r.Answers != nil && source.Digest != ""; cached {
-		if p, ok := r.Answers.Known(key); ok {
-			return p, nil
+		if answer, ok := r.Answers.Get(key); ok {
+			q.AddWork(answer.Work)
+			return answer.Prediction, nil
 		}
 	}
 	if r.WaitTurn != nil {
@@ -105,9 +135,13 @@ func (r Replayer) remember(source replay.Source, q replay.Question, predict func
 	if r.stopped() {
 		return proto.Prediction{}, allocator.ErrStopped
 	}
-	p, err := predict()
+	var work int64
+	counted := q
+	counted.Work = &work
+	p, err := predict(counted)
+	q.AddWork(work)
 	if err == nil && cached {
-		r.Answers.Keep(key, p)
+		r.Answers.Put(key, replay.Answer{Prediction: p, Work: work})
 	}
 	return p, err
 }
