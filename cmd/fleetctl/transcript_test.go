@@ -32,7 +32,7 @@ func TestTranscripts(t *testing.T) {
 			t.Fatal(err)
 		}
 		name := strings.TrimPrefix(file, "../../")
-		blocks := consoleBlocks(name, string(text))
+		blocks := inFile(t, file, consoleBlocks(name, string(text)))
 		t.Run(name, func(t *testing.T) { transcript(t, blocks) })
 		ran += len(blocks)
 	}
@@ -46,6 +46,8 @@ type step struct {
 	at      string // file and line
 	command string
 	output  []string
+	// path is the document's absolute path, and typed the command's lines as they stand there.
+	path, typed string
 }
 
 // blocksOf reads a file's fenced blocks of one kind, of which it must have some.
@@ -59,7 +61,7 @@ func blocksOf(t *testing.T, file, kind string) [][]step {
 	if len(blocks) == 0 {
 		t.Fatalf("%s has no block of kind %q", file, kind)
 	}
-	return blocks
+	return inFile(t, file, blocks)
 }
 
 // consoleBlocks finds the steps of each fenced block of kind console.
@@ -90,6 +92,9 @@ func consoleBlocks(name, text string) (blocks [][]step) {
 		default:
 			last := &(*steps)[len(*steps)-1]
 			last.output = append(last.output, line)
+		}
+		if continued || isCommand {
+			(*steps)[len(*steps)-1].typed += line + "\n"
 		}
 		continued = (continued || isCommand) && strings.HasSuffix(line, `\`)
 	}
@@ -124,7 +129,11 @@ func (sh *shell) play(t *testing.T, blocks [][]step) {
 // check holds a step to what it shows.
 func (s step) check(t *testing.T, got string) {
 	t.Helper()
-	if !matches(s.output, got) {
+	switch {
+	case matches(s.output, got):
+	case *update:
+		s.rewrite(t, got)
+	default:
 		t.Errorf("%s: $ %s\nprints\n%s\nand not\n%s", s.at, s.command, got, strings.Join(s.output, "\n"))
 	}
 }
