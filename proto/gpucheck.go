@@ -30,6 +30,12 @@ type GPUCheck struct {
 	SetAside bool `json:"set_aside,omitempty"`
 	// Replaced is true if the GPU is offline, and its host has got another GPU since: the card was probably swapped.
 	Replaced bool `json:"replaced,omitempty"`
+	// The rest says what to do about a GPU that differs. It is for the coordinator's own findings, and is not sent.
+	// OutOfDate: it differs from the runs behind the fleet's answers. OthersAreOffline: it differs only from offline
+	// GPUs. NoMajority: it differs from too few others to be called the odd one.
+	OutOfDate        bool `json:"-"`
+	OthersAreOffline bool `json:"-"`
+	NoMajority       bool `json:"-"`
 }
 
 // GPUDifference is by how much one of a GPU's readings is above that of the other GPUs. It is negative if it is below.

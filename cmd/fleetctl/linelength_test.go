@@ -123,7 +123,7 @@ func scenesOfAgents() map[string]faultScene {
 		"production runs":   {agent: stopped(proto.AgentWaiting, otherJob), says: "other jobs", lines: 1},
 		"all are drained":   {agent: stopped(proto.AgentDraining, lostCard), says: "draining", lines: 1},
 		"all are set aside": {agent: odd(proto.GPUCheck{SetAside: true}, proto.AgentWaiting), says: "odd", lines: 1},
-		"spot nodes disagree": {agent: odd(proto.GPUCheck{Why: inventory.NoMajority}, proto.AgentIdle),
+		"spot nodes disagree": {agent: odd(proto.GPUCheck{NoMajority: true}, proto.AgentIdle),
 			says: "--all", lines: 1},
 		"odd GPUs are offline": {agent: odd(proto.GPUCheck{}, proto.AgentOffline), offline: true,
 			says: "forget", lines: 1},

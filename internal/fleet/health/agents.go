@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -111,7 +110,7 @@ func describeDifference(d proto.GPUDifference, amount string) string {
 		proto.ReadingUsable:   "usable memory",
 		proto.ReadingOccupied: "memory in use while idle",
 		proto.ReadingContext:  "CUDA context",
-		proto.ReadingBoundary: "memory for a certified cell",
+		proto.ReadingBoundary: "memory for a tested cell",
 	}[d.Reading]
 	switch {
 	case what == "":
@@ -127,11 +126,11 @@ func adviseOnDifference(a proto.AgentInfo, host string) string {
 	switch {
 	case a.State == proto.AgentOffline:
 		return "start the agent to check again, or run fleetctl agents forget " + host
-	case strings.Contains(a.Check.Why, inventory.RemeasureCommand):
+	case a.Check.OutOfDate:
 		return "the answers are out of date, so run " + inventory.RemeasureCommand
-	case strings.Contains(a.Check.Why, inventory.OthersAreOffline):
+	case a.Check.OthersAreOffline:
 		return "the others are offline: if they are gone, run fleetctl agents forget HOST"
-	case strings.Contains(a.Check.Why, inventory.NoMajority):
+	case a.Check.NoMajority:
 		return "to tell which are normal, check more GPUs with fleetctl agents check --all"
 	}
 	return "fix the cause, then run fleetctl agents check " + host

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -16,8 +15,8 @@ func TestEachOddGPUGetsItsOwnNextStep(t *testing.T) {
 	}
 	expect(t, odd(proto.AgentWaiting, proto.GPUCheck{SetAside: true}),
 		"1 GPU differs on n8 (300 MiB more CUDA context); fix the cause, then run fleetctl agents check n8")
-	expect(t, odd(proto.AgentIdle, proto.GPUCheck{Why: inventory.NoMajority}), "agents check --all")
-	expect(t, odd(proto.AgentIdle, proto.GPUCheck{Why: inventory.RemeasureCommand}), "--remeasure")
+	expect(t, odd(proto.AgentIdle, proto.GPUCheck{NoMajority: true}), "agents check --all")
+	expect(t, odd(proto.AgentIdle, proto.GPUCheck{OutOfDate: true}), "--remeasure")
 	expect(t, odd(proto.AgentOffline, proto.GPUCheck{}), "fleetctl agents forget n8")
 	expect(t, odd(proto.AgentOffline, proto.GPUCheck{Replaced: true}),
 		"on n8 is offline, and its host has a new one; if it was swapped, run fleetctl agents forget gpu-1b2c")

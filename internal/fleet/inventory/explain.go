@@ -26,6 +26,11 @@ func (m *Verdict) conclude() {
 	for _, f := range m.findings {
 		m.Differences = append(m.Differences, f.GPUDifference)
 		m.SetAside = m.SetAside || f.outvoted
+		m.OutOfDate = m.OutOfDate || f.outdatesAnswers()
+	}
+	if f, isOdd := m.findTolerated(); isOdd && !f.carried && !f.isSmallerContext() {
+		m.OthersAreOffline = m.normalOnesAreOffline
+		m.NoMajority = !m.normalOnesAreOffline
 	}
 	m.Verdict, m.Why = m.decide()
 	if m.restsOnEarlierCheck() {
@@ -91,21 +96,32 @@ func (m *Verdict) explainFindings() string {
 
 // explainNotSetAside returns a sentence that says why a GPU which differs from the others goes on running cells, or "".
 func (m *Verdict) explainNotSetAside() string {
-	at := slices.IndexFunc(m.findings, func(f finding) bool { return !f.certified })
-	if m.SetAside || at < 0 {
+	switch f, isOdd := m.findTolerated(); {
+	case !isOdd:
 		return ""
-	}
-	switch f := m.findings[at]; {
 	case f.carried:
 		return fmt.Sprintf("That was under driver %s and torch %s, and no normal GPU has its new ones yet.",
 			m.gpu.From.Driver, m.gpu.From.Torch)
-	case f.inBaseline && f.Bytes < 0:
+	case f.isSmallerContext():
 		return "Its results are raised to the context of the others."
 	case m.normalOnesAreOffline:
 		return OthersAreOffline
 	}
 	return NoMajority
 }
+
+// findTolerated returns the first difference from the other GPUs, unless the GPU is set aside.
+func (m *Verdict) findTolerated() (_ finding, isOdd bool) {
+	at := slices.IndexFunc(m.findings, func(f finding) bool { return !f.certified })
+	if m.SetAside || at < 0 {
+		return finding{}, false
+	}
+	return m.findings[at], true
+}
+
+func (f finding) isSmallerContext() bool { return f.inBaseline && f.Bytes < 0 }
+
+func (f finding) outdatesAnswers() bool { return f.certified && f.Reading != proto.ReadingOccupied }
 
 // NoMajority ends the verdict of a GPU that differs from too few others to be called the odd one.
 const NoMajority = "No majority of online GPUs contradicts it, so it is not set aside. Check more GPUs."
@@ -143,9 +159,9 @@ func (f finding) explain(total proto.Bytes) string {
 	}
 	than := "than on the other GPUs"
 	if f.certified {
-		than = "than when the cells were certified"
+		than = "than when the cells were tested"
 	}
-	if f.certified && f.Reading != proto.ReadingOccupied {
+	if f.outdatesAnswers() {
 		e.effect = remeasureAdvice
 	}
 	return fmt.Sprintf("%s %s, probably because %s. %s", e.what, than, e.cause, e.effect)
@@ -201,13 +217,13 @@ func (f finding) explainBoundary() explanation {
 	}
 	if f.Bytes < 0 {
 		return explanation{
-			what:   "A certified cell needs " + amount + " less",
+			what:   "A tested cell needs " + amount + " less",
 			cause:  f.guessCause(),
 			effect: "Other jobs may need more, so the others' caps are not confirmed on it.",
 		}
 	}
 	return explanation{
-		what:   "A certified cell needs " + amount + " more",
+		what:   "A tested cell needs " + amount + " more",
 		cause:  f.guessCause(),
 		effect: "Jobs on it can run out of memory under the others' caps.",
 	}

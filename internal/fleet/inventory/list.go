@@ -3,7 +3,6 @@ package inventory
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -76,7 +75,7 @@ func addVerdicts(v registry.View, agents []proto.AgentInfo) {
 			continue
 		}
 		check := verdicts[a.ID].GPUCheck
-		if strings.HasSuffix(check.Why, remeasureAdvice) {
+		if check.OutOfDate {
 			check.Why += nameOutdated(outdated(), poolOf(a.Origin, a.Stack))
 		}
 		agents[i].Check = &check

@@ -103,5 +103,5 @@ func nameOutdated(list []Outdated, pool poolKey) string {
 	if len(ids) == 0 {
 		return ""
 	}
-	return " That covers " + lists.JoinFirst(ids, mostNamed) + "."
+	return " The command covers " + lists.JoinFirst(ids, mostNamed) + "."
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -37,7 +36,8 @@ type checkOptions struct {
 
 func (a *app) agentsCheckCommand() *cobra.Command {
 	var o checkOptions
-	c := &cobra.Command{Use: "check HOST|ID...|--all", Short: "Run certified cells on each GPU, and compare it with the others",
+	c := &cobra.Command{Use: "check HOST|ID...|--all",
+		Short: "Run tested cells on each GPU, and compare it with the others",
 		Long: `Check runs two certified cells on each GPU, in at most six runs. It compares the GPU's
 usable memory, the memory in use before a job, the CUDA context and the boundaries with
 those of the other GPUs of that model, driver and torch. What most of them show is
@@ -188,10 +188,13 @@ func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 		}
 		t.Flush()
 		fmt.Fprintf(w, "\n%s: %d good, %d different, %d unknown\n", cli.Counted(len(gpus), "GPU"), counts[proto.GPUGood], counts[proto.GPUDiffers], counts[proto.GPUUnknown])
-		if slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, inventory.RemeasureCommand) }) {
-			notes = append(notes, "next: "+inventory.RemeasureCommand) // on a line of its own, to be pasted
+		for _, note := range notes {
+			indent := ""
+			for _, sentence := range strings.SplitAfter(cli.OneLine(note), ". ") { // so that commands stay on one line
+				cli.WriteNote(w, indent, sentence)
+				indent = "  "
+			}
 		}
-		cli.WriteEscapedNotes(w, notes)
 	})
 	if err == nil && (counts[proto.GPUGood] < len(gpus) || incomplete) {
 		return exitcode.Silent(exitcode.Partial)
