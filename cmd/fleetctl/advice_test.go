@@ -36,7 +36,6 @@ func TestQuotaAdvice(t *testing.T) {
 	}
 	const expandable = " --env PYTORCH_ALLOC_CONF=expandable_segments:True"
 	for args, want := range map[string]string{
-		"recommend --seq-len 384":                                                                                  `only while the cap is set.*model.esm.half\(\); model.cuda\(\).*14\d{3} MiB with halving.*17\d{3} MiB with float32.*run --cap 11126MiB`,
 		"recommend --seq-len 384 --format env":                                                                     `^(#[^\n]*\n)+# or, on NVIDIA H200 \(other cards need a larger cap\)[^\n]*\n$`,
 		"recommend --seq-len 384 --format env --gpu 5090":                                                          `RTX 5090 \(32060 MiB.*\nexport PYTORCH_ALLOC_CONF=per_process_memory_fraction:0.347`,
 		"recommend --seq-len 384 --format env --gpu 5090 --card-memory 32607MiB":                                   `fraction:0.347`,
@@ -52,8 +51,6 @@ func TestQuotaAdvice(t *testing.T) {
 		"max-seq-len --gpu 5090 --json":                                                                            `"value": 84\d,\s+"given_bytes": 33617346560`,
 		"max-seq-len --card-memory 32GB --json":                                                                    `"value": 83\d,\s+"given_bytes": 33617346560`,
 		"max-seq-len --card-memory 12GB --param stem=float32":                                                      `with 16 bits`,
-		"max-seq-len --gpu T4":                                                                                     `about 53\d with halving`,
-		"recommend --seq-len 100 --gpu 4060":                                                                       `fits cards of 10 GB .*not even the model's\s+weights fit`,
 		"recommend --seq-len 384 --format slurm --gpu 5090":                                                        `\nexport PYTORCH_ALLOC_CONF=per_process`,
 		"recommend --seq-len 300 --format env --gpu 4090 --card-memory 20GiB":                                      `WARNING: .* whole RTX 4090`,
 		"recommend --seq-len 300 --format env --gpu T4" + expandable:                                               `instead: fleetctl run --cap \d+MiB --env PYTORCH_CUDA_ALLOC_CONF=expandable_segments:True --`,
@@ -64,9 +61,17 @@ func TestQuotaAdvice(t *testing.T) {
 		"max-seq-len --gpu Voodoo":                                                                                 `--card-memory.*RTX 5090`,
 		"replicas --gpu 5090 --seq-len 480,500 --json":                                                             `"replicas": 1,`,
 		"replicas --gpu 5090 --seq-len 480,500 --empty-cache --json":                                               `"replicas": 2,`,
+
+		"recommend --seq-len 384":            `Limit PyTorch.*model.esm.half\(\).*several GiB more.*run --cap 11126MiB`,
+		"recommend --seq-len 384 --explain":  `14\d{3} MiB with halving.*17\d{3} MiB with float32`,
+		"max-seq-len --gpu T4 --explain":     `about 53\d with halving`,
+		"recommend --seq-len 100 --gpu 4060": `fits cards of 10 GB .*not even\s+the model's weights fit`,
 	} {
-		if got := askQuota(t, args); !regexp.MustCompile("(?s)"+want).MatchString(got) || !strings.Contains(args, "--json") && strings.Count(got, "\n") > 14 {
-			t.Errorf("%s: want %s in about twelve lines, got\n%s", args, want, got)
+		got := askQuota(t, args)
+		isBrief := !strings.Contains(args, "--json") && !strings.Contains(args, "--explain")
+		isTooLong := isBrief && strings.Count(got, "\n") > 28
+		if !regexp.MustCompile("(?s)"+want).MatchString(got) || isTooLong {
+			t.Errorf("%s: want %s on one screen, got\n%s", args, want, got)
 		}
 	}
 }
@@ -96,14 +101,14 @@ func TestQuotaRemediesHoldWhenFollowed(t *testing.T) {
 }
 
 func TestQuotaNextCommandFits(t *testing.T) {
-	printed := regexp.MustCompile(`(?s)\nremedy +(\d+ MiB).*\nnext .*: fleetctl quota (.*)\n`)
+	printed := regexp.MustCompile(`(?s)\nremedy +(\d+ MiB).*\nnext .*\n +fleetctl quota ([^\n]*)\n`)
 	for _, job := range []string{"--seq-len 450 --gpu 3060 --param stem=float32 --param recycles=3", "--seq-len 400 --gpu T4 --keep-results 20 --empty-cache", "--seq-len 700 --gpu T4 --chunk-size 512"} {
 		first := askQuota(t, "recommend "+job)
 		found := printed.FindStringSubmatch(first)
 		if found == nil {
 			t.Fatalf("%s: no remedy and next command in\n%s", job, first)
 		}
-		if then := askQuota(t, found[2]); !regexp.MustCompile(`(?s)reserve +` + found[1] + `.*fits +yes`).MatchString(then) {
+		if then := askQuota(t, found[2]); !regexp.MustCompile(`(?s)fits +yes.*reserve +` + found[1]).MatchString(then) {
 			t.Errorf("%s\nleads to\n%s", first, then)
 		}
 	}
@@ -148,7 +153,7 @@ func TestQuotaOfAFleetNamesRemediesThatItHasNotSwept(t *testing.T) {
 		"max-batch --card-memory 12GB --seq-len 450":                `no batch fits.*chunks of \d+ \(from the built-in data\)`,
 		"replicas --card-memory T4 --seq-len 610":                   `no run fits.*12\d{3} MiB with chunks of 128 \(from the built-in data\)`,
 		"max-batch --card-memory 24GB --seq-len 210":                `largest batch +1,.*about 2\d with the built-in data, as the fleet has not swept this \(--server none\)`,
-		"replicas --card-memory 32GB --seq-len 150 --chunk-size 64": `replicas +3\n.*predicted from recordings of other lengths`,
+		"replicas --card-memory 32GB --seq-len 150 --chunk-size 64": `replicas +3\n.*this size never ran`,
 		job + " --json":                               `"change": "chunks of 128 \(from the built-in data\)"`,
 		job + " --origin simulated":                   `next .*--card-memory 24GB --driver \S+ --seq-len 900 --chunk-size 128 --server none --origin measured`,
 		"recommend --seq-len 1000 --card-memory 16GB": `remedy +about 1\d{4} MiB \(does not fit\).*from the built-in data.*fits cards of 24 GB`,

@@ -46,7 +46,7 @@ func TestFileThatDoesNotFitGetsALowerBoundAndAWayForward(t *testing.T) {
 	checkAnswer(t, "run --lengths in.fa --gpu T4 -- true", "", 2, "it needs at least", "assumes")
 
 	first := askQuota(t, "recommend --lengths in.fa --gpu T4 --param stem=float32")
-	next := regexp.MustCompile(`\nnext .*: fleetctl quota (.*)`).FindStringSubmatch(first)
+	next := regexp.MustCompile(`\nnext .*\n +fleetctl quota (.*)`).FindStringSubmatch(first)
 	if next == nil || !regexp.MustCompile(`fits +yes`).MatchString(askQuota(t, next[1])) {
 		t.Errorf("no next command that fits in\n%s", first)
 	}
@@ -85,7 +85,8 @@ func TestRemediesSuitTheJobsTorch(t *testing.T) {
 func TestHalvingIsSaidToComeBeforeTheGPU(t *testing.T) {
 	const job = "quota recommend --server none --gpu 4080 --seq-len 320"
 	checkAnswer(t, job, "", 0, "(halved before .cuda())", "in place of")
-	checkAnswer(t, job+" --param stem=float32", "", 0, "in place of your .cuda(): model.esm.half(); model.cuda()", "halved before")
+	checkAnswer(t, job+" --param stem=float32 --explain", "", 0,
+		"in place of your .cuda(): model.esm.half(); model.cuda()", "halved before")
 }
 
 // Without an emptied cache, a loop over 37 proteins of 210 residues at a time needs 7 GiB more.
@@ -99,7 +100,7 @@ func TestLargestBatchSaysHowToLoop(t *testing.T) {
 			t.Fatalf("want a loop at batch %s in\n%s", batch, first)
 		}
 		then := askQuota(t, "recommend --empty-cache "+job+" --seq-len 1.."+found[1]+" --batch "+found[2])
-		if !regexp.MustCompile(`(?s)\ncap +` + found[3] + `.*fits +yes`).MatchString(then) {
+		if !regexp.MustCompile(`(?s)fits +yes.*\ncap +` + found[3]).MatchString(then) {
 			t.Errorf("%s\nleads to\n%s", first, then)
 		}
 	}

@@ -99,7 +99,7 @@ func TestCommandsGiveTheSameMargins(t *testing.T) {
 		}
 	}
 	for _, args := range []string{"quota recommend --seq-len 505", "program predict --seq-len 505 " + model} {
-		first, _, _ := strings.Cut(askText(t, args+" --card-memory 16GB"), "\n")
+		first, _, _ := strings.Cut(askText(t, args+" --card-memory 16GB"), "\nreserve")
 		if listed := askText(t, args); !strings.Contains(first, "NO: it is too large for") || strings.Contains(listed, "(T4)") {
 			t.Errorf("%s begins with %q on a card of 16 GB, and without a card says\n%s", args, first, listed)
 		}
@@ -149,7 +149,7 @@ func TestAnswersForOtherTorches(t *testing.T) {
 	if a := readSized(t, askText(t, question+"--json --margin 0"), ""); a.Cap != most || a.Margins.Total(sizing.OtherVersion) == 0 {
 		t.Errorf("without --torch: %+v; one release needs %s", a, most)
 	}
-	if screen := askText(t, question+"--torch 2.99"); !strings.Contains(screen, "not verified on torch 2.99") {
+	if screen := askText(t, question+"--torch 2.99"); !strings.Contains(screen, "not tested on torch 2.99") {
 		t.Error(screen)
 	}
 }

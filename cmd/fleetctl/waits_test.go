@@ -12,11 +12,13 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// TestStatusIsOneRequest: the report has all that a status shows.
-func TestStatusIsOneRequest(t *testing.T) {
+// The report has all that a status shows, but for the quotas. A fleet that gives none still gets its status shown.
+func TestStatusAsksOnlyForTheReportAndQuotas(t *testing.T) {
 	var asked atomic.Int64
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		asked.Add(1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/quota" {
+			asked.Add(1)
+		}
 		report := aSweep()
 		report.Runs = proto.RunProgress{Done: 8, Left: 4, SecondsLeft: 3600}
 		w.Header().Set("Content-Type", "application/json")
@@ -26,7 +28,11 @@ func TestStatusIsOneRequest(t *testing.T) {
 	}))
 	defer server.Close()
 	stdout, stderr, code := fleetctl(t, "matrix", "status", "nightly-2794c5ed", "--server", server.URL)
-	if code != exitcode.OK || stderr != "" || asked.Load() != 1 || !strings.Contains(stdout, "8 of about 12 runs done, about 60 min left") {
-		t.Errorf("exit %d after %d requests: %s%s", code, asked.Load(), stdout, stderr)
+	isShown := strings.Contains(stdout, "8 of about 12 runs done. About 60 min left.\nNote: ")
+	if code != exitcode.OK || stderr != "" || asked.Load() != 1 {
+		t.Errorf("exit %d after %d requests: %s", code, asked.Load(), stderr)
+	}
+	if !isShown || strings.Contains(stdout, "Trusted") {
+		t.Error(stdout)
 	}
 }

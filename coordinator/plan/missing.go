@@ -83,15 +83,17 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 		m.Reason, m.Message = proto.MissingUpgrade, "an older version swept these settings: submit the matrix again under a new name to fit the formulas"
 	case awaited && g.isChecking():
 		m.Reason = proto.MissingFitting
-		m.Message = fmt.Sprintf("the formulas are being tested at sizes outside the matrix: %d check runs have finished", len(g.fit.Checks))
+		m.Message = fmt.Sprintf("the formulas are being tested at other sizes, with %s done",
+			lists.Counted(len(g.fit.Checks), "run"))
 	case awaited && upgrading:
 		m.Reason, m.Message = proto.MissingUpgrade, "the formulas may have to wait until every coordinator is upgraded"
 	case awaited && len(g.fit.Checks) > 0:
 		m.Reason = proto.MissingFitting
-		m.Message = fmt.Sprintf("the formulas are being fitted again after %s; the earlier ones are served meanwhile",
-			lists.Counted(len(g.fit.Checks), "check run"))
+		m.Message = fmt.Sprintf("the formulas are being updated after %s; the earlier ones are served meanwhile",
+			lists.Counted(len(g.fit.Checks), "test run"))
 	case awaited:
-		m.Reason, m.Message = proto.MissingFitting, "the formulas are being fitted and checked by replay"
+		m.Reason = proto.MissingFitting
+		m.Message = "the formulas are being fitted"
 	case g.bounded < fewestCells:
 		cure := ": sweep more lengths"
 		if g.cohort.countIn(proto.CellFailed) > 0 {

@@ -60,7 +60,8 @@ func certified(rec *registry.Record, l ledger, lim limits) registry.Settlement {
 		s.Reason = cmp.Or(s.Reason, "the job catches an out-of-memory error and then passes")
 	}
 	if s.State == proto.CellCertified && p.Lesson != nil && !varies(rec) {
-		s.Reason = sentences(s.Reason, "the boundary was predicted again from that run and then certified, so there is nothing to do")
+		s.Reason = sentences(s.Reason,
+			"the boundary was predicted again from that run and then tested, so there is nothing to do")
 	}
 	if varies(rec) {
 		s.Reason = sentences(s.Reason, l.rangeSeen(p.Boundary.Boundary))

@@ -155,7 +155,8 @@ func TestLadder(t *testing.T) {
 	}
 	// Beyond the fit nothing answers, unless it is told to extrapolate.
 	_, err = a.Recommend(question(500, 1))
-	wantRefusal(t, err, quota.OutsideDomain, "length 500 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); measured so far, none at least as large: L384 B1, L256 B2; its memory model covers ")
+	wantRefusal(t, err, quota.OutsideDomain, "length 500 at batch 1 is outside what was fitted "+
+		"(lengths 128 to 384, batches 1 to 1), and cannot be predicted; predictions are possible for ")
 	far, err := a.Recommend(question(500, 1, func(q *quota.Question) { q.Extrapolate = true }))
 	isMarked := far.Extrapolated && far.WarningList().Has(warning.Extrapolated)
 	if err != nil || !isMarked || far.Risk != nil {
@@ -167,7 +168,12 @@ func TestLadder(t *testing.T) {
 	w.Settle(beyond, registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: 20 * proto.GiB, FailBands: []proto.Band{}}})
 	a.View = w.View()
 	r, err := a.Recommend(question(640, 1, bare))
-	if err != nil || !has(r.Notes, "length 640 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); the answer uses other data instead (boundary)") || r.Basis != quota.BasisBoundary || r.BandsKnown || r.NoRetry != nil || r.Quota != 20*proto.GiB || !has(r.Notes, "only a few quotas were tried") {
+	const outside = "length 640 at batch 1 is outside what was fitted (lengths 128 to 384, batches 1 to 1); " +
+		"the answer uses other data instead (boundary)"
+	hasNotes := has(r.Notes, outside) && has(r.Notes, "only a few caps were tried")
+	isBare := !r.BandsKnown && r.NoRetry == nil && r.Quota == 20*proto.GiB
+	isRight := hasNotes && isBare && r.Basis == quota.BasisBoundary
+	if err != nil || !isRight {
 		t.Errorf("%+v, %v", r, err)
 	}
 	r, err = a.Recommend(question(500, 1, bare))

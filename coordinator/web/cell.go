@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -64,7 +65,7 @@ func stateName(s proto.CellState) string {
 	if s == proto.CellRunning {
 		return "queued or running"
 	}
-	return string(s)
+	return wording.CellState(s)
 }
 
 // stateText says what a cell's state means.
@@ -73,9 +74,9 @@ func stateText(s proto.CellState) string {
 		proto.CellPending:   "Nothing was run yet.",
 		proto.CellRunning:   "A run of it is queued or under way.",
 		proto.CellRecorded:  "The run is recorded, and its boundary is being computed.",
-		proto.CellPredicted: "The boundary is computed from a recording, and not verified by test runs.",
+		proto.CellPredicted: "The boundary is computed from a recording, and no run has tested it.",
 		proto.CellCertified: "Test runs fitted at the boundary and ran out of memory one step below.",
-		proto.CellBisected:  "Found by bisection with test runs. A larger quota may still run out of memory.",
+		proto.CellBisected:  "Only a few caps were tested. The job may still run out of memory under a larger one.",
 		proto.CellAdaptive:  "The job fits in less than predicted, because it switches algorithm when memory is short.",
 		proto.CellFailed:    "Once the cause is gone, submit the matrix with --again to retry this cell.",
 		proto.CellCancelled: "Every sweep that included this cell was cancelled.",

@@ -52,10 +52,10 @@ type fitted struct {
 	about subject
 }
 
-// IsChecked reports whether the group has a cap, and check runs have tested all its formulas.
-func (f fitted) IsChecked() bool {
+// IsTrusted reports whether the group has a cap, and jobs can rely on all its formulas.
+func (f fitted) IsTrusted() bool {
 	caps := f.all.Target(proto.TargetCap)
-	return len(caps) > 0 && !slices.ContainsFunc(caps, func(c proto.Coefficients) bool { return !formulaset.IsChecked(c) })
+	return len(caps) > 0 && formulaset.Set(caps).Warnings().Trusted()
 }
 
 func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {

@@ -45,7 +45,7 @@ func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]int{"<circle": 2, `class="check missed"`: 1, `activations</th><td class="number">400 MiB`: 1,
-		"600 &#43; 1*B*L": 1, "reserve less 80 MiB": 1, `warning">UNCHECKED`: 1, ">1000 MiB</text>": 1,
+		"600 &#43; 1*B*L": 1, "reserve less 80 MiB": 1, `warning">no, never`: 1, ">1000 MiB</text>": 1,
 		`context</th><td class="number">80 MiB`: 1, ">0 MiB</text>": 1, "100–200</td><td>2</td>": 1} {
 		if got := strings.Count(page.String(), text); got != want {
 			t.Errorf("%q occurs %d times, want %d", text, got, want)
@@ -85,6 +85,7 @@ func TestSimulatedBoundaryIsCalledSimulated(t *testing.T) {
 		var r quota.Recommendation
 		r.Basis = quota.BasisBoundary
 		r.Origin = origin
+		r.BandsKnown = true
 		if text := basisText(r); strings.Contains(text, "simulated") != want {
 			t.Errorf("%s: %s", origin, text)
 		}

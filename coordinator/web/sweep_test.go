@@ -86,7 +86,7 @@ func TestCancelledSweepIsNotFinished(t *testing.T) {
 	n.apply(registry.Command{CancelSweep: &registry.CancelSweep{ID: "s1"}})
 	n.shows("/", "cancelled", "0 of 2 cells")
 	n.shows("/sweeps", "cancelled", "0 of 2")
-	n.shows("/sweeps/s1", "Simulated", "0 of 2 cells", "verified by simulated runs")
+	n.shows("/sweeps/s1", "Simulated", "0 of 2 cells", "tested (by simulated runs")
 }
 
 func TestSweepSaysHowDriversDiffer(t *testing.T) {

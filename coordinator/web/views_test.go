@@ -47,7 +47,7 @@ func testViews(b *browser, n *node, w *quotatest.World) {
 		"/sweeps":             "rollout",
 		"/nodes":              "knows no GPU",
 		"/rollouts":           "action needed",
-		"/sweeps/rollout":     "The quota that each run needs",
+		"/sweeps/rollout":     "The boundary of each cell",
 		"/sweeps/large":       "2000–2002",
 		"/saves":              "What saves memory at length",
 		"/stream?lengths=128": "Order of the inputs",

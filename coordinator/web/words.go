@@ -15,6 +15,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
@@ -34,7 +36,9 @@ func words() template.FuncMap {
 		"mib": mibText, "counted": lists.Counted, "shortGPU": diff.ShortGPU, "coverage": rollout.DescribeCoverage,
 		"termValue": termValue, "sizes": describeSizes, "stateName": stateName,
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
-		"isChecked": formulaset.IsChecked, "describeCheck": formulaset.DescribeCheck,
+		"isTrusted": formulaset.IsTrusted, "describeTrust": formulaset.DescribeTrust,
+		"sweepState": wording.SweepState, "countTested": wording.CountTested,
+		"trust": describeTrust, "otherWarnings": listOtherWarnings,
 		"runCommand": jobspec.RunCommand,
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },
 		"finished":   func(c proto.Counts) int { return c.Settled() - c.Cancelled },
@@ -65,17 +69,14 @@ func dropServerFlags(flags string) string {
 	return flags
 }
 
-// basisText says what an answer rests on.
-func basisText(r quota.Recommendation) string {
-	return cmp.Or(map[quota.Basis]string{
-		quota.BasisBoundary:     "The boundary was " + r.DescribeTestRuns() + ".",
-		quota.BasisPrediction:   "Predicted by a replay of this run; not verified yet.",
-		quota.BasisRecording:    "A recording of this length was replayed just now.",
-		quota.BasisProgram:      "Predicted from recordings of other lengths.",
-		quota.BasisTranslated:   "The same run was tested under another kind of quota.",
-		quota.BasisNeighbour:    "Estimated from the swept cells around this size.",
-		quota.BasisCoefficients: "The upper bound of the fitted curves.",
-	}[r.Basis], string(r.Basis))
+// basisText says what an answer rests on, in the words of quota recommend.
+func basisText(r quota.Recommendation) string { return "Basis: " + jobspec.DescribeBasis(r) + "." }
+
+func describeTrust(r quota.Recommendation) string { return wording.Trust(r.WarningList()) }
+
+// listOtherWarnings returns why an answer cannot be trusted, without the GPUs that it does not cover.
+func listOtherWarnings(r quota.Recommendation) []string {
+	return r.WarningList().Doubts().Without(warning.NotCovered).Messages()
 }
 
 // ago is how long a time lies back, roughly.

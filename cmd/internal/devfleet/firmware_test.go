@@ -20,7 +20,7 @@ func TestFirmwareUpdateWithTwoMatrices(t *testing.T) {
 	w.want(0, "minus 706 MiB", "coefficients get")
 
 	w.replaceAgent(0, "--sim-odd", "context=500MiB")
-	w.want(3, "next: fleetctl matrix submit --remeasure", "agents check --all --wait")
+	w.want(3, "run fleetctl matrix submit --remeasure", "agents check --all --wait")
 	await(t, "the quota is raised", func() bool { return strings.Contains(w.quotas("--seq-len 256"), "reserve "+(10474*proto.MiB).String()) })
 	for _, command := range []string{"coefficients get", "coefficients get --driver all", "matrix status wide"} {
 		w.want(0, "minus 1206 MiB", command)
@@ -32,7 +32,7 @@ func TestFirmwareUpdateWithTwoMatrices(t *testing.T) {
 	await(t, "the other matrix is named", func() bool {
 		return strings.Contains(w.cli("cluster", "status").out, "1 sweep is older than a change of firmware or software ("+string(wide))
 	})
-	w.want(0, "settled, 2 of 2", "matrix submit --remeasure --wait")
+	w.want(0, "has finished: 2 of 2", "matrix submit --remeasure --wait")
 	w.want(3, "Raise all 2 reserves by", "matrix diff wide --exit-on-action")
 	w.want(0, "no result is known to be out of date", "matrix submit --remeasure")
 

@@ -100,7 +100,8 @@ func TestRollout(t *testing.T) {
 			!strings.Contains(s.out, "Raise all 5 reserves by 40 MiB") || !strings.Contains(s.out, "Nothing to do: ") {
 			t.Errorf("exit code %d\n%s%s", s.code, s.out, s.errors)
 		}
-		s := w.cli("matrix", "status", string(heavier))
+		s := w.cli("matrix", "status", string(heavier), "--explain")
+		s.out = strings.Join(strings.Fields(s.out), " ")
 		for _, want := range []string{"started automatically: agent ", "reported driver " + heavierDriver, "statistics: changed: context +40 MiB (0 cells same, 4 changed", "fleetctl matrix diff " + string(heavier)} {
 			if s.code != 0 || !strings.Contains(s.out, want) {
 				t.Errorf("exit code %d, no %q in\n%s", s.code, want, s.out)
@@ -197,10 +198,11 @@ func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID)
 			t.Errorf("%s: an allocator quota does not see the context, the card does: %+v %+v", c.Name(), c.Measures, c.Job)
 		}
 	}
-	if s := w.cli("matrix", "diff", string(first), string(renamed)); s.code != 0 || !strings.Contains(s.out, " same; 5 cells same, 0 changed") {
+	isSame := func(s said) bool { return s.code == 0 && strings.Contains(s.out, " same; 5 cells same, 0 changed") }
+	if s := w.cli("matrix", "diff", string(first), string(renamed), "--explain"); !isSame(s) {
 		t.Errorf("exit code %d: %s%s", s.code, s.out, s.errors)
 	}
-	if s := w.cli("matrix", "diff", string(renamed), string(heavier), "--margin", "64MiB"); s.code != 0 || !strings.Contains(s.out, " same; 5 cells same, 0 changed") {
+	if s := w.cli("matrix", "diff", string(renamed), string(heavier), "--margin", "64MiB", "--explain"); !isSame(s) {
 		t.Errorf("40 MiB where 64 do not matter: exit code %d: %s%s", s.code, s.out, s.errors)
 	}
 	// The API comes to the same.

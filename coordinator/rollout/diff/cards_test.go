@@ -131,7 +131,8 @@ func TestNodesAreCounted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := "3 nodes with the H200: 2 upgraded, 1 checked, 1 different. Their 5 GPUs: 4 upgraded, 3 checked, 1 different. a (agent a1) differs: ECC is off."
+	want := "4 of 5 H200 GPUs upgraded (2 of 3 nodes in full). 3 tested since, 1 found different. " +
+		"a (agent a1) differs: ECC is off."
 	if text := sectionText(d, "Nodes"); !strings.HasPrefix(text, want) {
 		t.Error(text)
 	}

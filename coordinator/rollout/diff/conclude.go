@@ -41,8 +41,9 @@ func (d *Document) conclude() {
 		d.Summary += "; " + lists.Counted(d.Counts.NotCompared, "cell") + " not compared"
 	}
 	if d.Counts.NotCompared > 0 {
-		d.Basis.Notes = append(d.Basis.Notes, "the statistics leave out the cells whose CUDA context no recording "+
-			"shows (\"not compared\"); their boundaries moved by no more than the margin")
+		d.Basis.Notes = append(d.Basis.Notes, "the CUDA context was not measured in "+
+			lists.Counted(d.Counts.NotCompared, "cell")+", so only the boundary was compared there, and it has "+
+			"not moved by more than the margin")
 	}
 }
 

@@ -55,14 +55,16 @@ func describeLosses(r Report, lines []string) []string {
 func describeFormulas(checks []FormulaCheck) (lines []string) {
 	for _, f := range checks {
 		if len(f.TooLow) > 0 {
-			lines = append(lines, fmt.Sprintf("Even with its spare room, the old stack's %s formula is up to %s MiB "+
-				"too low for %s. Use the new stack's formula.", f.Target, inMiB(f.Shortfall), listNames(f.TooLow)))
+			lines = append(lines, fmt.Sprintf("Even with its spare room, the old %s formula is up to %s MiB "+
+				"too low for %s. Use the new formula.", f.Target, inMiB(f.Shortfall), listNames(f.TooLow)))
 		}
 		if len(f.AboveCard) > 0 {
-			lines = append(lines, fmt.Sprintf("The old stack's %s formula gives more than the new card has for %s. Use the new stack's formula.", f.Target, listNames(f.AboveCard)))
+			const form = "The old %s formula gives more than the new card has for %s. Use the new formula."
+			lines = append(lines, fmt.Sprintf(form, f.Target, listNames(f.AboveCard)))
 		}
 		if len(f.TooLow)+len(f.AboveCard) == 0 {
-			lines = append(lines, fmt.Sprintf("The old stack's %s formula still covers the %s compared. Sizes between them were not checked.", f.Target, lists.Counted(f.Cells, "cell")))
+			const form = "The old %s formula still covers the %s compared. Sizes between them were not tested."
+			lines = append(lines, fmt.Sprintf(form, f.Target, lists.Counted(f.Cells, "cell")))
 		}
 	}
 	return lines

@@ -17,7 +17,7 @@ func (r *Report) conclude(found findings) {
 		remarks = append(remarks, lists.Counted(found.unchecked, "cell")+" could not be checked.")
 	}
 	if found.failedBoth > 0 {
-		remarks = append(remarks, lists.Counted(found.failedBoth, "cell")+" failed on both stacks.")
+		remarks = append(remarks, lists.Counted(found.failedBoth, "cell")+" failed both before and after.")
 	}
 	if found.shared > 0 {
 		remarks = append(remarks, "Both sweeps show the same runs for "+lists.Counted(found.shared, "cell")+".")
@@ -31,7 +31,9 @@ func (r *Report) conclude(found findings) {
 	case len(steps) > 0:
 		r.Action, r.Conclusion = ActionChange, strings.Join(steps, "; ")+"."
 	case len(r.Limits) == 0:
-		r.Action, r.Conclusion, remarks = ActionUnknown, "not known: no cell has a boundary on both stacks.", nil
+		r.Action = ActionUnknown
+		r.Conclusion = "not known: no cell has a boundary on both sides."
+		remarks = nil
 	case len(remarks) > 0:
 		r.Action, r.Conclusion = ActionUnknown, "nothing to do so far."
 	case found.noisy:

@@ -84,24 +84,25 @@ func (c *NodeCounts) add(upgraded, checked, different bool) {
 	}
 }
 
-func (c NodeCounts) describe(noun, gpu string) string {
-	return fmt.Sprintf("%s%s: %d upgraded, %d checked, %d different.", lists.Counted(c.Total, noun), gpu, c.Upgraded, c.Checked, c.Different)
-}
-
 // describe returns the report's lines on nodes. n may be nil.
 func (n *Nodes) describe(gpu string) []string {
 	if n == nil {
 		return nil
 	}
-	lines := []string{n.NodeCounts.describe("node", " with the "+ShortGPU(gpu))}
-	if n.GPUs.Total > n.Total {
-		lines[0] += " Their " + n.GPUs.describe("GPU", "")
+	gpus := n.GPUs
+	progress := fmt.Sprintf("%d of %s upgraded", gpus.Upgraded, lists.Counted(gpus.Total, ShortGPU(gpu)+" GPU"))
+	if gpus.Total > n.Total {
+		progress += fmt.Sprintf(" (%d of %s in full)", n.Upgraded, lists.Counted(n.Total, "node"))
+	}
+	lines := []string{progress + "."}
+	if gpus.Checked > 0 {
+		lines[0] += fmt.Sprintf(" %d tested since, %d found different.", gpus.Checked, gpus.Different)
 	}
 	for _, gpu := range n.DifferentGPUs {
 		lines = append(lines, fmt.Sprintf("%s (agent %s) differs: %s", cmp.Or(gpu.Host, "A GPU"), gpu.ID, gpu.Why))
 	}
 	if n.GPUs.Checked < n.GPUs.Upgraded {
-		lines = append(lines, "fleetctl agents check --all checks the rest, or says why it cannot.")
+		lines = append(lines, "fleetctl agents check --all tests the upgraded GPUs, or says why it cannot.")
 	}
 	return lines
 }

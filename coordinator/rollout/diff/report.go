@@ -65,6 +65,12 @@ type Section struct {
 	Lines []string `json:"lines"`
 }
 
+// The titles of the sections that a screen may leave out.
+const (
+	SectionNotCovered = "GPUs that are not covered"
+	SectionHosts      = "Hosts and dates"
+)
+
 // findings are what the conclusion needs beside the report's limits.
 type findings struct {
 	// lost are the cells that run only on the old stack, and whyLost has a sentence for each.
@@ -112,11 +118,11 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 	d.Jobs.Sentences = slices.Concat(describeLosses(r, found.whyLost), capacity.losses, d.Jobs.Sentences)
 	r.Sections = slices.DeleteFunc([]Section{
 		{"Nodes", r.Nodes.describe(to.GPU)},
-		{"GPUs that are not covered", lists.Map(after.NotCovered, asSentence)},
+		{SectionNotCovered, lists.Map(after.NotCovered, asSentence)},
 		{"What no longer fits", d.Jobs.Sentences},
 		{"Pinned formulas", describeFormulas(r.Formulas)},
 		{"What you gain", capacity.gains},
-		{"Hosts and dates", []string{before.describe("Before"), after.describe("After")}},
+		{SectionHosts, []string{before.describe("Before"), after.describe("After")}},
 	}, func(s Section) bool { return len(s.Lines) == 0 })
 	d.Report = r
 }
@@ -226,7 +232,7 @@ func (r Report) Table() [][]string {
 		case change:
 			return fmt.Sprintf("lower %s to %s", inMiB(from), inMiB(to))
 		case to < from:
-			return fmt.Sprintf("keep %s (new stack: %s)", inMiB(from), inMiB(to))
+			return fmt.Sprintf("keep %s (%s would do)", inMiB(from), inMiB(to))
 		}
 		return "keep " + inMiB(from)
 	}
@@ -250,7 +256,7 @@ func (r Report) Table() [][]string {
 }
 
 func listNotes(r Report, before, after side) []string {
-	notes := []string{"L is the length and B the batch size. The cap limits PyTorch's allocator, and the reserve is for the whole process."}
+	notes := []string{"L is the length and B the batch size. The cap limits PyTorch; the reserve is for the whole job."}
 	if slices.ContainsFunc(after.Report.Cells, func(c proto.CellReport) bool { return c.ChunkSize > 0 }) {
 		notes = append(notes, "The number after c is the chunk size.")
 	}

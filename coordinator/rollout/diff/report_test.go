@@ -140,7 +140,8 @@ func TestCellsThatFailOnBothStacksAreCounted(t *testing.T) {
 		c.State, c.Boundary, c.Reason = proto.CellFailed, proto.Boundary{}, "the script crashed"
 	}
 	d := compared(t, before, after, Options{})
-	if r := d.Report; r.Conclusion != "Nothing to do so far. 2 cells failed on both stacks." || r.Action != ActionUnknown {
+	const want = "Nothing to do so far. 2 cells failed both before and after."
+	if r := d.Report; r.Conclusion != want || r.Action != ActionUnknown {
 		t.Errorf("%+v", r.Lead)
 	}
 	if text := strings.Join(d.Caveats(), "\n"); strings.Count(text, "the script crashed") != 1 || !strings.HasPrefix(text, "L256 B1, L320 B1: ") {

@@ -160,23 +160,15 @@ func AmountsOf(b proto.Boundary) Amounts {
 // torch's total does not. On an H200 it is 615 MiB.
 const MostDriverReserve = proto.GiB
 
-// DescribeChecks says how the memory was predicted for an input size that was never run (from recordings of other
-// lengths, or by a formula), and how many real runs have checked such predictions.
+// DescribeChecks says how the memory was predicted for an input size that was never run: by a memory model, from the
+// swept cells or by a formula. Whether that can be trusted is for the reasons to say.
 func (r Recommendation) DescribeChecks() string {
-	text := "predicted from recordings of other lengths"
 	switch r.Basis {
 	case BasisCoefficients:
-		text = "an upper bound from the cap formula"
+		return "an upper bound from the cap formula"
 	case BasisNeighbour:
-		text = "estimated from the swept cells"
+		return "estimated from the swept cells"
+	default:
+		return "predicted; this size never ran"
 	}
-	switch {
-	case r.Checked != nil && !r.Checked.Passed() && r.Checked.Misses > 0:
-		return text + ", not checked: the last check runs needed more"
-	case !r.Checked.Passed() || r.Checked.Runs == 0:
-		return text + ", not checked"
-	case r.Checked.Runs == 1:
-		return text + ", a method checked by 1 run"
-	}
-	return fmt.Sprintf("%s, a method checked by %d runs", text, r.Checked.Runs)
 }

@@ -69,8 +69,10 @@ func TestDescriptionsSayWhatTheAnswerAssumes(t *testing.T) {
 		{with(func(r *Recommendation) { r.Stream, r.CardTotal = &Stream{Orders: 1}, 898*proto.MiB }).DescribeNeed(), "at least 900 MiB"},
 		{with(func(r *Recommendation) { r.Stream, r.CardTotal = &Stream{Orders: 1}, 900*proto.MiB }).DescribeNeed(), "900 MiB"},
 		{with(func(r *Recommendation) { r.Stream = &Stream{Orders: 1} }).DescribeNeed(), "900 MiB"},
-		{with(func(r *Recommendation) { r.Basis = BasisCoefficients }).DescribeChecks(), "an upper bound from the cap formula, not checked"},
-		{with(func(r *Recommendation) { r.Checked = &proto.Checked{Runs: 1} }).DescribeChecks(), "predicted from recordings of other lengths, a method checked by 1 run"},
+		{with(func(r *Recommendation) { r.Basis = BasisCoefficients }).DescribeChecks(),
+			"an upper bound from the cap formula"},
+		{with(func(r *Recommendation) { r.Checked = &proto.Checked{Runs: 1} }).DescribeChecks(),
+			"predicted; this size never ran"},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("case %d: got %q, want %q", i, c[0], c[1])

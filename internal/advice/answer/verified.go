@@ -7,7 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// DescribeTestRuns says what the test runs behind a boundary have shown. It says "verified" only if they were made
+// DescribeTestRuns says what the test runs behind a boundary have shown. It says "tested" only if they were made
 // on the card and under the drivers that the answer is for, and the GPUs have not changed since.
 func (r Recommendation) DescribeTestRuns() string {
 	runs := "real runs"
@@ -33,5 +33,5 @@ func (r Recommendation) DescribeTestRuns() string {
 	case r.OutOfDate != "":
 		return "estimated from " + runs + ", made before the GPUs changed"
 	}
-	return "verified by " + runs
+	return "tested by " + runs
 }

@@ -8,9 +8,9 @@ import (
 
 func TestVerifiedNeverDescribesAnEstimate(t *testing.T) {
 	for want, change := range map[string]func(*Recommendation){
-		"verified by real runs on torch 2.11.0":       func(*Recommendation) {},
-		"verified by simulated runs on torch 2.11.0":  func(r *Recommendation) { r.Origin = proto.OriginSimulated },
-		"verified by real runs on H200, torch 2.11.0": func(r *Recommendation) { r.Carried = true },
+		"tested by real runs on torch 2.11.0":       func(*Recommendation) {},
+		"tested by simulated runs on torch 2.11.0":  func(r *Recommendation) { r.Origin = proto.OriginSimulated },
+		"tested by real runs on H200, torch 2.11.0": func(r *Recommendation) { r.Carried = true },
 		"estimated from real runs on H200, torch 2.11.0": func(r *Recommendation) {
 			r.BorrowedFor = "RTX 5090"
 		},

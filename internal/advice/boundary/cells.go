@@ -68,7 +68,7 @@ func prediction(q *Query) Finding {
 	e.Trace = p.Trace
 	e.Program = p.Program
 	e.Bytes = p.Boundary.Boundary
-	e.Detail = "predicted from a " + string(cell.PredictedFrom()) + "; not verified by real runs yet"
+	e.Detail = "predicted from a " + string(cell.PredictedFrom()) + "; not tested yet"
 	f.Allowances.Kind = kindOfReplay(p.Program != "", p.LayoutSensitive)
 	f.Peak = p.PeakReserved
 	f.PeakBasis = "predicted reserved peak"
@@ -99,7 +99,7 @@ func otherKind(q *Query) Finding {
 		f.Allowances = f.Allowances.Allow(sizing.Pages, "expandable segments may reserve beyond an allocator quota")
 	}
 	return f.Remark("converted from the %s quota of the same cell, using the measured memory outside the allocator; "+
-		"not verified under a %s quota", cell.Cell.QuotaKind, q.Kind)
+		"not tested under a %s quota", cell.Cell.QuotaKind, q.Kind)
 }
 
 // findCellOfOtherKind prefers a tested one.
@@ -131,7 +131,7 @@ func neighbours(q *Query) Finding {
 	f.Evidence = []answer.Evidence{estimate.Above.Cite(q.Now)}
 	f.Evidence[0].Detail = fmt.Sprintf("the nearest larger cell; the estimate is %s", f.Boundary.RoundUp(f.Step))
 	if q.Models.IsOutdone() {
-		return f.Remark("an estimate from the swept cells, since the memory model lay far above the check runs")
+		return f.Remark("an estimate from the swept cells, since the memory model lay far above the test runs")
 	}
 	return f.Remark("an estimate from the swept cells, as no memory model covers this size; sweep it for a lower cap")
 }

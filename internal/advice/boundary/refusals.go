@@ -2,12 +2,12 @@ package boundary
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -27,11 +27,16 @@ func (q *Query) refuse(remarks warning.List) error {
 	case answer.IsRefusal(reason, answer.OutsideDomain, answer.NotCovered):
 		return reason
 	case reason != nil:
-		return answer.Refusef(answer.OutsideDomain, "%v%s; add it to the matrix, or ask to extrapolate",
+		return answer.Refusef(answer.OutsideDomain,
+			"%v, and cannot be predicted%s; add it to the matrix, or ask to extrapolate",
 			reason, q.describeKnown(remarks))
 	}
+	known := q.describeKnown(remarks)
+	if measured := q.Results.Summary(); measured.Count > 0 {
+		known = "; the measured cells have " + wording.Sizes(measured.Domain) + known
+	}
 	return answer.Refusef(answer.NotCovered, "this length and batch have not been measured, and there are too few "+
-		"other runs for an estimate%s; %s", q.describeKnown(remarks), q.SuggestSweep())
+		"other runs for an estimate%s; %s", known, q.SuggestSweep())
 }
 
 // refuseImport returns an error if runs were imported, but without the peak that the job's kind of quota needs.
@@ -59,29 +64,15 @@ func (q *Query) refuseBuiltIn() error {
 		"out, or measure your job with fleetctl measure", proto.EnvString(q.Env))
 }
 
-// describeKnown continues a refusal with the largest measured sizes, those of the memory model, and some remarks.
+// describeKnown continues a refusal with the sizes of the memory model, and some remarks.
 func (q *Query) describeKnown(remarks warning.List) (text string) {
-	const mostNamed = 3
-	var cells []string
-	for f := range q.Results.Backward() {
-		cells = slices.Insert(cells, 0, fmt.Sprintf("L%d B%d", f.SeqLen, f.Batch))
-		if len(cells) == mostNamed {
-			break
-		}
-	}
-	if len(cells) > 0 {
-		text += "; measured so far, none at least as large: " + strings.Join(cells, ", ")
-	}
-	if more := q.Results.Summary().Count - len(cells); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
 	if p := q.Models.Program(q.Batch); p != nil {
 		var spans []string
 		for _, d := range p.Domains {
 			const form = "lengths %d to %d, batches %d to %d"
 			spans = append(spans, fmt.Sprintf(form, d.SeqLen[0], d.SeqLen[1], d.Batch[0], d.Batch[1]))
 		}
-		text += "; its memory model covers " + strings.Join(spans, " and ")
+		text += "; predictions are possible for " + strings.Join(spans, " and ")
 	}
 	if len(remarks) > 0 {
 		text += " (" + strings.Join(remarks.Messages(), "; ") + ")"

@@ -86,7 +86,7 @@ func (q *Query) usePrediction(p models.Prediction) Finding {
 	}
 	f.Allowances.Kind, f.UpperBound = q.Models.Judge(p, q.Request(), f.Allowances.Kind)
 	if f.UpperBound {
-		return f.Remark("most check runs needed less than the memory model said: sweep this size for a lower cap")
+		return f.Remark("most test runs needed less than the memory model said: sweep this size for a lower cap")
 	}
 	return f
 }
@@ -104,7 +104,7 @@ func ReplayBuiltIn(q *Query) Finding {
 	if err != nil {
 		return Finding{}
 	}
-	const detail = "built in, and replayed now with these settings"
+	const detail = "simulated from the built-in data, with these settings"
 	f := q.useReplay(p, answer.Evidence{What: "program", Program: m.Digest(), Detail: detail})
 	if q.Models.Settings.FillsAnyCap() {
 		f = f.Remark("expandable_segments with max_split_size_mb is not recommended: " +

@@ -52,9 +52,9 @@ func TestDefaultSettingsComeFirst(t *testing.T) {
 func TestOnlyAWastefulFormulaShowsItsNotes(t *testing.T) {
 	for waste, shown := range map[float64]int{0.10: 0, 0.11: 1} {
 		c := proto.Coefficients{Target: proto.TargetCap, ResidualMaxRel: waste, Notes: []string{"advice"}, Checked: &proto.Checked{Runs: 2}}
-		checked := fmt.Sprintf("2 runs, 0 missed, up to %.0f %% above", 100*waste)
-		if notes := (Set{c}).Breakdown().Notes; len(notes) != shown || DescribeCheck(c) != checked {
-			t.Errorf("a waste of %v: %q, %s", waste, notes, DescribeCheck(c))
+		checked := fmt.Sprintf("at most %.0f %%", 100*waste)
+		if notes := (Set{c}).Breakdown().Notes; len(notes) != shown || DescribeWaste(c) != checked {
+			t.Errorf("a waste of %v: %q, %s", waste, notes, DescribeWaste(c))
 		}
 	}
 }
@@ -68,9 +68,9 @@ func TestOfEquallyCheckedFormulasTheOneWithMoreMissesCounts(t *testing.T) {
 
 func TestAPieceShowsItsOwnCheckRuns(t *testing.T) {
 	for want, checked := range map[string]proto.Checked{
-		"1 run, 0 missed":             {Runs: 9, Misses: 2, RunsInDomain: 1, Verdict: proto.CheckPassed},
-		"UNCHECKED: 3 runs, 1 missed": {Runs: 9, Misses: 2, RunsInDomain: 3, MissesInDomain: 1, Verdict: proto.CheckMissed},
-		"UNCHECKED":                   {Runs: 9, Misses: 2, RunsInDomain: 3, Verdict: proto.CheckMissed},
+		"tested once":       {Runs: 9, Misses: 2, RunsInDomain: 1, Verdict: proto.CheckPassed},
+		"a run needed more": {Runs: 9, Misses: 2, RunsInDomain: 3, MissesInDomain: 1, Verdict: proto.CheckMissed},
+		"never tested":      {Runs: 9, Misses: 2, RunsInDomain: 3, Verdict: proto.CheckMissed},
 	} {
 		if got := DescribeCheck(proto.Coefficients{Checked: &checked}); got != want {
 			t.Errorf("%+v: got %s, want %s", checked, got, want)
@@ -90,10 +90,10 @@ func TestSizesThatNoNewerFormulaCoversLackItsContext(t *testing.T) {
 
 func TestARowSaysWhatCheckedIt(t *testing.T) {
 	for want, checked := range map[string]proto.Checked{
-		"2 runs, 0 missed":      {Verdict: proto.CheckPassed, Runs: 5, RunsInDomain: 2},
-		"5 runs at other sizes": {Verdict: proto.CheckPassed, Runs: 5},
-		"the cells' test runs":  {Verdict: proto.CheckPassed},
-		"DRAFT":                 {Verdict: proto.CheckDraft, Runs: 5, RunsInDomain: 2},
+		"tested 2 times":        {Verdict: proto.CheckPassed, Runs: 5, RunsInDomain: 2},
+		"tested at other sizes": {Verdict: proto.CheckPassed, Runs: 5},
+		"tested in the sweep":   {Verdict: proto.CheckPassed},
+		"a draft":               {Verdict: proto.CheckDraft, Runs: 5, RunsInDomain: 2},
 	} {
 		if got := DescribeCheck(proto.Coefficients{Checked: &checked}); got != want {
 			t.Errorf("%+v is described as %q, want %q", checked, got, want)

@@ -80,7 +80,8 @@ func (s Set) Breakdown() (b Breakdown) {
 	}
 	missShare := func(c proto.Coefficients) float64 { return c.LimitModel().MissShare }
 	if share := missShare(slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(missShare(x), missShare(y)) })); share > 0 {
-		b.Notes = append(b.Notes, fmt.Sprintf("check runs needed more than predicted, so sizes that were not run have a margin of %.1f %% more", 100*share))
+		const form = "test runs needed more than predicted, so sizes that were not run have a margin of %.1f %% more"
+		b.Notes = append(b.Notes, fmt.Sprintf(form, 100*share))
 	}
 	worst := slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(x.ResidualMaxRel, y.ResidualMaxRel) })
 	if worst.ResidualMaxRel > wasteful {
@@ -159,61 +160,3 @@ func IsChecked(c proto.Coefficients) bool { return c.Checked.Passed() }
 func IsDraft(c proto.Coefficients) bool { return isDraft(c.Checked) }
 
 func isDraft(c *proto.Checked) bool { return c != nil && c.Verdict == proto.CheckDraft }
-
-// DescribeChecks is DescribeCheck for all domains of the set together. It is empty without a cap or a reserve.
-func (s Set) DescribeChecks() string {
-	i := slices.IndexFunc(s, proto.Coefficients.IsLimit)
-	if i < 0 {
-		return ""
-	}
-	least := s[i].Checked
-	for _, c := range s.Target(s[i].Target) {
-		least = leastChecked(least, c.Checked)
-	}
-	all := *least
-	all.RunsInDomain = all.Runs
-	all.MissesInDomain = all.Misses
-	all.Replays = 0
-	whole := proto.Coefficients{Checked: &all}
-	for _, c := range s {
-		if c.Target != s[i].Target {
-			continue
-		}
-		whole.ResidualMaxRel = max(whole.ResidualMaxRel, c.ResidualMaxRel)
-		if c.Checked != nil {
-			all.Replays += c.Checked.Replays
-		}
-	}
-	return DescribeCheck(whole)
-}
-
-// DescribeCheck says in a few words how a cap or reserve formula was tested within its own domain, and how
-// far it lay above the boundaries there.
-func DescribeCheck(c proto.Coefficients) string {
-	checked := cmp.Or(c.Checked, &proto.Checked{})
-	runs, misses := checked.RunsInDomain, checked.MissesInDomain
-	if checked.Verdict == "" { // it was stored with only its group's counts
-		runs, misses = checked.Runs, checked.Misses
-	}
-	text := fmt.Sprintf("%s, %d missed", lists.Counted(runs, "run"), misses)
-	switch {
-	case checked.Passed() && checked.Runs == 0:
-		text = "the cells' test runs"
-	case checked.Passed() && runs == 0:
-		text = lists.Counted(checked.Runs, "run") + " at other sizes"
-	case checked.Passed():
-	case isDraft(checked):
-		text = "DRAFT"
-	case misses > 0:
-		text = "UNCHECKED: " + text
-	default:
-		text = "UNCHECKED"
-	}
-	if checked.Replays > 0 {
-		text += ", " + lists.Counted(checked.Replays, "replay")
-	}
-	if checked.Passed() && c.ResidualMaxRel > 0 {
-		text += fmt.Sprintf(", up to %.0f %% above", math.Ceil(100*c.ResidualMaxRel))
-	}
-	return text
-}

@@ -63,19 +63,17 @@ func DescribeBasis(r answer.Recommendation) string {
 		return fmt.Sprintf("from replays of %d input orders", r.Stream.Orders)
 	case r.Extrapolated:
 		return "EXTRAPOLATED beyond the measured runs"
-	case r.Checked != nil:
+	case r.Basis == answer.BasisProgram, r.Basis == answer.BasisNeighbour, r.IsFromCapFormula():
 		return r.DescribeChecks()
 	case r.Basis == answer.BasisBoundary && r.BandsKnown:
 		return r.DescribeTestRuns()
 	case r.Basis == answer.BasisBoundary:
-		return "found by test runs, but a larger one may fail again"
+		return "tested under a few caps only"
 	}
 	return cmp.Or(map[answer.Basis]string{
-		answer.BasisPrediction:   "predicted by replay, not verified yet",
-		answer.BasisRecording:    "from a replay of this run's recording",
-		answer.BasisProgram:      "predicted from recordings of other lengths",
+		answer.BasisPrediction:   "predicted; no run has tested it",
+		answer.BasisRecording:    "predicted from a recording of this size",
 		answer.BasisTranslated:   "derived from test runs with another --kind of quota, and not tested with this one",
-		answer.BasisNeighbour:    "estimated from larger runs",
 		answer.BasisCoefficients: "an upper bound from a fitted curve",
 	}[r.Basis], string(r.Basis)) // of a newer coordinator
 }

@@ -31,13 +31,21 @@ func TestSummarySaysHowSureTheQuotaIs(t *testing.T) {
 		}
 	}
 	for want, edit := range map[string]func(*result){
-		job + " (measured data; verified by real runs on torch 2.11.0)":                                                func(*result) {},
-		job + " (simulated data; verified by simulated runs)":                                                          func(r *result) { r.Origin, r.Torch = proto.OriginSimulated, "" },
-		job + " (measured data; found by test runs, but a larger one may fail again)":                                  func(r *result) { r.BandsKnown = false },
-		job + ", chunk 64 with A=b (measured data; estimated from larger runs)":                                        func(r *result) { r.ChunkSize, r.Env["A"], r.Basis = 64, "b", answer.BasisNeighbour },
 		job + " (measured data; EXTRAPOLATED beyond the measured runs) for drivers 1, 2":                               func(r *result) { r.Extrapolated, r.Drivers = true, []answer.DriverQuota{{Driver: "1"}, {Driver: "2"}} },
 		"many inputs of length 9 in one process, batch 1 (measured data; from a replay of 1 input order)":              loop(1, 0),
 		"many inputs of length 9 in one process, 512 tokens per batch (measured data; from replays of 2 input orders)": loop(2, 512),
+
+		job + " (measured data; tested by real runs on torch 2.11.0)": func(*result) {},
+		job + " (measured data; tested under a few caps only)":        func(r *result) { r.BandsKnown = false },
+		job + " (simulated data; tested by simulated runs)": func(r *result) {
+			r.Origin = proto.OriginSimulated
+			r.Torch = ""
+		},
+		job + ", chunk 64 with A=b (measured data; estimated from the swept cells)": func(r *result) {
+			r.ChunkSize = 64
+			r.Env["A"] = "b"
+			r.Basis = answer.BasisNeighbour
+		},
 	} {
 		if got := Summary(ofCap(edit)); got != start+want {
 			t.Errorf("got  %s\nwant %s", got, start+want)

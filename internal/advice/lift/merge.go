@@ -134,7 +134,7 @@ func describeMissing(like proto.Coefficients, driver string) proto.MissingFormul
 		Origin:    like.Origin,
 		Reason:    string(answer.UnknownDriver),
 		Targets:   []string{proto.TargetCap, proto.TargetReserve},
-		Message: fmt.Sprintf("driver %s has no formulas of its own for some or all sizes, so those are unchecked "+
+		Message: fmt.Sprintf("driver %s has no formulas of its own for some or all sizes, so those are untested "+
 			"estimates: sweep these settings under it", driver),
 	}
 }

@@ -40,15 +40,16 @@ type Allowance struct {
 func Kinds() []Allowance {
 	const sparseMeaning = "few sizes were replayed, single ones stand out, or no recorded epoch ends alike"
 	return []Allowance{
-		Measured:    {"measured", true, false, 0, 0, "the size was run or recorded"},
-		Confirmed:   {"confirmed", true, false, 0.02, 0, "check runs confirmed the model of a small job's epochs"},
-		Predicted:   {"predicted", true, true, 0, 0, "a trusted memory model was replayed at the size"},
-		Smooth:      {"smooth", true, true, 0.007, 0, "nearby sizes were replayed, and memory grows smoothly"},
-		Sampled:     {"sampled", true, true, 0.025, 0, "the formula covers the worst of hundreds of sizes, and none of them stands out"},
-		Approximate: {"approximate", true, true, 0.05, 0, "only nearby sizes are known, or the model is inexact or unchecked here"},
-		Sparse:      {"sparse", true, true, 0.05, 0.25, sparseMeaning},
-		Estimated:   {"estimated", true, true, 0.05, 0.5, "no memory model covers the size"},
-		Bound:       {"bound", false, false, 0, 0, "a stored formula or a fitted curve, which includes its own risk"},
+		Measured:  {"measured", true, false, 0, 0, "the size was run or recorded"},
+		Confirmed: {"confirmed", true, false, 0.02, 0, "test runs confirmed the model of a small job's epochs"},
+		Predicted: {"predicted", true, true, 0, 0, "a trusted memory model was replayed at the size"},
+		Smooth:    {"smooth", true, true, 0.007, 0, "nearby sizes were replayed, and memory grows smoothly"},
+		Sampled:   {"sampled", true, true, 0.025, 0, "the formula covers the worst of hundreds of sizes, and none of them stands out"},
+		Approximate: {"approximate", true, true, 0.05, 0,
+			"only nearby sizes are known, or the model is inexact or untested here"},
+		Sparse:    {"sparse", true, true, 0.05, 0.25, sparseMeaning},
+		Estimated: {"estimated", true, true, 0.05, 0.5, "no memory model covers the size"},
+		Bound:     {"bound", false, false, 0, 0, "a stored formula or a fitted curve, which includes its own risk"},
 	}
 }
 
@@ -74,5 +75,6 @@ func (e Evidence) listKindMargins(own proto.Bytes) (margins Margins) {
 	}
 	fragmentation := max(share(a.OfBoundary, own), share(a.OfGrowing, max(0, own-e.Fixed)))
 	margins = margins.With(Fragmentation, fragmentation, "fragmentation may take more: "+a.Meaning)
-	return margins.With(FailedRun, share(e.Missed, own+fragmentation), "check runs of this job needed more than was predicted")
+	return margins.With(FailedRun, share(e.Missed, own+fragmentation),
+		"test runs of this job needed more than was predicted")
 }

@@ -2,6 +2,7 @@
 // same thing in the same words. It decides nothing, and no code reads its sentences.
 //
 // doubts.go has the warnings that make an answer untrusted, gpus.go those about GPUs, and notes.go the rest.
+// states.go has the words that the screens and the web UI share.
 package wording
 
 import (
@@ -49,7 +50,7 @@ func Draft() warning.Warning {
 
 // MissedChecks is for a job whose last round of check runs had a miss.
 func MissedChecks() warning.Warning {
-	return warning.New(warning.Missed, "the last check runs needed more than was predicted, and the correction is not "+
+	return warning.New(warning.Missed, "the last test runs needed more than was predicted, and the correction is not "+
 		"tested yet: wait for the sweep, or submit its matrix again with a higher search.checks")
 }
 
@@ -61,7 +62,7 @@ func MissedRun() warning.Warning {
 
 // RaisedPiece is for that piece.
 func RaisedPiece(seqLen, batch int, by proto.Bytes) warning.Warning {
-	return newf(warning.Missed, "length %d at batch %d needed more, so this row is %s higher until the next fit",
+	return newf(warning.Missed, "length %d at batch %d needed more, so its formula is %s higher until the next fit",
 		seqLen, batch, inMiB(by))
 }
 

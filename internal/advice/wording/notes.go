@@ -52,7 +52,7 @@ func AtMost() warning.Warning {
 // BandsUnknown is for a boundary that a binary search found.
 func BandsUnknown() warning.Warning {
 	return warning.New(warning.BandsUnknown,
-		"bisected: only a few quotas were tried, so some larger ones may still run out of memory")
+		"only a few caps were tried, so the job may still run out of memory under a larger one")
 }
 
 // OverCard is for a quota that exceeds the card.
@@ -71,10 +71,11 @@ func Simulated(origin proto.Origin, driver string) warning.Warning {
 	switch {
 	case proto.GPUKindOf(driver) == proto.GPUVirtual:
 		return warning.New(warning.Simulated,
-			"simulated: run on a virtual GPU, which assumes the size of the CUDA context; not measured on a real card")
+			"these results are simulated on a virtual GPU, which assumes the size of the CUDA context; "+
+				"nothing ran on a real GPU")
 	case origin == proto.OriginSimulated:
 		return warning.New(warning.Simulated,
-			"simulated: replayed from recordings of real runs, not measured on a card of this fleet")
+			"these results are simulated from recordings, and nothing ran on a real GPU")
 	}
 	return warning.Warning{}
 }
@@ -115,5 +116,5 @@ func BelowNewest() warning.Warning {
 // NoRevision is for a formula that cannot be pinned.
 func NoRevision() warning.Warning {
 	return warning.New(warning.NoRevision,
-		"this formula is up to date, but cannot be pinned: ask again later, or for one driver or all")
+		"this formula is up to date, but cannot be pinned: name one driver or all, or ask again later")
 }

@@ -20,10 +20,11 @@ def find(pattern: str, screen: str) -> str:
 
 def fold(ctx: Context, name: str, question: str, script_args: str, launcher: str = "") -> Result:
     """Asks, then runs user_fold.py with the line of Python on the screen, and behind the screen's command unless a launcher is given."""
-    screen = ctx.ask("quota", *shlex.split(question))
+    screen = ctx.ask("quota", *shlex.split(question), "--explain")
     cap, need = int(find(r"^cap +(\d+) MiB", screen)), int(find(r"^boundary +(\d+) MiB", screen))
     launcher = launcher or find(r"^run +(.*) python job\.py$", screen)
-    script = shlex.join(["python", str(HERE / "user_fold.py"), "--load", find(r"no gradients: (.*)$", screen)])
+    loading = find(r"gradients:\n +(.*)$", screen)
+    script = shlex.join(["python", str(HERE / "user_fold.py"), "--load", loading])
     done = ctx.shell(f"{launcher} {script} {script_args}")
     result = Result.of(name, done, cap, need)
     if result.outcome == "fits":

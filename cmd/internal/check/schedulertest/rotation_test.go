@@ -155,8 +155,8 @@ func TestCertificatesAreReplacedDuringASweep(t *testing.T) {
 	replace("host.key", "next/host.key")
 	allShow("next/host.pem")
 	replace("ca.pem", "next/ca.pem")
-	m.await(t, "6 of 6 cells settled, 0 failed", "fleetctl", "matrix", "status", "first")
-	m.await(t, "3 of 3 cells settled, 0 failed", "fleetctl", "matrix", "status", "second")
+	m.await(t, "6 of 6 cells tested, 0 failed", "fleetctl", "matrix", "status", "first")
+	m.await(t, "3 of 3 cells tested, 0 failed", "fleetctl", "matrix", "status", "second")
 
 	// Coordinators and agent now have to connect again, trusting an authority that they did not start with.
 	queue.kill()
@@ -164,7 +164,7 @@ func TestCertificatesAreReplacedDuringASweep(t *testing.T) {
 	m.start(t, "fleetctl", "queue", config, "--data-dir=queue")
 	m.start(t, "fleetctl", "store", config, "--data-dir=store")
 	submit("third", 320)
-	m.await(t, "1 of 1 cells settled, 0 failed", "fleetctl", "matrix", "status", "third")
+	m.await(t, "1 of 1 cell tested, 0 failed", "fleetctl", "matrix", "status", "third")
 	m.await(t, "nothing needs attention", "fleetctl", "cluster", "status")
 	t.Logf("the client made %d requests", stop())
 }

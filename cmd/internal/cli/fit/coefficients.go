@@ -19,10 +19,11 @@ import (
 
 func (a *app) getCommand() *cobra.Command {
 	var read reading
+	var explain bool
 	get := &cobra.Command{Use: "get", Short: "Print the fitted coefficients, from any coordinator", Args: cobra.NoArgs,
-		Long: `Get prints the fit of each group's weights, fixed overhead and activations, unless it
-misses a run by more than 2 %. Below it come the rows to reserve by, and how the fleet
-checked them. --target allocated, reserved or process prints that peak's terms
+		Long: `Get prints the formulas to reserve by, says whether each can be trusted, and shows the fit
+of weights, fixed overhead and activations. Warnings go to standard error.
+--target allocated, reserved or process prints that peak's terms
 instead. --driver all gives formulas that are safe under every driver in service.
 
 If no formula matches, it says why and exits with 0; with --strict, it exits with 3.`,
@@ -31,22 +32,32 @@ If no formula matches, it says why and exits with 0; with --strict, it exits wit
 			if err != nil {
 				return a.Explain(err)
 			}
-			cli.WriteEscapedNotes(a.Err, answer.Notes)
 			if a.JSON {
+				cli.WriteEscapedNotes(a.Err, answer.Notes)
 				return cmp.Or(cli.WriteJSON(a.Out, answer), read.checkStrictly(answer))
 			}
-			a.tellMissing(answer.Missing)
-			if len(answer.Coefficients) == 0 {
-				fmt.Fprintln(a.Out, "no coefficients match")
-				return read.checkStrictly(answer)
-			}
-			cli.WriteFormulas(a.Out, formulaset.Split(answer.Coefficients), writePeakTerms)
+			a.writeFormulas(answer, explain)
 			return read.checkStrictly(answer)
 		})}
 	read.add(get)
 	read.addRevision(get)
 	read.addSize(get)
+	cli.ExplainFlag(get, &explain, "how generous each row is, the remarks, and each driver's own rows")
 	return get
+}
+
+// writeFormulas writes an answer for people. Its warnings go to standard error, where scripts look for them.
+func (a *app) writeFormulas(answer api.CoefficientList, explain bool) {
+	if answer.Reasons == nil || len(answer.Coefficients) == 0 { // otherwise the notes only repeat the reasons
+		cli.WriteEscapedNotes(a.Err, answer.Notes)
+	}
+	a.tellMissing(answer.Missing)
+	if len(answer.Coefficients) == 0 {
+		fmt.Fprintln(a.Out, "no coefficients match")
+		return
+	}
+	formulas := cli.NewFormulas(formulaset.Split(answer.Coefficients), explain, writePeakTerms)
+	formulas.WriteAnswer(a.Out, a.Err, answer.WarningList())
 }
 
 // checkStrictly fails under --strict if the answer is empty, or cannot be trusted.

@@ -56,7 +56,7 @@ func writeHistory(w io.Writer, history []api.CoefficientRevision, all bool) {
 	if !all {
 		shown = keepNewest(history)
 	}
-	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "CHECKED BY", "NEWEST", "WHY")
+	t := cli.NewTable(w, "GROUP", "GPU", "ORIGIN", "REVISION", "INDEX", "FITTED", "TESTS", "NEWEST", "WHY")
 	for _, r := range shown {
 		newest := ""
 		if r.Newest {

@@ -18,7 +18,7 @@ func TestTheHistoryCountsTheChecksOfAllDomains(t *testing.T) {
 	}
 	var text strings.Builder
 	writeHistory(&text, []api.CoefficientRevision{{Revision: 1, Coefficients: formulas}}, false)
-	if want := "10 runs, 0 missed, 200 replays, up to 50 % above"; !strings.Contains(text.String(), want) {
+	if want := "tested 10 times"; !strings.Contains(text.String(), want) {
 		t.Errorf("want %q in:\n%s", want, &text)
 	}
 }

@@ -44,7 +44,7 @@ func (r *reading) addRevision(c *cobra.Command) {
 	r.filter["revision"] = c.Flags().String("revision", "", "this revision of each group instead of the newest")
 	r.filter["as_of"] = c.Flags().String("as-of", "", "the formulas as they were at this applied_index")
 	c.Flags().BoolVar(&r.strict, "strict", false,
-		"exit with 3 if no formula matches, or one is unchecked, old or may be too low")
+		"exit with 3 if no formula matches, or one cannot be trusted")
 }
 
 // addSize gives a command the flags that select the formulas for one size of job.

@@ -13,6 +13,8 @@ type app struct {
 	*cli.App
 	// fleetStops says that the fleet ends with this command, so that nothing can be asked of it afterwards.
 	fleetStops bool
+	// explain is the flag of the commands that show a sweep.
+	explain bool
 }
 
 // Commands returns this package's top-level commands.

@@ -18,17 +18,17 @@ func writeComparisons(w io.Writer, r proto.Report) {
 	for _, c := range r.Comparison {
 		table := comparison.Tabulate(c)
 		text := formatTable(table)
-		tooWide := func(line string) bool { return utf8.RuneCountInString(line) > cli.ScreenWidth }
+		tooWide := func(line string) bool { return utf8.RuneCountInString(line) > cli.TextWidth }
 		if slices.ContainsFunc(strings.Split(text, "\n"), tooWide) {
-			envs := environments(r.Cells)
+			names := nameSettings(r.Cells)
 			for i, s := range c.Settings {
-				table.Rows[i][0] = numberSettings(s, envs)
+				table.Rows[i][0] = names.name(s.Env, s.ChunkSize)
 			}
 			slices.SortFunc(table.Rows[1:], func(a, b []string) int { return lists.CompareNatural(a[0], b[0]) })
 			text = formatTable(table)
 		}
 		fmt.Fprintf(w, "\nThe settings compared, on %s (%s):\n%s", c.GPU, r.Origin, text)
-		fmt.Fprintf(w, "%s\n\n%s\n", cli.Wrap(table.Note, cli.ScreenWidth), cli.Wrap(c.Summary, cli.ScreenWidth))
+		fmt.Fprintf(w, "%s\n\n%s\n", cli.Wrap(table.Note, cli.TextWidth), cli.Wrap(c.Summary, cli.TextWidth))
 	}
 }
 
@@ -41,13 +41,4 @@ func formatTable(table comparison.Table) string {
 	}
 	t.Flush()
 	return text.String()
-}
-
-// numberSettings names settings by the number that their environment has in the head of the status.
-func numberSettings(s proto.ComparedSettings, envs []string) string {
-	env := ""
-	if len(s.Env) > 0 {
-		env = fmt.Sprintf("env %d", 1+slices.Index(envs, proto.EnvString(s.Env)))
-	}
-	return comparison.JoinName(env, s.ChunkSize)
 }

@@ -11,7 +11,8 @@ import (
 )
 
 func TestStatusEndsWithTheComparison(t *testing.T) {
-	for name, row := range map[string]string{"short": "\nshort ", strings.Repeat("long", 25): "\nenv 1 "} {
+	rows := map[string]string{"short": "\nshort ", strings.Repeat("long", 25): "\nexpandable_segments:True "}
+	for name, row := range rows {
 		r := aSweep()
 		settings := proto.ComparedSettings{Name: name, FillsCard: true,
 			Env:      map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True"},
@@ -20,7 +21,7 @@ func TestStatusEndsWithTheComparison(t *testing.T) {
 			Settings: []proto.ComparedSettings{{Name: "default"}, settings}}}
 		var out bytes.Buffer
 		a := &app{App: &cli.App{Streams: cli.Streams{Out: &out, Err: &out}}}
-		a.writeStatus(&out, r, false)
+		a.writeStatus(&out, r, cellQuotas{})
 		text := out.String()
 		clitest.CheckWidth(t, text)
 		for _, part := range []string{row, "-1024 to -2 MiB (-5.0 %)", "fills the card"} {

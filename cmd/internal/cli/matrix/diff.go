@@ -110,7 +110,7 @@ func (a *app) runDiff(ctx context.Context, plan diffPlan, f diffFlags, asked dif
 		docs = append(docs, doc)
 	}
 	byUrgency := slices.SortedStableFunc(slices.Values(docs), func(x, y diff.Document) int { return diff.Urgency(y.Report.Action) - diff.Urgency(x.Report.Action) })
-	if err := a.writeDiffs(f, byUrgency); err != nil {
+	if err := a.writeDiffs(ctx, f, byUrgency, findClient(plan)); err != nil {
 		return err
 	}
 	cli.WriteNotes(a.Err, "", "note: ", plan.notes)

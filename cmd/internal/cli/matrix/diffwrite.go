@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"cmp"
+	"context"
 	"encoding/csv"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -16,9 +18,11 @@ import (
 )
 
 // writeDiffs writes comparisons in the format that the flags ask for. As text, several get an overview, and each
-// a heading with its GPU model.
-func (a *app) writeDiffs(f diffFlags, docs []diff.Document) error {
-	write, heading, text := a.writeDiffSummary, "== ", cli.Wrapped
+// a heading with its GPU model. client is nil if a side is a file.
+func (a *app) writeDiffs(ctx context.Context, f diffFlags, docs []diff.Document, client *api.Client) error {
+	write := func(d diff.Document) { a.writeDiffScreen(ctx, d, client, f.explain) }
+	heading := "== "
+	text := cli.Wrapped
 	switch {
 	case a.JSON || f.format == "json":
 		return a.diffJSON(docs)
@@ -26,8 +30,6 @@ func (a *app) writeDiffs(f diffFlags, docs []diff.Document) error {
 		return a.diffCSV(docs)
 	case f.format == "markdown":
 		write, heading, text = a.diffMarkdown, "# ", markdownCell
-	case f.explain:
-		write = a.diffTable
 	}
 	if len(docs) == 1 {
 		write(docs[0])
@@ -64,10 +66,9 @@ func (a *app) diffCSV(docs []diff.Document) error {
 	return csv.NewWriter(a.Out).WriteAll(rows)
 }
 
-// diffTable is the whole report for a terminal, with the statistics of every term and cell.
-func (a *app) diffTable(d diff.Document) {
-	w := a.Out
-	writeReport(w, d, len(d.Report.Rows()))
+// writeStatistics writes the verdict, and the statistics of every term and cell.
+func writeStatistics(w io.Writer, d diff.Document) {
+	writeSection(w, diff.Section{Title: "Statistics", Lines: []string{d.VerdictLine()}})
 	envs := diffEnvironments(d)
 	writeTable := func(header []string, rows [][]string) {
 		if len(rows) > 0 {
@@ -79,46 +80,6 @@ func (a *app) diffTable(d diff.Document) {
 	writeTable([]string{"CELL", "VERDICT", "BOUNDARY", "ALLOCATED", "RESERVED", "PROCESS", "FITS OLD BOUNDARY"}, lists.Map(d.Cells, cellRow))
 	fmt.Fprintln(w)
 	cli.WriteNotes(w, "", "", append(d.Caveats(), "correction for multiple comparisons: "+d.Basis.Correction, diffLegend))
-}
-
-// writeDiffSummary is the report for a terminal, without the tables of statistics.
-func (a *app) writeDiffSummary(d diff.Document) {
-	const maxRows, maxRemarks = 24, 3
-	writeReport(a.Out, d, maxRows)
-	notes := d.Caveats()
-	if more := len(notes) - maxRemarks; more > 0 {
-		notes = append(notes[:maxRemarks], "and "+cli.Counted(more, "more note"))
-	}
-	next := "--explain lists every cell and term"
-	if d.Verdict == proto.VerdictNeedMore && len(d.Repeat) > 0 {
-		next += "; in a fleet, --repeat records the inconclusive cells again"
-	}
-	cli.WriteNotes(a.Out, "  ", "", append(notes, next))
-}
-
-// writeReport writes the conclusion, at most maxRows of the caps and reserves, the sections, and last the verdict.
-func writeReport(w io.Writer, d diff.Document, maxRows int) {
-	r, envs := d.Report, diffEnvironments(d)
-	cli.WriteNotes(w, "", "", []string{d.Title(), r.Conclusion})
-	var notes []string
-	if rows := r.Table(); len(rows) > 1 {
-		for i, name := range rows[0] {
-			rows[0][i] = strings.Replace(strings.ToUpper(name), "MIB", "MiB", 1)
-		}
-		fmt.Fprintln(w)
-		writeRows(w, rows[:min(len(rows), 1+maxRows)], envs)
-		if more := len(rows) - 1 - maxRows; more > 0 {
-			notes = append(notes, fmt.Sprintf("... and %s; --explain lists all.", cli.Counted(more, "more cell")))
-		}
-	}
-	for i, env := range envs {
-		notes = append(notes, fmt.Sprintf("env %d: %s", i+1, env))
-	}
-	cli.WriteNotes(w, "", "", append(notes, r.Notes...))
-	for _, section := range append(slices.Clip(r.Sections), diff.Section{Title: "Statistics", Lines: []string{d.VerdictLine()}}) {
-		fmt.Fprintf(w, "\n%s\n", section.Title)
-		cli.WriteNotes(w, "  ", "", section.Lines)
-	}
 }
 
 // writeRows writes a table whose first column has numbers in the place of environments.

@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -117,14 +118,14 @@ func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList
 	cli.WriteNotes(w, "", "", lines)
 	writePolicies(w, list.Policies)
 	bySweep := groupBySweep(list.Rollouts)
-	rows := [][]string{{"SWEEP", "GPU", "ORIGIN", "STATE", "SETTLED", "FAILED", "SUBMITTED", "BY", "TRIGGER", "VERDICT"}}
+	rows := [][]string{{"SWEEP", "GPU", "ORIGIN", "STATE", "DONE", "FAILED", "SUBMITTED", "BY", "TRIGGER", "VERDICT"}}
 	for _, s := range sweeps {
 		gpu := diff.ShortGPU(s.GPU)
 		if n := len(modelsOf(s)); n > 1 {
 			gpu = cli.Counted(n, "model")
 		}
 		settled := fmt.Sprintf("%d/%d", s.Counts.Settled()-s.Counts.Cancelled-s.SettledLater, s.Counts.Total)
-		rows = append(rows, []string{string(s.Matrix.ID), gpu, string(s.Origin), s.State, settled,
+		rows = append(rows, []string{string(s.Matrix.ID), gpu, string(s.Origin), wording.SweepState(s.State), settled,
 			fmt.Sprint(s.Counts.Failed), s.Submitted.Local().Format("2006-01-02 15:04"), s.By, cmp.Or(s.Trigger, s.DescribeTrigger()), describeVerdict(s, bySweep[s.Matrix.ID])})
 	}
 	named := slices.ContainsFunc(sweeps, func(s registry.Summary) bool { return s.By != "" })

@@ -191,6 +191,7 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 	f.BoolVar(&remeasure, "remeasure", false, "start a new sweep that runs finished cells again")
 	f.BoolVar(&yes, "yes", false, "replace a rollout policy of the same name that has another workload or parameters")
 	f.BoolVar(&wait, "wait", false, "wait until the sweep finishes, then print its status")
+	cli.ExplainFlag(c, &a.explain, sweepDetails)
 	return c
 }
 
@@ -241,16 +242,16 @@ func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, wait bo
 
 func (a *app) submitted(w io.Writer, r coordinator.SubmitReply) {
 	a.notices(r.Notices)
-	fmt.Fprintf(w, "%s: %s new, %d in progress, %d settled already\n", r.Matrix.ID, cli.Counted(r.New, "cell"), r.Known, r.Settled)
+	const form = "%s: %s new, %d in progress, %d finished already\n"
+	fmt.Fprintf(w, form, r.Matrix.ID, cli.Counted(r.New, "cell"), r.Known, r.Settled)
 }
 
 func (a *app) matrixStatusCommand() *cobra.Command {
 	var wait, watch bool
 	c := &cobra.Command{Use: "status SWEEP", Short: "Show a sweep's progress and results", Args: cobra.ExactArgs(1),
 		Long: `Status shows a sweep's progress, what it is waiting for, why cells failed, and each
-cell's result. SWEEP is a sweep id, or a matrix name (meaning its newest sweep).
-The time left is estimated from the average speed since submission, or, with --wait
-and --watch, since this command started.`,
+cell's boundary, cap and reserve. The last two are those that quota recommend gives now.
+SWEEP is a sweep id, or a matrix name (meaning its newest sweep).`,
 		Example: "  fleetctl matrix status nightly\n  fleetctl matrix status nightly-2794c5ed --watch",
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			find := a.SweepNamed
@@ -265,10 +266,11 @@ and --watch, since this command started.`,
 				return a.follow(ctx, client, report.Matrix.ID, watch)
 			}
 			a.TellWaits(report.Waits)
-			return a.printStatus(report, true)
+			return a.printStatus(ctx, client, report)
 		})}
 	c.Flags().BoolVar(&wait, "wait", false, "wait until the sweep finishes")
 	c.Flags().BoolVar(&watch, "watch", false, "show live progress until the sweep finishes")
+	cli.ExplainFlag(c, &a.explain, sweepDetails)
 	return c
 }
 
@@ -309,9 +311,10 @@ func (a *app) follow(ctx context.Context, client *api.Client, id proto.MatrixID,
 	p := newProgress(a.Err)
 	p.watch = watch
 	p.verbose = a.Verbose()
+	p.explain = a.explain
 	report, err := awaitSettled(ctx, client, id, p)
 	if err != nil {
 		return a.Explain(err)
 	}
-	return a.printStatus(report, false)
+	return a.printStatus(ctx, client, report)
 }

@@ -2,40 +2,84 @@ package matrix
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// describePace says how many runs are done, how long the rest will take and what waits for the coordinator, or what
-// the formulas wait for. It is empty while nothing can be said, and while the sweep waits for something else.
-func describePace(r proto.Report) string {
-	fitting := describeFitting(r)
-	if fitting != "" {
-		if r.Checks.Left > 0 { // nobody has timed those
-			return fitting
-		}
-		return fitting + cli.Prefixed(", ", describeTimeLeft(r.Backlog.ReplaySeconds+r.Backlog.FitSeconds))
-	}
-	if len(r.Waits) > 0 {
-		return ""
-	}
-	runs := ""
-	if r.Runs.Done > 0 && r.Runs.Left > 0 {
-		runs = fmt.Sprintf("%d of about %d runs done", r.Runs.Done, r.Runs.Done+r.Runs.Left)
-	}
-	pace := strings.Join(lists.AddNew(nil, runs, describeTimeLeft(r.Runs.SecondsLeft)), ", ")
-	return strings.Join(lists.AddNew(nil, pace, describeBacklog(r.Backlog)), "; ")
+// isFitting reports whether a sweep's cells are done, but its formulas are not final yet.
+func isFitting(r proto.Report) bool {
+	isAwaited := func(m proto.MissingFormula) bool { return m.Reason == proto.MissingFitting }
+	return r.State != registry.SweepRunning && (r.Checks.Left > 0 || slices.ContainsFunc(r.Missing, isAwaited))
 }
 
-func describeTimeLeft(seconds float64) string {
-	if seconds <= 0 {
+// describeStep says what a sweep is doing. It is empty once its formulas are final.
+func describeStep(r proto.Report) string {
+	switch {
+	case r.State == registry.SweepRunning:
+		return fmt.Sprintf("Step 1 of 3: Testing %s.", cli.Counted(r.Counts.Total, "cell"))
+	case !isFitting(r):
+		return ""
+	case r.Checks.Left > 0:
+		return "Step 3 of 3: Testing the formulas at other sizes."
+	case r.Checks.Runs > 0:
+		return "Step 3 of 3: Updating the formulas with the test results."
+	}
+	return "Step 2 of 3: Fitting formulas to the results."
+}
+
+// describeProgress returns a sweep's step, and how far it is in that. It counts runs, since most cells finish only
+// near the end. explain adds what the coordinator has to compute.
+func describeProgress(r proto.Report, explain bool) string {
+	sentences := []string{describeStep(r)}
+	isRunning := r.State == registry.SweepRunning
+	switch {
+	case isRunning && r.Runs.Left > 0:
+		runs := r.Runs.Done + r.Runs.Left
+		sentences = append(sentences, fmt.Sprintf("%d of about %s done.", r.Runs.Done, cli.Counted(runs, "run")))
+	case isRunning && r.Backlog.Jobs() > 0 && !explain:
+		sentences = append(sentences, "It is waiting for the coordinator.")
+	case !isRunning && r.Checks.Left > 0:
+		runs := r.Checks.Runs + r.Checks.Left
+		sentences = append(sentences, fmt.Sprintf("%d of %s done.", r.Checks.Runs, cli.Counted(runs, "run")))
+	}
+	if explain {
+		sentences = lists.AddNew(sentences, describeBacklog(r.Backlog))
+	}
+	return strings.Join(sentences, " ")
+}
+
+// describeOutlook is describeProgress with the time that is left, unless the sweep waits for something. It is empty
+// once the sweep's formulas are final.
+func describeOutlook(r proto.Report, explain bool) string {
+	if describeStep(r) == "" {
 		return ""
 	}
-	return fmt.Sprintf("about %s left", cli.Roughly(time.Duration(seconds*float64(time.Second))))
+	text := describeProgress(r, explain)
+	seconds := r.Runs.SecondsLeft
+	if isFitting(r) {
+		seconds = r.Backlog.ReplaySeconds + r.Backlog.FitSeconds
+	}
+	isUntimed := isFitting(r) && r.Checks.Left > 0
+	if seconds <= 0 || isUntimed || len(r.Waits) > 0 {
+		return text
+	}
+	return fmt.Sprintf("%s About %s left.", text, cli.Roughly(time.Duration(seconds*float64(time.Second))))
+}
+
+// describeElapsed returns a time like 1:05, or 2:01:05 from an hour on.
+func describeElapsed(d time.Duration) string {
+	const perMinute, perHour = 60, 3600
+	seconds := int(d.Seconds())
+	if seconds < perHour {
+		return fmt.Sprintf("%d:%02d", seconds/perMinute, seconds%perMinute)
+	}
+	return fmt.Sprintf("%d:%02d:%02d", seconds/perHour, seconds%perHour/perMinute, seconds%perMinute)
 }
 
 // describeBacklog says what a sweep waits for the coordinator to compute; it is empty for nothing.
@@ -50,9 +94,9 @@ func describeBacklog(b proto.Backlog) string {
 		return cli.Counted(n, noun)
 	}
 	jobs := lists.AddNew(nil, count(b.Replays, "replay"), count(b.MemoryModels, "memory model"), count(b.Fits, "fit"))
-	text := "waiting for the coordinator: " + strings.Join(jobs, ", ")
+	text := "It is waiting for the coordinator: " + strings.Join(jobs, ", ")
 	if b.OtherSweeps > 0 {
 		text += fmt.Sprintf(" (taking turns with %s)", cli.Counted(b.OtherSweeps, "other sweep"))
 	}
-	return text
+	return text + "."
 }

@@ -2,24 +2,42 @@ package matrix
 
 import (
 	"testing"
+	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-func TestPaceSaysWhatWaitsForTheCoordinator(t *testing.T) {
-	fitting := []proto.MissingFormula{{Reason: proto.MissingFitting, Message: "being fitted"}}
+func TestOutlookNamesTheStep(t *testing.T) {
+	const first = "Step 1 of 3: Testing 4 cells."
+	running := func(runs proto.RunProgress, backlog proto.Backlog) proto.Report {
+		return proto.Report{State: "running", Counts: proto.Counts{Total: 4}, Runs: runs, Backlog: backlog}
+	}
+	fitting := []proto.MissingFormula{{Reason: proto.MissingFitting}}
+	busy := proto.Backlog{Replays: 2900, MemoryModels: 1, OtherSweeps: 2}
 	for want, r := range map[string]proto.Report{
-		"waiting for the coordinator: 1 replay (taking turns with 2 other sweeps)": {
-			State: "running", Backlog: proto.Backlog{Replays: 1, OtherSweeps: 2}},
-		"about 2 min left; waiting for the coordinator: 2900 replays, 1 memory model": {State: "running",
-			Runs: proto.RunProgress{Done: 8, SecondsLeft: 92}, Backlog: proto.Backlog{Replays: 2900, MemoryModels: 1}},
-		"8 of about 9 runs done; waiting for the coordinator: 1 fit": {
-			State: "running", Runs: proto.RunProgress{Done: 8, Left: 1}, Backlog: proto.Backlog{Fits: 1}},
-		"1 group left: being fitted, about 40 s left": {
+		first + " 25 of about 38 runs done. About 63 s left.": running(
+			proto.RunProgress{Done: 25, Left: 13, SecondsLeft: 63}, busy),
+		first + " It is waiting for the coordinator.": running(proto.RunProgress{Done: 8}, busy),
+		"Step 2 of 3: Fitting formulas to the results. About 40 s left.": {
 			State: "settled", Missing: fitting, Backlog: proto.Backlog{Fits: 1, FitSeconds: 40}},
+		"Step 3 of 3: Testing the formulas at other sizes. 1 of 3 runs done.": {
+			State: "settled", Checks: proto.CheckProgress{Runs: 1, Left: 2}, Backlog: proto.Backlog{FitSeconds: 40}},
+		"": {State: "settled", Checks: proto.CheckProgress{Runs: 3}},
 	} {
-		got := describePace(r)
-		if got != want {
+		if got := describeOutlook(r, false); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	want := first + " It is waiting for the coordinator: " +
+		"2900 replays, 1 memory model (taking turns with 2 other sweeps)."
+	if got := describeOutlook(running(proto.RunProgress{}, busy), true); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestElapsedTime(t *testing.T) {
+	for seconds, want := range map[time.Duration]string{5: "0:05", 3599: "59:59", 7265: "2:01:05"} {
+		if got := describeElapsed(seconds * time.Second); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

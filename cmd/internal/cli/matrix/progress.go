@@ -16,6 +16,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -27,15 +28,15 @@ type progress struct {
 	terminal bool
 	watch    bool
 	verbose  bool
+	explain  bool
 	settledBar
-	settled int
-	stage   string    // the finished runs, the backlog, and what the formulas wait for
-	moved   time.Time // when either changed last
-	began   time.Time
-	warned  []string     // to what is no screen, each once
-	waits   []proto.Wait // as the fleet said last
-	cells   cellLines
-	size    func() (columns, rows int) // of the terminal; zero where unknown
+	stage  string    // the step, and the counts of cells, runs and the backlog
+	moved  time.Time // when that changed last
+	began  time.Time
+	warned []string     // to what is no screen, each once
+	waits  []proto.Wait // as the fleet said last
+	cells  cellLines
+	size   func() (columns, rows int) // of the terminal; zero where unknown
 }
 
 // settledBar is the bar on a terminal; nil until it is shown.
@@ -44,10 +45,12 @@ type settledBar struct {
 	bar     *mpb.Bar
 	label   atomic.Value // a string, which the bar reads on its own goroutine
 	printed time.Time    // without a terminal: when the last line was
+	// milestone tells the step of that line, and whether a cell had failed.
+	milestone string
 }
 
 func newProgress(w io.Writer) *progress {
-	p := &progress{w: w, settled: -1, began: time.Now()}
+	p := &progress{w: w, began: time.Now()}
 	if f, ok := w.(*os.File); ok {
 		_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
 		p.terminal = err == nil
@@ -63,46 +66,58 @@ func newProgress(w io.Writer) *progress {
 
 func (p *progress) show(r proto.Report) {
 	settled := r.Counts.Settled()
-	fitting := describeFitting(r)
-	settledMore := settled != p.settled
-	stage := fmt.Sprint(r.Runs.Done, r.Backlog.Jobs(), fitting)
-	if settledMore || stage != p.stage {
-		p.settled, p.stage, p.moved = settled, stage, time.Now()
+	step := describeStep(r)
+	stage := fmt.Sprint(settled, r.Runs.Done, r.Backlog.Jobs(), r.Checks, len(r.Missing), step)
+	if stage != p.stage {
+		p.stage = stage
+		p.moved = time.Now()
 	}
 	if p.watch && p.terminal {
 		p.screen(r)
 		return
 	}
-	if !p.terminal {
-		quiet := min(quietFor, max(firstQuiet, time.Since(p.began)*2/3))
-		finished := settledMore && r.State != "running"
-		computing := fitting != "" || r.Backlog.Jobs() > 0
-		hasNews := computing || p.moved.After(p.printed)
-		if !finished && (!hasNews || time.Since(p.printed) < quiet) {
-			return
-		}
-		p.printed = time.Now()
-		line := fmt.Sprintf("%s: %d of %d cells settled, %d failed (%.0f s)", r.Matrix.ID, settled, r.Counts.Total, r.Counts.Failed, time.Since(p.began).Seconds())
-		fmt.Fprintln(p.w, line+cli.Prefixed("; ", describePace(r)))
+	if step == "" { // the status follows
 		return
 	}
-	p.label.Store(fmt.Sprintf("%d of %d cells settled  %s", settled, r.Counts.Total, describePace(r)))
+	line := fmt.Sprintf("[%s] %s", describeElapsed(time.Since(p.began)), describeProgress(r, p.explain))
+	if r.State == "running" && r.Counts.Failed > 0 {
+		line += fmt.Sprintf(" %s failed.", cli.Counted(r.Counts.Failed, "cell"))
+	}
+	if !p.terminal {
+		p.log(r, line)
+		return
+	}
+	p.label.Store(line)
 	if p.bar == nil {
-		p.bars = mpb.New(mpb.WithOutput(p.w), mpb.WithWidth(24))
+		p.bars = mpb.New(mpb.WithOutput(p.w), mpb.WithWidth(barWidth))
 		p.bar = p.bars.AddBar(barSteps, mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { return p.label.Load().(string) })))
 	}
 	done, all := settled, r.Counts.Total
 	if r.Runs.Left > 0 {
 		done, all = r.Runs.Done, r.Runs.Done+r.Runs.Left
 	}
-	if fitting != "" { // a full bar would stop showing its label
+	if isFitting(r) { // a full bar would stop showing its label
 		done, all = barSteps-1, barSteps
 	}
 	p.bar.SetCurrent(int64(barSteps * done / max(1, all)))
 }
 
+// log writes a line at once for a new step or a failure, and else now and then while something happens.
+func (p *progress) log(r proto.Report, line string) {
+	quiet := min(quietFor, max(firstQuiet, time.Since(p.began)*2/3))
+	milestone := fmt.Sprint(r.State, r.Checks.Runs+r.Checks.Left > 0, r.Counts.Failed > 0)
+	isBusy := isFitting(r) || r.Backlog.Jobs() > 0 || p.moved.After(p.printed)
+	if milestone == p.milestone && (!isBusy || time.Since(p.printed) < quiet) {
+		return
+	}
+	p.milestone = milestone
+	p.printed = time.Now()
+	fmt.Fprintln(p.w, line)
+}
+
 const (
 	barSteps = 1000
+	barWidth = 16
 	// The least time between two lines of a log grows from firstQuiet to quietFor.
 	firstQuiet = 3 * time.Second
 	quietFor   = 15 * time.Second
@@ -127,7 +142,9 @@ type cellLines struct {
 
 func (c *cellLines) update(r proto.Report) {
 	if len(r.Cells) == 0 || len(r.Cells) != len(c.of) || &r.Cells[0] != &c.of[0] {
-		c.of, c.head, c.inWork = r.Cells, reportHead(r, "")[1:], inWork(r)
+		c.of = r.Cells
+		c.head = describeCells(r, false)
+		c.inWork = inWork(r)
 	}
 }
 
@@ -137,14 +154,11 @@ func (p *progress) screen(r proto.Report) {
 	if p.size != nil {
 		columns, rows = p.size()
 	}
-	pace := describePace(r)
-	if len(p.waits) > 0 {
-		pace = "" // it promises an end that is not in sight
-	}
+	r.Waits = p.waits
 	var lines []string
 	p.cells.update(r)
-	r.Cells = nil
-	head := append(reportHead(r, pace), p.cells.head...)
+	head := lists.AddNew(nil, describeResult(r), describeOutlook(r, p.explain))
+	head = append(head, lists.Map(p.cells.head, cli.OneLine)...)
 	if age := time.Since(p.cells.read); !p.cells.read.IsZero() && age > oldCells {
 		head = append(head, fmt.Sprintf("the cells are shown as they were %s ago", cli.Roughly(age)))
 	}
@@ -182,17 +196,13 @@ func (p *progress) screen(r proto.Report) {
 
 // inWork lists the cells that are queued or run.
 func inWork(r proto.Report) (open []string) {
-	envs, where := environments(r.Cells), stackNamer(r.Cells)
+	name := cellNamer(r.Cells)
 	for _, c := range r.Cells {
 		unverified := c.State == proto.CellPredicted && r.State == "running"
 		if c.State != proto.CellRunning && c.State != proto.CellRecorded && !unverified {
 			continue
 		}
-		place := cli.CellPlace(c)
-		if i := slices.Index(envs, proto.EnvString(c.Env)); i >= 0 {
-			place += fmt.Sprintf(" env %d", i+1)
-		}
-		open = append(open, fmt.Sprintf("  %-20s %-21s %-10s %s", place, where(c), c.State, cli.Counted(c.Probes, "probe")))
+		open = append(open, fmt.Sprintf("  %-9s  %-12s  %s", c.State, cli.Counted(c.Probes, "test run"), name(c)))
 	}
 	return open
 }
@@ -281,7 +291,7 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 			p.warn(report.Waits)
 			p.show(report)
 			running := report.State == "running"
-			if !running && describeFitting(report) == "" {
+			if !running && !isFitting(report) {
 				return report, nil
 			}
 			if !running && report.Checks.Left == 0 && time.Since(p.moved) > fitWait {
@@ -301,17 +311,3 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 
 // fitWait is how long formulas are waited for while no check run is left and nothing changes.
 const fitWait = time.Hour
-
-// describeFitting says what a settled sweep's formulas still wait for. It is empty once they are final.
-func describeFitting(r proto.Report) string {
-	fitting := slices.DeleteFunc(slices.Clone(r.Missing), func(m proto.MissingFormula) bool { return m.Reason != proto.MissingFitting })
-	switch {
-	case r.State == "running":
-		return ""
-	case r.Checks.Left > 0:
-		return fmt.Sprintf("testing the formulas at other sizes: %d of %d check runs done", r.Checks.Runs, r.Checks.Runs+r.Checks.Left)
-	case len(fitting) > 0:
-		return fmt.Sprintf("%s left: %s", cli.Counted(len(fitting), "group"), fitting[0].Message)
-	}
-	return ""
-}

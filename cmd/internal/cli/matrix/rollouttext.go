@@ -10,7 +10,7 @@ import (
 )
 
 // describeRolloutState says what a sweep has to do with a new stack, a line each.
-func describeRolloutState(report proto.Report) (lines []string) {
+func describeRolloutState(report proto.Report, explain bool) (lines []string) {
 	r := report.Rollout
 	if r == nil {
 		return nil
@@ -27,8 +27,8 @@ func describeRolloutState(report proto.Report) (lines []string) {
 		case r.Ended || report.State == "cancelled":
 			say("rollout policy: ended")
 		default:
-			say("%s", cli.Wrapped(fmt.Sprintf("rollout policy: %s are swept automatically, at most %d a day for each model, and compared (margin %v, confidence %v)",
-				what, p.MaxPerDay, p.Margin, p.Confidence)))
+			say("rollout policy: %s are swept automatically, at most %d a day for each model, and compared "+
+				"(margin %v, confidence %v)", what, p.MaxPerDay, p.Margin, p.Confidence)
 		}
 	}
 	if t := r.Trigger; t != nil {
@@ -54,7 +54,10 @@ func describeRolloutState(report proto.Report) (lines []string) {
 		}
 		change := diff.DescribeSweepChange(v.From, v.To, r.Job)
 		say("%s; to see which caps and reserves to change: fleetctl matrix diff %s", change, compared)
-		say("statistics: %s (%s same, %d changed, %d inconclusive)", diff.Reword(v.Summary), cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore)
+	}
+	if v := r.Verdict; v != nil && explain {
+		say("statistics: %s (%s same, %d changed, %d inconclusive)",
+			diff.Reword(v.Summary), cli.Counted(v.Same, "cell"), v.Changed, v.NeedMore)
 	}
 	if ack := r.Acknowledged; ack != nil {
 		say("acknowledged on %s%s", ack.At.Local().Format("2006-01-02 15:04"), cli.Prefixed(" by ", ack.By))

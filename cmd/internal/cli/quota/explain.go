@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -40,10 +41,17 @@ func writeExplanation(w io.Writer, r api.Recommendation) {
 	} else {
 		t.Field("fail bands", cli.Bands(proto.Boundary{FailBands: r.FailBands, BandsKnown: r.BandsKnown}))
 	}
+	if r.ForwardSeconds > 0 && !r.OverCard() {
+		recycles := cli.Prefixed(" with recycles=", r.Params["recycles"])
+		t.Field("time", fmt.Sprintf("about %.1f s on %s%s", r.ForwardSeconds, r.TimedOn, recycles))
+	}
+	if c := r.Checked; c != nil && c.Runs > 0 {
+		t.Field("test runs", fmt.Sprintf("%d at other sizes, of which %d needed more than predicted", c.Runs, c.Misses))
+	}
 	t.Field("parameters", proto.EnvString(r.Params))
-	t.Field("evidence", fmt.Sprintf("basis %s, torch %s", r.Basis, cli.NameOr(r.Torch)))
+	t.Field("torch", cli.NameOr(r.Torch))
 	for _, e := range r.Evidence {
-		t.Field(" ", evidenceText(e))
+		t.Field("evidence", evidenceText(e))
 		if text := referenceText(e); text != "" {
 			t.Row(" ", text)
 		}
@@ -58,22 +66,24 @@ func writeExplanation(w io.Writer, r api.Recommendation) {
 		t.Field("converted", translationText(*x))
 	}
 	t.Flush()
-	if len(r.Article) > 0 {
-		fmt.Fprintln(w)
-		t = cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE RESERVE", "FROM")
-		for _, rule := range r.Article {
-			t.Row(rule.Rule, gib(rule.Asks), againstText(rule), rule.Basis)
-		}
-		t.Flush()
+	writeRulesOfThumb(w, r.Article)
+}
+
+func writeRulesOfThumb(w io.Writer, rules []quota.Rule) {
+	if len(rules) == 0 {
+		return
 	}
-	if len(r.Notes) > 0 {
-		fmt.Fprintln(w)
+	fmt.Fprintln(w)
+	t := cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE RESERVE", "FROM")
+	for _, rule := range rules {
+		t.Row(rule.Rule, gib(rule.Asks), againstText(rule), rule.Basis)
 	}
-	cli.WriteNotes(w, "", "note: ", r.Notes)
+	t.Flush()
 }
 
 func evidenceText(e quota.Evidence) string {
-	text := e.What + cli.Prefixed(" ", e.Cell) + cli.Prefixed(", ", string(e.State))
+	what := cmp.Or(map[string]string{"program": "memory model", "coefficients": "formula"}[e.What], e.What)
+	text := what + cli.Prefixed(" ", e.Cell) + cli.Prefixed(", ", string(e.State))
 	if e.Bytes > 0 {
 		text += ", " + cli.MiB(e.Bytes)
 	}

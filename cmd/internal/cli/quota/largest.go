@@ -83,31 +83,34 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	s := newScreen(a.Out, q, r.At)
 	s.variants = q.CardOfAnswer(r.At).CompareVariants(answerOn)
 	if r.Next == nil {
-		s.Row("largest "+axis, fmt.Sprintf("%d, the largest that can be answered; %s are left, so a larger one may fit",
-			r.Value, r.Quota-r.At.Quota))
+		const form = "%d, the largest that can be answered; %s are left, so a larger one may fit"
+		s.writeRow("largest "+axis, fmt.Sprintf(form, r.Value, r.Quota-r.At.Quota))
 	} else {
-		s.Row("largest "+axis, fmt.Sprint(r.Value))
+		s.writeRow("largest "+axis, fmt.Sprint(r.Value))
 	}
 	where := "on " + s.r.DescribeCard() + "; assumes an empty GPU"
 	if limit > 0 {
 		where = fmt.Sprintf("within %s (%s quota)", cli.MiB(limit), r.At.QuotaKind)
 	}
-	s.Field("job", jobspec.DescribeJob(r.At)+", "+where)
-	s.addAmounts()
+	s.writeField("job", jobspec.DescribeJob(r.At)+", "+where)
+	var warnings []string
 	if r.CoversUpTo != nil && *r.CoversUpTo+1 < r.Value {
-		s.Field("warning", fmt.Sprintf("with chunks, some lengths from %d to %d may need more than this, because of "+
-			"fragmentation, and a few longer ones may fit too: check each with quota recommend, or use fleetctl plan",
-			*r.CoversUpTo+1, r.Value-1))
+		warnings = append(warnings, fmt.Sprintf("with chunks, some lengths from %d to %d may need more than this, "+
+			"because of fragmentation, and a few longer ones may fit too: check each with quota recommend, or use "+
+			"fleetctl plan", *r.CoversUpTo+1, r.Value-1))
 	}
+	s.writeTrust(warnings...)
+	s.writeAmounts()
 	if r.Next != nil && q.explain {
-		s.Row("too large", fmt.Sprintf("length %d at batch %d needs %s", r.Next.SeqLen, r.Next.Batch, cli.MiB(r.Next.Quota)))
+		next := fmt.Sprintf("length %d at batch %d", r.Next.SeqLen, r.Next.Batch)
+		s.writeRow("too large", next+" needs "+cli.MiB(r.Next.Quota))
 	}
-	s.addRemedies("for more", quota.Alternative.Describe)
+	s.writeRemedies("for more", quota.Alternative.Describe)
 	if ofBatch && !r.At.IsCommand() { // a command has its own loop
 		s.loopCap = a.describeBatchLoop(ctx, q, r)
 	}
 	if !ofBatch && limit == 0 && r.At.Workload == "esmfold" && len(q.Env) == 0 && len(r.At.Advice.Remedies) > 0 && q.ChunkSize == 0 {
-		s.Row(" ", "fleetctl plan FILE combines such savings, and folds the longest proteins that the card can hold")
+		s.writeField("", "fleetctl plan FILE combines such savings, and folds the longest proteins that fit")
 	}
 	s.finish()
 	return nil

@@ -29,7 +29,7 @@ func (q *request) addFlags(c *cobra.Command, length, batch bool) {
 	q.Add(c, length, batch)
 	q.AddCardMemory(c)
 	c.Flags().StringVar(&q.Torch, "torch", "", "the job's version of PyTorch, like 2.6; remedies and --format then suit that version")
-	c.Flags().BoolVar(&q.explain, "explain", false, "add the evidence, the margin's reasons and notes; with --json, add remedies")
+	cli.ExplainFlag(c, &q.explain, "the boundary, the margins, the evidence and (also with --json) remedies")
 }
 
 // encode returns the API's parameters. Advice takes replays, so it is asked for only when it is shown.

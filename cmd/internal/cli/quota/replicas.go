@@ -55,15 +55,16 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 		}
 		return ""
 	})
-	s.Row("replicas", fmt.Sprint(r.Replicas))
+	s.writeRow("replicas", fmt.Sprint(r.Replicas))
 	card := fmt.Sprintf("%s; %d MiB are left over", s.r.DescribeCard(), r.Left/proto.MiB)
 	if r.Taken > 0 {
 		card += fmt.Sprintf(", and %d MiB of the GPU were in use before any job started", r.Taken/proto.MiB)
 	}
-	s.Field("on", card)
-	s.Field("each", jobspec.DescribeJob(r.At))
-	s.addAmounts()
-	s.addRemedies("to save", func(remedy quota.Alternative) string {
+	s.writeField("on", card)
+	s.writeField("each", jobspec.DescribeJob(r.At))
+	s.writeTrust()
+	s.writeAmounts()
+	s.writeRemedies("to save", func(remedy quota.Alternative) string {
 		if more := int((r.Card - r.Taken) / max(1, remedy.Reserve)); remedy.Reserve > 0 && more > r.Replicas {
 			return fmt.Sprintf("%d replicas of %s", more, remedy.Describe())
 		}

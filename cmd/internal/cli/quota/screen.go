@@ -14,15 +14,15 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// screen writes an answer in about twelve lines: the result, its assumptions, the next step.
+// screen writes an answer: the result, whether it can be trusted, the amounts, what they assume, and the next step.
 type screen struct {
-	*cli.Table
-	w       io.Writer
+	rows
 	q       *request
 	r       api.Recommendation
 	tooLong string
@@ -30,80 +30,111 @@ type screen struct {
 	loopCap string
 	// variants is the answer on the same model of card with another size or ECC setting, if it differs.
 	variants string
+	// hidesSavings says that --explain would show ways to save memory.
+	hidesSavings bool
 }
 
 func newScreen(w io.Writer, q *request, r api.Recommendation) *screen {
 	if card, _ := q.Card(); card.Usable > 0 && r.CardName == "" { // an older coordinator
 		r.CardName, r.CardTotal = "your card", card.Usable
 	}
-	return &screen{Table: cli.NewTable(w), w: w, q: q, r: r}
+	return &screen{rows: rows{w}, q: q, r: r}
 }
 
 func (s *screen) writeRecommendation() {
-	job := jobspec.DescribeJob(s.r)
-	if s.r.ForwardSeconds > 0 && !s.r.OverCard() {
-		job += fmt.Sprintf("; about %.1f s on %s", s.r.ForwardSeconds, s.r.TimedOn)
-		job += cli.Prefixed(" with recycles=", s.r.Params["recycles"])
-	}
-	if s.r.OverCard() {
-		s.Field("fits", describeFit(s.r))
-	}
-	s.Field("job", job)
-	s.addAmounts()
-	if !s.r.OverCard() {
-		s.Field("fits", describeFit(s.r))
-	}
+	s.writeField("job", jobspec.DescribeJob(s.r))
+	s.writeField("fits", describeFit(s.r))
 	if s.tooLong != "" {
-		s.Field("too long", s.tooLong)
+		s.writeField("too long", s.tooLong)
 	}
+	s.writeTrust()
+	s.writeAmounts()
 	switch {
+	case !s.r.OverCard() && s.q.explain:
+		s.writeRemedies("to save", describeSaving)
 	case !s.r.OverCard():
-		s.addRemedies("to save", describeSaving)
+		s.hidesSavings = len(s.r.Advice.Remedies) > 0
 	case s.tooLong == "" || s.r.Advice.HasFittingRemedy():
-		s.addRemedies("remedy", quota.Alternative.Describe)
+		s.writeRemedies("remedy", quota.Alternative.Describe)
 	}
 	s.finish()
 }
 
-// addAmounts adds the numbers that a job is given. An older coordinator names only the quota.
-func (s *screen) addAmounts() {
+// writeTrust writes whether the answer can be trusted, and each of its reasons. more are the command's own warnings.
+func (s *screen) writeTrust(more ...string) {
+	r := s.r
+	// The result says so if the job is too large for its card.
+	trust := cli.Trust{Reasons: r.WarningList().Without(warning.OverCard), Explain: s.q.explain}
+	trust.AddOrigin(r.Origin, r.Driver)
+	s.writeField("trusted", trust.Verdict())
+	s.writeFields("warning", lists.AddNew(trust.Warnings(), append(more, s.listOwnWarnings()...)...))
+	notes := trust.Notes()
+	for _, d := range r.Drivers {
+		notes = lists.AddNew(notes, d.KeptBy)
+	}
+	if s.q.explain && r.Reasons == nil { // an older coordinator has its remarks only here
+		isNew := func(note string) bool { return !slices.Contains(trust.Warnings(), note) }
+		notes = lists.AddNew(notes, lists.Keep(r.Notes, isNew)...)
+	}
+	s.writeFields("note", notes)
+	fmt.Fprintln(s.w)
+}
+
+// listOwnWarnings returns what is doubtful about the flags, of which the fleet knows nothing. Some may be empty.
+func (s *screen) listOwnWarnings() []string {
+	warnings := []string{cmp.Or(s.variants, s.q.WarnOfMemory(s.r))}
+	isTested := s.r.Basis == quota.BasisBoundary && !s.r.IsBuiltIn()
+	if allocator.IsNewerTorch(s.q.Torch) && !isTested {
+		warnings = append(warnings, fmt.Sprintf("not tested on torch %s, which is newer than the releases that this "+
+			"build knows: test the cap with fleetctl measure --certify", s.q.Torch))
+	}
+	if allocator.TorchBefore(s.q.Torch, 1, 12) {
+		warnings = append(warnings, "fleetctl run needs torch 1.12 or later")
+	}
+	return warnings
+}
+
+// writeAmounts writes the numbers that a job is given. An older coordinator names only the quota.
+func (s *screen) writeAmounts() {
 	r := s.r
 	switch {
 	case r.Reserve > 0 && r.IsLowerBound():
-		s.Row("reserve", r.DescribeNeed()+" of GPU memory; --gpu with a card that holds this gives the full amount")
-	case r.Reserve > 0 && r.AllocatorCap > 0:
-		s.Row("reserve", cli.MiB(r.Reserve)+" of GPU memory for the whole process; holds only while the cap is set")
+		s.writeField("reserve", r.DescribeNeed()+"; --gpu with a card that holds this gives the full amount")
 	case r.Reserve > 0:
-		s.Row("reserve", cli.MiB(r.Reserve)+" of GPU memory for the whole process")
+		s.writeAmount("reserve", cli.MiB(r.Reserve), "Ask your scheduler for this much GPU memory.")
 	case r.AllocatorCap == 0:
-		s.Row("quota", fmt.Sprintf("%s (%s)", cli.MiB(r.Quota), r.QuotaKind))
+		s.writeRow("quota", fmt.Sprintf("%s (%s)", cli.MiB(r.Quota), r.QuotaKind))
 	}
-	switch {
-	case r.AllocatorCap == 0 || r.IsLowerBound():
-	case r.UpperBound:
-		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator: an upper bound")
-	default:
-		s.Row("cap", cli.MiB(r.AllocatorCap)+" for PyTorch's allocator, margin included")
+	if r.AllocatorCap > 0 && !r.IsLowerBound() {
+		const use = "Limit PyTorch to this much, or the job may use more than you reserved."
+		s.writeAmount("cap", cli.MiB(r.AllocatorCap), use)
 	}
-	label := "boundary"
-	least := r.Boundary
-	what := "the minimum for PyTorch"
-	if r.QuotaKind != proto.QuotaAllocator && r.Outside > 0 {
-		least = max(0, least-r.Outside).RoundDown(r.Step)
-	} else if r.QuotaKind != proto.QuotaAllocator {
-		label, what = "minimum", "for the whole process, with the CUDA context"
+	if s.q.explain || s.q.Margin != "" {
+		s.writeBoundary()
+	}
+	if s.q.Margin != "" && !s.q.explain {
+		s.writeField("margin", r.MarginWhy)
+	}
+	fmt.Fprintln(s.w)
+}
+
+func (s *screen) writeBoundary() {
+	r := s.r
+	limitsProcess := r.QuotaKind != proto.QuotaAllocator
+	amount := cli.MiB(r.Boundary)
+	if limitsProcess && r.Outside > 0 {
+		amount = cli.MiB(max(0, r.Boundary-r.Outside).RoundDown(r.Step))
 	}
 	isModelTooHigh := r.UpperBound && r.Basis == quota.BasisProgram && !r.IsBuiltIn()
-	if isModelTooHigh || r.AtMost {
-		label = "at most"
-		what = "an upper bound of the boundary"
-	}
-	if r.Basis == quota.BasisCoefficients || r.Basis == quota.BasisNeighbour {
-		label, what = "estimate", "which may be far from the boundary"
-	}
-	s.Field(label, fmt.Sprintf("%s, %s; %s", cli.MiB(least), what, jobspec.DescribeBasis(r)))
-	if s.q.Margin != "" && !s.q.explain {
-		s.Field("margin", r.MarginWhy)
+	switch {
+	case r.Basis == quota.BasisCoefficients || r.Basis == quota.BasisNeighbour:
+		s.writeAmount("estimate", amount, "This may be far from the boundary.")
+	case isModelTooHigh || r.AtMost:
+		s.writeAmount("at most", amount, "The boundary is this much or less.")
+	case limitsProcess && r.Outside == 0:
+		s.writeAmount("minimum", amount, "For the whole process, with the CUDA context. It has no margin.")
+	default:
+		s.writeAmount("boundary", amount, "The smallest cap from which the job always fits. It has no margin.")
 	}
 }
 
@@ -136,14 +167,11 @@ func describeYes(r api.Recommendation) string {
 	return "yes"
 }
 
-// lineWidth is the room beside a label.
-const lineWidth = 108
-
 // describeSaving makes clear that a remedy's amount is the new reserve, not what it saves.
 func describeSaving(remedy quota.Alternative) string { return "reserve only " + remedy.Describe() }
 
-// addRemedies adds a row for each remedy. Flags and code are never wrapped.
-func (s *screen) addRemedies(label string, describe func(quota.Alternative) string) {
+// writeRemedies writes a row for each remedy. Flags and code are never wrapped.
+func (s *screen) writeRemedies(label string, describe func(quota.Alternative) string) {
 	for _, remedy := range s.r.Advice.Remedies {
 		line, flags := describe(remedy), "("+remedy.Flags+")"
 		if remedy.Python != "" {
@@ -151,19 +179,20 @@ func (s *screen) addRemedies(label string, describe func(quota.Alternative) stri
 		}
 		for _, part := range []string{flags, remedy.Python} {
 			if len(line)+len(part) >= lineWidth {
-				s.Row(label, line)
-				label, line = " ", " "
+				s.writeRow(label, line)
+				label = ""
+				line = " "
 			}
 			line += " " + part
 		}
 		if strings.TrimSpace(line) != "" {
-			s.Row(label, strings.TrimRight(line, " "))
+			s.writeRow(label, strings.TrimRight(line, " "))
 		}
-		label = " "
+		label = ""
 	}
 }
 
-func (s *screen) addAssumptions() {
+func (s *screen) writeAssumptions() {
 	r, inputs := s.r, "one input per process (for many: quota recommend --lengths FILE, or --seq-len FROM..TO)"
 	if r.Batch > 1 && r.Workload != workloads.ESMFold2 { // whose batch is the samples of one input
 		inputs = fmt.Sprintf("one batch per process (for many: quota recommend --lengths FILE --batch %d)", r.Batch)
@@ -176,28 +205,40 @@ func (s *screen) addAssumptions() {
 	if r.IsCommand() && r.Stream == nil {
 		inputs = "the command does what it did in the sweep, with the same model, settings and kind of data"
 	}
-	s.Field("assumes", inputs)
+	s.writeField("assumes", inputs)
 	if l := r.Advice.Loading; l != nil {
-		s.Row(" ", l.Description+": "+l.Python)
+		s.writeField("", l.Description+":")
+		s.writeRow("", "  "+l.Python)
 	}
 	if settings, _ := allocator.SettingsFromEnv(proto.Cell{Env: r.Env}.AllocatorEnv()); settings.Expandable && r.IsBuiltIn() && s.q.Torch == "" {
-		s.Row(" ", "torch 2.1 or later, for expandable segments")
+		s.writeRow("", "torch 2.1 or later, for expandable segments")
 	}
 	if s.loopCap != "" {
-		s.Row("in a loop", s.loopCap)
+		s.writeRow("in a loop", s.loopCap)
 	}
-	label := "otherwise"
-	for _, other := range r.Advice.OtherLoadings {
-		if !slices.ContainsFunc(r.Advice.Remedies, func(remedy quota.Alternative) bool { return remedy.Flags == other.Flags }) {
-			s.Field(label, fmt.Sprintf("%s (%s)", other.Describe(), other.Flags))
-			label = " "
+	s.writeOtherLoadings()
+}
+
+// writeOtherLoadings says what the job needs if it loads its model in another way. Without --explain, it only says that
+// this can be more.
+func (s *screen) writeOtherLoadings() {
+	others := lists.Keep(s.r.Advice.OtherLoadings, func(other quota.Alternative) bool {
+		isSame := func(remedy quota.Alternative) bool { return remedy.Flags == other.Flags }
+		return !slices.ContainsFunc(s.r.Advice.Remedies, isSame)
+	})
+	if s.q.explain {
+		for _, other := range others {
+			s.writeField("otherwise", other.Describe())
+			s.writeRow("", "  ("+other.Flags+")")
 		}
+		return
 	}
-	if warning := cmp.Or(s.variants, s.q.WarnOfMemory(r)); warning != "" {
-		s.Field("warning", warning)
+	mayNeedMore := func(other quota.Alternative) bool {
+		isAboutAnotherSize := other.Value > 0 || other.Reserve == 0
+		return isAboutAnotherSize || other.Reserve > s.r.Reserve
 	}
-	if allocator.IsNewerTorch(s.q.Torch) && (r.Basis != quota.BasisBoundary || r.IsBuiltIn()) {
-		s.Field("warning", fmt.Sprintf("not verified on torch %s, which is newer than the releases that this build knows: check the cap with fleetctl measure --certify", s.q.Torch))
+	if slices.ContainsFunc(others, mayNeedMore) {
+		s.writeRow("", "(other ways to load the model can need several GiB more)")
 	}
 }
 
@@ -234,54 +275,52 @@ func listUncoveredSettings(r api.Recommendation) []string {
 	})
 }
 
-// addRunCommand adds the command that starts the job. The job would inherit this shell's
+// writeRunCommand writes the command that starts the job. The job would inherit this shell's
 // allocator settings, so the command unsets those that the cap was not computed for.
-func (s *screen) addRunCommand(command string) {
+func (s *screen) writeRunCommand(command string) {
 	var unset string
 	for _, name := range listUncoveredSettings(s.r) {
-		s.Field("note", "the cap is not for this shell's "+name+"; to keep that setting, pass it with --env")
+		s.writeField("note", "the cap is not for this shell's "+name+"; to keep that setting, pass it with --env")
 		unset += "-u " + name + " "
 	}
-	if allocator.TorchBefore(s.q.Torch, 1, 12) {
-		s.Field("warning", "fleetctl run needs torch 1.12 or later")
-	}
-	s.Row("run", cli.Prefixed("env ", unset)+command)
+	s.writeRow("run", cli.Prefixed("env ", unset)+command)
 }
 
-// finish adds the rows that every answer ends with, and writes the screen.
+// finish writes the rows that every answer ends with.
 func (s *screen) finish() {
-	s.addAssumptions()
-	source := describeSource(s.r)
-	if !s.q.explain {
-		source += " (details: --explain)"
+	basis := jobspec.DescribeBasis(s.r)
+	if s.r.UpperBound {
+		basis += "; the job may need much less"
 	}
-	s.Field("source", source)
-	s.Fields("warning", lists.Map(s.r.Warnings(), cli.OneLine))
-	for _, d := range s.r.Drivers {
-		if d.KeptBy != "" {
-			s.Field("note", cli.OneLine(d.KeptBy))
-		}
+	s.writeField("basis", basis)
+	s.writeField("source", describeSource(s.r))
+	s.writeAssumptions()
+	s.writeNextStep()
+	switch {
+	case s.q.explain:
+		writeExplanation(s.w, s.r)
+	case s.hidesSavings:
+		fmt.Fprintln(s.w, "\nAdd --explain for ways to save memory, the boundary and the margins.")
+	default:
+		fmt.Fprintln(s.w, "\nAdd --explain for the boundary and the margins.")
 	}
-	if !s.q.explain { // that lists all notes
-		s.Fields("note", lists.Map(s.r.HostNotes(), cli.OneLine))
-	}
+}
+
+func (s *screen) writeNextStep() {
 	switch command := jobspec.RunCommand(s.r); {
 	case command != "":
-		s.addRunCommand(command)
+		s.writeRunCommand(command)
 	case s.r.OverCard() && s.r.Advice.HasFittingRemedy():
-		s.Row("next", "for the remedy's cap: "+s.q.commandFor(s.q.command.CommandPath(), s.r.Advice.Remedies[0].Flags))
+		s.writeRow("next", "for the remedy's cap, run")
+		s.writeRow("", "  "+s.q.commandFor(s.q.command.CommandPath(), s.r.Advice.Remedies[0].Flags))
 		if plan := s.q.suggestPlan(); plan != "" {
-			s.Row(" ", "or, "+plan)
+			s.writeRow("", "or, "+plan)
 		}
 	case s.r.OverCard() && s.q.suggestPlan() != "":
-		s.Row("next", s.q.suggestPlan())
+		s.writeRow("next", s.q.suggestPlan())
 	case s.r.OverCard() && s.mayFitShorter():
-		s.Field("next", s.suggestLargerCard()+"; quota max-seq-len says whether a shorter input fits this card")
+		s.writeField("next", s.suggestLargerCard()+"; quota max-seq-len says whether a shorter input fits this card")
 	case s.r.OverCard():
-		s.Field("next", s.suggestLargerCard()+"; on this card, not even the model's weights fit")
-	}
-	s.Flush()
-	if s.q.explain {
-		writeExplanation(s.w, s.r)
+		s.writeField("next", s.suggestLargerCard()+"; on this card, not even the model's weights fit")
 	}
 }

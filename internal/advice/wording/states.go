@@ -1,0 +1,39 @@
+package wording
+
+import (
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// CellState returns the word for a cell's state. Users need not tell apart the ways in which runs find a boundary:
+// where that matters, the quota has a reason.
+func CellState(state proto.CellState) string {
+	switch state {
+	case proto.CellCertified, proto.CellBisected, proto.CellAdaptive:
+		return "tested"
+	default:
+		return string(state)
+	}
+}
+
+// CountTested returns how many cells CellState calls tested.
+func CountTested(c proto.Counts) int { return c.Certified + c.Bisected + c.Adaptive }
+
+// SweepState returns the word for a sweep's state.
+func SweepState(state string) string {
+	if state == "settled" {
+		return "finished"
+	}
+	return state
+}
+
+// Trust answers the question whether some numbers with these warnings can be trusted.
+func Trust(warnings warning.List) string {
+	switch {
+	case !warnings.Trusted():
+		return "no"
+	case warnings.Has(warning.Simulated):
+		return "yes, as a simulation"
+	}
+	return "yes"
+}
