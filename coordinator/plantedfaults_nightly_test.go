@@ -62,8 +62,8 @@ var plantedFaults = []struct {
 		`json:"carried,omitempty"`, `json:"-"`,
 	},
 	{
-		11, "a pin is raised like the newest formula", "internal/advice/lift/lift.go",
-		"g.isAsStored = true", "g.isAsStored = false",
+		11, "a pin gets the terms of a newer fit", "coordinator/internal/revision/revision.go",
+		"set.Revision == q.Revision ||", "set.Revision >= q.Revision && q.Revision > 0 ||",
 	},
 }
 
@@ -73,7 +73,7 @@ func TestEachInvariantCatchesAFault(t *testing.T) {
 		t.Run(fmt.Sprint(fault.invariant, " ", fault.name), func(t *testing.T) {
 			overlay := writeOverlay(t, filepath.Join("..", fault.file), fault.old, fault.wrong)
 			output, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-failfast", "-overlay", overlay,
-				"-run", "^TestRandomRunHistories$", ".",
+				"-timeout", "40m", "-run", "^TestRandomRunHistories$", ".",
 				"-history.n=30", fmt.Sprint("-history.invariant=", fault.invariant)).CombinedOutput()
 			if !strings.Contains(string(output), fmt.Sprintf("invariant %d: ", fault.invariant)) {
 				t.Errorf("the histories do not notice it:\n%.2000s", output)
