@@ -180,9 +180,10 @@ func New(cfg Config, deps Deps) (*Agent, error) {
 	}
 	cfg = cfg.withDefaults()
 	return &Agent{cfg: cfg, deps: deps, log: deps.Log, metrics: m, outbox: box, jobs: newJobs(),
-		self:  &presence{wake: make(chan struct{}, 1), first: make(chan struct{})},
-		drain: drain{wake: make(chan struct{}, 1)}, loopState: loopState{reported: map[run]bool{}},
-		sharing: sharing{turn: make(chan struct{}, 1), occupancy: occupancy{resumeAfter: cfg.ResumeAfter}}}, nil
+		self:      &presence{wake: make(chan struct{}, 1), first: make(chan struct{})},
+		drain:     drain{wake: make(chan struct{}, 1), begun: make(chan struct{})},
+		loopState: loopState{reported: map[run]bool{}},
+		sharing:   sharing{turn: make(chan struct{}, 1), occupancy: occupancy{resumeAfter: cfg.ResumeAfter}}}, nil
 }
 
 // Ready is closed when the agent has announced itself for the first time.

@@ -67,7 +67,8 @@ func (a *Agent) heard(id proto.AgentID, c proto.Control) {
 
 // drain is whether the agent is to end, and by when.
 type drain struct {
-	wake chan struct{} // capacity 1, no data
+	wake  chan struct{} // capacity 1, no data
+	begun chan struct{} // closed by the first call of Drain
 
 	mu  sync.Mutex // guards the rest
 	why string     // empty for not at all
@@ -86,7 +87,11 @@ func (a *Agent) Drain(why string, within time.Duration) {
 	if d.why != "" && !by.Before(d.by) {
 		return
 	}
-	d.why, d.by = cmp.Or(d.why, why), by
+	if d.why == "" {
+		close(d.begun)
+	}
+	d.why = cmp.Or(d.why, why, "no reason was given")
+	d.by = by
 	select {
 	case d.wake <- struct{}{}:
 	default:

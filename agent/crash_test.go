@@ -280,7 +280,7 @@ func TestTraceCannotBeWritten(t *testing.T) {
 }
 
 // TestRefused: the store, or the queue, takes nothing for a while. The run waits,
-// its lease is renewed, everyone can read why, and in the end it is home once.
+// its task is given back, everyone can read why, and in the end it is home once.
 func TestRefused(t *testing.T) {
 	for _, tt := range []struct {
 		op  string
@@ -298,11 +298,8 @@ func TestRefused(t *testing.T) {
 				a := f.start(f.deps())
 				f.publish(task)
 				f.wait()
-				ctx, cancel := context.WithTimeout(f.Context(), time.Hour)
-				defer cancel()
-				if _, err := f.queue.Next(ctx, task.Pool()); !errors.Is(err, context.DeadlineExceeded) { // well over the lease
-					t.Errorf("another agent got the task, %v", err)
-				}
+				f.takeOver(task)
+				f.pass(time.Hour)
 				says := f.says()
 				want := "a finished run waits to be delivered: "
 				if says.State != proto.AgentQuarantined || says.Task != task.ID || !strings.HasPrefix(says.Reason, want) ||

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/oomfleet/oomfleet/internal/base/backoff"
+	"github.com/oomfleet/oomfleet/internal/base/silence"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -16,6 +18,12 @@ import (
 // waits is what an agent in quarantine says when the trace store or the queue
 // does not take a finished run.
 const waits = "a finished run waits to be delivered: "
+
+// The steps of a delivery, as its errors name them.
+const (
+	storeStep  = "store the trace"
+	reportStep = "report the result"
+)
 
 // keep puts a finished run into the outbox. A run whose events can never be a
 // trace becomes a fault of the agent's own: trying to store them would never end.
@@ -36,14 +44,46 @@ func (a *Agent) keep(p *entry) {
 	}
 }
 
-// deliver stores the trace of a finished run and reports its result. It tries until
-// it has succeeded, ctx ends or the queue is closed; the lease is renewed
-// meanwhile. What was not delivered stays in the outbox.
-func (a *Agent) deliver(ctx context.Context, p entry) error {
+const (
+	// holdLimit is how long an agent keeps the task of a result that is refused. A service that is only restarting
+	// then costs no second run.
+	holdLimit = 10 * time.Second
+	// firstSilenceLimit is how long the first try waits for an answer of the trace store. Each try that runs into
+	// its limit doubles it, so that a large trace also gets through a slow line.
+	firstSilenceLimit = 20 * time.Second
+)
+
+var (
+	// errSilent is the cause with which a try ends that has run into its limit.
+	errSilent = errors.New("no answer")
+	// errDrained is returned for a result that a drained agent leaves in the outbox.
+	errDrained = errors.New("the agent was drained, and delivers it after its next start")
+)
+
+// delivery is a finished run on its way to the trace store and the queue.
+type delivery struct {
+	entry
+	// release gives the task to the other agents. It is nil once the agent does not hold it any more.
+	release      func()
+	silenceLimit time.Duration
+}
+
+func (d *delivery) giveBack() {
+	if d.release != nil {
+		d.release()
+		d.release = nil
+	}
+}
+
+// deliver stores the trace of a finished run and reports its result. It tries until it has succeeded, ctx ends or the
+// queue is closed, so the agent takes no other work meanwhile. If that takes long, it calls release, which may be
+// nil, and from then on a drain ends it too. What was not delivered stays in the outbox.
+func (a *Agent) deliver(ctx context.Context, p entry, release func()) error {
 	task := p.Result.Task
-	failures := backoff.Backoff{First: a.cfg.Pause / 5, Longest: 4 * a.cfg.Presence}
-	for {
-		err := a.send(ctx, p)
+	d := &delivery{entry: p, release: release, silenceLimit: firstSilenceLimit}
+	failures := backoff.Backoff{First: a.cfg.Pause / 5, Longest: a.cfg.Presence}
+	for began := time.Now(); ; {
+		err := a.sendOrGiveUp(ctx, d)
 		if err == nil {
 			a.outbox.remove(p)
 			a.self.state(proto.AgentBusy, "", task)
@@ -52,11 +92,72 @@ func (a *Agent) deliver(ctx context.Context, p entry) error {
 		if ctx.Err() != nil || errors.Is(err, queue.ErrClosed) {
 			return fmt.Errorf("deliver the result of %s: %w", task, err)
 		}
-		a.metrics.deliveryFailures.Inc()
-		a.log.Warn("result cannot be delivered yet, it is kept and tried again", "task", task, "error", err)
-		a.self.state(proto.AgentQuarantined, waits+err.Error(), task)
-		wait(ctx, failures.Next())
+		if !errors.Is(err, errSilent) { // that was said before the try had ended
+			a.noteUndelivered(task, err)
+		}
+		if time.Since(began) >= holdLimit {
+			d.giveBack()
+		}
+		select {
+		case <-ctx.Done():
+		case <-a.drainedWithout(d):
+			return fmt.Errorf("deliver the result of %s: %w", task, errDrained)
+		case <-time.After(failures.Next()):
+		}
 	}
+}
+
+// drainedWithout returns a channel that is closed once the agent is drained, if it does not hold the task.
+func (a *Agent) drainedWithout(d *delivery) <-chan struct{} {
+	if d.release != nil {
+		return nil
+	}
+	return a.drain.begun
+}
+
+func (a *Agent) noteUndelivered(task proto.TaskID, err error) {
+	a.metrics.deliveryFailures.Inc()
+	a.log.Warn("result cannot be delivered yet, it is kept and tried again", "task", task, "error", err)
+	a.self.state(proto.AgentQuarantined, waits+err.Error(), task)
+}
+
+// sendOrGiveUp is send with a limit for silence. At the limit, it gives the task back before it waits for send to
+// end, because a dead network folder may never let it.
+func (a *Agent) sendOrGiveUp(ctx context.Context, d *delivery) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ctx, meter := silence.Measure(ctx)
+	sent := make(chan error, 1)
+	go func() { sent <- a.send(ctx, d.entry) }()
+	drained := a.drainedWithout(d)
+	for meter.Current() < d.silenceLimit {
+		select {
+		case err := <-sent:
+			return err
+		case <-drained:
+			// A try that is just about to succeed spares another agent the run.
+			drained = nil
+			d.silenceLimit = min(d.silenceLimit, meter.Current()+handBackTimeout)
+		case <-time.After(d.silenceLimit - meter.Current()):
+		}
+	}
+	err := fmt.Errorf("%s: %w within %s", d.slowStep(), errSilent, d.silenceLimit.Round(time.Second))
+	d.silenceLimit *= 2
+	a.noteUndelivered(d.Result.Task, err)
+	d.giveBack()
+	cancel()
+	if <-sent == nil {
+		return nil
+	}
+	return err
+}
+
+// slowStep names what a silent try waits for. The queue has shorter limits of its own.
+func (d *delivery) slowStep() string {
+	if len(d.events) > 0 {
+		return storeStep
+	}
+	return reportStep
 }
 
 // send stores the trace and reports the result, once.
@@ -64,7 +165,7 @@ func (a *Agent) send(ctx context.Context, p entry) error {
 	if len(p.events) > 0 {
 		ref, err := a.deps.Traces.PutTrace(ctx, p.events, p.meta)
 		if err != nil {
-			return fmt.Errorf("store the trace: %w", err)
+			return fmt.Errorf("%s: %w", storeStep, err)
 		}
 		p.Result.Evidence.Trace = &ref
 	}
@@ -73,7 +174,7 @@ func (a *Agent) send(ctx context.Context, p entry) error {
 		err = a.deps.Queue.Report(ctx, trimmed(p.Result))
 	}
 	if err != nil {
-		return fmt.Errorf("report the result: %w", err)
+		return fmt.Errorf("%s: %w", reportStep, err)
 	}
 	return nil
 }
@@ -95,7 +196,7 @@ func trimmed(r proto.Result) proto.Result {
 
 // deliverLeftovers delivers what was left in the outbox when an agent died or
 // ended before the store or the queue took it. The registry decides whether it
-// still counts. An error means that something could not be delivered yet.
+// still counts. It fails as deliver does.
 func (a *Agent) deliverLeftovers(ctx context.Context) error {
 	for _, name := range a.outbox.clean(a.log) {
 		p, err := a.outbox.read(name)
@@ -104,13 +205,11 @@ func (a *Agent) deliverLeftovers(ctx context.Context) error {
 			a.outbox.putAside(name)
 			continue
 		}
-		if err := a.send(ctx, p); err != nil {
-			a.metrics.deliveryFailures.Inc()
-			return fmt.Errorf("%s%w", waits, err)
+		if err := a.deliver(ctx, p, nil); err != nil {
+			return err
 		}
 		a.log.Info("leftover result delivered", "task", p.Result.Task, "outcome", p.Result.Outcome)
 		a.reported[run{p.Result.Task, p.Result.Fence}] = true
-		a.outbox.remove(p)
 	}
 	return nil
 }

@@ -7,7 +7,8 @@
 // on disk, its trace into the store, its result into the queue; only then is
 // the task acked and the outbox emptied. Before it takes work an agent delivers
 // what lies in the outbox, its own or an earlier agent's, and while something
-// there cannot be delivered it stays in quarantine and says why. The registry
+// there cannot be delivered it stays in quarantine and says why. It gives the task
+// back then, so that another agent can run it (deliver.go). The registry
 // takes the first result under a task's fence, so that anything may happen twice.
 //
 // After a run that was a fault of its own an agent is suspect: it takes no task

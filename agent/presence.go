@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -76,8 +77,6 @@ func (p *presence) now() proto.AgentInfo {
 // alone speaks for the agent, so that no old word can follow a newer one: when
 // the card is another one, the old card's announcement is taken back here too.
 func (a *Agent) announce(ctx context.Context) {
-	tick := time.NewTicker(max(a.cfg.Presence/3, time.Millisecond))
-	defer tick.Stop()
 	var known proto.AgentID // what may be announced now
 	ready := sync.OnceFunc(func() { close(a.self.first) })
 	for {
@@ -99,9 +98,16 @@ func (a *Agent) announce(ctx context.Context) {
 			a.retire(ctx, known)
 			return
 		case <-a.self.wake:
-		case <-tick.C:
+		case <-time.After(a.renewAfter()):
 		}
 	}
+}
+
+// renewAfter returns up to a third of the time for which an announcement holds. It varies, so that a coordinator
+// which reads the announcements at a fixed pace sees both of two agents that have one id.
+func (a *Agent) renewAfter() time.Duration {
+	longest := max(a.cfg.Presence/3, time.Millisecond)
+	return longest - rand.N(longest/3)
 }
 
 func (a *Agent) retire(ctx context.Context, id proto.AgentID) {

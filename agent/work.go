@@ -62,7 +62,19 @@ func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description
 		return nil
 	}
 	stop := a.keepLease(ctx, d)
-	end := a.attempt(ctx, task, on)
+	isGivenBack := false
+	end := a.attempt(ctx, task, on, func() {
+		stop()
+		a.settle(ctx, d, this, ending{})
+		a.log.Warn("task given back, since its result cannot be delivered", "task", task.ID)
+		isGivenBack = true
+	})
+	if isGivenBack {
+		if end.delivered {
+			a.reported[this] = true
+		}
+		return end.fault
+	}
 	stop() // before the last word: a renewal after it would hold back a task that was handed back
 	a.settle(ctx, d, this, end)
 	return end.fault
@@ -90,15 +102,15 @@ func (a *Agent) runDirect(ctx context.Context, task proto.Task, on probe.Descrip
 		delete(a.reported, this)
 		return nil
 	}
-	end := a.attempt(ctx, task, on)
+	end := a.attempt(ctx, task, on, func() {}) // no other agent may run it
 	if !end.delivered {
 		a.orders.forget(this)
 	}
 	return end.fault
 }
 
-// attempt runs a task and delivers its result.
-func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Description) ending {
+// attempt runs a task and delivers its result. It calls giveBack if the delivery fails for long, and goes on with it.
+func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Description, giveBack func()) ending {
 	a.idle.Stop()
 	defer a.idle.Reset(a.cfg.IdleTimeout)
 	a.self.state(proto.AgentBusy, "", task.ID)
@@ -142,7 +154,11 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 		log.Warn("a run gave no measurement", "workload", task.Cell.Workload.Name, "outcome", r.Outcome, "why", r.Why)
 	}
 	a.metrics.finished(task, r)
-	if err := a.deliver(ctx, p); err != nil {
+	release := func() {
+		giveBack()
+		a.idle.Reset(a.cfg.IdleTimeout)
+	}
+	if err := a.deliver(ctx, p, release); err != nil {
 		return ending{delay: a.cfg.Pause, fault: err}
 	}
 	if r.Outcome == proto.OutcomeAgentFault {

@@ -75,7 +75,7 @@ func (t *Term) auditAgents(ctx context.Context) {
 func unwanted(v registry.View, agents []proto.AgentInfo) map[proto.Pool][]proto.TaskID {
 	out := make(map[proto.Pool][]proto.TaskID)
 	for _, a := range agents {
-		if a.Task == "" {
+		if a.Task == "" || a.State == proto.AgentQuarantined { // that one only keeps the task's result
 			continue
 		}
 		rec := v.Records.Get(registry.KeyOfTask(a.Task))
