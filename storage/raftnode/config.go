@@ -162,7 +162,14 @@ func (c Config) removeDeadAfter() time.Duration {
 	return cmp.Or(c.RemoveDeadAfter, c.Keep.RemoveDeadAfter, 30*time.Minute)
 }
 
-func (c Config) minVoters() int { return cmp.Or(c.Keep.MinVoters, len(c.cluster("").Servers)) }
+// minVoters is the number of founders. If that is even, one more has Join only because it has come back empty.
+func (c Config) minVoters() int {
+	founders := len(c.cluster("").Servers)
+	if founders%2 == 0 && founders < len(c.Servers) {
+		founders++
+	}
+	return cmp.Or(c.Keep.MinVoters, founders)
+}
 
 func (c Config) heartbeat() time.Duration { return cmp.Or(c.Heartbeat, 250*time.Millisecond) }
 

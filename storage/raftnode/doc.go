@@ -11,6 +11,7 @@
 //	DataDir/reached         an entry that was committed; a shorter log was cut
 //	DataDir/served          the last entry that readers may have seen (served.go)
 //	DataDir/abandoned/      snapshots of a restore that the cluster went on without
+//	DataDir/removed         who has said that the cluster went on without this node (removed.go)
 //	DataDir/addresses.json  what the configuration said of addresses, and when
 //
 // Ids are stable, addresses are not: of the addresses in Config.Servers and

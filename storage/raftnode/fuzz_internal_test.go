@@ -72,9 +72,9 @@ func FuzzAsked(f *testing.F) {
 	f.Fuzz(func(t *testing.T, asked, noted []byte) {
 		var at []uint64
 		s := &stream{ctx: t.Context()}
-		status := func(_ context.Context, atLeast uint64) nodeStatus {
-			at = append(at, atLeast)
-			return nodeStatus{ID: "a", Applied: atLeast}
+		status := func(_ context.Context, q statusRequest) nodeStatus {
+			at = append(at, q.At)
+			return nodeStatus{ID: "a", Applied: q.At}
 		}
 		s.status.Store(&status)
 		conn := &heard{Reader: bytes.NewReader(asked)}

@@ -34,8 +34,13 @@ type group struct {
 	unwritten unwritten
 	// goals are what each member that answers should get next; see setGoals. A map is replaced, never changed.
 	goals atomic.Pointer[map[raft.ServerID]goal]
+	// abilities is nil until OfferAbilities.
+	abilities atomic.Pointer[func(context.Context) []string]
+	// watching ends with watchForRemoval.
+	watching sync.WaitGroup
 
 	mu       sync.Mutex // guards all below
+	clocks   map[string]time.Duration
 	contacts map[raft.ServerID]contact
 	counts   GroupStats
 	applies  map[string]int // the newest command version that a member has said it applies
@@ -43,7 +48,7 @@ type group struct {
 
 func newGroup(a *addresses, compareEvery time.Duration) *group {
 	return &group{addresses: a, joined: make(chan struct{}), contacts: map[raft.ServerID]contact{}, applies: map[string]int{},
-		hashes: hashCache{sum: registry.View.Hashes, keep: compareEvery / 2}}
+		clocks: map[string]time.Duration{}, hashes: hashCache{sum: registry.View.Hashes, keep: compareEvery / 2}}
 }
 
 // answered notes an answer of a follower; match is 0 for one that says nothing

@@ -96,8 +96,16 @@ func (in *inbox) receiveSnapshot(rpc raft.RPC, size int64) {
 	}
 }
 
+// receive returns why this node must not act on another's request, or nil.
+func (in *inbox) receive(request any) error {
+	if err := in.node.refuseRemoved(request); err != nil {
+		return err
+	}
+	return in.admit(request)
+}
+
 func (in *inbox) answer(rpc raft.RPC) (any, error) {
-	if err := in.admit(rpc.Command); err != nil {
+	if err := in.receive(rpc.Command); err != nil {
 		return nil, err
 	}
 	switch request := rpc.Command.(type) {
@@ -111,7 +119,7 @@ func (in *inbox) answer(rpc raft.RPC) (any, error) {
 }
 
 func (in *inbox) answerHeartbeat(request any) (any, error) {
-	if err := in.admit(request); err != nil {
+	if err := in.receive(request); err != nil {
 		return nil, err
 	}
 	return in.askRaft(request, nil)
@@ -217,7 +225,8 @@ func (t inboxTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.watchedTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		r := node.group.raft.Load()
 		following := r != nil && r.State() == raft.Follower && !node.disk.isBroken()
-		if following && rpc.Command.(*raft.AppendEntriesRequest).Term == r.CurrentTerm() {
+		isOfThisTerm := following && rpc.Command.(*raft.AppendEntriesRequest).Term == r.CurrentTerm()
+		if isOfThisTerm && node.refuseRemoved(rpc.Command) == nil {
 			handle(rpc)
 			return
 		}

@@ -145,8 +145,8 @@ func TestEmptiedMemberAmongOlderBuilds(t *testing.T) {
 	w := writeWithBareMajority(t)
 	for _, m := range []*proxiedMember{w.writer, w.lagging} {
 		status := *m.proxy.stream.status.Load()
-		older := func(ctx context.Context, atLeast uint64) nodeStatus {
-			s := status(ctx, atLeast)
+		older := func(ctx context.Context, q statusRequest) nodeStatus {
+			s := status(ctx, q)
 			return nodeStatus{ID: s.ID, State: s.State, Leader: s.Leader, Formed: s.Formed, Applied: s.Applied}
 		}
 		m.proxy.stream.status.Store(&older)

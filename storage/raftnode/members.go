@@ -70,7 +70,7 @@ func (n *Node) Members(ctx context.Context) []Member {
 	if err != nil {
 		return nil
 	}
-	own := n.status(ctx, 0)
+	own := n.status(ctx, statusRequest{})
 	out := make([]Member, len(servers))
 	var wait sync.WaitGroup
 	for i, s := range servers {
@@ -101,8 +101,10 @@ func (n *Node) look(ctx context.Context, m *Member, own nodeStatus) {
 		}
 		if err != nil {
 			m.Why = err.Error()
+			n.group.noteClock(m.ID, time.Time{})
 			return
 		}
+		n.group.noteClock(m.ID, theirs.Now)
 		m.take(theirs)
 		if theirs.Applies > 0 {
 			n.group.says(m.ID, theirs.Applies)
@@ -111,7 +113,7 @@ func (n *Node) look(ctx context.Context, m *Member, own nodeStatus) {
 			return
 		}
 		if theirs.Applied > own.Applied {
-			own = n.status(ctx, theirs.Applied)
+			own = n.status(ctx, statusRequest{At: theirs.Applied})
 		}
 		if theirs.Applied == own.Applied {
 			switch {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"sync"
 
@@ -44,6 +45,9 @@ type Node struct {
 // caller must Close the node.
 func Open(cfg Config) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	if err := checkNotRemoved(cfg); err != nil {
 		return nil, err
 	}
 	n := &Node{cfg: cfg, logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}
@@ -115,16 +119,18 @@ func (n *Node) start(logger hclog.Logger) error {
 	n.disk.running.Store(true)
 	n.raft = r
 	n.lead.start(r)
-	go n.inbox.run() // joined by Close
 	maintained, end := context.WithCancel(n.stream.ctx)
 	n.group.end = end
-	if err := n.compareServers(); err != nil {
+	err = n.compareServers()
+	go n.inbox.run() // joined by Close; it needs the members, to refuse the removed ones
+	if err != nil {
 		close(n.group.joined) // nothing maintains the cluster
 		return errors.Join(err, n.Close())
 	}
 	status := n.status
 	n.stream.status.Store(&status)
 	go n.maintain(maintained) // joined by Close
+	n.group.watching.Go(func() { n.watchForRemoval(maintained) })
 	return nil
 }
 
@@ -264,6 +270,7 @@ func (n *Node) shutdown() error {
 	err := n.stream.Close() // ends calls under way, or Shutdown would wait for them
 	err = errors.Join(err, done.Error())
 	<-n.inbox.joined
+	n.group.watching.Wait()
 	n.lead.stop()
 	return errors.Join(err, n.release())
 }
@@ -279,4 +286,12 @@ func (n *Node) release() error {
 		n.store = nil
 	}
 	return errors.Join(errs...)
+}
+
+// HasData reports whether a node has run in a data folder before.
+func HasData(dir string) bool {
+	s := store{dir: dir}
+	log, _ := os.ReadDir(s.logDir()) // Open reports what is wrong with the folder
+	snapshots, _ := os.ReadDir(s.snapshotDir())
+	return len(log)+len(snapshots) > 0
 }

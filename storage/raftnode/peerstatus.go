@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // statusByte begins a connection to the raft port on which nodes ask each other how
@@ -28,6 +30,17 @@ type statusRequest struct {
 	// Late is always set: builds that are released wait for the state's hash without
 	// it, longer than whoever asks.
 	Late bool `json:"hash_may_be_late,omitempty"`
+	// Brief leaves out the hash, and Abilities asks for a test of those. Builds before 0.11.0 know neither.
+	Brief     bool `json:"brief,omitempty"`
+	Abilities bool `json:"abilities,omitempty"`
+}
+
+// timeout bounds the request, with its answer.
+func (q statusRequest) timeout() time.Duration {
+	if q.Abilities {
+		return statusTimeout + AbilitiesTimeout
+	}
+	return statusTimeout
 }
 
 // nodeStatus is how a node stands, as it says itself.
@@ -46,6 +59,13 @@ type nodeStatus struct {
 	Trouble string `json:"trouble,omitempty"`
 	// Log is nil up to release 0.8.0.
 	Log *logStatus `json:"log,omitempty"`
+
+	// The rest is empty up to release 0.10.0. Restored is the index from which the log goes on since the last
+	// recovery or restore, and Now the node's clock.
+	Members   []string  `json:"members,omitempty"`
+	Restored  uint64    `json:"restored,omitempty"`
+	Now       time.Time `json:"now,omitzero"`
+	Abilities []string  `json:"abilities,omitempty"`
 }
 
 // trouble says what a person has to do for this node to go on, or is empty.
@@ -53,22 +73,40 @@ func (n *Node) trouble() string {
 	return cmp.Or(n.group.unwritten.trouble(n.cfg.DataDir), n.guard.trouble())
 }
 
-// status is how this node stands, once it has applied atLeast or a second has passed.
-func (n *Node) status(ctx context.Context, atLeast uint64) nodeStatus {
-	if atLeast > 0 {
+// status answers a request, once this node has applied its At or a second has passed.
+func (n *Node) status(ctx context.Context, q statusRequest) nodeStatus {
+	if q.At > 0 {
 		select {
-		case <-n.Changed(atLeast - 1):
+		case <-n.Changed(q.At - 1):
 		case <-time.After(statusTimeout / 2):
 		case <-ctx.Done():
 		}
 	}
+	out := nodeStatus{ID: n.cfg.ID, Applies: n.cfg.applies()}
+	if q.Abilities {
+		out.Abilities = n.testAbilities(ctx)
+	}
 	view := n.View()
-	hashCtx, cancel := context.WithTimeout(ctx, hashTimeout)
-	defer cancel()
-	hash, _ := n.Hashes(hashCtx, view)
-	age, ready := n.Standing()
-	return nodeStatus{ID: n.cfg.ID, State: n.raft.State().String(), Leader: n.LeaderID(), Applied: view.AppliedIndex, Hash: hash, Age: age, Ready: ready, Applies: n.cfg.applies(),
-		Formed: len(n.Servers()) > 0, Trouble: n.trouble(), Log: n.logStatus()}
+	if !q.Brief {
+		hashCtx, cancel := context.WithTimeout(ctx, hashTimeout)
+		defer cancel()
+		out.Hash, _ = n.Hashes(hashCtx, view)
+	}
+	out.Applied = view.AppliedIndex
+	out.Restored = view.Restored
+	out.Age, out.Ready = n.Standing()
+	out.State = n.raft.State().String()
+	out.Leader = n.LeaderID()
+	out.Members = n.memberIDs()
+	out.Formed = len(out.Members) > 0
+	out.Trouble = n.trouble()
+	out.Log = n.logStatus()
+	out.Now = time.Now()
+	return out
+}
+
+func (n *Node) memberIDs() []string {
+	return lists.Map(n.Servers(), func(s Server) string { return s.ID })
 }
 
 // answer reads one request and answers it; begun is what of it was read.
@@ -85,23 +123,31 @@ func (s *stream) answer(conn net.Conn, begun []byte) {
 	if err != nil || json.Unmarshal(line, &q) != nil {
 		return
 	}
-	_ = json.NewEncoder(conn).Encode((*status)(s.ctx, q.At)) // who asked sees the connection end
+	if err := conn.SetDeadline(time.Now().Add(q.timeout())); err != nil {
+		return
+	}
+	_ = json.NewEncoder(conn).Encode((*status)(s.ctx, q)) // who asked sees the connection end
 }
 
 // askStatus asks the node at an address how it stands, once it has applied atLeast.
-func (s *stream) askStatus(ctx context.Context, at raft.ServerAddress, atLeast uint64) (out nodeStatus, err error) {
+func (s *stream) askStatus(ctx context.Context, at raft.ServerAddress, atLeast uint64) (nodeStatus, error) {
+	return s.ask(ctx, at, statusRequest{At: atLeast})
+}
+
+func (s *stream) ask(ctx context.Context, at raft.ServerAddress, q statusRequest) (out nodeStatus, err error) {
 	conn, err := s.Dial(at, statusTimeout)
 	if err != nil {
 		return out, err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, q.timeout())
 	defer cancel()
 	end, _ := ctx.Deadline()
 	if err := conn.SetDeadline(end); err != nil {
 		return out, err
 	}
-	text, _ := json.Marshal(statusRequest{At: atLeast, Late: true}) // a number and a boolean always marshal
+	q.Late = true
+	text, _ := json.Marshal(q) // numbers and booleans always marshal
 	if _, err := conn.Write(append(append([]byte{statusByte}, text...), '\n')); err != nil {
 		return out, fmt.Errorf("ask %s: %w", at, err)
 	}

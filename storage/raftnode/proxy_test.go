@@ -67,12 +67,12 @@ func startProxy(t *testing.T, id, target string, node *atomic.Pointer[Node], rul
 	if err != nil {
 		t.Fatal(err)
 	}
-	status := func(ctx context.Context, atLeast uint64) nodeStatus {
+	status := func(ctx context.Context, q statusRequest) nodeStatus {
 		n := node.Load()
 		if n == nil {
 			return nodeStatus{}
 		}
-		return n.status(ctx, atLeast)
+		return n.status(ctx, q)
 	}
 	s.status.Store(&status)
 	transport := raft.NewNetworkTransportWithLogger(s, 3, ioTimeout, newLogger(nil))

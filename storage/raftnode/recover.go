@@ -30,8 +30,8 @@ type Recovered struct {
 }
 
 // Recover makes a node that has lost the majority of its cluster a cluster of
-// its own, after its folder was copied. The node must be stopped, and the others
-// must never come back with what they hold: empty their folders and add them
+// its own, after its folder was copied. The node must be stopped. The others are
+// refused if they come back with what they hold (removed.go): empty their folders and add them
 // anew. Entries that were written and never committed are kept and will be
 // committed: nothing that anybody was told is lost if this is the member with
 // the longest log. It refuses a node that has lost its own log and not caught up, and any node while another one
@@ -90,6 +90,9 @@ func Recover(cfg Config) (out Recovered, err error) {
 		return out, fmt.Errorf("recover: write the raft term: %w", err)
 	}
 	if err := s.writeLostLog(lostLog{}); err != nil { // from now on, this log is the cluster's
+		return out, fmt.Errorf("recover: %w", err)
+	}
+	if err := os.RemoveAll(removedFile(cfg.DataDir)); err != nil {
 		return out, fmt.Errorf("recover: %w", err)
 	}
 	last := state.last

@@ -24,7 +24,7 @@ type stream struct {
 	accept     func() *tls.Config // the same for accepting, see serverTLS
 	ctx        context.Context
 	stop       context.CancelFunc
-	status     atomic.Pointer[func(context.Context, uint64) nodeStatus] // nil until the node is open
+	status     atomic.Pointer[func(context.Context, statusRequest) nodeStatus] // nil until the node is open
 	// transport is raft's, once that runs on this stream.
 	transport *raft.NetworkTransport
 
