@@ -256,7 +256,9 @@ func (f *Fleet) Validate() error {
 		errs.Add("traces.dir %q must be an absolute path", t.Dir)
 	}
 	forming := slices.DeleteFunc(slices.Clone(f.Coordinators), func(c Coordinator) bool { return c.Join })
-	errs.AddIf(len(forming)%2 == 0,
+	// An even number of founders is right for a file in which one of three comes back with join: true.
+	isRejoining := len(forming) > 0 && len(f.Coordinators)%2 == 1
+	errs.AddIf(len(forming)%2 == 0 && !isRejoining,
 		"%d coordinators: configure one or three (with two, losing either stops the fleet)", len(forming))
 	errs.AddIf(f.Cluster.Heartbeat != 0 && f.Cluster.Heartbeat < 50*time.Millisecond,
 		"cluster.heartbeat %s must be at least 50ms, to allow for busy machines", f.Cluster.Heartbeat)

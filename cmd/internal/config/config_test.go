@@ -77,6 +77,16 @@ func TestLaterMembers(t *testing.T) {
 	}
 }
 
+func TestOneOfThreeMayRejoin(t *testing.T) {
+	f := valid()
+	f.Coordinators = append(f.Coordinators,
+		Coordinator{ID: "b", Raft: "127.0.0.1:3", API: "http://127.0.0.1:4", DataDir: "/srv/b", Join: true},
+		Coordinator{ID: "c", Raft: "127.0.0.1:5", API: "http://127.0.0.1:6", DataDir: "/srv/c"})
+	if err := f.Validate(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestUnknownKeyIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "fleet.yaml")
 	os.WriteFile(path, []byte("apiVersion: oomfleet/v1\nqueues: {}\n"), 0o600)
