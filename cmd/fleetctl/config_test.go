@@ -77,3 +77,39 @@ func TestConfigInitRefusesWhatS3Would(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigCheckReadsAFolderThatIsNotInstalledYet(t *testing.T) {
+	dir := t.TempDir()
+	ready := make(chan string, 1)
+	done := make(chan error, 1)
+	server := natsserver.Config{Dir: t.TempDir(), Ready: func(url string) { ready <- url }}
+	go func() { done <- natsserver.Run(t.Context(), server) }() // ends with the test
+	var queue string
+	select {
+	case queue = <-ready:
+		t.Cleanup(func() { <-done })
+	case err := <-done:
+		t.Fatal(err)
+	}
+	s3 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer s3.Close()
+	keys := filepath.Join(t.TempDir(), "keys")
+	if err := os.WriteFile(keys, []byte("mine:secret\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(config.EnvAccessKey, "")
+	t.Setenv(config.EnvSecretKey, "")
+	t.Setenv("OOMFLEET_SERVER", "")
+	fleetctl(t, "config", "init", dir, "--hosts=127.0.0.1", "--queue", queue, "--queue-no-login",
+		"--traces", s3.URL, "--traces-keys-file", keys)
+
+	stdout, stderr, _ := fleetctl(t, "config", "check", "--config", filepath.Join(dir, "agent", "fleet.yaml"))
+	want := []string{"ok +file .*for an agent", "ok +queue", "traces .*access key mine", "note .*copy its"}
+	for _, line := range want {
+		if !regexp.MustCompile(line).MatchString(stdout) {
+			t.Errorf("want %q\n%s%s", line, stdout, stderr)
+		}
+	}
+}

@@ -43,3 +43,12 @@ func TestGPUNodesGetOnlyTheirOwnS3Keys(t *testing.T) {
 		}
 	}
 }
+
+func TestAgentsMayNotGetTheCoordinatorsKey(t *testing.T) {
+	p := provision.Plan{Dir: t.TempDir(), Hosts: []string{"one.example"}, Traces: "https://s3.example", Bucket: "fleet"}
+	p.TracesKeys = writeKeys(t, "fleet:secret\n")
+	p.AgentKeys = writeKeys(t, " fleet:secret")
+	if err := p.Write(); !strings.Contains(fmt.Sprint(err), "the same access key") {
+		t.Errorf("got %v", err)
+	}
+}

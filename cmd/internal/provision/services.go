@@ -78,5 +78,16 @@ func (s Services) readFiles() (map[string]string, error) {
 		}
 		texts[f.name] = string(text)
 	}
-	return texts, nil
+	return texts, checkKeysDiffer(texts[s3KeysFile], texts[agentKeysFile])
+}
+
+// checkKeysDiffer refuses agents' keys that are the coordinators' own, given the texts of both files.
+func checkKeysDiffer(coordinators, agents string) error {
+	strong, _, _ := config.ParseKeys("", coordinators) // empty for a file that was not given
+	weak, _, _ := config.ParseKeys("", agents)
+	if weak == "" || weak != strong {
+		return nil
+	}
+	return errors.New("--traces-agent-keys-file has the same access key as --traces-keys-file, so jobs on the GPU " +
+		"nodes could delete traces: give the agents a weaker key, or leave that flag out to accept this")
 }

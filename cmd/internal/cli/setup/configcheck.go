@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -43,7 +44,8 @@ func (a *app) configCheckCommand() *cobra.Command {
 		Long: `Check tests the configuration file, NATS and the trace store from this machine. Run it
 as the service's user. On a coordinator's machine it also tests tokens, certificates,
 the data folder and the connection to each peer; a peer that is not started yet is not
-an error. Any other machine is checked for an agent.
+an error. Any other machine is checked for an agent. A folder from config init can be
+checked before it is copied to /etc/oomfleet.
 
 It warns of single points of failure, of NATS servers that are down or too old, and of
 certificates that expire soon. With $OOMFLEET_SERVER and a token it also lists the running
@@ -58,18 +60,11 @@ message and a test object. It is safe while the fleet runs. Exit code 1: a check
 			if err != nil {
 				return err
 			}
-			var own []config.Coordinator
-			switch {
-			case agent && id != "":
-				return exitcode.Usagef("--agent and --id cannot be used together")
-			case id != "":
-				me, err := fleet.Coordinator(id)
-				if err != nil {
-					return exitcode.WrongInput(err)
-				}
-				own = append(own, me)
-			case !agent:
-				own = coordinatorsHere(fleet)
+			isUninstalled := fleet.UseFilesIn(filepath.Dir(file))
+			isAgentFolder := isUninstalled && !hasOwnCertificate(fleet, file)
+			own, err := chooseCoordinators(fleet, id, agent, isAgentFolder)
+			if err != nil {
+				return err
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), limit)
 			defer cancel()
@@ -78,6 +73,9 @@ message and a test object. It is safe while the fleet runs. Exit code 1: a check
 			warnings := slices.Concat(a.healthWarnings(cmd.Context(), fleet, own, queue.report, results), singlePointsOfFailure(fleet))
 			for _, detail := range queue.singlePoints {
 				warnings = append(warnings, warning{Name: health.PartQueue, Detail: detail})
+			}
+			if isUninstalled {
+				warnings = append(warnings, warning{Name: "file", Severity: "note", Detail: uninstalledNote})
 			}
 			storeWorks := slices.ContainsFunc(results, func(r preflightResult) bool { return r.Name == "traces" && r.OK })
 			if len(own) > 0 && storeWorks && node.BucketKeepsDeleted(ctx, fleet.Traces) {
@@ -97,6 +95,28 @@ message and a test object. It is safe while the fleet runs. Exit code 1: a check
 	c.Flags().BoolVar(&agent, "agent", false, "check only what an agent needs")
 	c.Flags().DurationVar(&limit, "timeout", 20*time.Second, "how long to wait for answers")
 	return c
+}
+
+// chooseCoordinators returns the coordinators to check. With none, the machine is checked for an agent.
+func chooseCoordinators(fleet *config.Fleet, id string, agent, isAgentFolder bool) ([]config.Coordinator, error) {
+	switch {
+	case agent && id != "":
+		return nil, exitcode.Usagef("--agent and --id cannot be used together")
+	case id != "":
+		me, err := fleet.Coordinator(id)
+		return []config.Coordinator{me}, exitcode.WrongInput(err)
+	case agent || isAgentFolder:
+		return nil, nil
+	}
+	return coordinatorsHere(fleet), nil
+}
+
+const uninstalledNote = "the keys beside this file were used; copy its folder to /etc/oomfleet before you start"
+
+// hasOwnCertificate tells a coordinator's folder from that of the GPU nodes, before it is installed.
+func hasOwnCertificate(fleet *config.Fleet, file string) bool {
+	_, err := os.Stat(filepath.Join(filepath.Dir(file), filepath.Base(fleet.Raft.CertFile)))
+	return err == nil
 }
 
 // queueState is what the check of the queue saw beside its result.
