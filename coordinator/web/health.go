@@ -73,7 +73,8 @@ func healthTiles(found api.Health, cluster api.ClusterStatus, agents []proto.Age
 		}
 	}
 	agentsTile := tile(health.PartAgents, "Agents", describeStates(agents), "")
-	if slices.ContainsFunc(findings, func(f api.Finding) bool { return f.Kind == health.QueueDown }) {
+	isDownForAll := func(f api.Finding) bool { return f.Kind == health.QueueDown && !f.IsAboutOneCoordinator() }
+	if slices.ContainsFunc(findings, isDownForAll) {
 		agentsTile.Detail = "Without NATS, it is not known which are online."
 		if agentsTile.State == good {
 			agentsTile.State = unknown
@@ -124,6 +125,9 @@ func summarize(findings []api.Finding) string {
 		for _, f := range same {
 			count += f.Count
 		}
+		if same[0].IsAboutOneCoordinator() {
+			return fmt.Sprintf("Coordinators that have trouble reaching it: %d.", count)
+		}
 		return strings.Replace(headline(same[0].Kind), "#", fmt.Sprint(count), 1) + "."
 	})
 	return strings.Join(sentences, " ")
@@ -161,5 +165,11 @@ func headline(kind health.Kind) string {
 		health.CertificateExpires: "Expired or expiring: #",
 		health.CertificateRefused: "New files were refused",
 		health.BackupOld:          "One is overdue",
+
+		health.CoordinatorCutOff:   "Cut off from others: #",
+		health.CoordinatorsMissing: "Configured, but no members: #",
+		health.ClockDiffers:        "Clocks that differ: #",
+		health.StoreSlow:           "It is slow",
+		health.AgentsShareID:       "Ids that several agents have: #",
 	}[kind], "Findings of the kind "+string(kind)+": #") // a newer coordinator may know more kinds
 }

@@ -25,7 +25,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: A coordinator cannot reach NATS
-          do: check that NATS is running; agents keep their results until it is back
+          do: fleetctl cluster status says whether NATS or the path to it is at fault; agents keep their results until it is back
       - alert: OOMFleetPartRefuses
         expr: max by (part) (oomfleet_part_refuses) == 1 unless on () max(oomfleet_findings{kind=~"queue_down|store_down"}) > 0
         for: 5m
@@ -53,6 +53,27 @@ groups:
         annotations:
           summary: A coordinator is unreachable; another failure may cost the quorum
           do: restart it, or replace it
+      - alert: OOMFleetMemberCutOff
+        expr: (max(oomfleet_findings{kind="coordinator_cut_off"}) > 0 or max(oomfleet_findings{kind="coordinator_down"}) > 0) unless on () max(oomfleet_raft_members_silent) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: A coordinator cannot reach another one; another failure may cost the quorum
+          do: fleetctl cluster status names both; check the network between them
+      - alert: OOMFleetMembersMissing
+        expr: max(oomfleet_findings{kind="coordinators_missing"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Configured coordinators that are no members of the cluster: {{ $value }}'
+          do: fleetctl cluster status names them; add each with fleetctl cluster join
+      - alert: OOMFleetClockDiffers
+        expr: max(oomfleet_findings{kind="clock_differs"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: A clock is off by more than a minute, and S3 refuses a machine at 15
+          do: fleetctl cluster status names the machine; check NTP there
       - alert: OOMFleetMemberBehind
         expr: max(oomfleet_findings{kind="coordinator_behind"}) > 0
         for: 5m
@@ -81,6 +102,13 @@ groups:
         annotations:
           summary: A coordinator cannot use the trace store
           do: run fleetctl cluster status to see the error; agents keep their recordings until it is back
+      - alert: OOMFleetStoreSlow
+        expr: max(oomfleet_findings{kind="store_slow"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: The trace store is slow, so sweeps take longer
+          do: fleetctl cluster status says how slow, and for which coordinators
       - alert: OOMFleetTracesMissing
         expr: max(oomfleet_findings{kind="traces_missing"}) > 0
         for: 15m
@@ -102,6 +130,13 @@ groups:
         annotations:
           summary: 'Agents in quarantine: {{ $value }}'
           do: fleetctl agents list gives each reason
+      - alert: OOMFleetAgentsShareID
+        expr: max(oomfleet_findings{kind="agents_share_id"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: Several agents have one id, so their GPUs are taken for one
+          do: fleetctl cluster status names their hosts; stop all but one agent for each GPU
       - alert: OOMFleetGPUsDiffer
         expr: max(oomfleet_findings{kind="gpus_differ"}) > 0
         for: 5m

@@ -10,11 +10,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
 	"github.com/oomfleet/oomfleet/queue"
 )
@@ -24,6 +26,8 @@ type serverState struct {
 	url, name, version string
 	chain              []*x509.Certificate
 	err                error
+	// isOff says that it runs without JetStream. A server turns that off when its disk is full.
+	isOff bool
 }
 
 // streamState is one stream's information, or why there is none.
@@ -53,6 +57,8 @@ func (q *Queue) Inspect(ctx context.Context) (report health.Report) {
 		report.Certificates = append(report.Certificates, health.Chain("queue", s.chain)...)
 	}
 	report.Findings = judgeQueue(servers, streams, cmp.Or(q.cfg.Replicas, safeReplicas))
+	report.Findings = health.Merge(judgeJetStreamOff(servers, streams), report.Findings)
+	report.Findings = append(report.Findings, q.presence.twins.Findings(time.Now())...)
 	return report
 }
 
@@ -66,6 +72,8 @@ func (q *Queue) inspectServer(ctx context.Context, url string) serverState {
 	}
 	defer one.Close()
 	s.name, s.version = one.nc.ConnectedServerName(), one.nc.ConnectedServerVersion()
+	hasJetStream, _ := one.nc.ConnectedServerJetStream()
+	s.isOff = !hasJetStream
 	if state, err := one.nc.TLSConnectionState(); err == nil {
 		s.chain = certs.LongestLived(state.VerifiedChains)
 	}
@@ -97,13 +105,18 @@ func judgeQueue(servers []serverState, streams []streamState, wantCopies int) (f
 		}
 	}
 	if len(down) == len(servers) && !slices.ContainsFunc(streams, func(s streamState) bool { return s.err == nil }) {
-		return []health.Finding{health.QueueFailure(servers[0].err.Error())}
+		cause := servers[0].err
+		if errors.Is(cause, ErrCredentials) || errors.Is(cause, ErrUntrusted) {
+			return []health.Finding{health.QueueRefusal(cause.Error())}
+		}
+		return []health.Finding{health.QueueFailure(cause.Error())}
 	}
 	offline := map[string]bool{}
 	for _, s := range streams {
 		switch {
 		case errors.Is(s.err, queue.ErrNoLeader):
-			found = append(found, health.New(health.QueueDown, "", s.err.Error()+", so sweeps wait", "start the NATS servers that are down"))
+			message := s.err.Error() + ", so sweeps wait"
+			found = append(found, health.New(health.QueueDown, "", message, statustext.RestoreQueueMajority))
 		case s.err != nil:
 			f := health.New(health.QueueWeak, "streams", "cannot look at the NATS streams", "see the server's log")
 			found = append(found, f.Because(s.err.Error()))
@@ -120,6 +133,38 @@ func judgeQueue(servers []serverState, streams []streamState, wantCopies int) (f
 		}
 	}
 	return health.Merge(down, found)
+}
+
+// judgeJetStreamOff reports the servers that run without JetStream, if the streams miss them. A cluster may also
+// have such servers on purpose.
+func judgeJetStreamOff(servers []serverState, streams []streamState) (found []health.Finding) {
+	off := lists.Keep(servers, func(s serverState) bool { return s.isOff })
+	if len(off) == 0 {
+		return nil
+	}
+	const advice = "free space on the disks of those servers, then restart them"
+	anyIsOn := slices.ContainsFunc(servers, func(s serverState) bool { return s.err == nil && !s.isOff })
+	anyWorks := slices.ContainsFunc(streams, func(s streamState) bool { return s.err == nil })
+	lacksLeader := slices.ContainsFunc(streams, func(s streamState) bool { return errors.Is(s.err, queue.ErrNoLeader) })
+	if lacksLeader || (!anyIsOn && !anyWorks) {
+		urls := statustext.ListNames(lists.Map(off, func(s serverState) string { return s.url }))
+		message := "NATS has turned JetStream off on " + urls + ", as it does on a full disk, so sweeps wait"
+		return []health.Finding{health.New(health.QueueDown, "", message, advice)}
+	}
+	for _, s := range off {
+		if slices.ContainsFunc(streams, func(stream streamState) bool { return stream.hasCopyOn(s.name) }) {
+			message := "the NATS server " + s.url + " has turned JetStream off, as it does on a full disk"
+			found = append(found, health.New(health.QueueWeak, s.name, message, "free space there, then restart it"))
+		}
+	}
+	return found
+}
+
+func (s streamState) hasCopyOn(server string) bool {
+	if s.info == nil || s.info.Cluster == nil {
+		return false
+	}
+	return slices.ContainsFunc(s.info.Cluster.Replicas, func(p *jetstream.PeerInfo) bool { return p.Name == server })
 }
 
 // judgeCopies reports a stream that has too few copies, and adds the servers whose copy is offline to a set.

@@ -15,6 +15,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -63,6 +64,7 @@ type presence struct {
 	signedOff atomic.Pointer[[]proto.AgentInfo]
 	// silence is the error of a call of Agents that got no answer, until one succeeds.
 	silence atomic.Pointer[error]
+	twins   health.Twins
 }
 
 // Announce implements queue.Queue. The time to live is rounded up to a second.
@@ -131,6 +133,7 @@ func (q *Queue) Agents(ctx context.Context) ([]proto.AgentInfo, error) {
 	}
 	q.presence.silence.Store(nil)
 	q.presence.signedOff.Store(&signedOff)
+	q.presence.twins.Note(online, time.Now())
 	slices.SortFunc(online, func(a, b proto.AgentInfo) int { return strings.Compare(string(a.ID), string(b.ID)) })
 	return online, nil
 }

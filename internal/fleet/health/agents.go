@@ -47,9 +47,9 @@ func reportVanished(gone []proto.AgentInfo) []Finding {
 	last := slices.MaxFunc(gone, func(a, b proto.AgentInfo) int { return cmp.Compare(a.SeenUnixMS, b.SeenUnixMS) })
 	message := fmt.Sprintf("%s vanished on %s (last seen %s)", lists.Counted(len(gone), "agent"),
 		statustext.ListHosts(gone), time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout))
-	restart := "start each again"
+	restart := "start each again, check their path to NATS"
 	if len(gone) == 1 {
-		restart = "start it again"
+		restart = "start it again, check its path to NATS"
 	}
 	advice := restart + ", or run fleetctl agents forget " + hostArgument(gone)
 	return []Finding{New(AgentsMissing, "", message, advice).Of(len(gone))}

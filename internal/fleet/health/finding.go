@@ -49,6 +49,12 @@ const (
 	CertificateExpires Kind = "certificate_expires"
 	CertificateRefused Kind = "certificate_refused"
 	BackupOld          Kind = "backup_old"
+
+	CoordinatorCutOff   Kind = "coordinator_cut_off"
+	CoordinatorsMissing Kind = "coordinators_missing"
+	ClockDiffers        Kind = "clock_differs"
+	StoreSlow           Kind = "store_slow"
+	AgentsShareID       Kind = "agents_share_id"
 )
 
 // The parts of a fleet that findings are about.
@@ -82,15 +88,20 @@ func kinds() []kindInfo {
 		{RegistryDiffers, PartCoordinators, Failing},
 		{CoordinatorDisk, PartCoordinators, Failing},
 		{CoordinatorDown, PartCoordinators, Warning},
+		{CoordinatorCutOff, PartCoordinators, Warning},
+		{CoordinatorsMissing, PartCoordinators, Warning},
 		{CoordinatorBehind, PartCoordinators, Warning},
+		{ClockDiffers, PartCoordinators, Warning},
 		{QueueDown, PartQueue, Failing},
 		{QueueRefuses, PartQueue, Failing},
 		{QueueServerDown, PartQueue, Warning},
 		{QueueWeak, PartQueue, Warning},
 		{StoreDown, PartTraces, Failing},
+		{StoreSlow, PartTraces, Warning},
 		{TracesMissing, PartTraces, Warning},
 		{AgentsMissing, PartAgents, Warning},
 		{AgentsQuarantined, PartAgents, Warning},
+		{AgentsShareID, PartAgents, Warning},
 		{GPUsDiffer, PartAgents, Warning},
 		{CardsFull, PartAgents, Warning},
 		{TasksStalled, PartSweeps, Warning},
@@ -133,9 +144,6 @@ func New(kind Kind, subject, message, advice string) Finding {
 	return Finding{Kind: kind, Part: info.part, Severity: info.severity, Subject: subject, Count: 1, Message: oneLine(message), Advice: advice}
 }
 
-// seenByLength is the room that a message about a service leaves for the coordinators that cannot reach it.
-const seenByLength = len(" (seen only by coordinator a and b)")
-
 // WithDetail returns the finding with a text that only --verbose and JSON show.
 func (f Finding) WithDetail(detail string) Finding {
 	f.Detail = oneLine(detail)
@@ -156,11 +164,7 @@ func (f Finding) Quoting(text string) Finding {
 
 // room is how long the message can be in a line of `cluster status`.
 func (f Finding) room() int {
-	room := statustext.LineLimit - statustext.Length(f.Severity+": ; "+f.Advice)
-	if f.Part == PartQueue || f.Part == PartTraces {
-		return room - seenByLength
-	}
-	return room
+	return statustext.LineLimit - statustext.Length(f.Severity+": ; "+f.Advice)
 }
 
 // Of returns the finding with another count.
@@ -199,6 +203,9 @@ func Merge(lists ...[]Finding) []Finding {
 func dropConsequences(findings []Finding) []Finding {
 	failing := map[string]bool{}
 	for _, f := range findings {
+		if f.IsAboutOneCoordinator() {
+			continue
+		}
 		switch f.Kind {
 		case StoreDown:
 			failing[statustext.StoreName] = true

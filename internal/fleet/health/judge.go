@@ -129,9 +129,23 @@ func StoreFailure(place, chain string) Finding {
 	return New(StoreDown, "", "cannot use the trace store at "+place+", so sweeps wait", advice).Because(chain)
 }
 
+// SlowStore reports a trace store that has taken some time for one request, and is not known to be down.
+func SlowStore(place string, took time.Duration) Finding {
+	message := fmt.Sprintf("the trace store at %s is slow: a request has taken %s", place, took.Round(time.Second))
+	f := New(StoreSlow, "", message, "sweeps take longer until it is fast again")
+	return f.WithDetail("a request has taken " + took.Round(time.Second).String())
+}
+
+// QueueRefusal reports that NATS answers, but does not take a coordinator's key, or has wrong settings.
+func QueueRefusal(chain string) Finding {
+	message := "NATS is running but cannot be used, so sweeps wait"
+	return New(QueueDown, "", message, statustext.CheckCoordinator).Because(chain)
+}
+
 // QueueFailure reports that no NATS server answers.
 func QueueFailure(chain string) Finding {
-	return New(QueueDown, "", "NATS is down, so sweeps wait", "start it, or run fleetctl config check").Because(chain)
+	const advice = "start it, or " + statustext.CheckCoordinator
+	return New(QueueDown, "", "NATS is down, so sweeps wait", advice).Because(chain)
 }
 
 // QueueServerFailure reports one NATS server that cannot be used, while others can.

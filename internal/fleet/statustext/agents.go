@@ -155,7 +155,10 @@ func (g Group) Detail() string {
 func (g Group) Advice() string {
 	switch g.Kind {
 	case Store:
-		return StoreAdvice(g.Detail())
+		if IsStoreFull(g.Detail()) {
+			return StoreAdvice(g.Detail())
+		}
+		return PathAdvice(g.Detail())
 	case Queue:
 		return "check the NATS server, and the route to it"
 	case OtherJobs:
@@ -172,15 +175,42 @@ const (
 	QueueName = "NATS"
 )
 
+// CheckCoordinator is the next step for a fault that all coordinators have, and whose cause is not known.
+const CheckCoordinator = "run fleetctl config check on a coordinator"
+
+// RestoreQueueMajority is the next step for streams without a leader. A full server runs, but does not vote.
+const RestoreQueueMajority = "start the NATS servers that are down, and free and restart any whose disk was full"
+
+// IsStoreFull reports whether the text of an error says that the trace store has no room.
+func IsStoreFull(chain string) bool { return strings.Contains(chain, "trace store is full") }
+
+func isWrongClock(chain string) bool { return strings.Contains(chain, "clock differs") }
+
 // StoreAdvice returns the next step for an error of the trace store, of which only the text is known.
 func StoreAdvice(chain string) string {
 	switch {
-	case strings.Contains(chain, "trace store is full"):
+	case IsStoreFull(chain):
 		return "free some space in it"
+	case isWrongClock(chain):
+		return "check NTP on the coordinators and the store"
 	case strings.Contains(chain, "connection refused"):
 		return "start it"
 	}
-	return "run fleetctl config check"
+	return CheckCoordinator
+}
+
+// refusedKey matches the errors in which S3 or NATS turn a machine away.
+var refusedKey = lazyregexp.New(`access key|secret key|session token|credentials|rights`)
+
+// PathAdvice returns the next step for a machine that cannot use a service, which may work for others.
+func PathAdvice(chain string) string {
+	switch {
+	case isWrongClock(chain):
+		return "check NTP on that machine"
+	case refusedKey().MatchString(chain):
+		return "check the key on that machine"
+	}
+	return "check the network path from that machine"
 }
 
 // DistinctWaits keeps one wait for each cause. A trace store that fails the leader and the agents of

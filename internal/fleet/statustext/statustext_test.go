@@ -89,7 +89,7 @@ func TestAdviceFitsWhatTheStoreSaid(t *testing.T) {
 	for chain, want := range map[string]string{
 		storeIsDown(1):                     "start it",
 		"put: " + trace.ErrFull.Error():    "free some space in it",
-		"put: " + trace.ErrRefused.Error(): "run fleetctl config check",
+		"put: " + trace.ErrRefused.Error(): statustext.CheckCoordinator,
 	} {
 		if got := statustext.StoreAdvice(chain); got != want {
 			t.Errorf("%s: got %q, want %q", chain, got, want)
