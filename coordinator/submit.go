@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
@@ -94,20 +93,13 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		}
 		return c.made(made)
 	}
-	options := matrix.Options{Set: r.Set}
-	spec, err := matrix.Parse([]byte(r.Source), options)
+	spec, err := matrix.Parse([]byte(r.Source), matrix.Options{Set: r.Set})
 	if err != nil {
 		return SubmitReply{}, err
 	}
-	agents, err := c.queue.Agents(ctx)
-	if err != nil && spec.NeedsInstalled() {
-		return SubmitReply{}, fmt.Errorf("%w: %w", ErrAgentsUnknown, err)
-	}
-	options.Agents = lists.Keep(agents, func(a proto.AgentInfo) bool { return a.Origin == r.Origin })
-	options.Installed = lists.Map(options.Agents, func(a proto.AgentInfo) proto.Stack { return a.Stack })
-	expansion, err := matrix.Expand([]byte(r.Source), options)
+	expansion, agents, err := c.expand(ctx, r, spec)
 	if err != nil {
-		return SubmitReply{}, addOriginHint(err, r.Origin, agents)
+		return SubmitReply{}, err
 	}
 	versions, err := c.forInstalledJob(ctx, r.Origin, expansion, agents)
 	if err != nil {

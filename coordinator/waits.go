@@ -147,13 +147,13 @@ func (t Trouble) Wait() proto.Wait {
 		if t.Silent {
 			w.Reason = proto.WaitAgentsUnknown
 			w.Message = "NATS does not answer the coordinators, so sweeps wait"
-			w.Advice = "start NATS, or run fleetctl config check"
+			w.Advice = "start NATS, or " + statustext.CheckCoordinator
 		}
 		if strings.Contains(t.Message, queue.ErrNoLeader.Error()) { // followers get the leader's error only as text
 			w.Reason = proto.WaitAgentsUnknown
 			w.Message = queue.ErrNoLeader.Error()
 			w.Detail = strings.ReplaceAll(w.Detail, w.Message+": ", "")
-			w.Advice = "start the NATS servers that are down"
+			w.Advice = statustext.RestoreQueueMajority
 		}
 	case PartTraces:
 		w.Message = statustext.StoreName + " cannot be read, so cells get no boundaries"

@@ -12,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -53,26 +54,25 @@ type Inventory interface {
 func (s *server) registerAgents(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "agents", Method: http.MethodGet, Path: "/v1/agents", Summary: "List the agents, with the verdicts of their GPUs"},
 		func(ctx context.Context, in *struct {
-			All bool `query:"all" doc:"also list the GPUs whose agent is offline"`
+			All           bool   `query:"all" doc:"also list the GPUs whose agent is offline"`
+			Authorization string `header:"Authorization" hidden:"true"`
+			AskedByPeer   string `header:"Oomfleet-Forwarded-By" hidden:"true"`
 		}) (*body[AgentList], error) {
-			if in.All { // the inventory can answer, so nobody waits long for NATS
-				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(ctx, 2*fleetTimeout)
-				defer cancel()
+			online, err := s.listOnline(ctx, in.All)
+			if err != nil && in.AskedByPeer == "" {
+				if theirs, ok := s.agentsOfOthers(ctx, in.Authorization); ok {
+					return &body[AgentList]{AgentList{Agents: s.describeAgents(theirs, in.All)}}, nil
+				}
 			}
-			online, err := s.Agents.Agents(ctx)
-			view, warning := s.Registry.View(), ""
-			if err != nil && (!in.All || len(view.Inventory.GPUs) == 0) {
+			if err == nil {
+				return &body[AgentList]{AgentList{Agents: s.describeAgents(online, in.All)}}, nil
+			}
+			view := s.Registry.View()
+			if !in.All || len(view.Inventory.GPUs) == 0 {
 				return nil, s.problemAt(partQueue, err)
-			} else if err != nil {
-				online, warning = inventory.LastOnline(view), "NATS does not answer the coordinators, so it is not known which agents are online"
 			}
-			agents := inventory.List(view, online, inventory.SignedOff(s.Agents), time.Now())
-			agents = slices.DeleteFunc(agents, func(a proto.AgentInfo) bool { return !in.All && a.State == proto.AgentOffline })
-			for i := range agents {
-				agents[i].QuotaKinds = append([]proto.QuotaKind{}, agents[i].QuotaKinds...) // never null
-			}
-			return &body[AgentList]{AgentList{agents, warning}}, nil
+			const warning = "NATS does not answer the coordinators, so it is not known which agents are online"
+			return &body[AgentList]{AgentList{s.describeAgents(inventory.LastOnline(view), true), warning}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "check-gpus", Method: http.MethodPost, Path: "/v1/checks", Summary: "Start a check on the GPUs of some agents"},
 		ifSupported(s, "", func(ctx context.Context, gpus Inventory, in *struct{ Body AgentIDs }) (AgentIDs, error) {
@@ -94,6 +94,32 @@ func (s *server) registerAgents(h huma.API) {
 			preview, err := previewer.PreviewForget(ctx, in.Body.Agents)
 			return Forgotten{in.Body, &preview}, err
 		}))
+}
+
+const agentsPath = "/v1/agents"
+
+// listOnline asks the queue for the agents. It does not wait long if the inventory or another coordinator can answer.
+func (s *server) listOnline(ctx context.Context, canUseInventory bool) ([]proto.AgentInfo, error) {
+	if canUseInventory || len(s.Registry.View().Members) > 1 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, 2*fleetTimeout)
+		defer cancel()
+	}
+	return s.Agents.Agents(ctx)
+}
+
+// describeAgents adds the verdicts to a list of online agents, and with all the GPUs whose agent is offline.
+func (s *server) describeAgents(online []proto.AgentInfo, all bool) []proto.AgentInfo {
+	now := time.Now()
+	agents := inventory.List(s.Registry.View(), online, inventory.SignedOff(s.Agents), now)
+	agents = slices.DeleteFunc(agents, func(a proto.AgentInfo) bool { return !all && a.State == proto.AgentOffline })
+	for i, agent := range agents {
+		agents[i].QuotaKinds = append([]proto.QuotaKind{}, agent.QuotaKinds...) // never null
+		if agent.State != proto.AgentOffline && health.HasWrongClock(agent, now) {
+			agents[i].SeenUnixMS = now.UnixMilli() // its announcement would have expired if it were that old
+		}
+	}
+	return agents
 }
 
 // knownGPUs keeps the list of all GPUs for a moment, because every question about all drivers needs it.

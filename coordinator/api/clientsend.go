@@ -12,21 +12,12 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
-const (
-	// answerTimeout is how long a coordinator may take to begin its answer before it
-	// is asked whether it lives, and healthTimeout how long that may take. One that is
-	// busy says so at once; one that is stopped takes connections and says nothing.
-	answerTimeout = 2 * time.Second
-	healthTimeout = 3 * time.Second
-	// documentType is the media type of documents.
-	documentType = "application/json"
-)
+// documentType is the media type of documents.
+const documentType = "application/json"
 
 // request is one question to whichever coordinator answers it.
 type request struct {
@@ -145,27 +136,13 @@ func (c *Client) send(parent context.Context, base string, r request) (*http.Res
 		req.Header.Set(headerAtLeast, strconv.FormatUint(index, 10))
 	}
 	setToken(req, c.token)
-	// Which of the two comes first holds: an answer that has begun is not given up
-	// because a look at its server, which began before, ends behind it.
-	var said atomic.Bool
-	doubt := time.AfterFunc(answerTimeout, func() {
-		if !c.healthy(ctx, base) && said.CompareAndSwap(false, true) {
-			cancel(errSilent)
-		}
-	})
-	answer, err := c.http.Do(req)
-	silent := !said.CompareAndSwap(false, true)
-	doubt.Stop()
-	if err == nil && silent {
-		answer.Body.Close()
-		err = errSilent
-	}
+	answer, err := doUnlessSilent(c.http, base, req, func() { cancel(errSilent) })
 	if err != nil {
 		cancel(nil)
 		switch {
 		case parent.Err() != nil:
 			return nil, fmt.Errorf("ask the coordinator at %s: %w", base, parent.Err())
-		case silent:
+		case errors.Is(err, errSilent):
 			return nil, &unreachedError{base, "it accepts connections but does not respond; is it hung, or is another program on that port?", errSilent, true}
 		}
 		return nil, &unreachedError{base, fmt.Sprintf("is it running? (%v)", errors.Unwrap(err)), err, !refused(err)}
@@ -177,20 +154,6 @@ func (c *Client) send(parent context.Context, base string, r request) (*http.Res
 	}
 	defer answer.Body.Close()
 	return nil, refusal(answer, base)
-}
-
-var errSilent = errors.New("the server does not respond")
-
-// healthy asks a server for the least that there is.
-func (c *Client) healthy(ctx context.Context, base string) bool {
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/healthz", nil)
-	if err != nil {
-		return false
-	}
-	answer, err := c.http.Do(req)
-	return err == nil && answer.Body.Close() == nil
 }
 
 // cancelBody ends a request's context with its body.

@@ -2,11 +2,15 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 const clusterPath = "/v1/cluster"
@@ -71,7 +75,7 @@ type ClusterMember struct {
 
 // ClusterStatus is one coordinator's look at its cluster.
 type ClusterStatus struct {
-	// Asked is who answers, Leader who leads by its knowledge.
+	// Asked is who answers, Leader who leads by its knowledge or by that member's own word.
 	Asked  string `json:"asked"`
 	Leader string `json:"leader"`
 	// Voters may vote, Answering do; MayLose is how many more may be lost.
@@ -85,8 +89,15 @@ type ClusterStatus struct {
 // clusterStatus adds up what members say.
 func clusterStatus(asked, leader string, members []ClusterMember) ClusterStatus {
 	out := ClusterStatus{Asked: asked, Leader: leader, Members: members}
+	if leading := lists.Keep(members, func(m ClusterMember) bool { return m.Role == roleLeader }); len(leading) == 1 {
+		out.Leader = leading[0].ID
+	}
 	furthest := uint64(0)
+	cutOff := 0
 	for _, m := range members {
+		if m.Voter && out.isCutOff(m) {
+			cutOff++
+		}
 		furthest = max(furthest, m.AppliedIndex)
 		out.Alarm = out.Alarm || m.State == "differs"
 		if m.Voter {
@@ -101,8 +112,14 @@ func clusterStatus(asked, leader string, members []ClusterMember) ClusterStatus 
 			members[i].Lag = furthest - members[i].AppliedIndex
 		}
 	}
-	out.MayLose = max(0, out.Answering-(out.Voters/2+1))
+	out.MayLose = max(0, out.Answering-cutOff-(out.Voters/2+1))
 	return out
+}
+
+// isCutOff reports whether a member asks for votes although another one answers as the leader.
+func (c ClusterStatus) isCutOff(m ClusterMember) bool {
+	leads := func(other ClusterMember) bool { return other.Role == roleLeader }
+	return m.Role == "candidate" && slices.ContainsFunc(c.Members, leads)
 }
 
 // memberName names a member.
@@ -114,13 +131,22 @@ func (s *server) registerCluster(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "cluster", Method: http.MethodGet, Path: clusterPath, Summary: "Status of every coordinator"},
 		func(ctx context.Context, in *struct {
 			Authorization string `header:"Authorization" hidden:"true"`
+			AskedByPeer   string `header:"Oomfleet-Forwarded-By" hidden:"true"`
 		}) (*body[ClusterStatus], error) {
 			cluster, err := s.cluster()
 			if err != nil {
 				return nil, err
 			}
 			members := cluster.ClusterMembers(ctx)
-			s.addVersions(ctx, members, in.Authorization)
+			for i := range members {
+				if members[i].ID == s.ID {
+					members[i].Version = s.Version
+				}
+			}
+			if in.AskedByPeer == "" {
+				s.addVersions(ctx, members, in.Authorization)
+				s.addMembersThatOthersReach(ctx, members, in.Authorization)
+			}
 			return &body[ClusterStatus]{clusterStatus(s.ID, s.Registry.LeaderID(), members)}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "join", Method: http.MethodPost, Path: clusterPath + "/join", Summary: "Add a coordinator, or change its address"},
@@ -158,9 +184,27 @@ func (s *server) changeCluster(ctx context.Context, m NewMember, change func(con
 	return respond(s, m, err)
 }
 
-// Cluster asks a coordinator how all of them stand.
+// Cluster asks a coordinator how all of them stand. One that finds no leader may only be cut off, so the others
+// are asked then. The next request goes to the one whose answer is returned.
 func (c *Client) Cluster(ctx context.Context) (ClusterStatus, error) {
-	return ask[ClusterStatus](ctx, c, http.MethodGet, clusterPath, nil)
+	status, err := ask[ClusterStatus](ctx, c, http.MethodGet, clusterPath, nil)
+	if err != nil || status.Leader != "" {
+		return status, err
+	}
+	answered := int(c.first.Load())
+	for base := range c.bases {
+		if base == answered {
+			continue
+		}
+		other := c.askAnother(ctx, request{method: http.MethodGet, path: clusterPath, accept: documentType}, base)
+		var theirs ClusterStatus
+		isRead := other.response != nil && json.NewDecoder(other.response.Body).Decode(&theirs) == nil
+		if isRead && theirs.Leader != "" {
+			c.first.Store(int32(base))
+			return theirs, nil
+		}
+	}
+	return status, nil
 }
 
 // Join adds a coordinator to the cluster, or says where a member is now.

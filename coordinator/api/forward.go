@@ -25,8 +25,8 @@ const hopHeader = "Oomfleet-Forwarded-By"
 const maxBody = 4 << 20
 
 // forwardedReadWithin bounds the wait for a leader to begin its answer to a
-// read: what it gives itself to find a majority, and the way. A write waits as
-// long as the proxy does, since giving it up leaves its fate unknown.
+// read: what it gives itself to find a majority, and the way. A write waits for
+// as long as the leader is alive, since giving it up leaves its fate unknown.
 const forwardedReadWithin = consistentWithin + time.Second
 
 // reads reports whether a request changes nothing.
@@ -89,7 +89,7 @@ func (s *server) toLeader(w http.ResponseWriter, r *http.Request) *Problem {
 			cancel()
 		}
 	})
-	answer, err := s.proxy.Do(out)
+	answer, err := doUnlessSilent(s.proxy, base, out, cancel)
 	late.Stop()
 	if err != nil {
 		s.Log.Warn("leader could not be reached", "leader", base, "error", err)

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -84,10 +83,13 @@ func (s *server) fleetHealth(ctx context.Context, monitor *health.Monitor, autho
 		})
 	}
 	asking.Wait()
-	out := Health{Findings: health.Merge(lists...), LastBackup: s.Registry.View().LastBackup}
-	for i, f := range out.Findings {
-		out.Findings[i].Message += seenOnlyBy(f, ids, lists, errs)
+	var views []health.View
+	for i, id := range ids {
+		if errs[i] == nil {
+			views = append(views, health.View{ID: id, Findings: lists[i]})
+		}
 	}
+	out := Health{Findings: health.Combine(views, leader), LastBackup: s.Registry.View().LastBackup}
 	for i, id := range ids {
 		knownDown := slices.ContainsFunc(out.Findings, func(f Finding) bool { return f.Kind == health.CoordinatorDown && f.Subject == id })
 		if errs[i] != nil && !knownDown {
@@ -96,26 +98,6 @@ func (s *server) fleetHealth(ctx context.Context, monitor *health.Monitor, autho
 		}
 	}
 	return out
-}
-
-// seenOnlyBy names the coordinators that cannot reach a service, if others can.
-func seenOnlyBy(f Finding, ids []string, lists [][]Finding, errs []error) string {
-	if f.Kind != health.QueueDown && f.Kind != health.QueueServerDown && f.Kind != health.StoreDown {
-		return ""
-	}
-	var seeing []string
-	unanimous := true
-	for i, id := range ids {
-		if slices.ContainsFunc(lists[i], func(g Finding) bool { return g.Kind == f.Kind && g.Subject == f.Subject }) {
-			seeing = append(seeing, id)
-		} else if errs[i] == nil {
-			unanimous = false
-		}
-	}
-	if unanimous {
-		return ""
-	}
-	return " (seen only by coordinator " + strings.Join(seeing, " and ") + ")"
 }
 
 // Findings returns what is wrong with the coordinators themselves.
@@ -131,6 +113,10 @@ func (c ClusterStatus) Findings() (found []Finding) {
 		if m.Role == "" {
 			down := health.New(health.CoordinatorDown, m.ID, "coordinator "+m.ID+" is unreachable", "restart it")
 			found = append(found, down.Because(cmp.Or(m.Why, "no answer")))
+		}
+		if c.isCutOff(m) {
+			message := "coordinator " + m.ID + " is running, but does not hear from the leader, " + c.Leader
+			found = append(found, health.New(health.CoordinatorCutOff, m.ID, message, "check the network between them"))
 		}
 		if m.Trouble != "" {
 			troubled := health.New(health.CoordinatorDisk, m.ID, "coordinator "+m.ID+" needs help", "")

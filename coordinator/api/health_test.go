@@ -57,7 +57,8 @@ func TestEveryCoordinatorGivesTheSameFindings(t *testing.T) {
 	if second, _ := c.health(follower); !reflect.DeepEqual(first, second) {
 		t.Errorf("the leader says %+v, and a follower %+v", first, second)
 	}
-	if want := "no route (seen only by coordinator n0)\nas the leader says it\n"; messages != want {
+	want := "as the leader says it\ncoordinator n0 cannot use the trace store, unlike n1: no route\n"
+	if messages != want {
 		t.Errorf("got %q, want %q", messages, want)
 	}
 	if len(first.Notes) != 1 || !strings.Contains(first.Notes[0], "coordinator n2 are missing") {

@@ -69,6 +69,9 @@ func (s *server) checkWork(ctx context.Context) (report health.Report) {
 		report.Findings = append(report.Findings, health.Agents(s.knownAgents(ctx))...)
 		return report
 	}
+	if s.leads() { // a follower with a wrong clock would blame every agent
+		report.Findings = append(report.Findings, health.AgentClocks(online, s.ID, time.Now())...)
+	}
 	waiting := waitingCells(view, online)
 	if len(waiting) == 0 {
 		waiting = stalledTasks(view, time.Now())

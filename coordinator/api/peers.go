@@ -9,6 +9,9 @@ import (
 	"sync"
 )
 
+// ownStatusPath is the quickest way to ask a coordinator about itself.
+const ownStatusPath = "/v1/status?hashes=false"
+
 // askPeer reads a document from another coordinator, with the caller's authorization.
 func (s *server) askPeer(ctx context.Context, base, path, authorization string, document any) error {
 	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(base, "/")+path, nil)
@@ -39,21 +42,18 @@ func (s *server) askPeer(ctx context.Context, base, path, authorization string, 
 func (s *server) peerStatus(ctx context.Context, base, authorization string) (status Status, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fleetTimeout)
 	defer cancel()
-	if err = s.askPeer(ctx, base, "/v1/status?hashes=false", authorization, &status); errors.As(err, new(*Problem)) {
+	if err = s.askPeer(ctx, base, ownStatusPath, authorization, &status); errors.As(err, new(*Problem)) {
 		return Status{}, nil
 	}
 	return status, err
 }
 
-// addVersions asks the members that are alive which build they run. Every release
+// addVersions asks the other members that are alive which build they run. Every release
 // says that in its status, so it works in the middle of an upgrade.
 func (s *server) addVersions(ctx context.Context, members []ClusterMember, authorization string) {
 	var asking sync.WaitGroup
 	for i, m := range members {
-		switch {
-		case m.ID == s.ID:
-			members[i].Version = s.Version
-		case m.Role != "" && m.API != "":
+		if m.ID != s.ID && m.Role != "" && m.API != "" {
 			asking.Go(func() {
 				if status, err := s.peerStatus(ctx, m.API, authorization); err == nil && status.ID == m.ID {
 					members[i].Version = status.Version

@@ -46,9 +46,11 @@ func (s *server) registerProgress(h huma.API) {
 				out.Runs = s.estimateRuns(view, sweep, out.Backlog)
 				left = s.tally.InWork(view, sweep)
 			}
-			out.Waits = s.waits(ctx, len(left) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
-				return coordinator.Unserved(sweep.Origin, left, agents)
-			})
+			if len(left) > 0 {
+				out.Waits = s.waits(ctx, sweep.ID, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
+					return coordinator.Unserved(sweep.Origin, left, agents)
+				})
+			}
 			return &body[SweepProgress]{out}, nil
 		})
 }

@@ -109,6 +109,8 @@ type server struct {
 	gpus         knownGPUs
 	warnings     recent[[]string]
 	leaderStatus recent[Status]
+	othersStatus recent[[]Status]
+	othersAgents recent[[]AgentList]
 	lowPins      lowPins
 
 	reportLimits  reportLimits

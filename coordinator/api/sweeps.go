@@ -109,12 +109,15 @@ func (s *server) registerSweeps(h huma.API) {
 				report.Comparison = comparison.OfSweep(view, sweep)
 			}
 			_, checks := view.CheckProgress(sweep)
-			report.Waits = s.waits(ctx, report.State == registry.SweepRunning || len(checks) > 0, in.Authorization, func(agents []proto.AgentInfo) []proto.Wait {
+			forAgents := func(agents []proto.AgentInfo) []proto.Wait {
 				if report.State != registry.SweepRunning {
 					return coordinator.Unserved(report.Origin, checks, agents)
 				}
 				return coordinator.WaitsForAgents(report, agents)
-			})
+			}
+			if report.State == registry.SweepRunning || len(checks) > 0 {
+				report.Waits = s.waits(ctx, sweep.ID, in.Authorization, forAgents)
+			}
 			return &body[SweepReport]{SweepReport{report, at.AgeSeconds}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "cancel", Method: http.MethodPost, Path: "/v1/sweeps/{id}/cancel", Summary: "Cancel a sweep"},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 )
@@ -24,30 +25,51 @@ const (
 	fleetRetry = 5 * time.Second
 )
 
-// waits is empty for a sweep that goes on, or does not run. authorization is the
-// caller's, for the leader; forAgents says which of its cells none of these agents serves.
-func (s *server) waits(ctx context.Context, running bool, authorization string, forAgents func([]proto.AgentInfo) []proto.Wait) []proto.Wait {
-	if !running {
-		return nil
-	}
+// waits says what a running sweep waits for. authorization is the caller's, for the other coordinators; forAgents
+// says which of its cells none of these agents serves.
+func (s *server) waits(
+	ctx context.Context, id proto.MatrixID, authorization string, forAgents func([]proto.AgentInfo) []proto.Wait,
+) []proto.Wait {
 	ctx = context.WithoutCancel(ctx) // others get the answer too; each question has its own end
 	troubles := s.leaderWork(ctx, authorization).Troubles
 	out := lists.Map(troubles, coordinator.Trouble.Wait)
-	if slices.ContainsFunc(troubles, func(t coordinator.Trouble) bool { return t.Part == coordinator.PartQueue }) {
-		return out // agents cannot be announced there either
+	at := slices.IndexFunc(troubles, func(t coordinator.Trouble) bool { return t.Part == coordinator.PartQueue })
+	if at >= 0 {
+		if troubles[at].Silent && s.anyReachesQueue(ctx, authorization) {
+			out[at].Message = "the leader, " + s.Registry.LeaderID() + ", cannot reach NATS, so sweeps wait for another"
+			out[at].Advice = statustext.PathAdvice(troubles[at].Message)
+		}
+		return out // the leader cannot list the agents either
 	}
-	if s.Registry.LeaderID() == "" {
+	if s.Registry.LeaderID() == "" && !s.othersHaveLeader(ctx, authorization) {
 		out = append(out, proto.Wait{Reason: proto.WaitNoLeader, Message: "the cluster has no leader, so sweeps are paused",
 			Advice: "fleetctl cluster status shows which coordinators are unreachable"})
 	}
 	agents, err := s.recentAgents(ctx)
-	if errors.Is(err, queue.ErrNoLeader) {
-		return append(out, coordinator.Trouble{Part: coordinator.PartQueue, Message: err.Error()}.Wait())
-	}
 	if err != nil {
-		return append(out, coordinator.Trouble{Part: coordinator.PartQueue, Silent: true}.Wait())
+		var ok bool
+		if agents, ok = s.agentsOfOthers(ctx, authorization); !ok {
+			return append(out, waitForQueue(err))
+		}
 	}
-	return append(out, forAgents(agents)...)
+	return append(out, addUndelivered(forAgents(agents), s.Registry.View(), id, agents)...)
+}
+
+func waitForQueue(err error) proto.Wait {
+	if errors.Is(err, queue.ErrNoLeader) {
+		return coordinator.Trouble{Part: coordinator.PartQueue, Message: err.Error()}.Wait()
+	}
+	return coordinator.Trouble{Part: coordinator.PartQueue, Silent: true}.Wait()
+}
+
+// anyReachesQueue reports whether a follower can list the agents.
+func (s *server) anyReachesQueue(ctx context.Context, authorization string) bool {
+	if s.leads() {
+		_, ok := s.agentsOfOthers(ctx, authorization)
+		return ok
+	}
+	_, err := s.recentAgents(ctx)
+	return err == nil
 }
 
 // recentAgents lists the agents as they were at most a few seconds ago.

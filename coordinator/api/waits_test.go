@@ -22,13 +22,18 @@ func TestReportSaysWhatItWaitsFor(t *testing.T) {
 		troubles []coordinator.Trouble
 		leader   string // in the follower's eyes
 		silent   bool   // the queue does not answer the follower
+		cutOff   bool   // the leader is well all the same
 		want     []proto.WaitReason
 	}{
-		"no agent":          {nil, "n1", false, []proto.WaitReason{proto.WaitNoAgent}},
-		"the queue is full": {[]coordinator.Trouble{{Part: coordinator.PartQueue, Message: "no space left"}}, "n1", false, []proto.WaitReason{proto.WaitRefused}},
-		"no store":          {[]coordinator.Trouble{{Part: coordinator.PartTraces, Message: "refused"}}, "n1", false, []proto.WaitReason{proto.WaitRefused, proto.WaitNoAgent}},
-		"no leader":         {nil, "", false, []proto.WaitReason{proto.WaitNoLeader, proto.WaitNoAgent}},
-		"nothing answers":   {nil, "", true, []proto.WaitReason{proto.WaitNoLeader, proto.WaitAgentsUnknown}},
+		"no agent": {leader: "n1", want: []proto.WaitReason{proto.WaitNoAgent}},
+		"the queue is full": {troubles: []coordinator.Trouble{{Part: coordinator.PartQueue, Message: "no space left"}},
+			leader: "n1", want: []proto.WaitReason{proto.WaitRefused}},
+		"no store": {troubles: []coordinator.Trouble{{Part: coordinator.PartTraces, Message: "refused"}},
+			leader: "n1", want: []proto.WaitReason{proto.WaitRefused, proto.WaitNoAgent}},
+		"no leader":       {want: []proto.WaitReason{proto.WaitNoLeader, proto.WaitNoAgent}},
+		"nothing answers": {silent: true, want: []proto.WaitReason{proto.WaitNoLeader, proto.WaitAgentsUnknown}},
+
+		"only the follower is cut off": {silent: true, cutOff: true, want: []proto.WaitReason{proto.WaitNoAgent}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t)
@@ -52,6 +57,12 @@ func TestReportSaysWhatItWaitsFor(t *testing.T) {
 			t.Cleanup(server.Close)
 			follower := c.client(server)
 			c.believe("n2", tt.leader)
+			if !tt.cutOff {
+				c.believe("n1", tt.leader)
+			}
+			if tt.silent && !tt.cutOff {
+				leader.Close()
+			}
 			r, err := follower.Sweep(t.Context(), "s")
 			if err != nil {
 				t.Fatal(err)

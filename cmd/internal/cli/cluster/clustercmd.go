@@ -23,7 +23,7 @@ import (
 
 func (a *app) clusterStatusCommand() *cobra.Command {
 	return &cobra.Command{Use: "status", Short: "Show the coordinators, and whatever is wrong with the fleet", Args: cobra.NoArgs,
-		Long: `Status asks one coordinator, which asks the others on their raft port. LAG is the
+		Long: `Status asks one coordinator, which combines what all of them see. LAG is the
 number of log entries that a member is behind, and AGE how stale its state may be. If
 two members have different states at the same INDEX, the command says what to do and
 exits with 1.
@@ -74,7 +74,7 @@ func askHealth(ctx context.Context, client *api.Client, status api.ClusterStatus
 	}
 	inStatus := []health.Kind{health.NoLeader, health.RegistryDiffers, health.CoordinatorDown, health.CoordinatorDisk}
 	others := slices.DeleteFunc(found.Findings, func(f api.Finding) bool { return slices.Contains(inStatus, f.Kind) })
-	found.Findings = health.Merge(status.Findings(), others)
+	found.Findings = health.Merge(others, status.Findings())
 	return found
 }
 
@@ -215,8 +215,9 @@ It refuses if this coordinator has lost its log, or if another one that runs has
 leader or a newer log. A stopped one cannot be asked, so leave the others running.
 
 Then stop the others, move their data_dir away, and start this one. For each other
-coordinator, set join: true in its configuration, start it and run cluster join.
-Never start one with its old data.`,
+coordinator, set join: true on its own entry in its configuration, start it and run
+cluster join. One that starts with its old data is refused, and exits as soon as it
+reaches this one. Until then, two of them can take writes that will be lost.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fleet, me, err := node.LoadCoordinator(file, id)
 			if err != nil {
@@ -248,14 +249,17 @@ Never start one with its old data.`,
 }
 
 func writeRecovered(w io.Writer, done raftnode.Recovered) {
-	fmt.Fprintf(w, "%s is now the only member, with the raft log up to entry %d; the members were %v\n",
-		done.ID, done.LastIndex, done.Was)
+	fmt.Fprintf(w, "%s is now the only member, with the raft log up to entry %d\n", done.ID, done.LastIndex)
+	removed := slices.DeleteFunc(slices.Clone(done.Was), func(id string) bool { return id == done.ID })
+	if len(removed) > 0 {
+		fmt.Fprintf(w, "removed, and refused if they return with their old data: %s\n", strings.Join(removed, " and "))
+	}
 	fmt.Fprintf(w, "backup of its data_dir: %s\n", done.Copy)
 	if len(done.Unreachable) > 0 {
 		fmt.Fprintf(w, "warning: %s did not answer, and may have had newer writes; "+
-			"if that data still exists, put the backup back and start all coordinators instead\n",
+			"if that data still exists, rename the backup to data_dir and start all coordinators instead\n",
 			strings.Join(done.Unreachable, " and "))
 	}
-	fmt.Fprintln(w, "next: stop the others and move their data_dir away; start this one, then the others with "+
-		"join: true, and add each with fleetctl cluster join ID --config FILE")
+	fmt.Fprintln(w, "next: stop the others and move their data_dir away; start this one; then, for each other, "+
+		"set join: true on its own entry, start it, and run fleetctl cluster join ID --config FILE")
 }
