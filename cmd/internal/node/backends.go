@@ -5,32 +5,39 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
-	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/internal/base/backoff"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/storage/raftnode"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // startCheckWithin is how long a coordinator that has a registry to serve waits for NATS or S3.
 const startCheckWithin = 5 * time.Second
 
-// backends opens NATS and S3 for a coordinator. A service that is down or full is checked later, in the background.
-// Wrong keys or settings stop the start. At a new fleet's first start, where a wrong address is likelier than an
-// outage, so does a service that has not answered within startWait.
+// backends opens NATS and S3 for a coordinator. One that has data starts whatever they say, since schedulers need its
+// answers, and repeats the tests in the background. A first start fails on wrong keys or settings. That of a new
+// fleet, where a wrong address is likelier than an outage, also fails if a service has not answered within startWait.
 type backends struct {
-	log         *slog.Logger
+	log     *slog.Logger
+	hasData bool
+	// hasRegistry also holds for an empty coordinator that is about to join a fleet.
 	hasRegistry bool
-	postponed   []func(context.Context) error
+	// postponed are the tests that have yet to pass.
+	postponed []func(context.Context) error
+	// queueFailure is the last error of the postponed test of NATS.
+	queueFailure atomic.Pointer[error]
 }
 
 func newBackends(me config.Coordinator, log *slog.Logger) *backends {
-	files, _ := os.ReadDir(me.DataDir) // raft reports what is wrong with the folder
-	return &backends{log: log, hasRegistry: me.Join || len(files) > 0}
+	hasData := raftnode.HasData(me.DataDir)
+	return &backends{log: log, hasData: hasData, hasRegistry: me.Join || hasData}
 }
 
 // tryService opens a service. A coordinator that has a registry to serve tries only once, and briefly.
@@ -47,7 +54,9 @@ func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Stor
 	store, failure := tryService(ctx, b, func(ctx context.Context) (*trace.Store, error) {
 		return OpenTraces(ctx, t, "", b.log)
 	})
-	if failure == nil || !b.hasRegistry || t.Dir != "" || errors.Is(failure, trace.ErrRefused) || errors.Is(failure, trace.ErrClockSkew) {
+	isRefusal := errors.Is(failure, trace.ErrRefused) || errors.Is(failure, trace.ErrClockSkew)
+	canWait := b.hasData || (b.hasRegistry && !isRefusal)
+	if failure == nil || !canWait || t.Dir != "" {
 		return store, failure
 	}
 	driver, err := newS3Driver(t)
@@ -86,38 +95,69 @@ func (b *backends) openQueue(ctx context.Context, cfg natsq.Config) (*natsq.Queu
 		return openTestedQueue(ctx, cfg)
 	})
 	isElecting := errors.Is(failure, queue.ErrNoLeader) // it has answered, so the address is right
-	canWait := isElecting || (b.hasRegistry && natsq.Unavailable(failure))
-	if !canWait {
+	isOutage := b.hasRegistry && natsq.Unavailable(failure)
+	canWait := isElecting || isOutage || b.hasData
+	if failure == nil || !canWait {
 		return q, failure
 	}
-	b.log.Warn("starting without NATS; sweeps wait until it is back", "error", failure)
 	q, err := natsq.OpenInBackground(ctx, cfg)
+	if err != nil { // its own files or settings are wrong
+		return nil, failure
+	}
+	b.log.Warn("starting without NATS; this coordinator runs no sweeps until it can use it", "error", failure)
+	b.queueFailure.Store(&failure)
 	b.postponed = append(b.postponed, func(ctx context.Context) error {
-		if err := q.Prepare(ctx); err != nil {
-			return err
+		err := q.Prepare(ctx)
+		if err == nil {
+			err = q.Canary(ctx)
 		}
-		return q.Canary(ctx)
+		b.queueFailure.Store(&err)
+		return err
 	})
-	return q, err
+	return q, nil
 }
 
-// checkWhenUp repeats the postponed checks until they pass, and returns when ctx ends.
-func (b *backends) checkWhenUp(ctx context.Context) error {
-	wait := backoff.Backoff{First: time.Second, Longest: 30 * time.Second}
-	for len(b.postponed) > 0 {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(wait.Next()):
-		}
-		b.postponed = slices.DeleteFunc(b.postponed, func(check func(context.Context) error) bool {
-			err := check(ctx)
-			if err != nil && ctx.Err() == nil {
-				b.log.Warn("NATS or the trace store is still unavailable", "error", err)
-			}
-			return err == nil
-		})
+// queueRefusal returns why NATS has not passed the test of the start yet, unless it is only down or full.
+func (b *backends) queueRefusal() error {
+	failure := b.queueFailure.Load()
+	if failure == nil || natsq.Unavailable(*failure) {
+		return nil
 	}
+	return *failure
+}
+
+// checkQueue reports what would have stopped a first start, such as missing rights or a stream with wrong settings.
+func (b *backends) checkQueue(context.Context) health.Report {
+	refusal := b.queueRefusal()
+	if refusal == nil {
+		return health.Report{}
+	}
+	return health.Report{Findings: []health.Finding{health.QueueRefusal(refusal.Error())}}
+}
+
+// checkWhenUp repeats the postponed tests until they pass, and returns when ctx ends.
+func (b *backends) checkWhenUp(ctx context.Context) error {
+	var testing sync.WaitGroup
+	for _, test := range b.postponed {
+		testing.Go(func() { b.repeatUntilPassed(ctx, test) })
+	}
+	testing.Wait()
 	<-ctx.Done()
 	return nil
+}
+
+func (b *backends) repeatUntilPassed(ctx context.Context, test func(context.Context) error) {
+	wait := backoff.Backoff{First: time.Second, Longest: 15 * time.Second}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait.Next()):
+		}
+		err := test(ctx)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		b.log.Warn("NATS or the trace store is still unavailable", "error", err)
+	}
 }

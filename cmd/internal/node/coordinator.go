@@ -37,10 +37,11 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	log := a.Log.With("component", "coordinator", "id", me.ID)
 	reg := NewMetrics()
 	backends := newBackends(me, log)
-	store, err := backends.openTraces(ctx, fleet.Traces)
+	traces, err := backends.openTraces(ctx, fleet.Traces)
 	if err != nil {
 		return err
 	}
+	store := watchedStore{traces, newStoreWatch(traces, fleet.Traces)}
 	tokens, err := OpenTokens(fleet, a.Log.With("component", "api"))
 	if err != nil {
 		return err
@@ -57,7 +58,8 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	}
 	defer q.Close()
 	monitor := &health.Monitor{Limits: fleet.Health}
-	monitor.Add(q.Inspect, newStoreCheck(store, fleet.Traces), certificates.Check("coordinator "+me.ID), certificates.CheckStore(fleet.Traces))
+	monitor.Add(q.Inspect, backends.checkQueue, store.watch.check)
+	monitor.Add(certificates.Check("coordinator "+me.ID), certificates.CheckStore(fleet.Traces))
 	if err := metric.Register(reg, newFullness(ctx, q.Stats), monitor.Metrics(ctx)); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}
@@ -68,7 +70,7 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 		return fmt.Errorf("open the database of coordinator %s (check raft and data_dir in the configuration): %w", me.ID, err)
 	}
 	defer func() { err = errors.Join(err, node.Close()) }()
-	monitor.Add(newLagCheck(node.Lagging))
+	monitor.Add(newLagCheck(node.Lagging), newMembersCheck(node, fleet))
 	local := newReplica(node, fleet)
 	settings := coordinator.Config{
 		Retention:          coordinator.Retention{Keep: fleet.Traces.Keep},
@@ -79,6 +81,8 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	if err != nil {
 		return err
 	}
+	able := abilities{queue: q, store: store.watch, backends: backends, troubles: service.Troubles}
+	node.OfferAbilities(able.proven)
 	handler, err := api.New(api.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local, Traces: store, Agents: q, Imports: service,
 		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Counters: reg, Monitor: monitor, Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
 	if err != nil {
@@ -95,7 +99,7 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	return runAll(ctx,
 		func(ctx context.Context) error { return logCluster(ctx, node, a.Events.With("id", me.ID)) },
 		service.Run,
-		backends.checkWhenUp,
+		backends.checkWhenUp, store.watch.run, newHandover(node, able.lacking, log).run,
 		func(ctx context.Context) error { return ServeHTTP(ctx, listener, handler) },
 		certificates.Run,
 		local.run,

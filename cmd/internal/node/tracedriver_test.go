@@ -68,7 +68,9 @@ func TestStoreCheckSaysTheSameEachTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	check := newStoreCheck(store, cfg)
+	watch := newStoreWatch(store, cfg)
+	go watch.run(t.Context())
+	check := watch.check
 	if found := check(t.Context()).Findings; len(found) > 0 {
 		t.Errorf("a good store: %v", found)
 	}

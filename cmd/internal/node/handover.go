@@ -1,0 +1,110 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/base/backoff"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+)
+
+const (
+	// lookEvery is how often a coordinator tries its services.
+	lookEvery = 5 * time.Second
+	// looksBeforeHandover is how many looks in a row must find one member better off than the leader. After an
+	// outage of a service, the coordinators get it back some seconds apart.
+	looksBeforeHandover = 3
+	// A coordinator that has handed over does not do so again for a time that doubles, so that a service which
+	// fails now and then for everybody moves the leadership less and less.
+	firstHandoverPause   = 30 * time.Second
+	longestHandoverPause = 10 * time.Minute
+)
+
+// leadership is the part of raftnode.Node that a handover needs.
+type leadership interface {
+	IsLeader() bool
+	Successors(ctx context.Context) map[string][]string
+	TransferTo(ctx context.Context, id string) error
+}
+
+// handover moves the leadership to a member that can use every service that the leader can, and one more. While
+// the faults stay as they are, each move gains a service, so the leadership cannot go round in circles.
+type handover struct {
+	node leadership
+	// lacking tries the services, and returns those that this coordinator cannot use.
+	lacking func(context.Context) []string
+	log     *slog.Logger
+
+	// streaks counts, for each member, the looks in a row that found it better off.
+	streaks  map[string]int
+	pause    backoff.Backoff
+	lastMove time.Time
+}
+
+func newHandover(node leadership, lacking func(context.Context) []string, log *slog.Logger) *handover {
+	pause := backoff.Backoff{First: firstHandoverPause, Longest: longestHandoverPause}
+	return &handover{node: node, lacking: lacking, log: log, pause: pause}
+}
+
+// run looks at intervals, until ctx ends.
+func (h *handover) run(ctx context.Context) error {
+	for tick := time.Tick(lookEvery); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick:
+			h.look(ctx)
+		}
+	}
+}
+
+func (h *handover) look(ctx context.Context) {
+	lacking := h.lacking(ctx) // on a follower too, which then knows of a silent store before a question needs it
+	before := h.streaks
+	h.streaks = map[string]int{}
+	if len(lacking) == 0 || !h.node.IsLeader() {
+		return
+	}
+	for id, abilities := range h.node.Successors(ctx) {
+		if isBetterOff(abilities, lacking) {
+			h.streaks[id] = before[id] + 1
+		}
+	}
+	ready := lists.Keep(slices.Sorted(maps.Keys(h.streaks)), func(id string) bool {
+		return h.streaks[id] >= looksBeforeHandover
+	})
+	if len(ready) > 0 && h.pause.Ready(time.Now()) {
+		h.transfer(ctx, ready, lacking)
+	}
+}
+
+// transfer tries the successors in turn.
+func (h *handover) transfer(ctx context.Context, successors, lacking []string) {
+	for _, id := range successors {
+		log := h.log.With("to", id, "unusable", strings.Join(lacking, ", "))
+		if err := h.node.TransferTo(ctx, id); err != nil {
+			log.Warn("cannot hand over the leadership", "error", err)
+			continue
+		}
+		log.Warn("handed over the leadership to a coordinator that can use what this one cannot")
+		if time.Since(h.lastMove) > 2*longestHandoverPause {
+			h.pause.Reset()
+		}
+		h.lastMove = time.Now()
+		h.pause.Fail(h.lastMove)
+		return
+	}
+}
+
+// isBetterOff reports whether a member with these abilities lacks only some of the services that the leader lacks.
+func isBetterOff(abilities, leaderLacks []string) bool {
+	lacks := lists.Keep(allServices(), func(service string) bool { return !slices.Contains(abilities, service) })
+	lacksAnother := slices.ContainsFunc(lacks, func(service string) bool {
+		return !slices.Contains(leaderLacks, service)
+	})
+	return !lacksAnother && len(lacks) < len(leaderLacks)
+}
