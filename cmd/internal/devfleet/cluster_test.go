@@ -180,11 +180,12 @@ func TestClusterRecovered(t *testing.T) {
 		s, err := w.client(survivor.API).Status(t.Context())
 		return err == nil && s.Leader == survivor.ID
 	})
+	if status := w.cli("cluster", "status").out; !strings.Contains(status, "and refuses b and c") {
+		t.Errorf("nothing warns of the lone member:\n%s", status)
+	}
 	again := lost[0]
 	w.coordinator(again.ID, func(f *config.Fleet) {
-		for i := range f.Coordinators[1:] {
-			f.Coordinators[i+1].Join = true
-		}
+		f.Coordinators[1].Join = true
 	})
 	await(t, "an empty one joins", func() bool {
 		return w.cli("cluster", "join", again.ID, "--raft", again.Raft, "--api", again.API).code == 0

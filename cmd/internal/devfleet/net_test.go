@@ -27,8 +27,13 @@ type wire struct {
 	net.Listener
 	to string // the real address
 
-	mu  sync.Mutex    // guards cut
+	mu  sync.Mutex    // guards the rest
 	cut chan struct{} // nil, or closed when it is mended
+	// passesRequests limits a cut to the way back.
+	passesRequests bool
+	// turnAway, if not nil, answers new connections in the server's place.
+	turnAway func(net.Conn)
+	open     map[net.Conn]bool
 }
 
 func newNetwork(t *testing.T) *network {
@@ -58,7 +63,7 @@ func (n *network) via(from, to, address string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	w := &wire{Listener: l, to: address}
+	w := &wire{Listener: l, to: address, open: map[net.Conn]bool{}}
 	n.wires[from+" "+to] = w
 	n.joined.Go(func() { n.serve(w) })
 	return l.Addr().String(), nil
@@ -77,7 +82,8 @@ func (n *network) serve(w *wire) {
 // relay carries one connection. Either side's end ends it.
 func (n *network) relay(w *wire, near net.Conn) {
 	defer near.Close()
-	if !w.whole(n.ctx) {
+	defer w.forget(near)
+	if !w.admit(n.ctx, near) {
 		return
 	}
 	far, err := net.Dial("tcp", w.to)
@@ -92,10 +98,14 @@ func (n *network) relay(w *wire, near net.Conn) {
 		both.Go(func() {
 			defer way[1].Close()
 			defer way[0].Close()
+			carries := w.whole
+			if way[0] == near {
+				carries = w.carriesRequests
+			}
 			buf := make([]byte, 32<<10)
 			for {
 				got, err := way[0].Read(buf)
-				if got > 0 && w.whole(n.ctx) {
+				if got > 0 && carries(n.ctx) {
 					if _, err := way[1].Write(buf[:got]); err != nil {
 						return
 					}
@@ -156,6 +166,8 @@ func (w *wire) sever() {
 func (w *wire) mend() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.turnAway = nil
+	w.passesRequests = false
 	if w.cut != nil {
 		close(w.cut)
 		w.cut = nil

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -183,7 +184,14 @@ func TestWrongKeys(t *testing.T) {
 				t.Errorf("exit code %d", s.code)
 			}
 			sentence(t, s.errors, c.advice)
-			s = command(t, w.program, c.env, "coordinator", "--config", w.ConfigFile())
+			firstStart := w.conf
+			firstStart.Coordinators = slices.Clone(w.conf.Coordinators)
+			firstStart.Coordinators[0].DataDir = t.TempDir()
+			file := filepath.Join(t.TempDir(), "fleet.yaml")
+			if err := firstStart.Write(file); err != nil {
+				t.Fatal(err)
+			}
+			s = command(t, w.program, c.env, "coordinator", "--config", file)
 			if s.code != 1 {
 				t.Errorf("exit code %d", s.code)
 			}
