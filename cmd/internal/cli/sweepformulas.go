@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -45,6 +46,9 @@ func DescribeMissing(r proto.Report) (lines []string) {
 		lacking := lists.Keep(m.Targets, func(target string) bool { return !isShown[formulaKey{group, target}] })
 		if len(lacking) == 0 {
 			return ": " + m.Message
+		}
+		if slices.Contains(lacking, proto.TargetCap) {
+			return " has no formula: " + m.Message
 		}
 		return " has no formula for " + strings.Join(lacking, ", ") + ": " + m.Message
 	}

@@ -59,7 +59,7 @@ func (t *Trust) AddOrigin(origin proto.Origin, driver string) {
 // Verdict answers the question "trusted?".
 func (t *Trust) Verdict() string {
 	if t.HasTrustedRows && !t.Reasons.Trusted() {
-		return "partly; each row says whether it is"
+		return "partly; the rows that are not trusted say so"
 	}
 	return wording.Trust(t.Reasons)
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -188,13 +187,7 @@ func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 		}
 		t.Flush()
 		fmt.Fprintf(w, "\n%s: %d good, %d different, %d unknown\n", cli.Counted(len(gpus), "GPU"), counts[proto.GPUGood], counts[proto.GPUDiffers], counts[proto.GPUUnknown])
-		for _, note := range notes {
-			indent := ""
-			for _, sentence := range strings.SplitAfter(cli.OneLine(note), ". ") { // so that commands stay on one line
-				cli.WriteNote(w, indent, sentence)
-				indent = "  "
-			}
-		}
+		cli.WriteEscapedNotes(w, notes)
 	})
 	if err == nil && (counts[proto.GPUGood] < len(gpus) || incomplete) {
 		return exitcode.Silent(exitcode.Partial)
