@@ -171,7 +171,8 @@ func TestMarginsOfBuiltInAnswers(t *testing.T) {
 
 func TestScreensMeanOneThingByBoundary(t *testing.T) {
 	for _, kind := range []string{"allocator", "device"} {
-		if screen := strings.Join(strings.Fields(askText(t, "quota recommend --seq-len 384 --kind "+kind)), " "); !strings.Contains(screen, "boundary 11014 MiB") {
+		screen := strings.Join(strings.Fields(askText(t, "quota recommend --seq-len 384 --explain --kind "+kind)), " ")
+		if !strings.Contains(screen, "boundary 11014 MiB") {
 			t.Errorf("%s: %s", kind, screen)
 		}
 	}
