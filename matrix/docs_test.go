@@ -42,14 +42,25 @@ func TestPageRuns(t *testing.T) {
 	}
 }
 
-// TestPageIsWhole: every key and every parameter is on the page.
+// TestPageIsWhole: every key is on the page.
 func TestPageIsWhole(t *testing.T) {
 	text, _ := page(t, "matrix.md")
 	want := append(settable(), "workload.params", "exclude", "include")
-	want = append(want, keysOf(reflect.TypeFor[FileESMFold]())...)
 	for _, word := range want {
 		if !strings.Contains(text, "`"+word+"`") {
 			t.Errorf("docs/matrix.md does not name `%s`", word)
+		}
+	}
+}
+
+func TestHelpListsESMFoldsParameters(t *testing.T) {
+	help, err := os.ReadFile("../cmd/internal/cli/help/matrix-file.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range keysOf(reflect.TypeFor[FileESMFold]()) {
+		if !strings.Contains(string(help), "\n  "+name+"  ") {
+			t.Errorf("help matrix-file has no row for the parameter %s", name)
 		}
 	}
 }

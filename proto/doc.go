@@ -23,7 +23,7 @@
 //   - An origin says how a number came to be: measured, simulated or imported.
 //     The three never mix in a group and never overwrite one another.
 //
-// Words of the code, which users seldom meet (docs/glossary.md has theirs):
+// Words of the code, which users seldom meet (fleetctl help terms has theirs):
 //
 //   - A pool is the queue of one origin, GPU model and driver. Its window is how
 //     many tasks may lie there; the leader holds back the rest.

@@ -11,6 +11,7 @@ func namedTests() map[string][3]string {
 		"make demo":                   {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
 		"fleetctl dev --submit":       {fleet, "TestDevSettlesTheSmallMatrix", `"dev", "--submit", smallMatrix`},
 		"make test":                   makeHelp,
+		"make build":                  makeHelp,
 		"fleetctl dev --agent gpu":    {"../../matrix", "TestExamplesHold", `"esmfold-gpu.yaml"`},
 		"fleetctl slurm table":        {".", "TestSlurmTable", `"slurm", "table"`},
 		"fleetctl quota recommend":    {"../internal/check/schedulertest", "TestSchedulers", "testSlurm"},
@@ -19,7 +20,6 @@ func namedTests() map[string][3]string {
 		"fleetctl matrix acknowledge": {fleet, "TestRollout", `"matrix", "acknowledge"`},
 		"fleetctl config init":        {fleet, "TestInstallPage", "docs/install.md"},
 		"fleetctl matrix example":     {fleet, "TestInstallPage", "docs/install.md"},
-		"fleetctl coefficients get":   {".", "TestTour", `"console demo"`},
 		"fleetctl matrix status":      {fleet, "TestCommands", `"matrix", "status"`},
 		"fleetctl agents list":        {fleet, "TestCommands", `"agents", "list"`},
 		"fleetctl cluster join":       {fleet, "TestClusterCommands", `"cluster", "join"`},
@@ -36,9 +36,8 @@ func namedTests() map[string][3]string {
 		"fleetctl run":                {".", "TestRunUnderACap", `"run", "--cap"`},
 		"fleetctl measure":            {".", "TestMeasure", `"measure"`},
 
-		"fleetctl dev --agent virtual":           {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
-		"curl 'http://127.0.0.1:7400/v1/formula": {".", "TestTour", `"console demo"`},
-		"go test ./coordinator/predict":          {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
+		"fleetctl dev --agent virtual":  {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
+		"go test ./coordinator/predict": {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
 		"go test ./coordinator/internal/envelope": {
 			"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func ",
 		},

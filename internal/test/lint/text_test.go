@@ -108,7 +108,7 @@ func TestMakeHelp(t *testing.T) {
 // TestGlossary: each member of the closed sets that users see is explained.
 func TestGlossary(t *testing.T) {
 	tree := load(t)
-	glossary := tree.texts["docs/glossary.md"]
+	glossary := tree.texts["cmd/internal/cli/help/terms.txt"]
 	members := 0
 	for file, text := range tree.product() {
 		if path.Dir(file) != "proto" {
@@ -117,7 +117,7 @@ func TestGlossary(t *testing.T) {
 		for _, m := range closedSet.FindAllStringSubmatch(text, -1) {
 			members++
 			if !strings.Contains(glossary, "`"+m[2]+"`") {
-				t.Errorf("docs/glossary.md does not explain %s %q", strings.ToLower(m[1]), m[2])
+				t.Errorf("help terms does not explain %s %q", strings.ToLower(m[1]), m[2])
 			}
 		}
 	}
