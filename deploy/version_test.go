@@ -44,7 +44,7 @@ func TestPackageVersion(t *testing.T) {
 }
 
 func TestVersionIsTheSameEverywhere(t *testing.T) {
-	for file, pattern := range map[string]string{"../CHANGELOG.md": `(?m)^## (\S+)`, "python/pyproject.toml": `(?m)^version = "(.*)"`} {
+	for file, pattern := range map[string]string{"../CHANGELOG.md": `(?m)^## (\d\S*)`, "python/pyproject.toml": `(?m)^version = "(.*)"`} {
 		text, err := os.ReadFile(file)
 		if m := regexp.MustCompile(pattern).FindSubmatch(text); m == nil || string(m[1]) != deploy.Version {
 			t.Errorf("%s has %q, want version %s (%v)", file, m, deploy.Version, err)
