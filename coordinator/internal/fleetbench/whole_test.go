@@ -55,16 +55,18 @@ type wholeCost struct {
 	processorSeconds, gpuSeconds float64
 	// waste is the median share by which the formulas for the cap lie above the boundary.
 	waste float64
+	// runsPerGroup includes the check runs.
+	runsPerGroup float64
 }
 
 // compareWholeCosts prints the cost of each load under this build, and under the other if there is one.
 func compareWholeCosts(b *testing.B, loads []wholeLoad) {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(w, "sweep\tbuild\tcells\tprocessor s a cell\tGPU s a cell\tH200s a processor\twaste %\tto the other\t")
+	fmt.Fprintln(w, "sweep\tbuild\tcells\tprocessor s\tGPU s a cell\tH200s a processor\twaste %\truns a group\t"+
+		"to the other\t")
 	printRow := func(l wholeLoad, build string, c wholeCost, ratio string) {
-		cells := float64(c.cells)
-		fmt.Fprintf(w, "%s\t%s\t%d\t%.2f\t%.1f\t%.1f\t%.2f\t%s\t\n", l.name, build, c.cells,
-			c.processorSeconds/cells, c.gpuSeconds/cells, c.gpuSeconds/c.processorSeconds, 100*c.waste, ratio)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%.1f\t%.1f\t%.1f\t%.2f\t%.1f\t%s\t\n", l.name, build, c.cells, c.processorSeconds,
+			c.gpuSeconds/float64(c.cells), c.gpuSeconds/c.processorSeconds, 100*c.waste, c.runsPerGroup, ratio)
 	}
 	for _, l := range loads {
 		this := measureWholeCost(b, l, "this", *fleetctl)
@@ -111,7 +113,19 @@ func (f *fleet) sweepWhole(l wholeLoad) wholeCost {
 		processorSeconds: (used.coordinator + used.queue).Seconds(),
 		gpuSeconds:       time.Duration(f.agents.busy.Load()).Seconds(),
 		waste:            f.measureWaste(l.play),
+		runsPerGroup:     f.runs() / float64(f.countGroups()),
 	}
+}
+
+// countGroups returns how many groups have formulas for the cap.
+func (f *fleet) countGroups() int {
+	list, err := f.client.Coefficients(f.b.Context(), url.Values{"origin": {"simulated"}, "target": {proto.TargetCap}})
+	must(f.b, err)
+	groups := map[registry.GroupKey]bool{}
+	for _, c := range list.Coefficients {
+		groups[registry.KeyOf(c)] = true
+	}
+	return len(groups)
 }
 
 // hasFinalFormulas reports whether a sweep has ended with formulas for the reserve, which are tested and no drafts.
