@@ -22,6 +22,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
+	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -57,6 +58,8 @@ type Predictor struct {
 	programs *Programs
 	// gridAnswers are the replays that formulas were checked with.
 	gridAnswers *replay.Answers
+	// corrected has the events of recent recordings that filled their card; see readUncapped.
+	corrected cache.Cache[proto.Digest, []allocator.Event]
 	// index is kept from one fit to the next.
 	index   *recommend.Index
 	metrics *metrics

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -48,11 +49,26 @@ func (pr *Predictor) readTrace(ctx context.Context, digest proto.Digest) (rec tr
 	return rec, nil
 }
 
-// readUncapped returns the trace of a run without a quota.
+// mostCorrectedEvents bounds the cache of corrected recordings, at about 40 MiB.
+const mostCorrectedEvents = 1 << 20
+
+// readUncapped returns the trace of a run without a quota. Correcting one that filled its card takes several searches,
+// and both its cell and its memory model need it, so the result is kept for a while.
 func (pr *Predictor) readUncapped(ctx context.Context, digest proto.Digest) (trace.Recording, error) {
 	rec, err := pr.readTrace(ctx, digest)
-	if err == nil {
-		rec.Events, err = recording.CorrectForFullCard(rec.Events, rec.Meta, stopOf(ctx))
+	if err != nil {
+		return rec, err
+	}
+	if events, isKnown := pr.corrected.Get(digest); isKnown {
+		rec.Events = slices.Clone(events)
+		return rec, nil
+	}
+	recorded := len(rec.Events)
+	rec.Events, err = recording.CorrectForFullCard(rec.Events, rec.Meta, stopOf(ctx))
+	wasCorrected := err == nil && len(rec.Events) != recorded
+	if wasCorrected && len(rec.Events) <= mostCorrectedEvents {
+		limit := cache.Limit{Values: mostCorrectedEvents, Weight: mostCorrectedEvents}
+		pr.corrected.Put(digest, slices.Clone(rec.Events), len(rec.Events), limit)
 	}
 	return rec, err
 }
