@@ -111,7 +111,7 @@ type survey struct {
 
 func newSurvey(g Group) *survey {
 	s := &survey{Group: g, traits: esmfold.TraitsOf(g.Cell.Workload.Name), mostParts: mostFormulas}
-	s.work = newWorkBudget(g)
+	s.work = newWorkBudget(g, s.traits.ExactModel)
 	ran := map[Size]point{}
 	for _, at := range slices.Concat(g.Swept, g.Others) {
 		if _, found := ran[at]; !found {

@@ -18,6 +18,8 @@ const (
 	// replaysPerSize is how many replays of the job each size of the range adds to the budget. Under the default
 	// settings, a search of our recordings costs 2 to 14. Under others it can cost 50.
 	replaysPerSize = 16
+	// The events of an exact model include the repeats that a replay skips, so a search costs only 2 to 5 times those.
+	replaysPerExactSize = 8
 	// The budget lies between leastWork and mostWork.
 	leastWork, mostWork = 1 << 28, 1 << 31
 	// replaysPerLongSize gives a long recording more, for each of its fewestSizes. Floors keep those searches short.
@@ -38,9 +40,13 @@ type workBudget struct {
 }
 
 // newWorkBudget returns a budget that depends on the job and its range, but not on the allocator's settings.
-func newWorkBudget(g Group) workBudget {
+func newWorkBudget(g Group, isExact bool) workBudget {
 	events := max(g.Events, fewestEvents)
-	usual := int64(min(max(replaysPerSize*g.countSizes()*float64(events), leastWork), mostWork))
+	replays := float64(replaysPerSize)
+	if isExact {
+		replays = replaysPerExactSize
+	}
+	usual := int64(min(max(replays*g.countSizes()*float64(events), leastWork), mostWork))
 	total := max(usual, replaysPerLongSize*min(fewestSizes*int64(events), mostEvents))
 	return workBudget{left: total - total/climbShare, forClimbs: total / climbShare}
 }
