@@ -77,6 +77,7 @@ func newOrder(folder string, task proto.Task) (order recorder.Order, err error) 
 		return order, err
 	}
 	order.Answers, order.NoSnapshot = filepath.Dir(order.Hook), !task.Watched()
+	order.Weights = task.Watched()
 	if task.Cell.QuotaKind == proto.QuotaAllocator {
 		order.Quota = int64(task.Quota)
 	}
@@ -146,6 +147,7 @@ func takeReport(seen *observed, r recorder.Report, well bool) {
 		delete(e.Meters.Missing, "process_peak_bytes")
 	}
 	meters.OutsideFell = d.OutsideFell
+	meters.Weights = d.Weights
 	seen.takeMeters(meters)
 	e.Settings, e.Phase = r.Settings, "forward"
 	if exception := Failure(r); exception != "" {

@@ -32,7 +32,7 @@ var script string
 
 // Files are the Python files by name, to be written into a folder of their own.
 func Files() map[string]string {
-	return map[string]string{"sitecustomize.py": CapHook(), "recorder.py": runner.InlineShared(script)}
+	return map[string]string{"sitecustomize.py": CapHook(), "recorder.py": runner.InlineShared(inlineParts(script))}
 }
 
 // Order is what is to be recorded of a program.
@@ -51,6 +51,8 @@ type Order struct {
 	NoSnapshot bool
 	// Stacks adds the Python stack of each allocation to the snapshot.
 	Stacks bool
+	// Weights asks for the memory of the program's parameters and buffers.
+	Weights bool
 }
 
 // The variables that an Order travels in.
@@ -61,13 +63,18 @@ const (
 	envUntil   = "OOMFLEET_RECORD_UNTIL"
 	envTrace   = "OOMFLEET_RECORD_TRACE"
 	envStacks  = "OOMFLEET_RECORD_STACKS"
+	envWeights = "OOMFLEET_RECORD_WEIGHTS"
 	pythonPath = "PYTHONPATH"
 )
 
 // Environ is an environment with the order in it, for the program and all that it
 // starts.
 func (o Order) Environ(environ []string) []string {
-	env := append(withHook(environ, o.Hook, envAnswers, envQuota, envDevices, envUntil, envTrace, envStacks), envAnswers+"="+o.Answers)
+	env := withHook(environ, o.Hook, envAnswers, envQuota, envDevices, envUntil, envTrace, envStacks, envWeights)
+	env = append(env, envAnswers+"="+o.Answers)
+	if o.Weights {
+		env = append(env, envWeights+"=1")
+	}
 	if o.Quota > 0 {
 		env = append(env, envQuota+"="+strconv.FormatInt(o.Quota, 10))
 	}
@@ -171,6 +178,8 @@ type Device struct {
 	PeakReserved  int64  `json:"peak_reserved_bytes"`
 	Retries       int64  `json:"num_alloc_retries"`
 	OOMs          int64  `json:"num_ooms"`
+	// Weights is what parameters and buffers held; nil unless the order asked, and the program had some.
+	Weights *int64 `json:"weights_bytes"`
 	// RaisedOOMs is how many of the OOMs reached Python code; libraries such as
 	// cuDNN handled the others. It is nil where the recorder did not count them.
 	RaisedOOMs *int64 `json:"raised_ooms"`

@@ -28,6 +28,7 @@ from typing import Any
 
 # isort: off
 from oomfleet_gpu import Card, LargestFall, RaisedOOMs, driver_version, list_cards, read_counters, report_to_agent
+from oomfleet_weights import WeightsMeter
 
 # isort: on
 
@@ -202,6 +203,7 @@ class Recorder:
         self.report: dict[str, Any] = {"read_card_memory": False}
         self.raised = RaisedOOMs(torch)
         self.outside = OutsideMeter(torch.cuda)
+        self.weights = WeightsMeter(torch) if os.environ.get("OOMFLEET_RECORD_WEIGHTS") else None
         # By device: the most that its counters have shown, and the same when the beginning of a long run was written.
         self.most: dict[int, dict[str, int]] = {}
         self.most_at_beginning: dict[int, dict[str, int]] | None = None
@@ -225,6 +227,9 @@ class Recorder:
         with contextlib.suppress(AttributeError, TypeError):
             total = core._CudaDeviceProperties.total_memory
             core._CudaDeviceProperties.total_memory = property(lambda of: self.read_card_memory(total.__get__, of))
+        if self.weights:
+            with contextlib.suppress(AttributeError):  # the weights then stay unknown
+                self.weights.prepare()
         self.torch.cuda._lazy_call(self.start)
         threading.Thread(target=self.outside.sample_early, daemon=True).start()
 
@@ -409,6 +414,7 @@ class Recorder:
         """The allocator's counters, and what the process held beside its memory: context, modules, libraries."""
         properties, most = self.torch.cuda.get_device_properties(i), self.most[i]
         return {"index": i, "gpu": properties.name, "total_bytes": properties.total_memory, **most,
+                "weights_bytes": self.weights.read(i) if self.weights else None,
                 "raised_ooms": self.raised.count(most["num_ooms"]), **self.outside.describe(i, most["peak_allocated_bytes"])}  # fmt: skip
 
     def write(self) -> None:
