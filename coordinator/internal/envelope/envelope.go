@@ -84,6 +84,9 @@ type Formula struct {
 	// Needs says what some sizes of the domain need, sorted by batch size and length. It has those that were run, and
 	// those that lie closest to the formula. Only a formula for the cap has any.
 	Needs []Point
+
+	// fitted is the part that the formula was made for.
+	fitted part
 }
 
 // Point is a size with what Find returned for it, without a floor and without screening.
@@ -146,7 +149,7 @@ func (s *survey) addReserves(caps []Formula, context proto.Bytes) []Formula {
 			reserve.Target = proto.TargetReserve
 			reserve.Needs = nil
 			reserve.Terms = slices.Insert(slices.Clone(reserve.Terms), 1, constant("context", float64(context)))
-			reserves = append(reserves, reserve)
+			reserves = append(reserves, s.withWaste(reserve, reserve.fitted))
 		}
 	}
 	return append(caps, reserves...)
@@ -221,11 +224,17 @@ func (f *Formula) count(p part) {
 	f.Points = len(lists.Keep(p.points, func(pt point) bool { return pt.cap > 0 && !pt.isEstimate() }))
 }
 
-// withWaste returns a formula with its largest excess over a part's boundaries, and with its notes.
+// withWaste returns a formula with its largest excess over what a part's sizes need, and with its notes. A reserve is
+// compared with what the whole process needs.
 func (s *survey) withWaste(f Formula, p part) Formula {
+	f.fitted = p
 	f.ResidualMaxRel = 0
 	for _, pt := range p.points {
-		f.ResidualMaxRel = max(f.ResidualMaxRel, float64(f.Bytes(pt.SeqLen, pt.Batch))/float64(pt.boundary)-1)
+		need := pt.boundary
+		if f.Target == proto.TargetReserve && pt.evidence.Outside != nil {
+			need += *pt.evidence.Outside
+		}
+		f.ResidualMaxRel = max(f.ResidualMaxRel, float64(f.Bytes(pt.SeqLen, pt.Batch))/float64(need)-1)
 	}
 	f.Notes = s.describe(f, p)
 	return f
@@ -285,6 +294,9 @@ func (s *survey) describe(f Formula, p part) []string {
 		noModel += fmt.Sprintf("; sweeping %d or more lengths may give a model", lengthsForModel)
 	}
 	found := fmt.Sprintf("the cap is never below their boundaries, and up to %.1f %% above", 100*f.ResidualMaxRel)
+	if f.Target == proto.TargetReserve {
+		found = fmt.Sprintf("the reserve is never below what they need, and up to %.1f %% above", 100*f.ResidualMaxRel)
+	}
 	sizes, estimated := area(p.domain), f.Points < len(p.points)
 	var check string
 	switch {
