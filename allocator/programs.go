@@ -36,6 +36,9 @@ type ReplayOptions = caching.ReplayOptions
 // ReplayResult says whether a replay ran out of memory, and gives its peaks.
 type ReplayResult = caching.ReplayResult
 
+// Peak is the moment of a run at which its tensors request the most bytes.
+type Peak = caching.Peak
+
 // Layout says which addresses the simulated driver hands out.
 type Layout = caching.Layout
 

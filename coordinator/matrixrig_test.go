@@ -166,7 +166,7 @@ func findFormula(adviser quota.Adviser, c proto.Cell) (proto.Coefficients, bool)
 		if key.QuotaKind != c.QuotaKind || set.Models[0].Group.Driver != c.Driver {
 			continue
 		}
-		for _, piece := range formulaset.Set(adviser.Formulas(set)).WithSplit(nil) {
+		for _, piece := range formulaset.Set(adviser.Formulas(set)).WithFit(nil) {
 			if piece.Target == target && piece.Domain.Contains(c.SeqLen, c.Batch) {
 				return piece, true
 			}

@@ -89,8 +89,10 @@ type Formula struct {
 	Reasons []Reason `json:"reasons,omitempty"`
 	// Pieces have domains that do not overlap.
 	Pieces []Piece `json:"pieces"`
-	// Split is the fit of weights, fixed overhead and activations. It is nil if that misses a size by more than 2 %,
-	// or if the sizes cannot tell overhead from activations.
+	// Fit says where the memory goes. It is nil for a sweep of one size, and from fleets of release 0.10.0 or earlier.
+	Fit *Fit `json:"fit,omitempty"`
+	// Split is the same as a single sum. It is nil if that misses a size by more than 2 %, or if the sizes cannot tell
+	// overhead from activations.
 	Split *Split `json:"split,omitempty"`
 	// AgeSeconds is how far the coordinator may have been behind its leader when the formula was fetched.
 	AgeSeconds float64 `json:"age_seconds,omitempty"`

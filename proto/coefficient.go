@@ -118,7 +118,7 @@ type Coefficients struct {
 	Target string `json:"target"`
 	Terms  []Term `json:"terms"`
 	// ResidualMaxRel is the largest |fitted - measured| / measured of the points.
-	// For cap and reserve it is the largest excess over a boundary.
+	// For a cap it is the largest excess over a boundary, and for a reserve that over what the whole process needs.
 	ResidualMaxRel float64 `json:"residual_max_rel"`
 	Domain         Domain  `json:"domain"`
 	// Points is how many recordings went in, Notes what a reader should know.
@@ -137,6 +137,8 @@ type Coefficients struct {
 	Reasons []Reason `json:"reasons,omitempty"`
 	// Split is filled in for answers too, beside a cap or reserve. It is nil if no single sum fits the group's peaks.
 	Split *Split `json:"split,omitempty"`
+	// Fit is filled in like Split, but also where no single sum fits.
+	Fit *Fit `json:"fit,omitempty"`
 }
 
 // IsLimit reports whether the target is cap or reserve.

@@ -13,6 +13,8 @@ import (
 // CoefficientList is the answer of the coefficients.
 type CoefficientList struct {
 	Coefficients []proto.Coefficients `json:"coefficients"`
+	// Fit is that of the one job which /v1/formula answers for. Other routes leave it out.
+	Fit *proto.Fit `json:"fit,omitempty"`
 	// Trusted and Reasons sum up those of the caps and reserves. A list without any is not trusted.
 	Trusted bool           `json:"trusted" doc:"whether a job can rely on every piece; if not, reasons says why"`
 	Reasons []proto.Reason `json:"reasons"`

@@ -28,7 +28,7 @@ func (f *foundFormulas) selectItems(q *coefficientsRequest) {
 		warn = formulaset.WarnPin
 	}
 	for _, job := range f.jobs {
-		items := f.filter.selectItems(job.Set.WithSplit(job.listFits()))
+		items := f.filter.selectItems(job.Set.WithFit(job.listFits()))
 		f.warnOfPin(job.Answer, items, q.isPinned())
 		for i, c := range items {
 			own := job.findGaps(c)

@@ -108,6 +108,7 @@ func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*co
 	if len(found.Coefficients) == 0 {
 		return nil, refuseMissing(found.Missing)
 	}
+	found.Fit = found.Coefficients[0].Fit
 	return withETag(found.CoefficientList, q.IfNoneMatch)
 }
 

@@ -254,7 +254,7 @@ const oneSplit = `{"coefficients": [{"group": {"driver": "1"}, "origin": "measur
 	{"group": {"driver": "1"}, "origin": "measured", "target": "cap", "revision": 1,
 	"domain": {"seq_len": [11, 20], "batch": [1, 2]}, "checked": {"verdict": "draft"}}]}`
 
-func TestBothClientsEvaluateTheFit(t *testing.T) {
+func TestBothClientsEvaluateTheSplit(t *testing.T) {
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	servers := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

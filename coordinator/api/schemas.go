@@ -42,6 +42,7 @@ func listOpenSets() []openSet {
 
 // neverNull are the required lists that are empty at worst. huma takes every list for nullable.
 const neverNull = "CoefficientList.coefficients,Coefficients.terms,Split.activations,Domain.seq_len,Domain.batch," +
+	"Fit.phases,Phase.terms," +
 	"CoefficientHistory.history,BoundaryList.boundaries,ProgramList.programs," +
 	"Recommendation.notes,Recommendation.article"
 

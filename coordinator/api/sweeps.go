@@ -137,7 +137,7 @@ func servedFormulas(book revision.Book, items []proto.Coefficients) []proto.Coef
 		if stored := book.View.Coefficients[key]; stored != nil && stored.Revision == set[0].Revision {
 			set = book.Read(revision.Query{Groups: []registry.GroupKey{key}}).Set
 		}
-		served = append(served, formulaset.Set(lists.Map(set, formulaset.WithoutNeeds)).WithSplit(nil)...)
+		served = append(served, formulaset.Set(lists.Map(set, formulaset.WithoutNeeds)).WithFit(nil)...)
 	}
 	return served
 }

@@ -1,17 +1,15 @@
 package predict
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"iter"
-	"maps"
 	"math"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
+	"github.com/oomfleet/oomfleet/coordinator/internal/phasefit"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -28,12 +26,6 @@ const (
 	mostPeakBatches = 4
 	// unseenError is how many times the worst error of a sample is stated for the sizes outside it.
 	unseenError = 1.5
-	// leastSpan is the ratio of lengths from which a memory model is believed about what does not grow. Over less, a
-	// tensor that is padded may keep its size.
-	leastSpan = 1.5
-	// fewestWithoutModel is how many sizes it takes to tell overhead from activations without a memory model: twice as
-	// many as a sum has terms.
-	fewestWithoutModel = 8
 )
 
 // errNoPeaksYet is returned when the memory model cannot be read for now, so that the fit must be made again.
@@ -47,10 +39,8 @@ type peakFit struct {
 	known            map[envelope.Size]bool
 	predicted        int
 	weights, outside proto.Bytes
-	// fixed is what the memory model says does not grow with the input, or 0.
-	fixed proto.Bytes
-	// fixedAtEnds is the same at the shortest and the longest length, if those lie far enough apart.
-	fixedAtEnds []proto.Bytes
+	// samples are what the job's phases are fitted to.
+	samples []phasefit.Sample
 }
 
 // fitPeaks fits a group's peaks over the whole range of its cells. Runs alone would not do: any sum of terms passes
@@ -64,6 +54,9 @@ func (pr *Predictor) fitPeaks(ctx context.Context, f plan.Fit) ([]proto.Coeffici
 	answers, found := pr.openFleet(ctx, abort).OpenGroup(f.Key, f.Group)
 	if found && len(p.known) > 1 {
 		p.addSizesBetween(answers)
+	}
+	if found {
+		p.samples = p.listSamples(answers)
 	}
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("%w: %w", errNoPeaksYet, context.Cause(ctx))
@@ -130,38 +123,6 @@ func (p *peakFit) addSizesBetween(answers recommend.Group) {
 			}
 		}
 	}
-	p.readFixed(answers)
-}
-
-// readFixed asks what does not grow with the input, at the ends of the lengths that a memory model covers. That may be
-// only a part of the range, or only some of its batch sizes.
-func (p *peakFit) readFixed(answers recommend.Group) {
-	sizes := slices.SortedFunc(maps.Keys(p.known), func(a, b envelope.Size) int {
-		return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen)
-	})
-	for _, sameBatch := range lists.Group(sizes, func(at envelope.Size) int { return at.Batch }) {
-		shortest, atShortest := findFixed(answers, slices.All(sameBatch))
-		if atShortest == 0 {
-			continue
-		}
-		longest, atLongest := findFixed(answers, slices.Backward(sameBatch))
-		p.fixed = atLongest
-		if float64(longest) >= leastSpan*float64(shortest) {
-			p.fixedAtEnds = []proto.Bytes{atShortest, atLongest}
-		}
-		return
-	}
-}
-
-// findFixed returns the length of the first size that a memory model covers, and its fixed memory. Both may be 0.
-func findFixed(answers recommend.Group, sizes iter.Seq2[int, envelope.Size]) (length int, fixed proto.Bytes) {
-	for _, at := range sizes {
-		fixed = answers.FixedAtPeak(at.SeqLen, at.Batch)
-		if fixed > 0 {
-			return at.SeqLen, fixed
-		}
-	}
-	return 0, 0
 }
 
 // spreadOver returns up to n numbers in equal ratios, from the first to the last of some sorted ones.
@@ -182,18 +143,11 @@ func (p *peakFit) describe(m fit.Model) (proto.Coefficients, error) {
 			lists.Counted(p.predicted, "size")))
 	}
 	c, err := p.encode(storedModel{Model: m})
-	if err != nil || m.Target != fit.Allocated {
+	if err != nil || m.Target != fit.Allocated || len(p.samples) == 0 {
 		return c, err
 	}
-	if p.fixed > 0 {
-		widenConstant(c, p.fixed)
-	}
-	doubts := formulaset.FindDoubts(c, p.outside, p.weights, p.fixedAtEnds)
-	if p.fixed == 0 && len(p.known) < fewestWithoutModel {
-		doubts.UncertainOverhead = true
-	}
-	doubted, err := p.encode(storedModel{m, doubts})
-	c.Model = doubted.Model
+	described, err := p.encode(storedModel{m, p.fitPhases(c)})
+	c.Model = described.Model
 	return c, err
 }
 
@@ -219,18 +173,5 @@ func (p *peakFit) encode(m storedModel) (proto.Coefficients, error) {
 // storedModel is the Model of a fit of peaks.
 type storedModel struct {
 	fit.Model
-	formulaset.Doubts
-}
-
-// widenConstant makes the interval of a fit's free constant reach the memory that is known not to grow. Where the peak
-// moves to another operation, a sum can follow it closely with a wrong constant and a narrow interval.
-func widenConstant(c proto.Coefficients, fixed proto.Bytes) {
-	shortfall := float64(fixed - c.Bytes(0, 0))
-	for i, term := range slices.Backward(c.Terms) { // the measured weights come first
-		if term.Unit == "bytes" {
-			c.Terms[i].Lo = min(term.Lo, max(0, term.Value+shortfall))
-			c.Terms[i].Hi = max(term.Hi, term.Value+shortfall)
-			return
-		}
-	}
+	formulaset.StoredFit
 }

@@ -19,6 +19,7 @@ var _ = wiretest.Flag()
 func wireWords() wiretest.Words {
 	w := wiretest.Words{}
 	wiretest.LeaveOut[*proto.Split](w) // only answers have it
+	wiretest.LeaveOut[*proto.Fit](w)
 	wiretest.LeaveOut[[]proto.Reason](w)
 	wiretest.Word(w, proto.OutcomeOOMQuota)
 	wiretest.Word(w, proto.TaskProbe)

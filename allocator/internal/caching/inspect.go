@@ -28,27 +28,6 @@ func FreedAt(p *Program) []int32 {
 	return out
 }
 
-// SumFixedAtPeak returns the bytes that do not grow, at the moment when most bytes are live.
-// grows takes the index of an op.
-func SumFixedAtPeak(p *Program, grows func(op int) bool) (atPeak int64) {
-	var live, fixed, peak int64
-	sizes, fixedSizes := make([]int64, p.slots), make([]int64, p.slots)
-	for i, o := range p.ops {
-		if o.kind == OpAlloc {
-			sizes[o.slot], fixedSizes[o.slot] = o.size, o.size
-			if grows(i) {
-				fixedSizes[o.slot] = 0
-			}
-			if live, fixed = live+o.size, fixed+fixedSizes[o.slot]; live >= peak {
-				peak, atPeak = live, fixed
-			}
-		} else if o.kind == OpFree || o.kind == OpFreeDeferred {
-			live, fixed = live-sizes[o.slot], fixed-fixedSizes[o.slot]
-		}
-	}
-	return atPeak
-}
-
 // negligibleShare is the share of a job's peak below which the order of its small tensors is ignored. They lie in a
 // pool of their own, whose fragmentation is then left to the margins. The share is chosen, not measured.
 const negligibleShare = 0.04

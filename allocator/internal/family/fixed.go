@@ -10,15 +10,38 @@ import (
 // power of the length in any allocation's size. The power is 0 if the recordings do not show it.
 func (f *Family) Growth(seqLen, batch, chunk int) (fixed int64, degree int, err error) {
 	c := cell{seqLen, batch, chunk}
-	program, err := f.At(seqLen, batch, chunk)
+	peak, degree, err := f.inspect(c)
+	if err == nil && f.generate != nil {
+		degree, err = f.generate.findDegree(chunk)
+	}
 	if err != nil {
 		return 0, 0, err
 	}
+	return peak.Fixed, degree, nil
+}
+
+// Peak returns the moment of a run at which its tensors request the most bytes.
+func (f *Family) Peak(seqLen, batch, chunk int) (caching.Peak, error) {
+	peak, _, err := f.inspect(cell{seqLen, batch, chunk})
+	return peak, err
+}
+
+// inspect returns a run's peak and, unless the family is generated, the highest power of the length in its sizes.
+func (f *Family) inspect(c cell) (peak caching.Peak, degree int, err error) {
 	if f.generate != nil {
-		return f.generate.growth(program, c)
+		program, err := f.generate.sharedProgram(c)
+		if err != nil {
+			return peak, 0, err
+		}
+		varies := func(i int) bool { return caching.SizeIndex(program, i) >= 0 } // other sizes have no index
+		return caching.InspectPeak(program, varies), 0, nil
+	}
+	program, err := f.At(c.seqLen, c.batch, c.chunk)
+	if err != nil {
+		return peak, 0, err
 	}
 	if f.epochs.covers(c) {
-		return f.epochs.growth(c)
+		return f.epochs.inspect(c)
 	}
 	p, _ := f.piece(c)
 	if runs := f.listOwned(c); len(runs) > 0 {
@@ -26,7 +49,7 @@ func (f *Family) Growth(seqLen, batch, chunk int) (fixed int64, degree int, err 
 	}
 	grows, degree := findGrowing(p.sizes, p.scalable > 0)
 	order := unroll(p.sites, len(p.steps), c.chunks()-p.base.chunks())
-	return caching.SumFixedAtPeak(program, func(i int) bool { return grows[p.sizeOf[order[i]]] }), degree, nil
+	return caching.InspectPeak(program, func(i int) bool { return grows[p.sizeOf[order[i]]] }), degree, nil
 }
 
 // findGrowing returns which sizes grow with the input, and the highest power of the length in them.
@@ -47,11 +70,11 @@ func findGrowing(sizes []polynomial, scalable bool) (grows []bool, degree int) {
 	return grows, degree
 }
 
-// growth is Family.Growth for a job that goes through a data set.
-func (e *epochs) growth(c cell) (fixed int64, degree int, err error) {
+// inspect is Family.inspect for a job that goes through a data set.
+func (e *epochs) inspect(c cell) (peak caching.Peak, degree int, err error) {
 	runs, err := e.planRuns(c)
 	if err != nil {
-		return 0, 0, err
+		return peak, 0, err
 	}
 	l := e.layOut(runs[0], map[plannedStep][]sizedStep{})
 	likeliest := l.choose(0)
@@ -61,29 +84,27 @@ func (e *epochs) growth(c cell) (fixed int64, degree int, err error) {
 	}
 	program, err := e.assemble(l.order, likeliest)
 	if err != nil {
-		return 0, 0, err
+		return peak, 0, err
 	}
 	grows, degree := findGrowing(formulas, false)
 	opGrows := func(i int) bool { return grows[caching.SizeIndex(program, i)] }
-	return caching.SumFixedAtPeak(caching.Unshared(program), opGrows), degree, nil
+	return caching.InspectPeak(program, opGrows), degree, nil
 }
 
-// growth is Family.Growth for a generated program. It finds the power by doubling the length.
-func (g Generator) growth(program *Program, c cell) (fixed int64, degree int, err error) {
-	var outlines [3]Outline
-	short := max(256, 2*c.chunk)
-	for i, at := range []cell{c, {short, 1, c.chunk}, {2 * short, 1, c.chunk}} {
-		if outlines[i], err = g(at.seqLen, at.batch, at.chunk); err != nil {
-			return 0, 0, err
-		}
-	}
-	for i := range min(len(outlines[1].Sizes), len(outlines[2].Sizes)) {
-		degree = max(degree, int(math.Round(math.Log2(float64(max(1, outlines[2].Sizes[i]))/float64(max(1, outlines[1].Sizes[i]))))))
-	}
-	b, err := outlines[0].write()
+// findDegree finds the highest power of the length in a generated program's sizes, by doubling the length.
+func (g Generator) findDegree(chunk int) (degree int, err error) {
+	length := max(256, 2*chunk)
+	short, err := g(length, 1, chunk)
 	if err != nil {
-		return 0, 0, err
+		return 0, err
 	}
-	marked := b.Draft() // only the sizes that vary have an index
-	return caching.SumFixedAtPeak(program, func(i int) bool { return caching.SizeIndex(marked, i) >= 0 }), degree, nil
+	long, err := g(2*length, 1, chunk)
+	if err != nil {
+		return 0, err
+	}
+	for i := range min(len(short.Sizes), len(long.Sizes)) {
+		ratio := float64(max(1, long.Sizes[i])) / float64(max(1, short.Sizes[i]))
+		degree = max(degree, int(math.Round(math.Log2(ratio))))
+	}
+	return degree, nil
 }

@@ -160,8 +160,12 @@ func (f Formulas) writeFamily(w io.Writer, family []formulaset.Set) {
 }
 
 func writeFit(w io.Writer, b formulaset.Breakdown) {
-	if fit := b.DescribeFit(); fit != "" {
-		WriteText(w, "  ", "fit: "+fit)
+	for i, line := range b.DescribeFit() {
+		if i == 0 {
+			WriteText(w, "  ", "fit: "+line)
+		} else {
+			WriteText(w, "    ", line)
+		}
 	}
 }
 

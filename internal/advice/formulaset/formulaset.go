@@ -20,9 +20,6 @@ import (
 // wasteful is the excess over a boundary from which a formula's notes are shown, since they say what to change.
 const wasteful = 0.10
 
-// noSplitNote begins the note that says why there is no fit of overhead and activations.
-const noSplitNote = "no split into overhead and activations: "
-
 // Set is the formulas of one group, quota kind and origin. It is never empty.
 type Set []proto.Coefficients
 
@@ -75,9 +72,6 @@ func (s Set) Breakdown() (b Breakdown) {
 	warnings := Set(items).Warnings().Without(warning.NotCovered, warning.Stale, warning.TooLow, warning.Withdrawn)
 	b.Warnings = warnings.Doubts().Messages()
 	b.Notes = warnings.Only(warning.HighRun, warning.OverCard).Messages()
-	for _, c := range items {
-		b.Notes = lists.AddNew(b.Notes, lists.Keep(c.Notes, explainsMissingSplit)...)
-	}
 	missShare := func(c proto.Coefficients) float64 { return c.LimitModel().MissShare }
 	if share := missShare(slices.MaxFunc(items, func(x, y proto.Coefficients) int { return cmp.Compare(missShare(x), missShare(y)) })); share > 0 {
 		const form = "test runs needed more than predicted, so sizes that were not run have a margin of %.1f %% more"
@@ -89,8 +83,6 @@ func (s Set) Breakdown() (b Breakdown) {
 	}
 	return b
 }
-
-func explainsMissingSplit(note string) bool { return strings.HasPrefix(note, noSplitNote) }
 
 // labelNotes returns the other notes of one piece. Those that are not true of all pieces begin with its domain.
 func labelNotes(piece proto.Coefficients, all []proto.Coefficients) []string {
@@ -129,7 +121,7 @@ func Symbol(term string) string {
 func (r Row) Constant() proto.Bytes { return r.Bytes(0, 0).RoundUp(proto.MiB) }
 
 // Growth writes the terms that grow with the input, in MiB. It is empty if there are none.
-func (r Row) Growth() string { return describeGrowth(r.Terms) }
+func (r Row) Growth() string { return describeTerms(lists.Map(r.Terms, asPhaseTerm)) }
 
 // Sum writes the whole formula in MiB, like 9303 + 0.1893*B*L.
 func (r Row) Sum() string {
@@ -138,19 +130,6 @@ func (r Row) Sum() string {
 		return constant + " + " + growth
 	}
 	return constant
-}
-
-// describeGrowth writes those of the terms that grow with the input, in MiB. Each is rounded up to four digits.
-func describeGrowth(terms []proto.Term) string {
-	var parts []string
-	for _, t := range terms {
-		if mib := t.Value / float64(proto.MiB); Symbol(t.Name) != "" && mib != 0 {
-			decimals := max(0, 3-int(math.Floor(math.Log10(math.Abs(mib)))))
-			scale := math.Pow10(decimals)
-			parts = append(parts, strconv.FormatFloat(math.Ceil(mib*scale)/scale, 'f', -1, 64)+"*"+Symbol(t.Name))
-		}
-	}
-	return strings.Join(parts, " + ")
 }
 
 // IsChecked reports whether runs vouch for the sizes of a finished formula.

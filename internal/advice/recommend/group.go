@@ -92,14 +92,3 @@ func (g Group) PredictPeaks(seqLen, batch int) (allocated, reserved proto.Bytes)
 	q := g.Ask(size, models.Options{}).ForManyInputs()
 	return allocated, q.PeakOnCard(reserved, allocated)
 }
-
-// FixedAtPeak returns the tensors at a run's peak that do not grow with the input. It is 0 unless a trusted memory
-// model covers the size.
-func (g Group) FixedAtPeak(seqLen, batch int) proto.Bytes {
-	family := g.Models.FindFamily(facts.Size{SeqLen: seqLen, Batch: batch})
-	if family == nil {
-		return 0
-	}
-	fixed, _, _ := family.Growth(seqLen, batch, g.Group.ChunkSize) // 0 after an error
-	return proto.Bytes(fixed)
-}

@@ -153,6 +153,7 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 			}
 			origins[key] = c.Origin
 			c.Split = nil // older coordinators refuse these fields
+			c.Fit = nil
 			c.Trusted = nil
 			c.Reasons = nil
 			if c.Origin != proto.OriginImported {

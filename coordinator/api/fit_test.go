@@ -1,0 +1,84 @@
+package api_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/formula"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const twoPhases = `{"uncertain_overhead": true, "fit": {"weights_bytes": 200, "max_error": 0.003,
+	"domain": {"seq_len": [10, 100], "batch": [1, 2]},
+	"phases": [{"name": "optimizer step", "terms": [{"bytes": 1000}]},
+		{"terms": [{"bytes": 600}, {"bytes": 3, "batch_power": 1},
+			{"bytes": 10.125, "batch_power": 1, "length_power": 2, "length_step": 16}]}]}}`
+
+// serveTwoPhases returns the address of a coordinator that has a reserve, and a fit that no single sum describes.
+func serveTwoPhases(t *testing.T) string {
+	reserve := proto.Coefficients{
+		Group:     proto.Group{Workload: proto.Workload{Name: "esmfold"}, GPU: "NVIDIA H200", Driver: "1.1"},
+		QuotaKind: proto.QuotaAllocator, Origin: proto.OriginMeasured, Target: proto.TargetReserve,
+		Terms:  []proto.Term{{Name: "fixed", Value: 5000}, {Name: "context", Value: float64(proto.MiB)}},
+		Domain: proto.Domain{SeqLen: proto.Range{10, 100}, Batch: proto.Range{1, 2}},
+	}
+	peak := reserve
+	peak.Target = "allocated"
+	peak.Terms = []proto.Term{{Name: "weights", Value: 1100}}
+	peak.Model = json.RawMessage(twoPhases)
+	c := newCluster(t)
+	set := &registry.SetCoefficients{Key: registry.KeyOf(peak), Models: []proto.Coefficients{peak, reserve}}
+	c.apply(registry.Command{SetCoefficients: set})
+	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+	return c.serve("n1", nil).URL
+}
+
+func TestOneFormulaHasItsFitAtTheTopLevel(t *testing.T) {
+	answer, err := http.Get(serveTwoPhases(t) + "/v1/formula")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	var list api.CoefficientList
+	if err := json.NewDecoder(answer.Body).Decode(&list); err != nil || list.Fit == nil {
+		t.Fatalf("got %+v, %v", list, err)
+	}
+	piece := list.Coefficients[0]
+	if !reflect.DeepEqual(list.Fit, piece.Fit) || len(list.Fit.Phases) != 2 || piece.Split != nil {
+		t.Errorf("the fit is %+v, and the piece %+v", list.Fit, piece)
+	}
+}
+
+func TestBothClientsEvaluateTheFit(t *testing.T) {
+	servers := serveTwoPhases(t)
+	f, err := formula.Client{Servers: servers}.Fetch(t.Context(), formula.Query{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	small, _ := f.Fit.TensorBytes(47, 1)
+	large, _ := f.Fit.TensorBytes(95, 2)
+	whole, _ := f.Fit.Bytes(95, 2)
+	_, err = f.Fit.Bytes(101, 1)
+	inGo := fmt.Sprintln(f.Fit.Weights, small, large, whole-f.Fit.Context, errors.Is(err, formula.ErrOutsideDomain))
+	inPython, err := python(t, "-W", "ignore", "-c", `
+import sys
+from oomfleet import Fleet, Refused
+fit = Fleet(sys.argv[1]).formula().fit
+try:
+    fit.bytes(101)
+except Refused as e:
+    print(fit.weights_bytes, fit.tensor_bytes(47), fit.tensor_bytes(95, 2), fit.bytes(95, 2) - fit.context_bytes,
+          e.code == "outside_domain")
+`, servers).Output()
+	const want = "200 1000 1113 1113 true\n" // 600 + 3*2 + 10.125*2*5^2, rounded up
+	if inGo != want || strings.ToLower(string(inPython)) != want || f.Fit.Context == 0 {
+		t.Errorf("Go says %q and Python %q (%v), want %q", inGo, inPython, err, want)
+	}
+}
