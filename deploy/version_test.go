@@ -44,7 +44,11 @@ func TestPackageVersion(t *testing.T) {
 }
 
 func TestVersionIsTheSameEverywhere(t *testing.T) {
-	for file, pattern := range map[string]string{"../CHANGELOG.md": `(?m)^## (\d\S*)`, "python/pyproject.toml": `(?m)^version = "(.*)"`} {
+	patterns := map[string]string{
+		"../CHANGELOG.md":       `(?m)^## (\d\S*)`, // the heading Unreleased may come first
+		"python/pyproject.toml": `(?m)^version = "(.*)"`,
+	}
+	for file, pattern := range patterns {
 		text, err := os.ReadFile(file)
 		if m := regexp.MustCompile(pattern).FindSubmatch(text); m == nil || string(m[1]) != deploy.Version {
 			t.Errorf("%s has %q, want version %s (%v)", file, m, deploy.Version, err)
