@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/agent/child"
+	agentchild "github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
 	"github.com/oomfleet/oomfleet/internal/test/torchtest"
@@ -78,7 +78,7 @@ func TestWeightsAreMeasuredOnRealTorch(t *testing.T) {
 		t.Fatal(err)
 	}
 	order := recorder.Order{Answers: t.TempDir(), NoSnapshot: true, Weights: true}
-	if order.Hook, err = child.InstallRecorder(filepath.Join(order.Answers, "hook")); err != nil {
+	if order.Hook, err = agentchild.InstallRecorder(filepath.Join(order.Answers, "hook")); err != nil {
 		t.Fatal(err)
 	}
 	var stderr strings.Builder
@@ -89,7 +89,7 @@ func TestWeightsAreMeasuredOnRealTorch(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, stderr.String())
 	}
-	reports, err := child.Reports(order.Answers)
+	reports, err := agentchild.Reports(order.Answers)
 	if err != nil {
 		t.Fatal(err)
 	}
