@@ -4,6 +4,7 @@ package coordinator
 
 import (
 	"fmt"
+	"math"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -46,6 +47,21 @@ func TestAWiderSweepGivesTheSplitThatCloseLengthsLack(t *testing.T) {
 		if isWide := i == 1; (piece.Split != nil) != isWide {
 			t.Fatalf("after lengths %v the split is %+v", lengths, piece.Split)
 		}
+		if isWide := i == 1; piece.Fit == nil || (piece.Fit.AddSize == nil) != isWide {
+			t.Fatalf("after lengths %v the fit is %+v", lengths, piece.Fit)
+		}
+		if piece.Split != nil {
+			checkFitMatchesSplit(t, *piece.Fit, *piece.Split)
+		}
 		r.checkAnswers(report)
+	}
+}
+
+// checkFitMatchesSplit checks that a job which one sum describes keeps that sum's weights, overhead and precision.
+func checkFitMatchesSplit(t *testing.T, fit proto.Fit, split proto.Split) {
+	overhead := fit.Phases[0].Fixed() - fit.Weights + fit.Context
+	hasSameAmounts := fit.Weights == split.Weights && math.Abs(float64(overhead)/float64(split.Overhead)-1) < 0.01
+	if len(fit.Phases) != 1 || !hasSameAmounts || fit.MaxError > split.ResidualMaxRel {
+		t.Errorf("the fit is %+v, and the split %+v", fit, split)
 	}
 }
