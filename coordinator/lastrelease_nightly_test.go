@@ -27,6 +27,7 @@ type reply struct {
 	Cap     proto.Bytes `json:"allocator_cap_bytes"`
 	Reserve proto.Bytes `json:"reserve_bytes"`
 	Card    proto.Bytes `json:"card_total_bytes"`
+	Basis   string
 	Checked *proto.Checked
 
 	Coefficients []proto.Coefficients
@@ -135,6 +136,13 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	if strings.Contains(q.path, "revision=") {
 		route = "pin"
 	}
+	if route == "quota" && strings.Contains(q.path, "590.44") {
+		route = "quota with an unmeasured driver"
+	}
+	why := now.explain()
+	if why == "" && old.Basis != now.Basis {
+		why = ", from another source"
+	}
 	add := func(format string, args ...any) { kinds = lists.AddNew(kinds, route+": "+fmt.Sprintf(format, args...)) }
 	if old.Code != now.Code {
 		add("the refusal %q became %q", old.Code, now.Code)
@@ -143,9 +151,9 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	for i, was := range old.amounts(q) {
 		switch is := now.amounts(q)[i]; {
 		case is < was:
-			add("an amount fell%s", now.explain())
+			add("an amount fell%s", why)
 		case is > was:
-			add("an amount rose%s", now.explain())
+			add("an amount rose%s", why)
 		}
 	}
 	for _, text := range old.warnings() {
@@ -175,6 +183,12 @@ var intended = [][2]string{
 		"a driver without a formula gets an untrusted estimate, as for a quota"},
 	{`^pin: a warning is gone: too low`, "the pin covers every known need, and lies only below the newest formula"},
 	{`a warning is gone: unchecked`, "the size lies between runs, and check runs reach it"},
+	{`unmeasured driver: (an amount (fell|rose), with (stand_in|missed)|a warning is gone: beyond)`,
+		"the stand-in is a driver with results for the size, and no longer one that was itself carried over"},
+	{`^quota.*an amount rose, (with stand_in|from another source)`,
+		"a driver's own estimate comes before an inexact one from another driver"},
+	{`^quota.*an amount fell, with high_run`, "the last release added the noise that an estimate already has once more"},
+	{`the refusal "outside_domain" became "nothing_fits"`, "a size in a hole is refused for that, whatever else is known"},
 }
 
 // explainDifference returns "" unless a kind of difference is intended.
