@@ -47,6 +47,7 @@ func namedTests() map[string][3]string {
 			"../../internal/bundled/virtualgpu", "TestAttentionWorkspacesAreThoseThatCuDNNPlans", "func ",
 		},
 		"make bench-questions": makeHelp,
+		"make bench-fleet":     makeHelp,
 		"make bench-formulas":  makeHelp,
 		"make card-margins":    makeHelp,
 		"make bench-programs":  makeHelp,
