@@ -30,17 +30,16 @@ class WeightsMeter:
         self.at_rest: dict[int, int] = {}
         self.counts_left = MOST_WEIGHT_COUNTS
         self.forward_hook: Any = None
-        self.registration_hook: Any = None
+        self.hooks = contextlib.ExitStack()
 
     def prepare(self) -> None:
-        hooks = self.torch.nn.modules.module
-        self.registration_hook = hooks.register_module_parameter_registration_hook(self.await_forward)
-        self.call_before(hooks.Module, "_apply", self.await_forward)
+        module = self.torch.nn.modules.module
+        self.hooks.callback(module.register_module_parameter_registration_hook(self.await_forward).remove)
+        self.call_before(module.Module, "_apply", self.await_forward)
         self.call_before(self.torch, "compile", self.withdraw)
         self.await_forward()
 
-    @staticmethod
-    def call_before(owner: Any, name: str, first: Callable[[], None]) -> None:
+    def call_before(self, owner: Any, name: str, first: Callable[[], None]) -> None:
         inner = getattr(owner, name)
 
         @functools.wraps(inner)
@@ -48,7 +47,12 @@ class WeightsMeter:
             first()
             return inner(*args, **more)
 
+        def undo() -> None:
+            if getattr(owner, name) is both:
+                setattr(owner, name, inner)
+
         setattr(owner, name, both)
+        self.hooks.callback(undo)
 
     def await_forward(self, *_: Any) -> None:
         if self.forward_hook is None and self.counts_left > 0:
@@ -69,7 +73,7 @@ class WeightsMeter:
         """Removes the hooks for good, because torch.compile would trace them."""
         self.counts_left = 0
         self.remove_forward_hook()
-        self.registration_hook.remove()
+        self.hooks.close()
         if not self.at_rest:
             self.count_into(self.at_rest)
 
@@ -102,7 +106,7 @@ class WeightsMeter:
                 yield from self.list_plain_tensors(found)
                 continue
             for name in ("_parameters", "_buffers"):
-                for _, tensor in vars(found).get(name, {}).items():  # a scripted module's have no values()
+                for tensor in vars(found).get(name, {}).values():
                     if tensor is not None:
                         yield from self.list_plain_tensors(tensor)
 

@@ -49,6 +49,7 @@ def a_second_model_later():
 def compiled():
     model = layer().cuda()
     torch.compile(model, disable=True)
+    assert not hasattr(torch.compile, "__wrapped__")
     assert not torch.nn.modules.module._global_forward_pre_hooks
     return MIB
 
