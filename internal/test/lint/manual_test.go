@@ -49,7 +49,8 @@ func TestStandstillsAreQuoted(t *testing.T) {
 	for _, text := range tree.product() {
 		product.WriteString(text)
 	}
-	rows := regexp.MustCompile("(?m)^\\| `([^|]+)` \\|").FindAllStringSubmatch(tree.texts["docs/operate.md"], -1)
+	secondColumn := regexp.MustCompile("(?m)^\\|[^|\n]+\\| `([^|]+)` \\|")
+	rows := secondColumn.FindAllStringSubmatch(tree.texts["docs/operate.md"], -1)
 	if len(rows) < 5 {
 		t.Fatalf("only %d rows", len(rows))
 	}
