@@ -150,6 +150,23 @@ func TestKnownShapesGetTheirOwnTerms(t *testing.T) {
 	}
 }
 
+func TestAFewHighSamplesShowNoSteps(t *testing.T) {
+	for _, high := range []int{618, 692, 776} {
+		job := sampleModel(training(), append(spread(32, 2048, 30), high), []int{1, 2, 3})
+		for i, s := range job.Samples {
+			if s.SeqLen == high && s.Batch == 1 {
+				job.Samples[i].Bytes += s.Bytes / 25
+			}
+		}
+		fit, _ := Fit(job)
+		for _, phase := range fit.Phases {
+			if slices.ContainsFunc(phase.Terms, func(term proto.PhaseTerm) bool { return term.LengthStep > 0 }) {
+				t.Errorf("a high peak at length %d gives the phase %+v", high, phase)
+			}
+		}
+	}
+}
+
 func TestAPhaseWithinTheToleranceIsLeftOut(t *testing.T) {
 	truth := proto.Fit{Phases: []proto.Phase{sum(8032, perToken(0.4, 1)), sum(8000, perToken(0.5, 1))}}
 	fit, _ := Fit(sampleModel(truth, spread(128, 1024, 24), []int{1, 2, 4, 8}))

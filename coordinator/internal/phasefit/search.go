@@ -6,12 +6,13 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 const (
 	// mostRounds bounds the alternation, which can go in circles.
 	mostRounds = 12
-	// fewestLengthsForSteps is how many lengths it takes to tell a step from chance.
+	// fewestLengthsForSteps is how many lengths a phase needs to tell a step from chance.
 	fewestLengthsForSteps = 10
 	// stepGain is the share of the error that a step may leave.
 	stepGain = 0.5
@@ -28,10 +29,24 @@ func searchWithSteps(job Job, r rules, phases int) candidate {
 	})
 	likeliest := slices.MinFunc(trials, func(a, b candidate) int { return cmp.Compare(a.squares, b.squares) })
 	stepped := slices.MinFunc([]candidate{likeliest.refine(plain.owners), likeliest.search(phases)}, compareErrors)
-	if stepped.err < stepGain*plain.err {
+	if stepped.err < stepGain*plain.err && stepped.showsSteps() {
 		return stepped
 	}
 	return plain
+}
+
+// showsSteps reports whether a phase that needs steps is the peak at enough lengths. Otherwise some step can always be
+// found that reaches a few high samples, and passes between the others.
+func (c candidate) showsSteps() bool {
+	c = c.dropTerms(c.allowedError())
+	hasStep := func(term proto.PhaseTerm) bool { return term.LengthStep > 0 }
+	for phase := range c.sums {
+		lengths := lists.Distinct(membersOf(c.owners, phase), func(i int) int { return c.Samples[i].SeqLen })
+		if len(lengths) >= fewestLengthsForSteps && slices.ContainsFunc(c.listTerms(phase), hasStep) {
+			return true
+		}
+	}
+	return false
 }
 
 // listSteps returns the sizes of patches, strides and blocks that are tried.
