@@ -80,9 +80,12 @@ func (j *Job) Reach(from Size) formulaset.Sizes {
 	return reach
 }
 
+// endsReach reports whether a cell answers for the sizes behind it. A cancelled one does not, since no sweep will run
+// it again and show whether it has changed too.
 func (j *Job) endsReach(f *Fact) bool {
 	hasRun := f.IsTested() || f.Recording != nil
-	return f.IsSwept() && j.HasTorch(f) && hasRun
+	isWanted := f.IsSwept() && f.State != proto.CellCancelled
+	return isWanted && j.HasTorch(f) && hasRun
 }
 
 func lengthOf(f *Fact) int { return f.SeqLen }
