@@ -159,6 +159,9 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	for _, text := range old.warnings() {
 		if !slices.Contains(now.warnings(), text) {
 			name, _, _ := strings.Cut(text, ":")
+			if warning.FromReasons(now.Reasons).Has(warning.StandIn) {
+				name += ", by a stand-in"
+			}
 			add("a warning is gone: %s", name)
 		}
 	}
@@ -183,12 +186,13 @@ var intended = [][2]string{
 		"a driver without a formula gets an untrusted estimate, as for a quota"},
 	{`^pin: a warning is gone: too low`, "the pin covers every known need, and lies only below the newest formula"},
 	{`a warning is gone: unchecked`, "the size lies between runs, and check runs reach it"},
-	{`unmeasured driver: (an amount (fell|rose), with (stand_in|missed)|a warning is gone: beyond)`,
+	{`a warning is gone: beyond sweep, by a stand-in`, "a driver whose sweep has the size stands in, and says so"},
+	{`unmeasured driver: an amount (fell|rose), with (stand_in|missed)`,
 		"the stand-in is a driver with results for the size, and no longer one that was itself carried over"},
 	{`^quota.*an amount rose, (with stand_in|from another source)`,
 		"a driver's own estimate comes before an inexact one from another driver"},
-	{`^quota.*an amount fell, with high_run`, "the last release added the noise that an estimate already has once more"},
-	{`the refusal "outside_domain" became "nothing_fits"`, "a size in a hole is refused for that, whatever else is known"},
+	{`^quota.*an amount fell, with high_run`, "the last release counted the noise within an estimate twice"},
+	{`the refusal "outside_domain" became "nothing_fits"`, "a size in a hole is always refused for that"},
 }
 
 // explainDifference returns "" unless a kind of difference is intended.
