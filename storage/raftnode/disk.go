@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // disk is the log as raft gets it, watched: the first write that fails ends the
@@ -20,6 +22,8 @@ type disk struct {
 	dir string
 
 	running atomic.Bool // raft has goroutines of its own, and none of ours
+	// isSealed is set by a node that was removed, which takes no more entries while it prepares its last words.
+	isSealed atomic.Bool
 
 	once   sync.Once
 	broken chan struct{} // closed when the node cannot go on
@@ -60,6 +64,9 @@ func (d *disk) StoreLog(entry *raft.Log) error { return d.StoreLogs([]*raft.Log{
 func (d *disk) StoreLogs(entries []*raft.Log) error {
 	if d.isBroken() {
 		return d.why
+	}
+	if d.isSealed.Load() {
+		return registry.ErrClosed
 	}
 	err := d.checkedLog.StoreLogs(entries)
 	if err != nil {

@@ -66,6 +66,8 @@ type nodeStatus struct {
 	Restored  uint64    `json:"restored,omitempty"`
 	Now       time.Time `json:"now,omitzero"`
 	Abilities []string  `json:"abilities,omitempty"`
+	// NewestKept is the result of newestKeptSweep.
+	NewestKept time.Time `json:"newest_kept,omitzero"`
 }
 
 // trouble says what a person has to do for this node to go on, or is empty.
@@ -94,6 +96,7 @@ func (n *Node) status(ctx context.Context, q statusRequest) nodeStatus {
 	}
 	out.Applied = view.AppliedIndex
 	out.Restored = view.Restored
+	out.NewestKept = newestKeptSweep(view)
 	out.Age, out.Ready = n.Standing()
 	out.State = n.raft.State().String()
 	out.Leader = n.LeaderID()

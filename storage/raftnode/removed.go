@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/oomfleet/oomfleet/internal/base/atomicfile"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // The members that Recover removes still have a majority of the old cluster. If they start again, they elect a
@@ -91,31 +92,88 @@ func (n *Node) unheardMembers() []Server {
 	})
 }
 
+// AppendEntries sends entries or a heartbeat. A leader that is refused finds out at once whether it was removed.
+func (t inboxTransport) AppendEntries(
+	id raft.ServerID, at raft.ServerAddress, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse,
+) error {
+	err := t.watchedTransport.AppendEntries(id, at, request, response)
+	node := t.inbox.node
+	isRefused := err != nil && err.Error() == errRemoved.Error() // only an error's text crosses the network
+	if !isRefused || node.group.raft.Load() == nil {
+		return err
+	}
+	for _, member := range node.Servers() {
+		if member.ID == string(id) {
+			node.askIfRemoved(node.stream.ctx, member)
+		}
+	}
+	return err
+}
+
 func (n *Node) askIfRemoved(ctx context.Context, member Server) {
 	theirs, err := n.stream.ask(ctx, raft.ServerAddress(member.RaftAddr), statusRequest{Brief: true})
 	if err != nil || theirs.ID != member.ID || !theirs.hasRemoved(n.cfg.ID, n.raft.LastIndex()) {
 		return
 	}
-	err = atomicfile.WriteFile(removedFile(n.cfg.DataDir), []byte(member.ID+"\n"), 0o640)
-	n.disk.end(errors.Join(explainRemoval(n.cfg, member.ID), err))
+	if n.disk.isSealed.Swap(true) {
+		return // another member has told it
+	}
+	view, err := n.store.applyAll() // just after a start, View lacks the end of the log
+	if err != nil {
+		view = n.View()
+	}
+	lost := describeLostWrites(view, theirs.NewestKept)
+	err = atomicfile.WriteFile(removedFile(n.cfg.DataDir), []byte(member.ID+"\n"+lost+"\n"), 0o640)
+	n.disk.end(errors.Join(explainRemoval(n.cfg, member.ID, lost), err))
 }
 
-// removedFile names the member that has told this node of its removal. Without it, the removed members could form
-// their old cluster again whenever the recovered one is out of reach.
+// newestKeptSweep returns when the newest sweep from before the last recovery was submitted, or the zero time.
+func newestKeptSweep(view registry.View) (newest time.Time) {
+	for _, sweep := range view.Sweeps {
+		if sweep.Index < view.Restored && sweep.Submitted.After(newest) {
+			newest = sweep.Submitted
+		}
+	}
+	return newest
+}
+
+// describeLostWrites says what a removed member with this state may have acknowledged in vain. It always warns,
+// because only sweeps can be compared, and there are other writes.
+func describeLostWrites(view registry.View, newestKept time.Time) string {
+	text := "Any writes that it took since the two parted are not in the fleet, so repeat them"
+	if !view.AppliedTime.IsZero() {
+		text += " (its last write is from " + view.AppliedTime.UTC().Format(time.DateTime) + " UTC)"
+	}
+	var lost []string
+	for id, sweep := range view.Sweeps {
+		if sweep.Submitted.After(newestKept) {
+			lost = append(lost, string(id))
+		}
+	}
+	if len(lost) == 0 {
+		return text + "."
+	}
+	slices.Sort(lost)
+	return text + ". Submit these sweeps again: " + strings.Join(lost, ", ") + "."
+}
+
+// removedFile names the member that has told this node of its removal, and in a second line what was lost. Without
+// it, the removed members could form their old cluster again whenever the recovered one is out of reach.
 func removedFile(dir string) string { return filepath.Join(dir, "removed") }
 
 // checkNotRemoved fails for a node that has learned of its removal before this start.
 func checkNotRemoved(cfg Config) error {
-	toldBy, err := os.ReadFile(removedFile(cfg.DataDir))
+	text, err := os.ReadFile(removedFile(cfg.DataDir))
 	if err != nil {
 		return nil // opening the folder reports what else is wrong with it
 	}
-	return explainRemoval(cfg, strings.TrimSpace(string(toldBy)))
+	toldBy, lost, _ := strings.Cut(strings.TrimSpace(string(text)), "\n")
+	return explainRemoval(cfg, toldBy, lost)
 }
 
-func explainRemoval(cfg Config, toldBy string) error {
-	return fmt.Errorf("coordinator %s was removed from the cluster, which %s has continued without it. "+
+func explainRemoval(cfg Config, toldBy, lost string) error {
+	return fmt.Errorf("coordinator %s was removed from the cluster, which %s has continued without it. %s "+
 		"To add it again, move %s away, set join: true on its own entry, start it, and run "+
-		"fleetctl cluster join %[1]s --config FILE. If you have undone the recovery, delete %[4]s instead",
-		cfg.ID, toldBy, cfg.DataDir, removedFile(cfg.DataDir))
+		"fleetctl cluster join %[1]s --config FILE. If you have undone the recovery, delete %[5]s instead",
+		cfg.ID, toldBy, lost, cfg.DataDir, removedFile(cfg.DataDir))
 }

@@ -36,11 +36,15 @@ func TestRemovedMembersEndAndStayDown(t *testing.T) {
 	cfgs := recoverFirst(t)
 	old := cluster(t, cfgs[1:], nil)
 	propose(t, leader(t, old...), sweep("split", 1)) // they have not heard of the recovery yet
+	const lost = "Submit these sweeps again: split."
 
 	recovered := open(t, cfgs[0])
 	for _, n := range old {
-		if err := n.Wait(patient(t)); err == nil || !strings.Contains(err.Error(), "was removed") {
+		if err := n.Wait(patient(t)); err == nil || !strings.Contains(err.Error(), lost) {
 			t.Errorf("%s ends with %v", n.ID(), err)
+		}
+		if _, err := n.Propose(patient(t), sweep("late", 1)); err == nil {
+			t.Errorf("%s takes a write after its removal", n.ID())
 		}
 		closeNode(t, n)
 	}
@@ -50,9 +54,35 @@ func TestRemovedMembersEndAndStayDown(t *testing.T) {
 	}
 
 	closeNode(t, recovered)
-	if n, err := Open(cfgs[1]); err == nil {
+	n, err := Open(cfgs[1])
+	if err == nil {
 		closeNode(t, n)
-		t.Error("a removed member starts again while nobody can tell it")
+		t.Fatal("a removed member starts again while nobody can tell it")
+	}
+	if !strings.Contains(err.Error(), lost) {
+		t.Errorf("its next start does not say what was lost: %v", err)
+	}
+}
+
+func TestRefusedLeaderTakesNoMoreWrites(t *testing.T) {
+	t.Parallel()
+	cfgs := recoverFirst(t)
+	oldLeader := leader(t, cluster(t, cfgs[1:], nil)...)
+	oldLeader.group.end() // so that only the refusal can tell it
+	oldLeader.group.watching.Wait()
+	recovered := open(t, cfgs[0])
+
+	transport := inboxTransport{watchedTransport{oldLeader.stream.transport, oldLeader.group}, oldLeader.inbox}
+	id := []byte(oldLeader.ID())
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: id, Addr: []byte("old:1")}
+	heartbeat := &raft.AppendEntriesRequest{RPCHeader: header, Term: oldLeader.Term()}
+	err := transport.AppendEntries(raft.ServerID(recovered.ID()), raft.ServerAddress(recovered.Addr()),
+		heartbeat, &raft.AppendEntriesResponse{})
+	if err == nil || !oldLeader.disk.isSealed.Load() {
+		t.Fatalf("its log stays open after the answer %v", err)
+	}
+	if _, err := oldLeader.Propose(patient(t), sweep("late", 1)); err == nil {
+		t.Error("it acknowledges a write after it was refused")
 	}
 }
 
