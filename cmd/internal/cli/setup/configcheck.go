@@ -43,9 +43,9 @@ func (a *app) configCheckCommand() *cobra.Command {
 	c := &cobra.Command{Use: "check", Short: "Check that a coordinator or an agent can run on this machine", Args: cobra.NoArgs,
 		Long: `Check tests the configuration file, NATS and the trace store from this machine. Run it
 as the service's user. On a coordinator's machine it also tests tokens, certificates,
-the data folder and the connection to each peer; a peer that is not started yet is not
-an error. Any other machine is checked for an agent. A folder from config init can be
-checked before it is copied to /etc/oomfleet.
+the agents' S3 key, the data folder and the connection to each peer; a peer that is not
+started yet is not an error. Any other machine is checked for an agent. A folder from
+config init can be checked before it is copied to /etc/oomfleet.
 
 It warns of single points of failure, of NATS servers that are down or too old, and of
 certificates that expire soon. With $OOMFLEET_SERVER and a token it also lists the running
@@ -155,9 +155,26 @@ func (a *app) servicePreflights(fleet *config.Fleet, own []config.Coordinator, q
 			if agent {
 				return tryTraces(ctx, fleet.Traces, name, "stores and reads")
 			}
-			return tryTraces(ctx, fleet.Traces, "", "stores, reads, lists and deletes")
+			return tryBothKeys(ctx, fleet.Traces, name)
 		}},
 	}
+}
+
+// tryBothKeys tries the trace store as a coordinator, and then with the key of the agents that may run beside it.
+// They come second because they may not create the bucket.
+func tryBothKeys(ctx context.Context, traces config.Traces, agent string) (string, error) {
+	works, err := tryTraces(ctx, traces, "", "stores, reads, lists and deletes")
+	if err != nil || traces.AgentKeysFile == "" {
+		return works, err
+	}
+	_, err = os.ReadFile(traces.AgentKeysFile)
+	if err != nil || os.Getenv(config.EnvAccessKey) != "" { // the environment's key would be tried instead
+		return works + "; traces.agent_keys_file was not tested: use --agent as the agents' user", nil
+	}
+	if _, err := tryTraces(ctx, traces, agent, ""); err != nil {
+		return "", fmt.Errorf("the agents' key fails: %w", err)
+	}
+	return works + "; the agents' key works too", nil
 }
 
 // tryTraces opens the trace store as an agent with this name does or, without a name, as a coordinator does.
