@@ -19,6 +19,7 @@ const (
 	serviceStore = "store"
 )
 
+// allServices has the most needed first: a leader can do some work without the store, but none without the queue.
 func allServices() []string { return []string{serviceQueue, serviceStore} }
 
 // queueTestWithin leaves a part of raftnode.AbilitiesTimeout for the answer.

@@ -31,8 +31,8 @@ type leadership interface {
 	TransferTo(ctx context.Context, id string) error
 }
 
-// handover moves the leadership to a member that can use every service that the leader can, and one more. While
-// the faults stay as they are, each move gains a service, so the leadership cannot go round in circles.
+// handover moves the leadership to a member that is better off. That is a strict order, so the leadership cannot go
+// round in circles while the faults stay as they are.
 type handover struct {
 	node leadership
 	// lacking tries the services, and returns those that this coordinator cannot use.
@@ -100,11 +100,15 @@ func (h *handover) transfer(ctx context.Context, successors, lacking []string) {
 	}
 }
 
-// isBetterOff reports whether a member with these abilities lacks only some of the services that the leader lacks.
+// isBetterOff reports whether a member with these abilities ranks above the leader. The most needed service that
+// only one of them can use decides.
 func isBetterOff(abilities, leaderLacks []string) bool {
-	lacks := lists.Keep(allServices(), func(service string) bool { return !slices.Contains(abilities, service) })
-	lacksAnother := slices.ContainsFunc(lacks, func(service string) bool {
-		return !slices.Contains(leaderLacks, service)
-	})
-	return !lacksAnother && len(lacks) < len(leaderLacks)
+	for _, service := range allServices() {
+		memberHas := slices.Contains(abilities, service)
+		leaderHas := !slices.Contains(leaderLacks, service)
+		if memberHas != leaderHas {
+			return memberHas
+		}
+	}
+	return false
 }

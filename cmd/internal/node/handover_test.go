@@ -67,11 +67,12 @@ func TestLeadershipMovesOnlyToAMemberThatIsBetterOff(t *testing.T) {
 		lacks map[string][]string
 		want  []string
 	}{
-		"all is well":          {nil, []string{"a"}},
-		"only the leader":      {map[string][]string{"a": queue}, []string{"a", "b"}},
-		"two of three":         {map[string][]string{"a": store, "b": store}, []string{"a", "c"}},
-		"all of them":          {map[string][]string{"a": queue, "b": queue, "c": queue}, []string{"a"}},
-		"each lacks something": {map[string][]string{"a": queue, "b": store, "c": store}, []string{"a"}},
+		"all is well":           {nil, []string{"a"}},
+		"only the leader":       {map[string][]string{"a": queue}, []string{"a", "b"}},
+		"two of three":          {map[string][]string{"a": store, "b": store}, []string{"a", "c"}},
+		"all of them":           {map[string][]string{"a": queue, "b": queue, "c": queue}, []string{"a"}},
+		"the queue counts more": {map[string][]string{"a": queue, "b": store, "c": store}, []string{"a", "b"}},
+		"the store counts less": {map[string][]string{"a": store, "b": queue, "c": queue}, []string{"a"}},
 		"the leader lacks more": {
 			map[string][]string{"a": allServices(), "b": store, "c": store}, []string{"a", "b"},
 		},
