@@ -190,7 +190,7 @@ func (s faultScene) serve(t *testing.T, hostPattern string) *httptest.Server {
 	for _, id := range []string{"a", "b", "c"} {
 		host := "oomfleet-" + id + ".oomfleet.svc.cluster.local"
 		member := api.NewMember{ID: id, RaftAddr: host + ":7300", API: "https://" + host + ":7400"}
-		cluster.Members = append(cluster.Members, api.ClusterMember{NewMember: member, Role: "follower"})
+		cluster.Members = append(cluster.Members, api.ClusterMember{NewMember: member, Role: "follower", Voter: true})
 	}
 	if s.cluster != nil {
 		s.cluster(&cluster)

@@ -102,6 +102,11 @@ func (s *server) fleetHealth(ctx context.Context, monitor *health.Monitor, autho
 
 // Findings returns what is wrong with the coordinators themselves.
 func (c ClusterStatus) Findings() (found []Finding) {
+	if c.Leader == "" && len(c.Members) == 0 {
+		message := "coordinator " + c.Asked + " has not joined a cluster, and knows no leader"
+		advice := "start the other coordinators, then run fleetctl cluster join " + c.Asked + " --config FILE"
+		return []Finding{health.New(health.NoLeader, "", message, advice)}
+	}
 	if c.Leader == "" {
 		found = append(found, health.New(health.NoLeader, "", "the cluster has no leader, so sweeps are paused", "start the coordinators that are unreachable"))
 	}
@@ -117,6 +122,11 @@ func (c ClusterStatus) Findings() (found []Finding) {
 		if c.isCutOff(m) {
 			message := "coordinator " + m.ID + " is running, but does not hear from the leader, " + c.Leader
 			found = append(found, health.New(health.CoordinatorCutOff, m.ID, message, "check the network between them"))
+		}
+		if m.Role != "" && !m.Voter {
+			message := "coordinator " + m.ID + " does not vote yet, so it cannot make up for one that fails"
+			advice := "keep the others running; it gets its vote soon after it has caught up"
+			found = append(found, health.New(health.CoordinatorBehind, m.ID, message, advice))
 		}
 		if m.Trouble != "" {
 			troubled := health.New(health.CoordinatorDisk, m.ID, "coordinator "+m.ID+" needs help", "")

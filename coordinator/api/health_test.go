@@ -102,12 +102,14 @@ func TestBackupIsRemembered(t *testing.T) {
 }
 
 func TestFindingsOfTheCluster(t *testing.T) {
-	well := api.ClusterMember{Role: "follower"}
+	well := api.ClusterMember{Role: "follower", Voter: true}
+	full := api.ClusterMember{Role: "follower", Voter: true, Trouble: "full"}
 	if found := (api.ClusterStatus{Leader: "a", Members: []api.ClusterMember{well}}).Findings(); len(found) > 0 {
 		t.Errorf("a healthy cluster has %v", found)
 	}
 	var kinds []health.Kind
-	for _, f := range (api.ClusterStatus{Alarm: true, Members: []api.ClusterMember{well, {Why: "refused"}, {Role: "follower", Trouble: "full"}}}).Findings() {
+	status := api.ClusterStatus{Alarm: true, Members: []api.ClusterMember{well, {Why: "refused"}, full}}
+	for _, f := range status.Findings() {
 		kinds = append(kinds, f.Kind)
 	}
 	if want := []health.Kind{health.NoLeader, health.RegistryDiffers, health.CoordinatorDown, health.CoordinatorDisk}; !reflect.DeepEqual(kinds, want) {

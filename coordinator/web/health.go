@@ -140,7 +140,7 @@ func headline(kind health.Kind) string {
 		health.RegistryDiffers:    "Their states differ",
 		health.CoordinatorDisk:    "In need of help: #",
 		health.CoordinatorDown:    "Unreachable: #",
-		health.CoordinatorBehind:  "Behind the leader: #",
+		health.CoordinatorBehind:  "Behind, or not voting yet: #",
 		health.QueueDown:          "It is down",
 		health.QueueRefuses:       "It stores nothing",
 		health.QueueServerDown:    "Servers that are down: #",

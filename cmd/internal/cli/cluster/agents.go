@@ -79,20 +79,22 @@ func (a *app) askForAgents(ctx context.Context, list func(context.Context) (api.
 // With everyVerdict, it explains the other verdicts too, and gives each agent's whole reason.
 func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) {
 	agents = slices.SortedStableFunc(slices.Values(agents), func(a, b proto.AgentInfo) int { return cmp.Compare(a.Host, b.Host) })
-	states := map[proto.AgentState]int{}
+	states := map[string]int{}
 	var notes []string
 	summarized := map[proto.AgentID]bool{}
 	if !everyVerdict {
 		notes, summarized = summarizeCommonCauses(agents)
 	}
 	for _, g := range agents {
-		states[g.State]++
+		states[describeState(g)]++
 		check := checkOf(g)
 		switch {
 		case summarized[g.ID]:
 		case g.Missing:
 			notes = append(notes, nameOf(g)+" vanished without signing off")
 		case g.State == proto.AgentIdle || g.State == proto.AgentBusy || g.State == proto.AgentOffline || g.State == proto.AgentUnknown:
+		case statustext.OfAgent(g).IsService():
+			notes = append(notes, fmt.Sprintf("%s takes no work: %s", nameOf(g), g.Reason))
 		case !check.SetAside || g.State != proto.AgentWaiting:
 			notes = append(notes, fmt.Sprintf("%s is %s: %s", nameOf(g), g.State, cmp.Or(g.Reason, "no reason given")))
 		}
@@ -100,7 +102,7 @@ func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) {
 			notes = append(notes, explainVerdict(g))
 		}
 	}
-	count := func(state proto.AgentState) string { return fmt.Sprintf("%d %s", states[state], state) }
+	count := func(state string) string { return fmt.Sprintf("%d %s", states[state], state) }
 	counts := lists.Map(slices.Sorted(maps.Keys(states)), count)
 	fmt.Fprintf(w, "%s: %s\n", cli.Counted(len(agents), "agent"), strings.Join(counts, ", "))
 	for _, g := range api.GroupAgents(agents) {
@@ -117,9 +119,21 @@ func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) {
 			seen = cli.Roughly(time.Since(time.UnixMilli(g.SeenUnixMS)))
 		}
 		t.Row(string(g.ID), g.Host, g.Stack.GPU, g.Stack.Driver, g.Stack.Torch, fmt.Sprintf("%.0f GiB", cli.InGiB(int64(g.Card.Total))),
-			string(g.State), string(checkOf(g).Verdict), seen)
+			describeState(g), string(checkOf(g).Verdict), seen)
 	}
 	t.Flush()
+}
+
+// describeState is an agent's state, unless that would blame its GPU for a service that fails.
+func describeState(g proto.AgentInfo) string {
+	cause := statustext.OfAgent(g)
+	switch {
+	case g.State != proto.AgentQuarantined || !cause.IsService():
+		return string(g.State)
+	case cause.Kind == statustext.Store:
+		return "cannot upload"
+	}
+	return "without NATS"
 }
 
 // summarizeCommonCauses returns one line for each cause that is no fault of the agents which it stops,

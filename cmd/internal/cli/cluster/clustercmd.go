@@ -102,6 +102,10 @@ func writeFindings(w io.Writer, h api.Health, verbose bool) {
 }
 
 func writeCluster(w io.Writer, s api.ClusterStatus, verbose bool) {
+	if len(s.Members) == 0 {
+		fmt.Fprintf(w, "only %s was asked, and it knows no members\n", s.Asked)
+		return
+	}
 	t := cli.NewTable(w)
 	row := func(hash string, cells ...string) {
 		if verbose {
@@ -259,6 +263,11 @@ func writeRecovered(w io.Writer, done raftnode.Recovered) {
 		fmt.Fprintf(w, "warning: %s did not answer, and may have had newer writes; "+
 			"if that data still exists, rename the backup to data_dir and start all coordinators instead\n",
 			strings.Join(done.Unreachable, " and "))
+	}
+	if len(removed) > 1 { // one alone has no majority
+		fmt.Fprintf(w, "warning: if %s start with their old data while %s is down or out of reach, "+
+			"they acknowledge writes that will be lost; keep them from starting, also at boot\n",
+			strings.Join(removed, " and "), done.ID)
 	}
 	fmt.Fprintln(w, "next: stop the others and move their data_dir away; start this one; then, for each other, "+
 		"set join: true on its own entry, start it, and run fleetctl cluster join ID --config FILE")

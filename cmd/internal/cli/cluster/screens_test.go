@@ -46,5 +46,8 @@ func TestAgentsThatWaitForTheStoreShareOneNote(t *testing.T) {
 		if got := strings.Count(out.String(), "refused"); got != want {
 			t.Errorf("the reason occurs %d times, want %d:\n%s", got, want, &out)
 		}
+		if strings.Contains(out.String(), "quarantined") || strings.Count(out.String(), "cannot upload") != 3 {
+			t.Errorf("the count and both rows must say what the agents cannot do:\n%s", &out)
+		}
 	}
 }
