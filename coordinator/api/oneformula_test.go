@@ -173,7 +173,8 @@ func TestOpenSetsHaveEveryReleasedValue(t *testing.T) {
 			t.Errorf("values.txt has no %s", kind)
 		}
 		for _, value := range found {
-			if !slices.Contains(schemas[name].Enum, value[1]) {
+			isOfMember := value[0] == "state unknown" // members have a field of that name too
+			if !isOfMember && !slices.Contains(schemas[name].Enum, value[1]) {
 				t.Errorf("add %q to %s in schemas.go", value[1], name)
 			}
 		}
