@@ -101,8 +101,8 @@ func (g *Group) prepareIncrease() func(boundary proto.Bytes) proto.Bytes {
 	return func(boundary proto.Bytes) proto.Bytes { return increases.Inside(boundary).RoundUp(proto.DefaultStep) }
 }
 
-// findContextLack returns by how much a pinned reserve's context must rise, if it lies below today's at its own sizes.
-// A job may fill its cap, so spare room in that does not help.
+// findContextLack returns by how much a pinned reserve's context must rise, if today's at its own sizes has used up all
+// of its margin. A job may fill its cap, so spare room in that does not help.
 func (g *Group) findContextLack(pinned proto.Coefficients) proto.Bytes {
 	if pinned.Target != proto.TargetReserve {
 		return 0
@@ -117,7 +117,8 @@ func (g *Group) findContextLack(pinned proto.Coefficients) proto.Bytes {
 	if change, isStandIn := g.findDriverChange(); isStandIn {
 		today += change.Outside
 	}
-	if has := formulaset.Context(pinned); has < today {
+	has := formulaset.Context(pinned)
+	if today > 0 && has <= today.RoundUp(proto.DefaultStep) {
 		return withMargin(today) - has
 	}
 	return 0
