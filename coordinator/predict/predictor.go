@@ -59,7 +59,7 @@ type Predictor struct {
 	// gridAnswers are the replays that formulas were checked with.
 	gridAnswers *replay.Answers
 	// corrected has the events of recent recordings that filled their card; see readUncapped.
-	corrected cache.Cache[proto.Digest, []allocator.Event]
+	corrected *cache.Cache[proto.Digest, []allocator.Event]
 	// index is kept from one fit to the next.
 	index   *recommend.Index
 	metrics *metrics
@@ -74,6 +74,7 @@ type Predictor struct {
 func New(workers int, deps Deps) (*Predictor, error) {
 	pr := &Predictor{Deps: deps, programs: &Programs{}, gridAnswers: &replay.Answers{}, index: &recommend.Index{},
 		metrics: newMetrics(), workers: workers, turns: turns.New(workers, turns.MemoryBudget())}
+	pr.corrected = &cache.Cache[proto.Digest, []allocator.Event]{}
 	pr.backlog.Store(&backlog{})
 	m := pr.metrics
 	return pr, metric.Register(deps.Metrics, m.replays, m.replaySeconds, m.builds, m.fits, pr.backlogGauge())
