@@ -82,11 +82,10 @@ func (s Set) ReadSurvey() (survey Survey) {
 
 // WithoutNeeds returns a formula as answers show it. Its needs are only for the fleet that has measured them.
 func WithoutNeeds(c proto.Coefficients) proto.Coefficients {
-	if !isCap(c) || !bytes.Contains(c.Model, []byte(`"needs"`)) {
-		return c
-	}
-	if model, err := json.Marshal(c.LimitModel()); err == nil {
-		c.Model = model
+	// The survey comes last in a storedModel. Cutting it off saves decoding it for every request.
+	model, _, hasNeeds := bytes.Cut(c.Model, []byte(`,"needs":`))
+	if isCap(c) && hasNeeds {
+		c.Model = slices.Concat(model, []byte("}"))
 	}
 	return c
 }
