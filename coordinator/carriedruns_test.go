@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -82,4 +84,36 @@ func TestARecordCarriesOnlyAFewRuns(t *testing.T) {
 	if count := r.countCarried(); count > 16 {
 		t.Errorf("two cells carry %d runs, expected at most 16", count)
 	}
+}
+
+func TestACancelledRecordingRaisesTheReserveByWhatItHeldOutside(t *testing.T) {
+	matrix := toyMatrix{name: "rig", axes: "seq_len: [64, 68]", search: uncheckedSearch}
+	r := newToyRig(t, sameDriver(2)...)
+	r.sweepToy(matrix)
+	reserve := func() proto.Bytes {
+		a, err := r.toyAnswers().quota(sim.Driver, facts.Size{SeqLen: 64, Batch: 1})
+		r.must(err)
+		return a.Reserve
+	}
+	before := reserve()
+	wantRise := func(when string, expected proto.Bytes) {
+		t.Helper()
+		if got := reserve() - before; got != expected {
+			t.Errorf("%s the reserve has risen by %s, expected %s", when, got, expected)
+		}
+	}
+
+	matrix.axes = "seq_len: [64]"
+	matrix.remeasure = true
+	r.toy.kernels = func(int) proto.Bytes { return proto.GiB }
+	r.cancelAfterOneRun(matrix)
+	wantRise("after a run with more kernels", proto.GiB)
+
+	r.toy.kernels = nil
+	r.setFirmware(firmware)
+	r.cancelAfterOneRun(matrix)
+	wantRise("after a run under another firmware", proto.GiB+firmware)
+
+	r.sweepToy(matrix)
+	wantRise("with a new result", firmware)
 }

@@ -19,7 +19,7 @@ import (
 // So the runs of a measurement that is replaced, cancelled or undone are carried over to the one that takes its place.
 // Commands in the log depend on the rules in this file.
 
-// CountedRun is what one run has shown of the memory inside the allocator. The context follows the GPUs instead.
+// CountedRun is what one run has shown of the job's memory. It has no CUDA context, which follows the GPUs instead.
 type CountedRun struct {
 	// Task, Index and Time are zero if only a Variation has kept the run's peaks.
 	Task  proto.TaskID `json:"task,omitempty"`
@@ -33,6 +33,8 @@ type CountedRun struct {
 	Reserved  proto.Bytes `json:"reserved_bytes,omitempty"`
 	// IsRecording says that it passed without a cap.
 	IsRecording bool `json:"is_recording,omitempty"`
+	// Libraries is what a recording held outside the allocator beyond its GPU's bare context, such as kernels.
+	Libraries proto.Bytes `json:"libraries_bytes,omitempty"`
 	// PassedUnder and FailedUnder are its cap, if it had one.
 	PassedUnder proto.Bytes `json:"passed_under_bytes,omitempty"`
 	FailedUnder proto.Bytes `json:"failed_under_bytes,omitempty"`
@@ -84,6 +86,7 @@ func (r *Record) countRun(run *Run) (CountedRun, bool) {
 	switch verdict := run.Outcome.Verdict(); {
 	case counted.IsRecording:
 		counted.Reserved = known(run.Meters.PeakReserved)
+		counted.Libraries = librariesOf(run.Meters)
 	case verdict == proto.VerdictFail && run.Quota == 0:
 		counted.FilledCard = run.Card.Total
 	case verdict == proto.VerdictFail && isCap:
@@ -92,6 +95,15 @@ func (r *Record) countRun(run *Run) (CountedRun, bool) {
 		counted.PassedUnder = run.Quota
 	}
 	return counted, counted.Allocated+counted.Reserved+counted.FailedUnder+counted.FilledCard > 0
+}
+
+// librariesOf returns 0 if the meters cannot tell the job's part from the GPU's.
+func librariesOf(meters proto.Meters) proto.Bytes {
+	outside, isMeasured := meters.OutsideAllocator()
+	if !isMeasured || meters.BaselineContext == 0 {
+		return 0
+	}
+	return max(0, outside-meters.BaselineContext)
 }
 
 func (run CountedRun) isSame(other CountedRun) bool {
@@ -239,6 +251,7 @@ func summarize(recordings []CountedRun) []CountedRun {
 	return slices.Concat(
 		findHighest(recordings, allocatedOf),
 		findHighest(recordings, reservedOf),
+		findHighest(recordings, func(run CountedRun) proto.Bytes { return run.Libraries }),
 		findLowest(recordings, allocatedOf),
 		findLowest(recordings, reservedOf),
 		recordings[max(0, len(recordings)-1):],

@@ -66,8 +66,8 @@ type Outside struct {
 // IsKnown reports whether any recording showed the amount.
 func (o Outside) IsKnown() bool { return o.Recordings > 0 }
 
-// Outside returns what the cell's recording held outside the allocator. It is zero if there is none, or if its meters
-// are missing or contradict each other.
+// Outside returns what the cell's recording held outside the allocator, and at most what a later one did. It is zero if
+// there is no recording, or if its meters are missing or contradict each other.
 func (f *Fact) Outside() Outside {
 	if f.Recording == nil {
 		return Outside{}
@@ -76,11 +76,26 @@ func (f *Fact) Outside() Outside {
 	if !isMeasured {
 		return Outside{}
 	}
-	o := Outside{Most: bytes, Least: bytes, Recordings: 1, Newest: f.Recording}
+	o := Outside{Most: max(bytes, f.findLaterOutside()), Least: bytes, Recordings: 1, Newest: f.Recording}
 	if context := f.Recording.Context; context != nil {
 		o.Context = max(0, *context)
 	}
 	return o
+}
+
+// findLaterOutside returns the most that a later recording would have held on the GPU of the one in force, or 0. Those
+// are of a measurement that is under way or was cancelled, or of a job whose runs vary.
+func (f *Fact) findLaterOutside() (most proto.Bytes) {
+	context := f.Recording.BaselineContext
+	if context == 0 {
+		return 0
+	}
+	for _, run := range f.runs {
+		if run.Index > f.Recording.Index && run.Libraries > 0 {
+			most = max(most, context+run.Libraries)
+		}
+	}
+	return most
 }
 
 // OutsideOf joins what the recordings of some cells held outside the allocator.
