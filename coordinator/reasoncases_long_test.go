@@ -215,6 +215,19 @@ func NewReasonFleet(t *testing.T, code warning.Code) ReasonFleet {
 	if !hasRow {
 		t.Fatalf("reasonCases has no row for %s", code)
 	}
+	return newReasonFleet(t, row.where, row.prepare)
+}
+
+// NewFleetWithOversizedPin returns a fleet whose query is for a pin, of which one size no longer fits the card.
+func NewFleetWithOversizedPin(t *testing.T) ReasonFleet {
+	return newReasonFleet(t, InPin, func(c *reasonCase) {
+		c.sweepAndPin()
+		c.toy.weights = 200 * proto.GiB
+		c.sweepToy(toyMatrix{name: "usual", axes: "seq_len: [60]", remeasure: true})
+	})
+}
+
+func newReasonFleet(t *testing.T, where Where, prepare func(*reasonCase)) ReasonFleet {
 	c := &reasonCase{rig: newToyRig(t, sameDriver(2)...), quotaOnly: url.Values{}}
 	c.query = url.Values{
 		"workload": {toyWorkload},
@@ -223,8 +236,8 @@ func NewReasonFleet(t *testing.T, code warning.Code) ReasonFleet {
 		"origin":   {string(proto.OriginSimulated)},
 		"seq_len":  {"50"},
 	}
-	row.prepare(c)
-	return ReasonFleet{c.replica, c.memory, c.c, row.where, c.query, c.quotaOnly, c}
+	prepare(c)
+	return ReasonFleet{c.replica, c.memory, c.c, where, c.query, c.quotaOnly, c}
 }
 
 func (ReasonFleet) LeaderID() string                  { return "" }

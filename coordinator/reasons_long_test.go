@@ -49,15 +49,31 @@ func TestEveryReaderAgreesAboutEveryReason(t *testing.T) {
 	for _, definition := range warning.Definitions() {
 		t.Run(string(definition.Code), func(t *testing.T) {
 			fleet := coordinator.NewReasonFleet(t, definition.Code)
-			handler, err := api.New(api.Deps{ID: "a", Sweeps: fleet, Registry: fleet, Traces: fleet, Agents: fleet})
-			if err != nil {
-				t.Fatal(err)
-			}
-			server := httptest.NewServer(handler)
-			defer server.Close()
-			readers{t, server.URL, fleetctl}.check(definition, fleet)
+			readers{t, serve(t, fleet), fleetctl}.check(definition, fleet)
 		})
 	}
+}
+
+// Clients of 0.10.0 read no reasons, and log only the notes of the whole answer.
+func TestOlderClientsHearOfAPinThatDoesNotFit(t *testing.T) {
+	t.Parallel()
+	fleet := coordinator.NewFleetWithOversizedPin(t)
+	var answer struct{ Notes []string }
+	readers{t: t, server: serve(t, fleet)}.get("/v1/formula", fleet.Query, &answer)
+	if !strings.Contains(strings.Join(answer.Notes, "\n"), "does not fit the card") {
+		t.Errorf("the answer has only the notes %q", answer.Notes)
+	}
+}
+
+// serve returns the address of a fleet's API.
+func serve(t *testing.T, fleet coordinator.ReasonFleet) string {
+	handler, err := api.New(api.Deps{ID: "a", Sweeps: fleet, Registry: fleet, Traces: fleet, Agents: fleet})
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 func (r readers) check(definition warning.Definition, fleet coordinator.ReasonFleet) {

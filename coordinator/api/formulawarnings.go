@@ -85,7 +85,8 @@ func (f *foundFormulas) warnOfPin(a revision.Answer, items []proto.Coefficients,
 		}
 		f.warnings = f.warnings.With(w)
 		if isPinned && formulaset.IsChecked(c) { // older clients cannot tell these from its verdict
-			f.warnings = f.warnings.With(formulaset.Warnings(c).Only(warning.Untested, warning.StandIn)...)
+			unchecked := formulaset.Warnings(c).Only(warning.Missed, warning.Untested, warning.StandIn)
+			f.warnings = f.warnings.With(unchecked...)
 		}
 		items[i] = formulaset.WarnPin(c, w)
 	}

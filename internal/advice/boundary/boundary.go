@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
@@ -62,6 +63,8 @@ type Finding struct {
 	PeakBasis string
 	// Covers says on which GPUs the answer is known to hold.
 	Covers []cover.Part
+	// LargerBatches are the inputs of a process whose batch size exceeds the query's, one for each batch size.
+	LargerBatches []facts.Size
 }
 
 // NewFinding returns a finding without evidence.

@@ -173,6 +173,9 @@ func (g *Group) ListPinDoubts(d proto.Domain) warning.List {
 	if !g.hasLostItsCells() {
 		doubts = doubts.With(models.ListDoubts(g.job().Job, g.job().Vouched().WithoutChecks(), nil, d)...)
 	}
+	if !g.job().GPUs.IsZero() && g.findContext().change.IsOutOfDate() {
+		doubts = doubts.With(wording.OutOfDate(g.Group().Driver, 0))
+	}
 	if g.standsInFor != nil && len(formulaset.Sizes{d}.Without(g.ownSizes...)) > 0 {
 		doubts = doubts.With(g.standsInFor.Warnings(g.key())...)
 	}
@@ -186,9 +189,11 @@ func (g *Group) hasLostItsCells() bool {
 
 func (g *Group) key() parts.Key { return parts.Key{Table: g.table, Torch: g.Group().Torch} }
 
+// listMisfits warns of each hole that reaches into a piece, also if the size that filled the card lies below the piece.
 func (g *Group) listMisfits(d proto.Domain) (warnings warning.List) {
 	for _, hole := range g.job().Holes() {
-		if at := hole.Misfit.Size; d.Contains(at.SeqLen, at.Batch) {
+		at := hole.Misfit.Size
+		if d.Contains(at.SeqLen, at.Batch) || len(hole.Larger().Within(d)) > 0 {
 			warnings = warnings.With(wording.PieceWithMisfit(at.SeqLen, at.Batch))
 		}
 	}

@@ -114,10 +114,13 @@ func MostOutside(gpus cover.Pool, job cover.Job, cells iter.Seq[*facts.Fact]) (m
 	return most
 }
 
+// IsOutOfDate reports whether the firmware or software has changed since the results were measured.
+func (c GPUChange) IsOutOfDate() bool { return c.isOutdated || c.Inside > 0 }
+
 // Warning returns the one for an answer that was raised by these amounts. It has no message if nothing has changed.
 func (c GPUChange) Warning(driver string) warning.Warning {
 	added := c.Inside + c.Outside
-	isOutOfDate := c.isOutdated || c.Inside > 0
+	isOutOfDate := c.IsOutOfDate()
 	switch {
 	case !isOutOfDate && added == 0:
 		return warning.Warning{}

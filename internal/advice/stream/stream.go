@@ -46,7 +46,9 @@ func Find(q *boundary.Query, job Job, kept *Cache) (boundary.Finding, error) {
 	f := boundary.NewFinding(answer.BasisStream, proto.Boundary{})
 	f.Torch = q.Summary.Torch()
 	f.Stream = job.describe()
-	inputs, err := attachModels(q, &f, listInputs(job.Loop, job.Lengths, q.Batch))
+	asked := listInputs(job.Loop, job.Lengths, q.Batch)
+	f.LargerBatches = listLargerBatches(asked, q.Batch)
+	inputs, err := attachModels(q, &f, asked)
 	if err != nil {
 		return boundary.Finding{}, err
 	}
@@ -82,6 +84,18 @@ func (job Job) describe() *answer.Stream {
 			Counted:     job.Loop.Counts != nil,
 		},
 	}
+}
+
+// listLargerBatches returns the longest input of each batch size above the given one. inputs are sorted by length.
+func listLargerBatches(inputs []allocator.SeriesInput, batch int) (sizes []facts.Size) {
+	seen := map[int]bool{}
+	for _, input := range slices.Backward(inputs) {
+		if input.Batch > batch && !seen[input.Batch] {
+			seen[input.Batch] = true
+			sizes = append(sizes, sizeOf(input))
+		}
+	}
+	return sizes
 }
 
 // findAlone returns the quota of one input in a process of its own.

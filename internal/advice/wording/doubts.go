@@ -68,8 +68,8 @@ func RaisedPiece(seqLen, batch int, by proto.Bytes) warning.Warning {
 
 // PieceWithMisfit is for a piece with a size that has filled the card.
 func PieceWithMisfit(seqLen, batch int) warning.Warning {
-	return newf(warning.Missed, "length %d at batch %d does not fit the card, and the next fit will leave it out",
-		seqLen, batch)
+	return newf(warning.Missed, "length %d at batch %d does not fit the card, so the next formula will leave out "+
+		"that size and those just above it", seqLen, batch)
 }
 
 // Untested is for sizes that no run vouches for.
