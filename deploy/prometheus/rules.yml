@@ -66,7 +66,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: 'Configured coordinators that are no members of the cluster: {{ $value }}'
-          do: fleetctl cluster status names them; add each with fleetctl cluster join
+          do: fleetctl cluster status names them; add each with fleetctl cluster join ID --config FILE
       - alert: OOMFleetClockDiffers
         expr: max(oomfleet_findings{kind="clock_differs"}) > 0
         for: 15m

@@ -115,7 +115,7 @@ func MissingMembers(configured, members []string) []Finding {
 	missing := lists.Keep(configured, func(id string) bool { return !slices.Contains(members, id) })
 	const form = "the cluster has %d of %d configured coordinators, and refuses %s (removed, or not added yet)"
 	message := fmt.Sprintf(form, len(members), len(configured), joinIDs(missing))
-	advice := "start each empty with join: true, then run fleetctl cluster join ID"
+	advice := "start each empty with join: true, then run fleetctl cluster join ID --config FILE"
 	detail := "If one is gone for good, take it out of every coordinator's configuration, and restart them."
 	return []Finding{New(CoordinatorsMissing, "", message, advice).WithDetail(detail).Of(len(missing))}
 }

@@ -37,7 +37,7 @@ func (a *app) agentsCheckCommand() *cobra.Command {
 	var o checkOptions
 	c := &cobra.Command{Use: "check HOST|ID...|--all",
 		Short: "Run tested cells on each GPU, and compare it with the others",
-		Long: `Check runs two certified cells on each GPU, in at most six runs. It compares the GPU's
+		Long: `Check runs two tested cells on each GPU, in at most six runs. It compares the GPU's
 usable memory, the memory in use before a job, the CUDA context and the boundaries with
 those of the other GPUs of that model, driver and torch. What most of them show is
 normal; amounts that are within 16 MiB agree, and boundaries must be equal.
