@@ -4,7 +4,7 @@ set -euxo pipefail
 trap '[ -e passed ] || journalctl --no-pager -n 80 -u "oomfleet-*"' EXIT
 soon() { for _ in $(seq 150); do "$@" && return; sleep 2; done; return 1; }
 says() { grep -E "$1" <("${@:2}" 2>&1); }
-certifies() { fleetctl matrix submit "$1" --origin simulated --wait | tee table && [ "$(grep -c ' certified ' table)" = "$2" ]; }
+certifies() { fleetctl matrix submit "$1" --origin simulated --wait | tee table && [ "$(grep -c 'MiB  *tested$' table)" = "$2" ]; }
 
 dpkg -i oomfleet.deb
 fleetctl config init fleet --hosts 127.0.1.1
