@@ -57,6 +57,29 @@ func TestAWiderSweepGivesTheSplitThatCloseLengthsLack(t *testing.T) {
 	}
 }
 
+func TestAJobThatPeaksWhileLoadingIsSweptFurtherAndGetsNoSplit(t *testing.T) {
+	r := newMatrixRig(t, sim.Driver)
+	sweep := func(name string, lengths ...int) proto.Coefficients {
+		r.sweepMatrix(document{"apiVersion": "oomfleet/v1", "name": name,
+			"workload": document{"name": "esmfold", "params": document{"convert": "gpu", "stem": "float16"}},
+			"axes":     document{"seq_len": lengths, "driver": sim.Driver},
+			"search":   document{"certify": "none", "checks": 0}})
+		cell := proto.Cell{Driver: sim.Driver, QuotaKind: proto.QuotaAllocator, SeqLen: lengths[0], Batch: 1}
+		piece, _ := findFormula(r.adviser(), cell)
+		if piece.Fit == nil || piece.Split != nil {
+			t.Fatalf("after lengths %v the fit is %+v, and the split %+v", lengths, piece.Fit, piece.Split)
+		}
+		return piece
+	}
+	advice := sweep("short", 128, 256, 384).Fit.AddSize
+	if advice == nil || advice.SeqLen <= 384 {
+		t.Fatalf("the size to add is %+v, expected a longer one", advice)
+	}
+	if fit := sweep("advised", advice.SeqLen).Fit; len(fit.Phases) != 2 || fit.AddSize != nil {
+		t.Errorf("with the advised size, the fit is %+v", fit)
+	}
+}
+
 // checkFitMatchesSplit checks that a job which one sum describes keeps that sum's weights, overhead and precision.
 func checkFitMatchesSplit(t *testing.T, fit proto.Fit, split proto.Split) {
 	overhead := fit.Phases[0].Fixed() - fit.Weights + fit.Context

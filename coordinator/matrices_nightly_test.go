@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// Seeds 1, 79, 81 and 94 found wrong overheads, 16 a formula that rose, and 48 recordings without a reason.
+// Seeds 1, 79, 81, 94 and 1254 found wrong overheads, 16 a formula that rose, and 48 recordings without a reason.
 func TestMatricesThatOnceFailed(t *testing.T) {
-	for _, seed := range []uint64{1, 16, 48, 79, 81, 94} {
+	for _, seed := range []uint64{1, 16, 48, 79, 81, 94, 1254} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
 	}
 }

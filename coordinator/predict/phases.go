@@ -43,8 +43,13 @@ func (p *peakFit) sample(point fit.Point, answers recommend.Group) phasefit.Samp
 
 // fitPhases returns the fit as it is stored, and whether the single sum of the allocated peaks agrees with it.
 func (p *peakFit) fitPhases(allocated proto.Coefficients) formulaset.StoredFit {
-	phases, tellsOverhead := phasefit.Fit(phasefit.Job{Samples: p.samples, Weights: p.weights, Context: p.outside})
-	if !tellsOverhead {
+	job := phasefit.Job{Samples: p.samples, Weights: p.weights, Context: p.outside}
+	phases, tellsOverhead := phasefit.Fit(job)
+	switch {
+	case tellsOverhead:
+	case job.PeaksWhileLoading(): // so would every smaller size
+		phases.AddSize = formulaset.ChooseLargerSize(phases.Domain)
+	default:
 		phases.AddSize = formulaset.ChooseSizeToAdd(phases.Domain)
 	}
 	fixed := phases.Phases[0].Fixed()

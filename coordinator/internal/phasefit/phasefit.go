@@ -122,6 +122,11 @@ func (j Job) hasModel() bool {
 	return slices.ContainsFunc(j.Samples, func(s Sample) bool { return s.Fixed > 0 })
 }
 
+// PeaksWhileLoading reports whether the job has its peak before it does any work, at some size.
+func (j Job) PeaksWhileLoading() bool {
+	return slices.ContainsFunc(j.Samples, func(s Sample) bool { return s.PhaseName == loading })
+}
+
 func (j Job) lengths() []int {
 	return lists.Distinct(j.Samples, func(s Sample) int { return s.SeqLen })
 }
@@ -136,7 +141,7 @@ func (c candidate) tellsOverhead(allowed float64) bool {
 		return false
 	}
 	if c.hasModel() {
-		return true
+		return !c.takesLoadingForOverhead()
 	}
 	if len(c.Samples) < fewestWithoutModel {
 		return false
@@ -150,6 +155,22 @@ func (c candidate) tellsOverhead(allowed float64) bool {
 		}
 	}
 	return true
+}
+
+// takesLoadingForOverhead reports whether a single sum owes its constant to memory that the job holds only while it
+// loads. The activations then grow unseen below that peak.
+func (c candidate) takesLoadingForOverhead() bool {
+	if len(c.sums) > 1 || !c.PeaksWhileLoading() {
+		return false
+	}
+	fixedAtWork := 0.0
+	for _, s := range c.Samples {
+		if s.PhaseName != loading {
+			fixedAtWork = max(fixedAtWork, float64(s.Fixed))
+		}
+	}
+	overhead := max(0, fixedAtWork-c.leastFixed) + float64(c.Context)
+	return c.sums[0][0] > fixedAtWork+OverheadTolerance*overhead
 }
 
 // describe returns the phases in the order in which they become the peak.

@@ -132,3 +132,11 @@ func ChooseSizeToAdd(swept proto.Domain) *proto.InputSize {
 	}
 	return &proto.InputSize{SeqLen: extend(swept.SeqLen), Batch: swept.Batch[0]}
 }
+
+// ChooseLargerSize is ChooseSizeToAdd for a job whose smaller sizes would show nothing new.
+func ChooseLargerSize(swept proto.Domain) *proto.InputSize {
+	if swept.SeqLen[0] == swept.SeqLen[1] {
+		return &proto.InputSize{SeqLen: swept.SeqLen[0], Batch: 2 * swept.Batch[1]}
+	}
+	return &proto.InputSize{SeqLen: 2 * swept.SeqLen[1], Batch: swept.Batch[1]}
+}
