@@ -113,11 +113,28 @@ func suggestRelease(capability [2]int) string {
 }
 
 func (t Torch) explainProblem(card probe.Identity) error {
-	if !torchbuild.IsDriverTooOld(card.Driver, t.CUDA) && !strings.Contains(t.Problem, "too old") {
+	if !t.hasOldDriver(card) {
 		return fmt.Errorf("torch %s finds no CUDA device, and says: %s", t.Version, t.Problem)
 	}
 	return fmt.Errorf("driver %s is too old for torch %s, which is built for CUDA %s: %s",
 		card.Driver, t.Version, t.CUDA, torchbuild.AdviseOldDriver(card.GPU, card.Driver, t.CUDA))
+}
+
+func (t Torch) hasOldDriver(card probe.Identity) bool {
+	return torchbuild.IsDriverTooOld(card.Driver, t.CUDA) || strings.Contains(t.Problem, "too old")
+}
+
+// noDeviceFault is in the runner's message for a run in which torch finds no GPU.
+const noDeviceFault = "finds no CUDA device"
+
+// explainFault returns the error for a fault that the runner reports. Torch's own advice on an old driver is replaced,
+// since it is wrong for some cards.
+func explainFault(message string, hello *runner.Hello, card probe.Identity) error {
+	torch := Torch{Version: hello.Torch, CUDA: hello.CUDA, Problem: message}
+	if card.Driver != "" && strings.Contains(message, noDeviceFault) && torch.hasOldDriver(card) {
+		return torch.explainProblem(card)
+	}
+	return errors.New(message)
 }
 
 var architecture = lazyregexp.New(`^(sm|compute)_(\d+)(\d)`)

@@ -54,3 +54,18 @@ cuda = types.SimpleNamespace(init=lambda: None,
 		t.Errorf("%+v, %v", got, err)
 	}
 }
+
+func TestARunUnderAnOldDriverGetsAdviceForItsCard(t *testing.T) {
+	for card, want := range map[string]string{
+		"Tesla V100-PCIE-16GB":    "a newer driver alone would not help",
+		"NVIDIA GeForce RTX 5080": "to 580 or later, or install torch for CUDA 12.8",
+	} {
+		meter := &fakeMeter{identity: probe.Identity{GPU: card, Driver: "570.86.15", UUID: "GPU-1"}}
+		p := newTestProber(t, "real", func(cfg *Config) { cfg.Meter = meter })
+		meter.tree = func() *tree { return p.tree }
+		_, err := p.Run(t.Context(), taskOf("old-driver"))
+		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "Please update") {
+			t.Errorf("%s: got %v, want %q", card, err, want)
+		}
+	}
+}

@@ -139,6 +139,8 @@ func (p *Prober) explainFailure(r *run, cause error) error {
 		return nil
 	case errors.Is(cause, io.EOF):
 		return fmt.Errorf("runner %s ended in the middle of a run: %s", p.commandLine(), r.tree.exitReason())
+	case r.fault != "":
+		return explainFault(r.fault, r.tree.hello, p.identity)
 	default:
 		return cause
 	}
