@@ -43,7 +43,7 @@ type Log struct {
 	// Warning is the line of a warning about memory in a log without a failure, or of
 	// the one that Reading comes from where the error in Line gives no reason; 0 for none.
 	Warning int
-	// NoGPU is set if the host's RAM ran out in a job that could not use its GPU.
+	// NoGPU is set if the host's RAM ran out in a job that worked on the CPU.
 	NoGPU NoGPU
 	// Size is how many bytes were read, Odd how many of them no log has.
 	Size, Odd int64
@@ -188,11 +188,14 @@ func (s *logScan) add(piece string, continued bool) {
 		})
 		s.around.isDistributed = s.around.isDistributed || hasAny(piece, distributedWords)
 		s.around.life.see(piece, s.line)
-		s.around.gpu.seeUse(piece, s.line)
 		s.around.clues.see(piece, s.line, &s.around.life)
 	}
-	s.line += strings.Count(piece, "\n")
+	linesBefore := len(s.text.lines)
 	s.text.add(piece, continued)
+	for _, text := range s.text.lines[linesBefore:] {
+		s.around.gpu.see(text, s.line)
+	}
+	s.line += strings.Count(piece, "\n")
 	if len(s.text.compact) >= logWindow {
 		s.look(false)
 	}

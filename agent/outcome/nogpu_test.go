@@ -69,3 +69,83 @@ func TestAJobOnTheGPUIsNotSaidToHaveFallenBack(t *testing.T) {
 		t.Errorf("got %+v, want only a suspicion, since CUDA may work where nvidia-smi fails", got)
 	}
 }
+
+const jaxFallback = "WARNING: a CUDA-enabled jaxlib is not installed. Falling back to cpu.\n"
+
+func TestXLAOnTheCPURunsOutOfHostRAM(t *testing.T) {
+	const (
+		ofCPU = "XlaRuntimeError: RESOURCE_EXHAUSTED: Out of memory allocating 8589934592 bytes.\n"
+		ofGPU = "XlaRuntimeError: RESOURCE_EXHAUSTED: Out of memory while trying to allocate 8589934592 bytes.\n"
+	)
+	for text, want := range map[string]string{
+		jaxFallback + ofCPU: KindHostOOM,
+		"No GPU/TPU found, falling back to CPU.\n" + ofGPU: KindHostOOM,
+		oldDriverWarning + ofCPU:                           KindHostOOM,
+		ofGPU:                                              KindXLA,
+		ofGPU + "second try\n" + jaxFallback:               KindXLA,
+		jaxFallback + "Running on GPU\n" + ofGPU:           KindXLA,
+		"GPU available: False, used: False\n" + ofGPU:      KindXLA, // torch for the CPU, beside JAX
+	} {
+		got := logOf(t, text)
+		namesFallback := got.NoGPU.Line == 1
+		if got.Reading.Kind != want || namesFallback != (want == KindHostOOM) || orZero(got.Reading.Tried) != 8<<30 {
+			t.Errorf("%q: got %+v, want %s", text, got, want)
+		}
+	}
+}
+
+func TestAJobThatSaysItRanOnTheCPUIsToldSo(t *testing.T) {
+	for line, isFault := range map[string]bool{
+		"No usable GPUs were detected":                                        true,
+		"time=1 msg=\"no CUDA devices found\"":                                true,
+		"The NVIDIA Driver was not detected.":                                 true,
+		"provider 'CUDAExecutionProvider' is not in available provider names": false,
+		"[INFO] Setting device to CPU. That is slow.":                         false,
+		"\x1b[33mRunning on the CPU\x1b[0m":                                   false,
+		"Device: cpu":                                                         false,
+		"Device set to use cpu":                                               false,
+		"The model will be on CPU.":                                           false,
+		"GPU available: True (cuda), used: False":                             false,
+		"FP16 is not supported on CPU; using FP32 instead":                    false,
+	} {
+		got := logOf(t, "starting\n"+line+"\n"+slurmKill).NoGPU
+		if got.Line != 2 || got.IsSure != isFault || !strings.Contains(got.Advice, "on the CPU") {
+			t.Errorf("%q: got %+v, want line 2, and IsSure %v", line, got, isFault)
+		}
+	}
+	if got := logOf(t, "CUDA available: True\nUsing device: cpu\n"+slurmKill).NoGPU; got.Line != 2 {
+		t.Errorf("got %+v, want line 2: a GPU that is available need not be used", got)
+	}
+}
+
+func TestOtherMentionsOfTheCPUAreNoSign(t *testing.T) {
+	for _, text := range []string{
+		jaxFallback + "\x1b[1;32mUsing device: cuda:1\x1b[0m\r",
+		jaxFallback + "Device set to use cuda:0",
+		jaxFallback + "[rank0] Training on GPU 0 (NVIDIA L4)",
+		"++ test -e /dev/nvidia0 || echo CUDA is not available",
+		"+ python -c '\nif not ok:\n    print(\"No GPU found. Using CPU.\")'",
+		"Using device: cuda\nTokenizer: running on CPU",
+		"Using CPU offload for the optimizer",
+		"Using CPU: False",
+		"offload_param:\n  device: cpu",
+		"If it is slow, try running on CPU.",
+		"--strict  stop if no CUDA device is found",
+		"No GPU processes found",
+	} {
+		if got := logOf(t, text+"\n"+slurmKill).NoGPU; got.Line != 0 {
+			t.Errorf("%q: got %+v, want no sign", text, got)
+		}
+	}
+}
+
+func TestAFaultOutlastsLinesThatOnlyMentionTheGPU(t *testing.T) {
+	for _, line := range []string{
+		"+ echo Using device: cuda", "Not using GPU.", "Using CUDA: False", "Using CUDA 12.6", "device: cuda",
+		"+ echo 'A CUDA-enabled jaxlib is not installed'",
+	} {
+		if got := logOf(t, jaxFallback+line+"\n"+slurmKill).NoGPU; got.Line != 1 {
+			t.Errorf("%q: got %+v, want the fault in line 1", line, got)
+		}
+	}
+}
