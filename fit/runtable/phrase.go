@@ -161,7 +161,10 @@ func (h header) hasAll(columns []string) error {
 // MatchHeader implements table.Schema.
 func (n named) MatchHeader(g *table.Grid) (known int, ok bool) {
 	h, err := findHeader(g, n)
-	return len(h.columns), err == nil
+	if err != nil {
+		return max(len(h.columns), countSidewaysNames(g, n)), false
+	}
+	return len(h.columns), true
 }
 
 // Column implements table.Schema.

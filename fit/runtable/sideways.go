@@ -60,6 +60,25 @@ func findSidewaysTable(g *table.Grid, names named) (first, end int, found bool) 
 	return first, end, true
 }
 
+// countSidewaysNames counts a row of sizes and the known names in the first column, or returns 0 without such a row.
+// This lets the right separator win over one that leaves each row as a single cell, which may pass for a name.
+func countSidewaysNames(g *table.Grid, names named) int {
+	hasSizes := false
+	var firstCells []string
+	for i := range min(g.Len(), preamble) {
+		cells := g.Cells(i, nil)
+		hasSizes = hasSizes || hasSizeHeadings(cells)
+		if len(cells) > 1 {
+			firstCells = append(firstCells, cells[0])
+		}
+	}
+	if !hasSizes {
+		return 0
+	}
+	h, _ := readHeader(firstCells, names) // it has the known names even if some are missing
+	return 1 + len(h.columns)
+}
+
 // explainSideways returns the reason why a table cannot be read if its runs are in the columns, and otherwise nearest.
 // The row that is nearest to a header may be any of such a table's, like a row of results.
 func explainSideways(g *table.Grid, names named, nearest error) error {
