@@ -199,7 +199,7 @@ func (c Client) withDefaults() (Client, error) {
 		if err != nil {
 			return c, fmt.Errorf("read OOMFLEET_TOKEN_FILE: %w", err)
 		}
-		c.Token = strings.TrimSpace(string(token))
+		c.Token = strings.TrimSpace(decodeASCII(token))
 	}
 	if path := os.Getenv("OOMFLEET_CA"); c.Transport == nil && path != "" {
 		pem, err := os.ReadFile(path)
@@ -207,12 +207,17 @@ func (c Client) withDefaults() (Client, error) {
 			return c, fmt.Errorf("read OOMFLEET_CA: %w", err)
 		}
 		pool := x509.NewCertPool()
-		if !pool.AppendCertsFromPEM(pem) {
+		if !pool.AppendCertsFromPEM([]byte(decodeASCII(pem))) {
 			return c, fmt.Errorf("OOMFLEET_CA: %s holds no PEM certificate", path)
 		}
 		c.Transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: pool}, DisableKeepAlives: true}
 	}
 	return c, nil
+}
+
+// decodeASCII returns an ASCII text that an editor may have saved with a byte order mark, or as UTF-16.
+func decodeASCII(file []byte) string {
+	return strings.NewReplacer("\ufeff", "", "\xff\xfe", "", "\xfe\xff", "", "\x00", "").Replace(string(file))
 }
 
 // send adds the token, and follows no redirect.

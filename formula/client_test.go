@@ -73,7 +73,7 @@ func TestZeroClientReadsTheEnvironment(t *testing.T) {
 	}))
 	defer server.Close()
 	file := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte("word\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("\xff\xfew\x00o\x00r\x00d\x00\r\x00\n\x00"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("OOMFLEET_SERVER", server.URL+"/")

@@ -159,8 +159,8 @@ class Origin:
         path = self.job.get("token_file") or ("" if self.token else self.token_file)
         if not os.path.isfile(path):
             return self.token
-        with open(path, encoding="ascii") as file:
-            return file.read(4096).strip()
+        with open(path, "rb") as file:  # an editor may have added a byte order mark, or saved UTF-16
+            return file.read(4096).replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xff\xfe").decode("ascii").strip()
 
     def load_authorities(self) -> Any:
         import ssl

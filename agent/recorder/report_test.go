@@ -56,7 +56,7 @@ func TestReportOverTLS(t *testing.T) {
 		token string // empty if nothing may arrive
 	}{
 		{jobreport.Fleet{CA: authority}, []string{"OOMFLEET_TOKEN=one"}, "one"},
-		{jobreport.Fleet{CAFile: caFile}, []string{"OOMFLEET_TOKEN_FILE=" + writeFile(t, "two\n")}, "two"},
+		{jobreport.Fleet{CAFile: caFile}, []string{"OOMFLEET_TOKEN_FILE=" + writeFile(t, "\ufefftwo\r\n")}, "two"},
 		{jobreport.Fleet{TokenFile: writeFile(t, "three")}, []string{"OOMFLEET_CA=" + caFile, "OOMFLEET_TOKEN=x"},
 			"three"},
 		{jobreport.Fleet{}, []string{"OOMFLEET_TOKEN=not-for-a-stranger"}, ""},

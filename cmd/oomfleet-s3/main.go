@@ -8,6 +8,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"flag"
 	"fmt"
 	"io"
@@ -84,8 +85,25 @@ func followCertificate(ctx context.Context, cfg *s3server.Config, ca string, opt
 	if err != nil {
 		return err
 	}
+	if err := checkPlainPEM(cfg); err != nil {
+		return err
+	}
 	reload := make(chan struct{})
 	cfg.Reload = reload
-	go certificate.Run(ctx, func() { reload <- struct{}{} }) // ends with the process
+	go certificate.Run(ctx, func() { // ends with the process
+		if err := checkPlainPEM(cfg); err != nil {
+			fmt.Fprintln(os.Stderr, "oomfleet-s3: still using the previous certificate:", err)
+			return
+		}
+		reload <- struct{}{}
+	})
+	return nil
+}
+
+// checkPlainPEM refuses the encodings that package certs takes but the gateway, which opens the files itself, does not.
+func checkPlainPEM(cfg *s3server.Config) error {
+	if _, err := tls.LoadX509KeyPair(cfg.CertFile, cfg.KeyFile); err != nil {
+		return fmt.Errorf("save %s and %s as UTF-8 without a byte order mark: %w", cfg.CertFile, cfg.KeyFile, err)
+	}
 	return nil
 }

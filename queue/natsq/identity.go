@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nkeys"
 
 	"github.com/oomfleet/oomfleet/internal/security/certs"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
@@ -51,14 +52,10 @@ func (i Identity) identity() ([]nats.Option, error) {
 		if err != nil {
 			return nil, err
 		}
-		option, err := nats.NkeyOptionFromSeed(i.NKeyFile)
-		if err != nil {
-			return nil, fmt.Errorf("read the seed in %s: %w", i.NKeyFile, err)
-		}
-		opts = append(opts, option)
+		opts = append(opts, nats.Nkey(public, signWith(i.NKeyFile)))
 		inbox = cmp.Or(inbox, inboxOf(public))
 	case i.CredsFile != "":
-		opts = append(opts, nats.UserCredentials(i.CredsFile))
+		opts = append(opts, nats.UserJWT(readJWTFrom(i.CredsFile), signWith(i.CredsFile)))
 	}
 	if inbox != "" {
 		opts = append(opts, nats.CustomInboxPrefix(inbox))
@@ -76,4 +73,38 @@ func (i Identity) identity() ([]nats.Option, error) {
 	}
 	authorities := func() (*x509.CertPool, error) { return files.Client().RootCAs, nil }
 	return append(opts, nats.ClientTLSConfig(certificate, authorities)), nil
+}
+
+// readCredentials reads a seed or a creds file. The client library's own readers take only UTF-8 without a mark.
+func readCredentials(path string) ([]byte, error) {
+	text, err := secret.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return []byte(text.Reveal() + "\n"), nil // nkeys finds a block only if its last line is ended
+}
+
+func readJWTFrom(path string) nats.UserJWTHandler {
+	return func() (string, error) {
+		text, err := readCredentials(path)
+		if err != nil {
+			return "", err
+		}
+		return nkeys.ParseDecoratedJWT(text)
+	}
+}
+
+func signWith(path string) nats.SignatureHandler {
+	return func(nonce []byte) ([]byte, error) {
+		text, err := readCredentials(path)
+		if err != nil {
+			return nil, err
+		}
+		key, err := nkeys.ParseDecoratedNKey(text)
+		if err != nil {
+			return nil, fmt.Errorf("read the seed in %s: %w", path, err)
+		}
+		defer key.Wipe()
+		return key.Sign(nonce)
+	}
 }

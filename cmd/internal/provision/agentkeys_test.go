@@ -47,8 +47,11 @@ func TestGPUNodesGetOnlyTheirOwnS3Keys(t *testing.T) {
 func TestAgentsMayNotGetTheCoordinatorsKey(t *testing.T) {
 	p := provision.Plan{Dir: t.TempDir(), Hosts: []string{"one.example"}, Traces: "https://s3.example", Bucket: "fleet"}
 	p.TracesKeys = writeKeys(t, "fleet:secret\n")
-	p.AgentKeys = writeKeys(t, " fleet:secret")
-	if err := p.Write(); !strings.Contains(fmt.Sprint(err), "the same access key") {
-		t.Errorf("got %v", err)
+	const inUTF16 = "\xff\xfef\x00l\x00e\x00e\x00t\x00:\x00s\x00"
+	for _, keys := range []string{" fleet:secret", "\ufefffleet:secret\r\n", inUTF16} {
+		p.AgentKeys = writeKeys(t, keys)
+		if err := p.Write(); !strings.Contains(fmt.Sprint(err), "the same access key") {
+			t.Errorf("%q: got %v", keys, err)
+		}
 	}
 }

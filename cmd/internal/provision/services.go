@@ -4,10 +4,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 )
 
 // The names under which every machine gets its copy of the operator's files.
@@ -65,18 +65,18 @@ func (s Services) readFiles() (map[string]string, error) {
 		if f.path == "" {
 			continue
 		}
-		text, err := os.ReadFile(f.path)
+		text, err := plaintext.ReadFile(f.path)
 		switch {
 		case err != nil:
 		case f.name == s3KeysFile || f.name == agentKeysFile:
-			_, _, err = config.ParseKeys(f.path, string(text))
-		case filepath.Ext(f.name) == ".pem" && !x509.NewCertPool().AppendCertsFromPEM(text):
+			_, _, err = config.ParseKeys(f.path, text)
+		case filepath.Ext(f.name) == ".pem" && !x509.NewCertPool().AppendCertsFromPEM([]byte(text)):
 			err = fmt.Errorf("%s holds no PEM certificate", f.path)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.flag, err)
 		}
-		texts[f.name] = string(text)
+		texts[f.name] = text
 	}
 	return texts, checkKeysDiffer(texts[s3KeysFile], texts[agentKeysFile])
 }

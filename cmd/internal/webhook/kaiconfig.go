@@ -6,9 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 )
 
 // kaiConfigPath is the object in which KAI's Helm chart stores its settings.
@@ -60,7 +61,7 @@ func (k *KAIConfig) settings(ctx context.Context) kaiSettings {
 }
 
 func (k *KAIConfig) read(ctx context.Context, config any) error {
-	token, err := os.ReadFile(k.TokenFile)
+	token, err := plaintext.ReadFile(k.TokenFile)
 	if err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func (k *KAIConfig) read(ctx context.Context, config any) error {
 	if err != nil {
 		return err
 	}
-	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	response, err := k.Client.Do(request)
 	if err != nil {
 		return err

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/oomfleet/oomfleet/internal/security/certs"
 )
 
 // handshake is how long a client may take for TLS, in seconds.
@@ -13,10 +15,15 @@ const handshake = 5
 // secure puts the users and the certificate of cfg into opts.
 func secure(cfg Config, opts *server.Options) error {
 	if cfg.CertFile != "" {
-		tls, err := server.GenTLSConfig(&server.TLSConfigOpts{CertFile: cfg.CertFile, KeyFile: cfg.KeyFile})
+		pair, err := certs.ReadPair(cfg.CertFile, cfg.KeyFile)
 		if err != nil {
 			return fmt.Errorf("read the certificate: %w", err)
 		}
+		tls, err := server.GenTLSConfig(&server.TLSConfigOpts{})
+		if err != nil {
+			return fmt.Errorf("set up TLS: %w", err)
+		}
+		tls.Certificates = append(tls.Certificates, pair)
 		if cfg.GetCertificate != nil {
 			tls.Certificates, tls.GetCertificate = nil, cfg.GetCertificate
 		}

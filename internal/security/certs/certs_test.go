@@ -213,3 +213,18 @@ func TestFilesAreRefused(t *testing.T) {
 		t.Error("a certificate for nobody")
 	}
 }
+
+func TestFilesMayHaveAByteOrderMark(t *testing.T) {
+	dir := t.TempDir()
+	files := issue(t, dir, "host", authority(t, dir))
+	for _, path := range []string{files.CA, files.Cert, files.Key} {
+		text, err := os.ReadFile(path)
+		must(t, err)
+		must(t, os.WriteFile(path, append([]byte("\ufeff"), text...), 0o600))
+	}
+	_, err := files.Verify("host.example")
+	must(t, err)
+	if text, err := certs.ReadCertificates(files.CA); text == "" {
+		t.Errorf("got no certificate: %v", err)
+	}
+}

@@ -5,10 +5,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
@@ -34,23 +34,36 @@ func (f Files) pair() (tls.Certificate, error) {
 	if err := secret.Private(f.Key); err != nil {
 		return tls.Certificate{}, err
 	}
-	cert, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+	cert, err := ReadPair(f.Cert, f.Key)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("read certificate %s and key %s: %w", f.Cert, f.Key, err)
 	}
 	return cert, nil
 }
 
+// ReadPair is tls.LoadX509KeyPair for files in any usual encoding.
+func ReadPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := plaintext.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := plaintext.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair([]byte(cert), []byte(key))
+}
+
 // addAuthorities adds the certificates in CA to a pool, and returns the file's text.
 func (f Files) addAuthorities(pool *x509.CertPool) ([]byte, error) {
-	text, err := os.ReadFile(f.CA)
+	text, err := plaintext.ReadFile(f.CA)
 	if err != nil {
 		return nil, fmt.Errorf("read the certificate authority: %w", err)
 	}
-	if !pool.AppendCertsFromPEM(text) {
+	if !pool.AppendCertsFromPEM([]byte(text)) {
 		return nil, fmt.Errorf("%s holds no certificate in PEM form", f.CA)
 	}
-	return text, nil
+	return []byte(text), nil
 }
 
 // Verify returns when Cert expires, or why a client that trusts CA would refuse it

@@ -3,15 +3,17 @@ package certs
 import (
 	"encoding/pem"
 	"fmt"
-	"os"
+
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 )
 
 // ReadCertificates returns the certificates of a PEM file, without any key or other text that it may also hold.
 func ReadCertificates(path string) (string, error) {
-	rest, err := os.ReadFile(path)
+	text, err := plaintext.ReadFile(path)
 	if err != nil {
 		return "", fmt.Errorf("read the certificate authority: %w", err)
 	}
+	rest := []byte(text)
 	var certificates []byte
 	for {
 		block, after := pem.Decode(rest)

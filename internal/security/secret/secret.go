@@ -14,6 +14,8 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 )
 
 // hidden is what a secret looks like everywhere.
@@ -56,7 +58,7 @@ func (t Text) LogValue() slog.Value { return slog.StringValue(t.String()) }
 // MarshalText is String, so that JSON and YAML show nothing.
 func (t Text) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
-// ReadFile reads a secret out of a file, without the white space around it. It
+// ReadFile reads a secret out of a file in any usual encoding, without the white space around it. It
 // refuses a file that others than its owner may read or write, an empty one,
 // and one too large to be a secret. Its errors never repeat the content.
 func ReadFile(path string) (Text, error) {
@@ -76,11 +78,15 @@ func ReadFile(path string) (Text, error) {
 	if err != nil {
 		return Text{}, fmt.Errorf("read the secret: %w", err)
 	}
-	value := strings.TrimSpace(string(text))
-	switch {
-	case len(text) > maxFile:
+	if len(text) > maxFile {
 		return Text{}, fmt.Errorf("read the secret: %s has more than %d bytes", path, maxFile)
-	case value == "":
+	}
+	decoded, err := plaintext.Decode(text)
+	if err != nil {
+		return Text{}, fmt.Errorf("read the secret: %s: %w", path, err)
+	}
+	value := strings.TrimSpace(decoded)
+	if value == "" {
 		return Text{}, fmt.Errorf("read the secret: %s is empty", path)
 	}
 	return Text{value}, nil

@@ -87,3 +87,15 @@ func TestReadFile(t *testing.T) {
 		t.Errorf("a file that is not there: %v", err)
 	}
 }
+
+func TestASecretIsReadAsEditorsSaveIt(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key")
+	for _, text := range []string{"\ufeffab\r\n", "\xff\xfea\x00b\x00\r\x00\n\x00", "\xfe\xff\x00a\x00b"} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := secret.ReadFile(path); err != nil || got.Reveal() != "ab" {
+			t.Errorf("%q: got %q, %v", text, got.Reveal(), err)
+		}
+	}
+}
