@@ -156,7 +156,7 @@ local function apply(job, partitions, site)
 	local text = job.script
 	if script.is_shell then
 		local put_first = plan.hook and environment.command_to_put_first(plan.hook) or ":"
-		text = edit.add_commands(text, script.statements, put_first)
+		text = edit.add_commands(script.survey, put_first)
 	end
 
 	-- Nothing below refuses, so a job is changed wholly or not at all.

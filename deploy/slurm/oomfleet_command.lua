@@ -55,14 +55,16 @@ function Reading:take()
 	return self.words[self.at - 1]
 end
 
--- Reports whether any word that is still to come passes a test.
+-- Reports whether any word that is still to come passes a test. Each test sees a word at most once.
 function Reading:has_later(test)
-	for i = self.at, #self.words do
-		if test(self.words[i]) then
-			return true
+	if not self.last_passing[test] then
+		local at = #self.words
+		while at >= self.at and not test(self.words[at]) do
+			at = at - 1
 		end
+		self.last_passing[test] = at
 	end
-	return false
+	return self.last_passing[test] >= self.at
 end
 
 local function refuse_option(program, spelling)
@@ -78,12 +80,14 @@ function Reading:read_option(program, allowed, found)
 	local word = self:take()
 	local spelling, attached = word:match("^(%-%-[^=]*)=?(.*)")
 	local has_attached = spelling and spelling ~= word
+	local at = 2
 	while not spelling do
-		local option = allowed[word:sub(1, 2)]
-		if option and not option.may_have_value and #word > 2 then
+		local option = allowed["-" .. word:sub(at, at)]
+		if option and not option.may_have_value and #word > at then
 			found[#found + 1] = { name = option.name }
-			word = "-" .. word:sub(3)
+			at = at + 1
 		else
+			word = "-" .. word:sub(at)
 			spelling = expand.has_unknown(word:sub(1, 2)) and word or word:sub(1, 2)
 			attached = word:sub(3):gsub("^=", "")
 			has_attached = #word > 2
@@ -150,12 +154,12 @@ function Reading:read_srun()
 	self.is_main = true
 end
 
--- Looks ahead for a launcher's count, as far as the program that it starts.
+-- Looks ahead for a launcher's count, as far as the program that it starts or its own name.
 function Reading:read_launcher(launcher)
 	local has_count = false
 	for i = self.at, #self.words do
 		local word = self.words[i]
-		if expand.is_python(word) or word:find("%.py$") then
+		if expand.is_python(word) or word:find("%.py$") or expand.base_name(word) == launcher then
 			break
 		end
 		local spelling, count = word:match("^(%-%-[^=]+)=(.*)")
@@ -372,6 +376,7 @@ function commands.read(command, script, is_in_container)
 	command.script = script
 	command.is_in_container = is_in_container
 	command.at = 1
+	command.last_passing = {}
 	setmetatable(command, Reading)
 	local is_program = true
 	while command:peek() do

@@ -14,8 +14,15 @@ local CODE_VARIABLES = { "OOMFLEET_START", "OOMFLEET_WITHDRAW", "OOMFLEET_RESTOR
 local PUT_FIRST = "case ${PYTHONPATH-}: in @HOOK@:*) ;; *) PYTHONPATH=@HOOK@${PYTHONPATH:+:$PYTHONPATH};; esac; "
 	.. "export PYTHONPATH"
 
--- Lets the script extend the path that it would have had. An empty one adds the working directory, which jobs rely on.
-local WITHDRAW = '[ "${PYTHONPATH-}" != @HOOK@ ] || PYTHONPATH='
+-- Lets the script test or extend the path that it would have had. Extending an empty one adds the working directory,
+-- which jobs rely on.
+local WITHDRAW = [[
+OOMFLEET_PATH=:${PYTHONPATH-}:
+while case $OOMFLEET_PATH in *:@HOOK@:*) true;; *) false;; esac; do
+	OOMFLEET_PATH=${OOMFLEET_PATH%%:@HOOK@:*}:${OOMFLEET_PATH#*:@HOOK@:}
+done
+OOMFLEET_PATH=${OOMFLEET_PATH#:}
+PYTHONPATH=${OOMFLEET_PATH%:}]]
 
 -- OOMFLEET_EMPTY_PATH tells the hook the same, for the assignments that the plugin does not see.
 local START = [[

@@ -4,12 +4,12 @@
 -- it anywhere, and a statement becomes one command for each. What only the running job can know, such as $1 or
 -- $(hostname), stays in its word as an "unknown".
 --
--- The result is a list of statements with ending, is_loop, body and sets_python_path as in oomfleet_shell.lua, and with
+-- The result is a list of statements with ending, is_loop, body and is_marked as in oomfleet_shell.lua, and with
 -- commands. A command has
 --   words      its words, as texts
 --   is_quoted  by position, whether a word was in double quotes, and so stays one word
 --   is_script  by position, whether a word was read as a script
---   scripts    the statements of each script that it runs, as with sh -c or $( )
+--   scripts    the statements of each script that it runs, as with sh -c or $( ); the latter have is_substitution
 local import = ...
 local common = import("common")
 local shell = import("shell")
@@ -155,7 +155,9 @@ function Expander:expand_part(part, variant)
 		end
 		return BREAK .. table.concat(elements, BREAK)
 	elseif part.body then
-		table.insert(variant.scripts, self:expand_list(part.body))
+		local script = self:expand_list(part.body)
+		script.is_substitution = true
+		table.insert(variant.scripts, script)
 	end
 	return make_unknown(part.source)
 end
@@ -233,9 +235,12 @@ end
 function Expander:read_arguments(command)
 	local words = command.words
 	local follows_shell = false
+	local awaits_script = false
 	for i, word in ipairs(words) do
 		local is_argument = i > 1 and (words[1] == "eval" or words[1] == "alias")
-		command.is_script[i] = is_argument or (follows_shell and words[i - 1]:find("^%-%a*c$") ~= nil)
+		local is_option = word:find("^%-") ~= nil
+		command.is_script[i] = is_argument or (awaits_script and not is_option)
+		awaits_script = is_option and (awaits_script or (follows_shell and word:find("^%-%a*c$") ~= nil))
 		if command.is_script[i] and words[1] ~= "eval" then
 			self:add_script(command, shell.parse(is_argument and word:match("=(.*)") or word))
 		end
@@ -296,7 +301,7 @@ function Expander:expand_statement(statement)
 		body = statement.body and self:expand_list(statement.body),
 		is_loop = statement.is_loop,
 		ending = statement.ending,
-		sets_python_path = shell.sets_python_path(statement),
+		is_marked = statement.is_marked,
 	}
 end
 

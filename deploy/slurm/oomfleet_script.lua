@@ -3,7 +3,9 @@
 local import = ...
 local common = import("common")
 local commands = import("command")
+local edit = import("edit")
 local expand = import("expand")
+local path = import("path")
 local processes = import("processes")
 local shell = import("shell")
 local variables = import("variables")
@@ -18,7 +20,7 @@ local function read_statements(statements, script, outer)
 	for _, statement in ipairs(statements) do
 		for _, command in ipairs(statement.commands) do
 			commands.read(command, script, outer and outer.is_in_container)
-			if outer or not statement.sets_python_path then
+			if outer or not statement.is_marked then
 				script.inline_path = script.inline_path or command.changed_path
 			end
 			for _, inner in ipairs(command.scripts) do
@@ -29,18 +31,17 @@ local function read_statements(statements, script, outer)
 	end
 end
 
--- Checks a text, and returns its statements.
+-- Checks a text. One that the plugin will edit has the marks of oomfleet_edit.lua.
 local function read_shell_text(text, script, env)
 	local from_slurm = { SLURM_NNODES = "1", SLURM_JOB_NUM_NODES = "1" }
 	for _, name in ipairs({ "SLURM_NTASKS", "SLURM_NPROCS", "SLURM_NTASKS_PER_NODE" }) do
 		from_slurm[name] = string.format("%d", script.tasks)
 	end
-	local statements = shell.parse(text)
-	local expanded, reads = expand.statements(statements, env, from_slurm)
+	local expanded, reads = expand.statements(shell.parse(text), env, from_slurm)
 	script.reads = reads
 	read_statements(expanded, script)
 	processes.check(expanded)
-	return statements
+	path.check_loaders(expanded)
 end
 
 -- Reads the first line, and returns whether it names a shell. The only other language that the plugin takes is Python.
@@ -55,6 +56,13 @@ local function read_interpreter(text, script, env)
 	skip("the plugin reads scripts for sh, bash and Python, and not for %s: start it from bash", expand.show(line))
 end
 
+-- Refuses a text that the plugin does not edit, if it names PYTHONPATH.
+local function check_has_no_path(text, description)
+	if path.is_named_in(text) then
+		path.refuse_mention(description)
+	end
+end
+
 local function check_containers(script)
 	if script.has_clean_container and script.has_inheriting_container then
 		skip("only some of the containers have --cleanenv or --containall: give it to all of them, or to none")
@@ -67,7 +75,7 @@ end
 -- Checks the script of a job with a number of tasks, for a table with allocator settings. Returns
 --   code                 the script without its lines of comment
 --   is_shell             whether it is a shell script
---   statements           those of a shell script, as oomfleet_shell.lua has them
+--   survey               what oomfleet_edit.lua has found in a shell script
 --   has_steps            whether it has srun, or calls another script that may
 --   has_container, has_clean_container
 --   inline_path          the variable, if any, with which it changes PYTHONPATH where the plugin cannot follow
@@ -82,15 +90,22 @@ function batch_script.read(job, tasks, settings)
 	script.code = text:gsub("\n[ \t]*#[^\n]*", "")
 	script.is_shell = read_interpreter(text, script, env)
 	if script.is_shell then
-		script.statements = read_shell_text(text, script, env)
+		script.survey = edit.survey(text)
+		read_shell_text(edit.mark(script.survey), script, env)
+		if script.survey.forbidden then
+			path.refuse_mention(script.survey.forbidden)
+		end
 	else
+		check_has_no_path(script.code, "a Python script")
 		local program = common.match_any(script.code, { "%f[%w]srun%f[%W]", "apptainer", "singularity", "docker" })
 		if program then
 			skip("the plugin cannot tell how a Python script starts %s: start that from bash", program)
 		end
 	end
 	if script.runs_arguments then -- as with exec "$@"
-		read_shell_text(table.concat(job.argv or {}, " "), script, env) -- Slurm has the script's name at position 0
+		local arguments = table.concat(job.argv or {}, " ") -- Slurm has the script's name at position 0
+		read_shell_text(arguments, script, env)
+		check_has_no_path(arguments, "the script's arguments")
 	end
 	variables.check_python_code(script.code)
 	if script.calls_script and tasks > 1 then

@@ -3,8 +3,13 @@
 -- A statement has
 --   words        those of a simple command, without its redirections
 --   inputs       its here-documents and here-strings, as words
+--   extras       its other words: the targets of redirections, arithmetic, and a pattern of case
+--   writes_file  whether a redirection takes its output
+--   is_condition whether its status decides what runs next
+--   is_marked    whether shell.MARK stands before it
 --   body         the statements in it, if it is a block such as ( ), if or for
 --   is_loop      whether that block repeats
+--   is_function  whether that block is the body of a function
 --   ending       the operator after it: ";", "&", "&&", "||" or "|"
 --   first, last  where it stands in the text
 --
@@ -27,8 +32,10 @@ local CLOSERS = {
 -- These stay in the first statement of their block, so that its other words are not taken for a command.
 local HEADERS = common.set_of("case for select")
 local FILLERS = common.set_of("then else elif do ! time")
-local PATH_VARIABLES = common.set_of("PYTHONPATH APPTAINERENV_PYTHONPATH SINGULARITYENV_PYTHONPATH")
-local TESTS = common.set_of(": [ test")
+local CONDITIONS = common.set_of("if elif while until")
+
+-- A caller may put this before a statement, to know it again.
+shell.MARK = "\5"
 
 -- These commands take assignments as their arguments.
 shell.DECLARERS = common.set_of("export declare typeset local readonly")
@@ -213,6 +220,7 @@ function Reader:read_documents()
 			line = self:take("[^\n]*\n")
 		end
 		local text = self.text:sub(document.first, document.last)
+		document.source = text
 		document.parts = { { text = text } }
 		if document.is_expanded then
 			document.parts = new_reader(text, self.depth + 1):read_parts({}, DOCUMENT)
@@ -234,14 +242,28 @@ function Reader:read_redirection(statement)
 	local target = self:read_word()
 	if is_document then
 		local delimiter, quotes = target.source:gsub("[\\'\"]", "")
-		local document = { is_document = true, parts = {}, delimiter = delimiter, is_expanded = quotes == 0 }
+		local document = { is_document = true, source = "", parts = {}, delimiter = delimiter }
+		document.is_expanded = quotes == 0
 		document.line_pattern = strips_tabs and "^\t*(.*)\n" or "^(.*)\n"
 		table.insert(self.documents, document)
 		table.insert(statement.inputs, document)
 	elseif operator:find("<<<") or target.source:find("^[<>]") then
 		table.insert(statement.inputs, target)
+	else
+		table.insert(statement.extras, target)
 	end
+	statement.writes_file = statement.writes_file or operator:find("^[1&]?>[>|]?$") ~= nil
 	return true
+end
+
+-- Reads (( )) if it comes next, and reports whether it did.
+function Reader:read_arithmetic(statement)
+	local source = self:take_arithmetic()
+	if source then
+		table.insert(statement.extras, { source = source })
+		statement.last = self.at - 1
+	end
+	return source
 end
 
 function Reader:sees_keyword()
@@ -254,6 +276,7 @@ function Reader:read_block(statement, keyword)
 		self.at = self.at + #keyword
 	end
 	statement.is_loop = closer == "done"
+	self.is_in_condition = self.is_in_condition or CONDITIONS[keyword]
 	statement.body = self:descend(self.read_list, closer, HEADERS[keyword])
 end
 
@@ -261,10 +284,11 @@ end
 function Reader:read_command(statement)
 	while true do
 		while self:take("[ \t\r\f\v]+") or self:take("\\\n") do end
-		if self:take_arithmetic() or self:read_redirection(statement) then
+		if self:read_arithmetic(statement) or self:read_redirection(statement) then
 			statement.last = self.at - 1
 		elseif self:take("%([ \t]*%)") then
 			statement.words = {} -- it was the name of a function, whose body comes next
+			self.awaits_function = true
 			return
 		elseif self.at > #self.text or self:sees("[\n#;&|()]") then
 			return
@@ -278,15 +302,19 @@ function Reader:read_command(statement)
 end
 
 function Reader:read_statement(is_header)
-	local statement = { words = {}, inputs = {}, first = self.at }
+	local statement = { words = {}, inputs = {}, extras = {}, first = self.at }
+	statement.is_marked = self:take(shell.MARK) ~= nil
+	statement.is_function = self.awaits_function
+	self.awaits_function = false
 	local keyword = self:sees_keyword()
 	if CLOSERS[keyword] and not is_header then
 		self:read_block(statement, keyword)
-	elseif not self:take_arithmetic() and self:sees("%(") then
+	elseif not self:read_arithmetic(statement) and self:sees("%(") then
 		self:read_block(statement, "(")
 	end
 	self:read_command(statement)
 	statement.ending = self:take("&&?") or self:take("||?") or ";"
+	statement.is_condition = self.is_in_condition or statement.ending == "&&" or statement.ending == "||"
 	local _ = statement.ending == "|" and self:take("&") or self:take(";[;&]*")
 	return statement
 end
@@ -297,9 +325,12 @@ function Reader:skip_to_statement()
 		if self:take("\n") then
 			self:read_documents()
 		elseif FILLERS[self:sees_keyword()] then
-			self:take("[%l!]+")
+			local keyword = self:take("[%l!]+")
+			local ends_condition = keyword == "then" or keyword == "do"
+			self.is_in_condition = CONDITIONS[keyword] or (self.is_in_condition and not ends_condition)
 		elseif self:take("function[ \t]+[^%s({]+") then
 			self:take("[ \t]*%([ \t]*%)")
+			self.awaits_function = true
 		elseif not (self:take("[ \t\r\f\v]+") or self:take("\\\n") or self:take("#[^\n]*")) then
 			return
 		end
@@ -321,53 +352,13 @@ function Reader:read_list(closer, has_header)
 		self.statement_start = first
 		local statement = self:read_statement(has_header and #list == 0)
 		if closer == "esac" and self:take("%)") then
-			statement.words = {} -- it was a pattern
+			statement.extras = statement.words -- it was a pattern
+			statement.words = {}
 		elseif self.at == first then
 			self:fail()
 		end
 		list[#list + 1] = statement
 	end
-end
-
--- Reports whether a statement only sets variables, among them PYTHONPATH or its form for containers.
-function shell.sets_python_path(statement)
-	local first = statement.words[1]
-	local is_declaration = first and shell.DECLARERS[first.source]
-	local is_found = false
-	for _, word in ipairs(statement.words) do
-		local name = word.source:match('^"?([%a_][%w_]*)%+?=')
-		if not (name or is_declaration) then
-			return false
-		end
-		is_found = is_found or PATH_VARIABLES[name] == true
-	end
-	return is_found
-end
-
--- Reports whether a statement only looks at PYTHONPATH or gives it a default, as [ -z "$PYTHONPATH" ] does.
-function shell.tests_python_path(statement)
-	local words = statement.words
-	local program = words[1] and words[1].source
-	local is_whole_condition = program == "[[" and words[#words].source == "]]"
-	if not (TESTS[program] or is_whole_condition) then
-		return false
-	end
-	for _, word in ipairs(words) do
-		if word.source:find("%${?PYTHONPATH") then
-			return true
-		end
-	end
-	return false
-end
-
--- Reports whether a statement gives PYTHONPATH a default for one command, as in PYTHONPATH=${PYTHONPATH:-src} python.
-function shell.gives_command_a_default_path(statement)
-	for _, word in ipairs(statement.words) do
-		if word.source:find("^PYTHONPATH=.*%${PYTHONPATH:?[-=][^}]") then
-			return not shell.sets_python_path(statement)
-		end
-	end
-	return false
 end
 
 -- Returns the statements of a script. It refuses the job if it cannot read them.

@@ -147,6 +147,7 @@ func testSlurm(t *testing.T, m *machine) {
 	t.Run("jobs see their own PYTHONPATH", func(t *testing.T) { jobsSeeTheirOwnPath(t, m) })
 	t.Run("a job submits itself", func(t *testing.T) { jobSubmitsItself(t, m) })
 	t.Run("a job's variables are read", func(t *testing.T) { variablesAreRead(t, m) })
+	t.Run("long lines are read quickly", func(t *testing.T) { longLinesAreReadQuickly(t, m) })
 	t.Run("the other tables are named", func(t *testing.T) { otherTablesAreNamed(t, m) })
 	t.Run("containers are handed the cap", func(t *testing.T) { containersGetTheCap(t, m, limit) })
 }

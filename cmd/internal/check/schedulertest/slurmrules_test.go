@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 // scriptsAreRead submits each script of testdata/scripts.txt. It must get a share, or else stay unchanged with a
@@ -56,6 +57,7 @@ func variablesAreRead(t *testing.T, m *machine) {
 	m.write(t, "wrapper.sh", "#!/bin/sh\nexec \"$@\"\n", 0o644)
 	contains(t, submitHeld(t, m, "wrapper.sh", "python", "a.py"), share)
 	contains(t, submitHeld(t, m, "wrapper.sh", "python", "-I", "a.py"), "python -I")
+	contains(t, submitHeld(t, m, "wrapper.sh", "bash", "-c", ". env.sh; python a.py"), "cannot put the cap back")
 	for script, want := range map[string]string{
 		strings.Repeat("(", 60_000):                       "cannot read",
 		"A=a\n" + strings.Repeat("A=$A$A\n", 100):         "too long",
@@ -63,5 +65,21 @@ func variablesAreRead(t *testing.T, m *machine) {
 	} {
 		m.write(t, "script.sh", "#!/bin/bash\n"+script, 0o644)
 		contains(t, submitHeld(t, m, "script.sh"), want)
+	}
+}
+
+// longLinesAreReadQuickly repeats words that make the plugin look ahead, and compares them with one that does not.
+func longLinesAreReadQuickly(t *testing.T, m *machine) {
+	timeToSubmit := func(word string) time.Duration {
+		m.write(t, "script.sh", "#!/bin/bash\nrun "+strings.Repeat(word+" ", 60_000/(len(word)+1)), 0o644)
+		start := time.Now()
+		contains(t, submitHeld(t, m, "script.sh"), "--gres=shard:12")
+		return time.Since(start)
+	}
+	limit := 10*timeToSubmit("abc") + time.Second
+	for _, word := range []string{"ssh", "docker", "mpirun"} {
+		if took := timeToSubmit(word); took > limit {
+			t.Errorf("a line of %s took %s, want at most %s", word, took, limit)
+		}
 	}
 }

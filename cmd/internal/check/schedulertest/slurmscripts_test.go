@@ -57,16 +57,19 @@ echo "a; source b"
 func jobsSeeTheirOwnPath(t *testing.T, m *machine) {
 	m.write(t, "in_working_directory.py", "print('imported')\n", 0o644)
 	m.write(t, "src/job.py", "import in_working_directory\n", 0o644)
+	m.write(t, "src/path.py", "import os\nprint(os.environ['PYTHONPATH'], file=open('seen', 'w'))\n", 0o644)
 	m.write(t, "extend.env", "export PYTHONPATH=$PYTHONPATH:/src\n", 0o644)
 	m.write(t, "profile", "export PYTHONPATH=/profile SINGULARITYENV_PYTHONPATH=/own\n", 0o644)
 	hook := m.at("oomfleet/gpu/python")
-	const inContainer = "apptainer() { echo $APPTAINERENV_PYTHONPATH; }; apptainer exec "
+	const inContainer = "apptainer() { env | grep ^APPTAINERENV_PYTHON; }; apptainer exec "
 	want := map[string]string{}
 	for _, c := range []struct{ flag, script, prints string }{
 		{"--export=ALL", "export PYTHONPATH=$PYTHONPATH:/src; echo $PYTHONPATH", hook + "::/src\n"},
 		{"--export=ALL", `: "${PYTHONPATH:=/src}"; printenv PYTHONPATH`, hook + ":/src\n"},
 		{"--export=ALL", `if [[ -z $PYTHONPATH ]]; then echo "was empty: $PYTHONPATH"; fi`, "was empty: " + hook},
 		{"--export=ALL", "PYTHONPATH=${PYTHONPATH:-/src} printenv PYTHONPATH | sed 's/^/path /'", "path /src\n"},
+		{"--export=ALL,PYTHONPATH=/mine", `[ "$PYTHONPATH" = /mine ] && echo "is mine"`, "is mine"},
+		{"--export=ALL", "export PYTHONPATH=$PYTHONPATH:$(python3 src/path.py); cat seen", hook + "\n"},
 		{"--export=ALL", ". ./extend.env; python3 src/job.py", "imported"},
 		{"--export=ALL", ". ./extend.env; " + inContainer + "a.sif", hook + ":${PYTHONPATH:-" + hook + ":/src}\n"},
 		{"--export=ALL", ". ./extend.env; " + inContainer + "-e a.sif", hook + ":${PYTHONPATH:-" + hook + "}\n"},
@@ -86,7 +89,7 @@ func jobsSeeTheirOwnPath(t *testing.T, m *machine) {
 // jobSubmitsItself checks that what the plugin has added to a script and its variables does not reach the next job.
 func jobSubmitsItself(t *testing.T, m *machine) {
 	script := "#!/bin/bash\nexport PYTHONPATH=$PYTHONPATH:/src SLURM_CONF=" + m.at("slurm.conf") + "\n" +
-		"srun true\nsbatch --hold --gres=gpu:1 " + asks + " $0\n" +
+		"srun bash -c \". /dev/null; true\"\nsbatch --hold --gres=gpu:1 " + asks + " $0\n" +
 		"sbatch --output=next.out --wrap='echo mounts:$APPTAINER_MOUNT cap:$OOMFLEET_CAP_BYTES.'\n"
 	m.write(t, "again.sh", script, 0o644)
 	id, _ := sbatch(t, m, "--gpus=1", asks, "again.sh")

@@ -55,8 +55,8 @@ mounts --hook-dir there, so choose a path over which users bind nothing of their
 
 It adds commands to a shell script, on the script's own lines. They mount that token, keep
 srun from asking for a whole GPU, and put the hook first on PYTHONPATH: when the script
-starts, and again after source, module load, conda activate and export PYTHONPATH. The
-path of the user's profile, of a module or of an image stays behind it.
+starts, and again after export PYTHONPATH and each loader, such as source, module load and
+conda activate. The path of the user's profile, of a module or of an image stays behind it.
 
 A job gets a share only if the plugin understands it. It stays unchanged, and sbatch says
 what to change, if it
@@ -70,7 +70,11 @@ what to change, if it
   - starts several processes: with &, in a pipeline, or with a count other than 1 for
     srun, mpirun, torchrun, accelerate, deepspeed, xargs or parallel;
   - counts on a whole GPU (--exclusive, --gpu-bind, srun --gres, $SLURM_JOB_GPUS);
-  - replaces PYTHONPATH, or uses python -I, env -i, su, Docker or Nextflow;
+  - does more with PYTHONPATH than extend it (by a plain assignment, export or env), test
+    it with a single [ ], or print it to the job's output outside a function;
+  - has a loader that the plugin cannot edit: in a variable, eval or $( ), after builtin or
+    command, or in a bash -c that is nested or has several pairs of quotes;
+  - uses python -I, env -i, su, Docker or Nextflow;
   - has other allocator settings than the table.
 The plugin reads the batch script, its environment and slurm.conf. It cannot see into files
 that the script calls, variables that a module or profile sets on the node, defaults
