@@ -249,6 +249,22 @@ func TestTokenFileChanges(t *testing.T) {
 	}
 }
 
+func TestTokenFileWithAByteOrderMark(t *testing.T) {
+	k := newKeyring(t)
+	text, err := os.ReadFile(k.path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	k.store(t, "\ufeff"+string(text))
+	tokens, err := api.OpenTokens(k.path, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := tokens.Check(k.write, time.Now()); err != nil {
+		t.Error(err)
+	}
+}
+
 // Attack, by thief of the token file: uses what is in it. Stopped by: SHA-256 of 256 random bits;
 // the token is nowhere on a server.
 func TestTokenFileIsRefused(t *testing.T) {

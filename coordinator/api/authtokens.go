@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
@@ -144,11 +145,11 @@ func (t *Tokens) readLocked() error {
 	if info.Mode().Perm()&0o022 != 0 {
 		return fmt.Errorf("read the token file: %s is writable by other users: chmod 600 %s", t.path, t.path)
 	}
-	text, err := os.ReadFile(t.path)
+	text, err := plaintext.ReadFile(t.path)
 	if err != nil {
 		return fmt.Errorf("read the token file: %w", err)
 	}
-	holders, err := parseHolders(string(text))
+	holders, err := parseHolders(text)
 	if err != nil {
 		return fmt.Errorf("read the token file %s: %w", t.path, err)
 	}
