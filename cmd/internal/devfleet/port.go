@@ -1,10 +1,12 @@
 package devfleet
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"strconv"
+	"sync"
 )
 
 // Ports are given out below those that outgoing connections take, 32768 and up
@@ -16,12 +18,18 @@ const (
 	portTries   = 100
 )
 
-// freePort is an address of this machine on which nothing listens now.
+// triedPorts keeps a port from being given out again before its server has begun to listen.
+var triedPorts sync.Map
+
+// freePort is an address of this machine on which nothing listens now. It never returns one twice.
 func freePort() (string, error) {
-	var err error
+	err := errors.New("all were tried before")
 	for range portTries {
 		var l net.Listener
 		port := lowestPort + rand.IntN(highestPort-lowestPort+1)
+		if _, wasTried := triedPorts.LoadOrStore(port, true); wasTried {
+			continue
+		}
 		if l, err = net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port))); err == nil {
 			return l.Addr().String(), l.Close()
 		}
