@@ -192,6 +192,9 @@ func (a *gpuAccess) findFault() NoGPU {
 	if found.Line == 0 {
 		return found
 	}
+	if hasUsedGPU := a.useLine > 0; hasUsedGPU { // the fault may be another library's, or that of a later attempt
+		found.IsSure = false
+	}
 	likelihood := "may have run"
 	if found.IsSure {
 		likelihood = "probably ran"

@@ -70,6 +70,15 @@ func TestAJobOnTheGPUIsNotSaidToHaveFallenBack(t *testing.T) {
 	}
 }
 
+func TestAFaultAfterWorkOnTheGPUIsOnlyASuspicion(t *testing.T) {
+	for _, fault := range []string{jaxFallback, oldDriverWarning, "No usable GPUs were detected\n"} {
+		got := logOf(t, "Using device: cuda:0\n"+fault+slurmKill).NoGPU
+		if got.Line != 2 || got.IsSure {
+			t.Errorf("%q: got %+v, want only a suspicion about line 2", fault, got)
+		}
+	}
+}
+
 const jaxFallback = "WARNING: a CUDA-enabled jaxlib is not installed. Falling back to cpu.\n"
 
 func TestXLAOnTheCPURunsOutOfHostRAM(t *testing.T) {
