@@ -71,15 +71,22 @@ func (r Reader) OpenOwn(t *Table, s Settings) *Job {
 	j.HasOwnTorch = slices.ContainsFunc(t.Stacks, func(at Stack) bool { return at.env == env && j.UsesTorch(at.Torch) })
 	key := jobKey{settingsKey{env, s.Kind}, s.Torch}
 	j.learned, _ = t.learned.Load(key, cache.Limit{Values: mostLearned}, func() (*learned, int, error) {
-		return &learned{
-			ownHigher: sync.OnceValue(func() []Higher { return j.findHigher(j.Needs()) }),
-			ownNeeds:  sync.OnceValue(j.listOwnNeeds),
-			vouched:   sync.OnceValue(j.findVouched),
-			holes:     sync.OnceValue(j.findHoles),
-		}, 0, nil
+		return startLearning(*j), 0, nil
 	})
 	j.higher = j.learned.ownHigher
 	return j
+}
+
+// startLearning works on its own copy of a job, because other questions use the result as soon as it is in the cache.
+func startLearning(j Job) *learned {
+	j.learned = &learned{
+		ownHigher: sync.OnceValue(func() []Higher { return j.findHigher(j.Needs()) }),
+		ownNeeds:  sync.OnceValue(j.listOwnNeeds),
+		vouched:   sync.OnceValue(j.findVouched),
+		holes:     sync.OnceValue(j.findHoles),
+	}
+	j.higher = j.learned.ownHigher
+	return j.learned
 }
 
 // WithRunsOf returns the job with the runs of another table, for which it stands in. It leaves out the cells whose
