@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/oomfleet/oomfleet/internal/base/validate"
+	"github.com/oomfleet/oomfleet/queue"
 )
 
 // Names on the server. They are the same in every fleet: fleets that share a
@@ -68,14 +69,23 @@ func (q *Queue) ensure(ctx context.Context) error {
 	}
 	for _, want := range []jetstream.StreamConfig{q.tasksConfig(), q.resultsConfig()} {
 		if err := q.ensureStream(ctx, want); err != nil {
-			return err
+			return explainCreation(err)
 		}
 	}
 	if err := q.ensurePresence(ctx); err != nil {
-		return err
+		return explainCreation(err)
 	}
 	q.adjustReplicas(ctx)
 	return nil
+}
+
+// explainCreation tells the caller to wait for a stream that is missing although it has just been created. The servers
+// of a cluster learn of a new stream one after the other.
+func explainCreation(err error) error {
+	if errors.Is(err, jetstream.ErrStreamNotFound) || errors.Is(err, jetstream.ErrBucketNotFound) {
+		return fmt.Errorf("%w: %w", queue.ErrNoLeader, err)
+	}
+	return err
 }
 
 func (q *Queue) ensureStream(ctx context.Context, want jetstream.StreamConfig) error {
