@@ -9,9 +9,10 @@ import (
 	"testing"
 )
 
-// Seeds 1, 79, 81, 94 and 1254 found wrong overheads, 16 a formula that rose, and 48 recordings without a reason.
+// Seeds 1, 79, 81, 94 and 1254 found wrong overheads, 16 a formula that rose, 48 recordings without a reason, and 1321
+// a fit that stated its error for sizes which its memory model did not cover.
 func TestMatricesThatOnceFailed(t *testing.T) {
-	for _, seed := range []uint64{1, 16, 48, 79, 81, 94, 1254} {
+	for _, seed := range []uint64{1, 16, 48, 79, 81, 94, 1254, 1321} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
 	}
 }

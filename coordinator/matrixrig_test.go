@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/phasefit"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -203,13 +204,13 @@ func (r *matrixRig) checkAnswers(report proto.Report) {
 			r.t.Errorf("%s gets %s from a %s, above its formula's %s", c, answer.Quota, answer.Basis, formula)
 		}
 		if piece.Split != nil {
-			r.checkSplit(*piece.Split, c)
+			r.checkSplit(*piece.Split, piece.Fit.RunsOnly, c)
 		}
 	}
 }
 
 // checkSplit compares a fit with a run at one size, and its fixed overhead with that of the simulated job.
-func (r *matrixRig) checkSplit(split proto.Split, c proto.Cell) {
+func (r *matrixRig) checkSplit(split proto.Split, isRunsOnly bool, c proto.Cell) {
 	const printedPrecision, overheadTolerance = 0.0001, 0.05
 	if !split.Domain.Contains(c.SeqLen, c.Batch) {
 		r.t.Errorf("the fit for %v leaves out %s", split.Domain, c)
@@ -221,7 +222,11 @@ func (r *matrixRig) checkSplit(split proto.Split, c proto.Cell) {
 	r.must(err)
 	fitted := split.Weights + split.Workspaces + proto.Coefficients{Terms: split.Activations}.Bytes(c.SeqLen, c.Batch)
 	off := math.Abs(float64(fitted)/float64(*run.Meters.PeakAllocated) - 1)
-	if off > split.ResidualMaxRel+printedPrecision {
+	allowed := split.ResidualMaxRel + printedPrecision
+	if isRunsOnly && !r.hasRecorded(c) { // the fit states no error here, but must still be of use
+		allowed = max(allowed, phasefit.Tolerance)
+	}
+	if off > allowed {
 		r.t.Errorf("the fit is %.2f %% off at %s, and states %.2f %%", 100*off, c, 100*split.ResidualMaxRel)
 	}
 	job, err := workloads.Open(c.Workload.Name, c.Workload.Params)
@@ -234,6 +239,18 @@ func (r *matrixRig) checkSplit(split proto.Split, c proto.Cell) {
 	if math.Abs(float64(split.Overhead)/float64(overhead)-1) > overheadTolerance {
 		r.t.Errorf("the fixed overhead at %s is %s, and the fit gives %s", c, overhead, split.Overhead)
 	}
+}
+
+// hasRecorded reports whether a size has a recording under a cell's driver and kind of quota.
+func (r *matrixRig) hasRecorded(c proto.Cell) bool {
+	for _, record := range r.replica.View().Records.All() {
+		hasSize := record.Cell.SeqLen == c.SeqLen && record.Cell.Batch == c.Batch
+		isOfGroup := record.Cell.Driver == c.Driver && record.Cell.QuotaKind == c.QuotaKind
+		if hasSize && isOfGroup && record.Recording() != nil {
+			return true
+		}
+	}
+	return false
 }
 
 func describeQuota(answer quota.Recommendation) string {

@@ -13,7 +13,8 @@ type Split struct {
 	Workspaces Bytes `json:"workspaces_bytes"`
 	// Activations are the terms that grow with the input.
 	Activations []Term `json:"activations"`
-	// ResidualMaxRel is the fit's worst error within Domain, as a share of the allocated peak.
+	// ResidualMaxRel is the fit's worst error within Domain, as a share of the allocated peak. If Fit.RunsOnly is set,
+	// the error between the runs is not known.
 	ResidualMaxRel float64 `json:"residual_max_rel"`
 	Domain         Domain  `json:"domain"`
 }

@@ -39,6 +39,8 @@ type peakFit struct {
 	known            map[envelope.Size]bool
 	predicted        int
 	weights, outside proto.Bytes
+	// hasGaps says that the memory model knows no peak for some sizes between the cells.
+	hasGaps bool
 	// samples are what the job's phases are fitted to.
 	samples []phasefit.Sample
 }
@@ -120,6 +122,7 @@ func (p *peakFit) addSizesBetween(answers recommend.Group) {
 			if !p.known[at] {
 				allocated, reserved := answers.PredictPeaks(length, batch)
 				p.addPredicted(at, allocated, reserved)
+				p.hasGaps = p.hasGaps || reserved == 0
 			}
 		}
 	}

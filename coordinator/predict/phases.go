@@ -45,6 +45,7 @@ func (p *peakFit) sample(point fit.Point, answers recommend.Group) phasefit.Samp
 func (p *peakFit) fitPhases(allocated proto.Coefficients) formulaset.StoredFit {
 	job := phasefit.Job{Samples: p.samples, Weights: p.weights, Context: p.outside}
 	phases, tellsOverhead := phasefit.Fit(job)
+	phases.RunsOnly = phases.RunsOnly || p.hasGaps
 	switch {
 	case tellsOverhead:
 	case job.PeaksWhileLoading(): // so would every smaller size
