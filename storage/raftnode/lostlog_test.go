@@ -72,12 +72,15 @@ func writeWithBareMajority(t *testing.T) bareWrite {
 	return w
 }
 
-// expectNoLeader lets all messages through, and fails if the lagging member is elected in its next few tries.
+// expectNoLeader lets the running members talk, and fails if the lagging one is elected in its next few tries.
 func (w bareWrite) expectNoLeader() {
 	w.t.Helper()
 	const tries = 3
 	asked := make(chan struct{}, tries)
 	w.setRule(func(m message) (fault, time.Duration) {
+		if m.from == w.writer.cfg.ID { // what it sent before it stopped may still be on its way, with the write
+			return dropRequest, 0
+		}
 		_, isPreVote := m.request.(*raft.RequestPreVoteRequest)
 		if isPreVote && m.from == w.lagging.cfg.ID && len(asked) < tries {
 			asked <- struct{}{}
@@ -94,6 +97,7 @@ func (w bareWrite) expectNoLeader() {
 
 func (w bareWrite) expectWriteOnceItsCopyIsBack() {
 	w.t.Helper()
+	w.setRule(nil)
 	w.start(w.writer)
 	if w.agree().Sweeps[w.sweep] == nil {
 		w.t.Errorf("the acknowledged sweep %s is lost", w.sweep)
