@@ -2,6 +2,7 @@ package fleetsim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
@@ -86,7 +87,11 @@ func (s *sim) checkFormulas(v registry.View) {
 			}
 			own := len(slices.DeleteFunc(slices.Clone(runs), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
 			c := f.Checked
-			if !f.IsLimit() || c != nil && isWidened && c.Runs == 0 && c.Verdict == proto.CheckUntested {
+			for by := range spent {
+				isWidened = isWidened || (by.group == registry.KeyOf(anyTorch) && liesBeyond(v, by.sweep, f))
+			}
+			isUntested := c != nil && c.Runs == 0 && c.Verdict == proto.CheckUntested
+			if !f.IsLimit() || isUntested && (isWidened || liesBelowAllRuns(v, f)) {
 				continue
 			}
 			if hasCancelledRuns[registry.KeyOf(anyTorch)] {
@@ -97,4 +102,32 @@ func (s *sim) checkFormulas(v registry.View) {
 			}
 		}
 	}
+}
+
+// liesBeyond reports whether a piece reaches past a sweep's cells of its group. That sweep pays for no check run there.
+func liesBeyond(v registry.View, sweep proto.MatrixID, piece proto.Coefficients) bool {
+	longest, largest := 0, 0
+	for _, rec := range v.Records.All() {
+		c := rec.Cell
+		isOfGroup := c.Driver == piece.Group.Driver && maps.Equal(c.Env, piece.Group.Env)
+		if isOfGroup && slices.Contains(rec.Sweeps, sweep) {
+			longest = max(longest, c.SeqLen)
+			largest = max(largest, c.Batch)
+		}
+	}
+	return piece.Domain.SeqLen[1] > longest || piece.Domain.Batch[1] > largest
+}
+
+// liesBelowAllRuns reports whether no size of its group has run that is at most as long and as large as a piece's
+// smallest. Nothing vouches for such a piece.
+func liesBelowAllRuns(v registry.View, piece proto.Coefficients) bool {
+	for _, rec := range v.Records.All() {
+		c := rec.Cell
+		isOfGroup := c.Driver == piece.Group.Driver && maps.Equal(c.Env, piece.Group.Env)
+		isAsSmall := c.SeqLen <= piece.Domain.SeqLen[0] && c.Batch <= piece.Domain.Batch[0]
+		if isOfGroup && isAsSmall && len(rec.Runs) > 0 {
+			return false
+		}
+	}
+	return true
 }
