@@ -91,7 +91,8 @@ func (s *sim) checkFormulas(v registry.View) {
 				isWidened = isWidened || (by.group == registry.KeyOf(anyTorch) && liesBeyond(v, by.sweep, f))
 			}
 			isUntested := c != nil && c.Runs == 0 && c.Verdict == proto.CheckUntested
-			if !f.IsLimit() || isUntested && (isWidened || liesBelowAllRuns(v, f)) {
+			isRightlyUntested := isUntested && (isWidened || liesBelowAllRuns(v, f))
+			if !f.IsLimit() || isRightlyUntested {
 				continue
 			}
 			if hasCancelledRuns[registry.KeyOf(anyTorch)] {
@@ -106,7 +107,7 @@ func (s *sim) checkFormulas(v registry.View) {
 
 // liesBeyond reports whether a piece reaches past a sweep's cells of its group. That sweep pays for no check run there.
 func liesBeyond(v registry.View, sweep proto.MatrixID, piece proto.Coefficients) bool {
-	longest, largest := 0, 0
+	var longest, largest int
 	for _, rec := range v.Records.All() {
 		c := rec.Cell
 		isOfGroup := c.Driver == piece.Group.Driver && maps.Equal(c.Env, piece.Group.Env)
