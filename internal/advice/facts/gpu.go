@@ -66,8 +66,8 @@ type Outside struct {
 // IsKnown reports whether any recording showed the amount.
 func (o Outside) IsKnown() bool { return o.Recordings > 0 }
 
-// Outside returns what the cell's recording held outside the allocator, and at most what a later one did. It is zero if
-// there is no recording, or if its meters are missing or contradict each other.
+// Outside returns what the cell's recording held outside the allocator. Most also covers its later recordings. It is
+// zero if there is no recording, or if its meters are missing or contradict each other.
 func (f *Fact) Outside() Outside {
 	if f.Recording == nil {
 		return Outside{}

@@ -66,7 +66,7 @@ func RaisedPiece(seqLen, batch int, by proto.Bytes) warning.Warning {
 		seqLen, batch, inMiB(by))
 }
 
-// PieceWithMisfit is for a piece with a size that has filled the card.
+// PieceWithMisfit is for a piece that holds a size which has filled the card, or sizes just above one.
 func PieceWithMisfit(seqLen, batch int) warning.Warning {
 	return newf(warning.Missed, "length %d at batch %d does not fit the card, so the next formula will leave out "+
 		"that size and those just above it", seqLen, batch)
