@@ -31,10 +31,10 @@ func (r *rig) countCarried() (count int) {
 
 func TestRunsAreCarriedOnceEveryCoordinatorIsUpgraded(t *testing.T) {
 	r, matrix := newGrownRig(t, "seq_len: [64, 68]")
-	r.keepToLastRelease()
+	r.must(r.setMember("old", 9))
 	r.cancelAfterOneRun(matrix)
 	if count := r.countCarried(); count > 0 {
-		t.Fatalf("%d runs were carried, which the last release cannot read", count)
+		t.Fatalf("%d runs were carried, which release 0.10.0 cannot read", count)
 	}
 
 	r.must(r.setMember("old", registry.NewestCommandVersion()))

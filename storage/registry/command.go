@@ -39,7 +39,7 @@ const CommandVersion = 1
 
 // NewestCommandVersion returns the newest command version that this build applies. Needs
 // says what raises it.
-func NewestCommandVersion() int { return version10 }
+func NewestCommandVersion() int { return version11 }
 
 // version7 is the version of commands and snapshots with anything that came with release 0.8.0.
 const version7 = 7
