@@ -16,6 +16,12 @@ type AgentGroup struct {
 	Agents      []proto.AgentInfo
 }
 
+// stack is a GPU model with a driver.
+type stack struct {
+	origin      proto.Origin
+	gpu, driver string
+}
+
 // GroupAgents groups agents by GPU model and driver.
 func GroupAgents(agents []proto.AgentInfo) (groups []AgentGroup) {
 	sorted := slices.SortedStableFunc(slices.Values(agents), func(a, b proto.AgentInfo) int {

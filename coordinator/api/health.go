@@ -11,8 +11,10 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/healthcheck"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 const healthPath = "/v1/health"
@@ -41,7 +43,16 @@ func (s *server) registerHealth(h huma.API) {
 	jobs := &jobStatuses{server: s}
 	monitor.Add(jobs.check)
 	jobs.register(h)
-	monitor.Add(s.checkCluster, s.checkTroubles, s.checkWork, s.checkPins, func(context.Context) health.Report { return s.checkBackup(monitor.Limits) })
+	monitor.Add(s.checkCluster, s.checkPins)
+	monitor.Add(healthcheck.Coordinator{
+		ID:           s.ID,
+		Limits:       monitor.Limits,
+		Leads:        s.leads,
+		View:         s.currentView,
+		OnlineAgents: s.recentAgents,
+		KnownAgents:  s.knownAgents,
+		Sweeps:       s.Sweeps,
+	}.Checks()...)
 	huma.Register(h, huma.Operation{OperationID: "findings", Method: http.MethodGet, Path: healthPath, Summary: "What is wrong with the fleet"},
 		func(ctx context.Context, in *struct {
 			Own           bool   `query:"own" doc:"only what this coordinator sees, without asking the others"`
@@ -55,6 +66,20 @@ func (s *server) registerHealth(h huma.API) {
 			return &body[Health]{found}, nil
 		})
 	s.Monitor = monitor // later routes add checks of their own
+}
+
+// currentView returns the registry, unless this coordinator is so far behind that it would report old faults.
+func (s *server) currentView() (registry.View, bool) {
+	view, at := s.look()
+	return view, at.Role != roleCatchingUp
+}
+
+func (s *server) checkCluster(ctx context.Context) health.Report {
+	cluster, ok := s.Registry.(Cluster)
+	if !ok {
+		return health.Report{}
+	}
+	return health.Report{Findings: clusterStatus(s.ID, s.Registry.LeaderID(), cluster.ClusterMembers(ctx)).Findings()}
 }
 
 // fleetHealth merges what all coordinators see. The leader's words come first, so the list is

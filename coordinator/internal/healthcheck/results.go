@@ -1,0 +1,65 @@
+package healthcheck
+
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// stack is a GPU model with a driver.
+type stack struct {
+	origin      proto.Origin
+	gpu, driver string
+}
+
+func (s stack) pool() string { return string(proto.PoolOf(s.origin, s.gpu, s.driver)) }
+
+// reportOutdatedSweeps reports the sweeps with results from before a change of firmware or software.
+func reportOutdatedSweeps(view registry.View) []health.Finding {
+	ids := lists.Map(inventory.FindOutdated(view), func(o inventory.Outdated) string { return string(o.Sweep.ID) })
+	return health.OutdatedSweeps(ids)
+}
+
+// reportUnmeasuredDrivers reports each installed driver without cells, if its GPU model has cells under another driver.
+// driver=all then answers for it from that other driver's results.
+func reportUnmeasuredDrivers(view registry.View) (found []health.Finding) {
+	const anyDriver = ""
+	swept := map[stack]bool{}
+	for key, r := range view.Records.All() {
+		if r.State() != proto.CellCancelled {
+			swept[stack{key.Origin, r.Cell.GPU, r.Cell.Driver}] = true
+			swept[stack{key.Origin, r.Cell.GPU, anyDriver}] = true
+		}
+	}
+	hosts := map[stack][]string{}
+	for _, gpu := range view.Inventory.GPUs {
+		s := stack{gpu.Origin, gpu.Stack.GPU, gpu.Stack.Driver}
+		if !swept[s] && swept[stack{s.origin, s.gpu, anyDriver}] {
+			hosts[s] = append(hosts[s], cmp.Or(gpu.Host, string(gpu.ID)))
+		}
+	}
+	for s, names := range hosts {
+		found = append(found, health.UnmeasuredDriver(s.pool(), s.gpu, s.driver, names))
+	}
+	return found
+}
+
+// listFailedCells leaves out the cells that are too large for their card, because that is a result.
+func listFailedCells(view registry.View) (failed []health.FailedCell) {
+	for _, r := range view.Records.All() {
+		isFailure := r.State() == proto.CellFailed && !r.IsCheck() && r.FilledCard() == nil
+		if !isFailure || len(r.Runs) == 0 || len(r.Sweeps) == 0 {
+			continue
+		}
+		failed = append(failed, health.FailedCell{
+			Sweep:  string(r.Sweeps[len(r.Sweeps)-1]),
+			Reason: r.Settled.Reason,
+			At:     r.Runs[len(r.Runs)-1].AppliedTime,
+		})
+	}
+	return failed
+}

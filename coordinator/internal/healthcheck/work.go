@@ -1,0 +1,80 @@
+package healthcheck
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// checkWork reports the agents and cells that need a person.
+func (c Coordinator) checkWork(ctx context.Context) (report health.Report) {
+	view, ok := c.View()
+	if !ok {
+		return report
+	}
+	online, err := c.OnlineAgents(ctx)
+	report.Findings = slices.Concat(
+		health.FailedCells(listFailedCells(view), time.Now()),
+		reportOutdatedSweeps(view),
+		reportUnmeasuredDrivers(view),
+		health.Agents(c.KnownAgents(ctx)),
+	)
+	if err != nil {
+		// The inventory still knows which GPUs differ or vanished, but not whether an agent would take the work.
+		return report
+	}
+	if c.Leads() { // a follower with a wrong clock would blame every agent
+		report.Findings = append(report.Findings, health.AgentClocks(online, c.ID, time.Now())...)
+	}
+	waiting := reportWaitingCells(view, online)
+	if len(waiting) == 0 {
+		waiting = reportStalledTasks(view, time.Now())
+	}
+	report.Findings = append(report.Findings, waiting...)
+	return report
+}
+
+// reportStalledTasks reports open tasks on a fleet that has had no result for long.
+func reportStalledTasks(view registry.View, now time.Time) []health.Finding {
+	var tasks int
+	var lastResult time.Time
+	firstIssued := now
+	for _, r := range view.Records.All() {
+		tasks += len(r.Open)
+		for _, open := range r.Open {
+			if open.Issued.Before(firstIssued) {
+				firstIssued = open.Issued
+			}
+		}
+		if n := len(r.Runs); n > 0 && r.Runs[n-1].AppliedTime.After(lastResult) {
+			lastResult = r.Runs[n-1].AppliedTime
+		}
+	}
+	return health.StalledTasks(tasks, now.Sub(firstIssued), now.Sub(lastResult))
+}
+
+// reportWaitingCells reports each GPU model and driver that has open tasks and no agent that takes them.
+func reportWaitingCells(view registry.View, online []proto.AgentInfo) (found []health.Finding) {
+	cells := map[stack]int{}
+	for key, r := range view.Records.All() {
+		if r.Settled == nil || len(r.Open) > 0 {
+			cells[stack{key.Origin, r.Cell.GPU, r.Cell.Driver}]++
+		}
+	}
+	for s, n := range cells {
+		open := []registry.StackCells{{GPU: s.gpu, Driver: s.driver, Cells: n}}
+		for _, wait := range coordinator.Unserved(s.origin, open, online) {
+			// Quarantined agents have their own finding, and those that wait for an idle GPU resume by themselves.
+			if wait.Reason == proto.WaitNoAgent || wait.Advice == inventory.SetAsideAdvice {
+				found = append(found, health.New(health.CellsWaiting, s.pool(), wait.Message, wait.Advice).Of(n))
+			}
+		}
+	}
+	return found
+}
