@@ -54,12 +54,12 @@ func TestPageIsWhole(t *testing.T) {
 }
 
 func TestHelpListsESMFoldsParameters(t *testing.T) {
-	help, err := os.ReadFile("../cmd/internal/cli/help/matrix-file.txt")
+	help, err := os.ReadFile("../docs/reference/matrix-file.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range keysOf(reflect.TypeFor[FileESMFold]()) {
-		if !strings.Contains(string(help), "\n  "+name+"  ") {
+		if !strings.Contains(string(help), "\n| `"+name+"` |") {
 			t.Errorf("help matrix-file has no row for the parameter %s", name)
 		}
 	}

@@ -181,7 +181,7 @@ func TestScreensMeanOneThingByBoundary(t *testing.T) {
 func TestHelpListsEveryMargin(t *testing.T) {
 	help := askText(t, "help margins")
 	for _, d := range sizing.Rules() {
-		if !strings.Contains(help, "\n"+string(d.Rule)+": ") {
+		if !strings.Contains(help, "\n  `"+string(d.Rule)+"` (") {
 			t.Errorf("help margins lacks %s", d.Rule)
 		}
 	}

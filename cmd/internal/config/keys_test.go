@@ -29,12 +29,12 @@ func keysOf(t reflect.Type, path string) (keys []string) {
 
 // TestEveryKeyIsExplained: the help topic has the keys of the file, and no others.
 func TestEveryKeyIsExplained(t *testing.T) {
-	topic, err := os.ReadFile("../cli/help/config-file.txt")
+	topic, err := os.ReadFile("../../../docs/reference/config-file.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, row := range regexp.MustCompile(`(?m)^  (\S+)  +\S`).FindAllStringSubmatch(string(topic), -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `(\\S+)` \\|").FindAllStringSubmatch(string(topic), -1) {
 		got = append(got, row[1])
 	}
 	want := keysOf(reflect.TypeFor[config.Fleet](), "")

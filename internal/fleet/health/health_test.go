@@ -29,7 +29,7 @@ func expect(t *testing.T, found []health.Finding, words string) {
 
 func TestEveryKindHasAnAlertAndIsExplained(t *testing.T) {
 	rules, err := os.ReadFile("../../../deploy/prometheus/rules.yml")
-	help, errHelp := os.ReadFile("../../../cmd/internal/cli/help/metrics.txt")
+	help, errHelp := os.ReadFile("../../../docs/reference/metrics.md")
 	if err != nil || errHelp != nil {
 		t.Fatal(err, errHelp)
 	}

@@ -65,6 +65,8 @@ var dependencies = []dependency{
 		use: "reads /metrics as Prometheus does", instead: "client_golang links it anyway"},
 	{module: "github.com/prometheus/procfs", licence: "Apache-2.0", mb: "0",
 		use: "processes and control groups in /proc", instead: "client_golang links it anyway"},
+	{module: "github.com/russross/blackfriday/v2", licence: "BSD-2", mb: "0",
+		use: "reads docs/reference for `fleetctl help`", instead: "cobra's man pages link it anyway"},
 	{module: "github.com/santhosh-tekuri/jsonschema/v6", licence: "Apache-2.0", mb: "tests",
 		use: "the schema accepts and refuses what the parser does", instead: "none reports every violation"},
 	{module: "github.com/spf13/cobra", licence: "Apache-2.0", mb: "1.0",

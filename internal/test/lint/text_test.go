@@ -108,7 +108,7 @@ func TestMakeHelp(t *testing.T) {
 // TestGlossary: each member of the closed sets that users see is explained.
 func TestGlossary(t *testing.T) {
 	tree := load(t)
-	glossary := tree.texts["cmd/internal/cli/help/terms.txt"]
+	glossary := tree.texts["docs/reference/terms.md"]
 	members := 0
 	for file, text := range tree.product() {
 		if path.Dir(file) != "proto" {

@@ -22,7 +22,7 @@ import (
 // documented is the bucket policy that fleetctl help services tells operators to set.
 func documented(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../cmd/internal/cli/help/services.txt")
+	text, err := os.ReadFile("../../../docs/reference/services.md")
 	if err != nil {
 		t.Fatal(err)
 	}
