@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
@@ -50,7 +51,11 @@ func TestARetractedRevisionCanOnlyBePinned(t *testing.T) {
 			t.Errorf("%+v: got revision %d", c, got)
 		}
 	}
-	if all := (formulaFilter{}).history(view, 0); len(all) != 2 || all[0].Retracted || !all[1].Retracted || all[1].Newest {
+	all := listRevisions(view, formulalookup.Request{})
+	if len(all) != 2 {
+		t.Fatalf("the history is %+v", all)
+	}
+	if all[0].Retracted || !all[1].Retracted || all[1].Newest {
 		t.Errorf("the history is %+v", all)
 	}
 }

@@ -7,6 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -45,6 +49,25 @@ func (l CoefficientList) MarshalJSON() ([]byte, error) {
 		Coefficients []item `json:"coefficients"`
 		plain
 	}{items, plain(l)})
+}
+
+// WarningList returns all the warnings of an answer, also if it comes from a coordinator that sends no reasons.
+func (l CoefficientList) WarningList() warning.List {
+	stale := quota.Stamp(l.Position).Staleness()
+	if l.Reasons != nil {
+		return warning.FromReasons(l.Reasons).With(stale)
+	}
+	// A piece of one size is a swept cell, which older releases called untested all the same.
+	hasManySizes := func(c proto.Coefficients) bool { return formulaset.Sizes{c.Domain}.Count() > 1 }
+	ranges := lists.Keep(l.Coefficients, hasManySizes)
+	all := formulaset.Set(ranges).Warnings().With(stale)
+	for _, message := range l.NotCovered {
+		all = all.With(warning.New(warning.NotCovered, message))
+	}
+	for _, low := range l.TooLow {
+		all = all.With(warning.New(warning.TooLow, low.Message))
+	}
+	return all
 }
 
 // CoefficientQuery filters coefficients; an empty field matches all. It is

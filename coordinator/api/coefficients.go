@@ -11,11 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -34,6 +33,41 @@ type FormulaQuery struct {
 	SeqLen    int      `query:"seq_len" minimum:"0" doc:"only formulas whose domain holds this length"`
 	Batch     int      `query:"batch" minimum:"0" doc:"only formulas whose domain holds this batch size"`
 	Compact   bool     `query:"compact" doc:"leave out the field model, which holds the covariances"`
+}
+
+// Resolve implements huma.Resolver. huma takes an empty parameter for an absent one, which would select every value.
+func (q *FormulaQuery) Resolve(ctx huma.Context) (errs []error) {
+	address := ctx.URL()
+	given := address.Query()
+	if !given.Has("chunk_size") {
+		q.ChunkSize = -1
+	}
+	if slices.Equal(given["env"], []string{""}) {
+		q.Env = []string{"none"}
+	}
+	for _, name := range []string{"chunk_size", "seq_len", "batch"} {
+		if given.Has(name) && given.Get(name) == "" {
+			errs = append(errs, &huma.ErrorDetail{
+				Location: "query." + name, Message: "give a number, or leave the parameter out",
+			})
+		}
+	}
+	return errs
+}
+
+// parse reads the parameters; what is wrong with them is a *Problem.
+func (q FormulaQuery) parse() (formulalookup.Request, error) {
+	request := formulalookup.Request{
+		Workload: q.Workload, Origin: proto.Origin(q.Origin), QuotaKind: proto.QuotaKind(q.QuotaKind),
+		GPU: q.GPU, Driver: q.Driver, CUDA: q.CUDA, Torch: q.Torch, ChunkSize: q.ChunkSize,
+		Targets: q.Target, SeqLen: q.SeqLen, Batch: q.Batch, Compact: q.Compact,
+	}
+	var err error
+	request.Params, err = pairs("param", q.Param)
+	if err == nil && len(q.Env) > 0 {
+		request.Env, err = parseEnv(q.Env)
+	}
+	return request, err
 }
 
 type coefficientsRequest struct {
@@ -88,8 +122,6 @@ func PinQuery(c proto.Coefficients) url.Values {
 	return q
 }
 
-func (q *coefficientsRequest) isPinned() bool { return q.Revision > 0 || q.AsOf > 0 }
-
 func (d *adviser) registerCoefficients(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "coefficients", Method: http.MethodGet, Path: "/v1/coefficients",
 		Summary: "List the formulas for the cap, the reserve and the peaks",
@@ -104,48 +136,7 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return withETag(found.CoefficientList, q.IfNoneMatch)
-}
-
-// collectFormulas returns the formulas that a request selects. If there are none, Missing says why.
-func (d *adviser) collectFormulas(ctx context.Context, q *coefficientsRequest) (*foundFormulas, error) {
-	if at := d.reach(ctx, q.AsOf); at < q.AsOf {
-		return nil, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
-			"this replica is at raft index %d, behind the as_of of %d; check the number, or ask another coordinator", at, q.AsOf))
-	}
-	found, err := d.awaitFormulas(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	found.selectItems(q)
-	out := &found.CoefficientList
-	if len(out.Coefficients) > 0 {
-		// Whoever lists all formulas is only looking.
-		d.lowPins.note(tokenName(ctx), *out, q.isPinned() || q.Driver != "", time.Now())
-		return &found, nil
-	}
-	var items []proto.Coefficients
-	for _, a := range found.jobs {
-		if items = append(items, a.Set...); len(a.Set) == 0 && a.OtherDrivers != "" && q.Revision > 0 {
-			return nil, problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf(
-				"revision %d was for other drivers: ask for driver=%s&revision=%d, or take the newest formula", q.Revision, a.OtherDrivers, q.Revision))
-		}
-	}
-	if q.Revision > 0 {
-		return nil, problem(http.StatusNotFound, CodeNotFound, fmt.Sprintf(
-			"no formula of revision %d matches; /v1/coefficients/history lists the revisions", q.Revision))
-	}
-	reason, message := found.filter.explainNoGroup(found.groups)
-	if len(items) > 0 {
-		reason, message = found.filter.explainNoItem(items)
-	} else if found.shared && q.AsOf == 0 {
-		message = "only a cap or reserve can hold for several drivers, and these settings have none: name one driver in full"
-	}
-	if len(out.Missing) == 0 || reason == quota.OutsideDomain {
-		out.Missing = append(out.Missing, proto.MissingFormula{Group: proto.Group{Env: map[string]string{}},
-			Targets: append([]string{}, q.Target...), Reason: string(reason), Message: message})
-	}
-	return &found, nil
+	return withETag(found.asList(), q.IfNoneMatch)
 }
 
 // withETag tags an answer by its content without its position, so all coordinators give the same tag. Of the warnings,

@@ -1,18 +1,15 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/variant"
-	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -30,30 +27,72 @@ type TooLow struct {
 	Message  string      `json:"message"`
 }
 
-// foundFormulas is what one view has for a request.
+// foundFormulas is what a request selects, and the position of the view that it was read from.
 type foundFormulas struct {
-	CoefficientList
-	filter formulaFilter
-	// groups has one formula of every group in the fleet.
-	groups []proto.Coefficients
-	jobs   []jobFormula
-	// warnings are those of the answer as a whole.
-	warnings warning.List
-	// shared means that the answers hold for several drivers, which the request names.
-	shared  bool
-	drivers []string
+	*formulalookup.Found
+	at Position
+}
+
+func (f foundFormulas) asList() CoefficientList {
+	return CoefficientList{
+		Coefficients:   f.Coefficients,
+		Trusted:        f.Trusted,
+		Reasons:        f.Reasons,
+		Missing:        f.Missing,
+		TooLow:         lists.Map(f.TooLow, func(low formulalookup.TooLow) TooLow { return TooLow(low) }),
+		NotCovered:     f.NotCovered,
+		NotCoveredGPUs: f.NotCoveredGPUs,
+		Notes:          f.Notes,
+		Position:       f.at,
+	}
+}
+
+// collectFormulas returns the formulas that a request selects. If there are none, Missing says why.
+func (d *adviser) collectFormulas(ctx context.Context, in *coefficientsRequest) (foundFormulas, error) {
+	if at := d.reach(ctx, in.AsOf); at < in.AsOf {
+		return foundFormulas{}, problem(http.StatusServiceUnavailable, CodeTooOld, fmt.Sprintf(
+			"this replica is at raft index %d, behind the as_of of %d; check the number, or ask another coordinator",
+			at, in.AsOf))
+	}
+	q, err := in.parse()
+	if err != nil {
+		return foundFormulas{}, err
+	}
+	q.Revision = in.Revision
+	q.AsOf = in.AsOf
+	found, err := d.awaitFormulas(ctx, q)
+	if err != nil {
+		return found, err
+	}
+	if len(found.Coefficients) == 0 && q.Revision > 0 {
+		return found, refuseRevision(q.Revision, found.OtherDrivers())
+	}
+	if len(found.TooLow) > 0 {
+		d.lowPinReads.Inc()
+	}
+	isMoving := q.IsPinned() || q.Driver != "" // whoever lists all formulas is only looking
+	d.lowPins.Note(tokenName(ctx), found.Result, isMoving, time.Now())
+	return found, nil
+}
+
+func refuseRevision(revision int, otherDrivers string) *Problem {
+	if otherDrivers != "" {
+		return problem(http.StatusBadRequest, CodeBadRequest, fmt.Sprintf(
+			"revision %d was for other drivers: ask for driver=%s&revision=%d, or take the newest formula",
+			revision, otherDrivers, revision))
+	}
+	return problem(http.StatusNotFound, CodeNotFound, fmt.Sprintf(
+		"no formula of revision %d matches; /v1/coefficients/history lists the revisions", revision))
 }
 
 // awaitFormulas finds a request's formulas, and gives a leader a moment to store the revisions that they need.
-func (d *adviser) awaitFormulas(ctx context.Context, q *coefficientsRequest) (foundFormulas, error) {
+func (d *adviser) awaitFormulas(ctx context.Context, q formulalookup.Request) (foundFormulas, error) {
 	deadline := time.After(revisionWithin)
 	for {
 		view, at := d.look()
-		found, err := d.findFormulas(ctx, view, q)
-		found.Position = at
-		isDue := slices.ContainsFunc(found.jobs, func(job jobFormula) bool { return job.Due })
+		found, err := d.findFormulas(ctx, view, at, q)
 		canBeStored := d.Registry.LeaderID() != "" && registry.AllApplyVersion6(view.Members)
-		if err != nil || !isDue || !canBeStored {
+		if err != nil || !found.IsDue() || !canBeStored {
 			return found, err
 		}
 		select {
@@ -66,55 +105,32 @@ func (d *adviser) awaitFormulas(ctx context.Context, q *coefficientsRequest) (fo
 	}
 }
 
-func (d *adviser) findFormulas(ctx context.Context, view registry.View, q *coefficientsRequest) (found foundFormulas, err error) {
-	if found.filter, err = q.parse(view); err != nil {
-		return found, err
-	}
+func (d *adviser) findFormulas(
+	ctx context.Context, view registry.View, at Position, q formulalookup.Request,
+) (foundFormulas, error) {
 	if view.Restores.HasLost(q.AsOf) {
-		return found, problem(http.StatusNotFound, CodeNotFound, fmt.Sprintf("a restore has discarded the formulas of raft index %d: pull the newest ones", q.AsOf))
+		return foundFormulas{}, problem(http.StatusNotFound, CodeNotFound, fmt.Sprintf(
+			"a restore has discarded the formulas of raft index %d: pull the newest ones", q.AsOf))
 	}
-	if !q.isPinned() {
-		found.Missing = d.missing.list(view, func(m proto.MissingFormula) bool {
-			return found.filter.matchesGroup(m.Group, m.Origin, m.QuotaKind) && slices.ContainsFunc(m.Targets, found.filter.matchesTarget)
-		})
+	var missing []proto.MissingFormula
+	if !q.IsPinned() {
+		missing = d.missing.list(view, formulalookup.NewFilter(view, q).MatchesMissing)
 	}
-	var keys []registry.GroupKey
-	for _, key := range view.GroupKeys() {
-		set := view.Coefficients[key]
-		offered := set != nil || q.isPinned()
-		if set == nil {
-			set = view.History[key][0]
-		}
-		if found.filter.matchesSet(set) {
-			keys, found.shared = append(keys, key), found.shared || offered && q.Driver != "" && set.Models[0].Group.Driver != q.Driver
-		}
-		if offered && len(set.Models) > 0 {
-			found.groups = append(found.groups, set.Models[0])
-		}
-	}
-	if found.drivers, err = answer.SplitDrivers(q.Driver); found.shared && err != nil {
-		return found, problem(http.StatusBadRequest, CodeBadRequest, err.Error())
-	}
-	// It replays nothing, but the adviser knows the agents.
-	_, err = answered(ctx, d, func(live quota.Adviser) (struct{}, error) {
+	found, err := answered(ctx, d, func(live quota.Adviser) (*formulalookup.Found, error) {
 		live.View = view
-		found.read(revision.Open(view, &d.subjects), live, q, keys)
-		return struct{}{}, nil
+		live.At = quota.Stamp(at)
+		found, err := formulalookup.Find(live, q, missing)
+		if err != nil {
+			return nil, problem(http.StatusBadRequest, CodeBadRequest, err.Error())
+		}
+		return found, nil
 	})
-	return found, err
+	if err != nil {
+		return foundFormulas{}, err
+	}
+	return foundFormulas{Found: found.Body, at: at}, nil
 }
 
-func nameFormula(c proto.Coefficients, what string) string {
-	job := c.Group.Workload.String()
-	if params := variant.Describe(c.Group.Workload.WithoutVersion()); params != "" {
-		job += " with " + params
-	}
-	name := fmt.Sprintf("the %s for %s on %s, driver %s", what, job, c.Group.GPU, cmp.Or(c.Group.Driver, "unknown"))
-	if c.Group.ChunkSize > 0 {
-		name += fmt.Sprintf(", chunk size %d", c.Group.ChunkSize)
-	}
-	if len(c.Group.Env) > 0 {
-		name += ", " + proto.EnvString(c.Group.Env)
-	}
-	return name + ","
+func (s *server) checkPins(context.Context) health.Report {
+	return health.Report{Findings: s.lowPins.Findings(time.Now())}
 }

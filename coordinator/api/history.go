@@ -10,6 +10,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -102,11 +103,12 @@ func (s *server) registerHistory(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "coefficient-history", Method: http.MethodGet, Path: "/v1/coefficients/history", Summary: "Coefficients by revision"},
 		func(_ context.Context, q *historyQuery) (*body[CoefficientHistory], error) {
 			view, at := s.look()
-			filter, err := q.parse(view)
+			request, err := q.parse()
 			if err != nil {
 				return nil, err
 			}
-			return &body[CoefficientHistory]{CoefficientHistory{filter.history(view, q.Revision), at}}, nil
+			request.Revision = q.Revision
+			return &body[CoefficientHistory]{CoefficientHistory{listRevisions(view, request), at}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "boundaries", Method: http.MethodGet, Path: "/v1/boundaries", Summary: "Boundaries (minimum memory quotas) of finished cells"},
 		func(_ context.Context, q *boundaryQuery) (*body[BoundaryList], error) {
@@ -136,36 +138,39 @@ func (s *server) registerHistory(h huma.API) {
 		})
 }
 
-// history lists what the filter selects, by group and revision. Revision 0 is all.
-func (f formulaFilter) history(view registry.View, revision int) []CoefficientRevision {
+// listRevisions lists what a request selects, by group and revision. Revision 0 is all.
+func listRevisions(view registry.View, q formulalookup.Request) []CoefficientRevision {
 	out := []CoefficientRevision{}
-	merged := lists.Keep(slices.SortedFunc(maps.Keys(view.Served), registry.GroupKey.Compare), f.listsMerged)
-	keys := append(view.GroupKeys(), merged...)
-	for _, key := range keys {
+	filter := formulalookup.NewFilter(view, q)
+	isListed := func(key registry.GroupKey) bool {
+		if key.IsForAllDrivers() {
+			return q.Driver == quota.AllDrivers
+		}
+		return key.IsForAllVersions()
+	}
+	merged := lists.Keep(slices.SortedFunc(maps.Keys(view.Served), registry.GroupKey.Compare), isListed)
+	for _, key := range append(view.GroupKeys(), merged...) {
 		sets := slices.Collect(view.NewestFirst(key))
 		for i, set := range slices.Backward(sets) {
-			if revision != 0 && revision != set.Revision || !f.matchesSet(set) {
+			isOtherRevision := q.Revision != 0 && q.Revision != set.Revision
+			if isOtherRevision || !filter.MatchesSet(set) {
 				continue
 			}
-			if items := f.selectItems(lists.Map(set.Items(), formulaset.WithoutNeeds)); len(items) > 0 {
-				newest := slices.IndexFunc(sets, func(s *registry.CoefficientSet) bool { return s.OnlyTorch == set.OnlyTorch })
-				entry := revisionOf(set, i == newest && view.Coefficients[set.Key] != nil)
-				entry.Coefficients = items
-				entry.AllDrivers = key.IsForAllDrivers()
-				entry.AllVersions = key.IsForAllVersions()
-				out = append(out, entry)
+			items := filter.SelectItems(lists.Map(set.Items(), formulaset.WithoutNeeds))
+			if len(items) == 0 {
+				continue
 			}
+			newest := slices.IndexFunc(sets, func(s *registry.CoefficientSet) bool {
+				return s.OnlyTorch == set.OnlyTorch
+			})
+			entry := revisionOf(set, i == newest && view.Coefficients[set.Key] != nil)
+			entry.Coefficients = items
+			entry.AllDrivers = key.IsForAllDrivers()
+			entry.AllVersions = key.IsForAllVersions()
+			out = append(out, entry)
 		}
 	}
 	return out
-}
-
-// listsMerged reports whether the history shows a formula that is merged from several groups.
-func (f formulaFilter) listsMerged(key registry.GroupKey) bool {
-	if key.IsForAllDrivers() {
-		return f.Driver == quota.AllDrivers
-	}
-	return key.IsForAllVersions()
 }
 
 func revisionOf(set *registry.CoefficientSet, newest bool) CoefficientRevision {

@@ -2,15 +2,10 @@ package api
 
 import (
 	"context"
-	"fmt"
 	"net/http"
-	"slices"
-	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -100,49 +95,10 @@ func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*co
 	if err != nil {
 		return nil, err
 	}
-	// Groups count even if they lack the size, or a long job would get another GPU's formula than a short one.
-	matching := lists.Keep(found.jobs, func(a jobFormula) bool { return len(a.Set.Target(q.Target)) > 0 })
-	if len(matching) > 1 {
-		return nil, refuseAmbiguous(lists.Map(matching, func(a jobFormula) proto.Coefficients { return a.Set[0] }))
+	if refusal := found.RequireOne(q.Target); refusal != nil {
+		return nil, problem(statusOf(refusal.Code), string(refusal.Code), refusal.Why)
 	}
-	if len(found.Coefficients) == 0 {
-		return nil, refuseMissing(found.Missing)
-	}
-	found.Fit = found.Coefficients[0].Fit
-	return withETag(found.CoefficientList, q.IfNoneMatch)
-}
-
-// refuseAmbiguous names the first parameter that tells some groups apart, and its values.
-func refuseAmbiguous(groups []proto.Coefficients) *Problem {
-	type item = proto.Coefficients
-	advice := "name the job more exactly"
-	for _, parameter := range []condition{
-		{name: "origin", value: func(c item) string { return string(c.Origin) }},
-		{name: "gpu", value: func(c item) string { return c.Group.GPU }},
-		{name: "driver", value: func(c item) string { return c.Group.Driver }},
-		{name: "torch", value: func(c item) string { return c.Group.Torch }},
-		{name: "cuda", value: func(c item) string { return c.Group.CUDA }},
-		{name: "param", value: func(c item) string { return proto.EnvString(c.Group.Workload.Params) }},
-	} {
-		differs := func(c item) bool { return parameter.value(c) != parameter.value(groups[0]) }
-		if slices.ContainsFunc(groups, differs) {
-			advice = fmt.Sprintf("set %s to one of these: %s", parameter.name, listChoices(groups, parameter.value))
-			break
-		}
-	}
-	if strings.HasPrefix(advice, "set driver") {
-		advice += "; or to all, for a formula that is safe under each"
-	}
-	message := fmt.Sprintf("%d formulas match; %s", len(groups), advice)
-	return problem(statusOf(quota.Ambiguous), string(quota.Ambiguous), message)
-}
-
-// refuseMissing turns the reasons for an empty list into an error. The last reason is the most specific.
-func refuseMissing(missing []proto.MissingFormula) *Problem {
-	last := missing[len(missing)-1]
-	code := quota.Code(last.Reason)
-	if code != quota.OutsideDomain && code != quota.UnknownDriver {
-		code = quota.NotCovered
-	}
-	return problem(statusOf(code), string(code), last.Message)
+	list := found.asList()
+	list.Fit = list.Coefficients[0].Fit
+	return withETag(list, q.IfNoneMatch)
 }

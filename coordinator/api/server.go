@@ -16,6 +16,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
@@ -111,7 +112,8 @@ type server struct {
 	leaderStatus recent[Status]
 	othersStatus recent[[]Status]
 	othersAgents recent[[]AgentList]
-	lowPins      lowPins
+	lowPins      formulalookup.LowPins
+	lowPinReads  prometheus.Counter
 
 	reportLimits  reportLimits
 	deniedReports denials
@@ -127,10 +129,11 @@ func New(deps Deps) (http.Handler, error) {
 	}
 	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
 	s := &server{Deps: deps, denied: denials{log: deps.Log}, proxy: &http.Client{Timeout: time.Minute, CheckRedirect: noRedirect, Transport: peerTransport(deps.Peers)}}
-	s.lowPins.reads = metric.Counter("low_pin_reads_total", "Answers with a pinned formula that is lower than the newest one; fleetctl cluster status names the tokens.")
+	s.lowPinReads = metric.Counter("low_pin_reads_total",
+		"Answers with a pinned formula that is lower than the newest one; fleetctl cluster status names the tokens.")
 	s.deniedReports.log = deps.Log
 	s.reportMetrics = newReportMetrics(s)
-	if err := metric.Register(deps.Counters, s.lowPins.reads, s.reportMetrics); err != nil {
+	if err := metric.Register(deps.Counters, s.lowPinReads, s.reportMetrics); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)
 	}
 	mux := http.NewServeMux()

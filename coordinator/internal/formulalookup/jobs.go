@@ -1,8 +1,6 @@
-package api
+package formulalookup
 
 import (
-	"slices"
-	"strings"
 	"sync"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
@@ -30,10 +28,10 @@ type jobFormula struct {
 }
 
 // read adds the formulas of some groups. live also knows the agents that the inventory does not have yet.
-func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coefficientsRequest, keys []registry.GroupKey) {
+func (f *Found) read(book revision.Book, live quota.Adviser, q Request, keys []registry.GroupKey) {
 	f.jobs = f.readJobs(book, live, q, keys)
 	if q.isForOneJob() {
-		f.jobs = f.keepFirstVariants(f.jobs, q.isPinned())
+		f.jobs = f.keepFirstVariants(f.jobs, q.IsPinned())
 	}
 	today := &parts.Fleet{Reader: book.Reader, Now: live.Now}
 	for _, job := range f.jobs {
@@ -42,7 +40,7 @@ func (f *foundFormulas) read(book revision.Book, live quota.Adviser, q *coeffici
 			f.warnings = f.warnings.With(wording.Remark("%s", driver.KeptBy))
 		}
 		f.warnings = f.warnings.With(job.Versions)
-		if !q.isPinned() && len(job.Set) > 0 { // a note on a pin is taken for a warning
+		if !q.IsPinned() && len(job.Set) > 0 { // a note on a pin is taken for a warning
 			group := job.like.Group
 			f.warnings = f.warnings.With(today.DescribeStopped(job.like.Origin, group.GPU, job.listDrivers(),
 				group.Workload.Name))
@@ -63,20 +61,8 @@ func (job jobFormula) listFits() []formulaset.Set {
 	return lists.Map(job.Groups, func(g *lift.Group) formulaset.Set { return g.Items() })
 }
 
-// isForOneJob reports whether a request is that of a scheduler, and not one for a list. Only those name a job's whole
-// environment, or a revision.
-func (q *coefficientsRequest) isForOneJob() bool { return len(q.Env) > 0 || q.Revision > 0 }
-
-// namesVersion reports whether a request selects a command line or a version of the job.
-func (q FormulaQuery) namesVersion() bool {
-	return slices.ContainsFunc(q.Param, func(pair string) bool {
-		name, _, _ := strings.Cut(pair, "=")
-		return name == proto.ParamCommand || name == proto.ParamJobVersion
-	})
-}
-
-func (f *foundFormulas) readJobs(
-	book revision.Book, live quota.Adviser, q *coefficientsRequest, keys []registry.GroupKey,
+func (f *Found) readJobs(
+	book revision.Book, live quota.Adviser, q Request, keys []registry.GroupKey,
 ) (jobs []jobFormula) {
 	listDrivers := live.DriverLister()
 	findPart := sync.OnceValue(book.PartFinder)
@@ -102,7 +88,7 @@ func (f *foundFormulas) readJobs(
 }
 
 // keepFirstVariants leaves out a job's formula if another variant of its workload has one and was swept before it.
-func (f *foundFormulas) keepFirstVariants(jobs []jobFormula, pinned bool) (kept []jobFormula) {
+func (f *Found) keepFirstVariants(jobs []jobFormula, pinned bool) (kept []jobFormula) {
 	workloadOf := func(job jobFormula) proto.Workload { return job.like.Group.Workload }
 	firstAsked := func(job jobFormula) uint64 { return job.firstAsked }
 	anyVariant := func(job jobFormula) registry.GroupKey {
@@ -131,7 +117,7 @@ func (f *foundFormulas) keepFirstVariants(jobs []jobFormula, pinned bool) (kept 
 
 // prepareGaps sets findGaps. If an answer has a job's formulas for several torches, a GPU is covered if one of them is
 // for its own.
-func (f *foundFormulas) prepareGaps(book revision.Book) {
+func (f *Found) prepareGaps(book revision.Book) {
 	keyOf := func(job jobFormula) registry.GroupKey {
 		like := job.like
 		like.Group.Workload = like.Group.Workload.WithoutVersion()

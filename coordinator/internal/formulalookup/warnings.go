@@ -1,4 +1,4 @@
-package api
+package formulalookup
 
 import (
 	"cmp"
@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
-	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -19,17 +19,16 @@ import (
 // its drivers and the coordinator's age. It then derives the older fields from them.
 
 // selectItems fills the list with the formulas for the wanted targets and sizes, and with their warnings.
-func (f *foundFormulas) selectItems(q *coefficientsRequest) {
+func (f *Found) selectItems(q Request, stale warning.Warning) {
 	f.Coefficients = []proto.Coefficients{}
-	stale := quota.Stamp(f.Position).Staleness()
 	var gaps parts.Gaps
 	warn := formulaset.Warn
-	if q.isPinned() {
+	if q.IsPinned() {
 		warn = formulaset.WarnPin
 	}
 	for _, job := range f.jobs {
-		items := f.filter.selectItems(job.Set.WithFit(job.listFits()))
-		f.warnOfPin(job.Answer, items, q.isPinned())
+		items := f.filter.SelectItems(job.Set.WithFit(job.listFits()))
+		f.warnOfPin(job.Answer, items, q.IsPinned())
 		for i, c := range items {
 			own := job.findGaps(c)
 			gaps = gaps.With(own)
@@ -46,7 +45,7 @@ func (f *foundFormulas) selectItems(q *coefficientsRequest) {
 	f.NotCovered = all.Only(warning.NotCovered).Messages()
 	f.NotCoveredGPUs = all.GPUs()
 	f.Notes = f.warnings.Messages()
-	if q.isForOneJob() && !q.isPinned() { // whoever pins a revision was told when choosing it
+	if q.isForOneJob() && !q.IsPinned() { // whoever pins a revision was told when choosing it
 		f.Notes = append(f.Notes, describeUnchecked(pieces)...)
 	}
 }
@@ -59,7 +58,7 @@ func withNotes(c proto.Coefficients) proto.Coefficients {
 }
 
 // warnOfPin says which items are too low or withdrawn, if they are pinned, and which cannot be pinned otherwise.
-func (f *foundFormulas) warnOfPin(a revision.Answer, items []proto.Coefficients, isPinned bool) {
+func (f *Found) warnOfPin(a revision.Answer, items []proto.Coefficients, isPinned bool) {
 	lacks := lists.Map(items, a.Lack)
 	low := findTooLow(a, items, lacks)
 	f.TooLow = append(f.TooLow, low...)
@@ -133,21 +132,17 @@ func describeUnchecked(pieces formulaset.Set) (notes []string) {
 	return notes
 }
 
-// WarningList returns all the warnings of an answer, also if it comes from a coordinator that sends no reasons.
-func (l CoefficientList) WarningList() warning.List {
-	stale := quota.Stamp(l.Position).Staleness()
-	if l.Reasons != nil {
-		return warning.FromReasons(l.Reasons).With(stale)
+func nameFormula(c proto.Coefficients, what string) string {
+	job := c.Group.Workload.String()
+	if params := variant.Describe(c.Group.Workload.WithoutVersion()); params != "" {
+		job += " with " + params
 	}
-	// A piece of one size is a swept cell, which older releases called untested all the same.
-	hasManySizes := func(c proto.Coefficients) bool { return formulaset.Sizes{c.Domain}.Count() > 1 }
-	ranges := lists.Keep(l.Coefficients, hasManySizes)
-	all := formulaset.Set(ranges).Warnings().With(stale)
-	for _, message := range l.NotCovered {
-		all = all.With(warning.New(warning.NotCovered, message))
+	name := fmt.Sprintf("the %s for %s on %s, driver %s", what, job, c.Group.GPU, cmp.Or(c.Group.Driver, "unknown"))
+	if c.Group.ChunkSize > 0 {
+		name += fmt.Sprintf(", chunk size %d", c.Group.ChunkSize)
 	}
-	for _, low := range l.TooLow {
-		all = all.With(warning.New(warning.TooLow, low.Message))
+	if len(c.Group.Env) > 0 {
+		name += ", " + proto.EnvString(c.Group.Env)
 	}
-	return all
+	return name + ","
 }

@@ -1,14 +1,11 @@
-package api
+package formulalookup
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
@@ -22,10 +19,8 @@ const (
 	lowPinKept = time.Hour
 )
 
-// lowPins remembers, in this process only, which tokens have read pins that are too low.
-type lowPins struct {
-	reads prometheus.Counter
-
+// LowPins remembers, in this process only, which tokens have read pins that are too low. The zero value is ready.
+type LowPins struct {
 	mu   sync.Mutex // guards pins
 	pins map[pinReader]lowPin
 }
@@ -41,11 +36,8 @@ type lowPin struct {
 	read time.Time
 }
 
-// note records an answer. If moving is set, the token has moved on from its pins of the formulas that are not too low.
-func (l *lowPins) note(token string, list CoefficientList, moving bool, now time.Time) {
-	if len(list.TooLow) > 0 {
-		l.reads.Inc()
-	}
+// Note records an answer. If moving is set, the token has moved on from its pins of the formulas that are not too low.
+func (l *LowPins) Note(token string, list Result, moving bool, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.pins == nil {
@@ -69,15 +61,17 @@ func (l *lowPins) note(token string, list CoefficientList, moving bool, now time
 		}
 	}
 	if len(l.pins) > mostLowPins {
-		newestFirst := slices.SortedFunc(maps.Keys(l.pins), func(a, b pinReader) int { return l.pins[b].read.Compare(l.pins[a].read) })
+		newestFirst := slices.SortedFunc(maps.Keys(l.pins), func(a, b pinReader) int {
+			return l.pins[b].read.Compare(l.pins[a].read)
+		})
 		for _, reader := range newestFirst[mostLowPins:] {
 			delete(l.pins, reader)
 		}
 	}
 }
 
-// findings returns one finding for each token, about its worst pin.
-func (l *lowPins) findings(now time.Time) (found []Finding) {
+// Findings returns one finding for each token, about its worst pin.
+func (l *LowPins) Findings(now time.Time) (found []health.Finding) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.pins, func(_ pinReader, p lowPin) bool { return now.Sub(p.read) > lowPinKept })
@@ -86,12 +80,10 @@ func (l *lowPins) findings(now time.Time) (found []Finding) {
 		byToken[reader.token] = append(byToken[reader.token], p)
 	}
 	for token, pins := range byToken {
-		worst := slices.MaxFunc(pins, func(a, b lowPin) int { return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Message, b.Message)) })
+		worst := slices.MaxFunc(pins, func(a, b lowPin) int {
+			return cmp.Or(cmp.Compare(a.Bytes, b.Bytes), cmp.Compare(a.Message, b.Message))
+		})
 		found = append(found, health.LowPins(token, len(pins), worst.Group.Workload.Name, worst.Bytes, worst.Message))
 	}
 	return found
-}
-
-func (s *server) checkPins(context.Context) health.Report {
-	return health.Report{Findings: s.lowPins.findings(time.Now())}
 }

@@ -1,0 +1,134 @@
+// Package formulalookup finds the formulas that a request selects, and judges them: whether a job can rely on each,
+// whether a pin is too low, and why an answer is empty. Package revision reads each job's formula from the registry,
+// and package api parses the request and serves the result.
+//
+// Start reading at Find.
+package formulalookup
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Request selects formulas. A field with its zero value matches all, except for ChunkSize.
+type Request struct {
+	Workload  string
+	Params    map[string]string
+	Origin    proto.Origin
+	QuotaKind proto.QuotaKind
+	// Driver is a version, versions between commas, or quota.AllDrivers.
+	GPU, Driver, CUDA, Torch string
+	// Env is the job's whole environment. Unlike nil, an empty map selects the jobs that set no variable.
+	Env map[string]string
+	// ChunkSize is negative to match all.
+	ChunkSize     int
+	Targets       []string
+	SeqLen, Batch int
+	// Compact leaves out the field Model.
+	Compact bool
+	// Revision and AsOf pin the formulas.
+	Revision int
+	AsOf     uint64
+}
+
+// IsPinned reports whether the request is for stored terms, and not for the newest ones.
+func (q Request) IsPinned() bool { return q.Revision > 0 || q.AsOf > 0 }
+
+// isForOneJob reports whether a request is that of a scheduler, and not one for a list. Only those name a job's whole
+// environment, or a revision.
+func (q Request) isForOneJob() bool { return q.Env != nil || q.Revision > 0 }
+
+// namesVersion reports whether a request selects a command line or a version of the job.
+func (q Request) namesVersion() bool {
+	_, hasCommand := q.Params[proto.ParamCommand]
+	_, hasVersion := q.Params[proto.ParamJobVersion]
+	return hasCommand || hasVersion
+}
+
+// Result is the answer to a request. The fields of api.CoefficientList say what each means.
+type Result struct {
+	Coefficients   []proto.Coefficients
+	Trusted        bool
+	Reasons        []proto.Reason
+	Missing        []proto.MissingFormula
+	TooLow         []TooLow
+	NotCovered     []string
+	NotCoveredGPUs []proto.UncoveredGPU
+	Notes          []string
+}
+
+// TooLow says that a pinned cap or reserve lacks Bytes at one of its sizes. Take is the revision to pin instead.
+type TooLow struct {
+	Group    proto.Group
+	Target   string
+	Revision int
+	Bytes    proto.Bytes
+	Take     int
+	Message  string
+}
+
+// Found is what one view has for a request.
+type Found struct {
+	Result
+	filter Filter
+	// groups has one formula of every group in the fleet.
+	groups []proto.Coefficients
+	jobs   []jobFormula
+	// warnings are those of the answer as a whole.
+	warnings warning.List
+	// shared means that the answers hold for several drivers, which the request names.
+	shared  bool
+	drivers []string
+}
+
+// Find looks up a request's formulas in an adviser's view. It replays nothing, but the adviser knows the agents.
+// missing are the formulas that the request would select if they were fitted. It fails if the drivers are no list.
+func Find(live quota.Adviser, q Request, missing []proto.MissingFormula) (*Found, error) {
+	f := &Found{filter: NewFilter(live.View, q)}
+	f.Missing = missing
+	keys := f.selectGroups(live.View, q)
+	var err error
+	f.drivers, err = answer.SplitDrivers(q.Driver)
+	if f.shared && err != nil {
+		return nil, err
+	}
+	f.read(revision.Open(live.View, live.Index), live, q, keys)
+	f.selectItems(q, live.At.Staleness())
+	if len(f.Coefficients) == 0 {
+		f.explainEmpty(q)
+	}
+	return f, nil
+}
+
+// selectGroups returns the groups that match, and sets groups and shared.
+func (f *Found) selectGroups(view registry.View, q Request) (keys []registry.GroupKey) {
+	for _, key := range view.GroupKeys() {
+		set := view.Coefficients[key]
+		isOffered := set != nil || q.IsPinned()
+		if set == nil {
+			set = view.History[key][0]
+		}
+		if isOffered && len(set.Models) > 0 {
+			f.groups = append(f.groups, set.Models[0])
+		}
+		if !f.filter.MatchesSet(set) {
+			continue
+		}
+		keys = append(keys, key)
+		if isOffered && q.Driver != "" && set.Models[0].Group.Driver != q.Driver {
+			f.shared = true
+		}
+	}
+	return keys
+}
+
+// IsDue reports whether the leader has yet to give one of the formulas its revision.
+func (f *Found) IsDue() bool {
+	return slices.ContainsFunc(f.jobs, func(job jobFormula) bool { return job.Due })
+}

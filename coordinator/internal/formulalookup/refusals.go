@@ -1,0 +1,141 @@
+package formulalookup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// mostChoices is how many of the fleet's values the reason for an empty answer lists.
+const mostChoices = 12
+
+// OtherDrivers returns the drivers that the pinned revision was for, if they are not those of the request.
+func (f *Found) OtherDrivers() string {
+	for _, job := range f.jobs {
+		if len(job.Set) == 0 && job.OtherDrivers != "" {
+			return job.OtherDrivers
+		}
+	}
+	return ""
+}
+
+// RequireOne returns a refusal unless the request has the formula of exactly one job for a target.
+func (f *Found) RequireOne(target string) *quota.Refusal {
+	// Groups count even if they lack the size, or a long job would get another GPU's formula than a short one.
+	matching := lists.Keep(f.jobs, func(job jobFormula) bool { return len(job.Set.Target(target)) > 0 })
+	if len(matching) > 1 {
+		return refuseAmbiguous(lists.Map(matching, func(job jobFormula) proto.Coefficients { return job.Set[0] }))
+	}
+	if len(f.Coefficients) > 0 {
+		return nil
+	}
+	last := f.Missing[len(f.Missing)-1] // the most specific
+	code := quota.Code(last.Reason)
+	if code != quota.OutsideDomain && code != quota.UnknownDriver {
+		code = quota.NotCovered
+	}
+	return &quota.Refusal{Code: code, Why: last.Message}
+}
+
+// refuseAmbiguous names the first parameter that tells some groups apart, and its values.
+func refuseAmbiguous(groups []proto.Coefficients) *quota.Refusal {
+	type item = proto.Coefficients
+	advice := "name the job more exactly"
+	for _, parameter := range []condition{
+		{name: "origin", value: func(c item) string { return string(c.Origin) }},
+		{name: "gpu", value: func(c item) string { return c.Group.GPU }},
+		{name: "driver", value: func(c item) string { return c.Group.Driver }},
+		{name: "torch", value: func(c item) string { return c.Group.Torch }},
+		{name: "cuda", value: func(c item) string { return c.Group.CUDA }},
+		{name: "param", value: func(c item) string { return proto.EnvString(c.Group.Workload.Params) }},
+	} {
+		differs := func(c item) bool { return parameter.value(c) != parameter.value(groups[0]) }
+		if !slices.ContainsFunc(groups, differs) {
+			continue
+		}
+		advice = fmt.Sprintf("set %s to one of these: %s", parameter.name, listChoices(groups, parameter.value))
+		if parameter.name == "driver" {
+			advice += "; or to all, for a formula that is safe under each"
+		}
+		break
+	}
+	return &quota.Refusal{Code: quota.Ambiguous, Why: fmt.Sprintf("%d formulas match; %s", len(groups), advice)}
+}
+
+// explainEmpty makes sure that Missing says why the request selects nothing.
+func (f *Found) explainEmpty(q Request) {
+	var items []proto.Coefficients
+	for _, job := range f.jobs {
+		items = append(items, job.Set...)
+	}
+	reason, message := f.filter.explainNoGroup(f.groups)
+	if len(items) > 0 {
+		reason, message = f.filter.explainNoItem(items)
+	} else if f.shared && q.AsOf == 0 {
+		message = "only a cap or reserve can hold for several drivers, and these settings have none: " +
+			"name one driver in full"
+	}
+	if len(f.Missing) == 0 || reason == quota.OutsideDomain {
+		f.Missing = append(f.Missing, proto.MissingFormula{Group: proto.Group{Env: map[string]string{}},
+			Targets: append([]string{}, q.Targets...), Reason: string(reason), Message: message})
+	}
+}
+
+// explainNoGroup names the first parameter that leaves none of the fleet's groups, and the values that would.
+func (f Filter) explainNoGroup(groups []proto.Coefficients) (quota.Code, string) {
+	var asked []string
+	for _, c := range f.conditions {
+		asked = append(asked, c.name+"="+c.want)
+		left := lists.Keep(groups, c.holds)
+		if len(left) == 0 && len(groups) > 0 {
+			code := quota.NotCovered
+			if c.name == "driver" {
+				code = quota.UnknownDriver
+			}
+			return code, fmt.Sprintf(
+				"there is no formula for %s; submit a matrix that covers it, or set %s to one of these: %s",
+				strings.Join(asked, ", "), c.name, listChoices(groups, c.value))
+		}
+		groups = left
+	}
+	return quota.NotCovered, "no formula has been fitted yet: submit a matrix with at least two lengths, " +
+		"and wait until it has finished"
+}
+
+// explainNoItem says why none of the matching groups' formulas has the wanted target and size.
+func (f Filter) explainNoItem(items []proto.Coefficients) (quota.Code, string) {
+	left := lists.Keep(items, func(c proto.Coefficients) bool { return f.matchesTarget(c.Target) })
+	if len(left) == 0 {
+		targets := listChoices(items, func(c proto.Coefficients) string { return c.Target })
+		return quota.NotCovered, fmt.Sprintf(
+			"there is no formula for target=%s with these settings; set target to one of these: %s",
+			strings.Join(f.request.Targets, ","), targets)
+	}
+	if slices.ContainsFunc(left, proto.Coefficients.IsLimit) {
+		left = lists.Keep(left, proto.Coefficients.IsLimit)
+	}
+	domains := listChoices(left, func(c proto.Coefficients) string { return wording.Sizes(c.Domain) })
+	return quota.OutsideDomain, "this size is outside every formula's domain, so submit a matrix that covers it; " +
+		"the domains are: " + domains
+}
+
+func listChoices(items []proto.Coefficients, value func(proto.Coefficients) string) string {
+	var choices []string
+	for _, c := range items {
+		choice := cmp.Or(value(c), "none")
+		if slices.Contains(choices, choice) {
+			continue
+		}
+		if len(choices) == mostChoices {
+			return strings.Join(choices, "; ") + "; and more"
+		}
+		choices = append(choices, choice)
+	}
+	return strings.Join(choices, "; ")
+}
