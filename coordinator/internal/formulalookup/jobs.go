@@ -46,7 +46,7 @@ func (f *Found) read(book revision.Book, live quota.Adviser, q Request, keys []r
 				group.Workload.Name))
 		}
 	}
-	f.prepareGaps(book)
+	f.prepareGaps(book, q)
 }
 
 func (job jobFormula) listDrivers() []string {
@@ -115,13 +115,14 @@ func (f *Found) keepFirstVariants(jobs []jobFormula, pinned bool) (kept []jobFor
 	return kept
 }
 
-// prepareGaps sets findGaps. If an answer has a job's formulas for several torches, a GPU is covered if one of them is
-// for its own.
-func (f *Found) prepareGaps(book revision.Book) {
+// prepareGaps sets findGaps. If an answer has a job's formulas for several torches or drivers, a GPU is covered if one
+// of them is for its own. A job that names no driver may land on any GPU of its model.
+func (f *Found) prepareGaps(book revision.Book, q Request) {
+	isForAnyDriver := q.Driver == "" && q.isForOneJob()
 	keyOf := func(job jobFormula) registry.GroupKey {
 		like := job.like
 		like.Group.Workload = like.Group.Workload.WithoutVersion()
-		if f.shared {
+		if f.shared || isForAnyDriver {
 			return registry.AllDriversKey(like)
 		}
 		return registry.AnyTorchKey(like)
@@ -131,6 +132,10 @@ func (f *Found) prepareGaps(book revision.Book) {
 		groups[keyOf(job)] = append(groups[keyOf(job)], job.Groups...)
 	}
 	for i, job := range f.jobs {
-		f.jobs[i].findGaps = lift.NewGapFinder(book.Fleet, groups[keyOf(job)], job.listDrivers()).Find
+		drivers := job.listDrivers()
+		if isForAnyDriver {
+			drivers = lists.AddNew(drivers, book.ListDriversInUse(job.like.Origin, job.like.Group.GPU)...)
+		}
+		f.jobs[i].findGaps = lift.NewGapFinder(book.Fleet, groups[keyOf(job)], drivers).Find
 	}
 }

@@ -55,6 +55,13 @@ func (f *Fleet) listDrivers(names []string, origin proto.Origin, gpu string) (dr
 	return drivers
 }
 
+// ListDriversInUse returns those that the GPUs of a model have, online or not, sorted.
+func (f *Fleet) ListDriversInUse(origin proto.Origin, gpu string) []string {
+	return Remember(f, MemoKey{"drivers in use", origin, gpu}, func() []string {
+		return slices.Sorted(maps.Keys(f.gpusByDriver(origin, gpu)))
+	})
+}
+
 // expandDriver returns the drivers that "all" or a version like 580 stands for. An unknown version stands for itself.
 func expandDriver(name string, swept, inService []string) []string {
 	switch {

@@ -26,12 +26,12 @@ type Match struct {
 	OtherVariants string
 }
 
-// Match finds the results for a question's workload, GPU and driver. If their cells are still running, it returns
-// their empty table, so that the caller can tell the user to wait. The error is a *answer.Refusal.
+// Match finds the results for a question's workload, GPU and driver. No driver means all. If their cells are still
+// running, it returns their empty table, so that the caller can tell the user to wait. The error is a *answer.Refusal.
 func (f *Fleet) Match(q answer.Question) (Match, error) {
 	all := f.Tables(q.Origin, q.Workload)
 	m := Match{NamesSeveralDrivers: f.namesSeveralDrivers(q, all)}
-	named := q.Driver
+	named := cmp.Or(q.Driver, answer.AllDrivers) // a job that names no driver may land on any GPU
 	if m.NamesSeveralDrivers {
 		q.Driver = ""
 	}
@@ -48,14 +48,20 @@ func (f *Fleet) Match(q answer.Question) (Match, error) {
 		return Match{}, err
 	}
 	// An import may name no driver, and then says nothing about any that is asked for.
-	if withDriver := lists.Keep(tables, hasDriver); m.NamesSeveralDrivers && len(withDriver) > 0 {
+	if withDriver := lists.Keep(tables, hasDriver); len(withDriver) > 0 {
 		tables = withDriver
-	} else {
-		m.NamesSeveralDrivers = false
 	}
 	m.Scope = Scope{Origin: q.Origin, GPU: tables[0].Group.GPU, Results: listResults(tables, q)}
-	if err := f.chooseDrivers(&m, named); err != nil {
-		return Match{}, err
+	if q.Driver == "" && hasDriver(tables[0]) {
+		names, err := answer.SplitDrivers(named)
+		if err != nil {
+			return Match{}, err
+		}
+		m.Drivers = f.ListDrivers(names, m.Origin, m.GPU)
+	}
+	if len(m.Drivers) == 0 { // one was named, or all that is known of any is a cell that has not run
+		m.Drivers = []Driver{{Version: driverOf(tables[0])}}
+		m.NamesSeveralDrivers = false
 	}
 	if err := refuseSeveralVariants(tables, q); err != nil {
 		return Match{}, err
@@ -73,29 +79,6 @@ func listResults(tables []*facts.Table, q answer.Question) []Results {
 		}
 		return Results{t, t.Torches()}
 	})
-}
-
-// chooseDrivers sets the drivers of a match. If the question names none, each version in use must have only one.
-func (f *Fleet) chooseDrivers(m *Match, named string) error {
-	if m.NamesSeveralDrivers {
-		names, err := answer.SplitDrivers(named)
-		m.Drivers = f.ListDrivers(names, m.Origin, m.GPU)
-		if err != nil || len(m.Drivers) > 0 {
-			return err
-		}
-		m.NamesSeveralDrivers = false // all that is known of any driver is a cell that has not run
-	}
-	var versions []string
-	for _, installed := range f.listInstallations(m.Scope) {
-		drivers := lists.Distinct(installed.choices[0], driverOf)
-		if len(drivers) > 1 {
-			return refuseSeveralDrivers(m.GPU, drivers)
-		}
-		versions = append(versions, drivers[0])
-	}
-	slices.Sort(versions)
-	m.Drivers = lists.Map(slices.Compact(versions), func(version string) Driver { return Driver{Version: version} })
-	return nil
 }
 
 func compareLargestInputs(a, b *facts.Table) int {

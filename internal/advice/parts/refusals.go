@@ -80,12 +80,6 @@ func refuseSeveralModels(tables []*facts.Table) error {
 			"; "))
 }
 
-func refuseSeveralDrivers(model string, drivers []string) error {
-	stacks := lists.Map(drivers, func(driver string) string { return model + " under driver " + driver })
-	return answer.Refusef(answer.Ambiguous, "several GPUs or drivers are known (%s): name one with gpu and driver; "+
-		`the driver "all" gives a quota that is safe under each`, strings.Join(stacks, "; "))
-}
-
 // refuseSeveralVariants fails unless some tables are versions of one job. An import has no versions, since no agent
 // runs it.
 func refuseSeveralVariants(tables []*facts.Table, q answer.Question) error {

@@ -64,7 +64,7 @@ func (f *Fleet) sortVersions(tables []*facts.Table) [][]*facts.Table {
 }
 
 // listInstallations sorts the GPUs of a scope by the version of the job that they have. If there is only one version to
-// ask, or no GPU has the job, one installation stands for all. Without drivers, the scope has the GPUs of any.
+// ask, or no GPU has the job, one installation stands for all.
 func (f *Fleet) listInstallations(s Scope) (installations []*installation) {
 	versions := f.sortVersions(lists.Map(s.Results, func(r Results) *facts.Table { return r.Table }))
 	newest := versionOf(versions[0])
@@ -94,7 +94,7 @@ func (f *Fleet) listInstallations(s Scope) (installations []*installation) {
 func (f *Fleet) listGPUsWithJob(s Scope, job proto.Workload) (gpus []*registry.GPU) {
 	for _, id := range slices.Sorted(maps.Keys(f.View.Inventory.GPUs)) {
 		gpu := f.View.Inventory.GPUs[id]
-		hasDriver := s.Drivers == nil || slices.Contains(Versions(s.Drivers), gpu.Stack.Driver)
+		hasDriver := slices.Contains(Versions(s.Drivers), gpu.Stack.Driver)
 		isAsked := gpu.Origin == s.Origin && gpu.Stack.GPU == s.GPU && hasDriver
 		if isAsked && f.View.JobOn(id, job).Status != registry.JobAbsent {
 			gpus = append(gpus, gpu)
