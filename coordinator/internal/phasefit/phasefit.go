@@ -146,7 +146,8 @@ func (c candidate) tellsOverhead(allowed float64) bool {
 	if len(c.Samples) < fewestWithoutModel {
 		return false
 	}
-	phase := c.owners[0]
+	// It is the phase of the smallest size, which may be a guess that was left out.
+	phase := c.owners[slices.IndexFunc(c.owners, func(owner int) bool { return owner != leftOut })]
 	fixed := c.sums[phase][0]
 	overhead := fixed - c.leastFixed + float64(c.Context)
 	for _, other := range c.listAlternatives(phase, allowed) {
