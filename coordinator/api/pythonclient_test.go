@@ -493,7 +493,7 @@ func TestWrongQuestions(t *testing.T) {
 			{"seq_len=64&batch=-1", "bad_request", with("seq_len", 64, "batch", -1)},
 			{"seq_len=0", "bad_request", with("seq_len", 0)},
 			{"seq_len=64&origin=simulated", "not_covered", with("seq_len", 64, "origin", "simulated")},
-			{"seq_len=64&chunk_size=32", "ambiguous", with("seq_len", 64, "chunk_size", 32)},
+			{"seq_len=64&workload=esm", "ambiguous", with("seq_len", 64, "workload", "esm")},
 			{"seq_len=64&risk=0.9", "bad_request", with("seq_len", 64, "risk", 0.9)},
 			{"seq_len=64&drvier=1", "bad_request", with("seq_len", 64, "drvier", 1)},
 		} {

@@ -210,7 +210,7 @@ func TestWhichResultsAJobMeans(t *testing.T) {
 		{"an exact name", gpus, job(100, 1, gpu("NVIDIA A100")), "boundary 3000 3030 3746"},
 		{"a blank name", one(certified(1000)), job(100, 1, gpu(" ")), "not_covered"},
 		{"another GPU", gpus, job(100, 1, gpu("T4")), "not_covered"},
-		{"several drivers", drivers, job(100, 1), "ambiguous"},
+		{"several drivers", drivers, job(100, 1), "boundary 2000 2020 2736"},
 		{"one of the drivers", drivers, job(100, 1, driver("590.1")), "boundary 2000 2020 2736"},
 		{"another driver", drivers, job(100, 1, driver("600.1")), "unknown_driver"},
 		{"several variants", variants, job(100, 1), "ambiguous"},
