@@ -85,7 +85,7 @@ func TestAHighRunCountsUntilTwoLowerOnesAgree(t *testing.T) {
 	r.wantRunsCovered()
 	a, err := r.toyAnswers().quota(sim.Driver, facts.Size{SeqLen: 64, Batch: 1})
 	first := r.toy.runs[slices.IndexFunc(r.toy.runs, func(run *toyRun) bool { return run.Cell.SeqLen == 64 })]
-	notes := strings.Join(a.HostNotes(), "\n")
+	notes := strings.Join(a.WarningList().Messages(), "\n")
 	if err != nil || !strings.Contains(notes, string(first.ID)) || !strings.Contains(notes, "--remeasure --again") {
 		t.Errorf("the answer does not name run %s and how to retire it: %q, %v", first.ID, notes, err)
 	}

@@ -359,7 +359,7 @@ func testOwnChanges(t *testing.T, memory *cardMemory) {
 	r.install(largeScript, r.gpus[1])
 	r.follow(atLengths(64)...)
 	const versions = "the first version on host-gpu-000; version "
-	notes := strings.Join(r.quotaOf(64).HostNotes(), "\n")
+	notes := strings.Join(r.quotaOf(64).WarningList().Messages(), "\n")
 	remarks := strings.Join(jobstatus.ListRemarks(r.jobStatuses(), r.now), "\n")
 	if !strings.Contains(notes, versions) || !strings.Contains(remarks, versions) {
 		t.Errorf("the answer says %q, and the status %q", notes, remarks)
@@ -441,7 +441,7 @@ func testStoppedAgents(t *testing.T, memory *cardMemory) {
 	r.restLong()
 	r.wantCovered("with an agent stopped", small)
 	const note = "the agent of host-gpu-000 is stopped, and has not looked at the job's files for 3 hours"
-	if notes := r.quotaOf(64).HostNotes(); !slices.Contains(notes, note) {
+	if notes := r.quotaOf(64).WarningList().Messages(); !slices.Contains(notes, note) {
 		t.Errorf("the notes are %q", notes)
 	}
 }

@@ -1,9 +1,9 @@
 package quota_test
 
 import (
-	"slices"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -12,7 +12,7 @@ func TestAnAnswerBeyondTheSweepSaysSo(t *testing.T) {
 	a := adviser(quotatest.New(t, traces))
 	for length, isBeyond := range map[int]bool{100: true, 128: false, 300: false, 384: false, 500: true} {
 		r := mustRecommend(t, a, question(length, 1))
-		warns := slices.Contains(r.Warnings(), r.DescribeBeyondSweep())
+		warns := r.WarningList().Has(warning.BeyondSweep)
 		if (r.BeyondSweep != nil) != isBeyond || warns != isBeyond {
 			t.Errorf("length %d: beyond the sweep of %v, with the warnings %q", length, r.BeyondSweep, r.Warnings())
 		}

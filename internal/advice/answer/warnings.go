@@ -81,13 +81,6 @@ func (r Recommendation) ReportNotesWith(way string) []string {
 	})
 }
 
-// HostNotes returns the notes that explain an amount that has moved, or one that may have to: which hosts run which
-// version of the job, which agents are stopped, which run holds the cap up, and how other jobs have fared.
-func (r Recommendation) HostNotes() []string {
-	codes := []warning.Code{warning.SeveralVersions, warning.AgentStopped, warning.HighRun, warning.JobReported}
-	return r.WarningList().Only(codes...).Messages()
-}
-
 var amountInText = lazyregexp.New(`\d+ (MiB|seconds)`)
 
 // MergeWarnings joins the warnings of two answers. Of those that differ only in their amounts it keeps the later one,
@@ -104,12 +97,4 @@ func MergeWarnings(earlier, later []string) []string {
 		}
 	}
 	return merged
-}
-
-// DescribeBeyondSweep returns the warning for a size outside those that were swept, or "".
-func (r Recommendation) DescribeBeyondSweep() string {
-	if r.BeyondSweep == nil {
-		return ""
-	}
-	return wording.BeyondSweep(*r.BeyondSweep).Message
 }

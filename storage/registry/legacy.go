@@ -2,6 +2,8 @@ package registry
 
 import "github.com/oomfleet/oomfleet/proto"
 
+// This file has what only the commands of format 9 call. Later ones carry whole runs instead, as carried.go says.
+
 // Variation is the range of a cell's peaks from run to run, in measurements that have been replaced. One lower run
 // does not show that such a job needs less, so the highest peaks still count while new runs lie in or near the range.
 // Commands in the log depend on the rules in this file.
