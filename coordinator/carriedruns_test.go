@@ -54,7 +54,7 @@ func TestTheOperatorCanRetireAHighRun(t *testing.T) {
 	for name, retire := range map[string]func(*rig, toyMatrix, proto.MatrixID){
 		"by removing its sweep": func(r *rig, _ toyMatrix, id proto.MatrixID) {
 			r.removeSweep(id)
-			r.settle()
+			r.remeasureAll() // the older results stay out of date, since the job may really have grown
 		},
 		"with --again": func(r *rig, matrix toyMatrix, _ proto.MatrixID) {
 			matrix.again = true

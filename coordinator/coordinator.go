@@ -163,6 +163,7 @@ type parts struct {
 	survey   atomic.Pointer[jobchange.Survey]
 	// jobReports wait for the leader to compare them with its answers.
 	jobReports suspicion.Inbox
+	growth     growthWatch
 }
 
 // New returns a coordinator and starts nothing. It fails on a bad

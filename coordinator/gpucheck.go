@@ -113,7 +113,7 @@ func (t *gpuTerm) advanceChecks(ctx context.Context, online []proto.AgentInfo, a
 		return err
 	}
 	view = t.registry.View() // whoever waited for the verdicts asks for quotas next, before the next audit
-	return t.noteIncreases(ctx, view, inventory.Judge(view))
+	return t.storeIncreases(ctx, inventory.Judge(view).FindIncreases(view))
 }
 
 // isOnTrial reports whether a spot check has a GPU's agent run its copy of a job under another version, although the

@@ -5,9 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -100,6 +102,8 @@ type rig struct {
 	signedOff []proto.AgentInfo
 	// toy runs the cells of toyWorkload.
 	toy *toyJob
+	// errorLog has the errors that the leaders have logged.
+	errorLog strings.Builder
 	// afterCommand, if set, sees each command of the coordinator with the registry before it.
 	afterCommand func(command registry.Command, before registry.View)
 }
@@ -141,7 +145,9 @@ func (r *rig) add(driver string) *rigGPU {
 func (r *rig) elect() {
 	var err error
 	now := func() time.Time { return r.now }
-	r.c, err = New(r.config, Deps{Registry: watchedReplica{r.replica, r}, Queue: r, Traces: r.memory, Now: now})
+	log := slog.New(slog.NewTextHandler(&r.errorLog, &slog.HandlerOptions{Level: slog.LevelError}))
+	deps := Deps{Registry: watchedReplica{r.replica, r}, Queue: r, Traces: r.memory, Now: now, Log: log}
+	r.c, err = New(r.config, deps)
 	r.must(err)
 	r.term = r.c.NewTerm(func(work func()) { work() })
 	r.reports = r.c.newReportTerm()

@@ -22,8 +22,8 @@ type gpuTerm struct {
 	checks   map[proto.AgentID]*checkProgress
 	// advanced is the Inventory.Index for which the checks' next runs were last sent.
 	advanced uint64
-	// compared are the records whose increases are stored.
-	compared registry.Records
+	// hasSearchedRuns says that it has looked for growth among the runs that an older release has stored.
+	hasSearchedRuns bool
 }
 
 func (c *Coordinator) newGPUTerm() *gpuTerm {
@@ -33,8 +33,11 @@ func (c *Coordinator) newGPUTerm() *gpuTerm {
 // audit brings the inventory up to date, starts the checks that are due, and keeps odd GPUs out of the results.
 // While a coordinator is older than 0.6.0 there is no inventory, and it does nothing.
 func (t *gpuTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
-	if _, err := registry.Gate(registry.Command{UpdateInventory: &registry.UpdateInventory{}}, t.registry.View().Members); err != nil {
+	if !hasInventory(t.registry.View()) {
 		return nil
+	}
+	if err := t.noteMissedGrowth(ctx); err != nil {
+		return err
 	}
 	err := t.noteAgents(ctx, online)
 	if errors.Is(err, registry.ErrTooLarge) { // sweeps must go on
@@ -48,6 +51,11 @@ func (t *gpuTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 		err = t.judgeGPUs(ctx, online)
 	}
 	return err
+}
+
+func hasInventory(v registry.View) bool {
+	_, err := registry.Gate(registry.Command{UpdateInventory: &registry.UpdateInventory{}}, v.Members)
+	return err == nil
 }
 
 func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) error {
@@ -80,7 +88,8 @@ func (c *Coordinator) updateInventory(ctx context.Context, update registry.Updat
 func (t *gpuTerm) judgeGPUs(ctx context.Context, online []proto.AgentInfo) error {
 	view := t.registry.View()
 	verdicts := inventory.Judge(view)
-	if err := t.noteIncreases(ctx, view, verdicts); err != nil { // first, since cells that run again lose their old results
+	// This comes first, since cells that run again lose their old results.
+	if err := t.storeIncreases(ctx, verdicts.FindIncreases(view)); err != nil {
 		return err
 	}
 	if err := t.noteStandings(ctx, view, verdicts); err != nil {
@@ -99,18 +108,6 @@ func (t *gpuTerm) noteStandings(ctx context.Context, view registry.View, verdict
 		return nil
 	}
 	return t.updateInventory(ctx, registry.UpdateInventory{Standings: standings})
-}
-
-// noteIncreases stores by how much jobs have come to need more than their results say.
-func (t *gpuTerm) noteIncreases(ctx context.Context, view registry.View, verdicts inventory.Verdicts) error {
-	if found := verdicts.FindIncreases(view, t.compared); len(found) > 0 {
-		if err := t.updateInventory(ctx, registry.UpdateInventory{Increases: found}); err != nil {
-			return err
-		}
-		t.log.Warn("jobs need more memory than earlier results say, so those are raised until fleetctl matrix submit --remeasure has run", "gpu", found[0].GPU, "driver", found[0].Driver)
-	}
-	t.compared = view.Records
-	return nil
 }
 
 // isolateOddGPUs tells the GPUs that differ to run no cells, and has the cells that they ran measured again.

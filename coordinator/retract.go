@@ -91,6 +91,7 @@ func harmsOlderBuilds(view registry.View, cmd registry.Command) bool {
 
 func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 	cmd, sweep := &registry.Retract{Seen: cmp.Or(r.Seen, v.AppliedIndex), KeepResults: true}, v.Sweeps[r.Sweep]
+	cmd.WithLaterRuns = r.Sweep != ""
 	switch hasImports, hasCells := len(r.Imports) > 0, len(r.Cells) > 0; {
 	case hasImports && r.Sweep == "" && !hasCells && !r.Remove:
 		for _, g := range r.Imports {
@@ -119,6 +120,9 @@ func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 			return nil, &RefusedError{Why: fmt.Sprintf("sweep %s has no cell %.80q", sweep.ID, id)}
 		case v.RecordOf(sweep, id) != record && !record.Resumes(v.RecordOf(sweep, id)):
 			return nil, &RefusedError{Why: fmt.Sprintf("a later sweep has measured %s again, so no answer rests on this result: remove sweep %s to be rid of it", record.Cell, sweep.ID)}
+		}
+		if record.State() == proto.CellCancelled && !registry.AllApplyVersion11(v.Members) {
+			continue // an older coordinator would refuse the whole command
 		}
 		cmd.Cells = append(cmd.Cells, key)
 	}
@@ -181,4 +185,12 @@ func describeRetraction(before, after registry.View) Retraction {
 		}
 	}
 	return out
+}
+
+// CanRetract reports whether a cell has something to take back. A cancelled one has no result, but its runs count.
+func CanRetract(cell proto.CellReport) bool {
+	if cell.State == proto.CellCancelled {
+		return cell.Probes > 0 || len(cell.Recordings) > 0
+	}
+	return !slices.Contains([]proto.CellState{proto.CellPending, proto.CellRunning, proto.CellRecorded}, cell.State)
 }

@@ -165,16 +165,10 @@ func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (S
 	if len(outdated) == 0 {
 		return c.measureWaitingSize(ctx, r)
 	}
-	old, cells := outdated[0].Sweep, outdated[0].Cells(view)
-	sweep := registry.AddSweep{
-		ID:   rollout.SweepID(old.Origin, &matrix.Expansion{Name: old.Name, Search: old.Search, Cells: cells}),
-		Name: old.Name, Origin: old.Origin, Request: r.Request, By: r.By, Remeasure: true,
-		Search: old.Search, Source: old.Source, Set: old.Set, Cells: cells, KeepVariation: true,
-	}
-	if old.IsForReport() {
-		sweep.Reported = &registry.ReportedSize{}
-		sweep.Rollout = &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: registry.TriggerReport}}
-	}
+	old := outdated[0].Sweep
+	sweep := rollout.Remeasure(old, outdated[0].Cells(view))
+	sweep.Request = r.Request
+	sweep.By = r.By
 	reply, err := c.add(ctx, sweep, true)
 	view = c.registry.View()
 	isLastOutdated := len(outdated) == 1 || len(inventory.FindOutdated(view)) == 0

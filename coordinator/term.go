@@ -180,6 +180,9 @@ func (t *Term) carryOut(ctx context.Context, view registry.View) error {
 	if err != nil {
 		return err
 	}
+	if err := t.discardChecks(ctx, actions.Discard); err != nil {
+		return err
+	}
 	t.unjudged = t.unjudged || len(actions.Settle) > 0
 	if err := t.settle(ctx, actions.Settle); err != nil {
 		return err

@@ -14,9 +14,29 @@ import (
 // toyWorkload is a user's own job. Unlike ESMFold, it has no built-in memory model to hide a fault behind.
 const toyWorkload = "myjob:run"
 
+// toyModel decides what the job allocates.
+type toyModel struct {
+	weights proto.Bytes
+	// buffers are held for each position of the input, like a causal mask. They count as weights.
+	buffers proto.Bytes
+	// activations are held for each token, besides those of the two layers.
+	activations proto.Bytes
+	// hump is held up to the length humpEnd, as by an algorithm that is only used for short inputs.
+	hump proto.Bytes
+}
+
+const (
+	humpEnd = 32
+	// modeExtra is what the job holds more with modeEnv, and workspace what it holds more under newTorch.
+	modeExtra = 160 * proto.MiB
+	workspace = 96 * proto.MiB
+)
+
 // toyJob stands for that job on every GPU of a rig. Its fields may change at any time, and no file shows that.
 type toyJob struct {
-	weights proto.Bytes
+	toyModel
+	// countWeights, if set, adds the weights to the meters of a recording.
+	countWeights func(*proto.Meters, proto.Bytes)
 	// noise, if set, gives the amount that a run holds besides.
 	noise func() proto.Bytes
 	// kernels, if set, gives what a run of a length holds outside the allocator, besides the CUDA context.
@@ -36,7 +56,7 @@ type toyRun struct {
 }
 
 // allocations returns those of one run: the weights, and two layers whose tensors fragment the cache.
-func (j *toyJob) allocations(cell proto.Cell, noise proto.Bytes) (events []allocator.Event) {
+func (m toyModel) allocations(cell proto.Cell, noise proto.Bytes) (events []allocator.Event) {
 	var nextAddress uint64
 	allocate := func(size int) allocator.Event {
 		nextAddress++
@@ -50,7 +70,12 @@ func (j *toyJob) allocations(cell proto.Cell, noise proto.Bytes) (events []alloc
 		}
 	}
 	tokens := cell.SeqLen * cell.Batch
-	allocate(int(j.weights + noise))
+	allocate(int(m.weights + noise))
+	for _, size := range m.listExtras(cell) {
+		if size > 0 {
+			allocate(int(size))
+		}
+	}
 	for range 2 {
 		scores := allocate(tokens * cell.SeqLen << 13)
 		hidden := allocate(tokens << 19)
@@ -61,6 +86,26 @@ func (j *toyJob) allocations(cell proto.Cell, noise proto.Bytes) (events []alloc
 		free(wide)
 	}
 	return events
+}
+
+// listExtras returns what a run holds from start to end, besides the weights. The cell must name its torch.
+func (m toyModel) listExtras(cell proto.Cell) []proto.Bytes {
+	extras := []proto.Bytes{m.buffers * proto.Bytes(cell.SeqLen), m.activations * proto.Bytes(cell.SeqLen*cell.Batch)}
+	if cell.SeqLen <= humpEnd {
+		extras = append(extras, m.hump)
+	}
+	if cell.Env["MODE"] != "" {
+		extras = append(extras, modeExtra)
+	}
+	if cell.Torch == newTorch {
+		extras = append(extras, workspace)
+	}
+	return extras
+}
+
+// weightsAt returns what a meter would count as weights.
+func (m toyModel) weightsAt(length int) proto.Bytes {
+	return m.weights + m.buffers*proto.Bytes(length)
 }
 
 // runToy fills in the result of a task of the toy job.
@@ -75,13 +120,19 @@ func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Resu
 	if job.kernels != nil {
 		outside += job.kernels(task.Cell.SeqLen)
 	}
-	program, err := allocator.Compile(job.allocations(task.Cell, noise))
+	cell := task.Cell
+	cell.Torch = g.Torch()
+	program, err := allocator.Compile(job.allocations(cell, noise))
 	r.must(err)
 	settings, err := allocator.SettingsFromEnv(task.Cell.AllocatorEnv())
 	r.must(err)
+	limit := allocator.Limit{Cap: int64(task.Quota), Device: int64(baseline.Usable - outside)}
+	if cell.QuotaKind != proto.QuotaAllocator && task.Quota > 0 {
+		limit = allocator.Limit{Device: int64(max(1, task.Quota-outside))}
+	}
 	var events []allocator.Event
 	run := program.Replay(settings, allocator.ReplayOptions{
-		Limit:   allocator.Limit{Cap: int64(task.Quota), Device: int64(baseline.Usable - outside)},
+		Limit:   limit,
 		Observe: func(event allocator.Event) { events = append(events, event) },
 	})
 
@@ -89,11 +140,15 @@ func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Resu
 	result.Evidence.Meters = proto.Meters{
 		PeakAllocated:    new(proto.Bytes(run.PeakAllocated)),
 		PeakReserved:     new(proto.Bytes(run.PeakReserved)),
+		NumOOMs:          new(int64(run.OOMs)),
 		ProcessPeak:      new(proto.Bytes(run.PeakReserved) + outside),
 		Context:          &baseline.Context,
 		BaselineContext:  baseline.Context,
 		DeviceTotal:      &baseline.Usable,
 		DeviceFreeBefore: &baseline.Usable,
+	}
+	if job.countWeights != nil && task.Kind == proto.TaskRecord && !run.OOM {
+		job.countWeights(&result.Evidence.Meters, job.weightsAt(cell.SeqLen))
 	}
 	switch {
 	case run.OOM && task.Quota == 0:
@@ -121,10 +176,14 @@ func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Resu
 }
 
 // tensorsAt returns the peak of the job's tensors at a size, if it had some weights.
-func tensorsAt(size facts.Size, weights proto.Bytes) (peak proto.Bytes) {
+func tensorsAt(size facts.Size, weights proto.Bytes) proto.Bytes {
+	return toyModel{weights: weights}.tensorsIn(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch})
+}
+
+// tensorsIn returns the peak of the tensors in a run without noise.
+func (m toyModel) tensorsIn(cell proto.Cell) (peak proto.Bytes) {
 	var live proto.Bytes
-	job := toyJob{weights: weights}
-	for _, event := range job.allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, 0) {
+	for _, event := range m.allocations(cell, 0) {
 		if event.Action == allocator.Alloc {
 			live += proto.Bytes(event.Size)
 		} else if event.Action == allocator.FreeCompleted {
@@ -161,7 +220,7 @@ func refuseOnce(task proto.Task, result *proto.Result) {
 // newToyRig returns a fleet with the toy job, and one GPU for each driver.
 func newToyRig(t testing.TB, drivers ...string) *rig {
 	r := newRig(t, newCardMemory(), drivers...)
-	r.toy = &toyJob{weights: 600 * proto.MiB}
+	r.toy = &toyJob{toyModel: toyModel{weights: 600 * proto.MiB}}
 	return r
 }
 

@@ -20,6 +20,8 @@ type Meters struct {
 	LoadedAllocated *Bytes `json:"loaded_allocated_bytes,omitempty"`
 	LoadedReserved  *Bytes `json:"loaded_reserved_bytes,omitempty"`
 	Weights         *Bytes `json:"weights_bytes,omitempty"`
+	// WeightsMethod numbers the way in which Weights were counted. Only counts of one method can be compared.
+	WeightsMethod int `json:"weights_method,omitempty"`
 	// ProcessPeak is the most that the process held on the card, Context what
 	// it held before its first tensor (both: device memory in use, less what
 	// was in use before the process, or NVML's figure for the process).

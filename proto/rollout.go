@@ -76,6 +76,8 @@ const (
 	TriggerNewStack TriggerKind = "new-stack"
 	// TriggerNewJob: the job's command line, files or packages have changed.
 	TriggerNewJob TriggerKind = "new-job"
+	// TriggerGrowth: a run has shown that the job needs more than it used to, although no watched file has changed.
+	TriggerGrowth TriggerKind = "growth"
 	// TriggerSpotCheck: the cells of a job are recorded again, to see whether their results still hold.
 	TriggerSpotCheck TriggerKind = "spot-check"
 	// TriggerRepeat: a comparison needs more recordings of some cells.
@@ -94,6 +96,8 @@ type RolloutTrigger struct {
 	Repeats int `json:"repeats,omitempty"`
 	// NewTorch says that the stack's torch or CUDA is new, and not its driver.
 	NewTorch bool `json:"new_torch,omitempty"`
+	// Growth is the raft index at which the job was seen to have grown.
+	Growth uint64 `json:"growth_index,omitempty" doc:"The raft index at which the job was seen to have grown."`
 }
 
 // VerdictWord is what a comparison says; the set is closed.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -36,29 +37,53 @@ func decideCheck(rec *registry.Record, l ledger, at place) (step, bool) {
 	return l.settled(predicted(*rec.Prediction)), true
 }
 
-// chooseSponsor sets the sweep that pays for the group's check runs: the newest of those that were the
-// first to ask for a cell's checks. So submitting the same cells again adds no runs, unless it allows more.
-func (g *group) chooseSponsor(sweeps map[proto.MatrixID]*registry.Sweep) {
-	sizes := map[*registry.Sweep]map[[2]int]bool{}
+// chooseSponsor sets the sweep that pays for the group's check runs: the newest of those that were the first to ask for
+// a cell's checks. So submitting the same cells again adds no runs, unless it allows more. The runs cover the sizes of
+// all those sweeps. It reports whether they reach further, or may be more, than the sponsor alone would have them.
+func (g *group) chooseSponsor(sweeps map[proto.MatrixID]*registry.Sweep) (servesOthers bool) {
+	sizes := map[*registry.Sweep]map[formulaset.Size]bool{}
 	for _, rec := range g.fit.Records {
-		var first *registry.Sweep
-		for _, id := range rec.Sweeps {
-			if s := sweeps[id]; s != nil && !s.Cancelled && s.Search.Checks > 0 && (first == nil || s.Search.Checks > first.Search.Checks) {
-				first = s
-			}
-		}
+		first := findFirstToAsk(rec, sweeps)
 		if first == nil {
 			continue
 		}
 		if sizes[first] == nil {
-			sizes[first] = map[[2]int]bool{}
+			sizes[first] = map[formulaset.Size]bool{}
 		}
-		sizes[first][[2]int{rec.Cell.SeqLen, rec.Cell.Batch}] = true
+		sizes[first][formulaset.Size{SeqLen: rec.Cell.SeqLen, Batch: rec.Cell.Batch}] = true
+		g.fit.Largest = enlarge(g.fit.Largest, rec)
+		g.fit.MostChecks = max(g.fit.MostChecks, first.Search.Checks)
 		if g.fit.Sweep == nil || first.Index > g.fit.Sweep.Index {
 			g.fit.Sweep = first
 		}
 	}
+	if g.fit.Sweep == nil {
+		return false
+	}
 	g.fit.Sizes = len(sizes[g.fit.Sweep])
+	var own formulaset.Size
+	for _, rec := range g.fit.Records {
+		if slices.Contains(rec.Sweeps, g.fit.Sweep.ID) {
+			own = enlarge(own, rec)
+		}
+	}
+	return own != g.fit.Largest || g.fit.MostChecks > g.fit.Sweep.Search.Checks
+}
+
+// findFirstToAsk returns the first of a cell's sweeps that allows the most check runs, or nil if none wants any.
+func findFirstToAsk(rec *registry.Record, sweeps map[proto.MatrixID]*registry.Sweep) (first *registry.Sweep) {
+	most := 0
+	for _, id := range rec.Sweeps {
+		if s := sweeps[id]; s != nil && !s.Cancelled && s.Search.Checks > most {
+			first = s
+			most = s.Search.Checks
+		}
+	}
+	return first
+}
+
+func enlarge(size formulaset.Size, rec *registry.Record) formulaset.Size {
+	return formulaset.Size{SeqLen: max(size.SeqLen, rec.Cell.SeqLen), Batch: max(size.Batch, rec.Cell.Batch)}
 }
 
 // isChecking reports whether the group waits for check runs.

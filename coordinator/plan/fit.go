@@ -28,6 +28,7 @@ type Groups struct {
 	misfits  map[registry.GroupKey]*misfits // without the kind of quota
 	changed  pending[*cohort]
 	due      ordered[*group]
+	outdatedRecords
 }
 
 // cohort are the groups that differ in CUDA and torch alone. The group of a cell with
@@ -46,6 +47,7 @@ type cohort struct {
 	// othersMisses are the reported cells that have missed under other allocator settings.
 	othersMisses []proto.CellID
 	misfits      *misfits
+	outdated     *outdated
 }
 
 // group are the settled cells that are fitted together.
@@ -65,10 +67,11 @@ type group struct {
 	gaveNoFormula bool
 }
 
-func (f *Groups) reset() {
+func (f *Groups) reset(increases registry.Increases) {
 	*f = Groups{cohorts: make(map[registry.GroupKey]*cohort), recorded: make(map[registry.FamilyKey]ordered[*registry.Record]),
 		due: newOrdered(func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })}
 	f.misfits = map[registry.GroupKey]*misfits{}
+	f.outdatedRecords = outdatedRecords{increases: increases, outdated: map[registry.FamilyKey]*outdated{}}
 }
 
 func (f *Groups) cohortOf(rec *registry.Record) *cohort {
@@ -88,6 +91,7 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 	}
 	c.recorded, f.cohorts[key] = f.recorded[family], c
 	f.shareMisfits(c, key)
+	f.shareOutdated(c, family)
 	return c
 }
 
@@ -102,6 +106,7 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	wasFitted := before != nil && c.isFitted(before)
 	hasSweepChanged := c.countWork(before, rec)
 	f.seeMisfit(c.misfits, rec)
+	f.seeOutdated(c.outdated, before, rec)
 	delete(c.settled, rec.Key)
 	delete(c.checking, rec.Key)
 	switch {

@@ -21,12 +21,15 @@ func (g *group) compareWith(v registry.View) {
 	}
 	g.families = registry.FamiliesOf(g.fit.Key.Origin, g.fit.Records[0].Cell)
 	g.models = g.findModels(v)
-	g.chooseSponsor(v.Sweeps)
+	servesOthers := g.chooseSponsor(v.Sweeps)
 	var tasks []string
 	sizes, inputs, recordings := map[[2]int]bool{}, sha256.New(), 0
 	fmt.Fprintln(inputs, g.models, g.fit.Sizes)
 	if g.fit.Sweep != nil {
 		fmt.Fprintln(inputs, g.fit.Sweep.ID)
+	}
+	if servesOthers {
+		fmt.Fprintln(inputs, g.fit.Largest, g.fit.MostChecks)
 	}
 	for _, rec := range slices.Concat(g.fit.Records, g.fit.Checks, g.fit.Failed) {
 		fmt.Fprintln(inputs, rec.Key.Cell, rec.IsCheck(), int64(rec.Settled.Boundary.Boundary), int64(rec.LeastNeed()))
@@ -66,7 +69,7 @@ func (g *group) compareWith(v registry.View) {
 	g.committed, g.bounded, g.fit.Recordings = set, len(sizes), strings.Join(tasks, " ")
 	g.outdated = g.outdated || set != nil && len(set.Evidence) > recordings
 	if g.bounded >= fewestCells || g.bounded > 0 && set != nil && limitInputsOf(set) != "" { // formulas shrink with their evidence
-		g.fit.Inputs = fmt.Sprintf("%x", inputs.Sum(nil)[:16])
+		g.setInputs(fmt.Sprintf("%x", inputs.Sum(nil)[:16]))
 		if v.NoFormulas[g.fit.Key] == g.fit.Inputs {
 			g.gaveNoFormula = true
 			g.outdated = false
@@ -74,6 +77,21 @@ func (g *group) compareWith(v registry.View) {
 		}
 		g.inherited = !g.outdated && g.isInherited(v)
 		g.outdated = !g.inherited && (g.outdated || set == nil || limitInputsOf(set) != g.fit.Inputs)
+	}
+}
+
+// uncheckedInputs is added to the inputs of a fit that may order no check runs, so that it is made again once it may.
+const uncheckedInputs = "-outdated"
+
+// setInputs holds the check runs back while the group's answers rest on outdated results. That alone calls for no fit.
+func (g *group) setInputs(digest string) {
+	g.fit.Inputs = digest
+	if g.fit.Sweep == nil || !g.cohort.outdated.holdsBack(g.fit.Group.Torch) {
+		return
+	}
+	g.fit.Sweep = nil
+	if g.committed == nil || limitInputsOf(g.committed) != digest {
+		g.fit.Inputs += uncheckedInputs
 	}
 }
 

@@ -16,8 +16,8 @@ const formulaVersion = 3
 
 // Missing lists the groups of a view that lack a formula or wait for a newer one, in the order of their keys.
 func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
-	if f.cohorts == nil || !f.follow(v.Records) {
-		f.reset()
+	if f.cohorts == nil || !f.increases.HasSameEvents(v.Inventory.Increases) || !f.follow(v.Records) {
+		f.reset(v.Inventory.Increases)
 		f.follow(v.Records)
 	}
 	f.update(v)

@@ -3,6 +3,7 @@ package plan
 import (
 	"iter"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -21,6 +22,8 @@ type Actions struct {
 	// Fit are groups of which all cells have settled and whose results are
 	// not yet in the committed coefficients.
 	Fit []Fit
+	// Discard are check runs to delete, because they tested results that are out of date.
+	Discard []registry.Key
 }
 
 // Agenda is Actions for a caller that has room for a few jobs at a time: the replays,
@@ -32,6 +35,7 @@ type Agenda struct {
 	Predict iter.Seq[Replay]
 	Build   iter.Seq[Build]
 	Fit     iter.Seq[Fit]
+	Discard []registry.Key
 	// NeedsTraces: there is something in Predict or Build.
 	NeedsTraces bool
 	// Examined is how many cells and points the Planner looked at to say this.
@@ -42,7 +46,7 @@ type Agenda struct {
 
 // Empty reports whether there is nothing to do.
 func (a Actions) Empty() bool {
-	return len(a.Issue)+len(a.Predict)+len(a.Build)+len(a.Settle)+len(a.Fit) == 0
+	return len(a.Issue)+len(a.Predict)+len(a.Build)+len(a.Settle)+len(a.Fit)+len(a.Discard) == 0
 }
 
 // Replay asks for the sweep over quotas of a recording, a program or a probe's
@@ -110,6 +114,10 @@ type Fit struct {
 	// lengths and batch sizes it brought to the group.
 	Sweep *registry.Sweep
 	Sizes int
+	// Largest has the longest length and the largest batch size of all sweeps that want check runs, and MostChecks is
+	// the largest number that any of them allows.
+	Largest    formulaset.Size
+	MostChecks int
 	// Recordings names the records' recordings. Inputs is a digest of all that the formulas for cap and
 	// reserve depend on; it is empty if the boundaries are too few for a formula.
 	Recordings, Inputs string

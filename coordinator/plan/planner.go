@@ -24,11 +24,13 @@ type Planner struct {
 	unarranged pending[*family]
 	// acting are the cells that want a run or their settlement.
 	acting, replaying ordered[*memo]
-	building          ordered[*family]
-	fits              Groups
-	repeats           repeats
-	waiting           waiting
-	samples           samples
+	// shrunk are the check runs whose job has become smaller since they were ordered.
+	shrunk   ordered[*memo]
+	building ordered[*family]
+	fits     Groups
+	repeats  repeats
+	waiting  waiting
+	samples  samples
 }
 
 // memo is what is known of a cell.
@@ -51,15 +53,23 @@ func byKey(a, b *memo) int { return a.key.Compare(b.key) }
 // Next says all that is to do in this view; see the function Next.
 func (p *Planner) Next(v registry.View) Actions {
 	a := p.Plan(v)
-	return Actions{Issue: a.Issue, Settle: a.Settle, Predict: slices.Collect(a.Predict), Build: slices.Collect(a.Build), Fit: slices.Collect(a.Fit)}
+	return Actions{
+		Issue:   a.Issue,
+		Settle:  a.Settle,
+		Predict: slices.Collect(a.Predict),
+		Build:   slices.Collect(a.Build),
+		Fit:     slices.Collect(a.Fit),
+		Discard: a.Discard,
+	}
 }
 
 // Plan says the same as Next, without a list of the jobs that are outstanding.
 func (p *Planner) Plan(v registry.View) (a Agenda) {
-	if p.cells == nil || !p.seeRecords(v.Records) {
-		p.reset()
+	if p.cells == nil || !p.fits.increases.HasSameEvents(v.Inventory.Increases) || !p.seeRecords(v.Records) {
+		p.reset(v.Inventory.Increases)
 		p.seeRecords(v.Records)
 	}
+	p.seeLending()
 	p.waiting.view = v
 	p.seePrograms(v.Programs)
 	p.samples.forgetRemoved(v.Sweeps)
@@ -73,9 +83,11 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 		a.Examined++
 		at := m.place
 		at.sampled = p.samples.includes(v.Sweeps, m.record)
+		at.record = at.record || !m.cohort.outdated.mayLend(m.record)
 		m.step = decide(m.record, at)
 		p.acting.keep(m, len(m.step.wants) > 0 || m.step.settle != nil)
 		p.replaying.keep(m, m.step.replay != nil)
+		p.shrunk.keep(m, m.record.IsCheck() && m.record.HasShrunk())
 		p.repeats.see(m)
 		p.waiting.see(m)
 	}
@@ -87,6 +99,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	a.Predict = each(p.replaying, func(m *memo) Replay { return *m.step.replay })
 	a.Build = each(p.building, func(f *family) Build { return *f.build })
 	a.Fit = p.eachFit
+	a.Discard = p.listDiscards()
 	a.planner = p
 	a.NeedsTraces = p.replaying.len()+p.building.len() > 0
 	return a
@@ -103,11 +116,12 @@ func (p *Planner) waitsForModel(g *group) bool {
 	return slices.ContainsFunc(g.families[:], changing)
 }
 
-func (p *Planner) reset() {
+func (p *Planner) reset(increases registry.Increases) {
 	*p = Planner{cells: make(map[registry.Key]*memo), families: make(map[registry.FamilyKey]*family),
 		acting: newOrdered(byKey), replaying: newOrdered(byKey), building: newOrdered(func(a, b *family) int { return a.key.Compare(b.key) }),
 		repeats: repeats{wanted: newOrdered(byCell)}}
-	p.fits.reset()
+	p.shrunk = newOrdered(byKey)
+	p.fits.reset(increases)
 	p.samples = samples{}
 	p.waiting = waiting{sweeps: map[proto.MatrixID]*sweepCells{}, settings: map[*cohort]string{}}
 }
@@ -136,6 +150,17 @@ func (p *Planner) seeRecords(records registry.Records) bool {
 	}
 	p.records = records
 	return true
+}
+
+// seeLending has all cells decided again if a family has got its first outdated record, or has lost its last.
+func (p *Planner) seeLending() {
+	if !p.fits.hasLendingChanged {
+		return
+	}
+	p.fits.hasLendingChanged = false
+	for _, m := range p.cells {
+		p.undecided.add(m)
+	}
 }
 
 func (p *Planner) seePrograms(programs map[registry.FamilyKey]*registry.Program) {

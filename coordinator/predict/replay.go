@@ -20,6 +20,7 @@ import (
 // store or the registry could not be reached.
 func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	begin := time.Now()
+	borrowedAt := findBorrowedAt(pr.Registry.View(), r)
 	var a answer
 	err := pr.Panics.Do(recovery.Replay, aboutReplay(r), func() (err error) {
 		a, err = pr.predict(ctx, r)
@@ -35,7 +36,8 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	if err == nil {
 		prediction.Trace, prediction.Program = r.Trace.Digest, r.Program
 		var reply registry.Reply
-		reply, err = pr.Registry.Propose(ctx, registry.Command{SetPrediction: &registry.SetPrediction{Key: r.Key, Prediction: prediction}})
+		set := registry.SetPrediction{Key: r.Key, Prediction: prediction, BorrowedAt: borrowedAt}
+		reply, err = pr.Registry.Propose(ctx, registry.Command{SetPrediction: &set})
 		if err == nil && reply.Refused != "" {
 			pr.Log.Debug("discarded a prediction: the cell changed while it was computed", "cell", r.Key.Cell, "why", reply.Refused)
 		}
@@ -54,6 +56,18 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	}
 	pr.metrics.replaySeconds.Observe(time.Since(begin).Seconds())
 	return err
+}
+
+// findBorrowedAt returns the registry.Record.BorrowedAt of a cell that is about to be replayed.
+func findBorrowedAt(v registry.View, r plan.Replay) uint64 {
+	record := v.Records.Get(r.Key)
+	switch {
+	case record == nil || record.Recording() != nil:
+		return 0
+	case r.Lesson.Number > 0: // it adds to the prediction that was borrowed
+		return record.BorrowedAt
+	}
+	return v.AppliedIndex
 }
 
 // answer is what came of a replay: a prediction, and the doubt in a program that

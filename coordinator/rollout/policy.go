@@ -145,7 +145,7 @@ func DescribeBlocked(all []Blocked) (sentences []string) {
 
 // isHeldBack reports whether a policy's daily limit keeps it from sweeping a stack now.
 func isHeldBack(v registry.View, order *registry.Sweep, n newStack, now time.Time) bool {
-	isAtLimit := startedToday(v, order, n.stack.GPU, now) >= order.Rollout.Policy.MaxPerDay
+	isAtLimit := len(listStartedToday(v, order, n.stack.GPU, now)) >= order.Rollout.Policy.MaxPerDay
 	return isAtLimit && !jobchange.FollowsMiss(v, n.job)
 }
 

@@ -78,6 +78,8 @@ type memory struct {
 	// left to be done, and sweeps are those of that look.
 	orders string
 	sweeps map[proto.MatrixID]*registry.Sweep
+	// lookedForGrowth is the same for jobs that have grown.
+	lookedForGrowth growthLook
 	// told are the refusals and delays that the log has.
 	told map[string]bool
 	// judged are the sweeps that had settled at the last comparison.
@@ -105,7 +107,7 @@ func (m *memory) once(text string) bool {
 
 // StartSweeps submits the sweep of every stack that a standing order has not
 // covered. The sweep's id follows from its cells, so that two leaders that see
-// the same agent submit one and the same sweep.
+// the same agent submit one and the same sweep. It also has jobs measured again that have grown.
 func (t *Term) StartSweeps(ctx context.Context) error {
 	if len(standingOrders(t.Registry.View())) == 0 {
 		return nil
@@ -114,6 +116,9 @@ func (t *Term) StartSweeps(ctx context.Context) error {
 	if err != nil { // the audit has said so; orders wait for the next audit, and nothing else waits for them
 		t.Log.Debug("cannot list the agents to look for new drivers", "error", err)
 		return nil
+	}
+	if err := t.measureGrownJobs(ctx, agents); err != nil {
+		return err
 	}
 	// The policies are read after the agents, so that one that has ended starts nothing for an agent that came later.
 	view := t.Registry.View()

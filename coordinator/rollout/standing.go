@@ -197,19 +197,29 @@ func inWork(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
 // isUnasked reports whether no sweep has a cell, other than a spot check's. The record may be nil.
 func isUnasked(r *registry.Record) bool { return r == nil || r.Recheck != nil }
 
-// startedToday counts the sweeps that an order has started on a GPU model within a day. Each model has GPUs of
+// cause is what a policy has started sweeps for: the growth of its job at a raft index, or else one sweep's stack.
+type cause struct {
+	growth uint64
+	sweep  proto.MatrixID
+}
+
+// listStartedToday returns what an order has started sweeps for on a GPU model within a day. Each model has GPUs of
 // its own, so a driver that reaches many models at once holds none of them back.
-func startedToday(v registry.View, order *registry.Sweep, gpu string, now time.Time) int {
-	n := 0
+func listStartedToday(v registry.View, order *registry.Sweep, gpu string, now time.Time) map[cause]bool {
+	started := map[cause]bool{}
 	for _, s := range v.Sweeps {
 		t := Trigger(s)
 		isAutomatic := t != nil && t.Kind != proto.TriggerRepeat && t.Stack != nil
-		if !isAutomatic || t.Stack.GPU != gpu {
+		isRecent := s.Origin == order.Origin && now.Sub(s.Submitted) < rolloutDay
+		if !isAutomatic || !isRecent || t.Stack.GPU != gpu {
 			continue
 		}
-		if s.Name == order.Name && s.Origin == order.Origin && now.Sub(s.Submitted) < rolloutDay {
-			n++
+		switch of := v.Sweeps[t.Of]; {
+		case t.Growth == 0 && s.Name == order.Name:
+			started[cause{sweep: s.ID}] = true
+		case t.Growth != 0 && cmp.Or(of, s).Name == order.Name:
+			started[cause{growth: t.Growth}] = true
 		}
 	}
-	return n
+	return started
 }

@@ -100,13 +100,13 @@ func TestStartedToday(t *testing.T) {
 	started := *order
 	started.Submitted, started.Rollout = now.Add(-time.Hour), &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: proto.TriggerNewStack, Stack: &proto.Stack{GPU: gpu}}}
 	v := registry.View{Sweeps: map[proto.MatrixID]*registry.Sweep{"order": order, "started": &started}}
-	if n := startedToday(v, order, gpu, now); n != 1 {
+	if n := len(listStartedToday(v, order, gpu, now)); n != 1 {
 		t.Errorf("%d started today", n)
 	}
-	if n := startedToday(v, order, gpu, now.Add(25*time.Hour)); n != 0 {
+	if n := len(listStartedToday(v, order, gpu, now.Add(25*time.Hour))); n != 0 {
 		t.Errorf("%d started today, tomorrow", n)
 	}
-	if n := startedToday(v, order, "NVIDIA L4", now); n != 0 {
+	if n := len(listStartedToday(v, order, "NVIDIA L4", now)); n != 0 {
 		t.Errorf("%d started today on another model", n)
 	}
 }

@@ -22,7 +22,10 @@ func (m *Machine) setPredictionLocked(cmd *SetPrediction) Reply {
 	}
 	prediction := cmd.Prediction
 	prediction.FailBands = notNil(prediction.FailBands)
-	m.updateLocked(record, func(r *Record) { r.Prediction = &prediction })
+	m.updateLocked(record, func(r *Record) {
+		r.Prediction = &prediction
+		r.BorrowedAt = cmd.BorrowedAt
+	})
 	return Reply{Accepted: true}
 }
 

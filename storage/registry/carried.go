@@ -10,11 +10,12 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// A run counts from the moment that it is stored, until one of three events retires it:
+// A run counts from the moment that it is stored, until one of four events retires it:
 //
 //  1. It is retracted or found to be wrong, or its sweep is removed.
 //  2. A --remeasure --again of its cell ends with a result.
 //  3. Two later recordings agree, and lie below the earlier ones by more than those differed.
+//  4. It is a check run, and the results that it tested have stopped counting.
 //
 // So the runs of a measurement that is replaced, cancelled or undone are carried over to the one that takes its place.
 // Commands in the log depend on the rules in this file.
@@ -189,6 +190,21 @@ func (r *Record) AwaitsSecondRecording() bool {
 	return isAlone && tries < maxCrashes && showsFall(earlier, later)
 }
 
+// HasShrunk reports whether a cell that is measured again has clearly fewer tensors than the result that it replaces,
+// and that one's recording is being retired.
+func (r *Record) HasShrunk() bool {
+	replaced := r.InForce()
+	was := replaced.Recording()
+	is := r.Recording()
+	if replaced == r || was == nil || is == nil {
+		return false
+	}
+	goesOnCounting := slices.ContainsFunc(dropRetired(r.listRuns()), func(run CountedRun) bool {
+		return run.Index <= was.Index && run.Allocated > known(is.Meters.PeakAllocated)+Tolerance
+	})
+	return !goesOnCounting && known(is.Meters.PeakAllocated) < known(was.Meters.PeakAllocated)-Tolerance
+}
+
 // carryRunsLocked gives each record that a command has changed the runs that it has lost by that.
 func (m *Machine) carryRunsLocked(before Records) {
 	for old, now := range m.v.Records.Since(before) {
@@ -204,7 +220,7 @@ func (m *Machine) carryRunsLocked(before Records) {
 		if len(lost) == 0 {
 			continue
 		}
-		sweep := m.findFirstSweepLocked(old)
+		sweep := m.v.findFirstSweep(old)
 		for i := range lost {
 			lost[i].Sweep = cmp.Or(lost[i].Sweep, sweep)
 		}
@@ -216,11 +232,11 @@ func (m *Machine) carryRunsLocked(before Records) {
 	}
 }
 
-// findFirstSweepLocked returns the first sweep that asked for a cell's newest measurement, or "". A spot check does
-// not count, since it is removed without anybody asking.
-func (m *Machine) findFirstSweepLocked(r *Record) proto.MatrixID {
+// findFirstSweep returns the first sweep that asked for a cell's newest measurement, or "". A spot check does not
+// count, since it is removed without anybody asking.
+func (v View) findFirstSweep(r *Record) proto.MatrixID {
 	for _, id := range r.Sweeps {
-		sweep := m.v.Sweeps[id]
+		sweep := v.Sweeps[id]
 		if sweep != nil && !sweep.IsSpotCheck() && r.seenBy(sweep) == r {
 			return id
 		}

@@ -13,6 +13,8 @@ type AddCheck struct {
 	Check proto.Check `json:"check"`
 	// Strategy is predict for a recording that is replayed, and bisect for a run under Check.Cap.
 	Strategy proto.Strategy `json:"strategy"`
+	// TestsSince is that of the Record. It needs version 11.
+	TestsSince uint64 `json:"tests_since_index,omitempty"`
 }
 
 // addChecksLocked makes a record for each check run, and reports whether it made any. It skips
@@ -26,7 +28,8 @@ func (m *Machine) addChecksLocked(origin proto.Origin, checks []AddCheck) (added
 		}
 		m.updateSweepLocked(known.ID, func(s *Sweep) { s.Checks = append(slices.Clip(s.Checks), key.Cell) })
 		m.v.Records = m.v.Records.With(&Record{Key: key, Cell: cells[0], Search: proto.Search{Strategy: add.Strategy, Certify: proto.CertifyNone},
-			Sweeps: []proto.MatrixID{}, Check: &add.Check, NextRun: 1, LastIndex: m.v.AppliedIndex})
+			Sweeps: []proto.MatrixID{}, Check: &add.Check, TestsSince: add.TestsSince,
+			NextRun: 1, LastIndex: m.v.AppliedIndex})
 		added = true
 	}
 	return added

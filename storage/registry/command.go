@@ -143,6 +143,8 @@ type TakeResult struct {
 type SetPrediction struct {
 	Key        Key              `json:"key"`
 	Prediction proto.Prediction `json:"prediction"`
+	// BorrowedAt is that of the Record. It needs version 11.
+	BorrowedAt uint64 `json:"borrowed_index,omitempty"`
 }
 
 // SetProgram stores what a family's recordings came to. The first word on the

@@ -19,6 +19,9 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
+	if c.needsVersion11() {
+		return version11
+	}
 	if c.needsVersion10() {
 		return version10
 	}
@@ -109,6 +112,9 @@ func hasAnswerFields(c proto.Coefficients) bool {
 // TrimFor returns the command without the optional parts that one of these members could
 // not read, so that sweeps go on during an upgrade.
 func (c Command) TrimFor(members map[string]Member) Command {
+	if !AllApplyVersion11(members) {
+		c = c.withoutVersion11Fields()
+	}
 	if !AllApplyVersion10(members) {
 		c = c.withoutVersion10Fields()
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Increase says that jobs on a GPU model and driver need more memory than they used to, as after a firmware update.
-// Answers add it to the results that are older, until those are measured again.
+// Increase says that jobs on a GPU model and driver need more memory than they used to, as after a firmware update or
+// with larger weights. Answers add it to the results that are older, and distrust those until they are measured again.
 type Increase struct {
 	Origin proto.Origin `json:"origin"`
 	GPU    string       `json:"gpu"`
@@ -22,6 +22,26 @@ type Increase struct {
 	// Largest is the earlier boundary of the workload's largest cell that was compared, and Weights the weights' part of it.
 	Largest proto.Bytes `json:"largest_bytes,omitempty"`
 	Weights proto.Bytes `json:"weights_bytes,omitempty"`
+	// Run is zero unless the run of a cell showed that the job has grown. It needs version 11.
+	Run GrownRun `json:"run,omitzero"`
+}
+
+// GrownRun is a run that contradicted earlier ones of its job.
+type GrownRun struct {
+	Task   proto.TaskID `json:"task"`
+	SeqLen int          `json:"seq_len"`
+	Batch  int          `json:"batch"`
+	// Sweep was the job's newest at the time.
+	Sweep proto.MatrixID `json:"sweep,omitempty"`
+}
+
+// HasRun reports whether the increase names the run that showed it.
+func (i Increase) HasRun() bool { return i.Run != GrownRun{} }
+
+// isSameEvent reports whether two increases differ at most in their amounts.
+func (i Increase) isSameEvent(other Increase) bool {
+	isOnSameGPUs := i.Origin == other.Origin && i.GPU == other.GPU && i.Driver == other.Driver
+	return isOnSameGPUs && i.Workload == other.Workload && i.Index == other.Index
 }
 
 // Increases is a list that never changes. Its methods return other lists.
@@ -29,10 +49,7 @@ type Increases []Increase
 
 // With returns the list with one more increase. Two for the same jobs and index become one, with the larger amounts.
 func (list Increases) With(add Increase) Increases {
-	at := slices.IndexFunc(list, func(i Increase) bool {
-		i.Bytes, i.Largest, i.Weights = add.Bytes, add.Largest, add.Weights
-		return i == add
-	})
+	at := slices.IndexFunc(list, add.isSameEvent)
 	if at < 0 {
 		return append(slices.Clip(list), add)
 	}
@@ -42,6 +59,51 @@ func (list Increases) With(add Increase) Increases {
 		known.Largest, known.Weights = add.Largest, add.Weights
 	}
 	return list
+}
+
+// HasSameEvents reports whether two lists differ at most in their amounts, so that they outdate the same results.
+func (list Increases) HasSameEvents(other Increases) bool {
+	return slices.EqualFunc(list, other, Increase.isSameEvent)
+}
+
+// NewestOf returns the last increase of a cell's own workload, on its GPU model and driver. It may be zero.
+func (list Increases) NewestOf(origin proto.Origin, c *proto.Cell) (newest Increase) {
+	for _, i := range list {
+		isOnPool := i.Driver == c.Driver && i.GPU == c.GPU && i.Origin == origin
+		if isOnPool && i.Workload == c.Workload.Name && i.Index > newest.Index {
+			newest = i
+		}
+	}
+	return newest
+}
+
+// LastGrownRun returns the run of the last increase that names one. It is zero if none does.
+func (list Increases) LastGrownRun() GrownRun {
+	for _, i := range slices.Backward(list) {
+		if i.HasRun() {
+			return i.Run
+		}
+	}
+	return GrownRun{}
+}
+
+// Outdate reports whether a record's answers rest on runs from before an increase of its workload.
+func (list Increases) Outdate(r *Record) bool {
+	if len(list) == 0 {
+		return false
+	}
+	since := r.InForce().MeasuredSince()
+	return since > 0 && since < list.NewestOf(r.Key.Origin, &r.Cell).Index
+}
+
+// Void reports whether a record is a check run that tests results from before an increase of its workload. Whether it
+// passed or missed then says nothing about today's answers.
+func (list Increases) Void(r *Record) bool {
+	if r.Check == nil {
+		return false
+	}
+	since := r.testsSince()
+	return since > 0 && since < list.NewestOf(r.Key.Origin, &r.Cell).Index
 }
 
 // Keep returns the increases that pass a test.

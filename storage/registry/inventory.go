@@ -17,6 +17,8 @@ type Inventory struct {
 	Forgot time.Time
 	// Increases are the changes after which jobs have needed more memory inside the allocator.
 	Increases Increases
+	// RunsCompared says that the runs which releases before 0.12.0 have stored were searched for increases too.
+	RunsCompared bool
 }
 
 // Takes reports whether a sighting would be stored.
@@ -201,6 +203,8 @@ type UpdateInventory struct {
 	End   []EndCheck   `json:"end,omitempty"`
 	// Increases are added to the inventory's.
 	Increases Increases `json:"increases,omitempty"`
+	// RunsCompared sets that of the inventory. It needs version 11.
+	RunsCompared bool `json:"runs_compared,omitempty"`
 	// Standings replace those of the GPUs.
 	Standings map[proto.AgentID]Standing `json:"standings,omitempty"`
 }
@@ -290,8 +294,9 @@ func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
 	for _, increase := range cmd.Increases {
 		m.v.Inventory.Increases, reply.Accepted = m.v.Inventory.Increases.With(increase), true
 	}
+	m.v.Inventory.RunsCompared = m.v.Inventory.RunsCompared || cmd.RunsCompared
 	m.setStandingsLocked(cmd.Standings)
-	reply.Accepted = reply.Accepted || len(cmd.Standings) > 0
+	reply.Accepted = reply.Accepted || len(cmd.Standings) > 0 || cmd.RunsCompared
 	return reply
 }
 

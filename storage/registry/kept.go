@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"maps"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -38,11 +39,15 @@ type usage struct {
 	// that was predicted from a memory model.
 	borrowedAt, recordedAt map[size]bool
 	borrowedIn, recordedIn map[FamilyKey]bool
+	// lastBorrowed is the raft index at which the last cell of each family settled on a borrowed prediction.
+	lastBorrowed map[FamilyKey]uint64
 }
 
 func (m *Machine) findUsageLocked() usage {
-	u := usage{map[proto.Digest]bool{}, map[size]bool{}, map[size]bool{}, map[FamilyKey]bool{}, map[FamilyKey]bool{}}
+	u := usage{map[proto.Digest]bool{}, map[size]bool{}, map[size]bool{}, map[FamilyKey]bool{}, map[FamilyKey]bool{},
+		map[FamilyKey]uint64{}}
 	for _, record := range m.v.Records.All() {
+		u.noteBorrowing(record.InForce())
 		switch r := record.InForce(); {
 		case record.IsKept():
 		case r.Recording() != nil:
@@ -67,6 +72,18 @@ func (m *Machine) findUsageLocked() usage {
 	return u
 }
 
+func (u usage) noteBorrowing(r *Record) {
+	if r.borrows() && r.hasResult() {
+		family := sizeOf(r).family
+		u.lastBorrowed[family] = max(u.lastBorrowed[family], cmp.Or(r.BorrowedAt, r.Settled.Index))
+	}
+}
+
+// cameTooLate reports whether a recording is only in a memory model that was built after all cells had been predicted.
+func (u usage) cameTooLate(r *Record) bool {
+	return r.Recording().Index > u.lastBorrowed[sizeOf(r).family] && !u.lacks(r)
+}
+
 // lacks reports whether some cell borrows a recording like r's, and no sweep has one.
 func (u usage) lacks(r *Record) bool {
 	at := sizeOf(r)
@@ -77,14 +94,19 @@ func (u usage) needs(r *Record) bool {
 	return r.Recording() != nil && (u.named[r.recordingDigest()] || u.lacks(r))
 }
 
-// keepUsedLocked puts back the recordings that went with removed sweeps, if other sweeps use them.
-func (m *Machine) keepUsedLocked(before Records) {
+// keepUsedLocked puts back the recordings that went with removed sweeps, if other sweeps use them. With
+// dropsLate, it leaves out those that no cell can have been predicted from.
+func (m *Machine) keepUsedLocked(before Records, dropsLate bool) {
 	u := m.findUsageLocked()
 	for old, now := range m.v.Records.Since(before) {
 		switch {
 		case now == nil && u.needs(old.InForce()):
+			if dropsLate && u.cameTooLate(old.InForce()) {
+				continue
+			}
 			m.updateLocked(old, func(r *Record) {
 				r.Kept, r.Sweeps, r.Check, r.Earlier = true, []proto.MatrixID{}, nil, nil
+				r.TestsSince = 0
 				if standIn := old.InForce(); standIn != old {
 					r.Earlier = []*Record{standIn}
 				}

@@ -104,6 +104,8 @@ func (s Summary) DescribeTrigger() string {
 		return ""
 	case t.Kind == proto.TriggerSpotCheck:
 		return "spot check"
+	case t.Kind == proto.TriggerGrowth:
+		return "job has grown"
 	case t.Kind == TriggerReport:
 		return "reported size"
 	case t.Kind != proto.TriggerNewStack || t.Stack == nil:

@@ -61,6 +61,7 @@ func (m *Machine) restartLocked(record *Record, keep bool) {
 func (r *Record) clearResults() {
 	r.Runs, r.Open, r.RunsBefore, r.Prediction, r.Settled, r.Lateness = nil, nil, 0, nil, nil, Lateness{}
 	r.Variation = nil
+	r.BorrowedAt = 0
 }
 
 // dropStandIn removes a discarded measurement that answered questions while the cell ran again.
@@ -100,6 +101,7 @@ func (m *Machine) resumeLocked(record, old *Record) {
 		r.Runs, r.RunsBefore, r.Prediction = old.Runs, old.RunsBefore, old.Prediction
 		r.Variation = old.Variation
 		r.Carried = old.Carried
+		r.BorrowedAt = old.BorrowedAt
 		r.Settled = new(*old.Settled)
 		r.Settled.Index, r.Settled.Revision = m.v.AppliedIndex, m.revisionLocked(r.Key)
 	})

@@ -95,15 +95,7 @@ func (m *Machine) handOverChecksLocked(removed *Sweep) {
 	if len(removed.Checks) == 0 {
 		return
 	}
-	heirs := map[GroupKey]*Sweep{}
-	for _, record := range m.v.Records.All() {
-		group := AwaitedGroupOf(record)
-		for _, id := range record.Sweeps {
-			if sweep := m.v.Sweeps[id]; sweep != nil && (heirs[group] == nil || sweep.Index > heirs[group].Index) {
-				heirs[group] = sweep
-			}
-		}
-	}
+	heirs := m.findNewestSweepsLocked()
 	for _, cell := range removed.Checks {
 		record := m.v.Records.Get(Key{Origin: removed.Origin, Cell: cell})
 		if record == nil {

@@ -29,6 +29,10 @@ type Retract struct {
 	KeepResults bool `json:"keep_results,omitempty"`
 	// Lost says that the results of Rerun are right, and only their traces are missing. It needs version 6.
 	Lost bool `json:"lost,omitempty"`
+	// Checks are check runs that are deleted. It needs version 11.
+	Checks []Key `json:"checks,omitempty"`
+	// WithLaterRuns asks for the rules of version 11, which takeback.go has.
+	WithLaterRuns bool `json:"with_later_runs,omitempty"`
 }
 
 // After returns the view that a command would lead to, and changes nothing.
@@ -44,7 +48,11 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 		return Reply{Refused: why}
 	}
 	before := m.v.Records
+	sweeps := m.v.Sweeps
 	m.discardLocked(cmd)
+	if cmd.WithLaterRuns {
+		m.undoReopeningsLocked(cmd.Sweeps)
+	}
 	m.reopenVerdictsLocked(before)
 	discarded, increases := m.v.Records, m.v.Inventory.Increases
 	for _, id := range cmd.Sweeps {
@@ -52,14 +60,18 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 	}
 	if cmd.KeepResults {
 		m.v.Inventory.Increases = increases
-		m.keepUsedLocked(discarded)
+		m.keepUsedLocked(discarded, cmd.WithLaterRuns)
 		m.releaseUnusedLocked()
 	}
+	if cmd.WithLaterRuns {
+		m.deleteChecksLocked(m.listLaterChecksLocked(cmd, View{Records: before, Sweeps: sweeps}))
+	}
+	m.deleteChecksLocked(cmd.Checks)
 	for _, key := range cmd.Imports {
 		m.retractImportLocked(key)
 	}
 	m.dropUnsupportedLocked(before, cmd.KeepResults && len(cmd.Cells) > 0)
-	if len(cmd.Cells)+len(cmd.Sweeps)+len(cmd.Imports) > 0 {
+	if len(cmd.Cells)+len(cmd.Sweeps)+len(cmd.Imports)+len(cmd.Checks) > 0 {
 		m.v.Removed = m.v.AppliedIndex
 	}
 	return Reply{Accepted: true}
@@ -69,7 +81,7 @@ func (m *Machine) refuseRetractLocked(cmd *Retract) string {
 	const changed = "%s has changed in the meantime: look at it, and ask again"
 	for _, key := range slices.Concat(cmd.Cells, cmd.Rerun) {
 		switch record := m.v.Records.Get(key); {
-		case record == nil || !record.hasResult():
+		case record == nil || !cmd.canTakeBack(record):
 			return fmt.Sprintf("cell %s has no result", key.Cell)
 		case record.Settled.Index > cmd.Seen:
 			return fmt.Sprintf(changed, "cell "+key.Cell)

@@ -38,6 +38,7 @@ type snapshotHeader struct {
 	LastBackup   time.Time `json:"last_backup,omitzero"`
 	Increases    Increases `json:"increases,omitempty"`
 	Restores     Restores  `json:"restores,omitzero"`
+	RunsCompared bool      `json:"runs_compared,omitempty"`
 }
 
 // earlierSettled is one settlement of before a cell was reopened.
@@ -87,6 +88,9 @@ func (v View) Hashes() (hash, content string) {
 
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
+	if v.hasVersion11Fields() {
+		return version11
+	}
 	if v.hasVersion10Fields() {
 		return version10
 	}
@@ -175,7 +179,7 @@ func (v View) hasVersion5Fields() bool {
 func (v View) header() snapshotHeader {
 	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
 		Restored: v.Restored, Removed: v.Removed, Inventory: v.Inventory.Index, Forgot: v.Inventory.Forgot, LastBackup: v.LastBackup, Increases: v.Inventory.Increases,
-		Restores: v.Restores, Jobs: v.Jobs.Index}
+		Restores: v.Restores, Jobs: v.Jobs.Index, RunsCompared: v.Inventory.RunsCompared}
 }
 
 // writeLines writes all but the end line. content, unless it is nil, also gets the lines of the results.
@@ -351,6 +355,7 @@ func (m *Machine) readHeader(text []byte) error {
 	v.AppliedIndex, v.AppliedTime, v.Late, v.LastBackup = header.AppliedIndex, header.AppliedTime, header.Late, header.LastBackup
 	v.Restored, v.Restores, v.Removed = header.Restored, header.Restores, header.Removed
 	v.Inventory.Index, v.Inventory.Forgot, v.Inventory.Increases = header.Inventory, header.Forgot, header.Increases
+	v.Inventory.RunsCompared = header.RunsCompared
 	v.Jobs.Index = header.Jobs
 	return nil
 }

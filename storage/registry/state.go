@@ -74,6 +74,8 @@ type Record struct {
 	Sweeps []proto.MatrixID `json:"sweeps"`
 	// Check is set where the record began as a check run.
 	Check *proto.Check `json:"check,omitempty"`
+	// TestsSince is the raft index of the oldest run behind the cap that it tested, or 0 if that is not known.
+	TestsSince uint64 `json:"tests_since_index,omitempty"`
 	// Kept is set where the record has outlived its sweeps; see IsKept.
 	Kept bool `json:"kept,omitempty"`
 	// Recheck is set while the cell belongs to a spot check alone.
@@ -98,6 +100,8 @@ type Record struct {
 	// Prediction is read off by replay, of this cell's recording or of what
 	// stands in for it; nil until then.
 	Prediction *proto.Prediction `json:"prediction,omitempty"`
+	// BorrowedAt is the raft index at which it was predicted from the runs of other cells, or 0.
+	BorrowedAt uint64 `json:"borrowed_index,omitempty"`
 	// Settled is set once and stays, unless a new sweep reopens the record
 	// (see AddSweep); nil while the cell is in work.
 	Settled *Settlement `json:"settled,omitempty"`

@@ -1,5 +1,11 @@
 package registry
 
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
 // version11 is the version of commands and snapshots with anything that came with release 0.12.0.
 const version11 = 11
 
@@ -7,4 +13,81 @@ const version11 = 11
 func AllApplyVersion11(members map[string]Member) bool {
 	_, err := gate(version11, members)
 	return err == nil
+}
+
+// needsVersion11 reports whether a command has anything that version 10 does not know.
+func (c Command) needsVersion11() bool {
+	switch {
+	case c.AddSweep != nil:
+		return hasVersion11Trigger(c.AddSweep.Rollout)
+	case c.TakeResult != nil:
+		return c.TakeResult.Result.Evidence.Meters.WeightsMethod != 0
+	case c.SetPrediction != nil:
+		return c.SetPrediction.BorrowedAt != 0
+	case c.SetCoefficients != nil:
+		return slices.ContainsFunc(c.SetCoefficients.Checks, func(add AddCheck) bool { return add.TestsSince != 0 })
+	case c.UpdateInventory != nil:
+		return c.UpdateInventory.RunsCompared || slices.ContainsFunc(c.UpdateInventory.Increases, Increase.HasRun)
+	case c.Retract != nil:
+		return c.Retract.WithLaterRuns || len(c.Retract.Checks) > 0
+	}
+	return false
+}
+
+func hasVersion11Trigger(r *proto.Rollout) bool {
+	return r != nil && r.Trigger != nil && r.Trigger.Growth != 0
+}
+
+// withoutVersion11Fields drops what a command can do without while a coordinator still runs 0.11.0.
+func (c Command) withoutVersion11Fields() Command {
+	switch {
+	case !c.needsVersion11():
+	case c.TakeResult != nil:
+		c.TakeResult = new(*c.TakeResult)
+		meters := &c.TakeResult.Result.Evidence.Meters
+		meters.WeightsMethod = 0
+		meters.Weights = nil // or it would be compared with counts of the old method
+	case c.SetPrediction != nil:
+		c.SetPrediction = new(*c.SetPrediction)
+		c.SetPrediction.BorrowedAt = 0
+	case c.SetCoefficients != nil:
+		c.SetCoefficients = new(*c.SetCoefficients)
+		c.SetCoefficients.Checks = slices.Clone(c.SetCoefficients.Checks)
+		for i := range c.SetCoefficients.Checks {
+			c.SetCoefficients.Checks[i].TestsSince = 0
+		}
+	case c.UpdateInventory != nil:
+		c.UpdateInventory = new(*c.UpdateInventory)
+		c.UpdateInventory.RunsCompared = false
+		c.UpdateInventory.Increases = slices.Clone(c.UpdateInventory.Increases)
+		for i := range c.UpdateInventory.Increases {
+			c.UpdateInventory.Increases[i].Run = GrownRun{}
+		}
+	case c.Retract != nil:
+		c.Retract = new(*c.Retract)
+		c.Retract.WithLaterRuns = false
+	}
+	return c
+}
+
+func (v View) hasVersion11Fields() bool {
+	if v.Inventory.RunsCompared || slices.ContainsFunc(v.Inventory.Increases, Increase.HasRun) {
+		return true
+	}
+	for _, sweep := range v.Sweeps {
+		if hasVersion11Trigger(sweep.Rollout) {
+			return true
+		}
+	}
+	for _, r := range v.Records.All() {
+		if r.hasVersion11Fields() || slices.ContainsFunc(r.Earlier, (*Record).hasVersion11Fields) {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *Record) hasVersion11Fields() bool {
+	hasMethod := func(run Run) bool { return run.Meters.WeightsMethod != 0 }
+	return r.TestsSince != 0 || r.BorrowedAt != 0 || slices.ContainsFunc(r.Runs, hasMethod)
 }

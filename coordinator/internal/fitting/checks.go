@@ -29,9 +29,10 @@ func (f *Fit) PlanChecks() (checks []registry.AddCheck) {
 		if quota, err := f.answers.QuotaForCheck(pick.Size); err == nil {
 			check := proto.Check{Sweep: f.Sweep.ID, Round: round, Why: pick.Why, Cap: quota}
 			checks = append(checks, registry.AddCheck{
-				Cell:     f.cellAt(pick.Size),
-				Check:    check,
-				Strategy: f.chooseStrategy(),
+				Cell:       f.cellAt(pick.Size),
+				Check:      check,
+				Strategy:   f.chooseStrategy(),
+				TestsSince: f.answers.OldestRun(),
 			})
 		}
 	}
@@ -43,7 +44,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 		Swept:   lists.Map(f.group.Swept, func(at envelope.Size) facts.Size { return facts.Size(at) }),
 		Runs:    f.answers.Models.RunsBySweep(f.answers.Checks())[f.Sweep.ID],
 		Planned: plan.CountChecks(f.Group.Workload.Name, f.Sizes, f.Sweep.Search.Checks),
-		Limit:   f.Sweep.Search.Checks,
+		Limit:   f.MostChecks,
 		Seed:    fmt.Sprint(f.Group.Workload, f.Group.ChunkSize, proto.EnvString(f.Group.Env)),
 	}
 	isKnown := map[facts.Size]bool{}
@@ -56,25 +57,15 @@ func (f *Fit) describeChecks() checkruns.Group {
 		return !isKnown[size] && f.fitsCard(size) && f.view.Records.Get(key) == nil
 	}
 	vouched := f.answers.Vouched()
-	sizes := f.group.Range().Within(f.findSponsoredSizes())
-	if len(g.Runs) == 0 {
+	// A sweep that wants no check runs gets none, even if others do.
+	wanted := proto.Domain{SeqLen: proto.Range{1, f.Largest.SeqLen}, Batch: proto.Range{1, f.Largest.Batch}}
+	sizes := f.group.Range().Within(wanted)
+	// A corner that could not run leaves the next size as the corner, which is unlikely to do better.
+	if !slices.ContainsFunc(g.Runs, func(run checkruns.Run) bool { return run.Rejected || run.Misfit }) {
 		g.Zones = checkruns.ListCorners(sizes.Without(vouched.Between...), vouched.Between)
 	}
 	g.Zones = append(g.Zones, checkruns.ListFarEnds(sizes, vouched.Between, vouched.Checked)...)
 	return g
-}
-
-// findSponsoredSizes returns those up to the largest cells of the sweep that pays for the check runs. It does not pay
-// for a later sweep that wanted none.
-func (f *Fit) findSponsoredSizes() proto.Domain {
-	sizes := proto.Domain{SeqLen: proto.Range{1, 0}, Batch: proto.Range{1, 0}}
-	for _, rec := range f.Records {
-		if slices.Contains(rec.Sweeps, f.Sweep.ID) {
-			sizes.SeqLen[1] = max(sizes.SeqLen[1], rec.Cell.SeqLen)
-			sizes.Batch[1] = max(sizes.Batch[1], rec.Cell.Batch)
-		}
-	}
-	return sizes
 }
 
 // chooseStrategy returns StrategyPredict if the job's recordings can be replayed.

@@ -2,6 +2,7 @@ package fleetsim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -92,6 +93,8 @@ func (c *checker) committed(before, after registry.View, p *proposal) {
 			delete(c.open, run{t.ID, t.Fence})
 		}
 		c.cancels(cmd.CancelSweep.ID, after)
+	case cmd.UpdateInventory != nil && slices.ContainsFunc(cmd.UpdateInventory.Increases, registry.Increase.HasRun):
+		c.fail("growth", fmt.Sprintf("the job has not changed, and gets %+v", cmd.UpdateInventory.Increases))
 	case cmd.Issue != nil:
 		for _, t := range p.reply.Issued {
 			c.issues(t, before)

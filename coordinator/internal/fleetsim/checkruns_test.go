@@ -42,6 +42,7 @@ func (s *sim) checkFormulas(v registry.View) {
 	widened := map[registry.GroupKey]bool{} // by a sweep without check runs, so that some pieces count as untested
 	// A formula may be older than the check runs of a cancelled sweep.
 	hasCancelledRuns := map[registry.GroupKey]bool{}
+	budgets := findBudgets(v)
 	for _, rec := range v.Records.All() {
 		if !rec.IsCheck() && (rec.Search.Checks == 0 || v.IsAbandoned(rec)) {
 			widened[registry.GroupOf(rec)] = true
@@ -54,10 +55,11 @@ func (s *sim) checkFormulas(v registry.View) {
 			if spent[by]++; rec.IsCheck() && rec.Settled == nil {
 				s.check.fail("lost", fmt.Sprintf("the check run %s never finished", rec.Cell))
 			}
-			if !rec.Tested() || spent[by] == v.Sweeps[by.sweep].Search.Checks { // the long end may lack a run then
+			limit := budgets[by.group]
+			if !rec.Tested() || spent[by] == limit { // the long end may lack a run then
 				widened[by.group] = true
 			}
-			if limit := v.Sweeps[by.sweep].Search.Checks; spent[by] > limit {
+			if spent[by] > limit {
 				s.check.fail("waste", fmt.Sprintf("sweep %s has more than %d check runs for the group of %s", by.sweep, limit, rec.Cell))
 			}
 		}
@@ -87,9 +89,6 @@ func (s *sim) checkFormulas(v registry.View) {
 			}
 			own := len(slices.DeleteFunc(slices.Clone(runs), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
 			c := f.Checked
-			for by := range spent {
-				isWidened = isWidened || (by.group == registry.KeyOf(anyTorch) && liesBeyond(v, by.sweep, f))
-			}
 			isUntested := c != nil && c.Runs == 0 && c.Verdict == proto.CheckUntested
 			isRightlyUntested := isUntested && (isWidened || liesBelowAllRuns(v, f))
 			if !f.IsLimit() || isRightlyUntested {
@@ -105,18 +104,16 @@ func (s *sim) checkFormulas(v registry.View) {
 	}
 }
 
-// liesBeyond reports whether a piece reaches past a sweep's cells of its group. That sweep pays for no check run there.
-func liesBeyond(v registry.View, sweep proto.MatrixID, piece proto.Coefficients) bool {
-	var longest, largest int
+// findBudgets returns the most check runs that any sweep of a group allows.
+func findBudgets(v registry.View) map[registry.GroupKey]int {
+	budgets := map[registry.GroupKey]int{}
 	for _, rec := range v.Records.All() {
-		c := rec.Cell
-		isOfGroup := c.Driver == piece.Group.Driver && maps.Equal(c.Env, piece.Group.Env)
-		if isOfGroup && slices.Contains(rec.Sweeps, sweep) {
-			longest = max(longest, c.SeqLen)
-			largest = max(largest, c.Batch)
+		group := registry.AwaitedGroupOf(rec)
+		for _, id := range rec.Sweeps {
+			budgets[group] = max(budgets[group], v.Sweeps[id].Search.Checks)
 		}
 	}
-	return piece.Domain.SeqLen[1] > longest || piece.Domain.Batch[1] > largest
+	return budgets
 }
 
 // liesBelowAllRuns reports whether no size of its group has run that is at most as long and as large as a piece's

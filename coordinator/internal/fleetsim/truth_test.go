@@ -18,6 +18,10 @@ const (
 	orders = 3
 )
 
+// mostDeviation is the most MiB that a deviating cell holds besides. With more, a later sweep would rightly take the
+// job for one that has grown. The coordinator's oracle plays those histories.
+const mostDeviation = 56
+
 // deviation is how a cell behaves otherwise than its recording says.
 type deviation int
 
@@ -67,10 +71,10 @@ func newTruth(r *rand.Rand, w workload, cell proto.Cell, d deviation) *truth {
 	case deviateAdaptive:
 		t.bytes = proto.Bytes(3+r.IntN(60)) * cell.Step
 	case deviateExtra:
-		t.bytes = proto.Bytes(30+r.IntN(200)) * proto.MiB
+		t.bytes = proto.Bytes(30+r.IntN(mostDeviation-30)) * proto.MiB
 		under = []workload{w.with(t.bytes)}
 	case deviateChanged: // drawn by length and batch: every cell of them is the same program
-		ways = []workload{w.with(proto.Bytes(20+(cell.SeqLen*7+cell.Batch*13)%90) * proto.MiB)}
+		ways = []workload{w.with(proto.Bytes(20+(cell.SeqLen*7+cell.Batch*13)%(mostDeviation-20)) * proto.MiB)}
 		under = ways
 	case deviateOrder:
 		ways = nil

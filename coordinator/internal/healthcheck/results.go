@@ -18,10 +18,24 @@ type stack struct {
 
 func (s stack) pool() string { return string(proto.PoolOf(s.origin, s.gpu, s.driver)) }
 
-// reportOutdatedSweeps reports the sweeps with results from before a change of firmware or software.
+// reportOutdatedSweeps reports the sweeps with results from before a change of firmware or software, or from before
+// their job grew.
 func reportOutdatedSweeps(view registry.View) []health.Finding {
-	ids := lists.Map(inventory.FindOutdated(view), func(o inventory.Outdated) string { return string(o.Sweep.ID) })
-	return health.OutdatedSweeps(ids)
+	var ids []string
+	var grown []health.Growth
+	for _, outdated := range inventory.FindOutdated(view) {
+		ids = append(ids, string(outdated.Sweep.ID))
+		if increase := outdated.Growth; increase.HasRun() {
+			run := increase.Run
+			grown = lists.AddNew(grown, health.Growth{
+				Workload: increase.Workload,
+				Run:      string(run.Task),
+				SeqLen:   run.SeqLen,
+				Batch:    run.Batch,
+			})
+		}
+	}
+	return health.OutdatedSweeps(ids, grown)
 }
 
 // reportUnmeasuredDrivers reports each installed driver without cells, if its GPU model has cells under another driver.

@@ -1,8 +1,12 @@
 package revision
 
 import (
+	"slices"
+
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/lift"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -23,14 +27,27 @@ func (a Answer) Lack(c proto.Coefficients) (most proto.Bytes) {
 	return most.RoundUp(proto.MiB)
 }
 
-// judgePin adds to a pinned piece what today's runs do not vouch for.
-func (a Answer) judgePin(c proto.Coefficients) proto.Coefficients {
-	if !c.IsLimit() {
+// judgePin returns the pinned pieces with what today's runs do not vouch for.
+func (a Answer) judgePin() formulaset.Set {
+	isTooLow := func(c proto.Coefficients) bool { return a.Lack(c) > 0 }
+	hasLowPiece := slices.ContainsFunc(a.Set.Target(proto.TargetCap), isTooLow)
+	return lists.Map(a.Set, func(c proto.Coefficients) proto.Coefficients {
+		if !c.IsLimit() {
+			return c
+		}
+		c = formulaset.WarnPin(c, wording.Simulated(c.Origin, c.Group.Driver))
+		for _, g := range a.Groups {
+			c = formulaset.WarnPin(c, g.ListPinDoubts(c)...)
+		}
+		// The known needs are a sample, and this piece may merely have none of the sizes that show the fault.
+		if hasLowPiece && !isTooLow(c) && !a.isBackedByNewest(c) {
+			c = formulaset.WarnPin(c, wording.OtherPieceTooLow())
+		}
 		return c
-	}
-	c = formulaset.WarnPin(c, wording.Simulated(c.Origin, c.Group.Driver))
-	for _, g := range a.Groups {
-		c = formulaset.WarnPin(c, g.ListPinDoubts(c.Domain)...)
-	}
-	return c
+	})
+}
+
+// isBackedByNewest reports whether a pinned piece gives at least as much as today's fit, which needs no raise itself.
+func (a Answer) isBackedByNewest(c proto.Coefficients) bool {
+	return formulaset.Lack(c, a.Newest) < proto.MiB && !slices.ContainsFunc(a.Groups, (*lift.Group).IsTooLow)
 }

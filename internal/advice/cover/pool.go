@@ -105,9 +105,10 @@ func (p Pool) groupsOrStandIn() []Group {
 	return []Group{{}}
 }
 
-// canMeasureAgain reports whether a measurement is a sweep's cell, and a GPU still has the torch and the version
-// of the job that it names.
-func (p Pool) canMeasureAgain(m *Measurement) bool {
-	hasTorch := m.Cell.Torch == "" || p.HasTorch(m.Cell.Torch)
-	return m.IsSwept && hasTorch && p.mayRun(m.Cell.Workload)
+// canMeasureAgain reports whether a measurement is a sweep's cell that can run again.
+func (p Pool) canMeasureAgain(m *Measurement) bool { return m.IsSwept && p.CanRun(m.Cell) }
+
+// CanRun reports whether a GPU still has the torch and the version of the job that a cell names.
+func (p Pool) CanRun(c *proto.Cell) bool {
+	return (c.Torch == "" || p.HasTorch(c.Torch)) && p.mayRun(c.Workload)
 }

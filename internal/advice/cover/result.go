@@ -64,7 +64,7 @@ type Measurement struct {
 	Cell   *proto.Cell
 	// Run describes the GPU of its recording, or else of its first run. Its OutsideIncrease is not filled in.
 	Run Run
-	// Since is the raft index of its first run.
+	// Since is the raft index from which it knows its job.
 	Since uint64
 	// IsSwept says that a sweep has the cell, which a check run lacks.
 	IsSwept bool

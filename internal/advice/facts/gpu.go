@@ -21,7 +21,7 @@ func Measure(r *registry.Record) *cover.Measurement {
 		Origin:  r.Key.Origin,
 		Cell:    &r.Cell,
 		Run:     run,
-		Since:   r.Runs[0].Index,
+		Since:   cmp.Or(r.MeasuredSince(), r.Runs[0].Index),
 		IsSwept: len(r.Sweeps) > 0,
 	}
 }
@@ -40,14 +40,17 @@ func DescribeRun(cell proto.Cell, stored *registry.Run) cover.Run {
 	return run
 }
 
-// findMeteredRun returns a record's recording, or else its first run that says which card it had, or nil.
+// findMeteredRun returns a record's recording, or else its first run that says which card it had, or nil. A run that
+// crashed may have ended before anything was measured.
 func findMeteredRun(r *registry.Record) *registry.Run {
 	if recording := r.Recording(); recording != nil {
 		return recording
 	}
 	for i := range r.Runs {
-		if r.Runs[i].Card.Total > 0 {
-			return &r.Runs[i]
+		run := &r.Runs[i]
+		hasCrashed := run.Outcome == proto.OutcomeCrash || run.Outcome == proto.OutcomeHang
+		if run.Card.Total > 0 && !hasCrashed {
+			return run
 		}
 	}
 	return nil

@@ -46,6 +46,7 @@ type learned struct {
 	ownNeeds  func() []Need
 	vouched   func() Vouched
 	holes     func() []Hole
+	oldestRun func() uint64
 }
 
 type jobKey struct {
@@ -84,6 +85,7 @@ func startLearning(j Job) *learned {
 		ownNeeds:  sync.OnceValue(j.listOwnNeeds),
 		vouched:   sync.OnceValue(j.findVouched),
 		holes:     sync.OnceValue(j.findHoles),
+		oldestRun: sync.OnceValue(j.findOldestRun),
 	}
 	j.higher = j.learned.ownHigher
 	return j.learned
@@ -140,8 +142,12 @@ func (j *Job) UsesTorch(version string) bool {
 // HasSettings reports whether a cell has the job's variables.
 func (j *Job) HasSettings(f *Fact) bool { return maps.Equal(f.Cell.Env, j.Env) }
 
-// HasTorch reports whether a cell speaks for the job's torch. All do if that version has no results.
-func (j *Job) HasTorch(f *Fact) bool { return j.speaksForTorch(f.Torch) }
+// HasTorch reports whether a cell speaks for the job's torch. All do if that version has no results. One that was only
+// predicted names none, so it speaks for no version once several have results.
+func (j *Job) HasTorch(f *Fact) bool {
+	isOfUnknownTorch := f.Torch == "" && f.Result != nil && j.hasSeveralTorches
+	return j.speaksForTorch(f.Torch) && !(j.HasOwnTorch && isOfUnknownTorch)
+}
 
 func (j *Job) speaksForTorch(version string) bool {
 	return !j.HasOwnTorch || version == "" || j.UsesTorch(version)
@@ -153,12 +159,15 @@ func (j *Job) Owns(f *Fact) bool { return j.HasSettings(f) && j.HasTorch(f) }
 // LimitsProcess reports whether the job's quota counts the memory outside the allocator too.
 func (j *Job) LimitsProcess() bool { return j.Kind != proto.QuotaAllocator }
 
-// At returns the cells of one size, with any allocator settings and kind of quota. If the question names a torch under
-// which the size has a boundary, it leaves out the other versions.
+// At returns the cells of one size, with any allocator settings and kind of quota. If the question names a torch, it
+// leaves out the other versions where that one has a boundary, or has run on both sides.
 func (j *Job) At(size Size) []*Fact {
 	here := j.Cells.At(size)
 	if j.Torch == "" {
 		return here
+	}
+	if j.HasOwnTorch && j.hasSeveralTorches && j.Vouched().Between.Contains(size.SeqLen, size.Batch) {
+		here = lists.Keep(here, j.HasTorch)
 	}
 	isOwn := func(f *Fact) bool { return answer.IsVersion(f.TestedUnder(j.Torch), j.Torch) }
 	// A cell that was only predicted names no torch, and stands for the named one if that has other results.
@@ -187,6 +196,18 @@ func (j *Job) References() [4]*Set {
 
 // Checks returns the job's finished check runs under any kind of quota, the smallest size first.
 func (j *Job) Checks() []*Fact { return lists.Keep(slices.Collect(j.checks.All()), j.Owns) }
+
+// OldestRun returns the raft index of the earliest run that the job's predictions may rest on, or 0.
+func (j *Job) OldestRun() uint64 {
+	if !j.hasSeveralTorches {
+		return j.Summary.OldestRun
+	}
+	return j.learned.oldestRun()
+}
+
+func (j *Job) findOldestRun() uint64 {
+	return Summarize(lists.Keep(slices.Collect(j.Cells.All()), j.HasTorch)...).OldestRun
+}
 
 // IsMisfit reports whether a size is confirmed not to fit the card with the job's settings.
 func (j *Job) IsMisfit(size Size) bool { return slices.ContainsFunc(j.misfits.At(size), j.Owns) }

@@ -18,7 +18,7 @@ type Summary struct {
 	HasBounds bool
 	// LeastBoundary is the lowest of the results, or 0 if there is none.
 	LeastBoundary proto.Bytes
-	// OldestRun is the raft index of the earliest run, or 0 if there is none.
+	// OldestRun is the raft index of the earliest run or borrowed prediction, or 0 if there is none.
 	OldestRun uint64
 	Outside   Outside
 	Card      CardReadings
@@ -101,11 +101,11 @@ func (f *Fact) summarize() Summary {
 		Domain:        f.Domain(),
 		HasBounds:     f.IsBound(),
 		LeastBoundary: f.Boundary(),
+		OldestRun:     f.record.MeasuredSince(),
 		Outside:       f.Outside(),
 	}
 	for i := range f.record.Runs {
 		run := &f.record.Runs[i]
-		s.OldestRun = Lowest(s.OldestRun, run.Index)
 		s.Card = s.Card.join(f.readCard(run))
 		if run.Stack.Torch != "" {
 			s.torch = newerRun(s.torch, run)

@@ -29,6 +29,8 @@ type Table struct {
 	sets
 
 	sweeps []proto.MatrixID
+	// hasSeveralTorches says that its results come from more than one version.
+	hasSeveralTorches bool
 	// learned keeps what takes a look at all facts, for the questions that follow.
 	learned *cache.Cache[jobKey, *learned]
 }
@@ -157,6 +159,7 @@ func (e *entry) snapshot() *Table {
 	e.table.Stacks = slices.SortedFunc(maps.Keys(e.stacks), func(a, b Stack) int {
 		return cmp.Or(cmp.Compare(b.Torch, a.Torch), cmp.Compare(b.CUDA, a.CUDA))
 	})
+	e.table.hasSeveralTorches = len(lists.AddNew(nil, e.table.Torches()...)) > 1
 	for _, key := range slices.SortedFunc(maps.Keys(e.fits), registry.GroupKey.Compare) {
 		e.table.Fits = append(e.table.Fits, e.fits[key])
 	}

@@ -89,10 +89,16 @@ func (g *Group) findInside(c proto.Coefficients) proto.Bytes {
 	return g.increaseAt()(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]))
 }
 
+// listIncreases returns those that the fit does not include.
+func (g *Group) listIncreases() registry.Increases {
+	job := g.job()
+	return job.IncreasesSince(facts.Lowest(job.OldestRun(), g.Stored.LastFitted()))
+}
+
 // prepareIncrease returns the function that says how much a boundary has grown since it was measured.
 func (g *Group) prepareIncrease() func(boundary proto.Bytes) proto.Bytes {
 	job := g.job()
-	increases := job.IncreasesSince(facts.Lowest(job.Summary.OldestRun, g.Stored.LastFitted()))
+	increases := g.listIncreases()
 	described := job.Describe(g.Group().Torch)
 	described.InsideIncrease = 1
 	if coversNoGPU := job.GPUs.RaiseInside(described) == 0; coversNoGPU {

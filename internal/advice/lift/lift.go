@@ -161,20 +161,27 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	}
 	warnings = warnings.With(g.findHighRun(c.Domain))
 	c, change := g.raiseToGPUs(c)
-	warnings = warnings.With(change.Warning(c.Group.Driver), wording.Simulated(c.Origin, c.Group.Driver))
+	warnings = warnings.With(change.Warning(c.Group.Driver, g.listIncreases()))
+	warnings = warnings.With(wording.Simulated(c.Origin, c.Group.Driver))
 	c = g.addDriverChange(c)
 	return formulaset.WithWarnings(c, warnings.With(g.findOverCard(c)))
 }
 
 // ListPinDoubts returns the warnings that a pinned piece gets from the group today. Its stored verdict says how far
-// check runs have reached, and a miss since then shows in Lack.
-func (g *Group) ListPinDoubts(d proto.Domain) warning.List {
+// check runs have reached, unless those may have been deleted since the last fit. A later miss shows in Lack.
+func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
+	d := pinned.Domain
 	doubts := g.listMisfits(d)
-	if !g.hasLostItsCells() {
-		doubts = doubts.With(models.ListDoubts(g.job().Job, g.job().Vouched().WithoutChecks(), nil, d)...)
+	vouched := g.job().Vouched().WithoutChecks()
+	if g.fleet.View.Removed > g.Stored.Index {
+		vouched = g.Extend(g.job().Vouched(), pinned)
 	}
-	if !g.job().GPUs.IsZero() && g.findContext().change.IsOutOfDate() {
-		doubts = doubts.With(wording.OutOfDate(g.Group().Driver, 0))
+	if !g.hasLostItsCells() {
+		doubts = doubts.With(models.ListDoubts(g.job().Job, vouched, nil, d)...)
+	}
+	hasGrown := g.increaseAt()(0) > 0
+	if hasGrown || (!g.job().GPUs.IsZero() && g.findContext().change.IsOutOfDate()) {
+		doubts = doubts.With(wording.OutOfDate(g.Group().Driver, 0, g.listIncreases().LastGrownRun()))
 	}
 	if g.standsInFor != nil && len(formulaset.Sizes{d}.Without(g.ownSizes...)) > 0 {
 		doubts = doubts.With(g.standsInFor.Warnings(g.key())...)

@@ -111,8 +111,8 @@ func (g *Group) findIncluded(higher facts.Higher) proto.Bytes {
 	return higher.IncludedIn(g.Needs())
 }
 
-// spread returns the needs within a run's reach after they have grown. The stored needs are only a sample. Where a
-// piece has none within that reach, its first size there gets one, from how far the piece can lie above the boundaries.
+// spread returns the needs within a run's reach after they have grown. The stored needs are only a sample, so where a
+// piece has none within that reach, one is inferred.
 func (g *Group) spread(surplus proto.Bytes, from facts.Higher) (needs []need) {
 	grow := func(n formulaset.Need) {
 		growth := max(0, surplus-n.Excess)
@@ -131,16 +131,64 @@ func (g *Group) spread(surplus proto.Bytes, from facts.Higher) (needs []need) {
 			if slices.ContainsFunc(needs, func(n need) bool { return d.Contains(n.SeqLen, n.Batch) }) {
 				continue
 			}
-			size := facts.Size{SeqLen: d.SeqLen[0], Batch: d.Batch[0]}
-			fitted := c.Bytes(size.SeqLen, size.Batch)
-			least := proto.Bytes(float64(fitted) / (1 + c.ResidualMaxRel))
-			if len(g.Needs()) == 0 { // nothing says where it lies closest to them
-				least = fitted - sizing.Script.ShareOf(fitted)/2
-			}
-			grow(formulaset.Need{Size: size, Bytes: least, Cap: fitted, Excess: g.findIncluded(from)})
+			least := g.inferNeed(c, facts.Size{SeqLen: d.SeqLen[0], Batch: d.Batch[0]})
+			least.Excess = g.findIncluded(from)
+			grow(least)
 		}
 	}
 	return needs
+}
+
+// inferNeed returns what a size needs at least, from how far the fit's piece there can lie above the boundaries.
+func (g *Group) inferNeed(piece proto.Coefficients, size facts.Size) formulaset.Need {
+	fitted := piece.Bytes(size.SeqLen, size.Batch)
+	least := proto.Bytes(float64(fitted) / (1 + piece.ResidualMaxRel))
+	if len(g.Needs()) == 0 { // nothing says where it lies closest to them
+		least = fitted - sizing.Script.ShareOf(fitted)/2
+	}
+	return formulaset.Need{Size: size, Bytes: least, Cap: fitted}
+}
+
+// listNeedsIn returns needs of which some lie in a pinned piece's domain. They are inferred if none is known there.
+func (g *Group) listNeedsIn(d proto.Domain) (needs []need) {
+	if slices.ContainsFunc(g.needs(), func(n need) bool { return d.Contains(n.SeqLen, n.Batch) }) {
+		return g.needs()
+	}
+	for _, piece := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
+		for _, size := range listSharedCorners(d, piece.Domain) {
+			needs = append(needs, need{Need: g.inferNeed(piece, size), isOfFit: true})
+		}
+	}
+	return needs
+}
+
+// listNeedsOfOldFit stands in for the needs that a release before 0.11.0 did not store. Its pieces lie at least a
+// margin above every need, so they are taken as they are served, less that margin.
+func (g *Group) listNeedsOfOldFit(pinned proto.Coefficients) (needs []need) {
+	context := formulaset.Context(pinned)
+	margin := proto.MiB - 1 // amounts are whole MiB
+	if g.findContextLack(pinned) == 0 {
+		smallest := pinned.Bytes(pinned.Domain.SeqLen[0], pinned.Domain.Batch[0]) - context
+		margin = max(margin, sizing.Script.ShareOf(smallest-g.findInside(pinned)-g.findDriverInside(pinned)))
+	}
+	for _, piece := range g.Serve().Target(pinned.Target) {
+		for _, size := range listSharedCorners(pinned.Domain, piece.Domain) {
+			served := piece.Bytes(size.SeqLen, size.Batch) - context
+			needs = append(needs, need{Need: formulaset.Need{Size: size, Bytes: served - margin, Cap: served}})
+		}
+	}
+	return needs
+}
+
+func listSharedCorners(a, b proto.Domain) (corners []facts.Size) {
+	for _, shared := range (formulaset.Sizes{a}).Within(b) {
+		for _, length := range shared.SeqLen {
+			for _, batch := range shared.Batch {
+				corners = append(corners, facts.Size{SeqLen: length, Batch: batch})
+			}
+		}
+	}
+	return corners
 }
 
 // Lack returns by how much a pinned cap or reserve is too low for this group today, or 0.
@@ -149,22 +197,10 @@ func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
 		return 0
 	}
 	if len(g.Needs()) == 0 {
-		return g.findLackWithoutNeeds(pinned)
+		return findLack(pinned, g.listNeedsOfOldFit(pinned), g.increaseAt()).bytes
 	}
 	change, _ := g.findDriverChange()
 	onOwnGPUs := g.increaseAt()
 	increaseAt := func(boundary proto.Bytes) proto.Bytes { return onOwnGPUs(boundary) + change.InsideAt(boundary) }
-	return findLack(pinned, g.needs(), increaseAt).bytes + g.findContextLack(pinned)
-}
-
-// findLackWithoutNeeds is Lack under the fit of an older release. That lies at least a margin above every need, so a
-// pin is enough if it lacks no more than the margin.
-func (g *Group) findLackWithoutNeeds(pinned proto.Coefficients) proto.Bytes {
-	lack := formulaset.Lack(pinned, g.Serve())
-	smallest := pinned.Bytes(pinned.Domain.SeqLen[0], pinned.Domain.Batch[0]) - formulaset.Context(pinned)
-	margin := sizing.Script.ShareOf(smallest - g.findInside(pinned) - g.findDriverInside(pinned))
-	if lack <= margin && g.findContextLack(pinned) == 0 {
-		return 0
-	}
-	return lack
+	return findLack(pinned, g.listNeedsIn(pinned.Domain), increaseAt).bytes + g.findContextLack(pinned)
 }

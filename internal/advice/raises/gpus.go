@@ -12,14 +12,17 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // todaysGPUs raises an answer until it holds on the GPUs as they are now, and says which of them it covers.
 func todaysGPUs(in Input, f boundary.Finding) boundary.Finding {
 	cells := listCellsBehind(in, f)
 	job := describe(in, in.Job.Job, f)
-	job.InsideIncrease = in.IncreasesSince(findOldestRun(in, f)).Inside(f.Boundary)
+	increases := in.IncreasesSince(findOldestRun(in, f))
+	job.InsideIncrease = increases.Inside(f.Boundary)
 	change := FindGPUChange(in.GPUs, job, cells, in.Kind)
 	change.Inside = change.Inside.RoundUp(f.Step)
 	change.Outside = change.Outside.RoundUp(f.Step)
@@ -27,7 +30,7 @@ func todaysGPUs(in Input, f boundary.Finding) boundary.Finding {
 		f = add(f, change.Inside, change.Outside, "the increase since these results were measured")
 	}
 	f.Covers = []cover.Part{in.Cover(job, cells)}
-	return f.Warn(change.Warning(in.Group.Driver))
+	return f.Warn(change.Warning(in.Group.Driver, increases))
 }
 
 // describe returns what package cover needs to know of an answer.
@@ -63,11 +66,14 @@ func listCellsBehind(in Input, f boundary.Finding) iter.Seq[*facts.Fact] {
 // findOldestRun returns the raft index of the oldest run that an answer may rest on.
 func findOldestRun(in Input, f boundary.Finding) uint64 {
 	own := facts.Summarize(in.Here...)
+	if ofTorch := lists.Keep(in.Here, in.HasTorch); len(ofTorch) > 0 && in.UsesTorch(f.Torch) {
+		own = facts.Summarize(ofTorch...)
+	}
 	restsOnOwnRuns := f.Basis == answer.BasisBoundary || (citesOwnCell(f) && own.Outside.IsKnown())
 	if restsOnOwnRuns {
-		return cmp.Or(own.OldestRun, in.Summary.OldestRun)
+		return cmp.Or(own.OldestRun, in.OldestRun())
 	}
-	return in.Summary.OldestRun
+	return in.OldestRun()
 }
 
 // GPUChange is what a job needs on the GPUs as they are now, beyond what its results say.
@@ -88,7 +94,8 @@ func FindGPUChange(gpus cover.Pool, job cover.Job, cells iter.Seq[*facts.Fact], 
 	var largest proto.Bytes
 	for cell := range cells {
 		change := gpus.Compare(job, cell.Measurement)
-		c.isOutdated = c.isOutdated || change.Outdated
+		isOfOtherTorch := job.Torch != "" && cell.Torch != "" && cell.Torch != job.Torch
+		c.isOutdated = c.isOutdated || (change.Outdated && !isOfOtherTorch)
 		if change.Outside > largest {
 			largest = change.Outside
 			c.host = change.Host
@@ -114,11 +121,12 @@ func MostOutside(gpus cover.Pool, job cover.Job, cells iter.Seq[*facts.Fact]) (m
 	return most
 }
 
-// IsOutOfDate reports whether the firmware or software has changed since the results were measured.
+// IsOutOfDate reports whether the firmware, the software or the job has changed since the results were measured.
 func (c GPUChange) IsOutOfDate() bool { return c.isOutdated || c.Inside > 0 }
 
 // Warning returns the one for an answer that was raised by these amounts. It has no message if nothing has changed.
-func (c GPUChange) Warning(driver string) warning.Warning {
+// increases are those that the results do not include.
+func (c GPUChange) Warning(driver string, increases registry.Increases) warning.Warning {
 	added := c.Inside + c.Outside
 	isOutOfDate := c.IsOutOfDate()
 	switch {
@@ -131,5 +139,5 @@ func (c GPUChange) Warning(driver string) warning.Warning {
 		return wording.Remark("the amounts include %s for a larger CUDA context than the job was measured with",
 			added.InMiB())
 	}
-	return wording.OutOfDate(driver, added)
+	return wording.OutOfDate(driver, added, increases.LastGrownRun())
 }

@@ -60,7 +60,7 @@ func Definitions() []Definition {
 		{BeyondSweep, unchecked, "the size lies outside the swept ones"},
 		{Extrapolated, unchecked, "a curve was followed beyond the runs that it was fitted to"},
 		{Unreliable, unchecked, "imported runs do not bear out the curve that was fitted to them"},
-		{OutOfDate, unchecked, "the firmware or software has changed since the job was measured"},
+		{OutOfDate, unchecked, "the firmware or software has changed, or the job has grown, since it was measured"},
 		{StandIn, unchecked, "the answer comes from another driver, torch or version of the job"},
 		{OtherCard, unchecked, "the job was measured on another GPU model, or built-in data under another driver"},
 		{Withdrawn, unchecked, "the results behind a pinned formula were retracted or removed"},

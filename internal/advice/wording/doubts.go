@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func newf(code warning.Code, format string, args ...any) warning.Warning {
@@ -60,7 +61,13 @@ func MissedRun() warning.Warning {
 		"wait for the next fit")
 }
 
-// RaisedPiece is for that piece.
+// OtherPieceTooLow is for the remaining pieces of a pinned formula.
+func OtherPieceTooLow() warning.Warning {
+	return warning.New(warning.Missed, "this revision is too low at other sizes, so these may need more too: "+
+		"take the newest one")
+}
+
+// RaisedPiece is for a piece that had to be raised.
 func RaisedPiece(seqLen, batch int, by proto.Bytes) warning.Warning {
 	return newf(warning.Missed, "length %d at batch %d needed more, so its formula is %s higher until the next fit",
 		seqLen, batch, inMiB(by))
@@ -75,7 +82,7 @@ func PieceWithMisfit(seqLen, batch int) warning.Warning {
 // Untested is for sizes that no run vouches for.
 func Untested() warning.Warning {
 	return warning.New(warning.Untested, "no run has tested this range of sizes, so a job may need more: "+
-		"sweep the sizes that you need, or submit the matrix again with a higher search.checks")
+		"sweep the sizes that you need with search.certify: edges, or submit the matrix with a higher search.checks")
 }
 
 // OfVerdict returns the warning that a stored verdict stands for. It has no message for one that has passed.
@@ -124,9 +131,14 @@ func Extrapolated(seqLen, batch int, fitted proto.Domain) warning.Warning {
 		"not known", OutsideFit(seqLen, batch, fitted))
 }
 
-// OutOfDate is for results from before a change of the GPUs, for which an amount was added.
-func OutOfDate(driver string, added proto.Bytes) warning.Warning {
+// OutOfDate is for results from before a change, for which an amount was added. grown is zero unless a run has shown
+// that the job has grown.
+func OutOfDate(driver string, added proto.Bytes, grown registry.GrownRun) warning.Warning {
 	text := "the firmware or software has changed since some of these results were measured under driver " + driver
+	if grown.Task != "" {
+		text = fmt.Sprintf("the job has grown since some of these results were measured, "+
+			"as run %s showed at length %d and batch %d", grown.Task, grown.SeqLen, grown.Batch)
+	}
 	if added > 0 {
 		text += fmt.Sprintf(", so the amounts include %s for that", added.InMiB())
 	}

@@ -106,6 +106,7 @@ func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*cata
 			}
 		}
 	}
+	varying := listVaryingWorkloads(v)
 	for _, record := range v.Records.All() {
 		pool := poolOfRecord(record)
 		c := catalogs[pool]
@@ -114,7 +115,7 @@ func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*cata
 		}
 		c.inWork = c.inWork || record.Settled == nil
 		record = record.InForce()
-		if run := certifyingRun(record); run != nil {
+		if run := certifyingRun(record); run != nil && !varying[record.Cell.Workload.Name] {
 			rank := [4]float64{choose(isExact(record), 0.0, 1), -float64(torches[pool][run.Stack.Torch]), -float64(used[record.Key.Cell]), run.Seconds}
 			c.candidates = append(c.candidates, candidate{record, rank})
 		}
@@ -125,6 +126,37 @@ func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*cata
 		})
 	}
 	return catalogs
+}
+
+func listVaryingWorkloads(v registry.View) map[string]bool {
+	varying := map[string]bool{}
+	for _, record := range v.Records.All() {
+		if hasVaryingTensors(record) {
+			varying[record.Cell.Workload.Name] = true
+		}
+	}
+	return varying
+}
+
+// hasVaryingTensors reports whether two runs of a measurement have passed on one GPU with different tensors. Any GPU
+// that runs such a job would seem to differ.
+func hasVaryingTensors(r *registry.Record) bool {
+	hasPassedWhole := func(run *registry.Run) bool {
+		hasCaught := run.Meters.NumOOMs != nil && *run.Meters.NumOOMs > 0
+		return run.Outcome.Verdict() == proto.VerdictPass && !hasCaught
+	}
+	for i := range r.Runs {
+		for k := range i {
+			a := &r.Runs[i]
+			b := &r.Runs[k]
+			isAlike := a.Agent == b.Agent && a.Stack == b.Stack
+			arePassed := hasPassedWhole(a) && hasPassedWhole(b)
+			if isAlike && arePassed && disagree(readMeters(a.Meters).Allocated, readMeters(b.Meters).Allocated) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // isExact reports whether a settled cell was certified without a remark. A job that varies from run to run

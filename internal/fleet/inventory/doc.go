@@ -23,8 +23,8 @@
 // Describe sums up the GPUs and their verdicts for package cover, which holds results against them. So an answer
 // depends on the results and the GPUs as they are, and not on the order in which they came to be.
 //
-// No meter shows that a job has come to need more inside the allocator. When checks or new measurements do, the leader
-// stores that as an increase (Verdicts.FindIncreases), and answers add it to the older results.
+// No meter shows that a job has come to need more inside the allocator. When checks do, the leader stores that as an
+// increase (Verdicts.FindIncreases), and answers add it to the older results.
 //
 // Start reading at Judge, then poll.
 package inventory

@@ -21,15 +21,10 @@ func newGrowth(pool poolKey, workload string, index uint64, than reading, bytes 
 		Largest: than.boundary, Weights: than.weights}, than.index}
 }
 
-// FindIncreases returns the increases inside the allocator that the inventory lacks. No meter predicts them, but checks
-// show them, and so do cells that were measured again. Of the records it reads only those that differ from the ones in seen.
-func (vs Verdicts) FindIncreases(v registry.View, seen registry.Records) (found registry.Increases) {
+// FindIncreases returns the increases inside the allocator that checks of GPUs have shown, and that the inventory
+// lacks. Package growth finds those that the runs of cells show.
+func (vs Verdicts) FindIncreases(v registry.View) (found registry.Increases) {
 	grown := vs.growthInChecks()
-	for _, record := range v.Records.Since(seen) {
-		if record != nil {
-			grown = append(grown, vs.growthInRecord(record)...)
-		}
-	}
 	slices.SortFunc(grown, func(a, b growth) int {
 		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.since, a.since),
 			cmp.Compare(a.GPU, b.GPU), cmp.Compare(a.Driver, b.Driver), cmp.Compare(a.Workload, b.Workload), cmp.Compare(b.Largest, a.Largest))
@@ -74,33 +69,8 @@ func (vs Verdicts) growthInChecks() (grown []growth) {
 	return grown
 }
 
-// growthInRecord compares each measurement of a cell with the one that it replaced, if both ran under the same torch.
-func (vs Verdicts) growthInRecord(record *registry.Record) (grown []growth) {
-	for i, old := range record.Earlier {
-		next := record
-		if i+1 < len(record.Earlier) {
-			next = record.Earlier[i+1]
-		}
-		was, is := someRun(old), someRun(next)
-		if old.Replaced == 0 || next.Settled == nil || was == nil || is == nil || was.Stack.Torch != is.Stack.Torch || vs[is.Agent] != nil && vs[is.Agent].misleads() {
-			continue
-		}
-		by := func(bytes, largest proto.Bytes) growth {
-			than := reading{index: was.Index, boundary: largest, weights: weightsOf(old)}
-			return newGrowth(poolOfRecord(record), record.Cell.Workload.Name, old.Replaced, than, bytes)
-		}
-		then, now := readMeters(was.Meters), readMeters(is.Meters)
-		more := next.Settled.Boundary.Boundary - old.Settled.Boundary.Boundary
-		// The boundary of a job that varies from run to run counts only if its tensors have grown too.
-		if more > 0 && certifyingRun(old) != nil && certifyingRun(next) != nil && isExact(old) && isExact(next) {
-			grown = append(grown, by(more, old.Settled.Boundary.Boundary))
-		} else if disagree(then.Allocated, now.Allocated) && now.Allocated > then.Allocated {
-			more = max(now.Allocated-then.Allocated, choose(record.Cell.QuotaKind == proto.QuotaAllocator && old.Settled.Boundary.Boundary > 0, more, 0))
-			grown = append(grown, by(more, then.Allocated))
-		}
-	}
-	return grown
-}
+// Misleads reports whether an agent's GPU is known to differ, so that its runs say nothing about the job.
+func (vs Verdicts) Misleads(id proto.AgentID) bool { return vs[id] != nil && vs[id].misleads() }
 
 // someRun returns a measurement's recording, or else the run that certified it, or nil.
 func someRun(r *registry.Record) *registry.Run { return cmp.Or(r.Recording(), certifyingRun(r)) }

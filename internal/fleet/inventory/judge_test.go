@@ -287,7 +287,7 @@ func TestChecksUseTheSameCellsThatTheirAgentsCanRun(t *testing.T) {
 func TestALargerBoundaryIsStoredOnce(t *testing.T) {
 	grown := card{boundary: 40 * mib}
 	f := newFleet(t, 0, card{}, grown, grown)
-	find := func() registry.Increases { return Judge(f.View).FindIncreases(f.View, registry.Records{}) }
+	find := func() registry.Increases { return Judge(f.View).FindIncreases(f.View) }
 	f.Inventory.Increases = find()
 	if got := f.Inventory.Increases; len(got) != 1 || got.Outside() != 0 || got.Inside(1000*mib) != 40*mib || got.Inside(4000*mib) != 80*mib ||
 		got.For(proto.OriginMeasured, "L4", "580", "other") != nil {
@@ -300,9 +300,6 @@ func TestALargerBoundaryIsStoredOnce(t *testing.T) {
 	f.certify(0, grown, true)
 	if got := find(); got != nil {
 		t.Errorf("measuring again adds %+v", got)
-	}
-	if f.Inventory.Increases = nil; find().Inside(1000*mib) != 40*mib {
-		t.Errorf("measuring again alone shows %+v", find())
 	}
 }
 

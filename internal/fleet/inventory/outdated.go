@@ -12,9 +12,11 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Outdated is a sweep with results from GPUs that have changed since.
+// Outdated is a sweep with results from before its GPUs or its job changed.
 type Outdated struct {
 	Sweep *registry.Sweep
+	// Growth is the last increase that a run has shown since. It is zero if there is none.
+	Growth registry.Increase
 	// pools are the models and drivers on which it has such results.
 	pools map[poolKey]bool
 }
@@ -27,37 +29,41 @@ func FindOutdated(v registry.View) (list []Outdated) {
 	}
 	gpus := Describe(v)
 	stacks := stacksOf(v)
-	changedPools := map[*registry.Sweep]map[poolKey]bool{}
+	shown := v.Inventory.Increases.Keep(registry.Increase.HasRun)
+	found := map[*registry.Sweep]*Outdated{}
 	for _, r := range v.Records.All() {
 		pool := poolOfRecord(r)
-		if !hasOwnResult(r) || !slices.ContainsFunc(stacks[pool], r.Cell.RunsOn) || !gpus.isOutdated(r) {
+		isFinishedCell := r.Settled != nil && len(r.Sweeps) > 0
+		if !isFinishedCell || !slices.ContainsFunc(stacks[pool], r.Cell.RunsOn) || !gpus.isOutdated(r) {
 			continue
 		}
 		sweep := findNewestSweep(v, r)
-		if changedPools[sweep] == nil {
-			changedPools[sweep] = map[poolKey]bool{}
+		if found[sweep] == nil {
+			found[sweep] = &Outdated{Sweep: sweep, pools: map[poolKey]bool{}}
 		}
-		changedPools[sweep][pool] = true
+		o := found[sweep]
+		o.pools[pool] = true
+		if last := shown.NewestOf(r.Key.Origin, &r.Cell); shown.Outdate(r) && last.Index > o.Growth.Index {
+			o.Growth = last
+		}
 	}
 	newestFirst := func(a, b *registry.Sweep) int {
 		return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(a.ID, b.ID))
 	}
-	for _, sweep := range slices.SortedFunc(maps.Keys(changedPools), newestFirst) {
-		list = append(list, Outdated{sweep, changedPools[sweep]})
+	for _, sweep := range slices.SortedFunc(maps.Keys(found), newestFirst) {
+		list = append(list, *found[sweep])
 	}
 	return list
 }
 
-// hasOwnResult reports whether a record is a sweep's cell that has run, and has settled with something to answer from.
-func hasOwnResult(r *registry.Record) bool {
-	if r.Settled == nil || len(r.Sweeps) == 0 || len(r.Runs) == 0 {
+func (p Pools) isOutdated(r *registry.Record) bool {
+	if r.MeasuredSince() == 0 {
 		return false
 	}
-	return r.Recording() != nil || r.Settled.Boundary.Boundary > 0
-}
-
-func (p Pools) isOutdated(r *registry.Record) bool {
 	pool := p.Get(r.Key.Origin, r.Cell.GPU, r.Cell.Driver).ForTorch(r.Group().Torch)
+	if pool.Increases.Outdate(r) { // also a cell that was only predicted
+		return pool.CanRun(&r.Cell)
+	}
 	return pool.Compare(cover.Job{Workload: r.Cell.Workload, Driver: r.Cell.Driver}, facts.Measure(r)).Outdated
 }
 

@@ -66,9 +66,9 @@ readable. To measure the cells anew, submit the matrix with --again. It needs an
 		if err != nil {
 			return err
 		}
-		r, unfinished := coordinator.RetractRequest{Sweep: report.Matrix.ID}, []proto.CellState{proto.CellPending, proto.CellRunning, proto.CellRecorded, proto.CellCancelled}
+		r := coordinator.RetractRequest{Sweep: report.Matrix.ID}
 		for _, cell := range report.Cells {
-			if !filter.matches(cell) || slices.Contains(unfinished, cell.State) {
+			if !filter.matches(cell) || !coordinator.CanRetract(cell) {
 				continue
 			}
 			if r.Cells = append(r.Cells, cell.ID); !a.JSON {

@@ -37,6 +37,8 @@ func describeRolloutState(report proto.Report, explain bool) (lines []string) {
 			say("a spot check: it records each cell again, and is removed when it has ended")
 		case t.Kind == registry.TriggerReport:
 			say("it measures a size at which jobs have reported that they need more")
+		case t.Kind == proto.TriggerGrowth:
+			say("started automatically: a run has shown that the job has grown, for the rollout policy of %s", t.Of)
 		case r.Job != nil:
 			say("started automatically: agent %s has a changed job, for the rollout policy of %s", t.Agent, t.Of)
 		case t.Kind == proto.TriggerNewStack && t.Stack != nil && (t.NewTorch || t.Repeats > 0):

@@ -1,0 +1,188 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/matrix"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// When a run shows that a job has grown, a policy for its workload has the older results measured again. That includes
+// those of other matrices, since the policy's own answers rest on them too. Each cell is tried once for each growth.
+
+// Remeasure returns the sweep that measures some cells of an old one again.
+func Remeasure(old *registry.Sweep, cells []proto.Cell) registry.AddSweep {
+	add := registry.AddSweep{
+		ID:            SweepID(old.Origin, &matrix.Expansion{Name: old.Name, Search: old.Search, Cells: cells}),
+		Name:          old.Name,
+		Origin:        old.Origin,
+		Search:        old.Search,
+		Source:        old.Source,
+		Set:           old.Set,
+		Cells:         cells,
+		Remeasure:     true,
+		KeepVariation: true,
+	}
+	if old.IsForReport() {
+		add.Reported = &registry.ReportedSize{}
+		add.Rollout = &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: registry.TriggerReport}}
+	}
+	return add
+}
+
+// growth is an increase that a policy answers for, on the stack of an agent that is online.
+type growth struct {
+	registry.Increase
+	order *registry.Sweep
+	stack proto.Stack
+}
+
+// listGrowth returns the last growth of each policy's workload on each stack. Growth that showed in a sweep for
+// earlier growth is left out, or a job that keeps growing would be measured for ever.
+func listGrowth(v registry.View, agents []proto.AgentInfo) (list []growth) {
+	increases := v.Inventory.Increases.Keep(func(i registry.Increase) bool {
+		return i.HasRun() && !isForGrowth(v.Sweeps[i.Run.Sweep])
+	})
+	if len(increases) == 0 {
+		return nil
+	}
+	for _, order := range standingOrders(v) {
+		policy := DescribePolicy(order)
+		workload := proto.Workload{Name: policy.Workload}
+		for _, n := range newStacks(order.Origin, agents) {
+			like := proto.Cell{GPU: n.stack.GPU, Driver: n.stack.Driver, Workload: workload}
+			if last := increases.NewestOf(order.Origin, &like); last.HasRun() && policy.Covers(order.Origin, like.GPU) {
+				list = append(list, growth{last, order, n.stack})
+			}
+		}
+	}
+	return list
+}
+
+// isForGrowth reports whether a policy has started a sweep because its job had grown. The sweep may be nil.
+func isForGrowth(s *registry.Sweep) bool {
+	return s != nil && Trigger(s) != nil && Trigger(s).Growth != 0
+}
+
+// isDue reports whether a cell's result is older than the growth, and no sweep has tried to replace it since.
+func (g growth) isDue(v registry.View, c proto.Cell) bool {
+	r := v.Records.Get(registry.Key{Origin: g.Origin, Cell: c.ID()})
+	if r == nil || !c.RunsOn(g.stack) {
+		return false
+	}
+	hasTried := func(id proto.MatrixID) bool { return v.Sweeps[id].Remeasured && v.Sweeps[id].Index >= g.Index }
+	return registry.Increases{g.Increase}.Outdate(r) && !slices.ContainsFunc(r.Sweeps, hasTried)
+}
+
+// isInWork reports whether a sweep still waits for cells on the growth's model and driver.
+func (g growth) isInWork(v registry.View, s *registry.Sweep) bool {
+	return slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
+		r := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id})
+		return r.Settled == nil && r.Cell.GPU == g.GPU && r.Cell.Driver == g.Driver
+	})
+}
+
+// isHeldBack reports whether the policy's daily limit is reached. All sweeps for one growth count as one.
+func (g growth) isHeldBack(v registry.View, now time.Time) bool {
+	started := listStartedToday(v, g.order, g.GPU, now)
+	return len(started) >= g.order.Rollout.Policy.MaxPerDay && !started[cause{growth: g.Index}]
+}
+
+// findGrowthSweep returns the next sweep to start, or nil. waits says that another may come due without a new sweep,
+// increase or stack.
+func findGrowthSweep(v registry.View, all []growth, now time.Time) (add *registry.AddSweep, waits bool) {
+	for _, outdated := range inventory.FindOutdated(v) {
+		old := outdated.Sweep
+		candidates := outdated.Cells(v)
+		for _, g := range all {
+			cells := lists.Keep(candidates, func(c proto.Cell) bool { return g.Origin == old.Origin && g.isDue(v, c) })
+			switch {
+			case len(cells) == 0:
+			case g.isInWork(v, old), g.isHeldBack(v, now):
+				waits = true
+			default:
+				return g.describeSweep(v, old, cells), waits
+			}
+		}
+	}
+	return nil, waits
+}
+
+func (g growth) describeSweep(v registry.View, old *registry.Sweep, cells []proto.Cell) *registry.AddSweep {
+	add := Remeasure(old, cells)
+	trigger := proto.RolloutTrigger{Kind: proto.TriggerGrowth, Of: g.order.ID, Stack: &g.stack, Growth: g.Index}
+	if old.IsForReport() {
+		trigger.Kind = registry.TriggerReport
+	}
+	add.Rollout = &proto.Rollout{Trigger: &trigger}
+	first := add.ID
+	for n := 2; v.Sweeps[add.ID] != nil; n++ {
+		add.ID = proto.MatrixID(fmt.Sprintf("%s-%d", first, n))
+	}
+	return &add
+}
+
+// growthLook is what the leader has looked at, when nothing was left to do.
+type growthLook struct {
+	growth []growth
+	sweeps map[proto.MatrixID]*registry.Sweep
+}
+
+// measureGrownJobs starts the sweeps that policies ask for after their jobs have grown. It needs raft format 11.
+func (t *Term) measureGrownJobs(ctx context.Context, agents []proto.AgentInfo) error {
+	for {
+		view := t.Registry.View()
+		all := listGrowth(view, agents)
+		if len(all) == 0 || !registry.AllApplyVersion11(view.Members) || t.lookedForGrowth.isSame(view, all) {
+			return nil
+		}
+		add, waits := findGrowthSweep(view, all, t.Now())
+		if add == nil {
+			t.lookedForGrowth = growthLook{}
+			if !waits && !t.hasOlderWork(view, all) {
+				t.lookedForGrowth = growthLook{growth: all, sweeps: view.Sweeps}
+			}
+			return nil
+		}
+		reply, err := t.Registry.Propose(ctx, registry.Command{AddSweep: add})
+		if err != nil && !errors.Is(err, registry.ErrTooLarge) {
+			return fmt.Errorf("submit %s for a job that has grown: %w", add.ID, err)
+		}
+		if !reply.Accepted {
+			t.refuseGrowthSweep(add, reply.Refused)
+			return nil
+		}
+		t.metrics.sweeps.WithLabelValues(sweepQueued).Inc()
+		t.Log.Info("a job has grown, starting a sweep automatically", "sweep", add.ID, "cells", len(add.Cells))
+	}
+}
+
+// isSame reports whether nothing can have come due since the look.
+func (l growthLook) isSame(v registry.View, all []growth) bool {
+	return l.growth != nil && slices.Equal(l.growth, all) && registry.Same(l.sweeps, v.Sweeps)
+}
+
+// hasOlderWork reports whether a sweep from before some growth is running. Its cells may finish with outdated results.
+func (t *Term) hasOlderWork(v registry.View, all []growth) bool {
+	last := slices.Max(lists.Map(all, func(g growth) uint64 { return g.Index }))
+	for _, s := range v.Sweeps {
+		if s.Index < last && len(t.bases.tally.InWork(v, s)) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (t *Term) refuseGrowthSweep(add *registry.AddSweep, why string) {
+	if t.once("refused" + string(add.ID)) {
+		t.metrics.sweeps.WithLabelValues(sweepRefused).Inc()
+		t.Log.Error("cannot start the automatic sweep for a job that has grown", "sweep", add.ID, "error", why)
+	}
+}
