@@ -54,8 +54,8 @@ var plantedFaults = []struct {
 	},
 	{
 		9, "a pin is too low below the newest formula", "internal/advice/lift/needs.go",
-		"if len(g.Needs()) == 0 {\n\t\treturn g.findLackWithoutNeeds(pinned)",
-		"if true {\nreturn formulaset.Lack(pinned, g.Serve())",
+		"change, _ := g.findDriverChange()",
+		"if true {\nreturn formulaset.Lack(pinned, g.Serve())\n}\nchange, _ := g.findDriverChange()",
 	},
 	{
 		10, "a snapshot leaves out the carried runs", "storage/registry/state.go",
@@ -78,6 +78,38 @@ func TestEachInvariantCatchesAFault(t *testing.T) {
 			if !strings.Contains(string(output), fmt.Sprintf("invariant %d: ", fault.invariant)) {
 				t.Errorf("the histories do not notice it:\n%.2000s", output)
 			}
+		})
+	}
+}
+
+// TestTheOracleNeedsEachRule takes one rule out at a time.
+func TestTheOracleNeedsEachRule(t *testing.T) {
+	for _, rule := range []struct{ name, file, old, wrong string }{
+		{
+			"a run that contradicts earlier ones outdates them", "coordinator/growth.go",
+			"if len(found) == 0 || inventory.Judge(view)", "if true || inventory.Judge(view)",
+		},
+		{
+			"check runs go with what they tested", "storage/registry/retract.go",
+			"if cmd.WithLaterRuns {\n\t\tm.deleteChecksLocked", "if false {\nm.deleteChecksLocked",
+		},
+		{
+			"check runs cover every sweep", "coordinator/plan/check.go",
+			"return own != g.fit.Largest ||", "g.fit.Largest = own\nreturn own != g.fit.Largest ||",
+		},
+		{
+			"no driver means all", "internal/advice/parts/match.go",
+			`if q.Driver == "" && hasDriver(tables[0]) {`, "if m.NamesSeveralDrivers && hasDriver(tables[0]) {",
+		},
+	} {
+		t.Run(rule.name, func(t *testing.T) {
+			overlay := writeOverlay(t, filepath.Join("..", rule.file), rule.old, rule.wrong)
+			output, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-failfast", "-overlay", overlay,
+				"-timeout", "40m", "-run", "^TestOracle$", ".", "-history.n=200").CombinedOutput()
+			if !strings.Contains(string(output), ": property ") {
+				t.Errorf("the oracle does not notice it:\n%.2000s", output)
+			}
+			t.Logf("%s", output)
 		})
 	}
 }

@@ -1,0 +1,256 @@
+package coordinator
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/replay"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// The oracle plays random histories, and judges the fleet's answers by what the toy job really needs. It never reads a
+// stored run. docs/design.md lists its properties.
+//
+//	oraclesteps_test.go       what operators do: every write operation of the API
+//	oracleworld_test.go       what happens to the job and the GPUs
+//	oracletruth_test.go       what the job needs, and whether any run has shown that it has grown
+//	oracleproperties_test.go  what must hold
+
+var shrinkHistories = flag.Bool("history.shrink", true, "shorten a history that the oracle rejects")
+
+// oracleSteps is how many steps follow the first sweep of a history.
+const oracleSteps = 8
+
+// script is a history before it is played. Each step draws its details from its own seed, so it still means much the
+// same when other steps are left out.
+type script struct {
+	// seed decides what kind of job it is.
+	seed  uint64
+	steps []scriptStep
+}
+
+type scriptStep struct {
+	action *action
+	seed   uint64
+	// work is for how many rounds the fleet then works, unless it comes to rest before.
+	work int
+}
+
+// action is one kind of step.
+type action struct {
+	// operation is the id of the API's operation that it stands for, or "" for a change of the world.
+	operation string
+	// weight is how often it is drawn, compared with the others.
+	weight int
+	// changesJob leaves it out of the histories of a steady job.
+	changesJob bool
+	// keepsTrust says that no answer may lose its trust by it.
+	keepsTrust bool
+	// do takes the step, and says in plain words what it did. It returns "" if there was nothing to do.
+	do func(*oracle) string
+}
+
+func drawScript(seed uint64) script {
+	random := rand.New(rand.NewPCG(seed, 107))
+	isSteady := random.IntN(5) == 0
+	var actions []*action
+	for _, a := range slices.Concat(operatorActions, worldActions) {
+		if !isSteady || !a.changesJob {
+			actions = append(actions, slices.Repeat([]*action{a}, a.weight)...)
+		}
+	}
+	s := script{seed: seed, steps: []scriptStep{{submitNew, random.Uint64(), untilAtRest}}}
+	for range oracleSteps {
+		work := []int{0, 1, 3, untilAtRest, untilAtRest, untilAtRest}[random.IntN(6)]
+		s.steps = append(s.steps, scriptStep{actions[random.IntN(len(actions))], random.Uint64(), work})
+	}
+	return s
+}
+
+// oracle is one history as it is played.
+type oracle struct {
+	history
+	truth
+	// matrices are the files that teams have submitted, and submitted has the file of each sweep.
+	matrices  []*oracleMatrix
+	submitted map[proto.MatrixID]*oracleMatrix
+	store     *oracleStore
+	// pins are formulas that tools have pulled, and go on using.
+	pins []oraclePin
+
+	// draw chooses the questions, without changing the history.
+	draw *rand.Rand
+	// index and replays are kept for the whole history, as a coordinator keeps them.
+	index   quota.Index
+	replays replay.Answers
+	// isUnannounced says that a GPU or a watched file has changed, and that the leader has not heard of it yet.
+	isUnannounced bool
+	isAtRest      bool
+	// judged counts the trusted answers that were held against the job.
+	judged int
+}
+
+func newOracle(t testing.TB, seed uint64) *oracle {
+	o := &oracle{submitted: map[proto.MatrixID]*oracleMatrix{}, draw: rand.New(rand.NewPCG(seed, 1))}
+	o.rig = newToyRig(t, sameDriver(2)...)
+	o.choice = rand.New(rand.NewPCG(seed, 2))
+	o.store = &oracleStore{o.memory}
+	o.c.retention.garbage = o.store
+	o.afterCommand = o.followCommand
+	return o
+}
+
+// rejection ends a history that breaks a property.
+type rejection string
+
+// rejecting turns a fatal error of the rig into a rejection, so that the history can be played again in a shorter form.
+type rejecting struct{ testing.TB }
+
+func (rejecting) Fatal(args ...any) { panic(rejection(fmt.Sprint(args...))) }
+
+func (rejecting) Fatalf(format string, args ...any) { panic(rejection(fmt.Sprintf(format, args...))) }
+
+func (o *oracle) reject(property int, format string, args ...any) {
+	panic(rejection(fmt.Sprintf("property %d: %s", property, fmt.Sprintf(format, args...))))
+}
+
+// outcome is what came of playing a script.
+type outcome struct {
+	story []string
+	// fault is empty if every property has held.
+	fault  string
+	judged int
+}
+
+func (s script) play(t testing.TB) (out outcome) {
+	o := newOracle(rejecting{t}, s.seed)
+	defer func() {
+		out.story = o.steps
+		out.judged = o.judged
+		switch fault := recover().(type) {
+		case nil:
+		case rejection:
+			out.fault = string(fault)
+		default:
+			t.Logf("after:\n%s", strings.Join(o.steps, "\n"))
+			panic(fault)
+		}
+	}()
+	o.tell(o.drawJob())
+	for _, step := range s.steps {
+		o.take(step)
+	}
+	o.choice = rand.New(rand.NewPCG(s.seed, 3))
+	o.checkRecovery()
+	return out
+}
+
+// tell adds a sentence to the history's story.
+func (o *oracle) tell(text string) {
+	if text != "" {
+		o.steps = append(o.steps, text)
+	}
+}
+
+func (o *oracle) take(step scriptStep) {
+	o.choice = rand.New(rand.NewPCG(step.seed, 4))
+	var trusted []oracleQuestion
+	if step.action.keepsTrust && step.work == untilAtRest {
+		trusted = o.listLastingTrust()
+	}
+	o.isAtRest = false
+	o.tell(step.action.do(o))
+	o.checkSafety(thoroughly)
+	o.work(step.work)
+	o.checkTrustLasts(trusted)
+}
+
+// work lets the fleet work for some rounds, or until it is at rest.
+func (o *oracle) work(rounds int) {
+	if rounds == untilAtRest {
+		o.tell("the fleet works until it is at rest")
+		o.comeToRest()
+		return
+	}
+	if rounds > 0 {
+		o.tell(fmt.Sprintf("each GPU gets up to %d runs", rounds))
+	}
+	for range rounds {
+		o.step()
+	}
+	o.checkSafety(thoroughly)
+}
+
+// comeToRest checks property 4, since the rig fails if the fleet goes on for ever. A panic is no rest either.
+func (o *oracle) comeToRest() {
+	o.restLong()
+	if log := o.errorLog.String(); strings.Contains(log, "panicked") {
+		o.reject(4, "the leader has logged:\n%s", log)
+	}
+	o.isAtRest = true
+	o.checkSafety(thoroughly)
+	o.pullFormula()
+}
+
+// followCommand is called after every command that the coordinator proposes.
+func (o *oracle) followCommand(command registry.Command, before registry.View) {
+	o.followTruth(command, before)
+	if command.Issue == nil {
+		o.checkSafety(briefly)
+	}
+}
+
+// shrink returns a script that breaks the same property, and from which no single step can be left out.
+func (s script) shrink(t testing.TB, found outcome) outcome {
+	property, _, _ := strings.Cut(found.fault, ":")
+	for i := len(s.steps) - 1; i >= 0; i-- {
+		shorter := script{s.seed, slices.Delete(slices.Clone(s.steps), i, i+1)}
+		if again := shorter.play(t); again.fault != "" && strings.HasPrefix(again.fault, property) {
+			s = shorter
+			found = again
+			i = len(s.steps)
+		}
+	}
+	return found
+}
+
+const quickOracleHistories = 3
+
+// TestOracle plays a few histories. Try more with -history.seed and -history.n.
+func TestOracle(t *testing.T) { playOracle(t, *firstHistory, max(quickOracleHistories, *historyCount)) }
+
+func playOracle(t *testing.T, first, count uint64) {
+	t.Parallel()
+	for seed := first; seed < first+count; seed++ {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			s := drawScript(seed)
+			found := s.play(t)
+			if found.fault == "" && found.judged == 0 {
+				t.Errorf("no answer was ever trusted, after:\n  %s", strings.Join(found.story, "\n  "))
+			}
+			if found.fault == "" {
+				return
+			}
+			if *shrinkHistories {
+				found = s.shrink(t, found)
+			}
+			t.Errorf("%s\nafter:\n  %s", found.fault, strings.Join(found.story, "\n  "))
+		})
+	}
+}
+
+func modelOf(g *rigGPU) string { return g.info().Stack.GPU }
+
+func describeGPUs(gpus []*rigGPU) string {
+	var names []string
+	for _, g := range gpus {
+		names = append(names, string(g.id))
+	}
+	return strings.Join(names, " and ")
+}

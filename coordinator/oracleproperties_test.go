@@ -1,0 +1,336 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// oracleQuestion is what a scheduler asks. driver may be one, all or none.
+type oracleQuestion struct {
+	facts.Size
+	model, driver string
+	env           map[string]string
+	kind          proto.QuotaKind
+}
+
+func (q oracleQuestion) String() string {
+	return fmt.Sprintf("length %d at batch %d (%s, driver %q, %s quota, env %q)",
+		q.SeqLen, q.Batch, q.model, q.driver, q.kind, proto.EnvString(q.env))
+}
+
+func (q oracleQuestion) asQuota() quota.Question {
+	return quota.Question{
+		Subject: quota.Subject{Workload: toyWorkload, GPU: q.model, Driver: q.driver, Env: q.env},
+		SeqLen:  q.SeqLen,
+		Batch:   q.Batch,
+		Kind:    q.kind,
+		Origin:  proto.OriginSimulated,
+	}
+}
+
+// oraclePin is a revision that was served for a question.
+type oraclePin struct {
+	oracleQuestion
+	revision int
+}
+
+func (o *oracle) drawQuestion(m *oracleMatrix) oracleQuestion {
+	drivers := []string{quota.AllDrivers, quota.AllDrivers, "", sim.Driver, nextDriver}
+	return oracleQuestion{
+		Size:   o.drawSize(m),
+		model:  modelOf(o.gpus[o.draw.IntN(len(o.gpus))]),
+		driver: drivers[o.draw.IntN(len(drivers))],
+		env:    m.env,
+		kind:   m.kind,
+	}
+}
+
+func (o *oracle) openAdviser() quota.Adviser {
+	a := o.fullAdviser()
+	a.Index = &o.index
+	a.Library.Answers = &o.replays
+	return a
+}
+
+// readFormula returns the caps and reserves that /v1/formula serves for a question's job. It is empty if that refuses.
+func (o *oracle) readFormula(q oracleQuestion, revision int) formulaset.Set {
+	env := map[string]string{}
+	if q.env != nil {
+		env = q.env
+	}
+	request := formulalookup.Request{Workload: toyWorkload, Origin: proto.OriginSimulated, QuotaKind: q.kind,
+		GPU: q.model, Driver: q.driver, Env: env, Revision: revision, Compact: true,
+		Targets: []string{proto.TargetCap, proto.TargetReserve}}
+	found, err := formulalookup.Find(o.openAdviser(), request, nil)
+	o.must(err)
+	if len(found.Coefficients) == 0 || found.RequireOne(proto.TargetCap) != nil {
+		return nil
+	}
+	return found.Coefficients
+}
+
+// pullFormula pins a formula, as a tool would.
+func (o *oracle) pullFormula() {
+	if len(o.matrices) == 0 {
+		return
+	}
+	q := o.drawQuestion(o.matrices[o.draw.IntN(len(o.matrices))])
+	if formula := o.readFormula(q, 0); len(formula) > 0 && formula[0].Revision > 0 {
+		o.pins = append(o.pins, oraclePin{q, formula[0].Revision})
+	}
+}
+
+// The numbers of quotas that are asked for about each matrix, or about one of them.
+const (
+	briefly    = 1
+	thoroughly = 6
+)
+
+// checkSafety checks properties 1 to 3.
+func (o *oracle) checkSafety(questions int) {
+	if o.isUnannounced || len(o.matrices) == 0 {
+		return
+	}
+	matrices := o.matrices
+	pins := o.pins
+	if questions == briefly {
+		matrices = []*oracleMatrix{matrices[o.draw.IntN(len(matrices))]}
+		pins = nil
+	}
+	for _, m := range matrices {
+		if o.hasUnseenGrowth(m.env) {
+			continue
+		}
+		for range questions {
+			o.checkQuota(o.drawQuestion(m))
+		}
+		for range (questions + 1) / 2 {
+			o.checkFormula(o.drawQuestion(m), 0)
+		}
+	}
+	for _, pin := range pins {
+		if !o.hasUnseenGrowth(pin.env) {
+			o.checkFormula(pin.oracleQuestion, pin.revision)
+		}
+	}
+}
+
+func (o *oracle) checkQuota(q oracleQuestion) {
+	a, err := o.openAdviser().Recommend(q.asQuota())
+	if err != nil || !a.Trusted {
+		return
+	}
+	what := fmt.Sprintf("the trusted quota (from a %s)", a.Basis)
+	if q.kind == proto.QuotaAllocator {
+		o.checkAmounts(what, q, a.AllocatorCap, a.Reserve)
+	} else {
+		o.checkAmounts(what, q, 0, a.Quota)
+	}
+}
+
+// checkFormula tries the corners of each trusted piece, and one size within it.
+func (o *oracle) checkFormula(q oracleQuestion, revision int) {
+	formula := o.readFormula(q, revision)
+	what := "the trusted formula"
+	if revision > 0 {
+		what = fmt.Sprintf("the trusted pin of revision %d", revision)
+	}
+	for _, limit := range formula.Target(proto.TargetCap) {
+		d := limit.Domain
+		length := d.SeqLen[0] + o.draw.IntN(d.SeqLen[1]-d.SeqLen[0]+1)
+		for _, q.Size = range []facts.Size{
+			{SeqLen: d.SeqLen[0], Batch: d.Batch[0]},
+			{SeqLen: length, Batch: d.Batch[o.draw.IntN(2)]},
+			{SeqLen: d.SeqLen[1], Batch: d.Batch[1]},
+		} {
+			var reserve proto.Bytes
+			if piece, has := pieceAt(formula.Target(proto.TargetReserve), q.Size); has && *piece.Trusted {
+				reserve = piece.Bytes(q.SeqLen, q.Batch)
+			}
+			if *limit.Trusted {
+				o.checkAmounts(what, q, limit.Bytes(q.SeqLen, q.Batch), reserve)
+			}
+		}
+	}
+}
+
+// checkAmounts runs the job under a cap and in a reserve, on each GPU that a question covers. Either may be 0.
+func (o *oracle) checkAmounts(what string, q oracleQuestion, limit, reserve proto.Bytes) {
+	for _, g := range o.gpus {
+		hasDriver := q.driver == "" || q.driver == quota.AllDrivers || q.driver == g.Driver
+		if modelOf(g) != q.model || !hasDriver {
+			continue
+		}
+		o.judged++
+		cell := proto.Cell{SeqLen: q.SeqLen, Batch: q.Batch, Env: q.env, Torch: g.Torch()}
+		passes := func(limits allocator.Limit) bool {
+			ok, err := o.toy.passes(cell, limits)
+			o.must(err)
+			return ok
+		}
+		if limit > 0 && !passes(allocator.Limit{Cap: int64(limit), Device: int64(g.Total())}) {
+			o.reject(1, "on %s, %v runs out of memory under %s: its cap is %s, and the tensors take %s",
+				g.id, q, what, limit.InMiB(), o.toy.tensorsIn(cell).InMiB())
+		}
+		room := reserve - g.Baseline().Context
+		if reserve > 0 && (room < limit || !passes(allocator.Limit{Cap: int64(limit), Device: int64(room)})) {
+			o.reject(2, "on %s, %v may exceed %s: its reserve is %s, its cap %s and the context %s",
+				g.id, q, what, reserve.InMiB(), limit.InMiB(), g.Baseline().Context.InMiB())
+		}
+	}
+}
+
+// findDoubts returns why a question's quota or formula is not trusted. A refusal counts as an untested size.
+func (o *oracle) findDoubts(q oracleQuestion) (doubts warning.List) {
+	a, err := o.openAdviser().Recommend(q.asQuota())
+	if err != nil {
+		return doubts.With(warning.New(warning.Untested, "the quota is refused: "+err.Error()))
+	}
+	doubts = a.WarningList().Doubts()
+	piece, hasPiece := pieceAt(o.readFormula(q, 0).Target(proto.TargetCap), q.Size)
+	if !hasPiece {
+		return doubts.With(warning.New(warning.Untested, "no formula has the size"))
+	}
+	return doubts.With(formulaset.Warnings(piece).Doubts()...)
+}
+
+// listQuestions returns some about the corners and the inside of a matrix, on all GPUs.
+func (o *oracle) listQuestions(m *oracleMatrix) (questions []oracleQuestion) {
+	shortest := m.lengths[0]
+	longest := slices.Max(m.lengths)
+	for _, model := range lists.Distinct(o.gpus, modelOf) {
+		for _, size := range []facts.Size{
+			{SeqLen: shortest, Batch: m.batches[0]},
+			{SeqLen: shortest + 1, Batch: slices.Max(m.batches)},
+			{SeqLen: (shortest + longest) / 2, Batch: (m.batches[0] + slices.Max(m.batches)) / 2},
+			{SeqLen: longest - 1, Batch: m.batches[0]},
+			{SeqLen: longest, Batch: slices.Max(m.batches)},
+		} {
+			questions = append(questions, oracleQuestion{size, model, quota.AllDrivers, m.env, m.kind})
+		}
+	}
+	return questions
+}
+
+// listLastingTrust returns the questions whose answers are trusted, if the world gives no reason for that to end.
+func (o *oracle) listLastingTrust() (trusted []oracleQuestion) {
+	hasChanged := slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.model != o.toy.toyModel })
+	isCalm := !hasChanged && !o.wasNoisy && o.toy.hump == 0
+	if !o.isAtRest || !isCalm || o.toy.spoil != nil {
+		return nil
+	}
+	for _, m := range o.matrices {
+		trusted = append(trusted, lists.Keep(o.listQuestions(m), func(q oracleQuestion) bool {
+			return len(o.findDoubts(q)) == 0
+		})...)
+	}
+	return trusted
+}
+
+// checkTrustLasts checks property 7.
+func (o *oracle) checkTrustLasts(trusted []oracleQuestion) {
+	for _, q := range trusted {
+		if doubts := o.findDoubts(q); len(doubts) > 0 {
+			o.reject(7, "%v is no longer trusted: %q", q, doubts.Messages())
+		}
+	}
+}
+
+// checkRecovery checks properties 4, 5 and 8, once the world has stopped changing.
+func (o *oracle) checkRecovery() {
+	o.calmDown()
+	o.healStore()
+	o.work(untilAtRest)
+	wanted := lists.Keep(o.matrices, func(m *oracleMatrix) bool { return m.checks > 0 })
+	const mostTries = 2
+	for range mostTries {
+		o.followMessages()
+	}
+	for _, m := range wanted {
+		for _, q := range o.listQuestions(m) {
+			if doubts := o.findDoubts(q); len(doubts) > 0 {
+				o.reject(5, "%v is still not trusted: %q", q, doubts.Messages())
+			}
+		}
+	}
+	o.checkAgainstFreshFleet()
+}
+
+// followMessages does once for each matrix what the warnings about it say.
+func (o *oracle) followMessages() {
+	for _, m := range o.matrices {
+		var doubts warning.List
+		for _, q := range o.listQuestions(m) {
+			doubts = doubts.With(o.findDoubts(q)...)
+		}
+		differs := func(gpu proto.UncoveredGPU) bool { return gpu.Reason == proto.UncoveredDiffers }
+		if slices.ContainsFunc(doubts.GPUs(), differs) {
+			o.tell(o.checkAllGPUs())
+			o.work(untilAtRest)
+		}
+		if doubts.Has(warning.Untested, warning.Missed) && m.checks > 0 {
+			m.checks += proto.DefaultChecks
+			m.certify = "edges"
+		}
+		if len(doubts.Without(warning.OutOfDate)) > 0 {
+			o.submitFile(m, false, true)
+			o.work(untilAtRest)
+		}
+		if doubts.Has(warning.OutOfDate) {
+			o.remeasureOutdated()
+			o.work(untilAtRest)
+		}
+	}
+}
+
+// checkAgainstFreshFleet checks property 8. For a job with noise or a step it compares the swept sizes, since the
+// answers between them depend on where the check runs fell, and so differ between two fresh fleets too.
+func (o *oracle) checkAgainstFreshFleet() {
+	isSmooth := !o.wasNoisy && o.toy.hump == 0
+	o.toy.noise = nil
+	fresh := newOracle(o.t, 0)
+	fresh.afterCommand = nil
+	fresh.toy.toyModel = o.toy.toyModel
+	fresh.gpus = lists.Map(o.gpus, func(g *rigGPU) *rigGPU {
+		return &rigGPU{Config: g.Config, id: g.id, model: g.model, taken: map[string]bool{}}
+	})
+	for _, sweep := range lists.Keep(o.listSweeps(), (*registry.Sweep).IsForReport) {
+		o.remove(sweep)
+	}
+	for _, m := range o.matrices {
+		o.submitFile(m, true, true)
+		fresh.submitFile(m, false, false)
+	}
+	o.work(untilAtRest)
+	fresh.restLong()
+	if len(o.outdated()) > 0 {
+		o.remeasureOutdated()
+		o.work(untilAtRest)
+	}
+	for _, m := range o.matrices {
+		for _, q := range o.listQuestions(m) {
+			isSwept := slices.Contains(m.lengths, q.SeqLen) && slices.Contains(m.batches, q.Batch)
+			if !isSwept && !isSmooth {
+				continue
+			}
+			got, errGot := o.openAdviser().Recommend(q.asQuota())
+			want, errWant := fresh.openAdviser().Recommend(q.asQuota())
+			isComparable := errGot == nil && errWant == nil && want.Trusted
+			if isComparable && float64(got.Quota) > 1.1*float64(want.Quota) {
+				o.reject(8, "%v gets %s (from a %s: %q), and in a fresh fleet %s (from a %s)",
+					q, got.Quota.InMiB(), got.Basis, got.Notes, want.Quota.InMiB(), want.Basis)
+			}
+		}
+	}
+}

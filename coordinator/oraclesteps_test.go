@@ -1,0 +1,471 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+var submitNew = &action{operation: "submit", weight: 14, keepsTrust: true, do: (*oracle).submitNew}
+
+// operatorActions has every write operation of the API.
+var operatorActions = []*action{
+	submitNew,
+	{operation: "submit", weight: 10, keepsTrust: true, do: (*oracle).submitAgain},
+	{operation: "submit", weight: 3, keepsTrust: true, do: (*oracle).remeasureOutdated},
+	{operation: "submit", weight: 1, keepsTrust: true, do: (*oracle).replacePolicy},
+	{operation: "cancel", weight: 4, do: (*oracle).cancelOne},
+	{operation: "repeat", weight: 1, keepsTrust: true, do: (*oracle).repeatCells},
+	{operation: "acknowledge", weight: 1, keepsTrust: true, do: (*oracle).acknowledgeOne},
+	{operation: "import", weight: 1, keepsTrust: true, do: (*oracle).importFormula},
+	{operation: "report", weight: 1, do: (*oracle).reportFailure},
+	{operation: "retract", weight: 3, do: (*oracle).retractOne},
+	{operation: "retract", weight: 3, do: (*oracle).removeOne},
+	{operation: "retract", weight: 2, keepsTrust: true, do: (*oracle).removeSuperseded},
+	{operation: "retract", weight: 5, changesJob: true, do: (*oracle).takeBackWrongSweep},
+	{operation: "check-gpus", weight: 1, do: (*oracle).checkAllGPUs},
+	{operation: "drain", weight: 1, do: (*oracle).drainOne},
+	{operation: "forget", weight: 1, do: (*oracle).forgetOffline},
+	{operation: "heal", weight: 1, do: (*oracle).healStore},
+	{operation: "collect", weight: 1, keepsTrust: true, do: (*oracle).collectGarbage},
+	{operation: "confirm-backup", weight: 2, keepsTrust: true, do: (*oracle).takeBackup},
+	{operation: "restore", weight: 2, do: (*oracle).restoreBackup},
+	{operation: "join", weight: 1, keepsTrust: true, do: (*oracle).joinCoordinator},
+	{operation: "remove", weight: 1, keepsTrust: true, do: (*oracle).removeCoordinator},
+}
+
+// OracleOperations returns the ids of the operations that the oracle's histories draw from.
+func OracleOperations() []string {
+	return lists.Distinct(operatorActions, func(a *action) string { return a.operation })
+}
+
+// oracleMatrix is a team's file.
+type oracleMatrix struct {
+	name             string
+	lengths, batches []int
+	env              map[string]string
+	kind             proto.QuotaKind
+	checks           int
+	certify          string
+	hasPolicy        bool
+}
+
+var (
+	// oracleLengths are few, so that teams share them.
+	oracleLengths = []int{humpEnd, 40, 48, 56, 64, 80}
+	expandable    = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True"}
+	evalMode      = map[string]string{"MODE": "eval"}
+)
+
+func (o *oracle) drawMatrix() *oracleMatrix {
+	kinds := append(slices.Repeat([]proto.QuotaKind{proto.QuotaAllocator}, 7), proto.QuotaProcess)
+	m := &oracleMatrix{
+		name:      fmt.Sprint("team-", len(o.matrices)+1),
+		batches:   pick(&o.history, []int{1}, []int{1}, []int{1}, []int{1, 2}, []int{2, 4}),
+		env:       pick(&o.history, nil, nil, nil, nil, expandable, evalMode),
+		kind:      pick(&o.history, kinds...),
+		checks:    pick(&o.history, proto.DefaultChecks, proto.DefaultChecks, proto.DefaultChecks, 4, 0),
+		certify:   pick(&o.history, "edges", "none"),
+		hasPolicy: o.choice.IntN(4) == 0,
+	}
+	for _, i := range o.choice.Perm(len(oracleLengths))[:pick(&o.history, 2, 2, 3)] {
+		m.lengths = append(m.lengths, oracleLengths[i])
+	}
+	slices.Sort(m.lengths)
+	if o.choice.IntN(12) == 0 { // so many cells that most are only predicted
+		m.lengths = nil
+		for length := humpEnd; length <= 64; length += 2 {
+			m.lengths = append(m.lengths, length)
+		}
+		m.batches = []int{1, 2}
+		m.certify = "none"
+	}
+	return m
+}
+
+func (m *oracleMatrix) file() toyMatrix {
+	list := func(values []int) string { return strings.Join(lists.Map(values, describeInt), ", ") }
+	file := toyMatrix{
+		name:   m.name,
+		axes:   fmt.Sprintf("seq_len: [%s], batch: [%s]", list(m.lengths), list(m.batches)),
+		search: fmt.Sprintf("checks: %d, certify: %s", m.checks, m.certify),
+		more:   fmt.Sprintf("quota: {kind: %s}\n", m.kind),
+	}
+	for name, value := range m.env {
+		file.axes += fmt.Sprintf(", env: [{%s: %q}]", name, value)
+	}
+	if m.hasPolicy {
+		file.more += withPolicy
+	}
+	return file
+}
+
+func (m *oracleMatrix) String() string {
+	file := m.file()
+	more := strings.ReplaceAll(strings.TrimSpace(file.more), "\n", ", ")
+	return fmt.Sprintf("%s (%s, %s, %s)", m.name, file.axes, file.search, more)
+}
+
+// submitFile submits a matrix with some flags, which it names for the story.
+func (o *oracle) submitFile(m *oracleMatrix, remeasure, again bool) proto.MatrixID {
+	text := m.String() + " is submitted"
+	file := m.file()
+	file.remeasure = remeasure
+	file.again = again
+	if remeasure {
+		text += " with --remeasure"
+	}
+	if again {
+		text += " with --again"
+	}
+	o.tell(text)
+	o.matrices = lists.AddNew(o.matrices, m)
+	id := o.submitToy(file)
+	o.submitted[id] = m
+	return id
+}
+
+func (o *oracle) submitNew() string {
+	o.submitFile(o.drawMatrix(), false, false)
+	return ""
+}
+
+// pickMatrix returns a file that has been submitted, or else a new one.
+func (o *oracle) pickMatrix() *oracleMatrix {
+	if len(o.matrices) == 0 {
+		return o.drawMatrix()
+	}
+	return pick(&o.history, o.matrices...)
+}
+
+func (o *oracle) submitAgain() string {
+	o.submitFile(o.pickMatrix(), o.choice.IntN(4) > 0, o.choice.IntN(3) == 0)
+	return ""
+}
+
+func (o *oracle) replacePolicy() string {
+	m := o.drawMatrix()
+	m.name = o.pickMatrix().name
+	m.hasPolicy = true
+	o.submitFile(m, false, false)
+	return ""
+}
+
+// remeasureOutdated does what fleetctl matrix submit --remeasure does without a file.
+func (o *oracle) remeasureOutdated() string {
+	o.tell("--remeasure is submitted without a file")
+	for isLast := false; !isLast; {
+		reply, err := o.c.Submit(o.t.Context(), SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true})
+		isLast = o.isRefused(err) || reply.Last
+	}
+	return ""
+}
+
+// isRefused reports whether the fleet has refused a command. Any other error ends the history.
+func (o *oracle) isRefused(err error) bool {
+	if errors.As(err, new(*RefusedError)) {
+		return true
+	}
+	o.must(err)
+	return false
+}
+
+func (o *oracle) listSweeps() []*registry.Sweep {
+	sweeps := slices.Collect(maps.Values(o.replica.View().Sweeps))
+	slices.SortFunc(sweeps, func(a, b *registry.Sweep) int { return int(a.Index) - int(b.Index) })
+	return sweeps
+}
+
+// pickSweep returns nil if there is none.
+func (o *oracle) pickSweep() *registry.Sweep {
+	sweeps := o.listSweeps()
+	if len(sweeps) == 0 {
+		return nil
+	}
+	return pick(&o.history, sweeps...)
+}
+
+// isRunning reports whether a sweep is still at work, with its cells or its check runs.
+func (o *oracle) isRunning(sweep *registry.Sweep) bool {
+	view := o.replica.View()
+	checks, _ := view.CheckProgress(view.Sweeps[sweep.ID])
+	return checks.Left > 0 || new(registry.Tally).Summary(view, sweep).State == registry.SweepRunning
+}
+
+func (o *oracle) cancel(sweep *registry.Sweep) {
+	o.tell(fmt.Sprintf("sweep %s is cancelled", sweep.ID))
+	o.mayLoseRunsOf(sweep)
+	_, err := o.c.Cancel(o.t.Context(), sweep.ID)
+	o.isRefused(err)
+}
+
+func (o *oracle) cancelOne() string {
+	if running := lists.Keep(o.listSweeps(), o.isRunning); len(running) > 0 {
+		o.cancel(pick(&o.history, running...))
+	}
+	return ""
+}
+
+func (o *oracle) repeatCells() string {
+	sweep := o.pickSweep()
+	if sweep == nil {
+		return ""
+	}
+	o.tell(fmt.Sprintf("a cell of sweep %s is repeated", sweep.ID))
+	_, err := o.c.Repeat(o.t.Context(), RepeatRequest{Of: sweep.ID, Cells: sweep.Cells[:1], Repeats: 2})
+	o.isRefused(err)
+	return ""
+}
+
+func (o *oracle) acknowledgeOne() string {
+	sweep := o.pickSweep()
+	if sweep == nil {
+		return ""
+	}
+	o.isRefused(o.c.Acknowledge(o.t.Context(), sweep.ID, "operator", nil))
+	return fmt.Sprintf("sweep %s is acknowledged", sweep.ID)
+}
+
+// importFormula imports one that is far too low, and may retract it again.
+func (o *oracle) importFormula() string {
+	formula := elsewhere()
+	formula.Group.Workload = proto.Workload{Name: toyWorkload}
+	_, err := o.c.Import(o.t.Context(), []proto.Coefficients{formula})
+	o.must(err)
+	if o.choice.IntN(2) == 0 {
+		return "a formula is imported"
+	}
+	_, err = o.c.Retract(o.t.Context(), RetractRequest{Imports: []FormulaGroup{{formula.Group, formula.QuotaKind}}})
+	o.must(err)
+	return "a formula is imported, and retracted"
+}
+
+// reportFailure says that a job ran out of memory under its quota, which may or may not be so.
+func (o *oracle) reportFailure() string {
+	m := o.pickMatrix()
+	q := o.drawQuestion(m)
+	a, err := o.openAdviser().Recommend(q.asQuota())
+	if err != nil || a.AllocatorCap == 0 {
+		return ""
+	}
+	question := jobreport.Question{Workload: toyWorkload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin, Env: m.env,
+		SeqLen: q.SeqLen, Batch: q.Batch}
+	o.c.TakeJobReport(jobreport.Report{Question: question, Cap: a.AllocatorCap, Outcome: jobreport.OutOfMemory}, "team")
+	return fmt.Sprintf("a job of length %d at batch %d reports that it ran out of memory", q.SeqLen, q.Batch)
+}
+
+// retract takes back at most so many cells of a sweep, as fleetctl matrix retract does. It reports whether it did.
+func (o *oracle) retract(sweep *registry.Sweep, most int) bool {
+	report, _ := o.replica.View().Report(sweep.ID)
+	request := RetractRequest{Sweep: sweep.ID}
+	for _, cell := range report.Cells {
+		if CanRetract(cell) && len(request.Cells) < most {
+			request.Cells = append(request.Cells, cell.ID)
+		}
+	}
+	o.tell(fmt.Sprintf("%d of the %d cells of sweep %s are retracted", len(request.Cells), len(sweep.Cells), sweep.ID))
+	return o.takeBack(sweep, request)
+}
+
+func (o *oracle) remove(sweep *registry.Sweep) bool {
+	if o.isRunning(sweep) || o.replica.View().Sweeps[sweep.ID].Standing() {
+		o.cancel(sweep)
+	}
+	o.tell(fmt.Sprintf("sweep %s is removed", sweep.ID))
+	return o.takeBack(sweep, RetractRequest{Sweep: sweep.ID, Remove: true})
+}
+
+func (o *oracle) takeBack(sweep *registry.Sweep, request RetractRequest) bool {
+	o.mayLoseRunsOf(sweep)
+	_, err := o.c.Retract(o.t.Context(), request)
+	if o.isRefused(err) {
+		o.tell(err.Error())
+		return false
+	}
+	return true
+}
+
+func (o *oracle) retractOne() string {
+	if sweep := o.pickSweep(); sweep != nil {
+		o.retract(sweep, pick(&o.history, 1, len(sweep.Cells)))
+	}
+	return ""
+}
+
+func (o *oracle) removeOne() string {
+	if sweep := o.pickSweep(); sweep != nil {
+		o.remove(sweep)
+	}
+	return ""
+}
+
+// removeSuperseded removes a sweep whose file has been measured again since.
+func (o *oracle) removeSuperseded() string {
+	sweeps := lists.Keep(o.listSweeps(), func(s *registry.Sweep) bool { return !s.Cancelled && !o.isRunning(s) })
+	for i, old := range sweeps {
+		supersedes := func(later *registry.Sweep) bool {
+			return later.Remeasured && later.Search == old.Search && slices.Equal(later.Cells, old.Cells)
+		}
+		if !old.Standing() && slices.ContainsFunc(sweeps[i+1:], supersedes) {
+			o.remove(old)
+			break
+		}
+	}
+	return ""
+}
+
+// takeBackWrongSweep checks property 3: the job has too small weights during one sweep, which is then taken back.
+func (o *oracle) takeBackWrongSweep() string {
+	if len(o.steps) > 1 {
+		o.work(untilAtRest)
+	}
+	right := o.toy.toyModel
+	o.toy.weights = 200 * proto.MiB
+	o.tell("by mistake, the job gets weights of 200 MiB")
+	m := pick(&o.history, o.drawMatrix(), o.pickMatrix())
+	began := o.replica.Index
+	id := o.submitFile(m, o.choice.IntN(2) == 0, true)
+	o.work(pick(&o.history, 2, 5, untilAtRest, untilAtRest))
+	o.toy.toyModel = right
+	o.tell("the job gets its right weights back")
+	sweep := o.replica.View().Sweeps[id]
+	isAnotherNewOne := func(s *registry.Sweep) bool { return s != sweep && s.Index > began }
+	isAlone := !slices.ContainsFunc(o.listSweeps(), isAnotherNewOne)
+	var isTakenBack bool
+	if o.choice.IntN(2) == 0 {
+		isTakenBack = o.remove(sweep)
+	} else {
+		if o.isRunning(sweep) {
+			o.cancel(sweep)
+		}
+		// A cell that an earlier sweep has too may go on running, and cannot be retracted until it has finished.
+		isFinished := len(new(registry.Tally).InWork(o.replica.View(), o.replica.View().Sweeps[id])) == 0
+		isTakenBack = o.retract(sweep, len(sweep.Cells)) && isFinished
+	}
+	if isTakenBack && isAlone {
+		o.takeBackRunsSince(began)
+	}
+	return ""
+}
+
+func (o *oracle) checkAllGPUs() string {
+	o.startCheck()
+	return "all GPUs are checked"
+}
+
+func (o *oracle) drainOne() string {
+	online := o.online()
+	if len(online) < 2 {
+		return ""
+	}
+	g := pick(&o.history, online...)
+	_, err := o.c.Drain(o.t.Context(), g.id, time.Minute)
+	o.must(err)
+	o.signOff(g)
+	return fmt.Sprintf("%s is drained", g.id)
+}
+
+func (o *oracle) forgetOffline() string {
+	offline := lists.Keep(o.gpus, func(g *rigGPU) bool { return g.offline })
+	if len(offline) == 0 {
+		return ""
+	}
+	o.gpus = o.online()
+	_, err := o.c.Forget(o.t.Context(), lists.Map(offline, func(g *rigGPU) proto.AgentID { return g.id }))
+	o.must(err)
+	o.signedOff = nil
+	return describeGPUs(offline) + " is forgotten"
+}
+
+// oracleStore lists and deletes the objects of a rig's trace store.
+type oracleStore struct{ *cardMemory }
+
+func (s *oracleStore) Objects(context.Context) iter.Seq2[trace.StoredObject, error] {
+	digests := slices.AppendSeq(slices.Collect(maps.Keys(s.events)), maps.Keys(s.Programs))
+	slices.Sort(digests)
+	return func(yield func(trace.StoredObject, error) bool) {
+		for _, digest := range digests {
+			if !yield(trace.StoredObject{Digest: digest, Modified: time.Unix(1, 0)}, nil) {
+				return
+			}
+		}
+	}
+}
+
+func (s *oracleStore) Remove(_ context.Context, object trace.StoredObject) error {
+	delete(s.events, object.Digest)
+	delete(s.Programs, object.Digest)
+	return nil
+}
+
+func (o *oracle) healStore() string {
+	o.tell("the trace store is healed")
+	healing, err := o.c.Heal(o.t.Context(), false)
+	o.must(err)
+	if len(healing.Cells) > 0 {
+		o.mayLoseAllRuns()
+	}
+	return ""
+}
+
+func (o *oracle) collectGarbage() string {
+	_, err := o.c.Collect(o.t.Context(), CollectRequest{Keep: LeastKeep, Force: true})
+	o.isRefused(err)
+	return "unused traces are deleted"
+}
+
+func (o *oracle) takeBackup() string {
+	o.backup = new(o.replica.View())
+	o.backUpTruth()
+	_, err := o.c.registry.Propose(o.t.Context(), registry.Command{NoteBackup: &registry.NoteBackup{}})
+	o.must(err)
+	return "a backup is taken"
+}
+
+func (o *oracle) restoreBackup() string {
+	if o.backup == nil {
+		return o.takeBackup()
+	}
+	o.tell("the backup is restored")
+	o.must(o.replica.Restore(*o.backup))
+	o.restoreTruth()
+	o.announce()
+	return ""
+}
+
+func (o *oracle) joinCoordinator() string {
+	o.must(o.setMember("new", registry.NewestCommandVersion()))
+	return "a coordinator joins"
+}
+
+func (o *oracle) removeCoordinator() string {
+	for id := range o.replica.View().Members {
+		gone := &registry.SetMember{Member: registry.Member{ID: id}}
+		_, err := o.replica.Propose(o.t.Context(), registry.Command{Version: 1, SetMember: gone})
+		o.must(err)
+	}
+	return "the other coordinators are removed"
+}
+
+// drawSize returns one within the range of a matrix. Half of them are its own.
+func (o *oracle) drawSize(m *oracleMatrix) facts.Size {
+	within := func(values []int) int {
+		if o.draw.IntN(3) == 0 {
+			return values[o.draw.IntN(len(values))]
+		}
+		return values[0] + o.draw.IntN(values[len(values)-1]-values[0]+1)
+	}
+	return facts.Size{SeqLen: within(m.lengths), Batch: within(m.batches)}
+}
