@@ -20,6 +20,8 @@ type Access struct {
 	// machine: over plain HTTP anybody on the way could keep it.
 	// TokenOf and ReadToken make one.
 	Token Token
+	// CurrentToken, if not nil, is asked before each request in place of Token. WatchToken makes one.
+	CurrentToken TokenSource
 	// TLS says whom to trust; nil is the system's authorities.
 	TLS *tls.Config
 	// CurrentTLS, if not nil, is asked before each request in place of TLS, so that the trusted
@@ -40,14 +42,20 @@ func (c *Client) With(a Access) (*Client, error) {
 		inner = reloading.Base()
 	}
 	transport := a.secure(inner.(*http.Transport).Clone())
+	token := a.CurrentToken
+	if token == nil {
+		token = fixedToken{a.Token}
+	}
+	hasToken := a.CurrentToken != nil || !a.Token.Empty()
 	for _, base := range c.bases {
 		u, _ := url.Parse(base) // NewClient has checked it
-		if !a.Token.Empty() && !a.Insecure && !private(u) {
+		if hasToken && !a.Insecure && !private(u) {
 			return nil, fmt.Errorf("coordinator at %s: %w", base, errPlain)
 		}
 	}
 	// A token is for the coordinators that were named, so no redirect is followed.
-	return &Client{bases: c.bases, http: &http.Client{Transport: transport, CheckRedirect: noRedirect}, token: a.Token}, nil
+	client := &http.Client{Transport: transport, CheckRedirect: noRedirect}
+	return &Client{bases: c.bases, http: client, token: token}, nil
 }
 
 // noRedirect makes a redirect an answer like any other.

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
-	"github.com/oomfleet/oomfleet/internal/security/secret"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -30,7 +29,7 @@ type Client struct {
 	bases []string
 	http  *http.Client
 	first atomic.Int32 // of bases: the one that answered last
-	token secret.Text
+	token TokenSource
 	// wrote is the log position of the newest write that this client was
 	// answered; its reads are answered from there on.
 	wrote atomic.Uint64
@@ -44,6 +43,7 @@ type Client struct {
 func NewClient(servers string) (*Client, error) {
 	c := &Client{http: &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, ResponseHeaderTimeout: answerWithin,
 		DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext, IdleConnTimeout: time.Minute}}}
+	c.token = fixedToken{}
 	for _, s := range strings.Split(servers, ",") {
 		s = strings.TrimRight(strings.TrimSpace(s), "/")
 		u, err := url.Parse(s)

@@ -18,7 +18,8 @@ const inProcess = "http://this-coordinator"
 // whom the API refuses it refuses. token is the caller's, from its address, for
 // the log of refused requests. It has no connection, which Watch needs.
 func InProcess(handler http.Handler, token secret.Text, from string) *Client {
-	return &Client{bases: []string{inProcess}, token: token, http: &http.Client{Transport: direct{handler, from}, CheckRedirect: noRedirect}}
+	client := &http.Client{Transport: direct{handler, from}, CheckRedirect: noRedirect}
+	return &Client{bases: []string{inProcess}, token: fixedToken{token}, http: client}
 }
 
 // direct is a RoundTripper that calls a handler.

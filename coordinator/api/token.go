@@ -1,6 +1,10 @@
 package api
 
-import "github.com/oomfleet/oomfleet/internal/security/secret"
+import (
+	"log/slog"
+
+	"github.com/oomfleet/oomfleet/internal/security/secret"
+)
 
 // Token is a token of the API, for Access. Printed, logged or put into JSON it is
 // the word "[secret]".
@@ -11,3 +15,22 @@ func TokenOf(text string) Token { return secret.Of(text) }
 
 // ReadToken reads a token's file. It refuses one that others than its owner may read.
 func ReadToken(path string) (Token, error) { return secret.ReadFile(path) }
+
+// TokenSource has the token that a client shows now.
+type TokenSource interface{ Current() Token }
+
+// WatchToken is ReadToken for a program that keeps its client: the file is read again before each request. While it
+// is missing, empty or refused, the previous token stays in use. log is told of that and of each change.
+// It may be nil.
+func WatchToken(path string, log *slog.Logger) (TokenSource, error) {
+	file, err := secret.Watch(path, log)
+	if err != nil {
+		return nil, err
+	}
+	return file, nil
+}
+
+// fixedToken is a token that never changes.
+type fixedToken struct{ token Token }
+
+func (t fixedToken) Current() Token { return t.token }

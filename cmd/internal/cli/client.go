@@ -143,7 +143,7 @@ const (
 	EnvCA        = "OOMFLEET_CA"
 )
 
-// access reads how this user shows who they are.
+// access reads how this user shows who they are. It follows both files, since the webhook keeps its client for months.
 func (a *App) access() (api.Access, error) {
 	access := api.Access{Insecure: a.insecure, Token: secret.Of(os.Getenv(envToken))}
 	path := a.tokenFile
@@ -152,7 +152,8 @@ func (a *App) access() (api.Access, error) {
 	}
 	if path != "" {
 		var err error
-		if access.Token, err = secret.ReadFile(path); err != nil {
+		access.CurrentToken, err = api.WatchToken(path, a.Logger())
+		if err != nil {
 			return access, fmt.Errorf("load the API token: %w", err)
 		}
 	}
@@ -160,7 +161,7 @@ func (a *App) access() (api.Access, error) {
 	if ca == "" {
 		return access, nil
 	}
-	trusted, err := certs.Files{CA: ca}.Watch(certs.Options{Log: a.Logger()}) // the webhook keeps its client for months
+	trusted, err := certs.Files{CA: ca}.Watch(certs.Options{Log: a.Logger()})
 	if err != nil {
 		return access, fmt.Errorf("load the certificate authority (--ca): %w", err)
 	}

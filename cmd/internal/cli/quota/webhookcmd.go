@@ -82,7 +82,8 @@ The webhook denies no pod. Without an answer its spec stays as it is, and a warn
 the annotation oomfleet/skipped say why.
 
 It serves /mutate, /healthz and /metrics (oomfleet_webhook_pods_total) over TLS, and
-reads a renewed certificate without a restart. Whoever reaches it can read quotas.`
+reads a renewed certificate, token or authority without a restart. Whoever reaches it can
+read quotas.`
 
 // webhookFlags are how the webhook runs, and what it asks where a pod does not say.
 type webhookFlags struct {
@@ -143,11 +144,11 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 		return exitcode.WrongInput(err)
 	}
 	if f.kaiAccount != "" {
-		trusted, err := certs.Files{CA: filepath.Join(f.kaiAccount, "ca.crt")}.Client()
+		trusted, err := certs.Files{CA: filepath.Join(f.kaiAccount, "ca.crt")}.Watch(certs.Options{Log: a.EventLog()})
 		if err != nil {
 			return exitcode.Usagef("--kai-account: %w", err)
 		}
-		client := &http.Client{Transport: &http.Transport{TLSClientConfig: trusted}}
+		client := &http.Client{Transport: certs.NewTransport(&http.Transport{}, trusted.Client)}
 		f.handler.KAI = &webhook.KAIConfig{Client: client, Server: f.kubernetesAPI, TokenFile: filepath.Join(f.kaiAccount, "token")}
 	}
 	source := quotaSource{usesBuiltIn: a.UsesBuiltIn, openFleet: a.Client}
