@@ -9,7 +9,7 @@
 #   fleetctl dev --agent virtual --gpu "RTX 5090" --submit rtx5090 --data-dir results --stay
 #
 # Then `fleetctl coefficients get` pulls the formulas, in a second terminal.
-# Length 880 is meant to fail, so the exit code is 3. Length 850 leaves only about 100 MiB
+# Length 880 is meant to fail, so the exit code is 3. Length 844 leaves only about 400 MiB
 # of the card, so it fails too beside a desktop or under WSL2, and says so.
 apiVersion: oomfleet/v1
 name: rtx5090
@@ -29,5 +29,5 @@ axes:
     - {PYTORCH_CUDA_ALLOC_CONF: "expandable_segments:True,max_split_size_mb:128", CUBLAS_WORKSPACE_CONFIG: ":4096:8"}
 include:
   # One length that nearly fills the card, and one that is too long for it.
-  - {seq_len: [850, 880], batch: 1, env: {}}
+  - {seq_len: [844, 880], batch: 1, env: {}}
 search: {strategy: predict, certify: edges}

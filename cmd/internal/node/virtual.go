@@ -86,7 +86,8 @@ type virtualMeter struct {
 // Identify describes the card. It is called between runs, so it also logs what they guessed.
 func (m *virtualMeter) Identify() (probe.Identity, error) {
 	m.logGuesses()
-	return probe.Identity{GPU: m.card.Name, Driver: virtualgpu.Driver, UUID: m.uuid, Total: m.card.Total}, nil
+	total := m.card.Total + m.card.Reserved
+	return probe.Identity{GPU: m.card.Name, Driver: virtualgpu.Driver, UUID: m.uuid, Total: total}, nil
 }
 
 func (m *virtualMeter) logGuesses() {
@@ -118,5 +119,8 @@ func (m *virtualMeter) Sample() (probe.Sample, error) {
 	}
 	sample.Used = min(sample.Used, sample.Total)
 	sample.Free = max(0, sample.Total-sample.Used)
+	sample.Reserved = m.card.Reserved
+	sample.Total += sample.Reserved
+	sample.Used += sample.Reserved
 	return sample, nil
 }

@@ -78,6 +78,7 @@ func All() []Card {
 		card("RTX 3090 Ti", 24, 23.48, "with ECC off, taken to be the RTX 3090's total"),
 		card("RTX 4090", 24, 23.49, "with ECC off, "+banners),
 		card("RTX 5090", 32, 31.31, "Wan-Video/Wan2.1#465, Comfy-Org/ComfyUI#11186, "+logs),
+		card("RTX 5090 D", 32, 31.31, "nvidia-smi shows the RTX 5090's total, 32607 MiB, in a public log"),
 		card("A100", 40, 39.38, properties),
 		card("L40S", 48, 44.32, logs),
 		card("A40", 48, 44.32, logs),

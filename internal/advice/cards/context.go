@@ -16,7 +16,8 @@ import "github.com/oomfleet/oomfleet/proto"
 //	Blackwell  RTX 5090                664   614  gpu-setup.md of danielLuo2/bioharbor; 595 in Wan-Video/Wan2.1#465
 //	           RTX 5090                664   619  TrajectoryCrafter/TrajectoryCrafter#20
 //
-// A message gives the context as the process's memory less what PyTorch has reserved.
+// A message gives the context as the process's memory less what PyTorch has reserved. A job that loads more kernels
+// holds more: in public logs of the RTX 5090, LoRA training held 730 MiB, and a server with CUDA graphs 722.
 const (
 	measuredContext = 688 * proto.MiB
 	measuredThreads = 132 * 2048
@@ -24,14 +25,13 @@ const (
 	contextAllowance = 64 * proto.MiB
 )
 
-// Context returns what a PyTorch process is taken to hold outside its allocator. That is on the safe side,
-// except for the RTX 5090, whose amount is a typical one: published readings range from about 500 MiB to 654
-// under vLLM. Its usable memory is taken low enough to make up for that, for a job that has the card alone.
+// Context returns what a PyTorch process is taken to hold outside its allocator. That is on the safe side.
 // A card that the table lacks gets the H200's amount.
 func (c Card) Context() proto.Bytes {
 	model, _ := Lookup(c.Name)
-	if read := map[string]proto.Bytes{"T4": 208, "RTX 3090": 392, "RTX 4090": 568, "RTX 5090": 614}[model.Name]; read > 0 {
-		return read * proto.MiB
+	fromReadings := map[string]proto.Bytes{"T4": 208, "RTX 3090": 392, "RTX 4090": 568, "RTX 5090": 730, "RTX 5090 D": 730}
+	if mib, isRead := fromReadings[model.Name]; isRead {
+		return mib * proto.MiB
 	}
 	threads := Threads(model.Name)
 	if threads == 0 {
@@ -52,6 +52,7 @@ func Threads(name string) int {
 		"RTX 3060": 28 * consumer, "RTX 3080": 68 * consumer, "RTX 3090": 82 * consumer,
 		"L4": 58 * consumer, "L40S": 142 * consumer, "RTX 6000 Ada": 142 * consumer,
 		"RTX 4060": 24 * consumer, "RTX 4070": 46 * consumer, "RTX 4080": 76 * consumer, "RTX 4090": 128 * consumer,
-		"RTX 5070": 48 * consumer, "RTX 5070 Ti": 70 * consumer, "RTX 5080": 84 * consumer, "RTX 5090": 170 * consumer, "RTX PRO 6000": 188 * consumer,
+		"RTX 5070": 48 * consumer, "RTX 5070 Ti": 70 * consumer, "RTX 5080": 84 * consumer, "RTX 5090": 170 * consumer,
+		"RTX 5090 D": 170 * consumer, "RTX PRO 6000": 188 * consumer,
 	}[name]
 }

@@ -8,17 +8,27 @@ import (
 
 func TestContextsCoverPublishedReadingsClosely(t *testing.T) {
 	for name, read := range map[string]proto.Bytes{"Tesla T4": 142, "RTX 3090": 325, "NVIDIA A100-SXM4-80GB": 512, "RTX 4060": 115, "RTX 4090": 504,
-		"RTX 6000 Ada": 429, "RTX 5090": 614, "NVIDIA H200": 688, "an unknown card": 688} {
+		"RTX 6000 Ada": 429, "RTX 5090": 730, "NVIDIA GeForce RTX 5090 D": 730,
+		"NVIDIA H200": 688, "an unknown card": 688} {
 		if got := (Card{Name: name}).Context() / proto.MiB; got < read || got > read+200 {
 			t.Errorf("%s gets %d MiB, and %d were read", name, got, read)
 		}
 	}
 }
 
-func TestRTX5090LeavesRoomForItsLargestPublishedContext(t *testing.T) {
-	const total, context = 32109 * proto.MiB, 654 * proto.MiB // of logs with a "total capacity of 31.36 GiB"
-	card, _ := Lookup("RTX 5090")
-	if room := card.Usable - card.Context(); room > total-context {
-		t.Errorf("%s are promised to the allocator, and %s were left", room.InMiB(), (total - context).InMiB())
+func TestOnlyTheRTX5090DHasTheMemoryOfAnRTX5090(t *testing.T) {
+	for _, name := range []string{"RTX 5090 D", "5090D", "NVIDIA GeForce RTX 5090 D"} {
+		card, _ := Lookup(name)
+		if card.Usable != 32060*proto.MiB || WarnOfMemory(name, "") != "" {
+			t.Errorf("%s is %s, with the warning %q", name, card, WarnOfMemory(name, ""))
+		}
+		if reported := WithTotal(name, 32607*proto.MiB); reported.Usable != card.Usable {
+			t.Errorf("with nvidia-smi's total, %s is %s", name, reported)
+		}
+	}
+	for _, name := range []string{"NVIDIA GeForce RTX 5090 D v2", "5090Dv2", "NVIDIA GeForce RTX 5090 Laptop GPU"} {
+		if card, _ := Lookup(name); card.GB != 24 || card.Usable > 24*proto.GiB {
+			t.Errorf("%s is %s", name, card)
+		}
 	}
 }

@@ -94,7 +94,7 @@ func listEstimated() (cards []Card) {
 	add(20, true, "RTX A4500, RTX 4000 Ada")
 	add(24, false, "A30, TITAN RTX, RTX 5090 Laptop, RTX 4090 D, RTX 5090 D v2, RTX PRO 4000")
 	add(24, true, "P40, M40 24GB, Quadro P6000, Quadro RTX 6000, RTX A5500, RTX 4500 Ada")
-	add(32, false, "V100S, Quadro GV100, RTX 5090 D, RTX PRO 4500")
+	add(32, false, "V100S, Quadro GV100, RTX PRO 4500")
 	add(32, true, "RTX 5000 Ada")
 	add(40, false, "A800 40GB")
 	add(48, false, "RTX PRO 5000")

@@ -19,6 +19,8 @@ type Card struct {
 	L2           proto.Bytes
 	// Total is what torch reports, and Context what a process holds outside its allocator.
 	Total, Context proto.Bytes
+	// Reserved is what the driver keeps for itself. NVML and nvidia-smi show it on top of Total.
+	Reserved proto.Bytes
 	limits
 }
 
@@ -49,11 +51,23 @@ func Cards() []Card {
 	card := func(name string, capability, processors int, l2MiB proto.Bytes) Card {
 		known, _ := cards.Lookup(name) // a test holds the names to that table
 		major, minor := capability/10, capability%10
-		return Card{name, major, minor, processors, l2MiB * proto.MiB, known.Usable, known.Context(), limitsOf(major, minor)}
+		return Card{
+			Name:       name,
+			Major:      major,
+			Minor:      minor,
+			Processors: processors,
+			L2:         l2MiB * proto.MiB,
+			Total:      known.Usable,
+			Context:    known.Context(),
+			limits:     limitsOf(major, minor),
+		}
 	}
-	// The total is from deviceQuery in NVIDIA/nccl#1637.
-	rtx5090 := card("NVIDIA GeForce RTX 5090", 120, 170, 96)
-	rtx5090.Total = 33680457728
+	rtx5090 := func(name string) Card {
+		const shownTotal = 32607 * proto.MiB // in public prints of nvidia-smi
+		model := card(name, 120, 170, 96)
+		model.Reserved = shownTotal - model.Total
+		return model
+	}
 	// Read from the card on which our figures were measured.
 	h200 := card("NVIDIA H200", 90, 132, 60)
 	h200.Total = 150109880320
@@ -84,7 +98,8 @@ func Cards() []Card {
 		card("NVIDIA GeForce RTX 5070", 120, 48, 48),
 		card("NVIDIA GeForce RTX 5070 Ti", 120, 70, 48),
 		card("NVIDIA GeForce RTX 5080", 120, 84, 64),
-		rtx5090,
+		rtx5090("NVIDIA GeForce RTX 5090"),
+		rtx5090("NVIDIA GeForce RTX 5090 D"),
 		card("NVIDIA RTX PRO 6000 Blackwell Workstation Edition", 120, 188, 128),
 	}
 }

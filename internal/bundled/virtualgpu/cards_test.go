@@ -24,6 +24,21 @@ func TestContextsRestOnTheCardsOwnThreads(t *testing.T) {
 	}
 }
 
+func TestTheRTX5090HasTheUsableMemoryThatQuotasCountOn(t *testing.T) {
+	for _, name := range []string{"RTX 5090", "RTX 5090 D"} {
+		virtual, err := FindCard(name)
+		known, _ := cards.Lookup(name)
+		if err != nil || !cards.SameGPU(name, virtual.Name) || virtual.Total != known.Usable {
+			t.Errorf("%s is %s, but its virtual card is %+v: %v", name, known, virtual, err)
+		}
+	}
+	for _, name := range []string{"RTX 5090 D v2", "RTX 5090 Laptop"} {
+		if virtual, err := FindCard(name); err == nil {
+			t.Errorf("%s has 24 GiB, and got %+v", name, virtual)
+		}
+	}
+}
+
 func TestShortNames(t *testing.T) {
 	for short, want := range map[string]string{"rtx 5090": "NVIDIA GeForce RTX 5090", "H100": "NVIDIA H100 80GB HBM3",
 		"H100 PCIe": "NVIDIA H100 PCIe", "H100 SXM": "NVIDIA H100 80GB HBM3", "A100": "NVIDIA A100-SXM4-40GB", "A100 80GB": "NVIDIA A100-SXM4-80GB", "RTX 4090": "NVIDIA GeForce RTX 4090"} {

@@ -105,8 +105,9 @@ func (g *GPU) Environ(environ []string) []string {
 		limited = 1
 	}
 	set := map[string]string{
-		"OOMFLEET_VIRTUAL_CARD": fmt.Sprintf("%d %d %d %d %d %d %d %d %d %d %d %d %x %s", c.Major, c.Minor, c.Processors,
-			c.threads, c.blocks, c.shared, c.shared-c.reservedShared, c.L2, c.Total, c.Context, o.Count, limited, g.machine, c.Name),
+		"OOMFLEET_VIRTUAL_CARD": fmt.Sprintf("%d %d %d %d %d %d %d %d %d %d %d %d %d %x %s",
+			c.Major, c.Minor, c.Processors, c.threads, c.blocks, c.shared, c.shared-c.reservedShared, c.L2,
+			c.Total, c.Context, c.Reserved, o.Count, limited, g.machine, c.Name),
 		"OOMFLEET_VIRTUAL_FOLDER": o.Folder, "OOMFLEET_VIRTUAL_CACHE": g.cache, "OOMFLEET_VIRTUAL_CC": g.compiler,
 		"PYTHONPATH":      filepath.Join(g.cache, hookFolder),
 		"LD_LIBRARY_PATH": filepath.Join(g.cache, nvmlFolder),

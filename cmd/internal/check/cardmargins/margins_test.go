@@ -60,9 +60,6 @@ func compareCards(b *testing.B, python string, table map[string]workloads.Allowa
 		model, _ := cards.Lookup(card.Name)
 		if table[model.Name].PerMille == nil {
 			context := card.Context - h200.Context
-			if context < 0 && context > -100*proto.MiB { // the RTX 5090's figure may lack a job's kernels
-				context = 0
-			}
 			table[model.Name] = workloads.Allowance{PerMille: map[string]int64{}, Context: context}
 		}
 		for _, peer := range findExtremePeers(card) {

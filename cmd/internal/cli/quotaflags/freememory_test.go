@@ -20,7 +20,7 @@ func TestWarningOfFreeMemory(t *testing.T) {
 		"the reserve fits": {besideDesktop, "", 30000 * mib, 30920 * mib, ""},
 		"it does not": {besideDesktop, "RTX 5090", 31200 * mib, 31972 * mib,
 			"needs 31972 MiB, and NVIDIA GeForce RTX 5090 has only 30920 MiB free"},
-		"only the cap fits": {besideDesktop, "", 30900 * mib, 0, "a CUDA context take about 31514 MiB"},
+		"only the cap fits": {besideDesktop, "", 30900 * mib, 0, "a CUDA context take about 31630 MiB"},
 		"too large for it":  {besideDesktop, "", 40000 * mib, 0, "more than all of NVIDIA GeForce RTX 5090"},
 		"another card":      {besideDesktop, "H200", 31200 * mib, 31972 * mib, ""},
 		"no card":           {cardReading{}, "", 31200 * mib, 31972 * mib, ""},

@@ -12,9 +12,9 @@ __attribute__((constructor)) static void read_card(void) {
   const char* text = getenv("OOMFLEET_VIRTUAL_CARD");
   card.folder = strdup(getenv("OOMFLEET_VIRTUAL_FOLDER") ?: "/nonexistent");
   if (!text) return;  // a machine without cards
-  sscanf(text, "%d %d %d %d %d %d %d %d %zu %zu %d %d %x %95[^\n]", &card.major, &card.minor, &card.processors,
+  sscanf(text, "%d %d %d %d %d %d %d %d %zu %zu %zu %d %d %x %95[^\n]", &card.major, &card.minor, &card.processors,
          &card.threads_per_processor, &card.blocks_per_processor, &card.shared_per_processor, &card.shared_per_block,
-         &card.l2, &card.total, &card.context, &card.count, &card.limited, &card.machine, card.name);
+         &card.l2, &card.total, &card.context, &card.reserved, &card.count, &card.limited, &card.machine, card.name);
   int ranks = atoi(getenv("LOCAL_WORLD_SIZE") ?: "0");
   if (ranks > card.count && ranks <= MAX_CARDS) card.count = ranks;
 }

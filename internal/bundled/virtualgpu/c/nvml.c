@@ -54,10 +54,11 @@ typedef struct {
   size_t total, free, used;
 } MemoryInfo;
 
+// This first version counts the driver's own memory as used.
 API int nvmlDeviceGetMemoryInfo(Handle handle, MemoryInfo* info) {
   size_t used = sum_usage(index_of(handle));
   if (used > card.total && imitates_wsl()) used = card.total;
-  *info = (MemoryInfo){card.total, used < card.total ? card.total - used : 0, used};
+  *info = (MemoryInfo){card.total + card.reserved, used < card.total ? card.total - used : 0, used + card.reserved};
   return SUCCESS;
 }
 
@@ -69,7 +70,7 @@ typedef struct {
 API int nvmlDeviceGetMemoryInfo_v2(Handle handle, MemoryInfo2* info) {
   MemoryInfo first;
   nvmlDeviceGetMemoryInfo(handle, &first);
-  *info = (MemoryInfo2){info->version, first.total, 0, first.free, first.used};
+  *info = (MemoryInfo2){info->version, first.total, card.reserved, first.free, first.used - card.reserved};
   return SUCCESS;
 }
 

@@ -11,13 +11,15 @@ static bool with_units = true;
 typedef struct {
   int index;
   unsigned pid;
-  size_t total, used, free;  // in MiB
+  size_t total, reserved, used, free;  // in MiB
   char uuid[64];
 } Row;
 
 static Row read_row(int index) {
-  Row row = {.index = index, .total = card.total / MIB, .used = sum_usage(index) / MIB};
-  row.free = row.used < row.total ? row.total - row.used : 0;
+  size_t usable = card.total / MIB;
+  Row row = {.index = index, .reserved = card.reserved / MIB, .used = sum_usage(index) / MIB};
+  row.total = usable + row.reserved;
+  row.free = row.used < usable ? usable - row.used : 0;
   write_uuid(index, row.uuid, sizeof row.uuid);
   return row;
 }
@@ -32,7 +34,8 @@ static void print_field(const char* field, const Row* row) {
   const struct { const char *prefix, *unit; size_t number; const char* text; } fields[] = {
       {"index", "", r.index, NULL}, {"count", "", card.count, NULL}, {"pid", "", r.pid, NULL},
       {"memory.total", "MiB", r.total, NULL}, {"memory.free", "MiB", r.free, NULL}, {"memory.used", "MiB", r.used, NULL},
-      {"memory.reserved", "MiB", 0, NULL}, {"used_", "MiB", r.used, NULL}, {"utilization.", "%", 0, NULL}, {"fan.", "%", 0, NULL},
+      {"memory.reserved", "MiB", r.reserved, NULL}, {"used_", "MiB", r.used, NULL},
+      {"utilization.", "%", 0, NULL}, {"fan.", "%", 0, NULL},
       {"temperature.", "", IDLE_CELSIUS, NULL}, {"clocks.", "MHz", CLOCK_KHZ / 1000, NULL},
       {"power.draw", "W", IDLE_WATTS, NULL}, {"power.", "W", MAX_WATTS, NULL},
       {"name", "", 0, card.name}, {"gpu_name", "", 0, card.name}, {"uuid", "", 0, r.uuid}, {"gpu_uuid", "", 0, r.uuid},
@@ -69,8 +72,8 @@ static void print_card(int mode, const char* query, Row r) {
   }
   if (mode == 'L') printf("GPU %d: %s (UUID: %s)\n", r.index, card.name, r.uuid);
   if (mode == 'q') {
-    printf("GPU 00000000:%02X:00.0\n    FB Memory Usage\n        Total : %zu MiB\n        Reserved : 0 MiB\n", r.index,
-           r.total);
+    printf("GPU 00000000:%02X:00.0\n    FB Memory Usage\n        Total : %zu MiB\n        Reserved : %zu MiB\n", r.index,
+           r.total, r.reserved);
     printf("        Used : %zu MiB\n        Free : %zu MiB\n\n", r.used, r.free);
   }
   if (!mode) printf("| %3d  %s | %6zuMiB / %6zuMiB | 0%% Default |\n", r.index, card.name, r.used, r.total);

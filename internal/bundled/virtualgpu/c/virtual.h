@@ -34,6 +34,7 @@ enum { CLOCK_KHZ = 2000000, BUS_BITS = 512, IDLE_CELSIUS = 30, IDLE_WATTS = 50, 
 typedef struct {
   int major, minor, processors, threads_per_processor, blocks_per_processor, shared_per_processor, shared_per_block, l2;
   size_t total, context;
+  size_t reserved;  // the driver's own memory, which only NVML and nvidia-smi add to the total
   int count, limited;
   unsigned machine;  // makes UUIDs differ between virtual machines
   char name[96];

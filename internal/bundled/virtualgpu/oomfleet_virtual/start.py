@@ -33,7 +33,7 @@ def before_torch(torch_folder: str) -> ctypes.CDLL:
 
 def check_kernels(torch: Any) -> None:
     """Stops a torch that would fail on the real card. A kernel serves its major version, and PTX any later card."""
-    described = os.environ["OOMFLEET_VIRTUAL_CARD"].split(maxsplit=13)
+    described = os.environ["OOMFLEET_VIRTUAL_CARD"].split(maxsplit=14)
     major, minor = int(described[0]), int(described[1])
     built_for = re.findall(r"(sm|compute)_(\d+)(\d)", torch._C._cuda_getArchFlags() or "")
     for kind, built_major, built_minor in built_for:

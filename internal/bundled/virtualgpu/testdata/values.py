@@ -109,10 +109,15 @@ except RuntimeError:
 else:
     raise AssertionError("cuSPARSE was answered in silence")
 
-# nvidia-smi and NVML agree with CUDA.
+# nvidia-smi and NVML agree with CUDA, but their total includes what the driver keeps.
 free, total = (size >> 20 for size in torch.cuda.mem_get_info())
 table = subprocess.getoutput("nvidia-smi --query-gpu=index,name,memory.total,gpu_serial --format=csv -i 0")
-assert table == f"index, name, memory.total [MiB], gpu_serial\n0, NVIDIA GeForce RTX 5090, {total} MiB, [N/A]", table
+assert table == "index, name, memory.total [MiB], gpu_serial\n0, NVIDIA GeForce RTX 5090, 32607 MiB, [N/A]", table
+reserved = int(subprocess.getoutput("nvidia-smi --query-gpu=memory.reserved --format=csv,noheader,nounits"))
+assert total == 32060 == 32607 - reserved, (total, reserved)
+memory = (ctypes.c_size_t * 3)()
+assert ctypes.CDLL("libnvidia-ml.so.1").nvmlDeviceGetMemoryInfo(1, memory) == 0
+assert memory[0] == memory[1] + memory[2] == 32607 << 20 and abs((memory[1] >> 20) - free) <= 1, list(memory)
 assert abs(int(subprocess.getoutput("nvidia-smi --query-gpu=memory.free --format=csv,noheader,nounits")) - free) <= 1
 assert subprocess.getstatusoutput("nvidia-smi -L -i 1")[0] == 6 and subprocess.getstatusoutput("nvidia-smi dmon")[0] == 2
 rates = (ctypes.c_uint * 2)(7, 7)
