@@ -35,6 +35,7 @@ type ending struct {
 // work runs one task from delivery to ack. An error is a fault of the agent's
 // own; the task is then with the registry (reported) or back in the queue.
 func (a *Agent) work(ctx context.Context, d queue.Delivery, on probe.Description) error {
+	d = newLeasedTask(d)
 	task, err := d.Task()
 	if err == nil {
 		err = task.Validate()

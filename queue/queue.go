@@ -57,7 +57,8 @@ type Delivery interface {
 	// Ack removes the task, after its result was reported. nil proves nothing
 	// about ownership.
 	Ack(ctx context.Context) error
-	// Retry gives the task back, not to be delivered before delay has passed.
+	// Retry gives the task back, not to be delivered before delay has passed. Call it only within the lease:
+	// later it would take the task from another agent.
 	Retry(ctx context.Context, delay time.Duration) error
 	// Drop removes a task that can never be run (undecodable, other protocol).
 	Drop(ctx context.Context, reason string) error

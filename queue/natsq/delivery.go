@@ -97,7 +97,13 @@ func (d *delivery) Ack(ctx context.Context) error {
 func (d *delivery) Retry(ctx context.Context, delay time.Duration) error {
 	// A bare -NAK would be delivered again at once, thousands of times a second.
 	word := fmt.Sprintf(`%s {"delay": %d}`, wordNak, max(delay, time.Millisecond).Nanoseconds())
-	return d.q.tell(ctx, "give back task "+d.id(), d.msg, word)
+	op := "give back task " + d.id()
+	// The server takes the word from anybody. On a broken connection it would wait in a buffer, and arrive when
+	// another agent has the task. So it is sent only over a connection that has just answered.
+	if err := d.q.call(ctx, op, d.q.nc.FlushWithContext); err != nil {
+		return err
+	}
+	return d.q.tell(ctx, op, d.msg, word)
 }
 
 func (d *delivery) Drop(ctx context.Context, reason string) error {

@@ -16,6 +16,8 @@ type proxy struct {
 	net.Listener
 	target string
 	wires  sync.WaitGroup
+	// stalled holds back what clients send, while it is locked.
+	stalled sync.RWMutex
 
 	mu     sync.Mutex // guards the rest
 	frozen chan struct{}
@@ -88,6 +90,8 @@ func (p *proxy) armed() bool {
 }
 
 func (p *proxy) cuts(data []byte) bool {
+	p.stalled.RLock()
+	defer p.stalled.RUnlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.word == nil || !bytes.Contains(data, p.word) {
