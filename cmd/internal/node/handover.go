@@ -22,6 +22,9 @@ const (
 	// fails now and then for everybody moves the leadership less and less.
 	firstHandoverPause   = 30 * time.Second
 	longestHandoverPause = 10 * time.Minute
+	// firstRetryPause follows a handover that has failed, and doubles too. Raft reports a timeout early, but may go on
+	// with the transfer for this long, and refuses writes and other transfers meanwhile.
+	firstRetryPause = 10 * time.Second
 )
 
 // leadership is the part of raftnode.Node that a handover needs.
@@ -40,14 +43,20 @@ type handover struct {
 	log     *slog.Logger
 
 	// streaks counts, for each member, the looks in a row that found it better off.
-	streaks  map[string]int
-	pause    backoff.Backoff
-	lastMove time.Time
+	streaks map[string]int
+	// afterMove and afterFailure are the pauses before the next try.
+	afterMove, afterFailure backoff.Backoff
+	lastTry                 time.Time
+	// failedWith is the successor of the last try, if that has failed.
+	failedWith string
 }
 
 func newHandover(node leadership, lacking func(context.Context) []string, log *slog.Logger) *handover {
-	pause := backoff.Backoff{First: firstHandoverPause, Longest: longestHandoverPause}
-	return &handover{node: node, lacking: lacking, log: log, pause: pause}
+	return &handover{
+		node: node, lacking: lacking, log: log,
+		afterMove:    backoff.Backoff{First: firstHandoverPause, Longest: longestHandoverPause},
+		afterFailure: backoff.Backoff{First: firstRetryPause, Longest: longestHandoverPause},
+	}
 }
 
 // run looks at intervals, until ctx ends.
@@ -77,27 +86,33 @@ func (h *handover) look(ctx context.Context) {
 	ready := lists.Keep(slices.Sorted(maps.Keys(h.streaks)), func(id string) bool {
 		return h.streaks[id] >= looksBeforeHandover
 	})
-	if len(ready) > 0 && h.pause.Ready(time.Now()) {
-		h.transfer(ctx, ready, lacking)
+	hasPaused := h.afterMove.Ready(time.Now()) && h.afterFailure.Ready(time.Now())
+	if len(ready) > 0 && hasPaused {
+		// The successors take turns, in case the link to one of them is slow.
+		next := (slices.Index(ready, h.failedWith) + 1) % len(ready)
+		h.transfer(ctx, ready[next], lacking)
 	}
 }
 
-// transfer tries the successors in turn.
-func (h *handover) transfer(ctx context.Context, successors, lacking []string) {
-	for _, id := range successors {
-		log := h.log.With("to", id, "unusable", strings.Join(lacking, ", "))
-		if err := h.node.TransferTo(ctx, id); err != nil {
-			log.Warn("cannot hand over the leadership", "error", err)
-			continue
-		}
-		log.Warn("handed over the leadership to a coordinator that can use what this one cannot")
-		if time.Since(h.lastMove) > 2*longestHandoverPause {
-			h.pause.Reset()
-		}
-		h.lastMove = time.Now()
-		h.pause.Fail(h.lastMove)
+// transfer makes one try. Raft counts any loss of the leadership as a success, so another member may lead afterwards.
+func (h *handover) transfer(ctx context.Context, successor string, lacking []string) {
+	if time.Since(h.lastTry) > 2*longestHandoverPause {
+		h.afterMove.Reset()
+		h.afterFailure.Reset()
+	}
+	log := h.log.With("asked", successor, "unusable", strings.Join(lacking, ", "))
+	err := h.node.TransferTo(ctx, successor)
+	h.lastTry = time.Now()
+	if err != nil {
+		log.Warn("cannot hand over the leadership", "error", err)
+		h.failedWith = successor
+		h.afterFailure.Fail(h.lastTry)
 		return
 	}
+	log.Warn("handed over the leadership, since another coordinator can use what this one cannot")
+	h.failedWith = ""
+	h.afterFailure.Reset()
+	h.afterMove.Fail(h.lastTry)
 }
 
 // isBetterOff reports whether a member with these abilities ranks above the leader. The most needed service that

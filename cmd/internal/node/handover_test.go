@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"testing"
@@ -107,4 +109,31 @@ func TestFaultThatGoesRoundMovesTheLeadershipLessAndLess(t *testing.T) {
 	if len(got) < 2 || len(got) > 30 {
 		t.Errorf("the fault moved %d times, and the leadership %d times", time.Hour/turn, len(got)-1)
 	}
+}
+
+// stuckLeader is a member whose transfers all fail.
+type stuckLeader struct {
+	faultyMember
+	tries []string
+}
+
+func (m *stuckLeader) TransferTo(_ context.Context, id string) error {
+	m.tries = append(m.tries, fmt.Sprint(id, " at ", time.Since(m.began)))
+	return errors.New("leadership transfer timeout")
+}
+
+func TestFailedHandoverIsTriedAgainWithGrowingPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lacking := func(id string, _ time.Duration) []string { return map[string][]string{"a": {serviceQueue}}[id] }
+		c := &faultyCluster{began: time.Now(), lacking: lacking, leaders: []string{"a"}}
+		leader := &stuckLeader{faultyMember: faultyMember{c, "a"}}
+		ctx, cancel := context.WithTimeout(t.Context(), 35*time.Minute)
+		defer cancel()
+		newHandover(leader, leader.lacks, slog.New(slog.DiscardHandler)).run(ctx)
+		want := []string{"b at 15s", "c at 25s", "b at 45s", "c at 1m25s", "b at 2m45s", "c at 5m25s", "b at 10m45s",
+			"c at 20m45s", "b at 30m45s"}
+		if !slices.Equal(leader.tries, want) {
+			t.Errorf("the tries are %q, want %q", leader.tries, want)
+		}
+	})
 }
