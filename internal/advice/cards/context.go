@@ -29,7 +29,9 @@ const (
 // A card that the table lacks gets the H200's amount.
 func (c Card) Context() proto.Bytes {
 	model, _ := Lookup(c.Name)
-	fromReadings := map[string]proto.Bytes{"T4": 208, "RTX 3090": 392, "RTX 4090": 568, "RTX 5090": 730, "RTX 5090 D": 730}
+	fromReadings := map[string]proto.Bytes{
+		"T4": 208, "RTX 3090": 392, "RTX 4090": 568, "RTX 5090": 730, "RTX 5090 D": 730,
+	}
 	if mib, isRead := fromReadings[model.Name]; isRead {
 		return mib * proto.MiB
 	}
