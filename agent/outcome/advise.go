@@ -185,6 +185,9 @@ func adviseRefusal(r Reading) string {
 			return adviseFull(r)
 		}
 		missing := "the message does not say how much PyTorch held"
+		if r.Allocated != nil {
+			missing = "the message ends before it says how much PyTorch had cached"
+		}
 		if r.cutAtDevice {
 			missing = "the message is cut off (PyTorch 2.3 does this for GPU 0)"
 		}

@@ -2,6 +2,7 @@ package outcome
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -29,7 +30,7 @@ func (s sentence) kind() string {
 		return KindHostSpill
 	case s.hadRoom(s.unusableFree()):
 		return KindFreeExceedsTried
-	case s.Allocated == nil:
+	case s.Allocated == nil, s.mayBeOwnCache():
 		return KindTruncated
 	case s.fitsWithoutOthers():
 		return KindOtherTenant
@@ -58,9 +59,11 @@ func (s sentence) cappedKind() string {
 	if s.Free == nil || s.hadRoom(s.unusableFree()) {
 		return KindAtCap
 	}
-	held := orZero(cmp.Or(s.Reserved, s.Allocated))
-	if held+orZero(s.Tried)+slack >= *s.Allowed {
+	if s.leastReserved()+orZero(s.Tried)+slack >= *s.Allowed {
 		return KindAtCap
+	}
+	if s.Allocated == nil || s.mayBeOwnCache() {
+		return KindTruncated
 	}
 	if s.fitsWithoutOthers() || s.unaccounted() {
 		return KindOtherTenant
@@ -80,15 +83,18 @@ func (s sentence) others() proto.Bytes {
 	return total
 }
 
+// leastReserved returns what the allocator reserved or, if the sentence was cut off before that, what its tensors held.
+func (s sentence) leastReserved() proto.Bytes { return orZero(cmp.Or(s.Reserved, s.Allocated)) }
+
 // findSelf returns this process's place among the named ones, or -1. In a container it is named
 // by an id that it does not know itself. It is the smallest that holds what the allocator
 // reserved. That one may hold more than a context beside it, but only if the named processes
 // account for so much of the card that this one must be among them.
 func (s sentence) findSelf() int {
-	if s.Own != nil || s.Reserved == nil {
+	if s.Own != nil {
 		return -1
 	}
-	self, reserved := -1, *s.Reserved
+	self, reserved := -1, s.leastReserved()
 	var listed proto.Bytes
 	for i, held := range s.processes {
 		listed += held
@@ -105,6 +111,21 @@ func (s sentence) findSelf() int {
 		return self
 	}
 	return -1
+}
+
+// mayBeOwnCache reports whether memory that seems to be others' may be this process's, because the sentence was cut
+// off before it says how much the allocator had cached.
+func (s sentence) mayBeOwnCache() bool {
+	if s.Reserved != nil || s.Own != nil || s.findSelf() >= 0 {
+		return false
+	}
+	atCap := s
+	atCap.Reserved = s.Allowed // the cache cannot grow beyond it
+	if s.Allowed != nil && atCap.unaccounted() {
+		return false
+	}
+	couldBeSelf := func(held proto.Bytes) bool { return held >= s.leastReserved() }
+	return s.unaccounted() || slices.ContainsFunc(s.processes, couldBeSelf)
 }
 
 func (s sentence) fitsWithoutOthers() bool {

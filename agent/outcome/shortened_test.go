@@ -60,3 +60,58 @@ func TestTritonsPoolIsNotTheCard(t *testing.T) {
 		t.Errorf("read %s: %s", brief(r), advice)
 	}
 }
+
+// Loggers cut long lines. What is left may be too little for a verdict, but must not blame other processes anew.
+func TestACutMessageBlamesOthersOnlyIfTheWholeOneDoes(t *testing.T) {
+	const (
+		start = "CUDA out of memory. Tried to allocate 812.00 MiB. " +
+			"GPU 0 has a total capacity of 39.38 GiB of which 305.38 MiB is free. "
+		inContainer = "Process 51877 has 39.07 GiB memory in use. "
+		tensors     = "Of the allocated memory 37.91 GiB is allocated by PyTorch, " +
+			"and 655.10 MiB is reserved by PyTorch but unallocated."
+		cache = "Of the allocated memory 9.50 GiB is allocated by PyTorch, " +
+			"and 29.00 GiB is reserved by PyTorch but unallocated."
+	)
+	texts := []string{
+		start + inContainer + tensors,
+		start + inContainer + cache,
+		start + inContainer + "39.00 GiB allowed; " + tensors,
+		start + inContainer + "39.00 GiB allowed; " + cache,
+		start + "Process 7 has 200.00 MiB memory in use. Process 8 has 38.87 GiB memory in use. " + tensors,
+		start + cache,
+		"CUDA out of memory. Tried to allocate 2.00 GiB (GPU 0; 23.69 GiB total capacity; " +
+			"6.10 GiB already allocated; 1.02 GiB free; 21.50 GiB reserved in total by PyTorch)",
+	}
+	for _, s := range samples(t) {
+		texts = append(texts, s.Text[:min(len(s.Text), 600)])
+	}
+	blamesOthers := func(kind string) bool { return kind == KindOtherTenant || kind == KindUnaccounted }
+	for _, text := range texts {
+		if blamesOthers(Read(text).Kind) {
+			continue
+		}
+		for end := range text {
+			if r := Read(text[:end]); blamesOthers(r.Kind) {
+				t.Errorf("%q is %s", text[:end], r.Kind)
+				break
+			}
+		}
+	}
+}
+
+func TestACutMessageStillShowsWhoFilledTheCard(t *testing.T) {
+	const start = "CUDA out of memory. Tried to allocate 812.00 MiB. " +
+		"GPU 0 has a total capacity of 39.38 GiB of which 305.38 MiB is free. "
+	for _, c := range []struct{ processes, allocated, kind string }{
+		{"Process 51877 has 39.07 GiB memory in use. ", "37.91", KindOOM},
+		{"Process 51877 has 39.07 GiB memory in use. ", "9.50", KindOOM},
+		{"Process 7 has 30.00 GiB memory in use. Process 8 has 9.07 GiB memory in use. ", "8.10", KindOtherTenant},
+		{"Process 7 has 9.00 GiB memory in use. ", "29.00", KindOtherTenant},
+		{"", "9.50", KindTruncated},
+	} {
+		text := start + c.processes + "Of the allocated memory " + c.allocated + " GiB is allocated by PyTorch, and 6"
+		if r := Read(text); r.Kind != c.kind {
+			t.Errorf("%q is %s, want %s", text, r.Kind, c.kind)
+		}
+	}
+}
