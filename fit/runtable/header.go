@@ -1,7 +1,6 @@
 package runtable
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,9 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/base/table"
 )
-
-// preamble is how many rows may stand above the names of the columns.
-const preamble = 100
 
 // column is one that plays a part.
 type column struct {
@@ -34,46 +30,8 @@ type header struct {
 	variant string   // the setup whose peaks are read
 	// Sizes that the setup's name gives, as in "peak, batch 4"; 0 for none.
 	batch, chunk int
-}
-
-// findHeader finds the row that names a length and a peak.
-func findHeader(g *table.Grid, n named) (header, error) {
-	if g.Names != nil {
-		h, err := readHeader(g.Names, n)
-		h.row = -1
-		return h, err
-	}
-	var nearest header
-	var withoutRuns *header
-	why := errors.New(noHeader)
-	var cells []string
-	for i := range min(g.Len(), preamble) {
-		cells = g.Cells(i, cells[:0])
-		if len(cells) > 0 && cells[0] != "#" && g.MayBeComment(cells[0]) {
-			continue
-		}
-		if len(nearest.columns) > 0 && len(cells) == nearest.size && slices.ContainsFunc(cells, isNumber) {
-			continue // a row of that table, even if its cells read "sequence length" and "memory"
-		}
-		h, err := readHeader(cells, n)
-		if h.row = i; err == nil {
-			if i+1 < g.Len() {
-				h.unitsBelow(g.Cells(i+1, nil))
-			}
-			if !g.IsHeader(i) || h.hasRuns(g) {
-				return h, nil
-			}
-			withoutRuns = cmp.Or(withoutRuns, &h)
-			continue
-		}
-		if len(h.columns) > len(nearest.columns) {
-			nearest, why = h, fmt.Errorf("line %d: %w", g.Line(i), err)
-		}
-	}
-	if withoutRuns != nil {
-		return *withoutRuns, nil
-	}
-	return nearest, why
+	// headsRows says that the names stand above a table, which tells them from a line of prose.
+	headsRows bool
 }
 
 func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789.,") == "" }

@@ -161,6 +161,9 @@ func (h header) hasAll(columns []string) error {
 // MatchHeader implements table.Schema.
 func (n named) MatchHeader(g *table.Grid) (known int, ok bool) {
 	h, err := findHeader(g, n)
+	if !h.headsRows { // the names may be words of a sentence
+		return countSidewaysNames(g, n), false
+	}
 	if err != nil {
 		return max(len(h.columns), countSidewaysNames(g, n)), false
 	}

@@ -25,10 +25,8 @@ func (h header) hasRuns(g *table.Grid) bool {
 		if cells = g.Cells(i, cells[:0]); h.beginsTable(g, i, cells) {
 			break
 		}
-		if length.at < len(cells) {
-			if digits, _ := splitUnit(cells[length.at]); isNumber(digits) {
-				return true
-			}
+		if length.at < len(cells) && isQuantity(cells[length.at]) {
+			return true
 		}
 	}
 	return false
