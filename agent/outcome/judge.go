@@ -94,7 +94,8 @@ func (s sentence) findSelf() int {
 	if s.Own != nil {
 		return -1
 	}
-	self, reserved := -1, s.leastReserved()
+	self := -1
+	reserved := s.leastReserved()
 	var listed proto.Bytes
 	for i, held := range s.processes {
 		listed += held
