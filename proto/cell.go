@@ -72,6 +72,15 @@ type Cell struct {
 // RunsOn reports whether a stack has the torch and CUDA that the cell asks for, if any.
 func (c Cell) RunsOn(s Stack) bool { return c.Torch == "" || c.Torch == s.Torch && c.CUDA == s.CUDA }
 
+// The largest length and batch size in a matrix of releases up to 0.11.0.
+const (
+	earlierMaxSeqLen = 65_536
+	earlierMaxBatch  = 4_096
+)
+
+// IsLarge reports whether a cell's size is beyond what coordinators and agents up to 0.11.0 were made for.
+func (c Cell) IsLarge() bool { return c.SeqLen > earlierMaxSeqLen || c.Batch > earlierMaxBatch }
+
 // ID is the hash of workload and parameters, GPU model, axes, quota kind, step
 // and protocol version. It depends on no map order.
 func (c Cell) ID() CellID {
@@ -141,11 +150,11 @@ func (c Cell) selectEnv(ofAllocator bool) map[string]string {
 	return kept
 }
 
-// Compare orders cells for tables and canonical lists: workload, GPU, driver,
+// Compare orders cells for tables and canonical lists: workload and parameters, GPU, driver,
 // chunk size, batch, sequence length, environment, quota kind.
 func (c Cell) Compare(o Cell) int {
 	if r := cmp.Or(
-		strings.Compare(c.Workload.String(), o.Workload.String()),
+		c.Workload.CompareVariants(o.Workload),
 		strings.Compare(c.GPU, o.GPU),
 		strings.Compare(c.Driver, o.Driver),
 		c.ChunkSize-o.ChunkSize,

@@ -3,13 +3,14 @@ package proto
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// ParamCommand is the one parameter of a workload that is a command: its text. So
+// ParamCommand is the parameter that holds the text of a workload that is a command. So
 // the text is part of the cell's id, and an edited command is measured anew.
 const ParamCommand = "command"
 
@@ -18,6 +19,15 @@ const ParamCommand = "command"
 func (w Workload) Command() (text string, ok bool) {
 	text, ok = w.Params[ParamCommand]
 	return text, ok && CheckCommandName(w.Name) == nil
+}
+
+// WithCommand returns the workload with another text of its command, in that command's first version.
+func (w Workload) WithCommand(text string) Workload {
+	params := map[string]string{}
+	maps.Copy(params, w.Params)
+	delete(params, ParamJobVersion)
+	params[ParamCommand] = text
+	return Workload{Name: w.Name, Params: params}
 }
 
 // What an agent puts into Evidence.Exception of a command.
@@ -33,7 +43,6 @@ const CommandNamePattern = `^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$`
 
 var (
 	commandName = regexp.MustCompile(CommandNamePattern)
-	placeholder = regexp.MustCompile(`\$?\{[A-Za-z_][\w-]*\}`)
 	plainWord   = regexp.MustCompile(`^[\w@%+=:,./{}-]+$`)
 )
 
@@ -49,7 +58,7 @@ func CheckCommandName(name string) error {
 }
 
 // Command is a program and its arguments, in which {seq_len}, {batch} and {chunk_size}
-// stand for a cell's values.
+// stand for a cell's values, and any other {name} for a parameter of its workload.
 type Command []string
 
 // maxCommandText bounds a command's text, which every cell carries.
@@ -67,22 +76,27 @@ func (c Command) Validate() error {
 	case len(c) == 1 && strings.Contains(c[0], " ") && !strings.HasPrefix(c[0], "/"):
 		return errors.New("it is one word with spaces, and no shell splits it: put commas between the arguments")
 	}
-	for _, word := range c.For(Cell{}) {
-		for _, left := range placeholder.FindAllString(word, -1) {
-			if left[0] != '$' { // ${NAME} is the program's own
-				return fmt.Errorf("%s is not a placeholder: use {seq_len}, {batch} and {chunk_size}", left)
-			}
-		}
-	}
-	return nil
+	return c.checkPlaceholders()
 }
 
-// For is the command line of a cell. Only numbers come from the cell.
+// For is the command line of a cell. A placeholder stays as it is if the cell has no valid value for it;
+// Workload.CheckCommandParams says why.
 func (c Command) For(cell Cell) []string {
-	values := strings.NewReplacer("{seq_len}", strconv.Itoa(cell.SeqLen), "{batch}", strconv.Itoa(cell.Batch), "{chunk_size}", strconv.Itoa(cell.ChunkSize))
+	sizes := map[string]int{"seq_len": cell.SeqLen, "batch": cell.Batch, "chunk_size": cell.ChunkSize}
 	words := make([]string, len(c))
 	for i, word := range c {
-		words[i] = values.Replace(word)
+		words[i] = placeholder.ReplaceAllStringFunc(word, func(found string) string {
+			name := placeholderName(found)
+			if size, isSize := sizes[name]; isSize {
+				return strconv.Itoa(size)
+			}
+			value := cell.Workload.Params[name]
+			isArgument := i > 0
+			if isArgument && isParamName(name) && CheckCommandValue(value) == nil {
+				return value
+			}
+			return found
+		})
 	}
 	return words
 }

@@ -19,3 +19,22 @@ func TestCommandText(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandParams(t *testing.T) {
+	c := Command{"run", "--type={precision}", "{n}x{seq_len}", "${precision}", "${batch}"}
+	cellWith := func(params map[string]string) Cell {
+		return Cell{SeqLen: 8, Batch: 2, Workload: Workload{Name: "job", Params: params}.WithCommand(c.String())}
+	}
+	good := cellWith(map[string]string{"precision": "bf16", "n": "1e-4"})
+	want := []string{"run", "--type=bf16", "1e-4x8", "${precision}", "${batch}"}
+	if got := c.For(good); !slices.Equal(got, want) || good.Workload.WithJobVersion("a").CheckCommandParams() != nil {
+		t.Errorf("got %q, %v", got, good.Workload.CheckCommandParams())
+	}
+	bad := cellWith(map[string]string{"precision": "a;b", "n": "{seq_len}"})
+	if got := c.For(bad); got[1] != "--type={precision}" || got[2] != "{n}x8" || bad.Workload.CheckCommandParams() == nil {
+		t.Errorf("invalid values were filled in: %q", got)
+	}
+	if got := (Command{"{precision}", "{command}"}).For(good); !slices.Equal(got, []string{"{precision}", "{command}"}) {
+		t.Errorf("got %q", got)
+	}
+}

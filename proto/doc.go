@@ -6,8 +6,8 @@
 // The words, once and for every package, log line, metric and page:
 //
 //   - A cell is one combination of a test matrix: sequence length x batch x
-//     chunk size x driver x environment, for one workload on one GPU model and
-//     one quota kind. Cell.ID names it; neither agent nor submission is in it.
+//     chunk size x driver x environment x parameters, for one workload on one GPU
+//     model and one quota kind. Cell.ID names it; neither agent nor submission is in it.
 //   - A quota is a limit on GPU memory of one QuotaKind, a multiple of the step.
 //   - The boundary is the smallest quota on the grid from which on every quota
 //     passes (the survive quota). A boundary without its kind is meaningless.
@@ -25,6 +25,8 @@
 //
 // Words of the code, which users seldom meet (fleetctl help terms has theirs):
 //
+//   - A variant is a workload with one combination of parameters. Each is a job of
+//     its own, with its own versions, quotas and formulas. A sweep may have several.
 //   - A pool is the queue of one origin, GPU model and driver. Its window is how
 //     many tasks may lie there; the leader holds back the rest.
 //   - The audit is the leader's look, every few seconds, for open tasks that the

@@ -52,6 +52,11 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task) (observed, err
 				"give all agents the same configuration, and run matrix submit --again", name)}
 		return seen, nil
 	}
+	if why := refuseParams(task.Cell.Workload); why != "" {
+		var seen observed
+		seen.Evidence = proto.Evidence{Exception: "Unsupported", Phase: "start", Message: why}
+		return seen, nil
+	}
 	folder := filepath.Join(p.cfg.WorkDir, recordingFolder)
 	order, err := newOrder(folder, task)
 	if err != nil {
@@ -66,6 +71,19 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task) (observed, err
 		seen.Evidence.Exception, seen.Evidence.Message = "NotRecorded", err.Error()
 	}
 	return seen, nil
+}
+
+// refuseParams says why a command must not run with a task's parameters, or "". The agent does not rely on the
+// coordinator's check, since a command may hand the values to a shell.
+func refuseParams(w proto.Workload) string {
+	err := w.CheckCommandParams()
+	switch {
+	case err == nil:
+		return ""
+	case len(w.WithoutVersion().Params) == 0: // as in every task of an older coordinator
+		return err.Error() + "; upgrade the coordinators, and give the values under axes.params"
+	}
+	return err.Error()
 }
 
 // newOrder makes the folder of one run anew.

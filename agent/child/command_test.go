@@ -75,6 +75,7 @@ func TestCommands(t *testing.T) {
 	for _, how := range []string{"fold", "on-the-host", "two", "skips", "convolves", "breaks", "exits"} {
 		commands[how] = Command{proto.Command{"python", "job.py", how, "{seq_len}", "a b; $HOME"}, dir}
 	}
+	commands["chosen"] = Command{proto.Command{"sh", "-c", "python3 job.py {how} {seq_len} 'a b; $HOME'"}, dir}
 	p := newTestProber(t, "", func(cfg *Config) {
 		cfg.Meter, cfg.WorkDir, cfg.Commands, cfg.Extra = emptyCard{}, t.TempDir(), commands, []string{"PYTHONPATH=" + standIn}
 		if cfg.Command, err = PythonCommand("python3", cfg.WorkDir); err != nil {
@@ -124,4 +125,12 @@ func TestCommands(t *testing.T) {
 	try("fold", 0, proto.OutcomeWrongStack, "differs from", func(c proto.Cell) { c.Workload.Params[proto.ParamCommand] = "true" })
 	try("wrapped", 0, proto.OutcomeBadCell, "SHELLOPTS", func(c proto.Cell) { c.Env["SHELLOPTS"] = "xtrace" })
 	try("missing", 0, proto.OutcomeCrash, "no-such-program")
+	with := func(name, value string) func(proto.Cell) {
+		return func(c proto.Cell) { c.Workload.Params[name] = value }
+	}
+	try("chosen", 364, proto.OutcomePass, "", with("how", "fold"))
+	try("chosen", 364, proto.OutcomeCrash, "no such protein", with("how", "exits"))
+	try("chosen", 0, proto.OutcomeUnsupported, "cannot be given to a command", with("how", "fold; true"))
+	try("chosen", 0, proto.OutcomeUnsupported, "needs a value for {how}; its parameters are: how; upgrade")
+	try("fold", 0, proto.OutcomeUnsupported, "has no {how}", with("how", "fold"))
 }

@@ -19,7 +19,7 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
-	if c.needsVersion11() {
+	if c.needsVersion11() || c.AddSweep.needsVersion11() {
 		return version11
 	}
 	if c.needsVersion10() {

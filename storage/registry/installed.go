@@ -50,7 +50,7 @@ func (j Jobs) On(agent *AgentJobs, origin proto.Origin, w proto.Workload) Instal
 		if !has {
 			return InstalledJob{Status: JobAbsent}
 		}
-		w = commandWorkload(w.Name, text)
+		w = w.WithCommand(text)
 	}
 	job := j.Known[w.JobID(origin)]
 	if job == nil {
@@ -89,10 +89,6 @@ func (a *AgentJobs) copyBefore(job proto.JobID, present proto.CopyID) proto.Copy
 	return ""
 }
 
-func commandWorkload(name, text string) proto.Workload {
-	return proto.Workload{Name: name, Params: map[string]string{proto.ParamCommand: text}}
-}
-
 // EarlierJobOn returns the version of a job that a GPU's agent ran before its present one, if it ran another.
 func (v View) EarlierJobOn(gpu proto.AgentID, w proto.Workload) (proto.Workload, bool) {
 	known := v.Inventory.GPUs[gpu]
@@ -111,7 +107,7 @@ func (v View) EarlierJobOn(gpu proto.AgentID, w proto.Workload) (proto.Workload,
 		return proto.Workload{}, false
 	}
 	withEarlierCommand := AgentJobs{Commands: agent.EarlierCommands, States: agent.States, Versions: agent.Versions}
-	earlier := v.Jobs.On(&withEarlierCommand, known.Origin, commandWorkload(w.Name, text))
+	earlier := v.Jobs.On(&withEarlierCommand, known.Origin, w.WithCommand(text))
 	return earlier.Workload, earlier.Status != JobAbsent
 }
 

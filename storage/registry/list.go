@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -69,20 +68,6 @@ func (v View) countSettledLater(sweep *Sweep) (n int) {
 		}
 	}
 	return n
-}
-
-// StacksOf counts a sweep's cells by GPU model and driver. The cells are sorted, so it reads only a few of them.
-func (v View) StacksOf(s *Sweep) (stacks []StackCells) {
-	cell := func(id proto.CellID) proto.Cell { return v.Records.Get(Key{Origin: s.Origin, Cell: id}).Cell }
-	for rest := s.Cells; len(rest) > 0; {
-		first := cell(rest[0])
-		n := sort.Search(len(rest), func(i int) bool {
-			c := cell(rest[i])
-			return c.GPU != first.GPU || c.Driver != first.Driver
-		})
-		stacks, rest = append(stacks, StackCells{first.GPU, first.Driver, n}), rest[n:]
-	}
-	return stacks
 }
 
 // DescribeTrigger says what the sweep has to do with a rollout: it set a policy, or a new stack started it.

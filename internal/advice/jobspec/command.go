@@ -13,7 +13,8 @@ func commandOf(r answer.Recommendation) []string {
 	if !isCommand {
 		return []string{"python", "job.py"}
 	}
-	return splitCommand(text).For(proto.Cell{SeqLen: r.SeqLen, Batch: r.Batch, ChunkSize: r.ChunkSize})
+	job := proto.Workload{Name: r.Workload, Params: r.Params}
+	return splitCommand(text).For(proto.Cell{Workload: job, SeqLen: r.SeqLen, Batch: r.Batch, ChunkSize: r.ChunkSize})
 }
 
 // splitCommand undoes proto.Command.String. The text comes from an agent or an import, so its words are quoted anew

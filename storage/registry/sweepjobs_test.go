@@ -1,0 +1,70 @@
+package registry
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestParamsAndLargeSizesNeedUpgradedCoordinators(t *testing.T) {
+	members := map[string]Member{"a": {CommandVersion: version11}, "b": {CommandVersion: version10}}
+	for name, change := range map[string]func(*proto.Cell){
+		"a long input":  func(c *proto.Cell) { c.SeqLen = 65_537 },
+		"a large batch": func(c *proto.Cell) { c.Batch = 4_097 },
+		"two variants":  func(c *proto.Cell) { c.Workload.Params = map[string]string{"recycles": "7"} },
+	} {
+		l := newLog(t)
+		cmd := sweep("new", 64, 65_536)
+		cmd.AddSweep.Source = "a matrix"
+		if _, err := Gate(cmd, members); err != nil {
+			t.Fatal(err)
+		}
+		change(&cmd.AddSweep.Cells[0])
+		if _, err := Gate(cmd, members); !errors.Is(err, ErrOldMember) {
+			t.Errorf("%s: got %v, want ErrOldMember", name, err)
+		}
+		l.apply(cmd)
+		if got := l.View().snapshotVersion(); got != version11 {
+			t.Errorf("%s: snapshot version %d", name, got)
+		}
+	}
+	cmd := sweep("new", 64)
+	cmd.AddSweep.Source = "a matrix"
+	cmd.AddSweep.Cells[0].Workload = proto.Workload{Name: "job", Params: map[string]string{"n": "1"}}.WithCommand("a {n}")
+	if _, err := Gate(cmd, members); !errors.Is(err, ErrOldMember) {
+		t.Errorf("a command with a parameter: got %v, want ErrOldMember", err)
+	}
+}
+
+func TestASweepWithSeveralJobsOnSeveralDrivers(t *testing.T) {
+	l := newLog(t)
+	cmd := sweep("new", 64, 128, 256)
+	var cells []proto.Cell
+	for _, cell := range cmd.AddSweep.Cells {
+		for _, layers := range []string{"12", "2", "6"} {
+			for _, driver := range []string{"580.1", "590.1"} {
+				cell.Workload = proto.Workload{Name: "job", Params: map[string]string{"layers": layers}}.WithCommand(driver)
+				cell.Driver = driver
+				cells = append(cells, cell)
+			}
+		}
+	}
+	cmd.AddSweep.Cells = cells
+	l.apply(cmd)
+	view := l.View()
+	s := view.Sweeps["new"]
+	gpu := cells[0].GPU
+	if got := view.StacksOf(s); !slices.Equal(got, []StackCells{{gpu, "580.1", 9}, {gpu, "590.1", 9}}) {
+		t.Errorf("stacks: %v", got)
+	}
+	var got []string
+	for _, w := range view.VersionsOn(s, proto.Stack{GPU: gpu, Driver: "590.1"}) {
+		got = append(got, proto.EnvString(w.Params))
+	}
+	want := []string{"command=590.1 layers=2", "command=590.1 layers=6", "command=590.1 layers=12"}
+	if !slices.Equal(got, want) || len(view.JobsOf(s)) != 3 {
+		t.Errorf("versions %q, jobs %v", got, view.JobsOf(s))
+	}
+}
