@@ -34,7 +34,8 @@ func TestCommandParams(t *testing.T) {
 	if got := c.For(bad); got[1] != "--type={precision}" || got[2] != "{n}x8" || bad.Workload.CheckCommandParams() == nil {
 		t.Errorf("invalid values were filled in: %q", got)
 	}
-	if got := (Command{"{precision}", "{command}"}).For(good); !slices.Equal(got, []string{"{precision}", "{command}"}) {
+	if got := (Command{"{precision}", "{command}"}).For(good); !slices.Equal(got,
+		[]string{"{precision}", "{command}"}) {
 		t.Errorf("got %q", got)
 	}
 }

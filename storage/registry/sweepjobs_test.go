@@ -32,7 +32,8 @@ func TestParamsAndLargeSizesNeedUpgradedCoordinators(t *testing.T) {
 	}
 	cmd := sweep("new", 64)
 	cmd.AddSweep.Source = "a matrix"
-	cmd.AddSweep.Cells[0].Workload = proto.Workload{Name: "job", Params: map[string]string{"n": "1"}}.WithCommand("a {n}")
+	cmd.AddSweep.Cells[0].Workload = proto.Workload{Name: "job",
+		Params: map[string]string{"n": "1"}}.WithCommand("a {n}")
 	if _, err := Gate(cmd, members); !errors.Is(err, ErrOldMember) {
 		t.Errorf("a command with a parameter: got %v, want ErrOldMember", err)
 	}
@@ -45,7 +46,8 @@ func TestASweepWithSeveralJobsOnSeveralDrivers(t *testing.T) {
 	for _, cell := range cmd.AddSweep.Cells {
 		for _, layers := range []string{"12", "2", "6"} {
 			for _, driver := range []string{"580.1", "590.1"} {
-				cell.Workload = proto.Workload{Name: "job", Params: map[string]string{"layers": layers}}.WithCommand(driver)
+				cell.Workload = proto.Workload{Name: "job",
+					Params: map[string]string{"layers": layers}}.WithCommand(driver)
 				cell.Driver = driver
 				cells = append(cells, cell)
 			}
