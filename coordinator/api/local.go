@@ -20,7 +20,8 @@ func NewCarriedClient(view registry.View, traces Traces) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Client{bases: []string{"http://carried"}, http: &http.Client{Transport: direct{handler: handler}}}, nil
+	client := &http.Client{Transport: direct{handler: handler}}
+	return &Client{bases: []string{"http://carried"}, token: fixedToken{}, http: client}, nil
 }
 
 // carried is a registry that never changes.
