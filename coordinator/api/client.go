@@ -29,7 +29,7 @@ type Client struct {
 	bases []string
 	http  *http.Client
 	first atomic.Int32 // of bases: the one that answered last
-	token TokenSource
+	token TokenSource  // may be nil
 	// wrote is the log position of the newest write that this client was
 	// answered; its reads are answered from there on.
 	wrote atomic.Uint64
@@ -43,7 +43,6 @@ type Client struct {
 func NewClient(servers string) (*Client, error) {
 	c := &Client{http: &http.Client{Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, ResponseHeaderTimeout: answerWithin,
 		DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext, IdleConnTimeout: time.Minute}}}
-	c.token = fixedToken{}
 	for _, s := range strings.Split(servers, ",") {
 		s = strings.TrimRight(strings.TrimSpace(s), "/")
 		u, err := url.Parse(s)

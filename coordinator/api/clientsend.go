@@ -135,7 +135,9 @@ func (c *Client) send(parent context.Context, base string, r request) (*http.Res
 	if index := c.wrote.Load(); index > 0 && r.method == http.MethodGet {
 		req.Header.Set(headerAtLeast, strconv.FormatUint(index, 10))
 	}
-	setToken(req, c.token.Current())
+	if c.token != nil {
+		setToken(req, c.token.Current())
+	}
 	answer, err := doUnlessSilent(c.http, base, req, func() { cancel(errSilent) })
 	if err != nil {
 		cancel(nil)
