@@ -46,6 +46,29 @@ type Trouble struct {
 	Message string `json:"message"`
 	// Silent is whether the queue gave no answer, rather than a refusal.
 	Silent bool `json:"silent,omitempty" doc:"true if NATS did not respond, false if it returned an error"`
+	// Code is empty if the cause is not known, and from leaders before 0.12.0.
+	Code TroubleCode `json:"code,omitempty" doc:"no_leader or out_of_storage, if NATS has said so"`
+}
+
+// TroubleCode is a cause that the queue has named.
+type TroubleCode string
+
+// The codes of troubles with the queue.
+const (
+	// TroubleNoLeader means that NATS answers, but has no leader for a stream.
+	TroubleNoLeader TroubleCode = "no_leader"
+	// TroubleOutOfStorage means that NATS says that its disk is full, or that a limit on storage is reached.
+	TroubleOutOfStorage TroubleCode = "out_of_storage"
+)
+
+func codeOfTrouble(err error) TroubleCode {
+	switch {
+	case errors.Is(err, queue.ErrNoLeader):
+		return TroubleNoLeader
+	case errors.Is(err, queue.ErrOutOfStorage):
+		return TroubleOutOfStorage
+	}
+	return ""
 }
 
 // troubleLimit bounds what a part may say of itself.
@@ -75,7 +98,8 @@ func (t *troubles) note(ctx context.Context, p Part, err error) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.at[p] = Trouble{Part: p, Since: cmp.Or(t.at[p].Since, t.now()), Last: t.now(), Message: text, Silent: errors.Is(err, queue.ErrNoAnswer)}
+	t.at[p] = Trouble{Part: p, Since: cmp.Or(t.at[p].Since, t.now()), Last: t.now(), Message: text,
+		Silent: errors.Is(err, queue.ErrNoAnswer), Code: codeOfTrouble(err)}
 }
 
 // over ends the troubles with some parts.

@@ -143,17 +143,19 @@ func (t Trouble) Wait() proto.Wait {
 	switch t.Part {
 	case PartQueue:
 		w.Message = "NATS cannot store tasks or results"
-		w.Advice = "free some space on its disk, then restart it unless it is fleetctl queue"
-		if t.Silent {
-			w.Reason = proto.WaitAgentsUnknown
-			w.Message = "NATS does not answer the coordinators, so sweeps wait"
-			w.Advice = "start NATS, or " + statustext.CheckCoordinator
-		}
-		if strings.Contains(t.Message, queue.ErrNoLeader.Error()) { // followers get the leader's error only as text
+		w.Advice = "see the NATS server's log"
+		switch {
+		case t.Code == TroubleOutOfStorage:
+			w.Advice = "free some space on its disk or raise its limits, then restart it unless it is fleetctl queue"
+		case t.Code == TroubleNoLeader:
 			w.Reason = proto.WaitAgentsUnknown
 			w.Message = queue.ErrNoLeader.Error()
 			w.Detail = strings.ReplaceAll(w.Detail, w.Message+": ", "")
-			w.Advice = statustext.RestoreQueueMajority
+			w.Advice = statustext.CheckQueueMajority
+		case t.Silent:
+			w.Reason = proto.WaitAgentsUnknown
+			w.Message = "NATS does not answer the coordinators, so sweeps wait"
+			w.Advice = "start NATS, or " + statustext.CheckCoordinator
 		}
 	case PartTraces:
 		w.Message = statustext.StoreName + " cannot be read, so cells get no boundaries"

@@ -27,9 +27,12 @@ var (
 	// may; those that are in stay, the rest can be published later.
 	ErrFull = errors.New("queue is full")
 	// ErrNoRoom is returned when the queue takes nothing more although it holds
-	// less than it may: its server's disk is full, or a limit of its account is
-	// reached. The same can be sent again later.
-	ErrNoRoom = errors.New("NATS cannot store messages (check its disk space and storage limits)")
+	// less than it may. The same can be sent again later. A server whose disk is
+	// full may give no reason, so only ErrOutOfStorage tells that it is.
+	ErrNoRoom = errors.New("NATS cannot store messages")
+	// ErrOutOfStorage is returned along with ErrNoRoom when the server itself says
+	// that its disk is full, or that a limit on storage is reached.
+	ErrOutOfStorage = errors.New("it is out of storage")
 	// ErrNoAnswer is returned, after the server's name, when it gave no answer in time.
 	ErrNoAnswer = errors.New("does not answer")
 	// ErrNoLeader is returned when a cluster answers, but too few servers with the queue's data are running.

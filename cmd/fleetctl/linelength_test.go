@@ -92,6 +92,7 @@ func scenesOfServices() map[string]faultScene {
 		"NATS is down": {says: "NATS is down", lines: 1, findings: []health.Finding{health.QueueFailure(natsError)},
 			troubles: []coordinator.Trouble{{Part: coordinator.PartQueue, Message: natsError, Silent: true}}},
 		"NATS is full": {says: "free some space", lines: 1, troubles: []coordinator.Trouble{{Since: since,
+			Code: coordinator.TroubleOutOfStorage,
 			Part: coordinator.PartQueue, Message: "publish tasks: " + strings.Repeat("write /var/lib/nats: ", 12)}}},
 		"a NATS server is down": {says: "nats-1", lines: 1,
 			findings: []health.Finding{health.QueueServerFailure("tls://nats-1.example:4222", natsError)}},

@@ -28,7 +28,7 @@ func TestTroublesAreSaid(t *testing.T) {
 		agents   bool // whether agents are asked for all the same
 	}{
 		"queue": {trouble(coordinator.PartQueue, "publish tasks: batch is incomplete"),
-			[]string{"store tasks or results, for 3 min: publish tasks: batch is incomplete; free some space"}, false},
+			[]string{"store tasks or results, for 3 min: publish tasks: batch is incomplete; see the NATS"}, false},
 		"store": {trouble(coordinator.PartTraces, "connection refused") + "," + trouble(coordinator.PartPrograms, "store is full"),
 			[]string{"cannot be read, so cells get no boundaries, for 3 min: connection refused; start it"}, true},
 		"new": {trouble("printer", "out of paper"),

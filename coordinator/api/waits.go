@@ -57,7 +57,8 @@ func (s *server) waits(
 
 func waitForQueue(err error) proto.Wait {
 	if errors.Is(err, queue.ErrNoLeader) {
-		return coordinator.Trouble{Part: coordinator.PartQueue, Message: err.Error()}.Wait()
+		t := coordinator.Trouble{Part: coordinator.PartQueue, Message: err.Error(), Code: coordinator.TroubleNoLeader}
+		return t.Wait()
 	}
 	return coordinator.Trouble{Part: coordinator.PartQueue, Silent: true}.Wait()
 }

@@ -101,7 +101,7 @@ func (q *Queue) hasNoLeader(err error) bool {
 	case errors.As(err, new(*jetstream.APIError)):
 		return hasCode(err, codeUnavailable, codeNotLeader, codeStreamOffline, codeConsumerOffline)
 	case timedOut(err):
-		return q.nc.FlushTimeout(pingLimit) == nil
+		return q.isLineSound()
 	}
 	return errors.Is(err, nats.ErrNoResponders) || errors.Is(err, jetstream.ErrNoStreamResponse)
 }

@@ -69,10 +69,18 @@ func publishError(err error) error {
 		return fmt.Errorf("%w: %w", queue.ErrTooLarge, err)
 	case hasCode(err, codeStoreFailed) && strings.Contains(apiError(err).Description, "maximum messages exceeded"):
 		return fmt.Errorf("%w: %w", queue.ErrFull, err)
-	case hasCode(err, codeAccountFull, codeServerFull, codeStorageFull, codeIncomplete):
+	case isOutOfStorage(err):
+		return fmt.Errorf("%w: %w: %w", queue.ErrNoRoom, queue.ErrOutOfStorage, err)
+	case hasCode(err, codeIncomplete):
 		return fmt.Errorf("%w: %w", queue.ErrNoRoom, err)
 	}
 	return err
+}
+
+// isOutOfStorage reports whether the server has said so. It passes on the error of a write only as text.
+func isOutOfStorage(err error) bool {
+	isDiskFull := hasCode(err, codeStoreFailed) && strings.Contains(apiError(err).Description, "no space left")
+	return isDiskFull || hasCode(err, codeAccountFull, codeServerFull, codeStorageFull)
 }
 
 // Of the limit of one request, what the server has to acknowledge a message, and
@@ -84,7 +92,7 @@ const (
 
 // publish sends one message and waits until it is stored. A server that cannot
 // write a message says nothing, and goes on with everything else: where it
-// answers a ping meanwhile, its silence is queue.ErrNoRoom. In a cluster it
+// has answered pings meanwhile, its silence is queue.ErrNoRoom. In a cluster it
 // means that the stream has lost its leader. After a reconnect it only means that
 // the message or its answer was lost with the connection.
 func (q *Queue) publish(ctx context.Context, msg *nats.Msg, opts ...jetstream.PublishOpt) error {
@@ -114,9 +122,7 @@ func (q *Queue) acknowledged(ctx context.Context, send func(context.Context) err
 	if !timedOut(err) || ctx.Err() != nil || q.clustered() {
 		return err
 	}
-	ping, cancel := context.WithTimeout(ctx, pingLimit)
-	defer cancel()
-	if q.nc.FlushWithContext(ping) != nil || q.nc.Stats().Reconnects != reconnects {
+	if !q.isLineSound() || q.nc.Stats().Reconnects != reconnects {
 		return err
 	}
 	return fmt.Errorf("%w: the server at %s answers, and has not stored a message within %s", queue.ErrNoRoom, q.cfg.shownURL(), ackLimit)

@@ -15,3 +15,6 @@ func (q *Queue) LookUpAfterElection(ctx context.Context, s jetstream.Stream, nam
 	_, err := q.lookUpConsumer(ctx, s, name)
 	return err
 }
+
+// AckLimit is how long a publish waits for the server.
+const AckLimit = ackLimit

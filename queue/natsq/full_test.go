@@ -53,7 +53,7 @@ func TestServerDiskFull(t *testing.T) {
 		t.Errorf("room: %v", err)
 	}
 	n, err := q.Publish(ctx, tasks[2:])
-	if n != 0 || !errors.Is(err, queue.ErrNoRoom) || !strings.Contains(err.Error(), "cannot store messages (check its disk space and storage limits): ") {
+	if n != 0 || !errors.Is(err, queue.ErrNoRoom) || !strings.Contains(err.Error(), "cannot store messages: ") {
 		t.Errorf("tasks: %d, %v", n, err)
 	}
 	result := queuetest.NewResult(tasks[0], "gpu-1")
@@ -89,6 +89,19 @@ func TestALostConnectionIsNotAFullDisk(t *testing.T) {
 	_, err := q.Publish(within(t, patience), []proto.Task{task})
 	if !errors.Is(err, queue.ErrNoAnswer) || errors.Is(err, queue.ErrNoRoom) {
 		t.Errorf("the task was lost with its connection, and the error is: %v", err)
+	}
+}
+
+// Fault: the line drops packets for as long as a publish waits, and is back just then. Then: NATS is not blamed.
+func TestAStalledLineIsNotAFullDisk(t *testing.T) {
+	t.Parallel() // no answer comes for ackLimit
+	wire := startProxy(t, startChild(t).url)
+	q := open(t, natsq.Config{URL: wire.url()})
+	wire.stalled.Lock()
+	time.AfterFunc(natsq.AckLimit+200*time.Millisecond, wire.stalled.Unlock)
+	err := q.Report(within(t, patience), queuetest.NewResult(queuetest.NewTask("1", 1, 7), "gpu-1"))
+	if !errors.Is(err, queue.ErrNoAnswer) {
+		t.Errorf("the error is: %v", err)
 	}
 }
 

@@ -1,12 +1,15 @@
 package natsq
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/queue"
 )
 
@@ -37,11 +40,54 @@ func TestEachFaultOfTheQueueIsOneFinding(t *testing.T) {
 		"an old server":          {[]serverState{{url: "u", version: "2.11.4"}}, nil, 3, "queue_weak u;"},
 	} {
 		got := ""
-		for _, f := range judgeQueue(c.servers, c.streams, c.copies) {
+		for _, f := range judgeQueue(c.servers, serverState{name: "a", streams: c.streams}, c.copies) {
 			got += fmt.Sprintf("%s %s;", f.Kind, f.Subject)
 		}
 		if got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// The server b is cut off. It calls both others silent, with or without believing that it leads.
+func TestOnlyAServerWithALeaderIsAskedAboutItsPeers(t *testing.T) {
+	view := func(name, leader string, silent ...string) serverState {
+		cluster := &jetstream.ClusterInfo{Leader: leader}
+		for _, peer := range []string{"a", "b", "c"} {
+			heard := jetstream.PeerInfo{Name: peer, Current: true, Active: time.Second}
+			if slices.Contains(silent, peer) {
+				heard.Active = time.Minute
+			}
+			if peer != leader {
+				cluster.Replicas = append(cluster.Replicas, &heard)
+			}
+		}
+		info := &jetstream.StreamInfo{Config: jetstream.StreamConfig{Replicas: 3}, Cluster: cluster}
+		return serverState{name: name, version: "2.12.1", streams: slices.Repeat([]streamState{{info: info}}, 3)}
+	}
+	const warning = "the NATS server b answers clients, but is cut off from its peers; check its routes to the others"
+	for _, cutOff := range []serverState{view("b", "", "a", "b", "c"), view("b", "b", "a", "c")} {
+		servers := []serverState{view("a", "a", "b"), cutOff, view("c", "a", "b")}
+		if found := judgeQueue(servers, servers[2], 3); len(found) != 1 || found[0].String() != warning {
+			t.Errorf("through another server: %v", found)
+		}
+		found := judgeQueue(servers, cutOff, 3)
+		if len(found) != 2 || found[0] != health.CutOffQueueServerInUse("b") || found[1].String() != warning {
+			t.Errorf("through that server: %v", found)
+		}
+	}
+}
+
+func TestOnlyJetStreamsOwnErrorMeansAFullDisk(t *testing.T) {
+	for refusal, want := range map[jetstream.APIError]bool{
+		{ErrorCode: codeStorageFull}: true,
+		{ErrorCode: codeAccountFull}: true,
+		{ErrorCode: codeStoreFailed, Description: "write 1.blk: no space left on device"}: true,
+		{ErrorCode: codeStoreFailed, Description: "write 1.blk: input/output error"}:      false,
+		{ErrorCode: codeIncomplete}: false,
+	} {
+		if got := errors.Is(publishError(&refusal), queue.ErrOutOfStorage); got != want {
+			t.Errorf("%+v: out of storage is %v", refusal, got)
 		}
 	}
 }

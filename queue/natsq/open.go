@@ -51,6 +51,8 @@ type Queue struct {
 	// wasFull is set when a write found no room, until Room has tried every stream.
 	wasFull  atomic.Bool
 	presence presence
+	// missedPing is when the server last left a ping unanswered, or nil.
+	missedPing atomic.Pointer[time.Time]
 	// lastTask is the task that Next has handed out last, or nil.
 	lastTask atomic.Pointer[publishedTask]
 
@@ -229,6 +231,7 @@ func (q *Queue) within(ctx context.Context, op string, limit time.Duration, do f
 	defer end()
 	limited, cancel := context.WithTimeout(scoped, limit)
 	defer cancel()
+	defer q.watchLine()()
 	if err := do(limited); err != nil {
 		if errors.Is(err, queue.ErrNoRoom) {
 			q.wasFull.Store(true)
@@ -250,7 +253,7 @@ func (q *Queue) explain(scoped context.Context, err error) error {
 		return queue.ErrClosed
 	case q.hasNoLeader(err):
 		return fmt.Errorf("%w: %w", queue.ErrNoLeader, err)
-	case timedOut(err), errors.Is(err, nats.ErrNoResponders):
+	case timedOut(err), errors.Is(err, nats.ErrNoResponders), isDisconnected(err):
 		return fmt.Errorf("queue at %s %w: %w", q.cfg.shownURL(), queue.ErrNoAnswer, err)
 	}
 	return err

@@ -2,11 +2,10 @@ package healthcheck
 
 import (
 	"context"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/queue"
 )
 
 // checkTroubles reports what the leader learned from its work, such as a service that answers but is full.
@@ -18,16 +17,21 @@ func (c Coordinator) checkTroubles(context.Context) (report health.Report) {
 	if !ok {
 		return report
 	}
-	for _, t := range troubled.Troubles() {
-		kind := health.StoreDown
-		if t.Part == coordinator.PartQueue {
-			kind = health.QueueRefuses
-			if t.Silent || strings.Contains(t.Message, queue.ErrNoLeader.Error()) {
-				kind = health.QueueDown
-			}
-		}
-		wait := t.Wait()
-		report.Findings = append(report.Findings, health.New(kind, "", wait.Message, wait.Advice).Because(wait.Detail))
-	}
+	report.Findings = append(report.Findings, lists.Map(troubled.Troubles(), reportTrouble)...)
 	return report
+}
+
+// reportTrouble words one trouble. If a coordinator's own test of the same service fails too, the monitor keeps the
+// finding of that test, which knows more.
+func reportTrouble(t coordinator.Trouble) health.Finding {
+	wait := t.Wait()
+	switch {
+	case t.Part != coordinator.PartQueue:
+		return health.FailedStoreRequest(t.Part == coordinator.PartPrograms, t.Message)
+	case t.Code == coordinator.TroubleNoLeader:
+		return health.QueueWithoutLeader(wait.Advice)
+	case t.Silent:
+		return health.New(health.QueueDown, "", wait.Message, wait.Advice).Because(wait.Detail)
+	}
+	return health.New(health.QueueRefuses, "", wait.Message, wait.Advice).Because(wait.Detail)
 }

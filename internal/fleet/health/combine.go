@@ -44,6 +44,9 @@ func Combine(views []View, leader string) []Finding {
 // findWitnesses returns the coordinators for which the thing works that a finding is about. It returns none for
 // a finding that every coordinator need not see.
 func findWitnesses(views []View, f Finding) []string {
+	if f.Cause == CauseLeadersWork { // the others have not tried it
+		return nil
+	}
 	works := func(v View) bool {
 		switch f.Kind {
 		case NoLeader, CoordinatorDown:
@@ -85,7 +88,10 @@ func blameServicePath(f Finding, id string, witnesses []string, leads bool) Find
 	}
 	message := fmt.Sprintf("coordinator %s %s, unlike %s", id, problem, joinIDs(witnesses))
 	subject := strings.TrimSpace("coordinator " + id + " " + f.Subject)
-	path := New(f.Kind, subject, message, statustext.PathAdvice(f.Detail))
+	path := New(f.Kind, subject, message, statustext.PathAdvice(f.Detail)).CausedBy(f.Cause)
+	if f.Cause == CauseQueueCluster { // it has reached its server
+		path.Advice = f.Advice
+	}
 	if !leads { // sweeps need only the leader
 		path.Severity = Warning
 	}

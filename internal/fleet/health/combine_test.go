@@ -30,6 +30,19 @@ func TestPathIsBlamedIfOthersReachTheService(t *testing.T) {
 	expect(t, combine(map[string][]health.Finding{"a": store("trace store is full")}), "free some space")
 }
 
+func TestPathIsNotBlamedForWhatOnlyTheLeaderReads(t *testing.T) {
+	oneTrace := health.FailedStoreRequest(false, "get trace: InternalError")
+	expect(t, combine(map[string][]health.Finding{"a": {oneTrace}}), "failing: the trace store has failed a read of "+
+		"the leader, so some cells get no boundaries: get trace: InternalError; see the store's log")
+	everything := health.Merge([]health.Finding{health.StoreFailure("https://s3", "no route"), oneTrace})
+	expect(t, combine(map[string][]health.Finding{"a": everything}), "unlike b and c: no route; check the network path")
+}
+
+func TestPathIsNotBlamedForAServerThatIsCutOff(t *testing.T) {
+	expect(t, combine(map[string][]health.Finding{"a": {health.CutOffQueueServerInUse("nats-2")}}),
+		"coordinator a cannot use NATS, unlike b and c: its server, nats-2, is cut off; check the routes of nats-2")
+}
+
 func TestCoordinatorThatOthersReachIsNotDown(t *testing.T) {
 	down := health.New(health.CoordinatorDown, "c", "coordinator c is unreachable", "restart it")
 	noLeader := health.New(health.NoLeader, "", "the cluster has no leader", "")

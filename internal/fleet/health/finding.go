@@ -57,6 +57,17 @@ const (
 	AgentsShareID       Kind = "agents_share_id"
 )
 
+// Cause tells apart the findings of one kind that do not come from a coordinator's own path to a service.
+type Cause string
+
+// The causes of findings.
+const (
+	// CauseQueueCluster means that a NATS server answers, but has no leader for the fleet's streams.
+	CauseQueueCluster Cause = "queue_cluster"
+	// CauseLeadersWork means that the trace store has failed a request that only the leader makes.
+	CauseLeadersWork Cause = "leaders_work"
+)
+
 // The parts of a fleet that findings are about.
 const (
 	PartCoordinators = "coordinators"
@@ -136,6 +147,7 @@ type Finding struct {
 	Message  string `json:"message" doc:"what is wrong"`
 	Advice   string `json:"advice,omitempty" doc:"what to do"`
 	Detail   string `json:"detail,omitempty" doc:"the whole error or explanation, of which the message has a part"`
+	Cause    Cause  `json:"cause,omitempty" doc:"queue_cluster or leaders_work, if a service fails although it answers"`
 }
 
 // New returns a finding about one thing.
@@ -147,6 +159,12 @@ func New(kind Kind, subject, message, advice string) Finding {
 // WithDetail returns the finding with a text that only --verbose and JSON show.
 func (f Finding) WithDetail(detail string) Finding {
 	f.Detail = oneLine(detail)
+	return f
+}
+
+// CausedBy returns the finding with a cause.
+func (f Finding) CausedBy(cause Cause) Finding {
+	f.Cause = cause
 	return f
 }
 

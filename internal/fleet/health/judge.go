@@ -146,6 +146,19 @@ func StoreFailure(place, chain string) Finding {
 	return New(StoreDown, "", "cannot use the trace store at "+place+", so sweeps wait", advice).Because(chain)
 }
 
+// FailedStoreRequest reports a read or a write of the leader's work that has failed. It may concern a single object.
+func FailedStoreRequest(isWrite bool, chain string) Finding {
+	message := "the trace store has failed a read of the leader, so some cells get no boundaries"
+	if isWrite {
+		message = "the trace store takes no memory models, so sweeps need more GPU runs"
+	}
+	advice := "see the store's log"
+	if statustext.IsStoreFull(chain) {
+		advice = statustext.StoreAdvice(chain)
+	}
+	return New(StoreDown, "", message, advice).Because(chain).CausedBy(CauseLeadersWork)
+}
+
 // SlowStore reports a trace store that has taken some time for one request, and is not known to be down.
 func SlowStore(place string, took time.Duration) Finding {
 	message := fmt.Sprintf("the trace store at %s is slow: a request has taken %s", place, took.Round(time.Second))
@@ -165,10 +178,24 @@ func QueueFailure(chain string) Finding {
 	return New(QueueDown, "", "NATS is down, so sweeps wait", advice).Because(chain)
 }
 
+// QueueWithoutLeader reports that NATS answers, but has no leader for a stream.
+func QueueWithoutLeader(advice string) Finding {
+	const detail = "the fleet's streams have no leader"
+	f := New(QueueDown, "", "NATS is reachable, but "+detail+", so sweeps wait", advice)
+	return f.WithDetail(detail).CausedBy(CauseQueueCluster)
+}
+
+// CutOffQueueServerInUse reports that a coordinator is connected to a NATS server that its peers do not hear from.
+func CutOffQueueServerInUse(name string) Finding {
+	message := "the coordinators use the NATS server " + name + ", which is cut off from its peers, so sweeps wait"
+	f := New(QueueDown, "", message, "check the routes of "+name+", or stop it so that its clients move")
+	return f.WithDetail("its server, " + name + ", is cut off").CausedBy(CauseQueueCluster)
+}
+
 // QueueServerFailure reports one NATS server that cannot be used, while others can.
 func QueueServerFailure(url, chain string) Finding {
 	message := "the NATS server " + url + " does not answer"
-	return New(QueueServerDown, url, message, "start it, or correct queue.url").Because(chain)
+	return New(QueueServerDown, url, message, "check that it runs, and its address in queue.url").Because(chain)
 }
 
 // RefusedCertificate reports a process that keeps its previous certificate. One file often has several uses,

@@ -178,8 +178,8 @@ const (
 // CheckCoordinator is the next step for a fault that all coordinators have, and whose cause is not known.
 const CheckCoordinator = "run fleetctl config check on a coordinator"
 
-// RestoreQueueMajority is the next step for streams without a leader. A full server runs, but does not vote.
-const RestoreQueueMajority = "start the NATS servers that are down, and free and restart any whose disk was full"
+// CheckQueueMajority is the next step for streams without a leader, while it is not known why they have none.
+const CheckQueueMajority = "check that most NATS servers run and reach each other"
 
 // IsStoreFull reports whether the text of an error says that the trace store has no room.
 func IsStoreFull(chain string) bool { return strings.Contains(chain, "trace store is full") }
