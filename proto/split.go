@@ -1,7 +1,7 @@
 package proto
 
-// Split says where a group's memory goes: weights + overhead + activations. It comes from the fit of the allocated
-// peak, so it has no fragmentation and no margins, and is too low as a limit. It is no part of a formula's terms.
+// Split says where a group's memory goes: weights + overhead + activations. It is a Fit of one phase in an
+// older form, so it has no fragmentation and no margins, and is too low as a limit. It is no part of a formula's terms.
 type Split struct {
 	// Weights is what the model's parameters and buffers hold. Unless WeightsMeasured is set, as for a command, it also
 	// has all other fixed memory inside the allocator.

@@ -164,6 +164,9 @@ func listRevisions(view registry.View, q formulalookup.Request) []CoefficientRev
 				return s.OnlyTorch == set.OnlyTorch
 			})
 			entry := revisionOf(set, i == newest && view.Coefficients[set.Key] != nil)
+			if set.Why == "" && i+1 < len(sets) {
+				entry.Why += formulaset.DescribeChange(sets[i+1].Items(), set.Items())
+			}
 			entry.Coefficients = items
 			entry.AllDrivers = key.IsForAllDrivers()
 			entry.AllVersions = key.IsForAllVersions()

@@ -177,7 +177,7 @@ func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only pro
 			one.severity = &found.severity
 		} else {
 			one.Lead = diff.Lead{Change: diff.DescribeChange(c.From, c.To), Action: diff.ActionUnknown, Forecast: view.Sweeps[c.Before].Origin != s.Origin,
-				Conclusion: "No conclusion yet: run fleetctl matrix diff " + string(s.ID)}
+				Conclusion: "The comparison is not ready. Run: fleetctl matrix diff " + string(s.ID)}
 		}
 		if s.Rollout != nil {
 			one.Acknowledged = s.Rollout.Acknowledged

@@ -196,15 +196,19 @@ func formatCurl(r *http.Request, c proto.Coefficients) string {
 }
 
 func (d coefficientsData) table() [][]string {
-	out := [][]string{{"group", "term", "value", "unit", "lo", "hi", "target", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "check_runs", "check_verdict"}}
+	out := [][]string{{"group", "term", "value", "unit", "lo", "hi", "target", "seq_len_from", "seq_len_to",
+		"batch_from", "batch_to", "check_runs", "check_verdict", "trusted"}}
 	if d.Chosen == nil {
 		return out
 	}
-	for _, c := range d.Chosen.all {
+	all := d.Chosen.all.WithTermsOfFit()
+	trusted := all.ListTrusted(nil)
+	for i, c := range all {
 		lengths, batches, checked := c.Domain.SeqLen, c.Domain.Batch, cmp.Or(c.Checked, &proto.Checked{})
 		for _, t := range c.Terms {
 			out = append(out, []string{d.Chosen.Name, t.Name, fmt.Sprint(t.Value), t.Unit, fmt.Sprint(t.Lo), fmt.Sprint(t.Hi), c.Target,
-				fmt.Sprint(lengths[0]), fmt.Sprint(lengths[1]), fmt.Sprint(batches[0]), fmt.Sprint(batches[1]), fmt.Sprint(checked.Runs), checked.Verdict})
+				fmt.Sprint(lengths[0]), fmt.Sprint(lengths[1]), fmt.Sprint(batches[0]), fmt.Sprint(batches[1]),
+				fmt.Sprint(checked.Runs), checked.Verdict, fmt.Sprint(trusted[i])})
 		}
 	}
 	return out

@@ -72,7 +72,10 @@ func dropServerFlags(flags string) string {
 // basisText says what an answer rests on, in the words of quota recommend.
 func basisText(r quota.Recommendation) string { return "Basis: " + jobspec.DescribeBasis(r) + "." }
 
-func describeTrust(r quota.Recommendation) string { return wording.Trust(r.WarningList()) }
+func describeTrust(r quota.Recommendation) string {
+	label, verdict := wording.Trust(r.WarningList())
+	return label + ": " + verdict
+}
 
 // listOtherWarnings returns why an answer cannot be trusted, without the GPUs that it does not cover.
 func listOtherWarnings(r quota.Recommendation) []string {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/proto"
@@ -62,6 +63,9 @@ func formulaLines(c proto.Coefficients) []string {
 func formulaTerm(t proto.Term) string {
 	mib := t.Value / float64(proto.MiB)
 	variable := formulaset.Symbol(t.Name)
+	if variable == "" && strings.HasPrefix(t.Unit, "bytes/") { // a term of a fit that is named by its variable
+		variable = t.Name
+	}
 	if variable == "" {
 		return strconv.FormatFloat(mib, 'f', 1, 64) + " MiB " + t.Name
 	}

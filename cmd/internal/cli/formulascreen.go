@@ -136,7 +136,7 @@ func (f Formulas) writeFamily(w io.Writer, family []formulaset.Set) {
 	WriteText(w, "", fmt.Sprintf("With %s (revision %d):", describeSettings(set[0].Group), set[0].Revision))
 	b := set.Breakdown()
 	if len(b.Rows) == 0 {
-		f.writePeaks(w, set)
+		f.writePeaks(w, set.WithTermsOfFit())
 		return
 	}
 	f.writeRows(w, b)

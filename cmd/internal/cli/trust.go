@@ -56,12 +56,13 @@ func (t *Trust) AddOrigin(origin proto.Origin, driver string) {
 	t.Add(warning.List{wording.Simulated(origin, driver)})
 }
 
-// Verdict answers the question "trusted?".
-func (t *Trust) Verdict() string {
+// Verdict says whether the numbers can be trusted, as a label and the words that follow it.
+func (t *Trust) Verdict() (label, verdict string) {
+	label, verdict = wording.Trust(t.Reasons)
 	if t.HasTrustedRows && !t.Reasons.Trusted() {
-		return "partly; the rows that are not trusted say so"
+		verdict = "partly; the rows that are not trusted say so"
 	}
-	return wording.Trust(t.Reasons)
+	return label, verdict
 }
 
 // Warnings returns the messages of the reasons that make the numbers untrusted, the gravest first.
@@ -92,8 +93,18 @@ func (t *Trust) listMessages(reasons warning.List) (messages []string) {
 
 // Write writes the verdict and the reasons. The warnings go to their own writer, which may be the same.
 func (t *Trust) Write(w, warnings io.Writer) {
-	fmt.Fprintf(w, "Trusted: %s.\n", t.Verdict())
-	t.WriteReasons(w, warnings)
+	label, verdict := t.Verdict()
+	fmt.Fprintf(w, "%s: %s.\n", label, verdict)
+	t.AfterVerdict().WriteReasons(w, warnings)
+}
+
+// AfterVerdict returns what is left to say below the verdict, which may have said that the numbers are simulated.
+func (t *Trust) AfterVerdict() *Trust {
+	rest := *t
+	if t.Reasons.Trusted() && !t.Explain {
+		rest.Reasons = t.Reasons.Without(warning.Simulated)
+	}
+	return &rest
 }
 
 // WriteReasons is Write for a screen without a cap or a reserve, of which there is nothing to trust.

@@ -166,11 +166,5 @@ func explain(before *registry.CoefficientSet, key, base registry.GroupKey, set f
 	case oneGroup:
 		why = "checks or later sweeps showed a change in what jobs need"
 	}
-	if more := formulaset.Set(before.Models).Lack(set); more > 0 {
-		return fmt.Sprintf("%s: up to %d MiB more", why, more.RoundUp(proto.MiB)/proto.MiB)
-	}
-	if less := set.Lack(before.Models); less > 0 {
-		return fmt.Sprintf("%s: up to %d MiB less", why, less.RoundUp(proto.MiB)/proto.MiB)
-	}
-	return why
+	return why + formulaset.DescribeShift(before.Models, set)
 }

@@ -52,6 +52,20 @@ func describeLosses(r Report, lines []string) []string {
 	return lines
 }
 
+// nameLosses returns the heading for describeLosses. isAnyLost says that some cell no longer runs, or fits its card.
+func nameLosses(r Report, isAnyLost bool) string {
+	outgrowsReserve := func(l Limit) bool { return l.ChangeReserve && l.After.Reserve > l.Before.Reserve }
+	switch {
+	case isAnyLost || slices.ContainsFunc(r.Limits, Limit.outgrowsCard):
+		return "What no longer fits"
+	case slices.ContainsFunc(r.Limits, func(l Limit) bool { return l.CapFails }):
+		return "Jobs that outgrow their old cap"
+	case slices.ContainsFunc(r.Limits, outgrowsReserve):
+		return "Jobs that outgrow their old reserve"
+	}
+	return "What it means for your jobs"
+}
+
 func describeFormulas(checks []FormulaCheck) (lines []string) {
 	for _, f := range checks {
 		if len(f.TooLow) > 0 {

@@ -119,7 +119,7 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 	r.Sections = slices.DeleteFunc([]Section{
 		{"Nodes", r.Nodes.describe(to.GPU)},
 		{SectionNotCovered, lists.Map(after.NotCovered, asSentence)},
-		{"What no longer fits", d.Jobs.Sentences},
+		{nameLosses(r, len(found.whyLost)+len(d.Jobs.CardTooSmall) > 0), d.Jobs.Sentences},
 		{"Pinned formulas", describeFormulas(r.Formulas)},
 		{"What you gain", capacity.gains},
 		{SectionHosts, []string{before.describe("Before"), after.describe("After")}},

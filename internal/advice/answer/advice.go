@@ -49,8 +49,15 @@ type Alternative struct {
 
 // Describe formats the change and its effect, like "9876 MiB with chunks of 128, about 2 % slower".
 func (alt Alternative) Describe() string {
+	return describeAmount(alt) + " with " + alt.Change + describeTime(alt)
+}
+
+// DescribeEffect is Describe without the change.
+func DescribeEffect(alt Alternative) string { return describeAmount(alt) + describeTime(alt) }
+
+func describeAmount(alt Alternative) string {
 	if alt.Needs == (Needs{}) {
-		return "nothing fits with " + alt.Change
+		return "nothing fits"
 	}
 	text := fmt.Sprintf("%d MiB", max(alt.reserve(), alt.AllocatorCap)/proto.MiB)
 	if alt.Value > 0 {
@@ -62,13 +69,19 @@ func (alt Alternative) Describe() string {
 	if alt.TooLarge {
 		text += " (does not fit)"
 	}
-	switch text += " with " + alt.Change; {
-	case alt.TimeRatio >= 1.005:
-		text += fmt.Sprintf(", about %.0f %% slower", 100*(alt.TimeRatio-1))
-	case alt.TimeRatio > 0:
-		text += ", about as fast"
-	}
 	return text
+}
+
+func describeTime(alt Alternative) string {
+	switch {
+	case alt.Needs == (Needs{}):
+		return ""
+	case alt.TimeRatio >= 1.005:
+		return fmt.Sprintf(", about %.0f %% slower", 100*(alt.TimeRatio-1))
+	case alt.TimeRatio > 0:
+		return ", about as fast"
+	}
+	return ""
 }
 
 // HasFittingRemedy reports whether any of the suggested changes makes the job fit its GPU.

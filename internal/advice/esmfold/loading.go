@@ -5,6 +5,8 @@
 package esmfold
 
 import (
+	"strings"
+
 	"cmp"
 	"fmt"
 
@@ -17,15 +19,37 @@ type LoadMode struct {
 	answer.Loading
 	// Name is a short description. Stem is the dtype of the language model, and Convert is where it is cast: cpu or gpu.
 	Name, Stem, Convert string
+	// Action says what a user does to load the model in this way.
+	Action string
 }
 
 // LoadModes returns the ways of loading ESMFold. The first needs the least memory, and is the default.
 func LoadModes() []LoadMode {
-	return []LoadMode{
-		{answer.Loading{Description: "a 16-bit language model (halved before .cuda())", Python: "model.esm.half(); model.cuda()"}, "16 bits", "float16", "cpu"},
-		{answer.Loading{Description: "a language model halved on the GPU", Python: "model.cuda(); model.esm.half()"}, "halving on the GPU", "float16", "gpu"},
-		{answer.Loading{Description: "a float32 language model", Python: "from_pretrained(...).cuda()"}, "float32", "float32", "cpu"},
+	return []LoadMode{{
+		Loading: answer.Loading{
+			Description: "a 16-bit language model (halved before .cuda())", Python: "model.esm.half(); model.cuda()",
+		},
+		Name: "16 bits", Stem: "float16", Convert: "cpu", Action: "call .half() before .cuda()",
+	}, {
+		Loading: answer.Loading{
+			Description: "a language model halved on the GPU", Python: "model.cuda(); model.esm.half()",
+		},
+		Name: "halving on the GPU", Stem: "float16", Convert: "gpu", Action: "call .half() after .cuda()",
+	}, {
+		Loading: answer.Loading{Description: "a float32 language model", Python: "from_pretrained(...).cuda()"},
+		Name:    "float32", Stem: "float32", Convert: "cpu", Action: "never call .half()",
+	}}
+}
+
+// DescribeOtherLoading says what a job needs if it loads ESMFold in another way, like "if you never call .half():
+// about 17286 MiB".
+func DescribeOtherLoading(other answer.Alternative) string {
+	for _, mode := range LoadModes() {
+		if strings.HasPrefix(other.Python, mode.Python) {
+			return "if you " + mode.Action + ": " + answer.DescribeEffect(other)
+		}
 	}
+	return other.Describe()
 }
 
 // LoadModeOf returns the index in LoadModes of the way in which a job loads ESMFold, or -1 if that is unknown.

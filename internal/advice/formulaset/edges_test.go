@@ -68,9 +68,11 @@ func TestOfEquallyCheckedFormulasTheOneWithMoreMissesCounts(t *testing.T) {
 
 func TestAPieceShowsItsOwnCheckRuns(t *testing.T) {
 	for want, checked := range map[string]proto.Checked{
-		"tested once":       {Runs: 9, Misses: 2, RunsInDomain: 1, Verdict: proto.CheckPassed},
-		"a run needed more": {Runs: 9, Misses: 2, RunsInDomain: 3, MissesInDomain: 1, Verdict: proto.CheckMissed},
-		"never tested":      {Runs: 9, Misses: 2, RunsInDomain: 3, Verdict: proto.CheckMissed},
+		"1 test run in this range": {Runs: 9, Misses: 2, RunsInDomain: 1, Verdict: proto.CheckPassed},
+		"a run needed more": {
+			Runs: 9, Misses: 2, RunsInDomain: 3, MissesInDomain: 1, Verdict: proto.CheckMissed,
+		},
+		"never tested": {Runs: 9, Misses: 2, RunsInDomain: 3, Verdict: proto.CheckMissed},
 	} {
 		if got := DescribeCheck(proto.Coefficients{Checked: &checked}); got != want {
 			t.Errorf("%+v: got %s, want %s", checked, got, want)
@@ -90,10 +92,10 @@ func TestSizesThatNoNewerFormulaCoversLackItsContext(t *testing.T) {
 
 func TestARowSaysWhatCheckedIt(t *testing.T) {
 	for want, checked := range map[string]proto.Checked{
-		"tested 2 times":        {Verdict: proto.CheckPassed, Runs: 5, RunsInDomain: 2},
-		"tested at other sizes": {Verdict: proto.CheckPassed, Runs: 5},
-		"tested in the sweep":   {Verdict: proto.CheckPassed},
-		"a draft":               {Verdict: proto.CheckDraft, Runs: 5, RunsInDomain: 2},
+		"2 test runs in this range":  {Verdict: proto.CheckPassed, Runs: 5, RunsInDomain: 2},
+		"5 test runs at other sizes": {Verdict: proto.CheckPassed, Runs: 5},
+		"tested in the sweep":        {Verdict: proto.CheckPassed},
+		"a draft":                    {Verdict: proto.CheckDraft, Runs: 5, RunsInDomain: 2},
 	} {
 		if got := DescribeCheck(proto.Coefficients{Checked: &checked}); got != want {
 			t.Errorf("%+v is described as %q, want %q", checked, got, want)

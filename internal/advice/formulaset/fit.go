@@ -2,6 +2,8 @@ package formulaset
 
 import (
 	"cmp"
+	"encoding/json"
+	"math"
 	"slices"
 	"strings"
 
@@ -12,11 +14,12 @@ import (
 const targetAllocated = "allocated"
 
 // StoredFit is part of the Model of a group's allocated peak, which older builds store without reading it. It is
-// decided once, so a stored revision keeps the fit and the split that it was served with.
+// decided once, so a stored revision keeps the fit that it was served with.
 type StoredFit struct {
 	// Fit has no context. Releases up to 0.10.0 store none.
 	Fit *proto.Fit `json:"fit,omitempty"`
-	// HasNoSplit says that the peak's single sum would misstate the fixed overhead.
+	// HasNoSplit says that the peak's single sum would misstate the fixed overhead. Where there is a Fit, only
+	// coordinators up to release 0.11.0 read it, which make their split from that sum.
 	HasNoSplit bool `json:"uncertain_overhead,omitempty"`
 }
 
@@ -34,7 +37,9 @@ func (s Set) WithFit(family []Set) Set {
 		return s
 	}
 	peak := slices.MaxFunc(peaks, compareAtLargestSize)
-	fit, split := readFit(peak, s.Breakdown().Context)
+	fit := readFit(peak)
+	fit.Context = s.Breakdown().Context
+	split := splitFit(*fit)
 	s = slices.Clone(s)
 	for i := range s {
 		if s[i].IsLimit() {
@@ -64,40 +69,53 @@ func compareAtLargestSize(a, b proto.Coefficients) int {
 	return cmp.Compare(a.Bytes(length, batch), b.Bytes(length, batch))
 }
 
-// readFit returns the fit that was stored with an allocated peak. If there is none, the peak's sum is the only phase.
-// The split is for clients that know only one sum, and is nil unless that holds.
-func readFit(peak proto.Coefficients, context proto.Bytes) (*proto.Fit, *proto.Split) {
-	stored := readPeakModel(peak).StoredFit
-	split := splitPeak(peak, context)
-	isClose := peak.ResidualMaxRel <= worstUsefulError
-	fit := stored.Fit
-	if fit == nil || !isSound(*fit) {
-		fit = convertSplit(*split)
-		if stored.HasNoSplit && isClose {
-			fit.AddSize = ChooseSizeToAdd(peak.Domain)
+// readFit returns the fit that was stored with an allocated peak. If there is none, as for an import or a revision of
+// release 0.10.0, the peak's sum is the only phase.
+func readFit(peak proto.Coefficients) *proto.Fit {
+	model := readPeakModel(peak)
+	if model.Fit != nil && isSound(*model.Fit) {
+		return model.Fit
+	}
+	terms := []proto.PhaseTerm{{Bytes: float64(peak.Bytes(0, 0))}}
+	for _, term := range lists.Map(peak.Terms, asPhaseTerm) {
+		if !term.IsConstant() && term.Bytes != 0 {
+			terms = append(terms, term)
 		}
 	}
-	fit.Context = context
-	if stored.HasNoSplit || !isClose || context == 0 {
-		return fit, nil
+	fit := &proto.Fit{MaxError: peak.ResidualMaxRel, Domain: peak.Domain, Phases: []proto.Phase{{Terms: terms}}}
+	if model.hasMeasuredWeights() {
+		fit.Weights = proto.Bytes(math.Ceil(termValue(peak, "weights")))
 	}
-	return fit, split
-}
-
-// convertSplit returns a split as a fit of one phase.
-func convertSplit(split proto.Split) *proto.Fit {
-	constant := proto.PhaseTerm{Bytes: float64(split.Weights + split.Workspaces)}
-	terms := append([]proto.PhaseTerm{constant}, lists.Map(split.Activations, asPhaseTerm)...)
-	fit := &proto.Fit{
-		Context:  split.Context,
-		MaxError: split.ResidualMaxRel,
-		Domain:   split.Domain,
-		Phases:   []proto.Phase{{Terms: terms}},
-	}
-	if split.WeightsMeasured {
-		fit.Weights = split.Weights
+	if model.HasNoSplit && fit.MaxError <= worstUsefulError {
+		fit.AddSize = ChooseSizeToAdd(peak.Domain)
 	}
 	return fit
+}
+
+// peakModel is what answers need of an allocated peak's Model.
+type peakModel struct {
+	StoredFit
+	Components []struct {
+		Fixed []proto.Term `json:"fixed"`
+	} `json:"components"`
+}
+
+// readPeakModel returns the zero value if the Model cannot be read.
+func readPeakModel(peak proto.Coefficients) (model peakModel) {
+	if json.Unmarshal(peak.Model, &model) != nil {
+		return peakModel{}
+	}
+	return model
+}
+
+// hasMeasuredWeights reports whether a fit was given the weights. Otherwise its term of that name is a free constant.
+func (m peakModel) hasMeasuredWeights() bool {
+	for _, component := range m.Components {
+		if slices.ContainsFunc(component.Fixed, func(t proto.Term) bool { return t.Name == "weights" }) {
+			return true
+		}
+	}
+	return false
 }
 
 // isSound reports whether a fit can be evaluated. An imported one may hold anything.
@@ -109,12 +127,6 @@ func isSound(fit proto.Fit) bool {
 	isBadPhase := func(p proto.Phase) bool { return len(p.Terms) == 0 || slices.ContainsFunc(p.Terms, isBadTerm) }
 	hasSizes := min(fit.Domain.SeqLen[0], fit.Domain.Batch[0]) > 0 && Area(fit.Domain) > 0
 	return hasSizes && len(fit.Phases) > 0 && !slices.ContainsFunc(fit.Phases, isBadPhase)
-}
-
-// asPhaseTerm writes a formula's term with its powers.
-func asPhaseTerm(term proto.Term) proto.PhaseTerm {
-	powers := map[string][2]int{"BL": {1, 1}, "BL2": {1, 2}, "BL3": {1, 3}, "CL": {0, 1}, "CL2": {0, 2}}[term.Name]
-	return proto.PhaseTerm{Bytes: term.Value, BatchPower: powers[0], LengthPower: powers[1]}
 }
 
 // ChooseSizeToAdd returns the size that helps most to tell overhead from activations. That is a smaller one if

@@ -99,12 +99,19 @@ func TestTheLinesOfAStoredFit(t *testing.T) {
 			f.RunsOnly = true
 			f.AddSize = ChooseSizeToAdd(f.Domain)
 		}, []string{
-			"200 MiB weights + 1100 MiB fixed overhead + activations 1*B*floor(L/16)^2 " +
-				"(worst error 0.30 %, not known between the runs)",
+			"200 MiB weights + 1100 MiB fixed overhead + activations 1*B*floor(L/16)^2",
 			"these sizes cannot tell overhead from activations: add length 50 at batch 1 to the sweep",
 		}},
+		"steps, without a memory model": {func(f *proto.Fit) {
+			f.Phases = f.Phases[1:]
+			f.Phases[0].Terms[1].LengthStep = 16
+			f.RunsOnly = true
+		}, []string{
+			"200 MiB weights + 1100 MiB fixed overhead + activations 1*B*floor(L/16) " +
+				"(worst error 0.30 %, not known between the runs)",
+		}},
 		"an absurd import": {func(f *proto.Fit) { f.Phases[0].Terms[0].LengthPower = 1 << 60 }, []string{
-			"8000 MiB weights + 732 MiB fixed overhead + activations 0.5*B*L (worst error 0.00 %)",
+			"8000 MiB weights + 732 MiB fixed overhead + activations 0.5*B*L",
 			"these sizes cannot tell overhead from activations: add length 50 at batch 1 to the sweep",
 		}},
 	} {

@@ -33,7 +33,11 @@ func (b Breakdown) DescribeFit() []string {
 }
 
 func (b Breakdown) describe(fit proto.Fit) []string {
-	lines := []string{fmt.Sprintf("%s (%s)", describeSum(fit), b.describeError(fit))}
+	lines := []string{describeSum(fit)}
+	isErrorMisleading := fit.AddSize != nil && fit.MaxError <= worstUsefulError // other terms would fit as well
+	if !isErrorMisleading {
+		lines[0] += " (" + b.describeError(fit) + ")"
+	}
 	if len(fit.Phases) > 1 {
 		for i := range fit.Phases {
 			lines = append(lines, describePhase(fit, i))

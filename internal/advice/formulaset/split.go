@@ -1,62 +1,143 @@
 package formulaset
 
 import (
-	"encoding/json"
-	"math"
 	"slices"
+	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
+
+// This file writes a fit of one phase in the older forms, whose terms have names instead of powers.
 
 // worstUsefulError is the error of a fit beyond which its terms no longer explain a job's memory. The peak then
 // usually lies in another operation at some sizes, so that no single sum describes it.
 const worstUsefulError = 0.02
 
-// splitPeak sorts the terms of an allocated peak.
-func splitPeak(peak proto.Coefficients, context proto.Bytes) *proto.Split {
-	split := &proto.Split{
-		Weights:         peak.Bytes(0, 0),
-		WeightsMeasured: hasMeasuredWeights(peak),
-		Context:         context,
-		Activations:     []proto.Term{},
-		ResidualMaxRel:  peak.ResidualMaxRel,
-		Domain:          peak.Domain,
-	}
-	if split.WeightsMeasured {
-		split.Weights = proto.Bytes(math.Ceil(termValue(peak, "weights")))
-		split.Workspaces = peak.Bytes(0, 0) - split.Weights
-	}
-	split.Overhead = split.Context + split.Workspaces
-	for _, term := range peak.Terms {
-		if Symbol(term.Name) != "" && term.Value != 0 {
-			split.Activations = append(split.Activations, term)
+// namedTerm is a term that grows with the input, and that all released clients can evaluate.
+type namedTerm struct {
+	name, unit              string
+	batchPower, lengthPower int
+}
+
+var namedTerms = []namedTerm{
+	{"BL", "bytes/(batch*seq_len)", 1, 1},
+	{"BL2", "bytes/(batch*seq_len^2)", 1, 2},
+	{"BL3", "bytes/(batch*seq_len^3)", 1, 3},
+	{"CL", "bytes/seq_len", 0, 1},
+	{"CL2", "bytes/seq_len^2", 0, 2},
+}
+
+// asPhaseTerm writes a formula's term with its powers.
+func asPhaseTerm(term proto.Term) proto.PhaseTerm {
+	for _, named := range namedTerms {
+		if named.name == term.Name {
+			return proto.PhaseTerm{Bytes: term.Value, BatchPower: named.batchPower, LengthPower: named.lengthPower}
 		}
 	}
+	return proto.PhaseTerm{Bytes: term.Value}
+}
+
+// nameTerm writes a fit's term with its name. One that has none is named by its variable, like B*floor(L/16).
+func nameTerm(term proto.PhaseTerm) proto.Term {
+	for _, named := range namedTerms {
+		if named.batchPower == term.BatchPower && named.lengthPower == term.LengthPower && term.LengthStep <= 1 {
+			return newTerm(named.name, named.unit, term.Bytes)
+		}
+	}
+	variable := strings.TrimPrefix(describeVariable(term), "*")
+	per := strings.NewReplacer("B", "batch", "L", "seq_len").Replace(variable)
+	return newTerm(variable, "bytes/("+per+")", term.Bytes)
+}
+
+func newTerm(name, unit string, value float64) proto.Term {
+	return proto.Term{Name: name, Unit: unit, Value: value, Lo: value, Hi: value}
+}
+
+// listActivations returns the terms of a fit's only phase that grow with the input.
+func listActivations(fit proto.Fit) []proto.Term {
+	activations := []proto.Term{}
+	lengths := fit.Domain.SeqLen
+	for _, term := range fit.Phases[0].Terms {
+		if term.IsConstant() || term.Bytes == 0 {
+			continue
+		}
+		if lengths[0] == lengths[1] && term.LengthPower == 0 { // at one length, B is a multiple of B*L
+			term.Bytes /= float64(lengths[0])
+			term.LengthPower = 1
+		}
+		activations = append(activations, nameTerm(term))
+	}
+	return activations
+}
+
+// splitFit returns the split for clients that know only one sum of named terms. It is nil unless the fit is such a sum.
+func splitFit(fit proto.Fit) *proto.Split {
+	isUseful := fit.AddSize == nil && fit.MaxError <= worstUsefulError && fit.Context > 0
+	if !isUseful || len(fit.Phases) > 1 {
+		return nil
+	}
+	split := sortTerms(fit)
+	if slices.ContainsFunc(split.Activations, func(t proto.Term) bool { return Symbol(t.Name) == "" }) {
+		return nil // those clients would take it for a constant
+	}
+	return &split
+}
+
+// sortTerms sorts the terms of a fit's only phase.
+func sortTerms(fit proto.Fit) proto.Split {
+	fixed := fit.Phases[0].Fixed()
+	split := proto.Split{
+		Weights:        fixed,
+		Context:        fit.Context,
+		Activations:    listActivations(fit),
+		ResidualMaxRel: fit.MaxError,
+		Domain:         fit.Domain,
+	}
+	if weights := findSharedWeights(fit); weights > 0 {
+		split.Weights = weights
+		split.WeightsMeasured = true
+		split.Workspaces = fixed - weights
+	}
+	split.Overhead = split.Context + split.Workspaces
 	return split
 }
 
-// peakModel is what answers need of an allocated peak's Model.
-type peakModel struct {
-	StoredFit
-	Components []struct {
-		Fixed []proto.Term `json:"fixed"`
-	} `json:"components"`
-}
-
-// readPeakModel returns the zero value if the Model cannot be read.
-func readPeakModel(peak proto.Coefficients) (model peakModel) {
-	if json.Unmarshal(peak.Model, &model) != nil {
-		return peakModel{}
-	}
-	return model
-}
-
-// hasMeasuredWeights reports whether a fit was given the weights. Otherwise its term of that name is a free constant.
-func hasMeasuredWeights(peak proto.Coefficients) bool {
-	for _, component := range readPeakModel(peak).Components {
-		if slices.ContainsFunc(component.Fixed, func(t proto.Term) bool { return t.Name == "weights" }) {
-			return true
+// WithTermsOfFit returns the set for a table or a screen. An allocated peak whose fit has one phase gets that fit's
+// terms, so that nobody sees two sets of coefficients for the same activations.
+func (s Set) WithTermsOfFit() Set {
+	return lists.Map(s, func(c proto.Coefficients) proto.Coefficients {
+		if c.Target != targetAllocated {
+			return c
 		}
+		fit := readPeakModel(c).Fit
+		if fit == nil || !isSound(*fit) || len(fit.Phases) > 1 {
+			return c
+		}
+		split := sortTerms(*fit)
+		c.Terms = []proto.Term{newTerm("weights", "bytes", float64(split.Weights))}
+		if split.WeightsMeasured {
+			c.Terms = append(c.Terms, newTerm("workspaces", "bytes", float64(split.Workspaces)))
+		}
+		c.Terms = append(c.Terms, split.Activations...)
+		c.ResidualMaxRel = split.ResidualMaxRel
+		c.Domain = split.Domain
+		return c
+	})
+}
+
+// convertSplit returns a split as a fit of one phase.
+func convertSplit(split proto.Split) *proto.Fit {
+	constant := proto.PhaseTerm{Bytes: float64(split.Weights + split.Workspaces)}
+	terms := append([]proto.PhaseTerm{constant}, lists.Map(split.Activations, asPhaseTerm)...)
+	fit := &proto.Fit{
+		Context:  split.Context,
+		MaxError: split.ResidualMaxRel,
+		Domain:   split.Domain,
+		Phases:   []proto.Phase{{Terms: terms}},
 	}
-	return false
+	if split.WeightsMeasured {
+		fit.Weights = split.Weights
+	}
+	return fit
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -19,12 +20,19 @@ const (
 // IsTrusted reports whether a job can rely on a cap or reserve.
 func IsTrusted(c proto.Coefficients) bool { return Warnings(c).Trusted() }
 
+// ListTrusted says for each formula of an answer whether a job can rely on it, which it never can on a peak. whole are
+// the answer's warnings. Older coordinators give some of them to no piece, and those then hold for all.
+func (s Set) ListTrusted(whole warning.List) []bool {
+	isAllInDoubt := !whole.Trusted() && s.Warnings().Trusted()
+	return lists.Map(s, func(c proto.Coefficients) bool { return c.IsLimit() && IsTrusted(c) && !isAllInDoubt })
+}
+
 // DescribeTrust says whether a cap or reserve can be trusted, and in a few words why.
 func DescribeTrust(c proto.Coefficients) string {
 	warnings := Warnings(c)
 	switch {
 	case warnings.Trusted():
-		return "yes, " + describeTestRuns(c.Checked)
+		return "yes (" + describeTestRuns(c.Checked) + ")"
 	case warnings.Has(warning.TooLow):
 		return "no, too low"
 	case warnings.Has(warning.Draft):
@@ -82,12 +90,10 @@ func DescribeCheck(c proto.Coefficients) string {
 func describeTestRuns(checked *proto.Checked) string {
 	runs, _ := countOwnRuns(checked)
 	switch {
-	case runs == 1:
-		return "tested once"
-	case runs > 1:
-		return fmt.Sprintf("tested %d times", runs)
+	case runs > 0:
+		return lists.Counted(runs, "test run") + " in this range"
 	case checked != nil && checked.Runs > 0:
-		return "tested at other sizes"
+		return lists.Counted(checked.Runs, "test run") + " at other sizes"
 	}
 	return "tested in the sweep"
 }

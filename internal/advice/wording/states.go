@@ -27,13 +27,13 @@ func SweepState(state string) string {
 	return state
 }
 
-// Trust answers the question whether some numbers with these warnings can be trusted.
-func Trust(warnings warning.List) string {
+// Trust says whether some numbers with these warnings can be trusted, as a label and a verdict to follow it.
+func Trust(warnings warning.List) (label, verdict string) {
 	switch {
 	case !warnings.Trusted():
-		return "no"
+		return "Trusted", "no"
 	case warnings.Has(warning.Simulated):
-		return "yes, as a simulation"
+		return "Simulated", "not for production"
 	}
-	return "yes"
+	return "Trusted", "yes"
 }

@@ -119,7 +119,7 @@ func UnmeasuredDriver(subject, gpu, driver string, hosts []string) Finding {
 // OpenRollout reports a rollout that nobody has acknowledged.
 func OpenRollout(sweep, gpu, change, conclusion string) Finding {
 	message := fmt.Sprintf("a rollout is open (%s, %s)", strings.TrimPrefix(gpu, "NVIDIA "), change)
-	advice := "follow fleetctl matrix diff " + sweep + ", then acknowledge it"
+	advice := "run fleetctl matrix diff " + sweep + ", then acknowledge it"
 	f := New(RolloutOpen, sweep+" "+gpu+" "+change, message, advice).Quoting(conclusion)
 	return f.WithDetail(conclusion + " Close it with fleetctl matrix acknowledge " + sweep + ".")
 }

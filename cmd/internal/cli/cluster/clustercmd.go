@@ -156,7 +156,11 @@ func answerText(s api.ClusterStatus) string {
 			"Start %d more, or see fleetctl cluster recover --help if their disks are lost",
 			s.Answering, cli.Counted(s.Voters, "voter"), short)
 	}
-	return fmt.Sprintf("%d of %s answer, %d more can fail without losing quorum", s.Answering, cli.Counted(s.Voters, "voter"), s.MayLose)
+	if s.Voters == 1 {
+		return "one coordinator, with no failover"
+	}
+	return fmt.Sprintf("%d of %d voters answer, %d more can fail without losing quorum",
+		s.Answering, s.Voters, s.MayLose)
 }
 
 func (a *app) clusterJoinCommand() *cobra.Command {

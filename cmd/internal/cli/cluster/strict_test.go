@@ -37,3 +37,9 @@ func TestClusterInWords(t *testing.T) {
 		}
 	}
 }
+
+func TestOneCoordinatorHasNoFailover(t *testing.T) {
+	if got := answerText(api.ClusterStatus{Voters: 1, Answering: 1}); got != "one coordinator, with no failover" {
+		t.Error(got)
+	}
+}

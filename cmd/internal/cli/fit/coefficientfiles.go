@@ -17,6 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/fit/runtable"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -28,7 +29,8 @@ func (a *app) exportCommand() *cobra.Command {
 	c := &cobra.Command{Use: "export", Short: "Write coefficients to a file, as JSON or CSV", Args: cobra.NoArgs,
 		Long: `Export writes the newest coefficients. "fit predict" reads the JSON form, and
 "coefficients import" loads it into another fleet. The CSV form has one line for
-each term, for spreadsheets.`,
+each term, for spreadsheets. Size jobs only by the lines whose last column, trusted,
+is true. It is false for the peaks (allocated, reserved and process), which have no margin.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			if format != "json" && format != "csv" {
 				return exitcode.Usagef("--format must be json or csv, not %q", format)
@@ -36,6 +38,7 @@ each term, for spreadsheets.`,
 			if a.JSON && format == "csv" {
 				return exitcode.Usagef("--json and --format csv exclude each other")
 			}
+			read.compact = read.compact && format == "json" // the CSV needs the fit, which is in the field model
 			answer, err := client.Coefficients(ctx, read.query())
 			if err != nil {
 				return a.Explain(err)
@@ -47,7 +50,7 @@ each term, for spreadsheets.`,
 			}
 			err = a.ToFile(file, func(w io.Writer) error {
 				if format == "csv" {
-					return writeCoefficientCSV(w, answer.Coefficients)
+					return writeCoefficientCSV(w, answer)
 				}
 				return cli.WriteJSON(w, CoefficientsDocument{Coefficients: answer.Coefficients})
 			})
@@ -71,13 +74,15 @@ type exported struct {
 }
 
 // writeCoefficientCSV writes one line for each term of each group and target.
-func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
+func writeCoefficientCSV(w io.Writer, answer api.CoefficientList) error {
+	all := formulaset.Set(answer.Coefficients).WithTermsOfFit()
+	trusted := all.ListTrusted(answer.WarningList())
 	out := csv.NewWriter(w)
 	out.Write([]string{"origin", "workload", "params", "gpu", "driver", "cuda", "torch", "chunk_size", "env", "quota_kind", "target", "term",
 		"value", "unit", "lo", "hi", "residual_max_rel", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "points", "revision",
-		"check_runs", "check_misses", "check_replays", "check_verdict", "check_runs_in_domain"})
+		"check_runs", "check_misses", "check_replays", "check_verdict", "check_runs_in_domain", "trusted"})
 	number := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
-	for _, c := range all {
+	for i, c := range all {
 		g, checked := c.Group, cmp.Or(c.Checked, &proto.Checked{})
 		env := inCell(cmp.Or(proto.EnvString(g.Env), "none")) // pandas drops the rows of an empty one when it groups
 		for _, t := range c.Terms {
@@ -86,7 +91,8 @@ func writeCoefficientCSV(w io.Writer, all []proto.Coefficients) error {
 				inCell(c.Target), inCell(t.Name), number(t.Value), inCell(t.Unit), number(t.Lo), number(t.Hi),
 				number(c.ResidualMaxRel), strconv.Itoa(c.Domain.SeqLen[0]), strconv.Itoa(c.Domain.SeqLen[1]), strconv.Itoa(c.Domain.Batch[0]),
 				strconv.Itoa(c.Domain.Batch[1]), strconv.Itoa(c.Points), strconv.Itoa(c.Revision),
-				strconv.Itoa(checked.Runs), strconv.Itoa(checked.Misses), strconv.Itoa(checked.Replays), inCell(checked.Verdict), strconv.Itoa(checked.RunsInDomain)})
+				strconv.Itoa(checked.Runs), strconv.Itoa(checked.Misses), strconv.Itoa(checked.Replays),
+				inCell(checked.Verdict), strconv.Itoa(checked.RunsInDomain), strconv.FormatBool(trusted[i])})
 		}
 	}
 	out.Flush()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
@@ -28,6 +29,7 @@ instead. --driver all gives formulas that are safe under every driver in service
 
 If no formula matches, it says why and exits with 0; with --strict, it exits with 3.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
+			read.compact = read.compact && a.JSON // the screen needs the fit, which is in the field model
 			answer, err := client.Coefficients(ctx, read.query())
 			if err != nil {
 				return a.Explain(err)
@@ -37,6 +39,9 @@ If no formula matches, it says why and exits with 0; with --strict, it exits wit
 				return cmp.Or(cli.WriteJSON(a.Out, answer), read.checkStrictly(answer))
 			}
 			a.writeFormulas(answer, explain)
+			if *read.filter["driver"] == quota.AllDrivers && len(answer.Coefficients) > 0 {
+				fmt.Fprintln(a.Out, "\nThe formulas for all drivers have revision numbers of their own, above 1000000.")
+			}
 			return read.checkStrictly(answer)
 		})}
 	read.add(get)

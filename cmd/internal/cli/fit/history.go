@@ -24,7 +24,8 @@ func (a *app) coefficientHistoryCommand() *cobra.Command {
 	var revision int
 	var all bool
 	c := &cobra.Command{Use: "history", Short: "List the coefficients of each group by revision", Args: cobra.NoArgs,
-		Long: `History lists the revisions of each group's formulas, and says why each was made.
+		Long: `History lists the revisions of each group's formulas, and says why each was made. A revision
+also holds the peaks and the test runs, so its cap and reserve can be those of the one before.
 
 Numbers can jump, because a workload's versions and parameters share them. After cluster
 restore or recover they go on from the Unix time, as do raft indexes, and pins that were

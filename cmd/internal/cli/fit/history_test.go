@@ -18,7 +18,7 @@ func TestTheHistoryCountsTheChecksOfAllDomains(t *testing.T) {
 	}
 	var text strings.Builder
 	writeHistory(&text, []api.CoefficientRevision{{Revision: 1, Coefficients: formulas}}, false)
-	if want := "tested 10 times"; !strings.Contains(text.String(), want) {
+	if want := "10 test runs"; !strings.Contains(text.String(), want) {
 		t.Errorf("want %q in:\n%s", want, &text)
 	}
 }

@@ -67,11 +67,13 @@ func writeDiffTrust(ctx context.Context, w io.Writer, d diff.Document, client *a
 	trust := quotas.collectTrust(cells, explain)
 	trust.HasTrustedRows = false // the table does not mark them
 	trust.AddOrigin(laterOrigin(d), d.After.Driver)
-	verdict := trust.Verdict() + "."
+	label, verdict := trust.Verdict()
+	verdict += "."
 	if quotas.problem != nil && trust.Reasons.Trusted() {
+		label = "Trusted"
 		verdict = fmt.Sprintf("not known, because the fleet gave no quota for some cells: %v", quotas.problem)
 	}
-	cli.WriteText(w, "", "Trusted: "+verdict)
+	cli.WriteText(w, "", label+": "+verdict)
 	trust.Reasons = trust.Reasons.Without(warning.Simulated) // the report has its own note
 	trust.WriteReasons(w, w)
 	return trust.Reasons

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
@@ -66,9 +67,10 @@ func (s *screen) writeTrust(more ...string) {
 	// The result says so if the job is too large for its card.
 	trust := cli.Trust{Reasons: r.WarningList().Without(warning.OverCard), Explain: s.q.explain}
 	trust.AddOrigin(r.Origin, r.Driver)
-	s.writeField("trusted", trust.Verdict())
+	label, verdict := trust.Verdict()
+	s.writeField(strings.ToLower(label), verdict)
 	s.writeFields("warning", lists.AddNew(trust.Warnings(), append(more, s.listOwnWarnings()...)...))
-	notes := trust.Notes()
+	notes := trust.AfterVerdict().Notes()
 	for _, d := range r.Drivers {
 		notes = lists.AddNew(notes, d.KeptBy)
 	}
@@ -228,7 +230,7 @@ func (s *screen) writeOtherLoadings() {
 	})
 	if s.q.explain {
 		for _, other := range others {
-			s.writeField("otherwise", other.Describe())
+			s.writeField("otherwise", esmfold.DescribeOtherLoading(other))
 			s.writeRow("", "  ("+other.Flags+")")
 		}
 		return
