@@ -49,6 +49,9 @@ type Traces interface {
 	PutTrace(ctx context.Context, events []allocator.Event, meta trace.Meta) (proto.TraceRef, error)
 }
 
+// noIdleTimeout stands in for an IdleTimeout of 0.
+const noIdleTimeout = time.Duration(math.MaxInt64)
+
 // Config is how an agent behaves. WorkDir is required.
 type Config struct {
 	// WorkDir is the agent's own folder; the outbox is in it.
@@ -97,7 +100,7 @@ func (c Config) withDefaults() Config {
 	c.LongestPause = cmp.Or(c.LongestPause, 5*time.Minute)
 	c.LookAgain = cmp.Or(c.LookAgain, time.Minute)
 	c.WatchEvery = cmp.Or(max(c.WatchEvery, 0), DefaultWatchEvery)
-	c.IdleTimeout = cmp.Or(c.IdleTimeout, math.MaxInt64)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, noIdleTimeout)
 	c.ResumeAfter = cmp.Or(c.ResumeAfter, DefaultResumeAfter)
 	return c
 }

@@ -61,6 +61,7 @@ func (a *Agent) heard(id proto.AgentID, c proto.Control) {
 		a.log.Info("stopping the run, its task was cancelled", "task", run.task.ID)
 	}
 	if c.Drains(id) {
+		a.self.dismiss()
 		a.Drain("an operator asked it to", cmp.Or(max(0, time.Duration(c.DrainSeconds)*time.Second), drainLimit))
 	}
 }

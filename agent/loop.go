@@ -95,7 +95,7 @@ func (a *Agent) info(d probe.Description) proto.AgentInfo {
 	}
 	return proto.AgentInfo{ID: IDOf(d.Card.UUID), Origin: d.Origin(), Stack: d.Stack, Card: d.Card, Host: a.cfg.Host, PID: a.cfg.PID,
 		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, TakesChecks: true, State: proto.AgentIdle,
-		WatchesJobs: d.WatchesJobs, WatchRules: rules}
+		WatchesJobs: d.WatchesJobs, WatchRules: rules, MeantToRun: a.cfg.IdleTimeout == noIdleTimeout}
 }
 
 // quarantine stops taking work for a while and says why; the agent describes

@@ -17,6 +17,8 @@ type presence struct {
 	mu       sync.Mutex // guards the rest
 	info     proto.AgentInfo
 	draining bool
+	// isDismissed says that an operator has asked for the drain, so nobody need miss the agent.
+	isDismissed bool
 	// gpuBusy says who else uses the GPU, while the agent waits for that to end.
 	gpuBusy string
 }
@@ -48,6 +50,8 @@ func (p *presence) change(f func(*proto.AgentInfo)) {
 // drain lets every state from now on be that of draining.
 func (p *presence) drain() { p.change(func(*proto.AgentInfo) { p.draining = true }) }
 
+func (p *presence) dismiss() { p.change(func(*proto.AgentInfo) { p.isDismissed = true }) }
+
 // waitForGPU makes an agent without a task announce that it waits, until the reason is "". A
 // reason that only changes goes out with the next renewal: it has an amount, which may change often.
 func (p *presence) waitForGPU(reason string) {
@@ -70,6 +74,7 @@ func (p *presence) now() proto.AgentInfo {
 	if p.draining {
 		info.State = proto.AgentDraining
 	}
+	info.MeantToRun = info.MeantToRun && !p.isDismissed
 	return info
 }
 
@@ -95,11 +100,28 @@ func (a *Agent) announce(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
+			a.announceDismissal(ctx, info)
 			a.retire(ctx, known)
 			return
 		case <-a.self.wake:
 		case <-time.After(a.renewAfter()):
 		}
+	}
+}
+
+// announceDismissal makes up for a drain that was over before it was announced. The sign-off repeats the last
+// announcement, which must not say that the agent is meant to run.
+func (a *Agent) announceDismissal(ctx context.Context, last proto.AgentInfo) {
+	if !last.MeantToRun || a.self.now().MeantToRun {
+		return
+	}
+	last.MeantToRun = false
+	last.State = proto.AgentDraining
+	// Detached: the agent is ending.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), handBackTimeout)
+	defer cancel()
+	if err := a.deps.Queue.Announce(ctx, last, a.cfg.Presence); err != nil {
+		a.log.Warn("announcement failed", "error", err)
 	}
 }
 

@@ -74,6 +74,9 @@ type AgentInfo struct {
 	WatchRules int `json:"watch_rules,omitempty" doc:"The number of the rules by which it chooses those files."`
 	// Looked is the last Control.Look that Jobs answers.
 	Looked int64 `json:"looked,omitempty" doc:"The last request to look at those files that it has answered."`
+	// MeantToRun says that it is to be started again whenever it ends. That is not so once an operator has drained
+	// it, if it has an idle timeout, and for agents before 0.12.0. An offline agent has it only if it signed off.
+	MeantToRun bool `json:"meant_to_run,omitempty" doc:"False if it was drained, has an idle timeout, or vanished."`
 	// State is what it does; Reason says why, Task what it runs.
 	State  AgentState `json:"state"`
 	Reason string     `json:"reason,omitempty"`

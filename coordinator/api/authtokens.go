@@ -12,10 +12,12 @@ import (
 	"log/slog"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
@@ -118,6 +120,17 @@ func (t *Tokens) Check(token secret.Text, now time.Time) (Holder, error) {
 		return Holder{}, ErrStaleToken
 	}
 	return *found, nil
+}
+
+// Fingerprint is the same for all coordinators that accept the same tokens in the same roles. t may be nil.
+func (t *Tokens) Fingerprint() string {
+	if t == nil {
+		return "everybody"
+	}
+	lines := lists.Map(t.current(), Holder.Line)
+	slices.Sort(lines)
+	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(lines), "\n")))
+	return hex.EncodeToString(sum[:])
 }
 
 // current returns the holders, read anew if the file has changed. While the

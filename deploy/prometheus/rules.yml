@@ -74,6 +74,13 @@ groups:
         annotations:
           summary: A clock is off by more than a minute, and S3 refuses a machine at 15
           do: fleetctl cluster status names the machine; check NTP there
+      - alert: OOMFleetTokensDiffer
+        expr: max(oomfleet_findings{kind="tokens_differ"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: The coordinators have different token files, so a revoked token may still work
+          do: fleetctl cluster status names them; copy the right file to all
       - alert: OOMFleetMemberBehind
         expr: max(oomfleet_findings{kind="coordinator_behind"}) > 0
         for: 5m
@@ -93,7 +100,7 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: The NATS streams lack copies, or a server is too old
+          summary: The NATS streams lack copies, or a server is cut off or too old
           do: fleetctl cluster status says which
       - alert: OOMFleetStoreDown
         expr: max(oomfleet_findings{kind="store_down"}) > 0
@@ -123,6 +130,13 @@ groups:
         annotations:
           summary: 'Agents that vanished without signing off: {{ $value }}'
           do: fleetctl agents list --all shows them; restart each, or remove it with fleetctl agents forget
+      - alert: OOMFleetAgentsOffline
+        expr: max(oomfleet_findings{kind="agents_offline"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Agents that were stopped without a drain, and have stayed offline: {{ $value }}'
+          do: fleetctl cluster status names their hosts; start each, or remove it with fleetctl agents forget
       - alert: OOMFleetAgentsQuarantined
         expr: max(oomfleet_findings{kind="agents_quarantined"}) > 0
         for: 15m

@@ -36,6 +36,8 @@ type group struct {
 	goals atomic.Pointer[map[raft.ServerID]goal]
 	// abilities is nil until OfferAbilities.
 	abilities atomic.Pointer[func(context.Context) []string]
+	// fingerprint is nil until OfferFingerprint.
+	fingerprint atomic.Pointer[func() string]
 	// watching ends with watchForRemoval.
 	watching sync.WaitGroup
 

@@ -68,6 +68,8 @@ type nodeStatus struct {
 	Abilities []string  `json:"abilities,omitempty"`
 	// NewestKept is the result of newestKeptSweep.
 	NewestKept time.Time `json:"newest_kept,omitzero"`
+	// Fingerprint is empty up to release 0.11.0.
+	Fingerprint string `json:"fingerprint,omitempty"`
 }
 
 // trouble says what a person has to do for this node to go on, or is empty.
@@ -105,6 +107,7 @@ func (n *Node) status(ctx context.Context, q statusRequest) nodeStatus {
 	out.Trouble = n.trouble()
 	out.Log = n.logStatus()
 	out.Now = time.Now()
+	out.Fingerprint = n.ownFingerprint()
 	return out
 }
 

@@ -70,7 +70,8 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 		return fmt.Errorf("open the database of coordinator %s (check raft and data_dir in the configuration): %w", me.ID, err)
 	}
 	defer func() { err = errors.Join(err, node.Close()) }()
-	monitor.Add(newLagCheck(node.Lagging), newMembersCheck(node, fleet))
+	node.OfferFingerprint(tokens.Fingerprint)
+	monitor.Add(newLagCheck(node.Lagging), newMembersCheck(node, fleet), newTokensCheck(node))
 	local := newReplica(node, fleet)
 	settings := coordinator.Config{
 		Retention:          coordinator.Retention{Keep: fleet.Traces.Keep},

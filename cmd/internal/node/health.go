@@ -26,6 +26,13 @@ func newMembersCheck(node *raftnode.Node, fleet *config.Fleet) health.Check {
 	}
 }
 
+// newTokensCheck reports members that accept different tokens. It asks over the raft port, which needs no token.
+func newTokensCheck(node *raftnode.Node) health.Check {
+	return func(ctx context.Context) health.Report {
+		return health.Report{Findings: health.DifferingTokens(node.Fingerprints(ctx))}
+	}
+}
+
 // Check reports a process's own certificates, and the files that it refused. who names the process.
 func (c Certificates) Check(who string) health.Check {
 	return func(context.Context) (report health.Report) {

@@ -19,11 +19,13 @@ func (c Coordinator) checkWork(ctx context.Context) (report health.Report) {
 		return report
 	}
 	online, err := c.OnlineAgents(ctx)
+	known := c.KnownAgents(ctx)
 	report.Findings = slices.Concat(
 		health.FailedCells(listFailedCells(view), time.Now()),
 		reportOutdatedSweeps(view),
 		reportUnmeasuredDrivers(view),
-		health.Agents(c.KnownAgents(ctx)),
+		health.Agents(known),
+		c.Limits.StoppedAgents(known, time.Now()),
 	)
 	if err != nil {
 		// The inventory still knows which GPUs differ or vanished, but not whether an agent would take the work.

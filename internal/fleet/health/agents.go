@@ -13,7 +13,7 @@ import (
 )
 
 // Agents reports the GPUs of the inventory that need a person, with one finding for each cause. An
-// agent that signed off is none of them, so a fleet may run its agents only when it has work.
+// agent that signed off is left to StoppedAgents.
 func Agents(agents []proto.AgentInfo) []Finding {
 	swapped := lists.Keep(agents, isReplaced)
 	others := lists.Keep(agents, func(a proto.AgentInfo) bool { return !isReplaced(a) })
@@ -53,6 +53,26 @@ func reportVanished(gone []proto.AgentInfo) []Finding {
 	}
 	advice := restart + ", or run fleetctl agents forget " + hostArgument(gone)
 	return []Finding{New(AgentsMissing, "", message, advice).Of(len(gone))}
+}
+
+// StoppedAgents reports the GPUs whose agent was stopped long ago without a drain. A fleet may still run its agents
+// only when it has work: those with an idle timeout do not count, and nor do virtual GPUs, which run no jobs.
+func (l Limits) StoppedAgents(agents []proto.AgentInfo, now time.Time) []Finding {
+	stopped := lists.Keep(agents, func(a proto.AgentInfo) bool {
+		isStopped := a.State == proto.AgentOffline && a.MeantToRun && a.Stack.GPUKind() != proto.GPUVirtual
+		return isStopped && now.Sub(time.UnixMilli(a.SeenUnixMS)) > l.maxAgentAbsence()
+	})
+	if l.maxAgentAbsence() < 0 || len(stopped) == 0 {
+		return nil
+	}
+	message := fmt.Sprintf("%s stayed offline on %s, so answers miss any new driver or firmware there",
+		counted(len(stopped), "agent has", "agents have"), statustext.ListHosts(stopped))
+	last := slices.MaxFunc(stopped, func(a, b proto.AgentInfo) int { return cmp.Compare(a.SeenUnixMS, b.SeenUnixMS) })
+	detail := "The last of these agents was stopped at " + time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout) +
+		", without a drain. Answers take each GPU as it was then, and those for all drivers still cover its driver. " +
+		"If an agent does not start, its log says why."
+	advice := "start each again, or run fleetctl agents forget " + hostArgument(stopped)
+	return []Finding{New(AgentsOffline, "", message, advice).WithDetail(detail).Of(len(stopped))}
 }
 
 func reportSwapped(kind Kind, adjective string, gone []proto.AgentInfo) []Finding {

@@ -2,6 +2,7 @@ package health_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
@@ -36,4 +37,26 @@ func TestAgentsThatWaitForTheStoreAreNoSecondFinding(t *testing.T) {
 	expect(t, health.Merge(waiting), "the trace store takes no recordings from n8")
 	down := []health.Finding{health.StoreFailure("https://s3", "connection refused")}
 	expect(t, health.Merge(waiting, down), "failing: cannot use the trace store at https://s3")
+}
+
+func TestAgentThatStaysStoppedIsAFinding(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	offline := func(host string, since time.Duration, meantToRun bool) proto.AgentInfo {
+		seen := now.Add(-since).UnixMilli()
+		return proto.AgentInfo{Host: host, State: proto.AgentOffline, SeenUnixMS: seen, MeantToRun: meantToRun}
+	}
+	const week = 7 * 24 * time.Hour
+	virtual := offline("pod", week, true)
+	virtual.Stack.Driver = "580-virtual"
+	running := offline("wrong-clock", week, true)
+	running.State = proto.AgentWaiting
+	agents := []proto.AgentInfo{
+		offline("nightly", 23*time.Hour, true), offline("drained", week, false), virtual, running,
+	}
+	expect(t, health.Limits{}.StoppedAgents(agents, now), "")
+	expect(t, health.Limits{MaxAgentAbsence: time.Hour}.StoppedAgents(agents, now), "offline on nightly,")
+	agents = append(agents, offline("n8", 25*time.Hour, true), offline("n8", week, true))
+	expect(t, health.Limits{}.StoppedAgents(agents, now), "2 agents have stayed offline on n8, so answers miss any "+
+		"new driver or firmware there; start each again, or run fleetctl agents forget n8")
+	expect(t, health.Limits{MaxAgentAbsence: -time.Second}.StoppedAgents(agents, now), "")
 }

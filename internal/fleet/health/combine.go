@@ -111,17 +111,3 @@ func joinIDs(ids []string) string {
 	}
 	return strings.Join(ids[:last], ", ") + " and " + ids[last]
 }
-
-// MissingMembers reports the configured coordinators that are no members, if the cluster is smaller than its
-// configuration. A coordinator that waits to be added knows no members, and reports nothing.
-func MissingMembers(configured, members []string) []Finding {
-	if len(members) == 0 || len(members) >= len(configured) {
-		return nil
-	}
-	missing := lists.Keep(configured, func(id string) bool { return !slices.Contains(members, id) })
-	const form = "the cluster has %d of %d configured coordinators, and refuses %s (removed, or not added yet)"
-	message := fmt.Sprintf(form, len(members), len(configured), joinIDs(missing))
-	advice := "start each empty with join: true, then run fleetctl cluster join ID --config FILE"
-	detail := "If one is gone for good, take it out of every coordinator's configuration, and restart them."
-	return []Finding{New(CoordinatorsMissing, "", message, advice).WithDetail(detail).Of(len(missing))}
-}

@@ -66,6 +66,18 @@ func TestMissingMembers(t *testing.T) {
 	expect(t, health.MissingMembers(all, []string{"a"}), "1 of 3 configured coordinators, and refuses b and c")
 	expect(t, health.MissingMembers(all, []string{"a", "b", "d"}), "")
 	expect(t, health.MissingMembers(all, nil), "")
+	replacing := []string{"a", "b", "c", "d"}
+	expect(t, health.MissingMembers(replacing, all), "")
+	expect(t, health.MissingMembers(replacing, []string{"a", "b", "d"}), "")
+	expect(t, health.MissingMembers(replacing, []string{"a", "b"}), "2 of 4 configured coordinators")
+}
+
+func TestDifferingTokens(t *testing.T) {
+	expect(t, health.DifferingTokens(map[string]string{"a": "1", "b": "1", "c": "1"}), "")
+	expect(t, health.DifferingTokens(map[string]string{"a": "1", "b": "2", "c": "1"}),
+		"the token file of b differs from that of a and c,")
+	expect(t, health.DifferingTokens(map[string]string{"a": "1", "b": "2", "c": "3"}),
+		"the token file of a differs from that of b, and from that of c,")
 }
 
 func TestClocks(t *testing.T) {

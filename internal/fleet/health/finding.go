@@ -55,6 +55,8 @@ const (
 	ClockDiffers        Kind = "clock_differs"
 	StoreSlow           Kind = "store_slow"
 	AgentsShareID       Kind = "agents_share_id"
+	AgentsOffline       Kind = "agents_offline"
+	TokensDiffer        Kind = "tokens_differ"
 )
 
 // Cause tells apart the findings of one kind that do not come from a coordinator's own path to a service.
@@ -103,6 +105,7 @@ func kinds() []kindInfo {
 		{CoordinatorsMissing, PartCoordinators, Warning},
 		{CoordinatorBehind, PartCoordinators, Warning},
 		{ClockDiffers, PartCoordinators, Warning},
+		{TokensDiffer, PartCoordinators, Warning},
 		{QueueDown, PartQueue, Failing},
 		{QueueRefuses, PartQueue, Failing},
 		{QueueServerDown, PartQueue, Warning},
@@ -111,6 +114,7 @@ func kinds() []kindInfo {
 		{StoreSlow, PartTraces, Warning},
 		{TracesMissing, PartTraces, Warning},
 		{AgentsMissing, PartAgents, Warning},
+		{AgentsOffline, PartAgents, Warning},
 		{AgentsQuarantined, PartAgents, Warning},
 		{AgentsShareID, PartAgents, Warning},
 		{GPUsDiffer, PartAgents, Warning},

@@ -26,6 +26,8 @@ type Limits struct {
 	CertificateNotice time.Duration `yaml:"certificate_notice,omitempty"`
 	// MaxBackupAge is how old the last backup may be.
 	MaxBackupAge time.Duration `yaml:"max_backup_age,omitempty"`
+	// MaxAgentAbsence is how long an agent may stay stopped without a drain.
+	MaxAgentAbsence time.Duration `yaml:"max_agent_absence,omitempty"`
 }
 
 const day = 24 * time.Hour
@@ -38,6 +40,9 @@ func (l Limits) certificateNotice(c Certificate) time.Duration {
 
 // maxBackupAge by default allows for a weekly backup that runs late.
 func (l Limits) maxBackupAge() time.Duration { return cmp.Or(l.MaxBackupAge, 8*day) }
+
+// maxAgentAbsence by default allows for a repair, and for an agent that is started only every night.
+func (l Limits) maxAgentAbsence() time.Duration { return cmp.Or(l.MaxAgentAbsence, day) }
 
 // Report is what checks have seen.
 type Report struct {
