@@ -46,6 +46,11 @@ install -o oomfleet -m 600 fleet/agent/agent.nk /etc/oomfleet/queue.nk
 systemctl restart oomfleet-coordinator@a
 soon says "holds an agent's key" journalctl -u oomfleet-coordinator@a
 
+# A coordinator that has learned of its removal says so, and is not restarted.
+printf 'b\nNothing is lost.\n' >/var/lib/oomfleet/coordinator-a/removed
+soon says 'was removed from the cluster' journalctl -u oomfleet-coordinator@a
+soon says '^dead$' systemctl show --value -p SubState oomfleet-coordinator@a
+
 dpkg -r oomfleet
 [ -z "$(systemctl list-units --plain --no-legend --state=active,activating 'oomfleet-*')" ]
 touch passed

@@ -162,13 +162,17 @@ func (c Config) removeDeadAfter() time.Duration {
 	return cmp.Or(c.RemoveDeadAfter, c.Keep.RemoveDeadAfter, 30*time.Minute)
 }
 
-// minVoters is the number of founders. If that is even, one more has Join only because it has come back empty.
+// minVoters is the size that the cluster is meant to have. Of an even number of servers, one replaces another.
+// Otherwise it is the number of founders. If that is even, one more has Join only because it has come back empty.
 func (c Config) minVoters() int {
-	founders := len(c.cluster("").Servers)
-	if founders%2 == 0 && founders < len(c.Servers) {
-		founders++
+	size := len(c.cluster("").Servers)
+	switch {
+	case len(c.Servers) >= 4 && len(c.Servers)%2 == 0:
+		size = len(c.Servers) - 1
+	case size%2 == 0 && size < len(c.Servers):
+		size++
 	}
-	return cmp.Or(c.Keep.MinVoters, founders)
+	return cmp.Or(c.Keep.MinVoters, size)
 }
 
 func (c Config) heartbeat() time.Duration { return cmp.Or(c.Heartbeat, 250*time.Millisecond) }

@@ -47,7 +47,7 @@ func Open(cfg Config) (_ *Node, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	if err := checkNotRemoved(cfg); err != nil {
+	if err := CheckNotRemoved(cfg); err != nil {
 		return nil, err
 	}
 	n := &Node{cfg: cfg, logger: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))}

@@ -161,8 +161,8 @@ func describeLostWrites(view registry.View, newestKept time.Time) string {
 // it, the removed members could form their old cluster again whenever the recovered one is out of reach.
 func removedFile(dir string) string { return filepath.Join(dir, "removed") }
 
-// checkNotRemoved fails for a node that has learned of its removal before this start.
-func checkNotRemoved(cfg Config) error {
+// CheckNotRemoved fails, as Open does, for a node that has learned of its removal. It needs only ID and DataDir.
+func CheckNotRemoved(cfg Config) error {
 	text, err := os.ReadFile(removedFile(cfg.DataDir))
 	if err != nil {
 		return nil // opening the folder reports what else is wrong with it

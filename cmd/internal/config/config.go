@@ -15,12 +15,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/base/validate"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
@@ -47,7 +47,7 @@ type Fleet struct {
 	// Traces is the trace store: an S3 service or a folder.
 	Traces Traces `yaml:"traces"`
 	// Coordinators are all members of the raft cluster, one or three (or
-	// more, odd), the same list for each of them.
+	// more, odd), the same list for each of them. It has one more while one is replaced.
 	Coordinators []Coordinator `yaml:"coordinators"`
 	Cluster      Cluster       `yaml:"cluster,omitempty"`
 	// Health says when a certificate or a backup counts as a weakness.
@@ -255,11 +255,7 @@ func (f *Fleet) Validate() error {
 	case t.Dir != "" && !filepath.IsAbs(t.Dir):
 		errs.Add("traces.dir %q must be an absolute path", t.Dir)
 	}
-	forming := slices.DeleteFunc(slices.Clone(f.Coordinators), func(c Coordinator) bool { return c.Join })
-	// An even number of founders is right for a file in which one of three comes back with join: true.
-	isRejoining := len(forming) > 0 && len(f.Coordinators)%2 == 1
-	errs.AddIf(len(forming)%2 == 0 && !isRejoining,
-		"%d coordinators: configure one or three (with two, losing either stops the fleet)", len(forming))
+	f.checkFounders(&errs)
 	errs.AddIf(f.Cluster.Heartbeat != 0 && f.Cluster.Heartbeat < 50*time.Millisecond,
 		"cluster.heartbeat %s must be at least 50ms, to allow for busy machines", f.Cluster.Heartbeat)
 	errs.AddIf(f.Cluster.RemoveDeadAfter > 0 && f.Cluster.RemoveDeadAfter < time.Minute,
@@ -291,6 +287,18 @@ func (f *Fleet) Validate() error {
 	f.checkFiles(&errs)
 	f.checkGuards(&errs)
 	return errors.Join(errs...)
+}
+
+// checkFounders refuses a list from which no cluster could form, or only one of two. Any longer list is right at
+// some time: one coordinator more is listed while it replaces another, and those that come back empty have Join.
+func (f *Fleet) checkFounders(errs *validate.Problems) {
+	founders := len(lists.Keep(f.Coordinators, func(c Coordinator) bool { return !c.Join }))
+	switch {
+	case founders == 0 && len(f.Coordinators) > 0:
+		errs.Add("every coordinator has join: true: take that out of the entries of the cluster's members")
+	case founders == 0, founders == 2 && len(f.Coordinators) == 2:
+		errs.Add("%d coordinators: configure one or three (with two, losing either stops the fleet)", founders)
+	}
 }
 
 // Coordinator returns the member of this id; an empty id is the only member.

@@ -23,3 +23,13 @@ func Recover(fleet *config.Fleet, me config.Coordinator, log *slog.Logger) (raft
 	}
 	return raftnode.Recover(cfg)
 }
+
+// CheckNotRemoved fails for a coordinator that a recovery has removed, since no restart can help it. It passes over
+// every other fault, such as a broken configuration, so that the coordinator's start reports that and is tried again.
+func CheckNotRemoved(file, id string) error {
+	_, me, err := LoadCoordinator(file, id)
+	if err != nil {
+		return nil
+	}
+	return raftnode.CheckNotRemoved(raftnode.Config{ID: me.ID, DataDir: me.DataDir})
+}

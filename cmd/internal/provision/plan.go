@@ -73,6 +73,8 @@ func (p Plan) Validate() error {
 	}
 	errs.AddIf(len(p.Hosts) > 7,
 		"%d hosts: name only the coordinators' machines, usually three; agents need no entry", len(p.Hosts))
+	errs.AddIf(len(p.Hosts) == 4 || len(p.Hosts) == 6,
+		"%d hosts: configure one or three, or five (an even number survives no more failures)", len(p.Hosts))
 	for server := range strings.SplitSeq(p.Queue, ",") {
 		errs.AddIf(p.Queue != "" && !strings.Contains(server, "://"),
 			"the NATS address %q is not a URL like tls://nats.example:4222", server)

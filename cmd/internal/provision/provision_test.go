@@ -51,6 +51,7 @@ func TestEachMachineGetsItsOwn(t *testing.T) {
 func TestBadPlansWriteNothing(t *testing.T) {
 	for says, p := range map[string]provision.Plan{
 		"configure one or three": {Hosts: []string{"a", "b"}},
+		"4 hosts":                {Hosts: []string{"a", "b", "c", "d"}},
 		"is listed twice":        {Hosts: []string{"a", "b", "a"}},
 		"without a port":         {Hosts: []string{"a:7400"}},
 		"reachable host name":    {Hosts: []string{"0.0.0.0"}},

@@ -198,20 +198,6 @@ addresses. They come from --config, or from --raft and --api.`,
 	return c
 }
 
-func (a *app) clusterRemoveCommand() *cobra.Command {
-	return &cobra.Command{Use: "remove ID", Short: "Remove a coordinator from the cluster", Args: cobra.ExactArgs(1),
-		Long: `Remove takes a coordinator out of the cluster, whether it is running or not. A leader
-transfers leadership first. The command refuses if the cluster would lose quorum. Stop
-the coordinator afterwards, and empty its data_dir before you add it again.`,
-		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
-			done, err := cli.UntilLeader(ctx, func(ctx context.Context) (api.NewMember, error) { return client.Remove(ctx, args[0]) })
-			if err != nil {
-				return a.Explain(err)
-			}
-			return a.Print(done, "%s was removed from the cluster; stop it now\n", done.ID)
-		})}
-}
-
 func (a *app) clusterRecoverCommand() *cobra.Command {
 	var file, id string
 	var sure bool

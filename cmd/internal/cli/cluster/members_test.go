@@ -41,3 +41,33 @@ func TestRecoverWarnsOfTheOldMajority(t *testing.T) {
 		t.Error(out.String())
 	}
 }
+
+func TestRemoveWarnsIfNoOtherMemberMayFail(t *testing.T) {
+	for members, want := range map[string]string{
+		"a b c":          "(2 of 2 voters would answer); add its replacement first",
+		"a b c:down":     "add its replacement first",
+		"a b c d:new":    "wait until",
+		"a b:down c d":   "(2 of 3 voters would answer); start the coordinators that are down",
+		"a c":            "(1 of 1 voter would answer)",
+		"a b c d":        "",
+		"a b c:down d":   "",
+		"a b c:new":      "", // it makes no difference
+		"a b:down c":     "", // the leader refuses
+		"a b d":          "",
+		"a b c d e":      "",
+		"a b:down c d e": "3 of 4 voters",
+	} {
+		var status api.ClusterStatus
+		for member := range strings.FieldsSeq(members) {
+			id, state, _ := strings.Cut(member, ":")
+			m := api.ClusterMember{NewMember: api.NewMember{ID: id}, Voter: state != "new"}
+			if state != "down" {
+				m.Role = "follower"
+			}
+			status.Members = append(status.Members, m)
+		}
+		if got := warnOfRemoval(status, "c"); !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("with %s, the warning is %q, want %q", members, got, want)
+		}
+	}
+}
