@@ -29,6 +29,8 @@ var (
 	// ErrTooLow is returned for a strict query if the pinned revision is too low, a GPU is not covered, or
 	// every coordinator's answer is old.
 	ErrTooLow = errors.New("the formula may be too low")
+	// ErrNotForProduction is returned for a query with Production, unless the formula is trusted and measured.
+	ErrNotForProduction = errors.New("the formula is not safe for production")
 )
 
 const (
@@ -50,12 +52,17 @@ type Query struct {
 	ChunkSize int
 	// QuotaKind is that of the sweep; "allocator" if empty.
 	QuotaKind string
-	// Origin or Driver must be set to get formulas from a virtual GPU.
+	// Origin or Driver must be set to get formulas from a virtual GPU. A simulated formula comes with a warning,
+	// unless Origin is "simulated".
 	Origin string
 	// Revision pins one of the group's revisions, and AsOf the whole fleet at an applied_index. 0 is the newest.
 	Revision int
 	AsOf     uint64
-	// Strict makes Fetch fail with ErrTooLow instead of warning.
+	// Production makes Fetch fail with ErrNotForProduction, unless every piece of the formula is trusted and was
+	// measured on a real GPU. Set it wherever the formula sizes real jobs.
+	Production bool
+	// Strict is weaker. It makes Fetch fail with ErrTooLow instead of warning of that, and lets a formula pass that is
+	// untested or simulated.
 	Strict bool
 }
 
@@ -128,7 +135,7 @@ type reply struct {
 
 // Fetch returns the formula that a query selects. It passes over coordinators that are down, or have not heard from a
 // leader for five seconds. If all that answer are that old, it takes the freshest and warns.
-// It fails with ErrNotFound, ErrAmbiguous or ErrTooLow, or with what each coordinator said.
+// It fails with ErrNotFound, ErrAmbiguous, ErrTooLow or ErrNotForProduction, or with what each coordinator said.
 func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 	c, err := c.withDefaults()
 	if err != nil {
@@ -162,11 +169,11 @@ func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 	case best.err != nil:
 		return Formula{}, best.err
 	}
-	return c.warn(ctx, best.formula, best.answer, q.Strict)
+	return c.warn(ctx, best.formula, best.answer, q)
 }
 
 // warn adds an answer's notes to its formula, and logs them or fails on them.
-func (c Client) warn(ctx context.Context, f Formula, a answer, strict bool) (Formula, error) {
+func (c Client) warn(ctx context.Context, f Formula, a answer, q Query) (Formula, error) {
 	f.Warnings = a.Notes
 	f.AgeSeconds = a.AgeSeconds
 	isStale := func(reason Reason) bool { return reason.Code == "stale" } // the notes then say so already
@@ -180,8 +187,15 @@ func (c Client) warn(ctx context.Context, f Formula, a answer, strict bool) (For
 	}
 	f = f.withTrust(a)
 	mayBeTooLow := f.TooLow != nil || len(f.NotCovered) > 0 || a.isOld()
-	if strict && mayBeTooLow {
+	if q.Strict && mayBeTooLow {
 		return Formula{}, fmt.Errorf("%w: %s", ErrTooLow, strings.Join(f.Warnings, "; "))
+	}
+	if objections := f.listObjections(a); q.Production && len(objections) > 0 {
+		return Formula{}, fmt.Errorf("%w: %s", ErrNotForProduction, strings.Join(objections, "; "))
+	}
+	if f.Origin == simulated && q.Origin != simulated {
+		f.Warnings = append(f.Warnings, "this formula is simulated, and not for production: "+
+			`set Query.Production to refuse it, or Query.Origin to "simulated" to accept it`)
 	}
 	for _, note := range f.Warnings {
 		cmp.Or(c.Log, slog.Default()).WarnContext(ctx, "memory formula", "note", note)
@@ -275,12 +289,23 @@ func describeDifferences(a, b Formula) string {
 	return fmt.Sprintf("(%s) and (%s)", strings.Join(first, ", "), strings.Join(second, ", "))
 }
 
+// listCandidates leaves out the items that the query is not meant for. Under Production, simulated and imported ones
+// count only if there are no others, so that the refusal can name their origin.
+func (a answer) listCandidates(q Query) []item {
+	isUnwanted := func(i item) bool {
+		return q.Origin == "" && q.Driver == "" && strings.HasSuffix(i.Group.Driver, "virtual")
+	}
+	if q.Production {
+		hasMeasured := slices.ContainsFunc(a.Coefficients, func(i item) bool { return i.Origin == measured })
+		isUnwanted = func(i item) bool { return hasMeasured && i.Origin != measured }
+	}
+	return slices.DeleteFunc(slices.Clone(a.Coefficients), isUnwanted)
+}
+
 // pick joins the pieces of the one group in an answer.
 func (a answer) pick(q Query) (f Formula, err error) {
-	for _, item := range a.Coefficients {
+	for _, item := range a.listCandidates(q) {
 		switch {
-		case q.Origin == "" && q.Driver == "" && strings.HasSuffix(item.Group.Driver, "virtual"):
-			continue
 		case f.Pieces == nil:
 			f = item.Formula
 		case f.Origin != item.Origin || !reflect.DeepEqual(f.Group, item.Group):

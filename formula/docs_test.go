@@ -13,14 +13,16 @@ import (
 
 // printReserve has the lines that docs/coefficients.md shows, so that they must compile.
 func printReserve(ctx context.Context) error {
-	query := formula.Query{GPU: "H200", Driver: "all", Target: formula.Reserve}
+	query := formula.Query{Workload: "esmfold", GPU: "H200", Driver: "all", Target: formula.Reserve, Production: true}
 	f, err := formula.Client{}.Fetch(ctx, query)
 	if err != nil {
 		return err
 	}
-	if f.IsTrustedAt(300, 1) {
-		fmt.Println(f.Bytes(300, 1))
+	reserve, err := f.Bytes(300, 1)
+	if err != nil {
+		return err
 	}
+	fmt.Println(reserve)
 	return nil
 }
 

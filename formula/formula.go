@@ -102,7 +102,8 @@ type Formula struct {
 	NotCovered []string `json:"not_covered,omitempty"`
 	// NotCoveredGPUs lists the same GPUs, so that a scheduler can keep the job off them. Fleets before 0.8.0 omit it.
 	NotCoveredGPUs []UncoveredGPU `json:"not_covered_gpus,omitempty"`
-	// Warnings are all the notes that came with the formula, including those of TooLow, NotCovered and its age.
+	// Warnings are all the notes that came with the formula, including those of TooLow, NotCovered, its age and
+	// a simulation that nobody asked for.
 	Warnings []string `json:"warnings,omitempty"`
 }
 

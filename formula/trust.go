@@ -5,6 +5,12 @@ import (
 	"slices"
 )
 
+// The origins that a client treats in their own way.
+const (
+	measured  = "measured"
+	simulated = "simulated"
+)
+
 // Reason is one thing to know about a formula before relying on it.
 type Reason struct {
 	// Code is a name such as "untested"; `fleetctl help answers` lists them. Later releases may add codes.
@@ -18,6 +24,25 @@ type Reason struct {
 // IsTrustedAt reports whether a job of one size can rely on the formula. It may, even if other pieces are not trusted.
 func (f Formula) IsTrustedAt(seqLen, batch int) bool {
 	return slices.ContainsFunc(f.Pieces, func(p Piece) bool { return p.Trusted && p.Domain.contains(seqLen, batch) })
+}
+
+// listObjections says why a formula is not safe for production. It is empty if the formula is.
+func (f Formula) listObjections(a answer) (objections []string) {
+	if f.Origin != measured {
+		objections = append(objections, "it is "+f.Origin+", so sweep the job on a real GPU")
+	}
+	for _, reason := range f.Reasons {
+		if reason.Level != "note" {
+			objections = append(objections, reason.Message)
+		}
+	}
+	if len(objections) == 0 && a.isOld() {
+		return []string{a.describeAge()}
+	}
+	if len(objections) == 0 && !f.Trusted {
+		return []string{"only the targets reserve and cap have a safety margin"}
+	}
+	return objections
 }
 
 // withTrust sets Trusted and Reasons, in the formula and in its pieces.

@@ -46,6 +46,7 @@ func namedTests() map[string][3]string {
 		"go test -tags long,nightly -run Attention": {
 			"../../internal/bundled/virtualgpu", "TestAttentionWorkspacesAreThoseThatCuDNNPlans", "func ",
 		},
+		"curl -sS":             {".", "TestTour", "checkNeedScript"},
 		"make bench-questions": makeHelp,
 		"make bench-fleet":     makeHelp,
 		"make bench-formulas":  makeHelp,

@@ -21,6 +21,8 @@ func TestTour(t *testing.T) {
 	t.Chdir("../..")
 	t.Setenv("OOMFLEET_SERVER", startDemo(t)) // port 7400 may be somebody else's
 	sh := &shell{files: map[string]string{"sweep.yaml": saveFirstMatrix(t, "README.md")}, dir: t.TempDir()}
+	t.Run("need.sh", checkNeedScript)
+	t.Run("Python", checkPythonExample)
 	// The README comes last, because its sweep changes the formulas.
 	for _, page := range []string{"docs/concepts.md", "docs/coefficients.md", "README.md"} {
 		sh.play(t, allowOtherFits(blocksOf(t, page, "console demo")))

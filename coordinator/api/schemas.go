@@ -46,8 +46,29 @@ const neverNull = "CoefficientList.coefficients,Coefficients.terms,Split.activat
 	"CoefficientHistory.history,BoundaryList.boundaries,ProgramList.programs," +
 	"Recommendation.notes,Recommendation.article"
 
-// olderNames are the fields that repeat another one for tools of earlier releases.
-const olderNames = "Recommendation.card_bytes,Recommendation.survive_bytes"
+// listOlderFields returns the fields that repeat another one for tools of earlier releases, each under that other one.
+func listOlderFields() map[string]string {
+	return map[string]string{
+		"reserve_bytes":  "Recommendation.card_bytes,Alternative.card_bytes,DriverQuota.card_bytes",
+		"boundary_bytes": "Recommendation.survive_bytes,Alternative.survive_bytes",
+		"margins":        "Recommendation.margin_why",
+		"fit":            "Coefficients.split",
+		"trusted and reasons": "Recommendation.notes,Recommendation.not_covered,Recommendation.out_of_date," +
+			"Recommendation.unreliable,Recommendation.beyond_sweep,Recommendation.extrapolated," +
+			"Recommendation.at_most,Recommendation.bands_known,Recommendation.checked," +
+			"Coefficients.checked,CoefficientList.notes,CoefficientList.not_covered",
+	}
+}
+
+// listMainFields says which few fields of an answer a scheduler needs.
+func listMainFields() map[string]string {
+	const rule = " For production, trusted must be true and origin must be measured; reasons says what is wrong. " +
+		"The other fields are details."
+	return map[string]string{
+		"Recommendation": "A quota. Set aside reserve_bytes, and limit PyTorch to allocator_cap_bytes." + rule,
+		"Coefficients":   "One piece of a formula. Within its domain, add up its terms." + rule,
+	}
+}
 
 // refineSchemas adds to the OpenAPI document what Go's types do not say.
 func refineSchemas(h huma.API) {
@@ -73,8 +94,14 @@ func refineSchemas(h huma.API) {
 	for _, field := range fieldsOf(neverNull) {
 		field.Nullable = false
 	}
-	for _, field := range fieldsOf(olderNames) {
-		field.Deprecated = true
+	for successor, names := range listOlderFields() {
+		for _, field := range fieldsOf(names) {
+			field.Deprecated = true
+			field.Description = "Deprecated: read " + successor + " instead. " + field.Description
+		}
+	}
+	for name, description := range listMainFields() {
+		schemas[name].Description = description
 	}
 	for _, schema := range schemas {
 		for name, field := range schema.Properties {

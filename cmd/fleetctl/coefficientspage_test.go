@@ -1,0 +1,80 @@
+//go:build long
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/formula"
+)
+
+// These checks are part of TestTour, which starts the demo and works in the repository's root.
+
+// readFirstBlock returns the first code in a language that docs/coefficients.md shows.
+func readFirstBlock(t *testing.T, language string) string {
+	t.Helper()
+	page, err := os.ReadFile("docs/coefficients.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindSubmatch(page)
+	if block == nil {
+		t.Fatalf("docs/coefficients.md has no %s", language)
+	}
+	return string(block[1])
+}
+
+// askGoClient returns what the examples must print for length 300.
+func askGoClient(t *testing.T, target string, batch int) string {
+	t.Helper()
+	f, err := formula.Client{}.Fetch(t.Context(), formula.Query{Driver: "all", Origin: "simulated", Target: target})
+	if err != nil {
+		t.Fatal(err)
+	}
+	bytes, err := f.Bytes(300, batch)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprintln(bytes)
+}
+
+func checkNeedScript(t *testing.T) {
+	script := readFirstBlock(t, "sh")
+	for _, test := range []struct{ origin, args, want string }{
+		{"simulated", "reserve 300 1", askGoClient(t, formula.Reserve, 1)},
+		{"simulated", "cap 300 2", askGoClient(t, formula.Cap, 2)},
+		{"", "reserve 300 1", ""},            // nothing was measured
+		{"simulated", "reserve 3000 1", ""},  // no piece has this size
+		{"simulated", "allocated 300 1", ""}, // a peak is not trusted
+	} {
+		args := append([]string{"-c", script, "need.sh"}, strings.Fields(test.args)...)
+		cmd := exec.CommandContext(t.Context(), "sh", args...)
+		cmd.Env = append(os.Environ(), "FLEET="+os.Getenv("OOMFLEET_SERVER"), "ORIGIN="+test.origin)
+		out, err := cmd.Output()
+		if string(out) != test.want || (err != nil) != (test.want == "") {
+			t.Errorf("%+v: got %q and %v (the script needs curl and jq)", test, out, err)
+		}
+	}
+}
+
+func checkPythonExample(t *testing.T) {
+	run := func(source string) string {
+		cmd := exec.CommandContext(t.Context(), "python3", "-B", "-c", source)
+		cmd.Env = append(os.Environ(), "PYTHONPATH=deploy/python")
+		out, _ := cmd.CombinedOutput()
+		return string(out)
+	}
+	source := readFirstBlock(t, "python")
+	if got := run(source); !strings.Contains(got, "not safe for production") {
+		t.Errorf("for production, the demo gives %s", got)
+	}
+	forDemo := strings.NewReplacer("production=True", "", `driver="all"`, `driver="all", origin="simulated"`)
+	if got := run(forDemo.Replace(source)); got != askGoClient(t, formula.Reserve, 1) {
+		t.Errorf("for a simulation, the demo gives %s", got)
+	}
+}
