@@ -25,6 +25,7 @@ const (
 	chunkAxis
 	driverAxis
 	envAxis
+	paramsAxis
 	axisCount
 )
 
@@ -34,7 +35,7 @@ type entry struct {
 	// text is equal exactly for equal values. It orders drivers and environments as proto.Cell does.
 	text   string
 	number int               // of a length, batch or chunk size
-	vars   map[string]string // of an environment
+	vars   map[string]string // of an environment, or all parameters of a workload
 	// absent marks a driver branch that no agent has. It gets no cells.
 	absent bool
 }
@@ -57,6 +58,9 @@ type selection struct {
 	// broken marks the axes that could not be read whole: what is judged by
 	// them would be a false alarm.
 	broken [axisCount]bool
+	// params is what stands under the key params, and paramsPath its name. It is read once the workload is known.
+	params     *yaml.Node
+	paramsPath string
 }
 
 // axisNames are the keys that the axes section and rules share.
@@ -85,32 +89,46 @@ func (r *reader) axes(n *yaml.Node) selection {
 }
 
 // selection reads the axes of a section. before is the number of problems before
-// the section's keys were read: a misspelt key may be any axis.
+// the section's keys were read: a misspelt key may be any axis that is missing.
 func (r *reader) selection(s section, before int) selection {
-	sel, misspelt := selection{at: s.node}, len(r.problems) > before
-	for key, most := range map[string]int{"seq_len": MaxSeqLen, "batch": MaxBatch, "chunk_size": MaxChunkSize} {
-		if n := s.value(key); n != nil {
-			s.values[key] = r.spread(n, most)
-		}
-	}
+	sel := selection{at: s.node, params: s.value("params"), paramsPath: s.name("params")}
+	hasUnknownKey := len(r.problems) > before
 	for axis, key := range axisNames() {
-		before, n, name := len(r.problems), s.value(key), s.name(key)
-		if n != nil && axis == envAxis {
-			n = r.withoutTails(r.fromKubernetes(n, name), name)
+		before := len(r.problems)
+		if n := s.value(key); n == nil {
+			sel.broken[axis] = hasUnknownKey
+		} else if axis != paramsAxis {
+			sel.values[axis] = r.axisValues(n, s.name(key), axis)
+			sel.broken[axis] = len(r.problems) > before
 		}
-		sel.values[axis] = r.distinct(name, r.list(n, name, axis))
-		sel.broken[axis] = misspelt || len(r.problems) > before
 	}
 	return sel
 }
 
-// entry reads one value of an axis other than env.
+// axisValues reads the values of an axis other than params, in any form that they may be written in.
+func (r *reader) axisValues(n *yaml.Node, name string, axis int) []entry {
+	switch axis {
+	case seqLenAxis:
+		n = r.spread(unwrapValues(n), bounds{MaxSeqLen, usualLength})
+	case batchAxis:
+		n = r.spread(unwrapValues(n), bounds{MaxBatch, usualBatch})
+	case chunkAxis:
+		n = r.spread(unwrapValues(n), bounds{MaxChunkSize, usualLength})
+	case driverAxis:
+		n = unwrapValues(n)
+	case envAxis:
+		n = r.withoutTails(r.fromKubernetes(n, name), name)
+	}
+	return r.distinct(name, r.list(n, name, axis))
+}
+
+// entry reads one value of an axis other than env and params.
 func (r *reader) entry(n *yaml.Node, name string, axis int) (e entry, ok bool) {
 	switch e.at = n; axis {
 	case seqLenAxis:
-		e.number, ok = r.number(n, name, 1, MaxSeqLen)
+		e.number, ok = r.size(n, name, MaxSeqLen)
 	case batchAxis:
-		e.number, ok = r.number(n, name, 1, MaxBatch)
+		e.number, ok = r.size(n, name, MaxBatch)
 	case chunkAxis:
 		e.number, ok = r.chunkSize(n, name)
 	case driverAxis:
@@ -125,6 +143,18 @@ func (r *reader) entry(n *yaml.Node, name string, axis int) (e entry, ok bool) {
 func (sel selection) hasDriver(version string) bool {
 	return slices.ContainsFunc(sel.values[driverAxis], func(e entry) bool { return e.text == version })
 }
+
+// size reads a length or a batch size, and offers a way round the limit.
+func (r *reader) size(n *yaml.Node, name string, most int) (int, bool) {
+	if isDigits(n.Value) && (len(strings.TrimLeft(n.Value, "0")) > 9 || small(n.Value) > most) {
+		r.fail(n, "%s: %s is more than %d; %s", name, n.Value, most, largerUnitHint)
+		return 0, false
+	}
+	return r.number(n, name, 1, most)
+}
+
+// largerUnitHint says how to sweep sizes beyond an axis's limit.
+const largerUnitHint = "for larger sizes, count in thousands and have the job multiply the value"
 
 func (r *reader) chunkSize(n *yaml.Node, name string) (int, bool) {
 	if isNull(n) || n.Value == "none" || n.Value == "None" {
@@ -165,14 +195,16 @@ func (s *Spec) product(sel selection, yield func(proto.Cell, combination)) {
 	for axis, values := range sel.values {
 		sel.values[axis] = slices.SortedFunc(slices.Values(values), func(a, b entry) int { return cmp.Or(a.number-b.number, strings.Compare(a.text, b.text)) })
 	}
-	for _, t := range s.targets {
-		s.productOn(t, sel, yield)
+	for _, params := range sel.values[paramsAxis] {
+		for _, t := range s.targets {
+			s.productOn(t, params, sel, yield)
+		}
 	}
 }
 
-// productOn is product for one GPU model. The selection's values are sorted.
-func (s *Spec) productOn(t target, sel selection, yield func(proto.Cell, combination)) {
-	cell := proto.Cell{Workload: t.workload, GPU: t.gpu, QuotaKind: s.QuotaKind, Step: s.Step}
+// productOn is product for one GPU model and one combination of parameters. The selection's values are sorted.
+func (s *Spec) productOn(t target, params entry, sel selection, yield func(proto.Cell, combination)) {
+	cell := proto.Cell{Workload: withParams(t.workload, params), GPU: t.gpu, QuotaKind: s.QuotaKind, Step: s.Step}
 	for _, driver := range sel.values[driverAxis] {
 		if driver.absent || !t.hasDriver(driver.text) {
 			continue
@@ -182,7 +214,8 @@ func (s *Spec) productOn(t target, sel selection, yield func(proto.Cell, combina
 				for _, seqLen := range sel.values[seqLenAxis] {
 					for _, env := range sel.values[envAxis] {
 						cell.Driver, cell.ChunkSize, cell.Batch, cell.SeqLen, cell.Env = driver.text, chunk.number, batch.number, seqLen.number, env.vars
-						yield(cell, combination{seqLen.text, batch.text, chunk.text, driver.text, env.text})
+						texts := combination{seqLen.text, batch.text, chunk.text, driver.text, env.text, params.text}
+						yield(cell, texts)
 					}
 				}
 			}

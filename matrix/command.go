@@ -15,8 +15,8 @@ import (
 // command reads a workload that is a command. Its text is Installed until
 // resolveCommand has asked the agents.
 func (r *reader) command(s section, at *yaml.Node) proto.Workload {
-	if other := cmp.Or(s.value("name"), s.value("params")); other != nil {
-		r.fail(follow(other), "workload.command cannot be combined with name or params: a command's arguments are in the agents' configuration")
+	if other := s.value("name"); other != nil {
+		r.fail(follow(other), "workload.command cannot be combined with name: keep one of them")
 	}
 	if follow(at).Kind == yaml.SequenceNode || strings.Contains(follow(at).Value, " ") {
 		r.fail(follow(at), "workload.command is a name, like fold: the program and its arguments belong under commands in the agents' configuration")
@@ -56,8 +56,22 @@ func resolveCommand(w proto.Workload, asked, all []proto.AgentInfo) (resolved pr
 	case len(texts) == 0 || texts[0] == "":
 		return w, fmt.Sprintf("no agent for these cells has the command %s: %s", name, commandAdvice(name, others))
 	default:
-		return proto.Workload{Name: name, Params: map[string]string{proto.ParamCommand: texts[0]}}, ""
+		return w.WithCommand(texts[0]), ""
 	}
+}
+
+// refuseCommandParams says why some cells would not give a command the parameters that it has, or "".
+func refuseCommandParams(w proto.Workload, spec *Spec) string {
+	if spec.axes.broken[paramsAxis] {
+		return ""
+	}
+	for _, params := range spec.listParams() {
+		if err := withParams(w, params).CheckCommandParams(); err != nil {
+			return err.Error() + "; a matrix gives their values under axes.params, " +
+				"and the agents' command names each as {name}"
+		}
+	}
+	return ""
 }
 
 // commandAdvice says how to come by a command that is missing.
@@ -87,7 +101,7 @@ func (r *reader) idleAxes(spec *Spec) {
 		other := slices.IndexFunc(values, func(e entry) bool { return e.number != values[0].number })
 		if other >= 0 && slices.ContainsFunc(spec.targets, func(t target) bool {
 			text, isCommand := t.workload.Command()
-			return isCommand && !strings.Contains(text, "{"+name+"}")
+			return isCommand && !slices.Contains(proto.Placeholders(text), name)
 		}) {
 			r.fail(values[other].at, "%s has several values, and the command %s has no {%[1]s}: keep one value, or add it to the command", name, spec.Workload.Name)
 		}

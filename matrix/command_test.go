@@ -54,7 +54,8 @@ func TestCommandRefused(t *testing.T) {
 		{"{command: fold}", []proto.AgentInfo{agentWith("a", "580.1", "fold")}, "has no {seq_len}"},
 		{"{command: [python, fold.py]}", nil, "is a name"},
 		{"{command: /bin/true}", nil, "not a valid command name"},
-		{"{command: fold, params: {command: other}}", []proto.AgentInfo{one}, "cannot be combined"},
+		{"{command: fold, params: {command: other}}", []proto.AgentInfo{one}, "is a reserved name"},
+		{"{command: fold, name: esmfold}", []proto.AgentInfo{one}, "cannot be combined"},
 		{"{name: fold, params: {command: other}}", []proto.AgentInfo{one}, "neither esmfold"},
 	} {
 		if _, err := Expand(commandMatrix(c.workload), Options{Agents: c.agents}); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -65,7 +66,7 @@ func TestCommandRefused(t *testing.T) {
 
 func TestSchemaKnowsCommands(t *testing.T) {
 	schema := compile(t)
-	for other, good := range map[string]bool{"": true, "name": false, "params": false} {
+	for other, good := range map[string]bool{"": true, "name": false, "params": true} {
 		workload := map[string]any{"command": "fold"}
 		if other != "" {
 			workload[other] = map[string]any{"name": "esmfold", "params": map[string]any{}}[other]

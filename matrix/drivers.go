@@ -74,10 +74,10 @@ func (r *reader) drivers(name, gpu string, sel *selection, installed []string) {
 	sel.values[driverAxis] = dropOverlaps(resolved)
 }
 
-// dropOverlaps keeps each driver once. It gives no notice, since values like 580 and installed may well overlap.
-func dropOverlaps(drivers []entry) []entry {
+// dropOverlaps keeps each value once. It gives no notice, since values like 580 and installed may well overlap.
+func dropOverlaps(values []entry) []entry {
 	seen := map[string]bool{}
-	return slices.DeleteFunc(drivers, func(e entry) bool {
+	return slices.DeleteFunc(values, func(e entry) bool {
 		isRepeat := seen[e.text]
 		seen[e.text] = true
 		return isRepeat

@@ -76,7 +76,8 @@ func (r *reader) environments(n *yaml.Node, path string) []entry {
 func (r *reader) variables(n *yaml.Node, path string) []pair {
 	var pairs []pair
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, value := n.Content[i], follow(n.Content[i+1])
+		key := n.Content[i]
+		value := unwrapValues(n.Content[i+1])
 		name, ok := r.key(key)
 		if !ok {
 			continue

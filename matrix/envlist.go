@@ -151,10 +151,9 @@ func withChoice(vars map[string]string, name string, c choice) map[string]string
 
 // allowCombinations counts the environments of an item against the limits of a file, and reports the step over one.
 func (r *reader) allowCombinations(n *yaml.Node, pairs []pair, path string) bool {
-	count := 1
+	count := countCombinations(pairs, maxListed)
 	bytes := 0
 	for _, p := range pairs {
-		count = min(count*len(p.choices), maxListed+1)
 		bytes += len(p.name) + slices.Max(lists.Map(p.choices, func(c choice) int { return len(c.text) }))
 	}
 	if count == 1 {

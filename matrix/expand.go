@@ -48,9 +48,10 @@ func Expand(source []byte, options Options) (*Expansion, error) {
 		}
 	}
 	if len(r.problems) > 0 {
-		return nil, r.finish(append(r.problems, r.units...))
+		return nil, r.finish(append(r.problems, r.readings...))
 	}
-	return &Expansion{Name: spec.Name, Search: spec.Search, Cells: cells, Notices: r.finish(append(r.notices, r.units...)), Rollout: spec.Rollout}, nil
+	notices := r.finish(append(r.notices, r.readings...))
+	return &Expansion{Name: spec.Name, Search: spec.Search, Cells: cells, Notices: notices, Rollout: spec.Rollout}, nil
 }
 
 // leave keeps `installed` as it is, and says what that means.

@@ -11,8 +11,8 @@ const APIVersion = "oomfleet/v1"
 // Bounds of values. They are far above what a run can use and keep a typing
 // mistake from becoming a sweep.
 const (
-	MaxSeqLen    = 65_536
-	MaxBatch     = 4_096
+	MaxSeqLen    = 4_194_304
+	MaxBatch     = 65_536
 	MaxChunkSize = 65_536
 	MaxRecycles  = 64
 )
@@ -54,8 +54,9 @@ type FileWorkload struct {
 	// One of esmfold, esmfold2, or module:function for a program of your own.
 	Name string `json:"name,omitempty"`
 	// For esmfold: model, weights, stem, convert, trunk, recycles. For esmfold2: weights, dtype, recycles, residues. For a program of your own: any names with plain values, passed on as text.
+	// For a command: a value for each {name} in it. To try several values, use axes.params.
 	Params map[string]string `json:"params,omitempty"`
-	// Instead of name and params: one of the commands in the agents' configuration, by its name.
+	// Instead of name: one of the commands in the agents' configuration, by its name.
 	Command string `json:"command,omitempty"`
 }
 
@@ -107,6 +108,9 @@ type FileAxes struct {
 	// Environments that the runner gets; default one item {}, which adds nothing.
 	// A list of values for a variable gives an environment for each, and null in it leaves the variable unset.
 	Env Envs `json:"env,omitempty"`
+	// The workload's own settings, as in precision: [float32, bfloat16]. Several lists multiply.
+	// A command takes each as {name}. They replace values of the same name in workload.params.
+	Params ParamSets `json:"params,omitempty"`
 }
 
 // FileRule selects cells: each key is one value or a list of values, a key that
@@ -118,6 +122,8 @@ type FileRule struct {
 	Driver    Drivers    `json:"driver,omitempty"`
 	// Whole environments: {} matches the default settings only.
 	Env Envs `json:"env,omitempty"`
+	// Values of parameters. A parameter that is left out means every value of it.
+	Params ParamSets `json:"params,omitempty"`
 }
 
 // FileQuota is the limit whose boundary is looked for.
@@ -178,6 +184,8 @@ type (
 	Drivers []string
 	// Envs is one environment or a list of them.
 	Envs []map[string]string
+	// ParamSets is one set of a workload's parameters or a list of them.
+	ParamSets []map[string]string
 	// Amount is an amount of memory: bytes, or a number with a binary unit.
 	Amount string
 	// Recycles is a number of recycles.

@@ -45,7 +45,7 @@ func (r *reader) amount(at *yaml.Node, name string) (proto.Bytes, bool) {
 		return 0, false
 	}
 	if value.Note != "" {
-		r.units = append(r.units, r.at(at, name+": "+value.Note))
+		r.readings = append(r.readings, r.at(at, name+": "+value.Note))
 	}
 	return value.Bytes, true
 }

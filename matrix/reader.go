@@ -20,11 +20,13 @@ type reader struct {
 	origin   map[*yaml.Node]string // overrides: the node and the text it came from
 	problems Problems
 	notices  Problems
-	// units say what the units of amounts were taken for: notices of a good file,
-	// and beside the problems of another one.
-	units Problems
+	// readings say what the sweep's name and the units of amounts were taken for: notices
+	// of a good file, and beside the problems of another one.
+	readings Problems
 	// listed counts the environments that lists of values have made so far, and listedBytes their text.
 	listed, listedBytes int
+	// spreadValues counts the numbers that ranges have made so far.
+	spreadValues int
 }
 
 // fail records a problem in the place of n.
@@ -122,15 +124,28 @@ func (r *reader) mapping(n *yaml.Node, path string) bool {
 func (r *reader) unknown(n *yaml.Node, s section, key string, known []string) {
 	name := s.name(key)
 	instead := explainMisplacedKey(s.path, key)
-	switch word, near := Nearest(key, known); {
+	word, near := Nearest(key, known)
+	isAmongAxes := slices.Contains(known, "seq_len") // the axes, or a rule
+	if size := findSizeAxis(key); isAmongAxes && size != "" {
+		word = size
+		near = true
+	}
+	valid := strings.Join(known, ", ")
+	switch {
 	case key == "<<":
 		r.fail(n, "%s: YAML merge keys are not supported; write the keys out", name)
+	case instead != "" && isAmongAxes:
+		r.fail(n, "unknown key %q; %s. %s", name, instead, ownSettingHint)
 	case instead != "":
 		r.fail(n, "unknown key %q; %s", name, instead)
+	case near && isAmongAxes:
+		r.fail(n, `unknown key %q; did you mean %q? %s`, name, word, ownSettingHint)
 	case near:
 		r.fail(n, `unknown key %q; did you mean %q?`, name, word)
+	case isAmongAxes:
+		r.fail(n, "unknown key %q; %s; valid keys: %s", name, explainOwnSetting(s.path, key), valid)
 	default:
-		r.fail(n, "unknown key %q; valid keys: %s", name, strings.Join(known, ", "))
+		r.fail(n, "unknown key %q; valid keys: %s", name, valid)
 	}
 }
 
@@ -177,12 +192,17 @@ func (r *reader) choice(s section, key string, set ...string) string {
 	if n == nil {
 		return ""
 	}
-	text, ok := r.word(n, s.name(key))
+	return r.oneOf(n, s.name(key), set)
+}
+
+// oneOf is choice for a node.
+func (r *reader) oneOf(n *yaml.Node, name string, set []string) string {
+	text, ok := r.word(n, name)
 	if lower := strings.ToLower(strings.TrimSpace(text)); slices.Contains(set, lower) {
 		return lower
 	}
 	if ok {
-		r.fail(n, "%s: %q is not one of %s%s", s.name(key), text, strings.Join(set, ", "), suggestion(text, set))
+		r.fail(n, "%s: %q is not one of %s%s", name, text, strings.Join(set, ", "), suggestion(text, set))
 	}
 	return ""
 }

@@ -40,7 +40,30 @@ func jsonFloat(f float64) json.Number {
 
 func oneOrMany(item *object) *object {
 	least := uint64(1)
-	return &object{OneOf: []*object{item, {Type: "array", Items: item, MinItems: &least}}}
+	return orUnderValues(&object{OneOf: []*object{item, {Type: "array", Items: item, MinItems: &least}}})
+}
+
+// orUnderValues adds the form of a grid for Weights & Biases, such as {values: [1, 2]}.
+func orUnderValues(values *object) *object {
+	one := uint64(1)
+	wrapped := &object{Type: "object", PropertyNames: enum("values", "value"), AdditionalProperties: values,
+		MinProperties: &one, MaxProperties: &one}
+	return &object{AnyOf: []*object{values, wrapped}}
+}
+
+// valueOrChoices is what a variable or a parameter may be given.
+func valueOrChoices() *object {
+	least := uint64(1)
+	choices := &object{Type: "array", Items: &object{AnyOf: []*object{plain(), {Type: "null"}}}, MinItems: &least}
+	return orUnderValues(&object{AnyOf: []*object{plain(), choices}})
+}
+
+func paramSetsType() *object {
+	least := uint64(1)
+	values := &object{Type: "object", AdditionalProperties: valueOrChoices()}
+	pairs := &object{Type: "string", Pattern: `=`}
+	items := &object{Type: "array", Items: &object{OneOf: []*object{values, pairs}}, MinItems: &least}
+	return &object{OneOf: []*object{values, pairs, items}}
 }
 
 // orRange adds ranges such as 128..512 step 64.
@@ -66,11 +89,10 @@ func enum(words ...string) *object {
 // an item.
 func environmentsType() *object {
 	least := uint64(1)
-	choices := &object{Type: "array", Items: &object{AnyOf: []*object{plain(), {Type: "null"}}}, MinItems: &least}
 	vars := &object{
 		Type:                 "object",
 		PropertyNames:        &object{Pattern: variableName.String()},
-		AdditionalProperties: &object{AnyOf: []*object{plain(), choices}},
+		AdditionalProperties: valueOrChoices(),
 	}
 	pairs := &object{Type: "string", Pattern: `^[A-Za-z_][A-Za-z0-9_]*=`}
 	manifest := &object{Type: "array", Items: &object{Type: "object", Required: []string{"name"}}, MinItems: &least}
@@ -106,6 +128,8 @@ func valueTypes(t reflect.Type) *object {
 		return oneOrMany(&object{OneOf: []*object{{Type: "string", Pattern: `^(installed|[0-9][A-Za-z0-9._+-]*)$`}, {Type: "number"}}})
 	case reflect.TypeFor[Envs]():
 		return environmentsType()
+	case reflect.TypeFor[ParamSets]():
+		return paramSetsType()
 	case reflect.TypeFor[Amount]():
 		return &object{OneOf: []*object{{Type: "integer", Minimum: "0"}, {Type: "string", Pattern: `^[0-9]+([.,][0-9]+)? ?([KMGTkmgt][Ii]?)?[Bb]?$`}}}
 	case reflect.TypeFor[map[string]string]():
@@ -142,7 +166,6 @@ func generate(t *testing.T) []byte {
 	set("FileWorkload", "name", &object{OneOf: []*object{{Const: ESMFold}, {Const: ESMFold2}, {Type: "string", Pattern: ownProgram.String()}}})
 	set("FileWorkload", "command", &object{Type: "string", Pattern: proto.CommandNamePattern})
 	root.Definitions["FileWorkload"].OneOf = []*object{{Required: []string{"name"}}, {Required: []string{"command"}}}
-	root.Definitions["FileWorkload"].DependentRequired = map[string][]string{"params": {"name"}}
 	set("FileESMFold", "model", enum(esmfoldModels()...))
 	set("FileESMFold", "weights", &object{Type: "string", Pattern: `^(random|/.*)$`})
 	set("FileESMFold", "stem", enum(stemTypes()...))
@@ -158,6 +181,7 @@ func generate(t *testing.T) []byte {
 	for _, builtIn := range [][2]string{{ESMFold, "FileESMFold"}, {ESMFold2, "FileESMFold2"}} {
 		named, typed := &object{Properties: jsonschema.NewProperties()}, &object{Properties: jsonschema.NewProperties()}
 		named.Properties.Set("name", &object{Const: builtIn[0]})
+		named.Required = []string{"name"}
 		typed.Properties.Set("params", &object{Ref: "#/$defs/" + builtIn[1]})
 		root.Definitions["FileWorkload"].AllOf = append(root.Definitions["FileWorkload"].AllOf, &object{If: named, Then: typed})
 	}

@@ -17,14 +17,14 @@ func (r *reader) override(root *yaml.Node, sets []string) {
 		return
 	}
 	r.origin = map[*yaml.Node]string{}
-	replaced := false // the axis env: the first override replaces, later ones append
+	replaced := map[string]bool{} // the axes env and params: the first override replaces, later ones append
 	for _, set := range sets {
 		path, text, ok := strings.Cut(set, "=")
 		reason := "an override is path=value, for example axes.seq_len=128,256"
 		if ok {
-			reason = r.overrideOne(root, path, text, replaced)
+			reason = r.overrideOne(root, path, text, replaced[path])
 		}
-		replaced = replaced || path == "axes.env"
+		replaced[path] = path == "axes.env" || path == "axes.params"
 		if reason != "" {
 			r.problems = append(r.problems, Problem{Message: reason, Excerpt: excerptOf(set)})
 		}
@@ -32,24 +32,57 @@ func (r *reader) override(root *yaml.Node, sets []string) {
 }
 
 // overrideOne sets one path and returns why it cannot, "" when it is done.
-func (r *reader) overrideOne(root *yaml.Node, path, text string, appendEnv bool) string {
+func (r *reader) overrideOne(root *yaml.Node, path, text string, appends bool) string {
 	set := path + "=" + text
 	value, reason := r.overrideValue(path, text, set)
 	if reason != "" {
 		return reason
 	}
 	keys := strings.Split(path, ".")
+	if name, isParam := strings.CutPrefix(path, "axes.params."); isParam {
+		return r.overrideParam(root, name, value, set)
+	}
 	last := len(keys) - 1
 	parent := r.descend(root, keys[:last], set)
 	if parent == nil {
 		return fmt.Sprintf("the file has no mapping under %s to set a key in", strings.Join(keys[:last], "."))
 	}
-	if path == "axes.env" && appendEnv {
-		list := lookup(parent, "env")
+	if list := lookup(parent, keys[last]); appends && list != nil {
 		list.Content = append(list.Content, value.Content...)
 		return ""
 	}
 	r.put(parent, keys[last], value, set)
+	return ""
+}
+
+// overrideParam sets the values of one parameter in each item of the axis params, and returns why it cannot.
+func (r *reader) overrideParam(root *yaml.Node, name string, values *yaml.Node, set string) string {
+	axes := r.descend(root, []string{"axes"}, set)
+	if axes == nil {
+		return "the file has no mapping under axes to set a key in"
+	}
+	items := []*yaml.Node{r.made(yaml.MappingNode, "", set)}
+	if listed := lookup(axes, "params"); listed != nil && follow(listed).Kind == yaml.SequenceNode {
+		items = follow(listed).Content
+	} else if listed != nil && !isNull(listed) {
+		items = []*yaml.Node{listed}
+	}
+	list := r.made(yaml.SequenceNode, "", set)
+	for _, item := range items {
+		changed := new(*follow(item)) // a rule may share it through an anchor
+		if changed.Kind == yaml.ScalarNode && strings.Contains(changed.Value, "=") {
+			changed = r.splitPairs(follow(item))
+		}
+		if changed.Kind == yaml.MappingNode {
+			changed.Content = slices.Clone(changed.Content)
+			r.put(changed, name, values, set)
+		}
+		if origin, isOverride := r.origin[follow(item)]; isOverride {
+			r.origin[changed] = origin
+		}
+		list.Content = append(list.Content, changed)
+	}
+	r.put(axes, "params", list, set)
 	return ""
 }
 
@@ -61,7 +94,8 @@ func excerptOf(set string) string { return "      | --set " + set }
 func (r *reader) overrideValue(path, text, set string) (*yaml.Node, string) {
 	axis, isAxis := strings.CutPrefix(path, "axes.")
 	switch {
-	case path == "axes.env": // commas belong to the value; the empty text is the default settings
+	case path == "axes.env" || path == "axes.params":
+		// Commas belong to the value, and the empty text is the default settings.
 		list, item := r.made(yaml.SequenceNode, "", set), r.made(yaml.ScalarNode, text, set)
 		if text == "" || text == "{}" {
 			item = r.made(yaml.MappingNode, "", set)
@@ -71,7 +105,7 @@ func (r *reader) overrideValue(path, text, set string) (*yaml.Node, string) {
 	case strings.HasPrefix(path, "env.") || strings.HasPrefix(path, "axes.env."):
 		name := path[strings.LastIndexByte(path, '.')+1:]
 		return nil, fmt.Sprintf("%s cannot be set by itself; set all variables at once: axes.env=%s=%s", path, name, text)
-	case isAxis && slices.Contains(axisNames(), axis):
+	case isAxis && (slices.Contains(axisNames(), axis) || strings.HasPrefix(axis, "params.")):
 		list := r.made(yaml.SequenceNode, "", set)
 		if text != "" {
 			for part := range strings.SplitSeq(text, ",") {
@@ -87,11 +121,15 @@ func (r *reader) overrideValue(path, text, set string) (*yaml.Node, string) {
 	case strings.HasPrefix(path, "workload.params.") && strings.Count(path, ".") == 2 || slices.Contains(settable(), path):
 		return r.made(yaml.ScalarNode, text, set), ""
 	}
-	known := append(settable(), "workload.params.NAME", "exclude", "include")
+	known := append(settable(), "axes.params.NAME", "workload.params.NAME", "exclude", "include")
+	message := fmt.Sprintf("there is no key %q to set; valid keys: %s.", path, strings.Join(known, ", "))
 	if word, ok := Nearest(path, known); ok {
-		return nil, fmt.Sprintf("there is no key %q to set; did you mean %q?", path, word)
+		message = fmt.Sprintf("there is no key %q to set; did you mean %q?", path, word)
 	}
-	return nil, fmt.Sprintf("there is no key %q to set; valid keys: %s", path, strings.Join(known, ", "))
+	if isAxis {
+		return nil, fmt.Sprintf("%s A setting of the workload itself is axes.params.%s", message, axis)
+	}
+	return nil, strings.TrimSuffix(message, ".")
 }
 
 // settable lists the paths of single values and axes, in the order of File.

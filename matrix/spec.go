@@ -1,6 +1,7 @@
 package matrix
 
 import (
+	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
@@ -33,7 +34,8 @@ type Options struct {
 // Spec is a matrix file that was read and found good, before `installed` is
 // resolved and the axes are combined.
 type Spec struct {
-	Name     string
+	Name string
+	// Workload has the parameters of workload.params. Variants lists those of the cells.
 	Workload proto.Workload
 	// GPU is the target's model, or Installed. It is empty while the file has
 	// a problem that leaves it open.
@@ -56,10 +58,12 @@ type Spec struct {
 type layout struct {
 	gpuAt     *yaml.Node
 	commandAt *yaml.Node
-	axes      selection
-	exclude   []selection
-	include   []selection
-	targets   []target
+	// given has what workload.params says, without any default.
+	given   paramSet
+	axes    selection
+	exclude []selection
+	include []selection
+	targets []target
 }
 
 // NeedsInstalled reports whether cells of the spec depend on which agents are
@@ -79,9 +83,13 @@ func Parse(source []byte, options Options) (*Spec, error) {
 	r := &reader{}
 	spec := r.parse(source, options)
 	if len(r.problems) > 0 {
-		return nil, r.finish(append(r.problems, r.units...))
+		if spec.axes.at != nil { // or these would show only once the others are mended
+			r.leave(spec)
+			r.judge(spec)
+		}
+		return nil, r.finish(append(r.problems, r.readings...))
 	}
-	spec.Notices = r.finish(append(r.notices, r.units...))
+	spec.Notices = r.finish(append(r.notices, r.readings...))
 	return spec, nil
 }
 
@@ -115,6 +123,7 @@ func (r *reader) parse(source []byte, options Options) *Spec {
 	}
 	spec.exclude = r.rules(s, "exclude")
 	spec.include = r.rules(s, "include")
+	r.params(spec)
 	r.target(s.value("target"), spec)
 	r.quota(s.value("quota"), spec)
 	r.search(s.value("search"), &spec.Search)
@@ -146,7 +155,8 @@ func (r *reader) header(s section, spec *Spec) {
 	case ok && !sweepName.MatchString(kept):
 		r.fail(follow(at), "name: %q must be up to 63 lower-case letters, digits and inner hyphens", text)
 	case ok && kept != text:
-		r.notice(follow(at), "name: the sweep is called %s, because its name is used in URLs", kept)
+		const form = "name: %q becomes %s, because a sweep's name is used in URLs"
+		r.readings = append(r.readings, r.at(follow(at), fmt.Sprintf(form, text, kept)))
 	}
 	spec.Name = kept
 }

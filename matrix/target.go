@@ -82,6 +82,9 @@ func (r *reader) dropUnusableTargets(spec *Spec, options Options) {
 			why = "its agents are draining"
 		default:
 			t.workload, why = resolveCommand(t.workload, agents, options.Agents)
+			if why == "" {
+				why = refuseCommandParams(t.workload, spec)
+			}
 		}
 		if why != "" && several {
 			why = fmt.Sprintf("the %s is left out: %s", t.gpu, why)

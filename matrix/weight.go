@@ -9,12 +9,14 @@ const maxText = 64 << 20
 func (r *reader) weigh(spec *Spec, cells int) {
 	each := 0
 	for _, t := range spec.targets {
-		size := len(t.workload.Name)
-		for name, value := range t.workload.Params {
-			size += len(name) + len(value)
-		}
-		each = max(each, size)
+		text, _ := t.workload.Command()
+		each = max(each, len(t.workload.Name)+len(text))
 	}
+	params := 0
+	for _, e := range spec.listParams() {
+		params = max(params, len(e.text))
+	}
+	each += params
 	variables := 0
 	for _, sel := range append([]selection{spec.axes}, spec.include...) {
 		for _, env := range sel.values[envAxis] {

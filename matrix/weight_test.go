@@ -40,12 +40,20 @@ func TestBombs(t *testing.T) {
 	for name, c := range map[string]struct{ source, says string }{
 		"parameters times cells": {file("{name: 'a:b', params: {"+params.String()+"}}", "batch: [1, 2], seq_len: "+list(5000, "%d"), ""), "the limit is"},
 		"variables times cells":  {file(esmfold, "batch: [1, 2], seq_len: "+list(5000, "%d")+", env: [{A: "+strings.Repeat("y", 4000)+", B: "+strings.Repeat("y", 4000)+"}]", ""), "the limit is"},
-		"laughs":                 {file(esmfold, "batch: [1], seq_len: &a0 [1, 2]", "include:\n"+laughs.String()), "is a list"},
-		"itself":                 {file(esmfold, "batch: [1], seq_len: &s [1, *s]", ""), "is a list"},
-		"deep":                   {file(esmfold, "batch: [1], seq_len: "+strings.Repeat("[", 90_000)+strings.Repeat("]", 90_000), ""), "not YAML"},
-		"wide":                   {file(esmfold, "batch: [1, 2, 3, 4], seq_len: "+list(20_000, "%d"), ""), "cells"},
-		"rules":                  {file(esmfold, "batch: [1, 2], seq_len: "+list(3000, "%d"), "exclude:\n  - &r {seq_len: "+list(3000, "%d")+"}\n"+strings.Repeat("  - *r\n", 20_000)), "rules; at most"},
-		"large":                  {file(esmfold, "batch: [1], seq_len: [1]", strings.Repeat("# x\n", matrix.MaxSource)), "which is the limit"},
+		"laughs": {file(esmfold, "batch: [1], seq_len: &a0 [1, 2]", "include:\n"+laughs.String()),
+			"has a list"},
+		"itself": {file(esmfold, "batch: [1], seq_len: &s [1, *s]", ""), "has a list"},
+		"ranges": {file(esmfold, "seq_len: "+list(5000, "1..4194304 step 1"), ""), "use a larger step"},
+		"ranges in rules": {file(esmfold, "seq_len: 1", "exclude: "+list(1000, "{seq_len: 1..99999 step 1}")),
+			"use a larger step"},
+		"combinations": {file("{name: 'a:b'}", "seq_len: 1, params: {a: &v "+list(3000, "%d")+", b: *v, c: *v}", ""),
+			"combinations of parameters"},
+		"combinations in rules": {file("{name: 'a:b'}", "seq_len: 1, params: {a: "+list(200, "%d")+"}",
+			"include: "+list(1000, "{params: {b: %d}}")), "combinations of parameters"},
+		"deep":  {file(esmfold, "batch: [1], seq_len: "+strings.Repeat("[", 90_000)+strings.Repeat("]", 90_000), ""), "not YAML"},
+		"wide":  {file(esmfold, "batch: [1, 2, 3, 4], seq_len: "+list(20_000, "%d"), ""), "cells"},
+		"rules": {file(esmfold, "batch: [1, 2], seq_len: "+list(3000, "%d"), "exclude:\n  - &r {seq_len: "+list(3000, "%d")+"}\n"+strings.Repeat("  - *r\n", 20_000)), "rules; at most"},
+		"large": {file(esmfold, "batch: [1], seq_len: [1]", strings.Repeat("# x\n", matrix.MaxSource)), "which is the limit"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			begin := time.Now()

@@ -4,6 +4,7 @@ import (
 	"path"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -45,6 +46,15 @@ func (r *reader) workload(n *yaml.Node, l *layout) proto.Workload {
 	if !ok {
 		return proto.Workload{}
 	}
+	w := r.program(s, l)
+	before := len(r.problems)
+	l.given = r.workloadParams(s.value("params"), w)
+	l.given.isBroken = w.Name == "" || len(r.problems) > before
+	return withParams(w, newVariant(w, l.given))
+}
+
+// program reads the name of the workload or of its command. It returns the zero value after a problem.
+func (r *reader) program(s section, l *layout) proto.Workload {
 	if at := s.value("command"); at != nil {
 		l.commandAt = follow(at)
 		return r.command(s, at)
@@ -58,101 +68,142 @@ func (r *reader) workload(n *yaml.Node, l *layout) proto.Workload {
 	switch {
 	case !ok:
 		return proto.Workload{}
-	case name == ESMFold:
-		return proto.Workload{Name: name, Params: r.builtInParams(s.value("params"), name, reflect.TypeFor[FileESMFold]())}
-	case name == ESMFold2:
-		return proto.Workload{Name: name, Params: r.builtInParams(s.value("params"), name, reflect.TypeFor[FileESMFold2]())}
-	case ownProgram.MatchString(name):
-		return proto.Workload{Name: name, Params: r.freeParams(s.value("params"))}
+	case name == ESMFold || name == ESMFold2 || ownProgram.MatchString(name):
+		return proto.Workload{Name: name}
 	}
 	r.fail(follow(at), "workload.name: %q is neither esmfold, esmfold2 nor module:function%s", name, suggestion(name, []string{ESMFold, ESMFold2}))
 	return proto.Workload{}
 }
 
-// builtInParams reads the parameters of a built-in workload, which are the fields of keys.
-func (r *reader) builtInParams(n *yaml.Node, workload string, keys reflect.Type) map[string]string {
-	params := workloads.Defaults(workload)
-	s, _ := r.section(n, "workload.params", keys)
-	choices := map[string][]string{"model": esmfoldModels(), "stem": stemTypes(), "trunk": trunkTypes(), "convert": convertPlaces(), "dtype": esmfold2Types()}
-	for _, key := range []string{"model", "stem", "trunk", "convert", "dtype"} {
-		if text := r.choice(s, key, choices[key]...); text != "" {
-			params[key] = text
+// workloadParams reads workload.params, which gives each parameter one value. n may be nil.
+func (r *reader) workloadParams(n *yaml.Node, w proto.Workload) paramSet {
+	const path = "workload.params"
+	set := paramSet{at: n, choices: map[string]choice{}}
+	if n == nil || !r.mapping(follow(n), path) {
+		return set
+	}
+	for _, p := range r.paramKeys(follow(n), path, w) {
+		place := path + "." + p.name
+		if value := unwrapValues(p.value); value.Kind == yaml.SequenceNode {
+			r.fail(value, "%s is a list; to try several values, move it to axes.params", place)
+		} else if text, ok := r.paramValue(w, p.name, value, place); ok {
+			set.choices[p.name] = choice{value: value, text: text}
 		}
 	}
-	if params["convert"] == "cpu" || params["stem"] == "float32" {
-		delete(params, "convert") // so these cells have the ids that they have without it
+	return set
+}
+
+// namedNode is a key of a mapping with its value.
+type namedNode struct {
+	name       string
+	key, value *yaml.Node
+}
+
+// paramKeys returns those keys of a mapping that the workload can have as parameters, and reports the others.
+func (r *reader) paramKeys(n *yaml.Node, path string, w proto.Workload) (keys []namedNode) {
+	if len(n.Content)/2 > maxParams {
+		r.fail(n, "%s has %d keys; at most %d are allowed", path, len(n.Content)/2, maxParams)
+		return nil
 	}
-	if at := s.value("residues"); at != nil {
-		text, ok := r.word(at, s.name("residues"))
-		if params["residues"] = text; ok && (!residueCodes.MatchString(text) || len(text) > maxParamText) {
-			r.fail(follow(at), "workload.params.residues must be up to %d one-letter codes of the 20 amino acids, in capitals", maxParamText)
+	known := builtInParamNames(w.Name)
+	_, isCommand := w.Command()
+	// A function has always been able to have a fixed parameter with the name of an axis.
+	allowsReserved := path == "workload.params" && !isCommand
+	seen := map[string]bool{}
+	for i := 0; i+1 < len(n.Content); i += 2 {
+		key := n.Content[i]
+		name, ok := r.key(key)
+		switch {
+		case !ok:
+		case seen[name]:
+			r.fail(key, "%s.%s is set twice", path, name)
+		case name == proto.ParamJobVersion:
+			r.fail(key, "%s.%s is set by the fleet: give your parameter another name", path, name)
+		case proto.IsReservedParam(name) && !allowsReserved:
+			r.fail(key, "%s.%s is a reserved name: %s", path, name, explainReserved(name))
+		case known != nil && !slices.Contains(known, name):
+			r.unknown(key, section{path: path}, name, known)
+		case name == "" || strings.ContainsFunc(name, isControl):
+			r.fail(key, "%s: %q is not a valid parameter name", path, name)
+		default:
+			keys = append(keys, namedNode{name, key, n.Content[i+1]})
 		}
+		seen[name] = true
 	}
-	if at := s.value("recycles"); at != nil {
-		if count, ok := r.number(at, s.name("recycles"), 0, MaxRecycles); ok {
-			params["recycles"] = strconv.Itoa(count)
+	return keys
+}
+
+func explainReserved(name string) string {
+	if name == proto.ParamCommand {
+		return "give your parameter another name"
+	}
+	return "list its values under axes." + name
+}
+
+// builtInParamNames returns nil for a workload that is not built in.
+func builtInParamNames(workload string) []string {
+	switch workload {
+	case ESMFold:
+		return keysOf(reflect.TypeFor[FileESMFold]())
+	case ESMFold2:
+		return keysOf(reflect.TypeFor[FileESMFold2]())
+	}
+	return nil
+}
+
+// paramValue reads one value of a workload's parameter. place is the parameter's name in messages.
+func (r *reader) paramValue(w proto.Workload, name string, n *yaml.Node, place string) (string, bool) {
+	before := len(r.problems)
+	if builtInParamNames(w.Name) != nil {
+		text := r.builtInValue(name, n, place)
+		return text, len(r.problems) == before
+	}
+	text, ok := r.text(n, place)
+	if _, isCommand := w.Command(); ok && isCommand {
+		if err := proto.CheckCommandValue(text); err != nil {
+			r.fail(n, "%s: %v", place, err)
 		}
+	} else if strings.ContainsRune(text, 0) || len(text) > maxParamText {
+		r.fail(n, "%s: a value must have no NUL character and at most %d bytes", place, maxParamText)
 	}
-	if at := s.value("weights"); at != nil {
-		if text, ok := r.word(at, s.name("weights")); ok {
-			params["weights"] = r.weights(follow(at), text)
+	return text, len(r.problems) == before
+}
+
+// builtInValue reads a parameter of a built-in workload, and returns it as cells spell it.
+func (r *reader) builtInValue(name string, n *yaml.Node, place string) string {
+	switch name {
+	case "recycles":
+		count, _ := r.number(n, place, 0, MaxRecycles)
+		return strconv.Itoa(count)
+	case "weights":
+		return r.weights(n, place)
+	case "residues":
+		text, ok := r.word(n, place)
+		if ok && (!residueCodes.MatchString(text) || len(text) > maxParamText) {
+			r.fail(n, "%s must be up to %d one-letter codes of the 20 amino acids, in capitals", place, maxParamText)
 		}
+		return text
 	}
-	return params
+	choices := map[string][]string{
+		"model": esmfoldModels(), "stem": stemTypes(), "trunk": trunkTypes(), "convert": convertPlaces(),
+		"dtype": esmfold2Types(),
+	}
+	return r.oneOf(n, place, choices[name])
 }
 
 // weights reads "random" or the path of a checkpoint. The path is cleaned, so
 // that two spellings of one path are one cell.
-func (r *reader) weights(at *yaml.Node, text string) string {
+func (r *reader) weights(at *yaml.Node, place string) string {
+	text, ok := r.word(at, place)
 	switch {
-	case text == "random":
+	case !ok || text == "random":
 	case !path.IsAbs(text):
-		r.fail(at, "workload.params.weights: %q is neither random nor an absolute path; give the checkpoint's full path on the agents", text)
+		r.fail(at, "%s: %q is neither random nor an absolute path; give the checkpoint's full path on the agents",
+			place, text)
 	case strings.ContainsFunc(text, isControl):
-		r.fail(at, "workload.params.weights: a control character in the path")
+		r.fail(at, "%s: a control character in the path", place)
 	}
 	return path.Clean(text)
-}
-
-// freeParams reads the parameters of a user's own program: any names, each with
-// one plain value that is passed on as text.
-func (r *reader) freeParams(n *yaml.Node) map[string]string {
-	if n == nil {
-		return nil
-	}
-	n = follow(n)
-	if !r.mapping(n, "workload.params") {
-		return nil
-	}
-	if len(n.Content)/2 > maxParams {
-		r.fail(n, "workload.params has %d keys; at most %d are allowed", len(n.Content)/2, maxParams)
-		return nil
-	}
-	params := map[string]string{}
-	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, ok := r.key(n.Content[i])
-		if !ok {
-			continue
-		}
-		text, ok := r.text(n.Content[i+1], "workload.params."+key)
-		_, twice := params[key]
-		switch {
-		case twice:
-			r.fail(n.Content[i], "workload.params.%s is set twice", key)
-		case key == proto.ParamJobVersion:
-			r.fail(n.Content[i], "workload.params.%s is set by the fleet: give your parameter another name", key)
-		case key == "" || strings.ContainsFunc(key, isControl):
-			r.fail(n.Content[i], "workload.params: %q is not a valid parameter name", key)
-		case strings.ContainsRune(text, 0) || len(text) > maxParamText:
-			r.fail(n.Content[i+1], "workload.params.%s: a value must have no NUL character and at most %d bytes", key, maxParamText)
-		case ok:
-			params[key] = text
-		}
-	}
-	if len(params) == 0 {
-		return nil
-	}
-	return params
 }
 
 func isControl(c rune) bool { return c < ' ' || c == 0x7f }

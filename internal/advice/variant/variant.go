@@ -2,12 +2,14 @@
 // A command line or a job's version is no part of a variant.
 //
 // A request that matches several variants stands for the one that was swept first, so a later sweep cannot change
-// what it means. Start reading at KeepFirst.
+// what it means. Variants that were first swept together must be named, unless one has none of the parameters in
+// which they differ. Start reading at KeepFirst.
 package variant
 
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
@@ -22,11 +24,15 @@ func KeepFirst[T any](items []T, workloadOf func(T) proto.Workload, sweptAt func
 		return nil, nil
 	}
 	earliest := slices.Min(lists.Map(items, sweptAt))
+	tied := lists.Map(lists.Keep(items, func(item T) bool { return sweptAt(item) == earliest }), workloadOf)
+	names := NamesAmong(tied)
+	isOneSweep := earliest > 0 && earliest < math.MaxUint64
+	if plain := lists.Keep(tied, names.SetsNone); isOneSweep && len(plain) > 0 {
+		tied = plain
+	}
 	isFirst := map[string]bool{}
-	for _, item := range items {
-		if sweptAt(item) == earliest {
-			isFirst[Key(workloadOf(item))] = true
-		}
+	for _, w := range tied {
+		isFirst[Key(w)] = true
 	}
 	for _, item := range items {
 		if isFirst[Key(workloadOf(item))] {
