@@ -13,6 +13,7 @@ import (
 )
 
 // The scripts of the rig's job. Whatever follows a # is a comment. A large one may end in one of the limits below.
+// Several can be joined with semicolons.
 const (
 	smallScript  = "small"
 	largeScript  = "large"
@@ -22,6 +23,9 @@ const (
 // onlyAt limits a script's effect to one length, onlyOn to one GPU model, and onlyWithMode to the cells with modeEnv.
 func onlyAt(length int) string   { return fmt.Sprintf(" at %d.", length) }
 func onlyOn(model string) string { return " on " + model + "." }
+
+// onlyWithRecycles limits it to one value of a parameter.
+func onlyWithRecycles(count string) string { return " with recycles=" + count + "." }
 
 const (
 	onlyWithMode = " with MODE."
@@ -72,9 +76,14 @@ func (r *rig) install(script string, gpus ...*rigGPU) {
 // does reports whether the script is of a kind, and has its effect in a cell.
 func (j *rigJob) does(kind string, cell proto.Cell) bool {
 	code, _, _ := strings.Cut(j.script, "#")
+	return slices.ContainsFunc(strings.Split(code, ";"), func(part string) bool { return hasEffect(part, kind, cell) })
+}
+
+func hasEffect(code, kind string, cell proto.Cell) bool {
 	limit, isOfKind := strings.CutPrefix(code, kind)
 	hasMode := limit == onlyWithMode && cell.Env["MODE"] != ""
-	return isOfKind && (hasMode || slices.Contains([]string{"", onlyAt(cell.SeqLen), onlyOn(cell.GPU)}, limit))
+	limits := []string{"", onlyAt(cell.SeqLen), onlyOn(cell.GPU), onlyWithRecycles(cell.Workload.Params["recycles"])}
+	return isOfKind && (hasMode || slices.Contains(limits, limit))
 }
 
 func (j *rigJob) isLarge(cell proto.Cell) bool {

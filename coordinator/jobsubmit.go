@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -43,11 +42,12 @@ func (c *Coordinator) forInstalledJob(
 func (c *Coordinator) addUnknownCopies(
 	ctx context.Context, origin proto.Origin, e *matrix.Expansion, agents []proto.AgentInfo,
 ) ([]proto.AgentInfo, error) {
-	workloads := map[proto.Pool]proto.Workload{}
-	for _, cell := range e.Cells {
-		pool := proto.PoolOf(origin, cell.GPU, cell.Driver)
-		if _, seen := workloads[pool]; !seen && c.registry.View().Jobs.Known[cell.Workload.JobID(origin)] != nil {
-			workloads[pool] = cell.Workload
+	workloads := map[proto.Pool][]proto.Workload{}
+	for _, ofJob := range jobchange.GroupByJob(e.Cells) {
+		cell := ofJob[0]
+		if c.registry.View().Jobs.Known[cell.Workload.JobID(origin)] != nil {
+			pool := proto.PoolOf(origin, cell.GPU, cell.Driver)
+			workloads[pool] = append(workloads[pool], cell.Workload)
 		}
 	}
 	if len(workloads) == 0 {
@@ -58,17 +58,15 @@ func (c *Coordinator) addUnknownCopies(
 		e.Notices = append(e.Notices, matrix.Problem{Message: describeLateAgents(late)})
 	}
 	for _, a := range agents {
-		w, isAsked := workloads[a.Stack.Pool(a.Origin)]
-		if !isAsked {
-			continue
-		}
-		changed, err := c.addCopyOf(ctx, a, w)
-		if err != nil {
-			return nil, err
-		}
-		if changed != "" {
-			message := fmt.Sprintf("the job has changed (%s), so it is measured anew", changed)
-			e.Notices = append(e.Notices, matrix.Problem{Message: message})
+		for _, w := range workloads[a.Stack.Pool(a.Origin)] {
+			changed, err := c.addCopyOf(ctx, a, w)
+			if err != nil {
+				return nil, err
+			}
+			if changed != "" {
+				message := fmt.Sprintf("the job has changed (%s), so it is measured anew", changed)
+				e.Notices = lists.AddNew(e.Notices, matrix.Problem{Message: message})
+			}
 		}
 	}
 	c.tellJobs(ctx, agents)
@@ -78,7 +76,7 @@ func (c *Coordinator) addUnknownCopies(
 // awaitLook has the agents of some pools look at their files, so that an edit just before a submission is not missed.
 // It returns the newest announcements that it could get, and those of the agents that have not looked in time.
 func (c *Coordinator) awaitLook(
-	ctx context.Context, workloads map[proto.Pool]proto.Workload, agents []proto.AgentInfo,
+	ctx context.Context, workloads map[proto.Pool][]proto.Workload, agents []proto.AgentInfo,
 ) (newest, late []proto.AgentInfo) {
 	look := c.now().UnixMilli()
 	orders := map[proto.Pool]proto.Control{}
@@ -88,8 +86,9 @@ func (c *Coordinator) awaitLook(
 	c.tellJobs(ctx, agents)
 	c.tell(ctx, orders)
 	isAwaited := func(a proto.AgentInfo) bool {
-		w, isAsked := workloads[a.Stack.Pool(a.Origin)]
-		hasLooked := a.Looked >= look && jobchange.HasAnswered(c.registry.View(), a, w)
+		jobs, isAsked := workloads[a.Stack.Pool(a.Origin)]
+		isUnanswered := func(w proto.Workload) bool { return !jobchange.HasAnswered(c.registry.View(), a, w) }
+		hasLooked := a.Looked >= look && !slices.ContainsFunc(jobs, isUnanswered)
 		return isAsked && a.WatchesJobs && !hasLooked
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookWait)
@@ -136,26 +135,32 @@ func (c *Coordinator) hasUndigestedResults(origin proto.Origin, cells []proto.Ce
 	if !registry.AllApplyVersion7(view.Members) {
 		return false
 	}
+	return slices.ContainsFunc(jobchange.GroupByJob(cells), func(ofJob []proto.Cell) bool {
+		return wouldDigest(c.surveyOf(view), origin, ofJob, agents)
+	})
+}
+
+// wouldDigest is hasUndigestedResults for the cells of one job on one GPU model and driver.
+func wouldDigest(survey *jobchange.Survey, origin proto.Origin, cells []proto.Cell, agents []proto.AgentInfo) bool {
 	asked := map[proto.CellID]bool{}
-	workloads := map[proto.Pool]proto.Workload{}
 	for _, cell := range cells {
 		asked[cell.ID()] = true
-		workloads[proto.PoolOf(origin, cell.GPU, cell.Driver)] = cell.Workload
 	}
 	isAsked := func(r *registry.Record) bool { return asked[r.Key.Cell] && r.Settled != nil }
-	hasUndigested := map[proto.Pool]bool{}
-	for _, a := range agents {
-		pool := a.Stack.Pool(a.Origin)
-		w, isSwept := workloads[pool]
-		d, hasJob := c.surveyOf(view).FindAgent(a, w)
-		if !isSwept || !hasJob || !d.Workload.Equal(w) {
+	w := cells[0].Workload
+	pool := proto.PoolOf(origin, cells[0].GPU, cells[0].Driver)
+	hasAgent := false
+	for _, a := range lists.Keep(agents, func(a proto.AgentInfo) bool { return a.Stack.Pool(a.Origin) == pool }) {
+		d, hasJob := survey.FindAgent(a, w)
+		if !hasJob || !d.Workload.Equal(w) {
 			continue
 		}
-		soFar, isFurther := hasUndigested[pool]
-		wouldTell := slices.ContainsFunc(c.surveyOf(view).FindUndigested(d, []proto.AgentInfo{a}), isAsked)
-		hasUndigested[pool] = wouldTell && (soFar || !isFurther)
+		if !slices.ContainsFunc(survey.FindUndigested(d, []proto.AgentInfo{a}), isAsked) {
+			return false
+		}
+		hasAgent = true
 	}
-	return slices.Contains(slices.Collect(maps.Values(hasUndigested)), true)
+	return hasAgent
 }
 
 // addVersions commits a sweep, and one more for each further version of its job that some hosts have. The reply is

@@ -7,6 +7,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -20,35 +22,47 @@ func protectOtherTeams(view registry.View, r SubmitRequest, spec *matrix.Spec, e
 	}
 	previous := rollout.PolicyNamed(view, r.Origin, expansion.Name)
 	if previous != nil && expansion.Rollout != nil && !r.ReplacePolicy {
-		if job := describeOtherJob(previous, spec.Workload); job != "" {
+		if job := describeOtherJob(previous, spec.Variants()); job != "" {
 			expansion.Rollout = nil
 			notify(fmt.Sprintf("no rollout policy was set, because %s has this name and is for %.200s: "+
 				"give your matrix another name, or add --yes to replace that policy", previous.ID, job))
 		}
 	}
 	if first, found := findEarlierVariant(view, r.Origin, expansion.Cells); found {
+		own := expansion.Cells[0].Workload
 		notify(fmt.Sprintf("%s was first swept with %.200s, and requests keep getting that unless they name %.200s",
-			first.Name, proto.EnvString(variant.Difference(first, spec.Workload)),
-			proto.EnvString(variant.Difference(spec.Workload, first))))
+			first.Name, proto.EnvString(variant.Difference(first, own)),
+			proto.EnvString(variant.Difference(own, first))))
 	}
 }
 
-// describeOtherJob names what a policy sweeps, or returns "" if that is the given workload with the same parameters.
-func describeOtherJob(policy *registry.Sweep, workload proto.Workload) string {
+// describeOtherJob names a job that a policy sweeps and that is not among these variants, or returns "".
+func describeOtherJob(policy *registry.Sweep, variants []proto.Workload) string {
 	spec, err := matrix.Parse([]byte(policy.Source), matrix.Options{Set: policy.Set})
 	switch {
 	case err != nil:
 		return "a matrix that this release cannot read"
-	case spec.Workload.Name != workload.Name:
+	case spec.Workload.Name != variants[0].Name:
 		return "the workload " + spec.Workload.Name
-	case variant.Key(spec.Workload) != variant.Key(workload):
-		return workload.Name + " with " + proto.EnvString(variant.Difference(spec.Workload, workload))
+	}
+	kept := lists.Map(variants, variant.Key)
+	for _, job := range spec.Variants() {
+		if !slices.Contains(kept, variant.Key(job)) && !isReplacedCommand(job, variants[0]) {
+			return job.Name + " with " + proto.EnvString(variant.Difference(job, variants[0]))
+		}
 	}
 	return ""
 }
 
+// isReplacedCommand reports whether a command has other parameters than it had. Its old job cannot run any more.
+func isReplacedCommand(old, now proto.Workload) bool {
+	_, isCommand := now.Command()
+	namesOf := func(w proto.Workload) []string { return slices.Sorted(maps.Keys(w.WithoutVersion().Params)) }
+	return isCommand && !slices.Equal(namesOf(old), namesOf(now))
+}
+
 // findEarlierVariant returns the variant that requests for the cells' workload, GPU model and chunk size stand for. It
-// returns false if there is none, or if the cells' own variant has formulas already.
+// returns false if there is no single one, or if a variant of the cells has formulas already.
 func findEarlierVariant(view registry.View, origin proto.Origin, cells []proto.Cell) (proto.Workload, bool) {
 	type job struct {
 		workload, gpu string
@@ -58,22 +72,20 @@ func findEarlierVariant(view registry.View, origin proto.Origin, cells []proto.C
 	for _, cell := range cells {
 		swept[job{cell.Workload.Name, cell.GPU, cell.ChunkSize}] = true
 	}
-	var first *registry.CoefficientSet
+	var sets []*registry.CoefficientSet
 	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
-		set := view.Coefficients[key]
-		group := set.Models[0].Group
-		if key.Origin != origin || !swept[job{group.Workload.Name, group.GPU, group.ChunkSize}] {
-			continue
-		}
-		if variant.Key(group.Workload) == variant.Key(cells[0].Workload) {
-			return proto.Workload{}, false
-		}
-		if first == nil || set.Asked < first.Asked {
-			first = set
+		group := view.Coefficients[key].Models[0].Group
+		if key.Origin == origin && swept[job{group.Workload.Name, group.GPU, group.ChunkSize}] {
+			sets = append(sets, view.Coefficients[key])
 		}
 	}
-	if first == nil {
+	workloadOf := func(set *registry.CoefficientSet) proto.Workload { return set.Models[0].Group.Workload }
+	if slices.ContainsFunc(lists.Map(sets, workloadOf), jobchange.VersionsOf(cells).Has) {
 		return proto.Workload{}, false
 	}
-	return first.Models[0].Group.Workload, true
+	first, _ := variant.KeepFirst(sets, workloadOf, func(set *registry.CoefficientSet) uint64 { return set.Asked })
+	if len(lists.Distinct(lists.Map(first, workloadOf), variant.Key)) != 1 {
+		return proto.Workload{}, false
+	}
+	return workloadOf(first[0]), true
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -184,12 +185,12 @@ func (c *Coordinator) measureWaitingSize(ctx context.Context, r SubmitRequest) (
 	return reply, err
 }
 
-// measureWaitingSizesOf starts the sweeps of a job's reported sizes, since an operator has it measured again.
-func (c *Coordinator) measureWaitingSizesOf(ctx context.Context, origin proto.Origin, job proto.Workload) error {
+// measureWaitingSizesOf starts the sweeps of some jobs' reported sizes, since an operator has them measured again.
+func (c *Coordinator) measureWaitingSizesOf(ctx context.Context, origin proto.Origin, jobs jobchange.Versions) error {
 	t := c.newReportTerm()
 	view := c.registry.View()
 	for _, i := range t.listWaitingSizes(ctx, view) {
-		if i.Origin != origin || !i.Cell.Workload.WithoutVersion().Equal(job.WithoutVersion()) {
+		if i.Origin != origin || !jobs.Has(i.Cell.Workload) {
 			continue
 		}
 		if err := c.startReportSweep(ctx, t.planSweep(ctx, view, i, false)); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -133,7 +134,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	}
 	reply.Notices = append(expansion.Notices, reply.Notices...)
 	if r.Remeasure {
-		if err := c.measureWaitingSizesOf(ctx, r.Origin, sweep.Cells[0].Workload); err != nil {
+		if err := c.measureWaitingSizesOf(ctx, r.Origin, jobchange.VersionsOf(sweep.Cells)); err != nil {
 			reply.Notices = append(reply.Notices, matrix.Problem{Message: "cannot " + err.Error()})
 		}
 	}

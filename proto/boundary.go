@@ -127,6 +127,8 @@ type CellReport struct {
 	PeakAllocated  Bytes             `json:"peak_allocated_bytes"`
 	PeakReserved   Bytes             `json:"peak_reserved_bytes"`
 	ProcessPeak    Bytes             `json:"process_peak_bytes"`
+	// Variant is set in the status of a sweep with several combinations of parameters.
+	Variant string `json:"variant,omitempty" doc:"The parameters that tell this cell from others in its sweep."`
 	// AtMost is set where the boundary is only an upper bound.
 	AtMost bool `json:"at_most,omitempty" doc:"The search stopped at quota.min or took coarse steps: it may need less."`
 	// ForwardSeconds is the forward time of the cell's own recording.

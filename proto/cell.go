@@ -109,6 +109,9 @@ func (c Cell) String() string {
 	if c.Torch != "" {
 		b.WriteString(" torch " + c.Torch)
 	}
+	if params := c.Workload.DescribeCommandParams(); params != "" {
+		b.WriteString(" " + params)
+	}
 	if env := EnvString(c.Env); env != "" {
 		b.WriteString(" " + env)
 	}

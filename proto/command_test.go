@@ -31,7 +31,8 @@ func TestCommandParams(t *testing.T) {
 		t.Errorf("got %q, %v", got, good.Workload.CheckCommandParams())
 	}
 	bad := cellWith(map[string]string{"precision": "a;b", "n": "{seq_len}"})
-	if got := c.For(bad); got[1] != "--type={precision}" || got[2] != "{n}x8" || bad.Workload.CheckCommandParams() == nil {
+	got := c.For(bad)
+	if got[1] != "--type={precision}" || got[2] != "{n}x8" || bad.Workload.CheckCommandParams() == nil {
 		t.Errorf("invalid values were filled in: %q", got)
 	}
 	if got := (Command{"{precision}", "{command}"}).For(good); !slices.Equal(got,

@@ -109,7 +109,7 @@ func (w Workload) CheckCommandParams() error {
 	if len(missing)+len(unknown) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the command %s %s; %s", w.Name, describeMismatch(missing, unknown), describeParamNames(names))
+	return fmt.Errorf("the command %s %s; %s", w.Name, describeMismatch(missing, unknown), DescribeParamNames(text))
 }
 
 func describeMismatch(missing, unknown []string) string {
@@ -123,9 +123,20 @@ func describeMismatch(missing, unknown []string) string {
 	return strings.Join(faults, ", and ")
 }
 
-func describeParamNames(names []string) string {
+// DescribeParamNames says which parameters the command with this text has.
+func DescribeParamNames(text string) string {
+	names := slices.DeleteFunc(Placeholders(text), IsReservedParam)
 	if len(names) == 0 {
 		return "it has no parameters"
 	}
 	return "its parameters are: " + strings.Join(names, ", ")
+}
+
+// DescribeCommandParams returns a command's parameters as KEY=VALUE pairs. It is empty for any other workload, whose
+// parameters may be long or secret.
+func (w Workload) DescribeCommandParams() string {
+	if _, isCommand := w.Command(); !isCommand {
+		return ""
+	}
+	return EnvString(w.WithoutVersion().Params)
 }

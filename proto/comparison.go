@@ -1,6 +1,7 @@
 package proto
 
-// SettingsComparison compares the settings of a sweep on one GPU model. Settings are the environment and chunk size.
+// SettingsComparison compares the settings of a sweep on one GPU model. Settings are the environment, the chunk
+// size and the workload's parameters.
 type SettingsComparison struct {
 	GPU      string             `json:"gpu" doc:"The GPU model."`
 	Summary  string             `json:"summary" doc:"Which settings need least, and warnings about others."`
@@ -12,6 +13,7 @@ type ComparedSettings struct {
 	Name      string            `json:"name" doc:"The settings as text."`
 	Env       map[string]string `json:"env" doc:"The environment variables."`
 	ChunkSize int               `json:"chunk_size" doc:"The chunk size; 0 for none."`
+	Params    map[string]string `json:"params,omitempty" doc:"The parameters in which the sweep's cells differ."`
 
 	NeedsLeast bool `json:"needs_least" doc:"No other settings need less memory over the sizes that all have."`
 	FillsCard  bool `json:"fills_card" doc:"Without a cap, the cache grows to 90 % of the card though the job needs less."`

@@ -10,6 +10,8 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -42,19 +44,22 @@ func fleetSide(a quota.Adviser, id proto.MatrixID, gpu, driver string) (diff.Sid
 	return side, nil
 }
 
-// findUncovered returns the warnings of the fleet's answer for one of a sweep's cells. They depend on the job and the
-// GPUs, and hardly on the size.
-func findUncovered(a quota.Adviser, cells []proto.CellReport) []string {
-	at := slices.IndexFunc(cells, func(c proto.CellReport) bool { return c.Boundary.Boundary > 0 })
-	if at < 0 {
-		return nil
+// findUncovered returns the warnings of the fleet's answers for one cell of each of a sweep's jobs. They depend on the
+// job and the GPUs, and hardly on the size.
+func findUncovered(a quota.Adviser, cells []proto.CellReport) (warnings []string) {
+	measured := lists.Keep(cells, func(c proto.CellReport) bool { return c.Boundary.Boundary > 0 })
+	names := variant.NamesOf(cells, func(c proto.CellReport) proto.Workload { return c.Workload })
+	for _, ofJob := range lists.Group(measured, func(c proto.CellReport) string { return names.Name(c.Workload) }) {
+		q := questionAbout(ofJob[0])
+		// A host with another version of the job has results of its own.
+		q.Params = map[string]string{}
+		maps.Copy(q.Params, names.Params(ofJob[0].Workload))
+		maps.Copy(q.Params, ofJob[0].Workload.WithoutVersion().Params)
+		q.ExactParams = false
+		answer, _ := a.Recommend(q) // the report says so if a cell no longer fits
+		warnings = lists.AddNew(warnings, answer.NotCovered...)
 	}
-	q := questionAbout(cells[at])
-	// A host with another version of the job has results of its own.
-	q.Params = cells[at].Workload.WithoutVersion().Params
-	q.ExactParams = false
-	answer, _ := a.Recommend(q) // the report says so if a cell no longer fits
-	return answer.NotCovered
+	return warnings
 }
 
 func questionAbout(c proto.CellReport) quota.Question {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -16,8 +17,7 @@ func isRemeasurement(view registry.View, c rollout.Comparison) bool {
 	if !after.Remeasured || c.IsReturn || c.From != c.To {
 		return false
 	}
-	workloadOf := func(s *registry.Sweep) proto.Workload { return view.RecordOf(s, s.Cells[0]).Cell.Workload }
-	return workloadOf(after).Equal(workloadOf(before))
+	return jobchange.Versions(view.JobsOf(after)).Agree(view.JobsOf(before))
 }
 
 // wasQuietNight reports whether a sweep only confirmed its cells' results, and has been repeated since. No conclusion

@@ -112,7 +112,7 @@ func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on proto
 		if found.on != on || found.newest == nil || found.newest.Origin != s.Origin {
 			continue
 		}
-		if !versionOn(v, found.newest, on).Equal(versionOn(v, s, on)) {
+		if !versionsOn(v, found.newest, on).Agree(versionsOn(v, s, on)) {
 			continue
 		}
 		shared := 0
@@ -130,7 +130,7 @@ func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on proto
 func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack) (best candidate, newer bool) {
 	firstSwept := map[string]uint64{}
 	to, verdict := sweptWith(v, s, on), cmp.Or(s.Rollout, &proto.Rollout{}).Verdict
-	version := versionOn(v, s, on)
+	versions := versionsOn(v, s, on)
 	var candidates []candidate
 	sweptBefore := false
 	for found := range b.earlier(v, s, on) {
@@ -157,7 +157,7 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack)
 			continue
 		}
 		candidates = append(candidates, candidate{t, h, slices.Concat([]int{
-			oneIf(versionOn(v, t, h).Equal(version)),
+			oneIf(versionsOn(v, t, h).Agree(versions)),
 			oneIf(h.GPU == on.GPU && h.Driver == on.Driver), // it differs in torch or CUDA alone
 			oneIf(forecast), oneIf(h.GPU == on.GPU), oneIf(t.Name == s.Name),
 		}, merits, []int{oneIf(judged)})})

@@ -167,9 +167,9 @@ func (b *bases) findOriginal(v registry.View, c Comparison, earlier []Comparison
 	if v.Sweeps[c.After].Remeasured {
 		return ""
 	}
-	version := versionOn(v, v.Sweeps[c.After], c.To)
+	versions := versionsOn(v, v.Sweeps[c.After], c.To)
 	for _, e := range earlier {
-		if e.To.Driver != c.To.Driver || !versionOn(v, v.Sweeps[e.After], e.To).Equal(version) {
+		if e.To.Driver != c.To.Driver || !versionsOn(v, v.Sweeps[e.After], e.To).Agree(versions) {
 			continue
 		}
 		on, after := b.cellsOn(v, c.After, c.To)

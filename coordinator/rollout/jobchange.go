@@ -8,15 +8,9 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// versionOn returns the version of its job that a sweep has on a GPU model and driver. It is zero if the sweep has no
-// cell there.
-func versionOn(v registry.View, s *registry.Sweep, on proto.Stack) proto.Workload {
-	for _, id := range s.Cells {
-		if cell := v.RecordOf(s, id).Cell; cell.GPU == on.GPU && cell.Driver == on.Driver {
-			return cell.Workload
-		}
-	}
-	return proto.Workload{}
+// versionsOn returns the version of each job that a sweep has on a GPU model and driver.
+func versionsOn(v registry.View, s *registry.Sweep, on proto.Stack) jobchange.Versions {
+	return v.VersionsOn(s, on)
 }
 
 // versionKey tells the versions of all jobs apart.
@@ -36,29 +30,39 @@ func WasAbandoned(v registry.View, s *registry.Sweep) bool {
 	})
 }
 
-// FindJobChange says how the job of some cells differs from the version that was swept before on their GPU model and
+// FindJobChange says how a job of some cells differs from the version that was swept before on their GPU model and
 // driver. That is the one which these agents came from, or else the last. It returns nil if nothing is new.
 func FindJobChange(
 	v registry.View, origin proto.Origin, cells []proto.Cell, agents []proto.AgentInfo,
 ) *proto.JobChange {
-	seen := map[proto.Pool]bool{}
-	for _, cell := range cells {
-		pool := proto.PoolOf(origin, cell.GPU, cell.Driver)
+	sweptOn := map[proto.Pool][]jobchange.Versions{}
+	for _, ofJob := range jobchange.GroupByJob(cells) {
+		cell := ofJob[0]
 		_, isCommand := cell.Workload.Command()
-		mayHaveVersions := isCommand || v.Jobs.Known[cell.Workload.JobID(origin)].HasSeveralVersions()
-		if seen[pool] || !mayHaveVersions {
+		if !isCommand && !v.Jobs.Known[cell.Workload.JobID(origin)].HasSeveralVersions() {
 			continue
 		}
-		seen[pool] = true
-		if change := findJobChangeOn(v, origin, cell, agents); change != nil {
+		pool := proto.PoolOf(origin, cell.GPU, cell.Driver)
+		if _, isListed := sweptOn[pool]; !isListed {
+			sweptOn[pool] = listSweptVersions(v, origin, cell)
+		}
+		var swept []proto.Workload
+		for _, versions := range sweptOn[pool] {
+			if w, hasJob := versions.Find(cell.Workload); hasJob {
+				swept = append(swept, w)
+			}
+		}
+		if change := findChangeOf(v, origin, cell, swept, agents); change != nil {
 			return change
 		}
 	}
 	return nil
 }
 
-func findJobChangeOn(v registry.View, origin proto.Origin, cell proto.Cell, agents []proto.AgentInfo) *proto.JobChange {
-	swept := listSweptVersions(v, origin, cell)
+// findChangeOf is FindJobChange for the job of one cell. swept has its earlier versions, the oldest first.
+func findChangeOf(
+	v registry.View, origin proto.Origin, cell proto.Cell, swept []proto.Workload, agents []proto.AgentInfo,
+) *proto.JobChange {
 	if len(swept) == 0 || slices.ContainsFunc(swept, cell.Workload.Equal) {
 		return nil
 	}
@@ -78,17 +82,16 @@ func findJobChangeOn(v registry.View, origin proto.Origin, cell proto.Cell, agen
 	return &proto.JobChange{From: from, Changed: v.Jobs.DescribeChange(origin, from, to)}
 }
 
-// listSweptVersions returns the version that each whole sweep of a cell's job had on its GPU model and driver, the
-// oldest first.
-func listSweptVersions(v registry.View, origin proto.Origin, cell proto.Cell) (swept []proto.Workload) {
-	job := cell.Workload.WithoutVersion()
+// listSweptVersions returns the versions that each whole sweep of a cell's workload had on its GPU model and driver,
+// the oldest first.
+func listSweptVersions(v registry.View, origin proto.Origin, cell proto.Cell) (swept []jobchange.Versions) {
 	for _, s := range byIndex(v) {
-		if s.Origin != origin || s.Cancelled || !WorkloadOf(v, s).WithoutVersion().Equal(job) {
+		if s.Origin != origin || s.Cancelled || WorkloadOf(v, s).Name != cell.Workload.Name {
 			continue
 		}
-		w := versionOn(v, s, proto.Stack{GPU: cell.GPU, Driver: cell.Driver})
-		if w.Name != "" && !WasAbandoned(v, s) {
-			swept = append(swept, w)
+		versions := versionsOn(v, s, proto.Stack{GPU: cell.GPU, Driver: cell.Driver})
+		if len(versions) > 0 && !WasAbandoned(v, s) {
+			swept = append(swept, versions)
 		}
 	}
 	return swept
@@ -108,18 +111,19 @@ func (b *bases) previousVersion(v registry.View, s *registry.Sweep, on proto.Sta
 	if change == nil {
 		return best
 	}
-	own := versionOn(v, s, on)
+	own := versionsOn(v, s, on)
 	for found := range b.earlier(v, s, on) {
 		t := found.newest
 		isSameStack := found.on.GPU == on.GPU && found.on.Driver == on.Driver
 		if t == nil || t.Origin != s.Origin || !isSameStack {
 			continue
 		}
-		version := versionOn(v, t, on)
-		merits := []int{oneIf(version.Equal(change.From)), oneIf(t.Name == s.Name), oneIf(found.on == on)}
+		versions := versionsOn(v, t, on)
+		hasFrom := slices.ContainsFunc(versions, change.From.Equal)
+		merits := []int{oneIf(hasFrom), oneIf(t.Name == s.Name), oneIf(found.on == on)}
 		c := candidate{t, found.on, merits}
 		isBetter := best.sweep == nil || c.compare(best) > 0
-		if isBetter && !version.Equal(own) && !WasAbandoned(v, t) {
+		if isBetter && !versions.Agree(own) && !WasAbandoned(v, t) {
 			best = c
 		}
 	}
@@ -138,27 +142,30 @@ func (b *bases) previousOnStack(v registry.View, s *registry.Sweep, on proto.Sta
 // before, which may need more memory. A version that later ones build on is not rolled back: their changes add up.
 func followJobs(v registry.View, all []Comparison) []Comparison {
 	parents := map[versionKey]versionKey{}
-	var ofJobs []int
+	changed := make([][]proto.Workload, len(all))
 	for i, c := range all {
 		after := v.Sweeps[c.After]
 		if jobChangeOf(after) == nil || c.IsReturn {
 			continue
 		}
-		key := versionKeyOf(after.Origin, versionOn(v, after, c.To))
-		parent := versionKeyOf(after.Origin, versionOn(v, v.Sweeps[c.Before], c.From))
-		if key != parent {
-			parents[key] = parent
-			ofJobs = append(ofJobs, i)
+		before := versionsOn(v, v.Sweeps[c.Before], c.From)
+		for _, version := range versionsOn(v, after, c.To) {
+			if parent, hadJob := before.Find(version); hadJob && !parent.Equal(version) {
+				parents[versionKeyOf(after.Origin, version)] = versionKeyOf(after.Origin, parent)
+				changed[i] = append(changed[i], version)
+			}
 		}
 	}
-	for _, i := range ofJobs {
+	for i, versions := range changed {
 		c := all[i]
-		use := findUse(v, c, parents)
-		if !use.isKnown || use.isRun {
-			continue
+		var use versionUse
+		for _, version := range versions {
+			use = use.or(findUse(v, c, version, parents))
 		}
-		all[i].Left = true
-		all[i].RolledBack = c.RolledBack || !use.isBuiltOn
+		if use.isKnown && !use.isRun {
+			all[i].Left = true
+			all[i].RolledBack = c.RolledBack || !use.isBuiltOn
+		}
 		if use.hasReturn {
 			all = append(all, Comparison{
 				Before: c.After, From: c.To, After: c.Before, To: c.From,
@@ -173,13 +180,24 @@ func followJobs(v registry.View, all []Comparison) []Comparison {
 type versionUse struct {
 	// isKnown says that a GPU has the job at all, and isRun that one may have this version.
 	isKnown, isRun bool
-	// isBuiltOn says that a GPU has gone on from it, and hasReturn that one has gone back to the version before.
+	// isBuiltOn says that a GPU has gone on from it. hasReturn says that none runs it, and that one has gone back to
+	// the version before.
 	isBuiltOn, hasReturn bool
 }
 
-func findUse(v registry.View, c Comparison, parents map[versionKey]versionKey) (use versionUse) {
+// or returns what holds for one of two jobs.
+func (u versionUse) or(other versionUse) versionUse {
+	return versionUse{
+		isKnown:   u.isKnown || other.isKnown,
+		isRun:     u.isRun || other.isRun,
+		isBuiltOn: u.isBuiltOn || other.isBuiltOn,
+		hasReturn: u.hasReturn || other.hasReturn,
+	}
+}
+
+func findUse(v registry.View, c Comparison, version proto.Workload, parents map[versionKey]versionKey) versionUse {
+	var use versionUse
 	origin := v.Sweeps[c.After].Origin
-	version := versionOn(v, v.Sweeps[c.After], c.To)
 	key := versionKeyOf(origin, version)
 	for id, gpu := range v.Inventory.GPUs {
 		if gpu.Origin != origin || gpu.Stack.GPU != c.To.GPU {
@@ -200,6 +218,7 @@ func findUse(v registry.View, c Comparison, parents map[versionKey]versionKey) (
 		goesOn := cameFromIt && !isCompared && !isAncestor // its sweep has yet to end
 		use.isBuiltOn = use.isBuiltOn || goesOn || descends(parents, now, key)
 	}
+	use.hasReturn = use.hasReturn && !use.isRun
 	return use
 }
 

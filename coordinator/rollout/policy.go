@@ -146,7 +146,8 @@ func DescribeBlocked(all []Blocked) (sentences []string) {
 // isHeldBack reports whether a policy's daily limit keeps it from sweeping a stack now.
 func isHeldBack(v registry.View, order *registry.Sweep, n newStack, now time.Time) bool {
 	isAtLimit := len(listStartedToday(v, order, n.stack.GPU, now)) >= order.Rollout.Policy.MaxPerDay
-	return isAtLimit && !jobchange.FollowsMiss(v, n.job)
+	followsMiss := func(w proto.Workload) bool { return jobchange.FollowsMiss(v, w) }
+	return isAtLimit && !slices.ContainsFunc(n.jobs.versions, followsMiss)
 }
 
 // Blocked lists the sweeps that are due on the stacks of these agents.

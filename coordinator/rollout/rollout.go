@@ -161,7 +161,7 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 		return true, nil
 	}
 	log := t.Log.With("standing", order.ID, "origin", order.Origin, "gpu", n.stack.GPU, "driver", n.stack.Driver, "agent", n.agent)
-	text := fmt.Sprint(order.ID, n.stack.GPU, n.stack.Driver, n.stack.CUDA, n.stack.Torch, n.job)
+	text := fmt.Sprint(order.ID, n.stack.GPU, n.stack.Driver, n.stack.CUDA, n.stack.Torch, n.jobs.versions)
 	refuse := func(why any) (bool, error) {
 		if t.once("refused" + text) {
 			t.metrics.sweeps.WithLabelValues(sweepRefused).Inc()

@@ -42,9 +42,9 @@ type newStack struct {
 	// peers are the agents of its GPU and driver: one for each set of commands and
 	// kinds of quota, by that set as text.
 	peers map[string]proto.AgentInfo
-	// agents are those with this very stack, and job is the version of an order's job that the first of them has.
+	// agents are those with this very stack, and jobs has the versions of an order's jobs on one of them.
 	agents []proto.AgentInfo
-	job    proto.Workload
+	jobs   installedJobs
 }
 
 // commands changes when the commands of the stack's agents do.
@@ -137,10 +137,10 @@ func (x *expansions) due(v registry.View, order *registry.Sweep, n newStack, all
 	if err != nil {
 		return nil, false, fmt.Errorf("its matrix cannot run there: %w", err)
 	}
-	if len(e.Cells) == 0 {
+	cells := n.jobs.fill(v, order.Origin, e.Cells)
+	if len(cells) == 0 {
 		return nil, false, nil
 	}
-	cells := jobchange.WithVersion(e.Cells, n.job.JobVersion())
 	cells = TieNewVersion(v, order.Origin, cells, agentsOf(all))
 	if inWork(v, order.Origin, cells) {
 		return nil, true, nil

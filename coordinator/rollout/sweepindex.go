@@ -1,11 +1,13 @@
 package rollout
 
 import (
+	"fmt"
 	"hash/fnv"
 	"iter"
 	"slices"
 	"sort"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -20,13 +22,14 @@ type sweepIndex struct {
 	sums    map[sweepStack]uint64
 }
 
-// seriesKey is what the sweeps of a series share. cells is a checksum of their cells on that stack.
+// seriesKey is what the sweeps of a series share. cells is a checksum of their cells on that stack, and jobs a digest
+// of their jobs' versions there.
 type seriesKey struct {
 	origin proto.Origin
 	name   string
 	on     proto.Stack
 	cells  uint64
-	job    versionKey
+	jobs   string
 }
 
 type sweepStack struct {
@@ -58,13 +61,16 @@ func (b *bases) allSeries(v registry.View) map[seriesKey][]*registry.Sweep {
 			if !known {
 				sum = checksum(cells)
 			}
-			key := seriesKey{s.Origin, s.Name, on, sum, versionKeyOf(s.Origin, versionOn(v, s, on))}
+			jobs := proto.ShortDigest(fmt.Appendf(nil, "%q", lists.Map(versionsOn(v, s, on), paramsOf)))
+			key := seriesKey{s.Origin, s.Name, on, sum, jobs}
 			series[key], sums[sweepStack{s.ID, on}] = append(series[key], s), sum
 		}
 	}
 	b.series, b.sums = series, sums
 	return series
 }
+
+func paramsOf(w proto.Workload) map[string]string { return w.Params }
 
 func checksum(cells map[proto.CellID]bool) (sum uint64) {
 	for id := range cells {

@@ -59,18 +59,22 @@ func ranOnOtherTorch(rec *registry.Record, on proto.Stack) bool {
 // TieNewVersion ties the cells of a job's new version to a torch, if the agents of their GPU model and driver have
 // several and only those with one have this version. An agent with a rare torch takes no other cells.
 func TieNewVersion(v registry.View, origin proto.Origin, cells []proto.Cell, agents []proto.AgentInfo) []proto.Cell {
-	cells = slices.Clone(cells)
+	canTie := func(c proto.Cell) bool { return c.Torch == "" && c.Workload.UsesAgentsTorch() }
 	stacks := map[proto.Pool]proto.Stack{}
-	for i, c := range cells {
-		if c.Workload.JobVersion() == "" || c.Torch != "" || !c.Workload.UsesAgentsTorch() {
-			continue
-		}
+	for _, ofJob := range jobchange.GroupByJob(cells) {
+		c := ofJob[0]
 		pool := proto.PoolOf(origin, c.GPU, c.Driver)
-		if _, known := stacks[pool]; !known {
+		if c.Workload.JobVersion() != "" && canTie(c) && stacks[pool] == (proto.Stack{}) {
 			stacks[pool] = findOnlyTorch(v, origin, c, agents)
 		}
-		cells[i].Torch = stacks[pool].Torch
-		cells[i].CUDA = stacks[pool].CUDA
+	}
+	cells = slices.Clone(cells)
+	for i, c := range cells {
+		if len(stacks) > 0 && canTie(c) { // also those of other jobs, or the sweep would be of two stacks
+			stack := stacks[proto.PoolOf(origin, c.GPU, c.Driver)]
+			cells[i].Torch = stack.Torch
+			cells[i].CUDA = stack.CUDA
+		}
 	}
 	return cells
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -35,13 +36,14 @@ func FindChangedJobs(v registry.View, _ time.Time) (changed []ChangedJob) {
 		default:
 			continue
 		}
-		what := survey.DescribeChange(d, WorkloadOf(v, sweep))
+		swept, _ := jobchange.Versions(v.JobsOf(sweep)).Find(d.Workload)
+		what := survey.DescribeChange(d, swept)
 		changed = append(changed, ChangedJob{Sweep: sweep, Workload: d.Workload.Name, Changed: what, Hosts: d.Hosts()})
 	}
 	return changed
 }
 
-// WorkloadOf returns a version of a sweep's job.
+// WorkloadOf returns a version of a sweep's first job.
 func WorkloadOf(v registry.View, s *registry.Sweep) proto.Workload {
 	return v.RecordOf(s, s.Cells[0]).Cell.Workload
 }
@@ -50,12 +52,25 @@ func WorkloadOf(v registry.View, s *registry.Sweep) proto.Workload {
 // started. A matrix with a policy of its own is left to that.
 func listFollowers(v registry.View, first *registry.AddSweep, n newStack) (followers []registry.AddSweep) {
 	at := slices.IndexFunc(n.agents, func(a proto.AgentInfo) bool { return a.ID == n.agent })
-	d, hasJob := jobchange.NewSurvey(v).FindAgent(n.agents[at], first.Cells[0].Workload)
-	if !hasJob || !d.Workload.Equal(first.Cells[0].Workload) {
-		return nil
+	survey := jobchange.NewSurvey(v)
+	var unswept []jobchange.Unswept
+	for _, job := range jobchange.VersionsOf(first.Cells) {
+		d, hasJob := survey.FindAgent(n.agents[at], job)
+		if !hasJob || !d.Workload.Equal(job) {
+			continue
+		}
+		for _, matrix := range d.Unswept {
+			matrix.Cells = slices.Clone(matrix.Cells)
+			for i := range matrix.Cells {
+				matrix.Cells[i].Workload = job
+				matrix.Cells[i].Torch = first.Cells[0].Torch
+				matrix.Cells[i].CUDA = first.Cells[0].CUDA
+			}
+			unswept = append(unswept, matrix)
+		}
 	}
-	for _, matrix := range d.Unswept {
-		old := matrix.Sweep
+	for _, ofMatrix := range lists.Group(unswept, func(u jobchange.Unswept) proto.MatrixID { return u.Sweep.ID }) {
+		old := ofMatrix[0].Sweep
 		if old.Name == first.Name || PolicyNamed(v, old.Origin, old.Name) != nil {
 			continue
 		}
@@ -64,12 +79,7 @@ func listFollowers(v registry.View, first *registry.AddSweep, n newStack) (follo
 		add.Search = old.Search
 		add.Source = old.Source
 		add.Set = old.Set
-		add.Cells = slices.Clone(matrix.Cells)
-		for i := range add.Cells {
-			add.Cells[i].Workload = d.Workload
-			add.Cells[i].Torch = first.Cells[0].Torch
-			add.Cells[i].CUDA = first.Cells[0].CUDA
-		}
+		add.Cells = slices.Concat(lists.Map(ofMatrix, func(u jobchange.Unswept) []proto.Cell { return u.Cells })...)
 		add.ID = newSweepID(v, add)
 		followers = append(followers, add)
 	}

@@ -221,7 +221,8 @@ var sizeInFilter = regexp.MustCompile(`\b(l|b|chunk )\d+\b`)
 // matchesFilter reports whether every word of the filter occurs in a run's row. Sizes must match in full: B1 is not B16.
 func matchesFilter(t api.TraceEntry, filter string) bool {
 	c := t.Cell
-	row := strings.ToLower(fmt.Sprintf("%s L%d B%d chunk %d %s %s %s %s %s", c.Workload, c.SeqLen, c.Batch, c.ChunkSize, proto.EnvString(c.Env),
+	row := strings.ToLower(fmt.Sprintf("%s L%d B%d chunk %d %s %s %s %s %s", nameJob(c.Workload), c.SeqLen, c.Batch,
+		c.ChunkSize, proto.EnvString(c.Env),
 		c.GPU, c.Driver, t.Origin, t.Outcome))
 	filter = strings.ToLower(filter)
 	words := strings.Fields(sizeInFilter.ReplaceAllString(filter, ""))

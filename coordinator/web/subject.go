@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/fit"
+	variants "github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -194,4 +195,12 @@ func chosen(all []subject, key string) (subject, error) {
 		return subject{}, errNoSubject
 	}
 	return subject{}, nil
+}
+
+// nameJob names a workload with the parameters that its name does not imply.
+func nameJob(w proto.Workload) string {
+	if params := variants.Describe(w.WithoutVersion()); params != "" {
+		return fmt.Sprintf("%s with %.200s", w, params)
+	}
+	return w.String()
 }

@@ -181,7 +181,7 @@ func describeRange(changes []proto.Bytes) string {
 
 // gridName is a cell's settings; the allocator's own go without their name.
 func gridName(c proto.CellReport) string {
-	var parts []string
+	parts := lists.AddNew(nil, c.Variant)
 	if c.ChunkSize > 0 {
 		parts = append(parts, fmt.Sprintf("chunk %d", c.ChunkSize))
 	}
@@ -214,9 +214,11 @@ func (d *sweepData) grid(name string, cells []proto.CellReport) grid {
 
 func (d sweepData) table() [][]string {
 	out := [][]string{{"cell_id", "workload", "gpu", "driver", "seq_len", "batch", "chunk_size", "env", "quota_kind", "origin", "state", "boundary_bytes", "lowest_pass_bytes", "no_retry_bytes", "peak_reserved_bytes", "reason"}}
+	out[0] = append(out[0], "params")
 	for _, c := range d.Report.Cells {
 		out = append(out, []string{string(c.ID), c.Workload.String(), c.GPU, c.Driver, fmt.Sprint(c.SeqLen), fmt.Sprint(c.Batch), fmt.Sprint(c.ChunkSize), proto.EnvString(c.Env),
 			string(c.QuotaKind), string(c.Origin), string(c.State), fmt.Sprint(int64(c.Boundary.Boundary)), fmt.Sprint(int64(c.LowestPass)), fmt.Sprint(int64(c.NoRetry)), fmt.Sprint(int64(c.PeakReserved)), c.Reason})
+		out[len(out)-1] = append(out[len(out)-1], proto.EnvString(c.Workload.WithoutVersion().Params))
 	}
 	return out
 }

@@ -43,6 +43,7 @@ func words() template.FuncMap {
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },
 		"finished":   func(c proto.Counts) int { return c.Settled() - c.Cancelled },
 		"jobFlags":   dropServerFlags,
+		"job":        nameJob,
 
 		"shortError": shortError, "distinctWaits": statustext.DistinctWaits, "firstSentence": statustext.FirstSentence,
 		"isCarriedOver": isCarriedOver, "uncovered": describeUncovered, "finishedCells": countFinishedCells,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -90,8 +91,9 @@ func describeFamily(family []*Record) string {
 	if c.ChunkSize > 0 {
 		text += fmt.Sprintf(" in chunks of %d", c.ChunkSize)
 	}
-	if env := proto.EnvString(c.ProgramEnv()); env != "" {
-		text += " with " + env
+	if settings := lists.AddNew(nil, c.Workload.DescribeCommandParams(),
+		proto.EnvString(c.ProgramEnv())); settings != nil {
+		text += " with " + strings.Join(settings, " ")
 	}
 	return fmt.Sprintf("%s on %s %s", text, c.GPU, c.Driver)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -49,6 +50,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 		report.Cells = append(report.Cells, row)
 		groups[GroupOf(record)] = true
 	}
+	variant.Label(report.Cells)
 	if report.State == SweepRunning {
 		report.Open = v.open(sweep)
 	}

@@ -21,8 +21,7 @@ func (add *AddSweep) needsVersion11() bool {
 
 // isVersion11Cell reports whether a cell is new to version 11 in a sweep that begins with first.
 func isVersion11Cell(c, first proto.Cell) bool {
-	_, isCommand := c.Workload.Command()
-	hasCommandParams := isCommand && len(c.Workload.WithoutVersion().Params) > 0
+	hasCommandParams := c.Workload.DescribeCommandParams() != ""
 	return c.IsLarge() || hasCommandParams || c.Workload.CompareVariants(first.Workload) != 0
 }
 

@@ -3,7 +3,9 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -17,13 +19,20 @@ func WriteAssumptions(w io.Writer, groups []proto.Group, origin proto.Origin, ha
 		condition = "you set the cap and"
 	}
 	jobs := lists.Group(groups, func(g proto.Group) string { return variant.Key(g.Workload) })
+	findLoading := func(ofJob []proto.Group) *answer.Loading {
+		return esmfold.LoadingOfFormula(proto.Coefficients{Group: proto.Group{Workload: ofJob[0].Workload},
+			Origin: origin})
+	}
+	if !slices.ContainsFunc(jobs, func(ofJob []proto.Group) bool { return findLoading(ofJob) != nil }) {
+		jobs = jobs[:min(1, len(jobs))] // the same holds for all
+	}
 	for _, ofJob := range jobs {
 		workload := ofJob[0].Workload
 		subject := "These numbers"
 		if len(jobs) > 1 {
 			subject = "The numbers for " + DescribeWorkload(workload)
 		}
-		loading := esmfold.LoadingOfFormula(proto.Coefficients{Group: proto.Group{Workload: workload}, Origin: origin})
+		loading := findLoading(ofJob)
 		if loading == nil {
 			WriteText(w, "", fmt.Sprintf("%s hold if %s run the job as it was measured.", subject, condition))
 			continue

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -56,7 +57,7 @@ func CellPlace(c proto.CellReport) string {
 	if c.ChunkSize > 0 {
 		text += fmt.Sprintf(" c%d", c.ChunkSize)
 	}
-	return text
+	return text + Prefixed(" ", cmp.Or(c.Variant, c.Workload.DescribeCommandParams()))
 }
 
 // ShortBands is bands where a column has room for one.

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -59,8 +60,8 @@ func NewFilter(view registry.View, q Request) Filter {
 		{"origin", string(q.Origin), func(c item) string { return string(c.Origin) }, nil},
 		{"gpu", q.GPU, func(c item) string { return c.Group.GPU },
 			func(c item) bool { return cards.SameGPU(q.GPU, c.Group.GPU) }},
-		{"param", proto.EnvString(q.Params), func(c item) string { return proto.EnvString(c.Group.Workload.Params) },
-			func(c item) bool { return includes(c.Group.Workload.Params, q.Params) }},
+		{"param", proto.EnvString(q.Params), describeParams,
+			func(c item) bool { return esmfold.HasParams(c.Group.Workload, q.Params) }},
 		{"cuda", q.CUDA, func(c item) string { return c.Group.CUDA }, nil},
 		{"torch", q.Torch, func(c item) string { return c.Group.Torch },
 			func(c item) bool {
@@ -76,16 +77,6 @@ func NewFilter(view registry.View, q Request) Filter {
 			}},
 	}
 	return Filter{request: q, conditions: lists.Keep(all, func(c condition) bool { return c.want != "" })}
-}
-
-// includes reports whether a workload has the wanted parameters. An empty value also stands for "not set".
-func includes(have, want map[string]string) bool {
-	for name, value := range want {
-		if have[name] != value {
-			return false
-		}
-	}
-	return true
 }
 
 // selectsDriver reports whether a driver's formulas can contribute to the answer.
@@ -125,4 +116,9 @@ func (f Filter) SelectItems(items []proto.Coefficients) (out []proto.Coefficient
 		}
 	}
 	return out
+}
+
+// describeParams returns what a request may name of a formula's workload. A command's name stands for its text.
+func describeParams(c proto.Coefficients) string {
+	return cmp.Or(c.Group.Workload.DescribeCommandParams(), proto.EnvString(c.Group.Workload.Params))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -77,6 +78,7 @@ type TooLow struct {
 type Found struct {
 	Result
 	filter Filter
+	fleet  *parts.Fleet
 	// groups has one formula of every group in the fleet.
 	groups []proto.Coefficients
 	jobs   []jobFormula

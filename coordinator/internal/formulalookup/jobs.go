@@ -33,7 +33,7 @@ func (f *Found) read(book revision.Book, live quota.Adviser, q Request, keys []r
 	if q.isForOneJob() {
 		f.jobs = f.keepFirstVariants(f.jobs, q.IsPinned())
 	}
-	today := &parts.Fleet{Reader: book.Reader, Now: live.Now}
+	f.fleet = &parts.Fleet{Reader: book.Reader, Now: live.Now}
 	for _, job := range f.jobs {
 		f.Missing = append(f.Missing, job.Missing...)
 		for _, driver := range job.drivers {
@@ -42,7 +42,7 @@ func (f *Found) read(book revision.Book, live quota.Adviser, q Request, keys []r
 		f.warnings = f.warnings.With(job.Versions)
 		if !q.IsPinned() && len(job.Set) > 0 { // a note on a pin is taken for a warning
 			group := job.like.Group
-			f.warnings = f.warnings.With(today.DescribeStopped(job.like.Origin, group.GPU, job.listDrivers(),
+			f.warnings = f.warnings.With(f.fleet.DescribeStopped(job.like.Origin, group.GPU, job.listDrivers(),
 				group.Workload.Name))
 		}
 	}

@@ -2,11 +2,13 @@ package formulalookup
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -32,6 +34,13 @@ func (f *Found) RequireOne(target string) *quota.Refusal {
 	if len(matching) > 1 {
 		return refuseAmbiguous(lists.Map(matching, func(job jobFormula) proto.Coefficients { return job.Set[0] }))
 	}
+	if len(matching) == 1 && !f.filter.request.IsPinned() {
+		like := matching[0].like
+		err := f.fleet.RefuseSiblings(like.Origin, like.Group.Workload, f.filter.request.Params)
+		if refusal, isRefusal := errors.AsType[*quota.Refusal](err); isRefusal {
+			return refusal
+		}
+	}
 	if len(f.Coefficients) > 0 {
 		return nil
 	}
@@ -47,13 +56,17 @@ func (f *Found) RequireOne(target string) *quota.Refusal {
 func refuseAmbiguous(groups []proto.Coefficients) *quota.Refusal {
 	type item = proto.Coefficients
 	advice := "name the job more exactly"
+	names := variant.NamesOf(groups, func(c item) proto.Workload { return c.Group.Workload })
+	nameVariant := func(c item) string {
+		return cmp.Or(names.Name(c.Group.Workload), proto.EnvString(c.Group.Workload.Params))
+	}
 	for _, parameter := range []condition{
 		{name: "origin", value: func(c item) string { return string(c.Origin) }},
 		{name: "gpu", value: func(c item) string { return c.Group.GPU }},
 		{name: "driver", value: func(c item) string { return c.Group.Driver }},
 		{name: "torch", value: func(c item) string { return c.Group.Torch }},
 		{name: "cuda", value: func(c item) string { return c.Group.CUDA }},
-		{name: "param", value: func(c item) string { return proto.EnvString(c.Group.Workload.Params) }},
+		{name: "param", value: nameVariant},
 	} {
 		differs := func(c item) bool { return parameter.value(c) != parameter.value(groups[0]) }
 		if !slices.ContainsFunc(groups, differs) {

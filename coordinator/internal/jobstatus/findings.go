@@ -24,8 +24,7 @@ func Findings(statuses []Status) (found []health.Finding) {
 	})
 	subjectOf := func(s Status) string { return fmt.Sprint(s.Matrix, " ", s.Obstacle, " ", s.Changed) }
 	for _, alike := range lists.Group(stuck, subjectOf) {
-		hosts := listHosts(alike)
-		found = append(found, reportObstacle(alike[0], subjectOf(alike[0]), hosts).Of(len(hosts)))
+		found = append(found, reportObstacle(alike, subjectOf(alike[0])).Of(len(listHosts(alike))))
 	}
 	undigested := lists.Keep(statuses, func(s Status) bool {
 		isBeingRepaired := s.Policy != nil && s.Activity != Idle
@@ -37,24 +36,33 @@ func Findings(statuses []Status) (found []health.Finding) {
 	return found
 }
 
+// listHosts returns a name for each GPU of some statuses.
 func listHosts(statuses []Status) (hosts []string) {
+	isListed := map[proto.AgentID]bool{}
 	for _, s := range statuses {
-		hosts = append(hosts, s.Hosts()...)
+		for i, host := range s.Hosts() {
+			if !isListed[s.GPUs[i].ID] {
+				hosts = append(hosts, host)
+			}
+			isListed[s.GPUs[i].ID] = true
+		}
 	}
 	return hosts
 }
 
-// describeChange begins a sentence about a job on some hosts.
-func describeChange(s Status, hosts []string) string {
-	if s.Changed == "" {
-		return fmt.Sprintf("%s is being checked on %s", s.Workload.Name, statustext.ListNames(hosts))
+// describeChange begins a sentence about the same change in some statuses.
+func describeChange(alike []Status) string {
+	hosts := statustext.ListNames(listHosts(alike))
+	if alike[0].Changed == "" {
+		return fmt.Sprintf("%s is being checked on %s", nameJobs(alike), hosts)
 	}
-	return fmt.Sprintf("%s has changed on %s (%.60s)", s.Workload.Name, statustext.ListNames(hosts), s.Changed)
+	return fmt.Sprintf("%s has changed on %s (%.60s)", nameJobs(alike), hosts, alike[0].Changed)
 }
 
-func reportObstacle(s Status, subject string, hosts []string) health.Finding {
+func reportObstacle(alike []Status, subject string) health.Finding {
+	s := alike[0]
 	report := func(why, advice string) health.Finding {
-		return health.New(health.JobChanged, subject, describeChange(s, hosts)+", "+why, advice)
+		return health.New(health.JobChanged, subject, describeChange(alike)+", "+why, advice)
 	}
 	submit := "submit the matrix " + s.Matrix + " again"
 	switch s.Obstacle {
@@ -83,7 +91,7 @@ func reportObstacle(s Status, subject string, hosts []string) health.Finding {
 
 func reportUndigested(alike []Status) health.Finding {
 	cells := 0
-	for _, onStack := range lists.Group(alike, func(s Status) proto.Stack { return s.Stack }) {
+	for _, onStack := range lists.Group(alike, func(s Status) string { return fmt.Sprint(s.Stack, s.Variant) }) {
 		cells += onStack[0].Undigested
 	}
 	s := alike[0]
@@ -98,9 +106,9 @@ func ListActivities(statuses []Status) (sentences []string) {
 	subjectOf := func(s Status) string { return fmt.Sprint(s.JobID(), s.Changed, describeActivity(s)) }
 	for _, alike := range lists.Group(active, subjectOf) {
 		s := alike[0]
-		what := describeChange(s, listHosts(alike))
+		what := describeChange(alike)
 		if s.Activity == Sweeping && s.Changed == "" {
-			what = fmt.Sprintf("%s has a new version on %s", s.Workload.Name, statustext.ListNames(listHosts(alike)))
+			what = fmt.Sprintf("%s has a new version on %s", nameJobs(alike), statustext.ListNames(listHosts(alike)))
 		}
 		sentences = append(sentences, statustext.OneLine(what+", and "+describeActivity(s)))
 	}
@@ -142,7 +150,7 @@ func describeLastCheck(job []Status, now time.Time) string {
 	if now.Sub(last.Ended) > recentFor {
 		return ""
 	}
-	ended := fmt.Sprintf("the last spot check of %s ended on %s", last.Workload.Name, last.Ended.Format(minuteLayout))
+	ended := fmt.Sprintf("the last spot check of %s ended on %s", nameJobs(job), last.Ended.Format(minuteLayout))
 	switch last.Outcome {
 	case registry.SpotCheckSame:
 		return ended + ", with the same allocations in " + lists.Counted(last.Cells, "cell")

@@ -157,7 +157,7 @@ func (f Fleet) hasAgentFor(d jobchange.Deployment) bool {
 // askPolicy returns the stage of a size that is waiting to be measured.
 func (i *Inquiry) askPolicy(f Fleet, d jobchange.Deployment, record *registry.Record) Stage {
 	v := f.Survey.View()
-	policies := findPolicies(v, f.Policies, d)
+	policies := findPolicies(listPolicies(v, f.Policies), d)
 	if len(policies) == 0 {
 		return NoPolicy
 	}

@@ -97,6 +97,9 @@ func (s summary) reportSeveralProcesses() health.Finding {
 
 func (s summary) reportJobs() health.Finding {
 	size := fmt.Sprintf("L%d B%d", s.Cell.SeqLen, s.Cell.Batch)
+	if params := s.Cell.Workload.DescribeCommandParams(); params != "" {
+		size += fmt.Sprintf(" with %.80s", params)
+	}
 	if s.sizes > 1 {
 		size += " and " + lists.Counted(s.sizes-1, "other size")
 	}

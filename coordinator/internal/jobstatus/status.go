@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
@@ -66,6 +67,8 @@ const (
 // Status is where one deployment of a job stands.
 type Status struct {
 	jobchange.Deployment
+	// Variant has the parameters that tell the job from others of its workload. It is empty if there are none.
+	Variant string
 	// Matrix is the name of the matrix to submit, and Changed names the files and packages. That is empty unless
 	// answers warn.
 	Matrix  string
@@ -105,10 +108,14 @@ func List(f Fleet) (all []Status) {
 		online[a.ID] = a
 	}
 	misses := lists.Keep(view.ListReportSweeps(), func(s *registry.Sweep) bool { return s.Reported.Missed })
-	for _, d := range f.Survey.List() {
+	deployments := withoutReplacedCommands(f.Survey.List())
+	names := variant.NamesOf(deployments, func(d jobchange.Deployment) proto.Workload { return d.Workload })
+	policies := listPolicies(view, f.Policies)
+	for _, d := range deployments {
 		j := judge{Fleet: f, view: view, blocked: blocked, Status: Status{Deployment: d, Check: d.LastCheck(view)}}
 		j.miss = findUncheckedMiss(view, d, misses)
-		j.policies = findPolicies(view, f.Policies, d)
+		j.Variant = names.Name(d.Workload)
+		j.policies = findPolicies(policies, d)
 		if len(d.Own)+len(d.Unswept)+len(j.policies) == 0 {
 			continue
 		}
@@ -120,14 +127,6 @@ func List(f Fleet) (all []Status) {
 		all = append(all, j.decide())
 	}
 	return all
-}
-
-func findPolicies(v registry.View, policies *rollout.Policies, d jobchange.Deployment) []rollout.Policy {
-	job := d.Workload.WithoutVersion()
-	return lists.Keep(policies.InForce(v), func(policy rollout.Policy) bool {
-		isForJob := rollout.WorkloadOf(v, v.Sweeps[policy.Sweep.ID]).WithoutVersion().Equal(job)
-		return isForJob && policy.Covers(d.Origin, d.Stack.GPU)
-	})
 }
 
 // judge makes the status of one deployment.
@@ -388,7 +387,7 @@ func (j *judge) expectStart() {
 	isRecent := slices.ContainsFunc(j.GPUs, func(gpu *registry.GPU) bool {
 		return j.Now.Sub(j.view.Jobs.Agents[gpu.ID].Updated) < startPatience
 	})
-	if isRecent {
+	if isRecent || j.awaitsOtherJob() {
 		j.Activity = Starting
 	} else {
 		j.Obstacle = NeedsSubmission

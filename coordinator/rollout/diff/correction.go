@@ -47,7 +47,8 @@ func (c Correction) Document() Document {
 }
 
 func (c Correction) nameAt(seqLen, batch int) string {
-	return nameOf(proto.CellReport{SeqLen: seqLen, Batch: batch, ChunkSize: c.Cell.ChunkSize, Env: c.Cell.Env})
+	return nameOf(proto.CellReport{SeqLen: seqLen, Batch: batch, ChunkSize: c.Cell.ChunkSize, Env: c.Cell.Env,
+		Variant: c.Cell.Workload.DescribeCommandParams()})
 }
 
 func (c Correction) report() Report {

@@ -70,6 +70,7 @@ type Counts struct {
 // Group is what a group's recordings say, term by term.
 type Group struct {
 	Workload  proto.Workload    `json:"workload"`
+	Variant   string            `json:"variant,omitempty" doc:"The parameters that tell it from other groups."`
 	ChunkSize int               `json:"chunk_size"`
 	Env       map[string]string `json:"env"`
 	Verdict   proto.VerdictWord `json:"verdict"`
@@ -86,6 +87,7 @@ type Cell struct {
 	Before    proto.CellID      `json:"before_id"`
 	After     proto.CellID      `json:"after_id"`
 	Workload  proto.Workload    `json:"workload"`
+	Variant   string            `json:"variant,omitempty" doc:"The parameters that tell it from other cells."`
 	SeqLen    int               `json:"seq_len"`
 	Batch     int               `json:"batch"`
 	ChunkSize int               `json:"chunk_size"`

@@ -13,6 +13,7 @@ import (
 func (d *Document) group(pairs []pair, confidence float64) error {
 	first := pairs[0].before
 	g := Group{Workload: first.Workload, ChunkSize: first.ChunkSize, Env: first.Env, Terms: []fit.TermChange{}}
+	g.Variant = first.Variant
 	if g.Env == nil {
 		g.Env = map[string]string{}
 	}
@@ -50,6 +51,7 @@ func (d *Document) group(pairs []pair, confidence float64) error {
 func (d *Document) cell(p pair, said fit.Comparison, env map[string]string) Cell {
 	a, b := p.before, p.after
 	c := Cell{Before: a.ID, After: b.ID, Workload: a.Workload, SeqLen: a.SeqLen, Batch: a.Batch, ChunkSize: a.ChunkSize, Env: env, Measures: []Measure{}}
+	c.Variant = a.Variant
 	for _, m := range said.Cells {
 		if m.SeqLen == c.SeqLen && m.Batch == c.Batch {
 			c.Measures = append(c.Measures, Measure{Name: m.Measure, Before: proto.Bytes(m.Before), After: proto.Bytes(m.After), Runs: m.Runs, Change: m.Change})

@@ -3,8 +3,10 @@ package diff
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -29,14 +31,18 @@ func describeWithJob(from, to proto.Stack, job string) string {
 
 // nameJobChange says in a report's lead how the two sides' versions of the job differ, if they do.
 func (d *Document) nameJobChange(before, after side, groups [][]pair) {
-	if len(groups) == 0 {
+	changed := lists.Keep(groups, func(pairs []pair) bool {
+		return !pairs[0].before.Workload.Equal(pairs[0].after.Workload)
+	})
+	if len(changed) == 0 {
 		return
 	}
-	old := groups[0][0].before.Workload
-	next := groups[0][0].after.Workload
-	if old.Equal(next) {
-		return
-	}
+	// A sweep says what has changed in only one of its jobs.
+	explained := slices.IndexFunc(changed, func(pairs []pair) bool {
+		return after.changedSince(pairs[0].before.Workload)+before.changedSince(pairs[0].after.Workload) != ""
+	})
+	old := changed[max(0, explained)][0].before.Workload
+	next := changed[max(0, explained)][0].after.Workload
 	verdict := d.Short()
 	d.Report.Change = describeWithJob(verdict.From, verdict.To, describeJobChange(before, after, old, next))
 }

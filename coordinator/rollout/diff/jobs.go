@@ -94,5 +94,6 @@ func jobs(cells []Cell, card proto.Bytes) Jobs {
 
 // Name is the cell for people, without its driver.
 func (c Cell) Name() string {
-	return nameOf(proto.CellReport{SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env})
+	return nameOf(proto.CellReport{SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env,
+		Variant: c.Variant})
 }

@@ -205,7 +205,8 @@ func together(before, after side) error {
 			return nil
 		}
 	}
-	return refuse("%s and %s have no cell in common: the same workload, length, batch, chunk size and environment", before.Name, after.Name)
+	return refuse("%s and %s have no cell in common: the same workload, parameters, length, batch, chunk size "+
+		"and environment", before.Name, after.Name)
 }
 
 // Drivers are the driver versions of a report, sorted.
@@ -219,8 +220,5 @@ func nameOf(c proto.CellReport) string {
 	if c.ChunkSize > 0 {
 		text += fmt.Sprintf(" c%d", c.ChunkSize)
 	}
-	if env := proto.EnvString(c.Env); env != "" {
-		text += " " + env
-	}
-	return text
+	return strings.Join(lists.AddNew([]string{text}, c.Variant, proto.EnvString(c.Env)), " ")
 }

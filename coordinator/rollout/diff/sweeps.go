@@ -106,6 +106,8 @@ func grouped(a, b side) [][]pair {
 		k := keyOf(before)
 		if after, ok := b.cells[k]; ok {
 			k.seqLen, k.batch = 0, 0
+			before.Variant = cmp.Or(after.Variant, before.Variant) // one sweep may have fewer variants
+			after.Variant = before.Variant
 			byGroup[k] = append(byGroup[k], pair{before: before, after: after})
 		}
 	}
@@ -113,7 +115,7 @@ func grouped(a, b side) [][]pair {
 }
 
 func compareCells(a, b proto.CellReport) int {
-	return cmp.Or(cmp.Compare(a.Workload.String(), b.Workload.String()), cmp.Compare(a.ChunkSize, b.ChunkSize),
+	return cmp.Or(a.Workload.CompareVariants(b.Workload), cmp.Compare(a.ChunkSize, b.ChunkSize),
 		cmp.Compare(proto.EnvString(a.Env), proto.EnvString(b.Env)), cmp.Compare(a.Batch, b.Batch), cmp.Compare(a.SeqLen, b.SeqLen),
 		cmp.Compare(a.ID, b.ID))
 }

@@ -76,19 +76,25 @@ func (d Document) Values() [][]string {
 	}
 	for _, g := range d.Groups {
 		for _, t := range g.Terms {
-			row := append([]string{"term", g.Workload.String(), fmt.Sprint(g.ChunkSize), proto.EnvString(g.Env)}, place(t.SeqLen, t.Batch)...)
+			row := append([]string{"term", nameJob(g.Workload, g.Variant), fmt.Sprint(g.ChunkSize),
+				proto.EnvString(g.Env)}, place(t.SeqLen, t.Batch)...)
 			row = append(append(row, t.Term, string(t.Verdict), "", ""), change(t.Change)...)
 			rows = append(rows, append(row, "", ""))
 		}
 	}
 	for _, c := range d.Cells {
 		for _, m := range c.Measures {
-			row := append([]string{"cell", c.Workload.String(), fmt.Sprint(c.ChunkSize), proto.EnvString(c.Env)}, place(c.SeqLen, c.Batch)...)
+			row := append([]string{"cell", nameJob(c.Workload, c.Variant), fmt.Sprint(c.ChunkSize),
+				proto.EnvString(c.Env)}, place(c.SeqLen, c.Batch)...)
 			row = append(append(row, m.Name, string(m.Verdict), fmt.Sprint(int64(m.Before)), fmt.Sprint(int64(m.After))), change(m.Change)...)
 			rows = append(rows, append(row, fmt.Sprint(m.Runs[0]), fmt.Sprint(m.Runs[1])))
 		}
 	}
 	return rows
+}
+
+func nameJob(w proto.Workload, variant string) string {
+	return strings.TrimSpace(w.String() + " " + variant)
 }
 
 // end is an end of an interval, empty where it has none.

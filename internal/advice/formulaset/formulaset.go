@@ -30,7 +30,8 @@ func Split(all []proto.Coefficients) (sets []Set) {
 	}
 	slices.SortStableFunc(sets, func(a, b Set) int {
 		x, y := a[0].Group, b[0].Group
-		return cmp.Or(len(x.Env)-len(y.Env), x.ChunkSize-y.ChunkSize, strings.Compare(x.Driver, y.Driver))
+		return cmp.Or(len(x.Env)-len(y.Env), x.ChunkSize-y.ChunkSize, strings.Compare(x.Driver, y.Driver),
+			x.Workload.CompareVariants(y.Workload))
 	})
 	return sets
 }

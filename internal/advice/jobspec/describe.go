@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -89,8 +90,9 @@ func DescribeJob(r answer.Recommendation) string {
 	if r.ChunkSize > 0 {
 		text += fmt.Sprintf(", chunk %d", r.ChunkSize)
 	}
-	if env := proto.EnvString(r.Env); env != "" {
-		text += " with " + env
+	params := proto.Workload{Name: r.Workload, Params: r.Params}.DescribeCommandParams()
+	if settings := lists.AddNew(nil, params, proto.EnvString(r.Env)); settings != nil {
+		text += " with " + strings.Join(settings, " ")
 	}
 	return text
 }

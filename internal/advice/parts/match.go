@@ -66,6 +66,11 @@ func (f *Fleet) Match(q answer.Question) (Match, error) {
 	if err := refuseSeveralVariants(tables, q); err != nil {
 		return Match{}, err
 	}
+	if !q.ExactParams {
+		if err := f.RefuseSiblings(q.Origin, workloadOf(tables[0]), q.Params); err != nil {
+			return Match{}, err
+		}
+	}
 	m.Main = slices.MaxFunc(f.listInstallations(m.Scope)[0].choices[0], compareLargestInputs)
 	return m, nil
 }

@@ -3,6 +3,7 @@ package parts
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -31,6 +32,13 @@ func refuseParam(q answer.Question, name string, others []*facts.Table) error {
 	hint := ""
 	if _, err := workloads.Open(q.Workload, q.Params); err == nil {
 		hint = ", or use the built-in data (--server none)"
+	}
+	if text, isCommand := workloadOf(others[0]).Command(); isCommand && !proto.IsReservedParam(name) {
+		hasParam := func(t *facts.Table) bool { return workloadOf(t).Params[name] != "" }
+		if !slices.ContainsFunc(others, hasParam) {
+			return answer.Refusef(answer.NotCovered, "the command %s was swept without the parameter %.80s; %s",
+				q.Workload, name, proto.DescribeParamNames(text))
+		}
 	}
 	values := listSettled(others, func(t *facts.Table) string {
 		return cmp.Or(workloadOf(t).Params[name], "(not set)")
@@ -90,9 +98,11 @@ func refuseSeveralVariants(tables []*facts.Table, q answer.Question) error {
 	if len(tables) == 1 || len(lists.Distinct(tables, variantOf)) == 1 {
 		return nil
 	}
-	variants := lists.Distinct(tables, func(t *facts.Table) string { return proto.EnvString(workloadOf(t).Params) })
-	return answer.Refusef(answer.Ambiguous, "several variants of workload %s are known (%s): name one with param",
-		q.Workload, strings.Join(variants, "; "))
+	if q.Origin == proto.OriginImported {
+		return refuseVariants(q.Workload,
+			lists.Distinct(tables, func(t *facts.Table) string { return proto.EnvString(workloadOf(t).Params) }))
+	}
+	return refuseVariants(q.Workload, nameVariants(lists.Map(tables, workloadOf)))
 }
 
 // listSettled lists one property, such as the driver, of the tables that have a result or a formula.

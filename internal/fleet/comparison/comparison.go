@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -34,10 +36,11 @@ func ofCells(records []*registry.Record) (comparisons []proto.SettingsComparison
 	return comparisons
 }
 
-// settings are the results of the cells with one environment and chunk size.
+// settings are the results of the cells with one environment, chunk size and combination of parameters.
 type settings struct {
 	proto.ComparedSettings
-	results map[place]result
+	workload proto.Workload
+	results  map[place]result
 	// outside is the memory outside the allocator, from all recordings that differ only in the allocator's settings.
 	outside map[place]proto.Bytes
 	// tooLarge counts the places where the job does not fit, though it does under other settings.
@@ -58,7 +61,8 @@ func (s *settings) hasBoundary() bool {
 // groupBySettings puts the baseline first: the default settings, or else the plainest that have a boundary.
 // It returns nothing if all cells have the same settings.
 func groupBySettings(records []*registry.Record) (all []*settings) {
-	groups := lists.Group(records, func(r *registry.Record) string { return nameOf(r.Cell) })
+	variants := variant.NamesOf(records, func(r *registry.Record) proto.Workload { return r.Cell.Workload })
+	groups := lists.Group(records, func(r *registry.Record) string { return nameOf(r.Cell, variants) })
 	if len(groups) < 2 {
 		return nil
 	}
@@ -66,12 +70,13 @@ func groupBySettings(records []*registry.Record) (all []*settings) {
 	outside := map[string]map[place]proto.Bytes{}
 	for _, group := range groups {
 		cell := group[0].Cell
-		program := fmt.Sprint(cell.ChunkSize, cell.ProgramEnv())
+		program := fmt.Sprint(cell.ChunkSize, cell.ProgramEnv(), variants.Params(cell.Workload))
 		if outside[program] == nil {
 			outside[program] = map[place]proto.Bytes{}
 		}
-		s := &settings{results: map[place]result{}, outside: outside[program]}
-		s.Name = nameOf(cell)
+		s := &settings{workload: cell.Workload, results: map[place]result{}, outside: outside[program]}
+		s.Name = nameOf(cell, variants)
+		s.Params = variants.Params(cell.Workload)
 		s.ChunkSize = cell.ChunkSize
 		s.Env = map[string]string{}
 		maps.Copy(s.Env, cell.Env)
@@ -86,19 +91,31 @@ func groupBySettings(records []*registry.Record) (all []*settings) {
 		all = append(all, s)
 	}
 	slices.SortFunc(all, func(a, b *settings) int {
-		return cmp.Or(a.ChunkSize-b.ChunkSize, len(a.Env)-len(b.Env), lists.CompareNatural(a.Name, b.Name))
+		return cmp.Or(a.ChunkSize-b.ChunkSize, len(a.Env)-len(b.Env), a.countOwnParams()-b.countOwnParams(),
+			a.workload.CompareVariants(b.workload), lists.CompareNatural(a.Name, b.Name))
 	})
 	first := max(0, slices.IndexFunc(all, (*settings).hasBoundary))
 	return slices.Concat(all[first:first+1], all[:first], all[first+1:])
 }
 
+// countOwnParams counts the parameters that are set, and not to the default of a built-in workload.
+func (s *settings) countOwnParams() (count int) {
+	defaults := workloads.Defaults(s.workload.Name)
+	for name := range s.Params {
+		if s.workload.Params[name] != defaults[name] {
+			count++
+		}
+	}
+	return count
+}
+
 // nameOf returns a cell's settings as text. Those of the allocator go without their variable if that is the only one.
-func nameOf(c proto.Cell) string {
+func nameOf(c proto.Cell, variants variant.Names) string {
 	env := proto.EnvString(c.Env)
 	if len(c.Env) == 1 {
 		env = cmp.Or(c.Env[allocator.EnvConf], env)
 	}
-	return JoinName(env, c.ChunkSize)
+	return JoinName(strings.Join(lists.AddNew(nil, variants.Name(c.Workload), env), ", "), c.ChunkSize)
 }
 
 // JoinName names settings by a text for their environment, which may be empty, and their chunk size.

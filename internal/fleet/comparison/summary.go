@@ -109,7 +109,7 @@ func describeLeast(base *settings, least []*settings) string {
 
 // quotedName quotes the name, since it may hold commas and anything else.
 func (s *settings) quotedName() string {
-	if len(s.Env) == 0 && s.ChunkSize == 0 {
+	if len(s.Env)+len(s.Params) == 0 && s.ChunkSize == 0 {
 		return "the default settings"
 	}
 	return strconv.Quote(s.Name)

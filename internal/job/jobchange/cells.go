@@ -125,12 +125,12 @@ func findUnswept(v registry.View, d Deployment, earlier proto.Workload, records 
 	}
 	for _, sweep := range findNewestSweeps(v, records) {
 		lacking := Unswept{Sweep: sweep}
-		for _, id := range sweep.Cells {
-			r := v.Records.Get(registry.Key{Origin: sweep.Origin, Cell: id})
-			if d.isOnStack(r) && !swept[placeOf(r.Cell)] && isAsked(sweep, r) {
+		for _, r := range records {
+			if !swept[placeOf(r.Cell)] && slices.Contains(r.Sweeps, sweep.ID) && isAsked(sweep, r) {
 				lacking.Cells = append(lacking.Cells, r.Cell)
 			}
 		}
+		slices.SortFunc(lacking.Cells, proto.Cell.Compare)
 		if len(lacking.Cells) > 0 {
 			all = append(all, lacking)
 		}
@@ -160,9 +160,10 @@ func findNewestSweeps(v registry.View, records []*registry.Record) []*registry.S
 // job, while another version has it.
 func ReplacesResults(v registry.View, origin proto.Origin, cells []proto.Cell) bool {
 	type poolPlace struct {
-		gpu, driver string
+		gpu, driver, job string
 		place
 	}
+	placeOnPool := func(c proto.Cell) poolPlace { return poolPlace{c.GPU, c.Driver, jobKey(c.Workload), placeOf(c)} }
 	if v.Jobs.Index == 0 {
 		return false
 	}
@@ -170,14 +171,14 @@ func ReplacesResults(v registry.View, origin proto.Origin, cells []proto.Cell) b
 	for _, cell := range cells {
 		r := v.Records.Get(registry.Key{Origin: origin, Cell: cell.ID()})
 		if r == nil || !HasResult(r) {
-			fresh[poolPlace{cell.GPU, cell.Driver, placeOf(cell)}] = cell.Workload
+			fresh[placeOnPool(cell)] = cell.Workload
 		}
 	}
 	for key, r := range v.Records.All() {
-		if key.Origin != origin || r.Recheck != nil || !isSameJob(r.Cell.Workload, cells[0].Workload) {
+		if key.Origin != origin || r.Recheck != nil || r.Cell.Workload.Name != cells[0].Workload.Name {
 			continue
 		}
-		w, isFresh := fresh[poolPlace{r.Cell.GPU, r.Cell.Driver, placeOf(r.Cell)}]
+		w, isFresh := fresh[placeOnPool(r.Cell)]
 		if isFresh && !w.Equal(r.Cell.Workload) {
 			return true
 		}

@@ -5,6 +5,9 @@
 // cells, so results of two versions never meet in a formula. A run's manifest must agree with a copy of its cell's
 // version (Admit), and agents announce which copy they have (EntryOf).
 //
+// Each combination of a workload's parameters is a job of its own, since it may read other files, and an edit may
+// change it alone. So a sweep has one version of each of its jobs (Versions).
+//
 // One rule decides the rest: a cell's result holds for the copy that ran it, and for those that have recorded the same
 // allocations in that very cell. Survey finds the cells of which that is not known, and answers that rest on them
 // warn. A spot check records each of them (Start). If all are the same, a new copy joins the old version. Otherwise it

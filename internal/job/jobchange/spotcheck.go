@@ -154,6 +154,18 @@ func FollowsMiss(v registry.View, w proto.Workload) bool {
 	})) > 0
 }
 
+// CannotCheck reports whether the spot check of an agent's copy has failed or was cancelled, so that the copy may stay
+// without a version for long.
+func CannotCheck(v registry.View, origin proto.Origin, has registry.InstalledJob) bool {
+	id := has.Workload.JobID(origin)
+	checks := v.Jobs.ListSpotChecks(func(c *registry.SpotCheck) bool { return c.Job == id && c.Copy == has.State.Copy })
+	if has.Status != registry.JobChanged || len(checks) == 0 {
+		return false
+	}
+	last := checks[len(checks)-1]
+	return last.Outcome == registry.SpotCheckFailed || last.Outcome == registry.SpotCheckCancelled || last.Failures > 0
+}
+
 // HasReachedLimit reports whether a deployment's job has had MaxChecksPerDay.
 func (d Deployment) HasReachedLimit(v registry.View, now time.Time) bool {
 	today := lists.Keep(d.ListChecks(v), func(c *registry.SpotCheck) bool {

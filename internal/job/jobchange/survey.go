@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -18,14 +19,14 @@ type Survey struct {
 	list func() []Deployment
 
 	mu sync.Mutex // guards the rest
-	// records has the cells of each workload that was asked about, in all variants and versions.
-	records map[string][]*registry.Record
+	// records has the cells of each workload that was asked about, by its name and then by jobKey.
+	records map[string]map[string][]*registry.Record
 	cells   map[cellsKey]*Cells
 }
 
 // NewSurvey returns the survey of a view.
 func NewSurvey(v registry.View) *Survey {
-	s := &Survey{view: v, records: map[string][]*registry.Record{}, cells: map[cellsKey]*Cells{}}
+	s := &Survey{view: v, records: map[string]map[string][]*registry.Record{}, cells: map[cellsKey]*Cells{}}
 	s.list = sync.OnceValue(s.findAll)
 	return s
 }
@@ -115,30 +116,34 @@ func (s *Survey) FindAgent(a proto.AgentInfo, w proto.Workload) (Deployment, boo
 func (s *Survey) listRecordsLocked(d Deployment) []*registry.Record {
 	name := d.Workload.Name
 	if _, known := s.records[name]; !known {
-		var all []*registry.Record
+		byJob := map[string][]*registry.Record{}
 		for _, r := range s.view.Records.All() {
 			if r.Cell.Workload.Name != name || len(r.Sweeps) == 0 || r.Recheck != nil {
 				continue
 			}
 			isFinished := r.InForce().Settled != nil && HasResult(r)
 			if isFinished || !s.view.IsOnlyReported(r) {
-				all = append(all, r)
+				key := jobKey(r.Cell.Workload)
+				byJob[key] = append(byJob[key], r)
 			}
 		}
-		s.records[name] = all
+		s.records[name] = byJob
 	}
-	return lists.Keep(s.records[name], func(r *registry.Record) bool {
-		return d.isOnStack(r) && isSameJob(r.Cell.Workload, d.Workload)
-	})
+	return lists.Keep(s.records[name][jobKey(d.Workload)], d.isOnStack)
 }
 
 func (d Deployment) isOnStack(r *registry.Record) bool {
 	return r.Key.Origin == d.Origin && r.Cell.GPU == d.Stack.GPU && r.Cell.Driver == d.Stack.Driver
 }
 
-// isSameJob reports whether two workloads differ at most in their command line and version.
-func isSameJob(a, b proto.Workload) bool {
-	return a.Name == b.Name && (a.Equal(b) || a.WithoutVersion().Equal(b.WithoutVersion()))
+// jobKey is equal for two workloads that differ at most in their command line and version.
+func jobKey(w proto.Workload) string {
+	params := w.WithoutVersion().Params
+	texts := []string{w.Name}
+	for _, name := range slices.Sorted(maps.Keys(params)) {
+		texts = append(texts, name, params[name])
+	}
+	return strings.Join(texts, "\x00")
 }
 
 // List returns the deployments of every job that was swept, on all GPUs whose agents say which jobs they have.
@@ -180,10 +185,11 @@ type sweptJob struct {
 func listSweptJobs(v registry.View) (jobs []sweptJob) {
 	seen := map[proto.JobID]bool{}
 	for _, sweep := range sortSweeps(slices.Collect(maps.Values(v.Sweeps))) {
-		w := v.RecordOf(sweep, sweep.Cells[0]).Cell.Workload
-		if id := w.WithoutVersion().JobID(sweep.Origin); !seen[id] {
-			seen[id] = true
-			jobs = append(jobs, sweptJob{sweep.Origin, w})
+		for _, w := range v.JobsOf(sweep) {
+			if id := w.WithoutVersion().JobID(sweep.Origin); !seen[id] {
+				seen[id] = true
+				jobs = append(jobs, sweptJob{sweep.Origin, w})
+			}
 		}
 	}
 	return jobs

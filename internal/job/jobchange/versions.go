@@ -12,7 +12,46 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// WithVersion returns a copy of some cells for another version of their job.
+// Versions has one version of each job of a matrix, in the order of proto.Workload.CompareVariants. A matrix has a job
+// for each combination of its parameters.
+type Versions []proto.Workload
+
+// VersionsOf returns the version that each job has in the first of its cells.
+func VersionsOf(cells []proto.Cell) (versions Versions) {
+	for _, cell := range cells {
+		at, isListed := slices.BinarySearchFunc(versions, cell.Workload, proto.Workload.CompareVariants)
+		if !isListed {
+			versions = slices.Insert(versions, at, cell.Workload)
+		}
+	}
+	return versions
+}
+
+// Find returns the version of the job that w is any version of.
+func (vs Versions) Find(w proto.Workload) (proto.Workload, bool) {
+	at, isListed := slices.BinarySearchFunc(vs, w, proto.Workload.CompareVariants)
+	if !isListed {
+		return proto.Workload{}, false
+	}
+	return vs[at], true
+}
+
+// Has reports whether w's job is among these, in any version.
+func (vs Versions) Has(w proto.Workload) bool {
+	_, isListed := vs.Find(w)
+	return isListed
+}
+
+// Agree reports whether two lists have a job in common, and the same version of each such job.
+func (vs Versions) Agree(others Versions) bool {
+	differs := func(w proto.Workload) bool {
+		other, isShared := others.Find(w)
+		return isShared && !other.Equal(w)
+	}
+	return slices.ContainsFunc(vs, others.Has) && !slices.ContainsFunc(vs, differs)
+}
+
+// WithVersion returns a copy of one job's cells for another version of it.
 func WithVersion(cells []proto.Cell, version string) []proto.Cell {
 	cells = slices.Clone(cells)
 	for i := range cells {
@@ -21,27 +60,33 @@ func WithVersion(cells []proto.Cell, version string) []proto.Cell {
 	return cells
 }
 
-// ForInstalledVersions returns the cells of a matrix for the versions of its job that the agents have. A sweep has one
-// version on each GPU model and driver, so there is a further list of cells for each further version. The first has
-// those that still lack results.
+// GroupByJob puts together the cells of each job on each GPU model and driver.
+func GroupByJob(cells []proto.Cell) [][]proto.Cell {
+	type poolJob struct{ gpu, driver, job string }
+	return lists.Group(cells, func(c proto.Cell) poolJob { return poolJob{c.GPU, c.Driver, jobKey(c.Workload)} })
+}
+
+// ForInstalledVersions returns the cells of a matrix for the versions of its jobs that the agents have. A sweep has one
+// version of a job on each GPU model and driver, so there is a further list of cells for each further version. The
+// first has those that still lack results.
 func ForInstalledVersions(
 	v registry.View, origin proto.Origin, cells []proto.Cell, agents []proto.AgentInfo,
 ) [][]proto.Cell {
 	if len(cells) == 0 || len(v.Jobs.Known) == 0 {
 		return [][]proto.Cell{cells}
 	}
-	byPool := map[proto.Pool][]proto.Cell{}
-	for _, cell := range cells {
-		pool := proto.PoolOf(origin, cell.GPU, cell.Driver)
-		byPool[pool] = append(byPool[pool], cell)
+	entries := map[proto.Pool][]*registry.AgentJobs{}
+	for _, a := range agents {
+		entries[a.Stack.Pool(a.Origin)] = append(entries[a.Stack.Pool(a.Origin)], EntryOf(v, a))
 	}
 	var sweeps [][]proto.Cell
-	for _, pool := range slices.Sorted(maps.Keys(byPool)) {
-		for i, version := range listVersions(v, origin, byPool[pool][0], agents) {
+	for _, ofJob := range GroupByJob(cells) {
+		first := ofJob[0]
+		for i, version := range listVersions(v, origin, first, entries[proto.PoolOf(origin, first.GPU, first.Driver)]) {
 			if i == len(sweeps) {
 				sweeps = append(sweeps, nil)
 			}
-			sweeps[i] = append(sweeps[i], WithVersion(byPool[pool], version)...)
+			sweeps[i] = append(sweeps[i], WithVersion(ofJob, version)...)
 		}
 	}
 	for _, sweep := range sweeps {
@@ -52,13 +97,10 @@ func ForInstalledVersions(
 
 // listVersions returns the versions of a cell's job on the agents of its GPU model and driver: those in which the cell
 // has no result, and then those of most agents. If no agent tells, it returns the newest.
-func listVersions(v registry.View, origin proto.Origin, cell proto.Cell, agents []proto.AgentInfo) []string {
+func listVersions(v registry.View, origin proto.Origin, cell proto.Cell, agents []*registry.AgentJobs) []string {
 	counts := map[string]int{}
-	for _, a := range agents {
-		if a.Origin != origin || a.Stack.GPU != cell.GPU || a.Stack.Driver != cell.Driver {
-			continue
-		}
-		has := Installed(v, a, cell.Workload)
+	for _, agent := range agents {
+		has := v.Jobs.On(agent, origin, cell.Workload)
 		if has.Status == registry.JobKnown && has.Workload.JobID(origin) == cell.Workload.JobID(origin) {
 			counts[has.Workload.JobVersion()]++
 		}

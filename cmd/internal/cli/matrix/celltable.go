@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -35,6 +36,9 @@ func (t cellTables) write(w io.Writer) {
 	for _, env := range t.names.envs {
 		cli.WriteText(w, "", fmt.Sprintf("%s stands for %s.", t.names.nameEnv(env), env))
 	}
+	for _, params := range t.names.longVariants {
+		cli.WriteText(w, "", fmt.Sprintf("%s stands for %s.", t.names.nameVariant(params), params))
+	}
 	fmt.Fprintln(w, cli.Wrap(t.describeColumns(), cli.TextWidth))
 }
 
@@ -58,13 +62,13 @@ func (t cellTables) describeColumns() string {
 
 func (t cellTables) writeTable(w io.Writer, cells []proto.CellReport) {
 	first := cells[0]
-	cli.WriteText(w, "", "Quotas for "+cli.DescribeTarget(first.Workload, first.GPU, first.Driver))
-	hasSettings := func(c proto.CellReport) bool { return len(c.Env) > 0 || c.ChunkSize > 0 }
+	job := variant.NamesOf(t.report.Cells, workloadOf).Common(first.Workload)
+	cli.WriteText(w, "", "Quotas for "+cli.DescribeTarget(job, first.GPU, first.Driver))
 	hidden := map[string]bool{"SETTINGS": !slices.ContainsFunc(cells, hasSettings)}
 	writeRows := func(header []string, listValues func(proto.CellReport) []string) {
 		rows := [][]string{append([]string{"  LENGTH", "BATCH", "SETTINGS"}, header...)}
 		for _, c := range cells {
-			row := []string{fmt.Sprint("  ", c.SeqLen), fmt.Sprint(c.Batch), t.names.name(c.Env, c.ChunkSize)}
+			row := []string{fmt.Sprint("  ", c.SeqLen), fmt.Sprint(c.Batch), t.names.name(c)}
 			rows = append(rows, append(row, listValues(c)...))
 		}
 		writeColumns(w, rows, hidden)
@@ -141,7 +145,7 @@ func (t cellTables) compareReserves(shown, other []proto.CellReport) (more proto
 	more = t.quotas.byCell[other[0].ID].Reserve - t.quotas.byCell[shown[0].ID].Reserve
 	describe := func(c proto.CellReport, added proto.Bytes) string {
 		r := t.quotas.byCell[c.ID]
-		return fmt.Sprintln(c.SeqLen, c.Batch, t.names.name(c.Env, c.ChunkSize), describeBoundary(c),
+		return fmt.Sprintln(c.SeqLen, c.Batch, t.names.name(c), describeBoundary(c),
 			int64(r.AllocatorCap), int64(r.Reserve+added), t.describeState(c))
 	}
 	return more, slices.EqualFunc(shown, other, func(a, b proto.CellReport) bool {
@@ -153,6 +157,25 @@ func (t cellTables) compareReserves(shown, other []proto.CellReport) (more proto
 type settingNames struct {
 	// envs are the environments that set something, in the order of the cells.
 	envs []string
+	// longVariants are the combinations of parameters that do not fit, in the same order.
+	longVariants []string
+}
+
+func workloadOf(c proto.CellReport) proto.Workload { return c.Workload }
+
+func hasSettings(c proto.CellReport) bool {
+	return len(c.Env) > 0 || c.ChunkSize > 0 || c.Variant != ""
+}
+
+// longestVariantName leaves room for two or three parameters.
+const longestVariantName = 44
+
+// nameVariant returns a number for a combination of parameters that is long.
+func (n settingNames) nameVariant(params string) string {
+	if at := slices.Index(n.longVariants, params); at >= 0 {
+		return fmt.Sprintf("params %d", at+1)
+	}
+	return cli.OneLine(params)
 }
 
 // longestEnvName leaves room for expandable_segments:True.
@@ -167,13 +190,13 @@ func (n settingNames) nameEnv(env string) string {
 	return fmt.Sprintf("env %d", 1+slices.Index(n.envs, env))
 }
 
-func (n settingNames) name(env map[string]string, chunkSize int) string {
-	var parts []string
-	if len(env) > 0 {
-		parts = append(parts, n.nameEnv(proto.EnvString(env)))
+func (n settingNames) name(c proto.CellReport) string {
+	parts := lists.AddNew(nil, n.nameVariant(c.Variant))
+	if len(c.Env) > 0 {
+		parts = append(parts, n.nameEnv(proto.EnvString(c.Env)))
 	}
-	if chunkSize > 0 {
-		parts = append(parts, fmt.Sprintf("chunk size %d", chunkSize))
+	if c.ChunkSize > 0 {
+		parts = append(parts, fmt.Sprintf("chunk size %d", c.ChunkSize))
 	}
 	if len(parts) == 0 {
 		return "default"

@@ -22,7 +22,8 @@ func writeComparisons(w io.Writer, r proto.Report) {
 		if slices.ContainsFunc(strings.Split(text, "\n"), tooWide) {
 			names := nameSettings(r.Cells)
 			for i, s := range c.Settings {
-				table.Rows[i][0] = names.name(s.Env, s.ChunkSize)
+				like := proto.CellReport{Env: s.Env, ChunkSize: s.ChunkSize, Variant: proto.EnvString(s.Params)}
+				table.Rows[i][0] = names.name(like)
 			}
 			slices.SortFunc(table.Rows[1:], func(a, b []string) int { return lists.CompareNatural(a[0], b[0]) })
 			text = formatTable(table)

@@ -162,7 +162,7 @@ func termHeader() []string { return []string{"GROUP", "TERM", "VERDICT", "CHANGE
 func termRows(d diff.Document) [][]string {
 	var rows [][]string
 	for _, g := range d.Groups {
-		name := cli.GroupName(proto.Group{Workload: g.Workload, ChunkSize: g.ChunkSize, Env: g.Env})
+		name := cli.GroupName(proto.Group{Workload: g.Workload, ChunkSize: g.ChunkSize, Env: g.Env}) + " " + g.Variant
 		for _, t := range g.Terms {
 			term := t.Term
 			if t.SeqLen > 0 {

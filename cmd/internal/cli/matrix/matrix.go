@@ -17,6 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
@@ -112,8 +113,11 @@ func (a *app) matrixExpandCommand() *cobra.Command {
 			}
 			a.notices(e.Notices)
 			t := cli.NewTable(a.Out, "CELL", "WORKLOAD", "GPU", "DRIVER", "LENGTH", "BATCH", "CHUNK", "QUOTA", "ENVIRONMENT")
+			variants := variant.NamesOf(e.Cells, func(c proto.Cell) proto.Workload { return c.Workload })
 			for _, cell := range e.Cells {
-				t.Row(string(expandedID(cell)), cell.Workload.String(), cell.GPU, cell.Driver, fmt.Sprint(cell.SeqLen), fmt.Sprint(cell.Batch),
+				job := cell.Workload.String() + cli.Prefixed(" ", variants.Name(cell.Workload))
+				t.Row(string(expandedID(cell)), job, cell.GPU, cell.Driver, fmt.Sprint(cell.SeqLen),
+					fmt.Sprint(cell.Batch),
 					fmt.Sprint(cell.ChunkSize), string(cell.QuotaKind), proto.EnvString(cell.Env))
 			}
 			t.Flush()

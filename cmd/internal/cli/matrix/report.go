@@ -163,8 +163,8 @@ func cellNamer(cells []proto.CellReport) func(proto.CellReport) string {
 	hasManyDrivers := len(drivers(cells)) > 1
 	return func(c proto.CellReport) string {
 		name := fmt.Sprintf("length %d at batch %d", c.SeqLen, c.Batch)
-		if len(c.Env) > 0 || c.ChunkSize > 0 {
-			name += " with " + names.name(c.Env, c.ChunkSize)
+		if hasSettings(c) {
+			name += " with " + names.name(c)
 		}
 		if hasManyGPUs {
 			name += " on the " + diff.ShortGPU(c.GPU)
@@ -177,7 +177,11 @@ func cellNamer(cells []proto.CellReport) func(proto.CellReport) string {
 }
 
 func nameSettings(cells []proto.CellReport) settingNames {
-	return settingNames{envs: distinct(cells, func(c proto.CellReport) string { return proto.EnvString(c.Env) })}
+	variants := distinct(cells, func(c proto.CellReport) string { return c.Variant })
+	return settingNames{
+		envs:         distinct(cells, func(c proto.CellReport) string { return proto.EnvString(c.Env) }),
+		longVariants: lists.Keep(variants, func(params string) bool { return len(params) > longestVariantName }),
+	}
 }
 
 func drivers(cells []proto.CellReport) []string {
