@@ -72,8 +72,8 @@ static void print_card(int mode, const char* query, Row r) {
   }
   if (mode == 'L') printf("GPU %d: %s (UUID: %s)\n", r.index, card.name, r.uuid);
   if (mode == 'q') {
-    printf("GPU 00000000:%02X:00.0\n    FB Memory Usage\n        Total : %zu MiB\n        Reserved : %zu MiB\n", r.index,
-           r.total, r.reserved);
+    printf("GPU 00000000:%02X:00.0\n    FB Memory Usage\n        Total : %zu MiB\n        Reserved : %zu MiB\n",
+           r.index, r.total, r.reserved);
     printf("        Used : %zu MiB\n        Free : %zu MiB\n\n", r.used, r.free);
   }
   if (!mode) printf("| %3d  %s | %6zuMiB / %6zuMiB | 0%% Default |\n", r.index, card.name, r.used, r.total);
