@@ -165,7 +165,9 @@ func takeReport(seen *observed, r recorder.Report, well bool) {
 		delete(e.Meters.Missing, "process_peak_bytes")
 	}
 	meters.OutsideFell = d.OutsideFell
-	meters.Weights = d.Weights
+	if well && Failure(r) == "" { // a run that stops early may not have loaded all its weights
+		meters.Weights = d.Weights
+	}
 	seen.takeMeters(meters)
 	e.Settings, e.Phase = r.Settings, "forward"
 	if exception := Failure(r); exception != "" {

@@ -27,13 +27,19 @@ var hookParts embed.FS
 // wrappedImport matches an import from a part of the hook that the formatter has spread over several lines.
 var wrappedImport = regexp.MustCompile(`(?m)^(from oomfleet_\w+ import )\([^)]*\)`)
 
-// inlineParts replaces each import from a part of the hook with that part's text.
-func inlineParts(source string) string {
+// inlineParts replaces the first import from each part of the hook with that part's text, and drops later ones.
+func inlineParts(source string) string { return inlineNewParts(source, map[string]bool{}) }
+
+func inlineNewParts(source string, inlined map[string]bool) string {
 	var whole strings.Builder
 	for line := range strings.Lines(wrappedImport.ReplaceAllString(source, "$1")) {
 		module, _, _ := strings.Cut(strings.TrimPrefix(line, "from "), " import ")
+		if inlined[module] {
+			continue
+		}
 		if part, err := hookParts.ReadFile(module + ".py"); err == nil {
-			line = inlineParts(strings.Replace(string(part), "from __future__ import annotations\n", "", 1))
+			inlined[module] = true
+			line = inlineNewParts(strings.Replace(string(part), "from __future__ import annotations\n", "", 1), inlined)
 		}
 		whole.WriteString(line)
 	}

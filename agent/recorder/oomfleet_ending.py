@@ -18,6 +18,7 @@ from oomfleet_exits import (
     find_uncaught_error,
     quietly,
 )
+from oomfleet_firstuse import call_when, find_cuda_starter, list_contexts
 from oomfleet_report import Origin, find_driver_version
 from oomfleet_share import Share
 
@@ -98,6 +99,12 @@ class Memory:
         self.refusals[device] = max(self.refusals.get(device, 0), stats.get("num_ooms", 0))
         return int(stats.get("reserved_bytes.all.current", 0))
 
+    def is_in_use(self) -> bool:
+        """Returns whether the process has allocated anything."""
+        for device in list_contexts(self.torch):
+            self.count(device)
+        return any(self.peaks.values())
+
     def read_refusal(self, text: str) -> None:
         """Reads an error that is known to be about GPU memory. Where its words do not tell, the counters do."""
         self.read_error(text)
@@ -152,6 +159,8 @@ class Ending:
         self.origin = Origin()
         self.arrival = Arrival()
         self.share = Share()
+        self.share_lock = allocate_lock()
+        self.has_entered = False
         self.exits = ExitWatch(self.finish)
         self.sigterm: SigtermWatch | None = None
         self.pid = 0
@@ -176,7 +185,7 @@ class Ending:
         self.pid = os.getpid()
         self.origin.read(self.memory.cap.limit)
         quietly(self.check_arrival)
-        quietly(self.check_share)
+        quietly(self.await_memory)
         self.exits.watch_os_exit()
         self.memory.watch_resets()
         quietly(self.memory.watch_errors, self.watch_sigterm)
@@ -190,8 +199,20 @@ class Ending:
         if line:
             self.say(line)
 
+    def await_memory(self) -> None:
+        """Enters the share at the first allocation. A launcher that only asks about the card never makes one."""
+        module, _ = find_cuda_starter()
+        if module.startswith(("torch.cuda", "torch.accelerator")):
+            call_when(lambda: self.has_entered or self.memory.is_in_use(), self.check_share)
+        else:  # CUDA is being started for a tensor
+            self.check_share()
+
     def check_share(self) -> None:
-        self.share.enter(self.memory.torch.cuda.device_count())
+        with self.share_lock:
+            if self.has_entered:
+                return
+            self.has_entered = True
+            self.share.enter(self.memory.torch.cuda.device_count())
         if self.share.is_second:
             self.say(
                 f"process {self.pid} is not the only one of this job on the GPU. The job's reserve is for one, "
@@ -231,9 +252,11 @@ class Ending:
         self.done.release()
 
     def conclude(self) -> None:
-        had_company = self.share.leave()
         memory = self.memory
         device = memory.find_busiest_device()
+        if memory.peaks[device] > 0:  # the process may end before its allocation was noticed
+            quietly(self.check_share)
+        had_company = self.share.leave()
         error = find_uncaught_error()
         if error is not None and memory.raised is None:
             quietly(lambda: memory.read_error(str(error)))

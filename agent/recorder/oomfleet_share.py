@@ -13,7 +13,7 @@ MAX_ADDRESS = 107
 
 
 class Share:
-    """The first process to start CUDA binds a socket that is named after the job's share. A second finds it taken, and
+    """The first process to allocate binds a socket that is named after the job's share. A second finds it taken, and
     leaves a datagram there, so that both know.
 
     The socket is in Linux's abstract namespace. So it needs no folder, reaches into containers that use the node's

@@ -34,7 +34,8 @@ for case in scripted, convolution:
     os.wait()
 `
 
-func TestTorchScriptsRefusalCountsButNotCuDNNs(t *testing.T) {
+// onVirtualGPU returns an environment with a card of its own.
+func onVirtualGPU(t *testing.T) []string {
 	card, err := virtualgpu.FindCard("RTX 5090")
 	if err != nil {
 		t.Fatal(err)
@@ -43,9 +44,26 @@ func TestTorchScriptsRefusalCountsButNotCuDNNs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return gpu.Environ([]string{"OMP_NUM_THREADS=1", "PATH=" + os.Getenv("PATH")})
+}
+
+func TestALauncherThatAsksIsNotOnTheGPU(t *testing.T) {
+	script, err := os.ReadFile("testdata/jobs/launcher.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, start := range []string{"", "sys.argv.append('2.6.0')\n"} {
+		j := job{python: torchtest.CUDAPython(t), script: start + string(script), env: onVirtualGPU(t)}
+		got := j.underCap(t, jobreport.Fleet{}).run(t)
+		if !strings.HasSuffix(got.stdout, "launches_a_worker\n") || strings.Contains(got.stderr, "not the only one") {
+			t.Errorf("with %q: %+v", start, got)
+		}
+	}
+}
+
+func TestTorchScriptsRefusalCountsButNotCuDNNs(t *testing.T) {
 	fleet := &inbox{}
-	env := gpu.Environ([]string{"OMP_NUM_THREADS=1", "PATH=" + os.Getenv("PATH")})
-	j := job{python: torchtest.CUDAPython(t), script: refusalsOfRealTorch, env: env}
+	j := job{python: torchtest.CUDAPython(t), script: refusalsOfRealTorch, env: onVirtualGPU(t)}
 	got := j.underCap(t, jobreport.Fleet{Servers: []string{serve(t, fleet)}}).run(t)
 
 	reports, _ := fleet.taken()

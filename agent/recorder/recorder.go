@@ -52,6 +52,7 @@ type Order struct {
 	// Stacks adds the Python stack of each allocation to the snapshot.
 	Stacks bool
 	// Weights asks for the memory of the program's parameters and buffers.
+	// Without a snapshot, fewer counts are certain.
 	Weights bool
 }
 
@@ -178,7 +179,7 @@ type Device struct {
 	PeakReserved  int64  `json:"peak_reserved_bytes"`
 	Retries       int64  `json:"num_alloc_retries"`
 	OOMs          int64  `json:"num_ooms"`
-	// Weights is what parameters and buffers held; nil unless the order asked, and the program had some.
+	// Weights is what parameters and buffers held; nil unless the order asked, and the count is certain.
 	Weights *int64 `json:"weights_bytes"`
 	// RaisedOOMs is how many of the OOMs reached Python code; libraries such as
 	// cuDNN handled the others. It is nil where the recorder did not count them.

@@ -228,7 +228,7 @@ class Recorder:
             total = core._CudaDeviceProperties.total_memory
             core._CudaDeviceProperties.total_memory = property(lambda of: self.read_card_memory(total.__get__, of))
         if self.weights:
-            with contextlib.suppress(AttributeError):  # the weights then stay unknown
+            with contextlib.suppress(Exception):  # the weights then stay unknown
                 self.weights.prepare()
         self.torch.cuda._lazy_call(self.start)
         threading.Thread(target=self.outside.sample_early, daemon=True).start()
@@ -257,7 +257,10 @@ class Recorder:
         """Training loops reset the peaks for their logs."""
         with contextlib.suppress(Exception):  # what is wrong with the call, torch says
             self.count(i)
-        inner(i)
+        if self.weights:
+            self.weights.keep_count(inner, i)
+        else:
+            inner(i)
 
     def count(self, i: int) -> None:
         """Takes note of a device's counters."""
@@ -291,6 +294,8 @@ class Recorder:
             self.report["quota_bytes"] = self.cap if os.environ.get("OOMFLEET_RECORD_QUOTA") else 0
             if self.traced:
                 self.record()
+            if self.weights and self.report["backend"] == "native":  # no other counts its allocations
+                self.weights.start()
         self.write()
         self.listen()
 
@@ -387,12 +392,19 @@ class Recorder:
         self.report["devices"] = [self.device(i) for i in sorted(self.most)]
         if any(most["peak_allocated_bytes"] > self.cap + CAP_SLACK for most in self.most.values()):
             self.report["quota_bytes"] = 0  # the cap came too late for a device
+        if self.weights:
+            self.weights.finish()
+        traces = []
         if self.most == self.most_at_beginning and self.events() > MAX_EVENTS:
             self.report["beginning_only"] = True  # the beginning says more than the end, which is all that PyTorch has left
         elif self.report["backend"] == "native":
-            self.snapshot()
+            traces = self.snapshot()
+        if self.weights:
+            for device in self.report["devices"]:
+                device["weights_bytes"] = self.weights.read(device["index"], traces)
 
-    def snapshot(self) -> None:
+    def snapshot(self) -> list[list[dict[str, Any]]]:
+        """Writes the recording, and returns the events of each device."""
         # A snapshot asks torch._inductor for the stacks of compiled code. In a job that compiled
         # nothing, that would import it, which takes seconds.
         attributes, stand_in = vars(self.torch), object()
@@ -409,12 +421,12 @@ class Recorder:
             with open(os.path.join(self.folder, name), "wb") as file:
                 pickle.dump(snapshot, file, protocol=4)
             self.report["snapshot"] = name
+        return list(snapshot.get("device_traces", []))
 
     def device(self, i: int) -> dict[str, Any]:
         """The allocator's counters, and what the process held beside its memory: context, modules, libraries."""
         properties, most = self.torch.cuda.get_device_properties(i), self.most[i]
         return {"index": i, "gpu": properties.name, "total_bytes": properties.total_memory, **most,
-                "weights_bytes": self.weights.read(i) if self.weights else None,
                 "raised_ooms": self.raised.count(most["num_ooms"]), **self.outside.describe(i, most["peak_allocated_bytes"])}  # fmt: skip
 
     def write(self) -> None:

@@ -13,9 +13,13 @@ import (
 
 // another runs a second Python that uses the GPU, with more variables, and waits for it.
 const another = `import subprocess
-def another(**more):
-    subprocess.run([sys.executable, "-c", "import torch; torch.hold(20)"], env={**os.environ, **more}, check=True)
+def another(first="pass", **more):
+    script = f"import torch; {first}; torch.hold(20)"
+    subprocess.run([sys.executable, "-c", script], env={**os.environ, **more}, check=True)
 `
+
+// ask starts CUDA without a tensor.
+const ask = "torch.cuda.current_device()"
 
 func TestSecondProcessOnAShareIsNoticed(t *testing.T) {
 	// outlives starts a worker that lives on while the next process uses the GPU.
@@ -42,6 +46,8 @@ another()
 		"one after another":   {script: another + "another(); another()\n" + use},
 		"data loader workers": {script: use + child + "[worker.join() for worker in (start(int), start(int))]"},
 		"a worker lives on":   {script: outlives},
+		"a launcher asks":     {script: another + ask + "; another()"},
+		"asks, then joins":    {script: another + use + "another('" + ask + "')", warnings: 1, together: 2},
 	} {
 		fleet := &inbox{}
 		told := jobreport.Fleet{Servers: []string{serve(t, fleet)}}

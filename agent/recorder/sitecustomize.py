@@ -14,6 +14,7 @@ import os
 import sys
 
 from oomfleet_ending import Ending
+from oomfleet_firstuse import FirstUse, find_cuda_starter, is_card_question
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
     from typing import Any
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))
+# From this release of torch on, setting the current device's memory fraction creates no CUDA context.
+CAPS_WITHOUT_CONTEXT = (2, 10)
 
 
 def warn(what: str, error: Exception) -> None:
@@ -33,6 +36,7 @@ class Cap:
     """Limits the allocator to the same bytes on each GPU. The script may lower the limit, but not raise it."""
 
     def __init__(self, torch: Any, limit: int) -> None:
+        self.torch = torch
         self.cuda, self.core, self.limit = torch.cuda, torch._C, limit
         self.capped: set[int] = set()
         self.limits: dict[int, int] = {}  # by GPU: the cap, or a lower limit of the script's
@@ -56,7 +60,16 @@ class Cap:
                 self.apply(i)
 
             self.core._cuda_setDevice = set_capped_device
-        self.cuda._lazy_call(self.start)
+        self.cuda._lazy_call(self.start_or_wait)
+
+    def start_or_wait(self) -> None:
+        """A launcher that only asks about the card must not get a context from the cap."""
+        release = tuple(int(part) for part in self.torch.__version__.split(".")[:2])
+        can_wait = hasattr(self.core, "_cuda_hasPrimaryContext") and is_card_question(*find_cuda_starter())
+        if can_wait and release < CAPS_WITHOUT_CONTEXT:
+            FirstUse(self.torch, self.start).wait()
+        else:
+            self.start()
 
     def apply(self, i: int) -> None:
         if i in self.capped or i < 0:
@@ -68,8 +81,8 @@ class Cap:
             warn(f"no memory cap is set on GPU {i}", error)
 
     def start(self) -> None:
-        """Setting a fraction creates a CUDA context of some hundred MiB. So of several GPUs, only those that the process is
-        likely to use are capped at once, and the others when it first uses them."""
+        """Setting a fraction may create a CUDA context of some hundred MiB. So of several GPUs, only those that the
+        process is likely to use are capped at once, and the others when it first uses them."""
         import multiprocessing
         import threading
 

@@ -122,6 +122,11 @@ def _lazy_init():
         call()
 
 
+def current_device():
+    _lazy_init()
+    return current
+
+
 def device_count():
     return len(cards)
 
