@@ -79,7 +79,7 @@ func (o EnvelopeOptions) Fit(bounds []Bound) (terms []Term, worst, mean float64)
 		if x[j] < 1e-9 {
 			x[j] = 0
 		}
-		t := finish(Term{Name: name, Hi: x[j] * largest / scale[j]}) // Hi is rounded up
+		t := finish(Term{Name: name, Hi: x[j] * largest / scale[j]}, scale[j]) // Hi is rounded up
 		t.Value, t.Lo, x[j] = t.Hi, t.Hi, t.Hi
 		terms = append(terms, t)
 	}

@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Bounds that lie up to 5 % below a known curve must get an envelope that is no worse than that curve.
@@ -31,5 +33,19 @@ func TestEnvelopeIsTightAndNeverBelowABound(t *testing.T) {
 		if terms[0].Name != FixedTerm || excess > 0.0501 || math.Abs(excess-worst) > 1e-9 {
 			t.Fatalf("%v lies up to %.4f above its bounds, and says %.4f", terms, worst, excess)
 		}
+	}
+}
+
+// A millionth of a byte for each B*L^3 would be exabytes here.
+func TestEnvelopeStaysTightAtTheLargestSizes(t *testing.T) {
+	var bounds []Bound
+	for _, length := range []int{65_536, 1 << 20, 1 << 21, 3 << 20, proto.MaxSeqLen} {
+		for _, batch := range []int{1, 4_096, 65_536} {
+			curve := 1e8 + Variable("BL", length, batch)/32 + Variable("BL3", length, batch)/(1<<51)
+			bounds = append(bounds, Bound{length, batch, int64(math.Ceil(curve))})
+		}
+	}
+	if terms, excess := Envelope(bounds); excess > 0.001 {
+		t.Errorf("%v lies up to %g above its bounds", terms, excess)
 	}
 }

@@ -181,34 +181,48 @@ func (g *group) build(r recipe, below []Model) (Model, bool) {
 	}
 	m.Components = append(m.Components, c)
 	for _, t := range c.terms(r.names, (1+g.confidence)/2) {
-		m.Terms = addTerm(m.Terms, t)
+		m.Terms = addTerm(m.Terms, t, g.largestVariable(t.Name))
 	}
 	g.assess(&m)
 	return m, true
 }
 
-// addTerm adds a term to a sum: to the term of its name if there is one.
-func addTerm(terms []Term, t Term) []Term {
+// largestVariable returns the most that a term is multiplied by in any run.
+func (g *group) largestVariable(term string) (largest float64) {
+	for _, p := range g.points {
+		largest = max(largest, proto.TermVariable(term, p.SeqLen, p.Batch))
+	}
+	return largest
+}
+
+// addTerm adds a term to a sum: to the term of its name if there is one. See finish for largestVariable.
+func addTerm(terms []Term, t Term, largestVariable float64) []Term {
 	i := slices.IndexFunc(terms, func(o Term) bool { return o.Name == t.Name })
 	if i < 0 {
-		return append(terms, finish(t))
+		return append(terms, finish(t, largestVariable))
 	}
 	o := terms[i]
 	sum := Term{Name: t.Name, Value: o.Value + t.Value}
 	sum.Lo = max(0, sum.Value-math.Hypot(o.Value-o.Lo, t.Value-t.Lo))
 	sum.Hi = sum.Value + math.Hypot(o.Hi-o.Value, t.Hi-t.Value)
 	terms = slices.Clone(terms)
-	terms[i] = finish(sum)
+	terms[i] = finish(sum, largestVariable)
 	return terms
 }
 
-// finish gives a term its unit and rounds it: constants to whole bytes, the
-// others to a millionth, so that lo <= value <= hi still holds.
-func finish(t Term) Term {
+// mostRoundingBytes is the most that rounding a term may change a sum by.
+const mostRoundingBytes = 1 << 20
+
+// finish gives a term its unit and rounds it, so that lo <= value <= hi still holds. Constants become whole bytes.
+// The others are rounded to a millionth, or more finely if they are multiplied by so much that this would matter.
+func finish(t Term, largestVariable float64) Term {
 	t.Unit = "bytes"
 	grain := 1.0
 	if per, grows := termUnits[t.Name]; grows {
 		t.Unit, grain = "bytes/"+per, 1e6
+		for largestVariable/grain > mostRoundingBytes {
+			grain *= 10
+		}
 	}
 	t.Value = math.Round(t.Value*grain) / grain
 	t.Lo, t.Hi = math.Floor(t.Lo*grain)/grain, math.Ceil(t.Hi*grain)/grain

@@ -147,7 +147,7 @@ func metered(name string, sorted []int64) Term {
 		Value: float64(sorted[len(sorted)/2]),
 		Lo:    float64(slices.Min(sorted)),
 		Hi:    float64(slices.Max(sorted)),
-	})
+	}, 1)
 }
 
 // zero is the observation at length 0 that a recipe has besides its points, or

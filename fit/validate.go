@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // ErrBadModel is returned for a model that nothing can be asked of.
 var ErrBadModel = errors.New("the fitted formula is invalid")
 
-// maxAxis is a length or batch, and maxDOF a number of runs, that no fit comes
-// near to.
-const maxAxis, maxDOF = 1_000_000, 1_000_000
+// maxAxis is the largest length or batch of a fit, and maxDOF a number of runs that none comes near to.
+const maxAxis, maxDOF = proto.MaxSeqLen, 1_000_000
 
 // termNames are the terms that a model may have; see Variable.
 var termNames = []string{"weights", "context", "modules", "workspaces", "slack", "BL", "BL2", "BL3", "CL", "CL2"}

@@ -3,6 +3,8 @@ package matrix
 import (
 	"reflect"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // APIVersion is what a matrix file says of itself in its apiVersion key.
@@ -11,7 +13,7 @@ const APIVersion = "oomfleet/v1"
 // Bounds of values. They are far above what a run can use and keep a typing
 // mistake from becoming a sweep.
 const (
-	MaxSeqLen    = 4_194_304
+	MaxSeqLen    = proto.MaxSeqLen
 	MaxBatch     = 65_536
 	MaxChunkSize = 65_536
 	MaxRecycles  = 64

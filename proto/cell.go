@@ -72,13 +72,17 @@ type Cell struct {
 // RunsOn reports whether a stack has the torch and CUDA that the cell asks for, if any.
 func (c Cell) RunsOn(s Stack) bool { return c.Torch == "" || c.Torch == s.Torch && c.CUDA == s.CUDA }
 
+// MaxSeqLen is the largest length in a matrix, a fit, a question or a job's report. At that length, the product of
+// the batch size and its cube does not fit an int64, so formulas are computed in float64.
+const MaxSeqLen = 4_194_304
+
 // The largest length and batch size in a matrix of releases up to 0.11.0.
 const (
 	earlierMaxSeqLen = 65_536
 	earlierMaxBatch  = 4_096
 )
 
-// IsLarge reports whether a cell's size is beyond what coordinators and agents up to 0.11.0 were made for.
+// IsLarge reports whether a cell's size is beyond what coordinators up to 0.11.0 were made for.
 func (c Cell) IsLarge() bool { return c.SeqLen > earlierMaxSeqLen || c.Batch > earlierMaxBatch }
 
 // ID is the hash of workload and parameters, GPU model, axes, quota kind, step

@@ -82,3 +82,19 @@ except Refused as e:
 		t.Errorf("Go says %q and Python %q (%v), want %q", inGo, inPython, err, want)
 	}
 }
+
+// The class Int64 overflows as NumPy's integers do.
+func TestPythonEvaluatesAFitAtTheLargestSize(t *testing.T) {
+	out, err := python(t, "-c", `
+import ctypes, oomfleet
+class Int64(int):
+    def __floordiv__(self, other): return Int64(int(self) // other)
+    def __pow__(self, power): return ctypes.c_int64(int(self) ** power).value
+terms = [{"bytes": 2.0**-50, "batch_power": 1, "length_power": 3}]
+domain = {"seq_len": [1, 2**22], "batch": [1, 2**16]}
+fit = oomfleet.Fit({"max_error": 0, "domain": domain, "phases": [{"terms": terms}]})
+print(fit.tensor_bytes(Int64(2**22), Int64(2**16)))`).Output()
+	if want := "4294967296\n"; err != nil || string(out) != want {
+		t.Errorf("got %q, want %q: %v", out, want, err)
+	}
+}

@@ -122,7 +122,7 @@ func TestQuotaRefuses(t *testing.T) {
 		{"seq_len=64&risk=NaN", "risk is NaN", 400, quota.BadQuestion},
 		{"seq_len=64&seq_len=128", "seq_len is given more than once", 422, quota.BadQuestion},
 		{"seq_len=64&env=PYTORCH_CUDA_ALLOC_CONF%3Dgarbage:1", "garbage", 400, quota.BadQuestion},
-		{"seq_len=2000000", "seq_len is 2000000", 400, quota.BadQuestion},
+		{"seq_len=5000000", "seq_len is 5000000", 400, quota.BadQuestion},
 	} {
 		q, err := url.ParseQuery(tt.query)
 		if err != nil {

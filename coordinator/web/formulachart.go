@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -107,7 +108,9 @@ func drawFormulas(formulas []proto.Coefficients, batch int, cells []api.Boundary
 		chart.Points = append(chart.Points, chartPoint{round(100 * x.at(float64(b.SeqLen)) / side), round(100 * y.at(float64(b.Boundary.Boundary)) / side), b})
 	}
 	chart.Bytes = scale{y.from / float64(proto.MiB), y.to / float64(proto.MiB), 100, 0}.ticks(8, func(v float64) string { return fmt.Sprintf("%.0f MiB", v) })
-	chart.Lengths = scale{x.from, x.to, 0, 100}.ticks(8, func(v float64) string { return fmt.Sprintf("%g", max(0, v)) })
+	chart.Lengths = scale{x.from, x.to, 0, 100}.ticks(8, func(v float64) string {
+		return strconv.FormatFloat(max(0, v), 'f', -1, 32)
+	})
 	return chart
 }
 

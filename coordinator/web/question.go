@@ -87,7 +87,7 @@ func number(text string, other int) int {
 
 // MaxLength is the end of the slider for lengths. It goes beyond what was swept: the
 // API says whether there is an answer.
-func (a asked) MaxLength() int { return max(a.SeqLen, 2*a.Subject.Lengths[1]) }
+func (a asked) MaxLength() int { return max(a.SeqLen, min(2*a.Subject.Lengths[1], proto.MaxSeqLen)) }
 
 // MaxBatch is that for batches.
 func (a asked) MaxBatch() int { return max(a.Batch, a.Subject.Batches[1], 8) }

@@ -151,8 +151,8 @@ func (r *rowReader) whole(f field, least int64) int {
 	return 0
 }
 
-// maxAxis is a length or batch that no run comes near to.
-const maxAxis = 1_000_000
+// maxAxis is the largest length or batch of a run.
+const maxAxis = proto.MaxSeqLen
 
 // amount reads an amount and the error that its rounding may have left.
 func (r *rowReader) amount(i int, text string) (bytes, rounding int64) {

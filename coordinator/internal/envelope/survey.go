@@ -153,6 +153,9 @@ func (s *survey) costOfSize() int {
 	return max(events, fewestEvents)
 }
 
+// costOfAll is costOfSize for every size of a domain, which may be more than an int holds.
+func (s *survey) costOfAll(d proto.Domain) float64 { return float64(area(d)) * float64(s.costOfSize()) }
+
 // expectsSmooth reports whether neighbouring sizes usually need about the same. Single sizes stand out where
 // large segments are split, which expandable segments and max_split_size_mb prevent, and under garbage collection.
 func (s *survey) expectsSmooth(d proto.Domain) bool {
@@ -175,7 +178,10 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 	sizes := 0
 	for i := range parts {
 		p, d := &parts[i], parts[i].domain
-		if s.Events > 0 && !s.Draft && !p.smooth && s.isMostUsed(d) && s.settings.GCThreshold == 0 && area(d)*s.costOfSize() <= 8*eventBudget {
+		hasSpikes := !p.smooth && s.settings.GCThreshold == 0
+		mayReplay := s.Events > 0 && !s.Draft
+		isWorthAll := s.isMostUsed(d) && s.costOfAll(d) <= 8*eventBudget
+		if mayReplay && hasSpikes && isWorthAll {
 			budget := s.budget // this formula has a budget of its own
 			s.sample(p, area(d))
 			s.budget = budget
@@ -219,7 +225,7 @@ func (s *survey) sampleFirst(boxes []proto.Domain) (parts []part) {
 		if s.sample(&p, n); len(p.points) > 0 {
 			_, scatter, _ := fit.EnvelopeOptions{MaxPower: 3, MeanWeight: 1}.Fit(p.bounds())
 			looksSmooth := s.expectsSmooth(d) && scatter <= smoothScatter && !s.work.ranOut
-			p.smooth = looksSmooth && area(d)*s.costOfSize() > eventBudget/8 && !s.Draft
+			p.smooth = looksSmooth && s.costOfAll(d) > eventBudget/8 && !s.Draft
 			parts = append(parts, p)
 		}
 	}

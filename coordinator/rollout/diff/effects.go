@@ -157,7 +157,7 @@ func longestCompared(pairs []pair, limits []Limit) (pair, Limit, bool) {
 }
 
 // maxExtrapolated is the longest input that an estimate considers.
-const maxExtrapolated = 1 << 20
+const maxExtrapolated = proto.MaxSeqLen
 
 // longest returns the longest input with a cell's settings that fits the card. Without an answer from the fleet,
 // it assumes that the cell's cap grows in proportion to its tensors. Both cards use the old card's formula for

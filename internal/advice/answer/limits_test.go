@@ -30,8 +30,9 @@ func TestQuestionsAreValidUpToTheirLimits(t *testing.T) {
 }
 
 func TestLengthsAreReadAndWrittenBack(t *testing.T) {
-	for text, want := range map[string]string{"7": "7", "9, 3..5,6,4,11..12": "3..6,9,11..12", "1..6000": "1..6000", "1000000": "1000000", "5x2,3,5x1": "3x1,5x3",
-		"1..6001": "", "0": "", "1000001": "", "5..4": "", "a": "", "5x0": "", "5xa": ""} {
+	for text, want := range map[string]string{"7": "7", "9, 3..5,6,4,11..12": "3..6,9,11..12", "1..6000": "1..6000",
+		"4194304": "4194304", "5x2,3,5x1": "3x1,5x3",
+		"1..6001": "", "0": "", "4194305": "", "5..4": "", "a": "", "5x0": "", "5xa": ""} {
 		lengths, counts, err := ParseCounts(text)
 		if got := lengths.WithCounts(counts); got != want || (err != nil) != (want == "") {
 			t.Errorf("%q is written as %.40q, want %q: %v", text, got, want, err)

@@ -24,7 +24,7 @@ const minRisk, maxRisk = 0.0001, 0.5
 
 // MaxSeqLen and MaxBatch are the largest length and batch size in a question. Larger values are taken for typing
 // mistakes.
-const MaxSeqLen, MaxBatch = 1_000_000, 100_000
+const MaxSeqLen, MaxBatch = proto.MaxSeqLen, 100_000
 
 // mostMargin is the largest safety margin that a user may ask for. No GPU has that much memory.
 const mostMargin = 1024 * proto.GiB

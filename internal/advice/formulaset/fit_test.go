@@ -183,3 +183,11 @@ func TestTheSumOfAnOlderReleaseIsOnePhase(t *testing.T) {
 		}
 	}
 }
+
+func TestCoefficientsAreRoundedUpToFourDigits(t *testing.T) {
+	for value, want := range map[float64]string{12345.6: "12346", 0.027341: "0.02735", 9.8731e-29: "9.874e-29"} {
+		if got := formatRoundedUp(value); got != want {
+			t.Errorf("%g is written %s, want %s", value, got, want)
+		}
+	}
+}

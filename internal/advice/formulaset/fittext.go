@@ -117,12 +117,23 @@ func describeTerms(terms []proto.PhaseTerm) string {
 	var parts []string
 	for _, term := range terms {
 		if mib := term.Bytes / float64(proto.MiB); !term.IsConstant() && mib != 0 {
-			decimals := max(0, 3-int(math.Floor(math.Log10(math.Abs(mib)))))
-			scale := math.Pow10(decimals)
-			parts = append(parts, strconv.FormatFloat(math.Ceil(mib*scale)/scale, 'f', -1, 64)+describeVariable(term))
+			parts = append(parts, formatRoundedUp(mib)+describeVariable(term))
 		}
 	}
 	return joinParts(parts...)
+}
+
+// mostDecimals is the most digits after the point that a coefficient is written with. A smaller one gets an exponent.
+const mostDecimals = 15
+
+func formatRoundedUp(value float64) string {
+	decimals := max(0, 3-int(math.Floor(math.Log10(math.Abs(value)))))
+	scale := math.Pow10(decimals)
+	rounded := math.Ceil(value*scale) / scale
+	if decimals > mostDecimals {
+		return strconv.FormatFloat(rounded, 'g', 4, 64)
+	}
+	return strconv.FormatFloat(rounded, 'f', -1, 64)
 }
 
 // describeVariable returns what a term is multiplied by, like *B*floor(L/16)^2.

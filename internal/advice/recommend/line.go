@@ -69,16 +69,16 @@ func (s *Source) NewLine(q answer.Question, axis Axis, quota proto.Bytes) (*Line
 // listSpans returns Line.spans. For the built-in data, that is one range up to the first size whose tensors alone
 // exceed the quota.
 func (l *Line) listSpans(quota proto.Bytes) (spans [][2]int) {
+	limit := answer.MaxSeqLen // a result must be a size that one can ask about
+	if l.Axis == Batch {
+		limit = answer.MaxBatch
+	}
 	if l.KnowsTensors() {
-		limit := answer.MaxSeqLen
-		if l.Axis == Batch {
-			limit = answer.MaxBatch
-		}
 		return [][2]int{{1, 1 + sort.Search(limit-1, func(i int) bool { return l.Tensors(i+1) > quota })}}
 	}
 	add := func(d proto.Domain) {
-		if along, crosses := l.cross(d); crosses {
-			spans = append(spans, [2]int{max(1, along[0]), min(along[1], math.MaxInt32)})
+		if along, crosses := l.cross(d); crosses && along[0] <= limit {
+			spans = append(spans, [2]int{max(1, along[0]), min(along[1], limit)})
 		}
 	}
 	for _, c := range l.job.main.Formulas() {

@@ -94,6 +94,14 @@ func TestLargestSizeOfAFleet(t *testing.T) {
 	})
 }
 
+func TestASearchEndsAtTheLongestInputThatMayBeAsked(t *testing.T) {
+	wide := func(c *proto.Coefficients) { c.Domain.SeqLen[1] = 2 * proto.MaxSeqLen }
+	a := withFormulas(fleetOf(cell(20, 2, recorded(700))), 1, linear("cap", 400, 0, wide))
+	if l, err := a.FindLargest(job(0, 1).Question, 9000*mib); err != nil || l.Value != proto.MaxSeqLen {
+		t.Errorf("the longest input is %d, want %d: %v", l.Value, proto.MaxSeqLen, err)
+	}
+}
+
 func TestASearchSkipsLengthsThatOnlyAFormulaCovers(t *testing.T) {
 	group := cell(256, 1, inChunks(2), recorded(700)).Group()
 	a := withFormulas(chunkedFleet(), 1, linear("cap", 2000, 2, func(c *proto.Coefficients) { c.Group = group }))

@@ -150,6 +150,13 @@ func TestResidueMarginCoversOtherProteins(t *testing.T) {
 	}
 }
 
+func TestResidueMarginDoesNotOverflow(t *testing.T) {
+	m := mustOpen(t, ESMFold2, nil)
+	if got := m.ResidueMargin(proto.MaxSeqLen, 65_536); got < maxSize {
+		t.Errorf("the margin at the largest size is %v", got)
+	}
+}
+
 func TestEveryCodePathUnrolls(t *testing.T) {
 	used := map[string]bool{}
 	for _, m := range []*Model{mustOpen(t, ESMFold, nil), mustOpen(t, ESMFold, map[string]string{"stem": "float32", "recycles": "0"}),

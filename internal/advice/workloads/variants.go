@@ -32,6 +32,6 @@ func (m *Model) ResidueMargin(seqLen, batch int) proto.Bytes {
 	if m.Workload != ESMFold2 {
 		return 0
 	}
-	pairs := proto.Bytes(seqLen) * proto.Bytes(seqLen)
-	return (64*proto.MiB + pairs*proto.Bytes(1024+256*batch)).RoundUp(proto.DefaultStep)
+	pairTensor := float64(seqLen) * float64(seqLen) * float64(1024+256*batch) // exact up to maxSize
+	return (64*proto.MiB + proto.Bytes(min(pairTensor, maxSize))).RoundUp(proto.DefaultStep)
 }

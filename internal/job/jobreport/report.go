@@ -45,7 +45,7 @@ type Question struct {
 	GPU        string            `json:"gpu,omitempty" maxLength:"100"`
 	Driver     string            `json:"driver,omitempty" maxLength:"100"`
 	Origin     proto.Origin      `json:"origin,omitempty" enum:"measured,simulated,imported"`
-	SeqLen     int               `json:"seq_len" minimum:"1" maximum:"1000000"`
+	SeqLen     int               `json:"seq_len" minimum:"1" maximum:"4194304"`
 	Batch      int               `json:"batch" minimum:"1" maximum:"100000"`
 	ManyInputs bool              `json:"many_inputs,omitempty"`
 }
