@@ -19,11 +19,14 @@ import (
 // does not take a finished run.
 const waits = "a finished run waits to be delivered: "
 
-// The steps of a delivery, as its errors name them.
-const (
-	storeStep  = "store the trace"
-	reportStep = "report the result"
-)
+// storeFailed and reportFailed name the step of a delivery in its error.
+func storeFailed(err error) error {
+	return serviceError{fmt.Errorf("store the trace: %w", err), proto.StopStore}
+}
+
+func reportFailed(err error) error {
+	return serviceError{fmt.Errorf("report the result: %w", err), proto.StopQueue}
+}
 
 // keep puts a finished run into the outbox. A run whose events can never be a
 // trace becomes a fault of the agent's own: trying to store them would never end.
@@ -86,7 +89,7 @@ func (a *Agent) deliver(ctx context.Context, p entry, release func()) error {
 		err := a.sendOrGiveUp(ctx, d)
 		if err == nil {
 			a.outbox.remove(p)
-			a.self.state(proto.AgentBusy, "", task)
+			a.self.state(proto.AgentBusy, stop{}, task)
 			return nil
 		}
 		if ctx.Err() != nil || errors.Is(err, queue.ErrClosed) {
@@ -118,7 +121,7 @@ func (a *Agent) drainedWithout(d *delivery) <-chan struct{} {
 func (a *Agent) noteUndelivered(task proto.TaskID, err error) {
 	a.metrics.deliveryFailures.Inc()
 	a.log.Warn("result cannot be delivered yet, it is kept and tried again", "task", task, "error", err)
-	a.self.state(proto.AgentQuarantined, waits+err.Error(), task)
+	a.self.state(proto.AgentQuarantined, stopFor(fmt.Errorf("%s%w", waits, err)), task)
 }
 
 // sendOrGiveUp is send with a limit for silence. At the limit, it gives the task back before it waits for send to
@@ -141,7 +144,7 @@ func (a *Agent) sendOrGiveUp(ctx context.Context, d *delivery) error {
 		case <-time.After(d.silenceLimit - meter.Current()):
 		}
 	}
-	err := fmt.Errorf("%s: %w within %s", d.slowStep(), errSilent, d.silenceLimit.Round(time.Second))
+	err := d.blameSlowStep(fmt.Errorf("%w within %s", errSilent, d.silenceLimit.Round(time.Second)))
 	d.silenceLimit *= 2
 	a.noteUndelivered(d.Result.Task, err)
 	d.giveBack()
@@ -152,12 +155,12 @@ func (a *Agent) sendOrGiveUp(ctx context.Context, d *delivery) error {
 	return err
 }
 
-// slowStep names what a silent try waits for. The queue has shorter limits of its own.
-func (d *delivery) slowStep() string {
+// blameSlowStep names what a silent try waits for. The queue has shorter limits of its own.
+func (d *delivery) blameSlowStep(err error) error {
 	if len(d.events) > 0 {
-		return storeStep
+		return storeFailed(err)
 	}
-	return reportStep
+	return reportFailed(err)
 }
 
 // send stores the trace and reports the result, once.
@@ -165,7 +168,7 @@ func (a *Agent) send(ctx context.Context, p entry) error {
 	if len(p.events) > 0 {
 		ref, err := a.deps.Traces.PutTrace(ctx, p.events, p.meta)
 		if err != nil {
-			return fmt.Errorf("%s: %w", storeStep, err)
+			return storeFailed(err)
 		}
 		p.Result.Evidence.Trace = &ref
 	}
@@ -174,7 +177,7 @@ func (a *Agent) send(ctx context.Context, p entry) error {
 		err = a.deps.Queue.Report(ctx, trimmed(p.Result))
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", reportStep, err)
+		return reportFailed(err)
 	}
 	return nil
 }

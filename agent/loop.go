@@ -103,7 +103,7 @@ func (a *Agent) info(d probe.Description) proto.AgentInfo {
 func (a *Agent) quarantine(ctx context.Context, why error, pause time.Duration) {
 	a.log.Error("agent in quarantine", "error", why, "pause", pause)
 	a.metrics.faults.Inc()
-	a.self.state(proto.AgentQuarantined, why.Error(), "")
+	a.self.state(proto.AgentQuarantined, stopFor(why), "")
 	wait(ctx, pause)
 }
 
@@ -176,7 +176,7 @@ func (a *Agent) once(ctx, idle context.Context, seen *probe.Description) error {
 	waiting, cancel := a.orders.untilChange(idle)
 	defer cancel()
 	if a.orders.isGPUBusy() {
-		a.self.state(proto.AgentIdle, "", "") // announced as waiting
+		a.self.state(proto.AgentIdle, stop{}, "") // announced as waiting
 		a.read = false
 		wait(waiting, a.cfg.LookAgain)
 		return nil
@@ -192,11 +192,11 @@ func (a *Agent) once(ctx, idle context.Context, seen *probe.Description) error {
 	}
 	a.read = false // it may change while the agent waits
 	if aside, left := a.orders.aside(); left > 0 && !aside.OwnTorch {
-		a.self.state(proto.AgentWaiting, aside.Reason, "")
+		a.self.state(proto.AgentWaiting, stop{reason: aside.Reason, cause: proto.StopSetAside}, "")
 		wait(waiting, left)
 		return nil
 	}
-	a.self.state(proto.AgentIdle, "", "")
+	a.self.state(proto.AgentIdle, stop{}, "")
 	return a.pull(ctx, waiting, *seen)
 }
 
@@ -215,5 +215,5 @@ func (a *Agent) pull(ctx, waiting context.Context, on probe.Description) error {
 	case waiting.Err() != nil, limited.Err() != nil && errors.Is(err, context.DeadlineExceeded):
 		return nil
 	}
-	return fmt.Errorf("take a task: %w", err)
+	return serviceError{fmt.Errorf("take a task: %w", err), proto.StopQueue}
 }

@@ -2,10 +2,12 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/failure"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -20,7 +22,7 @@ type presence struct {
 	// isDismissed says that an operator has asked for the drain, so nobody need miss the agent.
 	isDismissed bool
 	// gpuBusy says who else uses the GPU, while the agent waits for that to end.
-	gpuBusy string
+	gpuBusy stop
 }
 
 // set replaces everything but what is known of the jobs' files.
@@ -32,9 +34,41 @@ func (p *presence) set(info proto.AgentInfo) {
 	})
 }
 
+// stop is why an agent takes no work. It is the zero value for one that does.
+type stop struct {
+	reason  string
+	cause   proto.StopCause
+	failure proto.Failure
+}
+
+// serviceError is an error of the trace store or the queue, which is no fault of the agent's.
+type serviceError struct {
+	error
+	cause proto.StopCause
+}
+
+func (e serviceError) Unwrap() error { return e.error }
+
+func stopFor(err error) stop {
+	if service, ok := errors.AsType[serviceError](err); ok {
+		return stop{reason: err.Error(), cause: service.cause, failure: failure.Of(err)}
+	}
+	return stop{reason: err.Error(), cause: proto.StopFault}
+}
+
+func (s stop) writeTo(info *proto.AgentInfo) {
+	info.Reason = s.reason
+	info.Cause = s.cause
+	info.Failure = s.failure
+}
+
 // state changes what the agent is doing.
-func (p *presence) state(s proto.AgentState, reason string, task proto.TaskID) {
-	p.change(func(i *proto.AgentInfo) { i.State, i.Reason, i.Task = s, reason, task })
+func (p *presence) state(s proto.AgentState, why stop, task proto.TaskID) {
+	p.change(func(i *proto.AgentInfo) {
+		i.State = s
+		i.Task = task
+		why.writeTo(i)
+	})
 }
 
 func (p *presence) change(f func(*proto.AgentInfo)) {
@@ -54,10 +88,10 @@ func (p *presence) dismiss() { p.change(func(*proto.AgentInfo) { p.isDismissed =
 
 // waitForGPU makes an agent without a task announce that it waits, until the reason is "". A
 // reason that only changes goes out with the next renewal: it has an amount, which may change often.
-func (p *presence) waitForGPU(reason string) {
+func (p *presence) waitForGPU(why stop) {
 	p.mu.Lock()
-	toggled := (p.gpuBusy == "") != (reason == "")
-	p.gpuBusy = reason
+	toggled := (p.gpuBusy.reason == "") != (why.reason == "")
+	p.gpuBusy = why
 	p.mu.Unlock()
 	if toggled {
 		p.change(func(*proto.AgentInfo) {})
@@ -68,8 +102,9 @@ func (p *presence) now() proto.AgentInfo {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	info := p.info
-	if p.gpuBusy != "" && (info.State == proto.AgentIdle || info.State == proto.AgentWaiting) {
-		info.State, info.Reason = proto.AgentWaiting, p.gpuBusy
+	if p.gpuBusy.reason != "" && (info.State == proto.AgentIdle || info.State == proto.AgentWaiting) {
+		info.State = proto.AgentWaiting
+		p.gpuBusy.writeTo(&info)
 	}
 	if p.draining {
 		info.State = proto.AgentDraining

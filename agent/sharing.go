@@ -51,7 +51,11 @@ func (a *Agent) lookForNeighbours() (undecided bool) {
 	others, err := a.deps.Neighbours.Others()
 	reason := a.sharing.occupancy.observe(time.Now(), others, err)
 	busy := reason != ""
-	a.self.waitForGPU(reason)
+	why := stop{reason: reason, cause: proto.StopOtherJobs}
+	if err != nil {
+		why.cause = proto.StopFault
+	}
+	a.self.waitForGPU(why)
 	switch changed := a.orders.setGPUBusy(busy); {
 	case changed && busy:
 		a.log.Info("the GPU is in use, waiting", "why", reason)

@@ -114,7 +114,7 @@ func (a *Agent) runDirect(ctx context.Context, task proto.Task, on probe.Descrip
 func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Description, giveBack func()) ending {
 	a.idle.Stop()
 	defer a.idle.Reset(a.cfg.IdleTimeout)
-	a.self.state(proto.AgentBusy, "", task.ID)
+	a.self.state(proto.AgentBusy, stop{}, task.ID)
 	log := a.log.With("task", task.ID, "cell", task.CellID, "fence", task.Fence)
 	// The one reading of the card for this task: the wait for it may have been long.
 	fresh, err := a.describe(ctx)
@@ -177,7 +177,7 @@ func (a *Agent) interrupted(log *slog.Logger, cause error) ending {
 		return ending{delivered: true}
 	case errors.Is(cause, errYield):
 		log.Info("run ended for another process, task handed back")
-		a.self.state(proto.AgentIdle, "", "") // now: starting a new runner takes a while
+		a.self.state(proto.AgentIdle, stop{}, "") // now: starting a new runner takes a while
 	default:
 		log.Info("agent is stopping, task handed back to the queue")
 	}

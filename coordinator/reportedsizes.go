@@ -174,7 +174,7 @@ func (c *Coordinator) measureWaitingSize(ctx context.Context, r SubmitRequest) (
 	view := c.registry.View()
 	waiting := t.listWaitingSizes(ctx, view)
 	if len(waiting) == 0 {
-		return SubmitReply{}, &RefusedError{Why: NothingOutdated}
+		return SubmitReply{}, &RefusedError{Why: NothingOutdated, Cause: proto.ProblemNothingOutdated}
 	}
 	sweep := t.planSweep(ctx, view, waiting[0], false)
 	sweep.Request = r.Request

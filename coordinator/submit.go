@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
@@ -24,6 +25,8 @@ var ErrUnknownSweep = errors.New("there is no such sweep")
 type RefusedError struct {
 	// Why is a sentence for people.
 	Why string
+	// Cause is set where a client acts on it.
+	Cause proto.ProblemCause
 }
 
 // Error is the registry's sentence.
@@ -151,7 +154,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 }
 
 // NothingOutdated is why a request to measure again is refused if it has no matrix, and no sweep needs it.
-const NothingOutdated = "no result is known to be out of date: name a matrix file to measure its cells again, or look for a change with fleetctl agents check --all"
+const NothingOutdated = oldwording.NothingOutdated
 
 // remeasureOutdated starts a sweep for one of the sweeps whose results are out of date, or else for a size at
 // which jobs have reported trouble.

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/fleet/failure"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -48,6 +49,8 @@ type Trouble struct {
 	Silent bool `json:"silent,omitempty" doc:"true if NATS did not respond, false if it returned an error"`
 	// Code is empty if the cause is not known, and from leaders before 0.12.0.
 	Code TroubleCode `json:"code,omitempty" doc:"no_leader or out_of_storage, if NATS has said so"`
+	// Failure is the code of Message. Leaders before 0.12.0 send none.
+	Failure proto.Failure `json:"failure,omitempty"`
 }
 
 // TroubleCode is a cause that the queue has named.
@@ -99,7 +102,7 @@ func (t *troubles) note(ctx context.Context, p Part, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.at[p] = Trouble{Part: p, Since: cmp.Or(t.at[p].Since, t.now()), Last: t.now(), Message: text,
-		Silent: errors.Is(err, queue.ErrNoAnswer), Code: codeOfTrouble(err)}
+		Silent: errors.Is(err, queue.ErrNoAnswer), Code: codeOfTrouble(err), Failure: failure.Of(err)}
 }
 
 // over ends the troubles with some parts.

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -68,6 +69,7 @@ func waitsByCause(stack proto.Wait, agents []proto.AgentInfo) (waits []proto.Wai
 		w := stack
 		w.Reason = proto.WaitNoWorkingAgent
 		w.Message = fmt.Sprintf("%s (%s, %s): %s", countWaiting(w.Cells), diff.ShortGPU(w.GPU), w.Driver, g.Summary())
+		w.Cause = g.Cause()
 		w.Detail = g.Detail()
 		w.Advice = g.Advice()
 		if g.IsService() {
@@ -159,10 +161,12 @@ func (t Trouble) Wait() proto.Wait {
 		}
 	case PartTraces:
 		w.Message = statustext.StoreName + " cannot be read, so cells get no boundaries"
-		w.Advice = statustext.StoreAdvice(t.Message)
+		w.Cause = proto.StopStore
+		w.Advice = statustext.StoreAdvice(oldwording.Failure(t.Failure, t.Message))
 	case PartPrograms:
 		w.Message = statustext.StoreName + " takes no memory models, so sweeps need more GPU runs"
-		w.Advice = statustext.StoreAdvice(t.Message)
+		w.Cause = proto.StopStore
+		w.Advice = statustext.StoreAdvice(oldwording.Failure(t.Failure, t.Message))
 	}
 	return w
 }

@@ -81,6 +81,10 @@ type AgentInfo struct {
 	State  AgentState `json:"state"`
 	Reason string     `json:"reason,omitempty"`
 	Task   TaskID     `json:"task,omitempty"`
+	// Cause is the code of Reason, and Failure says how the store or the queue has failed if that is the cause. Agents
+	// before 0.12.0 announce neither.
+	Cause   StopCause `json:"cause,omitempty" doc:"Why it takes no work: store, queue, other_jobs, set_aside or fault."`
+	Failure Failure   `json:"failure,omitempty"`
 	// SeenUnixMS is the agent's own clock at the announcement. It is shown
 	// and compared for skew only; nothing is ordered by it.
 	SeenUnixMS int64 `json:"seen_unix_ms,omitempty"`

@@ -124,14 +124,11 @@ func (t Torch) hasOldDriver(card probe.Identity) bool {
 	return torchbuild.IsDriverTooOld(card.Driver, t.CUDA) || strings.Contains(t.Problem, "too old")
 }
 
-// noDeviceFault is in the runner's message for a run in which torch finds no GPU.
-const noDeviceFault = "finds no CUDA device"
-
 // explainFault returns the error for a fault that the runner reports. Torch's own advice on an old driver is replaced,
 // since it is wrong for some cards.
-func explainFault(message string, hello *runner.Hello, card probe.Identity) error {
+func explainFault(message string, hasNoDevice bool, hello *runner.Hello, card probe.Identity) error {
 	torch := Torch{Version: hello.Torch, CUDA: hello.CUDA, Problem: message}
-	if card.Driver != "" && strings.Contains(message, noDeviceFault) && torch.hasOldDriver(card) {
+	if card.Driver != "" && hasNoDevice && torch.hasOldDriver(card) {
 		return torch.explainProblem(card)
 	}
 	return errors.New(message)

@@ -158,7 +158,7 @@ func fakeStart(req runner.Request, requests *runner.Requests, out *os.File) bool
 		forever()
 	case "old-driver":
 		message := `torch 2.11.0+cu130 finds no CUDA device, and says: "The driver is too old. Please update it"`
-		runner.WriteEvent(out, &runner.Fault{ID: req.ID, Message: message})
+		runner.WriteEvent(out, &runner.Fault{ID: req.ID, Message: message, NoDevice: true})
 		runner.WriteEvent(out, &runner.Exited{RunID: id, Signal: "SIGKILL"})
 		return true
 	case "quota-fault":

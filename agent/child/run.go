@@ -140,7 +140,7 @@ func (p *Prober) explainFailure(r *run, cause error) error {
 	case errors.Is(cause, io.EOF):
 		return fmt.Errorf("runner %s ended in the middle of a run: %s", p.commandLine(), r.tree.exitReason())
 	case r.fault != "":
-		return explainFault(r.fault, r.tree.hello, p.identity)
+		return explainFault(r.fault, r.hasNoDevice, r.tree.hello, p.identity)
 	default:
 		return cause
 	}
@@ -164,6 +164,8 @@ type run struct {
 	began uint64
 	since time.Time
 	fault string
+	// hasNoDevice says that the fault is that torch finds no GPU.
+	hasNoDevice bool
 	// ended says that done or failed came, dirty that a process was started.
 	ended bool
 	dirty bool
@@ -264,6 +266,7 @@ func (r *run) take(event runner.Event) (over bool, err error) {
 		r.sampler.stop()
 	case *runner.Fault:
 		r.fault = e.Message
+		r.hasNoDevice = e.NoDevice
 		if e.ID == "" {
 			return true, errors.New(e.Message)
 		}

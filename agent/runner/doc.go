@@ -31,6 +31,7 @@
 //	failed   id, phase, exception, message, traceback, meters, settings, seconds, bad_cell
 //	exited   id, code or signal: always the last event of a run
 //	fault    id or none, message: the runner itself cannot work; one sentence that says what to do
+//	         no_device is true if torch finds no GPU
 //
 // A trace has a second, packed form, which both runners of this project write: the word
 // trace, then id, actions and the columns in the order above, each behind one space. The

@@ -211,6 +211,8 @@ type Fault struct {
 	header
 	ID      string `json:"id,omitempty"`
 	Message string `json:"message"`
+	// NoDevice says that torch finds no GPU, and that the message quotes its reason.
+	NoDevice bool `json:"no_device,omitempty"`
 }
 
 // Run returns the run's id, "" for none.

@@ -527,7 +527,7 @@ def child(request, used_before):
         problem = explain_missing_device(torch)
         if problem:
             message = f'torch {torch.__version__} finds no CUDA device, and says: "{problem}"'
-            emit("fault", id=request["id"], message=message)
+            emit("fault", id=request["id"], message=message, no_device=True)
             os._exit(1)
         code = guarded_run(request, run, torch, began)
     except BaseException as error:  # everything is reported; the process ends either way

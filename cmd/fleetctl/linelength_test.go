@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -84,18 +85,19 @@ func scenesOfServices() map[string]faultScene {
 		"the store is down": {agent: undelivered("store the trace", storeError), says: "refused; start it", lines: 1,
 			troubles: []coordinator.Trouble{{Part: coordinator.PartTraces, Message: storeError(0), Since: since},
 				{Part: coordinator.PartPrograms, Message: storeError(0), Since: since}},
-			findings: []health.Finding{health.StoreFailure("https://127.0.0.1:9000", storeError(0))}},
+			findings: []health.Finding{health.StoreFailure("https://127.0.0.1:9000", storeError(0), "")}},
 		"only agents miss the store": {says: "trace store", lines: 1,
 			agent: undelivered("store the trace", storeError)},
 		"only agents miss NATS": {says: "NATS fails", lines: 1,
 			agent: undelivered("report the result", func(int) string { return natsError })},
-		"NATS is down": {says: "NATS is down", lines: 1, findings: []health.Finding{health.QueueFailure(natsError)},
+		"NATS is down": {says: "NATS is down", lines: 1,
+			findings: []health.Finding{health.QueueFailure(errors.New(natsError))},
 			troubles: []coordinator.Trouble{{Part: coordinator.PartQueue, Message: natsError, Silent: true}}},
 		"NATS is full": {says: "free some space", lines: 1, troubles: []coordinator.Trouble{{Since: since,
 			Code: coordinator.TroubleOutOfStorage,
 			Part: coordinator.PartQueue, Message: "publish tasks: " + strings.Repeat("write /var/lib/nats: ", 12)}}},
 		"a NATS server is down": {says: "nats-1", lines: 1,
-			findings: []health.Finding{health.QueueServerFailure("tls://nats-1.example:4222", natsError)}},
+			findings: []health.Finding{health.QueueServerFailure("tls://nats-1.example:4222", errors.New(natsError))}},
 		"the quorum is lost": {says: "no quorum", lines: 4, cluster: func(s *api.ClusterStatus) {
 			s.Leader = ""
 			s.Answering = 1

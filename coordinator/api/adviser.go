@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -19,9 +20,6 @@ const (
 	// maxReplays is how many questions replay at once, however many cores there are: each takes memory, and with
 	// fewer a slow one would hold up the others. Half as many may be about many inputs.
 	maxReplays = 4
-
-	tooLongMessage = "the answer takes more than a minute to compute: ask for single lengths and batches, or try again when the machine is less busy"
-	busyMessage    = "this coordinator is busy with other requests: try another one, or retry in a few seconds"
 )
 
 // adviser answers questions for quotas.
@@ -70,15 +68,10 @@ func unavailable(message string) *Problem {
 }
 
 // IsBusy reports whether a coordinator refused a question because others were running.
-func IsBusy(err error) bool { return hasMessage(err, busyMessage) }
+func IsBusy(err error) bool { return HasCause(err, proto.ProblemBusy) }
 
 // TookTooLong reports whether a coordinator gave a question up after its time limit.
-func TookTooLong(err error) bool { return hasMessage(err, tooLongMessage) }
-
-func hasMessage(err error, message string) bool {
-	p, ok := errors.AsType[*Problem](err)
-	return ok && p.Message == message
-}
+func TookTooLong(err error) bool { return HasCause(err, proto.ProblemTooSlow) }
 
 // answered runs one question on this node's view.
 func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T, error)) (*body[T], error) {
@@ -88,7 +81,8 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	// A command that answers from built-in data has no fleet to protect.
 	limited := !builtin || ctx.Value(http.ServerContextKey) != nil
 	if limited {
-		defer time.AfterFunc(questionWithin, func() { abort(unavailable(tooLongMessage)) }).Stop()
+		tooSlow := unavailable(oldwording.TooSlow).causedBy(proto.ProblemTooSlow)
+		defer time.AfterFunc(questionWithin, func() { abort(tooSlow) }).Stop()
 	}
 	release := func() {}
 	takeSlot := sync.OnceFunc(func() {
@@ -99,7 +93,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 		case d.slots <- struct{}{}:
 			release = d.useSlot()
 		case <-time.After(d.slotWait):
-			abort(unavailable(busyMessage))
+			abort(unavailable(oldwording.Busy).causedBy(proto.ProblemBusy))
 		case <-ctx.Done():
 		}
 	})

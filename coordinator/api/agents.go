@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -170,7 +169,7 @@ func (c *Client) PreviewForget(ctx context.Context, ids []proto.AgentID) (Forgot
 // askNewRoute is ask for a request that coordinators before 0.6.0 do not know, and says so if one of them answers.
 func askNewRoute[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {
 	answer, err := ask[T](ctx, c, method, path, body)
-	if p, ok := errors.AsType[*Problem](err); ok && (strings.HasPrefix(p.Message, "no such path") || strings.HasPrefix(p.Message, "unknown query parameter")) {
+	if HasCause(err, proto.ProblemUnknownPath, proto.ProblemUnknownParameter) {
 		err = errors.New("a coordinator runs a version before 0.6.0, which cannot do this: upgrade all of them; fleetctl cluster status shows their versions")
 	}
 	return answer, err

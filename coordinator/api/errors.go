@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/matrix"
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -45,7 +47,9 @@ type Problem struct {
 	Code    string          `json:"code"`
 	Message string          `json:"message"`
 	Details matrix.Problems `json:"details,omitempty"`
-	status  int
+	// Cause is set for a few errors. The client fills it in for coordinators before 0.12.0.
+	Cause  proto.ProblemCause `json:"cause,omitempty" doc:"Tells apart some errors that share a code."`
+	status int
 	// stamp says how fresh the registry was from which a client got this.
 	stamp answer.Stamp
 }
@@ -58,6 +62,17 @@ func (p *Problem) GetStatus() int { return p.status }
 
 func problem(status int, code, message string) *Problem {
 	return &Problem{Code: code, Message: message, status: status}
+}
+
+func (p *Problem) causedBy(cause proto.ProblemCause) *Problem {
+	p.Cause = cause
+	return p
+}
+
+// HasCause reports whether an error is a coordinator's, with one of these causes.
+func HasCause(err error, causes ...proto.ProblemCause) bool {
+	p, ok := errors.AsType[*Problem](err)
+	return ok && slices.Contains(causes, p.Cause)
 }
 
 // uncertain is the answer to a write whose fate nobody knows.
@@ -83,7 +98,7 @@ func (s *server) problemAt(part string, err error) *Problem {
 		p.Details = bad
 		return p
 	case errors.As(err, &refused):
-		return problem(http.StatusConflict, CodeRefused, refused.Why)
+		return problem(http.StatusConflict, CodeRefused, refused.Why).causedBy(refused.Cause)
 	case errors.Is(err, coordinator.ErrUnknownSweep):
 		return problem(http.StatusNotFound, CodeNotFound, "there is no such sweep; matrix list shows them")
 	case errors.Is(err, coordinator.ErrUnknownAgent):

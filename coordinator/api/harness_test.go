@@ -256,6 +256,7 @@ func (a answer) wantProblem(t *testing.T, status int, code, words string) {
 	var p struct {
 		Code    string
 		Message string
+		Cause   string
 		Details json.RawMessage
 	}
 	dec := json.NewDecoder(strings.NewReader(a.body))

@@ -3,7 +3,6 @@ package api
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
@@ -18,11 +17,11 @@ func addUndelivered(waits []proto.Wait, view registry.View, id proto.MatrixID, a
 		if !group.IsService() || len(cells) == 0 {
 			continue
 		}
-		at := slices.IndexFunc(waits, func(w proto.Wait) bool { return strings.HasPrefix(w.Message, group.Summary()) })
+		at := slices.IndexFunc(waits, func(w proto.Wait) bool { return w.Cause == group.Cause() })
 		if at < 0 {
 			at = len(waits)
-			waits = append(waits, proto.Wait{Reason: proto.WaitNoWorkingAgent, Detail: group.Detail(),
-				Advice: group.Advice()})
+			waits = append(waits, proto.Wait{Reason: proto.WaitNoWorkingAgent, Cause: group.Cause(),
+				Detail: group.Detail(), Advice: group.Advice()})
 		}
 		waits[at].Message = fmt.Sprintf("%s, so %s had to wait", group.Summary(), statustext.ListNames(cells))
 	}

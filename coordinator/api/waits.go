@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -37,7 +38,7 @@ func (s *server) waits(
 	if at >= 0 {
 		if troubles[at].Silent && s.anyReachesQueue(ctx, authorization) {
 			out[at].Message = "the leader, " + s.Registry.LeaderID() + ", cannot reach NATS, so sweeps wait for another"
-			out[at].Advice = statustext.PathAdvice(troubles[at].Message)
+			out[at].Advice = statustext.PathAdvice(oldwording.Failure(troubles[at].Failure, troubles[at].Message))
 		}
 		return out // the leader cannot list the agents either
 	}

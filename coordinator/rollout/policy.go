@@ -118,6 +118,8 @@ type Blocked struct {
 	Policy proto.MatrixID `json:"policy"`
 	Stack  proto.Stack    `json:"stack"`
 	Reason string         `json:"reason"`
+	// IsAboutToStart says that nothing is known to hold the sweep up. Only the coordinator knows it.
+	IsAboutToStart bool `json:"-"`
 }
 
 // AboutToStart is the reason of a Blocked sweep that nothing is known to hold up.
@@ -131,7 +133,10 @@ func (b Blocked) String() string {
 
 // DescribeBlocked returns a sentence for each policy, GPU model and reason, however many stacks it holds for.
 func DescribeBlocked(all []Blocked) (sentences []string) {
-	for _, group := range lists.Group(all, func(b Blocked) Blocked { return Blocked{b.Policy, proto.Stack{GPU: b.Stack.GPU}, b.Reason} }) {
+	anyDriver := func(b Blocked) Blocked {
+		return Blocked{Policy: b.Policy, Stack: proto.Stack{GPU: b.Stack.GPU}, Reason: b.Reason}
+	}
+	for _, group := range lists.Group(all, anyDriver) {
 		var drivers, torches []string
 		for _, b := range group {
 			drivers, torches = lists.AddNew(drivers, b.Stack.Driver), lists.AddNew(torches, b.Stack.Torch)
@@ -165,13 +170,15 @@ func (p *Policies) Blocked(v registry.View, agents []proto.AgentInfo, now time.T
 			if err == nil {
 				_, err = registry.Gate(registry.Command{AddSweep: add}, v.Members)
 			}
-			reason := AboutToStart
+			reason := ""
 			if most := order.Rollout.Policy.MaxPerDay; err != nil {
 				reason = strings.Join(strings.Fields(err.Error()), " ")
 			} else if isHeldBack(v, order, n, now) {
 				reason = fmt.Sprintf("it has reached its max_per_day of %d for this model; wait, or submit the matrix yourself", most)
 			}
-			out = append(out, Blocked{order.ID, n.stack, reason})
+			out = append(out, Blocked{
+				Policy: order.ID, Stack: n.stack, Reason: cmp.Or(reason, AboutToStart), IsAboutToStart: reason == "",
+			})
 		}
 	}
 	return out

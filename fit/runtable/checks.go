@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -109,9 +110,6 @@ func belowReserved(sizes [][]Row) (notes []string) {
 	return notes
 }
 
-// didNotFit begins the note on runs that ran out of memory.
-const didNotFit = "did not fit the card: "
-
 // outOfCard says of runs that ran out of memory what the fit expects there, and
 // where that is less than what passed.
 func outOfCard(rows []Row, models []fit.Model) []string {
@@ -135,10 +133,10 @@ func outOfCard(rows []Row, models []fit.Model) []string {
 	if len(places) == 0 {
 		return nil
 	}
-	return []string{didNotFit + lists.JoinFirst(places, maxExamples) + odd}
+	return []string{oldwording.DidNotFit + lists.JoinFirst(places, maxExamples) + odd}
 }
 
 // IsOutOfMemoryNote reports whether a note of a fit lists the runs that ran out of memory.
-func IsOutOfMemoryNote(note string) bool { return strings.HasPrefix(note, didNotFit) }
+func IsOutOfMemoryNote(note string) bool { return oldwording.ListsFailedRuns(note) }
 
 func inGiB(b int64) float64 { return float64(b) / float64(proto.GiB) }

@@ -20,13 +20,13 @@ func judgeQueue(servers []serverState, inUse serverState, wantCopies int) []heal
 	if len(down) == len(servers) && !slices.ContainsFunc(streams, streamState.hasLeader) {
 		cause := servers[0].err
 		if errors.Is(cause, ErrCredentials) || errors.Is(cause, ErrUntrusted) {
-			return []health.Finding{health.QueueRefusal(cause.Error())}
+			return []health.Finding{health.QueueRefusal(cause)}
 		}
-		return []health.Finding{health.QueueFailure(cause.Error())}
+		return []health.Finding{health.QueueFailure(cause)}
 	}
 	return health.Merge(
 		judgeJetStreamOff(servers, streams),
-		lists.Map(down, func(s serverState) health.Finding { return health.QueueServerFailure(s.url, s.err.Error()) }),
+		lists.Map(down, func(s serverState) health.Finding { return health.QueueServerFailure(s.url, s.err) }),
 		judgeVersions(servers),
 		judgeStreams(streams, len(down), wantCopies),
 		judgePeers(servers, listSilentPeers(streams)),

@@ -12,6 +12,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/failure"
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 )
 
@@ -29,9 +31,9 @@ var (
 	// ErrNoAnswer is returned where no server was reached.
 	ErrNoAnswer = queue.ErrNoAnswer
 	// ErrCredentials is returned where the server does not let this user in.
-	ErrCredentials = errors.New("refuses these credentials")
+	ErrCredentials = failure.Mark(errors.New("refuses these credentials"), proto.FailureKey)
 	// ErrNotCoordinator is returned where a coordinator's user may not manage the streams.
-	ErrNotCoordinator = errors.New("the server refuses this key a coordinator's rights")
+	ErrNotCoordinator = failure.Mark(errors.New("the server refuses this key a coordinator's rights"), proto.FailureKey)
 	// ErrUntrusted is returned for a server's certificate of another authority, host or time.
 	ErrUntrusted = errors.New("has a certificate that is not trusted here")
 )

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/failure"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -115,6 +116,7 @@ func (q *Queue) refuse(err error) {
 		return
 	}
 	cause := refused{fmt.Errorf("these NATS credentials may not use %s: use those for this agent's GPU and driver, or add the permission (fleetctl secure nkey prints it)", subject)}
+	cause.error = failure.Mark(cause.error, proto.FailureKey)
 	endsAll := strings.Contains(err.Error(), "Subscription")
 	if !q.cfg.Agent && strings.HasPrefix(subject, "$JS.API.STREAM.INFO.") { // the first thing that a coordinator asks
 		cause, endsAll = refused{fmt.Errorf("%w (it may not use %s)", ErrNotCoordinator, subject)}, true

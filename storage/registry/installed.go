@@ -2,8 +2,8 @@ package registry
 
 import (
 	"cmp"
-	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -141,12 +141,9 @@ func (j Jobs) DescribeChange(origin proto.Origin, from proto.Workload, to Instal
 	return cmp.Or(proto.DescribeChange(before.Parts, now, to.State.More), "its files")
 }
 
-// abandonedBecause begins the reason of a cell that UpdateJobs.Abandon has ended.
-const abandonedBecause = "the job changed before this cell was measured"
-
 // IsAbandoned reports whether a cell was cancelled because no agent had its version of the job any more.
 func (r *Record) IsAbandoned() bool {
-	return r.State() == proto.CellCancelled && strings.HasPrefix(r.Settled.Reason, abandonedBecause)
+	return r.State() == proto.CellCancelled && oldwording.IsAbandoned(r.Settled.Reason)
 }
 
 // copiesOf returns the copies of its job that a sweep's runs ran, as far as they are still known.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -174,7 +175,7 @@ func (m *Machine) abandonLocked(cmd Abandon) []proto.Task {
 		r.dropStandIn()
 		r.Settled = &Settlement{
 			State:    proto.CellCancelled,
-			Reason:   abandonedBecause + " (" + cmd.Changed + "); submit the matrix again",
+			Reason:   oldwording.Abandoned + " (" + cmd.Changed + "); submit the matrix again",
 			Boundary: proto.Boundary{FailBands: []proto.Band{}},
 			Index:    m.v.AppliedIndex,
 			Revision: m.revisionLocked(r.Key),

@@ -1,6 +1,11 @@
 package trace
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/failure"
+	"github.com/oomfleet/oomfleet/proto"
+)
 
 var (
 	// ErrNotFound is returned when the store has no such object.
@@ -9,7 +14,7 @@ var (
 	// another size or another hash. Putting the same content again heals it.
 	ErrCorrupt = errors.New("stored object is corrupt")
 	// ErrFull is returned when the store has no room: disk full or a quota.
-	ErrFull = errors.New("trace store is full")
+	ErrFull = failure.Mark(errors.New("trace store is full"), proto.FailureFull)
 	// ErrRefused is returned when the store turns us away for good: wrong
 	// credentials, region, bucket or permissions. The message names the option
 	// to change; trying again without changing it is useless.
@@ -21,7 +26,7 @@ var (
 	ErrNoLink = errors.New("the trace store cannot be reached from other machines")
 	// ErrClockSkew is returned when this machine's clock is too far from the
 	// store's. The message shows both times.
-	ErrClockSkew = errors.New("clock differs from the trace store's")
+	ErrClockSkew = failure.Mark(errors.New("clock differs from the trace store's"), proto.FailureClock)
 	// ErrFormat is returned by Decode when bytes are not a trace that this
 	// build can read.
 	ErrFormat = errors.New("not a readable trace")

@@ -68,7 +68,7 @@ func (a *App) Explain(err error) error {
 	}
 	switch p.Code {
 	case api.CodeBadMatrix:
-		return exitcode.Usagef("%s\n%s", p.Message, strings.TrimRight(p.Details.String(), "\n"))
+		return exitcode.Usagef("%w\n%s", p, strings.TrimRight(p.Details.String(), "\n"))
 	case api.CodeBadRequest, api.CodeNotFound, api.CodeNotCovered,
 		api.CodeBadBackup, api.CodeNotEmpty, api.CodeNoToken, api.CodeBadToken, api.CodeStaleToken, api.CodeForbidden:
 		return exitcode.WrongInput(err)

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -175,7 +175,9 @@ func (m *Measurement) recordAgain(ctx context.Context, why string) (larger bool,
 		first.recorded.Outside = new(max(*old.recorded.Outside, *now.recorded.Outside))
 	}
 	if old.Result.ColdCompile {
-		first.Result.Warnings = slices.DeleteFunc(first.Result.Warnings, func(w string) bool { return strings.HasPrefix(w, "torch.compile") })
+		first.Result.Warnings = slices.DeleteFunc(first.Result.Warnings, func(w string) bool {
+			return w == recording.ColdCompileWarning
+		})
 		m.addNotes(fmt.Sprintf("the boundary was %s while torch.compile compiled, and %s in the next run; the cap covers both", old.Result.Least(), now.Result.Least()))
 	} else if larger {
 		m.addNotes(fmt.Sprintf("two recordings differ, with boundaries of %s and %s; the cap covers both", old.Result.Least(), now.Result.Least()))

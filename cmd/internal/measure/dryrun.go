@@ -34,6 +34,7 @@ type dryRunFindings struct {
 	guesses       []virtualgpu.Guess
 	chains        []virtualgpu.Chain
 	weakerSandbox string // what the sandbox lacked
+	missedWrites  bool   // that includes following the job's writes
 	isolated      bool   // whether it had a network and files of its own
 	tested        testResult
 }
@@ -64,7 +65,10 @@ func (j Job) executeDry(ctx context.Context, env []string, r *run) error {
 		if err != nil {
 			return fmt.Errorf("a dry run computes rubbish, so it needs a sandbox, but %w. With --no-sandbox it runs anyway, and may overwrite your checkpoints and upload false results", err)
 		}
-		defer func() { r.weakerSandbox = j.sandbox.Close() }()
+		defer func() {
+			r.weakerSandbox = j.sandbox.Close()
+			r.missedWrites = j.sandbox.MissedWrites
+		}()
 		r.isolated = j.sandbox.HasOwnNetwork()
 		// Otherwise the Hugging Face libraries retry for minutes before they use their cache.
 		env = append(env, "HF_HUB_OFFLINE=1")
@@ -103,7 +107,7 @@ func (m *Measurement) addDryRunNotes(r run) {
 	case m.job.DryRun == nil:
 		return
 	case m.Outcome != Failed || m.Stopped():
-	case m.job.isSandboxed() && strings.Contains(r.weakerSandbox, "--no-sandbox") && refusedWrite.MatchString(m.Error):
+	case m.job.isSandboxed() && r.missedWrites && refusedWrite.MatchString(m.Error):
 		m.addNotes(r.weakerSandbox)
 	case m.job.isSandboxed() && strings.Contains(m.Error, "Invalid cross-device link"):
 		m.addNotes("the sandbox cannot move this file to another folder, as with Landlock before Linux 5.19; --no-sandbox runs the job on your real files")

@@ -132,7 +132,7 @@ func (b *backends) checkQueue(context.Context) health.Report {
 	if refusal == nil {
 		return health.Report{}
 	}
-	return health.Report{Findings: []health.Finding{health.QueueRefusal(refusal.Error())}}
+	return health.Report{Findings: []health.Finding{health.QueueRefusal(refusal)}}
 }
 
 // checkWhenUp repeats the postponed tests until they pass, and returns when ctx ends.

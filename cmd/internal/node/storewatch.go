@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/internal/base/silence"
+	"github.com/oomfleet/oomfleet/internal/fleet/failure"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -169,7 +170,7 @@ func (w *storeWatch) check(ctx context.Context) health.Report {
 	switch {
 	case state.err != nil:
 		chain := testObjectStep.ReplaceAllString(state.err.Error(), "")
-		return health.Report{Findings: []health.Finding{health.StoreFailure(place, chain)}}
+		return health.Report{Findings: []health.Finding{health.StoreFailure(place, chain, failure.Of(state.err))}}
 	case state.slowest > slowAfter:
 		return health.Report{Findings: []health.Finding{health.SlowStore(place, state.slowest)}}
 	}

@@ -58,6 +58,9 @@ func (p plan) sharesNetwork() bool { return p.Mode == landlockOnly || p.NoNetwor
 
 // Sandbox holds one run of a job.
 type Sandbox struct {
+	// MissedWrites is set by Close if the sandbox could not follow the job's writes, which may then have failed.
+	MissedWrites bool
+
 	plan       plan
 	supervisor *supervisor
 }
@@ -93,7 +96,7 @@ func (p plan) open(command []string) (*Sandbox, error) {
 		return nil, err
 	}
 	supervisor, err := startSupervisor(p)
-	return &Sandbox{p, supervisor}, err
+	return &Sandbox{plan: p, supervisor: supervisor}, err
 }
 
 // maxTemporary is the longest TMPDIR that a job gets. A Unix socket's path has at most 107 bytes, and the
@@ -126,7 +129,7 @@ func (p *plan) try(m mode) (err error) {
 	if err != nil {
 		return err
 	}
-	(&Sandbox{probe, supervisor}).Apply(cmd)
+	(&Sandbox{plan: probe, supervisor: supervisor}).Apply(cmd)
 	output, err := cmd.CombinedOutput()
 	if gap := supervisor.stop(); gap != "" && err == nil && p.sharesNetwork() {
 		return errors.New(gap)
@@ -171,6 +174,7 @@ func (s *Sandbox) Close() (weaker string) {
 	hasCopy := exists(s.plan.fileCopy().root)
 	switch gap := s.supervisor.stop(); {
 	case gap != "" && (hasCopy || s.plan.sharesNetwork()):
+		s.MissedWrites = true
 		return "the sandbox could not follow the job's writes and connections, because " + gap + ". If that made the job fail, --no-sandbox runs it on your real files"
 	case gap != "":
 		return "the sandbox did not keep the job from local services that have a Unix socket, because " + gap

@@ -88,11 +88,20 @@ func (h Handler) ask(ctx context.Context, q Question) (jobspec.Spec, error) {
 		err = fmt.Errorf("%w; for a cap in bytes, %s", err, howToHook)
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		err = fmt.Errorf("the fleet did not answer within %s", timeout)
-	case err != nil && strings.Contains(err.Error(), "--card-memory"): // a pod's author has no flags
-		err = errors.New(strings.ReplaceAll(err.Error(), "--card-memory", "the annotation oomfleet/card-memory"))
+	case err != nil:
+		err = podError{err}
 	}
 	return spec, err
 }
+
+// podError is an error for a pod's author, who has annotations instead of flags.
+type podError struct{ error }
+
+func (e podError) Error() string {
+	return strings.ReplaceAll(e.error.Error(), "--card-memory", "the annotation oomfleet/card-memory")
+}
+
+func (e podError) Unwrap() error { return e.error }
 
 // checkSharing refuses or warns where the cluster would not give the job what the patch says.
 func (h Handler) checkSharing(p pod, c container, q Question, spec jobspec.Spec) (warning string, err error) {

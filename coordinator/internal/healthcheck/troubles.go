@@ -27,11 +27,11 @@ func reportTrouble(t coordinator.Trouble) health.Finding {
 	wait := t.Wait()
 	switch {
 	case t.Part != coordinator.PartQueue:
-		return health.FailedStoreRequest(t.Part == coordinator.PartPrograms, t.Message)
+		return health.FailedStoreRequest(t.Part == coordinator.PartPrograms, t.Message, t.Failure)
 	case t.Code == coordinator.TroubleNoLeader:
 		return health.QueueWithoutLeader(wait.Advice)
 	case t.Silent:
-		return health.New(health.QueueDown, "", wait.Message, wait.Advice).Because(wait.Detail)
+		return health.New(health.QueueDown, "", wait.Message, wait.Advice).Because(wait.Detail).WithFailure(t.Failure)
 	}
-	return health.New(health.QueueRefuses, "", wait.Message, wait.Advice).Because(wait.Detail)
+	return health.New(health.QueueRefuses, "", wait.Message, wait.Advice).Because(wait.Detail).WithFailure(t.Failure)
 }

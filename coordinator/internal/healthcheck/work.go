@@ -7,7 +7,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -71,9 +70,11 @@ func reportWaitingCells(view registry.View, online []proto.AgentInfo) (found []h
 	}
 	for s, n := range cells {
 		open := []registry.StackCells{{GPU: s.gpu, Driver: s.driver, Cells: n}}
-		for _, wait := range coordinator.Unserved(s.origin, open, online) {
+		waits := coordinator.Unserved(s.origin, open, online)
+		for _, wait := range waits {
 			// Quarantined agents have their own finding, and those that wait for an idle GPU resume by themselves.
-			if wait.Reason == proto.WaitNoAgent || wait.Advice == inventory.SetAsideAdvice {
+			areAllSetAside := wait.Cause == proto.StopSetAside && len(waits) == 1
+			if wait.Reason == proto.WaitNoAgent || areAllSetAside {
 				found = append(found, health.New(health.CellsWaiting, s.pool(), wait.Message, wait.Advice).Of(n))
 			}
 		}

@@ -373,7 +373,7 @@ func (j *judge) awaitSweep() {
 func (j *judge) expectSweep() {
 	for _, b := range j.blocked() {
 		isOwnPolicy := slices.ContainsFunc(j.policies, func(p rollout.Policy) bool { return p.Sweep.ID == b.Policy })
-		if isOwnPolicy && b.Stack.Pool(j.Origin) == j.Pool() && b.Reason != rollout.AboutToStart {
+		if isOwnPolicy && b.Stack.Pool(j.Origin) == j.Pool() && !b.IsAboutToStart {
 			j.Obstacle = PolicyBlocked
 			j.Why = b.Reason
 			return

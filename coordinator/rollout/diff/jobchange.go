@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -22,8 +21,12 @@ func DescribeSweepChange(from, to proto.Stack, job *proto.JobChange) string {
 	return describeWithJob(from, to, jobChanged+": "+job.Changed)
 }
 
+func isSameStack(from, to proto.Stack) bool {
+	return IsUpgraded(from, from, to) && from.Torch == to.Torch
+}
+
 func describeWithJob(from, to proto.Stack, job string) string {
-	if IsUpgraded(from, from, to) && from.Torch == to.Torch {
+	if isSameStack(from, to) {
 		return job
 	}
 	return DescribeChange(from, to) + ". " + job
@@ -45,6 +48,7 @@ func (d *Document) nameJobChange(before, after side, groups [][]pair) {
 	next := changed[max(0, explained)][0].after.Workload
 	verdict := d.Short()
 	d.Report.Change = describeWithJob(verdict.From, verdict.To, describeJobChange(before, after, old, next))
+	d.Report.isAboutJob = isSameStack(verdict.From, verdict.To)
 }
 
 func describeJobChange(before, after side, old, next proto.Workload) string {
@@ -68,6 +72,3 @@ func (s side) changedSince(w proto.Workload) string {
 	}
 	return ""
 }
-
-// isAboutJob reports whether only the job differs between the two sides.
-func (l *Lead) isAboutJob() bool { return strings.HasPrefix(l.Change, jobChanged) }

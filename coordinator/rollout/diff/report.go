@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -22,6 +23,8 @@ type Lead struct {
 	Forecast bool `json:"forecast"`
 	// RolledBack leaves Action as it is, because that still holds for a second attempt.
 	RolledBack bool `json:"rolled_back,omitempty" doc:"No GPU has the new stack any more. The action says what a second attempt would need."`
+	// isAboutJob says that only the job differs between the two sides.
+	isAboutJob bool
 }
 
 // MarkRolledBack says first in the conclusion that no GPU has the new stack any more.
@@ -30,7 +33,7 @@ func (l *Lead) MarkRolledBack(from, to proto.Stack) {
 	if IsUpgraded(from, from, to) { // it was measured again
 		place = "driver " + to.Driver
 	}
-	if l.isAboutJob() {
+	if l.isAboutJob {
 		place = "this version of the job"
 	}
 	l.RolledBack = true
@@ -67,8 +70,8 @@ type Section struct {
 
 // The titles of the sections that a screen may leave out.
 const (
-	SectionNotCovered = "GPUs that are not covered"
-	SectionHosts      = "Hosts and dates"
+	SectionNotCovered = oldwording.SectionNotCovered
+	SectionHosts      = oldwording.SectionHosts
 )
 
 // findings are what the conclusion needs beside the report's limits.

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -52,9 +53,6 @@ const slurmShare = "slurm-%j"
 // these, without the prefix. An older plugin caps the job with the unmarked ones.
 const hookPrefix = "OOMFLEET_HOOK_"
 
-// builtinMark ends the sentence of a row that no fleet has answered.
-const builtinMark = "; from built-in data"
-
 // NewSlurmTable begins a table.
 func NewSlurmTable(h SlurmHeader) *SlurmTable {
 	return &SlurmTable{Drivers: map[string]answer.DriverQuota{}, header: h}
@@ -80,7 +78,7 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 	}
 	row := []string{lengths, s.Gres, Summary(r)}
 	if t.builtin = r.IsBuiltIn(); t.builtin {
-		row[2] += builtinMark
+		row[2] += oldwording.FromBuiltInData
 	}
 	if assumptions := describeAssumptions(r); assumptions != "" {
 		row[2] += "; assumes " + assumptions
@@ -122,7 +120,7 @@ func (t *SlurmTable) AddRefusal(lengths string, why error) {
 // to be a fleet's. A table without a hook's folder does not tell.
 func (t *SlurmTable) ReplacesFleetTable(old string) bool {
 	header, _, _ := strings.Cut(old, "\n")
-	return t.builtin && strings.Count(header, "\t") >= 4 && !strings.Contains(old, builtinMark)
+	return t.builtin && strings.Count(header, "\t") >= 4 && !oldwording.HasBuiltInRows(old)
 }
 
 // String returns the file's content.

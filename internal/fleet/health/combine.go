@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // View is what one coordinator has found.
@@ -56,7 +58,8 @@ func findWitnesses(views []View, f Finding) []string {
 		case QueueServerDown:
 			return !v.has(f.Kind, f.Subject) && !v.has(QueueDown, "")
 		case StoreDown, StoreSlow:
-			return !v.has(StoreDown, "") && !v.has(StoreSlow, "") && !statustext.IsStoreFull(f.Detail)
+			isFull := oldwording.Failure(f.Failure, f.Detail) == proto.FailureFull
+			return !v.has(StoreDown, "") && !v.has(StoreSlow, "") && !isFull
 		}
 		return false
 	}
@@ -88,7 +91,8 @@ func blameServicePath(f Finding, id string, witnesses []string, leads bool) Find
 	}
 	message := fmt.Sprintf("coordinator %s %s, unlike %s", id, problem, joinIDs(witnesses))
 	subject := strings.TrimSpace("coordinator " + id + " " + f.Subject)
-	path := New(f.Kind, subject, message, statustext.PathAdvice(f.Detail)).CausedBy(f.Cause)
+	advice := statustext.PathAdvice(oldwording.Failure(f.Failure, f.Detail))
+	path := New(f.Kind, subject, message, advice).CausedBy(f.Cause).WithFailure(f.Failure)
 	if f.Cause == CauseQueueCluster { // it has reached its server
 		path.Advice = f.Advice
 	}

@@ -1,6 +1,7 @@
 package health_test
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -18,23 +19,28 @@ func combine(seen map[string][]health.Finding) []health.Finding {
 }
 
 func TestPathIsBlamedIfOthersReachTheService(t *testing.T) {
-	noQueue := []health.Finding{health.QueueFailure("connection refused")}
+	noQueue := []health.Finding{health.QueueFailure(errors.New("connection refused"))}
 	expect(t, combine(map[string][]health.Finding{"a": noQueue, "b": noQueue, "c": noQueue}), "failing: NATS is down")
 	expect(t, combine(map[string][]health.Finding{"a": noQueue}),
 		"failing: coordinator a cannot use NATS, unlike b and c: connection refused; check the network path")
 	expect(t, combine(map[string][]health.Finding{"c": noQueue}), "warning: coordinator c cannot use NATS")
 
-	store := func(chain string) []health.Finding { return []health.Finding{health.StoreFailure("https://s3", chain)} }
+	store := func(chain string) []health.Finding { // as an older coordinator sends it
+		return []health.Finding{health.StoreFailure("https://s3", chain, "")}
+	}
 	expect(t, combine(map[string][]health.Finding{"b": store("the S3 access key is unknown")}), "check the key")
 	expect(t, combine(map[string][]health.Finding{"b": store("clock differs from the trace store's")}), "check NTP")
-	expect(t, combine(map[string][]health.Finding{"a": store("trace store is full")}), "free some space")
+	full := health.StoreFailure("https://s3", "any words", proto.FailureFull)
+	expect(t, combine(map[string][]health.Finding{"a": {full}}), "free some space")
+	refused := health.StoreFailure("https://s3", "any words", proto.FailureKey)
+	expect(t, combine(map[string][]health.Finding{"b": {refused}}), "check the key")
 }
 
 func TestPathIsNotBlamedForWhatOnlyTheLeaderReads(t *testing.T) {
-	oneTrace := health.FailedStoreRequest(false, "get trace: InternalError")
+	oneTrace := health.FailedStoreRequest(false, "get trace: InternalError", proto.FailureOther)
 	expect(t, combine(map[string][]health.Finding{"a": {oneTrace}}), "failing: the trace store has failed a read of "+
 		"the leader, so some cells get no boundaries: get trace: InternalError; see the store's log")
-	everything := health.Merge([]health.Finding{health.StoreFailure("https://s3", "no route"), oneTrace})
+	everything := health.Merge([]health.Finding{health.StoreFailure("https://s3", "no route", ""), oneTrace})
 	expect(t, combine(map[string][]health.Finding{"a": everything}), "unlike b and c: no route; check the network path")
 }
 
@@ -55,7 +61,7 @@ func TestCoordinatorThatOthersReachIsNotDown(t *testing.T) {
 func TestAgentsAreReportedBesideOneCutOffCoordinator(t *testing.T) {
 	agents := health.Agents([]proto.AgentInfo{{Host: "gpu1", State: proto.AgentQuarantined,
 		Reason: "a finished run waits to be delivered: store the trace: refused"}})
-	found := combine(map[string][]health.Finding{"a": agents, "b": {health.StoreFailure("https://s3", "refused")}})
+	found := combine(map[string][]health.Finding{"a": agents, "b": {health.StoreFailure("https://s3", "refused", "")}})
 	if len(found) != 2 {
 		t.Errorf("got %v", found)
 	}

@@ -12,7 +12,9 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/failure"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Kind is a kind of weakness. Each has an alert in deploy/prometheus/rules.yml.
@@ -152,6 +154,8 @@ type Finding struct {
 	Advice   string `json:"advice,omitempty" doc:"what to do"`
 	Detail   string `json:"detail,omitempty" doc:"the whole error or explanation, of which the message has a part"`
 	Cause    Cause  `json:"cause,omitempty" doc:"queue_cluster or leaders_work, if a service fails although it answers"`
+	// Failure is set if Detail is an error of the trace store or NATS. Coordinators before 0.12.0 send none.
+	Failure proto.Failure `json:"failure,omitempty"`
 }
 
 // New returns a finding about one thing.
@@ -176,6 +180,16 @@ func (f Finding) CausedBy(cause Cause) Finding {
 func (f Finding) Because(chain string) Finding {
 	f.Message = statustext.Explain(f.Message, chain, f.room())
 	return f.WithDetail(chain)
+}
+
+// WithFailure returns the finding with the code of the error in its detail.
+func (f Finding) WithFailure(how proto.Failure) Finding {
+	f.Failure = how
+	return f
+}
+
+func (f Finding) becauseOf(err error) Finding {
+	return f.Because(err.Error()).WithFailure(failure.Of(err))
 }
 
 // Quoting adds the first clause of a text to the message, as far as it fits the line, and the whole as detail.

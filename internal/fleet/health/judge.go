@@ -138,25 +138,26 @@ func LowPins(token string, pins int, workload string, lacks proto.Bytes, warning
 }
 
 // StoreFailure reports that a coordinator cannot use the trace store at a URL, or in a folder.
-func StoreFailure(place, chain string) Finding {
-	advice := statustext.StoreAdvice(chain)
+func StoreFailure(place, chain string, how proto.Failure) Finding {
+	advice := statustext.StoreAdvice(how)
 	if !strings.Contains(place, "://") {
 		advice = "check its disk"
 	}
-	return New(StoreDown, "", "cannot use the trace store at "+place+", so sweeps wait", advice).Because(chain)
+	message := "cannot use the trace store at " + place + ", so sweeps wait"
+	return New(StoreDown, "", message, advice).Because(chain).WithFailure(how)
 }
 
 // FailedStoreRequest reports a read or a write of the leader's work that has failed. It may concern a single object.
-func FailedStoreRequest(isWrite bool, chain string) Finding {
+func FailedStoreRequest(isWrite bool, chain string, how proto.Failure) Finding {
 	message := "the trace store has failed a read of the leader, so some cells get no boundaries"
 	if isWrite {
 		message = "the trace store takes no memory models, so sweeps need more GPU runs"
 	}
 	advice := "see the store's log"
-	if statustext.IsStoreFull(chain) {
-		advice = statustext.StoreAdvice(chain)
+	if how == proto.FailureFull {
+		advice = statustext.StoreAdvice(how)
 	}
-	return New(StoreDown, "", message, advice).Because(chain).CausedBy(CauseLeadersWork)
+	return New(StoreDown, "", message, advice).Because(chain).WithFailure(how).CausedBy(CauseLeadersWork)
 }
 
 // SlowStore reports a trace store that has taken some time for one request, and is not known to be down.
@@ -167,15 +168,15 @@ func SlowStore(place string, took time.Duration) Finding {
 }
 
 // QueueRefusal reports that NATS answers, but does not take a coordinator's key, or has wrong settings.
-func QueueRefusal(chain string) Finding {
+func QueueRefusal(err error) Finding {
 	message := "NATS is running but cannot be used, so sweeps wait"
-	return New(QueueDown, "", message, statustext.CheckCoordinator).Because(chain)
+	return New(QueueDown, "", message, statustext.CheckCoordinator).becauseOf(err)
 }
 
 // QueueFailure reports that no NATS server answers.
-func QueueFailure(chain string) Finding {
+func QueueFailure(err error) Finding {
 	const advice = "start it, or " + statustext.CheckCoordinator
-	return New(QueueDown, "", "NATS is down, so sweeps wait", advice).Because(chain)
+	return New(QueueDown, "", "NATS is down, so sweeps wait", advice).becauseOf(err)
 }
 
 // QueueWithoutLeader reports that NATS answers, but has no leader for a stream.
@@ -193,9 +194,9 @@ func CutOffQueueServerInUse(name string) Finding {
 }
 
 // QueueServerFailure reports one NATS server that cannot be used, while others can.
-func QueueServerFailure(url, chain string) Finding {
+func QueueServerFailure(url string, err error) Finding {
 	message := "the NATS server " + url + " does not answer"
-	return New(QueueServerDown, url, message, "check that it runs, and its address in queue.url").Because(chain)
+	return New(QueueServerDown, url, message, "check that it runs, and its address in queue.url").becauseOf(err)
 }
 
 // RefusedCertificate reports a process that keeps its previous certificate. One file often has several uses,

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -36,7 +37,7 @@ func (m *Verdict) conclude() {
 	if m.restsOnEarlierCheck() {
 		m.Why += " A newer check could not be completed: " + check.Problem + "."
 	}
-	if m.Incomplete && waitsForAgent(check) {
+	if m.Incomplete && oldwording.BlamesAgent(check.Problem) {
 		m.Why += " It is tried again as soon as the agent takes work."
 	}
 	if m.Replaced {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -31,7 +32,7 @@ func (m *Verdict) IsDue(covered bool, now time.Time) bool {
 		return false
 	case c == nil || len(c.Cells) == 0 && m.gpu.Previous == nil:
 		return covered
-	case !m.gpu.IsCurrent(c) || m.readings == nil && c.Problem == "" || waitsForAgent(c):
+	case !m.gpu.IsCurrent(c), m.readings == nil && c.Problem == "", oldwording.BlamesAgent(c.Problem):
 		return true
 	case c.Problem != "":
 		return covered && now.Sub(c.Ended) > retryAfter
@@ -39,28 +40,18 @@ func (m *Verdict) IsDue(covered bool, now time.Time) bool {
 	return covered && m.has(proto.ReadingOccupied) && now.Sub(c.Ended) > retryOccupiedAfter
 }
 
-// These are how the reasons of WhyNotRunning begin.
-const (
-	wentOffline = "its agent went offline"
-	agentIs     = "its agent is "
-)
-
 // WhyNotRunning says why an agent would not run a check's task now, or returns "".
 func WhyNotRunning(a proto.AgentInfo) string {
+	isSetAside := a.State == proto.AgentWaiting && oldwording.StopCause(a) == proto.StopSetAside
 	switch {
 	case a.ID == "":
-		return wentOffline
+		return oldwording.AgentWentOffline
 	case !a.TakesChecks:
-		return agentIs + "older than 0.6.0, so upgrade it"
-	case a.State == proto.AgentIdle || a.State == proto.AgentBusy || a.State == proto.AgentWaiting && a.Reason == SetAsideReason:
+		return oldwording.AgentIs + "older than 0.6.0, so upgrade it"
+	case a.State == proto.AgentIdle || a.State == proto.AgentBusy || isSetAside:
 		return ""
 	}
-	return agentIs + fmt.Sprintf("%s (%.300s)", a.State, cmp.Or(a.Reason, "no reason given"))
-}
-
-// waitsForAgent reports whether a check was given up only because its agent took no work.
-func waitsForAgent(c *registry.GPUCheck) bool {
-	return c.Problem == wentOffline || strings.HasPrefix(c.Problem, agentIs)
+	return oldwording.AgentIs + fmt.Sprintf("%s (%.300s)", a.State, cmp.Or(a.Reason, "no reason given"))
 }
 
 // Probe is a run that a check asks for.

@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -31,14 +30,8 @@ const (
 // mostFaults is how many causes of the kind Fault get a group of their own.
 const mostFaults = 3
 
-var (
-	// These match the reasons that package agent announces, also in earlier releases.
-	storeReason     = lazyregexp.New(`waits to be delivered: store the trace: `)
-	queueReason     = lazyregexp.New(`waits to be delivered: report the result: |^take a task: `)
-	otherJobsReason = lazyregexp.New(`^(process \d|processes |another process |graphics programs )`)
-	// particulars match what differs between agents with one cause: ids, amounts and quoted names.
-	particulars = lazyregexp.New(`"[^"]*"|\S*\d\S*`)
-)
+// particulars match what differs between agents with one cause: ids, amounts and quoted names.
+var particulars = lazyregexp.New(`"[^"]*"|\S*\d\S*`)
 
 // Group is the agents that take no work for one cause.
 type Group struct {
@@ -88,19 +81,28 @@ func joinRareFaults(groups []Group) (kept []Group) {
 }
 
 func kindOf(a proto.AgentInfo) Kind {
-	switch {
-	case a.State == proto.AgentDraining:
+	if a.State == proto.AgentDraining {
 		return Draining
-	case a.Reason == inventory.SetAsideReason:
+	}
+	switch oldwording.StopCause(a) {
+	case proto.StopSetAside:
 		return SetAside
-	case a.State == proto.AgentWaiting && otherJobsReason().MatchString(a.Reason):
+	case proto.StopOtherJobs:
 		return OtherJobs
-	case storeReason().MatchString(a.Reason):
+	case proto.StopStore:
 		return Store
-	case queueReason().MatchString(a.Reason):
+	case proto.StopQueue:
 		return Queue
 	}
 	return Fault
+}
+
+// Cause returns the code of the group's kind. It is empty for agents that are draining.
+func (g Group) Cause() proto.StopCause {
+	if g.Kind == Draining {
+		return ""
+	}
+	return oldwording.StopCause(g.Agents[0])
 }
 
 func keyOf(a proto.AgentInfo) string {
@@ -155,10 +157,11 @@ func (g Group) Detail() string {
 func (g Group) Advice() string {
 	switch g.Kind {
 	case Store:
-		if IsStoreFull(g.Detail()) {
-			return StoreAdvice(g.Detail())
+		how := oldwording.Failure(g.Agents[0].Failure, g.Detail())
+		if how == proto.FailureFull {
+			return StoreAdvice(how)
 		}
-		return PathAdvice(g.Detail())
+		return PathAdvice(how)
 	case Queue:
 		return "check the NATS server, and the route to it"
 	case OtherJobs:
@@ -181,33 +184,25 @@ const CheckCoordinator = "run fleetctl config check on a coordinator"
 // CheckQueueMajority is the next step for streams without a leader, while it is not known why they have none.
 const CheckQueueMajority = "check that most NATS servers run and reach each other"
 
-// IsStoreFull reports whether the text of an error says that the trace store has no room.
-func IsStoreFull(chain string) bool { return strings.Contains(chain, "trace store is full") }
-
-func isWrongClock(chain string) bool { return strings.Contains(chain, "clock differs") }
-
-// StoreAdvice returns the next step for an error of the trace store, of which only the text is known.
-func StoreAdvice(chain string) string {
-	switch {
-	case IsStoreFull(chain):
+// StoreAdvice returns the next step for an error of the trace store.
+func StoreAdvice(how proto.Failure) string {
+	switch how {
+	case proto.FailureFull:
 		return "free some space in it"
-	case isWrongClock(chain):
+	case proto.FailureClock:
 		return "check NTP on the coordinators and the store"
-	case strings.Contains(chain, "connection refused"):
+	case proto.FailureNotRunning:
 		return "start it"
 	}
 	return CheckCoordinator
 }
 
-// refusedKey matches the errors in which S3 or NATS turn a machine away.
-var refusedKey = lazyregexp.New(`access key|secret key|session token|credentials|rights`)
-
 // PathAdvice returns the next step for a machine that cannot use a service, which may work for others.
-func PathAdvice(chain string) string {
-	switch {
-	case isWrongClock(chain):
+func PathAdvice(how proto.Failure) string {
+	switch how {
+	case proto.FailureClock:
 		return "check NTP on that machine"
-	case refusedKey().MatchString(chain):
+	case proto.FailureKey:
 		return "check the key on that machine"
 	}
 	return "check the network path from that machine"
@@ -217,7 +212,7 @@ func PathAdvice(chain string) string {
 // several GPU models is one cause.
 func DistinctWaits(waits []proto.Wait) []proto.Wait {
 	causeOf := func(w proto.Wait) string {
-		if strings.HasPrefix(w.Message, StoreName) {
+		if oldwording.WaitsForStore(w) {
 			return StoreName
 		}
 		return w.Message

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -91,7 +92,7 @@ func TestAdviceFitsWhatTheStoreSaid(t *testing.T) {
 		"put: " + trace.ErrFull.Error():    "free some space in it",
 		"put: " + trace.ErrRefused.Error(): statustext.CheckCoordinator,
 	} {
-		if got := statustext.StoreAdvice(chain); got != want {
+		if got := statustext.StoreAdvice(oldwording.Failure("", chain)); got != want {
 			t.Errorf("%s: got %q, want %q", chain, got, want)
 		}
 	}

@@ -20,8 +20,10 @@ type Advice struct {
 	Steps int `json:"steps,omitempty"`
 	// Warnings explain the fields below. Print them with the cap.
 	Warnings []string `json:"warnings,omitempty"`
-	Growth   *Growth  `json:"growth,omitempty"`
-	Spread   *Spread  `json:"spread,omitempty"`
+	// DryRunWarning is the one of them that says that the GPU was virtual, or "".
+	DryRunWarning string  `json:"-"`
+	Growth        *Growth `json:"growth,omitempty"`
+	Spread        *Spread `json:"spread,omitempty"`
 	// ColdCompile says that torch.compile compiled in this run, so later runs differ.
 	ColdCompile bool `json:"cold_compile,omitempty"`
 	// SizedFromCard says that the job seems to take a share of whatever GPU it gets.
@@ -123,7 +125,7 @@ func (r *Run) addWarnings(a *Advice, boundary proto.Bytes, stop func() bool) {
 		a.Warnings = append(a.Warnings, firstUpdateWarning)
 	}
 	if a.ColdCompile = *r.hints.ColdCompile; a.ColdCompile {
-		a.Warnings = append(a.Warnings, coldCompileWarning)
+		a.Warnings = append(a.Warnings, ColdCompileWarning)
 	}
 	if warning := r.describeCardSizing(h); warning != "" {
 		a.SizedFromCard, a.Warnings = true, append(a.Warnings, warning)

@@ -158,9 +158,13 @@ func (r *Run) markDryRun(a *Advice) {
 	switch a.Warnings = append(first, a.Warnings...); {
 	case a.IsEstimate() && a.Cap > 0:
 		a.Estimate, a.Result, a.Evidence = roundUp(a.Cap+outside), sizing.Result{}, sizing.Evidence{}
-		a.Warnings = append(a.Warnings, fmt.Sprintf("this is a dry run on a virtual %s that had to guess, "+
-			"so its amounts are estimates and no cap is known to be safe", r.Meta.Stack.GPU))
+		a.DryRunWarning = fmt.Sprintf("this is a dry run on a virtual %s that had to guess, "+
+			"so its amounts are estimates and no cap is known to be safe", r.Meta.Stack.GPU)
 	case a.Virtual:
-		a.Warnings = append(a.Warnings, fmt.Sprintf("this is a dry run on a virtual %s, whose CUDA context is taken from a table", r.Meta.Stack.GPU))
+		a.DryRunWarning = fmt.Sprintf("this is a dry run on a virtual %s, whose CUDA context is taken from a table",
+			r.Meta.Stack.GPU)
+	}
+	if a.DryRunWarning != "" {
+		a.Warnings = append(a.Warnings, a.DryRunWarning)
 	}
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-const coldCompileWarning = "torch.compile was compiling during this run. " +
+// ColdCompileWarning is among the warnings of a run during which torch.compile was at work.
+const ColdCompileWarning = "torch.compile was compiling during this run. " +
 	"Later runs load from its cache, allocate differently and can need more: " +
 	"record the job again and use the larger answer"
 

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/oomfleet/oomfleet/internal/fleet/failure"
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // ErrDenied is returned, with trace.ErrRefused, when the keys lack the right to a request.
-var ErrDenied = errors.New("denied access")
+var ErrDenied = failure.Mark(errors.New("denied access"), proto.FailureKey)
 
 // classify puts the sentinel and the option to change in front of an error of
 // the client. Errors that fit no sentinel (no connection, the store's own
@@ -32,11 +34,11 @@ func (d *Driver) classify(err error) error {
 	case "BucketAlreadyExists", "InvalidBucketName":
 		return refused(fmt.Sprintf("the S3 bucket name %s is invalid or belongs to another account", d.config.Bucket), err)
 	case "ExpiredToken", "InvalidToken", "InvalidClientTokenId", "InvalidTokenId", "TokenRefreshRequired":
-		return refused("the S3 session token has expired or does not belong to these keys", err)
+		return refusedKey("the S3 session token has expired or does not belong to these keys", err)
 	case "InvalidAccessKeyId", "XAdminUserNotFound": // the second is versitygw's
-		return refused("the S3 access key is unknown to the server: "+d.config.who(), err)
+		return refusedKey("the S3 access key is unknown to the server: "+d.config.who(), err)
 	case "SignatureDoesNotMatch":
-		return refused("the S3 secret key does not belong to access key "+d.config.who(), err)
+		return refusedKey("the S3 secret key does not belong to access key "+d.config.who(), err)
 	case minio.AccessDenied, "AllAccessDisabled", "AccountProblem":
 		return fmt.Errorf("%w: the S3 access key %s is %w to bucket %s: %w", trace.ErrRefused, d.config.who(), ErrDenied, d.config.Bucket, err)
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "IllegalLocationConstraintException", minio.InvalidRegion:
@@ -69,6 +71,10 @@ func classifyConnection(err error) error {
 
 func refused(what string, err error) error {
 	return fmt.Errorf("%w: %s: %w", trace.ErrRefused, what, err)
+}
+
+func refusedKey(what string, err error) error {
+	return failure.Mark(refused(what, err), proto.FailureKey)
 }
 
 // skewed asks the store what time it is. Without an answer that is said.

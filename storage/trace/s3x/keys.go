@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/oomfleet/oomfleet/internal/fleet/failure"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Sources of keys for Config.KeysFrom.
@@ -51,7 +54,7 @@ type sources struct {
 }
 
 // ErrNoKeys is returned where no source has keys.
-var ErrNoKeys = errors.New("there are no keys for the trace store")
+var ErrNoKeys = failure.Mark(errors.New("there are no keys for the trace store"), proto.FailureKey)
 
 // errNone is a source's answer that has none.
 var errNone = errors.New("not found")

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -37,8 +38,8 @@ func (a *app) writeDiffScreen(ctx context.Context, d diff.Document, client *api.
 	reasons := writeDiffTrust(ctx, w, d, client, explain)
 	writeLimits(w, d, explain)
 	for _, section := range d.Report.Sections {
-		isDetail := section.Title == diff.SectionHosts && !explain
-		isSaid := section.Title == diff.SectionNotCovered && reasons.Has(warning.NotCovered)
+		isDetail := oldwording.IsHostsSection(section.Title) && !explain
+		isSaid := oldwording.IsNotCoveredSection(section.Title) && reasons.Has(warning.NotCovered)
 		if !isDetail && !isSaid {
 			writeSection(w, section)
 		}

@@ -3,7 +3,6 @@ package matrix
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -11,10 +10,10 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// otherOrigin adds to the errors of a matrix that wants installed agents that those
-// which are announced are of the other origin.
+// otherOrigin adds to the errors of a matrix that all online agents are of the other origin, if they are. Its GPUs and
+// drivers may be those that are "installed", of which there are then none.
 func otherOrigin(ctx context.Context, client *api.Client, origin proto.Origin, err error) error {
-	if err == nil || !strings.Contains(err.Error(), "is installed, but no ") {
+	if !cli.HasCode(err, api.CodeBadMatrix) {
 		return err
 	}
 	origins := onlineOrigins(ctx, client)

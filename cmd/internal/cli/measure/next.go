@@ -25,7 +25,7 @@ func (s screen) writeNextStep() {
 	switch b := s.first.Result.Bounds; {
 	case s.fit.OversizedTensor > 0:
 		s.writeField("remedies", "compute that tensor in pieces, or with a function that does not build all of it")
-		if vary := suggestVary(s.job.Command); strings.Contains(vary, "{batch}") && !strings.Contains(vary, "# put") {
+		if vary, isReady := suggestVary(s.job.Command); isReady {
 			defer s.writeLine("", strings.Replace(vary, "fleetctl measure", s.measureCommand(), 1))
 		}
 		s.writeLine("next", jobspec.QuoteCommand("fleetctl", "trace", "top", s.first.Trace))
@@ -37,7 +37,8 @@ func (s screen) writeNextStep() {
 		s.writeField("next", "apply a remedy and measure again: little of this memory depends on the batch size")
 	case s.Outcome.LackedMemory() || s.Estimate() > 0 || s.HasCap() && s.Recommend(s.card).OverCard():
 		s.writeField("remedies", strings.Join(s.first.Profile.Remedies(), "; "))
-		s.writeLine("next", strings.Replace(suggestVary(s.job.Command), "fleetctl measure", s.measureCommand(), 1))
+		vary, _ := suggestVary(s.job.Command)
+		s.writeLine("next", strings.Replace(vary, "fleetctl measure", s.measureCommand(), 1))
 		s.writeLine("", jobspec.QuoteCommand("fleetctl", "trace", "top", s.first.Trace))
 	case !s.HasCap() && b != nil:
 		s.writeField("next", b.RecordNext)
@@ -62,8 +63,9 @@ func (s screen) writeNextStep() {
 // batchOption matches the names that scripts give their batch size.
 var batchOption = regexp.MustCompile(`(?i)^(-b|--?bs|--batch|[\w.-]*batch[_-]?size)$`)
 
-// suggestVary returns the command that finds the largest batch size that fits.
-func suggestVary(command []string) string {
+// suggestVary returns the command that finds the largest batch size that fits. isReady says that it is one, and
+// can be run as it stands.
+func suggestVary(command []string) (suggestion string, isReady bool) {
 	for i, word := range command {
 		name, value, joined := strings.Cut(word, "=")
 		at, placeholder := i, name+"={batch}"
@@ -77,11 +79,12 @@ func suggestVary(command []string) string {
 		words := slices.Clone(command)
 		switch words[at] = placeholder; {
 		case size > 8:
-			return "fleetctl measure --vary batch=2,4,6 -- " + jobspec.QuoteCommand(words...)
+			return "fleetctl measure --vary batch=2,4,6 -- " + jobspec.QuoteCommand(words...), true
 		case size > 3:
-			return "fleetctl measure --vary batch=1,2,3 -- " + jobspec.QuoteCommand(words...)
+			return "fleetctl measure --vary batch=1,2,3 -- " + jobspec.QuoteCommand(words...), true
 		}
-		return "apply a remedy and measure again: the batch size is already small"
+		return "apply a remedy and measure again: the batch size is already small", false
 	}
-	return "fleetctl measure --vary batch=2,4,6 -- " + jobspec.QuoteCommand(command...) + "  # put {batch} where the batch size goes"
+	return "fleetctl measure --vary batch=2,4,6 -- " + jobspec.QuoteCommand(command...) +
+		"  # put {batch} where the batch size goes", false
 }

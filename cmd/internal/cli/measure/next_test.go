@@ -12,7 +12,7 @@ func TestSuggestVary(t *testing.T) {
 		"t.py -b 2":                               "already small",
 		"t.py 40 -b":                              "t.py 40 -b  # put {batch}",
 	} {
-		if got := suggestVary(strings.Fields(command)); !strings.Contains(got, want) {
+		if got, _ := suggestVary(strings.Fields(command)); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", command, got, want)
 		}
 	}

@@ -97,7 +97,7 @@ func (s screen) writeRemarks() {
 	type remark struct{ label, text string }
 	label := func(label string, texts []string) (remarks []remark) {
 		for _, text := range texts {
-			if text != "" && !strings.HasPrefix(text, "this is a dry run") { // as the first line says
+			if text != "" && text != s.first.Result.DryRunWarning { // as the first line says
 				remarks = append(remarks, remark{label, text})
 			}
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // pluginFlags are what the Slurm table and the webhook have in common.
@@ -64,7 +65,7 @@ func (f *pluginFlags) ask(ctx context.Context, client *api.Client, lengths strin
 	for tries := 0; api.IsBusy(err) && tries < 15; tries++ { // each has waited some seconds there
 		r, err = once(driver)
 	}
-	if p, ok := errors.AsType[*api.Problem](err); ok && strings.HasPrefix(p.Message, "unknown query parameter") { // an older coordinator
+	if api.HasCause(err, proto.ProblemUnknownParameter) { // an older coordinator
 		f.question.CardMemory = ""
 		r, err = once(driver)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,7 +16,9 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -41,30 +44,61 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 	case !refused:
 	case p.Code == api.CodeNotFound:
 		err = errors.New("this coordinator is too old for this question: upgrade it, or ask with --server none")
-	case strings.HasPrefix(p.Message, "unknown query parameter"): // an older coordinator
+	case p.Cause == proto.ProblemUnknownParameter: // an older coordinator
 		q = maps.Clone(q)
 		q.Del("advice")
 		q.Del("card_memory")
 		q.Del("torch")
 		return call(client, ctx, q)
 	case cli.HasCode(err, quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
-		if client, errOpen := api.BuiltInClient(); errOpen == nil {
-			other, errOther := call(client, ctx, q)
-			if errOther == nil && !a.NamesServer() && !asksForFleetDrivers(q, p) {
-				fmt.Fprintln(a.Err, "The fleet on this machine has not swept this, so the built-in measurements answer, without what your drivers add.")
-				return other, nil
-			}
-			if errOther == nil {
-				if !strings.Contains(p.Message, "--server none") {
-					p.Message += "; --server none answers from the built-in measurements"
-				}
-				if q.Get("driver") != "" {
-					p.Message += ", without what your drivers add"
-				}
-			}
+		builtIn, errOpen := api.BuiltInClient()
+		if errOpen != nil {
+			break
+		}
+		other, errOther := call(builtIn, ctx, q)
+		if errOther != nil {
+			break
+		}
+		if !a.NamesServer() && !asksForFleetDrivers(q, p) {
+			workload := cmp.Or(q.Get("workload"), workloads.ESMFold)
+			fmt.Fprintln(a.Err, cli.OneLine(describeFallback(workload, listJobs(ctx, client))))
+			return other, nil
+		}
+		p.Message = strings.TrimSuffix(p.Message, ", or use the built-in data (--server none)")
+		p.Message += "; --server none answers from the built-in measurements"
+		if q.Get("driver") != "" {
+			p.Message += ", without what your drivers add"
 		}
 	}
 	return answer, err
+}
+
+// listJobs returns the workloads for which a fleet has formulas, or is going to. It is empty if the fleet does not say.
+func listJobs(ctx context.Context, client *api.Client) []string {
+	list, _ := client.Coefficients(ctx, url.Values{"compact": {"true"}})
+	var names []string
+	for _, c := range list.Coefficients {
+		names = lists.AddNew(names, c.Group.Workload.Name)
+	}
+	for _, missing := range list.Missing {
+		names = lists.AddNew(names, missing.Group.Workload.Name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// describeFallback says that the built-in measurements answer in place of a fleet that has some jobs. It names the
+// workload first, since that is ESMFold for whoever forgets --workload.
+func describeFallback(workload string, jobs []string) string {
+	const mostJobs = 8
+	title := cmp.Or(map[string]string{workloads.ESMFold: "ESMFold"}[workload], workload)
+	text := "This answer is about " + title + ". The fleet on this machine has not swept this, so the built-in " +
+		"measurements answer, without what your drivers add."
+	others := lists.Keep(jobs, func(job string) bool { return job != workload })
+	if len(others) > 0 {
+		text += " The fleet has " + lists.JoinFirst(others, mostJobs) + "; name your job with --workload."
+	}
+	return text
 }
 
 // asksForFleetDrivers reports whether a refused question is about drivers of the fleet,

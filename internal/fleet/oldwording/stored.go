@@ -1,0 +1,31 @@
+package oldwording
+
+import "strings"
+
+// These words are part of stored formats. All coordinators must apply a raft log alike, and files outlive releases.
+const (
+	// Abandoned begins the reason of a cell that was cancelled because no agent had its version of the job.
+	Abandoned = "the job changed before this cell was measured"
+	// AgentWentOffline is the problem of a GPU's check whose agent has left. AgentIs begins that of a check whose agent
+	// takes no work.
+	AgentWentOffline = "its agent went offline"
+	AgentIs          = "its agent is "
+	// DidNotFit begins the note of a fitted table that lists the runs which ran out of memory.
+	DidNotFit = "did not fit the card: "
+	// FromBuiltInData ends the sentence in those rows of a Slurm table that no fleet has answered.
+	FromBuiltInData = "; from built-in data"
+)
+
+// IsAbandoned reports whether a cancelled cell's reason begins with Abandoned.
+func IsAbandoned(reason string) bool { return strings.HasPrefix(reason, Abandoned) }
+
+// BlamesAgent reports whether a GPU's check was given up only because its agent took no work.
+func BlamesAgent(problem string) bool {
+	return problem == AgentWentOffline || strings.HasPrefix(problem, AgentIs)
+}
+
+// ListsFailedRuns reports whether a fit's note begins with DidNotFit.
+func ListsFailedRuns(note string) bool { return strings.HasPrefix(note, DidNotFit) }
+
+// HasBuiltInRows reports whether a Slurm table has a row with FromBuiltInData.
+func HasBuiltInRows(table string) bool { return strings.Contains(table, FromBuiltInData) }
