@@ -127,6 +127,8 @@ type CellReport struct {
 	PeakAllocated  Bytes             `json:"peak_allocated_bytes"`
 	PeakReserved   Bytes             `json:"peak_reserved_bytes"`
 	ProcessPeak    Bytes             `json:"process_peak_bytes"`
+	// Queued is filled in by the coordinator that answers.
+	Queued bool `json:"queued,omitempty" doc:"Whether the state is running, but no agent has the cell right now."`
 	// Variant is set in the status of a sweep with several combinations of parameters.
 	Variant string `json:"variant,omitempty" doc:"The parameters that tell this cell from others in its sweep."`
 	// AtMost is set where the boundary is only an upper bound.

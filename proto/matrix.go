@@ -1,6 +1,9 @@
 package proto
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // MatrixID identifies a submission of a matrix: [a-z0-9-].
 type MatrixID string
@@ -95,4 +98,11 @@ type Report struct {
 	// answering node's ("leader" or "follower").
 	AppliedIndex uint64 `json:"applied_index"`
 	Role         string `json:"role,omitempty"`
+}
+
+// IsFitting reports whether a sweep's cells have settled, but its formulas are not finished yet. People are told that a
+// sweep has finished only after that.
+func (r Report) IsFitting() bool {
+	isAwaited := func(m MissingFormula) bool { return m.Reason == MissingFitting }
+	return r.State == "settled" && (r.Checks.Left > 0 || slices.ContainsFunc(r.Missing, isAwaited))
 }

@@ -39,6 +39,9 @@ func (s *server) registerProgress(h huma.API) {
 				return nil, s.problemOf(coordinator.ErrUnknownSweep)
 			}
 			out := SweepProgress{Summary: s.tally.Summary(view, sweep), Position: at}
+			if out.State == registry.SweepSettled {
+				out.Summary = s.markFitting(view, []registry.Summary{out.Summary})[0]
+			}
 			var left []registry.StackCells
 			out.Checks, left = view.CheckProgress(sweep)
 			out.Backlog = s.leaderWork(ctx, in.Authorization).Backlogs[sweep.ID]

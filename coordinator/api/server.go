@@ -18,6 +18,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
+	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
@@ -105,6 +106,7 @@ type server struct {
 	tally        registry.Tally
 	subjects     quota.Index
 	missing      missingFormulas
+	states       sweepstate.Tracker
 	denied       denials
 	agentList    recent[[]proto.AgentInfo]
 	gpus         knownGPUs

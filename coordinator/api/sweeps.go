@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -77,7 +78,7 @@ func (s *server) registerSweeps(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "sweeps", Method: http.MethodGet, Path: "/v1/sweeps", Summary: "List sweeps"},
 		func(context.Context, *struct{}) (*body[SweepList], error) {
 			view, at := s.look()
-			return &body[SweepList]{SweepList{s.tally.SweepList(view), at}}, nil
+			return &body[SweepList]{SweepList{s.markFitting(view, s.tally.SweepList(view)), at}}, nil
 		})
 	s.registerProgress(h)
 	huma.Register(h, huma.Operation{OperationID: "sweep", Method: http.MethodGet, Path: sweepPath, Summary: "Status and results of a sweep"},
@@ -95,7 +96,7 @@ func (s *server) registerSweeps(h huma.API) {
 			if sweep.Standing() {
 				report.PolicyGPU = rollout.DescribePolicy(sweep).GPU
 			}
-			report.Missing = s.missing.ofSweep(view, report)
+			report.Missing = s.states.Lacking(view, sweep.ID, s.missing.all(view))
 			adviser := quota.Adviser{View: view, Index: &s.subjects}
 			adviser.Remark(report.Cells)
 			report.Coefficients = servedFormulas(revision.Open(view, &s.subjects), report.Coefficients)
@@ -105,6 +106,7 @@ func (s *server) registerSweeps(h huma.API) {
 			switch report.State {
 			case registry.SweepRunning:
 				report.Runs = s.estimateRuns(view, sweep, report.Backlog)
+				sweepstate.MarkQueued(report.Cells, s.reachableAgents(ctx, in.Authorization))
 			case registry.SweepSettled:
 				report.Comparison = comparison.OfSweep(view, sweep)
 			}
@@ -127,6 +129,17 @@ func (s *server) registerSweeps(h huma.API) {
 			closed, err := s.Sweeps.Cancel(ctx, proto.MatrixID(in.ID))
 			return respond(s, Cancelled{proto.MatrixID(in.ID), closed}, err)
 		})
+}
+
+// markFitting sets Fitting in those sweeps for which a report's IsFitting would be true.
+func (s *server) markFitting(view registry.View, sweeps []registry.Summary) []registry.Summary {
+	awaited := s.states.Awaited(view, s.missing.all(view))
+	for i, sweep := range sweeps {
+		checks, _ := view.CheckProgress(view.Sweeps[sweep.Matrix.ID])
+		report := proto.Report{State: sweep.State, Checks: checks, Missing: awaited[sweep.Matrix.ID]}
+		sweeps[i].Fitting = report.IsFitting()
+	}
+	return sweeps
 }
 
 // servedFormulas replaces the formulas that are in force by what /v1/coefficients gives for them.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
@@ -53,7 +54,21 @@ func (s *server) waits(
 			return append(out, waitForQueue(err))
 		}
 	}
-	return append(out, addUndelivered(forAgents(agents), s.Registry.View(), id, agents)...)
+	view := s.Registry.View()
+	waits := forAgents(agents)
+	if sweep := view.Sweeps[id]; sweep != nil {
+		sweepstate.BlameSilentAgents(waits, view, sweep.Origin, agents)
+	}
+	return append(out, addUndelivered(waits, view, id, agents)...)
+}
+
+// reachableAgents returns the agents that this coordinator or another can list, or none.
+func (s *server) reachableAgents(ctx context.Context, authorization string) []proto.AgentInfo {
+	agents, err := s.recentAgents(ctx)
+	if err != nil {
+		agents, _ = s.agentsOfOthers(context.WithoutCancel(ctx), authorization)
+	}
+	return agents
 }
 
 func waitForQueue(err error) proto.Wait {

@@ -59,8 +59,7 @@ func (s *site) cell(r *http.Request, client *api.Client) (any, error) {
 	return d, err
 }
 
-// stateName is a state for people. The registry calls a cell running from when its
-// task is queued, whether or not there is an agent to take it.
+// stateName is a state for people, where it is not known whether an agent has the cell.
 func stateName(s proto.CellState) string {
 	if s == proto.CellRunning {
 		return "queued or running"

@@ -36,9 +36,11 @@ func joined(a, b *heat) *heat {
 	}
 	worstFirst := []proto.CellState{proto.CellFailed, proto.CellRunning, proto.CellRecorded, proto.CellPending, proto.CellCancelled,
 		proto.CellAdaptive, proto.CellBisected, proto.CellPredicted, proto.CellCertified}
-	both := heat{State: a.State, Bytes: max(a.Bytes, b.Bytes), Shade: max(a.Shade, b.Shade), Beyond: a.Beyond || b.Beyond}
+	both := heat{State: a.State, Word: a.Word, Bytes: max(a.Bytes, b.Bytes), Shade: max(a.Shade, b.Shade),
+		Beyond: a.Beyond || b.Beyond}
 	if slices.Index(worstFirst, b.State) < slices.Index(worstFirst, a.State) {
 		both.State = b.State
+		both.Word = b.Word
 	}
 	return &both
 }

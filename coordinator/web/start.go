@@ -41,7 +41,7 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 		isSpotCheck := one.Matrix.Name == jobchange.SweepName && one.Rollout != nil && one.Rollout.Trigger != nil
 		switch {
 		case isSpotCheck: // the top of the page has its progress
-		case one.State == registry.SweepRunning:
+		case one.State == registry.SweepRunning || one.Fitting:
 			d.Running = append(d.Running, one)
 		case len(d.Done) < shortList:
 			d.Done = append(d.Done, one)

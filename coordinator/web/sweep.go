@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/comparison"
 	"github.com/oomfleet/oomfleet/proto"
@@ -34,6 +35,8 @@ type sweepData struct {
 	MoreFailed int
 	// Part is whether only some lengths are shown, Folded whether rows join several.
 	Part, Folded bool
+	// Running counts the cells that an agent has, and Waiting the others that have begun.
+	Running, Waiting int
 	// Least and Most are the ends of the shades.
 	Least, Most proto.Bytes
 }
@@ -65,6 +68,8 @@ type gridRow struct {
 type heat struct {
 	ID    proto.CellID
 	State proto.CellState
+	// Word is the state for people.
+	Word  string
 	Bytes proto.Bytes
 	Shade int
 	// Beyond is whether it is predicted to need more than its card or matrix allows.
@@ -74,6 +79,7 @@ type heat struct {
 // heatOf has the cell's boundary, or what is predicted of it so far.
 func heatOf(c proto.CellReport) *heat {
 	h := &heat{ID: c.ID, State: c.State, Beyond: c.State == proto.CellPredicted && c.Reason != ""}
+	h.Word = wording.CellProgress(c)
 	if c.State != proto.CellFailed {
 		h.Bytes = cmp.Or(c.Boundary.Boundary, c.PredictedBytes)
 	}
@@ -91,9 +97,14 @@ func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	running := len(lists.Keep(report.Cells, func(c proto.CellReport) bool {
+		return c.State == proto.CellRunning && !c.Queued
+	}))
 	from, to, all := number(r.URL.Query().Get("from"), 1), number(r.URL.Query().Get("to"), math.MaxInt), len(report.Cells)
 	report.Cells = slices.DeleteFunc(report.Cells, func(c proto.CellReport) bool { return c.SeqLen < from || c.SeqLen > to })
 	d := sweepOf(report)
+	d.Running = running
+	d.Waiting = max(0, report.Counts.Running-running)
 	d.Part = len(report.Cells) < all
 	rollouts, err := listRollouts(r, client)
 	d.Rollouts = slices.DeleteFunc(rollouts.Rows, func(one rolloutRow) bool { return one.Sweep.ID != report.Matrix.ID })

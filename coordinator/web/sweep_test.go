@@ -55,8 +55,8 @@ func TestQueuedCellIsNotSaidToRun(t *testing.T) {
 	n.sweep("queued", c)
 	n.apply(registry.Command{Issue: &registry.Issue{Seen: n.View().AppliedIndex, Requests: []registry.IssueRequest{
 		{Key: registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}, Kind: proto.TaskRecord, TimeoutSeconds: 60}}}})
-	n.shows("/sweeps/s1", "1 queued or running", "1 cell waits for an agent", "</span> queued or running")
-	n.shows("/cells/"+string(c.ID())+"?sweep=s1", "</span> queued or running")
+	n.shows("/sweeps/s1", "· 1 queued ", "1 cell waits for an agent", "</span> queued<")
+	n.shows("/cells/"+string(c.ID())+"?sweep=s1", "</span> queued<")
 	n.shows("/sweeps/s1?format=csv", ",running,")
 }
 

@@ -89,10 +89,14 @@ func (s *site) sweeps(r *http.Request, client *api.Client) (any, error) {
 
 func sweepColumns() []column[sweepRow] {
 	states := func(s sweepRow) []string {
-		if s.Counts.Failed > 0 {
-			return []string{s.State, "with failed cells"}
+		values := []string{s.State}
+		if s.Fitting {
+			values = []string{"fitting"}
 		}
-		return []string{s.State}
+		if s.Counts.Failed > 0 {
+			values = append(values, "with failed cells")
+		}
+		return values
 	}
 	return []column[sweepRow]{
 		{key: "id", title: "Sweep", text: func(s sweepRow) string { return string(s.Matrix.ID) }},

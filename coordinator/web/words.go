@@ -37,7 +37,7 @@ func words() template.FuncMap {
 		"termValue": termValue, "sizes": describeSizes, "stateName": stateName,
 		"term": termText, "percent": func(v float64) string { return fmt.Sprintf("%.1f %%", 100*v) },
 		"isTrusted": formulaset.IsTrusted, "describeTrust": formulaset.DescribeTrust,
-		"sweepState": wording.SweepState, "countTested": wording.CountTested,
+		"sweepState": wording.SweepState, "cellProgress": wording.CellProgress, "countTested": wording.CountTested,
 		"trust": describeTrust, "otherWarnings": listOtherWarnings,
 		"runCommand": jobspec.RunCommand,
 		"minus":      func(b proto.Bytes) proto.Bytes { return -b },

@@ -29,6 +29,8 @@ type Summary struct {
 	By string `json:"by,omitempty" doc:"The name of the submitter's token."`
 	// SettledLater counts those cells of a cancelled sweep that another sweep has finished since.
 	SettledLater int `json:"settled_later,omitempty" doc:"Cells of a cancelled sweep that another sweep has finished since."`
+	// Fitting is filled in by the coordinator that answers, as a report's IsFitting.
+	Fitting bool `json:"fitting,omitempty" doc:"Whether the sweep has settled, but its formulas are not finished."`
 }
 
 // SweepList is every sweep, the newest first; empty, never nil, for none.

@@ -19,9 +19,20 @@ func CellState(state proto.CellState) string {
 // CountTested returns how many cells CellState calls tested.
 func CountTested(c proto.Counts) int { return c.Certified + c.Bisected + c.Adaptive }
 
-// SweepState returns the word for a sweep's state.
-func SweepState(state string) string {
-	if state == "settled" {
+// CellProgress is CellState for a cell of a sweep's status, which knows whether an agent has it.
+func CellProgress(c proto.CellReport) string {
+	if c.Queued {
+		return "queued"
+	}
+	return CellState(c.State)
+}
+
+// SweepState returns the word for a sweep's state. It has finished only when its formulas have.
+func SweepState(state string, isFitting bool) string {
+	switch {
+	case isFitting:
+		return "fitting"
+	case state == "settled":
 		return "finished"
 	}
 	return state

@@ -101,8 +101,8 @@ func listDetails(c proto.CellReport) []string {
 	return []string{cli.MiB(c.NoRetry), failBands, cli.MiB(c.PeakReserved), fmt.Sprint(c.Probes), seconds}
 }
 
-// describeState returns a cell's state, and what speaks against its quota. The registry calls a cell running once its
-// task is queued; without an agent to take it, it is shown as waiting.
+// describeState returns a cell's state, and what speaks against its quota. A queued cell is shown as waiting if no
+// agent could take it.
 func (t cellTables) describeState(c proto.CellReport) string {
 	lacksAgent := func(w proto.Wait) bool {
 		isAboutAgents := w.Reason == proto.WaitNoAgent || w.Reason == proto.WaitNoWorkingAgent
@@ -111,8 +111,8 @@ func (t cellTables) describeState(c proto.CellReport) string {
 	if c.State == proto.CellRunning && slices.ContainsFunc(t.report.Waits, lacksAgent) {
 		return "waiting"
 	}
-	state := wording.CellState(c.State)
-	if t.explain {
+	state := wording.CellProgress(c)
+	if t.explain && !c.Queued {
 		state = string(c.State)
 	}
 	r, hasAnswer := t.quotas.byCell[c.ID]

@@ -76,7 +76,8 @@ func chooseSweeps(newestFirst []registry.Summary, list api.RolloutList) (chosen 
 		matters[p.Sweep.ID] = true
 	}
 	for i, s := range newestFirst {
-		if i < newestListed || s.State == registry.SweepRunning || matters[s.Matrix.ID] {
+		isUnfinished := s.State == registry.SweepRunning || s.Fitting
+		if i < newestListed || isUnfinished || matters[s.Matrix.ID] {
 			chosen = append(chosen, s)
 		}
 	}
@@ -124,8 +125,9 @@ func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList
 		if n := len(modelsOf(s)); n > 1 {
 			gpu = cli.Counted(n, "model")
 		}
+		state := wording.SweepState(s.State, s.Fitting)
 		settled := fmt.Sprintf("%d/%d", s.Counts.Settled()-s.Counts.Cancelled-s.SettledLater, s.Counts.Total)
-		rows = append(rows, []string{string(s.Matrix.ID), gpu, string(s.Origin), wording.SweepState(s.State), settled,
+		rows = append(rows, []string{string(s.Matrix.ID), gpu, string(s.Origin), state, settled,
 			fmt.Sprint(s.Counts.Failed), s.Submitted.Local().Format("2006-01-02 15:04"), s.By, cmp.Or(s.Trigger, s.DescribeTrigger()), describeVerdict(s, bySweep[s.Matrix.ID])})
 	}
 	named := slices.ContainsFunc(sweeps, func(s registry.Summary) bool { return s.By != "" })

@@ -2,7 +2,6 @@ package matrix
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,18 +11,12 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// isFitting reports whether a sweep's cells are done, but its formulas are not final yet.
-func isFitting(r proto.Report) bool {
-	isAwaited := func(m proto.MissingFormula) bool { return m.Reason == proto.MissingFitting }
-	return r.State != registry.SweepRunning && (r.Checks.Left > 0 || slices.ContainsFunc(r.Missing, isAwaited))
-}
-
 // describeStep says what a sweep is doing. It is empty once its formulas are final.
 func describeStep(r proto.Report) string {
 	switch {
 	case r.State == registry.SweepRunning:
 		return fmt.Sprintf("Step 1 of 3: Testing %s.", cli.Counted(r.Counts.Total, "cell"))
-	case !isFitting(r):
+	case !r.IsFitting():
 		return ""
 	case r.Checks.Left > 0:
 		return "Step 3 of 3: Testing the formulas at other sizes."
@@ -62,10 +55,10 @@ func describeOutlook(r proto.Report, explain bool) string {
 	}
 	text := describeProgress(r, explain)
 	seconds := r.Runs.SecondsLeft
-	if isFitting(r) {
+	if r.IsFitting() {
 		seconds = r.Backlog.ReplaySeconds + r.Backlog.FitSeconds
 	}
-	isUntimed := isFitting(r) && r.Checks.Left > 0
+	isUntimed := r.IsFitting() && r.Checks.Left > 0
 	if seconds <= 0 || isUntimed || len(r.Waits) > 0 {
 		return text
 	}

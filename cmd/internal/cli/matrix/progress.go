@@ -16,6 +16,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
@@ -96,7 +97,7 @@ func (p *progress) show(r proto.Report) {
 	if r.Runs.Left > 0 {
 		done, all = r.Runs.Done, r.Runs.Done+r.Runs.Left
 	}
-	if isFitting(r) { // a full bar would stop showing its label
+	if r.IsFitting() { // a full bar would stop showing its label
 		done, all = barSteps-1, barSteps
 	}
 	p.bar.SetCurrent(int64(barSteps * done / max(1, all)))
@@ -106,7 +107,7 @@ func (p *progress) show(r proto.Report) {
 func (p *progress) log(r proto.Report, line string) {
 	quiet := min(quietFor, max(firstQuiet, time.Since(p.began)*2/3))
 	milestone := fmt.Sprint(r.State, r.Checks.Runs+r.Checks.Left > 0, r.Counts.Failed > 0)
-	isBusy := isFitting(r) || r.Backlog.Jobs() > 0 || p.moved.After(p.printed)
+	isBusy := r.IsFitting() || r.Backlog.Jobs() > 0 || p.moved.After(p.printed)
 	if milestone == p.milestone && (!isBusy || time.Since(p.printed) < quiet) {
 		return
 	}
@@ -202,7 +203,8 @@ func inWork(r proto.Report) (open []string) {
 		if c.State != proto.CellRunning && c.State != proto.CellRecorded && !unverified {
 			continue
 		}
-		open = append(open, fmt.Sprintf("  %-9s  %-12s  %s", c.State, cli.Counted(c.Probes, "test run"), name(c)))
+		state := wording.CellProgress(c)
+		open = append(open, fmt.Sprintf("  %-9s  %-12s  %s", state, cli.Counted(c.Probes, "test run"), name(c)))
 	}
 	return open
 }
@@ -291,7 +293,7 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 			p.warn(report.Waits)
 			p.show(report)
 			running := report.State == "running"
-			if !running && !isFitting(report) {
+			if !running && !report.IsFitting() {
 				return report, nil
 			}
 			if !running && report.Checks.Left == 0 && time.Since(p.moved) > fitWait {

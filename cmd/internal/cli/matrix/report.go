@@ -94,12 +94,12 @@ func describeResult(r proto.Report) string {
 	switch {
 	case r.State == registry.SweepRunning:
 		state = "is running"
-	case isFitting(r):
-		state = "is working on its formulas"
+	case r.IsFitting():
+		state = "is fitting its formulas"
 	case r.State == registry.SweepCancelled:
 		state = "was cancelled"
 	default:
-		state = "has " + wording.SweepState(r.State)
+		state = "has " + wording.SweepState(r.State, false)
 	}
 	c := r.Counts
 	counts := []string{fmt.Sprintf("%d of %s tested", wording.CountTested(c), cli.Counted(c.Total, "cell"))}

@@ -190,7 +190,7 @@ func TestWaitGoesOnUntilTheFormulasAreFinal(t *testing.T) {
 		r.Checks.Left = 0
 	}
 	r.Missing = r.Missing[:1]
-	if isFitting(r) {
+	if r.IsFitting() {
 		t.Errorf("a group with too few cells is waited for: %s", describeStep(r))
 	}
 	out.Reset()
