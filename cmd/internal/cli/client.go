@@ -25,6 +25,11 @@ import (
 // Client returns a client for --server, $OOMFLEET_SERVER or this machine, with
 // this user's access.
 func (a *App) Client() (*api.Client, error) {
+	if a.namedServer() == noServer {
+		return nil, exitcode.Usagef("this command needs a fleet, because the built-in data (--server none) has " +
+			"only quotas, and no formulas or sweeps: name your fleet with --server, start the demo with " +
+			"fleetctl dev --submit esmfold-small --stay, or ask fleetctl quota recommend for one size")
+	}
 	c, err := api.NewClient(cmp.Or(a.namedServer(), "http://"+Home))
 	access, errAccess := a.access()
 	if err := cmp.Or(err, errAccess); err != nil {
