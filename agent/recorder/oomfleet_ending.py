@@ -316,7 +316,7 @@ class Ending:
         margin = self.origin.job.get("margin")
         if not margin:
             # Only Slurm's tables have no margin to choose.
-            return f"{check_size} name a longer length in --comment, or leave that out to get a whole GPU."
+            return f"{check_size} name a longer length in --comment or --wckey, or leave that out to get a whole GPU."
         cap = self.memory.cap.limit
         needed = max(needed, cap + MIB)
         proposed = margin["now_bytes"] + int(needed * HEADROOM) - cap

@@ -1,5 +1,6 @@
 -- Gives a batch job with one GPU and --comment=oomfleet:NAME:LENGTH (or FROM..TO) its share
--- of the card and its allocator cap. job_submit.lua calls it. For Lua 5.1 and later.
+-- of the card and its allocator cap. It may write --wckey instead of --comment, which workflow
+-- tools set themselves. job_submit.lua calls it. For Lua 5.1 and later.
 --
 -- A job gets a share only if the plugin understands it: oomfleet_harmless.lua lists what it
 -- may use. The plugin rejects no job. Any other stays as it was submitted, and sbatch prints
@@ -17,6 +18,26 @@ local function import(name)
 	return parts[name]
 end
 
+-- Returns the option in which a job asks and its text, or nothing. The key of such a job is removed, since a site that
+-- accounts by keys would reject it.
+local function take_request(job)
+	local key = job.wckey or ""
+	if key:find("^oomfleet:") then
+		job.wckey = ""
+		return { option = "--wckey", text = key }
+	elseif (job.comment or ""):find("oomfleet:", 1, true) then
+		return { option = "--comment", text = job.comment }
+	end
+end
+
+-- Workflow tools hide what sbatch prints, so the answer to a key also stays with the job, where scontrol shows it.
+local function answer(job, asked, sentence)
+	slurm.log_user("oomfleet: %s", sentence)
+	if asked.option == "--wckey" and (job.admin_comment or "") == "" then
+		job.admin_comment = "oomfleet: " .. sentence:gsub("\noomfleet: ", "; ")
+	end
+end
+
 -- Without one of them, jobs must still be accepted.
 local is_complete, why_incomplete = pcall(function()
 	for _, name in ipairs({ "script", "edit", "env", "request", "tables" }) do
@@ -25,8 +46,9 @@ local is_complete, why_incomplete = pcall(function()
 end)
 if not is_complete then
 	function oomfleet.submit(job)
-		if (job.comment or ""):find("oomfleet:", 1, true) then
-			slurm.log_user("oomfleet: job unchanged: %s: tell your administrator", tostring(why_incomplete))
+		local asked = take_request(job)
+		if asked then
+			answer(job, asked, "job unchanged: " .. tostring(why_incomplete) .. ": tell your administrator")
 		end
 	end
 	return oomfleet
@@ -36,6 +58,7 @@ local common = import("common")
 local edit = import("edit")
 local environment = import("env")
 local request = import("request")
+local snakemake = import("snakemake")
 local tables = import("tables")
 local variables = import("variables")
 local NAME, skip, split = common.NAME, common.skip, common.split
@@ -56,20 +79,19 @@ local function partitions_of(job, partitions)
 	return names
 end
 
-local function parse_comment(comment)
-	local name, lengths = comment:match("oomfleet:(" .. NAME .. "):(%S+)")
+local function parse_question(asked)
+	local name, lengths = asked.text:match("oomfleet:(" .. NAME .. "):(%S+)")
 	local first, last = (lengths or ""):match("^(%d+)%.%.(%d+)$")
 	first = first or (lengths or ""):match("^0*(%d+)$")
 	if not first or last and tonumber(last) < tonumber(first) then
-		skip("write --comment=oomfleet:NAME:LENGTH, like oomfleet:esmfold:384, "
-			.. "or oomfleet:esmfold:60..384 for many inputs in one process")
+		skip("write %s=oomfleet:NAME:LENGTH, like oomfleet:esmfold:384, "
+			.. "or oomfleet:esmfold:60..384 for many inputs in one process", asked.option)
 	end
-	return { name = name, first = first, last = last }
+	return { option = asked.option, name = name, first = first, last = last }
 end
 
 -- Returns what the job would get in a partition: the row of its table, and the fields to change.
-local function plan_for(job, gpu, partition, site)
-	local question = parse_comment(job.comment)
+local function plan_for(job, question, gpu, partition, site)
 	local folder = site.folder .. "/" .. partition .. (gpu.type and "/" .. gpu.type or "")
 	local plan = tables.look_up(folder, question)
 	local kind, count = plan.gres:match("^(%a+):(%d+)$")
@@ -91,11 +113,11 @@ local function describe(plan)
 end
 
 -- Returns the plan that holds in each of the job's partitions.
-local function choose_plan(job, gpu, partitions, site)
+local function choose_plan(job, question, gpu, partitions, site)
 	local names = partitions_of(job, partitions)
-	local plan = plan_for(job, gpu, names[1], site)
+	local plan = plan_for(job, question, gpu, names[1], site)
 	for i = 2, #names do
-		local has_plan, other = pcall(plan_for, job, gpu, names[i], site)
+		local has_plan, other = pcall(plan_for, job, question, gpu, names[i], site)
 		if not has_plan or describe(other) ~= describe(plan) then
 			skip("the quota for %s is not that for %s: name one partition", names[1], names[i])
 		end
@@ -123,6 +145,7 @@ end
 local function prepare_steps(job, script)
 	local kept, commands = request.hide_from_steps(job.environment)
 	batch_script.check_counts_no_gpus(script, kept)
+	snakemake.check_steps(job, script.code)
 	return script.has_steps and commands or {}
 end
 
@@ -138,14 +161,14 @@ local function add_others_to_description(plan)
 	end
 end
 
-local function apply(job, partitions, site)
-	parse_comment(job.comment)
+local function apply(job, asked, partitions, site)
+	local question = parse_question(asked)
 	if not job.script then
 		skip("Slurm lets a plugin set the cap for sbatch only, not for srun or salloc")
 	end
 	local env = job.environment
 	local gpu = request.find_gpu(job)
-	local plan = choose_plan(job, gpu, partitions, site)
+	local plan = choose_plan(job, question, gpu, partitions, site)
 	check_plugin_options(job)
 	variables.check_environment(env, plan.settings)
 	local script = batch_script.read(job, gpu.tasks, plan.settings)
@@ -173,19 +196,20 @@ local function apply(job, partitions, site)
 	return table.concat(lines, "\noomfleet: ")
 end
 
--- Changes job_desc if its comment asks. folder holds the tables.
+-- Changes job_desc if it asks. folder holds the tables.
 function oomfleet.submit(job, partitions, folder)
 	if job.script then
 		pcall(environment.forget_inherited, job.environment)
 	end
-	if not (job.comment or ""):find("oomfleet:", 1, true) then
+	local asked = take_request(job)
+	if not asked then
 		return
 	end
 	-- The caller is job_submit.lua, which lies beside slurm.conf.
 	local beside = debug.getinfo(2, "S").source:match("^@(.*/)") or "/etc/slurm/"
 	local site = { folder = folder, conf = os.getenv("SLURM_CONF") or beside .. "slurm.conf" }
-	local ok, sentence = pcall(apply, job, partitions, site)
-	slurm.log_user("oomfleet: %s%s", ok and "" or "job unchanged: ", tostring(sentence))
+	local ok, sentence = pcall(apply, job, asked, partitions, site)
+	answer(job, asked, (ok and "" or "job unchanged: ") .. tostring(sentence))
 end
 
 return oomfleet

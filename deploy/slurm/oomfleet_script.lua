@@ -8,6 +8,7 @@ local expand = import("expand")
 local path = import("path")
 local processes = import("processes")
 local shell = import("shell")
+local snakemake = import("snakemake")
 local variables = import("variables")
 local skip = common.skip
 local batch_script = {}
@@ -106,6 +107,10 @@ function batch_script.read(job, tasks, settings)
 		local arguments = table.concat(job.argv or {}, " ") -- Slurm has the script's name at position 0
 		read_shell_text(arguments, script, env)
 		check_has_no_path(arguments, "the script's arguments")
+	end
+	local container = snakemake.check(script.code)
+	if container then
+		read_shell_text(container, script, env)
 	end
 	variables.check_python_code(script.code)
 	if script.calls_script and tasks > 1 then

@@ -90,7 +90,7 @@ function tables.list_others(folder, question, workload)
 		local head = is_other and read_head(read_file(folder .. "/" .. name .. ".tsv", "*l") or "")
 		local is_usable = head and not head.has_expired and has_lengths(head, question)
 		if is_usable and head.workload == workload and #others < MAX_OTHERS then
-			others[#others + 1] = string.format("--comment=oomfleet:%s:%s for %s", name, lengths, head.variant)
+			others[#others + 1] = string.format("%s=oomfleet:%s:%s for %s", question.option, name, lengths, head.variant)
 		end
 	end
 	return others

@@ -149,6 +149,7 @@ func testSlurm(t *testing.T, m *machine) {
 	t.Run("a job's variables are read", func(t *testing.T) { variablesAreRead(t, m) })
 	t.Run("long lines are read quickly", func(t *testing.T) { longLinesAreReadQuickly(t, m) })
 	t.Run("the other tables are named", func(t *testing.T) { otherTablesAreNamed(t, m) })
+	t.Run("workflow tools ask with a key", func(t *testing.T) { workflowToolsAsk(t, m, limit) })
 	t.Run("containers are handed the cap", func(t *testing.T) { containersGetTheCap(t, m, limit) })
 }
 
@@ -247,6 +248,10 @@ func shareOrSentence(t *testing.T, m *machine) {
 		{"--export=ALL," + expandable, "gpu:1", "does not hold under your PYTORCH_CUDA_ALLOC_CONF"},
 		{"--export=ALL,OOMFLEET_MEMORY_FRACTION=0.5", "gpu:1", "its own limit"},
 		{"--comment=mine", "gpu:1", ""},
+		{"--comment=mine --wckey=ours", "gpu:1", ""},
+		{"--comment=mine --wckey=oomfleet:esmfold:384", "shard:12", "length 384"},
+		{"--wckey=oomfleet:carried:385", "shard:70", "length 385"},
+		{"--wckey=oomfleet:esmfold", "gpu:1", "write --wckey=oomfleet:NAME:LENGTH"},
 		{"--comment=oomfleet:esmfold:38", "gpu:1", "lengths 384 to 384, and not 38"},
 		{"--comment=oomfleet:esmfold:384k", "gpu:1", "oomfleet:NAME:LENGTH"},
 		{"--comment=oomfleet:../gpu/esmfold:384", "gpu:1", "oomfleet:NAME:LENGTH"},

@@ -34,6 +34,10 @@ length, since a shorter input may need more, and one for every --range-step. A j
   /etc/slurm/oomfleet/PARTITION/NAME.tsv        for --gres=gpu:1 or --gpus=1
   /etc/slurm/oomfleet/PARTITION/TYPE/NAME.tsv   for --gres=gpu:TYPE:1 or --gpus=TYPE:1
 
+A job may write --wckey instead of --comment, and the key wins if it has both. The plugin
+removes such a key, so accounting uses the default one, and keeps its answer in the job's
+AdminComment, unless that is taken.
+
 A table is for one card model, so a partition with several gets only the second
 kind. NAME is yours to choose: write a table for each way of loading the model, batch,
 chunk size or allocator setting that people use. sbatch names up to six other tables in
@@ -74,7 +78,10 @@ what to change, if it
     it with a single [ ], or print it to the job's output outside a function;
   - has a loader that the plugin cannot edit: in a variable, eval or $( ), after builtin or
     command, or in a bash -c that is nested or has several pairs of quotes;
-  - uses python -I, env -i, su, Docker or Nextflow;
+  - uses python -I, env -i, su or Docker, or itself starts Nextflow;
+  - comes from Nextflow with a container;
+  - comes from Snakemake with the resource gpu or cpus_per_gpu, as a group, or with conda
+    but without --conda-not-block-search-path-envvars;
   - has other allocator settings than the table.
 The plugin reads the batch script, its environment and slurm.conf. It cannot see into files
 that the script calls, variables that a module or profile sets on the node, defaults
