@@ -91,18 +91,18 @@ func listMargins() string {
 	flagName := regexp.MustCompile(`--[a-z-]+`)
 	var items []string
 	for _, d := range sizing.Rules() {
-		amount := "worked out for each job"
+		amount := ""
 		if d.Fixed > 0 {
-			amount = d.Fixed.String()
+			amount = d.Fixed.String() + ", "
 		} else if d.Share[1] > 0 {
-			amount = fmt.Sprintf("%.3g %%", 100*float64(d.Share[0])/float64(d.Share[1]))
+			amount = fmt.Sprintf("%.3g %%, ", 100*float64(d.Share[0])/float64(d.Share[1]))
 		}
 		origin := "chosen"
 		if d.Measured {
 			origin = "measured"
 		}
 		detail := flagName.ReplaceAllString(d.Detail, "`$0`")
-		items = append(items, fmt.Sprintf("`%s` (%s, %s): %s. %s\n", d.Rule, amount, origin, d.Reason, detail))
+		items = append(items, fmt.Sprintf("`%s` (%s%s): %s. %s\n", d.Rule, amount, origin, d.Reason, detail))
 	}
 	return strings.Join(items, "\n")
 }

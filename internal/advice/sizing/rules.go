@@ -52,7 +52,10 @@ func Rules() []Definition {
 		{Fragmentation, 0, found, "a size that was not replayed exactly may lose more to fragmentation", measured,
 			"Its amount depends on the kind of evidence."},
 		{FailedRun, 0, share{1, 20}, "real runs needed more than was predicted", chosen,
-			"The percentage is added above a quota that failed at the same size; measure --certify doubles it with each failure. If check runs kept missing, every size that was not run gets the share by which they missed."},
+			"The percentage is added above a quota that failed at the same size; " +
+				"measure --certify doubles it with each failure. " +
+				"If test runs at other sizes kept missing, " +
+				"every size that was not run gets the share by which they missed."},
 		{FailBand, 0, found, "the cap would lie in a fail band", measured,
 			"The cap is moved above a range of caps that are known to run out of memory."},
 		{OtherRuns, 0, found, "another run of this job may need more", measured,

@@ -2,6 +2,7 @@ package quotaflags
 
 import (
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -25,5 +26,15 @@ func TestBuiltInDataDoesNotAnswerForFleetDrivers(t *testing.T) {
 		if asksForFleetDrivers(url.Values{"gpu": {c.gpu}, "driver": {c.driver}}, &api.Problem{Code: string(c.code)}) != c.want {
 			t.Errorf("%+v", c)
 		}
+	}
+}
+
+func TestAFallbackNamesItsWorkloadFirstAndThenTheFleetsJobs(t *testing.T) {
+	got := describeFallback("esmfold", []string{"embed", "tagger"})
+	if !strings.HasPrefix(got, "This answer is about ESMFold.") || !strings.Contains(got, "has embed, tagger;") {
+		t.Error(got)
+	}
+	if got := describeFallback("esmfold", []string{"esmfold"}); strings.Contains(got, "--workload") {
+		t.Errorf("a fleet without other jobs: %s", got)
 	}
 }
