@@ -46,7 +46,7 @@ func (s *Source) match(q answer.Question) (*job, error) {
 	}
 	match, err := s.Match(q)
 	if err != nil {
-		return nil, err
+		return nil, s.NameCause(q, err)
 	}
 	j := &job{source: s, question: q, match: match, parts: s.List(match.Scope)}
 	j.main, err = j.openResults(s.Fleet.Open(match.Main, j.settings()))
