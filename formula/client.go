@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -107,6 +108,7 @@ type answer struct {
 	Coefficients []item
 	Reasons      []Reason
 	Missing      []struct{ Message string }
+	Ambiguous    map[string]string
 	Message      string
 	TooLow       []TooLow `json:"too_low"`
 	NotCovered   []string `json:"not_covered"`
@@ -274,14 +276,20 @@ func (c Client) get(ctx context.Context, address string) (a answer, err error) {
 
 // describeDifferences names the settings in which the groups of two formulas differ.
 func describeDifferences(a, b Formula) string {
-	settings := func(f Formula) []string {
+	settings := func(f, other Formula) []string {
 		g := f.Group
-		return []string{"origin " + f.Origin, "workload " + g.Workload.Name, "params " + strings.TrimPrefix(fmt.Sprint(g.Workload.Params), "map"),
-			"gpu " + g.GPU, "driver " + g.Driver, "cuda " + g.CUDA, "torch " + g.Torch, fmt.Sprint("chunk size ", g.ChunkSize)}
+		params := maps.Clone(g.Workload.Params)
+		maps.DeleteFunc(params, func(name, value string) bool { return other.Group.Workload.Params[name] == value })
+		return []string{
+			"origin " + f.Origin, "workload " + g.Workload.Name,
+			"params " + strings.TrimPrefix(fmt.Sprint(params), "map"),
+			"gpu " + g.GPU, "driver " + g.Driver, "cuda " + g.CUDA, "torch " + g.Torch,
+			fmt.Sprint("chunk size ", g.ChunkSize),
+		}
 	}
 	var first, second []string
-	others := settings(b)
-	for i, setting := range settings(a) {
+	others := settings(b, a)
+	for i, setting := range settings(a, b) {
 		if setting != others[i] {
 			first, second = append(first, setting), append(second, others[i])
 		}
@@ -314,6 +322,8 @@ func (a answer) pick(q Query) (f Formula, err error) {
 		f.Pieces = append(f.Pieces, item.piece)
 	}
 	switch {
+	case a.Ambiguous[f.Origin] != "":
+		return Formula{}, fmt.Errorf("%w: %s", ErrAmbiguous, a.Ambiguous[f.Origin])
 	case f.Pieces != nil:
 		return f, nil
 	case len(a.Coefficients) > 0:

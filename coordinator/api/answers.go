@@ -31,6 +31,8 @@ type CoefficientList struct {
 	// Notes repeat both lists, and say which offline GPUs keep a driver in an answer for all drivers, and at which
 	// sizes one job's formula is unchecked.
 	Notes []string `json:"notes,omitempty"`
+	// Ambiguous says, by origin, that the one listed job is not the only variant that the request matches.
+	Ambiguous map[proto.Origin]string `json:"ambiguous,omitempty"`
 	Position
 }
 

@@ -136,7 +136,9 @@ func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) 
 	if err != nil {
 		return nil, err
 	}
-	return withETag(found.asList(), q.IfNoneMatch)
+	list := found.asList()
+	list.Ambiguous = found.Ambiguous()
+	return withETag(list, q.IfNoneMatch)
 }
 
 // withETag tags an answer by its content without its position, so all coordinators give the same tag. Of the warnings,
@@ -147,6 +149,7 @@ func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, 
 		Coefficients:   slices.Clone(list.Coefficients),
 		Reasons:        listCodes(list.Reasons),
 		Missing:        list.Missing,
+		Ambiguous:      list.Ambiguous,
 		NotCovered:     list.NotCovered,
 		NotCoveredGPUs: list.NotCoveredGPUs,
 	}

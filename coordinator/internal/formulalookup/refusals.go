@@ -34,12 +34,8 @@ func (f *Found) RequireOne(target string) *quota.Refusal {
 	if len(matching) > 1 {
 		return refuseAmbiguous(lists.Map(matching, func(job jobFormula) proto.Coefficients { return job.Set[0] }))
 	}
-	if len(matching) == 1 && !f.filter.request.IsPinned() {
-		like := matching[0].like
-		err := f.fleet.RefuseSiblings(like.Origin, like.Group.Workload, f.filter.request.Params)
-		if refusal, isRefusal := errors.AsType[*quota.Refusal](err); isRefusal {
-			return refusal
-		}
+	if refusal := f.refuseSiblings(matching); refusal != nil {
+		return refusal
 	}
 	if len(f.Coefficients) > 0 {
 		return nil
@@ -50,6 +46,35 @@ func (f *Found) RequireOne(target string) *quota.Refusal {
 		code = quota.NotCovered
 	}
 	return &quota.Refusal{Code: code, Why: last.Message}
+}
+
+// Ambiguous returns the origins that have the formula of one job, although the request also matches a variant without
+// a formula. Each has the reason. A client could not tell from the formulas alone.
+func (f *Found) Ambiguous() map[proto.Origin]string {
+	byOrigin := map[proto.Origin][]jobFormula{}
+	for _, job := range f.jobs {
+		if len(job.Set) > 0 {
+			byOrigin[job.like.Origin] = append(byOrigin[job.like.Origin], job)
+		}
+	}
+	reasons := map[proto.Origin]string{}
+	for origin, jobs := range byOrigin {
+		if refusal := f.refuseSiblings(jobs); refusal != nil {
+			reasons[origin] = refusal.Why
+		}
+	}
+	return reasons
+}
+
+// refuseSiblings returns a refusal if there is only one job, and the request also matches another variant of it.
+func (f *Found) refuseSiblings(jobs []jobFormula) *quota.Refusal {
+	if len(jobs) != 1 || f.filter.request.IsPinned() {
+		return nil
+	}
+	like := jobs[0].like
+	err := f.fleet.RefuseSiblings(like.Origin, like.Group.Workload, f.filter.request.Params)
+	refusal, _ := errors.AsType[*quota.Refusal](err)
+	return refusal
 }
 
 // refuseAmbiguous names the first parameter that tells some groups apart, and its values.
