@@ -175,7 +175,7 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 			}
 			s := api.Submission{Source: string(source), Set: set, Origin: o, Again: again, Remeasure: remeasure, Request: rand.Text()}
 			s.ReplacePolicy = yes
-			reply, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.SubmitReply, error) { return client.Submit(ctx, s) })
+			reply, err := submit(ctx, client, s, wait, a.Err)
 			if err != nil {
 				return otherOrigin(ctx, client, o, a.Explain(err))
 			}
@@ -219,7 +219,7 @@ func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, wait bo
 	var started []coordinator.SubmitReply
 	for {
 		s := api.Submission{Origin: proto.OriginMeasured, Remeasure: true, Request: rand.Text()} // each sweep keeps its own origin
-		reply, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.SubmitReply, error) { return client.Submit(ctx, s) })
+		reply, err := submit(ctx, client, s, wait, a.Err)
 		if err != nil && strings.Contains(err.Error(), coordinator.NothingOutdated) {
 			break
 		}

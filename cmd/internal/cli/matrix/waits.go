@@ -27,6 +27,11 @@ func otherOrigin(ctx context.Context, client *api.Client, origin proto.Origin, e
 func onlineOrigins(ctx context.Context, client *api.Client) []string {
 	limited, cancel := context.WithTimeout(ctx, cli.RequestTimeout)
 	defer cancel()
-	list, _ := client.Agents(limited)
+	list, err := client.Agents(limited)
+	if cli.HasCode(err, api.CodeUnavailable) { // the queue is away, so go by those that were online until then
+		list, _ = client.AllAgents(ctx)
+		isOffline := func(a proto.AgentInfo) bool { return a.State == proto.AgentOffline }
+		list.Agents = slices.DeleteFunc(list.Agents, isOffline)
+	}
 	return distinct(list.Agents, func(a proto.AgentInfo) string { return string(a.Origin) })
 }
