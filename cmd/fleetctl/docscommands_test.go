@@ -33,7 +33,7 @@ func TestDocumentedCommands(t *testing.T) {
 			if strings.Contains(string(text), "```console fleet\n") && !slices.Contains([]string{"docs/api.md", "docs/quota.md"}, name) {
 				t.Errorf("%s: no test runs its blocks of kind `console fleet`", name)
 			}
-			for _, s := range commandLines(name, string(text)) {
+			for _, s := range commandLines(name, withoutProcedures(name, string(text))) {
 				found++
 				if err := givable(s.command); err != nil {
 					t.Errorf("%s: %s: %v", s.at, s.command, err)
@@ -68,6 +68,17 @@ func TestDocumentedCommands(t *testing.T) {
 			t.Errorf("%q: no %s in %s whose file has %s", start, by[1], by[0], by[2])
 		}
 	}
+}
+
+// withoutProcedures blanks the scripts that the tests in cmd/internal/devfleet run as they stand
+// (TestEveryProcedureOfTheManualHasATest).
+func withoutProcedures(name, text string) string {
+	if !regexp.MustCompile(`^docs/(operate|security|reference/(security|services|upgrades))\.md$`).MatchString(name) {
+		return text
+	}
+	return regexp.MustCompile("(?s)```bash\n.*?```").ReplaceAllStringFunc(text, func(block string) string {
+		return strings.Repeat("\n", strings.Count(block, "\n"))
+	})
 }
 
 // commandLines finds the command lines in fenced and indented blocks that are no

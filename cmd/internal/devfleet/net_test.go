@@ -59,7 +59,8 @@ func (n *network) via(from, to, address string) (string, error) {
 	if known := n.wires[from+" "+to]; known != nil { // the process is started again
 		return known.Addr().String(), nil
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	host, _, _ := net.SplitHostPort(address) // the same one, for which a server's certificate is valid
+	l, err := net.Listen("tcp", host+":0")
 	if err != nil {
 		return "", err
 	}

@@ -37,11 +37,4 @@ func TestOperatePage(t *testing.T) {
 			t.Fatalf("cluster status prints\n%s", out)
 		}
 	}
-
-	w.sameState()
-	w.down("coordinator-a", "coordinator-b", "coordinator-c")
-	recovered := w.cli("cluster", "recover", "--config", w.ConfigFile(), "--id", "a", "--yes")
-	if !shownOnOperatePage(t, "fleetctl cluster recover").MatchString(recovered.out) {
-		t.Errorf("cluster recover prints\n%s%s", recovered.out, recovered.errors)
-	}
 }

@@ -71,7 +71,11 @@ func (l Limits) StoppedAgents(agents []proto.AgentInfo, now time.Time) []Finding
 	detail := "The last of these agents was stopped at " + time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout) +
 		", without a drain. Answers take each GPU as it was then, and those for all drivers still cover its driver. " +
 		"If an agent does not start, its log says why."
-	advice := "start each again, or run fleetctl agents forget " + hostArgument(stopped)
+	restart := "start each again"
+	if len(stopped) == 1 {
+		restart = "start it again"
+	}
+	advice := restart + ", or run fleetctl agents forget " + hostArgument(stopped)
 	return []Finding{New(AgentsOffline, "", message, advice).WithDetail(detail).Of(len(stopped))}
 }
 
