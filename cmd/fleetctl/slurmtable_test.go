@@ -38,6 +38,29 @@ func TestSlurmTable(t *testing.T) {
 	}
 }
 
+func TestSlurmTableInSteps(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "esmfold.tsv")
+	base := []string{"slurm", "table", "--server=none", "--gpu=H200", "--range-step=0", "--out", file, "--from=100"}
+	if out, errs, code := fleetctl(t, append(base, "--to=400", "--step=128")...); code != exitcode.OK {
+		t.Fatalf("exit code %d: %s%s", code, out, errs)
+	}
+	table, _ := os.ReadFile(file)
+	var lengths []string
+	for line := range strings.Lines(string(table)) {
+		lengths = append(lengths, strings.Split(line, "\t")[0])
+	}
+	hasStep := strings.Contains(string(table), "\t100 to 400 that are multiples of 128\t")
+	if strings.Join(lengths[1:], " ") != "128 256 384" || !hasStep {
+		t.Errorf("%s", table)
+	}
+	for _, flags := range [][]string{{"--step=0"}, {"--to=127", "--step=128"}, {"--to=4194304", "--step=128"}} {
+		_, errs, code := fleetctl(t, append(base, flags...)...)
+		if code != exitcode.Usage || !strings.Contains(errs, "--step") {
+			t.Errorf("%s: exit code %d: %s", flags, code, errs)
+		}
+	}
+}
+
 func TestSlurmTablesOfOneFolderAreListed(t *testing.T) {
 	folder := t.TempDir()
 	for name, params := range map[string]string{"half": "stem=bfloat16", "full": "stem=float32"} {

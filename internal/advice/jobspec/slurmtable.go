@@ -17,8 +17,10 @@ import (
 // SlurmHeader is the first line of a SlurmTable.
 type SlurmHeader struct {
 	From, To int
-	Expires  time.Time
-	Env      map[string]string
+	// Step is what the lengths are multiples of, if it is more than 1.
+	Step    int
+	Expires time.Time
+	Env     map[string]string
 	// HookDir is where compute nodes find recorder.CapHook.
 	HookDir string
 }
@@ -127,6 +129,9 @@ func (t *SlurmTable) ReplacesFleetTable(old string) bool {
 func (t *SlurmTable) String() string {
 	h := t.header
 	lengths := fmt.Sprintf("%d to %d", h.From, h.To)
+	if h.Step > 1 {
+		lengths += fmt.Sprintf(" that are multiples of %d", h.Step)
+	}
 	settings := cmp.Or(h.Env[allocator.EnvConf], h.Env[allocator.EnvConfNew])
 	expires := fmt.Sprint(h.Expires.Unix())
 	first := formatLine("oomfleet-slurm-table/1", expires, lengths, settings, h.HookDir, t.workload, t.variant)

@@ -100,6 +100,7 @@ type slurmTable struct {
 	rangeStep int
 	hookDir   string
 	from, to  int
+	step      int
 	valid     time.Duration
 	out       string
 }
@@ -118,6 +119,7 @@ func (a *app) slurmTableCommand() *cobra.Command {
 	fl := c.Flags()
 	fl.IntVar(&f.from, "from", 1, "shortest length")
 	fl.IntVar(&f.to, "to", 1024, "longest length")
+	fl.IntVar(&f.step, "step", 1, "write only the lengths that are multiples of this")
 	fl.DurationVar(&f.valid, "valid", 7*24*time.Hour, "for how long the plugin uses the table")
 	fl.StringVarP(&f.out, "output", "o", "", "file to write (required)")
 	fl.IntVar(&f.options.Shards, "shards-per-gpu", 0, "how many shards gres.conf gives each GPU (default: jobs keep their whole GPU)")
@@ -130,8 +132,11 @@ func (a *app) slurmTableCommand() *cobra.Command {
 
 func (f *slurmTable) check() error {
 	switch {
-	case f.from < 1 || f.to < f.from || f.to-f.from >= maxTableRows:
-		return exitcode.Usagef("--from %d --to %d: lengths begin at 1, and a table holds between 1 and %d of them", f.from, f.to, maxTableRows)
+	case f.step < 1:
+		return exitcode.Usagef("--step is %d, and must be at least 1", f.step)
+	case f.from < 1 || f.countLengths() < 1 || f.countLengths() > maxTableRows:
+		return exitcode.Usagef("--from %d --to %d: lengths begin at 1, and a table holds between 1 and %d of them; "+
+			"--step says how far apart they are", f.from, f.to, maxTableRows)
 	case f.rangeStep != 0 && f.rangeStep < 16:
 		return exitcode.Usagef("--range-step is %d, and must be at least 16 (0 for no ranges)", f.rangeStep)
 	case f.options.Shards < 0 || f.options.Shards > jobspec.MaxShards:
@@ -143,6 +148,9 @@ func (f *slurmTable) check() error {
 	}
 	return errors.Join(f.question.Check(false, true), f.resolve())
 }
+
+// countLengths returns how many multiples of the step lie between the shortest and the longest length.
+func (f slurmTable) countLengths() int { return max(0, f.to)/f.step - (f.from-1)/f.step }
 
 func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	client, err := a.QuotaClient(ctx)
@@ -216,7 +224,9 @@ func (f *slurmTable) prepareHook(folder string, fleet jobreport.Fleet) ([][2]str
 }
 
 func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {
-	h = jobspec.SlurmHeader{From: f.from, To: f.to, Expires: time.Now().Add(f.valid), Env: map[string]string{}}
+	h = jobspec.SlurmHeader{
+		From: f.from, To: f.to, Step: f.step, Expires: time.Now().Add(f.valid), Env: map[string]string{},
+	}
 	if h.HookDir, err = filepath.Abs(cmp.Or(f.hookDir, filepath.Join(filepath.Dir(f.out), "python"))); err != nil {
 		return h, err
 	}
@@ -230,8 +240,9 @@ func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {
 }
 
 func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *jobspec.SlurmTable) (answered int, err error) {
-	for i := range f.to - f.from + 1 {
-		length := strconv.Itoa(f.from + i)
+	first := (f.from-1)/f.step + 1
+	for i := range f.countLengths() {
+		length := strconv.Itoa((first + i) * f.step)
 		switch r, err := f.ask(ctx, client, length); {
 		case cli.HasCode(err, quota.OutsideDomain, quota.NothingFits):
 			table.AddRefusal(length, err)
