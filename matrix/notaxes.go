@@ -50,5 +50,6 @@ func explainOwnSetting(section, key string) string {
 	if section != "axes" {
 		return fmt.Sprintf("a rule names a setting of axes.params as in params: {%s: VALUE}", key)
 	}
-	return fmt.Sprintf("a setting of the workload goes under axes.params, as in params: {%s: [A, B]}", key)
+	return fmt.Sprintf("a setting of the workload goes under axes.params, as in params: {%[1]s: [A, B]}, "+
+		"and a command takes it as the argument {%[1]s}", key)
 }
