@@ -220,7 +220,7 @@ func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, wait bo
 	for {
 		s := api.Submission{Origin: proto.OriginMeasured, Remeasure: true, Request: rand.Text()} // each sweep keeps its own origin
 		reply, err := submit(ctx, client, s, wait, a.Err)
-		if err != nil && strings.Contains(err.Error(), coordinator.NothingOutdated) {
+		if api.HasCause(err, proto.ProblemNothingOutdated) {
 			break
 		}
 		if err == nil && wait {
