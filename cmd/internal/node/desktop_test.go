@@ -40,7 +40,7 @@ def use_scratch(run):
     cuda, scratch = ctypes.CDLL(None), ctypes.c_void_p()
     cuda.cudaMalloc(ctypes.byref(scratch), ctypes.c_size_t(400 << 20))
     deadline = time.monotonic() + 30
-    while run._fall.peak < 700 << 20 and time.monotonic() < deadline:  # until the runner has looked
+    while run._fall.peak < 1000 << 20 and time.monotonic() < deadline:  # until the runner has looked
         time.sleep(0.01)
     cuda.cudaFree(scratch)
 
