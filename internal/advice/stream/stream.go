@@ -68,7 +68,11 @@ func Find(q *boundary.Query, job Job, kept *Cache) (boundary.Finding, error) {
 	if err != nil {
 		return boundary.Finding{}, err
 	}
-	return raises.Apply(raises.Input{Query: q}, f, raises.OtherCard, raises.OtherCard), nil
+	return addOtherCard(q, f), nil
+}
+
+func addOtherCard(q *boundary.Query, f boundary.Finding) boundary.Finding {
+	return raises.Apply(raises.Input{Query: q}, f, raises.OtherCard, raises.OtherCard)
 }
 
 func (job Job) describe() *answer.Stream {
@@ -98,9 +102,10 @@ func listLargerBatches(inputs []allocator.SeriesInput, batch int) (sizes []facts
 	return sizes
 }
 
-// findAlone returns the quota of one input in a process of its own.
+// findAlone returns the quota of one input in a process of its own. Like the replays, it leaves out the larger context
+// of another card, which Find adds once at the end.
 func findAlone(q *boundary.Query, input allocator.SeriesInput) (boundary.Finding, error) {
-	return raises.Find(raises.Input{Query: q.Ask(sizeOf(input), q.Options)}, raises.OtherCard)
+	return raises.Find(raises.Input{Query: q.Ask(sizeOf(input), q.Options)}, raises.Margins)
 }
 
 func sizeOf(input allocator.SeriesInput) facts.Size {
@@ -141,7 +146,7 @@ func replayOrders(q *boundary.Query, f boundary.Finding, t *trials, alone bounda
 			"these inputs cannot be replayed (%v): record the whole job with fleetctl measure", t.err)
 	}
 
-	f.Stream.Alone = alone.Boundary
+	f.Stream.Alone = addOtherCard(q, alone).Boundary
 	f.Stream.Orders = len(t.orders)
 	f.Stream.Inputs = held.inputs
 	f.Stream.Flushes = held.flushes
