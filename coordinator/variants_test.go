@@ -8,7 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/comparison"
+	settings "github.com/oomfleet/oomfleet/internal/fleet/comparison"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -100,7 +100,7 @@ func testOwnQuotas(t *testing.T, memory *cardMemory) {
 	}
 	r.wantAmbiguous("(stem=bfloat16; stem=float32)")
 	view := r.replica.View()
-	compared := comparison.OfSweep(view, view.Sweeps[id])[0].Settings
+	compared := settings.OfSweep(view, view.Sweeps[id])[0].Settings
 	if compared[0].Name != "stem=bfloat16" || !compared[0].NeedsLeast || compared[1].Boundary.Lowest < 4*proto.GiB {
 		t.Errorf("the comparison is %+v", compared)
 	}

@@ -58,6 +58,8 @@ type selection struct {
 	// broken marks the axes that could not be read whole: what is judged by
 	// them would be a false alarm.
 	broken [axisCount]bool
+	// hasUnknownKey means that a key of the section is no axis.
+	hasUnknownKey bool
 	// params is what stands under the key params, and paramsPath its name. It is read once the workload is known.
 	params     *yaml.Node
 	paramsPath string
@@ -92,11 +94,11 @@ func (r *reader) axes(n *yaml.Node) selection {
 // the section's keys were read: a misspelt key may be any axis that is missing.
 func (r *reader) selection(s section, before int) selection {
 	sel := selection{at: s.node, params: s.value("params"), paramsPath: s.name("params")}
-	hasUnknownKey := len(r.problems) > before
+	sel.hasUnknownKey = len(r.problems) > before
 	for axis, key := range axisNames() {
 		before := len(r.problems)
 		if n := s.value(key); n == nil {
-			sel.broken[axis] = hasUnknownKey
+			sel.broken[axis] = sel.hasUnknownKey
 		} else if axis != paramsAxis {
 			sel.values[axis] = r.axisValues(n, s.name(key), axis)
 			sel.broken[axis] = len(r.problems) > before

@@ -83,7 +83,9 @@ func Parse(source []byte, options Options) (*Spec, error) {
 	r := &reader{}
 	spec := r.parse(source, options)
 	if len(r.problems) > 0 {
-		if spec.axes.at != nil { // or these would show only once the others are mended
+		// Rules are checked too, or their errors would show only once the others are mended.
+		// They depend on the axes, so they wait until every axis has a known name.
+		if spec.axes.at != nil && !spec.axes.hasUnknownKey {
 			r.leave(spec)
 			r.judge(spec)
 		}

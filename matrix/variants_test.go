@@ -165,7 +165,7 @@ func TestParseFindsAllProblemsAtOnce(t *testing.T) {
 	const source = `apiVersion: oomfleet/v1
 name: My Sweep
 workload: {command: fold}
-axes: {seq_len: [8, 9], precision: [a, b], params: {layers: [-1]}}
+axes: {seq_len: [8, 9], batch: [two], params: {layers: [-1]}}
 exclude: [{seq_len: 7}]
 `
 	_, err := Parse([]byte(source), Options{})
