@@ -99,6 +99,8 @@ type Sighting struct {
 	Differed proto.GPUDifference `json:"differed,omitzero"`
 	// Missing says that its agent went offline without signing off.
 	Missing bool `json:"missing,omitempty"`
+	// Stopped says that its agent signed off, but was meant to run: nobody had drained it.
+	Stopped bool `json:"stopped,omitempty"`
 	// Seen is when an offline GPU was last seen, and when an online one was written or backed up.
 	Seen time.Time `json:"seen"`
 	// Announced says that its agent had a baseline of its own when it was last heard. It loses that when it restarts.

@@ -27,7 +27,8 @@ func (c Command) needsVersion11() bool {
 	case c.SetCoefficients != nil:
 		return slices.ContainsFunc(c.SetCoefficients.Checks, func(add AddCheck) bool { return add.TestsSince != 0 })
 	case c.UpdateInventory != nil:
-		return c.UpdateInventory.RunsCompared || slices.ContainsFunc(c.UpdateInventory.Increases, Increase.HasRun)
+		u := c.UpdateInventory
+		return u.RunsCompared || slices.ContainsFunc(u.Increases, Increase.HasRun) || u.hasStoppedAgents()
 	case c.Retract != nil:
 		return c.Retract.WithLaterRuns || len(c.Retract.Checks) > 0
 	}
@@ -63,6 +64,7 @@ func (c Command) withoutVersion11Fields() Command {
 		for i := range c.UpdateInventory.Increases {
 			c.UpdateInventory.Increases[i].Run = GrownRun{}
 		}
+		c.UpdateInventory.Seen = withoutStopped(c.UpdateInventory.Seen)
 	case c.Retract != nil:
 		c.Retract = new(*c.Retract)
 		c.Retract.WithLaterRuns = false
@@ -71,7 +73,8 @@ func (c Command) withoutVersion11Fields() Command {
 }
 
 func (v View) hasVersion11Fields() bool {
-	if v.Inventory.RunsCompared || slices.ContainsFunc(v.Inventory.Increases, Increase.HasRun) {
+	inv := v.Inventory
+	if inv.RunsCompared || slices.ContainsFunc(inv.Increases, Increase.HasRun) || inv.hasStoppedAgents() {
 		return true
 	}
 	for _, sweep := range v.Sweeps {

@@ -58,6 +58,7 @@ func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) [
 		a := agentOf(s, proto.AgentOffline)
 		a.SeenUnixMS = s.Seen.UnixMilli()
 		a.Missing = s.Missing
+		a.MeantToRun = s.Stopped
 		list = append(list, a)
 	}
 	addVerdicts(v, list)

@@ -18,21 +18,24 @@ type observer struct {
 	gpus     map[proto.AgentID]*registry.GPU
 	verdicts func() Verdicts
 	// These are false while one of the coordinators is too old to store the fields of that version.
-	storesVersion6, storesVersion7 bool
+	storesVersion6, storesVersion7, storesVersion11 bool
 }
 
 func newObserver(v registry.View) observer {
 	return observer{
-		gpus:           v.Inventory.GPUs,
-		verdicts:       sync.OnceValue(func() Verdicts { return Judge(v) }),
-		storesVersion6: registry.AllApplyVersion6(v.Members),
-		storesVersion7: registry.AllApplyVersion7(v.Members),
+		gpus:            v.Inventory.GPUs,
+		verdicts:        sync.OnceValue(func() Verdicts { return Judge(v) }),
+		storesVersion6:  registry.AllApplyVersion6(v.Members),
+		storesVersion7:  registry.AllApplyVersion7(v.Members),
+		storesVersion11: registry.AllApplyVersion11(v.Members),
 	}
 }
 
 // signOff returns the entry of an agent that has ended in good order.
 func (o observer) signOff(a proto.AgentInfo) registry.Sighting {
-	return o.sight(a, false, time.UnixMilli(a.SeenUnixMS).UTC())
+	s := o.sight(a, false, time.UnixMilli(a.SeenUnixMS).UTC())
+	s.Stopped = o.storesVersion11 && a.MeantToRun
+	return s
 }
 
 // sight returns an agent's entry, with what the inventory remembers of its GPU.
