@@ -59,6 +59,7 @@ func TestWaitsHaveABeginning(t *testing.T) {
 	idle := there
 	idle.State, idle.Reason = proto.AgentQuarantined, "the card is lost"
 	want := proto.Wait{Reason: proto.WaitNoWorkingAgent, GPU: "NVIDIA H200", Driver: "580.2", Cells: 1, Since: since,
+		Cause:   proto.StopFault,
 		Message: "1 cell waits (H200, 580.2): 1 agent is quarantined on gpu-1",
 		Detail:  "the card is lost", Advice: "see fleetctl agents list"}
 	if got := WaitsForAgents(r, []proto.AgentInfo{idle}); len(got) != 1 || got[0] != want {

@@ -39,7 +39,7 @@ func (s Set) WithFit(family []Set) Set {
 	peak := slices.MaxFunc(peaks, compareAtLargestSize)
 	fit := readFit(peak)
 	fit.Context = s.Breakdown().Context
-	split := splitFit(*fit)
+	split := splitFit(*fit, peak)
 	s = slices.Clone(s)
 	for i := range s {
 		if s[i].IsLimit() {

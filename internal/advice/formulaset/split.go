@@ -1,6 +1,7 @@
 package formulaset
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -72,26 +73,26 @@ func listActivations(fit proto.Fit) []proto.Term {
 }
 
 // splitFit returns the split for clients that know only one sum of named terms. It is nil unless the fit is such a sum.
-func splitFit(fit proto.Fit) *proto.Split {
+func splitFit(fit proto.Fit, peak proto.Coefficients) *proto.Split {
 	isUseful := fit.AddSize == nil && fit.MaxError <= worstUsefulError && fit.Context > 0
 	if !isUseful || len(fit.Phases) > 1 {
 		return nil
 	}
-	split := sortTerms(fit)
+	split := sortTerms(fit, peak)
 	if slices.ContainsFunc(split.Activations, func(t proto.Term) bool { return Symbol(t.Name) == "" }) {
 		return nil // those clients would take it for a constant
 	}
 	return &split
 }
 
-// sortTerms sorts the terms of a fit's only phase.
-func sortTerms(fit proto.Fit) proto.Split {
+// sortTerms sorts the terms of a fit's only phase. peak is the allocated peak that the fit was stored with.
+func sortTerms(fit proto.Fit, peak proto.Coefficients) proto.Split {
 	fixed := fit.Phases[0].Fixed()
 	split := proto.Split{
 		Weights:        fixed,
 		Context:        fit.Context,
 		Activations:    listActivations(fit),
-		ResidualMaxRel: fit.MaxError,
+		ResidualMaxRel: boundError(fit, peak),
 		Domain:         fit.Domain,
 	}
 	if weights := findSharedWeights(fit); weights > 0 {
@@ -101,6 +102,21 @@ func sortTerms(fit proto.Fit) proto.Split {
 	}
 	split.Overhead = split.Context + split.Workspaces
 	return split
+}
+
+// boundError returns the most by which a fit can miss the allocated peak, which is what the older forms state. That is
+// more than its own error, because it leaves out the rounding of blocks.
+func boundError(fit proto.Fit, peak proto.Coefficients) float64 {
+	const mostLengths, mostBatches = 32, 4 // both sums are smooth
+	distance := 0.0
+	for _, length := range spreadOver(fit.Domain.SeqLen, mostLengths) {
+		for _, batch := range spreadOver(fit.Domain.Batch, mostBatches) {
+			fitted, _ := fit.Peak(length, batch)
+			allocated := float64(max(1, peak.Bytes(length, batch)))
+			distance = max(distance, math.Abs(math.Ceil(fitted)/allocated-1))
+		}
+	}
+	return distance + peak.ResidualMaxRel + distance*peak.ResidualMaxRel
 }
 
 // WithTermsOfFit returns the set for a table or a screen. An allocated peak whose fit has one phase gets that fit's
@@ -114,7 +130,7 @@ func (s Set) WithTermsOfFit() Set {
 		if fit == nil || !isSound(*fit) || len(fit.Phases) > 1 {
 			return c
 		}
-		split := sortTerms(*fit)
+		split := sortTerms(*fit, c)
 		c.Terms = []proto.Term{newTerm("weights", "bytes", float64(split.Weights))}
 		if split.WeightsMeasured {
 			c.Terms = append(c.Terms, newTerm("workspaces", "bytes", float64(split.Workspaces)))

@@ -72,3 +72,11 @@ func TestOnlyLimitsAreListedAsTrusted(t *testing.T) {
 		t.Error("a piece of a stale answer is trusted")
 	}
 }
+
+func TestASplitStatesItsErrorAgainstTheAllocatedPeak(t *testing.T) {
+	served := serveOnePhase(t, proto.Range{100, 500}, proto.PhaseTerm{Bytes: mib / 2, BatchPower: 1, LengthPower: 1})
+	const want = 2.0 / 8082 // the peak has 2 MiB more than the fit, which counts most at the smallest size
+	if got := served[1].Split.ResidualMaxRel; got < 0.99*want || got > 1.1*want {
+		t.Errorf("got %g, want %g", got, want)
+	}
+}
