@@ -171,5 +171,7 @@ func headline(kind health.Kind) string {
 		health.ClockDiffers:        "Clocks that differ: #",
 		health.StoreSlow:           "It is slow",
 		health.AgentsShareID:       "Ids that several agents have: #",
+		health.AgentsOffline:       "Stopped without a drain: #",
+		health.TokensDiffer:        "Their token files differ",
 	}[kind], "Findings of the kind "+string(kind)+": #") // a newer coordinator may know more kinds
 }
