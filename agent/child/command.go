@@ -18,6 +18,10 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
+// weightsMethod numbers the way in which the recorder counts a command's weights. Raise it with any change that can
+// count more for the same job, or the fleet takes that for growth.
+const weightsMethod = 1
+
 // Command is a program that a task may name. The runner starts it in the place of a
 // workload, with the ballast or MPS of its quota, and package recorder watches it.
 type Command struct {
@@ -169,6 +173,9 @@ func takeReport(seen *observed, r recorder.Report, well bool) {
 		meters.Weights = d.Weights
 	}
 	seen.takeMeters(meters)
+	if meters.Weights != nil {
+		e.Meters.WeightsMethod = weightsMethod
+	}
 	e.Settings, e.Phase = r.Settings, "forward"
 	if exception := Failure(r); exception != "" {
 		e.Exception, e.Message, e.Traceback = exception, r.Message, e.StderrTail

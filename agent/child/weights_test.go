@@ -21,5 +21,8 @@ func TestOnlyARunThatPassesTellsItsWeights(t *testing.T) {
 		if got := seen.Evidence.Meters.Weights; (got != nil) != c.tells {
 			t.Errorf("a run that %s has the weights %v", name, got)
 		}
+		if got := seen.Evidence.Meters.WeightsMethod; (got == weightsMethod) != c.tells {
+			t.Errorf("a run that %s has counted them by method %d", name, got)
+		}
 	}
 }
