@@ -21,8 +21,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// lastRelease is the commit of release 0.10.0.
-const lastRelease = "9eeead14"
+// lastRelease is the commit of release 0.11.0.
+const lastRelease = "8b03fde3"
 
 // builds are the API of the last release and that of this build, both on the same data folders.
 type builds struct {

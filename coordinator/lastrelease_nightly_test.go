@@ -104,8 +104,8 @@ func listQuestions(job string, lengths, batches []int) (questions []question) {
 	return questions
 }
 
-// comparison counts the differences between two builds by their kind.
-type comparison struct {
+// differences counts those between two builds by their kind.
+type differences struct {
 	builds   *builds
 	answers  int
 	kinds    map[string]int
@@ -113,7 +113,7 @@ type comparison struct {
 }
 
 // compare saves a fleet's data, and asks both builds about it.
-func (c *comparison) compare(r *rig, questions []question) {
+func (c *differences) compare(r *rig, questions []question) {
 	folder := c.builds.save(r)
 	for _, q := range questions {
 		var old, now reply
@@ -175,25 +175,7 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 }
 
 // intended has the ways in which this release is meant to differ from the last one, and the reason for each.
-var intended = [][2]string{
-	{`a warning is new`, "a size is trusted only if runs vouch for it"},
-	{`an amount rose, with high_run`, "the last release left out a run, which the answer names"},
-	{`^formula: an amount rose, with`, "a piece covers each known need and increase, and says so"},
-	{`^formula: an amount fell, with`, "a raised piece reaches the quota of the size that lacks most, and no further"},
-	{`the refusal "(nothing_fits|outside_domain|not_found)" became "(|outside_domain)"`,
-		"an oversized cell no longer takes away the sizes between runs"},
-	{`the refusal "unknown_driver" became "(|outside_domain)"`,
-		"a driver without a formula gets an untrusted estimate, as for a quota"},
-	{`^pin: a warning is gone: too low`, "the pin covers every known need, and lies only below the newest formula"},
-	{`a warning is gone: unchecked`, "the size lies between runs, and check runs reach it"},
-	{`a warning is gone: beyond sweep, by a stand-in`, "a driver whose sweep has the size stands in, and says so"},
-	{`unmeasured driver: an amount (fell|rose), with (stand_in|missed)`,
-		"the stand-in is a driver with results for the size, and no longer one that was itself carried over"},
-	{`^quota.*an amount rose, (with stand_in|from another source)`,
-		"a driver's own estimate comes before an inexact one from another driver"},
-	{`^quota.*an amount fell, with high_run`, "the last release counted the noise within an estimate twice"},
-	{`the refusal "outside_domain" became "nothing_fits"`, "a size in a hole is always refused for that"},
-}
+var intended = [][2]string{}
 
 // explainDifference returns "" unless a kind of difference is intended.
 func explainDifference(kind string) string {
@@ -208,7 +190,7 @@ func explainDifference(kind string) string {
 // TestAnswersMatchTheLastRelease opens the data of random histories with the last release and with this build, asks
 // both the same questions, and lists every kind of difference. It needs the repository's history.
 func TestAnswersMatchTheLastRelease(t *testing.T) {
-	c := comparison{builds: startBuilds(t), kinds: map[string]int{}, examples: map[string]string{}}
+	c := differences{builds: startBuilds(t), kinds: map[string]int{}, examples: map[string]string{}}
 	memory := newCardMemory()
 	needs := measureNeeds(t, memory, smallScript)
 	for seed := *firstHistory; seed < *firstHistory+*comparedHistories; seed++ {
@@ -230,7 +212,7 @@ func TestAnswersMatchTheLastRelease(t *testing.T) {
 	}
 }
 
-func (c *comparison) playRuns(t *testing.T, seed uint64) {
+func (c *differences) playRuns(t *testing.T, seed uint64) {
 	h := newRunHistory(t, seed)
 	h.keepToLastRelease()
 	draw := rand.New(rand.NewPCG(seed, 0))
@@ -247,7 +229,7 @@ func (c *comparison) playRuns(t *testing.T, seed uint64) {
 	h.play(12)
 }
 
-func (c *comparison) playGPUs(h *history) {
+func (c *differences) playGPUs(h *history) {
 	h.keepToLastRelease()
 	h.sweepOne("short", false)
 	h.sweepOne("long", false)
@@ -262,7 +244,7 @@ func (c *comparison) playGPUs(h *history) {
 	}
 }
 
-func (c *comparison) playReports(t *testing.T, memory *cardMemory, seed uint64) {
+func (c *differences) playReports(t *testing.T, memory *cardMemory, seed uint64) {
 	h := newReportHistory(t, memory, seed)
 	h.keepToLastRelease()
 	h.begin()
