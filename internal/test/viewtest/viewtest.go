@@ -1,0 +1,218 @@
+// Package viewtest builds small registries by hand, for table tests whose numbers a reader can check. All amounts are
+// in MiB. Unless a test says otherwise, a run holds 700 MiB outside the allocator, of which 500 are the CUDA context.
+package viewtest
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// What the cells have, unless they say otherwise.
+const (
+	Workload = "toy"
+	Model    = "NVIDIA L4"
+	Driver   = "580.1"
+	Torch    = "2.11.0"
+	Origin   = proto.OriginMeasured
+)
+
+const (
+	context = 500
+	outside = 700
+	usable  = 22000
+	// fragmentation is how far a measured cell's tensors lie below its boundary.
+	fragmentation = 100
+)
+
+// MiB returns an amount in bytes.
+func MiB(amount int) proto.Bytes { return proto.Bytes(amount) * proto.MiB }
+
+// Cell is one size with its runs.
+type Cell struct {
+	Length, Batch int
+	Driver, Torch string
+	// Boundary is 0 if the cell has no result.
+	Boundary int
+	Runs     []Run
+	// Tested makes it a check run, which has tested this cap.
+	Tested int
+}
+
+// Run is a recording, unless it has a cap.
+type Run struct {
+	Cap, Tensors, Outside int
+	IsOutOfMemory         bool
+}
+
+// Measured returns a cell that was recorded, and has passed under its boundary.
+func Measured(length, boundary int) Cell {
+	tensors := boundary - fragmentation
+	return Cell{Length: length, Boundary: boundary, Runs: []Run{{Tensors: tensors}, {Cap: boundary, Tensors: tensors}}}
+}
+
+// Checked returns a check run that has passed.
+func Checked(length, boundary int) Cell {
+	c := Measured(length, boundary)
+	c.Tested = boundary + boundary/10
+	return c
+}
+
+// Misfit returns a cell whose recording has filled the card.
+func Misfit(length int) Cell {
+	return Cell{Length: length, Runs: []Run{{Tensors: usable - outside, IsOutOfMemory: true}}}
+}
+
+// With returns the cell with further runs.
+func (c Cell) With(runs ...Run) Cell {
+	c.Runs = append(c.Runs[:len(c.Runs):len(c.Runs)], runs...)
+	return c
+}
+
+// Under returns the cell as it is under another driver, where it holds some more outside the allocator.
+func (c Cell) Under(driver string, more int) Cell {
+	runs := c.Runs
+	c.Driver = driver
+	c.Runs = nil
+	for _, run := range runs {
+		run.Outside = cmp.Or(run.Outside, outside) + more
+		c.Runs = append(c.Runs, run)
+	}
+	return c
+}
+
+// Group returns that of the cells that name no driver and no torch.
+func Group() proto.Group {
+	return proto.Group{Workload: proto.Workload{Name: Workload}, GPU: Model, Driver: Driver, Torch: Torch}
+}
+
+// View returns a registry in which one sweep has these cells. They have run in this order.
+func View(cells ...Cell) registry.View {
+	const id = "sweep"
+	sweep := &registry.Sweep{ID: id, Origin: Origin}
+	sweep.Index = 1
+	v := registry.View{AppliedIndex: sweep.Index, Sweeps: map[proto.MatrixID]*registry.Sweep{id: sweep}}
+	for _, c := range cells {
+		r := c.describe()
+		for _, run := range c.Runs {
+			v.AppliedIndex++
+			r.Runs = append(r.Runs, run.describe(r.Cell, cmp.Or(c.Torch, Torch), v.AppliedIndex))
+		}
+		if r.Settled != nil {
+			r.Settled.Index = v.AppliedIndex
+		}
+		if c.Tested > 0 {
+			r.Check = &proto.Check{Sweep: id, Round: 1, Cap: MiB(c.Tested)}
+		} else {
+			r.Sweeps = []proto.MatrixID{id}
+			sweep.Cells = append(sweep.Cells, r.Key.Cell)
+		}
+		v.Records = v.Records.With(r)
+	}
+	return v
+}
+
+func (c Cell) describe() *registry.Record {
+	r := &registry.Record{Cell: proto.Cell{
+		Workload:  proto.Workload{Name: Workload},
+		GPU:       Model,
+		Driver:    cmp.Or(c.Driver, Driver),
+		Torch:     c.Torch,
+		SeqLen:    c.Length,
+		Batch:     cmp.Or(c.Batch, 1),
+		QuotaKind: proto.QuotaAllocator,
+		Step:      proto.DefaultStep,
+	}}
+	r.Key = registry.Key{Origin: Origin, Cell: r.Cell.ID()}
+	switch {
+	case c.Boundary > 0:
+		boundary := proto.Boundary{Boundary: MiB(c.Boundary), BandsKnown: true}
+		r.Settled = &registry.Settlement{State: proto.CellCertified, Boundary: boundary}
+	case len(c.Runs) > 0 && c.Runs[0].IsOutOfMemory:
+		r.Settled = &registry.Settlement{State: proto.CellFailed}
+	}
+	return r
+}
+
+func (run Run) describe(cell proto.Cell, torch string, index uint64) registry.Run {
+	reserved := cmp.Or(run.Cap, run.Tensors+fragmentation)
+	beside := cmp.Or(run.Outside, outside)
+	described := registry.Run{
+		Task:    proto.TaskID(fmt.Sprint("run-", index)),
+		Kind:    proto.TaskRecord,
+		Quota:   MiB(run.Cap),
+		Outcome: proto.OutcomePass,
+		Index:   index,
+		Stack:   proto.Stack{GPU: cell.GPU, Driver: cell.Driver, Torch: torch},
+		Card:    proto.Card{Total: MiB(usable)},
+		Meters: proto.Meters{
+			PeakAllocated:    new(MiB(run.Tensors)),
+			PeakReserved:     new(MiB(reserved)),
+			ProcessPeak:      new(MiB(reserved + beside)),
+			Context:          new(MiB(context)),
+			BaselineContext:  MiB(context),
+			DeviceTotal:      new(MiB(usable)),
+			DeviceFreeBefore: new(MiB(usable)),
+		},
+	}
+	if run.IsOutOfMemory {
+		described.Outcome = proto.OutcomeOOMDevice
+	}
+	if run.Cap > 0 {
+		described.Kind = proto.TaskProbe
+	}
+	if run.Cap > 0 && run.IsOutOfMemory {
+		described.Outcome = proto.OutcomeOOMQuota
+	}
+	return described
+}
+
+// GPU is one of the inventory.
+type GPU struct {
+	Driver, Torch string
+	// MoreContext is by how much its CUDA context exceeds that of the runs.
+	MoreContext int
+}
+
+// WithGPUs returns a registry that knows these GPUs.
+func WithGPUs(v registry.View, gpus ...GPU) registry.View {
+	v.Inventory.GPUs = map[proto.AgentID]*registry.GPU{}
+	for n, gpu := range gpus {
+		id := proto.AgentID(fmt.Sprint("gpu-", n))
+		v.Inventory.GPUs[id] = &registry.GPU{Sighting: registry.Sighting{
+			ID:       id,
+			Origin:   Origin,
+			Host:     string(id),
+			Stack:    proto.Stack{GPU: Model, Driver: cmp.Or(gpu.Driver, Driver), Torch: cmp.Or(gpu.Torch, Torch)},
+			Card:     proto.Card{Total: MiB(usable)},
+			Online:   true,
+			Baseline: proto.Baseline{Context: MiB(context + gpu.MoreContext), Usable: MiB(usable)},
+		}}
+	}
+	return v
+}
+
+// WithGrowth returns a registry in which a run after all others has shown that the job needs more.
+func WithGrowth(v registry.View, more int) registry.View {
+	v.AppliedIndex++
+	v.Inventory.Increases = v.Inventory.Increases.With(registry.Increase{
+		Origin:   Origin,
+		GPU:      Model,
+		Driver:   Driver,
+		Workload: Workload,
+		Index:    v.AppliedIndex,
+		Bytes:    MiB(more),
+		Run:      registry.GrownRun{Task: "grown", SeqLen: 1, Batch: 1},
+	})
+	return v
+}
+
+// ListAgents returns those of a registry's GPUs.
+func ListAgents(v registry.View) (agents []proto.AgentInfo) {
+	for _, gpu := range v.Inventory.GPUs {
+		agents = append(agents, proto.AgentInfo{ID: gpu.ID, Origin: gpu.Origin, Host: gpu.Host, Stack: gpu.Stack})
+	}
+	return agents
+}
