@@ -108,3 +108,39 @@ func TestWithoutAPolicyTheWarningNamesTheRunAndTheCommand(t *testing.T) {
 		t.Errorf("%d sweeps were started without a policy", count)
 	}
 }
+
+func TestGrowthBesideACoordinatorOfTheLastRelease(t *testing.T) {
+	t.Parallel()
+	r := newToyRig(t, sim.Driver)
+	r.must(r.setMember("old", lastReleaseFormat))
+	all := lengthsBetween(64, 80, 1)
+	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 80]", more: withPolicy})
+	r.growAndShow(32)
+	r.survey("after the growth", all)
+	r.remeasureAll()
+	r.wantTrusted("after --remeasure", all)
+	r.removeSweep(r.sweepToy(toyMatrix{name: "b", axes: "seq_len: [72]"}))
+
+	var snapshot strings.Builder
+	r.must(r.replica.View().WriteSnapshot(&snapshot))
+	if header, _, _ := strings.Cut(snapshot.String(), "\n"); !strings.Contains(header, `"version":10`) {
+		t.Errorf("the old coordinator cannot read the snapshot: %s", header)
+	}
+}
+
+func TestAnUpgradedLeaderFindsGrowthThatOldRunsHaveShown(t *testing.T) {
+	t.Parallel()
+	r := newToyRig(t, sim.Driver)
+	all := lengthsBetween(64, 80, 1)
+	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 80]"})
+	r.growAndShow(32)
+	asOldReleaseLeftIt := r.replica.View()
+	asOldReleaseLeftIt.Inventory.Increases = nil
+	asOldReleaseLeftIt.Inventory.RunsCompared = false
+	r.must(r.replica.Restore(asOldReleaseLeftIt))
+	r.elect()
+	r.step()
+	r.survey("after the upgrade", all)
+	r.remeasureAll()
+	r.wantTrusted("after --remeasure", all)
+}
