@@ -19,7 +19,7 @@ type Recommendation = quota.Recommendation
 // left out where only one is known.
 type SubjectQuery struct {
 	GPU        string   `query:"gpu"`
-	Driver     string   `query:"driver" doc:"a version; all, or versions between commas, for a quota that is safe under each"`
+	Driver     string   `query:"driver" doc:"a version, or several between commas; by default all that the GPUs have"`
 	Workload   string   `query:"workload" default:"esmfold"`
 	Params     []string `query:"param,explode" doc:"KEY=VALUE of the workload, may be repeated; needed where several variants are known"`
 	ChunkSize  int      `query:"chunk_size" minimum:"0" default:"0"`

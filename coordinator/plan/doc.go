@@ -64,6 +64,9 @@
 // not possible, run under the fleet's cap; if it fails there, it is bisected like any cell. Their recordings go into
 // the model, and the group is fitted again, until a fit asks for no more. Package checkruns chooses the sizes.
 //
+// Check runs are disposable. Those that tested results which are out of date, or were taken back, are deleted, and the
+// next fit orders new ones.
+//
 // # Spot checks
 //
 // The cells of a spot check (registry.Recheck) are recorded in the order of their rank, and replayed if they have a

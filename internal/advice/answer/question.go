@@ -29,8 +29,8 @@ const MaxSeqLen, MaxBatch = proto.MaxSeqLen, 100_000
 // mostMargin is the largest safety margin that a user may ask for. No GPU has that much memory.
 const mostMargin = 1024 * proto.GiB
 
-// Subject names a workload, its settings and the GPU that it runs on. GPU, Driver and Params may be empty if the fleet
-// knows only one choice.
+// Subject names a workload, its settings and the GPU that it runs on. GPU and Params may be empty if the fleet knows
+// only one choice. An empty Driver means all.
 type Subject struct {
 	Workload  string            `json:"workload"`
 	Params    map[string]string `json:"params,omitempty"`

@@ -52,8 +52,9 @@ func (a *app) retractCommand() *cobra.Command {
 	c := &cobra.Command{Use: "retract ID", Short: "Take back wrong results of a sweep", Args: cobra.ExactArgs(1),
 		Long: `Retract discards the results of a sweep's cells, or of those that the flags select, in
 every sweep that has them. A cell that was measured again gets its previous result back.
-The formulas are fitted again, or withdrawn if no cell is left; pinned revisions stay
-readable. To measure the cells anew, submit the matrix with --again. It needs an admin token.`,
+The test runs at other sizes that came after them are made again, and the formulas are
+fitted again, or withdrawn if no cell is left. Pinned revisions stay readable. To measure
+the cells anew, submit the matrix with --again. It needs an admin token.`,
 		Example: "  fleetctl matrix retract nightly-62266f49 --seq-len 384 --batch 2 --yes"}
 	yes := cli.YesFlag(c)
 	c.Flags().StringSliceVar(&filter.ids, "cell", nil, "only these cells, by id or its beginning")

@@ -54,7 +54,7 @@ func (f *Question) Add(c *cobra.Command, length, batch bool) {
 	}
 	fl.IntVar(&f.ChunkSize, "chunk-size", 0, "trunk chunk size, 0 for none")
 	fl.StringVar(&f.GPU, "gpu", "", `GPU model, like "RTX 5090"`)
-	fl.StringVar(&f.Driver, "driver", "", "driver version, or all for the worst case (needed when the fleet has several)")
+	fl.StringVar(&f.Driver, "driver", "", "driver version, or several between commas (default: all that the GPUs have)")
 	fl.StringVar(&f.Workload, "workload", "esmfold", "workload")
 	fl.StringArrayVar(&f.Params, "param", nil, "KEY=VALUE of the workload, like stem=float32, may be repeated")
 	fl.StringVar(&f.Kind, "kind", "", "kind of quota: allocator, process or device (default allocator)")
