@@ -65,8 +65,8 @@ class Cap:
     def start_or_wait(self) -> None:
         """A launcher that only asks about the card must not get a context from the cap."""
         release = tuple(int(part) for part in self.torch.__version__.split(".")[:2])
-        can_wait = hasattr(self.core, "_cuda_hasPrimaryContext") and is_card_question(*find_cuda_starter())
-        if can_wait and release < CAPS_WITHOUT_CONTEXT:
+        can_wait = hasattr(self.core, "_cuda_hasPrimaryContext") and hasattr(self.core, "_cuda_getDevice")
+        if can_wait and release < CAPS_WITHOUT_CONTEXT and is_card_question(*find_cuda_starter()):
             FirstUse(self.torch, self.start).wait()
         else:
             self.start()
