@@ -217,6 +217,9 @@ func (c *Coordinator) Programs() *predict.Programs { return c.predict.Programs()
 // Backlogs returns what each sweep waits for this node to compute. It is empty unless the node leads.
 func (c *Coordinator) Backlogs() map[proto.MatrixID]proto.Backlog { return c.predict.Backlogs() }
 
+// Panics returns the background tasks that have panicked on this node.
+func (c *Coordinator) Panics() []recovery.Panic { return c.panics.List() }
+
 // BeginQuestion makes the sweeps leave a processor to a user's question, until done is called.
 func (c *Coordinator) BeginQuestion() (done func()) { return c.predict.BeginQuestion() }
 

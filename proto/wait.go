@@ -16,6 +16,8 @@ const (
 	WaitNoLeader WaitReason = "no_leader"
 	// WaitRefused: the leader cannot use the queue or the trace store.
 	WaitRefused WaitReason = "part_refuses"
+	// WaitPanicked: a background task of the leader has panicked, so the sweep may lack results or never finish.
+	WaitPanicked WaitReason = "task_panicked"
 )
 
 // Wait is one thing that a running sweep waits for, so that all or some of its

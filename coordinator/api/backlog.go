@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/healthcheck"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -24,10 +25,11 @@ func (s *server) describeWork() (status Status) {
 	if ok {
 		status.Backlogs = busy.Backlogs()
 	}
+	status.Panics = healthcheck.ListPanics(s.Sweeps)
 	return status
 }
 
-// leaderWork returns the leader's troubles and backlogs; none if it does not say.
+// leaderWork returns the leader's troubles, backlogs and panics; none if it does not say.
 func (s *server) leaderWork(ctx context.Context, authorization string) (status Status) {
 	if s.leads() {
 		return s.describeWork()
@@ -40,6 +42,16 @@ func (s *server) leaderWork(ctx context.Context, authorization string) (status S
 		})
 	}
 	return status
+}
+
+// listPanicsOf returns the leader's panics that concern a sweep, as waits.
+func listPanicsOf(leader Status, sweep *registry.Sweep, isFinished bool) (waits []proto.Wait) {
+	for _, p := range leader.Panics {
+		if p.Concerns(sweep.ID, sweep.Submitted, isFinished) {
+			waits = append(waits, p.Wait())
+		}
+	}
+	return waits
 }
 
 // estimateRuns counts the runs of a running sweep, and estimates its time left with the leader's work.

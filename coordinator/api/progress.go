@@ -44,7 +44,8 @@ func (s *server) registerProgress(h huma.API) {
 			}
 			var left []registry.StackCells
 			out.Checks, left = view.CheckProgress(sweep)
-			out.Backlog = s.leaderWork(ctx, in.Authorization).Backlogs[sweep.ID]
+			leader := s.leaderWork(ctx, in.Authorization)
+			out.Backlog = leader.Backlogs[sweep.ID]
 			if out.State == registry.SweepRunning {
 				out.Runs = s.estimateRuns(view, sweep, out.Backlog)
 				left = s.tally.InWork(view, sweep)
@@ -54,6 +55,8 @@ func (s *server) registerProgress(h huma.API) {
 					return coordinator.Unserved(sweep.Origin, left, agents)
 				})
 			}
+			isFinished := out.State != registry.SweepRunning && !out.Fitting
+			out.Waits = append(out.Waits, listPanicsOf(leader, sweep, isFinished)...)
 			return &body[SweepProgress]{out}, nil
 		})
 }

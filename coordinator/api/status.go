@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -32,6 +33,8 @@ type Status struct {
 	Troubles []coordinator.Trouble `json:"troubles,omitempty" doc:"unavailable services that are blocking sweeps; reported only by the leader"`
 	// Backlogs are only a leader's too.
 	Backlogs map[proto.MatrixID]proto.Backlog `json:"backlogs,omitempty" doc:"what each sweep waits for the leader to do"`
+	// Panics stay when the coordinator no longer leads.
+	Panics []recovery.Panic `json:"panics,omitempty" doc:"the background tasks that have panicked since it started"`
 	// QueueWarnings are those of `fleetctl config check`; empty where they were not asked for.
 	QueueWarnings []string `json:"queue_warnings,omitempty" doc:"with queue=true: the NATS servers that are down or too old, and what makes the queue depend on one server"`
 }
@@ -66,6 +69,7 @@ func (s *server) registerStatus(h huma.API) {
 			work := s.describeWork()
 			out.Troubles = work.Troubles
 			out.Backlogs = work.Backlogs
+			out.Panics = work.Panics
 			if in.Queue {
 				out.QueueWarnings = s.queueWarnings(ctx)
 			}

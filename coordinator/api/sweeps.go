@@ -100,8 +100,11 @@ func (s *server) registerSweeps(h huma.API) {
 			adviser := quota.Adviser{View: view, Index: &s.subjects}
 			adviser.Remark(report.Cells)
 			report.Coefficients = servedFormulas(revision.Open(view, &s.subjects), report.Coefficients)
+			var panics []proto.Wait
 			if report.State == registry.SweepRunning || len(report.Missing) > 0 {
-				report.Backlog = s.leaderWork(ctx, in.Authorization).Backlogs[sweep.ID]
+				leader := s.leaderWork(ctx, in.Authorization)
+				report.Backlog = leader.Backlogs[sweep.ID]
+				panics = listPanicsOf(leader, sweep, report.State != registry.SweepRunning && !report.IsFitting())
 			}
 			switch report.State {
 			case registry.SweepRunning:
@@ -120,6 +123,7 @@ func (s *server) registerSweeps(h huma.API) {
 			if report.State == registry.SweepRunning || len(checks) > 0 {
 				report.Waits = s.waits(ctx, sweep.ID, in.Authorization, forAgents)
 			}
+			report.Waits = append(report.Waits, panics...)
 			return &body[SweepReport]{SweepReport{report, at.AgeSeconds}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "cancel", Method: http.MethodPost, Path: "/v1/sweeps/{id}/cancel", Summary: "Cancel a sweep"},

@@ -24,7 +24,7 @@ import (
 // registry could not be reached.
 func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 	set := registry.SetProgram{Family: b.Family, Inputs: lists.Map(b.Inputs, func(in plan.Input) proto.Digest { return in.Trace.Digest })}
-	err := pr.Panics.Do(recovery.Build, aboutTraces(set.Inputs), func() (err error) {
+	err := pr.Panics.DoFor(pr.sweepsOfFamily(b.Family), recovery.Build, aboutTraces(set.Inputs), func() (err error) {
 		set, err = pr.program(ctx, b, set)
 		return err
 	})

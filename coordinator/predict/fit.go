@@ -13,32 +13,39 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Fit computes a group's coefficients and commits them, with the check runs that test them next.
-// A group that cannot be
-// fitted gets none, and the log says so once a term of leadership. An error means that the commit
-// did not come through.
+// Fit computes a group's coefficients and commits them, with the check runs that test them next. A group that cannot be
+// fitted gets none, and the log says so once a term of leadership. The peaks only explain, so cap and reserve are
+// fitted even if they fail. An error means that the commit did not come through.
 func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
-	var failed error
-	committed := false
-	err := pr.Panics.Do(recovery.Fit, aboutTraces(tracesBehind(f.Records)), func() error {
-		peaks, err := pr.fitPeaks(ctx, f)
-		if errors.Is(err, errNoPeaksYet) {
-			failed = err
-			return nil
-		}
-		commit := func(limits []proto.Coefficients, checks []registry.AddCheck) error {
-			if committed = len(peaks)+len(limits) > 0; !committed {
-				return nil
-			}
-			return pr.commit(ctx, f, slices.Concat(peaks, limits), checks)
-		}
-		if f.Inputs == "" {
-			failed = commit(nil, nil)
-		} else {
-			failed = pr.fitLimits(ctx, f, commit)
-		}
+	guard := func(do func() error) error {
+		return pr.Panics.DoFor(pr.sweepsOfRecords(f.Records), recovery.Fit, aboutTraces(tracesBehind(f.Records)), do)
+	}
+	var peaks []proto.Coefficients
+	err := guard(func() (err error) {
+		peaks, err = pr.fitPeaks(ctx, f)
 		return err
 	})
+	if errors.Is(err, errNoPeaksYet) {
+		return err
+	}
+	committed := false
+	commit := func(limits []proto.Coefficients, checks []registry.AddCheck) error {
+		committed = len(peaks)+len(limits) > 0
+		if !committed {
+			return nil
+		}
+		return pr.commit(ctx, f, slices.Concat(peaks, limits), checks)
+	}
+	failed := guard(func() error {
+		if f.Inputs == "" {
+			return commit(nil, nil)
+		}
+		return pr.fitLimits(ctx, f, commit)
+	})
+	if recovery.Reason(failed) != "" { // the same inputs would panic again
+		err = failed
+		failed = nil
+	}
 	stays := pr.Registry.View().Coefficients[f.Key] != nil && f.Inputs != "" // the served formulas needed no draft
 	hasFormulas := committed || stays
 	if failed == nil && (!hasFormulas || recovery.Reason(err) != "") {

@@ -22,7 +22,7 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	begin := time.Now()
 	borrowedAt := findBorrowedAt(pr.Registry.View(), r)
 	var a answer
-	err := pr.Panics.Do(recovery.Replay, aboutReplay(r), func() (err error) {
+	err := pr.Panics.DoFor(pr.sweepsOfCell(r.Key), recovery.Replay, aboutReplay(r), func() (err error) {
 		a, err = pr.predict(ctx, r)
 		return err
 	})

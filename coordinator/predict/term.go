@@ -20,13 +20,28 @@ type Term struct {
 	done    *endings
 	// costs are what the jobs of the sweeps with work have taken.
 	costs map[proto.MatrixID]*sweepCost
-	// fitted are the recordings of the last fit of a group, so that a group with
-	// too few of them is not tried again until it has others.
-	fitted map[registry.GroupKey]string
+	// fitted has the last fit of each group, so that a group with too few recordings
+	// is not tried again until it has others.
+	fitted map[registry.GroupKey]triedFit
 	// cancels end the fits that are running.
 	cancels map[registry.GroupKey]context.CancelFunc
 	// failures are those of replays and builds since the last audit.
 	failures int
+}
+
+// triedFit is what a fit was made from. sweeps grows when a sweep joins the group's cells. The fit is then tried again,
+// so that whoever waits for that sweep hears of a panic too.
+type triedFit struct {
+	inputs string
+	sweeps int
+}
+
+func describeFit(f plan.Fit) triedFit {
+	tried := triedFit{inputs: f.Recordings + f.Inputs}
+	for _, r := range f.Records {
+		tried.sweeps += len(r.Sweeps)
+	}
+	return tried
 }
 
 // mostFits is how many groups of a sweep are fitted at once. Each of their replays waits for its own turn, so a
@@ -37,7 +52,7 @@ const mostFits = 8
 func (pr *Predictor) Begin(spawn func(work func())) *Term {
 	done := newEndings()
 	t := &Term{Predictor: pr, done: done,
-		fitted: make(map[registry.GroupKey]string), cancels: make(map[registry.GroupKey]context.CancelFunc),
+		fitted: make(map[registry.GroupKey]triedFit), cancels: make(map[registry.GroupKey]context.CancelFunc),
 		replays: newJobs[registry.Key](pr.workers, done),
 		builds:  newJobs[registry.FamilyKey](pr.workers, done),
 		fits:    newJobs[registry.GroupKey](mostFits, done)}
@@ -98,7 +113,9 @@ func (t *Term) startFits(ctx context.Context, q plan.Queue) {
 // startFit fits a group, unless the same recordings were tried before and gave
 // nothing. A running fit of other inputs is cancelled, and the next plan starts this one.
 func (t *Term) startFit(ctx context.Context, f plan.Fit, turn *turn) {
-	if t.fitted[f.Key] == f.Recordings+f.Inputs {
+	tried := describeFit(f)
+	isRunning := t.cancels[f.Key] != nil && t.fitted[f.Key].inputs == tried.inputs
+	if isRunning || t.fitted[f.Key] == tried {
 		return
 	}
 	if cancel := t.cancels[f.Key]; cancel != nil {
@@ -138,7 +155,8 @@ func (t *Term) startFit(ctx context.Context, f plan.Fit, turn *turn) {
 		cancel()
 		return
 	}
-	t.fitted[f.Key], t.cancels[f.Key] = f.Recordings+f.Inputs, cancel
+	t.fitted[f.Key] = tried
+	t.cancels[f.Key] = cancel
 }
 
 // note logs a replay or a build that failed: the first since the last audit as a

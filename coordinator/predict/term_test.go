@@ -19,7 +19,7 @@ func TestSlowFitHoldsUpNoOtherSettings(t *testing.T) {
 	term := newBench(t).predictor().Begin(func(func()) {})
 	term.Start(t.Context(), plan.Agenda{Predict: slices.Values([]plan.Replay{}), Build: slices.Values([]plan.Build{}), Fit: slices.Values(fits)})
 	for i, want := range []bool{true, false, true, true} {
-		if started := term.fitted[fits[i].Key] != ""; started != want {
+		if started := term.fitted[fits[i].Key].inputs != ""; started != want {
 			t.Errorf("%+v has started: %t", fits[i].Group, started)
 		}
 	}

@@ -1,6 +1,7 @@
 // Package recovery owns what becomes of a panic in a piece of the leader's work:
-// an error, a count, and a line in the log. Without it the input that one piece
-// stumbles over would end this coordinator, and then each that leads after it.
+// an error, a count, a line in the log, and an entry in Catcher.List. Without it the
+// input that one piece stumbles over would end this coordinator, and then each that
+// leads after it.
 //
 // It refuses to say what follows: whoever calls Do commits that the work is given
 // up, or tries it again.
@@ -14,10 +15,12 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Work is a kind of the leader's work: the value of a label.
@@ -56,10 +59,11 @@ const maxMessage = 200
 type Catcher struct {
 	log    *slog.Logger
 	panics *prometheus.CounterVec
-	mu     sync.Mutex // guards logged
+	mu     sync.Mutex // guards logged and caught
 	// logged are the places whose stack the log has: the same again, a plan's each
 	// time that it is tried, needs no more than its line.
 	logged map[[stackDepth]uintptr]bool
+	caught []Panic
 }
 
 // stackDepth is how many calls tell one panic from another, maxLogged how many
@@ -85,7 +89,12 @@ func New(log *slog.Logger, metrics prometheus.Registerer) (*Catcher, error) {
 //
 // about names what the work is from, for those who report the mistake; it is
 // what the sentence ends with.
-func (c *Catcher) Do(work Work, about string, do func() error) (err error) {
+func (c *Catcher) Do(work Work, about string, do func() error) error {
+	return c.DoFor(nil, work, about, do)
+}
+
+// DoFor is Do for work that only some sweeps depend on. listSweeps is called only after a panic, and may be nil.
+func (c *Catcher) DoFor(listSweeps func() []proto.MatrixID, work Work, about string, do func() error) (err error) {
 	defer func() {
 		p := recover()
 		if p == nil {
@@ -102,6 +111,11 @@ func (c *Catcher) Do(work Work, about string, do func() error) (err error) {
 			message = strings.ToValidUTF8(message[:maxMessage], "") + "..."
 		}
 		err = &PanicError{fmt.Sprintf("internal error: %s; please report with %s", message, about)}
+		caught := Panic{Work: work, Message: err.Error(), Last: time.Now()}
+		if listSweeps != nil {
+			caught.Sweeps = listSweeps()
+		}
+		c.remember(caught)
 	}()
 	return do()
 }

@@ -171,7 +171,7 @@ func (t *Term) cover(ctx context.Context, order *registry.Sweep, n newStack, all
 	}
 	var add *registry.AddSweep
 	var waits bool
-	err := t.Panics.Do(recovery.Rollout, "the matrix of "+string(order.ID), func() (err error) {
+	err := t.Panics.DoFor(onlySweep(order), recovery.Rollout, "the matrix of "+string(order.ID), func() (err error) {
 		add, waits, err = t.expansions.due(view, order, n, all)
 		return err
 	})
@@ -223,4 +223,9 @@ func (t *Term) startFollowers(ctx context.Context, first *registry.AddSweep, n n
 		t.Log.Info("another matrix of the changed job is swept too", "sweep", add.ID, "refused", reply.Refused)
 	}
 	return nil
+}
+
+// onlySweep says that some work is for one sweep.
+func onlySweep(s *registry.Sweep) func() []proto.MatrixID {
+	return func() []proto.MatrixID { return []proto.MatrixID{s.ID} }
 }

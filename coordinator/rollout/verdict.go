@@ -56,7 +56,8 @@ func (t *Term) compareSweep(ctx context.Context, v registry.View, s *registry.Sw
 	var doc diff.Document
 	var ok bool
 	compare := func(v registry.View) error {
-		return t.Panics.Do(recovery.Compare, "matrix status "+string(about.ID)+" --json", func() (err error) {
+		toReport := "matrix status " + string(about.ID) + " --json"
+		return t.Panics.DoFor(onlySweep(s), recovery.Compare, toReport, func() (err error) {
 			doc, ok, err = t.bases.difference(v, about)
 			return err
 		})

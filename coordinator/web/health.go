@@ -169,6 +169,7 @@ func headline(kind health.Kind) string {
 		health.CoordinatorCutOff:   "Cut off from others: #",
 		health.CoordinatorsMissing: "Configured, but no members: #",
 		health.ClockDiffers:        "Clocks that differ: #",
+		health.TaskPanicked:        "Background tasks that panicked: #",
 		health.StoreSlow:           "It is slow",
 		health.AgentsShareID:       "Ids that several agents have: #",
 		health.AgentsOffline:       "Stopped without a drain: #",

@@ -158,6 +158,12 @@ groups:
         annotations:
           summary: 'GPUs that differ from the others of their model: {{ $value }}'
           do: fleetctl agents list --all says how; repair each, then run fleetctl agents check
+      - alert: OOMFleetTaskPanicked
+        expr: max(oomfleet_findings{kind="task_panicked"}) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: A background task has panicked, so some results or formulas may be missing
+          do: fleetctl cluster status names the task; please report it with that coordinator's log
       - alert: OOMFleetPinTooLow
         expr: max(oomfleet_findings{kind="pins_too_low"}) > 0 or sum(increase(oomfleet_low_pin_reads_total[5m])) > 0
         labels: {severity: ticket}

@@ -25,11 +25,11 @@ type Coordinator struct {
 	OnlineAgents func(context.Context) ([]proto.AgentInfo, error)
 	// KnownAgents lists every GPU of the inventory with its verdict, online or not.
 	KnownAgents func(context.Context) []proto.AgentInfo
-	// Sweeps is asked for its troubles and its missing traces, if it has those methods.
+	// Sweeps is asked for its troubles, its panics and its missing traces, if it has those methods.
 	Sweeps any
 }
 
 // Checks returns the checks, for a health.Monitor.
 func (c Coordinator) Checks() []health.Check {
-	return []health.Check{c.checkTroubles, c.checkWork, c.checkBackup}
+	return []health.Check{c.checkTroubles, c.checkPanics, c.checkWork, c.checkBackup}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 )
@@ -34,4 +35,23 @@ func reportTrouble(t coordinator.Trouble) health.Finding {
 		return health.New(health.QueueDown, "", wait.Message, wait.Advice).Because(wait.Detail).WithFailure(t.Failure)
 	}
 	return health.New(health.QueueRefuses, "", wait.Message, wait.Advice).Because(wait.Detail).WithFailure(t.Failure)
+}
+
+// ListPanics returns the background tasks that have panicked, if sweeps has that method.
+func ListPanics(sweeps any) []recovery.Panic {
+	if catcher, ok := sweeps.(interface{ Panics() []recovery.Panic }); ok {
+		return catcher.Panics()
+	}
+	return nil
+}
+
+// checkPanics reports each kind of background task that has panicked on this coordinator.
+func (c Coordinator) checkPanics(context.Context) (report health.Report) {
+	for _, same := range lists.Group(ListPanics(c.Sweeps), func(p recovery.Panic) recovery.Work { return p.Work }) {
+		last := same[len(same)-1]
+		message := last.Describe() + " on coordinator " + c.ID
+		finding := health.Panicked(c.ID+" "+string(last.Work), message, last.Message, len(same))
+		report.Findings = append(report.Findings, finding)
+	}
+	return report
 }

@@ -59,6 +59,7 @@ const (
 	AgentsShareID       Kind = "agents_share_id"
 	AgentsOffline       Kind = "agents_offline"
 	TokensDiffer        Kind = "tokens_differ"
+	TaskPanicked        Kind = "task_panicked"
 )
 
 // Cause tells apart the findings of one kind that do not come from a coordinator's own path to a service.
@@ -108,6 +109,7 @@ func kinds() []kindInfo {
 		{CoordinatorBehind, PartCoordinators, Warning},
 		{ClockDiffers, PartCoordinators, Warning},
 		{TokensDiffer, PartCoordinators, Warning},
+		{TaskPanicked, PartCoordinators, Warning},
 		{QueueDown, PartQueue, Failing},
 		{QueueRefuses, PartQueue, Failing},
 		{QueueServerDown, PartQueue, Warning},

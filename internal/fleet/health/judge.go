@@ -238,3 +238,9 @@ func FailedCells(cells []FailedCell, now time.Time) []Finding {
 	f := New(CellsFailed, "", message, "see fleetctl matrix status "+last.Sweep)
 	return []Finding{f.Because(last.Reason).Of(len(cells))}
 }
+
+// Panicked reports some panics of one kind of task. message says which, and detail is what the last one said.
+func Panicked(subject, message, detail string, count int) Finding {
+	const advice = "please report it with the log, and restart that coordinator"
+	return New(TaskPanicked, subject, message, advice).Quoting(detail).Of(count)
+}

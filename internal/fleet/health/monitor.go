@@ -3,6 +3,8 @@ package health
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -53,6 +55,17 @@ type Report struct {
 // Check looks at one part of the fleet. It must return soon after ctx ends.
 type Check func(ctx context.Context) Report
 
+// run makes a finding of a panic. Every coordinator runs the same checks, so that would otherwise end them all.
+func (check Check) run(ctx context.Context) (report Report) {
+	defer func() {
+		if p := recover(); p != nil {
+			detail := fmt.Sprintf("%v; %s", p, debug.Stack())
+			report.Findings = []Finding{Panicked("check", "a check of the fleet's health has panicked", detail, 1)}
+		}
+	}()
+	return check(ctx)
+}
+
 // Monitor runs checks whenever somebody asks, so it sees an idle fleet's faults too.
 // It is safe for concurrent use, and the zero value has no checks.
 type Monitor struct {
@@ -84,7 +97,7 @@ func (m *Monitor) Report(ctx context.Context) Report {
 	reports := make([]Report, len(m.checks))
 	var running sync.WaitGroup
 	for i, check := range m.checks {
-		running.Go(func() { reports[i] = check(ctx) })
+		running.Go(func() { reports[i] = check.run(ctx) })
 	}
 	running.Wait()
 	var all Report

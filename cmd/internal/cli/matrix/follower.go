@@ -2,10 +2,13 @@ package matrix
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -33,7 +36,7 @@ type follower struct {
 const staleFor = 5 * time.Millisecond
 
 // look gives the whole report of a sweep that has ended. Of a running one it gives the
-// present counts and waits, with the cells as they were read last.
+// present counts and waits, with the cells as they were read last. After a panic it gives only the waits.
 func (f *follower) look(ctx context.Context, now time.Time) (proto.Report, error) {
 	at, err := f.client.Progress(ctx, f.id)
 	switch {
@@ -41,6 +44,8 @@ func (f *follower) look(ctx context.Context, now time.Time) (proto.Report, error
 		return f.readWhole(ctx, now)
 	case err != nil:
 		return proto.Report{}, err
+	case slices.ContainsFunc(at.Waits, isPanic):
+		return proto.Report{Matrix: at.Matrix, Waits: at.Waits}, nil
 	case at.AppliedIndex == f.whole.AppliedIndex:
 		f.read = now
 	case at.State != registry.SweepRunning, f.cells && now.Sub(f.read) >= time.Duration(at.Counts.Total)*staleFor:
@@ -59,4 +64,16 @@ func (f *follower) readWhole(ctx context.Context, now time.Time) (proto.Report, 
 		f.whole, f.read = r, now
 	}
 	return r, err
+}
+
+func isPanic(w proto.Wait) bool { return w.Reason == proto.WaitPanicked }
+
+// findPanic returns an error if a background task has panicked over a sweep, which may then never finish.
+func findPanic(r proto.Report) error {
+	at := slices.IndexFunc(r.Waits, isPanic)
+	if at < 0 {
+		return nil
+	}
+	const form = "stopped waiting for %s, because %s: %s; fleetctl matrix status %[1]s shows what the sweep has"
+	return fmt.Errorf(form, r.Matrix.ID, r.Waits[at].Message, statustext.OneLine(r.Waits[at].Detail))
 }

@@ -2,10 +2,17 @@ package matrix
 
 import (
 	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -51,5 +58,25 @@ func TestWaitingReadsFewReports(t *testing.T) {
 		if s.reads != c.reads {
 			t.Errorf("%s: %d whole reports, want %d", name, s.reads, c.reads)
 		}
+	}
+}
+
+func TestAPanicEndsTheWaitWithAnErrorThatNamesTheTask(t *testing.T) {
+	progress := api.SweepProgress{Waits: []proto.Wait{recovery.Panic{Work: recovery.Fit, Message: "no owner"}.Wait()}}
+	progress.Matrix.ID = "team-b"
+	progress.State = "running"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(progress)
+	}))
+	defer server.Close()
+	client, err := api.NewClient(server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = awaitSettled(t.Context(), client, "team-b", newProgress(io.Discard))
+	const want = `team-b, because the background task "fit" has panicked: no owner`
+	if !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("got %v, want %s", err, want)
 	}
 }

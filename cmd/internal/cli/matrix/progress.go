@@ -278,7 +278,7 @@ const (
 )
 
 // awaitSettled polls a sweep until it has ended and its formulas are final. A coordinator
-// that does not answer for a moment is waited for; ctx ends the wait.
+// that does not answer for a moment is waited for; ctx ends the wait, and so does a task that panics.
 func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p *progress) (proto.Report, error) {
 	defer p.done()
 	var silentSince time.Time
@@ -286,6 +286,9 @@ func awaitSettled(ctx context.Context, client *api.Client, id proto.MatrixID, p 
 	f := follower{client: client, id: id, cells: p.watch && p.terminal}
 	for range cli.Poll(ctx, followEvery) {
 		report, err := f.look(ctx, time.Now())
+		if panicked := findPanic(report); panicked != nil {
+			return proto.Report{}, panicked
+		}
 		switch {
 		case err == nil:
 			silentSince, last = time.Time{}, report
