@@ -80,7 +80,11 @@ func newCardMemory() *cardMemory {
 }
 
 func (m *cardMemory) GetTrace(_ context.Context, d proto.Digest) ([]allocator.Event, trace.Meta, error) {
-	return m.events[d], trace.Meta{}, nil
+	events, isStored := m.events[d]
+	if !isStored {
+		return nil, trace.Meta{}, trace.ErrNotFound
+	}
+	return events, trace.Meta{}, nil
 }
 
 // rig is the real coordinator with simulated cards, on one goroutine and with a clock of its own. It is also their queue.
