@@ -94,7 +94,7 @@ func (m *Machine) refuseRetractLocked(cmd *Retract) string {
 			return fmt.Sprintf("there is no sweep %q", id)
 		case sweep.Index > cmd.Seen:
 			return fmt.Sprintf(changed, "sweep "+id)
-		case m.hasWorkLocked(sweep):
+		case m.hasWorkLocked(cmd.withoutDisposableRuns(sweep)):
 			return fmt.Sprintf("sweep %s is still running: cancel it first, or wait", id)
 		}
 	}
@@ -289,4 +289,15 @@ func (v View) GroupKeys() []GroupKey {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(v.Coefficients)), maps.Keys(v.History))
 	slices.SortFunc(keys, GroupKey.Compare)
 	return slices.Compact(keys)
+}
+
+// withoutDisposableRuns returns a sweep as far as its removal must wait for it. A retraction can give a finished sweep
+// new check runs, which no agent may be there for.
+func (cmd *Retract) withoutDisposableRuns(sweep *Sweep) *Sweep {
+	if !cmd.WithLaterRuns {
+		return sweep
+	}
+	sweep = new(*sweep)
+	sweep.Checks = nil
+	return sweep
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // A pinned formula keeps its terms and the verdict that it was stored with. It is too low only if it lies below what
@@ -28,7 +29,7 @@ func (a Answer) Lack(c proto.Coefficients) (most proto.Bytes) {
 }
 
 // judgePin returns the pinned pieces with what today's runs do not vouch for.
-func (a Answer) judgePin() formulaset.Set {
+func (a Answer) judgePin(increases registry.Increases) formulaset.Set {
 	isTooLow := func(c proto.Coefficients) bool { return a.Lack(c) > 0 }
 	hasLowPiece := slices.ContainsFunc(a.Set.Target(proto.TargetCap), isTooLow)
 	return lists.Map(a.Set, func(c proto.Coefficients) proto.Coefficients {
@@ -39,8 +40,9 @@ func (a Answer) judgePin() formulaset.Set {
 		for _, g := range a.Groups {
 			c = formulaset.WarnPin(c, g.ListPinDoubts(c)...)
 		}
-		// The known needs are a sample, and this piece may merely have none of the sizes that show the fault.
-		if hasLowPiece && !isTooLow(c) && !a.isBackedByNewest(c) {
+		// Growth may affect every size. The known needs are a sample, and this piece may have none that shows it.
+		mayBeOutgrown := hasLowPiece && hasEverGrown(increases, c)
+		if mayBeOutgrown && !isTooLow(c) && !a.isBackedByNewest(c) {
 			c = formulaset.WarnPin(c, wording.OtherPieceTooLow())
 		}
 		return c
@@ -50,4 +52,10 @@ func (a Answer) judgePin() formulaset.Set {
 // isBackedByNewest reports whether a pinned piece gives at least as much as today's fit, which needs no raise itself.
 func (a Answer) isBackedByNewest(c proto.Coefficients) bool {
 	return formulaset.Lack(c, a.Newest) < proto.MiB && !slices.ContainsFunc(a.Groups, (*lift.Group).IsTooLow)
+}
+
+func hasEverGrown(increases registry.Increases, c proto.Coefficients) bool {
+	return slices.ContainsFunc(increases, func(i registry.Increase) bool {
+		return i.Origin == c.Origin && i.GPU == c.Group.GPU && i.Workload == c.Group.Workload.Name
+	})
 }

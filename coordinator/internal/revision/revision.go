@@ -80,7 +80,7 @@ func (b Book) Read(q Query) Answer {
 		a.Newest = newest.Set
 		a.Groups = newest.Groups
 		a.Due = newest.Due
-		a.Set = a.judgePin()
+		a.Set = a.judgePin(b.View.Inventory.Increases)
 	}
 	return a
 }
