@@ -131,7 +131,7 @@ func (o *oracle) checkQuota(q oracleQuestion) {
 	if err != nil || !a.Trusted {
 		return
 	}
-	what := fmt.Sprintf("the trusted quota (from a %s)", a.Basis)
+	what := fmt.Sprintf("the trusted quota (from a %s, for torch %s)", a.Basis, a.Torch)
 	if q.kind == proto.QuotaAllocator {
 		o.checkAmounts(what, q, a.AllocatorCap, a.Reserve)
 	} else {
