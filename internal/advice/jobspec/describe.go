@@ -43,7 +43,9 @@ func describeAssumptions(r answer.Recommendation) string {
 
 // Summary is the answer in a line, for a comment.
 func Summary(r answer.Recommendation) string {
-	text := fmt.Sprintf("%s quota %s for %s (%s data; %s)", r.QuotaKind, r.Quota.InMiB(), DescribeJob(r), r.Origin, DescribeBasis(r))
+	job := describeJobWith(r, nil)
+	text := fmt.Sprintf("%s quota %s for %s (%s data; %s)",
+		r.QuotaKind, r.Quota.InMiB(), job, r.Origin, DescribeBasis(r))
 	if drivers := r.DriverSummary(); drivers != r.Driver {
 		text += " for drivers " + drivers
 	}
@@ -79,8 +81,12 @@ func DescribeBasis(r answer.Recommendation) string {
 	}[r.Basis], string(r.Basis)) // of a newer coordinator
 }
 
-// DescribeJob says which job an answer is for.
-func DescribeJob(r answer.Recommendation) string {
+// DescribeJob says which job an answer is for, to somebody who may read the whole answer.
+func DescribeJob(r answer.Recommendation) string { return describeJobWith(r, r.Params) }
+
+// describeJobWith says which job an answer is for, and names only these of a command's parameters. What a job or a
+// scheduler gets must not have the answer's own, which may hold a matrix's secrets.
+func describeJobWith(r answer.Recommendation, params map[string]string) string {
 	text := fmt.Sprintf("%s, length %d, batch %d", r.Workload, r.SeqLen, r.Batch)
 	if s := r.Stream; s != nil && s.MaxTokens > 0 {
 		text = fmt.Sprintf("%s, %s, %d tokens per batch", r.Workload, s.Describe(), s.MaxTokens)
@@ -90,8 +96,12 @@ func DescribeJob(r answer.Recommendation) string {
 	if r.ChunkSize > 0 {
 		text += fmt.Sprintf(", chunk %d", r.ChunkSize)
 	}
-	params := proto.Workload{Name: r.Workload, Params: r.Params}.DescribeCommandParams()
-	if settings := lists.AddNew(nil, params, proto.EnvString(r.Env)); settings != nil {
+	job := proto.Workload{Name: r.Workload}
+	if command, isCommand := r.Command(); isCommand {
+		job.Params = params
+		job = job.WithCommand(command)
+	}
+	if settings := lists.AddNew(nil, job.DescribeCommandParams(), proto.EnvString(r.Env)); settings != nil {
 		text += " with " + strings.Join(settings, " ")
 	}
 	return text

@@ -54,7 +54,8 @@ func newPod(r answer.Recommendation, o Options) Pod {
 		}
 	}
 	p.Annotations = append(p.Annotations, []Pair{{"quota-kind", string(r.QuotaKind)}, {"quota-bytes", fmt.Sprint(int64(r.Quota))}, {"basis", string(r.Basis)},
-		{"origin", string(r.Origin)}, {"run", DescribeJob(r)}, {"gpu", r.GPU}, {"driver", r.Driver}, {"applied-index", fmt.Sprint(r.AppliedIndex)}}...)
+		{"origin", string(r.Origin)}, {"run", describeJobWith(r, nil)}, {"gpu", r.GPU}, {"driver", r.Driver},
+		{"applied-index", fmt.Sprint(r.AppliedIndex)}}...)
 	if r.MixesDrivers() {
 		p.Annotations = append(p.Annotations, Pair{"drivers", r.DriverSummary()})
 	}

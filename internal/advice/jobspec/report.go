@@ -30,7 +30,8 @@ func (to Reporting) Variable(r answer.Recommendation) Pair {
 
 // describe returns the job that gets the cap of r. onEachCard has the answers for all cards that the cap holds on.
 func (to Reporting) describe(r answer.Recommendation, onEachCard []answer.Recommendation) jobreport.Job {
-	job := jobreport.Job{Cap: r.Quota, Reserve: r.Reserve, Description: DescribeJob(r), Assumes: describeAssumptions(r)}
+	job := jobreport.Job{Cap: r.Quota, Reserve: r.Reserve, Assumes: describeAssumptions(r)}
+	job.Description = describeJobWith(r, to.Params)
 	job.Alternatives = to.describeOtherLoadings(r)
 	job.Cards = listCards(onEachCard)
 	job.Settings = listSettings(r)
