@@ -63,8 +63,8 @@ func TestQuotaAdvice(t *testing.T) {
 		"replicas --gpu 5090 --seq-len 480,500 --empty-cache --json":                                               `"replicas": 2,`,
 
 		"recommend --seq-len 384":            `Limit PyTorch.*model.esm.half\(\).*several GiB more.*run --cap 11126MiB`,
-		"recommend --seq-len 384 --explain":  `14\d{3} MiB with halving.*17\d{3} MiB with float32`,
-		"max-seq-len --gpu T4 --explain":     `about 53\d with halving`,
+		"recommend --seq-len 384 --explain":  `after .cuda\(\): 14\d{3} MiB.*never call .half\(\): 17\d{3} MiB`,
+		"max-seq-len --gpu T4 --explain":     `after .cuda\(\): about 53\d\n`,
 		"recommend --seq-len 100 --gpu 4060": `fits cards of 10 GB .*not even\s+the model's weights fit`,
 	} {
 		got := askQuota(t, args)

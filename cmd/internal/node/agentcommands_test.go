@@ -17,7 +17,7 @@ func TestAgentCommands(t *testing.T) {
 	if err != nil || got["fold"].Dir != filepath.Join(here, "etc") || got["train"].Dir != here || got["train"].Words.String() != "python train.py --batch={batch}" {
 		t.Errorf("%v, %v", got, err)
 	}
-	for _, bad := range []string{"python fold.py", "fold=", "fold=python 'a b'", "fold=python {length}"} {
+	for _, bad := range []string{"python fold.py", "fold=", "fold=python 'a b'", "fold=python {seq-len}"} {
 		if _, err := ParseCommands([]string{bad}); err == nil {
 			t.Errorf("%s was taken", bad)
 		}
