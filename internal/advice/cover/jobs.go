@@ -34,10 +34,10 @@ func (i *Installed) explainChange(job Job) string {
 	case isSilent && view.Jobs.Agents[i.GPU.ID] == nil:
 		return ""
 	}
-	d := i.Survey.Find(i.GPU, has)
-	if has.Workload.Equal(w) && d.Covers(job.Question) {
+	if has.Workload.Equal(w) && i.Survey.Covers(i.GPU, has, job.Question) {
 		return ""
 	}
+	d := i.Survey.Find(i.GPU, has)
 	changed := i.Survey.DescribeChange(d, w)
 	return fmt.Sprintf("where the job has changed (%.120s); %s", changed, describeProgress(view, d))
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -23,6 +24,10 @@ type Cells struct {
 	Crashed []*registry.Record
 	// Unswept are the matrices with cells that this version lacks.
 	Unswept []Unswept
+
+	// inWork counts those of Own that have not settled. sizes has a *sizes for each program that was asked about.
+	inWork int
+	sizes  sync.Map
 }
 
 // Unswept is the newest sweep of a matrix, with those of its cells that some version of the job lacks.
@@ -37,9 +42,7 @@ func (c *Cells) HasDoubts() bool {
 }
 
 // InWork returns how many of the version's cells have not settled.
-func (c *Cells) InWork() int {
-	return len(lists.Keep(c.Own, func(r *registry.Record) bool { return r.Settled == nil }))
-}
+func (c *Cells) InWork() int { return c.inWork }
 
 // place is what a cell has in common with its twins in other versions of the job and of torch.
 type place struct {
@@ -54,11 +57,12 @@ func placeOf(c proto.Cell) place {
 }
 
 // sortCells sorts the records of all versions of a deployment's job. earlier is the one that it had before, if any.
+// Whatever it takes from other places than a cell's own must be among the witnesses.
 func sortCells(v registry.View, d Deployment, earlier proto.Workload, records []*registry.Record) *Cells {
-	isOwn := func(r *registry.Record) bool { return r.Cell.Workload.Equal(d.Workload) }
-	own := lists.Keep(records, isOwn)
-	others := lists.Keep(records, func(r *registry.Record) bool { return !isOwn(r) })
-	cells := &Cells{Own: keepForTorch(own, d.Stack)}
+	own := lists.Keep(records, d.hasVersionOf)
+	others := lists.Keep(records, func(r *registry.Record) bool { return !d.hasVersionOf(r) })
+	cells := &Cells{Own: d.keepForTorch(own)}
+	cells.inWork = len(lists.Keep(cells.Own, func(r *registry.Record) bool { return r.Settled == nil }))
 	if d.Status != registry.JobUnreported {
 		cells.Unchecked = findUnchecked(v.Jobs.Known[d.JobID()], d.InstalledJob, cells.Own)
 	}
@@ -93,12 +97,18 @@ func HasResult(record *registry.Record) bool {
 	return hasBoundary || r.Recording() != nil || r.FilledCard() != nil
 }
 
-// keepForTorch returns one record for each place. Those of another torch than a stack's count only if it has none.
-func keepForTorch(records []*registry.Record, stack proto.Stack) []*registry.Record {
-	torchOf := func(r *registry.Record) string { return cmp.Or(r.Cell.Torch, r.InForce().Group().Torch) }
-	isOwn := func(r *registry.Record) bool { return stack.Torch != "" && torchOf(r) == stack.Torch }
-	if slices.ContainsFunc(records, isOwn) {
-		records = lists.Keep(records, func(r *registry.Record) bool { return isOwn(r) || torchOf(r) == "" })
+func (d Deployment) hasVersionOf(r *registry.Record) bool { return r.Cell.Workload.Equal(d.Workload) }
+
+func torchOf(r *registry.Record) string { return cmp.Or(r.Cell.Torch, r.InForce().Group().Torch) }
+
+func (d Deployment) hasTorchOf(r *registry.Record) bool {
+	return d.Stack.Torch != "" && torchOf(r) == d.Stack.Torch
+}
+
+// keepForTorch returns one record for each place. Those of another torch than the stack's count only if it has none.
+func (d Deployment) keepForTorch(records []*registry.Record) []*registry.Record {
+	if slices.ContainsFunc(records, d.hasTorchOf) {
+		records = lists.Keep(records, func(r *registry.Record) bool { return d.hasTorchOf(r) || torchOf(r) == "" })
 	}
 	twins := lists.Group(records, func(r *registry.Record) place { return placeOf(r.Cell) })
 	return lists.Map(twins, func(same []*registry.Record) *registry.Record {

@@ -2,7 +2,6 @@ package jobchange
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -29,19 +28,25 @@ func isDecisive(run registry.Run) bool {
 
 func hasRun(record *registry.Record) bool { return findMaker(record).Kind != "" }
 
-// findUnchecked returns those of a version's cells whose results are not known to hold for an agent's copy.
-func findUnchecked(job *registry.Job, has registry.InstalledJob, records []*registry.Record) []*registry.Record {
+// wasRunBy returns the test for the cells whose result comes from a run of an agent's copy.
+func wasRunBy(job *registry.Job, has registry.InstalledJob) func(*registry.Record) bool {
 	own := has.State.Copy
 	first := slices.IndexFunc(job.Copies, func(c registry.Copy) bool {
 		return c.Version == has.Workload.JobVersion() && !c.Pending
 	})
 	isFirst := first >= 0 && job.Copies[first].ID == own
 	// A result from before there were digests is taken for that of the first copy. It has a finding of its own.
-	isOwnRun := func(r *registry.Record) bool {
+	return func(r *registry.Record) bool {
 		maker := findMaker(r).Copy
 		isOwn := maker == own || (maker == "" && isFirst)
 		return isOwn && hasRun(r)
 	}
+}
+
+// findUnchecked returns those of a version's cells whose results are not known to hold for an agent's copy.
+func findUnchecked(job *registry.Job, has registry.InstalledJob, records []*registry.Record) []*registry.Record {
+	own := has.State.Copy
+	isOwnRun := wasRunBy(job, has)
 	madeThePredictions := slices.ContainsFunc(records, isOwnRun)
 	return lists.Keep(records, func(r *registry.Record) bool {
 		isConfirmed := slices.Contains(r.Alike, own)
@@ -105,75 +110,6 @@ func (s *Survey) FindUndigested(d Deployment, agents []proto.AgentInfo) []*regis
 		}
 		return !known.Parts.HasCurrentRules() || (maker.Index < known.WatchedSince && !isConfirmed)
 	})
-}
-
-// Question is what an answer is about.
-type Question struct {
-	ChunkSize int
-	// Env is the environment without the allocator's settings, since answers borrow recordings across those.
-	Env map[string]string
-	// Sizes is one length and batch size for a quota, and the domain for a formula.
-	Sizes proto.Domain
-}
-
-func (q Question) isAbout(c proto.Cell) bool {
-	return c.ChunkSize == q.ChunkSize && maps.Equal(c.ProgramEnv(), q.Env)
-}
-
-func (q Question) includes(c proto.Cell) bool { return q.Sizes.Contains(c.SeqLen, c.Batch) }
-
-// Covers reports whether all cells that an answer of the deployment's version rests on hold for its copy. A size that
-// has run rests on its own cells. Any other rests on all with the same settings.
-func (d Deployment) Covers(q Question) bool {
-	isKnown := d.Status != registry.JobChanged
-	if isKnown && !d.HasDoubts() {
-		return true
-	}
-	waiting := listCells(q, d.Unchecked, d.Unrecorded)
-	lacking := listCells(q, d.Crashed)
-	for _, matrix := range d.Unswept {
-		lacking = append(lacking, lists.Keep(matrix.Cells, q.isAbout)...)
-	}
-	if slices.ContainsFunc(waiting, q.includes) || slices.ContainsFunc(lacking, q.includes) {
-		return false
-	}
-	measured := listCells(q, lists.Keep(d.Own, d.wasMeasured))
-	isOneSize := q.Sizes.SeqLen[0] == q.Sizes.SeqLen[1] && q.Sizes.Batch[0] == q.Sizes.Batch[1]
-	if isOneSize && slices.ContainsFunc(measured, q.includes) {
-		return true
-	}
-	if !isKnown || len(waiting) > 0 {
-		return false
-	}
-	return len(lacking) == 0 || liesApart(q.Sizes, listCells(q, lists.Keep(d.Own, HasResult)), lacking)
-}
-
-// wasMeasured reports whether a cell's result was tried at its own size.
-func (d Deployment) wasMeasured(r *registry.Record) bool {
-	return HasResult(r) && (hasRun(r) || slices.Contains(r.Alike, d.State.Copy))
-}
-
-// listCells returns the cells of some records that have a question's settings.
-func listCells(q Question, records ...[]*registry.Record) []proto.Cell {
-	cells := lists.Map(slices.Concat(records...), func(r *registry.Record) proto.Cell { return r.Cell })
-	return lists.Keep(cells, q.isAbout)
-}
-
-// liesApart reports whether some sizes lie within the range of the cells that have results, and no lacking cell does.
-// So one team's answers do not wait for another team's matrix.
-func liesApart(sizes proto.Domain, results, lacking []proto.Cell) bool {
-	if len(results) == 0 {
-		return false
-	}
-	lengths := lists.Map(results, func(c proto.Cell) int { return c.SeqLen })
-	batches := lists.Map(results, func(c proto.Cell) int { return c.Batch })
-	swept := Question{Sizes: proto.Domain{
-		SeqLen: proto.Range{slices.Min(lengths), slices.Max(lengths)},
-		Batch:  proto.Range{slices.Min(batches), slices.Max(batches)},
-	}}
-	hasSmallest := swept.Sizes.Contains(sizes.SeqLen[0], sizes.Batch[0])
-	hasLargest := swept.Sizes.Contains(sizes.SeqLen[1], sizes.Batch[1])
-	return hasSmallest && hasLargest && !slices.ContainsFunc(lacking, swept.includes)
 }
 
 // needOf returns an amount by which cells can be sorted. One that filled the card has the largest.

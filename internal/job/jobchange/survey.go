@@ -20,13 +20,13 @@ type Survey struct {
 
 	mu sync.Mutex // guards the rest
 	// records has the cells of each workload that was asked about, by its name and then by jobKey.
-	records map[string]map[string][]*registry.Record
-	cells   map[cellsKey]*Cells
+	records  map[string]map[string][]*registry.Record
+	sortings map[cellsKey]sorting
 }
 
 // NewSurvey returns the survey of a view.
 func NewSurvey(v registry.View) *Survey {
-	s := &Survey{view: v, records: map[string]map[string][]*registry.Record{}, cells: map[cellsKey]*Cells{}}
+	s := &Survey{view: v, records: map[string]map[string][]*registry.Record{}, sortings: map[cellsKey]sorting{}}
 	s.list = sync.OnceValue(s.findAll)
 	return s
 }
@@ -87,17 +87,33 @@ func stackFor(w proto.Workload, of proto.Stack) proto.Stack {
 
 // Find returns the deployment of one GPU, whose agent has a job.
 func (s *Survey) Find(gpu *registry.GPU, has registry.InstalledJob) Deployment {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d, key := s.openLocked(gpu, has)
+	d.Cells = s.sortLocked(key)
+	return d
+}
+
+// openLocked returns a GPU's deployment without its cells, and the key of its sorting.
+func (s *Survey) openLocked(gpu *registry.GPU, has registry.InstalledJob) (Deployment, cellsKey) {
 	d := Deployment{Origin: gpu.Origin, Stack: stackFor(has.Workload, gpu.Stack), InstalledJob: has}
 	d.GPUs = []*registry.GPU{gpu}
 	earlier, _ := s.view.EarlierJobOn(gpu.ID, has.Workload)
 	key := cellsKey{d.key(), earlier.JobID(d.Origin), earlier.JobVersion()}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cells[key] == nil {
-		s.cells[key] = sortCells(s.view, d, earlier, s.listRecordsLocked(d))
+	if _, isOpen := s.sortings[key]; !isOpen {
+		cellsOf := jobOnPool{d.Origin, d.Stack.GPU, d.Stack.Driver, jobKey(d.Workload)}
+		s.sortings[key] = sorting{deployment: d, earlier: earlier, cellsOf: cellsOf}
 	}
-	d.Cells = s.cells[key]
-	return d
+	return d, key
+}
+
+func (s *Survey) sortLocked(key cellsKey) *Cells {
+	sorted := s.sortings[key]
+	if sorted.cells == nil {
+		sorted.cells = sortCells(s.view, sorted.deployment, sorted.earlier, s.listRecordsLocked(sorted.deployment))
+		s.sortings[key] = sorted
+	}
+	return sorted.cells
 }
 
 // FindAgent is Find for an agent's announcement, which may be newer than the view. It returns false if the agent lacks
@@ -111,18 +127,23 @@ func (s *Survey) FindAgent(a proto.AgentInfo, w proto.Workload) (Deployment, boo
 	return s.Find(&gpu, has), true
 }
 
-// listRecordsLocked returns the cells of all versions of a deployment's job on its GPU model and driver. Check runs
-// are left out, and so are the cells of spot checks, and reported sizes until they have a result.
+// isSurveyed is false for nil, for check runs, for the cells of spot checks, and for reported sizes until they have a
+// result.
+func isSurveyed(v registry.View, r *registry.Record) bool {
+	if r == nil || len(r.Sweeps) == 0 || r.Recheck != nil {
+		return false
+	}
+	isFinished := r.InForce().Settled != nil && HasResult(r)
+	return isFinished || !v.IsOnlyReported(r)
+}
+
+// listRecordsLocked returns the surveyed cells of all versions of a deployment's job on its GPU model and driver.
 func (s *Survey) listRecordsLocked(d Deployment) []*registry.Record {
 	name := d.Workload.Name
 	if _, known := s.records[name]; !known {
 		byJob := map[string][]*registry.Record{}
 		for _, r := range s.view.Records.All() {
-			if r.Cell.Workload.Name != name || len(r.Sweeps) == 0 || r.Recheck != nil {
-				continue
-			}
-			isFinished := r.InForce().Settled != nil && HasResult(r)
-			if isFinished || !s.view.IsOnlyReported(r) {
+			if r.Cell.Workload.Name == name && isSurveyed(s.view, r) {
 				key := jobKey(r.Cell.Workload)
 				byJob[key] = append(byJob[key], r)
 			}
