@@ -61,6 +61,11 @@ func (list Increases) With(add Increase) Increases {
 	return list
 }
 
+// IsSame reports whether two lists are one and the same, without a look at their items.
+func (list Increases) IsSame(other Increases) bool {
+	return len(list) == len(other) && (len(list) == 0 || &list[0] == &other[0])
+}
+
 // HasSameEvents reports whether two lists differ at most in their amounts, so that they outdate the same results.
 func (list Increases) HasSameEvents(other Increases) bool {
 	return slices.EqualFunc(list, other, Increase.isSameEvent)

@@ -13,7 +13,7 @@ import (
 // limitToUpperBound returns a finding, or in its place the upper bound of a search that did not reach the size's
 // boundary. The bound is taken if a run contradicts the finding, or if it gives a lower cap than an uncertain one.
 func limitToUpperBound(q *Query, f Finding) Finding {
-	if f.Basis == answer.BasisBoundary || !slices.ContainsFunc(q.Here, (*facts.Fact).IsBound) {
+	if f.Basis == answer.BasisBoundary || !slices.ContainsFunc(q.OwnHere, (*facts.Fact).IsBound) {
 		return f
 	}
 	bound := q.findUpperBound()
@@ -50,9 +50,7 @@ func (q *Query) findUpperBound() Finding {
 func (q *Query) HighestFailure(f Finding) facts.Peak {
 	highest := q.convertFailure(f, q.NeedAt(q.Size).Failed, proto.QuotaAllocator)
 	for _, cell := range q.RanAt(q.Size) {
-		if q.HasSettings(cell) {
-			highest = highest.Higher(q.convertFailure(f, cell.HighestFailure(q.Torch), cell.Cell.QuotaKind))
-		}
+		highest = highest.Higher(q.convertFailure(f, cell.HighestFailure(q.Torch), cell.Cell.QuotaKind))
 	}
 	return highest
 }

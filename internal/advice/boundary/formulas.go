@@ -3,7 +3,6 @@ package boundary
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/fit"
@@ -26,10 +25,7 @@ type Formula struct {
 func (j *Job) Formulas() []Formula { return j.formulas() }
 
 func (j *Job) listFormulas() (formulas []Formula) {
-	for _, fitted := range j.Fits {
-		if !maps.Equal(fitted.Group().Env, j.Env) {
-			continue
-		}
+	for _, fitted := range j.Fits() {
 		items := fitted.Items()
 		for i := range items {
 			formulas = append(formulas, Formula{&items[i], fitted, fitted.Curve[i]})

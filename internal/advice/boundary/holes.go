@@ -76,7 +76,7 @@ func (j *Job) cardOf(misfit *facts.Fact) proto.Bytes {
 // refuseMisfit returns an error if the size lies in a hole and has not run itself. It returns nil if the finding is a
 // replay that exceeds the card too, since that says how much more the job needs.
 func (q *Query) refuseMisfit(f Finding) error {
-	if slices.ContainsFunc(q.Here, q.HasRun) {
+	if slices.ContainsFunc(q.OwnHere, q.HasRun) {
 		return nil
 	}
 	isReplay := f.IsFound() && f.Allowances.Kind <= sizing.Approximate && f.Basis != answer.BasisNeighbour

@@ -82,7 +82,8 @@ type Query struct {
 	*Job
 	facts.Size
 	Options models.Options
-	// Here has the cells of that size, with any allocator settings and kind of quota.
+	facts.AtSize
+	// Here is AtSize.ListCells.
 	Here []*facts.Fact
 	// Outside is what the job holds outside the allocator.
 	Outside facts.Outside
@@ -97,9 +98,10 @@ type Query struct {
 
 // Ask returns the query for one size.
 func (j *Job) Ask(size facts.Size, o models.Options) *Query {
-	q := &Query{Job: j, Size: size, Options: o, Here: j.At(size), Card: j.FindCard()}
+	q := &Query{Job: j, Size: size, Options: o, AtSize: j.At(size), Card: j.FindCard()}
+	q.Here = q.ListCells()
 	q.Twin = q.findTwin()
-	q.Outside = q.findOutside(q.Here)
+	q.Outside = q.findOutside(q.AllHere)
 	return q
 }
 
@@ -147,8 +149,8 @@ func (q *Query) findTwin() *workloads.Model {
 
 // findOutside returns what some cells held outside the allocator or, if none was recorded, what all the job's cells
 // did. It depends on which kernels were loaded, and hardly on the size.
-func (q *Query) findOutside(cells []*facts.Fact) facts.Outside {
-	o := cmp.Or(facts.OutsideOf(cells), q.Summary.Outside)
+func (q *Query) findOutside(cells facts.Overview) facts.Outside {
+	o := cmp.Or(cells.Outside(), q.Summary.Outside)
 	if q.Twin == nil || q.Group.GPU != workloads.GPU {
 		return o
 	}

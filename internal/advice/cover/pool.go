@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Pool is the GPUs of one model and driver, online or not. It never changes, and the zero value has none.
@@ -13,13 +12,13 @@ type Pool struct {
 	// FormerTorches are the versions that its agents had before their present ones.
 	FormerTorches []string
 	// Increases are those of the whole fleet.
-	Increases registry.Increases
+	Increases Increases
 	// contextTorch is the Job.ContextTorch of the results that it is compared with.
 	contextTorch string
 }
 
 // IsZero reports whether there is nothing to compare results with.
-func (p Pool) IsZero() bool { return len(p.Groups) == 0 && len(p.Increases) == 0 }
+func (p Pool) IsZero() bool { return len(p.Groups) == 0 && len(p.Increases.byJob) == 0 }
 
 // ForTorch returns the pool for a job that runs under a version of torch.
 func (p Pool) ForTorch(torch string) Pool {

@@ -87,7 +87,8 @@ func TestOnlyWhatCanBeMeasuredAgainIsOutdated(t *testing.T) {
 func TestStoredIncreasesOutliveTheGPUs(t *testing.T) {
 	record := recordWith(0)
 	record.Cell.Workload.Name = "job"
-	pool := Pool{Increases: registry.Increases{{Index: 9, Bytes: 7 * mib}, {Index: 11, Bytes: 100 * mib}}}
+	stored := registry.Increases{{Index: 9, Bytes: 7 * mib}, {Index: 11, Bytes: 100 * mib}}
+	pool := Pool{Increases: SortIncreases(stored)}
 	if got := pool.Compare(Job{}, record); got.Outside != 100*mib || !got.Outdated {
 		t.Errorf("%+v", got)
 	}
@@ -95,7 +96,7 @@ func TestStoredIncreasesOutliveTheGPUs(t *testing.T) {
 		t.Errorf("the raise inside the allocator is %s", got)
 	}
 	pool = poolOf("usual")
-	pool.Increases = registry.Increases{{Workload: "job", Index: 11, Bytes: 40 * mib}}
+	pool.Increases = SortIncreases(registry.Increases{{Workload: "job", Index: 11, Bytes: 40 * mib}})
 	record.Run = recordWith(context).Run
 	if !pool.Compare(usualResult().Job, record).Outdated {
 		t.Error("a cell of a job that has grown is not outdated")

@@ -58,7 +58,7 @@ func ContextOf(cell proto.Cell, meters proto.Meters) Reading {
 	return Reading{}
 }
 
-// Measurement is one cell that has run.
+// Measurement is one cell that has run. What a Pool reads of it must be in its Likeness.
 type Measurement struct {
 	Origin proto.Origin
 	Cell   *proto.Cell
@@ -71,13 +71,13 @@ type Measurement struct {
 }
 
 // describe returns the measurement's run, with the increases that have been stored since.
-func (m *Measurement) describe(increases registry.Increases) Run {
+func (m *Measurement) describe(increases Increases) Run {
 	run := m.Run
 	run.OutsideIncrease = m.increasesSince(increases).Outside()
 	return run
 }
 
 // increasesSince returns the increases that the measurement's runs do not include.
-func (m *Measurement) increasesSince(all registry.Increases) registry.Increases {
+func (m *Measurement) increasesSince(all Increases) registry.Increases {
 	return all.For(m.Origin, m.Cell.GPU, m.Cell.Driver, m.Cell.Workload.Name).Since(m.Since)
 }

@@ -5,12 +5,16 @@
 // A Fact is one cell. A Table has the facts of one version of a job on one GPU model and driver, and an Index keeps the
 // tables up to date. A Job is a table as one question sees it, with its allocator settings, kind of quota and torch.
 //
-// Start reading at Job, then Job.NeedAt and Job.Vouched. To use something new about runs, add it to Fact.
+// A question reads the cells of its own size and settings one by one, and no others. It searches a Set for those around
+// them, and takes what the rest have in common from an Overview.
+//
+// Start reading at Job, then Job.NeedAt and Job.Vouched. To use something new about runs, add it to Fact, and to
+// Traits if a question has to know it of many cells.
 package facts
 
 import (
-	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -40,10 +44,25 @@ type Fact struct {
 	Check *CheckRun
 	// Measurement describes the GPU that it ran on. It is nil if it has not run.
 	Measurement *cover.Measurement
+	Traits      *Traits
 
 	record *registry.Record
 	runs   []registry.CountedRun
+	// excess is the most by which one of the runs exceeds what the result comes from.
+	excess proto.Bytes
+	filing
 }
+
+// filing is what a table needs to find a fact.
+type filing struct {
+	// env identifies the cell's variables, and envText sorts them.
+	env, envText string
+	// overview is that of the cell alone. Like visits, it is nil unless the cell is in an Index.
+	overview Overview
+	visits   *atomic.Int64
+}
+
+func (f *Fact) settingsKey() settingsKey { return settingsKey{f.env, f.Cell.QuotaKind} }
 
 // Result is the boundary that a cell has settled on.
 type Result struct {
@@ -70,14 +89,6 @@ type CheckRun struct {
 	IsTest, HasMissed bool
 }
 
-// readRecord returns nil for nil, and for the cell of a spot check. Reader.Open adds those.
-func readRecord(newest *registry.Record) *Fact {
-	if newest == nil || newest.Recheck != nil {
-		return nil
-	}
-	return Read(newest)
-}
-
 // Read returns what a record shows.
 func Read(newest *registry.Record) *Fact {
 	r := newest.InForce()
@@ -91,6 +102,7 @@ func Read(newest *registry.Record) *Fact {
 		Measurement: Measure(r),
 		record:      r,
 		runs:        newest.CountedRuns(),
+		filing:      filing{env: KeyOf(r.Cell.Env), envText: proto.EnvString(r.Cell.Env)},
 	}
 	if s := r.Settled; s != nil && s.Boundary.Boundary > 0 {
 		f.Result = &Result{Boundary: s.Boundary, Index: s.Index, Reason: s.Reason}
@@ -104,11 +116,16 @@ func Read(newest *registry.Record) *Fact {
 	if r.Check != nil && r.Settled != nil {
 		f.Check = &CheckRun{Check: *r.Check, IsTest: r.Tested(), HasMissed: r.Missed()}
 	}
+	f.excess = f.findExcessOf(f).Bytes
+	f.Traits = f.readTraits()
 	return f
 }
 
 // Group returns the one that the cell is fitted with.
 func (f *Fact) Group() proto.Group { return f.record.Group() }
+
+// OldestRun returns the raft index of the cell's earliest run or borrowed prediction, or 0 if it has none.
+func (f *Fact) OldestRun() uint64 { return f.record.MeasuredSince() }
 
 // Boundary returns that of the cell's result, or 0.
 func (f *Fact) Boundary() proto.Bytes {
@@ -185,21 +202,8 @@ func (f *Fact) Traces() (traces []proto.Digest) {
 	return traces
 }
 
-// TestedUnder returns the torch of a run that passed at the boundary, by preference a named version. Without such a
-// run, it returns the cell's.
-func (f *Fact) TestedUnder(named string) string {
-	var found string
-	for _, run := range f.record.Runs {
-		if !isProbe(&run, f.Boundary(), proto.VerdictPass) {
-			continue
-		}
-		found = run.Stack.Torch
-		if answer.IsVersion(found, named) {
-			break
-		}
-	}
-	return cmp.Or(found, f.Torch)
-}
+// TestedUnder is that of the cell's traits.
+func (f *Fact) TestedUnder(named string) string { return f.Traits.TestedUnder(named) }
 
 func isProbe(run *registry.Run, quota proto.Bytes, verdict proto.Verdict) bool {
 	return run.Kind == proto.TaskProbe && run.Quota == quota && run.Outcome.Verdict() == verdict

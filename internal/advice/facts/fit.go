@@ -41,7 +41,7 @@ func (f *Fit) Group() proto.Group { return f.Stored.Models[0].Group }
 
 // FitOf returns a stored set as a Fit. If it is the table's own, what has been decoded of it is kept.
 func (t *Table) FitOf(set *registry.CoefficientSet) *Fit {
-	for _, f := range t.Fits {
+	for _, f := range t.fits[KeyOf(set.Models[0].Group.Env)] {
 		if f.Stored == set {
 			return f
 		}

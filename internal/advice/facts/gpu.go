@@ -101,14 +101,6 @@ func (f *Fact) findLaterOutside() (most proto.Bytes) {
 	return most
 }
 
-// OutsideOf joins what the recordings of some cells held outside the allocator.
-func OutsideOf(cells []*Fact) (o Outside) {
-	for _, f := range cells {
-		o = o.join(f.Outside())
-	}
-	return o
-}
-
 func (o Outside) join(other Outside) Outside {
 	if !o.IsKnown() || !other.IsKnown() {
 		return cmp.Or(o, other)

@@ -5,9 +5,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Hole is the sizes that cannot be relied on to fit the card, because one of them ran out of memory without a cap.
@@ -22,26 +20,28 @@ type Hole struct {
 }
 
 // Holes returns those of the job.
-func (j *Job) Holes() []Hole { return j.learned.holes() }
+func (j *Job) Holes() []Hole { return j.holes() }
 
 func (j *Job) findHoles() (holes []Hole) {
-	for f := range j.misfits.All() {
-		isKnown := func(h Hole) bool {
-			return h.Bounds.Contains(f.SeqLen, f.Batch) && h.Larger().Contains(f.SeqLen, f.Batch)
-		}
-		if j.Owns(f) && !slices.ContainsFunc(holes, isKnown) {
-			holes = append(holes, j.findHole(f))
-		}
+	isKnown := func(sizes proto.Domain) bool {
+		return slices.ContainsFunc(holes, func(h Hole) bool {
+			return liesWithin(sizes, h.Bounds) && h.Larger().Covers(sizes)
+		})
+	}
+	for f := range j.own.Select(Filter{Domain: Everywhere(), Test: j.isMisfit, isDone: isKnown}) {
+		holes = append(holes, j.findHole(f))
 	}
 	return holes
 }
 
-// hasFitted reports whether a run of a cell with the job's settings has found room on the card.
-func (j *Job) hasFitted(f *Fact) bool {
-	hasPassed := func(run registry.CountedRun) bool { return run.IsRecording || run.PassedUnder > 0 }
-	hasOwnPass := j.Owns(f) && !f.IsTooLarge() && slices.ContainsFunc(f.runs, hasPassed)
-	return j.HasRun(f) || hasOwnPass
+// hasFitted reports whether a run of a cell under the job's torch has found room on the card.
+func (j *Job) hasFitted(t *Traits) bool {
+	hasOwnPass := t.hasPassed && !t.isTooLarge
+	return (t.hasFinishedRun() || hasOwnPass) && j.MatchesTorch(t)
 }
+
+func lengthOf(f *Fact) int { return f.SeqLen }
+func batchOf(f *Fact) int  { return f.Batch }
 
 func (j *Job) findHole(misfit *Fact) Hole {
 	var around, larger proto.Domain
@@ -69,12 +69,7 @@ func (j *Job) findHole(misfit *Fact) Hole {
 func (j *Job) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Range) proto.Domain) proto.Range {
 	gap := From(1)
 	findRun := func(within proto.Range, isBelow bool) *Fact {
-		for f := range j.ran.Select(Filter{Domain: sizesOf(within), Backward: isBelow}) {
-			if j.hasFitted(f) {
-				return f
-			}
-		}
-		return nil
+		return j.own.Find(Filter{Domain: sizesOf(within), Test: j.hasFitted, Backward: isBelow})
 	}
 	for {
 		below := findRun(proto.Range{gap[0], at - 1}, true)
@@ -95,16 +90,13 @@ func (j *Job) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Rang
 // it. On the two smaller sides, all sizes below a run count too. A size that is at least as long and as large as the
 // misfit needs such runs above and below it.
 func (j *Job) listFittingBeside(misfit Size) (fitting []proto.Domain) {
-	var ran []Size
-	for f := range j.ran.All() {
-		if j.hasFitted(f) {
-			ran = append(ran, f.Size)
-		}
+	listRan := func(lengths, batches proto.Range) []Size {
+		return j.own.listCorners(proto.Domain{SeqLen: lengths, Batch: batches}, j.hasFitted)
 	}
-	shorter := lists.Keep(ran, func(s Size) bool { return s.SeqLen < misfit.SeqLen })
-	smaller := lists.Keep(ran, func(s Size) bool { return s.Batch < misfit.Batch })
-	longer := lists.Keep(ran, func(s Size) bool { return s.SeqLen > misfit.SeqLen })
-	larger := lists.Keep(ran, func(s Size) bool { return s.Batch > misfit.Batch })
+	shorter := listRan(proto.Range{1, misfit.SeqLen - 1}, From(1))
+	smaller := listRan(From(1), proto.Range{1, misfit.Batch - 1})
+	longer := listRan(From(misfit.SeqLen+1), From(1))
+	larger := listRan(From(1), From(misfit.Batch+1))
 	for _, side := range [][]Size{shorter, smaller} {
 		if len(side) > 0 {
 			fitting = append(fitting, formulaset.Between(append(side, Size{SeqLen: 1, Batch: 1}))...)
@@ -115,6 +107,6 @@ func (j *Job) listFittingBeside(misfit Size) (fitting []proto.Domain) {
 		fitting,
 		formulaset.Between(longer).Without(above),
 		formulaset.Between(larger).Without(above),
-		formulaset.Between(lists.Keep(ran, func(s Size) bool { return above.Contains(s.SeqLen, s.Batch) })),
+		formulaset.Between(listRan(above.SeqLen, above.Batch)),
 	)
 }

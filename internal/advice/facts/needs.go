@@ -3,7 +3,6 @@ package facts
 import (
 	"cmp"
 	"iter"
-	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -68,24 +67,20 @@ func (n Need) AtLeast() proto.Bytes {
 	return max(n.Result+n.Excess.Bytes, n.Floor().Bytes)
 }
 
-// NeedAt returns what the runs of a size show.
+// NeedAt returns what the runs of a size show. Whatever it reads besides the cells of that size must be in a searchKey.
 func (j *Job) NeedAt(size Size) Need {
-	own := j.Cells.At(size)
-	for f := range j.ran.In(size.Domain()) {
-		if !slices.Contains(own, f) {
-			own = append(own, f)
-		}
-	}
-	own = lists.Keep(own, j.HasTorch)
+	own := j.putListedFirst(j.own.At(size))
 	others := j.othersAt(size)
-	need := Need{Size: size}
-	need.Result, need.HasResult = j.findResult(own)
-	need.Excess = j.findExcess(own, others)
-	hasCell := slices.ContainsFunc(own, func(f *Fact) bool {
-		return f.Recording != nil || (f.Result != nil && f.IsSwept())
-	})
-	adapts := slices.ContainsFunc(own, func(f *Fact) bool { return j.HasSettings(f) && f.adapts() })
-	for _, f := range lists.Keep(slices.Concat(own, others), j.HasSettings) {
+	all := j.Cells.OverviewOf(size.Domain()).Keep(j.MatchesTorch)
+	need := Need{
+		Size:      size,
+		Result:    j.findResult(own),
+		HasResult: all.Any(func(t *Traits) bool { return t.HasResult }),
+		Excess:    findExcess(j.listCompared(size, own, others, all), others),
+	}
+	hasCell := all.Any(func(t *Traits) bool { return t.IsRecorded || (t.HasResult && t.IsSwept) })
+	adapts := slices.ContainsFunc(own, (*Fact).adapts)
+	for _, f := range slices.Concat(own, lists.Keep(others, j.HasSettings)) {
 		for _, run := range f.runs {
 			if !j.speaksForTorch(run.Torch) {
 				continue
@@ -101,6 +96,22 @@ func (j *Job) NeedAt(size Size) Need {
 		}
 	}
 	return need
+}
+
+// putListedFirst returns those of some cells that count for the job's torch: first the ones among Cells, and then the
+// others that have run.
+func (j *Job) putListedFirst(cells []*Fact) (listed []*Fact) {
+	var unlisted []*Fact
+	for _, f := range cells {
+		switch {
+		case !j.HasTorch(f):
+		case f.Traits.isListed:
+			listed = append(listed, f)
+		case f.Traits.hasRun:
+			unlisted = append(unlisted, f)
+		}
+	}
+	return append(listed, unlisted...)
 }
 
 // adapts reports whether a cell's job does with fewer tensors under a lower quota. A job whose peak varies from run to
@@ -124,22 +135,10 @@ func (n *Need) add(f *Fact, run registry.CountedRun, adapts, isOwn bool) {
 	}
 }
 
-func (j *Job) othersAt(size Size) []*Fact {
-	first, _ := slices.BinarySearchFunc(j.others, size, func(f *Fact, size Size) int { return f.Compare(size) })
-	last := first
-	for last < len(j.others) && j.others[last].Size == size {
-		last++
-	}
-	return lists.Keep(j.others[first:last], j.HasTorch)
-}
-
-// findResult returns Need.Result and Need.HasResult. Results of another kind of quota count only without one of the
-// job's own, and for the least that they can mean.
-func (j *Job) findResult(here []*Fact) (least proto.Bytes, hasResult bool) {
-	hasResult = slices.ContainsFunc(here, func(f *Fact) bool { return f.Result != nil })
-	cells := lists.Keep(here, func(f *Fact) bool {
-		return j.HasSettings(f) && !f.IsTooLarge() && !f.IsSuperseded(here)
-	})
+// findResult returns Need.Result. Results of another kind of quota count only without one of the job's own, and for the
+// least that they can mean.
+func (j *Job) findResult(own []*Fact) (least proto.Bytes) {
+	cells := lists.Keep(own, func(f *Fact) bool { return !f.Traits.isTooLarge && !f.IsSuperseded(own) })
 	ofKind := lists.Keep(cells, func(f *Fact) bool { return f.Cell.QuotaKind == j.Kind && f.Result != nil })
 	if len(ofKind) > 0 {
 		cells = ofKind
@@ -153,20 +152,32 @@ func (j *Job) findResult(here []*Fact) (least proto.Bytes, hasResult bool) {
 			least = max(least, need)
 		}
 	}
-	return least, hasResult
+	return least
 }
 
-// findExcess holds each cell of a size against all runs with the same variables. Cells with other allocator settings
-// count only if none with the job's own has been recorded.
-func (j *Job) findExcess(here, others []*Fact) (most Peak) {
-	ownSettings := lists.Keep(here, j.HasSettings)
-	if slices.ContainsFunc(ownSettings, func(f *Fact) bool { return f.Recording != nil }) {
-		here = ownSettings
+// listCompared returns the cells of a size whose excess counts, first those among Cells, which all sums up. Cells with
+// other allocator settings count only if none with the job's own has been recorded. Of those, it takes only the ones
+// that can have the highest.
+func (j *Job) listCompared(size Size, own, others []*Fact, all Overview) []*Fact {
+	if slices.ContainsFunc(own, func(f *Fact) bool { return f.Recording != nil }) {
+		return own
 	}
-	for _, f := range here {
-		most = most.Higher(f.findExcessOf(f))
+	unlisted := j.unlisted.OverviewOf(size.Domain()).Keep(j.MatchesTorch)
+	cells := append(all.listMostExcess(), unlisted.listMostExcess()...)
+	for _, other := range others {
+		cells = append(cells, j.byEnv[other.env].At(size)...)
+	}
+	return j.putListedFirst(sortFacts(cells))
+}
+
+// findExcess holds each of some cells against all runs with the same variables.
+func findExcess(cells, others []*Fact) (most Peak) {
+	for _, f := range cells {
+		if f.excess > most.Bytes {
+			most = f.findExcessOf(f)
+		}
 		for _, other := range others {
-			if maps.Equal(other.Cell.Env, f.Cell.Env) {
+			if other.env == f.env {
 				most = most.Higher(f.findExcessOf(other))
 			}
 		}
@@ -207,35 +218,55 @@ func (f *Fact) HighestFailure(torch string) (highest Peak) {
 	return highest
 }
 
-// RanAt returns the cells of a size in which a run was made.
-func (t *Table) RanAt(size Size) []*Fact { return t.ran.At(size) }
+// Needs returns the need of every size that has a cell or a run, the smallest size first. It is for a fit. A question
+// asks NeedAt or NeedsAbove instead.
+func (j *Job) Needs() []Need { return j.listNeedsIn(Everywhere()) }
 
-// Needs returns the need of every size that has a cell or a run, the smallest size first.
-func (j *Job) Needs() []Need {
-	if len(j.others) == 0 {
-		return j.learned.ownNeeds()
-	}
-	needs := lists.Keep(j.learned.ownNeeds(), func(n Need) bool { return len(j.othersAt(n.Size)) == 0 })
-	for _, size := range listSizes(slices.Values(j.others)) {
-		if len(j.othersAt(size)) > 0 {
-			needs = append(needs, j.NeedAt(size))
-		}
-	}
-	slices.SortFunc(needs, func(a, b Need) int { return a.Compare(b.Size) })
-	return needs
+func (j *Job) listNeedsIn(d proto.Domain) []Need {
+	return lists.Map(sortSizes(slices.Collect(j.selectSizes(d, nil))), j.NeedAt)
 }
 
-func (j *Job) listOwnNeeds() []Need {
-	return lists.Map(listSizes(j.Cells.All(), j.ran.All()), j.NeedAt)
-}
-
-// listSizes returns the different sizes of some cells, the smallest first.
-func listSizes(sets ...iter.Seq[*Fact]) (sizes []Size) {
-	for _, set := range sets {
-		for f := range set {
-			sizes = append(sizes, f.Size)
+// KnowsNeedIn reports whether the runs show any need in a domain, at a size that fits the card.
+func (j *Job) KnowsNeedIn(d proto.Domain) bool {
+	for size := range j.selectSizes(d, nil) {
+		if j.isKnown(j.NeedAt(size)) {
+			return true
 		}
 	}
+	return false
+}
+
+func (j *Job) isKnown(n Need) bool { return n.AtLeast() > 0 && !j.IsMisfit(n.Size) }
+
+// selectSizes iterates over the sizes in a domain that have a cell or a run which passes a test. That may be nil. They
+// come in no order, and some more than once.
+func (j *Job) selectSizes(d proto.Domain, test func(*Traits) bool) iter.Seq[Size] {
+	sets := []*Set{j.Cells, j.unlisted}
+	var spotChecked []*Fact
+	for _, other := range j.others {
+		if other.table != nil {
+			sets = append(sets, other.table.Cells, other.table.unlisted)
+		}
+		spotChecked = append(spotChecked, other.spotChecked...)
+	}
+	return func(yield func(Size) bool) {
+		for _, set := range sets {
+			for size := range set.selectSizes(d, test) {
+				if !yield(size) {
+					return
+				}
+			}
+		}
+		for _, f := range spotChecked {
+			if d.Contains(f.SeqLen, f.Batch) && !yield(f.Size) {
+				return
+			}
+		}
+	}
+}
+
+// sortSizes sorts some sizes in place, and returns each once.
+func sortSizes(sizes []Size) []Size {
 	slices.SortFunc(sizes, Size.Compare)
 	return slices.Compact(sizes)
 }

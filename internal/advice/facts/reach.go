@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -45,68 +46,115 @@ func (n Need) Surplus(expected proto.Bytes) Peak {
 // Higher returns the sizes whose runs raise, or may raise, the answers around them.
 func (j *Job) Higher() []Higher { return j.higher() }
 
-func (j *Job) findHigher(needs []Need) (higher []Higher) {
-	for _, need := range needs {
-		isOpen := !need.HasResult && need.Floor().Bytes > 0
-		exceedsResult := need.Surplus(need.Result).Bytes > 0
-		if (isOpen || exceedsResult) && !j.IsMisfit(need.Size) {
-			higher = append(higher, Higher{need, sync.OnceValue(func() formulaset.Sizes { return j.Reach(need.Size) })})
-		}
+func (j *Job) findHigher() []Higher {
+	return lists.Map(j.find(search{name: "higher", domain: Everywhere(), test: j.isHigher}), func(need Need) Higher {
+		return Higher{need, sync.OnceValue(func() formulaset.Sizes { return j.Reach(need.Size) })}
+	})
+}
+
+func (j *Job) isHigher(need Need) bool {
+	isOpen := !need.HasResult && need.Floor().Bytes > 0
+	exceedsResult := need.Surplus(need.Result).Bytes > 0
+	return (isOpen || exceedsResult) && !j.IsMisfit(need.Size)
+}
+
+// HigherAround returns the needs of the other sizes among Higher whose reach has one size, the smallest first.
+//
+// A reach has a size if no cell that ends it lies between the two. So it looks only within the size's own reach, and
+// at the cells that end that.
+func (j *Job) HigherAround(size Size) []Need {
+	if j.Cells.Find(Filter{Domain: size.Domain(), Test: j.endsReach}) != nil {
+		return nil
 	}
-	return higher
+	reach, ends := j.findReach(size)
+	around := lists.Keep(ends, func(end Size) bool { return j.reaches(end, size) })
+	for _, d := range reach {
+		around = slices.AppendSeq(around, j.selectSizes(d, both(hasRun, j.MatchesTorch)))
+	}
+	around = slices.DeleteFunc(sortSizes(around), func(other Size) bool { return other == size })
+	return lists.Keep(lists.Map(around, j.NeedAt), j.isHigher)
+}
+
+// reaches reports whether the reach of one size has another.
+func (j *Job) reaches(from, to Size) bool {
+	between := formulaset.Sizes{from.Domain(), to.Domain()}.Span()
+	isStart := func(sizes proto.Domain) bool { return sizes == from.Domain() }
+	return j.Cells.Find(Filter{Domain: between, Test: j.endsReach, isDone: isStart}) == nil
 }
 
 // Reach returns the sizes that a surprise at one size says something about. They are itself and all others up to the
 // next swept sizes that have run, along the lengths, along the batch sizes, or both.
 func (j *Job) Reach(from Size) formulaset.Sizes {
-	// The next ones in its own row and column hide all that lies behind them, which saves a look at most cells.
-	box := proto.Domain{
-		SeqLen: j.findGap(from.SeqLen, lengthOf, func(r proto.Range) proto.Domain {
-			return proto.Domain{SeqLen: r, Batch: Only(from.Batch)}
-		}),
-		Batch: j.findGap(from.Batch, batchOf, func(r proto.Range) proto.Domain {
-			return proto.Domain{SeqLen: Only(from.SeqLen), Batch: r}
-		}),
-	}
-	reach := formulaset.Sizes{box}
-	for f := range j.ran.In(box) {
-		if j.endsReach(f) && f.Size != from && reach.Contains(f.SeqLen, f.Batch) {
-			reach = reach.Without(proto.Domain{
-				SeqLen: behind(from.SeqLen, f.SeqLen),
-				Batch:  behind(from.Batch, f.Batch),
-			})
-		}
-	}
+	reach, _ := j.findReach(from)
 	return reach
+}
+
+// findReach also returns the sizes that end the reach, and a few that lie behind those.
+func (j *Job) findReach(from Size) (reach formulaset.Sizes, ends []Size) {
+	// The next ones in its own row and column hide all that lies behind them, which saves a look at most cells.
+	box := Everywhere()
+	for _, end := range j.listNextInRow(from.SeqLen, From(1), from.Batch) {
+		box.SeqLen = stopBefore(box.SeqLen, from.SeqLen, end.SeqLen)
+		ends = append(ends, end)
+	}
+	for _, end := range j.listNextInColumn(from) {
+		box.Batch = stopBefore(box.Batch, from.Batch, end.Batch)
+		ends = append(ends, end)
+	}
+	reach = formulaset.Sizes{box}
+	rest := Filter{Domain: box, Test: j.endsReach}
+	for row := j.Cells.Find(rest); row != nil; row = j.Cells.Find(rest) {
+		for _, end := range j.listNextInRow(from.SeqLen, box.SeqLen, row.Batch) {
+			if !reach.Contains(end.SeqLen, end.Batch) {
+				continue
+			}
+			hidden := proto.Domain{SeqLen: behind(from.SeqLen, end.SeqLen), Batch: behind(from.Batch, end.Batch)}
+			reach = reach.Without(hidden)
+			ends = append(ends, end)
+		}
+		rest.Batch[0] = row.Batch + 1
+	}
+	return reach, ends
 }
 
 // endsReach reports whether a cell answers for the sizes behind it. A cancelled one does not, since no sweep will run
 // it again and show whether it has changed too.
-func (j *Job) endsReach(f *Fact) bool {
-	hasRun := f.IsTested() || f.Recording != nil
-	isWanted := f.IsSwept() && f.State != proto.CellCancelled
-	return isWanted && j.HasTorch(f) && hasRun
+func (j *Job) endsReach(t *Traits) bool {
+	isWanted := t.IsSwept && !t.isCancelled
+	return isWanted && t.hasFinishedRun() && j.MatchesTorch(t)
 }
 
-func lengthOf(f *Fact) int { return f.SeqLen }
-func batchOf(f *Fact) int  { return f.Batch }
+// listNextInRow returns the next shorter and longer sizes that end a reach, among some lengths of one batch size.
+func (j *Job) listNextInRow(length int, among proto.Range, batch int) []Size {
+	shorter := proto.Domain{SeqLen: proto.Range{among[0], length - 1}, Batch: Only(batch)}
+	longer := proto.Domain{SeqLen: proto.Range{length + 1, among[1]}, Batch: Only(batch)}
+	return j.listNext(shorter, longer)
+}
 
-// findGap returns the lengths or batch sizes around one, up to the next cells on a line that end a reach.
-func (j *Job) findGap(at int, valueOf func(*Fact) int, line func(proto.Range) proto.Domain) proto.Range {
-	gap := From(1)
-	for f := range j.ran.Select(Filter{Domain: line(proto.Range{1, at - 1}), Backward: true}) {
-		if j.endsReach(f) {
-			gap[0] = valueOf(f) + 1
-			break
+// listNextInColumn is listNextInRow for the batch sizes of one length.
+func (j *Job) listNextInColumn(from Size) []Size {
+	smaller := proto.Domain{SeqLen: Only(from.SeqLen), Batch: proto.Range{1, from.Batch - 1}}
+	larger := proto.Domain{SeqLen: Only(from.SeqLen), Batch: From(from.Batch + 1)}
+	return j.listNext(smaller, larger)
+}
+
+// listNext returns the last size of one domain that ends a reach, and the first of another, as far as there are any.
+func (j *Job) listNext(below, above proto.Domain) (next []Size) {
+	for _, filter := range []Filter{{Domain: below, Backward: true}, {Domain: above}} {
+		filter.Test = j.endsReach
+		if f := j.Cells.Find(filter); f != nil {
+			next = append(next, f.Size)
 		}
 	}
-	for f := range j.ran.In(line(From(at + 1))) {
-		if j.endsReach(f) {
-			gap[1] = valueOf(f) - 1
-			break
-		}
+	return next
+}
+
+// stopBefore returns a range without one value, and without those behind it as seen from another.
+func stopBefore(values proto.Range, viewer, value int) proto.Range {
+	if value < viewer {
+		return proto.Range{value + 1, values[1]}
 	}
-	return gap
+	return proto.Range{values[0], value - 1}
 }
 
 // behind returns the values from one on, as seen from another. If both are the same, that is all values.

@@ -3,23 +3,26 @@ package facts
 import (
 	"cmp"
 	"hash/fnv"
-	"iter"
-	"math"
 	"slices"
-
-	"github.com/oomfleet/oomfleet/proto"
+	"strings"
 )
 
-// Set holds facts, sorted by batch size and then by length. nil is the empty set.
+// Set holds facts of one table, sorted by batch size and then by length. nil is the empty set.
 //
-// It is a treap in which each node summarizes its subtree, which library maps cannot do. A sealed node never changes,
-// so readers need no lock, and an update copies the sealed nodes on its path.
+// It is a treap in which each node sums up its subtree, which library maps cannot do. So a search passes over every
+// subtree that cannot have what it looks for. A sealed node never changes, so readers need no lock, and an update
+// copies the sealed nodes on its path.
 type Set struct {
 	fact        *Fact
 	priority    uint64
 	left, right *Set
-	summary     Summary
-	isSealed    bool
+
+	// The rest is filled in when the node is sealed.
+	summary  Summary
+	overview Overview
+	// sizeCount is how many different sizes the facts have.
+	sizeCount int
+	isSealed  bool
 }
 
 func compareFacts(a, b *Fact) int {
@@ -27,10 +30,16 @@ func compareFacts(a, b *Fact) int {
 		return bySize
 	}
 	return cmp.Or(
-		cmp.Compare(proto.EnvString(a.Cell.Env), proto.EnvString(b.Cell.Env)),
-		cmp.Compare(a.Cell.QuotaKind, b.Cell.QuotaKind),
-		cmp.Compare(a.ID, b.ID),
+		strings.Compare(a.envText, b.envText),
+		strings.Compare(string(a.Cell.QuotaKind), string(b.Cell.QuotaKind)),
+		strings.Compare(string(a.ID), string(b.ID)),
 	)
+}
+
+// sortFacts sorts some cells of one table in place, and returns each once.
+func sortFacts(cells []*Fact) []*Fact {
+	slices.SortFunc(cells, compareFacts)
+	return slices.Compact(cells)
 }
 
 // unsealed returns a node that may be changed: the node itself, or a copy if it is sealed.
@@ -83,12 +92,21 @@ func join(left, right *Set) *Set {
 	return right
 }
 
-// seal works out the summaries of the nodes that have changed. A set must be sealed before it is read.
+// seal sums up the nodes that have changed. A set must be sealed before it is read.
 func (s *Set) seal() *Set {
-	if s != nil && !s.isSealed {
-		s.summary = s.left.seal().Summary().join(s.fact.summarize()).join(s.right.seal().Summary())
-		s.isSealed = true
+	if s == nil || s.isSealed {
+		return s
 	}
+	left := s.left.seal()
+	right := s.right.seal()
+	s.summary = left.Summary().join(s.fact.summarize()).join(right.Summary())
+	s.overview = left.Overview().join(s.fact.overview).join(right.Overview())
+	var sizes sizeCounter
+	sizes.addSet(left)
+	sizes.addFact(s.fact)
+	sizes.addSet(right)
+	s.sizeCount = sizes.count
+	s.isSealed = true
 	return s
 }
 
@@ -100,65 +118,41 @@ func (s *Set) Summary() Summary {
 	return s.summary
 }
 
-// From returns the lengths or batch sizes from one on.
-func From(n int) proto.Range { return proto.Range{n, math.MaxInt} }
-
-// Only returns the range of one length or batch size.
-func Only(n int) proto.Range { return proto.Range{n, n} }
-
-// Everywhere returns the domain of all sizes.
-func Everywhere() proto.Domain { return proto.Domain{SeqLen: From(1), Batch: From(1)} }
-
-// Filter selects facts from a set.
-type Filter struct {
-	proto.Domain
-	// AtMost, unless it is 0, keeps only the results whose boundary is at most this.
-	AtMost proto.Bytes
-	// Backward begins with the largest size.
-	Backward bool
+// Overview returns that of all the set's facts.
+func (s *Set) Overview() Overview {
+	if s == nil {
+		return nil
+	}
+	return s.overview
 }
 
-// meets reports whether some facts can match, given their sizes and their lowest boundary.
-func (f *Filter) meets(sizes proto.Domain, least proto.Bytes) bool {
-	overlaps := func(a, b proto.Range) bool { return a[0] <= b[1] && a[1] >= b[0] }
-	isLowEnough := f.AtMost == 0 || (least > 0 && least <= f.AtMost)
-	return isLowEnough && overlaps(sizes.SeqLen, f.SeqLen) && overlaps(sizes.Batch, f.Batch)
+// sizeCounter counts the different sizes of the facts that are added to it in their order.
+type sizeCounter struct {
+	count int
+	last  Size
 }
 
-// Select iterates over the facts that match a filter.
-func (s *Set) Select(filter Filter) iter.Seq[*Fact] {
-	return func(yield func(*Fact) bool) { s.walk(&filter, yield) }
+func (c *sizeCounter) addFact(f *Fact) { c.add(1, f.Size, f.Size) }
+
+func (c *sizeCounter) addSet(s *Set) {
+	if s == nil {
+		return
+	}
+	first := s
+	for first.left != nil {
+		first = first.left
+	}
+	last := s
+	for last.right != nil {
+		last = last.right
+	}
+	c.add(s.sizeCount, first.fact.Size, last.fact.Size)
 }
 
-// In iterates over the facts in a domain, the smallest size first.
-func (s *Set) In(d proto.Domain) iter.Seq[*Fact] { return s.Select(Filter{Domain: d}) }
-
-// All iterates over all facts, the smallest size first.
-func (s *Set) All() iter.Seq[*Fact] { return s.In(Everywhere()) }
-
-// Backward iterates over all facts, the largest size first.
-func (s *Set) Backward() iter.Seq[*Fact] {
-	return s.Select(Filter{Domain: Everywhere(), Backward: true})
-}
-
-// At returns the facts of one size.
-func (s *Set) At(size Size) []*Fact { return slices.Collect(s.In(size.Domain())) }
-
-// walk returns false once yield has.
-func (s *Set) walk(filter *Filter, yield func(*Fact) bool) bool {
-	if s == nil || !filter.meets(s.summary.Domain, s.summary.LeastBoundary) {
-		return true
+func (c *sizeCounter) add(count int, first, last Size) {
+	if c.count > 0 && first == c.last {
+		count--
 	}
-	first := s.left
-	second := s.right
-	if filter.Backward {
-		first, second = second, first
-	}
-	if !first.walk(filter, yield) {
-		return false
-	}
-	if filter.meets(s.fact.Domain(), s.fact.Boundary()) && !yield(s.fact) {
-		return false
-	}
-	return second.walk(filter, yield)
+	c.count += count
+	c.last = last
 }

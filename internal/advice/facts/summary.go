@@ -18,10 +18,8 @@ type Summary struct {
 	HasBounds bool
 	// LeastBoundary is the lowest of the results, or 0 if there is none.
 	LeastBoundary proto.Bytes
-	// OldestRun is the raft index of the earliest run or borrowed prediction, or 0 if there is none.
-	OldestRun uint64
-	Outside   Outside
-	Card      CardReadings
+	Outside       Outside
+	Card          CardReadings
 
 	// torch is the newest run that reported its version, and weights the newest recording that reported those.
 	torch   *registry.Run
@@ -87,21 +85,12 @@ func (c CardReadings) Total(model string) proto.Bytes {
 	return total - answer.MostDriverReserve
 }
 
-// Summarize returns the summary of some facts.
-func Summarize(cells ...*Fact) (sum Summary) {
-	for _, f := range cells {
-		sum = sum.join(f.summarize())
-	}
-	return sum
-}
-
 func (f *Fact) summarize() Summary {
 	s := Summary{
 		Count:         1,
 		Domain:        f.Domain(),
 		HasBounds:     f.IsBound(),
 		LeastBoundary: f.Boundary(),
-		OldestRun:     f.record.MeasuredSince(),
 		Outside:       f.Outside(),
 	}
 	for i := range f.record.Runs {
@@ -144,7 +133,6 @@ func (s Summary) join(other Summary) Summary {
 		Domain:        formulaset.Sizes{s.Domain, other.Domain}.Span(),
 		HasBounds:     s.HasBounds || other.HasBounds,
 		LeastBoundary: Lowest(s.LeastBoundary, other.LeastBoundary),
-		OldestRun:     Lowest(s.OldestRun, other.OldestRun),
 		Outside:       s.Outside.join(other.Outside),
 		Card:          s.Card.join(other.Card),
 		torch:         newerRun(s.torch, other.torch),

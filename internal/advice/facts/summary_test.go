@@ -17,7 +17,7 @@ func TestADesktopDoesNotChangeTheCardsTotal(t *testing.T) {
 			Card:    proto.Card{Total: nvml},
 			Meters:  meters,
 		}}})
-		if got := Summarize(cell).Card.Total("NVIDIA GeForce RTX 5090"); got != want {
+		if got := cell.summarize().Card.Total("NVIDIA GeForce RTX 5090"); got != want {
 			t.Errorf("the agent reports %s: %s, want %s", reported, got, want)
 		}
 	}

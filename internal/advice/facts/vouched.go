@@ -20,31 +20,38 @@ type Vouched struct {
 	Between formulaset.Sizes
 	Checked Size
 
-	ran []Size
+	// ran selects the cells that have run.
+	ran []selection
+}
+
+// selection is those facts of a set that pass a test.
+type selection struct {
+	*Set
+	test func(*Traits) bool
 }
 
 // Vouched returns the sizes that the job's own runs vouch for.
-func (j *Job) Vouched() Vouched { return j.learned.vouched() }
+func (j *Job) Vouched() Vouched { return j.vouched() }
 
 func (j *Job) findVouched() Vouched {
-	var v Vouched
+	isOwnRun := func(t *Traits) bool { return (t.hasFinishedRun() || t.hasPassedCheck) && j.MatchesTorch(t) }
+	v := Vouched{ran: []selection{{j.own, isOwnRun}}}
 	// A recording is replayed under any allocator settings that can be simulated.
-	_, err := allocator.SettingsFromEnv(proto.Cell{Env: j.Env}.AllocatorEnv())
-	replays := err == nil
-	for f := range j.ran.All() {
-		isOwnCheck := f.Check != nil && f.Check.IsTest && j.Owns(f)
-		hasPassedCheck := isOwnCheck && !f.Check.HasMissed
-		isReplayed := replays && f.Recording != nil && j.HasTorch(f)
-		if j.HasRun(f) || hasPassedCheck || isReplayed {
-			v.ran = append(v.ran, f.Size)
-		}
-		if hasPassedCheck {
+	if _, err := allocator.SettingsFromEnv(proto.Cell{Env: j.Env}.AllocatorEnv()); err == nil {
+		isReplayed := func(t *Traits) bool { return t.IsRecorded && j.MatchesTorch(t) }
+		v.ran = append(v.ran, selection{j.Cells, isReplayed})
+	}
+	var corners []Size
+	for _, cells := range v.ran {
+		corners = append(corners, cells.listCorners(Everywhere(), cells.test)...)
+	}
+	v.Between = formulaset.Between(corners)
+	for _, f := range j.Checks() {
+		if f.Traits.hasPassedCheck {
 			v.Checked.SeqLen = max(v.Checked.SeqLen, f.SeqLen*4/3)
 			v.Checked.Batch = max(v.Checked.Batch, f.Batch*2)
 		}
 	}
-	v.ran = slices.Compact(v.ran)
-	v.Between = formulaset.Between(v.ran)
 	v.Checked = j.reachWithoutChecks(v)
 	v.Range = v.Between.Within(proto.Domain{
 		SeqLen: proto.Range{1, v.Checked.SeqLen},
@@ -70,8 +77,9 @@ func (f *Fit) Extend(v Vouched, piece proto.Coefficients) Vouched {
 
 // HasRun reports whether a size has run.
 func (v Vouched) HasRun(size Size) bool {
-	_, found := slices.BinarySearchFunc(v.ran, size, Size.Compare)
-	return found
+	return slices.ContainsFunc(v.ran, func(cells selection) bool {
+		return cells.Find(Filter{Domain: size.Domain(), Test: cells.test}) != nil
+	})
 }
 
 // Covers reports whether runs vouch for all sizes of a domain.
@@ -112,14 +120,13 @@ func (j *Job) reachWithoutChecks(v Vouched) Size {
 }
 
 // isFullySwept reports whether each of some sizes has a result, and one of them was tested.
-func (j *Job) isFullySwept(sizes formulaset.Sizes) bool {
-	if sizes.Count() > float64(j.Measured.Summary().Count) {
-		return false
-	}
-	var cells []*Fact
+func (j *Job) isFullySwept(sizes formulaset.Sizes) (hasTested bool) {
+	isTested := func(t *Traits) bool { return t.IsTested && !t.IsBound && j.MatchesTorch(t) }
 	for _, d := range sizes {
-		cells = slices.AppendSeq(cells, j.Measured.In(d))
+		if !j.Measured.hasEverySize(d) {
+			return false
+		}
+		hasTested = hasTested || j.Measured.Find(Filter{Domain: d, Test: isTested}) != nil
 	}
-	isTested := func(f *Fact) bool { return f.IsTested() && !f.IsBound() && j.Owns(f) }
-	return float64(len(listSizes(slices.Values(cells)))) == sizes.Count() && slices.ContainsFunc(cells, isTested)
+	return hasTested
 }

@@ -1,23 +1,20 @@
 package lift
 
 import (
-	"slices"
-
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // context is what a job holds outside the allocator on the GPUs as they are now.
 type context struct {
-	// cells are the recordings that show it, and bytes the most that any of them would hold.
-	cells  []*facts.Fact
+	// shows is the test for the cells that show it, and bytes the most that any of them would hold.
+	shows  func(*facts.Traits) bool
 	bytes  proto.Bytes
 	change raises.GPUChange
 	// mayFall says that every recording has a baseline, so that a formula may be lowered to bytes.
@@ -31,20 +28,20 @@ func (g *Group) findContext() context {
 	torch := g.Group().Torch
 	return parts.Remember(g.fleet, parts.MemoKey{"context", g.table, torch}, func() context {
 		job := g.job()
-		all := slices.Collect(g.table.Cells.All())
-		cells := lists.Keep(all, func(f *facts.Fact) bool { return f.Recording != nil && f.Torch == torch })
-		if len(cells) == 0 {
-			cells = all
+		shows := func(t *facts.Traits) bool { return t.IsRecorded && t.Torch == torch }
+		if !g.table.Cells.Overview().Any(shows) {
+			shows = func(*facts.Traits) bool { return true }
 		}
+		cells := g.table.Cells.Overview().Keep(shows)
+		examples := cells.Examples()
 		described := job.Describe(torch)
-		bytes := raises.MostOutside(job.GPUs, described, slices.Values(cells))
-		lacksBaseline := func(f *facts.Fact) bool { return f.Recording != nil && f.Recording.BaselineContext == 0 }
+		bytes := raises.MostOutside(job.GPUs, described, examples...)
 		return context{
-			cells:   cells,
+			shows:   shows,
 			bytes:   bytes,
-			change:  raises.FindGPUChange(job.GPUs, described, slices.Values(cells), proto.QuotaAllocator),
-			mayFall: bytes > 0 && !slices.ContainsFunc(cells, lacksBaseline),
-			cover:   job.Cover(described, slices.Values(cells)),
+			change:  raises.FindGPUChange(job.GPUs, described, examples, proto.QuotaAllocator),
+			mayFall: bytes > 0 && !cells.Any(func(t *facts.Traits) bool { return t.LacksBaseline }),
+			cover:   job.Cover(described, examples),
 		}
 	})
 }
@@ -114,12 +111,12 @@ func (g *Group) findContextLack(pinned proto.Coefficients) proto.Bytes {
 		return 0
 	}
 	job := g.job()
-	all := g.findContext().cells
-	cells := lists.Keep(all, func(f *facts.Fact) bool { return pinned.Domain.Contains(f.SeqLen, f.Batch) })
-	if !facts.OutsideOf(cells).IsKnown() {
-		cells = all
+	shows := g.findContext().shows
+	cells := g.table.Cells.OverviewOf(pinned.Domain).Keep(shows)
+	if !cells.Outside().IsKnown() {
+		cells = g.table.Cells.Overview().Keep(shows)
 	}
-	today := raises.MostOutside(job.GPUs, job.Describe(g.Group().Torch), slices.Values(cells))
+	today := raises.MostOutside(job.GPUs, job.Describe(g.Group().Torch), cells.Examples()...)
 	if change, isStandIn := g.findDriverChange(); isStandIn {
 		today += change.Outside
 	}
@@ -139,7 +136,8 @@ func (g *Group) findDriverChange() (raises.DriverChange, bool) {
 	torch := g.Group().Torch
 	key := parts.MemoKey{"driver change", g.table, torch, g.Stored.Models[0].QuotaKind, part.Driver.Version}
 	return parts.Remember(g.fleet, key, func() raises.DriverChange {
-		return raises.FindDriverChange(g.fleet, g.job(), part.Driver.Version, torch, g.table.Cells.All())
+		cells := g.table.Cells.Overview().Examples()
+		return raises.FindDriverChange(g.fleet, g.job(), part.Driver.Version, torch, cells)
 	}), true
 }
 

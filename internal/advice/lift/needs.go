@@ -52,17 +52,15 @@ func (g *Group) findOwnLack(c proto.Coefficients, needs []need) lack {
 	return findLack(formulaset.Add(c, "slack", float64(g.findInside(c))), needs, g.increaseAt())
 }
 
-// listNeeds returns the needs that the fit has stored, those that runs show, and those around the runs that have
-// exceeded what the fit knew.
+// listNeeds returns the needs that the fit has stored, those that runs show above its pieces, and those around the runs
+// that have exceeded what the fit knew.
 func (g *Group) listNeeds() (needs []need) {
 	for _, stored := range g.Needs() {
 		needs = append(needs, need{Need: stored, isOfFit: true})
 	}
 	job := g.job()
-	for _, known := range job.Needs() {
-		if known.AtLeast() > 0 && !job.IsMisfit(known.Size) {
-			needs = append(needs, readNeed(known))
-		}
+	for _, piece := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
+		needs = append(needs, lists.Map(job.NeedsAbove(piece), readNeed)...)
 	}
 	known := needs
 	for _, higher := range job.Higher() {
@@ -149,10 +147,12 @@ func (g *Group) inferNeed(piece proto.Coefficients, size facts.Size) formulaset.
 	return formulaset.Need{Size: size, Bytes: least, Cap: fitted}
 }
 
-// listNeedsIn returns needs of which some lie in a pinned piece's domain. They are inferred if none is known there.
-func (g *Group) listNeedsIn(d proto.Domain) (needs []need) {
-	if slices.ContainsFunc(g.needs(), func(n need) bool { return d.Contains(n.SeqLen, n.Batch) }) {
-		return g.needs()
+// listNeedsOfPin returns those for a pinned piece. They are inferred if none is known in its domain.
+func (g *Group) listNeedsOfPin(pinned proto.Coefficients) (needs []need) {
+	d := pinned.Domain
+	isInside := func(n need) bool { return d.Contains(n.SeqLen, n.Batch) }
+	if slices.ContainsFunc(g.needs(), isInside) || g.job().KnowsNeedIn(d) {
+		return slices.Concat(g.needs(), lists.Map(g.job().NeedsAbove(pinned), readNeed))
 	}
 	for _, piece := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
 		for _, size := range listSharedCorners(d, piece.Domain) {
@@ -202,5 +202,5 @@ func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
 	change, _ := g.findDriverChange()
 	onOwnGPUs := g.increaseAt()
 	increaseAt := func(boundary proto.Bytes) proto.Bytes { return onOwnGPUs(boundary) + change.InsideAt(boundary) }
-	return findLack(pinned, g.listNeedsIn(pinned.Domain), increaseAt).bytes + g.findContextLack(pinned)
+	return findLack(pinned, g.listNeedsOfPin(pinned), increaseAt).bytes + g.findContextLack(pinned)
 }

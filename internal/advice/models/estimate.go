@@ -25,9 +25,6 @@ func (s *Set) Estimate(size facts.Size) Estimate { return s.estimateWith(size, s
 
 // NoiseIn returns the part of an estimate that comes from the cells' repeated recordings.
 func (s *Set) NoiseIn(size facts.Size, e Estimate) proto.Bytes {
-	if len(s.job.Higher()) == 0 {
-		return 0
-	}
 	return max(0, e.Boundary-s.estimateWith(size, s.resultNeed).Boundary)
 }
 
@@ -133,8 +130,9 @@ func (s *Set) findSwept(d proto.Domain, last bool) *facts.Fact {
 }
 
 func (g grid) find(d proto.Domain, last bool) *facts.Fact {
-	for f := range g.job.Measured.Select(facts.Filter{Domain: d, Backward: last}) {
-		if f.IsSwept() && g.job.HasTorch(f) && g.allocatorNeedOf(f) > 0 {
+	isSwept := func(t *facts.Traits) bool { return t.IsSwept && g.job.MatchesTorch(t) }
+	for f := range g.job.Measured.Select(facts.Filter{Domain: d, Test: isSwept, Backward: last}) {
+		if g.allocatorNeedOf(f) > 0 {
 			return f
 		}
 	}

@@ -135,7 +135,7 @@ func (s *Set) replayTrustedBuiltIn(c candidate, r Request) *Prediction {
 
 // BoundaryAt returns the boundary that a trusted memory model gives a size, or 0.
 func (s *Set) BoundaryAt(size facts.Size) (boundary proto.Bytes) {
-	outside := cmp.Or(facts.OutsideOf(s.job.At(size)), s.job.Summary.Outside)
+	outside := cmp.Or(s.job.At(size).AllHere.Outside(), s.job.Summary.Outside)
 	s.Predict(Request{Size: size, Outside: outside}, func(p Prediction) bool {
 		if p.Refused == "" {
 			boundary = p.Boundary.Boundary

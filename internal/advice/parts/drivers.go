@@ -130,16 +130,17 @@ func describeOffline(gpus []proto.AgentInfo, driver string) string {
 
 // listSweptDrivers returns the drivers that have results on a GPU model, or on any model if gpu is empty.
 func (f *Fleet) listSweptDrivers(origin proto.Origin, gpu string) []string {
-	swept := lists.Keep(f.AllTables(origin), func(t *facts.Table) bool {
-		hasModel := gpu == "" || t.Group.GPU == gpu
-		return t.CanAnswer() && t.Group.Driver != "" && hasModel
+	swept := lists.Keep(f.ListSweptDrivers(), func(d facts.SweptDriver) bool {
+		hasModel := gpu == "" || d.GPU == gpu
+		return d.Origin == origin && d.Driver != "" && hasModel
 	})
-	drivers := lists.Distinct(swept, driverOf)
+	versionOf := func(d facts.SweptDriver) string { return d.Driver }
+	drivers := lists.Distinct(swept, versionOf)
 	// Up to release 0.9.0, a matrix could name a branch such as 580 as if it were a driver. Those cells never run.
-	isBranch := func(t *facts.Table) bool {
-		return !t.IsSettled() && !strings.Contains(t.Group.Driver, ".") && isShortFor(t.Group.Driver, drivers)
+	isBranch := func(d facts.SweptDriver) bool {
+		return !d.IsSettled && !strings.Contains(d.Driver, ".") && isShortFor(d.Driver, drivers)
 	}
-	return lists.Distinct(slices.DeleteFunc(swept, isBranch), driverOf)
+	return lists.Distinct(slices.DeleteFunc(swept, isBranch), versionOf)
 }
 
 // isShortFor reports whether a version is the start of one of some drivers.

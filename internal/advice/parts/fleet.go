@@ -48,15 +48,17 @@ func Remember[T any](f *Fleet, key MemoKey, compute func() T) T {
 	return value.(T)
 }
 
-// PoolCache keeps the description of the GPUs until the inventory or the results change. The zero value is ready, and
-// safe for concurrent use.
+// PoolCache keeps the description of the GPUs up to date. The zero value is ready, and safe for concurrent use.
 type PoolCache struct {
-	mu        sync.Mutex // guards the rest
-	gpus      map[proto.AgentID]*registry.GPU
-	increases registry.Increases
-	runs      facts.Version
-	jobs      uint64
-	pools     *inventory.Pools
+	mu    sync.Mutex // guards pools
+	pools inventory.Pools
+}
+
+func (c *PoolCache) describe(v registry.View) inventory.Pools {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pools = c.pools.Next(v)
+	return c.pools
 }
 
 // describeGPUs returns the fleet's GPUs as they are now.
@@ -65,19 +67,7 @@ func (f *Fleet) describeGPUs() inventory.Pools {
 	if len(known.GPUs) == 0 && len(known.Increases) == 0 {
 		return inventory.Pools{}
 	}
-	cache := f.Pools
-	cache.mu.Lock()
-	defer cache.mu.Unlock()
-	sameInventory := registry.Same(cache.gpus, known.GPUs) && slices.Equal(cache.increases, known.Increases)
-	sameJobsAndRuns := cache.jobs == f.View.Jobs.Index && cache.runs == f.Version()
-	if cache.pools == nil || !sameInventory || !sameJobsAndRuns {
-		cache.gpus = known.GPUs
-		cache.increases = known.Increases
-		cache.runs = f.Version()
-		cache.jobs = f.View.Jobs.Index
-		cache.pools = new(inventory.Describe(f.View))
-	}
-	return *cache.pools
+	return Remember(f, MemoKey{"pools"}, func() inventory.Pools { return f.Pools.describe(f.View) })
 }
 
 // pool returns the GPUs of a table's model that have a driver.

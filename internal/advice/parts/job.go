@@ -2,11 +2,11 @@ package parts
 
 import (
 	"cmp"
-	"iter"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -88,13 +88,9 @@ func (j Job) IncreasesSince(index uint64) registry.Increases {
 }
 
 // Cover returns the part of an answer that rests on some cells, which package cover holds against each GPU.
-func (j Job) Cover(described cover.Job, cells iter.Seq[*facts.Fact]) cover.Part {
+func (j Job) Cover(described cover.Job, cells []*facts.Fact) cover.Part {
 	if len(j.GPUs.Groups) == 0 {
 		return cover.Part{Job: described}
 	}
-	var measurements []*cover.Measurement
-	for f := range cells {
-		measurements = append(measurements, f.Measurement)
-	}
-	return j.GPUs.NewPart(described, measurements)
+	return j.GPUs.NewPart(described, lists.Map(cells, func(f *facts.Fact) *cover.Measurement { return f.Measurement }))
 }

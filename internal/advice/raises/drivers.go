@@ -2,9 +2,6 @@ package raises
 
 import (
 	"cmp"
-	"iter"
-	"maps"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
@@ -63,9 +60,7 @@ type DriverChange struct {
 
 // FindDriverChange adds up what the GPUs with another driver need beyond those with the job's own, and the rest of the
 // difference that runs under both have shown. cells are those that show the job's context.
-func FindDriverChange(
-	fleet *parts.Fleet, from parts.Job, driver, torch string, cells iter.Seq[*facts.Fact],
-) DriverChange {
+func FindDriverChange(fleet *parts.Fleet, from parts.Job, driver, torch string, cells []*facts.Fact) DriverChange {
 	there := fleet.OnDriver(from.Job, driver)
 	there.GPUs = there.GPUs.ForTorch(torch)
 	change := measureChange(fleet, driverPair{there, from.Group.Driver, driver}, torch)
@@ -130,11 +125,8 @@ func (p driverPair) compare(fleet *parts.Fleet, tables []*facts.Table) (change D
 func (p driverPair) compareTables(change *DriverChange, before, after *facts.Table) {
 	seen := 0
 	for cell := range after.Cells.Select(facts.Filter{Domain: before.Summary.Domain, Backward: true}) {
-		for _, old := range before.Cells.At(cell.Size) {
-			hasSameQuota := old.Cell.QuotaKind == cell.Cell.QuotaKind && old.Cell.Step == cell.Cell.Step
-			if hasSameQuota && maps.Equal(old.Cell.Env, cell.Cell.Env) {
-				p.compareCells(change, old, cell)
-			}
+		for _, old := range before.ListTwins(cell) {
+			p.compareCells(change, old, cell)
 		}
 		seen++
 		if seen == mostPairs {
@@ -144,7 +136,8 @@ func (p driverPair) compareTables(change *DriverChange, before, after *facts.Tab
 	// The CUDA context hardly depends on the size, so runs of different sizes can be compared too.
 	if before.Summary.Outside.IsKnown() && after.Summary.Outside.IsKnown() {
 		change.IsMeasured = true
-		change.Outside = max(change.Outside, p.compareOutside(before.Cells.All(), after.Cells.All()))
+		outside := p.compareOutside(before.Cells.Overview().Examples(), after.Cells.Overview().Examples())
+		change.Outside = max(change.Outside, outside)
 	}
 }
 
@@ -152,7 +145,7 @@ func (p driverPair) compareCells(change *DriverChange, before, after *facts.Fact
 	var recordedOutside proto.Bytes
 	if before.Outside().IsKnown() && after.Outside().IsKnown() {
 		recordedOutside = after.Outside().Most - before.Outside().Most
-		outside := p.compareOutside(slices.Values([]*facts.Fact{before}), slices.Values([]*facts.Fact{after}))
+		outside := p.compareOutside([]*facts.Fact{before}, []*facts.Fact{after})
 		change.Outside = max(change.Outside, outside)
 	}
 	if before.Result == nil || after.Result == nil {
@@ -177,13 +170,13 @@ func (p driverPair) compareCells(change *DriverChange, before, after *facts.Fact
 	}
 }
 
-func (p driverPair) compareOutside(before, after iter.Seq[*facts.Fact]) proto.Bytes {
+func (p driverPair) compareOutside(before, after []*facts.Fact) proto.Bytes {
 	job := cover.Job{Driver: p.to}
-	return MostOutside(p.job.GPUs, job, after) - MostOutside(p.job.GPUs, job, before)
+	return MostOutside(p.job.GPUs, job, after...) - MostOutside(p.job.GPUs, job, before...)
 }
 
 // boundaryToday returns a cell's boundary, with what its workload has come to need more since it was measured.
 func (p driverPair) boundaryToday(f *facts.Fact) proto.Bytes {
 	increases := p.job.GPUs.Increases.For(p.job.Origin, f.Cell.GPU, f.Cell.Driver, f.Cell.Workload.Name)
-	return f.Boundary() + increases.Since(facts.Summarize(f).OldestRun).Inside(f.Boundary())
+	return f.Boundary() + increases.Since(f.OldestRun()).Inside(f.Boundary())
 }

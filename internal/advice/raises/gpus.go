@@ -2,8 +2,6 @@ package raises
 
 import (
 	"cmp"
-	"iter"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
@@ -12,7 +10,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -55,23 +52,24 @@ func MeasuredTorch(j *boundary.Job, f boundary.Finding) string {
 
 func citesOwnCell(f boundary.Finding) bool { return f.CellID != "" || f.Basis == answer.BasisRecording }
 
-// listCellsBehind returns those that show the job's context: the cells of its size if one was recorded, or else all.
-func listCellsBehind(in Input, f boundary.Finding) iter.Seq[*facts.Fact] {
-	if f.Stream == nil && facts.OutsideOf(in.Here).IsKnown() {
-		return slices.Values(in.Here)
+// listCellsBehind returns examples of those that show the job's context: of the cells of its size if one was recorded,
+// or else of all.
+func listCellsBehind(in Input, f boundary.Finding) []*facts.Fact {
+	if f.Stream == nil && in.AllHere.Outside().IsKnown() {
+		return in.AllHere.Examples()
 	}
-	return in.Cells.All()
+	return in.Cells.Overview().Examples()
 }
 
 // findOldestRun returns the raft index of the oldest run that an answer may rest on.
 func findOldestRun(in Input, f boundary.Finding) uint64 {
-	own := facts.Summarize(in.Here...)
-	if ofTorch := lists.Keep(in.Here, in.HasTorch); len(ofTorch) > 0 && in.UsesTorch(f.Torch) {
-		own = facts.Summarize(ofTorch...)
+	own := in.AllHere
+	if ofTorch := own.Keep(in.MatchesTorch); len(ofTorch) > 0 && in.UsesTorch(f.Torch) {
+		own = ofTorch
 	}
-	restsOnOwnRuns := f.Basis == answer.BasisBoundary || (citesOwnCell(f) && own.Outside.IsKnown())
+	restsOnOwnRuns := f.Basis == answer.BasisBoundary || (citesOwnCell(f) && own.Outside().IsKnown())
 	if restsOnOwnRuns {
-		return cmp.Or(own.OldestRun, in.OldestRun())
+		return cmp.Or(own.OldestRun(), in.OldestRun())
 	}
 	return in.OldestRun()
 }
@@ -87,12 +85,12 @@ type GPUChange struct {
 }
 
 // FindGPUChange holds some cells of a job against a pool. kind is that of the quota which is asked for.
-func FindGPUChange(gpus cover.Pool, job cover.Job, cells iter.Seq[*facts.Fact], kind proto.QuotaKind) (c GPUChange) {
+func FindGPUChange(gpus cover.Pool, job cover.Job, cells []*facts.Fact, kind proto.QuotaKind) (c GPUChange) {
 	if gpus.IsZero() {
 		return GPUChange{}
 	}
 	var largest proto.Bytes
-	for cell := range cells {
+	for _, cell := range cells {
 		change := gpus.Compare(job, cell.Measurement)
 		isOfOtherTorch := job.Torch != "" && cell.Torch != "" && cell.Torch != job.Torch
 		c.isOutdated = c.isOutdated || (change.Outdated && !isOfOtherTorch)
@@ -105,15 +103,15 @@ func FindGPUChange(gpus cover.Pool, job cover.Job, cells iter.Seq[*facts.Fact], 
 			c.Outside = max(c.Outside, change.Outside)
 		}
 	}
-	asMeasured := MostOutside(cover.Pool{}, job, cells)
-	c.Outside = max(c.Outside, MostOutside(gpus, job, cells)-asMeasured)
+	asMeasured := MostOutside(cover.Pool{}, job, cells...)
+	c.Outside = max(c.Outside, MostOutside(gpus, job, cells...)-asMeasured)
 	c.Inside = gpus.RaiseInside(job)
 	return c
 }
 
 // MostOutside returns the most memory outside the allocator that some cells' recordings would hold on these GPUs.
-func MostOutside(gpus cover.Pool, job cover.Job, cells iter.Seq[*facts.Fact]) (most proto.Bytes) {
-	for cell := range cells {
+func MostOutside(gpus cover.Pool, job cover.Job, cells ...*facts.Fact) (most proto.Bytes) {
+	for _, cell := range cells {
 		if recorded := cell.Outside(); recorded.IsKnown() {
 			most = max(most, recorded.Most+gpus.Compare(job, cell.Measurement).Outside)
 		}

@@ -23,10 +23,8 @@ func runs(in Input, f boundary.Finding) boundary.Finding {
 // findExcessAround returns the most by which a run at another size has exceeded what was expected of it, among those
 // whose reach has the query's size.
 func findExcessAround(q *boundary.Query, f boundary.Finding) (most facts.Peak) {
-	for _, higher := range q.Higher() {
-		if higher.Size != q.Size && higher.Reach().Contains(q.SeqLen, q.Batch) {
-			most = most.Higher(FindSurplus(q.Job, higher.Need))
-		}
+	for _, higher := range q.HigherAround(q.Size) {
+		most = most.Higher(FindSurplus(q.Job, higher))
 	}
 	if most.Bytes > 0 && f.Basis == answer.BasisNeighbour {
 		most.Bytes -= q.Models.NoiseIn(q.Size, q.Models.Estimate(q.Size))
@@ -90,8 +88,8 @@ func coverFailures(in Input, f boundary.Finding) boundary.Finding {
 
 // findRecordedPeak returns the highest reserved peak of the size with the job's settings, which is enough for that run.
 func findRecordedPeak(in Input) (highest proto.Bytes) {
-	for _, cell := range in.Here {
-		if run := cell.Recording; run != nil && run.PeakReserved != nil && in.HasSettings(cell) {
+	for _, cell := range in.OwnHere {
+		if run := cell.Recording; run != nil && run.PeakReserved != nil {
 			highest = max(highest, *run.PeakReserved)
 		}
 	}

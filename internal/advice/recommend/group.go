@@ -49,9 +49,9 @@ func (g Group) Evidence(
 		return e, false, work
 	}
 	e = q.Describe(f)
-	for _, cell := range q.Here { // a quota may lie below a fail band, but a formula may come to lie in it
-		isFinest := !cell.IsSuperseded(q.Here) && !cell.IsCoarse()
-		isOwn := g.Owns(cell) && cell.Cell.QuotaKind == g.Kind
+	for _, cell := range q.OwnHere { // a quota may lie below a fail band, but a formula may come to lie in it
+		isFinest := !cell.IsSuperseded(q.OwnHere) && !cell.IsCoarse()
+		isOwn := g.HasTorch(cell) && cell.Cell.QuotaKind == g.Kind
 		if isFinest && isOwn && cell.Prediction != nil {
 			e = e.Cover(sizing.FailBand, cell.Prediction.Boundary.Boundary, "a replay found larger caps that fail")
 		}

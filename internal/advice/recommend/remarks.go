@@ -55,8 +55,8 @@ func listRemarks(q *boundary.Query, f boundary.Finding) (remarks warning.List) {
 
 // findTiming returns the forward time of a recorded run of the job, or else the built-in estimate.
 func findTiming(q *boundary.Query) answer.Timing {
-	for _, cell := range q.Here {
-		if run := cell.Recording; run != nil && run.ForwardSeconds > 0 && q.HasSettings(cell) {
+	for _, cell := range q.OwnHere {
+		if run := cell.Recording; run != nil && run.ForwardSeconds > 0 {
 			isSimulated := q.Origin == proto.OriginSimulated
 			return answer.Timing{ForwardSeconds: run.ForwardSeconds, TimedOn: q.Group.GPU, TimeEstimated: isSimulated}
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -75,8 +74,7 @@ func judgeRule(r answer.Recommendation, rule answer.Rule) answer.Rule {
 // findReservedPeak returns PyTorch's peak reserved memory in a run without a limit, and how it was found. It prefers a
 // real run to a simulation, and a simulation to a fitted curve.
 func findReservedPeak(q *boundary.Query, f boundary.Finding) (_ proto.Bytes, basis string) {
-	cells := lists.Keep(q.Here, q.HasSettings)
-	for _, cell := range cells {
+	for _, cell := range q.OwnHere {
 		if run := cell.Recording; run != nil && run.PeakReserved != nil {
 			return *run.PeakReserved, "recorded reserved peak"
 		}
@@ -84,7 +82,7 @@ func findReservedPeak(q *boundary.Query, f boundary.Finding) (_ proto.Bytes, bas
 	if f.Peak > 0 {
 		return q.PeakOnCard(f.Peak, f.Boundary), f.PeakBasis
 	}
-	for _, cell := range cells {
+	for _, cell := range q.OwnHere {
 		if p := cell.Prediction; p != nil && p.PeakReserved > 0 {
 			return q.PeakOnCard(p.PeakReserved, f.Boundary), "predicted reserved peak"
 		}

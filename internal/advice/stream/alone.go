@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -28,13 +29,12 @@ func coverRunsOfInputs(
 ) boundary.Finding {
 	ranked := slices.SortedStableFunc(slices.Values(inputs), bySize(q.Group.ChunkSize))
 	slices.Reverse(ranked)
-	isInput := map[facts.Size]bool{}
-	for _, input := range inputs {
-		isInput[sizeOf(input)] = true
-	}
-	for _, need := range q.Needs() {
-		if isInput[need.Size] && q.UnderQuotaKind(max(need.AtLeast(), need.Unreplayed.Bytes)) > f.Boundary {
-			f = coverInput(q, f, allocator.SeriesInput{SeqLen: need.SeqLen, Batch: need.Batch})
+	sizes := lists.Map(inputs, sizeOf)
+	slices.SortFunc(sizes, facts.Size.Compare)
+	for _, size := range slices.Compact(sizes) {
+		need := q.NeedAt(size)
+		if q.UnderQuotaKind(max(need.AtLeast(), need.Unreplayed.Bytes)) > f.Boundary {
+			f = coverInput(q, f, allocator.SeriesInput{SeqLen: size.SeqLen, Batch: size.Batch})
 		}
 	}
 	for _, higher := range q.Higher() {

@@ -61,7 +61,8 @@ func (p Pools) isOutdated(r *registry.Record) bool {
 		return false
 	}
 	pool := p.Get(r.Key.Origin, r.Cell.GPU, r.Cell.Driver).ForTorch(r.Group().Torch)
-	if pool.Increases.Outdate(r) { // also a cell that was only predicted
+	increases := pool.Increases.For(r.Key.Origin, r.Cell.GPU, r.Cell.Driver, r.Cell.Workload.Name)
+	if increases.Outdate(r) { // also a cell that was only predicted
 		return pool.CanRun(&r.Cell)
 	}
 	return pool.Compare(cover.Job{Workload: r.Cell.Workload, Driver: r.Cell.Driver}, facts.Measure(r)).Outdated

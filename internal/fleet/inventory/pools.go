@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -28,7 +29,12 @@ func poolOfRecord(r *registry.Record) poolKey {
 // Pools describes the fleet's GPUs as they are now, by model and driver. It never changes, and the zero value has none.
 type Pools struct {
 	byKey     map[poolKey]cover.Pool
-	increases registry.Increases
+	increases cover.Increases
+	// survey is of the view that they describe.
+	survey *jobchange.Survey
+	// The verdicts rest on the cells in checked. The contexts of the GPUs in knownFromRuns rest on all their runs.
+	checked       map[registry.Key]bool
+	knownFromRuns map[proto.AgentID]bool
 }
 
 // Get returns the GPUs of a model and driver.
@@ -39,16 +45,74 @@ func (p Pools) Get(origin proto.Origin, model, driver string) cover.Pool {
 }
 
 // Describe sums up the inventory, with the verdicts of its GPUs.
-func Describe(v registry.View) Pools {
+func Describe(v registry.View) Pools { return describeWith(jobchange.NewSurvey(v)) }
+
+// Next is Describe for another view than the pools' own, which may be an older one. It judges the GPUs again only if
+// their verdicts may have changed, which few results make them do.
+func (p Pools) Next(v registry.View) Pools {
+	if p.survey == nil {
+		return Describe(v)
+	}
+	old := p.survey.View()
+	hasSameGPUs := registry.Same(old.Inventory.GPUs, v.Inventory.GPUs)
+	hasSameIncreases := old.Inventory.Increases.IsSame(v.Inventory.Increases)
+	isSameFleet := hasSameGPUs && hasSameIncreases && old.Jobs.Index == v.Jobs.Index
+	if isSameFleet && old.Records == v.Records && registry.Same(old.Sweeps, v.Sweeps) {
+		return p
+	}
+	survey := p.survey.Next(v)
+	if !isSameFleet {
+		return describeWith(survey)
+	}
+	for before, after := range v.Records.Since(old.Records) {
+		if p.restsOn(before) || p.restsOn(after) {
+			return describeWith(survey)
+		}
+	}
+	return p.with(survey)
+}
+
+// restsOn reports whether the description of a GPU depends on a record. That may be nil.
+func (p Pools) restsOn(r *registry.Record) bool {
+	showsContext := func(run registry.Run) bool { return p.knownFromRuns[run.Agent] }
+	return r != nil && (p.checked[r.Key] || slices.ContainsFunc(r.Runs, showsContext))
+}
+
+// with returns the same GPUs, whose jobs are held against the results of another view.
+func (p Pools) with(survey *jobchange.Survey) Pools {
+	p.survey = survey
+	p.byKey = maps.Clone(p.byKey)
+	for key, pool := range p.byKey {
+		pool.Groups = lists.Map(pool.Groups, func(g cover.Group) cover.Group {
+			if g.Installed != nil {
+				g.Installed = &cover.Installed{Survey: survey, GPU: g.Installed.GPU}
+			}
+			return g
+		})
+		p.byKey[key] = pool
+	}
+	return p
+}
+
+func describeWith(survey *jobchange.Survey) Pools {
+	v := survey.View()
+	pools := Pools{
+		byKey:         map[poolKey]cover.Pool{},
+		increases:     cover.SortIncreases(v.Inventory.Increases),
+		survey:        survey,
+		checked:       listCheckedCells(v),
+		knownFromRuns: map[proto.AgentID]bool{},
+	}
 	verdicts := Judge(v)
 	contextsInRuns := sync.OnceValue(func() map[proto.AgentID]cover.Reading { return findContextsInRuns(v) })
-	installed := sharedJobs{survey: jobchange.NewSurvey(v), byText: map[string]*cover.Installed{}}
+	installed := sharedJobs{survey: survey, byText: map[string]*cover.Installed{}}
 	builders := map[poolKey]*poolBuilder{}
 	for _, id := range slices.Sorted(maps.Keys(verdicts)) {
 		stored := verdicts[id].gpu
 		gpu := verdicts[id].describe()
 		if !gpu.Context.Known() && !stored.Online {
 			gpu.Context = contextsInRuns()[id]
+			pools.knownFromRuns[id] = true
 		}
 		gpu.Installed = installed.of(stored)
 		key := poolOf(stored.Origin, stored.Stack)
@@ -57,11 +121,21 @@ func Describe(v registry.View) Pools {
 		}
 		builders[key].add(gpu, stored.Sighting)
 	}
-	pools := Pools{byKey: map[poolKey]cover.Pool{}, increases: v.Inventory.Increases}
 	for key, builder := range builders {
 		pools.byKey[key] = builder.pool
 	}
 	return pools
+}
+
+// listCheckedCells returns the only records that Judge reads.
+func listCheckedCells(v registry.View) map[registry.Key]bool {
+	checked := map[registry.Key]bool{}
+	for _, gpu := range v.Inventory.GPUs {
+		for _, c := range cmp.Or(gpu.Readings(), &registry.GPUCheck{}).Cells {
+			checked[registry.Key{Origin: gpu.Origin, Cell: c.ID}] = true
+		}
+	}
+	return checked
 }
 
 // sharedJobs gives GPUs whose agents have the same jobs one description of them, so that they stay in one group.

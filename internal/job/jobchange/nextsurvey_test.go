@@ -28,7 +28,8 @@ func newChangingJob(seed uint64) *changingJob {
 	j.view.Jobs.Known = map[proto.JobID]*registry.Job{job.ID: job}
 	j.view.Sweeps = map[proto.MatrixID]*registry.Sweep{}
 	for index, id := range []proto.MatrixID{"old", "new"} {
-		j.view.Sweeps[id] = &registry.Sweep{ID: id, Name: "team", Submission: registry.Submission{Index: uint64(1 + index)}}
+		j.view.Sweeps[id] = &registry.Sweep{ID: id, Name: "team"}
+		j.view.Sweeps[id].Index = uint64(1 + index)
 	}
 	for range 2 + j.IntN(4) {
 		version := j.pick("", "", "", "", "v2")

@@ -1,0 +1,114 @@
+package facts
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Traits are what a question may ask of many cells at once. They have no size, no settings and no boundary, so even a
+// large table has few different ones. Most are named after a method or a field of Fact.
+type Traits struct {
+	Torch string
+
+	HasResult, IsTested, IsBound, IsSwept bool
+	// IsRecorded says that the cell has a recording, and LacksBaseline that its GPU's bare context was not measured.
+	IsRecorded, LacksBaseline bool
+
+	progress
+	method
+	// testedUnder has the torch of each run that passed at the boundary, between torchSeparators.
+	testedUnder string
+	// gpu is equal for the cells that package cover cannot tell apart, except by their age.
+	gpu cover.Likeness
+	// number is their place among the table's different traits.
+	number int
+}
+
+// method is how a cell's boundary is searched for.
+type method struct {
+	kind proto.QuotaKind
+	step proto.Bytes
+}
+
+// progress says how far a cell has come.
+type progress struct {
+	// isListed says that it is one of Table.Cells, and hasRun that it has a run that counts.
+	isListed, hasRun bool
+	// hasTrace and showsOutside are about its recording.
+	hasTrace, showsOutside bool
+	// hasPassed says that one of its runs has, and isTooLarge that it has filled the card.
+	hasPassed, isTooLarge bool
+	// hasExcess says that one of them exceeds what the result comes from.
+	hasExcess bool
+	// isCheck says that it is a finished check run.
+	isCheck, hasPassedCheck bool
+	isCancelled             bool
+}
+
+const torchSeparator = "\x00"
+
+func (f *Fact) readTraits() *Traits {
+	hasPassed := func(run registry.CountedRun) bool { return run.IsRecording || run.PassedUnder > 0 }
+	isPredicted := f.Prediction != nil && f.Prediction.Refused == ""
+	isRecorded := f.Recording != nil
+	hasRun := len(f.runs) > 0 || len(f.record.Runs) > 0 || f.IsTested()
+	isPassedTest := f.Check != nil && f.Check.IsTest && !f.Check.HasMissed
+	return &Traits{
+		Torch:         f.Torch,
+		HasResult:     f.Result != nil,
+		IsTested:      f.IsTested(),
+		IsBound:       f.IsBound(),
+		IsSwept:       f.IsSwept(),
+		IsRecorded:    isRecorded,
+		LacksBaseline: isRecorded && f.Recording.BaselineContext == 0,
+		progress: progress{
+			isListed:       f.Result != nil || isRecorded || isPredicted,
+			hasRun:         hasRun,
+			hasTrace:       isRecorded && f.Recording.Trace != "",
+			showsOutside:   f.Outside().IsKnown(),
+			hasPassed:      slices.ContainsFunc(f.runs, hasPassed),
+			isTooLarge:     f.IsTooLarge(),
+			hasExcess:      f.excess > 0,
+			isCheck:        f.Check != nil,
+			hasPassedCheck: isPassedTest && hasRun,
+			isCancelled:    f.State == proto.CellCancelled,
+		},
+		method:      method{f.Cell.QuotaKind, f.Cell.Step},
+		testedUnder: strings.Join(f.listTestedTorches(), torchSeparator),
+	}
+}
+
+func (f *Fact) listTestedTorches() (torches []string) {
+	for i := range f.record.Runs {
+		if run := &f.record.Runs[i]; isProbe(run, f.Boundary(), proto.VerdictPass) {
+			torches = append(torches, run.Stack.Torch)
+		}
+	}
+	return slices.Compact(torches)
+}
+
+// TestedUnder returns the torch of a run that passed at the boundary, by preference a named version. Without such a
+// run, it returns the cell's.
+func (t *Traits) TestedUnder(named string) string {
+	var found string
+	for found = range strings.SplitSeq(t.testedUnder, torchSeparator) {
+		if answer.IsVersion(found, named) {
+			break
+		}
+	}
+	return cmp.Or(found, t.Torch)
+}
+
+// hasFinishedRun reports whether a cell has a recording, or test runs have found its boundary.
+func (t *Traits) hasFinishedRun() bool { return t.IsTested || t.IsRecorded }
+
+// both returns the test that a cell passes if it passes two others.
+func both(first, second func(*Traits) bool) func(*Traits) bool {
+	return func(t *Traits) bool { return first(t) && second(t) }
+}
