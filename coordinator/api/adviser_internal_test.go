@@ -51,7 +51,7 @@ func TestARetractedRevisionCanOnlyBePinned(t *testing.T) {
 			t.Errorf("%+v: got revision %d", c, got)
 		}
 	}
-	all := listRevisions(view, formulalookup.Request{})
+	all := listRevisions(revision.Open(view, nil), formulalookup.Request{})
 	if len(all) != 2 {
 		t.Fatalf("the history is %+v", all)
 	}

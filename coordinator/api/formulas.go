@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
@@ -114,7 +115,7 @@ func (d *adviser) findFormulas(
 	}
 	var missing []proto.MissingFormula
 	if !q.IsPinned() {
-		missing = d.missing.list(view, formulalookup.NewFilter(view, q).MatchesMissing)
+		missing = d.missing.list(revision.Open(view, &d.subjects), q)
 	}
 	found, err := answered(ctx, d, func(live quota.Adviser) (*formulalookup.Found, error) {
 		live.View = view

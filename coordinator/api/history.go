@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -108,7 +109,8 @@ func (s *server) registerHistory(h huma.API) {
 				return nil, err
 			}
 			request.Revision = q.Revision
-			return &body[CoefficientHistory]{CoefficientHistory{listRevisions(view, request), at}}, nil
+			revisions := listRevisions(revision.Open(view, &s.subjects), request)
+			return &body[CoefficientHistory]{CoefficientHistory{revisions, at}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "boundaries", Method: http.MethodGet, Path: "/v1/boundaries", Summary: "Boundaries (minimum memory quotas) of finished cells"},
 		func(_ context.Context, q *boundaryQuery) (*body[BoundaryList], error) {
@@ -139,9 +141,10 @@ func (s *server) registerHistory(h huma.API) {
 }
 
 // listRevisions lists what a request selects, by group and revision. Revision 0 is all.
-func listRevisions(view registry.View, q formulalookup.Request) []CoefficientRevision {
+func listRevisions(book revision.Book, q formulalookup.Request) []CoefficientRevision {
+	view := book.View
 	out := []CoefficientRevision{}
-	filter := formulalookup.NewFilter(view, q)
+	filter := formulalookup.NewFilter(book, q)
 	isListed := func(key registry.GroupKey) bool {
 		if key.IsForAllDrivers() {
 			return q.Driver == quota.AllDrivers

@@ -1,10 +1,12 @@
 package api
 
 import (
-	"slices"
 	"sync"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -15,14 +17,20 @@ type missingFormulas struct {
 	groups plan.Groups
 }
 
-// list returns the wanted groups that lack a formula.
-func (m *missingFormulas) list(view registry.View, wanted func(proto.MissingFormula) bool) []proto.MissingFormula {
+// list returns the groups that lack a formula, among those that a request selects.
+func (m *missingFormulas) list(book revision.Book, q formulalookup.Request) []proto.MissingFormula {
+	filter := formulalookup.NewFilter(book, q)
+	if !q.NamesWorkloadAndEnv() {
+		return lists.Keep(m.all(book.View), filter.MatchesMissing)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.DeleteFunc(m.groups.Missing(view), func(f proto.MissingFormula) bool { return !wanted(f) })
+	return lists.Keep(m.groups.MissingOf(book.View, q.Workload, q.Env), filter.MatchesMissing)
 }
 
 // all returns every group that lacks a formula.
 func (m *missingFormulas) all(view registry.View) []proto.MissingFormula {
-	return m.list(view, func(proto.MissingFormula) bool { return true })
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.groups.Missing(view)
 }

@@ -3,11 +3,14 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // oneFormulaRequest names a job with the parameters and the defaults of PointQuery, so that a parameter which a
@@ -54,7 +57,7 @@ func (d *adviser) registerOneFormula(h huma.API) {
 }
 
 // asList returns the request for the list that has only this job's formulas.
-func (q *oneFormulaRequest) asList(view registry.View) *coefficientsRequest {
+func (q *oneFormulaRequest) asList(book revision.Book) *coefficientsRequest {
 	list := &coefficientsRequest{Revision: q.Revision, AsOf: q.AsOf, FormulaQuery: FormulaQuery{
 		CoefficientQuery: CoefficientQuery{
 			GPU: q.GPU, Driver: q.Driver, Workload: q.Workload, Origin: q.Origin, QuotaKind: q.Kind,
@@ -69,21 +72,15 @@ func (q *oneFormulaRequest) asList(view registry.View) *coefficientsRequest {
 		list.Batch = 1
 	}
 	if q.Origin == "" {
-		list.Origin = string(bestOrigin(view, q.Workload))
+		list.Origin = string(bestOrigin(book, q.Workload))
 	}
 	return list
 }
 
 // bestOrigin returns the most trusted origin that has formulas for a workload, or "".
-func bestOrigin(view registry.View, workload string) proto.Origin {
-	has := map[proto.Origin]bool{}
-	for key, set := range view.Coefficients {
-		if len(set.Models) > 0 && set.Models[0].Group.Workload.Name == workload {
-			has[key.Origin] = true
-		}
-	}
-	for _, origin := range []proto.Origin{proto.OriginMeasured, proto.OriginSimulated, proto.OriginImported} {
-		if has[origin] {
+func bestOrigin(book revision.Book, workload string) proto.Origin {
+	for _, origin := range parts.Origins() {
+		if slices.ContainsFunc(book.Tables(origin, workload), (*facts.Table).HasFormulas) {
 			return origin
 		}
 	}
@@ -91,7 +88,7 @@ func bestOrigin(view registry.View, workload string) proto.Origin {
 }
 
 func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*coefficientsResponse, error) {
-	found, err := d.collectFormulas(ctx, q.asList(d.Registry.View()))
+	found, err := d.collectFormulas(ctx, q.asList(revision.Open(d.Registry.View(), &d.subjects)))
 	if err != nil {
 		return nil, err
 	}

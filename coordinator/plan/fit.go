@@ -23,6 +23,7 @@ type Groups struct {
 	programs   map[registry.FamilyKey]*registry.Program
 	sweeps     map[proto.MatrixID]*registry.Sweep
 	cohorts    map[registry.GroupKey]*cohort // by registry.AwaitedGroupOf
+	cohortsOf  map[jobName][]registry.GroupKey
 	// recorded has the recorded cells of cohorts that differ only in allocator settings and quota kind, oldest first.
 	recorded map[registry.FamilyKey]ordered[*registry.Record]
 	misfits  map[registry.GroupKey]*misfits // without the kind of quota
@@ -30,6 +31,9 @@ type Groups struct {
 	due      ordered[*group]
 	outdatedRecords
 }
+
+// jobName is a workload's name with its variables.
+type jobName struct{ workload, env string }
 
 // cohort are the groups that differ in CUDA and torch alone. The group of a cell with
 // no recording is not known, so a cell in work holds back its sweep's cells in all of them.
@@ -70,6 +74,7 @@ type group struct {
 func (f *Groups) reset(increases registry.Increases) {
 	*f = Groups{cohorts: make(map[registry.GroupKey]*cohort), recorded: make(map[registry.FamilyKey]ordered[*registry.Record]),
 		due: newOrdered(func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })}
+	f.cohortsOf = map[jobName][]registry.GroupKey{}
 	f.misfits = map[registry.GroupKey]*misfits{}
 	f.outdatedRecords = outdatedRecords{increases: increases, outdated: map[registry.FamilyKey]*outdated{}}
 }
@@ -90,6 +95,8 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 		})
 	}
 	c.recorded, f.cohorts[key] = f.recorded[family], c
+	name := jobName{cell.Workload.Name, proto.EnvString(cell.Env)}
+	f.cohortsOf[name] = append(f.cohortsOf[name], key)
 	f.shareMisfits(c, key)
 	f.shareOutdated(c, family)
 	return c

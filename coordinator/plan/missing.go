@@ -15,17 +15,31 @@ import (
 const formulaVersion = 3
 
 // Missing lists the groups of a view that lack a formula or wait for a newer one, in the order of their keys.
-func (f *Groups) Missing(v registry.View) (out []proto.MissingFormula) {
+func (f *Groups) Missing(v registry.View) []proto.MissingFormula {
+	f.catchUp(v)
+	return f.listMissing(v, slices.Collect(maps.Keys(f.cohorts)))
+}
+
+// MissingOf is Missing for the groups that have a workload and exactly these variables.
+func (f *Groups) MissingOf(v registry.View, workload string, env map[string]string) []proto.MissingFormula {
+	f.catchUp(v)
+	return f.listMissing(v, f.cohortsOf[jobName{workload, proto.EnvString(env)}])
+}
+
+func (f *Groups) catchUp(v registry.View) {
 	if f.cohorts == nil || !f.increases.HasSameEvents(v.Inventory.Increases) || !f.follow(v.Records) {
 		f.reset(v.Inventory.Increases)
 		f.follow(v.Records)
 	}
 	f.update(v)
+}
+
+func (f *Groups) listMissing(v registry.View, cohorts []registry.GroupKey) (out []proto.MissingFormula) {
 	upgrading := false
 	for _, m := range v.Members {
 		upgrading = upgrading || m.CommandVersion > 0 && m.CommandVersion < formulaVersion
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(f.cohorts), registry.GroupKey.Compare) {
+	for _, key := range slices.SortedFunc(slices.Values(cohorts), registry.GroupKey.Compare) {
 		c := f.cohorts[key]
 		if c.inWork == 0 && len(c.groups) == 0 && c.countIn(proto.CellCancelled) == len(c.settled) {
 			continue // all cells were cancelled before they gave anything, so nobody waits for a formula

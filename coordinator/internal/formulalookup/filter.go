@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
@@ -38,8 +39,8 @@ type Filter struct {
 	conditions []condition
 }
 
-// NewFilter returns the filter of a request. The view tells whether a version is a full or a shortened one.
-func NewFilter(view registry.View, q Request) Filter {
+// NewFilter returns the filter of a request. The book tells whether a version is a full or a shortened one.
+func NewFilter(book revision.Book, q Request) Filter {
 	var wantEnv, wantChunk string
 	if q.Env != nil {
 		wantEnv = cmp.Or(proto.EnvString(q.Env), "none")
@@ -47,13 +48,8 @@ func NewFilter(view registry.View, q Request) Filter {
 	if q.ChunkSize >= 0 {
 		wantChunk = strconv.Itoa(q.ChunkSize)
 	}
-	var exactTorch, exactDriver bool // 2.11.0 must not select 2.11.0+cu130 if a group has exactly 2.11.0
-	for _, set := range view.Coefficients {
-		if len(set.Models) > 0 {
-			exactTorch = exactTorch || set.Models[0].Group.Torch == q.Torch
-			exactDriver = exactDriver || set.Models[0].Group.Driver == q.Driver
-		}
-	}
+	// 2.11.0 must not select 2.11.0+cu130 if a group has exactly 2.11.0.
+	exactDriver, exactTorch := book.HasFormulasFor(q.Driver, q.Torch)
 	type item = proto.Coefficients
 	all := []condition{
 		{"workload", q.Workload, func(c item) string { return c.Group.Workload.Name }, nil},

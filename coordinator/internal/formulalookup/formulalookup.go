@@ -45,6 +45,9 @@ func (q Request) IsPinned() bool { return q.Revision > 0 || q.AsOf > 0 }
 // environment, or a revision.
 func (q Request) isForOneJob() bool { return q.Env != nil || q.Revision > 0 }
 
+// NamesWorkloadAndEnv reports whether a request can select only the groups with its Workload and Env.
+func (q Request) NamesWorkloadAndEnv() bool { return q.Workload != "" && q.Env != nil }
+
 // namesVersion reports whether a request selects a command line or a version of the job.
 func (q Request) namesVersion() bool {
 	_, hasCommand := q.Params[proto.ParamCommand]
@@ -79,8 +82,6 @@ type Found struct {
 	Result
 	filter Filter
 	fleet  *parts.Fleet
-	// groups has one formula of every group in the fleet.
-	groups []proto.Coefficients
 	jobs   []jobFormula
 	// warnings are those of the answer as a whole.
 	warnings warning.List
@@ -92,15 +93,16 @@ type Found struct {
 // Find looks up a request's formulas in an adviser's view. It replays nothing, but the adviser knows the agents.
 // missing are the formulas that the request would select if they were fitted. It fails if the drivers are no list.
 func Find(live quota.Adviser, q Request, missing []proto.MissingFormula) (*Found, error) {
-	f := &Found{filter: NewFilter(live.View, q)}
+	book := revision.Open(live.View, live.Index)
+	f := &Found{filter: NewFilter(book, q)}
 	f.Missing = missing
-	keys := f.selectGroups(live.View, q)
+	keys := f.selectGroups(book, q)
 	var err error
 	f.drivers, err = answer.SplitDrivers(q.Driver)
 	if f.shared && err != nil {
 		return nil, err
 	}
-	f.read(revision.Open(live.View, live.Index), live, q, keys)
+	f.read(book, live, q, keys)
 	f.selectItems(q, live.At.Staleness())
 	if len(f.Coefficients) == 0 {
 		f.explainEmpty(q)
@@ -108,17 +110,24 @@ func Find(live quota.Adviser, q Request, missing []proto.MissingFormula) (*Found
 	return f, nil
 }
 
-// selectGroups returns the groups that match, and sets groups and shared.
-func (f *Found) selectGroups(view registry.View, q Request) (keys []registry.GroupKey) {
-	for _, key := range view.GroupKeys() {
-		set := view.Coefficients[key]
-		isOffered := set != nil || q.IsPinned()
-		if set == nil {
-			set = view.History[key][0]
-		}
-		if isOffered && len(set.Models) > 0 {
-			f.groups = append(f.groups, set.Models[0])
-		}
+// findOffered returns any formulas of a group, and whether a request can get some.
+func findOffered(view registry.View, key registry.GroupKey, q Request) (_ *registry.CoefficientSet, isOffered bool) {
+	if set := view.Coefficients[key]; set != nil {
+		return set, true
+	}
+	return view.History[key][0], q.IsPinned()
+}
+
+// selectGroups returns the groups that match, and sets shared.
+func (f *Found) selectGroups(book revision.Book, q Request) (keys []registry.GroupKey) {
+	var candidates []registry.GroupKey
+	if q.NamesWorkloadAndEnv() {
+		candidates = book.ListGroups(q.Workload, q.Env)
+	} else {
+		candidates = book.View.GroupKeys()
+	}
+	for _, key := range candidates {
+		set, isOffered := findOffered(book.View, key, q)
 		if !f.filter.MatchesSet(set) {
 			continue
 		}

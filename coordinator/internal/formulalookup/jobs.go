@@ -1,8 +1,6 @@
 package formulalookup
 
 import (
-	"sync"
-
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -65,7 +63,6 @@ func (f *Found) readJobs(
 	book revision.Book, live quota.Adviser, q Request, keys []registry.GroupKey,
 ) (jobs []jobFormula) {
 	listDrivers := live.DriverLister()
-	findPart := sync.OnceValue(book.PartFinder)
 	for _, groups := range book.Jobs(keys, f.shared) {
 		job := jobFormula{like: book.View.Newest(groups[0]).Models[0]}
 		query := revision.Query{Groups: groups, SomeVersions: q.namesVersion(), All: q.Driver == quota.AllDrivers,
@@ -78,7 +75,7 @@ func (f *Found) readJobs(
 			query.Drivers = parts.Versions(job.drivers)
 		}
 		if query.All && q.Torch+q.CUDA != "" {
-			query.OnlyTorch, query.All = findPart()(groups)
+			query.OnlyTorch, query.All = book.FindPart(groups)
 		}
 		job.Answer = book.Read(query)
 		job.firstAsked = book.FirstAsked(query)

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // mostChoices is how many of the fleet's values the reason for an empty answer lists.
@@ -112,10 +113,17 @@ func (f *Found) explainEmpty(q Request) {
 	for _, job := range f.jobs {
 		items = append(items, job.Set...)
 	}
-	reason, message := f.filter.explainNoGroup(f.groups)
+	if len(items) == 0 && len(f.Missing) > 0 {
+		return
+	}
+	var reason quota.Code
+	var message string
 	if len(items) > 0 {
 		reason, message = f.filter.explainNoItem(items)
-	} else if f.shared && q.AsOf == 0 {
+	} else {
+		reason, message = f.filter.explainNoGroup(listOffered(f.fleet.View, q))
+	}
+	if len(items) == 0 && f.shared && q.AsOf == 0 {
 		message = "only a cap or reserve can hold for several drivers, and these settings have none: " +
 			"name one driver in full"
 	}
@@ -123,6 +131,16 @@ func (f *Found) explainEmpty(q Request) {
 		f.Missing = append(f.Missing, proto.MissingFormula{Group: proto.Group{Env: map[string]string{}},
 			Targets: append([]string{}, q.Targets...), Reason: string(reason), Message: message})
 	}
+}
+
+// listOffered returns one formula of every group in the fleet.
+func listOffered(view registry.View, q Request) (groups []proto.Coefficients) {
+	for _, key := range view.GroupKeys() {
+		if set, isOffered := findOffered(view, key, q); isOffered && len(set.Models) > 0 {
+			groups = append(groups, set.Models[0])
+		}
+	}
+	return groups
 }
 
 // explainNoGroup names the first parameter that leaves none of the fleet's groups, and the values that would.

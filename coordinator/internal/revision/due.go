@@ -78,28 +78,23 @@ func (b Book) Parts(family []registry.GroupKey) map[string][]registry.GroupKey {
 	return parts
 }
 
-// PartFinder returns a function that reports whether the groups which a request selects from a job have revisions
-// for all drivers, and under which torch.
-func (b Book) PartFinder() func(selected []registry.GroupKey) (onlyTorch string, found bool) {
-	wholeJobs := map[registry.GroupKey][]registry.GroupKey{}
-	for _, key := range b.View.GroupKeys() {
-		like := b.sample(key)
-		for _, whole := range []registry.GroupKey{registry.AllDriversKey(like), registry.AllVersionsKey(like, true)} {
-			wholeJobs[whole] = append(wholeJobs[whole], key)
+// FindPart reports whether the groups which a request selects from a job have revisions for all drivers, and under
+// which torch.
+func (b Book) FindPart(selected []registry.GroupKey) (onlyTorch string, found bool) {
+	like := b.sample(selected[0])
+	whole := registry.AllDriversKey(like)
+	if len(b.Families(selected)) > 1 {
+		whole = registry.AllVersionsKey(like, true)
+	}
+	wholeJob := lists.Keep(b.ListGroups(like.Group.Workload.Name, like.Group.Env), func(key registry.GroupKey) bool {
+		return registry.AllDriversKey(b.sample(key)) == whole || registry.AllVersionsKey(b.sample(key), true) == whole
+	})
+	for torch, part := range b.Parts(wholeJob) {
+		if slices.Equal(part, selected) {
+			return torch, true
 		}
 	}
-	return func(selected []registry.GroupKey) (string, bool) {
-		whole := registry.AllDriversKey(b.sample(selected[0]))
-		if len(b.Families(selected)) > 1 {
-			whole = registry.AllVersionsKey(b.sample(selected[0]), true)
-		}
-		for torch, part := range b.Parts(wholeJobs[whole]) {
-			if slices.Equal(part, selected) {
-				return torch, true
-			}
-		}
-		return "", false
-	}
+	return "", false
 }
 
 // describe returns a formula as changes to a group's fit, or nothing if it has other pieces than that fit.
