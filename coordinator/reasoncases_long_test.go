@@ -149,9 +149,12 @@ var reasonCases = map[warning.Code]struct {
 		c.must(err)
 	}},
 	warning.HighRun: {InBoth, func(c *reasonCase) {
-		c.sweepUsual()
-		c.toy.weights += 200 * proto.MiB
-		c.cancelAfterOneRun(toyMatrix{name: "usual", axes: "seq_len: [60]", remeasure: true})
+		id := c.sweepToy(usualMatrix)
+		c.toy.weights += 40 * proto.MiB // in a repeat, that is too little to show that the job has grown
+		middle := c.replica.View().Sweeps[id].Cells[1:2]
+		_, err := c.c.Repeat(c.t.Context(), RepeatRequest{Of: id, Cells: middle, Repeats: 1})
+		c.must(err)
+		c.settle()
 		c.query.Set("seq_len", "60")
 	}},
 	warning.AtMost: {InQuota, func(c *reasonCase) {
