@@ -89,8 +89,8 @@ func TestOutage(t *testing.T) {
 	}
 }
 
-// Fault: the disk of NATS fills during a sweep. Then: the status says so, and the sweep finishes
-// once there is room, with nothing restarted by hand.
+// Fault: the disk of NATS fills during a sweep. Then: the status says that NATS stores nothing, and points to its log,
+// since the server tells its clients no cause. The sweep finishes once there is room, with nothing restarted by hand.
 func TestQueueDiskFull(t *testing.T) {
 	t.Parallel()
 	w := start(t, Config{})
@@ -102,9 +102,10 @@ func TestQueueDiskFull(t *testing.T) {
 	}
 	limit(t, pid, 0)
 	w.gate.open()
-	await(t, "the status names the disk", func() bool {
+	await(t, "the status says that NATS stores nothing", func() bool {
 		p, err := w.client().Progress(t.Context(), id)
-		return err == nil && len(p.Waits) > 0 && strings.Contains(p.Waits[0].Advice, "disk")
+		isRefused := err == nil && len(p.Waits) > 0 && p.Waits[0].Reason == proto.WaitRefused
+		return isRefused && strings.Contains(p.Waits[0].Advice, "server's log")
 	})
 	limit(t, pid, unix.RLIM_INFINITY)
 	if r := w.finish(id); r.Counts.Failed > 0 || r.Counts.Settled() != r.Counts.Total || w.Starts("queue") != 1 {

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -87,10 +89,15 @@ func findingsIn(status string) (findings string) {
 	return findings
 }
 
-// signal sends one to a unit's process, and to those that it has started.
-func (s *site) signal(host, unit string, signal syscall.Signal) {
+func (s *site) pidOf(host, unit string) int {
 	pid, err := strconv.Atoi(strings.TrimSpace(readText(s.t, s.on(host, unit+".pid"))))
 	s.must(err)
+	return pid
+}
+
+// signal sends one to a unit's process, and to those that it has started.
+func (s *site) signal(host, unit string, signal syscall.Signal) {
+	pid := s.pidOf(host, unit)
 	for _, child := range below(living(s.t, s.program), pid) {
 		syscall.Kill(child.pid, signal) // it may have ended
 	}
@@ -154,6 +161,15 @@ func TestFailureProcedures(t *testing.T) {
 				until grep 'trying again' submit.log; do kill -0 $!; sleep 1; done
 				ssh root@host-a systemctl start oomfleet-queue
 				wait $! || { cat submit.log; false; }`)
+		}
+	})
+	s.failure("The disk of a single NATS server is full.", func() func() {
+		queue := s.pidOf("host-a", "oomfleet-queue")
+		limit(s.t, queue, 0)
+		s.sh(resubmit)
+		return func() {
+			limit(s.t, queue, unix.RLIM_INFINITY)
+			s.sh(awaitSweep)
 		}
 	})
 	s.failure("S3 is down, is full or refuses the key.", func() func() {

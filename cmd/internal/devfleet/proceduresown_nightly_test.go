@@ -169,7 +169,7 @@ func TestOwnServicesProcedures(t *testing.T) {
 		s.forbid(findings, "disk", "space", "cannot store", startNATS)
 		s.expect(s.awaitOutput("cat submit.log", `exit \d`), "1 of 1 cells? tested", "exit 0")
 	})
-	s.failure("A NATS server's disk is full.", func() func() {
+	s.failure("A disk in a NATS cluster is full.", func() func() {
 		s.must(cluster.servers["nats-3"].ShutdownJetStream()) // what the server does then
 		return func() {
 			cluster.stop("nats-3")
