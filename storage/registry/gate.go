@@ -19,7 +19,7 @@ var ErrOldMember = errors.New("a coordinator in the cluster runs an older build"
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
 // raises NewestCommandVersion after a release, and says here what needs it.
 func (c Command) Needs() int {
-	if c.needsVersion11() || c.AddSweep.needsVersion11() {
+	if c.needsVersion11() || c.AddSweep.needsVersion11() || c.startsNoisyChecks() {
 		return version11
 	}
 	if c.needsVersion10() {
@@ -113,7 +113,7 @@ func hasAnswerFields(c proto.Coefficients) bool {
 // not read, so that sweeps go on during an upgrade.
 func (c Command) TrimFor(members map[string]Member) Command {
 	if !AllApplyVersion11(members) {
-		c = c.withoutVersion11Fields()
+		c = c.withoutVersion11Fields().withoutNoise()
 	}
 	if !AllApplyVersion10(members) {
 		c = c.withoutVersion10Fields()

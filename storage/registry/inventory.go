@@ -176,6 +176,8 @@ type CheckedCell struct {
 	Boundary proto.Bytes  `json:"boundary_bytes"`
 	// Inexact says that its runs did not simply confirm the prediction, so its boundary may vary from run to run.
 	Inexact bool `json:"inexact,omitempty"`
+	// Noise is by how much its workload's tensors have varied from run to run. It needs version 11.
+	Noise proto.Bytes `json:"noise_bytes,omitempty"`
 }
 
 // CheckedRun is what one run showed. An amount that could not be read is 0.

@@ -88,7 +88,7 @@ func (v View) Hashes() (hash, content string) {
 
 // snapshotVersion returns the lowest version that the view can be written in.
 func (v View) snapshotVersion() int {
-	if v.hasVersion11Fields() || v.hasVersion11Sweeps() {
+	if v.hasVersion11Fields() || v.hasVersion11Sweeps() || v.hasNoisyChecks() {
 		return version11
 	}
 	if v.hasVersion10Fields() {

@@ -18,7 +18,9 @@ const cellsPerCheck = 2
 type candidate struct {
 	record *registry.Record
 	// rank holds the reasons against it, the strongest first.
-	rank [4]float64
+	rank [5]float64
+	// noise is that of its workload.
+	noise proto.Bytes
 }
 
 // catalog is what the registry offers for checking the GPUs of one model and driver.
@@ -54,7 +56,13 @@ func (c *catalog) choose(v registry.View, a proto.AgentInfo) (cells []registry.C
 			break
 		}
 		if r := next.record; canRun(a, r.Cell) && hasVersion(v, a, r.Cell.Workload) {
-			cells = append(cells, registry.CheckedCell{ID: r.Key.Cell, Cell: r.Cell, Boundary: r.Settled.Boundary.Boundary, Inexact: !isExact(r)})
+			cells = append(cells, registry.CheckedCell{
+				ID:       r.Key.Cell,
+				Cell:     r.Cell,
+				Boundary: r.Settled.Boundary.Boundary,
+				Inexact:  !isExact(r) || next.noise > 0,
+				Noise:    next.noise,
+			})
 		}
 	}
 	return cells
@@ -106,7 +114,7 @@ func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*cata
 			}
 		}
 	}
-	varying := listVaryingWorkloads(v)
+	noises := findNoise(v)
 	for _, record := range v.Records.All() {
 		pool := poolOfRecord(record)
 		c := catalogs[pool]
@@ -115,9 +123,16 @@ func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*cata
 		}
 		c.inWork = c.inWork || record.Settled == nil
 		record = record.InForce()
-		if run := certifyingRun(record); run != nil && !varying[record.Cell.Workload.Name] {
-			rank := [4]float64{choose(isExact(record), 0.0, 1), -float64(torches[pool][run.Stack.Torch]), -float64(used[record.Key.Cell]), run.Seconds}
-			c.candidates = append(c.candidates, candidate{record, rank})
+		if run := certifyingRun(record); run != nil {
+			noise := noises[record.Cell.Workload.Name]
+			rank := [5]float64{
+				float64(noise),
+				choose(isExact(record), 0.0, 1),
+				-float64(torches[pool][run.Stack.Torch]),
+				-float64(used[record.Key.Cell]),
+				run.Seconds,
+			}
+			c.candidates = append(c.candidates, candidate{record, rank, noise})
 		}
 	}
 	for _, c := range catalogs {
@@ -126,37 +141,6 @@ func findCandidates(v registry.View, agents []proto.AgentInfo) map[poolKey]*cata
 		})
 	}
 	return catalogs
-}
-
-func listVaryingWorkloads(v registry.View) map[string]bool {
-	varying := map[string]bool{}
-	for _, record := range v.Records.All() {
-		if hasVaryingTensors(record) {
-			varying[record.Cell.Workload.Name] = true
-		}
-	}
-	return varying
-}
-
-// hasVaryingTensors reports whether two runs of a measurement have passed on one GPU with different tensors. Any GPU
-// that runs such a job would seem to differ.
-func hasVaryingTensors(r *registry.Record) bool {
-	hasPassedWhole := func(run *registry.Run) bool {
-		hasCaught := run.Meters.NumOOMs != nil && *run.Meters.NumOOMs > 0
-		return run.Outcome.Verdict() == proto.VerdictPass && !hasCaught
-	}
-	for i := range r.Runs {
-		for k := range i {
-			a := &r.Runs[i]
-			b := &r.Runs[k]
-			isAlike := a.Agent == b.Agent && a.Stack == b.Stack
-			arePassed := hasPassedWhole(a) && hasPassedWhole(b)
-			if isAlike && arePassed && disagree(readMeters(a.Meters).Allocated, readMeters(b.Meters).Allocated) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // isExact reports whether a settled cell was certified without a remark. A job that varies from run to run

@@ -70,6 +70,7 @@ func collectReadings(v registry.View, members []*Verdict) (cells []*cellReadings
 			certified := readCertified(record)
 			if certified != nil {
 				r.moveTo(*certified)
+				r.allowForNoise(c.Noise, *certified)
 			}
 			at := key{c.ID, r.boundary}
 			byKey[at] = cmp.Or(byKey[at], &cellReadings{record: record, certified: certified})
