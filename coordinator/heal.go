@@ -62,9 +62,13 @@ func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
 	out.DryRun, out.Index, out.MadeFolder = dryRun, view.AppliedIndex, madeFolder
 	var keys []registry.Key
 	canRun := inventory.Runners(agents)
+	verdicts := inventory.Judge(view)
 	for i, cell := range out.Cells {
-		if out.Cells[i].Rerun = len(keys) < maxRetracted && canRun(cell.Origin, cell.Cell); out.Cells[i].Rerun {
-			keys = append(keys, registry.Key{Origin: cell.Origin, Cell: cell.ID})
+		key := registry.Key{Origin: cell.Origin, Cell: cell.ID}
+		keepsTorch := !verdicts.WouldChangeTorch(cell.Origin, cell.Cell, view.Records.Get(key).Group().Torch)
+		out.Cells[i].Rerun = len(keys) < maxRetracted && canRun(cell.Origin, cell.Cell) && keepsTorch
+		if out.Cells[i].Rerun {
+			keys = append(keys, key)
 		}
 	}
 	c.retention.missing.Store(int64(out.Missing))

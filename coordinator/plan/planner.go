@@ -24,8 +24,8 @@ type Planner struct {
 	unarranged pending[*family]
 	// acting are the cells that want a run or their settlement.
 	acting, replaying ordered[*memo]
-	// shrunk are the check runs whose job has become smaller since they were ordered.
-	shrunk   ordered[*memo]
+	// unlike are the check runs that test another job than they were ordered for.
+	unlike   ordered[*memo]
 	building ordered[*family]
 	fits     Groups
 	repeats  repeats
@@ -87,7 +87,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 		m.step = decide(m.record, at)
 		p.acting.keep(m, len(m.step.wants) > 0 || m.step.settle != nil)
 		p.replaying.keep(m, m.step.replay != nil)
-		p.shrunk.keep(m, m.record.IsCheck() && m.record.HasShrunk())
+		p.unlike.keep(m, testsAnotherJob(m.record))
 		p.repeats.see(m)
 		p.waiting.see(m)
 	}
@@ -120,7 +120,7 @@ func (p *Planner) reset(increases registry.Increases) {
 	*p = Planner{cells: make(map[registry.Key]*memo), families: make(map[registry.FamilyKey]*family),
 		acting: newOrdered(byKey), replaying: newOrdered(byKey), building: newOrdered(func(a, b *family) int { return a.key.Compare(b.key) }),
 		repeats: repeats{wanted: newOrdered(byCell)}}
-	p.shrunk = newOrdered(byKey)
+	p.unlike = newOrdered(byKey)
 	p.fits.reset(increases)
 	p.samples = samples{}
 	p.waiting = waiting{sweeps: map[proto.MatrixID]*sweepCells{}, settings: map[*cohort]string{}}

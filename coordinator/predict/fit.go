@@ -17,6 +17,9 @@ import (
 // fitted gets none, and the log says so once a term of leadership. The peaks only explain, so cap and reserve are
 // fitted even if they fail. An error means that the commit did not come through.
 func (pr *Predictor) Fit(ctx context.Context, f plan.Fit) error {
+	if len(f.Records) > 0 && wouldCheckOtherTorch(pr.Registry.View(), f) {
+		f.Sweep = nil
+	}
 	guard := func(do func() error) error {
 		return pr.Panics.DoFor(pr.sweepsOfRecords(f.Records), recovery.Fit, aboutTraces(tracesBehind(f.Records)), do)
 	}

@@ -42,12 +42,20 @@ func describe(in Input, results parts.Job, f boundary.Finding) cover.Job {
 
 // MeasuredTorch returns the version under which a finding's evidence was measured.
 func MeasuredTorch(j *boundary.Job, f boundary.Finding) string {
-	// Memory models and estimates use only the named version's cells, but a size's own cell may be another's.
-	mayBeAnothers := citesOwnCell(f) && f.Torch != ""
-	if j.Torch != "" && j.HasOwnTorch && !mayBeAnothers {
+	namesItsSource := citesOwnCell(f) || f.Basis == answer.BasisCoefficients
+	switch {
+	case namesItsSource && f.Torch != "":
+		return f.Torch
+	case j.HasOwnTorch: // memory models and estimates are then held against its cells alone
 		return j.FullTorch(j.Torch)
 	}
-	return cmp.Or(f.Torch, j.Summary.Torch())
+	// The job's torch may be that of a new sweep's first runs, on which no prediction rests yet. A cell that was only
+	// predicted names none.
+	var oldest string
+	for _, torch := range j.Torches() {
+		oldest = cmp.Or(torch, oldest)
+	}
+	return cmp.Or(j.Measured.Summary().Torch(), oldest, j.Summary.Torch())
 }
 
 func citesOwnCell(f boundary.Finding) bool { return f.CellID != "" || f.Basis == answer.BasisRecording }

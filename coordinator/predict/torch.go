@@ -1,0 +1,35 @@
+package predict
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// wouldCheckOtherTorch reports whether a group's check runs would run under another torch than its results come from.
+// They would never count for it, so each fit would order more.
+func wouldCheckOtherTorch(v registry.View, f plan.Fit) bool {
+	like := f.Records[0]
+	if f.Sweep == nil || like.Cell.Torch != "" {
+		return false
+	}
+	if inventory.Judge(v).WouldChangeTorch(f.Key.Origin, like.Cell, f.Group.Torch) {
+		return true
+	}
+	// Only its last run tells of a job that brings its own torch.
+	sponsor := v.Sweeps[f.Sweep.ID]
+	if sponsor == nil {
+		return false
+	}
+	cohort := registry.AwaitedGroupOf(like)
+	for _, id := range slices.Backward(sponsor.Checks) {
+		check := v.Records.Get(registry.Key{Origin: f.Key.Origin, Cell: id})
+		isAlike := check != nil && check.Cell.Torch == "" && registry.AwaitedGroupOf(check) == cohort
+		if isAlike && check.HasShownNeed() {
+			return f.Group.Torch != "" && check.Group().Torch != f.Group.Torch
+		}
+	}
+	return false
+}

@@ -1,0 +1,47 @@
+package coordinator
+
+import (
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func TestCheckRunsAreNotMadeUnderAnotherTorch(t *testing.T) {
+	t.Parallel()
+	r := newToyRig(t, sim.Driver)
+	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 96]"})
+	later := r.sweepToy(toyMatrix{name: "b", axes: "seq_len: [128]"})
+	r.gpus[0].Odd.Torch = newTorch
+	r.restLong()
+	runs := len(r.toy.runs)
+	r.removeSweep(later)
+	r.restLong()
+	if made := len(r.toy.runs) - runs; made > 0 {
+		t.Errorf("%d runs were made under the new torch, to test the results of the old one", made)
+	}
+}
+
+func TestAnswersAreNotTrustedHalfwayThroughANewTorch(t *testing.T) {
+	t.Parallel()
+	r := newToyRig(t, sim.Driver)
+	m := toyMatrix{name: "a", axes: "seq_len: [64, 80, 96]"}
+	r.sweepToy(m)
+	before, err := r.toyAnswers().quota(quota.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
+	r.must(err)
+	r.gpus[0].Odd.Torch = newTorch
+	r.restLong()
+	r.afterCommand = func(registry.Command, registry.View) {
+		a, err := r.toyAnswers().quota(quota.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
+		r.must(err)
+		tensors := r.toy.tensorsIn(proto.Cell{SeqLen: 70, Batch: 1, Torch: newTorch})
+		if oldCap := before.AllocatorCap; a.Trusted && a.AllocatorCap <= oldCap {
+			t.Fatalf("the cap of %s is trusted, although the tensors have grown to %s", oldCap.InMiB(), tensors.InMiB())
+		}
+	}
+	r.sweepToy(m)
+	r.wantTrusted("after it", lengthsBetween(64, 96, 1))
+}
