@@ -92,7 +92,7 @@ bench: ## every benchmark, with allocations
 bench-test: ## processor time of `make test` against that of BESIDE=commit
 	@.ci/test-cost '$(BESIDE)'
 
-bench-fleet: build ## processor time of a cell, and quotas a second; also CELLS=esmfold,1000 WINDOW=3m BESIDE=commit or program
+bench-fleet: build ## processor time of a cell, and how long questions take; also CELLS=esmfold,1000 WINDOW=3m BESIDE=commit or program
 bench-plan: build ## fleetctl plan against quota recommend --lengths of BESIDE=commit or program
 bench-trace: build ## trace what-if and trace boundary against those of BESIDE=commit or program
 bench-questions: build ## the slowest quota questions and trace show against those of BESIDE=commit or program

@@ -5,6 +5,7 @@ package fleetbench
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -33,9 +34,11 @@ type agents struct {
 	probes atomic.Int64
 	// busy is how long the job's runs would have taken the GPUs, in nanoseconds.
 	busy atomic.Int64
-	// passed is the first cell that had its last probe.
-	passed atomic.Pointer[proto.Cell]
-	stop   func()
+	stop func()
+
+	mu sync.Mutex // guards passed
+	// passed are the cells that have passed at their boundary.
+	passed []proto.Cell
 }
 
 func startAgents(b *testing.B, url, traces string, play job) *agents {
@@ -91,7 +94,9 @@ func (a *agents) work(ctx context.Context, q *natsq.Queue, me proto.AgentInfo) e
 	case t.Expect == proto.ExpectFail:
 		r.Outcome, r.Why, r.Evidence.Meters = proto.OutcomeOOMQuota, "refused by the quota", meters(t.ExpectPeak, t.Quota)
 	default:
-		a.passed.CompareAndSwap(nil, &t.Cell)
+		a.mu.Lock()
+		a.passed = append(a.passed, t.Cell)
+		a.mu.Unlock()
 	}
 	if err := q.Report(ctx, r); err != nil {
 		return err
@@ -100,6 +105,12 @@ func (a *agents) work(ctx context.Context, q *natsq.Queue, me proto.AgentInfo) e
 		a.probes.Add(1)
 	}
 	return delivery.Ack(ctx)
+}
+
+func (a *agents) listPassed() []proto.Cell {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.passed)
 }
 
 // run plays the job under the task's quota, and stores the trace of a recording.

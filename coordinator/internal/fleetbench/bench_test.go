@@ -5,6 +5,7 @@ package fleetbench
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"runtime"
 	"slices"
@@ -72,8 +73,7 @@ type result struct {
 	cut  bool
 	took time.Duration
 	usage
-	peakMiB        int
-	quota, longest answers
+	peakMiB int
 }
 
 // perCell is in milliseconds.
@@ -114,7 +114,8 @@ func BenchmarkFleet(b *testing.B) {
 
 func compareLargeSweeps(b *testing.B, all []load) {
 	t := table{Writer: tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)}
-	fmt.Fprintln(t, "cells\tbuild\tdone\tcells/s\tcoordinator\tqueue\tboth\tagents\tpeak MiB\tquotas/s\tp50 ms\tfirst ms\tmax-seq-len/s\tp50 ms\tfirst ms\t")
+	t.fleets = map[string][]sweptFleet{}
+	fmt.Fprintln(t, "cells\tbuild\tdone\tcells/s\tcoordinator\tqueue\tboth\tagents\tpeak MiB\t")
 	for _, l := range all {
 		this := t.measure(b, l, "this", *fleetctl)
 		if *beside != "" {
@@ -130,7 +131,8 @@ func compareLargeSweeps(b *testing.B, all []load) {
 	}
 	if t.firstName != "" {
 		l, _ := loadOf(t.firstName)
-		t.ratio("the machine's noise, "+l.name+" cells again to the first time", t.measure(b, l, "this", *fleetctl), t.first)
+		again := t.measure(b, l, "again", *fleetctl)
+		t.ratio("the machine's noise, "+l.name+" cells again to the first time", again, t.first)
 	}
 	fmt.Printf("\nsimulated agents, %d cores; processor time in ms a cell\n", runtime.NumCPU())
 	fmt.Fprintln(t, strings.Join(t.ratios, "\n"))
@@ -141,6 +143,12 @@ func compareLargeSweeps(b *testing.B, all []load) {
 	fmt.Fprintf(t, "bare nats.go: %.0f messages/s published, pulled and acked; a cell takes 4, so %.0f cells/s\n", tasks, tasks/4)
 	fmt.Fprintf(t, "bare raft-wal: %.0f entries/s, one an append; a cell takes up to 6, so %.0f cells/s\n", entries, entries/6)
 	must(b, t.Flush())
+	if t.firstName != "" {
+		compareQuestions(b, "this", t.fleets["this"])
+	}
+	if t.firstName != "" && *beside != "" {
+		compareQuestions(b, "the other", t.fleets["other"])
+	}
 }
 
 // table gathers the rows, and the ratios that stand below them.
@@ -151,6 +159,8 @@ type table struct {
 	// first is the first load without replay, which the others are held against.
 	first     result
 	firstName string
+	// fleets are those that have swept such loads, by their build. They go on running, to be asked at the end.
+	fleets map[string][]sweptFleet
 }
 
 func (t *table) measure(b *testing.B, l load, build, program string) (r result) {
@@ -158,24 +168,24 @@ func (t *table) measure(b *testing.B, l load, build, program string) (r result) 
 	if build == "other" && !l.replays() {
 		limit /= 6
 	}
-	if !b.Run(l.name+"/"+build, func(b *testing.B) {
-		r = startFleet(b, program, nil).sweep(l, limit)
-		b.ReportMetric(r.both(), "cpu-ms/cell")
-	}) {
+	f := startFleet(b, program, nil)
+	r = f.sweep(l, limit)
+	if b.Failed() {
 		b.FailNow()
 	}
+	if cells := f.agents.listPassed(); !l.replays() && len(cells) > 0 {
+		t.fleets[build] = append(t.fleets[build], sweptFleet{f, l, cells, rand.New(rand.NewPCG(1, 1))})
+	}
+	f.rest()
 	t.cut = t.cut || r.cut
-	fmt.Fprintf(t, "%s\t%s\t%.0f%s\t%.1f\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%s\t%s\t\n", l.name, build, r.cells, mark(r.cut), r.cells/r.took.Seconds(),
-		r.perCell(r.coordinator), r.perCell(r.queue), r.both(), r.perCell(r.agents), r.peakMiB, r.quota.columns(), r.longest.columns())
+	fmt.Fprintf(t, "%s\t%s\t%.0f%s\t%.1f\t", l.name, build, r.cells, mark(r.cut), r.cells/r.took.Seconds())
+	fmt.Fprintf(t, "%.2f\t%.2f\t%.2f\t", r.perCell(r.coordinator), r.perCell(r.queue), r.both())
+	fmt.Fprintf(t, "%.2f\t%d\t\n", r.perCell(r.agents), r.peakMiB)
 	return r
 }
 
 func (t *table) ratio(what string, a, b result) {
-	line := fmt.Sprintf("%s: both %.3g%s", what, a.both()/b.both(), mark(a.cut || b.cut))
-	if a.quota.median > 0 && b.quota.median > 0 {
-		line += fmt.Sprintf(", quota p50 %.3g", a.quota.median.Seconds()/b.quota.median.Seconds())
-	}
-	t.ratios = append(t.ratios, line)
+	t.ratios = append(t.ratios, fmt.Sprintf("%s: both %.3g%s", what, a.both()/b.both(), mark(a.cut || b.cut)))
 }
 
 func mark(cut bool) string {

@@ -13,16 +13,19 @@
 // Such a load is "esmfold", 898 cells with the simulator's recordings, where replay is most
 // of the work; or a number of cells whose trace has four events, which leaves replay
 // out. Each runs on a new fleet of each build in turn. Processor time counts from the
-// submission on. Then the coordinator is asked for the quota of a certified cell, one
-// question after another, and then for the longest input that a card holds. The first
-// answer stands apart, since it fills the index and makes the replays that later ones find.
+// submission on.
+//
+// The fleets of the loads without replay go on running. At the end they are asked in turn about random cells: for the
+// quota, for the longest input that a card holds, and for the formula. That happens first at rest, and then while each
+// of them measures a thousand of its cells again.
 //
 // A sweep that has not ended within the window is cancelled, and its row is marked.
 // Two runs count as a cell there, and the submission and the predictions of cells that
 // were never run are in its time: the figure is an estimate, most often too high.
 //
 // Only figures of one run compare. The form for CI counts work instead of time:
-// TestWorkOfACellDoesNotGrowWithTheSweep in package coordinator.
+// TestWorkOfACellDoesNotGrowWithTheSweep in package coordinator, and TestAQuestionVisitsFewMoreCellsInALargeRegistry in
+// package quota.
 //
 // Start reading at BenchmarkFleet.
 package fleetbench

@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -88,7 +86,6 @@ func (f *fleet) sweep(l load, window time.Duration) (r result) {
 	within(window, 100*time.Millisecond, func() bool { return b.Failed() || f.agents.probes.Load() >= int64(2*reply.New) && settled() })
 	r.usage, r.took, r.peakMiB = f.usedSince(before), time.Since(began), peakMiB(b, f.coordinator)
 	runs := f.runs()
-	f.agents.stop()
 	if r.cells, r.cut = float64(reply.New), !settled(); r.cut {
 		r.cells = runs / 2
 		_, err := f.client.Cancel(b.Context(), reply.Matrix.ID)
@@ -96,9 +93,6 @@ func (f *fleet) sweep(l load, window time.Duration) (r result) {
 	}
 	if now.Counts.Certified != now.Counts.Settled() {
 		b.Fatalf("cells have settled that are not certified: %+v", now.Counts)
-	}
-	if cell := f.agents.passed.Load(); cell != nil {
-		r.quota, r.longest = f.ask(*cell, l.card)
 	}
 	return r
 }
@@ -132,58 +126,4 @@ func (f *fleet) rest() {
 		last = processorTime(f.b, f.coordinator)
 		return last == before
 	})
-}
-
-// answers are those to one client. The first is no part of the other figures.
-type answers struct {
-	perSecond     float64
-	first, median time.Duration
-}
-
-// ask asks for a cell's quota, and for the longest input with its settings that a card
-// holds. It gives nothing where the cell was cancelled before it was certified.
-func (f *fleet) ask(c proto.Cell, card proto.Bytes) (quota, longest answers) {
-	query := url.Values{"origin": {"simulated"}, "workload": {c.Workload.Name}, "driver": {c.Driver}}
-	for name, value := range c.Env {
-		query.Add("env", name+"="+value)
-	}
-	quota = f.repeat(fmt.Sprintf("/v1/quota?seq_len=%d&%s", c.SeqLen, query.Encode()), `"cell_state":"certified"`)
-	if quota.median > 0 {
-		longest = f.repeat(fmt.Sprintf("/v1/quota/max-seq-len?quota_bytes=%d&%s", int64(card), query.Encode()), `"limited_by":"quota"`)
-	}
-	return quota, longest
-}
-
-// repeat asks one question for two seconds. It gives nothing where the first answer
-// lacks the wanted text.
-func (f *fleet) repeat(path, want string) answers {
-	timed := func() (time.Duration, bool) {
-		asked := time.Now()
-		answer := f.get(path)
-		return time.Since(asked), strings.Contains(answer, want)
-	}
-	first, ok := timed()
-	if !ok {
-		return answers{}
-	}
-	f.rest()
-	var times []time.Duration
-	began := time.Now()
-	for time.Since(began) < 2*time.Second {
-		took, ok := timed()
-		if !ok {
-			f.b.Fatal("the same question has another answer")
-		}
-		times = append(times, took)
-	}
-	slices.Sort(times)
-	return answers{float64(len(times)) / time.Since(began).Seconds(), first, times[len(times)/2]}
-}
-
-// columns are answers a second, then the median and the first in milliseconds.
-func (a answers) columns() string {
-	if a.median == 0 {
-		return "-\t-\t-"
-	}
-	return fmt.Sprintf("%.1f\t%.2f\t%.1f", a.perSecond, a.median.Seconds()*1000, a.first.Seconds()*1000)
 }
