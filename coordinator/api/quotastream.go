@@ -17,6 +17,7 @@ type streamQuery struct {
 	MaxTokens   int    `query:"max_tokens_per_batch" doc:"pack the inputs into batches of so many residues, shortest first, as esm-fold does"`
 	KeepResults int    `query:"keep_results" doc:"how many earlier results stay on the GPU; by default the last one, or none with empty_cache"`
 	EmptyCache  bool   `query:"empty_cache" doc:"the job drops its result and calls torch.cuda.empty_cache() after each input"`
+	SkipNoRetry bool   `query:"skip_no_retry" doc:"leave out no_retry_bytes, which can take as long to find as the rest"`
 }
 
 // job reads the parameters; what is wrong with them is a *Problem.
@@ -30,7 +31,7 @@ func (l *streamQuery) job() (quota.Job, error) {
 	if err != nil {
 		return quota.Job{}, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
 	}
-	return quota.Job{Question: q, Lengths: lengths,
+	return quota.Job{Question: q, Lengths: lengths, SkipNoRetry: l.SkipNoRetry,
 		Loop: quota.Loop{Order: quota.Order(l.Order), MaxTokens: l.MaxTokens, KeepResults: l.KeepResults, EmptyCache: l.EmptyCache, Counts: counts}}, nil
 }
 

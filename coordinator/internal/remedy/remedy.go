@@ -29,6 +29,7 @@ type Finder struct {
 // Answer returns the quota for a job with one or many inputs. Every error is a *answer.Refusal.
 func (a Finder) Answer(j answer.Job) (answer.Recommendation, error) {
 	a.options.OneBatchSize, a.builtInFlags = j.Lengths == nil && j.Batch > 1, listBuiltInFlags(j.Question)
+	a.options.SkipNoRetry = a.options.SkipNoRetry || j.SkipNoRetry
 	r, err := a.recommendJob(j)
 	if err == nil && j.Advise {
 		own := j

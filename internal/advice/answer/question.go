@@ -156,6 +156,8 @@ type Job struct {
 	// Lengths lists the sequence lengths of the inputs. It is nil if the process handles a single input.
 	Lengths Lengths
 	Loop    Loop
+	// SkipNoRetry leaves out the no-retry quota of many inputs, which takes as long to find as all the rest.
+	SkipNoRetry bool
 }
 
 // BeforeTorch210 reports whether a version of torch is known and older than 2.10. That release added PYTORCH_ALLOC_CONF

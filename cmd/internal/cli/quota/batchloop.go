@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // mostLoopTries bounds the search for a loop's batch size. Each try takes about a second.
@@ -31,11 +32,16 @@ func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Lar
 		return ""
 	}
 	inputs, values := quotaflags.Inputs{Lengths: lengths, Loop: quota.Loop{EmptyCache: true}}, q.Values()
+	values.Set("skip_no_retry", "true")
 	_, stop := cli.ShowProgress(a.Err, "replaying a loop over batches")
 	defer stop()
 	for batch, tries := largest.Value, 0; batch > 0 && tries < mostLoopTries; tries++ {
 		values.Set("batch", fmt.Sprint(batch))
 		loop, err := inputs.Ask(client, ctx, values)
+		if api.HasCause(err, proto.ProblemUnknownParameter) { // an older coordinator
+			values.Del("skip_no_retry")
+			loop, err = inputs.Ask(client, ctx, values)
+		}
 		if err != nil || loop.AllocatorCap == 0 {
 			return ""
 		}
