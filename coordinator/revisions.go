@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
-	"github.com/oomfleet/oomfleet/internal/advice/lift"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -33,6 +32,8 @@ type revisionTerm struct {
 	restUntil time.Time
 	// records are those whose runs have been compared with the formulas.
 	records registry.Records
+	// enough has the fits that were not too low then, as long as nothing has changed for them.
+	enough map[registry.GroupKey]*registry.CoefficientSet
 }
 
 // store looks at the formulas that have a new fit, or that a new run has exceeded.
@@ -63,26 +64,6 @@ func (t *revisionTerm) store(ctx context.Context, view registry.View, auditDue b
 		t.whole, t.restUntil = view, t.now().Add(restFactor*t.now().Sub(began)-freeLook)
 	}
 	return nil
-}
-
-// findExceeded returns the groups whose fit is too low, among those of the jobs that have had a run since the last
-// look.
-func (t *revisionTerm) findExceeded(view registry.View) map[registry.GroupKey]bool {
-	hasRun := map[[3]string]bool{}
-	for before, rec := range view.Records.Since(t.records) {
-		if rec != nil && (before == nil || len(before.Runs) != len(rec.Runs)) {
-			hasRun[[3]string{rec.Cell.Workload.Name, rec.Cell.GPU, rec.Cell.Driver}] = true
-		}
-	}
-	book := revision.Open(view, &t.index)
-	groups := map[registry.GroupKey]bool{}
-	for key, fit := range view.Coefficients {
-		g := fit.Models[0].Group
-		if hasRun[[3]string{g.Workload.Name, g.GPU, g.Driver}] && lift.Open(book.Fleet, fit).IsTooLow() {
-			groups[key] = true
-		}
-	}
-	return groups
 }
 
 func (t *revisionTerm) storeDue(

@@ -292,7 +292,7 @@ func (r *randomRegistry) storeFit() {
 		{SeqLen: proto.Range{31, 50}, Batch: proto.Range{1, 4}},
 	}
 	var surveyed []formulaset.Size
-	for range usually(r, 2, 0) {
+	for range usually(r, 8, 0) {
 		surveyed = append(surveyed, formulaset.Size{SeqLen: 10 * (1 + r.IntN(5)), Batch: 1 + r.IntN(4)})
 	}
 	set := r.describeFit(group, c.QuotaKind, anyOf[proto.Bytes](r, 20, 100, 400)*proto.MiB, domains, surveyed)
@@ -319,8 +319,10 @@ func (r *randomRegistry) describeFit(
 	}
 	var survey formulaset.Survey
 	for _, size := range surveyed {
-		need := madeUpNeed(size.SeqLen, size.Batch)
-		survey.Needs = append(survey.Needs, formulaset.Need{Size: size, Bytes: need, Cap: need + 20*proto.MiB})
+		need := formulaset.Need{Size: size, Excess: usually[proto.Bytes](r, 0, 4, 200) * proto.MiB}
+		need.Bytes = madeUpNeed(size.SeqLen, size.Batch) + need.Excess
+		need.Cap = need.Bytes + 20*proto.MiB
+		survey.Needs = append(survey.Needs, need)
 	}
 	stored, err := pieces.WithNeeds(survey)
 	if err != nil {

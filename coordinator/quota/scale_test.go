@@ -103,15 +103,16 @@ func (r largeRegistry) sweep(c proto.Cell) {
 	c.QuotaKind = proto.QuotaAllocator
 	c.Step = proto.DefaultStep
 	batches := max(1, r.batches)
+	var surveyed []formulaset.Size
 	for c.Batch = 1; c.Batch <= batches; c.Batch++ {
 		for c.SeqLen = 2; c.SeqLen <= 2*r.lengths; c.SeqLen += 2 {
 			r.certify(c)
+			surveyed = append(surveyed, formulaset.Size{SeqLen: c.SeqLen, Batch: c.Batch})
 		}
 	}
 	group := proto.Group{Workload: c.Workload, GPU: c.GPU, Driver: c.Driver, Env: c.Env}
 	group.Torch = cmp.Or(c.Torch, madeUpTorches[0])
 	domain := proto.Domain{SeqLen: proto.Range{2, 2 * r.lengths}, Batch: proto.Range{1, batches}}
-	surveyed := []formulaset.Size{{SeqLen: 2, Batch: 1}}
 	set := r.describeFit(group, c.QuotaKind, 100*proto.MiB, []proto.Domain{domain}, surveyed)
 	r.view.Coefficients[set.Key] = set
 }

@@ -135,6 +135,10 @@ func (f *Fact) Boundary() proto.Bytes {
 	return f.Result.Boundary.Boundary
 }
 
+// HasExcess reports whether one of the cell's runs exceeds what its result comes from. That raises the needs of the
+// other allocator settings too.
+func (f *Fact) HasExcess() bool { return f.excess > 0 }
+
 // IsTested reports whether real runs under caps have found the cell's boundary.
 func (f *Fact) IsTested() bool {
 	tested := []proto.CellState{proto.CellCertified, proto.CellBisected, proto.CellAdaptive}

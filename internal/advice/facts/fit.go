@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -23,7 +24,17 @@ type Fit struct {
 	Needs func() []formulaset.Need
 	// Curve returns an item for a peak as a curve that can be evaluated.
 	Curve []func() (fit.Model, error)
+
+	above cache.Cache[pieceKey, []formulaset.Need]
 }
+
+type pieceKey struct {
+	terms  string
+	domain proto.Domain
+}
+
+// mostPieces is for how many of its own and of pinned pieces a Fit remembers the needs above them.
+const mostPieces = 256
 
 // NewFit prepares to decode a stored set, which must have a formula.
 func NewFit(set *registry.CoefficientSet) *Fit {
@@ -34,6 +45,21 @@ func NewFit(set *registry.CoefficientSet) *Fit {
 		f.Curve = append(f.Curve, sync.OnceValues(func() (fit.Model, error) { return CurveOf(c) }))
 	}
 	return f
+}
+
+// NeedsAbove returns those of Needs that reach what a cap, or a reserve without its context, gives for their size or
+// for its largest. The caller must not change them.
+func (f *Fit) NeedsAbove(piece proto.Coefficients) []formulaset.Need {
+	d := piece.Domain
+	search := func() ([]formulaset.Need, int, error) {
+		context := formulaset.Context(piece)
+		atLargest := piece.Bytes(d.SeqLen[1], d.Batch[1])
+		return lists.Keep(f.Needs(), func(n formulaset.Need) bool {
+			return d.Contains(n.SeqLen, n.Batch) && n.Bytes >= min(piece.Bytes(n.SeqLen, n.Batch), atLargest)-context
+		}), 0, nil
+	}
+	needs, _ := f.above.Load(pieceKey{nameTerms(piece), d}, cache.Limit{Values: mostPieces}, search)
+	return needs
 }
 
 // Group returns what the formulas hold for.

@@ -53,10 +53,18 @@ type keptSearch struct {
 // the sizes that do not fit the card. The smallest size comes first, and the caller must not change the list.
 func (j *Job) NeedsAbove(piece proto.Coefficients) []Need {
 	context := formulaset.Context(piece)
-	terms := lists.Map(piece.Terms, func(t proto.Term) any { return [2]any{t.Name, t.Value} })
-	return j.find(search{name: fmt.Sprint(terms), domain: piece.Domain, test: func(n Need) bool {
+	return j.find(search{name: nameTerms(piece), domain: piece.Domain, test: func(n Need) bool {
 		return n.AtLeast() > piece.Bytes(n.SeqLen, n.Batch)-context && j.isKnown(n)
 	}})
+}
+
+// nameTerms returns a text that differs for pieces with different terms.
+func nameTerms(piece proto.Coefficients) string {
+	var name []byte
+	for _, t := range piece.Terms {
+		name = fmt.Appendf(name, "%q%b ", t.Name, t.Value)
+	}
+	return string(name)
 }
 
 // find returns the needs that a search selects, the smallest size first.

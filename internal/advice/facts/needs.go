@@ -71,14 +71,18 @@ func (n Need) AtLeast() proto.Bytes {
 func (j *Job) NeedAt(size Size) Need {
 	own := j.putListedFirst(j.own.At(size))
 	others := j.othersAt(size)
-	all := j.Cells.OverviewOf(size.Domain()).Keep(j.MatchesTorch)
+	// anyHere is about the cells with any allocator settings.
+	anyHere := func(test func(*Traits) bool) bool {
+		isOwnMatch := slices.ContainsFunc(own, func(f *Fact) bool { return test(f.Traits) })
+		return isOwnMatch || j.Cells.Find(Filter{Domain: size.Domain(), Test: both(test, j.MatchesTorch)}) != nil
+	}
 	need := Need{
 		Size:      size,
 		Result:    j.findResult(own),
-		HasResult: all.Any(func(t *Traits) bool { return t.HasResult }),
-		Excess:    findExcess(j.listCompared(size, own, others, all), others),
+		HasResult: anyHere(func(t *Traits) bool { return t.HasResult }),
+		Excess:    findExcess(j.listCompared(size, own, others), others),
 	}
-	hasCell := all.Any(func(t *Traits) bool { return t.IsRecorded || (t.HasResult && t.IsSwept) })
+	hasCell := anyHere(func(t *Traits) bool { return t.IsRecorded || (t.HasResult && t.IsSwept) })
 	adapts := slices.ContainsFunc(own, (*Fact).adapts)
 	for _, f := range slices.Concat(own, lists.Keep(others, j.HasSettings)) {
 		for _, run := range f.runs {
@@ -155,15 +159,14 @@ func (j *Job) findResult(own []*Fact) (least proto.Bytes) {
 	return least
 }
 
-// listCompared returns the cells of a size whose excess counts, first those among Cells, which all sums up. Cells with
-// other allocator settings count only if none with the job's own has been recorded. Of those, it takes only the ones
-// that can have the highest.
-func (j *Job) listCompared(size Size, own, others []*Fact, all Overview) []*Fact {
+// listCompared returns the cells of a size whose excess counts, first those among Cells. Cells with other allocator
+// settings count only if none with the job's own has been recorded. Of those, it takes only the ones that can have the
+// highest.
+func (j *Job) listCompared(size Size, own, others []*Fact) []*Fact {
 	if slices.ContainsFunc(own, func(f *Fact) bool { return f.Recording != nil }) {
 		return own
 	}
-	unlisted := j.unlisted.OverviewOf(size.Domain()).Keep(j.MatchesTorch)
-	cells := append(all.listMostExcess(), unlisted.listMostExcess()...)
+	cells := append(j.Cells.listMostExcess(size, j.MatchesTorch), j.unlisted.listMostExcess(size, j.MatchesTorch)...)
 	for _, other := range others {
 		cells = append(cells, j.byEnv[other.env].At(size)...)
 	}

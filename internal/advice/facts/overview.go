@@ -1,6 +1,8 @@
 package facts
 
 import (
+	"slices"
+
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -34,8 +36,8 @@ func (f *Fact) asAlike() alike {
 	}
 }
 
-// join adds cells that come later in their set.
-func (a alike) join(later alike) alike {
+// add takes in cells that come later in their set.
+func (a *alike) add(later *alike) {
 	if m := later.oldest.Measurement; m != nil && m.Since < a.oldest.Measurement.Since {
 		a.oldest = later.oldest
 	}
@@ -48,34 +50,25 @@ func (a alike) join(later alike) alike {
 	a.sizes = formulaset.Sizes{a.sizes, later.sizes}.Span()
 	a.outside = a.outside.join(later.outside)
 	a.oldestRun = Lowest(a.oldestRun, later.oldestRun)
-	return a
 }
 
-// join adds cells that come later in their set.
-func (o Overview) join(later Overview) Overview {
-	switch {
-	case len(o) == 0:
-		return later
-	case len(later) == 0:
-		return o
-	}
-	joined := make(Overview, 0, max(len(o), len(later)))
-	for len(o) > 0 && len(later) > 0 {
-		switch order := o[0].traits.number - later[0].traits.number; {
-		case order < 0:
-			joined = append(joined, o[0])
-			o = o[1:]
-		case order > 0:
-			joined = append(joined, later[0])
-			later = later[1:]
-		default:
-			joined = append(joined, o[0].join(later[0]))
-			o = o[1:]
-			later = later[1:]
+// add takes in cells that come later in their set. It is only for an overview that is still being built.
+func (o *Overview) add(later Overview) {
+	known := len(*o)
+	at := 0
+	for i := range later {
+		for at < known && (*o)[at].traits.number < later[i].traits.number {
+			at++
+		}
+		if at < known && (*o)[at].traits == later[i].traits {
+			(*o)[at].add(&later[i])
+		} else {
+			*o = append(*o, later[i])
 		}
 	}
-	joined = append(joined, o...)
-	return append(joined, later...)
+	if known > 0 && len(*o) > known {
+		slices.SortFunc(*o, func(a, b alike) int { return a.traits.number - b.traits.number })
+	}
 }
 
 // Keep returns the overview of those cells that pass a test.
@@ -121,12 +114,15 @@ func (o Overview) Examples() (cells []*Fact) {
 	return sortFacts(cells)
 }
 
-// listMostExcess returns a few of the cells. The first whose runs exceed its result most is among them.
-func (o Overview) listMostExcess() (cells []*Fact) {
-	for _, a := range o {
-		if a.traits.hasExcess {
-			cells = append(cells, a.mostExcess)
-		}
+// listMostExcess returns a few of the cells of a size that pass a test. If the runs of any exceed its result, the first
+// of those that do so most is among them.
+func (s *Set) listMostExcess(size Size, test func(*Traits) bool) (cells []*Fact) {
+	hasExcess := func(t *Traits) bool { return t.hasExcess && test(t) }
+	if s.Find(Filter{Domain: size.Domain(), Test: hasExcess}) == nil { // which is quicker, and mostly enough
+		return nil
+	}
+	for _, a := range s.OverviewOf(size.Domain()).Keep(hasExcess) {
+		cells = append(cells, a.mostExcess)
 	}
 	return cells
 }

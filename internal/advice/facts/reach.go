@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"math"
 	"slices"
 	"sync"
 
@@ -20,13 +19,14 @@ type Higher struct {
 }
 
 // IncludedIn returns the excess that a fit has allowed for throughout the size's reach, given its stored needs.
-func (h Higher) IncludedIn(stored []formulaset.Need) (least proto.Bytes) {
-	if !slices.ContainsFunc(stored, func(n formulaset.Need) bool { return n.Size == h.Size }) {
+func (h Higher) IncludedIn(stored []formulaset.Need) proto.Bytes {
+	own := formulaset.ListNeedsIn(stored, h.Domain())
+	if len(own) == 0 {
 		return 0
 	}
-	least = math.MaxInt64
-	for _, need := range stored {
-		if need.Size == h.Size || h.Reach().Contains(need.SeqLen, need.Batch) {
+	least := own[0].Excess
+	for _, d := range h.Reach() {
+		for _, need := range formulaset.ListNeedsIn(stored, d) {
 			least = min(least, need.Excess)
 		}
 	}

@@ -164,7 +164,7 @@ func (s *Set) divide(d proto.Domain, whole func(*Set), single func(*Fact)) {
 
 // OverviewOf returns that of the facts in a domain.
 func (s *Set) OverviewOf(d proto.Domain) (o Overview) {
-	s.divide(d, func(part *Set) { o = o.join(part.overview) }, func(f *Fact) { o = o.join(f.overview) })
+	s.divide(d, func(part *Set) { o.add(part.overview) }, func(f *Fact) { o.add(f.overview) })
 	return o
 }
 

@@ -100,7 +100,9 @@ func (s *Set) seal() *Set {
 	left := s.left.seal()
 	right := s.right.seal()
 	s.summary = left.Summary().join(s.fact.summarize()).join(right.Summary())
-	s.overview = left.Overview().join(s.fact.overview).join(right.Overview())
+	for _, part := range []Overview{left.Overview(), s.fact.overview, right.Overview()} {
+		s.overview.add(part)
+	}
 	var sizes sizeCounter
 	sizes.addSet(left)
 	sizes.addFact(s.fact)

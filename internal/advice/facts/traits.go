@@ -74,7 +74,7 @@ func (f *Fact) readTraits() *Traits {
 			showsOutside:   f.Outside().IsKnown(),
 			hasPassed:      slices.ContainsFunc(f.runs, hasPassed),
 			isTooLarge:     f.IsTooLarge(),
-			hasExcess:      f.excess > 0,
+			hasExcess:      f.HasExcess(),
 			isCheck:        f.Check != nil,
 			hasPassedCheck: isPassedTest && hasRun,
 			isCancelled:    f.State == proto.CellCancelled,

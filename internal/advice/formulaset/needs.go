@@ -19,6 +19,26 @@ type Need struct {
 	Excess proto.Bytes
 }
 
+// ListNeedsIn returns those that lie in a domain, among needs that are sorted by size, as a stored survey's are.
+func ListNeedsIn(sorted []Need, d proto.Domain) (inside []Need) {
+	skipTo := func(size Size) {
+		at, _ := slices.BinarySearchFunc(sorted, size, func(n Need, size Size) int { return n.Compare(size) })
+		sorted = sorted[at:]
+	}
+	for len(sorted) > 0 && sorted[0].Batch <= d.Batch[1] {
+		switch next := sorted[0]; {
+		case next.Batch < d.Batch[0] || next.SeqLen < d.SeqLen[0]:
+			skipTo(Size{SeqLen: d.SeqLen[0], Batch: max(next.Batch, d.Batch[0])})
+		case next.SeqLen > d.SeqLen[1]:
+			skipTo(Size{SeqLen: d.SeqLen[0], Batch: next.Batch + 1})
+		default:
+			inside = append(inside, next)
+			sorted = sorted[1:]
+		}
+	}
+	return inside
+}
+
 // Survey is what a fit knows of its sizes.
 type Survey struct {
 	Needs []Need

@@ -52,14 +52,13 @@ func (g *Group) findOwnLack(c proto.Coefficients, needs []need) lack {
 	return findLack(formulaset.Add(c, "slack", float64(g.findInside(c))), needs, g.increaseAt())
 }
 
-// listNeeds returns the needs that the fit has stored, those that runs show above its pieces, and those around the runs
-// that have exceeded what the fit knew.
+// listNeeds returns the needs that may lie above the fit's pieces: those that it has stored, those that runs show, and
+// those around the runs that have exceeded what it knew. A piece rises with an increase at least as much as any need
+// below it does.
 func (g *Group) listNeeds() (needs []need) {
-	for _, stored := range g.Needs() {
-		needs = append(needs, need{Need: stored, isOfFit: true})
-	}
 	job := g.job()
 	for _, piece := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
+		needs = append(needs, lists.Map(g.NeedsAbove(piece), readStoredNeed)...)
 		needs = append(needs, lists.Map(job.NeedsAbove(piece), readNeed)...)
 	}
 	known := needs
@@ -70,6 +69,8 @@ func (g *Group) listNeeds() (needs []need) {
 	}
 	return needs
 }
+
+func readStoredNeed(stored formulaset.Need) need { return need{Need: stored, isOfFit: true} }
 
 // readNeed gives a size the quota that package raises would, as far as that can be told without a replay.
 func readNeed(known facts.Need) need {
@@ -147,12 +148,19 @@ func (g *Group) inferNeed(piece proto.Coefficients, size facts.Size) formulaset.
 	return formulaset.Need{Size: size, Bytes: least, Cap: fitted}
 }
 
-// listNeedsOfPin returns those for a pinned piece. They are inferred if none is known in its domain.
-func (g *Group) listNeedsOfPin(pinned proto.Coefficients) (needs []need) {
+// listNeedsOfPin returns those that may lie above a pinned piece. They are inferred if none is known in its domain.
+// hasGrown says that the stored ones have risen since the fit.
+func (g *Group) listNeedsOfPin(pinned proto.Coefficients, hasGrown bool) (needs []need) {
 	d := pinned.Domain
 	isInside := func(n need) bool { return d.Contains(n.SeqLen, n.Batch) }
-	if slices.ContainsFunc(g.needs(), isInside) || g.job().KnowsNeedIn(d) {
-		return slices.Concat(g.needs(), lists.Map(g.job().NeedsAbove(pinned), readNeed))
+	isKnown := g.job().KnowsNeedIn(d) || slices.ContainsFunc(g.needs(), isInside)
+	if isKnown || len(formulaset.ListNeedsIn(g.Needs(), d)) > 0 {
+		stored := g.NeedsAbove(pinned)
+		if hasGrown {
+			stored = g.Needs()
+		}
+		shown := g.job().NeedsAbove(pinned)
+		return slices.Concat(g.needs(), lists.Map(stored, readStoredNeed), lists.Map(shown, readNeed))
 	}
 	for _, piece := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
 		for _, size := range listSharedCorners(d, piece.Domain) {
@@ -202,5 +210,6 @@ func (g *Group) Lack(pinned proto.Coefficients) proto.Bytes {
 	change, _ := g.findDriverChange()
 	onOwnGPUs := g.increaseAt()
 	increaseAt := func(boundary proto.Bytes) proto.Bytes { return onOwnGPUs(boundary) + change.InsideAt(boundary) }
-	return findLack(pinned, g.listNeedsOfPin(pinned), increaseAt).bytes + g.findContextLack(pinned)
+	needs := g.listNeedsOfPin(pinned, increaseAt(0) > 0)
+	return findLack(pinned, needs, increaseAt).bytes + g.findContextLack(pinned)
 }
