@@ -67,6 +67,8 @@ func (r *randomRegistry) nextIndex() uint64 {
 
 func (r *randomRegistry) isOdd() bool { return r.Float64() < r.oddness }
 
+func (r *randomRegistry) isVeryOdd() bool { return r.Float64() < r.oddness*r.oddness }
+
 // usually returns the first of some values, and now and then another.
 func usually[T any](r *randomRegistry, values ...T) T {
 	if r.isOdd() {
@@ -105,7 +107,7 @@ func (r *randomRegistry) drawEnv() map[string]string {
 
 func (r *randomRegistry) drawWorkload() proto.Workload {
 	w := proto.Workload{Name: madeUpJob}
-	if r.view.Jobs.Index > 0 && r.isOdd() && r.isOdd() {
+	if r.view.Jobs.Index > 0 && r.isVeryOdd() {
 		return w.WithJobVersion(editedVersion)
 	}
 	return w
@@ -223,7 +225,7 @@ func (r *randomRegistry) run(record *registry.Record, quota, reserved proto.Byte
 	if run.Stack.Torch == "" {
 		run.Stack.Torch = usually(r, madeUpTorches...)
 	}
-	if r.isOdd() && r.isOdd() {
+	if r.isVeryOdd() {
 		run.Copy = anyOf(r, madeUpCopies...)
 	}
 	record.Runs = append(record.Runs, run)
