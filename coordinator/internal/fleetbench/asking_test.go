@@ -120,7 +120,9 @@ func (p *phase) askDuringSweeps(fleets []sweptFleet) {
 		again := f.load
 		again.settings = 1
 		before := f.agents.probes.Load()
-		submission := api.Submission{Source: again.matrix(), Origin: proto.OriginSimulated, Remeasure: true, Again: true}
+		submission := api.Submission{Source: again.matrix(), Origin: proto.OriginSimulated}
+		submission.Remeasure = true
+		submission.Again = true
 		_, err := f.client.Submit(f.b.Context(), submission)
 		must(f.b, err)
 		lastProbes = append(lastProbes, before+int64(2*again.lengths*len(drivers())))
