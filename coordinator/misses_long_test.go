@@ -81,11 +81,15 @@ func (r *rig) wantReserve(length int, least proto.Bytes) {
 // newMissRig returns a GPU whose script is large at one length only, and has been swept under a policy.
 func newMissRig(t *testing.T, memory *cardMemory, length int) *rig {
 	r := newRig(t, memory, sameDriver(1)...)
+	r.sweepJobThatMissesAt(length)
+	return r
+}
+
+func (r *rig) sweepJobThatMissesAt(length int) {
 	r.install(largeScript + onlyAt(length))
 	r.submitPolicy("seq_len: [64, 68, 72], driver: installed", uncertified)
 	r.settle()
 	r.takeRuns()
-	return r
 }
 
 func TestNoRunIsForgotten(t *testing.T) {
@@ -387,8 +391,9 @@ func testNextJobIsTold(t *testing.T, memory *cardMemory) {
 }
 
 func testReportsWaitForUpgrade(t *testing.T, memory *cardMemory) {
-	r := newMissRig(t, memory, 65)
+	r := newRig(t, memory, sameDriver(1)...)
 	r.must(r.setMember("b", 8))
+	r.sweepJobThatMissesAt(65)
 	r.send(r.reportAt(65, jobreport.OutOfMemory))
 	r.restLong()
 	r.wantReported("until all coordinators are upgraded")

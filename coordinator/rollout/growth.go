@@ -81,12 +81,28 @@ func (g growth) isDue(v registry.View, c proto.Cell) bool {
 	return registry.Increases{g.Increase}.Outdate(r) && !slices.ContainsFunc(r.Sweeps, hasTried)
 }
 
-// isInWork reports whether a sweep still waits for cells on the growth's model and driver.
+// isInWork reports whether the job is being checked, or a sweep still waits for cells on the growth's model and driver.
 func (g growth) isInWork(v registry.View, s *registry.Sweep) bool {
-	return slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
+	return g.awaitsSpotCheck(v) || slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
 		r := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id})
 		return r.Settled == nil && r.Cell.GPU == g.GPU && r.Cell.Driver == g.Driver
 	})
+}
+
+// awaitsSpotCheck reports whether a spot check of the job runs, or may follow a reported size. If it finds a new
+// version, the policy sweeps that, and nobody needs the old version's results any more.
+func (g growth) awaitsSpotCheck(v registry.View) bool {
+	pool := g.stack.Pool(g.Origin)
+	isRunning := func(c *registry.SpotCheck) bool {
+		return c.IsRunning() && c.Pool() == pool && c.Workload.Name == g.Workload
+	}
+	mayLeadToOne := func(s *registry.Sweep) bool {
+		cell := v.ReportedRecord(s).Cell
+		isOfJob := proto.PoolOf(s.Origin, cell.GPU, cell.Driver) == pool && cell.Workload.Name == g.Workload
+		isOpen := s.Reported.Ended == 0 || (s.Reported.Missed && !s.Reported.Compared)
+		return isOfJob && isOpen
+	}
+	return len(v.Jobs.ListSpotChecks(isRunning)) > 0 || slices.ContainsFunc(v.ListReportSweeps(), mayLeadToOne)
 }
 
 // isHeldBack reports whether the policy's daily limit is reached. All sweeps for one growth count as one.

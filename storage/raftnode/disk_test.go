@@ -111,9 +111,7 @@ func TestUnwrittenIsSeen(t *testing.T) {
 	propose(t, l, sweep("a", 1))
 	until(t, "it is well, and something is noted", func() bool { return bad.store.reached() > 0 && trouble() == "" })
 	half := bad.store.reachedFile() + ".half" // a folder in the place of a file is refused to everybody
-	if err := os.Mkdir(half, 0o750); err != nil {
-		t.Fatal(err)
-	}
+	until(t, "the node does not have its own file there", func() bool { return os.Mkdir(half, 0o750) == nil })
 	propose(t, l, sweep("b", 1))
 	until(t, "how far its log has come cannot be noted", func() bool { return strings.Contains(trouble(), "the raft commit index: ") })
 	caughtUp(t, bad, l) // it goes on all the same

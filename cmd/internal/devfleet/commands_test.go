@@ -161,9 +161,13 @@ func quotaRecommend(t *testing.T, w *world) {
 	if other.Survive <= 0 || other.Quota < other.Survive || len(other.Evidence) == 0 || other.Extrapolated || other.Basis == "boundary" {
 		t.Errorf("a length between those that were: %+v", other)
 	}
+	unnamed := ask[api.Recommendation](w, "quota", "recommend", "--seq-len", "384", "--origin", "simulated")
+	all := ask[api.Recommendation](w, "quota", "recommend", "--seq-len", "384", "--origin", "simulated", "--driver", "all")
+	if unnamed.Quota != all.Quota || unnamed.Card != all.Card || unnamed.Card < known.Card {
+		t.Errorf("without a driver: %+v, and for all drivers: %+v", unnamed, all)
+	}
 	for _, args := range [][]string{
-		{"--seq-len", "384"},                                                       // measured: there is nothing
-		{"--seq-len", "384", "--origin", "simulated"},                              // which driver?
+		{"--seq-len", "384", "--origin", "measured"},                               // there is nothing
 		{"--seq-len", "3000", "--origin", "simulated", "--driver", RecordedDriver}, // beyond the domain
 	} {
 		s := w.cli(append([]string{"quota", "recommend"}, args...)...)

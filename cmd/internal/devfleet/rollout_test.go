@@ -185,6 +185,11 @@ func rolloutRemeasure(t *testing.T, w *world, first proto.MatrixID) {
 }
 
 func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID) {
+	// A comparison counts the GPUs that were checked, so it changes once more after the verdict.
+	await(t, "the upgraded GPU is checked", func() bool {
+		answer, err := w.client().CompareSweeps(t.Context(), map[string][]string{"after": {string(heavier)}})
+		return err == nil && answer.Report.Nodes != nil && answer.Report.Nodes.GPUs.Checked == 1
+	})
 	s := w.cli("matrix", "diff", string(renamed), string(heavier), "--json")
 	doc := decode[diff.Document](t, s.out)
 	if s.code != 3 || doc.Verdict != proto.VerdictChanged || doc.Summary != "changed: context +40 MiB" || doc.Counts != (diff.Counts{Changed: 4, NotCompared: 1}) ||
