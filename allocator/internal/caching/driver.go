@@ -157,12 +157,12 @@ func (d *driverSpace) give(s span) {
 	if k.live > 0 || k.shared {
 		return
 	}
-	d.chunks = slices.Delete(d.chunks, i, i+1)
+	d.chunks = remove(d.chunks, i)
 	d.holes = cut(d.holes, k.span())
 	d.gaps = file(d.gaps, k.span(), chunk{hi: math.MaxUint64})
 	if g := d.gaps[0]; g.addr == d.front {
 		d.front = g.end()
-		d.gaps = slices.Delete(d.gaps, 0, 1)
+		d.gaps = remove(d.gaps, 0)
 	}
 }
 
@@ -239,7 +239,7 @@ func (d *driverSpace) learn(s span) {
 		case c.gap < 0 || !fresh || s.addr > d.gaps[c.gap].addr:
 			return
 		default:
-			d.gaps = slices.Delete(d.gaps, c.gap, c.gap+1)
+			d.gaps = remove(d.gaps, c.gap)
 		}
 	}
 }
@@ -267,7 +267,7 @@ func (d *driverSpace) discover(s span) {
 			i++
 			continue
 		}
-		d.chunks = slices.Delete(d.chunks, i, i+1)
+		d.chunks = remove(d.chunks, i)
 		parts = cut(parts, k.span())
 		below = below || k.lo < s.addr/chunkSize*chunkSize
 		c = chunk{lo: min(c.lo, k.lo), hi: max(c.hi, k.hi), live: c.live + k.live, shared: true, strange: true}
@@ -347,7 +347,7 @@ func cut(list []span, s span) []span {
 			list[i] = behind
 			return list
 		default:
-			list = slices.Delete(list, i, i+1)
+			list = remove(list, i)
 		}
 	}
 	return list
@@ -361,13 +361,23 @@ func file(list []span, s span, k chunk) []span {
 	i := sort.Search(len(list), func(i int) bool { return list[i].addr > s.addr })
 	if i < len(list) && s.end() == list[i].addr && list[i].addr < k.hi {
 		s.size += list[i].size
-		list = slices.Delete(list, i, i+1)
+		list = remove(list, i)
 	}
 	if i > 0 && list[i-1].end() == s.addr && list[i-1].addr >= k.lo {
 		list[i-1].size += s.size
 		return list
 	}
 	return slices.Insert(list, i, s)
+}
+
+// remove takes an item out of a list, and moves the fewer of the others. Most changes are at the low addresses, and
+// under garbage collection they are frequent.
+func remove[T any](list []T, i int) []T {
+	if i > len(list)/2 {
+		return slices.Delete(list, i, i+1)
+	}
+	copy(list[1:], list[:i])
+	return list[1:]
 }
 
 // copyFrom makes d what src is, in d's own memory.
