@@ -69,12 +69,12 @@ func (c *Coordinator) storeIncreases(ctx context.Context, found registry.Increas
 	return nil
 }
 
-// discardChecks deletes the check runs that the planner has found void. The next plan orders new ones.
-func (t *Term) discardChecks(ctx context.Context, keys []registry.Key) error {
-	if len(keys) == 0 || !registry.AllApplyVersion11(t.c.registry.View().Members) {
+// discardChecks deletes check runs that say nothing about today's answers. The next plan orders new ones.
+func (c *Coordinator) discardChecks(ctx context.Context, keys []registry.Key) error {
+	if len(keys) == 0 || !registry.AllApplyVersion11(c.registry.View().Members) {
 		return nil
 	}
 	keys = keys[:min(len(keys), maxRetracted)]
-	_, err := t.c.request(ctx, registry.Command{Retract: &registry.Retract{Checks: keys}})
+	_, err := c.request(ctx, registry.Command{Retract: &registry.Retract{Checks: keys}})
 	return err
 }

@@ -131,6 +131,11 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		sweep.Rollout = &proto.Rollout{Policy: expansion.Rollout}
 	}
 	c.awaitVersions(ctx)
+	if r.Remeasure && r.Again {
+		if err := c.discardLooseChecks(ctx, r.Origin, sweep.Cells); err != nil {
+			return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
+		}
+	}
 	reply, err := c.addVersions(ctx, sweep, versions, agents, r.Again || r.Remeasure)
 	if err != nil {
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)

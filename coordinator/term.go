@@ -180,7 +180,7 @@ func (t *Term) carryOut(ctx context.Context, view registry.View) error {
 	if err != nil {
 		return err
 	}
-	if err := t.discardChecks(ctx, actions.Discard); err != nil {
+	if err := t.c.discardChecks(ctx, actions.Discard); err != nil {
 		return err
 	}
 	t.unjudged = t.unjudged || len(actions.Settle) > 0

@@ -13,6 +13,8 @@ type Check struct {
 	Why string `json:"why"`
 	// Cap is the quota that the fleet would have recommended before the run, of the cell's quota kind.
 	Cap Bytes `json:"cap_bytes"`
+	// Estimated says that Cap came from the neighbouring cells, since no memory model covered the size.
+	Estimated bool `json:"estimated,omitempty" doc:"The cap came from neighbouring cells, for lack of a memory model."`
 	// Missed says that the job needed more than Cap. It is filled in for answers, and is not stored.
 	Missed bool `json:"missed,omitempty"`
 }

@@ -25,7 +25,7 @@ func (c Command) needsVersion11() bool {
 	case c.SetPrediction != nil:
 		return c.SetPrediction.BorrowedAt != 0
 	case c.SetCoefficients != nil:
-		return slices.ContainsFunc(c.SetCoefficients.Checks, func(add AddCheck) bool { return add.TestsSince != 0 })
+		return slices.ContainsFunc(c.SetCoefficients.Checks, AddCheck.hasVersion11Fields)
 	case c.UpdateInventory != nil:
 		u := c.UpdateInventory
 		return u.RunsCompared || slices.ContainsFunc(u.Increases, Increase.HasRun) || u.hasStoppedAgents()
@@ -34,6 +34,8 @@ func (c Command) needsVersion11() bool {
 	}
 	return false
 }
+
+func (add AddCheck) hasVersion11Fields() bool { return add.TestsSince != 0 || add.Check.Estimated }
 
 func hasVersion11Trigger(r *proto.Rollout) bool {
 	return r != nil && r.Trigger != nil && r.Trigger.Growth != 0
@@ -56,6 +58,7 @@ func (c Command) withoutVersion11Fields() Command {
 		c.SetCoefficients.Checks = slices.Clone(c.SetCoefficients.Checks)
 		for i := range c.SetCoefficients.Checks {
 			c.SetCoefficients.Checks[i].TestsSince = 0
+			c.SetCoefficients.Checks[i].Check.Estimated = false
 		}
 	case c.UpdateInventory != nil:
 		c.UpdateInventory = new(*c.UpdateInventory)
@@ -92,5 +95,6 @@ func (v View) hasVersion11Fields() bool {
 
 func (r *Record) hasVersion11Fields() bool {
 	hasMethod := func(run Run) bool { return run.Meters.WeightsMethod != 0 }
-	return r.TestsSince != 0 || r.BorrowedAt != 0 || slices.ContainsFunc(r.Runs, hasMethod)
+	isEstimated := r.Check != nil && r.Check.Estimated
+	return r.TestsSince != 0 || r.BorrowedAt != 0 || isEstimated || slices.ContainsFunc(r.Runs, hasMethod)
 }

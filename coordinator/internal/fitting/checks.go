@@ -6,6 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -26,8 +27,9 @@ func (f *Fit) PlanChecks() (checks []registry.AddCheck) {
 	g.Gaps = f.answers.Gaps()
 	round := checkruns.LastRound(g.Runs) + 1
 	for _, pick := range checkruns.NextRound(g) {
-		if quota, err := f.answers.QuotaForCheck(pick.Size); err == nil {
+		if quota, basis, err := f.answers.QuotaForCheck(pick.Size); err == nil {
 			check := proto.Check{Sweep: f.Sweep.ID, Round: round, Why: pick.Why, Cap: quota}
+			check.Estimated = basis == answer.BasisNeighbour && !f.answers.Models.IsOutdone()
 			checks = append(checks, registry.AddCheck{
 				Cell:       f.cellAt(pick.Size),
 				Check:      check,

@@ -174,6 +174,9 @@ func (s *Set) findIfOutdone() bool {
 		if s.needOf(f) > limit {
 			return false
 		}
+		if f.Check.Estimated { // it says nothing about a model that was built later
+			continue
+		}
 		tested++
 		if float64(f.Check.Cap) > outdoneBy*float64(limit) {
 			lost++

@@ -31,9 +31,9 @@ func (s *Source) OpenGroup(key registry.GroupKey, g proto.Group) (Group, bool) {
 
 // QuotaForCheck returns the quota that a check run tests: the fleet's own for its size, without the allowances of
 // models.Options.ForCheck. The error is a *answer.Refusal.
-func (g Group) QuotaForCheck(size facts.Size) (proto.Bytes, error) {
+func (g Group) QuotaForCheck(size facts.Size) (proto.Bytes, answer.Basis, error) {
 	f, err := findSingle(g.Ask(size, models.Options{ForCheck: true}))
-	return f.Quota, err
+	return f.Quota, f.Basis, err
 }
 
 // Evidence returns a size's boundary with all that decides its margins, whether a memory model was replayed for it,
