@@ -132,7 +132,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	}
 	c.awaitVersions(ctx)
 	if r.Remeasure && r.Again {
-		if err := c.discardLooseChecks(ctx, r.Origin, sweep.Cells); err != nil {
+		if err := c.discardStaleChecks(ctx, r.Origin, sweep.Cells); err != nil {
 			return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
 		}
 	}

@@ -45,3 +45,24 @@ func TestAnswersAreNotTrustedHalfwayThroughANewTorch(t *testing.T) {
 	r.sweepToy(m)
 	r.wantTrusted("after it", lengthsBetween(64, 96, 1))
 }
+
+func TestARepeatUnderANewTorchVouchesForNoOtherSize(t *testing.T) {
+	t.Parallel()
+	r := newToyRig(t, sim.Driver)
+	sweep := r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 96]"})
+	r.gpus[0].Odd.Torch = newTorch
+	r.restLong()
+	runs := len(r.toy.runs)
+	first := r.replica.View().Sweeps[sweep].Cells[:1]
+	_, err := r.c.Repeat(t.Context(), RepeatRequest{Of: sweep, Cells: first, Repeats: 2})
+	r.must(err)
+	r.restLong()
+	if len(r.toy.runs) == runs {
+		t.Fatal("the cell was not repeated")
+	}
+	a, err := r.toyAnswers().quota(quota.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
+	r.must(err)
+	if a.Trusted {
+		t.Errorf("the cap of %s is trusted under a torch that only one other size has run under", a.AllocatorCap.InMiB())
+	}
+}

@@ -21,7 +21,7 @@ type Summary struct {
 	Outside       Outside
 	Card          CardReadings
 
-	// torch is the newest run that reported its version, and weights the newest recording that reported those.
+	// torch is the newest run under its cell's version, and weights the newest recording that reported those.
 	torch   *registry.Run
 	weights *Recording
 }
@@ -39,7 +39,7 @@ type CardReadings struct {
 	torchTotal proto.Bytes
 }
 
-// Torch returns the version of the newest run, or "" if none reported it.
+// Torch returns the version of the newest result, or "" if no run reported it.
 func (s Summary) Torch() string {
 	if s.torch == nil {
 		return ""
@@ -96,7 +96,8 @@ func (f *Fact) summarize() Summary {
 	for i := range f.record.Runs {
 		run := &f.record.Runs[i]
 		s.Card = s.Card.join(f.readCard(run))
-		if run.Stack.Torch != "" {
+		// A cell that is repeated or tested under another torch remains a result of the one that recorded it.
+		if run.Stack.Torch != "" && answer.IsVersion(run.Stack.Torch, f.Torch) {
 			s.torch = newerRun(s.torch, run)
 		}
 	}

@@ -29,7 +29,7 @@ type Merged struct {
 
 // Merge raises the pieces of the group that has most sizes until they hold for every part. groups are those of one job,
 // in any version and under any driver and torch. With mayCut, a piece is cut where the sizes of a part's own formula
-// end, so that no more of it is an estimate than need be.
+// or its tested sizes end, so that no more of it is an estimate or untested than need be.
 func Merge(fleet *parts.Fleet, groups []*Group, drivers []parts.Driver, mayCut bool) (m Merged) {
 	groups = lists.Keep(groups, (*Group).HasCap)
 	if len(groups) == 0 {
@@ -97,7 +97,7 @@ func (m *Merged) add(a parts.Answered[[]*Group], mayCut bool) {
 		sizes = append(sizes, g.Sizes().Without(sizes...)...)
 	}
 	if mayCut {
-		m.Set = m.Set.CutAt(sizes)
+		m.Set = m.Set.CutAt(sizes).CutAt(listUntested(groups))
 	}
 	standIn := m.Base.forPart(a.Part, sizes)
 	isEstimated := !a.HasDriverOf(a.From)
@@ -121,6 +121,18 @@ func (m *Merged) add(a parts.Answered[[]*Group], mayCut bool) {
 	if isEstimated && !slices.ContainsFunc(m.Missing, isListed) {
 		m.Missing = append(m.Missing, describeMissing(m.Base.Stored.Models[0], a.Driver.Version))
 	}
+}
+
+// listUntested returns the sizes for which no run vouches in some groups' formulas.
+func listUntested(groups []*Group) (sizes formulaset.Sizes) {
+	for _, g := range groups {
+		for _, c := range g.Serve().Target(proto.TargetCap) {
+			if formulaset.Warnings(c).Has(warning.Untested) {
+				sizes = append(sizes, c.Domain)
+			}
+		}
+	}
+	return sizes
 }
 
 func describeMissing(like proto.Coefficients, driver string) proto.MissingFormula {

@@ -1,0 +1,62 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// looseBy is how many times its need a check run's cap must be, for the run to count as loose.
+const looseBy = 1.15
+
+// discardStaleChecks deletes the check runs whose caps were wrong or are for another torch, in the groups of some cells
+// that are measured afresh. A check run that is repeated keeps its cap, which may date from a time when the job needed
+// more or less. It would count against every later memory model, and keep the answers high. The planner orders new
+// ones instead.
+//
+// A run stays if it needed more than a larger cell, since new ones might not come upon that size again.
+func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origin, cells []proto.Cell) error {
+	view := c.registry.View()
+	torches := map[registry.GroupKey]string{} // of the groups that are measured again
+	for _, cell := range cells {
+		if r := view.Records.Get(registry.Key{Origin: origin, Cell: cell.ID()}); r != nil && r.Settled != nil {
+			torches[registry.AwaitedGroupOf(r)] = cell.Torch
+		}
+	}
+	var stale []registry.Key
+	var wrong []*registry.Record
+	swept := map[registry.GroupKey][]*registry.Record{}
+	for _, r := range view.Records.All() {
+		torch, isMeasuredAgain := torches[registry.AwaitedGroupOf(r)]
+		switch {
+		case r.Settled == nil || !isMeasuredAgain:
+		case !r.IsCheck():
+			swept[registry.GroupOf(r)] = append(swept[registry.GroupOf(r)], r)
+		case r.Cell.Torch == "" && !answer.IsVersion(r.Group().Torch, torch): // it would run under the new one
+			stale = append(stale, r.Key)
+		case hadWrongCap(r):
+			wrong = append(wrong, r)
+		}
+	}
+	for _, r := range wrong {
+		if !exceedsLargerCell(r, swept[registry.GroupOf(r)]) {
+			stale = append(stale, r.Key)
+		}
+	}
+	return c.discardChecks(ctx, stale)
+}
+
+func hadWrongCap(r *registry.Record) bool {
+	isLoose := r.Tested() && float64(r.Check.Cap) > looseBy*float64(r.LeastNeed())
+	return isLoose || r.Missed()
+}
+
+func exceedsLargerCell(check *registry.Record, swept []*registry.Record) bool {
+	return slices.ContainsFunc(swept, func(r *registry.Record) bool {
+		isLarger := r.Cell.SeqLen >= check.Cell.SeqLen && r.Cell.Batch >= check.Cell.Batch
+		return isLarger && r.Settled.Boundary.Boundary > 0 && r.LeastNeed() < check.LeastNeed()
+	})
+}
