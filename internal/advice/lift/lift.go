@@ -40,6 +40,7 @@ type Group struct {
 	checks     func() []*facts.Fact
 	needs      func() []need
 	increaseAt func() func(boundary proto.Bytes) proto.Bytes
+	takenBack  func() warning.Warning
 	serve      func() formulaset.Set
 }
 
@@ -62,6 +63,7 @@ func (g Group) start() *Group {
 	g.checks = sync.OnceValue(func() []*facts.Fact { return models.ListChecks(g.fleet.View, g.job().Job) })
 	g.needs = sync.OnceValue(g.listNeeds)
 	g.increaseAt = sync.OnceValue(g.prepareIncrease)
+	g.takenBack = sync.OnceValue(g.findTakenBack)
 	g.serve = sync.OnceValue(g.liftAll)
 	return &g
 }
@@ -152,7 +154,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	} else {
 		warnings = models.ListDoubts(g.job().Job, g.Extend(g.job().Vouched(), c), g.checks(), c.Domain)
 	}
-	warnings = warnings.With(g.listMisfits(c.Domain)...)
+	warnings = warnings.With(g.listMisfits(c.Domain)...).With(g.takenBack())
 	if found, isTooLow := lacks[c.Domain]; isTooLow {
 		c = formulaset.Add(c, "slack", float64(found.bytes))
 		warnings = warnings.With(wording.RaisedPiece(found.SeqLen, found.Batch, found.bytes))
@@ -171,7 +173,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 // check runs have reached, unless those may have been deleted since the last fit. A later miss shows in Lack.
 func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	d := pinned.Domain
-	doubts := g.listMisfits(d)
+	doubts := g.listMisfits(d).With(g.takenBack())
 	vouched := g.job().Vouched().WithoutChecks()
 	if g.fleet.View.Removed > g.Stored.Index {
 		vouched = g.Extend(g.job().Vouched(), pinned)

@@ -61,6 +61,12 @@ func MissedRun() warning.Warning {
 		"wait for the next fit")
 }
 
+// TakenBack is for a formula that was fitted to runs which no longer count.
+func TakenBack() warning.Warning {
+	return warning.New(warning.Untested, "this formula rests on runs that were retracted or removed since, so a job "+
+		"may need more: wait for the next fit")
+}
+
 // OtherPieceTooLow is for the remaining pieces of a pinned formula.
 func OtherPieceTooLow() warning.Warning {
 	return warning.New(warning.Missed, "this revision is too low at other sizes, so these may need more too: "+
