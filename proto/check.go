@@ -28,3 +28,20 @@ type CheckProgress struct {
 	// Unusable counts the finished runs that tested nothing, for example because the job rejected the size.
 	Unusable int `json:"unusable,omitempty"`
 }
+
+// Jump is a place where a job's memory jumps. With Multiple or PowerOfTwo, it stands for all steps of a padded length.
+type Jump struct {
+	// Cells names the job, if the sweep has several.
+	Cells      string `json:"cells,omitempty" doc:"The cells that it holds for; absent if it holds for all."`
+	SeqLen     Range  `json:"seq_len" doc:"The lengths between which it lies, or within which it repeats."`
+	Batch      Range  `json:"batch" doc:"The batch sizes at which it was found."`
+	Multiple   int    `json:"multiple,omitempty" doc:"Memory jumps after each multiple of this length."`
+	PowerOfTwo bool   `json:"power_of_two,omitempty" doc:"Memory jumps after each length that is a power of two."`
+	Offset     int    `json:"offset,omitempty" doc:"What is added to the length before it is padded."`
+}
+
+// Repeats reports whether it stands for the steps of a padded length.
+func (j Jump) Repeats() bool { return j.Multiple > 0 || j.PowerOfTwo }
+
+// IsLocated reports whether it lies between one length and the next.
+func (j Jump) IsLocated() bool { return !j.Repeats() && j.SeqLen[1] == j.SeqLen[0]+1 }
