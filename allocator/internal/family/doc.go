@@ -5,7 +5,7 @@
 // # Method
 //
 // Each recording is reduced to its steps, which are its allocations and frees without addresses, and to their sizes.
-// A family is made from them in one of five ways.
+// A family is made from them in one of six ways.
 //
 // Exact ([BuildFamily]). All recordings have the same steps, apart from loops that turn once for each chunk. Each
 // size is interpolated in rational numbers by a polynomial in length and batch size. Leave-one-out cross-validation
@@ -23,6 +23,10 @@
 // number and for the size of the last (batching), and a run of another size is put together from recorded steps
 // (epochs). Steps that do more at regular intervals are told apart by their numbers (period). What the job keeps of
 // every step is adapted to their number (roleMatch). [Family.GuessesAt] says what the recordings leave open.
+//
+// Sides ([Family.WithJumps]). Where a job's memory jumps, package jumps divides the recordings by their peaks and by
+// the tensors that are alive there (comparison). Each side gets variants or epochs of its own, and a size in the gap
+// between two sides gets the scenarios of both. A padded length makes no sides, but becomes part of the formulas.
 //
 // Generated ([GenerateFamily]). The caller knows the job's loops and writes the steps itself.
 //

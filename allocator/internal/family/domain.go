@@ -127,6 +127,9 @@ func (f *Family) Domain(seqLen, batch, chunk int) (Domain, error) {
 	if f.generate != nil {
 		return f.generate.domain(cell{seqLen, batch, chunk})
 	}
+	if f.sides.covers(cell{seqLen, batch, chunk}) {
+		return f.sides.domain(), nil
+	}
 	if f.epochs.covers(cell{seqLen, batch, chunk}) {
 		return f.epochs.domain, nil
 	}

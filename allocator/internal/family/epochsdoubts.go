@@ -39,7 +39,7 @@ func (e *epochs) countSurePlans(c cell) int {
 	return count
 }
 
-// Guesses says what the recordings of a job with a data set leave open at one input size.
+// Guesses says what the recordings of a job with a data set, or with jumps, leave open at one input size.
 type Guesses struct {
 	// Ending says that a pass over the data ends as in no recording, so the scenarios hold only a similar run.
 	Ending bool
@@ -52,11 +52,17 @@ type Guesses struct {
 	// They are not if steps were added, or if recordings of other batch sizes differ in their roles. A step of a single
 	// row or column makes fewer copies than the recorded ones, which matters unless it ends the run.
 	KnowsSteps bool
+	// Scaled says that the size may be on a side of a jump whose model does not reach it. A recording of that side is
+	// scaled up in its place, which bounds the tensors but fragments otherwise.
+	Scaled bool
 }
 
-// GuessesAt returns the guesses at an input size. There are none if the job does not go through a data set.
+// GuessesAt returns the guesses at an input size. Most jobs have none.
 func (f *Family) GuessesAt(seqLen, batch int) (g Guesses) {
 	c := cell{seqLen, batch, 0}
+	if f.sides.covers(c) {
+		return f.sides.guessesAt(c)
+	}
 	if !f.epochs.covers(c) {
 		return g
 	}

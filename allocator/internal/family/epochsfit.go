@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 	"github.com/oomfleet/oomfleet/internal/base/tolerance"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 )
 
 // mostStepKinds bounds the roles and the pieces of a model.
@@ -34,14 +35,15 @@ type epochsFitter struct {
 
 // fitEpochs returns the model of a job whose number of steps depends on the input size, or nil if the job is
 // of another kind or the model does not reproduce every run. The runs have no chunks, and are sorted by compareWork.
-func fitEpochs(runs []specimen, o SweepOptions) (*epochs, error) {
+// pad is the job's padding, if it is known.
+func fitEpochs(runs []specimen, pad jumps.Padding, o SweepOptions) (*epochs, error) {
 	first := &runs[0]
 	last := &runs[len(runs)-1]
 	takesFewerSteps := 10*len(first.steps) > 11*len(last.steps) // the choice of kernels changes less
 	if first.chunk > 0 || !takesFewerSteps || len(runs) > maxRecordings {
 		return nil, nil
 	}
-	e, err := buildEpochs(runs, o.Stop)
+	e, err := buildEpochs(runs, pad, o.Stop)
 	for i := 0; err == nil && i < len(runs); i++ {
 		err = e.reproduce(&runs[i], o)
 	}
@@ -54,7 +56,7 @@ func fitEpochs(runs []specimen, o SweepOptions) (*epochs, error) {
 	return e, nil
 }
 
-func buildEpochs(runs []specimen, stop func() bool) (*epochs, error) {
+func buildEpochs(runs []specimen, pad jumps.Padding, stop func() bool) (*epochs, error) {
 	starts, err := findStepStarts(runs, stop)
 	if err != nil {
 		return nil, err
@@ -82,7 +84,7 @@ func buildEpochs(runs []specimen, stop func() bool) (*epochs, error) {
 		if stop != nil && stop() {
 			return nil, caching.ErrStopped
 		}
-		if err := f.fitPiece(i); err != nil {
+		if err := f.fitPiece(i, pad); err != nil {
 			return nil, err
 		}
 	}

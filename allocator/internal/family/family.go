@@ -41,6 +41,7 @@ type Family struct {
 	variants []*piece  // see WithRecordings
 	epochs   *epochs   // in place of variants, for a job that goes through a data set
 	generate Generator // in place of pieces; see GenerateFamily
+	sides    *sides    // in place of all these, between the recordings of a job whose memory jumps
 	ties     TieRules
 	// outliers are lengths and batch sizes; see WithOutliers. They are not stored.
 	outliers [][2]int

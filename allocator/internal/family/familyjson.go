@@ -17,13 +17,14 @@ import (
 )
 
 // The versions of the JSON form; another is refused. Only a family with private pools
-// has the second, only one with variants the third, and only one with epochs the fourth, so that
-// a build which would overlook them refuses it.
+// has the second, only one with variants the third, only one with epochs the fourth, and only one
+// with jumps the fifth, so that a build which would overlook them refuses it.
 const (
 	familyVersion   = 1
 	pooledVersion   = 2
 	variantsVersion = 3
 	epochsVersion   = 4
+	jumpsVersion    = 5
 )
 
 // Bounds on what a file may make this process hold: deflated, a few kilobytes can
@@ -39,6 +40,7 @@ type familyDoc struct {
 	Pieces  []pieceDoc `json:"pieces"`
 	Ties    TieRules   `json:"tie_rules,omitempty"`
 	Epochs  *epochsDoc `json:"epochs,omitempty"`
+	Jumps   *sidesDoc  `json:"jumps,omitempty"`
 }
 
 // pieceDoc is one piece. Steps are packed: for each one a varint of kind and
@@ -118,6 +120,7 @@ type sizeDoc struct {
 	Strided  *strided   `json:"strided,omitempty"`
 	Source   sizeSource `json:"source,omitempty"`
 	Limit    int64      `json:"limit,omitempty"`
+	PerToken int64      `json:"per_token,omitempty"`
 }
 
 func (m monomial) String() string {
@@ -135,7 +138,9 @@ func (m monomial) String() string {
 
 // MarshalJSON writes the family in a form that UnmarshalJSON reads; the same
 // family gives the same bytes.
-func (f *Family) MarshalJSON() ([]byte, error) {
+func (f *Family) MarshalJSON() ([]byte, error) { return json.Marshal(f.document()) }
+
+func (f *Family) document() familyDoc {
 	doc := familyDoc{Version: familyVersion, Ties: f.ties}
 	for _, p := range slices.Concat(f.pieces, f.variants) {
 		doc.Pieces = append(doc.Pieces, p.document())
@@ -150,7 +155,11 @@ func (f *Family) MarshalJSON() ([]byte, error) {
 		doc.Version = epochsVersion
 		doc.Epochs = f.epochs.document()
 	}
-	return json.Marshal(doc)
+	if f.sides != nil {
+		doc.Version = jumpsVersion
+		doc.Jumps = f.sides.document()
+	}
+	return doc
 }
 
 func (p *piece) document() pieceDoc {
@@ -189,6 +198,7 @@ func (p *piece) document() pieceDoc {
 
 func (p *polynomial) document() sizeDoc {
 	s := sizeDoc{PerRow: p.perRow, Uncertain: p.uncertain, padding: p.padding, Source: p.source, Limit: p.limit}
+	s.PerToken = p.perToken
 	s.Terms = map[string]string{}
 	for _, t := range p.terms {
 		s.Terms[t.monomial.String()] = t.coef.RatString()
@@ -224,19 +234,26 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &doc); err != nil {
 		return fmt.Errorf("read memory model: %.300w", err)
 	}
-	if doc.Version < familyVersion || doc.Version > epochsVersion {
-		return fmt.Errorf("read memory model: version %d, this build reads versions %d to %d",
-			doc.Version, familyVersion, epochsVersion)
+	if err := f.read(doc, new(maxStepFile)); err != nil {
+		return fmt.Errorf("read memory model: %w", err)
+	}
+	return nil
+}
+
+// read fills a family from its stored form. room is how many bytes of steps it may have.
+func (f *Family) read(doc familyDoc, room *int) error {
+	if doc.Version < familyVersion || doc.Version > jumpsVersion {
+		return fmt.Errorf("version %d, this build reads versions %d to %d", doc.Version, familyVersion, jumpsVersion)
 	}
 	var pieces, variants []*piece
-	room, recordings := maxStepFile, 0
+	recordings := 0
 	for i, d := range doc.Pieces {
-		p, err := d.piece(&room)
+		p, err := d.piece(room)
 		if err != nil {
-			return fmt.Errorf("read memory model: piece %d: %w", i, err)
+			return fmt.Errorf("piece %d: %w", i, err)
 		}
 		if recordings += len(p.own); recordings > maxRecordings { // which bounds the work that each prediction takes
-			return fmt.Errorf("read memory model: it has more than %d recordings", maxRecordings)
+			return fmt.Errorf("it has more than %d recordings", maxRecordings)
 		}
 		if len(p.own) > 0 {
 			variants = append(variants, p)
@@ -244,9 +261,13 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 			pieces = append(pieces, p)
 		}
 	}
-	epochs, err := doc.Epochs.read(&room)
+	epochs, err := doc.Epochs.read(room)
 	if err != nil {
-		return fmt.Errorf("read memory model: epochs: %w", err)
+		return fmt.Errorf("epochs: %w", err)
+	}
+	f.sides, err = doc.Jumps.read(room)
+	if err != nil {
+		return fmt.Errorf("jumps: %w", err)
 	}
 	f.epochs = epochs
 	f.pieces = pieces
@@ -357,6 +378,7 @@ func (p *piece) unpack(packed []byte, room *int) error {
 
 func (s *sizeDoc) polynomial() (polynomial, error) {
 	out := polynomial{perRow: s.PerRow, uncertain: s.Uncertain, padding: s.padding, source: s.Source, limit: s.Limit}
+	out.perToken = s.PerToken
 	if s.Source >= sizeSources {
 		return out, errors.New("a size follows an unknown input size")
 	}
@@ -367,7 +389,8 @@ func (s *sizeDoc) polynomial() (polynomial, error) {
 	outOfRange := func(r [3]int64) bool { return slices.Min(r[:]) < 1 || r[2] >= caching.AddressEnd }
 	badRecorded := len(s.Recorded) > maxRecordings || slices.ContainsFunc(s.Recorded, outOfRange)
 	badStrided := s.Strided != nil && !s.Strided.isValid()
-	if max(s.Length, s.Tokens, s.Patch) > maxPadding || badRecorded || badStrided {
+	badPadding := max(s.Length, s.Tokens, s.Patch) > maxPadding || !s.Job.IsValid() || s.PerToken < 0
+	if badPadding || badRecorded || badStrided {
 		return out, errors.New("a size has an invalid padding or invalid recorded values")
 	}
 	if len(s.Recorded) > 0 {

@@ -40,6 +40,9 @@ func (f *Family) inspect(c cell) (peak caching.Peak, degree int, err error) {
 	if err != nil {
 		return peak, 0, err
 	}
+	if f.sides.covers(c) {
+		return f.sides.inspect(program), 0, nil // the sides may differ in their degree
+	}
 	if f.epochs.covers(c) {
 		return f.epochs.inspect(c)
 	}

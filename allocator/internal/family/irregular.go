@@ -3,6 +3,8 @@ package family
 import (
 	"math"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 )
 
 // padding rounds the input before a size formula is applied: up, as kernels do that work on tiles, or down,
@@ -16,6 +18,8 @@ type padding struct {
 	Patch  int `json:"patch,omitempty"`
 	// Vocabulary, if set instead, makes countPartialSums stand for the length at batch 1.
 	Vocabulary int `json:"vocabulary,omitempty"`
+	// Job, if set instead, is the padding that was found for the whole job; see Family.WithJumps.
+	Job jumps.Padding `json:"pad_job,omitzero"`
 }
 
 const maxPadding = 1024
@@ -24,6 +28,9 @@ func (p padding) apply(c cell) cell {
 	if p.Vocabulary > 0 {
 		c.seqLen = countPartialSums(c.seqLen*c.batch, p.Vocabulary)
 		c.batch = 1
+	}
+	if !p.Job.IsZero() {
+		c.seqLen = p.Job.Apply(c.seqLen)
 	}
 	if p.Patch > 0 {
 		c.seqLen = max(p.Patch, c.seqLen-c.seqLen%p.Patch)

@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/big"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
 )
 
 // monomial is L^l * B^b of sequence length and batch.
@@ -36,6 +38,8 @@ type polynomial struct {
 	// uncertain is whether runs of other sizes may depart from it; see Family.Scenarios.
 	uncertain bool
 	padding   padding
+	// perToken is added for each token of the input as it was before the padding.
+	perToken int64
 	// irregular, if set, has the recorded sizes, which the terms only estimate.
 	irregular *irregular
 	// limit, if not 0, is a size at which it stops growing.
@@ -48,6 +52,7 @@ type polynomial struct {
 // chunk. A fraction of a byte is rounded up.
 func (p *polynomial) at(c cell) (int64, error) {
 	size, err := p.sum(c)
+	size += int64(min(float64(p.perToken)*monomial{1, 1}.value(c), caching.AddressEnd))
 	if p.limit > 0 {
 		size = min(size, p.limit)
 	}

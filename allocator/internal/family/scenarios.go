@@ -35,6 +35,9 @@ func (f *Family) sharedScenarios(seqLen, batch, chunk int) iter.Seq2[*Program, e
 	if f.generate != nil {
 		return func(yield func(*Program, error) bool) { yield(f.generate.sharedProgram(cell{seqLen, batch, chunk})) }
 	}
+	if c := (cell{seqLen, batch, chunk}); f.sides.covers(c) {
+		return f.sides.scenarios(c)
+	}
 	if c := (cell{seqLen, batch, chunk}); f.epochs.covers(c) {
 		return f.epochs.scenarios(c)
 	}
@@ -116,7 +119,7 @@ func (f *Family) AtWorst(seqLen, batch, chunk int, o SweepOptions) (*Program, er
 		return f.At(seqLen, batch, chunk)
 	}
 	c := cell{seqLen, batch, chunk}
-	if runs := f.listOwned(c); len(runs) > 0 && len(listVariantScenarios(runs, c)) == 1 {
+	if runs := f.listOwned(c); len(runs) > 0 && !f.sides.covers(c) && len(listVariantScenarios(runs, c)) == 1 {
 		return f.Likeliest(seqLen, batch, chunk)
 	}
 	program, _, err := f.FindWorst(seqLen, batch, chunk, o)

@@ -146,7 +146,20 @@ func (p *polynomial) fitsAnyLengths(cells []cell) bool {
 	for _, t := range p.terms {
 		powers[t.l] = true
 	}
-	return len(powers) > 1 && len(powers) >= len(lengths) && !p.hasWholeCoefficients()
+	isLikeShape := p.hasWholeCoefficients() && !slices.ContainsFunc(cells, p.cancelsAt)
+	return len(powers) > 1 && len(powers) >= len(lengths) && !isLikeShape
+}
+
+// cancelsAt reports whether the negative terms take away more than half of the positive ones. A shape such as (L-2)²
+// loses far less. Whole coefficients alone say little if all sizes are multiples of a large power of two.
+func (p *polynomial) cancelsAt(c cell) bool {
+	var added, taken float64
+	for _, t := range p.terms {
+		coefficient, _ := t.coef.Float64()
+		added += float64(max(0, coefficient) * t.value(c))
+		taken -= float64(min(0, coefficient) * t.value(c))
+	}
+	return 2*taken > added
 }
 
 func (p *polynomial) hasWholeCoefficients() bool {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 )
 
 // enoughSizes is how many input sizes show how a step's tensors grow, so that no other step is needed for that.
@@ -50,7 +51,7 @@ func showGrowth(steps []recordedStep, d Domain) bool {
 }
 
 // fitPiece gives a piece its size formulas.
-func (f *epochsFitter) fitPiece(index int) error {
+func (f *epochsFitter) fitPiece(index int, pad jumps.Padding) error {
 	own, examples := f.chooseExamples(index)
 	if len(examples) > maxRecordings {
 		return fmt.Errorf("%w: a step was recorded at more than %d sizes", caching.ErrTooMuchWork, maxRecordings)
@@ -78,7 +79,7 @@ func (f *epochsFitter) fitPiece(index int) error {
 		return nil
 	}
 	e := &estimator{piece: p, template: own[0].specimen, monomials: monomials}
-	if err := e.fitVariant(runs); err != nil {
+	if err := e.fitVariant(runs, pad); err != nil {
 		return err
 	}
 	for i := range p.sizes {

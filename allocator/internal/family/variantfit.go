@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 )
 
 const (
@@ -38,7 +39,7 @@ func (f *Family) WithRecordings(recordings []Recording, stop func() bool) (*Fami
 		if f.coversAll(box, func(p *piece) bool { return !p.domain.Estimated }) {
 			continue
 		}
-		epochs, err := fitEpochs(runs, SweepOptions{Settings: Settings{Ties: f.ties}, Stop: stop})
+		epochs, err := fitEpochs(runs, jumps.Padding{}, SweepOptions{Settings: Settings{Ties: f.ties}, Stop: stop})
 		if err != nil {
 			return nil, err
 		}
@@ -46,13 +47,13 @@ func (f *Family) WithRecordings(recordings []Recording, stop func() bool) (*Fami
 			out.epochs = epochs
 			continue
 		}
-		variants, err := fitVariants(runs, cells, stop)
+		variants, err := fitVariants(runs, cells, jumps.Padding{}, stop)
 		if err != nil {
 			return nil, err
 		}
+		setDomains(variants, box)
 		for _, v := range variants {
-			v.domain, steps = box, steps+len(v.steps)
-			v.domain.Estimated, v.domain.Tested, v.domain.partialTested = true, Untested, Untested
+			steps += len(v.steps)
 		}
 		out.variants = slices.Concat(out.variants, variants)
 	}
@@ -63,15 +64,26 @@ func (f *Family) WithRecordings(recordings []Recording, stop func() bool) (*Fami
 	return &out, nil
 }
 
-// fitVariants takes runs of one chunk size, sorted by compareWork, and their cells.
-func fitVariants(runs []specimen, cells []cell, stop func() bool) (variants []*piece, err error) {
-	first, last := &runs[0], &runs[len(runs)-1]
+func setDomains(variants []*piece, box Domain) {
+	for _, v := range variants {
+		v.domain = estimatedDomain(box)
+	}
+}
+
+func estimatedDomain(box Domain) Domain {
+	box.Estimated = true
+	box.Tested = Untested
+	box.partialTested = Untested
+	return box
+}
+
+// fitVariants takes runs of one chunk size, sorted by compareWork, their cells, and the job's padding if it is known.
+func fitVariants(runs []specimen, cells []cell, pad jumps.Padding, stop func() bool) (variants []*piece, err error) {
 	monomials, err := chooseMonomials(cells)
 	if err != nil {
 		return nil, err
 	}
-	// If the number of operations follows the input, as in a loop over tokens, allocations cannot be matched one by one.
-	if first.chunk > 0 || 2*len(last.steps) > 3*len(first.steps) || addsSteps(first, last) {
+	if hasLoop(runs) { // allocations cannot be matched one by one
 		return keepWhole(runs)
 	}
 	for i := range runs {
@@ -97,12 +109,20 @@ func fitVariants(runs []specimen, cells []cell, stop func() bool) (variants []*p
 				nearby = append(nearby, r)
 			}
 		}
-		if err := e.fitVariant(nearby); err != nil {
+		if err := e.fitVariant(nearby, pad); err != nil {
 			return nil, err
 		}
 		variants = append(variants, e.piece)
 	}
 	return variants, nil
+}
+
+// hasLoop reports whether the number of operations follows the input, as in a loop over tokens. The runs are sorted by
+// compareWork.
+func hasLoop(runs []specimen) bool {
+	first := &runs[0]
+	last := &runs[len(runs)-1]
+	return first.chunk > 0 || 2*len(last.steps) > 3*len(first.steps) || addsSteps(first, last)
 }
 
 // addsSteps reports whether the larger run has further steps with sizes of their own, as in decoding with a growing cache.
@@ -128,7 +148,7 @@ func areFreesToSwap(first, second step) bool {
 }
 
 // fitVariant gives each allocation an exact formula if there is one. Otherwise it keeps the recorded sizes.
-func (e *estimator) fitVariant(runs []specimen) error {
+func (e *estimator) fitVariant(runs []specimen, pad jumps.Padding) error {
 	if err := e.fitRuns(runs); err != nil {
 		return err
 	}
@@ -138,6 +158,10 @@ func (e *estimator) fitVariant(runs []specimen) error {
 		top, oneLength := e.sizes[i].leading(), !slices.ContainsFunc(f.cells, func(c cell) bool { return c.seqLen != f.cells[0].seqLen })
 		ambiguous := top.degree() > 0 && slices.Min(f.sizes) == slices.Max(f.sizes) || top.l > 0 && oneLength
 		if f.quality == fitExact && !ambiguous {
+			continue
+		}
+		if padded, fits := f.fitWithPadding(pad); fits && f.quality != fitExact {
+			e.sizes[i] = padded
 			continue
 		}
 		if shapes[i] == nil && f.quality != fitExact {

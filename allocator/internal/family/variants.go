@@ -71,6 +71,7 @@ func (f *Family) listOwned(c cell) (runs []owned) {
 func (f *Family) WithOutliers(sizes [][2]int) *Family {
 	out := *f
 	out.outliers = sizes
+	out.sides = f.sides.withOutliers(sizes)
 	return &out
 }
 

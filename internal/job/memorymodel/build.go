@@ -48,6 +48,18 @@ func Build(recordings []Recording, stop func() bool) (Built, error) {
 	return Built{Model{Family: family}, holdouts, limited}, nil
 }
 
+// BuildWithJumps is Build for a fleet, whose check runs can locate a job's jumps. Each side of a jump gets a model of
+// its own; see allocator.Family.WithJumps.
+func BuildWithJumps(recordings []Recording, stop func() bool) (Built, error) {
+	built, err := Build(recordings, stop)
+	if err != nil {
+		return Built{}, err
+	}
+	runs, _ := sortRecordings(recordings)
+	built.Family, err = built.Family.WithJumps(runs, stop)
+	return built, err
+}
+
 // sortRecordings sorts recorded runs in a reproducible order, smallest input first. It also returns the rules for
 // choosing between equal free blocks that hold for all of the runs.
 func sortRecordings(recordings []Recording) (runs []allocator.Recording, ties allocator.TieRules) {

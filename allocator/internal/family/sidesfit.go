@@ -1,0 +1,151 @@
+package family
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
+)
+
+// WithJumps takes the result of WithRecordings, and the same recordings. If the job's memory jumps between them, it
+// returns a family with a model for each side, and with exact sizes for a padded length. A size that may be on several
+// sides gets the scenarios of them all. Otherwise it returns f. The only error is ErrStopped; stop may be nil.
+func (f *Family) WithJumps(recordings []Recording, stop func() bool) (*Family, error) {
+	out, err := f.withJumps(recordings, stop)
+	switch {
+	case stop != nil && stop():
+		return nil, caching.ErrStopped
+	case err != nil:
+		return f, nil //nolint:nilerr // f covers the jumps too, only less closely
+	}
+	return out, nil
+}
+
+func (f *Family) withJumps(recordings []Recording, stop func() bool) (*Family, error) {
+	hasChunks := slices.ContainsFunc(recordings, func(r Recording) bool { return r.Chunk > 0 })
+	if hasChunks || len(recordings) > maxRecordings {
+		return f, nil
+	}
+	groups, err := groupByChunk(recordings)
+	if err != nil {
+		return nil, err
+	}
+	runs := groups[0]
+	slices.SortStableFunc(runs, compareWork)
+	runs = slices.CompactFunc(runs, func(a, b specimen) bool { return a.cell == b.cell })
+	comparison, err := newComparison(runs, stop)
+	if err != nil {
+		return nil, err
+	}
+	out := *f
+	out.sides = comparison.findJumps(hasLoop(runs))
+	if out.sides == nil {
+		return f, nil
+	}
+	out.sides.fixed = findFixedTensors(runs)
+	steps := out.countSteps()
+	for _, sizes := range out.sides.Sides {
+		model, err := out.fitSide(sizes, comparison, stop)
+		if err != nil {
+			return nil, err
+		}
+		steps += model.countSteps()
+		out.sides.models = append(out.sides.models, model)
+	}
+	if steps > maxVariantSteps {
+		return nil, caching.ErrTooMuchWork
+	}
+	return &out, nil
+}
+
+// findJumps returns sides without models, or nil if the job has no jumps. It tries the simplest explanation first.
+func (c *comparison) findJumps(hasLoop bool) *sides {
+	sizes := c.listSizes()
+	hasOneLength := !slices.ContainsFunc(sizes, func(s jumps.Size) bool { return s.SeqLen != sizes[0].SeqLen })
+	if hasOneLength || jumps.IsSmooth(c.peaks, jumps.Padding{}) {
+		return nil
+	}
+	c.padding = c.findPadding()
+	found := &sides{Map: jumps.Map{Sides: [][]jumps.Size{sizes}, Padding: c.padding}}
+	if !jumps.IsSmooth(c.peaks, c.padding) && !c.explains(sizes, 1) {
+		switch steps, areHigh := jumps.FindSteps(c.peaks); {
+		case areHigh:
+			found.Padding = steps
+			found.roundsUp = true
+		case steps.IsZero():
+			job := jumps.Job{Runs: c.peaks, Padding: c.padding, Unexplained: c.findUnexplained, HasLoop: hasLoop}
+			found.Sides = jumps.Split(job)
+		}
+	}
+	if found.Count() == 0 && found.Padding.IsZero() {
+		return nil
+	}
+	return found
+}
+
+// fitSide returns the model of one side. It reaches over the whole span if its recordings show how all large tensors
+// grow, and otherwise only as far as they do.
+func (f *Family) fitSide(sizes []jumps.Size, c *comparison, stop func() bool) (*Family, error) {
+	var runs []specimen
+	for _, size := range sizes {
+		runs = append(runs, c.runs[size].specimen)
+	}
+	slices.SortStableFunc(runs, compareWork)
+	cells, _ := listCells(runs) // WithRecordings has checked them
+	box := spanOf(cells)
+	model := &Family{ties: f.ties}
+	var err error
+	if _, unfit := chooseMonomials(cells); unfit != nil {
+		model.variants, err = keepWhole(runs)
+		setDomains(model.variants, box)
+		return model, err
+	}
+	model.epochs, err = fitEpochs(runs, c.padding, SweepOptions{Settings: Settings{Ties: f.ties}, Stop: stop})
+	if model.epochs != nil || err != nil {
+		return model, err
+	}
+	model.variants, err = fitVariants(runs, cells, c.padding, stop)
+	whole := f.sides.domain()
+	if showsGrowth(box, whole, f.sides.Padding) && !hasLoop(runs) && c.explains(sizes, 0.5) {
+		whole.recorded = cells
+		box = whole
+	}
+	setDomains(model.variants, box)
+	return model, err
+}
+
+// showsGrowth reports whether a side has enough lengths, and whether it varies in all that the job's recordings do.
+func showsGrowth(side, job Domain, padding jumps.Padding) bool {
+	variesLength := padding.Apply(side.SeqLenFrom) < padding.Apply(side.SeqLenTo)
+	variesBatch := side.BatchFrom < side.BatchTo || job.BatchFrom == job.BatchTo
+	lengths := lists.Distinct(side.recorded, func(c cell) int { return c.seqLen })
+	return len(lengths) >= jumps.FewestLengths && variesLength && variesBatch
+}
+
+func (f *Family) countSteps() (steps int) {
+	pieces := f.variants
+	if f.epochs != nil {
+		pieces = f.epochs.pieces
+	}
+	for _, p := range slices.Concat(f.pieces, pieces) {
+		steps += len(p.steps)
+	}
+	return steps
+}
+
+func findFixedTensors(runs []specimen) fixedTensors {
+	allocationsOf := func(r specimen) []int64 {
+		return slices.DeleteFunc(slices.Clone(r.sizes), func(size int64) bool { return size == 0 })
+	}
+	loading := allocationsOf(runs[0])
+	fixed := countEqual(loading)
+	for _, r := range runs[1:] {
+		sizes := allocationsOf(r)
+		loading = loading[:agree(loading, sizes)]
+		counts := countEqual(sizes)
+		maps.DeleteFunc(fixed, func(size int64, count int) bool { return counts[size] != count })
+	}
+	return fixedTensors{Loading: len(loading), Sizes: slices.Sorted(maps.Keys(fixed))}
+}
