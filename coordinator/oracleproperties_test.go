@@ -226,7 +226,7 @@ func (o *oracle) listQuestions(m *oracleMatrix) (questions []oracleQuestion) {
 // listLastingTrust returns the questions whose answers are trusted, if the world gives no reason for that to end.
 func (o *oracle) listLastingTrust() (trusted []oracleQuestion) {
 	hasChanged := slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.model != o.toy.toyModel })
-	isCalm := !hasChanged && !o.wasNoisy && o.toy.hump == 0
+	isCalm := !hasChanged && !o.wasNoisy && !o.toy.falls()
 	if !o.isAtRest || !isCalm || o.toy.spoil != nil {
 		return nil
 	}
@@ -294,10 +294,9 @@ func (o *oracle) followMessages() {
 	}
 }
 
-// checkAgainstFreshFleet checks property 8. For a job with noise or a step it compares the swept sizes, since the
+// checkAgainstFreshFleet checks property 8. For a job with noise it compares the swept sizes, since the
 // answers between them depend on where the check runs fell, and so differ between two fresh fleets too.
 func (o *oracle) checkAgainstFreshFleet() {
-	isSmooth := !o.wasNoisy && o.toy.hump == 0
 	o.toy.noise = nil
 	fresh := newOracle(o.t, 0)
 	fresh.afterCommand = nil
@@ -321,7 +320,7 @@ func (o *oracle) checkAgainstFreshFleet() {
 	for _, m := range o.matrices {
 		for _, q := range o.listQuestions(m) {
 			isSwept := slices.Contains(m.lengths, q.SeqLen) && slices.Contains(m.batches, q.Batch)
-			if !isSwept && !isSmooth {
+			if !isSwept && o.wasNoisy {
 				continue
 			}
 			got, errGot := o.openAdviser().Recommend(q.asQuota())

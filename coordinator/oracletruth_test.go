@@ -64,6 +64,10 @@ func (m toyModel) exceeds(other toyModel) bool {
 	return m.weights > other.weights || m.activations > other.activations || m.hump > other.hump
 }
 
+// falls reports whether some size needs more than a larger one. A sweep that is the first to run there cannot tell that
+// from growth.
+func (m toyModel) falls() bool { return m.hump > 0 || m.jump.kind == falls || m.jump.kind == fallsByTokens }
+
 // passes reports whether a run without noise stays within some limits. The cell must name its torch.
 func (m toyModel) passes(cell proto.Cell, limit allocator.Limit) (bool, error) {
 	program, err := allocator.Compile(m.allocations(cell, 0))
@@ -123,7 +127,7 @@ func (o *oracle) noteRun(result proto.Result, before registry.View) {
 // any trusted answer.
 func (o *oracle) noteIncrease(increase registry.Increase) {
 	isUnsteady := func(run trueRun) bool { return run.model != o.toy.toyModel }
-	isSteady := !o.wasNoisy && o.toy.hump == 0 && !slices.ContainsFunc(o.runs, isUnsteady)
+	isSteady := !o.wasNoisy && !o.toy.falls() && !slices.ContainsFunc(o.runs, isUnsteady)
 	if isSteady {
 		o.reject(6, "the job has never changed, and gets the increase %+v", increase)
 	}
@@ -177,7 +181,7 @@ func (o *oracle) clearlyExceeds(run, old trueRun, earlier []trueRun) bool {
 			return false
 		}
 		// If a size of one sweep exceeded a larger one, it may do so in any other.
-		mayHaveHump := changes > 0 || together[0].model.hump > 0
+		mayHaveHump := changes > 0 || together[0].model.falls()
 		for _, other := range together {
 			counts := mayHaveHump || o.countSweepsBefore(other) == sweep
 			if counts && isAtLeastAsLarge(old.cell, other.cell) {

@@ -50,7 +50,17 @@ func (o *oracle) drawJob() string {
 		o.install(smallScript)
 		traits = append(traits, "its script is watched")
 	}
+	if o.choice.IntN(3) == 0 {
+		o.toy.jump = pick(&o.history, oracleJumps...)
+		traits = append(traits, fmt.Sprint("its memory ", o.toy.jump))
+	}
 	return strings.Join(traits, ", ")
+}
+
+// oracleJumps lie among the lengths of the matrices.
+var oracleJumps = []toyJump{
+	{rises, 48}, {rises, 53}, {falls, 48}, {falls, 61}, {risesByTokens, 128}, {fallsByTokens, 100},
+	{padsToMultiple, 8}, {padsToMultiple, 16}, {padsToPower, 1}, {hasBuckets, 16},
 }
 
 // countWeights gives the agents a meter. The first method misses a third of the weights.

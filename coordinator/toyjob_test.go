@@ -23,6 +23,8 @@ type toyModel struct {
 	activations proto.Bytes
 	// hump is held up to the length humpEnd, as by an algorithm that is only used for short inputs.
 	hump proto.Bytes
+	// jump is one more way in which its memory jumps.
+	jump toyJump
 }
 
 const (
@@ -94,6 +96,7 @@ func (m toyModel) listExtras(cell proto.Cell) []proto.Bytes {
 	if cell.SeqLen <= humpEnd {
 		extras = append(extras, m.hump)
 	}
+	extras = append(extras, m.jump.bytesAt(cell.SeqLen, cell.Batch))
 	if cell.Env["MODE"] != "" {
 		extras = append(extras, modeExtra)
 	}
@@ -157,7 +160,7 @@ func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Resu
 		result.Outcome = proto.OutcomeOOMQuota
 	}
 	if task.Keeps(result.Outcome, result.Evidence.Meters) {
-		digest := trace.DigestOf(fmt.Append(nil, events))
+		digest := trace.DigestOf(fmt.Append(nil, cell.SeqLen, cell.Batch, events)) // a real trace names its cell too
 		r.memory.events[digest] = events
 		result.Evidence.Trace = &proto.TraceRef{Digest: digest, Size: 1, Events: int64(len(events))}
 	}

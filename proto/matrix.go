@@ -94,6 +94,7 @@ type Report struct {
 	Comparison []SettingsComparison `json:"comparison,omitempty" doc:"The settings of a finished sweep, by GPU model."`
 	// Checks counts the check runs, which follow the cells and are not among them.
 	Checks CheckProgress `json:"checks,omitzero"`
+	Jumps  []Jump        `json:"jumps,omitempty" doc:"Where the job's memory jumps, between the sweep's sizes."`
 	// AppliedIndex is the log position that this answer was read at, Role the
 	// answering node's ("leader" or "follower").
 	AppliedIndex uint64 `json:"applied_index"`

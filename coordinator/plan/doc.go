@@ -63,6 +63,7 @@
 // matrix that belong to no sweep's cells. Each is recorded once and replayed or, if that is
 // not possible, run under the fleet's cap; if it fails there, it is bisected like any cell. Their recordings go into
 // the model, and the group is fitted again, until a fit asks for no more. Package checkruns chooses the sizes.
+// If the model has jumps, each round narrows them down by one run, so a search takes as many fits as runs.
 //
 // Check runs are disposable. Those that tested results which are out of date, or were taken back, are deleted, and the
 // next fit orders new ones.

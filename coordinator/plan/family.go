@@ -165,7 +165,14 @@ func (f *family) choose() {
 }
 
 func (f *family) newBuild(inputs []Input, estimate bool) *Build {
-	return &Build{Family: f.key, Also: f.also, ChunkSize: f.chunkSize, Inputs: inputs, Estimate: estimate}
+	return &Build{
+		Family:     f.key,
+		Also:       f.also,
+		ChunkSize:  f.chunkSize,
+		Inputs:     inputs,
+		Estimate:   estimate,
+		FindsJumps: f.estimated,
+	}
 }
 
 // finalBuild returns the build that is due once all recordings are in, or nil. An exact model is made

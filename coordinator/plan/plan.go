@@ -89,6 +89,8 @@ type Build struct {
 	Inputs    []Input
 	// Estimate allows a model that is not exact; see allocator.FitFamily.
 	Estimate bool
+	// FindsJumps gives each side of a jump a model of its own. A workload that is known to have none does without.
+	FindsJumps bool
 	// Also, if set, is a second family that gets the same model: that of batch 1.
 	Also registry.FamilyKey
 }

@@ -102,6 +102,7 @@ func (f *wholeFamily) arrange() {
 	}
 	if wanted || asked {
 		f.build = &Build{Family: f.key, Also: f.also, ChunkSize: points[0].cell.ChunkSize, Inputs: inputs, Estimate: estimated}
+		f.build.FindsJumps = mayEstimate(points[0].cell.Workload)
 	}
 	for _, pt := range points {
 		f.assign(pt, slices.Contains(record, pt), trusted, lastCard(recorded))

@@ -82,6 +82,8 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 		}
 		pr.Log.Warn("the memory model leaves out a recording", "family", b.Family.Family, "why", why)
 	}
+	// Older coordinators can read neither the jumps nor a model that has them.
+	b.FindsJumps = b.FindsJumps && registry.AllApplyVersion11(pr.Registry.View().Members)
 	m, more, err := buildModel(ctx, b, recordings)
 	if ctx.Err() != nil {
 		return set, ctx.Err()
@@ -94,6 +96,7 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 	if err != nil {
 		return set, fmt.Errorf("encode the memory model: %w", err)
 	}
+	set.Jumps = m.Family.Jumps()
 	set.Tested = string(allocator.LeftOneOut)
 	for _, piece := range m.Family.Domains() {
 		set.Domains = append(set.Domains, registry.ProgramDomain{

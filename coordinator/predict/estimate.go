@@ -18,7 +18,11 @@ func buildModel(
 	ctx context.Context, b plan.Build, recordings []memorymodel.Recording,
 ) (m memorymodel.Model, needMore bool, err error) {
 	if b.Estimate {
-		built, err := memorymodel.Build(recordings, stopOf(ctx))
+		build := memorymodel.Build
+		if b.FindsJumps {
+			build = memorymodel.BuildWithJumps
+		}
+		built, err := build(recordings, stopOf(ctx))
 		if err == nil {
 			return built.Model, false, nil
 		}

@@ -13,6 +13,7 @@ func (m *Machine) setProgramLocked(cmd *SetProgram) Reply {
 	inputs := slices.Sorted(slices.Values(cmd.Inputs))
 	next := &Program{Family: cmd.Family, Inputs: slices.Compact(inputs), Digest: cmd.Program, Refused: cmd.Refused, NeedMore: cmd.NeedMore,
 		Domains: slices.Clone(cmd.Domains), Tested: cmd.Tested, Stale: cmd.Stale, Revision: 1, Index: m.v.AppliedIndex, Set: m.v.AppliedTime}
+	next.Jumps = cmd.Jumps
 	before := m.v.Programs[cmd.Family]
 	switch {
 	case cmd.Stale != "" && (before == nil || before.Digest != cmd.Program):
@@ -55,6 +56,9 @@ func refuseProgram(cmd *SetProgram) string {
 		return "a memory model that does not exist cannot be marked as stale"
 	case cmd.Program != "" && len(cmd.Domains) == 0:
 		return "a memory model needs a range of lengths and batch sizes"
+	}
+	if err := cmd.Jumps.Validate(); err != nil {
+		return "the memory model is damaged: " + err.Error()
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -160,6 +161,8 @@ type SetProgram struct {
 	Domains  []ProgramDomain `json:"domains,omitempty"`
 	Tested   string          `json:"tested,omitempty"`
 	Stale    string          `json:"stale,omitempty"`
+	// Jumps needs version 11, and so does the program that has them.
+	Jumps jumps.Map `json:"jumps,omitzero"`
 }
 
 // Settle ends a cell's search. A settled cell is never settled again.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -88,6 +89,8 @@ type Program struct {
 	Refused  string          `json:"refused,omitempty"`
 	NeedMore bool            `json:"need_more,omitempty"`
 	Domains  []ProgramDomain `json:"domains,omitempty"`
+	// Jumps are those of the program. They are stored here too, so that trust and check runs need not read it.
+	Jumps jumps.Map `json:"jumps,omitzero"`
 	// Tested says how far the program was held against recordings that it was
 	// not made from.
 	Tested string `json:"tested,omitempty"`

@@ -56,6 +56,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	}
 	report.Coefficients = v.coefficientsOf(groups, replaced)
 	report.ExtraRuns = v.explainExtraRuns(records)
+	report.Jumps = v.listJumps(records)
 	report.Checks, _ = v.CheckProgress(sweep)
 	return report, true
 }

@@ -24,6 +24,8 @@ func (c Command) needsVersion11() bool {
 		return c.TakeResult.Result.Evidence.Meters.WeightsMethod != 0
 	case c.SetPrediction != nil:
 		return c.SetPrediction.BorrowedAt != 0
+	case c.SetProgram != nil:
+		return !c.SetProgram.Jumps.IsZero()
 	case c.SetCoefficients != nil:
 		return slices.ContainsFunc(c.SetCoefficients.Checks, AddCheck.hasVersion11Fields)
 	case c.UpdateInventory != nil:
@@ -78,6 +80,9 @@ func (c Command) withoutVersion11Fields() Command {
 func (v View) hasVersion11Fields() bool {
 	inv := v.Inventory
 	if inv.RunsCompared || slices.ContainsFunc(inv.Increases, Increase.HasRun) || inv.hasStoppedAgents() {
+		return true
+	}
+	if v.hasJumps() {
 		return true
 	}
 	for _, sweep := range v.Sweeps {

@@ -50,6 +50,8 @@ type Group struct {
 	// Vouched are the sizes that runs vouch for, in boxes that may overlap. No formula has both these and others,
 	// except that the smallest steps of a long staircase count as not vouched for.
 	Vouched formulaset.Sizes
+	// Regions are boxes that do not overlap, between which the job's memory jumps. No formula has sizes of two.
+	Regions formulaset.Sizes
 	// Find returns a size's evidence, whose boundary is 0 if there is none, and whether a memory model covers the
 	// size. Sizes that were run are asked for one at a time, since their recordings may have to be read.
 	// The others are asked for from several goroutines.
@@ -102,7 +104,7 @@ func Fit(g Group) []Formula {
 	}
 	s := newSurvey(g)
 	whole := s.findRange()
-	boxes := cutAtEdge(whole, g.Vouched)
+	boxes := cutAtRegions(cutAtEdge(whole, g.Vouched), g.Regions)
 	s.mostParts += max(0, len(boxes)-len(whole))
 	parts := s.explore(boxes)
 	if len(parts) == 0 || s.stopped() {

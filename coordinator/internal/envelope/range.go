@@ -77,3 +77,16 @@ func cutAtEdge(whole, vouched formulaset.Sizes) formulaset.Sizes {
 		inside = dropSmallestStep(inside)
 	}
 }
+
+// cutAtRegions returns the same sizes in boxes that each lie within one region, or outside them all.
+func cutAtRegions(boxes, regions formulaset.Sizes) formulaset.Sizes {
+	if len(regions) == 0 {
+		return boxes
+	}
+	cut := slices.Clone(boxes.Without(regions...))
+	for _, region := range regions {
+		cut = append(cut, boxes.Within(region)...)
+	}
+	slices.SortFunc(cut, compareDomains)
+	return cut
+}

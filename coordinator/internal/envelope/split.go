@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// mostFormulas is how many formulas a group has for one target. The edge of Vouched may add as many again.
+	// mostFormulas is how many formulas a group has for one target. The edge of Vouched may add as many again,
+	// and Regions add their own.
 	mostFormulas = 12
 	// cutsPerAxis is how many evenly spaced cuts of a part are tried, along the lengths and along the batch sizes.
 	cutsPerAxis = 15

@@ -67,6 +67,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 		g.Zones = checkruns.ListCorners(sizes.Without(vouched.Between...), vouched.Between)
 	}
 	g.Zones = append(g.Zones, checkruns.ListFarEnds(sizes, vouched.Between, vouched.Checked)...)
+	g.Jumps = f.describeJumps(wanted)
 	return g
 }
 

@@ -32,6 +32,7 @@ type Fit struct {
 	plan.Fit
 
 	view    registry.View
+	reader  facts.Reader
 	answers recommend.Group
 	group   envelope.Group
 	// draft is a quick survey with a larger margin.
@@ -44,7 +45,7 @@ func Open(source *recommend.Source, planned plan.Fit) (*Fit, bool) {
 	if !isKnown {
 		return nil, false
 	}
-	f := &Fit{Fit: planned, view: source.View, answers: answers}
+	f := &Fit{Fit: planned, view: source.View, reader: source.Reader, answers: answers}
 	growth := answers.Models.Growth()
 	f.group = envelope.Group{
 		Cell:     planned.Records[0].Cell,
@@ -58,6 +59,7 @@ func Open(source *recommend.Source, planned plan.Fit) (*Fit, bool) {
 		MaxPower: growth.MaxPower,
 	}
 	f.group.Others = f.listOthers()
+	f.group.Regions = listRegions(answers.Models.Jumps())
 	quick := f.group
 	quick.Draft = true
 	f.draft = sync.OnceValue(func() []envelope.Formula { return envelope.Fit(quick) })
@@ -118,7 +120,7 @@ func (f *Fit) listOthers() (others []envelope.Size) {
 			sizes = append(sizes, envelope.Size(need.Size))
 		}
 	}
-	for _, at := range slices.Concat(sizes, f.listEdgesOfExcess()) {
+	for _, at := range slices.Concat(sizes, f.listEdgesOfExcess(), listFirstSteps(f.answers.Models.Jumps())) {
 		if !isListed[at] {
 			isListed[at] = true
 			others = append(others, at)
@@ -170,7 +172,7 @@ func (f *Fit) describeModel(formula envelope.Formula) proto.LimitModel {
 		Draft:     formula.Draft,
 	}
 	job := f.answers.Job.Job.Job
-	doubts := models.ListDoubts(job, job.Vouched(), f.answers.Models.Checks(), formula.Domain)
+	doubts := models.ListDoubts(job, f.answers.Models.Vouched(), f.answers.Models.Checks(), formula.Domain)
 	if formula.Draft {
 		model.Inputs += draftInputs
 		doubts = doubts.With(wording.Draft())

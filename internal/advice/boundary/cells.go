@@ -62,6 +62,11 @@ func prediction(q *Query) Finding {
 		return Finding{}
 	}
 	p := cell.Predicted()
+	if p.Program != "" && !q.Models.Jumps().IsZero() { // the model that made it may not have known the jumps
+		if f := model(q); f.IsFound() {
+			return f
+		}
+	}
 	f := q.cite(cell, answer.BasisPrediction, p.Boundary)
 	e := &f.Evidence[0]
 	e.What = "prediction"

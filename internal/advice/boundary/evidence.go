@@ -24,7 +24,7 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 		e.Fixed = q.Models.Growth().Fixed
 		e.Missed = q.Models.EstimateShare()
 	case e.Kind != sizing.Bound && (f.Stream != nil || !wasRun):
-		e.Missed = q.Models.ModelShare()
+		e.Missed = q.Models.ModelShare(q.Size)
 	}
 	if q.Margin() == nil && f.Basis != answer.BasisCoefficients {
 		highest, recordings := q.findHighestBoundary(f.Step)

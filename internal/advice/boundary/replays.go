@@ -85,6 +85,10 @@ func (q *Query) usePrediction(p models.Prediction) Finding {
 		}
 	}
 	f.Allowances.Kind, f.UpperBound = q.Models.Judge(p, q.Request(), f.Allowances.Kind)
+	if q.Models.IsInGap(q.Size) {
+		return f.Remark("memory jumps near this size, so the answer covers both sides of the jump: " +
+			"sweep this size, or raise search.checks, for a lower cap")
+	}
 	if f.UpperBound {
 		return f.Remark("most test runs needed less than the memory model said: sweep this size for a lower cap")
 	}

@@ -2,7 +2,7 @@
 // check run uses a length and batch size that were not measured before. It is a miss if the job needs more memory than
 // the fleet would have recommended. The package runs nothing, and its choices are deterministic.
 //
-// Start reading at NextRound, then MissShare.
+// Start reading at NextRound, then MissShare. jumps.go has the search for the lengths at which a job's memory jumps.
 package checkruns
 
 import (
@@ -14,6 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 )
 
 // FewestAfterMiss is how many check runs it takes to confirm a memory model that was corrected after a miss.
@@ -25,6 +26,8 @@ const (
 	runsAfterMiss = 2
 	// The margin of a job that keeps missing covers this many standard deviations, if there are enough runs to tell.
 	deviations, fewestForScatter = 3, 4
+	// fewestFair is how many of the planned runs must test the memory model, however many have explored its jumps.
+	fewestFair = 3
 	// candidates is how many random input sizes are drawn for one run. The size farthest from all earlier runs wins.
 	candidates = 4
 	// mostDraws is how many random input sizes are drawn before giving up on finding a usable size not yet run.
@@ -48,6 +51,8 @@ type Run struct {
 	Used float64
 	// Unexplained means that the job needed more than predicted, and left no trace to improve the memory model with.
 	Unexplained bool
+	// Explored means that it was not known which side of a jump the size is on. The run then tested no side's model.
+	Explored bool
 }
 
 // Group holds the input sizes that one job has run at, on one combination of GPU, driver and libraries.
@@ -58,6 +63,8 @@ type Group struct {
 	Gaps []Size
 	// Zones each need a run, even if that makes more runs than were planned.
 	Zones []Zone
+	// Jumps take all runs that the zones leave, until they are located and each side is checked.
+	Jumps Jumps
 	// Runs are the job's earlier check runs. They count towards the planned and the maximum number of runs.
 	Runs []Run
 	// Planned is the number of check runs if all predictions hold, and Limit is the most that are allowed.
@@ -74,11 +81,15 @@ type Pick struct {
 	Why string
 }
 
-// NextRound returns the input sizes to check next. It returns none once the planned runs are done, no zone lacks one
-// and no run of the last round needed more memory than predicted, or once the limit on runs is reached.
+// NextRound returns the input sizes to check next. It returns none once the planned runs are done, no zone or jump
+// lacks one and no run of the last round needed more memory than predicted, or once the limit on runs is reached.
 func NextRound(g Group) (picks []Pick) {
 	c := newChooser(g)
 	picks = c.pickInZones(g.roomForZones())
+	if forJumps := c.pickForJumps(g.roomForJumps() - len(picks)); len(forJumps) > 0 {
+		return append(picks, forJumps...)
+	}
+	c.wantsFairTests = true
 	sources := []func() (Pick, bool){c.nearMiss, c.inGap, c.atRandom, c.atSmallEnd, c.inGap, c.atRandom}
 	if len(g.Runs) == 0 && len(g.Gaps) == 0 {
 		sources = []func() (Pick, bool){c.atLargeBatch, c.atSmallEnd, c.atRandom, c.atRandom}
@@ -93,7 +104,16 @@ func NextRound(g Group) (picks []Pick) {
 }
 
 // IsOver reports whether NextRound would return nothing, whatever the sizes and gaps.
-func (g Group) IsOver() bool { return countRuns(g) <= 0 && g.roomForZones() <= 0 }
+func (g Group) IsOver() bool { return max(countRuns(g), g.roomForZones(), g.roomForJumps()) <= 0 }
+
+// roomForJumps returns how many runs of the next round may go to the jumps.
+func (g Group) roomForJumps() int {
+	mayHaveJumps := !g.Jumps.IsZero() || len(g.Jumps.Elsewhere) > 0
+	if !mayHaveJumps || g.rejectsTooMany() {
+		return 0
+	}
+	return g.Limit - len(g.Runs)
+}
 
 // roomForZones returns how many runs of the next round may go to the zones.
 func (g Group) roomForZones() int {
@@ -111,12 +131,19 @@ func (g Group) rejectsTooMany() bool {
 // countRuns returns how many check runs the next round should have, if its zones take no more.
 func countRuns(g Group) int {
 	tested := len(lists.Keep(g.Runs, func(r Run) bool { return !r.Rejected }))
-	wanted := g.Planned - tested
+	fair := len(lists.Keep(g.Runs, func(r Run) bool { return !r.Rejected && !r.Explored }))
+	wanted := max(g.Planned-tested, min(g.Planned, fewestFair)-fair)
+	if len(g.Runs) == 0 { // the first round may show a jump, and must leave runs to locate it
+		wanted = min(wanted, max(g.Limit/2, fewestFair))
+	}
 	if g.rejectsTooMany() {
 		wanted = 0
 	}
-	if misses := len(lastMisses(g.Runs)); misses > 0 {
+	missed := lastMisses(g.Runs)
+	if misses := len(lists.Keep(missed, func(r Run) bool { return !r.Explored })); misses > 0 {
 		wanted = max(wanted, runsAfterMiss*(misses+1), min(g.Planned, FewestAfterMiss))
+	} else if len(missed) > 0 { // nothing is trusted until a round has passed
+		wanted = max(wanted, 1)
 	}
 	return min(wanted, g.Limit-len(g.Runs))
 }
@@ -187,6 +214,8 @@ type chooser struct {
 	stride int
 	known  []Size
 	misses []Run
+	// wantsFairTests leaves out the sizes whose runs would only explore a jump.
+	wantsFairTests bool
 }
 
 func newChooser(g Group) *chooser {
@@ -216,6 +245,9 @@ func gcd(a, b int) int {
 func (c *chooser) accept(s Size) (Size, bool) {
 	s.SeqLen -= s.SeqLen % c.stride
 	inRange := s.SeqLen >= c.low.SeqLen && s.SeqLen <= c.high.SeqLen && s.Batch >= c.low.Batch && s.Batch <= c.high.Batch
+	if c.wantsFairTests && !c.Jumps.IsZero() && c.Jumps.IsInGap(jumps.Size(s)) {
+		return s, false
+	}
 	return s, inRange && c.Usable(s) && !slices.Contains(c.known, s)
 }
 

@@ -38,6 +38,7 @@ type Group struct {
 	job        func() parts.Job
 	sizes      func() formulaset.Sizes
 	checks     func() []*facts.Fact
+	vouched    func() facts.Vouched
 	needs      func() []need
 	increaseAt func() func(boundary proto.Bytes) proto.Bytes
 	takenBack  func() warning.Warning
@@ -61,6 +62,7 @@ func (g Group) start() *Group {
 	g.job = sync.OnceValue(g.openJob)
 	g.sizes = sync.OnceValue(formulaset.Set(g.Stored.Models).Sizes)
 	g.checks = sync.OnceValue(func() []*facts.Fact { return models.ListChecks(g.fleet.View, g.job().Job) })
+	g.vouched = sync.OnceValue(func() facts.Vouched { return models.Vouch(g.fleet.View, g.job().Job, g.checks()) })
 	g.needs = sync.OnceValue(g.listNeeds)
 	g.increaseAt = sync.OnceValue(g.prepareIncrease)
 	g.takenBack = sync.OnceValue(g.findTakenBack)
@@ -152,7 +154,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	if formulaset.IsDraft(c) || g.hasLostItsCells() {
 		warnings = formulaset.Warnings(c)
 	} else {
-		warnings = models.ListDoubts(g.job().Job, g.Extend(g.job().Vouched(), c), g.checks(), c.Domain)
+		warnings = models.ListDoubts(g.job().Job, g.Extend(g.vouched(), c), g.checks(), c.Domain)
 	}
 	warnings = warnings.With(g.listMisfits(c.Domain)...).With(g.takenBack())
 	if found, isTooLow := lacks[c.Domain]; isTooLow {
@@ -176,7 +178,7 @@ func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	doubts := g.listMisfits(d).With(g.takenBack())
 	vouched := g.job().Vouched().WithoutChecks()
 	if g.fleet.View.Removed > g.Stored.Index {
-		vouched = g.Extend(g.job().Vouched(), pinned)
+		vouched = g.Extend(g.vouched(), pinned)
 	}
 	if !g.hasLostItsCells() {
 		doubts = doubts.With(models.ListDoubts(g.job().Job, vouched, nil, d)...)

@@ -1,7 +1,6 @@
 package models
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -18,21 +17,13 @@ import (
 
 // ListChecks returns a job's finished check runs in the order of their rounds.
 func ListChecks(view registry.View, job *facts.Job) []*facts.Fact {
-	submitted := func(f *facts.Fact) uint64 {
-		if sweep := view.Sweeps[f.Check.Sweep]; sweep != nil {
-			return sweep.Index
-		}
-		return 0
-	}
 	checks := job.Checks()
-	slices.SortStableFunc(checks, func(a, b *facts.Fact) int {
-		if a.Check.Sweep == b.Check.Sweep {
-			return a.Check.Round - b.Check.Round
-		}
-		return cmp.Or(cmp.Compare(submitted(a), submitted(b)), a.Check.Round-b.Check.Round)
-	})
+	slices.SortStableFunc(checks, compareRounds(view))
 	return checks
 }
+
+// Vouched returns what Vouch says of the job.
+func (s *Set) Vouched() facts.Vouched { return s.vouched() }
 
 // Checks returns those of the job.
 func (s *Set) Checks() []*facts.Fact { return s.checks() }
@@ -89,6 +80,7 @@ func (s *Set) RunsBySweep(checks []*facts.Fact) map[proto.MatrixID][]checkruns.R
 	bySweep := map[proto.MatrixID][]checkruns.Run{}
 	for _, f := range checks {
 		run := checkruns.Run{Size: f.Size, Round: f.Check.Round, Rejected: !f.Check.IsTest, Misfit: f.IsTooLarge()}
+		run.Explored = s.exploring()[f]
 		if !run.Misfit {
 			run.Used = float64(f.LeastNeed()) / float64(f.Check.Cap)
 		}
@@ -108,11 +100,17 @@ func capOf(boundary proto.Bytes, kind sizing.Kind) proto.Bytes {
 	return sizing.Size(sizing.Evidence{Boundary: boundary, Kind: kind}, cards.Card{}).Quota
 }
 
-// ModelShare returns the share by which a memory model's predictions are raised, because check runs kept missing.
-func (s *Set) ModelShare() float64 { return s.modelShare() }
+// ModelShare returns the share by which a memory model's prediction for a size is raised, because check runs kept
+// missing. In the gap of a jump, those that explored such gaps count too.
+func (s *Set) ModelShare(size facts.Size) float64 {
+	if s.IsInGap(size) {
+		return s.gapShare()
+	}
+	return s.modelShare()
+}
 
-func (s *Set) findModelShare() (share float64) {
-	bySweep := s.RunsBySweep(s.checks())
+func (s *Set) findModelShare(checks []*facts.Fact) (share float64) {
+	bySweep := s.RunsBySweep(checks)
 	for _, id := range slices.Sorted(maps.Keys(bySweep)) { // in a fixed order, so that the sum is always the same
 		sweep := s.reader.View.Sweeps[id]
 		mayHaveMore := sweep != nil && !sweep.Cancelled && len(bySweep[id]) < sweep.Search.Checks

@@ -19,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -75,12 +76,16 @@ type learned struct {
 	candidates func() []candidate
 	growth     func() Growth
 	// checks are the finished check runs, in the order of their rounds.
-	checks  func() []*facts.Fact
-	verdict func() verdict
+	checks func() []*facts.Fact
+	// jumps are those of the memory model, and exploring says which of the check runs have explored them.
+	jumps     func() jumps.Map
+	exploring func() map[*facts.Fact]bool
+	vouched   func() facts.Vouched
+	verdict   func() verdict
 	// isOutdone reports whether estimates from the swept cells have served the check runs better than the model.
 	isOutdone func() bool
-	// modelShare and estimateShare raise predictions and estimates, because check runs needed more.
-	modelShare, estimateShare func() float64
+	// These raise predictions, those in the gap of a jump, and estimates, because check runs needed more.
+	modelShare, gapShare, estimateShare func() float64
 }
 
 // Open returns the ways to predict a job.
@@ -90,17 +95,23 @@ func Open(reader facts.Reader, job *facts.Job, settings Settings, tools Tools) *
 		candidates:    sync.OnceValue(s.listCandidates),
 		growth:        sync.OnceValue(s.findGrowth),
 		checks:        sync.OnceValue(func() []*facts.Fact { return ListChecks(reader.View, job) }),
-		verdict:       sync.OnceValue(func() verdict { return judgeModel(s.checks()) }),
+		jumps:         sync.OnceValue(func() jumps.Map { return FindJumps(reader.View, job) }),
+		vouched:       sync.OnceValue(func() facts.Vouched { return Vouch(reader.View, job, s.checks()) }),
+		exploring:     sync.OnceValue(s.findExploring),
+		verdict:       sync.OnceValue(func() verdict { return judgeModel(s.listFairChecks()) }),
 		isOutdone:     sync.OnceValue(s.findIfOutdone),
-		modelShare:    sync.OnceValue(s.findModelShare),
+		modelShare:    sync.OnceValue(func() float64 { return s.findModelShare(s.listFairChecks()) }),
+		gapShare:      sync.OnceValue(func() float64 { return s.findModelShare(s.checks()) }),
 		estimateShare: sync.OnceValue(s.findEstimateShare),
 	}
 	return s
 }
 
 // Cell returns the job's cell for a size.
-func (s *Set) Cell(size facts.Size) proto.Cell {
-	g := s.job.Group
+func (s *Set) Cell(size facts.Size) proto.Cell { return cellOf(s.job, size) }
+
+func cellOf(job *facts.Job, size facts.Size) proto.Cell {
+	g := job.Group
 	return proto.Cell{
 		Workload:  g.Workload,
 		GPU:       g.GPU,
@@ -108,8 +119,8 @@ func (s *Set) Cell(size facts.Size) proto.Cell {
 		SeqLen:    size.SeqLen,
 		Batch:     size.Batch,
 		ChunkSize: g.ChunkSize,
-		Env:       s.job.Env,
-		QuotaKind: s.job.Kind,
+		Env:       job.Env,
+		QuotaKind: job.Kind,
 		Step:      proto.DefaultStep,
 	}
 }
@@ -167,18 +178,23 @@ func (s *Set) openProgram(p *registry.Program, batch int) candidate {
 	return candidate{Model: model, program: p, isForSingles: isForSingles}
 }
 
-// listPrograms returns the stored memory models for a batch size: first those of matrices that named the job's
-// version of torch, and then that of the other matrices.
-func (s *Set) listPrograms(batch int) (programs []*registry.Program) {
+// listPrograms returns the job's stored memory models for a batch size, if they can be loaded.
+func (s *Set) listPrograms(batch int) []*registry.Program {
 	if s.Family == nil {
 		return nil
 	}
-	cell := s.Cell(facts.Size{SeqLen: 1, Batch: batch})
-	for _, stack := range append(slices.Clip(s.job.Stacks), facts.Stack{}) {
+	return listPrograms(s.reader.View, s.job, batch)
+}
+
+// listPrograms returns the stored memory models for a batch size: first those of matrices that named the job's
+// version of torch, and then that of the other matrices.
+func listPrograms(view registry.View, job *facts.Job, batch int) (programs []*registry.Program) {
+	cell := cellOf(job, facts.Size{SeqLen: 1, Batch: batch})
+	for _, stack := range append(slices.Clip(job.Stacks), facts.Stack{}) {
 		cell.Torch = stack.Torch
 		cell.CUDA = stack.CUDA
-		p := s.reader.View.Programs[registry.FamilyOf(s.job.Origin, cell)]
-		hasTorch := stack.Torch == "" || s.job.UsesTorch(stack.Torch)
+		p := view.Programs[registry.FamilyOf(job.Origin, cell)]
+		hasTorch := stack.Torch == "" || job.UsesTorch(stack.Torch)
 		if p != nil && hasTorch && !slices.Contains(programs, p) {
 			programs = append(programs, p)
 		}

@@ -112,7 +112,7 @@ func (s *Set) Judge(p Prediction, r Request, kind sizing.Kind) (_ sizing.Kind, i
 	switch {
 	case guessed > sizing.Measured && !r.ForCheck:
 		kind = max(kind, guessed)
-	case v.isInexact || isBeyondChecks:
+	case v.isInexact || isBeyondChecks || s.IsInGap(r.Size):
 		kind = sizing.Approximate
 	case v.isConfirmed && kind == sizing.Predicted && s.isSure(guesses):
 		kind = sizing.KindOfConfirmed(p.Boundary.Boundary)
@@ -137,7 +137,7 @@ func (c candidate) findGuesses(size facts.Size) (allocator.Guesses, error) {
 // runs are unlikely to meet. Another end of an epoch has changed it by a seventh.
 func kindOfGuesses(guesses allocator.Guesses, boundary proto.Bytes) sizing.Kind {
 	switch {
-	case guesses.Round:
+	case guesses.Round, guesses.Scaled:
 		return sizing.Sparse
 	case guesses.Ending, guesses.LargestTensor > int64(boundary)/largeGuessWithin:
 		return sizing.Approximate
@@ -156,7 +156,7 @@ func (s *Set) isSure(guesses allocator.Guesses) bool {
 func (s *Set) IsOutdone() bool { return s.isOutdone() }
 
 func (s *Set) findIfOutdone() bool {
-	if !s.verdict().isTooHigh || !s.growsSteadily() {
+	if !s.verdict().isTooHigh || !s.jumps().IsZero() || !s.growsSteadily() {
 		return false
 	}
 	tested := 0

@@ -22,7 +22,7 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if f.Basis == answer.BasisProgram || f.Basis == answer.BasisNeighbour {
 		f = countChecks(q, f)
 	}
-	vouched := q.Vouched()
+	vouched := q.Models.Vouched()
 	if formula, hasFormula := q.FindCapFormula(); hasFormula && q.UsesTorch(formula.Group.Torch) {
 		vouched = formula.Fit.Extend(vouched, *formula.Coefficients)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -51,6 +52,8 @@ type tensors struct {
 	// earlier has, for each size of an earlier sweep, that sweep's highest up to the size. A job may need more at a
 	// smaller size than at a larger one, so a size alone would be no limit for the smaller ones.
 	earlier ceiling
+	// earlierSizes are those of all earlier sweeps.
+	earlierSizes map[facts.Size]bool
 	// humps are the sizes that have exceeded a larger one in their own sweep. They may do so in any other.
 	humps floor
 }
@@ -121,6 +124,7 @@ func (t *tensors) endSweep() {
 	var upTo floor
 	for _, size := range sizes {
 		upTo.add(size, t.current[size])
+		t.earlierSizes[size] = true
 	}
 	var from ceiling
 	for _, size := range slices.Backward(sizes) {
@@ -152,7 +156,7 @@ func (j *job) add(s sample) {
 		j.weights[s.method].add(s.Size, s.weights)
 	}
 	if j.stacks[s.stack] == nil {
-		j.stacks[s.stack] = &tensors{current: map[facts.Size]proto.Bytes{}}
+		j.stacks[s.stack] = &tensors{current: map[facts.Size]proto.Bytes{}, earlierSizes: map[facts.Size]bool{}}
 	}
 	current := j.stacks[s.stack].current
 	current[s.Size] = max(current[s.Size], s.tensors)
@@ -220,5 +224,19 @@ func (j *job) compareSweeps(s sample) contradiction {
 	if !exists || !clearlyExceeds(s.tensors-noiseFactor*j.noise.tensors, limit) {
 		return contradiction{}
 	}
+	mayFall := func(m jumps.Map) bool { return t.hasSeenJump(m, jumps.Size(s.Size), jumps.Size(lowest.Size)) }
+	if slices.ContainsFunc(s.listJumps(), mayFall) { // and no earlier run came as close to that jump
+		return contradiction{}
+	}
 	return contradiction{s.tensors - limit, limit}
+}
+
+// hasSeenJump reports whether a jump may lie between a size and a larger one, and the earlier sweeps have run on both
+// of its sides. Any other jump may only be the difference between their runs and those of a job that has grown.
+func (t *tensors) hasSeenJump(m jumps.Map, size, larger jumps.Size) bool {
+	side, _ := m.SidesAt(size)
+	if next, _ := m.SidesAt(larger); next <= side {
+		return false
+	}
+	return slices.ContainsFunc(m.Sides[side], func(s jumps.Size) bool { return t.earlierSizes[facts.Size(s)] })
 }

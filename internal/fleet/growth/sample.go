@@ -5,6 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -16,7 +17,9 @@ type sample struct {
 	cell  proto.CellID
 	stack stack
 	task  proto.TaskID
-	index uint64
+	// listJumps returns what the job's memory models know of its jumps.
+	listJumps func() []jumps.Map
+	index         uint64
 	// counts is false if the run is older than the last increase.
 	counts bool
 
@@ -79,6 +82,7 @@ func (d *Detector) readRun(r *registry.Record, run *registry.Run, earlier []regi
 		peaks:   peaksOf(run),
 		isWhole: isWhole(c, run),
 	}
+	s.listJumps = func() []jumps.Map { return d.listJumps(r) }
 	if run.Meters.Weights != nil {
 		s.weights = *run.Meters.Weights
 		s.method = run.Meters.WeightsMethod
@@ -93,6 +97,18 @@ func (d *Detector) readRun(r *registry.Record, run *registry.Run, earlier []regi
 		}
 	}
 	return s, true
+}
+
+// listJumps asks the job's memory models under all drivers of a cell's GPU model, since a new driver has none yet.
+func (d *Detector) listJumps(r *registry.Record) (found []jumps.Map) {
+	cell := r.Cell
+	for at := range d.jobOf(r).workload.pools {
+		cell.Driver = at.driver
+		if at.gpu == cell.GPU {
+			found = append(found, d.view.JumpsOf(r.Key.Origin, cell))
+		}
+	}
+	return found
 }
 
 func isRecording(run *registry.Run) bool {

@@ -122,6 +122,7 @@ func describeCells(r proto.Report, explain bool) []string {
 	if explain || r.State == registry.SweepRunning {
 		lines = append(lines, lists.Map(r.ExtraRuns, describeExtraRuns)...)
 	}
+	lines = append(lines, describeJumps(r)...)
 	if checks := r.Checks; explain && checks.Runs > 0 {
 		const form = "The formulas had %s at other sizes: %d needed more, and %d tested nothing."
 		lines = append(lines, fmt.Sprintf(form, cli.Counted(checks.Runs, "test run"), checks.Misses, checks.Unusable))

@@ -1,0 +1,82 @@
+package fitting
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
+	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// mostStepRows is up to how many steps of a padded length each get their own formulas. More share sloping ones.
+	mostStepRows = 12
+	// highSteps is how many steps may rise by more than a sample's margin covers.
+	highSteps = 40
+)
+
+// describeJumps returns what the next check runs have to know of the job's jumps. wanted are the sizes that may run.
+func (f *Fit) describeJumps(wanted proto.Domain) checkruns.Jumps {
+	found := checkruns.Jumps{Map: f.answers.Models.Jumps(), Elsewhere: f.listEdgesElsewhere()}
+	regions := found.Regions()
+	for _, side := range models.ListUncheckedSides(found.Map, f.answers.Vouched(), f.answers.Models.Checks()) {
+		if sizes := models.SizesOfSide(regions, side).Within(wanted); len(sizes) > 0 {
+			found.Unchecked = append(found.Unchecked, sizes)
+		}
+	}
+	return found
+}
+
+// listEdgesElsewhere returns the sizes that have located the job's jumps under another driver or on another GPU
+// model. Of several such lists, it takes the longest.
+func (f *Fit) listEdgesElsewhere() (edges []facts.Size) {
+	own := f.Records[0].Cell
+	for _, table := range f.reader.Tables(f.Key.Origin, own.Workload.Name) {
+		cell := own
+		cell.GPU = table.Group.GPU
+		cell.Driver = table.Group.Driver
+		if cell.GPU == own.GPU && cell.Driver == own.Driver {
+			continue
+		}
+		found := lists.Map(f.view.JumpsOf(f.Key.Origin, cell).Edges(), func(s jumps.Size) facts.Size {
+			return facts.Size(s)
+		})
+		isBetter := len(found) == len(edges) && slices.CompareFunc(found, edges, facts.Size.Compare) < 0
+		if len(found) > len(edges) || isBetter { // the tables come in no order
+			edges = found
+		}
+	}
+	return edges
+}
+
+// listRegions returns the sides and gaps of a job, and divides them into the steps of its padding if those are few.
+func listRegions(m jumps.Map) (regions formulaset.Sizes) {
+	hasFewSteps := len(m.Padding.ListSteps(m.Span().SeqLen, mostStepRows)) < mostStepRows
+	for _, r := range m.Regions() {
+		if hasFewSteps {
+			for _, start := range m.Padding.ListSteps(r.SeqLen, mostStepRows) {
+				regions = append(regions, proto.Domain{SeqLen: proto.Range{r.SeqLen[0], start - 1}, Batch: r.Batch})
+				r.SeqLen[0] = start
+			}
+		}
+		regions = append(regions, r.Domain)
+	}
+	return regions
+}
+
+// listFirstSteps returns the sizes at which the first steps of a padded length begin. A sloping formula touches them,
+// so a sample must have them.
+func listFirstSteps(m jumps.Map) (sizes []envelope.Size) {
+	span := m.Span()
+	for _, start := range m.Padding.ListSteps(span.SeqLen, highSteps) {
+		for _, batch := range span.Batch {
+			sizes = append(sizes, envelope.Size{SeqLen: start, Batch: batch})
+		}
+	}
+	return sizes
+}

@@ -1,0 +1,116 @@
+//go:build long
+
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+)
+
+func TestJumpsAreLocated(t *testing.T) {
+	t.Parallel()
+	const three = "seq_len: [100, 200, 400]"
+	all := lengthsBetween(100, 400, 1)
+	for _, c := range []jumpCase{
+		{toyJump{}, three, all, nil, 3},
+		{toyJump{padsToPower, 1}, three, all, []string{"128-129 at 1-1", "256-257 at 1-1"}, 12},
+		{toyJump{padsToPower, 1}, "seq_len: [20, 100, 500]", lengthsBetween(20, 500, 1), []string{"powers of two"}, 12},
+		{toyJump{padsToMultiple, 64}, three, all, []string{"multiples of 64"}, 12},
+		{toyJump{padsToMultiple, 16}, three, all, []string{"multiples of 16"}, 12},
+		{toyJump{padsToMultiple, 50}, three, all, []string{"multiples of 50"}, 12},
+		{toyJump{hasBuckets, 64}, three, all, []string{"128-129 at 1-1", "192-193 at 1-1", "320-321 at 1-1"}, 20},
+		{toyJump{rises, 255}, three, all, []string{"255-256 at 1-1"}, 10},
+		{toyJump{rises, 333}, three, all, []string{"333-334 at 1-1"}, 20},
+		{toyJump{falls, 300}, three, all, []string{"300-301 at 1-1"}, 14},
+		{toyJump{falls, 137}, three, all, []string{"137-138 at 1-1"}, 20},
+		{
+			toyJump{falls, 128}, "seq_len: [50, 100, 200], batch: [1, 4]", sizes{50, 200, 3, []int{1, 2, 3, 4}},
+			[]string{"128-129 at 1-4"}, 16,
+		},
+		{
+			toyJump{padsToMultiple, 32}, "seq_len: [50, 100, 200], batch: [1, 4]", sizes{50, 200, 3, []int{1, 2, 3, 4}},
+			[]string{"multiples of 32"}, 18,
+		},
+		{
+			toyJump{fallsByTokens, 256}, "seq_len: [50, 100, 200], batch: [1, 4]", sizes{50, 200, 3, []int{1, 2, 3, 4}},
+			[]string{"128-129 at 2-2", "85-86 at 3-3", "64-65 at 4-4"}, 24,
+		},
+		{
+			toyJump{risesByTokens, 400}, "seq_len: [50, 100, 300], batch: [2, 4]", sizes{50, 300, 3, []int{2, 3, 4}},
+			[]string{"200-201 at 2-2", "133-134 at 3-3", "100-101 at 4-4"}, 24,
+		},
+	} {
+		t.Run(fmt.Sprint(c.toyJump, " ", c.axes), c.run)
+	}
+}
+
+func TestASmallBudgetLeavesNoTrustedAnswerTooLow(t *testing.T) {
+	t.Parallel()
+	for _, jump := range []toyJump{{falls, 77}, {rises, 77}, {fallsByTokens, 150}, {padsToPower, 1}, {hasBuckets, 16}} {
+		for _, checks := range []int{1, 3, 6} {
+			t.Run(fmt.Sprint(jump, " with ", checks), func(t *testing.T) {
+				r := newJumpRig(t, jump)
+				search := fmt.Sprint("certify: none, checks: ", checks)
+				id := r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [25, 50, 100], batch: [1, 2]", search: search})
+				r.survey("after the sweep", sizes{25, 100, 1, []int{1, 2}})
+				if checked := r.listCheckedSizes(id); len(checked) > checks {
+					t.Errorf("it has checked %v", checked)
+				}
+			})
+		}
+	}
+}
+
+func TestASideWithoutACheckRunIsNotTrusted(t *testing.T) {
+	t.Parallel()
+	r := newJumpRig(t, toyJump{falls, 64})
+	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 70, 100]", search: "certify: none, checks: 1"})
+	untrusted := r.survey("after one check run", lengthsBetween(40, 100, 1))
+	has := func(length int) bool { return slices.Contains(untrusted, facts.Size{SeqLen: length, Batch: 1}) }
+	if !has(45) || !has(60) || has(90) {
+		t.Errorf("these sizes are not trusted: %v", untrusted)
+	}
+}
+
+func TestANewDriverTriesTheKnownJumpsFirst(t *testing.T) {
+	t.Parallel()
+	r := newJumpRig(t, toyJump{falls, 77})
+	m := toyMatrix{name: "a", axes: "seq_len: [25, 50, 100]", search: "certify: none"}
+	first := r.listCheckedSizes(r.sweepToy(m))
+	r.gpus[0].Driver = nextDriver
+	r.restLong()
+	id := r.sweepToy(m)
+	second := r.listCheckedSizes(id)
+	if !slices.Equal(r.describeJumps(id), []string{"77-78 at 1-1"}) || len(second) > 6 {
+		t.Errorf("the first driver took %v, and the second %v to find %q", first, second, r.describeJumps(id))
+	}
+	r.wantTrusted("under the new driver", lengthsBetween(25, 100, 1))
+}
+
+func TestComingCloserToAFallIsNoGrowth(t *testing.T) {
+	t.Parallel()
+	r := newJumpRig(t, toyJump{falls, 95})
+	m := toyMatrix{name: "a", axes: "seq_len: [25, 50, 100]", search: "certify: none, checks: 3"}
+	r.sweepToy(m)
+	r.gpus[0].Driver = nextDriver
+	r.restLong()
+	m.search = "certify: none"
+	r.sweepToy(m)
+	m.remeasure = true
+	r.sweepToy(m)
+	r.wantTrusted("after a new driver and a remeasure", lengthsBetween(25, 100, 1))
+	if increases := r.replica.View().Inventory.Increases; len(increases) > 0 {
+		t.Errorf("the job has the increases %+v", increases)
+	}
+}
+
+func TestPredictedCellsFollowThePaddingThatIsFoundLater(t *testing.T) {
+	t.Parallel()
+	r := newJumpRig(t, toyJump{padsToMultiple, 16})
+	axes := "seq_len: [32, 36, 40, 44, 48, 52, 56, 60, 64, 72, 80, 96], batch: [1, 2, 3]"
+	r.sweepToy(toyMatrix{name: "a", axes: axes, search: "certify: none"})
+	r.wantTrusted("after the sweep", sizes{32, 95, 1, []int{1, 2, 3}})
+}

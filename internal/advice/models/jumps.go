@@ -1,0 +1,138 @@
+package models
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// FindJumps returns the jumps in a job's first usable memory model. One model serves all batch sizes of such a job.
+func FindJumps(view registry.View, job *facts.Job) jumps.Map {
+	for _, p := range listPrograms(view, job, 1) {
+		if p.Usable() {
+			return p.Jumps
+		}
+	}
+	return jumps.Map{}
+}
+
+// Jumps returns those of the job.
+func (s *Set) Jumps() jumps.Map { return s.jumps() }
+
+// IsInGap reports whether a size may be on either side of a jump that has not been located there.
+func (s *Set) IsInGap(size facts.Size) bool {
+	m := s.jumps()
+	return m.Span().Contains(size.SeqLen, size.Batch) && m.IsInGap(jumps.Size(size))
+}
+
+// Vouch returns the sizes that a job's runs vouch for. Where its memory jumps, what holds on one side says nothing of
+// the other, so it leaves out the sizes that may be on an unchecked side. checks are those that ListChecks returns.
+func Vouch(view registry.View, job *facts.Job, checks []*facts.Fact) facts.Vouched {
+	vouched := job.Vouched()
+	m := FindJumps(view, job)
+	if m.IsZero() {
+		return vouched
+	}
+	unchecked := ListUncheckedSides(m, vouched, checks)
+	for _, r := range m.Regions() {
+		mayBeOn := func(side int) bool { return r.First <= side && side <= r.Last }
+		if slices.ContainsFunc(unchecked, mayBeOn) || !m.IsPaddingConfirmed() {
+			vouched.Range = vouched.Range.Without(r.Domain)
+		}
+	}
+	return vouched
+}
+
+// ListUncheckedSides returns the sides that lack a check run of their own. That run must have passed, and the side must
+// have run at enough lengths to show a further jump. A side between located jumps needs none if all its sizes have
+// run.
+func ListUncheckedSides(m jumps.Map, vouched facts.Vouched, checks []*facts.Fact) (unchecked []int) {
+	regions := m.Regions()
+	for side, recorded := range m.Sides {
+		sizes := SizesOfSide(regions, side)
+		var passed []jumps.Size
+		for _, f := range checks {
+			if isTest(f) && !hasMissed(f) && sizes.Contains(f.SeqLen, f.Batch) {
+				passed = append(passed, jumps.Size(f.Size))
+			}
+		}
+		lengths := lists.Distinct(slices.Concat(recorded, passed), func(s jumps.Size) int { return s.SeqLen })
+		hasKnownStart := side == 0 || m.IsLocated(side-1)
+		hasKnownEnd := side == m.Count() || m.IsLocated(side)
+		isEnclosed := hasKnownStart && hasKnownEnd
+		hasNoOtherLength := isEnclosed && lengths[len(lengths)-1]-lengths[0] < len(lengths)
+		isChecked := len(passed) > 0 && (len(lengths) >= jumps.FewestLengths || hasNoOtherLength)
+		needsNone := isEnclosed && len(lists.Keep(sizes, vouched.HasAllRun)) == len(sizes)
+		if !isChecked && !needsNone {
+			unchecked = append(unchecked, side)
+		}
+	}
+	return unchecked
+}
+
+// SizesOfSide returns those that can be on no other.
+func SizesOfSide(regions []jumps.Region, side int) (sizes formulaset.Sizes) {
+	for _, r := range regions {
+		if r.First == side && r.Last == side {
+			sizes = append(sizes, r.Domain)
+		}
+	}
+	return sizes
+}
+
+// findExploring returns the check runs that were ordered before it was known which side of the jumps they are on. Their
+// caps were too low or too high because of a jump, which says nothing against the model that their side has now.
+func (s *Set) findExploring() map[*facts.Fact]bool {
+	m := s.jumps()
+	if m.IsZero() || !m.IsPaddingConfirmed() {
+		return nil
+	}
+	// A size is known from the earliest check run that has recorded it, or from the start if it was swept.
+	recordedBy := map[jumps.Size]*facts.Fact{}
+	for _, size := range m.Recorded() {
+		recorded := lists.Keep(s.job.Cells.At(facts.Size(size)), func(f *facts.Fact) bool { return f.Recording != nil })
+		isSwept := slices.ContainsFunc(recorded, func(f *facts.Fact) bool { return f.Check == nil })
+		if len(recorded) > 0 && !isSwept {
+			recordedBy[size] = slices.MinFunc(recorded, compareRounds(s.reader.View))
+		}
+	}
+	exploring := map[*facts.Fact]bool{}
+	for _, round := range splitRounds(s.checks()) {
+		known := lists.Keep(m.Recorded(), func(size jumps.Size) bool {
+			return recordedBy[size] == nil || compareRounds(s.reader.View)(recordedBy[size], round[0]) < 0
+		})
+		for _, f := range round {
+			exploring[f] = !m.IsFairTest(jumps.Size(f.Size), known)
+		}
+	}
+	return exploring
+}
+
+// listFairChecks returns the check runs that judge the memory model outside the gaps of its jumps.
+func (s *Set) listFairChecks() []*facts.Fact {
+	if len(s.exploring()) == 0 {
+		return s.checks()
+	}
+	return lists.Keep(s.checks(), func(f *facts.Fact) bool { return !s.exploring()[f] })
+}
+
+// compareRounds orders check runs by their sweeps, and then by their rounds.
+func compareRounds(view registry.View) func(a, b *facts.Fact) int {
+	submitted := func(f *facts.Fact) uint64 {
+		if sweep := view.Sweeps[f.Check.Sweep]; sweep != nil {
+			return sweep.Index
+		}
+		return 0
+	}
+	return func(a, b *facts.Fact) int {
+		if a.Check.Sweep == b.Check.Sweep {
+			return a.Check.Round - b.Check.Round
+		}
+		return cmp.Or(cmp.Compare(submitted(a), submitted(b)), a.Check.Round-b.Check.Round)
+	}
+}

@@ -1,0 +1,51 @@
+package registry
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// JumpsOf returns the jumps in the memory model of a cell's job, even if that model is stale.
+func (v View) JumpsOf(origin proto.Origin, c proto.Cell) jumps.Map {
+	if p := v.Programs[FamilyOf(origin, c)]; p != nil {
+		return p.Jumps
+	}
+	return jumps.Map{}
+}
+
+// listJumps returns the jumps that lie within the sizes of a sweep's records.
+func (v View) listJumps(records []*Record) (found []proto.Jump) {
+	if len(records) == 0 || !v.hasJumps() {
+		return nil
+	}
+	jobOf := func(r *Record) FamilyKey { return FamiliesOf(r.Key.Origin, r.Cell)[0] }
+	jobs := lists.Group(records, jobOf)
+	for _, job := range jobs {
+		lengths := lists.Distinct(job, func(r *Record) int { return r.Cell.SeqLen })
+		batches := lists.Distinct(job, func(r *Record) int { return r.Cell.Batch })
+		for _, jump := range v.JumpsOf(job[0].Key.Origin, job[0].Cell).List() {
+			hasLengths := jump.SeqLen[0] < slices.Max(lengths) && jump.SeqLen[1] > lengths[0]
+			hasBatches := jump.Batch[0] <= slices.Max(batches) && jump.Batch[1] >= batches[0]
+			if len(jobs) > 1 {
+				jump.Cells = describeFamily(job)
+			}
+			if hasLengths && hasBatches {
+				found = append(found, jump)
+			}
+		}
+	}
+	return found
+}
+
+// hasJumps reports whether any memory model has some.
+func (v View) hasJumps() bool {
+	for _, p := range v.Programs {
+		if !p.Jumps.IsZero() {
+			return true
+		}
+	}
+	return false
+}
