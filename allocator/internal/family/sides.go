@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
 )
 
@@ -122,7 +123,7 @@ func (s *sides) reaches(side int, c cell) bool {
 
 func (s *sides) scenariosOf(side int, c cell) iter.Seq2[*Program, error] {
 	if !s.reaches(side, c) {
-		return func(yield func(*Program, error) bool) { yield(s.scaleUp(side, c)) }
+		return s.bound(side, c)
 	}
 	model := s.models[side]
 	hasFormulas := !s.roundsUp && (len(model.variants) == 0 || model.variants[0].scalable == 0)
@@ -133,32 +134,60 @@ func (s *sides) scenariosOf(side int, c cell) iter.Seq2[*Program, error] {
 	return model.sharedScenarios(c.seqLen, c.batch, 0)
 }
 
-// scaleUp returns an upper bound for a side whose recordings do not show how it grows. It takes the nearest of them,
-// and lets all tensors that are not fixed grow with the batch size and with the square of the length. None shrinks.
-func (s *sides) scaleUp(side int, c cell) (*Program, error) {
-	reach := func(from jumps.Size) float64 {
-		return monomial{2, 1}.value(cell{seqLen: max(from.SeqLen, c.seqLen), batch: max(from.Batch, c.batch)})
+// bound yields upper bounds for a side whose recordings do not show how it grows. It scales up the nearest of them.
+// That one may lack tensors which others have, so it does the same with the nearest size that the side's model covers.
+func (s *sides) bound(side int, c cell) iter.Seq2[*Program, error] {
+	starts := []cell{s.findNearestRecorded(side, c)}
+	box := spanOf(lists.Map(s.Sides[side], cellOf))
+	edge := cell{
+		seqLen: min(max(c.seqLen, box.SeqLenFrom), box.SeqLenTo),
+		batch:  min(max(c.batch, box.BatchFrom), box.BatchTo),
 	}
-	factor := func(from jumps.Size) float64 {
-		padded := float64(s.Padding.Apply(c.seqLen)) / float64(s.Padding.Apply(from.SeqLen))
-		longer := max(1, padded, float64(c.seqLen)/float64(from.SeqLen))
-		return longer * longer * max(1, float64(c.batch)/float64(from.Batch))
+	if edge != starts[0] && s.reaches(side, edge) {
+		starts = append(starts, edge)
 	}
-	nearest := slices.MinFunc(s.Sides[side], func(a, b jumps.Size) int {
-		return cmp.Or(cmp.Compare(reach(a), reach(b)), cmp.Compare(factor(a), factor(b)))
-	})
-	recorded, err := s.models[side].Likeliest(nearest.SeqLen, nearest.Batch, 0)
-	if err != nil {
-		return nil, err
-	}
-	run := specimen{streams: caching.LanesOf(recorded), places: caching.PlacesOf(recorded)}
-	run.steps, run.sizes = caching.ShapeOf(recorded)
-	for i, grows := range s.fixed.listGrowing(run.sizes) {
-		if grows {
-			run.sizes[i] = int64(min(math.Ceil(float64(run.sizes[i])*factor(nearest)), caching.AddressEnd))
+	return func(yield func(*Program, error) bool) {
+		for _, from := range starts {
+			for program, err := range s.models[side].Scenarios(from.seqLen, from.batch, 0) {
+				if err == nil {
+					program = s.scaleUp(program, s.findFactor(from, c))
+				}
+				if !yield(program, err) {
+					return
+				}
+			}
 		}
 	}
-	return run.rebuild(), nil
+}
+
+// findNearestRecorded returns the recorded size of a side that gives the lowest bound for a cell.
+func (s *sides) findNearestRecorded(side int, c cell) cell {
+	reach := func(from cell) float64 {
+		return monomial{2, 1}.value(cell{seqLen: max(from.seqLen, c.seqLen), batch: max(from.batch, c.batch)})
+	}
+	return slices.MinFunc(lists.Map(s.Sides[side], cellOf), func(a, b cell) int {
+		return cmp.Or(cmp.Compare(reach(a), reach(b)), cmp.Compare(s.findFactor(a, c), s.findFactor(b, c)))
+	})
+}
+
+// findFactor returns how much a tensor may grow between two cells: with the batch size and with the square of the
+// length. None shrinks.
+func (s *sides) findFactor(from, to cell) float64 {
+	padded := float64(s.Padding.Apply(to.seqLen)) / float64(s.Padding.Apply(from.seqLen))
+	longer := max(1, padded, float64(to.seqLen)/float64(from.seqLen))
+	return longer * longer * max(1, float64(to.batch)/float64(from.batch))
+}
+
+// scaleUp multiplies the sizes of all tensors that are not fixed.
+func (s *sides) scaleUp(program *Program, factor float64) *Program {
+	run := specimen{streams: caching.LanesOf(program), places: caching.PlacesOf(program)}
+	run.steps, run.sizes = caching.ShapeOf(program)
+	for i, grows := range s.fixed.listGrowing(run.sizes) {
+		if grows {
+			run.sizes[i] = int64(min(math.Ceil(float64(run.sizes[i])*factor), caching.AddressEnd))
+		}
+	}
+	return run.rebuild()
 }
 
 // guessesAt returns the guesses of all sides that a cell may be on.
