@@ -11,14 +11,16 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// FindJumps returns the jumps in a job's first usable memory model. One model serves all batch sizes of such a job.
+// FindJumps returns the jumps in a job's memory model, which serves all batch sizes of such a job. There are several
+// models if some matrices name the version of torch. Check runs go into only one of them, and could never narrow the
+// gaps of another, so the jumps are those that were stored last.
 func FindJumps(view registry.View, job *facts.Job) jumps.Map {
-	for _, p := range listPrograms(view, job, 1) {
-		if p.Usable() {
-			return p.Jumps
-		}
+	hasJumps := func(p *registry.Program) bool { return p.Usable() && !p.Jumps.IsZero() }
+	programs := lists.Keep(listPrograms(view, job, 1), hasJumps)
+	if len(programs) == 0 {
+		return jumps.Map{}
 	}
-	return jumps.Map{}
+	return slices.MaxFunc(programs, func(a, b *registry.Program) int { return cmp.Compare(a.Index, b.Index) }).Jumps
 }
 
 // Jumps returns those of the job.
