@@ -18,3 +18,6 @@ func (q *Queue) LookUpAfterElection(ctx context.Context, s jetstream.Stream, nam
 
 // AckLimit is how long a publish waits for the server.
 const AckLimit = ackLimit
+
+// ForceReconnect drops the connection, as a restart of the server does.
+func (q *Queue) ForceReconnect() error { return q.nc.ForceReconnect() }

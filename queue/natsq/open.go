@@ -256,7 +256,20 @@ func (q *Queue) explain(scoped context.Context, err error) error {
 	case q.hasNoLeader(err):
 		return fmt.Errorf("%w: %w", queue.ErrNoLeader, err)
 	case timedOut(err), errors.Is(err, nats.ErrNoResponders), isDisconnected(err):
-		return fmt.Errorf("queue at %s %w: %w", q.cfg.shownURL(), queue.ErrNoAnswer, err)
+		return fmt.Errorf("queue at %s %w: %w%s", q.cfg.shownURL(), queue.ErrNoAnswer, err, q.describeReconnect())
 	}
 	return err
+}
+
+// describeReconnect returns a remark on why a server that is there cannot be used again, or "". The client
+// tells no handler of a failed handshake, and requests only time out meanwhile.
+func (q *Queue) describeReconnect() string {
+	err := q.nc.LastError()
+	switch {
+	case err == nil || !q.nc.IsReconnecting():
+		return ""
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return fmt.Sprintf("; it %v (see queue.ca_file): %v", ErrUntrusted, err)
+	}
+	return fmt.Sprintf("; the last attempt to connect failed: %v", err)
 }

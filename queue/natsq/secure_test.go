@@ -1,6 +1,7 @@
 package natsq_test
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -8,16 +9,19 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"math/big"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	natsd "github.com/nats-io/nats-server/v2/server"
 
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue/natsq"
 )
 
@@ -74,6 +78,31 @@ func TestOpenTLS(t *testing.T) {
 	}
 	if _, err := natsq.Open(t.Context(), natsq.Config{URL: url, Identity: natsq.Identity{CertFile: ca, KeyFile: key}}); err == nil {
 		t.Error("Open without trust in the server: no error")
+	}
+}
+
+func TestRequestsNameACertificateThatStopsTheReconnect(t *testing.T) {
+	dir := t.TempDir()
+	var served atomic.Pointer[tls.Certificate]
+	served.Store(new(selfSigned(t, dir)))
+	url := foreign(t, &natsd.Options{JetStream: true, TLS: true, TLSTimeout: 60, TLSConfig: &tls.Config{
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return served.Load(), nil },
+	}})
+	q := open(t, natsq.Config{URL: url, Identity: natsq.Identity{CAFile: filepath.Join(dir, "cert.pem")}})
+	served.Store(new(selfSigned(t, t.TempDir())))
+	if err := q.ForceReconnect(); err != nil {
+		t.Fatal(err)
+	}
+	for end := time.Now().Add(patience); ; {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		err := q.Announce(ctx, proto.AgentInfo{ID: "a"}, time.Minute)
+		cancel()
+		if errors.Is(err, natsq.ErrNoAnswer) && strings.Contains(err.Error(), "certificate that is not trusted here") {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("the announcement ends with: %v", err)
+		}
 	}
 }
 
