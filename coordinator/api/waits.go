@@ -10,8 +10,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
-	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 )
@@ -38,8 +36,9 @@ func (s *server) waits(
 	at := slices.IndexFunc(troubles, func(t coordinator.Trouble) bool { return t.Part == coordinator.PartQueue })
 	if at >= 0 {
 		if troubles[at].Silent && s.anyReachesQueue(ctx, authorization) {
-			out[at].Message = "the leader, " + s.Registry.LeaderID() + ", cannot reach NATS, so sweeps wait for another"
-			out[at].Advice = statustext.PathAdvice(oldwording.Failure(troubles[at].Failure, troubles[at].Message))
+			// NATS may have come back since the leader asked, so the leader's path to it is not known to be at fault.
+			out[at].Message = "NATS answers now, but the last request of the leader, " + s.Registry.LeaderID() + ", failed"
+			out[at].Advice = "if this lasts, fleetctl cluster status says why"
 		}
 		return out // the leader cannot list the agents either
 	}

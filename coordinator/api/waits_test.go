@@ -89,6 +89,34 @@ func TestReportSaysWhatItWaitsFor(t *testing.T) {
 	}
 }
 
+// The leader's trouble outlasts an outage of NATS by a moment.
+func TestLeadersPathIsNotBlamedForAnOldFailure(t *testing.T) {
+	c := newCluster(t)
+	outage := []coordinator.Trouble{{Part: coordinator.PartQueue, Message: "context deadline exceeded", Silent: true}}
+	var server *httptest.Server
+	for _, id := range []string{"n1", "n2"} {
+		deps := api.Deps{ID: id, Sweeps: troubled{now: outage}, Registry: replica{c, id}, Traces: c.traces, Agents: c.queue}
+		handler, err := api.New(deps)
+		if err != nil {
+			t.Fatal(err)
+		}
+		server = httptest.NewServer(handler)
+		t.Cleanup(server.Close)
+		member := registry.Member{ID: id, API: server.URL, CommandVersion: registry.CommandVersion}
+		c.apply(registry.Command{SetMember: &registry.SetMember{Member: member}})
+	}
+	cells := []proto.Cell{{GPU: "NVIDIA H200", Driver: "580.1", SeqLen: 64}}
+	sweep := registry.AddSweep{ID: "s", Name: "s", Origin: proto.OriginMeasured, Source: "x", Cells: cells}
+	c.apply(registry.Command{AddSweep: &sweep})
+	r, err := c.client(server).Sweep(t.Context(), "s")
+	if err != nil || len(r.Waits) != 1 {
+		t.Fatalf("%+v, %v", r.Waits, err)
+	}
+	if w := r.Waits[0]; !strings.Contains(w.Message, "NATS answers now") || strings.Contains(w.Advice, "network") {
+		t.Errorf("%+v", w)
+	}
+}
+
 // silentAgents are those of a queue that does not answer.
 type silentAgents struct{}
 
