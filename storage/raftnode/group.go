@@ -40,6 +40,8 @@ type group struct {
 	fingerprint atomic.Pointer[func() string]
 	// watching ends with watchForRemoval.
 	watching sync.WaitGroup
+	// isLeftOut is what noteMembership has found last.
+	isLeftOut atomic.Bool
 
 	mu       sync.Mutex // guards all below
 	clocks   map[string]time.Duration

@@ -67,14 +67,18 @@ func (s nodeStatus) hasRemoved(id string, lastIndex uint64) bool {
 	return lastIndex < s.Restored && len(s.Members) > 0 && !slices.Contains(s.Members, id)
 }
 
-// watchForRemoval ends the node once it learns that it was removed. It returns then, or when ctx ends.
+// watchForRemoval ends the node once it learns that a recovery has removed it. It returns then, or when ctx ends.
+// Any other removal it only notes, for WasRemoved.
 func (n *Node) watchForRemoval(ctx context.Context) {
 	for tick := time.Tick(askRemovedEvery); !n.disk.isBroken(); {
 		var asking sync.WaitGroup
-		for _, member := range n.unheardMembers() {
-			asking.Go(func() { n.askIfRemoved(ctx, member) })
+		members := n.unheardMembers()
+		answers := make([]nodeStatus, len(members))
+		for i, member := range members {
+			asking.Go(func() { answers[i] = n.askIfRemoved(ctx, member) })
 		}
 		asking.Wait()
+		n.noteMembership(answers)
 		select {
 		case <-ctx.Done():
 			return
@@ -110,11 +114,19 @@ func (t inboxTransport) AppendEntries(
 	return err
 }
 
-func (n *Node) askIfRemoved(ctx context.Context, member Server) {
+// askIfRemoved ends the node if a member has recovered without it. It returns that member's status, or an empty one.
+func (n *Node) askIfRemoved(ctx context.Context, member Server) nodeStatus {
 	theirs, err := n.stream.ask(ctx, raft.ServerAddress(member.RaftAddr), statusRequest{Brief: true})
-	if err != nil || theirs.ID != member.ID || !theirs.hasRemoved(n.cfg.ID, n.raft.LastIndex()) {
-		return
+	if err != nil || theirs.ID != member.ID {
+		return nodeStatus{}
 	}
+	if theirs.hasRemoved(n.cfg.ID, n.raft.LastIndex()) {
+		n.endAsRemoved(theirs)
+	}
+	return theirs
+}
+
+func (n *Node) endAsRemoved(theirs nodeStatus) {
 	if n.disk.isSealed.Swap(true) {
 		return // another member has told it
 	}
@@ -123,8 +135,8 @@ func (n *Node) askIfRemoved(ctx context.Context, member Server) {
 		view = n.View()
 	}
 	lost := describeLostWrites(view, theirs.NewestKept)
-	err = atomicfile.WriteFile(removedFile(n.cfg.DataDir), []byte(member.ID+"\n"+lost+"\n"), 0o640)
-	n.disk.end(errors.Join(explainRemoval(n.cfg, member.ID, lost), err))
+	err = atomicfile.WriteFile(removedFile(n.cfg.DataDir), []byte(theirs.ID+"\n"+lost+"\n"), 0o640)
+	n.disk.end(errors.Join(explainRemoval(n.cfg, theirs.ID, lost), err))
 }
 
 // newestKeptSweep returns when the newest sweep from before the last recovery was submitted, or the zero time.
