@@ -32,8 +32,10 @@ func LoadCoordinator(file, id string) (*config.Fleet, config.Coordinator, error)
 	return fleet, found, nil
 }
 
-// RunCoordinator runs raft node, service and API until ctx ends.
-func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me config.Coordinator, ready func()) (err error) {
+// RunCoordinator runs raft node, service and API until ctx ends. fleet was read from file.
+func (a *Process) RunCoordinator(
+	ctx context.Context, file string, fleet *config.Fleet, me config.Coordinator, ready func(),
+) (err error) {
 	log := a.Log.With("component", "coordinator", "id", me.ID)
 	reg := NewMetrics()
 	backends := newBackends(me, log)
@@ -71,7 +73,7 @@ func (a *Process) RunCoordinator(ctx context.Context, fleet *config.Fleet, me co
 	}
 	defer func() { err = errors.Join(err, node.Close()) }()
 	node.OfferFingerprint(tokens.Fingerprint)
-	monitor.Add(newLagCheck(node.Lagging), newMembersCheck(node, fleet), newTokensCheck(node))
+	monitor.Add(newLagCheck(node.Lagging), newMembersCheck(node, file, fleet), newTokensCheck(node))
 	local := newReplica(node, fleet)
 	settings := coordinator.Config{
 		Retention:          coordinator.Retention{Keep: fleet.Traces.Keep},

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"net/url"
+	"os"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
@@ -17,13 +18,29 @@ import (
 )
 
 // newMembersCheck reports a cluster that is smaller than its configuration, and a clock that differs from the others.
-func newMembersCheck(node *raftnode.Node, fleet *config.Fleet) health.Check {
-	configured := lists.Map(fleet.Coordinators, func(c config.Coordinator) string { return c.ID })
+func newMembersCheck(node *raftnode.Node, file string, atStart *config.Fleet) health.Check {
 	return func(context.Context) health.Report {
+		if node.WasRemoved() { // its list of members is out of date
+			return health.Report{}
+		}
 		members := lists.Map(node.Servers(), func(s raftnode.Server) string { return s.ID })
-		missing := health.MissingMembers(configured, members)
+		missing := health.MissingMembers(listConfigured(file, atStart), members)
 		return health.Report{Findings: append(missing, health.OwnClock(node.ID(), node.ClockOffsets())...)}
 	}
+}
+
+// listConfigured returns the coordinators that a configuration file names now, since replacing one needs no restart.
+// It returns none if the file has become unreadable.
+func listConfigured(file string, atStart *config.Fleet) []string {
+	fleet := atStart
+	info, err := os.Stat(file)
+	if err == nil && info.Mode().IsRegular() { // a pipe can be read only once
+		fleet, err = config.Read(file)
+	}
+	if err != nil {
+		return nil
+	}
+	return lists.Map(fleet.Coordinators, func(c config.Coordinator) string { return c.ID })
 }
 
 // newTokensCheck reports members that accept different tokens. It asks over the raft port, which needs no token.

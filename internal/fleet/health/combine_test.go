@@ -75,7 +75,8 @@ func TestMissingMembers(t *testing.T) {
 	replacing := []string{"a", "b", "c", "d"}
 	expect(t, health.MissingMembers(replacing, all), "")
 	expect(t, health.MissingMembers(replacing, []string{"a", "b", "d"}), "")
-	expect(t, health.MissingMembers(replacing, []string{"a", "b"}), "2 of 4 configured coordinators")
+	expect(t, health.MissingMembers(replacing, []string{"a", "b"}),
+		"2 of 3 configured coordinators, and refuses c and d (removed, or not added yet); start 1 of them empty")
 }
 
 func TestDifferingTokens(t *testing.T) {

@@ -21,10 +21,15 @@ func MissingMembers(configured, members []string) []Finding {
 	}
 	missing := lists.Keep(configured, func(id string) bool { return !slices.Contains(members, id) })
 	const form = "the cluster has %d of %d configured coordinators, and refuses %s (removed, or not added yet)"
-	message := fmt.Sprintf(form, len(members), len(configured), joinIDs(missing))
-	advice := "start each empty with join: true, then run fleetctl cluster join ID --config FILE"
-	detail := "If one is gone for good, take it out of every coordinator's configuration, and restart them."
-	return []Finding{New(CoordinatorsMissing, "", message, advice).WithDetail(detail).Of(len(missing))}
+	message := fmt.Sprintf(form, len(members), wanted, joinIDs(missing))
+	lacking := wanted - len(members)
+	which := "each"
+	if len(missing) > lacking { // the configuration does not say which of them has been replaced
+		which = fmt.Sprintf("%d of them", lacking)
+	}
+	advice := "start " + which + " empty with join: true, then run fleetctl cluster join ID --config FILE"
+	detail := "If one is gone for good, take it out of every coordinator's configuration."
+	return []Finding{New(CoordinatorsMissing, "", message, advice).WithDetail(detail).Of(lacking)}
 }
 
 // DifferingTokens reports coordinators that do not accept the same tokens, given a fingerprint of those by id.

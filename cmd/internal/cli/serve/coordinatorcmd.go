@@ -28,7 +28,7 @@ for each --id; the fleet then keeps working when any one fails.`,
 			if child {
 				ctx = untilParentEnds(ctx)
 			}
-			return a.process().RunCoordinator(ctx, fleet, me, func() {
+			return a.process().RunCoordinator(ctx, file, fleet, me, func() {
 				if child {
 					a.ready(me.API)
 				}
