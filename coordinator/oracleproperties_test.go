@@ -274,8 +274,9 @@ func (o *oracle) followMessages() {
 		for _, q := range o.listQuestions(m) {
 			doubts = doubts.With(o.findDoubts(q)...)
 		}
-		differs := func(gpu proto.UncoveredGPU) bool { return gpu.Reason == proto.UncoveredDiffers }
-		if slices.ContainsFunc(doubts.GPUs(), differs) {
+		// The warning of a formula lists no GPUs, and points to agents list instead.
+		differs := func(g *rigGPU) bool { return o.verdict(g).Verdict == proto.GPUDiffers }
+		if doubts.Has(warning.NotCovered) && slices.ContainsFunc(o.gpus, differs) {
 			o.tell(o.checkAllGPUs())
 			o.work(untilAtRest)
 		}
