@@ -32,7 +32,7 @@ func (f Formula) listObjections(a answer) (objections []string) {
 		objections = append(objections, "it is "+f.Origin+", so sweep the job on a real GPU")
 	}
 	for _, reason := range f.Reasons {
-		if reason.Level != "note" {
+		if reason.Level != "note" && !slices.Contains(objections, reason.Message) {
 			objections = append(objections, reason.Message)
 		}
 	}

@@ -78,7 +78,10 @@ func (t *Trust) Notes() []string {
 }
 
 func (t *Trust) listMessages(reasons warning.List) (messages []string) {
-	for _, same := range lists.Group(reasons.Reasons(), func(r proto.Reason) warning.Code { return r.Code }) {
+	// Two reasons with one cause share their sentence.
+	alike := lists.Group(reasons.Reasons(), func(r proto.Reason) string { return r.Message })
+	distinct := lists.Map(alike, func(same []proto.Reason) proto.Reason { return same[0] })
+	for _, same := range lists.Group(distinct, func(r proto.Reason) warning.Code { return r.Code }) {
 		shown := same
 		if !t.Explain {
 			shown = same[:min(len(same), mostOfOneCode)]

@@ -22,6 +22,7 @@ import (
 func (f *Found) selectItems(q Request, stale warning.Warning) {
 	f.Coefficients = []proto.Coefficients{}
 	var gaps parts.Gaps
+	var ofPieces warning.List // without the gaps, which the whole answer names in full
 	warn := formulaset.Warn
 	if q.IsPinned() {
 		warn = formulaset.WarnPin
@@ -29,6 +30,7 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 	for _, job := range f.jobs {
 		items := f.filter.SelectItems(job.Set.WithFit(job.listFits()))
 		f.warnOfPin(job.Answer, items, q.IsPinned())
+		ofPieces = ofPieces.With(formulaset.Set(items).Warnings()...)
 		for i, c := range items {
 			own := job.findGaps(c)
 			gaps = gaps.With(own)
@@ -39,7 +41,7 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 	f.warnings = f.warnings.With(gaps.Warnings()...).With(stale)
 
 	pieces := formulaset.Set(f.Coefficients)
-	all := f.warnings.With(pieces.Warnings().Without(warning.NotCovered)...)
+	all := f.warnings.With(ofPieces.Without(warning.NotCovered)...)
 	f.Trusted = all.Trusted() && slices.ContainsFunc(pieces, proto.Coefficients.IsLimit)
 	f.Reasons = all.Reasons()
 	f.NotCovered = all.Only(warning.NotCovered).Messages()
@@ -118,18 +120,28 @@ func findTooLow(a revision.Answer, items []proto.Coefficients, lacks []proto.Byt
 // describeUnchecked returns a note for each group with a piece whose verdict is not passed. Clients of all releases
 // pass an answer's notes on as warnings, whereas a caller can overlook a piece's verdict.
 func describeUnchecked(pieces formulaset.Set) (notes []string) {
-	isUnchecked := func(c proto.Coefficients) bool { return c.IsLimit() && !formulaset.IsChecked(c) }
+	isUnchecked := func(c proto.Coefficients) bool {
+		return c.IsLimit() && !formulaset.IsChecked(c) && len(explainVerdict(formulaset.Warnings(c))) > 0
+	}
 	for _, set := range formulaset.Split(lists.Keep(pieces, isUnchecked)) {
 		state := "is unchecked"
 		if formulaset.IsDraft(set[0]) {
 			state = "is a draft"
 		}
 		sizes := listChoices(set, func(c proto.Coefficients) string { return wording.Sizes(c.Domain) })
-		why := set.Warnings().Only(warning.Draft, warning.Missed, warning.Untested, warning.StandIn).Messages()
+		why := explainVerdict(set.Warnings())
 		notes = append(notes,
 			fmt.Sprintf("%s %s for %s: %s", nameFormula(set[0], "formula"), state, sizes, cmp.Or(why...)))
 	}
 	return notes
+}
+
+// explainVerdict says why some pieces are unchecked. It leaves out what the answer's notes say of GPUs that are not
+// covered.
+func explainVerdict(warnings warning.List) []string {
+	notCovered := warnings.Only(warning.NotCovered).Messages()
+	why := warnings.Only(warning.Draft, warning.Missed, warning.Untested, warning.StandIn).Messages()
+	return lists.Keep(why, func(message string) bool { return !slices.Contains(notCovered, message) })
 }
 
 func nameFormula(c proto.Coefficients, what string) string {

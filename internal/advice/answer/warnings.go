@@ -55,7 +55,7 @@ func (r Recommendation) readOlderFields() (list warning.List) {
 	}
 	for _, d := range r.Drivers {
 		if d.CarriedFrom != "" {
-			list = list.With(wording.StandInDriver(d.Driver, d.CarriedFrom))
+			list = list.With(wording.StandInDriver(d.Driver))
 		}
 	}
 	if r.BorrowedFor != "" {

@@ -148,7 +148,7 @@ func (p Part) Warnings(from Key) (warnings warning.List) {
 		warnings = warnings.With(wording.StandInVersion())
 	}
 	if !p.HasDriverOf(from) {
-		warnings = warnings.With(wording.StandInDriver(p.Driver.Version, from.Table.Group.Driver))
+		warnings = warnings.With(wording.StandInDriver(p.Driver.Version))
 	}
 	if !p.hasTorchOf(from) {
 		warnings = warnings.With(wording.StandInTorch(p.Torch, from.Table.FullTorch(from.Torch)))

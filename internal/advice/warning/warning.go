@@ -22,6 +22,9 @@ type Warning struct {
 	GPUs []proto.UncoveredGPU
 	// Swept are the sizes that a BeyondSweep warning's size lies outside of.
 	Swept *proto.Domain
+	// Explains is another warning with the same cause, or zero. In a list with both, that one keeps its code and takes
+	// this one's message, so that a reader gets one sentence.
+	Explains proto.Reason
 }
 
 // New returns a warning with the level of its code.
@@ -48,13 +51,27 @@ func FromReasons(reasons []proto.Reason) List {
 func (l List) With(more ...Warning) List {
 	l = slices.Clip(l)
 	for _, w := range more {
-		isSame := func(known Warning) bool { return known.Reason == w.Reason }
-		if w.Message != "" && !slices.ContainsFunc(l, isSame) {
-			l = append(l, w)
+		if at := slices.IndexFunc(l, w.isExplainedBy); at >= 0 {
+			w.Message = l[at].Message
 		}
+		isSame := func(known Warning) bool { return known.Reason == w.Reason }
+		if w.Message == "" || slices.ContainsFunc(l, isSame) {
+			continue
+		}
+		if at := slices.IndexFunc(l, w.explains); at >= 0 {
+			l = slices.Clone(l)
+			l[at].Message = w.Message
+		}
+		l = append(l, w)
 	}
 	return l
 }
+
+func (w Warning) explains(other Warning) bool {
+	return w.Explains.Code != "" && w.Explains == other.Reason
+}
+
+func (w Warning) isExplainedBy(other Warning) bool { return other.explains(w) }
 
 // Only returns the warnings with one of some codes.
 func (l List) Only(codes ...Code) List {
@@ -128,9 +145,9 @@ func (l List) Reasons() []proto.Reason {
 	return reasons
 }
 
-// Messages returns the warnings' sentences. They may contain host names, which can be any text.
+// Messages returns the warnings' sentences, each once. They may contain host names, which can be any text.
 func (l List) Messages() []string {
-	return lists.Map(l, func(w Warning) string { return w.Message })
+	return lists.AddNew(nil, lists.Map(l, func(w Warning) string { return w.Message })...)
 }
 
 // GPUs returns the GPUs that the answer does not cover, sorted by host. One with several reasons is listed for each.

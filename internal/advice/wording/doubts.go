@@ -155,9 +155,9 @@ func OutOfDate(driver string, added proto.Bytes, grown registry.GrownRun) warnin
 const RemeasureCommand = "fleetctl matrix submit --remeasure"
 
 // StandInDriver is for a driver under which the job has no results at these sizes.
-func StandInDriver(driver, from string) warning.Warning {
-	return newf(warning.StandIn, "not measured yet under driver %.64s, so this is estimated from driver %.64s: "+
-		"sweep the job under the new driver", driver, from)
+func StandInDriver(driver string) warning.Warning {
+	return newf(warning.StandIn, "not measured yet under driver %.64s, so this is estimated from another driver: "+
+		"sweep the job under that one too", driver)
 }
 
 // StandInTorch is for a size that was tested under another torch. from is "" if that is not known.

@@ -26,6 +26,7 @@ func NotCovered(gaps cover.Gaps) (warnings warning.List) {
 			w := warnOfHosts(hosts, c.text)
 			if i == 0 {
 				w.GPUs = c.gpus
+				w.Explains = c.explains
 			}
 			warnings = append(warnings, w)
 		}
@@ -41,7 +42,9 @@ func NotCoveredInBrief(gaps cover.Gaps) (warnings warning.List) {
 		if len(hosts) < len(all) {
 			hosts = append(hosts, "more hosts")
 		}
-		warnings = append(warnings, warnOfHosts(hosts, c.text))
+		w := warnOfHosts(hosts, c.text)
+		w.Explains = c.explains
+		warnings = append(warnings, w)
 	}
 	return warnings
 }
@@ -49,26 +52,34 @@ func NotCoveredInBrief(gaps cover.Gaps) (warnings warning.List) {
 // UnmeasuredDriver is for a driver that was asked for, and that no GPU has.
 func UnmeasuredDriver(driver string) warning.Warning {
 	const form = "this may not hold under driver %.64s, because the job has not been measured under it; sweep it there"
-	return warning.New(warning.NotCovered, fmt.Sprintf(form, driver))
+	w := warning.New(warning.NotCovered, fmt.Sprintf(form, driver))
+	w.Explains = StandInDriver(driver).Reason
+	return w
 }
 
 // cause is one reason why some GPUs are not covered.
 type cause struct {
 	text string
 	gpus []proto.UncoveredGPU
+	// explains is that of the warning.
+	explains proto.Reason
 }
 
 func groupByCause(gaps cover.Gaps) (causes []cause) {
 	byText := map[string][]proto.UncoveredGPU{}
+	explains := map[string]proto.Reason{}
 	for _, gap := range gaps {
 		text := explainGap(gap)
+		if gap.Reason == proto.UncoveredDriver {
+			explains[text] = StandInDriver(gap.Driver).Reason
+		}
 		for _, member := range gap.Members {
 			gpu := proto.UncoveredGPU{Host: member.Host, UUID: member.UUID, Agent: member.Agent, Reason: gap.Reason}
 			byText[text] = append(byText[text], gpu)
 		}
 	}
 	for _, text := range slices.Sorted(maps.Keys(byText)) {
-		causes = append(causes, cause{text, byText[text]})
+		causes = append(causes, cause{text, byText[text], explains[text]})
 	}
 	return causes
 }
