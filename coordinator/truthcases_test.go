@@ -126,6 +126,24 @@ func TestTakingBackAWrongRemeasure(t *testing.T) {
 	}
 }
 
+func TestARepeatDoesNotKeepARemovedRemeasureInForce(t *testing.T) {
+	t.Parallel()
+	r := newToyRig(t, sim.Driver)
+	r.toy.weights = 5000 * proto.MiB
+	m := toyMatrix{name: "a", axes: "seq_len: [64, 96]"}
+	right := r.sweepToy(m)
+	_, err := r.c.Repeat(t.Context(), RepeatRequest{Of: right, Cells: r.replica.View().Sweeps[right].Cells, Repeats: 2})
+	r.must(err)
+	r.settle()
+	r.toy.weights = 600 * proto.MiB
+	m.remeasure = true
+	m.again = true
+	wrong := r.sweepToy(m)
+	r.toy.weights = 5000 * proto.MiB
+	r.removeSweep(wrong)
+	r.wantTrusted("after the removal", lengthsBetween(64, 96, 1))
+}
+
 func TestAnotherTeamsSweepShowsThatTheJobHasGrown(t *testing.T) {
 	t.Parallel()
 	for _, axes := range []string{

@@ -7,8 +7,9 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// removeSweepLocked removes a sweep that has ended, the sweeps that repeat its cells, and the measurements that no other sweep sees.
-func (m *Machine) removeSweepLocked(id proto.MatrixID) {
+// removeSweepLocked removes a sweep that has ended, the sweeps that repeat its cells, and the measurements that no
+// other sweep sees. withLaterRuns is that of Retract.
+func (m *Machine) removeSweepLocked(id proto.MatrixID, withLaterRuns bool) {
 	sweep := m.v.Sweeps[id]
 	if sweep == nil {
 		return // it went with the sweep that it repeats
@@ -22,14 +23,14 @@ func (m *Machine) removeSweepLocked(id proto.MatrixID) {
 		switch {
 		case other == nil || other.Rollout == nil:
 		case other.Rollout.Trigger != nil && other.Rollout.Trigger.Kind == proto.TriggerRepeat && other.Rollout.Trigger.Of == id:
-			m.removeSweepLocked(otherID)
+			m.removeSweepLocked(otherID, withLaterRuns)
 		case other.Standing() && sweep.Replaces(other):
 			m.updateRolloutLocked(otherID, func(r *proto.Rollout) { r.Ended = true }) // or it would be in force again
 		}
 	}
 	m.dropVerdictsLocked(map[proto.MatrixID]bool{id: true})
 	for _, cell := range sweep.Cells {
-		m.leaveLocked(m.v.Records.Get(Key{Origin: sweep.Origin, Cell: cell}), id)
+		m.leaveLocked(m.v.Records.Get(Key{Origin: sweep.Origin, Cell: cell}), id, withLaterRuns)
 	}
 	m.handOverChecksLocked(sweep)
 	if !sweep.IsForReport() && !sweep.IsSpotCheck() {
@@ -52,7 +53,7 @@ func (s *Sweep) Replaces(other *Sweep) bool {
 }
 
 // leaveLocked takes a removed sweep out of a record, with the measurements that only this sweep saw.
-func (m *Machine) leaveLocked(record *Record, id proto.MatrixID) {
+func (m *Machine) leaveLocked(record *Record, id proto.MatrixID, withLaterRuns bool) {
 	next := *record
 	next.Sweeps = slices.DeleteFunc(slices.Clone(record.Sweeps), func(other proto.MatrixID) bool { return other == id })
 	if len(next.Sweeps) == 0 && !m.isCheckOfLiveSweepLocked(record) {
@@ -61,7 +62,9 @@ func (m *Machine) leaveLocked(record *Record, id proto.MatrixID) {
 	}
 	seen := map[*Record]bool{}
 	for _, other := range next.Sweeps {
-		if sweep := m.v.Sweeps[other]; sweep != nil {
+		sweep := m.v.Sweeps[other]
+		// A repeat always sees the newest measurement, and would keep a wrong one in force.
+		if sweep != nil && (repeats(sweep.Rollout) == 0 || !withLaterRuns) {
 			seen[record.seenBy(sweep)] = true
 		}
 	}

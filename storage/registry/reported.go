@@ -154,7 +154,7 @@ func (m *Machine) removeLoneReportSweepsLocked() {
 	}
 	for _, sweep := range sweeps {
 		if !hasMatrix[jobOnPoolOf(m.v.ReportedRecord(sweep))] {
-			m.removeSweepLocked(sweep.ID)
+			m.removeSweepLocked(sweep.ID, false)
 		}
 	}
 }

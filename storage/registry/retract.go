@@ -56,7 +56,7 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 	m.reopenVerdictsLocked(before)
 	discarded, increases := m.v.Records, m.v.Inventory.Increases
 	for _, id := range cmd.Sweeps {
-		m.removeSweepLocked(id)
+		m.removeSweepLocked(id, cmd.WithLaterRuns)
 	}
 	if cmd.KeepResults {
 		m.v.Inventory.Increases = increases

@@ -90,16 +90,44 @@ func (m *Machine) findSearchWithoutLocked(r *Record, without *Sweep) proto.Searc
 // for them. before has the records and sweeps as they were.
 func (m *Machine) listLaterChecksLocked(cmd *Retract, before View) (keys []Key) {
 	since := m.findTakenBackGroupsLocked(cmd, before)
+	misled := m.findMisledGroupsLocked(since, before)
 	for key, r := range m.v.Records.All() {
 		if r.Check == nil {
 			continue
 		}
 		index, isTakenBack := since[AwaitedGroupOf(r)]
-		if isTakenBack && (r.Settled == nil || r.Settled.Index > index) {
+		isLater := r.Settled == nil || r.Settled.Index > index
+		if misled[AwaitedGroupOf(r)] || (isTakenBack && isLater) {
 			keys = append(keys, key)
 		}
 	}
 	return keys
+}
+
+// findMisledGroupsLocked returns the groups with other settings whose formulas have changed since a sweep was submitted
+// that is now taken back. They share its memory model, so their earlier check runs say nothing about today's terms.
+func (m *Machine) findMisledGroupsLocked(since map[GroupKey]uint64, before View) map[GroupKey]bool {
+	misled := map[GroupKey]bool{}
+	if len(since) == 0 {
+		return misled
+	}
+	familyOf := func(r *Record) FamilyKey { return FamiliesOf(r.Key.Origin, r.Cell)[0] }
+	newest := map[FamilyKey]uint64{}
+	for old := range m.v.Records.Since(before.Records) {
+		if old != nil {
+			newest[familyOf(old)] = max(newest[familyOf(old)], since[AwaitedGroupOf(old)])
+		}
+	}
+	for _, r := range m.v.Records.All() {
+		if r.Check == nil || r.Settled == nil || since[AwaitedGroupOf(r)] > 0 {
+			continue
+		}
+		submitted := newest[familyOf(r)]
+		if set := m.v.Coefficients[GroupOf(r)]; set != nil && r.Settled.Index < submitted && submitted < set.Index {
+			misled[AwaitedGroupOf(r)] = true
+		}
+	}
+	return misled
 }
 
 // findTakenBackGroupsLocked returns the groups in which a result has changed, or whose newest sweep was removed. For
