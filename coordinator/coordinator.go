@@ -13,7 +13,7 @@
 // The loop also keeps the inventory and checks GPUs (inventory.go, gpucheck.go), as internal/fleet/inventory decides.
 // It follows the jobs' files and packages too (jobs.go, spotchecks.go), as the packages jobchange and jobstatus decide.
 //
-// Beside the loop are the entry points for people: Submit, Cancel, Repeat, Import, Retract,
+// Beside the loop are the entry points for people: Submit, Cancel, Repeat, Dismiss, Import, Retract,
 // CheckGPUs, Forget, Drain, Heal and Collect. Nothing here remembers what a new leader would miss; what is
 // remembered only saves work.
 //
@@ -164,6 +164,7 @@ type parts struct {
 	// jobReports wait for the leader to compare them with its answers.
 	jobReports suspicion.Inbox
 	growth     growthWatch
+	catchUp    catchUpWatch
 }
 
 // New returns a coordinator and starts nothing. It fails on a bad
@@ -324,9 +325,10 @@ func (g gated) Propose(ctx context.Context, cmd registry.Command) (reply registr
 		cmd.SetCoefficients = new(*set)
 		cmd.SetCoefficients.OneSeries = true
 	}
-	if add := cmd.AddSweep; add != nil && add.Remeasure {
+	if add := cmd.AddSweep; add != nil {
 		cmd.AddSweep = new(*add)
-		cmd.AddSweep.MergeEqual = true
+		cmd.AddSweep.MergeEqual = add.Remeasure
+		cmd.AddSweep.OpensOnlyChanges = true
 	}
 	cmd.CarryRuns = cmd.MayLoseRuns()
 	cmd = cmd.TrimFor(view.Members)

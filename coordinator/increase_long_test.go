@@ -60,10 +60,7 @@ func TestEveryReserveFollowsAFirmwareUpdate(t *testing.T) {
 			r.must(err)
 			wantRaised("in a backup", restored)
 
-			for range r.outdated() {
-				_, err := r.c.Submit(t.Context(), SubmitRequest{Origin: proto.OriginMeasured, Remeasure: true})
-				r.must(err)
-			}
+			r.startRemeasure(SubmitRequest{})
 			_, err = r.c.Submit(t.Context(), SubmitRequest{Origin: proto.OriginMeasured, Remeasure: true})
 			if refused, ok := errors.AsType[*RefusedError](err); !ok || refused.Why != NothingOutdated {
 				t.Fatalf("one more request: %v", err)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -49,14 +48,7 @@ func (r *rig) reserves(view registry.View) (amounts []proto.Bytes, warnings int)
 	return amounts, warnings
 }
 
-func (r *rig) outdated() (ids []proto.MatrixID) {
-	for _, o := range inventory.FindOutdated(r.replica.View()) {
-		ids = append(ids, o.Sweep.ID)
-	}
-	return ids
-}
-
-func TestAVerdictNamesTheSweepsToMeasureAgain(t *testing.T) {
+func TestTheFindingNamesTheSweepsToMeasureAgain(t *testing.T) {
 	memory := newCardMemory()
 	for _, change := range []sim.Oddities{{Context: firmware}, {ECC: proto.GiB}} {
 		r, wide := twoMatrices(t, memory)
@@ -64,14 +56,20 @@ func TestAVerdictNamesTheSweepsToMeasureAgain(t *testing.T) {
 			g.Odd = change
 		}
 		r.check()
-		if why := r.known()[0].Check.Why; !strings.Contains(why, string(wide)) || len(r.outdated()) != 2 {
+		if why := r.known()[0].Check.Why; !strings.Contains(why, "--remeasure") || len(r.outdated()) != 2 {
 			t.Errorf("%+v: out of date are %v, and the verdict says %q", change, r.outdated(), why)
 		}
 		r.submit(true, "")
 		r.settle()
-		if got := r.outdated(); !slices.Equal(got, []proto.MatrixID{wide}) {
+		if got := r.outdated(); !slices.Contains(got, wide) {
 			t.Errorf("%+v: out of date are %v, want %s", change, got, wide)
 		}
+		// The other matrix's answers rest on its cells too, but need no more runs of their own.
+		if started := r.startRemeasure(SubmitRequest{}); len(started) != 1 || started[0].Matrix.Name != "wide" {
+			t.Errorf("%+v: --remeasure starts %+v", change, started)
+		}
+		r.settle()
+		r.wantBehind("")
 	}
 }
 
@@ -107,10 +105,7 @@ func TestACarriedOverReserveFollowsAFirmwareUpdate(t *testing.T) {
 	before := reserve()
 	r.gpus[0].Odd.Context, r.gpus[1].Odd.Context = firmware, firmware
 	r.check()
-	for range r.outdated() {
-		_, err := r.c.Submit(t.Context(), SubmitRequest{Origin: proto.OriginMeasured, Remeasure: true})
-		r.must(err)
-	}
+	r.startRemeasure(SubmitRequest{})
 	r.settle()
 	r.gpus[2].Odd.Context = firmware
 	r.check()

@@ -20,6 +20,9 @@ import (
 // for a restart, and for a deployment that is under way.
 const abandonAfter = 30 * time.Second
 
+// maxAbandoned keeps one command within a raft entry. The next audit takes the rest.
+const maxAbandoned = 2_000
+
 // jobTerm follows the jobs' files and packages during one term of leadership, as package jobchange decides. It belongs
 // to the goroutine of the leader's loop, and what it remembers only saves work or delays it.
 type jobTerm struct {
@@ -30,6 +33,12 @@ type jobTerm struct {
 	// inWork has the unfinished cells of these records, and suspect those that may have ignored a variable.
 	records         registry.Records
 	inWork, suspect map[registry.Key]bool
+	// waiting has the unfinished cells again, and stranded those whose driver or torch is gone.
+	waiting, stranded cellsByNeed
+	// hadGPU has each GPU model and driver that some GPU is known to have had, and lastRuns says when this leader last
+	// saw a record with runs there change.
+	hadGPU   map[proto.Pool]bool
+	lastRuns map[proto.Pool]time.Time
 	// orphanedSince has the time from which no agent has had a version that cells wait for.
 	orphanedSince map[poolVersion]time.Time
 }
@@ -43,11 +52,19 @@ type poolVersion struct {
 
 func poolVersionOf(r *registry.Record) poolVersion {
 	w := r.Cell.Workload
-	return poolVersion{proto.PoolOf(r.Key.Origin, r.Cell.GPU, r.Cell.Driver), w.JobID(r.Key.Origin), w.JobVersion()}
+	return poolVersion{poolOfRecord(r), w.JobID(r.Key.Origin), w.JobVersion()}
 }
 
 func (c *Coordinator) newJobTerm() *jobTerm {
-	return &jobTerm{Coordinator: c, inWork: map[registry.Key]bool{}, suspect: map[registry.Key]bool{}}
+	return &jobTerm{
+		Coordinator: c,
+		inWork:      map[registry.Key]bool{},
+		suspect:     map[registry.Key]bool{},
+		waiting:     cellsByNeed{},
+		stranded:    cellsByNeed{},
+		hadGPU:      map[proto.Pool]bool{},
+		lastRuns:    map[proto.Pool]time.Time{},
+	}
 }
 
 // audit stores what the agents would run, and acts on it. It does nothing while a coordinator is older than 0.8.0.
@@ -73,7 +90,14 @@ func (t *jobTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 	for _, a := range online {
 		byPool[a.Stack.Pool(a.Origin)] = append(byPool[a.Stack.Pool(a.Origin)], a)
 	}
-	if err := t.abandonOrphans(ctx, byPool); err != nil {
+	present := t.notePresentStacks(online)
+	if err := t.resumeStranded(ctx, present); err != nil {
+		return err
+	}
+	if err := t.abandonOrphans(ctx, byPool, present); err != nil {
+		return err
+	}
+	if err := t.cancelStrandedRepeats(ctx, present); err != nil {
 		return err
 	}
 	return t.rerunWithVariables(ctx, byPool)
@@ -150,16 +174,25 @@ func (c *Coordinator) tellJobs(ctx context.Context, online []proto.AgentInfo) {
 }
 
 func (t *jobTerm) followRecords() {
+	now := t.now()
 	records := t.registry.View().Records
 	for before, after := range records.Since(t.records) {
 		if before != nil {
 			delete(t.inWork, before.Key)
 			delete(t.suspect, before.Key)
+			t.waiting.remove(before)
+			t.stranded.remove(before)
+		}
+		if after != nil && len(after.Runs) > 0 {
+			t.lastRuns[poolOfRecord(after)] = now
 		}
 		switch {
 		case after == nil || after.Recheck != nil:
 		case after.Settled == nil:
 			t.inWork[after.Key] = true
+			t.waiting.add(after)
+		case after.IsStranded():
+			t.stranded.add(after)
 		case after.IgnoredVariable() != "" && after.Settled.Resumes == 0 && after.State() != proto.CellCancelled:
 			t.suspect[after.Key] = true
 		}
@@ -167,9 +200,27 @@ func (t *jobTerm) followRecords() {
 	t.records = records
 }
 
-// abandonOrphans ends the cells of versions that all agents have left, so that their sweeps do not wait for ever.
-// It waits for a spot check, which may find that the version lives on.
-func (t *jobTerm) abandonOrphans(ctx context.Context, agents map[proto.Pool][]proto.AgentInfo) error {
+// abandonOrphans ends the cells of drivers, torches and versions that all GPUs have left, so that their sweeps do not
+// wait for ever.
+func (t *jobTerm) abandonOrphans(
+	ctx context.Context, agents map[proto.Pool][]proto.AgentInfo, present presentStacks,
+) error {
+	abandon := t.listOrphansOfStacks(present)
+	if len(abandon) == 0 {
+		abandon = t.listOrphansOfVersions(agents)
+	}
+	if len(abandon) == 0 {
+		return nil
+	}
+	abandon = abandon[:min(len(abandon), maxAbandoned)]
+	t.log.Warn("cells are cancelled, since no agent has their job, driver or torch any more", "cells", len(abandon),
+		"changed", abandon[0].Changed, "gone", abandon[0].Gone)
+	_, err := t.updateJobs(ctx, registry.UpdateJobs{Abandon: abandon})
+	return err
+}
+
+// listOrphansOfVersions waits for a spot check, which may find that the version lives on.
+func (t *jobTerm) listOrphansOfVersions(agents map[proto.Pool][]proto.AgentInfo) []registry.Abandon {
 	view := t.registry.View()
 	if view.Jobs.Index == 0 {
 		return nil
@@ -191,17 +242,12 @@ func (t *jobTerm) abandonOrphans(ctx context.Context, agents map[proto.Pool][]pr
 		if earlier, was := t.orphanedSince[at]; was {
 			since[at] = earlier
 		}
-		if now.Sub(since[at]) >= abandonAfter && !isBeingChecked(view, at) && len(abandon) < maxRetracted {
+		if now.Sub(since[at]) >= abandonAfter && !isBeingChecked(view, at) {
 			abandon = append(abandon, registry.Abandon{Key: key, Changed: successors[at]})
 		}
 	}
 	t.orphanedSince = since
-	if len(abandon) == 0 {
-		return nil
-	}
-	t.log.Warn("cells are cancelled, since their job has changed", "cells", len(abandon), "changed", abandon[0].Changed)
-	_, err := t.updateJobs(ctx, registry.UpdateJobs{Abandon: abandon})
-	return err
+	return abandon
 }
 
 func isBeingChecked(v registry.View, at poolVersion) bool {

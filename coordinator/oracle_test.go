@@ -21,6 +21,7 @@ import (
 //	oracleworld_test.go       what happens to the job and the GPUs
 //	oracletruth_test.go       what the job needs, and whether any run has shown that it has grown
 //	oracleproperties_test.go  what must hold
+//	oraclefinding_test.go     what must hold of the list of sweeps that are out of date or miss a GPU
 
 var shrinkHistories = flag.Bool("history.shrink", true, "shorten a history that the oracle rejects")
 
@@ -82,7 +83,8 @@ type oracle struct {
 	submitted map[proto.MatrixID]*oracleMatrix
 	store     *oracleStore
 	// pins are formulas that tools have pulled, and go on using.
-	pins []oraclePin
+	pins       []oraclePin
+	dismissals []oracleDismissal
 
 	// draw chooses the questions, without changing the history.
 	draw *rand.Rand
@@ -195,6 +197,7 @@ func (o *oracle) comeToRest() {
 	}
 	o.isAtRest = true
 	o.checkSafety(thoroughly)
+	o.checkFinding()
 	o.pullFormula()
 }
 

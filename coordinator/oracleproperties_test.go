@@ -247,11 +247,12 @@ func (o *oracle) checkTrustLasts(trusted []oracleQuestion) {
 	}
 }
 
-// checkRecovery checks properties 4, 5 and 8, once the world has stopped changing.
+// checkRecovery checks properties 4, 5, 8 and 10, once the world has stopped changing.
 func (o *oracle) checkRecovery() {
 	o.calmDown()
 	o.healStore()
 	o.work(untilAtRest)
+	o.checkCatchUp()
 	wanted := lists.Keep(o.matrices, func(m *oracleMatrix) bool { return m.checks > 0 })
 	const mostTries = 2
 	for range mostTries {
@@ -289,9 +290,17 @@ func (o *oracle) followMessages() {
 			o.work(untilAtRest)
 		}
 		if doubts.Has(warning.OutOfDate) {
-			o.remeasureOutdated()
-			o.work(untilAtRest)
+			o.followOutOfDate(m)
 		}
+	}
+}
+
+// followOutOfDate runs the command of that warning. It leaves out a matrix that was cancelled or dismissed, and then
+// says to name the file.
+func (o *oracle) followOutOfDate(m *oracleMatrix) {
+	if !o.followFinding() {
+		o.submitFile(m, true, false)
+		o.work(untilAtRest)
 	}
 }
 
@@ -314,10 +323,7 @@ func (o *oracle) checkAgainstFreshFleet() {
 	}
 	o.work(untilAtRest)
 	fresh.restLong()
-	if len(o.outdated()) > 0 {
-		o.remeasureOutdated()
-		o.work(untilAtRest)
-	}
+	o.followFinding()
 	for _, m := range o.matrices {
 		for _, q := range o.listQuestions(m) {
 			isSwept := slices.Contains(m.lengths, q.SeqLen) && slices.Contains(m.batches, q.Batch)

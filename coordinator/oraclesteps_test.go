@@ -29,6 +29,8 @@ var operatorActions = []*action{
 	{operation: "cancel", weight: 4, do: (*oracle).cancelOne},
 	{operation: "repeat", weight: 1, keepsTrust: true, do: (*oracle).repeatCells},
 	{operation: "acknowledge", weight: 1, keepsTrust: true, do: (*oracle).acknowledgeOne},
+	{operation: "dismiss", weight: 3, keepsTrust: true, do: (*oracle).dismissOne},
+	{operation: "submit", weight: 3, keepsTrust: true, do: (*oracle).checkQuietNight},
 	{operation: "import", weight: 1, keepsTrust: true, do: (*oracle).importFormula},
 	{operation: "report", weight: 1, do: (*oracle).reportFailure},
 	{operation: "retract", weight: 3, do: (*oracle).retractOne},
@@ -166,10 +168,7 @@ func (o *oracle) replacePolicy() string {
 // remeasureOutdated does what fleetctl matrix submit --remeasure does without a file.
 func (o *oracle) remeasureOutdated() string {
 	o.tell("--remeasure is submitted without a file")
-	for isLast := false; !isLast; {
-		reply, err := o.c.Submit(o.t.Context(), SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true})
-		isLast = o.isRefused(err) || reply.Last
-	}
+	o.startRemeasure(SubmitRequest{})
 	return ""
 }
 

@@ -105,10 +105,7 @@ func TestASweepDuringAStagedUpdateCoversTheUpdatedGPUs(t *testing.T) {
 	updateFirmware(last)
 	r.check()
 	look("with all GPUs updated and checked")
-	for range r.outdated() {
-		_, err := r.c.Submit(t.Context(), SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true})
-		r.must(err)
-	}
+	r.startRemeasure(SubmitRequest{})
 	r.settle()
 	look("after matrix submit --remeasure")
 }

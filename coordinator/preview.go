@@ -10,6 +10,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -26,6 +28,9 @@ const (
 type Preview struct {
 	Changes []AmountChange `json:"changes" doc:"for each job whose answers change, the size at which its reserve falls most"`
 	Skipped int            `json:"jobs_skipped,omitempty" doc:"jobs that were not looked at, because there are too many"`
+
+	// NoAnswerChanges is only set for a sweep or its cells.
+	NoAnswerChanges bool `json:"no_answer_changes,omitempty" doc:"no quota or formula for today's GPUs rests on what would go"`
 
 	Formulas        []FormulaChange `json:"formulas,omitempty" doc:"the jobs whose formula for the reserve changes"`
 	FormulasSkipped int             `json:"formulas_skipped,omitempty" doc:"jobs whose formula cannot be fitted ahead, and may change"`
@@ -67,7 +72,25 @@ func (c *Coordinator) previewRetraction(ctx context.Context, before, after regis
 	if err == nil {
 		err = c.previewFormulas(ctx, before, after, &preview)
 	}
+	isEmpty := len(preview.Changes)+preview.Skipped+len(preview.Formulas)+preview.FormulasSkipped == 0
+	preview.NoAnswerChanges = isEmpty && keepsResultsInUse(before, after)
 	return preview, err
+}
+
+// keepsResultsInUse reports whether every result and check run stays as it is that some GPU has the driver and the
+// torch for. The others only stand in for missing results, which the preview's amounts show.
+func keepsResultsInUse(before, after registry.View) bool {
+	gpus := inventory.Describe(before)
+	for old, now := range after.Records.Since(before.Records) {
+		pool := gpus.Get(old.Key.Origin, old.Cell.GPU, old.Cell.Driver)
+		isInUse := len(before.Inventory.GPUs) == 0 || (len(pool.Groups) > 0 && pool.CanRun(&old.Cell))
+		hasRuns := len(old.CountedRuns()) > 0 || jobchange.HasResult(old)
+		isKept := now != nil && now.Settled == old.Settled && slices.Equal(now.CountedRuns(), old.CountedRuns())
+		if isInUse && hasRuns && !isKept {
+			return false
+		}
+	}
+	return true
 }
 
 func (c *Coordinator) adviser(ctx context.Context, view registry.View, agents []proto.AgentInfo) quota.Adviser {

@@ -172,7 +172,7 @@ func (t *reportTerm) listWaitingSizes(ctx context.Context, view registry.View) [
 func (c *Coordinator) measureWaitingSize(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
 	t := c.newReportTerm()
 	view := c.registry.View()
-	waiting := t.listWaitingSizes(ctx, view)
+	waiting := c.listWaitingSizesFor(ctx, r)
 	if len(waiting) == 0 {
 		return SubmitReply{}, &RefusedError{Why: NothingOutdated, Cause: proto.ProblemNothingOutdated}
 	}
@@ -180,9 +180,8 @@ func (c *Coordinator) measureWaitingSize(ctx context.Context, r SubmitRequest) (
 	sweep.Request = r.Request
 	sweep.By = r.By
 	reply, err := c.add(ctx, sweep, false)
-	reply.Origin = sweep.Origin
 	reply.Last = len(waiting) == 1
-	return reply, err
+	return c.describeStart(reply), err
 }
 
 // measureWaitingSizesOf starts the sweeps of some jobs' reported sizes, since an operator has them measured again.

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
@@ -50,10 +48,14 @@ type SubmitRequest struct {
 	// none. The same again counts once, also with Again; see registry.Submission.
 	// Without one, each request with Again is a sweep of its own.
 	Request string
-	// Remeasure makes a sweep of its own that runs finished cells again. Without a
-	// Source, it takes the cells of the newest sweep whose results are out of date.
-	// A cell whose runs have varied keeps the highest, unless Again is set too.
+	// Remeasure makes a sweep of its own that runs finished cells again. A cell whose
+	// runs have varied keeps the highest, unless Again is set too.
+	//
+	// Without a Source, it starts one sweep of cells that are out of date or missing on some GPU, and have not been
+	// tried since the last change. Again then takes those too that have.
 	Remeasure bool
+	// OnlyOrigin limits such a request to the sweeps of Origin.
+	OnlyOrigin bool
 	// By is the name of the submitter's token, if there is one.
 	By string
 	// ReplacePolicy confirms that the matrix's rollout policy may replace one for another workload or other parameters.
@@ -72,8 +74,9 @@ type SubmitReply struct {
 	Notices matrix.Problems `json:"notices,omitempty"`
 	// Replaced is the sweep whose rollout policy this submission has ended. A notice says so too.
 	Replaced proto.MatrixID `json:"replaced,omitempty" doc:"The sweep whose rollout policy this submission has ended."`
-	// Origin and Last are set where outdated results are measured again without a matrix.
+	// Origin, Runs and Last are set where outdated results are measured again without a matrix.
 	Origin proto.Origin `json:"origin,omitempty" doc:"The origin of the outdated sweep that is measured again."`
+	Runs   int          `json:"runs,omitempty" doc:"About how many runs the sweep takes, check runs included."`
 	Last   bool         `json:"last,omitempty" doc:"No other sweep is out of date."`
 	// Index is the raft index at which all this holds.
 	Index uint64 `json:"index"`
@@ -156,34 +159,6 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	}
 	c.log.Info("matrix submitted", "sweep", reply.Matrix.ID, "origin", sweep.Origin, "new", reply.New, "known", reply.Known, "settled", reply.Settled)
 	return reply, nil
-}
-
-// NothingOutdated is why a request to measure again is refused if it has no matrix, and no sweep needs it.
-const NothingOutdated = oldwording.NothingOutdated
-
-// remeasureOutdated starts a sweep for one of the sweeps whose results are out of date, or else for a size at
-// which jobs have reported trouble.
-func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
-	view := c.registry.View()
-	if made := view.Requested(r.Request); made != nil && (made.Remeasured || made.IsForReport()) {
-		return c.made(made)
-	} else if made != nil {
-		return SubmitReply{}, otherRequest(made)
-	}
-	outdated := inventory.FindOutdated(view)
-	if len(outdated) == 0 {
-		return c.measureWaitingSize(ctx, r)
-	}
-	old := outdated[0].Sweep
-	sweep := rollout.Remeasure(old, outdated[0].Cells(view))
-	sweep.Request = r.Request
-	sweep.By = r.By
-	reply, err := c.add(ctx, sweep, true)
-	view = c.registry.View()
-	isLastOutdated := len(outdated) == 1 || len(inventory.FindOutdated(view)) == 0
-	reply.Origin = old.Origin
-	reply.Last = isLastOutdated && len(c.newReportTerm().listWaitingSizes(ctx, view)) == 0
-	return reply, err
 }
 
 // versionWait is how long a submission waits for a new cluster's leader to learn its members' versions, which takes about a second.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 func (r *rig) recommend(q quota.Question) quota.Recommendation {
@@ -19,10 +18,7 @@ func (r *rig) recommend(q quota.Question) quota.Recommendation {
 // remeasureOutdated does what fleetctl matrix submit --remeasure does without a file.
 func (r *rig) remeasureOutdated() {
 	r.t.Helper()
-	for range r.outdated() {
-		_, err := r.c.Submit(r.t.Context(), SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true})
-		r.must(err)
-	}
+	r.startRemeasure(SubmitRequest{})
 	r.settle()
 }
 

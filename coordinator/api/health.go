@@ -52,6 +52,7 @@ func (s *server) registerHealth(h huma.API) {
 		OnlineAgents: s.recentAgents,
 		KnownAgents:  s.knownAgents,
 		Sweeps:       s.Sweeps,
+		CatchUp:      s.planCatchUp,
 	}.Checks()...)
 	huma.Register(h, huma.Operation{OperationID: "findings", Method: http.MethodGet, Path: healthPath, Summary: "What is wrong with the fleet"},
 		func(ctx context.Context, in *struct {

@@ -133,7 +133,7 @@ func TestCellsWaitWhileEveryGPUIsSetAside(t *testing.T) {
 
 func TestADriverWithoutASweepIsAFinding(t *testing.T) {
 	c := newCluster(t)
-	c.addSweep("s1", proto.OriginMeasured, cell(64))
+	c.certifySweep("s1", 64)
 	gpu := func(host, model, driver string) registry.Sighting {
 		return registry.Sighting{ID: proto.AgentID(host), Host: host, Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: model, Driver: driver}, Online: true}
 	}

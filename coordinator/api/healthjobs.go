@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
@@ -68,7 +69,10 @@ func (j *jobStatuses) check(ctx context.Context) health.Report {
 		return health.Report{}
 	}
 	reported := jobstatus.ReportInquiries(j.listInquiries(ctx, view))
-	return health.Report{Findings: append(jobstatus.Findings(j.list(ctx)), reported...)}
+	behind := j.planCatchUp(ctx, view)
+	isInUse := func(s jobstatus.Status) bool { return !behind.IsDismissed(s.Origin, s.Matrix) }
+	statuses := lists.Keep(j.list(ctx), isInUse)
+	return health.Report{Findings: append(jobstatus.Findings(statuses), reported...)}
 }
 
 // describe adds what is no finding.

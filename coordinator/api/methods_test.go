@@ -146,6 +146,7 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 			}
 			return errors.Join(errors.New("it was not refused"), err)
 		},
+		"Dismiss": func(ctx context.Context) error { return only(client.Dismiss(ctx, "all")) },
 		"Repeat": func(ctx context.Context) error {
 			return only(client.Repeat(ctx, "all", api.Repetition{Cells: []proto.CellID{cell(64).ID()}, Repeats: 1}))
 		},

@@ -62,6 +62,7 @@ func (s *server) registerRollout(h huma.API, quotas *adviser) {
 		func(ctx context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
 			found, err := r.compare(ctx, *q)
 			if err == nil {
+				r.noteOtherJobs(ctx, &found.Body.Document)
 				r.markRolledBack(ctx, &found.Body.Document)
 			}
 			return found, err
@@ -74,8 +75,10 @@ func (s *server) registerRollout(h huma.API, quotas *adviser) {
 		ifAvailable(s, func(ctx context.Context, keeper rolloutKeeper, in *struct {
 			ID string `path:"id"`
 		}) (Acknowledged, error) {
+			defer s.Monitor.Expire()
 			return r.acknowledge(ctx, keeper, proto.MatrixID(in.ID))
 		}))
+	s.registerDismiss(h)
 	huma.Register(h, huma.Operation{OperationID: "repeat", Method: http.MethodPost, Path: "/v1/sweeps/{id}/repeat", Summary: "Record finished cells again"},
 		ifAvailable(s, func(ctx context.Context, again Repeater, in *struct {
 			ID   string `path:"id"`

@@ -37,7 +37,7 @@ type RolloutSummary struct {
 	Before       proto.MatrixID  `json:"before"`
 	BeforeGPU    string          `json:"before_gpu" doc:"The GPU model that it was compared with."`
 	BeforeDriver string          `json:"before_driver"`
-	Open         bool            `json:"open" doc:"Whether the rollout waits for an operator: its action is not none, and it is no forecast, no duplicate, not rolled back, not superseded and not acknowledged."`
+	Open         bool            `json:"open" doc:"Whether the rollout waits for an operator: its action is not none, and it is no forecast, no first sweep, no duplicate, not rolled back, not superseded and not acknowledged."`
 	// Acknowledged stays set when a rollout opens again.
 	Acknowledged *proto.Acknowledgement `json:"acknowledged,omitempty" doc:"The last acknowledgement. If the rollout is open, its conclusion has become worse since, or its stack was gone and has come back."`
 	SameAs       proto.MatrixID         `json:"same_as,omitempty" doc:"An earlier sweep whose rollout has the same results."`
@@ -101,6 +101,8 @@ type conclusion struct {
 	lead     diff.Lead
 	severity proto.Severity
 	amounts  map[amountKey]amountChange
+	// changesAmounts says that a cap, a reserve or a formula must change, or that a cell no longer fits its card.
+	changesAmounts bool
 	// refused is set if the two sides cannot be compared.
 	refused bool
 }
@@ -121,6 +123,8 @@ func (found conclusion) isRollout(view registry.View, c rollout.Comparison) bool
 		return false
 	case c.IsReturn: // going back seldom needs more
 		return found.lead.Action == diff.ActionChange
+	case view.Sweeps[c.After].OpensOnlyChanges && isRemeasurement(view, c):
+		return found.changesAmounts
 	}
 	return found.lead.Action != diff.ActionNone || !isRemeasurement(view, c)
 }
@@ -140,7 +144,11 @@ func (r *rollouts) list(ctx context.Context) RolloutList {
 	out := RolloutList{Rollouts: []RolloutSummary{}, Policies: r.policies.InForce(view), Blocked: r.policies.Blocked(view, online, time.Now()), Position: at}
 	ctx, cancel := context.WithTimeout(ctx, listWithin)
 	defer cancel()
+	behind := r.planCatchUp(ctx, view)
 	for _, found := range r.concludeAll(ctx, view, "") {
+		if !found.Forecast {
+			found.NoteOtherJobs(listOtherJobs(behind, view.Sweeps[found.Sweep.ID], found.GPU, found.Driver))
+		}
 		out.Rollouts = append(out.Rollouts, found.RolloutSummary)
 	}
 	return out
@@ -187,7 +195,7 @@ func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only pro
 		}
 		// What was acknowledged stays closed while no GPU has the stack, or they came back to it from a later one.
 		outlived := one.Acknowledged != nil && (c.Left || !c.IsReturn && returned[keyOf(c)])
-		one.Open = !outlived && one.isOpen()
+		one.Open = !outlived && !c.IsFirst && one.isOpen()
 		if one.Open && known {
 			one.SupersededBy = r.findSuperseding(ctx, view, found, listLaterRollouts(view, comparisons, c), stacks)
 			one.Open = one.SupersededBy == ""
@@ -288,6 +296,7 @@ func (r *rollouts) conclude(ctx context.Context, view registry.View, c rollout.C
 	case err == nil:
 		last = conclusion{basis: basis, lead: found.Body.Report.Lead, severity: found.Body.Severity()}
 		last.amounts = listAmounts(found.Body.Report)
+		last.changesAmounts = changesAmounts(view, view.Sweeps[c.After], found.Body.Document)
 	case isProblem && refusal.Code == CodeBadRequest && (stored == nil || stored.Verdict == nil):
 		last = conclusion{basis: basis, refused: true}
 	default:
@@ -352,8 +361,10 @@ func (r *rollouts) acknowledge(ctx context.Context, keeper rolloutKeeper, id pro
 	}
 	view, _ = r.look()
 	out := Acknowledged{Rollouts: []RolloutSummary{}}
+	behind := r.planCatchUp(ctx, view)
 	for _, found := range r.concludeAll(ctx, view, id) {
 		if found.SameAs == "" {
+			found.NoteOtherJobs(listOtherJobs(behind, view.Sweeps[id], found.GPU, found.Driver))
 			out.Rollouts = append(out.Rollouts, found.RolloutSummary)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
 	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
@@ -105,6 +106,7 @@ type server struct {
 	watchers     chan struct{} // a slot for each
 	tally        registry.Tally
 	subjects     quota.Index
+	behind       catchup.Tracker
 	missing      missingFormulas
 	states       sweepstate.Tracker
 	denied       denials

@@ -26,10 +26,12 @@ type Submission struct {
 	// Origin is measured or simulated: which agents are to run it.
 	Origin proto.Origin `json:"origin" enum:"measured,simulated"`
 	// Again makes a sweep of its own of a matrix that was submitted before. With Remeasure, cells whose runs
-	// have varied forget the earlier ones.
+	// have varied forget the earlier ones. Without a Source, those that have failed since the last change run too.
 	Again bool `json:"again,omitempty"`
 	// Remeasure makes a sweep of its own that runs finished cells again.
-	Remeasure bool `json:"remeasure,omitempty" doc:"run finished cells again; earlier sweeps keep their results. With an empty source, each request takes one sweep whose results are out of date"`
+	Remeasure bool `json:"remeasure,omitempty" doc:"run finished cells again; earlier sweeps keep their results. With an empty source, each request starts one sweep for answers that are out of date or miss a GPU"`
+	// OnlyOrigin needs a coordinator of 0.12.0 or later.
+	OnlyOrigin bool `json:"only_origin,omitempty" doc:"with an empty source, take only the sweeps of this origin"`
 	// ReplacePolicy confirms that the matrix's rollout policy may replace one for another workload or other parameters.
 	ReplacePolicy bool `json:"replace_policy,omitempty" doc:"replace a rollout policy of the same name even if it has another workload or other parameters"`
 	// Request makes the same again harmless also with Again. It travels as the
@@ -72,7 +74,7 @@ func (s *server) registerSweeps(h huma.API) {
 		}) (*body[coordinator.SubmitReply], error) {
 			reply, err := s.Sweeps.Submit(ctx, coordinator.SubmitRequest{Source: in.Body.Source, Set: in.Body.Set, Origin: in.Body.Origin,
 				Again: in.Body.Again, Remeasure: in.Body.Remeasure, Request: in.Key, By: tokenName(ctx),
-				ReplacePolicy: in.Body.ReplacePolicy})
+				ReplacePolicy: in.Body.ReplacePolicy, OnlyOrigin: in.Body.OnlyOrigin})
 			return respond(s, reply, err)
 		})
 	huma.Register(h, huma.Operation{OperationID: "sweeps", Method: http.MethodGet, Path: "/v1/sweeps", Summary: "List sweeps"},

@@ -4,6 +4,8 @@ import (
 	"cmp"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -14,10 +16,30 @@ import (
 func isRemeasurement(view registry.View, c rollout.Comparison) bool {
 	after := view.Sweeps[c.After]
 	before := view.Sweeps[c.Before]
-	if !after.Remeasured || c.IsReturn || c.From != c.To {
+	if !after.Remeasured || c.IsReturn || !isSameStack(c.From, c.To, after.OpensOnlyChanges) {
 		return false
 	}
 	return jobchange.Versions(view.JobsOf(after)).Agree(view.JobsOf(before))
+}
+
+// isSameStack reports whether two sides of a comparison have one. With mayLackTorch, a side counts as unchanged that
+// names no torch, because none of its runs got that far.
+func isSameStack(from, to proto.Stack, mayLackTorch bool) bool {
+	if mayLackTorch && (from.Torch == "" || to.Torch == "") {
+		return from.GPU == to.GPU && from.Driver == to.Driver
+	}
+	return from == to
+}
+
+// changesAmounts reports whether a report asks for other amounts, or says that a cell no longer fits its card. A cell
+// that has only crashed keeps its result, and has a finding of its own.
+func changesAmounts(view registry.View, after *registry.Sweep, d diff.Document) bool {
+	crashed := lists.Keep(d.Report.Lost, func(l diff.Limit) bool {
+		record := view.RecordOf(after, l.ID)
+		return record == nil || record.FilledCard() == nil
+	})
+	severity := d.Severity()
+	return severity.Changes > 0 || severity.Lost > len(crashed)
 }
 
 // wasQuietNight reports whether a sweep only confirmed its cells' results, and has been repeated since. No conclusion

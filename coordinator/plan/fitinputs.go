@@ -114,7 +114,11 @@ func (g *group) isInherited(v registry.View) bool {
 		return false
 	}
 	isLater := func(id proto.MatrixID) bool { return v.Sweeps[id] != nil && v.Sweeps[id].Submission.Index > set.Index }
-	return !slices.ContainsFunc(g.fit.Records, func(rec *registry.Record) bool { return slices.ContainsFunc(rec.Sweeps, isLater) })
+	isAskedForSince := func(rec *registry.Record) bool {
+		wasResumed := rec.Settled.Revision > 1 && rec.Settled.Index > set.Index // as when its driver has come back
+		return wasResumed || slices.ContainsFunc(rec.Sweeps, isLater)
+	}
+	return !slices.ContainsFunc(g.fit.Records, isAskedForSince)
 }
 
 // isEvidence searches the committed evidence, which the registry keeps sorted.

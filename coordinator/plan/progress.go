@@ -1,9 +1,11 @@
 package plan
 
 import (
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -38,4 +40,47 @@ func CountRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, no
 	checks, _ := v.CheckProgress(sweep)
 	left := max(checks.Left, planned-checks.Runs)
 	return tally.RunsWith(v, sweep, now, proto.RunProgress{Done: checks.Runs, Left: left})
+}
+
+// EstimateRuns returns about how many runs a sweep takes that has just been submitted. Its progress does not have them
+// all yet, since it counts a recording only once that is issued.
+func EstimateRuns(v registry.View, sweep *registry.Sweep, now time.Time) int {
+	runs := CountRuns(new(registry.Tally), v, sweep, now).Left
+	records := lists.Map(sweep.Cells, func(id proto.CellID) *registry.Record { return v.RecordOf(sweep, id) })
+	unfinished := lists.Keep(records, func(r *registry.Record) bool { return r.Settled == nil })
+	isInWork := map[registry.GroupKey]bool{}
+	for _, group := range lists.Group(unfinished, registry.AwaitedGroupOf) {
+		isInWork[registry.AwaitedGroupOf(group[0])] = true
+		runs += countRecordingsToIssue(group)
+	}
+	if !sweep.Remeasured {
+		return runs
+	}
+	for _, r := range v.Records.All() {
+		// The check runs that it repeats stay with the sweeps that have made them.
+		isRepeated := r.IsCheck() && r.Settled == nil && isInWork[registry.AwaitedGroupOf(r)]
+		if isRepeated && !slices.Contains(sweep.Checks, r.Key.Cell) {
+			runs++
+		}
+	}
+	return runs
+}
+
+// countRecordingsToIssue takes the unfinished cells of one group.
+func countRecordingsToIssue(group []*registry.Record) int {
+	var alone, sharing, issued int
+	for _, r := range group {
+		switch t := traitsOf(r); {
+		case t.out || r.Recording() != nil:
+			issued++
+		case t.shares:
+			sharing++
+		default:
+			alone++
+		}
+	}
+	if esmfold.TraitsOf(group[0].Cell.Workload.Name).ExactModel || len(group) > mostRecorded {
+		sharing = min(sharing, max(0, designLengths-issued-alone))
+	}
+	return alone + sharing
 }

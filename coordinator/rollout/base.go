@@ -22,9 +22,7 @@ func cellsOf(v registry.View, s *registry.Sweep) map[proto.Stack]map[proto.CellI
 		if out[on] == nil {
 			out[on] = make(map[proto.CellID]bool)
 		}
-		c.GPU, c.Driver, c.Torch, c.CUDA = "", "", "", ""
-		c.Workload = c.Workload.WithoutVersion()
-		out[on][c.ID()] = true
+		out[on][placeOf(c)] = true
 	}
 	return out
 }
@@ -92,7 +90,7 @@ func countAgents(agents []proto.AgentInfo) map[proto.Pool]int {
 // choose returns the base of a sweep that has one stack. The candidate's sweep is nil if there is none.
 func (b *bases) choose(v registry.View, s *registry.Sweep) (best candidate, newer bool) {
 	own := slices.Collect(maps.Keys(b.cells(v, s)))
-	if len(own) != 1 || WasAbandoned(v, s) {
+	if len(own) != 1 || WasAbandoned(v, s) || hasStrandedCells(v, s) {
 		return candidate{}, false
 	}
 	best = b.previousOnStack(v, s, own[0])
@@ -100,6 +98,12 @@ func (b *bases) choose(v registry.View, s *registry.Sweep) (best candidate, newe
 		return best, false
 	}
 	return b.earlierStack(v, s, own[0])
+}
+
+// hasStrandedCells reports whether a sweep has ended early, because its driver or torch is gone. It is compared once
+// that is back, and its cells have run.
+func hasStrandedCells(v registry.View, s *registry.Sweep) bool {
+	return slices.ContainsFunc(s.Cells, func(id proto.CellID) bool { return v.RecordOf(s, id).IsStranded() })
 }
 
 // previousMeasurement returns the sweep that has the results which s replaced on a stack: the one with most of its

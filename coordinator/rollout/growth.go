@@ -1,12 +1,14 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/matrix"
@@ -17,23 +19,10 @@ import (
 // When a run shows that a job has grown, a policy for its workload has the older results measured again. That includes
 // those of other matrices, since the policy's own answers rest on them too. Each cell is tried once for each growth.
 
-// Remeasure returns the sweep that measures some cells of an old one again.
-func Remeasure(old *registry.Sweep, cells []proto.Cell) registry.AddSweep {
-	add := registry.AddSweep{
-		ID:            SweepID(old.Origin, &matrix.Expansion{Name: old.Name, Search: old.Search, Cells: cells}),
-		Name:          old.Name,
-		Origin:        old.Origin,
-		Search:        old.Search,
-		Source:        old.Source,
-		Set:           old.Set,
-		Cells:         cells,
-		Remeasure:     true,
-		KeepVariation: true,
-	}
-	if old.IsForReport() {
-		add.Reported = &registry.ReportedSize{}
-		add.Rollout = &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: registry.TriggerReport}}
-	}
+// SweepOf returns the submission for some cells that are missing or out of date.
+func SweepOf(v registry.View, order catchup.Order) registry.AddSweep {
+	add := order.Sweep(v)
+	add.ID = SweepID(add.Origin, &matrix.Expansion{Name: add.Name, Search: add.Search, Cells: add.Cells})
 	return add
 }
 
@@ -72,9 +61,8 @@ func isForGrowth(s *registry.Sweep) bool {
 }
 
 // isDue reports whether a cell's result is older than the growth, and no sweep has tried to replace it since.
-func (g growth) isDue(v registry.View, c proto.Cell) bool {
-	r := v.Records.Get(registry.Key{Origin: g.Origin, Cell: c.ID()})
-	if r == nil || !c.RunsOn(g.stack) {
+func (g growth) isDue(v registry.View, r *registry.Record) bool {
+	if r.Key.Origin != g.Origin || !r.Cell.RunsOn(g.stack) {
 		return false
 	}
 	hasTried := func(id proto.MatrixID) bool { return v.Sweeps[id].Remeasured && v.Sweeps[id].Index >= g.Index }
@@ -111,28 +99,48 @@ func (g growth) isHeldBack(v registry.View, now time.Time) bool {
 	return len(started) >= g.order.Rollout.Policy.MaxPerDay && !started[cause{growth: g.Index}]
 }
 
+// listGrownCells returns the finished cells from before a growth that some GPU could run, by the sweep under whose
+// matrix they would. The newest comes first.
+func listGrownCells(v registry.View) [][]*registry.Record {
+	gpus := inventory.Describe(v)
+	var grown []*registry.Record
+	for _, r := range v.Records.All() {
+		isFinishedCell := r.Settled != nil && len(r.Sweeps) > 0
+		if !isFinishedCell || !v.Inventory.Increases.Outdate(r) {
+			continue
+		}
+		if gpus.Get(r.Key.Origin, r.Cell.GPU, r.Cell.Driver).CanRun(&r.Cell) {
+			grown = append(grown, r)
+		}
+	}
+	ownerOf := func(r *registry.Record) uint64 { return catchup.FindOwner(v, r).Index }
+	bySweep := lists.Group(grown, ownerOf)
+	slices.SortFunc(bySweep, func(a, b []*registry.Record) int { return cmp.Compare(ownerOf(b[0]), ownerOf(a[0])) })
+	return bySweep
+}
+
 // findGrowthSweep returns the next sweep to start, or nil. waits says that another may come due without a new sweep,
 // increase or stack.
 func findGrowthSweep(v registry.View, all []growth, now time.Time) (add *registry.AddSweep, waits bool) {
-	for _, outdated := range inventory.FindOutdated(v) {
-		old := outdated.Sweep
-		candidates := outdated.Cells(v)
+	for _, records := range listGrownCells(v) {
+		old := catchup.FindOwner(v, records[0])
 		for _, g := range all {
-			cells := lists.Keep(candidates, func(c proto.Cell) bool { return g.Origin == old.Origin && g.isDue(v, c) })
+			due := lists.Keep(records, func(r *registry.Record) bool { return g.isDue(v, r) })
 			switch {
-			case len(cells) == 0:
+			case len(due) == 0:
 			case g.isInWork(v, old), g.isHeldBack(v, now):
 				waits = true
 			default:
-				return g.describeSweep(v, old, cells), waits
+				return g.describeSweep(v, old, due), waits
 			}
 		}
 	}
 	return nil, waits
 }
 
-func (g growth) describeSweep(v registry.View, old *registry.Sweep, cells []proto.Cell) *registry.AddSweep {
-	add := Remeasure(old, cells)
+func (g growth) describeSweep(v registry.View, old *registry.Sweep, due []*registry.Record) *registry.AddSweep {
+	cells := lists.Map(due, func(r *registry.Record) proto.Cell { return r.Cell })
+	add := SweepOf(v, catchup.Order{Of: old, Cells: cells, Remeasure: true})
 	trigger := proto.RolloutTrigger{Kind: proto.TriggerGrowth, Of: g.order.ID, Stack: &g.stack, Growth: g.Index}
 	if old.IsForReport() {
 		trigger.Kind = registry.TriggerReport

@@ -23,6 +23,8 @@ type Comparison struct {
 	Left, RolledBack bool
 	// IsReturn says that the GPUs went back to a stack which was swept before the one that they left.
 	IsReturn bool
+	// IsFirst says that both sides are in one sweep, and that no earlier answers rest on the old side alone.
+	IsFirst bool
 }
 
 // History finds the rollouts among the sweeps. It needs only a view, so every coordinator finds the same.
@@ -132,6 +134,7 @@ func (b *bases) comparisons(v registry.View, s *registry.Sweep) (out []Compariso
 	}
 	add := func(base candidate, on proto.Stack) {
 		c := Comparison{Before: base.sweep.ID, After: s.ID, From: sweptWith(v, base.sweep, base.on), To: sweptWith(v, s, on)}
+		c.IsFirst = base.sweep == s && s.OpensOnlyChanges && movesNoAnswer(v, s, c.From, c.To)
 		if p := policyOf(v, s); p != nil {
 			c.Margin, c.Confidence = p.Margin, p.Confidence
 		}

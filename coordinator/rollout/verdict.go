@@ -177,7 +177,7 @@ func torchBefore(v registry.View, s *registry.Sweep, torch string) (old string) 
 
 // policyOf is the standing order that a sweep belongs to; nil for none.
 func policyOf(v registry.View, s *registry.Sweep) *proto.RolloutPolicy {
-	if s.Remeasured {
+	if s.Remeasured || s.CatchUp != nil {
 		if order := PolicyNamed(v, s.Origin, s.Name); order != nil {
 			return order.Rollout.Policy
 		}

@@ -117,6 +117,14 @@ func newHealthyFleet(t testing.TB) *largeFleet {
 	t.Helper()
 	f := newSweptFleet(t)
 	f.now = time.Now()
+	// These were swept under only one of the GPUs' two drivers.
+	lopsided := registry.Retract{Seen: f.View().AppliedIndex}
+	for key, r := range f.View().Records.All() {
+		if r.Cell.Batch > 1 || r.Cell.ChunkSize > 0 {
+			lopsided.Cells = append(lopsided.Cells, key)
+		}
+	}
+	f.apply(registry.Command{Retract: &lopsided})
 	f.addGPUs(24)
 	f.acknowledge("rollout")
 	f.apply(registry.Command{NoteBackup: &registry.NoteBackup{}})

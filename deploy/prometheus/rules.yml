@@ -175,8 +175,8 @@ groups:
         for: 1h
         labels: {severity: ticket}
         annotations:
-          summary: 'Sweeps that are older than a change of firmware or software: {{ $value }}'
-          do: run fleetctl matrix submit --remeasure
+          summary: 'Sweeps whose answers are out of date or miss a GPU: {{ $value }}'
+          do: run fleetctl matrix submit --remeasure; fleetctl cluster status names each sweep and its reason
       - alert: OOMFleetJobChanged
         expr: max(oomfleet_findings{kind="job_changed"}) > 0
         for: 15m
@@ -215,7 +215,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: 'GPUs with a driver that no sweep covers: {{ $value }}'
-          do: fleetctl cluster status names the driver; submit your matrices for it
+          do: fleetctl cluster status names the driver; run fleetctl matrix submit --remeasure
       - alert: OOMFleetCellsWaiting
         expr: max(oomfleet_findings{kind="cells_waiting"}) > 0
         for: 1h

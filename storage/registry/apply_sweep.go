@@ -25,10 +25,11 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	}
 	submission := Submission{m.v.AppliedTime, m.v.AppliedIndex, cmd.Request, cmd.By, cmd.Remeasure, cmd.Reported}
 	own(m, &m.v.Sweeps)[cmd.ID] = &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
-		Set: cmd.Set, Cells: ids, Submission: submission, Rollout: cmd.Rollout}
+		Set: cmd.Set, Cells: ids, Submission: submission, Rollout: cmd.Rollout,
+		OpensOnlyChanges: cmd.OpensOnlyChanges, CatchUp: cmd.CatchUp}
 	if cmd.Remeasure {
 		before := m.v.Records
-		m.remeasureLocked(cmd.Origin, ids)
+		m.remeasureLocked(cmd.Origin, ids, cmd.CatchUp != nil)
 		m.remeasureReportedLocked(cmd.Origin, ids)
 		switch {
 		case !cmd.KeepVariation:

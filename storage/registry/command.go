@@ -29,6 +29,7 @@ type Command struct {
 
 	UpdateSuspicions *UpdateSuspicions `json:"update_suspicions,omitempty"`
 	NoteNoFormula    *NoFormula        `json:"note_no_formula,omitempty"`
+	Dismiss          *Dismiss          `json:"dismiss,omitempty"`
 
 	// CarryRuns asks for the rules of version 10: the runs of a measurement that the operation replaces or discards go
 	// on counting, and a rerun replaces a result with "too large" only if that is confirmed.
@@ -101,6 +102,9 @@ type AddSweep struct {
 	RecordAll bool `json:"record_all,omitempty"`
 	// Reported is set for the sweep of a size at which jobs have reported trouble. It needs version 9.
 	Reported *ReportedSize `json:"reported,omitempty"`
+	// CatchUp and OpensOnlyChanges are those of the Sweep. They need version 11.
+	CatchUp          *CatchUp `json:"catch_up,omitempty"`
+	OpensOnlyChanges bool     `json:"opens_only_changes,omitempty"`
 }
 
 // CancelSweep stops a sweep: cells that no other live sweep wants are settled

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -112,14 +111,18 @@ type UpdateJobs struct {
 	ForgetSpotChecks []proto.MatrixID `json:"forget_spot_checks,omitempty"`
 	Rechecks         []SetRecheck     `json:"rechecks,omitempty"`
 	Confirm          []Confirmation   `json:"confirm,omitempty"`
-	// Abandon ends the unfinished cells of versions that no agent has any more.
+	// Abandon ends the unfinished cells that no agent can run any more.
 	Abandon []Abandon `json:"abandon,omitempty"`
+	// Resume puts stranded cells back to work. It needs version 11.
+	Resume []Key `json:"resume,omitempty"`
 }
 
 // Abandon ends one cell. Changed says what became of its job, as in "job.py".
 type Abandon struct {
 	Key     Key    `json:"key"`
 	Changed string `json:"changed"`
+	// Gone is set instead if the cell is stranded, as in "driver 580.10". It needs version 11.
+	Gone string `json:"gone,omitempty"`
 }
 
 func (m *Machine) updateJobsLocked(cmd *UpdateJobs) Reply {
@@ -157,6 +160,7 @@ func (m *Machine) updateJobsLocked(cmd *UpdateJobs) Reply {
 	for _, abandon := range cmd.Abandon {
 		reply.Closed = append(reply.Closed, m.abandonLocked(abandon)...)
 	}
+	m.resumeStrandedLocked(cmd.Resume)
 	return reply
 }
 
@@ -175,7 +179,7 @@ func (m *Machine) abandonLocked(cmd Abandon) []proto.Task {
 		r.dropStandIn()
 		r.Settled = &Settlement{
 			State:    proto.CellCancelled,
-			Reason:   oldwording.Abandoned + " (" + cmd.Changed + "); submit the matrix again",
+			Reason:   cmd.reason(),
 			Boundary: proto.Boundary{FailBands: []proto.Band{}},
 			Index:    m.v.AppliedIndex,
 			Revision: m.revisionLocked(r.Key),

@@ -93,6 +93,7 @@ func (c Command) operations() []func(*Machine) Reply {
 		operation(c.UpdateJobs, (*Machine).updateJobsLocked),
 		operation(c.UpdateSuspicions, (*Machine).updateSuspicionsLocked),
 		operation(c.NoteNoFormula, (*Machine).noteNoFormulaLocked),
+		operation(c.Dismiss, (*Machine).dismissLocked),
 		operation(c.NoteBackup, (*Machine).noteBackupLocked),
 	)
 }

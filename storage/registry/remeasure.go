@@ -194,10 +194,15 @@ func (m *Machine) markWrongLocked(key Key) {
 }
 
 // remeasureLocked restarts the cells that have a result, and the check runs of their groups, which are as old as they are.
-func (m *Machine) remeasureLocked(origin proto.Origin, ids []proto.CellID) {
+// A catch-up also restarts the cells that were cancelled after some runs, since those would stay out of date.
+func (m *Machine) remeasureLocked(origin proto.Origin, ids []proto.CellID, isCatchUp bool) {
+	hasRuns := func(r *Record) bool {
+		hasEndedAfterRuns := r.Settled != nil && len(r.Runs) > 0
+		return r.hasResult() || (isCatchUp && hasEndedAfterRuns)
+	}
 	groups := map[GroupKey]bool{}
 	for _, id := range ids {
-		if record := m.v.Records.Get(Key{Origin: origin, Cell: id}); record != nil && record.hasResult() {
+		if record := m.v.Records.Get(Key{Origin: origin, Cell: id}); record != nil && hasRuns(record) {
 			groups[AwaitedGroupOf(record)] = true
 			m.restartLocked(record, true)
 		}

@@ -36,6 +36,12 @@ type Sweep struct {
 	Submission
 	// Rollout is what the sweep has to do with a new stack; nil for nothing.
 	Rollout *proto.Rollout `json:"rollout,omitempty"`
+	// OpensOnlyChanges says that it opens no rollout as its job's first sweep, nor on an unchanged stack unless an
+	// amount must change. Sweeps from before release 0.12.0 lack it, and so keep their state.
+	OpensOnlyChanges bool `json:"opens_only_changes,omitempty"`
+	// CatchUp is nil unless the fleet has chosen its cells, and Dismissed unless an operator has dismissed its matrix.
+	CatchUp   *CatchUp   `json:"catch_up,omitempty"`
+	Dismissed *Dismissal `json:"dismissed,omitempty"`
 }
 
 // Run is what the registry keeps of one accepted result. The texts of its evidence

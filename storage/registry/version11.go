@@ -19,7 +19,12 @@ func AllApplyVersion11(members map[string]Member) bool {
 func (c Command) needsVersion11() bool {
 	switch {
 	case c.AddSweep != nil:
-		return hasVersion11Trigger(c.AddSweep.Rollout)
+		return hasVersion11Trigger(c.AddSweep.Rollout) || c.AddSweep.OpensOnlyChanges || c.AddSweep.CatchUp != nil
+	case c.Dismiss != nil:
+		return true
+	case c.UpdateJobs != nil:
+		isStranded := func(a Abandon) bool { return a.Gone != "" }
+		return len(c.UpdateJobs.Resume) > 0 || slices.ContainsFunc(c.UpdateJobs.Abandon, isStranded)
 	case c.TakeResult != nil:
 		return c.TakeResult.Result.Evidence.Meters.WeightsMethod != 0
 	case c.SetPrediction != nil:
@@ -47,6 +52,10 @@ func hasVersion11Trigger(r *proto.Rollout) bool {
 func (c Command) withoutVersion11Fields() Command {
 	switch {
 	case !c.needsVersion11():
+	case c.AddSweep != nil:
+		c.AddSweep = new(*c.AddSweep)
+		c.AddSweep.OpensOnlyChanges = false
+		c.AddSweep.CatchUp = nil
 	case c.TakeResult != nil:
 		c.TakeResult = new(*c.TakeResult)
 		meters := &c.TakeResult.Result.Evidence.Meters
@@ -86,7 +95,7 @@ func (v View) hasVersion11Fields() bool {
 		return true
 	}
 	for _, sweep := range v.Sweeps {
-		if hasVersion11Trigger(sweep.Rollout) {
+		if sweep.hasVersion11Fields() {
 			return true
 		}
 	}
@@ -96,6 +105,11 @@ func (v View) hasVersion11Fields() bool {
 		}
 	}
 	return false
+}
+
+func (s *Sweep) hasVersion11Fields() bool {
+	hasCatchUpFields := s.CatchUp != nil || s.Dismissed != nil
+	return hasVersion11Trigger(s.Rollout) || s.OpensOnlyChanges || hasCatchUpFields
 }
 
 func (r *Record) hasVersion11Fields() bool {

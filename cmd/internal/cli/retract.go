@@ -111,6 +111,8 @@ func DescribePreview(p *coordinator.Preview) (lines []string) {
 		lines = append(lines, fmt.Sprintf("the formulas of %s could not be fitted ahead, and may change", jobs))
 	}
 	switch {
+	case p.NoAnswerChanges:
+		lines = []string{"no answer changes for the cards, drivers and torch versions that the fleet has now"}
 	case p.Skipped > 0:
 		lines = append(lines, fmt.Sprintf("the amounts of %s were not compared, and may change too", Counted(p.Skipped, "more job")))
 	case len(lines) == 0:

@@ -14,8 +14,7 @@ func TestFirmwareUpdateWithTwoMatrices(t *testing.T) {
 	t.Parallel()
 	w := start(t, Config{Agents: 1, Drivers: oneDriver()})
 	w.finish(w.submitJob("short", "[128, 192]"))
-	wide := w.submitJob("wide", "[256, 384]")
-	w.finish(wide)
+	w.finish(w.submitJob("wide", "[256, 384]"))
 	w.want(0, "no result is known to be out of date", "matrix submit --remeasure")
 	w.want(0, "minus 706 MiB", "coefficients get")
 
@@ -30,7 +29,8 @@ func TestFirmwareUpdateWithTwoMatrices(t *testing.T) {
 	w.finish(w.submitJob("short", "[128, 192]", "--remeasure"))
 	w.want(0, "include 500 MiB", "quota recommend --seq-len 256")
 	await(t, "the other matrix is named", func() bool {
-		return strings.Contains(w.cli("cluster", "status").out, "1 sweep is older than a change of firmware or software ("+string(wide))
+		const line = "wide: measured before the firmware or software changed"
+		return strings.Contains(w.cli("cluster", "status").out, line)
 	})
 	w.want(0, "has finished: 2 of 2", "matrix submit --remeasure --wait")
 	w.want(3, "Raise all 2 reserves by", "matrix diff wide --exit-on-action")

@@ -8,6 +8,7 @@ package healthcheck
 import (
 	"context"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -25,6 +26,8 @@ type Coordinator struct {
 	OnlineAgents func(context.Context) ([]proto.AgentInfo, error)
 	// KnownAgents lists every GPU of the inventory with its verdict, online or not.
 	KnownAgents func(context.Context) []proto.AgentInfo
+	// CatchUp says which sweeps are out of date or miss a GPU.
+	CatchUp func(context.Context, registry.View) *catchup.Plan
 	// Sweeps is asked for its troubles, its panics and its missing traces, if it has those methods.
 	Sweeps any
 }

@@ -2,10 +2,10 @@ package healthcheck
 
 import (
 	"cmp"
+	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -18,29 +18,12 @@ type stack struct {
 
 func (s stack) pool() string { return string(proto.PoolOf(s.origin, s.gpu, s.driver)) }
 
-// reportOutdatedSweeps reports the sweeps with results from before a change of firmware or software, or from before
-// their job grew.
-func reportOutdatedSweeps(view registry.View) []health.Finding {
-	var ids []string
-	var grown []health.Growth
-	for _, outdated := range inventory.FindOutdated(view) {
-		ids = append(ids, string(outdated.Sweep.ID))
-		if increase := outdated.Growth; increase.HasRun() {
-			run := increase.Run
-			grown = lists.AddNew(grown, health.Growth{
-				Workload: increase.Workload,
-				Run:      string(run.Task),
-				SeqLen:   run.SeqLen,
-				Batch:    run.Batch,
-			})
-		}
+// reportUnmeasuredDrivers reports each installed driver without cells, if its GPU model has cells under another driver
+// and some sweep needs it. driver=all then answers for it from that other driver's results.
+func reportUnmeasuredDrivers(view registry.View, behind *catchup.Plan) (found []health.Finding) {
+	if len(behind.Behind) == 0 {
+		return nil
 	}
-	return health.OutdatedSweeps(ids, grown)
-}
-
-// reportUnmeasuredDrivers reports each installed driver without cells, if its GPU model has cells under another driver.
-// driver=all then answers for it from that other driver's results.
-func reportUnmeasuredDrivers(view registry.View) (found []health.Finding) {
 	const anyDriver = ""
 	swept := map[stack]bool{}
 	for key, r := range view.Records.All() {
@@ -57,16 +40,23 @@ func reportUnmeasuredDrivers(view registry.View) (found []health.Finding) {
 		}
 	}
 	for s, names := range hosts {
-		found = append(found, health.UnmeasuredDriver(s.pool(), s.gpu, s.driver, names))
+		if len(behind.NamesBehindOn(s.origin, s.gpu, s.driver)) > 0 {
+			found = append(found, health.UnmeasuredDriver(s.pool(), s.gpu, s.driver, names))
+		}
 	}
 	return found
 }
 
-// listFailedCells leaves out the cells that are too large for their card, because that is a result.
-func listFailedCells(view registry.View) (failed []health.FailedCell) {
+// listFailedCells leaves out the cells that are too large for their card, because that is a result, and those
+// whose matrices are all dismissed.
+func listFailedCells(view registry.View, behind *catchup.Plan) (failed []health.FailedCell) {
 	for _, r := range view.Records.All() {
 		isFailure := r.State() == proto.CellFailed && !r.IsCheck() && r.FilledCard() == nil
 		if !isFailure || len(r.Runs) == 0 || len(r.Sweeps) == 0 {
+			continue
+		}
+		isInUse := func(id proto.MatrixID) bool { return !behind.IsDismissed(r.Key.Origin, view.Sweeps[id].Name) }
+		if !slices.ContainsFunc(r.Sweeps, isInUse) {
 			continue
 		}
 		failed = append(failed, health.FailedCell{

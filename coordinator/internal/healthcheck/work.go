@@ -19,10 +19,11 @@ func (c Coordinator) checkWork(ctx context.Context) (report health.Report) {
 	}
 	online, err := c.OnlineAgents(ctx)
 	known := c.KnownAgents(ctx)
+	behind := c.CatchUp(ctx, view)
 	report.Findings = slices.Concat(
-		health.FailedCells(listFailedCells(view), time.Now()),
-		reportOutdatedSweeps(view),
-		reportUnmeasuredDrivers(view),
+		health.FailedCells(listFailedCells(view, behind), time.Now()),
+		behind.Findings(),
+		reportUnmeasuredDrivers(view, behind),
 		health.Agents(known),
 		c.Limits.StoppedAgents(known, time.Now()),
 	)

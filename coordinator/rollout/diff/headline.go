@@ -35,13 +35,18 @@ func (r *Report) conclude(found findings) {
 		r.Conclusion = "not known: no cell has a boundary on both sides."
 		remarks = nil
 	case len(remarks) > 0:
-		r.Action, r.Conclusion = ActionUnknown, "nothing to do so far."
+		r.Action = ActionUnknown
+		r.Conclusion = nothingToDo + " so far."
 	case found.noisy:
-		r.Action, r.Conclusion = ActionUnknown, "nothing to do so far, but more runs are needed to be sure."
+		r.Action = ActionUnknown
+		r.Conclusion = nothingToDo + " so far, but more runs are needed to be sure."
 	case shorter != "":
-		r.Action, r.Conclusion, shorter = ActionNone, "every cap and reserve can stay, but "+shorter+".", ""
+		r.Action = ActionNone
+		r.Conclusion = allCanStay + ", but " + shorter + "."
+		shorter = ""
 	default:
-		r.Action, r.Conclusion = ActionNone, "nothing to do: every cap and reserve can stay."
+		r.Action = ActionNone
+		r.Conclusion = nothingToDo + ": " + allCanStay + "."
 	}
 	if shorter != "" {
 		remarks = append(remarks, capitalize(shorter)+".")
@@ -76,9 +81,9 @@ func (r *Report) listSteps(found findings) (steps, remarks []string) {
 	case slices.ContainsFunc(r.Limits, func(l Limit) bool { return l.Before.Reserve == 0 || l.After.Reserve == 0 }):
 		remarks = append(remarks, "Reserves without recordings could not be checked.")
 	case len(capSteps) > 0 && len(reserveSteps) == 0:
-		remarks = append(remarks, "The reserves can stay.")
+		remarks = append(remarks, reservesCanStay)
 	case len(capSteps) == 0 && len(reserveSteps) > 0:
-		remarks = append(remarks, "The caps can stay.")
+		remarks = append(remarks, capsCanStay)
 	}
 	if r.Nodes != nil && len(r.Nodes.DifferentGPUs) > 0 {
 		steps = append(steps, r.Nodes.describeStep())

@@ -57,6 +57,8 @@ type Report struct {
 	Formulas []FormulaCheck `json:"formulas"`
 	// Nodes is nil unless a fleet was asked, and knows GPUs of the new stack's model.
 	Nodes *Nodes `json:"nodes,omitempty" doc:"How many nodes are upgraded, checked and different."`
+	// OtherJobs is empty unless a fleet was asked.
+	OtherJobs []string `json:"other_jobs,omitempty" doc:"The other matrices that do not cover the new stack yet."`
 	// Notes explain the table of limits.
 	Notes    []string  `json:"notes"`
 	Sections []Section `json:"sections"`

@@ -158,6 +158,8 @@ type Finding struct {
 	Cause    Cause  `json:"cause,omitempty" doc:"queue_cluster or leaders_work, if a service fails although it answers"`
 	// Failure is set if Detail is an error of the trace store or NATS. Coordinators before 0.12.0 send none.
 	Failure proto.Failure `json:"failure,omitempty"`
+	// Sweeps is set for ResultsOutdated. It is a pointer so that findings can be compared, as in earlier releases.
+	Sweeps *[]Sweep `json:"sweeps,omitempty" doc:"for results_outdated, each matrix with its reasons"`
 }
 
 // New returns a finding about one thing.

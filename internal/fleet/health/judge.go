@@ -79,39 +79,11 @@ func MissingTraces(n int) []Finding {
 	return []Finding{New(TracesMissing, "", message, "restore the bucket, or record them again with fleetctl trace heal").Of(n)}
 }
 
-// Growth is a job that a run has shown to have grown.
-type Growth struct {
-	Workload, Run string
-	SeqLen, Batch int
-}
-
-// OutdatedSweeps reports the sweeps with results from before a change. If no job has grown, the firmware or software
-// has changed.
-func OutdatedSweeps(ids []string, grown []Growth) []Finding {
-	if len(ids) == 0 {
-		return nil
-	}
-	sweeps := counted(len(ids), "sweep is", "sweeps are")
-	message := fmt.Sprintf("%s older than a change of firmware or software (%s)", sweeps, statustext.ListNames(ids))
-	detail := "Until then, answers are not trusted, and their amounts are estimates."
-	if len(grown) > 0 {
-		first := grown[0]
-		message = fmt.Sprintf("%s has grown, as a run at length %d showed, so %s out of date (%s)",
-			first.Workload, first.SeqLen, sweeps, statustext.ListNames(ids))
-	}
-	for _, g := range grown {
-		detail += fmt.Sprintf(" Run %s showed at length %d and batch %d that %s has grown.",
-			g.Run, g.SeqLen, g.Batch, g.Workload)
-	}
-	f := New(ResultsOutdated, "", message, "measure again with fleetctl matrix submit --remeasure")
-	return []Finding{f.WithDetail(detail).Of(len(ids))}
-}
-
 // UnmeasuredDriver reports the GPUs of a model whose driver no sweep covers, on these hosts.
 func UnmeasuredDriver(subject, gpu, driver string, hosts []string) Finding {
 	message := fmt.Sprintf("no sweep covers driver %s of the %s on %s, so answers may be too low",
 		driver, gpu, statustext.ListNames(hosts))
-	f := New(DriverUnmeasured, subject, message, "submit your matrices for that driver")
+	f := New(DriverUnmeasured, subject, message, "run "+remeasureCommand)
 	return f.WithDetail("One of its agents must be online for that. " +
 		"If those GPUs are gone, remove them with fleetctl agents forget HOST.").Of(len(hosts))
 }

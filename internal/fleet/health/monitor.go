@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -71,6 +72,8 @@ func (check Check) run(ctx context.Context) (report Report) {
 type Monitor struct {
 	Limits Limits
 
+	isExpired atomic.Bool
+
 	mu      sync.Mutex // guards the rest, and lets one round of checks run at a time
 	checks  []Check
 	last    Report
@@ -84,11 +87,14 @@ func (m *Monitor) Add(checks ...Check) {
 	m.checks = append(m.checks, checks...)
 }
 
+// Expire makes the next Report run the checks, so that whoever has just ended a finding does not see it again.
+func (m *Monitor) Expire() { m.isExpired.Store(true) }
+
 // Report runs all checks at once, unless that has just been done. The caller must not change the result.
 func (m *Monitor) Report(ctx context.Context) Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Now().Before(m.expires) {
+	if isExpired := m.isExpired.Swap(false); !isExpired && time.Now().Before(m.expires) {
 		return m.last
 	}
 	// Others get the report too, so it does not end with this caller.

@@ -3,7 +3,6 @@ package inventory
 import (
 	"cmp"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/oomfleet/oomfleet/proto"
@@ -69,16 +68,11 @@ func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) [
 // addVerdicts sets the check of each agent whose GPU the inventory knows as it is.
 func addVerdicts(v registry.View, agents []proto.AgentInfo) {
 	verdicts := Judge(v)
-	outdated := sync.OnceValue(func() []Outdated { return FindOutdated(v) })
 	for i, a := range agents {
 		gpu := v.Inventory.GPUs[a.ID]
 		if gpu == nil || gpu.Stack != a.Stack || gpu.Card != a.Card {
 			continue
 		}
-		check := verdicts[a.ID].GPUCheck
-		if check.OutOfDate {
-			check.Why += nameOutdated(outdated(), poolOf(a.Origin, a.Stack))
-		}
-		agents[i].Check = &check
+		agents[i].Check = new(verdicts[a.ID].GPUCheck)
 	}
 }

@@ -157,13 +157,26 @@ func findNewestSweeps(v registry.View, records []*registry.Record) []*registry.S
 			trigger := cmp.Or(sweep.Rollout, &proto.Rollout{}).Trigger
 			isRepeat := trigger != nil && trigger.Kind == proto.TriggerRepeat
 			isOfMatrix := !sweep.IsSpotCheck() && !sweep.IsForReport() && !isRepeat
-			isNewer := newest[sweep.Name] == nil || sweep.Index > newest[sweep.Name].Index
-			if isOfMatrix && isNewer && !sweep.Cancelled {
+			isWanted := !sweep.Cancelled && (sweep.CatchUp == nil || !sweep.CatchUp.ForOthers)
+			if isOfMatrix && isWanted && saysMore(sweep, newest[sweep.Name]) {
 				newest[sweep.Name] = sweep
 			}
 		}
 	}
 	return sortSweeps(slices.Collect(maps.Values(newest)))
+}
+
+// saysMore reports whether a sweep tells better than another, which may be nil, what their matrix asks for. That is the
+// newer one, unless it has only the cells that were out of date.
+func saysMore(sweep, other *registry.Sweep) bool {
+	isPartial := func(s *registry.Sweep) bool { return s.CatchUp != nil && s.Remeasured }
+	switch {
+	case other == nil:
+		return true
+	case isPartial(sweep) != isPartial(other):
+		return isPartial(other)
+	}
+	return sweep.Index > other.Index
 }
 
 // ReplacesResults reports whether a sweep of some cells would measure one for the first time in its version of the

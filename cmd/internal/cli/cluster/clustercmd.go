@@ -86,8 +86,15 @@ func writeFindings(w io.Writer, h api.Health, verbose bool) {
 		if !isAlarm(f) {
 			fmt.Fprintln(w, statustext.Fold(f.Severity+": "+f.String()))
 		}
-		if verbose && !strings.Contains(f.Message, f.Detail) {
-			cli.WriteNote(w, "  ", f.Detail)
+		for _, line := range f.Lines() {
+			fmt.Fprintln(w, statustext.Fold("  "+line))
+		}
+		detail := f.Detail
+		if f.Sweeps != nil {
+			detail = strings.Join(f.Details(), " ")
+		}
+		if verbose && !strings.Contains(f.Message, detail) {
+			cli.WriteNote(w, "  ", detail)
 		}
 	}
 	for _, activity := range h.UnderWay {

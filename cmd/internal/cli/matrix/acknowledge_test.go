@@ -57,8 +57,8 @@ func TestAMatrixNameStandsForTheCorrectionsOfItsJob(t *testing.T) {
 	for name, want := range map[string]string{
 		"none": "[]", "one": "[one-miss0]", "two": "[two-miss0 two-miss1]", "two-miss1": "[two-miss1]",
 	} {
-		ids, err := a.sweepsToAcknowledge(t.Context(), client, []string{name}, true)
-		if err != nil || fmt.Sprint(ids) != want {
+		chosen, err := a.sweepsToAcknowledge(t.Context(), client, []string{name}, true)
+		if ids := chosen.close; err != nil || fmt.Sprint(ids) != want {
 			t.Errorf("%s stands for %v (%v), want %s", name, ids, err, want)
 		}
 	}

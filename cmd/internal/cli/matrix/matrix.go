@@ -142,7 +142,7 @@ func (a *app) matrixSubmitCommand() *cobra.Command {
 	var again, remeasure, wait, yes bool
 	c := &cobra.Command{Use: "submit FILE", Short: "Submit a matrix to the fleet",
 		Args: func(c *cobra.Command, args []string) error {
-			if remeasure && len(args)+len(set) == 0 && origin == "" {
+			if remeasure && len(args)+len(set) == 0 {
 				return nil
 			}
 			return cobra.ExactArgs(1)(c, args)
@@ -151,23 +151,26 @@ func (a *app) matrixSubmitCommand() *cobra.Command {
 same file twice is safe: you get the same sweep, and finished cells do not run again.
 
 With --remeasure they do, as after a firmware change. Earlier sweeps keep their results,
-and matrix diff compares the new ones with them. Without FILE, --remeasure runs every
-sweep that cluster status calls out of date, and each size that jobs have reported as too
-tight; --json prints one document for each. A cell whose runs have varied keeps the highest
-of them; if the job needs less now, give FILE with --remeasure and --again.
+and matrix diff compares the new ones with them. A cell whose runs have varied keeps the
+highest of them; if the job needs less now, give FILE with --remeasure and --again.
+
+Without FILE, --remeasure brings back every sweep that cluster status lists as out of date
+or missing a GPU, and measures each size that jobs have reported as too tight. It runs only
+the missing or outdated cells, once for each change, so you can run it every night. Add
+--again to retry cells that have failed since. --json prints one document for each sweep.
 
 A matrix without target.gpu runs on every GPU model that has an agent.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
+			o, err := proto.ParseOrigin(cmp.Or(origin, string(proto.OriginMeasured)))
+			if err != nil || o == proto.OriginImported {
+				return exitcode.Usagef("--origin must be measured or simulated, not %q", origin)
+			}
 			if len(args) == 0 {
-				return a.remeasureOutdated(ctx, client, wait)
+				return a.remeasureOutdated(ctx, client, remeasureOptions{proto.Origin(origin), again, wait})
 			}
 			source, err := a.readMatrix(args[0], set)
 			if err != nil {
 				return err
-			}
-			o, err := proto.ParseOrigin(cmp.Or(origin, string(proto.OriginMeasured)))
-			if err != nil || o == proto.OriginImported {
-				return exitcode.Usagef("--origin must be measured or simulated, not %q", origin)
 			}
 			if origin == "" && slices.Equal(onlineOrigins(ctx, client), []string{string(proto.OriginSimulated)}) { // measured cells would wait for ever
 				o = proto.OriginSimulated
@@ -190,7 +193,8 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 		})}
 	f := c.Flags()
 	f.StringArrayVar(&set, "set", nil, "override a key, like axes.seq_len=128,256; may be repeated")
-	f.StringVar(&origin, "origin", "", "measured (real GPUs) or simulated (default: measured, unless all agents are simulated)")
+	f.StringVar(&origin, "origin", "",
+		"measured (real GPUs) or simulated (default: measured, unless all agents are simulated; without FILE, both)")
 	f.BoolVar(&again, "again", false, "start a new sweep: retry failed cells, and update and test outdated formulas")
 	f.BoolVar(&remeasure, "remeasure", false, "start a new sweep that runs finished cells again")
 	f.BoolVar(&yes, "yes", false, "replace a rollout policy of the same name that has another workload or parameters")
@@ -212,36 +216,6 @@ func (a *app) printStarted(ctx context.Context, client *api.Client, reply coordi
 	a.submitted(a.Out, reply)
 	fmt.Fprintf(a.Out, "watch it with: fleetctl matrix status %s --watch\n", reply.Matrix.ID)
 	return nil
-}
-
-// remeasureOutdated starts a sweep for each one whose results are out of date.
-func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, wait bool) (failed error) {
-	var started []coordinator.SubmitReply
-	for {
-		s := api.Submission{Origin: proto.OriginMeasured, Remeasure: true, Request: rand.Text()} // each sweep keeps its own origin
-		reply, err := submit(ctx, client, s, wait, a.Err)
-		if api.HasCause(err, proto.ProblemNothingOutdated) {
-			break
-		}
-		if err == nil && wait {
-			a.submitted(a.Err, reply)
-		} else if err == nil {
-			err = a.printStarted(ctx, client, reply)
-		}
-		if started = append(started, reply); err != nil {
-			return a.Explain(err)
-		}
-		if reply.Last {
-			break
-		}
-	}
-	if len(started) == 0 {
-		fmt.Fprintln(a.Err, coordinator.NothingOutdated)
-	}
-	for i := 0; wait && i < len(started); i++ {
-		failed = cmp.Or(failed, a.follow(ctx, client, started[i].Matrix.ID, false))
-	}
-	return failed
 }
 
 func (a *app) submitted(w io.Writer, r coordinator.SubmitReply) {

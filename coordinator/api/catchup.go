@@ -1,0 +1,81 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Dismissal is the answer of a dismissal.
+type Dismissal struct {
+	Dismissed bool `json:"dismissed" doc:"false if the matrix was not out of date and missed no GPU, so nothing was done"`
+}
+
+// Dismiss takes a sweep's matrix off the list of those that are out of date or miss a GPU, until the next change.
+// Coordinators before 0.12.0 answer with CodeNotFound.
+func (c *Client) Dismiss(ctx context.Context, id proto.MatrixID) (Dismissal, error) {
+	return ask[Dismissal](ctx, c, http.MethodPost, "/v1/sweeps/"+url.PathEscape(string(id))+"/dismiss", nil)
+}
+
+// dismisser stores dismissals; see coordinator.Coordinator.
+type dismisser interface {
+	Dismiss(ctx context.Context, id proto.MatrixID, by string) (isDismissed bool, err error)
+}
+
+func (s *server) registerDismiss(h huma.API) {
+	operation := huma.Operation{
+		OperationID: "dismiss",
+		Method:      http.MethodPost,
+		Path:        sweepPath + "/dismiss",
+		Summary:     "Stop listing a matrix as out of date, until the next change",
+	}
+	type input struct {
+		ID string `path:"id"`
+	}
+	dismiss := func(ctx context.Context, d dismisser, in *input) (Dismissal, error) {
+		isDismissed, err := d.Dismiss(ctx, proto.MatrixID(in.ID), tokenName(ctx))
+		s.Monitor.Expire()
+		return Dismissal{isDismissed}, err
+	}
+	huma.Register(h, operation, ifSupported(s, "", dismiss))
+}
+
+// planWithin bounds the work on one plan, so that a check of the fleet's health ends in time. The next goes on with it.
+const planWithin = health.CheckTimeout / 2
+
+// planCatchUp says which sweeps are behind.
+func (s *server) planCatchUp(ctx context.Context, view registry.View) *catchup.Plan {
+	agents := s.knownAgents(ctx)
+	// Others get the plan too, so it does not end with this caller.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), planWithin)
+	defer cancel()
+	return s.behind.Plan(catchup.Fleet{
+		View:   view,
+		Agents: agents,
+		Index:  (*recommend.Index)(&s.subjects),
+		Stop:   func() bool { return ctx.Err() != nil },
+	})
+}
+
+// listOtherJobs returns the names of the other matrices that do not cover the new stack of a sweep's rollout.
+func listOtherJobs(behind *catchup.Plan, s *registry.Sweep, gpu, driver string) []string {
+	return lists.Keep(behind.NamesBehindOn(s.Origin, gpu, driver), func(name string) bool { return name != s.Name })
+}
+
+// noteOtherJobs adds those to a report.
+func (s *server) noteOtherJobs(ctx context.Context, d *diff.Document) {
+	view, _ := s.look()
+	if sweep := view.Sweeps[d.After.Sweep.ID]; sweep != nil && !d.Report.Forecast {
+		d.Report.NoteOtherJobs(listOtherJobs(s.planCatchUp(ctx, view), sweep, d.After.GPU, d.After.Driver))
+	}
+}

@@ -1,0 +1,148 @@
+package catchup
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// listDoubts returns the warnings by which the answers at some cells' sizes are behind on a lag's GPU model.
+func (j *jobJudge) listDoubts(cells []proto.Cell, l *lag) (doubts warning.List) {
+	isLacking := map[place]bool{}
+	for _, g := range l.gaps {
+		for _, c := range g.lacking {
+			isLacking[placeOf(c.Cell)] = true
+		}
+	}
+	isOutdated := map[place]bool{}
+	for _, c := range l.outdated {
+		isOutdated[placeOf(c.Cell)] = true
+	}
+	cells = lists.Keep(cells, func(c proto.Cell) bool { return !j.fillsCard(placeOf(c), l.model) })
+	for _, alike := range lists.Group(cells, func(c proto.Cell) settings { return placeOf(c).settings }) {
+		lacking := lists.Keep(alike, func(c proto.Cell) bool { return isLacking[placeOf(c)] })
+		outdated := lists.Keep(alike, func(c proto.Cell) bool { return isOutdated[placeOf(c)] })
+		found := keepBehind(j.askFormula(l.model, alike, lacking), lacking)
+		// The formula speaks for all its sizes, so a few quotas will do. There is no formula for a single size.
+		for _, c := range slices.Concat(firstOf(lacking), firstOf(outdated), firstOf(alike)) {
+			if len(found) == 0 {
+				found = keepBehind(j.askQuota(l.model, c), lacking)
+			}
+		}
+		doubts = doubts.With(found...)
+	}
+	return doubts
+}
+
+func firstOf(cells []proto.Cell) []proto.Cell { return cells[:min(1, len(cells))] }
+
+// keepBehind returns the warnings that say that an answer is out of date or misses a GPU. Any doubt says so while a GPU
+// lacks cells, since the answer then comes from those of other sweeps. Otherwise the matrix has asked for no more.
+func keepBehind(warnings warning.List, lacking []proto.Cell) warning.List {
+	if len(lacking) > 0 {
+		return warnings.Doubts()
+	}
+	return warnings.Only(warning.OutOfDate, warning.StandIn, warning.NotCovered)
+}
+
+// fillsCard reports whether a place is too large for a GPU model. That is a result, and leaves no answer to doubt.
+func (j *jobJudge) fillsCard(at place, model string) bool {
+	for key, t := range j.tables {
+		isTooLarge := func(r *registry.Record) bool { return r.InForce().FilledCard() != nil }
+		if key.gpu == model && slices.ContainsFunc(t.twins[at], isTooLarge) {
+			return true
+		}
+	}
+	return false
+}
+
+// askQuota returns the warnings of a cell's quota for all drivers. A size that gets none counts as untested.
+func (j *jobJudge) askQuota(model string, c proto.Cell) warning.List {
+	if len(j.listResults(model)) == 0 { // the question would be taken for one about a model of a similar name
+		return warning.List{wording.Untested()}
+	}
+	subject := answer.Subject{
+		Workload:  c.Workload.Name,
+		Params:    c.Workload.WithoutVersion().Params,
+		GPU:       model,
+		Driver:    answer.AllDrivers,
+		ChunkSize: c.ChunkSize,
+		Env:       c.Env,
+	}
+	q := answer.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: j.origin}
+	quota, err := j.answers.Recommend(q, models.Options{})
+	if err != nil {
+		return warning.List{wording.Untested()}
+	}
+	return quota.WarningList()
+}
+
+// listResults returns the job's tables that can answer on a GPU model.
+func (j *jobJudge) listResults(model string) []*facts.Table {
+	return lists.Keep(j.answers.Tables(j.origin, j.records[0].Cell.Workload.Name), func(t *facts.Table) bool {
+		isAlike := t.Group.GPU == model && t.Group.ChunkSize == j.key.chunkSize
+		return isAlike && t.CanAnswer() && jobKeyOf(j.origin, t.Group) == j.key
+	})
+}
+
+// formula has the pieces of a cap for all drivers, each with all of its warnings.
+type formula formulaset.Set
+
+type formulaKey struct {
+	model string
+	settings
+}
+
+// askFormula returns the warnings of the formula's pieces that lie within the range of some cells. A lacking one that
+// no piece has counts as untested.
+func (j *jobJudge) askFormula(model string, cells, lacking []proto.Cell) (warnings warning.List) {
+	key := formulaKey{model, placeOf(cells[0]).settings}
+	if _, isKnown := j.formulas[key]; !isKnown {
+		j.formulas[key] = j.readFormula(model, cells[0])
+	}
+	pieces := formulaset.Set(j.formulas[key])
+	swept := formulaset.Sizes(lists.Map(cells, func(c proto.Cell) proto.Domain { return placeOf(c).Domain() }))
+	span := formulaset.Sizes{swept.Span()}
+	for _, piece := range pieces {
+		if len(span.Within(piece.Domain)) > 0 {
+			warnings = warnings.With(formulaset.Warnings(piece)...)
+		}
+	}
+	served := pieces.Sizes()
+	isLeftOut := func(c proto.Cell) bool { return !served.Contains(c.SeqLen, c.Batch) }
+	if len(cells) > 1 && slices.ContainsFunc(lacking, isLeftOut) {
+		warnings = warnings.With(wording.Untested())
+	}
+	return warnings
+}
+
+// readFormula returns the one for a cell's settings.
+func (j *jobJudge) readFormula(model string, like proto.Cell) (pieces formula) {
+	fleet := j.answers.Fleet
+	var groups []*lift.Group
+	for _, t := range j.listResults(model) {
+		for _, fit := range fleet.Open(t, facts.Settings{Env: like.Env}).Fits() {
+			if fit.Stored.Key.QuotaKind == like.QuotaKind {
+				groups = append(groups, lift.Open(fleet, fit.Stored))
+			}
+		}
+	}
+	slices.SortFunc(groups, func(a, b *lift.Group) int { return a.Stored.Key.Compare(b.Stored.Key) })
+	drivers := fleet.ListDrivers([]string{answer.AllDrivers}, j.origin, model)
+	merged := lift.Merge(fleet, groups, drivers, true)
+	gaps := lift.NewGapFinder(fleet, merged.Groups, parts.Versions(drivers))
+	for _, piece := range merged.Set.Target(proto.TargetCap) {
+		pieces = append(pieces, formulaset.Warn(piece, gaps.Find(piece).WarningsInBrief()...))
+	}
+	return pieces
+}

@@ -1,0 +1,147 @@
+package catchup
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Order is a sweep to start, on one GPU model, driver and torch.
+type Order struct {
+	// Of is the sweep whose matrix it belongs to.
+	Of    *registry.Sweep
+	Cells []proto.Cell
+	// Remeasure says that the cells have outdated results. Otherwise some are missing, and the others stay as they are.
+	Remeasure bool
+}
+
+// Sweep returns the order as a submission, without its id.
+func (o Order) Sweep(view registry.View) registry.AddSweep {
+	old := o.Of
+	on := proto.Stack{GPU: o.Cells[0].GPU, Driver: o.Cells[0].Driver}
+	add := registry.AddSweep{
+		Name:          old.Name,
+		Origin:        old.Origin,
+		Search:        old.Search,
+		Source:        old.Source,
+		Set:           listOwnOverrides(old),
+		Cells:         o.Cells,
+		Remeasure:     o.Remeasure,
+		KeepVariation: o.Remeasure,
+		CatchUp:       &registry.CatchUp{Setups: SetupsOn(view, old.Origin, on), ForOthers: !AsksForAnswers(old)},
+	}
+	if old.IsForReport() {
+		add.Reported = &registry.ReportedSize{}
+		add.Rollout = &proto.Rollout{Trigger: &proto.RolloutTrigger{Kind: registry.TriggerReport}}
+	}
+	return add
+}
+
+// FindOwner returns the sweep under whose matrix a cell is measured again: the newest that asks for answers, or else
+// the newest of any kind but a repeat.
+func FindOwner(view registry.View, r *registry.Record) *registry.Sweep {
+	owner := view.Sweeps[r.Sweeps[0]]
+	for _, id := range r.Sweeps {
+		sweep := view.Sweeps[id]
+		if AsksForAnswers(sweep) || (!AsksForAnswers(owner) && triggerOf(sweep).Repeats == 0) {
+			owner = sweep
+		}
+	}
+	return owner
+}
+
+// orderBook collects cells into orders.
+type orderBook struct {
+	*judge
+	// upTo is the highest state of the cells that run.
+	upTo      state
+	orders    []Order
+	positions map[orderKey]int
+}
+
+// orderKey keeps apart what one sweep cannot have, or what could then not be compared with an earlier one.
+type orderKey struct {
+	of        proto.MatrixID
+	stack     proto.Stack
+	rank      int
+	remeasure bool
+}
+
+// listOrders returns the outdated cells first, so that no missing one is predicted from them.
+func (j *judge) listOrders(jobs []*job, isWanted map[*wish]bool, upTo state) []Order {
+	b := orderBook{judge: j, upTo: upTo, positions: map[orderKey]int{}}
+	for _, of := range jobs {
+		b.addOutdated(lists.Keep(of.wishes, func(w *wish) bool { return isWanted[w] }))
+	}
+	for _, of := range jobs {
+		isJobWanted := slices.ContainsFunc(of.wishes, func(w *wish) bool { return isWanted[w] })
+		for _, w := range of.wishes {
+			for _, g := range w.listGaps() {
+				if isWanted[w] || (isJobWanted && g.holdsUpOthers) {
+					b.addMissing(w, g)
+				}
+			}
+		}
+	}
+	return b.orders
+}
+
+// addOutdated orders all cells that some wishes for one job rest on, also those of cancelled and dismissed sweeps.
+func (b *orderBook) addOutdated(wishes []*wish) {
+	isModelDone := map[string]bool{}
+	for _, w := range wishes {
+		for _, l := range w.lags {
+			if isModelDone[l.model] {
+				continue
+			}
+			isModelDone[l.model] = true
+			for _, c := range l.outdated {
+				b.addOutdatedCell(c, wishes)
+			}
+		}
+	}
+}
+
+func (b *orderBook) addOutdatedCell(c outdatedCell, wishes []*wish) {
+	record := b.View.Records.Get(c.Key) // the judgement may be older
+	if c.state > b.upTo || !c.canRun() || record != c.Record {
+		return
+	}
+	owner := FindOwner(b.View, record)
+	for _, r := range slices.Backward(b.requestsOf(record)) {
+		isListed := slices.ContainsFunc(wishes, func(w *wish) bool { return w.request == r })
+		if isListed {
+			owner = r.newest()
+		}
+	}
+	b.add(owner, c.hosts, true, c.Cell)
+}
+
+func (b *orderBook) addMissing(w *wish, g gap) {
+	isDue := func(c lackingCell) bool { return c.state <= b.upTo }
+	if g.copyState != done || !g.takeCells() || !slices.ContainsFunc(g.lacking, isDue) {
+		return
+	}
+	cells := slices.Clone(g.ready)
+	for _, c := range g.lacking {
+		if isDue(c) || c.state == running {
+			cells = append(cells, c.Cell)
+		}
+	}
+	b.add(w.newest(), g.hosts, false, cells...)
+}
+
+func (b *orderBook) add(owner *registry.Sweep, h *hosts, remeasure bool, cells ...proto.Cell) {
+	like := cells[0]
+	stack := proto.Stack{GPU: like.GPU, Driver: like.Driver, Torch: like.Torch, CUDA: like.CUDA}
+	key := orderKey{owner.ID, stack, h.rank, remeasure}
+	at, exists := b.positions[key]
+	if !exists {
+		at = len(b.orders)
+		b.positions[key] = at
+		b.orders = append(b.orders, Order{Of: owner, Remeasure: remeasure})
+	}
+	b.orders[at].Cells = append(b.orders[at].Cells, cells...)
+}

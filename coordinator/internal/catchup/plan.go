@@ -1,0 +1,147 @@
+package catchup
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// Plan says which matrices are behind, and what would bring them back.
+type Plan struct {
+	// Behind is sorted by name. It leaves out the dismissed ones.
+	Behind []Matrix
+	// IsIncomplete says that the work was stopped before every job had been looked at once.
+	IsIncomplete bool
+
+	// due are the sweeps to start, and retries the same with the cells that have been tried since the last change.
+	due, retries []Order
+	// changed are the copies of jobs that have to become versions first.
+	changed   []Copy
+	dismissed map[matrixName]bool
+}
+
+// Matrix is all sweeps of one name, if the answers of some are out of date or miss a GPU.
+type Matrix struct {
+	Origin proto.Origin
+	// Newest has the name, and the last sweep that asked for answers.
+	Newest  proto.MatrixRef
+	Reasons []Reason
+	// Setups are those that a dismissal would hold for.
+	Setups registry.Setups
+}
+
+// Copy is a changed job on the GPUs of one model and driver.
+type Copy struct {
+	Origin proto.Origin
+	// Like has the job's workload, the GPU model and the driver.
+	Like proto.Cell
+}
+
+// Orders returns the sweeps to start. With again, they also have the cells that failed or were cancelled since the last
+// change. Starting one may change the others, so the caller should make a new plan after each.
+func (p *Plan) Orders(again bool) []Order {
+	if again {
+		return p.retries
+	}
+	return p.due
+}
+
+// Changed returns the copies of jobs that cannot be swept until they have become versions.
+func (p *Plan) Changed() []Copy { return p.changed }
+
+// Find returns a matrix that is behind.
+func (p *Plan) Find(origin proto.Origin, name string) (Matrix, bool) {
+	at := slices.IndexFunc(p.Behind, func(m Matrix) bool { return m.Origin == origin && m.Newest.Name == name })
+	if at < 0 {
+		return Matrix{}, false
+	}
+	return p.Behind[at], true
+}
+
+// IsDismissed reports whether an operator has dismissed a matrix, and nothing has changed for it since.
+func (p *Plan) IsDismissed(origin proto.Origin, name string) bool {
+	return p.dismissed[matrixName{origin, name}]
+}
+
+// NamesBehindOn returns the matrices whose answers do not cover a GPU model under a driver.
+func (p *Plan) NamesBehindOn(origin proto.Origin, gpu, driver string) (names []string) {
+	isOnPool := func(r Reason) bool { return r.GPU == gpu && r.Driver == driver }
+	for _, m := range p.Behind {
+		if m.Origin == origin && slices.ContainsFunc(m.Reasons, isOnPool) {
+			names = append(names, m.Newest.Name)
+		}
+	}
+	return names
+}
+
+// makePlan sums up the last judgement of each job.
+func (j *judge) makePlan(jobs []*job) *Plan {
+	p := &Plan{dismissed: map[matrixName]bool{}}
+	byName := map[matrixName][]*wish{}
+	for _, of := range jobs {
+		p.IsIncomplete = p.IsIncomplete || !of.isJudged
+		for _, w := range of.wishes {
+			if j.requests.byKey[w.requestKey] == w.request { // or the judgement is from before its sweeps went
+				byName[w.matrixName] = append(byName[w.matrixName], w)
+			}
+		}
+	}
+	compareNames := func(a, b matrixName) int {
+		return cmp.Or(lists.CompareNatural(a.name, b.name), cmp.Compare(a.origin, b.origin))
+	}
+	isWanted := map[*wish]bool{}
+	for _, name := range slices.SortedFunc(maps.Keys(byName), compareNames) {
+		wishes := byName[name]
+		p.dismissed[name] = j.isDismissed(wishes)
+		reasons := listReasons(wishes)
+		if len(reasons) == 0 || p.dismissed[name] {
+			continue
+		}
+		newest := proto.MatrixRef{Name: name.name, ID: slices.MaxFunc(listSweeps(wishes), compareIndexes).ID}
+		p.Behind = append(p.Behind, Matrix{name.origin, newest, reasons, j.listSetups(wishes)})
+		for _, w := range wishes {
+			isWanted[w] = len(w.lags) > 0
+		}
+	}
+	p.due = j.listOrders(jobs, isWanted, due)
+	p.retries = j.listOrders(jobs, isWanted, failed)
+	p.changed = listChangedCopies(jobs, isWanted)
+	return p
+}
+
+func compareIndexes(a, b *registry.Sweep) int { return cmp.Compare(a.Index, b.Index) }
+
+func listSweeps(wishes []*wish) (sweeps []*registry.Sweep) {
+	for _, same := range lists.Group(wishes, func(w *wish) *request { return w.request }) {
+		sweeps = append(sweeps, same[0].sweeps...)
+	}
+	return sweeps
+}
+
+func listChangedCopies(jobs []*job, isWanted map[*wish]bool) (copies []Copy) {
+	isListed := map[*hosts]bool{}
+	for _, of := range jobs {
+		for _, w := range lists.Keep(of.wishes, func(w *wish) bool { return isWanted[w] }) {
+			for _, g := range w.listGaps() {
+				if g.copyState != due || !g.takeCells() || isListed[g.hosts] {
+					continue
+				}
+				isListed[g.hosts] = true
+				like := proto.Cell{Workload: g.Workload, GPU: g.stack.GPU, Driver: g.stack.Driver}
+				copies = append(copies, Copy{w.origin, like})
+			}
+		}
+	}
+	return copies
+}
+
+func (w *wish) listGaps() (gaps []gap) {
+	for _, l := range w.lags {
+		gaps = append(gaps, l.gaps...)
+	}
+	return gaps
+}

@@ -1,0 +1,125 @@
+package catchup
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Reason is one cause for which a matrix is behind.
+type Reason struct {
+	health.SweepReason
+	// GPU is the model that it is about. Driver is empty if no cell of the job explains the warnings.
+	GPU, Driver string
+}
+
+// listReasons takes all wishes of one name.
+func listReasons(wishes []*wish) (reasons []Reason) {
+	for _, w := range wishes {
+		for _, l := range w.lags {
+			found := l.listReasons()
+			isRunning := func(r Reason) bool { return r.Next == health.NextWait }
+			// A matrix whose first sweep is still at work has not fallen behind.
+			if len(w.sweeps) > 1 || len(l.outdated) > 0 || len(lists.Keep(found, isRunning)) < len(found) {
+				reasons = lists.AddNew(reasons, found...)
+			}
+		}
+	}
+	return reasons
+}
+
+func (l *lag) listReasons() (reasons []Reason) {
+	add := func(h *hosts, s state, reason health.SweepReason) {
+		reason.Next = chooseNext(s, h)
+		reasons = lists.AddNew(reasons, Reason{reason, h.stack.GPU, h.stack.Driver})
+	}
+	for _, g := range l.gaps {
+		add(g.hosts, g.findLowestState(), health.SweepReason{Message: g.describe()})
+	}
+	type cause struct {
+		hosts *hosts
+		run   proto.TaskID
+	}
+	causeOf := func(c outdatedCell) cause { return cause{c.hosts, c.growth.Run.Task} }
+	for _, alike := range lists.Group(l.outdated, causeOf) {
+		lowest := slices.Min(lists.Map(alike, func(c outdatedCell) state { return c.state }))
+		add(alike[0].hosts, lowest, alike[0].describe())
+	}
+	if len(reasons) > 0 {
+		return reasons
+	}
+	// No run would help, as with a GPU that differs from the others. The warning has the remedy.
+	reason := health.SweepReason{Message: findGravest(l.doubts).Message, Next: health.NextOther}
+	if l.isInWork && !l.doubts.Has(warning.NotCovered) {
+		reason.Next = health.NextWait
+	}
+	return []Reason{{SweepReason: reason, GPU: l.model}}
+}
+
+func findGravest(doubts warning.List) proto.Reason { return doubts.Reasons()[0] }
+
+func chooseNext(s state, h *hosts) health.Next {
+	switch {
+	case s == failed || s == cancelled:
+		return map[state]health.Next{failed: health.NextRepair, cancelled: health.NextAgain}[s]
+	case !h.takeCells():
+		return health.NextAgent
+	case s == running:
+		return health.NextWait
+	}
+	return health.NextRemeasure
+}
+
+func (g gap) findLowestState() state {
+	if g.copyState != done {
+		return g.copyState
+	}
+	return slices.Min(lists.Map(g.lacking, func(c lackingCell) state { return c.state }))
+}
+
+func (g gap) describe() string {
+	place := describePool(g.stack)
+	switch {
+	case g.copyState != done || g.replacesVersion:
+		return "the job has changed on " + statustext.ListHosts(g.agents)
+	case g.namesTorch:
+		return fmt.Sprintf("not measured %s and torch %.64s", place, g.stack.Torch)
+	}
+	return "not measured " + place
+}
+
+func (c outdatedCell) describe() health.SweepReason {
+	if !c.growth.HasRun() {
+		text := "measured before the firmware or software changed " + describePool(c.hosts.stack)
+		return health.SweepReason{Message: text}
+	}
+	run := c.growth.Run
+	job := c.growth.Workload
+	size := fmt.Sprintf("length %d and batch %d", run.SeqLen, run.Batch)
+	return health.SweepReason{
+		Message: fmt.Sprintf("%.64s has grown, as a run at %s showed", job, size),
+		Detail:  fmt.Sprintf("Run %s showed at %s that %.64s has grown.", run.Task, size, job),
+	}
+}
+
+func describePool(s proto.Stack) string {
+	return fmt.Sprintf("on the %.64s with driver %.64s", diff.ShortGPU(s.GPU), s.Driver)
+}
+
+// Findings reports the matrices that are behind.
+func (p *Plan) Findings() []health.Finding {
+	found := health.OutdatedSweeps(lists.Map(p.Behind, func(m Matrix) health.Sweep {
+		reasons := lists.Map(m.Reasons, func(r Reason) health.SweepReason { return r.SweepReason })
+		return health.Sweep{Matrix: m.Newest, Origin: m.Origin, Reasons: lists.AddNew(nil, reasons...)}
+	}))
+	if p.IsIncomplete {
+		found = append(found, health.UncheckedSweeps())
+	}
+	return found
+}

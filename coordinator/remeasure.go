@@ -1,0 +1,153 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
+	"github.com/oomfleet/oomfleet/matrix"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// NothingOutdated is why a request to measure again is refused if it has no matrix, and no sweep needs it.
+const NothingOutdated = oldwording.NothingOutdated
+
+// catchUpWatch keeps what saves work from one plan to the next. It stays empty until somebody asks for one.
+type catchUpWatch struct {
+	tracker catchup.Tracker
+	index   recommend.Index
+}
+
+// planCatchUp says which sweeps are behind on today's GPUs.
+func (c *Coordinator) planCatchUp(online []proto.AgentInfo) *catchup.Plan {
+	view := c.registry.View()
+	agents := inventory.List(view, online, inventory.SignedOff(c.queue.Queue), c.now())
+	return c.catchUp.tracker.Plan(catchup.Fleet{View: view, Agents: agents, Index: &c.catchUp.index})
+}
+
+// takesOrigin reports whether a request without a matrix is for the sweeps of an origin.
+func (r SubmitRequest) takesOrigin(origin proto.Origin) bool {
+	return !r.OnlyOrigin || origin == r.Origin
+}
+
+// remeasureOutdated starts the next sweep for answers that are out of date or miss a GPU, or else for a size at which
+// jobs have reported trouble.
+func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
+	if made := c.registry.View().Requested(r.Request); made != nil {
+		if made.Remeasured || made.CatchUp != nil || made.IsForReport() {
+			return c.made(made)
+		}
+		return SubmitReply{}, otherRequest(made)
+	}
+	online, err := c.queue.Agents(ctx)
+	if err != nil {
+		return SubmitReply{}, fmt.Errorf("%w: %w", ErrAgentsUnknown, err)
+	}
+	online, notices, err := c.addChangedCopies(ctx, r, online)
+	if err != nil {
+		return SubmitReply{}, err
+	}
+	orders := c.listOrders(r, online)
+	if len(orders) == 0 {
+		return c.measureWaitingSize(ctx, r)
+	}
+	reply, err := c.startOrder(ctx, r, orders[0], online)
+	if err != nil {
+		return SubmitReply{}, err
+	}
+	reply.Notices = notices
+	// With Again, cells that have failed in the meantime would be due once more.
+	isLastOrder := len(orders) == 1 || len(c.listOrders(r, online)) == 0
+	reply.Last = isLastOrder && len(c.listWaitingSizesFor(ctx, r)) == 0
+	return reply, nil
+}
+
+func (c *Coordinator) listOrders(r SubmitRequest, online []proto.AgentInfo) []catchup.Order {
+	orders := c.planCatchUp(online).Orders(r.Again)
+	return lists.Keep(orders, func(o catchup.Order) bool { return r.takesOrigin(o.Of.Origin) })
+}
+
+func (c *Coordinator) listWaitingSizesFor(ctx context.Context, r SubmitRequest) []jobstatus.Inquiry {
+	waiting := c.newReportTerm().listWaitingSizes(ctx, c.registry.View())
+	return lists.Keep(waiting, func(i jobstatus.Inquiry) bool { return r.takesOrigin(i.Origin) })
+}
+
+// addChangedCopies makes a version of each changed job that is behind, as the submission of its matrix would. It
+// returns the agents' newest announcements.
+func (c *Coordinator) addChangedCopies(
+	ctx context.Context, r SubmitRequest, online []proto.AgentInfo,
+) (_ []proto.AgentInfo, notices matrix.Problems, err error) {
+	changed := lists.Keep(c.planCatchUp(online).Changed(), func(job catchup.Copy) bool {
+		return r.takesOrigin(job.Origin)
+	})
+	for _, jobs := range lists.Group(changed, func(job catchup.Copy) proto.Origin { return job.Origin }) {
+		asked := matrix.Expansion{Cells: lists.Map(jobs, func(job catchup.Copy) proto.Cell { return job.Like })}
+		online, err = c.addUnknownCopies(ctx, jobs[0].Origin, &asked, online)
+		if err != nil {
+			return nil, nil, fmt.Errorf("store the changed jobs: %w", err)
+		}
+		notices = slices.Concat(notices, asked.Notices)
+	}
+	return online, notices, nil
+}
+
+func (c *Coordinator) startOrder(
+	ctx context.Context, r SubmitRequest, order catchup.Order, online []proto.AgentInfo,
+) (SubmitReply, error) {
+	sweep := rollout.SweepOf(c.registry.View(), order)
+	sweep.Request = r.Request
+	sweep.By = r.By
+	if !order.Remeasure {
+		sweep = withJobChange(c.registry.View(), sweep, online)
+	}
+	reply, err := c.add(ctx, sweep, true)
+	if err != nil {
+		return SubmitReply{}, fmt.Errorf("measure %s again: %w", sweep.Name, err)
+	}
+	c.log.Info("matrix measured again", "sweep", reply.Matrix.ID, "origin", sweep.Origin, "cells", len(sweep.Cells))
+	return c.describeStart(reply), nil
+}
+
+// describeStart adds what a client has to be told of a sweep that it has not chosen itself.
+func (c *Coordinator) describeStart(reply SubmitReply) SubmitReply {
+	view := c.registry.View()
+	if sweep := view.Sweeps[reply.Matrix.ID]; sweep != nil {
+		reply.Origin = sweep.Origin
+		reply.Runs = plan.EstimateRuns(view, sweep, c.now())
+	}
+	return reply
+}
+
+// Dismiss takes a sweep's matrix off the list of those that are out of date or miss a GPU, until the next change. Its
+// results stay. by is the name of the operator's token, if there is one. It reports whether the matrix is dismissed,
+// which it is not if it was never on that list. It fails with ErrUnknownSweep, and as Registry.Propose does.
+func (c *Coordinator) Dismiss(ctx context.Context, id proto.MatrixID, by string) (isDismissed bool, err error) {
+	sweep := c.registry.View().Sweeps[id]
+	if sweep == nil {
+		return false, fmt.Errorf("dismiss %q: %w", id, ErrUnknownSweep)
+	}
+	online, err := c.queue.Agents(ctx)
+	if err != nil {
+		online = inventory.LastOnline(c.registry.View())
+	}
+	behind := c.planCatchUp(online)
+	listed, isListed := behind.Find(sweep.Origin, sweep.Name)
+	if !isListed {
+		return behind.IsDismissed(sweep.Origin, sweep.Name), nil
+	}
+	dismiss := registry.Dismiss{ID: listed.Newest.ID, Dismissal: registry.Dismissal{By: by, Setups: listed.Setups}}
+	if _, err := c.request(ctx, registry.Command{Dismiss: &dismiss}); err != nil {
+		return false, fmt.Errorf("dismiss %s: %w", sweep.Name, err)
+	}
+	c.log.Info("matrix dismissed until the next change", "sweep", dismiss.ID)
+	return true, nil
+}

@@ -1,0 +1,134 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Sweep is a matrix whose answers are out of date, or miss a GPU of its target.
+type Sweep struct {
+	Matrix  proto.MatrixRef `json:"matrix" doc:"its name, and its newest sweep"`
+	Origin  proto.Origin    `json:"origin" doc:"measured or simulated"`
+	Reasons []SweepReason   `json:"reasons" doc:"why it is listed"`
+}
+
+// SweepReason is one cause for which a sweep is listed.
+type SweepReason struct {
+	Message string `json:"message" doc:"the cause, in words"`
+	// Detail is too long for a line of cluster status.
+	Detail string `json:"detail,omitempty" doc:"the run that showed a growth"`
+	Next   Next   `json:"next" doc:"what would end it: remeasure, wait, agent, repair, again or other"`
+}
+
+// Next is what would end a SweepReason.
+type Next string
+
+// The next steps.
+const (
+	// NextRemeasure means that matrix submit --remeasure would run cells.
+	NextRemeasure Next = "remeasure"
+	// NextWait means that they are running.
+	NextWait Next = "wait"
+	// NextAgent means that no agent is there to run them.
+	NextAgent Next = "agent"
+	// NextRepair and NextAgain mean that they have failed or were cancelled since the last change.
+	NextRepair Next = "repair"
+	NextAgain  Next = "again"
+	// NextOther means that no run would help. The message then has the remedy.
+	NextOther Next = "other"
+)
+
+const remeasureCommand = "fleetctl matrix submit --remeasure"
+
+// String is the cause, with its remedy unless that is the finding's advice.
+func (r SweepReason) String() string {
+	switch r.Next {
+	case NextWait:
+		return r.Message + "; its runs are under way"
+	case NextAgent:
+		return r.Message + "; start or free an agent there, or run fleetctl agents forget HOST"
+	case NextRepair:
+		return r.Message + "; its runs failed there, so repair the job and run " + remeasureCommand + " --again"
+	case NextAgain:
+		return r.Message + "; its sweep was cancelled, and " + remeasureCommand + " --again starts another"
+	default:
+		return r.Message
+	}
+}
+
+// OutdatedSweeps reports the matrices whose answers are out of date, or miss a GPU of their target.
+func OutdatedSweeps(sweeps []Sweep) []Finding {
+	if len(sweeps) == 0 {
+		return nil
+	}
+	names := lists.Map(sweeps, func(s Sweep) string { return s.Matrix.Name })
+	message := fmt.Sprintf("the answers of %s are out of date or miss a GPU (%s)",
+		lists.Counted(len(sweeps), "sweep"), statustext.ListNames(names))
+	f := New(ResultsOutdated, "", message, adviseOn(sweeps)).Of(len(sweeps))
+	f.Sweeps = &sweeps
+	detail := append([]string{strings.Join(f.Lines(), ". ") + "."}, f.Details()...)
+	return []Finding{f.WithDetail(strings.Join(detail, " "))}
+}
+
+func adviseOn(sweeps []Sweep) string {
+	var steps []Next
+	for _, s := range sweeps {
+		for _, r := range s.Reasons {
+			steps = lists.AddNew(steps, r.Next)
+		}
+	}
+	switch {
+	case slices.Contains(steps, NextRemeasure):
+		return "run " + remeasureCommand
+	case slices.Equal(steps, []Next{NextWait}):
+		return "wait for their runs"
+	}
+	return "if nobody uses one, run fleetctl matrix acknowledge NAME"
+}
+
+// UncheckedSweeps reports that a coordinator has not yet had the time to look at all sweeps.
+func UncheckedSweeps() Finding {
+	const message = "it is not known yet whether all answers are up to date"
+	return New(ResultsOutdated, "unchecked", message, "ask again in a moment").Of(0)
+}
+
+// Lines returns a line for each reason for which the finding lists sweeps, which begins with all their names.
+func (f Finding) Lines() (lines []string) {
+	if f.Sweeps == nil {
+		return nil
+	}
+	var reasons []SweepReason
+	names := map[SweepReason][]string{}
+	for _, s := range *f.Sweeps {
+		for _, r := range s.Reasons {
+			if names[r] == nil {
+				reasons = append(reasons, r)
+			}
+			names[r] = append(names[r], s.Matrix.Name)
+		}
+	}
+	for _, r := range reasons {
+		lines = append(lines, statustext.OneLine(strings.Join(slices.Compact(names[r]), ", ")+": "+r.String()))
+	}
+	return lines
+}
+
+// Details returns the sentences that Lines leaves out.
+func (f Finding) Details() (details []string) {
+	if f.Sweeps == nil {
+		return nil
+	}
+	for _, s := range *f.Sweeps {
+		for _, r := range s.Reasons {
+			if r.Detail != "" {
+				details = lists.AddNew(details, r.Detail)
+			}
+		}
+	}
+	return details
+}

@@ -1,0 +1,90 @@
+package registry
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Everything in this file needs version 11.
+
+// Setup is what a matrix's results on some GPUs depend on. The fleet has changed when a GPU gets another.
+type Setup struct {
+	GPU    string `json:"gpu"`
+	Driver string `json:"driver"`
+	Torch  string `json:"torch,omitempty"`
+	CUDA   string `json:"cuda,omitempty"`
+	// Context and Usable are the GPUs' baseline. They are 0 if they are not known.
+	Context proto.Bytes `json:"context_bytes,omitempty"`
+	Usable  proto.Bytes `json:"usable_bytes,omitempty"`
+	// Jobs is a digest of what their agents run for the matrix.
+	Jobs string `json:"jobs,omitempty"`
+}
+
+// IsLike reports whether two setups differ at most by noise, or in readings that one of them lacks.
+func (s Setup) IsLike(other Setup) bool {
+	isClose := func(a, b proto.Bytes) bool { return a == 0 || b == 0 || max(a-b, b-a) <= Tolerance }
+	if !isClose(s.Context, other.Context) || !isClose(s.Usable, other.Usable) {
+		return false
+	}
+	s.Context = other.Context
+	s.Usable = other.Usable
+	return s == other
+}
+
+// Setups is a list without any two that are alike.
+type Setups []Setup
+
+// With returns the list with more setups.
+func (list Setups) With(more ...Setup) Setups {
+	for _, s := range more {
+		if !slices.ContainsFunc(list, s.IsLike) {
+			list = append(slices.Clip(list), s)
+		}
+	}
+	return list
+}
+
+// Include reports whether each of some setups is like one in the list.
+func (list Setups) Include(others Setups) bool { return len(list.With(others...)) == len(list) }
+
+// CatchUp marks a sweep whose cells the fleet has chosen, because they were missing or out of date.
+type CatchUp struct {
+	// Setups are those of its GPU model and driver at the time. Its cells are not tried again until there is another.
+	Setups Setups `json:"setups,omitempty"`
+	// ForOthers says that its own matrix was cancelled, and that it ran because other answers rest on its cells.
+	ForOthers bool `json:"for_others,omitempty"`
+}
+
+// Dismissal says that nobody needs a matrix's answers, until the next change.
+type Dismissal struct {
+	// By is the name of the operator's token, if there is one.
+	By string `json:"by,omitempty"`
+	// Setups are those of the matrix's GPUs at the time.
+	Setups Setups `json:"setups,omitempty"`
+	// At and Index are those of the log entry. The registry fills them in.
+	At    time.Time `json:"at,omitzero"`
+	Index uint64    `json:"index,omitempty"`
+}
+
+// Dismiss stores a dismissal with one of the matrix's sweeps.
+type Dismiss struct {
+	ID        proto.MatrixID `json:"id"`
+	Dismissal Dismissal      `json:"dismissal"`
+}
+
+func (m *Machine) dismissLocked(cmd *Dismiss) Reply {
+	if m.v.Sweeps[cmd.ID] == nil {
+		return Reply{Refused: fmt.Sprintf("there is no sweep %q", cmd.ID)}
+	}
+	dismissal := cmd.Dismissal
+	dismissal.At = m.v.AppliedTime
+	dismissal.Index = m.v.AppliedIndex
+	m.updateSweepLocked(cmd.ID, func(s *Sweep) { s.Dismissed = &dismissal })
+	return Reply{Accepted: true}
+}
+
+// AsksAsMuch reports whether a sweep with the search a leaves nothing to do for one with b, check runs included.
+func AsksAsMuch(a, b proto.Search) bool { return a.Checks >= b.Checks && widen(a, b) == widen(a, a) }
