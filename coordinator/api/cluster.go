@@ -137,6 +137,9 @@ func (s *server) registerCluster(h huma.API) {
 			if err != nil {
 				return nil, err
 			}
+			if err := s.refuseIfRemoved(); err != nil {
+				return nil, err
+			}
 			members := cluster.ClusterMembers(ctx)
 			for i := range members {
 				if members[i].ID == s.ID {
@@ -164,6 +167,17 @@ func (s *server) cluster() (Cluster, error) {
 		return cluster, nil
 	}
 	return nil, problem(http.StatusServiceUnavailable, CodeUnavailable, "this coordinator has no cluster")
+}
+
+// refuseIfRemoved keeps a coordinator that is no member any more from describing the cluster as it once was.
+// Clients then ask the next one.
+func (s *server) refuseIfRemoved() error {
+	node, ok := s.Registry.(interface{ WasRemoved() bool })
+	if !ok || !node.WasRemoved() {
+		return nil
+	}
+	message := "coordinator " + s.ID + " was removed from the cluster; stop it, and ask one of the others"
+	return problem(http.StatusServiceUnavailable, CodeUnavailable, message)
 }
 
 func (s *server) changeCluster(ctx context.Context, m NewMember, change func(context.Context, Cluster) error) (*body[NewMember], error) {

@@ -20,7 +20,11 @@ type tended struct {
 	added   []api.NewMember
 	removed []string
 	err     error
+	// isOut is whether it was removed itself.
+	isOut bool
 }
+
+func (c *tended) WasRemoved() bool { return c.isOut }
 
 func (c *tended) ClusterMembers(context.Context) []api.ClusterMember { return c.members }
 

@@ -59,6 +59,9 @@ func (s *server) registerHealth(h huma.API) {
 			Own           bool   `query:"own" doc:"only what this coordinator sees, without asking the others"`
 			Authorization string `header:"Authorization" hidden:"true"`
 		}) (*body[Health], error) {
+			if err := s.refuseIfRemoved(); err != nil {
+				return nil, err
+			}
 			if in.Own {
 				return &body[Health]{Health{Findings: monitor.Report(ctx).Findings}}, nil
 			}
@@ -77,7 +80,7 @@ func (s *server) currentView() (registry.View, bool) {
 
 func (s *server) checkCluster(ctx context.Context) health.Report {
 	cluster, ok := s.Registry.(Cluster)
-	if !ok {
+	if !ok || s.refuseIfRemoved() != nil {
 		return health.Report{}
 	}
 	return health.Report{Findings: clusterStatus(s.ID, s.Registry.LeaderID(), cluster.ClusterMembers(ctx)).Findings()}

@@ -53,6 +53,22 @@ func TestClientLooksForACoordinatorThatHasALeader(t *testing.T) {
 	}
 }
 
+func TestRemovedCoordinatorDoesNotDescribeTheCluster(t *testing.T) {
+	old := newCluster(t)
+	removed, first := tend(t, old, "n2")
+	removed.members = membersWithRoles("leader", "candidate", "follower")
+	removed.isOut = true
+	for _, path := range []string{"/v1/cluster", "/v1/health"} {
+		old.request("GET", first.URL+path, "").wantProblem(t, 503, api.CodeUnavailable, "n2 was removed")
+	}
+	c := newCluster(t)
+	leader, second := tend(t, c, "n1")
+	leader.members = membersWithRoles("leader")
+	if status, err := c.client(first, second).Cluster(t.Context()); err != nil || status.Asked != "n1" {
+		t.Errorf("%+v, %v", status, err)
+	}
+}
+
 // Fault: a follower's requests to the leader vanish. Then: it says so within seconds, so that its client goes on.
 func TestFollowerDoesNotWaitForASilentLeader(t *testing.T) {
 	t.Parallel()
