@@ -201,3 +201,6 @@ func indexAgents(agents []proto.AgentInfo) map[proto.AgentID]proto.AgentInfo {
 func (c *Coordinator) knownAgents() []proto.AgentInfo {
 	return inventory.List(c.registry.View(), c.dispatch.Online(), inventory.SignedOff(c.queue.Queue), c.now())
 }
+
+// HasWrongClock reports whether this node, as the leader, has found that an agent's clock differs from its own.
+func (c *Coordinator) HasWrongClock(id proto.AgentID) bool { return c.dispatch.HasWrongClock(id) }

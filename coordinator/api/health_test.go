@@ -160,7 +160,11 @@ func TestFindingsOfGPUsStayWhileNATSIsDown(t *testing.T) {
 	gone.Online = false
 	gone.Missing = true
 	gone.Seen = time.Now()
-	seen := []registry.Sighting{gpu("a", 140), gpu("b", 140), gpu("odd", 139), gone}
+	stopped := gpu("stopped", 140)
+	stopped.Online = false
+	stopped.Stopped = true
+	stopped.Seen = time.Now().AddDate(0, 0, -2)
+	seen := []registry.Sighting{gpu("a", 140), gpu("b", 140), gpu("odd", 139), gone, stopped}
 	c.apply(registry.Command{UpdateInventory: &registry.UpdateInventory{Seen: seen}})
 	deps := api.Deps{ID: "n1", Sweeps: troubled{}, Registry: replica{c, "n1"}, Traces: c.traces, Agents: silentAgents{}}
 	handler, err := api.New(deps)
@@ -170,9 +174,43 @@ func TestFindingsOfGPUsStayWhileNATSIsDown(t *testing.T) {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	_, messages := c.health(server)
+	if strings.Contains(messages, "stayed offline") {
+		t.Errorf("nobody knows whether the agent is back, but the findings are\n%s", messages)
+	}
+	if _, withNATS := c.health(c.serveSeeing("n2")); !strings.Contains(withNATS, "stayed offline on stopped") {
+		t.Errorf("with NATS, the findings are\n%s", withNATS)
+	}
 	for _, want := range []string{"1 agent vanished on gone", "1 GPU differs on odd"} {
 		if !strings.Contains(messages, want) {
 			t.Errorf("no %q in\n%s", want, messages)
 		}
+	}
+}
+
+// clockJudge is a leader that has found one agent's clock to be off.
+type clockJudge struct {
+	troubled
+	wrong proto.AgentID
+}
+
+func (j clockJudge) HasWrongClock(id proto.AgentID) bool { return id == j.wrong }
+
+func TestOldAnnouncementIsNoWrongClock(t *testing.T) {
+	c := newCluster(t)
+	for _, host := range []string{"old", "slow"} {
+		agent := proto.AgentInfo{ID: proto.AgentID(host), Host: host, SeenUnixMS: time.Now().Add(-time.Hour).UnixMilli()}
+		if err := c.queue.Announce(t.Context(), agent, time.Hour); err != nil {
+			t.Fatal(err)
+		}
+	}
+	leader := clockJudge{wrong: "slow"}
+	handler, err := api.New(api.Deps{ID: "n1", Sweeps: leader, Registry: replica{c, "n1"}, Traces: c.traces, Agents: c.queue})
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	if _, messages := c.health(server); !strings.Contains(messages, "the clock on slow differs") {
+		t.Errorf("the findings are\n%s", messages)
 	}
 }

@@ -20,6 +20,8 @@ type agents struct {
 	announced []proto.AgentInfo
 	byPool    map[proto.Pool]int
 	clocksOff map[proto.AgentID]bool // those whose clocks are, which the log has
+	// backdated has the date of each announcement that seemed too old.
+	backdated map[proto.AgentID]int64
 }
 
 // clockLimit is how far an agent's clock may be from this coordinator's before
@@ -28,22 +30,35 @@ type agents struct {
 const clockLimit = time.Minute
 
 // noteAgents takes what was announced at a time, and returns those whose clocks are off
-// by more than clockLimit and were not before.
+// by more than clockLimit and were not before. After an outage the queue may list old announcements again,
+// so a clock is known to be behind only once such an announcement has been renewed.
 func (d *Dispatcher) noteAgents(announced []proto.AgentInfo, at time.Time) (off []proto.AgentInfo) {
-	seen := &agents{announced, map[proto.Pool]int{}, map[proto.AgentID]bool{}}
+	before := d.agents.Load()
+	seen := &agents{announced, map[proto.Pool]int{}, map[proto.AgentID]bool{}, map[proto.AgentID]int64{}}
 	for _, a := range announced {
 		seen.byPool[a.Stack.Pool(a.Origin)]++
 		if a.SeenUnixMS == 0 || at.Sub(time.UnixMilli(a.SeenUnixMS)).Abs() <= clockLimit {
 			continue
 		}
+		if a.SeenUnixMS < at.UnixMilli() {
+			seen.backdated[a.ID] = a.SeenUnixMS
+			previous, wasBackdated := before.backdated[a.ID]
+			isRenewed := wasBackdated && a.SeenUnixMS > previous
+			if !isRenewed && !before.clocksOff[a.ID] {
+				continue
+			}
+		}
 		seen.clocksOff[a.ID] = true
-		if !d.agents.Load().clocksOff[a.ID] {
+		if !before.clocksOff[a.ID] {
 			off = append(off, a)
 		}
 	}
 	d.agents.Store(seen)
 	return off
 }
+
+// HasWrongClock reports whether the audits have found that an agent's clock is off.
+func (d *Dispatcher) HasWrongClock(id proto.AgentID) bool { return d.agents.Load().clocksOff[id] }
 
 // Online returns the agents that the last audit saw.
 func (d *Dispatcher) Online() []proto.AgentInfo { return d.agents.Load().announced }

@@ -20,10 +20,13 @@ func TestClocksOfAgents(t *testing.T) {
 		want   string
 	}{
 		{[]proto.AgentInfo{agent("a", -15*time.Second), agent("b", 50*time.Second), {ID: "silent"}}, ""},
-		{[]proto.AgentInfo{agent("a", 20*time.Minute), agent("b", -2*time.Minute), {ID: "silent"}}, "a b"},
+		{[]proto.AgentInfo{agent("a", 20*time.Minute), agent("b", -2*time.Minute), {ID: "silent"}}, "a"},
+		{[]proto.AgentInfo{agent("a", 20*time.Minute), agent("b", -2*time.Minute)}, ""}, // it may only be old
+		{[]proto.AgentInfo{agent("a", 20*time.Minute), agent("b", -115*time.Second)}, "b"},
 		{[]proto.AgentInfo{agent("a", 20*time.Minute), agent("b", 0), agent("c", 61*time.Second)}, "c"},
-		{[]proto.AgentInfo{agent("b", -2*time.Minute)}, "b"}, // again, after it had been right
-		{[]proto.AgentInfo{agent("a", 20*time.Minute), agent("b", -2*time.Minute)}, "a"},
+		{[]proto.AgentInfo{agent("b", -2*time.Minute)}, ""},
+		{[]proto.AgentInfo{agent("b", -115*time.Second)}, "b"}, // again, after it had been right
+		{[]proto.AgentInfo{agent("a", 20*time.Minute), agent("b", -115*time.Second)}, "a"},
 	} {
 		var got []string
 		for _, a := range r.noteAgents(step.agents, now) {
@@ -31,6 +34,9 @@ func TestClocksOfAgents(t *testing.T) {
 		}
 		if said := strings.Join(got, " "); said != step.want {
 			t.Errorf("step %d: %q, want %q", i, said, step.want)
+		}
+		if len(got) > 0 && !r.HasWrongClock(proto.AgentID(got[0])) {
+			t.Errorf("step %d: %s is not remembered", i, got[0])
 		}
 		if len(r.Online()) != len(step.agents) {
 			t.Errorf("step %d: %d agents are there", i, len(r.Online()))

@@ -28,7 +28,7 @@ type Coordinator struct {
 	KnownAgents func(context.Context) []proto.AgentInfo
 	// CatchUp says which sweeps are out of date or miss a GPU.
 	CatchUp func(context.Context, registry.View) *catchup.Plan
-	// Sweeps is asked for its troubles, its panics and its missing traces, if it has those methods.
+	// Sweeps is asked for its troubles, its panics, its missing traces and wrong clocks, if it has those methods.
 	Sweeps any
 }
 

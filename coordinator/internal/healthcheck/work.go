@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -25,14 +26,14 @@ func (c Coordinator) checkWork(ctx context.Context) (report health.Report) {
 		behind.Findings(),
 		reportUnmeasuredDrivers(view, behind),
 		health.Agents(known),
-		c.Limits.StoppedAgents(known, time.Now()),
 	)
 	if err != nil {
-		// The inventory still knows which GPUs differ or vanished, but not whether an agent would take the work.
+		// The inventory still knows which GPUs differ or vanished, but not whether an agent is there now.
 		return report
 	}
+	report.Findings = append(report.Findings, c.Limits.StoppedAgents(known, time.Now())...)
 	if c.Leads() { // a follower with a wrong clock would blame every agent
-		report.Findings = append(report.Findings, health.AgentClocks(online, c.ID, time.Now())...)
+		report.Findings = append(report.Findings, c.reportClocks(online)...)
 	}
 	waiting := reportWaitingCells(view, online)
 	if len(waiting) == 0 {
@@ -40,6 +41,17 @@ func (c Coordinator) checkWork(ctx context.Context) (report health.Report) {
 	}
 	report.Findings = append(report.Findings, waiting...)
 	return report
+}
+
+// reportClocks reports the agents whose clock the leader has found to be off. One list of agents cannot tell a slow
+// clock from an old announcement.
+func (c Coordinator) reportClocks(online []proto.AgentInfo) []health.Finding {
+	leader, ok := c.Sweeps.(interface{ HasWrongClock(proto.AgentID) bool })
+	if !ok {
+		return nil
+	}
+	wrong := lists.Keep(online, func(a proto.AgentInfo) bool { return leader.HasWrongClock(a.ID) })
+	return health.AgentClocks(wrong, c.ID, time.Now())
 }
 
 // reportStalledTasks reports open tasks on a fleet that has had no result for long.
