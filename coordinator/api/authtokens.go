@@ -133,6 +133,16 @@ func (t *Tokens) Fingerprint() string {
 	return hex.EncodeToString(sum[:])
 }
 
+// Refusal reads the file again, and returns why the previous tokens stay in use, or nil. t may be nil.
+func (t *Tokens) Refusal() error {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.readLocked() // even if the stamp is the same, as after a chmod
+}
+
 // current returns the holders, read anew if the file has changed. While the
 // file cannot be read the last good state holds: a slip of the editor must not
 // stop every scheduler, and the log says so at once.

@@ -174,5 +174,6 @@ func headline(kind health.Kind) string {
 		health.AgentsShareID:       "Ids that several agents have: #",
 		health.AgentsOffline:       "Stopped without a drain: #",
 		health.TokensDiffer:        "Their token files differ",
+		health.TokensRefused:       "Token files that cannot be read: #",
 	}[kind], "Findings of the kind "+string(kind)+": #") // a newer coordinator may know more kinds
 }

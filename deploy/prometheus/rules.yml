@@ -81,6 +81,13 @@ groups:
         annotations:
           summary: The coordinators have different token files, so a revoked token may still work
           do: fleetctl cluster status names them; copy the right file to all
+      - alert: OOMFleetTokensRefused
+        expr: max(oomfleet_findings{kind="tokens_refused"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: A coordinator cannot read its token file, so a revoked token may still work
+          do: correct it before the next restart; fleetctl cluster status says what is wrong
       - alert: OOMFleetMemberBehind
         expr: max(oomfleet_findings{kind="coordinator_behind"}) > 0
         for: 5m

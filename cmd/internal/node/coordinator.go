@@ -73,7 +73,8 @@ func (a *Process) RunCoordinator(
 	}
 	defer func() { err = errors.Join(err, node.Close()) }()
 	node.OfferFingerprint(tokens.Fingerprint)
-	monitor.Add(newLagCheck(node.Lagging), newMembersCheck(node, file, fleet), newTokensCheck(node))
+	monitor.Add(newLagCheck(node.Lagging), newMembersCheck(node, file, fleet))
+	monitor.Add(newTokensCheck(node), newTokenFileCheck(me.ID, tokens))
 	local := newReplica(node, fleet)
 	settings := coordinator.Config{
 		Retention:          coordinator.Retention{Keep: fleet.Traces.Keep},

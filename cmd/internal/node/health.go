@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
@@ -47,6 +48,16 @@ func listConfigured(file string, atStart *config.Fleet) []string {
 func newTokensCheck(node *raftnode.Node) health.Check {
 	return func(ctx context.Context) health.Report {
 		return health.Report{Findings: health.DifferingTokens(node.Fingerprints(ctx))}
+	}
+}
+
+// newTokenFileCheck reports a token file that a coordinator cannot read. tokens may be nil.
+func newTokenFileCheck(id string, tokens *api.Tokens) health.Check {
+	return func(context.Context) (report health.Report) {
+		if err := tokens.Refusal(); err != nil {
+			report.Findings = []health.Finding{health.RefusedTokens(id, err.Error())}
+		}
+		return report
 	}
 }
 

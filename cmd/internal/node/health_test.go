@@ -5,9 +5,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
+	"github.com/oomfleet/oomfleet/coordinator/api"
 )
 
 func fleetOf(ids ...string) *config.Fleet {
@@ -37,5 +39,35 @@ func TestConfiguredCoordinatorsAreThoseOfTheFileAsItIsNow(t *testing.T) {
 	}
 	if got := listConfigured(os.DevNull, atStart); !slices.Equal(got, []string{"a", "b", "c"}) {
 		t.Errorf("without a regular file: %v", got)
+	}
+}
+
+func TestTokenFileThatCannotBeReadAgainIsAFinding(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "tokens")
+	write := func(text string) error { return os.WriteFile(file, []byte(text), 0o600) }
+	if err := write("# nobody\n"); err != nil {
+		t.Fatal(err)
+	}
+	tokens, err := api.OpenTokens(file, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	check := newTokenFileCheck("a", tokens)
+	expectAfter := func(err error, cause string) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := check(t.Context()).Findings
+		if len(found) != min(1, len(cause)) || cause != "" && !strings.Contains(found[0].Detail, cause) {
+			t.Errorf("got %+v, want %q", found, cause)
+		}
+	}
+	expectAfter(write("read grafana never\n"), "line 1")
+	expectAfter(write("# nobody\n"), "")
+	expectAfter(os.Chmod(file, 0o666), "writable by other users")
+	expectAfter(os.Remove(file), "no such file")
+	if found := newTokenFileCheck("a", nil)(t.Context()).Findings; len(found) > 0 {
+		t.Errorf("without a token file: %+v", found)
 	}
 }

@@ -87,6 +87,12 @@ func TestDifferingTokens(t *testing.T) {
 		"the token file of a differs from that of b, and from that of c,")
 }
 
+func TestUnreadableTokenFileIsNotCalledDifferent(t *testing.T) {
+	differing := health.DifferingTokens(map[string]string{"a": "1", "b": "2"})
+	refused := health.RefusedTokens("b", "read the token file: open /etc/oomfleet/tokens: permission denied")
+	expect(t, health.Merge(differing, []health.Finding{refused}), "permission denied; correct it")
+}
+
 func TestClocks(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	agent := func(host string, behind time.Duration) proto.AgentInfo {

@@ -59,6 +59,7 @@ const (
 	AgentsShareID       Kind = "agents_share_id"
 	AgentsOffline       Kind = "agents_offline"
 	TokensDiffer        Kind = "tokens_differ"
+	TokensRefused       Kind = "tokens_refused"
 	TaskPanicked        Kind = "task_panicked"
 )
 
@@ -109,6 +110,7 @@ func kinds() []kindInfo {
 		{CoordinatorBehind, PartCoordinators, Warning},
 		{ClockDiffers, PartCoordinators, Warning},
 		{TokensDiffer, PartCoordinators, Warning},
+		{TokensRefused, PartCoordinators, Warning},
 		{TaskPanicked, PartCoordinators, Warning},
 		{QueueDown, PartQueue, Failing},
 		{QueueRefuses, PartQueue, Failing},
@@ -253,7 +255,11 @@ func dropConsequences(findings []Finding) []Finding {
 			failing[statustext.QueueName] = true
 		}
 	}
-	isConsequence := func(f Finding) bool { return f.Kind == AgentsQuarantined && failing[f.Subject] }
+	// A coordinator that keeps its previous tokens differs from the others even if all have the same file.
+	keepsOldTokens := slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == TokensRefused })
+	isConsequence := func(f Finding) bool {
+		return f.Kind == AgentsQuarantined && failing[f.Subject] || f.Kind == TokensDiffer && keepsOldTokens
+	}
 	return slices.DeleteFunc(findings, isConsequence)
 }
 

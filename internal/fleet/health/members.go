@@ -43,6 +43,12 @@ func DifferingTokens(fingerprints map[string]string) []Finding {
 	message := fmt.Sprintf("the token file of %s differs from that of %s, so a token may work on only some of them",
 		joinIDs(groups[0]), others)
 	const detail = "A revoked token still works wherever its line remains. Comments and the order of lines do not " +
-		"count. A coordinator that cannot read its api.tokens_file keeps its previous tokens, and logs why."
+		"count."
 	return []Finding{New(TokensDiffer, "", message, "copy the right one to all coordinators").WithDetail(detail)}
+}
+
+// RefusedTokens reports a coordinator that cannot read its token file again.
+func RefusedTokens(id, chain string) Finding {
+	message := "coordinator " + id + " cannot read its token file, so tokens revoked since still work"
+	return New(TokensRefused, id, message, "correct it before the next restart").Because(chain)
 }
