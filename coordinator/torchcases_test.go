@@ -66,3 +66,24 @@ func TestARepeatUnderANewTorchVouchesForNoOtherSize(t *testing.T) {
 		t.Errorf("the cap of %s is trusted under a torch that only one other size has run under", a.AllocatorCap.InMiB())
 	}
 }
+
+func TestANewMatrixIsNotPredictedFromAnotherTorch(t *testing.T) {
+	t.Parallel()
+	r := newToyRig(t, sim.Driver)
+	const axes = `seq_len: [32, 48], env: [{PYTORCH_CUDA_ALLOC_CONF: "expandable_segments:True"}]`
+	r.sweepToy(toyMatrix{name: "a", axes: axes})
+	r.gpus[0].Odd.Torch = newTorch
+	r.restLong()
+	m := toyMatrix{name: "b", axes: "seq_len: [32, 80]"}
+	id := r.sweepToy(m)
+	view := r.replica.View()
+	for _, cell := range view.Sweeps[id].Cells {
+		if c := view.RecordOf(view.Sweeps[id], cell).Cell; c.Torch != newTorch {
+			t.Errorf("%s shares the recordings of the old torch", c)
+		}
+	}
+	r.wantTrusted("under the new torch", lengthsBetween(32, 80, 1))
+	if again := r.submitToy(m); again != id {
+		t.Errorf("the same matrix gives the sweep %s after %s", again, id)
+	}
+}

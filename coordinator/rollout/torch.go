@@ -3,7 +3,9 @@ package rollout
 import (
 	"maps"
 	"slices"
+	"sync"
 
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -28,9 +30,10 @@ func ForInstalledTorch(v registry.View, origin proto.Origin, cells []proto.Cell,
 
 // tieToTorch returns a copy of cells in which those of a stack's GPU and driver name its
 // torch and CUDA, if one of them has a result from other versions or was tied to these
-// before. Otherwise it returns cells as they are, and false.
+// before, or is new and would be predicted from such a result. Otherwise it returns cells as they are, and false.
 func tieToTorch(v registry.View, origin proto.Origin, cells []proto.Cell, on proto.Stack) ([]proto.Cell, bool) {
 	tied, upgraded := slices.Clone(cells), false
+	var unswept []proto.Cell
 	for i, c := range cells {
 		isOnStack := c.GPU == on.GPU && c.Driver == on.Driver
 		if on.Torch == "" || !isOnStack || !c.Workload.UsesAgentsTorch() {
@@ -39,11 +42,41 @@ func tieToTorch(v registry.View, origin proto.Origin, cells []proto.Cell, on pro
 		tied[i].Torch, tied[i].CUDA = on.Torch, on.CUDA
 		upgraded = upgraded || ranOnOtherTorch(v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}), on) ||
 			v.Records.Get(registry.Key{Origin: origin, Cell: tied[i].ID()}) != nil
+		if v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}) == nil {
+			unswept = append(unswept, c)
+		}
 	}
-	if !upgraded {
+	if !upgraded && !haveFamilyOnOtherTorch(v, origin, unswept, on) {
 		return cells, false
 	}
 	return tied, true
+}
+
+// haveFamilyOnOtherTorch reports whether some cells would share recordings with one that ran before the GPUs of a stack
+// got their torch.
+func haveFamilyOnOtherTorch(v registry.View, origin proto.Origin, cells []proto.Cell, on proto.Stack) bool {
+	if len(cells) == 0 {
+		return false
+	}
+	familyOf := func(c proto.Cell) registry.FamilyKey { return registry.FamiliesOf(origin, c)[0] }
+	listFamilies := sync.OnceValue(func() map[registry.FamilyKey]bool {
+		families := map[registry.FamilyKey]bool{}
+		for _, c := range cells {
+			families[familyOf(c)] = true
+		}
+		return families
+	})
+	judgeGPUs := sync.OnceValue(func() inventory.Verdicts { return inventory.Judge(v) })
+	for key, r := range v.Records.All() {
+		isOnStack := key.Origin == origin && r.Cell.GPU == on.GPU && r.Cell.Driver == on.Driver
+		if !isOnStack || !ranOnOtherTorch(r, on) || !listFamilies()[familyOf(r.Cell)] {
+			continue
+		}
+		if judgeGPUs().WouldChangeTorch(origin, r.Cell, r.Group().Torch) {
+			return true
+		}
+	}
+	return false
 }
 
 // ranOnOtherTorch reports whether a record has settled on runs of which one had another
