@@ -66,7 +66,9 @@ func (m toyModel) exceeds(other toyModel) bool {
 
 // falls reports whether some size needs more than a larger one. A sweep that is the first to run there cannot tell that
 // from growth.
-func (m toyModel) falls() bool { return m.hump > 0 || m.jump.kind == falls || m.jump.kind == fallsByTokens }
+func (m toyModel) falls() bool {
+	return m.hump > 0 || m.jump.kind == falls || m.jump.kind == fallsByTokens
+}
 
 // passes reports whether a run without noise stays within some limits. The cell must name its torch.
 func (m toyModel) passes(cell proto.Cell, limit allocator.Limit) (bool, error) {

@@ -63,7 +63,7 @@ func TestARepeatUnderANewTorchVouchesForNoOtherSize(t *testing.T) {
 	a, err := r.toyAnswers().quota(quota.AllDrivers, facts.Size{SeqLen: 70, Batch: 1})
 	r.must(err)
 	if a.Trusted {
-		t.Errorf("the cap of %s is trusted under a torch that only one other size has run under", a.AllocatorCap.InMiB())
+		t.Errorf("the cap of %s is trusted, although only one other size ran under that torch", a.AllocatorCap.InMiB())
 	}
 }
 

@@ -106,6 +106,7 @@ func (m *Machine) listLaterChecksLocked(cmd *Retract, before View) (keys []Key) 
 
 // findMisledGroupsLocked returns the groups with other settings whose formulas have changed since a sweep was submitted
 // that is now taken back. They share its memory model, so their earlier check runs say nothing about today's terms.
+// Their later ones may have run the same wrong job.
 func (m *Machine) findMisledGroupsLocked(since map[GroupKey]uint64, before View) map[GroupKey]bool {
 	misled := map[GroupKey]bool{}
 	if len(since) == 0 {
@@ -123,7 +124,7 @@ func (m *Machine) findMisledGroupsLocked(since map[GroupKey]uint64, before View)
 			continue
 		}
 		submitted := newest[familyOf(r)]
-		if set := m.v.Coefficients[GroupOf(r)]; set != nil && r.Settled.Index < submitted && submitted < set.Index {
+		if set := m.v.Coefficients[GroupOf(r)]; set != nil && submitted > 0 && submitted < set.Index {
 			misled[AwaitedGroupOf(r)] = true
 		}
 	}

@@ -115,5 +115,6 @@ func (s *Sweep) hasVersion11Fields() bool {
 func (r *Record) hasVersion11Fields() bool {
 	hasMethod := func(run Run) bool { return run.Meters.WeightsMethod != 0 }
 	isEstimated := r.Check != nil && r.Check.Estimated
-	return r.TestsSince != 0 || r.BorrowedAt != 0 || isEstimated || slices.ContainsFunc(r.Runs, hasMethod)
+	hasNewIndex := r.TestsSince != 0 || r.BorrowedAt != 0
+	return hasNewIndex || isEstimated || slices.ContainsFunc(r.Runs, hasMethod)
 }

@@ -161,8 +161,9 @@ func quotaRecommend(t *testing.T, w *world) {
 	if other.Survive <= 0 || other.Quota < other.Survive || len(other.Evidence) == 0 || other.Extrapolated || other.Basis == "boundary" {
 		t.Errorf("a length between those that were: %+v", other)
 	}
-	unnamed := ask[api.Recommendation](w, "quota", "recommend", "--seq-len", "384", "--origin", "simulated")
-	all := ask[api.Recommendation](w, "quota", "recommend", "--seq-len", "384", "--origin", "simulated", "--driver", "all")
+	question := []string{"quota", "recommend", "--seq-len", "384", "--origin", "simulated"}
+	unnamed := ask[api.Recommendation](w, question...)
+	all := ask[api.Recommendation](w, append(question, "--driver", "all")...)
 	if unnamed.Quota != all.Quota || unnamed.Card != all.Card || unnamed.Card < known.Card {
 		t.Errorf("without a driver: %+v, and for all drivers: %+v", unnamed, all)
 	}

@@ -31,6 +31,11 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 		why := fmt.Sprintf("the largest of %d recordings of this cell needs %s", recordings, highest)
 		e = e.Add(sizing.OtherRuns, highest-f.Boundary, why)
 	}
+	hasPageMargin := f.Basis == answer.BasisTranslated || f.Basis == answer.BasisCoefficients
+	derivesCap := q.LimitsProcess() && q.Outside.IsKnown()
+	if derivesCap && q.Models.Settings.Expandable && !hasPageMargin {
+		e = e.Allow(sizing.Pages, "under a cap, expandable segments may need one page more than they reserve")
+	}
 	e.Boundary = f.Boundary
 	e.Step = f.Step
 	e.WholeProcess = q.LimitsProcess()

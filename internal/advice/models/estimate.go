@@ -85,7 +85,7 @@ func (g grid) interpolate(size facts.Size) (lowest Estimate) {
 		case row.Batch == size.Batch && shorter != nil:
 			return Estimate{bytes, row}
 		case row.Batch >= size.Batch:
-			if below > 0 && below < bytes {
+			if below > 0 && below < bytes && g.jumps().IsZero() {
 				part := float64(size.Batch-belowBatch) / float64(row.Batch-belowBatch)
 				bytes = below + proto.Bytes(math.Ceil(part*float64(bytes-below)))
 			}
@@ -101,12 +101,13 @@ func (g grid) interpolate(size facts.Size) (lowest Estimate) {
 }
 
 // interpolateLengths interpolates between two cells of one batch size. Memory is a sum of powers of the length.
-// Divided by any whole power it is convex, so every such chord lies above it, and the lowest chord is taken.
+// Divided by any whole power it is convex, so every such chord lies above it, and the lowest chord is taken. Where it
+// jumps, no chord does.
 func (g grid) interpolateLengths(shorter, longer *facts.Fact, seqLen int) proto.Bytes {
 	a := g.needOf(shorter)
 	b := g.needOf(longer)
 	fixed := g.growth().Fixed
-	if shorter.SeqLen == longer.SeqLen {
+	if shorter.SeqLen == longer.SeqLen || !g.jumps().IsZero() {
 		return max(a, b)
 	}
 	if g.job.LimitsProcess() {

@@ -36,10 +36,12 @@ func (s *Set) IsInGap(size facts.Size) bool {
 // the other, so it leaves out the sizes that may be on an unchecked side. checks are those that ListChecks returns.
 func Vouch(view registry.View, job *facts.Job, checks []*facts.Fact) facts.Vouched {
 	vouched := job.Vouched()
+	vouched.Range = limitToModel(view, job, checks, vouched.Range)
 	m := FindJumps(view, job)
 	if m.IsZero() {
 		return vouched
 	}
+	vouched.Range = vouched.Range.Within(m.Span())
 	unchecked := ListUncheckedSides(m, vouched, checks)
 	for _, r := range m.Regions() {
 		mayBeOn := func(side int) bool { return r.First <= side && side <= r.Last }
