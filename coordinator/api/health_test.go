@@ -197,14 +197,16 @@ func (j clockJudge) HasWrongClock(id proto.AgentID) bool { return id == j.wrong 
 
 func TestOldAnnouncementIsNoWrongClock(t *testing.T) {
 	c := newCluster(t)
+	anHourAgo := time.Now().Add(-time.Hour).UnixMilli()
 	for _, host := range []string{"old", "slow"} {
-		agent := proto.AgentInfo{ID: proto.AgentID(host), Host: host, SeenUnixMS: time.Now().Add(-time.Hour).UnixMilli()}
+		agent := proto.AgentInfo{ID: proto.AgentID(host), Host: host, SeenUnixMS: anHourAgo}
 		if err := c.queue.Announce(t.Context(), agent, time.Hour); err != nil {
 			t.Fatal(err)
 		}
 	}
 	leader := clockJudge{wrong: "slow"}
-	handler, err := api.New(api.Deps{ID: "n1", Sweeps: leader, Registry: replica{c, "n1"}, Traces: c.traces, Agents: c.queue})
+	deps := api.Deps{ID: "n1", Sweeps: leader, Registry: replica{c, "n1"}, Traces: c.traces, Agents: c.queue}
+	handler, err := api.New(deps)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,8 @@ func (s *server) waits(
 	if at >= 0 {
 		if troubles[at].Silent && s.anyReachesQueue(ctx, authorization) {
 			// NATS may have come back since the leader asked, so the leader's path to it is not known to be at fault.
-			out[at].Message = "NATS answers now, but the last request of the leader, " + s.Registry.LeaderID() + ", failed"
+			leader := s.Registry.LeaderID()
+			out[at].Message = "NATS answers now, but the last request of the leader, " + leader + ", failed"
 			out[at].Advice = "if this lasts, fleetctl cluster status says why"
 		}
 		return out // the leader cannot list the agents either

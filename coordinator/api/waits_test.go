@@ -92,10 +92,10 @@ func TestReportSaysWhatItWaitsFor(t *testing.T) {
 // The leader's trouble outlasts an outage of NATS by a moment.
 func TestLeadersPathIsNotBlamedForAnOldFailure(t *testing.T) {
 	c := newCluster(t)
-	outage := []coordinator.Trouble{{Part: coordinator.PartQueue, Message: "context deadline exceeded", Silent: true}}
+	outage := troubled{now: []coordinator.Trouble{{Part: coordinator.PartQueue, Message: "timeout", Silent: true}}}
 	var server *httptest.Server
 	for _, id := range []string{"n1", "n2"} {
-		deps := api.Deps{ID: id, Sweeps: troubled{now: outage}, Registry: replica{c, id}, Traces: c.traces, Agents: c.queue}
+		deps := api.Deps{ID: id, Sweeps: outage, Registry: replica{c, id}, Traces: c.traces, Agents: c.queue}
 		handler, err := api.New(deps)
 		if err != nil {
 			t.Fatal(err)

@@ -20,13 +20,14 @@ func TestMemberThatWasDownLearnsOfItsRemoval(t *testing.T) {
 
 func TestOnlyCurrentMembersSayWhoIsLeftOut(t *testing.T) {
 	without := nodeStatus{Leader: "a", Applied: 9, Members: []string{"a", "c"}}
+	with := nodeStatus{Leader: "a", Applied: 9, Members: []string{"a", "b", "c"}}
 	for name, tt := range map[string]struct {
 		answers []nodeStatus
 		want    bool
 	}{
 		"one goes on without it": {[]nodeStatus{without, {}}, true},
 		"nobody answers":         {[]nodeStatus{{}, {}}, false},
-		"another counts it":      {[]nodeStatus{without, {Leader: "a", Applied: 9, Members: []string{"a", "b"}}}, false},
+		"another counts it":      {[]nodeStatus{without, with}, false},
 		"one is behind":          {[]nodeStatus{{Leader: "a", Applied: 3, Members: without.Members}}, false},
 		"one has no leader":      {[]nodeStatus{{Applied: 9, Members: without.Members}}, false},
 		"one names no members":   {[]nodeStatus{{Leader: "a", Applied: 9}}, false},

@@ -59,7 +59,7 @@ func TestTokenFileThatCannotBeReadAgainIsAFinding(t *testing.T) {
 			t.Fatal(err)
 		}
 		found := check(t.Context()).Findings
-		if len(found) != min(1, len(cause)) || cause != "" && !strings.Contains(found[0].Detail, cause) {
+		if len(found) != min(1, len(cause)) || (cause != "" && !strings.Contains(found[0].Detail, cause)) {
 			t.Errorf("got %+v, want %q", found, cause)
 		}
 	}

@@ -258,7 +258,10 @@ func dropConsequences(findings []Finding) []Finding {
 	// A coordinator that keeps its previous tokens differs from the others even if all have the same file.
 	keepsOldTokens := slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == TokensRefused })
 	isConsequence := func(f Finding) bool {
-		return f.Kind == AgentsQuarantined && failing[f.Subject] || f.Kind == TokensDiffer && keepsOldTokens
+		if f.Kind == TokensDiffer {
+			return keepsOldTokens
+		}
+		return f.Kind == AgentsQuarantined && failing[f.Subject]
 	}
 	return slices.DeleteFunc(findings, isConsequence)
 }
