@@ -83,7 +83,8 @@ type phase struct {
 	rounds  int
 	took    time.Duration
 	answers []timings
-	// results counts those that each fleet has taken in meanwhile.
+	// results counts the probes of each fleet's agents meanwhile. To read the metrics of a large fleet instead can take
+	// as long as the whole phase.
 	results []float64
 }
 
@@ -98,7 +99,7 @@ func newPhase(name string, fleets []sweptFleet) *phase {
 // askInTurn asks one fleet after the other, so that other load on the machine slows them all alike.
 func (p *phase) askInTurn(fleets []sweptFleet, goesOn func() bool) {
 	for i, f := range fleets {
-		p.results[i] -= f.runs()
+		p.results[i] -= float64(f.agents.probes.Load())
 	}
 	began := time.Now()
 	for ; goesOn(); p.rounds++ {
@@ -108,7 +109,7 @@ func (p *phase) askInTurn(fleets []sweptFleet, goesOn func() bool) {
 	}
 	p.took += time.Since(began)
 	for i, f := range fleets {
-		p.results[i] += f.runs()
+		p.results[i] += float64(f.agents.probes.Load())
 	}
 }
 
