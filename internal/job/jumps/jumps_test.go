@@ -111,3 +111,18 @@ func TestSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyRepeatedFallsAreNoise(t *testing.T) {
+	runsOf := func(mebibytes ...int64) (runs []Run) {
+		for i, peak := range mebibytes {
+			runs = append(runs, Run{Size{SeqLen: 32 + i, Batch: 1}, peak << 20})
+		}
+		return runs
+	}
+	if noise := findNoise(runsOf(900, 1400, 1410, 920, 930)); noise != 0 {
+		t.Errorf("a job that switches its algorithm has a noise of %d bytes", noise)
+	}
+	if noise := findNoise(runsOf(900, 880, 940, 1400, 920)); noise != noiseOverFall*20<<20 {
+		t.Errorf("a job that falls by 20 MiB and at a switch has a noise of %d bytes", noise)
+	}
+}

@@ -87,6 +87,7 @@ func (s stretch) cost() float64 {
 // whether such a place is a jump.
 func Split(job Job) [][]Size {
 	s := splitter{Job: job, terms: listTerms(job.Runs, job.Padding), alike: map[[2]Size]bool{}}
+	s.noise = findNoise(job.Runs)
 	var best []stretch
 	lowest := math.Inf(1)
 	for _, key := range []func(Size) int{
@@ -127,6 +128,7 @@ func countUnconfirmed(stretches []stretch) (runs int) {
 type splitter struct {
 	Job
 	terms []term
+	noise int64
 	// alike remembers the answers of areAlike.
 	alike map[[2]Size]bool
 }
@@ -217,13 +219,13 @@ func (s splitter) isJump(lower, upper stretch) bool {
 	const nearest = 2 // further away, the error of a curve may pass for a jump
 	above := upper.runs[:min(nearest, len(upper.runs))]
 	below := lower.runs[max(0, len(lower.runs)-nearest):]
-	areNoPhases := !mayBePhase(lower, above) || !mayBePhase(upper, below)
+	areNoPhases := !s.mayBePhase(lower, above) || !s.mayBePhase(upper, below)
 	both := slices.Concat(lower.runs, upper.runs)
 	if s.HasLoop { // only the peaks can tell, and each turn of the loop is a small step in them
 		_, isRoughlySmooth := findCurve(both, s.terms, Run.roughTolerance)
 		return areNoPhases && !isRoughlySmooth
 	}
-	isUnexplained := func(r Run) bool { return s.Unexplained(r.Size, sizesOf(both)) >= Least(r.Peak) }
+	isUnexplained := func(r Run) bool { return s.Unexplained(r.Size, sizesOf(both)) >= s.least(r.Peak) }
 	return areNoPhases || isUnexplained(lower.runs[len(lower.runs)-1]) || isUnexplained(upper.runs[0])
 }
 
@@ -248,17 +250,17 @@ func meet(lower, upper []Run) (areClose bool) {
 
 // mayBePhase reports whether a stretch may show the peak of a phase that other runs have too. None of them can then
 // have needed less than that phase does.
-func mayBePhase(s stretch, others []Run) bool {
+func (s splitter) mayBePhase(phase stretch, others []Run) bool {
 	return !slices.ContainsFunc(others, func(other Run) bool {
 		var least float64
-		if s.isAlike || len(s.runs) > len(s.terms)+1 {
-			least = s.at(other.Size)
+		if phase.isAlike || len(phase.runs) > len(phase.terms)+1 {
+			least = phase.at(other.Size)
 		}
-		for _, r := range s.runs {
+		for _, r := range phase.runs {
 			if r.IsAtMost(other.Size) {
 				least = max(least, float64(r.Peak))
 			}
 		}
-		return least > float64(other.Peak+Least(other.Peak))
+		return least > float64(other.Peak+s.least(other.Peak))
 	})
 }
