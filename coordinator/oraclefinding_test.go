@@ -209,10 +209,41 @@ func (o *oracle) checkFinding() {
 		if s.must && !isListed && !slices.ContainsFunc(live[name], o.isRunning) {
 			o.reject(9, "%s is not listed, although %s", name, s.why)
 		}
-		if isListed && !s.may {
+		if isListed && !s.may && !o.hasDoubtBetween(live[name]) {
 			o.reject(9, "%s is listed, although none of its answers is behind: %v", name, sweep.Reasons)
 		}
 	}
+}
+
+// hasDoubtBetween reports whether some sweeps rest on others' results, and some size between their cells is not
+// trusted. It asks about each one, so it is only for when those near the cells show nothing.
+func (o *oracle) hasDoubtBetween(sweeps []*registry.Sweep) bool {
+	cells := o.listPromisedCells(sweeps)
+	for _, model := range lists.Distinct(o.gpus, modelOf) {
+		for _, c := range cells {
+			if _, hasOwn := o.hasResults(c, model, sweeps); hasOwn {
+				continue
+			}
+			for _, size := range listSizesBelow(c, cells) {
+				if len(o.findDoubts(oracleQuestion{size, model, quota.AllDrivers, c.Env, c.QuotaKind})) > 0 {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// listSizesBelow returns the sizes from the smallest of some cells up to one of them.
+func listSizesBelow(c proto.Cell, cells []proto.Cell) (sizes []facts.Size) {
+	shortest := slices.Min(lists.Map(cells, func(other proto.Cell) int { return other.SeqLen }))
+	smallest := slices.Min(lists.Map(cells, func(other proto.Cell) int { return other.Batch }))
+	for batch := smallest; batch <= c.Batch; batch++ {
+		for length := shortest; length <= c.SeqLen; length++ {
+			sizes = append(sizes, facts.Size{SeqLen: length, Batch: batch})
+		}
+	}
+	return sizes
 }
 
 // followFinding does what the finding says, and reports whether it said anything.

@@ -40,6 +40,10 @@ func (a Answer) judgePin(increases registry.Increases) formulaset.Set {
 		for _, g := range a.Groups {
 			c = formulaset.WarnPin(c, g.ListPinDoubts(c)...)
 		}
+		// Where today's formula has no piece, no need is known that the pin could be held against.
+		if len(a.Newest) > 0 && !a.Newest.Sizes().Covers(c.Domain) {
+			c = formulaset.WarnPin(c, wording.Untested())
+		}
 		// Growth may affect every size. The known needs are a sample, and this piece may have none that shows it.
 		mayBeOutgrown := hasLowPiece && hasEverGrown(increases, c)
 		if mayBeOutgrown && !isTooLow(c) && !a.isBackedByNewest(c) {

@@ -11,36 +11,42 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// limitToModel returns those of some sizes that a job's memory model covers, if its check runs have tested nothing
-// else. A job can jump in ways that only the model knows, so they say little of the estimates that stand in for it.
-// That happens while a model is built again: after it was deleted or contradicted, or for a wider sweep.
+// limitToModel returns those of some sizes that a job's memory model covers, unless its check runs have tested
+// estimates too. A job can jump in ways that only the model knows, so runs say little of estimates that stand in for
+// it. That happens while a model is built again: after it was deleted or contradicted, or for a wider sweep.
 func limitToModel(view registry.View, job *facts.Job, checks []*facts.Fact, sizes formulaset.Sizes) formulaset.Sizes {
-	hasTestedModel := func(f *facts.Fact) bool { return f.Recording != nil && !f.Check.Estimated }
-	if esmfold.TraitsOf(job.Group.Workload.Name).ExactModel || !slices.ContainsFunc(checks, hasTestedModel) {
+	isRecorded := func(f *facts.Fact) bool { return f.Recording != nil }
+	if esmfold.TraitsOf(job.Group.Workload.Name).ExactModel || !slices.ContainsFunc(checks, isRecorded) {
 		return sizes
 	}
-	var covered formulaset.Sizes
-	for i, batches := range []proto.Range{facts.Only(1), facts.From(2)} {
-		programs := listPrograms(view, job, 1+i)
-		usable := lists.Keep(programs, (*registry.Program).Usable)
+	var tested formulaset.Sizes
+	for _, batches := range []proto.Range{facts.Only(1), facts.From(2)} {
 		all := formulaset.Sizes{{SeqLen: facts.From(1), Batch: batches}}
+		programs := listPrograms(view, job, batches[0])
+		usable := lists.Keep(programs, (*registry.Program).Usable)
+		modelled := listModelled(usable, all)
 		wasNeverBuilt := len(programs) == 0 && view.Removed == 0
 		wasRefused := len(usable) == 0 && slices.ContainsFunc(programs, isRefused)
-		if wasNeverBuilt || wasRefused { // then there have only been estimates
-			covered = append(covered, all...)
+		hasTestedEstimate := func(f *facts.Fact) bool {
+			return isTest(f) && all.Contains(f.SeqLen, f.Batch) && !modelled.Contains(f.SeqLen, f.Batch)
 		}
-		for _, p := range usable {
-			for _, d := range p.Domains {
-				covered = append(covered, all.Within(proto.Domain{SeqLen: d.SeqLen, Batch: d.Batch})...)
-			}
+		goesBeyondModel := len(usable) > 0 && slices.ContainsFunc(checks, hasTestedEstimate)
+		if wasNeverBuilt || wasRefused || goesBeyondModel {
+			modelled = all
+		}
+		tested = append(tested, modelled...)
+	}
+	return sizes.Without(sizes.Without(tested...)...)
+}
+
+// listModelled returns those of some sizes that one of some models covers.
+func listModelled(programs []*registry.Program, sizes formulaset.Sizes) (modelled formulaset.Sizes) {
+	for _, p := range programs {
+		for _, d := range p.Domains {
+			modelled = append(modelled, sizes.Within(proto.Domain{SeqLen: d.SeqLen, Batch: d.Batch})...)
 		}
 	}
-	hasTestedEstimate := func(f *facts.Fact) bool { return f.Check.Estimated && !covered.Contains(f.SeqLen, f.Batch) }
-	hasNoRecording := func(f *facts.Fact) bool { return isTest(f) && f.Recording == nil }
-	if slices.ContainsFunc(checks, hasTestedEstimate) || slices.ContainsFunc(checks, hasNoRecording) {
-		return sizes
-	}
-	return sizes.Without(sizes.Without(covered...)...)
+	return modelled
 }
 
 func isRefused(p *registry.Program) bool { return p.Refused != "" }
