@@ -156,3 +156,20 @@ func TestJumpsWaitForTheLastOldCoordinator(t *testing.T) {
 	}
 	r.wantTrusted("during the upgrade", lengthsBetween(40, 80, 1))
 }
+
+func TestTheLargestLengthEndsBeforeAFallThatDoesNotFit(t *testing.T) {
+	t.Parallel()
+	r := newJumpRig(t, toyJump{falls, 64})
+	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 80]", search: "certify: none"})
+	q := oracleQuestion{model: modelOf(r.gpus[0]), driver: sim.Driver, kind: proto.QuotaAllocator}
+	q.Batch = 1
+	limit := r.findBoundary(proto.Cell{SeqLen: 52, Batch: 1})
+	if after := r.findBoundary(proto.Cell{SeqLen: 80, Batch: 1}); after > limit/2+limit/4 {
+		t.Fatalf("length 80 needs %s, so it may not fit %s", after.InMiB(), limit.InMiB())
+	}
+	largest, err := r.fullAdviser().MaxSeqLen(q.asQuota(), limit)
+	r.must(err)
+	if largest.Value < 48 || largest.Value > 52 {
+		t.Errorf("the largest length is %d, although 52 is the last before one that does not fit", largest.Value)
+	}
+}

@@ -63,6 +63,7 @@ func (s *Source) NewLine(q answer.Question, axis Axis, quota proto.Bytes) (*Line
 	if j.main.Origin == proto.OriginImported {
 		l.endBeforeFall(quota)
 	}
+	l.endAtJump(quota)
 	return l, nil
 }
 
@@ -114,6 +115,27 @@ func (l *Line) endBeforeFall(quota proto.Bytes) {
 		r, err := l.Recommend(n, models.Options{})
 		if err == nil && r.Basis == answer.BasisCoefficients && r.Quota > quota {
 			l.end = n
+		}
+	}
+}
+
+// endAtJump ends a search at the first jump before which the job does not fit, since its memory may fall there.
+func (l *Line) endAtJump(quota proto.Bytes) {
+	m := l.job.main.Models.Jumps()
+	if m.Count() == 0 {
+		return
+	}
+	var ends []int
+	for _, region := range m.Regions() {
+		if along, crosses := l.cross(region.Domain); crosses && region.First < m.Count() {
+			ends = append(ends, along[1])
+		}
+	}
+	slices.Sort(ends)
+	for _, n := range ends {
+		if r, err := l.Recommend(n, models.Options{}); err == nil && r.Quota > quota {
+			l.end = min(l.end, n)
+			return
 		}
 	}
 }

@@ -6,6 +6,7 @@ package stream
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -140,6 +141,10 @@ func replayOrders(q *boundary.Query, f boundary.Finding, t *trials, alone bounda
 		if noRetry := t.findQuota(0).quota; noRetry > 0 {
 			f.NoRetry = new(max(noRetry, f.Boundary))
 		}
+	}
+	if errors.Is(t.err, allocator.ErrOutOfDomain) && !q.Models.Jumps().IsZero() {
+		return f, answer.Refusef(answer.NotCovered, "this job's memory jumps, so several inputs in one process cannot "+
+			"be replayed: record the whole job with fleetctl measure")
 	}
 	if t.err != nil {
 		return f, answer.Refusef(answer.NotCovered,

@@ -19,7 +19,7 @@ type sample struct {
 	task  proto.TaskID
 	// listJumps returns what the job's memory models know of its jumps.
 	listJumps func() []jumps.Map
-	index         uint64
+	index     uint64
 	// counts is false if the run is older than the last increase.
 	counts bool
 
