@@ -111,6 +111,8 @@ func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 			"or end it with fleetctl matrix cancel %[1]s, after which no new card or driver is swept", sweep.ID, sweep.Name)}
 	case r.Remove:
 		cmd.Sweeps = []proto.MatrixID{sweep.ID}
+	default:
+		cmd.Of = sweep.ID
 	}
 	for _, id := range r.Cells {
 		key := registry.Key{Origin: sweep.Origin, Cell: id}

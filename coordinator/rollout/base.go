@@ -107,7 +107,7 @@ func hasStrandedCells(v registry.View, s *registry.Sweep) bool {
 }
 
 // previousMeasurement returns the sweep that has the results which s replaced on a stack: the one with most of its
-// cells, and then the newest. The candidate's sweep is nil unless s measured cells again.
+// cells, then one of its name, and then the newest. The candidate's sweep is nil unless s measured cells again.
 func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on proto.Stack) (best candidate) {
 	if !s.Remeasured {
 		return best
@@ -123,7 +123,8 @@ func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on proto
 		for id := range b.cells(v, found.newest)[on] {
 			shared += oneIf(b.cells(v, s)[on][id])
 		}
-		if c := (candidate{found.newest, on, []int{shared}}); best.sweep == nil || c.compare(best) > 0 {
+		c := candidate{found.newest, on, []int{shared, oneIf(found.newest.Name == s.Name)}}
+		if best.sweep == nil || c.compare(best) > 0 {
 			best = c
 		}
 	}

@@ -72,7 +72,7 @@ func (g growth) isDue(v registry.View, r *registry.Record) bool {
 // isInWork reports whether the job is being checked, or a sweep still waits for cells on the growth's model and driver.
 func (g growth) isInWork(v registry.View, s *registry.Sweep) bool {
 	return g.awaitsSpotCheck(v) || slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
-		r := v.Records.Get(registry.Key{Origin: s.Origin, Cell: id})
+		r := v.RecordOf(s, id)
 		return r.Settled == nil && r.Cell.GPU == g.GPU && r.Cell.Driver == g.Driver
 	})
 }
@@ -122,8 +122,13 @@ func listGrownCells(v registry.View) [][]*registry.Record {
 // findGrowthSweep returns the next sweep to start, or nil. waits says that another may come due without a new sweep,
 // increase or stack.
 func findGrowthSweep(v registry.View, all []growth, now time.Time) (add *registry.AddSweep, waits bool) {
-	for _, records := range listGrownCells(v) {
-		old := catchup.FindOwner(v, records[0])
+	bySweep := listGrownCells(v)
+	grown := slices.Concat(bySweep...)
+	for _, owned := range bySweep {
+		old := catchup.FindOwner(v, owned[0])
+		records := lists.Keep(grown, func(r *registry.Record) bool {
+			return r.Key.Origin == old.Origin && (catchup.FindOwner(v, r) == old || catchup.IsAskedBy(v, old, r))
+		})
 		for _, g := range all {
 			due := lists.Keep(records, func(r *registry.Record) bool { return g.isDue(v, r) })
 			switch {
@@ -135,7 +140,35 @@ func findGrowthSweep(v registry.View, all []growth, now time.Time) (add *registr
 			}
 		}
 	}
-	return nil, waits
+	return findSweepOfSharedCells(v, all), waits
+}
+
+// findSweepOfSharedCells returns a sweep for a matrix whose grown cells are all being measured for others, or nil. It
+// causes no run, and gives that matrix its own report.
+func findSweepOfSharedCells(v registry.View, all []growth) *registry.AddSweep {
+	for _, g := range all {
+		for _, r := range g.listCellsInWork(v) {
+			if old := catchup.FindLeftOut(v, r); old != nil {
+				return g.describeSweep(v, old, []*registry.Record{r})
+			}
+		}
+	}
+	return nil
+}
+
+// listCellsInWork returns the sorted cells that a policy is having measured again after the growth.
+func (g growth) listCellsInWork(v registry.View) (records []*registry.Record) {
+	isForThis := func(id proto.MatrixID) bool {
+		return isForGrowth(v.Sweeps[id]) && Trigger(v.Sweeps[id]).Growth == g.Index
+	}
+	for key, r := range v.Records.All() {
+		isInWork := key.Origin == g.Origin && r.Settled == nil && r.Cell.RunsOn(g.stack)
+		if isInWork && (registry.Increases{g.Increase}).Outdate(r) && slices.ContainsFunc(r.Sweeps, isForThis) {
+			records = append(records, r)
+		}
+	}
+	slices.SortFunc(records, func(a, b *registry.Record) int { return a.Cell.Compare(b.Cell) })
+	return records
 }
 
 func (g growth) describeSweep(v registry.View, old *registry.Sweep, due []*registry.Record) *registry.AddSweep {

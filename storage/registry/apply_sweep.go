@@ -29,8 +29,9 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 		OpensOnlyChanges: cmd.OpensOnlyChanges, CatchUp: cmd.CatchUp}
 	if cmd.Remeasure {
 		before := m.v.Records
-		m.remeasureLocked(cmd.Origin, ids, cmd.CatchUp != nil)
-		m.remeasureReportedLocked(cmd.Origin, ids)
+		restarted := cmd.CatchUp.withoutShared(ids)
+		m.remeasureLocked(cmd.Origin, restarted, cmd.CatchUp != nil)
+		m.remeasureReportedLocked(cmd.Origin, restarted)
 		switch {
 		case !cmd.KeepVariation:
 			m.forgetCarriedLocked(before)

@@ -56,6 +56,20 @@ type CatchUp struct {
 	Setups Setups `json:"setups,omitempty"`
 	// ForOthers says that its own matrix was cancelled, and that it ran because other answers rest on its cells.
 	ForOthers bool `json:"for_others,omitempty"`
+	// Shared are the cells that another matrix has measured again, or is measuring. They do not start over.
+	Shared []proto.CellID `json:"shared,omitempty"`
+}
+
+// withoutShared returns the cells that start over in a sweep that measures again. c may be nil.
+func (c *CatchUp) withoutShared(ids []proto.CellID) []proto.CellID {
+	if c == nil {
+		return ids
+	}
+	isShared := map[proto.CellID]bool{}
+	for _, id := range c.Shared {
+		isShared[id] = true
+	}
+	return slices.DeleteFunc(slices.Clone(ids), func(id proto.CellID) bool { return isShared[id] })
 }
 
 // Dismissal says that nobody needs a matrix's answers, until the next change.

@@ -33,6 +33,8 @@ type Retract struct {
 	Checks []Key `json:"checks,omitempty"`
 	// WithLaterRuns asks for the rules of version 11, which takeback.go has.
 	WithLaterRuns bool `json:"with_later_runs,omitempty"`
+	// Of is the sweep from which Cells are taken back. It needs version 11.
+	Of proto.MatrixID `json:"of,omitempty"`
 }
 
 // After returns the view that a command would lead to, and changes nothing.
@@ -50,6 +52,7 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 	before := m.v.Records
 	sweeps := m.v.Sweeps
 	m.discardLocked(cmd)
+	m.noteRetractedLocked(cmd)
 	if cmd.WithLaterRuns {
 		m.undoReopeningsLocked(cmd.Sweeps)
 	}

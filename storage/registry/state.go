@@ -42,6 +42,8 @@ type Sweep struct {
 	// CatchUp is nil unless the fleet has chosen its cells, and Dismissed unless an operator has dismissed its matrix.
 	CatchUp   *CatchUp   `json:"catch_up,omitempty"`
 	Dismissed *Dismissal `json:"dismissed,omitempty"`
+	// Retracted are the cells that an operator has taken back from it, sorted by id. Other sweeps may still have them.
+	Retracted []proto.CellID `json:"retracted_cells,omitempty"`
 }
 
 // Run is what the registry keeps of one accepted result. The texts of its evidence

@@ -18,6 +18,25 @@ func (cmd *Retract) canTakeBack(r *Record) bool {
 	return r.hasResult() || (cmd.WithLaterRuns && hasRuns)
 }
 
+// HasRetracted reports whether an operator has taken a cell back from a sweep.
+func (s *Sweep) HasRetracted(id proto.CellID) bool {
+	_, isRetracted := slices.BinarySearch(s.Retracted, id)
+	return isRetracted
+}
+
+// noteRetractedLocked stores the retracted cells with their sweep. One that gets an earlier result back shows no sign
+// of it.
+func (m *Machine) noteRetractedLocked(cmd *Retract) {
+	if m.v.Sweeps[cmd.Of] == nil {
+		return
+	}
+	m.updateSweepLocked(cmd.Of, func(s *Sweep) {
+		ids := slices.Concat(s.Retracted, lists.Map(cmd.Cells, func(key Key) proto.CellID { return key.Cell }))
+		slices.Sort(ids)
+		s.Retracted = slices.Compact(ids)
+	})
+}
+
 // undoReopeningsLocked puts back the cells that some sweeps have reopened, as they were before. Those are cells of
 // earlier sweeps for which they asked more, such as test runs, or that had been cancelled.
 func (m *Machine) undoReopeningsLocked(ids []proto.MatrixID) {

@@ -37,7 +37,7 @@ func (c Command) needsVersion11() bool {
 		u := c.UpdateInventory
 		return u.RunsCompared || slices.ContainsFunc(u.Increases, Increase.HasRun) || u.hasStoppedAgents()
 	case c.Retract != nil:
-		return c.Retract.WithLaterRuns || len(c.Retract.Checks) > 0
+		return c.Retract.WithLaterRuns || len(c.Retract.Checks) > 0 || c.Retract.Of != ""
 	}
 	return false
 }
@@ -82,6 +82,7 @@ func (c Command) withoutVersion11Fields() Command {
 	case c.Retract != nil:
 		c.Retract = new(*c.Retract)
 		c.Retract.WithLaterRuns = false
+		c.Retract.Of = ""
 	}
 	return c
 }
@@ -108,7 +109,7 @@ func (v View) hasVersion11Fields() bool {
 }
 
 func (s *Sweep) hasVersion11Fields() bool {
-	hasCatchUpFields := s.CatchUp != nil || s.Dismissed != nil
+	hasCatchUpFields := s.CatchUp != nil || s.Dismissed != nil || len(s.Retracted) > 0
 	return hasVersion11Trigger(s.Rollout) || s.OpensOnlyChanges || hasCatchUpFields
 }
 

@@ -135,6 +135,8 @@ type gap struct {
 type lackingCell struct {
 	proto.Cell
 	state state
+	// runsForOthers says that it is running, but in no sweep of this matrix.
+	runsForOthers bool
 }
 
 // findGap holds a request's cells against the records for some hosts.
@@ -155,7 +157,9 @@ func (j *jobJudge) findGap(r *request, cells []proto.Cell, h *hosts) gap {
 				record = twin
 			}
 		}
-		g.add(g.place(c), best, record, j.isExpected[placeOf(c)])
+		cell := lackingCell{Cell: g.place(c), state: best}
+		cell.runsForOthers = best == running && record.Cell.Torch == cell.Torch && hasMissed(j.View, r.name, record)
+		g.add(cell, record, j.isExpected[placeOf(c)])
 	}
 	return g
 }
@@ -196,14 +200,14 @@ func (g *gap) place(c proto.Cell) proto.Cell {
 }
 
 // add files a cell. record is the twin that has its state, or nil. A cell that fails everywhere is not lacking.
-func (g *gap) add(c proto.Cell, s state, record *registry.Record, isExpected bool) {
+func (g *gap) add(c lackingCell, record *registry.Record, isExpected bool) {
 	switch {
-	case s == failed && !isExpected:
-	case s != done:
-		g.lacking = append(g.lacking, lackingCell{c, s})
+	case c.state == failed && !isExpected:
+	case c.state != done:
+		g.lacking = append(g.lacking, c)
 	case record.Cell.Torch == c.Torch && record.State() != proto.CellFailed:
 		// A new sweep would run a failed cell again.
-		g.ready = append(g.ready, c)
+		g.ready = append(g.ready, c.Cell)
 	}
 }
 

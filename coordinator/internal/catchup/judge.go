@@ -149,10 +149,10 @@ func (j *jobJudge) listAskedCells() map[*request][]proto.Cell {
 	return asked
 }
 
-// requestsOf returns those that have a record, the one of its newest sweep first.
+// requestsOf returns those that ask for a record, the one of its newest sweep first.
 func (j *judge) requestsOf(r *registry.Record) (list []*request) {
 	for _, id := range slices.Backward(r.Sweeps) {
-		if request := j.requests.bySweep[id]; request != nil {
+		if request := j.requests.bySweep[id]; request != nil && !j.View.Sweeps[id].HasRetracted(r.Key.Cell) {
 			list = lists.AddNew(list, request)
 		}
 	}

@@ -14,6 +14,7 @@ type Order struct {
 	Of    *registry.Sweep
 	Cells []proto.Cell
 	// Remeasure says that the cells have outdated results. Otherwise some are missing, and the others stay as they are.
+	// An outdated cell that is being measured again already does not start over.
 	Remeasure bool
 }
 
@@ -30,7 +31,10 @@ func (o Order) Sweep(view registry.View) registry.AddSweep {
 		Cells:         o.Cells,
 		Remeasure:     o.Remeasure,
 		KeepVariation: o.Remeasure,
-		CatchUp:       &registry.CatchUp{Setups: SetupsOn(view, old.Origin, on), ForOthers: !AsksForAnswers(old)},
+		CatchUp:       &registry.CatchUp{Setups: SetupsOn(view, old.Origin, on), ForOthers: o.isForOthers(view)},
+	}
+	if o.Remeasure {
+		add.Cells, add.CatchUp.Shared = o.addSharedCells(view)
 	}
 	if old.IsForReport() {
 		add.Reported = &registry.ReportedSize{}
@@ -39,13 +43,23 @@ func (o Order) Sweep(view registry.View) registry.AddSweep {
 	return add
 }
 
-// FindOwner returns the sweep under whose matrix a cell is measured again: the newest that asks for answers, or else
-// the newest of any kind but a repeat.
+// isForOthers reports whether the order's own matrix wants none of its cells.
+func (o Order) isForOthers(view registry.View) bool {
+	if !o.Remeasure {
+		return !AsksForAnswers(o.Of)
+	}
+	return !slices.ContainsFunc(o.Cells, func(c proto.Cell) bool {
+		return IsAskedBy(view, o.Of, view.Records.Get(registry.Key{Origin: o.Of.Origin, Cell: c.ID()}))
+	})
+}
+
+// FindOwner returns the sweep under whose matrix a cell is measured again: the newest that asks for it, or else the
+// newest of any kind but a repeat.
 func FindOwner(view registry.View, r *registry.Record) *registry.Sweep {
 	owner := view.Sweeps[r.Sweeps[0]]
 	for _, id := range r.Sweeps {
 		sweep := view.Sweeps[id]
-		if AsksForAnswers(sweep) || (!AsksForAnswers(owner) && triggerOf(sweep).Repeats == 0) {
+		if asksFor(sweep, r.Key.Cell) || (!asksFor(owner, r.Key.Cell) && triggerOf(sweep).Repeats == 0) {
 			owner = sweep
 		}
 	}
@@ -104,23 +118,28 @@ func (b *orderBook) addOutdated(wishes []*wish) {
 	}
 }
 
+// addOutdatedCell orders a cell for each listed matrix that has it. It runs once, since the later sweeps find it in work.
 func (b *orderBook) addOutdatedCell(c outdatedCell, wishes []*wish) {
 	record := b.View.Records.Get(c.Key) // the judgement may be older
-	if c.state > b.upTo || !c.canRun() || record != c.Record {
+	if !c.canRun() || record != c.Record {
 		return
 	}
-	owner := FindOwner(b.View, record)
-	for _, r := range slices.Backward(b.requestsOf(record)) {
-		isListed := slices.ContainsFunc(wishes, func(w *wish) bool { return w.request == r })
-		if isListed {
-			owner = r.newest()
+	isListed := func(r *request) bool { return slices.ContainsFunc(wishes, func(w *wish) bool { return w.request == r }) }
+	listed := lists.Keep(b.requestsOf(record), isListed)
+	isDue := c.state <= b.upTo
+	if isDue && len(listed) == 0 {
+		b.add(FindOwner(b.View, record), c.hosts, true, c.Cell)
+	}
+	for _, sameName := range lists.Group(listed, func(r *request) string { return r.name }) {
+		r := sameName[0]
+		if isDue || (c.state == running && hasMissed(b.View, r.name, record)) {
+			b.add(r.newest(), c.hosts, true, c.Cell)
 		}
 	}
-	b.add(owner, c.hosts, true, c.Cell)
 }
 
 func (b *orderBook) addMissing(w *wish, g gap) {
-	isDue := func(c lackingCell) bool { return c.state <= b.upTo }
+	isDue := func(c lackingCell) bool { return c.state <= b.upTo || c.runsForOthers }
 	if g.copyState != done || !g.takeCells() || !slices.ContainsFunc(g.lacking, isDue) {
 		return
 	}
@@ -134,9 +153,7 @@ func (b *orderBook) addMissing(w *wish, g gap) {
 }
 
 func (b *orderBook) add(owner *registry.Sweep, h *hosts, remeasure bool, cells ...proto.Cell) {
-	like := cells[0]
-	stack := proto.Stack{GPU: like.GPU, Driver: like.Driver, Torch: like.Torch, CUDA: like.CUDA}
-	key := orderKey{owner.ID, stack, h.rank, remeasure}
+	key := orderKey{owner.ID, stackOf(cells[0]), h.rank, remeasure}
 	at, exists := b.positions[key]
 	if !exists {
 		at = len(b.orders)

@@ -26,7 +26,9 @@ func listReasons(wishes []*wish) (reasons []Reason) {
 			found := l.listReasons()
 			isRunning := func(r Reason) bool { return r.Next == health.NextWait }
 			// A matrix whose first sweep is still at work has not fallen behind.
-			if len(w.sweeps) > 1 || len(l.outdated) > 0 || len(lists.Keep(found, isRunning)) < len(found) {
+			isAllRunning := len(lists.Keep(found, isRunning)) == len(found)
+			waitsForOthers := slices.ContainsFunc(l.gaps, gap.waitsForOthers)
+			if len(w.sweeps) > 1 || len(l.outdated) > 0 || !isAllRunning || waitsForOthers {
 				reasons = lists.AddNew(reasons, found...)
 			}
 		}
@@ -81,6 +83,10 @@ func (g gap) findLowestState() state {
 		return g.copyState
 	}
 	return slices.Min(lists.Map(g.lacking, func(c lackingCell) state { return c.state }))
+}
+
+func (g gap) waitsForOthers() bool {
+	return slices.ContainsFunc(g.lacking, func(c lackingCell) bool { return c.runsForOthers })
 }
 
 func (g gap) describe() string {

@@ -29,6 +29,10 @@ type requestKey struct {
 	source, set string
 }
 
+func requestKeyOf(s *registry.Sweep) requestKey {
+	return requestKey{matrixName{s.Origin, s.Name}, s.Source, strings.Join(listOwnOverrides(s), "\x00")}
+}
+
 type matrixName struct {
 	origin proto.Origin
 	name   string
@@ -96,13 +100,12 @@ func (all *requests) follow(view registry.View) {
 		if !AsksForAnswers(s) {
 			continue
 		}
-		overrides := listOwnOverrides(s)
-		key := requestKey{matrixName{s.Origin, s.Name}, s.Source, strings.Join(overrides, "\x00")}
+		key := requestKeyOf(s)
 		r := all.byKey[key]
 		if r == nil {
 			r = known[key]
 			if r == nil {
-				r = newRequest(key, overrides)
+				r = newRequest(key, listOwnOverrides(s))
 			}
 			r.sweeps = nil
 			all.byKey[key] = r
@@ -124,8 +127,11 @@ func newRequest(key requestKey, overrides []string) *request {
 // nor do those that only test or support other results.
 func AsksForAnswers(s *registry.Sweep) bool {
 	isForOthers := s.CatchUp != nil && s.CatchUp.ForOthers
-	isHelper := s.IsSpotCheck() || s.IsForReport() || triggerOf(s).Repeats > 0
-	return !s.Cancelled && !isForOthers && !isHelper
+	return !s.Cancelled && !isForOthers && !isHelper(s)
+}
+
+func isHelper(s *registry.Sweep) bool {
+	return s.IsSpotCheck() || s.IsForReport() || triggerOf(s).Repeats > 0
 }
 
 // triggerOf returns the zero value for a sweep that has none.

@@ -158,7 +158,7 @@ func findNewestSweeps(v registry.View, records []*registry.Record) []*registry.S
 			isRepeat := trigger != nil && trigger.Kind == proto.TriggerRepeat
 			isOfMatrix := !sweep.IsSpotCheck() && !sweep.IsForReport() && !isRepeat
 			isWanted := !sweep.Cancelled && (sweep.CatchUp == nil || !sweep.CatchUp.ForOthers)
-			if isOfMatrix && isWanted && saysMore(sweep, newest[sweep.Name]) {
+			if isOfMatrix && isWanted && !sweep.HasRetracted(r.Key.Cell) && saysMore(sweep, newest[sweep.Name]) {
 				newest[sweep.Name] = sweep
 			}
 		}
