@@ -147,7 +147,7 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack)
 		if found.first.Origin == s.Origin {
 			firstSwept[h.GPU] = min(found.first.Index, cmp.Or(firstSwept[h.GPU], s.Index))
 		}
-		if t == nil || t.Origin != s.Origin && !forecast || h == on {
+		if t == nil || t.Origin != s.Origin && !forecast || h == on || wasAllCancelled(v, t, h) {
 			continue
 		}
 		change := Comparison{From: sweptWith(v, t, h), To: to}
@@ -177,6 +177,14 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack)
 		return candidate{}, newer
 	}
 	return best, false
+}
+
+// wasAllCancelled reports whether a sweep has nothing to compare with on a stack.
+func wasAllCancelled(v registry.View, s *registry.Sweep, on proto.Stack) bool {
+	return !slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
+		r := v.RecordOf(s, id)
+		return r.Cell.GPU == on.GPU && r.Cell.Driver == on.Driver && r.State() != proto.CellCancelled
+	})
 }
 
 // candidate is a stack that a sweep may be compared with.

@@ -23,7 +23,8 @@ type Comparison struct {
 	Left, RolledBack bool
 	// IsReturn says that the GPUs went back to a stack which was swept before the one that they left.
 	IsReturn bool
-	// IsFirst says that both sides are in one sweep, and that no earlier answers rest on the old side alone.
+	// IsFirst says that no earlier answers rest on the old side alone. Both sides are in one sweep, or the new one only
+	// completes the matrix's first sweep.
 	IsFirst bool
 }
 
@@ -75,6 +76,7 @@ func (h *History) List(v registry.View, agents []proto.AgentInfo) (all []Compari
 		all = append(all, found.comparisons...)
 	}
 	h.known = known
+	h.bases.markCompletions(v, all)
 	h.bases.gpus.markLeft(v, all)
 	return addCorrections(v, followJobs(v, h.bases.gpus.addReturns(v, all)))
 }

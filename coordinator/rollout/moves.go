@@ -95,6 +95,9 @@ func (ms moves) markLeft(v registry.View, all []Comparison) {
 // ago, so no sweep starts, and yet it may need more memory than the stack that they left.
 func (ms moves) addReturns(v registry.View, all []Comparison) []Comparison {
 	forward := slices.DeleteFunc(slices.Clone(all), func(c Comparison) bool {
+		if c.IsFirst && c.Before != c.After {
+			return true // no GPU went this way
+		}
 		return c.SameAs != "" || c.From.GPU != c.To.GPU || c.isOld(c.To) || v.Sweeps[c.Before].Origin != v.Sweeps[c.After].Origin
 	})
 	for i, later := range forward {
@@ -162,7 +165,8 @@ func sweptWith(v registry.View, s *registry.Sweep, on proto.Stack) proto.Stack {
 
 // weigh says how well an earlier stack stands for what the GPUs face on their way to a new one. Its first merit is
 // that GPUs have gone that way and others may follow. Then comes the number of GPUs that have it or came from it, where
-// a newer driver counts only if a GPU came from it or no older one is in use, and then the same number for its torch.
+// a newer driver counts only if a GPU came from it or no older one is in use. Between versions of torch, it goes by
+// the GPUs that came from one, then prefers the new stack's own, and then goes by the GPUs that have one.
 func (ms moves) weigh(origin proto.Origin, c Comparison) (merits []int, gpus int) {
 	came, have := ms.count(origin, c.isOld, c.isNew), ms.count(origin, anyStack, c.isOld)
 	likely := came + have
@@ -170,5 +174,12 @@ func (ms moves) weigh(origin proto.Origin, c Comparison) (merits []int, gpus int
 		likely = 0
 	}
 	exact := func(s proto.Stack) bool { return s == c.From }
-	return []int{oneIf(came > 0 && have > 0), likely, came + have, ms.count(origin, exact, c.isNew) + ms.count(origin, anyStack, exact)}, came + have
+	isUpgraded := func(s proto.Stack) bool { return c.isNew(s) && (c.To.Torch == "" || s.Torch == c.To.Torch) }
+	ofDriver := []int{oneIf(came > 0 && have > 0), likely, came + have}
+	ofTorch := []int{
+		ms.count(origin, exact, isUpgraded),
+		oneIf(c.From.Torch == c.To.Torch),
+		ms.count(origin, anyStack, exact),
+	}
+	return slices.Concat(ofDriver, ofTorch), came + have
 }

@@ -112,7 +112,12 @@ func (j *jobJudge) needsNamedTorch(h *hosts) bool {
 	hasOtherTorch := func(a proto.AgentInfo) bool {
 		return a.Origin == j.origin && poolOf(a.Stack) == poolOf(h.stack) && a.Stack.Torch != h.stack.Torch
 	}
-	isMixed := len(t.records) == 0 && slices.ContainsFunc(j.Agents, hasOtherTorch)
+	// A cell that names no torch goes to any agent that is not set aside.
+	wouldTakeThem := func(a proto.AgentInfo) bool {
+		isSetAside := a.Check != nil && a.Check.SetAside
+		return hasOtherTorch(a) && (!isSetAside || len(t.ranUnder) == 0)
+	}
+	isMixed := slices.ContainsFunc(j.Agents, wouldTakeThem)
 	return isMixed || t.ranUnderOther(h.stack.Torch) || slices.Contains(t.named, h.stack.Torch)
 }
 
@@ -205,8 +210,8 @@ func (g *gap) add(c lackingCell, record *registry.Record, isExpected bool) {
 	case c.state == failed && !isExpected:
 	case c.state != done:
 		g.lacking = append(g.lacking, c)
-	case record.Cell.Torch == c.Torch && record.State() != proto.CellFailed:
-		// A new sweep would run a failed cell again.
+	case record.State() != proto.CellFailed:
+		// A new sweep would run a failed cell again. It does run one whose result is that of a twin without a named torch.
 		g.ready = append(g.ready, c.Cell)
 	}
 }

@@ -71,9 +71,14 @@ func (r *Report) listSteps(found findings) (steps, remarks []string) {
 	reserves := func(l Limit) (bool, proto.Bytes, proto.Bytes) {
 		return l.ChangeReserve, l.Before.Reserve, l.After.Reserve
 	}
-	capSteps := slices.Concat(r.describeStep("raise", "cap", 1, caps), r.describeStep("lower", "cap", -1, caps))
-	reserveSteps := slices.Concat(r.describeStep("raise", "reserve", 1, reserves), r.describeStep("lower", "reserve", -1, reserves))
-	steps = slices.Concat(steps, capSteps, reserveSteps)
+	raiseCaps := r.describeStep("raise", "cap", 1, caps)
+	lowerCaps := r.describeStep("lower", "cap", -1, caps)
+	raiseReserves := r.describeStep("raise", "reserve", 1, reserves)
+	lowerReserves := r.describeStep("lower", "reserve", -1, reserves)
+	capSteps := slices.Concat(raiseCaps, lowerCaps)
+	reserveSteps := slices.Concat(raiseReserves, lowerReserves)
+	// What must rise comes first, since `cluster status` has room for only one step.
+	steps = slices.Concat(steps, raiseCaps, raiseReserves, lowerCaps, lowerReserves)
 	if slices.ContainsFunc(r.Formulas, func(f FormulaCheck) bool { return len(f.TooLow)+len(f.AboveCard) > 0 }) {
 		steps = append(steps, "pull the new formulas where tools use the old ones")
 	}
