@@ -47,8 +47,8 @@ func TestOneCommandCoversBothVersionsOfTorch(t *testing.T) {
 	r.wantBehind("")
 	r.wantQuietNight()
 	for _, c := range r.rollouts() {
-		isRealMove := c.From.Driver == c.To.Driver && c.To.Torch == newTorch
-		if r.replica.View().Sweeps[c.After].Name == "vision" && !c.IsFirst && (c.IsReturn || !isRealMove) {
+		isRealMove := !c.IsReturn && c.From.Driver == c.To.Driver && c.To.Torch == newTorch
+		if r.replica.View().Sweeps[c.After].Name == "vision" && !c.IsFirst && !isRealMove {
 			t.Errorf("a rollout goes from %+v to %+v", c.From, c.To)
 		}
 	}

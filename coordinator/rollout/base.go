@@ -147,7 +147,10 @@ func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack)
 		if found.first.Origin == s.Origin {
 			firstSwept[h.GPU] = min(found.first.Index, cmp.Or(firstSwept[h.GPU], s.Index))
 		}
-		if t == nil || t.Origin != s.Origin && !forecast || h == on || wasAllCancelled(v, t, h) {
+		if t == nil || t.Origin != s.Origin && !forecast || h == on {
+			continue
+		}
+		if wasAllCancelled(v, t, h) {
 			continue
 		}
 		change := Comparison{From: sweptWith(v, t, h), To: to}

@@ -66,7 +66,8 @@ func wasInUseBefore(v registry.View, s *registry.Sweep, isWanted stackFilter) bo
 	for _, gpu := range v.Inventory.GPUs {
 		cameWithIt := gpu.From == (proto.Stack{}) && gpu.FirstSeen.Before(s.Submitted)
 		wasCheckedWithIt := gpu.IsCurrent(gpu.Check) && gpu.Check.Index < s.Index
-		if gpu.Origin == s.Origin && isWanted(gpu.Stack) && (cameWithIt || wasCheckedWithIt) {
+		hasIt := gpu.Origin == s.Origin && isWanted(gpu.Stack)
+		if hasIt && (cameWithIt || wasCheckedWithIt) {
 			return true
 		}
 	}

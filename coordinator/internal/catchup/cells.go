@@ -211,7 +211,7 @@ func (g *gap) add(c lackingCell, record *registry.Record, isExpected bool) {
 	case c.state != done:
 		g.lacking = append(g.lacking, c)
 	case record.State() != proto.CellFailed:
-		// A new sweep would run a failed cell again. It does run one whose result is that of a twin without a named torch.
+		// A new sweep would run a failed cell again. It does run one whose twin differs in naming its torch.
 		g.ready = append(g.ready, c.Cell)
 	}
 }

@@ -118,13 +118,15 @@ func (b *orderBook) addOutdated(wishes []*wish) {
 	}
 }
 
-// addOutdatedCell orders a cell for each listed matrix that has it. It runs once, since the later sweeps find it in work.
+// addOutdatedCell orders a cell for each listed matrix that has it. It runs once: later sweeps find it in work.
 func (b *orderBook) addOutdatedCell(c outdatedCell, wishes []*wish) {
 	record := b.View.Records.Get(c.Key) // the judgement may be older
 	if !c.canRun() || record != c.Record {
 		return
 	}
-	isListed := func(r *request) bool { return slices.ContainsFunc(wishes, func(w *wish) bool { return w.request == r }) }
+	isListed := func(r *request) bool {
+		return slices.ContainsFunc(wishes, func(w *wish) bool { return w.request == r })
+	}
 	listed := lists.Keep(b.requestsOf(record), isListed)
 	isDue := c.state <= b.upTo
 	if isDue && len(listed) == 0 {

@@ -25,10 +25,11 @@ func listReasons(wishes []*wish) (reasons []Reason) {
 		for _, l := range w.lags {
 			found := l.listReasons()
 			isRunning := func(r Reason) bool { return r.Next == health.NextWait }
-			// A matrix whose first sweep is still at work has not fallen behind.
 			isAllRunning := len(lists.Keep(found, isRunning)) == len(found)
 			waitsForOthers := slices.ContainsFunc(l.gaps, gap.waitsForOthers)
-			if len(w.sweeps) > 1 || len(l.outdated) > 0 || !isAllRunning || waitsForOthers {
+			// A matrix whose first sweep is still at work has not fallen behind.
+			isFirstAtWork := len(w.sweeps) == 1 && isAllRunning && !waitsForOthers
+			if !isFirstAtWork || len(l.outdated) > 0 {
 				reasons = lists.AddNew(reasons, found...)
 			}
 		}

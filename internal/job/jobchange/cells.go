@@ -158,7 +158,8 @@ func findNewestSweeps(v registry.View, records []*registry.Record) []*registry.S
 			isRepeat := trigger != nil && trigger.Kind == proto.TriggerRepeat
 			isOfMatrix := !sweep.IsSpotCheck() && !sweep.IsForReport() && !isRepeat
 			isWanted := !sweep.Cancelled && (sweep.CatchUp == nil || !sweep.CatchUp.ForOthers)
-			if isOfMatrix && isWanted && !sweep.HasRetracted(r.Key.Cell) && saysMore(sweep, newest[sweep.Name]) {
+			asksForIt := isOfMatrix && isWanted && !sweep.HasRetracted(r.Key.Cell)
+			if asksForIt && saysMore(sweep, newest[sweep.Name]) {
 				newest[sweep.Name] = sweep
 			}
 		}
