@@ -151,6 +151,7 @@ func (r *rig) elect() {
 	now := func() time.Time { return r.now }
 	log := slog.New(slog.NewTextHandler(&r.errorLog, &slog.HandlerOptions{Level: slog.LevelError}))
 	deps := Deps{Registry: watchedReplica{r.replica, r}, Queue: r, Traces: r.memory, Now: now, Log: log}
+	r.config.ReplayWorkers = 2 // the order of the leader's jobs, and so a seed's history, depends on it
 	r.c, err = New(r.config, deps)
 	r.must(err)
 	r.term = r.c.NewTerm(func(work func()) { work() })
