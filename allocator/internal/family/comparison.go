@@ -12,6 +12,9 @@ import (
 // mostPaddedTensors is for how many different tensors, the largest first, a padding is looked for.
 const mostPaddedTensors = 8
 
+// largestWorkspace is what PyTorch gives cuBLAS on Hopper and later cards.
+const largestWorkspace = 32 << 20
+
 // comparison lays recordings over each other, to see whether the tensors at their peaks are the same.
 type comparison struct {
 	runs map[jumps.Size]*runAtPeak
@@ -108,7 +111,7 @@ type liveTensors struct {
 	samples
 	// count is their number, and bytes what they hold together at that peak.
 	count, bytes int64
-	// isMissing says that one of the runs lacks them.
+	// isMissing says that one of the runs lacks them, as it would on the other side of a jump.
 	isMissing bool
 }
 
@@ -132,7 +135,7 @@ func (c *comparison) listLive(size jumps.Size, others []jumps.Size) (tensors []l
 		if _, isListed := indexes[string(key)]; !isListed {
 			indexes[string(key)] = len(tensors)
 			s := pts.samplesAt(i)
-			tensors = append(tensors, liveTensors{samples: s, isMissing: len(s.cells) < len(pts.cells)})
+			tensors = append(tensors, liveTensors{samples: s, isMissing: s.endsWithin(pts.cells)})
 		}
 		same := &tensors[indexes[string(key)]]
 		same.count++
@@ -142,11 +145,30 @@ func (c *comparison) listLive(size jumps.Size, others []jumps.Size) (tensors []l
 	return tensors
 }
 
+// endsWithin reports whether one of some cells has no sample, and does not lie between two that have. A job does not
+// switch there and back, so a tensor that seems to be missing between them has only failed to be matched.
+func (s samples) endsWithin(cells []cell) bool {
+	return slices.ContainsFunc(cells, func(c cell) bool {
+		isBelow := func(other cell) bool { return other.size().IsAtMost(c.size()) }
+		isAbove := func(other cell) bool { return c.size().IsAtMost(other.size()) }
+		return !slices.ContainsFunc(s.cells, isBelow) || !slices.ContainsFunc(s.cells, isAbove)
+	})
+}
+
+// mayBeWorkspace reports whether the samples may be cuBLAS's workspace, which newer releases of torch allocate for each
+// operation. It is at the peak of some runs and not of others.
+func (s samples) mayBeWorkspace() bool {
+	return slices.Max(s.sizes) == slices.Min(s.sizes) && s.sizes[0] <= largestWorkspace
+}
+
 // findUnexplained is jumps.Job.Unexplained. A tensor that is near a formula counts with its distance from it.
 func (c *comparison) findUnexplained(size jumps.Size, others []jumps.Size) (bytes int64) {
 	var irregular []sizeFit
 	var amounts []int64
 	for _, t := range c.listLive(size, others) {
+		if t.count == 1 && t.mayBeWorkspace() {
+			continue
+		}
 		if t.isMissing {
 			bytes += t.bytes
 			continue

@@ -37,6 +37,7 @@ func readEvents(t *testing.T, path string) []allocator.Event {
 
 // dryRuns are simulated recordings of two training steps, made with torch 2.15 on a virtual RTX 5090. "encoder" has
 // nn.TransformerEncoder, and "eager" computes its attention scores in float32 with a matrix product.
+// "esm2" is one forward pass of three layers of ESM-2 with eager attention, made with torch 2.16.
 func dryRuns(t *testing.T, name string) job {
 	return func(length, batch int) Recording {
 		events := readEvents(t, fmt.Sprintf("testdata/%s/L%d_B%d.parquet", name, length, batch))

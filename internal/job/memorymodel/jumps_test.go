@@ -145,6 +145,7 @@ func TestJobsWithoutJumpsKeepTheirModels(t *testing.T) {
 		"a bend that the search has reached": levelsOff.grid(append(many, 250, 253, 255), 1),
 		"noise":                              noisy.grid(many, 1),
 		"a buffer with a limit":              dryRuns(t, "encoder").grid([]int{256, 512, 1024}, 4, 16),
+		"a workspace at some peaks":          dryRuns(t, "esm2").grid([]int{128, 256, 512, 1024}, 1, 4, 8),
 	} {
 		_, with := buildWithJumps(t, recordings)
 		if _, without := mustBuild(t, recordings); string(with) != string(without) {
