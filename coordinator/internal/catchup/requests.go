@@ -92,8 +92,7 @@ type requests struct {
 func (all *requests) follow(view registry.View) {
 	known := all.byKey
 	*all = requests{byKey: map[requestKey]*request{}, bySweep: map[proto.MatrixID]*request{}}
-	byIndex := func(a, b *registry.Sweep) int { return cmp.Compare(a.Index, b.Index) }
-	for _, s := range slices.SortedFunc(maps.Values(view.Sweeps), byIndex) {
+	for _, s := range slices.SortedFunc(maps.Values(view.Sweeps), compareIndexes) {
 		if s.Cancelled {
 			all.cancelled++
 		}

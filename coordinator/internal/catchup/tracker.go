@@ -5,7 +5,7 @@
 // Whether a sweep is behind is decided by the warnings of its quotas and formulas for all drivers, as it is for
 // `trusted` (doubts.go). Its cells only say why, and what is left to run (cells.go, outdated.go).
 //
-// Start reading at Tracker.Plan, then jobJudge.judge.
+// Start reading at Tracker.Plan, then judge.judgeJob.
 package catchup
 
 import (
