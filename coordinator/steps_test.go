@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
@@ -125,7 +126,7 @@ func newTrio(f *fleet) *trio {
 	o := &trio{fleet: f, deaths: &deaths{fired: make(chan string, 1)},
 		listeners: map[string]net.Listener{}, folders: map[string]string{}, members: map[string]*member{}}
 	for _, id := range []string{"a", "b", "c"} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := freeport.Listen()
 		if err != nil {
 			f.t.Fatal(err)
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/internal/test/memq"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
@@ -161,7 +162,7 @@ func newTrio(t *testing.T, beat time.Duration) *trio {
 		links: map[[2]string]*link{}, apis: map[string]*httptest.Server{}, beat: beat, nodes: map[string]*raftnode.Node{}}
 	listeners := map[string]net.Listener{}
 	for _, id := range c.ids {
-		if listeners[id], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+		if listeners[id], err = freeport.Listen(); err != nil {
 			t.Fatal(err)
 		}
 		c.raft[id], c.dirs[id] = listeners[id].Addr().String(), t.TempDir()

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 )
 
@@ -54,7 +55,11 @@ type child struct {
 
 func startChild(t *testing.T) *child {
 	t.Helper()
-	c := &child{t: t, dir: t.TempDir()}
+	address, err := freeport.Address()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &child{t: t, dir: t.TempDir(), url: "nats://" + address}
 	c.start()
 	t.Cleanup(c.kill)
 	return c

@@ -5,13 +5,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"go.uber.org/goleak"
@@ -78,7 +78,7 @@ func configs(t *testing.T, dirs ...string) []Config {
 	var servers []Server
 	var out []Config
 	for i, dir := range dirs {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		listener, err := freeport.Listen()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,13 +3,13 @@ package raftnode
 import (
 	"bytes"
 	"errors"
-	"net"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -20,7 +20,7 @@ var hasty = Keep{Every: 20 * time.Millisecond, CompareEvery: 50 * time.Milliseco
 // joiner is a server that waits to be added to a cluster.
 func joiner(t *testing.T, id string, servers []Server) (*Node, Server) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := freeport.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestMovedMember(t *testing.T) {
 	l := leader(t, nodes...)
 	gone := others(nodes, l)[0]
 	closeNode(t, gone)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := freeport.Listen()
 	if err != nil {
 		t.Fatal(err)
 	}

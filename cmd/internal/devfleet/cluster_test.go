@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -59,11 +60,11 @@ func (w *world) coordinator(id string, change func(*config.Fleet)) (*begun, stri
 // places are two free addresses, for raft and API.
 func places(t *testing.T) (raft, url string) {
 	t.Helper()
-	raft, err := freePort()
+	raft, err := freeport.Address()
 	if err != nil {
 		t.Fatal(err)
 	}
-	at, err := freePort()
+	at, err := freeport.Address()
 	if err != nil {
 		t.Fatal(err)
 	}

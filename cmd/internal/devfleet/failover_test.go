@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
 )
@@ -160,7 +161,7 @@ func failRaft(t *testing.T, kills int) (took []time.Duration) {
 	var cfgs []raftnode.Config
 	var servers []raftnode.Server
 	for i := range 3 {
-		addr, err := freePort()
+		addr, err := freeport.Address()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/base/validate"
 )
@@ -230,13 +231,13 @@ func (f *Fleet) startTraces(ctx context.Context) (config.Traces, error) {
 func (f *Fleet) placeCoordinators() error {
 	f.conf.Cluster.Heartbeat = f.cfg.Heartbeat
 	for i := range f.cfg.Coordinators {
-		raft, err := freePort()
+		raft, err := freeport.Address()
 		if err != nil {
 			return err
 		}
 		api := f.cfg.API
 		if i > 0 || api == "" || !f.api.take(api) {
-			if api, err = freePort(); err != nil {
+			if api, err = freeport.Address(); err != nil {
 				return err
 			}
 		}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 )
 
 // TestInstallPage gives the rehearsal of docs/install.md to bash as it stands. Only
@@ -26,7 +28,7 @@ func TestInstallPage(t *testing.T) {
 		blocks = append(blocks, m[1])
 	}
 	for _, port := range strings.Fields("4222 7070 7300 7301 7302 7400 7401 7402") {
-		free, err := freePort()
+		free, err := freeport.Address()
 		if err != nil {
 			t.Fatal(err)
 		}

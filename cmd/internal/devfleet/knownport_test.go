@@ -3,12 +3,14 @@ package devfleet
 import (
 	"net"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 )
 
 // TestKnownPort: of two fleets one has the port, though no coordinator listens
 // yet; when it ends the next has it.
 func TestKnownPort(t *testing.T) {
-	address, err := freePort()
+	address, err := freeport.Address()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -37,7 +38,7 @@ func startSchedulers(w *world) schedulers {
 	keys := w.t.TempDir()
 	w.cli("secure", "authority", "--dir", keys)
 	w.cli("secure", "certificate", "--dir", keys, "--name=hook", "--host=127.0.0.1")
-	address, err := freePort()
+	address, err := freeport.Address()
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -18,6 +18,7 @@ import (
 
 	natsd "github.com/nats-io/nats-server/v2/server"
 
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/internal/test/s3servertest"
 )
 
@@ -36,7 +37,7 @@ func natsNames() []string { return []string{"nats-1", "nats-2", "nats-3"} }
 func startNATSCluster(t *testing.T, relays *network) *natsCluster {
 	c := &natsCluster{t: t, options: map[string]*natsd.Options{}, servers: map[string]*natsd.Server{}}
 	port := func() int {
-		address, err := freePort()
+		address, err := freeport.Address()
 		if err != nil {
 			t.Fatal(err)
 		}

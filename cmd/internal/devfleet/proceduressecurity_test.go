@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
 )
 
@@ -83,7 +84,7 @@ func TestSecurityProcedures(t *testing.T) {
 
 // startWebhook runs the webhook with the tool's token and authority. It returns a function that sends it a pod.
 func (s *site) startWebhook() (ask func()) {
-	address, err := freePort()
+	address, err := freeport.Address()
 	s.must(err)
 	s.sh("fleetctl secure authority --dir hook; fleetctl secure certificate --dir hook --name hook --host 127.0.0.1")
 	s.startTool(newLines(), s.program, "webhook", "--listen", address, "--origin", "simulated", "--timeout", "1m",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -208,11 +209,11 @@ func lonely(t *testing.T, change func(*config.Fleet)) (program, file string) {
 	program = binary(t)
 	folder := t.TempDir()
 	queue := begin(t, program, "internal", "nats", "--dir", filepath.Join(folder, "queue")).ready(t)
-	raft, err := freePort()
+	raft, err := freeport.Address()
 	if err != nil {
 		t.Fatal(err)
 	}
-	api, err := freePort()
+	api, err := freeport.Address()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,13 +6,14 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 )
 
 // start runs a server of fleetctl until the benchmark ends, and returns the line by
@@ -45,10 +46,9 @@ func startQueue(b *testing.B, program string) (pid int, url string) {
 }
 
 func freeAddress(b *testing.B) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := freeport.Address()
 	must(b, err)
-	defer l.Close()
-	return l.Addr().String()
+	return address
 }
 
 // processorTime is utime and stime of proc_pid_stat(5), which count hundredths of a second.

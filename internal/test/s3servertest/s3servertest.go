@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/internal/bundled/s3server"
 )
 
@@ -117,6 +118,13 @@ func TryStart(t testing.TB, options Options) (*Server, error) {
 	t.Helper()
 	if options.Dir == "" {
 		options.Dir = t.TempDir()
+	}
+	if options.Addr == "" {
+		address, err := freeport.Address()
+		if err != nil {
+			return nil, err
+		}
+		options.Addr = address
 	}
 	text, err := json.Marshal(options)
 	if err != nil {

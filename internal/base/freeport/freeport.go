@@ -1,4 +1,5 @@
-package devfleet
+// Package freeport finds loopback addresses for servers that must know theirs before they listen, or start again.
+package freeport
 
 import (
 	"errors"
@@ -21,8 +22,8 @@ const (
 // triedPorts keeps a port from being given out again before its server has begun to listen.
 var triedPorts sync.Map
 
-// freePort is an address of this machine on which nothing listens now. It never returns one twice.
-func freePort() (string, error) {
+// Listen listens on a port that it has not given out before.
+func Listen() (net.Listener, error) {
 	err := errors.New("all were tried before")
 	for range portTries {
 		var l net.Listener
@@ -31,8 +32,17 @@ func freePort() (string, error) {
 			continue
 		}
 		if l, err = net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port))); err == nil {
-			return l.Addr().String(), l.Close()
+			return l, nil
 		}
 	}
-	return "", fmt.Errorf("find a free port between %d and %d: %w", lowestPort, highestPort, err)
+	return nil, fmt.Errorf("find a free port between %d and %d: %w", lowestPort, highestPort, err)
+}
+
+// Address returns one on which nothing listens now. It never returns one twice.
+func Address() (string, error) {
+	l, err := Listen()
+	if err != nil {
+		return "", err
+	}
+	return l.Addr().String(), l.Close()
 }

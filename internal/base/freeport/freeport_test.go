@@ -1,4 +1,4 @@
-package devfleet
+package freeport
 
 import "testing"
 
@@ -6,7 +6,7 @@ import "testing"
 func TestNoPortIsGivenOutTwice(t *testing.T) {
 	given := map[string]bool{}
 	for range 1000 {
-		address, err := freePort()
+		address, err := Address()
 		if err != nil {
 			t.Fatal(err)
 		}
