@@ -23,31 +23,32 @@ type Setup struct {
 	Jobs string `json:"jobs,omitempty"`
 }
 
-// IsLike reports whether two setups differ at most by noise, or in readings that one of them lacks.
-func (s Setup) IsLike(other Setup) bool {
-	isClose := func(a, b proto.Bytes) bool { return a == 0 || b == 0 || max(a-b, b-a) <= Tolerance }
-	if !isClose(s.Context, other.Context) || !isClose(s.Usable, other.Usable) {
+// addsNothingTo reports whether a setup differs from a known one at most by noise, or in readings that it lacks itself.
+// A reading that only the known one lacks may be a change, and so counts as one.
+func (s Setup) addsNothingTo(known Setup) bool {
+	isKnown := func(now, then proto.Bytes) bool { return now == 0 || max(now-then, then-now) <= Tolerance }
+	if !isKnown(s.Context, known.Context) || !isKnown(s.Usable, known.Usable) {
 		return false
 	}
-	s.Context = other.Context
-	s.Usable = other.Usable
-	return s == other
+	s.Context = known.Context
+	s.Usable = known.Usable
+	return s == known
 }
 
-// Setups is a list without any two that are alike.
+// Setups is a list in which each one adds something to those before it.
 type Setups []Setup
 
 // With returns the list with more setups.
 func (list Setups) With(more ...Setup) Setups {
 	for _, s := range more {
-		if !slices.ContainsFunc(list, s.IsLike) {
+		if !slices.ContainsFunc(list, s.addsNothingTo) {
 			list = append(slices.Clip(list), s)
 		}
 	}
 	return list
 }
 
-// Include reports whether each of some setups is like one in the list.
+// Include reports whether some setups add nothing to the list.
 func (list Setups) Include(others Setups) bool { return len(list.With(others...)) == len(list) }
 
 // CatchUp marks a sweep whose cells the fleet has chosen, because they were missing or out of date.
