@@ -28,7 +28,11 @@ func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, o remea
 	if err != nil {
 		return a.Explain(err)
 	}
-	left := listLeftBehind(ctx, client, o.origin)
+	left, err := listLeftBehind(ctx, client, o.origin)
+	if err != nil {
+		left = []string{"some answers may still be out of date, since the fleet's findings could not be read (" +
+			statustext.OneLine(err.Error()) + "); run fleetctl cluster status"}
+	}
 	switch {
 	case len(started) > 0:
 		fmt.Fprintln(a.Err, describeEffort(started))
@@ -92,14 +96,16 @@ func describeEffort(started []coordinator.SubmitReply) string {
 }
 
 // listLeftBehind returns a line for each reason for which sweeps stay behind although all has been started that can be.
-// It returns none if the fleet does not say.
-func listLeftBehind(ctx context.Context, client *api.Client, origin proto.Origin) []string {
+func listLeftBehind(ctx context.Context, client *api.Client, origin proto.Origin) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, api.HealthTimeout)
 	defer cancel()
-	found, _ := client.Health(ctx)
+	found, err := client.Health(ctx)
+	if err != nil {
+		return nil, err
+	}
 	at := slices.IndexFunc(found.Findings, func(f api.Finding) bool { return f.Sweeps != nil })
 	if at < 0 {
-		return nil
+		return nil, nil
 	}
 	isLeft := func(r health.SweepReason) bool { return r.Next != health.NextRemeasure }
 	var left []health.Sweep
@@ -110,5 +116,5 @@ func listLeftBehind(ctx context.Context, client *api.Client, origin proto.Origin
 			left = append(left, sweep)
 		}
 	}
-	return health.Finding{Sweeps: &left}.Lines()
+	return health.Finding{Sweeps: &left}.Lines(), nil
 }
