@@ -69,10 +69,13 @@ type stretch struct {
 func (s stretch) isConfirmed() bool { return s.isAlike || len(s.runs) > len(s.terms) }
 
 // cost is how many numbers it takes to describe the stretch: its beginning, and its terms. Runs that may fit together
-// by coincidence cost a little more.
+// by coincidence cost a little more. A single one costs a little less, so that it does not take runs which fit another
+// stretch too: the last runs of two steps often lie on one line, and together they would hide the jump between them.
 func (s stretch) cost() float64 {
 	switch {
-	case s.isAlike || len(s.runs) == 1:
+	case len(s.runs) == 1:
+		return 1.875
+	case s.isAlike:
 		return 2
 	case s.isConfirmed():
 		return 1 + float64(len(s.terms))

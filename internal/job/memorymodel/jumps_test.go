@@ -110,6 +110,17 @@ func TestSidesAndPaddingsAreFound(t *testing.T) {
 	}
 }
 
+func TestTheEndsOfTwoStepsHideNoJump(t *testing.T) {
+	padded := oneTensor(func(length int) int { return 24 * jumps.Padding{Multiple: 16}.Apply(length) })
+	for _, lengths := range [][]int{{56, 62, 63, 64, 80}, {40, 47, 48, 49, 50, 51, 61, 62, 63, 64, 80}} {
+		m, _ := buildWithJumps(t, padded.grid(lengths, 1))
+		want := boundaryOf(t, padded(65, 1))
+		if got := predict(m, 65, 1); got < want {
+			t.Errorf("length 65 needs %s, and gets %s with the jumps %+v", want, got, m.Family.Jumps())
+		}
+	}
+}
+
 func TestAGapGetsTheLargerSideExtendedAcrossIt(t *testing.T) {
 	m, _ := buildWithJumps(t, switchesToChunks.grid([]int{100, 150, 200, 350, 380, 400}, 1))
 	for _, length := range []int{201, 260, 300} {
