@@ -7,7 +7,8 @@
 //
 //   - if it has larger weights, and the earlier one was at least as large and counted them in the same way; or
 //   - if it belongs to a later sweep on the same GPU model and torch, and clearly has more tensors than the earlier
-//     sweep had up to a size that is at least as large, with no jump in between that it had shown; or
+//     sweep had up to a size that is at least as large, unless the job is known to fall before that size and may
+//     still be rising; or
 //   - if it measures the same cell again, and takes more.
 //
 // A job that needs less contradicts nothing. The package is pure.

@@ -52,10 +52,15 @@ type tensors struct {
 	// earlier has, for each size of an earlier sweep, that sweep's highest up to the size. A job may need more at a
 	// smaller size than at a larger one, so a size alone would be no limit for the smaller ones.
 	earlier ceiling
-	// earlierSizes are those of all earlier sweeps.
-	earlierSizes map[facts.Size]bool
+	// bySize has, for each size of the earlier sweeps, the lowest of their peaks there.
+	bySize map[facts.Size]earlierPeak
 	// humps are the sizes that have exceeded a larger one in their own sweep. They may do so in any other.
 	humps floor
+}
+
+type earlierPeak struct {
+	bytes  proto.Bytes
+	isHump bool
 }
 
 type cellKey struct {
@@ -124,14 +129,17 @@ func (t *tensors) endSweep() {
 	var upTo floor
 	for _, size := range sizes {
 		upTo.add(size, t.current[size])
-		t.earlierSizes[size] = true
 	}
 	var from ceiling
 	for _, size := range slices.Backward(sizes) {
 		peak := t.current[size]
+		known := t.bySize[size]
 		if larger, exists := from.at(size); exists && clearlyExceeds(peak, larger.bytes) {
 			t.humps.add(size, peak)
+			known.isHump = true
 		}
+		known.bytes = facts.Lowest(known.bytes, peak)
+		t.bySize[size] = known
 		from.add(size, peak)
 		t.earlier.add(size, upTo.at(size))
 	}
@@ -156,7 +164,7 @@ func (j *job) add(s sample) {
 		j.weights[s.method].add(s.Size, s.weights)
 	}
 	if j.stacks[s.stack] == nil {
-		j.stacks[s.stack] = &tensors{current: map[facts.Size]proto.Bytes{}, earlierSizes: map[facts.Size]bool{}}
+		j.stacks[s.stack] = &tensors{current: map[facts.Size]proto.Bytes{}, bySize: map[facts.Size]earlierPeak{}}
 	}
 	current := j.stacks[s.stack].current
 	current[s.Size] = max(current[s.Size], s.tensors)
@@ -221,22 +229,33 @@ func (j *job) compareSweeps(s sample) contradiction {
 	}
 	lowest, exists := t.earlier.at(s.Size)
 	limit := max(lowest.bytes, t.humps.at(lowest.Size))
-	if !exists || !clearlyExceeds(s.tensors-noiseFactor*j.noise.tensors, limit) {
+	least := s.tensors - noiseFactor*j.noise.tensors
+	if !exists || !clearlyExceeds(least, limit) {
 		return contradiction{}
 	}
-	mayFall := func(m jumps.Map) bool { return t.hasSeenJump(m, jumps.Size(s.Size), jumps.Size(lowest.Size)) }
-	if slices.ContainsFunc(s.listJumps(), mayFall) { // and no earlier run came as close to that jump
+	jumpsBetween := func(m jumps.Map) bool {
+		side, _ := m.SidesAt(jumps.Size(s.Size))
+		next, _ := m.SidesAt(jumps.Size(lowest.Size))
+		return side < next
+	}
+	mayFallBetween := t.humps.at(lowest.Size) > 0 && slices.ContainsFunc(s.listJumps(), jumpsBetween)
+	if mayFallBetween && t.mayRiseTo(s.Size, least) {
 		return contradiction{}
 	}
 	return contradiction{s.tensors - limit, limit}
 }
 
-// hasSeenJump reports whether a jump may lie between a size and a larger one, and the earlier sweeps have run on both
-// of its sides. Any other jump may only be the difference between their runs and those of a job that has grown.
-func (t *tensors) hasSeenJump(m jumps.Map, size, larger jumps.Size) bool {
-	side, _ := m.SidesAt(size)
-	if next, _ := m.SidesAt(larger); next <= side {
-		return false
+// mayRiseTo reports whether a job whose memory falls somewhere may reach a peak on its way there. No tensor grows
+// faster than the batch size and the cube of the length, so each hump and each smaller size sets a limit.
+func (t *tensors) mayRiseTo(size facts.Size, peak proto.Bytes) bool {
+	for from, known := range t.bySize {
+		isSmaller := from.SeqLen <= size.SeqLen && from.Batch <= size.Batch
+		longer := max(1, float64(size.SeqLen)/float64(from.SeqLen))
+		larger := max(1, float64(size.Batch)/float64(from.Batch))
+		limit := min(float64(peak), float64(known.bytes)*longer*longer*longer*larger)
+		if (isSmaller || known.isHump) && clearlyExceeds(peak, proto.Bytes(limit)) {
+			return false
+		}
 	}
-	return slices.ContainsFunc(m.Sides[side], func(s jumps.Size) bool { return t.earlierSizes[facts.Size(s)] })
+	return true
 }
