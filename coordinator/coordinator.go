@@ -329,6 +329,7 @@ func (g gated) Propose(ctx context.Context, cmd registry.Command) (reply registr
 		cmd.AddSweep = new(*add)
 		cmd.AddSweep.MergeEqual = add.Remeasure
 		cmd.AddSweep.OpensOnlyChanges = true
+		cmd.AddSweep.SparesOtherTorch = cmd.AddSweep.Remeasure
 	}
 	cmd.CarryRuns = cmd.MayLoseRuns()
 	cmd = cmd.TrimFor(view.Members)

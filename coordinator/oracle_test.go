@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -27,6 +28,9 @@ var shrinkHistories = flag.Bool("history.shrink", true, "shorten a history that 
 
 // oracleSteps is how many steps follow the first sweep of a history.
 const oracleSteps = 8
+
+// mostOracleCommands is far more than any history takes.
+const mostOracleCommands = 5000
 
 // script is a history before it is played. Each step draws its details from its own seed, so it still means much the
 // same when other steps are left out.
@@ -96,6 +100,8 @@ type oracle struct {
 	isAtRest      bool
 	// judged counts the trusted answers that were held against the job.
 	judged int
+	// rejected is the first fault. It is kept, because the leader catches a panic in its background work.
+	rejected rejection
 }
 
 func newOracle(t testing.TB, seed uint64) *oracle {
@@ -119,7 +125,8 @@ func (rejecting) Fatal(args ...any) { panic(rejection(fmt.Sprint(args...))) }
 func (rejecting) Fatalf(format string, args ...any) { panic(rejection(fmt.Sprintf(format, args...))) }
 
 func (o *oracle) reject(property int, format string, args ...any) {
-	panic(rejection(fmt.Sprintf("property %d: %s", property, fmt.Sprintf(format, args...))))
+	o.rejected = cmp.Or(o.rejected, rejection(fmt.Sprintf("property %d: %s", property, fmt.Sprintf(format, args...))))
+	panic(o.rejected)
 }
 
 // outcome is what came of playing a script.
@@ -203,6 +210,9 @@ func (o *oracle) comeToRest() {
 
 // followCommand is called after every command that the coordinator proposes.
 func (o *oracle) followCommand(command registry.Command, before registry.View) {
+	if o.replica.Index > mostOracleCommands {
+		o.reject(4, "the leader goes on proposing commands")
+	}
 	o.followTruth(command, before)
 	if command.Issue == nil {
 		o.checkSafety(briefly)

@@ -110,7 +110,7 @@ func (o *oracle) listPromisedCells(sweeps []*registry.Sweep) (cells []proto.Cell
 	for _, s := range sweeps {
 		for _, id := range s.Cells {
 			r := o.replica.View().Records.Get(registry.Key{Origin: s.Origin, Cell: id})
-			isRetracted := r.State() == proto.CellCancelled && !wasGivenUp(r)
+			isRetracted := s.HasRetracted(id) || (r.State() == proto.CellCancelled && !wasGivenUp(r))
 			isListed := slices.ContainsFunc(cells, func(c proto.Cell) bool { return isTwin(c, r.Cell) })
 			if !isRetracted && !isListed && slices.ContainsFunc(o.listTwins(r.Cell), isPromised) {
 				cells = append(cells, r.Cell)
@@ -135,6 +135,9 @@ func (o *oracle) findListing(sweeps []*registry.Sweep) (s listing) {
 			for _, size := range listSizesNear(c, cells) {
 				q := oracleQuestion{size, model, quota.AllDrivers, c.Env, c.QuotaKind}
 				doubts := o.findDoubts(q)
+				if isAlone(c, cells) {
+					doubts = o.findQuotaDoubts(q).With(doubts.Only(warning.OutOfDate)...)
+				}
 				isStale := doubts.Has(warning.OutOfDate, warning.StandIn, warning.NotCovered)
 				isOwnSize := size == facts.Size{SeqLen: c.SeqLen, Batch: c.Batch}
 				isMissed := !hasAny && len(doubts) > 0
@@ -147,6 +150,12 @@ func (o *oracle) findListing(sweeps []*registry.Sweep) (s listing) {
 		}
 	}
 	return s
+}
+
+// isAlone reports whether no other cell has the same settings. No sweep gives such a one a formula.
+func isAlone(c proto.Cell, cells []proto.Cell) bool {
+	isAlike := func(other proto.Cell) bool { return other.QuotaKind == c.QuotaKind && maps.Equal(other.Env, c.Env) }
+	return len(lists.Keep(cells, isAlike)) == 1
 }
 
 // listSizesNear returns a cell's size, and those next to it within the range of the cells with its settings.
@@ -265,22 +274,30 @@ func (o *oracle) followFinding() bool {
 	return len(steps) > 0
 }
 
-// checkCatchUp checks property 10. The command is needed once more if its own runs show that the job has grown, or
-// that a GPU differs.
+// checkCatchUp checks property 10. The command is needed once more if its own runs show that the job has grown, that
+// a GPU differs, or that a cell which had failed everywhere can run.
 func (o *oracle) checkCatchUp() {
 	const mostTries = 4
 	for try := 1; ; try++ {
 		increases := len(o.replica.View().Inventory.Increases)
+		wasAskedToRepair := hasStep(o.listBehind(), health.NextRepair)
 		o.followFinding()
 		listed := o.listBehind()
 		hasGrown := len(o.replica.View().Inventory.Increases) > increases
+		asksForMore := hasStep(listed, health.NextOther) || (hasStep(listed, health.NextRepair) && !wasAskedToRepair)
 		switch {
 		case len(listed) == 0:
 			return
-		case !hasGrown || try == mostTries:
+		case (!hasGrown && !asksForMore) || try == mostTries:
 			o.reject(10, "after --remeasure, the finding still has %q", health.Finding{Sweeps: &listed}.Lines())
 		}
 	}
+}
+
+func hasStep(sweeps []health.Sweep, next health.Next) bool {
+	return slices.ContainsFunc(sweeps, func(sweep health.Sweep) bool {
+		return slices.ContainsFunc(sweep.Reasons, func(r health.SweepReason) bool { return r.Next == next })
+	})
 }
 
 // checkQuietNight checks the rest of property 10: of two nights in a row, the second runs nothing unless the job has

@@ -191,13 +191,18 @@ func (o *oracle) checkAmounts(what string, q oracleQuestion, limit, reserve prot
 	}
 }
 
-// findDoubts returns why a question's quota or formula is not trusted. A refusal counts as an untested size.
-func (o *oracle) findDoubts(q oracleQuestion) (doubts warning.List) {
+// findQuotaDoubts returns why a question's quota is not trusted. A refusal counts as an untested size.
+func (o *oracle) findQuotaDoubts(q oracleQuestion) (doubts warning.List) {
 	a, err := o.openAdviser().Recommend(q.asQuota())
 	if err != nil {
 		return doubts.With(warning.New(warning.Untested, "the quota is refused: "+err.Error()))
 	}
-	doubts = a.WarningList().Doubts()
+	return a.WarningList().Doubts()
+}
+
+// findDoubts adds those of the formula.
+func (o *oracle) findDoubts(q oracleQuestion) warning.List {
+	doubts := o.findQuotaDoubts(q)
 	piece, hasPiece := pieceAt(o.readFormula(q, 0).Target(proto.TargetCap), q.Size)
 	if !hasPiece {
 		return doubts.With(warning.New(warning.Untested, "no formula has the size"))
@@ -232,7 +237,9 @@ func (o *oracle) listLastingTrust() (trusted []oracleQuestion) {
 	}
 	for _, m := range o.matrices {
 		trusted = append(trusted, lists.Keep(o.listQuestions(m), func(q oracleQuestion) bool {
-			return len(o.findDoubts(q)) == 0
+			// A retraction can leave a formula for one size, whose trust ends when it gets wider again.
+			hasRange := o.readFormula(q, 0).Sizes().Count() > 1
+			return hasRange && len(o.findDoubts(q)) == 0
 		})...)
 	}
 	return trusted
@@ -304,7 +311,7 @@ func (o *oracle) followOutOfDate(m *oracleMatrix) {
 	}
 }
 
-// checkAgainstFreshFleet checks property 8. For a job with noise it compares the swept sizes, since the
+// checkAgainstFreshFleet checks property 8. For a job with noise or jumps it compares the swept sizes, since the
 // answers between them depend on where the check runs fell, and so differ between two fresh fleets too.
 func (o *oracle) checkAgainstFreshFleet() {
 	o.toy.noise = nil
@@ -327,7 +334,8 @@ func (o *oracle) checkAgainstFreshFleet() {
 	for _, m := range o.matrices {
 		for _, q := range o.listQuestions(m) {
 			isSwept := slices.Contains(m.lengths, q.SeqLen) && slices.Contains(m.batches, q.Batch)
-			if !isSwept && o.wasNoisy {
+			hasJumps := o.toy.hump > 0 || o.toy.jump != toyJump{}
+			if !isSwept && (o.wasNoisy || hasJumps) {
 				continue
 			}
 			got, errGot := o.openAdviser().Recommend(q.asQuota())

@@ -353,7 +353,8 @@ func (o *oracle) takeBackWrongSweep() string {
 		isFinished := len(new(registry.Tally).InWork(o.replica.View(), o.replica.View().Sweeps[id])) == 0
 		isTakenBack = o.retract(sweep, len(sweep.Cells)) && isFinished
 	}
-	if isTakenBack && isAlone {
+	// Until all coordinators are upgraded, check runs stay.
+	if isTakenBack && isAlone && registry.AllApplyVersion11(o.replica.View().Members) {
 		o.takeBackRunsSince(began)
 	}
 	return ""

@@ -184,6 +184,10 @@ func (o *oracle) clearlyExceeds(run, old trueRun, earlier []trueRun) bool {
 		}
 		// If a size of one sweep exceeded a larger one, it may do so in any other.
 		mayHaveHump := changes > 0 || together[0].model.falls()
+		isSameSize := old.cell.SeqLen == run.cell.SeqLen && old.cell.Batch == run.cell.Batch
+		if mayHaveHump && !isSameSize { // and a size that is nearer to the fall may exceed them all
+			return false
+		}
 		for _, other := range together {
 			counts := mayHaveHump || o.countSweepsBefore(other) == sweep
 			if counts && isAtLeastAsLarge(old.cell, other.cell) {

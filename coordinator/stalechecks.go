@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -12,12 +11,12 @@ import (
 // looseBy is how many times its need a check run's cap must be, for the run to count as loose.
 const looseBy = 1.15
 
-// discardStaleChecks deletes the check runs whose caps were wrong or are for another torch, in the groups of some cells
-// that are measured afresh. A check run that is repeated keeps its cap, which may date from a time when the job needed
-// more or less. It would count against every later memory model, and keep the answers high. The planner orders new
-// ones instead.
+// discardStaleChecks deletes the check runs whose caps were wrong, in the groups of some cells that are measured
+// afresh. A check run that is repeated keeps its cap, which may date from a time when the job needed more or less. It
+// would count against every later memory model, and keep the answers high. The planner orders new ones instead.
 //
-// A run stays if it needed more than a larger cell, since new ones might not come upon that size again.
+// The others of its group go with it, or they would vouch for a model that has forgotten what the misses showed. A run
+// stays if it needed more than a larger cell, since new ones might not come upon that size again.
 func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origin, cells []proto.Cell) error {
 	view := c.registry.View()
 	torches := map[registry.GroupKey]string{} // of the groups that are measured again
@@ -27,7 +26,7 @@ func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origi
 		}
 	}
 	var stale []registry.Key
-	var wrong []*registry.Record
+	checks := map[registry.GroupKey][]*registry.Record{}
 	swept := map[registry.GroupKey][]*registry.Record{}
 	for _, r := range view.Records.All() {
 		torch, isMeasuredAgain := torches[registry.AwaitedGroupOf(r)]
@@ -35,17 +34,21 @@ func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origi
 		case r.Settled == nil || !isMeasuredAgain:
 		case !r.IsCheck():
 			swept[registry.GroupOf(r)] = append(swept[registry.GroupOf(r)], r)
-		case r.Cell.Torch == "" && !answer.IsVersion(r.Group().Torch, torch): // it would run under the new one
-			stale = append(stale, r.Key)
-		case hadWrongCap(r):
-			wrong = append(wrong, r)
+		case r.Cell.Torch == torch:
+			checks[registry.GroupOf(r)] = append(checks[registry.GroupOf(r)], r)
 		}
 	}
-	for _, r := range wrong {
-		if !exceedsLargerCell(r, swept[registry.GroupOf(r)]) {
-			stale = append(stale, r.Key)
+	for group, ofGroup := range checks {
+		if !slices.ContainsFunc(ofGroup, hadWrongCap) {
+			continue
+		}
+		for _, r := range ofGroup {
+			if !exceedsLargerCell(r, swept[group]) {
+				stale = append(stale, r.Key)
+			}
 		}
 	}
+	slices.SortFunc(stale, registry.Key.Compare)
 	return c.discardChecks(ctx, stale)
 }
 

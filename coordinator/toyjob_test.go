@@ -160,7 +160,8 @@ func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Resu
 		result.Outcome = proto.OutcomeOOMQuota
 	}
 	if task.Keeps(result.Outcome, result.Evidence.Meters) {
-		digest := trace.DigestOf(fmt.Append(nil, cell.SeqLen, cell.Batch, events)) // a real trace names its cell too
+		// A real trace names its cell too.
+		digest := trace.DigestOf(fmt.Append(nil, cell.SeqLen, cell.Batch, cell.GPU, cell.Driver, events))
 		r.memory.events[digest] = events
 		result.Evidence.Trace = &proto.TraceRef{Digest: digest, Size: 1, Events: int64(len(events))}
 	}

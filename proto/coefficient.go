@@ -66,6 +66,8 @@ type LimitModel struct {
 	Margins []Margin `json:"margins"`
 	// Inputs is a digest of what the formula was made from. It tells when the formula is out of date.
 	Inputs string `json:"inputs"`
+	// Programs are the fleet's memory models that it was made from. Builds before 0.12.0 did not store them.
+	Programs []Digest `json:"programs,omitempty"`
 	// Checked is nil in formulas that a build before 0.5.0 stored.
 	Checked *Checked `json:"checked,omitempty"`
 	// Trusted lists the memory models that a formula of version 0.5.0 was made from.

@@ -157,6 +157,8 @@ func (f *family) choose() {
 		f.build = f.newBuild(inputs, f.estimated)
 	case open == 0 && f.checking == 0 && f.rule.trusted:
 		f.build = f.finalBuild(inputs)
+	case open == 0 && f.checking == 0 && f.estimated:
+		f.build = f.newestStackBuild()
 	}
 	if f.build == nil && open == 0 && f.checking == 0 && recorded > 0 && p != f.stored {
 		f.build = f.replacingBuild()
@@ -191,12 +193,26 @@ func (f *family) finalBuild(few []Input) *Build {
 	return nil
 }
 
+// listNewestStack returns the points that were recorded with the same CUDA and torch as the last one.
+func (f *family) listNewestStack() []*point {
+	points := slices.Collect(f.recorded.all)
+	newest := slices.MaxFunc(points, func(a, b *point) int { return cmp.Compare(a.donor.traits.index, b.donor.traits.index) })
+	return slices.DeleteFunc(points, func(pt *point) bool { return pt.stack != newest.stack })
+}
+
+// newestStackBuild is finalBuild for an estimate whose recordings come from several versions of torch.
+func (f *family) newestStackBuild() *Build {
+	inputs := spreadInputs(slices.Values(f.listNewestStack()))
+	if len(inputs) < fewestCells || f.program.MadeFrom(digestsOf(inputs)) {
+		return nil
+	}
+	return f.newBuild(inputs, true)
+}
+
 // replacingBuild returns a build from whatever the newest CUDA and torch have recorded. Even if that gives no model, it
 // replaces the one whose recordings are gone.
 func (f *family) replacingBuild() *Build {
-	points := slices.Collect(f.recorded.all)
-	newest := slices.MaxFunc(points, func(a, b *point) int { return cmp.Compare(a.donor.traits.index, b.donor.traits.index) })
-	points = slices.DeleteFunc(points, func(pt *point) bool { return pt.stack != newest.stack })
+	points := f.listNewestStack()
 	if f.estimated {
 		return f.newBuild(spreadInputs(slices.Values(points)), true)
 	}

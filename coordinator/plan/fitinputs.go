@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -21,6 +22,7 @@ func (g *group) compareWith(v registry.View) {
 	}
 	g.families = registry.FamiliesOf(g.fit.Key.Origin, g.fit.Records[0].Cell)
 	g.models = g.findModels(v)
+	g.fit.Programs = lists.AddNew(nil, g.models[:]...)
 	servesOthers := g.chooseSponsor(v.Sweeps)
 	var tasks []string
 	sizes, inputs, recordings := map[[2]int]bool{}, sha256.New(), 0
@@ -86,7 +88,7 @@ const uncheckedInputs = "-outdated"
 // setInputs holds the check runs back while the group's answers rest on outdated results. That alone calls for no fit.
 func (g *group) setInputs(digest string) {
 	g.fit.Inputs = digest
-	if g.fit.Sweep == nil || !g.cohort.outdated.holdsBack(g.fit.Group.Torch) {
+	if g.fit.Sweep == nil || !g.cohort.outdated.holdsBack(g.fit.Group.Torch, &g.fit.Records[0].Cell) {
 		return
 	}
 	g.fit.Sweep = nil

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -81,17 +82,20 @@ func (o *outdated) count(increases registry.Increases, rec *registry.Record, by 
 	}
 }
 
-// hasCells reports whether answers under a version of torch rest on outdated cells.
-func (o *outdated) hasCells(torch string) bool { return o.cells[torch] > 0 || o.cells[""] > 0 }
+// hasCells reports whether the answers under a version of torch rest on outdated cells. like is one of their cells. If
+// that names its torch, the predicted ones that name none are from before an upgrade, and do not count.
+func (o *outdated) hasCells(torch string, like *proto.Cell) bool {
+	return o.cells[torch] > 0 || (like.Torch == "" && o.cells[""] > 0)
+}
 
 // holdsBack reports whether a check run under a version of torch would be void from the start.
-func (o *outdated) holdsBack(torch string) bool {
+func (o *outdated) holdsBack(torch string, like *proto.Cell) bool {
 	for _, rec := range o.void {
 		if rec.InForce().Group().Torch == torch {
 			return true
 		}
 	}
-	return o.hasCells(torch)
+	return o.hasCells(torch, like)
 }
 
 // mayLend reports whether a cell may be predicted from the others of its family.
@@ -112,7 +116,7 @@ func (p *Planner) listDiscards() []registry.Key {
 	keys := slices.Collect(each(p.unlike, func(m *memo) registry.Key { return m.key }))
 	for o := range p.fits.withVoid {
 		for key, rec := range o.void {
-			stillCounts := rec.IsCheck() && rec.HasShownNeed() && o.hasCells(rec.Group().Torch)
+			stillCounts := rec.IsCheck() && rec.HasShownNeed() && o.hasCells(rec.Group().Torch, &rec.Cell)
 			if !stillCounts {
 				keys = append(keys, key)
 			}

@@ -123,6 +123,8 @@ type Fit struct {
 	// Recordings names the records' recordings. Inputs is a digest of all that the formulas for cap and
 	// reserve depend on; it is empty if the boundaries are too few for a formula.
 	Recordings, Inputs string
+	// Programs are the usable memory models among those inputs.
+	Programs []proto.Digest
 }
 
 // Next says what to do in this view. It looks at nothing else, and the same

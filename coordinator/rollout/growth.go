@@ -69,6 +69,17 @@ func (g growth) isDue(v registry.View, r *registry.Record) bool {
 	return registry.Increases{g.Increase}.Outdate(r) && !slices.ContainsFunc(r.Sweeps, hasTried)
 }
 
+// dropOtherTorch leaves out the cells that name no torch, if they are from before an upgrade. They would run under the
+// new version, beside the cells that name it.
+func (g growth) dropOtherTorch(v registry.View, records []*registry.Record) []*registry.Record {
+	namesNone := func(r *registry.Record) bool { return r.Cell.Torch == "" && r.Cell.Workload.UsesAgentsTorch() }
+	cells := lists.Map(lists.Keep(records, namesNone), func(r *registry.Record) proto.Cell { return r.Cell })
+	if !haveFamilyOnOtherTorch(v, g.Origin, cells, g.stack) {
+		return records
+	}
+	return slices.DeleteFunc(records, namesNone)
+}
+
 // isInWork reports whether the job is being checked, or a sweep still waits for cells on the growth's model and driver.
 func (g growth) isInWork(v registry.View, s *registry.Sweep) bool {
 	return g.awaitsSpotCheck(v) || slices.ContainsFunc(s.Cells, func(id proto.CellID) bool {
@@ -131,6 +142,7 @@ func findGrowthSweep(v registry.View, all []growth, now time.Time) (add *registr
 		})
 		for _, g := range all {
 			due := lists.Keep(records, func(r *registry.Record) bool { return g.isDue(v, r) })
+			due = g.dropOtherTorch(v, due)
 			switch {
 			case len(due) == 0:
 			case g.isInWork(v, old), g.isHeldBack(v, now):

@@ -30,7 +30,8 @@ func ForInstalledTorch(v registry.View, origin proto.Origin, cells []proto.Cell,
 
 // tieToTorch returns a copy of cells in which those of a stack's GPU and driver name its
 // torch and CUDA, if one of them has a result from other versions or was tied to these
-// before, or is new and would be predicted from such a result. Otherwise it returns cells as they are, and false.
+// before, or has no result and would be predicted from such a result. Otherwise it returns cells as they are,
+// and false.
 func tieToTorch(v registry.View, origin proto.Origin, cells []proto.Cell, on proto.Stack) ([]proto.Cell, bool) {
 	tied, upgraded := slices.Clone(cells), false
 	var unswept []proto.Cell
@@ -40,9 +41,10 @@ func tieToTorch(v registry.View, origin proto.Origin, cells []proto.Cell, on pro
 			continue
 		}
 		tied[i].Torch, tied[i].CUDA = on.Torch, on.CUDA
-		upgraded = upgraded || ranOnOtherTorch(v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}), on) ||
+		known := v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()})
+		upgraded = upgraded || ranOnOtherTorch(known, on) ||
 			v.Records.Get(registry.Key{Origin: origin, Cell: tied[i].ID()}) != nil
-		if v.Records.Get(registry.Key{Origin: origin, Cell: c.ID()}) == nil {
+		if known == nil || (known.Settled != nil && !jobchange.HasResult(known)) {
 			unswept = append(unswept, c)
 		}
 	}

@@ -30,7 +30,7 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	if cmd.Remeasure {
 		before := m.v.Records
 		restarted := cmd.CatchUp.withoutShared(ids)
-		m.remeasureLocked(cmd.Origin, restarted, cmd.CatchUp != nil)
+		m.remeasureLocked(cmd, restarted)
 		m.remeasureReportedLocked(cmd.Origin, restarted)
 		switch {
 		case !cmd.KeepVariation:

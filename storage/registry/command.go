@@ -105,6 +105,9 @@ type AddSweep struct {
 	// CatchUp and OpensOnlyChanges are those of the Sweep. They need version 11.
 	CatchUp          *CatchUp `json:"catch_up,omitempty"`
 	OpensOnlyChanges bool     `json:"opens_only_changes,omitempty"`
+	// SparesOtherTorch keeps Remeasure from restarting check runs that name another torch than the cells do, or none.
+	// It needs version 11.
+	SparesOtherTorch bool `json:"spares_other_torch,omitempty"`
 }
 
 // CancelSweep stops a sweep: cells that no other live sweep wants are settled

@@ -195,20 +195,28 @@ func (m *Machine) markWrongLocked(key Key) {
 
 // remeasureLocked restarts the cells that have a result, and the check runs of their groups, which are as old as they are.
 // A catch-up also restarts the cells that were cancelled after some runs, since those would stay out of date.
-func (m *Machine) remeasureLocked(origin proto.Origin, ids []proto.CellID, isCatchUp bool) {
+func (m *Machine) remeasureLocked(cmd *AddSweep, ids []proto.CellID) {
 	hasRuns := func(r *Record) bool {
 		hasEndedAfterRuns := r.Settled != nil && len(r.Runs) > 0
-		return r.hasResult() || (isCatchUp && hasEndedAfterRuns)
+		return r.hasResult() || (cmd.CatchUp != nil && hasEndedAfterRuns)
 	}
-	groups := map[GroupKey]bool{}
+	torches := map[GroupKey][]string{} // that the cells of each group name
 	for _, id := range ids {
-		if record := m.v.Records.Get(Key{Origin: origin, Cell: id}); record != nil && hasRuns(record) {
-			groups[AwaitedGroupOf(record)] = true
+		if record := m.v.Records.Get(Key{Origin: cmd.Origin, Cell: id}); record != nil && hasRuns(record) {
+			group := AwaitedGroupOf(record)
+			if !slices.Contains(torches[group], record.Cell.Torch) {
+				torches[group] = append(torches[group], record.Cell.Torch)
+			}
 			m.restartLocked(record, true)
 		}
 	}
 	for _, record := range m.v.Records.All() {
-		if record.IsCheck() && record.hasResult() && groups[AwaitedGroupOf(record)] {
+		if !record.IsCheck() || !record.hasResult() {
+			continue
+		}
+		named := torches[AwaitedGroupOf(record)]
+		isSpared := cmd.SparesOtherTorch && !slices.Contains(named, record.Cell.Torch)
+		if len(named) > 0 && !isSpared {
 			m.restartLocked(record, false)
 		}
 	}

@@ -67,9 +67,12 @@ func (m *Machine) retractLocked(cmd *Retract) Reply {
 		m.releaseUnusedLocked()
 	}
 	if cmd.WithLaterRuns {
-		m.deleteChecksLocked(m.listLaterChecksLocked(cmd, View{Records: before, Sweeps: sweeps}))
+		m.takeBackLaterRunsLocked(cmd, View{Records: before, Sweeps: sweeps})
 	}
 	m.deleteChecksLocked(cmd.Checks)
+	if cmd.WithLaterRuns || len(cmd.Checks) > 0 {
+		m.deleteModelsLocked(before)
+	}
 	for _, key := range cmd.Imports {
 		m.retractImportLocked(key)
 	}

@@ -9,8 +9,9 @@ import (
 )
 
 // A sweep is taken back because the job may have been wrong while it ran. So every run that it caused goes with it:
-// those of its own cells, those that it added to the cells of earlier sweeps, and the check runs that tested any of
-// these. The planner then orders new check runs. Commands in the log depend on the rules in this file.
+// those of its own cells, those that it added to the cells of earlier sweeps, the check runs that tested any of
+// these, and the reported sizes that ran meanwhile. The planner then orders new runs. Commands in the log depend on the
+// rules in this file.
 
 // canTakeBack reports whether a cell has something to retract. A cancelled one has no result, but its runs count.
 func (cmd *Retract) canTakeBack(r *Record) bool {
@@ -105,10 +106,33 @@ func (m *Machine) findSearchWithoutLocked(r *Record, without *Sweep) proto.Searc
 	return search
 }
 
-// listLaterChecksLocked returns the check runs that may have tested what a command has taken back, whichever sweep paid
-// for them. before has the records and sweeps as they were.
-func (m *Machine) listLaterChecksLocked(cmd *Retract, before View) (keys []Key) {
+// takeBackLaterRunsLocked takes the runs that no matrix has asked for. before has the records and sweeps as they were.
+func (m *Machine) takeBackLaterRunsLocked(cmd *Retract, before View) {
 	since := m.findTakenBackGroupsLocked(cmd, before)
+	m.deleteChecksLocked(m.listLaterChecksLocked(since, before))
+	for _, sweep := range m.v.ListReportSweeps() {
+		r := m.v.ReportedRecord(sweep)
+		index, isTakenBack := since[AwaitedGroupOf(r)]
+		isLater := r.hasResult() && r.Settled.Index > index
+		if isTakenBack && isLater && m.v.IsOnlyReported(r) {
+			m.measureAnewLocked(r)
+		}
+	}
+}
+
+// measureAnewLocked empties a cell. Unlike after a restart, its result does not answer questions meanwhile.
+func (m *Machine) measureAnewLocked(record *Record) {
+	m.reopenLocked(record.Key, record.Settled)
+	m.updateLocked(record, func(r *Record) {
+		r.clearResults()
+		r.Carried = nil
+		r.Earlier = nil
+	})
+}
+
+// listLaterChecksLocked returns the check runs that may have tested what was taken back from some groups since a raft
+// index, whichever sweep paid for them.
+func (m *Machine) listLaterChecksLocked(since map[GroupKey]uint64, before View) (keys []Key) {
 	misled := m.findMisledGroupsLocked(since, before)
 	for key, r := range m.v.Records.All() {
 		if r.Check == nil {
@@ -197,10 +221,8 @@ func (m *Machine) findNewestSweepsLocked() map[GroupKey]*Sweep {
 	return newest
 }
 
-// deleteChecksLocked deletes some check runs, and the memory models that were built from them. One that a matrix has
-// asked for since stays, as an ordinary cell.
+// deleteChecksLocked deletes some check runs. One that a matrix has asked for since stays, as an ordinary cell.
 func (m *Machine) deleteChecksLocked(keys []Key) {
-	deleted := map[proto.Digest]bool{}
 	for _, key := range keys {
 		r := m.v.Records.Get(key)
 		if r == nil || r.Check == nil {
@@ -212,15 +234,27 @@ func (m *Machine) deleteChecksLocked(keys []Key) {
 			})
 		}
 		if r.IsCheck() {
-			deleted[r.recordingDigest()] = true
-			deleted[r.InForce().recordingDigest()] = true
 			m.removeRecordLocked(key)
 			continue
 		}
 		m.updateLocked(r, (*Record).forgetCheck)
 	}
+}
+
+// deleteModelsLocked deletes the memory models that were built from a recording which some records have lost.
+func (m *Machine) deleteModelsLocked(before Records) {
+	lost := map[proto.Digest]bool{}
+	for old, now := range m.v.Records.Since(before) {
+		if old == nil {
+			continue
+		}
+		for _, digest := range []proto.Digest{old.recordingDigest(), old.InForce().recordingDigest()} {
+			isKept := now != nil && (now.recordingDigest() == digest || now.InForce().recordingDigest() == digest)
+			lost[digest] = lost[digest] || !isKept
+		}
+	}
 	for _, key := range slices.SortedFunc(maps.Keys(m.v.Programs), FamilyKey.Compare) {
-		if slices.ContainsFunc(m.v.Programs[key].Inputs, func(input proto.Digest) bool { return deleted[input] }) {
+		if slices.ContainsFunc(m.v.Programs[key].Inputs, func(input proto.Digest) bool { return lost[input] }) {
 			delete(own(m, &m.v.Programs), key)
 		}
 	}

@@ -19,7 +19,8 @@ func AllApplyVersion11(members map[string]Member) bool {
 func (c Command) needsVersion11() bool {
 	switch {
 	case c.AddSweep != nil:
-		return hasVersion11Trigger(c.AddSweep.Rollout) || c.AddSweep.OpensOnlyChanges || c.AddSweep.CatchUp != nil
+		hasNewRules := c.AddSweep.OpensOnlyChanges || c.AddSweep.SparesOtherTorch
+		return hasVersion11Trigger(c.AddSweep.Rollout) || hasNewRules || c.AddSweep.CatchUp != nil
 	case c.Dismiss != nil:
 		return true
 	case c.UpdateJobs != nil:
@@ -55,6 +56,7 @@ func (c Command) withoutVersion11Fields() Command {
 	case c.AddSweep != nil:
 		c.AddSweep = new(*c.AddSweep)
 		c.AddSweep.OpensOnlyChanges = false
+		c.AddSweep.SparesOtherTorch = false
 		c.AddSweep.CatchUp = nil
 	case c.TakeResult != nil:
 		c.TakeResult = new(*c.TakeResult)

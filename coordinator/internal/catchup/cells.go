@@ -229,6 +229,8 @@ func (j *jobJudge) findState(r *request, record *registry.Record) state {
 	switch {
 	case inForce.FilledCard() != nil:
 		return done
+	case inForce.State() == proto.CellFailed && record.Settled == nil:
+		return running
 	case inForce.State() == proto.CellFailed:
 		return failed
 	case isEnough && inForce.Settled != nil && inForce.State() != proto.CellCancelled:

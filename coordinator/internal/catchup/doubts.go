@@ -33,7 +33,10 @@ func (j *jobJudge) listDoubts(cells []proto.Cell, l *lag) (doubts warning.List) 
 		lacking := lists.Keep(alike, func(c proto.Cell) bool { return isLacking[placeOf(c)] })
 		outdated := lists.Keep(alike, func(c proto.Cell) bool { return isOutdated[placeOf(c)] })
 		found := keepBehind(j.askFormula(l.model, alike, lacking), lacking)
-		// The formula speaks for all its sizes, so a few quotas will do. There is no formula for a single size.
+		if len(alike) == 1 { // a sweep of a single size gives no GPU a formula that it lacks
+			found = found.Only(warning.OutOfDate)
+		}
+		// The formula speaks for all its sizes, so a few quotas will do.
 		for _, c := range slices.Concat(firstOf(lacking), firstOf(outdated), firstOf(alike)) {
 			if len(found) == 0 {
 				found = keepBehind(j.askQuota(l.model, c), lacking)
@@ -120,7 +123,7 @@ func (j *jobJudge) askFormula(model string, cells, lacking []proto.Cell) (warnin
 	}
 	served := pieces.Sizes()
 	isLeftOut := func(c proto.Cell) bool { return !served.Contains(c.SeqLen, c.Batch) }
-	if len(cells) > 1 && slices.ContainsFunc(lacking, isLeftOut) {
+	if slices.ContainsFunc(lacking, isLeftOut) {
 		warnings = warnings.With(wording.Untested())
 	}
 	return warnings

@@ -48,7 +48,7 @@ func (j *jobJudge) listOutdatedOn(h *hosts) (outdated []outdatedCell) {
 	}
 	followsTorch := j.followsTorch(h)
 	records := lists.Keep(t.records, func(r *registry.Record) bool {
-		isOfOtherTorch := followsTorch && findTorch(r) != "" && findTorch(r) != h.stack.Torch
+		isOfOtherTorch := followsTorch && !t.speaksFor(r, h.stack)
 		return r.InForce().MeasuredSince() > 0 && r.Cell.RunsOn(h.stack) && !isOfOtherTorch
 	})
 	gpus := j.answers.Fleet.Open(j.answers.TableOf(j.origin, t.records[0].Group()), facts.Settings{}).GPUs
@@ -90,12 +90,15 @@ func (j *jobJudge) findLastTry(cell outdatedCell, hasOtherGPUs bool) state {
 			last = sweep
 		}
 	}
+	now := j.setupsOn(j.origin, cell.hosts.stack)
 	switch {
 	case last == nil || last.Index < cell.growth.Index:
 		return due
 	case last.CatchUp == nil && hasOtherGPUs: // nothing says whether that was before or after they changed
 		return due
-	case last.CatchUp != nil && !last.CatchUp.Setups.Include(j.setupsOn(j.origin, cell.hosts.stack)):
+	case last.CatchUp != nil && !last.CatchUp.Setups.Include(now):
+		return due
+	case hasOtherGPUs && cell.MeasuredSince() > last.Index && !now.Include(last.CatchUp.Setups): // its GPUs are gone
 		return due
 	case last.Cancelled && isByHand(last):
 		return due

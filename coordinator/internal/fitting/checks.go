@@ -17,7 +17,7 @@ import (
 // PlanChecks returns the next round of check runs, or none if the testing is over. Each tests the quota that the fleet
 // answers for its size.
 func (f *Fit) PlanChecks() (checks []registry.AddCheck) {
-	if f.Sweep == nil {
+	if f.Sweep == nil || f.restsOnOutdatedRuns() {
 		return nil
 	}
 	g := f.describeChecks()
@@ -39,6 +39,13 @@ func (f *Fit) PlanChecks() (checks []registry.AddCheck) {
 		}
 	}
 	return checks
+}
+
+// restsOnOutdatedRuns reports whether a check run would be void from the start. The planner would delete it, and ask
+// for another fit, without end.
+func (f *Fit) restsOnOutdatedRuns() bool {
+	oldest := f.answers.OldestRun()
+	return oldest > 0 && oldest < f.view.Inventory.Increases.NewestOf(f.Key.Origin, &f.Records[0].Cell).Index
 }
 
 func (f *Fit) describeChecks() checkruns.Group {
@@ -71,12 +78,13 @@ func (f *Fit) describeChecks() checkruns.Group {
 	return g
 }
 
-// chooseStrategy returns StrategyPredict if the job's recordings can be replayed.
+// chooseStrategy returns StrategyPredict if the job's recordings can be replayed, or if it takes more of them to
+// settle its jumps.
 func (f *Fit) chooseStrategy() proto.Strategy {
 	isPredicted := func(rec *registry.Record) bool {
 		return rec.Prediction != nil && rec.Prediction.Boundary.Boundary > 0
 	}
-	if slices.ContainsFunc(f.Records, isPredicted) {
+	if slices.ContainsFunc(f.Records, isPredicted) || !f.answers.Models.Jumps().IsZero() {
 		return proto.StrategyPredict
 	}
 	return proto.StrategyBisect

@@ -120,7 +120,8 @@ func (f *Fit) listOthers() (others []envelope.Size) {
 			sizes = append(sizes, envelope.Size(need.Size))
 		}
 	}
-	for _, at := range slices.Concat(sizes, f.listEdgesOfExcess(), listFirstSteps(f.answers.Models.Jumps())) {
+	steps := slices.Concat(listFirstSteps(f.answers.Models.Jumps()), f.listSizesAfterRuns())
+	for _, at := range slices.Concat(sizes, f.listEdgesOfExcess(), steps) {
 		if !isListed[at] {
 			isListed[at] = true
 			others = append(others, at)
@@ -143,7 +144,7 @@ func (f *Fit) Draft() ([]proto.Coefficients, error) { return f.describe(f.draft(
 // and others.
 func (f *Fit) Finished() ([]proto.Coefficients, error) {
 	g := f.group
-	g.Vouched = f.answers.Vouched().Range
+	g.Vouched = f.answers.Models.Vouched().Range
 	return f.describe(envelope.Fit(g))
 }
 
@@ -168,6 +169,7 @@ func (f *Fit) describeModel(formula envelope.Formula) proto.LimitModel {
 	model := proto.LimitModel{
 		Margins:   formula.Margins,
 		Inputs:    f.Inputs,
+		Programs:  f.Programs,
 		MissShare: formula.MissShare,
 		Draft:     formula.Draft,
 	}

@@ -80,3 +80,22 @@ func listFirstSteps(m jumps.Map) (sizes []envelope.Size) {
 	}
 	return sizes
 }
+
+// listSizesAfterRuns returns those at which the quotas jump, if the memory model has missed a step.
+func (f *Fit) listSizesAfterRuns() (sizes []envelope.Size) {
+	runs := f.answers.Models.ListRunsAmongSteps()
+	if len(runs) == 0 {
+		return nil
+	}
+	swept := f.group.Range()
+	for _, run := range runs {
+		for _, batch := range []int{swept.Span().Batch[0], run.Batch, run.Batch + 1} {
+			for _, length := range []int{swept.Span().SeqLen[0], run.SeqLen + 1} {
+				if swept.Contains(length, batch) {
+					sizes = append(sizes, envelope.Size{SeqLen: length, Batch: batch})
+				}
+			}
+		}
+	}
+	return sizes
+}

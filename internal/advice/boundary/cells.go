@@ -62,10 +62,9 @@ func prediction(q *Query) Finding {
 		return Finding{}
 	}
 	p := cell.Predicted()
-	if p.Program != "" && !q.Models.Jumps().IsZero() { // the model that made it may not have known the jumps
-		if f := model(q); f.IsFound() {
-			return f
-		}
+	isFromOtherSizes := cell.PredictedFrom() != proto.FromRecording
+	if isFromOtherSizes && !q.Models.Jumps().IsZero() { // the model that made it may not have known the jumps
+		return model(q)
 	}
 	f := q.cite(cell, answer.BasisPrediction, p.Boundary)
 	e := &f.Evidence[0]

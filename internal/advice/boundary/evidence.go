@@ -33,8 +33,12 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 	}
 	hasPageMargin := f.Basis == answer.BasisTranslated || f.Basis == answer.BasisCoefficients
 	derivesCap := q.LimitsProcess() && q.Outside.IsKnown()
-	if derivesCap && q.Models.Settings.Expandable && !hasPageMargin {
+	switch {
+	case !q.Models.Settings.Expandable || hasPageMargin:
+	case derivesCap:
 		e = e.Allow(sizing.Pages, "under a cap, expandable segments may need one page more than they reserve")
+	case q.Varies():
+		e = e.Allow(sizing.Pages, "the job varies from run to run, and even smaller tensors may touch one page more")
 	}
 	e.Boundary = f.Boundary
 	e.Step = f.Step

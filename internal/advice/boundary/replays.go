@@ -85,6 +85,14 @@ func (q *Query) usePrediction(p models.Prediction) Finding {
 		}
 	}
 	f.Allowances.Kind, f.UpperBound = q.Models.Judge(p, q.Request(), f.Allowances.Kind)
+	if bound := q.Models.BoundOverSteps(q.Size); bound > f.Boundary {
+		f.Boundary = bound
+		f.FailBands = nil
+		f.NoRetry = nil
+		f.UpperBound = true
+		return f.Remark("memory rises in steps that were not located, so the answer covers the next larger run: " +
+			"sweep this size for a lower cap")
+	}
 	if q.Models.IsInGap(q.Size) {
 		return f.Remark("memory jumps near this size, so the answer covers both sides of the jump: " +
 			"sweep this size, or raise search.checks, for a lower cap")

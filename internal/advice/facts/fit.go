@@ -25,7 +25,9 @@ type Fit struct {
 	// Curve returns an item for a peak as a curve that can be evaluated.
 	Curve []func() (fit.Model, error)
 
-	above cache.Cache[pieceKey, []formulaset.Need]
+	// programs returns the memory models that the caps were made from.
+	programs func() []proto.Digest
+	above    cache.Cache[pieceKey, []formulaset.Need]
 }
 
 type pieceKey struct {
@@ -41,6 +43,7 @@ func NewFit(set *registry.CoefficientSet) *Fit {
 	f := &Fit{Stored: set}
 	f.Items = sync.OnceValue(func() []proto.Coefficients { return lists.Map(set.Items(), formulaset.WithoutNeeds) })
 	f.Needs = sync.OnceValue(func() []formulaset.Need { return formulaset.Set(set.Models).ReadSurvey().Needs })
+	f.programs = sync.OnceValue(func() []proto.Digest { return set.Models[len(set.Models)-1].LimitModel().Programs })
 	for _, c := range set.Models {
 		f.Curve = append(f.Curve, sync.OnceValues(func() (fit.Model, error) { return CurveOf(c) }))
 	}

@@ -176,11 +176,14 @@ func (j *Job) Checks() []*Fact {
 // OldestRun returns the raft index of the earliest run that the job's predictions may rest on, or 0.
 func (j *Job) OldestRun() uint64 {
 	cells := j.Cells.Overview()
-	if j.hasSeveralTorches {
+	if j.HasOwnTorch || j.hasSeveralTorches {
 		cells = cells.Keep(j.MatchesTorch)
 	}
 	return cells.OldestRun()
 }
+
+// Varies reports whether the tensors of one of the job's own cells have differed from run to run.
+func (j *Job) Varies() bool { return j.own.Overview().Any(func(t *Traits) bool { return t.varies }) }
 
 // IsMisfit reports whether a size is confirmed not to fit the card with the job's settings.
 func (j *Job) IsMisfit(size Size) bool {

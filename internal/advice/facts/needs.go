@@ -140,17 +140,20 @@ func (n *Need) add(f *Fact, run registry.CountedRun, adapts, isOwn bool) {
 }
 
 // findResult returns Need.Result. Results of another kind of quota count only without one of the job's own, and for the
-// least that they can mean.
+// least that they can mean. They must have run, since an older memory model may have predicted far more than today's.
 func (j *Job) findResult(own []*Fact) (least proto.Bytes) {
 	cells := lists.Keep(own, func(f *Fact) bool { return !f.Traits.isTooLarge && !f.IsSuperseded(own) })
 	ofKind := lists.Keep(cells, func(f *Fact) bool { return f.Cell.QuotaKind == j.Kind && f.Result != nil })
 	if len(ofKind) > 0 {
 		cells = ofKind
+	} else {
+		isOnlyModelled := func(f *Fact) bool { return !f.Traits.hasRun && f.PredictedFrom() == proto.FromProgram }
+		cells = slices.DeleteFunc(cells, isOnlyModelled)
 	}
 	for _, f := range cells {
 		need := f.LeastNeed()
 		if f.IsWholeProcess() {
-			need -= j.Summary.Outside.Most
+			need -= cmp.Or(f.Outside(), j.Summary.Outside).Most
 		}
 		if !f.IsWholeProcess() || j.Summary.Outside.IsKnown() {
 			least = max(least, need)

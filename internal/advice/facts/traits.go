@@ -46,9 +46,13 @@ type progress struct {
 	hasPassed, isTooLarge bool
 	// hasExcess says that one of them exceeds what the result comes from.
 	hasExcess bool
+	// varies says that its tensors have differed between runs that passed.
+	varies bool
 	// isCheck says that it is a finished check run.
 	isCheck, hasPassedCheck bool
-	isCancelled             bool
+	// isOpenCheck says that it is a check run that has not finished.
+	isOpenCheck bool
+	isCancelled bool
 }
 
 const torchSeparator = "\x00"
@@ -75,13 +79,26 @@ func (f *Fact) readTraits() *Traits {
 			hasPassed:      slices.ContainsFunc(f.runs, hasPassed),
 			isTooLarge:     f.IsTooLarge(),
 			hasExcess:      f.HasExcess(),
+			varies:         f.varies(),
 			isCheck:        f.Check != nil,
 			hasPassedCheck: isPassedTest && hasRun,
+			isOpenCheck:    f.record.IsCheck() && f.record.Settled == nil,
 			isCancelled:    f.State == proto.CellCancelled,
 		},
 		method:      method{f.Cell.QuotaKind, f.Cell.Step},
 		testedUnder: strings.Join(f.listTestedTorches(), torchSeparator),
 	}
+}
+
+func (f *Fact) varies() bool {
+	var least, most proto.Bytes
+	for _, run := range f.record.Runs {
+		if peak := run.Meters.PeakAllocated; peak != nil && run.Outcome.Verdict() == proto.VerdictPass {
+			least = Lowest(least, *peak)
+			most = max(most, *peak)
+		}
+	}
+	return most-least > registry.Tolerance
 }
 
 func (f *Fact) listTestedTorches() (torches []string) {

@@ -155,6 +155,9 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 		warnings = formulaset.Warnings(c)
 	} else {
 		warnings = models.ListDoubts(g.job().Job, g.Extend(g.vouched(), c), g.checks(), c.Domain)
+		if g.job().IsBeingTested(g.Fit, g.checks()) && !g.vouched().HasAllRun(c.Domain) {
+			warnings = warnings.With(wording.Untested())
+		}
 	}
 	warnings = warnings.With(g.listMisfits(c.Domain)...).With(g.takenBack())
 	if found, isTooLow := lacks[c.Domain]; isTooLow {
@@ -176,6 +179,9 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	d := pinned.Domain
 	doubts := g.listMisfits(d).With(g.takenBack())
+	if g.Stored.IsDraft() { // its torch or driver is new, and is still being tested
+		doubts = doubts.With(wording.Untested())
+	}
 	vouched := g.job().Vouched().WithoutChecks()
 	if g.fleet.View.Removed > g.Stored.Index {
 		vouched = g.Extend(g.vouched(), pinned)

@@ -21,17 +21,19 @@ type Estimate struct {
 // Estimate interpolates between the swept cells. Batch size 1 says nothing about other batch sizes.
 //
 // Cells with an upper bound can lower what the exact ones give. They raise it only by what they are known to need.
-func (s *Set) Estimate(size facts.Size) Estimate { return s.estimateWith(size, s.allocatorNeed) }
+func (s *Set) Estimate(size facts.Size) Estimate {
+	return s.estimateWith(size, s.allocatorNeed, s.isStepped())
+}
 
 // NoiseIn returns the part of an estimate that comes from the cells' repeated recordings.
 func (s *Set) NoiseIn(size facts.Size, e Estimate) proto.Bytes {
-	return max(0, e.Boundary-s.estimateWith(size, s.resultNeed).Boundary)
+	return max(0, e.Boundary-s.estimateWith(size, s.resultNeed, s.isStepped()).Boundary)
 }
 
 // estimateWith reads what each cell's allocator needs with a function.
-func (s *Set) estimateWith(size facts.Size, needOf func(*facts.Fact) proto.Bytes) Estimate {
+func (s *Set) estimateWith(size facts.Size, needOf func(*facts.Fact) proto.Bytes, isStepped bool) Estimate {
 	atMost := func(f *facts.Fact) proto.Bytes { return max(needOf(f), s.inAllocator(f, f.Boundary())) }
-	most := grid{s, atMost}.interpolate(size)
+	most := grid{s, atMost, isStepped}.interpolate(size)
 	if !s.job.Measured.Summary().HasBounds {
 		return most
 	}
@@ -41,8 +43,8 @@ func (s *Set) estimateWith(size facts.Size, needOf func(*facts.Fact) proto.Bytes
 		}
 		return needOf(f)
 	}
-	exact := grid{s, ifExact}.interpolate(size)
-	exact.Boundary = max(exact.Boundary, grid{s, needOf}.interpolate(size).Boundary)
+	exact := grid{s, ifExact, isStepped}.interpolate(size)
+	exact.Boundary = max(exact.Boundary, grid{s, needOf, isStepped}.interpolate(size).Boundary)
 	if exact.Above == nil || most.Boundary < exact.Boundary {
 		return most
 	}
@@ -65,6 +67,8 @@ func (s *Set) KindOfEstimate(size facts.Size) sizing.Kind {
 type grid struct {
 	*Set
 	allocatorNeedOf func(*facts.Fact) proto.Bytes
+	// takesLarger gives a size what the larger of its neighbours needs.
+	takesLarger bool
 }
 
 func (g grid) needOf(f *facts.Fact) proto.Bytes { return g.underQuotaKind(g.allocatorNeedOf(f)) }
@@ -85,7 +89,7 @@ func (g grid) interpolate(size facts.Size) (lowest Estimate) {
 		case row.Batch == size.Batch && shorter != nil:
 			return Estimate{bytes, row}
 		case row.Batch >= size.Batch:
-			if below > 0 && below < bytes && g.jumps().IsZero() {
+			if below > 0 && below < bytes && !g.takesLarger {
 				part := float64(size.Batch-belowBatch) / float64(row.Batch-belowBatch)
 				bytes = below + proto.Bytes(math.Ceil(part*float64(bytes-below)))
 			}
@@ -107,7 +111,7 @@ func (g grid) interpolateLengths(shorter, longer *facts.Fact, seqLen int) proto.
 	a := g.needOf(shorter)
 	b := g.needOf(longer)
 	fixed := g.growth().Fixed
-	if shorter.SeqLen == longer.SeqLen || !g.jumps().IsZero() {
+	if shorter.SeqLen == longer.SeqLen || g.takesLarger {
 		return max(a, b)
 	}
 	if g.job.LimitsProcess() {
@@ -127,7 +131,7 @@ func (g grid) interpolateLengths(shorter, longer *facts.Fact, seqLen int) proto.
 // findSwept returns the first or last cell of a matrix in a domain, or nil. It passes over other versions of torch,
 // unless the job's version has no cell.
 func (s *Set) findSwept(d proto.Domain, last bool) *facts.Fact {
-	return grid{s, (*facts.Fact).Boundary}.find(d, last)
+	return grid{Set: s, allocatorNeedOf: (*facts.Fact).Boundary}.find(d, last)
 }
 
 func (g grid) find(d proto.Domain, last bool) *facts.Fact {

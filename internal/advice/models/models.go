@@ -84,6 +84,9 @@ type learned struct {
 	verdict   func() verdict
 	// isOutdone reports whether estimates from the swept cells have served the check runs better than the model.
 	isOutdone func() bool
+	// isStepped reports whether estimates must allow for steps between the swept cells.
+	isStepped      func() bool
+	runsAmongSteps func() []facts.Size
 	// These raise predictions, those in the gap of a jump, and estimates, because check runs needed more.
 	modelShare, gapShare, estimateShare func() float64
 }
@@ -92,17 +95,19 @@ type learned struct {
 func Open(reader facts.Reader, job *facts.Job, settings Settings, tools Tools) *Set {
 	s := &Set{Tools: tools, Settings: settings, reader: reader, job: job}
 	s.learned = learned{
-		candidates:    sync.OnceValue(s.listCandidates),
-		growth:        sync.OnceValue(s.findGrowth),
-		checks:        sync.OnceValue(func() []*facts.Fact { return ListChecks(reader.View, job) }),
-		jumps:         sync.OnceValue(func() jumps.Map { return FindJumps(reader.View, job) }),
-		vouched:       sync.OnceValue(func() facts.Vouched { return Vouch(reader.View, job, s.checks()) }),
-		exploring:     sync.OnceValue(s.findExploring),
-		verdict:       sync.OnceValue(func() verdict { return judgeModel(s.listFairChecks()) }),
-		isOutdone:     sync.OnceValue(s.findIfOutdone),
-		modelShare:    sync.OnceValue(func() float64 { return s.findModelShare(s.listFairChecks()) }),
-		gapShare:      sync.OnceValue(func() float64 { return s.findModelShare(s.checks()) }),
-		estimateShare: sync.OnceValue(s.findEstimateShare),
+		candidates:     sync.OnceValue(s.listCandidates),
+		growth:         sync.OnceValue(s.findGrowth),
+		checks:         sync.OnceValue(func() []*facts.Fact { return ListChecks(reader.View, job) }),
+		jumps:          sync.OnceValue(func() jumps.Map { return FindJumps(reader.View, job) }),
+		vouched:        sync.OnceValue(func() facts.Vouched { return Vouch(reader.View, job, s.checks()) }),
+		exploring:      sync.OnceValue(s.findExploring),
+		verdict:        sync.OnceValue(func() verdict { return judgeModel(s.listFairChecks()) }),
+		isOutdone:      sync.OnceValue(s.findIfOutdone),
+		isStepped:      sync.OnceValue(s.findIfStepped),
+		runsAmongSteps: sync.OnceValue(s.findRunsAmongSteps),
+		modelShare:     sync.OnceValue(func() float64 { return s.findModelShare(s.listFairChecks()) }),
+		gapShare:       sync.OnceValue(func() float64 { return s.findModelShare(s.checks()) }),
+		estimateShare:  sync.OnceValue(s.findEstimateShare),
 	}
 	return s
 }
@@ -193,13 +198,32 @@ func listPrograms(view registry.View, job *facts.Job, batch int) (programs []*re
 	for _, stack := range append(slices.Clip(job.Stacks), facts.Stack{}) {
 		cell.Torch = stack.Torch
 		cell.CUDA = stack.CUDA
-		p := view.Programs[registry.FamilyOf(job.Origin, cell)]
+		p := findProgram(view, job.Origin, cell)
 		hasTorch := stack.Torch == "" || job.UsesTorch(stack.Torch)
 		if p != nil && hasTorch && !slices.Contains(programs, p) {
 			programs = append(programs, p)
 		}
 	}
 	return programs
+}
+
+// findProgram returns that of a cell's family, or nil. One that serves all batch sizes is stored twice, and is stale
+// if a run has contradicted either copy.
+func findProgram(view registry.View, origin proto.Origin, cell proto.Cell) *registry.Program {
+	own := view.Programs[registry.FamilyOf(origin, cell)]
+	if !own.Usable() {
+		return own
+	}
+	if cell.Batch == 1 {
+		cell.Batch = 2
+	} else {
+		cell.Batch = 1
+	}
+	twin := view.Programs[registry.FamilyOf(origin, cell)]
+	if twin != nil && twin.Digest == own.Digest && !twin.Usable() {
+		return twin
+	}
+	return own
 }
 
 // Program returns the job's first usable memory model for a batch size, or nil.

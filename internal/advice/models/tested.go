@@ -28,7 +28,8 @@ func limitToModel(view registry.View, job *facts.Job, checks []*facts.Fact, size
 		wasNeverBuilt := len(programs) == 0 && view.Removed == 0
 		wasRefused := len(usable) == 0 && slices.ContainsFunc(programs, isRefused)
 		hasTestedEstimate := func(f *facts.Fact) bool {
-			return isTest(f) && all.Contains(f.SeqLen, f.Batch) && !modelled.Contains(f.SeqLen, f.Batch)
+			wasEstimated := f.Check.Estimated || !modelled.Contains(f.SeqLen, f.Batch)
+			return isTest(f) && all.Contains(f.SeqLen, f.Batch) && wasEstimated
 		}
 		goesBeyondModel := len(usable) > 0 && slices.ContainsFunc(checks, hasTestedEstimate)
 		if wasNeverBuilt || wasRefused || goesBeyondModel {

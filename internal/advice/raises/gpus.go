@@ -107,7 +107,7 @@ func FindGPUChange(gpus cover.Pool, job cover.Job, cells []*facts.Fact, kind pro
 			c.host = change.Host
 		}
 		// The boundary of a whole process has the context of its own runs in it, whatever newer recordings show.
-		if kind != proto.QuotaAllocator && cell.IsWholeProcess() {
+		if kind != proto.QuotaAllocator && cell.IsWholeProcess() && !isOfOtherTorch {
 			c.Outside = max(c.Outside, change.Outside)
 		}
 	}

@@ -32,6 +32,9 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	for _, size := range sizes {
 		doubts = doubts.With(models.ListDoubts(q.Job.Job.Job, vouched, checks, size.Domain())...)
 	}
+	if !vouched.HasRun(q.Size) && isBeingTested(q) {
+		doubts = doubts.With(wording.Untested())
+	}
 	if swept, isBeyond := findSweep(q, f, sizes); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
 	}
@@ -39,6 +42,16 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 		doubts = doubts.With(wording.StandInTorch(q.Torch, torch))
 	}
 	return f.Warn(doubts...)
+}
+
+// isBeingTested reports whether check runs may still show a jump. So may a recording that has just widened the range,
+// until the memory model has it, and a formula covers the size.
+func isBeingTested(q *boundary.Query) bool {
+	formula, hasFormula := q.FindCapFormula()
+	if !hasFormula {
+		return len(q.Models.Checks()) > 0 && len(q.Formulas()) > 0
+	}
+	return q.IsBeingTested(formula.Fit, q.Models.Checks())
 }
 
 // findSweep returns the swept sizes, and whether a finding is a prediction for sizes of which one lies outside them.

@@ -70,8 +70,8 @@ func Rules() []Definition {
 				"while they are solved, and this percentage of its need for other guesses, " +
 				"as far as the card has room."},
 		{Pages, 20 * mib, found, "pages of expandable segments may be partly used", measured,
-			"A quota for the whole process, or one that was converted from another kind, gets one page, " +
-				"and each group of a plan at least twelve."},
+			"A quota gets one page if it is for the whole process, was converted from another kind, " +
+				"or if the job varies from run to run, and each group of a plan at least twelve."},
 		{Retries, 0, found, "room to avoid allocator retries, which are slow", chosen,
 			"A plan raises each cap until PyTorch never has to empty its cache, as far as the card has room."},
 		{OtherGPU, 0, share{28, 1000}, "it was measured on another GPU model", chosen,
