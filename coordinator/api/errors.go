@@ -80,6 +80,15 @@ func uncertain() *Problem {
 	return problem(http.StatusServiceUnavailable, CodeUncertain, "the leader was lost during the request, so it may or may not have been done; repeating the same request is safe, but check matrix list before you start a new sweep")
 }
 
+func describeOldMember(err error) string {
+	name := "it"
+	if old, isNamed := errors.AsType[*registry.OldMemberError](err); isNamed {
+		name = "coordinator " + old.ID
+	}
+	return "a coordinator in the cluster runs an older build that does not support this: upgrade " + name +
+		", or remove it if it is permanently down"
+}
+
 // problemOf turns an error of the packages below into an answer; what is not
 // known to be harmless stays inside and is logged.
 func (s *server) problemOf(err error) *Problem { return s.problemAt("", err) }
@@ -110,7 +119,7 @@ func (s *server) problemAt(part string, err error) *Problem {
 	case errors.Is(err, registry.ErrNotLeader), errors.Is(err, registry.ErrClosed):
 		return noLeader()
 	case errors.Is(err, registry.ErrOldMember):
-		return problem(http.StatusConflict, CodeRefused, "a coordinator in the cluster runs an older build that does not support this: upgrade it, or remove it if it is permanently down")
+		return problem(http.StatusConflict, CodeRefused, describeOldMember(err))
 	case errors.Is(err, registry.ErrTooLarge):
 		return problem(http.StatusRequestEntityTooLarge, CodeRefused, "the matrix has too many cells for one submission; split it")
 	case errors.Is(err, trace.ErrNoLink):

@@ -15,7 +15,7 @@ import (
 type outgrown struct{ nothing }
 
 func (outgrown) Submit(context.Context, coordinator.SubmitRequest) (coordinator.SubmitReply, error) {
-	return coordinator.SubmitReply{}, fmt.Errorf("submit: %w: this needs command version 2", registry.ErrOldMember)
+	return coordinator.SubmitReply{}, fmt.Errorf("submit: %w", &registry.OldMemberError{ID: "c", Needs: 2, Has: 1})
 }
 
 // TestOlderCoordinator: a write that waits for an upgrade says so.
@@ -27,5 +27,6 @@ func TestOlderCoordinator(t *testing.T) {
 	}
 	server := httptest.NewServer(handler)
 	defer server.Close()
-	c.request("POST", server.URL+"/v1/sweeps", `{"source":"x","origin":"measured"}`).wantProblem(t, 409, api.CodeRefused, "older build")
+	reply := c.request("POST", server.URL+"/v1/sweeps", `{"source":"x","origin":"measured"}`)
+	reply.wantProblem(t, 409, api.CodeRefused, "older build that does not support this: upgrade coordinator c,")
 }

@@ -14,6 +14,21 @@ import (
 // cluster could not apply. Nothing was proposed; the same goes once it is upgraded.
 var ErrOldMember = errors.New("a coordinator in the cluster runs an older build")
 
+// OldMemberError is ErrOldMember with the coordinator that it is about, and the command versions.
+type OldMemberError struct {
+	ID         string
+	Needs, Has int
+}
+
+func (e *OldMemberError) Error() string {
+	const form = "%s: this needs command version %d and %s supports up to %d; " +
+		"upgrade it, or remove it if it is gone for good"
+	return fmt.Sprintf(form, ErrOldMember, e.Needs, e.ID, e.Has)
+}
+
+// Unwrap returns ErrOldMember.
+func (e *OldMemberError) Unwrap() error { return ErrOldMember }
+
 // Needs is the lowest command version in which c can be written. Everything up
 // to the first release is version 1. Whoever adds an order, a field that changes
 // what Apply does, or a word to a set that Apply looks at (outcomes, cell states)
@@ -163,7 +178,7 @@ func gate(needs int, members map[string]Member) (version int, err error) {
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		// One that has announced none is of the first build that had members.
 		if has := max(members[id].CommandVersion, 1); has < needs {
-			return 0, fmt.Errorf("%w: this needs command version %d and %s supports up to %d; upgrade it, or remove it if it is gone for good", ErrOldMember, needs, id, has)
+			return 0, &OldMemberError{ID: id, Needs: needs, Has: has}
 		}
 	}
 	return needs, nil
