@@ -117,7 +117,7 @@ func (a *Agent) awaitDrain(ctx context.Context, takeNoMore, end context.CancelFu
 			a.drain.mu.Lock()
 			why, left := a.drain.why, time.Until(a.drain.by)
 			a.drain.mu.Unlock()
-			a.log.Info("draining: no more work is taken", "why", why, "within", left)
+			a.log.Info("draining: no more work is taken", "why", why, "within", max(0, left))
 			a.self.drain()
 			takeNoMore()
 			late = time.After(left)
