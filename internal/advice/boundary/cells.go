@@ -122,7 +122,7 @@ func (q *Query) findCellOfOtherKind() (best *facts.Fact) {
 
 // neighbours estimates the boundary from the swept cells around the size.
 func neighbours(q *Query) Finding {
-	estimate := q.Models.Estimate(q.Size)
+	estimate := q.Models.EstimateOverSteps(q.Size)
 	if estimate.Above == nil {
 		return Finding{}
 	}

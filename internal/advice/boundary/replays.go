@@ -87,7 +87,7 @@ func (q *Query) usePrediction(p models.Prediction) Finding {
 	f.Allowances.Kind, f.UpperBound = q.Models.Judge(p, q.Request(), f.Allowances.Kind)
 	if bound := q.Models.BoundOverSteps(q.Size); bound > f.Boundary {
 		f.Boundary = bound
-		f.FailBands = nil
+		f.FailBands = []proto.Band{}
 		f.NoRetry = nil
 		f.UpperBound = true
 		return f.Remark("memory rises in steps that were not located, so the answer covers the next larger run: " +

@@ -22,12 +22,12 @@ type Estimate struct {
 //
 // Cells with an upper bound can lower what the exact ones give. They raise it only by what they are known to need.
 func (s *Set) Estimate(size facts.Size) Estimate {
-	return s.estimateWith(size, s.allocatorNeed, s.isStepped())
+	return s.estimateWith(size, s.allocatorNeed, !s.jumps().IsZero())
 }
 
 // NoiseIn returns the part of an estimate that comes from the cells' repeated recordings.
 func (s *Set) NoiseIn(size facts.Size, e Estimate) proto.Bytes {
-	return max(0, e.Boundary-s.estimateWith(size, s.resultNeed, s.isStepped()).Boundary)
+	return max(0, e.Boundary-s.estimateWith(size, s.resultNeed, !s.jumps().IsZero()).Boundary)
 }
 
 // estimateWith reads what each cell's allocator needs with a function.

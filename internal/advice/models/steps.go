@@ -13,6 +13,12 @@ import (
 // than a longer one, or than the line between two others gives. Neither an estimate nor a memory model that has missed
 // the step can say where it lies, so a size then gets what the next larger run needed.
 
+// EstimateOverSteps is Estimate for an answer. What runs have exceeded is still held against the plain estimate, so
+// that allowing for steps lowers no margin.
+func (s *Set) EstimateOverSteps(size facts.Size) Estimate {
+	return s.estimateWith(size, s.allocatorNeed, s.isStepped())
+}
+
 // findIfStepped reports whether estimates must allow for steps between the swept cells.
 func (s *Set) findIfStepped() bool {
 	if !s.jumps().IsZero() {

@@ -165,7 +165,7 @@ func (s *Set) findIfOutdone() bool {
 		if f.Check.HasMissed || f.State == proto.CellAdaptive {
 			return false
 		}
-		estimate := s.estimateWith(f.Size, s.allocatorNeed, false)
+		estimate := s.Estimate(f.Size)
 		if f.LeastNeed() == 0 || estimate.Above == nil {
 			continue
 		}
