@@ -32,7 +32,7 @@ var plantedFaults = []struct {
 	},
 	{
 		4, "an excess spreads only along the lengths", "internal/advice/raises/runs.go",
-		"if higher.Size != q.Size &&", "if higher.Batch == q.Batch && higher.Size != q.Size &&",
+		"range q.HigherAround(q.Size) {", "range q.HigherAround(q.Size) {\nif higher.Batch != q.Batch {\ncontinue\n}",
 	},
 	{
 		5, "a hole takes the sizes between runs", "internal/advice/facts/holes.go",
@@ -91,7 +91,7 @@ func TestTheOracleNeedsEachRule(t *testing.T) {
 		},
 		{
 			"check runs go with what they tested", "storage/registry/retract.go",
-			"if cmd.WithLaterRuns {\n\t\tm.deleteChecksLocked", "if false {\nm.deleteChecksLocked",
+			"if cmd.WithLaterRuns {\n\t\tm.takeBackLaterRunsLocked", "if false {\nm.takeBackLaterRunsLocked",
 		},
 		{
 			"check runs cover every sweep", "coordinator/plan/check.go",
