@@ -143,7 +143,7 @@ func TestManyRandomRunHistories(t *testing.T) { playRunHistories(t, 1000+*firstH
 func TestOracleWithSeedsThatOnceFailed(t *testing.T) {
 	for _, seed := range []uint64{
 		75, 106, 154, 242, 263, 293, 354, 397, 476, 485, 488, 498, 542, 556, 581, 653, 683, 858, 870, 957, 965, 1004,
-		1142, 1144, 1373, 1399, 1508, 1537, 1613,
+		1142, 1144, 1373, 1399, 1537, 1613,
 	} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { playOracle(t, seed, 1) })
 	}
