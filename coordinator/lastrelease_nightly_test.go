@@ -176,7 +176,6 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 
 // intended has the ways in which this release is meant to differ from the last one, and the reason for each.
 var intended = [][2]string{
-	{`^quota.*an amount rose`, "where runs show a step that no memory model has, a size gets what the next one needed"},
 	{`^(quota|formula): a warning is new: unchecked`, "check runs vouch only once all of their sweep's have finished"},
 }
 
