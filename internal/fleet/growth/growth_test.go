@@ -251,3 +251,14 @@ func TestFloorAndCeilingAgreeWithAFullSearch(t *testing.T) {
 		}
 	}
 }
+
+func TestAFallIsStillKnownAfterAnIncrease(t *testing.T) {
+	f := new(fleet)
+	if found := f.play(t, []event{ran(32, 3000), ran(64, 1000), nextSweep, ran(64, 1200)}); len(found) == 0 {
+		t.Fatal("the job has grown, and got no increase")
+	}
+	f.addSweep()
+	if found := f.run(t, ran(40, 2900)); len(found) > 0 {
+		t.Errorf("a size before the fall got %+v", found)
+	}
+}

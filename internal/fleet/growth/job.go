@@ -34,6 +34,8 @@ type job struct {
 	weights map[int]*ceiling
 	stacks  map[stack]*tensors
 	cells   map[cellKey]*cellPeaks
+	// shape has the runs from before the increases too. They still show where the job's memory falls.
+	shape map[stack]*tensors
 
 	// noise is the most by which runs of one measurement have both risen and fallen during one sweep. A job that
 	// changes moves only one way. rise and fall are those of the current sweep.
@@ -75,12 +77,12 @@ type cellPeaks struct {
 }
 
 func newJob(w *workload) *job {
-	j := &job{workload: w}
+	j := &job{workload: w, shape: map[stack]*tensors{}}
 	j.forgetRuns()
 	return j
 }
 
-// forgetRuns keeps only the job's noise.
+// forgetRuns keeps only the job's noise and its shape.
 func (j *job) forgetRuns() {
 	j.weights = map[int]*ceiling{}
 	j.stacks = map[stack]*tensors{}
@@ -122,6 +124,17 @@ func (j *job) advance(s sample) {
 	for _, t := range j.stacks {
 		t.endSweep()
 	}
+	for _, t := range j.shape {
+		t.endSweep()
+	}
+}
+
+func addTensors(to map[stack]*tensors, s sample) {
+	if to[s.stack] == nil {
+		to[s.stack] = &tensors{current: map[facts.Size]proto.Bytes{}, bySize: map[facts.Size]earlierPeak{}}
+	}
+	current := to[s.stack].current
+	current[s.Size] = max(current[s.Size], s.tensors)
 }
 
 func (t *tensors) endSweep() {
@@ -156,6 +169,9 @@ func (j *job) add(s sample) {
 	j.rise = j.rise.higher(s.rise)
 	j.fall = j.fall.higher(s.fall)
 	j.noise = j.noise.higher(peaks{min(j.rise.tensors, j.fall.tensors), min(j.rise.reserved, j.fall.reserved)})
+	if s.isWhole {
+		addTensors(j.shape, s)
+	}
 	if !s.counts || !s.isWhole {
 		return
 	}
@@ -163,11 +179,7 @@ func (j *job) add(s sample) {
 		j.weights[s.method] = cmp.Or(j.weights[s.method], &ceiling{})
 		j.weights[s.method].add(s.Size, s.weights)
 	}
-	if j.stacks[s.stack] == nil {
-		j.stacks[s.stack] = &tensors{current: map[facts.Size]proto.Bytes{}, bySize: map[facts.Size]earlierPeak{}}
-	}
-	current := j.stacks[s.stack].current
-	current[s.Size] = max(current[s.Size], s.tensors)
+	addTensors(j.stacks, s)
 
 	cell := j.findCell(s)
 	cell.last = cell.last.higher(s.peaks)
@@ -228,7 +240,12 @@ func (j *job) compareSweeps(s sample) contradiction {
 		return contradiction{}
 	}
 	lowest, exists := t.earlier.at(s.Size)
-	limit := max(lowest.bytes, t.humps.at(lowest.Size))
+	shape := j.shape[s.stack]
+	hump := shape.humps.at(lowest.Size)
+	limit := max(lowest.bytes, hump)
+	if hump > 0 { // the size may be part of it, without ever having run together with a larger one
+		limit = max(limit, shape.bySize[s.Size].bytes)
+	}
 	least := s.tensors - noiseFactor*j.noise.tensors
 	if !exists || !clearlyExceeds(least, limit) {
 		return contradiction{}
@@ -238,7 +255,7 @@ func (j *job) compareSweeps(s sample) contradiction {
 		next, _ := m.SidesAt(jumps.Size(lowest.Size))
 		return side < next
 	}
-	mayFallBetween := t.humps.at(lowest.Size) > 0 && slices.ContainsFunc(s.listJumps(), jumpsBetween)
+	mayFallBetween := hump > 0 && slices.ContainsFunc(s.listJumps(), jumpsBetween)
 	if mayFallBetween && t.mayRiseTo(s.Size, least) {
 		return contradiction{}
 	}

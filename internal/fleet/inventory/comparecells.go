@@ -17,6 +17,8 @@ type cellReadings struct {
 	certified *reading
 	// varies says that the cell's boundary may vary from run to run.
 	varies bool
+	// noise is by how much its job's tensors are known to vary.
+	noise proto.Bytes
 }
 
 // compareCells compares the context and the boundary of each cell that some GPUs with one torch ran, first among them
@@ -75,6 +77,7 @@ func collectReadings(v registry.View, members []*Verdict) (cells []*cellReadings
 			at := key{c.ID, r.boundary}
 			byKey[at] = cmp.Or(byKey[at], &cellReadings{record: record, certified: certified})
 			byKey[at].readings = append(byKey[at].readings, *r)
+			byKey[at].noise = max(byKey[at].noise, c.Noise)
 			varying[c.ID] = varying[c.ID] || varies
 		}
 	}
@@ -158,7 +161,7 @@ func (c *cellReadings) compareWithEachOther(inventory registry.Inventory, gpus i
 		r.of.peers = max(r.of.peers, len(voters)-1)
 		f := finding{comparison: comparison{workload: r.workload}, torch: r.torch, normalTorch: polls.torch}
 		polls.judgeContext(r, f)
-		polls.judgeBoundary(r, f, c.varies)
+		polls.judgeBoundary(r, f, c)
 	}
 }
 
@@ -172,15 +175,16 @@ func (p *cellPolls) judgeContext(r reading, f finding) {
 	}
 }
 
-func (p *cellPolls) judgeBoundary(r reading, f finding, varies bool) {
+func (p *cellPolls) judgeBoundary(r reading, f finding, cell *cellReadings) {
+	isNoise := isWithinNoise(r.allocated, p.allocated.normal, cell.noise)
 	switch {
 	case p.shift.differs(r.shift):
 		f.outvoted = p.shift.outvotes(r.shift, r.of.gpu)
-		r.addBoundary(f, r.shift > p.shift.normal, p.allocated.normal, varies)
-	case r.shift != 0 && disagree(r.allocated, p.allocated.normal):
+		r.addBoundary(f, r.shift > p.shift.normal, p.allocated.normal, cell.varies)
+	case r.shift != 0 && disagree(r.allocated, p.allocated.normal) && !isNoise:
 		// All are off the certified boundary, but not equally far.
 		f.outvoted = p.allocated.outvotes(r.allocated, r.of.gpu)
-		r.addBoundary(f, r.allocated > p.allocated.normal, p.allocated.normal, varies)
+		r.addBoundary(f, r.allocated > p.allocated.normal, p.allocated.normal, cell.varies)
 	case p.shift.isConfirmed():
 		r.of.agree(proto.ReadingBoundary, f.comparison)
 	}

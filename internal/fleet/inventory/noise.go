@@ -44,8 +44,13 @@ func findSpread(r *registry.Record) (most proto.Bytes) {
 
 // allowForNoise takes a reading for the same as the certifying run's, if the job's noise explains the difference.
 func (r *reading) allowForNoise(noise proto.Bytes, certified reading) {
-	if noise > 0 && r.allocated > 0 && abs(r.allocated-certified.allocated) <= tolerance+noiseFactor*noise {
+	if r.allocated > 0 && isWithinNoise(r.allocated, certified.allocated, noise) {
 		r.allocated = certified.allocated
 		r.shift = 0
 	}
+}
+
+// isWithinNoise reports whether a job's noise explains the difference between two peaks of its tensors.
+func isWithinNoise(a, b, noise proto.Bytes) bool {
+	return noise > 0 && abs(a-b) <= tolerance+noiseFactor*noise
 }
