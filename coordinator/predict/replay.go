@@ -20,7 +20,8 @@ import (
 // store or the registry could not be reached.
 func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	begin := time.Now()
-	borrowedAt := findBorrowedAt(pr.Registry.View(), r)
+	before := pr.Registry.View()
+	borrowedAt := findBorrowedAt(before, r)
 	var a answer
 	err := pr.Panics.DoFor(pr.sweepsOfCell(r.Key), recovery.Replay, aboutReplay(r), func() (err error) {
 		a, err = pr.predict(ctx, r)
@@ -31,6 +32,10 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	}
 	if err == nil && a.doubt != nil {
 		err = pr.raise(ctx, a.doubt)
+	}
+	hasGrown := !pr.Registry.View().Inventory.Increases.HasSameEvents(before.Inventory.Increases)
+	if err == nil && borrowedAt != 0 && hasGrown { // its source may be out of date now, which the next plan knows
+		return nil
 	}
 	prediction := fitToCard(a.Prediction, r, pr.Registry.View().Inventory)
 	if err == nil {

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -43,3 +44,18 @@ func (r *Record) testsSince() uint64 { return earliest(r.TestsSince, r.InForce()
 
 // earliest ignores an index of 0.
 func earliest(a, b uint64) uint64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// addIncreaseLocked stores an increase. One that a check of GPUs has shown is stored only when the check has ended. The
+// cells that were predicted meanwhile may rest on older runs, so they count as predicted before it.
+func (m *Machine) addIncreaseLocked(add Increase) {
+	isNew := !slices.ContainsFunc(m.v.Inventory.Increases, add.isSameEvent)
+	m.v.Inventory.Increases = m.v.Inventory.Increases.With(add)
+	if !isNew || add.Index <= 1 {
+		return
+	}
+	for _, r := range m.v.Records.All() {
+		if r.BorrowedAt >= add.Index && (Increases{add}).NewestOf(r.Key.Origin, &r.Cell).Index > 0 {
+			m.updateLocked(r, func(r *Record) { r.BorrowedAt = add.Index - 1 })
+		}
+	}
+}

@@ -296,7 +296,8 @@ func (m *Machine) updateInventoryLocked(cmd *UpdateInventory) (reply Reply) {
 		}
 	}
 	for _, increase := range cmd.Increases {
-		m.v.Inventory.Increases, reply.Accepted = m.v.Inventory.Increases.With(increase), true
+		m.addIncreaseLocked(increase)
+		reply.Accepted = true
 	}
 	m.v.Inventory.RunsCompared = m.v.Inventory.RunsCompared || cmd.RunsCompared
 	m.setStandingsLocked(cmd.Standings)

@@ -147,9 +147,9 @@ func (m *Machine) listLaterChecksLocked(since map[GroupKey]uint64, before View) 
 	return keys
 }
 
-// findMisledGroupsLocked returns the groups with other settings whose formulas have changed since a sweep was submitted
-// that is now taken back. They share its memory model, so their earlier check runs say nothing about today's terms.
-// Their later ones may have run the same wrong job.
+// findMisledGroupsLocked returns the groups with other settings whose formulas or check runs have changed since a sweep
+// was submitted that is now taken back. They share its memory model, so their earlier check runs say nothing about
+// today's terms. Their later ones may have run the same wrong job.
 func (m *Machine) findMisledGroupsLocked(since map[GroupKey]uint64, before View) map[GroupKey]bool {
 	misled := map[GroupKey]bool{}
 	if len(since) == 0 {
@@ -163,11 +163,14 @@ func (m *Machine) findMisledGroupsLocked(since map[GroupKey]uint64, before View)
 		}
 	}
 	for _, r := range m.v.Records.All() {
-		if r.Check == nil || r.Settled == nil || since[AwaitedGroupOf(r)] > 0 {
+		if r.Check == nil || since[AwaitedGroupOf(r)] > 0 {
 			continue
 		}
 		submitted := newest[familyOf(r)]
-		if set := m.v.Coefficients[GroupOf(r)]; set != nil && submitted > 0 && submitted < set.Index {
+		set := m.v.Coefficients[GroupOf(r)]
+		isLater := r.Settled == nil || r.Settled.Index > submitted
+		isRefitted := set != nil && set.Index > submitted
+		if submitted > 0 && (isLater || isRefitted) {
 			misled[AwaitedGroupOf(r)] = true
 		}
 	}
