@@ -82,18 +82,31 @@ func (g *group) compareWith(v registry.View) {
 	}
 }
 
-// uncheckedInputs is added to the inputs of a fit that may order no check runs, so that it is made again once it may.
-const uncheckedInputs = "-outdated"
+// These are added to the inputs of a fit that may order no check runs, and of one that rests on outdated results. It
+// is then made again once that has ended.
+const (
+	uncheckedInputs = "-outdated"
+	oldInputs       = "-old"
+)
 
 // setInputs holds the check runs back while the group's answers rest on outdated results. That alone calls for no fit.
 func (g *group) setInputs(digest string) {
+	like := &g.fit.Records[0].Cell
+	isHeldBack := g.fit.Sweep != nil && g.cohort.outdated.holdsBack(g.fit.Group.Torch, like)
+	if isHeldBack {
+		g.fit.Sweep = nil
+	}
 	g.fit.Inputs = digest
-	if g.fit.Sweep == nil || !g.cohort.outdated.holdsBack(g.fit.Group.Torch, &g.fit.Records[0].Cell) {
+	g.fit.IsOutdated = false
+	if g.committed != nil && limitInputsOf(g.committed) == digest {
 		return
 	}
-	g.fit.Sweep = nil
-	if g.committed == nil || limitInputsOf(g.committed) != digest {
+	if isHeldBack {
 		g.fit.Inputs += uncheckedInputs
+	}
+	if g.cohort.outdated.hasCells(g.fit.Group.Torch, like) {
+		g.fit.IsOutdated = true
+		g.fit.Inputs += oldInputs
 	}
 }
 

@@ -125,6 +125,8 @@ type Fit struct {
 	Recordings, Inputs string
 	// Programs are the usable memory models among those inputs.
 	Programs []proto.Digest
+	// IsOutdated says that some results of its job are older than an increase, with any allocator settings.
+	IsOutdated bool
 }
 
 // Next says what to do in this view. It looks at nothing else, and the same

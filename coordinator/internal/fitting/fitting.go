@@ -161,7 +161,7 @@ func (f *Fit) describe(formulas []envelope.Formula) (items []proto.Coefficients,
 		}
 		items = append(items, c)
 	}
-	return formulaset.Set(items).WithNeeds(formulaset.Survey{Needs: needs})
+	return formulaset.Set(items).WithNeeds(f.describeSurvey(needs))
 }
 
 // describeModel stores a verdict for the clients and coordinators of older releases, and for pins.

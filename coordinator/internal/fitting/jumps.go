@@ -24,25 +24,21 @@ const (
 func (f *Fit) describeJumps(wanted proto.Domain) checkruns.Jumps {
 	found := checkruns.Jumps{Map: f.answers.Models.Jumps(), Elsewhere: f.listEdgesElsewhere()}
 	regions := found.Regions()
+	for side := range found.Sides {
+		found.Ranges = append(found.Ranges, models.SizesOfSide(regions, side).Within(wanted))
+	}
 	for _, side := range models.ListUncheckedSides(found.Map, f.answers.Vouched(), f.answers.Models.Checks()) {
-		if sizes := models.SizesOfSide(regions, side).Within(wanted); len(sizes) > 0 {
+		if sizes := found.Ranges[side]; len(sizes) > 0 {
 			found.Unchecked = append(found.Unchecked, sizes)
 		}
 	}
 	return found
 }
 
-// listEdgesElsewhere returns the sizes that have located the job's jumps under another driver or on another GPU
-// model. Of several such lists, it takes the longest.
+// listEdgesElsewhere returns the sizes that have located the job's jumps under another driver or torch, or on another
+// GPU model. Of several such lists, it takes the longest.
 func (f *Fit) listEdgesElsewhere() (edges []facts.Size) {
-	own := f.Records[0].Cell
-	for _, table := range f.reader.Tables(f.Key.Origin, own.Workload.Name) {
-		cell := own
-		cell.GPU = table.Group.GPU
-		cell.Driver = table.Group.Driver
-		if cell.GPU == own.GPU && cell.Driver == own.Driver {
-			continue
-		}
+	for _, cell := range f.listTwinsElsewhere() {
 		found := lists.Map(f.view.JumpsOf(f.Key.Origin, cell).Edges(), func(s jumps.Size) facts.Size {
 			return facts.Size(s)
 		})
@@ -52,6 +48,24 @@ func (f *Fit) listEdgesElsewhere() (edges []facts.Size) {
 		}
 	}
 	return edges
+}
+
+// listTwinsElsewhere returns one of the group's cells as it would be on each of the job's other stacks.
+func (f *Fit) listTwinsElsewhere() (twins []proto.Cell) {
+	own := f.Records[0].Cell
+	for _, table := range f.reader.Tables(f.Key.Origin, own.Workload.Name) {
+		for _, stack := range append(slices.Clip(table.Stacks), facts.Stack{}) {
+			twin := own
+			twin.GPU = table.Group.GPU
+			twin.Driver = table.Group.Driver
+			twin.Torch = stack.Torch
+			twin.CUDA = stack.CUDA
+			if twin.GPU != own.GPU || twin.Driver != own.Driver || twin.Torch != own.Torch {
+				twins = append(twins, twin)
+			}
+		}
+	}
+	return twins
 }
 
 // listRegions returns the sides and gaps of a job, and divides them into the steps of its padding if those are few.

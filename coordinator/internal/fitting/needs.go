@@ -36,7 +36,17 @@ func (f *Fit) Refreshed(served *registry.CoefficientSet) ([]proto.Coefficients, 
 		isSurveyed[need.Size] = true
 	}
 	needs = append(needs, lists.Keep(stored, func(old formulaset.Need) bool { return !isSurveyed[old.Size] })...)
-	return formulaset.Set(served.Models).WithNeeds(formulaset.Survey{Needs: needs, IsNewerThanFit: true})
+	survey := f.describeSurvey(needs)
+	survey.IsNewerThanFit = true
+	return formulaset.Set(served.Models).WithNeeds(survey)
+}
+
+func (f *Fit) describeSurvey(needs []formulaset.Need) formulaset.Survey {
+	survey := formulaset.Survey{Needs: needs}
+	if f.IsOutdated {
+		survey.OldestRun = f.answers.OldestRun()
+	}
+	return survey
 }
 
 // listNeeds returns what the sizes of some formulas need, and how much of that is for runs that took more than others.

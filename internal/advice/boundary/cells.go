@@ -63,6 +63,10 @@ func prediction(q *Query) Finding {
 	}
 	p := cell.Predicted()
 	isFromOtherSizes := cell.PredictedFrom() != proto.FromRecording
+	isRecordedSince := cell.PredictedFrom() == proto.FromProgram && q.AllHere.Any(q.isRecordedAlike)
+	if isRecordedSince { // under other allocator settings, which shows more than the memory model knew
+		return Finding{}
+	}
 	if isFromOtherSizes && !q.Models.Jumps().IsZero() { // the model that made it may not have known the jumps
 		return model(q)
 	}
@@ -78,6 +82,8 @@ func prediction(q *Query) Finding {
 	f.PeakBasis = "predicted reserved peak"
 	return f
 }
+
+func (q *Query) isRecordedAlike(t *facts.Traits) bool { return t.IsRecorded && q.MatchesTorch(t) }
 
 // otherKind converts the result for another kind of quota, such as a cap into a quota for the whole process.
 func otherKind(q *Query) Finding {
@@ -129,11 +135,15 @@ func neighbours(q *Query) Finding {
 	if needsOutside := q.LimitsProcess() != estimate.Above.IsWholeProcess(); needsOutside && !q.Outside.IsKnown() {
 		return Finding{}
 	}
+	estimate.Boundary = max(estimate.Boundary, q.Models.BoundOverJumps(q.Request()), q.Models.BoundBeforeFalls(q.Size))
 	f := NewFinding(answer.BasisNeighbour, proto.Boundary{Boundary: estimate.Boundary, BandsKnown: true})
 	f.Torch = estimate.Above.Torch
 	f.Allowances.Kind = q.Models.KindOfEstimate(q.Size)
 	f.Evidence = []answer.Evidence{estimate.Above.Cite(q.Now)}
 	f.Evidence[0].Detail = fmt.Sprintf("the nearest larger cell; the estimate is %s", f.Boundary.RoundUp(f.Step))
+	if q.Models.IsStepped() {
+		f = f.Warn(wording.CoversSteps())
+	}
 	if q.Models.IsOutdone() {
 		return f.Remark("an estimate from the swept cells, since the memory model lay far above the test runs")
 	}

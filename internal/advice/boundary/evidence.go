@@ -37,7 +37,7 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 	case !q.Models.Settings.Expandable || hasPageMargin:
 	case derivesCap:
 		e = e.Allow(sizing.Pages, "under a cap, expandable segments may need one page more than they reserve")
-	case q.Varies():
+	case q.Varies() || slices.ContainsFunc(q.OwnHere, hasDeviated):
 		e = e.Allow(sizing.Pages, "the job varies from run to run, and even smaller tensors may touch one page more")
 	}
 	e.Boundary = f.Boundary
@@ -55,6 +55,11 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 		e.Compared = findAllowance(q.Group.Workload.Name, q.Card.Asked, f.Boundary)
 	}
 	return e
+}
+
+// hasDeviated reports whether a cell's test run did otherwise than predicted, and no run has confirmed that yet.
+func hasDeviated(cell *facts.Fact) bool {
+	return cell.PredictedFrom() == proto.FromProbe && !cell.IsTested()
 }
 
 // findAllowance returns how much more a built-in workload needed on a card's virtual twin than on a virtual H200. It is
@@ -77,7 +82,7 @@ func findAllowance(workload string, card cards.Card, boundary proto.Bytes) map[s
 func (q *Query) findHighestBoundary(step proto.Bytes) (highest proto.Bytes, recordings int) {
 	for _, cell := range q.Here {
 		// A search in coarser steps gives a higher result only through rounding.
-		if !q.HasSettings(cell) || cell.Cell.QuotaKind != q.Kind || cell.Cell.Step > step {
+		if !q.Owns(cell) || cell.Cell.QuotaKind != q.Kind || cell.Cell.Step > step {
 			continue
 		}
 		if !cell.IsBound() {

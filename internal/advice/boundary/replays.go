@@ -90,8 +90,7 @@ func (q *Query) usePrediction(p models.Prediction) Finding {
 		f.FailBands = []proto.Band{}
 		f.NoRetry = nil
 		f.UpperBound = true
-		return f.Remark("memory rises in steps that were not located, so the answer covers the next larger run: " +
-			"sweep this size for a lower cap")
+		return f.Warn(wording.CoversSteps())
 	}
 	if q.Models.IsInGap(q.Size) {
 		return f.Remark("memory jumps near this size, so the answer covers both sides of the jump: " +

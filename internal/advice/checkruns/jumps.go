@@ -22,9 +22,9 @@ const (
 // Jumps is what is known of a job's jumps.
 type Jumps struct {
 	jumps.Map
-	// Unchecked has the sizes of each side that still needs a check run of its own.
-	Unchecked []formulaset.Sizes
-	// Elsewhere are the sizes that have located the job's jumps on other GPUs or under other drivers.
+	// Ranges has the sizes of each side, and Unchecked those of each side that still needs a check run of its own.
+	Ranges, Unchecked []formulaset.Sizes
+	// Elsewhere are the sizes that have located the job's jumps on other GPUs, or under another driver or torch.
 	Elsewhere []Size
 }
 
@@ -59,14 +59,41 @@ func (c *chooser) pickForJumps(most int) (picks []Pick) {
 			add(most, "on a side of a jump that has had no test", s)
 		}
 	}
+	for _, sizes := range c.Jumps.Ranges {
+		if s, found := c.pickAfterRoundLength(sizes); found {
+			add(most, "where a further step would show", s)
+		}
+	}
 	if len(picks) == 0 {
 		search(most)
 	}
 	return picks
 }
 
+// pickAfterRoundLength returns the size just after the roundest length of a side, unless that length has run. A job
+// with one jump may have more, as a padded one does. Runs at the ends of its steps lie on a line, and show none.
+func (c *chooser) pickAfterRoundLength(side formulaset.Sizes) (Size, bool) {
+	side = side.Within(proto.Domain{
+		SeqLen: proto.Range{c.low.SeqLen, c.high.SeqLen},
+		Batch:  proto.Range{c.low.Batch, c.high.Batch},
+	})
+	if len(side) == 0 || !c.Jumps.Padding.IsZero() {
+		return Size{}, false
+	}
+	length := jumps.FindRoundest(side.Span().SeqLen) + 1
+	row := side.Within(proto.Domain{SeqLen: proto.Range{length, length}, Batch: side.Span().Batch})
+	isInRow := func(s Size) bool { return row.Contains(s.SeqLen, s.Batch) }
+	if length == 1 || len(row) == 0 || slices.ContainsFunc(c.known, isInRow) {
+		return Size{}, false
+	}
+	return c.acceptExactly(Size{SeqLen: length, Batch: row.Span().Batch[0]})
+}
+
 // pickOnSide prefers a length that has not run at any batch size, because a side needs several.
 func (c *chooser) pickOnSide(sizes formulaset.Sizes) (Size, bool) {
+	if s, found := c.pickAfterRoundLength(sizes); found {
+		return s, true
+	}
 	fresh := sizes
 	for _, s := range c.known {
 		if sizes.Contains(s.SeqLen, s.Batch) {

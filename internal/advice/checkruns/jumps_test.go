@@ -92,3 +92,17 @@ func TestTheFirstRoundLeavesRunsForJumps(t *testing.T) {
 		t.Errorf("the rounds have %d and %d runs", len(first), len(second))
 	}
 }
+
+func TestEachSideRunsJustAfterItsRoundestLength(t *testing.T) {
+	g := withGap(72, 73)
+	g.Swept = []Size{{SeqLen: 48, Batch: 1}, {SeqLen: 96, Batch: 1}}
+	g.Jumps.Ranges = []formulaset.Sizes{{box(48, 72, 1, 1)}, {box(73, 96, 1, 1)}}
+	picks := NextRound(g)
+	if lengths := lists.Map(picks, func(p Pick) int { return p.SeqLen }); !slices.Equal(lengths, []int{65, 81}) {
+		t.Errorf("it tries %v", lengths)
+	}
+	finish(&g, picks, func(*Run) {})
+	if picks := NextRound(g); len(picks) > 0 {
+		t.Errorf("then it tries %v", picks)
+	}
+}

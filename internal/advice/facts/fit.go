@@ -25,6 +25,7 @@ type Fit struct {
 	// Curve returns an item for a peak as a curve that can be evaluated.
 	Curve []func() (fit.Model, error)
 
+	survey func() formulaset.Survey
 	// programs returns the memory models that the caps were made from.
 	programs func() []proto.Digest
 	above    cache.Cache[pieceKey, []formulaset.Need]
@@ -42,7 +43,8 @@ const mostPieces = 256
 func NewFit(set *registry.CoefficientSet) *Fit {
 	f := &Fit{Stored: set}
 	f.Items = sync.OnceValue(func() []proto.Coefficients { return lists.Map(set.Items(), formulaset.WithoutNeeds) })
-	f.Needs = sync.OnceValue(func() []formulaset.Need { return formulaset.Set(set.Models).ReadSurvey().Needs })
+	f.survey = sync.OnceValue(formulaset.Set(set.Models).ReadSurvey)
+	f.Needs = func() []formulaset.Need { return f.survey().Needs }
 	f.programs = sync.OnceValue(func() []proto.Digest { return set.Models[len(set.Models)-1].LimitModel().Programs })
 	for _, c := range set.Models {
 		f.Curve = append(f.Curve, sync.OnceValues(func() (fit.Model, error) { return CurveOf(c) }))
@@ -64,6 +66,13 @@ func (f *Fit) NeedsAbove(piece proto.Coefficients) []formulaset.Need {
 	needs, _ := f.above.Load(pieceKey{nameTerms(piece), d}, cache.Limit{Values: mostPieces}, search)
 	return needs
 }
+
+// IsMadeFrom reports whether a memory model went into the terms.
+func (f *Fit) IsMadeFrom(model proto.Digest) bool { return slices.Contains(f.programs(), model) }
+
+// Since returns the raft index from which the fit knows its job. Outdated runs that went into it count until it is made
+// again, even if they have been replaced.
+func (f *Fit) Since() uint64 { return Lowest(f.Stored.LastFitted(), f.survey().OldestRun) }
 
 // Group returns what the formulas hold for.
 func (f *Fit) Group() proto.Group { return f.Stored.Models[0].Group }

@@ -26,6 +26,8 @@ type Settings struct {
 type Job struct {
 	*Table
 	Settings
+	// Summary is the table's, without what other versions of torch have held outside the allocator.
+	Summary Summary
 	// Results are the cells with a result that have the job's variables and kind of quota. Measured is the same or, if
 	// there are none, those for another kind.
 	Results, Measured *Set
@@ -56,13 +58,16 @@ func (r Reader) Open(t *Table, s Settings) *Job {
 // OpenOwn is Open without any runs from outside the table. A fit uses it, so that it depends on its own cells alone.
 func (r Reader) OpenOwn(t *Table, s Settings) *Job {
 	env := KeyOf(s.Env)
-	j := &Job{Table: t, Settings: s, env: env, own: t.byEnv[env], searches: &r.Index.searches}
+	j := &Job{Table: t, Settings: s, Summary: t.Summary, env: env, own: t.byEnv[env], searches: &r.Index.searches}
 	j.Results = t.results[settingsKey{env, s.Kind}]
 	j.Measured = j.Results
 	for _, kind := range proto.QuotaKinds() {
 		j.Measured = cmp.Or(j.Measured, t.results[settingsKey{env, kind}])
 	}
 	j.HasOwnTorch = j.own.Overview().Any(func(t *Traits) bool { return t.HasResult && j.UsesTorch(t.Torch) })
+	if j.HasOwnTorch && t.hasSeveralTorches {
+		j.Summary.Outside = cmp.Or(t.Cells.Overview().Keep(j.MatchesTorch).Outside(), t.Summary.Outside)
+	}
 	j.higher = sync.OnceValue(j.findHigher)
 	j.vouched = sync.OnceValue(j.findVouched)
 	j.holes = sync.OnceValue(j.findHoles)

@@ -19,6 +19,8 @@ type Traits struct {
 	HasResult, IsTested, IsBound, IsSwept bool
 	// IsRecorded says that the cell has a recording, and LacksBaseline that its GPU's bare context was not measured.
 	IsRecorded, LacksBaseline bool
+	// NamesTorch says that only one version may run the cell.
+	NamesTorch bool
 
 	progress
 	method
@@ -71,6 +73,7 @@ func (f *Fact) readTraits() *Traits {
 		IsSwept:       f.IsSwept(),
 		IsRecorded:    isRecorded,
 		LacksBaseline: isRecorded && f.Recording.BaselineContext == 0,
+		NamesTorch:    f.Cell.Torch != "",
 		progress: progress{
 			isListed:       f.Result != nil || isRecorded || isPredicted,
 			hasRun:         hasRun,

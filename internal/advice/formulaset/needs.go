@@ -44,6 +44,8 @@ type Survey struct {
 	Needs []Need
 	// IsNewerThanFit says that the needs were found after the formulas, whose successor is not finished yet.
 	IsNewerThanFit bool
+	// OldestRun is the raft index of the earliest run behind the needs, if the job had grown since. Otherwise it is 0.
+	OldestRun uint64
 }
 
 // storedModel is the Model of a group's first formula for the cap. Older builds store its survey without reading it.
@@ -52,6 +54,7 @@ type storedModel struct {
 	// Needs has the length, the batch size, and then Bytes, Cap and Excess in MiB.
 	Needs          [][5]int64 `json:"needs,omitempty"`
 	IsNewerThanFit bool       `json:"needs_are_newer,omitempty"`
+	OldestRun      uint64     `json:"oldest_run_index,omitempty"`
 }
 
 func isCap(c proto.Coefficients) bool { return c.Target == proto.TargetCap }
@@ -63,6 +66,7 @@ func (s Set) WithNeeds(survey Survey) (_ Set, err error) {
 		return s, nil
 	}
 	model := storedModel{LimitModel: s[first].LimitModel(), IsNewerThanFit: survey.IsNewerThanFit}
+	model.OldestRun = survey.OldestRun
 	up := func(amount proto.Bytes) int64 { return int64(amount.RoundUp(proto.MiB) / proto.MiB) }
 	for _, n := range slices.SortedFunc(slices.Values(survey.Needs), func(a, b Need) int { return a.Compare(b.Size) }) {
 		model.Needs = append(model.Needs, [5]int64{
@@ -97,6 +101,7 @@ func (s Set) ReadSurvey() (survey Survey) {
 		})
 	}
 	survey.IsNewerThanFit = model.IsNewerThanFit
+	survey.OldestRun = model.OldestRun
 	return survey
 }
 

@@ -89,7 +89,7 @@ func (g *Group) findInside(c proto.Coefficients) proto.Bytes {
 // listIncreases returns those that the fit does not include.
 func (g *Group) listIncreases() registry.Increases {
 	job := g.job()
-	return job.IncreasesSince(facts.Lowest(job.OldestRun(), g.Stored.LastFitted()))
+	return job.IncreasesSince(facts.Lowest(job.OldestRun(), g.Since()))
 }
 
 // prepareIncrease returns the function that says how much a boundary has grown since it was measured.

@@ -155,7 +155,8 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 		warnings = formulaset.Warnings(c)
 	} else {
 		warnings = models.ListDoubts(g.job().Job, g.Extend(g.vouched(), c), g.checks(), c.Domain)
-		if g.job().IsBeingTested(g.Fit, g.checks()) && !g.vouched().HasAllRun(c.Domain) {
+		isBeingTested := g.job().IsBeingTested(g.Fit, g.checks()) && !g.vouched().HasAllRun(c.Domain)
+		if isBeingTested || (len(warnings) == 0 && g.awaitsFit(c)) {
 			warnings = warnings.With(wording.Untested())
 		}
 	}
@@ -175,7 +176,8 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 }
 
 // ListPinDoubts returns the warnings that a pinned piece gets from the group today. Its stored verdict says how far
-// check runs have reached, unless those may have been deleted since the last fit. A later miss shows in Lack.
+// check runs have reached, unless those had another torch, or may have been deleted since the last fit. A later miss
+// shows in Lack.
 func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	d := pinned.Domain
 	doubts := g.listMisfits(d).With(g.takenBack())
@@ -183,7 +185,8 @@ func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 		doubts = doubts.With(wording.Untested())
 	}
 	vouched := g.job().Vouched().WithoutChecks()
-	if g.fleet.View.Removed > g.Stored.Index {
+	isOfOtherTorch := pinned.Group.Torch != g.Group().Torch
+	if isOfOtherTorch || g.fleet.View.Removed > g.Stored.Index {
 		vouched = g.Extend(g.vouched(), pinned)
 	}
 	if !g.hasLostItsCells() {

@@ -82,7 +82,7 @@ func (s *Set) RunsBySweep(checks []*facts.Fact) map[proto.MatrixID][]checkruns.R
 		run := checkruns.Run{Size: f.Size, Round: f.Check.Round, Rejected: !f.Check.IsTest, Misfit: f.IsTooLarge()}
 		run.Explored = s.exploring()[f]
 		if !run.Misfit {
-			run.Used = float64(f.LeastNeed()) / float64(f.Check.Cap)
+			run.Used = float64(s.inAllocator(f, f.LeastNeed())) / float64(s.inAllocator(f, f.Check.Cap))
 		}
 		if f.Check.HasMissed && !run.Misfit {
 			run.Shortfall = run.Used - 1

@@ -201,8 +201,17 @@ func (s *Set) findEstimateShare() (share float64) {
 		e := sizing.Evidence{Boundary: estimate.Boundary, Kind: s.KindOfEstimate(f.Size), Fixed: s.growth().Fixed}
 		need := s.needOf(f)
 		if f.Check.HasMissed || s.isOutdone() || need > sizing.Size(e, cards.Card{}).Cap {
-			share = max(share, float64(need)/float64(estimate.Boundary)-1)
+			share = max(share, s.findRatio(need, estimate.Boundary)-1)
 		}
 	}
 	return share
+}
+
+// findRatio compares the allocator's parts of two amounts under the job's kind of quota. A share raises only that part.
+func (s *Set) findRatio(need, expected proto.Bytes) float64 {
+	if s.job.LimitsProcess() {
+		need -= s.job.Summary.Outside.Most
+		expected = max(proto.DefaultStep, expected-s.job.Summary.Outside.Most)
+	}
+	return float64(need) / float64(expected)
 }

@@ -11,16 +11,38 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// FindJumps returns the jumps in a job's memory model, which serves all batch sizes of such a job. There are several
-// models if some matrices name the version of torch. Check runs go into only one of them, and could never narrow the
-// gaps of another, so the jumps are those that were stored last.
+// FindJumps returns the jumps in a job's memory model.
 func FindJumps(view registry.View, job *facts.Job) jumps.Map {
-	hasJumps := func(p *registry.Program) bool { return p.Usable() && !p.Jumps.IsZero() }
-	programs := lists.Keep(listPrograms(view, job, 1), hasJumps)
-	if len(programs) == 0 {
-		return jumps.Map{}
+	if p := FindProgramWithJumps(view, job); p != nil {
+		return p.Jumps
 	}
-	return slices.MaxFunc(programs, func(a, b *registry.Program) int { return cmp.Compare(a.Index, b.Index) }).Jumps
+	return jumps.Map{}
+}
+
+// FindProgramWithJumps returns a job's memory model if it has any, or else nil. It serves all batch sizes. There are
+// several models if some matrices name the version of torch. Check runs go into only one of them, and could never
+// narrow the gaps of another, so it is the one that was stored last.
+func FindProgramWithJumps(view registry.View, job *facts.Job) *registry.Program {
+	hasJumps := func(p *registry.Program) bool { return p.Usable() && !p.Jumps.IsZero() }
+	programs := listPrograms(view, job, 1)
+	if isUnnamedOfOtherTorch(job) {
+		unnamed := findProgram(view, job.Origin, cellOf(job, facts.Size{SeqLen: 1, Batch: 1}))
+		isNamed := func(p *registry.Program) bool { return p != unnamed && p.Usable() }
+		if slices.ContainsFunc(programs, isNamed) {
+			programs = lists.Keep(programs, isNamed)
+		}
+	}
+	programs = lists.Keep(programs, hasJumps)
+	if len(programs) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(programs, func(a, b *registry.Program) int { return cmp.Compare(a.Index, b.Index) })
+}
+
+// isUnnamedOfOtherTorch reports whether no cell that leaves the version open was recorded under the job's torch.
+func isUnnamedOfOtherTorch(job *facts.Job) bool {
+	isUnnamed := func(t *facts.Traits) bool { return t.IsRecorded && !t.NamesTorch && job.MatchesTorch(t) }
+	return job.HasOwnTorch && !job.Cells.Overview().Any(isUnnamed)
 }
 
 // Jumps returns those of the job.
@@ -53,7 +75,7 @@ func Vouch(view registry.View, job *facts.Job, checks []*facts.Fact) facts.Vouch
 }
 
 // ListUncheckedSides returns the sides that lack a check run of their own. That run must have passed, and the side must
-// have run at enough lengths to show a further jump. A side between located jumps needs none if all its sizes have
+// have run at the right lengths to show a further jump. A side between located jumps needs none if all its sizes have
 // run.
 func ListUncheckedSides(m jumps.Map, vouched facts.Vouched, checks []*facts.Fact) (unchecked []int) {
 	regions := m.Regions()
@@ -71,12 +93,25 @@ func ListUncheckedSides(m jumps.Map, vouched facts.Vouched, checks []*facts.Fact
 		isEnclosed := hasKnownStart && hasKnownEnd
 		hasNoOtherLength := isEnclosed && lengths[len(lengths)-1]-lengths[0] < len(lengths)
 		isChecked := len(passed) > 0 && (len(lengths) >= jumps.FewestLengths || hasNoOtherLength)
+		isChecked = isChecked && !mayHideStep(m, sizes, slices.Concat(recorded, passed), checks)
 		needsNone := isEnclosed && len(lists.Keep(sizes, vouched.HasAllRun)) == len(sizes)
 		if !isChecked && !needsNone {
 			unchecked = append(unchecked, side)
 		}
 	}
 	return unchecked
+}
+
+// mayHideStep reports whether a side has not yet run just after any of its round lengths. That is not asked of a job
+// whose padding is known, or that accepts only some lengths.
+func mayHideStep(m jumps.Map, side formulaset.Sizes, ran []jumps.Size, checks []*facts.Fact) bool {
+	wasRejected := func(f *facts.Fact) bool { return !isTest(f) }
+	if len(side) == 0 || !m.Padding.IsZero() || slices.ContainsFunc(checks, wasRejected) {
+		return false
+	}
+	lengths := side.Span().SeqLen
+	isAfterRound := func(s jumps.Size) bool { return s.SeqLen > lengths[0] && s.SeqLen%jumps.SmallestStep == 1 }
+	return jumps.FindRoundest(lengths) > 0 && !slices.ContainsFunc(ran, isAfterRound)
 }
 
 // SizesOfSide returns those that can be on no other.

@@ -87,6 +87,7 @@ type learned struct {
 	// isStepped reports whether estimates must allow for steps between the swept cells.
 	isStepped      func() bool
 	runsAmongSteps func() []facts.Size
+	missedFalls    func() []jumps.Fall
 	// These raise predictions, those in the gap of a jump, and estimates, because check runs needed more.
 	modelShare, gapShare, estimateShare func() float64
 }
@@ -105,6 +106,7 @@ func Open(reader facts.Reader, job *facts.Job, settings Settings, tools Tools) *
 		isOutdone:      sync.OnceValue(s.findIfOutdone),
 		isStepped:      sync.OnceValue(s.findIfStepped),
 		runsAmongSteps: sync.OnceValue(s.findRunsAmongSteps),
+		missedFalls:    sync.OnceValue(s.findMissedFalls),
 		modelShare:     sync.OnceValue(func() float64 { return s.findModelShare(s.listFairChecks()) }),
 		gapShare:       sync.OnceValue(func() float64 { return s.findModelShare(s.checks()) }),
 		estimateShare:  sync.OnceValue(s.findEstimateShare),
@@ -208,7 +210,7 @@ func listPrograms(view registry.View, job *facts.Job, batch int) (programs []*re
 }
 
 // findProgram returns that of a cell's family, or nil. One that serves all batch sizes is stored twice, and is stale
-// if a run has contradicted either copy.
+// if a run has contradicted either copy. If it has jumps, the newer copy counts, so that all sizes have the same.
 func findProgram(view registry.View, origin proto.Origin, cell proto.Cell) *registry.Program {
 	own := view.Programs[registry.FamilyOf(origin, cell)]
 	if !own.Usable() {
@@ -221,6 +223,10 @@ func findProgram(view registry.View, origin proto.Origin, cell proto.Cell) *regi
 	}
 	twin := view.Programs[registry.FamilyOf(origin, cell)]
 	if twin != nil && twin.Digest == own.Digest && !twin.Usable() {
+		return twin
+	}
+	isBeingReplaced := twin.Usable() && twin.Index > own.Index && twin.Digest != own.Digest
+	if isBeingReplaced && !(twin.Jumps.IsZero() && own.Jumps.IsZero()) {
 		return twin
 	}
 	return own

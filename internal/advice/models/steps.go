@@ -19,6 +19,26 @@ func (s *Set) EstimateOverSteps(size facts.Size) Estimate {
 	return s.estimateWith(size, s.allocatorNeed, s.isStepped())
 }
 
+// BoundOverJumps returns what a memory model with several sides gives a size, even if it is too inexact to be trusted.
+// It is 0 without one. The cells around a size say nothing of it if the job's memory falls between them.
+func (s *Set) BoundOverJumps(r Request) proto.Bytes {
+	if s.jumps().Count() == 0 || !s.CanReplay(r) {
+		return 0
+	}
+	for _, c := range s.candidates() {
+		if c.program == nil || c.program.Jumps.Count() == 0 || !c.Covers(s.Cell(r.Size)) {
+			continue
+		}
+		if p, err := s.replayer().Predict(c.Model, s.modelQuestion(r)); err == nil {
+			return p.Boundary.Boundary
+		}
+	}
+	return 0
+}
+
+// IsStepped reports whether estimates allow for steps that no memory model knows.
+func (s *Set) IsStepped() bool { return s.isStepped() && s.jumps().IsZero() }
+
 // findIfStepped reports whether estimates must allow for steps between the swept cells.
 func (s *Set) findIfStepped() bool {
 	if !s.jumps().IsZero() {
@@ -29,7 +49,30 @@ func (s *Set) findIfStepped() bool {
 		line := tensors.interpolate(f.Size)
 		return line.Above != nil && isJump(s.underQuotaKind(tensorsOf(f))-line.Boundary, f)
 	}
-	return slices.ContainsFunc(s.checks(), exceedsEstimate) && !s.isOutdone()
+	if s.isOutdone() {
+		return false
+	}
+	return slices.ContainsFunc(s.checks(), exceedsEstimate) || s.hasKink()
+}
+
+// hasKink reports whether no one curve comes near the tensors of all recordings of some batch size. The job may then
+// jump anywhere between them, even where no check run has fallen.
+func (s *Set) hasKink() bool {
+	if s.traits().ExactModel {
+		return false
+	}
+	rows := lists.Group(s.listPeaks(), func(r jumps.Run) int { return r.Batch })
+	return slices.ContainsFunc(rows, func(row []jumps.Run) bool {
+		return len(row) >= jumps.FewestLengths && !jumps.IsRoughlySmooth(row)
+	})
+}
+
+// listPeaks returns the tensors of the recorded sizes, the smallest size first.
+func (s *Set) listPeaks() []jumps.Run {
+	metered := lists.Keep(s.listRecorded(), func(f *facts.Fact) bool { return tensorsOf(f) > 0 })
+	return lists.Map(metered, func(f *facts.Fact) jumps.Run {
+		return jumps.Run{Size: jumps.Size(f.Size), Peak: int64(tensorsOf(f))}
+	})
 }
 
 // tensorsOf returns their peak in a cell's recording, or 0.
@@ -49,25 +92,35 @@ func isJump(excess proto.Bytes, at *facts.Fact) bool {
 func (s *Set) ListRunsAmongSteps() []facts.Size { return s.runsAmongSteps() }
 
 func (s *Set) findRunsAmongSteps() []facts.Size {
-	if !s.verdict().isInexact || !s.jumps().Padding.IsZero() {
+	v := s.verdict()
+	if !v.isInexact && !v.wasEverHigh {
 		return nil
 	}
-	var recorded []*facts.Fact
-	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && s.job.MatchesTorch(t) }
-	for f := range s.job.Cells.Select(facts.Filter{Domain: facts.Everywhere(), Test: isRecorded}) {
-		if len(recorded) == mostCompared { // so many runs leave no room for a step
-			return nil
-		}
-		recorded = append(recorded, f)
-	}
-	slices.SortStableFunc(recorded, func(a, b *facts.Fact) int { return a.Compare(b.Size) })
-	recorded = slices.CompactFunc(recorded, func(a, b *facts.Fact) bool { return a.Size == b.Size })
+	recorded := s.listRecorded()
 	type row struct{ batch, side int }
-	rowOf := func(f *facts.Fact) row { return row{f.Batch, s.sideOf(f.Size)} }
-	if !slices.ContainsFunc(lists.Group(recorded, rowOf), hasStep) {
+	rows := lists.Group(recorded, func(f *facts.Fact) row { return row{f.Batch, s.sideOf(f.Size)} })
+	mayHideBends := v.isInexact && s.jumps().Padding.IsZero()
+	hasStep := slices.ContainsFunc(rows, hasFall) || (mayHideBends && slices.ContainsFunc(rows, hasBend))
+	if !hasStep {
 		return nil
 	}
 	return lists.Map(recorded, func(f *facts.Fact) facts.Size { return f.Size })
+}
+
+// listRecorded returns a recorded cell for each size, the smallest first. Of very many sizes, it takes an even sample.
+func (s *Set) listRecorded() []*facts.Fact {
+	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && s.job.MatchesTorch(t) }
+	recorded := slices.Collect(s.job.Cells.Select(facts.Filter{Domain: facts.Everywhere(), Test: isRecorded}))
+	slices.SortStableFunc(recorded, func(a, b *facts.Fact) int { return a.Compare(b.Size) })
+	recorded = slices.CompactFunc(recorded, func(a, b *facts.Fact) bool { return a.Size == b.Size })
+	if len(recorded) <= mostCompared {
+		return recorded
+	}
+	sample := make([]*facts.Fact, mostCompared)
+	for i := range sample {
+		sample[i] = recorded[i*(len(recorded)-1)/(len(sample)-1)]
+	}
+	return sample
 }
 
 // sideOf returns the last side of the known jumps that a size may be on.
@@ -76,14 +129,19 @@ func (s *Set) sideOf(size facts.Size) int {
 	return last
 }
 
-// hasStep takes recorded cells of one batch size, the shortest first.
-func hasStep(row []*facts.Fact) bool {
-	first := row[0]
-	last := row[len(row)-1]
+// hasFall and hasBend take recorded cells of one batch size, the shortest first.
+func hasFall(row []*facts.Fact) bool {
 	for i, f := range row[:len(row)-1] {
-		falls := isJump(tensorsOf(f)-tensorsOf(row[i+1]), f)
-		bends := i > 0 && (isAboveLine(row[i-1], f, row[i+1]) || isAboveLine(first, f, last))
-		if falls || bends {
+		if isJump(tensorsOf(f)-tensorsOf(row[i+1]), f) {
+			return true
+		}
+	}
+	return false
+}
+
+func hasBend(row []*facts.Fact) bool {
+	for i := 1; i+1 < len(row); i++ {
+		if isAboveLine(row[i-1], row[i], row[i+1]) || isAboveLine(row[0], row[i], row[len(row)-1]) {
 			return true
 		}
 	}
@@ -99,6 +157,9 @@ func isAboveLine(shorter, middle, longer *facts.Fact) bool {
 // BoundOverSteps returns the memory model's boundary at the next larger run, if the model has missed a step. It is 0
 // otherwise. Of several such runs it takes the lowest.
 func (s *Set) BoundOverSteps(size facts.Size) (lowest proto.Bytes) {
+	if len(s.runsAmongSteps()) == 0 {
+		return 0
+	}
 	isLarger := func(run facts.Size) bool {
 		return jumps.Size(size).IsAtMost(jumps.Size(run)) && s.sideOf(run) == s.sideOf(size)
 	}
@@ -106,5 +167,30 @@ func (s *Set) BoundOverSteps(size facts.Size) (lowest proto.Bytes) {
 	for _, row := range lists.Group(larger, func(run facts.Size) int { return run.Batch }) {
 		lowest = facts.Lowest(lowest, s.BoundaryAt(row[0]))
 	}
-	return lowest
+	return max(lowest, s.BoundBeforeFalls(size))
+}
+
+// BoundBeforeFalls returns what a size may need if it lies before a fall that the memory model has missed, or 0. No
+// larger run says that, so the last one before the fall is scaled up: with the batch size and the square of the length.
+func (s *Set) BoundBeforeFalls(size facts.Size) (most proto.Bytes) {
+	for _, fall := range s.missedFalls() {
+		if !fall.MayPrecede(jumps.Size(size)) {
+			continue
+		}
+		from := fall.Before
+		fixed := min(from.Peak, int64(s.growth().Fixed))
+		longer := float64(size.SeqLen) / float64(from.SeqLen)
+		factor := longer * longer * float64(size.Batch) / float64(from.Batch)
+		most = max(most, proto.Bytes(fixed)+proto.Bytes(factor*float64(from.Peak-fixed)))
+	}
+	return s.underQuotaKind(most)
+}
+
+func (s *Set) findMissedFalls() []jumps.Fall {
+	if s.traits().ExactModel {
+		return nil
+	}
+	return lists.Keep(jumps.ListFalls(s.listPeaks()), func(f jumps.Fall) bool {
+		return s.sideOf(facts.Size(f.Before.Size)) == s.sideOf(facts.Size(f.After.Size))
+	})
 }

@@ -29,6 +29,8 @@ type verdict struct {
 	isInexact bool
 	// isTooHigh says that most predictions lay well above the need.
 	isTooHigh bool
+	// wasEverHigh says that some prediction did.
+	wasEverHigh bool
 	// isConfirmed says that enough runs were made, that most were exact, and that all would have passed with the
 	// smaller margin of sizing.Confirmed.
 	isConfirmed bool
@@ -50,6 +52,7 @@ type tally struct {
 	missedRounds, passed int
 	// balance is the predictions that were too high, less the others.
 	balance int
+	wasHigh bool
 	// neededMargin says that a run would have failed with the margin of a confirmed model. savedByAllowance says
 	// that a prediction was too low although the model was in doubt.
 	neededMargin, savedByAllowance bool
@@ -62,6 +65,7 @@ func judgeModel(checks []*facts.Fact) (v verdict) {
 		hasEnough := t.passed >= checkruns.FewestAfterMiss
 		isUnproven := t.missedRounds > 1 || (t.missedRounds == 1 && !hasEnough)
 		v.isTooHigh = t.balance > 0
+		v.wasEverHigh = v.wasEverHigh || t.wasHigh
 		v.isInexact = v.isTooHigh || t.savedByAllowance || isUnproven
 		v.isConfirmed = hasEnough && !v.isInexact && !t.neededMargin
 	}
@@ -87,6 +91,7 @@ func (t *tally) addPass(need, tested proto.Bytes, before verdict) {
 	wellAbove := need + need/tolerance.High
 	if tested > max(before.capOf(wellAbove), CapAsPredicted(wellAbove)) {
 		t.balance++
+		t.wasHigh = true
 		return
 	}
 	t.balance--

@@ -1,6 +1,8 @@
 package recommend
 
 import (
+	"slices"
+
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
@@ -55,6 +57,10 @@ func (g Group) Evidence(
 		if isFinest && isOwn && cell.Prediction != nil {
 			e = e.Cover(sizing.FailBand, cell.Prediction.Boundary.Boundary, "a replay found larger caps that fail")
 		}
+	}
+	isOfOtherKind := func(cell *facts.Fact) bool { return cell.Cell.QuotaKind != g.Kind }
+	if !g.LimitsProcess() && slices.ContainsFunc(q.OwnHere, isOfOtherKind) { // package lift holds the formula to it
+		e = e.Cover(sizing.OtherRuns, g.NeedAt(q.Size).Result, "a run under another kind of quota needed more")
 	}
 	return e, f.Basis == answer.BasisProgram || (f.Basis != answer.BasisNeighbour && g.Models.Covers(q.Size)), work
 }

@@ -1,6 +1,7 @@
 package recommend
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -85,8 +86,9 @@ func (j *job) recommend(size facts.Size, o models.Options, find finder) (answer.
 		if err != nil {
 			return boundary.Finding{}, false, err
 		}
-		f, err := answerPart(raises.Input{Query: results.Ask(size, o), Part: part}, from, find)
-		return f, err == nil && isExact(f), err
+		q := results.Ask(size, o)
+		f, err := answerPart(raises.Input{Query: q, Part: part}, from, find)
+		return f, err == nil && isExact(q, f), err
 	})
 	if err != nil {
 		return answer.Recommendation{}, err
@@ -118,12 +120,15 @@ func answerPart(in raises.Input, from parts.Key, find finder) (boundary.Finding,
 }
 
 // isExact reports whether an answer is as good as any that other results could give. One that was raised above a failed
-// run is, however rough, and so is one that runs vouch for.
-func isExact(f boundary.Finding) bool {
+// run is, however rough. So is one that runs vouch for, and one for a size that these results have swept.
+func isExact(q *boundary.Query, f boundary.Finding) bool {
 	if f.Drivers[0].Unmeasured || f.Reserve == 0 {
 		return false
 	}
-	return !f.IsLoose() || f.Warnings.Trusted() || sizing.Margins(f.Margins).Total(sizing.FailedRun) > 0
+	isSwept := func(cell *facts.Fact) bool { return cell.IsSwept() && cell.Result != nil && !cell.IsBound() }
+	coversFailedRun := sizing.Margins(f.Margins).Total(sizing.FailedRun) > 0
+	hasOwnGrounds := coversFailedRun || slices.ContainsFunc(q.OwnHere, isSwept)
+	return !f.IsLoose() || f.Warnings.Trusted() || hasOwnGrounds
 }
 
 // finish adds what holds for the answer as a whole.

@@ -118,3 +118,9 @@ func NoRevision() warning.Warning {
 	return warning.New(warning.NoRevision,
 		"this formula is up to date, but cannot be pinned: name one driver or all, or ask again later")
 }
+
+// CoversSteps is for a size that gets what a larger one needs.
+func CoversSteps() warning.Warning {
+	return Remark("memory rises in steps that were not located, so the answer covers the next larger run: " +
+		"sweep this size for a lower cap")
+}

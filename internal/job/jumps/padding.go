@@ -11,6 +11,8 @@ import (
 const (
 	// FewestSteps is on how many different steps the runs must lie, for a padding to be more than a guess.
 	FewestSteps = 4
+	// SmallestStep is the least that a job pads its length to a multiple of.
+	SmallestStep = 8
 	// mostOffset bounds the tokens that a job adds to its input, or takes from it, before it pads that.
 	mostOffset = 2
 )
@@ -59,7 +61,7 @@ func (p Padding) HasHighStep(runs []Run, bytesAt func(Size) float64) bool {
 // the coarser comes first, which errs towards more memory.
 func ListPaddings(runs []Run) (paddings []Padding) {
 	longest := slices.MaxFunc(runs, func(a, b Run) int { return a.SeqLen - b.SeqLen }).SeqLen
-	const alignment, mostAligned = 8, 256
+	const alignment, mostAligned = SmallestStep, 256
 	var binary, round, aligned []int
 	for unit := alignment; unit < longest; unit *= 2 {
 		binary = append(binary, unit)
@@ -85,6 +87,17 @@ func ListPaddings(runs []Run) (paddings []Padding) {
 	add(round, 0)
 	add(aligned, 0)
 	return paddings
+}
+
+// FindRoundest returns the multiple of the highest power of two among some lengths, apart from the last. A padding that
+// is not known yet is likeliest to have a step there. It is 0 if none is a multiple of SmallestStep.
+func FindRoundest(lengths proto.Range) int {
+	for unit := 1 << bits.Len(uint(lengths[1])); unit >= SmallestStep; unit /= 2 {
+		if round := (lengths[0] + unit - 1) / unit * unit; round < lengths[1] {
+			return round
+		}
+	}
+	return 0
 }
 
 // ListSteps returns the first few lengths in a range at which a new step begins. The range's own first length is not

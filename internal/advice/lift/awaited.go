@@ -1,0 +1,42 @@
+package lift
+
+import (
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// awaitsFit reports whether today's runs vouch for a piece's sizes, but not for the terms that were fitted before them.
+func (g *Group) awaitsFit(c proto.Coefficients) bool {
+	return g.isOfEarlierJumps(c) || g.isBehindItsRecordings(c.Domain)
+}
+
+// isOfEarlierJumps reports whether a piece was untested when it was fitted, and the jumps have been found anew since.
+func (g *Group) isOfEarlierJumps(c proto.Coefficients) bool {
+	if c.Checked.Passed() {
+		return false
+	}
+	p := models.FindProgramWithJumps(g.fleet.View, g.job().Job)
+	return p != nil && !g.IsMadeFrom(p.Digest)
+}
+
+// isBehindItsRecordings reports whether only recordings vouch for a piece, and one that came after the fit has more
+// tensors than that knew of. If it has other allocator settings, only the next fit can say what it needs under these.
+func (g *Group) isBehindItsRecordings(d proto.Domain) bool {
+	if len(g.Needs()) == 0 || g.vouched().Range.Covers(d) {
+		return false
+	}
+	job := g.job()
+	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && job.MatchesTorch(t) }
+	for f := range job.Cells.Select(facts.Filter{Domain: d, Test: isRecorded}) {
+		if job.HasSettings(f) || f.Recording.Index < g.Stored.LastFitted() || f.Recording.PeakAllocated == nil {
+			continue
+		}
+		known := formulaset.ListNeedsIn(g.Needs(), f.Domain())
+		if len(known) == 0 || *f.Recording.PeakAllocated > known[0].Bytes {
+			return true
+		}
+	}
+	return false
+}
