@@ -95,7 +95,7 @@ func borrow(rec *registry.Record, l ledger, at place) step {
 	if at.record || rec.Recording() != nil { // one that another run spoke against is not left half known
 		return recording
 	}
-	if p := rec.Prediction; p != nil && at.source.stands(*p) {
+	if p := rec.Prediction; p != nil && at.source.stands(*p) && !at.source.knowsBetter(rec) {
 		if unusable(*p) != "" {
 			return recording
 		}
@@ -130,6 +130,14 @@ func borrow(rec *registry.Record, l ledger, at place) step {
 // not trusted any more is nothing.
 func (s source) stands(p proto.Prediction) bool {
 	return p.Program == "" || s.program != "" && unusable(p) == ""
+}
+
+// knowsBetter reports whether a cell was predicted by an earlier program, which may not have known the job's jumps.
+// Its runs would then search for the boundary from far away.
+func (s source) knowsBetter(rec *registry.Record) bool {
+	isOfEarlierProgram := rec.Prediction.Program != "" && rec.Prediction.Program != s.program
+	hasBegun := len(rec.Runs) > 0 || len(rec.Open) > 0
+	return s.hasJumps && isOfEarlierProgram && !hasBegun
 }
 
 // own reports whether the prediction was read off the cell's own recording, or

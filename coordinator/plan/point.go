@@ -15,7 +15,7 @@ type point struct {
 	cell    *proto.Cell // of any member: length, batch and chunk size
 	members []*memo
 	// donor is the member whose recording stands for the point, the first that
-	// was made; nil without one. recorder is who is to make one.
+	// was made with the newest one's CUDA and torch; nil without one. recorder is who is to make one.
 	donor, recorder *memo
 	// stack is the donor's CUDA and torch.
 	stack [2]string
@@ -52,15 +52,15 @@ type source struct {
 	trace   proto.TraceRef
 	donor   *memo
 	program proto.Digest
+	// hasJumps says that the program does.
+	hasJumps bool
 }
 
 // read takes what the members show.
 func (pt *point) read(program *registry.Program) {
 	*pt = point{family: pt.family, cell: pt.cell, members: pt.members, covered: program.Covers(*pt.cell)}
+	pt.chooseDonor()
 	for _, m := range pt.members {
-		if m.traits.trace.Digest != "" && (pt.donor == nil || m.traits.index < pt.donor.traits.index) {
-			pt.donor, pt.stack = m, [2]string{m.traits.cuda, m.traits.torch}
-		}
 		if m.traits.able && (pt.recorder == nil || byRank(m, pt.recorder) < 0) {
 			pt.recorder = m
 		}
@@ -70,6 +70,21 @@ func (pt *point) read(program *registry.Program) {
 		pt.checking = pt.checking || m.traits.isCheck && m.traits.able || m.traits.again
 		pt.swept = pt.swept || !m.traits.isCheck
 		pt.covered = pt.covered && m.traits.refusedBy != program.Digest
+	}
+}
+
+func (pt *point) chooseDonor() {
+	stackOf := func(m *memo) [2]string { return [2]string{m.traits.cuda, m.traits.torch} }
+	for _, m := range pt.members {
+		if m.traits.trace.Digest != "" && (pt.donor == nil || m.traits.index > pt.donor.traits.index) {
+			pt.donor = m
+			pt.stack = stackOf(m)
+		}
+	}
+	for _, m := range pt.members {
+		if m.traits.trace.Digest != "" && stackOf(m) == pt.stack && m.traits.index < pt.donor.traits.index {
+			pt.donor = m
+		}
 	}
 }
 
@@ -88,7 +103,7 @@ func (pt *point) assign(moved *pending[*memo]) {
 			next.source = source{trace: pt.donor.traits.trace, donor: pt.donor}
 			next.card = pt.donor.traits.card
 		case f.rule.trusted && pt.covered:
-			next.source = source{program: f.program.Digest}
+			next.source = source{program: f.program.Digest, hasJumps: !f.program.Jumps.IsZero()}
 			next.card = f.rule.card
 		}
 		if own := m.traits.trace.Digest; own != "" && inDomain && !slices.Contains(f.program.Inputs, own) {

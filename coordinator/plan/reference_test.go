@@ -126,10 +126,8 @@ func (f *wholeFamily) points() []*point {
 	}
 	for _, pt := range points {
 		slices.SortFunc(pt.members, byRank)
+		pt.chooseDonor()
 		for _, m := range pt.members {
-			if m.traits.trace.Digest != "" && (pt.donor == nil || m.traits.index < pt.donor.traits.index) {
-				pt.donor = m
-			}
 			if m.traits.able && pt.recorder == nil {
 				pt.recorder = m
 			}
@@ -162,7 +160,7 @@ func (f *wholeFamily) assign(pt *point, record, trusted bool, on card) {
 			next.source = source{trace: pt.donor.traits.trace, donor: pt.donor}
 			next.card = pt.donor.traits.card
 		case covered:
-			next.source = source{program: f.program.Digest}
+			next.source = source{program: f.program.Digest, hasJumps: !f.program.Jumps.IsZero()}
 			next.card = on
 		}
 		if own := m.traits.trace.Digest; own != "" && f.program.Covers(*pt.cell) && !slices.Contains(f.program.Inputs, own) {
