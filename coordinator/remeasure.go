@@ -117,6 +117,38 @@ func (c *Coordinator) startOrder(
 	return c.describeStart(reply), nil
 }
 
+// remeasureUnnamedTwins runs the cells again that differ from a sweep's only in naming no torch, and that ran under the
+// one that it names. An upgrade in mid-sweep leaves such twins, whose results would otherwise hold the answers up.
+func (c *Coordinator) remeasureUnnamedTwins(ctx context.Context, of registry.AddSweep) (notices matrix.Problems) {
+	view := c.registry.View()
+	var twins []*registry.Record
+	for _, named := range of.Cells {
+		cell := named
+		cell.Torch = ""
+		cell.CUDA = ""
+		twin := view.Records.Get(registry.Key{Origin: of.Origin, Cell: cell.ID()})
+		isFinished := twin != nil && twin.Settled != nil && len(twin.Sweeps) > 0
+		hasNamedTorch := func(run registry.Run) bool { return run.Stack.Torch == named.Torch }
+		if named.Torch != "" && isFinished && slices.ContainsFunc(twin.Runs, hasNamedTorch) {
+			twins = append(twins, twin)
+		}
+	}
+	ownerOf := func(r *registry.Record) proto.MatrixID { return catchup.FindOwner(view, r).ID }
+	for _, owned := range lists.Group(twins, ownerOf) {
+		cells := lists.Map(owned, func(r *registry.Record) proto.Cell { return r.Cell })
+		sweep := rollout.SweepOf(view, catchup.Order{Of: view.Sweeps[ownerOf(owned[0])], Cells: cells, Remeasure: true})
+		sweep.KeepVariation = of.KeepVariation
+		sweep.By = of.By
+		reply, err := c.add(ctx, sweep, true)
+		message := fmt.Sprintf("earlier results under this torch are measured again in the sweep %s", reply.Matrix.ID)
+		if err != nil {
+			message = fmt.Sprintf("cannot measure the earlier results under this torch again: %v", err)
+		}
+		notices = append(notices, matrix.Problem{Message: message})
+	}
+	return notices
+}
+
 // describeStart adds what a client has to be told of a sweep that it has not chosen itself.
 func (c *Coordinator) describeStart(reply SubmitReply) SubmitReply {
 	view := c.registry.View()

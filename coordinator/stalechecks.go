@@ -16,7 +16,8 @@ const looseBy = 1.15
 // would count against every later memory model, and keep the answers high. The planner orders new ones instead.
 //
 // The others of its group go with it, or they would vouch for a model that has forgotten what the misses showed. A run
-// stays if it needed more than a larger cell, since new ones might not come upon that size again.
+// stays if it needed more than a larger cell, since new ones might not come upon that size again. One that has only
+// crashed goes in any case, since nothing says whether its cap was right.
 func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origin, cells []proto.Cell) error {
 	view := c.registry.View()
 	torches := map[registry.GroupKey]string{} // of the groups that are measured again
@@ -39,11 +40,9 @@ func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origi
 		}
 	}
 	for group, ofGroup := range checks {
-		if !slices.ContainsFunc(ofGroup, hadWrongCap) {
-			continue
-		}
+		hasWrongCap := slices.ContainsFunc(ofGroup, hadWrongCap)
 		for _, r := range ofGroup {
-			if !exceedsLargerCell(r, swept[group]) {
+			if !r.HasShownNeed() || (hasWrongCap && !exceedsLargerCell(r, swept[group])) {
 				stale = append(stale, r.Key)
 			}
 		}

@@ -145,6 +145,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	}
 	reply.Notices = append(expansion.Notices, reply.Notices...)
 	if r.Remeasure {
+		reply.Notices = append(reply.Notices, c.remeasureUnnamedTwins(ctx, sweep)...)
 		if err := c.measureWaitingSizesOf(ctx, r.Origin, jobchange.VersionsOf(sweep.Cells)); err != nil {
 			reply.Notices = append(reply.Notices, matrix.Problem{Message: "cannot " + err.Error()})
 		}

@@ -128,6 +128,8 @@ type gap struct {
 	// so that its check runs and its rollout's report cover the whole matrix.
 	lacking []lackingCell
 	ready   []proto.Cell
+	// failing are the cells that have no result anywhere. No answer lacks them, but a repair may have mended them too.
+	failing []proto.Cell
 	// namesTorch says that the cells do, and replacesVersion that another version of the job has results there.
 	namesTorch, replacesVersion bool
 	// copyState is done, unless their copy of the job is not known to behave like a version. Its cells wait until it
@@ -204,10 +206,11 @@ func (g *gap) place(c proto.Cell) proto.Cell {
 	return c
 }
 
-// add files a cell. record is the twin that has its state, or nil. A cell that fails everywhere is not lacking.
+// add files a cell. record is the twin that has its state, or nil.
 func (g *gap) add(c lackingCell, record *registry.Record, isExpected bool) {
 	switch {
 	case c.state == failed && !isExpected:
+		g.failing = append(g.failing, c.Cell)
 	case c.state != done:
 		g.lacking = append(g.lacking, c)
 	case record.State() != proto.CellFailed:

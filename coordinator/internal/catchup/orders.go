@@ -146,6 +146,9 @@ func (b *orderBook) addMissing(w *wish, g gap) {
 		return
 	}
 	cells := slices.Clone(g.ready)
+	if b.upTo >= failed {
+		cells = append(cells, g.failing...)
+	}
 	for _, c := range g.lacking {
 		if isDue(c) || c.state == running {
 			cells = append(cells, c.Cell)

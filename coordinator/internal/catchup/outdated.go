@@ -10,13 +10,15 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// outdatedCell is one whose result is from before its job grew, or its GPUs changed.
+// outdatedCell is one whose result is from before its job grew or its GPUs changed, or has nothing left to rest on.
 type outdatedCell struct {
 	*registry.Record
 	hosts *hosts
 	state state
 	// growth is the increase that it does not include. It is zero if only the GPUs have changed.
 	growth registry.Increase
+	// hasLostSource says that it was predicted from recordings, all of which have been taken back.
+	hasLostSource bool
 }
 
 // listOutdated returns the job's cells that the answers on one GPU model rest on, whichever sweeps have them.
@@ -51,7 +53,9 @@ func (j *jobJudge) listOutdatedOn(h *hosts) (outdated []outdatedCell) {
 		isOfOtherTorch := followsTorch && !t.speaksFor(r, h.stack)
 		return r.InForce().MeasuredSince() > 0 && r.Cell.RunsOn(h.stack) && !isOfOtherTorch
 	})
-	gpus := j.answers.Fleet.Open(j.answers.TableOf(j.origin, t.records[0].Group()), facts.Settings{}).GPUs
+	results := j.answers.TableOf(j.origin, t.records[0].Group())
+	hasRecording := results.Cells.Overview().Any(func(t *facts.Traits) bool { return t.IsRecorded })
+	gpus := j.answers.Fleet.Open(results, facts.Settings{}).GPUs
 	increases := gpus.Increases.For(j.origin, h.stack.GPU, h.stack.Driver, h.Workload.Name)
 	// Growth is looked at apart, so that comparing the GPUs finds only their own changes.
 	gpus.Increases = cover.SortIncreases(increases.Keep(func(i registry.Increase) bool { return i.Workload == "" }))
@@ -59,12 +63,12 @@ func (j *jobJudge) listOutdatedOn(h *hosts) (outdated []outdatedCell) {
 	for _, r := range records {
 		// The predicted boundary of a whole process has the context of the runs that it was predicted from.
 		hasBorrowedContext := r.Cell.QuotaKind != proto.QuotaAllocator && len(r.InForce().Runs) == 0
-		cell := outdatedCell{Record: r, hosts: h}
+		cell := outdatedCell{Record: r, hosts: h, hasLostSource: !hasRecording && len(r.InForce().Runs) == 0}
 		if increases.Outdate(r) {
 			cell.growth = increases.NewestOf(j.origin, &r.Cell)
 		}
 		hasOtherGPUs := haveChanged && (hasBorrowedContext || isOfOtherGPUs(r, gpus))
-		if cell.growth.Index > 0 || hasOtherGPUs {
+		if cell.growth.Index > 0 || hasOtherGPUs || cell.hasLostSource {
 			cell.state = j.findLastTry(cell, hasOtherGPUs)
 			outdated = append(outdated, cell)
 		}

@@ -102,6 +102,9 @@ func (g gap) describe() string {
 }
 
 func (c outdatedCell) describe() health.SweepReason {
+	if c.hasLostSource {
+		return health.SweepReason{Message: "predicted from retracted runs " + describePool(c.hosts.stack)}
+	}
 	if !c.growth.HasRun() {
 		text := "measured before the firmware or software changed " + describePool(c.hosts.stack)
 		return health.SweepReason{Message: text}
