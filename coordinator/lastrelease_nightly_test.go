@@ -15,6 +15,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -69,14 +70,32 @@ func (r reply) warnings() (found []string) {
 	return found
 }
 
-// explain returns the reason with which an answer accounts for its amount, if it has one.
-func (r reply) explain() string {
+// explain returns the reason with which an answer accounts for differing from an old one, if it has one.
+func (r reply) explain(old reply) string {
+	isOverSteps := r.says(wording.CoversSteps().Message)
+	switch {
+	case r.Basis != old.Basis && r.says("the memory model is stale"):
+		return ", without a stale model"
+	case isOverSteps && old.has(warning.HighRun) && !r.has(warning.HighRun):
+		return ", over steps, and no run exceeds it"
+	case isOverSteps:
+		return ", over steps"
+	case r.has(warning.StandIn) && !old.has(warning.StandIn):
+		return ", by a new stand-in"
+	}
 	for _, code := range []warning.Code{warning.HighRun, warning.Missed, warning.StandIn, warning.OutOfDate} {
-		if warning.FromReasons(r.Reasons).Has(code) {
+		if r.has(code) {
 			return ", with " + string(code)
 		}
 	}
 	return ""
+}
+
+func (r reply) has(code warning.Code) bool { return warning.FromReasons(r.Reasons).Has(code) }
+
+func (r reply) says(text string) bool {
+	hasText := func(reason proto.Reason) bool { return strings.Contains(reason.Message, text) }
+	return slices.ContainsFunc(r.Reasons, hasText)
 }
 
 // question is one request to both builds.
@@ -139,7 +158,7 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	if route == "quota" && strings.Contains(q.path, "590.44") {
 		route = "quota with an unmeasured driver"
 	}
-	why := now.explain()
+	why := now.explain(old)
 	if why == "" && old.Basis != now.Basis {
 		why = ", from another source"
 	}
@@ -159,7 +178,7 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	for _, text := range old.warnings() {
 		if !slices.Contains(now.warnings(), text) {
 			name, _, _ := strings.Cut(text, ":")
-			if warning.FromReasons(now.Reasons).Has(warning.StandIn) {
+			if now.has(warning.StandIn) {
 				name += ", by a stand-in"
 			}
 			add("a warning is gone: %s", name)
@@ -177,6 +196,16 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 // intended has the ways in which this release is meant to differ from the last one, and the reason for each.
 var intended = [][2]string{
 	{`^(quota|formula): a warning is new: unchecked`, "check runs vouch only once all of their sweep's have finished"},
+	{`^quota: an amount rose, by a new stand-in`, "another driver answers until a driver's own check runs vouch"},
+	{`^quota.*: an amount rose, over steps`, "between runs that show a step, a size gets what the larger one needs"},
+	{
+		`^quota.*: an amount fell, over steps, and no run exceeds it`,
+		"the higher estimate covers the size's own run, whose passed cap then gets no margins on top",
+	},
+	{
+		`^quota.*: an amount (rose|fell), without a stale model`,
+		"a model that serves all batch sizes is stale for all, once a run has contradicted it",
+	},
 }
 
 // explainDifference returns "" unless a kind of difference is intended.
