@@ -347,6 +347,9 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 	return result
 }
 
+// mostStepsToRest is about twice what one GPU takes for the oracle's largest matrices, with all their check runs.
+const mostStepsToRest = 700
+
 // settle steps until nothing happens any more.
 func (r *rig) settle() {
 	r.t.Helper()
@@ -354,7 +357,7 @@ func (r *rig) settle() {
 		if quiet++; r.step() {
 			quiet = 0
 		}
-		if steps > 300 {
+		if steps > mostStepsToRest {
 			r.t.Fatalf("the fleet does not come to rest: %+v", r.replica.View().SweepList())
 		}
 	}

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -31,6 +32,8 @@ type trueRun struct {
 	cell  proto.Cell
 	id    proto.CellID
 	model toyModel
+	// tensors is their peak without noise.
+	tensors proto.Bytes
 	// script is the watched one that it ran.
 	script string
 	// index is the raft index of its result.
@@ -116,6 +119,7 @@ func (o *oracle) noteRun(result proto.Result, before registry.View) {
 		mayBeGone: record.IsCheck() || record.Recheck != nil,
 	}
 	run.cell.Torch = result.Stack.Torch
+	run.tensors = run.model.tensorsIn(run.cell)
 	if counted := result.Evidence.Meters.Weights; counted != nil {
 		run.counted = *counted
 	}
@@ -153,6 +157,7 @@ func (o *oracle) showsGrowth(run trueRun) bool {
 		return false
 	}
 	earlier := lists.Keep(o.runs, func(old trueRun) bool { return isSameJob(old.cell, run.cell) && old.hasPassed })
+	sweeps := sync.OnceValue(func() []trueSweep { return o.describeSweeps(earlier) })
 	return slices.ContainsFunc(earlier, func(old trueRun) bool {
 		isKnown := !old.mayBeGone && !old.isExposed
 		if !isKnown || !isAtLeastAsLarge(old.cell, run.cell) {
@@ -163,7 +168,35 @@ func (o *oracle) showsGrowth(run trueRun) bool {
 			return true
 		}
 		isOnSameStack := old.cell.GPU == run.cell.GPU && old.cell.Torch == run.cell.Torch
-		return isOnSameStack && o.clearlyExceeds(run, old, earlier)
+		return isOnSameStack && run.tensors > old.tensors+clearly && o.clearlyExceeds(run, old, sweeps())
+	})
+}
+
+// trueSweep is the runs of a job between two of its submissions.
+type trueSweep struct {
+	runs   []trueRun
+	number int
+	// changes is how often the job has changed between them.
+	changes int
+	// hasHump says that some size needs more than a larger one, or seemed to. It may then do so in any other sweep.
+	hasHump bool
+}
+
+func (o *oracle) describeSweeps(runs []trueRun) []trueSweep {
+	return lists.Map(lists.Group(runs, o.countSweepsBefore), func(together []trueRun) trueSweep {
+		exceedsLarger := func(run trueRun) bool {
+			return slices.ContainsFunc(together, func(other trueRun) bool {
+				return isAtLeastAsLarge(other.cell, run.cell) && run.tensors > other.tensors
+			})
+		}
+		falls := func(run trueRun) bool { return run.model.falls() }
+		models := slices.Compact(lists.Map(together, func(run trueRun) toyModel { return run.model }))
+		return trueSweep{
+			runs:    together,
+			number:  o.countSweepsBefore(together[0]),
+			changes: len(models) - 1,
+			hasHump: slices.ContainsFunc(together, falls) || slices.ContainsFunc(together, exceedsLarger),
+		}
 	})
 }
 
@@ -171,34 +204,31 @@ func (o *oracle) showsGrowth(run trueRun) bool {
 const clearly = 100 * proto.MiB
 
 // clearlyExceeds compares a run's tensors with those of an old one, and of the smaller sizes that ran with that.
-func (o *oracle) clearlyExceeds(run, old trueRun, earlier []trueRun) bool {
-	sweep := o.countSweepsBefore(old)
-	if sweep == o.countSweepsBefore(run) {
+func (o *oracle) clearlyExceeds(run, old trueRun, sweeps []trueSweep) bool {
+	oldSweep := o.countSweepsBefore(old)
+	if oldSweep == o.countSweepsBefore(run) {
 		return false
 	}
+	isSameSize := old.cell.SeqLen == run.cell.SeqLen && old.cell.Batch == run.cell.Batch
 	var ceiling proto.Bytes
-	for _, together := range lists.Group(earlier, o.countSweepsBefore) {
-		changes := len(slices.Compact(lists.Map(together, func(r trueRun) toyModel { return r.model }))) - 1
-		if changes > 1 { // a job that changes back and forth during a sweep looks like a noisy one
+	for _, sweep := range sweeps {
+		if sweep.changes > 1 { // a job that changes back and forth during a sweep looks like a noisy one
 			return false
 		}
-		// If a size of one sweep exceeded a larger one, it may do so in any other.
-		mayHaveHump := changes > 0 || together[0].model.falls()
-		isSameSize := old.cell.SeqLen == run.cell.SeqLen && old.cell.Batch == run.cell.Batch
-		if mayHaveHump && !isSameSize { // and a size that is nearer to the fall may exceed them all
+		if sweep.hasHump && !isSameSize { // a size that is nearer to the fall may exceed all that have run
 			return false
 		}
-		for _, other := range together {
-			counts := mayHaveHump || o.countSweepsBefore(other) == sweep
+		for _, other := range sweep.runs {
+			counts := sweep.hasHump || sweep.number == oldSweep
 			if counts && isAtLeastAsLarge(old.cell, other.cell) {
-				ceiling = max(ceiling, other.model.tensorsIn(other.cell))
+				ceiling = max(ceiling, other.tensors)
 			}
 		}
 	}
 	if o.wasNoisy {
 		ceiling += 3 * oracleNoise
 	}
-	return run.model.tensorsIn(run.cell) > ceiling+clearly
+	return run.tensors > ceiling+clearly
 }
 
 // countSweepsBefore returns how many sweeps of its job had been submitted before a run, without the removed ones.
