@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -260,6 +261,7 @@ func (o *oracle) checkRecovery() {
 	o.healStore()
 	o.work(untilAtRest)
 	o.checkCatchUp()
+	o.checkDefaultsSuffice()
 	wanted := lists.Keep(o.matrices, func(m *oracleMatrix) bool { return m.checks > 0 })
 	const mostTries = 2
 	for range mostTries {
@@ -273,6 +275,25 @@ func (o *oracle) checkRecovery() {
 		}
 	}
 	o.checkAgainstFreshFleet()
+}
+
+// checkDefaultsSuffice checks the part of property 5 that needs no message: whatever other teams sweep, the default
+// number of check runs tests all sizes of a smooth job, unless some runs were taken away. A dense sweep is left out,
+// because no check run can take the place of a corner that was only predicted.
+func (o *oracle) checkDefaultsSuffice() {
+	hadHump := slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.model.hump > 0 })
+	isSmooth := o.toy.jump == toyJump{} && !hadHump && !o.wasNoisy
+	hasAllRuns := !o.wasDisturbed && len(o.dismissals) == 0
+	if !isSmooth || !hasAllRuns || slices.ContainsFunc(o.matrices, (*oracleMatrix).isDense) {
+		return
+	}
+	for _, m := range lists.Keep(o.matrices, func(m *oracleMatrix) bool { return m.checks >= proto.DefaultChecks }) {
+		for _, q := range o.listQuestions(m) {
+			if doubts := o.findQuotaDoubts(q); slices.Equal(doubts.Messages(), []string{wording.Untested().Message}) {
+				o.reject(5, "%v has had no check run, although its matrix wants them", q)
+			}
+		}
+	}
 }
 
 // followMessages does once for each matrix what the warnings about it say.

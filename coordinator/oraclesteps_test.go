@@ -97,6 +97,8 @@ func (o *oracle) drawMatrix() *oracleMatrix {
 	return m
 }
 
+func (m *oracleMatrix) isDense() bool { return len(m.lengths) > len(oracleLengths) }
+
 func (m *oracleMatrix) file() toyMatrix {
 	list := func(values []int) string { return strings.Join(lists.Map(values, describeInt), ", ") }
 	file := toyMatrix{

@@ -23,7 +23,9 @@ type truth struct {
 	// submissions are those of the sweeps that had cells of the job, also the automatic ones.
 	submissions []submission
 	wasNoisy    bool
-	added       int
+	// wasDisturbed says that some runs were cancelled, taken back, lost or spoiled, or held up by an old coordinator.
+	wasDisturbed bool
+	added        int
 }
 
 // trueRun is a run whose result has reached the registry.
@@ -254,12 +256,14 @@ func (o *oracle) hasUnseenGrowth(env map[string]string) bool {
 
 // mayLoseRunsOf notes that the fleet may forget the runs of a sweep's cells.
 func (t *truth) mayLoseRunsOf(sweep *registry.Sweep) {
+	t.wasDisturbed = true
 	for i, run := range t.runs {
 		t.runs[i].mayBeGone = run.mayBeGone || slices.Contains(sweep.Cells, run.id)
 	}
 }
 
 func (t *truth) mayLoseAllRuns() {
+	t.wasDisturbed = true
 	for i := range t.runs {
 		t.runs[i].mayBeGone = true
 	}
@@ -279,6 +283,7 @@ func (t *truth) backUpTruth() { t.backedUp = slices.Clone(t.runs) }
 
 // restoreTruth brings back the runs that were taken back since the backup, and loses those that were made since.
 func (t *truth) restoreTruth() {
+	t.wasDisturbed = true
 	for i := range t.runs {
 		t.runs[i].isGone = i >= len(t.backedUp) || t.backedUp[i].isGone
 		t.runs[i].mayBeGone = t.runs[i].mayBeGone || t.runs[i].isGone

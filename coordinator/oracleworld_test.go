@@ -110,6 +110,7 @@ func (o *oracle) changeCrashes() string {
 		return "the job no longer crashes"
 	}
 	o.toy.spoil = crash
+	o.wasDisturbed = true
 	return "the job crashes in every run"
 }
 
@@ -241,6 +242,7 @@ func (o *oracle) changeLeader() string {
 }
 
 func (o *oracle) addOldCoordinator() string {
+	o.wasDisturbed = true
 	o.must(o.setMember("old", lastReleaseFormat))
 	return "a coordinator of release 0.11.0 joins"
 }
