@@ -25,10 +25,12 @@ func (f *Fit) describeJumps(wanted proto.Domain) checkruns.Jumps {
 	found := checkruns.Jumps{Map: f.answers.Models.Jumps(), Elsewhere: f.listEdgesElsewhere()}
 	regions := found.Regions()
 	for side := range found.Sides {
-		found.Ranges = append(found.Ranges, models.SizesOfSide(regions, side).Within(wanted))
+		if sizes := models.SizesOfSide(regions, side); len(sizes.Within(wanted)) > 0 {
+			found.Ranges = append(found.Ranges, sizes)
+		}
 	}
-	for _, side := range models.ListUncheckedSides(found.Map, f.answers.Vouched(), f.answers.Models.Checks()) {
-		if sizes := found.Ranges[side]; len(sizes) > 0 {
+	for _, side := range models.ListUncheckedSides(found.Map, f.answers.Job.Job.Job, f.answers.Models.Checks()) {
+		if sizes := models.SizesOfSide(regions, side).Within(wanted); len(sizes) > 0 {
 			found.Unchecked = append(found.Unchecked, sizes)
 		}
 	}

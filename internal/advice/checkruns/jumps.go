@@ -22,7 +22,7 @@ const (
 // Jumps is what is known of a job's jumps.
 type Jumps struct {
 	jumps.Map
-	// Ranges has the sizes of each side, and Unchecked those of each side that still needs a check run of its own.
+	// Ranges has the sizes of each side that is tested, and Unchecked those of each that still needs a run of its own.
 	Ranges, Unchecked []formulaset.Sizes
 	// Elsewhere are the sizes that have located the job's jumps on other GPUs, or under another driver or torch.
 	Elsewhere []Size

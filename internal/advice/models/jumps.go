@@ -64,7 +64,7 @@ func Vouch(view registry.View, job *facts.Job, checks []*facts.Fact) facts.Vouch
 		return vouched
 	}
 	vouched.Range = vouched.Range.Within(m.Span())
-	unchecked := ListUncheckedSides(m, vouched, checks)
+	unchecked := ListUncheckedSides(m, job, checks)
 	for _, r := range m.Regions() {
 		mayBeOn := func(side int) bool { return r.First <= side && side <= r.Last }
 		if slices.ContainsFunc(unchecked, mayBeOn) || !m.IsPaddingConfirmed() {
@@ -77,7 +77,8 @@ func Vouch(view registry.View, job *facts.Job, checks []*facts.Fact) facts.Vouch
 // ListUncheckedSides returns the sides that lack a check run of their own. That run must have passed, and the side must
 // have run at the right lengths to show a further jump. A side between located jumps needs none if all its sizes have
 // run.
-func ListUncheckedSides(m jumps.Map, vouched facts.Vouched, checks []*facts.Fact) (unchecked []int) {
+func ListUncheckedSides(m jumps.Map, job *facts.Job, checks []*facts.Fact) (unchecked []int) {
+	swept := job.Measured.Summary().Domain
 	regions := m.Regions()
 	for side, recorded := range m.Sides {
 		sizes := SizesOfSide(regions, side)
@@ -93,8 +94,8 @@ func ListUncheckedSides(m jumps.Map, vouched facts.Vouched, checks []*facts.Fact
 		isEnclosed := hasKnownStart && hasKnownEnd
 		hasNoOtherLength := isEnclosed && lengths[len(lengths)-1]-lengths[0] < len(lengths)
 		isChecked := len(passed) > 0 && (len(lengths) >= jumps.FewestLengths || hasNoOtherLength)
-		isChecked = isChecked && !mayHideStep(m, sizes, slices.Concat(recorded, passed), checks)
-		needsNone := isEnclosed && len(lists.Keep(sizes, vouched.HasAllRun)) == len(sizes)
+		isChecked = isChecked && !mayHideStep(m, sizes.Within(swept), slices.Concat(recorded, passed), checks)
+		needsNone := isEnclosed && len(lists.Keep(sizes, job.Vouched().HasAllRun)) == len(sizes)
 		if !isChecked && !needsNone {
 			unchecked = append(unchecked, side)
 		}
