@@ -67,11 +67,21 @@ func TestASmallBudgetLeavesNoTrustedAnswerTooLow(t *testing.T) {
 func TestASideWithoutACheckRunIsNotTrusted(t *testing.T) {
 	t.Parallel()
 	r := newJumpRig(t, toyJump{falls, 64})
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 70, 100]", search: "certify: none, checks: 1"})
+	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 70, 81, 100]", search: "certify: none, checks: 1"})
 	untrusted := r.survey("after one check run", lengthsBetween(40, 100, 1))
 	has := func(length int) bool { return slices.Contains(untrusted, facts.Size{SeqLen: length, Batch: 1}) }
 	if !has(45) || !has(60) || has(90) {
 		t.Errorf("these sizes are not trusted: %v", untrusted)
+	}
+}
+
+func TestASideThatMayHideAStepIsNotTrusted(t *testing.T) {
+	t.Parallel()
+	r := newJumpRig(t, toyJump{falls, 64})
+	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 70, 80, 100]", search: "certify: none, checks: 1"})
+	untrusted := r.survey("after one check run", lengthsBetween(40, 100, 1))
+	if !slices.Contains(untrusted, facts.Size{SeqLen: 90, Batch: 1}) {
+		t.Error("length 90 is trusted, although its side has not run just after a multiple of 8")
 	}
 }
 
