@@ -67,9 +67,17 @@ func (s *Set) hasKink() bool {
 	})
 }
 
-// listPeaks returns the tensors of the recorded sizes, the smallest size first.
+// mostReadForEstimate is up to how many cells of a table an estimate reads them all.
+const mostReadForEstimate = 512
+
+// listPeaks returns the tensors of the recorded sizes, the smallest size first. Of a larger table it takes only the
+// check runs, so that a question stays fast.
 func (s *Set) listPeaks() []jumps.Run {
-	metered := lists.Keep(s.listRecorded(), func(f *facts.Fact) bool { return tensorsOf(f) > 0 })
+	recorded := slices.SortedStableFunc(slices.Values(s.checks()), compareSizes)
+	if s.job.Summary.Count <= mostReadForEstimate {
+		recorded = s.listRecorded()
+	}
+	metered := lists.Keep(recorded, func(f *facts.Fact) bool { return tensorsOf(f) > 0 })
 	return lists.Map(metered, func(f *facts.Fact) jumps.Run {
 		return jumps.Run{Size: jumps.Size(f.Size), Peak: int64(tensorsOf(f))}
 	})
@@ -111,7 +119,7 @@ func (s *Set) findRunsAmongSteps() []facts.Size {
 func (s *Set) listRecorded() []*facts.Fact {
 	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && s.job.MatchesTorch(t) }
 	recorded := slices.Collect(s.job.Cells.Select(facts.Filter{Domain: facts.Everywhere(), Test: isRecorded}))
-	slices.SortStableFunc(recorded, func(a, b *facts.Fact) int { return a.Compare(b.Size) })
+	slices.SortStableFunc(recorded, compareSizes)
 	recorded = slices.CompactFunc(recorded, func(a, b *facts.Fact) bool { return a.Size == b.Size })
 	if len(recorded) <= mostCompared {
 		return recorded
@@ -122,6 +130,8 @@ func (s *Set) listRecorded() []*facts.Fact {
 	}
 	return sample
 }
+
+func compareSizes(a, b *facts.Fact) int { return a.Compare(b.Size) }
 
 // sideOf returns the last side of the known jumps that a size may be on.
 func (s *Set) sideOf(size facts.Size) int {
