@@ -347,7 +347,7 @@ func (r *rig) run(g *rigGPU, task proto.Task) proto.Result {
 	return result
 }
 
-// mostStepsToRest is about twice what one GPU takes for the oracle's largest matrices, with all their check runs.
+// mostStepsToRest must allow one GPU to run the oracle's largest matrices, with all their check runs.
 const mostStepsToRest = 700
 
 // settle steps until nothing happens any more.

@@ -126,7 +126,7 @@ func (f *wholeFamily) points() []*point {
 	}
 	for _, pt := range points {
 		slices.SortFunc(pt.members, byRank)
-		pt.chooseDonor()
+		pt.donor = findDonor(pt.members)
 		for _, m := range pt.members {
 			if m.traits.able && pt.recorder == nil {
 				pt.recorder = m
@@ -231,4 +231,17 @@ func allRepeats(v registry.View) []registry.IssueRequest {
 		return cmp.Or(v.Records.Get(a.Key).Cell.Compare(v.Records.Get(b.Key).Cell), a.Key.Compare(b.Key))
 	})
 	return out
+}
+
+// findDonor returns the first recording that has the CUDA and torch of the last, or nil.
+func findDonor(members []*memo) *memo {
+	recorded := slices.DeleteFunc(slices.Clone(members), func(m *memo) bool { return m.traits.trace.Digest == "" })
+	slices.SortFunc(recorded, func(a, b *memo) int { return int(a.traits.index) - int(b.traits.index) })
+	for _, m := range recorded {
+		last := recorded[len(recorded)-1].traits
+		if m.traits.cuda == last.cuda && m.traits.torch == last.torch {
+			return m
+		}
+	}
+	return nil
 }
