@@ -135,7 +135,11 @@ func neighbours(q *Query) Finding {
 	if needsOutside := q.LimitsProcess() != estimate.Above.IsWholeProcess(); needsOutside && !q.Outside.IsKnown() {
 		return Finding{}
 	}
-	estimate.Boundary = max(estimate.Boundary, q.Models.BoundOverJumps(q.Request()), q.Models.BoundBeforeFalls(q.Size))
+	overJumps, err := q.Models.BoundOverJumps(q.Request())
+	if err != nil { // the stored formula was fitted while the memory model could be read
+		return Finding{}
+	}
+	estimate.Boundary = max(estimate.Boundary, overJumps, q.Models.BoundBeforeFalls(q.Size))
 	f := NewFinding(answer.BasisNeighbour, proto.Boundary{Boundary: estimate.Boundary, BandsKnown: true})
 	f.Torch = estimate.Above.Torch
 	f.Allowances.Kind = q.Models.KindOfEstimate(q.Size)

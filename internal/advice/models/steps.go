@@ -19,23 +19,6 @@ func (s *Set) EstimateOverSteps(size facts.Size) Estimate {
 	return s.estimateWith(size, s.allocatorNeed, s.isStepped())
 }
 
-// BoundOverJumps returns what a memory model with several sides gives a size, even if it is too inexact to be trusted.
-// It is 0 without one. The cells around a size say nothing of it if the job's memory falls between them.
-func (s *Set) BoundOverJumps(r Request) proto.Bytes {
-	if s.jumps().Count() == 0 || !s.CanReplay(r) {
-		return 0
-	}
-	for _, c := range s.candidates() {
-		if c.program == nil || c.program.Jumps.Count() == 0 || !c.Covers(s.Cell(r.Size)) {
-			continue
-		}
-		if p, err := s.replayer().Predict(c.Model, s.modelQuestion(r)); err == nil {
-			return p.Boundary.Boundary
-		}
-	}
-	return 0
-}
-
 // IsStepped reports whether estimates allow for steps that no memory model knows.
 func (s *Set) IsStepped() bool { return s.isStepped() && s.jumps().IsZero() }
 
@@ -178,29 +161,4 @@ func (s *Set) BoundOverSteps(size facts.Size) (lowest proto.Bytes) {
 		lowest = facts.Lowest(lowest, s.BoundaryAt(row[0]))
 	}
 	return max(lowest, s.BoundBeforeFalls(size))
-}
-
-// BoundBeforeFalls returns what a size may need if it lies before a fall that the memory model has missed, or 0. No
-// larger run says that, so the last one before the fall is scaled up: with the batch size and the square of the length.
-func (s *Set) BoundBeforeFalls(size facts.Size) (most proto.Bytes) {
-	for _, fall := range s.missedFalls() {
-		if !fall.MayPrecede(jumps.Size(size)) {
-			continue
-		}
-		from := fall.Before
-		fixed := min(from.Peak, int64(s.growth().Fixed))
-		longer := float64(size.SeqLen) / float64(from.SeqLen)
-		factor := longer * longer * float64(size.Batch) / float64(from.Batch)
-		most = max(most, proto.Bytes(fixed)+proto.Bytes(factor*float64(from.Peak-fixed)))
-	}
-	return s.underQuotaKind(most)
-}
-
-func (s *Set) findMissedFalls() []jumps.Fall {
-	if s.traits().ExactModel {
-		return nil
-	}
-	return lists.Keep(jumps.ListFalls(s.listPeaks()), func(f jumps.Fall) bool {
-		return s.sideOf(facts.Size(f.Before.Size)) == s.sideOf(facts.Size(f.After.Size))
-	})
 }
