@@ -21,8 +21,8 @@ func (g *Group) isOfEarlierJumps(c proto.Coefficients) bool {
 	return p != nil && !g.IsMadeFrom(p.Digest)
 }
 
-// isBehindItsRecordings reports whether only recordings vouch for a piece, and one that came after the fit has more
-// tensors than that knew of. If it has other allocator settings, only the next fit can say what it needs under these.
+// isBehindItsRecordings reports whether only recordings vouch for a piece, and one that came after the fit may have
+// more tensors than that knew of. If it has other allocator settings, only the next fit can say what it needs here.
 func (g *Group) isBehindItsRecordings(d proto.Domain) bool {
 	if len(g.Needs()) == 0 || g.vouched().Range.Covers(d) {
 		return false
@@ -30,11 +30,12 @@ func (g *Group) isBehindItsRecordings(d proto.Domain) bool {
 	job := g.job()
 	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && job.MatchesTorch(t) }
 	for f := range job.Cells.Select(facts.Filter{Domain: d, Test: isRecorded}) {
-		if job.HasSettings(f) || f.Recording.Index < g.Stored.LastFitted() || f.Recording.PeakAllocated == nil {
+		if job.HasSettings(f) || f.Recording.Index < g.Stored.LastFitted() {
 			continue
 		}
 		known := formulaset.ListNeedsIn(g.Needs(), f.Domain())
-		if len(known) == 0 || *f.Recording.PeakAllocated > known[0].Bytes {
+		peak := f.Recording.PeakAllocated
+		if peak == nil || len(known) == 0 || *peak > known[0].Bytes {
 			return true
 		}
 	}
