@@ -3,11 +3,16 @@
 package coordinator
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestJumpsAreLocated(t *testing.T) {
@@ -123,4 +128,57 @@ func TestPredictedCellsFollowThePaddingThatIsFoundLater(t *testing.T) {
 	axes := "seq_len: [32, 36, 40, 44, 48, 52, 56, 60, 64, 72, 80, 96], batch: [1, 2, 3]"
 	r.sweepToy(toyMatrix{name: "a", axes: axes, search: "certify: none"})
 	r.wantTrusted("after the sweep", sizes{32, 95, 1, []int{1, 2, 3}})
+}
+
+func TestNoTrustedQuotaIsTooLowWhileTheMemoryModelCannotBeRead(t *testing.T) {
+	t.Parallel()
+	for _, jump := range []toyJump{{falls, 77}, {rises, 77}, {fallsByTokens, 150}, {padsToPower, 1}, {hasBuckets, 16}} {
+		t.Run(fmt.Sprint(jump), func(t *testing.T) {
+			r := newJumpRig(t, jump)
+			r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [25, 50, 100], batch: [1, 4]", search: "certify: none"})
+			answers := r.toyAnswers()
+			away := errors.New("the trace store does not answer")
+			answers.Library.Family = func(proto.Digest) (*allocator.Family, error) { return nil, away }
+			answers.Library.Recording = func(proto.Digest) (*allocator.Program, error) { return nil, away }
+			for batch := 1; batch <= 4; batch++ {
+				for length := 25; length <= 100; length++ {
+					size := facts.Size{SeqLen: length, Batch: batch}
+					a, err := answers.quota(quota.AllDrivers, size)
+					r.must(err)
+					if a.Basis == answer.BasisNeighbour && jump.kind == falls {
+						t.Fatalf("%v is estimated from the cells around it, which may lie beyond a fall", size)
+					}
+					if a.Trusted {
+						r.wantPass("the quota", size, a.AllocatorCap)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestACrashExcusesOnlyTheLengthsThatAJobRejects(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name      string
+		crashes   func(length int) bool
+		isTrusted bool
+	}{
+		{"only multiples of 2 are accepted", func(length int) bool { return length%2 != 0 }, true},
+		{"other odd lengths pass", func(length int) bool { return length > 65 && length%8 == 1 }, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newJumpRig(t, toyJump{falls, 64})
+			r.toy.spoil = func(task proto.Task, result *proto.Result) {
+				if c.crashes(task.Cell.SeqLen) {
+					crash(task, result)
+				}
+			}
+			id := r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 70, 80, 100]", search: "certify: none"})
+			untrusted := r.survey("after the sweep", lengthsBetween(40, 100, 2))
+			if slices.Contains(untrusted, facts.Size{SeqLen: 90, Batch: 1}) == c.isTrusted {
+				t.Errorf("after runs at %v, these sizes are not trusted: %v", r.listCheckedSizes(id), untrusted)
+			}
+		})
+	}
 }

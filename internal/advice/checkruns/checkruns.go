@@ -226,12 +226,21 @@ func newChooser(g Group) *chooser {
 	for _, s := range g.Swept {
 		c.low = Size{SeqLen: min(c.low.SeqLen, s.SeqLen), Batch: min(c.low.Batch, s.Batch)}
 		c.high = Size{SeqLen: max(c.high.SeqLen, s.SeqLen), Batch: max(c.high.Batch, s.Batch)}
-		c.stride = gcd(c.stride, s.SeqLen)
 	}
-	if !slices.ContainsFunc(g.Runs, func(r Run) bool { return r.Rejected }) {
-		c.stride = 1
+	c.stride = 1
+	accepted := lists.Keep(g.Runs, func(r Run) bool { return !r.Rejected })
+	if len(accepted) < len(g.Runs) {
+		c.stride = FindCommonFactor(slices.Concat(g.Swept, lists.Map(accepted, func(r Run) Size { return r.Size })))
 	}
 	return c
+}
+
+// FindCommonFactor returns the largest number that divides the lengths of all sizes, or 1 if there are none.
+func FindCommonFactor(sizes []Size) (factor int) {
+	for _, s := range sizes {
+		factor = gcd(factor, s.SeqLen)
+	}
+	return max(factor, 1)
 }
 
 func gcd(a, b int) int {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -104,15 +105,26 @@ func ListUncheckedSides(m jumps.Map, job *facts.Job, checks []*facts.Fact) (unch
 }
 
 // mayHideStep reports whether a side has not yet run just after any of its round lengths. That is not asked of a job
-// whose padding is known, or that accepts only some lengths.
+// whose padding is known, or that accepts only the multiples of some length.
 func mayHideStep(m jumps.Map, side formulaset.Sizes, ran []jumps.Size, checks []*facts.Fact) bool {
-	wasRejected := func(f *facts.Fact) bool { return !isTest(f) }
-	if len(side) == 0 || !m.Padding.IsZero() || slices.ContainsFunc(checks, wasRejected) {
+	if len(side) == 0 || !m.Padding.IsZero() || acceptsOnlyMultiples(m, checks) {
 		return false
 	}
 	lengths := side.Span().SeqLen
 	isAfterRound := func(s jumps.Size) bool { return s.SeqLen > lengths[0] && s.SeqLen%jumps.SmallestStep == 1 }
 	return jumps.FindRoundest(lengths) > 0 && !slices.ContainsFunc(ran, isAfterRound)
+}
+
+// acceptsOnlyMultiples reports whether a check run has crashed at a length that lacks a factor of all that have run.
+// Any other crash says nothing of the lengths that the job accepts.
+func acceptsOnlyMultiples(m jumps.Map, checks []*facts.Fact) bool {
+	ran := lists.Map(m.Recorded(), func(s jumps.Size) facts.Size { return facts.Size(s) })
+	for _, f := range lists.Keep(checks, isTest) {
+		ran = append(ran, f.Size)
+	}
+	factor := checkruns.FindCommonFactor(ran)
+	wasRejected := func(f *facts.Fact) bool { return !isTest(f) && f.SeqLen%factor != 0 }
+	return slices.ContainsFunc(checks, wasRejected)
 }
 
 // SizesOfSide returns those that can be on no other.
