@@ -121,9 +121,12 @@ func (c *comparison) listLive(size jumps.Size, others []jumps.Size) (tensors []l
 	all := append(slices.Clone(others), size)
 	slices.SortFunc(all, func(a, b jumps.Size) int { return compareWork(c.runs[a].specimen, c.runs[b].specimen) })
 	var pts points
+	var rooms []int64
 	for _, other := range slices.Compact(all) {
+		matched := c.match(run, other)
 		pts.cells = append(pts.cells, cellOf(other))
-		pts.sizes = append(pts.sizes, c.match(run, other))
+		pts.sizes = append(pts.sizes, matched)
+		rooms = append(rooms, c.runs[other].findRoomBeside(matched))
 	}
 	indexes := map[string]int{}
 	var key []byte
@@ -135,7 +138,8 @@ func (c *comparison) listLive(size jumps.Size, others []jumps.Size) (tensors []l
 		if _, isListed := indexes[string(key)]; !isListed {
 			indexes[string(key)] = len(tensors)
 			s := pts.samplesAt(i)
-			tensors = append(tensors, liveTensors{samples: s, isMissing: s.endsWithin(pts.cells)})
+			isMissing := s.endsWithin(pts.cells) || s.lacksRoomIn(pts.cells, rooms)
+			tensors = append(tensors, liveTensors{samples: s, isMissing: isMissing})
 		}
 		same := &tensors[indexes[string(key)]]
 		same.count++
@@ -145,14 +149,39 @@ func (c *comparison) listLive(size jumps.Size, others []jumps.Size) (tensors []l
 	return tensors
 }
 
-// endsWithin reports whether one of some cells has no sample, and does not lie between two that have. A job does not
-// switch there and back, so a tensor that seems to be missing between them has only failed to be matched.
+// endsWithin reports whether one of some cells has no sample, and does not lie between two that have. A job seldom
+// switches there and back, so a tensor that seems to be missing between them has mostly failed to be matched.
 func (s samples) endsWithin(cells []cell) bool {
 	return slices.ContainsFunc(cells, func(c cell) bool {
 		isBelow := func(other cell) bool { return other.size().IsAtMost(c.size()) }
 		isAbove := func(other cell) bool { return c.size().IsAtMost(other.size()) }
 		return !slices.ContainsFunc(s.cells, isBelow) || !slices.ContainsFunc(s.cells, isAbove)
 	})
+}
+
+// lacksRoomIn reports whether one of some cells has no sample, and no room at its peak for that of a smaller cell. Then
+// the tensor has not merely failed to be matched. rooms has an entry for each cell.
+func (s samples) lacksRoomIn(cells []cell, rooms []int64) bool {
+	for i, c := range cells {
+		if slices.Contains(s.cells, c) {
+			continue
+		}
+		for k, smaller := range s.cells {
+			if smaller.size().IsAtMost(c.size()) && s.sizes[k] > rooms[i] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// findRoomBeside returns by how much the run's peak exceeds some blocks.
+func (r *runAtPeak) findRoomBeside(blocks []int64) int64 {
+	room := r.peak
+	for _, size := range blocks {
+		room -= size
+	}
+	return max(room, 0)
 }
 
 // mayBeWorkspace reports whether the samples may be cuBLAS's workspace, which newer releases of torch allocate for each

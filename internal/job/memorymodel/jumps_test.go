@@ -121,6 +121,26 @@ func TestTheEndsOfTwoStepsHideNoJump(t *testing.T) {
 	}
 }
 
+// The tensor of the short inputs and that of the long ones look like a single one that levels off.
+func TestATensorThatIsGoneInTheMiddleShowsTwoJumps(t *testing.T) {
+	switchesTwice := toy(func(alloc func(int) func(), length, _ int) {
+		alloc(500 << 20)
+		alloc(length << 20)
+		if length <= 333 {
+			alloc(length * length << 12)
+		}
+		if length > 600 {
+			alloc(300 << 20)
+		}
+		alloc(length << 19)
+	})
+	m, _ := buildWithJumps(t, switchesTwice.grid([]int{128, 169, 227, 400, 624, 800}, 1))
+	want := boundaryOf(t, switchesTwice(333, 1))
+	if got := predict(m, 333, 1); got < want {
+		t.Errorf("length 333 needs %s, and gets %s with the jumps %+v", want, got, m.Family.Jumps())
+	}
+}
+
 func TestAGapGetsTheLargerSideExtendedAcrossIt(t *testing.T) {
 	m, _ := buildWithJumps(t, switchesToChunks.grid([]int{100, 150, 200, 350, 380, 400}, 1))
 	for _, length := range []int{201, 260, 300} {
