@@ -97,6 +97,7 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 		return set, fmt.Errorf("encode the memory model: %w", err)
 	}
 	set.Jumps = m.Family.Jumps()
+	set.Edges = set.Jumps.Edges()
 	set.Tested = string(allocator.LeftOneOut)
 	for _, piece := range m.Family.Domains() {
 		set.Domains = append(set.Domains, registry.ProgramDomain{

@@ -37,6 +37,7 @@ func (m *Machine) setProgramLocked(cmd *SetProgram) Reply {
 		}
 	}
 	own(m, &m.v.Programs)[cmd.Family] = next
+	m.noteEdgesLocked(cmd)
 	return Reply{Accepted: true}
 }
 

@@ -170,6 +170,8 @@ type SetProgram struct {
 	Stale    string          `json:"stale,omitempty"`
 	// Jumps needs version 11, and so does the program that has them.
 	Jumps jumps.Map `json:"jumps,omitzero"`
+	// Edges are those of Jumps. The leader finds them, so that a later release may do that in another way.
+	Edges []jumps.Size `json:"edges,omitempty"`
 }
 
 // Settle ends a cell's search. A settled cell is never settled again.

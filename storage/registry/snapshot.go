@@ -233,6 +233,7 @@ func (v View) writeItems(s *snapshotWriter) {
 	for _, key := range slices.SortedFunc(maps.Keys(v.Programs), FamilyKey.Compare) {
 		s.line(snapshotLine{Program: v.Programs[key]})
 	}
+	v.writeKnownEdges(s)
 }
 
 // Compare orders keys: origin, then cell id.

@@ -8,6 +8,7 @@ type snapshotLine struct {
 	Coefficients *CoefficientSet `json:"coefficients,omitempty"`
 	Settlement   *earlierSettled `json:"settlement,omitempty"`
 	Program      *Program        `json:"program,omitempty"`
+	KnownEdges   *knownEdges     `json:"known_edges,omitempty"`
 	Member       *Member         `json:"member,omitempty"`
 	GPU          *GPU            `json:"gpu,omitempty"`
 	Revision     *Revision       `json:"revision,omitempty"`
@@ -36,6 +37,8 @@ func (m *Machine) readLine(line snapshotLine) bool {
 		own(m, &m.v.Settlements)[key] = append(m.v.Settlements[key], &settlement)
 	case line.Program != nil:
 		own(m, &m.v.Programs)[line.Program.Family] = line.Program
+	case line.KnownEdges != nil:
+		own(m, &m.v.KnownEdges)[line.KnownEdges.Family] = line.KnownEdges.Sizes
 	case line.Member != nil:
 		own(m, &m.v.Members)[line.Member.ID] = *line.Member
 	case line.Job != nil:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -210,7 +211,9 @@ type View struct {
 	Settlements map[Key][]*Settlement
 	// Programs are the newest of each family.
 	Programs map[FamilyKey]*Program
-	Members  map[string]Member
+	// KnownEdges are the sizes that have located the jumps of each family; see KnownEdgesOf.
+	KnownEdges map[FamilyKey][]jumps.Size
+	Members    map[string]Member
 	// Late counts results for cells or tasks that the registry never knew.
 	Late int
 	// Restored is the position at which a backup replaced all that was there

@@ -94,7 +94,7 @@ func (v View) hasVersion11Fields() bool {
 	if inv.RunsCompared || slices.ContainsFunc(inv.Increases, Increase.HasRun) || inv.hasStoppedAgents() {
 		return true
 	}
-	if v.hasJumps() {
+	if v.hasJumps() || len(v.KnownEdges) > 0 {
 		return true
 	}
 	for _, sweep := range v.Sweeps {

@@ -23,6 +23,7 @@ const (
 // describeJumps returns what the next check runs have to know of the job's jumps. wanted are the sizes that may run.
 func (f *Fit) describeJumps(wanted proto.Domain) checkruns.Jumps {
 	found := checkruns.Jumps{Map: f.answers.Models.Jumps(), Elsewhere: f.listEdgesElsewhere()}
+	found.Earlier = f.listKnownEdges(f.Records[0].Cell)
 	regions := found.Regions()
 	for side := range found.Sides {
 		if sizes := models.SizesOfSide(regions, side); len(sizes.Within(wanted)) > 0 {
@@ -41,15 +42,17 @@ func (f *Fit) describeJumps(wanted proto.Domain) checkruns.Jumps {
 // GPU model. Of several such lists, it takes the longest.
 func (f *Fit) listEdgesElsewhere() (edges []facts.Size) {
 	for _, cell := range f.listTwinsElsewhere() {
-		found := lists.Map(f.view.JumpsOf(f.Key.Origin, cell).Edges(), func(s jumps.Size) facts.Size {
-			return facts.Size(s)
-		})
+		found := f.listKnownEdges(cell)
 		isBetter := len(found) == len(edges) && slices.CompareFunc(found, edges, facts.Size.Compare) < 0
 		if len(found) > len(edges) || isBetter { // the tables come in no order
 			edges = found
 		}
 	}
 	return edges
+}
+
+func (f *Fit) listKnownEdges(cell proto.Cell) []facts.Size {
+	return lists.Map(f.view.KnownEdgesOf(f.Key.Origin, cell), func(s jumps.Size) facts.Size { return facts.Size(s) })
 }
 
 // listTwinsElsewhere returns one of the group's cells as it would be on each of the job's other stacks.

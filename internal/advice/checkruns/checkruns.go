@@ -108,7 +108,7 @@ func (g Group) IsOver() bool { return max(countRuns(g), g.roomForZones(), g.room
 
 // roomForJumps returns how many runs of the next round may go to the jumps.
 func (g Group) roomForJumps() int {
-	mayHaveJumps := !g.Jumps.IsZero() || len(g.Jumps.Elsewhere) > 0
+	mayHaveJumps := !g.Jumps.IsZero() || len(g.Jumps.Elsewhere) > 0 || len(g.Jumps.Earlier) > 0
 	if !mayHaveJumps || g.rejectsTooMany() {
 		return 0
 	}

@@ -26,6 +26,8 @@ type Jumps struct {
 	Ranges, Unchecked []formulaset.Sizes
 	// Elsewhere are the sizes that have located the job's jumps on other GPUs, or under another driver or torch.
 	Elsewhere []Size
+	// Earlier are those that have located them here, even if their runs no longer count.
+	Earlier []Size
 }
 
 // pickForJumps returns up to most runs that locate jumps and check their sides. The search goes first, because its runs
@@ -44,6 +46,7 @@ func (c *chooser) pickForJumps(most int) (picks []Pick) {
 			add(limit, "in search of a jump", s)
 		}
 	}
+	add(most, "beside a jump that was found earlier", c.Jumps.Earlier...)
 	if len(c.Runs) == 0 {
 		add(most-len(c.Jumps.Unchecked), "beside a jump that was found elsewhere", c.Jumps.Elsewhere...)
 	}
