@@ -10,7 +10,7 @@ import (
 // CheckedGroup is a group whose check runs a sweep pays for.
 type CheckedGroup struct {
 	Workload string
-	// Sizes is how many of the group's sizes the sweep pays for, and Unswept how many others lie between its cells.
+	// Sizes is how many of the group's sizes the sweep pays for, and Unswept how many others its check runs may have.
 	Sizes, Unswept int
 }
 
@@ -39,11 +39,30 @@ func (v View) listCheckedGroups(sweep *Sweep) []CheckedGroup {
 	records := lists.Map(sweep.Cells, func(id proto.CellID) *Record { return v.RecordOf(sweep, id) })
 	for _, group := range lists.Group(records, AwaitedGroupOf) {
 		sizes := len(lists.Keep(group, isPaidFor))
-		if sizes > 0 {
-			groups = append(groups, CheckedGroup{group[0].Cell.Workload.Name, sizes, countUnswept(group)})
+		if sizes == 0 {
+			continue
 		}
+		unswept := countUnswept(group)
+		if unswept < sweep.Search.Checks { // check runs cover the job's other sweeps too
+			unswept = max(unswept, v.countFittedSizes(AwaitedGroupOf(group[0]))-len(group))
+		}
+		groups = append(groups, CheckedGroup{group[0].Cell.Workload.Name, sizes, unswept})
 	}
 	return groups
+}
+
+// countFittedSizes returns how many sizes the widest formula of a group has, under any version of torch.
+func (v View) countFittedSizes(awaited GroupKey) (most int) {
+	for _, set := range v.Coefficients {
+		if len(set.Models) == 0 || AnyTorchKey(set.Models[0]) != awaited {
+			continue
+		}
+		for _, model := range set.Models {
+			d := model.Domain
+			most = max(most, (d.SeqLen[1]-d.SeqLen[0]+1)*(d.Batch[1]-d.Batch[0]+1))
+		}
+	}
+	return most
 }
 
 func countUnswept(group []*Record) int {
