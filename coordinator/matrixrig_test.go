@@ -231,8 +231,13 @@ func (r *matrixRig) checkSplit(split proto.Split, isRunsOnly bool, c proto.Cell)
 	}
 	job, err := workloads.Open(c.Workload.Name, c.Workload.Params)
 	r.must(err)
-	fixed, _, err := job.Family().Growth(c.SeqLen, c.Batch, c.ChunkSize)
+	requested, err := job.Family().Peak(c.SeqLen, c.Batch, c.ChunkSize)
 	r.must(err)
+	fixed := requested.Fixed
+	hasModel := r.replica.View().Programs[registry.FamilyOf(proto.OriginSimulated, c)].Usable()
+	if isRunsOnly && !hasModel { // the fit is one of whole blocks, and most of those hold weights
+		fixed += *run.Meters.PeakAllocated - requested.Bytes
+	}
 	// A split's context is that of the reserve, which has a fixed margin.
 	context := proto.Bytes(*run.Meters.ProcessPeak-*run.Meters.PeakReserved) + sizing.OutsidePyTorch.Fixed()
 	overhead := proto.Bytes(fixed) - split.Weights + context
