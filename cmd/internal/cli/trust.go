@@ -83,7 +83,11 @@ func (t *Trust) listMessages(reasons warning.List) (messages []string) {
 	distinct := lists.Map(alike, func(same []proto.Reason) proto.Reason { return same[0] })
 	for _, same := range lists.Group(distinct, func(r proto.Reason) warning.Code { return r.Code }) {
 		shown := same
-		if !t.Explain {
+		switch {
+		case t.Explain:
+		case same[0].Code == warning.OutOfDate: // they differ in their amounts, and one command mends them all
+			shown = same[:1]
+		default:
 			shown = same[:min(len(same), mostOfOneCode)]
 		}
 		messages = append(messages, warning.FromReasons(shown).Messages()...)

@@ -183,7 +183,8 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 				return otherOrigin(ctx, client, o, a.Explain(err))
 			}
 			if reply.New+reply.Known == 0 && !remeasure {
-				fmt.Fprintln(a.Err, "note: every cell has a result already, so none runs; --remeasure runs them again")
+				fmt.Fprintln(a.Err, "note: every cell has finished already, so none runs; "+
+					"--again runs those without a result, and --remeasure runs them all")
 			}
 			if wait {
 				a.submitted(a.Err, reply)
