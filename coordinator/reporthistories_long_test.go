@@ -151,3 +151,6 @@ func playReportHistories(t *testing.T, first, count uint64) {
 		})
 	}
 }
+
+// In this history, a spot check ends just as a rollout policy begins to measure its cells again.
+func TestASpotChecksHighRunOutlastsARemeasure(t *testing.T) { playReportHistories(t, 42, 1) }

@@ -43,6 +43,7 @@ func FindExcess(r, old *registry.Record) proto.Bytes {
 	if r == nil || old == nil || len(r.Runs) == 0 {
 		return 0
 	}
+	old = old.InForce() // a cell that is being measured again may have no peaks of its own yet
 	highest := findHighestRun(r, old)
 	return max(0, highest.Exceeds(peaksOf(old))-old.Excess())
 }
