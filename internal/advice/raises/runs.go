@@ -15,9 +15,10 @@ import (
 func runs(in Input, f boundary.Finding) boundary.Finding {
 	need := in.NeedAt(in.Size)
 	excess := need.Excess.Higher(findExcessAround(in.Query, f))
+	found := f.Boundary
 	f = raiseTo(f, f.Boundary+excess.Bytes, excess.Run)
 	f = coverTensors(in, f, need)
-	return coverFailures(in, f)
+	return coverFailures(in, f, found)
 }
 
 // findExcessAround returns the most by which a run at another size has exceeded what was expected of it, among those
@@ -63,14 +64,18 @@ func coverTensors(in Input, f boundary.Finding, need facts.Need) boundary.Findin
 }
 
 // coverFailures raises a boundary above every quota under which the size has run out of memory. Unless real runs have
-// found the boundary, it also adds a margin.
-func coverFailures(in Input, f boundary.Finding) boundary.Finding {
+// found the boundary, it also adds a margin. found is the boundary before any raise: that a failure has proved it wrong
+// counts even if another raise has passed the failure, or else that raise could lower the cap.
+func coverFailures(in Input, f boundary.Finding, found proto.Bytes) boundary.Finding {
 	failed := in.HighestFailure(f)
-	if failed.Bytes < max(1, f.Boundary) {
+	isTested := f.Basis == answer.BasisBoundary
+	if isTested {
+		found = f.Boundary
+	}
+	if failed.Bytes < max(1, found) {
 		return f
 	}
 	enough := failed.Bytes + 1
-	isTested := f.Basis == answer.BasisBoundary
 	if !isTested && !in.LimitsProcess() {
 		enough = max(enough, findRecordedPeak(in))
 	}
