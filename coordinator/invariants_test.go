@@ -48,6 +48,9 @@ var historyDrivers = []string{sim.Driver, nextDriver}
 // TestRandomRunHistories checks the eleven invariants after every step. Try more with -history.seed and -history.n.
 func TestRandomRunHistories(t *testing.T) { playRunHistories(t, *firstHistory, max(2, *historyCount)) }
 
+// In this history, a cancelled sweep leaves an excess that lifts a boundary just above a failed run.
+func TestAnExcessKeepsTheMarginOfAFailedRun(t *testing.T) { playRunHistories(t, 1045, 1) }
+
 func playRunHistories(t *testing.T, first, count uint64) {
 	t.Parallel()
 	for seed := first; seed < first+count; seed++ {
@@ -228,10 +231,9 @@ func (in *invariants) findExcess(run listedRun) proto.Bytes {
 	if record == nil || record.InForce().Settled == nil || record.InForce().Recording() == nil {
 		return 0
 	}
-	at := slices.IndexFunc(in.toy.runs, func(first *toyRun) bool {
-		return first.ID == record.InForce().Recording().Task
-	})
-	return run.weights - in.toy.runs[at].weights
+	// A check run that is made anew has the id of the void one before it.
+	same := lists.Keep(in.toy.runs, func(first *toyRun) bool { return first.ID == record.InForce().Recording().Task })
+	return run.weights - same[len(same)-1].weights
 }
 
 // listUnsweptBeside returns the eight sizes around a run, apart from those in whose row or column the next swept size

@@ -9,7 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// runList is a history's own list of the runs that count. It follows the three rules that retire a run without any of
+// runList is a history's own list of the runs that count. It follows the four rules that retire a run without any of
 // the registry's code.
 type runList struct {
 	*runHistory
@@ -18,6 +18,8 @@ type runList struct {
 	seen int
 	// startedAnew has, for each cell that is being measured with --again, how many runs there were before that.
 	startedAnew map[proto.CellID]int
+	// lastRemeasure is how many runs there were before the newest sweep with --remeasure.
+	lastRemeasure int
 }
 
 // listedRun is a run that the fleet has accepted.
@@ -70,6 +72,7 @@ func (l *runList) update() {
 		l.counted = append(l.counted, run)
 	}
 	l.retireAfterAgain()
+	l.retireVoidChecks()
 	for _, runs := range lists.Group(slices.Clone(l.counted), func(run listedRun) proto.CellID { return run.CellID }) {
 		l.retireAfterFall(runs)
 	}
@@ -87,6 +90,9 @@ func (l *runList) retireRemoved() {
 // noteAgain follows a sweep's cells, and the check runs that it makes again.
 func (l *runList) noteAgain(m toyMatrix, id proto.MatrixID) {
 	l.update()
+	if m.remeasure {
+		l.lastRemeasure = l.seen
+	}
 	view := l.replica.View()
 	for key, record := range view.Records.All() {
 		if m.again && (record.IsCheck() || slices.Contains(view.Sweeps[id].Cells, key.Cell)) {
@@ -140,6 +146,16 @@ func (l *runList) retireAfterFall(runs []listedRun) {
 			return run.CellID == runs[0].CellID && run.number < recordings[first].number
 		})
 	}
+}
+
+// retireVoidChecks applies the fourth rule. The fleet may delete a check run only if the job has grown, or if its
+// results have been measured again since that run.
+func (l *runList) retireVoidChecks() {
+	hasGrown := len(l.replica.View().Inventory.Increases) > 0
+	l.retire(func(run listedRun) bool {
+		isDeleted := run.testedCap > 0 && l.recordOf(run.CellID) == nil
+		return isDeleted && (hasGrown || run.number < l.lastRemeasure)
+	})
 }
 
 // under returns the runs that count for one driver.
