@@ -111,6 +111,17 @@ func (c *checker) revises(rec *registry.Record) {
 	}
 }
 
+// abandons follows the cells that end because no GPU can run them any more.
+func (c *checker) abandons(cells []registry.Abandon, after registry.View) {
+	for _, cell := range cells {
+		rec := after.Records.Get(cell.Key)
+		isCancelled := rec != nil && rec.State() == proto.CellCancelled
+		if isCancelled && rec.Settled.Index == after.AppliedIndex {
+			c.revises(rec)
+		}
+	}
+}
+
 // cancels checks that nobody else's cells end with a sweep.
 func (c *checker) cancels(id proto.MatrixID, after registry.View) {
 	for _, key := range c.town.keys {

@@ -89,10 +89,11 @@ func (c *checker) committed(before, after registry.View, p *proposal) {
 			c.widened(after, after.Records.Get(key))
 		}
 	case cmd.CancelSweep != nil:
-		for _, t := range p.reply.Closed {
-			delete(c.open, run{t.ID, t.Fence})
-		}
+		c.closes(p.reply.Closed)
 		c.cancels(cmd.CancelSweep.ID, after)
+	case cmd.UpdateJobs != nil:
+		c.closes(p.reply.Closed)
+		c.abandons(cmd.UpdateJobs.Abandon, after)
 	case cmd.UpdateInventory != nil && slices.ContainsFunc(cmd.UpdateInventory.Increases, registry.Increase.HasRun):
 		c.fail("growth", fmt.Sprintf("the job has not changed, and gets %+v", cmd.UpdateInventory.Increases))
 	case cmd.Issue != nil:
@@ -104,6 +105,12 @@ func (c *checker) committed(before, after registry.View, p *proposal) {
 		c.tally(after)
 	case cmd.Settle != nil && p.reply.Accepted:
 		c.settles(cmd.Settle.Key, before.Records.Get(cmd.Settle.Key), after)
+	}
+}
+
+func (c *checker) closes(tasks []proto.Task) {
+	for _, t := range tasks {
+		delete(c.open, run{t.ID, t.Fence})
 	}
 }
 
