@@ -234,7 +234,9 @@ func sentence(t *testing.T, stderr, advice string) {
 	t.Helper()
 	var said []string
 	for _, line := range strings.Split(strings.TrimSpace(stderr), "\n") {
-		if !strings.HasPrefix(line, "time=") { // a log line
+		isLog := strings.HasPrefix(line, "time=")
+		isProgress := strings.HasPrefix(line, "working: ") // of a command that takes two seconds
+		if !isLog && !isProgress {
 			said = append(said, line)
 		}
 	}
