@@ -38,6 +38,7 @@ type reply struct {
 	OutOfDate      string               `json:"out_of_date"`
 	BeyondSweep    *proto.Domain        `json:"beyond_sweep"`
 	Reasons        []proto.Reason
+	Margins        []struct{ Why string }
 }
 
 // amounts returns the cap and the reserve of a quota, or the amount of a formula for one size.
@@ -80,6 +81,8 @@ func (r reply) explain(old reply) string {
 		return ", over steps, and no run exceeds it"
 	case isOverSteps:
 		return ", over steps"
+	case r.hasMarginForFailure() && !old.hasMarginForFailure():
+		return ", by the margin of a failed run"
 	case r.has(warning.StandIn) && !old.has(warning.StandIn):
 		return ", by a new stand-in"
 	}
@@ -92,6 +95,10 @@ func (r reply) explain(old reply) string {
 }
 
 func (r reply) has(code warning.Code) bool { return warning.FromReasons(r.Reasons).Has(code) }
+
+func (r reply) hasMarginForFailure() bool {
+	return slices.Contains(r.Margins, struct{ Why string }{"a real run ran out of memory under a lower cap"})
+}
 
 func (r reply) says(text string) bool {
 	hasText := func(reason proto.Reason) bool { return strings.Contains(reason.Message, text) }
@@ -198,6 +205,7 @@ var intended = [][2]string{
 	{`^(quota|formula): a warning is new: unchecked`, "check runs vouch only once all of their sweep's have finished"},
 	{`^quota: an amount rose, by a new stand-in`, "another driver answers until a driver's own check runs vouch"},
 	{`^quota.*: an amount rose, over steps`, "between runs that show a step, a size gets what the larger one needs"},
+	{`^quota.*: an amount rose, by the margin of a failed run`, "it stays if another raise has passed the failure"},
 	{
 		`^quota.*: an amount fell, over steps, and no run exceeds it`,
 		"the higher estimate covers the size's own run, whose passed cap then gets no margins on top",
