@@ -184,7 +184,7 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 			}
 			if reply.New+reply.Known == 0 && !remeasure {
 				fmt.Fprintln(a.Err, "note: every cell has finished already, so none runs; "+
-					"--again runs those without a result, and --remeasure runs them all")
+					"--remeasure runs them again, and --again only those without a result")
 			}
 			if wait {
 				a.submitted(a.Err, reply)
