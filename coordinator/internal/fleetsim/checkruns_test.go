@@ -90,7 +90,7 @@ func (s *sim) checkFormulas(v registry.View) {
 			own := len(slices.DeleteFunc(slices.Clone(runs), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
 			c := f.Checked
 			isUntested := c != nil && c.Runs == 0 && c.Verdict == proto.CheckUntested
-			isRightlyUntested := isUntested && (isWidened || liesBelowAllRuns(v, f))
+			isRightlyUntested := isUntested && (isWidened || liesBelowAllRuns(v, f) || liesBeyondJumps(v, f))
 			if !f.IsLimit() || isRightlyUntested {
 				continue
 			}
@@ -128,4 +128,20 @@ func liesBelowAllRuns(v registry.View, piece proto.Coefficients) bool {
 		}
 	}
 	return true
+}
+
+// liesBeyondJumps reports whether a piece reaches beyond the recordings of a memory model with jumps. There may be more
+// jumps out there, so nothing vouches for it. Runs under cudaMallocAsync can lie there, since they record nothing.
+func liesBeyondJumps(v registry.View, piece proto.Coefficients) bool {
+	for _, p := range v.Programs {
+		if !p.Usable() || p.Jumps.IsZero() {
+			continue
+		}
+		span, d := p.Jumps.Span(), piece.Domain
+		isWithin := span.Contains(d.SeqLen[0], d.Batch[0]) && span.Contains(d.SeqLen[1], d.Batch[1])
+		if !isWithin {
+			return true
+		}
+	}
+	return false
 }
