@@ -126,12 +126,11 @@ func (c *checker) abandons(cells []registry.Abandon, after registry.View) {
 func (c *checker) cancels(id proto.MatrixID, after registry.View) {
 	for _, key := range c.town.keys {
 		rec := after.Records.Get(key)
-		if rec == nil || rec.Settled == nil || rec.Settled.State != proto.CellCancelled {
+		isCancelled := rec != nil && rec.State() == proto.CellCancelled
+		if !isCancelled || rec.Settled.Index != after.AppliedIndex { // it may have ended before, for want of a driver
 			continue
 		}
-		if rec.Settled.Index == after.AppliedIndex {
-			c.revises(rec)
-		}
+		c.revises(rec)
 		for _, sweep := range rec.Sweeps {
 			if !after.Sweeps[sweep].Cancelled {
 				c.fail("lost", fmt.Sprintf("cell %s ended with sweep %s, and %s wants it", rec.Cell, id, sweep))

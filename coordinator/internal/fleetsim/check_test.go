@@ -94,8 +94,8 @@ func (c *checker) committed(before, after registry.View, p *proposal) {
 	case cmd.UpdateJobs != nil:
 		c.closes(p.reply.Closed)
 		c.abandons(cmd.UpdateJobs.Abandon, after)
-	case cmd.UpdateInventory != nil && slices.ContainsFunc(cmd.UpdateInventory.Increases, c.town.isMadeUp):
-		c.fail("growth", fmt.Sprintf("the job has not changed, and gets %+v", cmd.UpdateInventory.Increases))
+	case cmd.UpdateInventory != nil && slices.ContainsFunc(cmd.UpdateInventory.Increases, registry.Increase.HasRun):
+		c.grows(cmd.UpdateInventory.Increases)
 	case cmd.Issue != nil:
 		for _, t := range p.reply.Issued {
 			c.issues(t, before)

@@ -55,15 +55,16 @@ func (s *sim) checkFormulas(v registry.View) {
 			if spent[by]++; rec.IsCheck() && rec.Settled == nil {
 				s.check.fail("lost", fmt.Sprintf("the check run %s never finished", rec.Cell))
 			}
-			limit := budgets[by.group]
-			if !rec.Tested() || spent[by] == limit { // the long end may lack a run then
+			limit := budgets[by.group].ever
+			isSpent := spent[by] == limit || spent[by] == budgets[by.group].now
+			if !rec.Tested() || isSpent { // the long end may lack a run then
 				widened[by.group] = true
 			}
 			if spent[by] > limit {
 				s.check.fail("waste", fmt.Sprintf("sweep %s has more than %d check runs for the group of %s", by.sweep, limit, rec.Cell))
 			}
 		}
-		if rec.IsCheck() && rec.Tested() {
+		if rec.Tested() { // also if a matrix has asked for its size since
 			tested[registry.GroupOf(rec)] = append(tested[registry.GroupOf(rec)], rec.Cell)
 		}
 		set, target := v.Coefficients[registry.GroupOf(rec)], proto.TargetReserve
@@ -90,7 +91,8 @@ func (s *sim) checkFormulas(v registry.View) {
 			own := len(slices.DeleteFunc(slices.Clone(runs), func(c proto.Cell) bool { return !f.Domain.Contains(c.SeqLen, c.Batch) }))
 			c := f.Checked
 			isUntested := c != nil && c.Runs == 0 && c.Verdict == proto.CheckUntested
-			isRightlyUntested := isUntested && (isWidened || liesBelowAllRuns(v, f) || liesBeyondJumps(v, f))
+			mayBeUntested := isWidened || liesBelowAllRuns(v, f) || mayHideJump(v, f)
+			isRightlyUntested := isUntested && mayBeUntested
 			if !f.IsLimit() || isRightlyUntested {
 				continue
 			}
@@ -104,14 +106,22 @@ func (s *sim) checkFormulas(v registry.View) {
 	}
 }
 
-// findBudgets returns the most check runs that any sweep of a group allows.
-func findBudgets(v registry.View) map[registry.GroupKey]int {
-	budgets := map[registry.GroupKey]int{}
+// budget is the most check runs that any sweep of a group has allowed, and the most without its cancelled sweeps.
+type budget struct{ ever, now int }
+
+func findBudgets(v registry.View) map[registry.GroupKey]budget {
+	budgets := map[registry.GroupKey]budget{}
 	for _, rec := range v.Records.All() {
 		group := registry.AwaitedGroupOf(rec)
+		b := budgets[group]
 		for _, id := range rec.Sweeps {
-			budgets[group] = max(budgets[group], v.Sweeps[id].Search.Checks)
+			sweep := v.Sweeps[id]
+			b.ever = max(b.ever, sweep.Search.Checks)
+			if !sweep.Cancelled {
+				b.now = max(b.now, sweep.Search.Checks)
+			}
 		}
+		budgets[group] = b
 	}
 	return budgets
 }
@@ -130,16 +140,32 @@ func liesBelowAllRuns(v registry.View, piece proto.Coefficients) bool {
 	return true
 }
 
-// liesBeyondJumps reports whether a piece reaches beyond the recordings of a memory model with jumps. There may be more
-// jumps out there, so nothing vouches for it. Runs under cudaMallocAsync can lie there, since they record nothing.
-func liesBeyondJumps(v registry.View, piece proto.Coefficients) bool {
+// mayHideJump reports whether nothing vouches for a piece of a job that is known to jump. That is so beyond the
+// recordings of its memory model. It can be so anywhere if the piece's check runs have left no recordings, which it
+// takes to locate a jump and to show that there is no further one.
+func mayHideJump(v registry.View, piece proto.Coefficients) bool {
 	for _, p := range v.Programs {
 		if !p.Usable() || p.Jumps.IsZero() {
 			continue
 		}
-		span, d := p.Jumps.Span(), piece.Domain
-		isWithin := span.Contains(d.SeqLen[0], d.Batch[0]) && span.Contains(d.SeqLen[1], d.Batch[1])
-		if !isWithin {
+		span := p.Jumps.Span()
+		d := piece.Domain
+		isWithinModel := span.Contains(d.SeqLen[0], d.Batch[0]) && span.Contains(d.SeqLen[1], d.Batch[1])
+		if !isWithinModel || hasUnrecordedCheck(v, piece) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasUnrecordedCheck reports whether a check run of a piece's group has given the memory model nothing. That is so
+// under cudaMallocAsync, and for the runs of a bisection.
+func hasUnrecordedCheck(v registry.View, piece proto.Coefficients) bool {
+	isAsync := piece.Group.Env["PYTORCH_CUDA_ALLOC_CONF"] == "backend:cudaMallocAsync"
+	for _, rec := range v.Records.All() {
+		isOfGroup := rec.Cell.Driver == piece.Group.Driver && maps.Equal(rec.Cell.Env, piece.Group.Env)
+		isUnrecorded := isAsync || rec.Recording() == nil
+		if isOfGroup && rec.IsCheck() && isUnrecorded {
 			return true
 		}
 	}

@@ -66,7 +66,7 @@ func (s *sim) checkQuiet(v registry.View) {
 		if run == nil || v.IsAbandoned(rec) { // a cancelled sweep leaves a finished formula alone
 			continue
 		}
-		if set := v.Coefficients[registry.GroupOf(rec)]; set != nil && !slices.Contains(set.Evidence, run.Task) {
+		if set := v.Coefficients[registry.GroupOf(rec)]; set != nil && !restsOnSize(v, set, rec) {
 			s.check.fail("lost", fmt.Sprintf("the coefficients of %s do not know the recording of %s", set.Key.Group, rec.Cell))
 		}
 	}
@@ -169,6 +169,8 @@ func (t *town) checkSame(alone, disturbed ending) *Violation {
 			// Runs differ from each other, or hang on addresses: any edge will do.
 		case vague && (a.State == proto.CellPredicted || b.State == proto.CellPredicted):
 			// Nobody probed it: what it was predicted from decides.
+		case a.State == proto.CellPredicted && isSampledAgain(disturbed[key]):
+			// Only the disturbed history has probed it.
 		case a.State != b.State:
 			return differ("it ends in two ways")
 		case a.Boundary.Boundary == b.Boundary.Boundary && (vague || reflect.DeepEqual(a.Boundary, b.Boundary)):
@@ -179,4 +181,22 @@ func (t *town) checkSame(alone, disturbed ending) *Violation {
 		}
 	}
 	return nil
+}
+
+// restsOnSize reports whether a fit knows a cell's recording, or that of a cell that measured its size in finer steps.
+func restsOnSize(v registry.View, set *registry.CoefficientSet, rec *registry.Record) bool {
+	for _, other := range v.Records.All() {
+		hasSize := other.Cell.SeqLen == rec.Cell.SeqLen && other.Cell.Batch == rec.Cell.Batch
+		standsIn := other.Key == rec.Key || (hasSize && other.Cell.Step < rec.Cell.Step)
+		if run := other.Recording(); standsIn && run != nil && slices.Contains(set.Evidence, run.Task) {
+			return true
+		}
+	}
+	return false
+}
+
+// isSampledAgain reports whether a cell was given up and submitted again, in a sweep that draws a sample of its own.
+func isSampledAgain(rec *registry.Record) bool {
+	isAgain := func(id proto.MatrixID) bool { return strings.HasPrefix(string(id), "again-") }
+	return rec.Search.Certify == proto.CertifySample && slices.ContainsFunc(rec.Sweeps, isAgain)
 }

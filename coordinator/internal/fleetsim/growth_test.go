@@ -1,18 +1,27 @@
 package fleetsim
 
 import (
+	"fmt"
 	"slices"
-	"testing"
 
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// In this history, a size that varies from run to run reaches its highest peak only after a second sweep has begun.
-func TestFleetGoesOnAfterVariationLooksLikeGrowth(t *testing.T) { play(t, 479, 1) }
+// seemsGrown is the kind of a violation that breaks no promise, and only ends its history. No job of a town grows, but
+// the first high run of one that varies cannot be told from growth. The coordinator's oracle plays what follows then.
+const seemsGrown = "seems grown"
 
-// isMadeUp reports whether the fleet claims that a run has shown growth, although no run differed so much. No job of a
-// town grows, but the first high run of one that varies cannot be told from growth.
+// grows checks that the fleet has taken nothing for growth but what a size does from run to run.
+func (c *checker) grows(increases registry.Increases) {
+	kind := seemsGrown
+	if slices.ContainsFunc(increases, c.town.isMadeUp) {
+		kind = "growth"
+	}
+	c.fail(kind, fmt.Sprintf("the job has not changed, and gets %+v", increases))
+}
+
+// isMadeUp reports whether an increase names a run, although no two runs of its size differ that much.
 func (t *town) isMadeUp(increase registry.Increase) bool {
 	if !increase.HasRun() {
 		return false

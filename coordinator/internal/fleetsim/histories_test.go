@@ -93,12 +93,22 @@ func play(t *testing.T, first uint64, n int) {
 		})
 	}
 	wg.Wait()
+	var cutShort []uint64
 	for _, h := range all {
 		if h.Violation != nil {
 			t.Error(explain(t, h))
 		}
+		if h.IsCutShort {
+			cutShort = append(cutShort, h.Config.Seed)
+		}
 	}
 	t.Log(summary(all, time.Since(begin)))
+	if len(cutShort) > 0 {
+		t.Logf("the seeds %v ended early, because their jobs seemed to have grown", cutShort)
+	}
+	if len(cutShort) > 1+n/100 {
+		t.Error("that is more than one history in a hundred")
+	}
 }
 
 // explain plays a broken history again, smaller, and tells of it.

@@ -31,6 +31,8 @@ type History struct {
 	Config Config
 	// Violation is the first promise that was broken; nil for none.
 	Violation *Violation
+	// IsCutShort says that it ended early, because its job seemed to have grown.
+	IsCutShort bool
 	Counts
 	// Done counts the faults, States how the cells ended.
 	Done   map[Fault]int
@@ -83,6 +85,15 @@ func (s *sim) counts() Counts {
 // own. ctx ends nothing early: it is the root of the contexts that the fleet's
 // code is given.
 func Run(ctx context.Context, cfg Config) (History, error) {
+	h, err := playTwice(ctx, cfg)
+	if h.Violation != nil && h.Violation.Kind == seemsGrown {
+		h.Violation = nil
+		h.IsCutShort = true
+	}
+	return h, err
+}
+
+func playTwice(ctx context.Context, cfg Config) (History, error) {
 	if cfg.Cells == 0 {
 		cfg.Cells = 12
 	}

@@ -289,7 +289,12 @@ func (s *sim) allSettled() bool {
 		}
 	}
 	for _, key := range s.town.keys {
-		if rec := v.Records.Get(key); rec == nil || rec.Settled == nil {
+		rec := v.Records.Get(key)
+		if rec == nil || rec.Settled == nil {
+			return false
+		}
+		awaitsDriver := rec.State() == proto.CellCancelled && !v.IsAbandoned(rec)
+		if awaitsDriver { // an agent that strays always comes back
 			return false
 		}
 	}
