@@ -233,15 +233,16 @@ func (r *matrixRig) checkSplit(split proto.Split, isRunsOnly bool, c proto.Cell)
 	r.must(err)
 	requested, err := job.Family().Peak(c.SeqLen, c.Batch, c.ChunkSize)
 	r.must(err)
-	fixed := requested.Fixed
-	hasModel := r.replica.View().Programs[registry.FamilyOf(proto.OriginSimulated, c)].Usable()
-	if isRunsOnly && !hasModel { // the fit is one of whole blocks, and most of those hold weights
-		fixed += *run.Meters.PeakAllocated - requested.Bytes
-	}
 	// A split's context is that of the reserve, which has a fixed margin.
 	context := proto.Bytes(*run.Meters.ProcessPeak-*run.Meters.PeakReserved) + sizing.OutsidePyTorch.Fixed()
-	overhead := proto.Bytes(fixed) - split.Weights + context
-	if math.Abs(float64(split.Overhead)/float64(overhead)-1) > overheadTolerance {
+	overhead := proto.Bytes(requested.Fixed) - split.Weights + context
+	isNear := func(b proto.Bytes) bool { return math.Abs(float64(split.Overhead)/float64(b)-1) <= overheadTolerance }
+	// Without a memory model, the fit is one of whole blocks, and most of those hold weights. A job that has no stored
+	// model may still have been fitted with the built-in one.
+	hasStoredModel := r.replica.View().Programs[registry.FamilyOf(proto.OriginSimulated, c)].Usable()
+	rounding := proto.Bytes(*run.Meters.PeakAllocated - requested.Bytes)
+	countsWholeBlocks := isRunsOnly && !hasStoredModel && isNear(overhead+rounding)
+	if !isNear(overhead) && !countsWholeBlocks {
 		r.t.Errorf("the fixed overhead at %s is %s, and the fit gives %s", c, overhead, split.Overhead)
 	}
 }
