@@ -164,7 +164,7 @@ func TestOwnServicesProcedures(t *testing.T) {
 		defer stop()
 		flapping.Go(func() { flap(ctx, relays, "host-"+leader) })
 		s.sh(`sed 's/driver: [0-9.]*/driver: installed/; s/128, 192/384/' nightly.yaml >installed.yaml
-			(fleetctl matrix submit installed.yaml --wait; echo exit $?) >submit.log 2>&1 &`)
+			(set +e; fleetctl matrix submit installed.yaml --wait; echo exit $?) >submit.log 2>&1 &`)
 		findings := s.watchFindings(time.Minute)
 		s.expect(findings, "coordinator "+leader+" cannot use NATS, unlike .*; check the network path")
 		s.forbid(findings, "disk", "space", "cannot store", startNATS)

@@ -23,12 +23,20 @@ func otherOrigin(ctx context.Context, client *api.Client, origin proto.Origin, e
 	return exitcode.Usagef("%w\nno online agent is %s; all are %s: pass --origin %[3]s to use them", err, origin, origins[0])
 }
 
+// agentLister is the part of api.Client that lists agents.
+type agentLister interface {
+	Agents(ctx context.Context) (api.AgentList, error)
+	AllAgents(ctx context.Context) (api.AgentList, error)
+}
+
 // onlineOrigins returns the origins that online agents have; none if the fleet does not say.
-func onlineOrigins(ctx context.Context, client *api.Client) []string {
+func onlineOrigins(ctx context.Context, client agentLister) []string {
 	limited, cancel := context.WithTimeout(ctx, cli.RequestTimeout)
 	defer cancel()
 	list, err := client.Agents(limited)
-	if cli.HasCode(err, api.CodeUnavailable) { // the queue is away, so go by those that were online until then
+	isQueueAway := cli.HasCode(err, api.CodeUnavailable)
+	isQueueSlow := err != nil && limited.Err() != nil
+	if isQueueAway || isQueueSlow { // go by those that were online until then
 		list, _ = client.AllAgents(ctx)
 		isOffline := func(a proto.AgentInfo) bool { return a.State == proto.AgentOffline }
 		list.Agents = slices.DeleteFunc(list.Agents, isOffline)
