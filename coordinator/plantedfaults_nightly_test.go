@@ -12,6 +12,13 @@ import (
 	"testing"
 )
 
+// sourceChange replaces one text in a file, whose path begins at the module's root.
+type sourceChange struct{ file, old, wrong string }
+
+var ignoreGrowth = sourceChange{
+	"coordinator/growth.go", "if len(found) == 0 || inventory.Judge(view)", "if true || inventory.Judge(view)",
+}
+
 // plantedFaults has one change to the source for each invariant, which breaks it.
 var plantedFaults = []struct {
 	invariant        int
@@ -71,7 +78,12 @@ var plantedFaults = []struct {
 func TestEachInvariantCatchesAFault(t *testing.T) {
 	for _, fault := range plantedFaults {
 		t.Run(fmt.Sprint(fault.invariant, " ", fault.name), func(t *testing.T) {
-			overlay := writeOverlay(t, filepath.Join("..", fault.file), fault.old, fault.wrong)
+			changes := []sourceChange{{fault.file, fault.old, fault.wrong}}
+			// The histories' excesses are larger weights. The fleet also takes those for growth, which hides the fault.
+			if fault.invariant == 4 {
+				changes = append(changes, ignoreGrowth)
+			}
+			overlay := writeOverlay(t, changes...)
 			output, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-failfast", "-overlay", overlay,
 				"-timeout", "40m", "-run", "^TestRandomRunHistories$", ".",
 				"-history.n=30", fmt.Sprint("-history.invariant=", fault.invariant)).CombinedOutput()
@@ -85,10 +97,7 @@ func TestEachInvariantCatchesAFault(t *testing.T) {
 // TestTheOracleNeedsEachRule takes one rule out at a time.
 func TestTheOracleNeedsEachRule(t *testing.T) {
 	for _, rule := range []struct{ name, file, old, wrong string }{
-		{
-			"a run that contradicts earlier ones outdates them", "coordinator/growth.go",
-			"if len(found) == 0 || inventory.Judge(view)", "if true || inventory.Judge(view)",
-		},
+		{"a run that contradicts earlier ones outdates them", ignoreGrowth.file, ignoreGrowth.old, ignoreGrowth.wrong},
 		{
 			"check runs go with what they tested", "storage/registry/retract.go",
 			"if cmd.WithLaterRuns {\n\t\tm.takeBackLaterRunsLocked", "if false {\nm.takeBackLaterRunsLocked",
@@ -103,7 +112,7 @@ func TestTheOracleNeedsEachRule(t *testing.T) {
 		},
 	} {
 		t.Run(rule.name, func(t *testing.T) {
-			overlay := writeOverlay(t, filepath.Join("..", rule.file), rule.old, rule.wrong)
+			overlay := writeOverlay(t, sourceChange{rule.file, rule.old, rule.wrong})
 			output, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-failfast", "-overlay", overlay,
 				"-timeout", "40m", "-run", "^TestOracle$", ".", "-history.n=200").CombinedOutput()
 			if !strings.Contains(string(output), ": property ") {
@@ -114,23 +123,27 @@ func TestTheOracleNeedsEachRule(t *testing.T) {
 	}
 }
 
-// writeOverlay returns a file for go's flag -overlay, which changes one text in a source file.
-func writeOverlay(t *testing.T, path, old, wrong string) string {
+// writeOverlay returns a file for go's flag -overlay, which makes one change in each of some source files.
+func writeOverlay(t *testing.T, changes ...sourceChange) string {
 	must := func(err error) {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	path, err := filepath.Abs(path)
-	must(err)
-	source, err := os.ReadFile(path)
-	must(err)
-	if count := strings.Count(string(source), old); count != 1 {
-		t.Fatalf("%s has %q %d times, expected once", path, old, count)
+	replaced := map[string]string{}
+	for _, change := range changes {
+		path, err := filepath.Abs(filepath.Join("..", change.file))
+		must(err)
+		source, err := os.ReadFile(path)
+		must(err)
+		if count := strings.Count(string(source), change.old); count != 1 {
+			t.Fatalf("%s has %q %d times, expected once", path, change.old, count)
+		}
+		replaced[path] = filepath.Join(t.TempDir(), "changed.go")
+		changed := strings.Replace(string(source), change.old, change.wrong, 1)
+		must(os.WriteFile(replaced[path], []byte(changed), 0o600))
 	}
-	changed := filepath.Join(t.TempDir(), "changed.go")
-	must(os.WriteFile(changed, []byte(strings.Replace(string(source), old, wrong, 1)), 0o600))
-	text, err := json.Marshal(map[string]any{"Replace": map[string]string{path: changed}})
+	text, err := json.Marshal(map[string]any{"Replace": replaced})
 	must(err)
 	overlay := filepath.Join(t.TempDir(), "overlay.json")
 	must(os.WriteFile(overlay, text, 0o600))
