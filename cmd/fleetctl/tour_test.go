@@ -23,6 +23,7 @@ func TestTour(t *testing.T) {
 	sh := &shell{files: map[string]string{"sweep.yaml": saveFirstMatrix(t, "README.md")}, dir: t.TempDir()}
 	t.Run("need.sh", checkNeedScript)
 	t.Run("Python", checkPythonExample)
+	t.Run("unmeasured driver", checkOneWarningPerDriver)
 	// The README comes last, because its sweep changes the formulas.
 	for _, page := range []string{"docs/concepts.md", "docs/coefficients.md", "README.md"} {
 		sh.play(t, allowOtherFits(blocksOf(t, page, "console demo")))

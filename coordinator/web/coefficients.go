@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -129,7 +130,9 @@ func (d *coefficientsData) askAboutChosen(r *http.Request, client *api.Client) e
 	for _, m := range list.Missing {
 		switch m.Reason {
 		case string(quota.UnknownDriver):
-			d.Warnings = lists.AddNew(d.Warnings, m.Message)
+			if !wording.WarnsOfDriver(list.NotCovered, m.Group.Driver) {
+				d.Warnings = lists.AddNew(d.Warnings, m.Message)
+			}
 		case proto.MissingRunning, proto.MissingFitting:
 			d.AwaitsSuccessor = true
 		}

@@ -43,7 +43,7 @@ is true. It is false for the peaks (allocated, reserved and process), which have
 			if err != nil {
 				return a.Explain(err)
 			}
-			a.tellMissing(answer.Missing)
+			a.tellMissing(answer)
 			cli.WriteEscapedNotes(a.Err, answer.Notes)
 			if err := read.checkStrictly(answer); err != nil {
 				return err

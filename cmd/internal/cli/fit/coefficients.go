@@ -14,8 +14,8 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 func (a *app) getCommand() *cobra.Command {
@@ -56,7 +56,7 @@ func (a *app) writeFormulas(answer api.CoefficientList, explain bool) {
 	if answer.Reasons == nil || len(answer.Coefficients) == 0 { // otherwise the notes only repeat the reasons
 		cli.WriteEscapedNotes(a.Err, answer.Notes)
 	}
-	a.tellMissing(answer.Missing)
+	a.tellMissing(answer)
 	if len(answer.Coefficients) == 0 {
 		fmt.Fprintln(a.Out, "no coefficients match")
 		return
@@ -84,8 +84,14 @@ func (r *reading) checkStrictly(answer api.CoefficientList) error {
 }
 
 // tellMissing says which formulas an answer lacks, or why it is empty.
-func (a *app) tellMissing(missing []proto.MissingFormula) {
-	for _, m := range missing {
+func (a *app) tellMissing(answer api.CoefficientList) {
+	// The warning for an unmeasured driver names no job, so it is enough only if the answer has just one.
+	hasOneFormula := len(formulaset.Split(answer.Coefficients)) == 1
+	for _, m := range answer.Missing {
+		isForDriver := m.Reason == string(quota.UnknownDriver)
+		if hasOneFormula && isForDriver && wording.WarnsOfDriver(answer.NotCovered, m.Group.Driver) {
+			continue
+		}
 		if m.Group.Workload.Name != "" {
 			m.Message = cli.GroupTitle(m.Group) + ": " + m.Message
 		}

@@ -192,7 +192,8 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	drivers := slices.Sorted(maps.Keys(table.Drivers))
 	for _, name := range drivers {
 		if table.Drivers[name].Unmeasured {
-			fmt.Fprintf(a.Err, "warning: nothing has run under driver %s yet; write the table again once fleetctl matrix list shows its verdict\n", jobspec.OneLine(name))
+			const form = "note: write the table again once fleetctl matrix list shows a verdict for driver %s\n"
+			fmt.Fprintf(a.Err, form, jobspec.OneLine(name))
 		}
 	}
 	doc := map[string]any{"file": f.out, "from": f.from, "to": f.to, "answered": answered, "ranges": ranges, "hook_dir": header.HookDir,
