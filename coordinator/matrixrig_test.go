@@ -193,7 +193,8 @@ func (r *matrixRig) checkAnswers(report proto.Report) {
 			continue
 		}
 		passes, _ := truth.Passes(answer.Quota)
-		isBelowBand := passes && !answer.BandsKnown // as the answer warns, a bisection can miss a fail band
+		// As the answer warns, a bisection can miss a fail band. A replay of the cell's recording cannot.
+		isBelowBand := passes && !answer.BandsKnown && !r.hasRecorded(c)
 		if answer.Quota < truth.Boundary() && !isBelowBand {
 			r.t.Errorf("%s needs %s, and gets %s from a %s", c, truth.Boundary(), answer.Quota, answer.Basis)
 		}

@@ -59,3 +59,29 @@ func TestBandOfABisectedCell(t *testing.T) {
 		t.Errorf("%s, %s: %v", r.Quota, r.MarginWhy, err)
 	}
 }
+
+// On an H200, a bisection of this cell stopped at 10,442 MiB, and the job ran out of memory under 10,664 MiB.
+func TestPlainBisectionGetsWhatItsRecordingNeeds(t *testing.T) {
+	const found, fails = 10442 * proto.MiB, 10664 * proto.MiB
+	w := quotatest.New(t, traces)
+	cell := quotatest.Cell(512, 1, 64)
+	cell.Env = map[string]string{"CUDA_MODULE_LOADING": "EAGER"} // settings that the world has not swept
+	w.Add("bisected", cell)
+	w.Record(cell)
+	edge := proto.Boundary{Boundary: found, FailBands: []proto.Band{}}
+	w.Settle(cell, registry.Settlement{State: proto.CellBisected, Boundary: edge})
+
+	q := question(512, 1)
+	q.ChunkSize = cell.ChunkSize
+	q.Env = cell.Env
+	r, err := adviser(w).Recommend(q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Survive != found {
+		t.Errorf("the boundary is %s, and the runs found %s", r.Survive, found)
+	}
+	if r.Quota <= fails {
+		t.Errorf("the cap is %s, with %s", r.Quota, r.MarginWhy)
+	}
+}

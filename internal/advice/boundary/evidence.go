@@ -29,6 +29,9 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 	if q.Margin() == nil && f.Basis != answer.BasisCoefficients {
 		highest, recordings := q.findHighestBoundary(f.Step)
 		why := fmt.Sprintf("the largest of %d recordings of this cell needs %s", recordings, highest)
+		if recordings == 1 {
+			why = fmt.Sprintf("a replay of this cell's recording needs %s", highest)
+		}
 		e = e.Add(sizing.OtherRuns, highest-f.Boundary, why)
 	}
 	hasPageMargin := f.Basis == answer.BasisTranslated || f.Basis == answer.BasisCoefficients
@@ -90,7 +93,10 @@ func (q *Query) findHighestBoundary(step proto.Bytes) (highest proto.Bytes, reco
 		}
 		traces := cell.Traces()
 		recordings += len(traces)
-		if len(traces) > 1 { // a single one is in the stored prediction already
+		// A single trace is in the stored prediction already. A plain bisection has none, and may have stopped below
+		// a fail band that only a replay shows.
+		wasOnlyBisected := cell.State == proto.CellBisected && cell.Prediction == nil
+		if len(traces) > 1 || wasOnlyBisected {
 			highest = max(highest, q.replayAll(cell, traces, step))
 		}
 	}
