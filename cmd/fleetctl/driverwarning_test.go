@@ -33,7 +33,7 @@ func checkOneWarningPerDriver(t *testing.T) {
 	}
 
 	_, errs, _ := fleetctl(t, "coefficients", "export", "--origin=simulated", "--driver=all,590.44")
-	if !strings.Contains(errs, "driver 590.44 has no formulas of its own") {
+	if !strings.Contains(errs, "driver 590.44: this may not hold") {
 		t.Errorf("an answer for several settings does not say which lack the driver: %s", errs)
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -130,7 +129,7 @@ func (d *coefficientsData) askAboutChosen(r *http.Request, client *api.Client) e
 	for _, m := range list.Missing {
 		switch m.Reason {
 		case string(quota.UnknownDriver):
-			if !wording.WarnsOfDriver(list.NotCovered, m.Group.Driver) {
+			if !slices.Contains(list.NotCovered, m.Message) {
 				d.Warnings = lists.AddNew(d.Warnings, m.Message)
 			}
 		case proto.MissingRunning, proto.MissingFitting:

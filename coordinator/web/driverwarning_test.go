@@ -8,7 +8,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -19,7 +18,7 @@ func TestFormulasWarnOnceOfEachUnmeasuredDriver(t *testing.T) {
 	}
 	list := api.CoefficientList{
 		Missing:    []proto.MissingFormula{lacks("590.44"), lacks("591.1")},
-		NotCovered: []string{wording.UnmeasuredDriver("590.44").Message},
+		NotCovered: []string{"590.44"},
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
@@ -39,6 +40,7 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 		f.Coefficients = append(f.Coefficients, items...)
 	}
 	f.warnings = f.warnings.With(gaps.Warnings()...).With(stale)
+	f.Missing = shareSentences(f.Missing, f.warnings)
 
 	pieces := formulaset.Set(f.Coefficients)
 	all := f.warnings.With(ofPieces.Without(warning.NotCovered)...)
@@ -50,6 +52,19 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 	if q.isForOneJob() && !q.IsPinned() { // whoever pins a revision was told when choosing it
 		f.Notes = append(f.Notes, describeUnchecked(pieces)...)
 	}
+}
+
+// shareSentences gives an unmeasured driver's entry the sentence of its warning, so that screens can say it once.
+func shareSentences(missing []proto.MissingFormula, warnings warning.List) []proto.MissingFormula {
+	missing = slices.Clone(missing)
+	for i, m := range missing {
+		standIn := wording.StandInDriver(m.Group.Driver).Reason
+		at := slices.IndexFunc(warnings, func(w warning.Warning) bool { return w.Explains == standIn })
+		if m.Reason == string(answer.UnknownDriver) && at >= 0 {
+			missing[i].Message = warnings[at].Message
+		}
+	}
+	return missing
 }
 
 // withNotes repeats a piece's warnings in its notes, apart from those that are the same for the whole answer.

@@ -57,16 +57,6 @@ func UnmeasuredDriver(driver string) warning.Warning {
 	return w
 }
 
-// WarnsOfDriver reports whether one of an answer's sentences on what it does not cover says that the job has not been
-// measured under a driver.
-func WarnsOfDriver(notCovered []string, driver string) bool {
-	withoutGPUs := UnmeasuredDriver(driver).Message
-	afterHosts := explainDriver(driver)
-	return slices.ContainsFunc(notCovered, func(sentence string) bool {
-		return sentence == withoutGPUs || strings.HasSuffix(sentence, afterHosts)
-	})
-}
-
 // cause is one reason why some GPUs are not covered.
 type cause struct {
 	text string
@@ -136,7 +126,7 @@ func explainGap(gap cover.Gap) string {
 	case proto.UncoveredDiffers:
 		return explainDifferences(gap)
 	case proto.UncoveredDriver:
-		return explainDriver(gap.Driver)
+		return fmt.Sprintf("because the job has not been measured under driver %.64s; sweep it there", gap.Driver)
 	case proto.UncoveredTorch:
 		return fmt.Sprintf("because it was not measured under torch %.64s, or is for another version; "+
 			"name no torch, and sweep it with a rollout policy", gap.Torch)
@@ -153,10 +143,6 @@ func explainGap(gap cover.Gap) string {
 		return "where " + fractionTooLarge + "; set it in bytes with fleetctl run --cap"
 	}
 	panic("wording: the reason " + string(gap.Reason) + " has no explanation")
-}
-
-func explainDriver(driver string) string {
-	return fmt.Sprintf("because the job has not been measured under driver %.64s; sweep it there", driver)
 }
 
 func explainDifferences(gap cover.Gap) string {

@@ -56,29 +56,3 @@ func TestTheListHasTheGPUsThatWarningsOnlyCount(t *testing.T) {
 		t.Errorf("in brief, there are %d warnings", len(brief))
 	}
 }
-
-func TestWarnsOfDriver(t *testing.T) {
-	onGPU := func(reason proto.UncoveredReason) []string {
-		group := cover.Group{GPU: cover.GPU{Driver: "590.4"}}
-		gap := cover.Gap{Reason: reason, Group: group}
-		gap.Members = []cover.Member{{Host: "node-1"}}
-		return NotCovered(cover.Gaps{gap}).Messages()
-	}
-	asked := []string{UnmeasuredDriver("590.4").Message}
-	for name, c := range map[string]struct {
-		sentences []string
-		driver    string
-		want      bool
-	}{
-		"asked for":           {asked, "590.4", true},
-		"on a GPU":            {onGPU(proto.UncoveredDriver), "590.4", true},
-		"another driver":      {asked, "590.44", false},
-		"start of the driver": {onGPU(proto.UncoveredDriver), "590", false},
-		"another cause":       {onGPU(proto.UncoveredContext), "590.4", false},
-		"no warning":          {nil, "590.4", false},
-	} {
-		if got := WarnsOfDriver(c.sentences, c.driver); got != c.want {
-			t.Errorf("%s: got %t", name, got)
-		}
-	}
-}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -14,7 +15,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
@@ -88,8 +88,7 @@ func (a *app) tellMissing(answer api.CoefficientList) {
 	// The warning for an unmeasured driver names no job, so it is enough only if the answer has just one.
 	hasOneFormula := len(formulaset.Split(answer.Coefficients)) == 1
 	for _, m := range answer.Missing {
-		isForDriver := m.Reason == string(quota.UnknownDriver)
-		if hasOneFormula && isForDriver && wording.WarnsOfDriver(answer.NotCovered, m.Group.Driver) {
+		if hasOneFormula && slices.Contains(answer.NotCovered, m.Message) {
 			continue
 		}
 		if m.Group.Workload.Name != "" {
