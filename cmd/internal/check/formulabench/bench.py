@@ -5,7 +5,8 @@ A folder holds each job as NAME.py, which takes a length and a batch size, and s
     {"NAME": {"axes": {"seq_len": [128, 256, 512, 1024], "batch": [2, 16]}}}
 
 Sizes are drawn at random between the swept ones and measured with dry runs, unless a job lists its own under
-"length_batch_boundary_reserved", in MiB. The exit code is 1 if any cap is too low or missing.
+"length_batch_boundary_reserved", in MiB. A job that needs more at only some of its sizes asks for more of them with
+"fewest_sizes". The exit code is 1 if any cap is too low or missing.
 
 A public script needs no file. Its entry has "repository", "folder" and "arguments"; see jobs.py.
 """
@@ -63,12 +64,14 @@ def dry_run(args: argparse.Namespace, script: Command, length: int, batch: int) 
         return dict(json.load(output)["needs"][0]["answer"])
 
 
-def measure_sizes(args: argparse.Namespace, job: str, script: Command, axes: dict[str, list[int]]) -> list[list[int]]:
+def measure_sizes(args: argparse.Namespace, job: str, script: Command, facts: dict[str, Any]) -> list[list[int]]:
     """Returns length, batch size, boundary and peak reserved memory of random sizes that are not swept."""
+    axes = facts["axes"]
+    count = max(args.sizes, facts.get("fewest_sizes", 0))
     lengths, batches = (range(min(axes[name]), max(axes[name]) + 1) for name in ("seq_len", "batch"))
     unswept = [(n, b) for n in lengths for b in batches if n not in axes["seq_len"] or b not in axes["batch"]]
     rows = []
-    for length, batch in sorted(random.Random(job).sample(unswept, min(args.sizes, len(unswept)))):
+    for length, batch in sorted(random.Random(job).sample(unswept, min(count, len(unswept)))):
         answer = dry_run(args, script, length, batch)
         rows.append([length, batch, answer["boundary_bytes"] // MIB, answer["uncapped_reserved_bytes"] // MIB])
     return rows
@@ -201,7 +204,7 @@ def main() -> int:
         scripts = prepare_commands(chosen, args.folder, Path(work), args.clones)
         print(HEADER, flush=True)
         for job, facts in chosen.items():
-            facts[MEASURED] = facts.get(MEASURED) or measure_sizes(args, job, scripts[job], facts["axes"])
+            facts[MEASURED] = facts.get(MEASURED) or measure_sizes(args, job, scripts[job], facts)
             for build in ["this", "other"] if args.beside else ["this"]:
                 low, spent = run_job(args, build, job, scripts[job], facts)
                 too_low += low if build == "this" else 0
