@@ -25,6 +25,14 @@ type toyModel struct {
 	hump proto.Bytes
 	// jump is one more way in which its memory jumps.
 	jump toyJump
+	// shape, if set, takes the place of the plain way from a size to its tensors.
+	shape toyShape
+}
+
+// toyShape is what a job does with its input besides running the layers on it.
+type toyShape interface {
+	// reshape returns the size that the layers run at, and the bytes of one more tensor.
+	reshape(facts.Size) (facts.Size, proto.Bytes)
 }
 
 const (
@@ -71,9 +79,16 @@ func (m toyModel) allocations(cell proto.Cell, noise proto.Bytes) (events []allo
 			events = append(events, event)
 		}
 	}
+	extras := m.listExtras(cell)
+	if m.shape != nil {
+		padded, more := m.shape.reshape(facts.Size{SeqLen: cell.SeqLen, Batch: cell.Batch})
+		cell.SeqLen = padded.SeqLen
+		cell.Batch = padded.Batch
+		extras = append(extras, more)
+	}
 	tokens := cell.SeqLen * cell.Batch
 	allocate(int(m.weights + noise))
-	for _, size := range m.listExtras(cell) {
+	for _, size := range extras {
 		if size > 0 {
 			allocate(int(size))
 		}
