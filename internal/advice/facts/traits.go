@@ -21,6 +21,8 @@ type Traits struct {
 	IsRecorded, LacksBaseline bool
 	// NamesTorch says that only one version may run the cell.
 	NamesTorch bool
+	// IsOnlyBisected says that a binary search found the boundary, and that no stored replay knows the caps above it.
+	IsOnlyBisected bool
 
 	progress
 	method
@@ -74,6 +76,9 @@ func (f *Fact) readTraits() *Traits {
 		IsRecorded:    isRecorded,
 		LacksBaseline: isRecorded && f.Recording.BaselineContext == 0,
 		NamesTorch:    f.Cell.Torch != "",
+
+		IsOnlyBisected: f.State == proto.CellBisected && !isPredicted,
+
 		progress: progress{
 			isListed:       f.Result != nil || isRecorded || isPredicted,
 			hasRun:         hasRun,
