@@ -33,6 +33,9 @@ func Find(q *Query) (Finding, error) {
 		return Finding{}, q.refuse(f.Warnings)
 	}
 	f.Boundary = f.Boundary.RoundUp(f.Step)
+	if cited := slices.IndexFunc(q.Here, func(cell *facts.Fact) bool { return cell.ID == f.CellID }); cited >= 0 {
+		f = f.Warn(q.DoubtBisection(q.Here[cited]))
+	}
 	return f, nil
 }
 

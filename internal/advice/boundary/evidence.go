@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
@@ -95,25 +94,11 @@ func (q *Query) findHighestBoundary(step proto.Bytes) (highest proto.Bytes, reco
 		recordings += len(traces)
 		// A single trace is in the stored prediction already. A plain bisection has none, and may have stopped below
 		// a fail band that only a replay shows.
-		wasOnlyBisected := cell.State == proto.CellBisected && cell.Prediction == nil
-		if len(traces) > 1 || wasOnlyBisected {
-			highest = max(highest, q.replayAll(cell, traces, step))
+		if len(traces) > 1 || cell.Traits.IsOnlyBisected {
+			highest = max(highest, q.replayAll(cell, step))
 		}
 	}
 	return highest, recordings
-}
-
-// replayAll returns the highest boundary of those of a cell's traces that can be replayed.
-func (q *Query) replayAll(cell *facts.Fact, traces []proto.Digest, step proto.Bytes) (highest proto.Bytes) {
-	recorded, err := allocator.SettingsFromEnv(cell.Cell.AllocatorEnv())
-	if err != nil || q.Models.Recording == nil {
-		return 0
-	}
-	for _, trace := range traces {
-		p, _ := q.Models.ReplayRecording(q.Request(), trace, recorded, step) // zero after an error
-		highest = max(highest, p.Boundary.Boundary)
-	}
-	return highest
 }
 
 // listPredictedBands returns the quotas under which replays of the size failed although a lower one worked. A binary

@@ -116,6 +116,12 @@ func UntestedBound(tensors proto.Bytes) warning.Warning {
 		tensors.RoundDown(proto.MiB))
 }
 
+// UnreplayedBisection is for a cell whose boundary a binary search found, and whose recording cannot be replayed.
+func UnreplayedBisection(seqLen, batch int) warning.Warning {
+	return newf(warning.Untested, "only a few caps were tried at length %d and batch %d, and no recording of it can "+
+		"be replayed, so a larger cap may fail: submit its matrix with --remeasure --again", seqLen, batch)
+}
+
 // BeyondSweep is for a predicted size outside the swept ones.
 func BeyondSweep(swept proto.Domain) warning.Warning {
 	w := newf(warning.BeyondSweep, "this size is beyond the sweep (lengths %d to %d, batches %d to %d), where the job "+

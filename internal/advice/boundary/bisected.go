@@ -1,0 +1,33 @@
+package boundary
+
+import (
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// DoubtBisection returns a warning if nothing shows whether a cell of the query's size fails under a cap above its
+// boundary. A binary search can stop below such a fail band, and only a replay finds it. Fail bands come from the
+// caching allocator, so a job that uses another backend gets no warning.
+func (q *Query) DoubtBisection(cell *facts.Fact) warning.Warning {
+	needsReplay := cell.Traits.IsOnlyBisected && q.BuiltIn == nil && q.Models.Settings.IsModelled
+	if !needsReplay || q.replayAll(cell, cell.Cell.Step) > 0 {
+		return warning.Warning{}
+	}
+	return wording.UnreplayedBisection(cell.SeqLen, cell.Batch)
+}
+
+// replayAll returns the highest boundary of those of a cell's traces that can be replayed, or 0 if none can.
+func (q *Query) replayAll(cell *facts.Fact, step proto.Bytes) (highest proto.Bytes) {
+	recorded, err := allocator.SettingsFromEnv(cell.Cell.AllocatorEnv())
+	if err != nil || q.Models.Recording == nil {
+		return 0
+	}
+	for _, trace := range cell.Traces() {
+		p, _ := q.Models.ReplayRecording(q.Request(), trace, recorded, step) // zero after an error
+		highest = max(highest, p.Boundary.Boundary)
+	}
+	return highest
+}
