@@ -79,8 +79,10 @@ func TestQuestionReadsWhatChangedAndNoMore(t *testing.T) {
 	}
 	var reads atomic.Int64
 	a.View.Records = a.View.Records.With(nth(7, 2)).Counting(&reads)
+	// The cells up to length 4100 fit, but the estimates between them do not.
 	r, err := a.MaxSeqLen(question(0, 1), 202*proto.GiB+102*proto.MiB)
-	if err != nil || r.Value != 4100 || r.Asked > 16 || reads.Load() != 1 {
+	isQuick := r.Asked <= 16 && reads.Load() == 1
+	if err != nil || r.Value != 4000 || !isQuick {
 		t.Errorf("length %d after a look at %d lengths and %d records: %v", r.Value, r.Asked, reads.Load(), err)
 	}
 }

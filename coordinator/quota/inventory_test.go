@@ -66,11 +66,11 @@ func TestASizeThatFilledTheCardDoesNotFit(t *testing.T) {
 }
 
 // Predicted lengths just below a certified one get a larger margin, and may not fit where it does.
-func TestLongestInputOnACardIncludesACertifiedLength(t *testing.T) {
+func TestLongestInputOnACardEndsBeforeAPredictedLengthThatDoesNotFit(t *testing.T) {
 	a := adviser(quotatest.New(t, traces))
 	q := question(384, 1)
 	q.CardMemory = mustRecommend(t, a, q).Card
-	if found, err := a.FindLargest(q, 0); err != nil || found.Value != 384 {
+	if found, err := a.FindLargest(q, 0); err != nil || found.Value != 382 || found.Next.Card <= q.CardMemory {
 		t.Errorf("the longest input is %d: %v", found.Value, err)
 	}
 }

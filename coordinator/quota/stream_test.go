@@ -86,3 +86,17 @@ func TestParseLengths(t *testing.T) {
 		}
 	}
 }
+
+func TestAFleetWithoutAModelOfItsOwnReplaysTheBuiltInOne(t *testing.T) {
+	a, _ := carried(t)
+	a.View.Programs = nil
+	q := question(200, 1, anyOrigin, chunk64)
+	alone := mustRecommend(t, a, q)
+	both, err := a.ForStream(q, quota.Lengths{128, 200}, quota.AnyOrder)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if alone.Basis != quota.BasisProgram || both.Evidence[0].Program != alone.Evidence[0].Program {
+		t.Errorf("one length rests on %+v, and two on %+v", alone.Evidence, both.Evidence)
+	}
+}

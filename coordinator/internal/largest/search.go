@@ -6,7 +6,6 @@ package largest
 
 import (
 	"cmp"
-	"slices"
 	"sort"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -45,10 +44,14 @@ type search struct {
 	quick map[int]*answer.Recommendation
 	// ceiling, if not 0, is the highest memory limit that is simulated.
 	ceiling proto.Bytes
+	// misfit is the smallest swept size that is not known to fit although a larger one does, or recommend.NoSize.
+	misfit int
+	// doubts say that some of the swept sizes could not be checked.
+	doubts warning.List
 }
 
-// Find returns the largest length or batch size that fits a GPU memory limit, safety margins included. Every error is a
-// *answer.Refusal.
+// Find returns the largest length or batch size that fits a GPU memory limit, safety margins included. In a fleet, each
+// swept size below it fits too. Every error is a *answer.Refusal.
 func Find(source *recommend.Source, q answer.Question, axis recommend.Axis, quota proto.Bytes) (answer.Largest, error) {
 	if quota <= 0 {
 		return answer.Largest{}, answer.Refusef(answer.BadQuestion, "the quota is %d bytes, and must be more than 0", int64(quota))
@@ -64,32 +67,43 @@ func Find(source *recommend.Source, q answer.Question, axis recommend.Axis, quot
 	if line.KnowsTensors() && axis == recommend.Batch {
 		s.quick = map[int]*answer.Recommendation{}
 	}
-	stretches := line.Stretches()
-	var smallest *answer.Recommendation
-	for _, stretch := range slices.Backward(stretches) {
-		n, r := s.findAnswered(stretch[0], stretch[1])
-		if r == nil {
-			continue
-		}
-		if r.Quota <= quota {
-			n = s.bisect(n, stretch[1])
-		}
-		if smallest = s.ask(n); s.fits(smallest) {
-			return s.describe(s.passFragmentation(source, q, n)), nil
-		}
-	}
-	if n := s.findTestedAbove(0); n > 0 {
-		return s.describe(n), nil
-	}
+	first, smallest := s.findFirst()
 	if smallest == nil {
 		return answer.Largest{}, line.Refuse()
 	}
+	if smallest.Quota <= quota {
+		if n := s.bisect(first, line.Last()); s.fits(s.ask(n)) {
+			return s.describe(s.lowerToMembers(first, s.passFragmentation(source, q, n)))
+		}
+	}
+	smallest = cmp.Or(s.ask(first), smallest)
 	larger := ""
 	if q.Advise && !line.KnowsTensors() && q.LimitsProcess() {
 		larger = ", which fits " + smallest.DescribeFittingCards()
 	}
 	return answer.Largest{}, answer.Refusef(answer.NothingFits, "no %s fits %s: even length %d at batch %d needs %s%s", axis, quota,
 		smallest.SeqLen, smallest.Batch, smallest.Quota, larger)
+}
+
+// findFirst returns the size at which a search begins, with its recommendation or nil. That is the smallest swept size
+// if it fits, since those below it have larger margins.
+func (s *search) findFirst() (int, *answer.Recommendation) {
+	if swept := s.line.FirstSwept(); swept <= s.line.Last() && s.fits(s.ask(swept)) {
+		return swept, s.ask(swept)
+	}
+	return s.findAnswered(1, s.line.Last())
+}
+
+// lowerToMembers returns the largest size from first to n that fits, and below which all swept sizes do.
+func (s *search) lowerToMembers(first, n int) int {
+	s.misfit, s.doubts = s.line.FindMisfit(n, s.quota)
+	switch {
+	case s.misfit > n:
+		return n
+	case s.misfit > first && s.fits(s.ask(s.misfit-1)):
+		return s.misfit - 1
+	}
+	return s.bisect(first, max(first, s.misfit-1))
 }
 
 // AxisOf returns the dimension to search: the batch size if the question gives none, and otherwise the length.
@@ -116,7 +130,7 @@ func Estimate(source *recommend.Source, q answer.Question, quota proto.Bytes, le
 	if q.LimitsProcess() {
 		room -= source.Model(q).Outside()
 	}
-	n := sort.Search(line.Stretches()[0][1], func(i int) bool { return line.Tensors(i+1) > room })
+	n := sort.Search(line.Last(), func(i int) bool { return line.Tensors(i+1) > room })
 	for ; n >= least; n = s.narrow(least-1, n, n, roughPercent) {
 		if s.fits(s.askQuickly(n)) && s.fits(s.ask(n)) {
 			return answer.Largest{Value: n, At: *s.ask(n)}, nil
@@ -151,7 +165,7 @@ func (s *search) fits(r *answer.Recommendation) bool { return r != nil && r.Quot
 func (s *search) ask(n int) *answer.Recommendation {
 	r, seen := s.answers[n]
 	if !seen {
-		if got, err := s.line.Recommend(n, models.Options{Ceiling: s.ceiling}); err == nil && !s.isModelGap(got, n) {
+		if got, err := s.line.Recommend(n, models.Options{Ceiling: s.ceiling}); err == nil {
 			r = &got
 		}
 		s.answers[n] = r
@@ -174,16 +188,6 @@ func (s *search) askQuickly(n int) *answer.Recommendation {
 		return r
 	}
 	return s.ask(n)
-}
-
-// isModelGap reports whether an input size got only a rough upper bound because its last chunk has a single row, which
-// the fleet's memory model cannot predict. The search skips such a size, or it would stop too early.
-func (s *search) isModelGap(r answer.Recommendation, n int) bool {
-	if r.Basis != answer.BasisNeighbour && r.Basis != answer.BasisCoefficients || r.ChunkSize < 2 || r.SeqLen*r.Batch%r.ChunkSize != 1 {
-		return false
-	}
-	next, err := s.line.Recommend(n+1, models.Options{})
-	return err == nil && next.Basis == answer.BasisProgram
 }
 
 // findAnswered returns the smallest length or batch size in the range [n, end] whose memory can be predicted, and its
@@ -220,7 +224,7 @@ func (s *search) bisect(lo, end int) int {
 	for lo > first && (s.line.Next(lo) != lo || !s.fits(s.ask(lo))) {
 		lo--
 	}
-	return s.findTestedAbove(lo)
+	return lo
 }
 
 // narrow returns the largest size from lo to below hi that fits, or else lo. last is a size that was tried. It stops
@@ -250,28 +254,23 @@ func (s *search) guess(lo, hi, last int) int {
 	return lo + max(1, sort.Search(hi-lo-1, func(i int) bool { return float64(s.line.Tensors(lo+1+i)) > peak }))
 }
 
-// findTestedAbove returns the largest length or batch size above n that real runs have shown to fit, or else n.
-// Untested sizes in between get larger safety margins, but are assumed to need no more memory than the tested size.
-func (s *search) findTestedAbove(n int) int {
-	for larger := range s.line.TestedAbove(n, s.quota) {
-		if s.fits(s.ask(larger)) {
-			return larger
-		}
+func (s *search) describe(n int) (answer.Largest, error) {
+	at, err := s.line.RecommendUpTo(n, s.quota)
+	if err != nil {
+		return answer.Largest{}, err
 	}
-	return n
-}
-
-func (s *search) describe(n int) answer.Largest {
-	at := *s.ask(n)
+	if at.Trusted {
+		at = at.WithWarnings(s.doubts)
+	}
 	out := answer.Largest{Axis: string(s.line.Axis), Value: n, Quota: s.quota, LimitedBy: "quota", At: at, Stamp: at.Stamp}
-	if excess := esmfold.BoundExcess(at.Asked, s.line.Settings()); excess != nil && s.line.Axis == recommend.SeqLen {
+	excess := esmfold.BoundExcess(at.Asked, s.line.Settings())
+	hasUnsweptMembers := s.line.KnowsTensors() || at.BeyondSweep != nil
+	if excess != nil && s.line.Axis == recommend.SeqLen && hasUnsweptMembers {
 		out.CoversUpTo = new(sort.Search(n, func(i int) bool { return excess(i+1, at.Batch) > 0 }))
 	}
-	after := n + 1
-	for ; out.Next == nil && after <= n+1+longestGap && s.line.Next(after) == after; after++ {
-		out.Next = s.ask(after)
-	}
-	if further := s.line.Next(after); out.Next == nil && (further == after || further == recommend.NoSize) {
+	next, isAtEnd := s.findNext(n)
+	out.Next = next
+	if isAtEnd {
 		out.LimitedBy = "domain"
 		remark := wording.Remark("nothing was measured beyond %s %d, so larger ones may fit too", s.line.Axis, n)
 		out.At = out.At.WithWarnings(warning.List{remark})
@@ -281,5 +280,22 @@ func (s *search) describe(n int) answer.Largest {
 			out.Asked++
 		}
 	}
-	return out
+	return out, nil
+}
+
+// findNext returns the recommendation for the next size above a result, or nil. isAtEnd says that no larger size has
+// one.
+func (s *search) findNext(n int) (next *answer.Recommendation, isAtEnd bool) {
+	after := n + 1
+	if after == s.misfit {
+		if s.fits(s.ask(after)) { // there were too many sizes to replay, so its formula has ended the search
+			return nil, false
+		}
+		return s.ask(after), false
+	}
+	for ; next == nil && after <= n+1+longestGap && s.line.Next(after) == after; after++ {
+		next = s.ask(after)
+	}
+	further := s.line.Next(after)
+	return next, next == nil && (further == after || further == recommend.NoSize)
 }

@@ -66,8 +66,6 @@ type Finding struct {
 	PeakBasis string
 	// Covers says on which GPUs the answer is known to hold.
 	Covers []cover.Part
-	// LargerBatches are the inputs of a process whose batch size exceeds the query's, one for each batch size.
-	LargerBatches []facts.Size
 }
 
 // NewFinding returns a finding without evidence.
@@ -97,6 +95,16 @@ func (f Finding) WithSize(size sizing.Result) Finding {
 	f.SetSize(size)
 	return f
 }
+
+// WithMargin returns the finding with its cap and reserve higher by a margin, whatever step its cell was searched in.
+func (f Finding) WithMargin(m sizing.Margin) Finding {
+	e := f.SizingEvidence()
+	e.Step = proto.DefaultStep
+	return f.WithSize(sizing.Sum(e, f.Margins).RaiseTo(m.Rule, f.Quota+m.Bytes, m.Why))
+}
+
+// Finish returns the answer with the finding's warnings.
+func (f Finding) Finish() answer.Recommendation { return f.WithWarnings(f.Warnings) }
 
 // Shift returns the finding with its boundary, fail bands and no-retry quota moved.
 func (f Finding) Shift(by proto.Bytes) Finding {

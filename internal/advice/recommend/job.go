@@ -26,6 +26,8 @@ type job struct {
 	main *boundary.Job
 	// opened has a *boundary.Job for each openedKey, so that a search does not start anew at each size.
 	opened sync.Map
+	// screens returns the formulas with which the members of a set are screened.
+	screens func() []screen
 }
 
 type openedKey struct {
@@ -50,6 +52,7 @@ func (s *Source) match(q answer.Question) (*job, error) {
 		return nil, s.NameCause(q, err)
 	}
 	j := &job{source: s, question: q, match: match, parts: s.List(match.Scope)}
+	j.screens = sync.OnceValue(j.listScreens)
 	j.main, err = j.openResults(s.Fleet.Open(match.Main, j.settings()))
 	j.opened.Store(openedKey{match.Main, parts.Key{Table: match.Main}}, j.main)
 	return j, err
@@ -81,6 +84,15 @@ type finder func(*boundary.Query) (boundary.Finding, error)
 
 // recommend returns the answer that holds for all parts.
 func (j *job) recommend(size facts.Size, o models.Options, find finder) (answer.Recommendation, error) {
+	f, err := j.find(size, o, find)
+	if err != nil {
+		return answer.Recommendation{}, err
+	}
+	return f.Finish(), nil
+}
+
+// find is recommend for a caller that may add warnings.
+func (j *job) find(size facts.Size, o models.Options, find finder) (boundary.Finding, error) {
 	answers, err := parts.Ask(j.parts, func(part parts.Part, from parts.Key) (boundary.Finding, bool, error) {
 		results, err := j.openFor(part, from)
 		if err != nil {
@@ -91,9 +103,9 @@ func (j *job) recommend(size facts.Size, o models.Options, find finder) (answer.
 		return f, err == nil && isExact(q, f), err
 	})
 	if err != nil {
-		return answer.Recommendation{}, err
+		return boundary.Finding{}, err
 	}
-	return j.finish(combine(answers), parts.DescribeVersions(answers)), nil
+	return j.complete(answers), nil
 }
 
 // answerPart returns one part's quota from some results.
@@ -131,11 +143,12 @@ func isExact(q *boundary.Query, f boundary.Finding) bool {
 	return !f.IsLoose() || f.Warnings.Trusted() || hasOwnGrounds
 }
 
-// finish adds what holds for the answer as a whole.
-func (j *job) finish(f boundary.Finding, versions warning.Warning) answer.Recommendation {
+// complete combines the answers of all parts, and adds what holds for the whole.
+func (j *job) complete(answers []parts.Answered[boundary.Finding]) boundary.Finding {
+	f := combine(answers)
 	if !j.source.IsBuiltIn {
 		f = f.Warn(j.findGaps(f).Warnings()...)
-		f = f.Warn(versions, wording.Remark("%s", j.match.OtherVariants))
+		f = f.Warn(parts.DescribeVersions(answers), wording.Remark("%s", j.match.OtherVariants))
 		f = f.Warn(j.source.DescribeStopped(f.Origin, f.GPU, parts.Versions(j.match.Drivers), f.Workload))
 	}
 	if !j.match.NamesSeveralDrivers && len(f.Drivers) == 1 && f.Drivers[0].CarriedFrom == "" {
@@ -154,7 +167,7 @@ func (j *job) finish(f boundary.Finding, versions warning.Warning) answer.Recomm
 		f.Article[i] = judgeRule(f.Recommendation, rule)
 	}
 	f.Stamp = j.source.At
-	return f.WithWarnings(f.Warnings)
+	return f
 }
 
 func (j *job) findGaps(f boundary.Finding) parts.Gaps {

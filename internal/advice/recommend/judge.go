@@ -2,11 +2,9 @@ package recommend
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -26,16 +24,11 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if formula, hasFormula := q.FindCapFormula(); hasFormula && q.UsesTorch(formula.Group.Torch) {
 		vouched = formula.Fit.Extend(vouched, *formula.Coefficients)
 	}
-	sizes := append([]facts.Size{q.Size}, f.LargerBatches...)
-	checks := q.Models.Checks()
-	var doubts warning.List
-	for _, size := range sizes {
-		doubts = doubts.With(models.ListDoubts(q.Job.Job.Job, vouched, checks, size.Domain())...)
-	}
+	doubts := models.ListDoubts(q.Job.Job.Job, vouched, q.Models.Checks(), q.Size.Domain())
 	if !vouched.HasRun(q.Size) && isBeingTested(q) {
 		doubts = doubts.With(wording.Untested())
 	}
-	if swept, isBeyond := findSweep(q, f, sizes); isBeyond {
+	if swept, isBeyond := findSweep(q, f); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
 	}
 	if torch := raises.MeasuredTorch(q.Job, f); torch != "" && !answer.IsVersion(torch, q.Torch) {
@@ -54,15 +47,14 @@ func isBeingTested(q *boundary.Query) bool {
 	return q.IsBeingTested(formula.Fit, q.Models.Checks())
 }
 
-// findSweep returns the swept sizes, and whether a finding is a prediction for sizes of which one lies outside them.
-func findSweep(q *boundary.Query, f boundary.Finding, sizes []facts.Size) (_ proto.Domain, isBeyond bool) {
+// findSweep returns the swept sizes, and whether a finding is a prediction for a size outside them.
+func findSweep(q *boundary.Query, f boundary.Finding) (_ proto.Domain, isBeyond bool) {
 	swept := q.Measured.Summary()
 	if swept.Count == 0 || q.IsInWork { // recordings count until the job's own settings have their boundaries
 		swept = q.Summary
 	}
 	isPredicted := f.Basis == answer.BasisProgram || f.Basis == answer.BasisNeighbour || f.Basis == answer.BasisStream
-	isOutside := func(size facts.Size) bool { return !swept.Domain.Contains(size.SeqLen, size.Batch) }
-	return swept.Domain, isPredicted && swept.Count > 0 && slices.ContainsFunc(sizes, isOutside)
+	return swept.Domain, isPredicted && swept.Count > 0 && !swept.Domain.Contains(q.SeqLen, q.Batch)
 }
 
 // countChecks adds the numbers of check runs and replays to a prediction, and remarks on a formula that is lower.

@@ -8,11 +8,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/models"
-	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/stream"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
@@ -40,6 +38,8 @@ type Line struct {
 	spans [][2]int
 	// end is the largest size to search. Every size below a result must fit, so the search ends where a hole begins.
 	end int
+	// swept is the sizes that a result stands for, as far as they lie below it. It may be empty.
+	swept proto.Range
 }
 
 // NewLine prepares a search over a job's length or batch size under a quota. Every error is a *answer.Refusal.
@@ -63,7 +63,7 @@ func (s *Source) NewLine(q answer.Question, axis Axis, quota proto.Bytes) (*Line
 	if j.main.Origin == proto.OriginImported {
 		l.endBeforeFall(quota)
 	}
-	l.endAtJump(quota)
+	l.swept = l.findSwept()
 	return l, nil
 }
 
@@ -115,27 +115,6 @@ func (l *Line) endBeforeFall(quota proto.Bytes) {
 		r, err := l.Recommend(n, models.Options{})
 		if err == nil && r.Basis == answer.BasisCoefficients && r.Quota > quota {
 			l.end = n
-		}
-	}
-}
-
-// endAtJump ends a search at the first jump before which the job does not fit, since its memory may fall there.
-func (l *Line) endAtJump(quota proto.Bytes) {
-	m := l.job.main.Models.Jumps()
-	if m.Count() == 0 {
-		return
-	}
-	var ends []int
-	for _, region := range m.Regions() {
-		if along, crosses := l.cross(region.Domain); crosses && region.First < m.Count() {
-			ends = append(ends, along[1])
-		}
-	}
-	slices.Sort(ends)
-	for _, n := range ends {
-		if r, err := l.Recommend(n, models.Options{}); err == nil && r.Quota > quota {
-			l.end = min(l.end, n)
-			return
 		}
 	}
 }
@@ -236,52 +215,15 @@ func (l *Line) Next(n int) int {
 	return first
 }
 
-// Stretches splits the known lengths or batch sizes into ascending ranges. The recommended limit grows within a range,
-// but may drop at the start of the next range, where the method of prediction changes.
-func (l *Line) Stretches() (out [][2]int) {
-	n := 1
-	addCellsUpTo := func(end int) {
-		for last := range l.selectCells(l.job.main.Cells, proto.Range{n, end}, facts.Filter{Backward: true}) {
-			out = append(out, [2]int{l.Next(n), l.valueOf(last.Size)})
-			break
-		}
-	}
+// Last returns the largest length or batch size for which a prediction or measurement exists, or 0.
+func (l *Line) Last() (last int) {
 	for _, span := range l.spans {
-		if span[1] = min(span[1], l.end); span[0] > span[1] {
-			break
-		}
-		addCellsUpTo(span[0] - 1)
-		out, n = append(out, span), span[1]+1
-	}
-	addCellsUpTo(NoSize)
-	return out
-}
-
-// TestedAbove iterates, largest first, over the lengths or batch sizes above n whose measured memory need may fit the
-// limit once safety margins are added.
-func (l *Line) TestedAbove(n int, quota proto.Bytes) iter.Seq[int] {
-	results := l.job.main
-	outside := results.Summary.Outside
-	withLeastMargins := func(boundary proto.Bytes) sizing.Evidence {
-		isProcess := results.LimitsProcess()
-		return sizing.Evidence{
-			Boundary:     boundary,
-			WholeProcess: isProcess,
-			Outside:      &outside.Most,
-			Asked:        l.job.question.Margin,
+		if span[0] <= l.end {
+			last = min(span[1], l.end)
 		}
 	}
-	most := sizing.LargestBoundary(withLeastMargins, cards.Card{}, quota) + proto.DefaultStep
-	cells := results.Results
-	if cells == nil && results.LimitsProcess() { // tested caps also say what fits a whole card
-		most -= outside.Least
-		cells = results.References()[0]
+	for cell := range l.selectCells(l.job.main.Cells, facts.From(last+1), facts.Filter{Backward: true}) {
+		return l.valueOf(cell.Size)
 	}
-	return func(yield func(int) bool) {
-		for cell := range l.selectCells(cells, facts.From(n+1), facts.Filter{AtMost: max(1, most), Backward: true}) {
-			if cell.IsTested() && results.HasSettings(cell) && !yield(l.valueOf(cell.Size)) {
-				return
-			}
-		}
-	}
+	return last
 }

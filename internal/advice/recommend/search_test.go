@@ -72,20 +72,21 @@ func TestLargestSizeOfAFleet(t *testing.T) {
 		{"a batch beyond the formula", fitted(), job(0, 9), 9000, "not_covered"},
 		{"the whole card", fitted(), job(0, 1, memory(1716)), 0, "300 quota"},
 		{"a spike just below", fitted(recordAt{296, 1500}), length, 1000, "295 quota"},
-		{"a spike further below", fitted(recordAt{295, 1500}), length, 1000, "300 quota"},
+		{"a spike further below", fitted(recordAt{295, 1500}), length, 1000, "294 quota"},
 		{"a tested size just below, at the limit", fitted(recordAt{298, 990}), length, 1000, "300 quota"},
-		{"a tested size above that fits", fitted(recordAt{400, 990}, recordAt{450, 992}), length, 1000, "400 quota"},
-		{"only a tested size fits", fitted(recordAt{400, 300}), length, 400, "400 quota"},
+		{"a tested size above that fits", fitted(recordAt{400, 990}, recordAt{450, 992}), length, 1000, "300 quota"},
+		{"only a tested size fits", fitted(recordAt{400, 300}), length, 400, "nothing_fits"},
 		{"a tested size below the formula", fitted(recordAt{31, 300}), length, 400, "31 quota"},
 		{"a tested size beyond the formula", fitted(recordAt{513, 2000}, recordAt{600, 5000}), length, 4000, "513 quota"},
 		{"a spike at the first length", fitted(recordAt{33, 1500}, recordAt{34, 1500}), length, 470, "32 quota"},
 		{"spikes in a row", fitted(recordAt{299, 1500}, recordAt{298, 1500}, recordAt{294, 1500}), length, 1000, "293 quota"},
-		{"only measured sizes", measured, length, 2020, "200 quota"},
+		{"only measured sizes", measured, length, 2020, "145 quota"},
 		{"beyond the measured sizes", measured, length, 9000, "300 domain"},
-		{"only measured batches", measured, batch, 5000, "4 domain"},
+		{"only measured batches", measured, batch, 6000, "4 domain"},
+		{"a batch between measured ones does not fit", measured, batch, 5000, "1 quota"},
 		{"a model", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), length, 548, "128 quota"},
 		{"a model of batches", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)))), job(128, 0), 752, "2 quota"},
-		{"lengths that a model skips", chunkedFleet(), job(0, 1, chunks(2)), 548, "128 quota"},
+		{"lengths that a model skips", chunkedFleet(), job(0, 1, chunks(2)), 548, "32 quota"},
 		{"sizes above a surprising misfit are left out", withModels(fleetOf(cell(256, 1, recorded(700), certified(812)), cell(300, 1, filledCard), cell(512, 1, certified(1836)))), length, 9000, "256 domain"},
 		{"nothing ran below a misfit", fleetOf(cell(100, 1, filledCard), cell(512, 1, certified(1836))), length, 9000, "nothing_fits"},
 		{"only a recording", fleetOf(cell(100, 1, recorded(700))), length, 9000, "not_covered"},
@@ -102,14 +103,14 @@ func TestASearchEndsAtTheLongestInputThatMayBeAsked(t *testing.T) {
 	}
 }
 
-func TestASearchSkipsLengthsThatOnlyAFormulaCovers(t *testing.T) {
+func TestASearchEndsAtALengthThatOnlyAFormulaCovers(t *testing.T) {
 	group := cell(256, 1, inChunks(2), recorded(700)).Group()
 	a := withFormulas(chunkedFleet(), 1, linear("cap", 2000, 2, func(c *proto.Coefficients) { c.Group = group }))
 	if r, err := a.Answer(job(127, 1, chunks(2))); err != nil || r.Basis != quota.BasisCoefficients && r.Basis != quota.BasisNeighbour {
 		t.Fatalf("an odd length has the basis %q: %v", r.Basis, err)
 	}
-	if l, err := a.FindLargest(job(0, 1, chunks(2)).Question, 548*mib); err != nil || l.Value != 128 {
-		t.Errorf("the longest input is %d, want 128: %v", l.Value, err)
+	if l, err := a.FindLargest(job(0, 1, chunks(2)).Question, 548*mib); err != nil || l.Value != 32 {
+		t.Errorf("the longest input is %d, want 32: %v", l.Value, err)
 	}
 }
 

@@ -6,7 +6,8 @@
 //  4. The answer has the largest amounts of its parts, and all their warnings.
 //
 // It reads no clock and no file. Start reading at Source.Recommend. Source.RecommendLoop is for many inputs in one
-// process, Line serves searches, and Group gives the same answers to a fleet's fits and check runs.
+// process, Line serves searches, and Group gives the same answers to a fleet's fits and check runs. members.go holds
+// an answer for many sizes against each of them.
 package recommend
 
 import (
@@ -19,6 +20,9 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/stream"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -77,8 +81,24 @@ func (s *Source) RecommendLoop(asked answer.Job, o models.Options) (answer.Recom
 	if err != nil {
 		return answer.Recommendation{}, err
 	}
+	longest := facts.Size{SeqLen: asked.SeqLen, Batch: asked.Batch}
 	findMany := func(q *boundary.Query) (boundary.Finding, error) { return stream.Find(q, inputs, s.streams) }
-	return j.recommend(facts.Size{SeqLen: asked.SeqLen, Batch: asked.Batch}, o, findMany)
+	if s.IsBuiltIn {
+		return j.recommend(longest, o, findMany)
+	}
+	f, err := j.find(longest, o, findMany)
+	if err != nil {
+		return answer.Recommendation{}, err
+	}
+	lack := j.findShortfall(f, lists.Map(inputs.ListSizes(asked.Batch), rowOf)...)
+	if lack.neediest.Boundary > f.Quota && !inputs.Loop.EmptyCache {
+		lack.addDoubts(warning.List{wording.UnexplainedInput(lack.neediest.SeqLen, lack.neediest.Batch)})
+	}
+	if lack.raise.Bytes > 0 {
+		inputs.Raise = lack.raise
+		f, err = j.find(longest, o, findMany)
+	}
+	return lack.warn(f), err
 }
 
 // Knows reports whether there are results for a question's workload and settings, at any size.

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 )
 
 // attachModels gives each input its memory model, and cites those in the finding. It puts a larger input in the place
@@ -63,13 +64,31 @@ func loadModel(q *boundary.Query, batch int) (*allocator.Family, answer.Evidence
 	}
 	family, p, err := q.Models.LoadForLoop(batch)
 	if err != nil {
-		return nil, cited, err
+		builtIn, isTrusted := findBuiltInModel(q)
+		if !isTrusted {
+			return nil, cited, err
+		}
+		cited.Program = builtIn.Digest
+		cited.Detail = "the built-in memory model, which agrees with this fleet's runs"
+		return builtIn.Family, cited, nil
 	}
 	cited.Program = p.Digest
 	cited.Index = p.Index
 	cited.AgeSeconds = facts.Age(p.Set, q.Now)
 	cited.Detail = "a memory model built from " + models.CountRecordings(p)
 	return family, cited, nil
+}
+
+// findBuiltInModel returns the one that a fleet's single quotas use where it has no model of its own. It must agree
+// with the fleet's runs, and cover the longest input.
+func findBuiltInModel(q *boundary.Query) (_ memorymodel.Model, isTrusted bool) {
+	for _, m := range q.Models.Load() {
+		isStored := m.Load != nil
+		if !isStored && m.Covers(q.Models.Cell(q.Size)) {
+			return m, true
+		}
+	}
+	return memorymodel.Model{}, false
 }
 
 // findStandIn returns the input itself if its memory model covers that size, and otherwise the next longer input that

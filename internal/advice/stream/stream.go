@@ -18,6 +18,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -31,13 +32,15 @@ type Cache struct {
 type Job struct {
 	Lengths answer.Lengths
 	Loop    answer.Loop
+	// Raise is added to the quota of the replays, because one of the inputs needs more alone.
+	Raise sizing.Margin
 }
 
 // NewJob checks what a question says about its inputs. The error is a *answer.Refusal.
 func NewJob(j answer.Job) (Job, error) {
 	lengths, errLengths := answer.LengthsOf(j.Lengths)
 	loop, errLoop := normalizeLoop(j.Loop, j.Batch)
-	return Job{lengths, loop}, cmp.Or(errLengths, errLoop)
+	return Job{Lengths: lengths, Loop: loop}, cmp.Or(errLengths, errLoop)
 }
 
 // Find returns the quota for a job, with the raises up to raises.OtherCard. q is for its longest input. The error is a
@@ -47,9 +50,7 @@ func Find(q *boundary.Query, job Job, kept *Cache) (boundary.Finding, error) {
 	f := boundary.NewFinding(answer.BasisStream, proto.Boundary{})
 	f.Torch = q.Summary.Torch()
 	f.Stream = job.describe()
-	asked := listInputs(job.Loop, job.Lengths, q.Batch)
-	f.LargerBatches = listLargerBatches(asked, q.Batch)
-	inputs, err := attachModels(q, &f, asked)
+	inputs, err := attachModels(q, &f, listInputs(job.Loop, job.Lengths, q.Batch))
 	if err != nil {
 		return boundary.Finding{}, err
 	}
@@ -65,7 +66,7 @@ func Find(q *boundary.Query, job Job, kept *Cache) (boundary.Finding, error) {
 	if err != nil {
 		return boundary.Finding{}, err
 	}
-	f, err = replayOrders(q, f, newTrials(q, f, inputs, alone, kept), alone)
+	f, err = replayOrders(q, f, newTrials(q, f, inputs, alone, kept), alone, job.Raise)
 	if err != nil {
 		return boundary.Finding{}, err
 	}
@@ -91,16 +92,11 @@ func (job Job) describe() *answer.Stream {
 	}
 }
 
-// listLargerBatches returns the longest input of each batch size above the given one. inputs are sorted by length.
-func listLargerBatches(inputs []allocator.SeriesInput, batch int) (sizes []facts.Size) {
-	seen := map[int]bool{}
-	for _, input := range slices.Backward(inputs) {
-		if input.Batch > batch && !seen[input.Batch] {
-			seen[input.Batch] = true
-			sizes = append(sizes, sizeOf(input))
-		}
-	}
-	return sizes
+// ListSizes returns the job's different inputs for each batch size, shortest first.
+func (job Job) ListSizes(batch int) [][]facts.Size {
+	sizes := lists.Map(listInputs(job.Loop, job.Lengths, batch), sizeOf)
+	slices.SortFunc(sizes, facts.Size.Compare)
+	return lists.Group(slices.Compact(sizes), func(size facts.Size) int { return size.Batch })
 }
 
 // findAlone returns the quota of one input in a process of its own. Like the replays, it leaves out the larger context
@@ -114,7 +110,9 @@ func sizeOf(input allocator.SeriesInput) facts.Size {
 }
 
 // replayOrders finds the boundary and the quota under which all orders fit. alone is for the largest input.
-func replayOrders(q *boundary.Query, f boundary.Finding, t *trials, alone boundary.Finding) (boundary.Finding, error) {
+func replayOrders(
+	q *boundary.Query, f boundary.Finding, t *trials, alone boundary.Finding, raise sizing.Margin,
+) (boundary.Finding, error) {
 	least := t.findQuota(alone.Boundary)
 	f.Boundary = least.quota
 	f = raises.Apply(raises.Input{Query: q}, f, raises.Scripts, raises.Margins)
@@ -124,16 +122,14 @@ func replayOrders(q *boundary.Query, f boundary.Finding, t *trials, alone bounda
 	}
 	f = raiseTo(f, sizing.OtherInputs, alone.Quota, "to reach the cap recommended for the largest input alone")
 	f = f.Warn(alone.Warnings.Only(warning.HighRun, warning.Untested)...)
-	f = coverRunsOfInputs(q, f, t.all, alone)
-	f = coverSmallerInputs(q, f, t.all, alone)
+	if q.BuiltIn != nil {
+		f = coverSmallerInputs(q, f, t.all, alone)
+	}
 
 	leftOut := t.addNearBatches(q)
-	held := t.findQuota(f.Quota)
-	if held.quota > f.Quota {
-		if q.Margin() == nil { // so that the order that failed has the usual room to spare
-			held = t.findQuota((held.quota + sizing.Script.ShareOf(held.quota)).RoundUp(f.Step))
-		}
-		f = raiseTo(f, sizing.InputOrders, held.quota, fmt.Sprintf("one order runs out of memory at %s", f.Quota))
+	f, held := raiseUntilOrdersFit(q, f, t)
+	if raise.Bytes > 0 { // an order that has fitted may fail under a higher cap
+		f, held = raiseUntilOrdersFit(q, f.WithMargin(raise), t)
 	}
 	// Finding the cap at which the allocator never retries means replaying every input, which is the slowest step.
 	isWanted := !q.Options.SkipNoRetry && (!q.Question().Advise || len(t.all) <= drawnOrders)
@@ -162,6 +158,18 @@ func replayOrders(q *boundary.Query, f boundary.Finding, t *trials, alone bounda
 			"other orders may need more")
 	}
 	return f.Remark("replayed from recordings of single inputs: this job was not run on a GPU"), nil
+}
+
+// raiseUntilOrdersFit returns a finding under whose quota all orders fit, and their replays.
+func raiseUntilOrdersFit(q *boundary.Query, f boundary.Finding, t *trials) (boundary.Finding, fitting) {
+	held := t.findQuota(f.Quota)
+	if held.quota <= f.Quota {
+		return f, held
+	}
+	if q.Margin() == nil { // so that the order that failed has the usual room to spare
+		held = t.findQuota((held.quota + sizing.Script.ShareOf(held.quota)).RoundUp(f.Step))
+	}
+	return raiseTo(f, sizing.InputOrders, held.quota, fmt.Sprintf("one order runs out of memory at %s", f.Quota)), held
 }
 
 func raiseTo(f boundary.Finding, rule sizing.Rule, quota proto.Bytes, why string) boundary.Finding {

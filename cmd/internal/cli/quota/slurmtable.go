@@ -34,6 +34,9 @@ length, since a shorter input may need more, and one for every --range-step. A j
   /etc/slurm/oomfleet/PARTITION/NAME.tsv        for --gres=gpu:1 or --gpus=1
   /etc/slurm/oomfleet/PARTITION/TYPE/NAME.tsv   for --gres=gpu:TYPE:1 or --gpus=TYPE:1
 
+Each range begins at --from, and covers every length in it. A fleet's rows that reach below
+its sweep have a warning, so give the shortest swept length there if no job is shorter.
+
 A job may write --wckey instead of --comment, and the key wins if it has both. The plugin
 removes such a key, so accounting uses the default one, and keeps its answer in the job's
 AdminComment, unless that is taken.
