@@ -83,7 +83,8 @@ func (s stretch) cost() float64 {
 	return 1.5 + float64(len(s.terms))
 }
 
-// Split divides a job's runs into sides. It returns one side if it finds no jump, or if the peaks are erratic.
+// Split divides a job's runs into sides. It returns one side if it finds no jump, if the peaks are erratic, or if no
+// one order divides them.
 //
 // It looks for the simplest description of the peaks as a row of curves, in the order of the length, of the tokens or
 // of the batch size. One curve also ends where the peak moves to another phase of the job, so the tensors decide
@@ -111,7 +112,8 @@ func Split(job Job) [][]Size {
 		}
 		sides[len(sides)-1] = append(sides[len(sides)-1], sizesOf(next.runs)...)
 	}
-	if len(sides) > MostSides || countUnconfirmed(best) > max(mostUnconfirmed, len(job.Runs)/2) {
+	isErratic := len(sides) > MostSides || countUnconfirmed(best) > max(mostUnconfirmed, len(job.Runs)/2)
+	if len(sides) == 0 || isErratic {
 		return [][]Size{sizesOf(job.Runs)}
 	}
 	return sides
