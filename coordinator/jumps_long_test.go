@@ -99,7 +99,11 @@ func TestANewDriverTriesTheKnownJumpsFirst(t *testing.T) {
 	r.restLong()
 	id := r.sweepToy(m)
 	second := r.listCheckedSizes(id)
-	if !slices.Equal(r.describeJumps(id), []string{"77-78 at 1-1"}) || len(second) > 6 {
+	view := r.replica.View()
+	hasSearched := slices.ContainsFunc(view.Sweeps[id].Checks, func(cell proto.CellID) bool {
+		return view.RecordOf(view.Sweeps[id], cell).Check.Why == "in search of a jump"
+	})
+	if !slices.Equal(r.describeJumps(id), []string{"77-78 at 1-1"}) || len(second) > 7 || hasSearched {
 		t.Errorf("the first driver took %v, and the second %v to find %q", first, second, r.describeJumps(id))
 	}
 	r.wantTrusted("under the new driver", lengthsBetween(25, 100, 1))

@@ -267,7 +267,13 @@ func spreadPoints(n, most int, at func(int) *point) []Input {
 }
 
 func (pt *point) input() Input {
-	return Input{Trace: pt.donor.traits.trace, SeqLen: pt.cell.SeqLen, Batch: pt.cell.Batch, Env: pt.donor.record.Cell.AllocatorEnv()}
+	return Input{
+		Trace:  pt.donor.traits.trace,
+		SeqLen: pt.cell.SeqLen,
+		Batch:  pt.cell.Batch,
+		Env:    pt.donor.record.Cell.AllocatorEnv(),
+		Cell:   pt.donor.record.Key,
+	}
 }
 
 // digestsOf are the inputs as the registry keeps them.

@@ -101,6 +101,8 @@ type Input struct {
 	Trace         proto.TraceRef
 	SeqLen, Batch int
 	Env           map[string]string
+	// Cell is the one that it was recorded for.
+	Cell registry.Key
 }
 
 // Fit asks for the coefficients of a group.

@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
@@ -65,6 +67,7 @@ func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.SetProgram) (registry.SetProgram, error) {
 	var recordings []memorymodel.Recording
 	held, leftOut := 0, 0
+	noise := pr.findNoise(b.Inputs)
 	for _, in := range b.Inputs {
 		rec, err := pr.readInput(ctx, in, held)
 		switch {
@@ -72,6 +75,7 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 			return set, cmp.Or(ctx.Err(), err)
 		case err == nil:
 			held, rec.Chunk = held+len(rec.Events), b.ChunkSize
+			rec.Noise = int64(noise)
 			recordings = append(recordings, rec)
 			continue
 		}
@@ -109,6 +113,18 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 	}
 	set.Program, err = pr.Traces.PutProgram(ctx, text)
 	return set, err
+}
+
+// findNoise returns by how much the runs of the recorded cells have differed so far.
+func (pr *Predictor) findNoise(inputs []plan.Input) proto.Bytes {
+	var cells []*facts.Fact
+	view := pr.Registry.View()
+	for _, in := range inputs {
+		if record := view.Records.Get(in.Cell); record != nil {
+			cells = append(cells, facts.Read(record))
+		}
+	}
+	return facts.FindNoise(slices.Values(cells))
 }
 
 // mostHeld is how many events are held decoded for one program, 40 bytes each:

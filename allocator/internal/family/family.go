@@ -28,6 +28,8 @@ var (
 type Recording struct {
 	SeqLen, Batch, Chunk int
 	Events               []Event
+	// Noise is by how many bytes the job's runs of one size are known to differ. Only WithJumps reads it.
+	Noise int64
 }
 
 // Family is a workload's allocation programs: for every cell of its domain the

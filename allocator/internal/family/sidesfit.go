@@ -39,6 +39,10 @@ func (f *Family) withJumps(recordings []Recording, stop func() bool) (*Family, e
 	if err != nil {
 		return nil, err
 	}
+	noise := slices.Max(lists.Map(recordings, func(r Recording) int64 { return r.Noise }))
+	for i := range comparison.peaks {
+		comparison.peaks[i].Noise = noise
+	}
 	out := *f
 	out.sides = comparison.findJumps(hasLoop(runs))
 	if out.sides == nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -50,11 +51,12 @@ func (f *Fit) restsOnOutdatedRuns() bool {
 
 func (f *Fit) describeChecks() checkruns.Group {
 	g := checkruns.Group{
-		Swept:   lists.Map(f.group.Swept, func(at envelope.Size) facts.Size { return facts.Size(at) }),
-		Runs:    f.answers.Models.RunsBySweep(f.answers.Checks())[f.Sweep.ID],
-		Planned: plan.CountChecks(f.Group.Workload.Name, f.Sizes, f.Sweep.Search.Checks),
-		Limit:   f.MostChecks,
-		Seed:    fmt.Sprint(f.Group.Workload, f.Group.ChunkSize, proto.EnvString(f.Group.Env)),
+		Swept:        lists.Map(f.group.Swept, func(at envelope.Size) facts.Size { return facts.Size(at) }),
+		Runs:         f.answers.Models.RunsBySweep(f.answers.Checks())[f.Sweep.ID],
+		Planned:      plan.CountChecks(f.Group.Workload.Name, f.Sizes, f.Sweep.Search.Checks),
+		Limit:        f.MostChecks,
+		MayHaveSteps: !esmfold.TraitsOf(f.Group.Workload.Name).ExactModel,
+		Seed:         fmt.Sprint(f.Group.Workload, f.Group.ChunkSize, proto.EnvString(f.Group.Env)),
 	}
 	isKnown := map[facts.Size]bool{}
 	for _, rec := range slices.Concat(f.Records, f.Checks, f.Failed, f.Related) {

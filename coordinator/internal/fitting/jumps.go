@@ -100,9 +100,9 @@ func listFirstSteps(m jumps.Map) (sizes []envelope.Size) {
 	return sizes
 }
 
-// listSizesAfterRuns returns those at which the quotas jump, if the memory model has missed a step.
+// listSizesAfterRuns returns those at which the quotas jump, if the memory model does not explain the runs.
 func (f *Fit) listSizesAfterRuns() (sizes []envelope.Size) {
-	runs := f.answers.Models.ListRunsAmongSteps()
+	runs := f.answers.Models.ListBentRuns()
 	if len(runs) == 0 {
 		return nil
 	}

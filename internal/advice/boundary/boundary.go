@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
@@ -59,6 +60,8 @@ type Finding struct {
 	Warnings warning.List
 	// Allowances has the kind of evidence, and the margins whose amounts are known already.
 	Allowances sizing.Evidence
+	// Excess is what the boundary was raised by for runs that took more than others.
+	Excess proto.Bytes
 	// Sized is the cap and the reserve, once the margins have been added.
 	Sized sizing.Result
 	// Peak is PyTorch's reserved peak in a run without a cap, or 0. PeakBasis says how it was found.
@@ -117,6 +120,20 @@ func (f Finding) Shift(by proto.Bytes) Finding {
 		f.FailBands[i] = proto.Band{From: band.From + by, To: band.To + by}
 	}
 	return f
+}
+
+// raiseToBound returns the finding for a size between runs that nothing explains, unless it is high enough.
+func (f Finding) raiseToBound(bound models.Bound) Finding {
+	if bound.Boundary <= f.Boundary {
+		return f
+	}
+	f.Boundary = bound.Boundary
+	f.FailBands = []proto.Band{}
+	f.NoRetry = nil
+	if bound.GoesUpAndDown {
+		return f.Warn(wording.CoversSwings())
+	}
+	return f.Warn(wording.CoversSteps())
 }
 
 // MostBytes, 1 PiB, is the largest estimate allowed. Larger ones are meaningless, and could overflow.

@@ -128,26 +128,22 @@ func (q *Query) findCellOfOtherKind() (best *facts.Fact) {
 
 // neighbours estimates the boundary from the swept cells around the size.
 func neighbours(q *Query) Finding {
-	estimate := q.Models.EstimateOverSteps(q.Size)
+	estimate := q.Models.Estimate(q.Size)
 	if estimate.Above == nil {
 		return Finding{}
 	}
 	if needsOutside := q.LimitsProcess() != estimate.Above.IsWholeProcess(); needsOutside && !q.Outside.IsKnown() {
 		return Finding{}
 	}
-	overJumps, err := q.Models.BoundOverJumps(q.Request())
-	if err != nil { // the stored formula was fitted while the memory model could be read
+	if !q.Models.CanReadJumps() { // the stored formula was fitted while the memory model could be read
 		return Finding{}
 	}
-	estimate.Boundary = max(estimate.Boundary, overJumps, q.Models.BoundBeforeFalls(q.Size))
 	f := NewFinding(answer.BasisNeighbour, proto.Boundary{Boundary: estimate.Boundary, BandsKnown: true})
+	f = f.raiseToBound(q.Models.BoundForEstimate(q.Size))
 	f.Torch = estimate.Above.Torch
 	f.Allowances.Kind = q.Models.KindOfEstimate(q.Size)
 	f.Evidence = []answer.Evidence{estimate.Above.Cite(q.Now)}
 	f.Evidence[0].Detail = fmt.Sprintf("the nearest larger cell; the estimate is %s", f.Boundary.RoundUp(f.Step))
-	if q.Models.IsStepped() {
-		f = f.Warn(wording.CoversSteps())
-	}
 	if q.Models.IsOutdone() {
 		return f.Remark("an estimate from the swept cells, since the memory model lay far above the test runs")
 	}

@@ -31,7 +31,13 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 		if recordings == 1 {
 			why = fmt.Sprintf("a replay of this cell's recording needs %s", highest)
 		}
-		e = e.Add(sizing.OtherRuns, highest-f.Boundary, why)
+		more := highest - f.Boundary
+		// What high runs have added to the boundary is a part of the noise.
+		if rest := q.Noise() - f.Excess; rest > more {
+			more = rest
+			why = fmt.Sprintf("the job takes up to %s more in some runs than in others", q.Noise())
+		}
+		e = e.Add(sizing.OtherRuns, more, why)
 	}
 	hasPageMargin := f.Basis == answer.BasisTranslated || f.Basis == answer.BasisCoefficients
 	derivesCap := q.LimitsProcess() && q.Outside.IsKnown()

@@ -85,12 +85,9 @@ func (q *Query) usePrediction(p models.Prediction) Finding {
 		}
 	}
 	f.Allowances.Kind, f.UpperBound = q.Models.Judge(p, q.Request(), f.Allowances.Kind)
-	if bound := q.Models.BoundOverSteps(q.Size); bound > f.Boundary {
-		f.Boundary = bound
-		f.FailBands = []proto.Band{}
-		f.NoRetry = nil
-		f.UpperBound = true
-		return f.Warn(wording.CoversSteps())
+	if bound := q.Models.BoundForModel(q.Size); bound.Boundary > f.Boundary {
+		f.UpperBound = !bound.GoesUpAndDown
+		return f.raiseToBound(bound)
 	}
 	if q.Models.IsInGap(q.Size) {
 		return f.Remark("memory jumps near this size, so the answer covers both sides of the jump: " +

@@ -65,6 +65,8 @@ type Group struct {
 	Zones []Zone
 	// Jumps take all runs that the zones leave, until they are located and each side is checked.
 	Jumps Jumps
+	// MayHaveSteps asks for runs on each axis where a step would show. It is false for a job that is known to have none.
+	MayHaveSteps bool
 	// Runs are the job's earlier check runs. They count towards the planned and the maximum number of runs.
 	Runs []Run
 	// Planned is the number of check runs if all predictions hold, and Limit is the most that are allowed.
@@ -85,7 +87,8 @@ type Pick struct {
 // lacks one and no run of the last round needed more memory than predicted, or once the limit on runs is reached.
 func NextRound(g Group) (picks []Pick) {
 	c := newChooser(g)
-	picks = c.pickInZones(g.roomForZones())
+	picks = c.pickAtSteps(g.roomForSteps())
+	picks = c.addInZones(picks, g.roomForZones())
 	if forJumps := c.pickForJumps(g.roomForJumps() - len(picks)); len(forJumps) > 0 {
 		return append(picks, forJumps...)
 	}
@@ -105,6 +108,15 @@ func NextRound(g Group) (picks []Pick) {
 
 // IsOver reports whether NextRound would return nothing, whatever the sizes and gaps.
 func (g Group) IsOver() bool { return max(countRuns(g), g.roomForZones(), g.roomForJumps()) <= 0 }
+
+// roomForSteps returns how many runs of the next round may go where a step would show. The zones come first, since
+// nothing is trusted without them.
+func (g Group) roomForSteps() int {
+	if !g.MayHaveSteps || g.rejectsTooMany() {
+		return 0
+	}
+	return g.Limit - len(g.Runs) - g.roomForZones()
+}
 
 // roomForJumps returns how many runs of the next round may go to the jumps.
 func (g Group) roomForJumps() int {

@@ -52,6 +52,9 @@ func (c *chooser) pickForJumps(most int) (picks []Pick) {
 	}
 	add(most, "beside a step of the padded length", c.listStepTest()...)
 	if len(picks) == 0 {
+		for _, sizes := range c.Jumps.Ranges {
+			add(most-len(c.Jumps.Unchecked), "far from the other runs of its side", c.listInWideStretches(sizes)...)
+		}
 		search(most - len(c.Jumps.Unchecked))
 	}
 	if len(picks) > 0 {
@@ -63,9 +66,7 @@ func (c *chooser) pickForJumps(most int) (picks []Pick) {
 		}
 	}
 	for _, sizes := range c.Jumps.Ranges {
-		if s, found := c.pickAfterRoundLength(sizes); found {
-			add(most, "where a further step would show", s)
-		}
+		add(most, "where a further step would show", c.listAtFurtherStep(sizes)...)
 	}
 	if len(picks) == 0 {
 		search(most)
@@ -73,29 +74,12 @@ func (c *chooser) pickForJumps(most int) (picks []Pick) {
 	return picks
 }
 
-// pickAfterRoundLength returns the size just after the roundest length of a side, unless that length has run. A job
-// with one jump may have more, as a padded one does. Runs at the ends of its steps lie on a line, and show none.
-func (c *chooser) pickAfterRoundLength(side formulaset.Sizes) (Size, bool) {
-	side = side.Within(proto.Domain{
-		SeqLen: proto.Range{c.low.SeqLen, c.high.SeqLen},
-		Batch:  proto.Range{c.low.Batch, c.high.Batch},
-	})
-	if len(side) == 0 || !c.Jumps.Padding.IsZero() {
-		return Size{}, false
-	}
-	length := jumps.FindRoundest(side.Span().SeqLen) + 1
-	row := side.Within(proto.Domain{SeqLen: proto.Range{length, length}, Batch: side.Span().Batch})
-	isInRow := func(s Size) bool { return row.Contains(s.SeqLen, s.Batch) }
-	if length == 1 || len(row) == 0 || slices.ContainsFunc(c.known, isInRow) {
-		return Size{}, false
-	}
-	return c.acceptExactly(Size{SeqLen: length, Batch: row.Span().Batch[0]})
-}
-
 // pickOnSide prefers a length that has not run at any batch size, because a side needs several.
 func (c *chooser) pickOnSide(sizes formulaset.Sizes) (Size, bool) {
-	if s, found := c.pickAfterRoundLength(sizes); found {
-		return s, true
+	for _, s := range c.listAtFurtherStep(sizes) {
+		if _, usable := c.acceptExactly(s); usable {
+			return s, true
+		}
 	}
 	fresh := sizes
 	for _, s := range c.known {

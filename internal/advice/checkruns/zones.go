@@ -76,8 +76,9 @@ func ListFarEnds(sizes, between formulaset.Sizes, checked Size) (zones []Zone) {
 	return zones
 }
 
-// pickInZones returns a size for each of the group's zones. One size may serve several.
-func (c *chooser) pickInZones(most int) (picks []Pick) {
+// addInZones adds up to room sizes to a round, so that it has one for each zone. One size may serve several.
+func (c *chooser) addInZones(picks []Pick, room int) []Pick {
+	most := len(picks) + room
 	for _, z := range c.Zones {
 		isServed := z.aim == anywhere && slices.ContainsFunc(picks, func(p Pick) bool { return z.isReachedBy(p.Size) })
 		if isServed || len(picks) >= most {

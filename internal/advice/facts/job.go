@@ -44,6 +44,7 @@ type Job struct {
 	higher  func() []Higher
 	vouched func() Vouched
 	holes   func() []Hole
+	noise   func() proto.Bytes
 }
 
 // Open returns a table for one question, with the runs of the job's spot checks.
@@ -71,6 +72,7 @@ func (r Reader) OpenOwn(t *Table, s Settings) *Job {
 	j.higher = sync.OnceValue(j.findHigher)
 	j.vouched = sync.OnceValue(j.findVouched)
 	j.holes = sync.OnceValue(j.findHoles)
+	j.noise = sync.OnceValue(j.findNoise)
 	return j
 }
 

@@ -50,7 +50,7 @@ type progress struct {
 	hasPassed, isTooLarge bool
 	// hasExcess says that one of them exceeds what the result comes from.
 	hasExcess bool
-	// varies says that its tensors have differed between runs that passed.
+	// varies says that its tensors have differed from run to run.
 	varies bool
 	// isCheck says that it is a finished check run.
 	isCheck, hasPassedCheck bool
@@ -96,17 +96,6 @@ func (f *Fact) readTraits() *Traits {
 		method:      method{f.Cell.QuotaKind, f.Cell.Step},
 		testedUnder: strings.Join(f.listTestedTorches(), torchSeparator),
 	}
-}
-
-func (f *Fact) varies() bool {
-	var least, most proto.Bytes
-	for _, run := range f.record.Runs {
-		if peak := run.Meters.PeakAllocated; peak != nil && run.Outcome.Verdict() == proto.VerdictPass {
-			least = Lowest(least, *peak)
-			most = max(most, *peak)
-		}
-	}
-	return most-least > registry.Tolerance
 }
 
 func (f *Fact) listTestedTorches() (torches []string) {

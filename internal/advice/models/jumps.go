@@ -49,6 +49,17 @@ func isUnnamedOfOtherTorch(job *facts.Job) bool {
 // Jumps returns those of the job.
 func (s *Set) Jumps() jumps.Map { return s.jumps() }
 
+// CanReadJumps reports whether the memory model that knows the job's jumps can be loaded, or there is none.
+func (s *Set) CanReadJumps() bool {
+	return !slices.ContainsFunc(s.candidates(), func(c candidate) bool {
+		if !c.program.Usable() || c.program.Jumps.Count() == 0 {
+			return false
+		}
+		_, err := c.Load()
+		return err != nil
+	})
+}
+
 // IsInGap reports whether a size may be on either side of a jump that has not been located there.
 func (s *Set) IsInGap(size facts.Size) bool {
 	m := s.jumps()
@@ -112,7 +123,7 @@ func mayHideStep(m jumps.Map, side formulaset.Sizes, ran []jumps.Size, checks []
 	}
 	lengths := side.Span().SeqLen
 	isAfterRound := func(s jumps.Size) bool { return s.SeqLen > lengths[0] && s.SeqLen%jumps.SmallestStep == 1 }
-	return jumps.FindRoundest(lengths) > 0 && !slices.ContainsFunc(ran, isAfterRound)
+	return jumps.FindRoundest(lengths, jumps.SmallestStep) > 0 && !slices.ContainsFunc(ran, isAfterRound)
 }
 
 // acceptsOnlyMultiples reports whether a check run has crashed at a length that lacks a factor of all that have run.

@@ -84,10 +84,9 @@ type learned struct {
 	verdict   func() verdict
 	// isOutdone reports whether estimates from the swept cells have served the check runs better than the model.
 	isOutdone func() bool
-	// isStepped reports whether estimates must allow for steps between the swept cells.
-	isStepped      func() bool
-	runsAmongSteps func() []facts.Size
-	missedFalls    func() []jumps.Fall
+	recorded  func() []*facts.Fact
+	// These are what the memory model, and what an estimate, leaves unexplained of the recorded cells.
+	modelBends, estimateBends func() jumps.Bends
 	// These raise predictions, those in the gap of a jump, and estimates, because check runs needed more.
 	modelShare, gapShare, estimateShare func() float64
 }
@@ -96,20 +95,20 @@ type learned struct {
 func Open(reader facts.Reader, job *facts.Job, settings Settings, tools Tools) *Set {
 	s := &Set{Tools: tools, Settings: settings, reader: reader, job: job}
 	s.learned = learned{
-		candidates:     sync.OnceValue(s.listCandidates),
-		growth:         sync.OnceValue(s.findGrowth),
-		checks:         sync.OnceValue(func() []*facts.Fact { return ListChecks(reader.View, job) }),
-		jumps:          sync.OnceValue(func() jumps.Map { return FindJumps(reader.View, job) }),
-		vouched:        sync.OnceValue(func() facts.Vouched { return Vouch(reader.View, job, s.checks()) }),
-		exploring:      sync.OnceValue(s.findExploring),
-		verdict:        sync.OnceValue(func() verdict { return judgeModel(s.listFairChecks()) }),
-		isOutdone:      sync.OnceValue(s.findIfOutdone),
-		isStepped:      sync.OnceValue(s.findIfStepped),
-		runsAmongSteps: sync.OnceValue(s.findRunsAmongSteps),
-		missedFalls:    sync.OnceValue(s.findMissedFalls),
-		modelShare:     sync.OnceValue(func() float64 { return s.findModelShare(s.listFairChecks()) }),
-		gapShare:       sync.OnceValue(func() float64 { return s.findModelShare(s.checks()) }),
-		estimateShare:  sync.OnceValue(s.findEstimateShare),
+		candidates:    sync.OnceValue(s.listCandidates),
+		growth:        sync.OnceValue(s.findGrowth),
+		checks:        sync.OnceValue(func() []*facts.Fact { return ListChecks(reader.View, job) }),
+		jumps:         sync.OnceValue(func() jumps.Map { return FindJumps(reader.View, job) }),
+		vouched:       sync.OnceValue(func() facts.Vouched { return Vouch(reader.View, job, s.checks()) }),
+		exploring:     sync.OnceValue(s.findExploring),
+		verdict:       sync.OnceValue(func() verdict { return judgeModel(s.listFairChecks(), job.Noise()) }),
+		isOutdone:     sync.OnceValue(s.findIfOutdone),
+		recorded:      sync.OnceValue(s.listRecorded),
+		modelBends:    sync.OnceValue(s.findModelBends),
+		estimateBends: sync.OnceValue(func() jumps.Bends { return s.findBends(jumps.Map{}, false) }),
+		modelShare:    sync.OnceValue(func() float64 { return s.findModelShare(s.listFairChecks()) }),
+		gapShare:      sync.OnceValue(func() float64 { return s.findModelShare(s.checks()) }),
+		estimateShare: sync.OnceValue(s.findEstimateShare),
 	}
 	return s
 }
@@ -243,12 +242,14 @@ type trustKey struct {
 	isForSingles bool
 	cells        [4]*facts.Set
 	torch        string
+	noise        proto.Bytes
 }
 
 // trusts reports whether a memory model agrees well enough with the fleet's measurements to be used. One that there
 // is nothing to compare with is trusted if it was made from the job's own recordings.
 func (s *Set) trusts(c candidate) (bool, error) {
-	key := trustKey{c.Digest, c.isForSingles, s.job.References(), cmp.Or(s.job.Torch, s.job.Summary.Torch())}
+	torch := cmp.Or(s.job.Torch, s.job.Summary.Torch())
+	key := trustKey{c.Digest, c.isForSingles, s.job.References(), torch, s.job.Noise()}
 	if isTrusted, isKnown := s.Cache.verdicts.Get(key); isKnown {
 		return isTrusted, nil
 	}
@@ -301,6 +302,7 @@ func (s *Set) listSeen(c candidate, among *facts.Set) (seen seenCells) {
 		next := memorymodel.Seen{
 			SeqLen:  f.SeqLen,
 			Batch:   f.Batch,
+			Noise:   s.job.Noise(),
 			AtLeast: f.IsBound() || f.State == proto.CellAdaptive,
 		}
 		switch {

@@ -58,10 +58,10 @@ type tally struct {
 	neededMargin, savedByAllowance bool
 }
 
-func judgeModel(checks []*facts.Fact) (v verdict) {
+func judgeModel(checks []*facts.Fact, noise proto.Bytes) (v verdict) {
 	var t tally
 	for _, round := range splitRounds(checks) {
-		t.addRound(round, v)
+		t.addRound(round, noise, v)
 		hasEnough := t.passed >= checkruns.FewestAfterMiss
 		isUnproven := t.missedRounds > 1 || (t.missedRounds == 1 && !hasEnough)
 		v.isTooHigh = t.balance > 0
@@ -73,11 +73,11 @@ func judgeModel(checks []*facts.Fact) (v verdict) {
 }
 
 // addRound counts a round of check runs, whose caps had the margins of the verdict before it.
-func (t *tally) addRound(round []*facts.Fact, before verdict) {
+func (t *tally) addRound(round []*facts.Fact, noise proto.Bytes, before verdict) {
 	round = lists.Keep(round, func(f *facts.Fact) bool { return f.LeastNeed() > 0 && !f.IsTooLarge() })
 	for _, f := range round {
 		if !f.Check.HasMissed {
-			t.addPass(f.LeastNeed(), f.Check.Cap, before)
+			t.addPass(f.LeastNeed(), f.Check.Cap, noise, before)
 		}
 	}
 	if slices.ContainsFunc(round, hasMissed) {
@@ -85,10 +85,11 @@ func (t *tally) addRound(round []*facts.Fact, before verdict) {
 	}
 }
 
-// addPass counts a run that had this need, and passed under this cap.
-func (t *tally) addPass(need, tested proto.Bytes, before verdict) {
+// addPass counts a run that had this need, and passed under this cap. The job's noise is in that cap twice: as a margin,
+// and in the recordings that it was predicted from.
+func (t *tally) addPass(need, tested, noise proto.Bytes, before verdict) {
 	t.passed++
-	wellAbove := need + need/tolerance.High
+	wellAbove := need + need/tolerance.High + 2*noise
 	if tested > max(before.capOf(wellAbove), CapAsPredicted(wellAbove)) {
 		t.balance++
 		t.wasHigh = true

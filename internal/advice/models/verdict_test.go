@@ -33,7 +33,7 @@ func TestACorrectedModelLosesItsAllowanceOnlyOnEvidence(t *testing.T) {
 		"passed thanks to the allowance": {slices.Concat(miss, round(2, 11, raised, 10_000), round(2, 1, raised, 9900)), true},
 		"corrected twice":                {slices.Concat(miss, round(2, 1, raised, 9000), round(3, 9, raised, 10_000)), true},
 	} {
-		if got := judgeModel(lists.Map(c.checks, facts.Read)).isInexact; got != c.inexact {
+		if got := judgeModel(lists.Map(c.checks, facts.Read), 0).isInexact; got != c.inexact {
 			t.Errorf("%s: inexact is %t", name, got)
 		}
 	}
@@ -58,7 +58,7 @@ func TestAModelIsConfirmedOnlyByExactCheckRuns(t *testing.T) {
 		"exact with the smaller margin": {slices.Concat(exact, round(2, 6, sizing.Confirmed, 500)), true},
 		"a later miss":                  {slices.Concat(exact, round(2, 1, sizing.Confirmed, 480)), false},
 	} {
-		if got := judgeModel(lists.Map(c.checks, facts.Read)).isConfirmed; got != c.confirmed {
+		if got := judgeModel(lists.Map(c.checks, facts.Read), 0).isConfirmed; got != c.confirmed {
 			t.Errorf("%s: confirmed is %t", name, got)
 		}
 	}

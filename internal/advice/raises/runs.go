@@ -17,6 +17,7 @@ func runs(in Input, f boundary.Finding) boundary.Finding {
 	excess := need.Excess.Higher(findExcessAround(in.Query, f))
 	found := f.Boundary
 	f = raiseTo(f, f.Boundary+excess.Bytes, excess.Run)
+	f.Excess = f.Boundary - found
 	f = coverTensors(in, f, need)
 	return coverFailures(in, f, found)
 }

@@ -124,3 +124,9 @@ func CoversSteps() warning.Warning {
 	return Remark("memory rises in steps that were not located, so the answer covers the next larger run: " +
 		"sweep this size for a lower cap")
 }
+
+// CoversSwings is for a size of a job whose runs go up and down.
+func CoversSwings() warning.Warning {
+	return Remark("memory goes up and down with the length, so the answer covers the largest swing that runs have " +
+		"shown: sweep this size to find out what it needs")
+}

@@ -17,12 +17,16 @@ const (
 type Run struct {
 	Size
 	Peak int64
+	// Noise is by how much the job's runs of one size are known to differ.
+	Noise int64
 }
 
-func (r Run) tolerance() float64 { return max(leastTolerance, float64(r.Peak)/fitsWithin) }
+func (r Run) tolerance() float64 {
+	return max(leastTolerance, float64(r.Peak)/fitsWithin, float64(r.Noise))
+}
 
 // roughTolerance allows for all that is too small to count as a jump.
-func (r Run) roughTolerance() float64 { return float64(Least(r.Peak)) }
+func (r Run) roughTolerance() float64 { return float64(max(Least(r.Peak), r.Noise)) }
 
 // term is one way in which tensors grow.
 type term func(Size) float64

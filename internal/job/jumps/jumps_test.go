@@ -115,7 +115,7 @@ func TestSteps(t *testing.T) {
 func TestOnlyRepeatedFallsAreNoise(t *testing.T) {
 	runsOf := func(mebibytes ...int64) (runs []Run) {
 		for i, peak := range mebibytes {
-			runs = append(runs, Run{Size{SeqLen: 32 + i, Batch: 1}, peak << 20})
+			runs = append(runs, Run{Size: Size{SeqLen: 32 + i, Batch: 1}, Peak: peak << 20})
 		}
 		return runs
 	}
@@ -127,31 +127,9 @@ func TestOnlyRepeatedFallsAreNoise(t *testing.T) {
 	}
 }
 
-func TestWhatARowOfPeaksShows(t *testing.T) {
-	for _, row := range []struct {
-		name      string
-		mebibytes []int64
-		falls     int
-		isSmooth  bool
-	}{
-		{"a line with some noise", []int64{1000, 1110, 1190, 1310, 1400}, 0, true},
-		{"a step before the last run", []int64{2340, 2410, 2400, 2460, 4100}, 0, false},
-		{"a fall", []int64{1000, 1300, 1700, 900, 950}, 1, false},
-		{"two falls, which are too deep for noise", []int64{1600, 1100, 1600, 2100, 900}, 2, false},
-	} {
-		var runs []Run
-		for i, peak := range row.mebibytes {
-			runs = append(runs, Run{Size{SeqLen: 40 + 8*i, Batch: 1}, peak << 20})
-		}
-		if falls := ListFalls(runs); len(falls) != row.falls || IsRoughlySmooth(runs) != row.isSmooth {
-			t.Errorf("%s: it falls at %v, and IsRoughlySmooth is %t", row.name, falls, IsRoughlySmooth(runs))
-		}
-	}
-}
-
 func TestFindRoundest(t *testing.T) {
 	for lengths, want := range map[proto.Range]int{{48, 72}: 64, {65, 80}: 72, {64, 66}: 64, {57, 64}: 0} {
-		if got := FindRoundest(lengths); got != want {
+		if got := FindRoundest(lengths, SmallestStep); got != want {
 			t.Errorf("among %v it is %d, want %d", lengths, got, want)
 		}
 	}

@@ -34,31 +34,3 @@ func findNoise(runs []Run) (noise int64) {
 
 // least returns the smallest jump that counts in this job, for a run with some peak.
 func (s splitter) least(peak int64) int64 { return max(Least(peak), min(s.noise, peak/mostNoiseShare)) }
-
-// IsRoughlySmooth reports whether one curve misses no run by a jump that counts.
-func IsRoughlySmooth(runs []Run) bool {
-	s := splitter{noise: findNoise(runs)}
-	_, fits := findCurve(runs, listTerms(runs, Padding{}), func(r Run) float64 { return float64(s.least(r.Peak)) })
-	return fits
-}
-
-// Fall is two runs of one batch size, between which the peak falls by a jump that counts.
-type Fall struct{ Before, After Run }
-
-// ListFalls takes runs that are sorted by their length within each batch size.
-func ListFalls(runs []Run) (falls []Fall) {
-	s := splitter{noise: findNoise(runs)}
-	for _, row := range lists.Group(runs, func(r Run) int { return r.Batch }) {
-		for i, after := range row[1:] {
-			if row[i].Peak > after.Peak+s.least(after.Peak) {
-				falls = append(falls, Fall{row[i], after})
-			}
-		}
-	}
-	return falls
-}
-
-// MayPrecede reports whether a size may come before the fall, and be larger than the last run that did.
-func (f Fall) MayPrecede(size Size) bool {
-	return f.Before.IsAtMost(size) && size.SeqLen < f.After.SeqLen
-}

@@ -89,11 +89,11 @@ func ListPaddings(runs []Run) (paddings []Padding) {
 	return paddings
 }
 
-// FindRoundest returns the multiple of the highest power of two among some lengths, apart from the last. A padding that
-// is not known yet is likeliest to have a step there. It is 0 if none is a multiple of SmallestStep.
-func FindRoundest(lengths proto.Range) int {
-	for unit := 1 << bits.Len(uint(lengths[1])); unit >= SmallestStep; unit /= 2 {
-		if round := (lengths[0] + unit - 1) / unit * unit; round < lengths[1] {
+// FindRoundest returns the multiple of the highest power of two among some values, apart from the last. A padding that
+// is not known yet is likeliest to have a step there. It is 0 if none is a multiple of smallestStep.
+func FindRoundest(values proto.Range, smallestStep int) int {
+	for unit := 1 << bits.Len(uint(values[1])); unit >= smallestStep; unit /= 2 {
+		if round := (values[0] + unit - 1) / unit * unit; round < values[1] {
 			return round
 		}
 	}

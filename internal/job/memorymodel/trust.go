@@ -24,11 +24,18 @@ type Seen struct {
 	// AtLeast says that a model may be any amount higher. The search did not reach the boundary, or the job got by
 	// with smaller workspaces than a model has.
 	AtLeast bool
+	// Noise is by how much the job's runs of one size differ. A model may be off by that much either way.
+	Noise proto.Bytes
 }
 
 // isAbove reports whether the job surely needed more than a prediction allows for.
 func (s Seen) isAbove(predicted proto.Bytes) bool {
-	return float64(predicted) < (1-mostTooLow)*float64(s.Boundary)
+	return float64(predicted+s.Noise) < (1-mostTooLow)*float64(s.Boundary)
+}
+
+// isBelow reports whether the job surely needed less.
+func (s Seen) isBelow(predicted proto.Bytes) bool {
+	return float64(predicted-s.Noise) > (1+mostTooHigh)*float64(s.Boundary) && !s.AtLeast
 }
 
 // Trusts reports whether a memory model's predictions agree with the measured memory needs. The cell argument gives the
@@ -53,8 +60,7 @@ func (r Replayer) Trusts(m Model, cell proto.Cell, seen []Seen) bool {
 		if predicted == 0 {
 			continue
 		}
-		isTooHigh := float64(predicted) > (1+mostTooHigh)*float64(s.Boundary) && !s.AtLeast
-		if isTooHigh || s.isAbove(predicted) {
+		if s.isBelow(predicted) || s.isAbove(predicted) {
 			return false
 		}
 		compared = true

@@ -1,0 +1,125 @@
+package checkruns
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// People sweep round sizes. Those lie at the ends of a padding's steps, where all runs are on one line, and they all
+// have the same divisors. So the first check runs go where a step would show: to the roundest value of each axis and
+// the one after it.
+
+// widestStretch is the largest ratio of two lengths with no run between them that a job with jumps may keep.
+const widestStretch = 1.5
+
+// pickAtSteps returns up to most runs for the whole job. If a single switch is located, each side gets its own batch
+// sizes, since the other side says nothing of them.
+func (c *chooser) pickAtSteps(most int) (picks []Pick) {
+	whole := formulaset.Sizes{c.span()}
+	sizes := slices.Concat(c.listAtLengthStep(whole), c.listAtBatchStep(whole))
+	if c.Jumps.Count() == 1 && c.Jumps.IsLocated(0) {
+		for _, side := range c.Jumps.Ranges {
+			sizes = append(sizes, c.listAtBatchStep(side.Within(c.span()))...)
+		}
+	}
+	for _, s := range sizes {
+		if _, usable := c.acceptExactly(s); usable && len(picks) < most {
+			picks = append(picks, Pick{s, "where a step would show"})
+			c.known = append(c.known, s)
+		}
+	}
+	return picks
+}
+
+// span returns the smallest domain that holds the swept sizes.
+func (c *chooser) span() proto.Domain {
+	return proto.Domain{SeqLen: proto.Range{c.low.SeqLen, c.high.SeqLen}, Batch: proto.Range{c.low.Batch, c.high.Batch}}
+}
+
+// listAtLengthStep returns the roundest length of some sizes and the one after it, unless they have run.
+func (c *chooser) listAtLengthStep(sizes formulaset.Sizes) []Size {
+	round := findRoundestLength(sizes)
+	if round == 0 {
+		return nil
+	}
+	return slices.Concat(c.listUnrun(sizes, round+1), c.listUnrun(sizes, round))
+}
+
+// listAtFurtherStep returns the length after the roundest of a side, unless that has run. A job with one jump may have
+// more, unless its padding is known.
+func (c *chooser) listAtFurtherStep(side formulaset.Sizes) []Size {
+	side = side.Within(c.span())
+	round := findRoundestLength(side)
+	if round == 0 || !c.Jumps.Padding.IsZero() {
+		return nil
+	}
+	return c.listUnrun(side, round+1)
+}
+
+// listInWideStretches returns a size in the middle of each wide stretch between the runs of a side. A curve through the
+// runs at its ends can bend enough to hide a further step.
+func (c *chooser) listInWideStretches(side formulaset.Sizes) (found []Size) {
+	if !c.Jumps.Padding.IsZero() {
+		return nil
+	}
+	onSide := lists.Keep(c.known, func(s Size) bool { return side.Contains(s.SeqLen, s.Batch) })
+	lengths := lists.Distinct(onSide, func(s Size) int { return s.SeqLen })
+	for i := 1; i < len(lengths); i++ {
+		if ratio(lengths[i], lengths[i-1]) > widestStretch {
+			middle := (lengths[i-1] + lengths[i]) / 2
+			found = append(found, c.listUnrun(side, middle-middle%c.stride)...)
+		}
+	}
+	return found
+}
+
+func findRoundestLength(sizes formulaset.Sizes) int {
+	if len(sizes) == 0 {
+		return 0
+	}
+	return jumps.FindRoundest(sizes.Span().SeqLen, jumps.SmallestStep)
+}
+
+// listUnrun returns the smallest of some sizes that has a length, or none if one with that length has run.
+func (c *chooser) listUnrun(sizes formulaset.Sizes, length int) []Size {
+	column := sizes.Within(proto.Domain{SeqLen: proto.Range{length, length}, Batch: sizes.Span().Batch})
+	isInColumn := func(s Size) bool { return column.Contains(s.SeqLen, s.Batch) }
+	if len(column) == 0 || slices.ContainsFunc(c.known, isInColumn) {
+		return nil
+	}
+	return []Size{{SeqLen: length, Batch: column.Span().Batch[0]}}
+}
+
+// listAtBatchStep returns the batch size after the roundest of some sizes, at the longest swept length that has one. It
+// adds what is missing for a line through a run on either side. A batch of one does not count, as it takes another path.
+func (c *chooser) listAtBatchStep(sizes formulaset.Sizes) []Size {
+	const smallestStep = 2
+	for _, length := range slices.Backward(lists.Distinct(c.Swept, func(s Size) int { return s.SeqLen })) {
+		column := sizes.Within(proto.Domain{SeqLen: proto.Range{length, length}, Batch: proto.Range{2, c.high.Batch}})
+		if len(column) == 0 {
+			continue
+		}
+		batches := column.Span().Batch
+		round := jumps.FindRoundest(proto.Range{batches[0], batches[1] - 1}, smallestStep)
+		if round == 0 {
+			continue
+		}
+		hasRun := func(from, to int) bool {
+			isAmong := func(s Size) bool { return s.SeqLen == length && from <= s.Batch && s.Batch <= to }
+			return slices.ContainsFunc(c.known, isAmong)
+		}
+		found := []Size{{SeqLen: length, Batch: round + 1}}
+		if !hasRun(batches[0], round) {
+			found = append(found, Size{SeqLen: length, Batch: round})
+		}
+		if !hasRun(round+2, batches[1]) {
+			found = append(found, Size{SeqLen: length, Batch: batches[1]})
+		}
+		return found
+	}
+	return nil
+}

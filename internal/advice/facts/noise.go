@@ -1,0 +1,77 @@
+package facts
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const (
+	// noiseOverSpread allows for a few runs of a size seldom including both the lowest and the highest.
+	noiseOverSpread = 2
+	// mostReadForNoise is how many cells that vary are enough to tell by how much.
+	mostReadForNoise = 64
+)
+
+// Noise returns by how much one run of the job may take more than another of the same size. It is a margin for all of
+// the job's sizes, and 0 unless the runs of two sizes have varied.
+func (j *Job) Noise() proto.Bytes { return j.noise() }
+
+func (j *Job) findNoise() proto.Bytes {
+	if esmfold.TraitsOf(j.Group.Workload.Name).ExactModel {
+		return 0
+	}
+	varies := func(t *Traits) bool { return t.varies && j.MatchesTorch(t) }
+	return FindNoise(j.own.Select(Filter{Domain: Everywhere(), Test: varies}))
+}
+
+// FindNoise returns what Job.Noise does for some cells. It goes by the second largest spread among their sizes, so a
+// single high run is no noise. The cell of such a run covers it anyway.
+func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
+	spreads := map[Size]proto.Bytes{}
+	for f := range cells {
+		if f.Traits.varies && !f.adapts() {
+			spreads[f.Size] = max(spreads[f.Size], f.spread())
+		}
+		if len(spreads) == mostReadForNoise {
+			break
+		}
+	}
+	if len(spreads) < 2 {
+		return 0
+	}
+	secondLargest := slices.Sorted(maps.Values(spreads))[len(spreads)-2]
+	return (noiseOverSpread * secondLargest).RoundUp(proto.DefaultStep)
+}
+
+// varies reports whether the cell's tensors have differed from run to run. They take a little more or less under
+// another cap, since blocks are split differently. So a small spread counts only if a run did otherwise than predicted.
+func (f *Fact) varies() bool {
+	if f.PredictedFrom() == proto.FromProbe {
+		return f.spread() >= proto.DefaultStep
+	}
+	return f.spread() > registry.Tolerance
+}
+
+// spread returns by how much the tensors of one of the measurement's runs have exceeded those of one that passed.
+func (f *Fact) spread() proto.Bytes {
+	var least, most proto.Bytes
+	for _, run := range f.record.Runs {
+		peak := run.Meters.PeakAllocated
+		if peak == nil || !run.Outcome.Known() {
+			continue
+		}
+		most = max(most, *peak)
+		if run.Outcome.Verdict() == proto.VerdictPass {
+			least = Lowest(least, *peak)
+		}
+	}
+	if least == 0 {
+		return 0
+	}
+	return most - least
+}

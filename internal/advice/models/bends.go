@@ -1,0 +1,157 @@
+package models
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Where no memory model explains the runs, nothing is interpolated between them. Package jumps says along which axes
+// that is, and this file says what a size gets instead.
+
+// mostReadForBends is up to how many cells of a table the search for bends reads them all.
+const mostReadForBends = 512
+
+// Bound is what a size may need between runs that are not explained. It is 0 if they are.
+type Bound struct {
+	Boundary proto.Bytes
+	// GoesUpAndDown says that even a longer input may need less, so that only a run shows what the size needs.
+	GoesUpAndDown bool
+}
+
+// BoundForModel returns the bound that a memory model's prediction is raised to.
+func (s *Set) BoundForModel(size facts.Size) Bound {
+	return s.findBound(size, s.modelBends(), s.BoundaryAt)
+}
+
+// BoundForEstimate returns the bound that an estimate is raised to. An estimate explains no jump.
+func (s *Set) BoundForEstimate(size facts.Size) Bound {
+	return s.findBound(size, s.estimateBends(), func(at facts.Size) proto.Bytes { return s.Estimate(at).Boundary })
+}
+
+// ListBentRuns returns the recorded sizes, the smallest first, if the quotas may jump just after each. Otherwise it
+// returns none.
+func (s *Set) ListBentRuns() []facts.Size {
+	if s.modelBends().IsZero() {
+		return nil
+	}
+	return lists.Map(s.recorded(), func(f *facts.Fact) facts.Size { return f.Size })
+}
+
+func (s *Set) findBends(found jumps.Map, wasSearched bool) jumps.Bends {
+	if s.traits().ExactModel {
+		return jumps.Bends{}
+	}
+	runs := lists.Map(s.recorded(), func(f *facts.Fact) jumps.Run {
+		return jumps.Run{Size: jumps.Size(f.Size), Peak: int64(tensorsOf(f)), Noise: int64(s.job.Noise())}
+	})
+	return jumps.FindBends(runs, found, wasSearched)
+}
+
+// findModelBends leaves out the lengths if check runs have found the model exact, and its peak never falls. It then
+// knows why they bend.
+func (s *Set) findModelBends() jumps.Bends {
+	wasSearched := s.job.Group.ChunkSize == 0 // see allocator.Family.WithJumps
+	bends := s.findBends(s.jumps(), wasSearched)
+	isExact := !s.verdict().isInexact && !s.verdict().wasEverHigh
+	hasKeptJumps := bends.Known.Count() == s.jumps().Count()
+	if isExact && hasKeptJumps && len(bends.Falls) == 0 {
+		bends.InLength = false
+	}
+	return bends
+}
+
+// findBound gives a size what the next larger run needed. Before a fall no larger run says that, and where the runs go
+// up and down the next may be a low one. predict returns the boundary that the answer's source gives any size.
+func (s *Set) findBound(size facts.Size, bends jumps.Bends, predict func(facts.Size) proto.Bytes) Bound {
+	// padded is the size in the next batch size along which there are runs to go by.
+	padded := size
+	if bends.InBatch && size.Batch > 1 {
+		padded.Batch = s.findNextBatchAround(size)
+	}
+	var boundary proto.Bytes
+	switch {
+	case bends.InLength:
+		boundary = s.findNextLargerNeed(size, bends)
+	case padded != size:
+		boundary = facts.Lowest(predict(padded), s.findNextLargerNeed(size, bends))
+	}
+	if swing := proto.Bytes(bends.SwingAt(jumps.Size(padded))); swing > 0 {
+		return Bound{Boundary: max(boundary, predict(padded)+swing), GoesUpAndDown: true}
+	}
+	return Bound{Boundary: max(boundary, s.scaleUpBeforeFalls(padded, bends.Falls))}
+}
+
+// findNextBatchAround returns the first batch size from that of a size on which has run at a shorter and at a longer
+// length, or at the size's own. Failing that it returns the next that was swept, or the size's own.
+func (s *Set) findNextBatchAround(size facts.Size) int {
+	swept := s.findSwept(proto.Domain{SeqLen: facts.From(size.SeqLen), Batch: facts.From(size.Batch)}, false)
+	if swept == nil {
+		return size.Batch
+	}
+	for _, row := range lists.Group(s.recorded(), func(f *facts.Fact) int { return f.Batch }) {
+		isBetween := size.Batch <= row[0].Batch && row[0].Batch < swept.Batch
+		isAround := row[0].SeqLen <= size.SeqLen && size.SeqLen <= row[len(row)-1].SeqLen
+		if isBetween && isAround {
+			return row[0].Batch
+		}
+	}
+	return swept.Batch
+}
+
+// findNextLargerNeed returns the lowest need among the runs that are at least as long and as large as a size, or 0.
+// Only the next one of each batch size counts, and only on the size's own side of the known jumps.
+func (s *Set) findNextLargerNeed(size facts.Size, bends jumps.Bends) (lowest proto.Bytes) {
+	side := bends.SideOf(jumps.Size(size))
+	larger := lists.Keep(s.recorded(), func(f *facts.Fact) bool {
+		isOnSide := bends.InBatch || bends.SideOf(jumps.Size(f.Size)) == side
+		return jumps.Size(size).IsAtMost(jumps.Size(f.Size)) && isOnSide
+	})
+	for _, row := range lists.Group(larger, func(f *facts.Fact) int { return f.Batch }) {
+		lowest = facts.Lowest(lowest, max(s.needOf(row[0]), s.underQuotaKind(tensorsOf(row[0]))))
+	}
+	return lowest
+}
+
+// scaleUpBeforeFalls returns what a size may need if it lies before one of some falls, or 0. It scales up the last run
+// before the fall, with the batch size and the square of the length.
+func (s *Set) scaleUpBeforeFalls(size facts.Size, falls []jumps.Fall) (most proto.Bytes) {
+	for _, fall := range falls {
+		if !fall.MayPrecede(jumps.Size(size)) {
+			continue
+		}
+		from := fall.Before
+		fixed := min(from.Peak, int64(s.growth().Fixed))
+		longer := float64(size.SeqLen) / float64(from.SeqLen)
+		factor := longer * longer * float64(size.Batch) / float64(from.Batch)
+		most = max(most, proto.Bytes(fixed)+proto.Bytes(factor*float64(from.Peak-fixed)))
+	}
+	return s.underQuotaKind(most)
+}
+
+// listRecorded returns a cell for each size whose tensors were recorded, the smallest first. Of a large table it takes
+// only the check runs, so that a question stays fast.
+func (s *Set) listRecorded() (recorded []*facts.Fact) {
+	domains := []proto.Domain{facts.Everywhere()}
+	if s.job.Summary.Count > mostReadForBends {
+		domains = lists.Map(s.checks(), func(f *facts.Fact) proto.Domain { return f.Domain() })
+	}
+	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && s.job.MatchesTorch(t) }
+	for _, d := range domains {
+		recorded = slices.AppendSeq(recorded, s.job.Cells.Select(facts.Filter{Domain: d, Test: isRecorded}))
+	}
+	recorded = lists.Keep(recorded, func(f *facts.Fact) bool { return tensorsOf(f) > 0 })
+	slices.SortStableFunc(recorded, func(a, b *facts.Fact) int { return a.Compare(b.Size) })
+	return slices.CompactFunc(recorded, func(a, b *facts.Fact) bool { return a.Size == b.Size })
+}
+
+// tensorsOf returns their peak in a cell's recording, or 0.
+func tensorsOf(f *facts.Fact) proto.Bytes {
+	if f.Recording == nil || f.Recording.PeakAllocated == nil {
+		return 0
+	}
+	return *f.Recording.PeakAllocated
+}
