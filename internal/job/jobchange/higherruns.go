@@ -72,39 +72,6 @@ func ListCheckedCells(v registry.View, w proto.Workload) (records []*registry.Re
 	return records
 }
 
-// ListInheritedCells is ListCheckedCells for those spot checks that began before their copy got this version.
-func ListInheritedCells(v registry.View, w proto.Workload) (records []*registry.Record) {
-	for _, check := range listChecksOf(v, w) {
-		if !check.Workload.Equal(w) {
-			records = append(records, listRecords(v, check)...)
-		}
-	}
-	return records
-}
-
-// FindSpotCheckExcess returns by how much a cell's runs in spot checks exceed all its own. Answers add that until the
-// runs have been stored with a cell.
-func FindSpotCheckExcess(v registry.View, old *registry.Record) (most proto.Bytes) {
-	for _, check := range listChecksOf(v, old.Cell.Workload) {
-		sweep := v.Sweeps[check.Sweep]
-		like := v.RecordOf(sweep, sweep.Cells[0]).Cell
-		twin := old.Cell
-		twin.Workload = like.Workload
-		twin.Torch = like.Torch
-		twin.CUDA = like.CUDA
-		r := v.Records.Get(registry.Key{Origin: old.Key.Origin, Cell: twin.ID()})
-		if r != nil && r.Recheck != nil && isSameTorch(r, old) {
-			most = max(most, FindExcess(r, old))
-		}
-	}
-	return most
-}
-
-// isSameTorch reports whether a spot check's cell was made for another cell, or for its twin in an earlier version.
-func isSameTorch(r, other *registry.Record) bool {
-	return r.Recheck.Of == other.Key.Cell || r.Group().Torch == other.Group().Torch
-}
-
 // HandOver returns the higher runs of a spot check that has ended, each for the cell that holds for the check's copy.
 // If a run has no such cell yet while some host has that copy, the check's sweep must stay, since answers rest on it.
 func HandOver(v registry.View, check *registry.SpotCheck) (handed []registry.Confirmation, mustStay bool) {
