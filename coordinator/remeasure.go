@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -115,6 +116,33 @@ func (c *Coordinator) startOrder(
 	}
 	c.log.Info("matrix measured again", "sweep", reply.Matrix.ID, "origin", sweep.Origin, "cells", len(sweep.Cells))
 	return c.describeStart(reply), nil
+}
+
+// catchUpAfter measures what a reported size has shown to be out of date, as another request of its operator would.
+func (c *Coordinator) catchUpAfter(ctx context.Context, reported *registry.Sweep) error {
+	online, err := c.queue.Agents(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrAgentsUnknown, err)
+	}
+	record := c.registry.View().ReportedRecord(reported)
+	request := SubmitRequest{Origin: reported.Origin, OnlyOrigin: true, By: reported.By}
+	isOfWorkload := func(o catchup.Order) bool { return o.Cells[0].Workload.Name == record.Cell.Workload.Name }
+	listDue := func() []catchup.Order { return lists.Keep(c.listOrders(request, online), isOfWorkload) }
+	for range listDue() {
+		orders := listDue() // starting one may change the others
+		if len(orders) == 0 {
+			break
+		}
+		if _, err := c.startOrder(ctx, request, orders[0], online); err != nil {
+			return err
+		}
+	}
+	hasRun := slices.ContainsFunc(record.Runs, func(run registry.Run) bool { return run.Index > reported.Index })
+	if record.Check == nil || hasRun {
+		return nil
+	}
+	// The sweep has only made a cell of a check run, and the next one records it.
+	return c.measureWaitingSizesOf(ctx, reported.Origin, jobchange.VersionsOf([]proto.Cell{record.Cell}))
 }
 
 // remeasureUnnamedTwins runs the cells again that differ from a sweep's only in naming no torch, and that ran under the

@@ -52,6 +52,12 @@ func (t *reportTerm) followSizes(ctx context.Context) error {
 		if err := t.cancelIfOrphaned(ctx, view, sweep); err != nil {
 			return err
 		}
+		// This comes before the size is closed, so that a new leader cannot forget it.
+		if jobstatus.IsCatchUpDue(view, sweep, statuses) {
+			if err := t.catchUpAfter(ctx, sweep); err != nil {
+				return err
+			}
+		}
 		if size, hasChanged := t.advanceSize(ctx, view, sweep, statuses); hasChanged {
 			update.Sizes = append(update.Sizes, registry.SetReportedSize{Sweep: sweep.ID, Size: size})
 		}

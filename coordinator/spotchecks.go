@@ -112,10 +112,11 @@ func (t *jobTerm) clearSpotChecks(ctx context.Context) error {
 	view := t.registry.View()
 	hasEnded := func(c *registry.SpotCheck) bool { return !c.IsRunning() && view.Sweeps[c.Sweep] != nil }
 	for _, check := range view.Jobs.ListSpotChecks(hasEnded) {
+		clearAway := t.clearSweep
 		if check.Outcome == registry.SpotCheckNewVersion && t.awaitsSweep(view, check) {
-			continue
+			clearAway = t.stopIdleSweep
 		}
-		if err := t.clearSweep(ctx, check); err != nil {
+		if err := clearAway(ctx, check); err != nil {
 			return fmt.Errorf("clear away the spot check %s: %w", check.Sweep, err)
 		}
 	}
@@ -135,6 +136,23 @@ func (t *jobTerm) awaitsSweep(view registry.View, check *registry.SpotCheck) boo
 		return hasVersion && d.Pool() == check.Pool() && len(d.Own) == 0
 	}
 	return t.now().Sub(check.Ended) < abandonAfter || slices.ContainsFunc(t.surveyOf(view).List(), isUnswept)
+}
+
+// stopIdleSweep cancels a check's sweep that has made all its runs, if no other has taken its cells over soon after.
+// They never settle, so it would be listed as running until somebody submits the matrix. Its recordings stay for that.
+func (t *jobTerm) stopIdleSweep(ctx context.Context, check *registry.SpotCheck) error {
+	view := t.registry.View()
+	sweep := view.Sweeps[check.Sweep]
+	hasTask := func(id proto.CellID) bool { return len(view.RecordOf(sweep, id).Open) > 0 }
+	isRecent := t.now().Sub(check.Ended) < abandonAfter
+	if sweep.Cancelled || isRecent || slices.ContainsFunc(sweep.Cells, hasTask) {
+		return nil
+	}
+	_, err := t.Cancel(ctx, sweep.ID)
+	if hasFinished := errors.As(err, new(*RefusedError)); hasFinished {
+		return nil
+	}
+	return err
 }
 
 // clearSweep removes a check's sweep once its higher runs are stored with other cells.

@@ -8,6 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -24,8 +25,13 @@ type SweepProgress struct {
 	Checks proto.CheckProgress `json:"checks,omitzero"`
 	// Waits are what keeps a running sweep from going on.
 	Waits []proto.Wait `json:"waits,omitempty"`
+	// FollowUp is absent unless the sweep is that of a reported size.
+	FollowUp FollowUp `json:"follow_up,omitzero" doc:"What the fleet does after it has measured a reported size."`
 	Position
 }
+
+// FollowUp is what the fleet does after it has measured a reported size.
+type FollowUp = jobstatus.FollowUp
 
 func (s *server) registerProgress(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "progress", Method: http.MethodGet, Path: progressPath, Summary: "Progress of a sweep, without per-cell results"},
@@ -39,6 +45,7 @@ func (s *server) registerProgress(h huma.API) {
 				return nil, s.problemOf(coordinator.ErrUnknownSweep)
 			}
 			out := SweepProgress{Summary: s.tally.Summary(view, sweep), Position: at}
+			out.FollowUp = jobstatus.FindFollowUp(view, sweep)
 			if out.State == registry.SweepSettled {
 				out.Summary = s.markFitting(view, []registry.Summary{out.Summary})[0]
 			}

@@ -1,8 +1,10 @@
 package jobstatus
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -21,6 +23,47 @@ func FindEnd(v registry.View, sweep *registry.Sweep) (registry.ReportedSize, boo
 		size.Answers = nil
 	}
 	return size, sweep.Cancelled || hasFinished(v, record)
+}
+
+// FollowUp is what the fleet does after it has measured a reported size.
+type FollowUp struct {
+	// IsPending says that it has yet to find out whether the whole job has changed, and may then start sweeps.
+	IsPending bool `json:"pending,omitempty" doc:"The fleet is still finding out whether the whole job has changed."`
+	// Sweeps are those that it has started for the workload since, the oldest first.
+	Sweeps []proto.MatrixID `json:"sweeps,omitempty" doc:"The sweeps that the fleet has started for the workload since."`
+}
+
+// FindFollowUp returns zero unless a sweep is that of a reported size.
+func FindFollowUp(v registry.View, sweep *registry.Sweep) (f FollowUp) {
+	if !sweep.IsForReport() || sweep.Cancelled {
+		return f
+	}
+	f.IsPending = sweep.Reported.Ended == 0 || (sweep.Reported.Missed && !sweep.Reported.Compared)
+	workload := v.ReportedRecord(sweep).Cell.Workload.Name
+	for _, s := range v.Sweeps {
+		isOfFleet := s.CatchUp != nil || (rollout.Trigger(s) != nil && !s.IsSpotCheck())
+		isLater := s.Index > sweep.Index && s.Origin == sweep.Origin
+		if isOfFleet && isLater && v.RecordOf(s, s.Cells[0]).Cell.Workload.Name == workload {
+			f.Sweeps = append(f.Sweeps, s.ID)
+		}
+	}
+	byAge := func(a, b proto.MatrixID) int { return cmp.Compare(v.Sweeps[a].Index, v.Sweeps[b].Index) }
+	slices.SortFunc(f.Sweeps, byAge)
+	return f
+}
+
+// IsCatchUpDue reports whether an operator has had a size measured that no policy covers, and it has just become known
+// what else of its job is out of date. The operator's request is for that too.
+func IsCatchUpDue(v registry.View, sweep *registry.Sweep, statuses []Status) bool {
+	isOfOperator := !sweep.Reported.Automatic && sweep.Reported.Limit > 0 && sweep.Rollout.Trigger.Of == ""
+	if !isOfOperator || sweep.Cancelled {
+		return false
+	}
+	if sweep.Reported.Ended == 0 {
+		size, hasEnded := FindEnd(v, sweep)
+		return hasEnded && !size.Missed
+	}
+	return !sweep.Reported.Compared && !IsBusy(statuses, sweep.Origin, v.ReportedRecord(sweep).Cell)
 }
 
 // findUncheckedMiss returns the last miss of a deployment's version, unless a spot check has told since whether the

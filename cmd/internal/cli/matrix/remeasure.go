@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator"
@@ -47,10 +48,58 @@ func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, o remea
 	if !o.wait {
 		return nil
 	}
+	followed := map[proto.MatrixID]bool{}
 	for _, reply := range started {
-		failed = cmp.Or(failed, a.follow(ctx, client, reply.Matrix.ID, false))
+		failed = cmp.Or(failed, a.followAll(ctx, client, reply.Matrix.ID, followed))
 	}
 	return failed
+}
+
+// followAll waits for a sweep, unless it is among the followed ones. If it is that of a reported size, it also waits
+// for those that the fleet starts after it.
+func (a *app) followAll(
+	ctx context.Context, client *api.Client, id proto.MatrixID, followed map[proto.MatrixID]bool,
+) error {
+	if followed[id] {
+		return nil
+	}
+	followed[id] = true
+	failed := a.follow(ctx, client, id, false)
+	for {
+		later, err := a.awaitFollowUp(ctx, client, id)
+		if err != nil {
+			return cmp.Or(failed, a.Explain(err))
+		}
+		next := slices.IndexFunc(later, func(other proto.MatrixID) bool { return !followed[other] })
+		if next < 0 {
+			return failed
+		}
+		failed = cmp.Or(failed, a.followAll(ctx, client, later[next], followed))
+	}
+}
+
+// awaitFollowUp returns the sweeps that follow one of a reported size, once the fleet has started them all.
+func (a *app) awaitFollowUp(ctx context.Context, client *api.Client, id proto.MatrixID) ([]proto.MatrixID, error) {
+	lastAnswer := time.Now()
+	hasSaidWhy := false
+	for range cli.Poll(ctx, followEvery) {
+		progress, err := client.Progress(ctx, id)
+		switch {
+		case cli.HasCode(err, api.CodeNotFound): // it was removed, or the coordinator is too old to say
+			return nil, nil
+		case err != nil && time.Since(lastAnswer) > silenceLimit:
+			return nil, err
+		case err != nil:
+			continue
+		case !progress.FollowUp.IsPending:
+			return progress.FollowUp.Sweeps, nil
+		case !hasSaidWhy:
+			fmt.Fprintln(a.Err, "waiting until the fleet knows whether the whole job has changed")
+			hasSaidWhy = true
+		}
+		lastAnswer = time.Now()
+	}
+	return nil, fmt.Errorf("stopped waiting for what follows %s: %w; the fleet goes on", id, context.Cause(ctx))
 }
 
 // startOutdated asks for one sweep after another, until none is left.
