@@ -2,33 +2,83 @@ package coordinator
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
+	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/fleet/growth"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// growthWatch compares results with the earlier runs of their jobs. The intake of a new term may begin before that of
-// the last one has ended, so it has a lock.
+// growthWatch compares results with the earlier runs of their jobs. The intake and the leader's loop share it.
 type growthWatch struct {
 	mu       sync.Mutex // guards detector
 	detector growth.Detector
 }
 
-func (w *growthWatch) check(v registry.View, result proto.Result) registry.Increases {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.detector.Check(v, result)
+// checkGrowth returns the increases that a result calls for. The detector must get its views in order, so each is read
+// under its lock.
+func (c *Coordinator) checkGrowth(result proto.Result) registry.Increases {
+	c.growth.mu.Lock()
+	defer c.growth.mu.Unlock()
+	return c.growth.detector.Check(c.registry.View(), result)
+}
+
+// putAnchorsFirst returns the runs to issue now.
+func (c *Coordinator) putAnchorsFirst(planned []registry.IssueRequest) []registry.IssueRequest {
+	if len(planned) == 0 {
+		return nil
+	}
+	c.growth.mu.Lock()
+	defer c.growth.mu.Unlock()
+	return c.growth.detector.PutAnchorsFirst(c.registry.View(), planned, plan.TimeoutSeconds)
+}
+
+// closeUnwantedAnchors ends the anchors' runs that no cell waits for any more, because its sweep was cancelled or its
+// GPUs are gone. Without an agent, they would lie in the queue for ever.
+func (t *jobTerm) closeUnwantedAnchors(ctx context.Context) error {
+	view := t.registry.View()
+	for _, key := range slices.SortedFunc(maps.Keys(t.repeating), registry.Key.Compare) {
+		r := t.records.Get(key)
+		if t.isAwaited(view, r) {
+			continue
+		}
+		task := r.Open[0].Task
+		result := proto.Result{
+			Task: task.ID, Protocol: task.Protocol, Fence: task.Fence, Kind: task.Kind,
+			CellID: task.CellID, Origin: task.Origin,
+			Outcome: proto.OutcomeWrongStack, // answers ignore such a run
+			Why:     "the run was withdrawn, since no cell waits for it any more",
+		}
+		withdraw := registry.Command{TakeResult: &registry.TakeResult{Result: result}}
+		if _, err := t.registry.Propose(ctx, withdraw); err != nil {
+			return fmt.Errorf("withdraw task %s: %w", task.ID, err)
+		}
+	}
+	return nil
+}
+
+// isAwaited reports whether a sweep repeats a finished cell, or its job has unfinished ones for the same GPUs.
+func (t *jobTerm) isAwaited(view registry.View, r *registry.Record) bool {
+	for key := range t.waiting[needOf(r)] {
+		if t.records.Get(key).Cell.Workload.Equal(r.Cell.Workload) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(r.Sweeps, func(id proto.MatrixID) bool {
+		return view.Sweeps[id] != nil && view.Sweeps[id].Missing(r) > 0
+	})
 }
 
 // noteGrowth puts a job's results out of date if a new one contradicts them. It must come before that is stored, so
 // that no answer is trusted in between.
 func (c *Coordinator) noteGrowth(ctx context.Context, result proto.Result) error {
-	view := c.registry.View()
-	found := c.growth.check(view, result)
-	if len(found) == 0 || inventory.Judge(view).Misleads(result.Agent) {
+	found := c.checkGrowth(result)
+	if len(found) == 0 || inventory.Judge(c.registry.View()).Misleads(result.Agent) {
 		return nil
 	}
 	return c.storeIncreases(ctx, found)

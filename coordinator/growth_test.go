@@ -23,7 +23,8 @@ func (r *rig) countGrowthSweeps() (count int) {
 	return count
 }
 
-// growAndShow gives the job larger weights, and has a team without a policy sweep a new, short length.
+// growAndShow gives the job larger weights, and has a team without a policy sweep a new, short length. The
+// anchor of that sweep shows the growth.
 func (r *rig) growAndShow(length int) {
 	r.toy.weights += 1000 * proto.MiB
 	r.sweepToy(toyMatrix{name: "short", axes: "seq_len: [" + describeInt(length) + "]"})
@@ -99,7 +100,7 @@ func TestWithoutAPolicyTheWarningNamesTheRunAndTheCommand(t *testing.T) {
 	r.must(err)
 	text := strings.Join(a.WarningList().Only(warning.OutOfDate).Messages(), "\n")
 	run := r.replica.View().Inventory.Increases.LastGrownRun()
-	for _, want := range []string{"run " + string(run.Task) + " showed at length 32", "matrix submit --remeasure"} {
+	for _, want := range []string{"run " + string(run.Task) + " showed at length 80", "matrix submit --remeasure"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the warning lacks %q: %q", want, text)
 		}

@@ -33,6 +33,8 @@ type jobTerm struct {
 	// inWork has the unfinished cells of these records, and suspect those that may have ignored a variable.
 	records         registry.Records
 	inWork, suspect map[registry.Key]bool
+	// repeating has the finished cells that are being recorded again.
+	repeating map[registry.Key]bool
 	// waiting has the unfinished cells again, and stranded those whose driver or torch is gone.
 	waiting, stranded cellsByNeed
 	// hadGPU has each GPU model and driver that some GPU is known to have had, and lastRuns says when this leader last
@@ -60,6 +62,7 @@ func (c *Coordinator) newJobTerm() *jobTerm {
 		Coordinator: c,
 		inWork:      map[registry.Key]bool{},
 		suspect:     map[registry.Key]bool{},
+		repeating:   map[registry.Key]bool{},
 		waiting:     cellsByNeed{},
 		stranded:    cellsByNeed{},
 		hadGPU:      map[proto.Pool]bool{},
@@ -98,6 +101,9 @@ func (t *jobTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 		return err
 	}
 	if err := t.cancelStrandedRepeats(ctx, present); err != nil {
+		return err
+	}
+	if err := t.closeUnwantedAnchors(ctx); err != nil {
 		return err
 	}
 	return t.rerunWithVariables(ctx, byPool)
@@ -180,11 +186,15 @@ func (t *jobTerm) followRecords() {
 		if before != nil {
 			delete(t.inWork, before.Key)
 			delete(t.suspect, before.Key)
+			delete(t.repeating, before.Key)
 			t.waiting.remove(before)
 			t.stranded.remove(before)
 		}
 		if after != nil && len(after.Runs) > 0 {
 			t.lastRuns[poolOfRecord(after)] = now
+		}
+		if after != nil && after.Settled != nil && len(after.Open) > 0 {
+			t.repeating[after.Key] = true
 		}
 		switch {
 		case after == nil || after.Recheck != nil:

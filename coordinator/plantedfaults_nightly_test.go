@@ -16,7 +16,7 @@ import (
 type sourceChange struct{ file, old, wrong string }
 
 var ignoreGrowth = sourceChange{
-	"coordinator/growth.go", "if len(found) == 0 || inventory.Judge(view)", "if true || inventory.Judge(view)",
+	"coordinator/growth.go", "if len(found) == 0 || inventory.Judge(", "if true || inventory.Judge(",
 }
 
 // plantedFaults has one change to the source for each invariant, which breaks it.
@@ -98,6 +98,7 @@ func TestEachInvariantCatchesAFault(t *testing.T) {
 func TestTheOracleNeedsEachRule(t *testing.T) {
 	for _, rule := range []struct{ name, file, old, wrong string }{
 		{"a run that contradicts earlier ones outdates them", ignoreGrowth.file, ignoreGrowth.old, ignoreGrowth.wrong},
+		{"an old size runs first", "coordinator/term.go", "t.c.putAnchorsFirst(actions.Issue)", "actions.Issue"},
 		{
 			"check runs go with what they tested", "storage/registry/retract.go",
 			"if cmd.WithLaterRuns {\n\t\tm.takeBackLaterRunsLocked", "if false {\nm.takeBackLaterRunsLocked",

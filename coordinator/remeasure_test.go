@@ -283,7 +283,7 @@ func TestTheOutdatedCellsOfADismissedSweepRunForOthers(t *testing.T) {
 	r.sweepToy(proteins)
 	r.growAndShow(32)
 	run := r.replica.View().Inventory.Increases.LastGrownRun()
-	r.wantBehind("Run "+string(run.Task)+" showed at length 32", "proteins", "short", "unused")
+	r.wantBehind("Run "+string(run.Task)+" showed at length 80", "proteins", "short", "unused")
 	r.dismiss(unused)
 	r.night()
 	r.wantAnswers(64, 80)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -90,9 +89,8 @@ func TestAReportHasTheSizesThatOthersHaveMeasuredAgain(t *testing.T) {
 	r.toy.runs = nil
 	r.night()
 	r.wantRaised("wide", 64, 72, 80)
-	if lengths := lists.Distinct(r.toy.runs, func(run *toyRun) int { return run.Cell.SeqLen }); len(lengths) != 1 {
-		t.Errorf("the lengths %v have run", lengths)
-	}
+	const anchor = 72
+	r.wantLengthsRun(anchor, 80, 80, 80)
 }
 
 func TestAMatrixWithinAnotherGetsItsReportOnANewDriver(t *testing.T) {

@@ -191,7 +191,7 @@ func (t *Term) carryOut(ctx context.Context, view registry.View) error {
 	if !actions.NeedsTraces {
 		t.c.troubles.over(PartTraces, PartPrograms)
 	}
-	return t.dispatch.Issue(ctx, view.AppliedIndex, actions.Issue)
+	return t.dispatch.Issue(ctx, view.AppliedIndex, t.c.putAnchorsFirst(actions.Issue))
 }
 
 // plan asks the planner. A plan that panics leaves the fleet as it is: this node

@@ -32,6 +32,27 @@ func CountChecks(workload string, sizes, limit int) int {
 
 // CountRuns returns a sweep's progress: the runs of its cells, and the check runs that follow them.
 func CountRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, now time.Time) proto.RunProgress {
+	runs := countKnownRuns(tally, v, sweep, now)
+	if runs.Done > 0 {
+		return runs
+	}
+	// A sweep without any task may be waiting for an old size to run first.
+	unfinished := listUnfinished(v, sweep)
+	if !slices.ContainsFunc(unfinished, func(r *registry.Record) bool { return len(r.Open) > 0 }) {
+		for _, group := range lists.Group(unfinished, registry.AwaitedGroupOf) {
+			runs.Left += countRecordingsToIssue(group)
+		}
+	}
+	return runs
+}
+
+func listUnfinished(v registry.View, sweep *registry.Sweep) []*registry.Record {
+	records := lists.Map(sweep.Cells, func(id proto.CellID) *registry.Record { return v.RecordOf(sweep, id) })
+	return lists.Keep(records, func(r *registry.Record) bool { return r.Settled == nil })
+}
+
+// countKnownRuns counts a recording only once that is issued.
+func countKnownRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, now time.Time) proto.RunProgress {
 	planned := 0
 	limit := sweep.Search.Checks
 	for _, g := range tally.CheckedGroups(v, sweep) {
@@ -42,14 +63,11 @@ func CountRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, no
 	return tally.RunsWith(v, sweep, now, proto.RunProgress{Done: checks.Runs, Left: left})
 }
 
-// EstimateRuns returns about how many runs a sweep takes that has just been submitted. Its progress does not have them
-// all yet, since it counts a recording only once that is issued.
+// EstimateRuns returns about how many runs a sweep takes that has just been submitted.
 func EstimateRuns(v registry.View, sweep *registry.Sweep, now time.Time) int {
-	runs := CountRuns(new(registry.Tally), v, sweep, now).Left
-	records := lists.Map(sweep.Cells, func(id proto.CellID) *registry.Record { return v.RecordOf(sweep, id) })
-	unfinished := lists.Keep(records, func(r *registry.Record) bool { return r.Settled == nil })
+	runs := countKnownRuns(new(registry.Tally), v, sweep, now).Left
 	isInWork := map[registry.GroupKey]bool{}
-	for _, group := range lists.Group(unfinished, registry.AwaitedGroupOf) {
+	for _, group := range lists.Group(listUnfinished(v, sweep), registry.AwaitedGroupOf) {
 		isInWork[registry.AwaitedGroupOf(group[0])] = true
 		runs += countRecordingsToIssue(group)
 	}

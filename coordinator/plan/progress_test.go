@@ -30,8 +30,8 @@ func TestRunsLeftIncludeTheCheckRuns(t *testing.T) {
 				Sweeps: []proto.MatrixID{"earlier", "s"}})
 			sweep.Cells = append(sweep.Cells, cell.ID())
 		}
-		testRuns := 2 * len(c.lengths)
-		if got := CountRuns(new(registry.Tally), view, sweep, time.Time{}).Left - testRuns; got != c.want {
+		ownRuns := runsPerCertifiedCell * len(c.lengths)
+		if got := CountRuns(new(registry.Tally), view, sweep, time.Time{}).Left - ownRuns; got != c.want {
 			t.Errorf("%s: %d check runs are announced, want %d", name, got, c.want)
 		}
 	}

@@ -43,8 +43,9 @@ func (c *checker) issues(t proto.Task, before registry.View) {
 	if _, known := c.books.issued[run{t.ID, t.Fence}]; known {
 		c.fail("reused", fmt.Sprintf("task %s is issued under fence %d a second time", t.ID, t.Fence))
 	}
+	isWanted := rec != nil && (rec.Settled == nil || repeated(before, rec, t))
 	switch {
-	case rec == nil || rec.Settled != nil && !repeated(before, rec, t):
+	case !isWanted && !isAnchor(before, rec, t):
 		c.fail("vain", fmt.Sprintf("task %s is issued for a cell that is not in work", t.ID))
 	case c.asked(aimOf(t)):
 		c.fail("vain", fmt.Sprintf("task %s asks for what another one asks for: %s at %s", t.ID, t.Kind, t.Quota))
@@ -53,6 +54,23 @@ func (c *checker) issues(t proto.Task, before registry.View) {
 	}
 	c.open[run{t.ID, t.Fence}] = t
 	c.books.issued[run{t.ID, t.Fence}] = t
+}
+
+// isAnchor reports whether a task is the first recording of a finished cell since the newest sweep of its job, or
+// follows ones that failed. The record may be nil.
+func isAnchor(v registry.View, rec *registry.Record, t proto.Task) bool {
+	if rec == nil || t.Kind != proto.TaskRecord || rec.Recording() == nil {
+		return false
+	}
+	var newest uint64
+	for _, s := range v.Sweeps {
+		if v.RecordOf(s, s.Cells[0]).Cell.Workload.Name == rec.Cell.Workload.Name {
+			newest = max(newest, s.Index)
+		}
+	}
+	return !slices.ContainsFunc(rec.Runs, func(run registry.Run) bool {
+		return run.Index > newest && run.Kind == proto.TaskRecord && run.Outcome.Verdict() == proto.VerdictPass
+	})
 }
 
 // repeated reports whether a task is a recording that a sweep wants to have repeated.

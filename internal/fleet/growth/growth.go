@@ -6,14 +6,16 @@
 // both came after the last increase. The later one contradicts the earlier one
 //
 //   - if it has larger weights, and the earlier one was at least as large and counted them in the same way; or
-//   - if it belongs to a later sweep on the same GPU model and torch, and clearly has more tensors than the earlier
-//     sweep had up to a size that is at least as large, unless the job is known to fall before that size and may
-//     still be rising; or
+//   - if it belongs to a later sweep on the same GPU model and torch, and clearly has more tensors at the same size; or
 //   - if it measures the same cell again, and takes more.
+//
+// A run at a new size cannot tell growth from a jump. So an old size runs first: the job's largest cell is recorded
+// again, as the anchor. If that takes no more, a surprise at a new size is a jump. Only where no old size can run does
+// a new one contradict the earlier sweeps, by clearly having more tensors than they had up to a larger size.
 //
 // A job that needs less contradicts nothing. The package is pure.
 //
-// Start reading at Detector.Check, then job.findContradiction.
+// Start reading at Detector.Check, then job.findContradiction and Detector.PutAnchorsFirst.
 package growth
 
 import (

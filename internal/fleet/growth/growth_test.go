@@ -22,11 +22,17 @@ type event struct {
 	gpu, driver, torch      string
 	variable, value         string
 	isProbe, hasCaughtError bool
+	// isRepeat says that it is one more run of a cell's last measurement.
+	isRepeat bool
 }
 
 var nextSweep = event{}
 
 func ran(length, tensors int) event { return event{length: length, tensors: tensors} }
+
+func anchor(length, tensors int) event {
+	return event{length: length, tensors: tensors, isRepeat: true}
+}
 
 // fleet stores runs as the leader would.
 type fleet struct {
@@ -60,7 +66,7 @@ func (f *fleet) issue(e event) *registry.Record {
 	}
 	key := registry.Key{Origin: proto.OriginMeasured, Cell: cell.ID()}
 	r := *cmp.Or(f.view.Records.Get(key), &registry.Record{Key: key, Cell: cell})
-	if !slices.Contains(r.Sweeps, f.sweep) {
+	if !slices.Contains(r.Sweeps, f.sweep) && !e.isRepeat {
 		if len(r.Runs) > 0 {
 			replaced := r
 			replaced.Settled = &registry.Settlement{}
@@ -98,6 +104,9 @@ func (e event) describe(r *registry.Record) proto.Result {
 
 // run stores a run, and returns the increases that it calls for. It does not store those.
 func (f *fleet) run(t *testing.T, e event) registry.Increases {
+	if e.isRepeat {
+		f.issue(event{length: 1}) // the cell that waits for it
+	}
 	r := *f.issue(e)
 	result := e.describe(&r)
 	found := f.detector.Check(f.view, result)
@@ -169,11 +178,33 @@ func TestWhichRunsShowGrowth(t *testing.T) {
 		{"not at a larger size", []event{weighed, {length: 128, tensors: 2000, weights: 700}}, 0},
 		{"not if counted otherwise", []event{weighed, {length: 32, tensors: 900, weights: 700, method: 1}}, 0},
 
+		{"an anchor with more tensors", after(anchor(64, 1100)), 100},
+		{"not a new size after an anchor without", append(after(anchor(64, 1000)), ran(32, 5000)), 0},
+		{
+			"unless that was smaller than the new size",
+			[]event{ran(16, 500), ran(64, 1000), nextSweep, ran(16, 500), ran(32, 5000)}, 4000,
+		},
+		{"or in an earlier sweep", append(after(anchor(64, 1000)), nextSweep, ran(32, 5000)), 4000},
+		{"an old size below the larger ones", []event{ran(32, 500), ran(64, 1000), nextSweep, anchor(32, 600)}, 100},
+		{
+			"a job that grows back after new cells have run",
+			append(after(anchor(64, 500)), ran(32, 300), nextSweep, anchor(64, 1000)), 500,
+		},
+		{"not if only its anchor is left", append(after(anchor(64, 500)), nextSweep, anchor(64, 1000)), 0},
+
 		{"not below a known step", []event{ran(32, 3000), ran(64, 1000), nextSweep, ran(40, 3000)}, 0},
+		{
+			"nor after a sweep without it",
+			[]event{ran(32, 3000), ran(64, 1000), nextSweep, ran(64, 1000), nextSweep, ran(40, 3000)}, 0,
+		},
 		{"but above it", []event{ran(32, 3000), ran(64, 1000), nextSweep, ran(40, 4000)}, 1000},
 		{
 			"not within twice the noise",
 			[]event{ran(64, 1000), ran(64, 1100), ran(64, 1000), nextSweep, ran(64, 1300)}, 0,
+		},
+		{
+			"nor has one whose anchor fell",
+			append(after(anchor(64, 500)), ran(32, 300), ran(32, 800), nextSweep, ran(32, 1000)), 200,
 		},
 		{"a job that only rose has none", []event{ran(64, 1000), ran(64, 1100), nextSweep, ran(64, 1300)}, 200},
 		{
@@ -252,13 +283,15 @@ func TestFloorAndCeilingAgreeWithAFullSearch(t *testing.T) {
 	}
 }
 
-func TestAFallIsStillKnownAfterAnIncrease(t *testing.T) {
+func TestAnOldSizeBeforeAFallShowsNoSecondIncrease(t *testing.T) {
 	f := new(fleet)
-	if found := f.play(t, []event{ran(32, 3000), ran(64, 1000), nextSweep, ran(64, 1200)}); len(found) == 0 {
+	found := f.play(t, []event{ran(32, 3000), ran(64, 1000), nextSweep, ran(64, 1200)})
+	if len(found) == 0 {
 		t.Fatal("the job has grown, and got no increase")
 	}
+	f.view.Inventory.Increases = found
 	f.addSweep()
-	if found := f.run(t, ran(40, 2900)); len(found) > 0 {
-		t.Errorf("a size before the fall got %+v", found)
+	if again := f.run(t, ran(32, 3200)); len(again) > 0 && !again.HasSameEvents(found) {
+		t.Errorf("a size before the fall got %+v", again)
 	}
 }

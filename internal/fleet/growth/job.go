@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -34,8 +33,15 @@ type job struct {
 	weights map[int]*ceiling
 	stacks  map[stack]*tensors
 	cells   map[cellKey]*cellPeaks
-	// shape has the runs from before the increases too. They still show where the job's memory falls.
-	shape map[stack]*tensors
+	// recorded has the first recording of each cell, and anchors those of earlier sweeps that suit some GPUs.
+	recorded map[proto.CellID]sample
+	anchors  map[place][]sample
+	// repeats are the current sweep's further recordings that took less, until a cell has run after them.
+	repeats []sample
+	// repeatedTokens are those of the largest old size that has run again in the current sweep.
+	repeatedTokens int
+	// hasRun has the sizes from before the increases too.
+	hasRun map[facts.Size]bool
 
 	// noise is the most by which runs of one measurement have both risen and fallen during one sweep. A job that
 	// changes moves only one way. rise and fall are those of the current sweep.
@@ -45,24 +51,18 @@ type job struct {
 type sweep struct {
 	index uint64
 	id    proto.MatrixID
+	// repeats says that it records finished cells again.
+	repeats bool
 }
 
 // tensors are the peaks of a job's tensors on one stack.
 type tensors struct {
 	// current has the highest of each size in the current sweep.
 	current map[facts.Size]proto.Bytes
-	// earlier has, for each size of an earlier sweep, that sweep's highest up to the size. A job may need more at a
-	// smaller size than at a larger one, so a size alone would be no limit for the smaller ones.
-	earlier ceiling
-	// bySize has, for each size of the earlier sweeps, the lowest of their peaks there.
-	bySize map[facts.Size]earlierPeak
-	// humps are the sizes that have exceeded a larger one in their own sweep. They may do so in any other.
-	humps floor
-}
-
-type earlierPeak struct {
-	bytes  proto.Bytes
-	isHump bool
+	// earlier has the old sizes: those of the earlier sweeps, each with the lowest of their peaks there.
+	earlier map[facts.Size]proto.Bytes
+	// limits is made from those when it is first needed in a sweep.
+	limits *ceiling
 }
 
 type cellKey struct {
@@ -77,16 +77,24 @@ type cellPeaks struct {
 }
 
 func newJob(w *workload) *job {
-	j := &job{workload: w, shape: map[stack]*tensors{}}
+	j := &job{workload: w, hasRun: map[facts.Size]bool{}}
 	j.forgetRuns()
 	return j
 }
 
-// forgetRuns keeps only the job's noise and its shape.
+// forgetRuns keeps only the job's noise, and which sizes have run.
 func (j *job) forgetRuns() {
 	j.weights = map[int]*ceiling{}
 	j.stacks = map[stack]*tensors{}
 	j.cells = map[cellKey]*cellPeaks{}
+	j.recorded = map[proto.CellID]sample{}
+	j.forgetSweep()
+}
+
+func (j *job) forgetSweep() {
+	j.anchors = nil
+	j.repeats = nil
+	j.repeatedTokens = 0
 }
 
 func (j *job) noteSweeps(v registry.View, ids []proto.MatrixID) {
@@ -96,7 +104,8 @@ func (j *job) noteSweeps(v registry.View, ids []proto.MatrixID) {
 			continue
 		}
 		if at, isNoted := slices.BinarySearchFunc(j.sweeps, known.Index, compareSweep); !isNoted {
-			j.sweeps = slices.Insert(j.sweeps, at, sweep{known.Index, id})
+			trigger := cmp.Or(known.Rollout, &proto.Rollout{}).Trigger
+			j.sweeps = slices.Insert(j.sweeps, at, sweep{known.Index, id, trigger != nil && trigger.Repeats > 0})
 		}
 	}
 }
@@ -112,52 +121,56 @@ func (j *job) sweepAt(index uint64) sweep {
 	return j.sweeps[at-1]
 }
 
-// advance ends the current sweep if a run belongs to a later one.
-func (j *job) advance(s sample) {
-	next := j.sweepAt(s.index)
+// advance ends the current sweep if a raft index belongs to a later one.
+func (j *job) advance(index uint64) {
+	next := j.sweepAt(index)
 	if next == j.current {
 		return
 	}
 	j.current = next
 	j.rise = peaks{}
 	j.fall = peaks{}
+	j.forgetSweep()
 	for _, t := range j.stacks {
 		t.endSweep()
 	}
-	for _, t := range j.shape {
-		t.endSweep()
-	}
-}
-
-func addTensors(to map[stack]*tensors, s sample) {
-	if to[s.stack] == nil {
-		to[s.stack] = &tensors{current: map[facts.Size]proto.Bytes{}, bySize: map[facts.Size]earlierPeak{}}
-	}
-	current := to[s.stack].current
-	current[s.Size] = max(current[s.Size], s.tensors)
 }
 
 func (t *tensors) endSweep() {
-	sizes := slices.SortedFunc(maps.Keys(t.current), facts.Size.Compare)
-	var upTo floor
-	for _, size := range sizes {
-		upTo.add(size, t.current[size])
-	}
-	var from ceiling
-	for _, size := range slices.Backward(sizes) {
-		peak := t.current[size]
-		known := t.bySize[size]
-		if larger, exists := from.at(size); exists && clearlyExceeds(peak, larger.bytes) {
-			t.humps.add(size, peak)
-			known.isHump = true
-		}
-		known.bytes = facts.Lowest(known.bytes, peak)
-		t.bySize[size] = known
-		from.add(size, peak)
-		t.earlier.add(size, upTo.at(size))
+	for size, peak := range t.current {
+		t.earlier[size] = facts.Lowest(t.earlier[size], peak)
 	}
 	t.current = map[facts.Size]proto.Bytes{}
+	t.limits = nil
 }
+
+// findLimit returns the least that the old sizes have needed up to one that is at least as large, or 0 if none is.
+// A job may need more at a smaller size than at a larger one, so that size alone would be no limit.
+func (t *tensors) findLimit(size facts.Size) proto.Bytes {
+	if t.limits == nil {
+		sizes := slices.SortedFunc(maps.Keys(t.earlier), facts.Size.Compare)
+		var upTo floor
+		t.limits = &ceiling{}
+		for _, old := range sizes {
+			upTo.add(old, t.earlier[old])
+		}
+		for _, old := range sizes {
+			t.limits.add(old, upTo.at(old))
+		}
+	}
+	lowest, _ := t.limits.at(size)
+	return lowest.bytes
+}
+
+// findOldPeak returns 0 if no earlier sweep has run a size on a stack.
+func (j *job) findOldPeak(on stack, size facts.Size) proto.Bytes {
+	if j.stacks[on] == nil {
+		return 0
+	}
+	return j.stacks[on].earlier[size]
+}
+
+func countTokens(size facts.Size) int { return size.SeqLen * size.Batch }
 
 func clearlyExceeds(peak, other proto.Bytes) bool {
 	return peak > other+max(leastExcess, other/leastShare)
@@ -165,25 +178,53 @@ func clearlyExceeds(peak, other proto.Bytes) bool {
 
 // add takes in a run that has been stored.
 func (j *job) add(s sample) {
-	j.advance(s)
+	j.advance(s.index)
 	j.rise = j.rise.higher(s.rise)
 	j.fall = j.fall.higher(s.fall)
 	j.noise = j.noise.higher(peaks{min(j.rise.tensors, j.fall.tensors), min(j.rise.reserved, j.fall.reserved)})
-	if s.isWhole {
-		addTensors(j.shape, s)
-	}
-	if !s.counts || !s.isWhole {
+	if !s.isWhole {
 		return
 	}
-	if s.weights > 0 {
-		j.weights[s.method] = cmp.Or(j.weights[s.method], &ceiling{})
-		j.weights[s.method].add(s.Size, s.weights)
+	j.hasRun[s.Size] = true
+	if !s.counts {
+		return
 	}
-	addTensors(j.stacks, s)
+	if j.findOldPeak(s.stack, s.Size) > 0 {
+		j.repeatedTokens = max(j.repeatedTokens, countTokens(s.Size))
+	}
+	if _, isKnown := j.recorded[s.cell]; !isKnown && s.isRecording {
+		j.recorded[s.cell] = s
+	}
+	// A lower repeat lowers no answer, but speaks for the cells that run after it. If their sweep is taken back because
+	// the job was too small, the repeat stays with its old cell, and must not make the right job look grown.
+	if s.isRecording && !s.isFirstRecording && s.isLower {
+		j.repeats = append(j.repeats, s)
+		return
+	}
+	if !s.isCheck {
+		for _, repeat := range j.repeats {
+			j.remember(repeat)
+		}
+		j.repeats = nil
+	}
+	j.remember(s)
 
 	cell := j.findCell(s)
 	cell.last = cell.last.higher(s.peaks)
 	j.cells[cellKey{s.cell, s.stack}] = cell
+}
+
+// remember has later runs compared with a run's weights and tensors.
+func (j *job) remember(s sample) {
+	if s.weights > 0 {
+		j.weights[s.method] = cmp.Or(j.weights[s.method], &ceiling{})
+		j.weights[s.method].add(s.Size, s.weights)
+	}
+	if j.stacks[s.stack] == nil {
+		j.stacks[s.stack] = &tensors{current: map[facts.Size]proto.Bytes{}, earlier: map[facts.Size]proto.Bytes{}}
+	}
+	current := j.stacks[s.stack].current
+	current[s.Size] = max(current[s.Size], s.tensors)
 }
 
 // findCell returns the peaks of a run's cell, with those of the current sweep as the last.
@@ -201,7 +242,7 @@ type contradiction struct{ bytes, than proto.Bytes }
 
 // findContradiction compares a run with those that have been added. Its bytes are 0 if there is none.
 func (j *job) findContradiction(s sample) contradiction {
-	j.advance(s)
+	j.advance(s.index)
 	return cmp.Or(j.compareWeights(s), j.compareCell(s), j.compareSweeps(s))
 }
 
@@ -235,44 +276,19 @@ func (j *job) compareCell(s sample) contradiction {
 
 // compareSweeps holds a run's tensors against those of the earlier sweeps, under any driver and allocator settings.
 func (j *job) compareSweeps(s sample) contradiction {
-	t := j.stacks[s.stack]
-	if t == nil {
-		return contradiction{}
+	limit := j.findOldPeak(s.stack, s.Size)
+	if limit == 0 && j.isSurpriseGrowth(s) {
+		limit = j.stacks[s.stack].findLimit(s.Size)
 	}
-	lowest, exists := t.earlier.at(s.Size)
-	shape := j.shape[s.stack]
-	hump := shape.humps.at(lowest.Size)
-	limit := max(lowest.bytes, hump)
-	if hump > 0 { // the size may be part of it, without ever having run together with a larger one
-		limit = max(limit, shape.bySize[s.Size].bytes)
-	}
-	least := s.tensors - noiseFactor*j.noise.tensors
-	if !exists || !clearlyExceeds(least, limit) {
-		return contradiction{}
-	}
-	jumpsBetween := func(m jumps.Map) bool {
-		side, _ := m.SidesAt(jumps.Size(s.Size))
-		next, _ := m.SidesAt(jumps.Size(lowest.Size))
-		return side < next
-	}
-	mayFallBetween := hump > 0 && slices.ContainsFunc(s.listJumps(), jumpsBetween)
-	if mayFallBetween && t.mayRiseTo(s.Size, least) {
+	if limit == 0 || !clearlyExceeds(s.tensors-noiseFactor*j.noise.tensors, limit) {
 		return contradiction{}
 	}
 	return contradiction{s.tensors - limit, limit}
 }
 
-// mayRiseTo reports whether a job whose memory falls somewhere may reach a peak on its way there. No tensor grows
-// faster than the batch size and the cube of the length, so each hump and each smaller size sets a limit.
-func (t *tensors) mayRiseTo(size facts.Size, peak proto.Bytes) bool {
-	for from, known := range t.bySize {
-		isSmaller := from.SeqLen <= size.SeqLen && from.Batch <= size.Batch
-		longer := max(1, float64(size.SeqLen)/float64(from.SeqLen))
-		larger := max(1, float64(size.Batch)/float64(from.Batch))
-		limit := min(float64(peak), float64(known.bytes)*longer*longer*longer*larger)
-		if (isSmaller || known.isHump) && clearlyExceeds(peak, proto.Bytes(limit)) {
-			return false
-		}
-	}
-	return true
+// isSurpriseGrowth reports whether a run at a new size has to be taken for growth if it exceeds the larger sizes. That
+// is the last resort, when no old size tells whether it is a jump.
+func (j *job) isSurpriseGrowth(s sample) bool {
+	isNewSize := j.stacks[s.stack] != nil && !j.hasRun[s.Size]
+	return isNewSize && j.repeatedTokens < countTokens(s.Size) && s.dependsOnAnchor
 }

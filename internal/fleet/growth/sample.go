@@ -5,7 +5,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -17,11 +16,11 @@ type sample struct {
 	cell  proto.CellID
 	stack stack
 	task  proto.TaskID
-	// listJumps returns what the job's memory models know of its jumps.
-	listJumps func() []jumps.Map
-	index     uint64
+	index uint64
 	// counts is false if the run is older than the last increase.
 	counts bool
+	// isCheck says that it is a check run, and dependsOnAnchor that an old size should have run before it.
+	isCheck, dependsOnAnchor bool
 
 	peaks
 	// weights are 0 if they were not counted, and method says how they were.
@@ -29,9 +28,11 @@ type sample struct {
 	method  int
 	// isWhole says that the peaks are all that the job wanted. Otherwise it may have needed more.
 	isWhole bool
-	// isFirstRecording says that its measurement has no earlier one.
-	isFirstRecording bool
-	// rise and fall are the most by which it lies above and below an earlier whole run of its measurement.
+	// isRecording says that it passed without a cap, and isFirstRecording that its measurement has no earlier one.
+	isRecording, isFirstRecording bool
+	// isLower says that it has fewer tensors than an earlier whole run of its measurement.
+	isLower bool
+	// rise and fall are the most by which it lies above and below such a run, where that may be noise.
 	rise, fall peaks
 }
 
@@ -82,33 +83,35 @@ func (d *Detector) readRun(r *registry.Record, run *registry.Run, earlier []regi
 		peaks:   peaksOf(run),
 		isWhole: isWhole(c, run),
 	}
-	s.listJumps = func() []jumps.Map { return d.listJumps(r) }
+	s.isCheck = r.IsCheck()
+	s.dependsOnAnchor = dependsOnAnchor(d.view, r, s.job.sweepAt(s.index))
 	if run.Meters.Weights != nil {
 		s.weights = *run.Meters.Weights
 		s.method = run.Meters.WeightsMethod
 	}
-	s.isFirstRecording = isRecording(run)
-	for i := range earlier {
-		other := &earlier[i]
-		s.isFirstRecording = s.isFirstRecording && !isRecording(other)
-		if s.isWhole && isWhole(c, other) && other.Stack.Torch == run.Stack.Torch {
-			s.rise = s.rise.higher(s.above(peaksOf(other)))
-			s.fall = s.fall.higher(peaksOf(other).above(s.peaks))
-		}
-	}
+	s.isRecording = isRecording(run)
+	s.isFirstRecording = s.isRecording
+	s.compareWithOwn(c, earlier)
 	return s, true
 }
 
-// listJumps asks the job's memory models under all drivers of a cell's GPU model, since a new driver has none yet.
-func (d *Detector) listJumps(r *registry.Record) (found []jumps.Map) {
-	cell := r.Cell
-	for at := range d.jobOf(r).workload.pools {
-		cell.Driver = at.driver
-		if at.gpu == cell.GPU {
-			found = append(found, d.view.JumpsOf(r.Key.Origin, cell))
+// compareWithOwn holds a run against the earlier ones of its measurement.
+func (s *sample) compareWithOwn(c *proto.Cell, earlier []registry.Run) {
+	during := s.job.sweepAt(s.index)
+	for i := range earlier {
+		other := &earlier[i]
+		s.isFirstRecording = s.isFirstRecording && !isRecording(other)
+		if !s.isWhole || !isWhole(c, other) || other.Stack.Torch != s.stack.torch {
+			continue
+		}
+		fall := peaksOf(other).above(s.peaks)
+		s.isLower = s.isLower || fall.tensors > 0
+		// An anchor is there to find out whether the job has changed, so its difference is no noise.
+		if other.Index > during.index || during.repeats {
+			s.rise = s.rise.higher(s.above(peaksOf(other)))
+			s.fall = s.fall.higher(fall)
 		}
 	}
-	return found
 }
 
 func isRecording(run *registry.Run) bool {

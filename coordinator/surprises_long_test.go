@@ -1,0 +1,102 @@
+//go:build long
+
+package coordinator
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// A job's activations grow by a fifth. It runs out of memory at one size, and reports that. Its run there stays below
+// that of the next swept length.
+func TestGrowthThatARunHasShown(t *testing.T) {
+	for _, length := range []int{140, 180, 220, 340, 400, 440} {
+		t.Run(fmt.Sprint("length ", length), func(t *testing.T) {
+			t.Parallel()
+			r := newToyRig(t, sim.Driver)
+			r.toy.countWeights = func(meters *proto.Meters, weights proto.Bytes) { meters.Weights = &weights }
+			r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 128, 256, 512]", more: withPolicy})
+			r.toy.activations = proto.MiB
+			r.reportOutOfMemory(facts.Size{SeqLen: length, Batch: 1})
+			r.restLong()
+			r.wantTrusted("after the report", lengthsBetween(64, 512, 4))
+		})
+	}
+}
+
+// TestZooSurprises has each of the zoo's jobs meet a new size as it is, and another one after it has grown. It takes
+// -zoo.seed and -zoo.n.
+func TestZooSurprises(t *testing.T) {
+	for seed := *firstZooSeed; seed < *firstZooSeed+*zooJobCount; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			z := newZooRig(t, seed)
+			if z.questions.IntN(2) == 0 {
+				z.install(smallScript)
+			}
+			z.sweepToy(toyMatrix{name: "zoo", axes: z.job.axes(), more: withPolicy})
+
+			how := z.meetNewSize("steady")
+			if z.countIncreases() > 0 || z.hasNewVersion() {
+				t.Errorf("the job is taken to have changed after %s, although it is steady: %s", how, z.job)
+			}
+
+			// The largest cell grows by a tenth, and by more than noise can hide.
+			largest := z.job.largest()
+			growth := max(z.needAt(largest)/10, 100*proto.MiB+3*z.job.noise)
+			z.toy.activations = growth / proto.Bytes(largest.SeqLen*largest.Batch)
+			how = z.meetNewSize("grown")
+			if z.countIncreases() == 0 && !z.hasNewVersion() {
+				t.Errorf("growth by %s is not noticed after %s: %s", growth.InMiB(), how, z.job)
+			}
+		})
+	}
+}
+
+// meetNewSize has the fleet run a size that it has not run before, for a report or for another team. It says which.
+func (z *zooRig) meetNewSize(team string) (how string) {
+	defer z.restLong()
+	size, isTooLow := z.drawNewSize()
+	// The report of a job whose cap was enough would be for a reason of its own, so a grown job sends none.
+	if z.questions.IntN(2) == 0 && (isTooLow || z.toy.activations == 0) {
+		z.reportOutOfMemory(size)
+		return fmt.Sprint("a report of ", size)
+	}
+	axes := fmt.Sprintf("seq_len: [%d], batch: [%d]", size.SeqLen, size.Batch)
+	z.sweepToy(toyMatrix{name: team, axes: axes})
+	return fmt.Sprint("a sweep of ", size)
+}
+
+// drawNewSize prefers one whose quota is too low even without noise, and reports whether it has found one.
+func (z *zooRig) drawNewSize() (size facts.Size, isTooLow bool) {
+	const tries = 30
+	hasRun := map[facts.Size]bool{}
+	for _, run := range z.toy.runs {
+		hasRun[facts.Size{SeqLen: run.Cell.SeqLen, Batch: run.Cell.Batch}] = true
+	}
+	for range tries {
+		drawn := z.job.drawSize(z.questions)
+		answer := z.askQuota(byQuota, drawn)
+		if hasRun[drawn] || answer.limit == 0 {
+			continue
+		}
+		size = drawn
+		if z.findLack(size, answer.limit, 0) > z.job.noise {
+			return size, true
+		}
+	}
+	return size, false
+}
+
+func (r *rig) hasNewVersion() bool {
+	for _, job := range r.replica.View().Jobs.Known {
+		if job.Copies[0].Version != "" {
+			return true
+		}
+	}
+	return false
+}
