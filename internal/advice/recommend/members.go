@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -180,5 +181,9 @@ func (s *shortfall) addDoubts(doubts warning.List) {
 
 // warn returns the raised answer for the set with the warnings of its members.
 func (s *shortfall) warn(raised boundary.Finding) answer.Recommendation {
-	return raised.Warn(s.doubts...).Warn(s.highRuns...).Finish()
+	doubts := s.doubts
+	if raised.Warnings.With(doubts...).Has(warning.BeyondSweep) { // that already says to sweep
+		doubts = lists.Keep(doubts, func(w warning.Warning) bool { return w.Reason != wording.Untested().Reason })
+	}
+	return raised.Warn(doubts...).Warn(s.highRuns...).Finish()
 }
