@@ -25,8 +25,13 @@ func (j *Job) findNoise() proto.Bytes {
 	if esmfold.TraitsOf(j.Group.Workload.Name).ExactModel {
 		return 0
 	}
+	// Other allocator settings split blocks in their own ways, so they count only if the job's own have no test runs.
+	cells := j.own
+	if !cells.Overview().Any(func(t *Traits) bool { return t.IsTested && j.MatchesTorch(t) }) {
+		cells = j.Cells
+	}
 	varies := func(t *Traits) bool { return t.varies && j.MatchesTorch(t) }
-	return FindNoise(j.own.Select(Filter{Domain: Everywhere(), Test: varies}))
+	return FindNoise(cells.Select(Filter{Domain: Everywhere(), Test: varies}))
 }
 
 // FindNoise returns what Job.Noise does for some cells. It goes by the second largest spread among their sizes, so a
@@ -57,21 +62,21 @@ func (f *Fact) varies() bool {
 	return f.spread() > registry.Tolerance
 }
 
-// spread returns by how much the tensors of one of the measurement's runs have exceeded those of one that passed.
-func (f *Fact) spread() proto.Bytes {
-	var least, most proto.Bytes
-	for _, run := range f.record.Runs {
-		peak := run.Meters.PeakAllocated
-		if peak == nil || !run.Outcome.Known() {
+// spread returns by how much the tensors of one of the measurement's runs have exceeded those of another that passed
+// under the same torch.
+func (f *Fact) spread() (most proto.Bytes) {
+	runs := f.record.Runs
+	for i := range runs {
+		low := runs[i].Meters.PeakAllocated
+		if low == nil || runs[i].Outcome.Verdict() != proto.VerdictPass {
 			continue
 		}
-		most = max(most, *peak)
-		if run.Outcome.Verdict() == proto.VerdictPass {
-			least = Lowest(least, *peak)
+		for k := range runs {
+			high := runs[k].Meters.PeakAllocated
+			if high != nil && runs[k].Outcome.Known() && runs[k].Stack.Torch == runs[i].Stack.Torch {
+				most = max(most, *high-*low)
+			}
 		}
 	}
-	if least == 0 {
-		return 0
-	}
-	return most - least
+	return most
 }

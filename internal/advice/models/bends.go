@@ -12,7 +12,7 @@ import (
 // Where no memory model explains the runs, nothing is interpolated between them. Package jumps says along which axes
 // that is, and this file says what a size gets instead.
 
-// mostReadForBends is up to how many cells of a table the search for bends reads them all.
+// mostReadForBends is up to how many recorded cells the search for bends reads them all.
 const mostReadForBends = 512
 
 // Bound is what a size may need between runs that are not explained. It is 0 if they are.
@@ -132,16 +132,16 @@ func (s *Set) scaleUpBeforeFalls(size facts.Size, falls []jumps.Fall) (most prot
 	return s.underQuotaKind(most)
 }
 
-// listRecorded returns a cell for each size whose tensors were recorded, the smallest first. Of a large table it takes
-// only the check runs, so that a question stays fast.
+// listRecorded returns a cell for each size whose tensors were recorded, the smallest first. If there are very many it
+// takes only the check runs, so that a question stays fast. A sweep as dense leaves little to interpolate.
 func (s *Set) listRecorded() (recorded []*facts.Fact) {
-	domains := []proto.Domain{facts.Everywhere()}
-	if s.job.Summary.Count > mostReadForBends {
-		domains = lists.Map(s.checks(), func(f *facts.Fact) proto.Domain { return f.Domain() })
-	}
 	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && s.job.MatchesTorch(t) }
-	for _, d := range domains {
-		recorded = slices.AppendSeq(recorded, s.job.Cells.Select(facts.Filter{Domain: d, Test: isRecorded}))
+	for f := range s.job.Cells.Select(facts.Filter{Domain: facts.Everywhere(), Test: isRecorded}) {
+		if len(recorded) == mostReadForBends {
+			recorded = s.checks()
+			break
+		}
+		recorded = append(recorded, f)
 	}
 	recorded = lists.Keep(recorded, func(f *facts.Fact) bool { return tensorsOf(f) > 0 })
 	slices.SortStableFunc(recorded, func(a, b *facts.Fact) int { return a.Compare(b.Size) })
