@@ -19,9 +19,9 @@ const (
 	// batchesPerTrial is how many batches one simulated process runs. It is small so that many batches get to be first: a
 	// process's first batch decides which allocator segment holds the cuBLAS workspace.
 	batchesPerTrial = 3
-	// A job's last batch may be incomplete. Up to sampledPartial of its sizes are simulated. Where it can have more,
-	// neighbouring sizes differ by less than half a percent.
-	sampledPartial = 64
+	// A job's last batch may be incomplete. If it can have at most mostPartial different sizes, all are simulated.
+	// Otherwise sampledPartial sizes are simulated, since neighbouring sizes then hardly differ.
+	mostPartial, sampledPartial = 1024, 64
 )
 
 // listNearBatches returns the batches so close in size to the largest batch that they might need more memory, largest
@@ -47,7 +47,7 @@ func listNearBatches(inputs []allocator.SeriesInput, chunk int, partial bool) (b
 // there are too many, it samples them, most densely near the full size, where the least memory is to spare.
 func listPartialSizes(full int) (sizes []int, sampled bool) {
 	count := full - max(2, full*7/10)
-	if count <= sampledPartial {
+	if count <= mostPartial {
 		for i := range count {
 			sizes = append(sizes, full-1-i)
 		}
