@@ -186,7 +186,8 @@ func drawPadding(random *rand.Rand, multiples, buckets []int) (pad func(int) int
 		return toBucket, fmt.Sprint("to one of ", buckets)
 	}
 	multiple := drawOneOf(random, multiples...)
-	return func(n int) int { return (n + multiple - 1) / multiple * multiple }, fmt.Sprint("to a multiple of ", multiple)
+	toMultiple := func(n int) int { return (n + multiple - 1) / multiple * multiple }
+	return toMultiple, fmt.Sprint("to a multiple of ", multiple)
 }
 
 // drawSwitch adds the buffer of an algorithm that is used either above or up to some threshold.
