@@ -65,7 +65,7 @@ type Group struct {
 	Zones []Zone
 	// Jumps take all runs that the zones leave, until they are located and each side is checked.
 	Jumps Jumps
-	// MayHaveSteps asks for runs on each axis where a step would show. It is false for a job that is known to have none.
+	// MayHaveSteps asks for runs on each axis where a step would show. It is false for a job known to have none.
 	MayHaveSteps bool
 	// Runs are the job's earlier check runs. They count towards the planned and the maximum number of runs.
 	Runs []Run

@@ -95,7 +95,8 @@ func (c *chooser) listUnrun(sizes formulaset.Sizes, length int) []Size {
 }
 
 // listAtBatchStep returns the batch size after the roundest of some sizes, at the longest swept length that has one. It
-// adds what is missing for a line through a run on either side. A batch of one does not count, as it takes another path.
+// adds what is missing for a line through a run on either side. A batch of one takes another path, and
+// does not count.
 func (c *chooser) listAtBatchStep(sizes formulaset.Sizes) []Size {
 	const smallestStep = 2
 	for _, length := range slices.Backward(lists.Distinct(c.Swept, func(s Size) int { return s.SeqLen })) {

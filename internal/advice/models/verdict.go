@@ -85,8 +85,8 @@ func (t *tally) addRound(round []*facts.Fact, noise proto.Bytes, before verdict)
 	}
 }
 
-// addPass counts a run that had this need, and passed under this cap. The job's noise is in that cap twice: as a margin,
-// and in the recordings that it was predicted from.
+// addPass counts a run that had this need, and passed under this cap. The job's noise is in that cap twice: as a
+// margin, and in the recordings that it was predicted from.
 func (t *tally) addPass(need, tested, noise proto.Bytes, before verdict) {
 	t.passed++
 	wellAbove := need + need/tolerance.High + 2*noise

@@ -35,7 +35,8 @@ type Swing struct {
 }
 
 // FindBends takes runs that are sorted by their length within each batch size, and the jumps that a search has found
-// in them, if one was made. A side that holds one length explains no fall, since any run can be given a side of its own.
+// in them, if one was made. A side that holds one length explains no fall, since any run can be given a side of
+// its own.
 func FindBends(runs []Run, found Map, wasSearched bool) (b Bends) {
 	falls := func(row []Run) bool { return len(listFalls(row)) > 0 }
 	hasFall := slices.ContainsFunc(lists.Group(runs, batchOf), falls)
@@ -114,8 +115,8 @@ func listFalls(row []Run) (falls []Fall) {
 	return falls
 }
 
-// listSwings takes runs that differ along one axis, in its order. It holds each against the line between its neighbours,
-// and against that between the first and the last.
+// listSwings takes runs that differ along one axis, in its order. It holds each against the line between its
+// neighbours, and against that between the first and the last.
 func listSwings(runs []Run, position func(Run) int) (swings []Swing) {
 	for i := 1; i+1 < len(runs); i++ {
 		run := runs[i]
