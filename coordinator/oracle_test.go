@@ -20,7 +20,8 @@ import (
 //
 //	oraclesteps_test.go       what operators do: every write operation of the API
 //	oracleworld_test.go       what happens to the job and the GPUs
-//	oracletruth_test.go       what the job needs, and whether any run has shown that it has grown
+//	oracletruth_test.go       what the job knows of its own runs
+//	oraclegrowth_test.go      when a run has shown that it has grown, and when an answer is excused
 //	oracleproperties_test.go  what must hold
 //	oraclefinding_test.go     what must hold of the list of sweeps that are out of date or miss a GPU
 
@@ -98,11 +99,13 @@ type oracle struct {
 	// isUnannounced says that a GPU or a watched file has changed, and that the leader has not heard of it yet.
 	isUnannounced bool
 	isAtRest      bool
-	// judged counts the trusted answers that were held against the job.
-	judged int
+	verdicts
 	// rejected is the first fault. It is kept, because the leader catches a panic in its background work.
 	rejected rejection
 }
+
+// verdicts counts the trusted answers that were held against the job, and those that unseen growth has excused.
+type verdicts struct{ judged, judgedWithNoise, excused int }
 
 func newOracle(t testing.TB, seed uint64) *oracle {
 	o := &oracle{submitted: map[proto.MatrixID]*oracleMatrix{}, draw: rand.New(rand.NewPCG(seed, 1))}
@@ -133,15 +136,15 @@ func (o *oracle) reject(property int, format string, args ...any) {
 type outcome struct {
 	story []string
 	// fault is empty if every property has held.
-	fault  string
-	judged int
+	fault string
+	verdicts
 }
 
 func (s script) play(t testing.TB) (out outcome) {
 	o := newOracle(rejecting{t}, s.seed)
 	defer func() {
 		out.story = o.steps
-		out.judged = o.judged
+		out.verdicts = o.verdicts
 		switch fault := recover().(type) {
 		case nil:
 		case rejection:
@@ -203,6 +206,7 @@ func (o *oracle) comeToRest() {
 		o.reject(4, "the leader has logged:\n%s", log)
 	}
 	o.isAtRest = true
+	o.expectSpotCheck()
 	o.checkSafety(thoroughly)
 	o.checkFinding()
 	o.pullFormula()
@@ -244,6 +248,7 @@ func playOracle(t *testing.T, first, count uint64) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := drawScript(seed)
 			found := s.play(t)
+			t.Logf("%+v", found.verdicts)
 			if found.fault == "" && found.judged == 0 {
 				t.Errorf("no answer was ever trusted, after:\n  %s", strings.Join(found.story, "\n  "))
 			}

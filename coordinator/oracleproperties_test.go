@@ -110,9 +110,6 @@ func (o *oracle) checkSafety(questions int) {
 		pins = nil
 	}
 	for _, m := range matrices {
-		if o.hasUnseenGrowth(m.env) {
-			continue
-		}
 		for range questions {
 			o.checkQuota(o.drawQuestion(m))
 		}
@@ -121,9 +118,7 @@ func (o *oracle) checkSafety(questions int) {
 		}
 	}
 	for _, pin := range pins {
-		if !o.hasUnseenGrowth(pin.env) {
-			o.checkFormula(pin.oracleQuestion, pin.revision)
-		}
+		o.checkFormula(pin.oracleQuestion, pin.revision)
 	}
 }
 
@@ -132,20 +127,33 @@ func (o *oracle) checkQuota(q oracleQuestion) {
 	if err != nil || !a.Trusted {
 		return
 	}
-	what := fmt.Sprintf("the trusted quota (from a %s, for torch %s)", a.Basis, a.Torch)
-	if q.kind == proto.QuotaAllocator {
-		o.checkAmounts(what, q, a.AllocatorCap, a.Reserve)
-	} else {
-		o.checkAmounts(what, q, 0, a.Quota)
+	answer := oracleAnswer{
+		what:      fmt.Sprintf("the trusted quota (from a %s, for torch %s)", a.Basis, a.Torch),
+		reserve:   a.Quota,
+		isCurrent: true,
 	}
+	if q.kind == proto.QuotaAllocator {
+		answer.limit = a.AllocatorCap
+		answer.reserve = a.Reserve
+	}
+	o.checkAmounts(q, answer)
+}
+
+// oracleAnswer is a trusted cap and reserve. Either may be 0.
+type oracleAnswer struct {
+	what           string
+	limit, reserve proto.Bytes
+	// isCurrent says that its margins rest on all runs so far. A formula gets those with its next fit, and a pin never.
+	isCurrent bool
+	isPin     bool
 }
 
 // checkFormula tries the corners of each trusted piece, and one size within it.
 func (o *oracle) checkFormula(q oracleQuestion, revision int) {
 	formula := o.readFormula(q, revision)
-	what := "the trusted formula"
+	answer := oracleAnswer{what: "the trusted formula", isCurrent: o.isAtRest}
 	if revision > 0 {
-		what = fmt.Sprintf("the trusted pin of revision %d", revision)
+		answer = oracleAnswer{what: fmt.Sprintf("the trusted pin of revision %d", revision), isPin: true}
 	}
 	for _, limit := range formula.Target(proto.TargetCap) {
 		d := limit.Domain
@@ -155,39 +163,51 @@ func (o *oracle) checkFormula(q oracleQuestion, revision int) {
 			{SeqLen: length, Batch: d.Batch[o.draw.IntN(2)]},
 			{SeqLen: d.SeqLen[1], Batch: d.Batch[1]},
 		} {
-			var reserve proto.Bytes
+			answer.limit = limit.Bytes(q.SeqLen, q.Batch)
+			answer.reserve = 0
 			if piece, has := pieceAt(formula.Target(proto.TargetReserve), q.Size); has && *piece.Trusted {
-				reserve = piece.Bytes(q.SeqLen, q.Batch)
+				answer.reserve = piece.Bytes(q.SeqLen, q.Batch)
 			}
 			if *limit.Trusted {
-				o.checkAmounts(what, q, limit.Bytes(q.SeqLen, q.Batch), reserve)
+				o.checkAmounts(q, answer)
 			}
 		}
 	}
 }
 
-// checkAmounts runs the job under a cap and in a reserve, on each GPU that a question covers. Either may be 0.
-func (o *oracle) checkAmounts(what string, q oracleQuestion, limit, reserve proto.Bytes) {
+// checkAmounts runs the job under a cap and in a reserve, on each GPU that a question covers.
+func (o *oracle) checkAmounts(q oracleQuestion, a oracleAnswer) {
+	if o.isExcused(q, a) {
+		o.excused++
+		return
+	}
 	for _, g := range o.gpus {
 		hasDriver := q.driver == "" || q.driver == quota.AllDrivers || q.driver == g.Driver
 		if modelOf(g) != q.model || !hasDriver {
 			continue
 		}
 		o.judged++
+		var noise proto.Bytes
+		if a.isCurrent {
+			noise = o.findShownNoise(g, q.env)
+		}
+		if noise > 0 {
+			o.judgedWithNoise++
+		}
 		cell := proto.Cell{SeqLen: q.SeqLen, Batch: q.Batch, Env: q.env, Torch: g.Torch()}
-		passes := func(limits allocator.Limit) bool {
-			ok, err := o.toy.passes(cell, limits)
+		passesIn := func(device proto.Bytes) bool {
+			ok, err := o.toy.passes(cell, noise, allocator.Limit{Cap: int64(a.limit), Device: int64(device)})
 			o.must(err)
 			return ok
 		}
-		if limit > 0 && !passes(allocator.Limit{Cap: int64(limit), Device: int64(g.Total())}) {
-			o.reject(1, "on %s, %v runs out of memory under %s: its cap is %s, and the tensors take %s",
-				g.id, q, what, limit.InMiB(), o.toy.tensorsIn(cell).InMiB())
+		if a.limit > 0 && !passesIn(g.Total()) {
+			o.reject(1, "on %s, %v runs out of memory under %s: its cap is %s, the tensors take %s and the noise %s",
+				g.id, q, a.what, a.limit.InMiB(), o.toy.tensorsIn(cell).InMiB(), noise.InMiB())
 		}
-		room := reserve - g.Baseline().Context
-		if reserve > 0 && (room < limit || !passes(allocator.Limit{Cap: int64(limit), Device: int64(room)})) {
-			o.reject(2, "on %s, %v may exceed %s: its reserve is %s, its cap %s and the context %s",
-				g.id, q, what, reserve.InMiB(), limit.InMiB(), g.Baseline().Context.InMiB())
+		room := a.reserve - g.Baseline().Context
+		if a.reserve > 0 && (room < a.limit || !passesIn(room)) {
+			o.reject(2, "on %s, %v may exceed %s: its reserve is %s, its cap %s, the context %s and the noise %s",
+				g.id, q, a.what, a.reserve.InMiB(), a.limit.InMiB(), g.Baseline().Context.InMiB(), noise.InMiB())
 		}
 	}
 }

@@ -254,14 +254,14 @@ func (o *oracle) importFormula() string {
 }
 
 // reportFailure says that a job ran out of memory under its quota, which may or may not be so.
-func (o *oracle) reportFailure() string {
-	m := o.pickMatrix()
-	q := o.drawQuestion(m)
+func (o *oracle) reportFailure() string { return o.reportAbout(o.drawQuestion(o.pickMatrix())) }
+
+func (o *oracle) reportAbout(q oracleQuestion) string {
 	a, err := o.openAdviser().Recommend(q.asQuota())
 	if err != nil || a.AllocatorCap == 0 {
 		return ""
 	}
-	question := jobreport.Question{Workload: toyWorkload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin, Env: m.env,
+	question := jobreport.Question{Workload: toyWorkload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin, Env: q.env,
 		SeqLen: q.SeqLen, Batch: q.Batch}
 	o.c.TakeJobReport(jobreport.Report{Question: question, Cap: a.AllocatorCap, Outcome: jobreport.OutOfMemory}, "team")
 	return fmt.Sprintf("a job of length %d at batch %d reports that it ran out of memory", q.SeqLen, q.Batch)

@@ -3,17 +3,16 @@ package coordinator
 import (
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// No fleet can know that a job has grown until a run shows it. So the oracle keeps the job's own list of its runs, and
-// judges answers whenever none of them is outgrown: made while the job was smaller, and neither taken back nor exposed
-// by a later run.
+// The oracle keeps the job's own list of its runs. It says which of them the job has outgrown, and how much noise they
+// have shown.
 
 // truth is what the job knows of its own past.
 type truth struct {
@@ -22,10 +21,21 @@ type truth struct {
 	backedUp []trueRun
 	// submissions are those of the sweeps that had cells of the job, also the automatic ones.
 	submissions []submission
-	wasNoisy    bool
+	// state is the job as it was at the last command, and changed the raft index from which it has been so.
+	state   jobState
+	changed uint64
+	// shownToSpotCheck is a reported size that has shown growth, and awaits its spot check. It may be nil.
+	shownToSpotCheck *trueRun
+	wasNoisy         bool
 	// wasDisturbed says that some runs were cancelled, taken back, lost or spoiled, or held up by an old coordinator.
 	wasDisturbed bool
 	added        int
+}
+
+type jobState struct {
+	model   toyModel
+	script  string
+	crashes bool
 }
 
 // trueRun is a run whose result has reached the registry.
@@ -34,19 +44,21 @@ type trueRun struct {
 	cell  proto.Cell
 	id    proto.CellID
 	model toyModel
-	// tensors is their peak without noise.
-	tensors proto.Bytes
-	// script is the watched one that it ran.
-	script string
-	// index is the raft index of its result.
-	index     uint64
-	hasPassed bool
+	// noise is what it held besides.
+	noise proto.Bytes
+	// issued is the raft index of its task, and index that of its result.
+	issued, index uint64
+	hasPassed     bool
+	// isResult says that it is the recording which a cell's result comes from, and isRepeat that the cell had one.
+	isResult, isRepeat bool
 	// counted are the weights as the meter reported them, or 0.
 	counted proto.Bytes
 	method  int
 
 	// isGone says that it was taken back, and mayBeGone that the fleet need not remember it.
 	isGone, mayBeGone bool
+	// isReplaced says that its cell has been started anew.
+	isReplaced bool
 	// isExposed says that a later run has shown the job to have grown.
 	isExposed bool
 }
@@ -62,22 +74,14 @@ func isSameJob(a, b proto.Cell) bool {
 	return a.Workload.Equal(b.Workload) && maps.Equal(a.ProgramEnv(), b.ProgramEnv())
 }
 
-func isAtLeastAsLarge(a, b proto.Cell) bool { return a.SeqLen >= b.SeqLen && a.Batch >= b.Batch }
-
-// exceeds reports whether a model needs more than another at some size.
-func (m toyModel) exceeds(other toyModel) bool {
-	return m.weights > other.weights || m.activations > other.activations || m.hump > other.hump
-}
-
-// falls reports whether some size needs more than a larger one. A sweep that is the first to run there cannot tell that
-// from growth.
+// falls reports whether some size needs more than a larger one. If no old size can run, that looks like growth.
 func (m toyModel) falls() bool {
 	return m.hump > 0 || m.jump.kind == falls || m.jump.kind == fallsByTokens
 }
 
-// passes reports whether a run without noise stays within some limits. The cell must name its torch.
-func (m toyModel) passes(cell proto.Cell, limit allocator.Limit) (bool, error) {
-	program, err := allocator.Compile(m.allocations(cell, 0))
+// passes reports whether a run stays within some limits. The cell must name its torch.
+func (m toyModel) passes(cell proto.Cell, noise proto.Bytes, limit allocator.Limit) (bool, error) {
+	program, err := allocator.Compile(m.allocations(cell, noise))
 	if err != nil {
 		return false, err
 	}
@@ -87,6 +91,15 @@ func (m toyModel) passes(cell proto.Cell, limit allocator.Limit) (bool, error) {
 
 // followTruth takes note of the runs, sweeps and increases that a command has stored.
 func (o *oracle) followTruth(command registry.Command, before registry.View) {
+	if now := (jobState{o.toy.toyModel, o.script(), o.toy.spoil != nil}); now != o.state {
+		o.state = now
+		o.changed = o.replica.Index
+	}
+	for was, is := range o.replica.View().Records.Since(before.Records) {
+		if was != nil && (is == nil || len(is.Runs) < len(was.Runs)) {
+			o.noteReplacement(was.Key.Cell)
+		}
+	}
 	switch {
 	case command.TakeResult != nil:
 		o.noteRun(command.TakeResult.Result, before)
@@ -96,6 +109,12 @@ func (o *oracle) followTruth(command registry.Command, before registry.View) {
 		for _, increase := range command.UpdateInventory.Increases {
 			o.noteIncrease(increase)
 		}
+	}
+}
+
+func (t *truth) noteReplacement(id proto.CellID) {
+	for i, run := range t.runs {
+		t.runs[i].isReplaced = run.isReplaced || run.id == id
 	}
 }
 
@@ -113,20 +132,22 @@ func (o *oracle) noteRun(result proto.Result, before registry.View) {
 		cell:      record.Cell,
 		id:        result.CellID,
 		model:     o.toy.toyModel,
-		script:    o.script(),
+		noise:     o.toy.runs[len(o.toy.runs)-1].weights - o.toy.weights,
+		issued:    uint64(result.Fence),
 		index:     o.replica.Index,
 		hasPassed: verdict == proto.VerdictPass,
+		isResult:  result.Kind == proto.TaskRecord && record.Settled == nil,
+		isRepeat:  record.Settled != nil,
 		method:    result.Evidence.Meters.WeightsMethod,
 		// Check runs and spot checks are made again or deleted without anybody asking.
 		mayBeGone: record.IsCheck() || record.Recheck != nil,
 	}
 	run.cell.Torch = result.Stack.Torch
-	run.tensors = run.model.tensorsIn(run.cell)
 	if counted := result.Evidence.Meters.Weights; counted != nil {
 		run.counted = *counted
 	}
-	if record.Recheck == nil && o.showsGrowth(run) {
-		o.expose(func(earlier trueRun) bool { return isSameJob(earlier.cell, run.cell) })
+	if record.Recheck == nil && run.hasPassed {
+		o.noteShownGrowth(run)
 	}
 	o.runs = append(o.runs, run)
 }
@@ -135,8 +156,11 @@ func (o *oracle) noteRun(result proto.Result, before registry.View) {
 // any trusted answer.
 func (o *oracle) noteIncrease(increase registry.Increase) {
 	isUnsteady := func(run trueRun) bool { return run.model != o.toy.toyModel }
-	isSteady := !o.wasNoisy && !o.toy.falls() && !slices.ContainsFunc(o.runs, isUnsteady)
-	if isSteady {
+	isSteady := !o.wasNoisy && !slices.ContainsFunc(o.runs, isUnsteady)
+	stackOf := func(run trueRun) string { return run.cell.GPU + run.cell.Driver + run.cell.Torch }
+	stacks := lists.Distinct(o.runs, stackOf)
+	mayLackOldSize := o.wasDisturbed || len(stacks) > 1 || !o.ranOnAllGPUs()
+	if isSteady && !(o.toy.falls() && mayLackOldSize) {
 		o.reject(6, "the job has never changed, and gets the increase %+v", increase)
 	}
 	o.expose(func(run trueRun) bool {
@@ -152,118 +176,68 @@ func (t *truth) expose(isMeant func(trueRun) bool) {
 	}
 }
 
-// showsGrowth reports whether a run has larger weights than an earlier one that was at least as large, or clearly more
-// tensors than an earlier sweep had up to such a size.
-func (o *oracle) showsGrowth(run trueRun) bool {
-	if !run.hasPassed {
-		return false
-	}
-	earlier := lists.Keep(o.runs, func(old trueRun) bool { return isSameJob(old.cell, run.cell) && old.hasPassed })
-	sweeps := sync.OnceValue(func() []trueSweep { return o.describeSweeps(earlier) })
-	return slices.ContainsFunc(earlier, func(old trueRun) bool {
-		isKnown := !old.mayBeGone && !old.isExposed
-		if !isKnown || !isAtLeastAsLarge(old.cell, run.cell) {
-			return false
-		}
-		isCountedAlike := old.counted > 0 && old.method == run.method
-		if isCountedAlike && run.counted > old.counted+registry.Tolerance {
-			return true
-		}
-		isOnSameStack := old.cell.GPU == run.cell.GPU && old.cell.Torch == run.cell.Torch
-		return isOnSameStack && run.tensors > old.tensors+clearly && o.clearlyExceeds(run, old, sweeps())
+// ranOnAllGPUs reports whether each GPU's model, driver and torch have had a run.
+func (o *oracle) ranOnAllGPUs() bool {
+	return !slices.ContainsFunc(o.gpus, func(g *rigGPU) bool {
+		return !slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.isOn(g) })
 	})
 }
 
-// trueSweep is the runs of a job between two of its submissions.
-type trueSweep struct {
-	runs   []trueRun
-	number int
-	// changes is how often the job has changed between them.
-	changes int
-	// hasHump says that some size needs more than a larger one, or seemed to. It may then do so in any other sweep.
-	hasHump bool
+func (run trueRun) isOn(g *rigGPU) bool {
+	return run.cell.GPU == modelOf(g) && run.cell.Driver == g.Driver && run.cell.Torch == g.Torch()
 }
 
-func (o *oracle) describeSweeps(runs []trueRun) []trueSweep {
-	return lists.Map(lists.Group(runs, o.countSweepsBefore), func(together []trueRun) trueSweep {
-		exceedsLarger := func(run trueRun) bool {
-			return slices.ContainsFunc(together, func(other trueRun) bool {
-				return isAtLeastAsLarge(other.cell, run.cell) && run.tensors > other.tensors
-			})
-		}
-		falls := func(run trueRun) bool { return run.model.falls() }
-		models := slices.Compact(lists.Map(together, func(run trueRun) toyModel { return run.model }))
-		return trueSweep{
-			runs:    together,
-			number:  o.countSweepsBefore(together[0]),
-			changes: len(models) - 1,
-			hasHump: slices.ContainsFunc(together, falls) || slices.ContainsFunc(together, exceedsLarger),
-		}
+// hasVersionOf reports whether the fleet takes a GPU to have the version of the job that a run was made for.
+func (o *oracle) hasVersionOf(g *rigGPU, run trueRun) bool {
+	return o.replica.View().JobOn(g.id, run.cell.Workload).Workload.Equal(run.cell.Workload)
+}
+
+// findShownNoise returns how much noise the job's own runs have shown at two sizes, on a GPU and with some variables.
+// No fleet can allow for more than it has seen, and one size could be a single high run.
+func (o *oracle) findShownNoise(g *rigGPU, env map[string]string) proto.Bytes {
+	if o.toy.noise == nil {
+		return 0
+	}
+	runs := lists.Keep(o.runs, func(run trueRun) bool {
+		isInForce := run.hasPassed && !run.mayBeGone && !run.isReplaced
+		isOfJob := maps.Equal(run.cell.Env, env) && o.hasVersionOf(g, run)
+		return isInForce && isOfJob && run.isOn(g)
 	})
-}
-
-// clearly is well above what rounding in the allocator can add to the tensors of the toy job.
-const clearly = 100 * proto.MiB
-
-// clearlyExceeds compares a run's tensors with those of an old one, and of the smaller sizes that ran with that.
-func (o *oracle) clearlyExceeds(run, old trueRun, sweeps []trueSweep) bool {
-	oldSweep := o.countSweepsBefore(old)
-	if oldSweep == o.countSweepsBefore(run) {
-		return false
+	spreads := map[facts.Size]proto.Bytes{}
+	for _, ofCell := range lists.Group(runs, func(run trueRun) proto.CellID { return run.id }) {
+		noises := lists.Map(ofCell, func(run trueRun) proto.Bytes { return run.noise })
+		size := ofCell[0].size()
+		spreads[size] = max(spreads[size], slices.Max(noises)-slices.Min(noises))
 	}
-	isSameSize := old.cell.SeqLen == run.cell.SeqLen && old.cell.Batch == run.cell.Batch
-	var ceiling proto.Bytes
-	for _, sweep := range sweeps {
-		if sweep.changes > 1 { // a job that changes back and forth during a sweep looks like a noisy one
-			return false
-		}
-		if sweep.hasHump && !isSameSize { // a size that is nearer to the fall may exceed all that have run
-			return false
-		}
-		for _, other := range sweep.runs {
-			counts := sweep.hasHump || sweep.number == oldSweep
-			if counts && isAtLeastAsLarge(old.cell, other.cell) {
-				ceiling = max(ceiling, other.tensors)
-			}
-		}
-	}
-	if o.wasNoisy {
-		ceiling += 3 * oracleNoise
-	}
-	return run.tensors > ceiling+clearly
-}
-
-// countSweepsBefore returns how many sweeps of its job had been submitted before a run, without the removed ones.
-func (o *oracle) countSweepsBefore(run trueRun) (count int) {
-	sweeps := o.replica.View().Sweeps
-	for _, s := range o.submissions {
-		exists := sweeps[s.id] != nil && sweeps[s.id].Index == s.index
-		if exists && s.index < run.index && isSameJob(s.cells[0], run.cell) {
-			count++
-		}
-	}
-	return count
-}
-
-// hasUnseenGrowth reports whether the job with some variables has outgrown a run that the fleet may still rely on.
-func (o *oracle) hasUnseenGrowth(env map[string]string) bool {
-	programEnv := proto.Cell{Env: env}.ProgramEnv()
-	return slices.ContainsFunc(o.runs, func(run trueRun) bool {
-		stillCounts := !run.isGone && !run.isExposed
-		return stillCounts && maps.Equal(run.cell.ProgramEnv(), programEnv) && o.toy.exceeds(run.model)
+	// Two readings agree up to the tolerance, and the allocator's rounding moves each a little.
+	shown := lists.Keep(slices.Sorted(maps.Values(spreads)), func(spread proto.Bytes) bool {
+		return spread > registry.Tolerance+2*proto.DefaultStep
 	})
+	if len(shown) < 2 {
+		return 0
+	}
+	return shown[len(shown)-2]
+}
+
+func (run trueRun) size() facts.Size {
+	return facts.Size{SeqLen: run.cell.SeqLen, Batch: run.cell.Batch}
+}
+
+func (t *truth) disturb() {
+	t.wasDisturbed = true
+	t.shownToSpotCheck = nil
 }
 
 // mayLoseRunsOf notes that the fleet may forget the runs of a sweep's cells.
 func (t *truth) mayLoseRunsOf(sweep *registry.Sweep) {
-	t.wasDisturbed = true
+	t.disturb()
 	for i, run := range t.runs {
 		t.runs[i].mayBeGone = run.mayBeGone || slices.Contains(sweep.Cells, run.id)
 	}
 }
 
 func (t *truth) mayLoseAllRuns() {
-	t.wasDisturbed = true
+	t.disturb()
 	for i := range t.runs {
 		t.runs[i].mayBeGone = true
 	}
@@ -283,7 +257,7 @@ func (t *truth) backUpTruth() { t.backedUp = slices.Clone(t.runs) }
 
 // restoreTruth brings back the runs that were taken back since the backup, and loses those that were made since.
 func (t *truth) restoreTruth() {
-	t.wasDisturbed = true
+	t.disturb()
 	for i := range t.runs {
 		t.runs[i].isGone = i >= len(t.backedUp) || t.backedUp[i].isGone
 		t.runs[i].mayBeGone = t.runs[i].mayBeGone || t.runs[i].isGone

@@ -81,12 +81,27 @@ func (o *oracle) changeWeightsMeter() string {
 
 func (o *oracle) changeWeights() string {
 	o.toy.weights = pick[proto.Bytes](&o.history, 400, 600, 1000, 2000) * proto.MiB
-	return "the job gets weights of " + o.toy.weights.InMiB()
+	o.tell("the job gets weights of " + o.toy.weights.InMiB())
+	return o.runInProduction()
 }
 
 func (o *oracle) changeActivations() string {
 	o.toy.activations = pick[proto.Bytes](&o.history, 0, 4, 16) * proto.MiB
-	return fmt.Sprintf("the job holds %s of further activations for each token", o.toy.activations.InMiB())
+	o.tell(fmt.Sprintf("the job holds %s of further activations for each token", o.toy.activations.InMiB()))
+	return o.runInProduction()
+}
+
+// runInProduction may let somebody run the job under its quota. It reports if the tensors do not fit.
+func (o *oracle) runInProduction() string {
+	if len(o.matrices) == 0 || o.choice.IntN(2) == 0 {
+		return ""
+	}
+	q := o.drawQuestion(o.pickMatrix())
+	a, err := o.openAdviser().Recommend(q.asQuota())
+	if err != nil || o.toy.tensorsIn(proto.Cell{SeqLen: q.SeqLen, Batch: q.Batch, Env: q.env}) <= a.AllocatorCap {
+		return ""
+	}
+	return o.reportAbout(q)
 }
 
 func (o *oracle) changeNoise() string {
@@ -110,7 +125,7 @@ func (o *oracle) changeCrashes() string {
 		return "the job no longer crashes"
 	}
 	o.toy.spoil = crash
-	o.wasDisturbed = true
+	o.disturb()
 	return "the job crashes in every run"
 }
 
@@ -242,7 +257,7 @@ func (o *oracle) changeLeader() string {
 }
 
 func (o *oracle) addOldCoordinator() string {
-	o.wasDisturbed = true
+	o.disturb()
 	o.must(o.setMember("old", lastReleaseFormat))
 	return "a coordinator of release 0.11.0 joins"
 }

@@ -6,26 +6,37 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // A job's activations grow by a fifth. It runs out of memory at one size, and reports that. Its run there stays below
-// that of the next swept length.
+// that of the next swept length, so it takes an anchor to show the growth, or a spot check where agents watch the job.
 func TestGrowthThatARunHasShown(t *testing.T) {
 	for _, length := range []int{140, 180, 220, 340, 400, 440} {
-		t.Run(fmt.Sprint("length ", length), func(t *testing.T) {
-			t.Parallel()
-			r := newToyRig(t, sim.Driver)
-			r.toy.countWeights = func(meters *proto.Meters, weights proto.Bytes) { meters.Weights = &weights }
-			r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 128, 256, 512]", more: withPolicy})
-			r.toy.activations = proto.MiB
-			r.reportOutOfMemory(facts.Size{SeqLen: length, Batch: 1})
-			r.restLong()
-			r.wantTrusted("after the report", lengthsBetween(64, 512, 4))
-		})
+		t.Run(fmt.Sprint("length ", length), func(t *testing.T) { growAndReport(t, length, false) })
 	}
+	t.Run("watched", func(t *testing.T) { growAndReport(t, 340, true) })
+}
+
+func growAndReport(t *testing.T, length int, isWatched bool) {
+	t.Parallel()
+	o := newOracle(t, 1)
+	o.afterCommand = o.followTruth
+	o.countWeights(1)
+	if isWatched {
+		o.install(smallScript)
+	}
+	o.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 128, 256, 512]", more: withPolicy})
+	o.toy.activations = proto.MiB
+	size := facts.Size{SeqLen: length, Batch: 1}
+	o.reportOutOfMemory(size)
+	o.restLong()
+	o.expectSpotCheck()
+	if o.isExcused(oracleQuestion{Size: size}, oracleAnswer{}) {
+		t.Error("the oracle would look away")
+	}
+	o.wantTrusted("after the report", lengthsBetween(64, 512, 4))
 }
 
 // TestZooSurprises has each of the zoo's jobs meet a new size as it is, and another one after it has grown. It takes

@@ -51,7 +51,7 @@ func (r *rig) survey(when string, s sizes) (untrusted []facts.Size) {
 func (r *rig) wantPass(what string, size facts.Size, limit proto.Bytes) {
 	r.t.Helper()
 	cell := proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}
-	passes, err := r.toy.passes(cell, allocator.Limit{Cap: int64(limit), Device: int64(r.gpus[0].Total())})
+	passes, err := r.toy.passes(cell, 0, allocator.Limit{Cap: int64(limit), Device: int64(r.gpus[0].Total())})
 	r.must(err)
 	if !passes {
 		r.t.Fatalf("%s of %v is trusted at %s, and the tensors take %s",
