@@ -82,3 +82,12 @@ func TestAnswersCoverTheNoiseThatASweepHasSeen(t *testing.T) {
 		})
 	}
 }
+
+// The run at the step of the batch size falls beyond this job's switch, and so shows no padding.
+func TestASwitchHidesNoPaddedBatch(t *testing.T) {
+	t.Parallel()
+	const seed = 10118
+	if score := scoreZooJob(t, seed); len(score.misses) > 0 {
+		t.Errorf("%d trusted answers are too low", len(score.misses))
+	}
+}

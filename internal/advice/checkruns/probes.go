@@ -16,13 +16,13 @@ import (
 // widestStretch is the largest ratio of two lengths with no run between them that a job with jumps may keep.
 const widestStretch = 1.5
 
-// pickAtSteps returns up to most runs for the whole job. If a single switch is located, each side gets its own batch
-// sizes, since the other side says nothing of them.
+// pickAtSteps returns up to most runs for the whole job. A jump between the runs at a batch step hides that step. So
+// once the last jump is located, each of its two sides gets such runs of its own.
 func (c *chooser) pickAtSteps(most int) (picks []Pick) {
 	whole := formulaset.Sizes{c.span()}
 	sizes := slices.Concat(c.listAtLengthStep(whole), c.listAtBatchStep(whole))
-	if c.Jumps.Count() == 1 && c.Jumps.IsLocated(0) {
-		for _, side := range c.Jumps.Ranges {
+	if last := c.Jumps.Count() - 1; last >= 0 && c.Jumps.IsLocated(last) {
+		for _, side := range c.Jumps.Ranges[max(0, len(c.Jumps.Ranges)-2):] {
 			sizes = append(sizes, c.listAtBatchStep(side.Within(c.span()))...)
 		}
 	}
