@@ -100,7 +100,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 		}
 		return c.made(made)
 	}
-	spec, err := matrix.Parse([]byte(r.Source), matrix.Options{Set: r.Set})
+	spec, err := matrix.Parse([]byte(r.Source), matrix.Options{Set: r.Set, New: true})
 	if err != nil {
 		return SubmitReply{}, err
 	}

@@ -9,6 +9,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/oomfleet/oomfleet/internal/base/commandline"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -77,10 +79,42 @@ func refuseCommandParams(w proto.Workload, spec *Spec) string {
 	for _, params := range spec.listParams() {
 		if err := withParams(w, params).CheckCommandParams(); err != nil {
 			return err.Error() + "; a matrix gives their values under axes.params, " +
-				"and the agents' command names each as {name}"
+				"and the agents' command names each as {name}, or a switch as {--name}"
+		}
+	}
+	for _, p := range findOptionalPlaceholders(w) {
+		if given := spec.countGiven(p.Name); given > 0 && given < len(spec.listParams()) {
+			return fmt.Sprintf("the command %s needs a value for %s in each combination of axes.params", w.Name, p)
 		}
 	}
 	return ""
+}
+
+// noticeUnfilled names the braces in a command that may be a forgotten parameter, and are left to the program.
+func (r *reader) noticeUnfilled(spec *Spec) {
+	isNoticed := map[string]bool{}
+	for _, t := range spec.targets {
+		for _, p := range findOptionalPlaceholders(t.workload) {
+			if !isNoticed[p.Name] && spec.countGiven(p.Name) == 0 {
+				r.notice(spec.commandAt, "the command %s gets %s as it is, braces included; "+
+					"if that is a parameter, give its values under axes.params", t.workload.Name, p)
+			}
+			isNoticed[p.Name] = true
+		}
+	}
+}
+
+func findOptionalPlaceholders(w proto.Workload) []commandline.Placeholder {
+	text, isCommand := w.Command()
+	if !isCommand {
+		return nil
+	}
+	return lists.Keep(commandline.Find(commandline.Split(text)[1:]...), commandline.Placeholder.IsOptional)
+}
+
+// countGiven returns how many combinations of parameters have a value for a name.
+func (s *Spec) countGiven(name string) int {
+	return len(lists.Keep(s.listParams(), func(params entry) bool { return params.vars[name] != "" }))
 }
 
 // commandAdvice says how to come by a command that is missing.

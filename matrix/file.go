@@ -111,7 +111,8 @@ type FileAxes struct {
 	// A list of values for a variable gives an environment for each, and null in it leaves the variable unset.
 	Env Envs `json:"env,omitempty"`
 	// The workload's own settings, as in precision: [float32, bfloat16]. Several lists multiply.
-	// A command takes each as {name}. They replace values of the same name in workload.params.
+	// A command takes each as {name}, or has the switch {--name} if it is true.
+	// They replace values of the same name in workload.params.
 	Params ParamSets `json:"params,omitempty"`
 }
 

@@ -78,8 +78,12 @@ func (r *reader) paramPairs(item *yaml.Node, path string, w proto.Workload) (pai
 			path, kindOf(item))
 		return nil
 	}
+	if r.refuseCutList(item, path) {
+		return nil
+	}
 	for _, p := range r.paramKeys(item, path, w) {
-		if choices := r.paramChoices(w, p, path+"."+p.name); len(choices) > 0 {
+		param := parameter{workload: w, name: p.name, place: path + "." + p.name}
+		if choices := r.paramChoices(param, p.value); len(choices) > 0 {
 			pairs = append(pairs, pair{key: p.key, name: p.name, choices: choices})
 		}
 	}
@@ -103,20 +107,38 @@ func (r *reader) splitPairs(n *yaml.Node) *yaml.Node {
 }
 
 // paramChoices reads the value or the list of values of one parameter. A null in a list leaves it unset.
-func (r *reader) paramChoices(w proto.Workload, p namedNode, place string) (choices []choice) {
-	n := unwrapValues(p.value)
-	for _, item := range r.items(n, place) {
-		item = follow(item)
-		if isNull(item) {
-			choices = append(choices, choice{value: item, unset: true})
-		} else if item.Kind != yaml.ScalarNode {
-			r.fail(item, "%s has %s where it needs a value; write one value, or a list like [2, 6]",
-				place, kindOf(item))
-		} else if text, ok := r.paramValue(w, p.name, item, place); ok {
-			choices = append(choices, choice{value: item, text: text})
-		}
+func (r *reader) paramChoices(p parameter, n *yaml.Node) (choices []choice) {
+	items := r.items(unwrapValues(n), p.place)
+	r.refuseThousands(p, items)
+	for _, item := range items {
+		choices = append(choices, r.itemChoices(p, follow(item))...)
 		if len(choices) > maxVariants { // the caller refuses that
 			break
+		}
+	}
+	return choices
+}
+
+// itemChoices reads one item of a parameter's list, which may be a range or have commas.
+func (r *reader) itemChoices(p parameter, item *yaml.Node) (choices []choice) {
+	switch {
+	case isNull(item):
+		return []choice{{value: item, unset: true}}
+	case item.Kind == yaml.MappingNode && p.isOfCommand():
+		r.fail(item, "%s has a mapping where it needs a value; write one value, a list like [2, 6] or a range like "+
+			"2..8 step 2, and name a nested setting with dots, as in model.num_layers", p.place)
+		return nil
+	case item.Kind != yaml.ScalarNode:
+		r.fail(item, "%s has %s where it needs a value; write one value, or a list like [2, 6]", p.place, kindOf(item))
+		return nil
+	}
+	values := []*yaml.Node{item}
+	if texts := p.split(item); texts != nil {
+		values = lists.Map(texts, func(text string) *yaml.Node { return r.like(item, text) })
+	}
+	for _, value := range values {
+		if text, ok := r.paramValue(p, value); ok {
+			choices = append(choices, choice{value: value, text: text})
 		}
 	}
 	return choices

@@ -48,7 +48,7 @@ func (r *reader) spread(n *yaml.Node, limits bounds) *yaml.Node {
 	changed := false
 	for i, item := range items {
 		if i > 0 && cutAtThousands(items[i-1], item) {
-			r.fail(items[i-1], "%[1]s,%[2]s is two numbers in a list: write %[1]s%[2]s, or put a space after the comma", items[i-1].Value, item.Value)
+			r.failCutAtThousands(items[i-1], item)
 		}
 		texts := numbersIn(follow(item), limits)
 		if texts == nil {
@@ -83,6 +83,11 @@ func cutAtThousands(a, b *yaml.Node) bool {
 	}
 	whole := small(a.Value + b.Value)
 	return strings.HasPrefix(b.Value, "0") || (whole > usualLength && bits.OnesCount(uint(whole)) == 1)
+}
+
+func (r *reader) failCutAtThousands(a, b *yaml.Node) {
+	r.fail(a, "%[1]s,%[2]s is two numbers in a list: write %[1]s%[2]s, or put a space after the comma",
+		a.Value, b.Value)
 }
 
 // like is a plain value in the place of another.
@@ -138,16 +143,22 @@ func small(digits string) int {
 	return n
 }
 
+// proposeStep returns a power of two that divides a range into a few values.
+func proposeStep(from, to int) int {
+	step := 1
+	for step*2 <= (to-from+2)/3 {
+		step *= 2
+	}
+	return step
+}
+
 // howToList says how to write several numbers, where a text looks as if it meant
 // them; "" for any other text.
 func howToList(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
 	if m := stepless.FindStringSubmatch(text); m != nil && small(m[1]) < small(m[2]) {
 		from, to := small(m[1]), small(m[2])
-		step := 1
-		for step*2 <= (to-from+2)/3 {
-			step *= 2
-		}
+		step := proposeStep(from, to)
 		var list []string
 		for v := from; v <= to; v += step {
 			list = append(list, strconv.Itoa(v))

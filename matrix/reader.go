@@ -27,6 +27,8 @@ type reader struct {
 	listed, listedBytes int
 	// spreadValues counts the numbers that ranges have made so far.
 	spreadValues int
+	// isNew is Options.New.
+	isNew bool
 }
 
 // fail records a problem in the place of n.

@@ -42,6 +42,9 @@ func (r *reader) overrideOne(root *yaml.Node, path, text string, appends bool) s
 	if name, isParam := strings.CutPrefix(path, "axes.params."); isParam {
 		return r.overrideParam(root, name, value, set)
 	}
+	if name, isParam := strings.CutPrefix(path, "workload.params."); isParam { // its name may have dots
+		keys = []string{"workload", "params", name}
+	}
 	last := len(keys) - 1
 	parent := r.descend(root, keys[:last], set)
 	if parent == nil {
@@ -118,7 +121,7 @@ func (r *reader) overrideValue(path, text, set string) (*yaml.Node, string) {
 			return nil, path + " can only be emptied here: " + path + "=[]; rules are written in the file"
 		}
 		return r.made(yaml.SequenceNode, "", set), ""
-	case strings.HasPrefix(path, "workload.params.") && strings.Count(path, ".") == 2 || slices.Contains(settable(), path):
+	case strings.HasPrefix(path, "workload.params.") || slices.Contains(settable(), path):
 		return r.made(yaml.ScalarNode, text, set), ""
 	}
 	known := append(settable(), "axes.params.NAME", "workload.params.NAME", "exclude", "include")

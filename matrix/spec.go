@@ -29,6 +29,9 @@ type Options struct {
 	// Automatic is set when a rollout policy expands its matrix for one GPU model. Exclude rules may then name
 	// drivers that this model lacks, and the agents must be able to enforce the quota.
 	Automatic bool
+	// New is set for a matrix that a user hands in, and not for a stored one. A parameter's value that looks like
+	// several, such as 2..5, is then an error unless it stands in quotes.
+	New bool
 }
 
 // Spec is a matrix file that was read and found good, before `installed` is
@@ -99,6 +102,7 @@ func Parse(source []byte, options Options) (*Spec, error) {
 // when r has no problems afterwards.
 func (r *reader) parse(source []byte, options Options) *Spec {
 	spec := &Spec{GPU: Installed, MaxCells: DefaultMaxCells}
+	r.isNew = options.New
 	root := r.load(source)
 	if root == nil {
 		return spec

@@ -103,6 +103,7 @@ func (r *reader) dropUnusableTargets(spec *Spec, options Options) {
 		report(at, "%s", why)
 	}
 	r.idleAxes(spec)
+	r.noticeUnfilled(spec)
 }
 
 // lackQuotaKind reports whether there are agents, and each has announced that it cannot enforce a kind of quota.

@@ -104,7 +104,7 @@ func TestWrongParamsAreRefused(t *testing.T) {
 		{"{command: fold}", withValue("a") + "\ninclude: [{params: {HOME: a}}]", "has no {HOME}"},
 		{"{command: fold}", withValue("a, null"), "needs a value for {precision}"},
 		{"{command: fold}", withValue("a") + "\ninclude: [{params: {precision: -b}}]", "cannot be given to a command"},
-		{"{command: fold, params: {layers: a/b}}", "axes: {seq_len: 8}", "cannot be given to a command"},
+		{"{command: fold, params: {layers: /a/b}}", "axes: {seq_len: 8}", "cannot be given to a command"},
 		{"{command: fold}", withValue("a") + "\nexclude: [{params: {precision: b}}]", "matches no cell"},
 		{"{command: fold}", "axes: {seq_len: 8, precision: [a, b]}", "axes.params, as in params: {precision: [A, B]}"},
 		{"{command: fold}", "axes: {seq_len: 8, batch_size: [1, 2]}", `did you mean "batch"`},
@@ -115,7 +115,7 @@ func TestWrongParamsAreRefused(t *testing.T) {
 		{"{name: esmfold}", "axes: {seq_len: 8, params: {recycle: [1, 2]}}", `did you mean "recycles"`},
 	}
 	for _, value := range []string{"--help", "'a b'", "'a;b'", "'$HOME'", "../a", "''", ".a", `"a\n"`, "ä",
-		strings.Repeat("a", 65)} {
+		strings.Repeat("a", 201)} {
 		cases = append(cases, [3]string{"{command: fold}", withValue(value), "cannot be given to a command"})
 	}
 	for _, name := range []string{"command", "job_version", "seq_len", "batch", "chunk_size"} {
@@ -165,7 +165,7 @@ func TestParseFindsAllProblemsAtOnce(t *testing.T) {
 	const source = `apiVersion: oomfleet/v1
 name: My Sweep
 workload: {command: fold}
-axes: {seq_len: [8, 9], batch: [two], params: {layers: [-1]}}
+axes: {seq_len: [8, 9], batch: [two], params: {layers: [-a]}}
 exclude: [{seq_len: 7}]
 `
 	_, err := Parse([]byte(source), Options{})

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/base/commandline"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -83,10 +84,11 @@ func (r *reader) workloadParams(n *yaml.Node, w proto.Workload) paramSet {
 		return set
 	}
 	for _, p := range r.paramKeys(follow(n), path, w) {
-		place := path + "." + p.name
-		if value := unwrapValues(p.value); value.Kind == yaml.SequenceNode {
-			r.fail(value, "%s is a list; to try several values, move it to axes.params", place)
-		} else if text, ok := r.paramValue(w, p.name, value, place); ok {
+		param := parameter{workload: w, name: p.name, place: path + "." + p.name, isFixed: true}
+		value := unwrapValues(p.value)
+		if value.Kind == yaml.SequenceNode || param.split(value) != nil {
+			r.fail(value, "%s is a list; to try several values, move it to axes.params", param.place)
+		} else if text, ok := r.paramValue(param, value); ok {
 			set.choices[p.name] = choice{value: value, text: text}
 		}
 	}
@@ -125,6 +127,8 @@ func (r *reader) paramKeys(n *yaml.Node, path string, w proto.Workload) (keys []
 			r.unknown(key, section{path: path}, name, known)
 		case name == "" || strings.ContainsFunc(name, isControl):
 			r.fail(key, "%s: %q is not a valid parameter name", path, name)
+		case isCommand && !commandline.IsName(name):
+			r.fail(key, "%s: %.80q cannot name a command's parameter: %s", path, name, explainCommandName(name))
 		default:
 			keys = append(keys, namedNode{name, key, n.Content[i+1]})
 		}
@@ -151,20 +155,20 @@ func builtInParamNames(workload string) []string {
 	return nil
 }
 
-// paramValue reads one value of a workload's parameter. place is the parameter's name in messages.
-func (r *reader) paramValue(w proto.Workload, name string, n *yaml.Node, place string) (string, bool) {
+// paramValue reads one value of a workload's parameter.
+func (r *reader) paramValue(p parameter, n *yaml.Node) (string, bool) {
 	before := len(r.problems)
-	if builtInParamNames(w.Name) != nil {
-		text := r.builtInValue(name, n, place)
-		return text, len(r.problems) == before
-	}
-	text, ok := r.text(n, place)
-	if _, isCommand := w.Command(); ok && isCommand {
-		if err := proto.CheckCommandValue(text); err != nil {
-			r.fail(n, "%s: %v", place, err)
+	text, ok := r.text(n, p.place)
+	switch {
+	case !ok || r.refuseSeveral(p, n, text):
+	case p.isBuiltIn():
+		text = r.builtInValue(p.name, n, p.place)
+	case p.isOfCommand():
+		if err := commandline.CheckValue(text); err != nil {
+			r.fail(n, "%s: %v. %s", p.place, err, explainCommandValue(text))
 		}
-	} else if strings.ContainsRune(text, 0) || len(text) > maxParamText {
-		r.fail(n, "%s: a value must have no NUL character and at most %d bytes", place, maxParamText)
+	case strings.ContainsRune(text, 0) || len(text) > maxParamText:
+		r.fail(n, "%s: a value must have no NUL character and at most %d bytes", p.place, maxParamText)
 	}
 	return text, len(r.problems) == before
 }
@@ -173,6 +177,11 @@ func (r *reader) paramValue(w proto.Workload, name string, n *yaml.Node, place s
 func (r *reader) builtInValue(name string, n *yaml.Node, place string) string {
 	switch name {
 	case "recycles":
+		if !isDigits(strings.TrimPrefix(n.Value, "-")) {
+			r.fail(n, "%s: %.80q is not a whole number from 0 to %d; for several, list them under axes.params, "+
+				"as in [1, 3]", place, n.Value, MaxRecycles)
+			return ""
+		}
 		count, _ := r.number(n, place, 0, MaxRecycles)
 		return strconv.Itoa(count)
 	case "weights":

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/commandline"
 )
 
 // ParamCommand is the parameter that holds the text of a workload that is a command. So
@@ -59,6 +61,7 @@ func CheckCommandName(name string) error {
 
 // Command is a program and its arguments, in which {seq_len}, {batch} and {chunk_size}
 // stand for a cell's values, and any other {name} for a parameter of its workload.
+// {--name} is a switch, which is there only if that parameter is true.
 type Command []string
 
 // maxCommandText bounds a command's text, which every cell carries.
@@ -82,21 +85,24 @@ func (c Command) Validate() error {
 // For is the command line of a cell. A placeholder stays as it is if the cell has no valid value for it;
 // Workload.CheckCommandParams says why.
 func (c Command) For(cell Cell) []string {
-	sizes := map[string]int{"seq_len": cell.SeqLen, "batch": cell.Batch, "chunk_size": cell.ChunkSize}
-	words := make([]string, len(c))
+	sizes := map[string]string{
+		"seq_len":    strconv.Itoa(cell.SeqLen),
+		"batch":      strconv.Itoa(cell.Batch),
+		"chunk_size": strconv.Itoa(cell.ChunkSize),
+	}
+	all := map[string]string{}
+	maps.Copy(all, cell.Workload.Params)
+	maps.DeleteFunc(all, func(name, _ string) bool { return IsReservedParam(name) })
+	maps.Copy(all, sizes)
+	words := make([]string, 0, len(c))
 	for i, word := range c {
-		words[i] = placeholder.ReplaceAllStringFunc(word, func(found string) string {
-			name := placeholderName(found)
-			if size, isSize := sizes[name]; isSize {
-				return strconv.Itoa(size)
-			}
-			value := cell.Workload.Params[name]
-			isArgument := i > 0
-			if isArgument && isParamName(name) && CheckCommandValue(value) == nil {
-				return value
-			}
-			return found
-		})
+		values := all
+		if i == 0 { // a matrix must not choose the program
+			values = sizes
+		}
+		if filled, isPresent := commandline.Fill(word, values); isPresent {
+			words = append(words, filled)
+		}
 	}
 	return words
 }

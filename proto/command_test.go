@@ -1,6 +1,8 @@
 package proto
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"testing"
 )
@@ -38,5 +40,37 @@ func TestCommandParams(t *testing.T) {
 	if got := (Command{"{precision}", "{command}"}).For(good); !slices.Equal(got,
 		[]string{"{precision}", "{command}"}) {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestSwitchesAndNamesWithDots(t *testing.T) {
+	c := Command{"run", "{--fp16}", "model.depth={model.depth}", `print(f"{x.shape}")`}
+	for _, test := range []struct{ fp16, depth, want string }{
+		{"true", "2", `[run --fp16 model.depth=2 print(f"{x.shape}")]`},
+		{"False", "-1", `[run model.depth=-1 print(f"{x.shape}")]`},
+		{"false", "", `[run model.depth={model.depth} print(f"{x.shape}")]`},
+		{"yes", "2", `parameter fp16: {--fp16} is a switch, so its value is true or false, not "yes"`},
+		{"", "2", "the command job needs a value for {--fp16}; its parameters are: fp16, model.depth, x.shape"},
+	} {
+		params := map[string]string{"fp16": test.fp16, "model.depth": test.depth}
+		maps.DeleteFunc(params, func(_, value string) bool { return value == "" })
+		w := Workload{Name: "job", Params: params}.WithCommand(c.String())
+		got := fmt.Sprint(c.For(Cell{Workload: w}))
+		if err := w.CheckCommandParams(); err != nil {
+			got = err.Error()
+		}
+		if got != test.want {
+			t.Errorf("got %s, want %s", got, test.want)
+		}
+	}
+	for _, wrong := range []Command{{"{--fp16}", "a"}, {"run", "{--batch}"}, {"run", "{--command}"}} {
+		if wrong.Validate() == nil {
+			t.Errorf("%s is accepted", wrong)
+		}
+	}
+	chooser := Command{"bin/{a.b}"}
+	w := Workload{Name: "job", Params: map[string]string{"a.b": "sh"}}.WithCommand(chooser.String())
+	if got := chooser.For(Cell{Workload: w}); got[0] != chooser[0] || w.CheckCommandParams() == nil {
+		t.Errorf("a matrix chose the program %s", got)
 	}
 }

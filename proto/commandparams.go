@@ -3,20 +3,16 @@ package proto
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/commandline"
 )
 
-// CommandValuePattern is the form of a value that a matrix gives to a command. A command may hand the value to a
-// shell, so it can be neither an option, a path nor more than one word.
+// CommandValuePattern is the form of the values that agents of 0.12.0 give to a command.
+//
+// Deprecated: use CheckCommandValue, which also takes negative numbers and names with slashes.
 const CommandValuePattern = `^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$`
-
-var (
-	commandValue = regexp.MustCompile(CommandValuePattern)
-	// placeholder also matches ${NAME}, which is the program's own.
-	placeholder = regexp.MustCompile(`\$?\{[A-Za-z_][\w-]*\}`)
-)
 
 // sizeNames are the placeholders that stand for a cell's sizes.
 func sizeNames() []string { return []string{"seq_len", "batch", "chunk_size"} }
@@ -26,48 +22,34 @@ func IsReservedParam(name string) bool {
 	return name == ParamCommand || name == ParamJobVersion || slices.Contains(sizeNames(), name)
 }
 
-func isParamName(name string) bool { return name != "" && !IsReservedParam(name) }
-
 // CheckCommandValue says why a command's parameter cannot have this value.
-func CheckCommandValue(value string) error {
-	if commandValue.MatchString(value) {
-		return nil
-	}
-	return fmt.Errorf("%.80q cannot be given to a command: use up to 64 letters, digits, dots, - and _, "+
-		"beginning with a letter or digit", value)
-}
+func CheckCommandValue(value string) error { return commandline.CheckValue(value) }
 
-// placeholderName returns the name in a match of placeholder, or "" for ${NAME}.
-func placeholderName(found string) string {
-	if strings.HasPrefix(found, "$") {
-		return ""
-	}
-	return strings.Trim(found, "{}")
-}
-
-// Placeholders returns the names that stand in braces in a command's text, sorted and each once.
+// Placeholders returns the names that stand in braces in a command's text, sorted and each once. That of the switch
+// {--fp16} is fp16.
 func Placeholders(text string) []string {
 	names := map[string]bool{}
-	for _, found := range placeholder.FindAllString(text, -1) {
-		names[placeholderName(found)] = true
+	for _, p := range commandline.Find(commandline.Split(text)...) {
+		names[p.Name] = true
 	}
-	delete(names, "")
 	return slices.Sorted(maps.Keys(names))
 }
 
 func (c Command) checkPlaceholders() error {
-	for _, name := range Placeholders(c[0]) {
-		if isParamName(name) {
-			return fmt.Errorf("{%s} is in the program's name, which a matrix must not choose: "+
-				"use it only in arguments, or define a command for each program", name)
+	for _, p := range commandline.Find(c[0]) {
+		if !IsReservedParam(p.Name) && !p.IsOptional() {
+			return fmt.Errorf("%s is in the program's name, which a matrix must not choose: "+
+				"use it only in arguments, or define a command for each program", p)
 		}
 	}
-	for _, name := range Placeholders(c.String()) {
-		if name == ParamCommand || name == ParamJobVersion {
-			return fmt.Errorf("{%s} is reserved: give the parameter another name", name)
-		}
-		if size := findMisspeltSize(name); size != "" {
-			return fmt.Errorf("{%s} is not a placeholder: write {%s}", name, size)
+	for _, p := range commandline.Find(c...) {
+		size := findMisspeltSize(p.Name)
+		isSize := slices.Contains(sizeNames(), p.Name) && p.Switch == ""
+		switch {
+		case IsReservedParam(p.Name) && !isSize:
+			return fmt.Errorf("%s is reserved: give the parameter another name", p)
+		case size != "" && p.Switch == "":
+			return fmt.Errorf("%s is not a placeholder: write {%s}", p, size)
 		}
 	}
 	return nil
@@ -84,41 +66,45 @@ func findMisspeltSize(name string) string {
 	return ""
 }
 
-// CheckCommandParams says why a command cannot run with the workload's parameters. Each placeholder needs a valid
-// value, and each parameter a placeholder. It returns nil for a workload that is no command.
+// CheckCommandParams says why a command cannot run with the workload's parameters. Each parameter needs a placeholder
+// in an argument, and each placeholder that is not optional a valid value. It returns nil for a workload that is no
+// command.
 func (w Workload) CheckCommandParams() error {
 	text, isCommand := w.Command()
 	if !isCommand {
 		return nil
 	}
-	names := slices.DeleteFunc(Placeholders(text), IsReservedParam)
 	given := w.WithoutVersion().Params
-	var missing, unknown []string
-	for _, name := range names {
-		if _, isGiven := given[name]; !isGiven {
-			missing = append(missing, name)
+	unknown := maps.Clone(given)
+	missing := map[string]bool{}
+	for _, p := range commandline.Find(commandline.Split(text)[1:]...) {
+		if IsReservedParam(p.Name) {
+			continue
 		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(given)) {
-		if !slices.Contains(names, name) {
-			unknown = append(unknown, name)
-		} else if err := CheckCommandValue(given[name]); err != nil {
-			return fmt.Errorf("parameter %s: %w", name, err)
+		delete(unknown, p.Name)
+		value, isGiven := given[p.Name]
+		if err := p.Check(value); isGiven && err != nil {
+			return fmt.Errorf("parameter %s: %w", p.Name, err)
+		}
+		if !isGiven && !p.IsOptional() {
+			missing[p.String()] = true
 		}
 	}
 	if len(missing)+len(unknown) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the command %s %s; %s", w.Name, describeMismatch(missing, unknown), DescribeParamNames(text))
+	mismatch := describeMismatch(slices.Sorted(maps.Keys(missing)), slices.Sorted(maps.Keys(unknown)))
+	return fmt.Errorf("the command %s %s; %s", w.Name, mismatch, DescribeParamNames(text))
 }
 
+// describeMismatch takes the placeholders that have no value, and the names of the parameters that have no placeholder.
 func describeMismatch(missing, unknown []string) string {
 	var faults []string
 	if len(unknown) > 0 {
 		faults = append(faults, fmt.Sprintf("has no {%.200s}", strings.Join(unknown, "} or {")))
 	}
 	if len(missing) > 0 {
-		faults = append(faults, fmt.Sprintf("needs a value for {%s}", strings.Join(missing, "} and {")))
+		faults = append(faults, "needs a value for "+strings.Join(missing, " and "))
 	}
 	return strings.Join(faults, ", and ")
 }

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/test/paramtest"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -39,4 +42,23 @@ func TestTheCSVHasTheFitAndSaysWhichRowsAreTrusted(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestAParameterStaysTextInTheCSV(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := paramtest.Workload().Draw(t, "workload")
+		formula := proto.Coefficients{Group: proto.Group{Workload: w}, Terms: []proto.Term{{Name: "fixed"}}}
+		var text bytes.Buffer
+		answer := api.CoefficientList{Coefficients: []proto.Coefficients{formula}}
+		if err := writeCoefficientCSV(&text, answer); err != nil {
+			t.Fatal(err)
+		}
+		rows, err := csv.NewReader(&text).ReadAll()
+		if err != nil || len(rows) != 2 || slices.ContainsFunc(rows[1], paramtest.IsFormula) {
+			t.Fatalf("got %q, %v", rows, err)
+		}
+		if got := rows[1][slices.Index(rows[0], "params")]; got != proto.EnvString(w.Params) {
+			t.Fatalf("the parameters are %q", got)
+		}
+	})
 }

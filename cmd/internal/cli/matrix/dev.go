@@ -105,7 +105,7 @@ func (a *app) readSubmission(name string, what *submission) error {
 			return err
 		}
 	}
-	parsed, err := matrix.Parse(what.source, matrix.Options{Set: what.set})
+	parsed, err := matrix.Parse(what.source, matrix.Options{Set: what.set, New: true})
 	if err != nil {
 		return badMatrix(name, err)
 	}

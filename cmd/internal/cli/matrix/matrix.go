@@ -41,7 +41,7 @@ func (a *app) readMatrix(path string, set []string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = matrix.Parse(source, matrix.Options{Set: set})
+	_, err = matrix.Parse(source, matrix.Options{Set: set, New: true})
 	return source, badMatrix(path, err)
 }
 
@@ -97,7 +97,7 @@ func (a *app) matrixExpandCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			e, err := matrix.Expand(source, matrix.Options{Set: set, Placeholder: true})
+			e, err := matrix.Expand(source, matrix.Options{Set: set, Placeholder: true, New: true})
 			if err != nil {
 				return badMatrix(args[0], err)
 			}
@@ -116,6 +116,9 @@ func (a *app) matrixExpandCommand() *cobra.Command {
 			variants := variant.NamesOf(e.Cells, func(c proto.Cell) proto.Workload { return c.Workload })
 			for _, cell := range e.Cells {
 				job := cell.Workload.String() + cli.Prefixed(" ", variants.Name(cell.Workload))
+				if params := cell.Workload.DescribeCommandParams(); params != "" {
+					job = cell.Workload.Name + " " + params
+				}
 				t.Row(string(expandedID(cell)), job, cell.GPU, cell.Driver, fmt.Sprint(cell.SeqLen),
 					fmt.Sprint(cell.Batch),
 					fmt.Sprint(cell.ChunkSize), string(cell.QuotaKind), proto.EnvString(cell.Env))
