@@ -63,3 +63,34 @@ except oomfleet.Refused as e:
 	wantRefusals("(params [stem:bfloat16]) and (params [stem:float32])",
 		"(param stem bfloat16) and (param stem float32)")
 }
+
+func TestPythonsTrueFindsAMatrixsTrue(t *testing.T) {
+	for _, spelling := range []string{"true", "True"} {
+		c := newCluster(t)
+		job := proto.Workload{Name: "mine:train", Params: map[string]string{"amp": spelling}}
+		var row []proto.Cell
+		for _, length := range []int{64, 128, 192, 256} {
+			row = append(row, cell(length, func(c *proto.Cell) { c.Workload = job }))
+		}
+		c.addSweep("amp", proto.OriginMeasured, row...)
+		for _, each := range row {
+			c.record(proto.OriginMeasured, each, proto.Digest(strings.Repeat("a", 64)))
+			c.settle(proto.OriginMeasured, each, registry.Settlement{State: proto.CellCertified,
+				Boundary: proto.Boundary{Boundary: 8 * proto.GiB, LowestPass: 8 * proto.GiB, BandsKnown: true}})
+		}
+		c.fit(proto.OriginMeasured, row...)
+		out, err := python(t, "-W", "ignore", "-c", `
+import sys, oomfleet
+fleet = oomfleet.Fleet(sys.argv[1])
+for amp in True, False:
+    print("found" if fleet.coefficients(param={"amp": amp})["coefficients"] else "none")
+    try:
+        print(fleet.quota(64, workload="mine:train", param={"amp": amp})["params"]["amp"])
+    except oomfleet.Refused as e:
+        print(e)`, c.serve("n1", nil).URL).Output()
+		isFound := strings.HasPrefix(string(out), "found\n"+spelling+"\nnone\n")
+		if err != nil || !isFound || !strings.Contains(string(out), "with amp=false") {
+			t.Errorf("%s: got %s, %v", spelling, out, err)
+		}
+	}
+}

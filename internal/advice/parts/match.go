@@ -29,6 +29,9 @@ type Match struct {
 // Match finds the results for a question's workload, GPU and driver. No driver means all. If their cells are still
 // running, it returns their empty table, so that the caller can tell the user to wait. The error is a *answer.Refusal.
 func (f *Fleet) Match(q answer.Question) (Match, error) {
+	if !q.ExactParams {
+		q.Params = SpellAsSwept(f.View, q.Workload, q.Params)
+	}
 	all := f.Tables(q.Origin, q.Workload)
 	m := Match{NamesSeveralDrivers: f.namesSeveralDrivers(q, all)}
 	named := cmp.Or(q.Driver, answer.AllDrivers) // a job that names no driver may land on any GPU
