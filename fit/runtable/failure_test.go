@@ -23,3 +23,25 @@ func TestFailureInARemark(t *testing.T) {
 		t.Errorf("an ignored column: %+v, %v", table.Rows, err)
 	}
 }
+
+func TestATableOfRunsThatDiedIsNotFitted(t *testing.T) {
+	leftOut := func(status string) Reason {
+		table, err := Read([]byte("seq_len,peak_gb,status\n700,21,"+status), Options{})
+		if err != nil {
+			t.Fatalf("%s: %v", status, err)
+		}
+		return table.Rows[0].LeftOut
+	}
+	for _, status := range []string{"died", "DIED", "worker_died", "Died (signal 9)", "dead", "Terminated", "SIGKILL",
+		"Segmentation fault", "core dumped", "Evicted", "stopped", "stuck", "did not finish", "didn't complete",
+		"never finished", "DNF", "unsuccessful", "incomplete", "fatal", "panicked"} {
+		if got := leftOut(status); got != NotPassed {
+			t.Errorf("%s: got %q", status, got)
+		}
+	}
+	for _, status := range []string{"studied", "measured", "stopped early", "no traceback"} {
+		if got := leftOut(status); got != "" {
+			t.Errorf("the only status, %s, is left out as %q", status, got)
+		}
+	}
+}

@@ -18,6 +18,13 @@ var (
 	// failure matches a status that surely means a failed run, the fleet's own outcomes among them.
 	failure = lazyregexp.New(`(?i)fail|error|exception|crash|time[d _-]*out|killed|abort|cancel|preempt|interrupt|skip|segfault|[✗✘❌]|^not\b|` +
 		`^(?:err|hang|hung|lost|host_memory|crowded|wrong_stack|wrong_output|agent_fault|unsupported|bad_cell)$`)
+	// death matches the other words for a process that did not reach its end. Those that a remark may use of a
+	// good run, as in "stopped early", count only if they are the whole status.
+	death = lazyregexp.New(`(?i)(?:^|[^a-z])(?:died|dies|terminated|evicted|panic(?:ked)?|fatal|traceback|` +
+		`unsuccessful|unfinished|incomplete|sig(?:kill|term|segv|abrt|bus|int|hup|ill|fpe)|` +
+		`segmentation.fault|core.dump(?:ed)?|(?:did.?n.?o?t|never).(?:finish|complete|run|start|fit)(?:e?d)?)` +
+		`(?:$|[^a-z])|^(?:die|dead|death|dying|kill|stopped|halted|broke|broken|stuck|stalled|froze|frozen|hangs|` +
+		`hanged|hanging|expired|deadline|revoked|rejected|dnf|nok|ko|bad)[.!]?$`)
 	// denial makes such a word mean the opposite, as in "no errors".
 	denial = lazyregexp.New(`(?i)^(?:no|0|without)[ _-]|\bwithout\b`)
 )
@@ -31,6 +38,7 @@ func passed(status string) bool {
 // readOutcome says why a status keeps a run from being fitted; it is empty for a run that passed.
 func (c column) readOutcome(status string) Reason {
 	isBoolean := says(plain(c.name), "ok passed success") // elsewhere, 0 may be an exit code
+	isFailure := failure().MatchString(status) || death().MatchString(status)
 	switch {
 	case outOfMemory(status):
 		return OutOfCard
@@ -38,7 +46,7 @@ func (c column) readOutcome(status string) Reason {
 		return ""
 	case status == "pass_after_retries":
 		return MetTheEnd
-	case says(status, no), isBoolean && says(written(status), "0 0.0"), failure().MatchString(status) && !denial().MatchString(status):
+	case says(status, no), isBoolean && says(written(status), "0 0.0"), isFailure && !denial().MatchString(status):
 		return NotPassed
 	}
 	return UnknownOutcome
