@@ -105,6 +105,7 @@ func (s *server) toLeader(w http.ResponseWriter, r *http.Request) *Problem {
 			w.Header()[name] = values
 		}
 	}
+	s.awaitForwardedWrite(r, answer)
 	w.WriteHeader(answer.StatusCode)
 	if _, err := io.Copy(w, answer.Body); err != nil {
 		s.Log.Warn("the leader's response was interrupted", "leader", base, "error", err)

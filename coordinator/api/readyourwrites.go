@@ -43,6 +43,18 @@ func (s *server) awaitWrite(r *http.Request) *Problem {
 	return nil
 }
 
+// awaitForwardedWrite waits, for a while, until this node has applied a write that it passed on to the leader. The
+// writer may be a process that ends now, and the next one has no position to ask from. A job's report is not worth
+// keeping the job waiting.
+func (s *server) awaitForwardedWrite(r *http.Request, answer *http.Response) {
+	if reads(r) || isReport(r) || answer.StatusCode >= http.StatusMultipleChoices {
+		return
+	}
+	if index, err := strconv.ParseUint(answer.Header.Get(headerIndex), 10, 64); err == nil {
+		s.reach(r.Context(), index)
+	}
+}
+
 // lacksSweep reports whether a request is about a sweep that only the leader may know yet. Whoever was
 // told of a sweep by somebody else, a shell script's next line for one, has no position to ask from.
 func (s *server) lacksSweep(r *http.Request, pattern string) bool {

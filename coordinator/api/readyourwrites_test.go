@@ -67,8 +67,35 @@ func (c *cluster) handler(id string, reg api.Registry) http.Handler {
 	return handler
 }
 
+// TestTheNextCommandSeesAnImport: a shell script's next line is another client, with no position to ask from.
+func TestTheNextCommandSeesAnImport(t *testing.T) {
+	c := newCluster(t)
+	c.serve("n1", nil)
+	slow := newLaggard(c, "n2")
+	follower := httptest.NewServer(c.handler("n2", slow))
+	t.Cleanup(follower.Close)
+	done := make(chan error, 1)
+	go func() {
+		_, err := c.client(follower).Import(t.Context(), []proto.Coefficients{imported(1)})
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		t.Fatalf("the import ended before the follower had it: %v", err)
+	case <-slow.asked:
+		slow.release()
+	}
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	list, err := c.client(follower).Coefficients(t.Context(), nil)
+	if err != nil || len(list.Coefficients) != 1 || list.Role != "follower" {
+		t.Errorf("%+v, %v", list, err)
+	}
+}
+
 // TestReadsWhatItWrote: a follower that passed a write on has not applied it
-// yet. The writer's next read waits there until it has.
+// in time. The writer's next read waits there until it has.
 func TestReadsWhatItWrote(t *testing.T) {
 	c := newCluster(t)
 	c.serve("n1", nil)
@@ -80,6 +107,7 @@ func TestReadsWhatItWrote(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	<-slow.asked // the write has waited in vain
 	done := make(chan error, 1)
 	go func() {
 		list, err := client.Sweeps(t.Context())
