@@ -58,9 +58,9 @@ local common = import("common")
 local edit = import("edit")
 local environment = import("env")
 local request = import("request")
-local snakemake = import("snakemake")
 local tables = import("tables")
 local variables = import("variables")
+local workflows = import("workflows")
 local NAME, skip, split = common.NAME, common.skip, common.split
 
 local function partitions_of(job, partitions)
@@ -145,7 +145,7 @@ end
 local function prepare_steps(job, script)
 	local kept, commands = request.hide_from_steps(job.environment)
 	batch_script.check_counts_no_gpus(script, kept)
-	snakemake.check_steps(job, script.code)
+	workflows.check_steps(job, script)
 	return script.has_steps and commands or {}
 end
 

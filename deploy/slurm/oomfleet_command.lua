@@ -5,6 +5,7 @@ local common = import("common")
 local expand = import("expand")
 local harmless = import("harmless")
 local variables = import("variables")
+local workflows = import("workflows")
 local set_of, show, skip = common.set_of, expand.show, common.skip
 local commands = {}
 
@@ -21,7 +22,7 @@ local WRAPPERS = set_of([[
 ]])
 -- These start a program without the job's variables, or without the folder that they name.
 local OTHER_CONTAINERS = set_of("ch-run docker docker-compose enroot nerdctl podman podman-hpc sarus shifter udocker")
-local OTHER_ENVIRONMENTS = set_of("nextflow runuser su tox")
+local OTHER_ENVIRONMENTS = set_of("runuser su tox")
 
 -- The options with which each launcher is told how many processes to start.
 local MPI_COUNTS = set_of("-n -np --n --np -c -N -ppn -npernode --npernode")
@@ -228,6 +229,8 @@ function Reading:read_python()
 		local argument = letter ~= "" and attached == "" and self:take() or attached
 		if letter == "m" and COUNT_OPTIONS[argument] then
 			self:read_launcher(argument)
+		elseif letter == "m" and workflows.starts_engine(argument, self, true) then
+			workflows.read_engine(argument, self)
 		end
 		if letter == "m" or letter == "c" then
 			break
@@ -352,6 +355,8 @@ function Reading:read_program(word, name, is_program)
 	local is_container = name == "apptainer" or name == "singularity"
 	if name == "python" then
 		self:read_python()
+	elseif workflows.starts_engine(name, self, is_program) then
+		workflows.read_engine(name, self)
 	elseif name == "srun" then
 		self:read_srun()
 	elseif name == "env" then

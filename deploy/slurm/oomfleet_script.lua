@@ -8,8 +8,8 @@ local expand = import("expand")
 local path = import("path")
 local processes = import("processes")
 local shell = import("shell")
-local snakemake = import("snakemake")
 local variables = import("variables")
+local workflows = import("workflows")
 local skip = common.skip
 local batch_script = {}
 
@@ -81,6 +81,7 @@ end
 --   has_container, has_clean_container
 --   inline_path          the variable, if any, with which it changes PYTHONPATH where the plugin cannot follow
 --   assigned             the set of the variables that it sets
+--   snakemake            what oomfleet_workflows.lua has found in a job of Snakemake's
 function batch_script.read(job, tasks, settings)
 	local text = job.script
 	local env = job.environment
@@ -89,6 +90,7 @@ function batch_script.read(job, tasks, settings)
 	end
 	local script = { tasks = tasks, settings = settings, assigned = {} }
 	script.code = text:gsub("\n[ \t]*#[^\n]*", "")
+	workflows.check_array(job, script.code)
 	script.is_shell = read_interpreter(text, script, env)
 	if script.is_shell then
 		script.survey = edit.survey(text)
@@ -108,9 +110,8 @@ function batch_script.read(job, tasks, settings)
 		read_shell_text(arguments, script, env)
 		check_has_no_path(arguments, "the script's arguments")
 	end
-	local container = snakemake.check(script.code)
-	if container then
-		read_shell_text(container, script, env)
+	if script.snakemake and script.snakemake.container then
+		read_shell_text(script.snakemake.container, script, env)
 	end
 	variables.check_python_code(script.code)
 	if script.calls_script and tasks > 1 then

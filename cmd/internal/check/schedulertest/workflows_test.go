@@ -33,10 +33,29 @@ func workflowToolsAsk(t *testing.T, m *machine, limit string) {
 		{oneGPU, "--local-groupid '241a'", "out of its group"},
 		{oneGPU, "--deployment-method apptainer conda", "give it --conda-not-block-search-path-envvars"},
 		{oneGPU, "--deployment-method conda --conda-not-block-search-path-envvars", "--gres=shard:12"},
+		{oneGPU, "--deployment-method env-modules conda", "give it --conda-not-block-search-path-envvars"},
+		{oneGPU, "--deployment-method conda env-modules", "give it --conda-not-block-search-path-envvars"},
+		{oneGPU, "--deployment-method 'env-modules'", "load modules before you start Snakemake"},
+		{oneGPU, "--deployment-method of-a-later-version", "of-a-later-version may hide"},
+		{oneGPU + " --array=1-3", "--slurm-jobstep-array-execs=e30=", "out of --slurm-array-jobs"},
+		{oneGPU + " --array=1-3 --wckey=oomfleet:carried:383..385", "", "out of --slurm-array-jobs"},
+		{oneGPU + " --ntasks=2", "", "several tasks"},
 		{oneGPU, inContainer("--nv --bind /data"), "--gres=shard:12"},
 		{oneGPU, inContainer("--nv --no-eval"), "--no-eval is not among the options"},
 	} {
-		_, told := sbatch(t, m, append(strings.Fields(c.flags), "--hold", asksWithKey, start+c.arguments+end)...)
+		flags := append([]string{"--hold", asksWithKey}, strings.Fields(c.flags)...)
+		_, told := sbatch(t, m, append(flags, start+c.arguments+end)...)
 		contains(t, told, c.told)
 	}
+
+	// Snakemake's other executors for clusters start no step.
+	contains(t, submitHeld(t, m, start+"--mode remote && touch done"), "--gres=shard:12")
+	contains(t, submitHeld(t, m, start+"--deployment-method conda --mode remote"), "removes PYTHONPATH")
+
+	const nextflowTask = "nxf_launch() { bash -ue .command.sh; }\nnxf_launch\n"
+	m.write(t, "task.run", "#!/bin/bash\n"+nextflowTask, 0o644)
+	m.write(t, "array.run", "#!/bin/bash\n#SBATCH --array 0-2\n"+nextflowTask, 0o644)
+	contains(t, submitHeld(t, m, "task.run"), "--gres=shard:12")
+	contains(t, submitHeld(t, m, "array.run"), "job unchanged", "take the directive array out")
+	contains(t, submitHeld(t, m, "--array=0-2", "task.run"), "job unchanged", "take the directive array out")
 }
