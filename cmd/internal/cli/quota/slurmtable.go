@@ -81,10 +81,12 @@ what to change, if it
     it with a single [ ], or print it to the job's output outside a function;
   - has a loader that the plugin cannot edit: in a variable, eval or $( ), after builtin or
     command, or in a bash -c that is nested or has several pairs of quotes;
-  - uses python -I, env -i, su or Docker, or itself starts Nextflow;
+  - uses python -I, env -i, su or Docker;
+  - starts the commands of other tasks: as an array of Snakemake or Nextflow, or by running
+    a workflow itself;
   - comes from Nextflow with a container;
-  - comes from Snakemake with the resource gpu or cpus_per_gpu, as a group, or with conda
-    but without --conda-not-block-search-path-envvars;
+  - comes from Snakemake with the resource gpu or cpus_per_gpu, as a group, with
+    env-modules, or with conda but without --conda-not-block-search-path-envvars;
   - has other allocator settings than the table.
 The plugin reads the batch script, its environment and slurm.conf. It cannot see into files
 that the script calls, variables that a module or profile sets on the node, defaults
