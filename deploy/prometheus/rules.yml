@@ -107,7 +107,7 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: The NATS streams lack copies, or a server is cut off or too old
+          summary: The NATS streams lack copies, or a server is too old or not heard by its peers
           do: fleetctl cluster status says which
       - alert: OOMFleetStoreDown
         expr: max(oomfleet_findings{kind="store_down"}) > 0

@@ -65,14 +65,15 @@ func TestOnlyAServerWithALeaderIsAskedAboutItsPeers(t *testing.T) {
 		info := &jetstream.StreamInfo{Config: jetstream.StreamConfig{Replicas: 3}, Cluster: cluster}
 		return serverState{name: name, version: "2.12.1", streams: slices.Repeat([]streamState{{info: info}}, 3)}
 	}
-	const warning = "the NATS server b answers clients, but is cut off from its peers; check its routes to the others"
+	const warning = "the NATS server b answers clients, but its peers do not hear from it; " +
+		"if its log has a write error, repair its disk and restart it; otherwise check its routes to the others"
 	for _, cutOff := range []serverState{view("b", "", "a", "b", "c"), view("b", "b", "a", "c")} {
 		servers := []serverState{view("a", "a", "b"), cutOff, view("c", "a", "b")}
 		if found := judgeQueue(servers, servers[2], 3); len(found) != 1 || found[0].String() != warning {
 			t.Errorf("through another server: %v", found)
 		}
 		found := judgeQueue(servers, cutOff, 3)
-		if len(found) != 2 || found[0] != health.CutOffQueueServerInUse("b") || found[1].String() != warning {
+		if len(found) != 2 || found[0] != health.SilentQueueServerInUse("b") || found[1].String() != warning {
 			t.Errorf("through that server: %v", found)
 		}
 	}

@@ -159,8 +159,8 @@ func judgePeers(servers []serverState, silent []string) (found []health.Finding)
 			unknown = append(unknown, name)
 			continue
 		}
-		message := "the NATS server " + name + " answers clients, but is cut off from its peers"
-		found = append(found, health.New(health.QueueWeak, name, message, "check its routes to the others"))
+		message := "the NATS server " + name + " answers clients, but its peers do not hear from it"
+		found = append(found, health.New(health.QueueWeak, name, message, health.SilentQueueServerAdvice))
 	}
 	// Streams know servers by name, and the configuration by address. The remaining ones are taken
 	// for those that do not answer, unless there are more of them.
@@ -180,7 +180,7 @@ func judgeServerInUse(inUse serverState, silent []string) []health.Finding {
 	case !slices.ContainsFunc(inUse.streams, streamState.lacksLeader):
 		return nil
 	case slices.Contains(silent, inUse.name):
-		return []health.Finding{health.CutOffQueueServerInUse(inUse.name)}
+		return []health.Finding{health.SilentQueueServerInUse(inUse.name)}
 	}
 	return []health.Finding{health.QueueWithoutLeader(statustext.CheckQueueMajority)}
 }

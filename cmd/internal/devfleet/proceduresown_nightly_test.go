@@ -151,9 +151,9 @@ func TestOwnServicesProcedures(t *testing.T) {
 		name := cluster.serverOf("coordinator-" + s.leader())
 		relays.cut("route-" + name)
 		findings := s.watchFindings(time.Minute)
-		s.expect(findings, "the NATS server "+name+" answers clients, but is cut off from its peers")
+		s.expect(findings, "the NATS server "+name+" answers clients, but its peers do not hear from it")
 		others := slices.DeleteFunc(natsNames(), func(other string) bool { return other == name })
-		s.forbid(findings, strings.Join(others, "|"), "disk", startNATS)
+		s.forbid(findings, strings.Join(others, "|"), "disk is full", startNATS)
 		return func() { relays.mend("route-" + name) }
 	})
 	s.procedure("a flapping link from NATS to the leader", func() {

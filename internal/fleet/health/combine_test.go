@@ -45,8 +45,8 @@ func TestPathIsNotBlamedForWhatOnlyTheLeaderReads(t *testing.T) {
 }
 
 func TestPathIsNotBlamedForAServerThatIsCutOff(t *testing.T) {
-	expect(t, combine(map[string][]health.Finding{"a": {health.CutOffQueueServerInUse("nats-2")}}),
-		"coordinator a cannot use NATS, unlike b and c: its server, nats-2, is cut off; check the routes of nats-2")
+	expect(t, combine(map[string][]health.Finding{"a": {health.SilentQueueServerInUse("nats-2")}}),
+		"coordinator a cannot use NATS, unlike b and c: its server, nats-2, is not heard by its peers; stop nats-2")
 }
 
 func TestCoordinatorThatOthersReachIsNotDown(t *testing.T) {
