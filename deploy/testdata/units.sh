@@ -41,6 +41,13 @@ for unit in queue store coordinator@a agent@0 agent@1; do
 done
 says 'msg=audit .*token=admin' journalctl -u oomfleet-coordinator@a
 
+# A fault that passes, such as a missing program, does not keep the coordinator down.
+mv /usr/bin/fleetctl /usr/bin/fleetctl.away
+systemctl restart oomfleet-coordinator@a || true
+soon says '^auto-restart$' systemctl show --value -p SubState oomfleet-coordinator@a
+mv /usr/bin/fleetctl.away /usr/bin/fleetctl
+soon fleetctl matrix list
+
 # With the agent's key in place of its own, the coordinator names the cause.
 install -o oomfleet -m 600 fleet/agent/agent.nk /etc/oomfleet/queue.nk
 systemctl restart oomfleet-coordinator@a
@@ -49,7 +56,8 @@ soon says "holds an agent's key" journalctl -u oomfleet-coordinator@a
 # A coordinator that has learned of its removal says so, and is not restarted.
 printf 'b\nNothing is lost.\n' >/var/lib/oomfleet/coordinator-a/removed
 soon says 'was removed from the cluster' journalctl -u oomfleet-coordinator@a
-soon says '^dead$' systemctl show --value -p SubState oomfleet-coordinator@a
+soon says '^failed$' systemctl show --value -p SubState oomfleet-coordinator@a
+says '^4$' systemctl show --value -p ExecMainStatus oomfleet-coordinator@a
 
 dpkg -r oomfleet
 [ -z "$(systemctl list-units --plain --no-legend --state=active,activating 'oomfleet-*')" ]

@@ -86,10 +86,10 @@ func (s *site) recoverFromOne() {
 	s.duringOutage(func() { s.expect(s.sh(blocks[0]), "a is now the only member") })
 	s.awaitStatus(failureRows(s.t)["A configured coordinator has not joined the cluster."]...)
 
-	// b boots with its old data after all. It exits, and its unit does not start it again.
+	// b boots with its old data after all. It learns of its removal, and exits.
 	s.must(os.Rename(s.on("host-b", "lost"), s.dataDir("b")))
 	s.awaitOutput("ssh root@host-b 'systemctl start oomfleet-coordinator@b; cat oomfleet-coordinator@b.log'",
-		"was removed from the cluster.*\nskipped, because its ExecCondition has failed")
+		"was removed from the cluster")
 	s.loseData("b")
 
 	s.edit(s.file("a/fleet.yaml"), `(?m)^( +)(data_dir: .*-[bc])$`, "$1$2\n${1}join: true")

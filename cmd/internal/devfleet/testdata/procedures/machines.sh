@@ -61,10 +61,6 @@ is_running() { [ -e "$1.pid" ] && [ -e "/proc/$(cat "$1.pid")/exe" ]; }
 start_unit() {
 	! is_running "$1" || return 0
 	readable_config
-	if ! eval "$(unit_line "$1" ExecCondition)" >>"$1.log" 2>&1; then
-		echo "skipped, because its ExecCondition has failed" >>"$1.log"
-		return 0
-	fi
 	OOMFLEET_AGENT_FLAGS=$(cat agent-flags 2>/dev/null) bash -c "exec $(unit_line "$1" ExecStart)" </dev/null >>"$1.log" 2>&1 &
 	echo $! >"$1.pid"
 }
