@@ -82,6 +82,9 @@ def count_weights(sightings: Sightings, events: list[dict[str, Any]], allocation
     for allocates, _, number in number_events(events, start):
         if number in weights:
             size, is_sure = weights[number]
+            if is_sure and not allocates:
+                # Weights that came after the last work may have replaced unseen ones, as by an assignment to .data.
+                most_possible = max(most_possible, sure)
             change = size if allocates else -size
             possible += change
             sure += change if is_sure else 0

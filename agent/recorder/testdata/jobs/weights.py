@@ -112,6 +112,24 @@ def replaced_layer_by_layer():
 
 
 @case
+def updated_by_hand_at_the_end():
+    model = layers(8).cuda()
+    model(batch()).sum().backward()
+    for parameter in model.parameters():
+        parameter.data = parameter.data - 0.1 * parameter.grad
+    return 0
+
+
+@case
+def updated_by_hand_and_kept():
+    kept.append(layers(8).cuda())
+    kept[0](batch()).sum().backward()
+    for parameter in kept[0].parameters():
+        parameter.data = parameter.data - 0.1 * parameter.grad
+    return 8 * MIB
+
+
+@case
 def lazy():
     nn.Sequential(layer(), nn.LazyLinear(3584, bias=False)).cuda()(batch())
     return 8 * MIB
