@@ -74,6 +74,8 @@ type Config struct {
 	WatchEvery time.Duration
 	// IdleTimeout drains an agent that has had no task for so long; 0 is never.
 	IdleTimeout time.Duration
+	// OnDemand says that the agent is started and stopped as needed, so that nobody need miss it.
+	OnDemand bool
 	// ResumeAfter is how long no other process must have used the GPU before an agent
 	// with Deps.Neighbours works again; 0 is DefaultResumeAfter.
 	ResumeAfter time.Duration

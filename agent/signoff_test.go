@@ -23,9 +23,11 @@ func (q *lastWords) Announce(ctx context.Context, a proto.AgentInfo, ttl time.Du
 func TestSignOffSaysWhetherTheAgentIsMeantToRun(t *testing.T) {
 	for name, c := range map[string]struct {
 		idleTimeout     time.Duration
+		onDemand        bool
 		isDrained, want bool
 	}{
 		"stopped":                       {want: true},
+		"scaled to 0":                   {onDemand: true},
 		"drained":                       {isDrained: true},
 		"a batch job at its time limit": {idleTimeout: time.Hour},
 	} {
@@ -33,7 +35,7 @@ func TestSignOffSaysWhetherTheAgentIsMeantToRun(t *testing.T) {
 			deps := f.deps()
 			q := &lastWords{Queue: deps.Queue}
 			deps.Queue = q
-			a, err := agent.New(agent.Config{WorkDir: f.workDir, IdleTimeout: c.idleTimeout}, deps)
+			a, err := agent.New(agent.Config{WorkDir: f.workDir, IdleTimeout: c.idleTimeout, OnDemand: c.onDemand}, deps)
 			if err != nil {
 				f.Fatal(err)
 			}

@@ -38,6 +38,29 @@ const wslDevice = "/dev/dxg"
 // that says what to do when there is no such card, or when the driver hangs.
 func Open(which string) (*Card, probe.Identity, error) { return open(load, which) }
 
+// List returns the names for Open of this machine's cards, or of those that CUDA_VISIBLE_DEVICES allows if it is set.
+// With an error about an entry of that variable, it still returns the cards before that entry.
+func List() ([]string, error) {
+	var names []string
+	var err error
+	if !endsWithin(openWithin, func() { names, err = listCards() }) {
+		return nil, probe.Silent(openWithin)
+	}
+	return names, err
+}
+
+func listCards() ([]string, error) {
+	lib, err := load()
+	if err != nil {
+		return nil, err
+	}
+	if s := lib.initV2(); s != statusOK {
+		return nil, fmt.Errorf("start NVML: %s", s.explain())
+	}
+	defer lib.shutdown()
+	return (&Card{lib: lib}).list()
+}
+
 // open gives up on a driver that hangs: a call into one cannot be interrupted, and
 // keeps its thread.
 func open(load func() (*nvml, error), which string) (*Card, probe.Identity, error) {

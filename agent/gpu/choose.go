@@ -28,9 +28,50 @@ func (c *Card) choose(which string) error {
 	return nil
 }
 
+// list returns the names of the cards that CUDA_VISIBLE_DEVICES allows, or else the indexes of all. As in CUDA, the
+// variable ends at its first entry that names no card. That is an error unless the entry is empty or -1.
+func (c *Card) list() (names []string, err error) {
+	visible, restricted := os.LookupEnv("CUDA_VISIBLE_DEVICES")
+	if !restricted {
+		count, err := c.countCards()
+		for index := range count {
+			names = append(names, fmt.Sprint(index))
+		}
+		return names, err
+	}
+	var taken []uintptr
+	for entry := range strings.SplitSeq(visible, ",") {
+		entry = strings.TrimSpace(entry)
+		if len(names) > 0 && hidesCards(entry) {
+			break
+		}
+		if err := c.findVisible(entry); err != nil {
+			return names, fmt.Errorf("CUDA_VISIBLE_DEVICES=%q: %w; change the variable", visible, err)
+		}
+		if !slices.Contains(taken, c.handle) {
+			taken = append(taken, c.handle)
+			names = append(names, entry)
+		}
+	}
+	return names, nil
+}
+
+func hidesCards(entry string) bool { return entry == "" || entry == "-1" }
+
+// countCards fails if there is none.
+func (c *Card) countCards() (count uint32, err error) {
+	if s := c.lib.count(&count); s != statusOK {
+		return 0, fmt.Errorf("count the cards: %s", s.explain())
+	}
+	if count == 0 {
+		return 0, errors.New("the NVIDIA driver is here but shows no card: check nvidia-smi -L")
+	}
+	return count, nil
+}
+
 // findVisible opens the card that an entry of CUDA_VISIBLE_DEVICES names.
 func (c *Card) findVisible(entry string) error {
-	if entry == "" || entry == "-1" {
+	if hidesCards(entry) {
 		return errors.New("it hides all cards")
 	}
 	if err := c.find(entry); err != nil || strings.HasPrefix(entry, "GPU-") {
@@ -58,12 +99,9 @@ func (c *Card) find(which string) error {
 	case strings.HasPrefix(which, "GPU-"):
 		return c.findByUUID(which)
 	}
-	var count uint32
-	if s := c.lib.count(&count); s != statusOK {
-		return fmt.Errorf("count the cards: %s", s.explain())
-	}
-	if count == 0 {
-		return errors.New("the NVIDIA driver is here but shows no card: check nvidia-smi -L")
+	count, err := c.countCards()
+	if err != nil {
+		return err
 	}
 	index, err := strconv.ParseUint(which, 10, 32)
 	if err != nil && which != "" {

@@ -6,5 +6,5 @@
 // The library is opened at run time without cgo; a missing library or symbol is
 // an error with a sentence that says what to do, never a dead process.
 //
-// Start reading at Open, then Card.Sample.
+// Start reading at Open, then Card.Sample. List names the cards.
 package gpu

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/oomfleet/oomfleet/agent"
@@ -33,6 +34,8 @@ type AgentOptions struct {
 	// A real or a virtual card:
 	Python, PythonPath, Card string
 	Commands                 []string
+	// AllCards runs an agent for each real card, in place of Card.
+	AllCards bool
 	// Virtual is the model of a virtual card; zero for a real one.
 	Virtual virtualgpu.Card
 
@@ -47,10 +50,10 @@ type AgentOptions struct {
 
 	// When the agent works, and when it ends:
 	Drain, Idle, ResumeAfter time.Duration
-	OnlyWhenIdle             bool
+	OnlyWhenIdle, OnDemand   bool
 
 	Child bool
-	Ready func(address string) // called when a Child can take work
+	Ready func(address string) // if not nil, called when an agent can take work
 }
 
 // makeWorkDir creates the work folder, by default in the user's cache.
@@ -64,6 +67,9 @@ func (f *AgentOptions) makeWorkDir() error {
 		if card == "" && !f.Sim {
 			card, _, _ = strings.Cut(os.Getenv("CUDA_VISIBLE_DEVICES"), ",")
 		}
+		if f.AllCards {
+			card = "all"
+		}
 		f.WorkDir = filepath.Join(cache, "oomfleet", "agent-"+strings.NewReplacer("/", "-", " ", "-").Replace(card))
 	}
 	if err := os.MkdirAll(f.WorkDir, 0o700); err != nil {
@@ -72,15 +78,55 @@ func (f *AgentOptions) makeWorkDir() error {
 	return nil
 }
 
-// RunAgent runs prober, service and metrics until ctx ends.
-func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOptions) (err error) {
-	log := a.Log.With("component", "agent")
+// RunAgent runs an agent, or one for each card, and serves their metrics. When ctx ends, they are drained.
+func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOptions) error {
 	if !f.Sim {
 		a.Events.Info("starting: this agent is listed once it has loaded PyTorch, which can take minutes", "role", "agent", "python", f.Python)
 	}
 	if err := f.makeWorkDir(); err != nil {
 		return err
 	}
+	certificates, err := WatchCertificates(fleet, nil, a.Events)
+	if err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", f.MetricsAddr)
+	if err != nil {
+		return fmt.Errorf("listen for /metrics: %w: name another address with --metrics-addr", err)
+	}
+	f.MetricsAddr = listener.Addr().String()
+	if f.Child {
+		f.Drain = 0 // its parent waits for it, or has died
+	}
+	reg := NewMetrics()
+	metrics := promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
+	run := func(ctx context.Context) error { return a.runCard(ctx, fleet, f, reg) }
+	if f.AllCards && !f.Sim && f.Virtual.Name == "" { // the others are one card
+		cards, err := a.newCardSet(fleet, f)
+		if err != nil {
+			return errors.Join(err, listener.Close())
+		}
+		metrics = cards.serveMetrics(reg)
+		run = cards.run
+	}
+	// The other parts outlive ctx: they end with the agents, which end drained.
+	return runAll(context.WithoutCancel(ctx),
+		func(others context.Context) error {
+			ctx, drain := context.WithCancel(ctx)
+			defer drain()
+			defer context.AfterFunc(others, drain)()
+			return run(ctx)
+		},
+		certificates.Run,
+		func(ctx context.Context) error { return ServeHTTP(ctx, listener, MetricsHandler(metrics)) },
+	)
+}
+
+// runCard runs the agent of one card until it fails or has been drained, as it is when ctx ends.
+func (a *Process) runCard(
+	ctx context.Context, fleet *config.Fleet, f AgentOptions, reg prometheus.Registerer,
+) (err error) {
+	log := a.Log.With("component", "agent")
 	cfg, closeCard, err := proberConfig(ctx, fleet, f, log)
 	if err != nil {
 		return err
@@ -92,10 +138,6 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	}
 	var _ agent.JobFiles = prober // without this the agent would watch no job
 	defer func() { err = errors.Join(err, prober.Close()) }()
-	certificates, err := WatchCertificates(fleet, nil, a.Events)
-	if err != nil {
-		return err
-	}
 	host, _ := os.Hostname() // shown only; an agent without a name is one all the same
 	store, err := awaitService(ctx, log, func() (*trace.Store, error) {
 		return OpenTraces(ctx, fleet.Traces, "agent "+host+" "+f.WorkDir, log)
@@ -110,7 +152,6 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 		return QueueRefused(err)
 	}
 	defer q.Close()
-	reg := NewMetrics()
 	deps := proberDeps(prober, cfg)
 	deps.Queue = q
 	deps.Traces = store
@@ -118,30 +159,18 @@ func (a *Process) RunAgent(ctx context.Context, fleet *config.Fleet, f AgentOpti
 	deps.Events = a.Events
 	deps.Metrics = reg
 	service, err := agent.New(agent.Config{WorkDir: f.WorkDir, Host: cmp.Or(f.Host, host), PID: os.Getpid(), Version: a.Version,
-		IdleTimeout: f.Idle, ResumeAfter: f.ResumeAfter}, deps)
+		IdleTimeout: f.Idle, OnDemand: f.OnDemand, ResumeAfter: f.ResumeAfter}, deps)
 	if err != nil {
 		return err
 	}
-	listener, err := net.Listen("tcp", f.MetricsAddr)
-	if err != nil {
-		return fmt.Errorf("listen for /metrics: %w: name another address with --metrics-addr", err)
-	}
-	if f.Child {
-		f.Drain = 0 // its parent waits for it, or has died
-	}
-	// The parts outlive ctx: they end with the service, which ends drained.
 	return runAll(context.WithoutCancel(ctx),
 		runUntilDrained(ctx, service, f.Drain),
-		certificates.Run,
-		func(ctx context.Context) error {
-			return ServeHTTP(ctx, listener, MetricsHandler(promhttp.HandlerFor(reg, promhttp.HandlerOpts{})))
-		},
 		func(ctx context.Context) error {
 			select {
 			case <-service.Ready():
-				a.LogStart("agent", "simulated", f.Sim || cfg.Virtual, "metrics", listener.Addr().String(), "work_dir", f.WorkDir)
-				if f.Child {
-					f.Ready(listener.Addr().String())
+				a.LogStart("agent", "simulated", f.Sim || cfg.Virtual, "metrics", f.MetricsAddr, "work_dir", f.WorkDir)
+				if f.Ready != nil {
+					f.Ready(f.MetricsAddr)
 				}
 				<-ctx.Done()
 			case <-ctx.Done():

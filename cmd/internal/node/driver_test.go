@@ -4,6 +4,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"os/exec"
@@ -189,6 +190,24 @@ func TestNVMLChoosesTheCardAsCUDADoes(t *testing.T) {
 			}
 			if !strings.Contains(got, c.want) {
 				m.Errorf("%+v: got %s", c, got)
+			}
+		}
+	})
+}
+
+func TestNVMLListsOnlyTheCardsThatCUDAMayUse(t *testing.T) {
+	onPretendDriver(t, func(m *machine) {
+		m.set("more_cards", "2")
+		for visible, want := range map[string]string{
+			"3, GPU-a1":  "[3 GPU-a1] <nil>",
+			"1,GPU-a1,2": "[1 2] <nil>",
+			"0,-1,2":     "[0] <nil>",
+			"0,9,2":      `[0] CUDA_VISIBLE_DEVICES="0,9,2": card 9 does not exist`,
+			"":           `[] CUDA_VISIBLE_DEVICES="": it hides all cards`,
+		} {
+			m.Setenv("CUDA_VISIBLE_DEVICES", visible)
+			if got := fmt.Sprint(gpu.List()); !strings.HasPrefix(got, want) {
+				m.Errorf("%q: got %s, want %s", visible, got, want)
 			}
 		}
 	})

@@ -15,13 +15,17 @@ import (
 )
 
 func (a *app) agentCommand() *cobra.Command {
-	f := node.AgentOptions{Ready: a.ready}
+	var f node.AgentOptions
 	var virtual bool
 	var model string
 	var oddities []string
-	c := &cobra.Command{Use: "agent", Short: "Run an agent for one GPU", Args: cobra.NoArgs,
+	c := &cobra.Command{Use: "agent", Short: "Run an agent for one GPU, or one for each", Args: cobra.NoArgs,
 		Long: `Run an agent. It uses one GPU (--card) and takes the tasks for that GPU model and
 driver. It needs a Python with torch, and with transformers for ESMFold.
+
+With --all-cards, one process runs an agent for each GPU of the machine, or for each in
+CUDA_VISIBLE_DEVICES. A GPU whose agent cannot start is tried again while the others work.
+The process ends when no agent is left: with 0 if all were drained, and otherwise with an error.
 
 A matrix can also run your own commands. Those in the configuration file run in that
 file's folder; those given with --command run in the current folder. In both, "python"
@@ -61,6 +65,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 			ctx := cmd.Context()
 			if f.Child {
 				ctx = untilParentEnds(ctx)
+				f.Ready = a.ready
 			}
 			return a.process().RunAgent(ctx, fleet, f)
 		}}
@@ -73,6 +78,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	fl.StringVar(&f.PythonPath, "python-path", "", "folder with your own workload's module")
 	fl.StringArrayVar(&f.Commands, "command", nil, node.CommandUsage)
 	fl.StringVar(&f.Card, "card", "", "which GPU: nvidia-smi's index, or a UUID like GPU-... (default: the first that CUDA_VISIBLE_DEVICES allows)")
+	fl.BoolVar(&f.AllCards, "all-cards", false, "run an agent for each GPU of this machine")
 	fl.BoolVar(&virtual, "virtual", false, "run the real jobs on a virtual GPU; all results are marked simulated")
 	fl.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
 	fl.BoolVar(&f.Sim, "sim", false, "simulate the GPU; all results are marked simulated")
@@ -82,6 +88,8 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	fl.StringArrayVar(&f.SimArgs, "sim-arg", nil, "argument for the simulated runner; may be repeated (tests)")
 	fl.DurationVar(&f.Drain, "drain-time", 20*time.Second, "how long to wait for the current run after SIGTERM or Ctrl-C")
 	fl.DurationVar(&f.Idle, "idle-timeout", 0, "exit with 0 after this long without a task, like 5m; useful in a batch job (default: never)")
+	fl.BoolVar(&f.OnDemand, "on-demand", false,
+		"this agent runs only when needed, so the fleet does not warn when it stays offline")
 	fl.BoolVar(&f.OnlyWhenIdle, "only-when-idle", false, "work only while no other process uses the GPU")
 	fl.DurationVar(&f.ResumeAfter, "resume-after", agent.DefaultResumeAfter, "with --only-when-idle: how long the GPU must be idle before work resumes")
 	fl.StringVar(&f.SimNeighbour, "sim-neighbour", "", "file that says what another process holds of the simulated GPU (tests)")
@@ -92,6 +100,7 @@ current run. Then it stops the run, requeues the task and exits with 0.`,
 	c.MarkFlagRequired("config")
 	c.MarkFlagsMutuallyExclusive("virtual", "sim")
 	c.MarkFlagsMutuallyExclusive("virtual", "card")
+	c.MarkFlagsMutuallyExclusive("all-cards", "card")
 	return c
 }
 

@@ -8,6 +8,7 @@ import (
 func TestAgentRefusesWrongFlags(t *testing.T) {
 	for args, want := range map[string]string{
 		"--host $(NODE_NAME)":                 "is not a host name",
+		"--all-cards --card 1":                "[all-cards card]",
 		"--sim-odd ecc=1GiB":                  "add --sim",
 		"--virtual --gpu L4 --sim-driver 590": "--sim-driver is only for a simulated GPU",
 		"--sim --sim-odd fan=1":               "use ecc=1GiB",
