@@ -1,6 +1,6 @@
-# Untried on a GPU. An agent holds a whole card, so this is no DaemonSet: scale it up for
-# a sweep and to 0 afterwards, and choose cards and drivers with a nodeSelector. Keep it off
-# cards that HAMi, MPS or time slicing share, where neighbours change what it measures.
+# Untried on a GPU. Each of these agents holds a whole card: scale them up for a sweep and to 0 afterwards, and choose
+# cards and drivers with a nodeSelector. Keep them off cards that HAMi, MPS or time slicing share, where neighbours
+# change what they measure. The component every-node has agents that take no card, and see every new driver.
 #
 # By default the GPU Operator evicts no pod that has an emptyDir, so its driver upgrade fails on this pod's node. Scale
 # to 0 first, or set its Helm value driver.upgradePolicy.gpuPodDeletion.deleteEmptyDir=true, which holds for all pods.
@@ -28,7 +28,13 @@ spec:
       containers:
         - name: agent
           image: oomfleet-agent
-          args: [agent, --config=/etc/oomfleet/fleet.yaml, --work-dir=/var/lib/oomfleet/agent, "--metrics-addr=:7401", "--host=$(NODE_NAME)"]
+          args:
+            - agent
+            - --config=/etc/oomfleet/fleet.yaml
+            - --work-dir=/var/lib/oomfleet/agent
+            - --metrics-addr=:7401
+            - --host=$(NODE_NAME)
+            - --on-demand # no alert when it has been scaled to 0
           env:
             - {name: HOME, value: /var/lib/oomfleet}
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}

@@ -4,7 +4,8 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: oomfleet # also in the host names of fleet.yaml, webhook.yaml and make-keys
 resources: [namespace.yaml, coordinator.yaml, agent.yaml, webhook.yaml]
-# components: [kai] # for the KAI scheduler
+# For an agent on every GPU node, name one of every-node, every-node-nri and every-node-dra. For the KAI scheduler, add kai.
+# components: [every-node]
 # Keep a release's own tag. With one that moves, a restarted pod would upgrade itself, and could change the raft format.
 images:
   - {name: oomfleet-coordinator, newName: registry.example/oomfleet-coordinator, newTag: 0.12.0}

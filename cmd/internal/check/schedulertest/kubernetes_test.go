@@ -121,6 +121,9 @@ func testKubernetes(t *testing.T, m *machine) {
 	agent := startPod(t, m, "deployment/agent", "agent", "--sim")
 	m.await(t, "H200", "fleetctl", "agents", "list")
 	m.await(t, "11014", "fleetctl", "matrix", "submit", "one.yaml", "--wait")
+	if agents := m.run(t, "fleetctl", "agents", "list", "--json"); strings.Contains(agents, `"meant_to_run": true`) {
+		t.Errorf("scaling the Deployment to 0 would raise an alert:\n%s", agents)
+	}
 	agent.kill()
 	// The webhook's coordinator may be a follower, a moment behind.
 	all := strings.TrimPrefix(m.env[0], "OOMFLEET_SERVER=")
@@ -132,6 +135,7 @@ func testKubernetes(t *testing.T, m *machine) {
 		t.Run("a pod gets the form "+format, func(t *testing.T) { podGetsForm(t, m, format) })
 	}
 	t.Run("two claims share a GPU, and a third waits", func(t *testing.T) { claimsShareAGPU(t, m) })
+	t.Run("agents run on every node", func(t *testing.T) { agentsRunOnEveryNode(t, m) })
 	t.Run("HAMi shares the card", func(t *testing.T) { hamiShares(t, m) })
 	t.Run("KAI shares the card, under any torch", func(t *testing.T) { kaiShares(t, m) })
 	// From here on, pods of this size get a warning about the report.
