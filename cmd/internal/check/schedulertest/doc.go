@@ -6,5 +6,6 @@
 //	go test -tags long -v ./cmd/internal/check/schedulertest
 //
 // Nightly tests run a fleet on deploy/nats and MinIO, with the alerts of deploy/prometheus, and replace
-// its certificates. They need .ci/services and the tags long,nightly.
+// its certificates. They need .ci/services and the tags long,nightly. Another has the real Snakemake and Nextflow
+// submit jobs, and also needs .ci/workflow-tools.
 package schedulertest
