@@ -35,7 +35,8 @@ func TestSignOffSaysWhetherTheAgentIsMeantToRun(t *testing.T) {
 			deps := f.deps()
 			q := &lastWords{Queue: deps.Queue}
 			deps.Queue = q
-			a, err := agent.New(agent.Config{WorkDir: f.workDir, IdleTimeout: c.idleTimeout, OnDemand: c.onDemand}, deps)
+			cfg := agent.Config{WorkDir: f.workDir, IdleTimeout: c.idleTimeout, OnDemand: c.onDemand}
+			a, err := agent.New(cfg, deps)
 			if err != nil {
 				f.Fatal(err)
 			}

@@ -98,7 +98,8 @@ function workflows.read_engine(name, command)
 			.. "have it submit each task as a job that asks for its own cap", name)
 	end
 	if options["--local-groupid"] then
-		skip("a share is for one process, and Snakemake runs a group's jobs side by side: take the rule out of its group")
+		skip("a share is for one process, and Snakemake runs a group's jobs side by side: "
+			.. "take the rule out of its group")
 	end
 	if script.tasks > 1 then
 		skip("a share is for one process, and Snakemake's job has several tasks: ask for CPUs with threads")

@@ -105,7 +105,7 @@ func (s *cardSet) keepRunning(ctx context.Context, card string, giveUp context.C
 			return
 		}
 		pause := pauses.Next()
-		s.log.Error("this GPU's agent has failed, and will be started again", "card", card, "error", err, "pause", pause)
+		s.log.Error("this GPU's agent has failed, trying again", "card", card, "error", err, "pause", pause)
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):

@@ -31,7 +31,8 @@ var (
 )
 
 func startTwoCards(ctx context.Context) twoCards {
-	c := twoCards{orders: map[string]chan error{"0": make(chan error), "1": make(chan error)}, ended: make(chan error, 1)}
+	orders := map[string]chan error{"0": make(chan error), "1": make(chan error)}
+	c := twoCards{orders: orders, ended: make(chan error, 1)}
 	runCard := func(ctx context.Context, card string, reg prometheus.Registerer, ready func()) error {
 		reg.MustRegister(metric.Counter("agent_faults_total", "Faults."))
 		for {
@@ -47,7 +48,8 @@ func startTwoCards(ctx context.Context) twoCards {
 		}
 	}
 	pauses := backoff.Backoff{First: time.Second, Longest: time.Minute}
-	c.cardSet = &cardSet{cards: []string{"0", "1"}, runCard: runCard, pauses: pauses, log: slog.New(slog.DiscardHandler)}
+	log := slog.New(slog.DiscardHandler)
+	c.cardSet = &cardSet{cards: []string{"0", "1"}, runCard: runCard, pauses: pauses, log: log}
 	go func() { c.ended <- c.run(ctx) }()
 	return c
 }
@@ -62,12 +64,13 @@ func TestProcessEndsOnlyWhenNoCardsAgentIsLeft(t *testing.T) {
 		orders []order
 		want   string
 	}{
-		"one fails again and again": {[]order{{"0", errLostCard}, {"0", errLostCard}, {"0", errLostCard}}, goesOn},
-		"one is drained":            {[]order{{"0", nil}}, goesOn},
-		"one recovers in time":      {[]order{{"0", errLostCard}, {"0", errBecomeReady}, {"1", errLostCard}}, goesOn},
-		"both are drained":          {[]order{{"0", nil}, {"1", nil}}, ""},
-		"both fail":                 {[]order{{"1", errLostCard}, {"0", errLostCard}}, "card 0: it is lost\ncard 1: it is lost"},
-		"the last one is drained":   {[]order{{"0", errLostCard}, {"1", nil}}, "card 0: it is lost"},
+		"one keeps failing":       {[]order{{"0", errLostCard}, {"0", errLostCard}, {"0", errLostCard}}, goesOn},
+		"one is drained":          {[]order{{"0", nil}}, goesOn},
+		"one recovers in time":    {[]order{{"0", errLostCard}, {"0", errBecomeReady}, {"1", errLostCard}}, goesOn},
+		"both are drained":        {[]order{{"0", nil}, {"1", nil}}, ""},
+		"the last one is drained": {[]order{{"0", errLostCard}, {"1", nil}}, "card 0: it is lost"},
+		"both fail": {
+			[]order{{"1", errLostCard}, {"0", errLostCard}}, "card 0: it is lost\ncard 1: it is lost"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cards := startTwoCards(t.Context())

@@ -120,7 +120,8 @@ func installPretendDriver(t *testing.T, m *machine) {
 // startNodeAgents returns the process, and a channel that gets the error of its end.
 func startNodeAgents(t *testing.T, m *machine, isContainer bool) (*os.Process, <-chan error) {
 	args := []string{"fleetctl", "agent", "--config=fleet.yaml", "--work-dir=work", "--python-path=" + m.at("python"),
-		"--all-cards", "--only-when-idle", "--drain-time=0s", "--resume-after=1s", "--command=job=python job.py {seq_len}"}
+		"--all-cards", "--only-when-idle", "--drain-time=0s", "--resume-after=1s",
+		"--command=job=python job.py {seq_len}"}
 	if isContainer {
 		args = append([]string{"unshare", "--mount-proc"}, args...)
 	}
@@ -179,7 +180,8 @@ func countRuns(t *testing.T, m *machine) int {
 // awaitAgents waits until the list of agents has some words so many times.
 func awaitAgents(t *testing.T, m *machine, words string, count int) {
 	t.Helper()
-	for began, tick := time.Now(), time.Tick(200*time.Millisecond); ; <-tick {
+	began := time.Now()
+	for tick := time.Tick(200 * time.Millisecond); ; <-tick {
 		agents := m.run(t, "fleetctl", "agents", "list", "--all", "--json")
 		if strings.Count(agents, words) == count {
 			return
@@ -193,6 +195,8 @@ func awaitAgents(t *testing.T, m *machine, words string, count int) {
 // awaitSweep waits until the policy's largest cell has been measured under a driver.
 func awaitSweep(t *testing.T, m *machine, driver string) {
 	t.Helper()
+	began := time.Now()
+	defer func() { t.Logf("the sweep under driver %s took %v", driver, time.Since(began)) }()
 	m.await(t, `"basis": "boundary"`, "fleetctl", "quota", "recommend", "--workload=job", "--seq-len=400",
 		"--driver="+driver, "--json")
 	awaitAgents(t, m, `"state": "idle"`, nodeCards)
@@ -200,7 +204,8 @@ func awaitSweep(t *testing.T, m *machine, driver string) {
 
 func awaitCondition(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for began, tick := time.Now(), time.Tick(20*time.Millisecond); !holds(); <-tick {
+	began := time.Now()
+	for tick := time.Tick(20 * time.Millisecond); !holds(); <-tick {
 		if time.Since(began) > patience {
 			t.Fatal("waited in vain for " + what)
 		}

@@ -62,7 +62,8 @@ func agentsRunOnEveryNode(t *testing.T, m *machine) {
 	flags := []string{"--kubeconfig=.kube/config", "--leader-elect=false", "--secure-port=0",
 		"--feature-gates=DRAConsumableCapacity=true"}
 	m.start(t, append([]string{"kube-scheduler"}, flags...)...)
-	m.start(t, append([]string{"kube-controller-manager", "--controllers=daemonset,resourceclaim-controller"}, flags...)...)
+	const controllers = "--controllers=daemonset,resourceclaim-controller"
+	m.start(t, append([]string{"kube-controller-manager", controllers}, flags...)...)
 	m.write(t, "node.yaml", operatorsNode, 0o644)
 	m.write(t, "production.yaml", productionPod, 0o644)
 	m.run(t, "kubectl", "apply", "-f", "node.yaml")

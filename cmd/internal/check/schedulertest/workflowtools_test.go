@@ -61,7 +61,8 @@ func TestWorkflowTools(t *testing.T) {
 func checkTask(t *testing.T, m *machine, name, want, told string) {
 	t.Helper()
 	var answers string
-	for line := range strings.Lines(m.run(t, "squeue", "-h", "-t", "all", "-O", "name:60,comment:60,admin_comment:400")) {
+	jobs := m.run(t, "squeue", "-h", "-t", "all", "-O", "name:60,comment:60,admin_comment:400")
+	for line := range strings.Lines(jobs) {
 		if strings.Contains(line, name) {
 			answers += line
 		}
@@ -133,7 +134,8 @@ func nextflowSubmits(t *testing.T, m *machine) {
 		calls += c.name + "(Channel.of(1, 2))\n"
 	}
 	m.write(t, "main.nf", processes+"workflow {\n"+calls+"}\n", 0o644)
-	m.write(t, "nextflow.config", "conda.enabled = true\napptainer.enabled = true\nexecutor.pollInterval = '1s'\n", 0o644)
+	const config = "conda.enabled = true\napptainer.enabled = true\nexecutor.pollInterval = '1s'\n"
+	m.write(t, "nextflow.config", config, 0o644)
 	m.run(t, "nextflow", "run", "main.nf", "-ansi-log", "false")
 	for _, c := range cases {
 		checkTask(t, m, c.name, c.want, c.told)
