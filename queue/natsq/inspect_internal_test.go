@@ -66,7 +66,7 @@ func TestOnlyAServerWithALeaderIsAskedAboutItsPeers(t *testing.T) {
 		return serverState{name: name, version: "2.12.1", streams: slices.Repeat([]streamState{{info: info}}, 3)}
 	}
 	const warning = "the NATS server b answers clients, but its peers do not hear from it; " +
-		"if its log has a write error, repair its disk and restart it; otherwise check its routes to the others"
+		"check its routes; restart it if it logs a write error"
 	for _, cutOff := range []serverState{view("b", "", "a", "b", "c"), view("b", "b", "a", "c")} {
 		servers := []serverState{view("a", "a", "b"), cutOff, view("c", "a", "b")}
 		if found := judgeQueue(servers, servers[2], 3); len(found) != 1 || found[0].String() != warning {

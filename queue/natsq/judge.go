@@ -160,7 +160,8 @@ func judgePeers(servers []serverState, silent []string) (found []health.Finding)
 			continue
 		}
 		message := "the NATS server " + name + " answers clients, but its peers do not hear from it"
-		found = append(found, health.New(health.QueueWeak, name, message, health.SilentQueueServerAdvice))
+		const advice = "check its routes; restart it if it logs a write error"
+		found = append(found, health.New(health.QueueWeak, name, message, advice))
 	}
 	// Streams know servers by name, and the configuration by address. The remaining ones are taken
 	// for those that do not answer, unless there are more of them.

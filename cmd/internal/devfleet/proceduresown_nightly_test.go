@@ -153,7 +153,7 @@ func TestOwnServicesProcedures(t *testing.T) {
 		findings := s.watchFindings(time.Minute)
 		s.expect(findings, "the NATS server "+name+" answers clients, but its peers do not hear from it")
 		others := slices.DeleteFunc(natsNames(), func(other string) bool { return other == name })
-		s.forbid(findings, strings.Join(others, "|"), "disk is full", startNATS)
+		s.forbid(findings, strings.Join(others, "|"), "disk", startNATS)
 		return func() { relays.mend("route-" + name) }
 	})
 	s.procedure("a flapping link from NATS to the leader", func() {

@@ -46,7 +46,7 @@ func TestPathIsNotBlamedForWhatOnlyTheLeaderReads(t *testing.T) {
 
 func TestPathIsNotBlamedForAServerThatIsCutOff(t *testing.T) {
 	expect(t, combine(map[string][]health.Finding{"a": {health.SilentQueueServerInUse("nats-2")}}),
-		"coordinator a cannot use NATS, unlike b and c: its server, nats-2, is not heard by its peers; stop nats-2")
+		"coordinator a cannot use NATS, unlike b and c: NATS peers do not hear nats-2; check the routes of nats-2")
 }
 
 func TestCoordinatorThatOthersReachIsNotDown(t *testing.T) {

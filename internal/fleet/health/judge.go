@@ -158,16 +158,12 @@ func QueueWithoutLeader(advice string) Finding {
 	return f.WithDetail(detail).CausedBy(CauseQueueCluster)
 }
 
-// SilentQueueServerAdvice is for a NATS server that answers clients, but not its peers. Two causes look alike: it has
-// lost its routes, or it has stopped its part of the streams after a write error, which only a restart undoes.
-const SilentQueueServerAdvice = "if its log has a write error, repair its disk and restart it; " +
-	"otherwise check its routes to the others"
-
 // SilentQueueServerInUse reports that a coordinator is connected to a NATS server that its peers do not hear from.
+// Lost routes and a write error look alike from outside, but only a restart undoes the second.
 func SilentQueueServerInUse(name string) Finding {
 	message := "the coordinators use the NATS server " + name + ", which its peers do not hear from, so sweeps wait"
-	f := New(QueueDown, "", message, "stop "+name+" so that its clients move; "+SilentQueueServerAdvice)
-	return f.WithDetail("its server, " + name + ", is not heard by its peers").CausedBy(CauseQueueCluster)
+	f := New(QueueDown, "", message, "check the routes of "+name+"; restart it if it logs a write error")
+	return f.WithDetail("NATS peers do not hear " + name).CausedBy(CauseQueueCluster)
 }
 
 // QueueServerFailure reports one NATS server that cannot be used, while others can.
