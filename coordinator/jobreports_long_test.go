@@ -182,17 +182,14 @@ func testReportedMiss(t *testing.T, memory *cardMemory) {
 	if after := r.quotaOf(65); after.Card > before.Card+before.Card/10 {
 		t.Errorf("length 65, between two swept sizes, got %s and now gets %s", before.Card, after.Card)
 	}
-	// Length 67 has exceeded length 68, as it would after growth. So the policy measures the job once more.
-	if ran := r.takeRuns(); len(ran) != 1+4+4 {
-		t.Errorf("the size, a spot check of 4 cells and their new measurement ran %v", ran)
+	// Length 67 has exceeded length 68, but the spot check shows that the job has not grown.
+	if ran := r.takeRuns(); len(ran) != 1+4 || r.countIncreases() > 0 {
+		t.Errorf("the size and a spot check of 4 cells ran %v, with %d increases", ran, r.countIncreases())
 	}
 	all := r.rollouts()
 	sweeps := r.replica.View().Sweeps
-	if len(all) != 2 || sweeps[all[0].After].Reported.Answers[0].After.Reserve != a.Card {
+	if len(all) != 1 || sweeps[all[0].After].Reported.Answers[0].After.Reserve != a.Card {
 		t.Fatalf("no rollout has the new reserve of %s: %+v", a.Card, all)
-	}
-	if verdict := sweeps[all[1].After].Rollout.Verdict; verdict.Changed != 0 {
-		t.Errorf("the swept sizes have changed: %+v", verdict)
 	}
 	r.wantReported()
 }
@@ -290,12 +287,8 @@ func testReportWithoutPolicy(t *testing.T, memory *cardMemory) {
 	r.remeasureWhatIsDue()
 	r.restLong()
 	r.wantReported()
-	r.wantWarning(64, "it allocates differently")
-	r.wantFinding("submit the matrix plain again")
+	r.wantFinding()
 	r.must(r.findAnswerBelowRun())
-	r.submitMatrix("plain", threeLengths, uncertified, false)
-	r.restLong()
-	r.wantReported()
 	r.wantReserve(64, largeReserve)
 }
 
