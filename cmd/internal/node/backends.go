@@ -21,9 +21,10 @@ import (
 // startCheckWithin is how long a coordinator that has a registry to serve waits for NATS or S3.
 const startCheckWithin = 5 * time.Second
 
-// backends opens NATS and S3 for a coordinator. One that has data starts whatever they say, since schedulers need its
-// answers, and repeats the tests in the background. A first start fails on wrong keys or settings. That of a new
-// fleet, where a wrong address is likelier than an outage, also fails if a service has not answered within startWait.
+// backends opens NATS and the trace store for a coordinator. One that has data starts whatever they say, since
+// schedulers need its answers, and repeats the tests in the background. A first start fails on wrong keys or settings.
+// That of a new fleet, where a wrong address is likelier than an outage, also fails if a service has not answered
+// within startWait.
 type backends struct {
 	log     *slog.Logger
 	hasData bool
@@ -52,24 +53,51 @@ func tryService[T any](ctx context.Context, b *backends, open func(context.Conte
 
 func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Store, error) {
 	store, failure := tryService(ctx, b, func(ctx context.Context) (*trace.Store, error) {
-		return OpenTraces(ctx, t, "", b.log)
+		return unlessStuck(ctx, func() (*trace.Store, error) { return OpenTraces(ctx, t, "", b.log) })
 	})
 	isRefusal := errors.Is(failure, trace.ErrRefused) || errors.Is(failure, trace.ErrClockSkew)
 	canWait := b.hasData || (b.hasRegistry && !isRefusal)
-	if failure == nil || !canWait || t.Dir != "" {
+	if failure == nil || !canWait {
 		return store, failure
 	}
-	driver, err := newS3Driver(t)
+	driver, err := newUntriedDriver(t)
 	if err != nil {
 		return nil, failure
 	}
 	b.log.Warn("starting without the trace store; requests that need it fail until it is back", "error", failure)
 	store = trace.NewStore(driver).WithClock(time.Now)
 	b.postponed = append(b.postponed, func(ctx context.Context) error {
-		_, err := store.Prepare(ctx)
+		_, err := unlessStuck(ctx, func() (string, error) { return store.Prepare(ctx) })
 		return err
 	})
 	return store, nil
+}
+
+// stuckAfter is how long a call may go on after its context has ended. One that heeds it has a better error to give.
+const stuckAfter = time.Second
+
+// unlessStuck leaves a call behind that outlasts its context, as one to a dead network folder does.
+func unlessStuck[T any](ctx context.Context, call func() (T, error)) (none T, _ error) {
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		value, err := call()
+		done <- result{value, err}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-ctx.Done():
+	}
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-time.After(stuckAfter):
+		return none, fmt.Errorf("open the trace store: %w", errStoreSilent)
+	}
 }
 
 // openTestedQueue connects to NATS, and puts a test message through it.

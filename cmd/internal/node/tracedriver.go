@@ -37,6 +37,14 @@ func newS3Driver(t config.Traces) (*s3x.Driver, error) {
 	return s3x.New(c)
 }
 
+// newUntriedDriver returns the driver of a store that cannot be used yet.
+func newUntriedDriver(t config.Traces) (trace.Driver, error) {
+	if t.Dir != "" {
+		return dir.NewUnprepared(t.Dir)
+	}
+	return newS3Driver(t)
+}
+
 // BucketKeepsDeleted reports whether the trace store is known to be a bucket in which deleting frees no space.
 func BucketKeepsDeleted(ctx context.Context, t config.Traces) bool {
 	driver, err := newS3Driver(t)

@@ -45,11 +45,11 @@ type Driver struct {
 // a day ago left unfinished is removed. It fails with trace.ErrRefused when the
 // folder cannot be made or written.
 func New(root string) (*Driver, error) {
-	abs, err := filepath.Abs(root)
+	d, err := NewUnprepared(root)
 	if err != nil {
-		return nil, fmt.Errorf("open trace folder %s: %w", root, err)
+		return nil, err
 	}
-	d := &Driver{root: abs, flush: new(flush)}
+	abs := d.root
 	if err := os.MkdirAll(d.path(tempDir), 0o755); err != nil {
 		if errors.Is(err, fs.ErrNotExist) { // it cannot be made: nothing that could be missing
 			err = fmt.Errorf("%w: %w", fs.ErrPermission, err)
@@ -68,6 +68,15 @@ func New(root string) (*Driver, error) {
 		}
 	}
 	return d, nil
+}
+
+// NewUnprepared is New for a folder that cannot be used yet. It does not touch it; Prepare does that later.
+func NewUnprepared(root string) (*Driver, error) {
+	abs, err := filepath.Abs(root)
+	if err != nil {
+		return nil, fmt.Errorf("open trace folder %s: %w", root, err)
+	}
+	return &Driver{root: abs, flush: new(flush)}, nil
 }
 
 // Prepare makes the folder again after it was lost or emptied; see trace.Store.Prepare. Put does not, because
