@@ -202,6 +202,9 @@ func policyOf(add registry.AddSweep) rollout.Policy {
 
 func describeReplacement(old, next rollout.Policy) string {
 	text := fmt.Sprintf("this replaces the rollout policy %s", old.Sweep.ID)
+	if old.By != "" {
+		text += ", submitted by the token " + old.By
+	}
 	if old.GPU == next.GPU {
 		return text
 	}
