@@ -144,6 +144,13 @@ groups:
         annotations:
           summary: 'Agents that were stopped without a drain, and have stayed offline: {{ $value }}'
           do: fleetctl cluster status names their hosts; start each, or remove it with fleetctl agents forget
+      - alert: OOMFleetGPUsUnreported
+        expr: max(oomfleet_findings{kind="gpus_unreported"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'GPUs that have not reported since a backup was restored: {{ $value }}'
+          do: fleetctl cluster status names their hosts; start each agent, or remove it with fleetctl agents forget
       - alert: OOMFleetAgentsQuarantined
         expr: max(oomfleet_findings{kind="agents_quarantined"}) > 0
         for: 15m
