@@ -195,6 +195,12 @@ var reasonCases = map[warning.Code]struct {
 		c.remeasureWith(4 * proto.MiB)
 	}},
 	warning.NoRevision: {InPin, (*reasonCase).askComingDriver},
+	warning.Restored: {InBoth, func(c *reasonCase) {
+		c.now = time.Now().Add(-2 * time.Hour) // the API reads the real clock
+		c.wait(0)
+		c.sweepUsual()
+		c.restoreWithout(c.gpus[1])
+	}},
 	warning.Remark: {InQuota, func(c *reasonCase) {
 		c.sweepUsual()
 		c.gpus[1].Odd.Context = 300 * proto.MiB

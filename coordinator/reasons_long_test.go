@@ -48,6 +48,10 @@ func TestEveryReaderAgreesAboutEveryReason(t *testing.T) {
 	}
 	for _, definition := range warning.Definitions() {
 		t.Run(string(definition.Code), func(t *testing.T) {
+			if definition.Code == warning.BuiltIn { // which no fleet gives
+				readers{t, "none", fleetctl}.checkBuiltIn()
+				return
+			}
 			fleet := coordinator.NewReasonFleet(t, definition.Code)
 			readers{t, serve(t, fleet), fleetctl}.check(definition, fleet)
 		})
@@ -106,6 +110,13 @@ func (r readers) check(definition warning.Definition, fleet coordinator.ReasonFl
 	}
 	if hasPiece && fleet.Where != coordinator.InPin && quota.Trusted != piece.Trusted {
 		r.t.Errorf("the quota says %+v, and the formula %+v", quota, piece)
+	}
+}
+
+func (r readers) checkBuiltIn() {
+	v := r.decode(r.fleetctl, "quota", "recommend", "--json", "--seq-len=128", "--gpu=H200")
+	if !v.warnings().Has(warning.BuiltIn) || !v.Trusted {
+		r.t.Errorf("got %+v, expected the note %s", v, warning.BuiltIn)
 	}
 }
 

@@ -172,6 +172,7 @@ func headline(kind health.Kind) string {
 		health.TaskPanicked:        "Background tasks that panicked: #",
 		health.StoreSlow:           "It is slow",
 		health.AgentsShareID:       "Ids that several agents have: #",
+		health.GPUsUnreported:      "Not reported since the restore: #",
 		health.AgentsOffline:       "Stopped without a drain: #",
 		health.TokensDiffer:        "Their token files differ",
 		health.TokensRefused:       "Token files that cannot be read: #",

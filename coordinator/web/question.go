@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -140,23 +141,26 @@ func (s *site) fits(r *http.Request, client *api.Client, a asked) (answered, err
 	q.Set("card_memory", a.Card)
 	q.Set("advice", "true")
 	ask := func(c *api.Client, q url.Values) (api.Largest, error) { return c.MaxSeqLen(r.Context(), q) }
-	answer, err := askWithFallback(s, client, q, ask)
+	found, err := askWithFallback(s, client, q, ask)
 	others := []func() (api.Largest, error){
 		func() (api.Largest, error) { return ask(client, carryingOver(q)) },
-		func() (api.Largest, error) { return askBuiltIn(s, q, ask) },
+		func() (api.Largest, error) {
+			builtIn, err := askBuiltIn(s, q, ask)
+			return answer.InPlaceOfFleet(builtIn, "no sweep has lengths that fill this card"), err
+		},
 	}
 	if a.Subject.isForAllDrivers() { // that question has carried over already
 		others = others[1:]
 	}
 	for _, other := range others {
-		if err != nil || answer.LimitedBy != "domain" {
+		if err != nil || found.LimitedBy != "domain" {
 			break
 		}
-		if longer, err := other(); err == nil && longer.Value > answer.Value {
-			answer = longer
+		if longer, err := other(); err == nil && longer.Value > found.Value {
+			found = longer
 		}
 	}
-	return answered{asked: a, Largest: &answer}, err
+	return answered{asked: a, Largest: &found}, err
 }
 
 // Longest is the question for the longest run that fits.
@@ -181,16 +185,16 @@ func carryingOver(q url.Values) url.Values {
 // askWithFallback asks the fleet. Where it has not swept enough, its other drivers come next, and then the
 // built-in measurements, which know nothing of a new driver. The templates mark both.
 func askWithFallback[T any](s *site, client *api.Client, q url.Values, ask func(*api.Client, url.Values) (T, error)) (T, error) {
-	answer, err := ask(client, q)
+	found, err := ask(client, q)
 	if p, ok := errors.AsType[*api.Problem](err); ok && (p.Code == string(quota.OutsideDomain) || p.Code == string(quota.NotCovered)) {
 		if estimate, err := ask(client, carryingOver(q)); err == nil {
 			return estimate, nil
 		}
 		if builtIn, err := askBuiltIn(s, q, ask); err == nil {
-			return builtIn, nil
+			return answer.InPlaceOfFleet(builtIn, p.Message), nil
 		}
 	}
-	return answer, err
+	return found, err
 }
 
 func askBuiltIn[T any](s *site, q url.Values, ask func(*api.Client, url.Values) (T, error)) (none T, _ error) {

@@ -35,7 +35,9 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 		for i, c := range items {
 			own := job.findGaps(c)
 			gaps = gaps.With(own)
-			items[i] = withNotes(warn(c, own.WarningsInBrief().With(stale)...))
+			restored := f.fleet.DescribeUnreported(c.Origin, c.Group.GPU)
+			ofPieces = ofPieces.With(restored) // not in the answer's own notes, which strict clients take for warnings
+			items[i] = withNotes(warn(c, own.WarningsInBrief().With(stale, restored)...))
 		}
 		f.Coefficients = append(f.Coefficients, items...)
 	}
@@ -69,7 +71,8 @@ func shareSentences(missing []proto.MissingFormula, warnings warning.List) []pro
 
 // withNotes repeats a piece's warnings in its notes, apart from those that are the same for the whole answer.
 func withNotes(c proto.Coefficients) proto.Coefficients {
-	own := warning.FromReasons(c.Reasons).Without(warning.NotCovered, warning.Stale, warning.Simulated)
+	ofWholeAnswer := []warning.Code{warning.NotCovered, warning.Stale, warning.Simulated, warning.Restored}
+	own := warning.FromReasons(c.Reasons).Without(ofWholeAnswer...)
 	c.Notes = lists.AddNew(c.Notes, own.Messages()...)
 	return c
 }

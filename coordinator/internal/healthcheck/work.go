@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -26,6 +27,7 @@ func (c Coordinator) checkWork(ctx context.Context) (report health.Report) {
 		behind.Findings(),
 		reportUnmeasuredDrivers(view, behind),
 		health.Agents(known),
+		reportUnreported(view, known),
 	)
 	if err != nil {
 		// The inventory still knows which GPUs differ or vanished, but not whether an agent is there now.
@@ -41,6 +43,17 @@ func (c Coordinator) checkWork(ctx context.Context) (report health.Report) {
 	}
 	report.Findings = append(report.Findings, waiting...)
 	return report
+}
+
+// reportUnreported leaves out the GPUs that are online, whose reports the leader is about to store.
+func reportUnreported(view registry.View, known []proto.AgentInfo) []health.Finding {
+	isUnreported := map[proto.AgentID]bool{}
+	for _, gpu := range inventory.ListUnreported(view, time.Now()) {
+		isUnreported[gpu.ID] = true
+	}
+	return health.UnreportedGPUs(lists.Keep(known, func(a proto.AgentInfo) bool {
+		return isUnreported[a.ID] && (a.State == proto.AgentOffline || a.State == proto.AgentUnknown)
+	}))
 }
 
 // reportClocks reports the agents whose clock the leader has found to be off. One list of agents cannot tell a slow

@@ -168,7 +168,9 @@ func (r Recommendation) DescribeChecks() string {
 		return "an upper bound from the cap formula"
 	case BasisNeighbour:
 		return "estimated from the swept cells"
-	default:
-		return "predicted; this size never ran"
 	}
+	if len(r.Drivers) > 1 { // it may have run under the others
+		return "predicted; this size never ran under driver " + r.Driver
+	}
+	return "predicted; this size never ran"
 }

@@ -160,6 +160,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 			warnings = warnings.With(wording.Untested())
 		}
 	}
+	warnings = g.fleet.NameUnswept(g.job(), c.Domain, warnings)
 	warnings = warnings.With(g.listMisfits(c.Domain)...).With(g.takenBack())
 	if found, isTooLow := lacks[c.Domain]; isTooLow {
 		c = formulaset.Add(c, "slack", float64(found.bytes))

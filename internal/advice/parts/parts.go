@@ -151,7 +151,7 @@ func (p Part) Warnings(from Key) (warnings warning.List) {
 		warnings = warnings.With(wording.StandInDriver(p.Driver.Version))
 	}
 	if !p.hasTorchOf(from) {
-		warnings = warnings.With(wording.StandInTorch(p.Torch, from.Table.FullTorch(from.Torch)))
+		warnings = warnings.With(wording.StandInTorchInUse(p.Torch, from.Table.FullTorch(from.Torch)))
 	}
 	return warnings
 }

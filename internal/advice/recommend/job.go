@@ -100,6 +100,7 @@ func (j *job) find(size facts.Size, o models.Options, find finder) (boundary.Fin
 		}
 		q := results.Ask(size, o)
 		f, err := answerPart(raises.Input{Query: q, Part: part}, from, find)
+		f.Warnings = j.source.NameUnswept(results.Job, size.Domain(), f.Warnings)
 		return f, err == nil && isExact(q, f), err
 	})
 	if err != nil {
@@ -150,6 +151,7 @@ func (j *job) complete(answers []parts.Answered[boundary.Finding]) boundary.Find
 		f = f.Warn(j.findGaps(f).Warnings()...)
 		f = f.Warn(parts.DescribeVersions(answers), wording.Remark("%s", j.match.OtherVariants))
 		f = f.Warn(j.source.DescribeStopped(f.Origin, f.GPU, parts.Versions(j.match.Drivers), f.Workload))
+		f = f.Warn(j.source.DescribeUnreported(f.Origin, f.GPU))
 	}
 	if !j.match.NamesSeveralDrivers && len(f.Drivers) == 1 && f.Drivers[0].CarriedFrom == "" {
 		f.Drivers = nil

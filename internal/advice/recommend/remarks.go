@@ -44,8 +44,7 @@ func listRemarks(q *boundary.Query, f boundary.Finding) (remarks warning.List) {
 	}
 	remarks = remarks.With(wording.Simulated(f.Origin, f.Driver))
 	if q.BuiltIn != nil {
-		remark("no fleet was asked: these are built-in measurements of one %s, driver %s, torch %s",
-			f.GPU, f.Driver, q.Summary.Torch())
+		remarks = remarks.With(wording.BuiltIn(f.GPU, f.Driver, q.Summary.Torch()))
 	}
 	if f.NoRetry == nil {
 		remark("the no-retry quota is unknown: at this quota there may be allocator retries, which cost time")

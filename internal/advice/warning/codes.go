@@ -32,6 +32,8 @@ const (
 	JobReported     Code = "job_reported"
 	BelowNewest     Code = "below_newest"
 	NoRevision      Code = "no_revision"
+	BuiltIn         Code = "built_in"
+	Restored        Code = "restored"
 	Remark          Code = "remark"
 )
 
@@ -61,7 +63,7 @@ func Definitions() []Definition {
 		{Extrapolated, unchecked, "a curve was followed beyond the runs that it was fitted to"},
 		{Unreliable, unchecked, "imported runs do not bear out the curve that was fitted to them"},
 		{OutOfDate, unchecked, "the firmware or software has changed, or the job has grown, since it was measured"},
-		{StandIn, unchecked, "the answer comes from another driver, torch or version of the job"},
+		{StandIn, unchecked, "the answer comes from another driver, torch, version of the job or built-in data"},
 		{OtherCard, unchecked, "the job was measured on another GPU model, or built-in data under another driver"},
 		{Withdrawn, unchecked, "the results behind a pinned formula were retracted or removed"},
 
@@ -75,6 +77,8 @@ func Definitions() []Definition {
 		{JobReported, note, "a job of this size has just run out of memory under this cap"},
 		{BelowNewest, note, "a pinned formula is lower than the newest one, but enough for all that is known"},
 		{NoRevision, note, "the formula has no revision that could be pinned"},
+		{BuiltIn, note, "the answer comes from the built-in measurements, and not from a fleet"},
+		{Restored, note, "a backup was restored, and some GPUs have not reported since"},
 		{Remark, note, "anything else"},
 	}
 }

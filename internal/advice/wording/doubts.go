@@ -179,10 +179,20 @@ func OutOfDate(driver string, added proto.Bytes, grown registry.GrownRun) warnin
 // RemeasureCommand measures the results again that are out of date.
 const RemeasureCommand = "fleetctl matrix submit --remeasure"
 
+// runRemeasure ends a warning about something that today's GPUs have, and that has not been measured.
+const runRemeasure = "run " + RemeasureCommand
+
+// SweptElsewhere is the message for sizes that no run vouches for under one driver, torch or version of the job,
+// although they were swept under another.
+func SweptElsewhere(here, there string) string {
+	return fmt.Sprintf("not measured yet under %s, since this size was swept only under %s; %s",
+		here, there, runRemeasure)
+}
+
 // StandInDriver is for a driver under which the job has no results at these sizes.
 func StandInDriver(driver string) warning.Warning {
-	return newf(warning.StandIn, "not measured yet under driver %.64s, so this is estimated from another driver: "+
-		"sweep the job under that one too", driver)
+	return newf(warning.StandIn, "not measured yet under driver %.64s, so this is estimated from another one; "+
+		"with that driver on a GPU, %s", driver, runRemeasure)
 }
 
 // StandInTorch is for a size that was tested under another torch. from is "" if that is not known.
@@ -194,10 +204,23 @@ func StandInTorch(torch, from string) warning.Warning {
 		torch, from)
 }
 
+// StandInTorchInUse is StandInTorch for a version that some GPUs have.
+func StandInTorchInUse(torch, from string) warning.Warning {
+	w := StandInTorch(torch, from)
+	w.Message += "; " + runRemeasure
+	return w
+}
+
 // StandInVersion is for hosts whose version of the job has no results yet.
 func StandInVersion() warning.Warning {
 	return warning.New(warning.StandIn, "the job has changed and its new version has no results here yet, "+
-		"so this comes from an earlier one")
+		"so this comes from an earlier one; "+runRemeasure)
+}
+
+// StandInBuiltIn is for a built-in answer to a question that a fleet could not answer, for a reason.
+func StandInBuiltIn(why string) warning.Warning {
+	return newf(warning.StandIn, "the fleet could not answer, so the built-in measurements stand in, without what "+
+		"your drivers add. The fleet says: %s", why)
 }
 
 // OtherCard is for a job that runs on another GPU or driver than the measured one.

@@ -126,10 +126,10 @@ func explainGap(gap cover.Gap) string {
 	case proto.UncoveredDiffers:
 		return explainDifferences(gap)
 	case proto.UncoveredDriver:
-		return fmt.Sprintf("because the job has not been measured under driver %.64s; sweep it there", gap.Driver)
+		return fmt.Sprintf("because it was not measured under driver %.64s; %s", gap.Driver, runRemeasure)
 	case proto.UncoveredTorch:
 		return fmt.Sprintf("because it was not measured under torch %.64s, or is for another version; "+
-			"name no torch, and sweep it with a rollout policy", gap.Torch)
+			"name no torch, and %s", gap.Torch, runRemeasure)
 	case proto.UncoveredJobChanged, proto.UncoveredVariable:
 		return gap.Detail
 	case proto.UncoveredContext:
@@ -138,7 +138,7 @@ func explainGap(gap cover.Gap) string {
 		}
 		return "where the CUDA context has never been measured; " + howToMeasure
 	case proto.UncoveredOldResult:
-		return "because the job's runs did not record the GPU's baseline; run fleetctl matrix submit --remeasure"
+		return "because the job's runs did not record the GPU's baseline; " + runRemeasure
 	case proto.UncoveredFraction:
 		return "where " + fractionTooLarge + "; set it in bytes with fleetctl run --cap"
 	}

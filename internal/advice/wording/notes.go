@@ -80,6 +80,18 @@ func Simulated(origin proto.Origin, driver string) warning.Warning {
 	return warning.Warning{}
 }
 
+// BuiltIn is for every answer from the built-in measurements.
+func BuiltIn(gpu, driver, torch string) warning.Warning {
+	return newf(warning.BuiltIn, "these are built-in measurements of one %s, driver %s, torch %s", gpu, driver, torch)
+}
+
+// Restored is for some hosts that have not reported since a backup was restored.
+func Restored(hosts []string) warning.Warning {
+	const mostNamed = 3
+	return newf(warning.Restored, "a backup was restored, and nothing has been heard from %s since; a newer driver or "+
+		"firmware there may need more, so start the agents", lists.JoinFirst(hosts, mostNamed))
+}
+
 // SeveralVersions is for a job whose hosts differ. whoHasWhich says how.
 func SeveralVersions(whoHasWhich string) warning.Warning {
 	return warning.New(warning.SeveralVersions, whoHasWhich+"; "+holdsForEachVersion)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -77,6 +78,20 @@ func (l Limits) StoppedAgents(agents []proto.AgentInfo, now time.Time) []Finding
 	}
 	advice := restart + ", or run fleetctl agents forget " + hostArgument(stopped)
 	return []Finding{New(AgentsOffline, "", message, advice).WithDetail(detail).Of(len(stopped))}
+}
+
+// UnreportedGPUs reports the GPUs whose agents have not been heard since a backup was restored.
+func UnreportedGPUs(agents []proto.AgentInfo) []Finding {
+	if len(agents) == 0 {
+		return nil
+	}
+	message := fmt.Sprintf("%s not reported since the restore (%s), so answers may be too low",
+		counted(len(agents), "GPU has", "GPUs have"), statustext.ListHosts(agents))
+	advice := "start each agent, or run fleetctl agents forget " + hostArgument(agents)
+	hosts := lists.Distinct(agents, func(a proto.AgentInfo) string { return cmp.Or(a.Host, string(a.ID)) })
+	detail := "Answers take each GPU as the backup has it. A driver or firmware that came later is unknown until " +
+		"the GPU's agent reports it. The hosts are " + strings.Join(hosts, ", ") + "."
+	return []Finding{New(GPUsUnreported, "", message, advice).WithDetail(detail).Of(len(agents))}
 }
 
 func reportSwapped(kind Kind, adjective string, gone []proto.AgentInfo) []Finding {

@@ -61,6 +61,7 @@ const (
 	TokensDiffer        Kind = "tokens_differ"
 	TokensRefused       Kind = "tokens_refused"
 	TaskPanicked        Kind = "task_panicked"
+	GPUsUnreported      Kind = "gpus_unreported"
 )
 
 // Cause tells apart the findings of one kind that do not come from a coordinator's own path to a service.
@@ -119,6 +120,7 @@ func kinds() []kindInfo {
 		{StoreDown, PartTraces, Failing},
 		{StoreSlow, PartTraces, Warning},
 		{TracesMissing, PartTraces, Warning},
+		{GPUsUnreported, PartAgents, Warning},
 		{AgentsMissing, PartAgents, Warning},
 		{AgentsOffline, PartAgents, Warning},
 		{AgentsQuarantined, PartAgents, Warning},

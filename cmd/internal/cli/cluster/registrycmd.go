@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -118,7 +119,10 @@ func (a *app) restoreCommand() *cobra.Command {
 	c := &cobra.Command{Use: "restore FILE|-", Short: "Restore the fleet's database from a backup", Args: cobra.ExactArgs(1),
 		Long: `Restore loads a backup on all coordinators. The database must be empty, unless you
 pass --force. A file that is damaged or was written by a newer version is refused.
-Unfinished tasks resume, and cluster membership does not change.`,
+Unfinished tasks resume, and cluster membership does not change.
+
+What has changed since the backup is unknown, so start every GPU's agent. Until one has
+reported again, cluster status names it, and the answers for its model have a note.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			file, _, err := a.ReadInput(args[0], "the backup", maxBackup)
 			if err != nil {
@@ -135,9 +139,21 @@ Unfinished tasks resume, and cluster membership does not change.`,
 			if done.Content != view.Content() {
 				return fmt.Errorf("the restored database has hash %s, but the backup has %s: the coordinators run a different version", done.Content, view.Content())
 			}
+			defer fmt.Fprintln(a.Err, cli.Wrapped(describeBackupAge(view.AppliedTime, time.Now())))
 			return a.Print(done, "restored %s in %s, %s of coefficients and %s, at raft index %d\n", cli.Counted(done.Cells, "cell"),
 				cli.Counted(done.Sweeps, "sweep"), cli.Counted(done.Coefficients, "group"), cli.Counted(done.Programs, "memory model"), done.Index)
 		})}
 	c.Flags().BoolVar(&force, "force", false, "overwrite a database that is not empty")
 	return c
+}
+
+// describeBackupAge takes the time of the backup's last entry, which is all that it tells of when it was taken.
+func describeBackupAge(lastEntry, now time.Time) string {
+	age := "the backup's age is not known"
+	if !lastEntry.IsZero() {
+		age = fmt.Sprintf("the backup is %s old, going by its last entry (%s)",
+			cli.Roughly(max(0, now.Sub(lastEntry))), lastEntry.UTC().Format("2006-01-02 15:04 UTC"))
+	}
+	return "warning: " + age + ". Changes since then are unknown: answers may be too low for a newer driver, " +
+		"firmware or job. Start all agents, and then do what fleetctl cluster status says."
 }

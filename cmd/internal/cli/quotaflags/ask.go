@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
@@ -26,18 +27,18 @@ import (
 type Call[T any] func(*api.Client, context.Context, url.Values) (T, error)
 
 // Ask asks the fleet, or the built-in measurements where there is none. They also answer
-// what a fleet has not swept if nobody named that fleet, as with a demo on this machine.
-// Pass the error to Explain.
-func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (answer T, _ error) {
+// what a fleet has not swept if nobody named that fleet, as with a demo on this machine,
+// but are then not trusted. Pass the error to Explain.
+func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (found T, _ error) {
 	client, err := a.QuotaClient(ctx)
 	if err != nil {
-		return answer, err
+		return found, err
 	}
 	if q.Get("driver") == quota.AllDrivers && !a.NamesServer() && a.UsesBuiltIn(ctx) {
 		fmt.Fprintln(a.Err, "warning: no coordinator answers on this machine, so this covers only the built-in driver; name your fleet with --server")
 	}
 	_, stop := cli.ShowProgress(a.Err, "replaying the job's allocations")
-	answer, err = call(client, ctx, q)
+	found, err = call(client, ctx, q)
 	stop()
 	p, refused := errors.AsType[*api.Problem](err)
 	switch {
@@ -59,18 +60,18 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (an
 		if errOther != nil {
 			break
 		}
+		p.Message = strings.TrimSuffix(p.Message, ", or use the built-in data (--server none)")
 		if !a.NamesServer() && !asksForFleetDrivers(q, p) {
 			workload := cmp.Or(q.Get("workload"), workloads.ESMFold)
 			fmt.Fprintln(a.Err, cli.OneLine(describeFallback(workload, listJobs(ctx, client))))
-			return other, nil
+			return answer.InPlaceOfFleet(other, p.Message), nil
 		}
-		p.Message = strings.TrimSuffix(p.Message, ", or use the built-in data (--server none)")
 		p.Message += "; --server none answers from the built-in measurements"
 		if q.Get("driver") != "" {
 			p.Message += ", without what your drivers add"
 		}
 	}
-	return answer, err
+	return found, err
 }
 
 // listJobs returns the workloads for which a fleet has formulas, or is going to. It is empty if the fleet does not say.

@@ -1,0 +1,32 @@
+package answer
+
+import (
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+)
+
+// InPlaceOfFleet returns a built-in answer as one that stands in for a fleet's, and is therefore not trusted. why is
+// the fleet's reason for having none. The document is a Recommendation, or one of the searches that have some.
+func InPlaceOfFleet[T any](document T, why string) T {
+	var marked []*Recommendation
+	switch d := any(&document).(type) {
+	case *Recommendation:
+		marked = append(marked, d)
+	case *Largest:
+		marked = append(marked, &d.At)
+		if d.Next != nil {
+			d.Next = new(*d.Next)
+			marked = append(marked, d.Next)
+		}
+	case *Replicas:
+		marked = append(marked, &d.At)
+	case *SideBySide:
+		marked = append(marked, &d.A, &d.B)
+	default:
+		panic("answer: this document has no recommendation")
+	}
+	for _, r := range marked {
+		*r = r.WithWarnings(warning.List{wording.StandInBuiltIn(why)})
+	}
+	return document
+}
