@@ -3,12 +3,10 @@ package web
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -28,6 +26,8 @@ type coefficientsData struct {
 	Batches   proto.Range
 	Chart     formulaChart
 	Breakdown formulaset.Breakdown
+	// Fit has the lines that say where the memory goes.
+	Fit []string
 	// Loading says how the model must be loaded. It is nil except for built-in workloads.
 	Loading *quota.Loading
 	Curl    string
@@ -98,7 +98,10 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	own := slices.DeleteFunc(cells.Boundaries, func(b api.BoundaryEntry) bool { return !ofGroup(b.CellReport, d.Chosen.Coefficients) })
+	own := lists.Keep(cells.Boundaries, func(b api.BoundaryEntry) bool {
+		return formulaset.IsOfGroup(b.CellReport, d.Chosen.Coefficients)
+	})
+	d.Fit = d.Breakdown.DescribeFit(lists.Map(own, func(b api.BoundaryEntry) proto.CellReport { return b.CellReport }))
 	d.Chart = drawFormulas(drawn, d.Batch, own)
 	d.Checks = slices.DeleteFunc(own, func(b api.BoundaryEntry) bool { return b.Check == nil })
 
@@ -172,16 +175,6 @@ func fittedOf(all []proto.Coefficients) (groups []fitted) {
 func groupCell(c proto.Coefficients) proto.CellReport {
 	g := c.Group
 	return proto.CellReport{Workload: g.Workload, GPU: g.GPU, Driver: g.Driver, ChunkSize: g.ChunkSize, Env: g.Env, Origin: c.Origin}
-}
-
-// ofGroup is whether a cell is one of those that coefficients are fitted to.
-func ofGroup(b proto.CellReport, c proto.Coefficients) bool {
-	g := c.Group
-	sameJob := b.Workload.Equal(g.Workload) && b.ChunkSize == g.ChunkSize && maps.Equal(b.Env, g.Env)
-	sameKind := b.QuotaKind == c.QuotaKind && b.Origin == c.Origin
-	sameTorch := b.Stack == nil || g.Torch == "" || b.Stack.Torch == g.Torch
-	sameStack := b.GPU == g.GPU && slices.Contains(strings.Split(g.Driver, ","), b.Driver) && sameTorch
-	return sameJob && sameKind && sameStack
 }
 
 // formatCurl returns the command that pulls this revision of a formula's group and target.

@@ -23,6 +23,8 @@ type Formulas struct {
 	writePeaks func(io.Writer, formulaset.Set)
 	// isAllInDoubt says that the answer has a doubt which no row has of its own.
 	isAllInDoubt bool
+	// cells have the runs against which the error of each fit is measured.
+	cells []proto.CellReport
 }
 
 // NewFormulas arranges some groups. With explain, it writes out every driver, and adds the remarks.
@@ -45,6 +47,18 @@ func (f Formulas) rows() (rows []proto.Coefficients) {
 	return rows
 }
 
+// WithRuns returns the formulas with the cells whose runs their fits are held against.
+func (f Formulas) WithRuns(cells []proto.CellReport) Formulas {
+	f.cells = cells
+	return f
+}
+
+// InDoubt returns the formulas for a screen that has a warning about all their rows.
+func (f Formulas) InDoubt() Formulas {
+	f.isAllInDoubt = true
+	return f
+}
+
 // HasRows reports whether there is a cap or a reserve among the formulas.
 func (f Formulas) HasRows() bool { return len(f.rows()) > 0 }
 
@@ -52,7 +66,8 @@ func (f Formulas) HasRows() bool { return len(f.rows()) > 0 }
 func (f Formulas) AddTrust(trust *Trust) {
 	rows := f.rows()
 	trust.Add(formulaset.Set(rows).Warnings(), warning.NotCovered, warning.OutOfDate)
-	trust.HasTrustedRows = trust.HasTrustedRows || slices.ContainsFunc(rows, formulaset.IsTrusted)
+	hasTrustedRows := !f.isAllInDoubt && slices.ContainsFunc(rows, formulaset.IsTrusted)
+	trust.HasTrustedRows = trust.HasTrustedRows || hasTrustedRows
 }
 
 // WriteAnswer writes the whole screen for formulas that were asked for. reasons are those of the whole answer.
@@ -147,7 +162,7 @@ func (f Formulas) writeFamily(w io.Writer, family []formulaset.Set) {
 		driver := fmt.Sprintf("On driver %s (revision %d), ", other[0].Group.Driver, other[0].Revision)
 		WriteText(w, "  ", driver+DescribeOtherReserve(other.Breakdown().Context-b.Context))
 	}
-	writeFit(w, b)
+	writeFit(w, b, f.cells)
 	if !f.explain {
 		return
 	}
@@ -159,8 +174,8 @@ func (f Formulas) writeFamily(w io.Writer, family []formulaset.Set) {
 	}
 }
 
-func writeFit(w io.Writer, b formulaset.Breakdown) {
-	for i, line := range b.DescribeFit() {
+func writeFit(w io.Writer, b formulaset.Breakdown, cells []proto.CellReport) {
+	for i, line := range b.DescribeFit(cells) {
 		if i == 0 {
 			WriteText(w, "  ", "fit: "+line)
 		} else {
@@ -177,7 +192,7 @@ func (f Formulas) writeRows(w io.Writer, b formulaset.Breakdown) {
 	t := NewTable(w, header...)
 	for _, r := range b.Rows {
 		trusted := formulaset.DescribeTrust(r.Coefficients)
-		if f.isAllInDoubt {
+		if f.isAllInDoubt && formulaset.IsTrusted(r.Coefficients) {
 			trusted = formulaset.SeeTheWarning
 		}
 		row := []string{"  " + describeRange(r.Domain.SeqLen), describeRange(r.Domain.Batch), r.Sum(), trusted}

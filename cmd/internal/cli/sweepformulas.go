@@ -18,7 +18,7 @@ const mostGroupsShown = 6
 // explain is set, those are the ones for the plainest settings.
 func ChooseSweepFormulas(r proto.Report, explain bool) (_ Formulas, more int) {
 	sets := formulaset.Split(r.Coefficients)
-	f := NewFormulas(sets, explain, WritePeakSums)
+	f := NewFormulas(sets, explain, WritePeakSums).WithRuns(r.Cells)
 	if explain || len(sets) == 0 {
 		return f, 0
 	}

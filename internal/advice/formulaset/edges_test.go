@@ -68,7 +68,7 @@ func TestOfEquallyCheckedFormulasTheOneWithMoreMissesCounts(t *testing.T) {
 
 func TestAPieceShowsItsOwnCheckRuns(t *testing.T) {
 	for want, checked := range map[string]proto.Checked{
-		"1 test run in this range": {Runs: 9, Misses: 2, RunsInDomain: 1, Verdict: proto.CheckPassed},
+		"1 test run in this row": {Runs: 9, Misses: 2, RunsInDomain: 1, Verdict: proto.CheckPassed},
 		"a run needed more": {
 			Runs: 9, Misses: 2, RunsInDomain: 3, MissesInDomain: 1, Verdict: proto.CheckMissed,
 		},
@@ -92,10 +92,9 @@ func TestSizesThatNoNewerFormulaCoversLackItsContext(t *testing.T) {
 
 func TestARowSaysWhatCheckedIt(t *testing.T) {
 	for want, checked := range map[string]proto.Checked{
-		"2 test runs in this range":  {Verdict: proto.CheckPassed, Runs: 5, RunsInDomain: 2},
-		"5 test runs at other sizes": {Verdict: proto.CheckPassed, Runs: 5},
-		"tested in the sweep":        {Verdict: proto.CheckPassed},
-		"a draft":                    {Verdict: proto.CheckDraft, Runs: 5, RunsInDomain: 2},
+		"2 test runs in this row": {Verdict: proto.CheckPassed, Runs: 5, RunsInDomain: 2},
+		"0 test runs in this row": {Verdict: proto.CheckPassed, Runs: 5},
+		"a draft":                 {Verdict: proto.CheckDraft, Runs: 5, RunsInDomain: 2},
 	} {
 		if got := DescribeCheck(proto.Coefficients{Checked: &checked}); got != want {
 			t.Errorf("%+v is described as %q, want %q", checked, got, want)

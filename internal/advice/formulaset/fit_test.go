@@ -78,17 +78,18 @@ func TestTheLinesOfAStoredFit(t *testing.T) {
 		want   []string
 	}{
 		"two phases": {func(*proto.Fit) {}, []string{
-			"200 MiB weights + 700 MiB CUDA context + the largest of 2 phases (worst error 0.30 %)",
+			"200 MiB weights + 700 MiB CUDA context + the largest of 2 phases " +
+				"(worst error 0.30 % against the memory model)",
 			"optimizer step: 800 MiB fixed" + small,
 			"phase 2: 400 MiB fixed" + large,
 		}},
 		"older recordings": {func(f *proto.Fit) { f.Weights = 0 }, []string{
-			"700 MiB CUDA context + the largest of 2 phases (worst error 0.30 %)",
+			"700 MiB CUDA context + the largest of 2 phases (worst error 0.30 % against the memory model)",
 			"optimizer step: 1000 MiB weights (not measured) and other fixed memory" + small,
 			"phase 2: 600 MiB weights (not measured) and other fixed memory" + large,
 		}},
 		"a phase without all weights": {func(f *proto.Fit) { f.Weights = 900 * proto.MiB }, []string{
-			"700 MiB CUDA context + the largest of 2 phases (worst error 0.30 %)",
+			"700 MiB CUDA context + the largest of 2 phases (worst error 0.30 % against the memory model)",
 			"optimizer step: 1000 MiB weights and other fixed memory" + small,
 			"phase 2: 600 MiB weights and other fixed memory" + large,
 		}},
@@ -108,7 +109,7 @@ func TestTheLinesOfAStoredFit(t *testing.T) {
 			f.RunsOnly = true
 		}, []string{
 			"200 MiB weights + 1100 MiB fixed overhead + activations 1*B*floor(L/16) " +
-				"(worst error 0.30 %, not known between the runs)",
+				"(worst error 0.30 % against the runs, not known between them)",
 		}},
 		"an absurd import": {func(f *proto.Fit) { f.Phases[0].Terms[0].LengthPower = 1 << 60 }, []string{
 			"8000 MiB weights + 732 MiB fixed overhead + activations 0.5*B*L",
@@ -118,7 +119,7 @@ func TestTheLinesOfAStoredFit(t *testing.T) {
 		stored := StoredFit{Fit: trainingFit(), HasNoSplit: true}
 		c.change(stored.Fit)
 		served := Set{withStored(t, fitAllocated(t, "1", 8000<<20), stored), reserveFor("1", 500)}.WithFit(nil)
-		if got := served.Breakdown().DescribeFit(); !slices.Equal(got, c.want) {
+		if got := served.Breakdown().DescribeFit(nil); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 		if served[1].Split != nil {
@@ -129,15 +130,15 @@ func TestTheLinesOfAStoredFit(t *testing.T) {
 
 func TestTheSplitOfAnOlderCoordinatorIsShown(t *testing.T) {
 	served := Set{fitAllocated(t, "1", 8000<<20), reserveFor("1", 500)}.WithFit(nil)
-	want := served.Breakdown().DescribeFit()
+	want := served.Breakdown().DescribeFit(nil)
 	served[1].Fit = nil
-	if got := served.Breakdown().DescribeFit(); len(got) == 0 || !slices.Equal(got, want) {
+	if got := served.Breakdown().DescribeFit(nil); len(got) == 0 || !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
 func TestOneSizeAsksForAnother(t *testing.T) {
-	got := Set{reserveFor("1", 100)}.WithFit(nil).Breakdown().DescribeFit()
+	got := Set{reserveFor("1", 100)}.WithFit(nil).Breakdown().DescribeFit(nil)
 	if len(got) != 1 || !strings.Contains(got[0], "add length 50 at batch 1") {
 		t.Errorf("got %q", got)
 	}
@@ -151,6 +152,7 @@ func TestASweepOfOneLengthGetsAnotherBatchSize(t *testing.T) {
 }
 
 func TestTheSumOfAnOlderReleaseIsOnePhase(t *testing.T) {
+	const exact = " (worst error 0.00 % against the memory model)"
 	weighed := fitAllocated(t, "1", 8000<<20)
 	badFit := weighed
 	badFit.ResidualMaxRel = 0.1
@@ -160,18 +162,19 @@ func TestTheSumOfAnOlderReleaseIsOnePhase(t *testing.T) {
 		family []Set
 		want   string
 	}{
-		"measured weights": {Set{weighed, reserveFor("1", 500)}, nil, sum + " (worst error 0.00 %)"},
+		"measured weights": {Set{weighed, reserveFor("1", 500)}, nil, sum + exact},
 		"a command": {Set{fitAllocated(t, "1", 0), reserveFor("1", 500)}, nil,
 			"8032 MiB weights (not measured) and other fixed memory + 700 MiB CUDA context + activations 0.5*B*L " +
-				"(worst error 0.00 %)"},
+				"(worst error 0.00 % against the memory model)"},
 		"a narrower fit": {Set{weighed, reserveFor("1", 600)}, nil,
-			sum + " (worst error 0.00 % at lengths 100-500, batches 1-1)"},
-		"several drivers":     {Set{reserveFor("1,2", 500)}, []Set{{weighed}}, sum + " (worst error 0.00 %)"},
+			sum + " (worst error 0.00 % against the memory model at lengths 100-500, batches 1-1)"},
+		"several drivers":     {Set{reserveFor("1,2", 500)}, []Set{{weighed}}, sum + exact},
 		"only another driver": {Set{reserveFor("2,3", 500)}, []Set{{weighed}}, ""},
-		"a bad fit":           {Set{badFit, reserveFor("1", 500)}, nil, sum + " (worst error 10.00 %)"},
+		"a bad fit": {Set{badFit, reserveFor("1", 500)}, nil,
+			sum + " (worst error 10.00 % against the memory model)"},
 	} {
 		served := c.set.WithFit(c.family)
-		if got := strings.Join(served.Breakdown().DescribeFit(), "\n"); got != c.want {
+		if got := strings.Join(served.Breakdown().DescribeFit(nil), "\n"); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 		last := len(served) - 1

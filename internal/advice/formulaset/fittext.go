@@ -16,27 +16,28 @@ import (
 const mostSearchedLengths, mostSearchedBatches = 4096, 128
 
 // DescribeFit returns the lines that describe the fit, or nothing if there is none. The first has the sum and its worst
-// error. If there are several phases, each has a line of its own. Factors are in MiB.
-func (b Breakdown) DescribeFit() []string {
+// error against the runs of some cells, which may be of any group. If there are several phases, each has a line of its
+// own. Factors are in MiB.
+func (b Breakdown) DescribeFit(cells []proto.CellReport) []string {
 	if len(b.Rows) == 0 {
 		return nil
 	}
 	switch row := b.Rows[0]; {
 	case row.Fit != nil && isSound(*row.Fit):
-		return b.describe(*row.Fit)
+		return b.describe(*row.Fit, cells)
 	case row.Split != nil: // from a coordinator of release 0.10.0
-		return b.describe(*convertSplit(*row.Split))
+		return b.describe(*convertSplit(*row.Split), cells)
 	case len(b.Rows) == 1 && Area(row.Domain) == 1 && row.Domain.SeqLen[0] > 0:
 		return []string{"one size " + adviseSize(ChooseSizeToAdd(row.Domain))}
 	}
 	return nil
 }
 
-func (b Breakdown) describe(fit proto.Fit) []string {
+func (b Breakdown) describe(fit proto.Fit, cells []proto.CellReport) []string {
 	lines := []string{describeSum(fit)}
 	isErrorMisleading := fit.AddSize != nil && fit.MaxError <= worstUsefulError // other terms would fit as well
 	if !isErrorMisleading {
-		lines[0] += " (" + b.describeError(fit) + ")"
+		lines[0] += " (" + b.describeError(fit, cells) + ")"
 	}
 	if len(fit.Phases) > 1 {
 		for i := range fit.Phases {
@@ -155,14 +156,30 @@ func describePower(base string, power int) string {
 	return fmt.Sprintf("*%s^%d", base, power)
 }
 
-// describeError names the fit's domain too, if some row reaches beyond it.
-func (b Breakdown) describeError(fit proto.Fit) string {
-	text := fmt.Sprintf("worst error %.2f %%", 100*fit.MaxError)
+// describeError says what the error was measured against. The fit's own is against the memory model, unless that is not
+// sure of its peaks. It names the fit's domain too, if some row reaches beyond it.
+func (b Breakdown) describeError(fit proto.Fit, cells []proto.CellReport) string {
+	percent := func(share float64) string { return fmt.Sprintf("%.2f %%", 100*share) }
+	worst, runs := compareWithRuns(fit, b.Rows[0].Coefficients, cells)
+	ofRuns := percent(worst) + " against " + lists.Counted(runs, "run")
+	ofModel := percent(fit.MaxError) + " against the memory model"
+	isModelWorse := !fit.RunsOnly && fit.MaxError > worst && percent(fit.MaxError) != percent(worst)
+	text := "worst error "
+	switch {
+	case runs > 0 && isModelWorse:
+		text += ofRuns + " and " + ofModel
+	case runs > 0:
+		text += ofRuns
+	case fit.RunsOnly || b.Rows[0].Origin == proto.OriginImported:
+		text += percent(fit.MaxError) + " against the runs"
+	default:
+		text += ofModel
+	}
 	if slices.ContainsFunc(b.Rows, func(r Row) bool { return Area(overlap(r.Domain, fit.Domain)) < Area(r.Domain) }) {
 		text += " at " + describeDomain(fit.Domain)
 	}
 	if fit.RunsOnly {
-		text += ", not known between the runs"
+		text += ", not known between them"
 	}
 	return text
 }

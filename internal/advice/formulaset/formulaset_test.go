@@ -71,7 +71,7 @@ func TestBreakdownRoundsUp(t *testing.T) {
 	got := strings.Join([]string{b.Rows[0].Sum(), b.Rows[1].Sum(),
 		DescribeCheck(small), DescribeCheck(large), DescribeCheck(proto.Coefficients{})}, "; ")
 	want := "706 + 0.001235*B*L^2; 711 + 12346*B*L + 0.5*B*L^3; " +
-		"1 test run in this range; never tested; never tested"
+		"1 test run; never tested; never tested"
 	if got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

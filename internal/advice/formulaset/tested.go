@@ -67,7 +67,9 @@ func (s Set) DescribeChecks() string {
 		least = leastChecked(least, c.Checked)
 	}
 	all := *least
-	all.RunsInDomain = all.Runs
+	if all.Passed() {
+		return lists.Counted(all.Runs, "test run")
+	}
 	all.MissesInDomain = all.Misses
 	return DescribeCheck(proto.Coefficients{Checked: &all})
 }
@@ -89,13 +91,10 @@ func DescribeCheck(c proto.Coefficients) string {
 // describeTestRuns is for a formula that has passed.
 func describeTestRuns(checked *proto.Checked) string {
 	runs, _ := countOwnRuns(checked)
-	switch {
-	case runs > 0:
-		return lists.Counted(runs, "test run") + " in this range"
-	case checked != nil && checked.Runs > 0:
-		return lists.Counted(checked.Runs, "test run") + " at other sizes"
+	if checked != nil && checked.Verdict == "" { // releases before 0.6.0 have only the count of all rows
+		return lists.Counted(runs, "test run")
 	}
-	return "tested in the sweep"
+	return lists.Counted(runs, "test run") + " in this row"
 }
 
 // countOwnRuns returns the check runs in a formula's domain. One without a verdict has only its group's counts.

@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -51,7 +52,29 @@ func Merge(fleet *parts.Fleet, groups []*Group, drivers []parts.Driver, mayCut b
 	for _, a := range answers {
 		m.add(a, mayCut)
 	}
+	for i, c := range m.Set {
+		m.Set[i].Checked = m.countChecks(c)
+	}
 	return m
+}
+
+// countChecks returns a piece's counts for its own sizes, which after a cut or a raise are not those that it came with.
+// It takes the group that has the fewest check runs there.
+func (m *Merged) countChecks(c proto.Coefficients) *proto.Checked {
+	isBase := len(m.Groups) == 1 && len(m.Set) == len(m.Base.Serve())
+	if isBase || c.Checked == nil || c.Checked.Runs == 0 {
+		return c.Checked
+	}
+	checked := *c.Checked
+	checked.RunsInDomain = checked.Runs
+	for _, g := range m.Groups {
+		own := models.CountChecks(g.checks(), c.Domain)
+		if len(g.Sizes().Within(c.Domain)) > 0 && own.RunsInDomain <= checked.RunsInDomain {
+			checked.RunsInDomain = own.RunsInDomain
+			checked.MissesInDomain = own.MissesInDomain
+		}
+	}
+	return &checked
 }
 
 func describeScope(groups []*Group, drivers []parts.Driver) parts.Scope {

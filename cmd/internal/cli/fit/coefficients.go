@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/url"
 	"slices"
 	"strconv"
 
@@ -16,6 +17,8 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 func (a *app) getCommand() *cobra.Command {
@@ -38,7 +41,7 @@ If no formula matches, it says why and exits with 0; with --strict, it exits wit
 				cli.WriteEscapedNotes(a.Err, answer.Notes)
 				return cmp.Or(cli.WriteJSON(a.Out, answer), read.checkStrictly(answer))
 			}
-			a.writeFormulas(answer, explain)
+			a.writeFormulas(answer, listRuns(ctx, client, answer.Coefficients), explain)
 			if *read.filter["driver"] == quota.AllDrivers && len(answer.Coefficients) > 0 {
 				fmt.Fprintln(a.Out, "\nThe formulas for all drivers have revision numbers of their own, above 1000000.")
 			}
@@ -51,8 +54,28 @@ If no formula matches, it says why and exits with 0; with --strict, it exits wit
 	return get
 }
 
+// listRuns returns the cells that some formulas rest on, among others. If the fleet does not give them in time, the
+// screen says that a fit's error is only that against the memory model.
+func listRuns(ctx context.Context, client *api.Client, formulas []proto.Coefficients) []proto.CellReport {
+	if !slices.ContainsFunc(formulas, proto.Coefficients.IsLimit) {
+		return nil
+	}
+	filter := url.Values{}
+	addIfShared := func(name string, value func(proto.Coefficients) string) {
+		if values := lists.Distinct(formulas, value); len(values) == 1 {
+			filter.Set(name, values[0])
+		}
+	}
+	addIfShared("workload", func(c proto.Coefficients) string { return c.Group.Workload.Name })
+	addIfShared("gpu", func(c proto.Coefficients) string { return c.Group.GPU })
+	ctx, cancel := context.WithTimeout(ctx, cli.RequestTimeout)
+	defer cancel()
+	found, _ := client.Boundaries(ctx, filter)
+	return lists.Map(found.Boundaries, func(b api.BoundaryEntry) proto.CellReport { return b.CellReport })
+}
+
 // writeFormulas writes an answer for people. Its warnings go to standard error, where scripts look for them.
-func (a *app) writeFormulas(answer api.CoefficientList, explain bool) {
+func (a *app) writeFormulas(answer api.CoefficientList, cells []proto.CellReport, explain bool) {
 	if answer.Reasons == nil || len(answer.Coefficients) == 0 { // otherwise the notes only repeat the reasons
 		cli.WriteEscapedNotes(a.Err, answer.Notes)
 	}
@@ -61,7 +84,7 @@ func (a *app) writeFormulas(answer api.CoefficientList, explain bool) {
 		fmt.Fprintln(a.Out, "no coefficients match")
 		return
 	}
-	formulas := cli.NewFormulas(formulaset.Split(answer.Coefficients), explain, writePeakTerms)
+	formulas := cli.NewFormulas(formulaset.Split(answer.Coefficients), explain, writePeakTerms).WithRuns(cells)
 	formulas.WriteAnswer(a.Out, a.Err, answer.WarningList())
 }
 

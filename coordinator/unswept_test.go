@@ -1,0 +1,123 @@
+package coordinator
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func (r *rig) askToy(driver string, length int) quota.Recommendation {
+	r.t.Helper()
+	a := r.fullAdviser()
+	a.Now = r.now
+	subject := quota.Subject{Workload: toyWorkload, Driver: driver}
+	found, err := a.Recommend(quota.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator})
+	r.must(err)
+	return found
+}
+
+func (r *rig) pullToyCaps() formulaset.Set {
+	r.t.Helper()
+	a := r.fullAdviser()
+	a.Now = r.now
+	request := formulalookup.Request{Workload: toyWorkload, Driver: quota.AllDrivers, Targets: []string{"cap"}}
+	found, err := formulalookup.Find(a, request, nil)
+	r.must(err)
+	return found.Coefficients
+}
+
+// newHalfUpgradedRig has one team's sizes under both drivers, and another's only under the old one.
+func newHalfUpgradedRig(t *testing.T) *rig {
+	r := newToyRig(t, sim.Driver)
+	r.sweepToy(toyMatrix{name: "long", axes: "seq_len: [60, 80, 100]"})
+	r.add(nextDriver)
+	r.sweepToy(toyMatrix{name: "short", axes: "seq_len: [20, 40, 60]"})
+	return r
+}
+
+func TestASizeThatOnlyAnotherDriverHasSweptNamesTheDriverAndTheCure(t *testing.T) {
+	t.Parallel()
+	r := newHalfUpgradedRig(t)
+	for _, driver := range []string{quota.AllDrivers, nextDriver} {
+		doubts := r.askToy(driver, 90).WarningList().Doubts()
+		if !doubts.Has(warning.BeyondSweep) {
+			t.Errorf("driver %s has lost its code: %+v", driver, doubts)
+		}
+		for _, message := range doubts.Messages() {
+			if !strings.Contains(message, nextDriver) || !strings.HasSuffix(message, wording.RemeasureCommand) {
+				t.Errorf("driver %s: %s", driver, message)
+			}
+		}
+	}
+	for _, message := range r.pullToyCaps().Warnings().Doubts().Messages() {
+		if !strings.Contains(message, nextDriver) || !strings.HasSuffix(message, wording.RemeasureCommand) {
+			t.Errorf("the formula: %s", message)
+		}
+	}
+	if notes := strings.Join(r.askToy(quota.AllDrivers, 110).Notes, "\n"); strings.Contains(notes, "--remeasure") {
+		t.Errorf("no driver has swept this size, so measuring again would not help:\n%s", notes)
+	}
+
+	r.startRemeasure(SubmitRequest{Origin: proto.OriginSimulated})
+	r.settle()
+	if found := r.askToy(quota.AllDrivers, 90); !found.Trusted {
+		t.Errorf("after the cure: %q", found.Notes)
+	}
+}
+
+func TestEachRowOfAMergedFormulaCountsItsOwnTestRuns(t *testing.T) {
+	t.Parallel()
+	r := newHalfUpgradedRig(t)
+	for _, c := range r.pullToyCaps() {
+		inRow := map[string]int{}
+		for _, record := range r.replica.View().Records.All() {
+			if record.IsCheck() && c.Domain.Contains(record.Cell.SeqLen, record.Cell.Batch) {
+				inRow[record.Cell.Driver]++
+			}
+		}
+		if want := min(inRow[sim.Driver], inRow[nextDriver]); *c.Trusted && c.Checked.RunsInDomain != want {
+			t.Errorf("%v claims %d test runs, and has %v", c.Domain, c.Checked.RunsInDomain, inRow)
+		}
+	}
+}
+
+// restoreWithout restores a backup an hour after it was taken, while one GPU's agent is gone.
+func (r *rig) restoreWithout(silent *rigGPU) {
+	backup := r.replica.View()
+	silent.offline = true
+	r.settle()
+	r.wait(time.Hour)
+	r.replica.Index = registry.RestoreIndex(r.now)
+	r.must(r.replica.Restore(backup))
+	r.wait(time.Minute)
+	r.elect()
+	r.settle()
+}
+
+func TestAnswersHaveANoteUntilEachGPUHasReportedSinceARestore(t *testing.T) {
+	t.Parallel()
+	r := newToyRig(t, sameDriver(2)...)
+	r.sweepToy(toyMatrix{name: "usual", axes: "seq_len: [40, 60]"})
+	expectNote := func(when string, want bool) {
+		t.Helper()
+		ofQuota := r.askToy(quota.AllDrivers, 40).WarningList()
+		if ofQuota.Has(warning.Restored) != want || r.pullToyCaps().Warnings().Has(warning.Restored) != want {
+			t.Errorf("%s: the quota has %+v, and the formula %+v", when, ofQuota, r.pullToyCaps().Warnings())
+		}
+	}
+	expectNote("before the restore", false)
+	r.restoreWithout(r.gpus[1])
+	expectNote("while a GPU is silent", true)
+	r.gpus[1].offline = false
+	r.settle()
+	expectNote("once it has reported", false)
+}
