@@ -8,9 +8,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
-	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -60,22 +58,10 @@ func (s *server) planCatchUp(ctx context.Context, view registry.View) *catchup.P
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), planWithin)
 	defer cancel()
 	return s.behind.Plan(catchup.Fleet{
-		View:   view,
-		Agents: agents,
-		Index:  (*recommend.Index)(&s.subjects),
-		Stop:   func() bool { return ctx.Err() != nil },
+		View:    view,
+		Agents:  agents,
+		Index:   (*recommend.Index)(&s.subjects),
+		Missing: s.missing.all,
+		Stop:    func() bool { return ctx.Err() != nil },
 	})
-}
-
-// listOtherJobs returns the names of the other matrices that do not cover the new stack of a sweep's rollout.
-func listOtherJobs(behind *catchup.Plan, s *registry.Sweep, gpu, driver string) []string {
-	return lists.Keep(behind.NamesBehindOn(s.Origin, gpu, driver), func(name string) bool { return name != s.Name })
-}
-
-// noteOtherJobs adds those to a report.
-func (s *server) noteOtherJobs(ctx context.Context, d *diff.Document) {
-	view, _ := s.look()
-	if sweep := view.Sweeps[d.After.Sweep.ID]; sweep != nil && !d.Report.Forecast {
-		d.Report.NoteOtherJobs(listOtherJobs(s.planCatchUp(ctx, view), sweep, d.After.GPU, d.After.Driver))
-	}
 }

@@ -36,6 +36,7 @@ type Health struct {
 	UnderWay   []string  `json:"under_way,omitempty" doc:"the running spot checks, and sweeps of changed jobs"`
 	Jobs       []string  `json:"jobs,omitempty" doc:"which hosts run which version of a job, and its last spot check"`
 	LastBackup time.Time `json:"last_backup,omitzero" doc:"when the newest backup was taken; absent if none is known"`
+	Empty      bool      `json:"empty,omitempty" doc:"the fleet has no sweep and no formula: it is new, or has lost its data"`
 }
 
 func (s *server) registerHealth(h huma.API) {

@@ -77,6 +77,8 @@ func (j *jobStatuses) check(ctx context.Context) health.Report {
 
 // describe adds what is no finding.
 func (j *jobStatuses) describe(ctx context.Context, h *Health) {
+	view, isCurrent := j.currentView()
+	h.Empty = isCurrent && view.Empty()
 	statuses := j.list(ctx)
 	h.UnderWay = jobstatus.ListActivities(statuses)
 	h.Jobs = jobstatus.ListRemarks(statuses, time.Now())

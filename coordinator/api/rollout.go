@@ -62,8 +62,8 @@ func (s *server) registerRollout(h huma.API, quotas *adviser) {
 		func(ctx context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
 			found, err := r.compare(ctx, *q)
 			if err == nil {
-				r.noteOtherJobs(ctx, &found.Body.Document)
 				r.markRolledBack(ctx, &found.Body.Document)
+				r.qualifyReport(ctx, &found.Body.Document)
 			}
 			return found, err
 		})

@@ -142,20 +142,19 @@ func (r *rollouts) list(ctx context.Context) RolloutList {
 	view, at := r.look()
 	online, _ := r.recentAgents(ctx) // none while NATS is down
 	out := RolloutList{Rollouts: []RolloutSummary{}, Policies: r.policies.InForce(view), Blocked: r.policies.Blocked(view, online, time.Now()), Position: at}
-	ctx, cancel := context.WithTimeout(ctx, listWithin)
-	defer cancel()
-	behind := r.planCatchUp(ctx, view)
-	for _, found := range r.concludeAll(ctx, view, "") {
-		if !found.Forecast {
-			found.NoteOtherJobs(listOtherJobs(behind, view.Sweeps[found.Sweep.ID], found.GPU, found.Driver))
-		}
-		out.Rollouts = append(out.Rollouts, found.RolloutSummary)
+	now := r.readPresent(ctx, view, anySweep)
+	for _, found := range now.rollouts {
+		out.Rollouts = append(out.Rollouts, now.qualify(found.RolloutSummary))
 	}
 	return out
 }
 
-// concludeAll returns the rollouts of one sweep, or of all for "", the newest first.
-func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only proto.MatrixID) (all []concludedRollout) {
+func anySweep(*registry.Sweep) bool { return true }
+
+// concludeAll returns the rollouts of the wanted sweeps, the newest first.
+func (r *rollouts) concludeAll(
+	ctx context.Context, view registry.View, isWanted func(*registry.Sweep) bool,
+) (all []concludedRollout) {
 	agents := r.knownAgents(ctx)
 	comparisons, stacks := r.history.List(view, agents), summarizeStacks(view, agents)
 	comparisons = slices.DeleteFunc(comparisons, func(c rollout.Comparison) bool {
@@ -167,7 +166,7 @@ func (r *rollouts) concludeAll(ctx context.Context, view registry.View, only pro
 		returned[rolloutKey{sweep: c.After, gpu: c.To.GPU, driver: c.To.Driver}] = c.IsReturn
 	}
 	for _, c := range slices.Backward(comparisons) {
-		if only != "" && c.After != only {
+		if !isWanted(view.Sweeps[c.After]) {
 			continue
 		}
 		s, original := view.Sweeps[c.After], c
@@ -311,7 +310,7 @@ func (r *rollouts) conclude(ctx context.Context, view registry.View, c rollout.C
 // countOpen is a rollout.CountOpen.
 func (r *rollouts) countOpen(ctx context.Context, view registry.View) (open map[string]int, complete bool) {
 	open, complete = map[string]int{}, true
-	for _, found := range r.concludeAll(ctx, view, "") {
+	for _, found := range r.concludeAll(ctx, view, anySweep) {
 		if found.Open {
 			open[found.Action]++
 		}
@@ -328,7 +327,7 @@ func (r *rollouts) checkOpen(ctx context.Context) (report health.Report) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, health.CheckTimeout/2)
 	defer cancel()
-	for _, o := range r.concludeAll(ctx, view, "") {
+	for _, o := range r.concludeAll(ctx, view, anySweep) {
 		if o.Open {
 			finding := health.OpenRollout(string(o.Sweep.ID), o.GPU, o.Change, o.Conclusion)
 			report.Findings = append(report.Findings, finding)
@@ -343,8 +342,9 @@ func (r *rollouts) acknowledge(ctx context.Context, keeper rolloutKeeper, id pro
 	if view.Sweeps[id] == nil {
 		return Acknowledged{}, coordinator.ErrUnknownSweep
 	}
+	isNamed := func(s *registry.Sweep) bool { return s.ID == id }
 	var seen []proto.Severity
-	for _, found := range r.concludeAll(ctx, view, id) {
+	for _, found := range r.concludeAll(ctx, view, isNamed) {
 		switch {
 		case found.SameAs != "":
 		case found.severity == nil:
@@ -361,11 +361,13 @@ func (r *rollouts) acknowledge(ctx context.Context, keeper rolloutKeeper, id pro
 	}
 	view, _ = r.look()
 	out := Acknowledged{Rollouts: []RolloutSummary{}}
-	behind := r.planCatchUp(ctx, view)
-	for _, found := range r.concludeAll(ctx, view, id) {
+	if view.Sweeps[id] == nil { // it has just been removed
+		return out, nil
+	}
+	now := r.lookBackOn(ctx, view, view.Sweeps[id])
+	for _, found := range r.concludeAll(ctx, view, isNamed) {
 		if found.SameAs == "" {
-			found.NoteOtherJobs(listOtherJobs(behind, view.Sweeps[id], found.GPU, found.Driver))
-			out.Rollouts = append(out.Rollouts, found.RolloutSummary)
+			out.Rollouts = append(out.Rollouts, now.qualify(found.RolloutSummary))
 		}
 	}
 	return out, nil

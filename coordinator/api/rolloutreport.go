@@ -158,7 +158,9 @@ func addHosts(v registry.View, side *diff.Side, cells []proto.CellReport) {
 		for _, run := range v.Records.Get(registry.Key{Origin: c.Origin, Cell: c.ID}).Runs {
 			a := agents[run.Agent]
 			hosts[cmp.Or(a.Host, "agent "+string(run.Agent))] = true
-			onlyOdd = onlyOdd && a.Check != nil && a.Check.Verdict == proto.GPUDiffers
+			// One that differs only from outdated results is not odd: those have to be measured again.
+			isOdd := a.Check != nil && a.Check.Verdict == proto.GPUDiffers && !a.Check.OutOfDate
+			onlyOdd = onlyOdd && isOdd
 			if run.AppliedTime.After(side.Finished) {
 				side.Finished = run.AppliedTime
 			}

@@ -83,6 +83,7 @@ func (s *server) registerSweeps(h huma.API) {
 			return &body[SweepList]{SweepList{s.markFitting(view, s.tally.SweepList(view)), at}}, nil
 		})
 	s.registerProgress(h)
+	s.registerStanding(h)
 	huma.Register(h, huma.Operation{OperationID: "sweep", Method: http.MethodGet, Path: sweepPath, Summary: "Status and results of a sweep"},
 		func(ctx context.Context, in *struct {
 			ID            string `path:"id"`

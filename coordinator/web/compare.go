@@ -24,6 +24,8 @@ type compareData struct {
 	Sweeps  []registry.Summary
 	Refused string
 	Found   *api.SweepComparison
+	// Standing is that of the later side's matrix. It is nil if there is none.
+	Standing *standing
 	// Rollout is nil if the two sides are not a rollout, but somebody's own choice.
 	Rollout *rolloutRow
 	Chart   changeChart
@@ -68,10 +70,23 @@ func (s *site) compare(r *http.Request, client *api.Client) (any, error) {
 		d.Refused = "No matrix was swept on two cards, drivers or versions of torch yet. Submit one again on the new stack, and compare the two sweeps here."
 		return d, nil
 	}
+	d.Standing, err = askStanding(r, client, proto.MatrixID(d.Asked.Get("after")))
+	if err != nil {
+		return nil, err
+	}
 	found, err := client.CompareSweeps(r.Context(), d.question())
 	if err != nil {
 		d.Refused, err = refusal(err)
+		if isBehind := d.Standing != nil && d.Standing.Behind; isBehind && !d.Asked.Has("before") {
+			d.Refused = "There is no report, because " + d.Standing.Matrix + " is not measured yet after the change."
+		}
 		return d, err
+	}
+	if d.Standing != nil {
+		d.Standing.isBesideDoubt = found.Report.Earlier
+	}
+	if d.Rollout != nil {
+		d.Rollout.isBesideDoubt = !d.Standing.IsTrusted()
 	}
 	table := found.Report.Table()
 	d.Found, d.Header, d.Chart = &found, table[0], drawChanges(found.Report.Rows())

@@ -10,11 +10,16 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 )
 
 // rolloutRow is the rollout of one GPU model and driver.
-type rolloutRow struct{ api.RolloutSummary }
+type rolloutRow struct {
+	api.RolloutSummary
+	// isBesideDoubt says that it stands below a matrix's standing that is not trusted.
+	isBesideDoubt bool
+}
 
 // NeedsAction implements listed.
 func (r rolloutRow) NeedsAction() bool { return r.Open }
@@ -37,6 +42,8 @@ func (r rolloutRow) Status() string {
 		return "rolled back"
 	case r.SupersededBy != "":
 		return "superseded"
+	case r.Earlier && (r.Open || r.Acknowledged == nil):
+		return "earlier change"
 	case r.Acknowledged != nil && r.Open:
 		return text + " again"
 	case r.Acknowledged != nil:
@@ -50,7 +57,7 @@ func (r rolloutRow) Class() string {
 	switch {
 	case r.Open:
 		return health.Warning
-	case r.Action == diff.ActionNone:
+	case r.Action == diff.ActionNone && !r.Earlier && !r.isBesideDoubt:
 		return good
 	}
 	return unknown
@@ -83,7 +90,7 @@ func listRollouts(r *http.Request, client *api.Client) (rolloutList, error) {
 	found := rolloutList{Policies: all.Policies, Blocked: rollout.DescribeBlocked(all.Blocked)}
 	for _, one := range all.Rollouts {
 		if one.SameAs == "" {
-			found.Rows = append(found.Rows, rolloutRow{one})
+			found.Rows = append(found.Rows, rolloutRow{RolloutSummary: one})
 		}
 	}
 	slices.SortStableFunc(found.Rows, compareUrgency)
@@ -97,12 +104,39 @@ type listWithPolicies[T listed] struct {
 	Blocked  []string
 }
 
+// rolloutsData is what the list of rollouts shows.
+type rolloutsData struct {
+	// Behind has the standings of matrices that have fallen behind since an open rollout.
+	Behind []*standing
+	listWithPolicies[rolloutRow]
+}
+
+func listBehind(r *http.Request, client *api.Client, rows []rolloutRow) (behind []*standing, _ error) {
+	const mostAsked = 4
+	overtaken := lists.Keep(rows, func(row rolloutRow) bool { return row.Open && row.Earlier })
+	byMatrix := lists.Group(overtaken, func(row rolloutRow) string { return string(row.Origin) + " " + row.Sweep.Name })
+	for _, same := range byMatrix[:min(len(byMatrix), mostAsked)] {
+		found, err := askStanding(r, client, same[0].Sweep.ID)
+		if err != nil {
+			return nil, err
+		}
+		if found != nil && found.Behind {
+			behind = append(behind, found)
+		}
+	}
+	return behind, nil
+}
+
 func (s *site) rollouts(r *http.Request, client *api.Client) (any, error) {
 	all, err := listRollouts(r, client)
 	if err != nil {
 		return nil, err
 	}
-	return listWithPolicies[rolloutRow]{newList(all.Rows, []column[rolloutRow]{
+	behind, err := listBehind(r, client, all.Rows)
+	if err != nil {
+		return nil, err
+	}
+	return rolloutsData{behind, listWithPolicies[rolloutRow]{newList(all.Rows, []column[rolloutRow]{
 		{key: "change", title: "Change", text: func(r rolloutRow) string { return r.Change }},
 		{key: "gpu", title: "Card", menu: true, text: func(r rolloutRow) string { return diff.ShortGPU(r.GPU) }},
 		{key: "id", title: "Sweep", text: func(r rolloutRow) string { return string(r.Sweep.ID) }},
@@ -110,5 +144,5 @@ func (s *site) rollouts(r *http.Request, client *api.Client) (any, error) {
 		{key: "status", title: "Status", menu: true, text: rolloutRow.Status},
 		{key: "conclusion", title: "Conclusion", text: func(r rolloutRow) string { return r.Conclusion }},
 		{key: "origin", title: "Origin", menu: true, hidden: true, text: func(r rolloutRow) string { return string(r.Origin) }},
-	}, r.URL.Query(), historyRows), all.Policies, all.Blocked}, nil
+	}, r.URL.Query(), historyRows), all.Policies, all.Blocked}}, nil
 }

@@ -23,7 +23,9 @@ const heatSteps = 8
 
 // sweepData is what the view of a sweep shows.
 type sweepData struct {
-	Report   proto.Report
+	Report proto.Report
+	// Standing is nil if the sweep belongs to no matrix.
+	Standing *standing
 	Rollouts []rolloutRow
 	Compared []compared
 	Grids    []grid
@@ -39,6 +41,12 @@ type sweepData struct {
 	Running, Waiting int
 	// Least and Most are the ends of the shades.
 	Least, Most proto.Bytes
+}
+
+// HasUnlistedComparison reports whether the sweep was compared with another, and none of its rollouts leads there.
+func (d sweepData) HasUnlistedComparison() bool {
+	isOwn := func(one rolloutRow) bool { return one.Sweep.ID == d.Report.Matrix.ID }
+	return d.Report.Rollout != nil && d.Report.Rollout.Verdict != nil && !slices.ContainsFunc(d.Rollouts, isOwn)
 }
 
 // compared is the comparison of a sweep's settings on one GPU model.
@@ -106,8 +114,22 @@ func (s *site) sweep(r *http.Request, client *api.Client) (any, error) {
 	d.Running = running
 	d.Waiting = max(0, report.Counts.Running-running)
 	d.Part = len(report.Cells) < all
+	d.Standing, err = askStanding(r, client, report.Matrix.ID)
+	if err != nil {
+		return nil, err
+	}
+	if d.Standing != nil {
+		d.Standing.isBesideDoubt = slices.ContainsFunc(d.Formulas, func(f fitted) bool { return !f.IsTrusted() })
+	}
 	rollouts, err := listRollouts(r, client)
-	d.Rollouts = slices.DeleteFunc(rollouts.Rows, func(one rolloutRow) bool { return one.Sweep.ID != report.Matrix.ID })
+	d.Rollouts = lists.Keep(rollouts.Rows, func(one rolloutRow) bool {
+		isOfMatrix := one.Sweep.Name == report.Matrix.Name && one.Origin == report.Origin
+		isStillDue := one.Open && !one.Earlier
+		return one.Sweep.ID == report.Matrix.ID || (isOfMatrix && isStillDue)
+	})
+	for i := range d.Rollouts {
+		d.Rollouts[i].isBesideDoubt = !d.Standing.IsTrusted()
+	}
 	return d, err
 }
 

@@ -94,6 +94,9 @@ func (f fleet) Warnings() []api.Finding {
 	})
 }
 
+// IsEmpty reports whether the fleet has nothing to answer from.
+func (f fleet) IsEmpty() bool { return f.health.Empty }
+
 // UnderWay lists the spot checks and the sweeps of changed jobs.
 func (f fleet) UnderWay() []string { return f.health.UnderWay }
 

@@ -28,8 +28,7 @@ func (j *jobJudge) listDoubts(cells []proto.Cell, l *lag) (doubts warning.List) 
 	for _, c := range l.outdated {
 		isOutdated[placeOf(c.Cell)] = true
 	}
-	cells = lists.Keep(cells, func(c proto.Cell) bool { return !j.fillsCard(placeOf(c), l.model) })
-	for _, alike := range lists.Group(cells, func(c proto.Cell) settings { return placeOf(c).settings }) {
+	for _, alike := range j.groupBySettings(cells, l.model) {
 		lacking := lists.Keep(alike, func(c proto.Cell) bool { return isLacking[placeOf(c)] })
 		outdated := lists.Keep(alike, func(c proto.Cell) bool { return isOutdated[placeOf(c)] })
 		found := keepBehind(j.askFormula(l.model, alike, lacking), lacking)
@@ -47,6 +46,35 @@ func (j *jobJudge) listDoubts(cells []proto.Cell, l *lag) (doubts warning.List) 
 	return doubts
 }
 
+// listAllDoubts returns every warning for which the answers within the range of some cells are not trusted on a GPU
+// model, whether or not they are behind.
+func (j *jobJudge) listAllDoubts(cells []proto.Cell, model string) (doubts warning.List) {
+	for _, alike := range j.groupBySettings(cells, model) {
+		if len(alike) == 1 { // its matrix asks for no formula
+			doubts = doubts.With(j.askQuota(model, alike[0])...)
+			continue
+		}
+		fitting := lists.Keep(alike, func(c proto.Cell) bool { return !j.isPredictedTooLarge(placeOf(c), model) })
+		if len(fitting) > 1 {
+			doubts = doubts.With(j.askFormula(model, fitting, fitting)...)
+		}
+	}
+	return doubts.Doubts()
+}
+
+// groupBySettings leaves out the cells that fill the card of a GPU model.
+func (j *jobJudge) groupBySettings(cells []proto.Cell, model string) [][]proto.Cell {
+	cells = lists.Keep(cells, func(c proto.Cell) bool { return !j.fillsCard(placeOf(c), model) })
+	return lists.Group(cells, func(c proto.Cell) settings { return placeOf(c).settings })
+}
+
+// isPredictedTooLarge reports whether a place was never run, because it would exceed the card or the matrix's limit.
+func (j *jobJudge) isPredictedTooLarge(at place, model string) bool {
+	return j.hasTwin(at, model, func(r *registry.Record) bool {
+		return r.State() == proto.CellPredicted && j.answers.ExplainExcess(r.Key) != ""
+	})
+}
+
 func firstOf(cells []proto.Cell) []proto.Cell { return cells[:min(1, len(cells))] }
 
 // keepBehind returns the warnings that say that an answer is out of date or misses a GPU. Any doubt says so while a GPU
@@ -60,9 +88,13 @@ func keepBehind(warnings warning.List, lacking []proto.Cell) warning.List {
 
 // fillsCard reports whether a place is too large for a GPU model. That is a result, and leaves no answer to doubt.
 func (j *jobJudge) fillsCard(at place, model string) bool {
+	return j.hasTwin(at, model, func(r *registry.Record) bool { return r.InForce().FilledCard() != nil })
+}
+
+// hasTwin reports whether one of a place's records on a GPU model passes a test.
+func (j *jobJudge) hasTwin(at place, model string, test func(*registry.Record) bool) bool {
 	for key, t := range j.tables {
-		isTooLarge := func(r *registry.Record) bool { return r.InForce().FilledCard() != nil }
-		if key.gpu == model && slices.ContainsFunc(t.twins[at], isTooLarge) {
+		if key.gpu == model && slices.ContainsFunc(t.twins[at], test) {
 			return true
 		}
 	}

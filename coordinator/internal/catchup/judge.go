@@ -60,6 +60,20 @@ type wish struct {
 	models []string
 	// lags has an entry for each GPU model on which its answers are behind.
 	lags []*lag
+	prospects
+}
+
+// prospects are what a standing needs to know of a wish that is not behind.
+type prospects struct {
+	// hasResult says that one of its cells has, and hasHosts that some GPU of its target can run the job.
+	hasResult, hasHosts bool
+	awaitsFirstResult   bool
+	// lastingDoubts are the warnings of its answers on the GPU models where the job is at rest. On the others, they may
+	// pass by themselves.
+	lastingDoubts    warning.List
+	hasPassingDoubts bool
+	// isOutdated says that its job has changed since, and that there was no time to judge it again.
+	isOutdated bool
 }
 
 func (w *wish) isFor(model string) bool {
@@ -74,8 +88,10 @@ type lag struct {
 	gaps []gap
 	// outdated has the job's cells on this model, of all sweeps.
 	outdated []outdatedCell
-	// isInWork says that some cell or check run of the job is unfinished on this model.
+	// isInWork says that some cell, check run or fit of the job is unfinished on this model.
 	isInWork bool
+	// hasOddGPU says that a GPU of this model differs from the others.
+	hasOddGPU bool
 }
 
 // place is what a cell has in common with its twins on other GPUs, and in other versions of its job.
@@ -107,6 +123,9 @@ type jobJudge struct {
 	// isExpected has the places that have a result somewhere, or that only lack one because they were given up.
 	isExpected map[place]bool
 	formulas   map[formulaKey]formula
+	// isInWork has the GPU models with an unfinished cell, check run or fit, and isRunning the places with such a cell.
+	isInWork  map[string]bool
+	isRunning map[place]bool
 }
 
 // judgeJob returns the wishes for a job, the oldest first.
@@ -117,6 +136,7 @@ func (j *judge) judgeJob(of *job) (wishes []*wish) {
 	jj := &jobJudge{judge: j, key: of.key, origin: records[0].Key.Origin, records: records}
 	jj.formulas = map[formulaKey]formula{}
 	jj.sortRecords()
+	jj.noteWork(of.fitting)
 	all := j.listHosts(jj.origin, records[0].Cell.Workload)
 	byModel := lists.Group(all, func(h *hosts) string { return h.stack.GPU })
 	outdated := lists.Map(byModel, jj.listOutdated)
@@ -125,6 +145,11 @@ func (j *judge) judgeJob(of *job) (wishes []*wish) {
 		w := &wish{request: r, job: records[0].Cell.Workload}
 		w.models = lists.Distinct(asked[r], func(c proto.Cell) string { return c.GPU })
 		cells := lists.Map(lists.Group(asked[r], placeOf), func(twins []proto.Cell) proto.Cell { return twins[0] })
+		for _, c := range cells {
+			isExpected := jj.isExpected[placeOf(c)]
+			w.hasResult = w.hasResult || isExpected
+			w.awaitsFirstResult = w.awaitsFirstResult || (!isExpected && jj.isRunning[placeOf(c)])
+		}
 		for i, onModel := range byModel {
 			if l := jj.judgeModel(w, cells, onModel, outdated[i]); l != nil {
 				w.lags = append(w.lags, l)
@@ -133,6 +158,21 @@ func (j *judge) judgeJob(of *job) (wishes []*wish) {
 		wishes = append(wishes, w)
 	}
 	return wishes
+}
+
+// noteWork takes the GPU models on which the job's formulas are being fitted.
+func (j *jobJudge) noteWork(fitting []string) {
+	j.isInWork = map[string]bool{}
+	j.isRunning = map[place]bool{}
+	for _, model := range fitting {
+		j.isInWork[model] = true
+	}
+	for _, r := range j.records {
+		if r.Settled == nil {
+			j.isInWork[r.Cell.GPU] = true
+			j.isRunning[placeOf(r.Cell)] = true
+		}
+	}
 }
 
 // listAskedCells returns the cells of each request, without those that were retracted.
@@ -163,7 +203,7 @@ func (j *judge) requestsOf(r *registry.Record) (list []*request) {
 func wasGivenUp(r *registry.Record) bool { return r.IsAbandoned() || r.IsStranded() }
 
 // judgeModel returns how a wish lags behind on the GPUs of one model, or nil if it does not. cells has one for each of
-// its places. A job that has never had a result has no answers to lose.
+// its places. A job that has never had a result has no answers to lose. It also adds to the wish's prospects.
 func (j *jobJudge) judgeModel(w *wish, cells []proto.Cell, onModel []*hosts, outdated []outdatedCell) *lag {
 	l := &lag{model: onModel[0].stack.GPU, outdated: outdated}
 	onModel = lists.Keep(onModel, func(h *hosts) bool { return h.canEnforce(cells[0].QuotaKind) })
@@ -176,15 +216,22 @@ func (j *jobJudge) judgeModel(w *wish, cells []proto.Cell, onModel []*hosts, out
 			l.gaps = append(l.gaps, g)
 		}
 	}
+	l.isInWork = j.isInWork[l.model]
 	l.doubts = j.listDoubts(expected, l)
+	w.hasHosts = true
+	if all := j.listAllDoubts(expected, l.model).With(l.doubts...); l.isInWork {
+		w.hasPassingDoubts = w.hasPassingDoubts || len(all) > 0
+	} else {
+		w.lastingDoubts = w.lastingDoubts.With(all...)
+	}
 	if len(l.doubts) == 0 {
 		return nil
 	}
 	for _, h := range onModel {
 		l.gaps = j.noteChangedCopy(l.gaps, h, w.request)
+		l.hasOddGPU = l.hasOddGPU || slices.ContainsFunc(h.agents, differs)
 	}
-	l.isInWork = slices.ContainsFunc(j.records, func(r *registry.Record) bool {
-		return r.Cell.GPU == l.model && r.Settled == nil
-	})
 	return l
 }
+
+func differs(a proto.AgentInfo) bool { return a.Check != nil && a.Check.Verdict == proto.GPUDiffers }

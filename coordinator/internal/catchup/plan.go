@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -22,6 +23,9 @@ type Plan struct {
 	// changed are the copies of jobs that have to become versions first.
 	changed   []Copy
 	dismissed map[matrixName]bool
+	standings map[matrixName]health.Standing
+	// reasons has those of the dismissed matrices too.
+	reasons map[matrixName][]Reason
 }
 
 // Matrix is all sweeps of one name, if the answers of some are out of date or miss a GPU.
@@ -80,11 +84,16 @@ func (p *Plan) NamesBehindOn(origin proto.Origin, gpu, driver string) (names []s
 
 // makePlan sums up the last judgement of each job.
 func (j *judge) makePlan(jobs []*job) *Plan {
-	p := &Plan{dismissed: map[matrixName]bool{}}
+	p := &Plan{
+		dismissed: map[matrixName]bool{},
+		standings: map[matrixName]health.Standing{},
+		reasons:   map[matrixName][]Reason{},
+	}
 	byName := map[matrixName][]*wish{}
 	for _, of := range jobs {
 		p.IsIncomplete = p.IsIncomplete || !of.isJudged
 		for _, w := range of.wishes {
+			w.isOutdated = !of.isCurrent
 			if j.requests.byKey[w.requestKey] == w.request { // or the judgement is from before its sweeps went
 				byName[w.matrixName] = append(byName[w.matrixName], w)
 			}
@@ -98,6 +107,8 @@ func (j *judge) makePlan(jobs []*job) *Plan {
 		wishes := byName[name]
 		p.dismissed[name] = j.isDismissed(wishes)
 		reasons := listReasons(wishes)
+		p.reasons[name] = reasons
+		p.standings[name] = describeStanding(wishes, reasons, p.dismissed[name])
 		if len(reasons) == 0 || p.dismissed[name] {
 			continue
 		}

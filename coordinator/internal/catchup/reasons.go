@@ -17,6 +17,8 @@ type Reason struct {
 	health.SweepReason
 	// GPU is the model that it is about. Driver is empty if no cell of the job explains the warnings.
 	GPU, Driver string
+	// hasOddGPU says that no run would help, and that a GPU differs from the others.
+	hasOddGPU bool
 }
 
 // listReasons takes all wishes of one name.
@@ -40,7 +42,7 @@ func listReasons(wishes []*wish) (reasons []Reason) {
 func (l *lag) listReasons() (reasons []Reason) {
 	add := func(h *hosts, s state, reason health.SweepReason) {
 		reason.Next = chooseNext(s, h)
-		reasons = lists.AddNew(reasons, Reason{reason, h.stack.GPU, h.stack.Driver})
+		reasons = lists.AddNew(reasons, Reason{SweepReason: reason, GPU: h.stack.GPU, Driver: h.stack.Driver})
 	}
 	for _, g := range l.gaps {
 		add(g.hosts, g.findLowestState(), health.SweepReason{Message: g.describe()})
@@ -59,10 +61,12 @@ func (l *lag) listReasons() (reasons []Reason) {
 	}
 	// No run would help, as with a GPU that differs from the others. The warning has the remedy.
 	reason := health.SweepReason{Message: findGravest(l.doubts).Message, Next: health.NextOther}
-	if l.isInWork && !l.doubts.Has(warning.NotCovered) {
-		reason.Next = health.NextWait
+	// A stand-in covers no GPU either, but only until the formula that replaces it has been fitted.
+	isAboutGPUs := l.doubts.Has(warning.NotCovered) && !l.doubts.Has(warning.StandIn)
+	if l.isInWork && !isAboutGPUs {
+		reason = health.SweepReason{Message: "its new results are still being fitted and tested", Next: health.NextWait}
 	}
-	return []Reason{{SweepReason: reason, GPU: l.model}}
+	return []Reason{{SweepReason: reason, GPU: l.model, hasOddGPU: l.hasOddGPU}}
 }
 
 func findGravest(doubts warning.List) proto.Reason { return doubts.Reasons()[0] }

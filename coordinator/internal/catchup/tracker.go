@@ -1,6 +1,7 @@
 // Package catchup finds the sweeps whose answers are out of date or miss a GPU of their target, and the cells that
 // would bring them back. `cluster status`, a rollout's report and `matrix submit --remeasure` all use its Plan, so they
-// cannot disagree. It does no I/O, and stores nothing.
+// cannot disagree. It also has each matrix's standing, with which the screens and pages about it start. It does no I/O,
+// and stores nothing.
 //
 // Whether a sweep is behind is decided by the warnings of its quotas and formulas for all drivers, as it is for
 // `trusted` (doubts.go). Its cells only say why, and what is left to run (cells.go, outdated.go).
@@ -18,6 +19,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -29,6 +31,8 @@ type Fleet struct {
 	Agents []proto.AgentInfo
 	// Index is that of the fleet's answers. It must not be nil.
 	Index *recommend.Index
+	// Missing, if set, lists the groups of a view that lack a formula. It tells which jobs wait for a fit.
+	Missing func(registry.View) []proto.MissingFormula
 	// Stop, if set, ends the work early once it returns true. The next plan goes on with it.
 	Stop func() bool
 }
@@ -73,6 +77,8 @@ func (k jobKey) compare(other jobKey) int {
 type job struct {
 	key     jobKey
 	records map[registry.Key]*registry.Record
+	// fitting has the GPU models on which its formulas are being fitted.
+	fitting []string
 	// wishes are those of the last judgement. isJudged says that there was one, and isCurrent that it still holds.
 	wishes              []*wish
 	isJudged, isCurrent bool
@@ -134,7 +140,29 @@ func (t *Tracker) followLocked(f Fleet) (hasChanged bool) {
 		t.markRefittedLocked(t.view, view)
 		hasChanged = true
 	}
+	if f.Missing != nil && view.AppliedIndex != t.view.AppliedIndex {
+		hasChanged = t.followFitsLocked(f.Missing(view)) || hasChanged
+	}
 	t.view = view
+	return hasChanged
+}
+
+// followFitsLocked notes which jobs wait for a fit, and reports whether that has changed for any.
+func (t *Tracker) followFitsLocked(missing []proto.MissingFormula) (hasChanged bool) {
+	fitting := map[jobKey][]string{}
+	for _, m := range missing {
+		if m.Reason == proto.MissingFitting {
+			key := jobKeyOf(m.Origin, m.Group)
+			fitting[key] = lists.AddNew(fitting[key], m.Group.GPU)
+		}
+	}
+	for key, j := range t.jobs {
+		if !slices.Equal(j.fitting, fitting[key]) {
+			j.fitting = fitting[key]
+			j.isCurrent = false
+			hasChanged = true
+		}
+	}
 	return hasChanged
 }
 

@@ -23,6 +23,7 @@ type Lead struct {
 	Forecast bool `json:"forecast"`
 	// RolledBack leaves Action as it is, because that still holds for a second attempt.
 	RolledBack bool `json:"rolled_back,omitempty" doc:"No GPU has the new stack any more. The action says what a second attempt would need."`
+	Earlier    bool `json:"earlier,omitempty" doc:"The GPUs or the job have changed again, so today's amounts may differ."`
 	// isAboutJob says that only the job differs between the two sides.
 	isAboutJob bool
 }
@@ -126,10 +127,23 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 		{SectionNotCovered, lists.Map(after.NotCovered, asSentence)},
 		{nameLosses(r, len(found.whyLost)+len(d.Jobs.CardTooSmall) > 0), d.Jobs.Sentences},
 		{"Pinned formulas", describeFormulas(r.Formulas)},
+		{"Slurm", r.adviseOnSlurm()},
 		{"What you gain", capacity.gains},
 		{SectionHosts, []string{before.describe("Before"), after.describe("After")}},
 	}, func(s Section) bool { return len(s.Lines) == 0 })
 	d.Report = r
+}
+
+// adviseOnSlurm returns a sentence if an amount has risen. A table keeps the amounts that it was written with.
+func (r *Report) adviseOnSlurm() []string {
+	hasRisen := func(l Limit) bool {
+		hasHigherCap := l.ChangeCap && l.After.Cap > l.Before.Cap
+		return hasHigherCap || (l.ChangeReserve && l.After.Reserve > l.Before.Reserve)
+	}
+	if r.Forecast || !slices.ContainsFunc(r.Limits, hasRisen) {
+		return nil
+	}
+	return []string{"Slurm tables must be written again with fleetctl slurm table. The old ones grant too little."}
 }
 
 // wereAllMeasuredAgain reports whether each pair is one cell before and after --remeasure. The earlier sweep may then

@@ -85,11 +85,15 @@ func adviseOn(sweeps []Sweep) string {
 	switch {
 	case slices.Contains(steps, NextRemeasure):
 		return "run " + remeasureCommand
-	case slices.Equal(steps, []Next{NextWait}):
+	case slices.Contains(steps, NextWait):
 		return "wait for their runs"
 	}
 	return "if nobody uses one, run fleetctl matrix acknowledge NAME"
 }
+
+// EmptyFleet is said of a fleet without sweeps and formulas. That is no finding, since every fleet begins so.
+const EmptyFleet = "the fleet has no results, so every question fails; submit a matrix, or run fleetctl cluster " +
+	"restore if it has lost its data"
 
 // UncheckedSweeps reports that a coordinator has not yet had the time to look at all sweeps.
 func UncheckedSweeps() Finding {

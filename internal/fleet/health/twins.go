@@ -3,9 +3,11 @@ package health
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -20,11 +22,17 @@ type Twins struct {
 	byID map[proto.AgentID]turns
 }
 
-// turns are the last two processes that have announced one id.
+// mostTwins is how many processes are remembered for one id. Each restart of an agent adds one.
+const mostTwins = 64
+
+// turns are the processes that have announced one id, the latest last.
 type turns struct {
-	latest, previous announcer
-	// cameBack is when the latest was last found to have been there before the previous.
+	processes []announcer
+	// isSimulated says that they have no real GPU, and so choose their id with a flag.
+	isSimulated bool
+	// cameBack is when one was last found to have returned. returned has its host, and those that came in between.
 	cameBack time.Time
+	returned []string
 }
 
 type announcer struct {
@@ -41,22 +49,28 @@ func (t *Twins) Note(online []proto.AgentInfo, now time.Time) {
 	defer t.mu.Unlock()
 	next := make(map[proto.AgentID]turns, len(online))
 	for _, agent := range online {
-		next[agent.ID] = t.byID[agent.ID].add(announcer{agent.Host, agent.PID, agent.SeenUnixMS}, now)
+		seen := t.byID[agent.ID].add(announcer{agent.Host, agent.PID, agent.SeenUnixMS}, now)
+		seen.isSimulated = agent.Origin == proto.OriginSimulated && agent.Stack.GPUKind() != proto.GPUVirtual
+		next[agent.ID] = seen
 	}
 	t.byID = next
 }
 
 func (t turns) add(seen announcer, now time.Time) turns {
+	at := slices.IndexFunc(t.processes, seen.isSameProcess)
+	latest := len(t.processes) - 1
 	switch {
-	case seen.isSameProcess(t.latest):
-		t.latest.seenUnixMS = max(t.latest.seenUnixMS, seen.seenUnixMS)
-		return t
-	case !seen.isSameProcess(t.previous):
-		return turns{latest: seen, previous: t.latest}
-	case seen.seenUnixMS <= t.previous.seenUnixMS: // a list that was overtaken by a newer one
-		return t
+	case at < 0:
+		t.processes = append(t.processes[max(0, len(t.processes)+1-mostTwins):], seen)
+	case seen.seenUnixMS <= t.processes[at].seenUnixMS: // no news, or a list that was overtaken by a newer one
+	case at == latest:
+		t.processes[at] = seen
+	default:
+		t.cameBack = now
+		t.returned = lists.Map(t.processes[at:], func(a announcer) string { return a.host })
+		t.processes = append(slices.Delete(t.processes, at, at+1), seen)
 	}
-	return turns{latest: seen, previous: t.latest, cameBack: now}
+	return t
 }
 
 // Findings reports the agents that have taken turns lately.
@@ -66,16 +80,20 @@ func (t *Twins) Findings(now time.Time) []Finding {
 	var first proto.AgentID
 	var hosts []string
 	ids := 0
+	advice := "give each simulated agent its own --sim-card"
 	for id, seen := range t.byID {
 		if now.Sub(seen.cameBack) < twinsFor {
 			first = min(cmp.Or(first, id), id)
-			hosts = append(hosts, seen.latest.host, seen.previous.host)
+			hosts = append(hosts, seen.returned...)
 			ids++
+			if !seen.isSimulated {
+				advice = "stop all but one agent for each GPU"
+			}
 		}
 	}
 	if ids == 0 {
 		return nil
 	}
 	message := fmt.Sprintf("several agents have one id, such as %.48s, on %s", first, statustext.ListNames(hosts))
-	return []Finding{New(AgentsShareID, "", message, "stop all but one agent for each GPU").Of(ids)}
+	return []Finding{New(AgentsShareID, "", message, advice).Of(ids)}
 }

@@ -103,7 +103,7 @@ func TestCertificatesAreReplacedDuringASweep(t *testing.T) {
 	queue := m.start(t, "fleetctl", "queue", config, "--data-dir=queue")
 	store := m.start(t, "fleetctl", "store", config, "--data-dir=store")
 	startFleet(t, m, "fleetctl", "fleet/fleet.yaml")
-	m.await(t, "nothing needs attention", "fleetctl", "cluster", "status")
+	m.await(t, "nothing else needs attention", "fleetctl", "cluster", "status")
 	allShow := func(file string) {
 		t.Helper()
 		block, _ := pem.Decode([]byte(m.read(file)))

@@ -103,8 +103,13 @@ func writeFindings(w io.Writer, h api.Health, verbose bool) {
 	for _, note := range slices.Concat(h.Jobs, h.Notes) {
 		fmt.Fprintln(w, statustext.Fold("note: "+note))
 	}
+	verdict := "nothing needs attention"
+	if h.Empty {
+		fmt.Fprintln(w, statustext.Fold("note: "+health.EmptyFleet))
+		verdict = "nothing else needs attention"
+	}
 	if len(h.Findings)+len(h.UnderWay)+len(h.Notes) == 0 {
-		fmt.Fprintln(w, "nothing needs attention")
+		fmt.Fprintln(w, verdict)
 	}
 }
 

@@ -21,7 +21,7 @@ func TestStatusEndsWithTheComparison(t *testing.T) {
 			Settings: []proto.ComparedSettings{{Name: "default"}, settings}}}
 		var out bytes.Buffer
 		a := &app{App: &cli.App{Streams: cli.Streams{Out: &out, Err: &out}}}
-		a.writeStatus(&out, r, cellQuotas{})
+		a.writeStatus(&out, sweepStatus{Report: r}, cellQuotas{})
 		text := out.String()
 		clitest.CheckWidth(t, text)
 		for _, part := range []string{row, "-1024 to -2 MiB (-5.0 %)", "fills the card"} {

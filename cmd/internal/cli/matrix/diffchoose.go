@@ -24,9 +24,11 @@ type diffPlan struct {
 	// notes tell of rollouts that are left out. unfinished is set if one of them is still running, and open if one is open.
 	notes            []string
 	unfinished, open bool
+	// standing is that of the later side's matrix. It is nil for a file.
+	standing *api.Standing
 }
 
-// planDiff reads what the arguments name.
+// planDiff reads what the arguments name. The plan has its standing even if there is nothing to compare.
 func (a *app) planDiff(ctx context.Context, args []string, f diffFlags) (plan diffPlan, err error) {
 	switch {
 	case len(args) == 1 && len(f.drivers)+len(f.torches) == 0 && len(f.gpus) < 2:
@@ -48,6 +50,7 @@ func (a *app) planDiff(ctx context.Context, args []string, f diffFlags) (plan di
 			return a.planRollouts(ctx, sides[0].Name, "") // each version has a sweep of its own
 		}
 	}
+	plan.standing = askStanding(ctx, sides[1].client, sides[1].Report)
 	for i := range sides {
 		sides[i].GPU, sides[i].Driver, sides[i].Torch = pick(f.gpus, i), pick(f.drivers, i), pick(f.torches, i)
 	}
@@ -119,6 +122,13 @@ func (a *app) planRollouts(ctx context.Context, name, gpu string) (plan diffPlan
 	if err != nil {
 		return plan, err
 	}
+	plan, err = a.pairRollouts(ctx, named, name, gpu)
+	plan.standing = askStanding(ctx, named.client, named.Report)
+	return plan, err
+}
+
+// pairRollouts is planRollouts once the named side has been read.
+func (a *app) pairRollouts(ctx context.Context, named diffSide, name, gpu string) (plan diffPlan, err error) {
 	if r := named.Report.Rollout; r != nil && r.Verdict != nil && r.Verdict.Base == named.Report.Matrix.ID { // an earlier release compared two versions of torch within one sweep
 		sides := [2]diffSide{named, named}
 		sides[0].Torch, sides[1].Torch = r.Verdict.From.Torch, r.Verdict.To.Torch
@@ -231,7 +241,8 @@ type rolloutChoice struct {
 	diffPlan        // its pairs are left to the caller
 }
 
-// chooseRollouts picks the newest sweep's rollouts and, for each other GPU model, its newest rollout if that is open.
+// chooseRollouts picks the newest sweep's rollouts and, for each other GPU model and driver, its newest rollout if that
+// is open.
 func chooseRollouts(name, gpu string, sweeps []registry.Summary, rollouts []api.RolloutSummary) (c rolloutChoice) {
 	wanted := func(model string) bool { return gpu == "" || cards.SameGPU(gpu, model) }
 	sweeps = slices.DeleteFunc(sweepsCalled(name, sweeps), func(s registry.Summary) bool { return !slices.ContainsFunc(modelsOf(s), wanted) })
@@ -263,8 +274,15 @@ func chooseRollouts(name, gpu string, sweeps []registry.Summary, rollouts []api.
 			shown := slices.ContainsFunc(c.shown, func(o api.RolloutSummary) bool {
 				return o.GPU == r.GPU && (o.Sweep == r.Sweep || o.SameAs == r.Sweep.ID)
 			})
-			if r.Open && !shown && wanted(r.GPU) {
-				c.open, c.notes = true, append(c.notes, fmt.Sprintf("an earlier rollout is still open: %s (fleetctl matrix diff %s)", describeRollout(r), r.Sweep.ID))
+			hasOtherDriver := !slices.Contains(strings.Split(sweeps[0].Driver, ", "), r.Driver)
+			switch {
+			case !r.Open || shown || !wanted(r.GPU):
+			case hasOtherDriver && !r.Earlier: // it still says what the GPUs with its driver need
+				c.shown = append(c.shown, r)
+			default:
+				const form = "an earlier rollout is still open: %s (fleetctl matrix diff %s)"
+				c.open = true
+				c.notes = append(c.notes, fmt.Sprintf(form, describeRollout(r), r.Sweep.ID))
 			}
 		}
 	}

@@ -59,3 +59,18 @@ func TestWhatDiffShowsForAName(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAllClearForOneDriverDoesNotHideWhatAnotherNeeds(t *testing.T) {
+	sweeps, rollouts := listed("rollback settled H200=none", "firmware settled H200=change")
+	for i, driver := range []string{"580", "590"} {
+		sweeps[i].Driver = driver
+		rollouts[i].Driver = driver
+	}
+	if choice := chooseRollouts("nightly", "", sweeps, rollouts); len(choice.shown) != 1 || choice.open {
+		t.Errorf("got %+v", choice)
+	}
+	rollouts[1].Earlier = true
+	if choice := chooseRollouts("nightly", "", sweeps, rollouts); len(choice.shown) != 0 || !choice.open {
+		t.Errorf("once no GPU has that driver, got %+v", choice)
+	}
+}

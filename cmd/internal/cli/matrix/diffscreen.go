@@ -32,10 +32,10 @@ func findClient(plan diffPlan) *api.Client {
 }
 
 // writeDiffScreen writes a comparison for a terminal: what to do, whether that can be trusted, and the cells.
-func (a *app) writeDiffScreen(ctx context.Context, d diff.Document, client *api.Client, explain bool) {
+func (a *app) writeDiffScreen(ctx context.Context, d diff.Document, plan diffPlan, explain bool) {
 	w := a.Out
 	writeLines(w, []string{d.Title(), d.Report.Conclusion})
-	reasons := writeDiffTrust(ctx, w, d, client, explain)
+	reasons := writeDiffTrust(ctx, w, d, plan, explain)
 	writeLimits(w, d, explain)
 	for _, section := range d.Report.Sections {
 		isDetail := oldwording.IsHostsSection(section.Title) && !explain
@@ -55,7 +55,8 @@ func (a *app) writeDiffScreen(ctx context.Context, d diff.Document, client *api.
 }
 
 // writeDiffTrust says whether the fleet's quotas for the later side can be trusted, and returns their reasons.
-func writeDiffTrust(ctx context.Context, w io.Writer, d diff.Document, client *api.Client, explain bool) warning.List {
+func writeDiffTrust(ctx context.Context, w io.Writer, d diff.Document, plan diffPlan, explain bool) warning.List {
+	client := findClient(plan)
 	if client == nil {
 		fmt.Fprintln(w, "Trusted: not known, because no fleet was asked.")
 		return nil
@@ -74,7 +75,13 @@ func writeDiffTrust(ctx context.Context, w io.Writer, d diff.Document, client *a
 		label = "Trusted"
 		verdict = fmt.Sprintf("not known, because the fleet gave no quota for some cells: %v", quotas.problem)
 	}
-	cli.WriteText(w, "", label+": "+verdict)
+	line := label + ": " + verdict
+	// An earlier report's amounts are not those that the fleet has just called trusted.
+	isPartial := isInDoubt(plan.standing) || d.Report.Earlier
+	if isPartial && trust.Reasons.Trusted() {
+		line = onlyOwnStack
+	}
+	cli.WriteText(w, "", line)
 	trust.Reasons = trust.Reasons.Without(warning.Simulated) // the report has its own note
 	trust.WriteReasons(w, w)
 	return trust.Reasons

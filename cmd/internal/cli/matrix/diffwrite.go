@@ -17,15 +17,29 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// writeDiffStanding writes what comes before the reports. Beside JSON or CSV, it is only a warning.
+func (a *app) writeDiffStanding(f diffFlags, s *api.Standing) {
+	isForPrograms := a.JSON || f.format == "json" || f.format == "csv"
+	switch {
+	case isForPrograms && isInDoubt(s):
+		writeStanding(a.Err, s)
+	case isForPrograms:
+	case f.format == "markdown":
+		writeStandingAsMarkdown(a.Out, s)
+	default:
+		writeStanding(a.Out, s)
+	}
+}
+
 // writeDiffs writes comparisons in the format that the flags ask for. As text, several get an overview, and each
-// a heading with its GPU model. client is nil if a side is a file.
-func (a *app) writeDiffs(ctx context.Context, f diffFlags, docs []diff.Document, client *api.Client) error {
-	write := func(d diff.Document) { a.writeDiffScreen(ctx, d, client, f.explain) }
+// a heading with its GPU model.
+func (a *app) writeDiffs(ctx context.Context, f diffFlags, docs []diff.Document, plan diffPlan) error {
+	write := func(d diff.Document) { a.writeDiffScreen(ctx, d, plan, f.explain) }
 	heading := "== "
 	text := cli.Wrapped
 	switch {
 	case a.JSON || f.format == "json":
-		return a.diffJSON(docs)
+		return a.diffJSON(docs, plan.standing)
 	case f.format == "csv":
 		return a.diffCSV(docs)
 	case f.format == "markdown":
@@ -35,21 +49,29 @@ func (a *app) writeDiffs(ctx context.Context, f diffFlags, docs []diff.Document,
 		write(docs[0])
 		return nil
 	}
-	for _, d := range docs {
-		fmt.Fprintln(a.Out, text("- "+diff.ShortGPU(d.After.GPU)+": "+d.Report.Conclusion))
+	hasOneForEachModel := len(distinct(docs, func(d diff.Document) string { return d.After.GPU })) == len(docs)
+	name := func(d diff.Document) string {
+		if hasOneForEachModel {
+			return diff.ShortGPU(d.After.GPU)
+		}
+		return diff.ShortGPU(d.After.GPU) + ", driver " + d.After.Driver
 	}
 	for _, d := range docs {
-		fmt.Fprintf(a.Out, "\n%s%s\n\n", heading, text(diff.ShortGPU(d.After.GPU)))
+		fmt.Fprintln(a.Out, text("- "+name(d)+": "+d.Report.Conclusion))
+	}
+	for _, d := range docs {
+		fmt.Fprintf(a.Out, "\n%s%s\n\n", heading, text(name(d)))
 		write(d)
 	}
 	return nil
 }
 
-func (a *app) diffJSON(docs []diff.Document) error {
+func (a *app) diffJSON(docs []diff.Document, standing *api.Standing) error {
 	return cli.WriteJSON(a.Out, struct {
 		diff.Document
-		Others []diff.Document `json:"others,omitempty"`
-	}{docs[0], docs[1:]})
+		Others   []diff.Document `json:"others,omitempty"`
+		Standing *api.Standing   `json:"standing,omitempty"`
+	}{docs[0], docs[1:], standing})
 }
 
 // diffCSV writes one table. For several comparisons, two more columns tell them apart.

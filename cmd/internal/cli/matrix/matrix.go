@@ -231,7 +231,8 @@ func (a *app) submitted(w io.Writer, r coordinator.SubmitReply) {
 func (a *app) matrixStatusCommand() *cobra.Command {
 	var wait, watch bool
 	c := &cobra.Command{Use: "status SWEEP", Short: "Show a sweep's progress and results", Args: cobra.ExactArgs(1),
-		Long: `Status shows a sweep's progress, what it is waiting for, why cells failed, and each
+		Long: `Status first says whether the matrix's answers are trusted on today's GPUs, and if not,
+what to do. It then shows the sweep's progress, what it waits for, why cells failed, and each
 cell's boundary, cap and reserve. The last two are those that quota recommend gives now.
 SWEEP is a sweep id, or a matrix name (meaning its newest sweep).`,
 		Example: "  fleetctl matrix status nightly\n  fleetctl matrix status nightly-2794c5ed --watch",

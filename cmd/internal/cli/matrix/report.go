@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -19,11 +20,18 @@ import (
 // sweepDetails is what --explain adds to the commands that show a sweep.
 const sweepDetails = "each cell's runs and peak, and the formulas of all settings"
 
+// sweepStatus is what `matrix status --json` prints.
+type sweepStatus struct {
+	proto.Report
+	Standing *api.Standing `json:"standing,omitempty"`
+}
+
 // printStatus writes a sweep's status. Failed cells make the exit code 3 once the sweep is done.
 func (a *app) printStatus(ctx context.Context, client *api.Client, r proto.Report) error {
-	err := a.Show(r, func(w io.Writer) {
+	status := sweepStatus{r, askStanding(ctx, client, r)}
+	err := a.Show(status, func(w io.Writer) {
 		hasBoundary := func(c proto.CellReport) bool { return c.Boundary.Boundary > 0 }
-		a.writeStatus(w, r, askQuotas(ctx, client, lists.Keep(r.Cells, hasBoundary)))
+		a.writeStatus(w, status, askQuotas(ctx, client, lists.Keep(r.Cells, hasBoundary)))
 	})
 	if err != nil || r.State == registry.SweepRunning || r.Counts.Failed == 0 {
 		return err
@@ -32,12 +40,17 @@ func (a *app) printStatus(ctx context.Context, client *api.Client, r proto.Repor
 	return &exitcode.Error{Code: exitcode.Partial, Err: err}
 }
 
-// writeStatus shows first how far the sweep is and whether it can be trusted, as the cells of a large one take more
-// than a screen.
-func (a *app) writeStatus(w io.Writer, r proto.Report, quotas cellQuotas) {
+// writeStatus shows first where the matrix stands, how far the sweep is and whether it can be trusted, as the cells of
+// a large one take more than a screen.
+func (a *app) writeStatus(w io.Writer, status sweepStatus, quotas cellQuotas) {
+	r := status.Report
 	formulas, more := cli.ChooseSweepFormulas(r, a.explain)
+	if quotas.collectTrust(r.Cells, false).Reasons.Has(warning.NotCovered) {
+		formulas = formulas.InDoubt() // a sweep's formulas do not name the GPUs that they miss
+	}
+	writeStanding(w, status.Standing)
 	writeLines(w, lists.AddNew(nil, describeResult(r), describeOutlook(r, a.explain)))
-	a.writeTrust(w, r, quotas, formulas)
+	a.writeTrust(w, status, quotas, formulas)
 	writeLines(w, describeCells(r, a.explain))
 	writeLines(w, describeRolloutState(r, a.explain))
 	if len(r.Cells) > 0 {
@@ -71,16 +84,21 @@ func writeLines(w io.Writer, lines []string) {
 	}
 }
 
-func (a *app) writeTrust(w io.Writer, r proto.Report, quotas cellQuotas, formulas cli.Formulas) {
+func (a *app) writeTrust(w io.Writer, status sweepStatus, quotas cellQuotas, formulas cli.Formulas) {
+	r := status.Report
 	trust := quotas.collectTrust(r.Cells, a.explain)
 	formulas.AddTrust(&trust)
 	for _, driver := range drivers(r.Cells) {
 		trust.AddOrigin(r.Origin, driver)
 	}
-	if len(quotas.byCell) > 0 || formulas.HasRows() {
-		trust.Write(w, w)
-	} else {
+	switch {
+	case len(quotas.byCell) == 0 && !formulas.HasRows():
 		trust.WriteReasons(w, w)
+	case isInDoubt(status.Standing) && trust.Reasons.Trusted():
+		cli.WriteText(w, "", onlyOwnStack)
+		trust.WriteReasons(w, w)
+	default:
+		trust.Write(w, w)
 	}
 	if quotas.problem != nil {
 		const form = "Note: some cells lack their cap and reserve here, so ask fleetctl quota recommend for those: %v"

@@ -46,7 +46,7 @@ func newSweptFleet() *sweptFleet {
 func (f *sweptFleet) check(t *testing.T, parts ...string) {
 	t.Helper()
 	var out strings.Builder
-	new(app).writeStatus(&out, f.report, f.quotas)
+	new(app).writeStatus(&out, sweepStatus{Report: f.report}, f.quotas)
 	rest := squeeze(out.String())
 	for _, part := range parts {
 		var found bool

@@ -194,7 +194,7 @@ func TestWaitGoesOnUntilTheFormulasAreFinal(t *testing.T) {
 		t.Errorf("a group with too few cells is waited for: %s", describeStep(r))
 	}
 	out.Reset()
-	(&app{explain: true}).writeStatus(&out, r, cellQuotas{})
+	(&app{explain: true}).writeStatus(&out, sweepStatus{Report: r}, cellQuotas{})
 	for _, part := range []string{"2 test runs at other sizes: 1 needed more", "10652-10660 MiB +1"} {
 		if !strings.Contains(out.String(), part) {
 			t.Errorf("no %q in\n%s", part, &out)

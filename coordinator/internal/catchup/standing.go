@@ -1,0 +1,133 @@
+package catchup
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/fleet/health"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+const (
+	submitAgainCommand   = "fleetctl matrix submit FILE --again"
+	remeasureFileCommand = "fleetctl matrix submit FILE --remeasure"
+	waitAdvice           = "wait for the runs and fits that are under way"
+	notLookedAtYet       = "the fleet is still looking at them, so ask again in a moment"
+)
+
+// Standing returns that of a sweep's matrix. It is false for a sweep that belongs to none, such as a spot check.
+func (p *Plan) Standing(s *registry.Sweep) (_ health.Standing, hasMatrix bool) {
+	name := matrixName{s.Origin, s.Name}
+	standing, isAskedFor := p.standings[name]
+	switch {
+	case !isAskedFor && isHelper(s):
+		return standing, false
+	case isAskedFor && !(standing.Trusted && p.IsIncomplete):
+		return standing, true
+	}
+	standing = health.Standing{Matrix: s.Name, Origin: s.Origin, Unknown: "all its cells were cancelled or retracted"}
+	if p.IsIncomplete {
+		standing.Unknown = notLookedAtYet
+	}
+	return standing, true
+}
+
+// ReasonsOf returns why a sweep's matrix is behind, even if it was dismissed.
+func (p *Plan) ReasonsOf(s *registry.Sweep) []Reason { return p.reasons[matrixName{s.Origin, s.Name}] }
+
+// describeStanding takes all wishes of one name, and the reasons for which they are behind.
+func describeStanding(wishes []*wish, behind []Reason, isDismissed bool) health.Standing {
+	s := health.Standing{Matrix: wishes[0].name, Origin: wishes[0].origin}
+	some := func(test func(*wish) bool) bool { return slices.ContainsFunc(wishes, test) }
+	switch {
+	case len(behind) > 0:
+		return describeBehind(s, behind, isDismissed)
+	case some(func(w *wish) bool { return w.awaitsFirstResult }):
+		s.Causes = []string{"some of its sizes have not been measured yet"}
+		s.Advice = waitAdvice
+	case !some(func(w *wish) bool { return w.hasResult }):
+		s.Causes = []string{"none of its cells has a result"}
+		s.Advice = "repair what has made them fail, and run"
+		s.Command = submitAgainCommand
+	case !some(func(w *wish) bool { return w.hasHosts }):
+		s.Unknown = "the fleet knows no GPU that can run its job"
+	default:
+		return describeOtherDoubts(s, wishes)
+	}
+	return s
+}
+
+// describeBehind gives the causes of cluster status, and the step that ends most of them. Any other cause keeps its
+// own remedy.
+func describeBehind(s health.Standing, reasons []Reason, isDismissed bool) health.Standing {
+	s.Behind = true
+	s.Dismissed = isDismissed
+	first := slices.MinFunc(reasons, func(a, b Reason) int { return rankStep(a.Next) - rankStep(b.Next) })
+	for _, r := range reasons {
+		cause := r.String()
+		if r.Next == first.Next {
+			cause = r.Message
+		}
+		s.Causes = lists.AddNew(s.Causes, cause)
+	}
+	s.Advice, s.Command = adviseOn(first)
+	if isDismissed && slices.Contains(stepsThatMeasure(), first.Next) {
+		s.Advice = "it was dismissed, so name its file and run"
+		s.Command = remeasureFileCommand
+	}
+	return s
+}
+
+// stepsThatMeasure are those that start runs. The command of each also does what the later ones would.
+func stepsThatMeasure() []health.Next {
+	return []health.Next{health.NextRepair, health.NextAgain, health.NextRemeasure}
+}
+
+func rankStep(next health.Next) int {
+	return slices.Index(append(stepsThatMeasure(), health.NextAgent, health.NextOther, health.NextWait), next)
+}
+
+// adviseOn returns nothing for a reason whose message has the remedy.
+func adviseOn(r Reason) (advice, command string) {
+	switch {
+	case r.Next == health.NextRemeasure:
+		return "run", wording.RemeasureCommand
+	case r.Next == health.NextRepair:
+		return "its runs failed, so repair the job and run", wording.RemeasureCommand + " --again"
+	case r.Next == health.NextAgain:
+		return "its sweep was cancelled, so run", wording.RemeasureCommand + " --again"
+	case r.Next == health.NextAgent:
+		return "start or free an agent there, or run", "fleetctl agents forget HOST"
+	case r.Next == health.NextWait:
+		return waitAdvice, ""
+	case r.hasOddGPU:
+		return "fix the GPU that differs, and run", "fleetctl agents check --all"
+	}
+	return "", ""
+}
+
+// describeOtherDoubts is for a matrix that is not behind. Its answers may be untested all the same.
+func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
+	var lasting warning.List
+	isInWork := false
+	for _, w := range wishes {
+		lasting = lasting.With(w.lastingDoubts...)
+		isInWork = isInWork || w.hasPassingDoubts
+	}
+	switch {
+	case len(lasting) > 0:
+		s.Causes = warning.FromReasons(lasting.Reasons()).Messages()
+		s.Advice = "change the matrix as that says, and run"
+		s.Command = submitAgainCommand
+	case isInWork:
+		s.Causes = []string{"some of its sizes have not been tested yet"}
+		s.Advice = waitAdvice
+	case slices.ContainsFunc(wishes, func(w *wish) bool { return w.isOutdated }):
+		s.Unknown = notLookedAtYet
+	default:
+		s.Trusted = true
+	}
+	return s
+}

@@ -1,0 +1,60 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// mostCausesShown is how many causes a screen or a page names.
+const mostCausesShown = 4
+
+// Standing says whether a matrix's answers are trusted on today's GPUs, and if not, why and what to do. Every screen
+// and page about a matrix starts with it.
+type Standing struct {
+	Matrix  string       `json:"matrix" doc:"the matrix's name"`
+	Origin  proto.Origin `json:"origin" doc:"measured or simulated"`
+	Trusted bool         `json:"trusted" doc:"whether its quotas and formulas for all drivers are trusted"`
+	Unknown string       `json:"unknown,omitempty" doc:"why that cannot be told; trusted is then false"`
+	Behind  bool         `json:"behind,omitempty" doc:"its answers are out of date or miss a GPU"`
+	// Dismissed is set only together with Behind.
+	Dismissed bool     `json:"dismissed,omitempty" doc:"it is behind, but cluster status does not list it"`
+	Causes    []string `json:"causes,omitempty" doc:"why its answers are not trusted"`
+	Advice    string   `json:"advice,omitempty" doc:"what to do; the command, if there is one, ends the sentence"`
+	Command   string   `json:"command,omitempty" doc:"the command to give; absent if none would help"`
+}
+
+// Headline is the sentence that says whether the answers are trusted.
+func (s Standing) Headline() string {
+	answers := "answers of " + s.Matrix
+	if s.Origin == proto.OriginSimulated {
+		answers = "simulated " + answers
+	}
+	switch {
+	case s.Unknown != "":
+		return fmt.Sprintf("It is not known whether the %s are trusted: %s.", answers, s.Unknown)
+	case s.Trusted:
+		return "The " + answers + " are trusted on today's GPUs."
+	}
+	return "The " + answers + " are not trusted on today's GPUs."
+}
+
+// FirstCauses returns as many causes as a reader takes in, and counts the rest.
+func (s Standing) FirstCauses() []string {
+	more := len(s.Causes) - mostCausesShown
+	if more <= 0 {
+		return s.Causes
+	}
+	return append(s.Causes[:mostCausesShown:mostCausesShown], "and "+lists.Counted(more, "more cause"))
+}
+
+// Details returns the lines that follow the headline.
+func (s Standing) Details() []string {
+	lines := lists.Map(s.FirstCauses(), func(cause string) string { return "Cause: " + cause })
+	if s.Advice != "" {
+		lines = append(lines, strings.TrimSpace("To do: "+s.Advice+" "+s.Command))
+	}
+	return lines
+}
