@@ -105,7 +105,10 @@ func TestAForecastLimitsNoRealJob(t *testing.T) {
 		t.Errorf("before the forecast, real jobs got\n%s\nand now they get\n%s", want, got)
 	}
 	out, errs, code := fleetctl(t, "matrix", "diff", "job")
-	if code != exitcode.Partial || !strings.HasPrefix(out, "Card RTX 4090 to virtual RTX 5090 (job, forecast)\nForecast: raise the cap of L256 B1 from 2070 to 4138 MiB") {
+	_, belowStanding, _ := strings.Cut(out, "\n\n")
+	const start = "Card RTX 4090 to virtual RTX 5090 (job, forecast)\n" +
+		"Forecast: raise the cap of L256 B1 from 2070 to 4138 MiB"
+	if code != exitcode.Partial || !strings.HasPrefix(belowStanding, start) {
 		t.Errorf("exit code %d: %s%s", code, out, errs)
 	}
 }

@@ -21,7 +21,8 @@ func nodeWithFindings(t *testing.T, findings ...health.Finding) *node {
 }
 
 func TestHealthOfAHealthyFleet(t *testing.T) {
-	nodeWithFindings(t).shows("/fleet", "Nothing needs attention", `Queue (NATS) <span class="badge good">`, "wait or run: 0")
+	nodeWithFindings(t).shows("/fleet", "no results",
+		`Queue (NATS) <span class="badge good">`, "wait or run: 0")
 }
 
 func TestHealthListsEachFindingOnce(t *testing.T) {

@@ -42,7 +42,7 @@ func (r rolloutRow) Status() string {
 		return "rolled back"
 	case r.SupersededBy != "":
 		return "superseded"
-	case r.Earlier && (r.Open || r.Acknowledged == nil):
+	case r.Earlier && !r.Open && r.Acknowledged == nil:
 		return "earlier change"
 	case r.Acknowledged != nil && r.Open:
 		return text + " again"
