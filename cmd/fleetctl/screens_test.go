@@ -40,10 +40,18 @@ func aSweep() proto.Report {
 	return r
 }
 
+// refuseStanding answers as a coordinator does that lacks the route.
+func refuseStanding(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(http.StatusNotFound)
+	fmt.Fprint(w, `{"code":"not_found","message":"no such route"}`)
+}
+
 // TestStatusNamesWhatIsDown: with the queue or the leader gone a sweep stands
 // still, and nothing of the sweep itself says why.
 func TestStatusNamesWhatIsDown(t *testing.T) {
 	mux := http.NewServeMux()
+	mux.HandleFunc("GET /v1/sweeps/{id}/standing", refuseStanding)
 	mux.HandleFunc("GET /v1/sweeps/{id}", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		if r.PathValue("id") != "nightly-2794c5ed" {
@@ -133,6 +141,7 @@ func TestMisspelt(t *testing.T) {
 // the name that is nearest.
 func TestSweepByName(t *testing.T) {
 	mux := http.NewServeMux()
+	mux.HandleFunc("GET /v1/sweeps/{id}/standing", refuseStanding)
 	answer := func(w http.ResponseWriter, v any) {
 		w.Header().Set("Content-Type", "application/json")
 		if err := cli.WriteJSON(w, v); err != nil {
