@@ -13,9 +13,13 @@ import (
 )
 
 // The report has all that a status shows, but for the quotas. A fleet that gives none still gets its status shown.
-func TestStatusAsksOnlyForTheReportAndQuotas(t *testing.T) {
+func TestStatusAsksOnlyForTheReportTheStandingAndQuotas(t *testing.T) {
 	var asked atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/standing") {
+			refuseStanding(w, r)
+			return
+		}
 		if r.URL.Path != "/v1/quota" {
 			asked.Add(1)
 		}
