@@ -11,7 +11,7 @@ import (
 
 // People sweep round sizes. Those lie at the ends of a padding's steps, where all runs are on one line, and they all
 // have the same divisors. So the first check runs go where a step would show: to the roundest value of each axis and
-// the one after it.
+// the one after it. What depends on the divisors shows best in the longest input, so the length before that runs too.
 
 // widestStretch is the largest ratio of two lengths with no run between them that a job with jumps may keep.
 const widestStretch = 1.5
@@ -40,13 +40,15 @@ func (c *chooser) span() proto.Domain {
 	return proto.Domain{SeqLen: proto.Range{c.low.SeqLen, c.high.SeqLen}, Batch: proto.Range{c.low.Batch, c.high.Batch}}
 }
 
-// listAtLengthStep returns the roundest length of some sizes and the one after it, unless they have run.
+// listAtLengthStep returns the roundest length of some sizes, the one after it and the one before the longest, unless
+// they have run.
 func (c *chooser) listAtLengthStep(sizes formulaset.Sizes) []Size {
 	round := findRoundestLength(sizes)
 	if round == 0 {
 		return nil
 	}
-	return slices.Concat(c.listUnrun(sizes, round+1), c.listUnrun(sizes, round))
+	beforeLongest := sizes.Span().SeqLen[1] - 1
+	return slices.Concat(c.listUnrun(sizes, round+1), c.listUnrun(sizes, round), c.listUnrun(sizes, beforeLongest))
 }
 
 // listAtFurtherStep returns the length after the roundest of a side, unless that has run. A job with one jump may have

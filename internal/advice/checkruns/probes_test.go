@@ -8,7 +8,7 @@ import (
 )
 
 func gridOf(lengths, batches []int) Group {
-	g := Group{Planned: 3, Limit: 24, MayHaveSteps: true, Usable: func(Size) bool { return true }}
+	g := Group{Planned: 4, Limit: 24, MayHaveSteps: true, Usable: func(Size) bool { return true }}
 	for _, batch := range batches {
 		for _, length := range lengths {
 			g.Swept = append(g.Swept, Size{SeqLen: length, Batch: batch})
@@ -22,10 +22,10 @@ func TestTheFirstRunsLieWhereAStepWouldShow(t *testing.T) {
 		lengths, batches []int
 		want             [][2]int
 	}{
-		{[]int{32, 64, 128}, []int{1}, [][2]int{{65, 1}}},
-		{[]int{25, 50, 100}, []int{4}, [][2]int{{65, 4}, {64, 4}}},
-		{[]int{32, 64, 128}, []int{1, 4, 16}, [][2]int{{65, 1}, {128, 9}}},
-		{[]int{32, 64, 128}, []int{1, 8}, [][2]int{{65, 1}, {128, 5}, {128, 4}}},
+		{[]int{32, 64, 128}, []int{1}, [][2]int{{65, 1}, {127, 1}}},
+		{[]int{25, 50, 100}, []int{4}, [][2]int{{65, 4}, {64, 4}, {99, 4}}},
+		{[]int{32, 64, 128}, []int{1, 4, 16}, [][2]int{{65, 1}, {127, 1}, {128, 9}}},
+		{[]int{32, 64, 128}, []int{1, 8}, [][2]int{{65, 1}, {127, 1}, {128, 5}, {128, 4}}},
 		{[]int{41, 47}, []int{1, 2}, nil},
 	} {
 		g := gridOf(c.lengths, c.batches)

@@ -35,12 +35,9 @@ type Swing struct {
 }
 
 // FindBends takes runs that are sorted by their length within each batch size, and the jumps that a search has found
-// in them, if one was made. A side that holds one length explains no fall, since any run can be given a side of
-// its own.
+// in them, if one was made.
 func FindBends(runs []Run, found Map, wasSearched bool) (b Bends) {
-	falls := func(row []Run) bool { return len(listFalls(row)) > 0 }
-	hasFall := slices.ContainsFunc(lists.Group(runs, batchOf), falls)
-	if !hasFall || !slices.ContainsFunc(found.Sides, hasOneLength) {
+	if found.explains(runs) {
 		b.Known = found
 	}
 	var swings []Swing
@@ -59,6 +56,29 @@ func FindBends(runs []Run, found Map, wasSearched bool) (b Bends) {
 	isBent := func(column []Run) bool { return len(listSwings(column, batchOf)) > 0 }
 	b.InBatch = slices.ContainsFunc(b.listColumns(runs), isBent)
 	return b
+}
+
+// explains reports whether some jumps are more than a way to draw lines around the runs. A side that holds one length
+// explains no fall, since any run can be given a side of its own. And sides follow one order, so they explain a single
+// switch, or several in the length. The steps of a padded batch and the switches of two axes only look like those.
+func (m Map) explains(runs []Run) bool {
+	falls := func(row []Run) bool { return len(listFalls(row)) > 0 }
+	hasFall := slices.ContainsFunc(lists.Group(runs, batchOf), falls)
+	if hasFall && slices.ContainsFunc(m.Sides, hasOneLength) {
+		return false
+	}
+	return m.Count() <= 1 || m.followsLength()
+}
+
+// followsLength reports whether each side has only longer sizes than the one before it.
+func (m Map) followsLength() bool {
+	byLength := func(a, b Size) int { return a.SeqLen - b.SeqLen }
+	for i := range m.Count() {
+		if slices.MaxFunc(m.Sides[i], byLength).SeqLen >= slices.MinFunc(m.Sides[i+1], byLength).SeqLen {
+			return false
+		}
+	}
+	return true
 }
 
 // IsZero reports whether all runs are explained.
@@ -84,14 +104,10 @@ func (b Bends) SwingAt(size Size) (most int64) {
 	return most
 }
 
-// listColumns groups the runs by their length. It leaves out a batch of one, which does without some copies. Sides
-// explain a single switch and no more, because each step of a padded batch looks like a further one.
+// listColumns groups the runs by their length and side. It leaves out a batch of one, which does without some copies.
 func (b Bends) listColumns(runs []Run) [][]Run {
 	batches := lists.Keep(runs, func(r Run) bool { return r.Batch > 1 })
 	slices.SortStableFunc(batches, func(a, b Run) int { return a.Batch - b.Batch })
-	if b.Known.Count() != 1 {
-		return lists.Group(batches, lengthOf)
-	}
 	return lists.Group(batches, func(r Run) [2]int { return [2]int{r.SeqLen, b.SideOf(r.Size)} })
 }
 
