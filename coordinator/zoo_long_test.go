@@ -29,7 +29,10 @@ const (
 	zooAnswersPerMiss = 2000
 	zooLeastTrusted   = 0.95
 	zooMedianWaste    = 0.035
+	// These are for the 90th percentile. The first is our aim, which holds where a memory model can explain the job. The
+	// second is for all jobs, since the others pay for their safety with more than that.
 	zooTailWaste      = 0.30
+	zooTailWasteOfAll = 0.55
 	// zooFewestForShares is how many jobs it takes for a share to say more than which jobs were drawn.
 	zooFewestForShares = 100
 )
@@ -37,8 +40,8 @@ const (
 func TestZoo(t *testing.T) { playZoo(t, *firstZooSeed, *zooJobCount) }
 
 func playZoo(t *testing.T, first, count uint64) {
-	var mu sync.Mutex // guards total and byKind
-	var total zooScore
+	var mu sync.Mutex // guards the scores
+	var total, explainable zooScore
 	byKind := map[string]*zooScore{}
 	t.Run("seed", func(t *testing.T) {
 		for seed := first; seed < first+count; seed++ {
@@ -52,6 +55,9 @@ func playZoo(t *testing.T, first, count uint64) {
 				mu.Lock()
 				defer mu.Unlock()
 				total.add(score)
+				if job.isExplainable() {
+					explainable.add(score)
+				}
 				if byKind[job.kind()] == nil {
 					byKind[job.kind()] = new(zooScore)
 				}
@@ -70,7 +76,7 @@ func playZoo(t *testing.T, first, count uint64) {
 		fmt.Fprintf(&table, "  %-20s %s; %.1f runs\n", kind, score.ways[byQuota], score.runsPerSweep())
 	}
 	t.Log(table.String())
-	wantWithinZooLimits(t, total)
+	wantWithinZooLimits(t, total, explainable)
 }
 
 func scoreZooJob(t *testing.T, seed uint64) zooScore {
@@ -89,7 +95,7 @@ func scoreZooJob(t *testing.T, seed uint64) zooScore {
 	return z.score
 }
 
-func wantWithinZooLimits(t *testing.T, score zooScore) {
+func wantWithinZooLimits(t *testing.T, score, explainable zooScore) {
 	if all := score.all(); all.tooLow*zooAnswersPerMiss > all.trusted {
 		t.Errorf("%d of %d trusted answers are too low, and 1 in %d may be", all.tooLow, all.trusted, zooAnswersPerMiss)
 	}
@@ -103,7 +109,10 @@ func wantWithinZooLimits(t *testing.T, score zooScore) {
 	if float64(quotas.trusted) < zooLeastTrusted*float64(quotas.asked) {
 		t.Errorf("only %d of %d quotas are trusted", quotas.trusted, quotas.asked)
 	}
-	if quotas.wasteAt(50) > zooMedianWaste || quotas.wasteAt(90) > zooTailWaste {
+	if quotas.wasteAt(50) > zooMedianWaste || quotas.wasteAt(90) > zooTailWasteOfAll {
 		t.Errorf("quotas waste too much: %s", quotas)
+	}
+	if explained := explainable.ways[byQuota]; explained.wasteAt(90) > zooTailWaste {
+		t.Errorf("the quotas of jobs that a memory model can explain waste too much: %s", explained)
 	}
 }

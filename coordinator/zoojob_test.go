@@ -67,6 +67,11 @@ func (z *zooJob) reshape(input facts.Size) (layers facts.Size, more proto.Bytes)
 
 func (z *zooJob) has(habit zooHabit) bool { return slices.Contains(z.habits, habit) }
 
+// isExplainable reports whether a memory model can follow the job exactly.
+func (z *zooJob) isExplainable() bool {
+	return len(z.habits) <= 1 && !z.has(padsBatch) && !z.has(followsDivisors)
+}
+
 // kind is the row of the zoo's table that the job belongs to.
 func (z *zooJob) kind() string {
 	switch len(z.habits) {
