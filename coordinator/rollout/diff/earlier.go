@@ -18,6 +18,10 @@ func (l *Lead) MarkEarlier() {
 		" "+reservesCanStay, "",
 	)
 	l.Earlier = true
-	l.Conclusion = "This report is on an earlier change, so today's amounts may differ. " +
-		inThePast.Replace(l.Conclusion)
+	const isEarlier = "This report is on an earlier change, so today's amounts may differ."
+	if l.RolledBack { // its first words say so already
+		l.Conclusion = inThePast.Replace(l.Conclusion) + " " + isEarlier
+		return
+	}
+	l.Conclusion = isEarlier + " " + inThePast.Replace(l.Conclusion)
 }
