@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
@@ -35,9 +36,11 @@ func TestEveryCoordinatorCountsTheLeadersBacklogInTheTimeLeft(t *testing.T) {
 	follower := serve("n2", troubled{})
 	member := registry.Member{ID: "n1", API: leader.URL, CommandVersion: registry.CommandVersion}
 	c.apply(registry.Command{SetMember: &registry.SetMember{Member: member}})
+	cell := proto.Cell{GPU: "NVIDIA H200", Driver: "580.1", SeqLen: 64}
 	c.apply(registry.Command{AddSweep: &registry.AddSweep{ID: "s", Name: "s", Origin: proto.OriginMeasured, Source: "x",
 		Search: proto.Search{Certify: proto.CertifyNone},
-		Cells:  []proto.Cell{{GPU: "NVIDIA H200", Driver: "580.1", SeqLen: 64}}}})
+		Cells:  []proto.Cell{cell}}})
+	c.recordTensors(proto.OriginMeasured, cell, proto.Digest(strings.Repeat("a", 64)), proto.GiB) // its only run
 	c.believe("n2", "n1")
 	for _, server := range []*httptest.Server{leader, follower} {
 		report, err := c.client(server).Sweep(t.Context(), "s")

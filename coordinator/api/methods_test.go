@@ -55,6 +55,7 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 		"Submit":   func(ctx context.Context) error { return only(client.Submit(ctx, sub)) },
 		"Sweep":    func(ctx context.Context) error { return only(client.Sweep(ctx, reply.Matrix.ID)) },
 		"Progress": func(ctx context.Context) error { return only(client.Progress(ctx, reply.Matrix.ID)) },
+		"Standing": func(ctx context.Context) error { return only(client.Standing(ctx, reply.Matrix.ID)) },
 		"Sweeps":   func(ctx context.Context) error { return only(client.Sweeps(ctx)) },
 		"Cancel":   func(ctx context.Context) error { return only(client.Cancel(ctx, reply.Matrix.ID)) },
 		"Agents":   func(ctx context.Context) error { return only(client.Agents(ctx)) },

@@ -52,7 +52,7 @@ func undisturbedRun(t *testing.T) devRun {
 
 func undisturbedReport(t *testing.T) proto.Report {
 	t.Helper()
-	return decode[proto.Report](t, undisturbedRun(t).out)
+	return decode[sweepStatus](t, undisturbedRun(t).out).Report
 }
 
 func TestDevSettlesTheSmallMatrix(t *testing.T) {
@@ -73,7 +73,7 @@ func TestDevSettlesTheSmallMatrix(t *testing.T) {
 			t.Errorf("stderr contains %q:\n%s", bad, run.errors)
 		}
 	}
-	report := decode[proto.Report](t, run.out)
+	report := decode[sweepStatus](t, run.out).Report
 	if report.Counts.Total != smallCells || report.Counts.Certified != smallCells {
 		t.Errorf("counts are %+v", report.Counts)
 	}

@@ -27,5 +27,5 @@ func undisturbedShortReport(t *testing.T) proto.Report {
 	if calmShortSweep.code != 0 || calmShortSweep.out == "" {
 		t.Fatalf("fleetctl dev ended with %d:\n%s", calmShortSweep.code, calmShortSweep.errors)
 	}
-	return decode[proto.Report](t, calmShortSweep.out)
+	return decode[sweepStatus](t, calmShortSweep.out).Report
 }

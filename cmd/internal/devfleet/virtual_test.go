@@ -28,7 +28,7 @@ target: {gpu: NVIDIA GeForce RTX 5090}
 	s := command(t, binary(t), nil, "dev", "--agent", "virtual", "--gpu", "RTX 5090",
 		"--python", torchtest.CUDAPython(t), "--submit", file, "--json")
 	t.Log(s.errors)
-	report = decode[proto.Report](t, s.out)
+	report = decode[sweepStatus](t, s.out).Report
 	probes := 0
 	for _, c := range report.Cells {
 		probes += c.Probes

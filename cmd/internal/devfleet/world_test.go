@@ -381,6 +381,12 @@ func decode[T any](t *testing.T, text string) T {
 	return v
 }
 
+// sweepStatus is the document that dev and matrix status print.
+type sweepStatus struct {
+	proto.Report
+	Standing *api.Standing `json:"standing"`
+}
+
 // submit submits the short matrix.
 func (w *world) submit() proto.MatrixID {
 	w.t.Helper()
