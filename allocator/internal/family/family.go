@@ -28,8 +28,6 @@ var (
 type Recording struct {
 	SeqLen, Batch, Chunk int
 	Events               []Event
-	// Noise is by how many bytes the job's runs of one size are known to differ. Only WithJumps reads it.
-	Noise int64
 }
 
 // Family is a workload's allocation programs: for every cell of its domain the
@@ -47,6 +45,8 @@ type Family struct {
 	ties     TieRules
 	// outliers are lengths and batch sizes; see WithOutliers. They are not stored.
 	outliers [][2]int
+	// noise is what WithNoise was given. It is not stored either.
+	noise int64
 }
 
 // TieRules returns the rules that the family's recordings follow.

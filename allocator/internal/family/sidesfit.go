@@ -23,6 +23,14 @@ func (f *Family) WithJumps(recordings []Recording, stop func() bool) (*Family, e
 	return out, nil
 }
 
+// WithNoise returns the family of a job whose runs of one size differ by up to so many bytes. WithJumps then takes no
+// such difference for a jump.
+func (f *Family) WithNoise(bytes int64) *Family {
+	out := *f
+	out.noise = bytes
+	return &out
+}
+
 func (f *Family) withJumps(recordings []Recording, stop func() bool) (*Family, error) {
 	hasChunks := slices.ContainsFunc(recordings, func(r Recording) bool { return r.Chunk > 0 })
 	if hasChunks || len(recordings) > maxRecordings {
@@ -39,9 +47,8 @@ func (f *Family) withJumps(recordings []Recording, stop func() bool) (*Family, e
 	if err != nil {
 		return nil, err
 	}
-	noise := slices.Max(lists.Map(recordings, func(r Recording) int64 { return r.Noise }))
 	for i := range comparison.peaks {
-		comparison.peaks[i].Noise = noise
+		comparison.peaks[i].Noise = f.noise
 	}
 	out := *f
 	out.sides = comparison.findJumps(hasLoop(runs))

@@ -14,6 +14,8 @@ import (
 type Recording struct {
 	allocator.Recording
 	Ties allocator.TieRules
+	// Noise is by how many bytes the job's runs of one size are known to differ.
+	Noise int64
 }
 
 // Built is a newly built memory model, with information on how far its predictions can be relied on.
@@ -56,7 +58,11 @@ func BuildWithJumps(recordings []Recording, stop func() bool) (Built, error) {
 		return Built{}, err
 	}
 	runs, _ := sortRecordings(recordings)
-	built.Family, err = built.Family.WithJumps(runs, stop)
+	var noise int64
+	for _, r := range recordings {
+		noise = max(noise, r.Noise)
+	}
+	built.Family, err = built.Family.WithNoise(noise).WithJumps(runs, stop)
 	return built, err
 }
 

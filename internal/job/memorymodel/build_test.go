@@ -41,7 +41,8 @@ func readEvents(t *testing.T, path string) []allocator.Event {
 func dryRuns(t *testing.T, name string) job {
 	return func(length, batch int) Recording {
 		events := readEvents(t, fmt.Sprintf("testdata/%s/L%d_B%d.parquet", name, length, batch))
-		return Recording{allocator.Recording{SeqLen: length, Batch: batch, Events: events}, allocator.TiesBySegmentAge}
+		run := allocator.Recording{SeqLen: length, Batch: batch, Events: events}
+		return Recording{Recording: run, Ties: allocator.TiesBySegmentAge}
 	}
 }
 
