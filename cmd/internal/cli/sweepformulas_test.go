@@ -47,17 +47,17 @@ func TestStatusEndsOnAFormulaForEachGroup(t *testing.T) {
 			t.Errorf("%d groups were left out, want %d", more, 8-groups)
 		}
 		checkCounts(t, text, map[string]int{
-			"Trusted: partly":               1,
-			"Warning: no run has":           1,
-			"on T4":                         1,
-			"reserve minus 6 MiB":           groups,
-			"14 + 0.5*B*L^2":                groups,
-			"yes (4 test runs in this row)": groups / 2,
-			"no, never tested":              groups / 2,
-			"With default setting":          2,
-			"process":                       0,
-			"sweep more lengths":            1,
-			"3 other groups":                1,
+			"Trusted: partly":      1,
+			"Warning: no run has":  1,
+			"on T4":                1,
+			"reserve minus 6 MiB":  groups,
+			"14 + 0.5*B*L^2":       groups,
+			"yes (4 test runs)":    groups / 2,
+			"no, never tested":     groups / 2,
+			"With default setting": 2,
+			"process":              0,
+			"sweep more lengths":   1,
+			"3 other groups":       1,
 		})
 	}
 }

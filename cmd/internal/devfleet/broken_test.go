@@ -75,7 +75,7 @@ func TestBrokenCard(t *testing.T) {
 	}
 	finishes := func(id proto.MatrixID, cells int) {
 		t.Helper()
-		r := ask[proto.Report](w, "matrix", "status", string(id), "--wait")
+		r := ask[sweepStatus](w, "matrix", "status", string(id), "--wait").Report
 		if len(r.Cells) != cells || r.Counts.Settled() != cells || r.Counts.Failed != 0 {
 			t.Errorf("sweep %s came to %+v", id, r.Counts)
 		}

@@ -51,7 +51,7 @@ func TestCommands(t *testing.T) {
 		if list := ask[sweepList](w, "matrix", "list"); len(list.Sweeps) != 1 {
 			t.Errorf("there are %d sweeps", len(list.Sweeps))
 		}
-		now := ask[proto.Report](w, "matrix", "status", string(id))
+		now := ask[sweepStatus](w, "matrix", "status", string(id)).Report
 		if why := differ(now, report); why != "" || now.Counts != report.Counts {
 			t.Errorf("the sweep changed: %s", why)
 		}
@@ -240,7 +240,7 @@ func cancelMidway(t *testing.T, w *world) {
 	// The runs that were under way are ended, though the gate is closed.
 	await(t, "the runs end", func() bool { return w.simulatedRuns() == 0 })
 	w.gate.open()
-	report := ask[proto.Report](w, "matrix", "status", string(reply.Matrix.ID), "--wait")
+	report := ask[sweepStatus](w, "matrix", "status", string(reply.Matrix.ID), "--wait").Report
 	if c := report.Counts; report.State != "cancelled" || c.Total != 4 || c.Cancelled != 4 || c.Settled() != c.Total {
 		t.Errorf("the cancelled sweep is %s with %+v", report.State, c)
 	}
@@ -249,7 +249,7 @@ func cancelMidway(t *testing.T, w *world) {
 		t.Errorf("cancelling twice took %d tasks back", again.Closed)
 	}
 	anew := ask[coordinator.SubmitReply](w, append([]string{"matrix", "submit", smallMatrix, "--origin", "simulated"}, lengths...)...)
-	if done := ask[proto.Report](w, "matrix", "status", string(anew.Matrix.ID), "--wait"); done.Counts.Certified != 4 {
+	if done := ask[sweepStatus](w, "matrix", "status", string(anew.Matrix.ID), "--wait").Report; done.Counts.Certified != 4 {
 		t.Errorf("submitted again it came to %+v", done.Counts)
 	}
 }

@@ -41,7 +41,7 @@ func TestLifecycle(t *testing.T) {
 		await(t, "the runs end", func() bool { return w.simulatedRuns() == 0 })
 		t.Logf("%d runs, held for ever, were gone %s after the cancel began", w.cfg.Agents, time.Since(began).Round(time.Millisecond))
 		await(t, "the agents are idle", func() bool { return w.states() == "idle idle" })
-		r := ask[proto.Report](w, "matrix", "status", string(id))
+		r := ask[sweepStatus](w, "matrix", "status", string(id)).Report
 		if r.State != "cancelled" || r.Counts.Cancelled != r.Counts.Total {
 			t.Errorf("%s with %+v", r.State, r.Counts)
 		}

@@ -13,9 +13,16 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
 )
+
+// comparison is the document that matrix diff prints.
+type comparison struct {
+	diff.Document
+	Standing *api.Standing `json:"standing"`
+}
 
 // The rollout of these tests: the recorded driver, the same under another name,
 // and one whose context holds 40 MiB more.
@@ -178,7 +185,7 @@ func rolloutRemeasure(t *testing.T, w *world, first proto.MatrixID) {
 	}
 	again := ask[coordinator.SubmitReply](w, append(submit, "--remeasure")...).Matrix.ID
 	w.finish(again)
-	doc := ask[diff.Document](w, "matrix", "diff", "nightly")
+	doc := ask[comparison](w, "matrix", "diff", "nightly").Document
 	if doc.Before.Sweep.ID != same || doc.After.Sweep.ID != again || len(doc.Report.Limits) != 1 {
 		t.Errorf("%s against %s: %+v", doc.After.Sweep.ID, doc.Before.Sweep.ID, doc.Report)
 	}
@@ -191,7 +198,7 @@ func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID)
 		return err == nil && answer.Report.Nodes != nil && answer.Report.Nodes.GPUs.Checked == 1
 	})
 	s := w.cli("matrix", "diff", string(renamed), string(heavier), "--json")
-	doc := decode[diff.Document](t, s.out)
+	doc := decode[comparison](t, s.out).Document
 	if s.code != 3 || doc.Verdict != proto.VerdictChanged || doc.Summary != "changed: context +40 MiB" || doc.Counts != (diff.Counts{Changed: 4, NotCompared: 1}) ||
 		doc.Basis.Origin != proto.OriginSimulated || doc.After.Driver != heavierDriver || doc.After.Torch == "" {
 		t.Errorf("exit code %d, %s %+v %+v", s.code, doc.Summary, doc.Counts, doc.Basis)

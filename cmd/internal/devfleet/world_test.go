@@ -451,7 +451,7 @@ func (w *world) midway(id proto.MatrixID) {
 func (w *world) finish(id proto.MatrixID) proto.Report {
 	w.t.Helper()
 	w.gate.open()
-	return ask[proto.Report](w, "matrix", "status", string(id), "--wait")
+	return ask[sweepStatus](w, "matrix", "status", string(id), "--wait").Report
 }
 
 // down kills a process, or all of them, and keeps them down.
