@@ -51,12 +51,11 @@ func (f *Fit) restsOnOutdatedRuns() bool {
 
 func (f *Fit) describeChecks() checkruns.Group {
 	g := checkruns.Group{
-		Swept:        lists.Map(f.group.Swept, func(at envelope.Size) facts.Size { return facts.Size(at) }),
-		Runs:         f.answers.Models.RunsBySweep(f.answers.Checks())[f.Sweep.ID],
-		Planned:      plan.CountChecks(f.Group.Workload.Name, f.Sizes, f.Sweep.Search.Checks),
-		Limit:        f.MostChecks,
-		MayHaveSteps: !esmfold.TraitsOf(f.Group.Workload.Name).ExactModel,
-		Seed:         fmt.Sprint(f.Group.Workload, f.Group.ChunkSize, proto.EnvString(f.Group.Env)),
+		Swept:   lists.Map(f.group.Swept, func(at envelope.Size) facts.Size { return facts.Size(at) }),
+		Runs:    f.answers.Models.RunsBySweep(f.answers.Checks())[f.Sweep.ID],
+		Planned: plan.CountChecks(f.Group.Workload.Name, f.Sizes, f.Sweep.Search.Checks),
+		Limit:   f.MostChecks,
+		Seed:    fmt.Sprint(f.Group.Workload, f.Group.ChunkSize, proto.EnvString(f.Group.Env)),
 	}
 	isKnown := map[facts.Size]bool{}
 	for _, rec := range slices.Concat(f.Records, f.Checks, f.Failed, f.Related) {
@@ -77,6 +76,9 @@ func (f *Fit) describeChecks() checkruns.Group {
 	}
 	g.Zones = append(g.Zones, checkruns.ListFarEnds(sizes, vouched.Between, vouched.Checked)...)
 	g.Jumps = f.describeJumps(wanted)
+	if !esmfold.TraitsOf(f.Group.Workload.Name).ExactModel {
+		g.Probed = wanted
+	}
 	return g
 }
 

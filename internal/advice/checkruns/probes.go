@@ -19,11 +19,11 @@ const widestStretch = 1.5
 // pickAtSteps returns up to most runs for the whole job. A jump between the runs at a batch step hides that step. So
 // once the last jump is located, each of its two sides gets such runs of its own.
 func (c *chooser) pickAtSteps(most int) (picks []Pick) {
-	whole := formulaset.Sizes{c.span()}
+	whole := formulaset.Sizes{c.span()}.Within(c.Probed)
 	sizes := slices.Concat(c.listAtLengthStep(whole), c.listAtBatchStep(whole))
 	if last := c.Jumps.Count() - 1; last >= 0 && c.Jumps.IsLocated(last) {
 		for _, side := range c.Jumps.Ranges[max(0, len(c.Jumps.Ranges)-2):] {
-			sizes = append(sizes, c.listAtBatchStep(side.Within(c.span()))...)
+			sizes = append(sizes, c.listAtBatchStep(side.Within(c.span()).Within(c.Probed))...)
 		}
 	}
 	for _, s := range sizes {
@@ -68,6 +68,7 @@ func (c *chooser) listInWideStretches(side formulaset.Sizes) (found []Size) {
 	if !c.Jumps.Padding.IsZero() {
 		return nil
 	}
+	side = side.Within(c.Probed)
 	onSide := lists.Keep(c.known, func(s Size) bool { return side.Contains(s.SeqLen, s.Batch) })
 	lengths := lists.Distinct(onSide, func(s Size) int { return s.SeqLen })
 	for i := 1; i < len(lengths); i++ {
