@@ -147,8 +147,8 @@ func TestCheckRunsCorrectAModelThatTheMatrixMisled(t *testing.T) {
 	if renamed := f.sweep("renamed", checks(24), 64, 96, 128, 192); !reflect.DeepEqual(renamed, caps) {
 		t.Error("submitting the same cells again changed the formulas")
 	}
-	isElsewhere := func(c proto.Coefficients) bool { return c.Domain.SeqLen[1] < 255 || c.Domain.SeqLen[0] > 255 }
-	added := slices.DeleteFunc(f.sweep("wider", checks(0), 256), isElsewhere)
+	isElsewhere := func(c proto.Coefficients) bool { return c.Domain.SeqLen[1] < 287 || c.Domain.SeqLen[0] > 287 }
+	added := slices.DeleteFunc(f.sweep("wider", checks(0), 288), isElsewhere)
 	looksChecked := func(c proto.Coefficients) bool { return formulaset.IsChecked(c) || c.Checked.Runs > 0 }
 	if len(added) == 0 || slices.ContainsFunc(added, looksChecked) {
 		t.Error("a range that had no check runs looks checked")
