@@ -1,6 +1,7 @@
 package parts
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -42,7 +43,13 @@ func (f *Fleet) NameUnswept(job Job, sizes proto.Domain, warnings warning.List) 
 // listOtherStacks returns a job's results on its GPU model under each other driver, torch and version.
 func (f *Fleet) listOtherStacks(job Job) (others []*facts.Job) {
 	own := job.Group
-	for _, t := range f.Tables(job.Origin, own.Workload.Name) {
+	paramsOf := func(t *facts.Table) string { return proto.EnvString(t.Group.Workload.Params) }
+	// The first that matches is named, so every coordinator must have them in the same order.
+	tables := slices.SortedFunc(slices.Values(f.Tables(job.Origin, own.Workload.Name)), func(a, b *facts.Table) int {
+		byDriver := cmp.Compare(a.Group.Driver, b.Group.Driver)
+		return cmp.Or(byDriver, cmp.Compare(paramsOf(a), paramsOf(b)))
+	})
+	for _, t := range tables {
 		hasSettings := t.Group.ChunkSize == own.ChunkSize && maps.Equal(t.Group.Env, own.Env)
 		isOfJob := t.Group.Workload.WithoutVersion().Equal(own.Workload.WithoutVersion())
 		if t.Group.GPU != own.GPU || !hasSettings || !isOfJob {
@@ -55,7 +62,7 @@ func (f *Fleet) listOtherStacks(job Job) (others []*facts.Job) {
 		if !isOwnTable && len(t.Torches()) == 0 {
 			others = append(others, open(""))
 		}
-		for _, torch := range t.Torches() {
+		for _, torch := range slices.Sorted(slices.Values(t.Torches())) {
 			if !isOwnTable || (!job.UsesTorch(torch) && job.GPUs.HasTorch(job.FullTorch(job.Torch))) {
 				others = append(others, open(torch))
 			}
