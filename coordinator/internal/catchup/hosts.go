@@ -86,6 +86,15 @@ func (j *judge) listHosts(origin proto.Origin, w proto.Workload) []*hosts {
 	return list
 }
 
+// listWithoutJob takes all hosts of a job on one GPU model, and returns that model's agents under any other driver.
+func (j *judge) listWithoutJob(origin proto.Origin, onModel []*hosts) []proto.AgentInfo {
+	return lists.Keep(j.Agents, func(a proto.AgentInfo) bool {
+		hasDriver := func(h *hosts) bool { return h.stack.Driver == a.Stack.Driver }
+		isOfModel := a.Origin == origin && a.Stack.GPU == onModel[0].stack.GPU
+		return isOfModel && a.Stack.Driver != "" && !slices.ContainsFunc(onModel, hasDriver)
+	})
+}
+
 func rankVersions(list []*hosts) {
 	versions := map[pool][]version{}
 	for _, h := range list {
