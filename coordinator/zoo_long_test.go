@@ -29,8 +29,8 @@ const (
 	zooAnswersPerMiss = 2000
 	zooLeastTrusted   = 0.95
 	zooMedianWaste    = 0.035
-	// These are for the 90th percentile. The first is our aim, which holds where a memory model can explain the job. The
-	// second is for all jobs, since the others pay for their safety with more than that.
+	// These are for the 90th percentile. The first is our aim, which holds where a memory model can explain the job.
+	// The second is for all jobs, since the others pay for their safety with more than that.
 	zooTailWaste      = 0.30
 	zooTailWasteOfAll = 0.55
 	// zooFewestForShares is how many jobs it takes for a share to say more than which jobs were drawn.

@@ -249,7 +249,8 @@ func cancelMidway(t *testing.T, w *world) {
 		t.Errorf("cancelling twice took %d tasks back", again.Closed)
 	}
 	anew := ask[coordinator.SubmitReply](w, append([]string{"matrix", "submit", smallMatrix, "--origin", "simulated"}, lengths...)...)
-	if done := ask[sweepStatus](w, "matrix", "status", string(anew.Matrix.ID), "--wait").Report; done.Counts.Certified != 4 {
+	done := ask[sweepStatus](w, "matrix", "status", string(anew.Matrix.ID), "--wait").Report
+	if done.Counts.Certified != 4 {
 		t.Errorf("submitted again it came to %+v", done.Counts)
 	}
 }
