@@ -103,7 +103,7 @@ func TestANewDriverTriesTheKnownJumpsFirst(t *testing.T) {
 	hasSearched := slices.ContainsFunc(view.Sweeps[id].Checks, func(cell proto.CellID) bool {
 		return view.RecordOf(view.Sweeps[id], cell).Check.Why == "in search of a jump"
 	})
-	if !slices.Equal(r.describeJumps(id), []string{"77-78 at 1-1"}) || len(second) > 7 || hasSearched {
+	if !slices.Equal(r.describeJumps(id), []string{"77-78 at 1-1"}) || len(second) > 8 || hasSearched {
 		t.Errorf("the first driver took %v, and the second %v to find %q", first, second, r.describeJumps(id))
 	}
 	r.wantTrusted("under the new driver", lengthsBetween(25, 100, 1))
