@@ -131,7 +131,9 @@ func TestQuotasThroughARollout(t *testing.T) {
 		}
 		askAll(growth)
 	}
-	if got := w.cli("matrix", "diff", "nightly"); got.code != 3 || !strings.Contains(got.out, "reserves by 400 MiB") {
+	got := w.cli("matrix", "diff", "nightly")
+	unwrapped := strings.Join(strings.Fields(got.out), " ")
+	if got.code != 3 || !strings.Contains(unwrapped, "reserves by 400 MiB") {
 		t.Errorf("matrix diff: exit code %d, %s%s", got.code, got.out, got.errors)
 	}
 	slurm, pod := s.reserves(jobs[2])
