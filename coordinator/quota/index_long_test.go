@@ -38,7 +38,11 @@ func TestIndexChangesNoAnswer(t *testing.T) {
 					t.Errorf("in %s: length %d, %v; want %d, %v", given, longest.Value, err, want.Value, wantErr)
 				}
 				for q.SeqLen = longest.Value + 1; q.SeqLen <= 40; q.SeqLen++ {
-					if r, _ := kept.Recommend(q); r.Basis == quota.BasisBoundary && r.Quota <= given {
+					r, _ := kept.Recommend(q)
+					if r.Quota > given {
+						break // a result stands for all shorter lengths, so it reaches no further
+					}
+					if r.Basis == quota.BasisBoundary {
 						t.Errorf("in %s: length %d, though probes passed at %d", given, longest.Value, q.SeqLen)
 					}
 				}

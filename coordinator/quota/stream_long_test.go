@@ -4,6 +4,7 @@ package quota_test
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
@@ -45,6 +46,9 @@ func TestStream(t *testing.T) {
 	}
 	_, err = a.ForStream(question(0, 1, anyOrigin), quota.Lengths{100, 9000}, quota.AnyOrder)
 	wantRefusal(t, err, quota.OutsideDomain, "not within 96 to 2560")
-	_, err = a.ForStream(question(0, 2, anyOrigin), lengths, quota.AnyOrder)
-	wantRefusal(t, err, quota.NotCovered, "none at batch 2")
+	// The fleet has no memory model of its own for batches.
+	batched, err := a.ForStream(question(0, 2, anyOrigin), lengths, quota.AnyOrder)
+	if err != nil || batched.Quota <= r.Quota || !strings.Contains(batched.Evidence[0].Detail, "built-in") {
+		t.Errorf("at batch 2: %+v, %v", batched, err)
+	}
 }
