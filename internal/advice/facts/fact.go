@@ -50,6 +50,8 @@ type Fact struct {
 	runs   []registry.CountedRun
 	// excess is the most by which one of the runs exceeds what the result comes from.
 	excess proto.Bytes
+	// spread is by how much the runs of either measurement differ, or 0.
+	spread proto.Bytes
 	filing
 }
 
@@ -117,6 +119,7 @@ func Read(newest *registry.Record) *Fact {
 		f.Check = &CheckRun{Check: *r.Check, IsTest: r.Tested(), HasMissed: r.Missed()}
 	}
 	f.excess = f.findExcessOf(f).Bytes
+	f.spread = max(findSpread(r), findSpread(newest))
 	f.Traits = f.readTraits()
 	return f
 }

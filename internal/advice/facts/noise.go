@@ -39,8 +39,8 @@ func (j *Job) findNoise() proto.Bytes {
 func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 	spreads := map[Size]proto.Bytes{}
 	for f := range cells {
-		if f.Traits.varies && !f.adapts() {
-			spreads[f.Size] = max(spreads[f.Size], f.spread())
+		if f.spread > 0 && !f.adapts() {
+			spreads[f.Size] = max(spreads[f.Size], f.spread)
 		}
 		if len(spreads) == mostReadForNoise {
 			break
@@ -53,19 +53,21 @@ func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 	return (noiseOverSpread * secondLargest).RoundUp(proto.DefaultStep)
 }
 
-// varies reports whether the cell's tensors have differed from run to run. They take a little more or less under
-// another cap, since blocks are split differently. So a small spread counts only if a run did otherwise than predicted.
-func (f *Fact) varies() bool {
-	if f.PredictedFrom() == proto.FromProbe {
-		return f.spread() >= proto.DefaultStep
+// findSpread returns by how much the tensors of a measurement have differed from run to run, or 0 if they have not.
+// They take a little more or less under another cap, since blocks are split differently. So a small spread counts only
+// if a run did otherwise than predicted.
+func findSpread(r *registry.Record) proto.Bytes {
+	spread := findLargestDifference(r.Runs)
+	hasDeviated := r.PredictedFrom() == proto.FromProbe && spread >= proto.DefaultStep
+	if hasDeviated || spread > registry.Tolerance {
+		return spread
 	}
-	return f.spread() > registry.Tolerance
+	return 0
 }
 
-// spread returns by how much the tensors of one of the measurement's runs have exceeded those of another that passed
-// under the same torch.
-func (f *Fact) spread() (most proto.Bytes) {
-	runs := f.record.Runs
+// findLargestDifference returns by how much the tensors of one run have exceeded those of another that passed under the
+// same torch.
+func findLargestDifference(runs []registry.Run) (most proto.Bytes) {
 	for i := range runs {
 		low := runs[i].Meters.PeakAllocated
 		if low == nil || runs[i].Outcome.Verdict() != proto.VerdictPass {
