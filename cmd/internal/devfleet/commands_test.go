@@ -228,6 +228,8 @@ func metricsAreServed(t *testing.T, w *world) {
 func cancelMidway(t *testing.T, w *world) {
 	w.gate.close()
 	lengths := []string{"--set", "axes.seq_len=160,320", "--set", "axes.batch=1", "--set", "include=[]", "--set", "exclude=[]"}
+	// With a variable of its own the job is new, so no old cell runs before the sweep's.
+	lengths = append(lengths, "--set", "axes.env=OMP_NUM_THREADS=1")
 	reply := ask[coordinator.SubmitReply](w, append([]string{"matrix", "submit", smallMatrix, "--origin", "simulated"}, lengths...)...)
 	if reply.New != 4 {
 		t.Fatalf("the matrix has %d new cells", reply.New)
