@@ -114,7 +114,7 @@ var reasonCases = map[warning.Code]struct {
 		for c.toyFormula(50, 1) == 0 {
 			c.step()
 		}
-		c.query.Set("seq_len", "79")
+		c.query.Set("seq_len", "78")
 	}},
 	warning.Missed: {InBoth, func(c *reasonCase) {
 		c.submitToy(toyMatrix{name: "usual", axes: usualMatrix.axes, search: "checks: 1"})
