@@ -23,7 +23,7 @@ func TestEachCauseHasItsWarning(t *testing.T) {
 		"where the CUDA context has never been measured":           on(proto.UncoveredContext, cover.GPU{}),
 		"where the CUDA context has not been measured since":       on(proto.UncoveredContext, cover.GPU{Stale: true}),
 		"because it was not measured under torch 2.12":             on(proto.UncoveredTorch, cover.GPU{Torch: "2.12"}),
-		"because it was not measured under driver 590":   on(proto.UncoveredDriver, cover.GPU{Driver: "590"}),
+		"because it was not measured under driver 590":             on(proto.UncoveredDriver, cover.GPU{Driver: "590"}),
 		"where a cap that is set as a fraction of the card is too": on(proto.UncoveredFraction, cover.GPU{}),
 		"where the CUDA context is 300 MiB larger": differs(cover.Differences{Context: 300 * proto.MiB},
 			true),

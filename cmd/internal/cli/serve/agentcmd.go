@@ -14,13 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
-func (a *app) agentCommand() *cobra.Command {
-	var f node.AgentOptions
-	var virtual bool
-	var model string
-	var oddities []string
-	c := &cobra.Command{Use: "agent", Short: "Run an agent for one GPU, or one for each", Args: cobra.NoArgs,
-		Long: `Run an agent. It uses one GPU (--card) and takes the tasks for that GPU model and
+const agentHelp = `Run an agent. It uses one GPU (--card) and takes the tasks for that GPU model and
 driver. It needs a Python with torch, and with transformers for ESMFold.
 
 With --all-cards, one process runs an agent for each GPU of the machine, or for each in
@@ -46,7 +40,15 @@ the GPU is not computing, and if it was there at the start or has been steady fo
 It refuses a GPU in compute mode EXCLUSIVE_PROCESS, where no job could start beside it.
 
 On SIGTERM or Ctrl-C the agent takes no more work and waits up to --drain-time for the
-current run. Then it stops the run, requeues the task and exits with 0.`,
+current run. Then it stops the run, requeues the task and exits with 0.`
+
+func (a *app) agentCommand() *cobra.Command {
+	var f node.AgentOptions
+	var virtual bool
+	var model string
+	var oddities []string
+	c := &cobra.Command{Use: "agent", Short: "Run an agent for one GPU, or one for each", Args: cobra.NoArgs,
+		Long: agentHelp,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var err error
 			if f.Virtual, err = node.FindVirtualCard(model, "--virtual", virtual); err != nil {
