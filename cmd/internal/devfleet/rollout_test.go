@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +18,12 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/proto"
 )
+
+// earlierAllClear ends the conclusion of a rollout that changed nothing, once a later one has come.
+const earlierAllClear = "today's amounts may differ. No cap or reserve had to change."
+
+// atMostTheStanding matches what matrix diff prints if it has no report.
+var atMostTheStanding = regexp.MustCompile(`^(The simulated answers of nightly are .*\n(  .*\n)*\n?)?$`)
 
 // comparison is the document that matrix diff prints.
 type comparison struct {
@@ -104,7 +111,7 @@ func TestRollout(t *testing.T) {
 	})
 	sub("list and status", func(t *testing.T, w *world) {
 		if s := w.cli("matrix", "list"); s.code != 0 || strings.Count(s.out, "rollout policy") != 1 || strings.Count(s.out, "new driver 5") != 2 ||
-			!strings.Contains(s.out, "Raise all 5 reserves by 40 MiB") || !strings.Contains(s.out, "Nothing to do: ") {
+			!strings.Contains(s.out, "Raise all 5 reserves by 40 MiB") || !strings.Contains(s.out, earlierAllClear) {
 			t.Errorf("exit code %d\n%s%s", s.code, s.out, s.errors)
 		}
 		s := w.cli("matrix", "status", string(heavier), "--explain")
@@ -234,7 +241,8 @@ func rolloutDiff(t *testing.T, w *world, first, renamed, heavier proto.MatrixID)
 		{string(renamed), string(heavier), "--driver", "1.2"},
 		{string(first)},
 	} {
-		if s := w.cli(append([]string{"matrix", "diff"}, args...)...); s.code != 2 || s.out != "" {
+		s := w.cli(append([]string{"matrix", "diff"}, args...)...)
+		if s.code != 2 || !atMostTheStanding.MatchString(s.out) {
 			t.Errorf("%v: exit code %d, %s", args, s.code, s.out)
 		} else {
 			sentence(t, s.errors, "")
