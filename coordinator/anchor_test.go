@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
@@ -79,6 +80,22 @@ func TestTheLargestOldSizeRunsBeforeANewOne(t *testing.T) {
 	r.wantLengthsRun(80, length)
 	r.wantSweeps(2)
 	r.wantTrusted("after the sweep", lengthsBetween(40, 80, 1))
+}
+
+func TestAnAnchorLeavesTheResultsOfItsSweepAsTheyWere(t *testing.T) {
+	t.Parallel()
+	r := newToyRig(t, sameDriver(3)...)
+	id := r.submitToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 64, 80]"})
+	r.settle()
+	length := r.findNewLength(42)
+	before, _ := r.replica.View().Report(id)
+	r.toy.runs = nil
+	r.sweepToy(matrixOfLength(length))
+	r.wantLengthsRun(80, length)
+	after, _ := r.replica.View().Report(id)
+	if !reflect.DeepEqual(after.Cells, before.Cells) {
+		t.Errorf("the cells were\n%+v\nand are\n%+v", before.Cells, after.Cells)
+	}
 }
 
 func TestOldSizesNeedNoAnchor(t *testing.T) {

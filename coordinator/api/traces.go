@@ -105,8 +105,11 @@ func (s *server) registerTraces(h huma.API, mux *http.ServeMux) {
 func tracesOf(view registry.View, sweep proto.MatrixID) []TraceEntry {
 	out := []TraceEntry{}
 	for _, rec := range view.Records.All() {
-		if sweep != "" && !slices.Contains(rec.Sweeps, sweep) {
-			continue
+		if sweep != "" {
+			if !slices.Contains(rec.Sweeps, sweep) {
+				continue
+			}
+			rec = view.WithoutAnchorRuns(rec)
 		}
 		for _, run := range rec.Runs {
 			if run.Trace != nil {

@@ -36,7 +36,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	for _, cell := range sweep.Cells {
 		record := v.RecordOf(sweep, cell)
 		records = append(records, record)
-		row := record.Report()
+		row := v.WithoutAnchorRuns(record).Report()
 		if record.Replaced > 0 {
 			row.Measurement = slices.Index(v.Records.Get(record.Key).Earlier, record)
 			replaced = min(replaced, record.Replaced)
