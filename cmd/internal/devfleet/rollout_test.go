@@ -110,9 +110,12 @@ func TestRollout(t *testing.T) {
 		}
 	})
 	sub("list and status", func(t *testing.T, w *world) {
-		if s := w.cli("matrix", "list"); s.code != 0 || strings.Count(s.out, "rollout policy") != 1 || strings.Count(s.out, "new driver 5") != 2 ||
-			!strings.Contains(s.out, "Raise all 5 reserves by 40 MiB") || !strings.Contains(s.out, earlierAllClear) {
-			t.Errorf("exit code %d\n%s%s", s.code, s.out, s.errors)
+		list := w.cli("matrix", "list")
+		hasSweeps := strings.Count(list.out, "rollout policy") == 1 && strings.Count(list.out, "new driver 5") == 2
+		hasRaise := strings.Contains(list.out, "Raise all 5 reserves by 40 MiB")
+		hasAdvice := hasRaise && strings.Contains(list.out, earlierAllClear)
+		if list.code != 0 || !hasSweeps || !hasAdvice {
+			t.Errorf("exit code %d\n%s%s", list.code, list.out, list.errors)
 		}
 		s := w.cli("matrix", "status", string(heavier), "--explain")
 		s.out = strings.Join(strings.Fields(s.out), " ")
