@@ -228,12 +228,18 @@ func metricsAreServed(t *testing.T, w *world) {
 func cancelMidway(t *testing.T, w *world) {
 	w.gate.close()
 	lengths := []string{"--set", "axes.seq_len=160,320", "--set", "axes.batch=1", "--set", "include=[]", "--set", "exclude=[]"}
-	// With a variable of its own the job is new, so no old cell runs before the sweep's.
-	lengths = append(lengths, "--set", "axes.env=OMP_NUM_THREADS=1")
 	reply := ask[coordinator.SubmitReply](w, append([]string{"matrix", "submit", smallMatrix, "--origin", "simulated"}, lengths...)...)
 	if reply.New != 4 {
 		t.Fatalf("the matrix has %d new cells", reply.New)
 	}
+	client := w.client()
+	await(t, "the anchors have run", func() bool {
+		// Only the runs that wait now pass, so no cell of the sweep can end.
+		w.gate.open()
+		w.gate.close()
+		r, err := client.Sweep(t.Context(), reply.Matrix.ID)
+		return err == nil && len(r.Open) > 0
+	})
 	w.running(w.cfg.Agents)
 	s := ask[api.Cancelled](w, "matrix", "cancel", string(reply.Matrix.ID))
 	if s.Closed == 0 {
