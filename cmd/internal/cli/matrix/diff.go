@@ -138,22 +138,33 @@ func (a *app) runDiff(ctx context.Context, plan diffPlan, f diffFlags, asked dif
 		}
 		code = cmp.Or(code, diffCode(byUrgency[i], f.strict))
 	}
-	switch {
-	case !f.exitOnAction:
-		return code
-	case byUrgency[0].Report.Action == diff.ActionChange:
-		return exitcode.Silent(exitcode.Partial)
-	case plan.standing != nil && plan.standing.Behind && !plan.standing.Dismissed:
-		why := errors.New("exit code 3: the matrix's answers are out of date or miss a GPU")
-		return &exitcode.Error{Code: exitcode.Partial, Err: why}
-	case plan.open:
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("exit code 3: an earlier rollout is still open; act on its report, then close it with fleetctl matrix acknowledge")}
-	case byUrgency[0].Report.Action == diff.ActionUnknown || plan.unfinished:
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("exit code 3: nothing must change so far, but not everything could be checked")}
-	case slices.ContainsFunc(docs, func(d diff.Document) bool { return len(d.Report.OtherJobs) > 0 }):
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("exit code 3: other jobs are not covered yet")}
+	if f.exitOnAction {
+		return actionCode(plan, byUrgency)
 	}
-	return nil
+	return code
+}
+
+// actionCode is what --exit-on-action ends the command with. It is nil only if there is known to be nothing to do.
+func actionCode(plan diffPlan, byUrgency []diff.Document) error {
+	isBehind := plan.standing != nil && plan.standing.Behind && !plan.standing.Dismissed
+	isStandingUnknown := plan.standing != nil && plan.standing.Unknown != ""
+	missesOtherJobs := func(d diff.Document) bool { return len(d.Report.OtherJobs) > 0 }
+	var why string
+	switch action := byUrgency[0].Report.Action; {
+	case action == diff.ActionChange:
+		return exitcode.Silent(exitcode.Partial)
+	case isBehind:
+		why = "the matrix's answers are out of date or miss a GPU"
+	case plan.open:
+		why = "an earlier rollout is still open; act on its report, then close it with fleetctl matrix acknowledge"
+	case action == diff.ActionUnknown, plan.unfinished, isStandingUnknown:
+		why = "nothing must change so far, but not everything could be checked"
+	case slices.ContainsFunc(byUrgency, missesOtherJobs):
+		why = "other jobs are not covered yet"
+	default:
+		return nil
+	}
+	return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("exit code 3: " + why)}
 }
 
 func (f diffFlags) options(asJSON bool) (diff.Options, error) {
