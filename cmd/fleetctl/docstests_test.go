@@ -29,6 +29,9 @@ func namedTests() map[string][3]string {
 
 		"fleetctl dev --agent virtual":  {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
 		"go test ./coordinator/predict": {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
+		"go test -tags long ./coordinator -v -run '^TestZoo$'": {
+			"../../coordinator", "TestZoo", "func ",
+		},
 		"go test ./coordinator/internal/envelope": {
 			"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func ",
 		},
