@@ -13,10 +13,17 @@ import (
 // caching allocator, so a job that uses another backend gets no warning.
 func (q *Query) DoubtBisection(cell *facts.Fact) warning.Warning {
 	needsReplay := cell.Traits.IsOnlyBisected && q.BuiltIn == nil && q.Models.Settings.IsModelled
-	if !needsReplay || q.replayAll(cell, cell.Cell.Step) > 0 {
+	if !needsReplay || isAboveFailBands(cell) || q.replayAll(cell, cell.Cell.Step) > 0 {
 		return warning.Warning{}
 	}
 	return wording.UnreplayedBisection(cell.SeqLen, cell.Batch)
+}
+
+// isAboveFailBands reports whether a cell's boundary is a cap of at least what its job reserves without one. Such a cap
+// never holds the allocator back, and nor does any larger one.
+func isAboveFailBands(cell *facts.Fact) bool {
+	hasPeak := cell.Recording != nil && cell.Recording.PeakReserved != nil
+	return hasPeak && cell.Cell.QuotaKind == proto.QuotaAllocator && cell.Boundary() >= *cell.Recording.PeakReserved
 }
 
 // replayAll returns the highest boundary of those of a cell's traces that can be replayed, or 0 if none can.
