@@ -119,7 +119,7 @@ func Read(newest *registry.Record) *Fact {
 		f.Check = &CheckRun{Check: *r.Check, IsTest: r.Tested(), HasMissed: r.Missed()}
 	}
 	f.excess = f.findExcessOf(f).Bytes
-	f.spread = max(findSpread(r), findSpread(newest))
+	f.spread = max(findSpread(r), findSpread(newest), findSpreadOfAbandoned(r, f.runs))
 	f.Traits = f.readTraits()
 	return f
 }

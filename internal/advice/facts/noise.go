@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -63,6 +64,29 @@ func findSpread(r *registry.Record) proto.Bytes {
 		return spread
 	}
 	return 0
+}
+
+// findSpreadOfAbandoned returns what findSpread does for the measurements after that in force which were cancelled or
+// have failed. Only their deciding runs are left, and those no longer tell what had been predicted.
+func findSpreadOfAbandoned(inForce *registry.Record, counted []registry.CountedRun) (spread proto.Bytes) {
+	abandoned := lists.Keep(counted, func(run registry.CountedRun) bool {
+		isCarried := run.Sweep != ""
+		return isCarried && len(inForce.Runs) > 0 && run.Index > inForce.Runs[0].Index
+	})
+	for _, low := range abandoned {
+		if !low.IsRecording || low.Allocated == 0 {
+			continue
+		}
+		for _, high := range abandoned {
+			if high.Sweep == low.Sweep && high.Torch == low.Torch {
+				spread = max(spread, high.Allocated-low.Allocated)
+			}
+		}
+	}
+	if spread <= registry.Tolerance {
+		return 0
+	}
+	return spread
 }
 
 // findLargestDifference returns by how much the tensors of one run have exceeded those of another that passed under the
