@@ -139,6 +139,10 @@ func (c *checker) took(r proto.Result, reply registry.Reply) {
 	if c.books.ended[ended{r.Agent, this}] && r.Evidence.Seconds == 0 { // what came to an end says how long it took
 		c.fail("drained", fmt.Sprintf("%s of %s by %s counts, whose run was ended with the agent", r.Outcome, r.Task, r.Agent))
 	}
+	if isWithdrawal(r) {
+		c.withdraws(task)
+		return
+	}
 	if r.Stack.Pool(r.Origin) != task.Pool() {
 		c.fail("foreign", fmt.Sprintf("the result of %s is of an agent with driver %s and was taken", r.Task, r.Stack.Driver))
 	}
@@ -149,6 +153,17 @@ func (c *checker) took(r proto.Result, reply registry.Reply) {
 		r.Kind == proto.TaskRecord && r.Quota == 0 && says == proto.VerdictFail {
 		c.fail("disturbed", fmt.Sprintf("%s at %s is taken for %s (%s), which is not so; it was disturbed by: %s",
 			r.Task, r.Quota, r.Outcome, r.Why, c.disturbed[this]))
+	}
+}
+
+// isWithdrawal reports whether the leader has made a result up, to take back a task that nobody waits for.
+func isWithdrawal(r proto.Result) bool { return r.Agent == "" && r.Outcome == proto.OutcomeWrongStack }
+
+// withdraws checks that only an anchor is taken back, which is a further recording of a finished cell.
+func (c *checker) withdraws(task proto.Task) {
+	_, isFinished := c.settled[registry.Key{Origin: task.Origin, Cell: task.CellID}]
+	if !isFinished || task.Kind != proto.TaskRecord {
+		c.fail("foreign", fmt.Sprintf("%s is withdrawn, but is no anchor", task.ID))
 	}
 }
 

@@ -220,7 +220,7 @@ func keyOf(id proto.CellID) registry.Key {
 func (c *checker) truthOf(v registry.View, s *registry.Sweep) proto.Report {
 	out := proto.Report{Matrix: proto.MatrixRef{Name: s.Name, ID: s.ID}, Origin: s.Origin, State: registry.SweepSettled}
 	for _, id := range s.Cells {
-		rec := v.Records.Get(keyOf(id))
+		rec := v.WithoutAnchorRuns(v.Records.Get(keyOf(id))) // those were made for a later sweep
 		row := proto.CellReport{ID: id, GPU: rec.Cell.GPU, Driver: rec.Cell.Driver, Workload: rec.Cell.Workload, SeqLen: rec.Cell.SeqLen, Batch: rec.Cell.Batch,
 			Env: rec.Cell.Env, QuotaKind: rec.Cell.QuotaKind, Step: rec.Cell.Step, Origin: s.Origin, State: rec.Settled.State, Reason: rec.Settled.Reason, Boundary: rec.Settled.Boundary}
 		t := c.town.truths[rec.Key]
