@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
+	"github.com/oomfleet/oomfleet/coordinator/api"
 )
 
 // TestALostBucketHeals empties the store under running coordinators.
@@ -34,6 +35,11 @@ func TestALostBucketHeals(t *testing.T) {
 			const ofRange = "--seq-len 128..200"
 			answers := func() string { return w.quotas("--seq-len 160", "--seq-len 170", ofRange) + w.formulas() }
 			before := answers()
+			rangeBefore := w.quotas(ofRange)
+			getTrace := func() int {
+				listed := ask[api.TraceList](w, "trace", "list", "--sweep", string(id)).Traces
+				return w.cli("trace", "get", string(listed[0].Ref.Digest), "-o", filepath.Join(t.TempDir(), "t")).code
+			}
 			w.want(0, "has every trace", "trace heal")
 
 			w.eachObject(os.Remove)
@@ -41,15 +47,19 @@ func TestALostBucketHeals(t *testing.T) {
 			w.up("coordinator-a")
 			w.leader()
 			w.want(3, "to record them again", "trace heal --dry-run")
-			if lost := w.quotas(ofRange); !strings.Contains(lost, "exit code") {
-				t.Errorf("the range question needs no trace: %s", lost)
+			if getTrace() == 0 {
+				t.Error("a lost trace can still be fetched")
 			}
+			w.wantSame("from the built-in memory model", w.quotas(ofRange), rangeBefore)
 			w.gate.close()
 			w.want(0, "cells again", "trace heal")
 			w.wantSame("while the cells run again", w.quotas("--seq-len 160"), strings.SplitAfter(before, "\n")[0])
 			w.finish(id)
 			w.wantSame("after healing", answers(), before)
 			w.want(0, "has every trace", "trace heal --dry-run")
+			if code := getTrace(); code != 0 {
+				t.Errorf("after healing, trace get exits with %d", code)
+			}
 		})
 	}
 }
