@@ -46,7 +46,7 @@ linters:
             - "${base-path}/{proto,allocator,fit,matrix,storage/registry,storage/trace/snapshot}/**"
             - "${base-path}/agent/{outcome,probe,recorder,runner}/**"
             - "${base-path}/coordinator/{plan,quota,rollout/diff,internal/envelope,internal/largest,internal/remedy}/*.go"
-            - "${base-path}/internal/{advice,fleet/growth,fleet/inventory,job/memorymodel,job/memprofile,job/recording}/**"
+            - "${base-path}/internal/{advice,fleet/growth,fleet/inventory,job/jumpmap,job/memorymodel,job/memprofile,job/recording}/**"
             - "!$test"
           deny:
             - {pkg: context, desc: &io "a pure package does no I/O; take the data as an argument"}
@@ -133,7 +133,7 @@ linters:
       - {linters: [forbidigo], path: '_test\.go$|test/|^cmd/internal/check/|/(fleetsim|fleetbench)/', text: 'context\.|fmt\.Print|a pure package'}
       - {linters: [forbidigo], path: ^cmd/(fleetctl|oomfleet-s3)/, text: 'context\.'}
       - linters: [forbidigo]
-        path-except: ^(proto|allocator|fit|matrix|storage/registry|agent/outcome|coordinator/(plan|quota|rollout/diff|internal/(envelope|largest|remedy))|internal/(advice|fleet/(growth|inventory))|internal/job/(memorymodel|memprofile|recording))/
+        path-except: ^(proto|allocator|fit|matrix|storage/registry|agent/outcome|coordinator/(plan|quota|rollout/diff|internal/(envelope|largest|remedy))|internal/(advice|fleet/(growth|inventory))|internal/job/(jumpmap|memorymodel|memprofile|recording))/
         text: a pure package
       - {linters: [revive], text: should be of the form} # one comment may describe a group of names
 

@@ -1,7 +1,7 @@
 package registry
 
 import (
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -169,9 +169,9 @@ type SetProgram struct {
 	Tested   string          `json:"tested,omitempty"`
 	Stale    string          `json:"stale,omitempty"`
 	// Jumps needs version 11, and so does the program that has them.
-	Jumps jumps.Map `json:"jumps,omitzero"`
+	Jumps jumpmap.Map `json:"jumps,omitzero"`
 	// Edges are those of Jumps. The leader finds them, so that a later release may do that in another way.
-	Edges []jumps.Size `json:"edges,omitempty"`
+	Edges []jumpmap.Size `json:"edges,omitempty"`
 }
 
 // Settle ends a cell's search. A settled cell is never settled again.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -90,7 +90,7 @@ type Program struct {
 	NeedMore bool            `json:"need_more,omitempty"`
 	Domains  []ProgramDomain `json:"domains,omitempty"`
 	// Jumps are those of the program. They are stored here too, so that trust and check runs need not read it.
-	Jumps jumps.Map `json:"jumps,omitzero"`
+	Jumps jumpmap.Map `json:"jumps,omitzero"`
 	// Tested says how far the program was held against recordings that it was
 	// not made from.
 	Tested string `json:"tested,omitempty"`

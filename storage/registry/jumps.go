@@ -4,16 +4,16 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // JumpsOf returns the jumps in the memory model of a cell's job, even if that model is stale.
-func (v View) JumpsOf(origin proto.Origin, c proto.Cell) jumps.Map {
+func (v View) JumpsOf(origin proto.Origin, c proto.Cell) jumpmap.Map {
 	if p := v.Programs[FamilyOf(origin, c)]; p != nil {
 		return p.Jumps
 	}
-	return jumps.Map{}
+	return jumpmap.Map{}
 }
 
 // listJumps returns the jumps that lie within the sizes of a sweep's records.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -18,12 +18,12 @@ const mostKnownEdges = 64
 
 // knownEdges is an entry of View.KnownEdges in a snapshot.
 type knownEdges struct {
-	Family FamilyKey    `json:"family"`
-	Sizes  []jumps.Size `json:"sizes"`
+	Family FamilyKey      `json:"family"`
+	Sizes  []jumpmap.Size `json:"sizes"`
 }
 
 // KnownEdgesOf returns the sizes on both sides of the jumps that a cell's job has shown, the newest first.
-func (v View) KnownEdgesOf(origin proto.Origin, c proto.Cell) (edges []jumps.Size) {
+func (v View) KnownEdgesOf(origin proto.Origin, c proto.Cell) (edges []jumpmap.Size) {
 	for _, family := range FamiliesOf(origin, c) {
 		edges = lists.AddNew(edges, v.KnownEdges[family]...)
 	}
@@ -36,7 +36,7 @@ func (m *Machine) noteEdgesLocked(p *SetProgram) {
 		return
 	}
 	recorded := p.Jumps.Recorded()
-	isUntried := func(size jumps.Size) bool { return !slices.Contains(recorded, size) }
+	isUntried := func(size jumpmap.Size) bool { return !slices.Contains(recorded, size) }
 	edges := lists.AddNew(nil, p.Edges...)
 	edges = lists.AddNew(edges, lists.Keep(m.v.KnownEdges[p.Family], isUntried)...)
 	if len(edges) == 0 {

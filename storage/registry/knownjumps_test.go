@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestAnEdgeIsKnownUntilAModelFindsItSmooth(t *testing.T) {
 	l := newLog(t)
-	at := func(lengths []int) []jumps.Size {
-		return lists.Map(lengths, func(length int) jumps.Size { return jumps.Size{SeqLen: length, Batch: 1} })
+	at := func(lengths []int) []jumpmap.Size {
+		return lists.Map(lengths, func(length int) jumpmap.Size { return jumpmap.Size{SeqLen: length, Batch: 1} })
 	}
 	for _, step := range []struct {
 		model proto.Digest
@@ -25,7 +25,7 @@ func TestAnEdgeIsKnownUntilAModelFindsItSmooth(t *testing.T) {
 		{"that has tried the first", [][]int{{32, 64, 65, 128}, {129, 256}}, []int{128, 129}},
 	} {
 		reply := l.apply(program([]proto.Digest{step.model}, func(c *SetProgram) {
-			c.Jumps = jumps.Map{Sides: lists.Map(step.sides, at)}
+			c.Jumps = jumpmap.Map{Sides: lists.Map(step.sides, at)}
 			c.Edges = c.Jumps.Edges()
 		}))
 		got := l.View().KnownEdgesOf(proto.OriginMeasured, cell(64))

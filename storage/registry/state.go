@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -212,7 +212,7 @@ type View struct {
 	// Programs are the newest of each family.
 	Programs map[FamilyKey]*Program
 	// KnownEdges are the sizes that have located the jumps of each family; see KnownEdgesOf.
-	KnownEdges map[FamilyKey][]jumps.Size
+	KnownEdges map[FamilyKey][]jumpmap.Size
 	Members    map[string]Member
 	// Late counts results for cells or tasks that the registry never knew.
 	Late int

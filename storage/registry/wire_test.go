@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 	"github.com/oomfleet/oomfleet/internal/test/wiretest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -98,7 +98,7 @@ func wireView() registry.View {
 		Settlements: map[registry.Key][]*registry.Settlement{record.Key: {&settled}}, Programs: map[registry.FamilyKey]*registry.Program{program.Family: &program},
 		Served: map[registry.GroupKey][]*registry.Revision{revision.Key: {&revision}}, Restores: wiretest.Full[registry.Restores](w),
 		Members: map[string]registry.Member{member.ID: member}, Jobs: jobs,
-		KnownEdges: map[registry.FamilyKey][]jumps.Size{program.Family: {{SeqLen: 128, Batch: 1}}},
+		KnownEdges: map[registry.FamilyKey][]jumpmap.Size{program.Family: {{SeqLen: 128, Batch: 1}}},
 		NoFormulas: map[registry.GroupKey]string{set.Key: "inputs"},
 		Suspicions: map[registry.SuspicionID]*registry.Suspicion{suspicion.ID: &suspicion}}
 }

@@ -267,7 +267,7 @@ func (c *comparison) findPadding() (best jumps.Padding) {
 	for _, p := range jumps.ListPaddings(c.peaks) {
 		padded := selectPadded(tensors, p)
 		bytes := int64(padded.sumAt(largest))
-		if bytes > mostBytes && p.HasHighStep(c.peaks, padded.sumAt) {
+		if bytes > mostBytes && jumps.HasHighStep(p, c.peaks, padded.sumAt) {
 			best = p
 			mostBytes = bytes
 		}

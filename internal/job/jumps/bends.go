@@ -37,7 +37,7 @@ type Swing struct {
 // FindBends takes runs that are sorted by their length within each batch size, and the jumps that a search has found
 // in them, if one was made.
 func FindBends(runs []Run, found Map, wasSearched bool) (b Bends) {
-	if found.explains(runs) {
+	if explains(found, runs) {
 		b.Known = found
 	}
 	var swings []Swing
@@ -61,17 +61,17 @@ func FindBends(runs []Run, found Map, wasSearched bool) (b Bends) {
 // explains reports whether some jumps are more than a way to draw lines around the runs. A side that holds one length
 // explains no fall, since any run can be given a side of its own. And sides follow one order, so they explain a single
 // switch, or several in the length. The steps of a padded batch and the switches of two axes only look like those.
-func (m Map) explains(runs []Run) bool {
+func explains(m Map, runs []Run) bool {
 	falls := func(row []Run) bool { return len(listFalls(row)) > 0 }
 	hasFall := slices.ContainsFunc(lists.Group(runs, batchOf), falls)
 	if hasFall && slices.ContainsFunc(m.Sides, hasOneLength) {
 		return false
 	}
-	return m.Count() <= 1 || m.followsLength()
+	return m.Count() <= 1 || followsLength(m)
 }
 
 // followsLength reports whether each side has only longer sizes than the one before it.
-func (m Map) followsLength() bool {
+func followsLength(m Map) bool {
 	byLength := func(a, b Size) int { return a.SeqLen - b.SeqLen }
 	for i := range m.Count() {
 		if slices.MaxFunc(m.Sides[i], byLength).SeqLen >= slices.MinFunc(m.Sides[i+1], byLength).SeqLen {

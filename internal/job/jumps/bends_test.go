@@ -88,8 +88,10 @@ func TestSidesExplainOneSwitchOfTheBatchSize(t *testing.T) {
 }
 
 func TestASwingGrowsWithTheInputAndNeverShrinks(t *testing.T) {
-	b := Bends{Swings: []Swing{{Size{100, 2}, 50}, {Size{100, 8}, 400}}}
-	for size, want := range map[Size]int64{{50, 2}: 50, {200, 2}: 100, {100, 4}: 100, {100, 8}: 400, {100, 1}: 400} {
+	at := func(length, batch int) Size { return Size{SeqLen: length, Batch: batch} }
+	b := Bends{Swings: []Swing{{at(100, 2), 50}, {at(100, 8), 400}}}
+	wanted := map[Size]int64{at(50, 2): 50, at(200, 2): 100, at(100, 4): 100, at(100, 8): 400, at(100, 1): 400}
+	for size, want := range wanted {
 		if got := b.SwingAt(size); got != want {
 			t.Errorf("at %v it is %d, want %d", size, got, want)
 		}
@@ -108,7 +110,8 @@ func TestRunsThatNoOrderDividesHaveOneSide(t *testing.T) {
 			if batch <= 2 {
 				perToken *= 2
 			}
-			job.Runs = append(job.Runs, Run{Size: Size{length, batch}, Peak: perToken * int64(length*batch)})
+			size := Size{SeqLen: length, Batch: batch}
+			job.Runs = append(job.Runs, Run{Size: size, Peak: perToken * int64(length*batch)})
 		}
 	}
 	if sides := Split(job); len(sides) != 1 || len(sides[0]) != len(job.Runs) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 )
 
 // A jump counts from one part in leastShare of the peak, and from leastJump bytes. The workspaces of kernels come and
@@ -51,7 +52,7 @@ func FindSteps(runs []Run) (_ Padding, areHigh bool) {
 		}
 		c, fits := findCurve(runs, listTerms(runs, p), Run.tolerance)
 		if fits && len(c.terms)+spareRuns <= len(runs) {
-			return p, p.HasHighStep(runs, c.at)
+			return p, HasHighStep(p, runs, c.at)
 		}
 	}
 	return Padding{}, false
@@ -112,7 +113,7 @@ func Split(job Job) [][]Size {
 		}
 		sides[len(sides)-1] = append(sides[len(sides)-1], sizesOf(next.runs)...)
 	}
-	isErratic := len(sides) > MostSides || countUnconfirmed(best) > max(mostUnconfirmed, len(job.Runs)/2)
+	isErratic := len(sides) > jumpmap.MostSides || countUnconfirmed(best) > max(mostUnconfirmed, len(job.Runs)/2)
 	if len(sides) == 0 || isErratic {
 		return [][]Size{sizesOf(job.Runs)}
 	}
