@@ -181,7 +181,7 @@ func New(cfg Config, deps Deps) (*Coordinator, error) {
 	}
 	trouble := &troubles{now: deps.Now, at: map[Part]Trouble{}}
 	c := &Coordinator{
-		cfg: cfg.withDefaults(), registry: gated{deps.Registry}, queue: watchedQueue{deps.Queue, trouble},
+		cfg: cfg.withDefaults(), registry: preparing{deps.Registry}, queue: watchedQueue{deps.Queue, trouble},
 		retention: retention{garbage: deps.Garbage}, troubles: trouble, now: deps.Now, log: cmp.Or(deps.Log, slog.New(slog.DiscardHandler)),
 	}
 	if err := errors.Join(metric.Register(deps.Metrics, replicaGauges(deps.Registry), trouble.gauge()), c.makeParts(deps)); err != nil {
@@ -308,33 +308,14 @@ func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	}
 }
 
-// gated is a registry that writes each command in the lowest version that it can
-// be written in. It also fails with registry.ErrOldMember, where a coordinator could
-// not apply the command: that one would stop, and others that are like it.
-type gated struct{ Registry }
+// preparing is a registry that passes each command through registry.View.Prepare, and also fails as that does.
+type preparing struct{ Registry }
 
 // Propose commits a command; see Registry.
-func (g gated) Propose(ctx context.Context, cmd registry.Command) (reply registry.Reply, err error) {
-	view := g.View()
-	// KeepAll needs a newer command version, so it is set only once it makes a difference.
-	if set := cmd.SetCoefficients; set != nil && len(view.History[set.Key]) >= registry.HistoryLimit {
-		cmd.SetCoefficients = new(*set)
-		cmd.SetCoefficients.KeepAll = true
-	}
-	if set := cmd.SetCoefficients; set != nil && set.Key.Origin != proto.OriginImported {
-		cmd.SetCoefficients = new(*set)
-		cmd.SetCoefficients.OneSeries = true
-	}
-	if add := cmd.AddSweep; add != nil {
-		cmd.AddSweep = new(*add)
-		cmd.AddSweep.MergeEqual = add.Remeasure
-		cmd.AddSweep.OpensOnlyChanges = true
-		cmd.AddSweep.SparesOtherTorch = cmd.AddSweep.Remeasure
-	}
-	cmd.CarryRuns = cmd.MayLoseRuns()
-	cmd = cmd.TrimFor(view.Members)
-	if cmd.Version, err = registry.Gate(cmd, view.Members); err != nil {
+func (p preparing) Propose(ctx context.Context, cmd registry.Command) (registry.Reply, error) {
+	cmd, err := p.View().Prepare(cmd)
+	if err != nil {
 		return registry.Reply{}, err
 	}
-	return g.Registry.Propose(ctx, cmd)
+	return p.Registry.Propose(ctx, cmd)
 }

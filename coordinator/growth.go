@@ -88,7 +88,7 @@ func (c *Coordinator) noteGrowth(ctx context.Context, result proto.Result) error
 // upgraded.
 func (t *gpuTerm) noteMissedGrowth(ctx context.Context) error {
 	view := t.registry.View()
-	isUpgraded := registry.AllApplyVersion11(view.Members)
+	isUpgraded := view.CanStore(registry.FeatureGrownRuns)
 	if view.Inventory.RunsCompared || (t.hasSearchedRuns && !isUpgraded) {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (c *Coordinator) storeIncreases(ctx context.Context, found registry.Increas
 
 // discardChecks deletes check runs that say nothing about today's answers. The next plan orders new ones.
 func (c *Coordinator) discardChecks(ctx context.Context, keys []registry.Key) error {
-	if len(keys) == 0 || !registry.AllApplyVersion11(c.registry.View().Members) {
+	if len(keys) == 0 || !c.registry.View().CanStore(registry.FeatureDiscardedChecks) {
 		return nil
 	}
 	keys = keys[:min(len(keys), maxRetracted)]

@@ -104,7 +104,7 @@ func (t *gpuTerm) judgeGPUs(ctx context.Context, online []proto.AgentInfo) error
 // noteStandings stores how the GPUs compare, so that they keep their verdicts while others go offline.
 func (t *gpuTerm) noteStandings(ctx context.Context, view registry.View, verdicts inventory.Verdicts) error {
 	standings := verdicts.NewStandings()
-	if len(standings) == 0 || !registry.AllApplyVersion7(view.Members) {
+	if len(standings) == 0 || !view.CanStore(registry.FeatureGPUStandings) {
 		return nil
 	}
 	return t.updateInventory(ctx, registry.UpdateInventory{Standings: standings})

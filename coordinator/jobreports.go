@@ -138,7 +138,7 @@ func (t *reportTerm) answer(
 // save stores new suspicions at once. While a coordinator is too old for them, they wait in memory.
 func (t *reportTerm) save(ctx context.Context) error {
 	view := t.registry.View()
-	if len(t.unsaved) == 0 || !registry.AllApplyVersion8(view.Members) {
+	if len(t.unsaved) == 0 || !view.CanStore(registry.FeatureSuspicions) {
 		return nil
 	}
 	if t.now().Sub(t.saved) < saveEvery && !t.unsaved.HasNews(view) {

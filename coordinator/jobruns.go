@@ -18,7 +18,7 @@ func (c *Coordinator) admitRun(ctx context.Context, result proto.Result) (proto.
 	for {
 		view := c.registry.View()
 		record := view.Records.Get(registry.Key{Origin: result.Origin, Cell: result.CellID})
-		if result.Evidence.Manifest == nil || !isOpen(record, result) || !registry.AllApplyVersion7(view.Members) {
+		if result.Evidence.Manifest == nil || !isOpen(record, result) || !view.CanStore(registry.FeatureJobFiles) {
 			return logged, nil
 		}
 		admitted := jobchange.Admit(view, record.Cell.Workload, result, c.now().UTC())

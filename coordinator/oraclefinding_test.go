@@ -40,7 +40,7 @@ func (o *oracle) dismissOne() string {
 	}
 	sweep := pick(&o.history, listed...).Matrix
 	isDismissed, err := o.c.Dismiss(o.t.Context(), sweep.ID, "operator")
-	if !registry.AllApplyVersion11(o.replica.View().Members) {
+	if !o.replica.View().CanStore(registry.FeatureGrownRuns) {
 		return ""
 	}
 	o.must(err)
@@ -308,7 +308,7 @@ func (o *oracle) checkQuietNight() string {
 	o.remeasureOutdated()
 	o.work(untilAtRest)
 	view := o.replica.View()
-	if len(view.Inventory.Increases) > increases || !registry.AllApplyVersion11(view.Members) {
+	if len(view.Inventory.Increases) > increases || !view.CanStore(registry.FeatureGrownRuns) {
 		return ""
 	}
 	for _, reply := range o.startRemeasure(SubmitRequest{}) {

@@ -356,7 +356,7 @@ func (o *oracle) takeBackWrongSweep() string {
 		isTakenBack = o.retract(sweep, len(sweep.Cells)) && isFinished
 	}
 	// Until all coordinators are upgraded, check runs stay.
-	if isTakenBack && isAlone && registry.AllApplyVersion11(o.replica.View().Members) {
+	if isTakenBack && isAlone && o.replica.View().CanStore(registry.FeatureTakeBack) {
 		o.takeBackRunsSince(began)
 	}
 	return ""

@@ -57,7 +57,7 @@ func (c *Coordinator) Retract(ctx context.Context, r RetractRequest) (Retraction
 		return Retraction{}, err
 	}
 	cmd := registry.Command{Retract: retract}
-	if !registry.AllApplyVersion6(view.Members) && harmsOlderBuilds(view, cmd) {
+	if !view.CanStore(registry.FeatureKeptResults) && harmsOlderBuilds(view, cmd) {
 		return Retraction{}, &RefusedError{Why: fmt.Sprintf("sweep %s has been repeated, or other sweeps use its recordings, "+
 			"and coordinators before 0.7.0 cannot remove it safely: upgrade all of them first", r.Sweep)}
 	}
@@ -123,7 +123,7 @@ func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 		case v.RecordOf(sweep, id) != record && !record.Resumes(v.RecordOf(sweep, id)):
 			return nil, &RefusedError{Why: fmt.Sprintf("a later sweep has measured %s again, so no answer rests on this result: remove sweep %s to be rid of it", record.Cell, sweep.ID)}
 		}
-		if record.State() == proto.CellCancelled && !registry.AllApplyVersion11(v.Members) {
+		if record.State() == proto.CellCancelled && !v.CanStore(registry.FeatureTakeBack) {
 			continue // an older coordinator would refuse the whole command
 		}
 		cmd.Cells = append(cmd.Cells, key)

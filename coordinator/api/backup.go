@@ -69,7 +69,8 @@ func (s *server) backup(w http.ResponseWriter, r *http.Request) {
 		s.Log.Warn("backup was interrupted", "error", err)
 		return
 	}
-	if willConfirm, _ := strconv.ParseBool(r.URL.Query().Get(paramWillConfirm)); willConfirm || registry.AllApplyVersion6(view.Members) {
+	willConfirm, _ := strconv.ParseBool(r.URL.Query().Get(paramWillConfirm))
+	if willConfirm || view.CanStore(registry.FeatureConfirmedBackups) {
 		return
 	}
 	if err := s.noteBackup(r.Context()); err != nil {

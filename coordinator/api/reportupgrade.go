@@ -24,7 +24,7 @@ func (s *server) holdBackNewerFields(w *response, r *http.Request) (finish func(
 		return nothing
 	}
 	view := s.Registry.View()
-	if registry.AllApplyVersion10(view.Members) {
+	if view.CanStore(registry.FeatureSeveralProcesses) {
 		return nothing
 	}
 	// Whoever reads the body next meets the same error, or finds it too long.

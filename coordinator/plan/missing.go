@@ -11,9 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// formulaVersion is the command version of the first build that fitted cap and reserve. An older leader fits neither.
-const formulaVersion = 3
-
 // Missing lists the groups of a view that lack a formula or wait for a newer one, in the order of their keys.
 func (f *Groups) Missing(v registry.View) []proto.MissingFormula {
 	f.catchUp(v)
@@ -35,10 +32,7 @@ func (f *Groups) catchUp(v registry.View) {
 }
 
 func (f *Groups) listMissing(v registry.View, cohorts []registry.GroupKey) (out []proto.MissingFormula) {
-	upgrading := false
-	for _, m := range v.Members {
-		upgrading = upgrading || m.CommandVersion > 0 && m.CommandVersion < formulaVersion
-	}
+	upgrading := v.HasOlderMember(registry.FeatureFormulas) // an older leader fits neither cap nor reserve
 	for _, key := range slices.SortedFunc(slices.Values(cohorts), registry.GroupKey.Compare) {
 		c := f.cohorts[key]
 		if c.inWork == 0 && len(c.groups) == 0 && c.countIn(proto.CellCancelled) == len(c.settled) {

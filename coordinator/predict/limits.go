@@ -78,7 +78,7 @@ func (pr *Predictor) serveMeanwhile(
 
 // noteNoFormula ends the wait for formulas that a fit did not give. During an upgrade it is left to a later leader.
 func (pr *Predictor) noteNoFormula(ctx context.Context, f plan.Fit) error {
-	if !registry.AllApplyVersion9(pr.Registry.View().Members) {
+	if !pr.Registry.View().CanStore(registry.FeatureNoFormula) {
 		return nil
 	}
 	note := registry.NoFormula{Key: f.Key, Inputs: f.Inputs}

@@ -204,12 +204,12 @@ type growthLook struct {
 	sweeps map[proto.MatrixID]*registry.Sweep
 }
 
-// measureGrownJobs starts the sweeps that policies ask for after their jobs have grown. It needs raft format 11.
+// measureGrownJobs starts the sweeps that policies ask for after their jobs have grown.
 func (t *Term) measureGrownJobs(ctx context.Context, agents []proto.AgentInfo) error {
 	for {
 		view := t.Registry.View()
 		all := listGrowth(view, agents)
-		if len(all) == 0 || !registry.AllApplyVersion11(view.Members) || t.lookedForGrowth.isSame(view, all) {
+		if len(all) == 0 || !view.CanStore(registry.FeatureGrowthSweeps) || t.lookedForGrowth.isSame(view, all) {
 			return nil
 		}
 		add, waits := findGrowthSweep(view, all, t.Now())

@@ -121,7 +121,8 @@ func (ms moves) addReturns(v registry.View, all []Comparison) []Comparison {
 // lapseAcknowledgements makes acknowledgements forget the stacks that no GPU has any more. Their rollouts stay
 // closed, and open again when a GPU returns.
 func (t *Term) lapseAcknowledgements(ctx context.Context, v registry.View) error {
-	if t.Online == nil || v.Inventory.Index == t.lapsedAt && registry.Same(v.Sweeps, t.lapsedFor) || !registry.AllApplyVersion6(v.Members) {
+	isUnchanged := v.Inventory.Index == t.lapsedAt && registry.Same(v.Sweeps, t.lapsedFor)
+	if t.Online == nil || isUnchanged || !v.CanStore(registry.FeatureLapses) {
 		return nil
 	}
 	agents := t.Online()

@@ -8,8 +8,6 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Everything in this file needs version 11.
-
 // Setup is what a matrix's results on some GPUs depend on. The fleet has changed when a GPU gets another.
 type Setup struct {
 	GPU    string `json:"gpu"`

@@ -13,7 +13,7 @@ type AddCheck struct {
 	Check proto.Check `json:"check"`
 	// Strategy is predict for a recording that is replayed, and bisect for a run under Check.Cap.
 	Strategy proto.Strategy `json:"strategy"`
-	// TestsSince is that of the Record. It needs version 11.
+	// TestsSince is that of the Record.
 	TestsSince uint64 `json:"tests_since_index,omitempty"`
 }
 

@@ -99,7 +99,7 @@ func TestKeepAllKeepsEveryRevision(t *testing.T) {
 	if first := history[0].Items()[0]; len(history) != HistoryLimit+4 || first.Revision != 1 || first.Terms[0].Value != 1 {
 		t.Fatalf("%d earlier revisions, the first is %+v", len(history), first)
 	}
-	old := map[string]Member{"old": {CommandVersion: forwardTimeVersion}}
+	old := map[string]Member{"old": {CommandVersion: 2}}
 	if _, err := Gate(c, old); err == nil {
 		t.Error("a member that would drop revisions gets the command")
 	}

@@ -39,33 +39,6 @@ type Command struct {
 // CommandVersion is the command version that every build applies.
 const CommandVersion = 1
 
-// NewestCommandVersion returns the newest command version that this build applies. Needs
-// says what raises it.
-func NewestCommandVersion() int { return version11 }
-
-// version7 is the version of commands and snapshots with anything that came with release 0.8.0.
-const version7 = 7
-
-// baselineVersion is the version of commands and snapshots in which GPUs and runs have a baseline, and of all else
-// that came with release 0.7.0.
-const baselineVersion = 6
-
-// inventoryVersion is the version of commands and snapshots with an inventory of GPUs, cells that were measured
-// again, retractions, acknowledged rollouts or the names of submitters.
-const inventoryVersion = 5
-
-// checkRunVersion is the version of commands and snapshots with check runs.
-const checkRunVersion = 4
-
-// torchCellVersion is the version of commands and snapshots in which cells may name a torch.
-const torchCellVersion = 3
-
-// keepAllVersion is the version of commands in which a group can keep all revisions of its coefficients.
-const keepAllVersion = 3
-
-// forwardTimeVersion is the version of commands and snapshots in which runs have a forward time.
-const forwardTimeVersion = 2
-
 // AddSweep adds a submission and the records of cells not known yet. The same
 // id again changes nothing; the same id with other cells is refused.
 //
@@ -94,19 +67,18 @@ type AddSweep struct {
 	// Remeasure runs finished cells again from the start. Earlier sweeps keep the results that they had.
 	Remeasure bool `json:"remeasure,omitempty"`
 	// MergeEqual stores a long row of equal results of a cell only once, so that nightly sweeps do not fill the
-	// registry. The newest HistoryLimit stay whole. It needs version 7.
+	// registry. The newest HistoryLimit stay whole.
 	MergeEqual bool `json:"merge_equal,omitempty"`
-	// KeepVariation leaves the cells of Remeasure the range of their earlier peaks. It needs version 9.
+	// KeepVariation leaves the cells of Remeasure the range of their earlier peaks.
 	KeepVariation bool `json:"keep_variation,omitempty"`
-	// RecordAll gives each cell that has no result a recording of its own. It needs version 8.
+	// RecordAll gives each cell that has no result a recording of its own.
 	RecordAll bool `json:"record_all,omitempty"`
-	// Reported is set for the sweep of a size at which jobs have reported trouble. It needs version 9.
+	// Reported is set for the sweep of a size at which jobs have reported trouble.
 	Reported *ReportedSize `json:"reported,omitempty"`
-	// CatchUp and OpensOnlyChanges are those of the Sweep. They need version 11.
+	// CatchUp and OpensOnlyChanges are those of the Sweep.
 	CatchUp          *CatchUp `json:"catch_up,omitempty"`
 	OpensOnlyChanges bool     `json:"opens_only_changes,omitempty"`
 	// SparesOtherTorch keeps Remeasure from restarting check runs that name another torch than the cells do, or none.
-	// It needs version 11.
 	SparesOtherTorch bool `json:"spares_other_torch,omitempty"`
 }
 
@@ -151,7 +123,7 @@ type TakeResult struct {
 type SetPrediction struct {
 	Key        Key              `json:"key"`
 	Prediction proto.Prediction `json:"prediction"`
-	// BorrowedAt is that of the Record. It needs version 11.
+	// BorrowedAt is that of the Record.
 	BorrowedAt uint64 `json:"borrowed_index,omitempty"`
 }
 
@@ -168,7 +140,7 @@ type SetProgram struct {
 	Domains  []ProgramDomain `json:"domains,omitempty"`
 	Tested   string          `json:"tested,omitempty"`
 	Stale    string          `json:"stale,omitempty"`
-	// Jumps needs version 11, and so does the program that has them.
+	// Jumps needs FeatureJumps, and so does the program that has them.
 	Jumps jumpmap.Map `json:"jumps,omitzero"`
 	// Edges are those of Jumps. The leader finds them, so that a later release may do that in another way.
 	Edges []jumpmap.Size `json:"edges,omitempty"`
@@ -185,7 +157,7 @@ type Settle struct {
 	// refuses. Zero is not checked.
 	Seen uint64 `json:"seen,omitempty"`
 	// KeepResults gives a cell whose rerun failed its earlier result back, and releases the kept recordings
-	// that the cell no longer uses. It needs version 6.
+	// that the cell no longer uses.
 	KeepResults bool `json:"keep_results,omitempty"`
 }
 

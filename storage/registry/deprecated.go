@@ -44,3 +44,33 @@ func (r *Record) Exceeds(c proto.Coefficients) bool {
 	}
 	return r.ProvenNeed() > c.Bytes(r.Cell.SeqLen, r.Cell.Batch)
 }
+
+// AllApplyVersion6 reports whether every coordinator has been upgraded to release 0.7.0 or later.
+//
+// Deprecated: Use View.CanStore, which takes the name of a feature.
+func AllApplyVersion6(members map[string]Member) bool { return allApply(6, members) }
+
+// AllApplyVersion7 reports whether every coordinator has been upgraded to release 0.8.0 or later.
+//
+// Deprecated: Use View.CanStore, which takes the name of a feature.
+func AllApplyVersion7(members map[string]Member) bool { return allApply(7, members) }
+
+// AllApplyVersion8 reports whether every coordinator has been upgraded to release 0.9.0 or later.
+//
+// Deprecated: Use View.CanStore, which takes the name of a feature.
+func AllApplyVersion8(members map[string]Member) bool { return allApply(8, members) }
+
+// AllApplyVersion9 reports whether every coordinator has been upgraded to release 0.10.0 or later.
+//
+// Deprecated: Use View.CanStore, which takes the name of a feature.
+func AllApplyVersion9(members map[string]Member) bool { return allApply(9, members) }
+
+// AllApplyVersion10 reports whether every coordinator has been upgraded to release 0.11.0 or later.
+//
+// Deprecated: Use View.CanStore, which takes the name of a feature.
+func AllApplyVersion10(members map[string]Member) bool { return allApply(10, members) }
+
+// AllApplyVersion11 reports whether every coordinator has been upgraded to release 0.12.0 or later.
+//
+// Deprecated: Use View.CanStore, which takes the name of a feature.
+func AllApplyVersion11(members map[string]Member) bool { return allApply(11, members) }

@@ -8,5 +8,8 @@
 // to end: nobody recovers there. The leader's other work is guarded, see
 // coordinator; its proposals are not.
 //
+// All that was added to the stored form after the first release is a Feature, and
+// has an entry in the table in features.go.
+//
 // Start reading at View, then Command, then Machine.Apply.
 package registry

@@ -22,7 +22,7 @@ type Increase struct {
 	// Largest is the earlier boundary of the workload's largest cell that was compared, and Weights the weights' part of it.
 	Largest proto.Bytes `json:"largest_bytes,omitempty"`
 	Weights proto.Bytes `json:"weights_bytes,omitempty"`
-	// Run is zero unless the run of a cell showed that the job has grown. It needs version 11.
+	// Run is zero unless the run of a cell showed that the job has grown.
 	Run GrownRun `json:"run,omitzero"`
 }
 

@@ -125,19 +125,6 @@ const (
 	StandingChanged Standing = "changed"
 )
 
-func (s Sighting) withoutVersion7Fields() Sighting {
-	s.Announced = false
-	s.FirstSeen = time.Time{}
-	s.Standing = ""
-	s.WasNormal = false
-	return s
-}
-
-func (s Sighting) withoutVersion6Fields() Sighting {
-	s.Baseline, s.Stale, s.Inherited, s.From, s.Differed = proto.Baseline{}, false, false, proto.Stack{}, proto.GPUDifference{}
-	return s
-}
-
 // GPUCheck is a few runs of certified cells on one GPU.
 type GPUCheck struct {
 	// Index is the raft index at which the check began, and the fence of its tasks.
@@ -176,7 +163,7 @@ type CheckedCell struct {
 	Boundary proto.Bytes  `json:"boundary_bytes"`
 	// Inexact says that its runs did not simply confirm the prediction, so its boundary may vary from run to run.
 	Inexact bool `json:"inexact,omitempty"`
-	// Noise is by how much its workload's tensors have varied from run to run. It needs version 11.
+	// Noise is by how much its workload's tensors have varied from run to run.
 	Noise proto.Bytes `json:"noise_bytes,omitempty"`
 }
 
@@ -207,30 +194,10 @@ type UpdateInventory struct {
 	End   []EndCheck   `json:"end,omitempty"`
 	// Increases are added to the inventory's.
 	Increases Increases `json:"increases,omitempty"`
-	// RunsCompared sets that of the inventory. It needs version 11.
+	// RunsCompared sets that of the inventory.
 	RunsCompared bool `json:"runs_compared,omitempty"`
 	// Standings replace those of the GPUs.
 	Standings map[proto.AgentID]Standing `json:"standings,omitempty"`
-}
-
-func (u UpdateInventory) withoutVersion6Fields() *UpdateInventory {
-	u.Seen, u.Runs = slices.Clone(u.Seen), slices.Clone(u.Runs)
-	for i := range u.Runs {
-		u.Runs[i].Run.BaselineContext = 0
-	}
-	for i, s := range u.Seen {
-		u.Seen[i] = s.withoutVersion6Fields()
-	}
-	return &u
-}
-
-func (u UpdateInventory) withoutVersion7Fields() *UpdateInventory {
-	u.Standings = nil
-	u.Seen = slices.Clone(u.Seen)
-	for i, s := range u.Seen {
-		u.Seen[i] = s.withoutVersion7Fields()
-	}
-	return &u
 }
 
 // StartCheck begins a check with the same cells on each of some GPUs.

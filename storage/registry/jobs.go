@@ -113,7 +113,7 @@ type UpdateJobs struct {
 	Confirm          []Confirmation   `json:"confirm,omitempty"`
 	// Abandon ends the unfinished cells that no agent can run any more.
 	Abandon []Abandon `json:"abandon,omitempty"`
-	// Resume puts stranded cells back to work. It needs version 11.
+	// Resume puts stranded cells back to work.
 	Resume []Key `json:"resume,omitempty"`
 }
 
@@ -121,7 +121,7 @@ type UpdateJobs struct {
 type Abandon struct {
 	Key     Key    `json:"key"`
 	Changed string `json:"changed"`
-	// Gone is set instead if the cell is stranded, as in "driver 580.10". It needs version 11.
+	// Gone is set instead if the cell is stranded, as in "driver 580.10".
 	Gone string `json:"gone,omitempty"`
 }
 

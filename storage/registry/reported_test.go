@@ -44,7 +44,7 @@ func TestAReportedCellIsMeasuredAgainWithItsMatrix(t *testing.T) {
 }
 
 func TestReportedSizesWaitForAllCoordinators(t *testing.T) {
-	members := map[string]Member{"new": {CommandVersion: version9}, "old": {CommandVersion: version8}}
+	members := map[string]Member{"new": {CommandVersion: 9}, "old": {CommandVersion: 8}}
 	for name, c := range map[string]Command{
 		"its sweep":           reportSweep("reported", 200),
 		"its end":             {UpdateSuspicions: &UpdateSuspicions{Sizes: []SetReportedSize{{}}}},
@@ -54,7 +54,7 @@ func TestReportedSizesWaitForAllCoordinators(t *testing.T) {
 			t.Errorf("%s: got %v, want ErrOldMember", name, err)
 		}
 	}
-	if got := newReportedLog(t).View().snapshotVersion(); got != version9 {
+	if got := newReportedLog(t).View().snapshotVersion(); got != 9 {
 		t.Errorf("the snapshot has version %d", got)
 	}
 }

@@ -27,13 +27,13 @@ type Retract struct {
 	// KeepResults asks for the rules of version 6. Recordings that other sweeps use outlive a removed sweep, and so do
 	// increases. Cells that borrowed a retracted recording run again. Wrong results are marked, and never come back.
 	KeepResults bool `json:"keep_results,omitempty"`
-	// Lost says that the results of Rerun are right, and only their traces are missing. It needs version 6.
+	// Lost says that the results of Rerun are right, and only their traces are missing.
 	Lost bool `json:"lost,omitempty"`
-	// Checks are check runs that are deleted. It needs version 11.
+	// Checks are check runs that are deleted.
 	Checks []Key `json:"checks,omitempty"`
 	// WithLaterRuns asks for the rules of version 11, which takeback.go has.
 	WithLaterRuns bool `json:"with_later_runs,omitempty"`
-	// Of is the sweep from which Cells are taken back. It needs version 11.
+	// Of is the sweep from which Cells are taken back.
 	Of proto.MatrixID `json:"of,omitempty"`
 }
 

@@ -202,7 +202,9 @@ func TestRetractingImportsGoesBackOneByOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	v, err := ReadBackup(&backup)
-	if err != nil || v.Whole() != nil || v.Coefficients[key] != nil || len(v.Revisions(key)) != 3 || v.snapshotVersion() != inventoryVersion {
+	isWithdrawn := v.Coefficients[key] == nil && len(v.Revisions(key)) == 3
+	isSound := v.Whole() == nil && v.snapshotVersion() == 5
+	if err != nil || !isWithdrawn || !isSound {
 		t.Fatalf("%v, %v: %+v", err, v.Whole(), v.Revisions(key))
 	}
 }

@@ -41,7 +41,7 @@ type Revision struct {
 // Piece is one item of a fit, with what a revision changes in it.
 type Piece struct {
 	Item int `json:"item"`
-	// Domain is set if the piece has only some of the item's sizes. It needs version 10.
+	// Domain is set if the piece has only some of the item's sizes.
 	Domain *proto.Domain `json:"domain,omitempty"`
 	// Values has the changed terms by position. Added names the terms that follow the fit's.
 	Values   map[int]float64 `json:"values,omitempty"`

@@ -59,9 +59,6 @@ func (m *Machine) acknowledgeLocked(cmd *Acknowledge) Reply {
 	return Reply{Accepted: true}
 }
 
-// hasVersion5Fields reports whether a rollout holds something that builds before 0.6.0 cannot read. It may be nil.
-func hasVersion5Fields(r *proto.Rollout) bool { return r != nil && r.Acknowledged != nil }
-
 // Standing reports whether the sweep is a standing order for stacks to come.
 func (s *Sweep) Standing() bool {
 	return s.hasPolicy() && !s.Rollout.Ended && !s.Cancelled

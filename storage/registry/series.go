@@ -109,29 +109,3 @@ func (v View) changesByName(since uint64) (changes []Change) {
 	}
 	return changes
 }
-
-// withoutSeriesFields returns the command as release 0.7.0 would give it.
-func (c Command) withoutSeriesFields() Command {
-	if c.SetCoefficients != nil {
-		c.SetCoefficients = new(*c.SetCoefficients)
-		c.SetCoefficients.OneSeries = false
-	}
-	if c.AddRevisions != nil {
-		byName := func(r Revision) bool { return r.Key.IsForAllVersions() }
-		c.AddRevisions = new(*c.AddRevisions)
-		c.AddRevisions.OneSeries = false
-		c.AddRevisions.Revisions = slices.DeleteFunc(slices.Clone(c.AddRevisions.Revisions), byName)
-	}
-	return c
-}
-
-// hasSeriesFields reports whether the formulas have anything that release 0.7.0 cannot read.
-func (v View) hasSeriesFields() bool {
-	isNew := func(set *CoefficientSet) bool { return set.Asked > 0 || set.Refitted > 0 }
-	for _, key := range v.GroupKeys() {
-		if slices.ContainsFunc(v.Revisions(key), isNew) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(slices.Collect(maps.Keys(v.Served)), GroupKey.IsForAllVersions)
-}

@@ -123,7 +123,7 @@ type SetRecheck struct {
 type Confirmation struct {
 	Key   Key            `json:"key"`
 	Alike []proto.CopyID `json:"alike"`
-	// Runs are recordings of a spot check that exceeded the cell's own. They are added to it, which needs version 9.
+	// Runs are recordings of a spot check that exceeded the cell's own. They are added to it.
 	Runs []Run `json:"runs,omitempty"`
 }
 

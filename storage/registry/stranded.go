@@ -6,7 +6,7 @@ import (
 )
 
 // A cell is stranded if it was cancelled because no GPU had its driver or torch any more. Its sweeps end without it,
-// and take it up again when such a GPU is back. That needs version 11.
+// and take it up again when such a GPU is back.
 
 // IsStranded reports whether a cell waits for such a GPU in this way.
 func (r *Record) IsStranded() bool {

@@ -47,8 +47,7 @@ const (
 	SuspectLowCap SuspicionKind = "low_cap"
 	// SuspectFullCard is for jobs that found their card full.
 	SuspectFullCard SuspicionKind = "full_card"
-	// SuspectSeveralProcesses is for jobs that had several processes on a GPU under one share. It needs version 10,
-	// since an older leader would take it for a cap that was hit.
+	// SuspectSeveralProcesses is for jobs that had several processes on a GPU under one share.
 	SuspectSeveralProcesses SuspicionKind = "several_processes"
 )
 
@@ -58,7 +57,7 @@ type UpdateSuspicions struct {
 	Forget []SuspicionID `json:"forget,omitempty"`
 	// Checks are check runs to add. Only release 0.9.0 wrote any.
 	Checks []AddCheck `json:"checks,omitempty"`
-	// Sizes says what came of the sweeps of reported sizes. It needs version 9.
+	// Sizes says what came of the sweeps of reported sizes.
 	Sizes []SetReportedSize `json:"sizes,omitempty"`
 }
 
@@ -76,24 +75,6 @@ func (m *Machine) updateSuspicionsLocked(cmd *UpdateSuspicions) Reply {
 	}
 	m.setReportedSizesLocked(cmd.Sizes)
 	return Reply{Accepted: true}
-}
-
-func (s Suspicion) needsVersion10() bool { return s.Kind == SuspectSeveralProcesses }
-
-func (c Command) hasVersion10Suspicions() bool {
-	return c.UpdateSuspicions != nil && slices.ContainsFunc(c.UpdateSuspicions.Put, Suspicion.needsVersion10)
-}
-
-func (c Command) withoutVersion10Suspicions() Command {
-	if c.hasVersion10Suspicions() {
-		c.UpdateSuspicions = new(*c.UpdateSuspicions)
-		c.UpdateSuspicions.Put = slices.DeleteFunc(slices.Clone(c.UpdateSuspicions.Put), Suspicion.needsVersion10)
-	}
-	return c
-}
-
-func (v View) hasVersion10Suspicions() bool {
-	return slices.ContainsFunc(v.ListSuspicions(), (*Suspicion).needsVersion10)
 }
 
 // ListSuspicions returns them all, the oldest first.

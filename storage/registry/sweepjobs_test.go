@@ -9,7 +9,7 @@ import (
 )
 
 func TestParamsAndLargeSizesNeedUpgradedCoordinators(t *testing.T) {
-	members := map[string]Member{"a": {CommandVersion: version11}, "b": {CommandVersion: version10}}
+	members := map[string]Member{"a": {CommandVersion: 11}, "b": {CommandVersion: 10}}
 	for name, change := range map[string]func(*proto.Cell){
 		"a long input":  func(c *proto.Cell) { c.SeqLen = 65_537 },
 		"a large batch": func(c *proto.Cell) { c.Batch = 4_097 },
@@ -26,7 +26,7 @@ func TestParamsAndLargeSizesNeedUpgradedCoordinators(t *testing.T) {
 			t.Errorf("%s: got %v, want ErrOldMember", name, err)
 		}
 		l.apply(cmd)
-		if got := l.View().snapshotVersion(); got != version11 {
+		if got := l.View().snapshotVersion(); got != 11 {
 			t.Errorf("%s: snapshot version %d", name, got)
 		}
 	}

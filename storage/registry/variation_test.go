@@ -38,7 +38,7 @@ func TestEarlierRunsCountWhileTheyExplainTheNewOne(t *testing.T) {
 }
 
 func TestRemeasuringDoesNotWaitForAllCoordinators(t *testing.T) {
-	members := map[string]Member{"new": {CommandVersion: version9}, "old": {CommandVersion: version8}}
+	members := map[string]Member{"new": {CommandVersion: 9}, "old": {CommandVersion: 8}}
 	c := remeasure("again", 128)
 	c.AddSweep.KeepVariation = true
 	c.AddSweep.By = "admin"

@@ -109,7 +109,7 @@ func (i *Inquiry) findStage(f Fleet, d jobchange.Deployment) Stage {
 		return Waiting
 	case isRunning:
 		return Running
-	case !registry.AllApplyVersion9(v.Members):
+	case !v.CanStore(registry.FeatureReportedSizes):
 		return Upgrading
 	}
 	return i.askPolicy(f, d, record)

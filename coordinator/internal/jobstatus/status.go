@@ -301,7 +301,7 @@ func (j *judge) order(reason registry.SpotCheckReason, targets []jobchange.Targe
 	isPeriodic := reason == registry.SpotCheckForInterval
 	isLimited := !isPeriodic && reason != registry.SpotCheckForReport
 	switch {
-	case !registry.AllApplyVersion8(j.view.Members):
+	case !j.view.CanStore(registry.FeatureSpotChecks):
 		j.Obstacle = OldCoordinator
 	case last.Outcome == registry.SpotCheckCancelled && last.Reason == reason && isLimited:
 		j.Obstacle = NeedsSubmission

@@ -19,7 +19,7 @@ import (
 // currentShared returns the formula for several drivers, and the group whose pieces it has.
 func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	groups := b.openGroups(q.Groups)
-	a, base = b.merge(groups, q.Drivers, registry.AllApplyVersion10(b.View.Members))
+	a, base = b.merge(groups, q.Drivers, b.View.CanStore(registry.FeatureCutPieces))
 	if len(a.Set) == 0 {
 		return a, base
 	}
@@ -37,7 +37,7 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	}
 	key := registry.AllDriversKey(a.Set[0])
 	stored, due := b.number(key, q.OnlyTorch, a.Set)
-	if q.All && (registry.AllApplyVersion6(b.View.Members) || b.hasStored(key)) {
+	if q.All && (b.View.CanStore(registry.FeatureRevisions) || b.hasStored(key)) {
 		a.Set = stored
 		a.Due = due
 	} else if stored[0].Revision > 0 {

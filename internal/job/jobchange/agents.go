@@ -49,7 +49,7 @@ func EntryOf(v registry.View, a proto.AgentInfo) *registry.AgentJobs {
 	if len(entry.States) == 0 {
 		entry.States = nil // as it is when read from the raft log
 	}
-	if !registry.AllApplyVersion8(v.Members) {
+	if !v.CanStore(registry.FeatureAgentCopies) {
 		entry.Copies = nil
 	}
 	return entry

@@ -45,7 +45,7 @@ type rules struct {
 }
 
 func rulesOf(v registry.View, check *registry.SpotCheck, anyVaries bool) rules {
-	return rules{check.Reason, check.Margin, anyVaries, !registry.AllApplyVersion9(v.Members)}
+	return rules{check.Reason, check.Margin, anyVaries, !v.CanStore(registry.FeatureHigherRuns)}
 }
 
 // compareCell holds a cell of a spot check against the old one, which may be nil. It explains a difference or a

@@ -12,7 +12,7 @@ import (
 // be added to it. old may be nil.
 func findHigherRuns(v registry.View, r, old *registry.Record) []registry.Run {
 	hasRecording := old != nil && old.InForce() == old && old.Recording() != nil
-	if !hasRecording || FindExcess(r, old) == 0 || !registry.AllApplyVersion9(v.Members) {
+	if !hasRecording || FindExcess(r, old) == 0 || !v.CanStore(registry.FeatureHigherRuns) {
 		return nil
 	}
 	highest := findHighestRun(r, old)

@@ -8,7 +8,7 @@
 // version's files have it. To change a document after a release, copy each v1 to v2,
 // change the code, run go test ./proto ./storage/registry ./coordinator/api ./agent
 // -rewrite, and read the difference: v1 must not have changed. A change of what the log
-// means also raises registry.NewestCommandVersion, and Command.Needs says which commands need it.
+// means also needs an entry in the table of storage/registry/features.go.
 //
 // Start reading at Check.
 package wiretest
