@@ -2,14 +2,12 @@ package api
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // Predictor has decoded programs. Sweeps that have this method share theirs with
@@ -42,7 +40,7 @@ func (d *adviser) library(ctx context.Context, abort context.CancelCauseFunc, ta
 		limited, cancel := context.WithTimeout(ctx, readWithin)
 		defer cancel()
 		err := do(limited)
-		if lasting := describeLastingError(err); lasting != nil || err == nil {
+		if lasting := predict.DescribeLastingError(err); lasting != nil || err == nil {
 			return lasting
 		}
 		if ctx.Err() == nil {
@@ -66,20 +64,4 @@ func (d *adviser) library(ctx context.Context, abort context.CancelCauseFunc, ta
 			})
 			return p, err
 		}}
-}
-
-// describeLastingError words a failed read that another try would not cure, without
-// address or key. It is nil for any other.
-func describeLastingError(err error) error {
-	switch {
-	case errors.Is(err, trace.ErrNotFound):
-		return errors.New("the trace store does not have it")
-	case errors.Is(err, trace.ErrCorrupt), errors.Is(err, trace.ErrFormat):
-		return errors.New("it is damaged in the trace store")
-	case errors.Is(err, predict.ErrTruncated):
-		return errors.New("the start of the recording is missing")
-	case errors.Is(err, predict.ErrUnreadable):
-		return errors.New("this build cannot read its format")
-	}
-	return nil
 }

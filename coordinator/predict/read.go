@@ -28,10 +28,23 @@ func unusable(err error) error {
 	return unusableError(err.Error())
 }
 
-// isLasting reports whether a read from the store failed in a way that another try would not cure.
-func isLasting(err error) bool {
-	return slices.ContainsFunc([]error{trace.ErrNotFound, trace.ErrCorrupt, trace.ErrFormat, ErrUnreadable, ErrTruncated}, func(e error) bool { return errors.Is(err, e) })
+// DescribeLastingError words a failed read that another try would not cure, without
+// address or key. It is nil for any other.
+func DescribeLastingError(err error) error {
+	switch {
+	case errors.Is(err, trace.ErrNotFound):
+		return errors.New("the trace store does not have it")
+	case errors.Is(err, trace.ErrCorrupt), errors.Is(err, trace.ErrFormat):
+		return errors.New("it is damaged in the trace store")
+	case errors.Is(err, ErrTruncated):
+		return errors.New("the start of the recording is missing")
+	case errors.Is(err, ErrUnreadable):
+		return errors.New("this build cannot read its format")
+	}
+	return nil
 }
+
+func isLasting(err error) bool { return DescribeLastingError(err) != nil }
 
 // stopOf returns the function that ends a replay when the context ends.
 func stopOf(ctx context.Context) func() bool { return func() bool { return ctx.Err() != nil } }
