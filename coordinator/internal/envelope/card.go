@@ -22,7 +22,7 @@ func (s *survey) separateFittingCells(caps []Formula, context proto.Bytes, shape
 		if pt.cap == 0 {
 			continue
 		}
-		alone := at.domain()
+		alone := at.Domain()
 		own, _ := s.fitCap(part{domain: alone, points: []point{pt}}, shape)
 		pieces := append(cutOut(caps[i], slices.Collect(maps.Values(s.ran)), alone), own)
 		if fits(own, at) && len(caps)-1+len(pieces) <= s.mostParts {

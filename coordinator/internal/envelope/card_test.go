@@ -9,14 +9,14 @@ import (
 
 // As in the example "article", one cell has a larger batch, and all sizes below it are estimated from it.
 func TestASweptSizeThatFitsTheCardGetsAFormulaThatFits(t *testing.T) {
-	largest := Size{384, 4}
+	largest := Size{SeqLen: 384, Batch: 4}
 	g := Group{Swept: append(sweep([]int{128, 384}, []int{1}), largest), Fixed: 18000 * mib}
 	g.Find = func(l, b int, _ proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
 		e := sizing.Evidence{Boundary: 28000 * mib, Kind: sizing.Estimated, Fixed: g.Fixed, Outside: new(600 * mib)}
 		if b == 1 {
 			e.Boundary = 21000 * mib
 		}
-		if (Size{l, b}) == largest {
+		if (Size{SeqLen: l, Batch: b}) == largest {
 			e.Kind = sizing.Measured
 		}
 		return e, false, 0

@@ -31,12 +31,7 @@ const wasteful = 0.10
 const lengthsForModel = 5
 
 // Size is a length and a batch size.
-type Size struct{ SeqLen, Batch int }
-
-// domain returns the domain that has only this size.
-func (at Size) domain() proto.Domain {
-	return proto.Domain{SeqLen: proto.Range{at.SeqLen, at.SeqLen}, Batch: proto.Range{at.Batch, at.Batch}}
-}
+type Size = formulaset.Size
 
 // Group is what formulas are made from.
 type Group struct {
@@ -169,8 +164,8 @@ func (g Group) countSizes() float64 {
 	}
 	low, high := g.Swept[0], g.Swept[0]
 	for _, at := range g.Swept {
-		low = Size{min(low.SeqLen, at.SeqLen), min(low.Batch, at.Batch)}
-		high = Size{max(high.SeqLen, at.SeqLen), max(high.Batch, at.Batch)}
+		low = Size{SeqLen: min(low.SeqLen, at.SeqLen), Batch: min(low.Batch, at.Batch)}
+		high = Size{SeqLen: max(high.SeqLen, at.SeqLen), Batch: max(high.Batch, at.Batch)}
 	}
 	return float64(high.SeqLen-low.SeqLen+1) * float64(high.Batch-low.Batch+1)
 }

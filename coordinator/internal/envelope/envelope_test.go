@@ -63,7 +63,7 @@ func readBoundaries(t *testing.T, job string, chunk, shortest int) needs {
 func sweep(lengths, batches []int) (sizes []Size) {
 	for _, b := range batches {
 		for _, l := range lengths {
-			sizes = append(sizes, Size{l, b})
+			sizes = append(sizes, Size{SeqLen: l, Batch: b})
 		}
 	}
 	return sizes
@@ -88,10 +88,10 @@ func capsOf(t *testing.T, formulas []Formula) map[Size]proto.Bytes {
 		}
 		for b := f.Domain.Batch[0]; b <= f.Domain.Batch[1]; b++ {
 			for l := f.Domain.SeqLen[0]; l <= f.Domain.SeqLen[1]; l++ {
-				if caps[Size{l, b}] > 0 {
+				if caps[Size{SeqLen: l, Batch: b}] > 0 {
 					t.Fatalf("length %d at batch %d is in two domains", l, b)
 				}
-				caps[Size{l, b}] = f.Bytes(l, b)
+				caps[Size{SeqLen: l, Batch: b}] = f.Bytes(l, b)
 			}
 		}
 	}
@@ -203,7 +203,7 @@ func TestReplaysStayWithinTheBudget(t *testing.T) {
 		var asked sync.Map
 		g := Group{Cell: withSettings(conf), Swept: sweep([]int{100, 100_000}, []int{2, 64}), Events: 50_000}
 		g.Find = func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
-			if _, again := asked.LoadOrStore(Size{l, b}, true); !again {
+			if _, again := asked.LoadOrStore(Size{SeqLen: l, Batch: b}, true); !again {
 				replays.Add(1)
 			}
 			return linear.replay(l, b, floor, false)
@@ -244,11 +244,13 @@ func TestAllowancesCoverLengthsThatWereNotSeen(t *testing.T) {
 
 func TestEverySampleHasTheSizesThatWereRun(t *testing.T) {
 	var spike needs = func(l, b int) proto.Bytes {
-		return linear(l, b) + map[Size]proto.Bytes{{1507, 3}: 9000 * mib}[Size{l, b}]
+		return linear(l, b) + map[Size]proto.Bytes{{SeqLen: 1507, Batch: 3}: 9000 * mib}[Size{SeqLen: l, Batch: b}]
 	}
-	caps := capsOf(t, Fit(Group{Swept: sweep([]int{100, 2000}, []int{2, 4}), Others: []Size{{1507, 3}, {9000, 9}}, Find: spike.replay, Events: 1 << 22}))
-	if caps[Size{1507, 3}] < spike(1507, 3) || len(caps) != 1901*3 {
-		t.Errorf("the cap is %s, and %d sizes have one", caps[Size{1507, 3}], len(caps))
+	swept := sweep([]int{100, 2000}, []int{2, 4})
+	others := []Size{{SeqLen: 1507, Batch: 3}, {SeqLen: 9000, Batch: 9}}
+	caps := capsOf(t, Fit(Group{Swept: swept, Others: others, Find: spike.replay, Events: 1 << 22}))
+	if caps[Size{SeqLen: 1507, Batch: 3}] < spike(1507, 3) || len(caps) != 1901*3 {
+		t.Errorf("the cap is %s, and %d sizes have one", caps[Size{SeqLen: 1507, Batch: 3}], len(caps))
 	}
 }
 
@@ -341,11 +343,11 @@ func TestAPanicInAReplayReachesTheCaller(t *testing.T) {
 func TestSizesThatWereRunAreAskedOnceAndBeforeAllOthers(t *testing.T) {
 	var mu sync.Mutex
 	var asked []Size
-	g := Group{Swept: sweep([]int{64, 128}, []int{2, 4}), Others: []Size{{100, 3}}, Events: 1}
+	g := Group{Swept: sweep([]int{64, 128}, []int{2, 4}), Others: []Size{{SeqLen: 100, Batch: 3}}, Events: 1}
 	g.Find = func(l, b int, floor proto.Bytes, _ bool) (sizing.Evidence, bool, int64) {
 		mu.Lock()
 		defer mu.Unlock()
-		asked = append(asked, Size{l, b})
+		asked = append(asked, Size{SeqLen: l, Batch: b})
 		return needs(linear).replay(l, b, floor, false)
 	}
 	Fit(g)

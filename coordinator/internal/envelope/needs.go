@@ -73,7 +73,7 @@ func (s *survey) listCandidates(f Formula, parts []part, keep func(*point) bool)
 }
 
 func compareRoom(a, b candidate) int {
-	return cmp.Or(cmp.Compare(a.room, b.room), compareSizes(a.Size, b.Size))
+	return cmp.Or(cmp.Compare(a.room, b.room), a.Size.Compare(b.Size))
 }
 
 // makeClosestExact replaces floors and screened results by exact boundaries, at the sizes that lie closest to their
@@ -109,7 +109,7 @@ func (s *survey) addNeeds(caps []Formula, parts []part) {
 	for _, c := range s.rankClosest(caps, parts, func(pt *point) bool { return pt.exact }) {
 		points = append(points, *c.point)
 	}
-	slices.SortFunc(points, func(a, b point) int { return compareSizes(a.Size, b.Size) })
+	slices.SortFunc(points, func(a, b point) int { return a.Size.Compare(b.Size) })
 	for i, f := range caps {
 		inside := part{points: points}.within(f.Domain).points
 		caps[i].Needs = lists.Map(inside, func(pt point) Point { return Point{pt.Size, pt.evidence} })

@@ -33,8 +33,8 @@ func TestNeedsAreExactAndHaveEverySizeThatRan(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g.Swept = swept
-			g.Others = []Size{{333, 5}, {2000, 1}}
-			ran := append(slices.Clone(swept), Size{333, 5})
+			g.Others = []Size{{SeqLen: 333, Batch: 5}, {SeqLen: 2000, Batch: 1}}
+			ran := append(slices.Clone(swept), Size{SeqLen: 333, Batch: 5})
 			var found []Size
 			for _, f := range fitCaps(g) {
 				found = append(found, checkNeeds(t, f, ran)...)

@@ -31,7 +31,8 @@ func (s *survey) findRange() (boxes []proto.Domain) {
 		}
 		// A larger cell or a memory model may reach further than this batch size was swept.
 		for k := len(lengths) - 1; lengths[k] > box.SeqLen[1]; k-- {
-			if s.reaches(Size{lengths[k], batch}) && s.reaches(Size{lengths[k], box.Batch[0]}) {
+			at := func(batch int) Size { return Size{SeqLen: lengths[k], Batch: batch} }
+			if s.reaches(at(batch)) && s.reaches(at(box.Batch[0])) {
 				box.SeqLen[1] = lengths[k]
 			}
 		}
@@ -43,7 +44,7 @@ func (s *survey) findRange() (boxes []proto.Domain) {
 	}
 	boxes = regroup(formulaset.Sizes(boxes).Without(s.Holes...))
 	if len(boxes) == 0 {
-		return []proto.Domain{s.Swept[0].domain()}
+		return []proto.Domain{s.Swept[0].Domain()}
 	}
 	for len(boxes) > mostFormulas {
 		boxes = dropSmallestStep(boxes)

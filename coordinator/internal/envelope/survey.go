@@ -211,7 +211,7 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 func (s *survey) sampleFirst(boxes []proto.Domain) (parts []part) {
 	if s.Draft && s.Events > 0 && !s.traits.ExactModel {
 		for _, d := range boxes {
-			ran := slices.SortedFunc(maps.Values(s.ran), func(a, b point) int { return compareSizes(a.Size, b.Size) })
+			ran := slices.SortedFunc(maps.Values(s.ran), func(a, b point) int { return a.Size.Compare(b.Size) })
 			parts = append(parts, part{domain: d, points: slices.DeleteFunc(ran, func(pt point) bool { return !d.Contains(pt.SeqLen, pt.Batch) })})
 		}
 		s.setFloors(parts)
@@ -267,8 +267,6 @@ func (s *survey) replayEveryScenario(p *part) {
 	p.screened = len(rest) > 0
 }
 
-func compareSizes(a, b Size) int { return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen) }
-
 // spend shares a number of replays equally among the parts. What small parts do not need goes to the others.
 func (s *survey) spend(parts []part, replays int) {
 	var open []*part
@@ -308,11 +306,11 @@ func (s *survey) chooseSample(p *part, n int) (sizes []Size) {
 	edges := min(width(d.Batch), max(2, n/8))
 	n += len(seen)
 	for i := range 2 * edges {
-		add(Size{d.SeqLen[i%2], d.Batch[0] + i/2*(width(d.Batch)-1)/max(1, edges-1)})
+		add(Size{SeqLen: d.SeqLen[i%2], Batch: d.Batch[0] + i/2*(width(d.Batch)-1)/max(1, edges-1)})
 	}
 	// Irrational steps spread the sizes evenly. Whole steps could meet only round lengths, which often need less.
 	for i := 1.0; len(seen) < min(n, area(d)); i++ {
-		add(Size{pick(d.SeqLen, i*math.Phi), pick(d.Batch, i*math.Sqrt2)})
+		add(Size{SeqLen: pick(d.SeqLen, i*math.Phi), Batch: pick(d.Batch, i*math.Sqrt2)})
 	}
 	return sizes
 }
@@ -328,7 +326,12 @@ func (s *survey) climb(p *part, shape fit.EnvelopeOptions) {
 		for _, pt := range slices.SortedStableFunc(slices.Values(p.points), func(a, b point) int { return cmp.Compare(room(a), room(b)) }) {
 			// Sizes with as many tokens have tensors of the same sizes.
 			tokens := pt.SeqLen * pt.Batch
-			for _, at := range []Size{{pt.SeqLen - 1, pt.Batch}, {pt.SeqLen + 1, pt.Batch}, {tokens / (pt.Batch + 1), pt.Batch + 1}, {tokens / max(1, pt.Batch-1), pt.Batch - 1}} {
+			for _, at := range []Size{
+				{SeqLen: pt.SeqLen - 1, Batch: pt.Batch},
+				{SeqLen: pt.SeqLen + 1, Batch: pt.Batch},
+				{SeqLen: tokens / (pt.Batch + 1), Batch: pt.Batch + 1},
+				{SeqLen: tokens / max(1, pt.Batch-1), Batch: pt.Batch - 1},
+			} {
 				if !seen[at] && p.domain.Contains(at.SeqLen, at.Batch) && len(sizes) < len(p.points)/4/climbs {
 					sizes, seen[at] = append(sizes, at), true
 				}

@@ -161,7 +161,8 @@ func TestASampleGetsHalfTheAllowanceOnlyIfItHoldsUp(t *testing.T) {
 	} {
 		var p part
 		for i := range 400 {
-			p.points = append(p.points, point{Size: Size{100 + i, 1}, cap: linear(100+i, 1) / 100 * proto.Bytes(100+c.extraPercent(i))})
+			need := linear(100+i, 1) / 100 * proto.Bytes(100+c.extraPercent(i))
+			p.points = append(p.points, point{Size: Size{SeqLen: 100 + i, Batch: 1}, cap: need})
 		}
 		if got := p.holdsUp(fit.EnvelopeOptions{MaxPower: 1, MeanWeight: meanWeight}); got != c.want {
 			t.Errorf("%s: holds up: %t", name, got)
@@ -196,7 +197,7 @@ func TestACornerThatNeedsLessGetsItsOwnFormula(t *testing.T) {
 	if least, _, _ := compare(t, formulas, truth); least < 0 || len(formulas) != 3 {
 		t.Errorf("%d formulas lie at least %.3f above the boundary, want 3 that are never below", len(formulas), least)
 	}
-	if got := capsOf(t, formulas)[Size{200, 8}]; got > truth(200, 8)*105/100 {
+	if got := capsOf(t, formulas)[Size{SeqLen: 200, Batch: 8}]; got > truth(200, 8)*105/100 {
 		t.Errorf("the cap in the corner is %s, for a boundary of %s", got, truth(200, 8))
 	}
 }

@@ -69,7 +69,7 @@ func (s *survey) addPoints(sizes []Size, parts ...*part) {
 	s.work.ranOut = s.work.ranOut || len(points) < len(sizes)
 
 	points = lists.Keep(points, func(pt point) bool { return pt.boundary > 0 })
-	slices.SortFunc(points, func(a, b point) int { return compareSizes(a.Size, b.Size) })
+	slices.SortFunc(points, func(a, b point) int { return a.Size.Compare(b.Size) })
 	for _, p := range parts {
 		p.points = append(p.points, part{points: points}.within(p.domain).points...)
 	}
@@ -105,7 +105,7 @@ func compareTurns(a, b Size) int {
 		_, fraction := math.Modf(float64(at.SeqLen)*math.Phi + float64(at.Batch)*math.Sqrt2)
 		return fraction
 	}
-	return cmp.Or(cmp.Compare(turnOf(a), turnOf(b)), compareSizes(a, b))
+	return cmp.Or(cmp.Compare(turnOf(a), turnOf(b)), a.Compare(b))
 }
 
 // findAll returns the points of the sizes in their order, up to the one that spends the budget, but at least the first

@@ -51,7 +51,7 @@ func (f *Fit) restsOnOutdatedRuns() bool {
 
 func (f *Fit) describeChecks() checkruns.Group {
 	g := checkruns.Group{
-		Swept:   lists.Map(f.group.Swept, func(at envelope.Size) facts.Size { return facts.Size(at) }),
+		Swept:   slices.Clone(f.group.Swept),
 		Runs:    f.answers.Models.RunsBySweep(f.answers.Checks())[f.Sweep.ID],
 		Planned: plan.CountChecks(f.Group.Workload.Name, f.Sizes, f.Sweep.Search.Checks),
 		Limit:   f.MostChecks,
@@ -59,7 +59,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 	}
 	isKnown := map[facts.Size]bool{}
 	for _, rec := range slices.Concat(f.Records, f.Checks, f.Failed, f.Related) {
-		isKnown[facts.Size(sizeOf(rec))] = true
+		isKnown[sizeOf(rec)] = true
 	}
 	g.Usable = func(size facts.Size) bool {
 		// The registry adds no check run for a cell that it has, even if that was cancelled.

@@ -87,9 +87,7 @@ func (f *Fit) listSwept() []*registry.Record {
 // listEdgesOfExcess returns the corners of the sizes that high runs raise. Quotas jump there, so a sample must have
 // them.
 func (f *Fit) listEdgesOfExcess() (corners []envelope.Size) {
-	span := formulaset.Sizes(lists.Map(f.group.Swept, func(at envelope.Size) proto.Domain {
-		return facts.Size(at).Domain()
-	}))
+	span := formulaset.Sizes(lists.Map(f.group.Swept, envelope.Size.Domain))
 	if len(span) == 0 {
 		return nil
 	}
@@ -117,7 +115,7 @@ func (f *Fit) listOthers() (others []envelope.Size) {
 	sizes := lists.Map(slices.Concat(f.Records, f.Checks, f.Failed, f.Related), sizeOf)
 	for _, need := range f.answers.Needs() {
 		if need.AtLeast() > 0 {
-			sizes = append(sizes, envelope.Size(need.Size))
+			sizes = append(sizes, need.Size)
 		}
 	}
 	steps := slices.Concat(listFirstSteps(f.answers.Models.Jumps()), f.listSizesAfterRuns())

@@ -54,7 +54,7 @@ func (f *Fit) listNeeds(formulas []envelope.Formula) []formulaset.Need {
 	bySize := map[facts.Size]formulaset.Need{}
 	for _, formula := range formulas {
 		for _, point := range formula.Needs {
-			size := facts.Size(point.Size)
+			size := point.Size
 			boundary := float64(point.Evidence.AllocatorNeed())
 			bySize[size] = formulaset.Need{
 				Size:  size,
