@@ -43,7 +43,7 @@ var plantedFaults = []struct {
 	},
 	{
 		5, "a hole takes the sizes between runs", "internal/advice/facts/holes.go",
-		".Without(j.listFittingBeside(misfit.Size)...)", "",
+		".Without(k.listFittingBeside(misfit.Size)...)", "",
 	},
 	{
 		6, "a formula for all drivers is that of one", "internal/advice/lift/merge.go",

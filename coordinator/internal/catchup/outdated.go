@@ -80,7 +80,7 @@ func (j *jobJudge) listOutdatedOn(h *hosts) (outdated []outdatedCell) {
 func isOfOtherGPUs(record *registry.Record, gpus cover.Pool) bool {
 	r := record.InForce()
 	gpus = gpus.ForTorch(r.Group().Torch)
-	return gpus.Compare(cover.Job{Workload: r.Cell.Workload, Driver: r.Cell.Driver}, facts.Measure(r)).Outdated
+	return gpus.Compare(cover.Claim{Workload: r.Cell.Workload, Driver: r.Cell.Driver}, facts.Measure(r)).Outdated
 }
 
 // findLastTry says what has come of measuring an outdated cell again since the last change.

@@ -92,7 +92,7 @@ func (f *Fit) listEdgesOfExcess() (corners []envelope.Size) {
 		return nil
 	}
 	for _, higher := range f.answers.Higher() {
-		if raises.FindSurplus(f.answers.Job, higher.Need).Bytes <= registry.Tolerance {
+		if raises.FindSurplus(f.answers.Finder, higher.Need).Bytes <= registry.Tolerance {
 			continue
 		}
 		for _, d := range higher.Reach().Within(span.Span()) {
@@ -171,8 +171,8 @@ func (f *Fit) describeModel(formula envelope.Formula) proto.LimitModel {
 		MissShare: formula.MissShare,
 		Draft:     formula.Draft,
 	}
-	job := f.answers.Job.Job.Job
-	doubts := models.ListDoubts(job, f.answers.Models.Vouched(), f.answers.Models.Checks(), formula.Domain)
+	known := f.answers.Knowledge
+	doubts := models.ListDoubts(known, f.answers.Models.Vouched(), f.answers.Models.Checks(), formula.Domain)
 	if formula.Draft {
 		model.Inputs += draftInputs
 		doubts = doubts.With(wording.Draft())

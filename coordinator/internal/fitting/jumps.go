@@ -30,7 +30,7 @@ func (f *Fit) describeJumps(wanted proto.Domain) checkruns.Jumps {
 			found.Ranges = append(found.Ranges, sizes)
 		}
 	}
-	for _, side := range models.ListUncheckedSides(found.Map, f.answers.Job.Job.Job, f.answers.Models.Checks()) {
+	for _, side := range models.ListUncheckedSides(found.Map, f.answers.Knowledge, f.answers.Models.Checks()) {
 		if sizes := models.SizesOfSide(regions, side).Within(wanted); len(sizes) > 0 {
 			found.Unchecked = append(found.Unchecked, sizes)
 		}

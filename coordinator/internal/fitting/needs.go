@@ -23,7 +23,7 @@ func (f *Fit) Refreshed(served *registry.CoefficientSet) ([]proto.Coefficients, 
 	// Around a run that the formulas do not include yet, package lift adds its excess to the stored needs itself.
 	var lifted formulaset.Sizes
 	for _, higher := range f.answers.Higher() {
-		surplus := raises.FindSurplus(f.answers.Job, higher.Need).Bytes
+		surplus := raises.FindSurplus(f.answers.Finder, higher.Need).Bytes
 		if surplus > higher.IncludedIn(stored) {
 			lifted = append(lifted, higher.Reach()...)
 		}
@@ -64,7 +64,7 @@ func (f *Fit) listNeeds(formulas []envelope.Formula) []formulaset.Need {
 		}
 	}
 	for _, higher := range f.answers.Higher() {
-		surplus := raises.FindSurplus(f.answers.Job, higher.Need).Bytes
+		surplus := raises.FindSurplus(f.answers.Finder, higher.Need).Bytes
 		if surplus <= 0 {
 			continue
 		}

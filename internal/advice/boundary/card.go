@@ -31,18 +31,18 @@ func (c Card) OtherModel() string {
 }
 
 // MeasuredCard returns the GPU of the job's results. Its memory is 0 if that says nothing about the job's own GPU.
-func (j *Job) MeasuredCard() cards.Card {
-	if j.IsOtherModel {
-		return cards.Card{Name: j.Group.GPU}
+func (finder *Finder) MeasuredCard() cards.Card {
+	if finder.IsOtherModel {
+		return cards.Card{Name: finder.Group.GPU}
 	}
-	return cards.Card{Name: j.Group.GPU, Usable: j.CardTotal()}
+	return cards.Card{Name: finder.Group.GPU, Usable: finder.CardTotal()}
 }
 
 // FindCard returns the GPU that the question names, or else the measured one. If a fleet is given only an amount of
 // memory, that is taken for the free memory of its own GPU.
-func (j *Job) FindCard() Card {
-	q := j.question
-	if j.IsOtherModel {
+func (finder *Finder) FindCard() Card {
+	q := finder.question
+	if finder.IsOtherModel {
 		known, _ := cards.Lookup(q.GPU)
 		return Card{
 			Name:       cmp.Or(known.Name, q.GPU),
@@ -52,13 +52,13 @@ func (j *Job) FindCard() Card {
 		}
 	}
 	card := Card{Usable: q.CardMemory}
-	measured := j.MeasuredCard()
+	measured := finder.MeasuredCard()
 	switch {
-	case q.CardName != "" || (q.CardMemory > 0 && !j.IsOnMeasuredGPU):
+	case q.CardName != "" || (q.CardMemory > 0 && !finder.IsOnMeasuredGPU):
 		card.Name = cmp.Or(q.CardName, "your card")
 		card.Asked = cards.Card{Name: q.CardName, Usable: q.CardMemory}
 		card.IsBorrowed = sizing.IsOtherGPU(measured, card.Asked)
-	case j.IsOnMeasuredGPU:
+	case finder.IsOnMeasuredGPU:
 		card.Name = measured.Name
 	}
 	// The total in nvidia-smi is a little more than torch can use.

@@ -29,7 +29,8 @@ func TestAnAllowanceIsThousandthsOfTheNeed(t *testing.T) {
 }
 
 func emptyQuery(kind proto.QuotaKind) *Query {
-	return &Query{Job: &Job{Job: parts.Job{Job: &facts.Job{Settings: facts.Settings{Kind: kind}}}}}
+	known := &facts.Knowledge{Settings: facts.Settings{Kind: kind}}
+	return &Query{Finder: &Finder{Situation: parts.Situation{Knowledge: known}}}
 }
 
 func TestModulesAreKnownOnlyIfTheContextIs(t *testing.T) {

@@ -22,10 +22,10 @@ type Formula struct {
 }
 
 // Formulas returns those that were fitted to runs with exactly the job's variables.
-func (j *Job) Formulas() []Formula { return j.formulas() }
+func (finder *Finder) Formulas() []Formula { return finder.formulas() }
 
-func (j *Job) listFormulas() (formulas []Formula) {
-	for _, fitted := range j.Fits() {
+func (finder *Finder) listFormulas() (formulas []Formula) {
+	for _, fitted := range finder.Fits() {
 		items := fitted.Items()
 		for i := range items {
 			formulas = append(formulas, Formula{&items[i], fitted, fitted.Curve[i]})
@@ -36,17 +36,17 @@ func (j *Job) listFormulas() (formulas []Formula) {
 
 // rankFormulas returns the job's formulas for a target: those for its torch first, then those for its kind of quota,
 // and then the newest.
-func (j *Job) rankFormulas(target string) []Formula {
+func (finder *Finder) rankFormulas(target string) []Formula {
 	rank := func(c Formula) (points int) {
-		if j.UsesTorch(c.Group.Torch) {
+		if finder.UsesTorch(c.Group.Torch) {
 			points += 2
 		}
-		if c.Fit.Stored.Key.QuotaKind == j.Kind {
+		if c.Fit.Stored.Key.QuotaKind == finder.Kind {
 			points++
 		}
 		return points
 	}
-	found := lists.Keep(j.Formulas(), func(c Formula) bool { return c.Target == target })
+	found := lists.Keep(finder.Formulas(), func(c Formula) bool { return c.Target == target })
 	slices.SortStableFunc(found, func(a, b Formula) int {
 		return cmp.Or(rank(b)-rank(a), cmp.Compare(b.Fit.Stored.Index, a.Fit.Stored.Index))
 	})
@@ -65,12 +65,12 @@ func (q *Query) FindCapFormula() (_ Formula, isFound bool) {
 
 // FindPeakFormula returns the job's best fitted curve: that of the whole process if its quota counts that, and
 // otherwise that of PyTorch's reserved memory.
-func (j *Job) FindPeakFormula() (_ Formula, isFound bool) {
+func (finder *Finder) FindPeakFormula() (_ Formula, isFound bool) {
 	target := fit.Reserved
-	if j.LimitsProcess() {
+	if finder.LimitsProcess() {
 		target = fit.Process
 	}
-	ranked := j.rankFormulas(string(target))
+	ranked := finder.rankFormulas(string(target))
 	if len(ranked) == 0 {
 		return Formula{}, false
 	}

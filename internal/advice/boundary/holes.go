@@ -35,25 +35,25 @@ func (h hole) contains(size facts.Size) bool {
 	return isNear && h.sizes().Contains(size.SeqLen, size.Batch)
 }
 
-func (j *Job) listHoles() []hole {
-	return lists.Map(j.Job.Holes(), func(h facts.Hole) hole {
+func (finder *Finder) listHoles() []hole {
+	return lists.Map(finder.Situation.Holes(), func(h facts.Hole) hole {
 		return hole{h, sync.OnceValue(func() bool {
-			return j.exceedsCard(j.Models.BoundaryAt(h.Misfit.Size), h.Misfit)
+			return finder.exceedsCard(finder.Models.BoundaryAt(h.Misfit.Size), h.Misfit)
 		})}
 	})
 }
 
 // ListHoles returns the sizes that do not fit the card, or cannot be relied on to.
-func (j *Job) ListHoles() (sizes []proto.Domain) {
-	for _, h := range j.holes() {
+func (finder *Finder) ListHoles() (sizes []proto.Domain) {
+	for _, h := range finder.holes() {
 		sizes = append(sizes, h.sizes()...)
 	}
 	return sizes
 }
 
 // ListSurprises returns the sizes of those holes that the memory model does not foresee.
-func (j *Job) ListSurprises() (sizes []proto.Domain) {
-	for _, h := range j.holes() {
+func (finder *Finder) ListSurprises() (sizes []proto.Domain) {
+	for _, h := range finder.holes() {
 		if !h.isForeseen() {
 			sizes = append(sizes, h.Around()...)
 		}
@@ -62,15 +62,15 @@ func (j *Job) ListSurprises() (sizes []proto.Domain) {
 }
 
 // exceedsCard reports whether a predicted boundary, with its margins, is too large for the card that a misfit ran on.
-func (j *Job) exceedsCard(boundary proto.Bytes, misfit *facts.Fact) bool {
-	if boundary > 0 && !j.LimitsProcess() {
-		boundary = models.CapAsPredicted(boundary) + j.Summary.Outside.Most
+func (finder *Finder) exceedsCard(boundary proto.Bytes, misfit *facts.Fact) bool {
+	if boundary > 0 && !finder.LimitsProcess() {
+		boundary = models.CapAsPredicted(boundary) + finder.Summary.Outside.Most
 	}
-	return boundary > j.cardOf(misfit)
+	return boundary > finder.cardOf(misfit)
 }
 
-func (j *Job) cardOf(misfit *facts.Fact) proto.Bytes {
-	return cmp.Or(j.MeasuredCard().Usable, misfit.FilledCard())
+func (finder *Finder) cardOf(misfit *facts.Fact) proto.Bytes {
+	return cmp.Or(finder.MeasuredCard().Usable, misfit.FilledCard())
 }
 
 // refuseMisfit returns an error if the size lies in a hole and has not run itself. It returns nil if the finding is a
@@ -98,10 +98,10 @@ func (q *Query) refuseMisfit(f Finding) error {
 
 // RefuseSurprise returns an error if one of many inputs lies in a hole. A hole that the memory model foresees shows in
 // their replay instead.
-func (j *Job) RefuseSurprise(size facts.Size) error {
+func (finder *Finder) RefuseSurprise(size facts.Size) error {
 	isSurprise := func(h hole) bool { return h.contains(size) && !h.isForeseen() }
-	if !slices.ContainsFunc(j.holes(), isSurprise) {
+	if !slices.ContainsFunc(finder.holes(), isSurprise) {
 		return nil
 	}
-	return j.Ask(size, models.Options{}).refuseMisfit(Finding{})
+	return finder.Ask(size, models.Options{}).refuseMisfit(Finding{})
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Job is some results as one question sees them, at any size. It is safe for concurrent use if its tools are.
-type Job struct {
-	parts.Job
+// Finder finds the boundaries of one question's job, at any size. It is safe for concurrent use if its tools are.
+type Finder struct {
+	parts.Situation
 	Placement
 	Models *models.Set
 	// Now is the time from which the age of evidence is counted.
@@ -41,45 +41,47 @@ type Placement struct {
 }
 
 // Open prepares some results for a question. The error is a *answer.Refusal if the job's torch rejects its allocator
-// settings. The job can be used all the same, but is never replayed.
-func Open(fleet *parts.Fleet, results parts.Job, q answer.Question, place Placement, tools models.Tools) (*Job, error) {
-	settings, err := models.ReadSettings(results.Job, place.BuiltIn != nil)
-	q.Torch = results.Torch
-	j := &Job{
-		Job:       results,
+// settings. The finder can be used all the same, but never replays.
+func Open(
+	fleet *parts.Fleet, situation parts.Situation, q answer.Question, place Placement, tools models.Tools,
+) (*Finder, error) {
+	settings, err := models.ReadSettings(situation.Knowledge, place.BuiltIn != nil)
+	q.Torch = situation.Torch
+	finder := &Finder{
+		Situation: situation,
 		Placement: place,
-		Models:    models.Open(fleet.Reader, results.Job, settings, tools),
+		Models:    models.Open(fleet.Reader, situation.Knowledge, settings, tools),
 		Now:       fleet.Now,
 		fleet:     fleet,
 		question:  q,
 	}
-	j.formulas = sync.OnceValue(j.listFormulas)
-	j.holes = sync.OnceValue(j.listHoles)
-	return j, answer.RefuseSettings(err)
+	finder.formulas = sync.OnceValue(finder.listFormulas)
+	finder.holes = sync.OnceValue(finder.listHoles)
+	return finder, answer.RefuseSettings(err)
 }
 
 // Fleet returns the one that the results are from.
-func (j *Job) Fleet() *parts.Fleet { return j.fleet }
+func (finder *Finder) Fleet() *parts.Fleet { return finder.fleet }
 
 // Subject names the job, with the GPU, driver and parameters of its results.
-func (j *Job) Subject() answer.Subject {
-	env := j.Env
+func (finder *Finder) Subject() answer.Subject {
+	env := finder.Env
 	if env == nil {
 		env = map[string]string{}
 	}
 	return answer.Subject{
-		Workload:  j.Group.Workload.Name,
-		Params:    j.Group.Workload.Params,
-		GPU:       j.Group.GPU,
-		Driver:    j.Group.Driver,
-		ChunkSize: j.Group.ChunkSize,
+		Workload:  finder.Group.Workload.Name,
+		Params:    finder.Group.Workload.Params,
+		GPU:       finder.Group.GPU,
+		Driver:    finder.Group.Driver,
+		ChunkSize: finder.Group.ChunkSize,
 		Env:       env,
 	}
 }
 
 // Query is a job at one size. It never changes.
 type Query struct {
-	*Job
+	*Finder
 	facts.Size
 	Options models.Options
 	facts.AtSize
@@ -97,8 +99,8 @@ type Query struct {
 }
 
 // Ask returns the query for one size.
-func (j *Job) Ask(size facts.Size, o models.Options) *Query {
-	q := &Query{Job: j, Size: size, Options: o, AtSize: j.At(size), Card: j.FindCard()}
+func (finder *Finder) Ask(size facts.Size, o models.Options) *Query {
+	q := &Query{Finder: finder, Size: size, Options: o, AtSize: finder.At(size), Card: finder.FindCard()}
 	q.Here = q.ListCells()
 	q.Twin = q.findTwin()
 	q.Outside = q.findOutside(q.AllHere)

@@ -81,13 +81,13 @@ func (q *Query) describeKnown(remarks warning.List) (text string) {
 }
 
 // SuggestSweep tells the user how to get results for a job that lacks some.
-func (j *Job) SuggestSweep() string {
+func (finder *Finder) SuggestSweep() string {
 	advice := "no sweep is working on it: submit a matrix that has it, or see in matrix status why its cells failed"
 	switch {
-	case j.Origin == proto.OriginImported:
+	case finder.Origin == proto.OriginImported:
 		advice = "import runs of several lengths with these settings"
-	case j.IsInWork:
+	case finder.IsInWork:
 		advice = "wait until the sweep has finished, or add lengths to the matrix"
 	}
-	return advice + j.fleet.Elsewhere(j.question)
+	return advice + finder.fleet.Elsewhere(finder.question)
 }

@@ -27,7 +27,7 @@ func usualGPU() GPU {
 
 // usualResult was measured on the usual GPU.
 func usualResult() Result {
-	return Result{Job: Job{Driver: "580", Torch: "2.11", ContextTorch: "2.11"}, Run: usualGPU().ownRun()}
+	return Result{Claim: Claim{Driver: "580", Torch: "2.11", ContextTorch: "2.11"}, Run: usualGPU().ownRun()}
 }
 
 func withFirmware(g *GPU) { g.Context = ReadingOf(context + 300*mib) }

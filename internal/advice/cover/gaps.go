@@ -8,14 +8,14 @@ import (
 
 // Part is the part of an answer that is for one driver and torch: a job with the runs that it rests on.
 type Part struct {
-	Job
+	Claim
 	// Runs are all different. If there is none, only the GPU and the job can leave the coverage unknown.
 	Runs []Run
 }
 
 // NewPart returns the part that rests on some measurements. It passes over one that has no baseline and cannot be
 // made again, if another one has a baseline: that shows the job's context too, and nothing else would end the gap.
-func (p Pool) NewPart(job Job, measurements []*Measurement) Part {
+func (p Pool) NewPart(claim Claim, measurements []*Measurement) Part {
 	var runs, beyondRepair []Run
 	for _, m := range measurements {
 		switch {
@@ -29,8 +29,8 @@ func (p Pool) NewPart(job Job, measurements []*Measurement) Part {
 	if len(runs) == 0 {
 		runs = beyondRepair
 	}
-	job.ContextTorch = p.contextTorch
-	return Part{Job: job, Runs: runs}
+	claim.ContextTorch = p.contextTorch
+	return Part{Claim: claim, Runs: runs}
 }
 
 func addRun(runs []Run, run Run) []Run {
@@ -65,7 +65,7 @@ func (p Pool) FindGaps(parts []Part) (gaps Gaps) {
 func (p Pool) FindCommonGaps() Gaps {
 	var parts []Part
 	for _, group := range p.Groups {
-		parts = append(parts, Part{Job: Job{Driver: group.Driver}})
+		parts = append(parts, Part{Claim: Claim{Driver: group.Driver}})
 	}
 	return p.FindGaps(slices.CompactFunc(parts, func(a, b Part) bool { return a.Driver == b.Driver }))
 }
@@ -100,7 +100,7 @@ func (part Part) check(gpu GPU) (coverage Coverage) {
 		runs = []Run{gpu.ownRun()}
 	}
 	for _, run := range runs {
-		coverage = Check(Result{Job: part.Job, Run: run}, gpu)
+		coverage = Check(Result{Claim: part.Claim, Run: run}, gpu)
 		if coverage.Status == Unknown {
 			break
 		}

@@ -17,8 +17,8 @@ type Installed struct {
 
 // explainChange says why a job's results may not be those of what the agent would run, or returns "" if they are.
 // An agent that does not tell raises no doubt until the job is known to have changed elsewhere. i may be nil.
-func (i *Installed) explainChange(job Job) string {
-	w := job.Workload
+func (i *Installed) explainChange(claim Claim) string {
+	w := claim.Workload
 	if i == nil || w.Name == "" {
 		return ""
 	}
@@ -34,7 +34,7 @@ func (i *Installed) explainChange(job Job) string {
 	case isSilent && view.Jobs.Agents[i.GPU.ID] == nil:
 		return ""
 	}
-	if has.Workload.Equal(w) && i.Survey.Covers(i.GPU, has, job.Question) {
+	if has.Workload.Equal(w) && i.Survey.Covers(i.GPU, has, claim.Question) {
 		return ""
 	}
 	d := i.Survey.Find(i.GPU, has)

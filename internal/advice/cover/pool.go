@@ -13,7 +13,7 @@ type Pool struct {
 	FormerTorches []string
 	// Increases are those of the whole fleet.
 	Increases Increases
-	// contextTorch is the Job.ContextTorch of the results that it is compared with.
+	// contextTorch is the Claim.ContextTorch of the results that it is compared with.
 	contextTorch string
 }
 
@@ -52,11 +52,11 @@ type Change struct {
 }
 
 // Compare holds a measurement against every GPU. One that is nil shows no change.
-func (p Pool) Compare(job Job, m *Measurement) Change {
+func (p Pool) Compare(claim Claim, m *Measurement) Change {
 	if m == nil {
 		return Change{}
 	}
-	change, matches := p.compareRun(job, m.describe(p.Increases))
+	change, matches := p.compareRun(claim, m.describe(p.Increases))
 	noGPUIsTheSame := matches[MatchChanged] && !matches[MatchSame]
 	// Only a larger context has a host. Without one, the raise is an increase that release 0.6.0 stored.
 	needsStoredIncrease := change.Outside > 0 && change.Host == ""
@@ -67,16 +67,16 @@ func (p Pool) Compare(job Job, m *Measurement) Change {
 }
 
 // RaiseInside returns how much more a job needs inside the allocator, which does not depend on where it was measured.
-func (p Pool) RaiseInside(job Job) proto.Bytes {
-	change, _ := p.compareRun(job, Run{})
+func (p Pool) RaiseInside(claim Claim) proto.Bytes {
+	change, _ := p.compareRun(claim, Run{})
 	return change.Inside
 }
 
 // compareRun also returns which matches there were.
-func (p Pool) compareRun(job Job, run Run) (change Change, matches [MatchChanged + 1]bool) {
-	job.ContextTorch = p.contextTorch
-	job.Workload = proto.Workload{} // the amounts do not depend on its version, and finding that out takes time
-	result := Result{Job: job, Run: run}
+func (p Pool) compareRun(claim Claim, run Run) (change Change, matches [MatchChanged + 1]bool) {
+	claim.ContextTorch = p.contextTorch
+	claim.Workload = proto.Workload{} // the amounts do not depend on its version, and finding that out takes time
+	result := Result{Claim: claim, Run: run}
 	for _, group := range p.groupsOrStandIn() {
 		coverage := Check(result, group.GPU)
 		matches[coverage.Match] = true

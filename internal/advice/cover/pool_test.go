@@ -54,32 +54,32 @@ func TestAPoolTakesTheLargestRaise(t *testing.T) {
 		{[]string{"never measured"}, Change{Usable: usable}},
 		{[]string{"usual", "set aside", "other torch"}, Change{Usable: usable}},
 	} {
-		if got := poolOf(c.kinds...).Compare(usualResult().Job, recordWith(context)); got != c.want {
+		if got := poolOf(c.kinds...).Compare(usualResult().Claim, recordWith(context)); got != c.want {
 			t.Errorf("%q: %+v, want %+v", c.kinds, got, c.want)
 		}
 	}
 }
 
 func TestOtherTorchesCountIfNoGPUHasThatOfTheJob(t *testing.T) {
-	if got := poolOf("other torch").Compare(usualResult().Job, recordWith(context)); got.Outside != 300*mib {
+	if got := poolOf("other torch").Compare(usualResult().Claim, recordWith(context)); got.Outside != 300*mib {
 		t.Errorf("%+v", got)
 	}
 }
 
 func TestOnlyWhatCanBeMeasuredAgainIsOutdated(t *testing.T) {
 	pool := poolOf("usual")
-	job := usualResult().Job
+	claim := usualResult().Claim
 	record := recordWith(0)
-	if !pool.Compare(job, record).Outdated {
+	if !pool.Compare(claim, record).Outdated {
 		t.Error("a cell without a baseline is not outdated")
 	}
 	record.Cell.Torch = "2.10"
-	if pool.Compare(job, record).Outdated {
+	if pool.Compare(claim, record).Outdated {
 		t.Error("it is outdated although no GPU has its torch")
 	}
 	record = recordWith(0)
 	record.IsSwept = false
-	if pool.Compare(job, record).Outdated {
+	if pool.Compare(claim, record).Outdated {
 		t.Error("it is outdated although no sweep has it")
 	}
 }
@@ -89,16 +89,16 @@ func TestStoredIncreasesOutliveTheGPUs(t *testing.T) {
 	record.Cell.Workload.Name = "job"
 	stored := registry.Increases{{Index: 9, Bytes: 7 * mib}, {Index: 11, Bytes: 100 * mib}}
 	pool := Pool{Increases: SortIncreases(stored)}
-	if got := pool.Compare(Job{}, record); got.Outside != 100*mib || !got.Outdated {
+	if got := pool.Compare(Claim{}, record); got.Outside != 100*mib || !got.Outdated {
 		t.Errorf("%+v", got)
 	}
-	if got := pool.RaiseInside(Job{InsideIncrease: 40 * mib}); got != 40*mib {
+	if got := pool.RaiseInside(Claim{InsideIncrease: 40 * mib}); got != 40*mib {
 		t.Errorf("the raise inside the allocator is %s", got)
 	}
 	pool = poolOf("usual")
 	pool.Increases = SortIncreases(registry.Increases{{Workload: "job", Index: 11, Bytes: 40 * mib}})
 	record.Run = recordWith(context).Run
-	if !pool.Compare(usualResult().Job, record).Outdated {
+	if !pool.Compare(usualResult().Claim, record).Outdated {
 		t.Error("a cell of a job that has grown is not outdated")
 	}
 }
@@ -125,7 +125,7 @@ func reasons(gaps Gaps) string {
 func TestAGPUIsNamedUnlessOnePartCoversIt(t *testing.T) {
 	pool := poolOf("usual", "larger context", "restarted", "other torch")
 	partFor := func(torch string, records ...*Measurement) Part {
-		return pool.ForTorch(torch).NewPart(Job{Driver: "580", Torch: torch}, records)
+		return pool.ForTorch(torch).NewPart(Claim{Driver: "580", Torch: torch}, records)
 	}
 	checkRun := recordWith(0)
 	checkRun.IsSwept = false

@@ -8,12 +8,12 @@ import (
 
 // Result is one measurement of a job, as an answer uses it.
 type Result struct {
-	Job
+	Claim
 	Run
 }
 
-// Job has what the results behind an answer have in common.
-type Job struct {
+// Claim says what an answer is meant to hold for. The results behind it have that in common.
+type Claim struct {
 	Workload proto.Workload
 	// Question says which of its cells an answer rests on.
 	Question jobchange.Question

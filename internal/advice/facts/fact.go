@@ -3,13 +3,14 @@
 // check. Every run counts until the registry retires it; see registry.Record.CountedRuns.
 //
 // A Fact is one cell. A Table has the facts of one version of a job on one GPU model and driver, and an Index keeps the
-// tables up to date. A Job is a table as one question sees it, with its allocator settings, kind of quota and torch.
+// tables up to date. Knowledge is a table as one question sees it, with its allocator settings, kind of quota and
+// torch.
 //
 // A question reads the cells of its own size and settings one by one, and no others. It searches a Set for those around
 // them, and takes what the rest have in common from an Overview.
 //
-// Start reading at Job, then Job.NeedAt and Job.Vouched. To use something new about runs, add it to Fact, and to
-// Traits if a question has to know it of many cells.
+// Start reading at Knowledge, then its methods NeedAt and Vouched. To use something new about runs, add it to Fact,
+// and to Traits if a question has to know it of many cells.
 package facts
 
 import (

@@ -20,41 +20,41 @@ type Hole struct {
 }
 
 // Holes returns those of the job.
-func (j *Job) Holes() []Hole { return j.holes() }
+func (k *Knowledge) Holes() []Hole { return k.holes() }
 
-func (j *Job) findHoles() (holes []Hole) {
+func (k *Knowledge) findHoles() (holes []Hole) {
 	isKnown := func(sizes proto.Domain) bool {
 		return slices.ContainsFunc(holes, func(h Hole) bool {
 			return liesWithin(sizes, h.Bounds) && h.Larger().Covers(sizes)
 		})
 	}
-	for f := range j.own.Select(Filter{Domain: Everywhere(), Test: j.isMisfit, isDone: isKnown}) {
-		holes = append(holes, j.findHole(f))
+	for f := range k.own.Select(Filter{Domain: Everywhere(), Test: k.isMisfit, isDone: isKnown}) {
+		holes = append(holes, k.findHole(f))
 	}
 	return holes
 }
 
 // hasFitted reports whether a run of a cell under the job's torch has found room on the card.
-func (j *Job) hasFitted(t *Traits) bool {
+func (k *Knowledge) hasFitted(t *Traits) bool {
 	hasOwnPass := t.hasPassed && !t.isTooLarge
-	return (t.hasFinishedRun() || hasOwnPass) && j.MatchesTorch(t)
+	return (t.hasFinishedRun() || hasOwnPass) && k.MatchesTorch(t)
 }
 
 func lengthOf(f *Fact) int { return f.SeqLen }
 func batchOf(f *Fact) int  { return f.Batch }
 
-func (j *Job) findHole(misfit *Fact) Hole {
+func (k *Knowledge) findHole(misfit *Fact) Hole {
 	var around, larger proto.Domain
-	around.SeqLen = j.findUnrun(misfit.SeqLen, lengthOf, func(lengths proto.Range) proto.Domain {
+	around.SeqLen = k.findUnrun(misfit.SeqLen, lengthOf, func(lengths proto.Range) proto.Domain {
 		return proto.Domain{SeqLen: lengths, Batch: From(misfit.Batch)}
 	})
 	larger.SeqLen = proto.Range{misfit.SeqLen, around.SeqLen[1]}
-	around.Batch = j.findUnrun(misfit.Batch, batchOf, func(batches proto.Range) proto.Domain {
+	around.Batch = k.findUnrun(misfit.Batch, batchOf, func(batches proto.Range) proto.Domain {
 		return proto.Domain{SeqLen: larger.SeqLen, Batch: batches}
 	})
 	larger.Batch = proto.Range{misfit.Batch, around.Batch[1]}
 	sizes := sync.OnceValue(func() formulaset.Sizes {
-		return formulaset.Sizes{around}.Without(j.listFittingBeside(misfit.Size)...)
+		return formulaset.Sizes{around}.Without(k.listFittingBeside(misfit.Size)...)
 	})
 	return Hole{
 		Misfit: misfit,
@@ -66,10 +66,10 @@ func (j *Job) findHole(misfit *Fact) Hole {
 
 // findUnrun returns the widest range around a length or batch size in which no size has run. sizesOf says which sizes a
 // range means.
-func (j *Job) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Range) proto.Domain) proto.Range {
+func (k *Knowledge) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Range) proto.Domain) proto.Range {
 	gap := From(1)
 	findRun := func(within proto.Range, isBelow bool) *Fact {
-		return j.own.Find(Filter{Domain: sizesOf(within), Test: j.hasFitted, Backward: isBelow})
+		return k.own.Find(Filter{Domain: sizesOf(within), Test: k.hasFitted, Backward: isBelow})
 	}
 	for {
 		below := findRun(proto.Range{gap[0], at - 1}, true)
@@ -89,9 +89,9 @@ func (j *Job) findUnrun(at int, valueOf func(*Fact) int, sizesOf func(proto.Rang
 // listFittingBeside returns the sizes that a misfit says nothing about, because they lie between runs on one side of
 // it. On the two smaller sides, all sizes below a run count too. A size that is at least as long and as large as the
 // misfit needs such runs above and below it.
-func (j *Job) listFittingBeside(misfit Size) (fitting []proto.Domain) {
+func (k *Knowledge) listFittingBeside(misfit Size) (fitting []proto.Domain) {
 	listRan := func(lengths, batches proto.Range) []Size {
-		return j.own.listCorners(proto.Domain{SeqLen: lengths, Batch: batches}, j.hasFitted)
+		return k.own.listCorners(proto.Domain{SeqLen: lengths, Batch: batches}, k.hasFitted)
 	}
 	shorter := listRan(proto.Range{1, misfit.SeqLen - 1}, From(1))
 	smaller := listRan(From(1), proto.Range{1, misfit.Batch - 1})

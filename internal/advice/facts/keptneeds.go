@@ -51,10 +51,10 @@ type keptSearch struct {
 
 // NeedsAbove returns the needs of the sizes at which a cap, or a reserve without its context, is too low. It leaves out
 // the sizes that do not fit the card. The smallest size comes first, and the caller must not change the list.
-func (j *Job) NeedsAbove(piece proto.Coefficients) []Need {
+func (k *Knowledge) NeedsAbove(piece proto.Coefficients) []Need {
 	context := formulaset.Context(piece)
-	return j.find(search{name: nameTerms(piece), domain: piece.Domain, test: func(n Need) bool {
-		return n.AtLeast() > piece.Bytes(n.SeqLen, n.Batch)-context && j.isKnown(n)
+	return k.find(search{name: nameTerms(piece), domain: piece.Domain, test: func(n Need) bool {
+		return n.AtLeast() > piece.Bytes(n.SeqLen, n.Batch)-context && k.isKnown(n)
 	}})
 }
 
@@ -68,12 +68,12 @@ func nameTerms(piece proto.Coefficients) string {
 }
 
 // find returns the needs that a search selects, the smallest size first.
-func (j *Job) find(s search) []Need {
-	tables, areAll := j.listTables()
-	if !areAll || j.Cells == nil {
-		return lists.Keep(j.listNeedsIn(s.domain), s.test)
+func (k *Knowledge) find(s search) []Need {
+	tables, areAll := k.listTables()
+	if !areAll || k.Cells == nil {
+		return lists.Keep(k.listNeedsIn(s.domain), s.test)
 	}
-	kept, _ := j.searches.Load(j.keyOf(s, tables), cache.Limit{Values: mostSearches}, func() (*keptSearch, int, error) {
+	kept, _ := k.searches.Load(k.keyOf(s, tables), cache.Limit{Values: mostSearches}, func() (*keptSearch, int, error) {
 		return &keptSearch{}, 0, nil
 	})
 	kept.mu.Lock()
@@ -81,28 +81,28 @@ func (j *Job) find(s search) []Need {
 	changed, isKnown := listChanges(tables, kept.versions, s.domain)
 	switch {
 	case !isKnown:
-		kept.needs = lists.Keep(j.listNeedsIn(s.domain), s.test)
+		kept.needs = lists.Keep(k.listNeedsIn(s.domain), s.test)
 	case len(changed) > 0:
-		kept.needs = j.searchAgain(s, kept.needs, changed)
+		kept.needs = k.searchAgain(s, kept.needs, changed)
 	}
 	kept.versions = lists.Map(tables, func(t *Table) int { return t.version })
 	return kept.needs
 }
 
-func (j *Job) keyOf(s search, tables []*Table) searchKey {
+func (k *Knowledge) keyOf(s search, tables []*Table) searchKey {
 	key := searchKey{
 		name:              s.name,
 		domain:            s.domain,
 		tables:            fmt.Sprint(lists.Map(tables, func(t *Table) int { return t.changes.id })),
-		settingsKey:       settingsKey{j.env, j.Kind},
-		torch:             j.Torch,
-		newestTorch:       j.runsUnder(),
-		hasOwnTorch:       j.HasOwnTorch,
-		hasSeveralTorches: j.hasSeveralTorches,
+		settingsKey:       settingsKey{k.env, k.Kind},
+		torch:             k.Torch,
+		newestTorch:       k.runsUnder(),
+		hasOwnTorch:       k.HasOwnTorch,
+		hasSeveralTorches: k.hasSeveralTorches,
 	}
-	if j.own.Overview().Any(func(t *Traits) bool { return t.kind != proto.QuotaAllocator }) {
-		key.mostOutside = j.Summary.Outside.Most
-		key.knowsOutside = j.Summary.Outside.IsKnown()
+	if k.own.Overview().Any(func(t *Traits) bool { return t.kind != proto.QuotaAllocator }) {
+		key.mostOutside = k.Summary.Outside.Most
+		key.knowsOutside = k.Summary.Outside.IsKnown()
 	}
 	return key
 }
@@ -123,12 +123,12 @@ func listChanges(tables []*Table, versions []int, d proto.Domain) (changed []Siz
 }
 
 // searchAgain returns the result of a search, given an earlier one and the sorted sizes that have changed since.
-func (j *Job) searchAgain(s search, earlier []Need, changed []Size) []Need {
+func (k *Knowledge) searchAgain(s search, earlier []Need, changed []Size) []Need {
 	needs := lists.Keep(earlier, func(n Need) bool {
 		_, hasChanged := slices.BinarySearchFunc(changed, n.Size, Size.Compare)
 		return !hasChanged
 	})
-	needs = append(needs, lists.Keep(lists.Map(changed, j.NeedAt), s.test)...)
+	needs = append(needs, lists.Keep(lists.Map(changed, k.NeedAt), s.test)...)
 	slices.SortFunc(needs, func(a, b Need) int { return a.Compare(b.Size) })
 	return needs
 }

@@ -68,28 +68,28 @@ func (n Need) AtLeast() proto.Bytes {
 }
 
 // NeedAt returns what the runs of a size show. Whatever it reads besides the cells of that size must be in a searchKey.
-func (j *Job) NeedAt(size Size) Need {
-	own := j.putListedFirst(j.own.At(size))
-	others := j.othersAt(size)
+func (k *Knowledge) NeedAt(size Size) Need {
+	own := k.putListedFirst(k.own.At(size))
+	others := k.othersAt(size)
 	// anyHere is about the cells with any allocator settings.
 	anyHere := func(test func(*Traits) bool) bool {
 		isOwnMatch := slices.ContainsFunc(own, func(f *Fact) bool { return test(f.Traits) })
-		return isOwnMatch || j.Cells.Find(Filter{Domain: size.Domain(), Test: both(test, j.MatchesTorch)}) != nil
+		return isOwnMatch || k.Cells.Find(Filter{Domain: size.Domain(), Test: both(test, k.MatchesTorch)}) != nil
 	}
 	need := Need{
 		Size:      size,
-		Result:    j.findResult(own),
+		Result:    k.findResult(own),
 		HasResult: anyHere(func(t *Traits) bool { return t.HasResult }),
-		Excess:    findExcess(j.listCompared(size, own, others), others),
+		Excess:    findExcess(k.listCompared(size, own, others), others),
 	}
 	hasCell := anyHere(func(t *Traits) bool { return t.IsRecorded || (t.HasResult && t.IsSwept) })
 	adapts := slices.ContainsFunc(own, (*Fact).adapts)
-	for _, f := range slices.Concat(own, lists.Keep(others, j.HasSettings)) {
+	for _, f := range slices.Concat(own, lists.Keep(others, k.HasSettings)) {
 		for _, run := range f.runs {
-			if !j.speaksForTorch(run.Torch) {
+			if !k.speaksForTorch(run.Torch) {
 				continue
 			}
-			if !answer.IsVersion(run.Torch, j.Torch) {
+			if !answer.IsVersion(run.Torch, k.Torch) {
 				// another torch may fragment differently, but has the same tensors
 				run.FailedUnder = 0
 			}
@@ -104,11 +104,11 @@ func (j *Job) NeedAt(size Size) Need {
 
 // putListedFirst returns those of some cells that count for the job's torch: first the ones among Cells, and then the
 // others that have run.
-func (j *Job) putListedFirst(cells []*Fact) (listed []*Fact) {
+func (k *Knowledge) putListedFirst(cells []*Fact) (listed []*Fact) {
 	var unlisted []*Fact
 	for _, f := range cells {
 		switch {
-		case !j.HasTorch(f):
+		case !k.HasTorch(f):
 		case f.Traits.isListed:
 			listed = append(listed, f)
 		case f.Traits.hasRun:
@@ -141,9 +141,9 @@ func (n *Need) add(f *Fact, run registry.CountedRun, adapts, isOwn bool) {
 
 // findResult returns Need.Result. Results of another kind of quota count only without one of the job's own, and for the
 // least that they can mean. They must have run, since an older memory model may have predicted far more than today's.
-func (j *Job) findResult(own []*Fact) (least proto.Bytes) {
+func (k *Knowledge) findResult(own []*Fact) (least proto.Bytes) {
 	cells := lists.Keep(own, func(f *Fact) bool { return !f.Traits.isTooLarge && !f.IsSuperseded(own) })
-	ofKind := lists.Keep(cells, func(f *Fact) bool { return f.Cell.QuotaKind == j.Kind && f.Result != nil })
+	ofKind := lists.Keep(cells, func(f *Fact) bool { return f.Cell.QuotaKind == k.Kind && f.Result != nil })
 	if len(ofKind) > 0 {
 		cells = ofKind
 	} else {
@@ -153,9 +153,9 @@ func (j *Job) findResult(own []*Fact) (least proto.Bytes) {
 	for _, f := range cells {
 		need := f.LeastNeed()
 		if f.IsWholeProcess() {
-			need -= cmp.Or(f.Outside(), j.Summary.Outside).Most
+			need -= cmp.Or(f.Outside(), k.Summary.Outside).Most
 		}
-		if !f.IsWholeProcess() || j.Summary.Outside.IsKnown() {
+		if !f.IsWholeProcess() || k.Summary.Outside.IsKnown() {
 			least = max(least, need)
 		}
 	}
@@ -165,15 +165,15 @@ func (j *Job) findResult(own []*Fact) (least proto.Bytes) {
 // listCompared returns the cells of a size whose excess counts, first those among Cells. Cells with other allocator
 // settings count only if none with the job's own has been recorded. Of those, it takes only the ones that can have the
 // highest.
-func (j *Job) listCompared(size Size, own, others []*Fact) []*Fact {
+func (k *Knowledge) listCompared(size Size, own, others []*Fact) []*Fact {
 	if slices.ContainsFunc(own, func(f *Fact) bool { return f.Recording != nil }) {
 		return own
 	}
-	cells := append(j.Cells.listMostExcess(size, j.MatchesTorch), j.unlisted.listMostExcess(size, j.MatchesTorch)...)
+	cells := append(k.Cells.listMostExcess(size, k.MatchesTorch), k.unlisted.listMostExcess(size, k.MatchesTorch)...)
 	for _, other := range others {
-		cells = append(cells, j.byEnv[other.env].At(size)...)
+		cells = append(cells, k.byEnv[other.env].At(size)...)
 	}
-	return j.putListedFirst(sortFacts(cells))
+	return k.putListedFirst(sortFacts(cells))
 }
 
 // findExcess holds each of some cells against all runs with the same variables.
@@ -226,30 +226,30 @@ func (f *Fact) HighestFailure(torch string) (highest Peak) {
 
 // Needs returns the need of every size that has a cell or a run, the smallest size first. It is for a fit. A question
 // asks NeedAt or NeedsAbove instead.
-func (j *Job) Needs() []Need { return j.listNeedsIn(Everywhere()) }
+func (k *Knowledge) Needs() []Need { return k.listNeedsIn(Everywhere()) }
 
-func (j *Job) listNeedsIn(d proto.Domain) []Need {
-	return lists.Map(sortSizes(slices.Collect(j.selectSizes(d, nil))), j.NeedAt)
+func (k *Knowledge) listNeedsIn(d proto.Domain) []Need {
+	return lists.Map(sortSizes(slices.Collect(k.selectSizes(d, nil))), k.NeedAt)
 }
 
 // KnowsNeedIn reports whether the runs show any need in a domain, at a size that fits the card.
-func (j *Job) KnowsNeedIn(d proto.Domain) bool {
-	for size := range j.selectSizes(d, nil) {
-		if j.isKnown(j.NeedAt(size)) {
+func (k *Knowledge) KnowsNeedIn(d proto.Domain) bool {
+	for size := range k.selectSizes(d, nil) {
+		if k.isKnown(k.NeedAt(size)) {
 			return true
 		}
 	}
 	return false
 }
 
-func (j *Job) isKnown(n Need) bool { return n.AtLeast() > 0 && !j.IsMisfit(n.Size) }
+func (k *Knowledge) isKnown(n Need) bool { return n.AtLeast() > 0 && !k.IsMisfit(n.Size) }
 
 // selectSizes iterates over the sizes in a domain that have a cell or a run which passes a test. That may be nil. They
 // come in no order, and some more than once.
-func (j *Job) selectSizes(d proto.Domain, test func(*Traits) bool) iter.Seq[Size] {
-	sets := []*Set{j.Cells, j.unlisted}
+func (k *Knowledge) selectSizes(d proto.Domain, test func(*Traits) bool) iter.Seq[Size] {
+	sets := []*Set{k.Cells, k.unlisted}
 	var spotChecked []*Fact
-	for _, other := range j.others {
+	for _, other := range k.others {
 		if other.table != nil {
 			sets = append(sets, other.table.Cells, other.table.unlisted)
 		}

@@ -20,22 +20,22 @@ const (
 
 // Noise returns by how much one run of the job may take more than another of the same size. It is a margin for all of
 // the job's sizes, and 0 unless the runs of two sizes have varied.
-func (j *Job) Noise() proto.Bytes { return j.noise() }
+func (k *Knowledge) Noise() proto.Bytes { return k.noise() }
 
-func (j *Job) findNoise() proto.Bytes {
-	if esmfold.TraitsOf(j.Group.Workload.Name).ExactModel {
+func (k *Knowledge) findNoise() proto.Bytes {
+	if esmfold.TraitsOf(k.Group.Workload.Name).ExactModel {
 		return 0
 	}
 	// Other allocator settings split blocks in their own ways, so they count only if the job's own have no test runs.
-	cells := j.own
-	if !cells.Overview().Any(func(t *Traits) bool { return t.IsTested && j.MatchesTorch(t) }) {
-		cells = j.Cells
+	cells := k.own
+	if !cells.Overview().Any(func(t *Traits) bool { return t.IsTested && k.MatchesTorch(t) }) {
+		cells = k.Cells
 	}
-	varies := func(t *Traits) bool { return t.varies && j.MatchesTorch(t) }
+	varies := func(t *Traits) bool { return t.varies && k.MatchesTorch(t) }
 	return FindNoise(cells.Select(Filter{Domain: Everywhere(), Test: varies}))
 }
 
-// FindNoise returns what Job.Noise does for some cells. It goes by the second largest spread among their sizes, so a
+// FindNoise is Knowledge.Noise for some cells. It goes by the second largest spread among their sizes, so a
 // single high run is no noise. The cell of such a run covers it anyway.
 func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 	spreads := map[Size]proto.Bytes{}

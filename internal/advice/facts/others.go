@@ -19,13 +19,13 @@ type otherRuns struct {
 
 // WithRunsOf returns the job with the runs of another table, for which it stands in. It leaves out the cells whose
 // results can be compared with its own under another driver, since raises.FindDriverChange covers those.
-func (r Reader) WithRunsOf(j *Job, other *Table) *Job {
-	return j.with(otherRuns{table: other, spotChecked: r.listSpotChecked(other)})
+func (r Reader) WithRunsOf(k *Knowledge, other *Table) *Knowledge {
+	return k.with(otherRuns{table: other, spotChecked: r.listSpotChecked(other)})
 }
 
-func (j *Job) with(runs otherRuns) *Job {
-	more := *j
-	more.others = append(slices.Clip(j.others), runs)
+func (k *Knowledge) with(runs otherRuns) *Knowledge {
+	more := *k
+	more.others = append(slices.Clip(k.others), runs)
 	more.higher = sync.OnceValue(more.findHigher)
 	return &more
 }
@@ -48,9 +48,9 @@ func (r Reader) listSpotChecked(t *Table) (cells []*Fact) {
 }
 
 // listTables returns those whose runs count for the job, and whether they have all such runs.
-func (j *Job) listTables() (tables []*Table, areAll bool) {
-	tables = []*Table{j.Table}
-	for _, other := range j.others {
+func (k *Knowledge) listTables() (tables []*Table, areAll bool) {
+	tables = []*Table{k.Table}
+	for _, other := range k.others {
 		if len(other.spotChecked) > 0 {
 			return nil, false
 		}
@@ -60,10 +60,10 @@ func (j *Job) listTables() (tables []*Table, areAll bool) {
 }
 
 // othersAt returns the cells of a size outside the job's table.
-func (j *Job) othersAt(size Size) (cells []*Fact) {
-	for _, other := range j.others {
+func (k *Knowledge) othersAt(size Size) (cells []*Fact) {
+	for _, other := range k.others {
 		if other.table != nil {
-			cells = append(cells, j.listUncompared(other.table, size)...)
+			cells = append(cells, k.listUncompared(other.table, size)...)
 		}
 		first, _ := slices.BinarySearchFunc(other.spotChecked, size, func(f *Fact, s Size) int { return f.Compare(s) })
 		for _, f := range other.spotChecked[first:] {
@@ -73,29 +73,29 @@ func (j *Job) othersAt(size Size) (cells []*Fact) {
 			cells = append(cells, f)
 		}
 	}
-	return lists.Keep(cells, j.HasTorch)
+	return lists.Keep(cells, k.HasTorch)
 }
 
 // listUncompared returns the cells of another table that have run at a size; see WithRunsOf. Of those with other
 // variables than the job's, it may leave out any for which the job's table has no cell to hold them against.
-func (j *Job) listUncompared(other *Table, size Size) []*Fact {
-	if isOnlyOtherDriver := other.Group.Workload.Equal(j.Group.Workload); !isOnlyOtherDriver {
+func (k *Knowledge) listUncompared(other *Table, size Size) []*Fact {
+	if isOnlyOtherDriver := other.Group.Workload.Equal(k.Group.Workload); !isOnlyOtherDriver {
 		return sortFacts(other.selectAt(size, hasRun))
 	}
 	resultCoversRuns := func(t *Traits) bool { return t.HasResult && !t.hasExcess }
 	cells := other.selectAt(size, func(t *Traits) bool { return !resultCoversRuns(t) })
-	cells = append(cells, other.byEnv[j.env].At(size)...)
+	cells = append(cells, other.byEnv[k.env].At(size)...)
 	// Any other has a twin with a result, unless the job's table has another kind of cell with its variables.
 	there := other.Cells.OverviewOf(size.Domain())
 	isNoTwin := func(own *Traits) bool {
 		return there.Any(func(t *Traits) bool { return !own.HasResult || own.method != t.method })
 	}
-	for _, own := range j.selectAt(size, isNoTwin) {
+	for _, own := range k.selectAt(size, isNoTwin) {
 		cells = append(cells, other.byEnv[own.env].At(size)...)
 	}
 	hasResult := func(f *Fact) bool { return f.Result != nil }
 	return lists.Keep(sortFacts(cells), func(f *Fact) bool {
-		isCompared := resultCoversRuns(f.Traits) && slices.ContainsFunc(j.ListTwins(f), hasResult)
+		isCompared := resultCoversRuns(f.Traits) && slices.ContainsFunc(k.ListTwins(f), hasResult)
 		return f.Traits.hasRun && !isCompared
 	})
 }

@@ -14,7 +14,7 @@ import (
 // yet that a prediction could learn from.
 type Higher struct {
 	Need
-	// Reach returns the sizes that share its excess; see Job.Reach.
+	// Reach returns the sizes that share its excess; see Knowledge.Reach.
 	Reach func() formulaset.Sizes
 }
 
@@ -44,67 +44,67 @@ func (n Need) Surplus(expected proto.Bytes) Peak {
 }
 
 // Higher returns the sizes whose runs raise, or may raise, the answers around them.
-func (j *Job) Higher() []Higher { return j.higher() }
+func (k *Knowledge) Higher() []Higher { return k.higher() }
 
-func (j *Job) findHigher() []Higher {
-	return lists.Map(j.find(search{name: "higher", domain: Everywhere(), test: j.isHigher}), func(need Need) Higher {
-		return Higher{need, sync.OnceValue(func() formulaset.Sizes { return j.Reach(need.Size) })}
+func (k *Knowledge) findHigher() []Higher {
+	return lists.Map(k.find(search{name: "higher", domain: Everywhere(), test: k.isHigher}), func(need Need) Higher {
+		return Higher{need, sync.OnceValue(func() formulaset.Sizes { return k.Reach(need.Size) })}
 	})
 }
 
-func (j *Job) isHigher(need Need) bool {
+func (k *Knowledge) isHigher(need Need) bool {
 	isOpen := !need.HasResult && need.Floor().Bytes > 0
 	exceedsResult := need.Surplus(need.Result).Bytes > 0
-	return (isOpen || exceedsResult) && !j.IsMisfit(need.Size)
+	return (isOpen || exceedsResult) && !k.IsMisfit(need.Size)
 }
 
 // HigherAround returns the needs of the other sizes among Higher whose reach has one size, the smallest first.
 //
 // A reach has a size if no cell that ends it lies between the two. So it looks only within the size's own reach, and
 // at the cells that end that.
-func (j *Job) HigherAround(size Size) []Need {
-	if j.Cells.Find(Filter{Domain: size.Domain(), Test: j.endsReach}) != nil {
+func (k *Knowledge) HigherAround(size Size) []Need {
+	if k.Cells.Find(Filter{Domain: size.Domain(), Test: k.endsReach}) != nil {
 		return nil
 	}
-	reach, ends := j.findReach(size)
-	around := lists.Keep(ends, func(end Size) bool { return j.reaches(end, size) })
+	reach, ends := k.findReach(size)
+	around := lists.Keep(ends, func(end Size) bool { return k.reaches(end, size) })
 	for _, d := range reach {
-		around = slices.AppendSeq(around, j.selectSizes(d, both(hasRun, j.MatchesTorch)))
+		around = slices.AppendSeq(around, k.selectSizes(d, both(hasRun, k.MatchesTorch)))
 	}
 	around = slices.DeleteFunc(sortSizes(around), func(other Size) bool { return other == size })
-	return lists.Keep(lists.Map(around, j.NeedAt), j.isHigher)
+	return lists.Keep(lists.Map(around, k.NeedAt), k.isHigher)
 }
 
 // reaches reports whether the reach of one size has another.
-func (j *Job) reaches(from, to Size) bool {
+func (k *Knowledge) reaches(from, to Size) bool {
 	between := formulaset.Sizes{from.Domain(), to.Domain()}.Span()
 	isStart := func(sizes proto.Domain) bool { return sizes == from.Domain() }
-	return j.Cells.Find(Filter{Domain: between, Test: j.endsReach, isDone: isStart}) == nil
+	return k.Cells.Find(Filter{Domain: between, Test: k.endsReach, isDone: isStart}) == nil
 }
 
 // Reach returns the sizes that a surprise at one size says something about. They are itself and all others up to the
 // next swept sizes that have run, along the lengths, along the batch sizes, or both.
-func (j *Job) Reach(from Size) formulaset.Sizes {
-	reach, _ := j.findReach(from)
+func (k *Knowledge) Reach(from Size) formulaset.Sizes {
+	reach, _ := k.findReach(from)
 	return reach
 }
 
 // findReach also returns the sizes that end the reach, and a few that lie behind those.
-func (j *Job) findReach(from Size) (reach formulaset.Sizes, ends []Size) {
+func (k *Knowledge) findReach(from Size) (reach formulaset.Sizes, ends []Size) {
 	// The next ones in its own row and column hide all that lies behind them, which saves a look at most cells.
 	box := Everywhere()
-	for _, end := range j.listNextInRow(from.SeqLen, From(1), from.Batch) {
+	for _, end := range k.listNextInRow(from.SeqLen, From(1), from.Batch) {
 		box.SeqLen = stopBefore(box.SeqLen, from.SeqLen, end.SeqLen)
 		ends = append(ends, end)
 	}
-	for _, end := range j.listNextInColumn(from) {
+	for _, end := range k.listNextInColumn(from) {
 		box.Batch = stopBefore(box.Batch, from.Batch, end.Batch)
 		ends = append(ends, end)
 	}
 	reach = formulaset.Sizes{box}
-	rest := Filter{Domain: box, Test: j.endsReach}
-	for row := j.Cells.Find(rest); row != nil; row = j.Cells.Find(rest) {
-		for _, end := range j.listNextInRow(from.SeqLen, box.SeqLen, row.Batch) {
+	rest := Filter{Domain: box, Test: k.endsReach}
+	for row := k.Cells.Find(rest); row != nil; row = k.Cells.Find(rest) {
+		for _, end := range k.listNextInRow(from.SeqLen, box.SeqLen, row.Batch) {
 			if !reach.Contains(end.SeqLen, end.Batch) {
 				continue
 			}
@@ -119,30 +119,30 @@ func (j *Job) findReach(from Size) (reach formulaset.Sizes, ends []Size) {
 
 // endsReach reports whether a cell answers for the sizes behind it. A cancelled one does not, since no sweep will run
 // it again and show whether it has changed too.
-func (j *Job) endsReach(t *Traits) bool {
+func (k *Knowledge) endsReach(t *Traits) bool {
 	isWanted := t.IsSwept && !t.isCancelled
-	return isWanted && t.hasFinishedRun() && j.MatchesTorch(t)
+	return isWanted && t.hasFinishedRun() && k.MatchesTorch(t)
 }
 
 // listNextInRow returns the next shorter and longer sizes that end a reach, among some lengths of one batch size.
-func (j *Job) listNextInRow(length int, among proto.Range, batch int) []Size {
+func (k *Knowledge) listNextInRow(length int, among proto.Range, batch int) []Size {
 	shorter := proto.Domain{SeqLen: proto.Range{among[0], length - 1}, Batch: Only(batch)}
 	longer := proto.Domain{SeqLen: proto.Range{length + 1, among[1]}, Batch: Only(batch)}
-	return j.listNext(shorter, longer)
+	return k.listNext(shorter, longer)
 }
 
 // listNextInColumn is listNextInRow for the batch sizes of one length.
-func (j *Job) listNextInColumn(from Size) []Size {
+func (k *Knowledge) listNextInColumn(from Size) []Size {
 	smaller := proto.Domain{SeqLen: Only(from.SeqLen), Batch: proto.Range{1, from.Batch - 1}}
 	larger := proto.Domain{SeqLen: Only(from.SeqLen), Batch: From(from.Batch + 1)}
-	return j.listNext(smaller, larger)
+	return k.listNext(smaller, larger)
 }
 
 // listNext returns the last size of one domain that ends a reach, and the first of another, as far as there are any.
-func (j *Job) listNext(below, above proto.Domain) (next []Size) {
+func (k *Knowledge) listNext(below, above proto.Domain) (next []Size) {
 	for _, filter := range []Filter{{Domain: below, Backward: true}, {Domain: above}} {
-		filter.Test = j.endsReach
-		if f := j.Cells.Find(filter); f != nil {
+		filter.Test = k.endsReach
+		if f := k.Cells.Find(filter); f != nil {
 			next = append(next, f.Size)
 		}
 	}

@@ -16,7 +16,7 @@ type (
 
 var measured = viewtest.Measured
 
-func open(all cells) *facts.Job {
+func open(all cells) *facts.Knowledge {
 	reader := facts.Reader{View: viewtest.View(all...), Index: &facts.Index{}}
 	return reader.Open(reader.TableOf(viewtest.Origin, viewtest.Group()), facts.Settings{Kind: proto.QuotaAllocator})
 }

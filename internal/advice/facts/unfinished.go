@@ -9,13 +9,13 @@ import (
 // IsBeingTested reports whether the job has check runs, but only from sweeps that have not finished with them. A round
 // may pass, and the next one show a jump, so these vouch for nothing yet. Each fit either orders a further round or
 // ends the testing. fit is the job's last one.
-func (j *Job) IsBeingTested(fit *Fit, checks []*Fact) bool {
+func (k *Knowledge) IsBeingTested(fit *Fit, checks []*Fact) bool {
 	if len(checks) == 0 {
 		return false
 	}
 	isUnfinished := map[proto.MatrixID]bool{}
-	isOpen := func(t *Traits) bool { return t.isOpenCheck && j.MatchesTorch(t) }
-	for f := range j.own.Select(Filter{Domain: Everywhere(), Test: isOpen}) {
+	isOpen := func(t *Traits) bool { return t.isOpenCheck && k.MatchesTorch(t) }
+	for f := range k.own.Select(Filter{Domain: Everywhere(), Test: isOpen}) {
 		isUnfinished[f.record.Check.Sweep] = true
 	}
 	for _, f := range checks {

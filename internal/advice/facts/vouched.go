@@ -31,28 +31,28 @@ type selection struct {
 }
 
 // Vouched returns the sizes that the job's own runs vouch for.
-func (j *Job) Vouched() Vouched { return j.vouched() }
+func (k *Knowledge) Vouched() Vouched { return k.vouched() }
 
-func (j *Job) findVouched() Vouched {
-	isOwnRun := func(t *Traits) bool { return (t.hasFinishedRun() || t.hasPassedCheck) && j.MatchesTorch(t) }
-	v := Vouched{ran: []selection{{j.own, isOwnRun}}}
+func (k *Knowledge) findVouched() Vouched {
+	isOwnRun := func(t *Traits) bool { return (t.hasFinishedRun() || t.hasPassedCheck) && k.MatchesTorch(t) }
+	v := Vouched{ran: []selection{{k.own, isOwnRun}}}
 	// A recording is replayed under any allocator settings that can be simulated.
-	if _, err := allocator.SettingsFromEnv(proto.Cell{Env: j.Env}.AllocatorEnv()); err == nil {
-		isReplayed := func(t *Traits) bool { return t.IsRecorded && j.MatchesTorch(t) }
-		v.ran = append(v.ran, selection{j.Cells, isReplayed})
+	if _, err := allocator.SettingsFromEnv(proto.Cell{Env: k.Env}.AllocatorEnv()); err == nil {
+		isReplayed := func(t *Traits) bool { return t.IsRecorded && k.MatchesTorch(t) }
+		v.ran = append(v.ran, selection{k.Cells, isReplayed})
 	}
 	var corners []Size
 	for _, cells := range v.ran {
 		corners = append(corners, cells.listCorners(Everywhere(), cells.test)...)
 	}
 	v.Between = formulaset.Between(corners)
-	for _, f := range j.Checks() {
+	for _, f := range k.Checks() {
 		if f.Traits.hasPassedCheck {
 			v.Checked.SeqLen = max(v.Checked.SeqLen, f.SeqLen*4/3)
 			v.Checked.Batch = max(v.Checked.Batch, f.Batch*2)
 		}
 	}
-	v.Checked = j.reachWithoutChecks(v)
+	v.Checked = k.reachWithoutChecks(v)
 	v.Range = v.Between.Within(proto.Domain{
 		SeqLen: proto.Range{1, v.Checked.SeqLen},
 		Batch:  proto.Range{1, v.Checked.Batch},
@@ -104,29 +104,29 @@ func (v Vouched) HasAllRun(d proto.Domain) bool {
 
 // reachWithoutChecks returns Vouched.Checked for a sweep so dense that it leaves no size for a check run at the far end
 // of an axis. A tested cell there stands in for one.
-func (j *Job) reachWithoutChecks(v Vouched) Size {
+func (k *Knowledge) reachWithoutChecks(v Vouched) Size {
 	if len(v.Between) == 0 {
 		return v.Checked
 	}
 	span := v.Between.Span()
 	least := formulaset.LeastCheck(Size{SeqLen: span.SeqLen[1], Batch: span.Batch[1]})
-	if j.isFullySwept(v.Between.Within(proto.Domain{SeqLen: From(least.SeqLen), Batch: From(1)})) {
+	if k.isFullySwept(v.Between.Within(proto.Domain{SeqLen: From(least.SeqLen), Batch: From(1)})) {
 		v.Checked.SeqLen = max(v.Checked.SeqLen, span.SeqLen[1])
 	}
-	if j.isFullySwept(v.Between.Within(proto.Domain{SeqLen: From(1), Batch: From(least.Batch)})) {
+	if k.isFullySwept(v.Between.Within(proto.Domain{SeqLen: From(1), Batch: From(least.Batch)})) {
 		v.Checked.Batch = max(v.Checked.Batch, span.Batch[1])
 	}
 	return v.Checked
 }
 
 // isFullySwept reports whether each of some sizes has a result, and one of them was tested.
-func (j *Job) isFullySwept(sizes formulaset.Sizes) (hasTested bool) {
-	isTested := func(t *Traits) bool { return t.IsTested && !t.IsBound && j.MatchesTorch(t) }
+func (k *Knowledge) isFullySwept(sizes formulaset.Sizes) (hasTested bool) {
+	isTested := func(t *Traits) bool { return t.IsTested && !t.IsBound && k.MatchesTorch(t) }
 	for _, d := range sizes {
-		if !j.Measured.hasEverySize(d) {
+		if !k.Measured.hasEverySize(d) {
 			return false
 		}
-		hasTested = hasTested || j.Measured.Find(Filter{Domain: d, Test: isTested}) != nil
+		hasTested = hasTested || k.Measured.Find(Filter{Domain: d, Test: isTested}) != nil
 	}
 	return hasTested
 }

@@ -17,7 +17,7 @@ func (g *Group) isOfEarlierJumps(c proto.Coefficients) bool {
 	if c.Checked.Passed() {
 		return false
 	}
-	p := models.FindProgramWithJumps(g.fleet.View, g.job().Job)
+	p := models.FindProgramWithJumps(g.fleet.View, g.situation().Knowledge)
 	return p != nil && !g.IsMadeFrom(p.Digest)
 }
 
@@ -27,10 +27,10 @@ func (g *Group) isBehindItsRecordings(d proto.Domain) bool {
 	if len(g.Needs()) == 0 || g.vouched().Range.Covers(d) {
 		return false
 	}
-	job := g.job()
-	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && job.MatchesTorch(t) }
-	for f := range job.Cells.Select(facts.Filter{Domain: d, Test: isRecorded}) {
-		if job.HasSettings(f) || f.Recording.Index < g.Stored.LastFitted() {
+	situation := g.situation()
+	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && situation.MatchesTorch(t) }
+	for f := range situation.Cells.Select(facts.Filter{Domain: d, Test: isRecorded}) {
+		if situation.HasSettings(f) || f.Recording.Index < g.Stored.LastFitted() {
 			continue
 		}
 		known := formulaset.ListNeedsIn(g.Needs(), f.Domain())

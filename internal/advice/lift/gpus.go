@@ -27,21 +27,21 @@ type context struct {
 func (g *Group) findContext() context {
 	torch := g.Group().Torch
 	return parts.Remember(g.fleet, parts.MemoKey{"context", g.table, torch}, func() context {
-		job := g.job()
+		situation := g.situation()
 		shows := func(t *facts.Traits) bool { return t.IsRecorded && t.Torch == torch }
 		if !g.table.Cells.Overview().Any(shows) {
 			shows = func(*facts.Traits) bool { return true }
 		}
 		cells := g.table.Cells.Overview().Keep(shows)
 		examples := cells.Examples()
-		described := job.Describe(torch)
-		bytes := raises.MostOutside(job.GPUs, described, examples...)
+		claim := situation.Describe(torch)
+		bytes := raises.MostOutside(situation.GPUs, claim, examples...)
 		return context{
 			shows:   shows,
 			bytes:   bytes,
-			change:  raises.FindGPUChange(job.GPUs, described, examples, proto.QuotaAllocator),
+			change:  raises.FindGPUChange(situation.GPUs, claim, examples, proto.QuotaAllocator),
 			mayFall: bytes > 0 && !cells.Any(func(t *facts.Traits) bool { return t.LacksBaseline }),
-			cover:   job.Cover(described, examples),
+			cover:   situation.Cover(claim, examples),
 		}
 	})
 }
@@ -49,7 +49,7 @@ func (g *Group) findContext() context {
 // raiseToGPUs returns a cap or reserve with today's context, and with what jobs have come to need more inside the
 // allocator.
 func (g *Group) raiseToGPUs(c proto.Coefficients) (proto.Coefficients, raises.GPUChange) {
-	if g.job().GPUs.IsZero() {
+	if g.situation().GPUs.IsZero() {
 		return c, raises.GPUChange{}
 	}
 	today := g.findContext()
@@ -88,17 +88,17 @@ func (g *Group) findInside(c proto.Coefficients) proto.Bytes {
 
 // listIncreases returns those that the fit does not include.
 func (g *Group) listIncreases() registry.Increases {
-	job := g.job()
-	return job.IncreasesSince(facts.Lowest(job.OldestRun(), g.Since()))
+	situation := g.situation()
+	return situation.IncreasesSince(facts.Lowest(situation.OldestRun(), g.Since()))
 }
 
 // prepareIncrease returns the function that says how much a boundary has grown since it was measured.
 func (g *Group) prepareIncrease() func(boundary proto.Bytes) proto.Bytes {
-	job := g.job()
+	situation := g.situation()
 	increases := g.listIncreases()
-	described := job.Describe(g.Group().Torch)
-	described.InsideIncrease = 1
-	if coversNoGPU := job.GPUs.RaiseInside(described) == 0; coversNoGPU {
+	claim := situation.Describe(g.Group().Torch)
+	claim.InsideIncrease = 1
+	if coversNoGPU := situation.GPUs.RaiseInside(claim) == 0; coversNoGPU {
 		increases = nil
 	}
 	return func(boundary proto.Bytes) proto.Bytes { return increases.Inside(boundary).RoundUp(proto.DefaultStep) }
@@ -110,13 +110,13 @@ func (g *Group) findContextLack(pinned proto.Coefficients) proto.Bytes {
 	if pinned.Target != proto.TargetReserve {
 		return 0
 	}
-	job := g.job()
+	situation := g.situation()
 	shows := g.findContext().shows
 	cells := g.table.Cells.OverviewOf(pinned.Domain).Keep(shows)
 	if !cells.Outside().IsKnown() {
 		cells = g.table.Cells.Overview().Keep(shows)
 	}
-	today := raises.MostOutside(job.GPUs, job.Describe(g.Group().Torch), cells.Examples()...)
+	today := raises.MostOutside(situation.GPUs, situation.Describe(g.Group().Torch), cells.Examples()...)
 	if change, isStandIn := g.findDriverChange(); isStandIn {
 		today += change.Outside
 	}
@@ -137,7 +137,7 @@ func (g *Group) findDriverChange() (raises.DriverChange, bool) {
 	key := parts.MemoKey{"driver change", g.table, torch, g.Stored.Models[0].QuotaKind, part.Driver.Version}
 	return parts.Remember(g.fleet, key, func() raises.DriverChange {
 		cells := g.table.Cells.Overview().Examples()
-		return raises.FindDriverChange(g.fleet, g.job(), part.Driver.Version, torch, cells)
+		return raises.FindDriverChange(g.fleet, g.situation(), part.Driver.Version, torch, cells)
 	}), true
 }
 
@@ -162,9 +162,9 @@ func (g *Group) addDriverChange(c proto.Coefficients) proto.Coefficients {
 
 // cover returns what package cover holds against each GPU.
 func (g *Group) cover() cover.Part {
-	job := g.job()
-	part := cover.Part{Job: job.Describe(g.Group().Torch)}
-	if len(job.GPUs.Groups) > 0 && g.table.Cells != nil { // else its sweeps were removed, and only a pin keeps it
+	situation := g.situation()
+	part := cover.Part{Claim: situation.Describe(g.Group().Torch)}
+	if len(situation.GPUs.Groups) > 0 && g.table.Cells != nil { // else its sweeps were removed, and only a pin keeps it
 		part = g.findContext().cover
 	}
 	part.Question.Sizes = g.Sizes().Span()

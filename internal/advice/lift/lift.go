@@ -35,7 +35,7 @@ type Group struct {
 	ownSizes formulaset.Sizes
 
 	// The rest is worked out when it is first needed.
-	job        func() parts.Job
+	situation  func() parts.Situation
 	sizes      func() formulaset.Sizes
 	checks     func() []*facts.Fact
 	vouched    func() facts.Vouched
@@ -59,10 +59,12 @@ func OpenAsStored(fleet *parts.Fleet, stored *registry.CoefficientSet) *Group {
 }
 
 func (g Group) start() *Group {
-	g.job = sync.OnceValue(g.openJob)
+	g.situation = sync.OnceValue(g.openSituation)
 	g.sizes = sync.OnceValue(formulaset.Set(g.Stored.Models).Sizes)
-	g.checks = sync.OnceValue(func() []*facts.Fact { return models.ListChecks(g.fleet.View, g.job().Job) })
-	g.vouched = sync.OnceValue(func() facts.Vouched { return models.Vouch(g.fleet.View, g.job().Job, g.checks()) })
+	g.checks = sync.OnceValue(func() []*facts.Fact { return models.ListChecks(g.fleet.View, g.situation().Knowledge) })
+	g.vouched = sync.OnceValue(func() facts.Vouched {
+		return models.Vouch(g.fleet.View, g.situation().Knowledge, g.checks())
+	})
 	g.needs = sync.OnceValue(g.listNeeds)
 	g.increaseAt = sync.OnceValue(g.prepareIncrease)
 	g.takenBack = sync.OnceValue(g.findTakenBack)
@@ -82,18 +84,19 @@ func (g *Group) forPart(part parts.Part, ownSizes formulaset.Sizes) *Group {
 	return standIn.start()
 }
 
-// openJob also takes in the runs of the job's newer versions, as long as this formula answers for those.
-func (g *Group) openJob() parts.Job {
+// openSituation also takes in the runs of the job's newer versions, as long as this formula answers for those.
+func (g *Group) openSituation() parts.Situation {
 	group := g.Group()
-	job := g.fleet.Open(g.table, facts.Settings{Env: group.Env, Kind: g.Stored.Models[0].QuotaKind, Torch: group.Torch})
+	settings := facts.Settings{Env: group.Env, Kind: g.Stored.Models[0].QuotaKind, Torch: group.Torch}
+	situation := g.fleet.Open(g.table, settings)
 	others := g.fleet.ListSuccessors(g.table, g.hasFormulaFor)
 	if part := g.standsInFor; part != nil && part.OwnTable() != nil {
 		others = lists.AddNew(others, part.OwnTable())
 	}
 	for _, other := range others {
-		job.Job = g.fleet.WithRunsOf(job.Job, other)
+		situation.Knowledge = g.fleet.WithRunsOf(situation.Knowledge, other)
 	}
-	return job
+	return situation
 }
 
 // hasFormulaFor reports whether a version of the job has a cap for the group's GPU, driver and settings.
@@ -154,13 +157,13 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	if formulaset.IsDraft(c) || g.hasLostItsCells() {
 		warnings = formulaset.Warnings(c)
 	} else {
-		warnings = models.ListDoubts(g.job().Job, g.Extend(g.vouched(), c), g.checks(), c.Domain)
-		isBeingTested := g.job().IsBeingTested(g.Fit, g.checks()) && !g.vouched().HasAllRun(c.Domain)
+		warnings = models.ListDoubts(g.situation().Knowledge, g.Extend(g.vouched(), c), g.checks(), c.Domain)
+		isBeingTested := g.situation().IsBeingTested(g.Fit, g.checks()) && !g.vouched().HasAllRun(c.Domain)
 		if isBeingTested || (len(warnings) == 0 && g.awaitsFit(c)) {
 			warnings = warnings.With(wording.Untested())
 		}
 	}
-	warnings = g.fleet.NameUnswept(g.job(), c.Domain, warnings)
+	warnings = g.fleet.NameUnswept(g.situation(), c.Domain, warnings)
 	warnings = warnings.With(g.listMisfits(c.Domain)...).With(g.takenBack())
 	if found, isTooLow := lacks[c.Domain]; isTooLow {
 		c = formulaset.Add(c, "slack", float64(found.bytes))
@@ -185,16 +188,16 @@ func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	if g.Stored.IsDraft() { // its torch or driver is new, and is still being tested
 		doubts = doubts.With(wording.Untested())
 	}
-	vouched := g.job().Vouched().WithoutChecks()
+	vouched := g.situation().Vouched().WithoutChecks()
 	isOfOtherTorch := pinned.Group.Torch != g.Group().Torch
 	if isOfOtherTorch || g.fleet.View.Removed > g.Stored.Index {
 		vouched = g.Extend(g.vouched(), pinned)
 	}
 	if !g.hasLostItsCells() {
-		doubts = doubts.With(models.ListDoubts(g.job().Job, vouched, nil, d)...)
+		doubts = doubts.With(models.ListDoubts(g.situation().Knowledge, vouched, nil, d)...)
 	}
 	hasGrown := g.increaseAt()(0) > 0
-	if hasGrown || (!g.job().GPUs.IsZero() && g.findContext().change.IsOutOfDate()) {
+	if hasGrown || (!g.situation().GPUs.IsZero() && g.findContext().change.IsOutOfDate()) {
 		doubts = doubts.With(wording.OutOfDate(g.Group().Driver, 0, g.listIncreases().LastGrownRun()))
 	}
 	if g.standsInFor != nil && len(formulaset.Sizes{d}.Without(g.ownSizes...)) > 0 {
@@ -212,7 +215,7 @@ func (g *Group) key() parts.Key { return parts.Key{Table: g.table, Torch: g.Grou
 
 // listMisfits warns of each hole that reaches into a piece, also if the size that filled the card lies below the piece.
 func (g *Group) listMisfits(d proto.Domain) (warnings warning.List) {
-	for _, hole := range g.job().Holes() {
+	for _, hole := range g.situation().Holes() {
 		at := hole.Misfit.Size
 		if d.Contains(at.SeqLen, at.Batch) || len(hole.Larger().Within(d)) > 0 {
 			warnings = warnings.With(wording.PieceWithMisfit(at.SeqLen, at.Batch))
@@ -224,7 +227,7 @@ func (g *Group) listMisfits(d proto.Domain) (warnings warning.List) {
 // findHighRun names the run that holds a piece up most, if there is one.
 func (g *Group) findHighRun(d proto.Domain) warning.Warning {
 	highest := facts.Peak{Bytes: registry.Tolerance}
-	for _, higher := range g.job().Higher() {
+	for _, higher := range g.situation().Higher() {
 		surplus := g.findSurplus(higher.Need, g.needs())
 		if surplus.Bytes > highest.Bytes && len(higher.Reach().Within(d)) > 0 {
 			highest = surplus
@@ -238,12 +241,12 @@ func (g *Group) findHighRun(d proto.Domain) warning.Warning {
 
 // findOverCard returns a warning if a piece gives more than the card has at its largest size.
 func (g *Group) findOverCard(c proto.Coefficients) warning.Warning {
-	job := g.job()
+	situation := g.situation()
 	process := c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1])
 	if c.Target == proto.TargetCap {
-		process += job.Summary.Outside.Most
+		process += situation.Summary.Outside.Most
 	}
-	if card := job.CardTotal(); card > 0 && process > card {
+	if card := situation.CardTotal(); card > 0 && process > card {
 		return wording.PieceOverCard(card)
 	}
 	return warning.Warning{}

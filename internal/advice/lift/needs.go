@@ -56,13 +56,13 @@ func (g *Group) findOwnLack(c proto.Coefficients, needs []need) lack {
 // those around the runs that have exceeded what it knew. A piece rises with an increase at least as much as any need
 // below it does.
 func (g *Group) listNeeds() (needs []need) {
-	job := g.job()
+	situation := g.situation()
 	for _, piece := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
 		needs = append(needs, lists.Map(g.NeedsAbove(piece), readStoredNeed)...)
-		needs = append(needs, lists.Map(job.NeedsAbove(piece), readNeed)...)
+		needs = append(needs, lists.Map(situation.NeedsAbove(piece), readNeed)...)
 	}
 	known := needs
-	for _, higher := range job.Higher() {
+	for _, higher := range situation.Higher() {
 		if surplus := g.findSurplus(higher.Need, known); surplus.Bytes > g.findIncluded(higher) {
 			needs = append(needs, g.spread(surplus.Bytes, higher)...)
 		}
@@ -153,13 +153,13 @@ func (g *Group) inferNeed(piece proto.Coefficients, size facts.Size) formulaset.
 func (g *Group) listNeedsOfPin(pinned proto.Coefficients, hasGrown bool) (needs []need) {
 	d := pinned.Domain
 	isInside := func(n need) bool { return d.Contains(n.SeqLen, n.Batch) }
-	isKnown := g.job().KnowsNeedIn(d) || slices.ContainsFunc(g.needs(), isInside)
+	isKnown := g.situation().KnowsNeedIn(d) || slices.ContainsFunc(g.needs(), isInside)
 	if isKnown || len(formulaset.ListNeedsIn(g.Needs(), d)) > 0 {
 		stored := g.NeedsAbove(pinned)
 		if hasGrown {
 			stored = g.Needs()
 		}
-		shown := g.job().NeedsAbove(pinned)
+		shown := g.situation().NeedsAbove(pinned)
 		return slices.Concat(g.needs(), lists.Map(stored, readStoredNeed), lists.Map(shown, readNeed))
 	}
 	for _, piece := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {

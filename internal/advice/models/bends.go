@@ -46,7 +46,7 @@ func (s *Set) findBends(found jumps.Map, wasSearched bool) jumps.Bends {
 		return jumps.Bends{}
 	}
 	runs := lists.Map(s.recorded(), func(f *facts.Fact) jumps.Run {
-		return jumps.Run{Size: jumps.Size(f.Size), Peak: int64(tensorsOf(f)), Noise: int64(s.job.Noise())}
+		return jumps.Run{Size: jumps.Size(f.Size), Peak: int64(tensorsOf(f)), Noise: int64(s.known.Noise())}
 	})
 	return jumps.FindBends(runs, found, wasSearched)
 }
@@ -54,7 +54,7 @@ func (s *Set) findBends(found jumps.Map, wasSearched bool) jumps.Bends {
 // findModelBends leaves out the lengths if check runs have found the model exact, and its peak never falls. It then
 // knows why they bend.
 func (s *Set) findModelBends() jumps.Bends {
-	wasSearched := s.job.Group.ChunkSize == 0 // see allocator.Family.WithJumps
+	wasSearched := s.known.Group.ChunkSize == 0 // see allocator.Family.WithJumps
 	bends := s.findBends(s.jumps(), wasSearched)
 	isExact := !s.verdict().isInexact && !s.verdict().wasEverHigh
 	hasKeptJumps := bends.Known.Count() == s.jumps().Count()
@@ -135,8 +135,8 @@ func (s *Set) scaleUpBeforeFalls(size facts.Size, falls []jumps.Fall) (most prot
 // listRecorded returns a cell for each size whose tensors were recorded, the smallest first. If there are very many it
 // takes only the check runs, so that a question stays fast. A sweep as dense leaves little to interpolate.
 func (s *Set) listRecorded() (recorded []*facts.Fact) {
-	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && s.job.MatchesTorch(t) }
-	for f := range s.job.Cells.Select(facts.Filter{Domain: facts.Everywhere(), Test: isRecorded}) {
+	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && s.known.MatchesTorch(t) }
+	for f := range s.known.Cells.Select(facts.Filter{Domain: facts.Everywhere(), Test: isRecorded}) {
 		if len(recorded) == mostReadForBends {
 			recorded = s.checks()
 			break

@@ -16,8 +16,8 @@ import (
 )
 
 // ListChecks returns a job's finished check runs in the order of their rounds.
-func ListChecks(view registry.View, job *facts.Job) []*facts.Fact {
-	checks := job.Checks()
+func ListChecks(view registry.View, known *facts.Knowledge) []*facts.Fact {
+	checks := known.Checks()
 	slices.SortStableFunc(checks, compareRounds(view))
 	return checks
 }
@@ -48,9 +48,10 @@ func hasLastRoundMissed(checks []*facts.Fact) bool {
 
 // ListDoubts says why a job's runs do not vouch for all sizes of a domain, if they do not. Quotas and formulas both
 // take their verdict from it. checks are those that ListChecks returns.
-func ListDoubts(job *facts.Job, vouched facts.Vouched, checks []*facts.Fact, d proto.Domain) (doubts warning.List) {
+func ListDoubts(known *facts.Knowledge, vouched facts.Vouched, checks []*facts.Fact, d proto.Domain) warning.List {
+	var doubts warning.List
 	switch {
-	case job.Origin == proto.OriginImported:
+	case known.Origin == proto.OriginImported:
 		return doubts.With(wording.UntestedImport())
 	case vouched.HasAllRun(d):
 		return nil

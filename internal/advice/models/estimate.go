@@ -34,7 +34,7 @@ func (s *Set) NoiseIn(size facts.Size, e Estimate) proto.Bytes {
 func (s *Set) estimateWith(size facts.Size, needOf func(*facts.Fact) proto.Bytes, isStepped bool) Estimate {
 	atMost := func(f *facts.Fact) proto.Bytes { return max(needOf(f), s.inAllocator(f, f.Boundary())) }
 	most := grid{s, atMost, isStepped}.interpolate(size)
-	if !s.job.Measured.Summary().HasBounds {
+	if !s.known.Measured.Summary().HasBounds {
 		return most
 	}
 	ifExact := func(f *facts.Fact) proto.Bytes {
@@ -53,7 +53,7 @@ func (s *Set) estimateWith(size facts.Size, needOf func(*facts.Fact) proto.Bytes
 
 // KindOfEstimate returns how uncertain the job's fragmentation is at a size that cannot be replayed.
 func (s *Set) KindOfEstimate(size facts.Size) sizing.Kind {
-	isSmoothJob := s.traits().SmoothWithoutChunks && s.job.Group.ChunkSize == 0 && size.Batch == 1
+	isSmoothJob := s.traits().SmoothWithoutChunks && s.known.Group.ChunkSize == 0 && size.Batch == 1
 	switch {
 	case s.Settings.GCThreshold == 0 && (s.Settings.Expandable || isSmoothJob):
 		return sizing.Approximate
@@ -114,8 +114,8 @@ func (g grid) interpolateLengths(shorter, longer *facts.Fact, seqLen int) proto.
 	if shorter.SeqLen == longer.SeqLen || g.takesLarger {
 		return max(a, b)
 	}
-	if g.job.LimitsProcess() {
-		fixed += g.job.Summary.Outside.Least
+	if g.known.LimitsProcess() {
+		fixed += g.known.Summary.Outside.Least
 	}
 	part := float64(seqLen-shorter.SeqLen) / float64(longer.SeqLen-shorter.SeqLen)
 	lowest := math.Inf(1)
@@ -135,8 +135,8 @@ func (s *Set) findSwept(d proto.Domain, last bool) *facts.Fact {
 }
 
 func (g grid) find(d proto.Domain, last bool) *facts.Fact {
-	isSwept := func(t *facts.Traits) bool { return t.IsSwept && g.job.MatchesTorch(t) }
-	for f := range g.job.Measured.Select(facts.Filter{Domain: d, Test: isSwept, Backward: last}) {
+	isSwept := func(t *facts.Traits) bool { return t.IsSwept && g.known.MatchesTorch(t) }
+	for f := range g.known.Measured.Select(facts.Filter{Domain: d, Test: isSwept, Backward: last}) {
 		if g.allocatorNeedOf(f) > 0 {
 			return f
 		}
@@ -171,7 +171,7 @@ func (s *Set) allocatorNeedAtMost(f *facts.Fact) proto.Bytes {
 // inAllocator returns the allocator's part of an amount under a cell's kind of quota.
 func (s *Set) inAllocator(f *facts.Fact, need proto.Bytes) proto.Bytes {
 	if f.IsWholeProcess() && need > 0 {
-		return max(proto.DefaultStep, need-cmp.Or(f.Outside(), s.job.Summary.Outside).Least)
+		return max(proto.DefaultStep, need-cmp.Or(f.Outside(), s.known.Summary.Outside).Least)
 	}
 	return need
 }
@@ -181,8 +181,8 @@ func (s *Set) needOf(f *facts.Fact) proto.Bytes { return s.underQuotaKind(s.allo
 
 // underQuotaKind converts an allocator's need to the job's kind of quota. 0 stays 0.
 func (s *Set) underQuotaKind(need proto.Bytes) proto.Bytes {
-	if s.job.LimitsProcess() && need > 0 {
-		return need + s.job.Summary.Outside.Most
+	if s.known.LimitsProcess() && need > 0 {
+		return need + s.known.Summary.Outside.Most
 	}
 	return need
 }
@@ -209,9 +209,9 @@ func (s *Set) findEstimateShare() (share float64) {
 
 // findRatio compares the allocator's parts of two amounts under the job's kind of quota. A share raises only that part.
 func (s *Set) findRatio(need, expected proto.Bytes) float64 {
-	if s.job.LimitsProcess() {
-		need -= s.job.Summary.Outside.Most
-		expected = max(proto.DefaultStep, expected-s.job.Summary.Outside.Most)
+	if s.known.LimitsProcess() {
+		need -= s.known.Summary.Outside.Most
+		expected = max(proto.DefaultStep, expected-s.known.Summary.Outside.Most)
 	}
 	return float64(need) / float64(expected)
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // FindJumps returns the jumps in a job's memory model.
-func FindJumps(view registry.View, job *facts.Job) jumps.Map {
-	if p := FindProgramWithJumps(view, job); p != nil {
+func FindJumps(view registry.View, known *facts.Knowledge) jumps.Map {
+	if p := FindProgramWithJumps(view, known); p != nil {
 		return p.Jumps
 	}
 	return jumps.Map{}
@@ -23,11 +23,11 @@ func FindJumps(view registry.View, job *facts.Job) jumps.Map {
 // FindProgramWithJumps returns a job's memory model if it has any, or else nil. It serves all batch sizes. There are
 // several models if some matrices name the version of torch. Check runs go into only one of them, and could never
 // narrow the gaps of another, so it is the one that was stored last.
-func FindProgramWithJumps(view registry.View, job *facts.Job) *registry.Program {
+func FindProgramWithJumps(view registry.View, known *facts.Knowledge) *registry.Program {
 	hasJumps := func(p *registry.Program) bool { return p.Usable() && !p.Jumps.IsZero() }
-	programs := listPrograms(view, job, 1)
-	if isUnnamedOfOtherTorch(job) {
-		unnamed := findProgram(view, job.Origin, cellOf(job, facts.Size{SeqLen: 1, Batch: 1}))
+	programs := listPrograms(view, known, 1)
+	if isUnnamedOfOtherTorch(known) {
+		unnamed := findProgram(view, known.Origin, cellOf(known, facts.Size{SeqLen: 1, Batch: 1}))
 		isNamed := func(p *registry.Program) bool { return p != unnamed && p.Usable() }
 		if slices.ContainsFunc(programs, isNamed) {
 			programs = lists.Keep(programs, isNamed)
@@ -41,9 +41,9 @@ func FindProgramWithJumps(view registry.View, job *facts.Job) *registry.Program 
 }
 
 // isUnnamedOfOtherTorch reports whether no cell that leaves the version open was recorded under the job's torch.
-func isUnnamedOfOtherTorch(job *facts.Job) bool {
-	isUnnamed := func(t *facts.Traits) bool { return t.IsRecorded && !t.NamesTorch && job.MatchesTorch(t) }
-	return job.HasOwnTorch && !job.Cells.Overview().Any(isUnnamed)
+func isUnnamedOfOtherTorch(known *facts.Knowledge) bool {
+	isUnnamed := func(t *facts.Traits) bool { return t.IsRecorded && !t.NamesTorch && known.MatchesTorch(t) }
+	return known.HasOwnTorch && !known.Cells.Overview().Any(isUnnamed)
 }
 
 // Jumps returns those of the job.
@@ -68,15 +68,15 @@ func (s *Set) IsInGap(size facts.Size) bool {
 
 // Vouch returns the sizes that a job's runs vouch for. Where its memory jumps, what holds on one side says nothing of
 // the other, so it leaves out the sizes that may be on an unchecked side. checks are those that ListChecks returns.
-func Vouch(view registry.View, job *facts.Job, checks []*facts.Fact) facts.Vouched {
-	vouched := job.Vouched()
-	vouched.Range = limitToModel(view, job, checks, vouched.Range)
-	m := FindJumps(view, job)
+func Vouch(view registry.View, known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
+	vouched := known.Vouched()
+	vouched.Range = limitToModel(view, known, checks, vouched.Range)
+	m := FindJumps(view, known)
 	if m.IsZero() {
 		return vouched
 	}
 	vouched.Range = vouched.Range.Within(m.Span())
-	unchecked := ListUncheckedSides(m, job, checks)
+	unchecked := ListUncheckedSides(m, known, checks)
 	for _, r := range m.Regions() {
 		mayBeOn := func(side int) bool { return r.First <= side && side <= r.Last }
 		if slices.ContainsFunc(unchecked, mayBeOn) || !m.IsPaddingConfirmed() {
@@ -89,8 +89,8 @@ func Vouch(view registry.View, job *facts.Job, checks []*facts.Fact) facts.Vouch
 // ListUncheckedSides returns the sides that lack a check run of their own. That run must have passed, and the side must
 // have run at the right lengths to show a further jump. A side between located jumps needs none if all its sizes have
 // run.
-func ListUncheckedSides(m jumps.Map, job *facts.Job, checks []*facts.Fact) (unchecked []int) {
-	swept := job.Measured.Summary().Domain
+func ListUncheckedSides(m jumps.Map, known *facts.Knowledge, checks []*facts.Fact) (unchecked []int) {
+	swept := known.Measured.Summary().Domain
 	regions := m.Regions()
 	for side, recorded := range m.Sides {
 		sizes := SizesOfSide(regions, side)
@@ -107,7 +107,7 @@ func ListUncheckedSides(m jumps.Map, job *facts.Job, checks []*facts.Fact) (unch
 		hasNoOtherLength := isEnclosed && lengths[len(lengths)-1]-lengths[0] < len(lengths)
 		isChecked := len(passed) > 0 && (len(lengths) >= jumps.FewestLengths || hasNoOtherLength)
 		isChecked = isChecked && !mayHideStep(m, sizes.Within(swept), slices.Concat(recorded, passed), checks)
-		needsNone := isEnclosed && len(lists.Keep(sizes, job.Vouched().HasAllRun)) == len(sizes)
+		needsNone := isEnclosed && len(lists.Keep(sizes, known.Vouched().HasAllRun)) == len(sizes)
 		if !isChecked && !needsNone {
 			unchecked = append(unchecked, side)
 		}
@@ -158,7 +158,8 @@ func (s *Set) findExploring() map[*facts.Fact]bool {
 	// A size is known from the earliest check run that has recorded it, or from the start if it was swept.
 	recordedBy := map[jumps.Size]*facts.Fact{}
 	for _, size := range m.Recorded() {
-		recorded := lists.Keep(s.job.Cells.At(facts.Size(size)), func(f *facts.Fact) bool { return f.Recording != nil })
+		cells := s.known.Cells.At(facts.Size(size))
+		recorded := lists.Keep(cells, func(f *facts.Fact) bool { return f.Recording != nil })
 		isSwept := slices.ContainsFunc(recorded, func(f *facts.Fact) bool { return f.Check == nil })
 		if len(recorded) > 0 && !isSwept {
 			recordedBy[size] = slices.MinFunc(recorded, compareRounds(s.reader.View))

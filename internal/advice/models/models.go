@@ -67,7 +67,7 @@ type Set struct {
 	Settings Settings
 
 	reader facts.Reader
-	job    *facts.Job
+	known  *facts.Knowledge
 	learned
 }
 
@@ -92,16 +92,16 @@ type learned struct {
 }
 
 // Open returns the ways to predict a job.
-func Open(reader facts.Reader, job *facts.Job, settings Settings, tools Tools) *Set {
-	s := &Set{Tools: tools, Settings: settings, reader: reader, job: job}
+func Open(reader facts.Reader, known *facts.Knowledge, settings Settings, tools Tools) *Set {
+	s := &Set{Tools: tools, Settings: settings, reader: reader, known: known}
 	s.learned = learned{
 		candidates:    sync.OnceValue(s.listCandidates),
 		growth:        sync.OnceValue(s.findGrowth),
-		checks:        sync.OnceValue(func() []*facts.Fact { return ListChecks(reader.View, job) }),
-		jumps:         sync.OnceValue(func() jumps.Map { return FindJumps(reader.View, job) }),
-		vouched:       sync.OnceValue(func() facts.Vouched { return Vouch(reader.View, job, s.checks()) }),
+		checks:        sync.OnceValue(func() []*facts.Fact { return ListChecks(reader.View, known) }),
+		jumps:         sync.OnceValue(func() jumps.Map { return FindJumps(reader.View, known) }),
+		vouched:       sync.OnceValue(func() facts.Vouched { return Vouch(reader.View, known, s.checks()) }),
 		exploring:     sync.OnceValue(s.findExploring),
-		verdict:       sync.OnceValue(func() verdict { return judgeModel(s.listFairChecks(), job.Noise()) }),
+		verdict:       sync.OnceValue(func() verdict { return judgeModel(s.listFairChecks(), known.Noise()) }),
 		isOutdone:     sync.OnceValue(s.findIfOutdone),
 		recorded:      sync.OnceValue(s.listRecorded),
 		modelBends:    sync.OnceValue(s.findModelBends),
@@ -114,10 +114,10 @@ func Open(reader facts.Reader, job *facts.Job, settings Settings, tools Tools) *
 }
 
 // Cell returns the job's cell for a size.
-func (s *Set) Cell(size facts.Size) proto.Cell { return cellOf(s.job, size) }
+func (s *Set) Cell(size facts.Size) proto.Cell { return cellOf(s.known, size) }
 
-func cellOf(job *facts.Job, size facts.Size) proto.Cell {
-	g := job.Group
+func cellOf(known *facts.Knowledge, size facts.Size) proto.Cell {
+	g := known.Group
 	return proto.Cell{
 		Workload:  g.Workload,
 		GPU:       g.GPU,
@@ -125,13 +125,13 @@ func cellOf(job *facts.Job, size facts.Size) proto.Cell {
 		SeqLen:    size.SeqLen,
 		Batch:     size.Batch,
 		ChunkSize: g.ChunkSize,
-		Env:       job.Env,
-		QuotaKind: job.Kind,
+		Env:       known.Env,
+		QuotaKind: known.Kind,
 		Step:      proto.DefaultStep,
 	}
 }
 
-func (s *Set) traits() esmfold.Traits { return esmfold.TraitsOf(s.job.Group.Workload.Name) }
+func (s *Set) traits() esmfold.Traits { return esmfold.TraitsOf(s.known.Group.Workload.Name) }
 
 // candidate is a memory model that a fleet may use for a job: one of its own, or else the built-in one.
 type candidate struct {
@@ -150,13 +150,13 @@ func (s *Set) listCandidates() (candidates []candidate) {
 			candidates = append(candidates, s.openProgram(p, batch))
 		}
 	}
-	w := s.job.Group.Workload
+	w := s.known.Group.Workload
 	builtIn, _ := workloads.Open(w.Name, w.Params) // nil for a job that is not built in
 	if builtIn == nil {
 		return candidates
 	}
 	model := memorymodel.BuiltIn(builtIn)
-	edge := s.job.OuterEdge()
+	edge := s.known.OuterEdge()
 	covers := model.Covers
 	model.Covers = func(c proto.Cell) bool { return c.SeqLen <= edge.SeqLen && c.Batch <= edge.Batch && covers(c) }
 	return append(candidates, candidate{Model: model, builtIn: builtIn})
@@ -164,7 +164,7 @@ func (s *Set) listCandidates() (candidates []candidate) {
 
 // openProgram returns a stored memory model. It is read only if a replay is not cached.
 func (s *Set) openProgram(p *registry.Program, batch int) candidate {
-	outliers := lists.Map(s.reader.ListReportedSizes(s.job.Table), func(size facts.Size) [2]int {
+	outliers := lists.Map(s.reader.ListReportedSizes(s.known.Table), func(size facts.Size) [2]int {
 		return [2]int{size.SeqLen, size.Batch}
 	})
 	digest := p.Digest
@@ -189,18 +189,18 @@ func (s *Set) listPrograms(batch int) []*registry.Program {
 	if s.Family == nil {
 		return nil
 	}
-	return listPrograms(s.reader.View, s.job, batch)
+	return listPrograms(s.reader.View, s.known, batch)
 }
 
 // listPrograms returns the stored memory models for a batch size: first those of matrices that named the job's
 // version of torch, and then that of the other matrices.
-func listPrograms(view registry.View, job *facts.Job, batch int) (programs []*registry.Program) {
-	cell := cellOf(job, facts.Size{SeqLen: 1, Batch: batch})
-	for _, stack := range append(slices.Clip(job.Stacks), facts.Stack{}) {
+func listPrograms(view registry.View, known *facts.Knowledge, batch int) (programs []*registry.Program) {
+	cell := cellOf(known, facts.Size{SeqLen: 1, Batch: batch})
+	for _, stack := range append(slices.Clip(known.Stacks), facts.Stack{}) {
 		cell.Torch = stack.Torch
 		cell.CUDA = stack.CUDA
-		p := findProgram(view, job.Origin, cell)
-		hasTorch := stack.Torch == "" || job.UsesTorch(stack.Torch)
+		p := findProgram(view, known.Origin, cell)
+		hasTorch := stack.Torch == "" || known.UsesTorch(stack.Torch)
 		if p != nil && hasTorch && !slices.Contains(programs, p) {
 			programs = append(programs, p)
 		}
@@ -248,8 +248,8 @@ type trustKey struct {
 // trusts reports whether a memory model agrees well enough with the fleet's measurements to be used. One that there
 // is nothing to compare with is trusted if it was made from the job's own recordings.
 func (s *Set) trusts(c candidate) (bool, error) {
-	torch := cmp.Or(s.job.Torch, s.job.Summary.Torch())
-	key := trustKey{c.Digest, c.isForSingles, s.job.References(), torch, s.job.Noise()}
+	torch := cmp.Or(s.known.Torch, s.known.Summary.Torch())
+	key := trustKey{c.Digest, c.isForSingles, s.known.References(), torch, s.known.Noise()}
 	if isTrusted, isKnown := s.Cache.verdicts.Get(key); isKnown {
 		return isTrusted, nil
 	}
@@ -295,14 +295,14 @@ func (s seenCells) isEmpty() bool { return s.exact == nil && s.bounds == nil }
 func (s *Set) listSeen(c candidate, among *facts.Set) (seen seenCells) {
 	for f := range among.Backward() {
 		isIndependent := f.IsTested() || f.PredictedFrom() != proto.FromProgram
-		if !c.Covers(*f.Cell) || !s.job.HasTorch(f) || !isIndependent {
+		if !c.Covers(*f.Cell) || !s.known.HasTorch(f) || !isIndependent {
 			continue
 		}
 		seen.cell = *f.Cell
 		next := memorymodel.Seen{
 			SeqLen:  f.SeqLen,
 			Batch:   f.Batch,
-			Noise:   s.job.Noise(),
+			Noise:   s.known.Noise(),
 			AtLeast: f.IsBound() || f.State == proto.CellAdaptive,
 		}
 		switch {

@@ -64,7 +64,7 @@ type Prediction struct {
 // CanReplay reports whether a job can be simulated: its settings are modelled and, for a quota of the whole process,
 // the memory outside the allocator is known.
 func (s *Set) CanReplay(r Request) bool {
-	return s.Settings.IsModelled && (!s.job.LimitsProcess() || r.Outside.IsKnown())
+	return s.Settings.IsModelled && (!s.known.LimitsProcess() || r.Outside.IsKnown())
 }
 
 // ExplainNoReplay returns a remark if a job cannot be simulated because the memory outside the allocator is not known.
@@ -73,7 +73,7 @@ func (s *Set) ExplainNoReplay(r Request) warning.Warning {
 		return warning.Warning{}
 	}
 	return wording.Remark("no recording shows how much memory the process uses outside PyTorch, "+
-		"which a %s quota counts", s.job.Kind)
+		"which a %s quota counts", s.known.Kind)
 }
 
 // Predict replays the trusted memory models that cover a size in turn, until use takes one. It returns remarks on those
@@ -135,7 +135,7 @@ func (s *Set) replayTrustedBuiltIn(c candidate, r Request) *Prediction {
 
 // BoundaryAt returns the boundary that a trusted memory model gives a size, or 0.
 func (s *Set) BoundaryAt(size facts.Size) (boundary proto.Bytes) {
-	outside := cmp.Or(s.job.At(size).AllHere.Outside(), s.job.Summary.Outside)
+	outside := cmp.Or(s.known.At(size).AllHere.Outside(), s.known.Summary.Outside)
 	s.Predict(Request{Size: size, Outside: outside}, func(p Prediction) bool {
 		if p.Refused == "" {
 			boundary = p.Boundary.Boundary
@@ -210,7 +210,7 @@ func (s *Set) ReplayBuiltIn(m *workloads.Model, r Request, floor proto.Bytes) (p
 // *answer.Refusal.
 func (s *Set) LoadForLoop(batch int) (*allocator.Family, *registry.Program, error) {
 	const need = "predicting a job with several inputs needs a memory model, and "
-	name := s.job.Group.Workload.Name
+	name := s.known.Group.Workload.Name
 	p := s.Program(batch)
 	if p == nil {
 		cure := "sweep four or more lengths, or record the whole job with fleetctl measure"
@@ -257,11 +257,11 @@ type Growth struct {
 func (s *Set) Growth() Growth { return s.growth() }
 
 func (s *Set) findGrowth() Growth {
-	g := Growth{Fixed: s.job.Summary.Weights(), Events: func() int { return 0 }}
+	g := Growth{Fixed: s.known.Summary.Weights(), Events: func() int { return 0 }}
 	if largest := s.findSwept(facts.Everywhere(), true); largest != nil {
 		g = s.growthOfModel(memorymodel.SizeOf(*largest.Cell), g)
 	}
-	least := s.job.Measured.Summary().LeastBoundary
+	least := s.known.Measured.Summary().LeastBoundary
 	if smallest := s.findSwept(facts.Everywhere(), false); smallest != nil {
 		least = min(least, s.allocatorNeedAtMost(smallest))
 	}

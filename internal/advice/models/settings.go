@@ -19,11 +19,11 @@ type Settings struct {
 
 // ReadSettings parses a job's allocator settings as its torch would. If the question names no version, that is the one
 // of the newest run, or any version if anyTorch is set. After an error the settings are usable, but not modelled.
-func ReadSettings(job *facts.Job, anyTorch bool) (Settings, error) {
-	env := proto.Cell{Env: job.Env}.AllocatorEnv()
-	measured := job.Summary.Torch()
-	torch := cmp.Or(job.Torch, measured)
-	anyTorch = anyTorch && job.Torch == ""
+func ReadSettings(known *facts.Knowledge, anyTorch bool) (Settings, error) {
+	env := proto.Cell{Env: known.Env}.AllocatorEnv()
+	measured := known.Summary.Torch()
+	torch := cmp.Or(known.Torch, measured)
+	anyTorch = anyTorch && known.Torch == ""
 	read, err := allocator.ReadEnv(env, torch)
 	switch {
 	case read.Ignored && !answer.BeforeTorch210(measured):
@@ -36,7 +36,7 @@ func ReadSettings(job *facts.Job, anyTorch bool) (Settings, error) {
 		torch = ""
 	}
 	settings := read.Settings.WithTies(allocator.TieRulesOf(torch))
-	settings.NoRetry = read.Throws && job.LimitsProcess()
+	settings.NoRetry = read.Throws && known.LimitsProcess()
 	return Settings{Settings: settings, Remarks: read.Notes, IsModelled: err == nil}, err
 }
 

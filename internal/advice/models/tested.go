@@ -14,15 +14,17 @@ import (
 // limitToModel returns those of some sizes that a job's memory model covers, unless its check runs have tested
 // estimates too. A job can jump in ways that only the model knows, so runs say little of estimates that stand in for
 // it. That happens while a model is built again: after it was deleted or contradicted, or for a wider sweep.
-func limitToModel(view registry.View, job *facts.Job, checks []*facts.Fact, sizes formulaset.Sizes) formulaset.Sizes {
+func limitToModel(
+	view registry.View, known *facts.Knowledge, checks []*facts.Fact, sizes formulaset.Sizes,
+) formulaset.Sizes {
 	isRecorded := func(f *facts.Fact) bool { return f.Recording != nil }
-	if esmfold.TraitsOf(job.Group.Workload.Name).ExactModel || !slices.ContainsFunc(checks, isRecorded) {
+	if esmfold.TraitsOf(known.Group.Workload.Name).ExactModel || !slices.ContainsFunc(checks, isRecorded) {
 		return sizes
 	}
 	var tested formulaset.Sizes
 	for _, batches := range []proto.Range{facts.Only(1), facts.From(2)} {
 		all := formulaset.Sizes{{SeqLen: facts.From(1), Batch: batches}}
-		programs := listPrograms(view, job, batches[0])
+		programs := listPrograms(view, known, batches[0])
 		usable := lists.Keep(programs, (*registry.Program).Usable)
 		modelled := listModelled(usable, all)
 		wasNeverBuilt := len(programs) == 0 && view.Removed == 0

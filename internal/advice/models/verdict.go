@@ -114,7 +114,7 @@ func (s *Set) Judge(p Prediction, r Request, kind sizing.Kind) (_ sizing.Kind, i
 	if err != nil {
 		guessed = sizing.Approximate
 	}
-	isBeyondChecks := !s.job.Summary.Domain.Contains(r.SeqLen, r.Batch)
+	isBeyondChecks := !s.known.Summary.Domain.Contains(r.SeqLen, r.Batch)
 	switch {
 	case guessed > sizing.Measured && !r.ForCheck:
 		kind = max(kind, guessed)
@@ -194,8 +194,8 @@ func (s *Set) findIfOutdone() bool {
 // growsSteadily reports whether no swept cell needs more than the next longer or the next larger one. Otherwise the
 // job changes its path somewhere, or fell back to smaller workspaces, and a line between cells may lie far too low.
 func (s *Set) growsSteadily() bool {
-	for f := range s.job.Measured.All() {
-		if !f.IsSwept() || !s.job.HasTorch(f) {
+	for f := range s.known.Measured.All() {
+		if !f.IsSwept() || !s.known.HasTorch(f) {
 			continue
 		}
 		needsLess := func(d proto.Domain) bool {

@@ -5,8 +5,8 @@
 // asked for, even if no GPU has it yet, for every version that the hosts run, and for every torch in use that has
 // results. It takes the largest amounts of its parts, and all their warnings.
 //
-// Start reading at Fleet.List and Ask. Fleet.Match finds the results that a question for a quota means, and a Job holds
-// one table against the GPUs as they are now.
+// Start reading at Fleet.List and Ask. Fleet.Match finds the results that a question for a quota means, and a Situation
+// holds one table against the GPUs as they are now.
 package parts
 
 import (

@@ -14,9 +14,9 @@ import (
 
 // NameUnswept rewords the warnings that no run vouches for some sizes, if that is because they were swept only under
 // another driver, torch or version of the job. Their codes stay.
-func (f *Fleet) NameUnswept(job Job, sizes proto.Domain, warnings warning.List) warning.List {
+func (f *Fleet) NameUnswept(situation Situation, sizes proto.Domain, warnings warning.List) warning.List {
 	isAboutSizes := func(w warning.Warning) bool { return w.Code == warning.Untested || w.Code == warning.BeyondSweep }
-	canBeMeasured := len(job.GPUs.Groups) > 0
+	canBeMeasured := len(situation.GPUs.Groups) > 0
 	if !canBeMeasured || !slices.ContainsFunc(warnings, isAboutSizes) {
 		return warnings
 	}
@@ -24,14 +24,15 @@ func (f *Fleet) NameUnswept(job Job, sizes proto.Domain, warnings warning.List) 
 		{SeqLen: sizes.SeqLen[0], Batch: sizes.Batch[0]},
 		{SeqLen: sizes.SeqLen[1], Batch: sizes.Batch[1]},
 	}
-	for _, other := range f.listOtherStacks(job) {
-		if !slices.ContainsFunc(corners, func(size facts.Size) bool { return isSweptOnlyBy(other, job.Job, size) }) {
+	for _, other := range f.listOtherStacks(situation) {
+		isOnlyThere := func(size facts.Size) bool { return isSweptOnlyBy(other, situation.Knowledge, size) }
+		if !slices.ContainsFunc(corners, isOnlyThere) {
 			continue
 		}
 		var reworded warning.List
 		for _, w := range warnings {
 			if isAboutSizes(w) {
-				w.Message = wording.SweptElsewhere(describeDifference(job.Job, other))
+				w.Message = wording.SweptElsewhere(describeDifference(situation.Knowledge, other))
 			}
 			reworded = reworded.With(w)
 		}
@@ -41,11 +42,13 @@ func (f *Fleet) NameUnswept(job Job, sizes proto.Domain, warnings warning.List) 
 }
 
 // listOtherStacks returns a job's results on its GPU model under each other driver, torch and version.
-func (f *Fleet) listOtherStacks(job Job) (others []*facts.Job) {
-	own := job.Group
+func (f *Fleet) listOtherStacks(situation Situation) (others []*facts.Knowledge) {
+	own := situation.Group
+	isOwnTorchInUse := situation.GPUs.HasTorch(situation.FullTorch(situation.Torch))
 	paramsOf := func(t *facts.Table) string { return proto.EnvString(t.Group.Workload.Params) }
 	// The first that matches is named, so every coordinator must have them in the same order.
-	tables := slices.SortedFunc(slices.Values(f.Tables(job.Origin, own.Workload.Name)), func(a, b *facts.Table) int {
+	tables := f.Tables(situation.Origin, own.Workload.Name)
+	slices.SortFunc(tables, func(a, b *facts.Table) int {
 		byDriver := cmp.Compare(a.Group.Driver, b.Group.Driver)
 		return cmp.Or(byDriver, cmp.Compare(paramsOf(a), paramsOf(b)))
 	})
@@ -55,15 +58,15 @@ func (f *Fleet) listOtherStacks(job Job) (others []*facts.Job) {
 		if t.Group.GPU != own.GPU || !hasSettings || !isOfJob {
 			continue
 		}
-		open := func(torch string) *facts.Job {
-			return f.OpenOwn(t, facts.Settings{Env: job.Env, Kind: job.Kind, Torch: torch})
+		open := func(torch string) *facts.Knowledge {
+			return f.OpenOwn(t, facts.Settings{Env: situation.Env, Kind: situation.Kind, Torch: torch})
 		}
 		isOwnTable := t.Group.Driver == own.Driver && t.Group.Workload.Equal(own.Workload)
 		if !isOwnTable && len(t.Torches()) == 0 {
 			others = append(others, open(""))
 		}
 		for _, torch := range slices.Sorted(slices.Values(t.Torches())) {
-			if !isOwnTable || (!job.UsesTorch(torch) && job.GPUs.HasTorch(job.FullTorch(job.Torch))) {
+			if !isOwnTable || (!situation.UsesTorch(torch) && isOwnTorchInUse) {
 				others = append(others, open(torch))
 			}
 		}
@@ -72,7 +75,7 @@ func (f *Fleet) listOtherStacks(job Job) (others []*facts.Job) {
 }
 
 // isSweptOnlyBy reports whether a size lies between swept cells of other results, of which a job's own lack one.
-func isSweptOnlyBy(other, own *facts.Job, size facts.Size) bool {
+func isSweptOnlyBy(other, own *facts.Knowledge, size facts.Size) bool {
 	larger := proto.Domain{SeqLen: facts.From(size.SeqLen), Batch: facts.From(size.Batch)}
 	smaller := proto.Domain{SeqLen: proto.Range{1, size.SeqLen}, Batch: proto.Range{1, size.Batch}}
 	above := findSwept(other, facts.Filter{Domain: larger})
@@ -85,9 +88,9 @@ func isSweptOnlyBy(other, own *facts.Job, size facts.Size) bool {
 }
 
 // findSwept returns the first of a job's results that a sweep has asked for, or nil.
-func findSwept(job *facts.Job, filter facts.Filter) *facts.Fact {
-	filter.Test = job.MatchesTorch
-	for cell := range job.Results.Select(filter) {
+func findSwept(known *facts.Knowledge, filter facts.Filter) *facts.Fact {
+	filter.Test = known.MatchesTorch
+	for cell := range known.Results.Select(filter) {
 		if cell.IsSwept() {
 			return cell
 		}
@@ -96,7 +99,7 @@ func findSwept(job *facts.Job, filter facts.Filter) *facts.Fact {
 }
 
 // describeDifference names what each of two results ran under.
-func describeDifference(own, other *facts.Job) (here, there string) {
+func describeDifference(own, other *facts.Knowledge) (here, there string) {
 	name := func(what, version string) string { return fmt.Sprintf("%s %.64s", what, version) }
 	switch {
 	case own.Group.Driver != other.Group.Driver:

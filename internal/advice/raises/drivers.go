@@ -20,7 +20,7 @@ func standIn(in Input, f boundary.Finding) boundary.Finding {
 	quota := answer.DriverQuota{Driver: driver.Version, KeptBy: driver.KeptBy}
 	if driver.Version != in.Group.Driver {
 		cells := listCellsBehind(in, f)
-		change := FindDriverChange(in.Fleet(), in.Job.Job, driver.Version, cmp.Or(f.Torch, in.Summary.Torch()), cells)
+		change := FindDriverChange(in.Fleet(), in.Situation, driver.Version, cmp.Or(f.Torch, in.Summary.Torch()), cells)
 		inside := change.InsideAt(f.Boundary).RoundUp(f.Step)
 		outside := change.Outside.RoundUp(f.Step)
 		f = add(f, inside, outside, "the change measured under driver "+driver.Version)
@@ -32,9 +32,9 @@ func standIn(in Input, f boundary.Finding) boundary.Finding {
 		quota.Unmeasured = !change.IsMeasured
 		f.Covers = nil
 		if change.IsMeasured && in.Part.HasResultsUnderDriver() {
-			job := describe(in, change.There, f)
-			job.Driver = driver.Version
-			f.Covers = []cover.Part{change.There.Cover(job, cells)}
+			claim := describe(in, change.There, f)
+			claim.Driver = driver.Version
+			f.Covers = []cover.Part{change.There.Cover(claim, cells)}
 		}
 	}
 	quota.Quota = f.Quota
@@ -47,7 +47,7 @@ func standIn(in Input, f boundary.Finding) boundary.Finding {
 // for other sizes.
 type DriverChange struct {
 	// There is the job's results, with the GPUs that have the other driver.
-	There parts.Job
+	There parts.Situation
 	// IsMeasured says that some job has run under both.
 	IsMeasured bool
 	// Outside is the increase outside the allocator.
@@ -60,8 +60,10 @@ type DriverChange struct {
 
 // FindDriverChange adds up what the GPUs with another driver need beyond those with the job's own, and the rest of the
 // difference that runs under both have shown. cells are those that show the job's context.
-func FindDriverChange(fleet *parts.Fleet, from parts.Job, driver, torch string, cells []*facts.Fact) DriverChange {
-	there := fleet.OnDriver(from.Job, driver)
+func FindDriverChange(
+	fleet *parts.Fleet, from parts.Situation, driver, torch string, cells []*facts.Fact,
+) DriverChange {
+	there := fleet.OnDriver(from.Knowledge, driver)
 	there.GPUs = there.GPUs.ForTorch(torch)
 	change := measureChange(fleet, driverPair{there, from.Group.Driver, driver}, torch)
 	onGPUsThere := FindGPUChange(there.GPUs, there.Describe(torch), cells, from.Kind)
@@ -88,9 +90,9 @@ func (c DriverChange) InsideAt(boundary proto.Bytes) proto.Bytes {
 // measureChange compares the runs of the job's workload under two drivers or, if it has not run under both, those of
 // all workloads on its GPU model.
 func measureChange(fleet *parts.Fleet, p driverPair, torch string) DriverChange {
-	origin := p.job.Origin
-	model := p.job.Group.GPU
-	workload := p.job.Group.Workload.Name
+	origin := p.situation.Origin
+	model := p.situation.Group.GPU
+	workload := p.situation.Group.Workload.Name
 	own := parts.Remember(fleet, parts.MemoKey{"own change", origin, model, p.from, p.to, torch, workload},
 		func() DriverChange { return p.compare(fleet, fleet.Tables(origin, workload)) })
 	if own.IsMeasured {
@@ -106,15 +108,15 @@ func measureChange(fleet *parts.Fleet, p driverPair, torch string) DriverChange 
 // the second. Otherwise a firmware update that only one side has been measured with would hide the difference between
 // the drivers, or be taken for one.
 type driverPair struct {
-	// job has those GPUs.
-	job      parts.Job
-	from, to string
+	// situation has those GPUs.
+	situation parts.Situation
+	from, to  string
 }
 
 // compare compares those of some tables that have the second driver with their twins under the first.
 func (p driverPair) compare(fleet *parts.Fleet, tables []*facts.Table) (change DriverChange) {
 	for _, after := range tables {
-		if group := after.Group; group.GPU == p.job.Group.GPU && group.Driver == p.to {
+		if group := after.Group; group.GPU == p.situation.Group.GPU && group.Driver == p.to {
 			group.Driver = p.from
 			p.compareTables(&change, fleet.TableOf(after.Origin, group), after)
 		}
@@ -171,12 +173,12 @@ func (p driverPair) compareCells(change *DriverChange, before, after *facts.Fact
 }
 
 func (p driverPair) compareOutside(before, after []*facts.Fact) proto.Bytes {
-	job := cover.Job{Driver: p.to}
-	return MostOutside(p.job.GPUs, job, after...) - MostOutside(p.job.GPUs, job, before...)
+	claim := cover.Claim{Driver: p.to}
+	return MostOutside(p.situation.GPUs, claim, after...) - MostOutside(p.situation.GPUs, claim, before...)
 }
 
 // boundaryToday returns a cell's boundary, with what its workload has come to need more since it was measured.
 func (p driverPair) boundaryToday(f *facts.Fact) proto.Bytes {
-	increases := p.job.GPUs.Increases.For(p.job.Origin, f.Cell.GPU, f.Cell.Driver, f.Cell.Workload.Name)
+	increases := p.situation.GPUs.Increases.For(p.situation.Origin, f.Cell.GPU, f.Cell.Driver, f.Cell.Workload.Name)
 	return f.Boundary() + increases.Since(f.OldestRun()).Inside(f.Boundary())
 }

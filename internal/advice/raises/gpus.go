@@ -17,45 +17,45 @@ import (
 // todaysGPUs raises an answer until it holds on the GPUs as they are now, and says which of them it covers.
 func todaysGPUs(in Input, f boundary.Finding) boundary.Finding {
 	cells := listCellsBehind(in, f)
-	job := describe(in, in.Job.Job, f)
+	claim := describe(in, in.Situation, f)
 	increases := in.IncreasesSince(findOldestRun(in, f))
-	job.InsideIncrease = increases.Inside(f.Boundary)
-	change := FindGPUChange(in.GPUs, job, cells, in.Kind)
+	claim.InsideIncrease = increases.Inside(f.Boundary)
+	change := FindGPUChange(in.GPUs, claim, cells, in.Kind)
 	change.Inside = change.Inside.RoundUp(f.Step)
 	change.Outside = change.Outside.RoundUp(f.Step)
 	if change.Inside+change.Outside > 0 {
 		f = add(f, change.Inside, change.Outside, "the increase since these results were measured")
 	}
-	f.Covers = []cover.Part{in.Cover(job, cells)}
+	f.Covers = []cover.Part{in.Cover(claim, cells)}
 	return f.Warn(change.Warning(in.Group.Driver, increases))
 }
 
 // describe returns what package cover needs to know of an answer.
-func describe(in Input, results parts.Job, f boundary.Finding) cover.Job {
-	job := results.Describe(MeasuredTorch(in.Job, f))
-	job.Question.Sizes = in.Size.Domain()
+func describe(in Input, situation parts.Situation, f boundary.Finding) cover.Claim {
+	claim := situation.Describe(MeasuredTorch(in.Finder, f))
+	claim.Question.Sizes = in.Size.Domain()
 	if f.Stream != nil { // it rests on the memory model, even if its longest input was swept
-		job.Question.Sizes.SeqLen[0] = min(f.Stream.Shortest, in.SeqLen-1)
+		claim.Question.Sizes.SeqLen[0] = min(f.Stream.Shortest, in.SeqLen-1)
 	}
-	return job
+	return claim
 }
 
 // MeasuredTorch returns the version under which a finding's evidence was measured.
-func MeasuredTorch(j *boundary.Job, f boundary.Finding) string {
+func MeasuredTorch(finder *boundary.Finder, f boundary.Finding) string {
 	namesItsSource := citesOwnCell(f) || f.Basis == answer.BasisCoefficients
 	switch {
 	case namesItsSource && f.Torch != "":
 		return f.Torch
-	case j.HasOwnTorch: // memory models and estimates are then held against its cells alone
-		return j.FullTorch(j.Torch)
+	case finder.HasOwnTorch: // memory models and estimates are then held against its cells alone
+		return finder.FullTorch(finder.Torch)
 	}
 	// The job's torch may be that of a new sweep's first runs, on which no prediction rests yet. A cell that was only
 	// predicted names none.
 	var oldest string
-	for _, torch := range j.Torches() {
+	for _, torch := range finder.Torches() {
 		oldest = cmp.Or(torch, oldest)
 	}
-	return cmp.Or(j.Measured.Summary().Torch(), oldest, j.Summary.Torch())
+	return cmp.Or(finder.Measured.Summary().Torch(), oldest, finder.Summary.Torch())
 }
 
 func citesOwnCell(f boundary.Finding) bool { return f.CellID != "" || f.Basis == answer.BasisRecording }
@@ -93,14 +93,14 @@ type GPUChange struct {
 }
 
 // FindGPUChange holds some cells of a job against a pool. kind is that of the quota which is asked for.
-func FindGPUChange(gpus cover.Pool, job cover.Job, cells []*facts.Fact, kind proto.QuotaKind) (c GPUChange) {
+func FindGPUChange(gpus cover.Pool, claim cover.Claim, cells []*facts.Fact, kind proto.QuotaKind) (c GPUChange) {
 	if gpus.IsZero() {
 		return GPUChange{}
 	}
 	var largest proto.Bytes
 	for _, cell := range cells {
-		change := gpus.Compare(job, cell.Measurement)
-		isOfOtherTorch := job.Torch != "" && cell.Torch != "" && cell.Torch != job.Torch
+		change := gpus.Compare(claim, cell.Measurement)
+		isOfOtherTorch := claim.Torch != "" && cell.Torch != "" && cell.Torch != claim.Torch
 		c.isOutdated = c.isOutdated || (change.Outdated && !isOfOtherTorch)
 		if change.Outside > largest {
 			largest = change.Outside
@@ -111,17 +111,17 @@ func FindGPUChange(gpus cover.Pool, job cover.Job, cells []*facts.Fact, kind pro
 			c.Outside = max(c.Outside, change.Outside)
 		}
 	}
-	asMeasured := MostOutside(cover.Pool{}, job, cells...)
-	c.Outside = max(c.Outside, MostOutside(gpus, job, cells...)-asMeasured)
-	c.Inside = gpus.RaiseInside(job)
+	asMeasured := MostOutside(cover.Pool{}, claim, cells...)
+	c.Outside = max(c.Outside, MostOutside(gpus, claim, cells...)-asMeasured)
+	c.Inside = gpus.RaiseInside(claim)
 	return c
 }
 
 // MostOutside returns the most memory outside the allocator that some cells' recordings would hold on these GPUs.
-func MostOutside(gpus cover.Pool, job cover.Job, cells ...*facts.Fact) (most proto.Bytes) {
+func MostOutside(gpus cover.Pool, claim cover.Claim, cells ...*facts.Fact) (most proto.Bytes) {
 	for _, cell := range cells {
 		if recorded := cell.Outside(); recorded.IsKnown() {
-			most = max(most, recorded.Most+gpus.Compare(job, cell.Measurement).Outside)
+			most = max(most, recorded.Most+gpus.Compare(claim, cell.Measurement).Outside)
 		}
 	}
 	return most

@@ -21,15 +21,15 @@ import (
 func raise(t *testing.T, view registry.View, driver string) string {
 	fleet := &parts.Fleet{Reader: facts.Reader{View: view, Index: &facts.Index{}}, Pools: &parts.PoolCache{}}
 	table := fleet.TableOf(viewtest.Origin, viewtest.Group())
-	results := fleet.Open(table, facts.Settings{Kind: proto.QuotaAllocator})
+	situation := fleet.Open(table, facts.Settings{Kind: proto.QuotaAllocator})
 	question := answer.Question{Origin: viewtest.Origin, Kind: proto.QuotaAllocator}
 	place := boundary.Placement{IsOnMeasuredGPU: true}
-	job, err := boundary.Open(fleet, results, question, place, models.Tools{Cache: &models.Cache{}})
+	finder, err := boundary.Open(fleet, situation, question, place, models.Tools{Cache: &models.Cache{}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	part := parts.Part{Driver: parts.Driver{Version: driver}}
-	query := job.Ask(facts.Size{SeqLen: 100, Batch: 1}, models.Options{})
+	query := finder.Ask(facts.Size{SeqLen: 100, Batch: 1}, models.Options{})
 	f, err := raises.Find(raises.Input{Query: query, Part: part}, raises.StandIn)
 	if err != nil {
 		t.Fatal(err)

@@ -26,7 +26,7 @@ func runs(in Input, f boundary.Finding) boundary.Finding {
 // whose reach has the query's size.
 func findExcessAround(q *boundary.Query, f boundary.Finding) (most facts.Peak) {
 	for _, higher := range q.HigherAround(q.Size) {
-		most = most.Higher(FindSurplus(q.Job, higher))
+		most = most.Higher(FindSurplus(q.Finder, higher))
 	}
 	if most.Bytes > 0 && f.Basis == answer.BasisNeighbour {
 		most.Bytes -= q.Models.NoiseIn(q.Size, q.Models.Estimate(q.Size))
@@ -36,15 +36,15 @@ func findExcessAround(q *boundary.Query, f boundary.Finding) (most facts.Peak) {
 
 // FindSurplus returns by how much the runs of a size exceed its result or, if it has none yet, what the job's other
 // sizes predict for it.
-func FindSurplus(j *boundary.Job, need facts.Need) facts.Peak {
+func FindSurplus(finder *boundary.Finder, need facts.Need) facts.Peak {
 	expected := need.Result
 	if !need.HasResult {
-		expected = j.Models.BoundaryAt(need.Size)
+		expected = finder.Models.BoundaryAt(need.Size)
 		if expected == 0 {
-			expected = j.Models.Estimate(need.Size).Boundary
+			expected = finder.Models.Estimate(need.Size).Boundary
 		}
-		if j.LimitsProcess() {
-			expected -= j.Summary.Outside.Most
+		if finder.LimitsProcess() {
+			expected -= finder.Summary.Outside.Most
 		}
 	}
 	return need.Surplus(expected)

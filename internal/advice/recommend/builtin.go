@@ -53,7 +53,7 @@ func openModel(q answer.Question) (*workloads.Model, error) {
 	return m, nil
 }
 
-func (s *Source) matchBuiltIn(q answer.Question) (*job, error) {
+func (s *Source) matchBuiltIn(q answer.Question) (*openQuestion, error) {
 	measured := q
 	if parts.IsDriverList(q.Driver) { // the built-in data has only one driver
 		measured.Driver = ""
@@ -83,16 +83,17 @@ func (s *Source) matchBuiltIn(q answer.Question) (*job, error) {
 	return s.openAlone(q, table, place)
 }
 
-// openAlone returns a job whose only part is one table.
-func (s *Source) openAlone(q answer.Question, table *facts.Table, place boundary.Placement) (_ *job, err error) {
-	j := &job{source: s, question: q}
-	j.parts = s.List(parts.Scope{
+// openAlone returns a question whose only part is one table.
+func (s *Source) openAlone(q answer.Question, table *facts.Table, place boundary.Placement) (*openQuestion, error) {
+	var err error
+	oq := &openQuestion{source: s, question: q}
+	oq.parts = s.List(parts.Scope{
 		Drivers: []parts.Driver{{Version: table.Group.Driver}},
 		Results: []parts.Results{{Table: table}},
 	})
-	j.main, err = boundary.Open(s.Fleet, s.Fleet.Open(table, j.settings()), q, place, s.Tools)
-	j.opened.Store(openedKey{table, parts.Key{Table: table}}, j.main)
-	return j, err
+	oq.main, err = boundary.Open(s.Fleet, s.Fleet.Open(table, oq.settings()), q, place, s.Tools)
+	oq.opened.Store(openedKey{table, parts.Key{Table: table}}, oq.main)
+	return oq, err
 }
 
 // findMeasured returns the built-in measurements of a job, even if they were not made on its GPU and driver.
@@ -146,9 +147,9 @@ func (s *Source) EstimateBoundary(q answer.Question) proto.Bytes {
 		Driver:    q.Driver,
 		ChunkSize: q.ChunkSize,
 	})
-	results := s.OpenOwn(empty, facts.Settings{Env: q.Env, Kind: q.Kind})
-	settings, _ := models.ReadSettings(results, false) // the defaults, if they cannot be simulated
+	known := s.OpenOwn(empty, facts.Settings{Env: q.Env, Kind: q.Kind})
+	settings, _ := models.ReadSettings(known, false) // the defaults, if they cannot be simulated
 	request := models.Request{Size: facts.Size{SeqLen: q.SeqLen, Batch: q.Batch}}
-	p, _ := models.Open(s.Reader, results, settings, s.Tools).ReplayBuiltIn(m, request, 0)
+	p, _ := models.Open(s.Reader, known, settings, s.Tools).ReplayBuiltIn(m, request, 0)
 	return p.Boundary.Boundary
 }

@@ -13,11 +13,11 @@ import (
 func (s *Source) UsableMemory(q answer.Question) (proto.Bytes, error) {
 	q.SeqLen = 1
 	q.Batch = 1
-	j, err := s.open(q)
+	oq, err := s.open(q)
 	if err != nil {
 		return 0, err
 	}
-	card := j.main.FindCard()
+	card := oq.main.FindCard()
 	if isNamed := card.Name != "" || q.CardMemory > 0; isNamed && card.Usable > 0 {
 		return card.Usable, nil
 	}
@@ -46,14 +46,14 @@ func (s *Source) CountReplicas(q answer.Question, r answer.Recommendation) (answ
 		return answer.Replicas{}, answer.Refusef(answer.NotCovered,
 			"the stored size of one run is invalid (%d bytes): record the cell again", int64(r.Reserve))
 	}
-	j, err := s.match(s.WithOrigin(q))
+	oq, err := s.match(s.WithOrigin(q))
 	if err != nil {
 		return answer.Replicas{}, err
 	}
 	out := answer.Replicas{Card: r.CardTotal, Each: r.Reserve, At: r, Stamp: r.Stamp}
-	if idle := j.main.Summary.Card.NewestIdle; idle != nil && r.BorrowedFor == "" {
+	if idle := oq.main.Summary.Card.NewestIdle; idle != nil && r.BorrowedFor == "" {
 		total := *idle.Recording.DeviceTotal
-		if out.Card == j.main.MeasuredCard().Usable && j.main.UsableNow(idle) == total {
+		if out.Card == oq.main.MeasuredCard().Usable && oq.main.UsableNow(idle) == total {
 			out.Card = total // the memory that was in use is taken from this same total
 		}
 		out.Taken = max(0, total-*idle.Recording.DeviceFreeBefore)

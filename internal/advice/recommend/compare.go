@@ -55,16 +55,16 @@ type sized struct{ value, lo, hi proto.Bytes }
 // evaluateTerms evaluates each term of a job's newest fitted memory formulas at the job's length and batch size. The
 // map's key is the kind of peak memory (allocated, reserved or process) and the name of the term.
 func (s *Source) evaluateTerms(q answer.Question) map[[2]string]sized {
-	j, err := s.match(q)
-	if err != nil || len(j.main.Formulas()) == 0 {
+	oq, err := s.match(q)
+	if err != nil || len(oq.main.Formulas()) == 0 {
 		return nil
 	}
-	newest := slices.MaxFunc(j.main.Formulas(), func(a, b boundary.Formula) int {
+	newest := slices.MaxFunc(oq.main.Formulas(), func(a, b boundary.Formula) int {
 		return cmp.Compare(a.Fit.Stored.Index, b.Fit.Stored.Index)
 	}).Fit
 	out := map[[2]string]sized{}
 	bytes := func(v float64) proto.Bytes { return proto.Bytes(min(v, fit.Saturated)) }
-	for _, c := range j.main.Formulas() {
+	for _, c := range oq.main.Formulas() {
 		if _, err := c.Curve(); err != nil || c.Fit != newest {
 			continue
 		}

@@ -17,18 +17,19 @@ import (
 
 // Group answers for every size of one group of cells, as Recommend does. Its formulas and check runs are made from
 // these answers. It is safe for concurrent use if the source's Library is.
-type Group struct{ *boundary.Job }
+type Group struct{ *boundary.Finder }
 
 // OpenGroup returns a group of the fleet, with its own runs alone and on the GPUs as they were measured. It returns
 // false if the fleet has no results for it.
 func (s *Source) OpenGroup(key registry.GroupKey, g proto.Group) (Group, bool) {
 	table := s.TableOf(key.Origin, g)
-	results := parts.Job{Job: s.OpenOwn(table, facts.Settings{Env: g.Env, Kind: key.QuotaKind, Torch: g.Torch})}
+	settings := facts.Settings{Env: g.Env, Kind: key.QuotaKind, Torch: g.Torch}
+	situation := parts.Situation{Knowledge: s.OpenOwn(table, settings)}
 	subject := answer.Subject{Workload: g.Workload.Name, ChunkSize: g.ChunkSize, Env: g.Env}
 	q := answer.Question{Subject: subject, Origin: key.Origin, Kind: key.QuotaKind}
 	// Settings that cannot be replayed still get estimates.
-	j, _ := boundary.Open(s.Fleet, results, q, boundary.Placement{IsOnMeasuredGPU: true}, s.Tools)
-	return Group{j}, table.Cells != nil
+	finder, _ := boundary.Open(s.Fleet, situation, q, boundary.Placement{IsOnMeasuredGPU: true}, s.Tools)
+	return Group{finder}, table.Cells != nil
 }
 
 // QuotaForCheck returns the quota that a check run tests: the fleet's own for its size, without the allowances of

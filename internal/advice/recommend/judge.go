@@ -24,14 +24,14 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if formula, hasFormula := q.FindCapFormula(); hasFormula && q.UsesTorch(formula.Group.Torch) {
 		vouched = formula.Fit.Extend(vouched, *formula.Coefficients)
 	}
-	doubts := models.ListDoubts(q.Job.Job.Job, vouched, q.Models.Checks(), q.Size.Domain())
+	doubts := models.ListDoubts(q.Knowledge, vouched, q.Models.Checks(), q.Size.Domain())
 	if !vouched.HasRun(q.Size) && isBeingTested(q) {
 		doubts = doubts.With(wording.Untested())
 	}
 	if swept, isBeyond := findSweep(q, f); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
 	}
-	if torch := raises.MeasuredTorch(q.Job, f); torch != "" && !answer.IsVersion(torch, q.Torch) {
+	if torch := raises.MeasuredTorch(q.Finder, f); torch != "" && !answer.IsVersion(torch, q.Torch) {
 		doubts = doubts.With(wording.StandInTorch(q.Torch, torch))
 	}
 	return f.Warn(doubts...)

@@ -31,8 +31,8 @@ const NoSize = math.MaxInt
 // Line is a job whose sequence length or batch size varies while everything else stays fixed. In its methods, "size"
 // means the value of the dimension that varies.
 type Line struct {
-	Axis Axis
-	job  *job
+	Axis  Axis
+	asked *openQuestion
 	// spans lists the ranges of lengths or batch sizes that a memory model or formula covers. Outside these ranges, only
 	// the measured sizes are known.
 	spans [][2]int
@@ -49,18 +49,18 @@ func (s *Source) NewLine(q answer.Question, axis Axis, quota proto.Bytes) (*Line
 	} else {
 		q.SeqLen = 1
 	}
-	j, err := s.open(q)
+	oq, err := s.open(q)
 	if err != nil {
 		return nil, err
 	}
-	l := &Line{Axis: axis, job: j, end: NoSize}
+	l := &Line{Axis: axis, asked: oq, end: NoSize}
 	l.spans = l.listSpans(quota)
-	for _, hole := range j.main.ListSurprises() {
+	for _, hole := range oq.main.ListSurprises() {
 		if along, crosses := l.cross(hole); crosses {
 			l.end = min(l.end, along[0]-1)
 		}
 	}
-	if j.main.Origin == proto.OriginImported {
+	if oq.main.Origin == proto.OriginImported {
 		l.endBeforeFall(quota)
 	}
 	l.swept = l.findSwept()
@@ -82,11 +82,11 @@ func (l *Line) listSpans(quota proto.Bytes) (spans [][2]int) {
 			spans = append(spans, [2]int{max(1, along[0]), min(along[1], limit)})
 		}
 	}
-	for _, c := range l.job.main.Formulas() {
+	for _, c := range l.asked.main.Formulas() {
 		add(c.Domain)
 	}
 	for _, n := range []int{1, 2} { // single inputs and batches have separate memory models
-		if p := l.job.main.Models.Program(l.sizeAt(n).Batch); p != nil {
+		if p := l.asked.main.Models.Program(l.sizeAt(n).Batch); p != nil {
 			for _, d := range p.Domains {
 				add(proto.Domain{SeqLen: d.SeqLen, Batch: d.Batch})
 			}
@@ -98,7 +98,7 @@ func (l *Line) listSpans(quota proto.Bytes) (spans [][2]int) {
 // endBeforeFall ends a search just before the fitted peaks fall, if the job does not fit there. Larger sizes may fit
 // again, but every size below a result must.
 func (l *Line) endBeforeFall(quota proto.Bytes) {
-	c, hasCurve := l.job.main.FindPeakFormula()
+	c, hasCurve := l.asked.main.FindPeakFormula()
 	if !hasCurve {
 		return
 	}
@@ -131,9 +131,9 @@ func (l *Line) cross(d proto.Domain) (proto.Range, bool) {
 
 func (l *Line) sizeAt(n int) facts.Size {
 	if l.Axis == Batch {
-		return facts.Size{SeqLen: l.job.question.SeqLen, Batch: n}
+		return facts.Size{SeqLen: l.asked.question.SeqLen, Batch: n}
 	}
-	return facts.Size{SeqLen: n, Batch: l.job.question.Batch}
+	return facts.Size{SeqLen: n, Batch: l.asked.question.Batch}
 }
 
 func (l *Line) valueOf(size facts.Size) int {
@@ -145,7 +145,7 @@ func (l *Line) valueOf(size facts.Size) int {
 
 // Recommend returns the job's quota at a length or batch size.
 func (l *Line) Recommend(n int, o models.Options) (answer.Recommendation, error) {
-	return l.job.recommend(l.sizeAt(n), o, findSingle)
+	return l.asked.recommend(l.sizeAt(n), o, findSingle)
 }
 
 // Refuse returns the error for a search in which memory cannot be predicted for any length or batch size.
@@ -157,7 +157,7 @@ func (l *Line) Refuse() error {
 			"cap, and no smaller size has run", l.Axis)
 	case first == NoSize:
 		return answer.Refusef(answer.NotCovered, "these settings have not been measured yet, at any %s; %s",
-			l.Axis, l.job.main.SuggestSweep())
+			l.Axis, l.asked.main.SuggestSweep())
 	}
 	if _, err := l.Recommend(first, models.Options{}); err != nil {
 		return err
@@ -166,21 +166,21 @@ func (l *Line) Refuse() error {
 }
 
 // Settings returns the job's settings for PyTorch's allocator.
-func (l *Line) Settings() allocator.Settings { return l.job.main.Models.Settings.Settings }
+func (l *Line) Settings() allocator.Settings { return l.asked.main.Models.Settings.Settings }
 
 // KnowsTensors reports whether the job has a built-in memory model, which the methods Tensors and FitsCap require.
-func (l *Line) KnowsTensors() bool { return l.job.main.BuiltIn != nil }
+func (l *Line) KnowsTensors() bool { return l.asked.main.BuiltIn != nil }
 
 // Tensors returns the peak of a run's live tensors, a cheap lower bound on the memory that it needs.
 func (l *Line) Tensors(n int) proto.Bytes {
 	size := l.sizeAt(n)
-	return l.job.main.BuiltIn.PeakAllocated(size.SeqLen, size.Batch, l.job.question.ChunkSize)
+	return l.asked.main.BuiltIn.PeakAllocated(size.SeqLen, size.Batch, l.asked.question.ChunkSize)
 }
 
 // FitsCap reports whether ESMFold fits under a cap at a length or batch size, in every way of calling it that the cap
 // must cover. It replays each way once, and returns false for other workloads.
 func (l *Line) FitsCap(n int, limit proto.Bytes) bool {
-	q := l.job.main.Ask(l.sizeAt(n), models.Options{})
+	q := l.asked.main.Ask(l.sizeAt(n), models.Options{})
 	if !q.Models.Settings.IsModelled || limit == 0 || !esmfold.TraitsOf(q.Group.Workload.Name).ExactModel {
 		return false
 	}
@@ -208,7 +208,7 @@ func (l *Line) Next(n int) int {
 		first = max(n, l.spans[i][0])
 	}
 	if first > n {
-		for cell := range l.selectCells(l.job.main.Cells, proto.Range{n, first}, facts.Filter{}) {
+		for cell := range l.selectCells(l.asked.main.Cells, proto.Range{n, first}, facts.Filter{}) {
 			return l.valueOf(cell.Size)
 		}
 	}
@@ -222,7 +222,7 @@ func (l *Line) Last() (last int) {
 			last = min(span[1], l.end)
 		}
 	}
-	for cell := range l.selectCells(l.job.main.Cells, facts.From(last+1), facts.Filter{Backward: true}) {
+	for cell := range l.selectCells(l.asked.main.Cells, facts.From(last+1), facts.Filter{Backward: true}) {
 		return l.valueOf(cell.Size)
 	}
 	return last

@@ -14,8 +14,8 @@ func TestABuiltInSearchEndsAtTheLargestBatchThatMayBeAsked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	results := &boundary.Job{Placement: boundary.Placement{BuiltIn: m}}
-	l := &Line{Axis: Batch, job: &job{question: answer.Question{SeqLen: 1}, main: results}}
+	finder := &boundary.Finder{Placement: boundary.Placement{BuiltIn: m}}
+	l := &Line{Axis: Batch, asked: &openQuestion{question: answer.Question{SeqLen: 1}, main: finder}}
 	got := l.listSpans(l.Tensors(2 * answer.MaxBatch))
 	want := [][2]int{{1, answer.MaxBatch}}
 	if !slices.Equal(got, want) {

@@ -54,7 +54,7 @@ func (r row) domain() proto.Domain {
 
 // survey goes through the members of one set.
 type survey struct {
-	job *job
+	asked *openQuestion
 	// isDownward begins with the largest member.
 	isDownward bool
 	// isSettled reports whether the answer of the formulas for some members leaves nothing to ask about them.
@@ -73,7 +73,7 @@ func (s *survey) walk(r row) bool {
 	if r.first > r.last {
 		return true
 	}
-	bound, coverage := s.job.boundByFormulas(r.domain())
+	bound, coverage := s.asked.boundByFormulas(r.domain())
 	isSpent := s.work >= surveyWork
 	size := r.at(r.first)
 	switch {
@@ -96,10 +96,10 @@ func (s *survey) walk(r row) bool {
 }
 
 func (s *survey) ask(size facts.Size) (boundary.Finding, error) {
-	settings := s.job.main.Models.Settings
+	settings := s.asked.main.Models.Settings
 	isQuickExact := settings.MaxSplit == 0 && settings.GCThreshold == 0
-	s.work += workPerMember * int64(len(s.job.parts))
-	return s.job.find(size, models.Options{Quick: isQuickExact, Work: &s.work}, findSingle)
+	s.work += workPerMember * int64(len(s.asked.parts))
+	return s.asked.find(size, models.Options{Quick: isQuickExact, Work: &s.work}, findSingle)
 }
 
 // listDoubts returns a warning if the survey has left members out.
@@ -123,9 +123,9 @@ type shortfall struct {
 }
 
 // findShortfall holds the answer for a set against its members, which may come in several rows.
-func (j *job) findShortfall(set boundary.Finding, rows ...row) *shortfall {
+func (oq *openQuestion) findShortfall(set boundary.Finding, rows ...row) *shortfall {
 	lack := &shortfall{set: set}
-	members := survey{job: j, isDownward: true, isSettled: lack.isSettled, visit: lack.add}
+	members := survey{asked: oq, isDownward: true, isSettled: lack.isSettled, visit: lack.add}
 	for _, r := range rows {
 		members.walk(r)
 	}

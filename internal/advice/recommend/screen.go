@@ -28,36 +28,36 @@ const (
 
 // screen is the caps that are served for one part of a job, from the results that it prefers.
 type screen struct {
-	part    parts.Part
-	results *boundary.Job
-	caps    formulaset.Set
+	part   parts.Part
+	finder *boundary.Finder
+	caps   formulaset.Set
 }
 
 // listScreens returns one for each part, or nil if a part has no results.
-func (j *job) listScreens() (screens []screen) {
-	for _, part := range j.parts {
+func (oq *openQuestion) listScreens() (screens []screen) {
+	for _, part := range oq.parts {
 		if len(part.From) == 0 {
 			return nil
 		}
-		results, err := j.openFor(part, part.From[0])
+		finder, err := oq.openFor(part, part.From[0])
 		if err != nil {
 			return nil
 		}
-		screens = append(screens, screen{part, results, listServedCaps(results)})
+		screens = append(screens, screen{part, finder, listServedCaps(finder)})
 	}
 	return screens
 }
 
 // listServedCaps returns the caps for a job's torch, raised to what is known today. It prefers those that were fitted
 // under the job's kind of quota.
-func listServedCaps(results *boundary.Job) (caps formulaset.Set) {
-	fits := lists.Keep(results.Fits(), func(fit *facts.Fit) bool { return results.UsesTorch(fit.Group().Torch) })
-	hasKind := func(fit *facts.Fit) bool { return fit.Stored.Key.QuotaKind == results.Kind }
+func listServedCaps(finder *boundary.Finder) (caps formulaset.Set) {
+	fits := lists.Keep(finder.Fits(), func(fit *facts.Fit) bool { return finder.UsesTorch(fit.Group().Torch) })
+	hasKind := func(fit *facts.Fit) bool { return fit.Stored.Key.QuotaKind == finder.Kind }
 	if slices.ContainsFunc(fits, hasKind) {
 		fits = lists.Keep(fits, hasKind)
 	}
 	for _, fit := range fits {
-		caps = append(caps, lift.Open(results.Fleet(), fit.Stored).Serve().Target(proto.TargetCap)...)
+		caps = append(caps, lift.Open(finder.Fleet(), fit.Stored).Serve().Target(proto.TargetCap)...)
 	}
 	return caps
 }
@@ -75,17 +75,17 @@ func (s screen) findCoverage(d proto.Domain) coverage {
 
 // boundByFormulas returns an answer that holds for each size of a domain, if the formulas cover them all. It takes the
 // same steps as a quota, so it has the same margins for the question, and the same warnings.
-func (j *job) boundByFormulas(d proto.Domain) (boundary.Finding, coverage) {
-	if len(j.screens()) == 0 {
+func (oq *openQuestion) boundByFormulas(d proto.Domain) (boundary.Finding, coverage) {
+	if len(oq.screens()) == 0 {
 		return boundary.Finding{}, coversNone
 	}
-	least := slices.Min(lists.Map(j.screens(), func(s screen) coverage { return s.findCoverage(d) }))
+	least := slices.Min(lists.Map(oq.screens(), func(s screen) coverage { return s.findCoverage(d) }))
 	if least != coversAll {
 		return boundary.Finding{}, least
 	}
 	var answers []parts.Answered[boundary.Finding]
-	for _, s := range j.screens() {
-		q := s.results.Ask(facts.Size{SeqLen: d.SeqLen[1], Batch: d.Batch[1]}, models.Options{}).ForManyInputs()
+	for _, s := range oq.screens() {
+		q := s.finder.Ask(facts.Size{SeqLen: d.SeqLen[1], Batch: d.Batch[1]}, models.Options{}).ForManyInputs()
 		if q.LimitsProcess() && !q.Outside.IsKnown() {
 			return boundary.Finding{}, coversNone
 		}
@@ -96,7 +96,7 @@ func (j *job) boundByFormulas(d proto.Domain) (boundary.Finding, coverage) {
 		}
 		answers = append(answers, parts.Answered[boundary.Finding]{Part: s.part, From: s.part.From[0], Answer: f})
 	}
-	return j.complete(answers), coversAll
+	return oq.complete(answers), coversAll
 }
 
 // findHighestCap returns the most that the caps give in a domain, with their doubts. q is for its largest size.

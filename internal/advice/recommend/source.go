@@ -58,11 +58,11 @@ func (x *Index) Open(view registry.View) *Source {
 
 // Recommend returns the quota for one run of a job. Every error is a *answer.Refusal.
 func (s *Source) Recommend(q answer.Question, o models.Options) (answer.Recommendation, error) {
-	j, err := s.open(q)
+	oq, err := s.open(q)
 	if err != nil {
 		return answer.Recommendation{}, err
 	}
-	return j.recommend(facts.Size{SeqLen: q.SeqLen, Batch: q.Batch}, o, findSingle)
+	return oq.recommend(facts.Size{SeqLen: q.SeqLen, Batch: q.Batch}, o, findSingle)
 }
 
 func findSingle(q *boundary.Query) (boundary.Finding, error) {
@@ -72,31 +72,31 @@ func findSingle(q *boundary.Query) (boundary.Finding, error) {
 // RecommendLoop returns the quota for a process that loads its model once and then works through many inputs. It uses
 // Job.Lengths and ignores SeqLen. Every error is a *answer.Refusal.
 func (s *Source) RecommendLoop(asked answer.Job, o models.Options) (answer.Recommendation, error) {
-	inputs, err := stream.NewJob(asked)
+	inputs, err := stream.ReadInputs(asked)
 	if err != nil {
 		return answer.Recommendation{}, err
 	}
 	asked.SeqLen = inputs.Lengths.Longest()
-	j, err := s.open(asked.Question)
+	oq, err := s.open(asked.Question)
 	if err != nil {
 		return answer.Recommendation{}, err
 	}
 	longest := facts.Size{SeqLen: asked.SeqLen, Batch: asked.Batch}
 	findMany := func(q *boundary.Query) (boundary.Finding, error) { return stream.Find(q, inputs, s.streams) }
 	if s.IsBuiltIn {
-		return j.recommend(longest, o, findMany)
+		return oq.recommend(longest, o, findMany)
 	}
-	f, err := j.find(longest, o, findMany)
+	f, err := oq.find(longest, o, findMany)
 	if err != nil {
 		return answer.Recommendation{}, err
 	}
-	lack := j.findShortfall(f, lists.Map(inputs.ListSizes(asked.Batch), rowOf)...)
+	lack := oq.findShortfall(f, lists.Map(inputs.ListSizes(asked.Batch), rowOf)...)
 	if lack.neediest.Boundary > f.Quota && !inputs.Loop.EmptyCache {
 		lack.addDoubts(warning.List{wording.UnexplainedInput(lack.neediest.SeqLen, lack.neediest.Batch)})
 	}
 	if lack.raise.Bytes > 0 {
 		inputs.Raise = lack.raise
-		f, err = j.find(longest, o, findMany)
+		f, err = oq.find(longest, o, findMany)
 	}
 	return lack.warn(f), err
 }

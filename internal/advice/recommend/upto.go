@@ -16,12 +16,12 @@ import (
 // data and imports have none.
 func (l *Line) findSwept() proto.Range {
 	swept := proto.Range{NoSize, 0}
-	results := l.job.main
-	if l.KnowsTensors() || results.Origin == proto.OriginImported {
+	finder := l.asked.main
+	if l.KnowsTensors() || finder.Origin == proto.OriginImported {
 		return swept
 	}
-	domains := append(formulaset.Sizes{}, results.Models.Vouched().Between...)
-	for _, fit := range results.Fits() {
+	domains := append(formulaset.Sizes{}, finder.Models.Vouched().Between...)
+	for _, fit := range finder.Fits() {
 		domains = append(domains, formulaset.Set(fit.Stored.Models).Sizes()...)
 	}
 	for _, d := range domains {
@@ -49,7 +49,7 @@ func (l *Line) FindMisfit(n int, quota proto.Bytes) (misfit int, doubts warning.
 		}
 		return misfit == NoSize
 	}
-	members := survey{job: l.job, isSettled: fits, visit: visit}
+	members := survey{asked: l.asked, isSettled: fits, visit: visit}
 	members.walk(l.membersBelow(n))
 	return misfit, members.listDoubts()
 }
@@ -57,15 +57,15 @@ func (l *Line) FindMisfit(n int, quota proto.Bytes) (misfit int, doubts warning.
 // RecommendUpTo returns an answer that holds for size n and for each swept size below it. All of them must fit the
 // quota, which the answer does not exceed.
 func (l *Line) RecommendUpTo(n int, quota proto.Bytes) (answer.Recommendation, error) {
-	f, err := l.job.find(l.sizeAt(n), models.Options{}, findSingle)
+	f, err := l.asked.find(l.sizeAt(n), models.Options{}, findSingle)
 	if err != nil {
 		return answer.Recommendation{}, err
 	}
-	lack := l.job.findShortfall(f, l.membersBelow(n))
+	lack := l.asked.findShortfall(f, l.membersBelow(n))
 	// A formula that took a member's place may exceed the quota, although the member is known to fit.
 	lack.raise.Bytes = min(lack.raise.Bytes, (quota - f.Quota).RoundDown(proto.DefaultStep))
 	if lack.raise.Bytes > 0 {
-		f, err = l.job.find(l.sizeAt(n), models.Options{}, func(q *boundary.Query) (boundary.Finding, error) {
+		f, err = l.asked.find(l.sizeAt(n), models.Options{}, func(q *boundary.Query) (boundary.Finding, error) {
 			single, err := findSingle(q)
 			return single.WithMargin(lack.raise), err
 		})

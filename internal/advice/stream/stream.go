@@ -28,29 +28,29 @@ type Cache struct {
 	fittings cache.Cache[streamKey, fitting]
 }
 
-// Job is the inputs of one process.
-type Job struct {
+// Inputs are those that one process works through.
+type Inputs struct {
 	Lengths answer.Lengths
 	Loop    answer.Loop
 	// Raise is added to the quota of the replays, because one of the inputs needs more alone.
 	Raise sizing.Margin
 }
 
-// NewJob checks what a question says about its inputs. The error is a *answer.Refusal.
-func NewJob(j answer.Job) (Job, error) {
+// ReadInputs checks what a question says about its inputs. The error is a *answer.Refusal.
+func ReadInputs(j answer.Job) (Inputs, error) {
 	lengths, errLengths := answer.LengthsOf(j.Lengths)
 	loop, errLoop := normalizeLoop(j.Loop, j.Batch)
-	return Job{Lengths: lengths, Loop: loop}, cmp.Or(errLengths, errLoop)
+	return Inputs{Lengths: lengths, Loop: loop}, cmp.Or(errLengths, errLoop)
 }
 
 // Find returns the quota for a job, with the raises up to raises.OtherCard. q is for its longest input. The error is a
 // *answer.Refusal.
-func Find(q *boundary.Query, job Job, kept *Cache) (boundary.Finding, error) {
+func Find(q *boundary.Query, asked Inputs, kept *Cache) (boundary.Finding, error) {
 	q = q.ForManyInputs()
 	f := boundary.NewFinding(answer.BasisStream, proto.Boundary{})
 	f.Torch = q.Summary.Torch()
-	f.Stream = job.describe()
-	inputs, err := attachModels(q, &f, listInputs(job.Loop, job.Lengths, q.Batch))
+	f.Stream = asked.describe()
+	inputs, err := attachModels(q, &f, listInputs(asked.Loop, asked.Lengths, q.Batch))
 	if err != nil {
 		return boundary.Finding{}, err
 	}
@@ -66,7 +66,7 @@ func Find(q *boundary.Query, job Job, kept *Cache) (boundary.Finding, error) {
 	if err != nil {
 		return boundary.Finding{}, err
 	}
-	f, err = replayOrders(q, f, newTrials(q, f, inputs, alone, kept), alone, job.Raise)
+	f, err = replayOrders(q, f, newTrials(q, f, inputs, alone, kept), alone, asked.Raise)
 	if err != nil {
 		return boundary.Finding{}, err
 	}
@@ -77,24 +77,24 @@ func addOtherCard(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	return raises.Apply(raises.Input{Query: q}, f, raises.OtherCard, raises.OtherCard)
 }
 
-func (job Job) describe() *answer.Stream {
+func (in Inputs) describe() *answer.Stream {
 	return &answer.Stream{
-		Shortest: job.Lengths[0],
-		Longest:  job.Lengths.Longest(),
-		Lengths:  len(job.Lengths),
-		Order:    job.Loop.Order,
+		Shortest: in.Lengths[0],
+		Longest:  in.Lengths.Longest(),
+		Lengths:  len(in.Lengths),
+		Order:    in.Loop.Order,
 		LoopStyle: answer.LoopStyle{
-			MaxTokens:   job.Loop.MaxTokens,
-			KeepResults: job.Loop.KeepResults,
-			EmptyCache:  job.Loop.EmptyCache,
-			Counted:     job.Loop.Counts != nil,
+			MaxTokens:   in.Loop.MaxTokens,
+			KeepResults: in.Loop.KeepResults,
+			EmptyCache:  in.Loop.EmptyCache,
+			Counted:     in.Loop.Counts != nil,
 		},
 	}
 }
 
 // ListSizes returns the job's different inputs for each batch size, shortest first.
-func (job Job) ListSizes(batch int) [][]facts.Size {
-	sizes := lists.Map(listInputs(job.Loop, job.Lengths, batch), sizeOf)
+func (in Inputs) ListSizes(batch int) [][]facts.Size {
+	sizes := lists.Map(listInputs(in.Loop, in.Lengths, batch), sizeOf)
 	slices.SortFunc(sizes, facts.Size.Compare)
 	return lists.Group(slices.Compact(sizes), func(size facts.Size) int { return size.Batch })
 }

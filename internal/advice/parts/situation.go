@@ -12,30 +12,30 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Job is some results, with the GPUs that they are held against.
-type Job struct {
-	*facts.Job
+// Situation is what is known of a job, with the GPUs that it is held against.
+type Situation struct {
+	*facts.Knowledge
 	GPUs cover.Pool
 }
 
 // Open returns a table for one question, with the GPUs of its own model and driver.
-func (f *Fleet) Open(t *facts.Table, s facts.Settings) Job {
+func (f *Fleet) Open(t *facts.Table, s facts.Settings) Situation {
 	return f.OnDriver(f.Reader.Open(t, s), t.Group.Driver)
 }
 
 // OpenFor is Open for the results that answer for a part. If they only stand in, the part's own runs count too.
-func (f *Fleet) OpenFor(part Part, from Key, s facts.Settings) Job {
+func (f *Fleet) OpenFor(part Part, from Key, s facts.Settings) Situation {
 	s.Torch = cmp.Or(from.Torch, s.Torch)
-	job := f.Open(from.Table, s)
+	situation := f.Open(from.Table, s)
 	if own := part.OwnTable(); own != nil && own != from.Table {
-		job.Job = f.WithRunsOf(job.Job, own)
+		situation.Knowledge = f.WithRunsOf(situation.Knowledge, own)
 	}
-	return job
+	return situation
 }
 
 // OnDriver returns some results with the GPUs of their model that have a driver.
-func (f *Fleet) OnDriver(job *facts.Job, driver string) Job {
-	return Job{job, f.pool(job.Table, driver).ForTorch(job.FullTorch(job.Torch))}
+func (f *Fleet) OnDriver(known *facts.Knowledge, driver string) Situation {
+	return Situation{known, f.pool(known.Table, driver).ForTorch(known.FullTorch(known.Torch))}
 }
 
 // followsAgentsTorch reports whether a job would run under its agent's torch. A command may have its own.
@@ -49,48 +49,48 @@ func followsAgentsTorch(t *facts.Table, gpus cover.Pool) bool {
 }
 
 // Describe returns what package cover needs to know of the job's results under a version of torch.
-func (j Job) Describe(torch string) cover.Job {
-	described := cover.Job{
-		Workload: j.Group.Workload,
-		Driver:   j.Group.Driver,
-		Question: jobchange.Question{ChunkSize: j.Group.ChunkSize, Env: j.Group.Env},
+func (s Situation) Describe(torch string) cover.Claim {
+	claim := cover.Claim{
+		Workload: s.Group.Workload,
+		Driver:   s.Group.Driver,
+		Question: jobchange.Question{ChunkSize: s.Group.ChunkSize, Env: s.Group.Env},
 	}
-	if followsAgentsTorch(j.Table, j.GPUs) {
-		described.Torch = torch
+	if followsAgentsTorch(s.Table, s.GPUs) {
+		claim.Torch = torch
 	}
-	return described
+	return claim
 }
 
 // CardTotal returns the memory that the job can use on the smallest of the GPUs, as torch reports it, or 0 if that is
 // not known. set_per_process_memory_fraction refers to that amount.
-func (j Job) CardTotal() proto.Bytes {
-	total := j.Summary.Card.Total(j.Group.GPU)
+func (s Situation) CardTotal() proto.Bytes {
+	total := s.Summary.Card.Total(s.Group.GPU)
 	if total == 0 {
 		return 0
 	}
-	return facts.Lowest(total, j.UsableNow(j.Summary.Card.Newest))
+	return facts.Lowest(total, s.UsableNow(s.Summary.Card.Newest))
 }
 
 // UsableNow returns the memory that a cell's job can use on the smallest GPU, or 0 if the cell does not tell.
-func (j Job) UsableNow(f *facts.Fact) proto.Bytes {
+func (s Situation) UsableNow(f *facts.Fact) proto.Bytes {
 	if f == nil {
 		return 0
 	}
-	return j.GPUs.Compare(j.Describe(j.Summary.Torch()), f.Measurement).Usable
+	return s.GPUs.Compare(s.Describe(s.Summary.Torch()), f.Measurement).Usable
 }
 
 // IncreasesSince returns the increases inside the allocator that results from a raft index on do not include.
-func (j Job) IncreasesSince(index uint64) registry.Increases {
+func (s Situation) IncreasesSince(index uint64) registry.Increases {
 	if index == 0 {
 		return nil
 	}
-	return j.GPUs.Increases.For(j.Origin, j.Group.GPU, j.Group.Driver, j.Group.Workload.Name).Since(index)
+	return s.GPUs.Increases.For(s.Origin, s.Group.GPU, s.Group.Driver, s.Group.Workload.Name).Since(index)
 }
 
 // Cover returns the part of an answer that rests on some cells, which package cover holds against each GPU.
-func (j Job) Cover(described cover.Job, cells []*facts.Fact) cover.Part {
-	if len(j.GPUs.Groups) == 0 {
-		return cover.Part{Job: described}
+func (s Situation) Cover(claim cover.Claim, cells []*facts.Fact) cover.Part {
+	if len(s.GPUs.Groups) == 0 {
+		return cover.Part{Claim: claim}
 	}
-	return j.GPUs.NewPart(described, lists.Map(cells, func(f *facts.Fact) *cover.Measurement { return f.Measurement }))
+	return s.GPUs.NewPart(claim, lists.Map(cells, func(f *facts.Fact) *cover.Measurement { return f.Measurement }))
 }

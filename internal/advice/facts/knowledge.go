@@ -22,8 +22,8 @@ type Settings struct {
 	Torch string
 }
 
-// Job is a table as one question sees it. It is safe for concurrent use.
-type Job struct {
+// Knowledge is what is known of one job: a table as one question sees it. It is safe for concurrent use.
+type Knowledge struct {
 	*Table
 	Settings
 	// Summary is the table's, without what other versions of torch have held outside the allocator.
@@ -48,65 +48,65 @@ type Job struct {
 }
 
 // Open returns a table for one question, with the runs of the job's spot checks.
-func (r Reader) Open(t *Table, s Settings) *Job {
-	j := r.OpenOwn(t, s)
+func (r Reader) Open(t *Table, s Settings) *Knowledge {
+	k := r.OpenOwn(t, s)
 	if cells := r.listSpotChecked(t); len(cells) > 0 {
-		return j.with(otherRuns{spotChecked: cells})
+		return k.with(otherRuns{spotChecked: cells})
 	}
-	return j
+	return k
 }
 
 // OpenOwn is Open without any runs from outside the table. A fit uses it, so that it depends on its own cells alone.
-func (r Reader) OpenOwn(t *Table, s Settings) *Job {
+func (r Reader) OpenOwn(t *Table, s Settings) *Knowledge {
 	env := KeyOf(s.Env)
-	j := &Job{Table: t, Settings: s, Summary: t.Summary, env: env, own: t.byEnv[env], searches: &r.Index.searches}
-	j.Results = t.results[settingsKey{env, s.Kind}]
-	j.Measured = j.Results
+	k := &Knowledge{Table: t, Settings: s, Summary: t.Summary, env: env, own: t.byEnv[env], searches: &r.Index.searches}
+	k.Results = t.results[settingsKey{env, s.Kind}]
+	k.Measured = k.Results
 	for _, kind := range proto.QuotaKinds() {
-		j.Measured = cmp.Or(j.Measured, t.results[settingsKey{env, kind}])
+		k.Measured = cmp.Or(k.Measured, t.results[settingsKey{env, kind}])
 	}
-	j.HasOwnTorch = j.own.Overview().Any(func(t *Traits) bool { return t.HasResult && j.UsesTorch(t.Torch) })
-	if j.HasOwnTorch && t.hasSeveralTorches {
-		j.Summary.Outside = cmp.Or(t.Cells.Overview().Keep(j.MatchesTorch).Outside(), t.Summary.Outside)
+	k.HasOwnTorch = k.own.Overview().Any(func(t *Traits) bool { return t.HasResult && k.UsesTorch(t.Torch) })
+	if k.HasOwnTorch && t.hasSeveralTorches {
+		k.Summary.Outside = cmp.Or(t.Cells.Overview().Keep(k.MatchesTorch).Outside(), t.Summary.Outside)
 	}
-	j.higher = sync.OnceValue(j.findHigher)
-	j.vouched = sync.OnceValue(j.findVouched)
-	j.holes = sync.OnceValue(j.findHoles)
-	j.noise = sync.OnceValue(j.findNoise)
-	return j
+	k.higher = sync.OnceValue(k.findHigher)
+	k.vouched = sync.OnceValue(k.findVouched)
+	k.holes = sync.OnceValue(k.findHoles)
+	k.noise = sync.OnceValue(k.findNoise)
+	return k
 }
 
 // Fits returns the stored formulas of the groups with the job's variables, in the order of their keys.
-func (j *Job) Fits() []*Fit { return j.fits[j.env] }
+func (k *Knowledge) Fits() []*Fit { return k.fits[k.env] }
 
 // runsUnder returns the job's torch, which may be a shortened version.
-func (j *Job) runsUnder() string { return cmp.Or(j.Torch, j.Summary.Torch()) }
+func (k *Knowledge) runsUnder() string { return cmp.Or(k.Torch, k.Summary.Torch()) }
 
 // UsesTorch reports whether the job runs under a version of torch.
-func (j *Job) UsesTorch(version string) bool { return answer.IsVersion(version, j.runsUnder()) }
+func (k *Knowledge) UsesTorch(version string) bool { return answer.IsVersion(version, k.runsUnder()) }
 
 // HasSettings reports whether a cell has the job's variables.
-func (j *Job) HasSettings(f *Fact) bool { return f.env == j.env }
+func (k *Knowledge) HasSettings(f *Fact) bool { return f.env == k.env }
 
 // HasTorch reports whether a cell speaks for the job's torch. All do if that version has no results. One that was only
 // predicted names none, so it speaks for no version once several have results.
-func (j *Job) HasTorch(f *Fact) bool { return j.MatchesTorch(f.Traits) }
+func (k *Knowledge) HasTorch(f *Fact) bool { return k.MatchesTorch(f.Traits) }
 
 // MatchesTorch is HasTorch for all cells with some traits.
-func (j *Job) MatchesTorch(t *Traits) bool {
-	isOfUnknownTorch := t.Torch == "" && t.HasResult && j.hasSeveralTorches
-	return j.speaksForTorch(t.Torch) && !(j.HasOwnTorch && isOfUnknownTorch)
+func (k *Knowledge) MatchesTorch(t *Traits) bool {
+	isOfUnknownTorch := t.Torch == "" && t.HasResult && k.hasSeveralTorches
+	return k.speaksForTorch(t.Torch) && !(k.HasOwnTorch && isOfUnknownTorch)
 }
 
-func (j *Job) speaksForTorch(version string) bool {
-	return !j.HasOwnTorch || version == "" || j.UsesTorch(version)
+func (k *Knowledge) speaksForTorch(version string) bool {
+	return !k.HasOwnTorch || version == "" || k.UsesTorch(version)
 }
 
 // Owns reports whether a cell has the job's variables and torch.
-func (j *Job) Owns(f *Fact) bool { return j.HasSettings(f) && j.HasTorch(f) }
+func (k *Knowledge) Owns(f *Fact) bool { return k.HasSettings(f) && k.HasTorch(f) }
 
 // LimitsProcess reports whether the job's quota counts the memory outside the allocator too.
-func (j *Job) LimitsProcess() bool { return j.Kind != proto.QuotaAllocator }
+func (k *Knowledge) LimitsProcess() bool { return k.Kind != proto.QuotaAllocator }
 
 // AtSize is the cells of one size that a question reads, with any kind of quota.
 type AtSize struct {
@@ -124,31 +124,31 @@ func (a AtSize) ListCells() []*Fact {
 
 // At returns the cells of one size. If the question names a torch, it leaves out the other versions where that one has
 // a boundary, or has run on both sides.
-func (j *Job) At(size Size) AtSize {
-	own := j.own.At(size)
-	isRead := j.chooseCells(size, own)
+func (k *Knowledge) At(size Size) AtSize {
+	own := k.own.At(size)
+	isRead := k.chooseCells(size, own)
 	isTraced := func(t *Traits) bool { return t.hasTrace && isRead(t) }
 	return AtSize{
 		OwnHere:    lists.Keep(own, func(f *Fact) bool { return isRead(f.Traits) }),
-		AllHere:    j.Cells.OverviewOf(size.Domain()).Keep(isRead),
-		TracedHere: j.Cells.Select(Filter{Domain: size.Domain(), Test: isTraced}),
+		AllHere:    k.Cells.OverviewOf(size.Domain()).Keep(isRead),
+		TracedHere: k.Cells.Select(Filter{Domain: size.Domain(), Test: isTraced}),
 	}
 }
 
 // chooseCells returns the test for the cells of At. own are those of the size with the job's variables.
-func (j *Job) chooseCells(size Size, own []*Fact) func(*Traits) bool {
+func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 	isRead := func(t *Traits) bool { return t.isListed }
-	if j.Torch == "" {
+	if k.Torch == "" {
 		return isRead
 	}
-	if j.HasOwnTorch && j.hasSeveralTorches && j.Vouched().Between.Contains(size.SeqLen, size.Batch) {
-		isRead = both(isRead, j.MatchesTorch)
+	if k.HasOwnTorch && k.hasSeveralTorches && k.Vouched().Between.Contains(size.SeqLen, size.Batch) {
+		isRead = both(isRead, k.MatchesTorch)
 	}
-	isOwn := func(t *Traits) bool { return answer.IsVersion(t.TestedUnder(j.Torch), j.Torch) }
+	isOwn := func(t *Traits) bool { return answer.IsVersion(t.TestedUnder(k.Torch), k.Torch) }
 	// A cell that was only predicted names no torch, and stands for the named one if that has other results.
-	mayBeOwn := func(t *Traits) bool { return isOwn(t) || (j.HasOwnTorch && t.Torch == "") }
+	mayBeOwn := func(t *Traits) bool { return isOwn(t) || (k.HasOwnTorch && t.Torch == "") }
 	for _, test := range []func(*Traits) bool{both(isRead, isOwn), both(isRead, mayBeOwn)} {
-		hasResult := func(f *Fact) bool { return f.Result != nil && f.Cell.QuotaKind == j.Kind && test(f.Traits) }
+		hasResult := func(f *Fact) bool { return f.Result != nil && f.Cell.QuotaKind == k.Kind && test(f.Traits) }
 		if slices.ContainsFunc(own, hasResult) {
 			return test
 		}
@@ -157,50 +157,52 @@ func (j *Job) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 }
 
 // RanAt returns the cells of a size with the job's variables in which a run was made.
-func (j *Job) RanAt(size Size) []*Fact {
-	return slices.Collect(j.own.Select(Filter{Domain: size.Domain(), Test: hasRun}))
+func (k *Knowledge) RanAt(size Size) []*Fact {
+	return slices.Collect(k.own.Select(Filter{Domain: size.Domain(), Test: hasRun}))
 }
 
 // References returns the results that a memory model is compared with, the best first. The first are caps with the
 // job's variables or else the default ones. The others are for when those have nothing to compare.
-func (j *Job) References() [4]*Set {
-	env := j.env
-	defaults := j.results[settingsKey{KeyOf(j.Group.Env), proto.QuotaAllocator}]
+func (k *Knowledge) References() [4]*Set {
+	env := k.env
+	defaults := k.results[settingsKey{KeyOf(k.Group.Env), proto.QuotaAllocator}]
 	return [...]*Set{
-		cmp.Or(j.results[settingsKey{env, proto.QuotaAllocator}], defaults, j.Measured),
+		cmp.Or(k.results[settingsKey{env, proto.QuotaAllocator}], defaults, k.Measured),
 		defaults,
-		j.results[settingsKey{env, proto.QuotaDevice}],
-		j.results[settingsKey{env, proto.QuotaProcess}],
+		k.results[settingsKey{env, proto.QuotaDevice}],
+		k.results[settingsKey{env, proto.QuotaProcess}],
 	}
 }
 
 // Checks returns the job's finished check runs under any kind of quota, the smallest size first.
-func (j *Job) Checks() []*Fact {
-	isCheck := func(t *Traits) bool { return t.isCheck && j.MatchesTorch(t) }
-	return slices.Collect(j.own.Select(Filter{Domain: Everywhere(), Test: isCheck}))
+func (k *Knowledge) Checks() []*Fact {
+	isCheck := func(t *Traits) bool { return t.isCheck && k.MatchesTorch(t) }
+	return slices.Collect(k.own.Select(Filter{Domain: Everywhere(), Test: isCheck}))
 }
 
 // OldestRun returns the raft index of the earliest run that the job's predictions may rest on, or 0.
-func (j *Job) OldestRun() uint64 {
-	cells := j.Cells.Overview()
-	if j.HasOwnTorch || j.hasSeveralTorches {
-		cells = cells.Keep(j.MatchesTorch)
+func (k *Knowledge) OldestRun() uint64 {
+	cells := k.Cells.Overview()
+	if k.HasOwnTorch || k.hasSeveralTorches {
+		cells = cells.Keep(k.MatchesTorch)
 	}
 	return cells.OldestRun()
 }
 
 // Varies reports whether the tensors of one of the job's own cells have differed from run to run.
-func (j *Job) Varies() bool { return j.own.Overview().Any(func(t *Traits) bool { return t.varies }) }
-
-// IsMisfit reports whether a size is confirmed not to fit the card with the job's settings.
-func (j *Job) IsMisfit(size Size) bool {
-	return j.own.Find(Filter{Domain: size.Domain(), Test: j.isMisfit}) != nil
+func (k *Knowledge) Varies() bool {
+	return k.own.Overview().Any(func(t *Traits) bool { return t.varies })
 }
 
-func (j *Job) isMisfit(t *Traits) bool { return t.isTooLarge && j.MatchesTorch(t) }
+// IsMisfit reports whether a size is confirmed not to fit the card with the job's settings.
+func (k *Knowledge) IsMisfit(size Size) bool {
+	return k.own.Find(Filter{Domain: size.Domain(), Test: k.isMisfit}) != nil
+}
+
+func (k *Knowledge) isMisfit(t *Traits) bool { return t.isTooLarge && k.MatchesTorch(t) }
 
 // HasRun reports whether a run with the job's variables and torch has finished in a cell.
-func (j *Job) HasRun(f *Fact) bool { return f.Traits.hasFinishedRun() && j.Owns(f) }
+func (k *Knowledge) HasRun(f *Fact) bool { return f.Traits.hasFinishedRun() && k.Owns(f) }
 
 // ListReportedSizes returns the sizes of a table that have run only because of jobs' reports.
 func (r Reader) ListReportedSizes(t *Table) (sizes []Size) {

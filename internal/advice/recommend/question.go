@@ -16,15 +16,15 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 )
 
-// job is a question with the results that it means. It is safe for concurrent use.
-type job struct {
+// openQuestion is a question with the results that it means. It is safe for concurrent use.
+type openQuestion struct {
 	source   *Source
 	question answer.Question
 	match    parts.Match
 	parts    []parts.Part
 	// main has the results that searches go by.
-	main *boundary.Job
-	// opened has a *boundary.Job for each openedKey, so that a search does not start anew at each size.
+	main *boundary.Finder
+	// opened has a *boundary.Finder for each openedKey, so that a search does not start anew at each size.
 	opened sync.Map
 	// screens returns the formulas with which the members of a set are screened.
 	screens func() []screen
@@ -36,14 +36,14 @@ type openedKey struct {
 }
 
 // open checks a question, and finds its results. The error is a *answer.Refusal.
-func (s *Source) open(q answer.Question) (*job, error) {
+func (s *Source) open(q answer.Question) (*openQuestion, error) {
 	if err := q.Validate(); err != nil {
 		return nil, err
 	}
 	return s.match(s.WithOrigin(q))
 }
 
-func (s *Source) match(q answer.Question) (*job, error) {
+func (s *Source) match(q answer.Question) (*openQuestion, error) {
 	if s.IsBuiltIn {
 		return s.matchBuiltIn(q)
 	}
@@ -51,40 +51,41 @@ func (s *Source) match(q answer.Question) (*job, error) {
 	if err != nil {
 		return nil, s.NameCause(q, err)
 	}
-	j := &job{source: s, question: q, match: match, parts: s.List(match.Scope)}
-	j.screens = sync.OnceValue(j.listScreens)
-	j.main, err = j.openResults(s.Fleet.Open(match.Main, j.settings()))
-	j.opened.Store(openedKey{match.Main, parts.Key{Table: match.Main}}, j.main)
-	return j, err
+	oq := &openQuestion{source: s, question: q, match: match, parts: s.List(match.Scope)}
+	oq.screens = sync.OnceValue(oq.listScreens)
+	oq.main, err = oq.openResults(s.Fleet.Open(match.Main, oq.settings()))
+	oq.opened.Store(openedKey{match.Main, parts.Key{Table: match.Main}}, oq.main)
+	return oq, err
 }
 
-func (j *job) settings() facts.Settings {
-	return facts.Settings{Env: j.question.Env, Kind: j.question.Kind, Torch: j.question.Torch}
+func (oq *openQuestion) settings() facts.Settings {
+	return facts.Settings{Env: oq.question.Env, Kind: oq.question.Kind, Torch: oq.question.Torch}
 }
 
-func (j *job) openResults(results parts.Job) (*boundary.Job, error) {
-	return boundary.Open(j.source.Fleet, results, j.question, boundary.Placement{IsOnMeasuredGPU: true}, j.source.Tools)
+func (oq *openQuestion) openResults(situation parts.Situation) (*boundary.Finder, error) {
+	place := boundary.Placement{IsOnMeasuredGPU: true}
+	return boundary.Open(oq.source.Fleet, situation, oq.question, place, oq.source.Tools)
 }
 
 // openFor returns the results that answer for a part.
-func (j *job) openFor(part parts.Part, from parts.Key) (*boundary.Job, error) {
+func (oq *openQuestion) openFor(part parts.Part, from parts.Key) (*boundary.Finder, error) {
 	key := openedKey{part.OwnTable(), from}
-	if known, isOpen := j.opened.Load(key); isOpen {
-		return known.(*boundary.Job), nil
+	if known, isOpen := oq.opened.Load(key); isOpen {
+		return known.(*boundary.Finder), nil
 	}
-	results, err := j.openResults(j.source.OpenFor(part, from, j.settings()))
+	finder, err := oq.openResults(oq.source.OpenFor(part, from, oq.settings()))
 	if err == nil {
-		j.opened.Store(key, results)
+		oq.opened.Store(key, finder)
 	}
-	return results, err
+	return finder, err
 }
 
-// finder returns a quota with the raises up to raises.OtherCard.
-type finder func(*boundary.Query) (boundary.Finding, error)
+// findFunc returns a quota with the raises up to raises.OtherCard.
+type findFunc func(*boundary.Query) (boundary.Finding, error)
 
 // recommend returns the answer that holds for all parts.
-func (j *job) recommend(size facts.Size, o models.Options, find finder) (answer.Recommendation, error) {
-	f, err := j.find(size, o, find)
+func (oq *openQuestion) recommend(size facts.Size, o models.Options, find findFunc) (answer.Recommendation, error) {
+	f, err := oq.find(size, o, find)
 	if err != nil {
 		return answer.Recommendation{}, err
 	}
@@ -92,25 +93,25 @@ func (j *job) recommend(size facts.Size, o models.Options, find finder) (answer.
 }
 
 // find is recommend for a caller that may add warnings.
-func (j *job) find(size facts.Size, o models.Options, find finder) (boundary.Finding, error) {
-	answers, err := parts.Ask(j.parts, func(part parts.Part, from parts.Key) (boundary.Finding, bool, error) {
-		results, err := j.openFor(part, from)
+func (oq *openQuestion) find(size facts.Size, o models.Options, find findFunc) (boundary.Finding, error) {
+	answers, err := parts.Ask(oq.parts, func(part parts.Part, from parts.Key) (boundary.Finding, bool, error) {
+		finder, err := oq.openFor(part, from)
 		if err != nil {
 			return boundary.Finding{}, false, err
 		}
-		q := results.Ask(size, o)
+		q := finder.Ask(size, o)
 		f, err := answerPart(raises.Input{Query: q, Part: part}, from, find)
-		f.Warnings = j.source.NameUnswept(results.Job, size.Domain(), f.Warnings)
+		f.Warnings = oq.source.NameUnswept(finder.Situation, size.Domain(), f.Warnings)
 		return f, err == nil && isExact(q, f), err
 	})
 	if err != nil {
 		return boundary.Finding{}, err
 	}
-	return j.complete(answers), nil
+	return oq.complete(answers), nil
 }
 
 // answerPart returns one part's quota from some results.
-func answerPart(in raises.Input, from parts.Key, find finder) (boundary.Finding, error) {
+func answerPart(in raises.Input, from parts.Key, find findFunc) (boundary.Finding, error) {
 	f, err := find(in.Query)
 	if err != nil {
 		return f, err
@@ -126,7 +127,7 @@ func answerPart(in raises.Input, from parts.Key, find finder) (boundary.Finding,
 		return f, answer.Refusef(answer.NotCovered, "no version of the job was swept at this size")
 	}
 	f = raises.Apply(in, f, raises.TodaysGPUs, raises.StandIn)
-	if from.Torch != "" && in.HasOwnTorch && raises.MeasuredTorch(in.Job, f) == from.Torch {
+	if from.Torch != "" && in.HasOwnTorch && raises.MeasuredTorch(in.Finder, f) == from.Torch {
 		f.Torch = from.Torch
 	}
 	return addRemarks(in.Query, f.Warn(in.Part.Warnings(from)...)), nil
@@ -145,15 +146,15 @@ func isExact(q *boundary.Query, f boundary.Finding) bool {
 }
 
 // complete combines the answers of all parts, and adds what holds for the whole.
-func (j *job) complete(answers []parts.Answered[boundary.Finding]) boundary.Finding {
+func (oq *openQuestion) complete(answers []parts.Answered[boundary.Finding]) boundary.Finding {
 	f := combine(answers)
-	if !j.source.IsBuiltIn {
-		f = f.Warn(j.findGaps(f).Warnings()...)
-		f = f.Warn(parts.DescribeVersions(answers), wording.Remark("%s", j.match.OtherVariants))
-		f = f.Warn(j.source.DescribeStopped(f.Origin, f.GPU, parts.Versions(j.match.Drivers), f.Workload))
-		f = f.Warn(j.source.DescribeUnreported(f.Origin, f.GPU))
+	if !oq.source.IsBuiltIn {
+		f = f.Warn(oq.findGaps(f).Warnings()...)
+		f = f.Warn(parts.DescribeVersions(answers), wording.Remark("%s", oq.match.OtherVariants))
+		f = f.Warn(oq.source.DescribeStopped(f.Origin, f.GPU, parts.Versions(oq.match.Drivers), f.Workload))
+		f = f.Warn(oq.source.DescribeUnreported(f.Origin, f.GPU))
 	}
-	if !j.match.NamesSeveralDrivers && len(f.Drivers) == 1 && f.Drivers[0].CarriedFrom == "" {
+	if !oq.match.NamesSeveralDrivers && len(f.Drivers) == 1 && f.Drivers[0].CarriedFrom == "" {
 		f.Drivers = nil
 	}
 	if f.MixesDrivers() {
@@ -168,16 +169,16 @@ func (j *job) complete(answers []parts.Answered[boundary.Finding]) boundary.Find
 	for i, rule := range f.Article {
 		f.Article[i] = judgeRule(f.Recommendation, rule)
 	}
-	f.Stamp = j.source.At
+	f.Stamp = oq.source.At
 	return f
 }
 
-func (j *job) findGaps(f boundary.Finding) parts.Gaps {
-	if isForFleetsCard := j.question.CardMemory == 0 && j.question.CardName == ""; isForFleetsCard {
+func (oq *openQuestion) findGaps(f boundary.Finding) parts.Gaps {
+	if isForFleetsCard := oq.question.CardMemory == 0 && oq.question.CardName == ""; isForFleetsCard {
 		for i := range f.Covers {
 			f.Covers[i].Cap = f.AllocatorCap
 			f.Covers[i].Card = cover.ReadingOf(f.CardTotal)
 		}
 	}
-	return j.source.FindGaps(f.Origin, f.GPU, parts.Versions(j.match.Drivers), f.Covers)
+	return oq.source.FindGaps(f.Origin, f.GPU, parts.Versions(oq.match.Drivers), f.Covers)
 }
