@@ -50,7 +50,7 @@ func Open(
 	finder := &Finder{
 		Situation: situation,
 		Placement: place,
-		Models:    models.Open(fleet.Reader, situation.Knowledge, settings, tools),
+		Models:    models.Open(situation.Knowledge, settings, tools),
 		Now:       fleet.Now,
 		fleet:     fleet,
 		question:  q,

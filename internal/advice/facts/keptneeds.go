@@ -73,9 +73,8 @@ func (k *Knowledge) find(s search) []Need {
 	if !areAll || k.Cells == nil {
 		return lists.Keep(k.listNeedsIn(s.domain), s.test)
 	}
-	kept, _ := k.searches.Load(k.keyOf(s, tables), cache.Limit{Values: mostSearches}, func() (*keptSearch, int, error) {
-		return &keptSearch{}, 0, nil
-	})
+	start := func() (*keptSearch, int, error) { return &keptSearch{}, 0, nil }
+	kept, _ := k.reader.Index.searches.Load(k.keyOf(s, tables), cache.Limit{Values: mostSearches}, start)
 	kept.mu.Lock()
 	defer kept.mu.Unlock()
 	changed, isKnown := listChanges(tables, kept.versions, s.domain)

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -34,11 +33,12 @@ type Knowledge struct {
 	// HasOwnTorch says that the job's torch has results with its variables.
 	HasOwnTorch bool
 
+	// reader is for what lies outside the table: sweeps and memory models.
+	reader Reader
 	// env identifies the job's variables, and own has the table's cells with those.
-	env      string
-	own      *Set
-	others   []otherRuns
-	searches *cache.Cache[searchKey, *keptSearch]
+	env    string
+	own    *Set
+	others []otherRuns
 
 	// These are worked out when they are first needed.
 	higher  func() []Higher
@@ -59,7 +59,7 @@ func (r Reader) Open(t *Table, s Settings) *Knowledge {
 // OpenOwn is Open without any runs from outside the table. A fit uses it, so that it depends on its own cells alone.
 func (r Reader) OpenOwn(t *Table, s Settings) *Knowledge {
 	env := KeyOf(s.Env)
-	k := &Knowledge{Table: t, Settings: s, Summary: t.Summary, env: env, own: t.byEnv[env], searches: &r.Index.searches}
+	k := &Knowledge{Table: t, Settings: s, Summary: t.Summary, env: env, own: t.byEnv[env], reader: r}
 	k.Results = t.results[settingsKey{env, s.Kind}]
 	k.Measured = k.Results
 	for _, kind := range proto.QuotaKinds() {
@@ -174,12 +174,6 @@ func (k *Knowledge) References() [4]*Set {
 	}
 }
 
-// Checks returns the job's finished check runs under any kind of quota, the smallest size first.
-func (k *Knowledge) Checks() []*Fact {
-	isCheck := func(t *Traits) bool { return t.isCheck && k.MatchesTorch(t) }
-	return slices.Collect(k.own.Select(Filter{Domain: Everywhere(), Test: isCheck}))
-}
-
 // OldestRun returns the raft index of the earliest run that the job's predictions may rest on, or 0.
 func (k *Knowledge) OldestRun() uint64 {
 	cells := k.Cells.Overview()
@@ -204,12 +198,13 @@ func (k *Knowledge) isMisfit(t *Traits) bool { return t.isTooLarge && k.MatchesT
 // HasRun reports whether a run with the job's variables and torch has finished in a cell.
 func (k *Knowledge) HasRun(f *Fact) bool { return f.Traits.hasFinishedRun() && k.Owns(f) }
 
-// ListReportedSizes returns the sizes of a table that have run only because of jobs' reports.
-func (r Reader) ListReportedSizes(t *Table) (sizes []Size) {
+// ListReportedSizes returns the sizes that have run only because of jobs' reports.
+func (k *Knowledge) ListReportedSizes() (sizes []Size) {
+	r := k.reader
 	for _, sweep := range r.View.ListReportSweeps() {
 		cell := r.View.ReportedRecord(sweep).Cell
 		size := Size{SeqLen: cell.SeqLen, Batch: cell.Batch}
-		if r.isOnlyReported(t, size) && !slices.Contains(sizes, size) {
+		if r.isOnlyReported(k.Table, size) && !slices.Contains(sizes, size) {
 			sizes = append(sizes, size)
 		}
 	}

@@ -7,12 +7,15 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
+// HasRemovedSince reports whether a sweep, a result or a formula was taken out after a raft index.
+func (r Reader) HasRemovedSince(index uint64) bool { return r.View.Removed > index }
+
 // HasLostRunOf reports whether a run that went into a fit has been retracted or removed since. That may be one of its
 // own, or one behind a memory model that it shares with other settings.
 func (r Reader) HasLostRunOf(fit *Fit) bool {
 	isGone := func(task proto.TaskID) bool { return !holdsRun(r.View.Records.Get(registry.KeyOfTask(task)), task) }
-	hasLostOwn := r.View.Removed > fit.Stored.LastFitted() && slices.ContainsFunc(fit.Stored.Evidence, isGone)
-	return hasLostOwn || (r.View.Removed > 0 && r.hasLostModelOf(fit))
+	hasLostOwn := r.HasRemovedSince(fit.Stored.LastFitted()) && slices.ContainsFunc(fit.Stored.Evidence, isGone)
+	return hasLostOwn || (r.HasRemovedSince(0) && r.hasLostModelOf(fit))
 }
 
 // hasLostModelOf reports whether one of a fit's memory models is neither the newest of its family, nor one that the

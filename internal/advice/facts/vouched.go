@@ -46,7 +46,7 @@ func (k *Knowledge) findVouched() Vouched {
 		corners = append(corners, cells.listCorners(Everywhere(), cells.test)...)
 	}
 	v.Between = formulaset.Between(corners)
-	for _, f := range k.Checks() {
+	for f := range k.selectChecks() {
 		if f.Traits.hasPassedCheck {
 			v.Checked.SeqLen = max(v.Checked.SeqLen, f.SeqLen*4/3)
 			v.Checked.Batch = max(v.Checked.Batch, f.Batch*2)

@@ -3,7 +3,6 @@ package lift
 import (
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -17,7 +16,7 @@ func (g *Group) isOfEarlierJumps(c proto.Coefficients) bool {
 	if c.Checked.Passed() {
 		return false
 	}
-	p := models.FindProgramWithJumps(g.fleet.View, g.situation().Knowledge)
+	p := g.situation().FindProgramWithJumps()
 	return p != nil && !g.IsMadeFrom(p.Digest)
 }
 

@@ -61,10 +61,8 @@ func OpenAsStored(fleet *parts.Fleet, stored *registry.CoefficientSet) *Group {
 func (g Group) start() *Group {
 	g.situation = sync.OnceValue(g.openSituation)
 	g.sizes = sync.OnceValue(formulaset.Set(g.Stored.Models).Sizes)
-	g.checks = sync.OnceValue(func() []*facts.Fact { return models.ListChecks(g.fleet.View, g.situation().Knowledge) })
-	g.vouched = sync.OnceValue(func() facts.Vouched {
-		return models.Vouch(g.fleet.View, g.situation().Knowledge, g.checks())
-	})
+	g.checks = sync.OnceValue(func() []*facts.Fact { return g.situation().Checks() })
+	g.vouched = sync.OnceValue(func() facts.Vouched { return models.Vouch(g.situation().Knowledge, g.checks()) })
 	g.needs = sync.OnceValue(g.listNeeds)
 	g.increaseAt = sync.OnceValue(g.prepareIncrease)
 	g.takenBack = sync.OnceValue(g.findTakenBack)

@@ -12,15 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
-
-// ListChecks returns a job's finished check runs in the order of their rounds.
-func ListChecks(view registry.View, known *facts.Knowledge) []*facts.Fact {
-	checks := known.Checks()
-	slices.SortStableFunc(checks, compareRounds(view))
-	return checks
-}
 
 // Vouched returns what Vouch says of the job.
 func (s *Set) Vouched() facts.Vouched { return s.vouched() }
@@ -28,7 +20,7 @@ func (s *Set) Vouched() facts.Vouched { return s.vouched() }
 // Checks returns those of the job.
 func (s *Set) Checks() []*facts.Fact { return s.checks() }
 
-// splitRounds groups the check runs that ListChecks returns by their round.
+// splitRounds groups the check runs of Knowledge.Checks by their round.
 func splitRounds(checks []*facts.Fact) [][]*facts.Fact {
 	type round struct {
 		sweep  proto.MatrixID
@@ -47,7 +39,7 @@ func hasLastRoundMissed(checks []*facts.Fact) bool {
 }
 
 // ListDoubts says why a job's runs do not vouch for all sizes of a domain, if they do not. Quotas and formulas both
-// take their verdict from it. checks are those that ListChecks returns.
+// take their verdict from it. checks are those of Knowledge.Checks.
 func ListDoubts(known *facts.Knowledge, vouched facts.Vouched, checks []*facts.Fact, d proto.Domain) warning.List {
 	var doubts warning.List
 	switch {
@@ -113,8 +105,7 @@ func (s *Set) ModelShare(size facts.Size) float64 {
 func (s *Set) findModelShare(checks []*facts.Fact) (share float64) {
 	bySweep := s.RunsBySweep(checks)
 	for _, id := range slices.Sorted(maps.Keys(bySweep)) { // in a fixed order, so that the sum is always the same
-		sweep := s.reader.View.Sweeps[id]
-		mayHaveMore := sweep != nil && !sweep.Cancelled && len(bySweep[id]) < sweep.Search.Checks
+		mayHaveMore := len(bySweep[id]) < s.known.MostChecksOf(id)
 		share += checkruns.MissShare(bySweep[id], mayHaveMore)
 	}
 	return share

@@ -1,7 +1,6 @@
 package models
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/checkruns"
@@ -9,42 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
-
-// FindJumps returns the jumps in a job's memory model.
-func FindJumps(view registry.View, known *facts.Knowledge) jumps.Map {
-	if p := FindProgramWithJumps(view, known); p != nil {
-		return p.Jumps
-	}
-	return jumps.Map{}
-}
-
-// FindProgramWithJumps returns a job's memory model if it has any, or else nil. It serves all batch sizes. There are
-// several models if some matrices name the version of torch. Check runs go into only one of them, and could never
-// narrow the gaps of another, so it is the one that was stored last.
-func FindProgramWithJumps(view registry.View, known *facts.Knowledge) *registry.Program {
-	hasJumps := func(p *registry.Program) bool { return p.Usable() && !p.Jumps.IsZero() }
-	programs := listPrograms(view, known, 1)
-	if isUnnamedOfOtherTorch(known) {
-		unnamed := findProgram(view, known.Origin, cellOf(known, facts.Size{SeqLen: 1, Batch: 1}))
-		isNamed := func(p *registry.Program) bool { return p != unnamed && p.Usable() }
-		if slices.ContainsFunc(programs, isNamed) {
-			programs = lists.Keep(programs, isNamed)
-		}
-	}
-	programs = lists.Keep(programs, hasJumps)
-	if len(programs) == 0 {
-		return nil
-	}
-	return slices.MaxFunc(programs, func(a, b *registry.Program) int { return cmp.Compare(a.Index, b.Index) })
-}
-
-// isUnnamedOfOtherTorch reports whether no cell that leaves the version open was recorded under the job's torch.
-func isUnnamedOfOtherTorch(known *facts.Knowledge) bool {
-	isUnnamed := func(t *facts.Traits) bool { return t.IsRecorded && !t.NamesTorch && known.MatchesTorch(t) }
-	return known.HasOwnTorch && !known.Cells.Overview().Any(isUnnamed)
-}
 
 // Jumps returns those of the job.
 func (s *Set) Jumps() jumps.Map { return s.jumps() }
@@ -67,11 +31,11 @@ func (s *Set) IsInGap(size facts.Size) bool {
 }
 
 // Vouch returns the sizes that a job's runs vouch for. Where its memory jumps, what holds on one side says nothing of
-// the other, so it leaves out the sizes that may be on an unchecked side. checks are those that ListChecks returns.
-func Vouch(view registry.View, known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
+// the other, so it leaves out the sizes that may be on an unchecked side. checks are those of Knowledge.Checks.
+func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 	vouched := known.Vouched()
-	vouched.Range = limitToModel(view, known, checks, vouched.Range)
-	m := FindJumps(view, known)
+	vouched.Range = limitToModel(known, checks, vouched.Range)
+	m := known.Jumps()
 	if m.IsZero() {
 		return vouched
 	}
@@ -162,13 +126,13 @@ func (s *Set) findExploring() map[*facts.Fact]bool {
 		recorded := lists.Keep(cells, func(f *facts.Fact) bool { return f.Recording != nil })
 		isSwept := slices.ContainsFunc(recorded, func(f *facts.Fact) bool { return f.Check == nil })
 		if len(recorded) > 0 && !isSwept {
-			recordedBy[size] = slices.MinFunc(recorded, compareRounds(s.reader.View))
+			recordedBy[size] = slices.MinFunc(recorded, s.known.CompareRounds)
 		}
 	}
 	exploring := map[*facts.Fact]bool{}
 	for _, round := range splitRounds(s.checks()) {
 		known := lists.Keep(m.Recorded(), func(size jumps.Size) bool {
-			return recordedBy[size] == nil || compareRounds(s.reader.View)(recordedBy[size], round[0]) < 0
+			return recordedBy[size] == nil || s.known.CompareRounds(recordedBy[size], round[0]) < 0
 		})
 		for _, f := range round {
 			exploring[f] = !m.IsFairTest(jumps.Size(f.Size), known)
@@ -183,20 +147,4 @@ func (s *Set) listFairChecks() []*facts.Fact {
 		return s.checks()
 	}
 	return lists.Keep(s.checks(), func(f *facts.Fact) bool { return !s.exploring()[f] })
-}
-
-// compareRounds orders check runs by their sweeps, and then by their rounds.
-func compareRounds(view registry.View) func(a, b *facts.Fact) int {
-	submitted := func(f *facts.Fact) uint64 {
-		if sweep := view.Sweeps[f.Check.Sweep]; sweep != nil {
-			return sweep.Index
-		}
-		return 0
-	}
-	return func(a, b *facts.Fact) int {
-		if a.Check.Sweep == b.Check.Sweep {
-			return a.Check.Round - b.Check.Round
-		}
-		return cmp.Or(cmp.Compare(submitted(a), submitted(b)), a.Check.Round-b.Check.Round)
-	}
 }

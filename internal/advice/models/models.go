@@ -22,7 +22,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 const (
@@ -66,8 +65,7 @@ type Set struct {
 	// Settings are the job's for the allocator.
 	Settings Settings
 
-	reader facts.Reader
-	known  *facts.Knowledge
+	known *facts.Knowledge
 	learned
 }
 
@@ -92,14 +90,14 @@ type learned struct {
 }
 
 // Open returns the ways to predict a job.
-func Open(reader facts.Reader, known *facts.Knowledge, settings Settings, tools Tools) *Set {
-	s := &Set{Tools: tools, Settings: settings, reader: reader, known: known}
+func Open(known *facts.Knowledge, settings Settings, tools Tools) *Set {
+	s := &Set{Tools: tools, Settings: settings, known: known}
 	s.learned = learned{
 		candidates:    sync.OnceValue(s.listCandidates),
 		growth:        sync.OnceValue(s.findGrowth),
-		checks:        sync.OnceValue(func() []*facts.Fact { return ListChecks(reader.View, known) }),
-		jumps:         sync.OnceValue(func() jumps.Map { return FindJumps(reader.View, known) }),
-		vouched:       sync.OnceValue(func() facts.Vouched { return Vouch(reader.View, known, s.checks()) }),
+		checks:        sync.OnceValue(known.Checks),
+		jumps:         sync.OnceValue(known.Jumps),
+		vouched:       sync.OnceValue(func() facts.Vouched { return Vouch(known, s.checks()) }),
 		exploring:     sync.OnceValue(s.findExploring),
 		verdict:       sync.OnceValue(func() verdict { return judgeModel(s.listFairChecks(), known.Noise()) }),
 		isOutdone:     sync.OnceValue(s.findIfOutdone),
@@ -114,29 +112,14 @@ func Open(reader facts.Reader, known *facts.Knowledge, settings Settings, tools 
 }
 
 // Cell returns the job's cell for a size.
-func (s *Set) Cell(size facts.Size) proto.Cell { return cellOf(s.known, size) }
-
-func cellOf(known *facts.Knowledge, size facts.Size) proto.Cell {
-	g := known.Group
-	return proto.Cell{
-		Workload:  g.Workload,
-		GPU:       g.GPU,
-		Driver:    g.Driver,
-		SeqLen:    size.SeqLen,
-		Batch:     size.Batch,
-		ChunkSize: g.ChunkSize,
-		Env:       known.Env,
-		QuotaKind: known.Kind,
-		Step:      proto.DefaultStep,
-	}
-}
+func (s *Set) Cell(size facts.Size) proto.Cell { return s.known.CellAt(size) }
 
 func (s *Set) traits() esmfold.Traits { return esmfold.TraitsOf(s.known.Group.Workload.Name) }
 
 // candidate is a memory model that a fleet may use for a job: one of its own, or else the built-in one.
 type candidate struct {
 	memorymodel.Model
-	program *registry.Program
+	program *facts.Program
 	// isForSingles says whether the program is used for batch 1, or for larger ones.
 	isForSingles bool
 	builtIn      *workloads.Model
@@ -163,8 +146,8 @@ func (s *Set) listCandidates() (candidates []candidate) {
 }
 
 // openProgram returns a stored memory model. It is read only if a replay is not cached.
-func (s *Set) openProgram(p *registry.Program, batch int) candidate {
-	outliers := lists.Map(s.reader.ListReportedSizes(s.known.Table), func(size facts.Size) [2]int {
+func (s *Set) openProgram(p *facts.Program, batch int) candidate {
+	outliers := lists.Map(s.known.ListReportedSizes(), func(size facts.Size) [2]int {
 		return [2]int{size.SeqLen, size.Batch}
 	})
 	digest := p.Digest
@@ -185,55 +168,16 @@ func (s *Set) openProgram(p *registry.Program, batch int) candidate {
 }
 
 // listPrograms returns the job's stored memory models for a batch size, if they can be loaded.
-func (s *Set) listPrograms(batch int) []*registry.Program {
+func (s *Set) listPrograms(batch int) []*facts.Program {
 	if s.Family == nil {
 		return nil
 	}
-	return listPrograms(s.reader.View, s.known, batch)
-}
-
-// listPrograms returns the stored memory models for a batch size: first those of matrices that named the job's
-// version of torch, and then that of the other matrices.
-func listPrograms(view registry.View, known *facts.Knowledge, batch int) (programs []*registry.Program) {
-	cell := cellOf(known, facts.Size{SeqLen: 1, Batch: batch})
-	for _, stack := range append(slices.Clip(known.Stacks), facts.Stack{}) {
-		cell.Torch = stack.Torch
-		cell.CUDA = stack.CUDA
-		p := findProgram(view, known.Origin, cell)
-		hasTorch := stack.Torch == "" || known.UsesTorch(stack.Torch)
-		if p != nil && hasTorch && !slices.Contains(programs, p) {
-			programs = append(programs, p)
-		}
-	}
-	return programs
-}
-
-// findProgram returns that of a cell's family, or nil. One that serves all batch sizes is stored twice, and is stale
-// if a run has contradicted either copy. If it has jumps, the newer copy counts, so that all sizes have the same.
-func findProgram(view registry.View, origin proto.Origin, cell proto.Cell) *registry.Program {
-	own := view.Programs[registry.FamilyOf(origin, cell)]
-	if !own.Usable() {
-		return own
-	}
-	if cell.Batch == 1 {
-		cell.Batch = 2
-	} else {
-		cell.Batch = 1
-	}
-	twin := view.Programs[registry.FamilyOf(origin, cell)]
-	if twin != nil && twin.Digest == own.Digest && !twin.Usable() {
-		return twin
-	}
-	isBeingReplaced := twin.Usable() && twin.Index > own.Index && twin.Digest != own.Digest
-	if isBeingReplaced && !(twin.Jumps.IsZero() && own.Jumps.IsZero()) {
-		return twin
-	}
-	return own
+	return s.known.ListPrograms(batch)
 }
 
 // Program returns the job's first usable memory model for a batch size, or nil.
-func (s *Set) Program(batch int) *registry.Program {
-	return cmp.Or(lists.Keep(s.listPrograms(batch), (*registry.Program).Usable)...)
+func (s *Set) Program(batch int) *facts.Program {
+	return cmp.Or(lists.Keep(s.listPrograms(batch), (*facts.Program).Usable)...)
 }
 
 // trustKey is the cache key for whether a memory model agrees with some cells under one torch.

@@ -15,7 +15,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Options trade the completeness of an answer for speed. The zero value gives the full answer.
@@ -55,7 +54,7 @@ type Request struct {
 type Prediction struct {
 	proto.Prediction
 	// Program is the stored model, or nil for the built-in one. Digest names either.
-	Program *registry.Program
+	Program *facts.Program
 	Digest  proto.Digest
 
 	model candidate
@@ -208,13 +207,13 @@ func (s *Set) ReplayBuiltIn(m *workloads.Model, r Request, floor proto.Bytes) (p
 
 // LoadForLoop returns the trusted memory model with which many inputs of a batch size can be replayed. The error is a
 // *answer.Refusal.
-func (s *Set) LoadForLoop(batch int) (*allocator.Family, *registry.Program, error) {
+func (s *Set) LoadForLoop(batch int) (*allocator.Family, *facts.Program, error) {
 	const need = "predicting a job with several inputs needs a memory model, and "
 	name := s.known.Group.Workload.Name
 	p := s.Program(batch)
 	if p == nil {
 		cure := "sweep four or more lengths, or record the whole job with fleetctl measure"
-		isRefused := func(p *registry.Program) bool { return p.Refused != "" && !p.NeedMore }
+		isRefused := func(p *facts.Program) bool { return p.Refused != "" && !p.NeedMore }
 		if slices.ContainsFunc(s.listPrograms(batch), isRefused) {
 			cure = "fleetctl matrix status says why; record the whole job with fleetctl measure"
 		}
@@ -236,7 +235,7 @@ func (s *Set) LoadForLoop(batch int) (*allocator.Family, *registry.Program, erro
 }
 
 // CountRecordings says how many a memory model was built from, like "5 recordings". Old models lack the number.
-func CountRecordings(p *registry.Program) string {
+func CountRecordings(p *facts.Program) string {
 	if len(p.Inputs) == 0 {
 		return "recordings"
 	}

@@ -8,15 +8,12 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // limitToModel returns those of some sizes that a job's memory model covers, unless its check runs have tested
 // estimates too. A job can jump in ways that only the model knows, so runs say little of estimates that stand in for
 // it. That happens while a model is built again: after it was deleted or contradicted, or for a wider sweep.
-func limitToModel(
-	view registry.View, known *facts.Knowledge, checks []*facts.Fact, sizes formulaset.Sizes,
-) formulaset.Sizes {
+func limitToModel(known *facts.Knowledge, checks []*facts.Fact, sizes formulaset.Sizes) formulaset.Sizes {
 	isRecorded := func(f *facts.Fact) bool { return f.Recording != nil }
 	if esmfold.TraitsOf(known.Group.Workload.Name).ExactModel || !slices.ContainsFunc(checks, isRecorded) {
 		return sizes
@@ -24,10 +21,10 @@ func limitToModel(
 	var tested formulaset.Sizes
 	for _, batches := range []proto.Range{facts.Only(1), facts.From(2)} {
 		all := formulaset.Sizes{{SeqLen: facts.From(1), Batch: batches}}
-		programs := listPrograms(view, known, batches[0])
-		usable := lists.Keep(programs, (*registry.Program).Usable)
+		programs := known.ListPrograms(batches[0])
+		usable := lists.Keep(programs, (*facts.Program).Usable)
 		modelled := listModelled(usable, all)
-		wasNeverBuilt := len(programs) == 0 && view.Removed == 0
+		wasNeverBuilt := len(programs) == 0 && !known.MayHaveLostPrograms()
 		wasRefused := len(usable) == 0 && slices.ContainsFunc(programs, isRefused)
 		hasTestedEstimate := func(f *facts.Fact) bool {
 			wasEstimated := f.Check.Estimated || !modelled.Contains(f.SeqLen, f.Batch)
@@ -43,7 +40,7 @@ func limitToModel(
 }
 
 // listModelled returns those of some sizes that one of some models covers.
-func listModelled(programs []*registry.Program, sizes formulaset.Sizes) (modelled formulaset.Sizes) {
+func listModelled(programs []*facts.Program, sizes formulaset.Sizes) (modelled formulaset.Sizes) {
 	for _, p := range programs {
 		for _, d := range p.Domains {
 			modelled = append(modelled, sizes.Within(proto.Domain{SeqLen: d.SeqLen, Batch: d.Batch})...)
@@ -52,4 +49,4 @@ func listModelled(programs []*registry.Program, sizes formulaset.Sizes) (modelle
 	return modelled
 }
 
-func isRefused(p *registry.Program) bool { return p.Refused != "" }
+func isRefused(p *facts.Program) bool { return p.Refused != "" }

@@ -150,6 +150,6 @@ func (s *Source) EstimateBoundary(q answer.Question) proto.Bytes {
 	known := s.OpenOwn(empty, facts.Settings{Env: q.Env, Kind: q.Kind})
 	settings, _ := models.ReadSettings(known, false) // the defaults, if they cannot be simulated
 	request := models.Request{Size: facts.Size{SeqLen: q.SeqLen, Batch: q.Batch}}
-	p, _ := models.Open(s.Reader, known, settings, s.Tools).ReplayBuiltIn(m, request, 0)
+	p, _ := models.Open(known, settings, s.Tools).ReplayBuiltIn(m, request, 0)
 	return p.Boundary.Boundary
 }
