@@ -34,7 +34,7 @@ func (t *revisionTerm) findExceeded(view registry.View) map[registry.GroupKey]bo
 		delete(t.enough, key)
 		switch {
 		case !changed.hasRun:
-		case lift.Open(book.Fleet, fit).IsTooLow():
+		case lift.Open(book.Fleet, book.FitOf(fit)).IsTooLow():
 			groups[key] = true
 		default:
 			t.enough[key] = fit

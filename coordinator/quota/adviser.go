@@ -87,7 +87,8 @@ func (a Adviser) DriverLister() func(names []string, origin proto.Origin, gpu st
 
 // Formulas returns a group's formulas as the fleet serves them: raised until they hold on the GPUs as they are now.
 func (a Adviser) Formulas(set *registry.CoefficientSet) []proto.Coefficients {
-	return slices.Clone(lift.Open(a.source().Fleet, set).Serve())
+	fleet := a.source().Fleet
+	return slices.Clone(lift.Open(fleet, fleet.FitOf(set)).Serve())
 }
 
 // Recommend returns the quota for one run, from the best evidence that there is.

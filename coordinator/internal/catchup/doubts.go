@@ -167,12 +167,12 @@ func (j *jobJudge) readFormula(model string, like proto.Cell) (pieces formula) {
 	var groups []*lift.Group
 	for _, t := range j.listResults(model) {
 		for _, fit := range fleet.Open(t, facts.Settings{Env: like.Env}).Fits() {
-			if fit.Stored.Key.QuotaKind == like.QuotaKind {
-				groups = append(groups, lift.Open(fleet, fit.Stored))
+			if fit.Key.QuotaKind == like.QuotaKind {
+				groups = append(groups, lift.Open(fleet, fit))
 			}
 		}
 	}
-	slices.SortFunc(groups, func(a, b *lift.Group) int { return a.Stored.Key.Compare(b.Stored.Key) })
+	slices.SortFunc(groups, func(a, b *lift.Group) int { return a.Key.Compare(b.Key) })
 	drivers := fleet.ListDrivers([]string{answer.AllDrivers}, j.origin, model)
 	merged := lift.Merge(fleet, groups, drivers, true)
 	gaps := lift.NewGapFinder(fleet, merged.Groups, parts.Versions(drivers))

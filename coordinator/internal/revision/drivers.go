@@ -25,7 +25,7 @@ func (b Book) currentShared(q Query) (a Answer, base registry.GroupKey) {
 	}
 	var numbered []formulaset.Set
 	for _, g := range groups {
-		if slices.Contains(q.Drivers, g.Group().Driver) || g.Stored.Key == base {
+		if slices.Contains(q.Drivers, g.Group().Driver) || g.Key == base {
 			set, due := b.numberGroup(g)
 			numbered = append(numbered, set)
 			a.Due = a.Due || due
@@ -60,13 +60,13 @@ func (b Book) merge(groups []*lift.Group, drivers []string, mayCut bool) (Answer
 		return Answer{}, registry.GroupKey{}
 	}
 	a := Answer{Set: merged.Set, Missing: merged.Missing, Groups: merged.Groups, Versions: merged.Versions}
-	return a, merged.Base.Stored.Key
+	return a, merged.Base.Key
 }
 
 // mergeStored is merge for some fits as they were stored.
 func (b Book) mergeStored(fits []*registry.CoefficientSet, drivers []string) Answer {
 	a, _ := b.merge(lists.Map(fits, func(fit *registry.CoefficientSet) *lift.Group {
-		return lift.OpenAsStored(b.Fleet, fit)
+		return lift.OpenAsStored(b.Fleet, b.FitOf(fit))
 	}), drivers, false)
 	if len(a.Set) > 0 {
 		a.Set = label(a.Set, lists.Map(fits, itemsOf), drivers)

@@ -120,7 +120,7 @@ func (b Book) openGroups(keys []registry.GroupKey) (groups []*lift.Group) {
 	for _, key := range keys {
 		if fit := b.View.Coefficients[key]; fit != nil {
 			groups = append(groups, parts.Remember(b.Fleet, parts.MemoKey{"group", key}, func() *lift.Group {
-				return lift.Open(b.Fleet, fit)
+				return lift.Open(b.Fleet, b.FitOf(fit))
 			}))
 		}
 	}
@@ -128,7 +128,7 @@ func (b Book) openGroups(keys []registry.GroupKey) (groups []*lift.Group) {
 }
 
 func (b Book) numberGroup(g *lift.Group) (numbered formulaset.Set, due bool) {
-	return b.number(g.Stored.Key, "", g.Serve())
+	return b.number(g.Key, "", g.Serve())
 }
 
 // itemsOf returns a stored revision as answers show it.

@@ -77,8 +77,8 @@ func (b Book) currentByName(q Query) (a Answer, base registry.GroupKey) {
 	a, base = b.merge(groups, drivers, b.View.CanStore(registry.FeatureCutPieces))
 	if len(a.Set) == 0 && q.Drivers == nil { // no version has a cap yet
 		base = slices.MaxFunc(groups, func(x, y *lift.Group) int {
-			return cmp.Compare(x.Stored.Index, y.Stored.Index)
-		}).Stored.Key
+			return cmp.Compare(x.Index, y.Index)
+		}).Key
 		a = b.current(Query{Groups: []registry.GroupKey{base}})
 	}
 	if len(a.Set) == 0 {

@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func TestAnAllowanceIsThousandthsOfTheNeed(t *testing.T) {
@@ -44,7 +43,7 @@ func TestModulesAreKnownOnlyIfTheContextIs(t *testing.T) {
 }
 
 func TestAWideBoundHasARemark(t *testing.T) {
-	curve := Formula{Coefficients: &proto.Coefficients{}, Fit: &facts.Fit{Stored: &registry.CoefficientSet{}}}
+	curve := Formula{Coefficients: &proto.Coefficients{}, Fit: &facts.Fit{}}
 	for mib, remarks := range map[proto.Bytes]int{22000: 0, 22002: 1} {
 		f := emptyQuery(proto.QuotaAllocator).useBound(curve,
 			fit.Quota{Expected: 20000 << 20, Bytes: int64(mib * proto.MiB)})

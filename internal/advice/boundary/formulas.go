@@ -41,14 +41,14 @@ func (finder *Finder) rankFormulas(target string) []Formula {
 		if finder.UsesTorch(c.Group.Torch) {
 			points += 2
 		}
-		if c.Fit.Stored.Key.QuotaKind == finder.Kind {
+		if c.Fit.Key.QuotaKind == finder.Kind {
 			points++
 		}
 		return points
 	}
 	found := lists.Keep(finder.Formulas(), func(c Formula) bool { return c.Target == target })
 	slices.SortStableFunc(found, func(a, b Formula) int {
-		return cmp.Or(rank(b)-rank(a), cmp.Compare(b.Fit.Stored.Index, a.Fit.Stored.Index))
+		return cmp.Or(rank(b)-rank(a), cmp.Compare(b.Fit.Index, a.Fit.Index))
 	})
 	return found
 }
@@ -88,7 +88,7 @@ func storedFormula(q *Query) Finding {
 	f.Allowances.Kind = sizing.Bound
 	f.Checked = new(*cmp.Or(c.Checked, &proto.Checked{}))
 	f.Evidence[0].Detail = fmt.Sprintf("revision %d of the cap formula, which includes its margins",
-		c.Fit.Stored.Revision)
+		c.Fit.Revision)
 	if q.LimitsProcess() {
 		f.Boundary += q.Outside.Most + sizing.OutsidePyTorch.Fixed()
 		f.Evidence = append(f.Evidence, q.citeOutside())
@@ -103,8 +103,8 @@ func (q *Query) citeFormula(c Formula, bytes proto.Bytes) Finding {
 	f.Evidence = []answer.Evidence{{
 		What:       "coefficients",
 		Bytes:      bytes.RoundUp(f.Step),
-		Index:      c.Fit.Stored.Index,
-		AgeSeconds: facts.Age(c.Fit.Stored.Fitted, q.Now),
+		Index:      c.Fit.Index,
+		AgeSeconds: facts.Age(c.Fit.Fitted, q.Now),
 	}}
 	return f
 }

@@ -60,8 +60,8 @@ func (k *Knowledge) IsBeingTested(fit *Fit, checks []*Fact) bool {
 	for _, f := range checks {
 		settled := f.record.Settled
 		isRepeated := settled.Revision > 1
-		isOfFit := f.Cell.QuotaKind == fit.Stored.Key.QuotaKind
-		if isOfFit && !isRepeated && settled.Index > fit.Stored.LastFitted() {
+		isOfFit := f.Cell.QuotaKind == fit.Key.QuotaKind
+		if isOfFit && !isRepeated && settled.Index > fit.LastFitted {
 			isUnfinished[f.Check.Sweep] = true
 		}
 	}

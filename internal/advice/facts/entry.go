@@ -172,11 +172,11 @@ func (e *entry) keepFinest(changed *Fact) {
 // fileFit adds a group's stored formulas, or removes them. by is 1 or -1. Snapshots keep the old map and the old list.
 func (e *entry) fileFit(set *registry.CoefficientSet, by int) {
 	env := KeyOf(set.Models[0].Group.Env)
-	own := lists.Keep(e.fits[env], func(f *Fit) bool { return f.Stored != set })
+	own := lists.Keep(e.fits[env], func(f *Fit) bool { return f.stored != set })
 	if by > 0 {
-		own = append(own, NewFit(set))
+		own = append(own, newFit(set))
 	}
-	slices.SortFunc(own, func(a, b *Fit) int { return a.Stored.Key.Compare(b.Stored.Key) })
+	slices.SortFunc(own, func(a, b *Fit) int { return a.Key.Compare(b.Key) })
 	e.fits = maps.Clone(e.fits)
 	e.fits[env] = own
 	if len(own) == 0 {

@@ -28,6 +28,9 @@ import (
 // Size is a length and a batch size.
 type Size = formulaset.Size
 
+// Tolerance is by how much two readings of the same amount may differ and still agree.
+const Tolerance = registry.Tolerance
+
 // Fact is what is known of one cell. While the cell is measured again, it has the previous result and the runs of both
 // measurements. It never changes.
 type Fact struct {

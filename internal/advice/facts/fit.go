@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -17,7 +18,16 @@ import (
 
 // Fit is the stored formulas of one group. Each part of it is decoded when it is first needed.
 type Fit struct {
-	Stored *registry.CoefficientSet
+	// Key names the group, with its origin and kind of quota.
+	Key registry.GroupKey
+	// Set has the formulas as they are stored. The caller must not change them.
+	Set formulaset.Set
+	// Revision counts the group's fits from 1. Index and Fitted are the raft index and the time of this one.
+	Revision int
+	Index    uint64
+	Fitted   time.Time
+	// LastFitted is the raft index of the last fit that gave these terms, which may be a later one.
+	LastFitted uint64
 	// Items returns the formulas as answers show them. The caller must not change them.
 	Items func() []proto.Coefficients
 	// Needs returns what the sizes needed when they were fitted. A fit of release 0.10.0 or earlier has none.
@@ -25,6 +35,7 @@ type Fit struct {
 	// Curve returns an item for a peak as a curve that can be evaluated.
 	Curve []func() (fit.Model, error)
 
+	stored *registry.CoefficientSet
 	survey func() formulaset.Survey
 	// programs returns the memory models that the caps were made from.
 	programs func() []proto.Digest
@@ -39,11 +50,19 @@ type pieceKey struct {
 // mostPieces is for how many of its own and of pinned pieces a Fit remembers the needs above them.
 const mostPieces = 256
 
-// NewFit prepares to decode a stored set, which must have a formula.
-func NewFit(set *registry.CoefficientSet) *Fit {
-	f := &Fit{Stored: set}
+// newFit prepares to decode a stored set, which must have a formula.
+func newFit(set *registry.CoefficientSet) *Fit {
+	f := &Fit{
+		Key:        set.Key,
+		Set:        set.Models,
+		Revision:   set.Revision,
+		Index:      set.Index,
+		Fitted:     set.Fitted,
+		LastFitted: set.LastFitted(),
+		stored:     set,
+	}
 	f.Items = sync.OnceValue(func() []proto.Coefficients { return lists.Map(set.Items(), formulaset.WithoutNeeds) })
-	f.survey = sync.OnceValue(formulaset.Set(set.Models).ReadSurvey)
+	f.survey = sync.OnceValue(f.Set.ReadSurvey)
 	f.Needs = func() []formulaset.Need { return f.survey().Needs }
 	f.programs = sync.OnceValue(func() []proto.Digest { return set.Models[len(set.Models)-1].LimitModel().Programs })
 	for _, c := range set.Models {
@@ -72,19 +91,31 @@ func (f *Fit) IsMadeFrom(model proto.Digest) bool { return slices.Contains(f.pro
 
 // Since returns the raft index from which the fit knows its job. Outdated runs that went into it count until it is made
 // again, even if they have been replaced.
-func (f *Fit) Since() uint64 { return Lowest(f.Stored.LastFitted(), f.survey().OldestRun) }
+func (f *Fit) Since() uint64 { return Lowest(f.LastFitted, f.survey().OldestRun) }
 
 // Group returns what the formulas hold for.
-func (f *Fit) Group() proto.Group { return f.Stored.Models[0].Group }
+func (f *Fit) Group() proto.Group { return f.Set[0].Group }
 
-// FitOf returns a stored set as a Fit. If it is the table's own, what has been decoded of it is kept.
-func (t *Table) FitOf(set *registry.CoefficientSet) *Fit {
-	for _, f := range t.fits[KeyOf(set.Models[0].Group.Env)] {
-		if f.Stored == set {
+// IsDraft reports whether the caps and reserves are quick ones, which a finished fit will replace.
+func (f *Fit) IsDraft() bool { return f.stored.IsDraft() }
+
+// HasCapLike reports whether there is a cap for a version of the job, with the GPU, driver and settings of a fit.
+func (r Reader) HasCapLike(fit *Fit, version proto.Workload) bool {
+	like := fit.Set[0]
+	like.Group.Workload = version
+	set := r.View.Coefficients[registry.KeyOf(like)]
+	return set != nil && slices.ContainsFunc(set.Models, proto.Coefficients.IsLimit)
+}
+
+// FitOf returns a stored set as a Fit. If it is its group's newest, what has been decoded of it is kept.
+func (r Reader) FitOf(set *registry.CoefficientSet) *Fit {
+	like := set.Models[0]
+	for _, f := range r.TableOf(like.Origin, like.Group).fits[KeyOf(like.Group.Env)] {
+		if f.stored == set {
 			return f
 		}
 	}
-	return NewFit(set)
+	return newFit(set)
 }
 
 // CurveOf decodes stored coefficients into a curve that can be evaluated. It uses the stored covariances if there are

@@ -163,7 +163,7 @@ func (r Reader) FirstAsked(t *Table) uint64 {
 	first := uint64(math.MaxUint64)
 	for _, fits := range t.fits {
 		for _, fit := range fits {
-			first = min(first, fit.Stored.Asked)
+			first = min(first, fit.stored.Asked)
 		}
 	}
 	for _, id := range t.sweeps {

@@ -60,7 +60,7 @@ func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 func findSpread(r *registry.Record) proto.Bytes {
 	spread := findLargestDifference(r.Runs)
 	hasDeviated := r.PredictedFrom() == proto.FromProbe && spread >= proto.DefaultStep
-	if hasDeviated || spread > registry.Tolerance {
+	if hasDeviated || spread > Tolerance {
 		return spread
 	}
 	return 0

@@ -7,7 +7,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Higher is a size whose runs may say something about the sizes around it: they exceed its result, or it has no result
@@ -37,7 +36,7 @@ func (h Higher) IncludedIn(stored []formulaset.Need) proto.Bytes {
 func (n Need) Surplus(expected proto.Bytes) Peak {
 	beyond := n.Floor()
 	beyond.Bytes -= expected
-	if expected <= 0 || beyond.Bytes <= registry.Tolerance {
+	if expected <= 0 || beyond.Bytes <= Tolerance {
 		return n.Excess
 	}
 	return n.Excess.Higher(beyond)

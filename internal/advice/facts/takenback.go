@@ -14,7 +14,7 @@ func (r Reader) HasRemovedSince(index uint64) bool { return r.View.Removed > ind
 // own, or one behind a memory model that it shares with other settings.
 func (r Reader) HasLostRunOf(fit *Fit) bool {
 	isGone := func(task proto.TaskID) bool { return !holdsRun(r.View.Records.Get(registry.KeyOfTask(task)), task) }
-	hasLostOwn := r.HasRemovedSince(fit.Stored.LastFitted()) && slices.ContainsFunc(fit.Stored.Evidence, isGone)
+	hasLostOwn := r.HasRemovedSince(fit.LastFitted) && slices.ContainsFunc(fit.stored.Evidence, isGone)
 	return hasLostOwn || (r.HasRemovedSince(0) && r.hasLostModelOf(fit))
 }
 
@@ -32,7 +32,7 @@ func (r Reader) hasLostModelOf(fit *Fit) bool {
 		if len(lost) == 0 {
 			break
 		}
-		for _, family := range registry.FamiliesOf(fit.Stored.Key.Origin, cell) {
+		for _, family := range registry.FamiliesOf(fit.Key.Origin, cell) {
 			p := r.View.Programs[family]
 			isKept := func(d proto.Digest) bool { return p != nil && (p.Digest == d || slices.Contains(p.Earlier, d)) }
 			lost = slices.DeleteFunc(lost, isKept)

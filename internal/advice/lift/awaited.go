@@ -29,7 +29,7 @@ func (g *Group) isBehindItsRecordings(d proto.Domain) bool {
 	situation := g.situation()
 	isRecorded := func(t *facts.Traits) bool { return t.IsRecorded && situation.MatchesTorch(t) }
 	for f := range situation.Cells.Select(facts.Filter{Domain: d, Test: isRecorded}) {
-		if situation.HasSettings(f) || f.Recording.Index < g.Stored.LastFitted() {
+		if situation.HasSettings(f) || f.Recording.Index < g.LastFitted {
 			continue
 		}
 		known := formulaset.ListNeedsIn(g.Needs(), f.Domain())

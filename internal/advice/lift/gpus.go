@@ -69,8 +69,8 @@ func (g *Group) raiseToGPUs(c proto.Coefficients) (proto.Coefficients, raises.GP
 func (today context) update(fitted proto.Bytes) proto.Bytes {
 	wanted := withMargin(today.bytes)
 	more := wanted - fitted
-	rises := more > registry.Tolerance || (more > 0 && today.change.Outside > 0)
-	falls := more < -registry.Tolerance && today.mayFall
+	rises := more > facts.Tolerance || (more > 0 && today.change.Outside > 0)
+	falls := more < -facts.Tolerance && today.mayFall
 	if rises || falls {
 		return wanted
 	}
@@ -134,7 +134,7 @@ func (g *Group) findDriverChange() (raises.DriverChange, bool) {
 		return raises.DriverChange{}, false
 	}
 	torch := g.Group().Torch
-	key := parts.MemoKey{"driver change", g.table, torch, g.Stored.Models[0].QuotaKind, part.Driver.Version}
+	key := parts.MemoKey{"driver change", g.table, torch, g.Set[0].QuotaKind, part.Driver.Version}
 	return parts.Remember(g.fleet, key, func() raises.DriverChange {
 		cells := g.table.Cells.Overview().Examples()
 		return raises.FindDriverChange(g.fleet, g.situation(), part.Driver.Version, torch, cells)

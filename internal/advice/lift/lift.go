@@ -18,7 +18,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Group is one stored fit, with all that is known of its job now. It serves one goroutine.
@@ -46,21 +45,21 @@ type Group struct {
 }
 
 // Open returns a group as it is served today.
-func Open(fleet *parts.Fleet, stored *registry.CoefficientSet) *Group {
-	table := fleet.TableOf(stored.Models[0].Origin, stored.Models[0].Group)
-	return Group{Fit: table.FitOf(stored), fleet: fleet, table: table}.start()
+func Open(fleet *parts.Fleet, fit *facts.Fit) *Group {
+	table := fleet.TableOf(fit.Set[0].Origin, fit.Group())
+	return Group{Fit: fit, fleet: fleet, table: table}.start()
 }
 
 // OpenAsStored returns a group whose pieces stay as they were stored, as a pin needs them.
-func OpenAsStored(fleet *parts.Fleet, stored *registry.CoefficientSet) *Group {
-	g := Open(fleet, stored)
+func OpenAsStored(fleet *parts.Fleet, fit *facts.Fit) *Group {
+	g := Open(fleet, fit)
 	g.isAsStored = true
 	return g
 }
 
 func (g Group) start() *Group {
 	g.situation = sync.OnceValue(g.openSituation)
-	g.sizes = sync.OnceValue(formulaset.Set(g.Stored.Models).Sizes)
+	g.sizes = sync.OnceValue(g.Set.Sizes)
 	g.checks = sync.OnceValue(func() []*facts.Fact { return g.situation().Checks() })
 	g.vouched = sync.OnceValue(func() facts.Vouched { return models.Vouch(g.situation().Knowledge, g.checks()) })
 	g.needs = sync.OnceValue(g.listNeeds)
@@ -85,9 +84,10 @@ func (g *Group) forPart(part parts.Part, ownSizes formulaset.Sizes) *Group {
 // openSituation also takes in the runs of the job's newer versions, as long as this formula answers for those.
 func (g *Group) openSituation() parts.Situation {
 	group := g.Group()
-	settings := facts.Settings{Env: group.Env, Kind: g.Stored.Models[0].QuotaKind, Torch: group.Torch}
+	settings := facts.Settings{Env: group.Env, Kind: g.Set[0].QuotaKind, Torch: group.Torch}
 	situation := g.fleet.Open(g.table, settings)
-	others := g.fleet.ListSuccessors(g.table, g.hasFormulaFor)
+	hasCap := func(version proto.Workload) bool { return g.fleet.HasCapLike(g.Fit, version) }
+	others := g.fleet.ListSuccessors(g.table, hasCap)
 	if part := g.standsInFor; part != nil && part.OwnTable() != nil {
 		others = lists.AddNew(others, part.OwnTable())
 	}
@@ -95,14 +95,6 @@ func (g *Group) openSituation() parts.Situation {
 		situation.Knowledge = g.fleet.WithRunsOf(situation.Knowledge, other)
 	}
 	return situation
-}
-
-// hasFormulaFor reports whether a version of the job has a cap for the group's GPU, driver and settings.
-func (g *Group) hasFormulaFor(version proto.Workload) bool {
-	like := g.Stored.Models[0]
-	like.Group.Workload = version
-	set := g.fleet.View.Coefficients[registry.KeyOf(like)]
-	return set != nil && slices.ContainsFunc(set.Models, proto.Coefficients.IsLimit)
 }
 
 // HasCap reports whether the fit has more than peaks.
@@ -138,7 +130,7 @@ func (g *Group) liftAll() formulaset.Set {
 // findLacks returns the pieces of the fit that are too low, by their domain.
 func (g *Group) findLacks() map[proto.Domain]lack {
 	lacks := map[proto.Domain]lack{}
-	for _, c := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
+	for _, c := range g.Set.Target(proto.TargetCap) {
 		if found := g.findOwnLack(c, g.needs()); found.bytes > 0 {
 			lacks[c.Domain] = found
 		}
@@ -183,12 +175,12 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	d := pinned.Domain
 	doubts := g.listMisfits(d).With(g.takenBack())
-	if g.Stored.IsDraft() { // its torch or driver is new, and is still being tested
+	if g.IsDraft() { // its torch or driver is new, and is still being tested
 		doubts = doubts.With(wording.Untested())
 	}
 	vouched := g.situation().Vouched().WithoutChecks()
 	isOfOtherTorch := pinned.Group.Torch != g.Group().Torch
-	if isOfOtherTorch || g.fleet.View.Removed > g.Stored.Index {
+	if isOfOtherTorch || g.fleet.HasRemovedSince(g.Index) {
 		vouched = g.Extend(g.vouched(), pinned)
 	}
 	if !g.hasLostItsCells() {
@@ -224,14 +216,14 @@ func (g *Group) listMisfits(d proto.Domain) (warnings warning.List) {
 
 // findHighRun names the run that holds a piece up most, if there is one.
 func (g *Group) findHighRun(d proto.Domain) warning.Warning {
-	highest := facts.Peak{Bytes: registry.Tolerance}
+	highest := facts.Peak{Bytes: facts.Tolerance}
 	for _, higher := range g.situation().Higher() {
 		surplus := g.findSurplus(higher.Need, g.needs())
 		if surplus.Bytes > highest.Bytes && len(higher.Reach().Within(d)) > 0 {
 			highest = surplus
 		}
 	}
-	if highest.Bytes == registry.Tolerance {
+	if highest.Bytes == facts.Tolerance {
 		return warning.Warning{}
 	}
 	return wording.HighRun(highest.Run, highest.Bytes)

@@ -142,7 +142,7 @@ func (m *Merged) add(a parts.Answered[[]*Group], mayCut bool) {
 	}
 	isListed := func(missing proto.MissingFormula) bool { return missing.Group.Driver == a.Driver.Version }
 	if isEstimated && !slices.ContainsFunc(m.Missing, isListed) {
-		m.Missing = append(m.Missing, describeMissing(m.Base.Stored.Models[0], a.Driver.Version))
+		m.Missing = append(m.Missing, describeMissing(m.Base.Set[0], a.Driver.Version))
 	}
 }
 

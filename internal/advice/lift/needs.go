@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // need is what one size is known to need inside the allocator.
@@ -57,7 +56,7 @@ func (g *Group) findOwnLack(c proto.Coefficients, needs []need) lack {
 // below it does.
 func (g *Group) listNeeds() (needs []need) {
 	situation := g.situation()
-	for _, piece := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
+	for _, piece := range g.Set.Target(proto.TargetCap) {
 		needs = append(needs, lists.Map(g.NeedsAbove(piece), readStoredNeed)...)
 		needs = append(needs, lists.Map(situation.NeedsAbove(piece), readNeed)...)
 	}
@@ -93,7 +92,7 @@ func capOf(boundary proto.Bytes) proto.Bytes {
 // to the needs of its other sizes.
 func (g *Group) findSurplus(known facts.Need, needs []need) facts.Peak {
 	expected := known.Result
-	for _, c := range g.Stored.Models {
+	for _, c := range g.Set {
 		if !known.HasResult && c.Target == proto.TargetCap && c.Domain.Contains(known.SeqLen, known.Batch) {
 			others := lists.Keep(needs, func(n need) bool { return !n.isOfHighRun })
 			expected = c.Bytes(known.SeqLen, known.Batch) + g.findInside(c) + g.findOwnLack(c, others).bytes
@@ -105,7 +104,7 @@ func (g *Group) findSurplus(known facts.Need, needs []need) facts.Peak {
 // findIncluded returns the excess that the fit has allowed for around a size.
 func (g *Group) findIncluded(higher facts.Higher) proto.Bytes {
 	if len(g.Needs()) == 0 { // the fit of an older release is made again only for a larger excess than this
-		return registry.Tolerance
+		return facts.Tolerance
 	}
 	return higher.IncludedIn(g.Needs())
 }
@@ -125,7 +124,7 @@ func (g *Group) spread(surplus proto.Bytes, from facts.Higher) (needs []need) {
 			grow(stored)
 		}
 	}
-	for _, c := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
+	for _, c := range g.Set.Target(proto.TargetCap) {
 		for _, d := range reach.Within(c.Domain) {
 			if slices.ContainsFunc(needs, func(n need) bool { return d.Contains(n.SeqLen, n.Batch) }) {
 				continue
@@ -162,7 +161,7 @@ func (g *Group) listNeedsOfPin(pinned proto.Coefficients, hasGrown bool) (needs 
 		shown := g.situation().NeedsAbove(pinned)
 		return slices.Concat(g.needs(), lists.Map(stored, readStoredNeed), lists.Map(shown, readNeed))
 	}
-	for _, piece := range formulaset.Set(g.Stored.Models).Target(proto.TargetCap) {
+	for _, piece := range g.Set.Target(proto.TargetCap) {
 		for _, size := range listSharedCorners(d, piece.Domain) {
 			needs = append(needs, need{Need: g.inferNeed(piece, size), isOfFit: true})
 		}

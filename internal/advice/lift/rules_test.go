@@ -55,7 +55,7 @@ func open(t *testing.T, view registry.View) *lift.Group {
 	stored := &registry.CoefficientSet{Key: registry.KeyOf(set[0]), Models: set, Index: swept.AppliedIndex}
 	view.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{stored.Key: stored}
 	fleet := &parts.Fleet{Reader: facts.Reader{View: view, Index: &facts.Index{}}, Pools: &parts.PoolCache{}}
-	return lift.Open(fleet, stored)
+	return lift.Open(fleet, fleet.FitOf(stored))
 }
 
 func TestWhatAFormulaIsServedWith(t *testing.T) {

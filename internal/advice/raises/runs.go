@@ -7,7 +7,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // runs makes sure that no answer lies below a run that counts. A boundary comes from one recording or prediction, and
@@ -58,7 +57,7 @@ func coverTensors(in Input, f boundary.Finding, need facts.Need) boundary.Findin
 	if in.LimitsProcess() && tensors > 0 {
 		tensors += in.Outside.Least
 	}
-	if tensors > f.Boundary+registry.Tolerance {
+	if tensors > f.Boundary+facts.Tolerance {
 		tensors = max(tensors, in.UnderQuotaKind(need.Enough))
 	}
 	return raiseTo(f, tensors, need.Tensors.Run)

@@ -60,7 +60,7 @@ func (s *Source) evaluateTerms(q answer.Question) map[[2]string]sized {
 		return nil
 	}
 	newest := slices.MaxFunc(oq.main.Formulas(), func(a, b boundary.Formula) int {
-		return cmp.Compare(a.Fit.Stored.Index, b.Fit.Stored.Index)
+		return cmp.Compare(a.Fit.Index, b.Fit.Index)
 	}).Fit
 	out := map[[2]string]sized{}
 	bytes := func(v float64) proto.Bytes { return proto.Bytes(min(v, fit.Saturated)) }

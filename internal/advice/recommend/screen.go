@@ -52,12 +52,12 @@ func (oq *openQuestion) listScreens() (screens []screen) {
 // under the job's kind of quota.
 func listServedCaps(finder *boundary.Finder) (caps formulaset.Set) {
 	fits := lists.Keep(finder.Fits(), func(fit *facts.Fit) bool { return finder.UsesTorch(fit.Group().Torch) })
-	hasKind := func(fit *facts.Fit) bool { return fit.Stored.Key.QuotaKind == finder.Kind }
+	hasKind := func(fit *facts.Fit) bool { return fit.Key.QuotaKind == finder.Kind }
 	if slices.ContainsFunc(fits, hasKind) {
 		fits = lists.Keep(fits, hasKind)
 	}
 	for _, fit := range fits {
-		caps = append(caps, lift.Open(finder.Fleet(), fit.Stored).Serve().Target(proto.TargetCap)...)
+		caps = append(caps, lift.Open(finder.Fleet(), fit).Serve().Target(proto.TargetCap)...)
 	}
 	return caps
 }

@@ -22,7 +22,7 @@ func (l *Line) findSwept() proto.Range {
 	}
 	domains := append(formulaset.Sizes{}, finder.Models.Vouched().Between...)
 	for _, fit := range finder.Fits() {
-		domains = append(domains, formulaset.Set(fit.Stored.Models).Sizes()...)
+		domains = append(domains, fit.Set.Sizes()...)
 	}
 	for _, d := range domains {
 		if along, crosses := l.cross(d); crosses {
