@@ -86,7 +86,7 @@ func isOfOtherStack(reason proto.UncoveredReason) bool {
 
 // addJobReason notes that a result is not of the job that would run on the GPU, if that is so.
 func (c *Coverage) addJobReason(result Result, gpu GPU) {
-	if why := gpu.Installed.explainChange(result.Claim); why != "" {
+	if why := gpu.explainChange(result.Claim); why != "" {
 		c.Reason = proto.UncoveredJobChanged
 		c.Detail = why
 	} else if result.IgnoredVariable != "" {

@@ -304,3 +304,12 @@ func TestATotalInPlaceOfTheUsableMemoryIsNoChange(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestAResultWhoseVariableWasIgnoredHoldsNowhere(t *testing.T) {
+	result := usualResult()
+	result.IgnoredVariable = "TORCH_COMPILE_DISABLE"
+	got := Check(result, usualGPU())
+	if got.Reason != proto.UncoveredVariable || !strings.Contains(got.Detail, result.IgnoredVariable) {
+		t.Errorf("%+v", got)
+	}
+}

@@ -8,7 +8,7 @@ type GPU struct {
 	Driver string
 	Torch  string
 	// Installed is nil if nothing is known of any agent's jobs.
-	Installed *Installed
+	Installed Installed
 	// Context, Total and Usable are the GPU's last readings, as in Run.
 	Context Reading
 	Total   Reading
@@ -21,6 +21,22 @@ type GPU struct {
 	SetAside bool
 	// Replaced says that it differs, is offline, and that its host has got another GPU since.
 	Replaced bool
+}
+
+// Installed says which copy of each job a GPU's agent has. GPUs of one stack whose agents say the same share one.
+type Installed interface {
+	// ExplainChange says why a job's results may not be those of what the agent would run, or returns "" if they are.
+	ExplainChange(claim Claim) string
+	// MayRun reports whether the agent may still have a version of a job, or lacks the job altogether.
+	MayRun(version proto.Workload) bool
+}
+
+// explainChange is that of Installed, or "" if nothing is known of the agent's jobs.
+func (g GPU) explainChange(claim Claim) string {
+	if g.Installed == nil {
+		return ""
+	}
+	return g.Installed.ExplainChange(claim)
 }
 
 // Differences are by how much a GPU's readings lie above the normal ones. Those below are negative.

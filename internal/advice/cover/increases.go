@@ -1,13 +1,10 @@
 package cover
 
-import (
-	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
-)
+import "github.com/oomfleet/oomfleet/proto"
 
 // Increases are those of a whole fleet, sorted by the jobs that they apply to. The zero value has none.
 type Increases struct {
-	byJob map[increaseKey]registry.Increases
+	byJob map[increaseKey]IncreaseList
 }
 
 // increaseKey has no workload for the increases that apply to all.
@@ -17,13 +14,13 @@ type increaseKey struct {
 }
 
 // SortIncreases prepares those of a fleet.
-func SortIncreases(all registry.Increases) Increases {
-	onPool := map[increaseKey]registry.Increases{}
+func SortIncreases(all IncreaseList) Increases {
+	onPool := map[increaseKey]IncreaseList{}
 	for _, i := range all {
 		pool := increaseKey{origin: i.Origin, gpu: i.GPU, driver: i.Driver}
 		onPool[pool] = append(onPool[pool], i)
 	}
-	byJob := map[increaseKey]registry.Increases{}
+	byJob := map[increaseKey]IncreaseList{}
 	for key, increases := range onPool {
 		for _, i := range increases {
 			key.workload = i.Workload
@@ -35,8 +32,8 @@ func SortIncreases(all registry.Increases) Increases {
 	return Increases{byJob}
 }
 
-// For is registry.Increases.For without a look at those of other jobs.
-func (all Increases) For(origin proto.Origin, gpu, driver, workload string) registry.Increases {
+// For is IncreaseList.For without a look at those of other jobs.
+func (all Increases) For(origin proto.Origin, gpu, driver, workload string) IncreaseList {
 	if own := all.byJob[increaseKey{origin, gpu, driver, workload}]; own != nil {
 		return own
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Likeness is all that a Pool reads of a measurement, if its job, GPU model and driver are given. Of two that are
@@ -31,7 +30,7 @@ func (m *Measurement) Likeness(eras Eras) Likeness {
 type Eras []uint64
 
 // With returns the eras with those of some more increases.
-func (e Eras) With(increases registry.Increases) Eras {
+func (e Eras) With(increases IncreaseList) Eras {
 	for _, i := range increases {
 		if i.Workload == "" {
 			e = lists.AddNew(e, i.Index)

@@ -111,3 +111,9 @@ func (p Pool) canMeasureAgain(m *Measurement) bool { return m.IsSwept && p.CanRu
 func (p Pool) CanRun(c *proto.Cell) bool {
 	return (c.Torch == "" || p.HasTorch(c.Torch)) && p.mayRun(c.Workload)
 }
+
+// mayRun reports whether a version of a job may still be on one of the pool's GPUs.
+func (p Pool) mayRun(w proto.Workload) bool {
+	mayHaveIt := func(g Group) bool { return g.Installed == nil || g.Installed.MayRun(w) }
+	return len(p.Groups) == 0 || slices.ContainsFunc(p.Groups, mayHaveIt)
+}

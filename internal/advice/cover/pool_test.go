@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // poolOf returns one GPU of each named kind, on a host of that name.
@@ -87,7 +86,7 @@ func TestOnlyWhatCanBeMeasuredAgainIsOutdated(t *testing.T) {
 func TestStoredIncreasesOutliveTheGPUs(t *testing.T) {
 	record := recordWith(0)
 	record.Cell.Workload.Name = "job"
-	stored := registry.Increases{{Index: 9, Bytes: 7 * mib}, {Index: 11, Bytes: 100 * mib}}
+	stored := IncreaseList{{Index: 9, Bytes: 7 * mib}, {Index: 11, Bytes: 100 * mib}}
 	pool := Pool{Increases: SortIncreases(stored)}
 	if got := pool.Compare(Claim{}, record); got.Outside != 100*mib || !got.Outdated {
 		t.Errorf("%+v", got)
@@ -96,7 +95,7 @@ func TestStoredIncreasesOutliveTheGPUs(t *testing.T) {
 		t.Errorf("the raise inside the allocator is %s", got)
 	}
 	pool = poolOf("usual")
-	pool.Increases = SortIncreases(registry.Increases{{Workload: "job", Index: 11, Bytes: 40 * mib}})
+	pool.Increases = SortIncreases(IncreaseList{{Workload: "job", Index: 11, Bytes: 40 * mib}})
 	record.Run = recordWith(context).Run
 	if !pool.Compare(usualResult().Claim, record).Outdated {
 		t.Error("a cell of a job that has grown is not outdated")

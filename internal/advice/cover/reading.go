@@ -1,11 +1,6 @@
 package cover
 
-import (
-	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
-)
-
-const tolerance = registry.Tolerance
+import "github.com/oomfleet/oomfleet/proto"
 
 // Reading is an amount of memory that may not have been measured. The zero value was not.
 type Reading struct{ bytes proto.Bytes }

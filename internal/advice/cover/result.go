@@ -3,7 +3,6 @@ package cover
 import (
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Result is one measurement of a job, as an answer uses it.
@@ -78,6 +77,6 @@ func (m *Measurement) describe(increases Increases) Run {
 }
 
 // increasesSince returns the increases that the measurement's runs do not include.
-func (m *Measurement) increasesSince(all Increases) registry.Increases {
+func (m *Measurement) increasesSince(all Increases) IncreaseList {
 	return all.For(m.Origin, m.Cell.GPU, m.Cell.Driver, m.Cell.Workload.Name).Since(m.Since)
 }

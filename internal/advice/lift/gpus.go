@@ -8,7 +8,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // context is what a job holds outside the allocator on the GPUs as they are now.
@@ -87,7 +86,7 @@ func (g *Group) findInside(c proto.Coefficients) proto.Bytes {
 }
 
 // listIncreases returns those that the fit does not include.
-func (g *Group) listIncreases() registry.Increases {
+func (g *Group) listIncreases() cover.IncreaseList {
 	situation := g.situation()
 	return situation.IncreasesSince(facts.Lowest(situation.OldestRun(), g.Since()))
 }

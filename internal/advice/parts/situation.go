@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Situation is what is known of a job, with the GPUs that it is held against.
@@ -80,7 +79,7 @@ func (s Situation) UsableNow(f *facts.Fact) proto.Bytes {
 }
 
 // IncreasesSince returns the increases inside the allocator that results from a raft index on do not include.
-func (s Situation) IncreasesSince(index uint64) registry.Increases {
+func (s Situation) IncreasesSince(index uint64) cover.IncreaseList {
 	if index == 0 {
 		return nil
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // todaysGPUs raises an answer until it holds on the GPUs as they are now, and says which of them it covers.
@@ -132,7 +131,7 @@ func (c GPUChange) IsOutOfDate() bool { return c.isOutdated || c.Inside > 0 }
 
 // Warning returns the one for an answer that was raised by these amounts. It has no message if nothing has changed.
 // increases are those that the results do not include.
-func (c GPUChange) Warning(driver string, increases registry.Increases) warning.Warning {
+func (c GPUChange) Warning(driver string, increases cover.IncreaseList) warning.Warning {
 	added := c.Inside + c.Outside
 	isOutOfDate := c.IsOutOfDate()
 	switch {

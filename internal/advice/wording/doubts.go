@@ -8,9 +8,9 @@ package wording
 import (
 	"fmt"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func newf(code warning.Code, format string, args ...any) warning.Warning {
@@ -164,7 +164,7 @@ func Extrapolated(seqLen, batch int, fitted proto.Domain) warning.Warning {
 
 // OutOfDate is for results from before a change, for which an amount was added. grown is zero unless a run has shown
 // that the job has grown.
-func OutOfDate(driver string, added proto.Bytes, grown registry.GrownRun) warning.Warning {
+func OutOfDate(driver string, added proto.Bytes, grown cover.GrownRun) warning.Warning {
 	text := "the firmware or software has changed since some of these results were measured under driver " + driver
 	if grown.Task != "" {
 		text = fmt.Sprintf("the job has grown since some of these results were measured, "+

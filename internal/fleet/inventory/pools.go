@@ -84,8 +84,8 @@ func (p Pools) with(survey *jobchange.Survey) Pools {
 	p.byKey = maps.Clone(p.byKey)
 	for key, pool := range p.byKey {
 		pool.Groups = lists.Map(pool.Groups, func(g cover.Group) cover.Group {
-			if g.Installed != nil {
-				g.Installed = &cover.Installed{Survey: survey, GPU: g.Installed.GPU}
+			if old, isKnown := g.Installed.(*installedJobs); isKnown {
+				g.Installed = &installedJobs{survey: survey, gpu: old.gpu}
 			}
 			return g
 		})
@@ -105,7 +105,7 @@ func describeWith(survey *jobchange.Survey) Pools {
 	}
 	verdicts := Judge(v)
 	contextsInRuns := sync.OnceValue(func() map[proto.AgentID]cover.Reading { return findContextsInRuns(v) })
-	installed := sharedJobs{survey: survey, byText: map[string]*cover.Installed{}}
+	installed := sharedJobs{survey: survey, byText: map[string]*installedJobs{}}
 	builders := map[poolKey]*poolBuilder{}
 	for _, id := range slices.Sorted(maps.Keys(verdicts)) {
 		stored := verdicts[id].gpu
@@ -141,10 +141,10 @@ func listCheckedCells(v registry.View) map[registry.Key]bool {
 // sharedJobs gives GPUs whose agents have the same jobs one description of them, so that they stay in one group.
 type sharedJobs struct {
 	survey *jobchange.Survey
-	byText map[string]*cover.Installed
+	byText map[string]*installedJobs
 }
 
-func (s sharedJobs) of(gpu *registry.GPU) *cover.Installed {
+func (s sharedJobs) of(gpu *registry.GPU) cover.Installed {
 	jobs := s.survey.View().Jobs
 	if jobs.Index == 0 {
 		return nil
@@ -155,7 +155,7 @@ func (s sharedJobs) of(gpu *registry.GPU) *cover.Installed {
 		text += fmt.Sprintf("%q %#v %q %q", agent.Commands, agent.States, agent.Versions, agent.Copies)
 	}
 	if s.byText[text] == nil {
-		s.byText[text] = &cover.Installed{Survey: s.survey, GPU: gpu}
+		s.byText[text] = &installedJobs{survey: s.survey, gpu: gpu}
 	}
 	return s.byText[text]
 }

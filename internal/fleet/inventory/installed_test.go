@@ -1,20 +1,21 @@
-package cover
+package inventory
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func command(text string) proto.Workload {
+func commandJob(text string) proto.Workload {
 	return proto.Workload{Name: "fold", Params: map[string]string{proto.ParamCommand: text}}
 }
 
 func TestEachVersionOfAJobAgainstEachAgent(t *testing.T) {
-	first := command("python job.py")
+	first := commandJob("python job.py")
 	id := first.JobID(proto.OriginMeasured)
 	copyOf := func(id proto.CopyID, version, script, library string) registry.Copy {
 		parts := proto.Parts{"file job.py": script, "package layers": library}
@@ -48,7 +49,6 @@ func TestEachVersionOfAJobAgainstEachAgent(t *testing.T) {
 		"old agent":                   {2, agent(text), first, ""},
 		"old agent, changed on other": {3, agent(text), first, "has not said"},
 	} {
-		gpu := usualGPU()
 		stored := &registry.GPU{Sighting: registry.Sighting{ID: "gpu", Origin: proto.OriginMeasured}}
 		var view registry.View
 		view.Inventory.GPUs = map[proto.AgentID]*registry.GPU{stored.ID: stored}
@@ -56,22 +56,13 @@ func TestEachVersionOfAJobAgainstEachAgent(t *testing.T) {
 		if c.copies > 0 {
 			view.Jobs.Known = map[proto.JobID]*registry.Job{id: {ID: id, Copies: copies[:c.copies]}}
 		}
-		gpu.Installed = &Installed{Survey: jobchange.NewSurvey(view), GPU: stored}
-		result := usualResult()
-		result.Workload = c.result
-		got := Check(result, gpu)
-		isNamed := got.Status == Unknown && got.Reason == proto.UncoveredJobChanged
+		context := cover.ReadingOf(500 * proto.MiB)
+		gpu := cover.GPU{Context: context, Installed: &installedJobs{survey: jobchange.NewSurvey(view), gpu: stored}}
+		result := cover.Result{Claim: cover.Claim{Workload: c.result}, Run: cover.Run{Context: context}}
+		got := cover.Check(result, gpu)
+		isNamed := got.Status == cover.Unknown && got.Reason == proto.UncoveredJobChanged
 		if isNamed != (c.want != "") || !strings.Contains(got.Detail, c.want) {
 			t.Errorf("%s: %+v, want %q", name, got, c.want)
 		}
-	}
-}
-
-func TestAResultWhoseVariableWasIgnoredHoldsNowhere(t *testing.T) {
-	result := usualResult()
-	result.IgnoredVariable = "TORCH_COMPILE_DISABLE"
-	got := Check(result, usualGPU())
-	if got.Reason != proto.UncoveredVariable || !strings.Contains(got.Detail, result.IgnoredVariable) {
-		t.Errorf("%+v", got)
 	}
 }
