@@ -53,7 +53,7 @@ func (pr *Predictor) fitPeaks(ctx context.Context, f plan.Fit) ([]proto.Coeffici
 	p := peakFit{Fit: f, known: map[envelope.Size]bool{}}
 	p.weights, p.outside = fixedMemory(f)
 	p.addCells()
-	answers, found := pr.openFleet(ctx, abort).OpenGroup(f.Key, f.Group)
+	answers, found := pr.openFleet(ctx, abort).OpenGroup(f.Key.Origin, f.Key.QuotaKind, f.Group)
 	if found && len(p.known) > 1 {
 		p.addSizesBetween(answers)
 	}

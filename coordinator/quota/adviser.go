@@ -164,7 +164,7 @@ func (a Adviser) Remark(cells []proto.CellReport) {
 	source := a.source()
 	for i, c := range cells {
 		if c.State == proto.CellPredicted && c.Reason == "" {
-			cells[i].Reason = source.ExplainExcess(registry.Key{Origin: c.Origin, Cell: c.ID})
+			cells[i].Reason = source.ExplainExcess(c.Origin, c.ID)
 		}
 	}
 }

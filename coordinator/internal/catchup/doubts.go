@@ -71,7 +71,7 @@ func (j *jobJudge) groupBySettings(cells []proto.Cell, model string) [][]proto.C
 // isPredictedTooLarge reports whether a place was never run, because it would exceed the card or the matrix's limit.
 func (j *jobJudge) isPredictedTooLarge(at place, model string) bool {
 	return j.hasTwin(at, model, func(r *registry.Record) bool {
-		return r.State() == proto.CellPredicted && j.answers.ExplainExcess(r.Key) != ""
+		return r.State() == proto.CellPredicted && j.answers.ExplainExcess(r.Key.Origin, r.Key.Cell) != ""
 	})
 }
 

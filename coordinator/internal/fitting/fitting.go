@@ -41,7 +41,7 @@ type Fit struct {
 
 // Open prepares a fit. It returns false if the fleet no longer has the group's cells.
 func Open(source *recommend.Source, planned plan.Fit) (*Fit, bool) {
-	answers, isKnown := source.OpenGroup(planned.Key, planned.Group)
+	answers, isKnown := source.OpenGroup(planned.Key.Origin, planned.Key.QuotaKind, planned.Group)
 	if !isKnown {
 		return nil, false
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
-	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -42,7 +41,7 @@ type Filter struct {
 
 // NewFilter returns the filter of a request. The book tells whether a version is a full or a shortened one.
 func NewFilter(book revision.Book, q Request) Filter {
-	q.Params = parts.SpellAsSwept(book.View, q.Workload, q.Params)
+	q.Params = book.SpellAsSwept(q.Workload, q.Params)
 	var wantEnv, wantChunk string
 	if q.Env != nil {
 		wantEnv = cmp.Or(proto.EnvString(q.Env), "none")

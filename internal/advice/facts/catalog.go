@@ -1,9 +1,11 @@
 package facts
 
 import (
+	"iter"
 	"maps"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -53,4 +55,32 @@ func (r Reader) HasFormulasFor(driver, torch string) (hasDriver, hasTorch bool) 
 	x := r.lock()
 	defer x.mu.Unlock()
 	return x.catalog.drivers[driver] > 0, x.catalog.torches[torch] > 0
+}
+
+// Workloads iterates over all that were swept or imported, in no order, and some more than once.
+func (r Reader) Workloads() iter.Seq[proto.Workload] {
+	return func(yield func(proto.Workload) bool) {
+		for _, set := range r.View.Coefficients {
+			if len(set.Models) > 0 && !yield(set.Models[0].Group.Workload) {
+				return
+			}
+		}
+		for _, sweep := range r.View.Sweeps {
+			for _, w := range r.View.JobsOf(sweep) {
+				if !yield(w) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// ListSweptAt returns the workloads of the sweep that was submitted at a raft index, if there is one.
+func (r Reader) ListSweptAt(index uint64) []proto.Workload {
+	for _, sweep := range r.View.Sweeps {
+		if sweep.Index == index {
+			return r.View.JobsOf(sweep)
+		}
+	}
+	return nil
 }

@@ -222,8 +222,8 @@ func (r Reader) isOnlyReported(t *Table, size Size) (hasCell bool) {
 }
 
 // FindPredicted returns a cell that has a prediction, with the largest quota that its matrix allows, or nil.
-func (r Reader) FindPredicted(key registry.Key) (f *Fact, mostQuota proto.Bytes) {
-	record := r.View.Records.Get(key)
+func (r Reader) FindPredicted(origin proto.Origin, id proto.CellID) (f *Fact, mostQuota proto.Bytes) {
+	record := r.View.Records.Get(registry.Key{Origin: origin, Cell: id})
 	if record == nil {
 		return nil, 0
 	}

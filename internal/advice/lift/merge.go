@@ -48,7 +48,7 @@ func Merge(fleet *parts.Fleet, groups []*Group, drivers []parts.Driver, mayCut b
 	}
 	m.Base = chooseBase(answers)
 	m.Set = slices.Clone(m.Base.Serve())
-	m.Versions = parts.DescribeVersions(answers)
+	m.Versions = parts.DescribeVersions(fleet, answers)
 	for _, a := range answers {
 		m.add(a, mayCut)
 	}

@@ -7,10 +7,9 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/lift"
-	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/test/advicetest"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // The job needs 10 MiB for each token. It was swept at the lengths 100 and 200, and checked at 180.
@@ -18,7 +17,7 @@ var (
 	short   = viewtest.Measured(100, 1000)
 	long    = viewtest.Measured(200, 2000)
 	checked = viewtest.Checked(180, 1800)
-	swept   = viewtest.View(short, long, checked)
+	swept   = advicetest.Swept(short, long, checked)
 )
 
 // piece returns a cap for the lengths from 100 to 200 that lies some MiB above the need. Its reserve has 716 more.
@@ -40,8 +39,8 @@ func piece(target string, above int) proto.Coefficients {
 	return c
 }
 
-// open returns a fit of the sweep, with a margin of 20 MiB, in a registry that may know more by now.
-func open(t *testing.T, view registry.View) *lift.Group {
+// open returns a fit of the sweep, with a margin of 20 MiB, in a fleet that may know more by now.
+func open(t *testing.T, today advicetest.Fleet) *lift.Group {
 	var survey formulaset.Survey
 	for _, length := range []int{100, 200} {
 		need := viewtest.MiB(10 * length)
@@ -52,33 +51,33 @@ func open(t *testing.T, view registry.View) *lift.Group {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored := &registry.CoefficientSet{Key: registry.KeyOf(set[0]), Models: set, Index: swept.AppliedIndex}
-	view.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{stored.Key: stored}
-	fleet := &parts.Fleet{Reader: facts.Reader{View: view, Index: &facts.Index{}}, Pools: &parts.PoolCache{}}
-	return lift.Open(fleet, fleet.FitOf(stored))
+	today.Formulas = set
+	fleet := today.Open()
+	table := fleet.TableOf(viewtest.Origin, viewtest.Group())
+	return lift.Open(fleet, fleet.Open(table, facts.Settings{}).Fits()[0])
 }
 
 func TestWhatAFormulaIsServedWith(t *testing.T) {
 	for _, row := range []struct {
-		name string
-		view registry.View
+		name  string
+		fleet advicetest.Fleet
 		// want has the cap and the reserve at length 150, and the reasons not to trust them.
 		want string
 	}{
 		{"as it was fitted", swept, "1520 2236"},
-		{"no margin for a run within its own", viewtest.View(short, long, viewtest.Checked(180, 1820)), "1520 2236"},
+		{"no margin for a run within its own", advicetest.Swept(short, long, viewtest.Checked(180, 1820)), "1520 2236"},
 		{
 			"up to the quota of a size that needs more",
-			viewtest.View(short, long, viewtest.Checked(180, 1900)), "1620 2336 missed",
+			advicetest.Swept(short, long, viewtest.Checked(180, 1900)), "1620 2336 missed",
 		},
-		{"the job's growth", viewtest.WithGrowth(swept, 300), "1820 2536 out_of_date"},
+		{"the job's growth", swept.WithGrowth(300), "1820 2536 out_of_date"},
 		{
 			"the context of the largest GPU, in the reserve alone",
-			viewtest.WithGPUs(swept, viewtest.GPU{}, viewtest.GPU{MoreContext: 64}), "1520 2300",
+			swept.WithGPUs(viewtest.GPU{}, viewtest.GPU{MoreContext: 64}), "1520 2300",
 		},
-		{"no trust without a check run", viewtest.View(short, long), "1520 2236 untested"},
+		{"no trust without a check run", advicetest.Swept(short, long), "1520 2236 untested"},
 	} {
-		served := open(t, row.view).Serve()
+		served := open(t, row.fleet).Serve()
 		limit := served.Target(proto.TargetCap)[0]
 		reserve := served.Target(proto.TargetReserve)[0]
 		got := fmt.Sprintf("%d %d", limit.Bytes(150, 1)/proto.MiB, reserve.Bytes(150, 1)/proto.MiB)
@@ -92,20 +91,20 @@ func TestWhatAFormulaIsServedWith(t *testing.T) {
 }
 
 func TestWhenAPinIsTooLow(t *testing.T) {
-	largerContext := viewtest.WithGPUs(swept, viewtest.GPU{MoreContext: 64})
+	largerContext := swept.WithGPUs(viewtest.GPU{MoreContext: 64})
 	for _, row := range []struct {
-		name string
-		view registry.View
-		pin  proto.Coefficients
-		want int
+		name  string
+		fleet advicetest.Fleet
+		pin   proto.Coefficients
+		want  int
 	}{
 		{"not for lying below the newest fit", swept, piece(proto.TargetCap, 0), 0},
 		{"below a need, it lacks the margin too", swept, piece(proto.TargetCap, -2), 22},
-		{"after the job has grown", viewtest.WithGrowth(swept, 300), piece(proto.TargetCap, 20), 300},
+		{"after the job has grown", swept.WithGrowth(300), piece(proto.TargetCap, 20), 300},
 		{"a reserve, under a larger context", largerContext, piece(proto.TargetReserve, 20), 64},
 		{"but not its cap", largerContext, piece(proto.TargetCap, 20), 0},
 	} {
-		if got := open(t, row.view).Lack(row.pin); got != viewtest.MiB(row.want) {
+		if got := open(t, row.fleet).Lack(row.pin); got != viewtest.MiB(row.want) {
 			t.Errorf("%s: it lacks %s, want %d MiB", row.name, got, row.want)
 		}
 	}

@@ -4,10 +4,10 @@ import (
 	"cmp"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 )
 
 // Answered is a part with its answer, and the results that gave it.
@@ -74,16 +74,16 @@ func saysMore(err, earlier error) bool {
 
 // DescribeVersions says which hosts run which version of the job. It has no message unless the answers come from
 // several.
-func DescribeVersions[A any](answers []Answered[A]) warning.Warning {
-	var used []jobchange.VersionHosts
+func DescribeVersions[A any](f *Fleet, answers []Answered[A]) warning.Warning {
+	var used []facts.VersionInUse
 	for _, same := range lists.Group(answers, func(a Answered[A]) *installation { return a.installation }) {
 		version := same[0].From.Table.Group.Workload
-		used = append(used, jobchange.VersionHosts{Version: version, GPUs: same[0].installation.gpus})
+		used = append(used, facts.VersionInUse{Version: version, GPUs: same[0].installation.gpus})
 	}
 	if len(used) < 2 {
 		return warning.Warning{}
 	}
-	if text := jobchange.DescribeVersions(used); text != "" {
+	if text := f.DescribeVersions(used); text != "" {
 		return wording.SeveralVersions(text)
 	}
 	return warning.Warning{}

@@ -10,30 +10,40 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Fleet is one view of the registry, with the GPUs that the fleet knows. It is safe for concurrent use.
+// Fleet is the facts at one raft index, with the GPUs that the fleet knows. It is safe for concurrent use.
 type Fleet struct {
 	facts.Reader
 	// Now is the current time.
 	Now time.Time
 	// Agents, if set, lists the GPUs that the fleet knows, online or not. Asking for all drivers means their drivers.
 	Agents func() []proto.AgentInfo
-	// Pools is kept from one question to the next. It must not be nil.
-	Pools *PoolCache
+	// Inventory must not be nil.
+	Inventory Inventory
 
 	memo sync.Map
 }
 
 // WithoutGPUs returns the fleet as if it knew no GPU, so that it answers from its results alone.
 func (f *Fleet) WithoutGPUs() *Fleet {
-	bare := &Fleet{Reader: f.Reader, Now: f.Now, Pools: f.Pools}
-	bare.View.Inventory = registry.Inventory{}
-	return bare
+	return &Fleet{Reader: f.Reader.WithoutGPUs(), Now: f.Now, Inventory: noGPUs{}}
 }
+
+// Inventory describes the fleet's GPUs as they are now. It is safe for concurrent use.
+type Inventory interface {
+	// Pool returns the GPUs of a model and driver.
+	Pool(origin proto.Origin, model, driver string) cover.Pool
+	// ListUnreported returns the hosts of a model's GPUs that have not reported since a restore, once for each GPU.
+	ListUnreported(origin proto.Origin, model string, now time.Time) []string
+}
+
+type noGPUs struct{}
+
+func (noGPUs) Pool(proto.Origin, string, string) cover.Pool { return cover.Pool{} }
+
+func (noGPUs) ListUnreported(proto.Origin, string, time.Time) []string { return nil }
 
 // MemoKey is the name of a value, and all that it depends on.
 type MemoKey [7]any
@@ -48,31 +58,9 @@ func Remember[T any](f *Fleet, key MemoKey, compute func() T) T {
 	return value.(T)
 }
 
-// PoolCache keeps the description of the GPUs up to date. The zero value is ready, and safe for concurrent use.
-type PoolCache struct {
-	mu    sync.Mutex // guards pools
-	pools inventory.Pools
-}
-
-func (c *PoolCache) describe(v registry.View) inventory.Pools {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.pools = c.pools.Next(v)
-	return c.pools
-}
-
-// describeGPUs returns the fleet's GPUs as they are now.
-func (f *Fleet) describeGPUs() inventory.Pools {
-	known := f.View.Inventory
-	if len(known.GPUs) == 0 && len(known.Increases) == 0 {
-		return inventory.Pools{}
-	}
-	return Remember(f, MemoKey{"pools"}, func() inventory.Pools { return f.Pools.describe(f.View) })
-}
-
 // pool returns the GPUs of a table's model that have a driver.
 func (f *Fleet) pool(t *facts.Table, driver string) cover.Pool {
-	return f.describeGPUs().Get(t.Origin, t.Group.GPU, driver)
+	return f.Inventory.Pool(t.Origin, t.Group.GPU, driver)
 }
 
 // Gaps is what an answer does not cover.
@@ -86,7 +74,7 @@ type Gaps struct {
 // drivers.
 func (f *Fleet) FindGaps(origin proto.Origin, model string, drivers []string, covered []cover.Part) (gaps Gaps) {
 	for _, driver := range drivers {
-		gpus := f.describeGPUs().Get(origin, model, driver)
+		gpus := f.Inventory.Pool(origin, model, driver)
 		gaps.GPUs = append(gaps.GPUs, gpus.FindGaps(covered)...)
 		isMeasured := slices.ContainsFunc(covered, func(part cover.Part) bool { return part.Driver == driver })
 		if len(gpus.Groups) == 0 && !isMeasured {
@@ -99,7 +87,7 @@ func (f *Fleet) FindGaps(origin proto.Origin, model string, drivers []string, co
 // FindCommonGaps returns the GPUs of a model with some drivers on which any answer may be too low.
 func (f *Fleet) FindCommonGaps(origin proto.Origin, model string, drivers ...string) (gaps Gaps) {
 	for _, driver := range drivers {
-		gaps.GPUs = append(gaps.GPUs, f.describeGPUs().Get(origin, model, driver).FindCommonGaps()...)
+		gaps.GPUs = append(gaps.GPUs, f.Inventory.Pool(origin, model, driver).FindCommonGaps()...)
 	}
 	return gaps
 }

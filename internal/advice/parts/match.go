@@ -30,7 +30,7 @@ type Match struct {
 // running, it returns their empty table, so that the caller can tell the user to wait. The error is a *answer.Refusal.
 func (f *Fleet) Match(q answer.Question) (Match, error) {
 	if !q.ExactParams {
-		q.Params = SpellAsSwept(f.View, q.Workload, q.Params)
+		q.Params = f.SpellAsSwept(q.Workload, q.Params)
 	}
 	all := f.Tables(q.Origin, q.Workload)
 	m := Match{NamesSeveralDrivers: f.namesSeveralDrivers(q, all)}

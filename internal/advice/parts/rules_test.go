@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
+	"github.com/oomfleet/oomfleet/internal/test/advicetest"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -19,12 +19,7 @@ type (
 
 // listParts returns those of a question that names some drivers.
 func listParts(t *testing.T, measured cells, known gpus, drivers string) []parts.Part {
-	view := viewtest.WithGPUs(viewtest.View(measured...), known...)
-	fleet := &parts.Fleet{
-		Reader: facts.Reader{View: view, Index: &facts.Index{}},
-		Pools:  &parts.PoolCache{},
-		Agents: func() []proto.AgentInfo { return viewtest.ListAgents(view) },
-	}
+	fleet := advicetest.Fleet{Cells: measured, GPUs: known}.Open()
 	subject := answer.Subject{Workload: viewtest.Workload, Driver: drivers}
 	match, err := fleet.Match(answer.Question{Subject: subject, Origin: viewtest.Origin, Kind: proto.QuotaAllocator})
 	if err != nil {

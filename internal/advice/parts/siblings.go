@@ -27,12 +27,7 @@ func (f *Fleet) RefuseSiblings(origin proto.Origin, chosen proto.Workload, asked
 	for _, t := range lists.Keep(tables, isChosen) {
 		first = min(first, f.FirstAsked(t))
 	}
-	var siblings []proto.Workload
-	for _, sweep := range f.View.Sweeps {
-		if sweep.Index == first {
-			siblings = lists.Keep(f.View.JobsOf(sweep), matches)
-		}
-	}
+	siblings := lists.Keep(f.ListSweptAt(first), matches)
 	if variant.NamesAmong(siblings).SetsNone(chosen) {
 		return nil
 	}

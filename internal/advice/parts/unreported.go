@@ -1,14 +1,12 @@
 package parts
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -17,10 +15,8 @@ import (
 func (f *Fleet) DescribeUnreported(origin proto.Origin, model string) warning.Warning {
 	return Remember(f, MemoKey{"unreported", origin, model}, func() warning.Warning {
 		var hosts []string
-		for _, gpu := range inventory.ListUnreported(f.View, f.Now) {
-			if gpu.Origin == origin && gpu.Stack.GPU == model {
-				hosts = append(hosts, fmt.Sprintf("%.64s", cmp.Or(gpu.Host, string(gpu.ID))))
-			}
+		for _, host := range f.Inventory.ListUnreported(origin, model, f.Now) {
+			hosts = append(hosts, fmt.Sprintf("%.64s", host))
 		}
 		if len(hosts) == 0 {
 			return warning.Warning{}

@@ -11,7 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // A job's versions are its command lines and the states of its files. A workload's name stands for the versions that
@@ -23,7 +22,7 @@ type installation struct {
 	// choices are the tables of each measured version, the best first: these GPUs' own, the one that they had before,
 	// and then the others, newest first.
 	choices [][]*facts.Table
-	gpus    []*registry.GPU
+	gpus    []facts.Installed
 	// othersDrivers are those under which only other installations run the job.
 	othersDrivers []string
 }
@@ -68,20 +67,20 @@ func (f *Fleet) sortVersions(tables []*facts.Table) [][]*facts.Table {
 func (f *Fleet) listInstallations(s Scope) (installations []*installation) {
 	versions := f.sortVersions(lists.Map(s.Results, func(r Results) *facts.Table { return r.Table }))
 	newest := versionOf(versions[0])
-	var gpus []*registry.GPU
+	var gpus []facts.Installed
 	if len(versions) > 1 {
-		gpus = f.listGPUsWithJob(s, newest)
+		gpus = f.ListInstalled(s.Origin, s.GPU, Versions(s.Drivers), newest)
 	}
 	if len(gpus) == 0 {
 		return []*installation{{version: newest, choices: versions}}
 	}
-	driverOfGPU := func(gpu *registry.GPU) string { return gpu.Stack.Driver }
+	driverOfGPU := func(gpu facts.Installed) string { return gpu.Driver }
 	allDrivers := lists.Distinct(gpus, driverOfGPU)
-	for _, alike := range lists.Group(gpus, func(gpu *registry.GPU) [2]int { return f.rankVersions(gpu, versions) }) {
+	for _, alike := range lists.Group(gpus, func(gpu facts.Installed) [2]int { return rankVersions(gpu, versions) }) {
 		ownDrivers := lists.Distinct(alike, driverOfGPU)
 		installations = append(installations, &installation{
-			version: f.View.JobOn(alike[0].ID, newest).Workload,
-			choices: putFirst(versions, f.rankVersions(alike[0], versions)),
+			version: alike[0].Version,
+			choices: putFirst(versions, rankVersions(alike[0], versions)),
 			gpus:    alike,
 			othersDrivers: lists.Keep(allDrivers, func(driver string) bool {
 				return !slices.Contains(ownDrivers, driver)
@@ -91,30 +90,15 @@ func (f *Fleet) listInstallations(s Scope) (installations []*installation) {
 	return installations
 }
 
-func (f *Fleet) listGPUsWithJob(s Scope, job proto.Workload) (gpus []*registry.GPU) {
-	for _, id := range slices.Sorted(maps.Keys(f.View.Inventory.GPUs)) {
-		gpu := f.View.Inventory.GPUs[id]
-		hasDriver := slices.Contains(Versions(s.Drivers), gpu.Stack.Driver)
-		isAsked := gpu.Origin == s.Origin && gpu.Stack.GPU == s.GPU && hasDriver
-		if isAsked && f.View.JobOn(id, job).Status != registry.JobAbsent {
-			gpus = append(gpus, gpu)
-		}
-	}
-	return gpus
-}
-
 // rankVersions returns the positions of a GPU's own version and of the one before it, or -1 for either.
-func (f *Fleet) rankVersions(gpu *registry.GPU, versions [][]*facts.Table) [2]int {
+func rankVersions(gpu facts.Installed, versions [][]*facts.Table) [2]int {
 	find := func(version proto.Workload) int {
 		return slices.IndexFunc(versions, func(tables []*facts.Table) bool { return versionOf(tables).Equal(version) })
 	}
-	job := versionOf(versions[0])
-	own := find(f.View.JobOn(gpu.ID, job).Workload)
-	earlier, hasChanged := f.View.EarlierJobOn(gpu.ID, job)
-	if !hasChanged {
-		return [2]int{own, -1}
+	if gpu.Earlier == nil {
+		return [2]int{find(gpu.Version), -1}
 	}
-	return [2]int{own, find(earlier)}
+	return [2]int{find(gpu.Version), find(*gpu.Earlier)}
 }
 
 // putFirst moves the versions at some positions to the front. It passes over -1.
@@ -150,13 +134,11 @@ func (f *Fleet) ListSuccessors(t *facts.Table, hasFormula func(proto.Workload) b
 
 // isNextChoice reports whether a table may answer for a GPU that has another version; see installation.choices.
 func (f *Fleet) isNextChoice(t *facts.Table, version proto.Workload, hasFormula func(proto.Workload) bool) bool {
-	for id, gpu := range f.View.Inventory.GPUs {
-		isOnPool := gpu.Origin == t.Origin && gpu.Stack.GPU == t.Group.GPU && gpu.Stack.Driver == t.Group.Driver
-		if !isOnPool || !f.View.JobOn(id, version).Workload.Equal(version) {
+	for _, gpu := range f.ListInstalled(t.Origin, t.Group.GPU, []string{t.Group.Driver}, version) {
+		if !gpu.Version.Equal(version) {
 			continue
 		}
-		earlier, hadAnother := f.View.EarlierJobOn(id, version)
-		if !hadAnother || earlier.Equal(t.Group.Workload) || !hasFormula(earlier) {
+		if gpu.Earlier == nil || gpu.Earlier.Equal(t.Group.Workload) || !hasFormula(*gpu.Earlier) {
 			return true
 		}
 	}
@@ -168,18 +150,10 @@ func (f *Fleet) isNextChoice(t *facts.Table, version proto.Workload, hasFormula 
 func (f *Fleet) DescribeStopped(origin proto.Origin, model string, drivers []string, workload string) warning.Warning {
 	var hosts []string
 	since := f.Now
-	for id, agent := range f.View.Jobs.Agents {
-		gpu := f.View.Inventory.GPUs[id]
-		if gpu == nil || gpu.Online {
-			continue
-		}
-		isAsked := gpu.Origin == origin && gpu.Stack.GPU == model && slices.Contains(drivers, gpu.Stack.Driver)
-		if !isAsked || !f.watches(agent, workload) {
-			continue
-		}
-		hosts = append(hosts, fmt.Sprintf("%.64s", cmp.Or(gpu.Host, string(id))))
-		if gpu.Seen.Before(since) {
-			since = gpu.Seen
+	for _, agent := range f.ListStopped(origin, model, drivers, workload) {
+		hosts = append(hosts, fmt.Sprintf("%.64s", agent.Host))
+		if agent.Seen.Before(since) {
+			since = agent.Seen
 		}
 	}
 	if len(hosts) == 0 {
@@ -187,15 +161,4 @@ func (f *Fleet) DescribeStopped(origin proto.Origin, model string, drivers []str
 	}
 	slices.SortFunc(hosts, lists.CompareNatural)
 	return wording.AgentsStopped(slices.Compact(hosts), f.Now.Sub(since))
-}
-
-// watches reports whether an agent has a workload, and has looked at its files.
-func (f *Fleet) watches(agent *registry.AgentJobs, workload string) bool {
-	for id, state := range agent.States {
-		job := f.View.Jobs.Known[id]
-		if job != nil && job.Workload.Name == workload && state.Copy != "" {
-			return true
-		}
-	}
-	return false
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // Group answers for every size of one group of cells, as Recommend does. Its formulas and check runs are made from
@@ -21,12 +20,12 @@ type Group struct{ *boundary.Finder }
 
 // OpenGroup returns a group of the fleet, with its own runs alone and on the GPUs as they were measured. It returns
 // false if the fleet has no results for it.
-func (s *Source) OpenGroup(key registry.GroupKey, g proto.Group) (Group, bool) {
-	table := s.TableOf(key.Origin, g)
-	settings := facts.Settings{Env: g.Env, Kind: key.QuotaKind, Torch: g.Torch}
+func (s *Source) OpenGroup(origin proto.Origin, kind proto.QuotaKind, g proto.Group) (Group, bool) {
+	table := s.TableOf(origin, g)
+	settings := facts.Settings{Env: g.Env, Kind: kind, Torch: g.Torch}
 	situation := parts.Situation{Knowledge: s.OpenOwn(table, settings)}
 	subject := answer.Subject{Workload: g.Workload.Name, ChunkSize: g.ChunkSize, Env: g.Env}
-	q := answer.Question{Subject: subject, Origin: key.Origin, Kind: key.QuotaKind}
+	q := answer.Question{Subject: subject, Origin: origin, Kind: kind}
 	// Settings that cannot be replayed still get estimates.
 	finder, _ := boundary.Open(s.Fleet, situation, q, boundary.Placement{IsOnMeasuredGPU: true}, s.Tools)
 	return Group{finder}, table.Cells != nil

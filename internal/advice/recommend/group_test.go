@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // A fit asks from several goroutines, and the first questions work out what all others share. Run it with -race too.
@@ -20,7 +19,7 @@ func TestAGroupAnswersSeveralGoroutinesAsItAnswersOne(t *testing.T) {
 	open := func() recommend.Group {
 		source := new(recommend.Index).Open(fleet.View)
 		source.Library = models.Library{Family: readModel, Recording: readTrace}
-		g, ok := source.OpenGroup(registry.KeyOf(proto.Coefficients{Group: swept.Group(), Origin: proto.OriginMeasured, QuotaKind: proto.QuotaAllocator}), swept.Group())
+		g, ok := source.OpenGroup(proto.OriginMeasured, proto.QuotaAllocator, swept.Group())
 		if !ok {
 			t.Fatal("the fleet lacks the group")
 		}

@@ -15,8 +15,7 @@ func TestThePeaksOfAFitHaveNoCacheBeyondTheCard(t *testing.T) {
 		swept := cell(64, 1, recorded(700), onCard, certified(380))
 		source := new(recommend.Index).Open(withModels(fleetOf(swept)).View)
 		source.Library = models.Library{Family: readModel, Recording: readTrace}
-		key := proto.Coefficients{Group: swept.Group(), Origin: proto.OriginMeasured, QuotaKind: proto.QuotaAllocator}
-		group, _ := source.OpenGroup(registry.KeyOf(key), swept.Group())
+		group, _ := source.OpenGroup(proto.OriginMeasured, proto.QuotaAllocator, swept.Group())
 		allocated, reserved := group.PredictPeaks(501, 1)
 		return reserved - allocated
 	}

@@ -150,7 +150,7 @@ func (oq *openQuestion) complete(answers []parts.Answered[boundary.Finding]) bou
 	f := combine(answers)
 	if !oq.source.IsBuiltIn {
 		f = f.Warn(oq.findGaps(f).Warnings()...)
-		f = f.Warn(parts.DescribeVersions(answers), wording.Remark("%s", oq.match.OtherVariants))
+		f = f.Warn(parts.DescribeVersions(oq.source.Fleet, answers), wording.Remark("%s", oq.match.OtherVariants))
 		f = f.Warn(oq.source.DescribeStopped(f.Origin, f.GPU, parts.Versions(oq.match.Drivers), f.Workload))
 		f = f.Warn(oq.source.DescribeUnreported(f.Origin, f.GPU))
 	}

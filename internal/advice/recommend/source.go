@@ -24,16 +24,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
-
-// Index is all that is kept from one question to the next. The zero value is ready, and safe for concurrent use.
-type Index struct {
-	facts   facts.Index
-	pools   parts.PoolCache
-	models  models.Cache
-	streams stream.Cache
-}
 
 // Source answers from one view of a registry. It is safe for concurrent use if its Library is.
 type Source struct {
@@ -45,15 +36,6 @@ type Source struct {
 	IsBuiltIn bool
 
 	streams *stream.Cache
-}
-
-// Open returns a source for a view. The caller sets the fields that it needs.
-func (x *Index) Open(view registry.View) *Source {
-	return &Source{
-		Fleet:   &parts.Fleet{Reader: facts.Reader{View: view, Index: &x.facts}, Pools: &x.pools},
-		Tools:   models.Tools{Cache: &x.models},
-		streams: &x.streams,
-	}
 }
 
 // Recommend returns the quota for one run of a job. Every error is a *answer.Refusal.
@@ -121,12 +103,12 @@ func (s *Source) FindOrigin(workload string, wanted proto.Origin) (_ proto.Origi
 
 // ExplainExcess says why a predicted cell is too large to test: it exceeds its card, or its matrix's quota.max. It
 // returns "" if the cell can run.
-func (s *Source) ExplainExcess(key registry.Key) string {
-	cell, mostQuota := s.FindPredicted(key)
+func (s *Source) ExplainExcess(origin proto.Origin, id proto.CellID) string {
+	cell, mostQuota := s.FindPredicted(origin, id)
 	if cell == nil {
 		return ""
 	}
-	table := s.TableOf(key.Origin, cell.Group())
+	table := s.TableOf(origin, cell.Group())
 	need := cell.Predicted().Boundary.Boundary
 	process := need
 	if !cell.IsWholeProcess() {

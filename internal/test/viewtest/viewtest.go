@@ -209,6 +209,14 @@ func WithGrowth(v registry.View, more int) registry.View {
 	return v
 }
 
+// WithFormulas returns a registry in which these were fitted after all that it has. They must be of one group.
+func WithFormulas(v registry.View, formulas ...proto.Coefficients) registry.View {
+	v.AppliedIndex++
+	stored := &registry.CoefficientSet{Key: registry.KeyOf(formulas[0]), Models: formulas, Index: v.AppliedIndex}
+	v.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{stored.Key: stored}
+	return v
+}
+
 // ListAgents returns those of a registry's GPUs.
 func ListAgents(v registry.View) (agents []proto.AgentInfo) {
 	for _, gpu := range v.Inventory.GPUs {
