@@ -56,6 +56,15 @@ linters:
             - {pkg: os$, desc: *io}
             - {pkg: os/exec, desc: *io}
             - {pkg: syscall, desc: *io}
+        # Package facts reads the registry, and builtin makes one. The two other files hand on a view and name stored values.
+        advice:
+          files:
+            - "${base-path}/internal/advice/**"
+            - "!${base-path}/internal/advice/{facts,builtin}/*.go"
+            - "!${base-path}/internal/advice/{recommend/index,cover/stored}.go"
+            - "!${base-path}/internal/advice/recommend/*_test.go" # they test the whole path
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/storage/registry, desc: the steps after facts take plain values; add what you need to package facts}
         product:
           files: [$all, "!${base-path}/{cmd/internal/check,internal/test}/**", "!${base-path}/**test/*.go", "!${base-path}/queue/memq/*.go", "!$test"]
           deny:

@@ -2,6 +2,9 @@
 // no other advice package has to know whether a cell is settled, cancelled, being measured again or part of a spot
 // check. Every run counts until the registry retires it; see registry.Record.CountedRuns.
 //
+// It also reads all else that the later steps need of the registry: formulas, memory models, sweeps, and the versions
+// of a job that agents have. They get those as plain values.
+//
 // A Fact is one cell. A Table has the facts of one version of a job on one GPU model and driver, and an Index keeps the
 // tables up to date. Knowledge is a table as one question sees it, with its allocator settings, kind of quota and
 // torch.

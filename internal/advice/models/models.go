@@ -99,7 +99,7 @@ func Open(known *facts.Knowledge, settings Settings, tools Tools) *Set {
 		jumps:         sync.OnceValue(known.Jumps),
 		vouched:       sync.OnceValue(func() facts.Vouched { return Vouch(known, s.checks()) }),
 		exploring:     sync.OnceValue(s.findExploring),
-		verdict:       sync.OnceValue(func() verdict { return judgeModel(s.listFairChecks(), known.Noise()) }),
+		verdict:       sync.OnceValue(s.findVerdict),
 		isOutdone:     sync.OnceValue(s.findIfOutdone),
 		recorded:      sync.OnceValue(s.listRecorded),
 		modelBends:    sync.OnceValue(s.findModelBends),

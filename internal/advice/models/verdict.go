@@ -58,9 +58,29 @@ type tally struct {
 	neededMargin, savedByAllowance bool
 }
 
-func judgeModel(checks []*facts.Fact, noise proto.Bytes) (v verdict) {
+// checkResult is a check run that has fitted the card, with the least that it showed its size to need.
+type checkResult struct {
+	facts.CheckRun
+	need proto.Bytes
+}
+
+// listResults leaves out the check runs that show no need.
+func listResults(checks []*facts.Fact) (results []checkResult) {
+	for _, f := range checks {
+		if f.LeastNeed() > 0 && !f.IsTooLarge() {
+			results = append(results, checkResult{*f.Check, f.LeastNeed()})
+		}
+	}
+	return results
+}
+
+func (s *Set) findVerdict() verdict {
+	return judgeModel(lists.Map(splitRounds(s.listFairChecks()), listResults), s.known.Noise())
+}
+
+func judgeModel(rounds [][]checkResult, noise proto.Bytes) (v verdict) {
 	var t tally
-	for _, round := range splitRounds(checks) {
+	for _, round := range rounds {
 		t.addRound(round, noise, v)
 		hasEnough := t.passed >= checkruns.FewestAfterMiss
 		isUnproven := t.missedRounds > 1 || (t.missedRounds == 1 && !hasEnough)
@@ -73,14 +93,13 @@ func judgeModel(checks []*facts.Fact, noise proto.Bytes) (v verdict) {
 }
 
 // addRound counts a round of check runs, whose caps had the margins of the verdict before it.
-func (t *tally) addRound(round []*facts.Fact, noise proto.Bytes, before verdict) {
-	round = lists.Keep(round, func(f *facts.Fact) bool { return f.LeastNeed() > 0 && !f.IsTooLarge() })
-	for _, f := range round {
-		if !f.Check.HasMissed {
-			t.addPass(f.LeastNeed(), f.Check.Cap, noise, before)
+func (t *tally) addRound(round []checkResult, noise proto.Bytes, before verdict) {
+	for _, r := range round {
+		if !r.HasMissed {
+			t.addPass(r.need, r.Cap, noise, before)
 		}
 	}
-	if slices.ContainsFunc(round, hasMissed) {
+	if slices.ContainsFunc(round, func(r checkResult) bool { return r.HasMissed }) {
 		*t = tally{missedRounds: t.missedRounds + 1, neededMargin: true, savedByAllowance: t.savedByAllowance}
 	}
 }

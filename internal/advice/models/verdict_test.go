@@ -9,20 +9,29 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
+
+// newResult returns a check run whose cap came from a prediction with some kind of evidence.
+func newResult(round int, kind sizing.Kind, predictedMiB, neededMiB proto.Bytes) checkResult {
+	limit := sizing.Size(sizing.Evidence{Boundary: predictedMiB * proto.MiB, Kind: kind}, cards.Card{}).Quota
+	need := neededMiB * proto.MiB
+	run := facts.CheckRun{Check: proto.Check{Round: round, Cap: limit}, IsTest: true, HasMissed: need > limit}
+	return checkResult{run, need}
+}
+
+func judge(checks []checkResult) verdict {
+	return judgeModel(lists.Group(checks, func(r checkResult) int { return r.Round }), 0)
+}
 
 func TestACorrectedModelLosesItsAllowanceOnlyOnEvidence(t *testing.T) {
 	// round returns n check runs that need 10,000 MiB, of a model that predicted so many.
-	round := func(number, n int, kind sizing.Kind, predictedMiB proto.Bytes) []*registry.Record {
-		limit := sizing.Size(sizing.Evidence{Boundary: predictedMiB * proto.MiB, Kind: kind}, cards.Card{}).Quota
-		return slices.Repeat([]*registry.Record{{Check: &proto.Check{Round: number, Cap: limit},
-			Settled: &registry.Settlement{State: proto.CellPredicted, Boundary: proto.Boundary{Boundary: 10_000 * proto.MiB}}}}, n)
+	round := func(number, n int, kind sizing.Kind, predictedMiB proto.Bytes) []checkResult {
+		return slices.Repeat([]checkResult{newResult(number, kind, predictedMiB, 10_000)}, n)
 	}
 	const plain, raised = sizing.Predicted, sizing.Approximate
 	miss := round(1, 1, plain, 9000)
 	for name, c := range map[string]struct {
-		checks  []*registry.Record
+		checks  []checkResult
 		inexact bool
 	}{
 		"exact":                          {round(1, 9, plain, 10_000), false},
@@ -33,7 +42,7 @@ func TestACorrectedModelLosesItsAllowanceOnlyOnEvidence(t *testing.T) {
 		"passed thanks to the allowance": {slices.Concat(miss, round(2, 11, raised, 10_000), round(2, 1, raised, 9900)), true},
 		"corrected twice":                {slices.Concat(miss, round(2, 1, raised, 9000), round(3, 9, raised, 10_000)), true},
 	} {
-		if got := judgeModel(lists.Map(c.checks, facts.Read), 0).isInexact; got != c.inexact {
+		if got := judge(c.checks).isInexact; got != c.inexact {
 			t.Errorf("%s: inexact is %t", name, got)
 		}
 	}
@@ -41,14 +50,12 @@ func TestACorrectedModelLosesItsAllowanceOnlyOnEvidence(t *testing.T) {
 
 func TestAModelIsConfirmedOnlyByExactCheckRuns(t *testing.T) {
 	// round returns n check runs that need 500 MiB, of a model that predicted so many.
-	round := func(number, n int, kind sizing.Kind, predictedMiB proto.Bytes) []*registry.Record {
-		limit := sizing.Size(sizing.Evidence{Boundary: predictedMiB * proto.MiB, Kind: kind}, cards.Card{}).Quota
-		settled := &registry.Settlement{State: proto.CellPredicted, Boundary: proto.Boundary{Boundary: 500 * proto.MiB}}
-		return slices.Repeat([]*registry.Record{{Check: &proto.Check{Round: number, Cap: limit}, Settled: settled}}, n)
+	round := func(number, n int, kind sizing.Kind, predictedMiB proto.Bytes) []checkResult {
+		return slices.Repeat([]checkResult{newResult(number, kind, predictedMiB, 500)}, n)
 	}
 	exact := round(1, 6, sizing.Predicted, 500)
 	for name, c := range map[string]struct {
-		checks    []*registry.Record
+		checks    []checkResult
 		confirmed bool
 	}{
 		"exact":                         {exact, true},
@@ -58,7 +65,7 @@ func TestAModelIsConfirmedOnlyByExactCheckRuns(t *testing.T) {
 		"exact with the smaller margin": {slices.Concat(exact, round(2, 6, sizing.Confirmed, 500)), true},
 		"a later miss":                  {slices.Concat(exact, round(2, 1, sizing.Confirmed, 480)), false},
 	} {
-		if got := judgeModel(lists.Map(c.checks, facts.Read), 0).isConfirmed; got != c.confirmed {
+		if got := judge(c.checks).isConfirmed; got != c.confirmed {
 			t.Errorf("%s: confirmed is %t", name, got)
 		}
 	}

@@ -27,3 +27,18 @@ func TestOnlyPackageFactsReadsRuns(t *testing.T) {
 		t.Error("no file was checked")
 	}
 }
+
+// A rule in .golangci.yml keeps the steps after facts from importing the registry. They could still reach it through
+// the view in a facts.Reader, which needs no import.
+func TestTheStepsAfterFactsReadNoView(t *testing.T) {
+	readsView := regexp.MustCompile(`\.View\b`)
+	exempt := []string{"internal/advice/facts", "internal/advice/builtin"}
+	const entrance = "internal/advice/recommend/index.go"
+	files := load(t).product()
+	for file, text := range files {
+		isStep := strings.HasPrefix(file, "internal/advice/") && !slices.Contains(exempt, path.Dir(file))
+		if isStep && readsView.MatchString(text) != (file == entrance) {
+			t.Errorf("%s: only %s may name a view; add what a step needs to package facts", file, entrance)
+		}
+	}
+}
