@@ -130,14 +130,6 @@ func (q *Query) Request() models.Request {
 	return models.Request{Size: q.Size, Options: q.Options, Outside: q.Outside}
 }
 
-// UnderQuotaKind converts an amount inside the allocator to the job's kind of quota. 0 stays 0.
-func (q *Query) UnderQuotaKind(need proto.Bytes) proto.Bytes {
-	if q.LimitsProcess() && need > 0 {
-		return need + q.Outside.Most
-	}
-	return need
-}
-
 // findTwin also gives a fleet the built-in model, if it measured a built-in workload on an H200 and the job runs on
 // another GPU. The margins are then the same with and without a fleet.
 func (q *Query) findTwin() *workloads.Model {

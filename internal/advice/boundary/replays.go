@@ -133,7 +133,8 @@ func (q *Query) boundWithoutReplay() Finding {
 	if tensors >= MostBytes {
 		return Finding{}
 	}
-	f := NewFinding(answer.BasisProgram, proto.Boundary{Boundary: q.UnderQuotaKind(tensors + tensors/3)})
+	need := q.UnderQuotaKind(tensors+tensors/3, q.Outside)
+	f := NewFinding(answer.BasisProgram, proto.Boundary{Boundary: need})
 	f.UpperBound = true
 	f.Torch = q.Summary.Torch()
 	f.Evidence = []answer.Evidence{{
@@ -204,5 +205,5 @@ func (q *Query) findCertifiedProcess() proto.Bytes {
 	if cell == nil {
 		return 0
 	}
-	return q.UnderQuotaKind(cell.Boundary()).RoundUp(proto.DefaultStep)
+	return q.UnderQuotaKind(cell.Boundary(), q.Outside).RoundUp(proto.DefaultStep)
 }

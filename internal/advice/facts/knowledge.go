@@ -108,6 +108,15 @@ func (k *Knowledge) Owns(f *Fact) bool { return k.HasSettings(f) && k.HasTorch(f
 // LimitsProcess reports whether the job's quota counts the memory outside the allocator too.
 func (k *Knowledge) LimitsProcess() bool { return k.Kind != proto.QuotaAllocator }
 
+// UnderQuotaKind converts an amount inside the allocator to the job's kind of quota, given what the job holds outside
+// the allocator. 0 stays 0.
+func (k *Knowledge) UnderQuotaKind(need proto.Bytes, outside Outside) proto.Bytes {
+	if k.LimitsProcess() && need > 0 {
+		return need + outside.Most
+	}
+	return need
+}
+
 // AtSize is the cells of one size that a question reads, with any kind of quota.
 type AtSize struct {
 	// OwnHere are those with the job's variables. AllHere sums them up with those that have other allocator settings.

@@ -202,8 +202,8 @@ func (f *Fact) hasOwnRun(run registry.CountedRun) bool {
 	return slices.ContainsFunc(f.record.Runs, func(own registry.Run) bool { return own.Task == run.Task })
 }
 
-// Noise returns by how much the recordings of the result's own measurement exceed the first of them.
-func (f *Fact) Noise() (most proto.Bytes) {
+// RecordingExcess returns by how much the recordings of the result's own measurement exceed the first of them.
+func (f *Fact) RecordingExcess() (most proto.Bytes) {
 	for _, run := range f.runs {
 		if run.IsRecording && (run.Task == "" || f.hasOwnRun(run)) {
 			most = max(most, f.record.ExcessOf(run))

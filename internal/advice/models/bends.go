@@ -111,7 +111,7 @@ func (s *Set) findNextLargerNeed(size facts.Size, bends jumps.Bends) (lowest pro
 		return jumps.Size(size).IsAtMost(jumps.Size(f.Size)) && isOnSide
 	})
 	for _, row := range lists.Group(larger, func(f *facts.Fact) int { return f.Batch }) {
-		lowest = facts.Lowest(lowest, max(s.needOf(row[0]), s.underQuotaKind(tensorsOf(row[0]))))
+		lowest = facts.Lowest(lowest, max(s.needOf(row[0]), s.withOutside(tensorsOf(row[0]))))
 	}
 	return lowest
 }
@@ -129,7 +129,7 @@ func (s *Set) scaleUpBeforeFalls(size facts.Size, falls []jumps.Fall) (most prot
 		factor := longer * longer * float64(size.Batch) / float64(from.Batch)
 		most = max(most, proto.Bytes(fixed)+proto.Bytes(factor*float64(from.Peak-fixed)))
 	}
-	return s.underQuotaKind(most)
+	return s.withOutside(most)
 }
 
 // listRecorded returns a cell for each size whose tensors were recorded, the smallest first. If there are very many it

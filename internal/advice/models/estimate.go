@@ -71,7 +71,7 @@ type grid struct {
 	takesLarger bool
 }
 
-func (g grid) needOf(f *facts.Fact) proto.Bytes { return g.underQuotaKind(g.allocatorNeedOf(f)) }
+func (g grid) needOf(f *facts.Fact) proto.Bytes { return g.withOutside(g.allocatorNeedOf(f)) }
 
 func (g grid) interpolate(size facts.Size) (lowest Estimate) {
 	var below proto.Bytes
@@ -156,11 +156,11 @@ func (s *Set) resultNeed(f *facts.Fact) proto.Bytes {
 
 // allocatorNeed is resultNeed with the cell's repeated recordings.
 func (s *Set) allocatorNeed(f *facts.Fact) proto.Bytes {
-	noise := f.Noise()
-	if noise == 0 {
+	excess := f.RecordingExcess()
+	if excess == 0 {
 		return s.resultNeed(f)
 	}
-	return max(s.resultNeed(f), s.inAllocator(f, f.Boundary()+noise))
+	return max(s.resultNeed(f), s.inAllocator(f, f.Boundary()+excess))
 }
 
 // allocatorNeedAtMost is allocatorNeed with an upper bound taken for the boundary.
@@ -177,14 +177,11 @@ func (s *Set) inAllocator(f *facts.Fact, need proto.Bytes) proto.Bytes {
 }
 
 // needOf returns what a cell is known to need under the job's kind of quota, or 0.
-func (s *Set) needOf(f *facts.Fact) proto.Bytes { return s.underQuotaKind(s.allocatorNeed(f)) }
+func (s *Set) needOf(f *facts.Fact) proto.Bytes { return s.withOutside(s.allocatorNeed(f)) }
 
-// underQuotaKind converts an allocator's need to the job's kind of quota. 0 stays 0.
-func (s *Set) underQuotaKind(need proto.Bytes) proto.Bytes {
-	if s.known.LimitsProcess() && need > 0 {
-		return need + s.known.Summary.Outside.Most
-	}
-	return need
+// withOutside adds the most that any of the job's cells held outside the allocator, if its quota counts that.
+func (s *Set) withOutside(need proto.Bytes) proto.Bytes {
+	return s.known.UnderQuotaKind(need, s.known.Summary.Outside)
 }
 
 // EstimateShare returns the share by which estimates are raised. It is the most by which a check run needed more

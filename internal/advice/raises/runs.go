@@ -52,13 +52,13 @@ func FindSurplus(finder *boundary.Finder, need facts.Need) facts.Peak {
 // coverTensors raises a boundary that lies below a run's tensors. If that is by more than they vary from cap to cap,
 // the boundary says nothing about that run, and it takes a cap that is known to be enough.
 func coverTensors(in Input, f boundary.Finding, need facts.Need) boundary.Finding {
-	f = raiseTo(f, in.UnderQuotaKind(need.Unreplayed.Bytes), need.Unreplayed.Run)
+	f = raiseTo(f, in.UnderQuotaKind(need.Unreplayed.Bytes, in.Outside), need.Unreplayed.Run)
 	tensors := need.Tensors.Bytes
 	if in.LimitsProcess() && tensors > 0 {
 		tensors += in.Outside.Least
 	}
 	if tensors > f.Boundary+facts.Tolerance {
-		tensors = max(tensors, in.UnderQuotaKind(need.Enough))
+		tensors = max(tensors, in.UnderQuotaKind(need.Enough, in.Outside))
 	}
 	return raiseTo(f, tensors, need.Tensors.Run)
 }

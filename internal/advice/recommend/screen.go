@@ -119,7 +119,7 @@ func (s screen) findHighestCap(q *boundary.Query, d proto.Domain) boundary.Findi
 		f = f.Warn(q.Ask(cell.Size, q.Options).DoubtBisection(cell))
 	}
 	if q.LimitsProcess() {
-		f.Boundary = (q.UnderQuotaKind(f.Boundary) + sizing.OutsidePyTorch.Fixed()).RoundUp(f.Step)
+		f.Boundary = (q.UnderQuotaKind(f.Boundary, q.Outside) + sizing.OutsidePyTorch.Fixed()).RoundUp(f.Step)
 		if q.Models.Settings.Expandable {
 			f.Boundary += sizing.Pages.Fixed()
 		}
