@@ -34,3 +34,31 @@ func TestNoiseTakesTwoSizesThatVary(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichSpreadsAreNoise(t *testing.T) {
+	// varying returns a cell whose runs differ by so many MiB.
+	varying := func(length, spread int) viewtest.Cell {
+		return measured(length, 1000).With(run{Tensors: 900 + spread})
+	}
+	deviating := func(length, spread int) viewtest.Cell {
+		cell := varying(length, spread)
+		cell.HasDeviated = true
+		return cell
+	}
+	for _, row := range []struct {
+		name  string
+		cells cells
+		want  int
+	}{
+		{"not 16 MiB", cells{varying(100, 16), varying(200, 16)}, 0},
+		{"17 MiB", cells{varying(100, 17), varying(200, 17)}, 34},
+		{"2 MiB where a test run did otherwise than predicted", cells{deviating(100, 2), deviating(200, 2)}, 4},
+		{"but not 1 MiB", cells{deviating(100, 1), deviating(200, 1)}, 0},
+		{"the second largest of three", cells{varying(100, 20), varying(200, 90), varying(300, 50)}, 100},
+		{"two batch sizes are two sizes", cells{varying(100, 20), varying(100, 30).AtBatch(2)}, 40},
+	} {
+		if got := open(row.cells).Noise(); got != viewtest.MiB(row.want) {
+			t.Errorf("%s: the noise is %s, want %d MiB", row.name, got, row.want)
+		}
+	}
+}

@@ -14,11 +14,21 @@ type (
 	run   = viewtest.Run
 )
 
-var measured = viewtest.Measured
+var (
+	measured  = viewtest.Measured
+	checked   = viewtest.Checked
+	predicted = viewtest.Predicted
+)
 
-func open(all cells) *facts.Knowledge {
-	reader := facts.Reader{View: viewtest.View(all...), Index: &facts.Index{}}
-	return reader.Open(reader.TableOf(viewtest.Origin, viewtest.Group()), facts.Settings{Kind: proto.QuotaAllocator})
+func sizeOf(length, batch int) facts.Size { return facts.Size{SeqLen: length, Batch: batch} }
+
+func open(all cells) *facts.Knowledge { return openWith(&facts.Index{}, all, "") }
+
+// openWith is open for an index that may have seen other cells, and for a question that may name a torch.
+func openWith(index *facts.Index, all cells, torch string) *facts.Knowledge {
+	reader := facts.Reader{View: viewtest.View(all...), Index: index}
+	table := reader.TableOf(viewtest.Origin, viewtest.Group())
+	return reader.Open(table, facts.Settings{Kind: proto.QuotaAllocator, Torch: torch})
 }
 
 // listLengths returns those from 50 to 450, in steps of 50, that pass a test.

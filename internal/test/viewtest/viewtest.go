@@ -39,12 +39,18 @@ type Cell struct {
 	Runs     []Run
 	// Tested makes it a check run, which has tested this cap.
 	Tested int
+	// IsPredicted says that no run under a cap has tested its boundary.
+	IsPredicted bool
+	// HasDeviated says that such a run did otherwise than predicted.
+	HasDeviated bool
 }
 
 // Run is a recording, unless it has a cap.
 type Run struct {
 	Cap, Tensors, Outside int
 	IsOutOfMemory         bool
+	// LacksBaseline says that its agent has not measured the GPU's bare context.
+	LacksBaseline bool
 }
 
 // Measured returns a cell that was recorded, and has passed under its boundary.
@@ -60,6 +66,11 @@ func Checked(length, boundary int) Cell {
 	return c
 }
 
+// Predicted returns a cell whose boundary comes from the runs of others.
+func Predicted(length, boundary int) Cell {
+	return Cell{Length: length, Boundary: boundary, IsPredicted: true}
+}
+
 // Misfit returns a cell whose recording has filled the card.
 func Misfit(length int) Cell {
 	return Cell{Length: length, Runs: []Run{{Tensors: usable - outside, IsOutOfMemory: true}}}
@@ -68,6 +79,12 @@ func Misfit(length int) Cell {
 // With returns the cell with further runs.
 func (c Cell) With(runs ...Run) Cell {
 	c.Runs = append(c.Runs[:len(c.Runs):len(c.Runs)], runs...)
+	return c
+}
+
+// AtBatch returns the cell with another batch size.
+func (c Cell) AtBatch(batch int) Cell {
+	c.Batch = batch
 	return c
 }
 
@@ -133,6 +150,12 @@ func (c Cell) describe() *registry.Record {
 	case len(c.Runs) > 0 && c.Runs[0].IsOutOfMemory:
 		r.Settled = &registry.Settlement{State: proto.CellFailed}
 	}
+	if c.IsPredicted {
+		r.Settled.State = proto.CellPredicted
+	}
+	if c.HasDeviated {
+		r.Prediction = &proto.Prediction{Boundary: r.Settled.Boundary, Lesson: &proto.Lesson{}}
+	}
 	return r
 }
 
@@ -156,6 +179,9 @@ func (run Run) describe(cell proto.Cell, torch string, index uint64) registry.Ru
 			DeviceTotal:      new(MiB(usable)),
 			DeviceFreeBefore: new(MiB(usable)),
 		},
+	}
+	if run.LacksBaseline {
+		described.Meters.BaselineContext = 0
 	}
 	if run.IsOutOfMemory {
 		described.Outcome = proto.OutcomeOOMDevice
