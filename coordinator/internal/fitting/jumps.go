@@ -8,7 +8,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/models"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -52,7 +51,7 @@ func (f *Fit) listEdgesElsewhere() (edges []facts.Size) {
 }
 
 func (f *Fit) listKnownEdges(cell proto.Cell) []facts.Size {
-	return lists.Map(f.view.KnownEdgesOf(f.Key.Origin, cell), func(s jumps.Size) facts.Size { return facts.Size(s) })
+	return f.view.KnownEdgesOf(f.Key.Origin, cell)
 }
 
 // listTwinsElsewhere returns one of the group's cells as it would be on each of the job's other stacks.

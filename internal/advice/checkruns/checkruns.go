@@ -14,7 +14,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -267,7 +266,7 @@ func gcd(a, b int) int {
 func (c *chooser) accept(s Size) (Size, bool) {
 	s.SeqLen -= s.SeqLen % c.stride
 	inRange := s.SeqLen >= c.low.SeqLen && s.SeqLen <= c.high.SeqLen && s.Batch >= c.low.Batch && s.Batch <= c.high.Batch
-	if c.wantsFairTests && !c.Jumps.IsZero() && c.Jumps.IsInGap(jumps.Size(s)) {
+	if c.wantsFairTests && !c.Jumps.IsZero() && c.Jumps.IsInGap(s) {
 		return s, false
 	}
 	return s, inRange && c.Usable(s) && !slices.Contains(c.known, s)

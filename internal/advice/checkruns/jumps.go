@@ -107,7 +107,7 @@ func (c *chooser) listStepTest() []Size {
 	}
 	for _, end := range m.Padding.ListTestSteps(proto.Range{c.low.SeqLen, c.high.SeqLen}) {
 		pair := []Size{{SeqLen: end, Batch: c.low.Batch}, {SeqLen: end + 1, Batch: c.low.Batch}}
-		pair = lists.Keep(pair, func(s Size) bool { return !slices.Contains(m.Recorded(), jumps.Size(s)) })
+		pair = lists.Keep(pair, func(s Size) bool { return !slices.Contains(m.Recorded(), s) })
 		if !slices.ContainsFunc(pair, func(s Size) bool { return !c.Usable(s) }) {
 			return pair
 		}
@@ -194,9 +194,9 @@ func (c *chooser) pickInGap(jump, batch int, gap jumps.Gap) (Size, bool) {
 func (c *chooser) guessGap(jump, batch int, gap jumps.Gap) jumps.Gap {
 	lower := slices.Concat(c.Jumps.Sides[:jump+1]...)
 	upper := slices.Concat(c.Jumps.Sides[jump+1:]...)
-	for _, lengthOf := range []func(jumps.Size) float64{
-		func(s jumps.Size) float64 { return float64(s.SeqLen) },
-		func(s jumps.Size) float64 { return float64(s.SeqLen*s.Batch) / float64(batch) },
+	for _, lengthOf := range []func(Size) float64{
+		func(s Size) float64 { return float64(s.SeqLen) },
+		func(s Size) float64 { return float64(s.SeqLen*s.Batch) / float64(batch) },
 	} {
 		below := slices.Max(lists.Map(lower, lengthOf))
 		above := slices.Min(lists.Map(upper, lengthOf))

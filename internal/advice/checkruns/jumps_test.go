@@ -15,7 +15,7 @@ func withGap(below, above int) Group {
 		Swept:  []Size{{SeqLen: below, Batch: 1}, {SeqLen: above, Batch: 1}},
 		Limit:  24,
 		Usable: func(Size) bool { return true },
-		Jumps:  Jumps{Map: jumps.Map{Sides: [][]jumps.Size{{{SeqLen: below, Batch: 1}}, {{SeqLen: above, Batch: 1}}}}},
+		Jumps:  Jumps{Map: jumps.Map{Sides: [][]Size{{{SeqLen: below, Batch: 1}}, {{SeqLen: above, Batch: 1}}}}},
 	}
 }
 
@@ -24,7 +24,7 @@ func locate(g *Group, last int) (tried []int) {
 	for picks := NextRound(*g); len(picks) > 0; picks = NextRound(*g) {
 		finish(g, picks, func(run *Run) {
 			side := min(1, max(0, run.SeqLen-last))
-			g.Jumps.Sides[side] = append(g.Jumps.Sides[side], jumps.Size(run.Size))
+			g.Jumps.Sides[side] = append(g.Jumps.Sides[side], run.Size)
 			tried = append(tried, run.SeqLen)
 		})
 	}
@@ -72,12 +72,12 @@ func TestTheSearchEndsIfItsRunsNarrowNothing(t *testing.T) {
 
 func TestRepeatedStepsTakeTwoRuns(t *testing.T) {
 	g := withGap(100, 4000)
-	g.Jumps.Map = jumps.Map{Sides: [][]jumps.Size{g.Jumps.Recorded()}, Padding: jumps.Padding{Multiple: 64}}
+	g.Jumps.Map = jumps.Map{Sides: [][]Size{g.Jumps.Recorded()}, Padding: jumps.Padding{Multiple: 64}}
 	picks := NextRound(g)
 	if lengths := lists.Map(picks, func(p Pick) int { return p.SeqLen }); !slices.Equal(lengths, []int{3904, 3905}) {
 		t.Fatalf("got %v", picks)
 	}
-	finish(&g, picks, func(run *Run) { g.Jumps.Sides[0] = append(g.Jumps.Sides[0], jumps.Size(run.Size)) })
+	finish(&g, picks, func(run *Run) { g.Jumps.Sides[0] = append(g.Jumps.Sides[0], run.Size) })
 	if picks := NextRound(g); len(picks) > 0 {
 		t.Errorf("it goes on with %v", picks)
 	}

@@ -1,24 +1,16 @@
 package formulaset
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Size is a length and a batch size.
-type Size struct{ SeqLen, Batch int }
-
-// Domain returns the domain that has only this size.
-func (s Size) Domain() proto.Domain {
-	return proto.Domain{SeqLen: proto.Range{s.SeqLen, s.SeqLen}, Batch: proto.Range{s.Batch, s.Batch}}
-}
-
-// Compare orders sizes by batch size, and then by length.
-func (s Size) Compare(other Size) int { return cmp.Or(s.Batch-other.Batch, s.SeqLen-other.SeqLen) }
+// Size is a length and a batch size. It is the type in which the registry stores one with a job's jumps.
+type Size = jumpmap.Size
 
 // Between returns the sizes for which one of some others is at least as long and as large, and another at most.
 func Between(sizes []Size) (between Sizes) {

@@ -46,7 +46,7 @@ func (s *Set) findBends(found jumps.Map, wasSearched bool) jumps.Bends {
 		return jumps.Bends{}
 	}
 	runs := lists.Map(s.recorded(), func(f *facts.Fact) jumps.Run {
-		return jumps.Run{Size: jumps.Size(f.Size), Peak: int64(tensorsOf(f)), Noise: int64(s.known.Noise())}
+		return jumps.Run{Size: f.Size, Peak: int64(tensorsOf(f)), Noise: int64(s.known.Noise())}
 	})
 	return jumps.FindBends(runs, found, wasSearched)
 }
@@ -79,7 +79,7 @@ func (s *Set) findBound(size facts.Size, bends jumps.Bends, predict func(facts.S
 	case padded != size:
 		boundary = facts.Lowest(predict(padded), s.findNextLargerNeed(size, bends))
 	}
-	if swing := proto.Bytes(bends.SwingAt(jumps.Size(padded))); swing > 0 {
+	if swing := proto.Bytes(bends.SwingAt(padded)); swing > 0 {
 		return Bound{Boundary: max(boundary, predict(padded)+swing), GoesUpAndDown: true}
 	}
 	return Bound{Boundary: max(boundary, s.scaleUpBeforeFalls(padded, bends.Falls))}
@@ -105,10 +105,10 @@ func (s *Set) findNextBatchAround(size facts.Size) int {
 // findNextLargerNeed returns the lowest need among the runs that are at least as long and as large as a size, or 0.
 // Only the next one of each batch size counts, and only on the size's own side of the known jumps.
 func (s *Set) findNextLargerNeed(size facts.Size, bends jumps.Bends) (lowest proto.Bytes) {
-	side := bends.SideOf(jumps.Size(size))
+	side := bends.SideOf(size)
 	larger := lists.Keep(s.recorded(), func(f *facts.Fact) bool {
-		isOnSide := bends.InBatch || bends.SideOf(jumps.Size(f.Size)) == side
-		return jumps.Size(size).IsAtMost(jumps.Size(f.Size)) && isOnSide
+		isOnSide := bends.InBatch || bends.SideOf(f.Size) == side
+		return size.IsAtMost(f.Size) && isOnSide
 	})
 	for _, row := range lists.Group(larger, func(f *facts.Fact) int { return f.Batch }) {
 		lowest = facts.Lowest(lowest, max(s.needOf(row[0]), s.withOutside(tensorsOf(row[0]))))
@@ -120,7 +120,7 @@ func (s *Set) findNextLargerNeed(size facts.Size, bends jumps.Bends) (lowest pro
 // before the fall, with the batch size and the square of the length.
 func (s *Set) scaleUpBeforeFalls(size facts.Size, falls []jumps.Fall) (most proto.Bytes) {
 	for _, fall := range falls {
-		if !fall.MayPrecede(jumps.Size(size)) {
+		if !fall.MayPrecede(size) {
 			continue
 		}
 		from := fall.Before

@@ -27,7 +27,7 @@ func (s *Set) CanReadJumps() bool {
 // IsInGap reports whether a size may be on either side of a jump that has not been located there.
 func (s *Set) IsInGap(size facts.Size) bool {
 	m := s.jumps()
-	return m.Span().Contains(size.SeqLen, size.Batch) && m.IsInGap(jumps.Size(size))
+	return m.Span().Contains(size.SeqLen, size.Batch) && m.IsInGap(size)
 }
 
 // Vouch returns the sizes that a job's runs vouch for. Where its memory jumps, what holds on one side says nothing of
@@ -58,13 +58,13 @@ func ListUncheckedSides(m jumps.Map, known *facts.Knowledge, checks []*facts.Fac
 	regions := m.Regions()
 	for side, recorded := range m.Sides {
 		sizes := SizesOfSide(regions, side)
-		var passed []jumps.Size
+		var passed []facts.Size
 		for _, f := range checks {
 			if isTest(f) && !hasMissed(f) && sizes.Contains(f.SeqLen, f.Batch) {
-				passed = append(passed, jumps.Size(f.Size))
+				passed = append(passed, f.Size)
 			}
 		}
-		lengths := lists.Distinct(slices.Concat(recorded, passed), func(s jumps.Size) int { return s.SeqLen })
+		lengths := lists.Distinct(slices.Concat(recorded, passed), func(s facts.Size) int { return s.SeqLen })
 		hasKnownStart := side == 0 || m.IsLocated(side-1)
 		hasKnownEnd := side == m.Count() || m.IsLocated(side)
 		isEnclosed := hasKnownStart && hasKnownEnd
@@ -81,19 +81,19 @@ func ListUncheckedSides(m jumps.Map, known *facts.Knowledge, checks []*facts.Fac
 
 // mayHideStep reports whether a side has not yet run just after any of its round lengths. That is not asked of a job
 // whose padding is known, or that accepts only the multiples of some length.
-func mayHideStep(m jumps.Map, side formulaset.Sizes, ran []jumps.Size, checks []*facts.Fact) bool {
+func mayHideStep(m jumps.Map, side formulaset.Sizes, ran []facts.Size, checks []*facts.Fact) bool {
 	if len(side) == 0 || !m.Padding.IsZero() || acceptsOnlyMultiples(m, checks) {
 		return false
 	}
 	lengths := side.Span().SeqLen
-	isAfterRound := func(s jumps.Size) bool { return s.SeqLen > lengths[0] && s.SeqLen%jumps.SmallestStep == 1 }
+	isAfterRound := func(s facts.Size) bool { return s.SeqLen > lengths[0] && s.SeqLen%jumps.SmallestStep == 1 }
 	return jumps.FindRoundest(lengths, jumps.SmallestStep) > 0 && !slices.ContainsFunc(ran, isAfterRound)
 }
 
 // acceptsOnlyMultiples reports whether a check run has crashed at a length that lacks a factor of all that have run.
 // Any other crash says nothing of the lengths that the job accepts.
 func acceptsOnlyMultiples(m jumps.Map, checks []*facts.Fact) bool {
-	ran := lists.Map(m.Recorded(), func(s jumps.Size) facts.Size { return facts.Size(s) })
+	ran := m.Recorded()
 	for _, f := range lists.Keep(checks, isTest) {
 		ran = append(ran, f.Size)
 	}
@@ -120,9 +120,9 @@ func (s *Set) findExploring() map[*facts.Fact]bool {
 		return nil
 	}
 	// A size is known from the earliest check run that has recorded it, or from the start if it was swept.
-	recordedBy := map[jumps.Size]*facts.Fact{}
+	recordedBy := map[facts.Size]*facts.Fact{}
 	for _, size := range m.Recorded() {
-		cells := s.known.Cells.At(facts.Size(size))
+		cells := s.known.Cells.At(size)
 		recorded := lists.Keep(cells, func(f *facts.Fact) bool { return f.Recording != nil })
 		isSwept := slices.ContainsFunc(recorded, func(f *facts.Fact) bool { return f.Check == nil })
 		if len(recorded) > 0 && !isSwept {
@@ -131,11 +131,11 @@ func (s *Set) findExploring() map[*facts.Fact]bool {
 	}
 	exploring := map[*facts.Fact]bool{}
 	for _, round := range splitRounds(s.checks()) {
-		known := lists.Keep(m.Recorded(), func(size jumps.Size) bool {
+		known := lists.Keep(m.Recorded(), func(size facts.Size) bool {
 			return recordedBy[size] == nil || s.known.CompareRounds(recordedBy[size], round[0]) < 0
 		})
 		for _, f := range round {
-			exploring[f] = !m.IsFairTest(jumps.Size(f.Size), known)
+			exploring[f] = !m.IsFairTest(f.Size, known)
 		}
 	}
 	return exploring

@@ -10,6 +10,7 @@
 package jumpmap
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -29,6 +30,14 @@ type Size struct {
 
 // IsAtMost reports whether a size is neither longer nor larger than another.
 func (s Size) IsAtMost(other Size) bool { return s.SeqLen <= other.SeqLen && s.Batch <= other.Batch }
+
+// Domain returns the domain that has only this size.
+func (s Size) Domain() proto.Domain {
+	return proto.Domain{SeqLen: proto.Range{s.SeqLen, s.SeqLen}, Batch: proto.Range{s.Batch, s.Batch}}
+}
+
+// Compare orders sizes by batch size, and then by length.
+func (s Size) Compare(other Size) int { return cmp.Or(s.Batch-other.Batch, s.SeqLen-other.SeqLen) }
 
 // Map says where a job's memory jumps. The zero value is that of a job without jumps. It never changes.
 type Map struct {
