@@ -14,6 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -37,7 +38,7 @@ func fitRuns(t *testing.T, args ...string) (all []proto.Coefficients, file, stde
 	if code != 0 {
 		t.Fatalf("exit %d: %s", code, stderr)
 	}
-	var d fitcmd.CoefficientsDocument
+	var d tablefit.Document
 	if err := json.Unmarshal([]byte(stdout), &d); err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +140,7 @@ func TestFitRunsOfTheWholeFile(t *testing.T) {
 	all, _, stderr := fitRuns(t, runsFile)
 	groups := map[string][]string{}
 	for _, c := range all {
-		groups[fitcmd.GroupLabel(c.Group)] = append(groups[fitcmd.GroupLabel(c.Group)], c.Target)
+		groups[tablefit.GroupLabel(c.Group)] = append(groups[tablefit.GroupLabel(c.Group)], c.Target)
 		if c.Origin != proto.OriginImported || c.QuotaKind != proto.QuotaAllocator || len(c.Model) == 0 || c.Domain.SeqLen[0] < 64 {
 			t.Errorf("%+v", c)
 		}

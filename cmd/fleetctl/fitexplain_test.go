@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
 )
 
 // TestExplainAddsUp: every fitted run of the real file is taken apart, and what
@@ -16,7 +16,7 @@ func TestExplainAddsUp(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("exit %d: %s", code, stderr)
 	}
-	var d fitcmd.CoefficientsDocument
+	var d tablefit.Document
 	if err := json.Unmarshal([]byte(stdout), &d); err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -76,7 +76,7 @@ func TestPredictFromTermsAlone(t *testing.T) {
 	for i := range all {
 		all[i].Model = nil
 	}
-	text, err := json.Marshal(fitcmd.CoefficientsDocument{Coefficients: all[:2]})
+	text, err := json.Marshal(tablefit.Document{Coefficients: all[:2]})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	clustercmd "github.com/oomfleet/oomfleet/cmd/internal/cli/cluster"
+	coefficientscmd "github.com/oomfleet/oomfleet/cmd/internal/cli/coefficients"
 	doctorcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/doctor"
 	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
 	matrixcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/matrix"
@@ -35,6 +36,7 @@ var version = ""
 func program() cli.Program {
 	return cli.Program{Version: version, Groups: []func(*cli.App) []*cobra.Command{
 		clustercmd.Commands,
+		coefficientscmd.Commands,
 		doctorcmd.Commands,
 		fitcmd.Commands,
 		matrixcmd.Commands,

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
 	"github.com/oomfleet/oomfleet/fit"
 )
 
@@ -19,9 +20,9 @@ type billRow struct {
 
 // billOf takes apart the smallest runs of a group of which all three peaks were
 // measured; more is set where there are others. Weights are the fitted term, which is the claimed amount where that fits.
-func billOf(g groupFit) (rows []billRow, more bool) {
+func billOf(g tablefit.GroupFit) (rows []billRow, more bool) {
 	weights := int64(0)
-	for _, c := range g.coefficients {
+	for _, c := range g.Coefficients {
 		for _, t := range c.Terms {
 			if c.Target == string(fit.Allocated) && t.Name == "weights" {
 				weights = int64(t.Value + 0.5)
@@ -58,7 +59,7 @@ const mostBilled = 16
 
 // writeBill answers in GiB where a process's memory goes, and how much of it is
 // missing from a quota that counts the weights alone.
-func writeBill(w io.Writer, g groupFit) {
+func writeBill(w io.Writer, g tablefit.GroupFit) {
 	rows, more := billOf(g)
 	if len(rows) == 0 {
 		return

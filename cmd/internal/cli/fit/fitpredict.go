@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -90,7 +91,7 @@ otherwise a warning gives the amount.`,
 			}
 			if !d.InDomain {
 				fmt.Fprintf(a.Err, "extrapolated: %s\n", outside(group, f))
-				for _, note := range notesOf(group) {
+				for _, note := range tablefit.NotesOf(group) {
 					if runtable.IsOutOfMemoryNote(note) {
 						fmt.Fprintln(a.Err, cli.OneLine(note))
 					}
@@ -134,7 +135,7 @@ func (a *app) readCoefficients(path string) ([]proto.Coefficients, error) {
 	if err != nil {
 		return nil, exitcode.WrongInput(fmt.Errorf("%s: %w", name, err))
 	}
-	var d CoefficientsDocument
+	var d tablefit.Document
 	if err := json.Unmarshal([]byte(text), &d); err != nil {
 		return nil, exitcode.Usagef("%s is not coefficients JSON: use the --json output of fit runs, coefficients get or matrix status (%v)", name, err)
 	}

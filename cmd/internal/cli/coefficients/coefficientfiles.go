@@ -1,4 +1,4 @@
-package fit
+package coefficients
 
 import (
 	"cmp"
@@ -14,12 +14,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/fit/runtable"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -52,7 +52,7 @@ is true. It is false for the peaks (allocated, reserved and process), which have
 				if format == "csv" {
 					return writeCoefficientCSV(w, answer)
 				}
-				return cli.WriteJSON(w, CoefficientsDocument{Coefficients: answer.Coefficients})
+				return cli.WriteJSON(w, tablefit.Document{Coefficients: answer.Coefficients})
 			})
 			if err != nil || file == "-" {
 				return err
@@ -108,7 +108,7 @@ func inCell(text string) string {
 }
 
 func (a *app) importCommand() *cobra.Command {
-	var labels importLabels
+	var labels tablefit.Labels
 	c := &cobra.Command{Use: "import FILE|-", Short: "Import a table of runs, or coefficients of another fleet", Args: cobra.ExactArgs(1),
 		Long: `Import stores coefficients in the fleet. It takes a table of runs, which it fits as
 "fit runs" does, or the JSON of "coefficients export" or "fit runs". Imported
@@ -124,7 +124,7 @@ coefficients never mix with measured or simulated ones: ask for them with
 			if err != nil {
 				return a.Explain(err)
 			}
-			for _, note := range notesOf(models) {
+			for _, note := range tablefit.NotesOf(models) {
 				fmt.Fprintln(a.Err, "note: "+cli.OneLine(note))
 			}
 			return a.Show(reply, func(w io.Writer) {
@@ -133,21 +133,22 @@ coefficients never mix with measured or simulated ones: ask for them with
 					if g.Changed {
 						word = "imported"
 					}
-					fmt.Fprintf(w, "%s: %s, revision %d (%s)\n", GroupLabel(g.Group), word, g.Revision, strings.Join(g.Targets, ", "))
+					fmt.Fprintf(w, "%s: %s, revision %d (%s)\n",
+						tablefit.GroupLabel(g.Group), word, g.Revision, strings.Join(g.Targets, ", "))
 				}
 			})
 		})}
-	labels.add(c)
+	labels.AddFlags(c)
 	return c
 }
 
 // readImport reads either kind of file.
-func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients, error) {
+func (a *app) readImport(path string, labels tablefit.Labels) ([]proto.Coefficients, error) {
 	data, name, err := a.ReadInput(path, "the runs", runtable.Limit)
 	if err != nil {
 		return nil, err
 	}
-	var document CoefficientsDocument
+	var document tablefit.Document
 	if text, err := runtable.Text(data); err == nil && json.Unmarshal([]byte(text), &document) == nil && document.Coefficients != nil {
 		origins := map[string]proto.Origin{}
 		for i := range document.Coefficients {
@@ -155,7 +156,7 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 			key := fmt.Sprint(c.Group, c.QuotaKind, c.Target)
 			if o, ok := origins[key]; ok && o != c.Origin {
 				return nil, exitcode.Usagef("%s holds %s of two origins, %s and %s, and would import one over the other: export one, with coefficients export --origin ORIGIN",
-					name, GroupLabel(c.Group), o, c.Origin)
+					name, tablefit.GroupLabel(c.Group), o, c.Origin)
 			}
 			origins[key] = c.Origin
 			c.Split = nil // older coordinators refuse these fields
@@ -169,14 +170,6 @@ func (a *app) readImport(path string, labels importLabels) ([]proto.Coefficients
 		}
 		return document.Coefficients, nil
 	}
-	all, err := a.fitTable(data, name, labels)
-	return coefficientsOf(all), err
-}
-
-// notesOf are what models say of themselves, each once.
-func notesOf(models []proto.Coefficients) (out []string) {
-	for _, m := range models {
-		out = lists.AddNew(out, m.Notes...)
-	}
-	return out
+	all, err := tablefit.Fit(a.Err, data, name, labels)
+	return tablefit.CoefficientsOf(all), err
 }

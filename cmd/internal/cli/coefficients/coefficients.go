@@ -1,4 +1,4 @@
-package fit
+package coefficients
 
 import (
 	"cmp"

@@ -1,8 +1,9 @@
-package fit
+package tablefit
 
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,15 +15,16 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
-// importLabels name what a file of runs does not say of itself.
-type importLabels struct {
+// Labels name what a file of runs does not say of itself.
+type Labels struct {
 	workload, gpu, driver string
 	decimal, unit         string
 	columns               []string
 	seqLen                int
 }
 
-func (l *importLabels) add(c *cobra.Command) {
+// AddFlags gives a command a flag for each label.
+func (l *Labels) AddFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&l.workload, "workload", "", "workload of the runs (default: the file's name, or esmfold for JSON that shows it is ESMFold's)")
 	f.StringVar(&l.gpu, "gpu", "", "GPU model of the runs")
@@ -34,7 +36,7 @@ func (l *importLabels) add(c *cobra.Command) {
 }
 
 // options are the labels as the reader of tables takes them.
-func (l importLabels) options(name string) (runtable.Options, error) {
+func (l Labels) options(name string) (runtable.Options, error) {
 	o := runtable.Options{Workload: l.workload, GPU: l.gpu, Driver: l.driver, Unit: strings.ToLower(l.unit), File: tableName(name), Columns: l.columns}
 	o.SeqLen = l.seqLen
 	switch l.decimal {
@@ -60,7 +62,7 @@ func tableName(name string) string {
 
 // groupRuns sorts a file's runs into their groups, and says on stderr what was
 // taken for what.
-func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runtable.RunGroup, error) {
+func groupRuns(stderr io.Writer, data []byte, name string, labels Labels) ([]runtable.RunGroup, error) {
 	options, err := labels.options(name)
 	if err != nil {
 		return nil, err
@@ -74,6 +76,6 @@ func (a *app) groupRuns(data []byte, name string, labels importLabels) ([]runtab
 	case len(table.Rows) == 0:
 		return nil, exitcode.Usagef("%s has no runs", name)
 	}
-	cli.WriteNotes(a.Err, "", "", table.Taken)
+	cli.WriteNotes(stderr, "", "", table.Taken)
 	return table.SplitGroups(), nil
 }
