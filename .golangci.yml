@@ -41,6 +41,10 @@ linters:
           files: ["${base-path}/agent/**", "!$test"]
           deny:
             - {pkg: github.com/oomfleet/oomfleet/coordinator, desc: the agent talks to the coordinator through the queue}
+        fleet:
+          files: [$all, "!${base-path}/cmd/fleetctl/*.go", "!${base-path}/cmd/internal/tools/**"]
+          deny:
+            - {pkg: github.com/oomfleet/oomfleet/cmd/internal/tools, desc: the fleet imports no side tool}
         pure:
           files:
             - "${base-path}/{proto,allocator,fit,matrix,storage/registry,storage/trace/snapshot}/**"
@@ -80,14 +84,14 @@ linters:
             - $all
             - "!${base-path}/{agent/gpu,coordinator/api,fit,queue/natsq,storage/raftnode,storage/trace,storage/trace/s3x}/*.go"
             - "!${base-path}/internal/{base/atomicfile,base/table,bundled/natsserver,bundled/s3server}/*.go"
-            - "!${base-path}/{cmd/internal/check,cmd/internal/sandbox,coordinator/internal/coordinatortest,internal/test}/**"
+            - "!${base-path}/{cmd/internal/check,cmd/internal/tools/sandbox,coordinator/internal/coordinatortest,internal/test}/**"
             - "!$test"
           deny:
             - {pkg: github.com/danielgtaylor/huma, desc: use coordinator/api}
             - {pkg: github.com/ebitengine/purego, desc: use agent/gpu}
             - {pkg: github.com/google/renameio, desc: use internal/base/atomicfile}
             - {pkg: github.com/hashicorp/, desc: use storage/raftnode}
-            - {pkg: github.com/landlock-lsm/, desc: use cmd/internal/sandbox}
+            - {pkg: github.com/landlock-lsm/, desc: use cmd/internal/tools/sandbox}
             - {pkg: github.com/minio/, desc: use storage/trace/s3x}
             - {pkg: github.com/nats-io/nats-server, desc: use internal/bundled/natsserver}
             - {pkg: github.com/nats-io/nats.go, desc: use queue/natsq}
@@ -147,7 +151,7 @@ linters:
       - {linters: [revive], text: should be of the form} # one comment may describe a group of names
 
       # These files bind to NVML and to seccomp, for which x/sys has no wrappers.
-      - {linters: [depguard], path: ^(agent/gpu/gpu_test|cmd/internal/sandbox/seccomp)\.go, text: "'unsafe'"}
+      - {linters: [depguard], path: ^(agent/gpu/gpu_test|cmd/internal/tools/sandbox/seccomp)\.go, text: "'unsafe'"}
       # The NVML structs need all fields of the C ones.
       - {linters: [unused], path: ^agent/gpu/nvml\.go, text: field}
       # net/http takes no other logger for its server's errors.
@@ -159,7 +163,7 @@ linters:
       # It hands on the raft library's own messages.
       - {linters: [sloglint], path: ^storage/raftnode/logger\.go}
       # Every program that makes a sandbox must also be its helper, on the main thread.
-      - {linters: [gochecknoinits], path: ^cmd/internal/sandbox/helper\.go}
+      - {linters: [gochecknoinits], path: ^cmd/internal/tools/sandbox/helper\.go}
       # The S3 server prints a banner that no option turns off.
       - {linters: [reassign], path: ^internal/bundled/s3server/, text: Stdout}
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	doctorcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/doctor"
+	doctorcmd "github.com/oomfleet/oomfleet/cmd/internal/tools/cli/doctor"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/tablefit"
+	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/tools/cli/fit"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )

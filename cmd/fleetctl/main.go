@@ -18,16 +18,16 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	clustercmd "github.com/oomfleet/oomfleet/cmd/internal/cli/cluster"
 	coefficientscmd "github.com/oomfleet/oomfleet/cmd/internal/cli/coefficients"
-	doctorcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/doctor"
-	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/fit"
 	matrixcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/matrix"
-	measurecmd "github.com/oomfleet/oomfleet/cmd/internal/cli/measure"
-	plancmd "github.com/oomfleet/oomfleet/cmd/internal/cli/plan"
 	programcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/program"
 	quotacmd "github.com/oomfleet/oomfleet/cmd/internal/cli/quota"
 	servecmd "github.com/oomfleet/oomfleet/cmd/internal/cli/serve"
 	setupcmd "github.com/oomfleet/oomfleet/cmd/internal/cli/setup"
-	tracecmd "github.com/oomfleet/oomfleet/cmd/internal/cli/trace"
+	doctorcmd "github.com/oomfleet/oomfleet/cmd/internal/tools/cli/doctor"
+	fitcmd "github.com/oomfleet/oomfleet/cmd/internal/tools/cli/fit"
+	measurecmd "github.com/oomfleet/oomfleet/cmd/internal/tools/cli/measure"
+	plancmd "github.com/oomfleet/oomfleet/cmd/internal/tools/cli/plan"
+	tracecmd "github.com/oomfleet/oomfleet/cmd/internal/tools/cli/trace"
 )
 
 // version is set at build time (-X main.version=...).

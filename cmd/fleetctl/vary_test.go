@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/cmd/internal/vary"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/vary"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/proto"
 )

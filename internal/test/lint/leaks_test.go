@@ -16,7 +16,7 @@ func TestPackagesWithGoroutinesLookForLeaks(t *testing.T) {
 		}
 	}
 	goStatement := regexp.MustCompile(`(?m)^\t+go [\w.]+\(`)
-	endsWithProcess := regexp.MustCompile(`^cmd/(fleetctl|oomfleet-s3|internal/(cli|node))/|test/`)
+	endsWithProcess := regexp.MustCompile(`^cmd/(fleetctl|oomfleet-s3|internal/(cli|node|tools/cli))/|test/`)
 	for file, text := range tree.product() {
 		if goStatement.MatchString(text) && !endsWithProcess.MatchString(file) && !checked[path.Dir(file)] {
 			t.Errorf("%s starts a goroutine, and no test of its package looks for leaks with goleak", file)

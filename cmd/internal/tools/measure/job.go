@@ -21,7 +21,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
-	"github.com/oomfleet/oomfleet/cmd/internal/sandbox"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/sandbox"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
 )

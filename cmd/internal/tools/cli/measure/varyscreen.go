@@ -8,8 +8,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/cmd/internal/measure"
-	"github.com/oomfleet/oomfleet/cmd/internal/vary"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/vary"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/measure"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
 )

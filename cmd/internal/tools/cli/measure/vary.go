@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
-	"github.com/oomfleet/oomfleet/cmd/internal/measure"
-	"github.com/oomfleet/oomfleet/cmd/internal/vary"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/vary"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 

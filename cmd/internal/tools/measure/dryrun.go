@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/sandbox"
+	"github.com/oomfleet/oomfleet/cmd/internal/tools/sandbox"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
 	"github.com/oomfleet/oomfleet/proto"
 )

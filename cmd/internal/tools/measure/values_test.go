@@ -24,7 +24,7 @@ func runValueScripts(t *testing.T, quick bool) {
 	if err != nil || noCard != nil {
 		t.Fatal(err, noCard)
 	}
-	libraries, _ := filepath.Abs("../../../internal/bundled/virtualgpu/testdata/site-packages")
+	libraries, _ := filepath.Abs("../../../../internal/bundled/virtualgpu/testdata/site-packages")
 	t.Setenv("PYTHONPATH", libraries)
 	parts := strings.Split(string(text), "\n-- ")[1:]
 	_, start, _ := strings.Cut(parts[0], " --\n")
