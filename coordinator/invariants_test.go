@@ -28,7 +28,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// invariants holds a history's answers against its own list of runs. The numbers are those of docs/design.md.
+// invariants holds a history's answers against its own list of runs. The numbers are those of histories/rules.go.
 type invariants struct {
 	*runList
 	// draw chooses the sizes that are asked about, without changing the history.

@@ -16,7 +16,7 @@ import (
 )
 
 // The oracle plays random histories, and judges the fleet's answers by what the toy job really needs. It never reads a
-// stored run. docs/design.md lists its properties.
+// stored run. coordinator/internal/oracle/rules.go lists its properties.
 //
 //	oraclesteps_test.go       what operators do: every write operation of the API
 //	oracleworld_test.go       what happens to the job and the GPUs

@@ -17,7 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// standingProperty is the number under which docs/design.md lists what this file checks.
+// standingProperty is the number under which coordinator/internal/oracle/rules.go lists what this file checks.
 const standingProperty = 11
 
 // TeamView is what a team is told of its matrix.

@@ -1,0 +1,32 @@
+// # The properties
+//
+// The oracle judges the fleet by what a toy job really needs, and reads no stored run. Its histories draw from
+// every write operation of the API, and from changes of the job and the GPUs. A third of its jobs have jumps. In a
+// third the agents watch its files, so that a report leads to a spot check. A history that fails is cut down to a
+// few steps, and names the number of the property that it breaks.
+//
+// An answer is excused only if the job has grown at its size, and no run has needed clearly more than the old job
+// would have, apart from what stays unseen (docs/reference/answers.md, "When a job has grown"). Otherwise:
+//
+//  1. The job passes under every trusted quota, formula and pin. Under a quota, and under a formula once it is
+//     fitted, it does so with as much noise as its runs have shown at two sizes.
+//  2. Every trusted reserve holds on each GPU that the question covers.
+//  3. If the job was wrong only during one sweep, both hold as soon as that is taken back.
+//
+// And in any case:
+//
+//  4. The fleet comes to rest.
+//  5. Whoever does what the warnings say, at most twice, gets trusted answers. A smooth job needs no more than the
+//     default check runs for that, whatever other teams sweep.
+//  6. A steady job never gets an increase.
+//  7. No size loses its trust through another sweep, a new leader or the removal of a sweep that was measured
+//     again.
+//  8. After "--remeasure --again", answers lie at most 10 % above those of a fresh fleet. For a job with noise or
+//     jumps, that holds at the swept sizes.
+//  9. At rest, "cluster status" lists exactly the matrices whose answers are out of date or miss a GPU.
+//  10. "--remeasure" empties that list, and runs nothing on the next night.
+//  11. A listed matrix's screens and pages start with the same cause and command, and that command cures it.
+//
+// An increase is the leader's record that a job has grown; see package growth. A sweep is taken back when an
+// operator removes it as wrong.
+package oracle
