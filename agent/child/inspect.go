@@ -77,7 +77,7 @@ func runUnlessStalled(command *exec.Cmd, patience time.Duration) error {
 	case err := <-ended:
 		return err
 	case <-stalled:
-		command.Process.Kill()
+		command.Process.Kill() //nolint:errcheck // it may have ended
 		<-ended
 		return errTimeout
 	}

@@ -158,8 +158,10 @@ func fakeStart(req runner.Request, requests *runner.Requests, out *os.File) bool
 		forever()
 	case "old-driver":
 		message := `torch 2.11.0+cu130 finds no CUDA device, and says: "The driver is too old. Please update it"`
-		runner.WriteEvent(out, &runner.Fault{ID: req.ID, Message: message, NoDevice: true})
-		runner.WriteEvent(out, &runner.Exited{RunID: id, Signal: "SIGKILL"})
+		fault := &runner.Fault{ID: req.ID, Message: message, NoDevice: true}
+		exited := &runner.Exited{RunID: id, Signal: "SIGKILL"}
+		runner.WriteEvent(out, fault)  //nolint:errcheck // it is read, or the test fails
+		runner.WriteEvent(out, exited) //nolint:errcheck // as above
 		return true
 	case "quota-fault":
 		runner.WriteEvent(out, &runner.Fault{ID: req.ID, Message: "the device quota could not be set up: another process holds memory"})

@@ -98,10 +98,12 @@ func (j job) run(t *testing.T) ending {
 	}
 	output := bufio.NewReader(pipe)
 	if j.signal != 0 {
-		output.ReadString('\n')
-		cmd.Process.Signal(j.signal)
+		output.ReadString('\n')      //nolint:errcheck // a job that ends early shows in its status
+		cmd.Process.Signal(j.signal) //nolint:errcheck // as above
 	}
-	stdout.ReadFrom(output)
-	cmd.Wait() // the status says how it ended
+	if _, err := stdout.ReadFrom(output); err != nil {
+		t.Fatal(err)
+	}
+	cmd.Wait() //nolint:errcheck // the status says how it ended
 	return ending{cmd.ProcessState.String(), stdout.String(), stderr.String()}
 }

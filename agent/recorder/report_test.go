@@ -94,14 +94,14 @@ ssl.SSLContext.load_default_certs = load_slowly
 func answerWith(status int, body string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
-		io.WriteString(w, body)
+		io.WriteString(w, body) //nolint:errcheck // the job may have hung up
 	})
 }
 
 // A job ends as it would have, whatever becomes of its report. If it waited for these servers, the test would time out.
 func TestTroubleWithTheReportDoesNotReachTheJob(t *testing.T) {
 	silent := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body)
+		io.Copy(io.Discard, r.Body) //nolint:errcheck // the job may have hung up
 		<-r.Context().Done()
 	})
 	const hangingDNS = "import socket\nsocket.getaddrinfo = lambda *_: time.sleep(600)\n"

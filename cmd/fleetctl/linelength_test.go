@@ -214,7 +214,9 @@ func (s faultScene) serve(t *testing.T, hostPattern string) *httptest.Server {
 	documents := map[string]any{"/v1/health": found, "/v1/cluster": cluster, "/v1/sweeps/" + sceneSweep: report}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(documents[r.URL.Path])
+		if err := json.NewEncoder(w).Encode(documents[r.URL.Path]); err != nil {
+			t.Error(err)
+		}
 	}))
 	t.Cleanup(server.Close)
 	return server

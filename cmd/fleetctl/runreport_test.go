@@ -45,7 +45,9 @@ func TestRunPassesOnWarnings(t *testing.T) {
 	} {
 		fleet := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
-			json.NewEncoder(w).Encode(c.answer)
+			if err := json.NewEncoder(w).Encode(c.answer); err != nil {
+				t.Error(err)
+			}
 		}))
 		args := "run --workload fold --seq-len 512 --server " + fleet.URL + " " + c.flag + " echo started"
 		out, errs, code := fleetctl(t, strings.Fields(args)...)
@@ -70,7 +72,9 @@ func TestRunHasItsJobExplainAndReport(t *testing.T) {
 			reports <- r.Header.Get("Authorization") + " " + string(body)
 		}
 		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(answer)
+		if err := json.NewEncoder(w).Encode(answer); err != nil {
+			t.Error(err)
+		}
 	}))
 	defer fleet.Close()
 	tokenFile := filepath.Join(t.TempDir(), "token")

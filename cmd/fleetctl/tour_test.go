@@ -86,8 +86,8 @@ func startDev(t *testing.T, binary string, args ...string) (address, output stri
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		io.Copy(io.Discard, pipe)
-		dev.Wait()
+		io.Copy(io.Discard, pipe) //nolint:errcheck // any end means the same
+		dev.Wait()                //nolint:errcheck // it was told to end
 	})
 	var printed strings.Builder
 	for lines := bufio.NewScanner(pipe); lines.Scan(); {

@@ -17,7 +17,7 @@ func TestServersThatTurnedJetStreamOff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer q.Close()
+	defer q.Close() //nolint:errcheck // the test is over
 	for _, s := range servers {
 		if err := s.ShutdownJetStream(); err != nil {
 			t.Fatal(err)

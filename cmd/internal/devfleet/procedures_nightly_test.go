@@ -99,7 +99,7 @@ func (s *site) pidOf(host, unit string) int {
 func (s *site) signal(host, unit string, signal syscall.Signal) {
 	pid := s.pidOf(host, unit)
 	for _, child := range below(living(s.t, s.program), pid) {
-		syscall.Kill(child.pid, signal) // it may have ended
+		syscall.Kill(child.pid, signal) //nolint:errcheck // it may have ended
 	}
 	s.must(syscall.Kill(pid, signal))
 }

@@ -50,7 +50,7 @@ func (n *network) breakWire(from, to string, how breakage) (mend func()) {
 func (w *wire) turnAwayLocked(answer func(net.Conn)) {
 	w.turnAway = answer
 	for conn := range w.open {
-		conn.Close()
+		conn.Close() //nolint:errcheck // it may be closed already
 	}
 }
 
@@ -63,7 +63,7 @@ func (w *wire) admit(ctx context.Context, conn net.Conn) bool {
 	if turnAway == nil {
 		return w.carriesRequests(ctx)
 	}
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	defer context.AfterFunc(ctx, func() { conn.Close() })() //nolint:errcheck // it may be closed already
 	turnAway(conn)
 	return false
 }
@@ -95,6 +95,6 @@ func denyAsS3(conn net.Conn) {
 	if err != nil {
 		return
 	}
-	io.Copy(io.Discard, request.Body)
+	io.Copy(io.Discard, request.Body) //nolint:errcheck // what matters is the answer
 	fmt.Fprintf(conn, "HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
 }

@@ -123,7 +123,7 @@ func (s *site) edit(path, pattern, replacement string) {
 // install does what the package does: it replaces a machine's programs and units, and restarts nothing.
 // The units are in the folder systemd beside the program.
 func (s *site) install(host, program string) {
-	os.Remove(s.on(host, "bin"))
+	os.Remove(s.on(host, "bin")) //nolint:errcheck // there is none at first
 	s.must(os.Symlink(filepath.Dir(program), s.on(host, "bin")))
 }
 
@@ -269,7 +269,7 @@ func (s *site) startTool(out *lines, command ...string) {
 	tool.Stdout = out
 	tool.Stderr = out
 	s.must(tool.Start())
-	s.t.Cleanup(func() { tool.Wait() })
+	s.t.Cleanup(func() { tool.Wait() }) //nolint:errcheck // it is killed
 }
 
 func (s *site) startPoller() { s.startTool(s.poller, "python3", "testdata/procedures/poller.py") }
@@ -336,7 +336,7 @@ func (s *site) takePolls() (answers int, failures []string) {
 func (s *site) end(t *testing.T, earlierProgram string) {
 	for _, program := range []string{s.program, cmp.Or(earlierProgram, s.program)} {
 		for _, p := range living(t, program) {
-			syscall.Kill(p.pid, syscall.SIGKILL)
+			syscall.Kill(p.pid, syscall.SIGKILL) //nolint:errcheck // it may have ended
 		}
 		gone(t, program)
 	}

@@ -51,7 +51,7 @@ func (p *process) watchStart(child *os.Process) (finish func() error) {
 			if p.currentAddress() == "" {
 				killedFor = fmt.Errorf("it was stuck %s, and was ended after %s",
 					p.describeStep(stall.ReadTree(child.Pid)), time.Since(began).Round(time.Second))
-				child.Kill()
+				child.Kill() //nolint:errcheck // it may have ended
 			}
 		}
 	})

@@ -110,7 +110,7 @@ func openTestedQueue(ctx context.Context, cfg natsq.Config) (*natsq.Queue, error
 	if err == nil {
 		return q, nil
 	}
-	q.Close()
+	q.Close() //nolint:errcheck // the canary's error says more
 	if mayBeStarting(err) {
 		return nil, QueueRefused(err)
 	}

@@ -92,7 +92,7 @@ func startWorkstation(t *testing.T) workstation {
 	t.Cleanup(remove)
 	w.prober, err = child.New(cfg)
 	w.must(err)
-	t.Cleanup(func() { w.prober.Close() })
+	t.Cleanup(func() { w.prober.Close() }) //nolint:errcheck // the test is over
 	folders, _ := filepath.Glob(filepath.Join(options.WorkDir, "virtual-*"))
 	w.folder = folders[0]
 	return w

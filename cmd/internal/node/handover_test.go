@@ -129,7 +129,7 @@ func TestFailedHandoverIsTriedAgainWithGrowingPauses(t *testing.T) {
 		leader := &stuckLeader{faultyMember: faultyMember{c, "a"}}
 		ctx, cancel := context.WithTimeout(t.Context(), 35*time.Minute)
 		defer cancel()
-		newHandover(leader, leader.lacks, slog.New(slog.DiscardHandler)).run(ctx)
+		newHandover(leader, leader.lacks, slog.New(slog.DiscardHandler)).run(ctx) //nolint:errcheck // it ends with ctx
 		want := []string{"b at 15s", "c at 25s", "b at 45s", "c at 1m25s", "b at 2m45s", "c at 5m25s", "b at 10m45s",
 			"c at 20m45s", "b at 30m45s"}
 		if !slices.Equal(leader.tries, want) {

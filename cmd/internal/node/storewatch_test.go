@@ -42,7 +42,7 @@ func watchDelayedStore(t *testing.T, reads, writes time.Duration) (*storeWatch, 
 	store.reads.Store(int64(reads))
 	store.writes.Store(int64(writes))
 	watch := newStoreWatch(store, config.Traces{URL: "https://s3"})
-	go watch.run(t.Context())
+	go watch.run(t.Context()) //nolint:errcheck // it ends with the test
 	return watch, store
 }
 

@@ -69,7 +69,7 @@ func TestStoreCheckSaysTheSameEachTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	watch := newStoreWatch(store, cfg)
-	go watch.run(t.Context())
+	go watch.run(t.Context()) //nolint:errcheck // it ends with the test
 	check := watch.check
 	if found := check(t.Context()).Findings; len(found) > 0 {
 		t.Errorf("a good store: %v", found)

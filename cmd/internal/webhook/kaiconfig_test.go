@@ -30,7 +30,7 @@ func admitUnderKAI(t *testing.T, config, annotations, containers string) (patch,
 		if config == "" || !rightPath || r.Header.Get("Authorization") != "Bearer secret" {
 			w.WriteHeader(http.StatusForbidden)
 		}
-		io.WriteString(w, config)
+		io.WriteString(w, config) //nolint:errcheck // it is read, or the test fails
 	}))
 	defer server.Close()
 	h := Handler{Format: KAI, KAI: &KAIConfig{server.Client(), server.URL, tokenFile}, Timeout: time.Hour,

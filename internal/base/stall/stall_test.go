@@ -43,8 +43,8 @@ func TestATreeCountsTheWorkOfDescendants(t *testing.T) {
 	if err := shell.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer shell.Wait()
-	defer input.Close()
+	defer shell.Wait()  //nolint:errcheck // the test is over
+	defer input.Close() //nolint:errcheck // as above
 	if _, err := bufio.NewReader(output).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}

@@ -65,7 +65,7 @@ func greet(t *testing.T, server, client *tls.Config) error {
 			return
 		}
 		io.WriteString(conn, "hello")
-		conn.Close()
+		conn.Close() //nolint:errcheck // the client may have hung up
 	}()
 	defer func() { l.Close(); <-done }()
 	conn, err := tls.Dial("tcp", l.Addr().String(), client)

@@ -15,11 +15,13 @@ import (
 func TestWatchedFileIsRefusedOnceOthersMayReadIt(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	write := func(text string, mode os.FileMode) {
-		os.Remove(path)
+		os.Remove(path) //nolint:errcheck // there is none at first
 		if err := os.WriteFile(path, []byte(text), mode); err != nil {
 			t.Fatal(err)
 		}
-		os.Chmod(path, mode)
+		if err := os.Chmod(path, mode); err != nil {
+			t.Fatal(err)
+		}
 	}
 	write("marked-1", 0o600)
 	var log bytes.Buffer
@@ -49,7 +51,9 @@ func TestWatchedPipeIsReadOnce(t *testing.T) {
 	}
 	defer r.Close()
 	fmt.Fprintln(w, "word")
-	w.Close()
+	if err := w.Close(); err != nil {
+		t.Fatal(err)
+	}
 	var log bytes.Buffer
 	file, err := secret.Watch(fmt.Sprint("/dev/fd/", r.Fd()), slog.New(slog.NewTextHandler(&log, nil)))
 	if err != nil {

@@ -40,7 +40,7 @@ func decode(t testing.TB, path string) []Row {
 	}
 	defer f.Close()
 	r := parquet.NewReader(f)
-	defer r.Close()
+	defer r.Close() //nolint:errcheck // it was only read
 	column := map[string]int{}
 	for i, c := range r.Schema().Columns() {
 		column[c[0]] = i

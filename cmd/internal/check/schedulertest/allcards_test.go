@@ -81,7 +81,7 @@ func neighbourStopsOneRun(t *testing.T, m *machine, isContainer bool) {
 	check(t, err)
 	neighbour, err := os.Create(m.at(fmt.Sprint("driver/card-", card, "/neighbour")))
 	check(t, err)
-	defer neighbour.Close()
+	defer neighbour.Close() //nolint:errcheck // the write is checked
 	_, err = fmt.Fprintln(neighbour, namespace.Sys().(*syscall.Stat_t).Ino, os.Getpid(), 500)
 	check(t, err)
 	check(t, syscall.Flock(int(neighbour.Fd()), syscall.LOCK_EX))
@@ -166,7 +166,7 @@ func listRuns(t *testing.T, m *machine) (runs [nodeCards]string) {
 			if syscall.Flock(int(file.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) != nil {
 				runs[card] = name
 			}
-			file.Close()
+			file.Close() //nolint:errcheck // nothing was written
 		}
 	}
 	return runs

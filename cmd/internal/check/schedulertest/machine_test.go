@@ -205,7 +205,7 @@ func (m *machine) startCommand(t *testing.T, c *exec.Cmd) daemon {
 	c.Stdout, c.Stderr = log, log
 	check(t, c.Start())
 	d := daemon{c.Process, sync.OnceFunc(func() {
-		c.Process.Kill()
+		c.Process.Kill() //nolint:errcheck // it may have ended
 		c.Wait()
 	})}
 	t.Cleanup(func() {

@@ -28,7 +28,9 @@ func TestPodThatSelectsNoCardMayLandOnAnyOfTheFleet(t *testing.T) {
 	}}
 	fleet := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(list)
+		if err := json.NewEncoder(w).Encode(list); err != nil {
+			t.Error(err)
+		}
 	}))
 	defer fleet.Close()
 	client, err := api.NewClient(fleet.URL)
@@ -66,7 +68,9 @@ func TestPodIsToldOfAnotherJobAndCanAskForMore(t *testing.T) {
 		note := "this cap " + wording.TooLowForAnother + "; give it more with " + wording.MoreWithMargin
 		r.Reasons = warning.List{warning.New(warning.JobReported, note)}.Reasons()
 		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(r)
+		if err := json.NewEncoder(w).Encode(r); err != nil {
+			t.Error(err)
+		}
 	}))
 	defer fleet.Close()
 	client, err := api.NewClient(fleet.URL)

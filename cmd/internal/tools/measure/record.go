@@ -80,7 +80,7 @@ func Record(ctx context.Context, j Job, o Options) (*Measurement, error) {
 		if err != nil {
 			return nil, fmt.Errorf("make a folder for the test runs: %w", err)
 		}
-		defer os.RemoveAll(folder)
+		defer os.RemoveAll(folder) //nolint:errcheck // it is temporary
 		j.sharedFolder = folder
 	}
 	r, err := j.watch(ctx, recorder.Order{Stacks: !o.NoStacks})

@@ -57,7 +57,7 @@ func TestAJobReachesOnlyItsOwnPorts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer server.Close()
+	defer server.Close() //nolint:errcheck // the test is over
 	s, port := supervise(landlockOnly, Options{}), server.Addr().(*net.TCPAddr).Port
 	connect := func(host string) unix.Errno {
 		address := internetAddress(host, port)
