@@ -7,9 +7,13 @@
 //	go run ./internal/test/lint/newcode [PATH...]
 //
 // It only parses, so it takes about a second. The rules for all Go code, old and new, are in .golangci.yml.
+//
+// With -golangci FILE it prints the findings in a report of golangci-lint instead, without those of errcheck and
+// ineffassign in older lines. .ci/golangci-lint calls it that way.
 package main
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -23,7 +27,15 @@ import (
 const baseCommit = "90b5e5c4"
 
 func main() {
-	if err := run(os.Stdout, ".", baseCommit, os.Args[1:]); err != nil {
+	report := flag.String("golangci", "", "a JSON report of golangci-lint to judge")
+	flag.Parse()
+	var err error
+	if *report != "" {
+		err = judgeReport(os.Stdout, ".", baseCommit, *report)
+	} else {
+		err = run(os.Stdout, ".", baseCommit, flag.Args())
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "newcode:", err)
 		os.Exit(1)
 	}
