@@ -86,7 +86,7 @@ func (r *rotation) startPython() func() error {
 	out, err := cmd.StdoutPipe()
 	r.must(err)
 	r.must(cmd.Start())
-	r.Cleanup(func() { cmd.Wait() })
+	r.Cleanup(func() { cmd.Wait() }) //nolint:errcheck // the test is over
 	calls := json.NewEncoder(in)
 	answers := json.NewDecoder(out)
 	r.must(answers.Decode(new(pyAnswer)))

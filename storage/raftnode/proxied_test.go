@@ -102,7 +102,7 @@ func (c *proxiedCluster) tryStart(m *proxiedMember) error {
 	if err != nil {
 		return err
 	}
-	defer file.Close()
+	defer file.Close() //nolint:errcheck // the listener has its own copy
 	cfg := m.cfg
 	cfg.Listener, err = net.FileListener(file)
 	if err != nil {

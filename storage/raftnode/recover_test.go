@@ -29,7 +29,7 @@ func TestRecoverGoesOnBeyondWhatTheLostMembersGaveOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { os.RemoveAll(done.Copy) })
+	t.Cleanup(func() { os.RemoveAll(done.Copy) }) //nolint:errcheck // it is temporary
 	alone := open(t, cfg)
 	ready(t, leader(t, alone))
 

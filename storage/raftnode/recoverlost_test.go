@@ -61,7 +61,9 @@ func TestRecoverAsksTheOthers(t *testing.T) {
 	}
 	wantRefusal("does not say how far its log goes")
 
-	mute.Close()
+	if err := mute.Close(); err != nil {
+		t.Fatal(err)
+	}
 	done, err := Recover(newer.cfg)
 	if err != nil || len(done.Unreachable) != 2 {
 		t.Errorf("got %+v, %v; want two unreachable members", done, err)

@@ -27,7 +27,7 @@ func recoverFirst(t *testing.T) (cfgs []Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { os.RemoveAll(done.Copy) })
+	t.Cleanup(func() { os.RemoveAll(done.Copy) }) //nolint:errcheck // it is temporary
 	return cfgs
 }
 

@@ -56,7 +56,7 @@ func (f servedFile) write(entry position) {
 	text, _ := json.Marshal(servedNote{entry.index, entry.term, f.boot}) // numbers and a string always marshal
 	file, err := os.OpenFile(f.path, os.O_CREATE|os.O_WRONLY, 0o640)
 	if err == nil {
-		defer file.Close()
+		defer file.Close() //nolint:errcheck // the write is checked, and the note is never synced
 		_, err = fmt.Fprintf(file, "%-*s\n", servedNoteSize-1, text)
 	}
 	if err != nil {

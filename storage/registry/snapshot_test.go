@@ -140,7 +140,7 @@ func FuzzRestore(f *testing.F) {
 			t.Fatalf("what was restored does not survive another round: %v", err)
 		}
 		for id := range view.Sweeps {
-			view.Report(id) //nolint:errcheck // it ends
+			view.Report(id) // it ends
 		}
 		view.Content()
 		// What the log says next is taken or refused, as anywhere.
