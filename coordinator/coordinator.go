@@ -263,8 +263,7 @@ func (c *Coordinator) lead(parent context.Context) error {
 	duties, ctx := errgroup.WithContext(parent)
 	defer c.troubles.over(allParts()...) // another leader knows its own
 	term := c.begin(nil)
-	reports := c.newReportTerm()
-	runs := []func(context.Context) error{term.run, c.intake, reports.run, c.retain, c.watchStore, c.watch}
+	runs := []func(context.Context) error{term.run, c.intake, term.reports.run, c.retain, c.watchStore, c.watch}
 	for _, run := range runs {
 		duties.Go(func() error { return run(ctx) })
 	}

@@ -34,7 +34,7 @@ func TestAnOversizedJobReportLeavesTheFormulaAlone(t *testing.T) {
 	})
 	for range 3 {
 		r.settle()
-		r.wait(2 * abandonAfter)
+		r.wait(2 * abandonsAfter)
 	}
 	if !slices.ContainsFunc(r.toy.runs, func(run *toyRun) bool { return run.outcome == proto.OutcomeOOMDevice }) {
 		t.Fatal("the report did not lead to a run that filled the card")

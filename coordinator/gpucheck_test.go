@@ -145,7 +145,7 @@ func TestAGPUThatIsSetAside(t *testing.T) {
 			_, err := r.term.Round(t.Context(), false)
 			r.must(err)
 			if task, ok := r.pull(odd); ok {
-				r.must(r.c.commit(t.Context(), r.run(odd, task)))
+				r.must(r.term.TakeResult(t.Context(), r.run(odd, task)))
 			}
 		}
 		if r.answers(sim.Driver) == want {
@@ -263,37 +263,19 @@ func TestEveryCheckEnds(t *testing.T) {
 	r.want(good, proto.GPUGood, "")
 	r.want(changed, proto.GPUUnknown, "since its driver")
 	r.want(gone, proto.GPUUnknown, "is running")
-	r.wait(checkPatience)
+	r.wait(checksWaitFor)
 	r.step()
 	r.want(gone, proto.GPUUnknown, "went offline")
-	if running := runningChecks(r.replica.View()); len(running) > 0 || good.checkRuns != 4 {
-		t.Errorf("still running: %v; the good GPU made %d runs", running, good.checkRuns)
+	for id, gpu := range r.replica.View().Inventory.GPUs {
+		if gpu.Check.IsRunning() {
+			t.Errorf("the check of %s is still running", id)
+		}
+	}
+	if good.checkRuns != 4 {
+		t.Errorf("the good GPU made %d runs", good.checkRuns)
 	}
 	if err := r.c.CheckGPUs(t.Context(), []proto.AgentID{good.id, gone.id}); !errors.Is(err, ErrUnknownAgent) || r.verdict(good).Running {
 		t.Errorf("a check of an offline GPU: %v", err)
-	}
-}
-
-func TestWhenACheckIsStuck(t *testing.T) {
-	start := time.Unix(0, 0)
-	busy := proto.AgentInfo{ID: "a", TakesChecks: true, State: proto.AgentBusy}
-	for _, c := range []struct {
-		state  proto.AgentState
-		reason string
-		after  time.Duration
-		want   string
-	}{
-		{proto.AgentBusy, "", 20 * time.Minute, ""},
-		{proto.AgentBusy, "", 22 * time.Minute, "its agent was busy for over 21m0s"},
-		{proto.AgentWaiting, "another process uses the GPU", 50 * time.Second, ""},
-		{proto.AgentWaiting, "another process uses the GPU", 70 * time.Second, "its agent is waiting (another process uses the GPU)"},
-		{proto.AgentQuarantined, "Xid 79", 70 * time.Second, "its agent is quarantined (Xid 79)"},
-	} {
-		a, p := busy, checkProgress{proto.Task{TimeoutSeconds: 600}, start, start}
-		a.State, a.Reason = c.state, c.reason
-		if got := p.whyStuck(a, start.Add(c.after)); got != c.want {
-			t.Errorf("%s after %s: %q, want %q", c.state, c.after, got, c.want)
-		}
 	}
 }
 
@@ -383,7 +365,7 @@ func TestACheckEndsAfterARestore(t *testing.T) {
 	r.settle()
 	r.must(r.replica.Restore(backup))
 	r.settle()
-	r.wait(checkPatience)
+	r.wait(checksWaitFor)
 	r.settle()
 	if v := r.verdict(r.gpus[0]); v.Running || v.Verdict == proto.GPUDiffers || r.gpus[0].checkRuns > inventory.MaxRuns {
 		t.Errorf("%+v", v)
@@ -400,7 +382,7 @@ func TestAGPUThatCannotBeCheckedKeepsItsVerdict(t *testing.T) {
 	r.startCheck(shared)
 	shared.busy = true
 	r.step()
-	r.wait(checkPatience)
+	r.wait(checksWaitFor)
 	r.settle()
 	if r.want(shared, proto.GPUGood, "could not be completed: its agent is waiting"); !r.verdict(shared).Incomplete {
 		t.Errorf("%+v", r.verdict(shared))

@@ -15,7 +15,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/agent/sim"
-	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
@@ -24,6 +23,12 @@ import (
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// The coordinator waits so long for an agent: to get a version of a job, and to take a check.
+const (
+	abandonsAfter = 30 * time.Second
+	checksWaitFor = time.Minute
 )
 
 const nextDriver = sim.Driver + sim.SyntheticSuffix
@@ -68,34 +73,13 @@ func (g *rigGPU) info() proto.AgentInfo {
 	return g.job.announce(info)
 }
 
-// cardMemory keeps the simulated card's runs, and is the trace store. Rigs can share one.
-type cardMemory struct {
-	coordinatortest.Recordings
-	trials map[string]sim.Trial
-	events map[proto.Digest][]allocator.Event
-}
-
-func newCardMemory() *cardMemory {
-	return &cardMemory{trials: map[string]sim.Trial{}, events: map[proto.Digest][]allocator.Event{}}
-}
-
-func (m *cardMemory) GetTrace(_ context.Context, d proto.Digest) ([]allocator.Event, trace.Meta, error) {
-	events, isStored := m.events[d]
-	if !isStored {
-		return nil, trace.Meta{}, trace.ErrNotFound
-	}
-	return events, trace.Meta{}, nil
-}
-
 // rig is the real coordinator with simulated cards, on one goroutine and with a clock of its own. It is also their queue.
 type rig struct {
-	Queue
 	t       testing.TB
 	replica *coordinatortest.Replica
 	config  Config
 	c       *Coordinator
 	term    *Term
-	reports *reportTerm
 	now     time.Time
 	random  *rand.Rand
 	// noise is the most by which a run's context is larger than the card's.
@@ -104,6 +88,9 @@ type rig struct {
 	gpus      []*rigGPU
 	tasks     []proto.Task
 	signedOff []proto.AgentInfo
+	catchUp   *catchUpTracker
+	// isStoreLost makes the trace store list no object.
+	isStoreLost bool
 	// toy runs the cells of toyWorkload.
 	toy *toyJob
 	// errorLog has the errors that the leaders have logged.
@@ -151,11 +138,12 @@ func (r *rig) elect() {
 	now := func() time.Time { return r.now }
 	log := slog.New(slog.NewTextHandler(&r.errorLog, &slog.HandlerOptions{Level: slog.LevelError}))
 	deps := Deps{Registry: watchedReplica{r.replica, r}, Queue: r, Traces: r.memory, Now: now, Log: log}
+	deps.Garbage = listedStore{r}
 	r.config.ReplayWorkers = 2 // the order of the leader's jobs, and so a seed's history, depends on it
 	r.c, err = New(r.config, deps)
 	r.must(err)
 	r.term = r.c.NewTerm(func(work func()) { work() })
-	r.reports = r.c.newReportTerm()
+	r.catchUp = &catchUpTracker{}
 }
 
 func (r *rig) must(err error) {
@@ -163,6 +151,16 @@ func (r *rig) must(err error) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
+}
+
+// propose commits a command as a coordinator does, where no method of the leader would.
+func (r *rig) propose(command registry.Command) error {
+	command, err := r.replica.View().Prepare(command)
+	if err != nil {
+		return err
+	}
+	_, err = watchedReplica{r.replica, r}.Propose(r.t.Context(), command)
+	return err
 }
 
 func (r *rig) Publish(_ context.Context, tasks []proto.Task) (int, error) {
@@ -246,11 +244,11 @@ func (r *rig) step() bool {
 		_, err := r.term.Round(r.t.Context(), audit)
 		r.must(err)
 	}
-	r.must(r.reports.round(r.t.Context()))
+	r.must(r.term.FollowJobReports(r.t.Context()))
 	for _, g := range r.inPullOrder() {
 		if task, ok := r.pull(g); ok {
 			result := g.job.addManifest(task, r.addNoise(g, r.run(g, task)))
-			r.must(r.c.commit(r.t.Context(), fitForLog(result)))
+			r.must(r.term.TakeResult(r.t.Context(), result))
 			ran = true
 		}
 	}

@@ -130,9 +130,7 @@ func (h *history) takeStep() string {
 			return kind + " " + string(id)
 		}
 	case "heal":
-		h.c.retention.garbage = takeBackLostBucket{}
-		_, err := h.c.Heal(h.t.Context(), false)
-		h.must(err)
+		h.healLostStore()
 	case "backup":
 		if h.backup != nil {
 			h.must(h.replica.Restore(*h.backup))

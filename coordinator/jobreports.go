@@ -78,11 +78,15 @@ func (t *reportTerm) saveLast(ctx context.Context) {
 }
 
 func (t *reportTerm) round(ctx context.Context) error {
-	t.judge(ctx)
-	if err := t.save(ctx); err != nil {
+	if err := t.store(ctx); err != nil {
 		return err
 	}
 	return t.followSizes(ctx)
+}
+
+func (t *reportTerm) store(ctx context.Context) error {
+	t.judge(ctx)
+	return t.save(ctx)
 }
 
 func (t *reportTerm) judge(ctx context.Context) {

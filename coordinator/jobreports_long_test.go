@@ -32,8 +32,7 @@ func (r *rig) send(reports ...jobreport.Report) {
 	for _, report := range reports {
 		r.c.TakeJobReport(report, "team-a")
 	}
-	r.reports.judge(r.t.Context())
-	r.must(r.reports.save(r.t.Context()))
+	r.must(r.term.StoreJobReports(r.t.Context()))
 }
 
 func (r *rig) listReported() []health.Finding {

@@ -196,7 +196,7 @@ func (r *rig) restLong() {
 	r.t.Helper()
 	for range 2 {
 		r.settle()
-		r.wait(2 * abandonAfter)
+		r.wait(2 * abandonsAfter)
 	}
 	r.settle()
 }

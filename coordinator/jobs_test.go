@@ -325,8 +325,7 @@ func testMixedCoordinators(t *testing.T, memory *cardMemory) {
 	r := newRig(t, memory, sameDriver(2)...)
 	setVersion := func(version int) {
 		member := registry.Member{ID: "b", API: "http://b", CommandVersion: version}
-		_, err := r.c.registry.Propose(t.Context(), registry.Command{SetMember: &registry.SetMember{Member: member}})
-		r.must(err)
+		r.must(r.propose(registry.Command{SetMember: &registry.SetMember{Member: member}}))
 	}
 	setVersion(6)
 	r.install(smallScript)

@@ -86,7 +86,6 @@ type oracle struct {
 	// matrices are the files that teams have submitted, and submitted has the file of each sweep.
 	matrices  []*oracleMatrix
 	submitted map[proto.MatrixID]*oracleMatrix
-	store     *oracleStore
 	// pins are formulas that tools have pulled, and go on using.
 	pins       []oraclePin
 	dismissals []oracleDismissal
@@ -111,8 +110,6 @@ func newOracle(t testing.TB, seed uint64) *oracle {
 	o := &oracle{submitted: map[proto.MatrixID]*oracleMatrix{}, draw: rand.New(rand.NewPCG(seed, 1))}
 	o.rig = newToyRig(t, sameDriver(2)...)
 	o.choice = rand.New(rand.NewPCG(seed, 2))
-	o.store = &oracleStore{o.memory}
-	o.c.retention.garbage = o.store
 	o.afterCommand = o.followCommand
 	return o
 }

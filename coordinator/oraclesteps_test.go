@@ -1,10 +1,8 @@
 package coordinator
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -15,7 +13,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 var submitNew = &action{operation: "submit", weight: 14, keepsTrust: true, do: (*oracle).submitNew}
@@ -391,27 +388,6 @@ func (o *oracle) forgetOffline() string {
 	return describeGPUs(offline) + " is forgotten"
 }
 
-// oracleStore lists and deletes the objects of a rig's trace store.
-type oracleStore struct{ *cardMemory }
-
-func (s *oracleStore) Objects(context.Context) iter.Seq2[trace.StoredObject, error] {
-	digests := slices.AppendSeq(slices.Collect(maps.Keys(s.events)), maps.Keys(s.Programs))
-	slices.Sort(digests)
-	return func(yield func(trace.StoredObject, error) bool) {
-		for _, digest := range digests {
-			if !yield(trace.StoredObject{Digest: digest, Modified: time.Unix(1, 0)}, nil) {
-				return
-			}
-		}
-	}
-}
-
-func (s *oracleStore) Remove(_ context.Context, object trace.StoredObject) error {
-	delete(s.events, object.Digest)
-	delete(s.Programs, object.Digest)
-	return nil
-}
-
 func (o *oracle) healStore() string {
 	o.tell("the trace store is healed")
 	healing, err := o.c.Heal(o.t.Context(), false)
@@ -431,8 +407,7 @@ func (o *oracle) collectGarbage() string {
 func (o *oracle) takeBackup() string {
 	o.backup = new(o.replica.View())
 	o.backUpTruth()
-	_, err := o.c.registry.Propose(o.t.Context(), registry.Command{NoteBackup: &registry.NoteBackup{}})
-	o.must(err)
+	o.must(o.propose(registry.Command{NoteBackup: &registry.NoteBackup{}}))
 	return "a backup is taken"
 }
 

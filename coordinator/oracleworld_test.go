@@ -252,7 +252,6 @@ func (o *oracle) loseTraces() string {
 
 func (o *oracle) changeLeader() string {
 	o.elect()
-	o.c.retention.garbage = o.store
 	return "another coordinator leads"
 }
 

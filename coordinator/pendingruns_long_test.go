@@ -3,7 +3,7 @@
 package coordinator
 
 import (
-	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -292,9 +293,10 @@ func testReportFollowsAnswers(t *testing.T, memory *cardMemory) {
 func testLastReportsAreStored(t *testing.T, memory *cardMemory) {
 	r := newPolicyRig(t, memory, 1, oneLength)
 	r.c.TakeJobReport(r.reportAt(64, jobreport.OutOfMemory), "")
-	stopped, stop := context.WithCancel(t.Context())
-	stop()
-	r.must(r.reports.run(stopped))
+	// The rig's queue says that it is closed, which ends the term before it first looks at the reports.
+	if err := r.c.Run(t.Context()); !errors.Is(err, queue.ErrClosed) {
+		t.Fatalf("the coordinator ends with %v", err)
+	}
 	if stored := r.replica.View().Suspicions; len(stored) != 1 {
 		t.Errorf("the registry has %v", stored)
 	}

@@ -417,10 +417,9 @@ func TestAnUnmeasuredDriverIsOneSentenceWithBothCodes(t *testing.T) {
 func TestAPlanIsKeptWhileNothingChanges(t *testing.T) {
 	r := newToyRig(t, sim.Driver)
 	r.sweepToy(proteins)
-	online, _ := r.Agents(t.Context())
-	first := r.c.planCatchUp(online)
+	first := r.planBehind()
 	r.settle()
-	if r.c.planCatchUp(online) != first {
+	if r.planBehind() != first {
 		t.Error("the plan was made again")
 	}
 }

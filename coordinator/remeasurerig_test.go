@@ -4,15 +4,26 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+// catchUpTracker follows which matrices are behind, as the API of one leader does.
+type catchUpTracker struct {
+	catchup.Tracker
+	index recommend.Index
+}
+
+func (r *rig) planBehind() *catchup.Plan {
+	return r.catchUp.Plan(catchup.Fleet{View: r.replica.View(), Agents: r.known(), Index: &r.catchUp.index})
+}
+
 // listBehind returns the matrices of the finding, which are out of date or miss a GPU.
 func (r *rig) listBehind() []health.Sweep {
-	online, _ := r.Agents(r.t.Context())
-	for _, f := range r.c.planCatchUp(online).Findings() {
+	for _, f := range r.planBehind().Findings() {
 		return *f.Sweeps
 	}
 	return nil

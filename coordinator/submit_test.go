@@ -276,3 +276,10 @@ func (r *interrupted) Propose(ctx context.Context, cmd registry.Command) (regist
 	}
 	return r.Replica.Propose(ctx, cmd)
 }
+
+func TestALeaderKeepsItsPlanForRemeasuring(t *testing.T) {
+	c := newFleet(t).term().c
+	if first := c.planCatchUp(nil); c.planCatchUp(nil) != first {
+		t.Error("the plan was made again")
+	}
+}

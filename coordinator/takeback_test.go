@@ -2,9 +2,7 @@ package coordinator
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"testing"
@@ -61,22 +59,34 @@ func (r *rig) takeBackRemove(id proto.MatrixID) Retraction {
 	return r.takeBackDo(RetractRequest{Sweep: id, Remove: true})
 }
 
+// findGarbage returns the objects that trace gc would delete.
+func (r *rig) findGarbage() map[proto.Digest]bool {
+	r.t.Helper()
+	found, err := r.c.Collect(r.t.Context(), CollectRequest{Keep: LeastKeep, DryRun: true})
+	r.must(err)
+	garbage := map[proto.Digest]bool{}
+	for _, object := range found.Garbage {
+		garbage[object.Digest] = true
+	}
+	return garbage
+}
+
 // takeBackAnswer is what a scheduler gets for one length.
 type takeBackAnswer struct{ boundary, reserve, formula proto.Bytes }
 
 // takeBackAsk answers from a trace store in which trace gc has deleted all that it may.
 func (r *rig) takeBackAsk(length int, conf string) (answer takeBackAnswer) {
 	view, programs := r.replica.View(), r.c.Programs()
-	stored := referred(view)
+	deleted := r.findGarbage()
 	adviser := quota.Adviser{View: view, Now: r.now, Agents: r.known, Library: quota.Library{
 		Family: func(d proto.Digest) (*allocator.Family, error) {
-			if !stored[d] {
+			if deleted[d] {
 				return nil, trace.ErrNotFound
 			}
 			return programs.Family(r.t.Context(), r.memory, d)
 		},
 		Recording: func(d proto.Digest) (*allocator.Program, error) {
-			if !stored[d] {
+			if deleted[d] {
 				return nil, trace.ErrNotFound
 			}
 			return programs.Recording(r.t.Context(), r.memory, d)
@@ -139,18 +149,9 @@ func (r *rig) takeBackKept() (n int) {
 	return n
 }
 
-// takeBackLostBucket is a trace store that has lost all its objects.
-type takeBackLostBucket struct{ Garbage }
-
-func (takeBackLostBucket) Objects(context.Context) iter.Seq2[trace.StoredObject, error] {
-	return func(func(trace.StoredObject, error) bool) {}
-}
-
 func (r *rig) takeBackHeal() {
 	r.t.Helper()
-	r.c.retention.garbage = takeBackLostBucket{}
-	_, err := r.c.Heal(r.t.Context(), false)
-	r.must(err)
+	r.healLostStore()
 	r.settle()
 }
 
@@ -239,8 +240,7 @@ func TestResultOfAnOddGPUNeverComesBack(t *testing.T) {
 		for key := range view.Records.All() {
 			rerun.Rerun = append(rerun.Rerun, key)
 		}
-		_, err := r.c.registry.Propose(t.Context(), registry.Command{Retract: rerun})
-		r.must(err)
+		r.must(r.propose(registry.Command{Retract: rerun}))
 		end(r, id)
 		r.settle()
 		r.takeBackWant(id, want)
@@ -300,8 +300,8 @@ func TestRemovingARepeatedSweepWithAnInheritedCheckRun(t *testing.T) {
 func TestTakingBackBesideAnOldCoordinator(t *testing.T) {
 	r := newRig(t, newCardMemory(), sim.Driver)
 	announce := func(version int) {
-		_, err := r.c.registry.Propose(t.Context(), registry.Command{SetMember: &registry.SetMember{Member: registry.Member{ID: "c", API: "https://c", CommandVersion: version}}})
-		r.must(err)
+		member := registry.Member{ID: "c", API: "https://c", CommandVersion: version}
+		r.must(r.propose(registry.Command{SetMember: &registry.SetMember{Member: member}}))
 	}
 	announce(5)
 	lender, user := r.takeBackSweep("lender", takeBackPlain, false), r.takeBackSweep("user", takeBackSplit, false)

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/base/backoff"
+	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -33,6 +34,8 @@ type Term struct {
 	gpus        *gpuTerm
 	jobs        *jobTerm
 	revisions   *revisionTerm
+	// reports works beside the rounds.
+	reports *reportTerm
 	// unjudged: cells have settled since sweeps were compared last.
 	unjudged bool
 	// restored is View.Restored of the registry that all this is about.
@@ -52,6 +55,7 @@ func (c *Coordinator) begin(spawn func(work func())) *Term {
 		c: c, planner: &plan.Planner{}, planBackoff: backoff.Backoff{First: c.cfg.Pause, Longest: longestPlanBackoff},
 		dispatch: c.dispatch.Begin(), predict: c.predict.Begin(spawn), rollout: c.rollout.Begin(),
 		gpus: c.newGPUTerm(), revisions: &revisionTerm{Coordinator: c}, jobs: c.newJobTerm(),
+		reports: c.newReportTerm(),
 	}
 }
 
@@ -155,6 +159,18 @@ func (t *Term) audit(ctx context.Context) error {
 // Intake commits and acks reports, one after another, until ctx ends (nil) or
 // the term does (the error). It goes on beside the rounds.
 func (t *Term) Intake(ctx context.Context) error { return t.c.intake(ctx) }
+
+// TakeResult commits one result as Intake does, but returns an error instead of trying again.
+// It is for simulators that have no goroutine to spare for Intake.
+func (t *Term) TakeResult(ctx context.Context, result proto.Result) error {
+	return t.c.commit(ctx, fitForLog(result))
+}
+
+// StoreJobReports compares the waiting reports of jobs with the answers, and stores them. It is for simulators.
+func (t *Term) StoreJobReports(ctx context.Context) error { return t.reports.store(ctx) }
+
+// FollowJobReports stores the reports too, and then acts on them, as Run does at intervals. It is for simulators.
+func (t *Term) FollowJobReports(ctx context.Context) error { return t.reports.round(ctx) }
 
 // forget drops what was tried and seen of a registry that a backup has replaced:
 // what came of it may be gone.
