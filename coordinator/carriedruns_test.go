@@ -11,19 +11,19 @@ import (
 )
 
 // cancelAfterOneRun submits a matrix, and cancels it once it has made a run.
-func (r *rig) cancelAfterOneRun(matrix toyMatrix) proto.MatrixID {
-	id := r.submitToy(matrix)
-	for made := len(r.toy.runs); len(r.toy.runs) == made; {
-		r.step()
+func (r *Rig) cancelAfterOneRun(matrix Matrix) proto.MatrixID {
+	id := r.SubmitToy(matrix)
+	for made := len(r.Toy.Runs); len(r.Toy.Runs) == made; {
+		r.Step()
 	}
-	_, err := r.c.Cancel(r.t.Context(), id)
-	r.must(err)
-	r.settle()
+	_, err := r.Leader.Cancel(r.T.Context(), id)
+	r.Must(err)
+	r.Settle()
 	return id
 }
 
-func (r *rig) countCarried() (count int) {
-	for _, record := range r.replica.View().Records.All() {
+func (r *Rig) countCarried() (count int) {
+	for _, record := range r.Replica.View().Records.All() {
 		count += len(record.Carried)
 	}
 	return count
@@ -31,41 +31,41 @@ func (r *rig) countCarried() (count int) {
 
 func TestRunsAreCarriedOnceEveryCoordinatorIsUpgraded(t *testing.T) {
 	r, matrix := newGrownRig(t, "seq_len: [64, 68]")
-	r.must(r.setMember("old", 9))
+	r.Must(r.SetMember("old", 9))
 	r.cancelAfterOneRun(matrix)
 	if count := r.countCarried(); count > 0 {
 		t.Fatalf("%d runs were carried, which release 0.10.0 cannot read", count)
 	}
 
-	r.must(r.setMember("old", registry.NewestCommandVersion()))
+	r.Must(r.SetMember("old", registry.NewestCommandVersion()))
 	r.cancelAfterOneRun(matrix)
 	var snapshot bytes.Buffer
-	r.must(r.replica.View().WriteSnapshot(&snapshot))
+	r.Must(r.Replica.View().WriteSnapshot(&snapshot))
 	restored, err := registry.ReadBackup(&snapshot)
-	r.must(err)
-	r.must(r.replica.Restore(restored))
-	last := r.toy.runs[len(r.toy.runs)-1]
-	if got := r.toyCap(last.Cell.SeqLen, 1); got < r.toy.weights {
-		t.Errorf("after a restore the cap is %s, and a run had %s of weights", got, r.toy.weights)
+	r.Must(err)
+	r.Must(r.Replica.Restore(restored))
+	last := r.Toy.Runs[len(r.Toy.Runs)-1]
+	if got := r.toyCap(last.Cell.SeqLen, 1); got < r.Toy.Weights {
+		t.Errorf("after a restore the cap is %s, and a run had %s of weights", got, r.Toy.Weights)
 	}
 }
 
 func TestTheOperatorCanRetireAHighRun(t *testing.T) {
-	for name, retire := range map[string]func(*rig, toyMatrix, proto.MatrixID){
-		"by removing its sweep": func(r *rig, _ toyMatrix, id proto.MatrixID) {
-			r.removeSweep(id)
+	for name, retire := range map[string]func(*Rig, Matrix, proto.MatrixID){
+		"by removing its sweep": func(r *Rig, _ Matrix, id proto.MatrixID) {
+			r.RemoveSweep(id)
 			r.remeasureAll() // the older results stay out of date, since the job may really have grown
 		},
-		"with --again": func(r *rig, matrix toyMatrix, _ proto.MatrixID) {
-			matrix.again = true
-			r.sweepToy(matrix)
+		"with --again": func(r *Rig, matrix Matrix, _ proto.MatrixID) {
+			matrix.Again = true
+			r.SweepToy(matrix)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, matrix := newGrownRig(t, "seq_len: [64, 68]")
 			id := r.cancelAfterOneRun(matrix)
 			r.wantRunsCovered()
-			r.toy.weights -= 5 * proto.GiB
+			r.Toy.Weights -= 5 * proto.GiB
 			retire(r, matrix, id)
 			if got := max(r.toyCap(64, 1), r.toyFormula(64, 1)); got > 2*proto.GiB {
 				t.Errorf("the job still gets %s", got)
@@ -76,7 +76,7 @@ func TestTheOperatorCanRetireAHighRun(t *testing.T) {
 
 func TestARecordCarriesOnlyAFewRuns(t *testing.T) {
 	r, matrix := newGrownRig(t, "seq_len: [64, 68]")
-	r.toy.noise = func() proto.Bytes { return proto.Bytes(len(r.toy.runs)*7%11) * 40 * proto.MiB }
+	r.Toy.Noise = func() proto.Bytes { return proto.Bytes(len(r.Toy.Runs)*7%11) * 40 * proto.MiB }
 	for range 30 {
 		r.cancelAfterOneRun(matrix)
 	}
@@ -87,12 +87,12 @@ func TestARecordCarriesOnlyAFewRuns(t *testing.T) {
 }
 
 func TestACancelledRecordingRaisesTheReserveByWhatItHeldOutside(t *testing.T) {
-	matrix := toyMatrix{name: "rig", axes: "seq_len: [64, 68]", search: uncheckedSearch}
-	r := newToyRig(t, sameDriver(2)...)
-	r.sweepToy(matrix)
+	matrix := Matrix{Name: "rig", Axes: "seq_len: [64, 68]", Search: uncheckedSearch}
+	r := NewToyRig(t, SameDriver(2)...)
+	r.SweepToy(matrix)
 	reserve := func() proto.Bytes {
-		a, err := r.toyAnswers().quota(sim.Driver, facts.Size{SeqLen: 64, Batch: 1})
-		r.must(err)
+		a, err := r.ToyAnswers().Quota(sim.Driver, facts.Size{SeqLen: 64, Batch: 1})
+		r.Must(err)
 		return a.Reserve
 	}
 	before := reserve()
@@ -103,17 +103,17 @@ func TestACancelledRecordingRaisesTheReserveByWhatItHeldOutside(t *testing.T) {
 		}
 	}
 
-	matrix.axes = "seq_len: [64]"
-	matrix.remeasure = true
-	r.toy.kernels = func(int) proto.Bytes { return proto.GiB }
+	matrix.Axes = "seq_len: [64]"
+	matrix.Remeasure = true
+	r.Toy.kernels = func(int) proto.Bytes { return proto.GiB }
 	r.cancelAfterOneRun(matrix)
 	wantRise("after a run with more kernels", proto.GiB)
 
-	r.toy.kernels = nil
-	r.setFirmware(firmware)
+	r.Toy.kernels = nil
+	r.setFirmware(Firmware)
 	r.cancelAfterOneRun(matrix)
-	wantRise("after a run under another firmware", proto.GiB+firmware)
+	wantRise("after a run under another firmware", proto.GiB+Firmware)
 
-	r.sweepToy(matrix)
-	wantRise("with a new result", firmware)
+	r.SweepToy(matrix)
+	wantRise("with a new result", Firmware)
 }

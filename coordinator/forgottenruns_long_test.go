@@ -13,19 +13,19 @@ import (
 )
 
 func TestAnOversizedJobReportLeavesTheFormulaAlone(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.install(smallScript)
-	r.sweepToy(toyMatrix{name: "team-a", axes: "seq_len: [64, 96, 128]", search: uncertifiedSearch, more: withPolicy})
+	r := NewToyRig(t, sim.Driver)
+	r.Install(SmallScript)
+	r.SweepToy(Matrix{Name: "team-a", Axes: "seq_len: [64, 96, 128]", Search: uncertifiedSearch, More: WithPolicy})
 	before := r.toyCap(100, 1)
 	question := jobreport.Question{
-		Workload: toyWorkload,
+		Workload: Workload,
 		GPU:      sim.GPU,
 		Driver:   sim.Driver,
 		Origin:   proto.OriginSimulated,
 		SeqLen:   2000,
 		Batch:    8,
 	}
-	r.send(jobreport.Report{
+	r.Send(jobreport.Report{
 		Question: question,
 		Cap:      before,
 		Peak:     before,
@@ -33,10 +33,10 @@ func TestAnOversizedJobReportLeavesTheFormulaAlone(t *testing.T) {
 		Host:     "node-7",
 	})
 	for range 3 {
-		r.settle()
-		r.wait(2 * abandonsAfter)
+		r.Settle()
+		r.Wait(2 * abandonsAfter)
 	}
-	if !slices.ContainsFunc(r.toy.runs, func(run *toyRun) bool { return run.outcome == proto.OutcomeOOMDevice }) {
+	if !slices.ContainsFunc(r.Toy.Runs, func(run *Run) bool { return run.Outcome == proto.OutcomeOOMDevice }) {
 		t.Fatal("the report did not lead to a run that filled the card")
 	}
 	if r.toyCap(100, 1) != before || r.toyFormula(100, 1) < before {
@@ -45,7 +45,7 @@ func TestAnOversizedJobReportLeavesTheFormulaAlone(t *testing.T) {
 }
 
 func TestASpotCheckRaisesTheBatchSizesBetween(t *testing.T) {
-	r := newPolicyRig(t, newCardMemory(), 1, "seq_len: [64, 68], batch: [1, 2, 4], driver: installed")
+	r := newPolicyRig(t, NewCardMemory(), 1, "seq_len: [64, 68], batch: [1, 2, 4], driver: installed")
 	capAt := func(batch int) proto.Bytes {
 		question := quota.Question{Subject: quota.Subject{Workload: "esmfold"}, SeqLen: 68, Batch: batch}
 		question.Origin = proto.OriginSimulated
@@ -53,9 +53,9 @@ func TestASpotCheckRaisesTheBatchSizesBetween(t *testing.T) {
 		return r.recommend(question).AllocatorCap
 	}
 	before := capAt(4)
-	r.install(largeScript)
+	r.Install(LargeScript)
 	for range 12 {
-		r.step()
+		r.Step()
 		if capAt(3) < min(capAt(2), capAt(4)) {
 			t.Fatalf("batches 2, 3 and 4 get %s, %s and %s", capAt(2), capAt(3), capAt(4))
 		}

@@ -31,26 +31,26 @@ func oddities() []oddity {
 	}
 }
 
-func (r *rig) want(g *rigGPU, verdict proto.GPUVerdict, why string) {
-	r.t.Helper()
-	if got := r.verdict(g); got.Verdict != verdict || !strings.Contains(got.Why, why) {
-		r.t.Fatalf("%s: %+v, want %s with %q", g.id, got, verdict, why)
+func (r *Rig) want(g *GPU, verdict proto.GPUVerdict, why string) {
+	r.T.Helper()
+	if got := r.Verdict(g); got.Verdict != verdict || !strings.Contains(got.Why, why) {
+		r.T.Fatalf("%s: %+v, want %s with %q", g.ID, got, verdict, why)
 	}
 }
 
-func (r *rig) wantState(id proto.MatrixID, state string) {
-	r.t.Helper()
-	if report, _ := r.replica.View().Report(id); report.State != state {
-		r.t.Fatalf("sweep %s is %s, want %s", id, report.State, state)
+func (r *Rig) wantState(id proto.MatrixID, state string) {
+	r.T.Helper()
+	if report, _ := r.Replica.View().Report(id); report.State != state {
+		r.T.Fatalf("sweep %s is %s, want %s", id, report.State, state)
 	}
 }
 
-func sameDriver(n int) []string { return slices.Repeat([]string{sim.Driver}, n) }
+func SameDriver(n int) []string { return slices.Repeat([]string{sim.Driver}, n) }
 
 func TestAnOddGPULeavesNoMarkOnTheAnswers(t *testing.T) {
-	memory := newCardMemory()
-	clean := newRig(t, memory, sameDriver(3)...)
-	clean.sweep("")
+	memory := NewCardMemory()
+	clean := NewRig(t, memory, SameDriver(3)...)
+	clean.Sweep("")
 	torch := oddity{name: "torch", make: func(proto.Bytes) sim.Oddities { return sim.Oddities{Torch: "2.12.0"} }}
 	for _, kind := range append(oddities(), torch) {
 		verdict := proto.GPUDiffers
@@ -58,25 +58,25 @@ func TestAnOddGPULeavesNoMarkOnTheAnswers(t *testing.T) {
 			verdict = proto.GPUGood
 		}
 		t.Run(kind.name, func(t *testing.T) {
-			r := newRig(t, memory, sameDriver(3)...)
-			odd := r.gpus[0]
+			r := NewRig(t, memory, SameDriver(3)...)
+			odd := r.GPUs[0]
 			odd.Odd = kind.make(400 * proto.MiB)
-			r.gpus[1].offline, r.gpus[2].offline = true, true
-			id := r.submit(false, "")
-			for odd.cellRuns < 5 { // both recordings, and the test runs of one cell at least
-				r.step()
+			r.GPUs[1].Offline, r.GPUs[2].Offline = true, true
+			id := r.Submit(false, "")
+			for odd.CellRuns < 5 { // both recordings, and the test runs of one cell at least
+				r.Step()
 			}
-			r.gpus[1].offline, r.gpus[2].offline, odd.offline = false, false, true
-			for r.step() {
+			r.GPUs[1].Offline, r.GPUs[2].Offline, odd.Offline = false, false, true
+			for r.Step() {
 			}
-			odd.offline = false
+			odd.Offline = false
 			r.check()
 			r.wantState(id, registry.SweepSettled)
 			if got, want := r.answers(sim.Driver), clean.answers(sim.Driver); got != want {
 				t.Errorf("the answers are\n%s\nand without the odd GPU\n%s", got, want)
 			}
 			r.want(odd, verdict, kind.cause)
-			r.want(r.gpus[1], proto.GPUGood, "")
+			r.want(r.GPUs[1], proto.GPUGood, "")
 			r.check() // with the boundaries of the new runs
 			r.want(odd, verdict, kind.cause)
 		})
@@ -84,83 +84,83 @@ func TestAnOddGPULeavesNoMarkOnTheAnswers(t *testing.T) {
 }
 
 // oddFleet is three GPUs after a sweep and a check. The first has a larger context.
-func oddFleet(t *testing.T, memory *cardMemory) (r *rig, odd *rigGPU) {
-	r = newRig(t, memory, sameDriver(3)...)
-	r.gpus[0].Odd.Context = 64 * proto.MiB
-	r.sweep("")
+func oddFleet(t *testing.T, memory *CardMemory) (r *Rig, odd *GPU) {
+	r = NewRig(t, memory, SameDriver(3)...)
+	r.GPUs[0].Odd.Context = 64 * proto.MiB
+	r.Sweep("")
 	r.check()
-	r.want(r.gpus[0], proto.GPUDiffers, "64 MiB larger")
-	return r, r.gpus[0]
+	r.want(r.GPUs[0], proto.GPUDiffers, "64 MiB larger")
+	return r, r.GPUs[0]
 }
 
 func TestAGPUThatIsSetAside(t *testing.T) {
-	memory := newCardMemory()
+	memory := NewCardMemory()
 	t.Run("stays so while it is checked again, and if that fails", func(t *testing.T) {
 		r, odd := oddFleet(t, memory)
-		runs := odd.cellRuns
+		runs := odd.CellRuns
 		odd.deaf = true // as an agent that has only just started
-		r.startCheck(odd)
-		r.step()
-		if v := r.verdict(odd); !v.Running || !v.SetAside {
+		r.StartCheck(odd)
+		r.Step()
+		if v := r.Verdict(odd); !v.Running || !v.SetAside {
 			t.Fatalf("%+v", v)
 		}
-		r.wait(2 * time.Minute)
-		r.step()
+		r.Wait(2 * time.Minute)
+		r.Step()
 		r.want(odd, proto.GPUDiffers, "A newer check could not be completed: its agent reported no result")
 		want := r.answers(sim.Driver)
-		r.submit(true, "")
-		r.settle()
-		if got := r.answers(sim.Driver); odd.cellRuns == runs || got != want {
-			t.Errorf("after %d runs on the odd GPU the answers are\n%s\nwant\n%s", odd.cellRuns-runs, got, want)
+		r.Submit(true, "")
+		r.Settle()
+		if got := r.answers(sim.Driver); odd.CellRuns == runs || got != want {
+			t.Errorf("after %d runs on the odd GPU the answers are\n%s\nwant\n%s", odd.CellRuns-runs, got, want)
 		}
 	})
 	t.Run("works again once it is repaired and checked", func(t *testing.T) {
 		r, odd := oddFleet(t, memory)
-		r.gpus[1].busy, r.gpus[2].busy = true, true
-		id := r.submit(true, "")
-		r.settle()
+		r.GPUs[1].Busy, r.GPUs[2].Busy = true, true
+		id := r.Submit(true, "")
+		r.Settle()
 		r.wantState(id, registry.SweepRunning)
 		odd.Odd = sim.Oddities{}
 		r.check(odd)
 		r.want(odd, proto.GPUGood, "")
-		r.wait(proto.SetAsideFor)
-		r.settle()
+		r.Wait(proto.SetAsideFor)
+		r.Settle()
 		r.wantState(id, registry.SweepSettled)
 	})
 	t.Run("is checked again by itself when its software changes", func(t *testing.T) {
 		r, odd := oddFleet(t, memory)
 		odd.Odd.Torch, odd.checkRuns = "2.12.0", 0
-		r.settle()
+		r.Settle()
 		r.want(odd, proto.GPUDiffers, "context is 64 MiB larger")
 	})
 	t.Run("leaves its results out of date if it is forgotten before another GPU is online", func(t *testing.T) {
-		r := newRig(t, memory, sameDriver(3)...)
-		r.sweep("")
+		r := NewRig(t, memory, SameDriver(3)...)
+		r.Sweep("")
 		r.check()
-		want, odd := r.answers(sim.Driver), r.gpus[0]
-		r.gpus[1].offline, r.gpus[2].offline, odd.Odd.ECC, odd.deaf = true, true, proto.GiB, true
-		r.elect()
-		r.submit(true, "")
+		want, odd := r.answers(sim.Driver), r.GPUs[0]
+		r.GPUs[1].Offline, r.GPUs[2].Offline, odd.Odd.ECC, odd.deaf = true, true, proto.GiB, true
+		r.Elect()
+		r.Submit(true, "")
 		for range 12 { // a leader that makes no audit, and so does not know of the change
-			_, err := r.term.Round(t.Context(), false)
-			r.must(err)
+			_, err := r.Term.Round(t.Context(), false)
+			r.Must(err)
 			if task, ok := r.pull(odd); ok {
-				r.must(r.term.TakeResult(t.Context(), r.run(odd, task)))
+				r.Must(r.Term.TakeResult(t.Context(), r.run(odd, task)))
 			}
 		}
 		if r.answers(sim.Driver) == want {
 			t.Fatal("the odd GPU has changed nothing")
 		}
 		odd.deaf = false
-		r.settle()
-		odd.offline = true
-		_, err := r.c.Forget(t.Context(), []proto.AgentID{odd.id})
-		r.must(err)
-		r.gpus[1].offline = false
-		r.settle()
-		_, err = r.c.Submit(t.Context(), SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true})
-		r.must(err)
-		r.settle()
+		r.Settle()
+		odd.Offline = true
+		_, err := r.Leader.Forget(t.Context(), []proto.AgentID{odd.ID})
+		r.Must(err)
+		r.GPUs[1].Offline = false
+		r.Settle()
+		_, err = r.Leader.Submit(t.Context(), SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true})
+		r.Must(err)
+		r.Settle()
 		if got := r.answers(sim.Driver); got != want {
 			t.Errorf("the answers are\n%s\nwant\n%s", got, want)
 		}
@@ -168,24 +168,24 @@ func TestAGPUThatIsSetAside(t *testing.T) {
 }
 
 func TestAChangeOnAllGPUsAsksForANewMeasurement(t *testing.T) {
-	memory := newCardMemory()
+	memory := NewCardMemory()
 	for _, change := range []sim.Oddities{{Context: 64 * proto.MiB}, {ECC: proto.GiB}} {
-		r := newRig(t, memory, sameDriver(3)...)
-		r.sweep("")
+		r := NewRig(t, memory, SameDriver(3)...)
+		r.Sweep("")
 		r.check()
-		before, runs := r.answers(sim.Driver), r.replica.View().Records.Len()
-		for _, g := range r.gpus {
-			g.Odd, g.cellRuns = change, 0
+		before, runs := r.answers(sim.Driver), r.Replica.View().Records.Len()
+		for _, g := range r.GPUs {
+			g.Odd, g.CellRuns = change, 0
 		}
 		r.check()
-		for _, g := range r.gpus {
-			if r.want(g, proto.GPUDiffers, "--remeasure"); r.verdict(g).SetAside || g.cellRuns > 0 {
-				t.Fatalf("%+v: %+v after %d runs of the %d cells", change, r.verdict(g), g.cellRuns, runs)
+		for _, g := range r.GPUs {
+			if r.want(g, proto.GPUDiffers, "--remeasure"); r.Verdict(g).SetAside || g.CellRuns > 0 {
+				t.Fatalf("%+v: %+v after %d runs of the %d cells", change, r.Verdict(g), g.CellRuns, runs)
 			}
 		}
-		r.submit(true, "")
-		r.settle()
-		for _, g := range r.gpus {
+		r.Submit(true, "")
+		r.Settle()
+		for _, g := range r.GPUs {
 			r.want(g, proto.GPUGood, "")
 		}
 		if r.answers(sim.Driver) == before {
@@ -195,49 +195,49 @@ func TestAChangeOnAllGPUsAsksForANewMeasurement(t *testing.T) {
 }
 
 func TestAPolicyChecksNewAndChangedGPUs(t *testing.T) {
-	r := newRig(t, newCardMemory(), sameDriver(3)...)
-	r.sweep("")
-	r.want(r.gpus[0], proto.GPUUnknown, "has not been checked")
-	r.sweep(withPolicy)
-	r.want(r.gpus[0], proto.GPUGood, "among the 3 GPUs")
+	r := NewRig(t, NewCardMemory(), SameDriver(3)...)
+	r.Sweep("")
+	r.want(r.GPUs[0], proto.GPUUnknown, "has not been checked")
+	r.Sweep(WithPolicy)
+	r.want(r.GPUs[0], proto.GPUGood, "among the 3 GPUs")
 
-	bought, upgraded := r.add(sim.Driver), r.gpus[1]
+	bought, upgraded := r.Add(sim.Driver), r.GPUs[1]
 	bought.Odd.Display = 300 * proto.MiB
-	upgraded.Driver, upgraded.ContextOffset = nextDriver, 48*proto.MiB
-	r.settle()
+	upgraded.Driver, upgraded.ContextOffset = NextDriver, 48*proto.MiB
+	r.Settle()
 	r.want(bought, proto.GPUDiffers, "300 MiB more are in use")
 	r.want(upgraded, proto.GPUGood, "No other GPU")
 
-	broken := r.add(sim.Driver)
+	broken := r.Add(sim.Driver)
 	broken.crashes, bought.Odd = true, sim.Oddities{}
-	r.settle()
+	r.Settle()
 	r.want(broken, proto.GPUUnknown, "ended twice as crash: segmentation fault")
 	broken.crashes = false
-	r.wait(7 * time.Hour)
-	r.settle()
+	r.Wait(7 * time.Hour)
+	r.Settle()
 	r.want(broken, proto.GPUGood, "")
 	r.want(bought, proto.GPUGood, "")
 
-	entries := r.replica.Index
-	r.wait(365 * 24 * time.Hour)
-	r.elect()
-	if r.settle(); r.replica.Index != entries || r.gpus[0].checkRuns != 4 {
-		t.Errorf("an idle fleet wrote %d entries, and its first GPU made %d runs for checks", r.replica.Index-entries, r.gpus[0].checkRuns)
+	entries := r.Replica.Index
+	r.Wait(365 * 24 * time.Hour)
+	r.Elect()
+	if r.Settle(); r.Replica.Index != entries || r.GPUs[0].checkRuns != 4 {
+		t.Errorf("an idle fleet wrote %d entries, and its first GPU made %d runs for checks", r.Replica.Index-entries, r.GPUs[0].checkRuns)
 	}
 }
 
 // TestGradualTorchRollout upgrades five GPUs one by one. None is taken for broken, and both versions keep their formulas.
 func TestGradualTorchRollout(t *testing.T) {
-	r := newRig(t, newCardMemory(), sameDriver(5)...)
-	first := r.sweep(withPolicy)
-	before, _ := r.replica.View().Report(first)
-	for upgraded, g := range r.gpus {
+	r := NewRig(t, NewCardMemory(), SameDriver(5)...)
+	first := r.Sweep(WithPolicy)
+	before, _ := r.Replica.View().Report(first)
+	for upgraded, g := range r.GPUs {
 		g.Odd.Torch = "2.12.0"
-		r.settle()
-		for _, g := range r.gpus {
+		r.Settle()
+		for _, g := range r.GPUs {
 			r.want(g, proto.GPUGood, "")
 		}
-		view := r.replica.View()
+		view := r.Replica.View()
 		after, _ := view.Report(first)
 		if !reflect.DeepEqual(after.Coefficients, before.Coefficients) || len(view.Coefficients) != 2 {
 			t.Fatalf("with %d upgraded there are %d groups, and the old sweep has\n%v\nwant\n%v", upgraded+1, len(view.Coefficients), after.Coefficients, before.Coefficients)
@@ -246,27 +246,27 @@ func TestGradualTorchRollout(t *testing.T) {
 }
 
 func TestEveryCheckEnds(t *testing.T) {
-	r := newRig(t, newCardMemory(), sameDriver(5)...)
-	r.check(r.gpus[0])
-	r.want(r.gpus[0], proto.GPUUnknown, "submit a matrix")
-	r.sweep("")
-	good, old, gone, changed := r.gpus[0], r.gpus[1], r.gpus[2], r.gpus[3]
+	r := NewRig(t, NewCardMemory(), SameDriver(5)...)
+	r.check(r.GPUs[0])
+	r.want(r.GPUs[0], proto.GPUUnknown, "submit a matrix")
+	r.Sweep("")
+	good, old, gone, changed := r.GPUs[0], r.GPUs[1], r.GPUs[2], r.GPUs[3]
 	old.old = true
-	r.startCheck()
-	r.step()
+	r.StartCheck()
+	r.Step()
 	r.want(old, proto.GPUUnknown, "older than 0.6.0")
-	gone.offline, changed.Driver = true, nextDriver
+	gone.Offline, changed.Driver = true, NextDriver
 	for range 5 { // a new leader at each run
-		r.elect()
-		r.step()
+		r.Elect()
+		r.Step()
 	}
 	r.want(good, proto.GPUGood, "")
 	r.want(changed, proto.GPUUnknown, "since its driver")
 	r.want(gone, proto.GPUUnknown, "is running")
-	r.wait(checksWaitFor)
-	r.step()
+	r.Wait(checksWaitFor)
+	r.Step()
 	r.want(gone, proto.GPUUnknown, "went offline")
-	for id, gpu := range r.replica.View().Inventory.GPUs {
+	for id, gpu := range r.Replica.View().Inventory.GPUs {
 		if gpu.Check.IsRunning() {
 			t.Errorf("the check of %s is still running", id)
 		}
@@ -274,122 +274,122 @@ func TestEveryCheckEnds(t *testing.T) {
 	if good.checkRuns != 4 {
 		t.Errorf("the good GPU made %d runs", good.checkRuns)
 	}
-	if err := r.c.CheckGPUs(t.Context(), []proto.AgentID{good.id, gone.id}); !errors.Is(err, ErrUnknownAgent) || r.verdict(good).Running {
+	if err := r.Leader.CheckGPUs(t.Context(), []proto.AgentID{good.ID, gone.ID}); !errors.Is(err, ErrUnknownAgent) || r.Verdict(good).Running {
 		t.Errorf("a check of an offline GPU: %v", err)
 	}
 }
 
 // An old agent does not hear that it is set aside, so ignoring its results would keep it running one task for ever.
 func TestAnOldAgentOnAnOddGPUFinishesASweepAlone(t *testing.T) {
-	r := newRig(t, newCardMemory(), sameDriver(3)...)
-	r.gpus[0].old, r.gpus[0].Odd.ECC = true, proto.GiB
-	r.step()
-	r.gpus[1].offline, r.gpus[2].offline = true, true
-	r.wantState(r.sweep(""), registry.SweepSettled)
-	r.gpus[1].offline = false
-	r.settle()
+	r := NewRig(t, NewCardMemory(), SameDriver(3)...)
+	r.GPUs[0].old, r.GPUs[0].Odd.ECC = true, proto.GiB
+	r.Step()
+	r.GPUs[1].Offline, r.GPUs[2].Offline = true, true
+	r.wantState(r.Sweep(""), registry.SweepSettled)
+	r.GPUs[1].Offline = false
+	r.Settle()
 	if got := r.answers(sim.Driver); !strings.Contains(got, "card "+sim.Total.InMiB()) {
 		t.Errorf("its results were not replaced:\n%s", got)
 	}
 }
 
 func TestAllDriversRestsOnTheInventory(t *testing.T) {
-	r := newRig(t, newCardMemory(), sim.Driver, nextDriver)
-	upgraded := r.gpus[1]
-	r.must(r.setMember("old", 4))
-	r.sweep("")
-	high, low := r.answers(nextDriver), r.answers(sim.Driver)
+	r := NewRig(t, NewCardMemory(), sim.Driver, NextDriver)
+	upgraded := r.GPUs[1]
+	r.Must(r.SetMember("old", 4))
+	r.Sweep("")
+	high, low := r.answers(NextDriver), r.answers(sim.Driver)
 	wantAll := func(want, when string) {
 		t.Helper()
-		r.settle()
+		r.Settle()
 		if got := r.answers(quota.AllDrivers); got != want || high == low {
 			t.Fatalf("%s:\n%s\nwant\n%s", when, got, want)
 		}
 	}
-	beforeUpgrade := r.replica.View()
-	if err := r.c.CheckGPUs(t.Context(), []proto.AgentID{upgraded.id}); !errors.Is(err, registry.ErrOldMember) || len(beforeUpgrade.Inventory.GPUs) > 0 {
+	beforeUpgrade := r.Replica.View()
+	if err := r.Leader.CheckGPUs(t.Context(), []proto.AgentID{upgraded.ID}); !errors.Is(err, registry.ErrOldMember) || len(beforeUpgrade.Inventory.GPUs) > 0 {
 		t.Fatalf("beside an old coordinator: %v, %v", err, beforeUpgrade.Inventory)
 	}
-	upgraded.offline = true
-	r.must(r.setMember("old", registry.NewestCommandVersion()))
+	upgraded.Offline = true
+	r.Must(r.SetMember("old", registry.NewestCommandVersion()))
 	wantAll(high, "after an upgrade while the GPU is offline")
 
 	forget := func() {
 		t.Helper()
-		r.wait(time.Second)
-		if ids, err := r.c.Forget(t.Context(), []proto.AgentID{upgraded.id, "unknown"}); err != nil || len(ids) != 1 {
+		r.Wait(time.Second)
+		if ids, err := r.Leader.Forget(t.Context(), []proto.AgentID{upgraded.ID, "unknown"}); err != nil || len(ids) != 1 {
 			t.Fatal(ids, err)
 		}
 	}
 	forget()
-	r.elect()
+	r.Elect()
 	wantAll(low, "after it was forgotten")
-	forgotten := r.replica.View()
+	forgotten := r.Replica.View()
 
-	r.signOff(upgraded)
+	r.SignOff(upgraded)
 	if got := r.answers(quota.AllDrivers); got != high {
 		t.Errorf("before the leader has stored the sign-off:\n%s", got)
 	}
 	forget()
 	wantAll(low, "after it was forgotten before the leader had stored it")
-	r.signedOff = nil
-	r.signOff(upgraded)
+	r.Departed = nil
+	r.SignOff(upgraded)
 	wantAll(high, "after its agent came and went between two audits")
-	r.must(r.replica.Restore(forgotten))
-	r.signedOff = nil
+	r.Must(r.Replica.Restore(forgotten))
+	r.Departed = nil
 	wantAll(high, "after a backup without it was restored")
 
-	r.signOff(upgraded)
+	r.SignOff(upgraded)
 	forget()
 	wantAll(low, "after it was forgotten right after it signed off")
-	r.must(r.replica.Restore(beforeUpgrade))
+	r.Must(r.Replica.Restore(beforeUpgrade))
 	wantAll(high, "after a backup without an inventory was restored")
 
-	if _, err := r.c.Forget(t.Context(), []proto.AgentID{r.gpus[0].id}); !errors.As(err, new(*RefusedError)) {
+	if _, err := r.Leader.Forget(t.Context(), []proto.AgentID{r.GPUs[0].ID}); !errors.As(err, new(*RefusedError)) {
 		t.Errorf("forgetting an online GPU: %v", err)
 	}
 }
 
-func (r *rig) setMember(id string, version int) error {
+func (r *Rig) SetMember(id string, version int) error {
 	member := registry.Member{ID: id, API: "http://" + id, CommandVersion: version}
-	_, err := r.replica.Propose(r.t.Context(), registry.Command{Version: 1, SetMember: &registry.SetMember{Member: member}})
+	_, err := r.Replica.Propose(r.T.Context(), registry.Command{Version: 1, SetMember: &registry.SetMember{Member: member}})
 	return err
 }
 
 func TestACheckEndsAfterARestore(t *testing.T) {
-	r := newRig(t, newCardMemory(), sameDriver(2)...)
-	r.sweep("")
-	r.startCheck()
-	r.step()
-	backup := r.replica.View()
-	r.settle()
-	r.must(r.replica.Restore(backup))
-	r.settle()
-	r.wait(checksWaitFor)
-	r.settle()
-	if v := r.verdict(r.gpus[0]); v.Running || v.Verdict == proto.GPUDiffers || r.gpus[0].checkRuns > inventory.MaxRuns {
+	r := NewRig(t, NewCardMemory(), SameDriver(2)...)
+	r.Sweep("")
+	r.StartCheck()
+	r.Step()
+	backup := r.Replica.View()
+	r.Settle()
+	r.Must(r.Replica.Restore(backup))
+	r.Settle()
+	r.Wait(checksWaitFor)
+	r.Settle()
+	if v := r.Verdict(r.GPUs[0]); v.Running || v.Verdict == proto.GPUDiffers || r.GPUs[0].checkRuns > inventory.MaxRuns {
 		t.Errorf("%+v", v)
 	}
 	r.check()
-	r.want(r.gpus[0], proto.GPUGood, "")
+	r.want(r.GPUs[0], proto.GPUGood, "")
 }
 
 func TestAGPUThatCannotBeCheckedKeepsItsVerdict(t *testing.T) {
-	r := newRig(t, newCardMemory(), sameDriver(2)...)
-	r.sweep("")
+	r := NewRig(t, NewCardMemory(), SameDriver(2)...)
+	r.Sweep("")
 	r.check()
-	shared := r.gpus[0]
-	r.startCheck(shared)
-	shared.busy = true
-	r.step()
-	r.wait(checksWaitFor)
-	r.settle()
-	if r.want(shared, proto.GPUGood, "could not be completed: its agent is waiting"); !r.verdict(shared).Incomplete {
-		t.Errorf("%+v", r.verdict(shared))
+	shared := r.GPUs[0]
+	r.StartCheck(shared)
+	shared.Busy = true
+	r.Step()
+	r.Wait(checksWaitFor)
+	r.Settle()
+	if r.want(shared, proto.GPUGood, "could not be completed: its agent is waiting"); !r.Verdict(shared).Incomplete {
+		t.Errorf("%+v", r.Verdict(shared))
 	}
-	shared.busy = false
-	r.settle()
-	if got := r.verdict(shared); got.Verdict != proto.GPUGood || got.Incomplete || got.Runs != 4 {
+	shared.Busy = false
+	r.Settle()
+	if got := r.Verdict(shared); got.Verdict != proto.GPUGood || got.Incomplete || got.Runs != 4 {
 		t.Errorf("once it is idle: %+v", got)
 	}
 	shared.crashes = true

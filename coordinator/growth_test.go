@@ -14,8 +14,8 @@ import (
 )
 
 // countGrowthSweeps returns how many sweeps a policy has started because the job had grown.
-func (r *rig) countGrowthSweeps() (count int) {
-	for _, s := range r.replica.View().Sweeps {
+func (r *Rig) countGrowthSweeps() (count int) {
+	for _, s := range r.Replica.View().Sweeps {
 		if trigger := rollout.Trigger(s); trigger != nil && trigger.Kind == proto.TriggerGrowth {
 			count++
 		}
@@ -25,48 +25,48 @@ func (r *rig) countGrowthSweeps() (count int) {
 
 // growAndShow gives the job larger weights, and has a team without a policy sweep a new, short length. The
 // anchor of that sweep shows the growth.
-func (r *rig) growAndShow(length int) {
-	r.toy.weights += 1000 * proto.MiB
-	r.sweepToy(toyMatrix{name: "short", axes: "seq_len: [" + describeInt(length) + "]"})
-	r.restLong()
+func (r *Rig) GrowAndShow(length int) {
+	r.Toy.Weights += 1000 * proto.MiB
+	r.SweepToy(Matrix{Name: "short", Axes: "seq_len: [" + describeInt(length) + "]"})
+	r.RestLong()
 }
 
 func TestAPolicyMeasuresAGrownJobAgain(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 80]", more: "rollout: {on: new-stack, max_per_day: 1}"})
-	r.sweepToy(toyMatrix{name: "b", axes: "seq_len: [88, 96]"})
-	all := lengthsBetween(64, 96, 1)
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 80]", More: "rollout: {on: new-stack, max_per_day: 1}"})
+	r.SweepToy(Matrix{Name: "b", Axes: "seq_len: [88, 96]"})
+	all := LengthsBetween(64, 96, 1)
 
-	r.growAndShow(32)
-	r.wantTrusted("after the first growth", all)
+	r.GrowAndShow(32)
+	r.WantTrusted("after the first growth", all)
 	if count := r.countGrowthSweeps(); count != 2 {
 		t.Errorf("%d sweeps were started, want one for each matrix", count)
 	}
 
-	r.growAndShow(24)
-	r.survey("after the second growth", all)
-	if count := r.countGrowthSweeps(); count != 2 || len(r.outdated()) == 0 {
-		t.Errorf("%d sweeps were started although the daily limit was reached; out of date are %v", count, r.outdated())
+	r.GrowAndShow(24)
+	r.Survey("after the second growth", all)
+	if count := r.countGrowthSweeps(); count != 2 || len(r.Outdated()) == 0 {
+		t.Errorf("%d sweeps were started although the daily limit was reached; out of date are %v", count, r.Outdated())
 	}
-	r.wait(24 * time.Hour)
-	r.restLong()
-	r.wantTrusted("on the next day", all)
+	r.Wait(24 * time.Hour)
+	r.RestLong()
+	r.WantTrusted("on the next day", all)
 }
 
 func TestASweepForGrowthStartsNoOther(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 72, 80]", more: withPolicy})
-	r.toy.countWeights = func(meters *proto.Meters, weights proto.Bytes) {
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 72, 80]", More: WithPolicy})
+	r.Toy.CountWeights = func(meters *proto.Meters, weights proto.Bytes) {
 		meters.Weights = &weights
-		r.toy.weights += 100 * proto.MiB
+		r.Toy.Weights += 100 * proto.MiB
 	}
-	r.growAndShow(32)
+	r.GrowAndShow(32)
 	started := r.countGrowthSweeps()
 	for range 3 {
-		r.wait(24 * time.Hour)
-		r.restLong()
+		r.Wait(24 * time.Hour)
+		r.RestLong()
 	}
 	if count := r.countGrowthSweeps(); started == 0 || count != started {
 		t.Errorf("a job that grows with every run got %d sweeps on the first day, and %d in all", started, count)
@@ -75,17 +75,17 @@ func TestASweepForGrowthStartsNoOther(t *testing.T) {
 
 func TestAGrownJobThatCrashesIsTriedOnce(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 80]", more: withPolicy})
-	r.toy.spoil = func(task proto.Task, result *proto.Result) {
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 80]", More: WithPolicy})
+	r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
 		if task.Cell.SeqLen >= 64 {
-			crash(task, result)
+			Crash(task, result)
 		}
 	}
-	r.growAndShow(32)
-	r.wait(24 * time.Hour)
-	r.restLong()
-	r.survey("after the crashes", lengthsBetween(64, 80, 1))
+	r.GrowAndShow(32)
+	r.Wait(24 * time.Hour)
+	r.RestLong()
+	r.Survey("after the crashes", LengthsBetween(64, 80, 1))
 	if count := r.countGrowthSweeps(); count != 1 {
 		t.Errorf("%d sweeps were started", count)
 	}
@@ -93,13 +93,13 @@ func TestAGrownJobThatCrashesIsTriedOnce(t *testing.T) {
 
 func TestWithoutAPolicyTheWarningNamesTheRunAndTheCommand(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 80]"})
-	r.growAndShow(32)
-	a, err := r.toyAnswers().quota(quota.AllDrivers, facts.Size{SeqLen: 80, Batch: 1})
-	r.must(err)
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 80]"})
+	r.GrowAndShow(32)
+	a, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: 80, Batch: 1})
+	r.Must(err)
 	text := strings.Join(a.WarningList().Only(warning.OutOfDate).Messages(), "\n")
-	run := r.replica.View().Inventory.Increases.LastGrownRun()
+	run := r.Replica.View().Inventory.Increases.LastGrownRun()
 	for _, want := range []string{"run " + string(run.Task) + " showed at length 80", "matrix submit --remeasure"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the warning lacks %q: %q", want, text)
@@ -112,18 +112,18 @@ func TestWithoutAPolicyTheWarningNamesTheRunAndTheCommand(t *testing.T) {
 
 func TestGrowthBesideACoordinatorOfTheLastRelease(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.must(r.setMember("old", lastReleaseFormat))
-	all := lengthsBetween(64, 80, 1)
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 80]", more: withPolicy})
-	r.growAndShow(32)
-	r.survey("after the growth", all)
+	r := NewToyRig(t, sim.Driver)
+	r.Must(r.SetMember("old", LastReleaseFormat))
+	all := LengthsBetween(64, 80, 1)
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 80]", More: WithPolicy})
+	r.GrowAndShow(32)
+	r.Survey("after the growth", all)
 	r.remeasureAll()
-	r.wantTrusted("after --remeasure", all)
-	r.removeSweep(r.sweepToy(toyMatrix{name: "b", axes: "seq_len: [72]"}))
+	r.WantTrusted("after --remeasure", all)
+	r.RemoveSweep(r.SweepToy(Matrix{Name: "b", Axes: "seq_len: [72]"}))
 
 	var snapshot strings.Builder
-	r.must(r.replica.View().WriteSnapshot(&snapshot))
+	r.Must(r.Replica.View().WriteSnapshot(&snapshot))
 	if header, _, _ := strings.Cut(snapshot.String(), "\n"); !strings.Contains(header, `"version":10`) {
 		t.Errorf("the old coordinator cannot read the snapshot: %s", header)
 	}
@@ -131,17 +131,17 @@ func TestGrowthBesideACoordinatorOfTheLastRelease(t *testing.T) {
 
 func TestAnUpgradedLeaderFindsGrowthThatOldRunsHaveShown(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	all := lengthsBetween(64, 80, 1)
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 80]"})
-	r.growAndShow(32)
-	asOldReleaseLeftIt := r.replica.View()
+	r := NewToyRig(t, sim.Driver)
+	all := LengthsBetween(64, 80, 1)
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 80]"})
+	r.GrowAndShow(32)
+	asOldReleaseLeftIt := r.Replica.View()
 	asOldReleaseLeftIt.Inventory.Increases = nil
 	asOldReleaseLeftIt.Inventory.RunsCompared = false
-	r.must(r.replica.Restore(asOldReleaseLeftIt))
-	r.elect()
-	r.step()
-	r.survey("after the upgrade", all)
+	r.Must(r.Replica.Restore(asOldReleaseLeftIt))
+	r.Elect()
+	r.Step()
+	r.Survey("after the upgrade", all)
 	r.remeasureAll()
-	r.wantTrusted("after --remeasure", all)
+	r.WantTrusted("after --remeasure", all)
 }

@@ -26,8 +26,8 @@ var (
 )
 
 const (
-	secondModel = "NVIDIA H200 NVL"
-	newTorch    = "2.12.0"
+	SecondModel = "NVIDIA H200 NVL"
+	NewTorch    = "2.12.0"
 )
 
 // historyMatrices are the lengths of each matrix.
@@ -35,7 +35,7 @@ var historyMatrices = map[string]string{"short": "64, 65", "long": "66, 67"}
 
 // history is a fleet of two GPU models to which random things happen.
 type history struct {
-	*rig
+	*Rig
 	choice *rand.Rand
 	steps  []string
 	backup *registry.View
@@ -46,30 +46,30 @@ type history struct {
 }
 
 // needOf returns what a length takes of a GPU, with the script that its agent has.
-func (h *history) needOf(g *rigGPU, length int) proto.Bytes {
+func (h *history) needOf(g *GPU, length int) proto.Bytes {
 	needs := h.needs
-	if g.job.isLarge(proto.Cell{SeqLen: length, GPU: g.info().Stack.GPU}) {
+	if g.Job.IsLarge(proto.Cell{SeqLen: length, GPU: g.Info().Stack.GPU}) {
 		needs = h.largeNeeds
 	}
 	return needs[g.Odd.Torch][length] + g.ContextOffset + g.Odd.Context
 }
 
-func newHistory(t *testing.T, memory *cardMemory, seed uint64) *history {
-	h := &history{rig: newRig(t, memory, sameDriver(5)...), choice: rand.New(rand.NewPCG(seed, 60))}
-	h.gpus[3].model, h.gpus[4].model = secondModel, secondModel
+func newHistory(t *testing.T, memory *CardMemory, seed uint64) *history {
+	h := &history{Rig: NewRig(t, memory, SameDriver(5)...), choice: rand.New(rand.NewPCG(seed, 60))}
+	h.GPUs[3].Model, h.GPUs[4].Model = SecondModel, SecondModel
 	return h
 }
 
 // measureNeeds sweeps every length on an ordinary card under each torch.
-func measureNeeds(t *testing.T, memory *cardMemory, script string) map[string]map[int]proto.Bytes {
+func measureNeeds(t *testing.T, memory *CardMemory, script string) map[string]map[int]proto.Bytes {
 	needs := map[string]map[int]proto.Bytes{}
-	for _, torch := range []string{"", newTorch} {
-		r := newRig(t, memory, sim.Driver)
-		r.install(script)
-		r.gpus[0].Odd.Torch, needs[torch] = torch, map[int]proto.Bytes{}
-		r.sweepMatrix("all", "seq_len: [64, 65, 66, 67], driver: installed")
+	for _, torch := range []string{"", NewTorch} {
+		r := NewRig(t, memory, sim.Driver)
+		r.Install(script)
+		r.GPUs[0].Odd.Torch, needs[torch] = torch, map[int]proto.Bytes{}
+		r.SweepMatrix("all", "seq_len: [64, 65, 66, 67], driver: installed")
 		for length := 64; length <= 67; length++ {
-			needs[torch][length] = r.quotaOf(length).Survive + r.quotaOf(length).Outside
+			needs[torch][length] = r.QuotaOf(length).Survive + r.QuotaOf(length).Outside
 		}
 	}
 	return needs
@@ -79,8 +79,8 @@ func pick[T any](h *history, options ...T) T { return options[h.choice.IntN(len(
 
 // changeGPUs changes one thing on one, some or all GPUs.
 func (h *history) changeGPUs() string {
-	context, ecc := pick(h, 0, 300*proto.MiB, firmware), pick(h, 0, 9*proto.GiB)
-	upgraded, torch := pick(h, false, true), pick(h, "", newTorch)
+	context, ecc := pick(h, 0, 300*proto.MiB, Firmware), pick(h, 0, 9*proto.GiB)
+	upgraded, torch := pick(h, false, true), pick(h, "", NewTorch)
 	kind, text := pick(h, "context", "context", "context", "ecc", "driver", "torch"), ""
 	online := h.online()
 	for _, at := range h.choice.Perm(len(online))[:pick(h, 1, 1, 2, len(online))] {
@@ -94,21 +94,21 @@ func (h *history) changeGPUs() string {
 			g.Odd.Torch = torch
 		case "driver":
 			if g.Driver, g.ContextOffset = sim.Driver, 0; upgraded {
-				g.Driver, g.ContextOffset = nextDriver, 48*proto.MiB
+				g.Driver, g.ContextOffset = NextDriver, 48*proto.MiB
 			}
 		}
-		text += fmt.Sprintf(" %s(%s %+v)", g.id, g.Driver, g.Odd)
+		text += fmt.Sprintf(" %s(%s %+v)", g.ID, g.Driver, g.Odd)
 	}
 	return kind + text
 }
 
 func (h *history) sweepOne(name string, remeasure bool) {
-	h.submitMatrix(name, fmt.Sprintf("seq_len: [%s], driver: installed", historyMatrices[name]), "checks: 0", remeasure)
+	h.SubmitMatrix(name, fmt.Sprintf("seq_len: [%s], driver: installed", historyMatrices[name]), "checks: 0", remeasure)
 }
 
 // takeStep does one random thing, and says what.
 func (h *history) takeStep() string {
-	view, name := h.replica.View(), pick(h, "short", "long")
+	view, name := h.Replica.View(), pick(h, "short", "long")
 	kind := pick(h, "gpus", "gpus", "gpus", "gpus", "gpus", "gpus", "nodes", "nodes", "nodes", "nodes",
 		"sweep", "remeasure", "check", "retract", "remove", "heal", "backup", "leader")
 	switch kind {
@@ -120,25 +120,25 @@ func (h *history) takeStep() string {
 		h.sweepOne(name, kind == "remeasure")
 		return kind + " " + name
 	case "check":
-		h.startCheck()
+		h.StartCheck()
 	case "retract", "remove":
 		if len(view.Sweeps) > 1 {
 			id := pick(h, slices.Sorted(maps.Keys(view.Sweeps))...)
-			if _, err := h.c.Retract(h.t.Context(), RetractRequest{Sweep: id, Remove: kind == "remove"}); !errors.As(err, new(*RefusedError)) {
-				h.must(err)
+			if _, err := h.Leader.Retract(h.T.Context(), RetractRequest{Sweep: id, Remove: kind == "remove"}); !errors.As(err, new(*RefusedError)) {
+				h.Must(err)
 			}
 			return kind + " " + string(id)
 		}
 	case "heal":
-		h.healLostStore()
+		h.HealLostStore()
 	case "backup":
 		if h.backup != nil {
-			h.must(h.replica.Restore(*h.backup))
+			h.Must(h.Replica.Restore(*h.backup))
 			return "restore"
 		}
 		h.backup = &view
 	case "leader":
-		h.elect()
+		h.Elect()
 	}
 	return kind
 }
@@ -152,7 +152,7 @@ type sized struct {
 
 // ask returns the answers for a length. An amount is 0 if the fleet refuses to give it.
 func ask(a quota.Adviser, model string, length int) (s sized) {
-	q := questionAbout(length)
+	q := QuestionAbout(length)
 	q.GPU = model
 	if r, err := a.ReplicasOn(q, 0); err == nil {
 		s.quota, s.replicas, s.quotaNames = r.At.Card, r.Replicas, strings.Join(r.At.NotCovered, "\n")
@@ -182,17 +182,17 @@ func nameGaps(book revision.Book, a revision.Answer, q revision.Query, c proto.C
 }
 
 func (h *history) failf(format string, args ...any) {
-	h.t.Helper()
-	h.t.Fatalf("%s\nafter:\n%s", fmt.Sprintf(format, args...), strings.Join(h.steps, "\n"))
+	h.T.Helper()
+	h.T.Fatalf("%s\nafter:\n%s", fmt.Sprintf(format, args...), strings.Join(h.steps, "\n"))
 }
 
 // wantCoveredOrNamed holds every answer against every GPU. It returns how many answers there were.
 func (h *history) wantCoveredOrNamed() (answered int) {
-	a := h.fullAdviser()
+	a := h.FullAdviser()
 	for _, length := range []int{64, 67} {
-		answers := map[string]sized{sim.GPU: ask(a, sim.GPU, length), secondModel: ask(a, secondModel, length)}
-		for _, g := range h.gpus {
-			s, host := answers[g.info().Stack.GPU], g.info().Host
+		answers := map[string]sized{sim.GPU: ask(a, sim.GPU, length), SecondModel: ask(a, SecondModel, length)}
+		for _, g := range h.GPUs {
+			s, host := answers[g.Info().Stack.GPU], g.Info().Host
 			need := h.needOf(g, length)
 			if s.quota > 0 && (s.quota < need || proto.Bytes(s.replicas)*need > g.Total()) && !strings.Contains(s.quotaNames, host) ||
 				s.formula > 0 && s.formula < need && !strings.Contains(s.formulaNames, host) {
@@ -207,15 +207,15 @@ func (h *history) wantCoveredOrNamed() (answered int) {
 }
 
 // wantPinsKept reads every revision that was ever served. One for all drivers that is too low for a GPU must say so, or name it.
-func (h *history) wantPinsKept(pins pinLog) {
-	book := revision.Open(h.replica.View(), &quota.Index{})
-	if err := pins.check(book.View); err != nil {
+func (h *history) wantPinsKept(pins PinLog) {
+	book := revision.Open(h.Replica.View(), &quota.Index{})
+	if err := pins.Check(book.View); err != nil {
 		h.failf("%v", err)
 	}
-	queries := formulaQueries(book)
+	queries := FormulaQueries(book)
 	for pin := range pins {
-		q := queries[pin.formula]
-		if q.Revision = pin.number; !q.All || q.OnlyTorch != "" {
+		q := queries[pin.Formula]
+		if q.Revision = pin.Number; !q.All || q.OnlyTorch != "" {
 			continue
 		}
 		a := book.Read(q)
@@ -224,11 +224,11 @@ func (h *history) wantPinsKept(pins pinLog) {
 		}
 		for _, c := range a.Set.Target(proto.TargetReserve) {
 			named := nameGaps(book, a, q, c)
-			for _, g := range h.gpus {
+			for _, g := range h.GPUs {
 				length := c.Domain.SeqLen[1]
 				need := h.needOf(g, length)
-				if g.info().Stack.GPU == c.Group.GPU && c.Bytes(length, 1)+a.Lack(c) < need && !strings.Contains(named, g.info().Host) {
-					h.failf("length %d needs %s of %s, but revision %d gives %s and admits to lack %s", length, need, g.id, pin.number, c.Bytes(length, 1), a.Lack(c))
+				if g.Info().Stack.GPU == c.Group.GPU && c.Bytes(length, 1)+a.Lack(c) < need && !strings.Contains(named, g.Info().Host) {
+					h.failf("length %d needs %s of %s, but revision %d gives %s and admits to lack %s", length, need, g.ID, pin.Number, c.Bytes(length, 1), a.Lack(c))
 				}
 			}
 		}
@@ -237,7 +237,7 @@ func (h *history) wantPinsKept(pins pinLog) {
 
 // amounts returns the answers without their warnings.
 func amounts(a quota.Adviser) (all []sized) {
-	for _, model := range []string{sim.GPU, secondModel} {
+	for _, model := range []string{sim.GPU, SecondModel} {
 		for _, length := range []int{64, 67} {
 			s := ask(a, model, length)
 			all = append(all, sized{quota: s.quota, formula: s.formula, replicas: s.replicas})
@@ -248,10 +248,10 @@ func amounts(a quota.Adviser) (all []sized) {
 
 // wantNoMemory compares the answers with those of a fleet that has the same results, and sees the GPUs for the first time.
 func (h *history) wantNoMemory() {
-	a, fresh := h.fullAdviser(), h.fullAdviser()
-	online, _ := h.Agents(h.t.Context())
+	a, fresh := h.FullAdviser(), h.FullAdviser()
+	online, _ := h.Agents(h.T.Context())
 	fresh.View.Inventory = registry.Inventory{GPUs: map[proto.AgentID]*registry.GPU{}}
-	for _, s := range inventory.Sightings(fresh.View, online, h.now) {
+	for _, s := range inventory.Sightings(fresh.View, online, h.Now) {
 		// That a GPU differed under its last driver is meant to be remembered.
 		s.Differed = a.View.Inventory.GPUs[s.ID].Differed
 		fresh.View.Inventory.GPUs[s.ID] = &registry.GPU{Sighting: s}
@@ -265,7 +265,7 @@ func (h *history) wantNoMemory() {
 // finishGPUs makes all GPUs alike.
 func (h *history) finishGPUs() {
 	h.endVisits()
-	for _, g := range h.gpus {
+	for _, g := range h.GPUs {
 		g.Driver, g.ContextOffset, g.Odd = sim.Driver, 0, sim.Oddities{Context: 300 * proto.MiB}
 	}
 	h.rest()
@@ -278,7 +278,7 @@ func (h *history) finish() []sized {
 		h.sweepOne(name, true)
 		h.rest()
 	}
-	all := amounts(h.fullAdviser())
+	all := amounts(h.FullAdviser())
 	for i := range all {
 		all[i].formula = 0 // its pieces depend on which sweep brought which cell
 	}
@@ -287,9 +287,9 @@ func (h *history) finish() []sized {
 
 // rest lets the fleet finish its work, also on GPUs that were set aside until now.
 func (h *history) rest() {
-	h.settle()
-	h.wait(proto.SetAsideFor)
-	h.settle()
+	h.Settle()
+	h.Wait(proto.SetAsideFor)
+	h.Settle()
 }
 
 // TestRandomHistories plays firmware updates, ECC, drivers, torch, sweeps, retractions, removals, healing, restores and
@@ -299,8 +299,8 @@ func TestRandomHistories(t *testing.T) { playHistories(t, *firstHistory, *histor
 
 func playHistories(t *testing.T, first, count uint64) {
 	t.Parallel()
-	memory := newCardMemory()
-	needs := measureNeeds(t, memory, smallScript)
+	memory := NewCardMemory()
+	needs := measureNeeds(t, memory, SmallScript)
 	want := newHistory(t, memory, 0).finish()
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -308,8 +308,8 @@ func playHistories(t *testing.T, first, count uint64) {
 			h.needs = needs
 			h.sweepOne("short", false)
 			h.sweepOne("long", false)
-			h.settle()
-			answered, pins := 0, pinLog{}
+			h.Settle()
+			answered, pins := 0, PinLog{}
 			for range 12 {
 				h.steps = append(h.steps, h.takeStep())
 				h.rest()

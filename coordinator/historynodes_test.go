@@ -10,23 +10,23 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func (h *history) online() []*rigGPU {
-	return lists.Keep(h.gpus, func(g *rigGPU) bool { return !g.offline })
+func (h *history) online() []*GPU {
+	return lists.Keep(h.GPUs, func(g *GPU) bool { return !g.Offline })
 }
 
 // changeNodes lets nodes come or go, or has agents of release 0.6.0 measure a matrix.
 func (h *history) changeNodes(matrix string) string {
-	context := pick(h, 0, 300*proto.MiB, firmware)
+	context := pick(h, 0, 300*proto.MiB, Firmware)
 	switch kind := pick(h, "spot nodes", "spot nodes", "busy node", "old agents"); kind {
 	case "spot nodes":
 		h.visit(context, pick(h, 1, 4))
-		return fmt.Sprintf("%s with %s, up to %s", kind, context, h.gpus[len(h.gpus)-1].id)
+		return fmt.Sprintf("%s with %s, up to %s", kind, context, h.GPUs[len(h.GPUs)-1].ID)
 	case "busy node": // it goes straight into production, so its agent never measures it
-		g := h.add(sim.Driver)
+		g := h.Add(sim.Driver)
 		g.Odd.Context = context
-		g.noBaseline = true
-		g.busy = true
-		return fmt.Sprintf("%s %s with %s", kind, g.id, context)
+		g.NoBaseline = true
+		g.Busy = true
+		return fmt.Sprintf("%s %s with %s", kind, g.ID, context)
 	default:
 		h.measureAsRelease060(matrix)
 		return kind + " measure " + matrix
@@ -36,21 +36,21 @@ func (h *history) changeNodes(matrix string) string {
 // visit lets some spot nodes come and go, one at a time.
 func (h *history) visit(context proto.Bytes, nodes int) {
 	for range nodes {
-		spot := h.add(sim.Driver)
+		spot := h.Add(sim.Driver)
 		spot.Odd.Context = context
 		h.rest()
 		h.wantCoveredOrNamed()
-		h.leave(spot)
+		h.Leave(spot)
 	}
 }
 
 // measureAsRelease060 measures a matrix again, with runs that show no baseline.
 func (h *history) measureAsRelease060(matrix string) {
-	idle := lists.Keep(h.gpus, func(g *rigGPU) bool { return !g.busy })
+	idle := lists.Keep(h.GPUs, func(g *GPU) bool { return !g.Busy })
 	setOld := func(old bool) {
 		for _, g := range idle {
-			g.noBaseline = old
-			g.hidesContext = old
+			g.NoBaseline = old
+			g.HidesContext = old
 		}
 	}
 	setOld(true)
@@ -62,17 +62,17 @@ func (h *history) measureAsRelease060(matrix string) {
 // endVisits forgets the spot nodes, and lets the busy nodes go idle.
 func (h *history) endVisits() {
 	var gone []proto.AgentID
-	for _, g := range h.gpus {
-		g.noBaseline = false
-		g.busy = false
-		if g.offline {
-			gone = append(gone, g.id)
+	for _, g := range h.GPUs {
+		g.NoBaseline = false
+		g.Busy = false
+		if g.Offline {
+			gone = append(gone, g.ID)
 		}
 	}
-	h.gpus = h.online()
-	h.signedOff = nil
-	_, err := h.c.Forget(h.t.Context(), gone)
-	h.must(err)
+	h.GPUs = h.online()
+	h.Departed = nil
+	_, err := h.Leader.Forget(h.T.Context(), gone)
+	h.Must(err)
 }
 
 // keepOfflineGPUs copies the offline GPUs of an inventory. If there is one, all GPUs keep their standings too.
@@ -95,18 +95,18 @@ func keepOfflineGPUs(from, to registry.Inventory) {
 func (h *history) wantNamedTorchCovered() {
 	const length = 64
 	for installed, needs := range h.needs {
-		q := questionAbout(length)
+		q := QuestionAbout(length)
 		q.GPU = sim.GPU
 		q.Torch = sim.Config{Odd: sim.Oddities{Torch: installed}}.Torch()
-		a, err := h.fullAdviser().Recommend(q)
+		a, err := h.FullAdviser().Recommend(q)
 		if err != nil || a.Torch != q.Torch { // an answer from another version says that it is not verified
 			continue
 		}
-		for _, g := range h.gpus {
+		for _, g := range h.GPUs {
 			need := needs[length] + g.ContextOffset + g.Odd.Context
-			isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.id })
-			if g.model == "" && a.Card < need && !isNamed {
-				h.failf("under torch %s, %s needs %s and gets %s: %q", q.Torch, g.id, need, a.Card, a.NotCovered)
+			isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.ID })
+			if g.Model == "" && a.Card < need && !isNamed {
+				h.failf("under torch %s, %s needs %s and gets %s: %q", q.Torch, g.ID, need, a.Card, a.NotCovered)
 			}
 		}
 	}
@@ -114,13 +114,13 @@ func (h *history) wantNamedTorchCovered() {
 
 // wantOnlineMajoritiesCovered fails if most online GPUs of a model and driver are alike, and yet are set aside.
 func (h *history) wantOnlineMajoritiesCovered() {
-	measured := lists.Keep(h.online(), func(g *rigGPU) bool { return !g.busy })
-	modelAndDriver := func(g *rigGPU) [2]string { return [2]string{g.model, g.Driver} }
+	measured := lists.Keep(h.online(), func(g *GPU) bool { return !g.Busy })
+	modelAndDriver := func(g *GPU) [2]string { return [2]string{g.Model, g.Driver} }
 	for _, pool := range lists.Group(h.online(), modelAndDriver) {
-		for _, alike := range lists.Group(pool, func(g *rigGPU) sim.Oddities { return g.Odd }) {
-			alike = lists.Keep(alike, func(g *rigGPU) bool { return slices.Contains(measured, g) })
-			if 2*len(alike) > len(pool) && h.verdict(alike[0]).SetAside {
-				h.failf("%s is like most online GPUs, and its verdict is %+v", alike[0].id, h.verdict(alike[0]))
+		for _, alike := range lists.Group(pool, func(g *GPU) sim.Oddities { return g.Odd }) {
+			alike = lists.Keep(alike, func(g *GPU) bool { return slices.Contains(measured, g) })
+			if 2*len(alike) > len(pool) && h.Verdict(alike[0]).SetAside {
+				h.failf("%s is like most online GPUs, and its verdict is %+v", alike[0].ID, h.Verdict(alike[0]))
 			}
 		}
 	}

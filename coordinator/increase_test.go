@@ -11,28 +11,28 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-const firmware = 500 * proto.MiB
+const Firmware = 500 * proto.MiB
 
 // twoMatrices is three checked GPUs after the rig's matrix and a second one.
-func twoMatrices(t *testing.T, memory *cardMemory) (r *rig, wide proto.MatrixID) {
-	r = newRig(t, memory, sameDriver(3)...)
-	r.sweep("")
+func twoMatrices(t *testing.T, memory *CardMemory) (r *Rig, wide proto.MatrixID) {
+	r = NewRig(t, memory, SameDriver(3)...)
+	r.Sweep("")
 	r.check()
 	source := "apiVersion: oomfleet/v1\nname: wide\nworkload: {name: esmfold}\nsearch: {checks: 0}\naxes: {seq_len: [80, 96], driver: installed}\n"
-	reply, err := r.c.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
-	r.must(err)
-	r.settle()
+	reply, err := r.Leader.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.Must(err)
+	r.Settle()
 	return r, reply.Matrix.ID
 }
 
 // reserves returns the quotas' and the formulas' reserves at some lengths, and how many of the quotas have a warning.
-func (r *rig) reserves(view registry.View) (amounts []proto.Bytes, warnings int) {
-	r.t.Helper()
-	adviser := quota.Adviser{View: view, Now: r.now, Agents: r.known}
+func (r *Rig) reserves(view registry.View) (amounts []proto.Bytes, warnings int) {
+	r.T.Helper()
+	adviser := quota.Adviser{View: view, Now: r.Now, Agents: r.known}
 	for _, length := range []int{64, 72, 80, 96} {
 		for _, kind := range []proto.QuotaKind{proto.QuotaAllocator, proto.QuotaProcess} {
 			a, err := adviser.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: length, Batch: 1, Kind: kind})
-			r.must(err)
+			r.Must(err)
 			if amounts = append(amounts, a.Card); a.OutOfDate != "" {
 				warnings++
 			}
@@ -49,39 +49,39 @@ func (r *rig) reserves(view registry.View) (amounts []proto.Bytes, warnings int)
 }
 
 func TestTheFindingNamesTheSweepsToMeasureAgain(t *testing.T) {
-	memory := newCardMemory()
-	for _, change := range []sim.Oddities{{Context: firmware}, {ECC: proto.GiB}} {
+	memory := NewCardMemory()
+	for _, change := range []sim.Oddities{{Context: Firmware}, {ECC: proto.GiB}} {
 		r, wide := twoMatrices(t, memory)
-		for _, g := range r.gpus {
+		for _, g := range r.GPUs {
 			g.Odd = change
 		}
 		r.check()
-		if why := r.known()[0].Check.Why; !strings.Contains(why, "--remeasure") || len(r.outdated()) != 2 {
-			t.Errorf("%+v: out of date are %v, and the verdict says %q", change, r.outdated(), why)
+		if why := r.known()[0].Check.Why; !strings.Contains(why, "--remeasure") || len(r.Outdated()) != 2 {
+			t.Errorf("%+v: out of date are %v, and the verdict says %q", change, r.Outdated(), why)
 		}
-		r.submit(true, "")
-		r.settle()
-		if got := r.outdated(); !slices.Contains(got, wide) {
+		r.Submit(true, "")
+		r.Settle()
+		if got := r.Outdated(); !slices.Contains(got, wide) {
 			t.Errorf("%+v: out of date are %v, want %s", change, got, wide)
 		}
 		// The other matrix's answers rest on its cells too, but need no more runs of their own.
-		if started := r.startRemeasure(SubmitRequest{}); len(started) != 1 || started[0].Matrix.Name != "wide" {
+		if started := r.StartRemeasure(SubmitRequest{}); len(started) != 1 || started[0].Matrix.Name != "wide" {
 			t.Errorf("%+v: --remeasure starts %+v", change, started)
 		}
-		r.settle()
-		r.wantBehind("")
+		r.Settle()
+		r.WantBehind("")
 	}
 }
 
 func TestOneOddGPURaisesNothing(t *testing.T) {
-	r, _ := twoMatrices(t, newCardMemory())
-	want, _ := r.reserves(r.replica.View())
-	for _, odd := range r.gpus {
-		for _, context := range []proto.Bytes{firmware, 0} {
+	r, _ := twoMatrices(t, NewCardMemory())
+	want, _ := r.reserves(r.Replica.View())
+	for _, odd := range r.GPUs {
+		for _, context := range []proto.Bytes{Firmware, 0} {
 			odd.Odd.Context = context
 			r.check()
-			if got, _ := r.reserves(r.replica.View()); !slices.Equal(got, want) {
-				t.Errorf("with %s more on %s the reserves are %v, want %v", context, odd.id, got, want)
+			if got, _ := r.reserves(r.Replica.View()); !slices.Equal(got, want) {
+				t.Errorf("with %s more on %s the reserves are %v, want %v", context, odd.ID, got, want)
 			}
 		}
 	}
@@ -89,48 +89,48 @@ func TestOneOddGPURaisesNothing(t *testing.T) {
 
 // The second matrix is measured under the old driver only, so its answer for the new one is carried over.
 func TestACarriedOverReserveFollowsAFirmwareUpdate(t *testing.T) {
-	r := newRig(t, newCardMemory(), sim.Driver, sim.Driver, nextDriver)
-	r.sweep("")
+	r := NewRig(t, NewCardMemory(), sim.Driver, sim.Driver, NextDriver)
+	r.Sweep("")
 	source := "apiVersion: oomfleet/v1\nname: chunks\nworkload: {name: esmfold}\nsearch: {checks: 0}\naxes: {seq_len: [384], chunk_size: 64, driver: " + sim.Driver + "}\n"
-	_, err := r.c.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
-	r.must(err)
-	r.settle()
+	_, err := r.Leader.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.Must(err)
+	r.Settle()
 	r.check()
 	reserve := func() proto.Bytes {
-		adviser := quota.Adviser{View: r.replica.View(), Now: r.now, Agents: r.known}
+		adviser := quota.Adviser{View: r.Replica.View(), Now: r.Now, Agents: r.known}
 		a, err := adviser.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all", ChunkSize: 64}, SeqLen: 384, Batch: 1, Kind: proto.QuotaAllocator})
-		r.must(err)
+		r.Must(err)
 		return a.Card
 	}
 	before := reserve()
-	r.gpus[0].Odd.Context, r.gpus[1].Odd.Context = firmware, firmware
+	r.GPUs[0].Odd.Context, r.GPUs[1].Odd.Context = Firmware, Firmware
 	r.check()
-	r.startRemeasure(SubmitRequest{})
-	r.settle()
-	r.gpus[2].Odd.Context = firmware
+	r.StartRemeasure(SubmitRequest{})
+	r.Settle()
+	r.GPUs[2].Odd.Context = Firmware
 	r.check()
-	if more := reserve() - before; more != firmware {
-		t.Errorf("the reserve grew by %s, want %s", more, firmware)
+	if more := reserve() - before; more != Firmware {
+		t.Errorf("the reserve grew by %s, want %s", more, Firmware)
 	}
 }
 
 func TestAnswersFollowTheUsualCard(t *testing.T) {
-	r := newRig(t, newCardMemory(), sameDriver(3)...)
-	r.sweep("")
+	r := NewRig(t, NewCardMemory(), SameDriver(3)...)
+	r.Sweep("")
 	ask := func() (quota.Replicas, string) {
 		r.check()
-		adviser := quota.Adviser{View: r.replica.View(), Now: r.now, Agents: r.known}
+		adviser := quota.Adviser{View: r.Replica.View(), Now: r.Now, Agents: r.known}
 		replicas, err := adviser.ReplicasOn(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator}, 0)
-		r.must(err)
+		r.Must(err)
 		return replicas, strings.Join(replicas.At.Notes, "\n")
 	}
 	const ecc, warning = 9 * proto.GiB, "this may not hold on the GPU of"
 	before, _ := ask()
-	r.gpus[2].Odd.ECC = ecc
+	r.GPUs[2].Odd.ECC = ecc
 	if now, notes := ask(); now.Card != before.Card || !strings.Contains(notes, warning) {
 		t.Errorf("with one odd GPU the card has %s, want %s, and the notes are:\n%s", now.Card, before.Card, notes)
 	}
-	r.gpus[0].Odd.ECC, r.gpus[1].Odd.ECC = ecc, ecc
+	r.GPUs[0].Odd.ECC, r.GPUs[1].Odd.ECC = ecc, ecc
 	now, notes := ask()
 	if now.Card != before.Card-ecc || now.At.CardTotal != before.At.CardTotal-ecc || now.Replicas >= before.Replicas || strings.Contains(notes, warning) {
 		t.Errorf("with ECC everywhere %d jobs fit in %s, and before %d in %s; the notes are:\n%s", now.Replicas, now.Card, before.Replicas, before.Card, notes)

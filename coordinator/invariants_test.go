@@ -37,13 +37,13 @@ type invariants struct {
 	index   quota.Index
 	replays replay.Answers
 	// terms has those of every revision that was served.
-	terms map[servedPin]string
-	pins  []servedPin
+	terms map[ServedPin]string
+	pins  []ServedPin
 }
 
 var onlyInvariant = flag.Int("history.invariant", 0, "the number of the only invariant to report")
 
-var historyDrivers = []string{sim.Driver, nextDriver}
+var historyDrivers = []string{sim.Driver, NextDriver}
 
 // TestRandomRunHistories checks the eleven invariants after every step. Try more with -history.seed and -history.n.
 func TestRandomRunHistories(t *testing.T) { playRunHistories(t, *firstHistory, max(2, *historyCount)) }
@@ -59,19 +59,19 @@ func playRunHistories(t *testing.T, first, count uint64) {
 			in := &invariants{
 				runList: newRunList(h),
 				draw:    rand.New(rand.NewPCG(seed, 11)),
-				terms:   map[servedPin]string{},
+				terms:   map[ServedPin]string{},
 			}
 			h.afterStep = in.checkAll
-			h.afterCommand = in.checkCommand
+			h.AfterCommand = in.checkCommand
 			h.play(12)
 			in.checkFreshFits()
-			in.checkTerms(in.open(h.replica.View()), in.pins...)
+			in.checkTerms(in.open(h.Replica.View()), in.pins...)
 		})
 	}
 }
 
 func (in *invariants) breakf(number int, format string, args ...any) {
-	in.t.Helper()
+	in.T.Helper()
 	if *onlyInvariant != 0 && *onlyInvariant != number {
 		return
 	}
@@ -79,22 +79,22 @@ func (in *invariants) breakf(number int, format string, args ...any) {
 }
 
 // answers is what the fleet says at one moment.
-type answers struct {
+type Answers struct {
 	quota.Adviser
-	book revision.Book
+	Book revision.Book
 }
 
-func (in *invariants) open(view registry.View) answers {
-	a := in.fullAdviser()
+func (in *invariants) open(view registry.View) Answers {
+	a := in.FullAdviser()
 	a.View = view
 	a.Index = &in.index
 	a.Library.Answers = &in.replays
-	return answers{a, revision.Open(view, &in.index)}
+	return Answers{a, revision.Open(view, &in.index)}
 }
 
-func (a answers) quota(driver string, size facts.Size) (quota.Recommendation, error) {
+func (a Answers) Quota(driver string, size facts.Size) (quota.Recommendation, error) {
 	return a.Recommend(quota.Question{
-		Subject: quota.Subject{Workload: toyWorkload, Driver: driver},
+		Subject: quota.Subject{Workload: Workload, Driver: driver},
 		SeqLen:  size.SeqLen,
 		Batch:   size.Batch,
 		Kind:    proto.QuotaAllocator,
@@ -103,7 +103,7 @@ func (a answers) quota(driver string, size facts.Size) (quota.Recommendation, er
 }
 
 // query returns that for one driver's own formula, or for all drivers.
-func (a answers) query(driver string) (q revision.Query) {
+func (a Answers) Query(driver string) (q revision.Query) {
 	q.Groups = lists.Keep(a.View.GroupKeys(), func(key registry.GroupKey) bool {
 		return driver == quota.AllDrivers || a.View.Revisions(key)[0].Models[0].Group.Driver == driver
 	})
@@ -114,15 +114,15 @@ func (a answers) query(driver string) (q revision.Query) {
 	return q
 }
 
-func (a answers) caps(driver string) formulaset.Set {
-	q := a.query(driver)
+func (a Answers) Caps(driver string) formulaset.Set {
+	q := a.Query(driver)
 	if len(q.Groups) == 0 {
 		return nil
 	}
-	return a.book.Read(q).Set.Target(proto.TargetCap)
+	return a.Book.Read(q).Set.Target(proto.TargetCap)
 }
 
-func pieceAt(caps formulaset.Set, size facts.Size) (proto.Coefficients, bool) {
+func PieceAt(caps formulaset.Set, size facts.Size) (proto.Coefficients, bool) {
 	for _, c := range caps {
 		if c.Domain.Contains(size.SeqLen, size.Batch) {
 			return c, true
@@ -150,11 +150,11 @@ func listAllSizes() (sizes []facts.Size) {
 
 func (in *invariants) checkAll() {
 	in.update()
-	a := in.open(in.replica.View())
+	a := in.open(in.Replica.View())
 	sizes := in.drawSizes(8)
 	for _, driver := range historyDrivers {
 		runs := in.under(driver)
-		caps := a.caps(driver)
+		caps := a.Caps(driver)
 		in.checkRuns(a, driver, caps, runs)
 		in.checkStoredNeeds(a, driver, caps)
 		in.checkExcess(a, driver, caps, runs)
@@ -171,14 +171,14 @@ func (in *invariants) checkAll() {
 }
 
 // checkRuns checks 1, and 3 for the sizes that have run.
-func (in *invariants) checkRuns(a answers, driver string, caps formulaset.Set, runs []listedRun) {
+func (in *invariants) checkRuns(a Answers, driver string, caps formulaset.Set, runs []listedRun) {
 	for _, same := range lists.Group(runs, listedRun.size) {
 		run := slices.MaxFunc(same, func(x, y listedRun) int { return cmp.Compare(x.least(), y.least()) })
-		r, err := a.quota(driver, run.size())
+		r, err := a.Quota(driver, run.size())
 		if err == nil && r.AllocatorCap < run.least() {
 			in.breakf(1, "run %s of %s needed %s, and its cap is %s", run.ID, run.Cell, run.least(), r.AllocatorCap)
 		}
-		piece, hasPiece := pieceAt(caps, run.size())
+		piece, hasPiece := PieceAt(caps, run.size())
 		if gives := piece.Bytes(run.Cell.SeqLen, run.Cell.Batch); hasPiece && gives < run.least() {
 			in.breakf(1, "run %s of %s needed %s, and its formula gives %s", run.ID, run.Cell, run.least(), gives)
 		}
@@ -189,8 +189,8 @@ func (in *invariants) checkRuns(a answers, driver string, caps formulaset.Set, r
 	}
 }
 
-func (a answers) storedNeeds(driver string) []formulaset.Need {
-	for _, key := range a.query(driver).Groups {
+func (a Answers) storedNeeds(driver string) []formulaset.Need {
+	for _, key := range a.Query(driver).Groups {
 		if fit := a.View.Coefficients[key]; fit != nil {
 			return formulaset.Set(fit.Models).ReadSurvey().Needs
 		}
@@ -198,9 +198,9 @@ func (a answers) storedNeeds(driver string) []formulaset.Need {
 	return nil
 }
 
-func (in *invariants) checkStoredNeeds(a answers, driver string, caps formulaset.Set) {
+func (in *invariants) checkStoredNeeds(a Answers, driver string, caps formulaset.Set) {
 	for _, need := range a.storedNeeds(driver) {
-		if piece, hasPiece := pieceAt(caps, need.Size); hasPiece && piece.Bytes(need.SeqLen, need.Batch) < need.Bytes {
+		if piece, hasPiece := PieceAt(caps, need.Size); hasPiece && piece.Bytes(need.SeqLen, need.Batch) < need.Bytes {
 			in.breakf(3, "%+v is stored, and the formula gives %s", need, piece.Bytes(need.SeqLen, need.Batch))
 		}
 	}
@@ -208,18 +208,18 @@ func (in *invariants) checkStoredNeeds(a answers, driver string, caps formulaset
 
 // checkExcess checks 4. If a run had larger weights than the one that its cell's result comes from, the unswept sizes
 // beside it need at least their tensors with that much more than the smallest weights of any run.
-func (in *invariants) checkExcess(a answers, driver string, caps formulaset.Set, runs []listedRun) {
+func (in *invariants) checkExcess(a Answers, driver string, caps formulaset.Set, runs []listedRun) {
 	for _, run := range lists.Keep(runs, listedRun.isRecording) {
 		excess := in.findExcess(run)
 		if excess <= 0 {
 			continue
 		}
 		for _, size := range in.listUnsweptBeside(run) {
-			need := tensorsAt(size, in.findLightest()+excess)
-			if r, err := a.quota(driver, size); err == nil && r.AllocatorCap < need {
+			need := TensorsAt(size, in.findLightest()+excess)
+			if r, err := a.Quota(driver, size); err == nil && r.AllocatorCap < need {
 				in.breakf(4, "%s took %s more, and %+v gets %s of %s", run.Cell, excess, size, r.AllocatorCap, need)
 			}
-			if piece, hasPiece := pieceAt(caps, size); hasPiece && piece.Bytes(size.SeqLen, size.Batch) < need {
+			if piece, hasPiece := PieceAt(caps, size); hasPiece && piece.Bytes(size.SeqLen, size.Batch) < need {
 				in.breakf(4, "%s took %s more, and the formula gives %+v less than %s", run.Cell, excess, size, need)
 			}
 		}
@@ -232,8 +232,8 @@ func (in *invariants) findExcess(run listedRun) proto.Bytes {
 		return 0
 	}
 	// A check run that is made anew has the id of the void one before it.
-	same := lists.Keep(in.toy.runs, func(first *toyRun) bool { return first.ID == record.InForce().Recording().Task })
-	return run.weights - same[len(same)-1].weights
+	same := lists.Keep(in.Toy.Runs, func(first *Run) bool { return first.ID == record.InForce().Recording().Task })
+	return run.Weights - same[len(same)-1].Weights
 }
 
 // listUnsweptBeside returns the eight sizes around a run, apart from those in whose row or column the next swept size
@@ -258,9 +258,9 @@ func (in *invariants) listUnsweptBeside(run listedRun) (sizes []facts.Size) {
 }
 
 // checkTrust checks 5, and the first half of 7.
-func (in *invariants) checkTrust(a answers, driver string, caps formulaset.Set, runs []listedRun, sizes []facts.Size) {
+func (in *invariants) checkTrust(a Answers, driver string, caps formulaset.Set, runs []listedRun, sizes []facts.Size) {
 	for _, size := range sizes {
-		r, err := a.quota(driver, size)
+		r, err := a.Quota(driver, size)
 		if answer.IsRefusal(err, answer.NothingFits) && isBetween(runs, size) {
 			in.breakf(5, "%+v lies between runs, and is refused: %v", size, err)
 		}
@@ -269,20 +269,20 @@ func (in *invariants) checkTrust(a answers, driver string, caps formulaset.Set, 
 		}
 	}
 	for _, size := range listAllSizes() {
-		if piece, hasPiece := pieceAt(caps, size); hasPiece && *piece.Trusted && !isVouchedFor(runs, size) {
+		if piece, hasPiece := PieceAt(caps, size); hasPiece && *piece.Trusted && !isVouchedFor(runs, size) {
 			in.breakf(7, "the formula for %+v under %s is trusted", size, driver)
 		}
 	}
 }
 
 // checkParts checks 6.
-func (in *invariants) checkParts(a answers, sizes []facts.Size) {
-	merged := a.caps(quota.AllDrivers)
-	for _, driver := range a.query(quota.AllDrivers).Drivers {
-		caps := a.caps(driver)
+func (in *invariants) checkParts(a Answers, sizes []facts.Size) {
+	merged := a.Caps(quota.AllDrivers)
+	for _, driver := range a.Query(quota.AllDrivers).Drivers {
+		caps := a.Caps(driver)
 		for _, size := range sizes {
-			all, errAll := a.quota(quota.AllDrivers, size)
-			part, errPart := a.quota(driver+",", size)
+			all, errAll := a.Quota(quota.AllDrivers, size)
+			part, errPart := a.Quota(driver+",", size)
 			if errAll == nil && errPart == nil {
 				isLower := all.AllocatorCap < part.AllocatorCap || all.Reserve < part.Reserve
 				if isLower || lacksDoubt(all.WarningList(), part.WarningList()) {
@@ -290,8 +290,8 @@ func (in *invariants) checkParts(a answers, sizes []facts.Size) {
 						size, all.Needs, all.Notes, part.Needs, part.Notes, driver)
 				}
 			}
-			own, hasOwn := pieceAt(caps, size)
-			piece, hasPiece := pieceAt(merged, size)
+			own, hasOwn := PieceAt(caps, size)
+			piece, hasPiece := PieceAt(merged, size)
 			isLower := piece.Bytes(size.SeqLen, size.Batch) < own.Bytes(size.SeqLen, size.Batch)
 			isWrong := isLower || lacksDoubt(formulaset.Warnings(piece), formulaset.Warnings(own))
 			if hasOwn && hasPiece && isWrong {
@@ -307,14 +307,14 @@ func lacksDoubt(all, part warning.List) bool {
 }
 
 // checkPins checks 9 for one of the driver's revisions.
-func (in *invariants) checkPins(a answers, driver string, runs []listedRun) {
-	q := a.query(driver)
+func (in *invariants) checkPins(a Answers, driver string, runs []listedRun) {
+	q := a.Query(driver)
 	if len(q.Groups) == 0 {
 		return
 	}
 	revisions := slices.Collect(a.View.NewestFirst(q.Groups[0]))
 	q.Revision = revisions[in.draw.IntN(len(revisions))].Revision
-	pinned := a.book.Read(q)
+	pinned := a.Book.Read(q)
 	if len(pinned.Newest.Target(proto.TargetCap)) == 0 {
 		return // it is withdrawn, and says so
 	}
@@ -334,7 +334,7 @@ func (in *invariants) checkPins(a answers, driver string, runs []listedRun) {
 			if !c.Domain.Contains(size.SeqLen, size.Batch) {
 				return false
 			}
-			r, err := a.quota(driver, size)
+			r, err := a.Quota(driver, size)
 			today := r.Boundary + sizing.Margins(r.Margins).Total(sizing.FailedRun, sizing.OtherVersion)
 			return (err == nil && isAbove(size, today)) || isAbove(size, in.findGrownNeed(a, q.Groups[0], size))
 		}
@@ -347,9 +347,9 @@ func (in *invariants) checkPins(a answers, driver string, runs []listedRun) {
 
 // findGrownNeed returns what a size may need if the job has changed since its last fit, and otherwise 0. Without a
 // replay, that is its fitted amount plus the excess of the runs at sizes that have run since.
-func (in *invariants) findGrownNeed(a answers, key registry.GroupKey, size facts.Size) proto.Bytes {
+func (in *invariants) findGrownNeed(a Answers, key registry.GroupKey, size facts.Size) proto.Bytes {
 	fit := a.View.Coefficients[key]
-	piece, _ := pieceAt(formulaset.Set(fit.Models).Target(proto.TargetCap), size)
+	piece, _ := PieceAt(formulaset.Set(fit.Models).Target(proto.TargetCap), size)
 	fitted := piece.Bytes(size.SeqLen, size.Batch)
 	for _, stored := range formulaset.Set(fit.Models).ReadSurvey().Needs {
 		if stored.Size == size {
@@ -363,7 +363,7 @@ func (in *invariants) findGrownNeed(a answers, key registry.GroupKey, size facts
 			continue
 		}
 		for _, run := range same {
-			excess = max(excess, run.least()-tensorsAt(run.size(), in.findLightest()))
+			excess = max(excess, run.least()-TensorsAt(run.size(), in.findLightest()))
 		}
 	}
 	increase := a.View.Inventory.Increases.Inside(fitted + excess).RoundUp(proto.DefaultStep)
@@ -374,22 +374,22 @@ func (in *invariants) findGrownNeed(a answers, key registry.GroupKey, size facts
 }
 
 func (in *invariants) listWeights() []proto.Bytes {
-	return lists.Map(in.toy.runs, func(run *toyRun) proto.Bytes { return run.weights })
+	return lists.Map(in.Toy.Runs, func(run *Run) proto.Bytes { return run.Weights })
 }
 
 func (in *invariants) findLightest() proto.Bytes { return slices.Min(in.listWeights()) }
 func (in *invariants) findHeaviest() proto.Bytes { return slices.Max(in.listWeights()) }
 
 // checkOtherCoordinator checks 10, against one that has just read a snapshot.
-func (in *invariants) checkOtherCoordinator(a answers) {
+func (in *invariants) checkOtherCoordinator(a Answers) {
 	var snapshot bytes.Buffer
-	in.must(a.View.WriteSnapshot(&snapshot))
+	in.Must(a.View.WriteSnapshot(&snapshot))
 	view, err := registry.ReadBackup(&snapshot)
-	in.must(err)
-	other := answers{quota.Adviser{View: view, Agents: a.Agents}, revision.Open(view, nil)}
+	in.Must(err)
+	other := Answers{quota.Adviser{View: view, Agents: a.Agents}, revision.Open(view, nil)}
 	for _, driver := range append([]string{quota.AllDrivers}, historyDrivers...) {
-		own := a.caps(driver)
-		others := other.caps(driver)
+		own := a.Caps(driver)
+		others := other.Caps(driver)
 		if !reflect.DeepEqual(own, others) {
 			in.breakf(10, "one coordinator serves\n%+v\nand another\n%+v", own, others)
 		}
@@ -397,28 +397,28 @@ func (in *invariants) checkOtherCoordinator(a answers) {
 }
 
 // checkTerms checks 11, for the newest revisions and some older ones.
-func (in *invariants) checkTerms(a answers, pins ...servedPin) {
-	queries := formulaQueries(a.book)
+func (in *invariants) checkTerms(a Answers, pins ...ServedPin) {
+	queries := FormulaQueries(a.Book)
 	for key, q := range queries {
-		if set := a.book.Read(q).Set; len(set) > 0 && set[0].Revision > 0 {
-			pin := servedPin{key, set[0].Revision}
+		if set := a.Book.Read(q).Set; len(set) > 0 && set[0].Revision > 0 {
+			pin := ServedPin{key, set[0].Revision}
 			if in.terms[pin] == "" {
-				in.terms[pin] = termsOf(set)
+				in.terms[pin] = TermsOf(set)
 				in.pins = append(in.pins, pin)
 			}
 			in.compareTerms(pin, set)
 		}
 	}
 	for _, pin := range pins {
-		q := queries[pin.formula]
-		q.Revision = pin.number
-		in.compareTerms(pin, a.book.Read(q).Set)
+		q := queries[pin.Formula]
+		q.Revision = pin.Number
+		in.compareTerms(pin, a.Book.Read(q).Set)
 	}
 }
 
-func (in *invariants) compareTerms(pin servedPin, set formulaset.Set) {
-	if termsOf(set) != in.terms[pin] {
-		in.breakf(11, "revision %d of %s was\n%sand is\n%s", pin.number, pin.formula.Group, in.terms[pin], termsOf(set))
+func (in *invariants) compareTerms(pin ServedPin, set formulaset.Set) {
+	if TermsOf(set) != in.terms[pin] {
+		in.breakf(11, "revision %d of %s was\n%sand is\n%s", pin.Number, pin.Formula.Group, in.terms[pin], TermsOf(set))
 	}
 }
 
@@ -429,9 +429,9 @@ func (in *invariants) checkCommand(command registry.Command, view registry.View)
 	hasPassed := command.TakeResult != nil && command.TakeResult.Result.Outcome == proto.OutcomePass
 	switch {
 	case command.CancelSweep != nil || hasFailed:
-		in.checkNothingFell(in.open(view), in.open(in.replica.View()))
+		in.checkNothingFell(in.open(view), in.open(in.Replica.View()))
 	case hasPassed:
-		in.checkVouchedGrew(view, in.replica.View())
+		in.checkVouchedGrew(view, in.Replica.View())
 	}
 }
 
@@ -440,23 +440,23 @@ func isRerunWithoutRecording(record *registry.Record) bool {
 	return len(record.Earlier) > 0 && record.Recording() == nil
 }
 
-func (in *invariants) checkNothingFell(before, after answers) {
+func (in *invariants) checkNothingFell(before, after Answers) {
 	if before.View.Records == after.View.Records {
 		return
 	}
 	for _, driver := range historyDrivers {
 		sizes := append(in.drawSizes(12), lists.Map(in.under(driver), listedRun.size)...)
-		capsBefore := before.caps(driver)
-		capsAfter := after.caps(driver)
+		capsBefore := before.Caps(driver)
+		capsAfter := after.Caps(driver)
 		for _, size := range slices.Compact(sizes) {
-			was, errBefore := before.quota(driver, size)
-			is, errAfter := after.quota(driver, size)
+			was, errBefore := before.Quota(driver, size)
+			is, errAfter := after.Quota(driver, size)
 			if errBefore == nil && errAfter == nil && is.AllocatorCap < was.AllocatorCap {
 				in.breakf(2, "the cap of %+v under %s fell from %s (%s: %q) to %s (%s: %q)",
 					size, driver, was.AllocatorCap, was.Basis, was.Notes, is.AllocatorCap, is.Basis, is.Notes)
 			}
-			old, hadPiece := pieceAt(capsBefore, size)
-			piece, _ := pieceAt(capsAfter, size)
+			old, hadPiece := PieceAt(capsBefore, size)
+			piece, _ := PieceAt(capsAfter, size)
 			if hadPiece && piece.Bytes(size.SeqLen, size.Batch) < old.Bytes(size.SeqLen, size.Batch) {
 				in.breakf(2, "the formula for %+v under %s fell from %+v to %+v", size, driver, old, piece)
 			}
@@ -467,7 +467,7 @@ func (in *invariants) checkNothingFell(before, after answers) {
 func (in *invariants) checkVouchedGrew(before, after registry.View) {
 	vouchedIn := func(view registry.View, driver string) facts.Vouched {
 		reader := facts.Reader{View: view, Index: &facts.Index{}}
-		group := proto.Group{Workload: proto.Workload{Name: toyWorkload}, GPU: sim.GPU, Driver: driver}
+		group := proto.Group{Workload: proto.Workload{Name: Workload}, GPU: sim.GPU, Driver: driver}
 		table := reader.TableOf(proto.OriginSimulated, group)
 		return reader.Open(table, facts.Settings{Kind: proto.QuotaAllocator}).Vouched()
 	}
@@ -484,13 +484,13 @@ func (in *invariants) checkVouchedGrew(before, after registry.View) {
 
 // checkFreshFits checks 8, and the second half of 3. The fleet is at rest.
 func (in *invariants) checkFreshFits() {
-	a := in.open(in.replica.View())
+	a := in.open(in.Replica.View())
 	for _, driver := range historyDrivers {
-		caps := a.caps(driver)
+		caps := a.Caps(driver)
 		sizes := lists.Map(a.storedNeeds(driver), func(need formulaset.Need) facts.Size { return need.Size })
 		for _, size := range append(sizes, lists.Map(in.under(driver), listedRun.size)...) {
-			piece, hasPiece := pieceAt(caps, size)
-			r, err := a.quota(driver, size)
+			piece, hasPiece := PieceAt(caps, size)
+			r, err := a.Quota(driver, size)
 			if gives := piece.Bytes(size.SeqLen, size.Batch); hasPiece && err == nil && gives < r.AllocatorCap {
 				in.breakf(3, "%+v under %s has the cap %s (%s: %q), and a fresh fit gives %s",
 					size, driver, r.AllocatorCap, r.Basis, r.Notes, gives)
@@ -518,11 +518,11 @@ func (in *invariants) checkFreshFits() {
 	}
 }
 
-func (in *invariants) fitAgain(a answers, view registry.View, planned plan.Fit) string {
+func (in *invariants) fitAgain(a Answers, view registry.View, planned plan.Fit) string {
 	source := new(recommend.Index).Open(view)
 	source.Library = models.Library(a.Library)
 	fit, _ := fitting.Open(source, planned)
 	formulas, err := fit.Finished()
-	in.must(err)
-	return termsOf(formulas)
+	in.Must(err)
+	return TermsOf(formulas)
 }

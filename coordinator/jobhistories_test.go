@@ -19,15 +19,15 @@ func (h *history) changeJob() string {
 	text := ""
 	if name := pick(h, "", "", "short", "long"); name != "" {
 		h.sweepOne(name, true)
-		h.step()
+		h.Step()
 		text = "while " + name + " runs, "
 	}
-	limit := pick(h, "", onlyAt(64+h.choice.IntN(4)), onlyAt(64+h.choice.IntN(4)), onlyOn(secondModel), onlyWithMode)
-	script := pick(h, smallScript, largeScript+limit, largeScript+limit) + pick(h, "", "", "# tidied")
+	limit := pick(h, "", OnlyAt(64+h.choice.IntN(4)), OnlyAt(64+h.choice.IntN(4)), OnlyOn(SecondModel), OnlyWithMode)
+	script := pick(h, SmallScript, LargeScript+limit, LargeScript+limit) + pick(h, "", "", "# tidied")
 	online := h.online()
 	for _, at := range h.choice.Perm(len(online))[:pick(h, 1, 2, len(online), len(online))] {
-		h.install(script, online[at])
-		text += string(online[at].id) + " "
+		h.Install(script, online[at])
+		text += string(online[at].ID) + " "
 	}
 	return text + "get " + script
 }
@@ -37,48 +37,48 @@ func (h *history) submitJobMatrix(name string) {
 		h.sweepOne(name, false)
 		return
 	}
-	h.submitMatrix(name, "seq_len: 65, driver: installed, env: ["+modeEnv+"]", "checks: 0", false)
+	h.SubmitMatrix(name, "seq_len: 65, driver: installed, env: ["+ModeEnv+"]", "checks: 0", false)
 }
 
 // wantEveryCellCoveredOrNamed holds the quota of each swept cell against the script of each GPU.
 func (h *history) wantEveryCellCoveredOrNamed() {
-	adviser := h.fullAdviser()
-	cells := append(atLengths(64, 65, 66, 67), proto.Cell{SeqLen: 65, Env: map[string]string{"MODE": "eval"}})
+	adviser := h.FullAdviser()
+	cells := append(AtLengths(64, 65, 66, 67), proto.Cell{SeqLen: 65, Env: map[string]string{"MODE": "eval"}})
 	for _, cell := range cells {
-		for _, cell.GPU = range []string{sim.GPU, secondModel} {
-			q := questionAbout(cell.SeqLen)
+		for _, cell.GPU = range []string{sim.GPU, SecondModel} {
+			q := QuestionAbout(cell.SeqLen)
 			q.GPU = cell.GPU
 			q.Env = cell.Env
 			a, err := adviser.Recommend(q)
-			h.must(err)
+			h.Must(err)
 			h.wantEnoughForEach(cell, a)
 		}
 	}
 }
 
 func (h *history) wantEnoughForEach(cell proto.Cell, a quota.Recommendation) {
-	for _, g := range h.gpus {
+	for _, g := range h.GPUs {
 		needs := h.needs
-		if g.job.isLarge(cell) {
+		if g.Job.IsLarge(cell) {
 			needs = h.largeNeeds
 		}
 		need := needs[g.Odd.Torch][cell.SeqLen] + g.ContextOffset + g.Odd.Context
-		isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.id })
-		if g.info().Stack.GPU == cell.GPU && a.Card < need && !isNamed {
-			h.failf("%s needs %s of %s with %q, and gets %s", cell, need.InMiB(), g.id, g.job.script, a.Card.InMiB())
+		isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.ID })
+		if g.Info().Stack.GPU == cell.GPU && a.Card < need && !isNamed {
+			h.failf("%s needs %s of %s with %q, and gets %s", cell, need.InMiB(), g.ID, g.Job.Script, a.Card.InMiB())
 		}
 	}
 }
 
 // wantWarningsExplained fails if a fleet at rest names a host for its job, and has no finding about that.
 func (h *history) wantWarningsExplained() {
-	q := questionAbout(64)
-	for _, q.GPU = range []string{sim.GPU, secondModel} {
-		a, err := h.fullAdviser().Recommend(q)
-		h.must(err)
+	q := QuestionAbout(64)
+	for _, q.GPU = range []string{sim.GPU, SecondModel} {
+		a, err := h.FullAdviser().Recommend(q)
+		h.Must(err)
 		isChanged := func(u proto.UncoveredGPU) bool { return u.Reason == proto.UncoveredJobChanged }
-		if slices.ContainsFunc(a.NotCoveredGPUs, isChanged) && jobstatus.Findings(h.jobStatuses()) == nil {
-			h.failf("no finding explains %q; under way is %q", a.NotCovered, jobstatus.ListActivities(h.jobStatuses()))
+		if slices.ContainsFunc(a.NotCoveredGPUs, isChanged) && jobstatus.Findings(h.JobStatuses()) == nil {
+			h.failf("no finding explains %q; under way is %q", a.NotCovered, jobstatus.ListActivities(h.JobStatuses()))
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (h *history) wantWarningsExplained() {
 func (h *history) playJobStep() {
 	h.steps = append(h.steps, h.takeJobStep())
 	for range 1 + h.choice.IntN(8) {
-		h.step()
+		h.Step()
 		h.wantEveryCellCoveredOrNamed()
 	}
 	h.wantCoveredOrNamed()
@@ -95,7 +95,7 @@ func (h *history) playJobStep() {
 		h.steps = append(h.steps, "and before the fleet has come to rest,")
 		return
 	}
-	h.restLong()
+	h.RestLong()
 	h.wantEveryCellCoveredOrNamed()
 	h.wantCoveredOrNamed()
 	h.wantWarningsExplained()
@@ -111,15 +111,15 @@ func (h *history) takeJobStep() string {
 		h.submitJobMatrix(name)
 		return "submit " + name
 	case "policy":
-		h.submit(false, withPolicy)
+		h.Submit(false, WithPolicy)
 		return kind
 	case "gpus":
 		return h.changeGPUs()
 	case "check":
-		h.startCheck()
+		h.StartCheck()
 		return kind
 	default:
-		h.elect()
+		h.Elect()
 		return kind
 	}
 }
@@ -130,23 +130,23 @@ func (h *history) takeJobStep() string {
 // Each of -history.n stands for three histories.
 func TestRandomJobHistories(t *testing.T) {
 	t.Parallel()
-	memory := newCardMemory()
-	needs := measureNeeds(t, memory, smallScript)
-	largeNeeds := measureNeeds(t, memory, largeScript)
+	memory := NewCardMemory()
+	needs := measureNeeds(t, memory, SmallScript)
+	largeNeeds := measureNeeds(t, memory, LargeScript)
 	count := 3 * *historyCount
 	for seed := *firstHistory; seed < *firstHistory+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			h := newHistory(t, memory, seed)
 			h.needs = needs
 			h.largeNeeds = largeNeeds
-			h.install(smallScript)
+			h.Install(SmallScript)
 			h.sweepOne("short", false)
 			h.sweepOne("long", false)
 			h.submitJobMatrix("mode")
 			if seed%3 > 0 {
-				h.submit(false, withPolicy)
+				h.Submit(false, WithPolicy)
 			}
-			h.settle()
+			h.Settle()
 			for range 10 {
 				h.playJobStep()
 			}
@@ -159,11 +159,11 @@ func TestRandomJobHistories(t *testing.T) {
 func (h *history) wantAllCoveredOnceSubmitted() {
 	h.finishGPUs()
 	h.sweepOne("short", false)
-	h.restLong()
-	q := questionAbout(64)
-	for _, q.GPU = range []string{h.gpus[0].info().Stack.GPU, secondModel} {
-		a, err := h.fullAdviser().Recommend(q)
-		h.must(err)
+	h.RestLong()
+	q := QuestionAbout(64)
+	for _, q.GPU = range []string{h.GPUs[0].Info().Stack.GPU, SecondModel} {
+		a, err := h.FullAdviser().Recommend(q)
+		h.Must(err)
 		for _, named := range a.NotCoveredGPUs {
 			if named.Reason == proto.UncoveredJobChanged {
 				h.failf("after the matrix was submitted again: %q", a.NotCovered)

@@ -15,34 +15,34 @@ import (
 // The scripts of the rig's job. Whatever follows a # is a comment. A large one may end in one of the limits below.
 // Several can be joined with semicolons.
 const (
-	smallScript  = "small"
-	largeScript  = "large"
+	SmallScript  = "small"
+	LargeScript  = "large"
 	brokenScript = "broken"
 )
 
 // onlyAt limits a script's effect to one length, onlyOn to one GPU model, and onlyWithMode to the cells with modeEnv.
-func onlyAt(length int) string   { return fmt.Sprintf(" at %d.", length) }
-func onlyOn(model string) string { return " on " + model + "." }
+func OnlyAt(length int) string   { return fmt.Sprintf(" at %d.", length) }
+func OnlyOn(model string) string { return " on " + model + "." }
 
 // onlyWithRecycles limits it to one value of a parameter.
 func onlyWithRecycles(count string) string { return " with recycles=" + count + "." }
 
 const (
-	onlyWithMode = " with MODE."
-	modeEnv      = "{MODE: eval}"
+	OnlyWithMode = " with MODE."
+	ModeEnv      = "{MODE: eval}"
 	rigCrash     = "ModuleNotFoundError: No module named 'forgotten'"
 )
 
 // rigJob is ESMFold as one agent has it. Its methods do what the real agent does, and it may be nil for one that
 // watches nothing.
 type rigJob struct {
-	script string
+	Script string
 	// files are those that it reads besides the script.
 	files proto.Parts
 	// heavy stands for larger weights, which no file shows.
-	heavy bool
+	Heavy bool
 	// noise, if set, gives the amount that each recording holds besides: 0, or a multiple of 2 MiB from 10 MiB on.
-	noise   func() proto.Bytes
+	Noise   func() proto.Bytes
 	watches map[proto.JobID]proto.JobWatch
 	looked  int64
 	// stuck stands for a file server that does not answer.
@@ -60,38 +60,38 @@ type rigRecording struct {
 }
 
 // install gives some GPUs, or all, an agent with a script.
-func (r *rig) install(script string, gpus ...*rigGPU) {
+func (r *Rig) Install(script string, gpus ...*GPU) {
 	if len(gpus) == 0 {
-		gpus = r.gpus
+		gpus = r.GPUs
 	}
 	for _, g := range gpus {
-		if g.job == nil {
-			g.job = &rigJob{watches: map[proto.JobID]proto.JobWatch{}}
+		if g.Job == nil {
+			g.Job = &rigJob{watches: map[proto.JobID]proto.JobWatch{}}
 		}
-		g.job.script = script
-		g.job.recordings = nil
+		g.Job.Script = script
+		g.Job.recordings = nil
 	}
 }
 
 // does reports whether the script is of a kind, and has its effect in a cell.
 func (j *rigJob) does(kind string, cell proto.Cell) bool {
-	code, _, _ := strings.Cut(j.script, "#")
+	code, _, _ := strings.Cut(j.Script, "#")
 	return slices.ContainsFunc(strings.Split(code, ";"), func(part string) bool { return hasEffect(part, kind, cell) })
 }
 
 func hasEffect(code, kind string, cell proto.Cell) bool {
 	limit, isOfKind := strings.CutPrefix(code, kind)
-	hasMode := limit == onlyWithMode && cell.Env["MODE"] != ""
-	limits := []string{"", onlyAt(cell.SeqLen), onlyOn(cell.GPU), onlyWithRecycles(cell.Workload.Params["recycles"])}
+	hasMode := limit == OnlyWithMode && cell.Env["MODE"] != ""
+	limits := []string{"", OnlyAt(cell.SeqLen), OnlyOn(cell.GPU), onlyWithRecycles(cell.Workload.Params["recycles"])}
 	return isOfKind && (hasMode || slices.Contains(limits, limit))
 }
 
-func (j *rigJob) isLarge(cell proto.Cell) bool {
-	return j != nil && (j.heavy || j.does(largeScript, cell))
+func (j *rigJob) IsLarge(cell proto.Cell) bool {
+	return j != nil && (j.Heavy || j.does(LargeScript, cell))
 }
 
 func (j *rigJob) parts() proto.Parts {
-	parts := proto.Parts{"file job.py": j.script}
+	parts := proto.Parts{"file job.py": j.Script}
 	maps.Copy(parts, j.files)
 	return parts
 }
@@ -138,18 +138,18 @@ func (j *rigJob) takes(task proto.Task) bool {
 // paramsFor returns the parameters with which the simulated card stands for the script.
 func (j *rigJob) paramsFor(cell proto.Cell) map[string]string {
 	params := maps.Clone(cell.Workload.WithJobVersion("").Params)
-	if j.isLarge(cell) {
+	if j.IsLarge(cell) {
 		params["stem"] = "float32"
 	}
 	return params
 }
 
 // addNoise makes a recording hold one more tensor from its start, in its meters and in its trace.
-func (r *rig) addNoise(g *rigGPU, result proto.Result) proto.Result {
-	if g.job == nil || g.job.noise == nil || result.Kind != proto.TaskRecord {
+func (r *Rig) addNoise(g *GPU, result proto.Result) proto.Result {
+	if g.Job == nil || g.Job.Noise == nil || result.Kind != proto.TaskRecord {
 		return result
 	}
-	more := g.job.noise()
+	more := g.Job.Noise()
 	if more == 0 {
 		return result
 	}
@@ -161,9 +161,9 @@ func (r *rig) addNoise(g *rigGPU, result proto.Result) proto.Result {
 		{Action: allocator.SegmentAlloc, Addr: unusedAddress, Size: int64(more)},
 		{Action: allocator.Alloc, Addr: unusedAddress, Size: int64(more)},
 	}
-	events = append(events, r.memory.events[result.Evidence.Trace.Digest]...)
+	events = append(events, r.Memory.Events[result.Evidence.Trace.Digest]...)
 	digest := trace.DigestOf(fmt.Append(nil, result.Evidence.Trace.Digest, int64(more)))
-	r.memory.events[digest] = events
+	r.Memory.Events[digest] = events
 	result.Evidence.Trace = &proto.TraceRef{Digest: digest, Size: 1, Events: int64(len(events))}
 	return result
 }
@@ -192,21 +192,21 @@ func (j *rigJob) addManifest(task proto.Task, result proto.Result) proto.Result 
 }
 
 // restLong lets the fleet finish its work, also what it waits half a minute or a minute for.
-func (r *rig) restLong() {
-	r.t.Helper()
+func (r *Rig) RestLong() {
+	r.T.Helper()
 	for range 2 {
-		r.settle()
-		r.wait(2 * abandonsAfter)
+		r.Settle()
+		r.Wait(2 * abandonsAfter)
 	}
-	r.settle()
+	r.Settle()
 }
 
 // wantUnmixed fails if the runs of one group come from both scripts. The large one takes 5 GiB more, and a length
 // makes little difference.
-func (r *rig) wantUnmixed() {
-	r.t.Helper()
+func (r *Rig) wantUnmixed() {
+	r.T.Helper()
 	peaks := map[registry.GroupKey]proto.Bytes{}
-	for _, record := range r.replica.View().Records.All() {
+	for _, record := range r.Replica.View().Records.All() {
 		for _, run := range record.Runs {
 			if run.Outcome.Verdict() != proto.VerdictPass {
 				continue
@@ -214,7 +214,7 @@ func (r *rig) wantUnmixed() {
 			group := registry.GroupOf(record)
 			peak := *run.Meters.PeakAllocated
 			if other, seen := peaks[group]; seen && max(peak-other, other-peak) > proto.GiB {
-				r.t.Fatalf("%s has peaks of %s and of %s", group.Group, other, peak)
+				r.T.Fatalf("%s has peaks of %s and of %s", group.Group, other, peak)
 			}
 			peaks[group] = peak
 		}

@@ -13,12 +13,12 @@ import (
 
 func TestASubmissionNamesAnAgentThatDidNotCheckItsFiles(t *testing.T) {
 	t.Parallel()
-	r, _ := newJobRig(t, newCardMemory(), "")
-	source := r.replica.View().Sweeps[r.submit(false, "")].Source
-	r.wait(time.Second)
-	r.gpus[1].job.stuck = true
-	reply, err := r.c.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
-	r.must(err)
+	r, _ := newJobRig(t, NewCardMemory(), "")
+	source := r.Replica.View().Sweeps[r.Submit(false, "")].Source
+	r.Wait(time.Second)
+	r.GPUs[1].Job.stuck = true
+	reply, err := r.Leader.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.Must(err)
 	if len(reply.Notices) != 1 || !strings.Contains(reply.Notices[0].Message, "did not check the job's files") {
 		t.Fatalf("the notices are %+v", reply.Notices)
 	}
@@ -30,24 +30,24 @@ func TestASubmissionNamesAnAgentThatDidNotCheckItsFiles(t *testing.T) {
 // Most of these cells were predicted and have no recording to compare with.
 func TestACommentCostsOneRunForEachOf60Cells(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, newCardMemory(), sameDriver(4)...)
-	r.install(smallScript)
+	r := NewRig(t, NewCardMemory(), SameDriver(4)...)
+	r.Install(SmallScript)
 	var lengths []string
 	for length := 64; length < 94; length++ {
 		lengths = append(lengths, fmt.Sprint(length))
 	}
 	const settings = "env: [{}, {PYTORCH_CUDA_ALLOC_CONF: 'expandable_segments:True'}]"
-	r.submitPolicy("seq_len: ["+strings.Join(lengths, ", ")+"], driver: installed, "+settings, uncertified)
-	r.settle()
+	r.SubmitPolicy("seq_len: ["+strings.Join(lengths, ", ")+"], driver: installed, "+settings, Uncertified)
+	r.Settle()
 	r.takeRuns()
-	before := r.replica.View()
-	r.install(smallScript + "# tidied")
-	r.restLong()
+	before := r.Replica.View()
+	r.Install(SmallScript + "# tidied")
+	r.RestLong()
 	r.wantUntouched(before)
 	r.wantWarning(80, "")
 	if ran := r.takeRuns(); len(ran) != 60 {
 		t.Errorf("the comment cost %d runs", len(ran))
 	}
-	r.install(largeScript + onlyAt(80))
-	r.follow(atLengths(80)...)
+	r.Install(LargeScript + OnlyAt(80))
+	r.follow(AtLengths(80)...)
 }

@@ -17,82 +17,82 @@ import (
 )
 
 // newJobRig returns two GPUs whose small script has been swept, and its reserve.
-func newJobRig(t *testing.T, memory *cardMemory, policy string) (*rig, proto.Bytes) {
-	r := newRig(t, memory, sameDriver(2)...)
-	r.install(smallScript)
-	r.sweep(policy)
+func newJobRig(t *testing.T, memory *CardMemory, policy string) (*Rig, proto.Bytes) {
+	r := NewRig(t, memory, SameDriver(2)...)
+	r.Install(SmallScript)
+	r.Sweep(policy)
 	r.takeRuns()
-	return r, r.quotaOf(64).Card
+	return r, r.QuotaOf(64).Card
 }
 
 // wantChangedOn fails unless the answer names exactly these GPUs, for a changed job.py.
-func (r *rig) wantChangedOn(gpus ...*rigGPU) {
-	r.t.Helper()
-	a := r.quotaOf(64)
+func (r *Rig) wantChangedOn(gpus ...*GPU) {
+	r.T.Helper()
+	a := r.QuotaOf(64)
 	if len(a.NotCoveredGPUs) != len(gpus) || !strings.Contains(strings.Join(a.NotCovered, ""), "(job.py)") {
-		r.t.Fatalf("the answer names %+v: %q", a.NotCoveredGPUs, a.NotCovered)
+		r.T.Fatalf("the answer names %+v: %q", a.NotCoveredGPUs, a.NotCovered)
 	}
 	for i, g := range gpus {
-		if named := a.NotCoveredGPUs[i]; named.Agent != g.id || named.Reason != proto.UncoveredJobChanged {
-			r.t.Fatalf("the answer names %+v, want %s", named, g.id)
+		if named := a.NotCoveredGPUs[i]; named.Agent != g.ID || named.Reason != proto.UncoveredJobChanged {
+			r.T.Fatalf("the answer names %+v, want %s", named, g.ID)
 		}
 	}
 }
 
 // wantLarger fails unless the answer is well above a reserve and names no GPU. It returns the new one.
-func (r *rig) wantLarger(small proto.Bytes) proto.Bytes {
-	r.t.Helper()
-	a := r.quotaOf(64)
+func (r *Rig) wantLarger(small proto.Bytes) proto.Bytes {
+	r.T.Helper()
+	a := r.QuotaOf(64)
 	if a.Card < small+proto.GiB || a.NotCovered != nil {
-		r.t.Fatalf("the reserve is %s, and was %s; not covered are %q", a.Card, small, a.NotCovered)
+		r.T.Fatalf("the reserve is %s, and was %s; not covered are %q", a.Card, small, a.NotCovered)
 	}
 	return a.Card
 }
 
-func (r *rig) wantSweeps(want int) {
-	r.t.Helper()
-	if view := r.replica.View(); len(view.Sweeps) != want {
-		r.t.Fatalf("want %d sweeps: %+v", want, view.SweepList())
+func (r *Rig) wantSweeps(want int) {
+	r.T.Helper()
+	if view := r.Replica.View(); len(view.Sweeps) != want {
+		r.T.Fatalf("want %d sweeps: %+v", want, view.SweepList())
 	}
 }
 
 // takeRuns returns the cells that the agents have run since it was last called.
-func (r *rig) takeRuns() (ran []proto.Cell) {
-	for _, g := range r.gpus {
-		if g.job != nil {
-			ran = append(ran, g.job.ran...)
-			g.job.ran = nil
+func (r *Rig) takeRuns() (ran []proto.Cell) {
+	for _, g := range r.GPUs {
+		if g.Job != nil {
+			ran = append(ran, g.Job.ran...)
+			g.Job.ran = nil
 		}
 	}
 	return ran
 }
 
-func (r *rig) describeFleet() jobstatus.Fleet {
-	online, _ := r.Agents(r.t.Context())
-	survey := jobchange.NewSurvey(r.replica.View())
-	return jobstatus.Fleet{Survey: survey, Policies: &rollout.Policies{}, Online: online, Now: r.now}
+func (r *Rig) describeFleet() jobstatus.Fleet {
+	online, _ := r.Agents(r.T.Context())
+	survey := jobchange.NewSurvey(r.Replica.View())
+	return jobstatus.Fleet{Survey: survey, Policies: &rollout.Policies{}, Online: online, Now: r.Now}
 }
 
-func (r *rig) jobStatuses() []jobstatus.Status { return jobstatus.List(r.describeFleet()) }
+func (r *Rig) JobStatuses() []jobstatus.Status { return jobstatus.List(r.describeFleet()) }
 
 // wantFinding fails unless there is one finding about jobs and it has all these texts, or none without texts.
-func (r *rig) wantFinding(texts ...string) {
-	r.t.Helper()
-	found := jobstatus.Findings(r.jobStatuses())
+func (r *Rig) wantFinding(texts ...string) {
+	r.T.Helper()
+	found := jobstatus.Findings(r.JobStatuses())
 	isMissing := func(text string) bool { return !strings.Contains(fmt.Sprint(found[0].Kind, found[0]), text) }
 	if len(found) != min(1, len(texts)) || slices.ContainsFunc(texts, isMissing) {
-		r.t.Fatalf("the findings are %q, want %q", found, texts)
+		r.T.Fatalf("the findings are %q, want %q", found, texts)
 	}
 }
 
-func (r *rig) rollouts() []rollout.Comparison {
-	return new(rollout.History).List(r.replica.View(), r.known())
+func (r *Rig) rollouts() []rollout.Comparison {
+	return new(rollout.History).List(r.Replica.View(), r.known())
 }
 
 func TestChangedJobs(t *testing.T) {
 	t.Parallel()
-	memory := newCardMemory()
-	for name, test := range map[string]func(*testing.T, *cardMemory){
+	memory := NewCardMemory()
+	for name, test := range map[string]func(*testing.T, *CardMemory){
 		"a plain submission measures an edit anew":       testPlainSubmission,
 		"a harmless edit costs a run for each cell":      testHarmlessEdit,
 		"a policy follows an edit and its rollback":      testEditAndRollback,
@@ -111,42 +111,42 @@ func TestChangedJobs(t *testing.T) {
 	}
 }
 
-func testPlainSubmission(t *testing.T, memory *cardMemory) {
+func testPlainSubmission(t *testing.T, memory *CardMemory) {
 	r, small := newJobRig(t, memory, "")
-	r.install(largeScript)
-	r.restLong()
-	r.wantChangedOn(r.gpus...)
-	if found := rollout.FindChangedJobs(r.replica.View(), r.now); len(found) != 1 || found[0].Changed != "job.py" {
+	r.Install(LargeScript)
+	r.RestLong()
+	r.wantChangedOn(r.GPUs...)
+	if found := rollout.FindChangedJobs(r.Replica.View(), r.Now); len(found) != 1 || found[0].Changed != "job.py" {
 		t.Errorf("the changed jobs are %+v", found)
 	}
 	r.wantFinding("job_changed", "(job.py)", "submit the matrix rig again")
 	if ran := r.takeRuns(); ran != nil {
 		t.Errorf("without a policy, the fleet ran %v", ran)
 	}
-	id := r.sweep("")
+	id := r.Sweep("")
 	r.wantLarger(small)
 	r.wantFinding()
-	report, _ := r.replica.View().Report(id)
+	report, _ := r.Replica.View().Report(id)
 	if len(report.Copies) != 1 || report.Copies[0].Parts["file job.py"] == "" {
 		t.Errorf("the sweep says that it ran %+v", report.Copies)
 	}
 	if rollouts := r.rollouts(); len(rollouts) != 1 || rollouts[0].After != id {
 		t.Errorf("the rollouts are %+v", rollouts)
 	}
-	if found := rollout.FindChangedJobs(r.replica.View(), r.now); found != nil {
+	if found := rollout.FindChangedJobs(r.Replica.View(), r.Now); found != nil {
 		t.Errorf("after the sweep, the changed jobs are %+v", found)
 	}
 }
 
-func testHarmlessEdit(t *testing.T, memory *cardMemory) {
-	r, small := newJobRig(t, memory, withPolicy)
-	before := r.replica.View()
-	r.install(smallScript + "# tidied")
-	r.step()
-	r.wantChangedOn(r.gpus...)
+func testHarmlessEdit(t *testing.T, memory *CardMemory) {
+	r, small := newJobRig(t, memory, WithPolicy)
+	before := r.Replica.View()
+	r.Install(SmallScript + "# tidied")
+	r.Step()
+	r.wantChangedOn(r.GPUs...)
 	r.wantFinding()
-	r.elect()
-	r.restLong()
+	r.Elect()
+	r.RestLong()
 	r.wantCovered("after the spot check", small)
 	r.wantUntouched(before)
 	if ran := r.takeRuns(); len(ran) != 2 {
@@ -155,47 +155,47 @@ func testHarmlessEdit(t *testing.T, memory *cardMemory) {
 }
 
 // wantUntouched fails if there are other sweeps, cells, formulas or revisions than in an earlier view.
-func (r *rig) wantUntouched(before registry.View) {
-	r.t.Helper()
-	after := r.replica.View()
+func (r *Rig) wantUntouched(before registry.View) {
+	r.T.Helper()
+	after := r.Replica.View()
 	hasSameFormulas := maps.Equal(before.Coefficients, after.Coefficients) && registry.Same(before.Served, after.Served)
 	if !maps.Equal(before.Sweeps, after.Sweeps) || before.Records.Len() != after.Records.Len() || !hasSameFormulas {
-		r.t.Fatalf("the sweeps are %+v, after %q", after.SweepList(), jobstatus.ListRemarks(r.jobStatuses(), r.now))
+		r.T.Fatalf("the sweeps are %+v, after %q", after.SweepList(), jobstatus.ListRemarks(r.JobStatuses(), r.Now))
 	}
 }
 
-func testEditAndRollback(t *testing.T, memory *cardMemory) {
-	r, small := newJobRig(t, memory, withPolicy)
-	r.install(largeScript)
-	r.restLong()
+func testEditAndRollback(t *testing.T, memory *CardMemory) {
+	r, small := newJobRig(t, memory, WithPolicy)
+	r.Install(LargeScript)
+	r.RestLong()
 	large := r.wantLarger(small)
-	made := r.replica.View().Sweeps[r.rollouts()[0].After].Rollout
+	made := r.Replica.View().Sweeps[r.rollouts()[0].After].Rollout
 	if made.Trigger.Kind != proto.TriggerNewJob || made.Job.Changed != "job.py" || r.rollouts()[0].RolledBack {
 		t.Errorf("the sweep has %+v and %+v", made.Trigger, made.Job)
 	}
-	r.install(smallScript)
-	r.step()
+	r.Install(SmallScript)
+	r.Step()
 	r.wantCovered("after the rollback", small)
 	if all := r.rollouts(); len(all) != 2 || !all[0].RolledBack || !all[1].IsReturn {
 		t.Errorf("after the rollback, the rollouts are %+v", all)
 	}
-	r.install(largeScript)
-	r.step()
+	r.Install(LargeScript)
+	r.Step()
 	r.wantCovered("after the second attempt", large)
-	r.restLong()
+	r.RestLong()
 	r.wantSweeps(2)
 }
 
-func testDifferentCopies(t *testing.T, memory *cardMemory) {
-	for _, policy := range []string{"", withPolicy} {
+func testDifferentCopies(t *testing.T, memory *CardMemory) {
+	for _, policy := range []string{"", WithPolicy} {
 		r, small := newJobRig(t, memory, policy)
-		r.install(largeScript, r.gpus[1])
-		r.step()
-		r.wantChangedOn(r.gpus[1])
+		r.Install(LargeScript, r.GPUs[1])
+		r.Step()
+		r.wantChangedOn(r.GPUs[1])
 		if policy == "" {
-			r.submit(false, "")
+			r.Submit(false, "")
 		}
-		r.restLong()
+		r.RestLong()
 		r.wantLarger(small)
 		r.wantUnmixed()
 		r.check()
@@ -203,174 +203,174 @@ func testDifferentCopies(t *testing.T, memory *cardMemory) {
 	}
 }
 
-func testEditDuringSweep(t *testing.T, memory *cardMemory) {
+func testEditDuringSweep(t *testing.T, memory *CardMemory) {
 	_, small := newJobRig(t, memory, "")
-	for _, policy := range []string{"", withPolicy} {
-		r := newRig(t, memory, sameDriver(1)...)
-		r.install(smallScript)
-		first := r.submit(false, policy)
-		r.step()
-		r.install(largeScript)
-		r.restLong()
-		report, _ := r.replica.View().Report(first)
+	for _, policy := range []string{"", WithPolicy} {
+		r := NewRig(t, memory, SameDriver(1)...)
+		r.Install(SmallScript)
+		first := r.Submit(false, policy)
+		r.Step()
+		r.Install(LargeScript)
+		r.RestLong()
+		report, _ := r.Replica.View().Report(first)
 		if report.Counts.Cancelled != 2 || !strings.Contains(report.Cells[0].Reason, "job.py") {
 			t.Fatalf("the first sweep has %+v", report.Cells)
 		}
 		if policy == "" {
-			r.sweep("")
+			r.Sweep("")
 		}
 		r.wantLarger(small)
-		r.install(smallScript)
+		r.Install(SmallScript)
 		if policy == "" {
-			r.submit(false, "")
+			r.Submit(false, "")
 		}
-		r.restLong()
+		r.RestLong()
 		r.wantCovered("after the rollback", small)
 		r.wantUnmixed()
 	}
 }
 
-func testSlowImport(t *testing.T, memory *cardMemory) {
-	r, small := newJobRig(t, memory, withPolicy)
+func testSlowImport(t *testing.T, memory *CardMemory) {
+	r, small := newJobRig(t, memory, WithPolicy)
 	setDeaf := func(deaf bool) {
-		for _, g := range r.gpus {
+		for _, g := range r.GPUs {
 			g.deaf = deaf
 		}
 	}
-	r.install(smallScript + "# tidied")
+	r.Install(SmallScript + "# tidied")
 	setDeaf(true)
-	r.restLong()
+	r.RestLong()
 	setDeaf(false)
-	r.restLong()
+	r.RestLong()
 	r.wantCovered("two minutes later", small)
 }
 
-func testBrokenScript(t *testing.T, memory *cardMemory) {
-	r, small := newJobRig(t, memory, withPolicy)
-	r.install(brokenScript)
-	r.settle()
-	r.wantChangedOn(r.gpus...)
+func testBrokenScript(t *testing.T, memory *CardMemory) {
+	r, small := newJobRig(t, memory, WithPolicy)
+	r.Install(brokenScript)
+	r.Settle()
+	r.wantChangedOn(r.GPUs...)
 	r.wantSweeps(1)
 	for range 24 * 6 {
 		r.wantFinding("job_changed", "its runs fail", "forgotten")
-		r.wait(10 * time.Minute)
-		r.step()
+		r.Wait(10 * time.Minute)
+		r.Step()
 		r.wantFinding("its runs fail")
-		r.settle()
+		r.Settle()
 	}
 	if ran := r.takeRuns(); len(ran) > 20*4 {
 		t.Errorf("a day of crashes took %d runs", len(ran))
 	}
-	r.install(smallScript + "# repaired")
-	r.settle()
+	r.Install(SmallScript + "# repaired")
+	r.Settle()
 	r.wantCovered("after the repair", small)
 	r.wantFinding()
 }
 
-func testDailyLimit(t *testing.T, memory *cardMemory) {
+func testDailyLimit(t *testing.T, memory *CardMemory) {
 	r, small := newJobRig(t, memory, "rollout: {on: new-stack, max_per_day: 1}")
-	r.install(largeScript)
-	r.restLong()
-	r.install(smallScript + "# written anew")
-	r.restLong()
+	r.Install(LargeScript)
+	r.RestLong()
+	r.Install(SmallScript + "# written anew")
+	r.RestLong()
 	r.wantSweeps(3) // with the spot check, whose runs wait for the new version's sweep
-	r.wantChangedOn(r.gpus...)
+	r.wantChangedOn(r.GPUs...)
 	r.wantFinding("job_changed", "max_per_day")
-	r.wait(24 * time.Hour)
-	r.restLong()
+	r.Wait(24 * time.Hour)
+	r.RestLong()
 	r.wantCovered("a day later", small)
 }
 
-func testInterval(t *testing.T, memory *cardMemory) {
+func testInterval(t *testing.T, memory *CardMemory) {
 	r, small := newJobRig(t, memory, "rollout: {on: new-stack, spot_check: 12h}")
-	r.wait(12 * time.Hour)
-	r.restLong()
-	for _, g := range r.gpus {
-		g.job.heavy = true
+	r.Wait(12 * time.Hour)
+	r.RestLong()
+	for _, g := range r.GPUs {
+		g.Job.Heavy = true
 	}
-	r.wait(11 * time.Hour)
-	r.restLong()
+	r.Wait(11 * time.Hour)
+	r.RestLong()
 	r.wantCovered("before the next check", small)
 	if ran := r.takeRuns(); len(ran) != 2 {
 		t.Errorf("the first check ran %v", ran)
 	}
-	r.wait(time.Hour)
-	r.restLong()
+	r.Wait(time.Hour)
+	r.RestLong()
 	r.wantLarger(small)
 }
 
-func testUpgrade(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(2)...)
-	r.sweep(withPolicy)
-	small := r.quotaOf(64).Card
-	r.install(smallScript, r.gpus[0])
+func testUpgrade(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(2)...)
+	r.Sweep(WithPolicy)
+	small := r.QuotaOf(64).Card
+	r.Install(SmallScript, r.GPUs[0])
 	for range 10 {
-		r.step()
+		r.Step()
 		r.wantCovered("during the upgrade", small)
 	}
-	r.restLong()
+	r.RestLong()
 	r.wantFinding()
 	r.wantSweeps(1)
-	r.install(largeScript, r.gpus[0])
-	r.step()
-	r.wantChangedOn(r.gpus[0])
-	r.restLong()
+	r.Install(LargeScript, r.GPUs[0])
+	r.Step()
+	r.wantChangedOn(r.GPUs[0])
+	r.RestLong()
 	r.wantUnmixed()
-	if a := r.quotaOf(64); a.Card < small+proto.GiB || len(a.NotCoveredGPUs) != 1 {
+	if a := r.QuotaOf(64); a.Card < small+proto.GiB || len(a.NotCoveredGPUs) != 1 {
 		t.Errorf("beside an agent of 0.7.0, the reserve is %s: %q", a.Card, a.NotCovered)
 	}
 }
 
-func testMixedCoordinators(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(2)...)
+func testMixedCoordinators(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(2)...)
 	setVersion := func(version int) {
 		member := registry.Member{ID: "b", API: "http://b", CommandVersion: version}
-		r.must(r.propose(registry.Command{SetMember: &registry.SetMember{Member: member}}))
+		r.Must(r.Propose(registry.Command{SetMember: &registry.SetMember{Member: member}}))
 	}
 	setVersion(6)
-	r.install(smallScript)
-	r.sweep(withPolicy)
-	small := r.quotaOf(64).Card
-	r.must(r.replica.View().ReadableByMembers())
+	r.Install(SmallScript)
+	r.Sweep(WithPolicy)
+	small := r.QuotaOf(64).Card
+	r.Must(r.Replica.View().ReadableByMembers())
 	source := "apiVersion: oomfleet/v1\nname: b\nworkload: {name: esmfold}\naxes: {seq_len: 64}\n" +
 		"rollout: {on: new-stack, spot_check: 1d}"
-	_, err := r.c.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	_, err := r.Leader.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
 	if !errors.Is(err, registry.ErrOldMember) {
 		t.Errorf("a policy with an interval: %v", err)
 	}
 	setVersion(registry.NewestCommandVersion())
-	r.restLong()
+	r.RestLong()
 	r.wantCovered("after the upgrade", small)
-	r.install(largeScript)
-	r.restLong()
+	r.Install(LargeScript)
+	r.RestLong()
 	r.wantLarger(small)
 }
 
-func testIgnoredVariable(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, "0.0.0-virtual", "0.0.0-virtual")
-	r.sweepMatrix("env", "seq_len: 64, driver: installed, env: [{}, {TORCH_COMPILE_DISABLE: '1'}]")
+func testIgnoredVariable(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, "0.0.0-virtual", "0.0.0-virtual")
+	r.SweepMatrix("env", "seq_len: 64, driver: installed, env: [{}, {TORCH_COMPILE_DISABLE: '1'}]")
 	wantNamed := func(when string, gpus int) {
 		t.Helper()
-		q := questionAbout(64)
+		q := QuestionAbout(64)
 		q.Env = map[string]string{"TORCH_COMPILE_DISABLE": "1"}
-		a, err := r.fullAdviser().Recommend(q)
-		if err != nil || len(a.NotCoveredGPUs) != gpus || r.quotaOf(64).NotCovered != nil {
+		a, err := r.FullAdviser().Recommend(q)
+		if err != nil || len(a.NotCoveredGPUs) != gpus || r.QuotaOf(64).NotCovered != nil {
 			t.Fatalf("%s: %q, %v", when, a.NotCovered, err)
 		}
 	}
-	r.install(smallScript, r.gpus[0])
-	r.restLong()
+	r.Install(SmallScript, r.GPUs[0])
+	r.RestLong()
 	wantNamed("beside an agent of 0.7.0", 2)
-	r.install(smallScript)
-	r.restLong()
+	r.Install(SmallScript)
+	r.RestLong()
 	wantNamed("after the upgrade", 0)
 }
 
-func testRemovedJob(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(1)...)
-	r.install(smallScript)
-	r.removeSweep(r.sweep(""))
-	if jobs := r.replica.View().Jobs.Known; len(jobs) > 0 || len(r.gpus[0].job.watches) > 0 {
-		t.Errorf("the registry has %v, and the agent %v", jobs, r.gpus[0].job.watches)
+func testRemovedJob(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(1)...)
+	r.Install(SmallScript)
+	r.RemoveSweep(r.Sweep(""))
+	if jobs := r.Replica.View().Jobs.Known; len(jobs) > 0 || len(r.GPUs[0].Job.watches) > 0 {
+		t.Errorf("the registry has %v, and the agent %v", jobs, r.GPUs[0].Job.watches)
 	}
 }

@@ -18,50 +18,50 @@ import (
 func TestJumpsAreLocated(t *testing.T) {
 	t.Parallel()
 	const three = "seq_len: [100, 200, 400]"
-	all := lengthsBetween(100, 400, 1)
+	all := LengthsBetween(100, 400, 1)
 	for _, c := range []jumpCase{
-		{toyJump{}, three, all, nil, 3},
-		{toyJump{padsToPower, 1}, three, all, []string{"128-129 at 1-1", "256-257 at 1-1"}, 12},
-		{toyJump{padsToPower, 1}, "seq_len: [20, 100, 500]", lengthsBetween(20, 500, 1), []string{"powers of two"}, 12},
-		{toyJump{padsToMultiple, 64}, three, all, []string{"multiples of 64"}, 12},
-		{toyJump{padsToMultiple, 16}, three, all, []string{"multiples of 16"}, 12},
-		{toyJump{padsToMultiple, 50}, three, all, []string{"multiples of 50"}, 12},
-		{toyJump{hasBuckets, 64}, three, all, []string{"128-129 at 1-1", "192-193 at 1-1", "320-321 at 1-1"}, 20},
-		{toyJump{rises, 255}, three, all, []string{"255-256 at 1-1"}, 10},
-		{toyJump{rises, 333}, three, all, []string{"333-334 at 1-1"}, 20},
-		{toyJump{falls, 300}, three, all, []string{"300-301 at 1-1"}, 14},
-		{toyJump{falls, 137}, three, all, []string{"137-138 at 1-1"}, 20},
+		{Jump{}, three, all, nil, 3},
+		{Jump{PadsToPower, 1}, three, all, []string{"128-129 at 1-1", "256-257 at 1-1"}, 12},
+		{Jump{PadsToPower, 1}, "seq_len: [20, 100, 500]", LengthsBetween(20, 500, 1), []string{"powers of two"}, 12},
+		{Jump{PadsToMultiple, 64}, three, all, []string{"multiples of 64"}, 12},
+		{Jump{PadsToMultiple, 16}, three, all, []string{"multiples of 16"}, 12},
+		{Jump{PadsToMultiple, 50}, three, all, []string{"multiples of 50"}, 12},
+		{Jump{HasBuckets, 64}, three, all, []string{"128-129 at 1-1", "192-193 at 1-1", "320-321 at 1-1"}, 20},
+		{Jump{Rises, 255}, three, all, []string{"255-256 at 1-1"}, 10},
+		{Jump{Rises, 333}, three, all, []string{"333-334 at 1-1"}, 20},
+		{Jump{Falls, 300}, three, all, []string{"300-301 at 1-1"}, 14},
+		{Jump{Falls, 137}, three, all, []string{"137-138 at 1-1"}, 20},
 		{
-			toyJump{falls, 128}, "seq_len: [50, 100, 200], batch: [1, 4]", sizes{50, 200, 3, []int{1, 2, 3, 4}},
+			Jump{Falls, 128}, "seq_len: [50, 100, 200], batch: [1, 4]", Sizes{50, 200, 3, []int{1, 2, 3, 4}},
 			[]string{"128-129 at 1-4"}, 16,
 		},
 		{
-			toyJump{padsToMultiple, 32}, "seq_len: [50, 100, 200], batch: [1, 4]", sizes{50, 200, 3, []int{1, 2, 3, 4}},
+			Jump{PadsToMultiple, 32}, "seq_len: [50, 100, 200], batch: [1, 4]", Sizes{50, 200, 3, []int{1, 2, 3, 4}},
 			[]string{"multiples of 32"}, 18,
 		},
 		{
-			toyJump{fallsByTokens, 256}, "seq_len: [50, 100, 200], batch: [1, 4]", sizes{50, 200, 3, []int{1, 2, 3, 4}},
+			Jump{FallsByTokens, 256}, "seq_len: [50, 100, 200], batch: [1, 4]", Sizes{50, 200, 3, []int{1, 2, 3, 4}},
 			[]string{"128-129 at 2-2", "85-86 at 3-3", "64-65 at 4-4"}, 24,
 		},
 		{
-			toyJump{risesByTokens, 400}, "seq_len: [50, 100, 300], batch: [2, 4]", sizes{50, 300, 3, []int{2, 3, 4}},
+			Jump{RisesByTokens, 400}, "seq_len: [50, 100, 300], batch: [2, 4]", Sizes{50, 300, 3, []int{2, 3, 4}},
 			[]string{"200-201 at 2-2", "133-134 at 3-3", "100-101 at 4-4"}, 24,
 		},
 	} {
-		t.Run(fmt.Sprint(c.toyJump, " ", c.axes), c.run)
+		t.Run(fmt.Sprint(c.Jump, " ", c.axes), c.run)
 	}
 }
 
 func TestASmallBudgetLeavesNoTrustedAnswerTooLow(t *testing.T) {
 	t.Parallel()
-	for _, jump := range []toyJump{{falls, 77}, {rises, 77}, {fallsByTokens, 150}, {padsToPower, 1}, {hasBuckets, 16}} {
+	for _, jump := range []Jump{{Falls, 77}, {Rises, 77}, {FallsByTokens, 150}, {PadsToPower, 1}, {HasBuckets, 16}} {
 		for _, checks := range []int{1, 3, 6} {
 			t.Run(fmt.Sprint(jump, " with ", checks), func(t *testing.T) {
-				r := newJumpRig(t, jump)
+				r := NewJumpRig(t, jump)
 				search := fmt.Sprint("certify: none, checks: ", checks)
-				id := r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [25, 50, 100], batch: [1, 2]", search: search})
-				r.survey("after the sweep", sizes{25, 100, 1, []int{1, 2}})
-				if checked := r.listCheckedSizes(id); len(checked) > checks {
+				id := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [25, 50, 100], batch: [1, 2]", Search: search})
+				r.Survey("after the sweep", Sizes{25, 100, 1, []int{1, 2}})
+				if checked := r.ListCheckedSizes(id); len(checked) > checks {
 					t.Errorf("it has checked %v", checked)
 				}
 			})
@@ -71,9 +71,9 @@ func TestASmallBudgetLeavesNoTrustedAnswerTooLow(t *testing.T) {
 
 func TestASideWithoutACheckRunIsNotTrusted(t *testing.T) {
 	t.Parallel()
-	r := newJumpRig(t, toyJump{falls, 64})
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 70, 81, 100]", search: "certify: none, checks: 1"})
-	untrusted := r.survey("after one check run", lengthsBetween(40, 100, 1))
+	r := NewJumpRig(t, Jump{Falls, 64})
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 56, 70, 81, 100]", Search: "certify: none, checks: 1"})
+	untrusted := r.Survey("after one check run", LengthsBetween(40, 100, 1))
 	has := func(length int) bool { return slices.Contains(untrusted, facts.Size{SeqLen: length, Batch: 1}) }
 	if !has(45) || !has(60) || has(90) {
 		t.Errorf("these sizes are not trusted: %v", untrusted)
@@ -82,9 +82,9 @@ func TestASideWithoutACheckRunIsNotTrusted(t *testing.T) {
 
 func TestASideThatMayHideAStepIsNotTrusted(t *testing.T) {
 	t.Parallel()
-	r := newJumpRig(t, toyJump{falls, 64})
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 70, 80, 100]", search: "certify: none, checks: 1"})
-	untrusted := r.survey("after one check run", lengthsBetween(40, 100, 1))
+	r := NewJumpRig(t, Jump{Falls, 64})
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 56, 70, 80, 100]", Search: "certify: none, checks: 1"})
+	untrusted := r.Survey("after one check run", LengthsBetween(40, 100, 1))
 	if !slices.Contains(untrusted, facts.Size{SeqLen: 90, Batch: 1}) {
 		t.Error("length 90 is trusted, although its side has not run just after a multiple of 8")
 	}
@@ -92,64 +92,64 @@ func TestASideThatMayHideAStepIsNotTrusted(t *testing.T) {
 
 func TestANewDriverTriesTheKnownJumpsFirst(t *testing.T) {
 	t.Parallel()
-	r := newJumpRig(t, toyJump{falls, 77})
-	m := toyMatrix{name: "a", axes: "seq_len: [25, 50, 100]", search: "certify: none"}
-	first := r.listCheckedSizes(r.sweepToy(m))
-	r.gpus[0].Driver = nextDriver
-	r.restLong()
-	id := r.sweepToy(m)
-	second := r.listCheckedSizes(id)
-	view := r.replica.View()
+	r := NewJumpRig(t, Jump{Falls, 77})
+	m := Matrix{Name: "a", Axes: "seq_len: [25, 50, 100]", Search: "certify: none"}
+	first := r.ListCheckedSizes(r.SweepToy(m))
+	r.GPUs[0].Driver = NextDriver
+	r.RestLong()
+	id := r.SweepToy(m)
+	second := r.ListCheckedSizes(id)
+	view := r.Replica.View()
 	hasSearched := slices.ContainsFunc(view.Sweeps[id].Checks, func(cell proto.CellID) bool {
 		return view.RecordOf(view.Sweeps[id], cell).Check.Why == "in search of a jump"
 	})
-	if !slices.Equal(r.describeJumps(id), []string{"77-78 at 1-1"}) || len(second) > 8 || hasSearched {
-		t.Errorf("the first driver took %v, and the second %v to find %q", first, second, r.describeJumps(id))
+	if !slices.Equal(r.DescribeJumps(id), []string{"77-78 at 1-1"}) || len(second) > 8 || hasSearched {
+		t.Errorf("the first driver took %v, and the second %v to find %q", first, second, r.DescribeJumps(id))
 	}
-	r.wantTrusted("under the new driver", lengthsBetween(25, 100, 1))
+	r.WantTrusted("under the new driver", LengthsBetween(25, 100, 1))
 }
 
 func TestComingCloserToAFallIsNoGrowth(t *testing.T) {
 	t.Parallel()
-	r := newJumpRig(t, toyJump{falls, 95})
-	m := toyMatrix{name: "a", axes: "seq_len: [25, 50, 100]", search: "certify: none, checks: 3"}
-	r.sweepToy(m)
-	r.gpus[0].Driver = nextDriver
-	r.restLong()
-	m.search = "certify: none"
-	r.sweepToy(m)
-	m.remeasure = true
-	r.sweepToy(m)
-	r.wantTrusted("after a new driver and a remeasure", lengthsBetween(25, 100, 1))
-	if increases := r.replica.View().Inventory.Increases; len(increases) > 0 {
+	r := NewJumpRig(t, Jump{Falls, 95})
+	m := Matrix{Name: "a", Axes: "seq_len: [25, 50, 100]", Search: "certify: none, checks: 3"}
+	r.SweepToy(m)
+	r.GPUs[0].Driver = NextDriver
+	r.RestLong()
+	m.Search = "certify: none"
+	r.SweepToy(m)
+	m.Remeasure = true
+	r.SweepToy(m)
+	r.WantTrusted("after a new driver and a remeasure", LengthsBetween(25, 100, 1))
+	if increases := r.Replica.View().Inventory.Increases; len(increases) > 0 {
 		t.Errorf("the job has the increases %+v", increases)
 	}
 }
 
 func TestPredictedCellsFollowThePaddingThatIsFoundLater(t *testing.T) {
 	t.Parallel()
-	r := newJumpRig(t, toyJump{padsToMultiple, 16})
+	r := NewJumpRig(t, Jump{PadsToMultiple, 16})
 	axes := "seq_len: [32, 36, 40, 44, 48, 52, 56, 60, 64, 72, 80, 96], batch: [1, 2, 3]"
-	r.sweepToy(toyMatrix{name: "a", axes: axes, search: "certify: none"})
-	r.wantTrusted("after the sweep", sizes{32, 95, 1, []int{1, 2, 3}})
+	r.SweepToy(Matrix{Name: "a", Axes: axes, Search: "certify: none"})
+	r.WantTrusted("after the sweep", Sizes{32, 95, 1, []int{1, 2, 3}})
 }
 
 func TestNoTrustedQuotaIsTooLowWhileTheMemoryModelCannotBeRead(t *testing.T) {
 	t.Parallel()
-	for _, jump := range []toyJump{{falls, 77}, {rises, 77}, {fallsByTokens, 150}, {padsToPower, 1}, {hasBuckets, 16}} {
+	for _, jump := range []Jump{{Falls, 77}, {Rises, 77}, {FallsByTokens, 150}, {PadsToPower, 1}, {HasBuckets, 16}} {
 		t.Run(fmt.Sprint(jump), func(t *testing.T) {
-			r := newJumpRig(t, jump)
-			r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [25, 50, 100], batch: [1, 4]", search: "certify: none"})
-			answers := r.toyAnswers()
+			r := NewJumpRig(t, jump)
+			r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [25, 50, 100], batch: [1, 4]", Search: "certify: none"})
+			answers := r.ToyAnswers()
 			away := errors.New("the trace store does not answer")
 			answers.Library.Family = func(proto.Digest) (*allocator.Family, error) { return nil, away }
 			answers.Library.Recording = func(proto.Digest) (*allocator.Program, error) { return nil, away }
 			for batch := 1; batch <= 4; batch++ {
 				for length := 25; length <= 100; length++ {
 					size := facts.Size{SeqLen: length, Batch: batch}
-					a, err := answers.quota(quota.AllDrivers, size)
-					r.must(err)
-					if a.Basis == answer.BasisNeighbour && jump.kind == falls {
+					a, err := answers.Quota(quota.AllDrivers, size)
+					r.Must(err)
+					if a.Basis == answer.BasisNeighbour && jump.Kind == Falls {
 						t.Fatalf("%v is estimated from the cells around it, which may lie beyond a fall", size)
 					}
 					if a.Trusted {
@@ -172,16 +172,16 @@ func TestACrashExcusesOnlyTheLengthsThatAJobRejects(t *testing.T) {
 		{"other odd lengths pass", func(length int) bool { return length > 65 && length%8 == 1 }, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newJumpRig(t, toyJump{falls, 64})
-			r.toy.spoil = func(task proto.Task, result *proto.Result) {
+			r := NewJumpRig(t, Jump{Falls, 64})
+			r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
 				if c.crashes(task.Cell.SeqLen) {
-					crash(task, result)
+					Crash(task, result)
 				}
 			}
-			id := r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [40, 56, 70, 80, 100]", search: "certify: none"})
-			untrusted := r.survey("after the sweep", lengthsBetween(40, 100, 2))
+			id := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 56, 70, 80, 100]", Search: "certify: none"})
+			untrusted := r.Survey("after the sweep", LengthsBetween(40, 100, 2))
 			if slices.Contains(untrusted, facts.Size{SeqLen: 90, Batch: 1}) == c.isTrusted {
-				t.Errorf("after runs at %v, these sizes are not trusted: %v", r.listCheckedSizes(id), untrusted)
+				t.Errorf("after runs at %v, these sizes are not trusted: %v", r.ListCheckedSizes(id), untrusted)
 			}
 		})
 	}

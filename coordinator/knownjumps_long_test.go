@@ -13,23 +13,23 @@ import (
 // Check runs may find a jump only by luck. Whatever voids them, the next ones must not depend on luck again.
 func TestCheckRunsBeginWithTheJumpsThatWereFoundEarlier(t *testing.T) {
 	t.Parallel()
-	first := toyMatrix{name: "a", axes: "seq_len: [32, 100, 200]", search: "certify: none"}
-	other := toyMatrix{name: "b", axes: "seq_len: [40, 125]", search: "certify: none"}
-	for name, voidChecks := range map[string]func(*rig, proto.MatrixID){
-		"the job grows": func(r *rig, _ proto.MatrixID) {
-			r.toy.activations = 16 * proto.MiB
-			r.sweepToy(other)
+	first := Matrix{Name: "a", Axes: "seq_len: [32, 100, 200]", Search: "certify: none"}
+	other := Matrix{Name: "b", Axes: "seq_len: [40, 125]", Search: "certify: none"}
+	for name, voidChecks := range map[string]func(*Rig, proto.MatrixID){
+		"the job grows": func(r *Rig, _ proto.MatrixID) {
+			r.Toy.Activations = 16 * proto.MiB
+			r.SweepToy(other)
 			r.remeasureAll()
 		},
-		"the sweep is retracted": func(r *rig, id proto.MatrixID) {
-			r.retractAll(id)
-			r.sweepToy(toyMatrix{name: "b", axes: "seq_len: [32, 125, 200]", search: "certify: none"})
+		"the sweep is retracted": func(r *Rig, id proto.MatrixID) {
+			r.RetractAll(id)
+			r.SweepToy(Matrix{Name: "b", Axes: "seq_len: [32, 125, 200]", Search: "certify: none"})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newJumpRig(t, toyJump{falls, 83})
-			id := r.sweepToy(first)
-			if found := r.describeJumps(id); !slices.Equal(found, []string{"83-84 at 1-1"}) {
+			r := NewJumpRig(t, Jump{Falls, 83})
+			id := r.SweepToy(first)
+			if found := r.DescribeJumps(id); !slices.Equal(found, []string{"83-84 at 1-1"}) {
 				t.Fatalf("the first sweep has found %q", found)
 			}
 			voidChecks(r, id)
@@ -38,14 +38,14 @@ func TestCheckRunsBeginWithTheJumpsThatWereFoundEarlier(t *testing.T) {
 					t.Errorf("length %d has run in round %d", length, round)
 				}
 			}
-			r.wantTrusted("in the end", lengthsBetween(32, 200, 1))
+			r.WantTrusted("in the end", LengthsBetween(32, 200, 1))
 		})
 	}
 }
 
 // findCheckRound returns the round of the check run at a size, or 0 if there is none.
-func (r *rig) findCheckRound(size facts.Size) int {
-	for _, record := range r.replica.View().Records.All() {
+func (r *Rig) findCheckRound(size facts.Size) int {
+	for _, record := range r.Replica.View().Records.All() {
 		if f := facts.Read(record); f.Size == size && f.Check != nil {
 			return f.Check.Round
 		}

@@ -139,19 +139,19 @@ type differences struct {
 }
 
 // compare saves a fleet's data, and asks both builds about it.
-func (c *differences) compare(r *rig, questions []question) {
+func (c *differences) compare(r *Rig, questions []question) {
 	folder := c.builds.save(r)
 	for _, q := range questions {
 		var old, now reply
 		oldText := c.builds.get(c.builds.old, folder, q.path)
 		nowText := c.builds.get(c.builds.now, folder, q.path)
-		r.must(json.Unmarshal(oldText, &old))
-		r.must(json.Unmarshal(nowText, &now))
+		r.Must(json.Unmarshal(oldText, &old))
+		r.Must(json.Unmarshal(nowText, &now))
 		c.answers++
 		for _, kind := range listDifferences(q, old, now) {
 			c.kinds[kind]++
 			if c.examples[kind] == "" {
-				c.examples[kind] = fmt.Sprintf("%s, %s\n  was %s  is  %s", r.t.Name(), q.path, oldText, nowText)
+				c.examples[kind] = fmt.Sprintf("%s, %s\n  was %s  is  %s", r.T.Name(), q.path, oldText, nowText)
 			}
 		}
 	}
@@ -230,8 +230,8 @@ func explainDifference(kind string) string {
 // both the same questions, and lists every kind of difference. It needs the repository's history.
 func TestAnswersMatchTheLastRelease(t *testing.T) {
 	c := differences{builds: startBuilds(t), kinds: map[string]int{}, examples: map[string]string{}}
-	memory := newCardMemory()
-	needs := measureNeeds(t, memory, smallScript)
+	memory := NewCardMemory()
+	needs := measureNeeds(t, memory, SmallScript)
 	for seed := *firstHistory; seed < *firstHistory+*comparedHistories; seed++ {
 		t.Run(fmt.Sprint("runs ", seed), func(t *testing.T) { c.playRuns(t, seed) })
 		t.Run(fmt.Sprint("GPUs ", seed), func(t *testing.T) {
@@ -263,7 +263,7 @@ func (c *differences) playRuns(t *testing.T, seed uint64) {
 		for range 6 {
 			lengths = append(lengths, shortestSwept-4+draw.IntN(longestSwept-shortestSwept+8))
 		}
-		c.compare(h.rig, listQuestions("workload="+toyWorkload, lengths, []int{1, 2 + draw.IntN(largestSwept-1)}))
+		c.compare(h.Rig, listQuestions("workload="+Workload, lengths, []int{1, 2 + draw.IntN(largestSwept-1)}))
 	}
 	h.play(12)
 }
@@ -272,18 +272,18 @@ func (c *differences) playGPUs(h *history) {
 	h.keepToLastRelease()
 	h.sweepOne("short", false)
 	h.sweepOne("long", false)
-	h.settle()
+	h.Settle()
 	questions := listQuestions("gpu="+strings.ReplaceAll(sim.GPU, " ", "+"), []int{64, 67}, []int{1})
 	for range 12 {
 		h.takeStep()
-		h.step()
-		c.compare(h.rig, questions)
+		h.Step()
+		c.compare(h.Rig, questions)
 		h.rest()
-		c.compare(h.rig, questions)
+		c.compare(h.Rig, questions)
 	}
 }
 
-func (c *differences) playReports(t *testing.T, memory *cardMemory, seed uint64) {
+func (c *differences) playReports(t *testing.T, memory *CardMemory, seed uint64) {
 	h := newReportHistory(t, memory, seed)
 	h.keepToLastRelease()
 	h.begin()
@@ -291,10 +291,10 @@ func (c *differences) playReports(t *testing.T, memory *cardMemory, seed uint64)
 	for range 8 {
 		h.takeStep()
 		for range 3 {
-			h.step()
-			c.compare(h.rig, questions)
+			h.Step()
+			c.compare(h.Rig, questions)
 		}
-		h.settle()
-		c.compare(h.rig, questions)
+		h.Settle()
+		c.compare(h.Rig, questions)
 	}
 }

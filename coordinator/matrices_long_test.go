@@ -27,10 +27,10 @@ func TestUntestedBoundsOfAnotherTeamLeaveTheBuiltInModelTrusted(t *testing.T) {
 		SeqLen: 100, Batch: 1}
 	sweep("team-a", []int{64, 200}, document{"kind": "device"}, document{"strategy": "bisect", "checks": 0})
 	before, err := askAbout(r.adviser(), between)
-	r.must(err)
+	r.Must(err)
 	sweep("team-b", []int{40}, document{"step": "64MiB"}, document{"certify": "none", "checks": 0})
 	after, err := askAbout(r.adviser(), between)
-	r.must(err)
+	r.Must(err)
 	if after.Quota > before.Quota {
 		t.Errorf("the quota went from %s to %s", describeQuota(before), describeQuota(after))
 	}

@@ -24,24 +24,24 @@ import (
 
 // matrixRig is a fleet whose answers are held against what the simulated card really does.
 type matrixRig struct {
-	*rig
+	*Rig
 	replays replay.Answers
 }
 
 // newMatrixRig returns a fleet with eight GPUs for each driver.
 func newMatrixRig(t *testing.T, drivers ...string) *matrixRig {
-	r := newRig(t, newCardMemory(), slices.Repeat(drivers, 8)...)
-	for _, gpu := range r.gpus {
+	r := NewRig(t, NewCardMemory(), slices.Repeat(drivers, 8)...)
+	for _, gpu := range r.GPUs {
 		gpu.isFaithful = true
 	}
-	return &matrixRig{rig: r}
+	return &matrixRig{Rig: r}
 }
 
 // checkRandomMatrices sweeps the matrices of two teams on one fleet.
 func checkRandomMatrices(t *testing.T, seed uint64) {
 	drivers := []string{sim.Driver}
 	if seed%5 == 3 { // a second driver doubles the work, and its answers are made in the same way
-		drivers = append(drivers, nextDriver)
+		drivers = append(drivers, NextDriver)
 	}
 	r := newMatrixRig(t, drivers...)
 	first, second := drawTeams(seed)
@@ -53,7 +53,7 @@ func checkRandomMatrices(t *testing.T, seed uint64) {
 }
 
 func (r *matrixRig) adviser() quota.Adviser {
-	adviser := r.fullAdviser()
+	adviser := r.FullAdviser()
 	adviser.Index = &quota.Index{}
 	adviser.Library.Answers = &r.replays
 	return adviser
@@ -62,24 +62,24 @@ func (r *matrixRig) adviser() quota.Adviser {
 // sweepMatrix runs a matrix until its formulas are final, and compares its runs with those that were announced.
 func (r *matrixRig) sweepMatrix(matrix document) proto.Report {
 	source, err := json.Marshal(matrix)
-	r.must(err)
-	r.t.Log(string(source))
-	reply, err := r.c.Submit(r.t.Context(), SubmitRequest{Source: string(source), Origin: proto.OriginSimulated})
-	r.must(err)
+	r.Must(err)
+	r.T.Log(string(source))
+	reply, err := r.Leader.Submit(r.T.Context(), SubmitRequest{Source: string(source), Origin: proto.OriginSimulated})
+	r.Must(err)
 	countRuns := func() proto.RunProgress {
-		view := r.replica.View()
-		return plan.CountRuns(new(registry.Tally), view, view.Sweeps[reply.Matrix.ID], r.now)
+		view := r.Replica.View()
+		return plan.CountRuns(new(registry.Tally), view, view.Sweeps[reply.Matrix.ID], r.Now)
 	}
-	r.step()
+	r.Step()
 	atFirst := countRuns()
 	recordings := r.settleWhileWatching(reply.Matrix.ID)
 	announced := atFirst.Done + atFirst.Left
 	made := countRuns().Done
-	report, _ := r.replica.View().Report(reply.Matrix.ID)
+	report, _ := r.Replica.View().Report(reply.Matrix.ID)
 	explained := recordings + r.countExplainedRuns(report)
-	r.t.Logf("%d runs were announced and %d made, %d of them with a reason", announced, made, explained)
+	r.T.Logf("%d runs were announced and %d made, %d of them with a reason", announced, made, explained)
 	if made-explained > 2*announced {
-		r.t.Error("that is more than twice as many")
+		r.T.Error("that is more than twice as many")
 	}
 	return report
 }
@@ -92,14 +92,14 @@ func (r *matrixRig) settleWhileWatching(id proto.MatrixID) (recordings int) {
 	quiet := 0
 	for steps := 0; quiet < 2; steps++ {
 		if steps > mostSteps {
-			r.t.Fatal("the fleet does not come to rest")
+			r.T.Fatal("the fleet does not come to rest")
 		}
-		report, _ := r.replica.View().Report(id)
+		report, _ := r.Replica.View().Report(id)
 		for _, extra := range report.ExtraRuns {
 			explained[extra.Cells] = max(explained[extra.Cells], extra.Recordings+extra.Left)
 		}
 		quiet++
-		if r.step() {
+		if r.Step() {
 			quiet = 0
 		}
 	}
@@ -113,7 +113,7 @@ func (r *matrixRig) settleWhileWatching(id proto.MatrixID) (recordings int) {
 // did not hold, and check runs once one has missed.
 func (r *matrixRig) countExplainedRuns(report proto.Report) (runs int) {
 	for _, row := range report.Cells {
-		record := r.replica.View().Records.Get(registry.Key{Origin: row.Origin, Cell: row.ID})
+		record := r.Replica.View().Records.Get(registry.Key{Origin: row.Origin, Cell: row.ID})
 		wasSearched := row.State == proto.CellBisected && record.Search.Strategy == proto.StrategyPredict
 		wasCorrected := record.Prediction != nil && record.Prediction.Lesson != nil
 		if row.Reason != "" && (wasSearched || wasCorrected) {
@@ -131,7 +131,7 @@ func (r *matrixRig) pickSizes(report proto.Report) (sizes []proto.Cell) {
 	var swept []proto.Cell
 	for _, row := range report.Cells {
 		if row.Driver == sim.Driver && row.Boundary.Boundary > 0 {
-			cell := r.replica.View().Records.Get(registry.Key{Origin: row.Origin, Cell: row.ID}).Cell
+			cell := r.Replica.View().Records.Get(registry.Key{Origin: row.Origin, Cell: row.ID}).Cell
 			cell.Step = proto.DefaultStep
 			swept = append(swept, cell)
 		}
@@ -139,11 +139,11 @@ func (r *matrixRig) pickSizes(report proto.Report) (sizes []proto.Cell) {
 	if len(swept) == 0 {
 		return nil
 	}
-	sizes = []proto.Cell{swept[0], swept[len(swept)-1], swept[r.random.IntN(len(swept))]}
+	sizes = []proto.Cell{swept[0], swept[len(swept)-1], swept[r.Random.IntN(len(swept))]}
 	for range 3 {
-		a := swept[r.random.IntN(len(swept))]
-		b := swept[r.random.IntN(len(swept))]
-		a.SeqLen = min(a.SeqLen, b.SeqLen) + r.random.IntN(max(a.SeqLen-b.SeqLen, b.SeqLen-a.SeqLen)+1)
+		a := swept[r.Random.IntN(len(swept))]
+		b := swept[r.Random.IntN(len(swept))]
+		a.SeqLen = min(a.SeqLen, b.SeqLen) + r.Random.IntN(max(a.SeqLen-b.SeqLen, b.SeqLen-a.SeqLen)+1)
 		a.Batch = (a.Batch + b.Batch) / 2
 		sizes = append(sizes, a)
 	}
@@ -180,7 +180,7 @@ func findFormula(adviser quota.Adviser, c proto.Cell) (proto.Coefficients, bool)
 func (r *matrixRig) checkAnswers(report proto.Report) {
 	adviser := r.adviser()
 	for _, c := range r.pickSizes(report) {
-		truth, err := sim.TruthOf(r.gpus[0].Config, c)
+		truth, err := sim.TruthOf(r.GPUs[0].Config, c)
 		if err != nil { // the size does not fit the card
 			continue
 		}
@@ -188,7 +188,7 @@ func (r *matrixRig) checkAnswers(report proto.Report) {
 		answer, err := askAbout(adviser, c)
 		if err != nil {
 			if hasFormula {
-				r.t.Errorf("%s has a formula but no quota: %v", c, err)
+				r.T.Errorf("%s has a formula but no quota: %v", c, err)
 			}
 			continue
 		}
@@ -196,13 +196,13 @@ func (r *matrixRig) checkAnswers(report proto.Report) {
 		// As the answer warns, a bisection can miss a fail band. A replay of the cell's recording cannot.
 		isBelowBand := passes && !answer.BandsKnown && !r.hasRecorded(c)
 		if answer.Quota < truth.Boundary() && !isBelowBand {
-			r.t.Errorf("%s needs %s, and gets %s from a %s", c, truth.Boundary(), answer.Quota, answer.Basis)
+			r.T.Errorf("%s needs %s, and gets %s from a %s", c, truth.Boundary(), answer.Quota, answer.Basis)
 		}
 		if !hasFormula {
 			continue
 		}
 		if formula := piece.Bytes(c.SeqLen, c.Batch); formula < answer.Quota {
-			r.t.Errorf("%s gets %s from a %s, above its formula's %s", c, answer.Quota, answer.Basis, formula)
+			r.T.Errorf("%s gets %s from a %s, above its formula's %s", c, answer.Quota, answer.Basis, formula)
 		}
 		if piece.Split != nil {
 			r.checkSplit(*piece.Split, piece.Fit.RunsOnly, c)
@@ -214,13 +214,13 @@ func (r *matrixRig) checkAnswers(report proto.Report) {
 func (r *matrixRig) checkSplit(split proto.Split, isRunsOnly bool, c proto.Cell) {
 	const printedPrecision, overheadTolerance = 0.0001, 0.05
 	if !split.Domain.Contains(c.SeqLen, c.Batch) {
-		r.t.Errorf("the fit for %v leaves out %s", split.Domain, c)
+		r.T.Errorf("the fit for %v leaves out %s", split.Domain, c)
 		return
 	}
-	run, err := sim.Try(r.gpus[0].Config, runner.Request{Op: runner.OpRun, ID: "run", SeqLen: c.SeqLen, Batch: c.Batch,
+	run, err := sim.Try(r.GPUs[0].Config, runner.Request{Op: runner.OpRun, ID: "run", SeqLen: c.SeqLen, Batch: c.Batch,
 		Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params}, ChunkSize: c.ChunkSize, Env: c.Env,
 		QuotaKind: string(proto.QuotaAllocator)})
-	r.must(err)
+	r.Must(err)
 	fitted := split.Weights + split.Workspaces + proto.Coefficients{Terms: split.Activations}.Bytes(c.SeqLen, c.Batch)
 	off := math.Abs(float64(fitted)/float64(*run.Meters.PeakAllocated) - 1)
 	allowed := split.ResidualMaxRel + printedPrecision
@@ -228,29 +228,29 @@ func (r *matrixRig) checkSplit(split proto.Split, isRunsOnly bool, c proto.Cell)
 		allowed = max(allowed, phasefit.Tolerance)
 	}
 	if off > allowed {
-		r.t.Errorf("the fit is %.2f %% off at %s, and states %.2f %%", 100*off, c, 100*split.ResidualMaxRel)
+		r.T.Errorf("the fit is %.2f %% off at %s, and states %.2f %%", 100*off, c, 100*split.ResidualMaxRel)
 	}
 	job, err := workloads.Open(c.Workload.Name, c.Workload.Params)
-	r.must(err)
+	r.Must(err)
 	requested, err := job.Family().Peak(c.SeqLen, c.Batch, c.ChunkSize)
-	r.must(err)
+	r.Must(err)
 	// A split's context is that of the reserve, which has a fixed margin.
 	context := proto.Bytes(*run.Meters.ProcessPeak-*run.Meters.PeakReserved) + sizing.OutsidePyTorch.Fixed()
 	overhead := proto.Bytes(requested.Fixed) - split.Weights + context
 	isNear := func(b proto.Bytes) bool { return math.Abs(float64(split.Overhead)/float64(b)-1) <= overheadTolerance }
 	// Without a memory model, the fit is one of whole blocks, and most of those hold weights. A job that has no stored
 	// model may still have been fitted with the built-in one.
-	hasStoredModel := r.replica.View().Programs[registry.FamilyOf(proto.OriginSimulated, c)].Usable()
+	hasStoredModel := r.Replica.View().Programs[registry.FamilyOf(proto.OriginSimulated, c)].Usable()
 	rounding := proto.Bytes(*run.Meters.PeakAllocated - requested.Bytes)
 	countsWholeBlocks := isRunsOnly && !hasStoredModel && isNear(overhead+rounding)
 	if !isNear(overhead) && !countsWholeBlocks {
-		r.t.Errorf("the fixed overhead at %s is %s, and the fit gives %s", c, overhead, split.Overhead)
+		r.T.Errorf("the fixed overhead at %s is %s, and the fit gives %s", c, overhead, split.Overhead)
 	}
 }
 
 // hasRecorded reports whether a size has a recording under a cell's driver and kind of quota.
 func (r *matrixRig) hasRecorded(c proto.Cell) bool {
-	for _, record := range r.replica.View().Records.All() {
+	for _, record := range r.Replica.View().Records.All() {
 		hasSize := record.Cell.SeqLen == c.SeqLen && record.Cell.Batch == c.Batch
 		isOfGroup := record.Cell.Driver == c.Driver && record.Cell.QuotaKind == c.QuotaKind
 		if hasSize && isOfGroup && record.Recording() != nil {

@@ -19,17 +19,17 @@ import (
 )
 
 // findAnswerBelowRun holds the quotas and the formula against every recording of the scripts that the GPUs have now.
-func (r *rig) findAnswerBelowRun() error {
-	adviser := r.fullAdviser()
+func (r *Rig) FindAnswerBelowRun() error {
+	adviser := r.FullAdviser()
 	peaks := map[int]proto.Bytes{}
-	for _, g := range r.gpus {
-		for _, run := range g.job.recordings {
+	for _, g := range r.GPUs {
+		for _, run := range g.Job.recordings {
 			peaks[run.cell.SeqLen] = max(peaks[run.cell.SeqLen], run.peak)
 		}
 	}
 	caps := r.servedCaps()
 	for length, peak := range peaks {
-		a, err := adviser.Recommend(questionAbout(length))
+		a, err := adviser.Recommend(QuestionAbout(length))
 		if err != nil || a.AllocatorCap < peak {
 			return fmt.Errorf("a run of length %d took %s, and its cap is %s (%v)",
 				length, peak.InMiB(), a.AllocatorCap.InMiB(), err)
@@ -45,24 +45,24 @@ func (r *rig) findAnswerBelowRun() error {
 }
 
 // servedCaps returns the pieces of the cap formula that the API gives for the job's name, under the first GPU's driver.
-func (r *rig) servedCaps() (caps []proto.Coefficients) {
-	book := revision.Open(r.replica.View(), nil)
+func (r *Rig) servedCaps() (caps []proto.Coefficients) {
+	book := revision.Open(r.Replica.View(), nil)
 	for _, groups := range book.Jobs(book.View.GroupKeys(), true) {
-		query := revision.Query{Groups: groups, Drivers: []string{r.gpus[0].Driver}}
+		query := revision.Query{Groups: groups, Drivers: []string{r.GPUs[0].Driver}}
 		caps = append(caps, book.Read(query).Set.Target(proto.TargetCap)...)
 	}
 	return caps
 }
 
 // remeasureWhatIsDue does what "fleetctl matrix submit --remeasure" does without a file.
-func (r *rig) remeasureWhatIsDue() {
-	r.t.Helper()
+func (r *Rig) remeasureWhatIsDue() {
+	r.T.Helper()
 	for {
-		reply, err := r.c.Submit(r.t.Context(), SubmitRequest{Origin: proto.OriginMeasured, Remeasure: true})
+		reply, err := r.Leader.Submit(r.T.Context(), SubmitRequest{Origin: proto.OriginMeasured, Remeasure: true})
 		if refused, isRefused := errors.AsType[*RefusedError](err); isRefused && refused.Why == NothingOutdated {
 			return
 		}
-		r.must(err)
+		r.Must(err)
 		if reply.Last {
 			return
 		}
@@ -70,32 +70,32 @@ func (r *rig) remeasureWhatIsDue() {
 }
 
 // wantReserve fails unless a length gets at least some amount, without a warning.
-func (r *rig) wantReserve(length int, least proto.Bytes) {
-	r.t.Helper()
-	if a := r.quotaOf(length); a.Card < least || a.Warnings() != nil {
-		r.t.Fatalf("length %d gets %s, want %s; its warnings are %q, and the findings %q",
+func (r *Rig) wantReserve(length int, least proto.Bytes) {
+	r.T.Helper()
+	if a := r.QuotaOf(length); a.Card < least || a.Warnings() != nil {
+		r.T.Fatalf("length %d gets %s, want %s; its warnings are %q, and the findings %q",
 			length, a.Card, least, a.Warnings(), r.listReported())
 	}
 }
 
 // newMissRig returns a GPU whose script is large at one length only, and has been swept under a policy.
-func newMissRig(t *testing.T, memory *cardMemory, length int) *rig {
-	r := newRig(t, memory, sameDriver(1)...)
+func newMissRig(t *testing.T, memory *CardMemory, length int) *Rig {
+	r := NewRig(t, memory, SameDriver(1)...)
 	r.sweepJobThatMissesAt(length)
 	return r
 }
 
-func (r *rig) sweepJobThatMissesAt(length int) {
-	r.install(largeScript + onlyAt(length))
-	r.submitPolicy("seq_len: [64, 68, 72], driver: installed", uncertified)
-	r.settle()
+func (r *Rig) sweepJobThatMissesAt(length int) {
+	r.Install(LargeScript + OnlyAt(length))
+	r.SubmitPolicy("seq_len: [64, 68, 72], driver: installed", Uncertified)
+	r.Settle()
 	r.takeRuns()
 }
 
 func TestNoRunIsForgotten(t *testing.T) {
 	t.Parallel()
-	memory := newCardMemory()
-	for name, test := range map[string]func(*testing.T, *cardMemory){
+	memory := NewCardMemory()
+	for name, test := range map[string]func(*testing.T, *CardMemory){
 		"an edit that makes the peak vary is not the same":   testVaryingEdit,
 		"a higher run at an interval stays with its cell":    testHigherRunAtInterval,
 		"an edit's run counts while its sweep has to wait":   testRunOfUnsweptVersion,
@@ -118,14 +118,14 @@ func TestNoRunIsForgotten(t *testing.T) {
 	}
 }
 
-func testVaryingEdit(t *testing.T, memory *cardMemory) {
+func testVaryingEdit(t *testing.T, memory *CardMemory) {
 	for _, byTurns := range [][2]proto.Bytes{{4 * proto.GiB, 0}, {2 * proto.GiB, 4 * proto.GiB}} {
 		r := newPolicyRig(t, memory, 1, "seq_len: 64, driver: installed")
-		before := r.quotaOf(64)
-		r.install(smallScript + "# now with random crops")
-		job := r.gpus[0].job
-		job.noise = func() proto.Bytes { return byTurns[len(job.recordings)%2] }
-		r.restLong()
+		before := r.QuotaOf(64)
+		r.Install(SmallScript + "# now with random crops")
+		job := r.GPUs[0].Job
+		job.Noise = func() proto.Bytes { return byTurns[len(job.recordings)%2] }
+		r.RestLong()
 		r.wantReserve(64, before.Survive+4*proto.GiB)
 		if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckNewVersion {
 			t.Errorf("with %v more by turns, the spot check says %q", byTurns, check.Outcome)
@@ -133,12 +133,12 @@ func testVaryingEdit(t *testing.T, memory *cardMemory) {
 	}
 }
 
-func testHigherRunAtInterval(t *testing.T, memory *cardMemory) {
+func testHigherRunAtInterval(t *testing.T, memory *CardMemory) {
 	r, _ := newJobRig(t, memory, "rollout: {on: new-stack, spot_check: 12h}")
-	before := r.quotaOf(65)
+	before := r.QuotaOf(65)
 	isFirst := true
-	for _, g := range r.gpus {
-		g.job.noise = func() (more proto.Bytes) {
+	for _, g := range r.GPUs {
+		g.Job.Noise = func() (more proto.Bytes) {
 			if isFirst {
 				more = proto.GiB
 			}
@@ -147,95 +147,95 @@ func testHigherRunAtInterval(t *testing.T, memory *cardMemory) {
 		}
 	}
 	for _, want := range []registry.SpotCheckOutcome{registry.SpotCheckMissed, registry.SpotCheckSame} {
-		r.wait(13 * time.Hour)
-		r.elect()
-		r.restLong()
-		r.must(r.findAnswerBelowRun())
+		r.Wait(13 * time.Hour)
+		r.Elect()
+		r.RestLong()
+		r.Must(r.FindAnswerBelowRun())
 		if got := r.lastSpotCheck().Outcome; got != want {
 			t.Errorf("the spot check says %q, want %q", got, want)
 		}
 	}
 	r.wantSweeps(1)
-	if largest := max(r.quotaOf(64).Survive, r.quotaOf(65).Survive); largest < before.Survive+proto.GiB/2 {
+	if largest := max(r.QuotaOf(64).Survive, r.QuotaOf(65).Survive); largest < before.Survive+proto.GiB/2 {
 		t.Errorf("the boundary was %s, and is %s", before.Survive, largest)
 	}
 }
 
-func testRunOfUnsweptVersion(t *testing.T, memory *cardMemory) {
+func testRunOfUnsweptVersion(t *testing.T, memory *CardMemory) {
 	r, _ := newJobRig(t, memory, "rollout: {on: new-stack, max_per_day: 1}")
-	r.install(largeScript + onlyAt(64))
-	r.restLong()
-	r.install(largeScript)
-	r.restLong()
-	r.wait(time.Hour)
-	r.restLong()
+	r.Install(LargeScript + OnlyAt(64))
+	r.RestLong()
+	r.Install(LargeScript)
+	r.RestLong()
+	r.Wait(time.Hour)
+	r.RestLong()
 	r.wantFinding("max_per_day")
-	if a := r.quotaOf(65); a.Card < largeReserve {
+	if a := r.QuotaOf(65); a.Card < largeReserve {
 		t.Errorf("length 65 gets %s", a.Card)
 	}
 }
 
-func testMissAtTheLimit(t *testing.T, memory *cardMemory) {
+func testMissAtTheLimit(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 65)
 	for _, length := range []int{71, 70, 69, 65} {
-		r.send(r.reportAt(length, jobreport.OutOfMemory))
-		r.settle()
+		r.Send(r.ReportAt(length, jobreport.OutOfMemory))
+		r.Settle()
 	}
 	r.wantReserve(65, largeReserve)
 	if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckSame {
 		t.Errorf("the spot check after the miss is %+v", check)
 	}
-	r.wait(26 * time.Hour)
-	r.restLong()
+	r.Wait(26 * time.Hour)
+	r.RestLong()
 	r.wantReported()
 	r.wantReserve(65, largeReserve)
 }
 
-func testMissAmongManyReports(t *testing.T, memory *cardMemory) {
+func testMissAmongManyReports(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 65)
-	r.send(r.reportAt(65, jobreport.OutOfMemory))
-	for len(r.gpus[0].job.ran) == 0 {
-		r.step()
+	r.Send(r.ReportAt(65, jobreport.OutOfMemory))
+	for len(r.GPUs[0].Job.ran) == 0 {
+		r.Step()
 	}
-	r.elect()
-	lie := r.reportAt(64, jobreport.OutOfMemory)
+	r.Elect()
+	lie := r.ReportAt(64, jobreport.OutOfMemory)
 	for range 32 {
 		lie.Question.ChunkSize++
-		r.send(lie)
+		r.Send(lie)
 	}
-	r.restLong()
+	r.RestLong()
 	r.wantReserve(65, largeReserve)
 	if check := r.lastSpotCheck(); check.Reason != registry.SpotCheckForReport {
 		t.Errorf("the last spot check is %+v", check)
 	}
 }
 
-func testMissIsKept(t *testing.T, memory *cardMemory) {
+func testMissIsKept(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 65)
-	r.send(r.reportAt(65, jobreport.OutOfMemory))
-	r.restLong()
-	r.install(largeScript + onlyAt(65) + "# and a little larger")
-	r.gpus[0].job.noise = func() proto.Bytes { return 100 * proto.MiB }
-	r.restLong()
+	r.Send(r.ReportAt(65, jobreport.OutOfMemory))
+	r.RestLong()
+	r.Install(LargeScript + OnlyAt(65) + "# and a little larger")
+	r.GPUs[0].Job.Noise = func() proto.Bytes { return 100 * proto.MiB }
+	r.RestLong()
 	r.wantReserve(65, largeReserve)
-	r.gpus[0].Driver = nextDriver
-	r.restLong()
+	r.GPUs[0].Driver = NextDriver
+	r.RestLong()
 	r.wantReserve(65, largeReserve)
-	if a := r.quotaOf(65); a.Driver != nextDriver || a.Params[proto.ParamJobVersion] == "" {
+	if a := r.QuotaOf(65); a.Driver != NextDriver || a.Params[proto.ParamJobVersion] == "" {
 		t.Errorf("the answer is for driver %s and %v", a.Driver, a.Params)
 	}
 	r.wantFinding()
 }
 
-func testMissIgnoresLimit(t *testing.T, memory *cardMemory) {
+func testMissIgnoresLimit(t *testing.T, memory *CardMemory) {
 	r, _ := newJobRig(t, memory, "rollout: {on: new-stack, max_per_day: 1}")
-	r.install(largeScript + onlyAt(64))
-	r.restLong()
-	for _, g := range r.gpus {
-		g.job.heavy = true
+	r.Install(LargeScript + OnlyAt(64))
+	r.RestLong()
+	for _, g := range r.GPUs {
+		g.Job.Heavy = true
 	}
-	r.send(r.reportAt(65, jobreport.OutOfMemory))
-	r.restLong()
+	r.Send(r.ReportAt(65, jobreport.OutOfMemory))
+	r.RestLong()
 	r.wantReserve(65, largeReserve)
 	r.wantFinding()
 	if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckNewVersion {
@@ -243,86 +243,86 @@ func testMissIgnoresLimit(t *testing.T, memory *cardMemory) {
 	}
 }
 
-func testRecordingAboveTestRuns(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(1)...)
-	r.install(smallScript)
-	r.gpus[0].job.noise = func() proto.Bytes { return proto.GiB }
-	r.sweepMatrix("plain", "seq_len: 64, driver: installed")
-	if err := r.findAnswerBelowRun(); err != nil {
-		t.Errorf("%v; the cell is %s", err, r.quotaOf(64).CellState)
+func testRecordingAboveTestRuns(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(1)...)
+	r.Install(SmallScript)
+	r.GPUs[0].Job.Noise = func() proto.Bytes { return proto.GiB }
+	r.SweepMatrix("plain", "seq_len: 64, driver: installed")
+	if err := r.FindAnswerBelowRun(); err != nil {
+		t.Errorf("%v; the cell is %s", err, r.QuotaOf(64).CellState)
 	}
 }
 
-func testRemedyReachesTheSize(t *testing.T, memory *cardMemory) {
-	withMatrix := func(r *rig) { r.submitMatrix("plain", threeLengths, uncertified, true) }
-	for _, remedy := range []func(*rig){(*rig).remeasureWhatIsDue, withMatrix} {
-		r := newRig(t, memory, sameDriver(1)...)
-		r.install(largeScript + onlyAt(67))
-		r.submitMatrix("plain", threeLengths, uncertified, false)
-		r.settle()
-		r.send(r.reportAt(67, jobreport.OutOfMemory))
-		r.restLong()
+func testRemedyReachesTheSize(t *testing.T, memory *CardMemory) {
+	withMatrix := func(r *Rig) { r.SubmitMatrix("plain", threeLengths, Uncertified, true) }
+	for _, remedy := range []func(*Rig){(*Rig).remeasureWhatIsDue, withMatrix} {
+		r := NewRig(t, memory, SameDriver(1)...)
+		r.Install(LargeScript + OnlyAt(67))
+		r.SubmitMatrix("plain", threeLengths, Uncertified, false)
+		r.Settle()
+		r.Send(r.ReportAt(67, jobreport.OutOfMemory))
+		r.RestLong()
 		r.wantReported("run fleetctl matrix submit --remeasure")
 		remedy(r)
-		r.restLong()
+		r.RestLong()
 		r.wantReserve(67, largeReserve)
 		r.wantReported()
 	}
 }
 
-func testReportsDriver(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sim.Driver, nextDriver)
-	r.install(smallScript)
-	r.submitPolicy(threeLengths, uncertified)
-	r.settle()
-	r.gpus[0].job.heavy = true
-	report := r.reportAt(66, jobreport.OutOfMemory)
-	if report.Question.Driver != nextDriver {
+func testReportsDriver(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, sim.Driver, NextDriver)
+	r.Install(SmallScript)
+	r.SubmitPolicy(threeLengths, Uncertified)
+	r.Settle()
+	r.GPUs[0].Job.Heavy = true
+	report := r.ReportAt(66, jobreport.OutOfMemory)
+	if report.Question.Driver != NextDriver {
 		t.Fatalf("the question names driver %s", report.Question.Driver)
 	}
 	report.Driver = sim.Driver
-	r.send(report)
-	r.restLong()
+	r.Send(report)
+	r.RestLong()
 	r.wantReserve(66, largeReserve)
 }
 
-func testReportsHost(t *testing.T, memory *cardMemory) {
+func testReportsHost(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 6, threeLengths)
-	host := r.gpus[4]
+	host := r.GPUs[4]
 	for _, length := range []int{65, 66, 67} {
-		report := r.reportAt(length, jobreport.OutOfMemory)
-		report.Host = host.info().Host
-		r.send(report)
+		report := r.ReportAt(length, jobreport.OutOfMemory)
+		report.Host = host.Info().Host
+		r.Send(report)
 	}
-	r.restLong()
-	if onHost := len(host.job.ran); onHost != 3 || len(r.takeRuns()) != 3 {
+	r.RestLong()
+	if onHost := len(host.Job.ran); onHost != 3 || len(r.takeRuns()) != 3 {
 		t.Errorf("%d of 3 runs were made on the host that reported", onHost)
 	}
 	host.deaf = true
-	report := r.reportAt(64, jobreport.OutOfMemory)
-	report.Host = host.info().Host
-	r.send(report)
-	r.settle()
-	r.wait(time.Hour)
-	r.settle()
+	report := r.ReportAt(64, jobreport.OutOfMemory)
+	report.Host = host.Info().Host
+	r.Send(report)
+	r.Settle()
+	r.Wait(time.Hour)
+	r.Settle()
 	r.wantRuns(64)
 }
 
-func testReportsSettings(t *testing.T, memory *cardMemory) {
+func testReportsSettings(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 67)
-	q := questionAbout(67)
+	q := QuestionAbout(67)
 	q.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True"}
-	before, err := r.fullAdviser().Recommend(q)
-	r.must(err)
-	report := r.reportAt(67, jobreport.OutOfMemory)
+	before, err := r.FullAdviser().Recommend(q)
+	r.Must(err)
+	report := r.ReportAt(67, jobreport.OutOfMemory)
 	report.Question.Env = before.Env
 	report.Cap = before.Quota
-	r.send(report)
-	r.restLong()
+	r.Send(report)
+	r.RestLong()
 	if first := r.takeRuns()[0]; first.SeqLen != 67 || !maps.Equal(first.Env, before.Env) {
 		t.Errorf("the fleet ran %s", first)
 	}
-	after, err := r.fullAdviser().Recommend(q)
+	after, err := r.FullAdviser().Recommend(q)
 	if err != nil || after.Card < largeReserve {
 		t.Errorf("with these settings it gets %s (%v)", after.Card, err)
 	}
@@ -332,73 +332,73 @@ func testReportsSettings(t *testing.T, memory *cardMemory) {
 	}
 }
 
-func testReportsVariables(t *testing.T, memory *cardMemory) {
+func testReportsVariables(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
-	report := r.reportAt(66, jobreport.OutOfMemory)
+	report := r.ReportAt(66, jobreport.OutOfMemory)
 	report.Question.Env = map[string]string{"MODE": "eval"}
-	r.send(report)
-	r.restLong()
+	r.Send(report)
+	r.RestLong()
 	r.wantRuns()
 	r.wantReported("has not swept it with these settings")
 }
 
-func testReportWithoutAnswer(t *testing.T, memory *cardMemory) {
+func testReportWithoutAnswer(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 80)
-	report := r.reportAt(72, jobreport.OutOfMemory)
+	report := r.ReportAt(72, jobreport.OutOfMemory)
 	report.Question.SeqLen = 80
-	r.send(report)
+	r.Send(report)
 	r.wantReported("L80 B1", "the fleet is about to run that size")
-	r.restLong()
+	r.RestLong()
 	r.wantReserve(80, largeReserve)
 }
 
-func testFindingCitesNoOlderRun(t *testing.T, memory *cardMemory) {
+func testFindingCitesNoOlderRun(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
 	for _, pause := range []time.Duration{0, time.Minute, time.Hour, 6 * time.Hour} {
-		r.wait(pause)
-		r.send(r.reportAt(66, jobreport.OutOfMemory))
-		r.settle()
+		r.Wait(pause)
+		r.Send(r.ReportAt(66, jobreport.OutOfMemory))
+		r.Settle()
 		r.wantReported("the fleet's own run fits")
 	}
-	r.gpus[0].job.heavy = true
-	r.send(r.reportAt(66, jobreport.OutOfMemory))
-	r.settle()
+	r.GPUs[0].Job.Heavy = true
+	r.Send(r.ReportAt(66, jobreport.OutOfMemory))
+	r.Settle()
 	r.wantReported("has made its runs for today", "fleetctl matrix submit --remeasure")
 	r.remeasureWhatIsDue()
-	r.restLong()
+	r.RestLong()
 	r.wantReserve(64, largeReserve)
 }
 
-func testNextJobIsTold(t *testing.T, memory *cardMemory) {
+func testNextJobIsTold(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 65)
 	listNotes := func(length int) (notes []string) {
-		for _, s := range jobstatus.ListCapsTooLow(r.replica.View(), r.quotaOf(length)) {
+		for _, s := range jobstatus.ListCapsTooLow(r.Replica.View(), r.QuotaOf(length)) {
 			notes = append(notes, r.describeFleet().Inquire(s).Note())
 		}
 		return notes
 	}
-	r.send(r.reportAt(65, jobreport.OutOfMemory))
+	r.Send(r.ReportAt(65, jobreport.OutOfMemory))
 	if notes := listNotes(65); len(notes) != 1 || !strings.Contains(notes[0], "the fleet is about to run that size") {
 		t.Errorf("its own size gets the notes %q", notes)
 	}
 	if notes := listNotes(66); notes != nil {
 		t.Errorf("another size gets the notes %q", notes)
 	}
-	r.restLong()
+	r.RestLong()
 	if notes := listNotes(65); notes != nil {
 		t.Errorf("with its new cap it gets the notes %q", notes)
 	}
 }
 
-func testReportsWaitForUpgrade(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(1)...)
-	r.must(r.setMember("b", 8))
+func testReportsWaitForUpgrade(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(1)...)
+	r.Must(r.SetMember("b", 8))
 	r.sweepJobThatMissesAt(65)
-	r.send(r.reportAt(65, jobreport.OutOfMemory))
-	r.restLong()
+	r.Send(r.ReportAt(65, jobreport.OutOfMemory))
+	r.RestLong()
 	r.wantReported("until all coordinators are upgraded")
-	r.must(r.replica.View().ReadableByMembers())
-	r.must(r.setMember("b", registry.NewestCommandVersion()))
-	r.restLong()
+	r.Must(r.Replica.View().ReadableByMembers())
+	r.Must(r.SetMember("b", registry.NewestCommandVersion()))
+	r.RestLong()
 	r.wantReserve(65, largeReserve)
 }

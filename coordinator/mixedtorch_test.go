@@ -9,32 +9,32 @@ import (
 )
 
 // newMixedTorchRig has four GPUs under a policy. Two have got a new torch, and then the first a new driver.
-func newMixedTorchRig(t *testing.T) *rig {
+func newMixedTorchRig(t *testing.T) *Rig {
 	t.Helper()
-	r := newToyRig(t, sameDriver(4)...)
-	r.sweepToy(toyMatrix{name: "platform", axes: proteins.axes, more: withPolicy})
-	withNewTorch(r.gpus[1])
-	withNewTorch(r.gpus[2])
-	r.restLong()
-	r.upgrade(nextDriver, r.gpus[0])
-	r.restLong()
+	r := NewToyRig(t, SameDriver(4)...)
+	r.SweepToy(Matrix{Name: "platform", Axes: Proteins.Axes, More: WithPolicy})
+	WithNewTorch(r.GPUs[1])
+	WithNewTorch(r.GPUs[2])
+	r.RestLong()
+	r.Upgrade(NextDriver, r.GPUs[0])
+	r.RestLong()
 	return r
 }
 
 // submitVisionFor submits that job for one driver.
-func (r *rig) submitVisionFor(driver string) {
-	r.t.Helper()
+func (r *Rig) submitVisionFor(driver string) {
+	r.T.Helper()
 	source := fmt.Sprintf("apiVersion: oomfleet/v1\nname: vision\nworkload: {name: %q}\naxes: {%s, driver: %s}\n",
-		toyWorkload, vision.axes, driver)
-	_, err := r.c.Submit(r.t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
-	r.must(err)
-	r.restLong()
+		Workload, Vision.Axes, driver)
+	_, err := r.Leader.Submit(r.T.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.Must(err)
+	r.RestLong()
 }
 
 func TestANewDriverIsComparedUnderTheTorchOfItsGPU(t *testing.T) {
 	t.Parallel()
 	c := newMixedTorchRig(t).lastRollout("platform")
-	if c.To.Driver != nextDriver || c.From.Torch != c.To.Torch {
+	if c.To.Driver != NextDriver || c.From.Torch != c.To.Torch {
 		t.Errorf("the rollout goes from %+v to %+v", c.From, c.To)
 	}
 }
@@ -42,13 +42,13 @@ func TestANewDriverIsComparedUnderTheTorchOfItsGPU(t *testing.T) {
 func TestOneCommandCoversBothVersionsOfTorch(t *testing.T) {
 	t.Parallel()
 	r := newMixedTorchRig(t)
-	r.submitVisionFor(nextDriver)
-	r.night()
-	r.wantBehind("")
-	r.wantQuietNight()
+	r.submitVisionFor(NextDriver)
+	r.Night()
+	r.WantBehind("")
+	r.WantQuietNight()
 	for _, c := range r.rollouts() {
-		isRealMove := !c.IsReturn && c.From.Driver == c.To.Driver && c.To.Torch == newTorch
-		if r.replica.View().Sweeps[c.After].Name == "vision" && !c.IsFirst && !isRealMove {
+		isRealMove := !c.IsReturn && c.From.Driver == c.To.Driver && c.To.Torch == NewTorch
+		if r.Replica.View().Sweeps[c.After].Name == "vision" && !c.IsFirst && !isRealMove {
 			t.Errorf("a rollout goes from %+v to %+v", c.From, c.To)
 		}
 	}
@@ -56,11 +56,11 @@ func TestOneCommandCoversBothVersionsOfTorch(t *testing.T) {
 
 func TestAnOlderDriverThatComesLaterIsARollout(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, nextDriver)
-	r.sweepToy(proteins)
-	r.add(sim.Driver)
-	r.restLong()
-	r.night()
+	r := NewToyRig(t, NextDriver)
+	r.SweepToy(Proteins)
+	r.Add(sim.Driver)
+	r.RestLong()
+	r.Night()
 	if c := r.lastRollout("proteins"); c.IsFirst || c.To.Driver != sim.Driver {
 		t.Errorf("the rollout is %+v", c)
 	}
@@ -68,16 +68,16 @@ func TestAnOlderDriverThatComesLaterIsARollout(t *testing.T) {
 
 func TestASweepWithoutResultsIsNoBaseline(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(proteins)
-	r.upgrade(nextDriver)
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Proteins)
+	r.Upgrade(NextDriver)
 	r.submitVisionFor(sim.Driver)
-	if r.night() == 0 {
+	if r.Night() == 0 {
 		t.Fatal("nothing has run")
 	}
-	r.wantBehind("")
+	r.WantBehind("")
 	for _, c := range r.rollouts() {
-		if r.replica.View().Sweeps[c.After].Name == "vision" {
+		if r.Replica.View().Sweeps[c.After].Name == "vision" {
 			t.Errorf("%s is compared with %s", c.After, c.Before)
 		}
 	}

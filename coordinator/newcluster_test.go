@@ -10,12 +10,12 @@ import (
 
 func TestACheckWaitsForTheVersionsOfANewCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, newCardMemory(), sameDriver(1)...)
-		r.must(r.setMember("starting", 0))
+		r := NewRig(t, NewCardMemory(), SameDriver(1)...)
+		r.Must(r.SetMember("starting", 0))
 		done := make(chan error)
-		go func() { done <- r.c.CheckGPUs(t.Context(), []proto.AgentID{r.gpus[0].id}) }()
+		go func() { done <- r.Leader.CheckGPUs(t.Context(), []proto.AgentID{r.GPUs[0].ID}) }()
 		synctest.Wait()
-		r.must(r.setMember("starting", registry.NewestCommandVersion()))
+		r.Must(r.SetMember("starting", registry.NewestCommandVersion()))
 		if err := <-done; err != nil {
 			t.Fatal(err)
 		}

@@ -10,9 +10,9 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func (r *rig) snapshotSize() int {
+func (r *Rig) SnapshotSize() int {
 	var snapshot bytes.Buffer
-	r.must(r.replica.View().WriteSnapshot(&snapshot))
+	r.Must(r.Replica.View().WriteSnapshot(&snapshot))
 	return snapshot.Len()
 }
 
@@ -20,19 +20,19 @@ func (r *rig) snapshotSize() int {
 func TestTheRegistryOfATidyFleetDoesNotGrow(t *testing.T) {
 	const axes = "seq_len: [64, 68], driver: installed"
 	for _, search := range []string{"checks: 0", "checks: 24"} {
-		r := newRig(t, newCardMemory(), sim.Driver)
-		pins := pinLog{}
-		last := r.submitMatrix("nightly", axes, search, false)
-		r.settle()
+		r := NewRig(t, NewCardMemory(), sim.Driver)
+		pins := PinLog{}
+		last := r.SubmitMatrix("nightly", axes, search, false)
+		r.Settle()
 		first := r.allDrivers(0, 0).Set[0].Revision
 		var sizes []int
 		for range registry.HistoryLimit + 8 { // each cell keeps that many of its results
-			id := r.submitMatrix("nightly", axes, search, true)
-			r.settle()
-			r.removeSweep(last)
+			id := r.SubmitMatrix("nightly", axes, search, true)
+			r.Settle()
+			r.RemoveSweep(last)
 			last = id
-			r.must(pins.check(r.replica.View()))
-			sizes = append(sizes, r.snapshotSize())
+			r.Must(pins.Check(r.Replica.View()))
+			sizes = append(sizes, r.SnapshotSize())
 		}
 		const forLongerNumbers = 200
 		if more := sizes[len(sizes)-1] - sizes[registry.HistoryLimit]; more > forLongerNumbers {
@@ -47,12 +47,12 @@ func TestTheRegistryOfATidyFleetDoesNotGrow(t *testing.T) {
 // One matrix is measured again each night, and no sweep is removed.
 func TestANightWithoutChangeLeavesLittle(t *testing.T) {
 	const axes = "seq_len: [64, 68], driver: installed"
-	r := newRig(t, newCardMemory(), sim.Driver)
+	r := NewRig(t, NewCardMemory(), sim.Driver)
 	var sizes []int
 	for night := range registry.HistoryLimit + 8 {
-		r.submitMatrix("nightly", axes, "checks: 0", night > 0)
-		r.settle()
-		sizes = append(sizes, r.snapshotSize())
+		r.SubmitMatrix("nightly", axes, "checks: 0", night > 0)
+		r.Settle()
+		sizes = append(sizes, r.SnapshotSize())
 	}
 	wholeNight := sizes[5] - sizes[4]
 	lastNight := sizes[len(sizes)-1] - sizes[len(sizes)-2]

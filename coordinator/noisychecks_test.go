@@ -8,9 +8,9 @@ import (
 
 func TestANoisyJobMakesNoGPUDiffer(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sameDriver(3)...)
-	r.toy.noise = func() proto.Bytes { return proto.Bytes(r.random.IntN(31)) * oracleNoise / 30 }
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 68, 72, 76]"})
+	r := NewToyRig(t, SameDriver(3)...)
+	r.Toy.Noise = func() proto.Bytes { return proto.Bytes(r.Random.IntN(31)) * MostNoise / 30 }
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 68, 72, 76]"})
 	for range 3 {
 		r.check()
 		for _, gpu := range r.known() {

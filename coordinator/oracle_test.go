@@ -108,9 +108,9 @@ type verdicts struct{ judged, judgedWithNoise, excused int }
 
 func newOracle(t testing.TB, seed uint64) *oracle {
 	o := &oracle{submitted: map[proto.MatrixID]*oracleMatrix{}, draw: rand.New(rand.NewPCG(seed, 1))}
-	o.rig = newToyRig(t, sameDriver(2)...)
+	o.Rig = NewToyRig(t, SameDriver(2)...)
 	o.choice = rand.New(rand.NewPCG(seed, 2))
-	o.afterCommand = o.followCommand
+	o.AfterCommand = o.followCommand
 	return o
 }
 
@@ -191,15 +191,15 @@ func (o *oracle) work(rounds int) {
 		o.tell(fmt.Sprintf("each GPU gets up to %d runs", rounds))
 	}
 	for range rounds {
-		o.step()
+		o.Step()
 	}
 	o.checkSafety(thoroughly)
 }
 
 // comeToRest checks property 4, since the rig fails if the fleet goes on for ever. A panic is no rest either.
 func (o *oracle) comeToRest() {
-	o.restLong()
-	if log := o.errorLog.String(); strings.Contains(log, "panicked") {
+	o.RestLong()
+	if log := o.ErrorLog.String(); strings.Contains(log, "panicked") {
 		o.reject(4, "the leader has logged:\n%s", log)
 	}
 	o.isAtRest = true
@@ -211,7 +211,7 @@ func (o *oracle) comeToRest() {
 
 // followCommand is called after every command that the coordinator proposes.
 func (o *oracle) followCommand(command registry.Command, before registry.View) {
-	if o.replica.Index > mostOracleCommands {
+	if o.Replica.Index > mostOracleCommands {
 		o.reject(4, "the leader goes on proposing commands")
 	}
 	o.followTruth(command, before)
@@ -260,12 +260,12 @@ func playOracle(t *testing.T, first, count uint64) {
 	}
 }
 
-func modelOf(g *rigGPU) string { return g.info().Stack.GPU }
+func modelOf(g *GPU) string { return g.Info().Stack.GPU }
 
-func describeGPUs(gpus []*rigGPU) string {
+func describeGPUs(gpus []*GPU) string {
 	var names []string
 	for _, g := range gpus {
-		names = append(names, string(g.id))
+		names = append(names, string(g.ID))
 	}
 	return strings.Join(names, " and ")
 }

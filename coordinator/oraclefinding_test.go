@@ -26,34 +26,34 @@ type oracleDismissal struct {
 }
 
 func (o *oracle) describeWorld() []string {
-	return lists.Map(o.gpus, func(g *rigGPU) string {
-		seen := o.replica.View().Inventory.GPUs[g.id]
-		return fmt.Sprint(g.info().Stack, seen.Baseline.Context, o.script())
+	return lists.Map(o.GPUs, func(g *GPU) string {
+		seen := o.Replica.View().Inventory.GPUs[g.ID]
+		return fmt.Sprint(g.Info().Stack, seen.Baseline.Context, o.script())
 	})
 }
 
 // dismissOne does what fleetctl matrix acknowledge does for a matrix that the finding lists, if there is one.
 func (o *oracle) dismissOne() string {
-	listed := o.listBehind()
+	listed := o.ListBehind()
 	if len(listed) == 0 || !o.isWorldKnown() {
 		return ""
 	}
 	sweep := pick(&o.history, listed...).Matrix
-	isDismissed, err := o.c.Dismiss(o.t.Context(), sweep.ID, "operator")
-	if !o.replica.View().CanStore(registry.FeatureGrownRuns) {
+	isDismissed, err := o.Leader.Dismiss(o.T.Context(), sweep.ID, "operator")
+	if !o.Replica.View().CanStore(registry.FeatureGrownRuns) {
 		return ""
 	}
-	o.must(err)
+	o.Must(err)
 	if !isDismissed {
 		o.reject(9, "%s is listed, but cannot be dismissed", sweep.Name)
 	}
-	o.dismissals = append(o.dismissals, oracleDismissal{o.describeWorld(), o.replica.Index})
+	o.dismissals = append(o.dismissals, oracleDismissal{o.describeWorld(), o.Replica.Index})
 	return fmt.Sprintf("%s is dismissed", sweep.Name)
 }
 
 // isWorldKnown is false after a restore, until the leader has seen each GPU again.
 func (o *oracle) isWorldKnown() bool {
-	return !slices.ContainsFunc(o.gpus, func(g *rigGPU) bool { return o.replica.View().Inventory.GPUs[g.id] == nil })
+	return !slices.ContainsFunc(o.GPUs, func(g *GPU) bool { return o.Replica.View().Inventory.GPUs[g.ID] == nil })
 }
 
 // isDismissed reports whether one of a matrix's sweeps was, and nothing has changed since.
@@ -67,7 +67,7 @@ func (o *oracle) isDismissed(sweeps []*registry.Sweep) bool {
 		isNewSubmission := func(s *registry.Sweep) bool {
 			return s.Index > d.index && s.CatchUp == nil && rollout.Trigger(s) == nil
 		}
-		hasGrown := len(o.replica.View().Inventory.Increases.Since(d.index)) > 0
+		hasGrown := len(o.Replica.View().Inventory.Increases.Since(d.index)) > 0
 		hasChanged := hasGrown || slices.ContainsFunc(o.describeWorld(), isNewGPU)
 		return !hasChanged && !slices.ContainsFunc(sweeps, isNewSubmission)
 	}
@@ -95,7 +95,7 @@ func isTwin(a, b proto.Cell) bool {
 
 // listTwins returns the swept cells with the size and settings of one, on any GPU.
 func (o *oracle) listTwins(c proto.Cell) (twins []*registry.Record) {
-	for _, r := range o.replica.View().Records.All() {
+	for _, r := range o.Replica.View().Records.All() {
 		if len(r.Sweeps) > 0 && r.Recheck == nil && isTwin(r.Cell, c) {
 			twins = append(twins, r)
 		}
@@ -109,7 +109,7 @@ func (o *oracle) listPromisedCells(sweeps []*registry.Sweep) (cells []proto.Cell
 	isPromised := func(r *registry.Record) bool { return jobchange.HasResult(r) || wasGivenUp(r) }
 	for _, s := range sweeps {
 		for _, id := range s.Cells {
-			r := o.replica.View().Records.Get(registry.Key{Origin: s.Origin, Cell: id})
+			r := o.Replica.View().Records.Get(registry.Key{Origin: s.Origin, Cell: id})
 			isRetracted := s.HasRetracted(id) || (r.State() == proto.CellCancelled && !wasGivenUp(r))
 			isListed := slices.ContainsFunc(cells, func(c proto.Cell) bool { return isTwin(c, r.Cell) })
 			if !isRetracted && !isListed && slices.ContainsFunc(o.listTwins(r.Cell), isPromised) {
@@ -129,7 +129,7 @@ type listing struct {
 
 func (o *oracle) findListing(sweeps []*registry.Sweep) (s listing) {
 	cells := o.listPromisedCells(sweeps)
-	for _, model := range lists.Distinct(o.gpus, modelOf) {
+	for _, model := range lists.Distinct(o.GPUs, modelOf) {
 		for _, c := range cells {
 			hasAny, hasOwn := o.hasResults(c, model, sweeps)
 			for _, size := range listSizesNear(c, cells) {
@@ -175,14 +175,14 @@ func listSizesNear(c proto.Cell, cells []proto.Cell) []facts.Size {
 func (o *oracle) hasResults(c proto.Cell, model string, sweeps []*registry.Sweep) (hasAny, hasOwn bool) {
 	hasAny = true
 	hasOwn = true
-	view := o.replica.View()
-	for _, g := range lists.Keep(o.gpus, func(g *rigGPU) bool { return modelOf(g) == model }) {
+	view := o.Replica.View()
+	for _, g := range lists.Keep(o.GPUs, func(g *GPU) bool { return modelOf(g) == model }) {
 		there := lists.Keep(o.listTwins(c), func(r *registry.Record) bool {
 			return r.Cell.GPU == model && r.Cell.Driver == g.Driver && jobchange.HasResult(r)
 		})
 		isOwn := func(r *registry.Record) bool {
 			hasCell := func(s *registry.Sweep) bool { return slices.Contains(r.Sweeps, s.ID) }
-			isOfGPU := r.Group().Torch == g.Torch() && view.JobOn(g.id, r.Cell.Workload).Workload.Equal(r.Cell.Workload)
+			isOfGPU := r.Group().Torch == g.Torch() && view.JobOn(g.ID, r.Cell.Workload).Workload.Equal(r.Cell.Workload)
 			isFinished := r.State() != proto.CellCancelled && r.State() != proto.CellFailed
 			hasOtherSearch := func(s *registry.Sweep) bool { return s.Search != sweeps[0].Search }
 			isAsAsked := !slices.ContainsFunc(sweeps, hasOtherSearch) && slices.ContainsFunc(sweeps, hasCell)
@@ -197,7 +197,7 @@ func (o *oracle) hasResults(c proto.Cell, model string, sweeps []*registry.Sweep
 // checkFinding checks property 9. A sweep that waits for an offline GPU is not at rest, and has a finding of its own.
 func (o *oracle) checkFinding() {
 	listed := map[string]health.Sweep{}
-	for _, sweep := range o.listBehind() {
+	for _, sweep := range o.ListBehind() {
 		listed[sweep.Matrix.Name] = sweep
 	}
 	live := o.listLiveSweeps()
@@ -228,7 +228,7 @@ func (o *oracle) checkFinding() {
 // trusted. It asks about each one, so it is only for when those near the cells show nothing.
 func (o *oracle) hasDoubtBetween(sweeps []*registry.Sweep) bool {
 	cells := o.listPromisedCells(sweeps)
-	for _, model := range lists.Distinct(o.gpus, modelOf) {
+	for _, model := range lists.Distinct(o.GPUs, modelOf) {
 		for _, c := range cells {
 			if _, hasOwn := o.hasResults(c, model, sweeps); hasOwn {
 				continue
@@ -258,7 +258,7 @@ func listSizesBelow(c proto.Cell, cells []proto.Cell) (sizes []facts.Size) {
 // followFinding does what the finding says, and reports whether it said anything.
 func (o *oracle) followFinding() bool {
 	var steps []health.Next
-	for _, sweep := range o.listBehind() {
+	for _, sweep := range o.ListBehind() {
 		steps = append(steps, lists.Map(sweep.Reasons, func(r health.SweepReason) health.Next { return r.Next })...)
 	}
 	if slices.Contains(steps, health.NextOther) {
@@ -268,7 +268,7 @@ func (o *oracle) followFinding() bool {
 	if len(steps) > 0 {
 		again := slices.Contains(steps, health.NextRepair) || slices.Contains(steps, health.NextAgain)
 		o.tell(fmt.Sprintf("--remeasure is submitted without a file, and --again is %t", again))
-		o.startRemeasure(SubmitRequest{Again: again})
+		o.StartRemeasure(SubmitRequest{Again: again})
 		o.work(untilAtRest)
 	}
 	return len(steps) > 0
@@ -279,11 +279,11 @@ func (o *oracle) followFinding() bool {
 func (o *oracle) checkCatchUp() {
 	const mostTries = 4
 	for try := 1; ; try++ {
-		increases := len(o.replica.View().Inventory.Increases)
-		wasAskedToRepair := hasStep(o.listBehind(), health.NextRepair)
+		increases := len(o.Replica.View().Inventory.Increases)
+		wasAskedToRepair := hasStep(o.ListBehind(), health.NextRepair)
 		o.followFinding()
-		listed := o.listBehind()
-		hasGrown := len(o.replica.View().Inventory.Increases) > increases
+		listed := o.ListBehind()
+		hasGrown := len(o.Replica.View().Inventory.Increases) > increases
 		asksForMore := hasStep(listed, health.NextOther) || (hasStep(listed, health.NextRepair) && !wasAskedToRepair)
 		switch {
 		case len(listed) == 0:
@@ -303,16 +303,16 @@ func hasStep(sweeps []health.Sweep, next health.Next) bool {
 // checkQuietNight checks the rest of property 10: of two nights in a row, the second runs nothing unless the job has
 // grown meanwhile.
 func (o *oracle) checkQuietNight() string {
-	increases := len(o.replica.View().Inventory.Increases)
+	increases := len(o.Replica.View().Inventory.Increases)
 	o.work(untilAtRest)
 	o.remeasureOutdated()
 	o.work(untilAtRest)
-	view := o.replica.View()
+	view := o.Replica.View()
 	if len(view.Inventory.Increases) > increases || !view.CanStore(registry.FeatureGrownRuns) {
 		return ""
 	}
-	for _, reply := range o.startRemeasure(SubmitRequest{}) {
-		if !o.replica.View().Sweeps[reply.Matrix.ID].IsForReport() {
+	for _, reply := range o.StartRemeasure(SubmitRequest{}) {
+		if !o.Replica.View().Sweeps[reply.Matrix.ID].IsForReport() {
 			o.reject(10, "the next night starts %s, although nothing has changed", reply.Matrix.ID)
 		}
 	}

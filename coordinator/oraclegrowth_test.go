@@ -25,18 +25,18 @@ func (o *oracle) isExcused(q oracleQuestion, a oracleAnswer) bool {
 	cell := proto.Cell{SeqLen: q.SeqLen, Batch: q.Batch, Env: q.env}
 	return slices.ContainsFunc(o.runs, func(run trueRun) bool {
 		stillCounts := !run.isGone && !run.isExposed
-		if !stillCounts || run.model == o.toy.toyModel || !maps.Equal(run.cell.ProgramEnv(), cell.ProgramEnv()) {
+		if !stillCounts || run.model == o.Toy.Model || !maps.Equal(run.cell.ProgramEnv(), cell.ProgramEnv()) {
 			return false
 		}
-		isInUse := a.isPin || slices.ContainsFunc(o.gpus, func(g *rigGPU) bool { return o.hasVersionOf(g, run) })
-		return isInUse && o.toy.holdsMoreThan(run.model, cell)
+		isInUse := a.isPin || slices.ContainsFunc(o.GPUs, func(g *GPU) bool { return o.hasVersionOf(g, run) })
+		return isInUse && o.Toy.holdsMoreThan(run.model, cell)
 	})
 }
 
 // holdsMoreThan reports whether any of a model's tensors is larger than another's at some size.
-func (m toyModel) holdsMoreThan(old toyModel, cell proto.Cell) bool {
-	hasLargerHump := m.hump > old.hump && cell.SeqLen <= humpEnd
-	return m.weights > old.weights || m.activations > old.activations || hasLargerHump
+func (m Model) holdsMoreThan(old Model, cell proto.Cell) bool {
+	hasLargerHump := m.Hump > old.Hump && cell.SeqLen <= HumpEnd
+	return m.Weights > old.Weights || m.Activations > old.Activations || hasLargerHump
 }
 
 // noteShownGrowth takes a run that has passed, before it joins the others.
@@ -58,7 +58,7 @@ func (o *oracle) noteShownGrowth(run trueRun) {
 		return
 	}
 	atSameSize := lists.Keep(alike, func(old trueRun) bool { return old.size() == run.size() })
-	reported := o.replica.View().Sweeps[sweep.id].Reported
+	reported := o.Replica.View().Sweeps[sweep.id].Reported
 	switch {
 	case len(atSameSize) > 0:
 		if o.isSizeOutgrown(atSameSize) {
@@ -67,7 +67,7 @@ func (o *oracle) noteShownGrowth(run trueRun) {
 	case !o.isWholeSweepOf(sweep, run), !o.hasLargestCellGrown(alike, run):
 	case reported == nil || o.script() == "":
 		o.exposeBefore(run)
-	case reported.Limit > 0 && run.model.tensorsIn(run.cell) > reported.Limit:
+	case reported.Limit > 0 && run.model.TensorsIn(run.cell) > reported.Limit:
 		o.shownToSpotCheck = &run
 	}
 }
@@ -101,9 +101,9 @@ func (run trueRun) showsLargerWeightsThan(old trueRun) bool {
 func (o *oracle) isClearlyOutgrown(old trueRun, cell proto.Cell) bool {
 	least := clearly
 	if o.wasNoisy { // the old run may have had all of it, and twice the noise is allowed on top
-		least += 3 * oracleNoise
+		least += 3 * MostNoise
 	}
-	return old.model != o.toy.toyModel && o.toy.tensorsIn(cell) > old.model.tensorsIn(cell)+least
+	return old.model != o.Toy.Model && o.Toy.TensorsIn(cell) > old.model.TensorsIn(cell)+least
 }
 
 // isSizeOutgrown takes the runs of one size, and reports whether the job has outgrown all those of some sweep.
@@ -146,13 +146,13 @@ func (o *oracle) isWholeSweepOf(sweep submission, run trueRun) bool {
 func (o *oracle) hasChangedBackAndForth(runs []trueRun) bool {
 	sweepOf := func(run trueRun) uint64 { return o.findSubmissionBefore(run).index }
 	return slices.ContainsFunc(lists.Group(runs, sweepOf), func(together []trueRun) bool {
-		return len(slices.Compact(lists.Map(together, func(run trueRun) toyModel { return run.model }))) > 2
+		return len(slices.Compact(lists.Map(together, func(run trueRun) Model { return run.model }))) > 2
 	})
 }
 
 // findSubmissionBefore returns the last one of a run's job that has not been removed. It is zero if there is none.
 func (o *oracle) findSubmissionBefore(run trueRun) submission {
-	sweeps := o.replica.View().Sweeps
+	sweeps := o.Replica.View().Sweeps
 	for _, s := range slices.Backward(o.submissions) {
 		exists := sweeps[s.id] != nil && sweeps[s.id].Index == s.index
 		if exists && s.index < run.index && isSameJob(s.cells[0], run.cell) {

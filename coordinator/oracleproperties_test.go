@@ -32,7 +32,7 @@ func (q oracleQuestion) String() string {
 
 func (q oracleQuestion) asQuota() quota.Question {
 	return quota.Question{
-		Subject: quota.Subject{Workload: toyWorkload, GPU: q.model, Driver: q.driver, Env: q.env},
+		Subject: quota.Subject{Workload: Workload, GPU: q.model, Driver: q.driver, Env: q.env},
 		SeqLen:  q.SeqLen,
 		Batch:   q.Batch,
 		Kind:    q.kind,
@@ -47,10 +47,10 @@ type oraclePin struct {
 }
 
 func (o *oracle) drawQuestion(m *oracleMatrix) oracleQuestion {
-	drivers := []string{quota.AllDrivers, quota.AllDrivers, "", sim.Driver, nextDriver}
+	drivers := []string{quota.AllDrivers, quota.AllDrivers, "", sim.Driver, NextDriver}
 	return oracleQuestion{
 		Size:   o.drawSize(m),
-		model:  modelOf(o.gpus[o.draw.IntN(len(o.gpus))]),
+		model:  modelOf(o.GPUs[o.draw.IntN(len(o.GPUs))]),
 		driver: drivers[o.draw.IntN(len(drivers))],
 		env:    m.env,
 		kind:   m.kind,
@@ -58,7 +58,7 @@ func (o *oracle) drawQuestion(m *oracleMatrix) oracleQuestion {
 }
 
 func (o *oracle) openAdviser() quota.Adviser {
-	a := o.fullAdviser()
+	a := o.FullAdviser()
 	a.Index = &o.index
 	a.Library.Answers = &o.replays
 	return a
@@ -70,11 +70,11 @@ func (o *oracle) readFormula(q oracleQuestion, revision int) formulaset.Set {
 	if q.env != nil {
 		env = q.env
 	}
-	request := formulalookup.Request{Workload: toyWorkload, Origin: proto.OriginSimulated, QuotaKind: q.kind,
+	request := formulalookup.Request{Workload: Workload, Origin: proto.OriginSimulated, QuotaKind: q.kind,
 		GPU: q.model, Driver: q.driver, Env: env, Revision: revision, Compact: true,
 		Targets: []string{proto.TargetCap, proto.TargetReserve}}
 	found, err := formulalookup.Find(o.openAdviser(), request, nil)
-	o.must(err)
+	o.Must(err)
 	if len(found.Coefficients) == 0 || found.RequireOne(proto.TargetCap) != nil {
 		return nil
 	}
@@ -165,7 +165,7 @@ func (o *oracle) checkFormula(q oracleQuestion, revision int) {
 		} {
 			answer.limit = limit.Bytes(q.SeqLen, q.Batch)
 			answer.reserve = 0
-			if piece, has := pieceAt(formula.Target(proto.TargetReserve), q.Size); has && *piece.Trusted {
+			if piece, has := PieceAt(formula.Target(proto.TargetReserve), q.Size); has && *piece.Trusted {
 				answer.reserve = piece.Bytes(q.SeqLen, q.Batch)
 			}
 			if *limit.Trusted {
@@ -181,7 +181,7 @@ func (o *oracle) checkAmounts(q oracleQuestion, a oracleAnswer) {
 		o.excused++
 		return
 	}
-	for _, g := range o.gpus {
+	for _, g := range o.GPUs {
 		hasDriver := q.driver == "" || q.driver == quota.AllDrivers || q.driver == g.Driver
 		if modelOf(g) != q.model || !hasDriver {
 			continue
@@ -196,18 +196,18 @@ func (o *oracle) checkAmounts(q oracleQuestion, a oracleAnswer) {
 		}
 		cell := proto.Cell{SeqLen: q.SeqLen, Batch: q.Batch, Env: q.env, Torch: g.Torch()}
 		passesIn := func(device proto.Bytes) bool {
-			ok, err := o.toy.passes(cell, noise, allocator.Limit{Cap: int64(a.limit), Device: int64(device)})
-			o.must(err)
+			ok, err := o.Toy.Passes(cell, noise, allocator.Limit{Cap: int64(a.limit), Device: int64(device)})
+			o.Must(err)
 			return ok
 		}
 		if a.limit > 0 && !passesIn(g.Total()) {
 			o.reject(1, "on %s, %v runs out of memory under %s: its cap is %s, the tensors take %s and the noise %s",
-				g.id, q, a.what, a.limit.InMiB(), o.toy.tensorsIn(cell).InMiB(), noise.InMiB())
+				g.ID, q, a.what, a.limit.InMiB(), o.Toy.TensorsIn(cell).InMiB(), noise.InMiB())
 		}
 		room := a.reserve - g.Baseline().Context
 		if a.reserve > 0 && (room < a.limit || !passesIn(room)) {
 			o.reject(2, "on %s, %v may exceed %s: its reserve is %s, its cap %s, the context %s and the noise %s",
-				g.id, q, a.what, a.reserve.InMiB(), a.limit.InMiB(), g.Baseline().Context.InMiB(), noise.InMiB())
+				g.ID, q, a.what, a.reserve.InMiB(), a.limit.InMiB(), g.Baseline().Context.InMiB(), noise.InMiB())
 		}
 	}
 }
@@ -224,7 +224,7 @@ func (o *oracle) findQuotaDoubts(q oracleQuestion) (doubts warning.List) {
 // findDoubts adds those of the formula.
 func (o *oracle) findDoubts(q oracleQuestion) warning.List {
 	doubts := o.findQuotaDoubts(q)
-	piece, hasPiece := pieceAt(o.readFormula(q, 0).Target(proto.TargetCap), q.Size)
+	piece, hasPiece := PieceAt(o.readFormula(q, 0).Target(proto.TargetCap), q.Size)
 	if !hasPiece {
 		return doubts.With(warning.New(warning.Untested, "no formula has the size"))
 	}
@@ -235,7 +235,7 @@ func (o *oracle) findDoubts(q oracleQuestion) warning.List {
 func (o *oracle) listQuestions(m *oracleMatrix) (questions []oracleQuestion) {
 	shortest := m.lengths[0]
 	longest := slices.Max(m.lengths)
-	for _, model := range lists.Distinct(o.gpus, modelOf) {
+	for _, model := range lists.Distinct(o.GPUs, modelOf) {
 		for _, size := range []facts.Size{
 			{SeqLen: shortest, Batch: m.batches[0]},
 			{SeqLen: shortest + 1, Batch: slices.Max(m.batches)},
@@ -251,9 +251,9 @@ func (o *oracle) listQuestions(m *oracleMatrix) (questions []oracleQuestion) {
 
 // listLastingTrust returns the questions whose answers are trusted, if the world gives no reason for that to end.
 func (o *oracle) listLastingTrust() (trusted []oracleQuestion) {
-	hasChanged := slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.model != o.toy.toyModel })
-	isCalm := !hasChanged && !o.wasNoisy && !o.toy.falls()
-	if !o.isAtRest || !isCalm || o.toy.spoil != nil {
+	hasChanged := slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.model != o.Toy.Model })
+	isCalm := !hasChanged && !o.wasNoisy && !o.Toy.falls()
+	if !o.isAtRest || !isCalm || o.Toy.Spoil != nil {
 		return nil
 	}
 	for _, m := range o.matrices {
@@ -301,8 +301,8 @@ func (o *oracle) checkRecovery() {
 // number of check runs tests all sizes of a smooth job, unless some runs were taken away. A dense sweep is left out,
 // because no check run can take the place of a corner that was only predicted.
 func (o *oracle) checkDefaultsSuffice() {
-	hadHump := slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.model.hump > 0 })
-	isSmooth := o.toy.jump == toyJump{} && !hadHump && !o.wasNoisy
+	hadHump := slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.model.Hump > 0 })
+	isSmooth := o.Toy.Jump == Jump{} && !hadHump && !o.wasNoisy
 	hasAllRuns := !o.wasDisturbed && len(o.dismissals) == 0
 	if !isSmooth || !hasAllRuns || slices.ContainsFunc(o.matrices, (*oracleMatrix).isDense) {
 		return
@@ -324,8 +324,8 @@ func (o *oracle) followMessages() {
 			doubts = doubts.With(o.findDoubts(q)...)
 		}
 		// The warning of a formula lists no GPUs, and points to agents list instead.
-		differs := func(g *rigGPU) bool { return o.verdict(g).Verdict == proto.GPUDiffers }
-		if doubts.Has(warning.NotCovered) && slices.ContainsFunc(o.gpus, differs) {
+		differs := func(g *GPU) bool { return o.Verdict(g).Verdict == proto.GPUDiffers }
+		if doubts.Has(warning.NotCovered) && slices.ContainsFunc(o.GPUs, differs) {
 			o.tell(o.checkAllGPUs())
 			o.work(untilAtRest)
 		}
@@ -355,12 +355,12 @@ func (o *oracle) followOutOfDate(m *oracleMatrix) {
 // checkAgainstFreshFleet checks property 8. For a job with noise or jumps it compares the swept sizes, since the
 // answers between them depend on where the check runs fell, and so differ between two fresh fleets too.
 func (o *oracle) checkAgainstFreshFleet() {
-	o.toy.noise = nil
-	fresh := newOracle(o.t, 0)
-	fresh.afterCommand = nil
-	fresh.toy.toyModel = o.toy.toyModel
-	fresh.gpus = lists.Map(o.gpus, func(g *rigGPU) *rigGPU {
-		return &rigGPU{Config: g.Config, id: g.id, model: g.model, taken: map[string]bool{}}
+	o.Toy.Noise = nil
+	fresh := newOracle(o.T, 0)
+	fresh.AfterCommand = nil
+	fresh.Toy.Model = o.Toy.Model
+	fresh.GPUs = lists.Map(o.GPUs, func(g *GPU) *GPU {
+		return &GPU{Config: g.Config, ID: g.ID, Model: g.Model, Taken: map[string]bool{}}
 	})
 	for _, sweep := range lists.Keep(o.listSweeps(), (*registry.Sweep).IsForReport) {
 		o.remove(sweep)
@@ -370,12 +370,12 @@ func (o *oracle) checkAgainstFreshFleet() {
 		fresh.submitFile(m, false, false)
 	}
 	o.work(untilAtRest)
-	fresh.restLong()
+	fresh.RestLong()
 	o.followFinding()
 	for _, m := range o.matrices {
 		for _, q := range o.listQuestions(m) {
 			isSwept := slices.Contains(m.lengths, q.SeqLen) && slices.Contains(m.batches, q.Batch)
-			hasJumps := o.toy.hump > 0 || o.toy.jump != toyJump{}
+			hasJumps := o.Toy.Hump > 0 || o.Toy.Jump != Jump{}
 			if !isSwept && (o.wasNoisy || hasJumps) {
 				continue
 			}

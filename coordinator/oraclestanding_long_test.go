@@ -64,7 +64,7 @@ func PlayWithTeams(t *testing.T, seed uint64, read TeamReader, counts *StandingC
 
 // readAll returns what each matrix's team is told, in the order of their names.
 func (c standingChecker) readAll(o *oracle) (views []TeamView) {
-	fleet := ReasonFleet{Replica: o.replica, cardMemory: o.memory, Coordinator: o.c, prepared: &reasonCase{rig: o.rig}}
+	fleet := ReasonFleet{Replica: o.Replica, CardMemory: o.Memory, Coordinator: o.Leader, prepared: &reasonCase{Rig: o.Rig}}
 	live := o.listLiveSweeps()
 	for _, name := range slices.Sorted(maps.Keys(live)) {
 		view := c.read(fleet, live[name][len(live[name])-1].ID)
@@ -128,7 +128,7 @@ func checkAgainstStatus(o *oracle, v TeamView) {
 
 func checkOwnSizesAreTrusted(o *oracle, sweeps []*registry.Sweep) {
 	cells := o.listPromisedCells(sweeps)
-	for _, model := range lists.Distinct(o.gpus, modelOf) {
+	for _, model := range lists.Distinct(o.GPUs, modelOf) {
 		for _, c := range cells {
 			size := facts.Size{SeqLen: c.SeqLen, Batch: c.Batch}
 			q := oracleQuestion{size, model, quota.AllDrivers, c.Env, c.QuotaKind}
@@ -160,10 +160,10 @@ func (c standingChecker) checkCure(o *oracle) string {
 		if v.Matrix == last.Matrix && v.Command == last.Command && !hasGrown {
 			o.reject(standingProperty, "%q has not cured %+v", last.Command, v.Standing)
 		}
-		increases := len(o.replica.View().Inventory.Increases)
+		increases := len(o.Replica.View().Inventory.Increases)
 		giveCommand(o, v)
 		o.work(untilAtRest)
-		hasGrown = len(o.replica.View().Inventory.Increases) > increases
+		hasGrown = len(o.Replica.View().Inventory.Increases) > increases
 		last = v
 		c.Cured++
 	}
@@ -175,9 +175,9 @@ func giveCommand(o *oracle, v TeamView) {
 	o.tell(fmt.Sprintf("the team of %s runs %s", v.Matrix, v.Command))
 	switch v.Command {
 	case "fleetctl matrix submit --remeasure":
-		o.startRemeasure(SubmitRequest{})
+		o.StartRemeasure(SubmitRequest{})
 	case "fleetctl matrix submit --remeasure --again":
-		o.startRemeasure(SubmitRequest{Again: true})
+		o.StartRemeasure(SubmitRequest{Again: true})
 	case checkAllCommand:
 		o.checkAllGPUs()
 	default:

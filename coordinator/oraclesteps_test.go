@@ -63,7 +63,7 @@ type oracleMatrix struct {
 
 var (
 	// oracleLengths are few, so that teams share them.
-	oracleLengths = []int{humpEnd, 40, 48, 56, 64, 80}
+	oracleLengths = []int{HumpEnd, 40, 48, 56, 64, 80}
 	expandable    = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True"}
 	evalMode      = map[string]string{"MODE": "eval"}
 )
@@ -85,7 +85,7 @@ func (o *oracle) drawMatrix() *oracleMatrix {
 	slices.Sort(m.lengths)
 	if o.choice.IntN(12) == 0 { // so many cells that most are only predicted
 		m.lengths = nil
-		for length := humpEnd; length <= 64; length += 2 {
+		for length := HumpEnd; length <= 64; length += 2 {
 			m.lengths = append(m.lengths, length)
 		}
 		m.batches = []int{1, 2}
@@ -96,35 +96,35 @@ func (o *oracle) drawMatrix() *oracleMatrix {
 
 func (m *oracleMatrix) isDense() bool { return len(m.lengths) > len(oracleLengths) }
 
-func (m *oracleMatrix) file() toyMatrix {
+func (m *oracleMatrix) file() Matrix {
 	list := func(values []int) string { return strings.Join(lists.Map(values, describeInt), ", ") }
-	file := toyMatrix{
-		name:   m.name,
-		axes:   fmt.Sprintf("seq_len: [%s], batch: [%s]", list(m.lengths), list(m.batches)),
-		search: fmt.Sprintf("checks: %d, certify: %s", m.checks, m.certify),
-		more:   fmt.Sprintf("quota: {kind: %s}\n", m.kind),
+	file := Matrix{
+		Name:   m.name,
+		Axes:   fmt.Sprintf("seq_len: [%s], batch: [%s]", list(m.lengths), list(m.batches)),
+		Search: fmt.Sprintf("checks: %d, certify: %s", m.checks, m.certify),
+		More:   fmt.Sprintf("quota: {kind: %s}\n", m.kind),
 	}
 	for name, value := range m.env {
-		file.axes += fmt.Sprintf(", env: [{%s: %q}]", name, value)
+		file.Axes += fmt.Sprintf(", env: [{%s: %q}]", name, value)
 	}
 	if m.hasPolicy {
-		file.more += withPolicy
+		file.More += WithPolicy
 	}
 	return file
 }
 
 func (m *oracleMatrix) String() string {
 	file := m.file()
-	more := strings.ReplaceAll(strings.TrimSpace(file.more), "\n", ", ")
-	return fmt.Sprintf("%s (%s, %s, %s)", m.name, file.axes, file.search, more)
+	more := strings.ReplaceAll(strings.TrimSpace(file.More), "\n", ", ")
+	return fmt.Sprintf("%s (%s, %s, %s)", m.name, file.Axes, file.Search, more)
 }
 
 // submitFile submits a matrix with some flags, which it names for the story.
 func (o *oracle) submitFile(m *oracleMatrix, remeasure, again bool) proto.MatrixID {
 	text := m.String() + " is submitted"
 	file := m.file()
-	file.remeasure = remeasure
-	file.again = again
+	file.Remeasure = remeasure
+	file.Again = again
 	if remeasure {
 		text += " with --remeasure"
 	}
@@ -133,7 +133,7 @@ func (o *oracle) submitFile(m *oracleMatrix, remeasure, again bool) proto.Matrix
 	}
 	o.tell(text)
 	o.matrices = lists.AddNew(o.matrices, m)
-	id := o.submitToy(file)
+	id := o.SubmitToy(file)
 	o.submitted[id] = m
 	return id
 }
@@ -167,7 +167,7 @@ func (o *oracle) replacePolicy() string {
 // remeasureOutdated does what fleetctl matrix submit --remeasure does without a file.
 func (o *oracle) remeasureOutdated() string {
 	o.tell("--remeasure is submitted without a file")
-	o.startRemeasure(SubmitRequest{})
+	o.StartRemeasure(SubmitRequest{})
 	return ""
 }
 
@@ -176,12 +176,12 @@ func (o *oracle) isRefused(err error) bool {
 	if errors.As(err, new(*RefusedError)) {
 		return true
 	}
-	o.must(err)
+	o.Must(err)
 	return false
 }
 
 func (o *oracle) listSweeps() []*registry.Sweep {
-	sweeps := slices.Collect(maps.Values(o.replica.View().Sweeps))
+	sweeps := slices.Collect(maps.Values(o.Replica.View().Sweeps))
 	slices.SortFunc(sweeps, func(a, b *registry.Sweep) int { return int(a.Index) - int(b.Index) })
 	return sweeps
 }
@@ -197,7 +197,7 @@ func (o *oracle) pickSweep() *registry.Sweep {
 
 // isRunning reports whether a sweep is still at work, with its cells or its check runs.
 func (o *oracle) isRunning(sweep *registry.Sweep) bool {
-	view := o.replica.View()
+	view := o.Replica.View()
 	checks, _ := view.CheckProgress(view.Sweeps[sweep.ID])
 	return checks.Left > 0 || new(registry.Tally).Summary(view, sweep).State == registry.SweepRunning
 }
@@ -205,7 +205,7 @@ func (o *oracle) isRunning(sweep *registry.Sweep) bool {
 func (o *oracle) cancel(sweep *registry.Sweep) {
 	o.tell(fmt.Sprintf("sweep %s is cancelled", sweep.ID))
 	o.mayLoseRunsOf(sweep)
-	_, err := o.c.Cancel(o.t.Context(), sweep.ID)
+	_, err := o.Leader.Cancel(o.T.Context(), sweep.ID)
 	o.isRefused(err)
 }
 
@@ -222,7 +222,7 @@ func (o *oracle) repeatCells() string {
 		return ""
 	}
 	o.tell(fmt.Sprintf("a cell of sweep %s is repeated", sweep.ID))
-	_, err := o.c.Repeat(o.t.Context(), RepeatRequest{Of: sweep.ID, Cells: sweep.Cells[:1], Repeats: 2})
+	_, err := o.Leader.Repeat(o.T.Context(), RepeatRequest{Of: sweep.ID, Cells: sweep.Cells[:1], Repeats: 2})
 	o.isRefused(err)
 	return ""
 }
@@ -232,21 +232,21 @@ func (o *oracle) acknowledgeOne() string {
 	if sweep == nil {
 		return ""
 	}
-	o.isRefused(o.c.Acknowledge(o.t.Context(), sweep.ID, "operator", nil))
+	o.isRefused(o.Leader.Acknowledge(o.T.Context(), sweep.ID, "operator", nil))
 	return fmt.Sprintf("sweep %s is acknowledged", sweep.ID)
 }
 
 // importFormula imports one that is far too low, and may retract it again.
 func (o *oracle) importFormula() string {
 	formula := elsewhere()
-	formula.Group.Workload = proto.Workload{Name: toyWorkload}
-	_, err := o.c.Import(o.t.Context(), []proto.Coefficients{formula})
-	o.must(err)
+	formula.Group.Workload = proto.Workload{Name: Workload}
+	_, err := o.Leader.Import(o.T.Context(), []proto.Coefficients{formula})
+	o.Must(err)
 	if o.choice.IntN(2) == 0 {
 		return "a formula is imported"
 	}
-	_, err = o.c.Retract(o.t.Context(), RetractRequest{Imports: []FormulaGroup{{formula.Group, formula.QuotaKind}}})
-	o.must(err)
+	_, err = o.Leader.Retract(o.T.Context(), RetractRequest{Imports: []FormulaGroup{{formula.Group, formula.QuotaKind}}})
+	o.Must(err)
 	return "a formula is imported, and retracted"
 }
 
@@ -258,15 +258,15 @@ func (o *oracle) reportAbout(q oracleQuestion) string {
 	if err != nil || a.AllocatorCap == 0 {
 		return ""
 	}
-	question := jobreport.Question{Workload: toyWorkload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin, Env: q.env,
+	question := jobreport.Question{Workload: Workload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin, Env: q.env,
 		SeqLen: q.SeqLen, Batch: q.Batch}
-	o.c.TakeJobReport(jobreport.Report{Question: question, Cap: a.AllocatorCap, Outcome: jobreport.OutOfMemory}, "team")
+	o.Leader.TakeJobReport(jobreport.Report{Question: question, Cap: a.AllocatorCap, Outcome: jobreport.OutOfMemory}, "team")
 	return fmt.Sprintf("a job of length %d at batch %d reports that it ran out of memory", q.SeqLen, q.Batch)
 }
 
 // retract takes back at most so many cells of a sweep, as fleetctl matrix retract does. It reports whether it did.
 func (o *oracle) retract(sweep *registry.Sweep, most int) bool {
-	report, _ := o.replica.View().Report(sweep.ID)
+	report, _ := o.Replica.View().Report(sweep.ID)
 	request := RetractRequest{Sweep: sweep.ID}
 	for _, cell := range report.Cells {
 		if CanRetract(cell) && len(request.Cells) < most {
@@ -278,7 +278,7 @@ func (o *oracle) retract(sweep *registry.Sweep, most int) bool {
 }
 
 func (o *oracle) remove(sweep *registry.Sweep) bool {
-	if o.isRunning(sweep) || o.replica.View().Sweeps[sweep.ID].Standing() {
+	if o.isRunning(sweep) || o.Replica.View().Sweeps[sweep.ID].Standing() {
 		o.cancel(sweep)
 	}
 	o.tell(fmt.Sprintf("sweep %s is removed", sweep.ID))
@@ -287,7 +287,7 @@ func (o *oracle) remove(sweep *registry.Sweep) bool {
 
 func (o *oracle) takeBack(sweep *registry.Sweep, request RetractRequest) bool {
 	o.mayLoseRunsOf(sweep)
-	_, err := o.c.Retract(o.t.Context(), request)
+	_, err := o.Leader.Retract(o.T.Context(), request)
 	if o.isRefused(err) {
 		o.tell(err.Error())
 		return false
@@ -329,16 +329,16 @@ func (o *oracle) takeBackWrongSweep() string {
 	if len(o.steps) > 1 {
 		o.work(untilAtRest)
 	}
-	right := o.toy.toyModel
-	o.toy.weights = 200 * proto.MiB
+	right := o.Toy.Model
+	o.Toy.Weights = 200 * proto.MiB
 	o.tell("by mistake, the job gets weights of 200 MiB")
 	m := pick(&o.history, o.drawMatrix(), o.pickMatrix())
-	began := o.replica.Index
+	began := o.Replica.Index
 	id := o.submitFile(m, o.choice.IntN(2) == 0, true)
 	o.work(pick(&o.history, 2, 5, untilAtRest, untilAtRest))
-	o.toy.toyModel = right
+	o.Toy.Model = right
 	o.tell("the job gets its right weights back")
-	sweep := o.replica.View().Sweeps[id]
+	sweep := o.Replica.View().Sweeps[id]
 	isAnotherNewOne := func(s *registry.Sweep) bool { return s != sweep && s.Index > began }
 	isAlone := !slices.ContainsFunc(o.listSweeps(), isAnotherNewOne)
 	var isTakenBack bool
@@ -349,18 +349,18 @@ func (o *oracle) takeBackWrongSweep() string {
 			o.cancel(sweep)
 		}
 		// A cell that an earlier sweep has too may go on running, and cannot be retracted until it has finished.
-		isFinished := len(new(registry.Tally).InWork(o.replica.View(), o.replica.View().Sweeps[id])) == 0
+		isFinished := len(new(registry.Tally).InWork(o.Replica.View(), o.Replica.View().Sweeps[id])) == 0
 		isTakenBack = o.retract(sweep, len(sweep.Cells)) && isFinished
 	}
 	// Until all coordinators are upgraded, check runs stay.
-	if isTakenBack && isAlone && o.replica.View().CanStore(registry.FeatureTakeBack) {
+	if isTakenBack && isAlone && o.Replica.View().CanStore(registry.FeatureTakeBack) {
 		o.takeBackRunsSince(began)
 	}
 	return ""
 }
 
 func (o *oracle) checkAllGPUs() string {
-	o.startCheck()
+	o.StartCheck()
 	return "all GPUs are checked"
 }
 
@@ -370,28 +370,28 @@ func (o *oracle) drainOne() string {
 		return ""
 	}
 	g := pick(&o.history, online...)
-	_, err := o.c.Drain(o.t.Context(), g.id, time.Minute)
-	o.must(err)
-	o.signOff(g)
-	return fmt.Sprintf("%s is drained", g.id)
+	_, err := o.Leader.Drain(o.T.Context(), g.ID, time.Minute)
+	o.Must(err)
+	o.SignOff(g)
+	return fmt.Sprintf("%s is drained", g.ID)
 }
 
 func (o *oracle) forgetOffline() string {
-	offline := lists.Keep(o.gpus, func(g *rigGPU) bool { return g.offline })
+	offline := lists.Keep(o.GPUs, func(g *GPU) bool { return g.Offline })
 	if len(offline) == 0 {
 		return ""
 	}
-	o.gpus = o.online()
-	_, err := o.c.Forget(o.t.Context(), lists.Map(offline, func(g *rigGPU) proto.AgentID { return g.id }))
-	o.must(err)
-	o.signedOff = nil
+	o.GPUs = o.online()
+	_, err := o.Leader.Forget(o.T.Context(), lists.Map(offline, func(g *GPU) proto.AgentID { return g.ID }))
+	o.Must(err)
+	o.Departed = nil
 	return describeGPUs(offline) + " is forgotten"
 }
 
 func (o *oracle) healStore() string {
 	o.tell("the trace store is healed")
-	healing, err := o.c.Heal(o.t.Context(), false)
-	o.must(err)
+	healing, err := o.Leader.Heal(o.T.Context(), false)
+	o.Must(err)
 	if len(healing.Cells) > 0 {
 		o.mayLoseAllRuns()
 	}
@@ -399,15 +399,15 @@ func (o *oracle) healStore() string {
 }
 
 func (o *oracle) collectGarbage() string {
-	_, err := o.c.Collect(o.t.Context(), CollectRequest{Keep: LeastKeep, Force: true})
+	_, err := o.Leader.Collect(o.T.Context(), CollectRequest{Keep: LeastKeep, Force: true})
 	o.isRefused(err)
 	return "unused traces are deleted"
 }
 
 func (o *oracle) takeBackup() string {
-	o.backup = new(o.replica.View())
+	o.backup = new(o.Replica.View())
 	o.backUpTruth()
-	o.must(o.propose(registry.Command{NoteBackup: &registry.NoteBackup{}}))
+	o.Must(o.Propose(registry.Command{NoteBackup: &registry.NoteBackup{}}))
 	return "a backup is taken"
 }
 
@@ -416,22 +416,22 @@ func (o *oracle) restoreBackup() string {
 		return o.takeBackup()
 	}
 	o.tell("the backup is restored")
-	o.must(o.replica.Restore(*o.backup))
+	o.Must(o.Replica.Restore(*o.backup))
 	o.restoreTruth()
 	o.announce()
 	return ""
 }
 
 func (o *oracle) joinCoordinator() string {
-	o.must(o.setMember("new", registry.NewestCommandVersion()))
+	o.Must(o.SetMember("new", registry.NewestCommandVersion()))
 	return "a coordinator joins"
 }
 
 func (o *oracle) removeCoordinator() string {
-	for id := range o.replica.View().Members {
+	for id := range o.Replica.View().Members {
 		gone := &registry.SetMember{Member: registry.Member{ID: id}}
-		_, err := o.replica.Propose(o.t.Context(), registry.Command{Version: 1, SetMember: gone})
-		o.must(err)
+		_, err := o.Replica.Propose(o.T.Context(), registry.Command{Version: 1, SetMember: gone})
+		o.Must(err)
 	}
 	return "the other coordinators are removed"
 }

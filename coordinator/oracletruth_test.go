@@ -33,7 +33,7 @@ type truth struct {
 }
 
 type jobState struct {
-	model   toyModel
+	model   Model
 	script  string
 	crashes bool
 }
@@ -43,7 +43,7 @@ type trueRun struct {
 	// cell names the torch that it ran under.
 	cell  proto.Cell
 	id    proto.CellID
-	model toyModel
+	model Model
 	// noise is what it held besides.
 	noise proto.Bytes
 	// issued is the raft index of its task, and index that of its result.
@@ -75,13 +75,13 @@ func isSameJob(a, b proto.Cell) bool {
 }
 
 // falls reports whether some size needs more than a larger one. If no old size can run, that looks like growth.
-func (m toyModel) falls() bool {
-	return m.hump > 0 || m.jump.kind == falls || m.jump.kind == fallsByTokens
+func (m Model) falls() bool {
+	return m.Hump > 0 || m.Jump.Kind == Falls || m.Jump.Kind == FallsByTokens
 }
 
 // passes reports whether a run stays within some limits. The cell must name its torch.
-func (m toyModel) passes(cell proto.Cell, noise proto.Bytes, limit allocator.Limit) (bool, error) {
-	program, err := allocator.Compile(m.allocations(cell, noise))
+func (m Model) Passes(cell proto.Cell, noise proto.Bytes, limit allocator.Limit) (bool, error) {
+	program, err := allocator.Compile(m.Allocations(cell, noise))
 	if err != nil {
 		return false, err
 	}
@@ -91,11 +91,11 @@ func (m toyModel) passes(cell proto.Cell, noise proto.Bytes, limit allocator.Lim
 
 // followTruth takes note of the runs, sweeps and increases that a command has stored.
 func (o *oracle) followTruth(command registry.Command, before registry.View) {
-	if now := (jobState{o.toy.toyModel, o.script(), o.toy.spoil != nil}); now != o.state {
+	if now := (jobState{o.Toy.Model, o.script(), o.Toy.Spoil != nil}); now != o.state {
 		o.state = now
-		o.changed = o.replica.Index
+		o.changed = o.Replica.Index
 	}
-	for was, is := range o.replica.View().Records.Since(before.Records) {
+	for was, is := range o.Replica.View().Records.Since(before.Records) {
 		if was != nil && (is == nil || len(is.Runs) < len(was.Runs)) {
 			o.noteReplacement(was.Key.Cell)
 		}
@@ -104,7 +104,7 @@ func (o *oracle) followTruth(command registry.Command, before registry.View) {
 	case command.TakeResult != nil:
 		o.noteRun(command.TakeResult.Result, before)
 	case command.AddSweep != nil:
-		o.submissions = append(o.submissions, submission{command.AddSweep.ID, o.replica.Index, command.AddSweep.Cells})
+		o.submissions = append(o.submissions, submission{command.AddSweep.ID, o.Replica.Index, command.AddSweep.Cells})
 	case command.UpdateInventory != nil:
 		for _, increase := range command.UpdateInventory.Increases {
 			o.noteIncrease(increase)
@@ -131,10 +131,10 @@ func (o *oracle) noteRun(result proto.Result, before registry.View) {
 	run := trueRun{
 		cell:      record.Cell,
 		id:        result.CellID,
-		model:     o.toy.toyModel,
-		noise:     o.toy.runs[len(o.toy.runs)-1].weights - o.toy.weights,
+		model:     o.Toy.Model,
+		noise:     o.Toy.Runs[len(o.Toy.Runs)-1].Weights - o.Toy.Weights,
 		issued:    uint64(result.Fence),
-		index:     o.replica.Index,
+		index:     o.Replica.Index,
 		hasPassed: verdict == proto.VerdictPass,
 		isResult:  result.Kind == proto.TaskRecord && record.Settled == nil,
 		isRepeat:  record.Settled != nil,
@@ -155,12 +155,12 @@ func (o *oracle) noteRun(result proto.Result, before registry.View) {
 // noteIncrease checks property 6. The fleet has now declared the earlier runs out of date, so they must not be behind
 // any trusted answer.
 func (o *oracle) noteIncrease(increase registry.Increase) {
-	isUnsteady := func(run trueRun) bool { return run.model != o.toy.toyModel }
+	isUnsteady := func(run trueRun) bool { return run.model != o.Toy.Model }
 	isSteady := !o.wasNoisy && !slices.ContainsFunc(o.runs, isUnsteady)
 	stackOf := func(run trueRun) string { return run.cell.GPU + run.cell.Driver + run.cell.Torch }
 	stacks := lists.Distinct(o.runs, stackOf)
 	mayLackOldSize := o.wasDisturbed || len(stacks) > 1 || !o.ranOnAllGPUs()
-	if isSteady && !(o.toy.falls() && mayLackOldSize) {
+	if isSteady && !(o.Toy.falls() && mayLackOldSize) {
 		o.reject(6, "the job has never changed, and gets the increase %+v", increase)
 	}
 	o.expose(func(run trueRun) bool {
@@ -178,24 +178,24 @@ func (t *truth) expose(isMeant func(trueRun) bool) {
 
 // ranOnAllGPUs reports whether each GPU's model, driver and torch have had a run.
 func (o *oracle) ranOnAllGPUs() bool {
-	return !slices.ContainsFunc(o.gpus, func(g *rigGPU) bool {
+	return !slices.ContainsFunc(o.GPUs, func(g *GPU) bool {
 		return !slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.isOn(g) })
 	})
 }
 
-func (run trueRun) isOn(g *rigGPU) bool {
+func (run trueRun) isOn(g *GPU) bool {
 	return run.cell.GPU == modelOf(g) && run.cell.Driver == g.Driver && run.cell.Torch == g.Torch()
 }
 
 // hasVersionOf reports whether the fleet takes a GPU to have the version of the job that a run was made for.
-func (o *oracle) hasVersionOf(g *rigGPU, run trueRun) bool {
-	return o.replica.View().JobOn(g.id, run.cell.Workload).Workload.Equal(run.cell.Workload)
+func (o *oracle) hasVersionOf(g *GPU, run trueRun) bool {
+	return o.Replica.View().JobOn(g.ID, run.cell.Workload).Workload.Equal(run.cell.Workload)
 }
 
 // findShownNoise returns how much noise the job's own runs have shown at two sizes, on a GPU and with some variables.
 // No fleet can allow for more than it has seen, and one size could be a single high run.
-func (o *oracle) findShownNoise(g *rigGPU, env map[string]string) proto.Bytes {
-	if o.toy.noise == nil {
+func (o *oracle) findShownNoise(g *GPU, env map[string]string) proto.Bytes {
+	if o.Toy.Noise == nil {
 		return 0
 	}
 	runs := lists.Keep(o.runs, func(run trueRun) bool {

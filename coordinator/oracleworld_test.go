@@ -30,16 +30,16 @@ var worldActions = []*action{
 }
 
 // oracleNoise is the most that a run of a noisy job holds besides.
-const oracleNoise = 60 * proto.MiB
+const MostNoise = 60 * proto.MiB
 
 // lastReleaseFormat is the newest raft format of release 0.11.0.
-const lastReleaseFormat = 10
+const LastReleaseFormat = 10
 
 // drawJob decides what kind of job the history has.
 func (o *oracle) drawJob() string {
 	traits := []string{"the job has 600 MiB of weights"}
 	if o.choice.IntN(3) == 0 {
-		o.toy.buffers = 2 * proto.MiB
+		o.Toy.Buffers = 2 * proto.MiB
 		traits = append(traits, "buffers that grow with the length")
 	}
 	if o.choice.IntN(3) > 0 {
@@ -47,25 +47,25 @@ func (o *oracle) drawJob() string {
 		traits = append(traits, "its weights are counted")
 	}
 	if o.choice.IntN(3) == 0 {
-		o.install(smallScript)
+		o.Install(SmallScript)
 		traits = append(traits, "its script is watched")
 	}
 	if o.choice.IntN(3) == 0 {
-		o.toy.jump = pick(&o.history, oracleJumps...)
-		traits = append(traits, fmt.Sprint("its memory ", o.toy.jump))
+		o.Toy.Jump = pick(&o.history, oracleJumps...)
+		traits = append(traits, fmt.Sprint("its memory ", o.Toy.Jump))
 	}
 	return strings.Join(traits, ", ")
 }
 
 // oracleJumps lie among the lengths of the matrices.
-var oracleJumps = []toyJump{
-	{rises, 48}, {rises, 53}, {falls, 48}, {falls, 61}, {risesByTokens, 128}, {fallsByTokens, 100},
-	{padsToMultiple, 8}, {padsToMultiple, 16}, {padsToPower, 1}, {hasBuckets, 16},
+var oracleJumps = []Jump{
+	{Rises, 48}, {Rises, 53}, {Falls, 48}, {Falls, 61}, {RisesByTokens, 128}, {FallsByTokens, 100},
+	{PadsToMultiple, 8}, {PadsToMultiple, 16}, {PadsToPower, 1}, {HasBuckets, 16},
 }
 
 // countWeights gives the agents a meter. The first method misses a third of the weights.
 func (o *oracle) countWeights(method int) {
-	o.toy.countWeights = func(meters *proto.Meters, weights proto.Bytes) {
+	o.Toy.CountWeights = func(meters *proto.Meters, weights proto.Bytes) {
 		if method == 0 {
 			weights -= weights / 3
 		}
@@ -80,14 +80,14 @@ func (o *oracle) changeWeightsMeter() string {
 }
 
 func (o *oracle) changeWeights() string {
-	o.toy.weights = pick[proto.Bytes](&o.history, 400, 600, 1000, 2000) * proto.MiB
-	o.tell("the job gets weights of " + o.toy.weights.InMiB())
+	o.Toy.Weights = pick[proto.Bytes](&o.history, 400, 600, 1000, 2000) * proto.MiB
+	o.tell("the job gets weights of " + o.Toy.Weights.InMiB())
 	return o.runInProduction()
 }
 
 func (o *oracle) changeActivations() string {
-	o.toy.activations = pick[proto.Bytes](&o.history, 0, 4, 16) * proto.MiB
-	o.tell(fmt.Sprintf("the job holds %s of further activations for each token", o.toy.activations.InMiB()))
+	o.Toy.Activations = pick[proto.Bytes](&o.history, 0, 4, 16) * proto.MiB
+	o.tell(fmt.Sprintf("the job holds %s of further activations for each token", o.Toy.Activations.InMiB()))
 	return o.runInProduction()
 }
 
@@ -98,33 +98,33 @@ func (o *oracle) runInProduction() string {
 	}
 	q := o.drawQuestion(o.pickMatrix())
 	a, err := o.openAdviser().Recommend(q.asQuota())
-	if err != nil || o.toy.tensorsIn(proto.Cell{SeqLen: q.SeqLen, Batch: q.Batch, Env: q.env}) <= a.AllocatorCap {
+	if err != nil || o.Toy.TensorsIn(proto.Cell{SeqLen: q.SeqLen, Batch: q.Batch, Env: q.env}) <= a.AllocatorCap {
 		return ""
 	}
 	return o.reportAbout(q)
 }
 
 func (o *oracle) changeNoise() string {
-	if o.toy.noise != nil {
-		o.toy.noise = nil
+	if o.Toy.Noise != nil {
+		o.Toy.Noise = nil
 		return "the job no longer varies from run to run"
 	}
 	o.wasNoisy = true
-	o.toy.noise = func() proto.Bytes { return proto.Bytes(o.random.IntN(31)) * oracleNoise / 30 }
-	return "the job varies by up to " + oracleNoise.InMiB()
+	o.Toy.Noise = func() proto.Bytes { return proto.Bytes(o.Random.IntN(31)) * MostNoise / 30 }
+	return "the job varies by up to " + MostNoise.InMiB()
 }
 
 func (o *oracle) changeHump() string {
-	o.toy.hump = 500*proto.MiB - o.toy.hump
-	return fmt.Sprintf("the job holds %s more up to length %d", o.toy.hump.InMiB(), humpEnd)
+	o.Toy.Hump = 500*proto.MiB - o.Toy.Hump
+	return fmt.Sprintf("the job holds %s more up to length %d", o.Toy.Hump.InMiB(), HumpEnd)
 }
 
 func (o *oracle) changeCrashes() string {
-	if o.toy.spoil != nil {
-		o.toy.spoil = nil
+	if o.Toy.Spoil != nil {
+		o.Toy.Spoil = nil
 		return "the job no longer crashes"
 	}
-	o.toy.spoil = crash
+	o.Toy.Spoil = Crash
 	o.disturb()
 	return "the job crashes in every run"
 }
@@ -134,17 +134,17 @@ func (o *oracle) editScript() string {
 	if o.script() == "" {
 		return ""
 	}
-	script := pick(&o.history, smallScript, smallScript+"#1", smallScript+"#2")
+	script := pick(&o.history, SmallScript, SmallScript+"#1", SmallScript+"#2")
 	o.tell(fmt.Sprintf("the watched script becomes %q", script))
-	o.install(script)
+	o.Install(script)
 	o.announce()
 	return ""
 }
 
 // script returns the one that the agents watch, or "".
 func (o *oracle) script() string {
-	if job := o.gpus[0].job; job != nil {
-		return job.script
+	if job := o.GPUs[0].Job; job != nil {
+		return job.Script
 	}
 	return ""
 }
@@ -153,17 +153,17 @@ func (o *oracle) script() string {
 func (o *oracle) announce() {
 	o.isUnannounced = true
 	for range 2 { // agents answer about their files in the second round
-		_, err := o.term.Round(o.t.Context(), true)
-		o.must(err)
+		_, err := o.Term.Round(o.T.Context(), true)
+		o.Must(err)
 	}
 	o.isUnannounced = false
 }
 
 // pickGPUs returns one online GPU, or all.
-func (o *oracle) pickGPUs() []*rigGPU {
+func (o *oracle) pickGPUs() []*GPU {
 	online := o.online()
 	if o.choice.IntN(3) == 0 {
-		return []*rigGPU{pick(&o.history, online...)}
+		return []*GPU{pick(&o.history, online...)}
 	}
 	return online
 }
@@ -173,7 +173,7 @@ func (o *oracle) changeDriver() string {
 	driver := sim.Driver
 	var offset proto.Bytes
 	if gpus[0].Driver == sim.Driver {
-		driver = nextDriver
+		driver = NextDriver
 		offset = 400 * proto.MiB
 	}
 	for _, g := range gpus {
@@ -187,8 +187,8 @@ func (o *oracle) changeDriver() string {
 
 func (o *oracle) changeTorch() string {
 	gpus := o.pickGPUs()
-	torch := newTorch
-	if gpus[0].Odd.Torch == newTorch {
+	torch := NewTorch
+	if gpus[0].Odd.Torch == NewTorch {
 		torch = ""
 	}
 	for _, g := range gpus {
@@ -201,7 +201,7 @@ func (o *oracle) changeTorch() string {
 
 func (o *oracle) changeContext() string {
 	gpus := o.online()
-	context := firmware - gpus[0].Odd.Context
+	context := Firmware - gpus[0].Odd.Context
 	for _, g := range gpus {
 		g.Odd.Context = context
 	}
@@ -211,66 +211,66 @@ func (o *oracle) changeContext() string {
 }
 
 // addLike adds a GPU that is like the first one that is online.
-func (o *oracle) addLike() *rigGPU {
+func (o *oracle) addLike() *GPU {
 	like := o.online()[0]
 	script := o.script()
-	g := o.add(like.Driver)
+	g := o.Add(like.Driver)
 	o.added++
-	g.id = proto.AgentID(fmt.Sprint("new-gpu-", o.added))
+	g.ID = proto.AgentID(fmt.Sprint("new-gpu-", o.added))
 	g.Config = like.Config
-	g.model = like.model
+	g.Model = like.Model
 	if script != "" {
-		o.install(script, g)
+		o.Install(script, g)
 	}
 	return g
 }
 
 func (o *oracle) addSecondModel() string {
 	g := o.addLike()
-	g.model = secondModel
-	o.tell(fmt.Sprintf("%s comes, which is a %s", g.id, secondModel))
+	g.Model = SecondModel
+	o.tell(fmt.Sprintf("%s comes, which is a %s", g.ID, SecondModel))
 	o.announce()
 	return ""
 }
 
 func (o *oracle) addOddGPU() string {
 	g := o.addLike()
-	g.Odd.Context = firmware - g.Odd.Context
-	o.tell(fmt.Sprintf("%s comes, whose context differs from that of the others", g.id))
+	g.Odd.Context = Firmware - g.Odd.Context
+	o.tell(fmt.Sprintf("%s comes, whose context differs from that of the others", g.ID))
 	o.announce()
 	return ""
 }
 
 func (o *oracle) loseTraces() string {
-	for _, digest := range slices.Sorted(maps.Keys(o.memory.events)) {
+	for _, digest := range slices.Sorted(maps.Keys(o.Memory.Events)) {
 		if o.choice.IntN(2) == 0 {
-			delete(o.memory.events, digest)
+			delete(o.Memory.Events, digest)
 		}
 	}
 	return "the store loses half of its traces"
 }
 
 func (o *oracle) changeLeader() string {
-	o.elect()
+	o.Elect()
 	return "another coordinator leads"
 }
 
 func (o *oracle) addOldCoordinator() string {
 	o.disturb()
-	o.must(o.setMember("old", lastReleaseFormat))
+	o.Must(o.SetMember("old", LastReleaseFormat))
 	return "a coordinator of release 0.11.0 joins"
 }
 
 // calmDown ends all trouble, and makes the GPUs of each driver alike. The job stays as it is.
 func (o *oracle) calmDown() {
 	o.tell("the world stops changing: all GPUs are online, and differ only in their model and driver")
-	o.toy.spoil = nil
-	o.signedOff = nil
-	for _, g := range o.gpus {
-		g.offline = false
-		g.Odd = o.gpus[0].Odd
+	o.Toy.Spoil = nil
+	o.Departed = nil
+	for _, g := range o.GPUs {
+		g.Offline = false
+		g.Odd = o.GPUs[0].Odd
 	}
 	o.removeCoordinator()
 	o.announce()
-	o.wait(proto.SetAsideFor)
+	o.Wait(proto.SetAsideFor)
 }

@@ -17,38 +17,38 @@ import (
 )
 
 // settleAboveRuns is settle, and fails if an answer lies below a run after any step.
-func (r *rig) settleAboveRuns() {
-	r.t.Helper()
+func (r *Rig) settleAboveRuns() {
+	r.T.Helper()
 	for quiet := 0; quiet < 2; quiet++ {
-		if r.step() {
+		if r.Step() {
 			quiet = -1
 		}
-		r.must(r.findAnswerBelowRun())
+		r.Must(r.FindAnswerBelowRun())
 	}
 }
 
 // stepUntilRun lets the fleet work until the first GPU has made another recording.
-func (r *rig) stepUntilRun() {
-	r.t.Helper()
-	job := r.gpus[0].job
+func (r *Rig) stepUntilRun() {
+	r.T.Helper()
+	job := r.GPUs[0].Job
 	before := len(job.recordings)
 	for steps := 0; len(job.recordings) == before; steps++ {
 		if steps > 20 {
-			r.t.Fatal("the fleet makes no run")
+			r.T.Fatal("the fleet makes no run")
 		}
-		r.step()
+		r.Step()
 	}
 }
 
 // holdMore makes each further recording of the first GPU hold an amount besides.
-func (r *rig) holdMore(more proto.Bytes) {
-	r.gpus[0].job.noise = func() proto.Bytes { return more }
+func (r *Rig) holdMore(more proto.Bytes) {
+	r.GPUs[0].Job.Noise = func() proto.Bytes { return more }
 }
 
 func TestRunsCountAtOnceAndForGood(t *testing.T) {
 	t.Parallel()
-	memory := newCardMemory()
-	for name, test := range map[string]func(*testing.T, *cardMemory){
+	memory := NewCardMemory()
+	for name, test := range map[string]func(*testing.T, *CardMemory){
 		"the formula covers an edit's runs at every step":   testFormulaCoversEdit,
 		"answers cover weights that grow during a check":    testWeightsGrowDuringCheck,
 		"the size of a check run rises with its neighbours": testCheckRunRisesWithCells,
@@ -67,16 +67,16 @@ func TestRunsCountAtOnceAndForGood(t *testing.T) {
 	}
 }
 
-func testFormulaCoversEdit(t *testing.T, memory *cardMemory) {
+func testFormulaCoversEdit(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
-	r.install(largeScript)
+	r.Install(LargeScript)
 	r.stepUntilRun()
 	if caps := r.servedCaps(); len(caps) == 0 {
 		t.Fatal("there is no formula")
 	}
-	r.must(r.findAnswerBelowRun())
-	ran := r.gpus[0].job.recordings[0].cell.SeqLen
-	if a := r.quotaOf(min(ran+1, 67)); a.Card < largeReserve {
+	r.Must(r.FindAnswerBelowRun())
+	ran := r.GPUs[0].Job.recordings[0].cell.SeqLen
+	if a := r.QuotaOf(min(ran+1, 67)); a.Card < largeReserve {
 		t.Errorf("beside length %d, which has run, the reserve is %s", ran, a.Card.InMiB())
 	}
 	r.settleAboveRuns()
@@ -84,159 +84,159 @@ func testFormulaCoversEdit(t *testing.T, memory *cardMemory) {
 }
 
 // wantGrown fails unless the quota and the formula of some lengths cover 600 MiB more than a boundary for each.
-func (r *rig) wantGrown(boundaries map[int]proto.Bytes) {
-	r.t.Helper()
+func (r *Rig) wantGrown(boundaries map[int]proto.Bytes) {
+	r.T.Helper()
 	caps := r.servedCaps()
 	for length, boundary := range boundaries {
 		need := boundary + 600*proto.MiB
-		if got := r.quotaOf(length).AllocatorCap; got < need {
-			r.t.Errorf("length %d needs %s, and its cap is %s", length, need.InMiB(), got.InMiB())
+		if got := r.QuotaOf(length).AllocatorCap; got < need {
+			r.T.Errorf("length %d needs %s, and its cap is %s", length, need.InMiB(), got.InMiB())
 		}
 		for _, c := range caps {
 			if got := c.Bytes(length, 1); c.Domain.Contains(length, 1) && got < need {
-				r.t.Errorf("length %d needs %s, and the formula gives %s", length, need.InMiB(), got.InMiB())
+				r.T.Errorf("length %d needs %s, and the formula gives %s", length, need.InMiB(), got.InMiB())
 			}
 		}
 	}
 }
 
 // stepUntilRunsOf lets the fleet work until the first GPU has recorded some lengths.
-func (r *rig) stepUntilRunsOf(lengths ...int) {
-	r.t.Helper()
+func (r *Rig) stepUntilRunsOf(lengths ...int) {
+	r.T.Helper()
 	for _, length := range lengths {
 		isOfLength := func(run rigRecording) bool { return run.cell.SeqLen == length }
-		for !slices.ContainsFunc(r.gpus[0].job.recordings, isOfLength) {
+		for !slices.ContainsFunc(r.GPUs[0].Job.recordings, isOfLength) {
 			r.stepUntilRun()
 		}
 	}
 }
 
-func testWeightsGrowDuringCheck(t *testing.T, memory *cardMemory) {
+func testWeightsGrowDuringCheck(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 71)
-	r.send(r.reportAt(71, jobreport.OutOfMemory))
+	r.Send(r.ReportAt(71, jobreport.OutOfMemory))
 	r.stepUntilRun()
-	r.gpus[0].job.recordings = nil
+	r.GPUs[0].Job.recordings = nil
 	r.holdMore(600 * proto.MiB)
-	r.step()
-	between := map[int]proto.Bytes{66: r.quotaOf(66).Survive, 69: r.quotaOf(69).Survive}
-	r.elect()
+	r.Step()
+	between := map[int]proto.Bytes{66: r.QuotaOf(66).Survive, 69: r.QuotaOf(69).Survive}
+	r.Elect()
 	r.stepUntilRunsOf(64, 68, 71, 72)
 	r.wantGrown(between)
 	for r.lastSpotCheck().IsRunning() {
-		r.step()
+		r.Step()
 	}
-	r.must(r.findAnswerBelowRun()) // the new version does not have the reported size yet
-	job := quota.Job{Question: questionAbout(72), Lengths: []int{64, 71, 72}}
-	if a, err := r.fullAdviser().Answer(job); err == nil && a.Card < largeReserve {
+	r.Must(r.FindAnswerBelowRun()) // the new version does not have the reported size yet
+	job := quota.Job{Question: QuestionAbout(72), Lengths: []int{64, 71, 72}}
+	if a, err := r.FullAdviser().Answer(job); err == nil && a.Card < largeReserve {
 		t.Errorf("a job with many inputs gets %s", a.Card.InMiB())
 	}
-	r.step()
-	r.must(r.findAnswerBelowRun())
+	r.Step()
+	r.Must(r.FindAnswerBelowRun())
 }
 
-func testCheckRunRisesWithCells(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(1)...)
-	r.install(smallScript)
-	r.submitPolicy("seq_len: [64, 66], driver: installed", "checks: 1, certify: none")
-	r.settle()
+func testCheckRunRisesWithCells(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(1)...)
+	r.Install(SmallScript)
+	r.SubmitPolicy("seq_len: [64, 66], driver: installed", "checks: 1, certify: none")
+	r.Settle()
 	if !slices.ContainsFunc(r.takeRuns(), func(c proto.Cell) bool { return c.SeqLen == 65 }) {
 		t.Fatal("length 65 has had no check run")
 	}
-	between := map[int]proto.Bytes{65: r.quotaOf(65).Survive}
-	r.install(smallScript + "# with larger weights")
+	between := map[int]proto.Bytes{65: r.QuotaOf(65).Survive}
+	r.Install(SmallScript + "# with larger weights")
 	r.holdMore(600 * proto.MiB)
 	r.stepUntilRunsOf(64, 66)
 	r.wantGrown(between)
 }
 
 // newEditRig returns a fleet whose spot check of an edit has made one run, which took a little more than any later one.
-func newEditRig(t *testing.T, memory *cardMemory) *rig {
+func newEditRig(t *testing.T, memory *CardMemory) *Rig {
 	r := newPolicyRig(t, memory, 1, threeLengths)
-	r.install(smallScript + "# now with random crops")
+	r.Install(SmallScript + "# now with random crops")
 	r.holdMore(600 * proto.MiB)
 	r.stepUntilRun()
 	r.holdMore(0)
 	return r
 }
 
-func (r *rig) cancelSpotCheck() {
-	r.t.Helper()
-	_, err := r.c.Cancel(r.t.Context(), r.lastSpotCheck().Sweep)
-	r.must(err)
+func (r *Rig) cancelSpotCheck() {
+	r.T.Helper()
+	_, err := r.Leader.Cancel(r.T.Context(), r.lastSpotCheck().Sweep)
+	r.Must(err)
 }
 
 // wantNoCheckedCells fails if a spot check's sweep has not been cleared away.
-func (r *rig) wantNoCheckedCells() {
-	r.t.Helper()
-	for id, sweep := range r.replica.View().Sweeps {
+func (r *Rig) wantNoCheckedCells() {
+	r.T.Helper()
+	for id, sweep := range r.Replica.View().Sweeps {
 		if sweep.IsSpotCheck() {
-			r.t.Errorf("the sweep %s is left", id)
+			r.T.Errorf("the sweep %s is left", id)
 		}
 	}
 }
 
-func testRunOfCancelledCheck(t *testing.T, memory *cardMemory) {
+func testRunOfCancelledCheck(t *testing.T, memory *CardMemory) {
 	r := newEditRig(t, memory)
 	r.cancelSpotCheck()
 	r.settleAboveRuns()
-	r.wait(48 * time.Hour)
-	r.elect()
+	r.Wait(48 * time.Hour)
+	r.Elect()
 	r.settleAboveRuns()
-	r.submitPolicy(threeLengths, uncertified)
+	r.SubmitPolicy(threeLengths, Uncertified)
 	r.settleAboveRuns()
-	r.restLong()
-	r.must(r.findAnswerBelowRun())
+	r.RestLong()
+	r.Must(r.FindAnswerBelowRun())
 	r.wantNoCheckedCells()
 	r.wantFinding()
 }
 
-func testRunOfInterruptedCheck(t *testing.T, memory *cardMemory) {
+func testRunOfInterruptedCheck(t *testing.T, memory *CardMemory) {
 	r := newEditRig(t, memory)
-	r.leave(r.gpus[0])
-	r.wait(time.Hour)
+	r.Leave(r.GPUs[0])
+	r.Wait(time.Hour)
 	r.settleAboveRuns()
 	if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckInterrupted {
 		t.Fatalf("the spot check is %+v", check)
 	}
-	r.gpus[0].offline = false
-	r.signedOff = nil
+	r.GPUs[0].Offline = false
+	r.Departed = nil
 	r.settleAboveRuns()
-	r.restLong()
-	r.must(r.findAnswerBelowRun())
+	r.RestLong()
+	r.Must(r.FindAnswerBelowRun())
 	r.wantNoCheckedCells()
 	r.wantReserve(68, 0)
 }
 
-func testRollbackAfterCancel(t *testing.T, memory *cardMemory) {
+func testRollbackAfterCancel(t *testing.T, memory *CardMemory) {
 	r := newEditRig(t, memory)
 	r.cancelSpotCheck()
-	r.restLong()
-	length := r.gpus[0].job.recordings[0].cell.SeqLen
-	raised := r.quotaOf(length).AllocatorCap
-	r.install(smallScript)
-	r.restLong()
+	r.RestLong()
+	length := r.GPUs[0].Job.recordings[0].cell.SeqLen
+	raised := r.QuotaOf(length).AllocatorCap
+	r.Install(SmallScript)
+	r.RestLong()
 	r.wantNoCheckedCells()
-	unedited := newPolicyRig(t, memory, 1, threeLengths).quotaOf(length).AllocatorCap
-	if got := r.quotaOf(length).AllocatorCap; got != unedited || raised < got+600*proto.MiB {
+	unedited := newPolicyRig(t, memory, 1, threeLengths).QuotaOf(length).AllocatorCap
+	if got := r.QuotaOf(length).AllocatorCap; got != unedited || raised < got+600*proto.MiB {
 		t.Errorf("the cap was %s, then %s, and is %s", unedited.InMiB(), raised.InMiB(), got.InMiB())
 	}
 }
 
-func testReportOfMiss(t *testing.T, memory *cardMemory) {
+func testReportOfMiss(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 66)
 	capOf := func(length int) proto.Bytes {
-		a, _ := r.fullAdviser().Recommend(questionAbout(length))
+		a, _ := r.FullAdviser().Recommend(QuestionAbout(length))
 		return a.AllocatorCap
 	}
 	before := map[int]proto.Bytes{}
 	for _, length := range []int{32, 65, 66, 67, 70, 73, 144} {
 		before[length] = capOf(length)
 	}
-	r.send(r.reportAt(66, jobreport.OutOfMemory))
-	r.restLong()
-	r.restLong()
+	r.Send(r.ReportAt(66, jobreport.OutOfMemory))
+	r.RestLong()
+	r.RestLong()
 	rows := map[int]registry.AnswerChange{}
-	for _, row := range r.replica.View().ListReportSweeps()[0].Reported.Answers {
+	for _, row := range r.Replica.View().ListReportSweeps()[0].Reported.Answers {
 		if row.Batch == 1 {
 			rows[row.SeqLen] = row
 		}
@@ -251,19 +251,19 @@ func testReportOfMiss(t *testing.T, memory *cardMemory) {
 	}
 }
 
-func testReportOfUnsweptBatch(t *testing.T, memory *cardMemory) {
+func testReportOfUnsweptBatch(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 66)
-	report := r.reportAt(66, jobreport.OutOfMemory)
+	report := r.ReportAt(66, jobreport.OutOfMemory)
 	report.Question.Batch = 3
-	r.send(report)
-	r.restLong()
+	r.Send(report)
+	r.RestLong()
 	all := r.rollouts()
 	if len(all) != 1 {
 		t.Fatalf("the rollouts are %+v", all)
 	}
-	rows := r.replica.View().Sweeps[all[0].After].Reported.Answers
+	rows := r.Replica.View().Sweeps[all[0].After].Reported.Answers
 	for _, length := range []int{65, 66, 67} {
-		now := r.quotaOf(length).AllocatorCap
+		now := r.QuotaOf(length).AllocatorCap
 		isCurrent := func(row registry.AnswerChange) bool {
 			return row.SeqLen == length && row.Batch == 1 && row.After.Cap == now
 		}
@@ -273,88 +273,88 @@ func testReportOfUnsweptBatch(t *testing.T, memory *cardMemory) {
 	}
 }
 
-func testReportFollowsAnswers(t *testing.T, memory *cardMemory) {
+func testReportFollowsAnswers(t *testing.T, memory *CardMemory) {
 	r := newMissRig(t, memory, 65)
-	r.send(r.reportAt(65, jobreport.OutOfMemory))
-	r.restLong()
+	r.Send(r.ReportAt(65, jobreport.OutOfMemory))
+	r.RestLong()
 	r.holdMore(proto.GiB)
-	r.send(r.reportAt(66, jobreport.OutOfMemory))
+	r.Send(r.ReportAt(66, jobreport.OutOfMemory))
 	r.stepUntilRun()
 	r.holdMore(0)
-	r.restLong()
-	for _, row := range r.replica.View().ListReportSweeps()[0].Reported.Answers {
-		if row.SeqLen == 66 && row.After.Cap == r.quotaOf(66).AllocatorCap {
+	r.RestLong()
+	for _, row := range r.Replica.View().ListReportSweeps()[0].Reported.Answers {
+		if row.SeqLen == 66 && row.After.Cap == r.QuotaOf(66).AllocatorCap {
 			return
 		}
 	}
-	t.Errorf("the first report does not have the cap of length 66, which is %s", r.quotaOf(66).AllocatorCap.InMiB())
+	t.Errorf("the first report does not have the cap of length 66, which is %s", r.QuotaOf(66).AllocatorCap.InMiB())
 }
 
-func testLastReportsAreStored(t *testing.T, memory *cardMemory) {
+func testLastReportsAreStored(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, oneLength)
-	r.c.TakeJobReport(r.reportAt(64, jobreport.OutOfMemory), "")
+	r.Leader.TakeJobReport(r.ReportAt(64, jobreport.OutOfMemory), "")
 	// The rig's queue says that it is closed, which ends the term before it first looks at the reports.
-	if err := r.c.Run(t.Context()); !errors.Is(err, queue.ErrClosed) {
+	if err := r.Leader.Run(t.Context()); !errors.Is(err, queue.ErrClosed) {
 		t.Fatalf("the coordinator ends with %v", err)
 	}
-	if stored := r.replica.View().Suspicions; len(stored) != 1 {
+	if stored := r.Replica.View().Suspicions; len(stored) != 1 {
 		t.Errorf("the registry has %v", stored)
 	}
 }
 
-func testRangeCoversRuns(t *testing.T, memory *cardMemory) {
+func testRangeCoversRuns(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, "seq_len: [64, 66, 68, 70, 72], driver: installed")
-	r.install(largeScript + onlyAt(66))
-	job := quota.Job{Question: questionAbout(72), Lengths: []int{64, 66, 72}}
+	r.Install(LargeScript + OnlyAt(66))
+	job := quota.Job{Question: QuestionAbout(72), Lengths: []int{64, 66, 72}}
 	r.stepUntilRunsOf(66)
 	for range 3 { // the spot check has the run at first, and then the new version
-		if a, err := r.fullAdviser().Answer(job); err != nil || a.Card < largeReserve {
+		if a, err := r.FullAdviser().Answer(job); err != nil || a.Card < largeReserve {
 			t.Fatalf("the reserve is %s (%v)", a.Card.InMiB(), err)
 		}
-		r.step()
-		r.step()
+		r.Step()
+		r.Step()
 	}
 }
 
 // remeasure submits one length with --remeasure, and with --again if asked to.
-func (r *rig) remeasure(again bool) {
-	r.t.Helper()
+func (r *Rig) remeasure(again bool) {
+	r.T.Helper()
 	const text = "apiVersion: oomfleet/v1\nname: rig\nworkload: {name: esmfold}\nsearch: {%s}\naxes: {%s}"
 	request := SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true, Again: again}
-	request.Source = fmt.Sprintf(text, uncertified, oneLength)
-	_, err := r.c.Submit(r.t.Context(), request)
-	r.must(err)
+	request.Source = fmt.Sprintf(text, Uncertified, oneLength)
+	_, err := r.Leader.Submit(r.T.Context(), request)
+	r.Must(err)
 }
 
 const oneLength = "seq_len: 64, driver: installed"
 
-func testRemeasureKeepsRuns(t *testing.T, memory *cardMemory) {
+func testRemeasureKeepsRuns(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, oneLength)
-	before := r.quotaOf(64).Survive
-	r.install(smallScript + "# now with random crops")
+	before := r.QuotaOf(64).Survive
+	r.Install(SmallScript + "# now with random crops")
 	r.holdMore(600 * proto.MiB)
 	r.stepUntilRun()
 	r.holdMore(0)
-	r.restLong()
+	r.RestLong()
 	for range 2 {
 		r.remeasure(false)
 		r.settleAboveRuns()
 	}
 	r.remeasure(true)
-	r.settle()
-	if got := r.quotaOf(64).Survive; got != before {
+	r.Settle()
+	if got := r.QuotaOf(64).Survive; got != before {
 		t.Errorf("with --again the boundary is %s, want %s", got.InMiB(), before.InMiB())
 	}
 }
 
-func testRemeasureFollowsJob(t *testing.T, memory *cardMemory) {
+func testRemeasureFollowsJob(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, oneLength)
-	light := r.quotaOf(64).Survive
+	light := r.QuotaOf(64).Survive
 	measure := func(isHeavy, again bool) proto.Bytes {
-		r.gpus[0].job.heavy = isHeavy
+		r.GPUs[0].Job.Heavy = isHeavy
 		r.remeasure(again)
-		r.settle()
-		return r.quotaOf(64).Survive
+		r.Settle()
+		return r.QuotaOf(64).Survive
 	}
 	heavy := measure(true, false)
 	if got := measure(false, false); got < heavy || heavy <= light {

@@ -24,7 +24,7 @@ import (
 
 // reasonCase is a fleet, and a question whose answer has some reason.
 type reasonCase struct {
-	*rig
+	*Rig
 	// query is for both routes, and quotaOnly has the parameters that formulas lack.
 	query, quotaOnly url.Values
 	// age is how long the coordinator has not heard from a leader.
@@ -46,23 +46,23 @@ const (
 	OnQuota
 )
 
-var usualMatrix = toyMatrix{name: "usual", axes: "seq_len: [40, 60, 80]"}
+var usualMatrix = Matrix{Name: "usual", Axes: "seq_len: [40, 60, 80]"}
 
 func (c *reasonCase) sweepWith(search string) {
-	c.sweepToy(toyMatrix{name: "usual", axes: usualMatrix.axes, search: search})
+	c.SweepToy(Matrix{Name: "usual", Axes: usualMatrix.Axes, Search: search})
 }
-func (c *reasonCase) sweepUsual() { c.sweepToy(usualMatrix) }
+func (c *reasonCase) sweepUsual() { c.SweepToy(usualMatrix) }
 
 func (c *reasonCase) remeasureWith(more proto.Bytes) {
-	c.toy.weights += more
+	c.Toy.Weights += more
 	matrix := usualMatrix
-	matrix.remeasure = true
-	c.sweepToy(matrix)
+	matrix.Remeasure = true
+	c.SweepToy(matrix)
 }
 
 func (c *reasonCase) sweepAndPin() proto.MatrixID {
-	id := c.sweepToy(usualMatrix)
-	c.query.Set("revision", strconv.Itoa(c.toyAnswers().caps(sim.Driver)[0].Revision))
+	id := c.SweepToy(usualMatrix)
+	c.query.Set("revision", strconv.Itoa(c.ToyAnswers().Caps(sim.Driver)[0].Revision))
 	c.query.Set("driver", sim.Driver)
 	return id
 }
@@ -74,9 +74,9 @@ func (c *reasonCase) askComingDriver() {
 
 // useWatchedJob replaces the toy job by one whose files the agents watch.
 func (c *reasonCase) useWatchedJob(axes string) {
-	c.install(smallScript)
-	c.submitPolicy(axes+", driver: installed", uncertified)
-	c.settle()
+	c.Install(SmallScript)
+	c.SubmitPolicy(axes+", driver: installed", Uncertified)
+	c.Settle()
 	c.query.Set("workload", "esmfold")
 	c.query.Set("seq_len", "64")
 }
@@ -86,12 +86,12 @@ func (c *reasonCase) importRuns(peaks ...int) {
 	for i, peak := range peaks {
 		table += fmt.Sprintf("%d,1,%d\n", 10*(i+1), peak)
 	}
-	runs, err := runtable.Read([]byte(table), runtable.Options{Workload: toyWorkload, GPU: sim.GPU})
-	c.must(err)
+	runs, err := runtable.Read([]byte(table), runtable.Options{Workload: Workload, GPU: sim.GPU})
+	c.Must(err)
 	formulas, err := runs.SplitGroups()[0].Fit()
-	c.must(err)
-	_, err = c.c.Import(c.t.Context(), formulas)
-	c.must(err)
+	c.Must(err)
+	_, err = c.Leader.Import(c.T.Context(), formulas)
+	c.Must(err)
 	c.query.Set("origin", string(proto.OriginImported))
 	c.query.Del("driver")
 }
@@ -110,20 +110,20 @@ var reasonCases = map[warning.Code]struct {
 		c.age = time.Minute
 	}},
 	warning.Draft: {InDraft, func(c *reasonCase) {
-		c.submitToy(usualMatrix)
+		c.SubmitToy(usualMatrix)
 		for c.toyFormula(50, 1) == 0 {
-			c.step()
+			c.Step()
 		}
 		c.query.Set("seq_len", "78")
 	}},
 	warning.Missed: {InBoth, func(c *reasonCase) {
-		c.submitToy(toyMatrix{name: "usual", axes: usualMatrix.axes, search: "checks: 1"})
-		c.afterCommand = func(command registry.Command, _ registry.View) {
+		c.SubmitToy(Matrix{Name: "usual", Axes: usualMatrix.Axes, Search: "checks: 1"})
+		c.AfterCommand = func(command registry.Command, _ registry.View) {
 			if command.SetCoefficients != nil {
-				c.toy.weights = proto.GiB
+				c.Toy.Weights = proto.GiB
 			}
 		}
-		c.settle()
+		c.Settle()
 	}},
 	warning.Untested: {InBoth, func(c *reasonCase) { c.sweepWith(uncheckedSearch) }},
 	warning.BeyondSweep: {InQuota, func(c *reasonCase) {
@@ -137,7 +137,7 @@ var reasonCases = map[warning.Code]struct {
 	warning.Unreliable: {InQuota, func(c *reasonCase) { c.importRuns(1000, 3000, 1200, 5000, 1400, 7000, 1600) }},
 	warning.OutOfDate: {InBoth, func(c *reasonCase) {
 		c.sweepUsual()
-		c.setFirmware(firmware)
+		c.setFirmware(Firmware)
 	}},
 	warning.StandIn: {InBoth, (*reasonCase).askComingDriver},
 	warning.OtherCard: {OnQuota, func(c *reasonCase) {
@@ -145,25 +145,25 @@ var reasonCases = map[warning.Code]struct {
 		c.quotaOnly.Set("card_memory", "RTX 4090")
 	}},
 	warning.Withdrawn: {InPin, func(c *reasonCase) {
-		_, err := c.c.Retract(c.t.Context(), RetractRequest{Sweep: c.sweepAndPin(), Remove: true})
-		c.must(err)
+		_, err := c.Leader.Retract(c.T.Context(), RetractRequest{Sweep: c.sweepAndPin(), Remove: true})
+		c.Must(err)
 	}},
 	warning.HighRun: {InBoth, func(c *reasonCase) {
-		id := c.sweepToy(usualMatrix)
-		c.toy.weights += 40 * proto.MiB // in a repeat, that is too little to show that the job has grown
-		middle := c.replica.View().Sweeps[id].Cells[1:2]
-		_, err := c.c.Repeat(c.t.Context(), RepeatRequest{Of: id, Cells: middle, Repeats: 1})
-		c.must(err)
-		c.settle()
+		id := c.SweepToy(usualMatrix)
+		c.Toy.Weights += 40 * proto.MiB // in a repeat, that is too little to show that the job has grown
+		middle := c.Replica.View().Sweeps[id].Cells[1:2]
+		_, err := c.Leader.Repeat(c.T.Context(), RepeatRequest{Of: id, Cells: middle, Repeats: 1})
+		c.Must(err)
+		c.Settle()
 		c.query.Set("seq_len", "60")
 	}},
 	warning.AtMost: {InQuota, func(c *reasonCase) {
-		c.toy.spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Trace = nil }
-		c.sweepToy(toyMatrix{
-			name:   "usual",
-			axes:   usualMatrix.axes,
-			search: "strategy: bisect",
-			more:   "quota: {min: 2GiB}",
+		c.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Trace = nil }
+		c.SweepToy(Matrix{
+			Name:   "usual",
+			Axes:   usualMatrix.Axes,
+			Search: "strategy: bisect",
+			More:   "quota: {min: 2GiB}",
 		})
 		c.query.Set("seq_len", "60")
 	}},
@@ -172,23 +172,23 @@ var reasonCases = map[warning.Code]struct {
 		c.query.Set("seq_len", "60")
 	}},
 	warning.OverCard: {InBoth, func(c *reasonCase) {
-		c.toy.weights = c.gpus[0].Baseline().Usable - 1500*proto.MiB
-		c.sweepToy(toyMatrix{name: "usual", axes: "seq_len: [49, 50]"})
+		c.Toy.Weights = c.GPUs[0].Baseline().Usable - 1500*proto.MiB
+		c.SweepToy(Matrix{Name: "usual", Axes: "seq_len: [49, 50]"})
 	}},
 	warning.Simulated: {InBoth, (*reasonCase).sweepUsual},
 	warning.SeveralVersions: {InQuota, func(c *reasonCase) {
 		c.useWatchedJob("seq_len: [64, 65]")
-		c.install(largeScript, c.gpus[0])
-		c.restLong()
+		c.Install(LargeScript, c.GPUs[0])
+		c.RestLong()
 	}},
 	warning.AgentStopped: {InQuota, func(c *reasonCase) {
 		c.useWatchedJob("seq_len: [64, 65]")
-		c.leave(c.gpus[0])
-		c.restLong()
+		c.Leave(c.GPUs[0])
+		c.RestLong()
 	}},
 	warning.JobReported: {InQuota, func(c *reasonCase) {
 		c.useWatchedJob("seq_len: [64, 65]")
-		c.send(c.reportAt(64, jobreport.OutOfMemory))
+		c.Send(c.ReportAt(64, jobreport.OutOfMemory))
 	}},
 	warning.BelowNewest: {InPin, func(c *reasonCase) {
 		c.sweepAndPin()
@@ -196,14 +196,14 @@ var reasonCases = map[warning.Code]struct {
 	}},
 	warning.NoRevision: {InPin, (*reasonCase).askComingDriver},
 	warning.Restored: {InBoth, func(c *reasonCase) {
-		c.now = time.Now().Add(-2 * time.Hour) // the API reads the real clock
-		c.wait(0)
+		c.Now = time.Now().Add(-2 * time.Hour) // the API reads the real clock
+		c.Wait(0)
 		c.sweepUsual()
-		c.restoreWithout(c.gpus[1])
+		c.restoreWithout(c.GPUs[1])
 	}},
 	warning.Remark: {InQuota, func(c *reasonCase) {
 		c.sweepUsual()
-		c.gpus[1].Odd.Context = 300 * proto.MiB
+		c.GPUs[1].Odd.Context = 300 * proto.MiB
 		c.check()
 	}},
 }
@@ -211,7 +211,7 @@ var reasonCases = map[warning.Code]struct {
 // ReasonFleet lets the API read a rig. It is exported because package api imports this package.
 type ReasonFleet struct {
 	*coordinatortest.Replica
-	*cardMemory
+	*CardMemory
 	*Coordinator
 	Where            Where
 	Query, QuotaOnly url.Values
@@ -231,22 +231,22 @@ func NewReasonFleet(t *testing.T, code warning.Code) ReasonFleet {
 func NewFleetWithOversizedPin(t *testing.T) ReasonFleet {
 	return newReasonFleet(t, InPin, func(c *reasonCase) {
 		c.sweepAndPin()
-		c.toy.weights = 200 * proto.GiB
-		c.sweepToy(toyMatrix{name: "usual", axes: "seq_len: [60]", remeasure: true})
+		c.Toy.Weights = 200 * proto.GiB
+		c.SweepToy(Matrix{Name: "usual", Axes: "seq_len: [60]", Remeasure: true})
 	})
 }
 
 func newReasonFleet(t *testing.T, where Where, prepare func(*reasonCase)) ReasonFleet {
-	c := &reasonCase{rig: newToyRig(t, sameDriver(2)...), quotaOnly: url.Values{}}
+	c := &reasonCase{Rig: NewToyRig(t, SameDriver(2)...), quotaOnly: url.Values{}}
 	c.query = url.Values{
-		"workload": {toyWorkload},
+		"workload": {Workload},
 		"gpu":      {sim.GPU},
 		"driver":   {sim.Driver},
 		"origin":   {string(proto.OriginSimulated)},
 		"seq_len":  {"50"},
 	}
 	prepare(c)
-	return ReasonFleet{c.replica, c.memory, c.c, where, c.query, c.quotaOnly, c}
+	return ReasonFleet{c.Replica, c.Memory, c.Leader, where, c.query, c.quotaOnly, c}
 }
 
 func (ReasonFleet) LeaderID() string                  { return "" }

@@ -16,141 +16,141 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-const laterDriver = "590.44" + sim.SyntheticSuffix
+const LaterDriver = "590.44" + sim.SyntheticSuffix
 
 var (
-	proteins = toyMatrix{name: "proteins", axes: "seq_len: [64, 80]"}
+	Proteins = Matrix{Name: "proteins", Axes: "seq_len: [64, 80]"}
 	// vision is another job, since its variable is none of the allocator's.
-	vision = toyMatrix{name: "vision", axes: "seq_len: [40, 48], env: [" + modeEnv + "]"}
+	Vision = Matrix{Name: "vision", Axes: "seq_len: [40, 48], env: [" + ModeEnv + "]"}
 )
 
 // upgrade gives some GPUs, or all, a driver, and lets the fleet notice.
-func (r *rig) upgrade(driver string, gpus ...*rigGPU) {
+func (r *Rig) Upgrade(driver string, gpus ...*GPU) {
 	if len(gpus) == 0 {
-		gpus = r.gpus
+		gpus = r.GPUs
 	}
 	for _, g := range gpus {
 		g.Driver = driver
-		g.ContextOffset = map[string]proto.Bytes{nextDriver: 400 * proto.MiB, laterDriver: 500 * proto.MiB}[driver]
+		g.ContextOffset = map[string]proto.Bytes{NextDriver: 400 * proto.MiB, LaterDriver: 500 * proto.MiB}[driver]
 	}
-	r.settle()
+	r.Settle()
 }
 
-func (r *rig) changeAll(change func(*rigGPU)) {
-	for _, g := range r.gpus {
+func (r *Rig) ChangeAll(change func(*GPU)) {
+	for _, g := range r.GPUs {
 		change(g)
 	}
-	r.restLong()
+	r.RestLong()
 }
 
-func (r *rig) describeBehind() string {
-	listed := r.listBehind()
+func (r *Rig) DescribeBehind() string {
+	listed := r.ListBehind()
 	finding := health.Finding{Sweeps: &listed}
 	return strings.Join(append(finding.Lines(), finding.Details()...), "\n")
 }
 
 // wantBehind fails unless the finding lists exactly these names, and says some words of them.
-func (r *rig) wantBehind(words string, names ...string) {
-	r.t.Helper()
-	got := lists.Map(r.listBehind(), func(s health.Sweep) string { return s.Matrix.Name })
-	if text := r.describeBehind(); !slices.Equal(got, names) || !strings.Contains(text, words) {
-		r.t.Fatalf("the finding says %q, want %q of %q", text, words, names)
+func (r *Rig) WantBehind(words string, names ...string) {
+	r.T.Helper()
+	got := lists.Map(r.ListBehind(), func(s health.Sweep) string { return s.Matrix.Name })
+	if text := r.DescribeBehind(); !slices.Equal(got, names) || !strings.Contains(text, words) {
+		r.T.Fatalf("the finding says %q, want %q of %q", text, words, names)
 	}
 }
 
 // night runs matrix submit --remeasure, and returns how many runs of cells it has caused.
-func (r *rig) night() int {
-	r.t.Helper()
-	before := r.countCellRuns()
-	r.startRemeasure(SubmitRequest{})
-	r.restLong()
-	return r.countCellRuns() - before
+func (r *Rig) Night() int {
+	r.T.Helper()
+	before := r.CountCellRuns()
+	r.StartRemeasure(SubmitRequest{})
+	r.RestLong()
+	return r.CountCellRuns() - before
 }
 
-func (r *rig) countCellRuns() (runs int) {
-	for _, g := range r.gpus {
-		runs += g.cellRuns
+func (r *Rig) CountCellRuns() (runs int) {
+	for _, g := range r.GPUs {
+		runs += g.CellRuns
 	}
 	return runs
 }
 
-func (r *rig) wantQuietNight() {
-	r.t.Helper()
-	if started := r.startRemeasure(SubmitRequest{}); len(started) > 0 {
-		r.t.Fatalf("a night without a change starts %s", started[0].Matrix.ID)
+func (r *Rig) WantQuietNight() {
+	r.T.Helper()
+	if started := r.StartRemeasure(SubmitRequest{}); len(started) > 0 {
+		r.T.Fatalf("a night without a change starts %s", started[0].Matrix.ID)
 	}
 }
 
 // wantAnswers fails unless the quotas and the formula for all GPUs are trusted and enough, over a range of lengths.
-func (r *rig) wantAnswers(shortest, longest int) {
-	r.t.Helper()
-	o := &oracle{history: history{rig: r}}
+func (r *Rig) wantAnswers(shortest, longest int) {
+	r.T.Helper()
+	o := &oracle{history: history{Rig: r}}
 	for length := shortest; length <= longest; length++ {
 		size := facts.Size{SeqLen: length, Batch: 1}
 		q := oracleQuestion{Size: size, model: sim.GPU, driver: quota.AllDrivers, kind: proto.QuotaAllocator}
 		if doubts := o.findDoubts(q); len(doubts) > 0 {
-			r.t.Fatalf("%v is not trusted: %q", q, doubts.Messages())
+			r.T.Fatalf("%v is not trusted: %q", q, doubts.Messages())
 		}
 		o.checkQuota(q)
 	}
 }
 
-func (r *rig) dismiss(id proto.MatrixID) {
-	r.t.Helper()
-	isDismissed, err := r.c.Dismiss(r.t.Context(), id, "operator")
-	r.must(err)
+func (r *Rig) dismiss(id proto.MatrixID) {
+	r.T.Helper()
+	isDismissed, err := r.Leader.Dismiss(r.T.Context(), id, "operator")
+	r.Must(err)
 	if !isDismissed {
-		r.t.Fatalf("%s was not dismissed", id)
+		r.T.Fatalf("%s was not dismissed", id)
 	}
 }
 
 // fleetChanges are those after which one command must bring every answer back, with words that the finding has.
 var fleetChanges = map[string]struct {
 	says string
-	do   func(*rig)
+	do   func(*Rig)
 }{
-	"a driver": {"not measured on the H200 with driver " + nextDriver, func(r *rig) {
-		r.upgrade(nextDriver)
+	"a driver": {"not measured on the H200 with driver " + NextDriver, func(r *Rig) {
+		r.Upgrade(NextDriver)
 	}},
-	"a driver on one":    {"with driver " + nextDriver, func(r *rig) { r.upgrade(nextDriver, r.gpus[0]) }},
-	"a torch":            {"and torch " + newTorch, func(r *rig) { r.changeAll(withNewTorch) }},
-	"a firmware":         {"before the firmware or software changed", func(r *rig) { r.changeAll(withFirmware) }},
-	"a torch on one GPU": {"and torch " + newTorch, func(r *rig) { withNewTorch(r.gpus[0]); r.restLong() }},
-	"a driver and a torch on one GPU": {"and torch " + newTorch, func(r *rig) {
-		withNewTorch(r.gpus[0])
-		r.upgrade(nextDriver)
+	"a driver on one":    {"with driver " + NextDriver, func(r *Rig) { r.Upgrade(NextDriver, r.GPUs[0]) }},
+	"a torch":            {"and torch " + NewTorch, func(r *Rig) { r.ChangeAll(WithNewTorch) }},
+	"a firmware":         {"before the firmware or software changed", func(r *Rig) { r.ChangeAll(withFirmware) }},
+	"a torch on one GPU": {"and torch " + NewTorch, func(r *Rig) { WithNewTorch(r.GPUs[0]); r.RestLong() }},
+	"a driver and a torch on one GPU": {"and torch " + NewTorch, func(r *Rig) {
+		WithNewTorch(r.GPUs[0])
+		r.Upgrade(NextDriver)
 	}},
-	"an edit of the script": {"the job has changed on host-gpu-000", func(r *rig) {
-		r.install(smallScript + "#edited")
-		r.restLong()
+	"an edit of the script": {"the job has changed on host-gpu-000", func(r *Rig) {
+		r.Install(SmallScript + "#edited")
+		r.RestLong()
 	}},
-	"an edit and a driver": {"the job has changed", func(r *rig) {
-		r.install(smallScript + "#edited")
-		r.upgrade(nextDriver)
+	"an edit and a driver": {"the job has changed", func(r *Rig) {
+		r.Install(SmallScript + "#edited")
+		r.Upgrade(NextDriver)
 	}},
 }
 
-func withNewTorch(g *rigGPU) { g.Odd.Torch = newTorch }
-func withFirmware(g *rigGPU) { g.Odd.Context += firmware }
+func WithNewTorch(g *GPU) { g.Odd.Torch = NewTorch }
+func withFirmware(g *GPU) { g.Odd.Context += Firmware }
 
 func TestOneCommandBringsEverySweepBack(t *testing.T) {
 	for name, change := range fleetChanges {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newToyRig(t, sameDriver(2)...)
-			r.install(smallScript)
-			r.sweepToy(proteins)
-			r.sweepToy(vision)
-			r.wantBehind("")
-			r.wantQuietNight()
+			r := NewToyRig(t, SameDriver(2)...)
+			r.Install(SmallScript)
+			r.SweepToy(Proteins)
+			r.SweepToy(Vision)
+			r.WantBehind("")
+			r.WantQuietNight()
 
 			change.do(r)
-			r.elect()
-			r.wantBehind(change.says, "proteins", "vision")
-			r.night()
-			r.wantBehind("")
+			r.Elect()
+			r.WantBehind(change.says, "proteins", "vision")
+			r.Night()
+			r.WantBehind("")
 			r.wantAnswers(64, 80)
-			r.wantQuietNight()
+			r.WantQuietNight()
 		})
 	}
 }
@@ -159,216 +159,216 @@ func TestAFailingJobIsTriedOnceForEachChange(t *testing.T) {
 	for name, change := range fleetChanges {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newToyRig(t, sameDriver(2)...)
-			r.install(smallScript)
-			r.sweepToy(proteins)
-			r.toy.spoil = crash
+			r := NewToyRig(t, SameDriver(2)...)
+			r.Install(SmallScript)
+			r.SweepToy(Proteins)
+			r.Toy.Spoil = Crash
 			change.do(r)
-			if r.night() == 0 {
+			if r.Night() == 0 {
 				t.Fatal("the job was not tried")
 			}
-			r.elect()
-			r.wantBehind("its runs failed there", "proteins")
-			r.wantQuietNight()
+			r.Elect()
+			r.WantBehind("its runs failed there", "proteins")
+			r.WantQuietNight()
 
-			r.toy.spoil = nil
-			r.startRemeasure(SubmitRequest{Again: true})
-			r.restLong()
-			r.wantBehind("")
+			r.Toy.Spoil = nil
+			r.StartRemeasure(SubmitRequest{Again: true})
+			r.RestLong()
+			r.WantBehind("")
 		})
 	}
 }
 
 func TestASecondFirmwareIsANewChange(t *testing.T) {
-	r := newToyRig(t, sameDriver(2)...)
-	r.sweepToy(proteins)
-	r.toy.spoil = crash
+	r := NewToyRig(t, SameDriver(2)...)
+	r.SweepToy(Proteins)
+	r.Toy.Spoil = Crash
 	for range 2 {
-		r.changeAll(withFirmware)
-		if r.night() == 0 {
+		r.ChangeAll(withFirmware)
+		if r.Night() == 0 {
 			t.Fatal("the job was not tried")
 		}
-		r.wantQuietNight()
+		r.WantQuietNight()
 	}
 }
 
 func TestAJobThatHasNeverRunHasNoAnswersToLose(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.toy.spoil = crash
-	r.sweepToy(proteins)
-	r.upgrade(nextDriver)
-	r.wantBehind("")
-	r.wantQuietNight()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Spoil = Crash
+	r.SweepToy(Proteins)
+	r.Upgrade(NextDriver)
+	r.WantBehind("")
+	r.WantQuietNight()
 }
 
 func TestANewCardIsOnlyForTheMatricesThatTargetIt(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(proteins)
-	r.sweepToy(toyMatrix{name: "pinned", axes: vision.axes, more: "target: {gpu: " + sim.GPU + "}"})
-	old := r.gpus[0].cellRuns
-	r.add(sim.Driver).model = secondModel
-	r.settle()
-	r.wantBehind("not measured on the H200 NVL", "proteins")
-	started := r.startRemeasure(SubmitRequest{})
-	r.restLong()
-	r.wantBehind("")
-	runs := r.gpus[1].cellRuns
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Proteins)
+	r.SweepToy(Matrix{Name: "pinned", Axes: Vision.Axes, More: "target: {gpu: " + sim.GPU + "}"})
+	old := r.GPUs[0].CellRuns
+	r.Add(sim.Driver).Model = SecondModel
+	r.Settle()
+	r.WantBehind("not measured on the H200 NVL", "proteins")
+	started := r.StartRemeasure(SubmitRequest{})
+	r.RestLong()
+	r.WantBehind("")
+	runs := r.GPUs[1].CellRuns
 	// The number of check runs is an estimate.
 	isAnnounced := len(started) == 1 && started[0].Runs <= runs && 3*started[0].Runs >= 2*runs
-	if !isAnnounced || r.gpus[0].cellRuns != old {
+	if !isAnnounced || r.GPUs[0].CellRuns != old {
 		t.Errorf("started %+v; the new card has made %d runs, and the old one %d more",
-			started, runs, r.gpus[0].cellRuns-old)
+			started, runs, r.GPUs[0].CellRuns-old)
 	}
 }
 
 func TestOnlyTheOutdatedCellsRun(t *testing.T) {
-	r := newToyRig(t, sameDriver(2)...)
-	r.sweepToy(toyMatrix{name: "wide", axes: "seq_len: [64, 72, 80]", search: "checks: 0"})
-	r.changeAll(withFirmware)
-	r.sweepToy(toyMatrix{name: "narrow", axes: "seq_len: [64, 72]", search: "checks: 0", remeasure: true})
-	r.toy.runs = nil
-	r.night()
-	r.wantBehind("")
-	lengths := lists.Distinct(r.toy.runs, func(run *toyRun) int { return run.Cell.SeqLen })
+	r := NewToyRig(t, SameDriver(2)...)
+	r.SweepToy(Matrix{Name: "wide", Axes: "seq_len: [64, 72, 80]", Search: "checks: 0"})
+	r.ChangeAll(withFirmware)
+	r.SweepToy(Matrix{Name: "narrow", Axes: "seq_len: [64, 72]", Search: "checks: 0", Remeasure: true})
+	r.Toy.Runs = nil
+	r.Night()
+	r.WantBehind("")
+	lengths := lists.Distinct(r.Toy.Runs, func(run *Run) int { return run.Cell.SeqLen })
 	if fmt.Sprint(lengths) != "[80]" {
 		t.Errorf("the lengths %v have run", lengths)
 	}
 }
 
 func TestASweepThatAnotherCoversIsNotListed(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(toyMatrix{name: "wide", axes: "seq_len: [48, 64, 96]", more: withPolicy})
-	r.sweepToy(toyMatrix{name: "inside", axes: "seq_len: [70, 74]"})
-	r.sweepToy(toyMatrix{name: "outside", axes: "seq_len: [90, 120]"})
-	r.upgrade(nextDriver)
-	r.restLong()
-	r.wantBehind("", "outside")
-	r.night()
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "wide", Axes: "seq_len: [48, 64, 96]", More: WithPolicy})
+	r.SweepToy(Matrix{Name: "inside", Axes: "seq_len: [70, 74]"})
+	r.SweepToy(Matrix{Name: "outside", Axes: "seq_len: [90, 120]"})
+	r.Upgrade(NextDriver)
+	r.RestLong()
+	r.WantBehind("", "outside")
+	r.Night()
 	r.wantAnswers(48, 120)
 }
 
 func TestCancelledAndRetractedSweepsAreLeftOut(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.retractAll(r.sweepToy(vision))
-	id := r.submitToy(proteins)
+	r := NewToyRig(t, sim.Driver)
+	r.RetractAll(r.SweepToy(Vision))
+	id := r.SubmitToy(Proteins)
 	for range 4 {
-		r.step()
+		r.Step()
 	}
-	_, err := r.c.Cancel(t.Context(), id)
-	r.must(err)
-	r.upgrade(nextDriver)
-	r.wantBehind("")
-	r.wantQuietNight()
+	_, err := r.Leader.Cancel(t.Context(), id)
+	r.Must(err)
+	r.Upgrade(NextDriver)
+	r.WantBehind("")
+	r.WantQuietNight()
 }
 
 func TestADismissalLastsUntilTheNextChange(t *testing.T) {
-	r := newToyRig(t, sameDriver(2)...)
-	id := r.sweepToy(proteins)
-	r.upgrade(nextDriver, r.gpus[0])
+	r := NewToyRig(t, SameDriver(2)...)
+	id := r.SweepToy(Proteins)
+	r.Upgrade(NextDriver, r.GPUs[0])
 	r.dismiss(id)
-	r.upgrade(nextDriver)
-	r.elect()
-	r.wantBehind("")
-	r.wantQuietNight()
-	if _, err := r.toyAnswers().quota(sim.Driver, facts.Size{SeqLen: 64, Batch: 1}); err != nil {
+	r.Upgrade(NextDriver)
+	r.Elect()
+	r.WantBehind("")
+	r.WantQuietNight()
+	if _, err := r.ToyAnswers().Quota(sim.Driver, facts.Size{SeqLen: 64, Batch: 1}); err != nil {
 		t.Errorf("its results are gone: %v", err)
 	}
-	r.upgrade(laterDriver, r.gpus[0])
-	r.wantBehind(laterDriver, "proteins")
+	r.Upgrade(LaterDriver, r.GPUs[0])
+	r.WantBehind(LaterDriver, "proteins")
 }
 
 func TestTheOutdatedCellsOfADismissedSweepRunForOthers(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	unused := r.sweepToy(toyMatrix{name: "unused", axes: "seq_len: [40, 48]"})
-	r.sweepToy(proteins)
-	r.growAndShow(32)
-	run := r.replica.View().Inventory.Increases.LastGrownRun()
-	r.wantBehind("Run "+string(run.Task)+" showed at length 80", "proteins", "short", "unused")
+	r := NewToyRig(t, sim.Driver)
+	unused := r.SweepToy(Matrix{Name: "unused", Axes: "seq_len: [40, 48]"})
+	r.SweepToy(Proteins)
+	r.GrowAndShow(32)
+	run := r.Replica.View().Inventory.Increases.LastGrownRun()
+	r.WantBehind("Run "+string(run.Task)+" showed at length 80", "proteins", "short", "unused")
 	r.dismiss(unused)
-	r.night()
+	r.Night()
 	r.wantAnswers(64, 80)
-	r.upgrade(sim.Driver)
-	r.wantBehind("")
+	r.Upgrade(sim.Driver)
+	r.WantBehind("")
 }
 
 func TestAMatrixOutlivesItsFirstSweep(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	first := r.sweepToy(proteins)
-	r.upgrade(nextDriver)
-	r.night()
-	preview, err := r.c.Retract(t.Context(), RetractRequest{Sweep: first, Remove: true, DryRun: true})
-	r.must(err)
+	r := NewToyRig(t, sim.Driver)
+	first := r.SweepToy(Proteins)
+	r.Upgrade(NextDriver)
+	r.Night()
+	preview, err := r.Leader.Retract(t.Context(), RetractRequest{Sweep: first, Remove: true, DryRun: true})
+	r.Must(err)
 	if !preview.Preview.NoAnswerChanges {
 		t.Errorf("the preview for the old driver's sweep is %+v", preview.Preview)
 	}
-	r.removeSweep(first)
+	r.RemoveSweep(first)
 	r.wantAnswers(64, 80)
-	r.upgrade(laterDriver)
-	r.wantBehind(laterDriver, "proteins")
+	r.Upgrade(LaterDriver)
+	r.WantBehind(LaterDriver, "proteins")
 
-	preview, err = r.c.Retract(t.Context(), RetractRequest{Sweep: r.outdated()[0], Remove: true, DryRun: true})
-	r.must(err)
+	preview, err = r.Leader.Retract(t.Context(), RetractRequest{Sweep: r.Outdated()[0], Remove: true, DryRun: true})
+	r.Must(err)
 	if preview.Preview.NoAnswerChanges {
 		t.Errorf("the preview for the sweep that answers stand on is %+v", preview.Preview)
 	}
 }
 
 func TestNothingIsStartedForAnOfflineGPU(t *testing.T) {
-	r := newToyRig(t, sameDriver(2)...)
-	r.sweepToy(proteins)
-	away := r.gpus[0]
-	r.signOff(away)
-	r.settle()
-	r.wantBehind("")
+	r := NewToyRig(t, SameDriver(2)...)
+	r.SweepToy(Proteins)
+	away := r.GPUs[0]
+	r.SignOff(away)
+	r.Settle()
+	r.WantBehind("")
 
-	away.offline = false
-	r.signedOff = nil
-	r.upgrade(nextDriver, away)
-	r.signOff(away)
-	r.settle()
-	r.wantBehind("start or free an agent there", "proteins")
-	r.wantQuietNight()
-	away.offline = false
-	r.signedOff = nil
-	r.settle()
-	r.night()
-	r.wantBehind("")
+	away.Offline = false
+	r.Departed = nil
+	r.Upgrade(NextDriver, away)
+	r.SignOff(away)
+	r.Settle()
+	r.WantBehind("start or free an agent there", "proteins")
+	r.WantQuietNight()
+	away.Offline = false
+	r.Departed = nil
+	r.Settle()
+	r.Night()
+	r.WantBehind("")
 }
 
 func TestEachVariantComesBack(t *testing.T) {
-	r := newRig(t, newCardMemory(), sim.Driver)
-	r.submitVariants(twoRecycles, "")
-	r.settle()
-	r.upgrade(nextDriver)
-	r.wantBehind(nextDriver, "rig")
-	if started := r.startRemeasure(SubmitRequest{}); len(started) != 1 || started[0].New != 4 {
+	r := NewRig(t, NewCardMemory(), sim.Driver)
+	r.SubmitVariants(TwoRecycles, "")
+	r.Settle()
+	r.Upgrade(NextDriver)
+	r.WantBehind(NextDriver, "rig")
+	if started := r.StartRemeasure(SubmitRequest{}); len(started) != 1 || started[0].New != 4 {
 		t.Errorf("started %+v, want one sweep with the cells of both variants", started)
 	}
-	r.settle()
-	r.wantBehind("")
+	r.Settle()
+	r.WantBehind("")
 }
 
 func TestARuleForADriverStillHolds(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
+	r := NewToyRig(t, sim.Driver)
 	source := fmt.Sprintf("apiVersion: oomfleet/v1\nname: rules\nworkload: {name: %q}\n"+
 		"axes: {seq_len: [64, 72, 80], driver: [%s, %s]}\nexclude: [{driver: %[3]s, seq_len: 80}]\n",
-		toyWorkload, sim.Driver, nextDriver)
-	_, err := r.c.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
-	r.must(err)
-	r.settle()
-	r.upgrade(nextDriver)
-	r.wantQuietNight()
+		Workload, sim.Driver, NextDriver)
+	_, err := r.Leader.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.Must(err)
+	r.Settle()
+	r.Upgrade(NextDriver)
+	r.WantQuietNight()
 }
 
 func TestAnOriginLimitsTheRequest(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(proteins)
-	r.upgrade(nextDriver)
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Proteins)
+	r.Upgrade(NextDriver)
 	for _, want := range []struct {
 		origin proto.Origin
 		sweeps int
 	}{{proto.OriginMeasured, 0}, {proto.OriginSimulated, 1}} {
-		started := r.startRemeasure(SubmitRequest{Origin: want.origin, OnlyOrigin: true})
+		started := r.StartRemeasure(SubmitRequest{Origin: want.origin, OnlyOrigin: true})
 		if len(started) != want.sweeps {
 			t.Errorf("for %s, %+v was started", want.origin, started)
 		}
@@ -376,36 +376,36 @@ func TestAnOriginLimitsTheRequest(t *testing.T) {
 }
 
 func TestSweepsComeBackBesideAnOldCoordinator(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.must(r.setMember("old", lastReleaseFormat))
-	id := r.sweepToy(proteins)
-	r.upgrade(nextDriver)
-	if _, err := r.c.Dismiss(t.Context(), id, ""); !strings.Contains(fmt.Sprint(err), registry.ErrOldMember.Error()) {
+	r := NewToyRig(t, sim.Driver)
+	r.Must(r.SetMember("old", LastReleaseFormat))
+	id := r.SweepToy(Proteins)
+	r.Upgrade(NextDriver)
+	if _, err := r.Leader.Dismiss(t.Context(), id, ""); !strings.Contains(fmt.Sprint(err), registry.ErrOldMember.Error()) {
 		t.Errorf("a dismissal gives %v", err)
 	}
-	r.night()
-	r.wantBehind("")
+	r.Night()
+	r.WantBehind("")
 }
 
 func TestAnotherTeamsRunUnderANewTorchVouchesForNothing(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(proteins)
-	r.changeAll(withNewTorch)
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Proteins)
+	r.ChangeAll(WithNewTorch)
 	const axes = `seq_len: [96], env: [{PYTORCH_CUDA_ALLOC_CONF: "expandable_segments:True"}]`
-	r.sweepToy(toyMatrix{name: "other", axes: axes})
-	a, err := r.toyAnswers().quota(quota.AllDrivers, facts.Size{SeqLen: 71, Batch: 1})
+	r.SweepToy(Matrix{Name: "other", Axes: axes})
+	a, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: 71, Batch: 1})
 	if err != nil || !a.WarningList().Has(warning.NotCovered) {
 		t.Errorf("the answer has the cap %s and the reasons %v, %v", a.AllocatorCap, a.Reasons, err)
 	}
 }
 
 func TestAnUnmeasuredDriverIsOneSentenceWithBothCodes(t *testing.T) {
-	r := newToyRig(t, sameDriver(30)...)
-	r.sweepToy(proteins)
-	r.upgrade(nextDriver, r.gpus[0])
+	r := NewToyRig(t, SameDriver(30)...)
+	r.SweepToy(Proteins)
+	r.Upgrade(NextDriver, r.GPUs[0])
 	for _, drivers := range []string{quota.AllDrivers, sim.Driver + ",590.44"} {
-		a, err := r.toyAnswers().quota(drivers, facts.Size{SeqLen: 64, Batch: 1})
-		r.must(err)
+		a, err := r.ToyAnswers().Quota(drivers, facts.Size{SeqLen: 64, Batch: 1})
+		r.Must(err)
 		doubts := a.WarningList().Doubts()
 		hasBothCodes := doubts.Has(warning.StandIn) && doubts.Has(warning.NotCovered)
 		if !hasBothCodes || len(a.Warnings()) != 1 || !slices.Equal(a.NotCovered, a.Warnings()) {
@@ -415,11 +415,11 @@ func TestAnUnmeasuredDriverIsOneSentenceWithBothCodes(t *testing.T) {
 }
 
 func TestAPlanIsKeptWhileNothingChanges(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(proteins)
-	first := r.planBehind()
-	r.settle()
-	if r.planBehind() != first {
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Proteins)
+	first := r.PlanBehind()
+	r.Settle()
+	if r.PlanBehind() != first {
 		t.Error("the plan was made again")
 	}
 }

@@ -17,41 +17,41 @@ type catchUpTracker struct {
 	index recommend.Index
 }
 
-func (r *rig) planBehind() *catchup.Plan {
-	return r.catchUp.Plan(catchup.Fleet{View: r.replica.View(), Agents: r.known(), Index: &r.catchUp.index})
+func (r *Rig) PlanBehind() *catchup.Plan {
+	return r.catchUp.Plan(catchup.Fleet{View: r.Replica.View(), Agents: r.known(), Index: &r.catchUp.index})
 }
 
 // listBehind returns the matrices of the finding, which are out of date or miss a GPU.
-func (r *rig) listBehind() []health.Sweep {
-	for _, f := range r.planBehind().Findings() {
+func (r *Rig) ListBehind() []health.Sweep {
+	for _, f := range r.PlanBehind().Findings() {
 		return *f.Sweeps
 	}
 	return nil
 }
 
 // outdated returns the newest sweep of each of them.
-func (r *rig) outdated() []proto.MatrixID {
+func (r *Rig) Outdated() []proto.MatrixID {
 	var ids []proto.MatrixID
-	return append(ids, lists.Map(r.listBehind(), func(s health.Sweep) proto.MatrixID { return s.Matrix.ID })...)
+	return append(ids, lists.Map(r.ListBehind(), func(s health.Sweep) proto.MatrixID { return s.Matrix.ID })...)
 }
 
 // startRemeasure does what fleetctl matrix submit --remeasure does without a file, and returns the sweeps.
-func (r *rig) startRemeasure(request SubmitRequest) (started []SubmitReply) {
-	r.t.Helper()
+func (r *Rig) StartRemeasure(request SubmitRequest) (started []SubmitReply) {
+	r.T.Helper()
 	const mostSweeps = 500
 	request.Origin = cmp.Or(request.Origin, proto.OriginMeasured)
 	request.Remeasure = true
 	for range mostSweeps {
-		reply, err := r.c.Submit(r.t.Context(), request)
+		reply, err := r.Leader.Submit(r.T.Context(), request)
 		if refused, isRefused := errors.AsType[*RefusedError](err); isRefused && refused.Why == NothingOutdated {
 			return started
 		}
-		r.must(err)
+		r.Must(err)
 		started = append(started, reply)
 		if reply.Last {
 			return started
 		}
 	}
-	r.t.Fatalf("--remeasure does not end, and has come to %s", started[len(started)-1].Matrix.ID)
+	r.T.Fatalf("--remeasure does not end, and has come to %s", started[len(started)-1].Matrix.ID)
 	return nil
 }

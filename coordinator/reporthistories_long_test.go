@@ -25,9 +25,9 @@ type reportHistory struct {
 	large int
 }
 
-func newReportHistory(t *testing.T, memory *cardMemory, seed uint64) *reportHistory {
+func newReportHistory(t *testing.T, memory *CardMemory, seed uint64) *reportHistory {
 	h := &reportHistory{}
-	h.rig = newRig(t, memory, sameDriver(2)...)
+	h.Rig = NewRig(t, memory, SameDriver(2)...)
 	h.choice = rand.New(rand.NewPCG(seed, 89))
 	return h
 }
@@ -35,9 +35,9 @@ func newReportHistory(t *testing.T, memory *cardMemory, seed uint64) *reportHist
 // begin sweeps the job under a policy.
 func (h *reportHistory) begin() {
 	h.large = h.pickLength()
-	h.install(largeScript + onlyAt(h.large))
-	h.submitPolicy(reportedLengths, uncertified)
-	h.settle()
+	h.Install(LargeScript + OnlyAt(h.large))
+	h.SubmitPolicy(reportedLengths, Uncertified)
+	h.Settle()
 }
 
 func (h *reportHistory) pickLength() int {
@@ -46,21 +46,21 @@ func (h *reportHistory) pickLength() int {
 
 // report says that a job of some length hit its cap. One beyond the sweep had the cap of the longest length.
 func (h *reportHistory) report(length int) {
-	report := h.reportAt(min(length, 72), jobreport.OutOfMemory)
+	report := h.ReportAt(min(length, 72), jobreport.OutOfMemory)
 	report.Question.SeqLen = length
-	report.Host = pick(&h.history, h.gpus...).info().Host
-	h.send(report)
+	report.Host = pick(&h.history, h.GPUs...).Info().Host
+	h.Send(report)
 }
 
 // edit moves the script's large length, and makes its peak vary or not.
 func (h *reportHistory) edit() string {
 	h.large = pick(&h.history, h.large, h.pickLength())
 	isNoisy := pick(&h.history, false, true)
-	h.install(fmt.Sprint(largeScript, onlyAt(h.large), "# edit ", len(h.steps)))
-	for _, g := range h.gpus {
-		g.job.noise = nil
+	h.Install(fmt.Sprint(LargeScript, OnlyAt(h.large), "# edit ", len(h.steps)))
+	for _, g := range h.GPUs {
+		g.Job.Noise = nil
 		if isNoisy {
-			g.job.noise = func() proto.Bytes { return proto.Bytes(h.random.IntN(20)) * 30 * proto.MiB }
+			g.Job.Noise = func() proto.Bytes { return proto.Bytes(h.Random.IntN(20)) * 30 * proto.MiB }
 		}
 	}
 	return fmt.Sprintf("an edit, large at %d, noisy: %v", h.large, isNoisy)
@@ -70,11 +70,11 @@ func (h *reportHistory) edit() string {
 func (h *reportHistory) editAndCancel() string {
 	edit := h.edit()
 	for range 3 {
-		h.step()
+		h.Step()
 	}
-	for _, check := range h.replica.View().Jobs.ListSpotChecks((*registry.SpotCheck).IsRunning) {
-		_, err := h.c.Cancel(h.t.Context(), check.Sweep)
-		h.must(err)
+	for _, check := range h.Replica.View().Jobs.ListSpotChecks((*registry.SpotCheck).IsRunning) {
+		_, err := h.Leader.Cancel(h.T.Context(), check.Sweep)
+		h.Must(err)
 	}
 	return edit + "; its spot check is cancelled"
 }
@@ -88,7 +88,7 @@ func (h *reportHistory) takeStep() string {
 	case "cancel":
 		return h.editAndCancel()
 	case "submit":
-		h.submitPolicy(reportedLengths, uncertified)
+		h.SubmitPolicy(reportedLengths, Uncertified)
 		return "the matrix is submitted again"
 	case "true":
 		h.report(h.large)
@@ -105,15 +105,15 @@ func (h *reportHistory) takeStep() string {
 	case "edit":
 		return h.edit()
 	case "weights":
-		for _, g := range h.gpus {
-			g.job.heavy = true
+		for _, g := range h.GPUs {
+			g.Job.Heavy = true
 		}
 		return "larger weights"
 	case "day":
-		h.wait(25 * time.Hour)
+		h.Wait(25 * time.Hour)
 		return "a day passes"
 	}
-	h.elect()
+	h.Elect()
 	return "another leader"
 }
 
@@ -122,12 +122,12 @@ func (h *reportHistory) follow() {
 	quiet := 0
 	for steps := pick(&h.history, 3, 8, 200, 200); steps > 0 && quiet < 8; steps-- {
 		quiet++
-		if h.step() {
+		if h.Step() {
 			quiet = 0
 		} else if quiet < 8 {
 			continue
 		}
-		if err := h.findAnswerBelowRun(); err != nil {
+		if err := h.FindAnswerBelowRun(); err != nil {
 			h.failf("%v", err)
 		}
 	}
@@ -139,7 +139,7 @@ func TestRandomReportHistories(t *testing.T) { playReportHistories(t, *firstHist
 // may a quota or a formula lie below a run of the job as it is now.
 func playReportHistories(t *testing.T, first, count uint64) {
 	t.Parallel()
-	memory := newCardMemory()
+	memory := NewCardMemory()
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			h := newReportHistory(t, memory, seed)

@@ -19,19 +19,19 @@ import (
 )
 
 // servedPin is a revision that a client has been given.
-type servedPin struct {
+type ServedPin struct {
 	// formula is the key of a group, or of a formula for all drivers.
-	formula registry.GroupKey
-	number  int
+	Formula registry.GroupKey
+	Number  int
 }
 
 // pinLog has the terms of every revision that a fleet has served, and the raft index at which it first did.
-type pinLog map[servedPin]struct {
+type PinLog map[ServedPin]struct {
 	terms string
 	index uint64
 }
 
-func termsOf(set formulaset.Set) (text string) {
+func TermsOf(set formulaset.Set) (text string) {
 	for _, c := range set {
 		text += fmt.Sprintln(c.Group.Driver, c.Target, c.Domain, c.Terms)
 	}
@@ -39,7 +39,7 @@ func termsOf(set formulaset.Set) (text string) {
 }
 
 // formulaQueries returns the unpinned queries for each group and for all drivers.
-func formulaQueries(book revision.Book) map[registry.GroupKey]revision.Query {
+func FormulaQueries(book revision.Book) map[registry.GroupKey]revision.Query {
 	queries := map[registry.GroupKey]revision.Query{}
 	for _, family := range book.Families(book.View.GroupKeys()) {
 		for _, key := range family {
@@ -63,42 +63,42 @@ func formulaQueries(book revision.Book) map[registry.GroupKey]revision.Query {
 
 // check records what a fleet at rest serves, and reads every earlier revision again. Each must have its terms still,
 // unless a restore has lost it, and must be called too low wherever it is below the newest one.
-func (l pinLog) check(view registry.View) error {
+func (l PinLog) Check(view registry.View) error {
 	book := revision.Open(view, &quota.Index{})
-	queries := formulaQueries(book)
+	queries := FormulaQueries(book)
 	for key, q := range queries {
 		a := book.Read(q)
 		if len(a.Set) == 0 {
 			continue
 		}
-		pin := servedPin{key, a.Set[0].Revision}
-		if a.Due || pin.number == 0 {
+		pin := ServedPin{key, a.Set[0].Revision}
+		if a.Due || pin.Number == 0 {
 			return fmt.Errorf("the leader has not stored a revision of %s", key.Group)
 		}
-		if known, served := l[pin]; !served || known.terms == termsOf(a.Set) {
-			known.terms, known.index = termsOf(a.Set), view.AppliedIndex
+		if known, served := l[pin]; !served || known.terms == TermsOf(a.Set) {
+			known.terms, known.index = TermsOf(a.Set), view.AppliedIndex
 			l[pin] = known
 		} else {
-			return fmt.Errorf("revision %d of %s was\n%sand is now\n%s", pin.number, key.Group, known.terms, termsOf(a.Set))
+			return fmt.Errorf("revision %d of %s was\n%sand is now\n%s", pin.Number, key.Group, known.terms, TermsOf(a.Set))
 		}
 	}
 	for pin, known := range l {
 		var a revision.Answer
-		if q, ok := queries[pin.formula]; ok {
-			q.Revision = pin.number
+		if q, ok := queries[pin.Formula]; ok {
+			q.Revision = pin.Number
 			a = book.Read(q)
 		}
-		if termsOf(a.Set) != known.terms && (len(a.Set) > 0 || view.Restored < known.index) {
-			return fmt.Errorf("revision %d of %s was\n%sand its pin gives\n%s", pin.number, pin.formula.Group, known.terms, termsOf(a.Set))
+		if TermsOf(a.Set) != known.terms && (len(a.Set) > 0 || view.Restored < known.index) {
+			return fmt.Errorf("revision %d of %s was\n%sand its pin gives\n%s", pin.Number, pin.Formula.Group, known.terms, TermsOf(a.Set))
 		}
 	}
 	return nil
 }
 
 // allDrivers reads the rig's formula for all drivers.
-func (r *rig) allDrivers(number int, asOf uint64) revision.Answer {
-	book := revision.Open(r.replica.View(), nil)
-	for _, q := range formulaQueries(book) {
+func (r *Rig) allDrivers(number int, asOf uint64) revision.Answer {
+	book := revision.Open(r.Replica.View(), nil)
+	for _, q := range FormulaQueries(book) {
 		if q.All && q.OnlyTorch == "" {
 			q.Revision, q.AsOf = number, asOf
 			return book.Read(q)
@@ -107,8 +107,8 @@ func (r *rig) allDrivers(number int, asOf uint64) revision.Answer {
 	return revision.Answer{}
 }
 
-func (r *rig) setFirmware(context proto.Bytes) {
-	for _, g := range r.gpus {
+func (r *Rig) setFirmware(context proto.Bytes) {
+	for _, g := range r.GPUs {
 		g.Odd.Context = context
 	}
 	r.check()
@@ -117,75 +117,75 @@ func (r *rig) setFirmware(context proto.Bytes) {
 func reserveLack(a revision.Answer) proto.Bytes { return a.Lack(a.Set.Target(proto.TargetReserve)[0]) }
 
 func TestAPinKeepsItsTermsAndIsToldWhatItLacks(t *testing.T) {
-	r, pins := newRig(t, newCardMemory(), sameDriver(3)...), pinLog{}
-	r.sweep(withPolicy)
+	r, pins := NewRig(t, NewCardMemory(), SameDriver(3)...), PinLog{}
+	r.Sweep(WithPolicy)
 	r.check()
-	r.must(pins.check(r.replica.View()))
-	first, then := r.allDrivers(0, 0).Set, r.replica.Index
+	r.Must(pins.Check(r.Replica.View()))
+	first, then := r.allDrivers(0, 0).Set, r.Replica.Index
 	last := first[0].Revision
 	for _, step := range []struct {
 		do   func()
 		lack proto.Bytes
 		why  string
 	}{
-		{func() { r.gpus[2].Driver, r.gpus[2].ContextOffset = nextDriver, 48*proto.MiB; r.settle() }, 48 * proto.MiB, ""},
-		{func() { r.gpus[2].Driver, r.gpus[2].ContextOffset = sim.Driver, 0; r.settle() }, 0, "now have driver " + sim.Driver + ": up to"},
-		{func() { r.elect(); r.setFirmware(firmware) }, firmware, "MiB more"},
+		{func() { r.GPUs[2].Driver, r.GPUs[2].ContextOffset = NextDriver, 48*proto.MiB; r.Settle() }, 48 * proto.MiB, ""},
+		{func() { r.GPUs[2].Driver, r.GPUs[2].ContextOffset = sim.Driver, 0; r.Settle() }, 0, "now have driver " + sim.Driver + ": up to"},
+		{func() { r.Elect(); r.setFirmware(Firmware) }, Firmware, "MiB more"},
 	} {
 		step.do()
-		r.must(pins.check(r.replica.View()))
+		r.Must(pins.Check(r.Replica.View()))
 		newest := r.allDrivers(0, 0).Set[0]
-		why := r.replica.View().Newest(registry.AllDriversKey(newest)).Why
+		why := r.Replica.View().Newest(registry.AllDriversKey(newest)).Why
 		if newest.Revision <= last || !strings.Contains(why, step.why) {
 			t.Errorf("revision %d follows %d, because %s", newest.Revision, last, why)
 		}
 		last = newest.Revision
 		for _, a := range []revision.Answer{r.allDrivers(first[0].Revision, 0), r.allDrivers(0, then)} {
-			if lack := reserveLack(a); termsOf(a.Set) != termsOf(first) || lack < step.lack || lack > step.lack+4*proto.MiB {
-				t.Errorf("the pin lacks %s, want %s; its terms are\n%s", lack, step.lack, termsOf(a.Set))
+			if lack := reserveLack(a); TermsOf(a.Set) != TermsOf(first) || lack < step.lack || lack > step.lack+4*proto.MiB {
+				t.Errorf("the pin lacks %s, want %s; its terms are\n%s", lack, step.lack, TermsOf(a.Set))
 			}
 		}
 	}
 }
 
 func TestEachTorchHasRevisionsForAllDrivers(t *testing.T) {
-	r, pins := newRig(t, newCardMemory(), sim.Driver), pinLog{}
-	r.sweep(withPolicy)
-	r.must(pins.check(r.replica.View()))
-	r.gpus[0].Odd.Torch = "2.12.0"
-	r.settle()
-	r.must(pins.check(r.replica.View()))
-	if queries := formulaQueries(revision.Open(r.replica.View(), nil)); len(queries) != 5 {
+	r, pins := NewRig(t, NewCardMemory(), sim.Driver), PinLog{}
+	r.Sweep(WithPolicy)
+	r.Must(pins.Check(r.Replica.View()))
+	r.GPUs[0].Odd.Torch = "2.12.0"
+	r.Settle()
+	r.Must(pins.Check(r.Replica.View()))
+	if queries := FormulaQueries(revision.Open(r.Replica.View(), nil)); len(queries) != 5 {
 		t.Errorf("want two groups, one formula for both and one for each, got %v", queries)
 	}
 }
 
 func TestNoRevisionIsUsedTwiceAfterARestore(t *testing.T) {
 	for _, newCluster := range []bool{false, true} {
-		r, pins := newRig(t, newCardMemory(), sameDriver(3)...), pinLog{}
-		r.sweep("")
+		r, pins := NewRig(t, NewCardMemory(), SameDriver(3)...), PinLog{}
+		r.Sweep("")
 		r.check()
 		var file bytes.Buffer
-		r.must(r.replica.View().WriteBackup(&file))
+		r.Must(r.Replica.View().WriteBackup(&file))
 		backup, err := registry.ReadBackup(&file)
-		r.must(err)
-		for _, context := range []proto.Bytes{firmware, 2 * firmware} {
+		r.Must(err)
+		for _, context := range []proto.Bytes{Firmware, 2 * Firmware} {
 			r.setFirmware(context)
-			r.submit(true, "")
-			r.settle()
-			r.must(pins.check(r.replica.View()))
-			lost, index := r.allDrivers(0, 0).Set[0].Revision, r.replica.Index
+			r.Submit(true, "")
+			r.Settle()
+			r.Must(pins.Check(r.Replica.View()))
+			lost, index := r.allDrivers(0, 0).Set[0].Revision, r.Replica.Index
 			if newCluster {
-				r.replica = coordinatortest.NewReplica()
-				r.replica.Index = index
-				r.wait(time.Hour)
-				r.elect()
-				r.settle()
+				r.Replica = coordinatortest.NewReplica()
+				r.Replica.Index = index
+				r.Wait(time.Hour)
+				r.Elect()
+				r.Settle()
 			}
-			r.must(r.replica.Restore(backup))
-			r.settle()
-			r.must(pins.check(r.replica.View()))
-			if a := r.allDrivers(lost, 0); len(a.Set) > 0 || !r.replica.View().Restores.HasLost(index) {
+			r.Must(r.Replica.Restore(backup))
+			r.Settle()
+			r.Must(pins.Check(r.Replica.View()))
+			if a := r.allDrivers(lost, 0); len(a.Set) > 0 || !r.Replica.View().Restores.HasLost(index) {
 				t.Errorf("new cluster %v: revision %d outlived the restore", newCluster, lost)
 			}
 		}
@@ -193,20 +193,20 @@ func TestNoRevisionIsUsedTwiceAfterARestore(t *testing.T) {
 }
 
 func TestAGPUThatKeepsChangingAddsFewRevisions(t *testing.T) {
-	r, pins := newRig(t, newCardMemory(), sim.Driver, nextDriver), pinLog{}
-	r.sweep("")
+	r, pins := NewRig(t, NewCardMemory(), sim.Driver, NextDriver), PinLog{}
+	r.Sweep("")
 	key := registry.AllDriversKey(r.allDrivers(0, 0).Set[0])
 	var counts []int
 	for range 8 {
-		for _, driver := range []string{sim.Driver, nextDriver} {
-			r.gpus[1].Driver = driver
-			r.settle()
-			r.must(pins.check(r.replica.View()))
+		for _, driver := range []string{sim.Driver, NextDriver} {
+			r.GPUs[1].Driver = driver
+			r.Settle()
+			r.Must(pins.Check(r.Replica.View()))
 			if got := r.allDrivers(0, 0).Set[0].Group.Driver; !strings.HasSuffix(got, driver) {
 				t.Fatalf("the formula is for %s", got)
 			}
 		}
-		counts = append(counts, len(r.replica.View().Served[key]))
+		counts = append(counts, len(r.Replica.View().Served[key]))
 	}
 	if counts[1] == counts[0] || counts[7] != counts[4] {
 		t.Errorf("the revisions grew to %v", counts)
@@ -214,20 +214,20 @@ func TestAGPUThatKeepsChangingAddsFewRevisions(t *testing.T) {
 }
 
 func TestAFormulaThatIsNotStoredYetIsRightAndHasNoNumber(t *testing.T) {
-	r := newRig(t, newCardMemory(), sameDriver(3)...)
-	r.sweep("")
+	r := NewRig(t, NewCardMemory(), SameDriver(3)...)
+	r.Sweep("")
 	r.check()
-	before := r.replica.View().Served
-	r.setFirmware(firmware)
-	stored, view := r.allDrivers(0, 0).Set, r.replica.View()
+	before := r.Replica.View().Served
+	r.setFirmware(Firmware)
+	stored, view := r.allDrivers(0, 0).Set, r.Replica.View()
 	view.Served = before
 	old := map[string]registry.Member{"a": {ID: "a", CommandVersion: 5}}
 	for _, view.Members = range []map[string]registry.Member{nil, old} {
 		book := revision.Open(view, nil)
-		for _, q := range formulaQueries(book) {
+		for _, q := range FormulaQueries(book) {
 			set := book.Read(q).Set
-			if limits := slices.DeleteFunc(set, func(c proto.Coefficients) bool { return !c.IsLimit() }); termsOf(limits) != termsOf(stored) || limits[0].Revision != 0 {
-				t.Errorf("members %v: revision %d is\n%s", view.Members, limits[0].Revision, termsOf(limits))
+			if limits := slices.DeleteFunc(set, func(c proto.Coefficients) bool { return !c.IsLimit() }); TermsOf(limits) != TermsOf(stored) || limits[0].Revision != 0 {
+				t.Errorf("members %v: revision %d is\n%s", view.Members, limits[0].Revision, TermsOf(limits))
 			}
 		}
 	}
@@ -235,23 +235,23 @@ func TestAFormulaThatIsNotStoredYetIsRightAndHasNoNumber(t *testing.T) {
 
 // A restored cluster stores no such revision until its last member has started, and has announced its version.
 func TestANumberedFormulaIsFoundAtItsIndexWhileAMemberIsUnknown(t *testing.T) {
-	r := newRig(t, newCardMemory(), sim.Driver)
-	r.sweep("")
+	r := NewRig(t, NewCardMemory(), sim.Driver)
+	r.Sweep("")
 	key := registry.AllDriversKey(r.allDrivers(0, 0).Set[0])
-	before := r.replica.View().Served[key]
-	r.setFirmware(firmware)
-	r.submit(true, "")
-	r.settle()
-	view := r.replica.View()
+	before := r.Replica.View().Served[key]
+	r.setFirmware(Firmware)
+	r.Submit(true, "")
+	r.Settle()
+	view := r.Replica.View()
 	view.Served = maps.Clone(view.Served)
 	view.Served[key] = before
 	view.Members = map[string]registry.Member{"a": {ID: "a"}}
 	book := revision.Open(view, nil)
-	for _, q := range formulaQueries(book) {
+	for _, q := range FormulaQueries(book) {
 		newest := book.Read(q).Set
 		q.AsOf = view.AppliedIndex
-		if pinned := book.Read(q).Set; newest[0].Revision > 0 && termsOf(pinned) != termsOf(newest) {
-			t.Errorf("the formula is\n%s\nbut its index gives\n%s", termsOf(newest), termsOf(pinned))
+		if pinned := book.Read(q).Set; newest[0].Revision > 0 && TermsOf(pinned) != TermsOf(newest) {
+			t.Errorf("the formula is\n%s\nbut its index gives\n%s", TermsOf(newest), TermsOf(pinned))
 		}
 	}
 }

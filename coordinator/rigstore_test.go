@@ -15,18 +15,18 @@ import (
 )
 
 // cardMemory keeps the simulated card's runs, and is the trace store. Rigs can share one.
-type cardMemory struct {
+type CardMemory struct {
 	coordinatortest.Recordings
 	trials map[string]sim.Trial
-	events map[proto.Digest][]allocator.Event
+	Events map[proto.Digest][]allocator.Event
 }
 
-func newCardMemory() *cardMemory {
-	return &cardMemory{trials: map[string]sim.Trial{}, events: map[proto.Digest][]allocator.Event{}}
+func NewCardMemory() *CardMemory {
+	return &CardMemory{trials: map[string]sim.Trial{}, Events: map[proto.Digest][]allocator.Event{}}
 }
 
-func (m *cardMemory) GetTrace(_ context.Context, d proto.Digest) ([]allocator.Event, trace.Meta, error) {
-	events, isStored := m.events[d]
+func (m *CardMemory) GetTrace(_ context.Context, d proto.Digest) ([]allocator.Event, trace.Meta, error) {
+	events, isStored := m.Events[d]
 	if !isStored {
 		return nil, trace.Meta{}, trace.ErrNotFound
 	}
@@ -34,8 +34,8 @@ func (m *cardMemory) GetTrace(_ context.Context, d proto.Digest) ([]allocator.Ev
 }
 
 // Objects lists the traces and the programs, all of them old enough to be deleted.
-func (m *cardMemory) Objects(context.Context) iter.Seq2[trace.StoredObject, error] {
-	digests := slices.AppendSeq(slices.Collect(maps.Keys(m.events)), maps.Keys(m.Programs))
+func (m *CardMemory) Objects(context.Context) iter.Seq2[trace.StoredObject, error] {
+	digests := slices.AppendSeq(slices.Collect(maps.Keys(m.Events)), maps.Keys(m.Programs))
 	slices.Sort(digests)
 	return func(yield func(trace.StoredObject, error) bool) {
 		for _, digest := range digests {
@@ -47,26 +47,26 @@ func (m *cardMemory) Objects(context.Context) iter.Seq2[trace.StoredObject, erro
 }
 
 // listedStore is the trace store as a rig's coordinator heals and cleans it.
-type listedStore struct{ rig *rig }
+type listedStore struct{ rig *Rig }
 
 func (s listedStore) Objects(ctx context.Context) iter.Seq2[trace.StoredObject, error] {
 	if s.rig.isStoreLost {
-		return newCardMemory().Objects(ctx)
+		return NewCardMemory().Objects(ctx)
 	}
-	return s.rig.memory.Objects(ctx)
+	return s.rig.Memory.Objects(ctx)
 }
 
 func (s listedStore) Remove(_ context.Context, object trace.StoredObject) error {
-	delete(s.rig.memory.events, object.Digest)
-	delete(s.rig.memory.Programs, object.Digest)
+	delete(s.rig.Memory.Events, object.Digest)
+	delete(s.rig.Memory.Programs, object.Digest)
 	return nil
 }
 
 // healLostStore heals a trace store that seems to have lost all its objects.
-func (r *rig) healLostStore() {
-	r.t.Helper()
+func (r *Rig) HealLostStore() {
+	r.T.Helper()
 	r.isStoreLost = true
-	_, err := r.c.Heal(r.t.Context(), false)
+	_, err := r.Leader.Heal(r.T.Context(), false)
 	r.isStoreLost = false
-	r.must(err)
+	r.Must(err)
 }

@@ -23,25 +23,25 @@ const (
 )
 
 // oversizedAxes is a size that fills the card.
-const oversizedAxes = "seq_len: 900, batch: 64"
+const OversizedAxes = "seq_len: 900, batch: 64"
 
 // runHistory is a fleet in which several teams sweep the toy job at random, while the job grows, shrinks, varies from
 // run to run and fails. Their ranges overlap, but no two teams sweep the same length.
 type runHistory struct {
 	history
 	// matrices has what each team last submitted, and sweeps all that it has submitted.
-	matrices [teamCount]toyMatrix
+	matrices [teamCount]Matrix
 	sweeps   [teamCount][]proto.MatrixID
 	// afterStep is called whenever the fleet or its operator has done something.
 	afterStep func()
 	// afterSubmit and afterRemoval tell of the operator's steps that can retire runs.
-	afterSubmit  func(m toyMatrix, id proto.MatrixID)
+	afterSubmit  func(m Matrix, id proto.MatrixID)
 	afterRemoval func()
 }
 
 func newRunHistory(t *testing.T, seed uint64) *runHistory {
-	h := &runHistory{afterStep: func() {}, afterSubmit: func(toyMatrix, proto.MatrixID) {}, afterRemoval: func() {}}
-	h.rig = newToyRig(t, sameDriver(2)...)
+	h := &runHistory{afterStep: func() {}, afterSubmit: func(Matrix, proto.MatrixID) {}, afterRemoval: func() {}}
+	h.Rig = NewToyRig(t, SameDriver(2)...)
 	h.choice = rand.New(rand.NewPCG(seed, 97))
 	return h
 }
@@ -55,7 +55,7 @@ func (h *runHistory) play(steps int) {
 		h.afterStep()
 		h.work(pick(&h.history, 1, 3, 6, untilAtRest, untilAtRest))
 	}
-	h.toy.spoil = nil
+	h.Toy.Spoil = nil
 	h.work(untilAtRest)
 }
 
@@ -64,7 +64,7 @@ const untilAtRest = 400
 func (h *runHistory) work(steps int) {
 	for quiet := 0; steps > 0 && quiet < 2; steps-- {
 		quiet++
-		if h.step() {
+		if h.Step() {
 			quiet = 0
 			h.afterStep()
 		}
@@ -87,14 +87,14 @@ func (h *runHistory) takeStep() string {
 		h.work(pick(&h.history, 1, 2, 4))
 		return text + ", and " + h.cancelAll()
 	case "oversized":
-		h.submitToy(toyMatrix{name: "oversized", axes: oversizedAxes, search: "checks: 0"})
+		h.SubmitToy(Matrix{Name: "oversized", Axes: OversizedAxes, Search: "checks: 0"})
 		return "a size that fills the card is swept"
 	case "driver":
 		return h.switchDriver()
 	case "remove":
 		return h.removeSweeps(team)
 	}
-	h.elect()
+	h.Elect()
 	return "another leader"
 }
 
@@ -113,12 +113,12 @@ func describeInt(n int) string { return fmt.Sprint(n) }
 
 func (h *runHistory) sweepNewSizes(team int) string {
 	search := pick(&h.history, "", "", "certify: none", "checks: 0", "checks: 0, certify: none", "strategy: bisect")
-	h.matrices[team] = toyMatrix{name: fmt.Sprint("team-", team), axes: h.drawAxes(team), search: search}
+	h.matrices[team] = Matrix{Name: fmt.Sprint("team-", team), Axes: h.drawAxes(team), Search: search}
 	return h.submitFor(team, h.matrices[team])
 }
 
-func (h *runHistory) submitFor(team int, m toyMatrix) string {
-	id := h.submitToy(m)
+func (h *runHistory) submitFor(team int, m Matrix) string {
+	id := h.SubmitToy(m)
 	h.sweeps[team] = append(h.sweeps[team], id)
 	h.afterSubmit(m, id)
 	return fmt.Sprintf("%+v is submitted", m)
@@ -126,40 +126,40 @@ func (h *runHistory) submitFor(team int, m toyMatrix) string {
 
 // remeasure changes the job, and measures a team's last matrix again.
 func (h *runHistory) remeasure(team int) string {
-	if h.matrices[team].name == "" {
+	if h.matrices[team].Name == "" {
 		return h.sweepNewSizes(team)
 	}
 	change := h.changeJob()
 	m := h.matrices[team]
-	m.remeasure = true
-	m.again = h.choice.IntN(4) == 0
+	m.Remeasure = true
+	m.Again = h.choice.IntN(4) == 0
 	return change + ", and " + h.submitFor(team, m)
 }
 
 func (h *runHistory) changeJob() string {
-	job := h.toy
-	job.spoil = nil
-	job.noise = nil
-	job.weights = pick(&h.history, job.weights, 400*proto.MiB, 600*proto.MiB, 2000*proto.MiB)
+	job := h.Toy
+	job.Spoil = nil
+	job.Noise = nil
+	job.Weights = pick(&h.history, job.Weights, 400*proto.MiB, 600*proto.MiB, 2000*proto.MiB)
 	manner := pick(&h.history, "steady", "steady", "steady", "noisy", "noisy", "crashing", "short of room", "refused")
 	switch manner {
 	case "noisy":
-		job.noise = func() proto.Bytes { return proto.Bytes(h.random.IntN(6)) * 60 * proto.MiB }
+		job.Noise = func() proto.Bytes { return proto.Bytes(h.Random.IntN(6)) * 60 * proto.MiB }
 	case "crashing":
-		job.spoil = crash
+		job.Spoil = Crash
 	case "short of room":
-		job.spoil = lackRoom
+		job.Spoil = LackRoom
 	case "refused":
-		job.spoil = refuseOnce
+		job.Spoil = RefuseOnce
 	}
-	return fmt.Sprintf("the job has %s of weights and is %s", job.weights.InMiB(), manner)
+	return fmt.Sprintf("the job has %s of weights and is %s", job.Weights.InMiB(), manner)
 }
 
 // cancelAll cancels every sweep that is still running.
 func (h *runHistory) cancelAll() string {
 	for _, id := range slices.Concat(h.sweeps[:]...) {
-		if _, err := h.c.Cancel(h.t.Context(), id); !errors.As(err, new(*RefusedError)) {
-			h.must(err)
+		if _, err := h.Leader.Cancel(h.T.Context(), id); !errors.As(err, new(*RefusedError)) {
+			h.Must(err)
 		}
 	}
 	return "all sweeps are cancelled"
@@ -168,9 +168,9 @@ func (h *runHistory) cancelAll() string {
 // switchDriver upgrades the second GPU, or rolls it back. Sweeps that would wait for its old driver are cancelled.
 func (h *runHistory) switchDriver() string {
 	h.cancelAll()
-	g := h.gpus[1]
+	g := h.GPUs[1]
 	if g.Driver == sim.Driver {
-		g.Driver = nextDriver
+		g.Driver = NextDriver
 		g.ContextOffset = 48 * proto.MiB
 	} else {
 		g.Driver = sim.Driver
@@ -183,18 +183,18 @@ func (h *runHistory) switchDriver() string {
 func (h *runHistory) removeSweeps(team int) string {
 	h.cancelAll()
 	for _, id := range slices.Backward(h.sweeps[team]) {
-		if h.replica.View().Sweeps[id] != nil {
-			_, err := h.c.Retract(h.t.Context(), RetractRequest{Sweep: id, Remove: true})
-			h.must(err)
+		if h.Replica.View().Sweeps[id] != nil {
+			_, err := h.Leader.Retract(h.T.Context(), RetractRequest{Sweep: id, Remove: true})
+			h.Must(err)
 		}
 	}
 	h.afterRemoval()
 	h.sweeps[team] = nil
-	h.matrices[team] = toyMatrix{}
+	h.matrices[team] = Matrix{}
 	return fmt.Sprintf("all sweeps are cancelled, and those of team %d are removed", team)
 }
 
 // keepToLastRelease makes the fleet write only what the last release can read.
-func (r *rig) keepToLastRelease() {
-	r.must(r.setMember("old", registry.NewestCommandVersion()-1))
+func (r *Rig) keepToLastRelease() {
+	r.Must(r.SetMember("old", registry.NewestCommandVersion()-1))
 }

@@ -24,7 +24,7 @@ type runList struct {
 
 // listedRun is a run that the fleet has accepted.
 type listedRun struct {
-	*toyRun
+	*Run
 	// number counts all runs.
 	number int
 	// testedCap is the cap that it tested, if it was a check run.
@@ -34,15 +34,15 @@ type listedRun struct {
 func (run listedRun) size() facts.Size {
 	return facts.Size{SeqLen: run.Cell.SeqLen, Batch: run.Cell.Batch}
 }
-func (run listedRun) hasPassed() bool   { return run.outcome.Verdict() == proto.VerdictPass }
+func (run listedRun) hasPassed() bool   { return run.Outcome.Verdict() == proto.VerdictPass }
 func (run listedRun) isRecording() bool { return run.Kind == proto.TaskRecord && run.hasPassed() }
 
 // least returns the lowest cap that the run does not contradict.
 func (run listedRun) least() proto.Bytes {
-	if run.outcome == proto.OutcomeOOMQuota {
-		return max(run.tensors, run.Quota+1)
+	if run.Outcome == proto.OutcomeOOMQuota {
+		return max(run.Tensors, run.Quota+1)
 	}
-	return run.tensors
+	return run.Tensors
 }
 
 func newRunList(h *runHistory) *runList {
@@ -53,13 +53,13 @@ func newRunList(h *runHistory) *runList {
 }
 
 func (l *runList) recordOf(id proto.CellID) *registry.Record {
-	return l.replica.View().Records.Get(registry.Key{Origin: proto.OriginSimulated, Cell: id})
+	return l.Replica.View().Records.Get(registry.Key{Origin: proto.OriginSimulated, Cell: id})
 }
 
 // update takes in the newest runs, and retires those that no longer count.
 func (l *runList) update() {
-	for ; l.seen < len(l.toy.runs); l.seen++ {
-		run := listedRun{toyRun: l.toy.runs[l.seen], number: l.seen}
+	for ; l.seen < len(l.Toy.Runs); l.seen++ {
+		run := listedRun{Run: l.Toy.Runs[l.seen], number: l.seen}
 		record := l.recordOf(run.CellID)
 		if record == nil || !slices.ContainsFunc(record.Runs, func(stored registry.Run) bool {
 			return stored.Task == run.ID
@@ -88,14 +88,14 @@ func (l *runList) retireRemoved() {
 }
 
 // noteAgain follows a sweep's cells, and the check runs that it makes again.
-func (l *runList) noteAgain(m toyMatrix, id proto.MatrixID) {
+func (l *runList) noteAgain(m Matrix, id proto.MatrixID) {
 	l.update()
-	if m.remeasure {
+	if m.Remeasure {
 		l.lastRemeasure = l.seen
 	}
-	view := l.replica.View()
+	view := l.Replica.View()
 	for key, record := range view.Records.All() {
-		if m.again && (record.IsCheck() || slices.Contains(view.Sweeps[id].Cells, key.Cell)) {
+		if m.Again && (record.IsCheck() || slices.Contains(view.Sweeps[id].Cells, key.Cell)) {
 			l.startedAnew[key.Cell] = l.seen
 		}
 	}
@@ -130,7 +130,7 @@ func (l *runList) retireAfterFall(runs []listedRun) {
 	if len(recordings) < 3 {
 		return
 	}
-	tensorsOf := func(run listedRun) proto.Bytes { return run.tensors }
+	tensorsOf := func(run listedRun) proto.Bytes { return run.Tensors }
 	peaks := lists.Map(recordings, tensorsOf)
 	newest := peaks[len(peaks)-1]
 	first := len(peaks) - 1
@@ -151,7 +151,7 @@ func (l *runList) retireAfterFall(runs []listedRun) {
 // retireVoidChecks applies the fourth rule. The fleet may delete a check run only if the job has grown, or if its
 // results have been measured again since that run.
 func (l *runList) retireVoidChecks() {
-	hasGrown := len(l.replica.View().Inventory.Increases) > 0
+	hasGrown := len(l.Replica.View().Inventory.Increases) > 0
 	l.retire(func(run listedRun) bool {
 		isDeleted := run.testedCap > 0 && l.recordOf(run.CellID) == nil
 		return isDeleted && (hasGrown || run.number < l.lastRemeasure)
@@ -179,7 +179,7 @@ func isVouchedFor(runs []listedRun, size facts.Size) bool {
 	if slices.ContainsFunc(runs, func(run listedRun) bool { return run.hasPassed() && run.size() == size }) {
 		return true
 	}
-	checks := lists.Keep(runs, func(run listedRun) bool { return run.hasPassed() && run.tensors <= run.testedCap })
+	checks := lists.Keep(runs, func(run listedRun) bool { return run.hasPassed() && run.Tensors <= run.testedCap })
 	reachesLength := slices.ContainsFunc(checks, func(run listedRun) bool { return 4*run.Cell.SeqLen >= 3*size.SeqLen })
 	reachesBatch := slices.ContainsFunc(checks, func(run listedRun) bool { return 2*run.Cell.Batch >= size.Batch })
 	return isBetween(runs, size) && reachesLength && reachesBatch

@@ -14,14 +14,14 @@ import (
 
 // setRig asks a fleet about many sizes of the toy job at once.
 type setRig struct {
-	*rig
+	*Rig
 	chunkSize int
 	index     quota.Index
 	replays   replay.Answers
 }
 
 func (r *setRig) keptAdviser() quota.Adviser {
-	a := r.fullAdviser()
+	a := r.FullAdviser()
 	a.Index = &r.index
 	a.Library.Answers = &r.replays
 	return a
@@ -29,7 +29,7 @@ func (r *setRig) keptAdviser() quota.Adviser {
 
 func (r *setRig) questionFor(size facts.Size) quota.Question {
 	return quota.Question{
-		Subject: quota.Subject{Workload: toyWorkload, Driver: quota.AllDrivers, ChunkSize: r.chunkSize},
+		Subject: quota.Subject{Workload: Workload, Driver: quota.AllDrivers, ChunkSize: r.chunkSize},
 		SeqLen:  size.SeqLen,
 		Batch:   size.Batch,
 		Kind:    proto.QuotaAllocator,
@@ -38,27 +38,27 @@ func (r *setRig) questionFor(size facts.Size) quota.Question {
 }
 
 func (r *setRig) askAlone(size facts.Size) quota.Recommendation {
-	r.t.Helper()
+	r.T.Helper()
 	own, err := r.keptAdviser().Recommend(r.questionFor(size))
-	r.must(err)
+	r.Must(err)
 	return own
 }
 
 func (r *setRig) askRange(from, to int, loop quota.Loop) quota.Recommendation {
-	r.t.Helper()
+	r.T.Helper()
 	var lengths quota.Lengths
 	for length := from; length <= to; length++ {
 		lengths = append(lengths, length)
 	}
 	whole, err := r.keptAdviser().ForLoop(r.questionFor(facts.Size{Batch: 1}), lengths, loop)
-	r.must(err)
+	r.Must(err)
 	return whole
 }
 
 // passesAlone reports whether a process with a single input gets to its end under a cap.
 func (r *setRig) passesAlone(size facts.Size, limit proto.Bytes) bool {
-	program, err := allocator.Compile(r.toy.allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, 0))
-	r.must(err)
+	program, err := allocator.Compile(r.Toy.Allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, 0))
+	r.Must(err)
 	options := allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(limit)}}
 	return !program.Replay(allocator.Settings{}, options).OOM
 }
@@ -66,18 +66,18 @@ func (r *setRig) passesAlone(size facts.Size, limit proto.Bytes) bool {
 // wantCovered fails unless an answer is at least the quota of each size in a domain. If it is trusted, each of those
 // quotas must be too, and the job must pass at each size.
 func (r *setRig) wantCovered(whole quota.Recommendation, members proto.Domain) {
-	r.t.Helper()
+	r.T.Helper()
 	for batch := members.Batch[0]; batch <= members.Batch[1]; batch++ {
 		for length := members.SeqLen[0]; length <= members.SeqLen[1]; length++ {
 			size := facts.Size{SeqLen: length, Batch: batch}
 			own := r.askAlone(size)
 			switch {
 			case own.AllocatorCap > whole.AllocatorCap || own.Reserve > whole.Reserve:
-				r.t.Fatalf("%v gets %+v alone, and only %+v among %v", size, own.Needs, whole.Needs, members)
+				r.T.Fatalf("%v gets %+v alone, and only %+v among %v", size, own.Needs, whole.Needs, members)
 			case whole.Trusted && !own.Trusted:
-				r.t.Fatalf("%v is trusted among %v, but not alone: %v", size, members, own.Reasons)
+				r.T.Fatalf("%v is trusted among %v, but not alone: %v", size, members, own.Reasons)
 			case whole.Trusted && !r.passesAlone(size, whole.AllocatorCap):
-				r.t.Fatalf("%v runs out of memory under the trusted cap of %s", size, whole.AllocatorCap.InMiB())
+				r.T.Fatalf("%v runs out of memory under the trusted cap of %s", size, whole.AllocatorCap.InMiB())
 			}
 		}
 	}
@@ -85,11 +85,11 @@ func (r *setRig) wantCovered(whole quota.Recommendation, members proto.Domain) {
 
 // wantLargest fails unless a result is trusted, holds for its members, and is the last that does.
 func (r *setRig) wantLargest(largest quota.Largest, members proto.Domain) {
-	r.t.Helper()
+	r.T.Helper()
 	r.wantCovered(largest.At, members)
 	isLast := largest.Next != nil && largest.Next.Quota > largest.Quota
 	if !largest.At.Trusted || largest.At.Quota > largest.Quota || !isLast {
-		r.t.Errorf("size %d gets %s of %s, with the reasons %v; the next gets %+v",
+		r.T.Errorf("size %d gets %s of %s, with the reasons %v; the next gets %+v",
 			largest.Value, largest.At.Quota, largest.Quota, largest.At.Reasons, largest.Next)
 	}
 }
@@ -100,8 +100,8 @@ func singleInputs(from, to int) proto.Domain {
 
 func TestARangeCoversTheLengthsBeforeAFall(t *testing.T) {
 	t.Parallel()
-	r := &setRig{rig: newJumpRig(t, toyJump{falls, 128}), chunkSize: 32}
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 128, 192, 256], chunk_size: [32]"})
+	r := &setRig{Rig: NewJumpRig(t, Jump{Falls, 128}), chunkSize: 32}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 128, 192, 256], chunk_size: [32]"})
 	loop := r.askRange(64, 256, quota.Loop{})
 	r.wantCovered(loop, singleInputs(64, 256))
 	if loop.Trusted {
@@ -112,9 +112,9 @@ func TestARangeCoversTheLengthsBeforeAFall(t *testing.T) {
 
 func TestARangeThatBeginsBelowTheSweepIsNotTrusted(t *testing.T) {
 	t.Parallel()
-	r := &setRig{rig: newToyRig(t, sim.Driver)}
-	r.toy.hump = 500 * proto.MiB
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [48, 64, 96]"})
+	r := &setRig{Rig: NewToyRig(t, sim.Driver)}
+	r.Toy.Hump = 500 * proto.MiB
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [48, 64, 96]"})
 	below := r.askRange(1, 64, quota.Loop{})
 	r.wantCovered(below, singleInputs(1, 64))
 	if !below.WarningList().Has(warning.BeyondSweep) {
@@ -130,27 +130,27 @@ func TestARangeThatBeginsBelowTheSweepIsNotTrusted(t *testing.T) {
 // Fragmentation makes some lengths around 215 need more than 256 does.
 func TestEachLengthBelowTheLargestFits(t *testing.T) {
 	t.Parallel()
-	r := &setRig{rig: newToyRig(t, sim.Driver)}
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 128, 192, 256]"})
+	r := &setRig{Rig: NewToyRig(t, sim.Driver)}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 128, 192, 256]"})
 	const limit = 1500 * proto.MiB
 	if longest := r.askAlone(facts.Size{SeqLen: 256, Batch: 1}); longest.Quota > limit {
 		t.Fatalf("length 256 needs %s, so no shorter one can be overlooked", longest.Quota)
 	}
 	largest, err := r.keptAdviser().MaxSeqLen(r.questionFor(facts.Size{Batch: 1}), limit)
-	r.must(err)
+	r.Must(err)
 	r.wantLargest(largest, singleInputs(64, largest.Value))
 }
 
 func TestEachBatchBelowTheLargestFits(t *testing.T) {
 	t.Parallel()
 	const length = 64
-	r := &setRig{rig: newJumpRig(t, toyJump{fallsByTokens, 3 * length})}
-	r.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64], batch: [1, 2, 3, 4, 8, 16]"})
+	r := &setRig{Rig: NewJumpRig(t, Jump{FallsByTokens, 3 * length})}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64], batch: [1, 2, 3, 4, 8, 16]"})
 	limit := r.askAlone(facts.Size{SeqLen: length, Batch: 16}).Quota
 	if beforeFall := r.askAlone(facts.Size{SeqLen: length, Batch: 3}); beforeFall.Quota <= limit {
 		t.Fatalf("batch 3 needs %s and batch 16 %s, so no smaller one can be overlooked", beforeFall.Quota, limit)
 	}
 	largest, err := r.keptAdviser().MaxBatch(r.questionFor(facts.Size{SeqLen: length}), limit)
-	r.must(err)
+	r.Must(err)
 	r.wantLargest(largest, proto.Domain{SeqLen: facts.Only(length), Batch: proto.Range{1, largest.Value}})
 }

@@ -10,21 +10,21 @@ import (
 )
 
 // lastRollout returns the newest comparison of a matrix.
-func (r *rig) lastRollout(name string) rollout.Comparison {
-	r.t.Helper()
+func (r *Rig) lastRollout(name string) rollout.Comparison {
+	r.T.Helper()
 	for _, c := range slices.Backward(r.rollouts()) {
-		if r.replica.View().Sweeps[c.After].Name == name {
+		if r.Replica.View().Sweeps[c.After].Name == name {
 			return c
 		}
 	}
-	r.t.Fatalf("%s has no report", name)
+	r.T.Fatalf("%s has no report", name)
 	return rollout.Comparison{}
 }
 
 // wantRaised fails unless a matrix's newest report shows a higher boundary at exactly these lengths.
-func (r *rig) wantRaised(name string, lengths ...int) {
-	r.t.Helper()
-	view := r.replica.View()
+func (r *Rig) wantRaised(name string, lengths ...int) {
+	r.T.Helper()
+	view := r.Replica.View()
 	c := r.lastRollout(name)
 	before := view.Sweeps[c.Before]
 	after := view.Sweeps[c.After]
@@ -36,41 +36,41 @@ func (r *rig) wantRaised(name string, lengths ...int) {
 		}
 	}
 	if !slices.Equal(raised, lengths) {
-		r.t.Errorf("from %s to %s the lengths %v rise, want %v", c.Before, c.After, raised, lengths)
+		r.T.Errorf("from %s to %s the lengths %v rise, want %v", c.Before, c.After, raised, lengths)
 	}
 }
 
 func TestARetractedSweepOfSharedCellsIsLeftOut(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(proteins)
-	r.retractAll(r.sweepToy(toyMatrix{name: "mixup", axes: "seq_len: [40, 64]", remeasure: true}))
-	r.restLong()
-	r.growAndShow(32)
-	r.wantBehind("has grown", "proteins", "short")
-	r.night()
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Proteins)
+	r.RetractAll(r.SweepToy(Matrix{Name: "mixup", Axes: "seq_len: [40, 64]", Remeasure: true}))
+	r.RestLong()
+	r.GrowAndShow(32)
+	r.WantBehind("has grown", "proteins", "short")
+	r.Night()
 	r.wantRaised("proteins", 64, 80)
-	r.upgrade(nextDriver)
-	r.wantBehind("", "proteins", "short")
+	r.Upgrade(NextDriver)
+	r.WantBehind("", "proteins", "short")
 }
 
 func TestEachReportHasTheSizesThatItShares(t *testing.T) {
-	for name, policy := range map[string]string{"by command": "", "by a policy": withPolicy} {
+	for name, policy := range map[string]string{"by command": "", "by a policy": WithPolicy} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newToyRig(t, sim.Driver)
-			r.sweepToy(toyMatrix{name: "inside", axes: "seq_len: [80]"})
-			r.sweepToy(toyMatrix{name: "proteins", axes: proteins.axes, more: policy})
-			r.sweepToy(toyMatrix{name: "twin", axes: proteins.axes})
-			r.sweepToy(toyMatrix{name: "shifted", axes: "seq_len: [48, 64]"})
-			r.growAndShow(32)
-			r.night()
+			r := NewToyRig(t, sim.Driver)
+			r.SweepToy(Matrix{Name: "inside", Axes: "seq_len: [80]"})
+			r.SweepToy(Matrix{Name: "proteins", Axes: Proteins.Axes, More: policy})
+			r.SweepToy(Matrix{Name: "twin", Axes: Proteins.Axes})
+			r.SweepToy(Matrix{Name: "shifted", Axes: "seq_len: [48, 64]"})
+			r.GrowAndShow(32)
+			r.Night()
 			r.wantRaised("inside", 80)
 			r.wantRaised("proteins", 64, 80)
 			r.wantRaised("twin", 64, 80)
 			r.wantRaised("shifted", 48, 64)
-			r.wantQuietNight()
-			for _, record := range r.replica.View().Records.All() {
+			r.WantQuietNight()
+			for _, record := range r.Replica.View().Records.All() {
 				if len(record.Sweeps) > 0 && len(record.Earlier) > 1 {
 					t.Errorf("%s was measured again %d times", record.Cell, len(record.Earlier))
 				}
@@ -81,13 +81,13 @@ func TestEachReportHasTheSizesThatItShares(t *testing.T) {
 
 func TestAReportHasTheSizesThatOthersHaveMeasuredAgain(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(toyMatrix{name: "wide", axes: "seq_len: [64, 72, 80]", search: "checks: 0"})
-	r.toy.weights += 1000 * proto.MiB
-	r.sweepToy(toyMatrix{name: "narrow", axes: "seq_len: [64, 72]", search: "checks: 0", remeasure: true})
-	r.restLong()
-	r.toy.runs = nil
-	r.night()
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "wide", Axes: "seq_len: [64, 72, 80]", Search: "checks: 0"})
+	r.Toy.Weights += 1000 * proto.MiB
+	r.SweepToy(Matrix{Name: "narrow", Axes: "seq_len: [64, 72]", Search: "checks: 0", Remeasure: true})
+	r.RestLong()
+	r.Toy.Runs = nil
+	r.Night()
 	r.wantRaised("wide", 64, 72, 80)
 	const anchor = 72
 	r.wantLengthsRun(anchor, 80, 80, 80)
@@ -95,13 +95,13 @@ func TestAReportHasTheSizesThatOthersHaveMeasuredAgain(t *testing.T) {
 
 func TestAMatrixWithinAnotherGetsItsReportOnANewDriver(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(proteins)
-	r.sweepToy(toyMatrix{name: "inside", axes: "seq_len: [80]"})
-	r.upgrade(nextDriver)
-	r.night()
-	if c := r.lastRollout("inside"); c.To.Driver != nextDriver {
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Proteins)
+	r.SweepToy(Matrix{Name: "inside", Axes: "seq_len: [80]"})
+	r.Upgrade(NextDriver)
+	r.Night()
+	if c := r.lastRollout("inside"); c.To.Driver != NextDriver {
 		t.Errorf("its report is %+v", c)
 	}
-	r.wantQuietNight()
+	r.WantQuietNight()
 }

@@ -15,92 +15,92 @@ import (
 // kind of step.
 
 // surveyUntilAtRest looks at the trusted answers after every command, and not only once the fleet has finished.
-func (r *rig) surveyUntilAtRest(s sizes) {
-	r.afterCommand = func(registry.Command, registry.View) {
-		r.survey(fmt.Sprint("at raft index ", r.replica.Index), s)
+func (r *Rig) surveyUntilAtRest(s Sizes) {
+	r.AfterCommand = func(registry.Command, registry.View) {
+		r.Survey(fmt.Sprint("at raft index ", r.Replica.Index), s)
 	}
-	r.settle()
-	r.afterCommand = nil
+	r.Settle()
+	r.AfterCommand = nil
 }
 
 func TestCheckRunsVouchOnlyWhenAllHaveFinished(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	id := r.submitToy(toyMatrix{name: "a", axes: "seq_len: [40, 80], batch: [1, 2]", search: "certify: none"})
-	lengths := sizes{41, 80, 1, []int{1, 2}}
-	for r.step() {
-		view := r.replica.View()
+	r := NewToyRig(t, sim.Driver)
+	id := r.SubmitToy(Matrix{Name: "a", Axes: "seq_len: [40, 80], batch: [1, 2]", Search: "certify: none"})
+	lengths := Sizes{41, 80, 1, []int{1, 2}}
+	for r.Step() {
+		view := r.Replica.View()
 		progress, _ := view.CheckProgress(view.Sweeps[id])
-		a, err := r.toyAnswers().quota(sim.Driver, facts.Size{SeqLen: 41, Batch: 1})
+		a, err := r.ToyAnswers().Quota(sim.Driver, facts.Size{SeqLen: 41, Batch: 1})
 		if progress.Left > 0 && err == nil && a.Trusted {
 			t.Fatalf("length 41 is trusted while %d check runs are left", progress.Left)
 		}
 	}
-	r.wantTrusted("after the sweep", lengths)
+	r.WantTrusted("after the sweep", lengths)
 }
 
 func TestAWiderSweepVouchesOnlyOnceTheModelHasItsRuns(t *testing.T) {
 	t.Parallel()
-	r := newJumpRig(t, toyJump{padsToPower, 1})
-	r.sweepToy(toyMatrix{name: "short", axes: "seq_len: [48, 64]", search: "certify: none"})
-	r.submitToy(toyMatrix{name: "long", axes: "seq_len: [48, 64, 80]"})
-	lengths := lengthsBetween(65, 80, 5)
+	r := NewJumpRig(t, Jump{PadsToPower, 1})
+	r.SweepToy(Matrix{Name: "short", Axes: "seq_len: [48, 64]", Search: "certify: none"})
+	r.SubmitToy(Matrix{Name: "long", Axes: "seq_len: [48, 64, 80]"})
+	lengths := LengthsBetween(65, 80, 5)
 	r.surveyUntilAtRest(lengths)
-	r.wantTrusted("after both sweeps", lengths)
+	r.WantTrusted("after both sweeps", lengths)
 }
 
 func TestRemeasureStartsFailedCellsOnlyOnce(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	m := toyMatrix{name: "a", axes: "seq_len: [40, 48]", search: "certify: none"}
-	r.sweepToy(m)
-	r.upgrade(nextDriver)
-	r.toy.spoil = crash
-	m.remeasure = true
-	r.sweepToy(m)
-	r.sweepToy(toyMatrix{name: "b", axes: "seq_len: [32, 48]", remeasure: true, again: true})
-	r.toy.spoil = nil
-	if started := r.startRemeasure(SubmitRequest{Again: true}); len(started) > 2 {
+	r := NewToyRig(t, sim.Driver)
+	m := Matrix{Name: "a", Axes: "seq_len: [40, 48]", Search: "certify: none"}
+	r.SweepToy(m)
+	r.Upgrade(NextDriver)
+	r.Toy.Spoil = Crash
+	m.Remeasure = true
+	r.SweepToy(m)
+	r.SweepToy(Matrix{Name: "b", Axes: "seq_len: [32, 48]", Remeasure: true, Again: true})
+	r.Toy.Spoil = nil
+	if started := r.StartRemeasure(SubmitRequest{Again: true}); len(started) > 2 {
 		t.Fatalf("two matrices get %d sweeps", len(started))
 	}
-	r.restLong()
+	r.RestLong()
 	r.wantAnswers(40, 48)
 }
 
 func TestAReportedSizeGoesWithAWrongSweep(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(toyMatrix{name: "right", axes: "seq_len: [40, 80]", search: "certify: none", more: withPolicy})
-	a, err := r.toyAnswers().quota(sim.Driver, facts.Size{SeqLen: 73, Batch: 1})
-	r.must(err)
-	asked := jobreport.Question{Workload: toyWorkload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin,
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "right", Axes: "seq_len: [40, 80]", Search: "certify: none", More: WithPolicy})
+	a, err := r.ToyAnswers().Quota(sim.Driver, facts.Size{SeqLen: 73, Batch: 1})
+	r.Must(err)
+	asked := jobreport.Question{Workload: Workload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin,
 		SeqLen: 73, Batch: 1}
-	r.c.TakeJobReport(jobreport.Report{Question: asked, Cap: a.AllocatorCap, Outcome: jobreport.OutOfMemory}, "team")
-	r.restLong()
-	if len(r.replica.View().ListReportSweeps()) != 1 {
+	r.Leader.TakeJobReport(jobreport.Report{Question: asked, Cap: a.AllocatorCap, Outcome: jobreport.OutOfMemory}, "team")
+	r.RestLong()
+	if len(r.Replica.View().ListReportSweeps()) != 1 {
 		t.Fatal("the reported size was not measured")
 	}
-	r.toy.weights -= 400 * proto.MiB
-	wrong := r.sweepToy(toyMatrix{name: "wrong", axes: "seq_len: [32, 40]", remeasure: true, again: true})
-	r.toy.weights += 400 * proto.MiB
-	r.retractAll(wrong)
-	reported := lengthsBetween(73, 73, 1)
-	r.survey("after the retraction", reported)
-	r.restLong()
-	r.wantTrusted("at rest", reported)
+	r.Toy.Weights -= 400 * proto.MiB
+	wrong := r.SweepToy(Matrix{Name: "wrong", Axes: "seq_len: [32, 40]", Remeasure: true, Again: true})
+	r.Toy.Weights += 400 * proto.MiB
+	r.RetractAll(wrong)
+	reported := LengthsBetween(73, 73, 1)
+	r.Survey("after the retraction", reported)
+	r.RestLong()
+	r.WantTrusted("at rest", reported)
 }
 
 func TestARemeasureLeavesTheCheckRunsOfAnotherTorch(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sameDriver(2)...)
-	m := toyMatrix{name: "a", axes: "seq_len: [40, 80]", search: "certify: none"}
-	r.sweepToy(m)
-	r.signOff(r.gpus[0])
-	r.gpus[1].Odd.Torch = newTorch
-	r.restLong()
-	r.sweepToy(m)
+	r := NewToyRig(t, SameDriver(2)...)
+	m := Matrix{Name: "a", Axes: "seq_len: [40, 80]", Search: "certify: none"}
+	r.SweepToy(m)
+	r.SignOff(r.GPUs[0])
+	r.GPUs[1].Odd.Torch = NewTorch
+	r.RestLong()
+	r.SweepToy(m)
 	r.wantAnswers(40, 80)
-	m.remeasure = true
-	r.sweepToy(m)
+	m.Remeasure = true
+	r.SweepToy(m)
 	r.wantAnswers(40, 80)
 }

@@ -19,45 +19,45 @@ import (
 
 const (
 	threeLengths = "seq_len: [64, 66, 68], driver: installed"
-	uncertified  = "checks: 0, certify: none"
+	Uncertified  = "checks: 0, certify: none"
 	// largeReserve lies between the reserves of the small and the large script, at any length of these tests.
 	largeReserve = 11 * proto.GiB
 )
 
-func (r *rig) submitPolicy(axes, search string) proto.MatrixID {
-	r.t.Helper()
+func (r *Rig) SubmitPolicy(axes, search string) proto.MatrixID {
+	r.T.Helper()
 	const text = "apiVersion: oomfleet/v1\nname: rig\nworkload: {name: esmfold}\nsearch: {%s}\naxes: {%s}\n%s"
-	source := fmt.Sprintf(text, search, axes, withPolicy)
-	reply, err := r.c.Submit(r.t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
-	r.must(err)
+	source := fmt.Sprintf(text, search, axes, WithPolicy)
+	reply, err := r.Leader.Submit(r.T.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.Must(err)
 	return reply.Matrix.ID
 }
 
 // newPolicyRig returns GPUs whose small script has been swept under a policy, without test runs.
-func newPolicyRig(t *testing.T, memory *cardMemory, gpus int, axes string) *rig {
-	r := newRig(t, memory, sameDriver(gpus)...)
-	r.install(smallScript)
-	r.submitPolicy(axes, uncertified)
-	r.settle()
+func newPolicyRig(t *testing.T, memory *CardMemory, gpus int, axes string) *Rig {
+	r := NewRig(t, memory, SameDriver(gpus)...)
+	r.Install(SmallScript)
+	r.SubmitPolicy(axes, Uncertified)
+	r.Settle()
 	r.takeRuns()
 	return r
 }
 
 // wantEnoughOrNamed holds the answers for some cells against the script of each GPU. It reports whether any warns.
-func (r *rig) wantEnoughOrNamed(cells ...proto.Cell) (warns bool) {
-	r.t.Helper()
-	adviser := r.fullAdviser()
+func (r *Rig) wantEnoughOrNamed(cells ...proto.Cell) (warns bool) {
+	r.T.Helper()
+	adviser := r.FullAdviser()
 	for _, cell := range cells {
-		for _, g := range r.gpus {
-			cell.GPU = g.info().Stack.GPU
-			q := questionAbout(cell.SeqLen)
+		for _, g := range r.GPUs {
+			cell.GPU = g.Info().Stack.GPU
+			q := QuestionAbout(cell.SeqLen)
 			q.GPU = cell.GPU
 			q.Env = cell.Env
 			a, err := adviser.Recommend(q)
-			r.must(err)
-			isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.id })
-			if g.job.isLarge(cell) && a.Card < largeReserve && !isNamed {
-				r.t.Fatalf("%s gets %s on %s, which has %q", cell, a.Card, g.id, g.job.script)
+			r.Must(err)
+			isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.ID })
+			if g.Job.IsLarge(cell) && a.Card < largeReserve && !isNamed {
+				r.T.Fatalf("%s gets %s on %s, which has %q", cell, a.Card, g.ID, g.Job.Script)
 			}
 			warns = warns || a.NotCovered != nil
 		}
@@ -65,43 +65,43 @@ func (r *rig) wantEnoughOrNamed(cells ...proto.Cell) (warns bool) {
 	return warns
 }
 
-func atLengths(lengths ...int) []proto.Cell {
+func AtLengths(lengths ...int) []proto.Cell {
 	return lists.Map(lengths, func(length int) proto.Cell { return proto.Cell{SeqLen: length} })
 }
 
 // follow lets the fleet work for three minutes. Its answers must be enough or warn after each step, and it must say
 // what it is doing while they warn. In the end none may warn.
-func (r *rig) follow(cells ...proto.Cell) {
-	r.t.Helper()
+func (r *Rig) follow(cells ...proto.Cell) {
+	r.T.Helper()
 	for range 36 {
-		r.step()
+		r.Step()
 		r.wantFinding()
-		if r.wantEnoughOrNamed(cells...) && jobstatus.ListActivities(r.jobStatuses()) == nil {
-			r.t.Fatalf("answers warn, and nothing is under way: %+v", r.jobStatuses())
+		if r.wantEnoughOrNamed(cells...) && jobstatus.ListActivities(r.JobStatuses()) == nil {
+			r.T.Fatalf("answers warn, and nothing is under way: %+v", r.JobStatuses())
 		}
 	}
 	if r.wantEnoughOrNamed(cells...) {
-		r.t.Fatalf("answers still warn: %+v", r.replica.View().SweepList())
+		r.T.Fatalf("answers still warn: %+v", r.Replica.View().SweepList())
 	}
 }
 
-func (r *rig) wantWarning(length int, text string) {
-	r.t.Helper()
-	warnings := strings.Join(r.quotaOf(length).NotCovered, "\n")
+func (r *Rig) wantWarning(length int, text string) {
+	r.T.Helper()
+	warnings := strings.Join(r.QuotaOf(length).NotCovered, "\n")
 	if !strings.Contains(warnings, text) || (text == "") != (warnings == "") {
-		r.t.Fatalf("length %d has the warnings %q, want %q", length, warnings, text)
+		r.T.Fatalf("length %d has the warnings %q, want %q", length, warnings, text)
 	}
 }
 
-func (r *rig) lastSpotCheck() *registry.SpotCheck {
-	checks := r.replica.View().Jobs.ListSpotChecks(func(*registry.SpotCheck) bool { return true })
+func (r *Rig) lastSpotCheck() *registry.SpotCheck {
+	checks := r.Replica.View().Jobs.ListSpotChecks(func(*registry.SpotCheck) bool { return true })
 	return checks[len(checks)-1]
 }
 
 func TestSpotChecks(t *testing.T) {
 	t.Parallel()
-	memory := newCardMemory()
-	for name, test := range map[string]func(*testing.T, *cardMemory){
+	memory := NewCardMemory()
+	for name, test := range map[string]func(*testing.T, *CardMemory){
 		"a change at a middle size is measured":               testMiddleSize,
 		"a change under one of the settings is measured":      testOneSetting,
 		"a change on one GPU model is measured":               testOneModel,
@@ -127,10 +127,10 @@ func TestSpotChecks(t *testing.T) {
 	}
 }
 
-func testMiddleSize(t *testing.T, memory *cardMemory) {
+func testMiddleSize(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
-	r.install(largeScript + onlyAt(66))
-	r.follow(atLengths(64, 66, 68)...)
+	r.Install(LargeScript + OnlyAt(66))
+	r.follow(AtLengths(64, 66, 68)...)
 	lengths := lists.Map(r.takeRuns(), func(c proto.Cell) int { return c.SeqLen })
 	if !slices.Equal(lengths, []int{68, 66, 64, 66, 66}) {
 		t.Errorf("the check and the sweep together ran the lengths %v", lengths)
@@ -141,245 +141,245 @@ func testMiddleSize(t *testing.T, memory *cardMemory) {
 	}
 }
 
-func testOneSetting(t *testing.T, memory *cardMemory) {
-	r := newPolicyRig(t, memory, 2, "seq_len: 64, driver: installed, env: [{}, "+modeEnv+", {OTHER: x}]")
-	r.install(largeScript + onlyWithMode)
+func testOneSetting(t *testing.T, memory *CardMemory) {
+	r := newPolicyRig(t, memory, 2, "seq_len: 64, driver: installed, env: [{}, "+ModeEnv+", {OTHER: x}]")
+	r.Install(LargeScript + OnlyWithMode)
 	r.follow(proto.Cell{SeqLen: 64}, proto.Cell{SeqLen: 64, Env: map[string]string{"MODE": "eval"}})
 }
 
 // The second model gets the edit together with the first, or only after the first has found it harmless.
-func testOneModel(t *testing.T, memory *cardMemory) {
+func testOneModel(t *testing.T, memory *CardMemory) {
 	for _, isLate := range []bool{false, true} {
-		r := newRig(t, memory, sameDriver(2)...)
-		r.gpus[1].model = secondModel
-		r.install(smallScript)
-		r.submitPolicy("seq_len: [64, 66], driver: installed", uncertified)
-		r.settle()
-		edited := largeScript + onlyOn(secondModel)
+		r := NewRig(t, memory, SameDriver(2)...)
+		r.GPUs[1].Model = SecondModel
+		r.Install(SmallScript)
+		r.SubmitPolicy("seq_len: [64, 66], driver: installed", Uncertified)
+		r.Settle()
+		edited := LargeScript + OnlyOn(SecondModel)
 		if isLate {
-			r.install(edited, r.gpus[0])
-			r.follow(atLengths(64, 66)...)
+			r.Install(edited, r.GPUs[0])
+			r.follow(AtLengths(64, 66)...)
 			r.wantSweeps(1)
 		}
-		r.install(edited)
-		r.follow(atLengths(64, 66)...)
+		r.Install(edited)
+		r.follow(AtLengths(64, 66)...)
 	}
 }
 
-func testOtherMatrix(t *testing.T, memory *cardMemory) {
+func testOtherMatrix(t *testing.T, memory *CardMemory) {
 	const ends, middle = "seq_len: [64, 68], driver: installed", "seq_len: 66, driver: installed"
 	r := newPolicyRig(t, memory, 1, ends)
-	r.sweepMatrix("other", middle)
-	r.install(largeScript + onlyAt(66))
-	r.follow(atLengths(64, 66, 68)...)
+	r.SweepMatrix("other", middle)
+	r.Install(LargeScript + OnlyAt(66))
+	r.follow(AtLengths(64, 66, 68)...)
 
-	r = newRig(t, memory, sameDriver(1)...)
-	r.install(smallScript)
-	r.sweepMatrix("rig", ends)
-	r.sweepMatrix("other", middle)
-	r.install(largeScript + onlyAt(66))
-	r.sweepMatrix("rig", ends)
+	r = NewRig(t, memory, SameDriver(1)...)
+	r.Install(SmallScript)
+	r.SweepMatrix("rig", ends)
+	r.SweepMatrix("other", middle)
+	r.Install(LargeScript + OnlyAt(66))
+	r.SweepMatrix("rig", ends)
 	r.wantWarning(64, "")
 	r.wantWarning(66, "(job.py)")
 	r.wantFinding("submit the matrix other again")
-	r.sweepMatrix("other", middle)
-	r.follow(atLengths(64, 66, 68)...)
+	r.SweepMatrix("other", middle)
+	r.follow(AtLengths(64, 66, 68)...)
 }
 
-func testWarningLasts(t *testing.T, memory *cardMemory) {
+func testWarningLasts(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
-	r.install(smallScript + "# tidied")
-	for len(r.gpus[0].job.ran) == 0 {
-		r.step()
+	r.Install(SmallScript + "# tidied")
+	for len(r.GPUs[0].Job.ran) == 0 {
+		r.Step()
 	}
-	r.gpus[0].busy = true
-	r.step()
+	r.GPUs[0].Busy = true
+	r.Step()
 	r.wantWarning(68, "")
 	for _, length := range []int{64, 66, 67} {
 		r.wantWarning(length, "(job.py); a spot check has run 1 of 3 cells")
 	}
-	r.gpus[0].busy = false
-	r.follow(atLengths(64, 66, 68)...)
+	r.GPUs[0].Busy = false
+	r.follow(AtLengths(64, 66, 68)...)
 	r.wantWarning(67, "")
 
-	r.install(largeScript + onlyAt(66))
-	r.submitPolicy(threeLengths, uncertified)
-	r.step()
-	r.step()
-	r.gpus[0].busy = true
-	r.step()
+	r.Install(LargeScript + OnlyAt(66))
+	r.SubmitPolicy(threeLengths, Uncertified)
+	r.Step()
+	r.Step()
+	r.GPUs[0].Busy = true
+	r.Step()
 	r.wantWarning(67, "its sweep has finished 2 of 3 cells")
 }
 
-func testLaterCells(t *testing.T, memory *cardMemory) {
+func testLaterCells(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, "seq_len: 64, driver: installed")
-	r.install(largeScript + onlyAt(66))
-	r.follow(atLengths(64)...)
-	r.install(smallScript)
-	r.sweepMatrix("more", "seq_len: 66, driver: installed")
-	r.install(largeScript + onlyAt(66))
-	r.follow(atLengths(64, 66)...)
+	r.Install(LargeScript + OnlyAt(66))
+	r.follow(AtLengths(64)...)
+	r.Install(SmallScript)
+	r.SweepMatrix("more", "seq_len: 66, driver: installed")
+	r.Install(LargeScript + OnlyAt(66))
+	r.follow(AtLengths(64, 66)...)
 }
 
-func testEditDuringCheck(t *testing.T, memory *cardMemory) {
-	for _, next := range []string{smallScript, smallScript + "# again", largeScript + onlyAt(68)} {
+func testEditDuringCheck(t *testing.T, memory *CardMemory) {
+	for _, next := range []string{SmallScript, SmallScript + "# again", LargeScript + OnlyAt(68)} {
 		r := newPolicyRig(t, memory, 1, threeLengths)
-		r.install(smallScript + "# tidied")
-		r.step()
-		r.step()
+		r.Install(SmallScript + "# tidied")
+		r.Step()
+		r.Step()
 		first := r.lastSpotCheck().Sweep
-		r.install(next)
-		r.elect()
-		r.follow(atLengths(64, 66, 68)...)
-		view := r.replica.View()
+		r.Install(next)
+		r.Elect()
+		r.follow(AtLengths(64, 66, 68)...)
+		view := r.Replica.View()
 		check := view.Jobs.SpotChecks[first]
 		if check.Outcome != registry.SpotCheckInterrupted || view.Sweeps[first] != nil {
 			t.Errorf("after %q the first check is %+v", next, check)
 		}
-		if len(r.tasks) > 0 {
-			t.Errorf("after %q the queue still has %v", next, r.tasks)
+		if len(r.Tasks) > 0 {
+			t.Errorf("after %q the queue still has %v", next, r.Tasks)
 		}
 	}
 }
 
-func testSubmissionDuringCheck(t *testing.T, memory *cardMemory) {
+func testSubmissionDuringCheck(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
-	r.install(largeScript)
-	r.step()
-	r.step()
-	r.submitPolicy(threeLengths, uncertified)
-	r.follow(atLengths(64, 66, 68)...)
+	r.Install(LargeScript)
+	r.Step()
+	r.Step()
+	r.SubmitPolicy(threeLengths, Uncertified)
+	r.follow(AtLengths(64, 66, 68)...)
 	if ran := r.takeRuns(); len(ran) != 4 { // the check had asked for the largest cell a second time
 		t.Errorf("the check and the sweep together ran %v", ran)
 	}
 }
 
-func testCancelledCheck(t *testing.T, memory *cardMemory) {
+func testCancelledCheck(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
-	before := r.replica.View()
-	r.install(smallScript + "# tidied")
-	r.step()
-	r.step()
+	before := r.Replica.View()
+	r.Install(SmallScript + "# tidied")
+	r.Step()
+	r.Step()
 	r.cancelSpotCheck()
-	r.restLong()
+	r.RestLong()
 	r.wantUntouched(before)
 	r.wantWarning(65, "(job.py)")
 	r.wantFinding("submit the matrix rig again")
 }
 
-func testCheckWithoutAgent(t *testing.T, memory *cardMemory) {
+func testCheckWithoutAgent(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
-	r.install(smallScript + "# tidied")
-	r.step()
-	r.leave(r.gpus[0])
+	r.Install(SmallScript + "# tidied")
+	r.Step()
+	r.Leave(r.GPUs[0])
 	r.wantFinding("no agent")
-	r.wait(time.Hour)
-	r.restLong()
+	r.Wait(time.Hour)
+	r.RestLong()
 	r.wantFinding("no agent")
 	r.wantSweeps(1)
-	r.gpus[0].offline = false
-	r.signedOff = nil
-	r.follow(atLengths(64, 66, 68)...)
+	r.GPUs[0].Offline = false
+	r.Departed = nil
+	r.follow(AtLengths(64, 66, 68)...)
 	if ran := r.takeRuns(); len(ran) != 3 {
 		t.Errorf("both checks together ran %v", ran)
 	}
 }
 
-func testCrashAtOneSize(t *testing.T, memory *cardMemory) {
+func testCrashAtOneSize(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, threeLengths)
-	r.install(brokenScript + onlyAt(66))
-	r.settle()
+	r.Install(brokenScript + OnlyAt(66))
+	r.Settle()
 	r.wantWarning(64, "")
 	r.wantWarning(66, "(job.py)")
 	r.wantFinding("its runs fail", "forgotten")
-	r.submitPolicy(threeLengths, uncertified)
-	r.restLong()
+	r.SubmitPolicy(threeLengths, Uncertified)
+	r.RestLong()
 	r.wantWarning(64, "")
 	r.wantWarning(66, "(job.py)")
 	r.wantFinding("its runs fail", "--again")
 }
 
-func testVaryingJob(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(2)...)
-	r.install(smallScript)
-	for _, g := range r.gpus {
-		g.job.noise = func() proto.Bytes { return proto.Bytes(r.random.IntN(25)) * 10 * proto.MiB }
+func testVaryingJob(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(2)...)
+	r.Install(SmallScript)
+	for _, g := range r.GPUs {
+		g.Job.Noise = func() proto.Bytes { return proto.Bytes(r.Random.IntN(25)) * 10 * proto.MiB }
 	}
-	r.submitPolicy(threeLengths, uncertified)
-	r.settle()
+	r.SubmitPolicy(threeLengths, Uncertified)
+	r.Settle()
 	for edit := range 3 {
-		r.install(fmt.Sprint(smallScript, "# edit ", edit))
-		r.follow(atLengths(66)...)
+		r.Install(fmt.Sprint(SmallScript, "# edit ", edit))
+		r.follow(AtLengths(66)...)
 		r.wantSweeps(1)
-		r.must(r.findAnswerBelowRun())
+		r.Must(r.FindAnswerBelowRun())
 	}
-	r.install(largeScript + onlyAt(66))
-	r.follow(atLengths(66)...)
+	r.Install(LargeScript + OnlyAt(66))
+	r.follow(AtLengths(66)...)
 }
 
 // Another program rewrites one of the job's 250 files every minute.
-func testCheckLimit(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(1)...)
-	r.install(smallScript)
+func testCheckLimit(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(1)...)
+	r.Install(SmallScript)
 	files := proto.Parts{}
 	for i := range 250 {
 		files[proto.Part(fmt.Sprintf("file src/model/layers/module_%03d.py", i))] = "0123456789abcdef"
 	}
 	files["file status.json"] = "0"
-	r.gpus[0].job.files = files
-	r.submitPolicy("seq_len: 64, driver: installed", uncertified)
-	r.settle()
+	r.GPUs[0].Job.files = files
+	r.SubmitPolicy("seq_len: 64, driver: installed", Uncertified)
+	r.Settle()
 	r.takeRuns()
 	for minute := range jobchange.MaxChecksPerDay + 5 {
 		files["file status.json"] = fmt.Sprint(minute + 1)
-		r.wait(time.Minute)
+		r.Wait(time.Minute)
 		for range 3 {
-			r.step()
+			r.Step()
 		}
 	}
 	if ran := r.takeRuns(); len(ran) != jobchange.MaxChecksPerDay {
 		t.Errorf("%d runs in an hour", len(ran))
 	}
 	r.wantFinding("(status.json)", "48 spot checks")
-	r.wait(25 * time.Hour)
-	r.follow(atLengths(64)...)
-	if kept := r.replica.View().Jobs.SpotChecks; len(kept) != 1 {
+	r.Wait(25 * time.Hour)
+	r.follow(AtLengths(64)...)
+	if kept := r.Replica.View().Jobs.SpotChecks; len(kept) != 1 {
 		t.Errorf("a day later the registry has %d spot checks", len(kept))
 	}
 }
 
-func testOwnChanges(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(2)...)
-	r.install(smallScript)
-	for _, g := range r.gpus {
-		g.job.files = proto.Parts{"file config.yaml": "1", "file stats.json": "1"}
+func testOwnChanges(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(2)...)
+	r.Install(SmallScript)
+	for _, g := range r.GPUs {
+		g.Job.files = proto.Parts{"file config.yaml": "1", "file stats.json": "1"}
 	}
-	r.submitPolicy("seq_len: 64, driver: installed", uncertified)
-	r.settle()
-	r.install(largeScript, r.gpus[1])
-	r.follow(atLengths(64)...)
+	r.SubmitPolicy("seq_len: 64, driver: installed", Uncertified)
+	r.Settle()
+	r.Install(LargeScript, r.GPUs[1])
+	r.follow(AtLengths(64)...)
 	const versions = "the first version on host-gpu-000; version "
-	notes := strings.Join(r.quotaOf(64).WarningList().Messages(), "\n")
-	remarks := strings.Join(jobstatus.ListRemarks(r.jobStatuses(), r.now), "\n")
+	notes := strings.Join(r.QuotaOf(64).WarningList().Messages(), "\n")
+	remarks := strings.Join(jobstatus.ListRemarks(r.JobStatuses(), r.Now), "\n")
 	if !strings.Contains(notes, versions) || !strings.Contains(remarks, versions) {
 		t.Errorf("the answer says %q, and the status %q", notes, remarks)
 	}
 	for edit, name := range []string{"stats.json", "config.yaml", "stats.json", "config.yaml"} {
-		g := r.gpus[edit/2]
-		g.job.files[proto.NewPart(proto.PartFile, name)] = "2"
-		r.step()
-		r.wantWarning(64, fmt.Sprintf("GPU of %s, where the job has changed (%s)", g.info().Host, name))
-		r.restLong()
+		g := r.GPUs[edit/2]
+		g.Job.files[proto.NewPart(proto.PartFile, name)] = "2"
+		r.Step()
+		r.wantWarning(64, fmt.Sprintf("GPU of %s, where the job has changed (%s)", g.Info().Host, name))
+		r.RestLong()
 	}
 }
 
-func testUndigestedResults(t *testing.T, memory *cardMemory) {
-	upgraded := func() *rig {
-		r := newRig(t, memory, sameDriver(2)...)
-		r.sweep("")
+func testUndigestedResults(t *testing.T, memory *CardMemory) {
+	upgraded := func() *Rig {
+		r := NewRig(t, memory, SameDriver(2)...)
+		r.Sweep("")
 		r.wantFinding()
-		r.install(smallScript)
-		r.restLong()
+		r.Install(SmallScript)
+		r.RestLong()
 		r.wantWarning(64, "")
 		r.wantFinding("results_unwatched", "submit the matrix rig again")
 		if ran := r.takeRuns(); len(ran) != 1 {
@@ -388,124 +388,124 @@ func testUndigestedResults(t *testing.T, memory *cardMemory) {
 		return r
 	}
 	r := upgraded()
-	r.install(largeScript)
-	r.restLong()
-	r.wantChangedOn(r.gpus...)
-	r.sweep("")
-	r.follow(atLengths(64, 65)...)
-	r.sweepMatrix("more", "seq_len: 66, driver: installed")
+	r.Install(LargeScript)
+	r.RestLong()
+	r.wantChangedOn(r.GPUs...)
+	r.Sweep("")
+	r.follow(AtLengths(64, 65)...)
+	r.SweepMatrix("more", "seq_len: 66, driver: installed")
 	r.wantUnmixed()
 
 	r = upgraded()
-	r.sweep("")
+	r.Sweep("")
 	r.wantFinding()
 	r.takeRuns()
-	r.sweep("")
+	r.Sweep("")
 	if ran := r.takeRuns(); ran != nil {
 		t.Errorf("the second submission ran %v", ran)
 	}
 }
 
-func testResultsOfOlderRules(t *testing.T, memory *cardMemory) {
-	for policy, runs := range map[string]int{"": 1, withPolicy: 2} {
+func testResultsOfOlderRules(t *testing.T, memory *CardMemory) {
+	for policy, runs := range map[string]int{"": 1, WithPolicy: 2} {
 		r, small := newJobRig(t, memory, policy)
-		upgrade := func(g *rigGPU) {
-			g.job.files = proto.Parts{proto.PartRules: fmt.Sprint(proto.WatchRules), "install layers": "a"}
+		upgrade := func(g *GPU) {
+			g.Job.files = proto.Parts{proto.PartRules: fmt.Sprint(proto.WatchRules), "install layers": "a"}
 			for range 12 {
-				r.step()
+				r.Step()
 				r.wantCovered("during the upgrade", small)
 			}
 		}
-		upgrade(r.gpus[0])
+		upgrade(r.GPUs[0])
 		r.wantFinding()
-		upgrade(r.gpus[1])
+		upgrade(r.GPUs[1])
 		if ran := r.takeRuns(); len(ran) != runs {
 			t.Errorf("with the policy %q, the upgrade ran %v", policy, ran)
 		}
 		if policy == "" {
 			r.wantFinding("results_unwatched", "1 cell")
-			r.sweep("")
+			r.Sweep("")
 		}
 		r.wantFinding()
-		r.gpus[0].job.files["install layers"] = "b"
-		r.step()
+		r.GPUs[0].Job.files["install layers"] = "b"
+		r.Step()
 		r.wantWarning(64, "layers (reinstalled)")
 	}
 }
 
-func testStoppedAgents(t *testing.T, memory *cardMemory) {
-	r, small := newJobRig(t, memory, withPolicy)
-	r.leave(r.gpus[0])
-	r.install(largeScript, r.gpus[0])
-	r.wait(3 * time.Hour)
-	r.restLong()
+func testStoppedAgents(t *testing.T, memory *CardMemory) {
+	r, small := newJobRig(t, memory, WithPolicy)
+	r.Leave(r.GPUs[0])
+	r.Install(LargeScript, r.GPUs[0])
+	r.Wait(3 * time.Hour)
+	r.RestLong()
 	r.wantCovered("with an agent stopped", small)
 	const note = "the agent of host-gpu-000 is stopped, and has not looked at the job's files for 3 hours"
-	if notes := r.quotaOf(64).WarningList().Messages(); !slices.Contains(notes, note) {
+	if notes := r.QuotaOf(64).WarningList().Messages(); !slices.Contains(notes, note) {
 		t.Errorf("the notes are %q", notes)
 	}
 }
 
-func testTorchRollback(t *testing.T, memory *cardMemory) {
+func testTorchRollback(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 2, "seq_len: [64, 65, 66, 67, 68], driver: installed")
 	answers := func() map[int]proto.Bytes {
 		caps := map[int]proto.Bytes{}
 		for length := 64; length <= 68; length++ {
 			r.wantWarning(length, "")
-			caps[length] = r.quotaOf(length).AllocatorCap
+			caps[length] = r.QuotaOf(length).AllocatorCap
 		}
 		return caps
 	}
 	before := answers()
-	trial := r.gpus[1]
-	trial.Odd.Torch = newTorch
-	trial.job.heavy = true
-	r.restLong()
+	trial := r.GPUs[1]
+	trial.Odd.Torch = NewTorch
+	trial.Job.Heavy = true
+	r.RestLong()
 	if during := answers(); during[64] < before[64]+proto.GiB {
 		t.Fatalf("the caps were %v, and are %v during the trial", before, during)
 	}
 	trial.Odd.Torch = ""
-	trial.job.heavy = false
-	r.restLong()
+	trial.Job.Heavy = false
+	r.RestLong()
 	if after := answers(); !maps.Equal(after, before) {
 		t.Errorf("the caps were %v, and are %v after the trial", before, after)
 	}
 }
 
-func testOlderCoordinator(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(1)...)
-	r.must(r.setMember("b", 7))
-	r.install(smallScript)
-	r.submitPolicy(threeLengths, uncertified)
-	r.settle()
-	r.install(largeScript)
-	r.restLong()
+func testOlderCoordinator(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(1)...)
+	r.Must(r.SetMember("b", 7))
+	r.Install(SmallScript)
+	r.SubmitPolicy(threeLengths, Uncertified)
+	r.Settle()
+	r.Install(LargeScript)
+	r.RestLong()
 	r.wantWarning(64, "(job.py)")
 	r.wantFinding("until all coordinators are upgraded")
-	r.submitPolicy(threeLengths, uncertified)
-	r.restLong()
+	r.SubmitPolicy(threeLengths, Uncertified)
+	r.RestLong()
 	r.wantWarning(64, "")
-	r.install(smallScript + "# written anew")
-	r.restLong()
-	r.must(r.replica.View().ReadableByMembers())
-	r.must(r.setMember("b", registry.NewestCommandVersion()))
-	r.follow(atLengths(64, 66, 68)...)
-	if reserve := r.quotaOf(64).Card; reserve > largeReserve {
+	r.Install(SmallScript + "# written anew")
+	r.RestLong()
+	r.Must(r.Replica.View().ReadableByMembers())
+	r.Must(r.SetMember("b", registry.NewestCommandVersion()))
+	r.follow(AtLengths(64, 66, 68)...)
+	if reserve := r.QuotaOf(64).Card; reserve > largeReserve {
 		t.Errorf("after the upgrade the reserve is still %s", reserve)
 	}
 }
 
-func testGPUCheckDuringSpotCheck(t *testing.T, memory *cardMemory) {
+func testGPUCheckDuringSpotCheck(t *testing.T, memory *CardMemory) {
 	r, _ := newJobRig(t, memory, "rollout: {on: new-stack, spot_check: 1h}")
-	r.wait(time.Hour)
-	r.step()
+	r.Wait(time.Hour)
+	r.Step()
 	if !r.lastSpotCheck().IsRunning() {
 		t.Fatal("no spot check runs")
 	}
 	r.check()
-	for _, g := range r.gpus {
-		if got := r.verdict(g); got.Verdict != proto.GPUGood {
-			t.Errorf("%s: %+v", g.id, got)
+	for _, g := range r.GPUs {
+		if got := r.Verdict(g); got.Verdict != proto.GPUGood {
+			t.Errorf("%s: %+v", g.ID, got)
 		}
 	}
 }

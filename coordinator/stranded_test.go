@@ -10,8 +10,8 @@ import (
 )
 
 // isWaiting reports whether a sweep has cells or check runs left.
-func (r *rig) isWaiting(id proto.MatrixID) bool {
-	view := r.replica.View()
+func (r *Rig) IsWaiting(id proto.MatrixID) bool {
+	view := r.Replica.View()
 	checks, _ := view.CheckProgress(view.Sweeps[id])
 	return checks.Left > 0 || new(registry.Tally).Summary(view, view.Sweeps[id]).State == registry.SweepRunning
 }
@@ -20,85 +20,85 @@ func TestCellsStopWaitingForADriverThatIsGoneAndRunIfItReturns(t *testing.T) {
 	// The first sweep is cut off before any run, between its cells, and during its check runs.
 	for _, steps := range []int{0, 2, 7} {
 		t.Run(fmt.Sprint("after ", steps, " steps"), func(t *testing.T) {
-			r := newToyRig(t, sim.Driver)
-			r.settle()
-			id := r.submitToy(proteins)
+			r := NewToyRig(t, sim.Driver)
+			r.Settle()
+			id := r.SubmitToy(Proteins)
 			for range steps {
-				r.step()
+				r.Step()
 			}
-			if !r.isWaiting(id) {
+			if !r.IsWaiting(id) {
 				t.Fatal("the sweep has finished too early for this test")
 			}
-			r.elect()
-			r.upgrade(nextDriver)
-			if r.isWaiting(id) || len(r.tasks) > 0 {
-				t.Fatalf("the sweep still waits, with %d tasks", len(r.tasks))
+			r.Elect()
+			r.Upgrade(NextDriver)
+			if r.IsWaiting(id) || len(r.Tasks) > 0 {
+				t.Fatalf("the sweep still waits, with %d tasks", len(r.Tasks))
 			}
-			r.wantBehind(nextDriver, "proteins")
-			r.elect()
-			r.upgrade(sim.Driver)
+			r.WantBehind(NextDriver, "proteins")
+			r.Elect()
+			r.Upgrade(sim.Driver)
 			r.wantAnswers(64, 80)
-			r.wantBehind("")
+			r.WantBehind("")
 		})
 	}
 }
 
 func TestCellsWaitForAnOfflineGPUUntilItIsForgotten(t *testing.T) {
-	r := newToyRig(t, sim.Driver, nextDriver)
-	r.settle()
-	id := r.submitToy(proteins)
-	away := r.gpus[0]
-	r.signOff(away)
-	r.restLong()
-	if !r.isWaiting(id) {
+	r := NewToyRig(t, sim.Driver, NextDriver)
+	r.Settle()
+	id := r.SubmitToy(Proteins)
+	away := r.GPUs[0]
+	r.SignOff(away)
+	r.RestLong()
+	if !r.IsWaiting(id) {
 		t.Fatal("the sweep does not wait for the offline GPU")
 	}
-	r.gpus = r.gpus[1:]
-	r.signedOff = nil
-	_, err := r.c.Forget(t.Context(), []proto.AgentID{away.id})
-	r.must(err)
-	r.settle()
-	if r.isWaiting(id) {
+	r.GPUs = r.GPUs[1:]
+	r.Departed = nil
+	_, err := r.Leader.Forget(t.Context(), []proto.AgentID{away.ID})
+	r.Must(err)
+	r.Settle()
+	if r.IsWaiting(id) {
 		t.Error("the sweep waits for a GPU that was forgotten")
 	}
 }
 
 func TestCellsWaitForAFutureDriver(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
+	r := NewToyRig(t, sim.Driver)
 	source := fmt.Sprintf("apiVersion: oomfleet/v1\nname: ahead\nworkload: {name: %q}\n"+
-		"axes: {seq_len: [64, 80], driver: %s}\n", toyWorkload, nextDriver)
-	reply, err := r.c.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
-	r.must(err)
-	r.restLong()
-	if !r.isWaiting(reply.Matrix.ID) {
+		"axes: {seq_len: [64, 80], driver: %s}\n", Workload, NextDriver)
+	reply, err := r.Leader.Submit(t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.Must(err)
+	r.RestLong()
+	if !r.IsWaiting(reply.Matrix.ID) {
 		t.Fatal("the sweep does not wait")
 	}
-	r.wantBehind("")
-	r.upgrade(nextDriver)
+	r.WantBehind("")
+	r.Upgrade(NextDriver)
 	r.wantAnswers(64, 80)
 }
 
 func TestCellsStopWaitingForATorchThatIsGone(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(proteins)
-	r.changeAll(withNewTorch)
-	id := r.startRemeasure(SubmitRequest{})[0].Matrix.ID
-	r.changeAll(func(g *rigGPU) { g.Odd.Torch = "" })
-	if r.isWaiting(id) {
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Proteins)
+	r.ChangeAll(WithNewTorch)
+	id := r.StartRemeasure(SubmitRequest{})[0].Matrix.ID
+	r.ChangeAll(func(g *GPU) { g.Odd.Torch = "" })
+	if r.IsWaiting(id) {
 		t.Error("the sweep waits for a torch that no agent has")
 	}
-	r.wantBehind("")
-	r.changeAll(withNewTorch)
-	r.wantBehind("")
+	r.WantBehind("")
+	r.ChangeAll(WithNewTorch)
+	r.WantBehind("")
 }
 
 func TestARepeatStopsWaitingForADriverThatIsGone(t *testing.T) {
-	r := newToyRig(t, sim.Driver)
-	id := r.sweepToy(proteins)
-	reply, err := r.c.Repeat(t.Context(), RepeatRequest{Of: id, Cells: r.replica.View().Sweeps[id].Cells, Repeats: 2})
-	r.must(err)
-	r.upgrade(nextDriver)
-	if r.isWaiting(reply.Matrix.ID) {
+	r := NewToyRig(t, sim.Driver)
+	id := r.SweepToy(Proteins)
+	reply, err := r.Leader.Repeat(t.Context(), RepeatRequest{Of: id, Cells: r.Replica.View().Sweeps[id].Cells, Repeats: 2})
+	r.Must(err)
+	r.Upgrade(NextDriver)
+	if r.IsWaiting(reply.Matrix.ID) {
 		t.Error("the repeat still waits")
 	}
 }

@@ -22,21 +22,21 @@ func TestGrowthThatARunHasShown(t *testing.T) {
 func growAndReport(t *testing.T, length int, isWatched bool) {
 	t.Parallel()
 	o := newOracle(t, 1)
-	o.afterCommand = o.followTruth
+	o.AfterCommand = o.followTruth
 	o.countWeights(1)
 	if isWatched {
-		o.install(smallScript)
+		o.Install(SmallScript)
 	}
-	o.sweepToy(toyMatrix{name: "a", axes: "seq_len: [64, 128, 256, 512]", more: withPolicy})
-	o.toy.activations = proto.MiB
+	o.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 128, 256, 512]", More: WithPolicy})
+	o.Toy.Activations = proto.MiB
 	size := facts.Size{SeqLen: length, Batch: 1}
-	o.reportOutOfMemory(size)
-	o.restLong()
+	o.ReportOutOfMemory(size)
+	o.RestLong()
 	o.expectSpotCheck()
 	if o.isExcused(oracleQuestion{Size: size}, oracleAnswer{}) {
 		t.Error("the oracle would look away")
 	}
-	o.wantTrusted("after the report", lengthsBetween(64, 512, 4))
+	o.WantTrusted("after the report", LengthsBetween(64, 512, 4))
 }
 
 // TestZooSurprises has each of the zoo's jobs meet a new size as it is, and another one after it has grown. It takes
@@ -47,21 +47,21 @@ func TestZooSurprises(t *testing.T) {
 			t.Parallel()
 			z := newZooRig(t, seed)
 			if z.questions.IntN(2) == 0 {
-				z.install(smallScript)
+				z.Install(SmallScript)
 			}
-			z.sweepToy(toyMatrix{name: "zoo", axes: z.job.axes(), more: withPolicy})
+			z.SweepToy(Matrix{Name: "zoo", Axes: z.job.axes(), More: WithPolicy})
 
 			how := z.meetNewSize("steady")
-			if z.countIncreases() > 0 || z.hasNewVersion() {
+			if z.CountIncreases() > 0 || z.hasNewVersion() {
 				t.Errorf("the job is taken to have changed after %s, although it is steady: %s", how, z.job)
 			}
 
 			// The largest cell grows by a tenth, and by more than noise can hide.
 			largest := z.job.largest()
 			growth := max(z.needAt(largest)/10, 100*proto.MiB+3*z.job.noise)
-			z.toy.activations = growth / proto.Bytes(largest.SeqLen*largest.Batch)
+			z.Toy.Activations = growth / proto.Bytes(largest.SeqLen*largest.Batch)
 			how = z.meetNewSize("grown")
-			if z.countIncreases() == 0 && !z.hasNewVersion() {
+			if z.CountIncreases() == 0 && !z.hasNewVersion() {
 				t.Errorf("growth by %s is not noticed after %s: %s", growth.InMiB(), how, z.job)
 			}
 		})
@@ -70,15 +70,15 @@ func TestZooSurprises(t *testing.T) {
 
 // meetNewSize has the fleet run a size that it has not run before, for a report or for another team. It says which.
 func (z *zooRig) meetNewSize(team string) (how string) {
-	defer z.restLong()
+	defer z.RestLong()
 	size, isTooLow := z.drawNewSize()
 	// The report of a job whose cap was enough would be for a reason of its own, so a grown job sends none.
-	if z.questions.IntN(2) == 0 && (isTooLow || z.toy.activations == 0) {
-		z.reportOutOfMemory(size)
+	if z.questions.IntN(2) == 0 && (isTooLow || z.Toy.Activations == 0) {
+		z.ReportOutOfMemory(size)
 		return fmt.Sprint("a report of ", size)
 	}
 	axes := fmt.Sprintf("seq_len: [%d], batch: [%d]", size.SeqLen, size.Batch)
-	z.sweepToy(toyMatrix{name: team, axes: axes})
+	z.SweepToy(Matrix{Name: team, Axes: axes})
 	return fmt.Sprint("a sweep of ", size)
 }
 
@@ -86,7 +86,7 @@ func (z *zooRig) meetNewSize(team string) (how string) {
 func (z *zooRig) drawNewSize() (size facts.Size, isTooLow bool) {
 	const tries = 30
 	hasRun := map[facts.Size]bool{}
-	for _, run := range z.toy.runs {
+	for _, run := range z.Toy.Runs {
 		hasRun[facts.Size{SeqLen: run.Cell.SeqLen, Batch: run.Cell.Batch}] = true
 	}
 	for range tries {
@@ -103,8 +103,8 @@ func (z *zooRig) drawNewSize() (size facts.Size, isTooLow bool) {
 	return size, false
 }
 
-func (r *rig) hasNewVersion() bool {
-	for _, job := range r.replica.View().Jobs.Known {
+func (r *Rig) hasNewVersion() bool {
+	for _, job := range r.Replica.View().Jobs.Known {
 		if job.Copies[0].Version != "" {
 			return true
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestRecordingsOutliveTheirMatrixWhileAnotherUsesThem(t *testing.T) {
-	memory := newCardMemory()
+	memory := NewCardMemory()
 	for _, c := range []struct {
 		name, lender, user, conf, search string
 		length                           int
@@ -19,11 +19,11 @@ func TestRecordingsOutliveTheirMatrixWhileAnotherUsesThem(t *testing.T) {
 		{"predicted from their memory model", "seq_len: [64, 68, 72, 76]", "seq_len: [66, 70]", "", "checks: 0, certify: none", 66},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			start := func() *rig {
-				r := newRig(t, memory, sim.Driver)
+			start := func() *Rig {
+				r := NewRig(t, memory, sim.Driver)
 				lender := r.takeBackSweep("lender", c.lender, false)
 				r.takeBackSubmit("user", c.user, c.search, false)
-				r.settle()
+				r.Settle()
 				kept := r.takeBackKeeps(c.length, c.conf)
 				if done := r.takeBackRemove(lender); done.Kept == 0 || done.Kept != r.takeBackKept() {
 					t.Fatalf("the removal says that %d recordings stay, and %d do", done.Kept, r.takeBackKept())
@@ -36,7 +36,7 @@ func TestRecordingsOutliveTheirMatrixWhileAnotherUsesThem(t *testing.T) {
 				t.Error("the removed matrix still has a formula")
 			}
 			again := r.takeBackSubmit("user", c.user, c.search, true)
-			r.settle()
+			r.Settle()
 			if got := r.takeBackAsk(c.length, c.conf); got.reserve == 0 || got.formula == 0 || r.takeBackKept() > 0 {
 				t.Errorf("after --remeasure, the answer is %+v and %d recordings are kept", got, r.takeBackKept())
 			}
@@ -48,10 +48,10 @@ func TestRecordingsOutliveTheirMatrixWhileAnotherUsesThem(t *testing.T) {
 			kept = r.takeBackKeeps(c.length, c.conf)
 			r.takeBackHeal()
 			kept("after trace heal")
-			for id := range r.replica.View().Sweeps {
+			for id := range r.Replica.View().Sweeps {
 				r.takeBackRemove(id)
 			}
-			if view := r.replica.View(); view.Records.Len()+len(view.Programs)+len(view.Coefficients) > 0 {
+			if view := r.Replica.View(); view.Records.Len()+len(view.Programs)+len(view.Coefficients) > 0 {
 				t.Errorf("without sweeps, %d records, %d memory models and %d formulas are left", view.Records.Len(), len(view.Programs), len(view.Coefficients))
 			}
 		})

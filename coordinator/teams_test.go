@@ -14,64 +14,64 @@ import (
 )
 
 // sweepAs runs two lengths of ESMFold under a team's name, with overrides.
-func (r *rig) sweepAs(team string, request SubmitRequest, set ...string) SubmitReply {
-	r.t.Helper()
+func (r *Rig) sweepAs(team string, request SubmitRequest, set ...string) SubmitReply {
+	r.T.Helper()
 	request.Source = fmt.Sprintf("apiVersion: oomfleet/v1\nname: %s\nworkload: {name: esmfold}\nsearch: {checks: 0}\n"+
 		"axes: {seq_len: [64, 68], driver: installed}\n", team)
 	request.Origin = proto.OriginSimulated
 	request.Set = set
-	reply, err := r.c.Submit(r.t.Context(), request)
-	r.must(err)
-	r.settle()
+	reply, err := r.Leader.Submit(r.T.Context(), request)
+	r.Must(err)
+	r.Settle()
 	return reply
 }
 
 // previewRemoval returns what removing a sweep would change.
-func (r *rig) previewRemoval(id proto.MatrixID) Preview {
-	r.t.Helper()
-	result, err := r.c.Retract(r.t.Context(), RetractRequest{Sweep: id, Remove: true, DryRun: true})
-	r.must(err)
+func (r *Rig) previewRemoval(id proto.MatrixID) Preview {
+	r.T.Helper()
+	result, err := r.Leader.Retract(r.T.Context(), RetractRequest{Sweep: id, Remove: true, DryRun: true})
+	r.Must(err)
 	return *result.Preview
 }
 
 const coarseStep = "quota.step=1GiB"
 
 func TestTheFinestResultOfASizeWins(t *testing.T) {
-	r := newRig(t, newCardMemory(), sim.Driver)
+	r := NewRig(t, NewCardMemory(), sim.Driver)
 	r.sweepAs("team-a", SubmitRequest{})
 	formula := r.allDrivers(0, 0).Set
-	between := r.quotaOf(66).Card
+	between := r.QuotaOf(66).Card
 	r.sweepAs("team-b", SubmitRequest{}, coarseStep)
-	if now := r.allDrivers(0, 0).Set; termsOf(now) != termsOf(formula) || now[0].Revision != formula[0].Revision {
-		t.Errorf("a coarser sweep changed\n%sinto revision %d\n%s", termsOf(formula), now[0].Revision, termsOf(now))
+	if now := r.allDrivers(0, 0).Set; TermsOf(now) != TermsOf(formula) || now[0].Revision != formula[0].Revision {
+		t.Errorf("a coarser sweep changed\n%sinto revision %d\n%s", TermsOf(formula), now[0].Revision, TermsOf(now))
 	}
-	if now := r.quotaOf(66).Card; now != between {
+	if now := r.QuotaOf(66).Card; now != between {
 		t.Errorf("the reserve between the cells went from %s to %s", between, now)
 	}
 
 	alone := r.formulaReserve(68)
-	r = newRig(t, r.memory, sim.Driver)
+	r = NewRig(t, r.Memory, sim.Driver)
 	r.sweepAs("team-b", SubmitRequest{}, coarseStep)
 	fine := r.sweepAs("team-a", SubmitRequest{})
 	if now := r.formulaReserve(68); now != alone {
 		t.Errorf("a fine sweep after the coarse one gives %s, and alone %s", now, alone)
 	}
-	r.removeSweep(fine.Matrix.ID)
+	r.RemoveSweep(fine.Matrix.ID)
 	if now := r.formulaReserve(68); now != alone {
 		t.Errorf("the recordings of the coarse sweep give %s, and the fine results gave %s", now, alone)
 	}
 }
 
 func TestAnUpperBoundRaisesNoAnswer(t *testing.T) {
-	memory := newCardMemory()
+	memory := NewCardMemory()
 	for _, set := range [][]string{
 		{"quota.min=16GiB"}, {"quota.min=16GiB", "search.strategy=bisect"},
 		{coarseStep}, {coarseStep, "search.certify=none"},
 	} {
-		r := newRig(t, memory, sim.Driver)
+		r := NewRig(t, memory, sim.Driver)
 		r.sweepAs("team-a", SubmitRequest{})
 		answers := func() []proto.Bytes {
-			return []proto.Bytes{r.quotaOf(66).Card, r.quotaOf(67).Card, r.formulaReserve(66)}
+			return []proto.Bytes{r.QuotaOf(66).Card, r.QuotaOf(67).Card, r.formulaReserve(66)}
 		}
 		before := answers()
 		reply := r.sweepAs("team-b", SubmitRequest{}, append(set, "axes.seq_len=66")...)
@@ -80,7 +80,7 @@ func TestAnUpperBoundRaisesNoAnswer(t *testing.T) {
 				t.Errorf("%v: answer %d rose from %s to %s", set, i, before[i], now)
 			}
 		}
-		report, _ := r.replica.View().Report(reply.Matrix.ID)
+		report, _ := r.Replica.View().Report(reply.Matrix.ID)
 		if !report.Cells[0].AtMost {
 			t.Errorf("%v: %s is reported as the boundary", set, report.Cells[0].Boundary.Boundary)
 		}
@@ -88,31 +88,31 @@ func TestAnUpperBoundRaisesNoAnswer(t *testing.T) {
 }
 
 func TestAnUpperBoundAnswersWhereNothingElseDoes(t *testing.T) {
-	r := newRig(t, newCardMemory(), sim.Driver)
+	r := NewRig(t, NewCardMemory(), sim.Driver)
 	r.sweepAs("team-b", SubmitRequest{}, "quota.min=16GiB", "search.strategy=bisect")
-	question := questionAbout(64)
-	withoutTraces := quota.Adviser{View: r.replica.View(), Now: r.now, Agents: r.known}
+	question := QuestionAbout(64)
+	withoutTraces := quota.Adviser{View: r.Replica.View(), Now: r.Now, Agents: r.known}
 	bound, err := withoutTraces.Recommend(question)
-	r.must(err)
+	r.Must(err)
 	if !bound.AtMost || bound.Survive != 16*proto.GiB {
 		t.Errorf("without a replay the boundary is %s, at most: %t", bound.Survive, bound.AtMost)
 	}
-	replayed, err := r.fullAdviser().Recommend(question)
-	r.must(err)
+	replayed, err := r.FullAdviser().Recommend(question)
+	r.Must(err)
 	if replayed.AtMost || replayed.Survive >= bound.Survive {
 		t.Errorf("with a replay the boundary is %s, at most: %t", replayed.Survive, replayed.AtMost)
 	}
 }
 
 func TestRemovingASweepPreviewsTheSizesThatAFormulaLoses(t *testing.T) {
-	r := newRig(t, newCardMemory(), sim.Driver)
+	r := NewRig(t, NewCardMemory(), sim.Driver)
 	short := r.sweepAs("short", SubmitRequest{})
 	long := r.sweepAs("long", SubmitRequest{}, "axes.seq_len=72")
 	changes := r.previewRemoval(long.Matrix.ID).Formulas
 	if len(changes) != 1 || changes[0].Before.SeqLen[1] != 72 || changes[0].After.SeqLen[1] != 68 {
 		t.Errorf("removing the longest size: %+v", changes)
 	}
-	r.removeSweep(long.Matrix.ID)
+	r.RemoveSweep(long.Matrix.ID)
 	changes = r.previewRemoval(short.Matrix.ID).Formulas
 	if len(changes) != 1 || changes[0].After != (proto.Domain{}) {
 		t.Errorf("removing the last sweep: %+v", changes)
@@ -122,22 +122,22 @@ func TestRemovingASweepPreviewsTheSizesThatAFormulaLoses(t *testing.T) {
 func TestAQuestionKeepsTheParametersThatWereSweptFirst(t *testing.T) {
 	const wide, usual = "workload.params.stem=float32", "workload.params.stem=bfloat16"
 	for _, order := range [][2]string{{wide, usual}, {usual, wide}} {
-		r := newRig(t, newCardMemory(), sim.Driver)
+		r := NewRig(t, NewCardMemory(), sim.Driver)
 		first := r.sweepAs("team-a", SubmitRequest{}, order[0])
-		before := r.quotaOf(64)
+		before := r.QuotaOf(64)
 		later := strings.TrimPrefix(order[1], "workload.params.")
 		if reply := r.sweepAs("team-b", SubmitRequest{}, order[1]); !strings.Contains(reply.Notices.Error(), later) {
 			t.Errorf("team B is not told to name %s: %v", later, reply.Notices)
 		}
 		r.sweepAs("team-a", SubmitRequest{Remeasure: true}, order[0])
-		r.removeSweep(first.Matrix.ID)
-		after := r.quotaOf(64)
+		r.RemoveSweep(first.Matrix.ID)
+		after := r.QuotaOf(64)
 		if after.Card != before.Card || after.Params["stem"] != before.Params["stem"] {
 			t.Errorf("%s for %v became %s for %v", before.Card, before.Params, after.Card, after.Params)
 		}
-		q := questionAbout(64)
+		q := QuestionAbout(64)
 		q.Params = map[string]string{"stem": strings.TrimPrefix(later, "stem=")}
-		own, err := r.fullAdviser().Recommend(q)
+		own, err := r.FullAdviser().Recommend(q)
 		if err != nil || own.Params["stem"] != q.Params["stem"] {
 			t.Errorf("team B gets %v, %v", own.Params, err)
 		}
@@ -145,11 +145,11 @@ func TestAQuestionKeepsTheParametersThatWereSweptFirst(t *testing.T) {
 }
 
 func TestNoTwoVariantsHaveTheSameRevision(t *testing.T) {
-	r := newRig(t, newCardMemory(), sim.Driver)
+	r := NewRig(t, NewCardMemory(), sim.Driver)
 	r.sweepAs("team-a", SubmitRequest{})
 	r.sweepAs("team-b", SubmitRequest{}, "workload.params.recycles=3")
-	r.setFirmware(firmware)
-	view := r.replica.View()
+	r.setFirmware(Firmware)
+	view := r.Replica.View()
 	owners := map[int]registry.GroupKey{}
 	for _, key := range view.GroupKeys() {
 		for set := range view.NewestFirst(key) {
@@ -166,9 +166,9 @@ func TestNoTwoVariantsHaveTheSameRevision(t *testing.T) {
 
 func TestAnotherJobsPolicyIsReplacedOnlyIfConfirmed(t *testing.T) {
 	const policy, other = "rollout.on=new-stack", "workload.params.recycles=3"
-	r := newRig(t, newCardMemory(), sim.Driver)
+	r := NewRig(t, NewCardMemory(), sim.Driver)
 	inForce := func() proto.MatrixID {
-		return rollout.PolicyNamed(r.replica.View(), proto.OriginSimulated, "nightly").ID
+		return rollout.PolicyNamed(r.Replica.View(), proto.OriginSimulated, "nightly").ID
 	}
 	r.sweepAs("nightly", SubmitRequest{}, policy)
 	wider := r.sweepAs("nightly", SubmitRequest{}, policy, "axes.seq_len=64,65,68")
@@ -186,20 +186,20 @@ func TestAnotherJobsPolicyIsReplacedOnlyIfConfirmed(t *testing.T) {
 }
 
 func TestEqualTermsKeepTheirRevisionAndGetTheNewEvidence(t *testing.T) {
-	r := newRig(t, newCardMemory(), sim.Driver)
-	r.sweep("")
-	key := r.replica.View().GroupKeys()[0]
-	first := r.replica.View().Coefficients[key]
-	r.submit(true, "")
-	r.settle()
-	again := r.replica.View().Coefficients[key]
+	r := NewRig(t, NewCardMemory(), sim.Driver)
+	r.Sweep("")
+	key := r.Replica.View().GroupKeys()[0]
+	first := r.Replica.View().Coefficients[key]
+	r.Submit(true, "")
+	r.Settle()
+	again := r.Replica.View().Coefficients[key]
 	if again.Revision != first.Revision || again.Index != first.Index || slices.Equal(again.Evidence, first.Evidence) {
 		t.Errorf("revision %d of %v became %d of %v", first.Revision, first.Evidence, again.Revision, again.Evidence)
 	}
-	r.setFirmware(firmware)
-	r.submit(true, "")
-	r.settle()
-	if changed := r.replica.View().Coefficients[key]; changed.Revision <= first.Revision {
+	r.setFirmware(Firmware)
+	r.Submit(true, "")
+	r.Settle()
+	if changed := r.Replica.View().Coefficients[key]; changed.Revision <= first.Revision {
 		t.Errorf("other terms kept revision %d", changed.Revision)
 	}
 }

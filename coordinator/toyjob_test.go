@@ -12,21 +12,21 @@ import (
 )
 
 // toyWorkload is a user's own job. Unlike ESMFold, it has no built-in memory model to hide a fault behind.
-const toyWorkload = "myjob:run"
+const Workload = "myjob:run"
 
 // toyModel decides what the job allocates.
-type toyModel struct {
-	weights proto.Bytes
+type Model struct {
+	Weights proto.Bytes
 	// buffers are held for each position of the input, like a causal mask. They count as weights.
-	buffers proto.Bytes
+	Buffers proto.Bytes
 	// activations are held for each token, besides those of the two layers.
-	activations proto.Bytes
+	Activations proto.Bytes
 	// hump is held up to the length humpEnd, as by an algorithm that is only used for short inputs.
-	hump proto.Bytes
+	Hump proto.Bytes
 	// jump is one more way in which its memory jumps.
-	jump toyJump
+	Jump Jump
 	// shape, if set, takes the place of the plain way from a size to its tensors.
-	shape toyShape
+	Shape toyShape
 }
 
 // toyShape is what a job does with its input besides running the layers on it.
@@ -36,7 +36,7 @@ type toyShape interface {
 }
 
 const (
-	humpEnd = 32
+	HumpEnd = 32
 	// modeExtra is what the job holds more with modeEnv, and workspace what it holds more under newTorch.
 	modeExtra = 160 * proto.MiB
 	workspace = 96 * proto.MiB
@@ -44,29 +44,29 @@ const (
 
 // toyJob stands for that job on every GPU of a rig. Its fields may change at any time, and no file shows that.
 type toyJob struct {
-	toyModel
+	Model
 	// countWeights, if set, adds the weights to the meters of a recording.
-	countWeights func(*proto.Meters, proto.Bytes)
+	CountWeights func(*proto.Meters, proto.Bytes)
 	// noise, if set, gives the amount that a run holds besides.
-	noise func() proto.Bytes
+	Noise func() proto.Bytes
 	// kernels, if set, gives what a run of a length holds outside the allocator, besides the CUDA context.
 	kernels func(length int) proto.Bytes
 	// spoil, if set, changes a result as an agent in trouble would report it.
-	spoil func(proto.Task, *proto.Result)
+	Spoil func(proto.Task, *proto.Result)
 	// runs are all that it has made.
-	runs []*toyRun
+	Runs []*Run
 }
 
 // toyRun is one run, as the job itself knows it.
-type toyRun struct {
+type Run struct {
 	proto.Task
-	outcome proto.Outcome
+	Outcome proto.Outcome
 	// weights include the noise. tensors and reserved are the peaks that it reported, or 0.
-	weights, tensors, reserved proto.Bytes
+	Weights, Tensors, reserved proto.Bytes
 }
 
 // allocations returns those of one run: the weights, and two layers whose tensors fragment the cache.
-func (m toyModel) allocations(cell proto.Cell, noise proto.Bytes) (events []allocator.Event) {
+func (m Model) Allocations(cell proto.Cell, noise proto.Bytes) (events []allocator.Event) {
 	var nextAddress uint64
 	allocate := func(size int) allocator.Event {
 		nextAddress++
@@ -80,14 +80,14 @@ func (m toyModel) allocations(cell proto.Cell, noise proto.Bytes) (events []allo
 		}
 	}
 	extras := m.listExtras(cell)
-	if m.shape != nil {
-		padded, more := m.shape.reshape(facts.Size{SeqLen: cell.SeqLen, Batch: cell.Batch})
+	if m.Shape != nil {
+		padded, more := m.Shape.reshape(facts.Size{SeqLen: cell.SeqLen, Batch: cell.Batch})
 		cell.SeqLen = padded.SeqLen
 		cell.Batch = padded.Batch
 		extras = append(extras, more)
 	}
 	tokens := cell.SeqLen * cell.Batch
-	allocate(int(m.weights + noise))
+	allocate(int(m.Weights + noise))
 	for _, size := range extras {
 		if size > 0 {
 			allocate(int(size))
@@ -106,32 +106,32 @@ func (m toyModel) allocations(cell proto.Cell, noise proto.Bytes) (events []allo
 }
 
 // listExtras returns what a run holds from start to end, besides the weights. The cell must name its torch.
-func (m toyModel) listExtras(cell proto.Cell) []proto.Bytes {
-	extras := []proto.Bytes{m.buffers * proto.Bytes(cell.SeqLen), m.activations * proto.Bytes(cell.SeqLen*cell.Batch)}
-	if cell.SeqLen <= humpEnd {
-		extras = append(extras, m.hump)
+func (m Model) listExtras(cell proto.Cell) []proto.Bytes {
+	extras := []proto.Bytes{m.Buffers * proto.Bytes(cell.SeqLen), m.Activations * proto.Bytes(cell.SeqLen*cell.Batch)}
+	if cell.SeqLen <= HumpEnd {
+		extras = append(extras, m.Hump)
 	}
-	extras = append(extras, m.jump.bytesAt(cell.SeqLen, cell.Batch))
+	extras = append(extras, m.Jump.bytesAt(cell.SeqLen, cell.Batch))
 	if cell.Env["MODE"] != "" {
 		extras = append(extras, modeExtra)
 	}
-	if cell.Torch == newTorch {
+	if cell.Torch == NewTorch {
 		extras = append(extras, workspace)
 	}
 	return extras
 }
 
 // weightsAt returns what a meter would count as weights.
-func (m toyModel) weightsAt(length int) proto.Bytes {
-	return m.weights + m.buffers*proto.Bytes(length)
+func (m Model) weightsAt(length int) proto.Bytes {
+	return m.Weights + m.Buffers*proto.Bytes(length)
 }
 
 // runToy fills in the result of a task of the toy job.
-func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Result {
-	job := r.toy
+func (r *Rig) runToy(g *GPU, task proto.Task, result proto.Result) proto.Result {
+	job := r.Toy
 	var noise proto.Bytes
-	if job.noise != nil {
-		noise = job.noise()
+	if job.Noise != nil {
+		noise = job.Noise()
 	}
 	baseline := g.Baseline()
 	outside := baseline.Context
@@ -140,10 +140,10 @@ func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Resu
 	}
 	cell := task.Cell
 	cell.Torch = g.Torch()
-	program, err := allocator.Compile(job.allocations(cell, noise))
-	r.must(err)
+	program, err := allocator.Compile(job.Allocations(cell, noise))
+	r.Must(err)
 	settings, err := allocator.SettingsFromEnv(task.Cell.AllocatorEnv())
-	r.must(err)
+	r.Must(err)
 	limit := allocator.Limit{Cap: int64(task.Quota), Device: int64(baseline.Usable - outside)}
 	if cell.QuotaKind != proto.QuotaAllocator && task.Quota > 0 {
 		limit = allocator.Limit{Device: int64(max(1, task.Quota-outside))}
@@ -165,8 +165,8 @@ func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Resu
 		DeviceTotal:      &baseline.Usable,
 		DeviceFreeBefore: &baseline.Usable,
 	}
-	if job.countWeights != nil && task.Kind == proto.TaskRecord && !run.OOM {
-		job.countWeights(&result.Evidence.Meters, job.weightsAt(cell.SeqLen))
+	if job.CountWeights != nil && task.Kind == proto.TaskRecord && !run.OOM {
+		job.CountWeights(&result.Evidence.Meters, job.weightsAt(cell.SeqLen))
 	}
 	switch {
 	case run.OOM && task.Quota == 0:
@@ -177,32 +177,32 @@ func (r *rig) runToy(g *rigGPU, task proto.Task, result proto.Result) proto.Resu
 	if task.Keeps(result.Outcome, result.Evidence.Meters) {
 		// A real trace names its cell too.
 		digest := trace.DigestOf(fmt.Append(nil, cell.SeqLen, cell.Batch, cell.GPU, cell.Driver, events))
-		r.memory.events[digest] = events
+		r.Memory.Events[digest] = events
 		result.Evidence.Trace = &proto.TraceRef{Digest: digest, Size: 1, Events: int64(len(events))}
 	}
-	if job.spoil != nil {
-		job.spoil(task, &result)
+	if job.Spoil != nil {
+		job.Spoil(task, &result)
 	}
 	reported := result.Evidence.Meters
-	job.runs = append(job.runs, &toyRun{
+	job.Runs = append(job.Runs, &Run{
 		Task:     task,
-		outcome:  result.Outcome,
-		weights:  job.weights + noise,
-		tensors:  *cmp.Or(reported.PeakAllocated, new(proto.Bytes)),
+		Outcome:  result.Outcome,
+		Weights:  job.Weights + noise,
+		Tensors:  *cmp.Or(reported.PeakAllocated, new(proto.Bytes)),
 		reserved: *cmp.Or(reported.PeakReserved, new(proto.Bytes)),
 	})
 	return result
 }
 
 // tensorsAt returns the peak of the job's tensors at a size, if it had some weights.
-func tensorsAt(size facts.Size, weights proto.Bytes) proto.Bytes {
-	return toyModel{weights: weights}.tensorsIn(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch})
+func TensorsAt(size facts.Size, weights proto.Bytes) proto.Bytes {
+	return Model{Weights: weights}.TensorsIn(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch})
 }
 
 // tensorsIn returns the peak of the tensors in a run without noise.
-func (m toyModel) tensorsIn(cell proto.Cell) (peak proto.Bytes) {
+func (m Model) TensorsIn(cell proto.Cell) (peak proto.Bytes) {
 	var live proto.Bytes
-	for _, event := range m.allocations(cell, 0) {
+	for _, event := range m.Allocations(cell, 0) {
 		if event.Action == allocator.Alloc {
 			live += proto.Bytes(event.Size)
 		} else if event.Action == allocator.FreeCompleted {
@@ -214,13 +214,13 @@ func (m toyModel) tensorsIn(cell proto.Cell) (peak proto.Bytes) {
 }
 
 // crash is a job that dies before it has shown anything.
-func crash(_ proto.Task, result *proto.Result) {
+func Crash(_ proto.Task, result *proto.Result) {
 	result.Outcome = proto.OutcomeCrash
 	result.Evidence = proto.Evidence{Seconds: 1}
 }
 
 // lackRoom is a run that gets to its end under WSL2, but leaves too little of the card free.
-func lackRoom(task proto.Task, result *proto.Result) {
+func LackRoom(task proto.Task, result *proto.Result) {
 	result.Outcome = proto.OutcomeCrowded
 	if task.Attempt >= 2 {
 		result.Outcome = proto.OutcomeUnsupported
@@ -229,46 +229,46 @@ func lackRoom(task proto.Task, result *proto.Result) {
 }
 
 // refuseOnce is a job that is refused memory outside the allocator once, and crashes from then on.
-func refuseOnce(task proto.Task, result *proto.Result) {
-	crash(task, result)
+func RefuseOnce(task proto.Task, result *proto.Result) {
+	Crash(task, result)
 	if task.Attempt == 1 {
 		result.Outcome = proto.OutcomeOOMOutside
 	}
 }
 
 // newToyRig returns a fleet with the toy job, and one GPU for each driver.
-func newToyRig(t testing.TB, drivers ...string) *rig {
-	r := newRig(t, newCardMemory(), drivers...)
-	r.toy = &toyJob{toyModel: toyModel{weights: 600 * proto.MiB}}
+func NewToyRig(t testing.TB, drivers ...string) *Rig {
+	r := NewRig(t, NewCardMemory(), drivers...)
+	r.Toy = &toyJob{Model: Model{Weights: 600 * proto.MiB}}
 	return r
 }
 
 // toyMatrix is a sweep of the toy job.
-type toyMatrix struct {
-	name, axes, search string
+type Matrix struct {
+	Name, Axes, Search string
 	// more has further lines.
-	more             string
-	remeasure, again bool
+	More             string
+	Remeasure, Again bool
 }
 
-func (r *rig) submitToy(m toyMatrix) proto.MatrixID {
-	r.t.Helper()
+func (r *Rig) SubmitToy(m Matrix) proto.MatrixID {
+	r.T.Helper()
 	const form = "apiVersion: oomfleet/v1\nname: %s\nworkload: {name: %q}\n" +
 		"search: {%s}\naxes: {%s, driver: installed}\n%s"
-	reply, err := r.c.Submit(r.t.Context(), SubmitRequest{
-		Source:    fmt.Sprintf(form, m.name, toyWorkload, m.search, m.axes, m.more),
+	reply, err := r.Leader.Submit(r.T.Context(), SubmitRequest{
+		Source:    fmt.Sprintf(form, m.Name, Workload, m.Search, m.Axes, m.More),
 		Origin:    proto.OriginSimulated,
-		Remeasure: m.remeasure,
-		Again:     m.again,
+		Remeasure: m.Remeasure,
+		Again:     m.Again,
 	})
-	r.must(err)
+	r.Must(err)
 	return reply.Matrix.ID
 }
 
 // sweepToy submits a matrix, and runs it.
-func (r *rig) sweepToy(m toyMatrix) proto.MatrixID {
-	r.t.Helper()
-	id := r.submitToy(m)
-	r.settle()
+func (r *Rig) SweepToy(m Matrix) proto.MatrixID {
+	r.T.Helper()
+	id := r.SubmitToy(m)
+	r.Settle()
 	return id
 }

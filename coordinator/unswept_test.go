@@ -15,51 +15,51 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func (r *rig) askToy(driver string, length int) quota.Recommendation {
-	r.t.Helper()
-	a := r.fullAdviser()
-	a.Now = r.now
-	subject := quota.Subject{Workload: toyWorkload, Driver: driver}
+func (r *Rig) askToy(driver string, length int) quota.Recommendation {
+	r.T.Helper()
+	a := r.FullAdviser()
+	a.Now = r.Now
+	subject := quota.Subject{Workload: Workload, Driver: driver}
 	found, err := a.Recommend(quota.Question{Subject: subject, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator})
-	r.must(err)
+	r.Must(err)
 	return found
 }
 
-func (r *rig) pullToyCaps() formulaset.Set {
-	r.t.Helper()
-	a := r.fullAdviser()
-	a.Now = r.now
-	request := formulalookup.Request{Workload: toyWorkload, Driver: quota.AllDrivers, Targets: []string{"cap"}}
+func (r *Rig) pullToyCaps() formulaset.Set {
+	r.T.Helper()
+	a := r.FullAdviser()
+	a.Now = r.Now
+	request := formulalookup.Request{Workload: Workload, Driver: quota.AllDrivers, Targets: []string{"cap"}}
 	found, err := formulalookup.Find(a, request, nil)
-	r.must(err)
+	r.Must(err)
 	return found.Coefficients
 }
 
 // newHalfUpgradedRig has one team's sizes under both drivers, and another's only under the old one.
-func newHalfUpgradedRig(t *testing.T) *rig {
-	r := newToyRig(t, sim.Driver)
-	r.sweepToy(toyMatrix{name: "long", axes: "seq_len: [60, 80, 100]"})
-	r.add(nextDriver)
-	r.sweepToy(toyMatrix{name: "short", axes: "seq_len: [20, 40, 60]"})
+func newHalfUpgradedRig(t *testing.T) *Rig {
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "long", Axes: "seq_len: [60, 80, 100]"})
+	r.Add(NextDriver)
+	r.SweepToy(Matrix{Name: "short", Axes: "seq_len: [20, 40, 60]"})
 	return r
 }
 
 func TestASizeThatOnlyAnotherDriverHasSweptNamesTheDriverAndTheCure(t *testing.T) {
 	t.Parallel()
 	r := newHalfUpgradedRig(t)
-	for _, driver := range []string{quota.AllDrivers, nextDriver} {
+	for _, driver := range []string{quota.AllDrivers, NextDriver} {
 		doubts := r.askToy(driver, 90).WarningList().Doubts()
 		if !doubts.Has(warning.BeyondSweep) {
 			t.Errorf("driver %s has lost its code: %+v", driver, doubts)
 		}
 		for _, message := range doubts.Messages() {
-			if !strings.Contains(message, nextDriver) || !strings.HasSuffix(message, wording.RemeasureCommand) {
+			if !strings.Contains(message, NextDriver) || !strings.HasSuffix(message, wording.RemeasureCommand) {
 				t.Errorf("driver %s: %s", driver, message)
 			}
 		}
 	}
 	for _, message := range r.pullToyCaps().Warnings().Doubts().Messages() {
-		if !strings.Contains(message, nextDriver) || !strings.HasSuffix(message, wording.RemeasureCommand) {
+		if !strings.Contains(message, NextDriver) || !strings.HasSuffix(message, wording.RemeasureCommand) {
 			t.Errorf("the formula: %s", message)
 		}
 	}
@@ -67,8 +67,8 @@ func TestASizeThatOnlyAnotherDriverHasSweptNamesTheDriverAndTheCure(t *testing.T
 		t.Errorf("no driver has swept this size, so measuring again would not help:\n%s", notes)
 	}
 
-	r.startRemeasure(SubmitRequest{Origin: proto.OriginSimulated})
-	r.settle()
+	r.StartRemeasure(SubmitRequest{Origin: proto.OriginSimulated})
+	r.Settle()
 	if found := r.askToy(quota.AllDrivers, 90); !found.Trusted {
 		t.Errorf("after the cure: %q", found.Notes)
 	}
@@ -79,34 +79,34 @@ func TestEachRowOfAMergedFormulaCountsItsOwnTestRuns(t *testing.T) {
 	r := newHalfUpgradedRig(t)
 	for _, c := range r.pullToyCaps() {
 		inRow := map[string]int{}
-		for _, record := range r.replica.View().Records.All() {
+		for _, record := range r.Replica.View().Records.All() {
 			if record.IsCheck() && c.Domain.Contains(record.Cell.SeqLen, record.Cell.Batch) {
 				inRow[record.Cell.Driver]++
 			}
 		}
-		if want := min(inRow[sim.Driver], inRow[nextDriver]); *c.Trusted && c.Checked.RunsInDomain != want {
+		if want := min(inRow[sim.Driver], inRow[NextDriver]); *c.Trusted && c.Checked.RunsInDomain != want {
 			t.Errorf("%v claims %d test runs, and has %v", c.Domain, c.Checked.RunsInDomain, inRow)
 		}
 	}
 }
 
 // restoreWithout restores a backup an hour after it was taken, while one GPU's agent is gone.
-func (r *rig) restoreWithout(silent *rigGPU) {
-	backup := r.replica.View()
-	silent.offline = true
-	r.settle()
-	r.wait(time.Hour)
-	r.replica.Index = registry.RestoreIndex(r.now)
-	r.must(r.replica.Restore(backup))
-	r.wait(time.Minute)
-	r.elect()
-	r.settle()
+func (r *Rig) restoreWithout(silent *GPU) {
+	backup := r.Replica.View()
+	silent.Offline = true
+	r.Settle()
+	r.Wait(time.Hour)
+	r.Replica.Index = registry.RestoreIndex(r.Now)
+	r.Must(r.Replica.Restore(backup))
+	r.Wait(time.Minute)
+	r.Elect()
+	r.Settle()
 }
 
 func TestAnswersHaveANoteUntilEachGPUHasReportedSinceARestore(t *testing.T) {
 	t.Parallel()
-	r := newToyRig(t, sameDriver(2)...)
-	r.sweepToy(toyMatrix{name: "usual", axes: "seq_len: [40, 60]"})
+	r := NewToyRig(t, SameDriver(2)...)
+	r.SweepToy(Matrix{Name: "usual", Axes: "seq_len: [40, 60]"})
 	expectNote := func(when string, want bool) {
 		t.Helper()
 		ofQuota := r.askToy(quota.AllDrivers, 40).WarningList()
@@ -115,9 +115,9 @@ func TestAnswersHaveANoteUntilEachGPUHasReportedSinceARestore(t *testing.T) {
 		}
 	}
 	expectNote("before the restore", false)
-	r.restoreWithout(r.gpus[1])
+	r.restoreWithout(r.GPUs[1])
 	expectNote("while a GPU is silent", true)
-	r.gpus[1].offline = false
-	r.settle()
+	r.GPUs[1].Offline = false
+	r.Settle()
 	expectNote("once it has reported", false)
 }

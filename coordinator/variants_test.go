@@ -13,43 +13,43 @@ import (
 )
 
 // submitVariants submits a matrix with two lengths and these values of axes.params.
-func (r *rig) submitVariants(params, more string) SubmitReply {
-	r.t.Helper()
+func (r *Rig) SubmitVariants(params, more string) SubmitReply {
+	r.T.Helper()
 	source := "apiVersion: oomfleet/v1\nname: rig\nworkload: {name: esmfold}\nsearch: {checks: 0, certify: none}\n" +
 		"axes: {seq_len: [64, 65], params: " + params + "}\n" + more
-	reply, err := r.c.Submit(r.t.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
-	r.must(err)
+	reply, err := r.Leader.Submit(r.T.Context(), SubmitRequest{Source: source, Origin: proto.OriginSimulated})
+	r.Must(err)
 	return reply
 }
 
-const twoRecycles = "{recycles: [0, 1]}"
+const TwoRecycles = "{recycles: [0, 1]}"
 
 // newVariantRig returns a GPU whose small script has been swept with two values of recycles, and the larger reserve.
-func newVariantRig(t *testing.T, memory *cardMemory, policy string) (*rig, proto.Bytes) {
-	r := newRig(t, memory, sameDriver(1)...)
-	r.install(smallScript)
-	r.submitVariants(twoRecycles, policy)
-	r.settle()
+func newVariantRig(t *testing.T, memory *CardMemory, policy string) (*Rig, proto.Bytes) {
+	r := NewRig(t, memory, SameDriver(1)...)
+	r.Install(SmallScript)
+	r.SubmitVariants(TwoRecycles, policy)
+	r.Settle()
 	r.takeRuns()
 	return r, r.quotaWith("recycles", "1").Card
 }
 
-func (r *rig) askWith(params map[string]string) (quota.Recommendation, error) {
-	q := questionAbout(64)
+func (r *Rig) askWith(params map[string]string) (quota.Recommendation, error) {
+	q := QuestionAbout(64)
 	q.Params = params
-	return r.fullAdviser().Recommend(q)
+	return r.FullAdviser().Recommend(q)
 }
 
-func (r *rig) quotaWith(name, value string) quota.Recommendation {
-	r.t.Helper()
+func (r *Rig) quotaWith(name, value string) quota.Recommendation {
+	r.T.Helper()
 	a, err := r.askWith(map[string]string{name: value})
-	r.must(err)
+	r.Must(err)
 	return a
 }
 
 // wantVariants fails unless the answer for each value of recycles is what a word says: small, large or warns.
-func (r *rig) wantVariants(small proto.Bytes, want ...string) {
-	r.t.Helper()
+func (r *Rig) wantVariants(small proto.Bytes, want ...string) {
+	r.T.Helper()
 	for i, recycles := range []string{"0", "1"} {
 		a := r.quotaWith("recycles", recycles)
 		got := "small"
@@ -59,24 +59,24 @@ func (r *rig) wantVariants(small proto.Bytes, want ...string) {
 			got = "large"
 		}
 		if got != want[i] {
-			r.t.Fatalf("recycles=%s: %s (%s, %q), want %s", recycles, got, a.Card, a.NotCovered, want[i])
+			r.T.Fatalf("recycles=%s: %s (%s, %q), want %s", recycles, got, a.Card, a.NotCovered, want[i])
 		}
 	}
 }
 
-func (r *rig) wantAmbiguous(text string) {
-	r.t.Helper()
+func (r *Rig) wantAmbiguous(text string) {
+	r.T.Helper()
 	_, err := r.askWith(nil)
 	refusal, _ := errors.AsType[*quota.Refusal](err)
 	if refusal == nil || refusal.Code != quota.Ambiguous || !strings.Contains(refusal.Why, text) {
-		r.t.Fatalf("got %v, want a question for %s", err, text)
+		r.T.Fatalf("got %v, want a question for %s", err, text)
 	}
 }
 
 func TestSweepsOfSeveralVariants(t *testing.T) {
 	t.Parallel()
-	memory := newCardMemory()
-	for name, test := range map[string]func(*testing.T, *cardMemory){
+	memory := NewCardMemory()
+	for name, test := range map[string]func(*testing.T, *CardMemory){
 		"each has its own quota, and they are compared": testOwnQuotas,
 		"one that has no results must still be named":   testSiblingWithoutResults,
 		"a submission measures an edit anew in all":     testSubmissionOfVariants,
@@ -89,52 +89,52 @@ func TestSweepsOfSeveralVariants(t *testing.T) {
 	}
 }
 
-func testOwnQuotas(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(1)...)
-	id := r.submitVariants("{stem: [float32, bfloat16]}", "").Matrix.ID
-	r.settle()
+func testOwnQuotas(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(1)...)
+	id := r.SubmitVariants("{stem: [float32, bfloat16]}", "").Matrix.ID
+	r.Settle()
 	half := r.quotaWith("stem", "bfloat16").Card
 	full := r.quotaWith("stem", "float32").Card
 	if full < half+4*proto.GiB {
 		t.Errorf("the reserves are %s and %s", half, full)
 	}
 	r.wantAmbiguous("(stem=bfloat16; stem=float32)")
-	view := r.replica.View()
+	view := r.Replica.View()
 	compared := settings.OfSweep(view, view.Sweeps[id])[0].Settings
 	if compared[0].Name != "stem=bfloat16" || !compared[0].NeedsLeast || compared[1].Boundary.Lowest < 4*proto.GiB {
 		t.Errorf("the comparison is %+v", compared)
 	}
 }
 
-func testSiblingWithoutResults(t *testing.T, memory *cardMemory) {
-	r := newRig(t, memory, sameDriver(1)...)
-	r.install(brokenScript + onlyWithRecycles("1"))
-	r.submitVariants(twoRecycles, "")
-	r.restLong()
+func testSiblingWithoutResults(t *testing.T, memory *CardMemory) {
+	r := NewRig(t, memory, SameDriver(1)...)
+	r.Install(brokenScript + onlyWithRecycles("1"))
+	r.SubmitVariants(TwoRecycles, "")
+	r.RestLong()
 	r.quotaWith("recycles", "0")
 	r.wantAmbiguous("(recycles=0; recycles=1)")
 }
 
-func testSubmissionOfVariants(t *testing.T, memory *cardMemory) {
+func testSubmissionOfVariants(t *testing.T, memory *CardMemory) {
 	r, small := newVariantRig(t, memory, "")
-	r.install(largeScript)
-	r.restLong()
+	r.Install(LargeScript)
+	r.RestLong()
 	r.wantVariants(small, "warns", "warns")
 	r.wantFinding("esmfold with recycles=0 and 1 more has changed", "submit the matrix rig again")
-	r.submitVariants(twoRecycles, "")
-	r.settle()
+	r.SubmitVariants(TwoRecycles, "")
+	r.Settle()
 	r.wantVariants(small, "large", "large")
 	r.wantFinding()
 	r.wantUnmixed()
 	r.wantAmbiguous("recycles=1")
 }
 
-func testEditOfOneVariant(t *testing.T, memory *cardMemory) {
-	r, small := newVariantRig(t, memory, withPolicy)
-	r.install(largeScript + onlyWithRecycles("1"))
-	r.step()
+func testEditOfOneVariant(t *testing.T, memory *CardMemory) {
+	r, small := newVariantRig(t, memory, WithPolicy)
+	r.Install(LargeScript + onlyWithRecycles("1"))
+	r.Step()
 	r.wantFinding()
-	r.restLong()
+	r.RestLong()
 	r.wantVariants(small, "small", "large")
 	r.wantSweeps(2)
 	r.wantFinding()
@@ -148,57 +148,57 @@ func testEditOfOneVariant(t *testing.T, memory *cardMemory) {
 		"job.py") {
 		t.Errorf("%s: the limits are those of %q", report.Change, raised)
 	}
-	r.install(smallScript)
-	r.step()
+	r.Install(SmallScript)
+	r.Step()
 	r.wantVariants(small, "small", "small")
 	if all := r.rollouts(); len(all) != 2 || !all[0].RolledBack || !all[1].IsReturn {
 		t.Errorf("after the rollback, the rollouts are %+v", all)
 	}
 }
 
-func (r *rig) compare(before, after proto.MatrixID) diff.Document {
-	r.t.Helper()
+func (r *Rig) compare(before, after proto.MatrixID) diff.Document {
+	r.T.Helper()
 	side := func(id proto.MatrixID) diff.Side {
-		report, _ := r.replica.View().Report(id)
+		report, _ := r.Replica.View().Report(id)
 		return diff.Side{Name: string(id), Report: report}
 	}
 	d, err := diff.Sweeps(side(before), side(after), diff.Options{})
-	r.must(err)
+	r.Must(err)
 	return d
 }
 
-func testBrokenVariant(t *testing.T, memory *cardMemory) {
-	r, small := newVariantRig(t, memory, withPolicy)
-	r.install(brokenScript + onlyWithRecycles("0") + ";" + largeScript + onlyWithRecycles("1"))
-	r.restLong()
+func testBrokenVariant(t *testing.T, memory *CardMemory) {
+	r, small := newVariantRig(t, memory, WithPolicy)
+	r.Install(brokenScript + onlyWithRecycles("0") + ";" + LargeScript + onlyWithRecycles("1"))
+	r.RestLong()
 	r.wantVariants(small, "warns", "large")
 	r.wantFinding("esmfold with recycles=0 has changed", "its runs fail")
-	r.install(largeScript)
-	r.restLong()
+	r.Install(LargeScript)
+	r.RestLong()
 	r.wantVariants(small, "large", "large")
 	r.wantUnmixed()
 }
 
-func testVariantsUnderNewDriver(t *testing.T, memory *cardMemory) {
-	r, _ := newVariantRig(t, memory, withPolicy)
-	r.install(largeScript + onlyWithRecycles("1"))
-	r.restLong()
-	r.gpus[0].Driver = "590.44-synthetic"
-	r.restLong()
+func testVariantsUnderNewDriver(t *testing.T, memory *CardMemory) {
+	r, _ := newVariantRig(t, memory, WithPolicy)
+	r.Install(LargeScript + onlyWithRecycles("1"))
+	r.RestLong()
+	r.GPUs[0].Driver = "590.44-synthetic"
+	r.RestLong()
 	all := r.rollouts()
 	last := all[len(all)-1]
 	d := r.compare(last.Before, last.After)
-	if last.To.Driver != r.gpus[0].Driver || len(d.Cells) != 4 || d.Verdict == proto.VerdictChanged {
+	if last.To.Driver != r.GPUs[0].Driver || len(d.Cells) != 4 || d.Verdict == proto.VerdictChanged {
 		t.Errorf("%+v compares %d cells: %s", last, len(d.Cells), d.Summary)
 	}
 }
 
-func testPolicyKeepsVariants(t *testing.T, memory *cardMemory) {
-	r, _ := newVariantRig(t, memory, withPolicy)
-	if reply := r.submitVariants("{recycles: 1}", withPolicy); reply.Replaced != "" {
+func testPolicyKeepsVariants(t *testing.T, memory *CardMemory) {
+	r, _ := newVariantRig(t, memory, WithPolicy)
+	if reply := r.SubmitVariants("{recycles: 1}", WithPolicy); reply.Replaced != "" {
 		t.Errorf("a matrix with fewer variants has replaced the policy: %v", reply.Notices)
 	}
-	if reply := r.submitVariants("{recycles: [0, 1, 2]}", withPolicy); reply.Replaced == "" {
+	if reply := r.SubmitVariants("{recycles: [0, 1, 2]}", WithPolicy); reply.Replaced == "" {
 		t.Errorf("one with more has not: %v", reply.Notices)
 	}
 }

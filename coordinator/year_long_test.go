@@ -27,9 +27,9 @@ type Operator interface {
 // Connect returns an operator at the present leader of a fleet.
 type Connect func(ReasonFleet) Operator
 
-func (r *rig) connect(connect Connect) Operator {
-	prepared := &reasonCase{rig: r}
-	return connect(ReasonFleet{Replica: r.replica, cardMemory: r.memory, Coordinator: r.c, prepared: prepared})
+func (r *Rig) connect(connect Connect) Operator {
+	prepared := &reasonCase{Rig: r}
+	return connect(ReasonFleet{Replica: r.Replica, CardMemory: r.Memory, Coordinator: r.Leader, prepared: prepared})
 }
 
 const (
@@ -64,40 +64,40 @@ func matrixOfTeam(team int) *oracleMatrix {
 
 // rolloutsOfAYear are by their day.
 var rolloutsOfAYear = map[int]func(*oracle){
-	40: func(o *oracle) { o.upgrade(nextDriver) },
-	95: func(o *oracle) { o.changeAll(withFirmware) },
+	40: func(o *oracle) { o.Upgrade(NextDriver) },
+	95: func(o *oracle) { o.ChangeAll(withFirmware) },
 	150: func(o *oracle) {
-		o.addLike().model = secondModel
-		o.settle()
+		o.addLike().Model = SecondModel
+		o.Settle()
 	},
-	205: func(o *oracle) { o.changeAll(withNewTorch) },
-	260: func(o *oracle) { o.upgrade(laterDriver, o.gpus[0]) },
+	205: func(o *oracle) { o.ChangeAll(WithNewTorch) },
+	260: func(o *oracle) { o.Upgrade(LaterDriver, o.GPUs[0]) },
 	315: func(o *oracle) {
-		o.install(smallScript + "#edited")
-		o.upgrade(laterDriver)
+		o.Install(SmallScript + "#edited")
+		o.Upgrade(LaterDriver)
 	},
 }
 
 // PlayAYear has twenty teams sweep once, and an operator run matrix submit --remeasure every night.
 func PlayAYear(t *testing.T, connect Connect) {
 	o := newOracle(t, 1)
-	o.afterCommand = nil
+	o.AfterCommand = nil
 	for range 6 {
 		o.addLike()
 	}
-	o.install(smallScript)
+	o.Install(SmallScript)
 	for team := 1; team <= teamsOfAYear; team++ {
 		o.submitFile(matrixOfTeam(team), false, false)
-		o.restLong()
+		o.RestLong()
 	}
-	o.toy.spoil = func(task proto.Task, result *proto.Result) {
+	o.Toy.Spoil = func(task proto.Task, result *proto.Result) {
 		if task.Cell.Env["TEAM"] == fmt.Sprint(crashingTeam) {
-			crash(task, result)
+			Crash(task, result)
 		}
 	}
 	t.Logf("after the first sweeps: %s", o.describeSize())
 	for day := 1; day <= 365; day++ {
-		o.wait(24 * time.Hour)
+		o.Wait(24 * time.Hour)
 		if rollout := rolloutsOfAYear[day]; rollout != nil {
 			rollout(o)
 			o.followRollout(day, connect)
@@ -111,122 +111,122 @@ func PlayAYear(t *testing.T, connect Connect) {
 // spendQuietDay may have a new leader, or an agent that is offline for the night.
 func (o *oracle) spendQuietDay(day int) {
 	if day%30 == 0 {
-		o.elect()
+		o.Elect()
 	}
-	away := o.gpus[day%len(o.gpus)]
+	away := o.GPUs[day%len(o.GPUs)]
 	if day%17 == 0 {
-		o.signOff(away)
+		o.SignOff(away)
 	}
-	runs := o.countCellRuns()
-	o.step()
-	o.wantQuietNight()
-	away.offline = false
-	o.signedOff = nil
-	o.step()
-	if more := o.countCellRuns() - runs; more > 0 {
-		o.t.Fatalf("day %d has %d runs, although nothing has changed", day, more)
+	runs := o.CountCellRuns()
+	o.Step()
+	o.WantQuietNight()
+	away.Offline = false
+	o.Departed = nil
+	o.Step()
+	if more := o.CountCellRuns() - runs; more > 0 {
+		o.T.Fatalf("day %d has %d runs, although nothing has changed", day, more)
 	}
 }
 
 // followRollout gives the operator's two commands, after which all must be well but for the job that crashes.
 func (o *oracle) followRollout(day int, connect Connect) {
-	o.restLong()
-	if len(o.listBehind()) < teamsOfAYear/2 {
-		o.t.Fatalf("after the rollout of day %d, the finding has only %q", day, o.describeBehind())
+	o.RestLong()
+	if len(o.ListBehind()) < teamsOfAYear/2 {
+		o.T.Fatalf("after the rollout of day %d, the finding has only %q", day, o.DescribeBehind())
 	}
-	runs := o.countCellRuns()
+	runs := o.CountCellRuns()
 	announced := 0
-	for _, reply := range o.startRemeasure(SubmitRequest{}) {
+	for _, reply := range o.StartRemeasure(SubmitRequest{}) {
 		announced += reply.Runs
 	}
-	o.restLong()
+	o.RestLong()
 	o.connect(connect).AcknowledgeAll()
 
-	made := o.countCellRuns() - runs
-	o.t.Logf("day %d: %d runs were announced, and %d were made", day, announced, made)
+	made := o.CountCellRuns() - runs
+	o.T.Logf("day %d: %d runs were announced, and %d were made", day, announced, made)
 	if max(made-announced, announced-made) > made/5 {
-		o.t.Errorf("day %d: the announcement is off by more than a fifth", day)
+		o.T.Errorf("day %d: the announcement is off by more than a fifth", day)
 	}
-	o.wantBehind("its runs failed there", matrixOfTeam(crashingTeam).name)
+	o.WantBehind("its runs failed there", matrixOfTeam(crashingTeam).name)
 	for _, m := range lists.Keep(o.matrices, func(m *oracleMatrix) bool { return m != o.matrices[crashingTeam-1] }) {
 		for _, q := range o.listQuestions(m) {
 			if doubts := o.findDoubts(q); len(doubts) > 0 {
-				o.t.Fatalf("day %d: %v is not trusted: %q", day, q, doubts.Messages())
+				o.T.Fatalf("day %d: %v is not trusted: %q", day, q, doubts.Messages())
 			}
 			o.checkQuota(q)
 		}
 	}
-	o.restLong()
+	o.RestLong()
 	if open := o.connect(connect).ListOpen(); len(open) > 0 {
-		o.t.Fatalf("day %d: these rollouts are open: %q", day, open)
+		o.T.Fatalf("day %d: these rollouts are open: %q", day, open)
 	}
 }
 
 func (o *oracle) describeSize() string {
-	view := o.replica.View()
-	isRecording := func(run *toyRun) bool { return run.Kind == proto.TaskRecord && run.tensors > 0 }
-	recordings := lists.Keep(o.toy.runs, isRecording)
+	view := o.Replica.View()
+	isRecording := func(run *Run) bool { return run.Kind == proto.TaskRecord && run.Tensors > 0 }
+	recordings := lists.Keep(o.Toy.Runs, isRecording)
 	return fmt.Sprintf("%d sweeps, %d cells, %d runs, %d recordings, and a registry of %.1f MiB", len(view.Sweeps),
-		view.CountCells(), o.countCellRuns(), len(recordings), float64(o.snapshotSize())/float64(proto.MiB))
+		view.CountCells(), o.CountCellRuns(), len(recordings), float64(o.SnapshotSize())/float64(proto.MiB))
 }
 
 // RolloutStories say which sweeps open a rollout, and what its report says of other teams.
 var RolloutStories = map[string]func(*testing.T, Connect){
 	"a job's first sweep opens none": func(t *testing.T, connect Connect) {
-		r := newToyRig(t, sameDriver(2)...)
-		r.upgrade(nextDriver, r.gpus[0])
-		id := r.sweepToy(proteins)
-		r.sweepToy(toyMatrix{name: "proteins", axes: "seq_len: [64, 80, 96]"})
+		r := NewToyRig(t, SameDriver(2)...)
+		r.Upgrade(NextDriver, r.GPUs[0])
+		id := r.SweepToy(Proteins)
+		r.SweepToy(Matrix{Name: "proteins", Axes: "seq_len: [64, 80, 96]"})
 		r.wantOpen(connect)
 		if report := r.connect(connect).Diff(id); !strings.Contains(report, "Raise all 2 reserves") {
 			t.Errorf("its drivers are no longer compared: %s", report)
 		}
 	},
 	"a later sweep of both drivers opens one": func(t *testing.T, connect Connect) {
-		r := newToyRig(t, sameDriver(2)...)
-		r.sweepToy(proteins)
-		r.upgrade(nextDriver, r.gpus[0])
-		r.wantOpen(connect, r.sweepToy(proteins))
+		r := NewToyRig(t, SameDriver(2)...)
+		r.SweepToy(Proteins)
+		r.Upgrade(NextDriver, r.GPUs[0])
+		r.wantOpen(connect, r.SweepToy(Proteins))
 	},
 	"an unchanged stack opens one only for other amounts": func(t *testing.T, connect Connect) {
-		r := newToyRig(t, sim.Driver)
-		again := proteins
-		again.remeasure = true
-		r.sweepToy(proteins)
-		r.toy.spoil = crash
-		r.sweepToy(again)
+		r := NewToyRig(t, sim.Driver)
+		again := Proteins
+		again.Remeasure = true
+		r.SweepToy(Proteins)
+		r.Toy.Spoil = Crash
+		r.SweepToy(again)
 		r.wantOpen(connect)
-		r.toy.spoil = nil
-		r.sweepToy(again)
-		r.toy.weights += proto.GiB
-		r.wantOpen(connect, r.sweepToy(again))
+		r.Toy.Spoil = nil
+		r.SweepToy(again)
+		r.Toy.Weights += proto.GiB
+		r.wantOpen(connect, r.SweepToy(again))
 	},
 	"a noisy job opens none": func(t *testing.T, connect Connect) {
-		r := newRig(t, newCardMemory(), sim.Driver)
-		r.noise = 8 * proto.MiB
-		r.sweep("")
+		r := NewRig(t, NewCardMemory(), sim.Driver)
+		r.Noise = 8 * proto.MiB
+		r.Sweep("")
 		for range 4 {
-			r.submit(true, "")
-			r.settle()
+			r.Submit(true, "")
+			r.Settle()
 		}
 		r.wantOpen(connect)
 	},
 	"stored sweeps keep their state": func(t *testing.T, connect Connect) {
-		r := newToyRig(t, sameDriver(2)...)
-		r.must(r.setMember("old", lastReleaseFormat))
-		r.upgrade(nextDriver, r.gpus[0])
-		id := r.sweepToy(proteins)
-		r.must(r.setMember("old", registry.NewestCommandVersion()))
-		r.settle()
+		r := NewToyRig(t, SameDriver(2)...)
+		r.Must(r.SetMember("old", LastReleaseFormat))
+		r.Upgrade(NextDriver, r.GPUs[0])
+		id := r.SweepToy(Proteins)
+		r.Must(r.SetMember("old", registry.NewestCommandVersion()))
+		r.Settle()
 		r.wantOpen(connect, id)
 	},
 	"a report names the jobs that it has not covered": func(t *testing.T, connect Connect) {
-		r := newToyRig(t, sim.Driver)
-		r.sweepToy(toyMatrix{name: "nightly", axes: proteins.axes, more: withPolicy})
-		r.sweepToy(vision)
-		r.changeAll(func(g *rigGPU) { g.Driver = nextDriver })
+		r := NewToyRig(t, sim.Driver)
+		r.SweepToy(Matrix{Name: "nightly", Axes: Proteins.Axes, More: WithPolicy})
+		r.SweepToy(Vision)
+		r.ChangeAll(func(g *GPU) { g.Driver = NextDriver })
 		var rollout proto.MatrixID
-		for id, s := range r.replica.View().Sweeps {
+		for id, s := range r.Replica.View().Sweeps {
 			if s.Rollout != nil && s.Rollout.Verdict != nil {
 				rollout = id
 			}
@@ -235,7 +235,7 @@ var RolloutStories = map[string]func(*testing.T, Connect){
 		if !strings.Contains(report, "Not covered yet: vision.") || strings.Contains(report, "every cap") {
 			t.Errorf("before --remeasure, the report is %s", report)
 		}
-		r.night()
+		r.Night()
 		report = r.connect(connect).Diff(rollout)
 		if strings.Contains(report, "vision") || !strings.Contains(report, "every cap and reserve can stay") {
 			t.Errorf("after --remeasure, the report is %s", report)
@@ -243,11 +243,11 @@ var RolloutStories = map[string]func(*testing.T, Connect){
 	},
 }
 
-func (r *rig) wantOpen(connect Connect, want ...proto.MatrixID) {
-	r.t.Helper()
+func (r *Rig) wantOpen(connect Connect, want ...proto.MatrixID) {
+	r.T.Helper()
 	open := r.connect(connect).ListOpen()
 	isClosed := func(id proto.MatrixID) bool { return open[id] == "" }
 	if len(open) != len(want) || slices.ContainsFunc(want, isClosed) {
-		r.t.Fatalf("open are %q, want %q", open, want)
+		r.T.Fatalf("open are %q, want %q", open, want)
 	}
 }

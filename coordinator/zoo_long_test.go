@@ -81,7 +81,7 @@ func playZoo(t *testing.T, first, count uint64) {
 
 func scoreZooJob(t *testing.T, seed uint64) zooScore {
 	z := newZooRig(t, seed)
-	id := z.sweepToy(toyMatrix{name: "zoo", axes: z.job.axes()})
+	id := z.SweepToy(Matrix{Name: "zoo", Axes: z.job.axes()})
 	z.askAboutSizes(zooSizes)
 	for range zooSets {
 		z.askAboutSets()
@@ -89,9 +89,9 @@ func scoreZooJob(t *testing.T, seed uint64) zooScore {
 	z.askAboutRuns()
 	z.score.jobs = 1
 	z.score.missedJobs = min(1, len(z.score.misses))
-	z.score.runs = len(z.toy.runs)
-	t.Logf("%s\n%d runs; checked %v; jumps %q\nquotas: %s\n%s", z.job, z.score.runs, z.listCheckedSizes(id),
-		z.describeJumps(id), z.score.ways[byQuota], strings.Join(z.score.misses, "\n"))
+	z.score.runs = len(z.Toy.Runs)
+	t.Logf("%s\n%d runs; checked %v; jumps %q\nquotas: %s\n%s", z.job, z.score.runs, z.ListCheckedSizes(id),
+		z.DescribeJumps(id), z.score.ways[byQuota], strings.Join(z.score.misses, "\n"))
 	return z.score
 }
 

@@ -28,7 +28,7 @@ const (
 // zooRig is a fleet with one job of the zoo. It asks questions that do not depend on what the fleet has done, and
 // judges each trusted answer by running the job under it.
 type zooRig struct {
-	*rig
+	*Rig
 	job *zooJob
 	// questions draws the sizes that are asked about, and the noise of the runs under the answers.
 	questions *rand.Rand
@@ -38,18 +38,18 @@ type zooRig struct {
 }
 
 func newZooRig(t testing.TB, seed uint64) *zooRig {
-	z := &zooRig{rig: newToyRig(t, sim.Driver), job: drawZooJob(seed), questions: rand.New(rand.NewPCG(seed, 1))}
-	z.toy.shape = z.job
+	z := &zooRig{Rig: NewToyRig(t, sim.Driver), job: drawZooJob(seed), questions: rand.New(rand.NewPCG(seed, 1))}
+	z.Toy.Shape = z.job
 	if z.job.noise > 0 {
 		runs := rand.New(rand.NewPCG(seed, 2))
-		z.toy.noise = func() proto.Bytes { return z.job.drawNoise(runs) }
+		z.Toy.Noise = func() proto.Bytes { return z.job.drawNoise(runs) }
 	}
 	return z
 }
 
 // adviser keeps its caches from one question to the next, as a coordinator does.
 func (z *zooRig) adviser() quota.Adviser {
-	a := z.fullAdviser()
+	a := z.FullAdviser()
 	a.Index = &z.index
 	a.Library.Answers = &z.replays
 	return a
@@ -57,7 +57,7 @@ func (z *zooRig) adviser() quota.Adviser {
 
 func zooQuestion(size facts.Size) quota.Question {
 	return quota.Question{
-		Subject: quota.Subject{Workload: toyWorkload, Driver: quota.AllDrivers},
+		Subject: quota.Subject{Workload: Workload, Driver: quota.AllDrivers},
 		SeqLen:  size.SeqLen,
 		Batch:   size.Batch,
 		Kind:    proto.QuotaAllocator,
@@ -67,13 +67,13 @@ func zooQuestion(size facts.Size) quota.Question {
 
 // needAt returns the true boundary of the job's unluckiest run.
 func (z *zooRig) needAt(size facts.Size) proto.Bytes {
-	return z.findBoundary(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}) + z.job.noise
+	return z.FindBoundary(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}) + z.job.noise
 }
 
 // findLack returns how much higher a cap must be for one run to pass, or 0 if it does.
 func (z *zooRig) findLack(size facts.Size, limit, noise proto.Bytes) (lack proto.Bytes) {
-	program, err := allocator.Compile(z.toy.allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, noise))
-	z.must(err)
+	program, err := allocator.Compile(z.Toy.Allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, noise))
+	z.Must(err)
 	for {
 		options := allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(limit + lack)}}
 		if !program.Replay(allocator.Settings{}, options).OOM {
@@ -128,11 +128,11 @@ func (z *zooRig) askQuota(way zooWay, size facts.Size) zooAnswer {
 
 // askAboutSizes asks for the quotas and the formula's values of random sizes.
 func (z *zooRig) askAboutSizes(count int) {
-	caps := answers{z.adviser(), revision.Open(z.replica.View(), &z.index)}.caps(quota.AllDrivers)
+	caps := Answers{z.adviser(), revision.Open(z.Replica.View(), &z.index)}.Caps(quota.AllDrivers)
 	for range count {
 		size := z.job.drawSize(z.questions)
 		z.judgeSingle(z.askQuota(byQuota, size))
-		piece, hasPiece := pieceAt(caps, size)
+		piece, hasPiece := PieceAt(caps, size)
 		limit := piece.Bytes(size.SeqLen, size.Batch)
 		z.judgeSingle(zooAnswer{byFormula, limit, hasPiece && *piece.Trusted, []facts.Size{size}})
 	}
@@ -187,7 +187,7 @@ func (z *zooRig) askLargestBatch(around facts.Size) {
 // askAboutRuns asks for the quota of each size that has run. It comes last, since those sizes depend on the fleet.
 func (z *zooRig) askAboutRuns() {
 	var sizes []facts.Size
-	for _, run := range z.toy.runs {
+	for _, run := range z.Toy.Runs {
 		sizes = lists.AddNew(sizes, facts.Size{SeqLen: run.Cell.SeqLen, Batch: run.Cell.Batch})
 	}
 	for _, size := range sizes {
