@@ -57,7 +57,8 @@ wheel: build ## only the wheel, with both programs and the Python client, in dis
 	python3 deploy/package/wheel.py dist/root/usr/bin dist "$$(deploy/package/version "$$(bin/fleetctl version | cut -d ' ' -f 2)")" $(ARCH)
 
 # The packages that take longest start first, so that the others run meanwhile.
-SLOWEST := ./storage/raftnode ./coordinator ./cmd/fleetctl ./queue/natsq ./coordinator/api ./cmd/internal/devfleet
+SLOWEST := ./storage/raftnode ./coordinator/internal/toyfleet ./cmd/fleetctl ./queue/natsq ./coordinator/api \
+	./cmd/internal/devfleet ./coordinator/internal/oracle ./coordinator/internal/histories
 test: ## the quick tests, with one whole fleet; no GPU, no Docker
 	. .ci/env; go test -vet=off $(TESTFLAGS) $(SLOWEST) ./...
 
@@ -155,7 +156,8 @@ sim: ## N (10000) simulated fleet histories from SEED (1) on; also FAULTS, CELLS
 
 chaos: ## 200 cells while processes are killed, paused and cut off at random; failover times; readers of a growing job; also SEED=n
 	@go test -tags long,nightly -count=1 -timeout 20m -v -run '^(TestChaos|TestFailover|TestReadersInChaos)$$' ./cmd/internal/devfleet \
-		-args -chaos $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) | grep -v '^=== '
+		-args -chaos $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) | \
+		awk '/^--- PASS: / { passed++ } !/^=== / { print } END { if (passed != 3) { print "not all three tests ran and passed"; exit 1 } }'
 
 lint: lint-new ## `lint-new`, and golangci-lint, which includes gofmt, vet, staticcheck and, for new code, errcheck; also PKG=./dir/...
 	@.ci/golangci-lint $(PKG)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -14,7 +15,7 @@ import (
 // FuzzImport: coefficients of elsewhere are refused with one short sentence, or
 // can be asked afterwards.
 func FuzzImport(f *testing.F) {
-	good, err := json.Marshal(elsewhere())
+	good, err := json.Marshal(coordinatortest.Importable())
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -53,7 +54,8 @@ func TestImportOfSeeds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	good, bad := elsewhere(), elsewhere()
+	good := coordinatortest.Importable()
+	bad := coordinatortest.Importable()
 	bad.Target = "used"
 	if reply, err := service.Import(fl.ctx, []proto.Coefficients{good}); err != nil || len(reply.Groups) != 1 || refuseImport(good) != "" {
 		t.Errorf("%+v, %v", reply, err)

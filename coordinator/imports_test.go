@@ -6,17 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/proto"
 )
-
-// elsewhere are coefficients that can be imported.
-func elsewhere() proto.Coefficients {
-	return proto.Coefficients{Group: proto.Group{Workload: proto.Workload{Name: "w", Params: map[string]string{"stem": "bfloat16"}}, GPU: "card", Driver: "580", Torch: "2.11", Env: map[string]string{"A": "b"}},
-		QuotaKind: proto.QuotaAllocator, Origin: proto.OriginImported, Target: "reserved", Terms: []proto.Term{{Name: "BL", Value: 5, Lo: 4, Hi: 6}},
-		Domain: proto.Domain{SeqLen: proto.Range{1, 9}, Batch: proto.Range{1, 1}},
-		Model: []byte(`{"target":"reserved","terms":[{"name":"BL","value":5,"unit":"","lo":4,"hi":6}],"domain":{"seq_len":[1,9],"batch":[1,1]},` +
-			`"components":[{"sets":[{"names":["BL"],"values":[5],"cov":[[1]],"dof":2}]}]}`)}
-}
 
 // TestImportsThatCannotBeAsked: each is refused with one sentence, and nothing of
 // it is kept.
@@ -57,7 +49,7 @@ func TestImportsThatCannotBeAsked(t *testing.T) {
 		"torch":          {func(c *proto.Coefficients) { c.Group.Torch = line }, "control character in torch"},
 		"env":            {func(c *proto.Coefficients) { c.Group.Env = map[string]string{line: ""} }, "control character in env"},
 	} {
-		bad := elsewhere()
+		bad := coordinatortest.Importable()
 		bad.Group.Workload.Params = maps.Clone(bad.Group.Workload.Params)
 		c.edit(&bad)
 		_, err := service.Import(fl.ctx, []proto.Coefficients{bad})
@@ -69,7 +61,7 @@ func TestImportsThatCannotBeAsked(t *testing.T) {
 	if n := len(fl.registry.View().Coefficients); n != 0 {
 		t.Errorf("%d sets were committed", n)
 	}
-	if _, err := service.Import(fl.ctx, []proto.Coefficients{elsewhere()}); err != nil {
+	if _, err := service.Import(fl.ctx, []proto.Coefficients{coordinatortest.Importable()}); err != nil {
 		t.Errorf("good ones: %v", err)
 	}
 }

@@ -29,8 +29,8 @@ func namedTests() map[string][3]string {
 
 		"fleetctl dev --agent virtual":  {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
 		"go test ./coordinator/predict": {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
-		"go test -tags long ./coordinator -v -run '^TestZoo$'": {
-			"../../coordinator", "TestZoo", "func ",
+		"go test -tags long ./coordinator/internal/zoo -v -run '^TestZoo$'": {
+			"../../coordinator/internal/zoo", "TestZoo", "func ",
 		},
 		"go test ./coordinator/internal/envelope": {
 			"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func ",

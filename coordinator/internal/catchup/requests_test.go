@@ -9,7 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// The plans themselves are tested on a whole coordinator, in its remeasure_test.go and oraclefinding_test.go.
+// The plans themselves are tested on a whole coordinator, in remeasure_test.go and finding_test.go of package oracle.
 
 const anyGPU = "apiVersion: oomfleet/v1\nname: team\nworkload: {name: esmfold}\naxes: {seq_len: [64]}\n"
 

@@ -49,7 +49,8 @@ func (e expression) with(other ast.Expr) expression {
 }
 
 // testSupport matches the files that are no part of the product, although they are no tests either.
-var testSupport = regexp.MustCompile(`^(internal/test|cmd/internal/check)/|/(clitest|coordinatortest|testdata)/`)
+var testSupport = regexp.MustCompile(
+	`^(internal/test|cmd/internal/check)/|/(clitest|coordinatortest|toyfleet|testdata)/`)
 
 func parseProduct(t *testing.T) *source {
 	s := &source{values: map[symbol][]expression{}, calls: map[symbol][]expression{}, parameters: map[symbol]symbol{},

@@ -90,7 +90,7 @@ func TestDocumentsNameWhatExists(t *testing.T) {
 		if strings.ContainsAny(m[1], "<>*") {
 			continue
 		}
-		if _, err := os.Stat(filepath.Join(root, m[1])); err != nil {
+		if _, err := os.Stat(filepath.Join(root, strings.TrimSuffix(m[1], "..."))); err != nil {
 			t.Errorf("CONTRIBUTING.md names %s, which is not there", m[1])
 		}
 	}

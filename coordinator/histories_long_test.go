@@ -1,8 +1,0 @@
-//go:build long
-
-package coordinator
-
-import "testing"
-
-// TestMoreRandomHistories goes on where TestRandomHistories ends.
-func TestMoreRandomHistories(t *testing.T) { playHistories(t, *firstHistory+*historyCount, 1) }

@@ -1,0 +1,19 @@
+//go:build nightly
+
+package oracle
+
+import (
+	"fmt"
+	"testing"
+)
+
+// TestOracleWithSeedsThatOnceFailed covers the rules that no shorter history shows.
+func TestOracleWithSeedsThatOnceFailed(t *testing.T) {
+	for _, seed := range []uint64{
+		75, 106, 114, 147, 154, 242, 263, 293, 354, 397, 476, 485, 488, 498, 542, 556, 581, 610, 653, 666, 683, 762,
+		780, 858, 870, 897, 933, 957, 965, 991, 1004, 1005, 1043, 1066, 1124, 1142, 1144, 1167, 1217, 1373, 1399, 1508,
+		1537, 1613, 1617, 1640, 1685, 1736, 1762, 1832, 1882, 1973, 2039, 2141, 2201, 2250, 2300, 2390,
+	} {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { playOracle(t, seed, 1) })
+	}
+}

@@ -1,0 +1,110 @@
+package oracle
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/job/jobreport"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// These histories come from the oracle. They are written out, because a seed means another one whenever it gains a
+// kind of step.
+
+// surveyUntilAtRest looks at the trusted answers after every command, and not only once the fleet has finished.
+func surveyUntilAtRest(r *toyfleet.Rig, s toyfleet.Sizes) {
+	r.AfterCommand = func(registry.Command, registry.View) {
+		r.Survey(fmt.Sprint("at raft index ", r.Replica.Index), s)
+	}
+	r.Settle()
+	r.AfterCommand = nil
+}
+
+func TestCheckRunsVouchOnlyWhenAllHaveFinished(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	id := r.SubmitToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [40, 80], batch: [1, 2]", Search: "certify: none"})
+	lengths := toyfleet.Sizes{From: 41, To: 80, Step: 1, Batches: []int{1, 2}}
+	for r.Step() {
+		view := r.Replica.View()
+		progress, _ := view.CheckProgress(view.Sweeps[id])
+		a, err := r.ToyAnswers().Quota(sim.Driver, facts.Size{SeqLen: 41, Batch: 1})
+		if progress.Left > 0 && err == nil && a.Trusted {
+			t.Fatalf("length 41 is trusted while %d check runs are left", progress.Left)
+		}
+	}
+	r.WantTrusted("after the sweep", lengths)
+}
+
+func TestAWiderSweepVouchesOnlyOnceTheModelHasItsRuns(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.PadsToPower, At: 1})
+	r.SweepToy(toyfleet.Matrix{Name: "short", Axes: "seq_len: [48, 64]", Search: "certify: none"})
+	r.SubmitToy(toyfleet.Matrix{Name: "long", Axes: "seq_len: [48, 64, 80]"})
+	lengths := toyfleet.LengthsBetween(65, 80, 5)
+	surveyUntilAtRest(r, lengths)
+	r.WantTrusted("after both sweeps", lengths)
+}
+
+func TestRemeasureStartsFailedCellsOnlyOnce(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	m := toyfleet.Matrix{Name: "a", Axes: "seq_len: [40, 48]", Search: "certify: none"}
+	r.SweepToy(m)
+	r.Upgrade(toyfleet.NextDriver)
+	r.Toy.Spoil = toyfleet.Crash
+	m.Remeasure = true
+	r.SweepToy(m)
+	r.SweepToy(toyfleet.Matrix{Name: "b", Axes: "seq_len: [32, 48]", Remeasure: true, Again: true})
+	r.Toy.Spoil = nil
+	if started := r.StartRemeasure(coordinator.SubmitRequest{Again: true}); len(started) > 2 {
+		t.Fatalf("two matrices get %d sweeps", len(started))
+	}
+	r.RestLong()
+	wantAnswers(r, 40, 48)
+}
+
+func TestAReportedSizeGoesWithAWrongSweep(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.SweepToy(toyfleet.Matrix{Name: "right", Axes: "seq_len: [40, 80]", Search: "certify: none",
+		More: toyfleet.WithPolicy})
+	a, err := r.ToyAnswers().Quota(sim.Driver, facts.Size{SeqLen: 73, Batch: 1})
+	r.Must(err)
+	asked := jobreport.Question{Workload: toyfleet.Workload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin,
+		SeqLen: 73, Batch: 1}
+	report := jobreport.Report{Question: asked, Cap: a.AllocatorCap, Outcome: jobreport.OutOfMemory}
+	r.Leader.TakeJobReport(report, "team")
+	r.RestLong()
+	if len(r.Replica.View().ListReportSweeps()) != 1 {
+		t.Fatal("the reported size was not measured")
+	}
+	r.Toy.Weights -= 400 * proto.MiB
+	wrong := r.SweepToy(toyfleet.Matrix{Name: "wrong", Axes: "seq_len: [32, 40]", Remeasure: true, Again: true})
+	r.Toy.Weights += 400 * proto.MiB
+	r.RetractAll(wrong)
+	reported := toyfleet.LengthsBetween(73, 73, 1)
+	r.Survey("after the retraction", reported)
+	r.RestLong()
+	r.WantTrusted("at rest", reported)
+}
+
+func TestARemeasureLeavesTheCheckRunsOfAnotherTorch(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, toyfleet.SameDriver(2)...)
+	m := toyfleet.Matrix{Name: "a", Axes: "seq_len: [40, 80]", Search: "certify: none"}
+	r.SweepToy(m)
+	r.SignOff(r.GPUs[0])
+	r.GPUs[1].Odd.Torch = toyfleet.NewTorch
+	r.RestLong()
+	r.SweepToy(m)
+	wantAnswers(r, 40, 80)
+	m.Remeasure = true
+	r.SweepToy(m)
+	wantAnswers(r, 40, 80)
+}

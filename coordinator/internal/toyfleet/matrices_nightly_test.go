@@ -1,0 +1,31 @@
+//go:build nightly
+
+package toyfleet
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"testing"
+)
+
+// Seeds 1, 79, 81, 94 and 1254 found wrong overheads, 16 a formula that rose, 48 recordings without a reason, 1321
+// a fit that stated its error for sizes which its memory model did not cover, and 1798771734 unannounced check runs.
+// Seed 1798771705 has a fit without a memory model, and 1798771669 a bisection that stops below a wide fail band.
+func TestMatricesThatOnceFailed(t *testing.T) {
+	for _, seed := range []uint64{1, 16, 48, 79, 81, 94, 1254, 1321, 1798771669, 1798771705, 1798771734} {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
+	}
+}
+
+// TestRandomMatrices draws 200 matrices, two for each fleet.
+func TestRandomMatrices(t *testing.T) {
+	const fleets = 100
+	first, _ := strconv.ParseUint(os.Getenv("RAPID_SEED"), 10, 64) // 0 if it is not set
+	for seed := first; seed < first+fleets; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			checkRandomMatrices(t, seed)
+		})
+	}
+}

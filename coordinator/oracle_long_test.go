@@ -1,8 +1,0 @@
-//go:build long
-
-package coordinator
-
-import "testing"
-
-// TestOracleWithMoreHistories goes on where TestOracle ends.
-func TestOracleWithMoreHistories(t *testing.T) { playOracle(t, *firstHistory+quickOracleHistories, 50) }
