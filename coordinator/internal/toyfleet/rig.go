@@ -137,8 +137,9 @@ func (r *Rig) Step() bool {
 	return ran || r.Replica.Index != began
 }
 
-// mostStepsToRest must allow one GPU to run the oracle's largest matrices, with all their check runs.
-const mostStepsToRest = 700
+// mostStepsToRest must allow one GPU to run the oracle's largest matrices, with all their check runs, even if
+// it has to bisect their cells.
+const mostStepsToRest = 3000
 
 // Settle steps until nothing happens any more.
 func (r *Rig) Settle() {
