@@ -5,7 +5,7 @@
 // since, sizing adds the margins, and answer defines the documents. In coordinator/internal, largest searches for the
 // largest size and remedy suggests changes.
 //
-// Start reading at Adviser.Recommend.
+// Start reading at Adviser.Answer, which the API calls.
 package quota
 
 import (
