@@ -184,6 +184,13 @@ configuration and an empty data_dir. It does not vote until it has caught up, so
 failed join cannot cost the quorum. For an existing member, join updates its
 addresses. They come from --config, or from --raft and --api.`,
 		Example: "  fleetctl cluster join d --config fleet.yaml\n  fleetctl cluster join b --raft 10.0.0.9:7300 --api https://10.0.0.9:7400",
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			given := cmd.Flags().Changed
+			if given("config") && (given("raft") || given("api")) {
+				return errors.New("the addresses are given twice: pass either --config, or --raft and --api")
+			}
+			return nil
+		},
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			m.ID = args[0]
 			if file != "" {
@@ -205,8 +212,6 @@ addresses. They come from --config, or from --raft and --api.`,
 	c.Flags().StringVar(&file, "config", "", "the fleet's configuration file, which has the addresses")
 	c.Flags().StringVar(&m.RaftAddr, "raft", "", "its raft address, as host:port")
 	c.Flags().StringVar(&m.API, "api", "", "base URL of the joining coordinator's API")
-	c.MarkFlagsMutuallyExclusive("config", "raft")
-	c.MarkFlagsMutuallyExclusive("config", "api")
 	return c
 }
 

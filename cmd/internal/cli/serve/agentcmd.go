@@ -2,6 +2,7 @@ package serve
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"time"
 
@@ -50,7 +51,10 @@ func (a *app) agentCommand() *cobra.Command {
 	c := &cobra.Command{Use: "agent", Short: "Run an agent for one GPU, or one for each", Args: cobra.NoArgs,
 		Long: agentHelp,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var err error
+			err := refuseRivalFlags(cmd)
+			if err != nil {
+				return err
+			}
 			if f.Virtual, err = node.FindVirtualCard(model, "--virtual", virtual); err != nil {
 				return err
 			}
@@ -100,10 +104,21 @@ func (a *app) agentCommand() *cobra.Command {
 	fl.MarkHidden("child")
 	fl.MarkHidden("sim-arg")
 	c.MarkFlagRequired("config")
-	c.MarkFlagsMutuallyExclusive("virtual", "sim")
-	c.MarkFlagsMutuallyExclusive("virtual", "card")
-	c.MarkFlagsMutuallyExclusive("all-cards", "card")
 	return c
+}
+
+// refuseRivalFlags fails if two flags choose the GPU in different ways.
+func refuseRivalFlags(cmd *cobra.Command) error {
+	for _, rivals := range []struct{ one, other, advice string }{
+		{"all-cards", "card", "leave out --card to use every GPU, or --all-cards to use only that one"},
+		{"virtual", "card", "leave out --card to use a virtual GPU, or --virtual to use that real one"},
+		{"virtual", "sim", "keep --virtual to run the real jobs, or --sim to replay recordings"},
+	} {
+		if cmd.Flags().Changed(rivals.one) && cmd.Flags().Changed(rivals.other) {
+			return fmt.Errorf("--%s and --%s exclude each other: %s", rivals.one, rivals.other, rivals.advice)
+		}
+	}
+	return nil
 }
 
 // hostName matches the names of machines and of Kubernetes nodes.
