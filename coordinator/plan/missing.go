@@ -106,6 +106,8 @@ func (g *group) describeMissing(upgrading bool) proto.MissingFormula {
 		cure := ": sweep more lengths"
 		if g.cohort.countIn(proto.CellFailed) > 0 {
 			cure = ". Cells failed, and fleetctl matrix status says why"
+		} else if g.cohort.countIn(proto.CellCancelled) > 0 {
+			cure = ", since cells were cancelled"
 		}
 		m.Reason = proto.MissingTooFewCells
 		m.Message = fmt.Sprintf("a formula needs boundaries at %d or more lengths or batch sizes, and these settings have %d%s", fewestCells, g.bounded, cure)

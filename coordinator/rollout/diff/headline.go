@@ -30,6 +30,10 @@ func (r *Report) conclude(found findings) {
 			"(use fleetctl matrix submit --remeasure), or the results are old and equal, and are stored only once."
 	case len(steps) > 0:
 		r.Action, r.Conclusion = ActionChange, strings.Join(steps, "; ")+"."
+	case found.cancelled == found.pairs:
+		r.Action = ActionUnknown
+		r.Conclusion = "nothing was compared: the later sweep's cells were cancelled before they had a result."
+		remarks = nil
 	case len(r.Limits) == 0:
 		r.Action = ActionUnknown
 		r.Conclusion = "not known: no cell has a boundary on both sides."

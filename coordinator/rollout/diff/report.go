@@ -86,6 +86,8 @@ type findings struct {
 	gained []string
 	// pairs counts the cells of both sides, and shared those where both have one and the same measurement.
 	pairs, shared, unchecked, failedBoth int
+	// cancelled counts those of the unchecked ones that were cancelled on the later side.
+	cancelled int
 	// place names the new stack, and shorter says which longest input falls, if one does.
 	place, shorter string
 	// noisy is set if the statistics have no verdict.
@@ -189,6 +191,9 @@ func (r *Report) addLimits(before, after side, groups [][]pair) (found findings)
 				found.gained = append(found.gained, nameOf(p.after))
 			case p.before.State == proto.CellFailed && p.after.State == proto.CellFailed:
 				found.failedBoth++
+			case !has && p.after.State == proto.CellCancelled:
+				found.cancelled++
+				found.unchecked++
 			default:
 				found.unchecked++
 			}

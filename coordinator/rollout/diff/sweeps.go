@@ -108,10 +108,22 @@ func grouped(a, b side) [][]pair {
 			k.seqLen, k.batch = 0, 0
 			before.Variant = cmp.Or(after.Variant, before.Variant) // one sweep may have fewer variants
 			after.Variant = before.Variant
-			byGroup[k] = append(byGroup[k], pair{before: before, after: after})
+			byGroup[k] = append(byGroup[k], pair{before: keepResult(before), after: keepResult(after)})
 		}
 	}
 	return slices.SortedFunc(maps.Values(byGroup), func(x, y []pair) int { return compareCells(x[0].before, y[0].before) })
+}
+
+// keepResult drops the recordings of a cell that was cancelled before it had a boundary. No amount rests on those, so
+// neither may a verdict.
+func keepResult(c proto.CellReport) proto.CellReport {
+	if c.State == proto.CellCancelled && c.Boundary.Boundary == 0 {
+		c.Recordings = nil
+		c.PeakAllocated = 0
+		c.PeakReserved = 0
+		c.ProcessPeak = 0
+	}
+	return c
 }
 
 func compareCells(a, b proto.CellReport) int {
