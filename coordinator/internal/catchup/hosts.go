@@ -29,19 +29,11 @@ func trimStack(s proto.Stack) proto.Stack {
 	return proto.Stack{GPU: s.GPU, Driver: s.Driver, Torch: s.Torch, CUDA: s.CUDA}
 }
 
-// takesCells reports whether an agent would get to new cells by itself. One that waits for its GPU to be idle does.
-func takesCells(a proto.AgentInfo) bool {
-	isAway := a.State == proto.AgentOffline || a.State == proto.AgentDraining
-	return !isAway && a.State != proto.AgentQuarantined
-}
-
-func (h *hosts) takeCells() bool { return slices.ContainsFunc(h.agents, takesCells) }
+func (h *hosts) takeCells() bool { return slices.ContainsFunc(h.agents, jobchange.TakesCells) }
 
 // canEnforce is true unless each agent has said that it cannot enforce a kind of quota.
 func (h *hosts) canEnforce(kind proto.QuotaKind) bool {
-	return slices.ContainsFunc(h.agents, func(a proto.AgentInfo) bool {
-		return len(a.QuotaKinds) == 0 || slices.Contains(a.QuotaKinds, kind)
-	})
+	return slices.ContainsFunc(h.agents, func(a proto.AgentInfo) bool { return jobchange.CanEnforce(a, kind) })
 }
 
 // version tells the job's versions apart, command line included.
@@ -86,15 +78,6 @@ func (j *judge) listHosts(origin proto.Origin, w proto.Workload) []*hosts {
 	return list
 }
 
-// listWithoutJob takes all hosts of a job on one GPU model, and returns that model's agents under any other driver.
-func (j *judge) listWithoutJob(origin proto.Origin, onModel []*hosts) []proto.AgentInfo {
-	return lists.Keep(j.Agents, func(a proto.AgentInfo) bool {
-		hasDriver := func(h *hosts) bool { return h.stack.Driver == a.Stack.Driver }
-		isOfModel := a.Origin == origin && a.Stack.GPU == onModel[0].stack.GPU
-		return isOfModel && a.Stack.Driver != "" && !slices.ContainsFunc(onModel, hasDriver)
-	})
-}
-
 func rankVersions(list []*hosts) {
 	versions := map[pool][]version{}
 	for _, h := range list {
@@ -111,25 +94,16 @@ func (j *judge) findInstalled(
 	if a.Origin != origin || a.Stack.GPU == "" || a.Stack.Driver == "" {
 		return has, false
 	}
-	entry := j.entryOf(a)
-	has = j.View.Jobs.On(entry, origin, w)
-	if _, isCommand := w.Command(); isCommand && (entry == nil || has.Workload.CheckCommandParams() != nil) {
-		return has, false
-	}
-	return has, has.Status != registry.JobAbsent
+	return jobchange.FindInstalled(j.View, j.entryOf(a), origin, w)
 }
 
-// entryOf returns the jobs that an agent has, by its announcement if it is online. It may be nil.
+// entryOf returns the jobs that an agent has. It may be nil.
 func (j *judge) entryOf(a proto.AgentInfo) *registry.AgentJobs {
 	entry, isKnown := j.entries[a.ID]
-	if isKnown {
-		return entry
+	if !isKnown {
+		entry = jobchange.CurrentEntry(j.View, a)
+		j.entries[a.ID] = entry
 	}
-	entry = j.View.Jobs.Agents[a.ID]
-	if a.State != proto.AgentOffline && a.State != proto.AgentUnknown {
-		entry = jobchange.EntryOf(j.View, a)
-	}
-	j.entries[a.ID] = entry
 	return entry
 }
 

@@ -92,8 +92,6 @@ type lag struct {
 	isInWork bool
 	// hasOddGPU says that a GPU of this model differs from the others.
 	hasOddGPU bool
-	// withoutJob are the agents of this model under whose driver none can run the job.
-	withoutJob []proto.AgentInfo
 }
 
 // place is what a cell has in common with its twins on other GPUs, and in other versions of its job.
@@ -207,7 +205,7 @@ func wasGivenUp(r *registry.Record) bool { return r.IsAbandoned() || r.IsStrande
 // judgeModel returns how a wish lags behind on the GPUs of one model, or nil if it does not. cells has one for each of
 // its places. A job that has never had a result has no answers to lose. It also adds to the wish's prospects.
 func (j *jobJudge) judgeModel(w *wish, cells []proto.Cell, onModel []*hosts, outdated []outdatedCell) *lag {
-	l := &lag{model: onModel[0].stack.GPU, outdated: outdated, withoutJob: j.listWithoutJob(j.origin, onModel)}
+	l := &lag{model: onModel[0].stack.GPU, outdated: outdated}
 	onModel = lists.Keep(onModel, func(h *hosts) bool { return h.canEnforce(cells[0].QuotaKind) })
 	expected := lists.Keep(cells, func(c proto.Cell) bool { return j.isExpected[placeOf(c)] })
 	if !w.isFor(l.model) || len(onModel) == 0 || len(expected) == 0 {

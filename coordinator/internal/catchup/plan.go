@@ -82,6 +82,19 @@ func (p *Plan) NamesBehindOn(origin proto.Origin, gpu, driver string) (names []s
 	return names
 }
 
+// NextOn returns the step that most helps the matrices that are behind on a GPU model under a driver, or "".
+func (p *Plan) NextOn(origin proto.Origin, gpu, driver string) (next health.Next) {
+	for _, m := range p.Behind {
+		for _, r := range m.Reasons {
+			isOnPool := m.Origin == origin && r.GPU == gpu && r.Driver == driver
+			if isOnPool && (next == "" || rankStep(r.Next) < rankStep(next)) {
+				next = r.Next
+			}
+		}
+	}
+	return next
+}
+
 // makePlan sums up the last judgement of each job.
 func (j *judge) makePlan(jobs []*job) *Plan {
 	p := &Plan{

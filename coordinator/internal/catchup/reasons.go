@@ -61,24 +61,12 @@ func (l *lag) listReasons() (reasons []Reason) {
 	}
 	// No run would help, as with a GPU that differs from the others. The warning has the remedy.
 	reason := health.SweepReason{Message: findGravest(l.doubts).Message, Next: health.NextOther}
-	if len(l.withoutJob) > 0 && l.doubts.Has(warning.NotCovered) && !l.hasOddGPU {
-		reason.Message = describeMissingJob(l.withoutJob) // the warning's remedy would start nothing
-	}
 	// A stand-in covers no GPU either, but only until the formula that replaces it has been fitted.
 	isAboutGPUs := l.doubts.Has(warning.NotCovered) && !l.doubts.Has(warning.StandIn)
 	if l.isInWork && !isAboutGPUs {
 		reason = health.SweepReason{Message: "its new results are still being fitted and tested", Next: health.NextWait}
 	}
 	return []Reason{{SweepReason: reason, GPU: l.model, hasOddGPU: l.hasOddGPU}}
-}
-
-// describeMissingJob speaks of the first driver of some agents that cannot run a job.
-func describeMissingJob(agents []proto.AgentInfo) string {
-	stack := agents[0].Stack
-	alike := lists.Keep(agents, func(a proto.AgentInfo) bool { return a.Stack.Driver == stack.Driver })
-	const form = "it cannot be measured %s, because no agent there has the job (%s); " +
-		"give them the job, or name the other drivers when you ask"
-	return fmt.Sprintf(form, describePool(stack), statustext.ListHosts(alike))
 }
 
 func findGravest(doubts warning.List) proto.Reason { return doubts.Reasons()[0] }

@@ -99,7 +99,7 @@ func adviseOn(r Reason) (advice, command string) {
 	case r.Next == health.NextAgain:
 		return "its sweep was cancelled, so run", wording.RemeasureCommand + " --again"
 	case r.Next == health.NextAgent:
-		return "start or free an agent there, or run", "fleetctl agents forget HOST"
+		return wording.StartAnAgent, wording.ForgetCommand
 	case r.Next == health.NextWait:
 		return waitAdvice, ""
 	case r.hasOddGPU:

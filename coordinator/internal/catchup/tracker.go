@@ -20,6 +20,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -200,7 +201,7 @@ func describeState(f Fleet, cancelledSweeps int) fleetState {
 	var agents strings.Builder
 	for _, a := range f.Agents {
 		check := cmp.Or(a.Check, &proto.GPUCheck{})
-		fmt.Fprintln(&agents, a.ID, a.Stack, takesCells(a), a.QuotaKinds, check.Verdict, check.SetAside)
+		fmt.Fprintln(&agents, a.ID, a.Stack, jobchange.TakesCells(a), a.QuotaKinds, check.Verdict, check.SetAside)
 	}
 	return fleetState{
 		restored:        f.View.Restored,

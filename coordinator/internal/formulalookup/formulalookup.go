@@ -94,6 +94,7 @@ type Found struct {
 // missing are the formulas that the request would select if they were fitted. It fails if the drivers are no list.
 func Find(live quota.Adviser, q Request, missing []proto.MissingFormula) (*Found, error) {
 	book := revision.Open(live.View, live.Index)
+	book.LiveAgents = live.Agents
 	f := &Found{filter: NewFilter(book, q)}
 	f.Missing = missing
 	keys := f.selectGroups(book, q)

@@ -31,7 +31,7 @@ func (f *Found) read(book revision.Book, live quota.Adviser, q Request, keys []r
 	if q.isForOneJob() {
 		f.jobs = f.keepFirstVariants(f.jobs, q.IsPinned())
 	}
-	f.fleet = &parts.Fleet{Reader: book.Reader, Inventory: book.Inventory, Now: live.Now}
+	f.fleet = &parts.Fleet{Reader: book.Reader, Inventory: book.Inventory, Now: live.Now, LiveAgents: live.Agents}
 	for _, job := range f.jobs {
 		f.Missing = append(f.Missing, job.Missing...)
 		for _, driver := range job.drivers {

@@ -42,7 +42,7 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 		f.Coefficients = append(f.Coefficients, items...)
 	}
 	f.warnings = f.warnings.With(gaps.Warnings()...).With(stale)
-	f.Missing = shareSentences(f.Missing, f.warnings)
+	f.Missing = shareSentences(f.Missing, f.warnings, gaps)
 
 	pieces := formulaset.Set(f.Coefficients)
 	all := f.warnings.With(ofPieces.Without(warning.NotCovered)...)
@@ -57,11 +57,15 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 }
 
 // shareSentences gives an unmeasured driver's entry the sentence of its warning, so that screens can say it once.
-func shareSentences(missing []proto.MissingFormula, warnings warning.List) []proto.MissingFormula {
+func shareSentences(missing []proto.MissingFormula, warnings warning.List, gaps parts.Gaps) []proto.MissingFormula {
 	missing = slices.Clone(missing)
 	for i, m := range missing {
-		standIn := wording.StandInDriver(m.Group.Driver).Reason
-		at := slices.IndexFunc(warnings, func(w warning.Warning) bool { return w.Explains == standIn })
+		standIn := wording.StandInDriver(m.Group.Driver)
+		wordings := []proto.Reason{standIn.Reason}
+		for _, gap := range gaps.GPUs {
+			wordings = lists.AddNew(wordings, wording.WithRemedy(standIn, gap.Remedy).Reason)
+		}
+		at := slices.IndexFunc(warnings, func(w warning.Warning) bool { return slices.Contains(wordings, w.Explains) })
 		if m.Reason == string(answer.UnknownDriver) && at >= 0 {
 			missing[i].Message = warnings[at].Message
 		}

@@ -40,8 +40,8 @@ func reportUnmeasuredDrivers(view registry.View, behind *catchup.Plan) (found []
 		}
 	}
 	for s, names := range hosts {
-		if len(behind.NamesBehindOn(s.origin, s.gpu, s.driver)) > 0 {
-			found = append(found, health.UnmeasuredDriver(s.pool(), s.gpu, s.driver, names))
+		if next := behind.NextOn(s.origin, s.gpu, s.driver); next != "" {
+			found = append(found, health.UnmeasuredDriver(s.pool(), s.gpu, s.driver, names).WithStep(next))
 		}
 	}
 	return found

@@ -46,6 +46,14 @@ type Gap struct {
 	Reason proto.UncoveredReason
 	// Detail is that of the Coverage.
 	Detail string
+	// Remedy is set if measuring the job again would close the gap, but no agent would do that. It says what helps.
+	Remedy string
+}
+
+// NeedsRuns reports whether only measuring the job on such GPUs would close the gap.
+func (g Gap) NeedsRuns() bool {
+	lacksResults := g.Reason == proto.UncoveredDriver || g.Reason == proto.UncoveredTorch
+	return lacksResults || g.Reason == proto.UncoveredOldResult
 }
 
 // Gaps are the GPUs that an answer does not cover.

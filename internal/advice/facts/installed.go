@@ -42,6 +42,12 @@ func (r Reader) ListInstalled(origin proto.Origin, model string, drivers []strin
 	return all
 }
 
+// FindVersionOn returns the version of a job that an agent would run. It is false if it does not have the job.
+func (r Reader) FindVersionOn(a proto.AgentInfo, w proto.Workload) (_ proto.Workload, hasJob bool) {
+	has, hasJob := jobchange.FindInstalled(r.View, jobchange.CurrentEntry(r.View, a), a.Origin, w)
+	return has.Workload, hasJob
+}
+
 func isAmong(gpu *registry.GPU, origin proto.Origin, model string, drivers []string) bool {
 	return gpu.Origin == origin && gpu.Stack.GPU == model && slices.Contains(drivers, gpu.Stack.Driver)
 }

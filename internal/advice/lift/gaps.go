@@ -45,7 +45,8 @@ func (f GapFinder) Find(c proto.Coefficients) parts.Gaps {
 	case len(f.groups) == 0: // peaks and withdrawn formulas promise nothing about other stacks
 		gaps = f.fleet.FindCommonGaps(c.Origin, c.Group.GPU, f.drivers...)
 	default:
-		gaps = f.fleet.FindGaps(c.Origin, c.Group.GPU, f.drivers, lists.Map(covering, (*Group).cover))
+		at := parts.Place{Origin: c.Origin, GPU: c.Group.GPU, Job: c.Group.Workload, Kind: c.QuotaKind}
+		gaps = f.fleet.FindGaps(at, f.drivers, lists.Map(covering, (*Group).cover))
 	}
 	f.known[string(choice)] = gaps
 	return gaps

@@ -166,7 +166,16 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	warnings = warnings.With(change.Warning(c.Group.Driver, g.listIncreases()))
 	warnings = warnings.With(wording.Simulated(c.Origin, c.Group.Driver))
 	c = g.addDriverChange(c)
-	return formulaset.WithWarnings(c, warnings.With(g.findOverCard(c)))
+	return formulaset.WithWarnings(c, g.advise(warnings.With(g.findOverCard(c))))
+}
+
+// advise mends the remedies of some warnings, for the GPUs that the group answers for.
+func (g *Group) advise(warnings warning.List) warning.List {
+	at := g.situation().Place()
+	if g.standsInFor != nil {
+		at = at.On(*g.standsInFor)
+	}
+	return g.fleet.Advise(at, warnings)
 }
 
 // ListPinDoubts returns the warnings that a pinned piece gets from the group today. Its stored verdict says how far
@@ -193,7 +202,7 @@ func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	if g.standsInFor != nil && len(formulaset.Sizes{d}.Without(g.ownSizes...)) > 0 {
 		doubts = doubts.With(g.standsInFor.Warnings(g.key())...)
 	}
-	return doubts
+	return g.advise(doubts)
 }
 
 // hasLostItsCells reports whether only the stored verdict tells how the fleet has tested its formula.

@@ -123,6 +123,9 @@ func (m *Merged) add(a parts.Answered[[]*Group], mayCut bool) {
 		m.Set = m.Set.CutAt(sizes).CutAt(listUntested(groups))
 	}
 	standIn := m.Base.forPart(a.Part, sizes)
+	warnOf := func(from parts.Key) warning.List {
+		return m.Base.fleet.Advise(m.Base.situation().Place().On(a.Part), a.Part.Warnings(from))
+	}
 	isEstimated := !a.HasDriverOf(a.From)
 	for i, c := range m.Set {
 		if !c.IsLimit() {
@@ -131,10 +134,10 @@ func (m *Merged) add(a parts.Answered[[]*Group], mayCut bool) {
 		for _, g := range groups {
 			c = formulaset.Raise(c, g.Serve().Target(c.Target))
 		}
-		c = formulaset.Warn(c, a.Part.Warnings(a.From)...)
+		c = formulaset.Warn(c, warnOf(a.From)...)
 		if !sizes.Covers(c.Domain) {
 			from := m.Base.key()
-			c = formulaset.Warn(formulaset.Raise(c, standIn.Serve().Target(c.Target)), a.Part.Warnings(from)...)
+			c = formulaset.Warn(formulaset.Raise(c, standIn.Serve().Target(c.Target)), warnOf(from)...)
 			m.Groups = lists.AddNew(m.Groups, standIn)
 			isEstimated = isEstimated || !a.HasDriverOf(from)
 		}

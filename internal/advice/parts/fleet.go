@@ -20,6 +20,8 @@ type Fleet struct {
 	Now time.Time
 	// Agents, if set, lists the GPUs that the fleet knows, online or not. Asking for all drivers means their drivers.
 	Agents func() []proto.AgentInfo
+	// LiveAgents, if set, is a fresher list than Agents. Only the remedies in warnings go by it.
+	LiveAgents func() []proto.AgentInfo
 	// Inventory must not be nil.
 	Inventory Inventory
 
@@ -70,12 +72,14 @@ type Gaps struct {
 	Drivers []string
 }
 
-// FindGaps returns what an answer that rests on some results does not cover, among the GPUs of a model and some
-// drivers.
-func (f *Fleet) FindGaps(origin proto.Origin, model string, drivers []string, covered []cover.Part) (gaps Gaps) {
+// FindGaps returns what an answer that rests on some results does not cover, among the GPUs that have a place's model
+// and one of some drivers.
+func (f *Fleet) FindGaps(at Place, drivers []string, covered []cover.Part) (gaps Gaps) {
 	for _, driver := range drivers {
-		gpus := f.Inventory.Pool(origin, model, driver)
-		gaps.GPUs = append(gaps.GPUs, gpus.FindGaps(covered)...)
+		gpus := f.Inventory.Pool(at.Origin, at.GPU, driver)
+		for _, gap := range gpus.FindGaps(covered) {
+			gaps.GPUs = append(gaps.GPUs, f.adviseOnGap(at, gap))
+		}
 		isMeasured := slices.ContainsFunc(covered, func(part cover.Part) bool { return part.Driver == driver })
 		if len(gpus.Groups) == 0 && !isMeasured {
 			gaps.Drivers = append(gaps.Drivers, driver)
@@ -97,7 +101,8 @@ func (g Gaps) With(more Gaps) Gaps {
 	g.Drivers = lists.AddNew(g.Drivers, more.Drivers...)
 	for _, gap := range more.GPUs {
 		isSame := func(known cover.Gap) bool {
-			return known.Reason == gap.Reason && known.Detail == gap.Detail && known.Members[0] == gap.Members[0]
+			hasSameWords := known.Detail == gap.Detail && known.Remedy == gap.Remedy
+			return known.Reason == gap.Reason && hasSameWords && known.Members[0] == gap.Members[0]
 		}
 		if !slices.ContainsFunc(g.GPUs, isSame) {
 			g.GPUs = append(slices.Clip(g.GPUs), gap)

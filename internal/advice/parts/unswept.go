@@ -29,10 +29,11 @@ func (f *Fleet) NameUnswept(situation Situation, sizes proto.Domain, warnings wa
 		if !slices.ContainsFunc(corners, isOnlyThere) {
 			continue
 		}
+		here, there := describeDifference(situation.Knowledge, other)
 		var reworded warning.List
 		for _, w := range warnings {
 			if isAboutSizes(w) {
-				w.Message = wording.SweptElsewhere(describeDifference(situation.Knowledge, other))
+				w = wording.SweptElsewhere(w, here, there)
 			}
 			reworded = reworded.With(w)
 		}

@@ -102,6 +102,7 @@ func (oq *openQuestion) find(size facts.Size, o models.Options, find findFunc) (
 		q := finder.Ask(size, o)
 		f, err := answerPart(raises.Input{Query: q, Part: part}, from, find)
 		f.Warnings = oq.source.NameUnswept(finder.Situation, size.Domain(), f.Warnings)
+		f.Warnings = oq.source.Advise(finder.Situation.Place().On(part), f.Warnings)
 		return f, err == nil && isExact(q, f), err
 	})
 	if err != nil {
@@ -180,5 +181,5 @@ func (oq *openQuestion) findGaps(f boundary.Finding) parts.Gaps {
 			f.Covers[i].Card = cover.ReadingOf(f.CardTotal)
 		}
 	}
-	return oq.source.FindGaps(f.Origin, f.GPU, parts.Versions(oq.match.Drivers), f.Covers)
+	return oq.source.FindGaps(oq.main.Situation.Place(), parts.Versions(oq.match.Drivers), f.Covers)
 }

@@ -25,6 +25,8 @@ type Warning struct {
 	// Explains is another warning with the same cause, or zero. In a list with both, that one keeps its code and takes
 	// this one's message, so that a reader gets one sentence.
 	Explains proto.Reason
+	// Cause is the message without its remedy. It is set only if that remedy is to measure again, which takes an agent.
+	Cause string
 }
 
 // New returns a warning with the level of its code.

@@ -2,6 +2,7 @@
 // same thing in the same words. It decides nothing, and no code reads its sentences.
 //
 // doubts.go has the warnings that make an answer untrusted, gpus.go those about GPUs, and notes.go the rest.
+// remedies.go says what to do where results are lacking.
 // states.go has the words that the screens and the web UI share.
 package wording
 
@@ -173,26 +174,23 @@ func OutOfDate(driver string, added proto.Bytes, grown cover.GrownRun) warning.W
 	if added > 0 {
 		text += fmt.Sprintf(", so the amounts include %s for that", added.InMiB())
 	}
-	return newf(warning.OutOfDate, "%s; measure them again with %s", text, RemeasureCommand)
+	w := newf(warning.OutOfDate, "%s; measure them again with %s", text, RemeasureCommand)
+	w.Cause = text
+	return w
 }
 
-// RemeasureCommand measures the results again that are out of date.
-const RemeasureCommand = "fleetctl matrix submit --remeasure"
-
-// runRemeasure ends a warning about something that today's GPUs have, and that has not been measured.
-const runRemeasure = "run " + RemeasureCommand
-
-// SweptElsewhere is the message for sizes that no run vouches for under one driver, torch or version of the job,
+// SweptElsewhere rewords a warning about sizes that no run vouches for under one driver, torch or version of the job,
 // although they were swept under another.
-func SweptElsewhere(here, there string) string {
-	return fmt.Sprintf("not measured yet under %s, since this size was swept only under %s; %s",
-		here, there, runRemeasure)
+func SweptElsewhere(w warning.Warning, here, there string) warning.Warning {
+	w.Message = fmt.Sprintf("not measured yet under %s, since this size was swept only under %s", here, there)
+	return adviseRemeasure(w)
 }
 
 // StandInDriver is for a driver under which the job has no results at these sizes.
 func StandInDriver(driver string) warning.Warning {
-	return newf(warning.StandIn, "not measured yet under driver %.64s, so this is estimated from another one; "+
-		"with that driver on a GPU, %s", driver, runRemeasure)
+	w := newf(warning.StandIn, "not measured yet under driver %.64s, so this is estimated from another one", driver)
+	w.Cause = w.Message
+	return WithRemedy(w, "with that driver on a GPU, "+runRemeasure)
 }
 
 // StandInTorch is for a size that was tested under another torch. from is "" if that is not known.
@@ -206,15 +204,13 @@ func StandInTorch(torch, from string) warning.Warning {
 
 // StandInTorchInUse is StandInTorch for a version that some GPUs have.
 func StandInTorchInUse(torch, from string) warning.Warning {
-	w := StandInTorch(torch, from)
-	w.Message += "; " + runRemeasure
-	return w
+	return adviseRemeasure(StandInTorch(torch, from))
 }
 
 // StandInVersion is for hosts whose version of the job has no results yet.
 func StandInVersion() warning.Warning {
-	return warning.New(warning.StandIn, "the job has changed and its new version has no results here yet, "+
-		"so this comes from an earlier one; "+runRemeasure)
+	const cause = "the job has changed and its new version has no results here yet, so this comes from an earlier one"
+	return adviseRemeasure(warning.New(warning.StandIn, cause))
 }
 
 // StandInBuiltIn is for a built-in answer to a question that a fleet could not answer, for a reason.

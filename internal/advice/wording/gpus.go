@@ -1,6 +1,7 @@
 package wording
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -71,7 +72,7 @@ func groupByCause(gaps cover.Gaps) (causes []cause) {
 	for _, gap := range gaps {
 		text := explainGap(gap)
 		if gap.Reason == proto.UncoveredDriver {
-			explains[text] = StandInDriver(gap.Driver).Reason
+			explains[text] = WithRemedy(StandInDriver(gap.Driver), gap.Remedy).Reason
 		}
 		for _, member := range gap.Members {
 			gpu := proto.UncoveredGPU{Host: member.Host, UUID: member.UUID, Agent: member.Agent, Reason: gap.Reason}
@@ -122,14 +123,15 @@ const (
 
 // explainGap returns the end of a sentence that begins with the hosts.
 func explainGap(gap cover.Gap) string {
+	remedy := cmp.Or(gap.Remedy, runRemeasure)
 	switch gap.Reason {
 	case proto.UncoveredDiffers:
 		return explainDifferences(gap)
 	case proto.UncoveredDriver:
-		return fmt.Sprintf("because it was not measured under driver %.64s; %s", gap.Driver, runRemeasure)
+		return fmt.Sprintf("because it was not measured under driver %.64s; %s", gap.Driver, remedy)
 	case proto.UncoveredTorch:
 		return fmt.Sprintf("because it was not measured under torch %.64s, or is for another version; "+
-			"name no torch, and %s", gap.Torch, runRemeasure)
+			"name no torch, and %s", gap.Torch, remedy)
 	case proto.UncoveredJobChanged, proto.UncoveredVariable:
 		return gap.Detail
 	case proto.UncoveredContext:
@@ -138,7 +140,7 @@ func explainGap(gap cover.Gap) string {
 		}
 		return "where the CUDA context has never been measured; " + howToMeasure
 	case proto.UncoveredOldResult:
-		return "because the job's runs did not record the GPU's baseline; " + runRemeasure
+		return "because the job's runs did not record the GPU's baseline; " + remedy
 	case proto.UncoveredFraction:
 		return "where " + fractionTooLarge + "; set it in bytes with fleetctl run --cap"
 	}

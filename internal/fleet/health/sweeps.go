@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
@@ -43,7 +44,7 @@ const (
 	NextOther Next = "other"
 )
 
-const remeasureCommand = "fleetctl matrix submit --remeasure"
+const remeasureCommand = wording.RemeasureCommand
 
 // String is the cause, with its remedy unless that is the finding's advice.
 func (r SweepReason) String() string {
@@ -51,7 +52,7 @@ func (r SweepReason) String() string {
 	case NextWait:
 		return r.Message + "; its runs are under way"
 	case NextAgent:
-		return r.Message + "; start or free an agent there, or run fleetctl agents forget HOST"
+		return r.Message + "; " + wording.StartOrForget
 	case NextRepair:
 		return r.Message + "; its runs failed there, so repair the job and run " + remeasureCommand + " --again"
 	case NextAgain:
@@ -59,6 +60,18 @@ func (r SweepReason) String() string {
 	default:
 		return r.Message
 	}
+}
+
+// WithStep returns a finding that advises --remeasure with the step that would help instead, if that is another.
+func (f Finding) WithStep(next Next) Finding {
+	switch next {
+	case NextAgent:
+		f.Advice = wording.StartOrForget
+	case NextRepair, NextAgain:
+		f.Advice = "run " + remeasureCommand + " --again"
+	default:
+	}
+	return f
 }
 
 // OutdatedSweeps reports the matrices whose answers are out of date, or miss a GPU of their target.

@@ -1,0 +1,47 @@
+package wording
+
+import (
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// RemeasureCommand measures the results again that are out of date.
+const RemeasureCommand = "fleetctl matrix submit --remeasure"
+
+// runRemeasure ends a warning about something that today's GPUs have, and that has not been measured.
+const runRemeasure = "run " + RemeasureCommand
+
+// The remedies for GPUs on which RemeasureCommand would start nothing.
+const (
+	// StartOrForget is for those whose agents are offline, draining or in quarantine.
+	StartOrForget = StartAnAgent + " " + ForgetCommand
+	StartAnAgent  = "start or free an agent there, or run"
+	ForgetCommand = "fleetctl agents forget HOST"
+
+	// GiveTheJob is for those whose agents do not have the job.
+	GiveTheJob = "no agent there has the job, so give it to one, or " + askForOthers
+
+	askForOthers = "name the other drivers when you ask"
+)
+
+// CannotEnforce is the remedy for GPUs whose agents have the job, but cannot run it under its kind of quota.
+func CannotEnforce(kind proto.QuotaKind) string {
+	return fmt.Sprintf("no agent there can enforce %s quotas, so %s", kind, askForOthers)
+}
+
+// adviseRemeasure takes a warning whose message is only its cause.
+func adviseRemeasure(w warning.Warning) warning.Warning {
+	w.Cause = w.Message
+	return WithRemedy(w, runRemeasure)
+}
+
+// WithRemedy puts a remedy in the place of a warning's advice to measure again. It changes no other warning, and none
+// if the remedy is "".
+func WithRemedy(w warning.Warning, remedy string) warning.Warning {
+	if w.Cause != "" && remedy != "" {
+		w.Message = w.Cause + "; " + remedy
+	}
+	return w
+}
