@@ -83,7 +83,7 @@ func findSpreadOfAbandoned(inForce *registry.Record, counted []registry.CountedR
 			}
 		}
 	}
-	if spread <= registry.Tolerance {
+	if spread <= Tolerance {
 		return 0
 	}
 	return spread
