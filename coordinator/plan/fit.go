@@ -27,6 +27,7 @@ type Groups struct {
 	// recorded has the recorded cells of cohorts that differ only in allocator settings and quota kind, oldest first.
 	recorded map[registry.FamilyKey]ordered[*registry.Record]
 	misfits  map[registry.GroupKey]*misfits // without the kind of quota
+	reruns   map[registry.FamilyKey]*reruns
 	changed  pending[*cohort]
 	due      ordered[*group]
 	outdatedRecords
@@ -52,6 +53,7 @@ type cohort struct {
 	othersMisses []proto.CellID
 	misfits      *misfits
 	outdated     *outdated
+	reruns       *reruns
 }
 
 // group are the settled cells that are fitted together.
@@ -76,6 +78,7 @@ func (f *Groups) reset(increases registry.Increases) {
 		due: newOrdered(func(a, b *group) int { return a.fit.Key.Compare(b.fit.Key) })}
 	f.cohortsOf = map[jobName][]registry.GroupKey{}
 	f.misfits = map[registry.GroupKey]*misfits{}
+	f.reruns = map[registry.FamilyKey]*reruns{}
 	f.outdatedRecords = outdatedRecords{increases: increases, outdated: map[registry.FamilyKey]*outdated{}}
 }
 
@@ -99,6 +102,7 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 	f.cohortsOf[name] = append(f.cohortsOf[name], key)
 	f.shareMisfits(c, key)
 	f.shareOutdated(c, family)
+	f.shareReruns(c, family)
 	return c
 }
 
@@ -114,6 +118,7 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	hasSweepChanged := c.countWork(before, rec)
 	f.seeMisfit(c.misfits, rec)
 	f.seeOutdated(c.outdated, before, rec)
+	f.seeRerun(c.reruns, before, rec)
 	delete(c.settled, rec.Key)
 	delete(c.checking, rec.Key)
 	switch {
@@ -230,7 +235,7 @@ func (f *Groups) update(v registry.View) {
 		}
 		c.isWaiting = slices.ContainsFunc(c.groups, (*group).isAwaitingCells)
 		for _, g := range c.groups {
-			f.due.keep(g, g.outdated && !g.isChecking() && !c.isWaiting)
+			f.due.keep(g, g.outdated && !g.isChecking() && !c.isWaiting && !g.awaitsReruns())
 		}
 	}
 }

@@ -55,7 +55,11 @@ func TestPlannerFollowsEvidenceThatIsReplacedOrGone(t *testing.T) {
 		if a := next(again(func(r *registry.Record) { r.Runs, r.Settled = nil, nil })...); len(a.Issue)+len(a.Build) != 1 || len(a.Predict)+len(a.Fit) > 0 {
 			t.Errorf("%s, started afresh, must not be predicted from the old model: %+v", workload, a)
 		}
-		remeasured := func(r *registry.Record) { r.Runs, r.Settled, r.Earlier = nil, nil, []*registry.Record{{Replaced: 1}} }
+		remeasured := func(r *registry.Record) {
+			r.Earlier = []*registry.Record{{Replaced: 2, Settled: r.Settled}}
+			r.Runs = nil
+			r.Settled = nil
+		}
 		if a := next(again(remeasured)...); len(a.Issue) != 1 || a.Issue[0].Kind != proto.TaskRecord || len(a.Build)+len(a.Predict)+len(a.Fit) > 0 {
 			t.Errorf("%s, measured again, must be recorded before its model is built: %+v", workload, a)
 		}
