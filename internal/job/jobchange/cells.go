@@ -64,7 +64,7 @@ func sortCells(v registry.View, d Deployment, earlier proto.Workload, records []
 	cells := &Cells{Own: d.keepForTorch(own)}
 	cells.inWork = len(lists.Keep(cells.Own, func(r *registry.Record) bool { return r.Settled == nil }))
 	if d.Status != registry.JobUnreported {
-		cells.Unchecked = findUnchecked(v.Jobs.Known[d.JobID()], d.InstalledJob, cells.Own)
+		cells.Unchecked = findUnchecked(v.Jobs.Known[d.JobID()], d.InstalledJob, cells.Own, own)
 	}
 	hadResult := findPlaces(others, HasResult)
 	for _, r := range cells.Own {

@@ -43,11 +43,12 @@ func wasRunBy(job *registry.Job, has registry.InstalledJob) func(*registry.Recor
 	}
 }
 
-// findUnchecked returns those of a version's cells whose results are not known to hold for an agent's copy.
-func findUnchecked(job *registry.Job, has registry.InstalledJob, records []*registry.Record) []*registry.Record {
+// findUnchecked returns those of a version's cells whose results are not known to hold for an agent's copy. all has
+// the version's cells under any torch, since a cell that was only predicted may come from any of them.
+func findUnchecked(job *registry.Job, has registry.InstalledJob, records, all []*registry.Record) []*registry.Record {
 	own := has.State.Copy
 	isOwnRun := wasRunBy(job, has)
-	madeThePredictions := slices.ContainsFunc(records, isOwnRun)
+	madeThePredictions := slices.ContainsFunc(all, isOwnRun)
 	return lists.Keep(records, func(r *registry.Record) bool {
 		isConfirmed := slices.Contains(r.Alike, own)
 		switch {

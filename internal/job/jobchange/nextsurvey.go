@@ -49,7 +49,6 @@ func findWitnesses(v registry.View, d Deployment, records []*registry.Record) (w
 	if d.Status == registry.JobUnreported {
 		return w
 	}
-	own = d.keepForTorch(own)
 	if at := slices.IndexFunc(own, wasRunBy(v.Jobs.Known[d.JobID()], d.InstalledJob)); at >= 0 {
 		w.ofCopy = placeOf(own[at].Cell)
 	}
