@@ -30,6 +30,8 @@ type table struct {
 	// ranUnder has the versions of torch under which its cells without a named one ran.
 	// named has those that cells name.
 	ranUnder, named []string
+	// hasMixed says that one of its cells was recorded under one version and tested under another.
+	hasMixed bool
 }
 
 type tableKey struct {
@@ -68,6 +70,7 @@ func (t *table) add(r *registry.Record) {
 		t.named = lists.AddNew(t.named, r.Cell.Torch)
 	} else if torch := findTorch(r); torch != "" {
 		t.ranUnder = lists.AddNew(t.ranUnder, torch)
+		t.hasMixed = t.hasMixed || isMixed(r)
 	}
 }
 
@@ -80,8 +83,15 @@ func findTorch(record *registry.Record) string {
 	return r.Runs[len(r.Runs)-1].Stack.Torch
 }
 
+// isMixed reports whether a cell was recorded under one torch, and its boundary was tested under another.
+func isMixed(r *registry.Record) bool {
+	runs := r.InForce().Runs
+	hasOtherTorch := func(run registry.Run) bool { return run.Stack.Torch != runs[0].Stack.Torch }
+	return slices.ContainsFunc(runs, hasOtherTorch) && facts.Read(r).Traits.IsMixed() // reading all would take long
+}
+
 func (t *table) ranUnderOther(torch string) bool {
-	return slices.ContainsFunc(t.ranUnder, func(other string) bool { return other != torch })
+	return t.hasMixed || slices.ContainsFunc(t.ranUnder, func(other string) bool { return other != torch })
 }
 
 // tableOf returns the records for some hosts. It is empty if they have none.
@@ -117,8 +127,8 @@ func (j *jobJudge) needsNamedTorch(h *hosts) bool {
 		isSetAside := a.Check != nil && a.Check.SetAside
 		return hasOtherTorch(a) && (!isSetAside || len(t.ranUnder) == 0)
 	}
-	isMixed := slices.ContainsFunc(j.Agents, wouldTakeThem)
-	return isMixed || t.ranUnderOther(h.stack.Torch) || slices.Contains(t.named, h.stack.Torch)
+	wouldMix := slices.ContainsFunc(j.Agents, wouldTakeThem)
+	return wouldMix || t.ranUnderOther(h.stack.Torch) || slices.Contains(t.named, h.stack.Torch)
 }
 
 // gap is what some hosts lack of a wish.
@@ -159,7 +169,7 @@ func (j *jobJudge) findGap(r *request, cells []proto.Cell, h *hosts) gap {
 		best := due
 		var record *registry.Record
 		for _, twin := range t.twins[placeOf(c)] {
-			if s := j.findState(r, twin); s >= best && (!followsTorch || t.speaksFor(twin, h.stack)) {
+			if s := j.findState(r, twin); s >= best && (!followsTorch || t.isResultFor(twin, h.stack)) {
 				best = s
 				record = twin
 			}
@@ -190,6 +200,11 @@ func (t *table) speaksFor(r *registry.Record, stack proto.Stack) bool {
 		return torch == stack.Torch
 	}
 	return r.Settled == nil || !t.ranUnderOther(stack.Torch)
+}
+
+// isResultFor is speaksFor without the mixed cells. Answers rest on their recordings, but do not trust their results.
+func (t *table) isResultFor(r *registry.Record, stack proto.Stack) bool {
+	return t.speaksFor(r, stack) && !isMixed(r)
 }
 
 // place returns a cell's twin for the gap's hosts.

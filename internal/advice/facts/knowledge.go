@@ -146,7 +146,8 @@ func (k *Knowledge) At(size Size) AtSize {
 
 // chooseCells returns the test for the cells of At. own are those of the size with the job's variables.
 func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
-	isRead := func(t *Traits) bool { return t.isListed }
+	isInForce := k.chooseInForce(own)
+	isRead := func(t *Traits) bool { return t.isListed && isInForce(t) }
 	if k.Torch == "" {
 		return isRead
 	}
@@ -163,6 +164,17 @@ func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 		}
 	}
 	return isRead
+}
+
+// chooseInForce returns the test for the cells of a size whose boundaries count. A mixed cell's says nothing of the
+// torch that recorded it, so it gives way once that torch has a result of its own. own are those with the job's
+// variables.
+func (k *Knowledge) chooseInForce(own []*Fact) func(*Traits) bool {
+	isUnmixedResult := func(f *Fact) bool {
+		return f.Result != nil && f.Cell.QuotaKind == k.Kind && k.UsesTorch(f.Torch) && !f.Traits.IsMixed()
+	}
+	hasUnmixedResult := slices.ContainsFunc(own, isUnmixedResult)
+	return func(t *Traits) bool { return !(hasUnmixedResult && k.UsesTorch(t.Torch) && t.IsMixed()) }
 }
 
 // RanAt returns the cells of a size with the job's variables in which a run was made.

@@ -70,6 +70,8 @@ func (n Need) AtLeast() proto.Bytes {
 // NeedAt returns what the runs of a size show. Whatever it reads besides the cells of that size must be in a searchKey.
 func (k *Knowledge) NeedAt(size Size) Need {
 	own := k.putListedFirst(k.own.At(size))
+	isInForce := k.chooseInForce(own)
+	inForce := lists.Keep(own, func(f *Fact) bool { return isInForce(f.Traits) })
 	others := k.othersAt(size)
 	// anyHere is about the cells with any allocator settings.
 	anyHere := func(test func(*Traits) bool) bool {
@@ -78,7 +80,7 @@ func (k *Knowledge) NeedAt(size Size) Need {
 	}
 	need := Need{
 		Size:      size,
-		Result:    k.findResult(own),
+		Result:    k.findResult(inForce),
 		HasResult: anyHere(func(t *Traits) bool { return t.HasResult }),
 		Excess:    findExcess(k.listCompared(size, own, others), others),
 	}
@@ -93,7 +95,7 @@ func (k *Knowledge) NeedAt(size Size) Need {
 				// another torch may fragment differently, but has the same tensors
 				run.FailedUnder = 0
 			}
-			need.add(f, run, adapts, slices.Contains(own, f))
+			need.add(f, run, adapts, slices.Contains(inForce, f))
 			if !hasCell {
 				need.Unreplayed = need.Unreplayed.Higher(f.peakOf(run, run.Reserved))
 			}

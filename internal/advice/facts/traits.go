@@ -119,6 +119,9 @@ func (t *Traits) TestedUnder(named string) string {
 	return cmp.Or(found, t.Torch)
 }
 
+// IsMixed reports whether a cell was recorded under one torch, and its boundary was tested under another.
+func (t *Traits) IsMixed() bool { return t.Torch != "" && t.TestedUnder(t.Torch) != t.Torch }
+
 // hasFinishedRun reports whether a cell has a recording, or test runs have found its boundary.
 func (t *Traits) hasFinishedRun() bool { return t.IsTested || t.IsRecorded }
 
