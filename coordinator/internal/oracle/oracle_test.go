@@ -173,7 +173,7 @@ func (o *oracle) tell(text string) {
 
 func (o *oracle) take(step scriptStep) {
 	o.choice = rand.New(rand.NewPCG(step.seed, 4))
-	var trusted []oracleQuestion
+	var trusted lastingTrust
 	if step.action.keepsTrust && step.work == untilAtRest {
 		trusted = o.listLastingTrust()
 	}

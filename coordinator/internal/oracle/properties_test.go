@@ -250,30 +250,55 @@ func (o *oracle) listQuestions(m *oracleMatrix) (questions []oracleQuestion) {
 	return questions
 }
 
+// lastingTrust has the questions whose quotas must stay trusted, and those whose formulas must too.
+type lastingTrust struct{ quotas, formulas []oracleQuestion }
+
 // listLastingTrust returns the questions whose answers are trusted, if the world gives no reason for that to end.
-func (o *oracle) listLastingTrust() (trusted []oracleQuestion) {
+func (o *oracle) listLastingTrust() (trusted lastingTrust) {
 	hasChanged := slices.ContainsFunc(o.runs, func(run trueRun) bool { return run.model != o.Toy.Model })
 	isCalm := !hasChanged && !o.wasNoisy && !mayFall(o.Toy.Model)
 	if !o.isAtRest || !isCalm || o.Toy.Spoil != nil {
-		return nil
+		return trusted
 	}
 	for _, m := range o.matrices {
-		trusted = append(trusted, lists.Keep(o.listQuestions(m), func(q oracleQuestion) bool {
-			// A retraction can leave a formula for one size, whose trust ends when it gets wider again.
-			hasRange := o.readFormula(q, 0).Sizes().Count() > 1
-			return hasRange && len(o.findDoubts(q)) == 0
-		})...)
+		for _, q := range o.listQuestions(m) {
+			if len(o.findDoubts(q)) > 0 {
+				continue
+			}
+			// Such a piece needs no check run, but the next fit may join it with sizes that lack one.
+			piece, _ := toyfleet.PieceAt(o.readFormula(q, 0).Target(proto.TargetCap), q.Size)
+			if o.hasAllRun(piece.Domain) {
+				trusted.quotas = append(trusted.quotas, q)
+			} else {
+				trusted.formulas = append(trusted.formulas, q)
+			}
+		}
 	}
 	return trusted
 }
 
-// checkTrustLasts checks property 7.
-func (o *oracle) checkTrustLasts(trusted []oracleQuestion) {
-	for _, q := range trusted {
-		if doubts := o.findDoubts(q); len(doubts) > 0 {
-			o.reject(7, "%v is no longer trusted: %q", q, doubts.Messages())
+// hasAllRun reports whether the job has run at every size of a domain.
+func (o *oracle) hasAllRun(d proto.Domain) bool {
+	ran := map[facts.Size]bool{}
+	for _, run := range o.runs {
+		if d.Contains(run.cell.SeqLen, run.cell.Batch) {
+			ran[facts.Size{SeqLen: run.cell.SeqLen, Batch: run.cell.Batch}] = true
 		}
 	}
+	return float64(len(ran)) == formulaset.Area(d)
+}
+
+// checkTrustLasts checks property 7.
+func (o *oracle) checkTrustLasts(trusted lastingTrust) {
+	check := func(questions []oracleQuestion, findDoubts func(oracleQuestion) warning.List) {
+		for _, q := range questions {
+			if doubts := findDoubts(q); len(doubts) > 0 {
+				o.reject(7, "%v is no longer trusted: %q", q, doubts.Messages())
+			}
+		}
+	}
+	check(trusted.quotas, o.findQuotaDoubts)
+	check(trusted.formulas, o.findDoubts)
 }
 
 // checkRecovery checks properties 4, 5, 8 and 10, once the world has stopped changing.

@@ -108,3 +108,52 @@ func TestARemeasureLeavesTheCheckRunsOfAnotherTorch(t *testing.T) {
 	r.SweepToy(m)
 	wantAnswers(r, 40, 80)
 }
+
+func TestRemeasureCuresCellsThatWereTestedUnderAnotherTorch(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.SweepToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [40, 80]", Search: "certify: none"})
+	r.SubmitToy(toyfleet.Matrix{Name: "b", Axes: "seq_len: [40, 80]", Search: "certify: edges"})
+	r.ChangeAll(toyfleet.WithNewTorch)
+	r.ChangeAll(func(g *toyfleet.GPU) { g.Odd.Torch = "" })
+	r.WantBehind("not measured", "a", "b")
+	r.Night()
+	r.WantBehind("")
+	wantAnswers(r, 40, 80)
+	r.WantQuietNight()
+}
+
+func TestANewTorchChangesNoJobWithPredictedCells(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.Install(toyfleet.SmallScript)
+	r.SweepToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [40, 48]", Search: "certify: none, checks: 0"})
+	const axes = `seq_len: [40, 48], env: [{PYTORCH_CUDA_ALLOC_CONF: "expandable_segments:True"}]`
+	r.SweepToy(toyfleet.Matrix{Name: "predicted", Axes: axes, Search: "certify: none, checks: 0"})
+	r.ChangeAll(toyfleet.WithNewTorch)
+	if started := r.StartRemeasure(coordinator.SubmitRequest{}); len(started) != 2 {
+		t.Fatalf("two matrices get %d sweeps, and the finding says %q", len(started), r.DescribeBehind())
+	}
+	r.RestLong()
+	r.WantBehind("")
+}
+
+func TestCheckRunsWaitForTheRecordingsThatAreBeingReplaced(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, toyfleet.SameDriver(2)...)
+	r.SweepToy(toyfleet.Matrix{Name: "slow", Axes: "seq_len: [32, 40, 80]", More: "quota: {kind: process}"})
+	r.Toy.Weights -= 200 * proto.MiB
+	r.AfterCommand = func(command registry.Command, before registry.View) {
+		ordersChecks := command.SetCoefficients != nil && len(command.SetCoefficients.Checks) > 0
+		for _, record := range before.Records.All() {
+			if ordersChecks && record.InForce() != record {
+				t.Errorf("check runs are ordered while %s is measured again", record.Cell)
+			}
+		}
+	}
+	r.SubmitToy(toyfleet.Matrix{Name: "quick", Axes: "seq_len: [36, 64]", Search: "certify: none"})
+	r.SweepToy(toyfleet.Matrix{Name: "slow", Axes: "seq_len: [32, 40, 80]", More: "quota: {kind: process}",
+		Remeasure: true, Again: true})
+	r.RestLong()
+	wantAnswers(r, 36, 64)
+}
