@@ -12,8 +12,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// findExceeded returns the groups whose fit is too low, among those of the jobs that have had a run since the last
-// look.
+// findExceeded returns the groups whose fit is too low or lacks noise, among those of the jobs that have had a run
+// since the last look.
 func (t *revisionTerm) findExceeded(view registry.View) map[registry.GroupKey]bool {
 	if len(view.Coefficients) == 0 {
 		return nil
@@ -34,7 +34,7 @@ func (t *revisionTerm) findExceeded(view registry.View) map[registry.GroupKey]bo
 		delete(t.enough, key)
 		switch {
 		case !changed.hasRun:
-		case lift.Open(book.Fleet, book.FitOf(fit)).IsTooLow():
+		case isRaisedByRuns(lift.Open(book.Fleet, book.FitOf(fit))):
 			groups[key] = true
 		default:
 			t.enough[key] = fit
@@ -43,11 +43,15 @@ func (t *revisionTerm) findExceeded(view registry.View) map[registry.GroupKey]bo
 	return groups
 }
 
+func isRaisedByRuns(g *lift.Group) bool { return g.IsTooLow() || g.IsRaisedForNoise() }
+
 type workloadOnPool struct{ workload, gpu, driver string }
 
 // changedCells sums up the changes of a workload's cells on one GPU model and driver.
 type changedCells struct {
-	hasRun, hasExcess bool
+	hasRun bool
+	// hasUnequalRuns says that one of them has exceeded its result, or varies.
+	hasUnequalRuns bool
 	// examples has one cell for each of their parameters and variables.
 	examples map[[2]string]*proto.Cell
 }
@@ -64,13 +68,14 @@ func listChangedJobs(changes iter.Seq2[*registry.Record, *registry.Record]) map[
 		changed.examples[[2]string{facts.KeyOf(c.Workload.Params), facts.KeyOf(c.Env)}] = c
 		if rec != nil {
 			changed.hasRun = changed.hasRun || before == nil || len(before.Runs) != len(rec.Runs)
-			changed.hasExcess = changed.hasExcess || facts.Read(rec).HasExcess()
+			cell := facts.Read(rec)
+			changed.hasUnequalRuns = changed.hasUnequalRuns || cell.HasExcess() || cell.Varies()
 		}
 	}
 	return jobs
 }
 
-// mayRaise is false if only cells with other variables than a group's have changed, and none has exceeded its result.
+// mayRaise is false if only cells with other variables than a group's have changed, and none has unequal runs.
 // So a run does not cost a look at the formulas of all settings.
 func (c *changedCells) mayRaise(g *proto.Group) bool {
 	for _, cell := range c.examples {
@@ -78,5 +83,5 @@ func (c *changedCells) mayRaise(g *proto.Group) bool {
 			return true
 		}
 	}
-	return c.hasExcess
+	return c.hasUnequalRuns
 }

@@ -19,7 +19,8 @@ import (
 // Refreshed returns a group's finished formulas with the needs that a quick survey finds today. Their terms stay, and
 // so does their revision. Package lift raises those that are too low, until the next fit has finished.
 func (f *Fit) Refreshed(served *registry.CoefficientSet) ([]proto.Coefficients, error) {
-	stored := formulaset.Set(served.Models).ReadSurvey().Needs
+	earlier := formulaset.Set(served.Models).ReadSurvey()
+	stored := earlier.Needs
 	// Around a run that the formulas do not include yet, package lift adds its excess to the stored needs itself.
 	var lifted formulaset.Sizes
 	for _, higher := range f.answers.Higher() {
@@ -38,11 +39,12 @@ func (f *Fit) Refreshed(served *registry.CoefficientSet) ([]proto.Coefficients, 
 	needs = append(needs, lists.Keep(stored, func(old formulaset.Need) bool { return !isSurveyed[old.Size] })...)
 	survey := f.describeSurvey(needs)
 	survey.IsNewerThanFit = true
+	survey.Noise = earlier.Noise
 	return formulaset.Set(served.Models).WithNeeds(survey)
 }
 
 func (f *Fit) describeSurvey(needs []formulaset.Need) formulaset.Survey {
-	survey := formulaset.Survey{Needs: needs}
+	survey := formulaset.Survey{Needs: needs, Noise: f.answers.Noise()}
 	if f.IsOutdated {
 		survey.OldestRun = f.answers.OldestRun()
 	}

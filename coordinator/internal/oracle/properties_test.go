@@ -129,9 +129,8 @@ func (o *oracle) checkQuota(q oracleQuestion) {
 		return
 	}
 	answer := oracleAnswer{
-		what:      fmt.Sprintf("the trusted quota (from a %s, for torch %s)", a.Basis, a.Torch),
-		reserve:   a.Quota,
-		isCurrent: true,
+		what:    fmt.Sprintf("the trusted quota (from a %s, for torch %s)", a.Basis, a.Torch),
+		reserve: a.Quota,
 	}
 	if q.kind == proto.QuotaAllocator {
 		answer.limit = a.AllocatorCap
@@ -144,15 +143,13 @@ func (o *oracle) checkQuota(q oracleQuestion) {
 type oracleAnswer struct {
 	what           string
 	limit, reserve proto.Bytes
-	// isCurrent says that its margins rest on all runs so far. A formula gets those with its next fit, and a pin never.
-	isCurrent bool
-	isPin     bool
+	isPin          bool
 }
 
 // checkFormula tries the corners of each trusted piece, and one size within it.
 func (o *oracle) checkFormula(q oracleQuestion, revision int) {
 	formula := o.readFormula(q, revision)
-	answer := oracleAnswer{what: "the trusted formula", isCurrent: o.isAtRest}
+	answer := oracleAnswer{what: "the trusted formula"}
 	if revision > 0 {
 		answer = oracleAnswer{what: fmt.Sprintf("the trusted pin of revision %d", revision), isPin: true}
 	}
@@ -188,10 +185,7 @@ func (o *oracle) checkAmounts(q oracleQuestion, a oracleAnswer) {
 			continue
 		}
 		o.judged++
-		var noise proto.Bytes
-		if a.isCurrent {
-			noise = o.findShownNoise(g, q.env)
-		}
+		noise := o.findShownNoise(g, q.env)
 		if noise > 0 {
 			o.judgedWithNoise++
 		}

@@ -8,8 +8,8 @@
 // An answer is excused only if the job has grown at its size, and no run has needed clearly more than the old job
 // would have, apart from what stays unseen (docs/reference/answers.md, "When a job has grown"). Otherwise:
 //
-//  1. The job passes under every trusted quota, formula and pin. Under a quota, and under a formula once it is
-//     fitted, it does so with as much noise as its runs have shown at two sizes.
+//  1. The job passes under every trusted quota, formula and pin, with as much noise as its runs have shown at two
+//     sizes.
 //  2. Every trusted reserve holds on each GPU that the question covers.
 //  3. If the job was wrong only during one sweep, both hold as soon as that is taken back.
 //

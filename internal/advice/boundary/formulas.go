@@ -83,7 +83,7 @@ func storedFormula(q *Query) Finding {
 	if !isFound || (q.LimitsProcess() && !q.Outside.IsKnown()) {
 		return Finding{}
 	}
-	f := q.citeFormula(c, c.Bytes(q.SeqLen, q.Batch))
+	f := q.citeFormula(c, c.Bytes(q.SeqLen, q.Batch)+q.NoiseBeyond(c.Fit))
 	f.UpperBound = true
 	f.Allowances.Kind = sizing.Bound
 	f.Checked = new(*cmp.Or(c.Checked, &proto.Checked{}))

@@ -22,6 +22,21 @@ const (
 // the job's sizes, and 0 unless the runs of two sizes have varied.
 func (k *Knowledge) Noise() proto.Bytes { return k.noise() }
 
+// NoiseBeyond returns the part of the noise that a fit does not include. Runs can show it at any time, also under
+// another kind of quota or other allocator settings, for which the fit is not made again.
+func (k *Knowledge) NoiseBeyond(fit *Fit) proto.Bytes {
+	if k.Noise() == 0 { // saves decoding the survey
+		return 0
+	}
+	return max(0, k.Noise()-fit.survey().Noise)
+}
+
+// ShownSpread returns by how much the runs of two sizes have in fact differed. The rest of the noise is a precaution.
+func (k *Knowledge) ShownSpread() proto.Bytes { return k.Noise() / noiseOverSpread }
+
+// Varies reports whether the cell's tensors have differed from run to run.
+func (f *Fact) Varies() bool { return f.spread > 0 }
+
 func (k *Knowledge) findNoise() proto.Bytes {
 	if esmfold.TraitsOf(k.Group.Workload.Name).ExactModel {
 		return 0
@@ -40,7 +55,7 @@ func (k *Knowledge) findNoise() proto.Bytes {
 func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 	spreads := map[Size]proto.Bytes{}
 	for f := range cells {
-		if f.spread > 0 && !f.adapts() {
+		if f.Varies() && !f.adapts() {
 			spreads[f.Size] = max(spreads[f.Size], f.spread)
 		}
 		if len(spreads) == mostReadForNoise {

@@ -87,7 +87,7 @@ func (f *Fact) readTraits() *Traits {
 			hasPassed:      slices.ContainsFunc(f.runs, hasPassed),
 			isTooLarge:     f.IsTooLarge(),
 			hasExcess:      f.HasExcess(),
-			varies:         f.spread > 0,
+			varies:         f.Varies(),
 			isCheck:        f.Check != nil,
 			hasPassedCheck: isPassedTest && hasRun,
 			isOpenCheck:    f.record.IsCheck() && f.record.Settled == nil,

@@ -46,15 +46,18 @@ type Survey struct {
 	IsNewerThanFit bool
 	// OldestRun is the raft index of the earliest run behind the needs, if the job had grown since. Otherwise it is 0.
 	OldestRun uint64
+	// Noise is the job's noise that the formulas include.
+	Noise proto.Bytes
 }
 
 // storedModel is the Model of a group's first formula for the cap. Older builds store its survey without reading it.
 type storedModel struct {
 	proto.LimitModel
 	// Needs has the length, the batch size, and then Bytes, Cap and Excess in MiB.
-	Needs          [][5]int64 `json:"needs,omitempty"`
-	IsNewerThanFit bool       `json:"needs_are_newer,omitempty"`
-	OldestRun      uint64     `json:"oldest_run_index,omitempty"`
+	Needs          [][5]int64  `json:"needs,omitempty"`
+	IsNewerThanFit bool        `json:"needs_are_newer,omitempty"`
+	OldestRun      uint64      `json:"oldest_run_index,omitempty"`
+	Noise          proto.Bytes `json:"noise_bytes,omitempty"`
 }
 
 func isCap(c proto.Coefficients) bool { return c.Target == proto.TargetCap }
@@ -67,6 +70,7 @@ func (s Set) WithNeeds(survey Survey) (_ Set, err error) {
 	}
 	model := storedModel{LimitModel: s[first].LimitModel(), IsNewerThanFit: survey.IsNewerThanFit}
 	model.OldestRun = survey.OldestRun
+	model.Noise = survey.Noise
 	up := func(amount proto.Bytes) int64 { return int64(amount.RoundUp(proto.MiB) / proto.MiB) }
 	for _, n := range slices.SortedFunc(slices.Values(survey.Needs), func(a, b Need) int { return a.Compare(b.Size) }) {
 		model.Needs = append(model.Needs, [5]int64{
@@ -102,6 +106,7 @@ func (s Set) ReadSurvey() (survey Survey) {
 	}
 	survey.IsNewerThanFit = model.IsNewerThanFit
 	survey.OldestRun = model.OldestRun
+	survey.Noise = model.Noise
 	return survey
 }
 

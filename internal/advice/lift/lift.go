@@ -163,6 +163,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	}
 	warnings = warnings.With(g.findHighRun(c.Domain))
 	c, change := g.raiseToGPUs(c)
+	c = formulaset.Add(c, "slack", float64(g.findNewNoise()))
 	warnings = warnings.With(change.Warning(c.Group.Driver, g.listIncreases()))
 	warnings = warnings.With(wording.Simulated(c.Origin, c.Group.Driver))
 	c = g.addDriverChange(c)
@@ -183,7 +184,7 @@ func (g *Group) advise(warnings warning.List) warning.List {
 // shows in Lack.
 func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	d := pinned.Domain
-	doubts := g.listMisfits(d).With(g.takenBack())
+	doubts := g.listMisfits(d).With(g.takenBack(), g.doubtRoomForNoise(pinned))
 	if g.IsDraft() { // its torch or driver is new, and is still being tested
 		doubts = doubts.With(wording.Untested())
 	}

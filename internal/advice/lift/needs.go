@@ -148,14 +148,14 @@ func (g *Group) inferNeed(piece proto.Coefficients, size facts.Size) formulaset.
 }
 
 // listNeedsOfPin returns those that may lie above a pinned piece. They are inferred if none is known in its domain.
-// hasGrown says that the stored ones have risen since the fit.
-func (g *Group) listNeedsOfPin(pinned proto.Coefficients, hasGrown bool) (needs []need) {
+// mayRise says that something will be added to the stored ones, so that any of them may.
+func (g *Group) listNeedsOfPin(pinned proto.Coefficients, mayRise bool) (needs []need) {
 	d := pinned.Domain
 	isInside := func(n need) bool { return d.Contains(n.SeqLen, n.Batch) }
 	isKnown := g.situation().KnowsNeedIn(d) || slices.ContainsFunc(g.needs(), isInside)
 	if isKnown || len(formulaset.ListNeedsIn(g.Needs(), d)) > 0 {
 		stored := g.NeedsAbove(pinned)
-		if hasGrown {
+		if mayRise {
 			stored = g.Needs()
 		}
 		shown := g.situation().NeedsAbove(pinned)

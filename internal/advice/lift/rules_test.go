@@ -20,6 +20,15 @@ var (
 	swept   = advicetest.Swept(short, long, checked)
 )
 
+// varying returns the sweep after both of its cells have had a run with some MiB less.
+func varying(spread int) advicetest.Fleet {
+	return advicetest.Swept(
+		short.With(viewtest.Run{Cap: 1000, Tensors: 900 - spread}),
+		long.With(viewtest.Run{Cap: 2000, Tensors: 1900 - spread}),
+		checked,
+	)
+}
+
 // piece returns a cap for the lengths from 100 to 200 that lies some MiB above the need. Its reserve has 716 more.
 func piece(target string, above int) proto.Coefficients {
 	c := proto.Coefficients{
@@ -41,7 +50,11 @@ func piece(target string, above int) proto.Coefficients {
 
 // open returns a fit of the sweep, with a margin of 20 MiB, in a fleet that may know more by now.
 func open(t *testing.T, today advicetest.Fleet) *lift.Group {
-	var survey formulaset.Survey
+	return openWith(t, formulaset.Survey{}, today)
+}
+
+// openWith is open for a fit that has stored more than its needs.
+func openWith(t *testing.T, survey formulaset.Survey, today advicetest.Fleet) *lift.Group {
 	for _, length := range []int{100, 200} {
 		need := viewtest.MiB(10 * length)
 		size := facts.Size{SeqLen: length, Batch: 1}
@@ -70,6 +83,7 @@ func TestWhatAFormulaIsServedWith(t *testing.T) {
 			"up to the quota of a size that needs more",
 			advicetest.Swept(short, long, viewtest.Checked(180, 1900)), "1620 2336 missed",
 		},
+		{"the noise that runs have shown since", varying(30), "1580 2296"},
 		{"the job's growth", swept.WithGrowth(300), "1820 2536 out_of_date"},
 		{
 			"the context of the largest GPU, in the reserve alone",
@@ -86,6 +100,26 @@ func TestWhatAFormulaIsServedWith(t *testing.T) {
 		}
 		if got != row.want {
 			t.Errorf("%s: %s, want %s", row.name, got, row.want)
+		}
+	}
+}
+
+func TestAFormulaGetsOnlyTheNoiseThatItsFitLacks(t *testing.T) {
+	for included, want := range map[int]int{40: 1540, 60: 1520, 80: 1520} {
+		served := openWith(t, formulaset.Survey{Noise: viewtest.MiB(included)}, varying(30)).Serve()
+		if got := served.Target(proto.TargetCap)[0].Bytes(150, 1); got != viewtest.MiB(want) {
+			t.Errorf("a fit with %d MiB of noise gives %s, want %d MiB", included, got, want)
+		}
+	}
+}
+
+func TestAPinNeedsRoomForTheSpreadOfTheRuns(t *testing.T) {
+	for _, target := range []string{proto.TargetCap, proto.TargetReserve} {
+		for above, want := range map[int]bool{20: false, 29: false, 30: true, 80: true} {
+			doubts := open(t, varying(30)).ListPinDoubts(piece(target, above))
+			if doubts.Trusted() != want {
+				t.Errorf("a %s with %d MiB of room has the doubts %q", target, above, doubts.Messages())
+			}
 		}
 	}
 }

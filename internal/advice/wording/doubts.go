@@ -74,6 +74,12 @@ func OtherPieceTooLow() warning.Warning {
 		"take the newest one")
 }
 
+// NoRoomForNoise is for a pinned piece whose job has turned out to vary by more than its margins.
+func NoRoomForNoise(spread proto.Bytes) warning.Warning {
+	return newf(warning.Missed, "the job has taken %s more in some runs than in others, and this revision has no "+
+		"room for that: take the newest one", inMiB(spread))
+}
+
 // RaisedPiece is for a piece that had to be raised.
 func RaisedPiece(seqLen, batch int, by proto.Bytes) warning.Warning {
 	return newf(warning.Missed, "length %d at batch %d needed more, so its formula is %s higher until the next fit",
