@@ -69,20 +69,23 @@ func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 	return (noiseOverSpread * secondLargest).RoundUp(proto.DefaultStep)
 }
 
-// findSpread returns by how much the tensors of a measurement have differed from run to run, or 0 if they have not.
-// They take a little more or less under another cap, since blocks are split differently. So a small spread counts only
-// if a run did otherwise than predicted.
-func findSpread(r *registry.Record) proto.Bytes {
-	spread := findLargestDifference(r.Runs)
-	hasDeviated := r.PredictedFrom() == proto.FromProbe && spread >= proto.DefaultStep
-	if hasDeviated || spread > Tolerance {
-		return spread
+// countAsSpread returns a difference between the tensors of two runs, or 0 if it is none of the job's. They take a
+// little more or less under another cap, since blocks are split differently. So a small difference counts only if a run
+// may have done otherwise than predicted.
+func countAsSpread(difference proto.Bytes, mayHaveDeviated bool) proto.Bytes {
+	if difference > Tolerance || (mayHaveDeviated && difference >= proto.DefaultStep) {
+		return difference
 	}
 	return 0
 }
 
+// findSpread returns by how much the tensors of a measurement have differed from run to run, or 0 if they have not.
+func findSpread(r *registry.Record) proto.Bytes {
+	return countAsSpread(findLargestDifference(r.Runs), r.PredictedFrom() == proto.FromProbe)
+}
+
 // findSpreadOfAbandoned returns what findSpread does for the measurements after that in force which were cancelled or
-// have failed. Only their deciding runs are left, and those no longer tell what had been predicted.
+// have failed. Only their deciding runs are left, and those cannot tell that they went as predicted.
 func findSpreadOfAbandoned(inForce *registry.Record, counted []registry.CountedRun) (spread proto.Bytes) {
 	abandoned := lists.Keep(counted, func(run registry.CountedRun) bool {
 		isCarried := run.Sweep != ""
@@ -98,10 +101,7 @@ func findSpreadOfAbandoned(inForce *registry.Record, counted []registry.CountedR
 			}
 		}
 	}
-	if spread <= Tolerance {
-		return 0
-	}
-	return spread
+	return countAsSpread(spread, true)
 }
 
 // findLargestDifference returns by how much the tensors of one run have exceeded those of another that passed under the

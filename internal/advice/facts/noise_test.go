@@ -45,6 +45,11 @@ func TestWhichSpreadsAreNoise(t *testing.T) {
 		cell.HasDeviated = true
 		return cell
 	}
+	cancelled := func(length, spread int) viewtest.Cell {
+		cell := measured(length, 1000)
+		cell.Cancelled = []int{900, 900 + spread}
+		return cell
+	}
 	for _, row := range []struct {
 		name  string
 		cells cells
@@ -54,6 +59,8 @@ func TestWhichSpreadsAreNoise(t *testing.T) {
 		{"17 MiB", cells{varying(100, 17), varying(200, 17)}, 34},
 		{"2 MiB where a test run did otherwise than predicted", cells{deviating(100, 2), deviating(200, 2)}, 4},
 		{"but not 1 MiB", cells{deviating(100, 1), deviating(200, 1)}, 0},
+		{"2 MiB in a cancelled measurement", cells{cancelled(100, 2), cancelled(200, 2)}, 4},
+		{"nor 1 MiB there", cells{cancelled(100, 1), cancelled(200, 1)}, 0},
 		{"the second largest of three", cells{varying(100, 20), varying(200, 90), varying(300, 50)}, 100},
 		{"two batch sizes are two sizes", cells{varying(100, 20), varying(100, 30).AtBatch(2)}, 40},
 	} {

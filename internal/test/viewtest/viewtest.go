@@ -43,6 +43,8 @@ type Cell struct {
 	IsPredicted bool
 	// HasDeviated says that such a run did otherwise than predicted.
 	HasDeviated bool
+	// Cancelled are the tensors of the recordings that are left of a later measurement, which was cancelled.
+	Cancelled []int
 }
 
 // Run is a recording, unless it has a cap.
@@ -120,6 +122,10 @@ func View(cells ...Cell) registry.View {
 		if r.Settled != nil {
 			r.Settled.Index = v.AppliedIndex
 		}
+		for _, tensors := range c.Cancelled {
+			v.AppliedIndex++
+			r.Carried = append(r.Carried, describeCancelled(tensors, cmp.Or(c.Torch, Torch), v.AppliedIndex))
+		}
 		if c.Tested > 0 {
 			r.Check = &proto.Check{Sweep: id, Round: 1, Cap: MiB(c.Tested)}
 		} else {
@@ -193,6 +199,18 @@ func (run Run) describe(cell proto.Cell, torch string, index uint64) registry.Ru
 		described.Outcome = proto.OutcomeOOMQuota
 	}
 	return described
+}
+
+func describeCancelled(tensors int, torch string, index uint64) registry.CountedRun {
+	return registry.CountedRun{
+		Task:        proto.TaskID(fmt.Sprint("run-", index)),
+		Index:       index,
+		Sweep:       "cancelled",
+		Torch:       torch,
+		Allocated:   MiB(tensors),
+		Reserved:    MiB(tensors + fragmentation),
+		IsRecording: true,
+	}
 }
 
 // GPU is one of the inventory.
