@@ -57,8 +57,8 @@ type Fact struct {
 	runs   []registry.CountedRun
 	// excess is the most by which one of the runs exceeds what the result comes from.
 	excess proto.Bytes
-	// spread is by how much the runs of either measurement differ, or 0.
-	spread proto.Bytes
+	// spread is by how much the runs of either measurement differ, or 0. randomSpread is the part that is noise.
+	spread, randomSpread proto.Bytes
 	filing
 }
 
@@ -127,6 +127,7 @@ func Read(newest *registry.Record) *Fact {
 	}
 	f.excess = f.findExcessOf(f).Bytes
 	f.spread = max(findSpread(r), findSpread(newest), findSpreadOfAbandoned(r, f.runs))
+	f.randomSpread = f.findRandomSpread()
 	f.Traits = f.readTraits()
 	return f
 }

@@ -124,10 +124,14 @@ func (k *Knowledge) putListedFirst(cells []*Fact) (listed []*Fact) {
 // run can look the same, so a run under a cap must have caught an out-of-memory error. Under the other kinds of quota,
 // a job can see how much memory there is.
 func (f *Fact) adapts() bool {
+	return f.State == proto.CellAdaptive && (f.IsWholeProcess() || f.hasCaughtOutOfMemory())
+}
+
+func (f *Fact) hasCaughtOutOfMemory() bool {
 	hasCaught := func(run registry.Run) bool {
 		return run.Outcome.Verdict() == proto.VerdictPass && run.Meters.NumOOMs != nil && *run.Meters.NumOOMs > 0
 	}
-	return f.State == proto.CellAdaptive && (f.IsWholeProcess() || slices.ContainsFunc(f.record.Runs, hasCaught))
+	return slices.ContainsFunc(f.record.Runs, hasCaught)
 }
 
 func (n *Need) add(f *Fact, run registry.CountedRun, adapts, isOwn bool) {

@@ -55,8 +55,8 @@ func (k *Knowledge) findNoise() proto.Bytes {
 func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 	spreads := map[Size]proto.Bytes{}
 	for f := range cells {
-		if f.Varies() && !f.adapts() {
-			spreads[f.Size] = max(spreads[f.Size], f.spread)
+		if f.randomSpread > 0 {
+			spreads[f.Size] = max(spreads[f.Size], f.randomSpread)
 		}
 		if len(spreads) == mostReadForNoise {
 			break
@@ -81,7 +81,7 @@ func countAsSpread(difference proto.Bytes, mayHaveDeviated bool) proto.Bytes {
 
 // findSpread returns by how much the tensors of a measurement have differed from run to run, or 0 if they have not.
 func findSpread(r *registry.Record) proto.Bytes {
-	return countAsSpread(findLargestDifference(r.Runs), r.PredictedFrom() == proto.FromProbe)
+	return countAsSpread(findLargestDifference(r.Runs, isAnyPair), r.PredictedFrom() == proto.FromProbe)
 }
 
 // findSpreadOfAbandoned returns what findSpread does for the measurements after that in force which were cancelled or
@@ -104,18 +104,38 @@ func findSpreadOfAbandoned(inForce *registry.Record, counted []registry.CountedR
 	return countAsSpread(spread, true)
 }
 
+// findRandomSpread returns the part of the cell's spread that is not the job's way of adapting to its quota.
+func (f *Fact) findRandomSpread() proto.Bytes {
+	switch {
+	case !f.adapts():
+		return f.spread
+	case f.hasCaughtOutOfMemory():
+		return 0
+	}
+	// The job is only thought to adapt, since it took less under a lower quota. Noise also makes it take more there.
+	return countAsSpread(findLargestDifference(f.record.Runs, hadNoMoreRoom), false)
+}
+
+func isAnyPair(_, _ *registry.Run) bool { return true }
+
+// hadNoMoreRoom reports whether a run's quota was at most that of another. A recording has none.
+func hadNoMoreRoom(run, other *registry.Run) bool {
+	return other.Quota == 0 || (run.Quota > 0 && run.Quota <= other.Quota)
+}
+
 // findLargestDifference returns by how much the tensors of one run have exceeded those of another that passed under the
-// same torch.
-func findLargestDifference(runs []registry.Run) (most proto.Bytes) {
+// same torch, among the pairs that pass a test.
+func findLargestDifference(runs []registry.Run, test func(high, low *registry.Run) bool) (most proto.Bytes) {
 	for i := range runs {
-		low := runs[i].Meters.PeakAllocated
-		if low == nil || runs[i].Outcome.Verdict() != proto.VerdictPass {
+		low := &runs[i]
+		if low.Meters.PeakAllocated == nil || low.Outcome.Verdict() != proto.VerdictPass {
 			continue
 		}
 		for k := range runs {
-			high := runs[k].Meters.PeakAllocated
-			if high != nil && runs[k].Outcome.Known() && runs[k].Stack.Torch == runs[i].Stack.Torch {
-				most = max(most, *high-*low)
+			high := &runs[k]
+			hasPeak := high.Meters.PeakAllocated != nil && high.Outcome.Known()
+			if hasPeak && high.Stack.Torch == low.Stack.Torch && test(high, low) {
+				most = max(most, *high.Meters.PeakAllocated-*low.Meters.PeakAllocated)
 			}
 		}
 	}

@@ -1,9 +1,12 @@
 package facts_test
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestNoiseTakesTwoSizesThatVary(t *testing.T) {
@@ -65,6 +68,34 @@ func TestWhichSpreadsAreNoise(t *testing.T) {
 		{"two batch sizes are two sizes", cells{varying(100, 20), varying(100, 30).AtBatch(2)}, 40},
 	} {
 		if got := open(row.cells).Noise(); got != viewtest.MiB(row.want) {
+			t.Errorf("%s: the noise is %s, want %d MiB", row.name, got, row.want)
+		}
+	}
+}
+
+func TestAJobThatSeemsToAdaptMayBeNoisy(t *testing.T) {
+	for _, row := range []struct {
+		name string
+		// last follows a recording with 900 MiB of tensors, and a run with 860 MiB under a quota of 1000.
+		last run
+		want int
+	}{
+		{"less under each lower quota", run{Cap: 980, Tensors: 840, IsOutOfMemory: true}, 0},
+		{"more under a higher quota", run{Cap: 1020, Tensors: 890}, 0},
+		{"more under a lower quota", run{Cap: 980, Tensors: 890, IsOutOfMemory: true}, 60},
+		{"more under the same quota", run{Cap: 1000, Tensors: 890}, 60},
+	} {
+		var read []*facts.Fact
+		for _, length := range []int{100, 200} {
+			runs := []run{{Tensors: 900}, {Cap: 1000, Tensors: 860}, row.last}
+			view := viewtest.View(viewtest.Cell{Length: length, Boundary: 1000, Runs: runs})
+			for _, record := range view.Records.All() {
+				record.Cell.QuotaKind = proto.QuotaProcess
+				record.Settled.State = proto.CellAdaptive
+				read = append(read, facts.Read(record))
+			}
+		}
+		if got := facts.FindNoise(slices.Values(read)); got != viewtest.MiB(row.want) {
 			t.Errorf("%s: the noise is %s, want %d MiB", row.name, got, row.want)
 		}
 	}
