@@ -73,7 +73,7 @@ func stateText(s proto.CellState) string {
 		proto.CellPending:   "Nothing was run yet.",
 		proto.CellRunning:   "A run of it is queued or under way.",
 		proto.CellRecorded:  "The run is recorded, and its boundary is being computed.",
-		proto.CellPredicted: "The boundary is computed from a recording, and no run has tested it.",
+		proto.CellPredicted: "The boundary is computed from recordings, without a test run under a cap.",
 		proto.CellCertified: "Test runs fitted at the boundary and ran out of memory one step below.",
 		proto.CellBisected:  "Only a few caps were tested. The job may still run out of memory under a larger one.",
 		proto.CellAdaptive:  "The job fits in less than predicted, because it switches algorithm when memory is short.",

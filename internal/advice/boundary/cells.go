@@ -76,7 +76,7 @@ func prediction(q *Query) Finding {
 	e.Trace = p.Trace
 	e.Program = p.Program
 	e.Bytes = p.Boundary.Boundary
-	e.Detail = "predicted from a " + string(cell.PredictedFrom()) + "; not tested yet"
+	e.Detail = "predicted from a " + string(cell.PredictedFrom())
 	f.Allowances.Kind = kindOfReplay(p.Program != "", p.LayoutSensitive)
 	f.Peak = p.PeakReserved
 	f.PeakBasis = "predicted reserved peak"

@@ -92,9 +92,9 @@ func TestSizesThatNoNewerFormulaCoversLackItsContext(t *testing.T) {
 
 func TestARowSaysWhatCheckedIt(t *testing.T) {
 	for want, checked := range map[string]proto.Checked{
-		"2 test runs in this row": {Verdict: proto.CheckPassed, Runs: 5, RunsInDomain: 2},
-		"0 test runs in this row": {Verdict: proto.CheckPassed, Runs: 5},
-		"a draft":                 {Verdict: proto.CheckDraft, Runs: 5, RunsInDomain: 2},
+		"2 test runs in this row":     {Verdict: proto.CheckPassed, Runs: 5, RunsInDomain: 2},
+		"runs at or near these sizes": {Verdict: proto.CheckPassed, Runs: 5},
+		"a draft":                     {Verdict: proto.CheckDraft, Runs: 5, RunsInDomain: 2},
 	} {
 		if got := DescribeCheck(proto.Coefficients{Checked: &checked}); got != want {
 			t.Errorf("%+v is described as %q, want %q", checked, got, want)

@@ -88,11 +88,15 @@ func DescribeCheck(c proto.Coefficients) string {
 	return neverTested
 }
 
-// describeTestRuns is for a formula that has passed.
+// describeTestRuns is for a formula that has passed. Its sizes need no test run of their own for that, if they have run
+// or lie between sizes that have, and test runs reach far enough.
 func describeTestRuns(checked *proto.Checked) string {
 	runs, _ := countOwnRuns(checked)
 	if checked != nil && checked.Verdict == "" { // releases before 0.6.0 have only the count of all rows
 		return lists.Counted(runs, "test run")
+	}
+	if runs == 0 {
+		return "runs at or near these sizes"
 	}
 	return lists.Counted(runs, "test run") + " in this row"
 }

@@ -74,7 +74,7 @@ func DescribeBasis(r answer.Recommendation) string {
 		return "tested under a few caps only"
 	}
 	return cmp.Or(map[answer.Basis]string{
-		answer.BasisPrediction:   "predicted; no run has tested it",
+		answer.BasisPrediction:   "predicted from recorded runs",
 		answer.BasisRecording:    "predicted from a recording of this size",
 		answer.BasisTranslated:   "derived from test runs with another --kind of quota, and not tested with this one",
 		answer.BasisCoefficients: "an upper bound from a fitted curve",
