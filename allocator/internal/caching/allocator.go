@@ -117,8 +117,8 @@ func (a *Allocator) malloc(n int64, stream int32) int32 {
 	}
 	s, blocks, bin := &a.sets[set], a.blocks, binOf(size)
 	id := s.head[bin]
-	for ; id != none && blocks[id].size < size; id = blocks[id].after {
-		a.walked++
+	if id != none && blocks[id].size < size {
+		id = a.findInBin(s, bin, size)
 	}
 	if id == none {
 		id = s.firstFrom(int(bin) + 1)

@@ -206,6 +206,16 @@ func checkInvariants(t interface{ Errorf(string, ...any) }, a *Allocator) {
 			if full := s.full[k/64]>>(k%64)&1 == 1; full != (id != none) {
 				t.Errorf("set %d: bitmap of bin %d is wrong", si, k)
 			}
+			before := none
+			for ; id != none; id = a.blocks[id].after {
+				if a.blocks[id].before != before {
+					t.Errorf("set %d: bin %d has a wrong link back at %+v", si, k, a.blocks[id])
+				}
+				before = id
+			}
+			if s.tail[k] != before {
+				t.Errorf("set %d: bin %d has a wrong tail", si, k)
+			}
 		}
 		last := block{}
 		for _, id := range a.all(s, nil) {

@@ -29,8 +29,12 @@ func binOf(size int64) uint8 {
 // stream). Each bin is a list in that order, linked through the blocks, and a
 // bitmap tells the bins that are not empty: a block leaves the set in constant
 // time, and copying the set costs little, which the sweep lives on.
+//
+// Each layer of a model's weights leaves free blocks of the same sizes, so some bins are long. Requests mostly lie
+// before or behind all of those, so a bin is searched from both ends.
 type freeSet struct {
 	head [binCount]int32
+	tail [binCount]int32
 	full [binWords]uint64
 }
 
@@ -48,30 +52,58 @@ func (a *Allocator) file(id int32) {
 	b := &blocks[id]
 	s := &a.sets[b.set]
 	k := binOf(b.size)
-	before, after := none, s.head[k]
-	for after != none {
-		a.walked++
-		n := &blocks[after]
-		if b.precedes(n) {
-			n.before = id
-			break
-		}
-		before, after = after, n.after
-	}
-	b.before, b.after, b.bin = before, after, k
 	b.gcBase = a.calls[b.set&1]
-	if before != none {
-		blocks[before].after = id
+	if s.head[k] == none {
+		s.startBin(k, id, b)
 		return
 	}
-	s.head[k] = id
-	s.full[k/64] |= 1 << (k % 64)
+	b.bin = k
+	for low, high := s.head[k], s.tail[k]; ; a.walked += 2 {
+		front := &blocks[low]
+		if b.precedes(front) {
+			b.links = links{front.before, low}
+			break
+		}
+		back := &blocks[high]
+		if !b.precedes(back) {
+			b.links = links{high, back.after}
+			break
+		}
+		low = front.after
+		high = back.before
+	}
+	if b.before == none {
+		s.head[k] = id
+	} else {
+		blocks[b.before].after = id
+	}
+	if b.after == none {
+		s.tail[k] = id
+	} else {
+		blocks[b.after].before = id
+	}
+}
+
+// findInBin returns the first block of bin k that has at least this size, or none. The bin must not be empty.
+func (a *Allocator) findInBin(s *freeSet, k uint8, size int64) int32 {
+	blocks := a.blocks
+	for low, high := s.head[k], s.tail[k]; ; a.walked += 2 {
+		if blocks[low].size >= size {
+			return low
+		}
+		if blocks[high].size < size {
+			return blocks[high].after
+		}
+		low = blocks[low].after
+		high = blocks[high].before
+	}
 }
 
 // startBin is file for a block whose bin k is empty. It leaves gcBase to the caller.
 func (s *freeSet) startBin(k uint8, id int32, b *block) {
 	b.before, b.after, b.bin = none, none, k
 	s.head[k] = id
+	s.tail[k] = id
 	s.full[k/64] |= 1 << (k % 64)
 }
 
@@ -85,6 +117,9 @@ func (a *Allocator) unfile(id int32) {
 func (s *freeSet) remove(blocks []block, b *block) {
 	before, after, k := b.before, b.after, b.bin
 	blocks[after].before = before
+	if after == none {
+		s.tail[k] = before
+	}
 	if before != none {
 		blocks[before].after = after
 	} else if s.head[k] = after; after == none {

@@ -131,16 +131,16 @@ func TestManyStreamsAreRefused(t *testing.T) {
 	}
 }
 
-// holes is a program whose free blocks are of one size and n in number, so that
-// each that comes free has all of them to pass.
-func holes(t *testing.T, n int) *Program {
+// holes is a program whose free blocks are of one size and n in number. The k-th that it frees has the rank order(k)
+// by address.
+func holes(t *testing.T, n int, order func(k int) int) *Program {
 	t.Helper()
 	var events []Event
 	for i := range 2 * n {
 		events = append(events, Event{Action: Alloc, Addr: 1<<40 + uint64(i)*minBlock, Size: minBlock})
 	}
-	for i := 0; i < 2*n; i += 2 {
-		at := events[i].Addr
+	for k := range n {
+		at := events[2*order(k)].Addr
 		events = append(events, Event{Action: FreeRequested, Addr: at, Size: minBlock}, Event{Action: FreeCompleted, Addr: at, Size: minBlock})
 	}
 	p, err := Compile(events)
@@ -154,7 +154,14 @@ func holes(t *testing.T, n int) *Program {
 // TestWorkIsBounded: what takes too many steps is given up, with a reason, in each
 // way of sweeping and under each kind of settings.
 func TestWorkIsBounded(t *testing.T) {
-	p := holes(t, 3000)
+	const count = 3000
+	inwards := func(k int) int { // each block belongs in the middle of those that are free, far from both ends
+		if k%2 == 0 {
+			return k / 2
+		}
+		return count - 1 - k/2
+	}
+	p := holes(t, count, inwards)
 	for name, set := range map[string]Settings{
 		"pools": {}, "garbage collection": {GCThreshold: 0.5}, "expandable": {Expandable: true}, "max_split": {MaxSplit: 32 << 20},
 	} {
@@ -184,7 +191,7 @@ func TestWorkIsBounded(t *testing.T) {
 // TestFarFrees: a program that frees in the order in which it allocates is read
 // as one that frees the other way round is.
 func TestFarFrees(t *testing.T) {
-	p := holes(t, 400)
+	p := holes(t, 400, func(k int) int { return k })
 	steps, _ := ShapeOf(p)
 	var live []int32
 	for i := range p.ops {

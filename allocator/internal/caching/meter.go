@@ -38,7 +38,7 @@ const (
 // What a state is made of, in bytes (TestSizes).
 const (
 	blockBytes = 56
-	setBytes   = 1056
+	setBytes   = 2080
 )
 
 // spend counts steps.
