@@ -61,7 +61,7 @@ type Run struct {
 
 // NewRun returns an empty allocator with the lanes and places of the first pass. It executes nothing.
 func NewRun(first *Pass, s Settings, layout Layout) *Run {
-	return &Run{replay: *first.start(s, ReplayOptions{Layout: layout})}
+	return &Run{replay: *first.start(s, ReplayOptions{Layout: s.cheapestLike(layout)})}
 }
 
 // SetLimit sets the limit for all that follows; 0 is none.

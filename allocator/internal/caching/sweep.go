@@ -84,18 +84,9 @@ type sweeps struct {
 	meter      *meter
 }
 
-// ignoresAddresses reports whether ties between segments go by their age.
-func (b *sweeps) ignoresAddresses() bool {
-	return b.o.Settings.Ties.first() != TiesByAddress && !b.o.Settings.Expandable
-}
-
 // start returns a sweeper that has begun under the driver's layout, or under the cheapest if addresses do not matter.
 func (b *sweeps) start() (*sweeper, error) {
-	layout := LayoutDriver
-	if b.ignoresAddresses() {
-		layout = LayoutAscending
-	}
-	s := b.sweeper(layout)
+	s := b.sweeper(b.o.Settings.cheapestLike(LayoutDriver))
 	return s, s.begin()
 }
 
@@ -114,7 +105,7 @@ func (b *sweeps) all() (SearchResult, error) {
 
 // compareLayouts returns the map of a sweeper that has walked, and says whether the other layouts give another.
 func (b *sweeps) compareLayouts(first *sweeper) (SearchResult, error) {
-	byAge := b.ignoresAddresses()
+	byAge := b.o.Settings.ignoresAddresses()
 	result := first.result
 	result.Steps = b.checkSteps + first.steps
 	for _, layout := range otherLayouts {

@@ -103,6 +103,17 @@ func (s Settings) variants() []Settings {
 	return out
 }
 
+// ignoresAddresses reports whether ties between segments go by their age.
+func (s *Settings) ignoresAddresses() bool { return s.Ties.first() != TiesByAddress && !s.Expandable }
+
+// cheapestLike returns the cheapest layout under which a replay makes the same choices as under the given one.
+func (s *Settings) cheapestLike(layout Layout) Layout {
+	if s.ignoresAddresses() {
+		return LayoutAscending
+	}
+	return layout
+}
+
 // MatchTieRules runs the self-check to find out which rules a recording follows, and
 // returns the settings with them. If it follows s.Ties and that is a single rule, no other
 // is tried. Otherwise all are, since a bare snapshot names no version, and nightly builds
