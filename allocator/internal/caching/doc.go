@@ -26,8 +26,9 @@
 // # Replays
 //
 // [Compile] turns a trace into ops, in which slot numbers stand for addresses. A replay executes them and stops at the
-// first refusal. It detects cycles: once the turns of a loop return to an earlier state,
-// it skips the rest (stretch.go). The self-check is a replay under the recorded settings that compares every address.
+// first refusal. It detects cycles: once the turns of a loop return to an earlier state, it skips the rest
+// (stretch.go, and churn.go for turns that give segments back). The self-check is a replay under the recorded settings
+// that compares every address.
 //
 // # Searches
 //

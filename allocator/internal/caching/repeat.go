@@ -32,10 +32,14 @@ func (r *replay) repeat(s *stretch) bool {
 	}
 	since := r.a.clock
 	var seen []snapshot // oldest first
+	var churned churn
 	for changes := r.hiddenChanges(); ; turn++ {
 		if now := r.hiddenChanges(); now != changes {
 			changes = now
 			seen = seen[:0]
+			if churned.skipCycles(r, s, turn) {
+				return r.execute(s.end())
+			}
 		}
 		state := snapshot{r.places(s, since, nil), r.a.stats, r.a.calls}
 		for back := 1; back <= min(longestCycle, len(seen)); back++ {
@@ -74,10 +78,15 @@ func (r *replay) skipCycles(s *stretch, before *snapshot, length, left int) {
 	for pool := range a.calls {
 		a.calls[pool] += int32(cycles) * (a.calls[pool] - before.calls[pool])
 	}
-	a.stats.Retries += cycles * (a.stats.Retries - before.stats.Retries)
-	a.stats.DeviceAllocs += cycles * (a.stats.DeviceAllocs - before.stats.DeviceAllocs)
-	a.stats.DeviceFrees += cycles * (a.stats.DeviceFrees - before.stats.DeviceFrees)
-	a.stats.SyncAllStreams += cycles * (a.stats.SyncAllStreams - before.stats.SyncAllStreams)
+	a.stats.repeatCounts(&before.stats, cycles)
+}
+
+// repeatCounts adds what has been counted since before, so many times more.
+func (s *Stats) repeatCounts(before *Stats, times int) {
+	s.Retries += times * (s.Retries - before.Retries)
+	s.DeviceAllocs += times * (s.DeviceAllocs - before.DeviceAllocs)
+	s.DeviceFrees += times * (s.DeviceFrees - before.DeviceFrees)
+	s.SyncAllStreams += times * (s.SyncAllStreams - before.SyncAllStreams)
 }
 
 func allocs(ops []op) int {
@@ -165,7 +174,7 @@ func (r *replay) comparesPages() bool {
 	return r.a.set.Expandable && r.check == nil && r.a.ties != TiesByBlockAge
 }
 
-// hiddenChanges counts what changes the allocator without showing in places. No cycle reaches across such a change.
+// hiddenChanges counts what changes the allocator without showing in places. Only churn looks across such a change.
 func (r *replay) hiddenChanges() [3]int {
 	a := r.a
 	if r.comparesPages() {
