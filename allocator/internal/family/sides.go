@@ -17,7 +17,7 @@ type sides struct {
 	// models has one for each side.
 	models []*Family
 	fixed  fixedTensors
-	// roundsUp says that no formula has the padding, which shows only in the peaks.
+	// roundsUp says that no formula has the padding, which shows only in the peaks. Only releases up to 0.12.0 read it.
 	roundsUp bool
 }
 
@@ -126,12 +126,21 @@ func (s *sides) scenariosOf(side int, c cell) iter.Seq2[*Program, error] {
 		return s.bound(side, c)
 	}
 	model := s.models[side]
-	hasFormulas := !s.roundsUp && (len(model.variants) == 0 || model.variants[0].scalable == 0)
-	if !hasFormulas && !slices.Contains(s.Sides[side], c.size()) { // it gets what the end of its step needs
+	wasRecorded := slices.Contains(s.Sides[side], c.size())
+	if !wasRecorded && !model.hasFormulaWith(s.Padding) { // it gets what the end of its step needs
 		domain, _ := model.Domain(c.seqLen, c.batch, 0)
 		c.seqLen = min(s.Padding.EndOfStep(c.seqLen), domain.SeqLenTo)
 	}
 	return model.sharedScenarios(c.seqLen, c.batch, 0)
+}
+
+// hasFormulaWith reports whether the model of a side knows which tensors a padding applies to. It cannot if the side
+// has too few recordings, or has them only at the ends of steps.
+func (f *Family) hasFormulaWith(job jumps.Padding) bool {
+	isPadded := func(size polynomial) bool { return size.padding.Job == job }
+	return slices.ContainsFunc(f.listRecordedPieces(), func(p *piece) bool {
+		return slices.ContainsFunc(p.sizes, isPadded)
+	})
 }
 
 // bound yields upper bounds for a side whose recordings do not show how it grows. It scales up the nearest of them.

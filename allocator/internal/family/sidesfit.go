@@ -135,12 +135,16 @@ func showsGrowth(side, job Domain, padding jumps.Padding) bool {
 	return len(lengths) >= jumps.FewestLengths && variesLength && variesBatch
 }
 
-func (f *Family) countSteps() (steps int) {
-	pieces := f.variants
+// listRecordedPieces returns those that reproduce the recordings.
+func (f *Family) listRecordedPieces() []*piece {
 	if f.epochs != nil {
-		pieces = f.epochs.pieces
+		return f.epochs.pieces
 	}
-	for _, p := range slices.Concat(f.pieces, pieces) {
+	return f.variants
+}
+
+func (f *Family) countSteps() (steps int) {
+	for _, p := range slices.Concat(f.pieces, f.listRecordedPieces()) {
 		steps += len(p.steps)
 	}
 	return steps

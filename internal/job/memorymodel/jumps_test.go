@@ -121,6 +121,30 @@ func TestTheEndsOfTwoStepsHideNoJump(t *testing.T) {
 	}
 }
 
+// At the ends of steps, a padded tensor looks like any other.
+func TestASideThatRanOnlyAtTheEndsOfStepsIsPaddedToo(t *testing.T) {
+	by16 := jumps.Padding{Multiple: 16}
+	padsAndSwitches := toy(func(alloc func(int) func(), length, batch int) {
+		tokens := batch * by16.Apply(length)
+		if batch <= 4 {
+			alloc(tokens << 20)
+		}
+		layers(alloc, tokens<<17, func() { alloc(tokens << 20)() })
+	})
+	small := padsAndSwitches.grid([]int{32, 48, 49, 64, 65, 96, 127, 128}, 1, 2, 4)
+	large := padsAndSwitches.grid([]int{32, 64, 96, 128}, 5, 8)
+	m, _ := buildWithJumps(t, slices.Concat(small, large))
+	if found := m.Family.Jumps(); found.Count() != 1 || found.Padding != by16 {
+		t.Fatalf("found %+v", found)
+	}
+	for length := 32; length <= 128; length++ {
+		want := boundaryOf(t, padsAndSwitches(length, 7))
+		if got := predict(m, length, 7); got != want {
+			t.Fatalf("length %d needs %s, and gets %s", length, want, got)
+		}
+	}
+}
+
 // The tensor of the short inputs and that of the long ones look like a single one that levels off.
 func TestATensorThatIsGoneInTheMiddleShowsTwoJumps(t *testing.T) {
 	switchesTwice := toy(func(alloc func(int) func(), length, _ int) {
