@@ -114,11 +114,18 @@ func wantWithinZooLimits(t *testing.T, score, explainable zooScore) {
 	}
 }
 
-// The run at the step of the batch size falls beyond this job's switch, and so shows no padding.
-func TestASwitchHidesNoPaddedBatch(t *testing.T) {
+func TestJobsThatOnceGotTooLittle(t *testing.T) {
 	t.Parallel()
-	const seed = 10118
-	if score := scoreZooJob(t, seed); len(score.misses) > 0 {
-		t.Errorf("%d trusted answers are too low", len(score.misses))
+	for name, seed := range map[string]uint64{
+		"a switch hides the step of a padded batch":    10118,
+		"a side has run only at the ends of its steps": 40039,
+		"the model mixes up padded batch sizes":        50435,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if score := scoreZooJob(t, seed); len(score.misses) > 0 {
+				t.Errorf("%d trusted answers are too low", len(score.misses))
+			}
+		})
 	}
 }

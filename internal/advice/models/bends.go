@@ -69,15 +69,17 @@ func (s *Set) findModelBends() jumps.Bends {
 func (s *Set) findBound(size facts.Size, bends jumps.Bends, predict func(facts.Size) proto.Bytes) Bound {
 	// padded is the size in the next batch size along which there are runs to go by.
 	padded := size
-	if bends.InBatch && size.Batch > 1 {
+	if bends.InBatch {
 		padded.Batch = s.findNextBatchAround(size)
 	}
 	var boundary proto.Bytes
 	switch {
 	case bends.InLength:
 		boundary = s.findNextLargerNeed(size, bends)
-	case padded != size:
-		boundary = facts.Lowest(predict(padded), s.findNextLargerNeed(size, bends))
+	case bends.InBatch:
+		// A model that does not explain the batch sizes mixes them up, so the runs of that one count too.
+		inRow := max(predict(padded), s.interpolateInRow(padded))
+		boundary = facts.Lowest(inRow, s.findNextLargerNeed(size, bends))
 	}
 	if swing := proto.Bytes(bends.SwingAt(padded)); swing > 0 {
 		return Bound{Boundary: max(boundary, predict(padded)+swing), GoesUpAndDown: true}
@@ -102,6 +104,19 @@ func (s *Set) findNextBatchAround(size facts.Size) int {
 	return swept.Batch
 }
 
+// interpolateInRow returns what the runs of a size's own batch size suggest, or 0 if it does not lie between two.
+func (s *Set) interpolateInRow(size facts.Size) proto.Bytes {
+	row := lists.Keep(s.recorded(), func(f *facts.Fact) bool { return f.Batch == size.Batch })
+	next := slices.IndexFunc(row, func(f *facts.Fact) bool { return f.SeqLen >= size.SeqLen })
+	if next < 1 {
+		return 0
+	}
+	return grid{Set: s, allocatorNeedOf: s.recordedNeed}.interpolateLengths(row[next-1], row[next], size.SeqLen)
+}
+
+// recordedNeed returns what the allocator of a recorded cell needs, even if the cell has no result yet.
+func (s *Set) recordedNeed(f *facts.Fact) proto.Bytes { return max(s.allocatorNeed(f), tensorsOf(f)) }
+
 // findNextLargerNeed returns the lowest need among the runs that are at least as long and as large as a size, or 0.
 // Only the next one of each batch size counts, and only on the size's own side of the known jumps.
 func (s *Set) findNextLargerNeed(size facts.Size, bends jumps.Bends) (lowest proto.Bytes) {
@@ -111,7 +126,7 @@ func (s *Set) findNextLargerNeed(size facts.Size, bends jumps.Bends) (lowest pro
 		return size.IsAtMost(f.Size) && isOnSide
 	})
 	for _, row := range lists.Group(larger, func(f *facts.Fact) int { return f.Batch }) {
-		lowest = facts.Lowest(lowest, max(s.needOf(row[0]), s.withOutside(tensorsOf(row[0]))))
+		lowest = facts.Lowest(lowest, s.withOutside(s.recordedNeed(row[0])))
 	}
 	return lowest
 }
