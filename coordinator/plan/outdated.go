@@ -101,16 +101,6 @@ func (o *outdated) holdsBack(torch string, like *proto.Cell) bool {
 // mayLend reports whether a cell may be predicted from the others of its family.
 func (o *outdated) mayLend(rec *registry.Record) bool { return o.named[rec.Cell.Torch] == 0 }
 
-// testsAnotherJob reports whether a check run is being measured again, and no longer tests what its cap was meant for:
-// the job has shrunk, so that its memory model would look wasteful, or it has run under another torch.
-func testsAnotherJob(r *registry.Record) bool {
-	if !r.IsCheck() || r.Recording() == nil {
-		return false
-	}
-	was := r.InForce().Group().Torch
-	return r.HasShrunk() || (was != "" && was != r.Group().Torch)
-}
-
 // listDiscards returns the check runs that can go now, in order: the void ones, and those that test another job.
 func (p *Planner) listDiscards() []registry.Key {
 	keys := slices.Collect(each(p.unlike, func(m *memo) registry.Key { return m.key }))

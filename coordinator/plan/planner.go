@@ -87,7 +87,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 		m.step = decide(m.record, at)
 		p.acting.keep(m, len(m.step.wants) > 0 || m.step.settle != nil)
 		p.replaying.keep(m, m.step.replay != nil)
-		p.unlike.keep(m, testsAnotherJob(m.record))
+		p.unlike.keep(m, m.record.TestsAnotherJob())
 		p.repeats.see(m)
 		p.waiting.see(m)
 	}

@@ -15,7 +15,8 @@ import (
 //  1. It is retracted or found to be wrong, or its sweep is removed.
 //  2. A --remeasure --again of its cell ends with a result.
 //  3. Two later recordings agree, and lie below the earlier ones by more than those differed.
-//  4. It is a check run, and the results that it tested have stopped counting.
+//  4. It is a check run, and is deleted because the results that it tested no longer describe the job. Only an increase
+//     (Increases.Void), its own repetition (Record.TestsAnotherJob) or a --remeasure --again can say so.
 //
 // So the runs of a measurement that is replaced, cancelled or undone are carried over to the one that takes its place.
 // Commands in the log depend on the rules in this file.
@@ -203,6 +204,16 @@ func (r *Record) HasShrunk() bool {
 		return run.Index <= was.Index && run.Allocated > known(is.Meters.PeakAllocated)+Tolerance
 	})
 	return !goesOnCounting && known(is.Meters.PeakAllocated) < known(was.Meters.PeakAllocated)-Tolerance
+}
+
+// TestsAnotherJob reports whether a check run is being measured again, and no longer tests what its cap was meant for:
+// the job has shrunk, so that its memory model would look wasteful, or it has run under another torch.
+func (r *Record) TestsAnotherJob() bool {
+	if !r.IsCheck() || r.Recording() == nil {
+		return false
+	}
+	was := r.InForce().Group().Torch
+	return r.HasShrunk() || (was != "" && was != r.Group().Torch)
 }
 
 // carryRunsLocked gives each record that a command has changed the runs that it has lost by that.

@@ -387,6 +387,7 @@ func (in *invariants) compareTerms(pin toyfleet.ServedPin, set formulaset.Set) {
 
 // checkCommand checks 2, and the second half of 7.
 func (in *invariants) checkCommand(command registry.Command, view registry.View) {
+	in.retireVoidChecks(command, view)
 	hasFailed := command.Settle != nil && command.Settle.Settlement.State == proto.CellFailed &&
 		isRerunWithoutRecording(view.Records.Get(command.Settle.Key))
 	hasPassed := command.TakeResult != nil && command.TakeResult.Result.Outcome == proto.OutcomePass

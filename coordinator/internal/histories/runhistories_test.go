@@ -37,6 +37,8 @@ type runHistory struct {
 	// afterSubmit and afterRemoval tell of the operator's steps that can retire runs.
 	afterSubmit  func(m toyfleet.Matrix, id proto.MatrixID)
 	afterRemoval func()
+	// isSubmittingAgain is set while the fleet takes a matrix with --remeasure --again.
+	isSubmittingAgain bool
 }
 
 func newRunHistory(t *testing.T, seed uint64) *runHistory {
@@ -120,7 +122,9 @@ func (h *runHistory) sweepNewSizes(team int) string {
 }
 
 func (h *runHistory) submitFor(team int, m toyfleet.Matrix) string {
+	h.isSubmittingAgain = m.Remeasure && m.Again
 	id := h.SubmitToy(m)
+	h.isSubmittingAgain = false
 	h.sweeps[team] = append(h.sweeps[team], id)
 	h.afterSubmit(m, id)
 	return fmt.Sprintf("%+v is submitted", m)

@@ -10,8 +10,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// runList is a history's own list of the runs that count. It follows the four rules that retire a run without any of
-// the registry's code.
+// runList is a history's own list of the runs that count. It follows the first three rules that retire a run without
+// any of the registry's code. For the fourth, it holds each deletion against the registry's own rule.
 type runList struct {
 	*runHistory
 	counted []listedRun
@@ -19,8 +19,6 @@ type runList struct {
 	seen int
 	// startedAnew has, for each cell that is being measured with --again, how many runs there were before that.
 	startedAnew map[proto.CellID]int
-	// lastRemeasure is how many runs there were before the newest sweep with --remeasure.
-	lastRemeasure int
 }
 
 // listedRun is a run that the fleet has accepted.
@@ -73,7 +71,6 @@ func (l *runList) update() {
 		l.counted = append(l.counted, run)
 	}
 	l.retireAfterAgain()
-	l.retireVoidChecks()
 	for _, runs := range lists.Group(slices.Clone(l.counted), func(run listedRun) proto.CellID { return run.CellID }) {
 		l.retireAfterFall(runs)
 	}
@@ -91,9 +88,6 @@ func (l *runList) retireRemoved() {
 // noteAgain follows a sweep's cells, and the check runs that it makes again.
 func (l *runList) noteAgain(m toyfleet.Matrix, id proto.MatrixID) {
 	l.update()
-	if m.Remeasure {
-		l.lastRemeasure = l.seen
-	}
 	view := l.Replica.View()
 	for key, record := range view.Records.All() {
 		if m.Again && (record.IsCheck() || slices.Contains(view.Sweeps[id].Cells, key.Cell)) {
@@ -149,14 +143,21 @@ func (l *runList) retireAfterFall(runs []listedRun) {
 	}
 }
 
-// retireVoidChecks applies the fourth rule. The fleet may delete a check run only if the job has grown, or if its
-// results have been measured again since that run.
-func (l *runList) retireVoidChecks() {
-	hasGrown := len(l.Replica.View().Inventory.Increases) > 0
-	l.retire(func(run listedRun) bool {
-		isDeleted := run.testedCap > 0 && l.recordOf(run.CellID) == nil
-		return isDeleted && (hasGrown || run.number < l.lastRemeasure)
-	})
+// retireVoidChecks applies the fourth rule to the check runs that a command has deleted.
+func (l *runList) retireVoidChecks(command registry.Command, before registry.View) {
+	if command.Retract == nil {
+		return
+	}
+	for _, key := range command.Retract.Checks {
+		record := before.Records.Get(key)
+		isVoid := before.Inventory.Increases.Void(record) || record.TestsAnotherJob()
+		if !isVoid && !l.isSubmittingAgain {
+			l.failf("the check run at %s was deleted, although it still counts", record.Cell)
+		}
+		if record.IsCheck() { // otherwise a matrix has asked for its size, and its runs stay
+			l.retire(func(run listedRun) bool { return run.CellID == key.Cell })
+		}
+	}
 }
 
 // under returns the runs that count for one driver.
