@@ -179,15 +179,20 @@ func (f *family) newBuild(inputs []Input, estimate bool) *Build {
 
 // finalBuild returns the build that is due once all recordings are in, or nil. An exact model is made
 // from a few recordings, and stays until one contradicts it. Then an estimate is made, which uses every recording.
+// That is the last attempt, whatever comes of it, until there are other recordings.
 func (f *family) finalBuild(few []Input) *Build {
 	p := f.program
-	if !f.estimated && (p == nil || p.Usable() || p.NeedMore) {
-		if len(f.recordedLengths) >= designLengths && unbuilt(p, digestsOf(few)) {
-			return f.newBuild(few, false)
-		}
+	mayBeExact := !f.estimated && (p == nil || p.Usable() || p.NeedMore)
+	isExactDue := len(f.recordedLengths) >= designLengths && unbuilt(p, digestsOf(few))
+	if mayBeExact && !isExactDue {
 		return nil
 	}
-	if all := spreadInputs(f.recorded.all); len(all) >= fewestCells && !p.MadeFrom(digestsOf(all)) {
+	switch all := spreadInputs(f.recorded.all); {
+	case p.MadeFrom(digestsOf(all)):
+		return nil
+	case mayBeExact:
+		return f.newBuild(few, false)
+	case len(all) >= fewestCells:
 		return f.newBuild(all, true)
 	}
 	return nil

@@ -96,6 +96,7 @@ func (f *wholeFamily) arrange() {
 	wanted := len(open) > 0 && len(record) == 0 && (p == nil || len(uncovered) > 0)
 	finished := len(open) == 0 && !checking && trusted
 	asked := finished && unbuilt(p, digestsOf(inputs)) && lengthsOf(recorded) >= designLengths
+	asked = asked && !p.MadeFrom(digestsOf(spreadInputs(slices.Values(recorded))))
 	if finished && (estimated || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore)) {
 		inputs, estimated = spreadInputs(slices.Values(recorded)), true
 		asked = len(inputs) > 1 && !p.MadeFrom(digestsOf(inputs))

@@ -10,7 +10,12 @@ import (
 
 // finishedView returns five recorded and certified lengths, with a memory model and formulas that were made from them.
 func finishedView(workload string) (v registry.View, records []*registry.Record) {
-	for length := 100; length <= 500; length += 100 {
+	return finishedViewUpTo(workload, 500)
+}
+
+// finishedViewUpTo has every hundredth length.
+func finishedViewUpTo(workload string, longest int) (v registry.View, records []*registry.Record) {
+	for length := 100; length <= longest; length += 100 {
 		cell := proto.Cell{Workload: proto.Workload{Name: workload}, GPU: "g", Driver: "d", SeqLen: length, Batch: 2, QuotaKind: proto.QuotaAllocator}
 		records = append(records, &registry.Record{Key: registry.Key{Origin: proto.OriginMeasured, Cell: cell.ID()}, Cell: cell, Search: proto.Search{Strategy: proto.StrategyPredict},
 			Runs:    []registry.Run{{Task: proto.TaskID(nameOf(cell)), Kind: proto.TaskRecord, Outcome: proto.OutcomePass, Trace: &proto.TraceRef{Digest: traceOf(cell), Events: 1}}},
@@ -91,5 +96,21 @@ func TestGroupIsFittedAgainWhenItsSweepIsCancelledOrRemoved(t *testing.T) {
 		if fits := planner.Next(v).Fit; len(fits) != 1 || fits[0].Sweep != nil || fits[0].Inputs != Next(v).Fit[0].Inputs {
 			t.Errorf("a running leader and a new one differ: %+v", fits)
 		}
+	}
+}
+
+func TestAnEstimateFromAllRecordingsIsTheLastAttempt(t *testing.T) {
+	v, records := finishedViewUpTo("esmfold", 100*(mostInputs+1))
+	v.Programs = nil
+	for _, want := range []int{mostInputs, len(records)} {
+		builds := Next(v).Build
+		if len(builds) != 1 || len(builds[0].Inputs) != want {
+			t.Fatalf("want a build from %d recordings, got %+v", want, builds)
+		}
+		refused := registry.Program{Inputs: digestsOf(builds[0].Inputs), Refused: "no", NeedMore: builds[0].Estimate}
+		v.Programs = map[registry.FamilyKey]*registry.Program{builds[0].Family: &refused}
+	}
+	if builds := Next(v).Build; len(builds) > 0 {
+		t.Errorf("the attempts begin again, with %d recordings", len(builds[0].Inputs))
 	}
 }
