@@ -17,7 +17,7 @@ var (
 	// determine every size; the text says what to record.
 	ErrTooFewTraces = errors.New("too few recordings")
 	// ErrNotPolynomial is returned when a size follows no polynomial of degree
-	// 3 (2 with chunks) in the length and affine in the batch.
+	// 3 (2 with chunks at batch 1) in the length and affine in the batch.
 	ErrNotPolynomial = errors.New("allocation sizes do not follow the length or batch size")
 	// ErrOutOfDomain is returned for a cell that the recordings say nothing of.
 	ErrOutOfDomain = errors.New("the memory model cannot predict this length, batch or chunk size")

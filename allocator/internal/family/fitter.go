@@ -12,8 +12,9 @@ func chooseBasis(cells []cell) ([]monomial, error) {
 	for _, c := range cells {
 		lengths[c.seqLen], batches[c.batch] = true, true
 	}
+	// Chunks leave no cubic tensor at batch 1. At larger batches, ESMFold copies a whole bias before it divides it.
 	degree := 3
-	if cells[0].chunk > 0 {
+	if isBatchOne := len(batches) == 1 && batches[1]; isBatchOne && cells[0].chunk > 0 {
 		degree = 2
 	}
 	if len(lengths) < 3 {

@@ -86,7 +86,7 @@ func sortRecordings(recordings []Recording) (runs []allocator.Recording, ties al
 }
 
 // EnoughRecordings is how many runs it takes to fit tensor sizes that are cubic in the sequence length, plus one run to
-// test the fit. With chunking, tensor sizes are at most quadratic, so one run fewer is enough.
+// test the fit. With chunking at batch 1, tensor sizes are at most quadratic, so one run fewer is enough.
 const EnoughRecordings = 5
 
 // BuildExact makes a memory model that predicts every allocation to the byte, for a workload known to allow that. Short
@@ -96,7 +96,8 @@ const EnoughRecordings = 5
 func BuildExact(recordings []Recording, stop func() bool) (m Model, needMore bool, err error) {
 	runs, ties := sortRecordings(recordings)
 	enough := EnoughRecordings
-	if len(runs) > 0 && runs[0].Chunk > 0 {
+	mayBeCubic := func(r allocator.Recording) bool { return r.Chunk == 0 || r.Batch > 1 }
+	if !slices.ContainsFunc(runs, mayBeCubic) {
 		enough--
 	}
 	choices := [][]allocator.Recording{runs}

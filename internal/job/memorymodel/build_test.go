@@ -351,3 +351,27 @@ func TestOneRecordingOfAnotherBatchAsksForASecond(t *testing.T) {
 		t.Errorf("with two: %v", err)
 	}
 }
+
+// As in ESMFold, a cubic tensor is made before the loop over chunks.
+func TestAJobInChunksMayHaveACubicTensorAtLargerBatches(t *testing.T) {
+	const chunk = 64
+	j := toy(func(alloc func(int) func(), length, batch int) {
+		alloc(16 * batch * length * length * length)
+		for done := 0; done < length*batch; done += chunk {
+			alloc(chunk * length * length)()
+		}
+		alloc(4096 * length * batch)
+	})
+	recordings := j.grid([]int{128, 192, 256, 320}, 2)
+	for i := range recordings {
+		recordings[i].Chunk = chunk
+	}
+	m, _, err := BuildExact(recordings, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := m.Highest(Size{288, 2, chunk}, allocator.SweepOptions{})
+	if want := boundaryOf(t, j(288, 2)); got != want || err != nil {
+		t.Errorf("length 288 is predicted at %s, and needs %s: %v", got, want, err)
+	}
+}
