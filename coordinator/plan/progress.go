@@ -54,9 +54,8 @@ func listUnfinished(v registry.View, sweep *registry.Sweep) []*registry.Record {
 // countKnownRuns counts a recording only once that is issued.
 func countKnownRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, now time.Time) proto.RunProgress {
 	planned := 0
-	limit := sweep.Search.Checks
 	for _, g := range tally.CheckedGroups(v, sweep) {
-		planned += min(CountChecks(g.Workload, g.Sizes, limit), limit, g.Unswept)
+		planned += min(CountChecks(g.Workload, g.Sizes, sweep.Search.Checks), g.Limit, g.Unswept)
 	}
 	checks, _ := v.CheckProgress(sweep)
 	left := max(checks.Left, planned-checks.Runs)

@@ -36,3 +36,27 @@ func TestRunsLeftIncludeTheCheckRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestAnnouncedCheckRunsGoUpToTheLimitOfAnEarlierSweep(t *testing.T) {
+	for earlierJob, want := range map[string]int{"my:job": 4, "another:job": 2} {
+		view := registry.View{Sweeps: map[proto.MatrixID]*registry.Sweep{}}
+		submit := func(id proto.MatrixID, job string, limit int, lengths ...int) *registry.Sweep {
+			sweep := &registry.Sweep{ID: id, Search: proto.Search{Checks: limit}}
+			sweep.Index = uint64(len(view.Sweeps))
+			view.Sweeps[id] = sweep
+			for _, length := range lengths {
+				cell := proto.Cell{Workload: proto.Workload{Name: job}, SeqLen: length, Batch: 1}
+				view.Records = view.Records.With(&registry.Record{Key: registry.Key{Cell: cell.ID()}, Cell: cell,
+					Sweeps: []proto.MatrixID{id}})
+				sweep.Cells = append(sweep.Cells, cell.ID())
+			}
+			return sweep
+		}
+		submit("earlier", earlierJob, 24, 50, 60)
+		sweep := submit("later", "my:job", 2, 100, 200, 300, 400)
+		ownRuns := runsPerCertifiedCell * len(sweep.Cells)
+		if got := CountRuns(new(registry.Tally), view, sweep, time.Time{}).Left - ownRuns; got != want {
+			t.Errorf("after a sweep of %s, %d check runs are announced, want %d", earlierJob, got, want)
+		}
+	}
+}

@@ -12,6 +12,8 @@ type CheckedGroup struct {
 	Workload string
 	// Sizes is how many of the group's sizes the sweep pays for, and Unswept how many others its check runs may have.
 	Sizes, Unswept int
+	// Limit is the most check runs that the sweep or an earlier one allows the group.
+	Limit int
 }
 
 // CheckedGroups returns the groups whose check runs follow a sweep's cells. The caller must not change them.
@@ -43,12 +45,30 @@ func (v View) listCheckedGroups(sweep *Sweep) []CheckedGroup {
 			continue
 		}
 		unswept := countUnswept(group)
-		if unswept < sweep.Search.Checks { // check runs cover the job's other sweeps too
+		limit := v.findCheckLimit(sweep, group[0])
+		if unswept < limit { // check runs cover the job's other sweeps too
 			unswept = max(unswept, v.countFittedSizes(AwaitedGroupOf(group[0]))-len(group))
 		}
-		groups = append(groups, CheckedGroup{group[0].Cell.Workload.Name, sizes, unswept})
+		groups = append(groups, CheckedGroup{group[0].Cell.Workload.Name, sizes, unswept, limit})
 	}
 	return groups
+}
+
+// findCheckLimit returns the Limit of a record's group. Its check runs serve all of its sweeps.
+func (v View) findCheckLimit(sweep *Sweep, like *Record) int {
+	group := AwaitedGroupOf(like)
+	limit := sweep.Search.Checks
+	for _, other := range v.Sweeps {
+		isInGroup := func(id proto.CellID) bool {
+			r := v.RecordOf(other, id)
+			return r.Cell.Workload.Name == like.Cell.Workload.Name && AwaitedGroupOf(r) == group
+		}
+		allowsMore := other.Index < sweep.Index && !other.Cancelled && other.Search.Checks > limit
+		if allowsMore && slices.ContainsFunc(other.Cells, isInGroup) {
+			limit = other.Search.Checks
+		}
+	}
+	return limit
 }
 
 // countFittedSizes returns how many sizes the widest formula of a group has, under any version of torch.

@@ -34,6 +34,17 @@ func (t *runTally) count(s *Sweep, r *Record, by int) {
 	}
 }
 
+// runsPerFailBand tests both edges of a band, each from both sides.
+const runsPerFailBand = 4
+
+// countExpectedBands returns how many fail bands a cell is predicted to have. Until then, it expects one.
+func countExpectedBands(r *Record) int {
+	if r.Prediction == nil {
+		return 1
+	}
+	return len(r.Prediction.Boundary.FailBands)
+}
+
 // percentOfRunsLeft estimates what an unsettled cell still needs, in hundredths of a run.
 func percentOfRunsLeft(r *Record) int {
 	left := 200 // one run at the boundary, one below it
@@ -42,6 +53,8 @@ func percentOfRunsLeft(r *Record) int {
 		left = 1000
 	case r.Search.Certify == proto.CertifyNone:
 		left = 0
+	case r.Search.Certify == proto.CertifyAll:
+		left += 100 * runsPerFailBand * countExpectedBands(r)
 	case r.Search.Certify == proto.CertifySample && r.Prediction == nil:
 		left = 2 * r.Search.SamplePercent
 	}

@@ -35,3 +35,15 @@ func TestTimeLeftFollowsRuns(t *testing.T) {
 		t.Errorf("after a day without agents: %+v", p)
 	}
 }
+
+func TestRunsLeftIncludeTheEdgesOfFailBands(t *testing.T) {
+	withBands := func(count int) *proto.Prediction {
+		return &proto.Prediction{Boundary: proto.Boundary{FailBands: make([]proto.Band, count)}}
+	}
+	for prediction, want := range map[*proto.Prediction]int{nil: 6, withBands(0): 2, withBands(2): 10} {
+		r := &Record{Search: proto.Search{Certify: proto.CertifyAll}, Prediction: prediction}
+		if got := percentOfRunsLeft(r) / 100; got != want {
+			t.Errorf("with the prediction %+v, %d runs are left, want %d", prediction, got, want)
+		}
+	}
+}
