@@ -198,6 +198,9 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 		}
 		sized := sizing.Size(e, cards.Card{})
 		bounds[i].Bytes, context, f.MissShare = int64(sized.Cap), max(context, sized.Reserve-sized.Cap), max(f.MissShare, e.Missed)
+		if pt.isEstimate() && !p.complete() {
+			bounds[i].Bytes += int64(roomForNearbyEstimates(sized.Cap))
+		}
 		if sized.Cap > largest.Cap {
 			largest = sized
 		}
@@ -213,6 +216,14 @@ func (s *survey) fitCap(p part, shape fit.EnvelopeOptions) (f Formula, context p
 	}
 	f.Terms = fitEnvelope(p.domain, bounds, shape).Terms
 	return s.withWaste(f, p), context
+}
+
+// roomForNearbyEstimates returns what an estimate's cap gets more if it stands for sizes that were not asked about. No
+// kind of evidence can add that, since their quotas have the same kind. They bend smoothly between the sampled ones,
+// but each is rounded up several times: its boundary, and the margins for fragmentation, failed runs and the script.
+func roomForNearbyEstimates(limit proto.Bytes) proto.Bytes {
+	const roundings = 4
+	return proto.Bytes(sizing.Kinds()[sizing.Smooth].OfBoundary*float64(limit)) + roundings*proto.DefaultStep
 }
 
 // count sets how many of a part's sizes were replayed, and how many are more than an estimate.
@@ -242,7 +253,7 @@ func (s *survey) kindOfUnseen(p part) sizing.Kind {
 	switch {
 	case p.complete() && !p.screened:
 		return sizing.Measured
-	case !slices.ContainsFunc(p.points, func(pt point) bool { return pt.replayed }):
+	case !p.hasReplays():
 		return sizing.Measured // estimates have their own allowance
 	case p.smooth:
 		return sizing.Smooth

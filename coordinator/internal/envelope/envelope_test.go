@@ -356,3 +356,22 @@ func TestSizesThatWereRunAreAskedOnceAndBeforeAllOthers(t *testing.T) {
 		t.Errorf("the sizes were asked in the order %v", asked)
 	}
 }
+
+func TestAFormulaCoversTheEstimatesOutsideItsSample(t *testing.T) {
+	lengths := []int{32, 500, 2000}
+	swept := func(l, b int) proto.Bytes { return 300*mib + proto.Bytes(b*l*(l+150))*2048 }
+	var chords needs = func(l, b int) proto.Bytes {
+		next, _ := slices.BinarySearch(lengths[1:], l)
+		from := lengths[next]
+		to := lengths[next+1]
+		return swept(from, b) + (swept(to, b)-swept(from, b))*proto.Bytes(l-from)/proto.Bytes(to-from)
+	}
+	for _, batches := range [][]int{{1}, {2, 8}} {
+		for at, got := range capsOf(t, fitCaps(Group{Swept: sweep(lengths, batches), Find: chords.estimate})) {
+			evidence, _, _ := chords.estimate(at.SeqLen, at.Batch, 0, false)
+			if quota := sizing.Size(evidence, cards.Card{}).Cap; got < quota {
+				t.Fatalf("at %+v the formula gives %s, and the quota is %s", at, got, quota)
+			}
+		}
+	}
+}

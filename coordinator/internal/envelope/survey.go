@@ -32,7 +32,7 @@ const (
 	firstSample = 48
 	// climbs is how many rounds of neighbours are added to a sample.
 	climbs = 4
-	// estimatedSizes is the budget of a group without a memory model.
+	// estimatedSizes is the budget of a group without a memory model. Each final part without one gets as many more.
 	estimatedSizes = 128
 	// smoothScatter is how far the envelope may lie above a boundary where memory counts as growing smoothly.
 	smoothScatter = 0.02
@@ -68,6 +68,10 @@ func width(r proto.Range) int { return r[1] - r[0] + 1 }
 func area(d proto.Domain) int { return width(d.SeqLen) * width(d.Batch) }
 
 func (p part) complete() bool { return len(p.points) == area(p.domain) }
+
+func (p part) hasReplays() bool {
+	return slices.ContainsFunc(p.points, func(pt point) bool { return pt.replayed })
+}
 
 // within returns the part's points that lie in a domain, as a part of their own.
 func (p part) within(d proto.Domain) part {
@@ -239,8 +243,13 @@ func (s *survey) sampleFirst(boxes []proto.Domain) (parts []part) {
 // finishSamples sees to it that no final part rests on a few points or lacks its corners.
 func (s *survey) finishSamples(parts []part) {
 	for i := range parts {
-		if p := &parts[i]; s.fillsSamples && !p.smooth && !s.expectsSmooth(p.domain) {
+		switch p := &parts[i]; {
+		case s.fillsSamples && !p.smooth && !s.expectsSmooth(p.domain):
 			s.sample(p, max(0, fullSample-len(p.points)))
+		case !p.hasReplays() && !s.Draft: // estimates cost little, and take nothing from the other parts
+			budget := s.budget
+			s.sample(p, estimatedSizes)
+			s.budget = budget
 		}
 	}
 	s.spend(parts, s.budget)
