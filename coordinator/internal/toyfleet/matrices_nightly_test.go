@@ -12,8 +12,12 @@ import (
 // Seeds 1, 79, 81, 94 and 1254 found wrong overheads, 16 a formula that rose, 48 recordings without a reason, 1321
 // a fit that stated its error for sizes which its memory model did not cover, and 1798771734 unannounced check runs.
 // Seed 1798771705 has a fit without a memory model, and 1798771669 a bisection that stops below a wide fail band.
+// Seed 1798771645 built memory models without end, and 1798771663 had a formula below an estimate's quota. Seeds
+// 1798771653 and 1798771681 made unannounced runs: at the edges of fail bands, and up to another team's limit.
 func TestMatricesThatOnceFailed(t *testing.T) {
-	for _, seed := range []uint64{1, 16, 48, 79, 81, 94, 1254, 1321, 1798771669, 1798771705, 1798771734} {
+	seeds := []uint64{1, 16, 48, 79, 81, 94, 1254, 1321,
+		1798771645, 1798771653, 1798771663, 1798771669, 1798771681, 1798771705, 1798771734}
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
 	}
 }
