@@ -5,6 +5,7 @@ package zoo
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -33,9 +34,11 @@ type zooRig struct {
 	job *zooJob
 	// questions draws the sizes that are asked about, and the noise of the runs under the answers.
 	questions *rand.Rand
-	index     quota.Index
-	replays   replay.Answers
-	score     zooScore
+	// orders draws the order of the inputs in a loop.
+	orders  *rand.Rand
+	index   quota.Index
+	replays replay.Answers
+	score   zooScore
 }
 
 func newZooRig(t testing.TB, seed uint64) *zooRig {
@@ -43,6 +46,7 @@ func newZooRig(t testing.TB, seed uint64) *zooRig {
 		Rig:       toyfleet.NewToyRig(t, sim.Driver),
 		job:       drawZooJob(seed),
 		questions: rand.New(rand.NewPCG(seed, 1)),
+		orders:    rand.New(rand.NewPCG(seed, 3)),
 	}
 	z.Toy.Shape = z.job
 	if z.job.noise > 0 {
@@ -76,8 +80,12 @@ func (z *zooRig) needAt(size facts.Size) proto.Bytes {
 }
 
 // findLack returns how much higher a cap must be for one run to pass, or 0 if it does.
-func (z *zooRig) findLack(size facts.Size, limit, noise proto.Bytes) (lack proto.Bytes) {
-	program, err := allocator.Compile(z.Toy.Allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, noise))
+func (z *zooRig) findLack(size facts.Size, limit, noise proto.Bytes) proto.Bytes {
+	return z.findLackOf(z.Toy.Allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, noise), limit)
+}
+
+func (z *zooRig) findLackOf(events []allocator.Event, limit proto.Bytes) (lack proto.Bytes) {
+	program, err := allocator.Compile(events)
 	z.Must(err)
 	for {
 		options := allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(limit + lack)}}
@@ -96,7 +104,7 @@ type zooAnswer struct {
 	sizes     []facts.Size
 }
 
-// judge runs each of an answer's sizes once.
+// judge runs each of an answer's sizes once. Those of a range also run in one process.
 func (z *zooRig) judge(a zooAnswer) {
 	noise := z.job.drawNoise(z.questions)
 	count := &z.score.ways[a.way]
@@ -107,14 +115,54 @@ func (z *zooRig) judge(a zooAnswer) {
 	count.trusted++
 	for _, size := range a.sizes {
 		if lack := z.findLack(size, a.limit, noise); lack > 0 {
-			count.tooLow++
-			count.worst = max(count.worst, float64(lack)/float64(a.limit+lack))
-			const form = "%s: length %d at batch %d gets %s, and needs %s more"
-			miss := fmt.Sprintf(form, a.way, size.SeqLen, size.Batch, a.limit.InMiB(), lack.InMiB())
-			z.score.misses = append(z.score.misses, miss)
+			z.addMiss(a, fmt.Sprintf("length %d at batch %d", size.SeqLen, size.Batch), lack)
 			return
 		}
 	}
+	if a.way != byRange && a.way != bySlurmRow {
+		return
+	}
+	if lack := z.findLackOf(z.drawLoop(a.sizes, noise), a.limit); lack > 0 {
+		z.addMiss(a, fmt.Sprintf("a loop from %v to %v", a.sizes[0], a.sizes[len(a.sizes)-1]), lack)
+	}
+}
+
+func (z *zooRig) addMiss(a zooAnswer, what string, lack proto.Bytes) {
+	count := &z.score.ways[a.way]
+	count.tooLow++
+	count.worst = max(count.worst, float64(lack)/float64(a.limit+lack))
+	miss := fmt.Sprintf("%s: %s gets %s, and needs %s more", a.way, what, a.limit.InMiB(), lack.InMiB())
+	z.score.misses = append(z.score.misses, miss)
+}
+
+// drawLoop returns the allocations of a process that loads the weights once, and then takes some inputs in a random
+// order. It frees the tensors of each before the next.
+func (z *zooRig) drawLoop(sizes []facts.Size, noise proto.Bytes) (loop []allocator.Event) {
+	for _, i := range z.orders.Perm(len(sizes)) {
+		run := z.Toy.Allocations(proto.Cell{SeqLen: sizes[i].SeqLen, Batch: sizes[i].Batch}, noise)
+		weights := run[0]
+		tensors := run[1:]
+		if loop == nil {
+			loop = append(loop, weights)
+		}
+		loop = append(loop, tensors...)
+		loop = append(loop, freeTheRest(tensors)...)
+	}
+	return loop
+}
+
+// freeTheRest returns the events that free what is still allocated after some others.
+func freeTheRest(events []allocator.Event) (frees []allocator.Event) {
+	for _, event := range events {
+		isItsFree := func(e allocator.Event) bool { return e.Addr == event.Addr && e.Action != allocator.Alloc }
+		if slices.ContainsFunc(events, isItsFree) {
+			continue
+		}
+		for _, event.Action = range []allocator.Action{allocator.FreeRequested, allocator.FreeCompleted} {
+			frees = append(frees, event)
+		}
+	}
+	return frees
 }
 
 // judgeSingle is judge for the answer about one size, whose waste counts too.
