@@ -76,7 +76,7 @@ func (d *Detector) findAnchor(r *registry.Record, now round) *registry.Record {
 	size := facts.Size{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch}
 	on := old[0].stack
 	on.rounding = describeRounding(&r.Cell)
-	hasOldSizeRun := j.repeatedTokens >= min(countTokens(size), countTokens(old[0].Size))
+	hasOldSizeRun := j.repeatedTokens[j.current] >= min(countTokens(size), countTokens(old[0].Size))
 	if hasOldSizeRun || j.findOldPeak(on, size) > 0 {
 		return nil
 	}
@@ -156,22 +156,28 @@ func canRecordAgain(r *registry.Record) bool {
 	return hasResult && r.Recording() != nil
 }
 
-// dependsOnAnchor reports whether it takes an anchor to tell what a cell's run at a new size means. A check run that an
-// earlier sweep pays for is still part of that sweep.
-func dependsOnAnchor(v registry.View, r *registry.Record, current sweep) bool {
-	if r.IsCheck() {
-		return r.Check.Sweep == current.id
+// dependsOnAnchor reports whether it takes an anchor to tell what a cell's run at a new size means, if it is issued
+// during some sweep. A check run that an earlier sweep pays for is still part of that sweep.
+func dependsOnAnchor(v registry.View, r *registry.Record, during sweep) bool {
+	if own := findOwnSweep(v, r, during); own != nil {
+		return !getsSpotCheck(v, r, own)
 	}
-	return !getsSpotCheck(v, r)
+	return r.Check == nil || r.Check.Sweep == during.id
 }
 
-// getsSpotCheck reports whether a cell is a reported size whose miss would have all old cells recorded again. That
-// takes agents that watch the job's files.
-func getsSpotCheck(v registry.View, r *registry.Record) bool {
-	if len(r.Sweeps) == 0 {
-		return false
+// findOwnSweep returns the last sweep that had asked for a cell by the time of another one, or nil.
+func findOwnSweep(v registry.View, r *registry.Record, during sweep) *registry.Sweep {
+	for _, id := range slices.Backward(r.Sweeps) {
+		if own := v.Sweeps[id]; own != nil && own.Index <= during.index {
+			return own
+		}
 	}
-	sweep := v.Sweeps[r.Sweeps[len(r.Sweeps)-1]]
+	return nil
+}
+
+// getsSpotCheck reports whether a sweep's cell is a reported size whose miss would have all old cells recorded again.
+// That takes agents that watch the job's files.
+func getsSpotCheck(v registry.View, r *registry.Record, sweep *registry.Sweep) bool {
 	if !sweep.IsForReport() || sweep.Reported.Limit == 0 {
 		return false
 	}

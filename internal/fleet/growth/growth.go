@@ -11,7 +11,8 @@
 //
 // A run at a new size cannot tell growth from a jump. So an old size runs first: the job's largest cell is recorded
 // again, as the anchor. If that takes no more, a surprise at a new size is a jump. Only where no old size can run does
-// a new one contradict the earlier sweeps, by clearly having more tensors than they had up to a larger size.
+// a new one contradict the sweeps before its own, by clearly having more tensors than they had up to a larger size. Its
+// own sweep is the one that it was issued for, even if others are submitted before it ends.
 //
 // A job that needs less contradicts nothing. The package is pure.
 //
@@ -72,7 +73,7 @@ func (d *Detector) Check(v registry.View, result proto.Result) registry.Increase
 		Meters:  result.Evidence.Meters,
 		Index:   v.AppliedIndex + 1,
 	}
-	s, tells := d.readRun(record, &run, record.Runs)
+	s, tells := d.readRun(record, &run, record.Runs, uint64(result.Fence))
 	if !tells {
 		return nil
 	}
@@ -178,7 +179,8 @@ func (d *Detector) readRuns(r *registry.Record, after uint64) (samples []sample)
 		if r.Runs[i].Index <= after {
 			continue
 		}
-		if s, tells := d.readRun(r, &r.Runs[i], r.Runs[:i]); tells {
+		// A stored run does not say when it was issued, so it counts for the last sweep that had asked for its cell.
+		if s, tells := d.readRun(r, &r.Runs[i], r.Runs[:i], r.Runs[i].Index); tells {
 			samples = append(samples, s)
 		}
 	}

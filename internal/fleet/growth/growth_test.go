@@ -77,6 +77,7 @@ func (f *fleet) issue(e event) *registry.Record {
 	}
 	r.Open = []registry.OpenTask{{Task: proto.Task{ID: "task"}}}
 	f.view.AppliedIndex++
+	r.Open[0].Task.Fence = proto.Fence(f.view.AppliedIndex)
 	f.view.Records = f.view.Records.With(&r)
 	return &r
 }
@@ -84,6 +85,7 @@ func (f *fleet) issue(e event) *registry.Record {
 func (e event) describe(r *registry.Record) proto.Result {
 	inBytes := func(amount int) *proto.Bytes { return new(proto.Bytes(amount) * proto.MiB) }
 	result := proto.Result{Task: "task", CellID: r.Key.Cell, Origin: r.Key.Origin, Kind: proto.TaskRecord}
+	result.Fence = r.Open[0].Task.Fence
 	result.Outcome = proto.OutcomePass
 	result.Stack.Torch = e.torch
 	meters := &result.Evidence.Meters
@@ -107,7 +109,11 @@ func (f *fleet) run(t *testing.T, e event) registry.Increases {
 	if e.isRepeat {
 		f.issue(event{length: 1}) // the cell that waits for it
 	}
-	r := *f.issue(e)
+	return f.finish(t, *f.issue(e), e)
+}
+
+// finish is the second half of run.
+func (f *fleet) finish(t *testing.T, r registry.Record, e event) registry.Increases {
 	result := e.describe(&r)
 	found := f.detector.Check(f.view, result)
 	if anew := new(Detector).Check(f.view, result); !reflect.DeepEqual(found, anew) {
@@ -218,6 +224,39 @@ func TestWhichRunsShowGrowth(t *testing.T) {
 		}
 		if got != row.want {
 			t.Errorf("%s: it has grown by %d MiB, want %d", row.name, got, row.want)
+		}
+	}
+}
+
+func TestANewSizeIsJudgedInTheSweepThatItWasIssuedFor(t *testing.T) {
+	late := ran(32, 5000)
+	for _, row := range []struct {
+		name     string
+		before   []event
+		hasGrown bool
+	}{
+		{"after a larger size of its own sweep", []event{ran(16, 500), nextSweep, ran(64, 1000)}, false},
+		{"after its anchor", []event{ran(64, 1000), nextSweep, anchor(64, 1000)}, false},
+		{"without an anchor", []event{ran(64, 1000), nextSweep}, true},
+	} {
+		for _, isShared := range []bool{false, true} {
+			var f fleet
+			f.play(t, row.before)
+			r := *f.issue(late)
+			f.addSweep()
+			if isShared {
+				r.Sweeps = append(slices.Clip(r.Sweeps), f.sweep)
+			}
+			f.view.Records = f.view.Records.With(new(r))
+			f.run(t, ran(8, 100))
+
+			found := f.finish(t, r, late)
+			if hasGrown := len(found) > 0; hasGrown != row.hasGrown {
+				t.Errorf("%s (the next sweep has the cell too: %t): it gets %+v", row.name, isShared, found)
+			}
+			if missed := FindMissed(f.view); !isShared && !reflect.DeepEqual(missed, found) {
+				t.Errorf("%s: an upgraded leader finds %+v, want %+v", row.name, missed, found)
+			}
 		}
 	}
 }

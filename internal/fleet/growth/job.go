@@ -38,8 +38,8 @@ type job struct {
 	anchors  map[place][]sample
 	// repeats are the current sweep's further recordings that took less, until a cell has run after them.
 	repeats []sample
-	// repeatedTokens are those of the largest old size that has run again in the current sweep.
-	repeatedTokens int
+	// repeatedTokens are those of the largest old size that has run again during each sweep.
+	repeatedTokens map[sweep]int
 	// hasRun has the sizes from before the increases too.
 	hasRun map[facts.Size]bool
 
@@ -61,8 +61,10 @@ type tensors struct {
 	current map[facts.Size]proto.Bytes
 	// earlier has the old sizes: those of the earlier sweeps, each with the lowest of their peaks there.
 	earlier map[facts.Size]proto.Bytes
-	// limits is made from those when it is first needed in a sweep.
-	limits *ceiling
+	// firstSweep has the raft index of the sweep during which each of those first ran.
+	firstSweep map[facts.Size]uint64
+	// limits has what each sweep's new sizes are held against. An entry is made when it is first needed.
+	limits map[sweep]*ceiling
 }
 
 type cellKey struct {
@@ -88,13 +90,13 @@ func (j *job) forgetRuns() {
 	j.stacks = map[stack]*tensors{}
 	j.cells = map[cellKey]*cellPeaks{}
 	j.recorded = map[proto.CellID]sample{}
+	j.repeatedTokens = map[sweep]int{}
 	j.forgetSweep()
 }
 
 func (j *job) forgetSweep() {
 	j.anchors = nil
 	j.repeats = nil
-	j.repeatedTokens = 0
 }
 
 func (j *job) noteSweeps(v registry.View, ids []proto.MatrixID) {
@@ -127,38 +129,51 @@ func (j *job) advance(index uint64) {
 	if next == j.current {
 		return
 	}
+	for _, t := range j.stacks {
+		t.endSweep(j.current)
+	}
 	j.current = next
 	j.rise = peaks{}
 	j.fall = peaks{}
 	j.forgetSweep()
-	for _, t := range j.stacks {
-		t.endSweep()
+}
+
+func newTensors() *tensors {
+	return &tensors{
+		current:    map[facts.Size]proto.Bytes{},
+		earlier:    map[facts.Size]proto.Bytes{},
+		firstSweep: map[facts.Size]uint64{},
+		limits:     map[sweep]*ceiling{},
 	}
 }
 
-func (t *tensors) endSweep() {
+func (t *tensors) endSweep(ended sweep) {
 	for size, peak := range t.current {
+		if _, isOld := t.firstSweep[size]; !isOld {
+			t.firstSweep[size] = ended.index
+		}
 		t.earlier[size] = facts.Lowest(t.earlier[size], peak)
 	}
 	t.current = map[facts.Size]proto.Bytes{}
-	t.limits = nil
+	clear(t.limits)
 }
 
-// findLimit returns the least that the old sizes have needed up to one that is at least as large, or 0 if none is.
-// A job may need more at a smaller size than at a larger one, so that size alone would be no limit.
-func (t *tensors) findLimit(size facts.Size) proto.Bytes {
-	if t.limits == nil {
+// findLimit returns the least that the sizes from before a sweep have needed up to one that is at least as large, or 0
+// if none is. A job may need more at a smaller size than at a larger one, so that size alone would be no limit.
+func (t *tensors) findLimit(size facts.Size, before sweep) proto.Bytes {
+	if t.limits[before] == nil {
 		sizes := slices.SortedFunc(maps.Keys(t.earlier), facts.Size.Compare)
+		sizes = slices.DeleteFunc(sizes, func(old facts.Size) bool { return t.firstSweep[old] >= before.index })
 		var upTo floor
-		t.limits = &ceiling{}
+		t.limits[before] = &ceiling{}
 		for _, old := range sizes {
 			upTo.add(old, t.earlier[old])
 		}
 		for _, old := range sizes {
-			t.limits.add(old, upTo.at(old))
+			t.limits[before].add(old, upTo.at(old))
 		}
 	}
-	lowest, _ := t.limits.at(size)
+	lowest, _ := t.limits[before].at(size)
 	return lowest.bytes
 }
 
@@ -190,7 +205,7 @@ func (j *job) add(s sample) {
 		return
 	}
 	if j.findOldPeak(s.stack, s.Size) > 0 {
-		j.repeatedTokens = max(j.repeatedTokens, countTokens(s.Size))
+		j.repeatedTokens[j.current] = max(j.repeatedTokens[j.current], countTokens(s.Size))
 	}
 	if _, isKnown := j.recorded[s.cell]; !isKnown && s.isRecording {
 		j.recorded[s.cell] = s
@@ -221,7 +236,7 @@ func (j *job) remember(s sample) {
 		j.weights[s.method].add(s.Size, s.weights)
 	}
 	if j.stacks[s.stack] == nil {
-		j.stacks[s.stack] = &tensors{current: map[facts.Size]proto.Bytes{}, earlier: map[facts.Size]proto.Bytes{}}
+		j.stacks[s.stack] = newTensors()
 	}
 	current := j.stacks[s.stack].current
 	current[s.Size] = max(current[s.Size], s.tensors)
@@ -278,7 +293,7 @@ func (j *job) compareCell(s sample) contradiction {
 func (j *job) compareSweeps(s sample) contradiction {
 	limit := j.findOldPeak(s.stack, s.Size)
 	if limit == 0 && j.isSurpriseGrowth(s) {
-		limit = j.stacks[s.stack].findLimit(s.Size)
+		limit = j.stacks[s.stack].findLimit(s.Size, s.ownSweep)
 	}
 	if limit == 0 || !clearlyExceeds(s.tensors-noiseFactor*j.noise.tensors, limit) {
 		return contradiction{}
@@ -290,5 +305,15 @@ func (j *job) compareSweeps(s sample) contradiction {
 // is the last resort, when no old size tells whether it is a jump.
 func (j *job) isSurpriseGrowth(s sample) bool {
 	isNewSize := j.stacks[s.stack] != nil && !j.hasRun[s.Size]
-	return isNewSize && j.repeatedTokens < countTokens(s.Size) && s.dependsOnAnchor
+	return isNewSize && s.dependsOnAnchor && j.findRepeatedTokens(s.ownSweep) < countTokens(s.Size)
+}
+
+// findRepeatedTokens returns those of the largest old size that has run again since a sweep was submitted.
+func (j *job) findRepeatedTokens(since sweep) (most int) {
+	for during, tokens := range j.repeatedTokens {
+		if during.index >= since.index {
+			most = max(most, tokens)
+		}
+	}
+	return most
 }

@@ -21,6 +21,8 @@ type sample struct {
 	counts bool
 	// isCheck says that it is a check run, and dependsOnAnchor that an old size should have run before it.
 	isCheck, dependsOnAnchor bool
+	// ownSweep is the one that it was made for. Others may have been submitted before it ended.
+	ownSweep sweep
 
 	peaks
 	// weights are 0 if they were not counted, and method says how they were.
@@ -66,8 +68,11 @@ type stack struct {
 	rounding string
 }
 
-// readRun returns false for a run that shows nothing. earlier are the runs before it in its measurement.
-func (d *Detector) readRun(r *registry.Record, run *registry.Run, earlier []registry.Run) (sample, bool) {
+// readRun returns false for a run that shows nothing. earlier are the runs before it in its measurement, and issued is
+// the raft index of its task.
+func (d *Detector) readRun(
+	r *registry.Record, run *registry.Run, earlier []registry.Run, issued uint64,
+) (sample, bool) {
 	if run.Meters.PeakAllocated == nil || run.Outcome == proto.OutcomeWrongStack {
 		return sample{}, false
 	}
@@ -84,7 +89,12 @@ func (d *Detector) readRun(r *registry.Record, run *registry.Run, earlier []regi
 		isWhole: isWhole(c, run),
 	}
 	s.isCheck = r.IsCheck()
-	s.dependsOnAnchor = dependsOnAnchor(d.view, r, s.job.sweepAt(s.index))
+	during := s.job.sweepAt(issued)
+	s.dependsOnAnchor = dependsOnAnchor(d.view, r, during)
+	s.ownSweep = during
+	if own := findOwnSweep(d.view, r, during); own != nil {
+		s.ownSweep = s.job.sweepAt(own.Index + 1)
+	}
 	if run.Meters.Weights != nil {
 		s.weights = *run.Meters.Weights
 		s.method = run.Meters.WeightsMethod
