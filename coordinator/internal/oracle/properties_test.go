@@ -190,10 +190,16 @@ func (o *oracle) checkAmounts(q oracleQuestion, a oracleAnswer) {
 			o.judgedWithNoise++
 		}
 		cell := proto.Cell{SeqLen: q.SeqLen, Batch: q.Batch, Env: q.env, Torch: g.Torch()}
+		noises := []proto.Bytes{noise}
+		if noise == 0 {
+			noises = append(noises, o.listRecordedNoises(cell)...)
+		}
 		passesIn := func(device proto.Bytes) bool {
-			ok, err := o.Toy.Passes(cell, noise, allocator.Limit{Cap: int64(a.limit), Device: int64(device)})
-			o.Must(err)
-			return ok
+			return slices.ContainsFunc(noises, func(held proto.Bytes) bool {
+				ok, err := o.Toy.Passes(cell, held, allocator.Limit{Cap: int64(a.limit), Device: int64(device)})
+				o.Must(err)
+				return ok
+			})
 		}
 		if a.limit > 0 && !passesIn(g.Total()) {
 			o.reject(1, "on %s, %v runs out of memory under %s: its cap is %s, the tensors take %s and the noise %s",

@@ -9,7 +9,7 @@
 // would have, apart from what stays unseen (docs/reference/answers.md, "When a job has grown"). Otherwise:
 //
 //  1. The job passes under every trusted quota, formula and pin, with as much noise as its runs have shown at two
-//     sizes.
+//     sizes. If they have shown none, it passes without noise, or as it was recorded at that size.
 //  2. Every trusted reserve holds on each GPU that the question covers.
 //  3. If the job was wrong only during one sweep, both hold as soon as that is taken back.
 //

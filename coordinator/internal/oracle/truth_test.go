@@ -209,6 +209,19 @@ func (o *oracle) findShownNoise(g *toyfleet.GPU, env map[string]string) proto.By
 	return shown[len(shown)-2]
 }
 
+// listRecordedNoises returns the noise in each recording of today's job at a cell's size. Until noise has been shown,
+// the job may pass with one of these in place of none: a run that holds less can need more, because the allocator
+// places its blocks differently, and the fleet has never seen that run.
+func (o *oracle) listRecordedNoises(cell proto.Cell) []proto.Bytes {
+	recordings := lists.Keep(o.runs, func(run trueRun) bool {
+		isInForce := run.isResult && run.hasPassed && !run.isGone && !run.isExposed
+		isOfJob := run.model == o.Toy.Model && maps.Equal(run.cell.ProgramEnv(), cell.ProgramEnv())
+		hasSize := run.cell.SeqLen == cell.SeqLen && run.cell.Batch == cell.Batch
+		return isInForce && isOfJob && hasSize && run.cell.Torch == cell.Torch && run.noise > 0
+	})
+	return lists.Map(recordings, func(run trueRun) proto.Bytes { return run.noise })
+}
+
 func (run trueRun) size() facts.Size {
 	return facts.Size{SeqLen: run.cell.SeqLen, Batch: run.cell.Batch}
 }
