@@ -106,6 +106,8 @@ func TestLargestBatchSaysHowToLoop(t *testing.T) {
 	}
 	checkAnswer(t, "quota max-batch --server none --quota 11GiB --seq-len 300 --chunk-size 128", "", 0,
 		"check with: fleetctl quota recommend --chunk-size 128 --server none --seq-len 1..300 --batch 2 --empty-cache", "use batch")
+	checkAnswer(t, "quota max-batch --server none --gpu A100 --seq-len 40", "", 0,
+		"check with: fleetctl quota recommend --gpu A100 --server none --seq-len 1..40 --batch ", "use batch")
 }
 
 func TestRunNamesTheBuiltInDataForADriverThatTheFleetLacks(t *testing.T) {

@@ -49,9 +49,11 @@ func BenchmarkQuestions(b *testing.B) {
 		allocator.SeriesInput{SeqLen: 128, Batch: int(findNumber(b, screen, `largest batch +(\d+)`))})
 
 	screen = compareCommands(b, "quota max-batch --server none --gpu B200 --seq-len 16")
-	full := int(findNumber(b, screen, `use batch (\d+)`))
+	full := int(findNumber(b, screen, `largest batch +(\d+)`))
+	const loop = "quota recommend --server none --gpu B200 --seq-len 1..16 --empty-cache --batch "
+	screen = compareCommands(b, fmt.Sprint(loop, full))
 	for range 200 {
-		replay(model, 0, allocator.SeriesOptions{Limit: findNumber(b, screen, `and a cap of (\d+)`) << 20, EmptyCache: true},
+		replay(model, 0, allocator.SeriesOptions{Limit: findNumber(b, screen, `\ncap +(\d+)`) << 20, EmptyCache: true},
 			allocator.SeriesInput{SeqLen: 16, Batch: full}, allocator.SeriesInput{SeqLen: 16, Batch: full - random.IntN(full/5)})
 	}
 

@@ -11,15 +11,20 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// mostLoopTries bounds the search for a loop's batch size. Each try takes about a second.
-const mostLoopTries = 4
+const (
+	// mostLoopTries bounds the search for a loop's batch size. Each try takes about a second.
+	mostLoopTries = 4
+	// largestLoopBatch is up to which batch size that holds, since a try replays each size of a shorter last batch.
+	largestLoopBatch = 64
+)
 
 // describeBatchLoop says how to run many batches in one process, which is what most people
 // want the largest batch size for. It is empty if the data cannot tell.
 func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Largest) string {
 	askAgain := "this may not fit; check with: " + q.commandFor("fleetctl quota recommend",
 		fmt.Sprintf("--seq-len 1..%d --batch %d --empty-cache", largest.At.SeqLen, largest.Value))
-	if q.ChunkSize > 0 { // a try would take ten times as long
+	isSlowToTry := q.ChunkSize > 0 || largest.Value > largestLoopBatch
+	if isSlowToTry {
 		return askAgain
 	}
 	open := func() (*api.Client, error) { return a.QuotaClient(ctx) }
