@@ -78,11 +78,12 @@ func (s *Set) findBound(size facts.Size, bends jumps.Bends, predict func(facts.S
 		boundary = s.findNextLargerNeed(size, bends)
 	case bends.InBatch:
 		// A model that does not explain the batch sizes mixes them up, so the runs of that one count too.
-		inRow := max(predict(padded), s.interpolateInRow(padded))
+		inRow := max(predict(padded), s.interpolate(s.listRow(padded.Batch), size.SeqLen))
 		boundary = facts.Lowest(inRow, s.findNextLargerNeed(size, bends))
 	}
 	if swing := proto.Bytes(bends.SwingAt(padded)); swing > 0 {
-		return Bound{Boundary: max(boundary, predict(padded)+swing), GoesUpAndDown: true}
+		betweenHighRuns := s.interpolate(keepHighRuns(s.listRow(padded.Batch), bends.Swings), size.SeqLen)
+		return Bound{Boundary: max(boundary, predict(padded)+swing, betweenHighRuns), GoesUpAndDown: true}
 	}
 	return Bound{Boundary: max(boundary, s.scaleUpBeforeFalls(padded, bends.Falls))}
 }
@@ -104,14 +105,27 @@ func (s *Set) findNextBatchAround(size facts.Size) int {
 	return swept.Batch
 }
 
-// interpolateInRow returns what the runs of a size's own batch size suggest, or 0 if it does not lie between two.
-func (s *Set) interpolateInRow(size facts.Size) proto.Bytes {
-	row := lists.Keep(s.recorded(), func(f *facts.Fact) bool { return f.Batch == size.Batch })
-	next := slices.IndexFunc(row, func(f *facts.Fact) bool { return f.SeqLen >= size.SeqLen })
+// listRow returns the recorded cells of one batch size, the shortest first.
+func (s *Set) listRow(batch int) []*facts.Fact {
+	return lists.Keep(s.recorded(), func(f *facts.Fact) bool { return f.Batch == batch })
+}
+
+// keepHighRuns leaves out the runs of a row that may be low ones. The two at its ends stay: they have a neighbour on
+// only one side, and so are never seen to swing.
+func keepHighRuns(row []*facts.Fact, swings []jumps.Swing) []*facts.Fact {
+	return lists.Keep(row, func(f *facts.Fact) bool {
+		isAtEnd := f == row[0] || f == row[len(row)-1]
+		return isAtEnd || slices.ContainsFunc(swings, func(swing jumps.Swing) bool { return swing.Size == f.Size })
+	})
+}
+
+// interpolate returns what the runs of a row suggest for a length, or 0 if it does not lie between two.
+func (s *Set) interpolate(row []*facts.Fact, length int) proto.Bytes {
+	next := slices.IndexFunc(row, func(f *facts.Fact) bool { return f.SeqLen >= length })
 	if next < 1 {
 		return 0
 	}
-	return grid{Set: s, allocatorNeedOf: s.recordedNeed}.interpolateLengths(row[next-1], row[next], size.SeqLen)
+	return grid{Set: s, allocatorNeedOf: s.recordedNeed}.interpolateLengths(row[next-1], row[next], length)
 }
 
 // recordedNeed returns what the allocator of a recorded cell needs, even if the cell has no result yet.

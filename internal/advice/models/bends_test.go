@@ -23,6 +23,16 @@ func TestWhatASizeGetsBetweenRunsThatBend(t *testing.T) {
 		viewtest.Measured(100, 4000).AtBatch(4),
 		viewtest.Measured(100, 4000).AtBatch(8),
 	)
+	// Round lengths need more, and the longest one most of all.
+	upAndDown := advicetest.Swept(
+		viewtest.Measured(100, 1000),
+		viewtest.Measured(200, 2100),
+		viewtest.Measured(201, 2010),
+		viewtest.Measured(300, 3100),
+		viewtest.Measured(301, 3010),
+		viewtest.Measured(399, 3990),
+		viewtest.Measured(400, 5100),
+	)
 	for _, row := range []struct {
 		name          string
 		fleet         advicetest.Fleet
@@ -39,6 +49,7 @@ func TestWhatASizeGetsBetweenRunsThatBend(t *testing.T) {
 		{"steps in the batch size", batchSteps, 100, 3, 4000},
 		// The last run had 1,600 MiB of tensors, and 250 is 1.25 times its length.
 		{"before a fall", sweepLengths(500, 1700, 1000, 1500), 250, 1, 2500},
+		{"between two high runs", upAndDown, 360, 1, 4242},
 	} {
 		q := row.fleet.Ask(t, proto.QuotaAllocator, row.length, row.batch)
 		if got := q.Models.BoundForEstimate(q.Size).Boundary; got != viewtest.MiB(row.want) {
