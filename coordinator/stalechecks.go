@@ -20,12 +20,7 @@ const looseBy = 1.15
 // crashed goes in any case, since nothing says whether its cap was right.
 func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origin, cells []proto.Cell) error {
 	view := c.registry.View()
-	torches := map[registry.GroupKey]string{} // of the groups that are measured again
-	for _, cell := range cells {
-		if r := view.Records.Get(registry.Key{Origin: origin, Cell: cell.ID()}); r != nil && r.Settled != nil {
-			torches[registry.AwaitedGroupOf(r)] = cell.Torch
-		}
-	}
+	torches := findMeasuredGroups(view, origin, cells)
 	var stale []registry.Key
 	checks := map[registry.GroupKey][]*registry.Record{}
 	swept := map[registry.GroupKey][]*registry.Record{}
@@ -49,6 +44,38 @@ func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origi
 	}
 	slices.SortFunc(stale, registry.Key.Compare)
 	return c.discardChecks(ctx, stale)
+}
+
+// discardCrashedChecks deletes the check runs that have only crashed, in the groups of a sweep that allows more check
+// runs than theirs did. No size is checked twice, so one that crashed while the job was broken would stay untested.
+func (c *Coordinator) discardCrashedChecks(ctx context.Context, sweep registry.AddSweep) error {
+	view := c.registry.View()
+	torches := findMeasuredGroups(view, sweep.Origin, sweep.Cells)
+	var crashed []registry.Key
+	for _, r := range view.Records.All() {
+		if !r.IsCheck() || r.State() != proto.CellFailed || r.HasShownNeed() {
+			continue
+		}
+		torch, isInGroup := torches[registry.AwaitedGroupOf(r)]
+		own := view.Sweeps[r.Check.Sweep]
+		allowsMore := own != nil && sweep.Search.Checks > own.Search.Checks
+		if isInGroup && r.Cell.Torch == torch && allowsMore {
+			crashed = append(crashed, r.Key)
+		}
+	}
+	slices.SortFunc(crashed, registry.Key.Compare)
+	return c.discardChecks(ctx, crashed)
+}
+
+// findMeasuredGroups returns the groups in which some of the cells have finished, each with the torch that those name.
+func findMeasuredGroups(view registry.View, origin proto.Origin, cells []proto.Cell) map[registry.GroupKey]string {
+	torches := map[registry.GroupKey]string{}
+	for _, cell := range cells {
+		if r := view.Records.Get(registry.Key{Origin: origin, Cell: cell.ID()}); r != nil && r.Settled != nil {
+			torches[registry.AwaitedGroupOf(r)] = cell.Torch
+		}
+	}
+	return torches
 }
 
 func hadWrongCap(r *registry.Record) bool {

@@ -139,6 +139,9 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 			return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
 		}
 	}
+	if err := c.discardCrashedChecks(ctx, sweep); err != nil {
+		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
+	}
 	reply, err := c.addVersions(ctx, sweep, versions, agents, r.Again || r.Remeasure)
 	if err != nil {
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
