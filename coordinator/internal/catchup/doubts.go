@@ -32,8 +32,8 @@ func (j *jobJudge) listDoubts(cells []proto.Cell, l *lag) (doubts warning.List) 
 		lacking := lists.Keep(alike, func(c proto.Cell) bool { return isLacking[placeOf(c)] })
 		outdated := lists.Keep(alike, func(c proto.Cell) bool { return isOutdated[placeOf(c)] })
 		found := keepBehind(j.askFormula(l.model, alike, lacking), lacking)
-		if len(alike) == 1 { // a sweep of a single size gives no GPU a formula that it lacks
-			found = found.Only(warning.OutOfDate)
+		if len(alike) == 1 {
+			found = keepForSingleSize(found)
 		}
 		// The formula speaks for all its sizes, so a few quotas will do.
 		for _, c := range slices.Concat(firstOf(lacking), firstOf(outdated), firstOf(alike)) {
@@ -84,6 +84,15 @@ func keepBehind(warnings warning.List, lacking []proto.Cell) warning.List {
 		return warnings.Doubts()
 	}
 	return warnings.Only(warning.OutOfDate, warning.StandIn, warning.NotCovered)
+}
+
+// keepForSingleSize returns the warnings of a formula that count for a sweep of a single size. That gives no GPU a
+// formula that it lacks, so it cannot replace one that stands in, however old that is.
+func keepForSingleSize(warnings warning.List) warning.List {
+	if warnings.Has(warning.StandIn, warning.NotCovered) {
+		return nil
+	}
+	return warnings.Only(warning.OutOfDate)
 }
 
 // fillsCard reports whether a place is too large for a GPU model. That is a result, and leaves no answer to doubt.

@@ -140,7 +140,7 @@ func (o *oracle) findListing(sweeps []*registry.Sweep) (s listing) {
 				q := oracleQuestion{size, model, quota.AllDrivers, c.Env, c.QuotaKind}
 				doubts := o.findDoubts(q)
 				if isAlone(c, cells) {
-					doubts = o.findQuotaDoubts(q).With(doubts.Only(warning.OutOfDate)...)
+					doubts = o.findDoubtsAlone(q)
 				}
 				isStale := doubts.Has(warning.OutOfDate, warning.StandIn, warning.NotCovered)
 				isOwnSize := size == facts.Size{SeqLen: c.SeqLen, Batch: c.Batch}
@@ -160,6 +160,15 @@ func (o *oracle) findListing(sweeps []*registry.Sweep) (s listing) {
 func isAlone(c proto.Cell, cells []proto.Cell) bool {
 	isAlike := func(other proto.Cell) bool { return other.QuotaKind == c.QuotaKind && maps.Equal(other.Env, c.Env) }
 	return len(lists.Keep(cells, isAlike)) == 1
+}
+
+// findDoubtsAlone returns those that count for such a cell. Its formula only counts if each GPU has its own.
+func (o *oracle) findDoubtsAlone(q oracleQuestion) warning.List {
+	all := o.findDoubts(q)
+	if all.Has(warning.StandIn, warning.NotCovered) {
+		return o.findQuotaDoubts(q)
+	}
+	return o.findQuotaDoubts(q).With(all.Only(warning.OutOfDate)...)
 }
 
 // listSizesNear returns a cell's size, and those next to it within the range of the cells with its settings.

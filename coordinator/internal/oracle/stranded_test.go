@@ -97,3 +97,24 @@ func TestARepeatStopsWaitingForADriverThatIsGone(t *testing.T) {
 		t.Error("the repeat still waits")
 	}
 }
+
+func TestASingleSizeIsNotBehindForAFormulaThatItCannotReplace(t *testing.T) {
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.SweepToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [32, 56]", Search: "certify: none"})
+	r.RetractAll(r.SweepToy(toyfleet.Matrix{Name: "b", Axes: "seq_len: [56]", Search: "certify: none"}))
+	r.Settle()
+	r.Upgrade(toyfleet.NextDriver)
+	r.Toy.Weights += 400 * proto.MiB
+	r.WantBehind(toyfleet.NextDriver, "a")
+	r.Night()
+	if len(r.Replica.View().Inventory.Increases) == 0 {
+		t.Fatal("no run has shown that the job has grown")
+	}
+	r.WantBehind("")
+
+	// Under its own driver, the old formula counts again, and can be replaced.
+	r.Upgrade(sim.Driver)
+	r.WantBehind("has grown", "a")
+	r.Night()
+	r.WantBehind("")
+}
