@@ -15,6 +15,7 @@ func TestOracleWithSeedsThatOnceFailed(t *testing.T) {
 		1537, 1613, 1617, 1640, 1685, 1736, 1762, 1832, 1882, 1973, 2039, 2141, 2201, 2250, 2300, 2390,
 		7094, 7095, 813039, 900157, 900187, 900193, 910019, 20270191,
 		20270154,
+		20270184,
 	} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { playOracle(t, seed, 1) })
 	}
