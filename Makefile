@@ -93,7 +93,7 @@ bench: ## every benchmark, with allocations
 bench-test: ## processor time of `make test` against that of BESIDE=commit
 	@.ci/test-cost '$(BESIDE)'
 
-bench-fleet: build ## processor time of a cell, and how long questions take; also CELLS=esmfold,1000 WINDOW=3m BESIDE=commit or program
+bench-fleet: build ## processor time of a cell, and how long questions take; also CELLS=esmfold,1000 WINDOW=3m SETTINGS=text BESIDE=commit or program
 bench-plan: build ## fleetctl plan against quota recommend --lengths of BESIDE=commit or program
 bench-trace: build ## trace what-if and trace boundary against those of BESIDE=commit or program
 bench-questions: build ## the slowest quota questions and trace show against those of BESIDE=commit or program
@@ -113,7 +113,8 @@ bench-fleet bench-plan bench-trace bench-questions bench-reports bench-formulas:
 		exit; \
 	fi; \
 	go test -vet=off -tags long -run '^$$' -bench '(?i)$(@:bench-%=%)' -benchtime 1x -timeout 0 ./coordinator/internal/fleetbench \
-		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW))
+		-args -fleetctl "$$PWD/bin/fleetctl" -beside "$$other" $(if $(CELLS),-cells $(CELLS)) $(if $(WINDOW),-window $(WINDOW)) \
+		$(if $(SETTINGS),-settings '$(SETTINGS)')
 
 bench-programs: build ## dry-run public programs, fetched from GitHub; PYTHON needs the packages of docs/measured/programs.md; also PROGRAMS=names CLONES=folder
 	python3 -B cmd/internal/check/programbench/run_programs.py --fleetctl bin/fleetctl --python '$(PYTHON)' \
