@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/fleet/growth"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
@@ -62,16 +63,26 @@ func (t *jobTerm) closeUnwantedAnchors(ctx context.Context) error {
 	return nil
 }
 
-// isAwaited reports whether a sweep repeats a finished cell, or its job has unfinished ones for the same GPUs.
+// isAwaited reports whether a finished cell's job has cells for the same GPUs that are unfinished, or that a sweep
+// repeats.
 func (t *jobTerm) isAwaited(view registry.View, r *registry.Record) bool {
 	for key := range t.waiting[needOf(r)] {
 		if t.records.Get(key).Cell.Workload.Equal(r.Cell.Workload) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(r.Sweeps, func(id proto.MatrixID) bool {
-		return view.Sweeps[id] != nil && view.Sweeps[id].Missing(r) > 0
-	})
+	for _, sweep := range view.Sweeps {
+		if trigger := rollout.Trigger(sweep); trigger == nil || trigger.Repeats == 0 {
+			continue
+		}
+		for _, cell := range sweep.Cells {
+			other := view.RecordOf(sweep, cell)
+			if sweep.Missing(other) > 0 && needOf(other) == needOf(r) && other.Cell.Workload.Equal(r.Cell.Workload) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // noteGrowth puts a job's results out of date if a new one contradicts them. It must come before that is stored, so

@@ -106,6 +106,55 @@ func TestAnAnchorShowsGrowthThatANewSizeHides(t *testing.T) {
 	r.wantRaised("a", 40, 56, 64, 80)
 }
 
+// predictedAnchor is the length of the largest cell that newPredictedRig records. Its batch size is 2.
+const predictedAnchor = 32
+
+// newPredictedRig is like newAnchorRig, but its length has a cell, which was only predicted.
+func newPredictedRig(t *testing.T) (r *Rig, length int) {
+	r = NewToyRig(t, SameDriver(2)...)
+	const axes = "seq_len: [32, 34, 36, 38, 40, 42, 44, 46, 48, 50, 52, 54, 56, 58, 60, 62, 64], batch: [1, 2]"
+	r.SweepToy(Matrix{Name: "a", Axes: axes, Search: onlyRecordings})
+	length = 42
+	for r.findNewLength(length) != length {
+		length += 2
+	}
+	if length > 64 {
+		t.Fatal("no cell was predicted")
+	}
+	r.Toy.Runs = nil
+	return r, length
+}
+
+func TestAPredictedSizeGetsAnAnchorWhenItIsReported(t *testing.T) {
+	t.Parallel()
+	r, length := newPredictedRig(t)
+	r.Toy.Activations = 16 * proto.MiB
+	r.ReportOutOfMemory(facts.Size{SeqLen: length, Batch: 1})
+	r.RestLong()
+	r.StartRemeasure(coordinator.SubmitRequest{})
+	r.Step()
+	r.wantLengthsRun(predictedAnchor)
+	if r.CountIncreases() == 0 {
+		t.Error("the growth was not noticed")
+	}
+}
+
+func TestTheAnchorOfAPredictedSizeWaitsForAnAgent(t *testing.T) {
+	t.Parallel()
+	r, length := newPredictedRig(t)
+	r.ReportOutOfMemory(facts.Size{SeqLen: length, Batch: 1})
+	r.RestLong()
+	r.StartRemeasure(coordinator.SubmitRequest{})
+	r.setOffline(true)
+	r.RestLong()
+	r.setOffline(false)
+	r.RestLong()
+	r.wantLengthsRun(predictedAnchor, length)
+	if r.CountIncreases() > 0 {
+		t.Error("a steady job got an increase")
+	}
+}
+
 func TestASurpriseAfterAnAnchorIsNoGrowth(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, sim.Driver)

@@ -64,7 +64,11 @@ func (d *Detector) PutAnchorsFirst(
 
 // findAnchor returns the cell that has to run before a record, or nil. The record may be nil.
 func (d *Detector) findAnchor(r *registry.Record, now round) *registry.Record {
-	if r == nil || r.Settled != nil || r.Recheck != nil {
+	if r == nil || r.Recheck != nil {
+		return nil
+	}
+	// The size of a finished cell that was only predicted may still be new.
+	if r.Settled != nil && r.Recording() != nil {
 		return nil
 	}
 	j := d.jobOf(r)
