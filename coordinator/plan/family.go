@@ -182,7 +182,8 @@ func (f *family) newBuild(inputs []Input, estimate bool) *Build {
 // That is the last attempt, whatever comes of it, until there are other recordings.
 func (f *family) finalBuild(few []Input) *Build {
 	p := f.program
-	mayBeExact := !f.estimated && (p == nil || p.Usable() || p.NeedMore)
+	isOpen := p == nil || p.Usable() || p.NeedMore
+	mayBeExact := !f.estimated && isOpen
 	isExactDue := len(f.recordedLengths) >= designLengths && unbuilt(p, digestsOf(few))
 	if mayBeExact && !isExactDue {
 		return nil

@@ -235,7 +235,8 @@ func (f *Groups) update(v registry.View) {
 		}
 		c.isWaiting = slices.ContainsFunc(c.groups, (*group).isAwaitingCells)
 		for _, g := range c.groups {
-			f.due.keep(g, g.outdated && !g.isChecking() && !c.isWaiting && !g.awaitsReruns())
+			mustWait := g.isChecking() || c.isWaiting || g.awaitsReruns()
+			f.due.keep(g, g.outdated && !mustWait)
 		}
 	}
 }

@@ -58,7 +58,9 @@ func (a *Allocator) file(id int32) {
 		return
 	}
 	b.bin = k
-	for low, high := s.head[k], s.tail[k]; ; a.walked += 2 {
+	low := s.head[k]
+	high := s.tail[k]
+	for ; ; a.walked += 2 {
 		front := &blocks[low]
 		if b.precedes(front) {
 			b.links = links{front.before, low}
@@ -87,7 +89,9 @@ func (a *Allocator) file(id int32) {
 // findInBin returns the first block of bin k that has at least this size, or none. The bin must not be empty.
 func (a *Allocator) findInBin(s *freeSet, k uint8, size int64) int32 {
 	blocks := a.blocks
-	for low, high := s.head[k], s.tail[k]; ; a.walked += 2 {
+	low := s.head[k]
+	high := s.tail[k]
+	for ; ; a.walked += 2 {
 		if blocks[low].size >= size {
 			return low
 		}

@@ -41,7 +41,8 @@ func TestUnseenNoiseIsJudgedAsItWasRecorded(t *testing.T) {
 func (o *oracle) rejectsCap(q oracleQuestion, limit proto.Bytes) (isRejected bool) {
 	defer func() {
 		fault := recover()
-		if _, isRejected = fault.(rejection); fault != nil && !isRejected {
+		_, isRejected = fault.(rejection)
+		if fault != nil && !isRejected {
 			panic(fault)
 		}
 	}()

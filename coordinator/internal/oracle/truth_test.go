@@ -214,10 +214,12 @@ func (o *oracle) findShownNoise(g *toyfleet.GPU, env map[string]string) proto.By
 // places its blocks differently, and the fleet has never seen that run.
 func (o *oracle) listRecordedNoises(cell proto.Cell) []proto.Bytes {
 	recordings := lists.Keep(o.runs, func(run trueRun) bool {
-		isInForce := run.isResult && run.hasPassed && !run.isGone && !run.isExposed
+		isInForce := run.isResult && !run.isGone && !run.isExposed
+		hasPassedWithNoise := run.hasPassed && run.noise > 0
 		isOfJob := run.model == o.Toy.Model && maps.Equal(run.cell.ProgramEnv(), cell.ProgramEnv())
 		hasSize := run.cell.SeqLen == cell.SeqLen && run.cell.Batch == cell.Batch
-		return isInForce && isOfJob && hasSize && run.cell.Torch == cell.Torch && run.noise > 0
+		isOfCell := isOfJob && hasSize && run.cell.Torch == cell.Torch
+		return isInForce && hasPassedWithNoise && isOfCell
 	})
 	return lists.Map(recordings, func(run trueRun) proto.Bytes { return run.noise })
 }

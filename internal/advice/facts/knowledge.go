@@ -171,7 +171,8 @@ func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 // variables.
 func (k *Knowledge) chooseInForce(own []*Fact) func(*Traits) bool {
 	isUnmixedResult := func(f *Fact) bool {
-		return f.Result != nil && f.Cell.QuotaKind == k.Kind && k.UsesTorch(f.Torch) && !f.Traits.IsMixed()
+		isResult := f.Result != nil && f.Cell.QuotaKind == k.Kind
+		return isResult && k.UsesTorch(f.Torch) && !f.Traits.IsMixed()
 	}
 	hasUnmixedResult := slices.ContainsFunc(own, isUnmixedResult)
 	return func(t *Traits) bool { return !(hasUnmixedResult && k.UsesTorch(t.Torch) && t.IsMixed()) }
