@@ -5,6 +5,7 @@ package devfleet
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -19,7 +20,8 @@ func TestDevSaysThatTransformersIsMissing(t *testing.T) {
 	}
 	s := command(t, binary(t), nil, "dev", "--agent", "virtual", "--gpu", "RTX 4090", "--submit", "esmfold-gpu",
 		"--python", torchtest.CUDAPython(t), "--python-path", hidden, "--stay")
-	_, last, _ := strings.Cut(s.errors, "\n") // the first line says that the fleet is starting
+	// On a slow machine, the fleet says more than once that it is starting.
+	last := regexp.MustCompile(`(?m)^(still )?starting.*\n`).ReplaceAllString(s.errors, "")
 	if s.code != 1 || strings.Count(last, "\n") != 1 || !strings.Contains(last, "cannot import transformers") {
 		t.Errorf("exit code %d:\n%s", s.code, s.errors)
 	}
