@@ -196,7 +196,8 @@ func (o *oracle) hasResults(c proto.Cell, model string, sweeps []*registry.Sweep
 		isOwn := func(r *registry.Record) bool {
 			hasCell := func(s *registry.Sweep) bool { return slices.Contains(r.Sweeps, s.ID) }
 			isOfGPU := r.Group().Torch == g.Torch() && view.JobOn(g.ID, r.Cell.Workload).Workload.Equal(r.Cell.Workload)
-			isFinished := r.State() != proto.CellCancelled && r.State() != proto.CellFailed
+			isStopped := r.State() == proto.CellCancelled || r.State() == proto.CellFailed
+			isFinished := !isStopped && r.State() != proto.CellRunning
 			hasOtherSearch := func(s *registry.Sweep) bool { return s.Search != sweeps[0].Search }
 			isAsAsked := !slices.ContainsFunc(sweeps, hasOtherSearch) && slices.ContainsFunc(sweeps, hasCell)
 			return isOfGPU && isFinished && isAsAsked
