@@ -85,7 +85,7 @@ for half an hour or a little more, and says every 30 seconds what the process is
 	f.BoolVar(&cfg.Secure, "secure", false, "require API tokens, and use TLS everywhere")
 	f.StringVar(&cfg.DataDir, "data-dir", "", "keep all data here (default: temporary, removed at the end)")
 	f.StringVar(&what.python, "python", "python3",
-		"interpreter with torch and transformers, for --agent gpu or virtual")
+		"interpreter with torch, and transformers for ESMFold; for --agent gpu or virtual")
 	cli.ExplainFlag(c, &a.explain, sweepDetails)
 	f.StringArrayVar(&commands, "command", nil, node.CommandUsage)
 	f.StringVar(&pythonPath, "python-path", "", "folder with your own workload's module, for --agent gpu or virtual")
