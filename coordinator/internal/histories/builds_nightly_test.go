@@ -22,8 +22,16 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// lastRelease is the commit of release 0.11.0.
-const lastRelease = "8b03fde3"
+// The commit of release 0.12.0, and the newest stored format that it reads.
+const (
+	lastRelease       = "43fcc01e"
+	lastReleaseFormat = 11
+)
+
+// keepToLastRelease makes the fleet write only what the last release can read.
+func keepToLastRelease(r *toyfleet.Rig) {
+	r.Must(r.SetMember("old", lastReleaseFormat))
+}
 
 // builds are the API of the last release and that of this build, both on the same data folders.
 type builds struct {

@@ -30,6 +30,7 @@ type reply struct {
 	Reserve proto.Bytes `json:"reserve_bytes"`
 	Card    proto.Bytes `json:"card_total_bytes"`
 	Basis   string
+	Trusted bool
 	Checked *proto.Checked
 
 	Coefficients []proto.Coefficients
@@ -72,33 +73,37 @@ func (r reply) warnings() (found []string) {
 	return found
 }
 
-// explain returns the reason with which an answer accounts for differing from an old one, if it has one.
-func (r reply) explain(old reply) string {
-	isOverSteps := r.says(wording.CoversSteps().Message)
+// pair is what both builds reply to a question.
+type pair struct {
+	question
+	old, now         reply
+	oldText, nowText []byte
+}
+
+// explain returns the circumstance that may account for a difference, if there is one. isNoisy says that some quota
+// from the same data has a margin for noise. A formula does not name that margin, nor a quota that has it already.
+func (p pair) explain(isNoisy bool) string {
+	steps := wording.CoversSteps().Message
 	switch {
-	case r.Basis != old.Basis && r.says("the memory model is stale"):
-		return ", without a stale model"
-	case isOverSteps && old.has(warning.HighRun) && !r.has(warning.HighRun):
-		return ", over steps, and no run exceeds it"
-	case isOverSteps:
+	case p.now.hasMarginForNoise():
+		return ", with a margin for noise"
+	case p.now.says(wording.CoversSwings().Message):
+		return ", over swings"
+	case p.now.says(steps), p.old.says(steps):
 		return ", over steps"
-	case r.hasMarginForFailure() && !old.hasMarginForFailure():
-		return ", by the margin of a failed run"
-	case r.has(warning.StandIn) && !old.has(warning.StandIn):
-		return ", by a new stand-in"
-	}
-	for _, code := range []warning.Code{warning.HighRun, warning.Missed, warning.StandIn, warning.OutOfDate} {
-		if r.has(code) {
-			return ", with " + string(code)
-		}
+	case isNoisy:
+		return ", for a noisy job"
+	case p.old.Basis != p.now.Basis:
+		return ", from another source"
 	}
 	return ""
 }
 
 func (r reply) has(code warning.Code) bool { return warning.FromReasons(r.Reasons).Has(code) }
 
-func (r reply) hasMarginForFailure() bool {
-	return slices.Contains(r.Margins, struct{ Why string }{"a real run ran out of memory under a lower cap"})
+func (r reply) hasMarginForNoise() bool {
+	isForNoise := func(m struct{ Why string }) bool { return strings.Contains(m.Why, "in some runs than in others") }
+	return slices.ContainsFunc(r.Margins, isForNoise)
 }
 
 func (r reply) says(text string) bool {
@@ -142,23 +147,34 @@ type differences struct {
 // compare saves a fleet's data, and asks both builds about it.
 func (c *differences) compare(r *toyfleet.Rig, questions []question) {
 	folder := c.builds.save(r)
+	var pairs []pair
 	for _, q := range questions {
-		var old, now reply
-		oldText := c.builds.get(c.builds.old, folder, q.path)
-		nowText := c.builds.get(c.builds.now, folder, q.path)
-		r.Must(json.Unmarshal(oldText, &old))
-		r.Must(json.Unmarshal(nowText, &now))
-		c.answers++
-		for _, kind := range listDifferences(q, old, now) {
+		p := pair{question: q}
+		p.oldText = c.builds.get(c.builds.old, folder, q.path)
+		p.nowText = c.builds.get(c.builds.now, folder, q.path)
+		r.Must(json.Unmarshal(p.oldText, &p.old))
+		r.Must(json.Unmarshal(p.nowText, &p.now))
+		pairs = append(pairs, p)
+	}
+	c.count(r.T.Name(), pairs)
+}
+
+// count takes the replies from one fleet's data.
+func (c *differences) count(history string, pairs []pair) {
+	c.answers += len(pairs)
+	isNoisy := slices.ContainsFunc(pairs, func(p pair) bool { return p.now.hasMarginForNoise() })
+	for _, p := range pairs {
+		for _, kind := range listDifferences(p, isNoisy) {
 			c.kinds[kind]++
 			if c.examples[kind] == "" {
-				c.examples[kind] = fmt.Sprintf("%s, %s\n  was %s  is  %s", r.T.Name(), q.path, oldText, nowText)
+				c.examples[kind] = fmt.Sprintf("%s, %s\n  was %s  is  %s", history, p.path, p.oldText, p.nowText)
 			}
 		}
 	}
 }
 
-func listDifferences(q question, old, now reply) (kinds []string) {
+func listDifferences(p pair, isNoisy bool) (kinds []string) {
+	q, old, now := p.question, p.old, p.now
 	route, _, _ := strings.Cut(strings.TrimPrefix(q.path, "/v1/"), "?")
 	if strings.Contains(q.path, "revision=") {
 		route = "pin"
@@ -166,11 +182,12 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	if route == "quota" && strings.Contains(q.path, "590.44") {
 		route = "quota with an unmeasured driver"
 	}
-	why := now.explain(old)
-	if why == "" && old.Basis != now.Basis {
-		why = ", from another source"
+	if strings.HasPrefix(route, "quota") && !old.Trusted && !now.Trusted {
+		route = "untrusted " + route
 	}
-	add := func(format string, args ...any) { kinds = lists.AddNew(kinds, route+": "+fmt.Sprintf(format, args...)) }
+	add := func(format string, args ...any) {
+		kinds = lists.AddNew(kinds, route+": "+fmt.Sprintf(format, args...)+p.explain(isNoisy))
+	}
 	if old.Code != now.Code {
 		add("the refusal %q became %q", old.Code, now.Code)
 		return kinds
@@ -178,9 +195,9 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	for i, was := range old.amounts(q) {
 		switch is := now.amounts(q)[i]; {
 		case is < was:
-			add("an amount fell%s", why)
+			add("an amount fell")
 		case is > was:
-			add("an amount rose%s", why)
+			add("an amount rose")
 		}
 	}
 	for _, text := range old.warnings() {
@@ -201,19 +218,30 @@ func listDifferences(q question, old, now reply) (kinds []string) {
 	return kinds
 }
 
-// intended has the ways in which this release is meant to differ from the last one, and the reason for each.
+// withNoise matches the circumstances in which the rule for noise applies.
+const withNoise = `, (with a margin for noise|for a noisy job)$`
+
+// intended has the ways in which this release is meant to differ from the last one, and the reason for each. No
+// formula, and no quota that either release trusts, may fall.
 var intended = [][2]string{
-	{`^(quota|formula): a warning is new: unchecked`, "check runs vouch only once all of their sweep's have finished"},
-	{`^quota: an amount rose, by a new stand-in`, "another driver answers until a driver's own check runs vouch"},
-	{`^quota.*: an amount rose, over steps`, "between runs that show a step, a size gets what the larger one needs"},
-	{`^quota.*: an amount rose, by the margin of a failed run`, "it stays if another raise has passed the failure"},
+	{`^quota.*: an amount rose, with a margin for noise$`, "every cap of a noisy job has that margin"},
+	{`^formula: an amount rose` + withNoise, "a formula gets a job's noise as soon as runs show it"},
 	{
-		`^quota.*: an amount fell, over steps, and no run exceeds it`,
-		"the higher estimate covers the size's own run, whose passed cap then gets no margins on top",
+		`^untrusted quota.*: an amount (rose|fell)` + withNoise,
+		"it gets the margin, and a memory model is used if it explains the runs to within the noise",
 	},
 	{
-		`^quota.*: an amount (rose|fell), without a stale model`,
-		"a model that serves all batch sizes is stale for all, once a run has contradicted it",
+		`^untrusted quota.*: the refusal "outside_domain" became ""` + withNoise,
+		"that memory model also answers outside the formulas",
+	},
+	{
+		`^untrusted quota.*: a warning is (new|gone): beyond sweep(, by a stand-in)?` + withNoise,
+		"that memory model covers other sizes than the cell or formula that had answered",
+	},
+	{`^untrusted quota.*: a warning is new: beyond sweep, over swings$`, "the same, where swings are covered too"},
+	{
+		`^untrusted quota.*: an amount (rose|fell), over (steps|swings)$`,
+		"one rule replaces four for the sizes between runs that no memory model explains",
 	},
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // The teams of a history sweep lengths and batch sizes within these limits.
@@ -198,9 +197,4 @@ func (h *runHistory) removeSweeps(team int) string {
 	h.sweeps[team] = nil
 	h.matrices[team] = toyfleet.Matrix{}
 	return fmt.Sprintf("all sweeps are cancelled, and those of team %d are removed", team)
-}
-
-// keepToLastRelease makes the fleet write only what the last release can read.
-func keepToLastRelease(r *toyfleet.Rig) {
-	r.Must(r.SetMember("old", registry.NewestCommandVersion()-1))
 }
