@@ -18,8 +18,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// lastRelease is the commit of release 0.11.0.
-const lastRelease = "8b03fde3"
+// lastRelease is the commit of release 0.12.0.
+const lastRelease = "43fcc01e"
 
 var lastReleaseProgram = flag.String("last-release", "", "the last release's fleetctl, so that it need not be built")
 
