@@ -115,7 +115,8 @@ func TestTheOracleNeedsEachRule(t *testing.T) {
 		t.Run(rule.name, func(t *testing.T) {
 			overlay := writeOverlay(t, sourceChange{rule.file, rule.old, rule.wrong})
 			output, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-failfast", "-overlay", overlay,
-				"-timeout", "40m", "-run", "^TestOracle$", "../oracle", "-history.n=200").CombinedOutput()
+				"-timeout", "40m", "-run", "^TestOracle$", "../oracle",
+				"-history.n=200", "-history.shrink=false").CombinedOutput()
 			if !strings.Contains(string(output), ": property ") {
 				t.Errorf("the oracle does not notice it:\n%.2000s", output)
 			}
