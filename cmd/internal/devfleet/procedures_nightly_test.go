@@ -172,7 +172,7 @@ func TestFailureProcedures(t *testing.T) {
 			s.sh(awaitSweep)
 		}
 	})
-	s.failure("S3 is down, is full or refuses the key, or the trace folder cannot be used.", func() func() {
+	s.failure("S3 is down, is full or refuses the key, or the folder in `traces.dir` cannot be used.", func() func() {
 		s.sh("ssh root@host-a systemctl stop oomfleet-store; " + resubmit)
 		return s.later("ssh root@host-a systemctl start oomfleet-store; " + awaitSweep)
 	})
