@@ -157,3 +157,17 @@ func TestCheckRunsWaitForTheRecordingsThatAreBeingReplaced(t *testing.T) {
 	r.RestLong()
 	wantAnswers(r, 36, 64)
 }
+
+// Length 65 at batch 1 and length 38 at batch 2 seem to follow one switch, at 64 tokens. They follow two steps.
+func TestTheFirstRunOfASideShowsNoFurtherStep(t *testing.T) {
+	t.Parallel()
+	lengths := toyfleet.Sizes{From: 60, To: 80, Step: 1, Batches: []int{1, 2}}
+	sweep := func(search string) *toyfleet.Rig {
+		r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.PadsToPower, At: 1})
+		r.Toy.Buffers = 2 * proto.MiB
+		r.SweepToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [32, 80], batch: [1, 2]", Search: search})
+		return r
+	}
+	sweep("checks: 4").Survey("after four check runs", lengths)
+	sweep("").WantTrusted("after the usual check runs", lengths)
+}

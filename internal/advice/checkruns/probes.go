@@ -51,15 +51,19 @@ func (c *chooser) listAtLengthStep(sizes formulaset.Sizes) []Size {
 	return slices.Concat(c.listUnrun(sizes, round+1), c.listUnrun(sizes, round), c.listUnrun(sizes, beforeLongest))
 }
 
-// listAtFurtherStep returns the length after the roundest of a side, unless that has run. A job with one jump may have
-// more, unless its padding is known.
+// listAtFurtherStep returns the length after the roundest of a side, at a batch size where both are on that side,
+// unless that has run. A job with one jump may have more, unless its padding is known.
 func (c *chooser) listAtFurtherStep(side formulaset.Sizes) []Size {
 	side = side.Within(c.span())
 	round := findRoundestLength(side)
 	if round == 0 || !c.Jumps.Padding.IsZero() {
 		return nil
 	}
-	return c.listUnrun(side, round+1)
+	atRound := side.Within(proto.Domain{SeqLen: proto.Range{round, round}, Batch: side.Span().Batch})
+	if len(atRound) == 0 {
+		return nil
+	}
+	return c.listUnrun(side.Within(proto.Domain{SeqLen: side.Span().SeqLen, Batch: atRound.Span().Batch}), round+1)
 }
 
 // listInWideStretches returns a size in the middle of each wide stretch between the runs of a side. A curve through the

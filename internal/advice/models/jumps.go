@@ -79,14 +79,17 @@ func ListUncheckedSides(m jumps.Map, known *facts.Knowledge, checks []*facts.Fac
 	return unchecked
 }
 
-// mayHideStep reports whether a side has not yet run just after any of its round lengths. That is not asked of a job
-// whose padding is known, or that accepts only the multiples of some length.
+// mayHideStep reports whether a side has not yet run just after any of its round lengths. Where the side begins after
+// one, a run shows only the known jump. None is asked of a job whose padding is known, or that accepts only the
+// multiples of some length.
 func mayHideStep(m jumps.Map, side formulaset.Sizes, ran []facts.Size, checks []*facts.Fact) bool {
 	if len(side) == 0 || !m.Padding.IsZero() || acceptsOnlyMultiples(m, checks) {
 		return false
 	}
 	lengths := side.Span().SeqLen
-	isAfterRound := func(s facts.Size) bool { return s.SeqLen > lengths[0] && s.SeqLen%jumps.SmallestStep == 1 }
+	isAfterRound := func(s facts.Size) bool {
+		return s.SeqLen%jumps.SmallestStep == 1 && side.Contains(s.SeqLen-1, s.Batch)
+	}
 	return jumps.FindRoundest(lengths, jumps.SmallestStep) > 0 && !slices.ContainsFunc(ran, isAfterRound)
 }
 
