@@ -86,9 +86,6 @@ func (f *Fit) NeedsAbove(piece proto.Coefficients) []formulaset.Need {
 	return needs
 }
 
-// IsMadeFrom reports whether a memory model went into the terms.
-func (f *Fit) IsMadeFrom(model proto.Digest) bool { return slices.Contains(f.programs(), model) }
-
 // Since returns the raft index from which the fit knows its job. Outdated runs that went into it count until it is made
 // again, even if they have been replaced.
 func (f *Fit) Since() uint64 { return Lowest(f.LastFitted, f.survey().OldestRun) }

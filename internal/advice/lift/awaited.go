@@ -7,23 +7,19 @@ import (
 )
 
 // awaitsFit reports whether today's runs vouch for a piece's sizes, but not for the terms that were fitted before them.
+// Terms that were untested then may be a guess, which only the next fit corrects. Releases before 0.11.0 stored no
+// needs, and gave their verdicts by other rules.
 func (g *Group) awaitsFit(c proto.Coefficients) bool {
-	return g.isOfEarlierJumps(c) || g.isBehindItsRecordings(c.Domain)
-}
-
-// isOfEarlierJumps reports whether a piece was untested when it was fitted, and the jumps have been found anew since.
-func (g *Group) isOfEarlierJumps(c proto.Coefficients) bool {
-	if c.Checked.Passed() {
+	if len(g.Needs()) == 0 {
 		return false
 	}
-	p := g.situation().FindProgramWithJumps()
-	return p != nil && !g.IsMadeFrom(p.Digest)
+	return !c.Checked.Passed() || g.isBehindItsRecordings(c.Domain)
 }
 
 // isBehindItsRecordings reports whether only recordings vouch for a piece, and one that came after the fit may have
 // more tensors than that knew of. If it has other allocator settings, only the next fit can say what it needs here.
 func (g *Group) isBehindItsRecordings(d proto.Domain) bool {
-	if len(g.Needs()) == 0 || g.vouched().Range.Covers(d) {
+	if g.vouched().Range.Covers(d) {
 		return false
 	}
 	situation := g.situation()

@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/lift"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/test/advicetest"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -50,17 +51,21 @@ func piece(target string, above int) proto.Coefficients {
 
 // open returns a fit of the sweep, with a margin of 20 MiB, in a fleet that may know more by now.
 func open(t *testing.T, today advicetest.Fleet) *lift.Group {
-	return openWith(t, formulaset.Survey{}, today)
+	return openWith(t, formulaset.Survey{}, proto.CheckPassed, today)
 }
 
-// openWith is open for a fit that has stored more than its needs.
-func openWith(t *testing.T, survey formulaset.Survey, today advicetest.Fleet) *lift.Group {
+// openWith is open for a fit that has stored more than its needs, or another verdict.
+func openWith(t *testing.T, survey formulaset.Survey, verdict string, today advicetest.Fleet) *lift.Group {
 	for _, length := range []int{100, 200} {
 		need := viewtest.MiB(10 * length)
 		size := facts.Size{SeqLen: length, Batch: 1}
 		survey.Needs = append(survey.Needs, formulaset.Need{Size: size, Bytes: need, Cap: need + need/100})
 	}
-	set, err := formulaset.Set{piece(proto.TargetCap, 20), piece(proto.TargetReserve, 20)}.WithNeeds(survey)
+	set := formulaset.Set{piece(proto.TargetCap, 20), piece(proto.TargetReserve, 20)}
+	for i := range set {
+		set[i].Model = fmt.Appendf(nil, `{"checked": {"verdict": %q}}`, verdict)
+	}
+	set, err := set.WithNeeds(survey)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,9 +109,18 @@ func TestWhatAFormulaIsServedWith(t *testing.T) {
 	}
 }
 
+func TestRunsVouchForAnUntestedFormulaOnlyAfterTheNextFit(t *testing.T) {
+	for _, served := range openWith(t, formulaset.Survey{}, proto.CheckUntested, swept).Serve() {
+		if !formulaset.Warnings(served).Has(warning.Untested) {
+			t.Errorf("the %s has the warnings %q", served.Target, formulaset.Warnings(served).Messages())
+		}
+	}
+}
+
 func TestAFormulaGetsOnlyTheNoiseThatItsFitLacks(t *testing.T) {
 	for included, want := range map[int]int{40: 1540, 60: 1520, 80: 1520} {
-		served := openWith(t, formulaset.Survey{Noise: viewtest.MiB(included)}, varying(30)).Serve()
+		survey := formulaset.Survey{Noise: viewtest.MiB(included)}
+		served := openWith(t, survey, proto.CheckPassed, varying(30)).Serve()
 		if got := served.Target(proto.TargetCap)[0].Bytes(150, 1); got != viewtest.MiB(want) {
 			t.Errorf("a fit with %d MiB of noise gives %s, want %d MiB", included, got, want)
 		}
