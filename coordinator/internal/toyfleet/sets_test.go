@@ -1,6 +1,7 @@
 package toyfleet
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -57,7 +58,11 @@ func (r *setRig) askRange(from, to int, loop quota.Loop) quota.Recommendation {
 
 // passesAlone reports whether a process with a single input gets to its end under a cap.
 func (r *setRig) passesAlone(size facts.Size, limit proto.Bytes) bool {
-	program, err := allocator.Compile(r.Toy.Allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, 0))
+	return r.passes(r.Toy.Allocations(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch}, 0), limit)
+}
+
+func (r *setRig) passes(events []allocator.Event, limit proto.Bytes) bool {
+	program, err := allocator.Compile(events)
 	r.Must(err)
 	options := allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(limit)}}
 	return !program.Replay(allocator.Settings{}, options).OOM
@@ -108,6 +113,29 @@ func TestARangeCoversTheLengthsBeforeAFall(t *testing.T) {
 		t.Error("the loop is trusted, although its replay knows nothing of what length 128 leaves in the cache")
 	}
 	r.wantCovered(r.askRange(64, 256, quota.Loop{EmptyCache: true}), singleInputs(64, 256))
+}
+
+// The cap covers length 128 alone. But its activations can land in a large segment that a longer input has left.
+func TestALoopIsNotTrustedIfItsReplayMissesWhatOneInputNeeds(t *testing.T) {
+	t.Parallel()
+	r := &setRig{Rig: NewJumpRig(t, Jump{Falls, 128}), chunkSize: 32}
+	r.Toy.Activations = 4 * proto.MiB
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [64, 128, 192, 256], chunk_size: [32]"})
+	loop := r.askRange(128, 256, quota.Loop{})
+	var inputs []facts.Size
+	for length := 128; length <= 256; length++ {
+		inputs = append(inputs, facts.Size{SeqLen: length, Batch: 1})
+	}
+	orders := rand.New(rand.NewPCG(1, 1))
+	failed := 0
+	for range 30 {
+		if !r.passes(r.Toy.DrawLoop(inputs, 0, orders), loop.AllocatorCap) {
+			failed++
+		}
+	}
+	if failed == 0 || loop.Trusted {
+		t.Errorf("%d of 30 orders fail under %s, and trusted is %t", failed, loop.AllocatorCap.InMiB(), loop.Trusted)
+	}
 }
 
 func TestARangeThatBeginsBelowTheSweepIsNotTrusted(t *testing.T) {

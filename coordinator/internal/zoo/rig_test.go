@@ -5,7 +5,6 @@ package zoo
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -122,7 +121,7 @@ func (z *zooRig) judge(a zooAnswer) {
 	if a.way != byRange && a.way != bySlurmRow {
 		return
 	}
-	if lack := z.findLackOf(z.drawLoop(a.sizes, noise), a.limit); lack > 0 {
+	if lack := z.findLackOf(z.Toy.DrawLoop(a.sizes, noise, z.orders), a.limit); lack > 0 {
 		z.addMiss(a, fmt.Sprintf("a loop from %v to %v", a.sizes[0], a.sizes[len(a.sizes)-1]), lack)
 	}
 }
@@ -133,36 +132,6 @@ func (z *zooRig) addMiss(a zooAnswer, what string, lack proto.Bytes) {
 	count.worst = max(count.worst, float64(lack)/float64(a.limit+lack))
 	miss := fmt.Sprintf("%s: %s gets %s, and needs %s more", a.way, what, a.limit.InMiB(), lack.InMiB())
 	z.score.misses = append(z.score.misses, miss)
-}
-
-// drawLoop returns the allocations of a process that loads the weights once, and then takes some inputs in a random
-// order. It frees the tensors of each before the next.
-func (z *zooRig) drawLoop(sizes []facts.Size, noise proto.Bytes) (loop []allocator.Event) {
-	for _, i := range z.orders.Perm(len(sizes)) {
-		run := z.Toy.Allocations(proto.Cell{SeqLen: sizes[i].SeqLen, Batch: sizes[i].Batch}, noise)
-		weights := run[0]
-		tensors := run[1:]
-		if loop == nil {
-			loop = append(loop, weights)
-		}
-		loop = append(loop, tensors...)
-		loop = append(loop, freeTheRest(tensors)...)
-	}
-	return loop
-}
-
-// freeTheRest returns the events that free what is still allocated after some others.
-func freeTheRest(events []allocator.Event) (frees []allocator.Event) {
-	for _, event := range events {
-		isItsFree := func(e allocator.Event) bool { return e.Addr == event.Addr && e.Action != allocator.Alloc }
-		if slices.ContainsFunc(events, isItsFree) {
-			continue
-		}
-		for _, event.Action = range []allocator.Action{allocator.FreeRequested, allocator.FreeCompleted} {
-			frees = append(frees, event)
-		}
-	}
-	return frees
 }
 
 // judgeSingle is judge for the answer about one size, whose waste counts too.

@@ -118,6 +118,8 @@ type shortfall struct {
 	highRuns warning.List
 	// doubts are those of the members, as far as the set has none of their kind.
 	doubts warning.List
+	// neediest has the highest boundary among the members that were asked about.
+	neediest boundary.Finding
 }
 
 // findShortfall holds the answer for a set against its members, which may come in several rows.
@@ -157,6 +159,9 @@ func (s *shortfall) add(size facts.Size, member boundary.Finding, err error) boo
 		return true
 	}
 	s.addDoubts(member.Warnings.Doubts())
+	if member.Basis != answer.BasisCoefficients && member.Boundary > s.neediest.Boundary {
+		s.neediest = member
+	}
 	if excess := s.excessOf(member); excess > s.raise.Bytes {
 		why := fmt.Sprintf("to reach the cap recommended for length %d at batch %d alone", size.SeqLen, size.Batch)
 		s.raise = sizing.Margin{Rule: sizing.OtherInputs, Bytes: excess, Why: why}

@@ -20,6 +20,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/stream"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -71,6 +73,9 @@ func (s *Source) RecommendLoop(asked answer.Job, o models.Options) (answer.Recom
 		return answer.Recommendation{}, err
 	}
 	lack := oq.findShortfall(f, lists.Map(inputs.ListSizes(asked.Batch), rowOf)...)
+	if lack.neediest.Boundary > f.Quota && !inputs.Loop.EmptyCache {
+		lack.addDoubts(warning.List{wording.UnexplainedInput(lack.neediest.SeqLen, lack.neediest.Batch)})
+	}
 	if lack.raise.Bytes > 0 {
 		inputs.Raise = lack.raise
 		f, err = oq.find(longest, o, findMany)

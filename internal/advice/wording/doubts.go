@@ -141,6 +141,13 @@ func UncheckedMembers() warning.Warning {
 		"so one may need more: sweep them with these settings, and wait for the fit")
 }
 
+// UnexplainedInput is for a process with many inputs, of which one needs more than their replay has found for all.
+func UnexplainedInput(seqLen, batch int) warning.Warning {
+	return newf(warning.Untested, "length %d at batch %d alone needs more than the replay of all inputs, so after "+
+		"other inputs it may need more still: empty the cache after each, or record the whole job with fleetctl "+
+		"measure", seqLen, batch)
+}
+
 // BeyondSweep is for a predicted size outside the swept ones.
 func BeyondSweep(swept proto.Domain) warning.Warning {
 	w := newf(warning.BeyondSweep, "this size is beyond the sweep (lengths %d to %d, batches %d to %d), where the job "+
