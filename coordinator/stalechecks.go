@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -15,29 +16,35 @@ const looseBy = 1.15
 // afresh. A check run that is repeated keeps its cap, which may date from a time when the job needed more or less. It
 // would count against every later memory model, and keep the answers high. The planner orders new ones instead.
 //
-// The others of its group go with it, or they would vouch for a model that has forgotten what the misses showed. A run
-// stays if it needed more than a larger cell, since new ones might not come upon that size again. One that has only
-// crashed goes in any case, since nothing says whether its cap was right.
+// The runs of a group go all together or not at all, or the rest would vouch for a model that has forgotten what the
+// misses showed. They stay if one needed clearly more than a larger cell, since new ones might not come upon that size
+// again. A run that has only crashed goes in any case, since nothing says whether its cap was right.
 func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origin, cells []proto.Cell) error {
 	view := c.registry.View()
 	torches := findMeasuredGroups(view, origin, cells)
 	var stale []registry.Key
 	checks := map[registry.GroupKey][]*registry.Record{}
 	swept := map[registry.GroupKey][]*registry.Record{}
-	for _, r := range view.Records.All() {
+	for _, record := range view.Records.All() {
+		r := record.InForce()
 		torch, isMeasuredAgain := torches[registry.AwaitedGroupOf(r)]
-		switch {
-		case r.Settled == nil || !isMeasuredAgain:
-		case !r.IsCheck():
-			swept[registry.GroupOf(r)] = append(swept[registry.GroupOf(r)], r)
-		case r.Cell.Torch == torch:
-			checks[registry.GroupOf(r)] = append(checks[registry.GroupOf(r)], r)
+		if r.Settled == nil || !isMeasuredAgain {
+			continue
+		}
+		group := registry.GroupOf(r)
+		if !record.IsCheck() {
+			swept[group] = append(swept[group], r)
+		}
+		// One that a matrix has asked for since still vouches as a check run. It stays as an ordinary cell.
+		if r.Check != nil && r.Cell.Torch == torch {
+			checks[group] = append(checks[group], r)
 		}
 	}
 	for group, ofGroup := range checks {
-		hasWrongCap := slices.ContainsFunc(ofGroup, hadWrongCap)
+		showsFall := func(r *registry.Record) bool { return r.IsCheck() && exceedsLargerCell(r, swept[group]) }
+		allGo := slices.ContainsFunc(ofGroup, hadWrongCap) && !slices.ContainsFunc(ofGroup, showsFall)
 		for _, r := range ofGroup {
-			if !r.HasShownNeed() || (hasWrongCap && !exceedsLargerCell(r, swept[group])) {
+			if allGo || !r.HasShownNeed() {
 				stale = append(stale, r.Key)
 			}
 		}
@@ -83,9 +90,11 @@ func hadWrongCap(r *registry.Record) bool {
 	return isLoose || r.Missed()
 }
 
+// exceedsLargerCell reports whether a check run needed more than a larger cell, by as much as counts for a jump.
 func exceedsLargerCell(check *registry.Record, swept []*registry.Record) bool {
 	return slices.ContainsFunc(swept, func(r *registry.Record) bool {
 		isLarger := r.Cell.SeqLen >= check.Cell.SeqLen && r.Cell.Batch >= check.Cell.Batch
-		return isLarger && r.Settled.Boundary.Boundary > 0 && r.LeastNeed() < check.LeastNeed()
+		fall := int64(check.LeastNeed() - r.LeastNeed())
+		return isLarger && r.Settled.Boundary.Boundary > 0 && fall >= jumps.Least(int64(r.LeastNeed()))
 	})
 }

@@ -171,3 +171,23 @@ func TestTheFirstRunOfASideShowsNoFurtherStep(t *testing.T) {
 	sweep("checks: 4").Survey("after four check runs", lengths)
 	sweep("").WantTrusted("after the usual check runs", lengths)
 }
+
+// The check runs that have found the jump are replaced. Length 63 at batch 2 was one of them before it was swept.
+func TestNoCheckRunVouchesOnceTheOthersAreReplaced(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.RisesByTokens, At: 128})
+	m := toyfleet.Matrix{Name: "a", Axes: "seq_len: [32, 64], batch: [2, 4]", Search: "certify: none"}
+	r.SweepToy(m)
+	r.SweepToy(toyfleet.Matrix{Name: "b", Axes: "seq_len: [63], batch: [2]", Search: "certify: none"})
+	m.Remeasure = true
+	m.Again = true
+	r.SubmitToy(m)
+	lengths := toyfleet.Sizes{From: 34, To: 64, Step: 6, Batches: []int{3, 4}}
+	for _, record := range r.Replica.View().Records.All() {
+		if record.Check != nil {
+			t.Errorf("length %d at batch %d still counts as a check run", record.Cell.SeqLen, record.Cell.Batch)
+		}
+	}
+	surveyUntilAtRest(r, lengths)
+	r.WantTrusted("after the sweep", lengths)
+}
