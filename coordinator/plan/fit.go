@@ -273,7 +273,7 @@ func (c *cohort) sortIntoGroups() {
 			continue
 		}
 		of := rec.Group()
-		if of.Torch == "" && len(rec.Runs) == 0 && c.recorded.len() > 0 {
+		if of.Torch == "" && !rec.HasShownNeed() && c.recorded.len() > 0 {
 			oldest := c.recorded.first().Group()
 			of.CUDA, of.Torch = oldest.CUDA, oldest.Torch
 		}

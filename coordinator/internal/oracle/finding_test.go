@@ -294,11 +294,12 @@ func (o *oracle) checkCatchUp() {
 	const mostTries = 4
 	for try := 1; ; try++ {
 		increases := len(o.Replica.View().Inventory.Increases)
-		wasAskedToRepair := hasStep(o.ListBehind(), health.NextRepair)
+		repairs := listRepairs(o.ListBehind())
 		o.followFinding()
 		listed := o.ListBehind()
 		hasGrown := len(o.Replica.View().Inventory.Increases) > increases
-		asksForMore := hasStep(listed, health.NextOther) || (hasStep(listed, health.NextRepair) && !wasAskedToRepair)
+		isNew := func(repair string) bool { return !slices.Contains(repairs, repair) }
+		asksForMore := hasStep(listed, health.NextOther) || slices.ContainsFunc(listRepairs(listed), isNew)
 		switch {
 		case len(listed) == 0:
 			return
@@ -306,6 +307,18 @@ func (o *oracle) checkCatchUp() {
 			o.reject(10, "after --remeasure, the finding still has %q", health.Finding{Sweeps: &listed}.Lines())
 		}
 	}
+}
+
+// listRepairs names each matrix whose runs have failed, together with the GPUs where they did.
+func listRepairs(sweeps []health.Sweep) (repairs []string) {
+	for _, sweep := range sweeps {
+		for _, reason := range sweep.Reasons {
+			if reason.Next == health.NextRepair {
+				repairs = append(repairs, sweep.Matrix.Name+": "+reason.Message)
+			}
+		}
+	}
+	return repairs
 }
 
 func hasStep(sweeps []health.Sweep, next health.Next) bool {
