@@ -51,16 +51,26 @@ func (k *Knowledge) findNoise() proto.Bytes {
 }
 
 // FindNoise is Knowledge.Noise for some cells. It goes by the second largest spread among their sizes, so a
-// single high run is no noise. The cell of such a run covers it anyway.
+// single high run is no noise. The cell of such a run covers it anyway. A cell that only seems to adapt may vary at
+// random too, by as much as another cell does.
 func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 	spreads := map[Size]proto.Bytes{}
+	var largest proto.Bytes
+	var seemToAdapt []*Fact
 	for f := range cells {
 		if f.randomSpread > 0 {
 			spreads[f.Size] = max(spreads[f.Size], f.randomSpread)
+			largest = max(largest, f.randomSpread)
+		}
+		if f.randomSpread < f.spread && !f.hasCaughtOutOfMemory() {
+			seemToAdapt = append(seemToAdapt, f)
 		}
 		if len(spreads) == mostReadForNoise {
 			break
 		}
+	}
+	for _, f := range seemToAdapt {
+		spreads[f.Size] = max(spreads[f.Size], min(f.spread, largest))
 	}
 	if len(spreads) < 2 {
 		return 0

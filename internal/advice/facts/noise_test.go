@@ -100,3 +100,22 @@ func TestAJobThatSeemsToAdaptMayBeNoisy(t *testing.T) {
 		}
 	}
 }
+
+func TestACellThatSeemsToAdaptConfirmsTheSpreadOfAnother(t *testing.T) {
+	runs := []run{{Tensors: 900}, {Cap: 1000, Tensors: 700}}
+	view := viewtest.View(
+		viewtest.Cell{Length: 100, Boundary: 1000, Runs: runs},
+		measured(200, 1000).With(run{Tensors: 940}),
+	)
+	var read []*facts.Fact
+	for _, record := range view.Records.All() {
+		if record.Cell.SeqLen == 100 {
+			record.Cell.QuotaKind = proto.QuotaProcess
+			record.Settled.State = proto.CellAdaptive
+		}
+		read = append(read, facts.Read(record))
+	}
+	if got := facts.FindNoise(slices.Values(read)); got != viewtest.MiB(80) {
+		t.Errorf("the noise is %s, want 80 MiB", got)
+	}
+}
