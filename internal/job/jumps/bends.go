@@ -58,13 +58,16 @@ func FindBends(runs []Run, found Map, wasSearched bool) (b Bends) {
 	return b
 }
 
-// explains reports whether some jumps are more than a way to draw lines around the runs. A side that holds one length
-// explains no fall, since any run can be given a side of its own. And sides follow one order, so they explain a single
-// switch, or several in the length. The steps of a padded batch and the switches of two axes only look like those.
+// explains reports whether some jumps are more than a way to draw lines around the runs. They explain one fall at most,
+// since a peak that falls twice may do so again between any two runs. A side that holds one length explains none, since
+// any run can be given a side of its own. And sides follow one order, so they explain a single switch, or several in
+// the length. The steps of a padded batch and the switches of two axes only look like those.
 func explains(m Map, runs []Run) bool {
-	falls := func(row []Run) bool { return len(listFalls(row)) > 0 }
-	hasFall := slices.ContainsFunc(lists.Group(runs, batchOf), falls)
-	if hasFall && slices.ContainsFunc(m.Sides, hasOneLength) {
+	falls := 0
+	for _, row := range lists.Group(runs, batchOf) {
+		falls = max(falls, len(listFalls(row)))
+	}
+	if falls > 1 || (falls == 1 && slices.ContainsFunc(m.Sides, hasOneLength)) {
 		return false
 	}
 	return m.Count() <= 1 || followsLength(m)

@@ -41,6 +41,10 @@ func TestWhatARowOfPeaksLeavesUnexplained(t *testing.T) {
 		},
 		{name: "two falls", runs: rowOf(1600, 1100, 1600, 2100, 900), isBent: true, goesUpAndDown: true, falls: 2},
 		{
+			name: "two falls between three sides", runs: rowOf(1000, 1600, 1100, 1700, 1200, 1400),
+			sides: []int{2, 2, 2}, isBent: true, goesUpAndDown: true, falls: 2,
+		},
+		{
 			name: "a fall, and a last run with a side of its own", runs: rowOf(1000, 1300, 900, 950, 1600),
 			sides: []int{2, 2, 1}, isBent: true, goesUpAndDown: true, falls: 1,
 		},
