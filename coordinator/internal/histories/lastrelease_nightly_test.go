@@ -174,7 +174,9 @@ func (c *differences) count(history string, pairs []pair) {
 }
 
 func listDifferences(p pair, isNoisy bool) (kinds []string) {
-	q, old, now := p.question, p.old, p.now
+	q := p.question
+	old := p.old
+	now := p.now
 	route, _, _ := strings.Cut(strings.TrimPrefix(q.path, "/v1/"), "?")
 	if strings.Contains(q.path, "revision=") {
 		route = "pin"
