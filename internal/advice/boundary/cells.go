@@ -58,7 +58,7 @@ func predictForOtherTorch(q *Query, cell *facts.Fact, tested string) Finding {
 // prediction returns the stored prediction for exactly this size and these settings.
 func prediction(q *Query) Finding {
 	cell := q.findCell(q.Kind, func(f *facts.Fact) bool { return f.Predicted().Boundary.Boundary > 0 })
-	if cell == nil {
+	if cell == nil || q.mayRestOnOtherTorch(cell) {
 		return Finding{}
 	}
 	p := cell.Predicted()
@@ -81,6 +81,16 @@ func prediction(q *Query) Finding {
 	f.Peak = p.PeakReserved
 	f.PeakBasis = "predicted reserved peak"
 	return f
+}
+
+// mayRestOnOtherTorch reports whether an unfinished cell may have been predicted from the recordings of another torch.
+// Its prediction does not name them, and a test run that was refused confirms nothing. The later sources replay the
+// same recordings, and know their torch.
+func (q *Query) mayRestOnOtherTorch(cell *facts.Fact) bool {
+	from := cell.PredictedFrom()
+	isBorrowed := from == proto.FromSettings || from == proto.FromProgram
+	isOfOtherTorch := func(t *facts.Traits) bool { return t.IsRecorded && !q.UsesTorch(t.Torch) }
+	return isBorrowed && cell.Result == nil && q.Cells.Overview().Any(isOfOtherTorch)
 }
 
 func (q *Query) isRecordedAlike(t *facts.Traits) bool { return t.IsRecorded && q.MatchesTorch(t) }

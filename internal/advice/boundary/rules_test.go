@@ -80,3 +80,18 @@ func TestASurprisingMisfitRefusesTheSizesOnBothSides(t *testing.T) {
 		}
 	}
 }
+
+func TestARefusedTestRunDoesNotConfirmAPredictionFromAnotherTorch(t *testing.T) {
+	const newTorch = "2.12.0"
+	refused := viewtest.Run{Cap: 1198, Tensors: 1100, IsOutOfMemory: true}
+	unfinished := viewtest.Cell{Length: 150, Torch: newTorch, Modelled: 1200, Runs: []viewtest.Run{refused}}
+	long := viewtest.Measured(200, 2000)
+	long.Torch = newTorch
+	for torch, want := range map[string]string{newTorch: "prediction 1200", viewtest.Torch: "neighbour 2000"} {
+		short := viewtest.Measured(100, 1000)
+		short.Torch = torch
+		if got := find(t, advicetest.Swept(short, long, unfinished), proto.QuotaAllocator, 150); got != want {
+			t.Errorf("with a recording under torch %s: %s, want %s", torch, got, want)
+		}
+	}
+}

@@ -23,6 +23,8 @@ type Fleet struct {
 	Formulas []proto.Coefficients
 	// Growth is how much more the job has been seen to need since.
 	Growth int
+	// Sides has the lengths on each side of the jumps that have been found since, if there are any.
+	Sides [][]int
 }
 
 // Swept returns a fleet that has only these cells.
@@ -48,6 +50,9 @@ func (f Fleet) Open() *parts.Fleet {
 	}
 	if f.Growth > 0 {
 		view = viewtest.WithGrowth(view, f.Growth)
+	}
+	if len(f.Sides) > 0 {
+		view = viewtest.WithJumps(view, f.Sides)
 	}
 	fleet := new(recommend.Index).Open(view).Fleet
 	fleet.Agents = func() []proto.AgentInfo { return viewtest.ListAgents(view) }

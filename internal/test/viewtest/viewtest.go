@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/oomfleet/oomfleet/internal/job/jumpmap"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -41,7 +42,9 @@ type Cell struct {
 	Tested int
 	// IsPredicted says that no run under a cap has tested its boundary.
 	IsPredicted bool
-	// HasDeviated says that such a run did otherwise than predicted.
+	// Modelled is the boundary that a memory model has predicted for it, or 0.
+	Modelled int
+	// HasDeviated says that a run under a cap did otherwise than predicted.
 	HasDeviated bool
 	// Cancelled are the tensors of the recordings that are left of a later measurement, which was cancelled.
 	Cancelled []int
@@ -153,11 +156,15 @@ func (c Cell) describe() *registry.Record {
 	case c.Boundary > 0:
 		boundary := proto.Boundary{Boundary: MiB(c.Boundary), BandsKnown: true}
 		r.Settled = &registry.Settlement{State: proto.CellCertified, Boundary: boundary}
+	case c.Modelled > 0: // its test runs are under way
 	case len(c.Runs) > 0 && c.Runs[0].IsOutOfMemory:
 		r.Settled = &registry.Settlement{State: proto.CellFailed}
 	}
 	if c.IsPredicted {
 		r.Settled.State = proto.CellPredicted
+	}
+	if c.Modelled > 0 {
+		r.Prediction = &proto.Prediction{Boundary: proto.Boundary{Boundary: MiB(c.Modelled)}, Program: "model"}
 	}
 	if c.HasDeviated {
 		r.Prediction = &proto.Prediction{Boundary: r.Settled.Boundary, Lesson: &proto.Lesson{}}
@@ -258,6 +265,22 @@ func WithFormulas(v registry.View, formulas ...proto.Coefficients) registry.View
 	v.AppliedIndex++
 	stored := &registry.CoefficientSet{Key: registry.KeyOf(formulas[0]), Models: formulas, Index: v.AppliedIndex}
 	v.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{stored.Key: stored}
+	return v
+}
+
+// WithJumps returns a registry whose last change is a memory model with jumps. It has these lengths on their sides.
+func WithJumps(v registry.View, lengths [][]int) registry.View {
+	v.AppliedIndex++
+	family := registry.FamilyOf(Origin, Cell{}.describe().Cell)
+	sides := make([][]jumpmap.Size, len(lengths))
+	for side := range lengths {
+		for _, length := range lengths[side] {
+			sides[side] = append(sides[side], jumpmap.Size{SeqLen: length, Batch: 1})
+		}
+	}
+	v.Programs = map[registry.FamilyKey]*registry.Program{
+		family: {Family: family, Digest: "model", Jumps: jumpmap.Map{Sides: sides}, Index: v.AppliedIndex},
+	}
 	return v
 }
 
