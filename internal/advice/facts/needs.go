@@ -146,15 +146,15 @@ func (n *Need) add(f *Fact, run registry.CountedRun, adapts, isOwn bool) {
 }
 
 // findResult returns Need.Result. Results of another kind of quota count only without one of the job's own, and for the
-// least that they can mean. They must have run, since an older memory model may have predicted far more than today's.
+// least that they can mean. One that a memory model gave must have had a test run, since an older model may have
+// predicted far more than today's. A recording that came later does not replace it.
 func (k *Knowledge) findResult(own []*Fact) (least proto.Bytes) {
 	cells := lists.Keep(own, func(f *Fact) bool { return !f.Traits.isTooLarge && !f.IsSuperseded(own) })
 	ofKind := lists.Keep(cells, func(f *Fact) bool { return f.Cell.QuotaKind == k.Kind && f.Result != nil })
 	if len(ofKind) > 0 {
 		cells = ofKind
 	} else {
-		isOnlyModelled := func(f *Fact) bool { return !f.Traits.hasRun && f.PredictedFrom() == proto.FromProgram }
-		cells = slices.DeleteFunc(cells, isOnlyModelled)
+		cells = slices.DeleteFunc(cells, (*Fact).isOnlyModelled)
 	}
 	for _, f := range cells {
 		need := f.LeastNeed()
@@ -166,6 +166,13 @@ func (k *Knowledge) findResult(own []*Fact) (least proto.Bytes) {
 		}
 	}
 	return least
+}
+
+// isOnlyModelled reports whether a memory model predicted the cell, and no run under a quota has tested that.
+func (f *Fact) isOnlyModelled() bool {
+	isTestRun := func(run registry.Run) bool { return run.Kind == proto.TaskProbe }
+	wasTested := f.IsTested() || slices.ContainsFunc(f.record.Runs, isTestRun)
+	return !wasTested && f.PredictedFrom() == proto.FromProgram
 }
 
 // listCompared returns the cells of a size whose excess counts, first those among Cells. Cells with other allocator

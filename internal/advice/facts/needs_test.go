@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/test/advicetest"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -121,6 +122,26 @@ func TestWhichTorchsResultCounts(t *testing.T) {
 	} {
 		got := openWith(&facts.Index{}, row.cells, row.torch).NeedAt(sizeOf(100, 1)).AtLeast()
 		if got != viewtest.MiB(row.want) {
+			t.Errorf("%s: %s, want %d MiB", row.name, got, row.want)
+		}
+	}
+}
+
+func TestAModelledCapSaysNothingOfAProcessQuotaUntilItIsTested(t *testing.T) {
+	recording := run{Tensors: 900}
+	modelled := viewtest.Cell{Length: 100, Boundary: 3000, Modelled: 3000, IsPredicted: true}
+	for _, row := range []struct {
+		name string
+		cell viewtest.Cell
+		want int
+	}{
+		{"without a run", modelled, 0},
+		{"with a later recording", modelled.With(recording), 900},
+		{"with a test run", modelled.With(run{Cap: 2998, Tensors: 2900, IsOutOfMemory: true}), 3000},
+	} {
+		fleet := advicetest.Swept(row.cell).Open()
+		known := fleet.Open(fleet.TableOf(viewtest.Origin, viewtest.Group()), facts.Settings{Kind: proto.QuotaProcess})
+		if got := known.NeedAt(sizeOf(100, 1)).AtLeast(); got != viewtest.MiB(row.want) {
 			t.Errorf("%s: %s, want %d MiB", row.name, got, row.want)
 		}
 	}
