@@ -61,14 +61,23 @@ func openWith(t *testing.T, survey formulaset.Survey, verdict string, today advi
 		size := facts.Size{SeqLen: length, Batch: 1}
 		survey.Needs = append(survey.Needs, formulaset.Need{Size: size, Bytes: need, Cap: need + need/100})
 	}
+	set, err := withVerdict(verdict).WithNeeds(survey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return openSet(set, today)
+}
+
+// withVerdict returns the sweep's formulas without any needs, as releases before 0.11.0 stored them.
+func withVerdict(verdict string) formulaset.Set {
 	set := formulaset.Set{piece(proto.TargetCap, 20), piece(proto.TargetReserve, 20)}
 	for i := range set {
 		set[i].Model = fmt.Appendf(nil, `{"checked": {"verdict": %q}}`, verdict)
 	}
-	set, err := set.WithNeeds(survey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	return set
+}
+
+func openSet(set formulaset.Set, today advicetest.Fleet) *lift.Group {
 	today.Formulas = set
 	fleet := today.Open()
 	table := fleet.TableOf(viewtest.Origin, viewtest.Group())
@@ -113,6 +122,26 @@ func TestRunsVouchForAnUntestedFormulaOnlyAfterTheNextFit(t *testing.T) {
 	for _, served := range openWith(t, formulaset.Survey{}, proto.CheckUntested, swept).Serve() {
 		if !formulaset.Warnings(served).Has(warning.Untested) {
 			t.Errorf("the %s has the warnings %q", served.Target, formulaset.Warnings(served).Messages())
+		}
+	}
+}
+
+func TestAnUntestedFormulaOfAnOldReleaseWaitsForAFitThatKnowsTheJumps(t *testing.T) {
+	jumping := swept
+	jumping.Sides = [][]int{{100}, {101, 129, 200}}
+	for _, row := range []struct {
+		name      string
+		verdict   string
+		today     advicetest.Fleet
+		wantDoubt bool
+	}{
+		{"untested, without jumps", proto.CheckUntested, swept, false},
+		{"untested, with jumps", proto.CheckUntested, jumping, true},
+		{"tested, with jumps", proto.CheckPassed, jumping, false},
+	} {
+		served := openSet(withVerdict(row.verdict), row.today).Serve().Target(proto.TargetCap)[0]
+		if warnings := formulaset.Warnings(served); warnings.Has(warning.Untested) != row.wantDoubt {
+			t.Errorf("%s: the cap has the warnings %q", row.name, warnings.Messages())
 		}
 	}
 }
