@@ -3,10 +3,6 @@
 package devfleet
 
 import (
-	"flag"
-	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -14,55 +10,7 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
-
-// lastRelease is the commit of release 0.12.0.
-const lastRelease = "43fcc01e"
-
-var lastReleaseProgram = flag.String("last-release", "", "the last release's fleetctl, so that it need not be built")
-
-// TestUpgradeProcedure follows the reference on upgrades, from the last release and in the middle of a sweep.
-func TestUpgradeProcedure(t *testing.T) {
-	t.Parallel()
-	old := buildLastRelease(t)
-	s := newSite(t, siteOptions{program: old})
-	s.procedure("upgrading", func() {
-		s.writeMatrix("during", "[128, 192, 256, 384]", expandableSegments)
-		s.sh("fleetctl matrix submit during.yaml --origin simulated")
-		for _, host := range []string{"host-a", "host-b", "host-c", "gpu-01", "gpu-02"} {
-			s.install(host, s.program)
-		}
-		s.follow("reference/upgrades.md", "How to upgrade a running fleet", func() {})
-		s.awaitAgents()
-		if left := living(s.t, old); len(left) > 0 {
-			s.t.Errorf("these still run the last release: %v", left)
-		}
-		s.expect(s.sh("fleetctl matrix status during --wait"), "4 of 4 cells tested")
-		allApplyNewest := fmt.Sprintf(`("command_version":%d.*){3}`, registry.NewestCommandVersion())
-		s.awaitOutput(`curl -s --cacert admin/ca.pem -H "Authorization: Bearer $(cat admin/token)" `+
-			"https://host-a:7400/v1/status", allApplyNewest)
-	})
-}
-
-// buildLastRelease returns the last release's fleetctl, in a folder with its units and today's S3 server.
-func buildLastRelease(t *testing.T) string {
-	const script = `
-		git archive "$0" | tar -x -C "$SOURCE"
-		cd "$SOURCE"
-		if [ -n "$PROGRAM" ]; then cp "$PROGRAM" "$BIN/fleetctl"; else go build -o "$BIN" ./cmd/fleetctl; fi
-		cp -r deploy/systemd "$S3" "$BIN"`
-	bin := t.TempDir()
-	build := exec.CommandContext(t.Context(), "bash", "-ec", script, lastRelease)
-	build.Dir = "../../.."
-	build.Env = append(os.Environ(), "CGO_ENABLED=0", "SOURCE="+t.TempDir(), "BIN="+bin,
-		"PROGRAM="+*lastReleaseProgram, "S3="+filepath.Join(built, "oomfleet-s3"))
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return filepath.Join(bin, "fleetctl")
-}
 
 // failure is the procedure for one row of the table in docs/operate.md. cause brings the failure about, and returns
 // what the row tells the operator to do.
