@@ -61,6 +61,16 @@ type rule struct {
 // mayEstimate reports whether a workload cannot be expected to have an exact model.
 func mayEstimate(w proto.Workload) bool { return !esmfold.TraitsOf(w.Name).ExactModel }
 
+// familyKeysOf returns those of the family that a cell is planned with. An estimate is one model for all batch sizes,
+// which covers those between 1 and the next that was swept, so it has a second key.
+func familyKeysOf(rec *registry.Record) (key, also registry.FamilyKey) {
+	if !mayEstimate(rec.Cell.Workload) {
+		return registry.FamilyOf(rec.Key.Origin, rec.Cell), registry.FamilyKey{}
+	}
+	both := registry.FamiliesOf(rec.Key.Origin, rec.Cell)
+	return both[1], both[0]
+}
+
 func newFamily(key registry.FamilyKey, chunkSize int, program *registry.Program) *family {
 	return &family{key: key, chunkSize: chunkSize, stored: program, points: make(map[[2]int]*point),
 		census: newCensus()}

@@ -180,11 +180,7 @@ func (p *Planner) seePrograms(programs map[registry.FamilyKey]*registry.Program)
 func (p *Planner) join(rec *registry.Record) *memo {
 	m := &memo{key: rec.Key, settings: proto.EnvString(rec.Cell.AllocatorEnv()), cohort: p.fits.cohortOf(rec)}
 	p.cells[rec.Key] = m
-	key, also := registry.FamilyOf(rec.Key.Origin, rec.Cell), registry.FamilyKey{}
-	if mayEstimate(rec.Cell.Workload) { // one model for all batch sizes, which covers those between 1 and the next that was swept
-		both := registry.FamiliesOf(rec.Key.Origin, rec.Cell)
-		also, key = both[0], both[1]
-	}
+	key, also := familyKeysOf(rec)
 	if p.families[key] == nil {
 		p.families[key] = newFamily(key, rec.Cell.ChunkSize, p.programs[key])
 		p.families[key].also = also

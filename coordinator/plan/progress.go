@@ -17,6 +17,8 @@ const (
 	runsPerCertifiedCell = 3
 	// fewestChecks is one run for each way of choosing a size.
 	fewestChecks = 3
+	// mostReadWhileRunning is up to how many cells a sweep with tasks is read whole for each look at its progress.
+	mostReadWhileRunning = 1000
 )
 
 // CountChecks returns how many check runs a group of so many sizes is to get if none misses, before they are cut to
@@ -33,17 +35,49 @@ func CountChecks(workload string, sizes, limit int) int {
 // CountRuns returns a sweep's progress: the runs of its cells, and the check runs that follow them.
 func CountRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, now time.Time) proto.RunProgress {
 	runs := countKnownRuns(tally, v, sweep, now)
-	if runs.Done > 0 {
-		return runs
-	}
-	// A sweep without any task may be waiting for an old size to run first.
-	unfinished := listUnfinished(v, sweep)
-	if !slices.ContainsFunc(unfinished, func(r *registry.Record) bool { return len(r.Open) > 0 }) {
-		for _, group := range lists.Group(unfinished, registry.AwaitedGroupOf) {
-			runs.Left += countRecordingsToIssue(group)
-		}
+	counts := tally.Summary(v, sweep).Counts
+	isWorthReading := counts.Running == 0 || len(sweep.Cells) <= mostReadWhileRunning
+	if counts.Pending > 0 && isWorthReading {
+		runs.Left += countHeldBack(v, sweep)
 	}
 	return runs
+}
+
+// countHeldBack returns how many recordings a sweep needs and has not issued, as when its new sizes wait for an anchor.
+func countHeldBack(v registry.View, sweep *registry.Sweep) (recordings int) {
+	records := lists.Map(sweep.Cells, func(id proto.CellID) *registry.Record { return v.RecordOf(sweep, id) })
+	mayRecord := func(r *registry.Record) bool {
+		return r.State() == proto.CellPending || r.Recording() != nil || traitsOf(r).out
+	}
+	familyOf := func(r *registry.Record) registry.FamilyKey {
+		key, _ := familyKeysOf(r)
+		return key
+	}
+	for _, members := range lists.Group(lists.Keep(records, mayRecord), familyOf) {
+		recordings += countRecordingsToIssue(dropBorrowers(members))
+	}
+	return recordings
+}
+
+// dropBorrowers leaves out the cells of a family that will be predicted from another cell of their size.
+func dropBorrowers(members []*registry.Record) []*registry.Record {
+	mayBorrow := func(r *registry.Record) bool {
+		t := traitsOf(r)
+		return t.waits && !t.out
+	}
+	pointOf := func(r *registry.Record) [2]int { return [2]int{r.Cell.SeqLen, r.Cell.Batch} }
+	recorders := slices.DeleteFunc(slices.Clone(members), mayBorrow)
+	hasRecorder := map[[2]int]bool{}
+	for _, r := range recorders {
+		hasRecorder[pointOf(r)] = true
+	}
+	for _, r := range members {
+		if !hasRecorder[pointOf(r)] {
+			hasRecorder[pointOf(r)] = true
+			recorders = append(recorders, r)
+		}
+	}
+	return recorders
 }
 
 func listUnfinished(v registry.View, sweep *registry.Sweep) []*registry.Record {
@@ -83,7 +117,7 @@ func EstimateRuns(v registry.View, sweep *registry.Sweep, now time.Time) int {
 	return runs
 }
 
-// countRecordingsToIssue takes the unfinished cells of one group.
+// countRecordingsToIssue takes cells of one group or family, each of which has a recording or waits for one.
 func countRecordingsToIssue(group []*registry.Record) int {
 	var alone, sharing, issued int
 	for _, r := range group {

@@ -69,6 +69,34 @@ func TestTheLargestOldSizeRunsBeforeANewOne(t *testing.T) {
 	r.WantTrusted("after the sweep", LengthsBetween(40, 80, 1))
 }
 
+func TestASweepCountsTheRunsThatWaitForAnAnchorWhileAnotherRuns(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "old", Axes: "seq_len: [40, 80]", Search: onlyRecordings})
+	r.Toy.Runs = nil
+	const anotherKind = "quota: {kind: process}"
+	id := r.SubmitToy(Matrix{Name: "new", Axes: "seq_len: [40, 50, 60, 70]", Search: onlyRecordings, More: anotherKind})
+	r.Step()
+	view := r.Replica.View()
+	if runs := plan.CountRuns(new(registry.Tally), view, view.Sweeps[id], r.Now); runs.Done+runs.Left != 4 {
+		t.Errorf("the sweep announces %+v while it waits, expected 4 runs", runs)
+	}
+}
+
+func TestASweepCountsOneRecordingForAllAllocatorSettings(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	const axes = `seq_len: [40, 50, 60], env: [{}, {PYTORCH_CUDA_ALLOC_CONF: "expandable_segments:True"}]`
+	id := r.SubmitToy(Matrix{Name: "a", Axes: axes, Search: onlyRecordings})
+	for range 2 { // before and after its tasks are issued
+		view := r.Replica.View()
+		if runs := plan.CountRuns(new(registry.Tally), view, view.Sweeps[id], r.Now); runs.Done+runs.Left != 3 {
+			t.Errorf("the sweep announces %+v, expected 3 runs", runs)
+		}
+		r.Step()
+	}
+}
+
 func TestAnAnchorLeavesTheResultsOfItsSweepAsTheyWere(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, SameDriver(3)...)
