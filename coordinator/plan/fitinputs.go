@@ -53,7 +53,7 @@ func (g *group) compareWith(v registry.View) {
 			recordings++
 		}
 	}
-	for _, id := range g.cohort.othersMisses {
+	for _, id := range slices.Concat(g.cohort.othersMisses, g.cohort.listOthersChecks()) {
 		fmt.Fprintln(inputs, id)
 	}
 	for _, key := range g.cohort.listOthersMisfits() {
