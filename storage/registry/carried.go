@@ -216,8 +216,9 @@ func (r *Record) TestsAnotherJob() bool {
 	return r.HasShrunk() || (was != "" && was != r.Group().Torch)
 }
 
-// carryRunsLocked gives each record that a command has changed the runs that it has lost by that.
-func (m *Machine) carryRunsLocked(before Records) {
+// carryRunsLocked gives each record that a command has changed the runs that it has lost by that. withSpread is the
+// command's CarrySpread.
+func (m *Machine) carryRunsLocked(before Records, withSpread bool) {
 	for old, now := range m.v.Records.Since(before) {
 		if old == nil || now == nil {
 			continue
@@ -239,7 +240,11 @@ func (m *Machine) carryRunsLocked(before Records) {
 		carried := lists.Keep(mergeRuns(lost, now.Carried), func(run CountedRun) bool {
 			return slices.ContainsFunc(counted, run.isSame)
 		})
-		m.updateLocked(now, func(r *Record) { r.Carried = keepDeciding(carried) })
+		deciding := keepDeciding(carried)
+		if withSpread {
+			deciding = mergeRuns(deciding, findWidestPair(now.InForce().KeepAbandoned(carried)))
+		}
+		m.updateLocked(now, func(r *Record) { r.Carried = deciding })
 	}
 }
 

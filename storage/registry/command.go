@@ -34,6 +34,8 @@ type Command struct {
 	// CarryRuns asks for the rules of version 10: the runs of a measurement that the operation replaces or discards go
 	// on counting, and a rerun replaces a result with "too large" only if that is confirmed.
 	CarryRuns bool `json:"carry_runs,omitempty"`
+	// CarrySpread asks for a rule of version 12: those runs include the two that show how much the job has varied.
+	CarrySpread bool `json:"carry_spread,omitempty"`
 }
 
 // CommandVersion is the command version that every build applies.

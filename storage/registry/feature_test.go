@@ -65,6 +65,7 @@ func TestPrepareRequestsTheRulesThatAllMembersKnow(t *testing.T) {
 		format      int
 		given, want Command
 	}{
+		{12, Command{Settle: &Settle{}}, Command{Version: 12, Settle: &Settle{}, CarryRuns: true, CarrySpread: true}},
 		{11, Command{AddSweep: &AddSweep{}}, Command{Version: 11, AddSweep: &AddSweep{OpensOnlyChanges: true}}},
 		{11, again, Command{Version: 11, AddSweep: &allRules}},
 		{10, again, Command{Version: 7, AddSweep: &AddSweep{Remeasure: true, MergeEqual: true}}},

@@ -314,4 +314,12 @@ var features = []feature{
 		drop:      dropNoise,
 		inGPU:     func(g *GPU) bool { return g.Check.isNoisy() || g.Previous.isNoisy() },
 	},
+
+	// Release 0.13.0
+	{
+		name: "carried spread", format: 12,
+		request:   func(c *Command, _ View) { c.CarrySpread = c.MayLoseRuns() },
+		inCommand: func(c Command) bool { return c.CarrySpread },
+		drop:      func(c *Command) { c.CarrySpread = false },
+	},
 }

@@ -67,7 +67,7 @@ func (m *Machine) Apply(index uint64, at time.Time, cmd Command) Reply {
 	m.carriesRuns = cmd.CarryRuns
 	reply := cmd.operations()[0](m)
 	if cmd.CarryRuns {
-		m.carryRunsLocked(before)
+		m.carryRunsLocked(before, cmd.CarrySpread)
 	}
 	reply.Index = index
 	return reply

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -51,12 +52,13 @@ func TestWireCommands(t *testing.T) {
 	all := reflect.ValueOf(full)
 	var documents []wiretest.Document
 	for i := range all.NumField() {
-		if name := all.Type().Field(i).Name; name == "Version" || name == "CarryRuns" {
+		if name := all.Type().Field(i).Name; slices.Contains([]string{"Version", "CarryRuns", "CarrySpread"}, name) {
 			continue
 		}
 		var c registry.Command
 		reflect.ValueOf(&c).Elem().Field(i).Set(all.Field(i))
 		c.CarryRuns = c.MayLoseRuns()
+		c.CarrySpread = c.CarryRuns
 		c.Version = c.Needs()
 		text, err := registry.EncodeCommand(c)
 		if err != nil {

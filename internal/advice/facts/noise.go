@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -97,21 +96,13 @@ func findSpread(r *registry.Record) proto.Bytes {
 // findSpreadOfAbandoned returns what findSpread does for the measurements after that in force which were cancelled or
 // have failed. Only their deciding runs are left, and those cannot tell that they went as predicted.
 func findSpreadOfAbandoned(inForce *registry.Record, counted []registry.CountedRun) (spread proto.Bytes) {
-	abandoned := lists.Keep(counted, func(run registry.CountedRun) bool {
-		isCarried := run.Sweep != ""
-		return isCarried && len(inForce.Runs) > 0 && run.Index > inForce.Runs[0].Index
-	})
+	abandoned := inForce.KeepAbandoned(counted)
 	for _, low := range abandoned {
-		if !low.IsRecording || low.Allocated == 0 {
-			continue
-		}
 		for _, high := range abandoned {
-			if high.Sweep == low.Sweep && high.Torch == low.Torch {
-				spread = max(spread, high.Allocated-low.Allocated)
-			}
+			spread = max(spread, countAsSpread(low.SpreadTo(high), low.IsRecording))
 		}
 	}
-	return countAsSpread(spread, true)
+	return spread
 }
 
 // findRandomSpread returns the part of the cell's spread that is not the job's way of adapting to its quota.
