@@ -52,6 +52,12 @@ func TestRandomRunHistories(t *testing.T) { playRunHistories(t, *firstHistory, m
 // In this history, a cancelled sweep leaves an excess that lifts a boundary just above a failed run.
 func TestAnExcessKeepsTheMarginOfAFailedRun(t *testing.T) { playRunHistories(t, 1045, 1) }
 
+// In this one, only a low test run of a cancelled sweep shows that the job is noisy.
+func TestCancellingKeepsTheRunsThatShowNoise(t *testing.T) { playRunHistories(t, 1025, 1) }
+
+// In this one, a cancelled cell's excess reaches a size whose own run has needed more.
+func TestAnExcessNearbyKeepsTheMarginForNoise(t *testing.T) { playRunHistories(t, 1029, 1) }
+
 func playRunHistories(t *testing.T, first, count uint64) {
 	t.Parallel()
 	for seed := first; seed < first+count; seed++ {

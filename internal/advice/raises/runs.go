@@ -13,7 +13,20 @@ import (
 // this covers all the others. It names the run for which it raises one.
 func runs(in Input, f boundary.Finding) boundary.Finding {
 	need := in.NeedAt(in.Size)
-	excess := need.Excess.Higher(findExcessAround(in.Query, f))
+	own := coverRuns(in, f, need, need.Excess)
+	around := findExcessAround(in.Query, f)
+	if around.Bytes <= need.Excess.Bytes {
+		return own
+	}
+	// An excess takes the place of some margin for noise. So it counts only as far as it has raised the boundary above
+	// the size's own runs, or it could lower the cap.
+	raised := coverRuns(in, f, need, around)
+	raised.Excess = min(raised.Excess, own.Excess+max(0, raised.Boundary-own.Boundary))
+	return raised
+}
+
+// coverRuns adds an excess to a boundary, and then covers the size's own runs.
+func coverRuns(in Input, f boundary.Finding, need facts.Need, excess facts.Peak) boundary.Finding {
 	found := f.Boundary
 	f = raiseTo(f, f.Boundary+excess.Bytes, excess.Run)
 	f.Excess = f.Boundary - found
