@@ -22,7 +22,9 @@ import (
 type source func(*Query) Finding
 
 // sources are tried in this order.
-var sources = []source{tested, prediction, recording, model, otherKind, neighbours, storedFormula, fittedCurve}
+var sources = []source{
+	tested, prediction, recording, model, otherKind, neighbours, storedFormula, fittedCurve, predictionOfOtherTorch,
+}
 
 // Find returns the boundary of a query's size. The error is a *answer.Refusal.
 func Find(q *Query) (Finding, error) {
