@@ -58,6 +58,9 @@ func TestCancellingKeepsTheRunsThatShowNoise(t *testing.T) { playRunHistories(t,
 // In this one, a cancelled cell's excess reaches a size whose own run has needed more.
 func TestAnExcessNearbyKeepsTheMarginForNoise(t *testing.T) { playRunHistories(t, 1029, 1) }
 
+// In this one, such an excess lifts a boundary to a run's tensors, but not to the cap that is known to be enough.
+func TestAnExcessNearbyKeepsTheCapOfASizesOwnRun(t *testing.T) { playRunHistories(t, 5006, 1) }
+
 func playRunHistories(t *testing.T, first, count uint64) {
 	t.Parallel()
 	for seed := first; seed < first+count; seed++ {

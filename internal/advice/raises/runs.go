@@ -21,7 +21,10 @@ func runs(in Input, f boundary.Finding) boundary.Finding {
 	// An excess takes the place of some margin for noise. So it counts only as far as it has raised the boundary above
 	// the size's own runs, or it could lower the cap.
 	raised := coverRuns(in, f, need, around)
-	raised.Excess = min(raised.Excess, own.Excess+max(0, raised.Boundary-own.Boundary))
+	if raised.Boundary < own.Boundary {
+		return own
+	}
+	raised.Excess = min(raised.Excess, own.Excess+raised.Boundary-own.Boundary)
 	return raised
 }
 
