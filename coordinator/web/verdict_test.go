@@ -125,9 +125,11 @@ func TestCoefficientsOpenOnAllDrivers(t *testing.T) {
 }
 
 func TestHomeDoesNotWaitForTheLongestInput(t *testing.T) {
+	// On a small card the search is short. Under the race detector, a long one can pass the time limit of a question.
+	const home = "/?card=10"
 	f := newHealthyFleet(t)
-	if strings.Contains(f.shows("/?card=16", "data-unanswered"), "Longest, batch 1") {
+	if strings.Contains(f.shows(home, "data-unanswered"), "Longest, batch 1") {
 		t.Error("Home has searched for the longest input")
 	}
-	f.shows("/?card=16&answer=", "Longest, batch 1")
+	f.shows(home+"&answer=", "Longest, batch 1")
 }
