@@ -64,6 +64,13 @@ func TestAGroupWithoutFormulasFinishes(t *testing.T) {
 	}
 }
 
+// In this history, a sweep is cancelled while its anchor runs, so that the leader withdraws that run.
+func TestACancelledSweepsAnchorIsWithdrawn(t *testing.T) {
+	if h, err := Run(t.Context(), Config{Seed: 449, Faults: Faults()}); err != nil || h.Violation != nil {
+		t.Errorf("%v: %+v", err, h.Violation)
+	}
+}
+
 func play(t *testing.T, first uint64, n int) {
 	t.Helper()
 	faults, err := ParseFaults(*faultsFlag)

@@ -297,6 +297,10 @@ func (s *sim) allSettled() bool {
 		if awaitsDriver { // an agent that strays always comes back
 			return false
 		}
+		runsAgain := len(rec.Open) > 0 && uint64(rec.Open[0].Task.Fence) > rec.Settled.Index
+		if runsAgain { // as an anchor, until that run ends or is withdrawn
+			return false
+		}
 	}
 	return s.missing(v) == "" && !s.isTesting()
 }
