@@ -54,10 +54,11 @@ var plantedFaults = []struct {
 		"if !vouched.Covers(d) {", "if false {",
 	},
 	{
+		// Only the terms change. A fit with a verdict outside its model would get new revisions without end.
 		8, "a fit follows the formula that was served", "coordinator/internal/fitting/fitting.go",
 		"c.Origin = f.Key.Origin", "c.Origin = f.Key.Origin\n" +
 			"if served := f.view.Coefficients[f.Key]; served != nil {\n" +
-			"c = formulaset.Raise(c, formulaset.Set(served.Models).Target(c.Target))\n}",
+			"c.Terms = formulaset.Raise(c, formulaset.Set(served.Models).Target(c.Target)).Terms\n}",
 	},
 	{
 		9, "a pin is too low below the newest formula", "internal/advice/lift/needs.go",
