@@ -44,7 +44,7 @@ func (s *sim) checkFormulas(v registry.View) {
 	hasCancelledRuns := map[registry.GroupKey]bool{}
 	budgets := findBudgets(v)
 	for _, rec := range v.Records.All() {
-		if !rec.IsCheck() && (rec.Search.Checks == 0 || v.IsAbandoned(rec)) {
+		if !rec.IsCheck() && (rec.Search.Checks == 0 || !wantsChecks(v, rec)) {
 			widened[registry.GroupOf(rec)] = true
 		}
 		if rec.Tested() && v.IsAbandoned(rec) {
@@ -104,6 +104,14 @@ func (s *sim) checkFormulas(v registry.View) {
 			}
 		}
 	}
+}
+
+// wantsChecks reports whether a cell has a sweep that wants check runs and was not cancelled. The cell's own search
+// keeps what a cancelled one asked for.
+func wantsChecks(v registry.View, rec *registry.Record) bool {
+	return !v.IsAbandoned(rec) && slices.ContainsFunc(rec.Sweeps, func(id proto.MatrixID) bool {
+		return v.Sweeps[id].Search.Checks > 0 && !v.Sweeps[id].Cancelled
+	})
 }
 
 // budget is the most check runs that any sweep of a group has allowed, and the most without its cancelled sweeps.

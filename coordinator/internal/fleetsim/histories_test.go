@@ -71,6 +71,13 @@ func TestACancelledSweepsAnchorIsWithdrawn(t *testing.T) {
 	}
 }
 
+// In this history, the only sweep that wanted check runs at the largest batch size is cancelled.
+func TestACancelledSweepsSizesMayStayUntested(t *testing.T) {
+	if h, err := Run(t.Context(), Config{Seed: 1351, Faults: Faults()}); err != nil || h.Violation != nil {
+		t.Errorf("%v: %+v", err, h.Violation)
+	}
+}
+
 func play(t *testing.T, first uint64, n int) {
 	t.Helper()
 	faults, err := ParseFaults(*faultsFlag)
