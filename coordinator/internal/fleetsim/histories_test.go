@@ -37,43 +37,28 @@ const workers = 2
 func TestHistories(t *testing.T) { play(t, *seedFlag, *nFlag) }
 
 // In this history, a result arrives while the leader asks which agents can repeat a comparison's cells.
-func TestVerdictCountsALateResult(t *testing.T) {
-	if h, err := Run(t.Context(), Config{Seed: 1146, Faults: Faults()}); err != nil || h.Violation != nil {
-		t.Errorf("%v: %+v", err, h.Violation)
-	}
-}
+func TestVerdictCountsALateResult(t *testing.T) { playSeed(t, 1146) }
 
 // In this history, a GPU goes back to a driver with a smaller context, and reports a run before it has been measured again.
-func TestARolledBackGPUKeepsWorking(t *testing.T) {
-	if h, err := Run(t.Context(), Config{Seed: 308, Faults: Faults()}); err != nil || h.Violation != nil {
-		t.Errorf("%v: %+v", err, h.Violation)
-	}
-}
+func TestARolledBackGPUKeepsWorking(t *testing.T) { playSeed(t, 308) }
 
 // In this history, a later sweep asks more of a settled cell, and the new runs fail.
-func TestAResultOutlivesItsFailedRerun(t *testing.T) {
-	if h, err := Run(t.Context(), Config{Seed: 618, Faults: Faults()}); err != nil || h.Violation != nil {
-		t.Errorf("%v: %+v", err, h.Violation)
-	}
-}
+func TestAResultOutlivesItsFailedRerun(t *testing.T) { playSeed(t, 618) }
 
 // In this history, a run fills the card, so that none of a group's predicted sizes can have a formula.
-func TestAGroupWithoutFormulasFinishes(t *testing.T) {
-	if h, err := Run(t.Context(), Config{Seed: 718, Faults: Faults()}); err != nil || h.Violation != nil {
-		t.Errorf("%v: %+v", err, h.Violation)
-	}
-}
+func TestAGroupWithoutFormulasFinishes(t *testing.T) { playSeed(t, 718) }
 
 // In this history, a sweep is cancelled while its anchor runs, so that the leader withdraws that run.
-func TestACancelledSweepsAnchorIsWithdrawn(t *testing.T) {
-	if h, err := Run(t.Context(), Config{Seed: 449, Faults: Faults()}); err != nil || h.Violation != nil {
-		t.Errorf("%v: %+v", err, h.Violation)
-	}
-}
+func TestACancelledSweepsAnchorIsWithdrawn(t *testing.T) { playSeed(t, 449) }
 
 // In this history, the only sweep that wanted check runs at the largest batch size is cancelled.
-func TestACancelledSweepsSizesMayStayUntested(t *testing.T) {
-	if h, err := Run(t.Context(), Config{Seed: 1351, Faults: Faults()}); err != nil || h.Violation != nil {
+func TestACancelledSweepsSizesMayStayUntested(t *testing.T) { playSeed(t, 1351) }
+
+// playSeed plays one history with all faults, whatever the flags say.
+func playSeed(t *testing.T, seed uint64) {
+	t.Helper()
+	h, err := Run(t.Context(), Config{Seed: seed, Faults: Faults()})
+	if err != nil || h.Violation != nil {
 		t.Errorf("%v: %+v", err, h.Violation)
 	}
 }
