@@ -33,7 +33,7 @@ func TestSecurityProcedures(t *testing.T) {
 	})
 	s.procedure("replacing a token", func() {
 		s.sh("cp scheduler.token old.token")
-		s.follow("security.md", "Replacing a token")
+		s.follow("security.md", "Replacing a token", s.awaitPoller)
 		for _, host := range []string{"host-a", "host-b", "host-c"} {
 			s.expect(s.sh("! fleetctl matrix list --token-file old.token --server https://"+host+":7400"), "revoked")
 		}
