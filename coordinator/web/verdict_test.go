@@ -125,11 +125,11 @@ func TestCoefficientsOpenOnAllDrivers(t *testing.T) {
 }
 
 func TestHomeDoesNotWaitForTheLongestInput(t *testing.T) {
-	// On a small card the search is short. Under the race detector, a long one can pass the time limit of a question.
-	const home = "/?card=10"
-	f := newHealthyFleet(t)
-	if strings.Contains(f.shows(home, "data-unanswered"), "Longest, batch 1") {
+	// This job has no recording to replay, so the search cannot pass a question's time limit on a slow machine.
+	f := newEmptyFleet(t)
+	f.submit(registry.AddSweep{ID: "embed", Cells: cellsOn(rtx6000, "embed", 100, 200)}, rtx6000)
+	if strings.Contains(f.shows("/", "data-unanswered"), "Longest, batch 1") {
 		t.Error("Home has searched for the longest input")
 	}
-	f.shows(home+"&answer=", "Longest, batch 1")
+	f.shows("/?answer=", "Longest, batch 1")
 }
