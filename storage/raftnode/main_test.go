@@ -45,8 +45,29 @@ func open(t *testing.T, cfg Config) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { closeNode(t, n) })
+	t.Cleanup(func() {
+		closeNode(t, n)
+		awaitHash(t, n)
+	})
 	return n
+}
+
+// awaitHash waits for the hash that a closed node may still be taking. Close leaves that to end by itself, which for a
+// large state can take longer than goleak waits.
+func awaitHash(t *testing.T, n *Node) {
+	t.Helper()
+	cache := &n.group.hashes
+	cache.mu.Lock()
+	newest := cache.newest
+	cache.mu.Unlock()
+	if newest == nil {
+		return
+	}
+	select {
+	case <-newest.done:
+	case <-time.After(patience):
+		t.Errorf("%s is closed, and has not finished hashing its state", n.cfg.ID)
+	}
 }
 
 func closeNode(t *testing.T, n *Node) {
