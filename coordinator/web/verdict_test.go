@@ -125,7 +125,7 @@ func TestCoefficientsOpenOnAllDrivers(t *testing.T) {
 }
 
 func TestHomeDoesNotWaitForTheLongestInput(t *testing.T) {
-	// This job has no recording to replay, so the search cannot pass a question's time limit on a slow machine.
+	// This job has no trace to replay, so the search cannot pass a question's time limit on a slow machine.
 	f := newEmptyFleet(t)
 	f.submit(registry.AddSweep{ID: "embed", Cells: cellsOn(rtx6000, "embed", 100, 200)}, rtx6000)
 	if strings.Contains(f.shows("/", "data-unanswered"), "Longest, batch 1") {
