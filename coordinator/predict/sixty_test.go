@@ -34,6 +34,16 @@ const sixtyShare = 0.2
 // sweep runs the matrix to its end and returns its records by name.
 func (m *memory) sweep(t *testing.T, seed uint64, strategy proto.Strategy) map[string]*registry.Record {
 	t.Helper()
+	f := m.submitSixty(t, seed, strategy)
+	for !f.settled() {
+		f.round()
+	}
+	return f.recordsByName()
+}
+
+// submitSixty returns a fleet that has been given the matrix and has run nothing yet.
+func (m *memory) submitSixty(t *testing.T, seed uint64, strategy proto.Strategy) *simFleet {
+	t.Helper()
 	f := &simFleet{t: t, memory: m, try: sim.Try, replica: coordinatortest.NewReplica(), card: sim.Config{Deviations: sim.Deviations{Seed: seed, Share: sixtyShare}}}
 	f.predict = newBench(t).with(f.replica, m)
 	source, err := os.ReadFile("../../deploy/examples/sixty.yaml")
@@ -46,9 +56,10 @@ func (m *memory) sweep(t *testing.T, seed uint64, strategy proto.Strategy) map[s
 		t.Fatal(err)
 	}
 	f.apply(registry.Command{AddSweep: &registry.AddSweep{ID: "sixty", Name: "sixty", Origin: proto.OriginSimulated, Search: e.Search, Cells: e.Cells}})
-	for !f.settled() {
-		f.round()
-	}
+	return f
+}
+
+func (f *simFleet) recordsByName() map[string]*registry.Record {
 	out := map[string]*registry.Record{}
 	for _, rec := range f.replica.View().Records.All() {
 		out[sixtyName(rec.Cell)] = rec
@@ -124,7 +135,7 @@ const (
 // TestSixtySeeds plants many deviations in the sixty cells and holds each planting
 // to no wrong or missed boundary and a share of the seconds of bisection. What
 // cmd/internal/devfleet's TestSixtyCells does with one seed and whole fleets, it does
-// with many and in this process; both come to the same seconds.
+// with many and in this process.
 func TestSixtySeeds(t *testing.T) {
 	t.Parallel()
 	m := newMemory()

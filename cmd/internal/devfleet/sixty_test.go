@@ -3,10 +3,8 @@
 package devfleet
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -97,32 +95,6 @@ func TestSixtyCells(t *testing.T) {
 	}
 	if *deviationSeed == defaultDeviationSeed {
 		holdDocument(t, text)
-	}
-}
-
-// otherSeeds begins the part of the document that is written by hand from
-// coordinator/predict's TestSixtySeeds.
-const otherSeeds = "\n## Other seeds\n"
-
-// holdDocument holds the document to this run, or writes it.
-func holdDocument(t *testing.T, text string) {
-	t.Helper()
-	written, err := os.ReadFile(sixtyDocument)
-	if err != nil {
-		t.Fatal(err)
-	}
-	rest := ""
-	if before, after, found := strings.Cut(string(written), otherSeeds); found {
-		written, rest = []byte(before), otherSeeds+after
-	}
-	if *rewriteSixty {
-		if err := os.WriteFile(sixtyDocument, []byte(text+rest), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if !bytes.Equal(written, []byte(text)) {
-		t.Errorf("%s tells of another run: %s", sixtyDocument, rewriteCommand)
 	}
 }
 
