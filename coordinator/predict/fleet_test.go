@@ -108,13 +108,7 @@ func (f *simFleet) round() {
 	if a.Empty() {
 		f.t.Fatal("nothing to do, and cells have not settled")
 	}
-	var issued []proto.Task
-	if len(a.Issue) > 0 {
-		issued = f.apply(registry.Command{Issue: &registry.Issue{Seen: f.replica.Index, Requests: a.Issue}}).Issued
-	}
-	for _, s := range a.Settle {
-		f.apply(registry.Command{Settle: &s})
-	}
+	issued := f.issueAndSettle(a)
 	for _, r := range a.Predict {
 		f.replay(r)
 	}
@@ -124,6 +118,18 @@ func (f *simFleet) round() {
 	for _, task := range issued {
 		f.run(task)
 	}
+}
+
+// issueAndSettle applies the actions that only the registry carries out, and returns the tasks to run.
+func (f *simFleet) issueAndSettle(a plan.Actions) (issued []proto.Task) {
+	f.t.Helper()
+	if len(a.Issue) > 0 {
+		issued = f.apply(registry.Command{Issue: &registry.Issue{Seen: f.replica.Index, Requests: a.Issue}}).Issued
+	}
+	for _, s := range a.Settle {
+		f.apply(registry.Command{Settle: &s})
+	}
+	return issued
 }
 
 func textOf(t *testing.T, v any) string {

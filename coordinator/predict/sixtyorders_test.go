@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 const (
@@ -62,13 +61,7 @@ func (f *simFleet) settleInRandomOrder(random *rand.Rand) {
 		if actions.Empty() && len(running) == 0 {
 			f.t.Fatal("nothing to do, and cells have not settled")
 		}
-		if len(actions.Issue) > 0 {
-			reply := f.apply(registry.Command{Issue: &registry.Issue{Seen: f.replica.Index, Requests: actions.Issue}})
-			running = append(running, reply.Issued...)
-		}
-		for _, settle := range actions.Settle {
-			f.apply(registry.Command{Settle: &settle})
-		}
+		running = append(running, f.issueAndSettle(actions)...)
 		var choices []func()
 		for _, replay := range actions.Predict {
 			choices = append(choices, func() { f.replay(replay) })

@@ -16,7 +16,7 @@ const otherSeeds = "\n## Other seeds\n"
 
 // The cost of prediction stands in the table and in a sentence. It depends on the order in which the agents finish,
 // which a real fleet does not repeat. TestSixtyCellsInAnyOrder in coordinator/predict fixes the order, and checks the
-// cost exactly.
+// range of the total cost exactly.
 var (
 	costInTable    = regexp.MustCompile(`\| predict \| \d+ \| \d+ \| \d+ \|`)
 	costInSentence = regexp.MustCompile(`Prediction took ([\d.]+) % of the GPU-seconds of bisection\. \d+ cells`)

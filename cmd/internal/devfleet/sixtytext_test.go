@@ -22,7 +22,7 @@ func sixtyText(bisect, predict []judged) string {
 	line("the replayed boundary, since they catch a refusal and go on with smaller blocks, cells with an *extra* allocation fail at it, and in")
 	line("*order* cells the runs themselves differ.\n")
 	line("    go test ./cmd/internal/devfleet -tags long,nightly -run TestSixtyCells -v -rewrite" +
-		"    # writes this file; without -rewrite it is held to the run\n")
+		"    # writes this file down to 'Other seeds'\n")
 	line("*Wrong*: the boundary does not pass, or one step below it passes; in *order* cells: no run has its boundary there.")
 	line("*Missed*: it is an edge, but some larger quota fails. *Bands*: the fail bands that are there are not told (in *order* cells: not judged).\n")
 	line("| cells | | strategy | recordings | probes | GPU-seconds | wrong | missed | bands |")
