@@ -61,7 +61,7 @@ type nodeStatus struct {
 	Log *logStatus `json:"log,omitempty"`
 
 	// The rest is empty up to release 0.10.0. Restored is the index from which the log goes on since the last
-	// recovery or restore, and Now the node's clock.
+	// recovery or restore, once that is known to be committed. Now is the node's clock.
 	Members   []string  `json:"members,omitempty"`
 	Restored  uint64    `json:"restored,omitempty"`
 	Now       time.Time `json:"now,omitzero"`
@@ -97,7 +97,7 @@ func (n *Node) status(ctx context.Context, q statusRequest) nodeStatus {
 		out.Hash, _ = n.Hashes(hashCtx, view)
 	}
 	out.Applied = view.AppliedIndex
-	out.Restored = view.Restored
+	out.Restored = n.committedRestore(view)
 	out.NewestKept = newestKeptSweep(view)
 	out.Age, out.Ready = n.Standing()
 	out.State = n.raft.State().String()

@@ -67,6 +67,17 @@ func (s nodeStatus) hasRemoved(id string, lastIndex uint64) bool {
 	return lastIndex < s.Restored && len(s.Members) > 0 && !slices.Contains(s.Members, id)
 }
 
+// committedRestore returns view.Restored, or 0 while the cluster may have gone on without that restore (abandon.go).
+// A leader that was deposed during a restore hears of no new members, which must not take that for their removal.
+func (n *Node) committedRestore(view registry.View) uint64 {
+	hasCommittedSince := max(view.AppliedIndex, n.raft.CommitIndex()) > view.Restored
+	isOwnMajority := len(n.Servers()) == 1 // as after a recovery
+	if hasCommittedSince || isOwnMajority {
+		return view.Restored
+	}
+	return 0
+}
+
 // watchForRemoval ends the node once it learns that a recovery has removed it. It returns then, or when ctx ends.
 // Any other removal it only notes, for WasRemoved.
 func (n *Node) watchForRemoval(ctx context.Context) {
