@@ -17,9 +17,9 @@ func (r *Record) KeepAbandoned(runs []CountedRun) []CountedRun {
 // SpreadTo returns by how much another carried run's tensors exceed this one's. It is 0 unless this one has passed, and
 // both are of one measurement.
 func (run CountedRun) SpreadTo(high CountedRun) proto.Bytes {
-	hasPassed := (run.IsRecording || run.PassedUnder > 0) && run.Allocated > 0
+	hasPassed := run.IsRecording || run.PassedUnder > 0 || run.PassedQuota
 	isSameMeasurement := high.Sweep == run.Sweep && high.Torch == run.Torch
-	if !hasPassed || !isSameMeasurement {
+	if !hasPassed || run.Allocated == 0 || !isSameMeasurement {
 		return 0
 	}
 	return max(0, high.Allocated-run.Allocated)

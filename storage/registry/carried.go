@@ -40,6 +40,8 @@ type CountedRun struct {
 	// PassedUnder and FailedUnder are its cap, if it had one.
 	PassedUnder proto.Bytes `json:"passed_under_bytes,omitempty"`
 	FailedUnder proto.Bytes `json:"failed_under_bytes,omitempty"`
+	// PassedQuota says that it passed under a process or device quota, which is no cap.
+	PassedQuota bool `json:"passed_quota,omitempty"`
 	// FilledCard is the memory of its card, if it ran out of that without a cap.
 	FilledCard proto.Bytes `json:"filled_card_bytes,omitempty"`
 }
@@ -95,6 +97,8 @@ func (r *Record) countRun(run *Run) (CountedRun, bool) {
 		counted.FailedUnder = run.Quota
 	case verdict == proto.VerdictPass && isCap:
 		counted.PassedUnder = run.Quota
+	case verdict == proto.VerdictPass:
+		counted.PassedQuota = true
 	}
 	return counted, counted.Allocated+counted.Reserved+counted.FailedUnder+counted.FilledCard > 0
 }
@@ -235,6 +239,7 @@ func (m *Machine) carryRunsLocked(before Records, withSpread bool) {
 		sweep := m.v.findFirstSweep(old)
 		for i := range lost {
 			lost[i].Sweep = cmp.Or(lost[i].Sweep, sweep)
+			lost[i].PassedQuota = lost[i].PassedQuota && withSpread // older formats lack the field
 		}
 		counted := dropRetired(mergeRuns(kept, lost))
 		carried := lists.Keep(mergeRuns(lost, now.Carried), func(run CountedRun) bool {

@@ -215,3 +215,7 @@ func startsNoisyChecks(c Command) bool {
 
 // isNoisy reports whether a cell of the check has noise. The check may be nil.
 func (c *GPUCheck) isNoisy() bool { return c != nil && hasNoise(c.Cells) }
+
+func carriesPassedQuota(r *Record) bool {
+	return slices.ContainsFunc(r.Carried, func(run CountedRun) bool { return run.PassedQuota })
+}

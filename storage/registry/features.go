@@ -321,5 +321,6 @@ var features = []feature{
 		request:   func(c *Command, _ View) { c.CarrySpread = c.MayLoseRuns() },
 		inCommand: func(c Command) bool { return c.CarrySpread },
 		drop:      func(c *Command) { c.CarrySpread = false },
+		inRecord:  carriesPassedQuota,
 	},
 }

@@ -2,6 +2,7 @@ package toyfleet
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -116,4 +117,38 @@ func TestACancelledRecordingRaisesTheReserveByWhatItHeldOutside(t *testing.T) {
 
 	r.SweepToy(matrix)
 	wantRise("with a new result", Firmware)
+}
+
+func TestCancellingKeepsTheNoiseThatLowTestRunsHaveShown(t *testing.T) {
+	for _, kind := range proto.QuotaKinds() {
+		t.Run(string(kind), func(t *testing.T) {
+			r := NewToyRig(t, SameDriver(2)...)
+			quota := fmt.Sprintf("quota: {kind: %s}", kind)
+			matrix := Matrix{Name: "rig", Axes: "seq_len: [64, 68]", Search: "checks: 0", More: quota}
+			r.SweepToy(matrix)
+			steady := r.toyCap(64, 1)
+
+			// Both sizes are recorded as before, and then their first test runs take less.
+			matrix.Remeasure = true
+			id := r.SubmitToy(matrix)
+			for _, weights := range []proto.Bytes{r.Toy.Weights, r.Toy.Weights - 200*proto.MiB} {
+				r.Toy.Weights = weights
+				for made := len(r.Toy.Runs); len(r.Toy.Runs) < made+2; {
+					r.Step()
+				}
+			}
+			r.Step()
+			noisy := r.toyCap(64, 1)
+			if noisy <= steady {
+				t.Fatalf("the cap has gone from %s to %s, expected a margin for noise", steady, noisy)
+			}
+
+			_, err := r.Leader.Cancel(t.Context(), id)
+			r.Must(err)
+			r.Settle()
+			if got := r.toyCap(64, 1); got < noisy {
+				t.Errorf("cancelling has lowered the cap from %s to %s", noisy, got)
+			}
+		})
+	}
 }
