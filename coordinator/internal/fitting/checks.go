@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/envelope"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -58,7 +59,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 		Seed:    fmt.Sprint(f.Group.Workload, f.Group.ChunkSize, proto.EnvString(f.Group.Env)),
 	}
 	isKnown := map[facts.Size]bool{}
-	for _, rec := range slices.Concat(f.Records, f.Checks, f.Failed, f.Related) {
+	for _, rec := range slices.Concat(f.Records, f.Checks, f.Failed, lists.Keep(f.Related, f.settlesItsSize)) {
 		isKnown[sizeOf(rec)] = true
 	}
 	g.Usable = func(size facts.Size) bool {
@@ -80,6 +81,14 @@ func (f *Fit) describeChecks() checkruns.Group {
 		g.Probed = wanted
 	}
 	return g
+}
+
+// settlesItsSize reports whether a recorded cell makes a check run of its size useless. A recording that cannot be
+// replayed does not tell which side of a jump its size is on, so the search for the jump may still need that size.
+func (f *Fit) settlesItsSize(rec *registry.Record) bool {
+	_, err := allocator.SettingsFromEnv(rec.Cell.AllocatorEnv())
+	canBeReplayed := err == nil
+	return canBeReplayed || !f.answers.Models.IsInGap(sizeOf(rec))
 }
 
 // chooseStrategy returns StrategyPredict if the job's recordings can be replayed, or if it takes more of them to

@@ -54,6 +54,9 @@ func TestACancelledSweepsAnchorIsWithdrawn(t *testing.T) { playSeed(t, 449) }
 // In this history, the only sweep that wanted check runs at the largest batch size is cancelled.
 func TestACancelledSweepsSizesMayStayUntested(t *testing.T) { playSeed(t, 1351) }
 
+// In this history, a run under cudaMallocAsync takes the length that other settings need to locate a jump.
+func TestARunThatCannotBeReplayedLeavesItsSizeToTheSearch(t *testing.T) { playSeed(t, 35000058) }
+
 // playSeed plays one history with all faults, whatever the flags say.
 func playSeed(t *testing.T, seed uint64) {
 	t.Helper()
