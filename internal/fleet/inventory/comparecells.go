@@ -128,8 +128,8 @@ type cellPolls struct {
 	torch string
 }
 
-func pollCell(voters []reading, inventory registry.Inventory) *cellPolls {
-	polls := &cellPolls{context: poll{within: tolerance}, allocated: poll{within: tolerance}}
+func pollCell(voters []reading, inventory registry.Inventory, noise proto.Bytes) *cellPolls {
+	polls := &cellPolls{context: poll{within: tolerance}, allocated: poll{within: toleranceWith(noise)}}
 	for _, r := range voters {
 		gpu := inventory.GPUs[r.agent]
 		if r.context > 0 {
@@ -156,7 +156,7 @@ func pollCell(voters []reading, inventory registry.Inventory) *cellPolls {
 // compareWithEachOther finds the GPUs whose readings differ from the normal ones. gpus counts those with their torch.
 func (c *cellReadings) compareWithEachOther(inventory registry.Inventory, gpus int) {
 	voters := c.listVoters(gpus)
-	polls := pollCell(voters, inventory)
+	polls := pollCell(voters, inventory, c.noise)
 	for _, r := range voters[:len(c.readings)] {
 		r.of.peers = max(r.of.peers, len(voters)-1)
 		f := finding{comparison: comparison{workload: r.workload}, torch: r.torch, normalTorch: polls.torch}
@@ -178,7 +178,7 @@ func (p *cellPolls) judgeContext(r reading, f finding) {
 func (p *cellPolls) judgeBoundary(r reading, f finding, cell *cellReadings) {
 	isNoise := isWithinNoise(r.allocated, p.allocated.normal, cell.noise)
 	switch {
-	case p.shift.differs(r.shift):
+	case p.shift.differs(r.shift) && !isNoise:
 		f.outvoted = p.shift.outvotes(r.shift, r.of.gpu)
 		r.addBoundary(f, r.shift > p.shift.normal, p.allocated.normal, cell.varies)
 	case r.shift != 0 && disagree(r.allocated, p.allocated.normal) && !isNoise:

@@ -210,6 +210,24 @@ func TestAJobThatVariesFromRunToRunNamesNobody(t *testing.T) {
 	f.want("good good good context+64!")
 }
 
+// With 40 MiB of noise, runs that lie up to 96 MiB apart agree. Under a new torch the job needs about that much more.
+func TestGPUsThatAgreeWithinTheNoiseDoNotDiffer(t *testing.T) {
+	f := newFleet(t, 0, card{})
+	for _, r := range f.Records.All() {
+		lower := r.Runs[0]
+		lower.Meters.PeakAllocated = new(*lower.Meters.PeakAllocated - 40*mib)
+		r.Runs = append(r.Runs, lower)
+	}
+	for number, more := range []proto.Bytes{80, 90, 110} {
+		f.check(number, card{torch: "2.12", boundary: more * mib})
+	}
+	f.want("good good good")
+
+	f.check(3, card{torch: "2.12", boundary: 86 * mib})
+	f.check(4, card{torch: "2.12", boundary: 400 * mib})
+	f.want("good good good good boundary+314!")
+}
+
 func TestReadingsOutliveTheBoundaryOfAnOddGPU(t *testing.T) {
 	odd := card{boundary: 100 * mib}
 	f := newFleet(t, 3, odd, card{}, card{}, card{}, odd)

@@ -42,15 +42,18 @@ func findSpread(r *registry.Record) (most proto.Bytes) {
 	return most
 }
 
-// allowForNoise takes a reading for the same as the certifying run's, if the job's noise explains the difference.
+// allowForNoise gives a reading the certifying run's boundary, if the job's noise explains the difference. The reading
+// keeps its tensors, since the other GPUs may lie close to those and still beyond the noise of that run.
 func (r *reading) allowForNoise(noise proto.Bytes, certified reading) {
 	if r.allocated > 0 && isWithinNoise(r.allocated, certified.allocated, noise) {
-		r.allocated = certified.allocated
 		r.shift = 0
 	}
 }
 
 // isWithinNoise reports whether a job's noise explains the difference between two peaks of its tensors.
 func isWithinNoise(a, b, noise proto.Bytes) bool {
-	return noise > 0 && abs(a-b) <= tolerance+noiseFactor*noise
+	return noise > 0 && abs(a-b) <= toleranceWith(noise)
 }
+
+// toleranceWith returns by how much two peaks of a job's tensors may differ and still agree.
+func toleranceWith(noise proto.Bytes) proto.Bytes { return tolerance + noiseFactor*noise }
