@@ -19,6 +19,8 @@ type Need struct {
 	// settings, or only an upper bound. HasResult says that it has one with any settings.
 	Result    proto.Bytes
 	HasResult bool
+	// isCoarse says that Result comes from searches in coarse steps, so that the size may need up to a step more.
+	isCoarse bool
 	// Excess is by how much other runs exceed those that the result comes from.
 	Excess Peak
 	// Tensors is the most that any run had, unless the job adapts to its cap.
@@ -78,9 +80,11 @@ func (k *Knowledge) NeedAt(size Size) Need {
 		isOwnMatch := slices.ContainsFunc(own, func(f *Fact) bool { return test(f.Traits) })
 		return isOwnMatch || k.Cells.Find(Filter{Domain: size.Domain(), Test: both(test, k.MatchesTorch)}) != nil
 	}
+	results := k.listResults(inForce)
 	need := Need{
 		Size:      size,
-		Result:    k.findResult(inForce),
+		Result:    k.findResult(results),
+		isCoarse:  !slices.ContainsFunc(results, func(f *Fact) bool { return !f.IsCoarse() }),
 		HasResult: anyHere(func(t *Traits) bool { return t.HasResult }),
 		Excess:    findExcess(k.listCompared(size, own, others), others),
 	}
@@ -145,17 +149,20 @@ func (n *Need) add(f *Fact, run registry.CountedRun, adapts, isOwn bool) {
 	}
 }
 
-// findResult returns Need.Result. Results of another kind of quota count only without one of the job's own, and for the
-// least that they can mean. One that a memory model gave must have had a test run, since an older model may have
-// predicted far more than today's. A recording that came later does not replace it.
-func (k *Knowledge) findResult(own []*Fact) (least proto.Bytes) {
+// listResults returns the cells that Need.Result comes from. Results of another kind of quota count only without one of
+// the job's own. One that a memory model gave must have had a test run, since an older model may have predicted far
+// more than today's. A recording that came later does not replace it.
+func (k *Knowledge) listResults(own []*Fact) []*Fact {
 	cells := lists.Keep(own, func(f *Fact) bool { return !f.Traits.isTooLarge && !f.IsSuperseded(own) })
 	ofKind := lists.Keep(cells, func(f *Fact) bool { return f.Cell.QuotaKind == k.Kind && f.Result != nil })
 	if len(ofKind) > 0 {
-		cells = ofKind
-	} else {
-		cells = slices.DeleteFunc(cells, (*Fact).isOnlyModelled)
+		return ofKind
 	}
+	return slices.DeleteFunc(cells, (*Fact).isOnlyModelled)
+}
+
+// findResult returns Need.Result. Results of another kind of quota count for the least that they can mean.
+func (k *Knowledge) findResult(cells []*Fact) (least proto.Bytes) {
 	for _, f := range cells {
 		need := f.LeastNeed()
 		if f.IsWholeProcess() {

@@ -32,6 +32,15 @@ func (h Higher) IncludedIn(stored []formulaset.Need) proto.Bytes {
 	return least
 }
 
+// Expected returns what the size's result says that its runs take, or 0. A search in coarse steps does not tell, since
+// its runs pass anywhere up to a step above the quota that failed.
+func (n Need) Expected() proto.Bytes {
+	if n.isCoarse {
+		return 0
+	}
+	return n.Result
+}
+
 // Surplus returns by how much the size's runs exceed what is expected of it. If that is not known, it is 0.
 func (n Need) Surplus(expected proto.Bytes) Peak {
 	beyond := n.Floor()
@@ -53,7 +62,7 @@ func (k *Knowledge) findHigher() []Higher {
 
 func (k *Knowledge) isHigher(need Need) bool {
 	isOpen := !need.HasResult && need.Floor().Bytes > 0
-	exceedsResult := need.Surplus(need.Result).Bytes > 0
+	exceedsResult := need.Surplus(need.Expected()).Bytes > 0
 	return (isOpen || exceedsResult) && !k.IsMisfit(need.Size)
 }
 

@@ -91,7 +91,7 @@ func capOf(boundary proto.Bytes) proto.Bytes {
 // findSurplus returns by how much a size's runs exceed its result. Without one, they are held against its piece, raised
 // to the needs of its other sizes.
 func (g *Group) findSurplus(known facts.Need, needs []need) facts.Peak {
-	expected := known.Result
+	expected := known.Expected()
 	for _, c := range g.Set {
 		if !known.HasResult && c.Target == proto.TargetCap && c.Domain.Contains(known.SeqLen, known.Batch) {
 			others := lists.Keep(needs, func(n need) bool { return !n.isOfHighRun })

@@ -52,7 +52,7 @@ func findExcessAround(q *boundary.Query, f boundary.Finding) (most facts.Peak) {
 // FindSurplus returns by how much the runs of a size exceed its result or, if it has none yet, what the job's other
 // sizes predict for it.
 func FindSurplus(finder *boundary.Finder, need facts.Need) facts.Peak {
-	expected := need.Result
+	expected := need.Expected()
 	if !need.HasResult {
 		expected = finder.Models.BoundaryAt(need.Size)
 		if expected == 0 {
