@@ -10,6 +10,14 @@ permissions:
 
 jobs:
   nightly:
+    name: ${{ matrix.name }}
+    strategy:
+      fail-fast: false
+      # Together these are all stages of .ci/nightly. One after another, they would come close to the time limit.
+      matrix:
+        include:
+          - {name: tests, stages: tests}
+          - {name: others, stages: apidiff wheel systemd images properties fuzz openapi chaos race vulncheck}
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
@@ -21,4 +29,8 @@ jobs:
           persist-credentials: false
           fetch-depth: 0 # .ci/apidiff compares with earlier releases
       - uses: ./.github/actions/setup
-      - run: make nightly FUZZTIME=60s
+        with:
+          cache: nightly-${{ matrix.name }}
+      - run: apt-get -qy install maven # .ci/workflow-tools fetches Nextflow with it
+        if: matrix.name == 'tests'
+      - run: make nightly FUZZTIME=60s STAGES='${{ matrix.stages }}'
