@@ -12,5 +12,6 @@
 //	properties_test.go  what must hold
 //	finding_test.go     what must hold of the list of sweeps that are out of date or miss a GPU
 //
-// Other files tell fixed stories that the oracle judges, such as a year of twenty teams.
+// TestOracleWithShortHistories plays only those in which torch changes under two matrices. Other files tell fixed
+// stories that the oracle judges, such as a year of twenty teams.
 package oracle

@@ -8,3 +8,8 @@ import "testing"
 func TestOracleWithMoreHistories(t *testing.T) {
 	playOracle(t, *firstHistory+quickOracleHistories, 50)
 }
+
+// TestOracleWithMoreShortHistories goes on where TestOracleWithShortHistories ends.
+func TestOracleWithMoreShortHistories(t *testing.T) {
+	playScripts(t, drawShortScript, *firstHistory+quickOracleHistories, 20)
+}

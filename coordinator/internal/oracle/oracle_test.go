@@ -56,6 +56,8 @@ type action struct {
 	changesJob bool
 	// keepsTrust says that no answer may lose its trust by it.
 	keepsTrust bool
+	// isNewTeam says that it only adds a sweep, so that no answer may lose its trust even while that runs.
+	isNewTeam bool
 	// do takes the step, and says in plain words what it did. It returns "" if there was nothing to do.
 	do func(*oracle) string
 }
@@ -100,6 +102,8 @@ type oracle struct {
 	// isUnannounced says that a GPU or a watched file has changed, and that the leader has not heard of it yet.
 	isUnannounced bool
 	isAtRest      bool
+	// undisturbed are the answers that must stay trusted after every command.
+	undisturbed lastingTrust
 	verdicts
 	// rejected is the first fault. It is kept, because the leader catches a panic in its background work.
 	rejected rejection
@@ -177,10 +181,15 @@ func (o *oracle) take(step scriptStep) {
 	if step.action.keepsTrust && step.work == untilAtRest {
 		trusted = o.listLastingTrust()
 	}
+	// The runs of a new sweep may show a jump, and so contradict an answer.
+	if isSmooth := o.Toy.Jump == (toyfleet.Jump{}); step.action.isNewTeam && isSmooth {
+		o.undisturbed = o.listLastingTrust()
+	}
 	o.isAtRest = false
 	o.tell(step.action.do(o))
 	o.checkSafety(thoroughly)
 	o.work(step.work)
+	o.undisturbed = lastingTrust{}
 	o.checkTrustLasts(trusted)
 }
 
@@ -221,6 +230,7 @@ func (o *oracle) followCommand(command registry.Command, before registry.View) {
 	o.followTruth(command, before)
 	if command.Issue == nil {
 		o.checkSafety(briefly)
+		o.checkTrustLasts(o.undisturbed)
 	}
 }
 
@@ -245,11 +255,13 @@ func TestOracle(t *testing.T) {
 	playOracle(t, *firstHistory, max(quickOracleHistories, *historyCount))
 }
 
-func playOracle(t *testing.T, first, count uint64) {
+func playOracle(t *testing.T, first, count uint64) { playScripts(t, drawScript, first, count) }
+
+func playScripts(t *testing.T, draw func(seed uint64) script, first, count uint64) {
 	t.Parallel()
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			s := drawScript(seed)
+			s := draw(seed)
 			found := s.play(t)
 			t.Logf("%+v", found.verdicts)
 			if found.fault == "" && found.judged == 0 {

@@ -19,13 +19,18 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-var submitNew = &action{operation: "submit", weight: 14, keepsTrust: true, do: (*oracle).submitNew}
+var (
+	submitNew   = &action{operation: "submit", weight: 14, keepsTrust: true, isNewTeam: true, do: (*oracle).submitNew}
+	submitAgain = &action{operation: "submit", weight: 10, keepsTrust: true, do: (*oracle).submitAgain}
+
+	remeasureOutdated = &action{operation: "submit", weight: 3, keepsTrust: true, do: (*oracle).remeasureOutdated}
+)
 
 // operatorActions has every write operation of the API.
 var operatorActions = []*action{
 	submitNew,
-	{operation: "submit", weight: 10, keepsTrust: true, do: (*oracle).submitAgain},
-	{operation: "submit", weight: 3, keepsTrust: true, do: (*oracle).remeasureOutdated},
+	submitAgain,
+	remeasureOutdated,
 	{operation: "submit", weight: 1, keepsTrust: true, do: (*oracle).replacePolicy},
 	{operation: "cancel", weight: 4, do: (*oracle).cancelOne},
 	{operation: "repeat", weight: 1, keepsTrust: true, do: (*oracle).repeatCells},

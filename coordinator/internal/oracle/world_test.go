@@ -11,6 +11,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+var changeTorch = &action{weight: 3, do: (*oracle).changeTorch}
+
 // worldActions are the changes that no command makes.
 var worldActions = []*action{
 	{weight: 10, changesJob: true, do: (*oracle).changeWeights},
@@ -21,7 +23,7 @@ var worldActions = []*action{
 	{weight: 1, do: (*oracle).changeWeightsMeter},
 	{weight: 2, do: (*oracle).editScript},
 	{weight: 5, do: (*oracle).changeDriver},
-	{weight: 3, do: (*oracle).changeTorch},
+	changeTorch,
 	{weight: 2, do: (*oracle).changeContext},
 	{weight: 1, do: (*oracle).addSecondModel},
 	{weight: 1, do: (*oracle).addOddGPU},
