@@ -22,7 +22,6 @@ type census struct {
 	// lengths and batches are of the recorded and the open points, the other two of
 	// the recorded.
 	lengths, batches, recordedLengths multiset[int]
-	stacks                            multiset[[2]string]
 	// estimated is whether the workload's model may be an estimate.
 	estimated bool
 	// checking is how many points are about to be recorded by a check run, or again.
@@ -49,7 +48,6 @@ func (c *census) count(pt *point, by int) {
 	case pt.donor != nil:
 		c.recorded.keep(pt, by > 0)
 		c.recordedLengths.add(pt.cell.SeqLen, by)
-		c.stacks.add(pt.stack, by)
 	case pt.waits:
 		c.open.keep(pt, by > 0)
 		c.uncovered.keep(pt, by > 0 && !pt.covered)

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 
@@ -34,8 +33,9 @@ type family struct {
 	points    map[[2]int]*point // by length and batch
 	// stored is the registry's program. program is the same, or nil if a recording that it was made from is gone.
 	stored, program *registry.Program
-	// traces counts the recordings of the family's cells.
+	// traces counts the recordings of the family's cells and guests.
 	traces multiset[proto.Digest]
+	versions
 	census
 	// changed are the points that arrange has to read again.
 	changed pending[*point]
@@ -63,11 +63,11 @@ func mayEstimate(w proto.Workload) bool { return !esmfold.TraitsOf(w.Name).Exact
 
 // familyKeysOf returns those of the family that a cell is planned with. An estimate is one model for all batch sizes,
 // which covers those between 1 and the next that was swept, so it has a second key.
-func familyKeysOf(rec *registry.Record) (key, also registry.FamilyKey) {
-	if !mayEstimate(rec.Cell.Workload) {
-		return registry.FamilyOf(rec.Key.Origin, rec.Cell), registry.FamilyKey{}
+func familyKeysOf(origin proto.Origin, c proto.Cell) (key, also registry.FamilyKey) {
+	if !mayEstimate(c.Workload) {
+		return registry.FamilyOf(origin, c), registry.FamilyKey{}
 	}
-	both := registry.FamiliesOf(rec.Key.Origin, rec.Cell)
+	both := registry.FamiliesOf(origin, c)
 	return both[1], both[0]
 }
 
@@ -76,14 +76,19 @@ func newFamily(key registry.FamilyKey, chunkSize int, program *registry.Program)
 		census: newCensus()}
 }
 
-// join puts a cell into its point.
-func (f *family) join(m *memo, c proto.Cell) {
-	f.estimated = mayEstimate(c.Workload)
+// pointOf returns the one with a cell's size, which it adds if need be.
+func (f *family) pointOf(c proto.Cell) *point {
 	at := [2]int{c.SeqLen, c.Batch}
 	if f.points[at] == nil {
 		f.points[at] = &point{family: f, cell: new(c)}
 	}
-	m.point = f.points[at]
+	return f.points[at]
+}
+
+// join puts a cell into its point.
+func (f *family) join(m *memo, c proto.Cell) {
+	f.hasCells = true
+	m.point = f.pointOf(c)
 	m.point.members = append(m.point.members, m)
 }
 
@@ -138,7 +143,7 @@ func (f *family) choose() {
 	p := f.program
 	inputs := f.fewInputs()
 	recorded, open, uncovered := f.recorded.len(), f.open.len(), f.uncovered.len()
-	f.rule, f.picked, f.build = rule{trusted: len(f.stacks) <= 1}, nil, nil
+	f.rule, f.picked, f.build = rule{trusted: f.hasOneVersion()}, nil, nil
 	if recorded > 0 {
 		f.rule.card = f.recorded.last().donor.traits.card
 	}
@@ -162,16 +167,15 @@ func (f *family) choose() {
 		f.picked = f.pickNext()
 	}
 	wanted := uncovered > 0 && !f.rule.everyOpen && !f.rule.everyUncovered && len(f.picked) == 0
+	hasAllRecordings := open == 0 && f.checking == 0 && !f.awaitsGuests()
 	switch {
 	case wanted:
 		f.build = f.newBuild(inputs, f.estimated)
-	case open == 0 && f.checking == 0 && f.rule.trusted:
+	case hasAllRecordings && f.keepsModel():
 		f.build = f.finalBuild(inputs)
-	case open == 0 && f.checking == 0 && f.estimated:
-		f.build = f.newestStackBuild()
-	}
-	if f.build == nil && open == 0 && f.checking == 0 && recorded > 0 && p != f.stored {
-		f.build = f.replacingBuild()
+		if hasLostInputs := p != f.stored; f.build == nil && hasLostInputs && recorded > 0 {
+			f.build = f.replacingBuild(inputs)
+		}
 	}
 	f.rule.building = f.build != nil
 }
@@ -209,35 +213,18 @@ func (f *family) finalBuild(few []Input) *Build {
 	return nil
 }
 
-// listNewestStack returns the points that were recorded with the same CUDA and torch as the last one.
-func (f *family) listNewestStack() []*point {
-	points := slices.Collect(f.recorded.all)
-	newest := slices.MaxFunc(points, func(a, b *point) int { return cmp.Compare(a.donor.traits.index, b.donor.traits.index) })
-	return slices.DeleteFunc(points, func(pt *point) bool { return pt.stack != newest.stack })
-}
-
-// newestStackBuild is finalBuild for an estimate whose recordings come from several versions of torch.
-func (f *family) newestStackBuild() *Build {
-	inputs := spreadInputs(slices.Values(f.listNewestStack()))
-	if len(inputs) < fewestCells || f.program.MadeFrom(digestsOf(inputs)) {
-		return nil
-	}
-	return f.newBuild(inputs, true)
-}
-
-// replacingBuild returns a build from whatever the newest CUDA and torch have recorded. Even if that gives no model, it
-// replaces the one whose recordings are gone.
-func (f *family) replacingBuild() *Build {
-	points := f.listNewestStack()
+// replacingBuild returns a build from whatever is recorded. Even if that gives no model, it replaces the one whose
+// recordings are gone.
+func (f *family) replacingBuild(few []Input) *Build {
 	if f.estimated {
-		return f.newBuild(spreadInputs(slices.Values(points)), true)
+		return f.newBuild(spreadInputs(f.recorded.all), true)
 	}
-	return f.newBuild(spreadPoints(len(points), mostInputs, func(i int) *point { return points[i] }), false)
+	return f.newBuild(few, false)
 }
 
 // isChanging reports whether the family's memory model is about to be built, or waits for recordings.
 func (f *family) isChanging() bool {
-	return f.build != nil || f.checking > 0 || f.waitsForEstimate()
+	return f.build != nil || f.checking > 0 || f.waitsForEstimate() || f.awaitsGuests()
 }
 
 // waitsForEstimate reports whether an estimate is going to be built once all open points are recorded.

@@ -61,9 +61,10 @@ type group struct {
 	fit       Fit
 	cohort    *cohort
 	committed *registry.CoefficientSet
-	// families are those of batch 1 and of larger batches, and models the digests of their usable memory models.
-	families [2]registry.FamilyKey
-	models   [2]proto.Digest
+	// families are those of its cells at batch 1 and at larger batches, and named those that name its version of
+	// torch. models are the digests of the usable memory models.
+	families, named [2]registry.FamilyKey
+	models          [2]proto.Digest
 	// bounded is how many different lengths and batches have a boundary.
 	bounded  int
 	outdated bool
@@ -253,7 +254,7 @@ func wasAnyStoppedOrResumed(before, now map[proto.MatrixID]*registry.Sweep) bool
 
 func (g *group) findModels(v registry.View) (digests [2]proto.Digest) {
 	for i, key := range g.families {
-		if p := v.Programs[key]; p.Usable() {
+		if p := cmp.Or(v.Programs[g.named[i]], v.Programs[key]); p.Usable() {
 			digests[i] = p.Digest
 		}
 	}

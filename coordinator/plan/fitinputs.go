@@ -20,7 +20,11 @@ func (g *group) compareWith(v registry.View) {
 			return cmp.Or(a.Cell.SeqLen-b.Cell.SeqLen, a.Cell.Batch-b.Cell.Batch, cmp.Compare(a.Key.Cell, b.Key.Cell))
 		})
 	}
-	g.families = registry.FamiliesOf(g.fit.Key.Origin, g.fit.Records[0].Cell)
+	like := g.fit.Records[0].Cell
+	g.families = registry.FamiliesOf(g.fit.Key.Origin, like)
+	like.CUDA = g.fit.Group.CUDA
+	like.Torch = g.fit.Group.Torch
+	g.named = registry.FamiliesOf(g.fit.Key.Origin, like)
 	g.models = g.findModels(v)
 	g.fit.Programs = lists.AddNew(nil, g.models[:]...)
 	servesOthers := g.chooseSponsor(v.Sweeps)

@@ -17,7 +17,8 @@ type outdated struct {
 	cohorts []*cohort
 	// cells counts the outdated cells by the torch that they ran under. It is "" if they were only predicted.
 	cells multiset[string]
-	// named counts them and the void check runs by the torch that their matrix names, as a family does.
+	// named counts them and the void check runs in each family that has them: by the torch that their matrix names, and
+	// by the one that they ran under.
 	named multiset[string]
 	void  map[registry.Key]*registry.Record
 }
@@ -75,6 +76,7 @@ func (o *outdated) count(increases registry.Increases, rec *registry.Record, by 
 	}
 	if isOutdated || isVoid {
 		o.named.add(rec.Cell.Torch, by)
+		o.named.add(rec.InForce().Group().Torch, by)
 	}
 	delete(o.void, rec.Key)
 	if isVoid && by > 0 {

@@ -75,10 +75,7 @@ func (p *Planner) Plan(v registry.View) (a Agenda) {
 	p.samples.forgetRemoved(v.Sweeps)
 	p.fits.update(v)
 	p.repeats.update(v.Sweeps, p.cells)
-	for f := range p.unarranged.take() {
-		a.Examined += f.arrange(&p.undecided)
-		p.building.keep(f, f.build != nil)
-	}
+	a.Examined += p.arrangeFamilies()
 	for m := range p.undecided.take() {
 		a.Examined++
 		at := m.place
@@ -113,7 +110,7 @@ func (p *Planner) eachFit(yield func(Fit) bool) {
 
 func (p *Planner) waitsForModel(g *group) bool {
 	changing := func(key registry.FamilyKey) bool { return p.families[key] != nil && p.families[key].isChanging() }
-	return slices.ContainsFunc(g.families[:], changing)
+	return slices.ContainsFunc(g.families[:], changing) || slices.ContainsFunc(g.named[:], changing)
 }
 
 func (p *Planner) reset(increases registry.Increases) {
@@ -141,9 +138,9 @@ func (p *Planner) seeRecords(records registry.Records) bool {
 		p.fits.see(m.cohort, before, rec)
 		p.undecided.add(m)
 		if next := traitsOf(rec); before == nil || next != m.traits {
-			m.point.family.traces.add(m.traits.trace.Digest, -1)
-			m.point.family.traces.add(next.trace.Digest, 1)
+			p.countRecording(m, -1)
 			m.traits = next
+			p.countRecording(m, 1)
 			m.point.family.changed.add(m.point)
 			p.unarranged.add(m.point.family)
 		}
@@ -180,11 +177,18 @@ func (p *Planner) seePrograms(programs map[registry.FamilyKey]*registry.Program)
 func (p *Planner) join(rec *registry.Record) *memo {
 	m := &memo{key: rec.Key, settings: proto.EnvString(rec.Cell.AllocatorEnv()), cohort: p.fits.cohortOf(rec)}
 	p.cells[rec.Key] = m
-	key, also := familyKeysOf(rec)
-	if p.families[key] == nil {
-		p.families[key] = newFamily(key, rec.Cell.ChunkSize, p.programs[key])
-		p.families[key].also = also
-	}
-	p.families[key].join(m, rec.Cell)
+	p.familyOf(rec.Key.Origin, rec.Cell).join(m, rec.Cell)
 	return m
+}
+
+// familyOf returns the one that a cell is planned with, which it adds if need be.
+func (p *Planner) familyOf(origin proto.Origin, c proto.Cell) *family {
+	key, also := familyKeysOf(origin, c)
+	if p.families[key] == nil {
+		f := newFamily(key, c.ChunkSize, p.programs[key])
+		f.also = also
+		f.estimated = mayEstimate(c.Workload)
+		p.families[key] = f
+	}
+	return p.families[key]
 }

@@ -14,11 +14,11 @@ type point struct {
 	family  *family
 	cell    *proto.Cell // of any member: length, batch and chunk size
 	members []*memo
-	// donor is the member whose recording stands for the point, the first that
-	// was made with the newest one's CUDA and torch; nil without one. recorder is who is to make one.
+	// guests are cells that name no version of torch, and were recorded here under the family's.
+	guests []*memo
+	// donor is the cell whose recording stands for the point, the first that was made; nil without one. A guest is
+	// one only if no member needs a recording. recorder is who is to make one.
 	donor, recorder *memo
-	// stack is the donor's CUDA and torch.
-	stack [2]string
 	// waits: a member needs a recording. covered: the family's program may be asked
 	// for the point; one that has refused any cell of it is not asked again.
 	waits, covered bool
@@ -58,8 +58,9 @@ type source struct {
 
 // read takes what the members show.
 func (pt *point) read(program *registry.Program) {
-	*pt = point{family: pt.family, cell: pt.cell, members: pt.members, covered: program.Covers(*pt.cell)}
-	pt.chooseDonor()
+	*pt = point{family: pt.family, cell: pt.cell, members: pt.members, guests: pt.guests}
+	pt.covered = program.Covers(*pt.cell)
+	pt.donor = findFirstRecorded(pt.members)
 	for _, m := range pt.members {
 		if m.traits.able && (pt.recorder == nil || byRank(m, pt.recorder) < 0) {
 			pt.recorder = m
@@ -71,21 +72,19 @@ func (pt *point) read(program *registry.Program) {
 		pt.swept = pt.swept || !m.traits.isCheck
 		pt.covered = pt.covered && m.traits.refusedBy != program.Digest
 	}
+	if pt.donor == nil && !pt.waits {
+		pt.donor = findFirstRecorded(pt.guests)
+	}
 }
 
-func (pt *point) chooseDonor() {
-	stackOf := func(m *memo) [2]string { return [2]string{m.traits.cuda, m.traits.torch} }
-	for _, m := range pt.members {
-		if m.traits.trace.Digest != "" && (pt.donor == nil || m.traits.index > pt.donor.traits.index) {
-			pt.donor = m
-			pt.stack = stackOf(m)
+// findFirstRecorded returns the cell with the oldest recording, or nil.
+func findFirstRecorded(cells []*memo) (first *memo) {
+	for _, m := range cells {
+		if m.traits.trace.Digest != "" && (first == nil || m.traits.index < first.traits.index) {
+			first = m
 		}
 	}
-	for _, m := range pt.members {
-		if m.traits.trace.Digest != "" && stackOf(m) == pt.stack && m.traits.index < pt.donor.traits.index {
-			pt.donor = m
-		}
-	}
+	return first
 }
 
 // open reports whether cells wait for a recording that the point has not.
@@ -99,10 +98,12 @@ func (pt *point) assign(moved *pending[*memo]) {
 		next := place{record: !m.traits.shares || record && m == pt.recorder}
 		switch {
 		case !m.traits.waits:
+		case !f.rule.trusted: // nothing says which version the cell would run under
+			next.record = true
 		case pt.donor != nil:
 			next.source = source{trace: pt.donor.traits.trace, donor: pt.donor}
 			next.card = pt.donor.traits.card
-		case f.rule.trusted && pt.covered:
+		case pt.covered:
 			next.source = source{program: f.program.Digest, hasJumps: !f.program.Jumps.IsZero()}
 			next.card = f.rule.card
 		}

@@ -50,7 +50,7 @@ func countHeldBack(v registry.View, sweep *registry.Sweep) (recordings int) {
 		return r.State() == proto.CellPending || r.Recording() != nil || traitsOf(r).out
 	}
 	familyOf := func(r *registry.Record) registry.FamilyKey {
-		key, _ := familyKeysOf(r)
+		key, _ := familyKeysOf(r.Key.Origin, r.Cell)
 		return key
 	}
 	for _, members := range lists.Group(lists.Keep(records, mayRecord), familyOf) {

@@ -14,16 +14,26 @@ import (
 func reference(v registry.View) (a Actions) {
 	var cells []*memo
 	families := make(map[registry.FamilyKey]*wholeFamily)
-	for _, rec := range v.Records.All() {
-		m := &memo{key: rec.Key, record: rec, traits: traitsOf(rec), settings: proto.EnvString(rec.Cell.AllocatorEnv())}
-		key, also := registry.FamilyOf(rec.Key.Origin, rec.Cell), registry.FamilyKey{}
-		if both := registry.FamiliesOf(rec.Key.Origin, rec.Cell); mayEstimate(rec.Cell.Workload) {
-			also, key = both[0], both[1]
-		}
+	familyOf := func(origin proto.Origin, c proto.Cell) *wholeFamily {
+		key, also := familyKeysOf(origin, c)
 		if families[key] == nil {
 			families[key] = &wholeFamily{key: key, also: also, program: v.Programs[key]}
 		}
-		cells, families[key].members = append(cells, m), append(families[key].members, m)
+		return families[key]
+	}
+	for _, rec := range v.Records.All() {
+		m := &memo{key: rec.Key, record: rec, traits: traitsOf(rec), settings: proto.EnvString(rec.Cell.AllocatorEnv())}
+		own := familyOf(rec.Key.Origin, rec.Cell)
+		cells = append(cells, m)
+		own.members = append(own.members, m)
+		if m.traits.trace.Digest != "" {
+			named := rec.Cell
+			named.CUDA = m.traits.cuda
+			named.Torch = m.traits.torch
+			host := familyOf(rec.Key.Origin, named)
+			host.guests = append(host.guests, m)
+			host.guestsFrom = own
+		}
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(families), registry.FamilyKey.Compare) {
 		if families[key].arrange(); families[key].build != nil {
@@ -48,12 +58,27 @@ type wholeFamily struct {
 	members   []*memo
 	program   *registry.Program
 	build     *Build
+	// guests were recorded under the torch that the family names. They are members of guestsFrom.
+	guests     []*memo
+	guestsFrom *wholeFamily
+}
+
+// mayBuild reports whether a family without cells of its own is to build a model from its guests now.
+func (f *wholeFamily) mayBuild() bool {
+	other := f.guestsFrom
+	if len(f.members) > 0 {
+		return true
+	}
+	isRecording := slices.ContainsFunc(other.members, func(m *memo) bool { return m.traits.isCheck && m.traits.able })
+	isOpen := slices.ContainsFunc(other.points(), (*point).open)
+	awaitsEstimate := isOpen && mayEstimate(other.members[0].record.Cell.Workload)
+	return !oneStack(other.members) && !isRecording && !awaitsEstimate
 }
 
 func (f *wholeFamily) arrange() {
 	points := f.points()
 	var recorded, open, uncovered []*point
-	swept, checking, estimated := 0, false, mayEstimate(f.members[0].record.Cell.Workload)
+	swept, checking, estimated := 0, false, mayEstimate(points[0].cell.Workload)
 	for _, pt := range points {
 		if slices.ContainsFunc(pt.members, func(m *memo) bool { return !m.traits.isCheck }) {
 			swept++
@@ -77,7 +102,7 @@ func (f *wholeFamily) arrange() {
 		fresh.count(pt, 1)
 	}
 	few := len(recorded)+len(open) <= mostInputs
-	p, trusted := f.program, oneStack(recorded)
+	p, trusted := f.program, oneStack(f.members)
 	var record []*point
 	f.build = nil
 	switch {
@@ -94,7 +119,7 @@ func (f *wholeFamily) arrange() {
 		record = fresh.pickNext()
 	}
 	wanted := len(open) > 0 && len(record) == 0 && (p == nil || len(uncovered) > 0)
-	finished := len(open) == 0 && !checking && trusted
+	finished := len(open) == 0 && !checking && trusted && f.mayBuild()
 	asked := finished && unbuilt(p, digestsOf(inputs)) && lengthsOf(recorded) >= designLengths
 	asked = asked && !p.MadeFrom(digestsOf(spreadInputs(slices.Values(recorded))))
 	if finished && (estimated || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore)) {
@@ -115,7 +140,11 @@ func (f *wholeFamily) points() []*point {
 	type at struct{ seqLen, batch int }
 	known := make(map[at]*point)
 	var points []*point
-	for _, m := range f.members {
+	members := f.members
+	if len(members) == 0 {
+		members = f.guests
+	}
+	for _, m := range members {
 		c := m.record.Cell
 		pt := known[at{c.SeqLen, c.Batch}]
 		if pt == nil {
@@ -123,11 +152,15 @@ func (f *wholeFamily) points() []*point {
 			known[at{c.SeqLen, c.Batch}] = pt
 			points = append(points, pt)
 		}
-		pt.members = append(pt.members, m)
+		if len(f.members) == 0 {
+			pt.guests = append(pt.guests, m)
+		} else {
+			pt.members = append(pt.members, m)
+		}
 	}
 	for _, pt := range points {
 		slices.SortFunc(pt.members, byRank)
-		pt.donor = findDonor(pt.members)
+		pt.donor = findDonor(slices.Concat(pt.members, pt.guests))
 		for _, m := range pt.members {
 			if m.traits.able && pt.recorder == nil {
 				pt.recorder = m
@@ -152,15 +185,16 @@ func (f *wholeFamily) covers(pt *point) bool {
 
 // assign gives each member of a point its place.
 func (f *wholeFamily) assign(pt *point, record, trusted bool, on card) {
-	covered := trusted && f.covers(pt)
 	for _, m := range pt.members {
 		next := place{record: !m.traits.shares || record && m == pt.recorder}
 		switch {
 		case !m.traits.waits:
+		case !trusted:
+			next.record = true
 		case pt.donor != nil:
 			next.source = source{trace: pt.donor.traits.trace, donor: pt.donor}
 			next.card = pt.donor.traits.card
-		case covered:
+		case f.covers(pt):
 			next.source = source{program: f.program.Digest, hasJumps: !f.program.Jumps.IsZero()}
 			next.card = on
 		}
@@ -191,13 +225,14 @@ func lengthsOf(points []*point) int {
 
 // oneStack reports whether all recordings were made with the same CUDA and
 // torch. The versions are known only once something ran.
-func oneStack(recorded []*point) bool {
-	for _, pt := range recorded {
-		if a, b := pt.donor.traits, recorded[0].donor.traits; a.cuda != b.cuda || a.torch != b.torch {
-			return false
+func oneStack(members []*memo) bool {
+	stacks := map[[2]string]bool{}
+	for _, m := range members {
+		if m.traits.trace.Digest != "" {
+			stacks[[2]string{m.traits.cuda, m.traits.torch}] = true
 		}
 	}
-	return true
+	return len(stacks) <= 1
 }
 
 // lastCard is the card of the most expensive recording.
@@ -234,15 +269,9 @@ func allRepeats(v registry.View) []registry.IssueRequest {
 	return out
 }
 
-// findDonor returns the first recording that has the CUDA and torch of the last, or nil.
+// findDonor returns the first recording, or nil.
 func findDonor(members []*memo) *memo {
 	recorded := slices.DeleteFunc(slices.Clone(members), func(m *memo) bool { return m.traits.trace.Digest == "" })
 	slices.SortFunc(recorded, func(a, b *memo) int { return int(a.traits.index) - int(b.traits.index) })
-	for _, m := range recorded {
-		last := recorded[len(recorded)-1].traits
-		if m.traits.cuda == last.cuda && m.traits.torch == last.torch {
-			return m
-		}
-	}
-	return nil
+	return cmp.Or(recorded...)
 }

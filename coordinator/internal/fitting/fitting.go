@@ -167,7 +167,7 @@ func (f *Fit) describeModel(formula envelope.Formula) proto.LimitModel {
 	model := proto.LimitModel{
 		Margins:   formula.Margins,
 		Inputs:    f.Inputs,
-		Programs:  f.Programs,
+		Programs:  f.answers.ListModelDigests(),
 		MissShare: formula.MissShare,
 		Draft:     formula.Draft,
 	}

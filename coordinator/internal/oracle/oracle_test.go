@@ -219,6 +219,7 @@ func (o *oracle) comeToRest() {
 	o.expectSpotCheck()
 	o.checkSafety(thoroughly)
 	o.checkFinding()
+	o.checkModelsAreTested()
 	o.pullFormula()
 }
 

@@ -277,6 +277,18 @@ func (o *oracle) listLastingTrust() (trusted lastingTrust) {
 	return trusted
 }
 
+// checkModelsAreTested checks property 12.
+func (o *oracle) checkModelsAreTested() {
+	for _, m := range o.matrices {
+		for _, q := range o.listQuestions(m) {
+			a, err := o.openAdviser().Recommend(q.asQuota())
+			if err == nil && awaitsTestOfModel(a) {
+				o.reject(12, "%v is raised to its formula, for torch %s", q, a.Torch)
+			}
+		}
+	}
+}
+
 // hasAllRun reports whether the job has run at every size of a domain.
 func (o *oracle) hasAllRun(d proto.Domain) bool {
 	ran := map[facts.Size]bool{}

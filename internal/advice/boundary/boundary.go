@@ -22,9 +22,7 @@ import (
 type source func(*Query) Finding
 
 // sources are tried in this order.
-var sources = []source{
-	tested, prediction, recording, model, otherKind, neighbours, storedFormula, fittedCurve, predictionOfOtherTorch,
-}
+var sources = []source{tested, prediction, recording, model, otherKind, neighbours, storedFormula, fittedCurve}
 
 // Find returns the boundary of a query's size. The error is a *answer.Refusal.
 func Find(q *Query) (Finding, error) {

@@ -57,27 +57,10 @@ func predictForOtherTorch(q *Query, cell *facts.Fact, tested string) Finding {
 
 // prediction returns the stored prediction for exactly this size and these settings.
 func prediction(q *Query) Finding {
-	cell := q.findCell(q.Kind, hasPrediction)
-	if cell == nil || q.findOtherTorch(cell) != "" {
+	cell := q.findCell(q.Kind, func(f *facts.Fact) bool { return f.Predicted().Boundary.Boundary > 0 })
+	if cell == nil || q.mayBeOfOtherTorch(cell) {
 		return Finding{}
 	}
-	return q.usePredictionOf(cell)
-}
-
-// predictionOfOtherTorch returns one that may come from the recordings of another torch, and attributes it to that.
-func predictionOfOtherTorch(q *Query) Finding {
-	cell := q.findCell(q.Kind, hasPrediction)
-	if cell == nil || q.findOtherTorch(cell) == "" {
-		return Finding{}
-	}
-	f := q.usePredictionOf(cell)
-	f.Torch = q.findOtherTorch(cell)
-	return f
-}
-
-func hasPrediction(cell *facts.Fact) bool { return cell.Predicted().Boundary.Boundary > 0 }
-
-func (q *Query) usePredictionOf(cell *facts.Fact) Finding {
 	p := cell.Predicted()
 	isFromOtherSizes := cell.PredictedFrom() != proto.FromRecording
 	isRecordedSince := cell.PredictedFrom() == proto.FromProgram && q.AllHere.Any(q.isRecordedAlike)
@@ -100,20 +83,12 @@ func (q *Query) usePredictionOf(cell *facts.Fact) Finding {
 	return f
 }
 
-// findOtherTorch returns another torch from whose recordings an unfinished cell may have been predicted, or "". Its
-// prediction does not name them, and a test run that was refused confirms nothing. The later sources replay the same
-// recordings, and know their torch.
-func (q *Query) findOtherTorch(cell *facts.Fact) string {
+// mayBeOfOtherTorch reports whether a cell was predicted from the recordings of others, and those have several versions
+// of torch. Its prediction does not say which. The later sources replay the same recordings, and know their torch.
+func (q *Query) mayBeOfOtherTorch(cell *facts.Fact) bool {
 	from := cell.PredictedFrom()
 	isBorrowed := from == proto.FromSettings || from == proto.FromProgram
-	if !isBorrowed || cell.Result != nil {
-		return ""
-	}
-	isOfOtherTorch := func(t *facts.Traits) bool { return t.IsRecorded && t.Torch != "" && !q.UsesTorch(t.Torch) }
-	if other := q.Cells.Find(facts.Filter{Domain: facts.Everywhere(), Test: isOfOtherTorch}); other != nil {
-		return other.Torch
-	}
-	return ""
+	return isBorrowed && cell.Cell.Torch == "" && q.HasRecordedOtherTorch()
 }
 
 func (q *Query) isRecordedAlike(t *facts.Traits) bool { return t.IsRecorded && q.MatchesTorch(t) }

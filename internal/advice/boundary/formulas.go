@@ -53,14 +53,28 @@ func (finder *Finder) rankFormulas(target string) []Formula {
 	return found
 }
 
-// FindCapFormula returns the job's cap formula for the query's size.
+// ListCapFormulas returns the job's cap formulas for the query's size, the best first.
+func (q *Query) ListCapFormulas() []Formula {
+	hasSize := func(c Formula) bool { return c.Domain.Contains(q.SeqLen, q.Batch) }
+	return lists.Keep(q.rankFormulas(proto.TargetCap), hasSize)
+}
+
+// FindCapFormula returns the first of those.
 func (q *Query) FindCapFormula() (_ Formula, isFound bool) {
-	for _, c := range q.rankFormulas(proto.TargetCap) {
-		if c.Domain.Contains(q.SeqLen, q.Batch) {
-			return c, true
-		}
+	formulas := q.ListCapFormulas()
+	if len(formulas) == 0 {
+		return Formula{}, false
 	}
-	return Formula{}, false
+	return formulas[0], true
+}
+
+// QuotaFrom returns what a cap formula gives for the query's size, under the job's kind of quota.
+func (q *Query) QuotaFrom(c Formula) proto.Bytes {
+	quota := c.Bytes(q.SeqLen, q.Batch) + q.NoiseBeyond(c.Fit)
+	if q.LimitsProcess() {
+		quota += q.Outside.Most + sizing.OutsidePyTorch.Fixed()
+	}
+	return quota
 }
 
 // FindPeakFormula returns the job's best fitted curve: that of the whole process if its quota counts that, and
@@ -90,7 +104,7 @@ func storedFormula(q *Query) Finding {
 	f.Evidence[0].Detail = fmt.Sprintf("revision %d of the cap formula, which includes its margins",
 		c.Fit.Revision)
 	if q.LimitsProcess() {
-		f.Boundary += q.Outside.Most + sizing.OutsidePyTorch.Fixed()
+		f.Boundary = q.QuotaFrom(c)
 		f.Evidence = append(f.Evidence, q.citeOutside())
 	}
 	return f

@@ -171,7 +171,7 @@ func (q *Query) useReplay(p proto.Prediction, replayed answer.Evidence) Finding 
 	}
 	replayed.Bytes = f.Boundary
 	f.Evidence = []answer.Evidence{replayed}
-	f.Torch = q.Summary.Torch()
+	f.Torch = q.MeasuredTorch
 	f.Peak = p.PeakReserved
 	f.PeakBasis = "replayed reserved peak"
 	if !q.Options.Quick && q.Card.Usable > 0 {

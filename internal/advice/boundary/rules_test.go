@@ -85,6 +85,7 @@ func TestARefusedTestRunDoesNotConfirmAPredictionFromAnotherTorch(t *testing.T) 
 	const newTorch = "2.12.0"
 	refused := viewtest.Run{Cap: 1198, Tensors: 1100, IsOutOfMemory: true}
 	unfinished := viewtest.Cell{Length: 150, Torch: newTorch, Modelled: 1200, Runs: []viewtest.Run{refused}}
+	unfinished.NamesNoTorch = true
 	long := viewtest.Measured(200, 2000)
 	long.Torch = newTorch
 	for torch, want := range map[string]string{newTorch: "prediction 1200", viewtest.Torch: "neighbour 2000"} {

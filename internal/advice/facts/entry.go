@@ -124,7 +124,7 @@ func (e *entry) file(f *Fact, by int, move func(*Set, *Fact) *Set) {
 		}
 	case t.hasRun:
 		e.unlisted = move(e.unlisted, f)
-	case !t.isCheck && !t.isOpenCheck: // nothing is known of it
+	case !t.isCheck: // nothing is known of it
 		return
 	}
 	e.changes.add(f.Size, len(e.facts))

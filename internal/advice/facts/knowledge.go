@@ -32,6 +32,8 @@ type Knowledge struct {
 	Results, Measured *Set
 	// HasOwnTorch says that the job's torch has results with its variables.
 	HasOwnTorch bool
+	// MeasuredTorch is the version that predictions and estimates are for: the job's, or else one that stands in.
+	MeasuredTorch string
 
 	// reader is for what lies outside the table: sweeps and memory models.
 	reader Reader
@@ -66,6 +68,7 @@ func (r Reader) OpenOwn(t *Table, s Settings) *Knowledge {
 		k.Measured = cmp.Or(k.Measured, t.results[settingsKey{env, kind}])
 	}
 	k.HasOwnTorch = k.own.Overview().Any(func(t *Traits) bool { return t.HasResult && k.UsesTorch(t.Torch) })
+	k.MeasuredTorch = k.findMeasuredTorch()
 	if k.HasOwnTorch && t.hasSeveralTorches {
 		k.Summary.Outside = cmp.Or(t.Cells.Overview().Keep(k.MatchesTorch).Outside(), t.Summary.Outside)
 	}
@@ -74,6 +77,19 @@ func (r Reader) OpenOwn(t *Table, s Settings) *Knowledge {
 	k.holes = sync.OnceValue(k.findHoles)
 	k.noise = sync.OnceValue(k.findNoise)
 	return k
+}
+
+func (k *Knowledge) findMeasuredTorch() string {
+	if k.HasOwnTorch {
+		return k.FullTorch(k.Torch)
+	}
+	// The job's torch may be that of a new sweep's first runs, on which no prediction rests yet. A cell that was only
+	// predicted names none.
+	var oldest string
+	for _, torch := range k.Torches() {
+		oldest = cmp.Or(torch, oldest)
+	}
+	return cmp.Or(k.Measured.Summary().Torch(), oldest, k.Summary.Torch())
 }
 
 // Fits returns the stored formulas of the groups with the job's variables, in the order of their keys.

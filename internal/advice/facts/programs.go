@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -30,20 +29,46 @@ func (k *Knowledge) CellAt(size Size) proto.Cell {
 	}
 }
 
-// ListPrograms returns the stored memory models for a batch size: first those of matrices that named the job's
-// version of torch, and then that of the other matrices.
-func (k *Knowledge) ListPrograms(batch int) (programs []*Program) {
-	cell := k.CellAt(Size{SeqLen: 1, Batch: batch})
-	for _, stack := range append(slices.Clip(k.Stacks), Stack{}) {
-		cell.Torch = stack.Torch
-		cell.CUDA = stack.CUDA
-		p := k.findProgram(cell)
-		hasTorch := stack.Torch == "" || k.UsesTorch(stack.Torch)
-		if p != nil && hasTorch && !slices.Contains(programs, p) {
-			programs = append(programs, p)
+// FindProgram returns the stored memory model for a batch size under MeasuredTorch, or nil. That of the family which
+// names the version has all of its recordings. Without one, that of the other cells counts if it was made under it.
+func (k *Knowledge) FindProgram(batch int) *Program {
+	unnamed := k.CellAt(Size{SeqLen: 1, Batch: batch})
+	for _, stack := range k.Stacks {
+		named := unnamed
+		named.Torch = stack.Torch
+		named.CUDA = stack.CUDA
+		if stack.Torch == "" || stack.Torch != k.MeasuredTorch {
+			continue
+		}
+		if p := k.findProgram(named); p != nil {
+			return p
 		}
 	}
-	return programs
+	if p := k.findProgram(unnamed); p != nil && k.isOfMeasuredTorch(p) {
+		return p
+	}
+	return nil
+}
+
+// isOfMeasuredTorch reports whether a memory model was made from recordings under that version.
+func (k *Knowledge) isOfMeasuredTorch(p *Program) bool {
+	if !k.HasRecordedOtherTorch() {
+		return true
+	}
+	isOwn := func(t *Traits) bool { return t.hasTrace && t.Torch == k.MeasuredTorch }
+	for f := range k.Cells.Select(Filter{Domain: Everywhere(), Test: isOwn}) {
+		if _, isInput := slices.BinarySearch(p.Inputs, f.Recording.Trace); isInput {
+			return true
+		}
+	}
+	return false
+}
+
+// HasRecordedOtherTorch reports whether a cell was recorded under another version than MeasuredTorch.
+func (k *Knowledge) HasRecordedOtherTorch() bool {
+	return k.Cells.Overview().Any(func(t *Traits) bool {
+		return t.IsRecorded && t.Torch != "" && t.Torch != k.MeasuredTorch
+	})
 }
 
 // findProgram returns that of a cell's family, or nil. One that serves all batch sizes is stored twice, and is stale
@@ -77,32 +102,20 @@ func (k *Knowledge) Jumps() jumps.Map {
 	return jumps.Map{}
 }
 
-// FindProgramWithJumps returns a job's memory model if it has any, or else nil. It serves all batch sizes. There are
-// several models if some matrices name the version of torch. Check runs go into only one of them, and could never
-// narrow the gaps of another, so it is the one that was stored last.
+// FindProgramWithJumps returns a job's memory model if it has any, or else nil. It serves all batch sizes.
 func (k *Knowledge) FindProgramWithJumps() *Program {
-	hasJumps := func(p *Program) bool { return p.Usable() && !p.Jumps.IsZero() }
-	programs := k.ListPrograms(1)
-	if k.isUnnamedOfOtherTorch() {
-		unnamed := k.findProgram(k.CellAt(Size{SeqLen: 1, Batch: 1}))
-		isNamed := func(p *Program) bool { return p != unnamed && p.Usable() }
-		if slices.ContainsFunc(programs, isNamed) {
-			programs = lists.Keep(programs, isNamed)
+	if p := k.FindProgram(1); p.Usable() && !p.Jumps.IsZero() {
+		return p
+	}
+	return nil
+}
+
+// ListModelDigests returns those of the job's usable memory models, first that for single inputs.
+func (k *Knowledge) ListModelDigests() (digests []proto.Digest) {
+	for _, p := range []*Program{k.FindProgram(1), k.FindProgram(2)} {
+		if p.Usable() {
+			digests = lists.AddNew(digests, p.Digest)
 		}
 	}
-	programs = lists.Keep(programs, hasJumps)
-	if len(programs) == 0 {
-		return nil
-	}
-	return slices.MaxFunc(programs, func(a, b *Program) int { return cmp.Compare(a.Index, b.Index) })
+	return digests
 }
-
-// isUnnamedOfOtherTorch reports whether no cell that leaves the version open was recorded under the job's torch.
-func (k *Knowledge) isUnnamedOfOtherTorch() bool {
-	isUnnamed := func(t *Traits) bool { return t.IsRecorded && !t.NamesTorch && k.MatchesTorch(t) }
-	return k.HasOwnTorch && !k.Cells.Overview().Any(isUnnamed)
-}
-
-// MayHaveLostPrograms reports whether anything was ever taken out of the registry. Until then, a job that has no memory
-// model never had one.
-func (k *Knowledge) MayHaveLostPrograms() bool { return k.reader.HasRemovedSince(0) }

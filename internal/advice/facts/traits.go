@@ -19,8 +19,6 @@ type Traits struct {
 	HasResult, IsTested, IsBound, IsSwept bool
 	// IsRecorded says that the cell has a recording, and LacksBaseline that its GPU's bare context was not measured.
 	IsRecorded, LacksBaseline bool
-	// NamesTorch says that only one version may run the cell.
-	NamesTorch bool
 	// IsOnlyBisected says that a binary search found the boundary, and that no stored replay knows the caps above it.
 	IsOnlyBisected bool
 
@@ -54,9 +52,7 @@ type progress struct {
 	varies bool
 	// isCheck says that it is a finished check run.
 	isCheck, hasPassedCheck bool
-	// isOpenCheck says that it is a check run that has not finished.
-	isOpenCheck bool
-	isCancelled bool
+	isCancelled             bool
 }
 
 const torchSeparator = "\x00"
@@ -75,7 +71,6 @@ func (f *Fact) readTraits() *Traits {
 		IsSwept:       f.IsSwept(),
 		IsRecorded:    isRecorded,
 		LacksBaseline: isRecorded && f.Recording.BaselineContext == 0,
-		NamesTorch:    f.Cell.Torch != "",
 
 		IsOnlyBisected: f.State == proto.CellBisected && !isPredicted,
 
@@ -90,7 +85,6 @@ func (f *Fact) readTraits() *Traits {
 			varies:         f.Varies(),
 			isCheck:        f.Check != nil,
 			hasPassedCheck: isPassedTest && hasRun,
-			isOpenCheck:    f.record.IsCheck() && f.record.Settled == nil,
 			isCancelled:    f.State == proto.CellCancelled,
 		},
 		method:      method{f.Cell.QuotaKind, f.Cell.Step},

@@ -6,7 +6,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/test/viewtest"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // These rules are in docs/reference/answers.md, under "Which sizes runs vouch for".
@@ -79,30 +78,6 @@ func TestTestedCellsStandInForCheckRunsInADenseSweep(t *testing.T) {
 		{"none was tested", slices.Concat(recorded, between), false},
 	} {
 		if got := open(row.cells).Vouched().Covers(sizeOf(3, 1).Domain()); got != row.want {
-			t.Errorf("%s: %t", row.name, got)
-		}
-	}
-}
-
-func TestCheckRunsVouchOnlyOnceTheLastHasFinished(t *testing.T) {
-	ends := cells{measured(100, 1000), measured(400, 4000)}
-	running := viewtest.Cell{Length: 250, Tested: 2600}
-	const beforeAllRuns, afterAllRuns = 1, 100
-	for _, row := range []struct {
-		name    string
-		checks  cells
-		fitted  uint64
-		isEarly bool
-	}{
-		{"all have finished", cells{checked(350, 3500)}, afterAllRuns, false},
-		{"one is still running", cells{checked(350, 3500), running}, afterAllRuns, true},
-		{"the next fit may order another round", cells{checked(350, 3500)}, beforeAllRuns, true},
-		{"there are none", nil, beforeAllRuns, false},
-	} {
-		known := open(slices.Concat(ends, row.checks))
-		fit := &facts.Fit{LastFitted: row.fitted}
-		fit.Key.QuotaKind = proto.QuotaAllocator
-		if got := known.IsBeingTested(fit, known.Checks()); got != row.isEarly {
 			t.Errorf("%s: %t", row.name, got)
 		}
 	}

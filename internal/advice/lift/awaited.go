@@ -7,19 +7,12 @@ import (
 )
 
 // awaitsFit reports whether today's runs vouch for a piece's sizes, but not for the terms that were fitted before them.
-// Terms that were untested then may be a guess, which only the next fit corrects. Releases before 0.11.0 stored no
-// needs, and gave their verdicts by other rules, so those count only once there are jumps that the fit may not know.
+// Terms that were untested then may be a guess, which only the next fit corrects.
 func (g *Group) awaitsFit(c proto.Coefficients) bool {
-	if len(g.Needs()) == 0 {
-		return !c.Checked.Passed() && g.hasNewerJumps()
+	if !g.situation().HasTested(g.Fit, c) {
+		return true
 	}
-	return !c.Checked.Passed() || g.isBehindItsRecordings(c.Domain)
-}
-
-// hasNewerJumps reports whether a memory model with jumps was stored after the fit.
-func (g *Group) hasNewerJumps() bool {
-	p := g.situation().FindProgramWithJumps()
-	return p != nil && p.Index > g.LastFitted
+	return len(g.Needs()) > 0 && g.isBehindItsRecordings(c.Domain)
 }
 
 // isBehindItsRecordings reports whether only recordings vouch for a piece, and one that came after the fit may have

@@ -148,8 +148,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 		warnings = formulaset.Warnings(c)
 	} else {
 		warnings = models.ListDoubts(g.situation().Knowledge, g.Extend(g.vouched(), c), g.checks(), c.Domain)
-		isBeingTested := g.situation().IsBeingTested(g.Fit, g.checks()) && !g.vouched().HasAllRun(c.Domain)
-		if isBeingTested || (len(warnings) == 0 && g.awaitsFit(c)) {
+		if len(warnings) == 0 && g.awaitsFit(c) {
 			warnings = warnings.With(wording.Untested())
 		}
 	}

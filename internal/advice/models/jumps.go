@@ -34,7 +34,6 @@ func (s *Set) IsInGap(size facts.Size) bool {
 // the other, so it leaves out the sizes that may be on an unchecked side. checks are those of Knowledge.Checks.
 func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 	vouched := known.Vouched()
-	vouched.Range = limitToModel(known, checks, vouched.Range)
 	m := known.Jumps()
 	if m.IsZero() {
 		return vouched

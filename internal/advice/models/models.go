@@ -129,7 +129,7 @@ type candidate struct {
 // batches, and the built-in one for sizes up to the largest that were tried.
 func (s *Set) listCandidates() (candidates []candidate) {
 	for _, batch := range []int{1, 2} {
-		for _, p := range s.listPrograms(batch) {
+		if p := s.findProgram(batch); p != nil {
 			candidates = append(candidates, s.openProgram(p, batch))
 		}
 	}
@@ -167,17 +167,20 @@ func (s *Set) openProgram(p *facts.Program, batch int) candidate {
 	return candidate{Model: model, program: p, isForSingles: isForSingles}
 }
 
-// listPrograms returns the job's stored memory models for a batch size, if they can be loaded.
-func (s *Set) listPrograms(batch int) []*facts.Program {
+// findProgram returns the job's stored memory model for a batch size, or nil if there is none or it cannot be loaded.
+func (s *Set) findProgram(batch int) *facts.Program {
 	if s.Family == nil {
 		return nil
 	}
-	return s.known.ListPrograms(batch)
+	return s.known.FindProgram(batch)
 }
 
-// Program returns the job's first usable memory model for a batch size, or nil.
+// Program returns that model if it is usable, or else nil.
 func (s *Set) Program(batch int) *facts.Program {
-	return cmp.Or(lists.Keep(s.listPrograms(batch), (*facts.Program).Usable)...)
+	if p := s.findProgram(batch); p.Usable() {
+		return p
+	}
+	return nil
 }
 
 // trustKey is the cache key for whether a memory model agrees with some cells under one torch.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -213,8 +212,7 @@ func (s *Set) LoadForLoop(batch int) (*allocator.Family, *facts.Program, error) 
 	p := s.Program(batch)
 	if p == nil {
 		cure := "sweep four or more lengths, or record the whole job with fleetctl measure"
-		isRefused := func(p *facts.Program) bool { return p.Refused != "" && !p.NeedMore }
-		if slices.ContainsFunc(s.listPrograms(batch), isRefused) {
+		if stored := s.findProgram(batch); stored != nil && stored.Refused != "" && !stored.NeedMore {
 			cure = "fleetctl matrix status says why; record the whole job with fleetctl measure"
 		}
 		return nil, nil, answer.Refusef(answer.NotCovered, need+"%s has none at batch %d: %s", name, batch, cure)

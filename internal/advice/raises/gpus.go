@@ -42,19 +42,10 @@ func describe(in Input, situation parts.Situation, f boundary.Finding) cover.Cla
 // MeasuredTorch returns the version under which a finding's evidence was measured.
 func MeasuredTorch(finder *boundary.Finder, f boundary.Finding) string {
 	namesItsSource := citesOwnCell(f) || f.Basis == answer.BasisCoefficients
-	switch {
-	case namesItsSource && f.Torch != "":
+	if namesItsSource && f.Torch != "" {
 		return f.Torch
-	case finder.HasOwnTorch: // memory models and estimates are then held against its cells alone
-		return finder.FullTorch(finder.Torch)
 	}
-	// The job's torch may be that of a new sweep's first runs, on which no prediction rests yet. A cell that was only
-	// predicted names none.
-	var oldest string
-	for _, torch := range finder.Torches() {
-		oldest = cmp.Or(torch, oldest)
-	}
-	return cmp.Or(finder.Measured.Summary().Torch(), oldest, finder.Summary.Torch())
+	return finder.MeasuredTorch
 }
 
 func citesOwnCell(f boundary.Finding) bool { return f.CellID != "" || f.Basis == answer.BasisRecording }

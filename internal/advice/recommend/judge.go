@@ -12,7 +12,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// judge adds the warnings that a size gets unless runs vouch for it. Built-in data vouches for all that it can replay.
+// judge adds the warnings that a size gets unless runs vouch for it, and a finished fit has passed there. Built-in data
+// vouches for all that it can replay.
 func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if q.BuiltIn != nil {
 		return f
@@ -25,26 +26,21 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 		vouched = formula.Fit.Extend(vouched, *formula.Coefficients)
 	}
 	doubts := models.ListDoubts(q.Knowledge, vouched, q.Models.Checks(), q.Size.Domain())
-	if !vouched.HasRun(q.Size) && isBeingTested(q) {
-		doubts = doubts.With(wording.Untested())
+	torch := raises.MeasuredTorch(q.Finder, f)
+	if len(doubts) == 0 && !vouched.HasRun(q.Size) {
+		if tested := listTestedFormulas(q, torch); len(tested) > 0 {
+			f = coverTestedFormula(q, f, tested)
+		} else {
+			doubts = doubts.With(wording.Untested())
+		}
 	}
 	if swept, isBeyond := findSweep(q, f); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
 	}
-	if torch := raises.MeasuredTorch(q.Finder, f); torch != "" && !answer.IsVersion(torch, q.Torch) {
+	if torch != "" && !answer.IsVersion(torch, q.Torch) {
 		doubts = doubts.With(wording.StandInTorch(q.Torch, torch))
 	}
 	return f.Warn(doubts...)
-}
-
-// isBeingTested reports whether check runs may still show a jump. So may a recording that has just widened the range,
-// until the memory model has it, and a formula covers the size.
-func isBeingTested(q *boundary.Query) bool {
-	formula, hasFormula := q.FindCapFormula()
-	if !hasFormula {
-		return len(q.Models.Checks()) > 0 && len(q.Formulas()) > 0
-	}
-	return q.IsBeingTested(formula.Fit, q.Models.Checks())
 }
 
 // findSweep returns the swept sizes, and whether a finding is a prediction for a size outside them.

@@ -35,6 +35,8 @@ func MiB(amount int) proto.Bytes { return proto.Bytes(amount) * proto.MiB }
 type Cell struct {
 	Length, Batch int
 	Driver, Torch string
+	// NamesNoTorch says that only its runs have Torch.
+	NamesNoTorch bool
 	// Boundary is 0 if the cell has no result.
 	Boundary int
 	Runs     []Run
@@ -151,6 +153,9 @@ func (c Cell) describe() *registry.Record {
 		QuotaKind: proto.QuotaAllocator,
 		Step:      proto.DefaultStep,
 	}}
+	if c.NamesNoTorch {
+		r.Cell.Torch = ""
+	}
 	r.Key = registry.Key{Origin: Origin, Cell: r.Cell.ID()}
 	switch {
 	case c.Boundary > 0:

@@ -1,0 +1,102 @@
+package oracle
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+func awaitsTestOfModel(a quota.Recommendation) bool {
+	return slices.ContainsFunc(a.Margins, func(m sizing.Margin) bool { return m.Why == recommend.UntilModelIsTested })
+}
+
+func TestAQuotaIsAtLeastTheTestedFormulaWhileItsModelIsReplaced(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.SweepToy(toyfleet.Matrix{Name: "first", Axes: "seq_len: [32, 80]", Search: "certify: none"})
+	size := facts.Size{SeqLen: 45, Batch: 1}
+	tested, _ := toyfleet.PieceAt(r.ToyAnswers().Caps(sim.Driver), size)
+	formula := tested.Bytes(size.SeqLen, size.Batch)
+	ask := func() quota.Recommendation {
+		a, err := r.ToyAnswers().Quota(sim.Driver, size)
+		r.Must(err)
+		if !a.Trusted {
+			t.Fatalf("at raft index %d, the quota is not trusted: %q", r.Replica.Index, a.Notes)
+		}
+		return a
+	}
+	if before := ask(); awaitsTestOfModel(before) || before.AllocatorCap >= formula {
+		t.Fatalf("at rest, the cap is %s, and the formula gives %s", before.AllocatorCap, formula)
+	}
+
+	raised := 0
+	r.AfterCommand = func(command registry.Command, _ registry.View) {
+		if a := ask(); command.SetProgram != nil {
+			raised++
+			if !awaitsTestOfModel(a) || a.AllocatorCap < formula {
+				t.Errorf("an untested model gives the cap %s, below the formula's %s", a.AllocatorCap, formula)
+			}
+		}
+	}
+	r.SweepToy(toyfleet.Matrix{Name: "second", Axes: "seq_len: [40, 64]", Search: "certify: none"})
+	if raised == 0 || awaitsTestOfModel(ask()) {
+		t.Errorf("%d models were stored, and the margins at rest are %v", raised, ask().Margins)
+	}
+}
+
+func TestOneModelHasTheRunsOfMatricesThatNameTheirTorchAndOfOthers(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.Rises, At: 48})
+	named := toyfleet.Matrix{Name: "named", Axes: "seq_len: [40, 56]", Search: "certify: none"}
+	r.SweepToy(named)
+	r.ChangeAll(toyfleet.WithNewTorch)
+	r.Night()
+	r.ChangeAll(func(g *toyfleet.GPU) { g.Odd.Torch = "" })
+	r.SubmitToy(toyfleet.Matrix{Name: "unnamed", Axes: "seq_len: [64, 80]", Search: "certify: none"})
+	r.ChangeAll(toyfleet.WithNewTorch)
+	r.RestLong()
+
+	for _, record := range r.Replica.View().Records.All() {
+		if record.Cell.SeqLen == 80 && (record.Cell.Torch != "" || record.Group().Torch != toyfleet.NewTorch) {
+			t.Fatalf("%s has run under torch %s", record.Cell, record.Group().Torch)
+		}
+	}
+	wantAnswers(r, 40, 80)
+}
+
+func TestEachTorchKeepsItsOwnModel(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.SweepToy(toyfleet.Matrix{Name: "old", Axes: "seq_len: [32, 80]", Search: "certify: none"})
+	question := quota.Question{
+		Subject: quota.Subject{Workload: toyfleet.Workload},
+		SeqLen:  45,
+		Batch:   1,
+		Kind:    proto.QuotaAllocator,
+		Torch:   r.GPUs[0].Torch(),
+	}
+	before, err := r.FullAdviser().Recommend(question)
+	r.Must(err)
+	r.SubmitToy(toyfleet.Matrix{Name: "new", Axes: "seq_len: [36, 50, 76]", Search: "certify: none"})
+	r.ChangeAll(toyfleet.WithNewTorch)
+	r.RestLong()
+
+	for _, torch := range []string{question.Torch, toyfleet.NewTorch} {
+		asked := question
+		asked.Torch = torch
+		a, err := r.FullAdviser().Recommend(asked)
+		r.Must(err)
+		need := r.FindBoundary(proto.Cell{SeqLen: asked.SeqLen, Batch: asked.Batch, Torch: torch})
+		if a.Basis != before.Basis || a.Boundary != need {
+			t.Errorf("under torch %s, a %s gives the boundary %s, want %s", torch, a.Basis, a.Boundary, need)
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package recommend
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/boundary"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+)
+
+// Check runs test one prediction, but an answer comes from whichever memory model is stored now. This file ties the two
+// together: a size that has not run is trusted only if a finished fit, for exactly its GPU model, driver, torch and
+// version of the job, has passed there.
+
+// listTestedFormulas returns the caps with which such a fit has passed at a query's size. It leaves out a fit that has
+// lost a run since, or whose job has grown.
+func listTestedFormulas(q *boundary.Query, torch string) []boundary.Formula {
+	return lists.Keep(q.ListCapFormulas(), func(c boundary.Formula) bool {
+		if !answer.IsVersion(c.Group.Torch, torch) || !q.HasTested(c.Fit, *c.Coefficients) {
+			return false
+		}
+		hasGrown := q.IncreasesSince(c.Fit.Since()).Inside(0) > 0
+		return !hasGrown && !q.Fleet().HasLostRunOf(c.Fit)
+	})
+}
+
+// coverTestedFormula raises a quota to the first of some tested formulas, if none of them was fitted with today's
+// memory models. So a size keeps its trust while its model is replaced, as during another team's sweep.
+func coverTestedFormula(q *boundary.Query, f boundary.Finding, tested []boundary.Formula) boundary.Finding {
+	hasTodaysModels := func(c boundary.Formula) bool { return q.HasModelsOf(c.Fit) }
+	if slices.ContainsFunc(tested, hasTodaysModels) {
+		return f
+	}
+	lack := q.QuotaFrom(tested[0]) - f.Quota
+	if lack <= 0 {
+		return f
+	}
+	return f.WithMargin(sizing.Margin{Rule: sizing.Fragmentation, Bytes: lack, Why: UntilModelIsTested})
+}
+
+// UntilModelIsTested is the reason of that margin.
+const UntilModelIsTested = "to reach the tested formula, until the new memory model has been tested too"
