@@ -191,3 +191,16 @@ func TestNoCheckRunVouchesOnceTheOthersAreReplaced(t *testing.T) {
 	surveyUntilAtRest(r, lengths)
 	r.WantTrusted("after the sweep", lengths)
 }
+
+// The largest cell that was recorded is smaller than those that were only predicted, and than some check runs.
+func TestANewSizeIsAJumpOnceTheLargestRecordedCellHasRunAgain(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.Falls, At: 48})
+	m := toyfleet.Matrix{Name: "a", Axes: "seq_len: 32..64 step 2, batch: [1, 2]", Search: "certify: none"}
+	r.SweepToy(m)
+	m.Search = "certify: edges"
+	r.SweepToy(m)
+	if increases := r.Replica.View().Inventory.Increases; len(increases) > 0 {
+		t.Errorf("the job has never changed, and gets the increase %+v", increases[0])
+	}
+}

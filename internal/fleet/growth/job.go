@@ -292,13 +292,29 @@ func (j *job) compareCell(s sample) contradiction {
 // compareSweeps holds a run's tensors against those of the earlier sweeps, under any driver and allocator settings.
 func (j *job) compareSweeps(s sample) contradiction {
 	limit := j.findOldPeak(s.stack, s.Size)
-	if limit == 0 && j.isSurpriseGrowth(s) {
+	isSurprise := limit == 0 && j.isSurpriseGrowth(s)
+	if isSurprise {
 		limit = j.stacks[s.stack].findLimit(s.Size, s.ownSweep)
 	}
 	if limit == 0 || !clearlyExceeds(s.tensors-noiseFactor*j.noise.tensors, limit) {
 		return contradiction{}
 	}
+	if isSurprise && j.hasRepeatedLargestCell(s) {
+		return contradiction{}
+	}
 	return contradiction{s.tensors - limit, limit}
+}
+
+// hasRepeatedLargestCell reports whether a size has run again during a run's sweep that is as large as any anchor could
+// be. The run may be larger still, if the largest cells were only predicted.
+func (j *job) hasRepeatedLargestCell(s sample) bool {
+	largest := 0
+	for _, old := range j.recorded {
+		if !old.isCheck && old.index < s.ownSweep.index {
+			largest = max(largest, countTokens(old.Size))
+		}
+	}
+	return largest > 0 && j.findRepeatedTokens(s.ownSweep) >= largest
 }
 
 // isSurpriseGrowth reports whether a run at a new size has to be taken for growth if it exceeds the larger sizes. That
