@@ -58,6 +58,9 @@ func Open(source *recommend.Source, planned plan.Fit) (*Fit, bool) {
 		Card:     answers.CardTotal(),
 		MaxPower: growth.MaxPower,
 	}
+	if planned.IsOutdated {
+		f.group.Find = answers.EvidenceBeforeGrowth
+	}
 	f.group.Others = f.listOthers()
 	f.group.Regions = listRegions(answers.Models.Jumps())
 	quick := f.group

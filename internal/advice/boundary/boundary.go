@@ -22,7 +22,9 @@ import (
 type source func(*Query) Finding
 
 // sources are tried in this order.
-var sources = []source{tested, prediction, recording, model, otherKind, neighbours, storedFormula, fittedCurve}
+var sources = []source{
+	tested, prediction, recording, FormulaBeforeGrowth, model, otherKind, neighbours, storedFormula, fittedCurve,
+}
 
 // Find returns the boundary of a query's size. The error is a *answer.Refusal.
 func Find(q *Query) (Finding, error) {
@@ -61,7 +63,7 @@ type Finding struct {
 	// Allowances has the kind of evidence, and the margins whose amounts are known already.
 	Allowances sizing.Evidence
 	// Excess is what the boundary was raised by for runs that took more than others.
-	Excess proto.Bytes
+	Excess facts.Peak
 	// Sized is the cap and the reserve, once the margins have been added.
 	Sized sizing.Result
 	// Peak is PyTorch's reserved peak in a run without a cap, or 0. PeakBasis says how it was found.

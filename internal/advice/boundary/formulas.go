@@ -94,7 +94,30 @@ func (finder *Finder) FindPeakFormula() (_ Formula, isFound bool) {
 // storedFormula takes the cap from a formula whose cells and memory models are not at hand, as after an import.
 func storedFormula(q *Query) Finding {
 	c, isFound := q.FindCapFormula()
-	if !isFound || (q.LimitsProcess() && !q.Outside.IsKnown()) {
+	if !isFound {
+		return Finding{}
+	}
+	return q.useFormula(c)
+}
+
+// FormulaBeforeGrowth takes the cap from the last formula of a job that has grown since, while its old and new runs lie
+// side by side. Package raises adds the growth.
+func FormulaBeforeGrowth(q *Query) Finding {
+	before := q.fitBeforeGrowth()
+	if before == nil {
+		return Finding{}
+	}
+	items := before.Items()
+	for i, c := range items {
+		if c.Target == proto.TargetCap && c.Domain.Contains(q.SeqLen, q.Batch) {
+			return q.useFormula(Formula{Coefficients: &items[i], Fit: before})
+		}
+	}
+	return Finding{}
+}
+
+func (q *Query) useFormula(c Formula) Finding {
+	if q.LimitsProcess() && !q.Outside.IsKnown() {
 		return Finding{}
 	}
 	f := q.citeFormula(c, c.Bytes(q.SeqLen, q.Batch)+q.NoiseBeyond(c.Fit))

@@ -26,6 +26,8 @@ type Finder struct {
 	question answer.Question
 	formulas func() []Formula
 	holes    func() []hole
+
+	fitBeforeGrowth func() *facts.Fit
 }
 
 // Placement says how the measurements relate to the GPU that the job will run on.
@@ -57,6 +59,7 @@ func Open(
 	}
 	finder.formulas = sync.OnceValue(finder.listFormulas)
 	finder.holes = sync.OnceValue(finder.listHoles)
+	finder.fitBeforeGrowth = sync.OnceValue(func() *facts.Fit { return fleet.FindFitBeforeGrowth(situation.Knowledge) })
 	return finder, answer.RefuseSettings(err)
 }
 

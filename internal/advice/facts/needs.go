@@ -38,6 +38,8 @@ type Need struct {
 type Peak struct {
 	Bytes proto.Bytes
 	Run   wording.Run
+	// Index is the raft index of that run.
+	Index uint64
 }
 
 // Higher returns the higher of two peaks.
@@ -49,7 +51,7 @@ func (p Peak) Higher(other Peak) Peak {
 }
 
 func (f *Fact) peakOf(run registry.CountedRun, bytes proto.Bytes) Peak {
-	return Peak{bytes, wording.Run{SeqLen: f.SeqLen, Batch: f.Batch, Task: run.Task, Time: run.Time}}
+	return Peak{bytes, wording.Run{SeqLen: f.SeqLen, Batch: f.Batch, Task: run.Task, Time: run.Time}, run.Index}
 }
 
 // Floor returns the lowest cap that no run of the size contradicts.

@@ -82,7 +82,7 @@ func withMargin(outside proto.Bytes) proto.Bytes {
 
 // findInside returns what a piece's largest size needs more inside the allocator than when it was measured.
 func (g *Group) findInside(c proto.Coefficients) proto.Bytes {
-	return g.increaseAt()(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]))
+	return g.increaseAt()(c.Bytes(c.Domain.SeqLen[1], c.Domain.Batch[1]) - formulaset.Context(c))
 }
 
 // listIncreases returns those that the fit does not include.
@@ -100,7 +100,8 @@ func (g *Group) prepareIncrease() func(boundary proto.Bytes) proto.Bytes {
 	if coversNoGPU := situation.GPUs.RaiseInside(claim) == 0; coversNoGPU {
 		increases = nil
 	}
-	return func(boundary proto.Bytes) proto.Bytes { return increases.Inside(boundary).RoundUp(proto.DefaultStep) }
+	growthAt := g.fleet.GrowthAt(situation.Knowledge, increases)
+	return func(boundary proto.Bytes) proto.Bytes { return growthAt(boundary).RoundUp(proto.DefaultStep) }
 }
 
 // findContextLack returns by how much a pinned reserve's context must rise, if today's at its own sizes has used up all

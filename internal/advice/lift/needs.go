@@ -6,6 +6,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -62,7 +63,11 @@ func (g *Group) listNeeds() (needs []need) {
 	}
 	known := needs
 	for _, higher := range situation.Higher() {
-		if surplus := g.findSurplus(higher.Need, known); surplus.Bytes > g.findIncluded(higher) {
+		surplus := g.findSurplus(higher.Need, known)
+		if higher.HasResult && parts.ShowsGrowth(surplus, g.listIncreases()) { // the needs around it get that anyway
+			surplus.Bytes -= g.increaseAt()(higher.Expected())
+		}
+		if surplus.Bytes > g.findIncluded(higher) {
 			needs = append(needs, g.spread(surplus.Bytes, higher)...)
 		}
 	}

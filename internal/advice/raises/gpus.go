@@ -18,15 +18,32 @@ func todaysGPUs(in Input, f boundary.Finding) boundary.Finding {
 	cells := listCellsBehind(in, f)
 	claim := describe(in, in.Situation, f)
 	increases := in.IncreasesSince(findOldestRun(in, f))
-	claim.InsideIncrease = increases.Inside(f.Boundary)
+	var included proto.Bytes
+	if parts.ShowsGrowth(f.Excess, increases) {
+		included = f.Excess.Bytes
+	}
+	claim.InsideIncrease = in.Fleet().GrowthAt(in.Knowledge, increases)(f.Boundary - included)
 	change := FindGPUChange(in.GPUs, claim, cells, in.Kind)
-	change.Inside = change.Inside.RoundUp(f.Step)
+	change.isOutdated = change.IsOutOfDate()
+	change.Inside = max(0, change.Inside-included).RoundUp(f.Step)
 	change.Outside = change.Outside.RoundUp(f.Step)
 	if change.Inside+change.Outside > 0 {
 		f = add(f, change.Inside, change.Outside, "the increase since these results were measured")
 	}
 	f.Covers = []cover.Part{in.Cover(claim, cells)}
 	return f.Warn(change.Warning(in.Group.Driver, increases))
+}
+
+// FindIncludedGrowth returns the part of a finding's boundary that is there because the job has grown, as far as every
+// outdated formula gets that much.
+func FindIncludedGrowth(in Input, f boundary.Finding) proto.Bytes {
+	increases := in.Fleet().ListIncreases(in.Knowledge)
+	missing := increases.Since(findOldestRun(in, f))
+	included := increases.Inside(0) - missing.Inside(0)
+	if parts.ShowsGrowth(f.Excess, missing) {
+		included += min(missing.Inside(0), f.Excess.Bytes)
+	}
+	return included
 }
 
 // describe returns what package cover needs to know of an answer.

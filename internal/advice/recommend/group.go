@@ -5,6 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
@@ -50,7 +51,43 @@ func (g Group) Evidence(
 	if err != nil || f.Basis == answer.BasisCoefficients {
 		return e, false, work
 	}
-	e = q.Describe(f)
+	return g.describe(q, f), g.isReplayed(q, f), work
+}
+
+// EvidenceBeforeGrowth is Evidence for a fit that rests on outdated results. Such a fit is served with the growth on
+// top, so each size gets its quota without the part that new runs have added.
+func (g Group) EvidenceBeforeGrowth(
+	seqLen, batch int, floor proto.Bytes, screen bool,
+) (e sizing.Evidence, isReplayed bool, work int64) {
+	q := g.Ask(facts.Size{SeqLen: seqLen, Batch: batch}, models.Options{Quick: true, Work: &work})
+	before := boundary.FormulaBeforeGrowth(q)
+	if !before.IsFound() {
+		return g.Evidence(seqLen, batch, floor, screen)
+	}
+	in := raises.Input{Query: q}
+	f, err := raises.Find(in, raises.Scripts)
+	if err != nil {
+		return e, false, work
+	}
+	today := g.describe(q, f)
+	quota := sizing.Size(today, cards.Card{}).Quota - raises.FindIncludedGrowth(in, f)
+	e = sizing.Evidence{
+		Boundary:     max(before.Boundary, quota),
+		Kind:         sizing.Bound,
+		WholeProcess: today.WholeProcess,
+		Outside:      today.Outside,
+		MeasuredOn:   today.MeasuredOn,
+	}
+	return e, false, work
+}
+
+func (g Group) isReplayed(q *boundary.Query, f boundary.Finding) bool {
+	return f.Basis == answer.BasisProgram || (f.Basis != answer.BasisNeighbour && g.Models.Covers(q.Size))
+}
+
+// describe returns a finding's evidence, with all else that a formula has to cover at its size.
+func (g Group) describe(q *boundary.Query, f boundary.Finding) sizing.Evidence {
+	e := q.Describe(f)
 	for _, cell := range q.OwnHere { // a quota may lie below a fail band, but a formula may come to lie in it
 		isFinest := !cell.IsSuperseded(q.OwnHere) && !cell.IsCoarse()
 		isOwn := g.HasTorch(cell) && cell.Cell.QuotaKind == g.Kind
@@ -62,7 +99,7 @@ func (g Group) Evidence(
 	if !g.LimitsProcess() && slices.ContainsFunc(q.OwnHere, isOfOtherKind) { // package lift holds the formula to it
 		e = e.Cover(sizing.OtherRuns, g.NeedAt(q.Size).Result, "a run under another kind of quota needed more")
 	}
-	return e, f.Basis == answer.BasisProgram || (f.Basis != answer.BasisNeighbour && g.Models.Covers(q.Size)), work
+	return e
 }
 
 // Checks returns the group's own check runs. Those under another kind of quota inform its answers, but another sweep

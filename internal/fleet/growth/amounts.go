@@ -32,9 +32,16 @@ func correctAmounts(known registry.Increases, record *registry.Record, s sample)
 	corrected := last
 	corrected.Bytes = max(last.Bytes, more)
 	isInWeights := weights > 0 && !clearlyExceeds(s.tensors-s.weights, was.tensors-weights)
-	if !isInWeights && float64(was.tensors) > furtherBy*float64(last.Largest) {
+	isFurther := float64(was.tensors) > furtherBy*float64(last.Largest)
+	isHighest := was.tensors > last.Largest && more > last.Bytes
+	switch {
+	case !isFurther && !isHighest:
+	case !isInWeights:
 		corrected.Largest = was.tensors
-		corrected.Weights = weights
+		corrected.Weights = findStartOfGrowth(corrected, weights, s)
+	case last.Largest > 0: // what has grown does not rise with the size after all
+		corrected.Largest = was.tensors
+		corrected.Weights = was.tensors
 	}
 	if corrected.Largest == last.Largest && more <= (registry.Increases{last}).Inside(was.tensors) {
 		return nil
@@ -45,6 +52,18 @@ func correctAmounts(known registry.Increases, record *registry.Record, s sample)
 		corrected.Driver = i.Driver
 		return corrected
 	})
+}
+
+// findStartOfGrowth returns Increase.Weights, from the weights of a cell's replaced measurement and from its new run.
+// Only the growth of the activations rises with the size. Where the weights have grown too, the line through the two
+// reaches 0 further down.
+func findStartOfGrowth(i registry.Increase, weights proto.Bytes, s sample) proto.Bytes {
+	if weights == 0 {
+		return 0
+	}
+	activations := i.Largest - weights
+	growthOfActivations := s.tensors - s.weights - activations
+	return i.Largest - proto.Bytes(float64(activations)*max(1, float64(i.Bytes)/float64(growthOfActivations)))
 }
 
 // readReplaced returns the peaks and the weights of a measurement, as far as a run can be compared with them.

@@ -1,0 +1,68 @@
+package parts
+
+import (
+	"cmp"
+
+	"github.com/oomfleet/oomfleet/internal/advice/cover"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// After a job has grown, its new runs lie beside old ones until all are measured again. Read as one job, they show
+// jumps and bends that neither has, and whatever rests on them includes some of the growth already. So an answer that
+// is out of date goes by the last formula from before the growth, and gets the growth once.
+
+// ListIncreases returns those that some of a job's results do not include.
+func (f *Fleet) ListIncreases(known *facts.Knowledge) cover.IncreaseList {
+	return f.OnDriver(known, known.Group.Driver).IncreasesSince(known.OldestRun())
+}
+
+// FindFitBeforeGrowth returns the job's last finished fit from before it has grown, by preference under its own kind of
+// quota. It is nil if the job has not grown, and as long as its runs and memory models are all the old ones.
+func (f *Fleet) FindFitBeforeGrowth(known *facts.Knowledge) (before *facts.Fit) {
+	grown := findFirstGrowth(f.ListIncreases(known))
+	if grown == 0 {
+		return nil
+	}
+	for _, current := range known.Fits() {
+		isBetter := before == nil || current.Key.QuotaKind == known.Kind
+		if isBetter && current.Group().Torch == known.MeasuredTorch {
+			before = cmp.Or(f.FindFitBefore(current, grown), before)
+		}
+	}
+	hasNewRun := known.Summary.NewestRun() >= grown
+	if before == nil || (!hasNewRun && known.HasModelsOf(before)) {
+		return nil
+	}
+	return before
+}
+
+// findFirstGrowth returns the raft index of the first among some increases that is inside the allocator, or 0.
+func findFirstGrowth(increases cover.IncreaseList) (first uint64) {
+	for _, increase := range increases {
+		if increase.Workload != "" {
+			first = facts.Lowest(first, increase.Index)
+		}
+	}
+	return first
+}
+
+// GrowthAt returns the function that says by how much some increases raise a boundary. They follow the old job's need.
+// A boundary above all of its sizes comes from new runs, and gets no more than the largest size.
+func (f *Fleet) GrowthAt(known *facts.Knowledge, increases cover.IncreaseList) func(proto.Bytes) proto.Bytes {
+	if len(increases) == 0 {
+		return increases.Inside
+	}
+	before := f.FindFitBeforeGrowth(known)
+	if before == nil {
+		return increases.Inside
+	}
+	highest := known.UnderQuotaKind(before.HighestCap(), known.Summary.Outside)
+	return func(boundary proto.Bytes) proto.Bytes { return increases.Inside(min(boundary, highest)) }
+}
+
+// ShowsGrowth reports whether an excess is that of a run after one of some increases, and so is a part of those.
+func ShowsGrowth(excess facts.Peak, increases cover.IncreaseList) bool {
+	grown := findFirstGrowth(increases)
+	return grown > 0 && excess.Index >= grown
+}
