@@ -64,8 +64,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 	}
 	g.Usable = func(size facts.Size) bool {
 		// The registry adds no check run for a cell that it has, even if that was cancelled.
-		key := registry.Key{Origin: f.Key.Origin, Cell: f.cellAt(size).ID()}
-		return !isKnown[size] && f.fitsCard(size) && f.view.Records.Get(key) == nil
+		return !isKnown[size] && f.fitsCard(size) && f.findRecord(f.cellAt(size)) == nil
 	}
 	vouched := f.answers.Vouched()
 	// A sweep that wants no check runs gets none, even if others do.
@@ -103,13 +102,26 @@ func (f *Fit) chooseStrategy() proto.Strategy {
 	return proto.StrategyBisect
 }
 
-// cellAt returns the cell of a check run.
+// cellAt returns the cell of a check run. It is like the group's others, but names their torch if that cell has already
+// run under another.
 func (f *Fit) cellAt(size facts.Size) proto.Cell {
 	cell := f.Records[0].Cell
 	cell.SeqLen = size.SeqLen
 	cell.Batch = size.Batch
 	cell.Step = proto.DefaultStep
+	taken := f.findRecord(cell)
+	if taken == nil || !cell.Workload.UsesAgentsTorch() {
+		return cell
+	}
+	if ranUnder := taken.Group().Torch; ranUnder != "" && ranUnder != f.Group.Torch {
+		cell.CUDA = f.Group.CUDA
+		cell.Torch = f.Group.Torch
+	}
 	return cell
+}
+
+func (f *Fit) findRecord(cell proto.Cell) *registry.Record {
+	return f.view.Records.Get(registry.Key{Origin: f.Key.Origin, Cell: cell.ID()})
 }
 
 // fitsCard reports whether the draft covers a size, and gives it no more than the card has.

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -99,4 +100,18 @@ func TestEachTorchKeepsItsOwnModel(t *testing.T) {
 			t.Errorf("under torch %s, a %s gives the boundary %s, want %s", torch, a.Basis, a.Boundary, need)
 		}
 	}
+}
+
+// Deleting all check runs with the results that they have tested would be simpler, but would end this.
+func TestASteadyJobStaysTrustedWhileItIsMeasuredAgain(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	m := toyfleet.Matrix{Name: "a", Axes: "seq_len: [32, 80]"}
+	r.SweepToy(m)
+	r.AfterCommand = func(registry.Command, registry.View) {
+		r.WantTrusted(fmt.Sprint("at raft index ", r.Replica.Index), toyfleet.LengthsBetween(35, 75, 20))
+	}
+	m.Remeasure = true
+	m.Again = true
+	r.SweepToy(m)
 }
