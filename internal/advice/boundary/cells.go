@@ -148,7 +148,7 @@ func neighbours(q *Query) Finding {
 	}
 	f := NewFinding(answer.BasisNeighbour, proto.Boundary{Boundary: estimate.Boundary, BandsKnown: true})
 	f = f.raiseToBound(q.Models.BoundForEstimate(q.Size))
-	f.Torch = estimate.Above.Torch
+	f.Torch = cmp.Or(estimate.Above.Torch, q.MeasuredTorch)
 	f.Allowances.Kind = q.Models.KindOfEstimate(q.Size)
 	f.Evidence = []answer.Evidence{estimate.Above.Cite(q.Now)}
 	f.Evidence[0].Detail = fmt.Sprintf("the nearest larger cell; the estimate is %s", f.Boundary.RoundUp(f.Step))
@@ -182,7 +182,7 @@ func (q *Query) cite(cell *facts.Fact, basis answer.Basis, b proto.Boundary) Fin
 	f := NewFinding(basis, b)
 	f.CellID = cell.ID
 	f.CellState = cell.State
-	f.Torch = cell.Torch
+	f.Torch = cmp.Or(cell.Torch, q.MeasuredTorch)
 	f.Step = cmp.Or(cell.Cell.Step, f.Step)
 	f.Evidence = []answer.Evidence{cell.Cite(q.Now)}
 	return f

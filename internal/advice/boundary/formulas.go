@@ -135,7 +135,7 @@ func (q *Query) useFormula(c Formula) Finding {
 
 func (q *Query) citeFormula(c Formula, bytes proto.Bytes) Finding {
 	f := NewFinding(answer.BasisCoefficients, proto.Boundary{Boundary: bytes, BandsKnown: true})
-	f.Torch = c.Group.Torch
+	f.Torch = cmp.Or(c.Group.Torch, q.MeasuredTorch)
 	f.Domain = new(c.Domain)
 	f.Evidence = []answer.Evidence{{
 		What:       "coefficients",

@@ -101,6 +101,11 @@ type CheckRun struct {
 // Read returns what a record shows.
 func Read(newest *registry.Record) *Fact {
 	r := newest.InForce()
+	// A measurement that had finished stays in force when a sweep asks for more runs of it. InForce would go back to the
+	// one before it, and cannot change, since old logs depend on it.
+	if wasReopened := newest.RunsBefore > 0; wasReopened {
+		r = newest
+	}
 	f := &Fact{
 		Size:        Size{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch},
 		Cell:        &r.Cell,

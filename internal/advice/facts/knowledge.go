@@ -171,13 +171,12 @@ func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 		isRead = both(isRead, k.MatchesTorch)
 	}
 	isOwn := func(t *Traits) bool { return answer.IsVersion(t.TestedUnder(k.Torch), k.Torch) }
-	// A cell that was only predicted names no torch, and stands for the named one if that has other results.
-	mayBeOwn := func(t *Traits) bool { return isOwn(t) || (k.HasOwnTorch && t.Torch == "") }
-	for _, test := range []func(*Traits) bool{both(isRead, isOwn), both(isRead, mayBeOwn)} {
-		hasResult := func(f *Fact) bool { return f.Result != nil && f.Cell.QuotaKind == k.Kind && test(f.Traits) }
-		if slices.ContainsFunc(own, hasResult) {
-			return test
-		}
+	isOwnResult := func(f *Fact) bool {
+		isResult := f.Result != nil && f.Cell.QuotaKind == k.Kind
+		return isResult && isRead(f.Traits) && isOwn(f.Traits)
+	}
+	if slices.ContainsFunc(own, isOwnResult) {
+		return both(isRead, isOwn)
 	}
 	return isRead
 }
@@ -213,13 +212,7 @@ func (k *Knowledge) References() [4]*Set {
 }
 
 // OldestRun returns the raft index of the earliest run that the job's predictions may rest on, or 0.
-func (k *Knowledge) OldestRun() uint64 {
-	cells := k.Cells.Overview()
-	if k.HasOwnTorch || k.hasSeveralTorches {
-		cells = cells.Keep(k.MatchesTorch)
-	}
-	return cells.OldestRun()
-}
+func (k *Knowledge) OldestRun() uint64 { return k.Cells.Overview().Keep(k.MatchesTorch).OldestRun() }
 
 // Varies reports whether the tensors of one of the job's own cells have differed from run to run.
 func (k *Knowledge) Varies() bool {

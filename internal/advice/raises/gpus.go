@@ -48,21 +48,12 @@ func FindIncludedGrowth(in Input, f boundary.Finding) proto.Bytes {
 
 // describe returns what package cover needs to know of an answer.
 func describe(in Input, situation parts.Situation, f boundary.Finding) cover.Claim {
-	claim := situation.Describe(MeasuredTorch(in.Finder, f))
+	claim := situation.Describe(f.Torch)
 	claim.Question.Sizes = in.Size.Domain()
 	if f.Stream != nil { // it rests on the memory model, even if its longest input was swept
 		claim.Question.Sizes.SeqLen[0] = min(f.Stream.Shortest, in.SeqLen-1)
 	}
 	return claim
-}
-
-// MeasuredTorch returns the version under which a finding's evidence was measured.
-func MeasuredTorch(finder *boundary.Finder, f boundary.Finding) string {
-	namesItsSource := citesOwnCell(f) || f.Basis == answer.BasisCoefficients
-	if namesItsSource && f.Torch != "" {
-		return f.Torch
-	}
-	return finder.MeasuredTorch
 }
 
 func citesOwnCell(f boundary.Finding) bool { return f.CellID != "" || f.Basis == answer.BasisRecording }

@@ -6,7 +6,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
 	"github.com/oomfleet/oomfleet/internal/advice/models"
-	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -26,9 +25,8 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 		vouched = formula.Fit.Extend(vouched, *formula.Coefficients)
 	}
 	doubts := models.ListDoubts(q.Knowledge, vouched, q.Models.Checks(), q.Size.Domain())
-	torch := raises.MeasuredTorch(q.Finder, f)
 	if len(doubts) == 0 && !vouched.HasRun(q.Size) {
-		if tested := listTestedFormulas(q, torch); len(tested) > 0 {
+		if tested := listTestedFormulas(q, f.Torch); len(tested) > 0 {
 			f = coverTestedFormula(q, f, tested)
 		} else {
 			doubts = doubts.With(wording.Untested())
@@ -37,8 +35,8 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if swept, isBeyond := findSweep(q, f); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
 	}
-	if torch != "" && !answer.IsVersion(torch, q.Torch) {
-		doubts = doubts.With(wording.StandInTorch(q.Torch, torch))
+	if f.Torch != "" && !answer.IsVersion(f.Torch, q.Torch) {
+		doubts = doubts.With(wording.StandInTorch(q.Torch, f.Torch))
 	}
 	return f.Warn(doubts...)
 }

@@ -128,9 +128,6 @@ func answerPart(in raises.Input, from parts.Key, find findFunc) (boundary.Findin
 		return f, answer.Refusef(answer.NotCovered, "no version of the job was swept at this size")
 	}
 	f = raises.Apply(in, f, raises.TodaysGPUs, raises.StandIn)
-	if from.Torch != "" && in.HasOwnTorch && raises.MeasuredTorch(in.Finder, f) == from.Torch {
-		f.Torch = from.Torch
-	}
 	return addRemarks(in.Query, f.Warn(in.Part.Warnings(from)...)), nil
 }
 

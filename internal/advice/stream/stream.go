@@ -48,7 +48,7 @@ func ReadInputs(j answer.Job) (Inputs, error) {
 func Find(q *boundary.Query, asked Inputs, kept *Cache) (boundary.Finding, error) {
 	q = q.ForManyInputs()
 	f := boundary.NewFinding(answer.BasisStream, proto.Boundary{})
-	f.Torch = q.Summary.Torch()
+	f.Torch = q.MeasuredTorch
 	f.Stream = asked.describe()
 	inputs, err := attachModels(q, &f, listInputs(asked.Loop, asked.Lengths, q.Batch))
 	if err != nil {
