@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/base/commandline"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
@@ -41,13 +42,6 @@ func agentsOwn(name string) bool {
 			"TORCH_EXTENSIONS_DIR", "TORCHINDUCTOR_CACHE_DIR", "TRITON_CACHE_DIR", "CUDA_COREDUMP_FILE"}, name)
 }
 
-// steersCommand reports whether a variable makes a shell, a launcher or a compiler
-// below a command run something else than the command says.
-func steersCommand(name string) bool {
-	return hasPrefix(name, "BASH", "PERL", "RUBY", "CONDA", "MAMBA_", "UV_", "PIP_", "GIT_", "PET_", "APPTAINER", "SINGULARITY") ||
-		slices.Contains([]string{"SHELLOPTS", "PS4", "CDPATH", "ZDOTDIR", "MAKEFLAGS", "MAKEFILES", "NODE_OPTIONS", "JAVA_TOOL_OPTIONS", "CC", "CXX"}, name)
-}
-
 // refuseEnv says why a cell's environment is not handed to a run, empty when it
 // is.
 func refuseEnv(env map[string]string, isCommand bool) string {
@@ -57,7 +51,7 @@ func refuseEnv(env map[string]string, isCommand bool) string {
 			return fmt.Sprintf("%q is not a valid environment variable", name)
 		case agentsOwn(name):
 			return fmt.Sprintf("%s is reserved for the agent: a matrix may not set it", name)
-		case isCommand && steersCommand(name):
+		case isCommand && commandline.IsSteeredBy(name):
 			return name + " changes what a command runs, so a matrix may not set it: put it into the command"
 		}
 	}
