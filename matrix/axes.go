@@ -126,6 +126,10 @@ func (r *reader) axisValues(n *yaml.Node, name string, axis int) []entry {
 
 // entry reads one value of an axis other than env and params.
 func (r *reader) entry(n *yaml.Node, name string, axis int) (e entry, ok bool) {
+	if axis != driverAxis && hasUnknownNotation(n.Value) {
+		r.fail(n, "%s: %.80q is not a whole number; %s", name, n.Value, explainAxisForms(axis))
+		return e, false
+	}
 	switch e.at = n; axis {
 	case seqLenAxis:
 		e.number, ok = r.size(n, name, MaxSeqLen)

@@ -35,6 +35,28 @@ func (r *reader) command(s section, at *yaml.Node) proto.Workload {
 	return proto.Workload{Name: name, Params: map[string]string{proto.ParamCommand: Installed}}
 }
 
+// refuseSteeringVariables reports the variables with which agents would refuse to run a command. A stored matrix keeps
+// its other cells.
+func (r *reader) refuseSteeringVariables(spec *Spec) {
+	if _, isCommand := spec.Workload.Command(); !isCommand || !r.isNew {
+		return
+	}
+	environments := slices.Clone(spec.axes.values[envAxis])
+	for _, rule := range spec.include {
+		environments = append(environments, rule.values[envAxis]...)
+	}
+	isReported := map[string]bool{}
+	for _, env := range environments {
+		for _, name := range slices.Sorted(maps.Keys(env.vars)) {
+			if commandline.IsSteeredBy(name) && !isReported[name] {
+				r.fail(env.at, "env: %s changes what a command runs, so a matrix may not set it: "+
+					"put it into the agents' command, as in [env, %[1]s=VALUE, python, ...]", name)
+			}
+			isReported[name] = true
+		}
+	}
+}
+
 // resolveCommand returns the workload with the text of its command, or why there is none. Any agent of a GPU
 // and driver may take a task of theirs, so all that are asked must have the same text.
 func resolveCommand(w proto.Workload, asked, all []proto.AgentInfo) (resolved proto.Workload, why string) {

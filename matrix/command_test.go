@@ -77,3 +77,22 @@ func TestSchemaKnowsCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestAVariableThatAgentsRefuseForACommandIsRefusedAtOnce(t *testing.T) {
+	for _, c := range []struct {
+		workload, rest   string
+		isNew, isRefused bool
+	}{
+		{aCommand, "  env: {UV_FROZEN: [0, 1]}", true, true},
+		{aCommand, "include: [{env: CC=clang}]", true, true},
+		{aCommand, "  env: {UV_FROZEN: 1}", false, false},
+		{aCommand, "  env: {OMP_NUM_THREADS: 1}", true, false},
+		{aFunction, "  env: {UV_FROZEN: 1}", true, false},
+	} {
+		_, err := Parse(append(paramsMatrix(c.workload, ""), c.rest...), Options{New: c.isNew})
+		isReportedOnce := err != nil && strings.Count(err.Error(), "put it into the agents' command") == 1
+		if isReportedOnce != c.isRefused || (err != nil) != c.isRefused {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}

@@ -2,8 +2,11 @@ package matrix
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 )
 
 // explainMisplacedKey says where a setting belongs that people look for in a matrix, or among its axes. It returns ""
@@ -27,16 +30,48 @@ func explainMisplacedKey(section, key string) string {
 	return ""
 }
 
+// These are the names that scripts give to a length and a batch size, in lower case and without separators.
+var (
+	lengthName = lazyregexp.New(
+		`(?:seq|sequence|context|ctx|max|source|target|input|prompt|cutoff|model)len(?:gth)?s?$` +
+			`|^(?:len|length|seq|nctx|blocksize|contextsize|contextwindow|ntoken|numtoken)s?$`)
+	batchName = lazyregexp.New(`batchsizes?(?:per[a-z]+)?$|(?:micro|mini|train|eval|device|gpu)(?:batch|bs|bsz)$` +
+		`|^(?:batches|bsz?)$`)
+)
+
 // findSizeAxis returns the axis that scripts often give another name to, or "".
 func findSizeAxis(key string) string {
-	word := strings.NewReplacer("_", "", "-", "", " ", "").Replace(strings.ToLower(key))
-	switch strings.TrimSuffix(word, "s") {
-	case "length", "len", "seqlength", "sequencelength", "maxlength", "maxseqlen", "maxseqlength", "contextlength":
+	setting := key[strings.LastIndexByte(key, '.')+1:]
+	word := strings.NewReplacer("_", "", "-", "", " ", "").Replace(strings.ToLower(setting))
+	switch {
+	case lengthName().MatchString(word):
 		return "seq_len"
-	case "batchsize", "batche", "bsz":
+	case batchName().MatchString(word):
 		return "batch"
 	}
 	return ""
+}
+
+// noticeSizesAmongParams names the parameters that seem to be swept in place of the axis seq_len or batch.
+func (r *reader) noticeSizesAmongParams(spec *Spec, sets []paramSet) {
+	if len(sets) == 0 {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(sets[0].choices)) {
+		axis := slices.Index(axisNames(), findSizeAxis(name))
+		if axis < 0 || len(spec.axes.values[axis]) != 1 {
+			continue
+		}
+		first := sets[0].choices[name]
+		isOtherNumber := func(set paramSet) bool {
+			return isDigits(set.choices[name].text) && set.choices[name].text != first.text
+		}
+		if slices.ContainsFunc(sets, isOtherNumber) {
+			r.notice(first.value, "axes.params.%s: each value is a job of its own, so no formula covers the values in "+
+				"between. If it is the job's size, list them under axes.%s; a command takes that as {%[2]s}",
+				name, axisNames()[axis])
+		}
+	}
 }
 
 // ownSettingHint follows another guess at what an unknown axis means.

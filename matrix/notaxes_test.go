@@ -23,3 +23,31 @@ func TestAKeyThatIsNoAxisSaysWhatToDoInstead(t *testing.T) {
 		}
 	}
 }
+
+func TestScriptsNamesForSizesLeadToTheirAxes(t *testing.T) {
+	for axis, keys := range map[string]string{
+		"batch": "batch_size batchSizes bs bsz per_device_train_batch_size micro_batch " +
+			"train_micro_batch_size_per_gpu data.batch_size",
+		"seq_len": "length max_length max_seq_len model_max_length max_source_length cutoff_len block_size n_ctx",
+		"":        "batch_norm batch_first length_penalty hop_length hidden_size jobs gradient_accumulation_steps",
+	} {
+		for key := range strings.FieldsSeq(keys) {
+			if got := findSizeAxis(key); got != axis {
+				t.Errorf("%s leads to %q, want %q", key, got, axis)
+			}
+		}
+	}
+}
+
+func TestAnotherToolsRangeShowsOurs(t *testing.T) {
+	for _, axes := range []string{
+		"seq_len: range(256,1025,256)", "seq_len: choice(128, 256)", "seq_len: [range(256,1025,256)]",
+		"seq_len: 256:1024:256", `seq_len: "[128, 256]"`, "seq_len: 8\n  batch: range(1,9)",
+		"seq_len: 8\n  chunk_size: choice(0,64)",
+	} {
+		_, err := Parse([]byte(head+"axes:\n  "+axes), Options{})
+		if err == nil || !strings.Contains(err.Error(), "or a range like") {
+			t.Errorf("%s: got %v", axes, err)
+		}
+	}
+}

@@ -52,7 +52,7 @@ func (s paramSet) String() string {
 func (r *reader) paramSets(n *yaml.Node, path string, w proto.Workload) (sets []paramSet, ok bool) {
 	before := len(r.problems)
 	for _, item := range r.items(n, path) {
-		pairs := r.paramPairs(follow(item), path, w)
+		pairs := r.paramPairs(follow(item), path, w, follow(n).Kind == yaml.SequenceNode)
 		if len(sets)+countCombinations(pairs, maxVariants) > maxVariants {
 			r.failTooManyVariants(item, path)
 			break
@@ -68,9 +68,10 @@ func (r *reader) failTooManyVariants(at *yaml.Node, path string) {
 }
 
 // paramPairs reads one item: a mapping, or KEY=VALUE pairs separated by single spaces. It leaves out the parameters
-// that have a problem.
-func (r *reader) paramPairs(item *yaml.Node, path string, w proto.Workload) (pairs []pair) {
-	if item.Kind == yaml.ScalarNode && strings.Contains(item.Value, "=") {
+// that have a problem. isListed says that the item is one of a list.
+func (r *reader) paramPairs(item *yaml.Node, path string, w proto.Workload, isListed bool) (pairs []pair) {
+	isText := item.Kind == yaml.ScalarNode && strings.Contains(item.Value, "=")
+	if isText {
 		item = r.splitPairs(item)
 	}
 	if item.Kind != yaml.MappingNode {
@@ -82,7 +83,7 @@ func (r *reader) paramPairs(item *yaml.Node, path string, w proto.Workload) (pai
 		return nil
 	}
 	for _, p := range r.paramKeys(item, path, w) {
-		param := parameter{workload: w, name: p.name, place: path + "." + p.name}
+		param := parameter{workload: w, name: p.name, place: path + "." + p.name, isListed: isText && isListed}
 		if choices := r.paramChoices(param, p.value); len(choices) > 0 {
 			pairs = append(pairs, pair{key: p.key, name: p.name, choices: choices})
 		}
@@ -91,7 +92,7 @@ func (r *reader) paramPairs(item *yaml.Node, path string, w proto.Workload) (pai
 }
 
 // splitPairs returns the mapping that a text of KEY=VALUE pairs stands for. A word without = continues the value
-// before it.
+// before it. The text's quotes hold for each value.
 func (r *reader) splitPairs(n *yaml.Node) *yaml.Node {
 	mapping := r.like(n, "")
 	mapping.Kind = yaml.MappingNode
@@ -100,7 +101,9 @@ func (r *reader) splitPairs(n *yaml.Node) *yaml.Node {
 		if last := len(mapping.Content) - 1; !isPair && last > 0 {
 			mapping.Content[last].Value += " " + word
 		} else {
-			mapping.Content = append(mapping.Content, r.like(n, name), r.like(n, value))
+			valueNode := r.like(n, value)
+			valueNode.Style = n.Style & quotedStyles
+			mapping.Content = append(mapping.Content, r.like(n, name), valueNode)
 		}
 	}
 	return mapping
@@ -108,7 +111,9 @@ func (r *reader) splitPairs(n *yaml.Node) *yaml.Node {
 
 // paramChoices reads the value or the list of values of one parameter. A null in a list leaves it unset.
 func (r *reader) paramChoices(p parameter, n *yaml.Node) (choices []choice) {
-	items := r.items(unwrapValues(n), p.place)
+	n = unwrapValues(n)
+	p.isListed = p.isListed || n.Kind == yaml.SequenceNode
+	items := r.items(n, p.place)
 	r.refuseThousands(p, items)
 	for _, item := range items {
 		choices = append(choices, r.itemChoices(p, follow(item))...)
@@ -119,7 +124,7 @@ func (r *reader) paramChoices(p parameter, n *yaml.Node) (choices []choice) {
 	return choices
 }
 
-// itemChoices reads one item of a parameter's list, which may be a range or have commas.
+// itemChoices reads one item of a parameter's list, which may be a range or have commas unless it is in quotes.
 func (r *reader) itemChoices(p parameter, item *yaml.Node) (choices []choice) {
 	switch {
 	case isNull(item):
@@ -129,11 +134,17 @@ func (r *reader) itemChoices(p parameter, item *yaml.Node) (choices []choice) {
 			"2..8 step 2, and name a nested setting with dots, as in model.num_layers", p.place)
 		return nil
 	case item.Kind != yaml.ScalarNode:
-		r.fail(item, "%s has %s where it needs a value; write one value, or a list like [2, 6]", p.place, kindOf(item))
+		r.fail(item, "%s has %s where it needs a value; write one value, or a list like [2, 6]%s",
+			p.place, kindOf(item), p.explainParts())
 		return nil
 	}
 	values := []*yaml.Node{item}
 	if texts := p.split(item); texts != nil {
+		if r.isNew && p.isListed && isQuoted(item) {
+			r.refuseQuotedSeveral(p, item)
+			return nil
+		}
+		r.noticeSplitQuotes(p, item, len(texts))
 		values = lists.Map(texts, func(text string) *yaml.Node { return r.like(item, text) })
 	}
 	for _, value := range values {

@@ -18,7 +18,8 @@ import (
 // any text.
 //
 // A text that is a valid value, such as 2..5, never stands for several, since stored matrices must keep their cells.
-// If it looks like several, a new matrix must put it in quotes.
+// If it looks like several, a new matrix must put it in quotes. For the same reason, a new matrix is refused where an
+// item of a list is in quotes and a stored one would be split.
 
 // hyphenated is two numbers that may be the ends of a range.
 var hyphenated = lazyregexp.New(`^(\d+(?:\.\d+)?) ?(?:-|–|—|to|:) ?(\d+(?:\.\d+)?)$`)
@@ -31,6 +32,8 @@ type parameter struct {
 	place string
 	// isFixed says that it stands in workload.params, which takes one value.
 	isFixed bool
+	// isListed says that its values stand in a list.
+	isListed bool
 }
 
 func (p parameter) isOfCommand() bool {
@@ -85,17 +88,26 @@ func (p parameter) split(n *yaml.Node) []string {
 }
 
 // listRange returns the numbers of a range with a step, or nil if the text is none that the parameter can take.
-func (p parameter) listRange(text string) (values []string) {
-	m := stepped.FindStringSubmatch(strings.Join(strings.Fields(text), " "))
-	if m == nil || !p.takesRanges() {
+func (p parameter) listRange(text string) []string {
+	m := matchStepped(text)
+	if m == nil || !p.takesRanges() || !p.allowsNumber(small(m[2])) {
 		return nil
 	}
-	last := small(m[2])
-	step := small(m[3])
-	if step == 0 || !p.allowsNumber(last) {
+	return listSteps(text)
+}
+
+func matchStepped(text string) []string {
+	return stepped.FindStringSubmatch(strings.Join(strings.Fields(text), " "))
+}
+
+// listSteps returns the numbers of a range with a step, or nil for any other text. It stops at more values than a
+// matrix may have.
+func listSteps(text string) (values []string) {
+	m := matchStepped(text)
+	if m == nil || small(m[3]) == 0 {
 		return nil
 	}
-	for v := small(m[1]); v <= last && len(values) <= maxVariants; v += step {
+	for v := small(m[1]); v <= small(m[2]) && len(values) <= maxVariants; v += small(m[3]) {
 		values = append(values, strconv.Itoa(v))
 	}
 	return values
@@ -167,11 +179,10 @@ func (r *reader) refuseSeveral(p parameter, n *yaml.Node, text string) bool {
 		return false
 	}
 	isValid := (p.isOfCommand() && commandline.CheckValue(text) == nil) || p.isCheckpoint()
-	isQuoted := n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0
 	switch {
 	case !isValid:
 		r.fail(n, "%s: %.80q %s", p.place, text, advice)
-	case isQuoted || !r.isNew:
+	case isQuoted(n) || !r.isNew:
 		r.notice(n, "%s: %.80q is one value, which the job gets as text", p.place, text)
 		return false
 	default:
@@ -191,14 +202,13 @@ func (r *reader) refuseThousands(p parameter, items []*yaml.Node) {
 }
 
 // explainCommandValue ends the sentence about a value that a command cannot be given, with the way to what it means.
-func explainCommandValue(text string) string {
+func (p parameter) explainCommandValue(text string) string {
 	switch {
 	case text == "" || strings.HasPrefix(text, "-"):
 		option, _, hasValue := strings.Cut(strings.Replace(text, " ", "=", 1), "=")
 		return explainOption(option, hasValue)
 	case strings.ContainsAny(text, ", "):
-		return "For several values, write a list like [tiny, base]. For one with several parts, give each a " +
-			"parameter of its own, and join them in the agents' command, as in {low},{high}"
+		return "For several values, write a list like [tiny, base]" + p.explainParts()
 	}
 	return "Put the rest into the agents' command, as in /models/{name} or cuda:{index}"
 }

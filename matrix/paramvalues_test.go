@@ -97,7 +97,7 @@ func TestARefusedParameterGetsTheRightSpelling(t *testing.T) {
 		{aCommand, "--fp16: [true, false]", "call it fp16"},
 		{aCommand, "a/b: 1", "cannot name a command's parameter"},
 		{aCommand, "model: {layers: [2, 4]}", "name a nested setting with dots"},
-		{"{command: fold, params: {x: 'a,b'}}", "", "move it to axes.params"},
+		{"{command: fold, params: {x: 'a,b'}}", "", "list them under axes.params, without quotes"},
 		{"{command: fold, params: {x: 2..5}}", "", "write 2..5 step 1, or list the values, under axes.params"},
 		{builtIn, "recycles: 1..3", "write 1..3 step 1"},
 		{builtIn, "recycles: 1..100", "from 0 to 64"},

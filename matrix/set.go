@@ -34,6 +34,10 @@ func (r *reader) override(root *yaml.Node, sets []string) {
 // overrideOne sets one path and returns why it cannot, "" when it is done.
 func (r *reader) overrideOne(root *yaml.Node, path, text string, appends bool) string {
 	set := path + "=" + text
+	isParamAxis := strings.HasPrefix(path, "axes.params.")
+	if reason := explainCutQuotes(path, text); r.isNew && isParamAxis && reason != "" {
+		return reason
+	}
 	value, reason := r.overrideValue(path, text, set)
 	if reason != "" {
 		return reason

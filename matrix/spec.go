@@ -130,6 +130,7 @@ func (r *reader) parse(source []byte, options Options) *Spec {
 	spec.exclude = r.rules(s, "exclude")
 	spec.include = r.rules(s, "include")
 	r.params(spec)
+	r.refuseSteeringVariables(spec)
 	r.target(s.value("target"), spec)
 	r.quota(s.value("quota"), spec)
 	r.search(s.value("search"), &spec.Search)

@@ -108,6 +108,7 @@ func (r *reader) variantAxis(spec *Spec) variantAxis {
 	if isWhole {
 		axes.values[paramsAxis] = r.distinct(axes.paramsPath, axis.entries)
 		r.reportReplacedParams(axis)
+		r.noticeSizesAmongParams(spec, axis.sets)
 	}
 	return axis
 }

@@ -86,10 +86,17 @@ func (r *reader) workloadParams(n *yaml.Node, w proto.Workload) paramSet {
 	for _, p := range r.paramKeys(follow(n), path, w) {
 		param := parameter{workload: w, name: p.name, place: path + "." + p.name, isFixed: true}
 		value := unwrapValues(p.value)
-		if value.Kind == yaml.SequenceNode || param.split(value) != nil {
-			r.fail(value, "%s is a list; to try several values, move it to axes.params", param.place)
-		} else if text, ok := r.paramValue(param, value); ok {
-			set.choices[p.name] = choice{value: value, text: text}
+		isSeveral := value.Kind == yaml.SequenceNode || param.split(value) != nil
+		switch {
+		case isSeveral && isQuoted(value):
+			r.refuseQuotedSeveral(param, value)
+		case isSeveral:
+			r.fail(value, "%s is a list; to try several values, move it to axes.params%s",
+				param.place, param.explainParts())
+		default:
+			if text, ok := r.paramValue(param, value); ok {
+				set.choices[p.name] = choice{value: value, text: text}
+			}
 		}
 	}
 	return set
@@ -165,10 +172,12 @@ func (r *reader) paramValue(p parameter, n *yaml.Node) (string, bool) {
 		text = r.builtInValue(p.name, n, p.place)
 	case p.isOfCommand():
 		if err := commandline.CheckValue(text); err != nil {
-			r.fail(n, "%s: %v. %s", p.place, err, explainCommandValue(text))
+			r.fail(n, "%s: %v. %s", p.place, err, p.explainCommandValue(text))
 		}
 	case strings.ContainsRune(text, 0) || len(text) > maxParamText:
 		r.fail(n, "%s: a value must have no NUL character and at most %d bytes", p.place, maxParamText)
+	default:
+		r.noticeOneText(p, n)
 	}
 	return text, len(r.problems) == before
 }
