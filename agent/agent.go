@@ -120,6 +120,8 @@ type Deps struct {
 	Neighbours Neighbours
 	// Baseline, if not nil, measures the baseline that the agent announces and adds to its results.
 	Baseline BaselineMeter
+	// Siblings is the same for all agents of one process. It may be nil for an agent that has a process to itself.
+	Siblings *Siblings
 }
 
 // Agent works for one card. Run is called once.
@@ -175,6 +177,7 @@ func New(cfg Config, deps Deps) (*Agent, error) {
 	}
 	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
 	deps.Events = cmp.Or(deps.Events, deps.Log)
+	deps.Siblings = cmp.Or(deps.Siblings, NewSiblings())
 	box, err := openOutbox(cfg.WorkDir)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,8 @@
 // back then, so that another agent can run it (deliver.go). The registry
 // takes the first result under a task's fence, so that anything may happen twice.
 //
+// An agent that died during a run reports it as lost when it is started again (lostrun.go).
+//
 // After a run that was a fault of its own an agent is suspect: it takes no task
 // until its card passes a check (Agent.clear).
 //

@@ -27,6 +27,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	default:
 		a.log.Warn("the work folder cannot be locked: make sure that no other agent uses it", "error", err)
 	}
+	a.recoverLostRun()
 	seen, err := a.describe(ctx)
 	if err != nil {
 		if ctx.Err() != nil {

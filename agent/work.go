@@ -129,7 +129,7 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 	}
 	a.read = true
 	var seen probe.Observation
-	ended := a.useGPU(ctx, task, func(ctx context.Context) { seen, err = a.observeJob(ctx, task, on) })
+	ended := a.useGPU(ctx, task, func(ctx context.Context) { seen, err = a.observeWithNote(ctx, task, on) })
 	if errors.Is(err, errEdited) {
 		log.Info("task handed back", "why", err)
 		return ending{}

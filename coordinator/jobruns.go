@@ -54,7 +54,7 @@ func isOpen(record *registry.Record, r proto.Result) bool {
 func (c *Coordinator) mayBeOfOtherVersion(r proto.Result) bool {
 	view := c.registry.View()
 	record := view.Records.Get(registry.Key{Origin: r.Origin, Cell: r.CellID})
-	if record == nil {
+	if record == nil || r.Outcome == proto.OutcomeLost { // its agent checks versions, but may not be listed again yet
 		return false
 	}
 	w := record.Cell.Workload

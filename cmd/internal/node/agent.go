@@ -158,6 +158,7 @@ func (a *Process) runCard(
 	deps.Log = log
 	deps.Events = a.Events
 	deps.Metrics = reg
+	deps.Siblings = a.siblings
 	service, err := agent.New(agent.Config{WorkDir: f.WorkDir, Host: cmp.Or(f.Host, host), PID: os.Getpid(), Version: a.Version,
 		IdleTimeout: f.Idle, OnDemand: f.OnDemand, ResumeAfter: f.ResumeAfter}, deps)
 	if err != nil {

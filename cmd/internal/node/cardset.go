@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/oomfleet/oomfleet/agent"
 	"github.com/oomfleet/oomfleet/agent/gpu"
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/internal/base/backoff"
@@ -54,6 +55,7 @@ func (a *Process) newCardSet(fleet *config.Fleet, f AgentOptions) (*cardSet, err
 	if err != nil {
 		a.Events.Warn("some GPUs get no agent", "error", err)
 	}
+	siblings := agent.NewSiblings()
 	runCard := func(ctx context.Context, card string, reg prometheus.Registerer, ready func()) error {
 		own := f
 		own.Card = card
@@ -63,6 +65,7 @@ func (a *Process) newCardSet(fleet *config.Fleet, f AgentOptions) (*cardSet, err
 			return err
 		}
 		process := Process{Version: a.Version, Log: a.Log.With("card", card), Events: a.Events.With("card", card)}
+		process.siblings = siblings
 		return process.runCard(ctx, fleet, own, reg)
 	}
 	pauses := backoff.Backoff{First: firstCardPause, Longest: longestCardPause}

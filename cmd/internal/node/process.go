@@ -3,11 +3,17 @@
 // Process.RunCoordinator and Process.RunAgent.
 package node
 
-import "log/slog"
+import (
+	"log/slog"
+
+	"github.com/oomfleet/oomfleet/agent"
+)
 
 // Process is the process in which a coordinator or agent runs.
 type Process struct {
 	Version string
 	Log     *slog.Logger
 	Events  *slog.Logger // for the few lines that are written at every log level
+
+	siblings *agent.Siblings // nil unless it serves several cards
 }
