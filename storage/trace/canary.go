@@ -7,6 +7,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -69,8 +71,50 @@ func (s *Store) listed(ctx context.Context, key string) error {
 // it stores one small object under the caller's name, the same at every call,
 // and reads it back.
 func (s *Store) CanaryPut(ctx context.Context, who string) error {
-	if _, err := s.put(ctx, KindCanary, []byte("oomfleet canary of "+who+"\n")); err != nil {
+	if _, err := s.put(ctx, KindCanary, canaryOf(who)); err != nil {
 		return fmt.Errorf("write and read back a test object: %w", err)
 	}
 	return nil
 }
+
+// CanaryGet reads the object that CanaryPut has stored under a name, perhaps with other keys.
+func (s *Store) CanaryGet(ctx context.Context, who string) error {
+	content := canaryOf(who)
+	want := Info{Size: proto.Bytes(len(content)), SHA256: DigestOf(content)}
+	if _, err := s.verify(ctx, KindCanary.key(want.SHA256), want); err != nil {
+		return fmt.Errorf("read the test object: %w", err)
+	}
+	return nil
+}
+
+// newestCanaries is how many objects CanaryGetNewest reads. A fleet has one for each agent, but only a few keys.
+const newestCanaries = 8
+
+// CanaryGetNewest reads the newest objects that anybody has stored with CanaryPut, if there are any. It passes over
+// those that are damaged, or deleted meanwhile.
+func (s *Store) CanaryGetNewest(ctx context.Context) error {
+	var found []Object
+	for object, err := range s.driver.List(ctx, canaryPrefix) {
+		if err != nil {
+			return fmt.Errorf("list the objects: %w", err)
+		}
+		if ValidDigest(digestOfCanary(object.Key)) {
+			found = append(found, object)
+		}
+	}
+	slices.SortFunc(found, func(a, b Object) int { return b.Modified.Compare(a.Modified) })
+	for _, object := range found[:min(len(found), newestCanaries)] {
+		_, err := s.verify(ctx, object.Key, Info{Size: object.Size, SHA256: digestOfCanary(object.Key)})
+		if err != nil && !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrCorrupt) {
+			return fmt.Errorf("read the test object %s: %w", object.Key, err)
+		}
+	}
+	return nil
+}
+
+// digestOfCanary returns the digest in a key of CanaryPut, and no valid one for a key of Canary.
+func digestOfCanary(key string) proto.Digest {
+	return proto.Digest(strings.TrimSuffix(strings.TrimPrefix(key, canaryPrefix), affixes[KindCanary][1]))
+}
+
+func canaryOf(who string) []byte { return []byte("oomfleet canary of " + who + "\n") }

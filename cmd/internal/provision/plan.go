@@ -124,7 +124,7 @@ func (p Plan) Fleet() *config.Fleet {
 	case filepath.IsAbs(p.Traces):
 		f.Traces.Dir = p.Traces
 	default:
-		f.Traces = config.Traces{URL: p.Traces, Bucket: p.Bucket, Region: p.Region, Role: p.Role,
+		f.Traces = config.Traces{URL: p.Traces, Bucket: p.Bucket, Region: p.Region, Role: p.Role, Checksum: p.Checksum,
 			CAFile: copyOf(p.TracesCA, tracesCAFile), KeysFile: copyOf(p.TracesKeys, s3KeysFile)}
 		f.Traces.AgentKeysFile = copyOf(p.AgentKeys, agentKeysFile)
 	}

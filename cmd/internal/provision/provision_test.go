@@ -81,12 +81,16 @@ func TestOwnServicesNeedNoEditing(t *testing.T) {
 	ca, keys := other.Admin("ca.pem"), filepath.Join(other.Dir, "s3.keys")
 	p := provision.Plan{Dir: t.TempDir(), Queue: "nats://n1:4222,nats://n2:4222", Traces: "http://s3.example", Bucket: "oomfleet", Insecure: true,
 		Services: provision.Services{QueueCA: ca, QueueNoLogin: true, Replicas: 5, TracesCA: ca, TracesKeys: keys}}
+	p.Checksum = "md5"
 	if err := p.Write(); err != nil {
 		t.Fatal(err)
 	}
 	f, err := config.Read(filepath.Join(p.Dir, "fleet.yaml"))
 	if err != nil || f.Exposed() != nil || f.Queue.Replicas != 5 || f.Queue.NKeyFile != "" {
 		t.Fatalf("%+v, %v", f, err)
+	}
+	if f.Traces.Checksum != "md5" {
+		t.Errorf("the checksum is %q", f.Traces.Checksum)
 	}
 	for copied, given := range map[string]string{f.Queue.CAFile: ca, f.Traces.CAFile: ca, f.Traces.KeysFile: keys} {
 		got, err := os.ReadFile(copied)

@@ -28,6 +28,8 @@ type Services struct {
 	Replicas     int
 
 	TracesCA, TracesKeys, Region string
+	// Checksum is traces.checksum.
+	Checksum string
 	// AgentKeys takes the place of TracesKeys on the GPU nodes.
 	AgentKeys string
 	// Role uses the AWS role of each machine in place of keys.
@@ -39,12 +41,13 @@ func (s Services) UsesNKeys() bool { return s.QueueCreds == "" && !s.QueueNoLogi
 
 // checkServices refuses the settings for a service that the plan does not name.
 func (p Plan) checkServices() error {
+	hasS3Settings := p.TracesCA+p.TracesKeys+p.Region+p.Checksum != "" || p.Role
 	switch {
 	case p.Queue == "" && (p.QueueCA != "" || !p.UsesNKeys() || p.Replicas > 1):
 		return errors.New("the --queue-... flags are for your own NATS servers: name them with --queue")
 	case p.QueueCreds != "" && p.QueueNoLogin:
 		return errors.New("give --queue-creds-file or --queue-no-login, not both")
-	case (p.Traces == "" || filepath.IsAbs(p.Traces)) && (p.TracesCA+p.TracesKeys+p.Region != "" || p.Role):
+	case (p.Traces == "" || filepath.IsAbs(p.Traces)) && hasS3Settings:
 		return errors.New("the --traces-... flags are for your own S3 service: give its URL with --traces")
 	case p.AgentKeys != "" && p.TracesKeys == "":
 		return errors.New("--traces-agent-keys-file needs the coordinators' keys too: give --traces-keys-file")

@@ -31,8 +31,12 @@ func (d *Driver) classify(err error) error {
 		return fmt.Errorf("%w: %w", trace.ErrNotFound, err)
 	case minio.NoSuchBucket:
 		return fmt.Errorf("%w: the S3 bucket %s %w: %w", trace.ErrRefused, d.config.Bucket, trace.ErrNoBucket, err)
-	case "BucketAlreadyExists", "InvalidBucketName":
-		return refused(fmt.Sprintf("the S3 bucket name %s is invalid or belongs to another account", d.config.Bucket), err)
+	case "InvalidBucketName":
+		return refused(fmt.Sprintf("the S3 bucket name %s is invalid", d.config.Bucket), err)
+	case "BucketAlreadyExists":
+		const form = "the S3 bucket %s belongs to another account, and its policy does not admit this key: " +
+			"correct the policy's principal (fleetctl help services), or choose another bucket"
+		return refused(fmt.Sprintf(form, d.config.Bucket), err)
 	case "ExpiredToken", "InvalidToken", "InvalidClientTokenId", "InvalidTokenId", "TokenRefreshRequired":
 		return refusedKey("the S3 session token has expired or does not belong to these keys", err)
 	case "InvalidAccessKeyId", "XAdminUserNotFound": // the second is versitygw's

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -46,6 +45,9 @@ as the service's user. On a coordinator's machine it also tests tokens, certific
 the agents' S3 key, the data folder and the connection to each peer; a peer that is not
 started yet is not an error. Any other machine is checked for an agent. A folder from
 config init can be checked before it is copied to /etc/oomfleet.
+
+A coordinator must be able to read what agents store. If its machine lacks their S3 key,
+run the check on a GPU node first: the coordinator's check then reads that test object.
 
 It warns of single points of failure, of NATS servers that are down or too old, and of
 certificates that expire soon. With $OOMFLEET_SERVER and a token it also lists the running
@@ -153,39 +155,11 @@ func (a *app) servicePreflights(fleet *config.Fleet, own []config.Coordinator, q
 		}},
 		{"traces", func(ctx context.Context) (string, error) {
 			if agent {
-				return tryTraces(ctx, fleet.Traces, name, "stores and reads")
+				return tryAsAgent(ctx, fleet.Traces, name)
 			}
 			return tryBothKeys(ctx, fleet.Traces, name)
 		}},
 	}
-}
-
-// tryBothKeys tries the trace store as a coordinator, and then with the key of the agents that may run beside it.
-// They come second because they may not create the bucket.
-func tryBothKeys(ctx context.Context, traces config.Traces, agent string) (string, error) {
-	works, err := tryTraces(ctx, traces, "", "stores, reads, lists and deletes")
-	if err != nil || traces.AgentKeysFile == "" {
-		return works, err
-	}
-	_, err = os.ReadFile(traces.AgentKeysFile)
-	if err != nil || os.Getenv(config.EnvAccessKey) != "" { // the environment's key would be tried instead
-		return works + "; traces.agent_keys_file was not tested: use --agent as the agents' user", nil
-	}
-	if _, err := tryTraces(ctx, traces, agent, ""); err != nil {
-		return "", fmt.Errorf("the agents' key fails: %w", err)
-	}
-	return works + "; the agents' key works too", nil
-}
-
-// tryTraces opens the trace store as an agent with this name does or, without a name, as a coordinator does.
-// It says in its result, and not in a log, that a folder is new.
-func tryTraces(ctx context.Context, traces config.Traces, agent, works string) (string, error) {
-	files, _ := os.ReadDir(traces.Dir) // OpenTraces reports what is wrong with the folder
-	if traces.Dir != "" && len(files) == 0 {
-		works += "; the folder is new, so if it is meant to be a network folder, make sure that it is mounted"
-	}
-	_, err := node.OpenTraces(ctx, traces, agent, slog.New(slog.DiscardHandler))
-	return works, err
 }
 
 // runPreflights tries all at once, so that what does not answer is waited for once.

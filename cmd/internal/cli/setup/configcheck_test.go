@@ -2,9 +2,15 @@ package setup
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
@@ -44,4 +50,67 @@ func TestCheckOfACoordinatorTriesTheAgentsKey(t *testing.T) {
 			t.Errorf("%s: got %q and %v, want %q", c.file, found, err, c.want)
 		}
 	}
+}
+
+// ownedObjects stands before an S3 server. As Ceph does without a policy, it lets only the key that has stored an
+// object read it.
+type ownedObjects struct {
+	server    http.Handler
+	owners    sync.Map
+	hasPolicy atomic.Bool
+}
+
+func (o *ownedObjects) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	key, _, _ := strings.Cut(r.Header.Get("Authorization"), "/")
+	if r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, ".txt") {
+		o.owners.Store(r.URL.Path, key)
+	}
+	owner, isOwned := o.owners.Load(r.URL.Path)
+	if isOwned && owner != key && !o.hasPolicy.Load() {
+		w.WriteHeader(http.StatusForbidden)
+		return
+	}
+	o.server.ServeHTTP(w, r)
+}
+
+func writeFile(t *testing.T, path, text string) string {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestCheckFindsThatCoordinatorsCannotReadWhatAgentsStore(t *testing.T) {
+	t.Setenv(config.EnvAccessKey, "")
+	t.Setenv(config.EnvSecretKey, "")
+	folder := t.TempDir()
+	writeFile(t, filepath.Join(folder, "users.json"),
+		`{"accessAccounts": {"agent": {"access": "agent", "secret": "of-the-agent", "role": "admin"}}}`)
+	server := s3servertest.Start(t, s3servertest.Options{AccountsDir: folder})
+	gateway := &ownedObjects{server: httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: server.Addr})}
+	front := httptest.NewServer(gateway)
+	defer front.Close()
+	withBothKeys := config.Traces{
+		URL: front.URL, Bucket: "traces",
+		KeysFile:      writeFile(t, filepath.Join(folder, "own"), s3servertest.AccessKey+":"+s3servertest.SecretKey),
+		AgentKeysFile: writeFile(t, filepath.Join(folder, "agents"), "agent:of-the-agent"),
+	}
+	withOwnKey := withBothKeys
+	withOwnKey.AgentKeysFile = ""
+	check := func(traces config.Traces, wantsRefusal bool) {
+		t.Helper()
+		found, err := tryBothKeys(t.Context(), traces, "check")
+		isRefused := err != nil && strings.Contains(err.Error(), "the coordinators' key cannot read what agents store")
+		if isRefused != wantsRefusal || (err != nil) != wantsRefusal {
+			t.Errorf("got %q and %v", found, err)
+		}
+	}
+
+	check(withOwnKey, false) // no agent has stored anything yet
+	check(withBothKeys, true)
+	check(withOwnKey, true)
+	gateway.hasPolicy.Store(true)
+	check(withBothKeys, false)
+	check(withOwnKey, false)
 }

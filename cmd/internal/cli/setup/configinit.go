@@ -63,6 +63,8 @@ fleetctl help config-file explains every key of fleet.yaml.`,
 	f.StringVar(&plan.AgentKeys, "traces-agent-keys-file", "",
 		"file with weaker S3 keys for the GPU nodes (default: those of --traces-keys-file)")
 	f.StringVar(&plan.Region, "traces-region", "", "the bucket's region")
+	f.StringVar(&plan.Checksum, "traces-checksum", "",
+		"checksum of uploads: crc32c, or md5 for a service that refuses it, such as Ceph 16")
 	f.BoolVar(&plan.Role, "traces-role", false, "use the AWS role of each machine in place of keys")
 	f.BoolVar(&plan.Insecure, "insecure", false, "allow NATS and S3 without TLS or login, on a trusted private network")
 	return c
