@@ -1,4 +1,5 @@
-# every-node for NVIDIA's DRA driver, on Kubernetes 1.34 or later.
+# every-node for the DRA driver that NVIDIA's GPU Operator installs with gpuCluster.deployCR=true, on Kubernetes 1.34 or
+# later. Other installations lack the label below, so no agent would run: see docs/reference/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 components: [../every-node]
@@ -15,5 +16,7 @@ patches:
       - {op: remove, path: /spec/template/spec/runtimeClassName}
       - {op: test, path: /spec/template/spec/containers/0/env/0/name, value: NVIDIA_VISIBLE_DEVICES}
       - {op: remove, path: /spec/template/spec/containers/0/env/0}
-      - {op: add, path: /spec/template/spec/resourceClaims, value: [{name: cards, resourceClaimTemplateName: all-cards}]}
+      - op: add
+        path: /spec/template/spec/resourceClaims
+        value: [{name: cards, resourceClaimTemplateName: all-cards-v2}]
       - {op: add, path: /spec/template/spec/containers/0/resources/claims, value: [{name: cards}]}

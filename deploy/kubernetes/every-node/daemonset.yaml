@@ -9,8 +9,11 @@ spec:
   template:
     metadata: {labels: {app.kubernetes.io/name: oomfleet-node-agent}}
     spec:
-      # The GPU Operator, from 26.7, sets this label. It changes it to stop this pod for a driver upgrade.
-      nodeSelector: {nvidia.com/gpu.deploy.client: "true"}
+      nodeSelector:
+        # The GPU Operator, from 26.7, sets this label. It changes it to stop this pod for a driver upgrade.
+        nvidia.com/gpu.deploy.client: "true"
+        # Nodes that give their cards to virtual machines have that label too, but not this one.
+        nvidia.com/gpu.deploy.device-plugin: "true"
       runtimeClassName: nvidia
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -40,7 +43,7 @@ spec:
           envFrom: [{secretRef: {name: agent-s3}}]
           ports: [{name: metrics, containerPort: 7401}]
           readinessProbe: {httpGet: {path: /healthz, port: metrics}}
-          # Runs take more host memory than this. A node that is short of it evicts pods above their request first.
+          # This covers no run. Add what your largest job takes, once for each card: see docs/reference/kubernetes.md.
           resources: {requests: {cpu: 100m, memory: 2Gi}}
           securityContext:
             allowPrivilegeEscalation: false

@@ -16,6 +16,9 @@ import (
 	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 )
 
+// draGates let claims share a device, and drivers taint one.
+const draGates = "--feature-gates=DRAConsumableCapacity=true,DRADeviceTaints=true"
+
 func startAPIServer(t *testing.T, m *machine) {
 	etcd, peer, port, token := "http://127.0.0.1:"+m.port(t), "http://127.0.0.1:"+m.port(t), m.port(t), rand.Text()
 	m.start(t, "etcd", "--data-dir=etcd", "--unsafe-no-fsync", "--listen-client-urls="+etcd, "--advertise-client-urls="+etcd,
@@ -34,7 +37,8 @@ users: [{name: admin, user: {token: %q}}]
 		"--endpoint-reconciler-type=none", "--service-cluster-ip-range=192.0.2.0/24", "--token-auth-file=users.csv",
 		"--tls-cert-file=kube.pem", "--tls-private-key-file=kube.key", "--service-account-issuer=test",
 		"--service-account-key-file=kube.pem", "--service-account-signing-key-file=kube.key",
-		"--feature-gates=DRAConsumableCapacity=true", "--disable-admission-plugins=ServiceAccount") // no controller makes the accounts
+		draGates, "--runtime-config=resource.k8s.io/v1alpha3=true", // the scheduler reads rules for taints there
+		"--disable-admission-plugins=ServiceAccount") // no controller makes the accounts
 	m.await(t, "ok", "kubectl", "get", "--raw=/readyz")
 	m.await(t, "Active", "kubectl", "get", "namespace", "default")
 }
