@@ -135,6 +135,20 @@ function Reading:note_default_count(launcher)
 	end
 end
 
+-- Hydra's launcher is chosen among a program's own arguments. Only the basic one is sure to run one job at a time.
+function Reading:read_hydra_overrides()
+	local launcher, count
+	for _, word in ipairs(self.words) do
+		launcher = word:match("^%+*hydra/launcher=(.*)") or launcher
+		count = word:match("^%+*hydra%.launcher%.n_jobs=(.*)") or count
+	end
+	if count then
+		self:note_count("hydra.launcher.n_jobs", count)
+	elseif launcher and launcher ~= "basic" then
+		self.several = string.format("Hydra's launcher %s starts several: use hydra/launcher=basic", show(launcher))
+	end
+end
+
 function Reading:read_srun()
 	local has_count = false
 	for _, option in ipairs(self:read_options("srun", harmless.SRUN)) do
@@ -387,6 +401,7 @@ function commands.read(command, script, is_in_container)
 	while command:peek() do
 		is_program = command:read_word(is_program)
 	end
+	command:read_hydra_overrides()
 	command.is_main = command.is_main and not command.is_passive
 	command.is_work = command.is_main or command.is_work
 	if command.several and not command.is_passive then

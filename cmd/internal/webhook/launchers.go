@@ -17,6 +17,9 @@ var (
 	shortOptionWithCount = lazyregexp.New(`^(-[A-Za-z])([\d$].*)$`)
 )
 
+// hydraCount is the setting that tells Hydra's launcher joblib how many processes to start.
+const hydraCount = "hydra.launcher.n_jobs"
+
 // listCountOptions returns the options that tell a launcher how many processes to start, or nil for another program.
 func listCountOptions(program string) []string {
 	switch program {
@@ -85,6 +88,27 @@ func findLauncher(words []string) (launcher, count string) {
 		if count != "1" {
 			return launcher, count
 		}
+	}
+	return "", ""
+}
+
+// findHydraLauncher returns the launcher that a command's arguments choose for Hydra, and its count. Only the basic one
+// is sure to run one job at a time, so that gives "".
+func findHydraLauncher(words []string) (launcher, count string) {
+	var chosen string
+	for _, word := range words {
+		switch key, value, _ := strings.Cut(strings.TrimLeft(word, "+"), "="); key {
+		case "hydra/launcher":
+			chosen = value
+		case hydraCount:
+			count = value
+		}
+	}
+	switch {
+	case count != "":
+		return hydraCount, count
+	case chosen != "" && chosen != "basic":
+		return "Hydra's launcher " + chosen, "several"
 	}
 	return "", ""
 }

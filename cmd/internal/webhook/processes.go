@@ -78,6 +78,9 @@ func (f *processFinder) readCommand(words []string) activity {
 	if launcher, count := findLauncher(words); launcher != "" {
 		f.noteCount(launcher, count)
 	}
+	if launcher, count := findHydraLauncher(words); launcher != "" {
+		f.noteCount(launcher, count)
+	}
 	if script, isFound := findInnerScript(words); isFound {
 		return f.readScript(script)
 	}

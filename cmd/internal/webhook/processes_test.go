@@ -19,6 +19,8 @@ func TestPodWithSeveralProcessesIsLeftAlone(t *testing.T) {
 		"cd /app && exec mpirun -np 3 python a.py":                           "mpirun starts 3",
 		"ls | xargs -P4 -n1 python a.py":                                     "xargs starts 4",
 		"parallel 'python a.py {}' ::: a b":                                  "parallel starts",
+		"python a.py -m hydra/launcher=joblib hydra.launcher.n_jobs=3":       "n_jobs starts 3",
+		"train -m seed=0,1 hydra/launcher=joblib":                            "launcher joblib starts several",
 		"python a.py & python b.py":                                          "several with &",
 		"(cd a; python a.py | tee log) &\npython b.py":                       "several with &",
 		"for i in 1 2; do python a.py $i & done; wait":                       "& in a loop",
@@ -37,6 +39,8 @@ func TestPodWithSeveralProcessesIsLeftAlone(t *testing.T) {
 		"if true; then python a.py & else python b.py & fi":      one,
 		"xargs -P8 wget < urls; python a.py 'x & python y'":      one,
 		"echo torchrun --nproc_per_node=4; python a.py # &":      one,
+		"train hydra/launcher=joblib hydra.launcher.n_jobs=1":    one,
+		"train hydra/launcher=basic model.n_jobs=4":              one,
 		`python -c "a & python"`:                                 one,
 		strings.Repeat("(", maxScriptBytes):                      one,
 	} {
