@@ -75,7 +75,8 @@ what to change, if it
   - has an option of one of Slurm's own plugins (SPANK), such as --container-image;
   - gives only some of its containers --cleanenv or --containall;
   - starts several processes: with &, in a pipeline, or with a count other than 1 for
-    srun, mpirun, torchrun, accelerate, deepspeed, xargs or parallel;
+    srun, mpirun, torchrun, accelerate, deepspeed, xargs or parallel, or with a launcher
+    of Hydra other than basic, unless it has hydra.launcher.n_jobs=1;
   - counts on a whole GPU (--exclusive, --gpu-bind, srun --gres, $SLURM_JOB_GPUS);
   - does more with PYTHONPATH than extend it (by a plain assignment, export or env), test
     it with a single [ ], or print it to the job's output outside a function;
