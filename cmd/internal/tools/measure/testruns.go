@@ -304,6 +304,9 @@ func (t *tester) runOne(ctx context.Context, r *testRun) (err error) {
 		r.failure = "skipped its work"
 	}
 	r.usage, err = readUsage(r.run)
+	if err != nil && r.TimedOut { // it was stopped while it wrote its recording
+		return fmt.Errorf("%s, the job had not ended after %.0f s", r.describe(), r.Seconds)
+	}
 	return err
 }
 

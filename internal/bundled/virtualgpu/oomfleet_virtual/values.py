@@ -20,7 +20,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from . import caught, host, made_up, probes, sites
+from . import caught, host, made_up, probes, redraws, sites
 from .names import COMPARISONS, ELEMENTWISE, RANDOM
 from .reads import IS_COMPARED, Reads, note_site
 from .reports import find_frame, report_line
@@ -115,6 +115,12 @@ def find_tensors(values: Iterable[Any], found: list[Tensor]) -> list[Tensor]:
     return found
 
 
+def list_sources_on_card(traits: Traits, inputs: list[Tensor]) -> list[Tensor]:
+    """Returns the tensors on the card whose values a function reads. new_tensor, for example, does not read its own."""
+    read = inputs[1:] if traits.overwrites else inputs
+    return [tensor for tensor in read if tensor.is_cuda]
+
+
 def is_large(tensor: Tensor) -> bool:
     return bool(tensor.numel() > host.MAX_FLOATS and tensor.is_cuda and tensor.is_floating_point())
 
@@ -191,7 +197,7 @@ class Values(torch.overrides.TorchFunctionMode):
             if not any(tensor.is_cuda for tensor in inputs):
                 note_site("use")
             self.compute(traits, lambda values: host.call_on_host(func, values, kwargs), args, inputs, outputs, bool(changed))
-        elif outputs and outputs[0].is_cpu and (sources := [tensor for tensor in inputs if tensor.is_cuda]):
+        elif outputs and outputs[0].is_cpu and (sources := list_sources_on_card(traits, inputs)):
             self.reads.copy_to_host(sources, outputs[0], traits.copies)
         elif IS_COMPARED and not any(tensor.is_cuda for tensor in (*inputs, *outputs)):
             self.note_host_work(traits.name, inputs, outputs)
@@ -330,6 +336,9 @@ class Values(torch.overrides.TorchFunctionMode):
                     report_line("limit")
                     note_site("filter")
                     result, known = torch.tensor(False, device="cpu"), True
+                elif traits.name == "any" and not known and (loop := redraws.find_loop()):
+                    result = torch.tensor(redraws.draws_again(loop, inputs[0].numel()), device="cpu")
+                    known = True
                 elif traits.name == "nms":
                     result = torch.arange(len(first), device="cpu")
                 elif traits.name in MASKING and not known and not in_place and (traits.name != "where" or len(args) == 1):
