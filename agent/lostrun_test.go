@@ -117,10 +117,12 @@ func TestACellThatRanWhenTheProcessDiedRunsAlone(t *testing.T) {
 		if err := f.queue.Remove(t.Context(), suspect.Pool(), []proto.TaskID{suspect.ID}); err != nil {
 			t.Fatal(err)
 		}
-		suspect.Fence++
+		fence := suspect.Fence
 		countStarted := func(tasks ...proto.Task) int {
 			before := len(f.ran())
 			for _, task := range tasks {
+				fence++ // the queue keeps only one of two equal results
+				task.Fence = fence
 				f.publish(task)
 				f.wait()
 			}
