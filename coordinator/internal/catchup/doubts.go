@@ -2,6 +2,7 @@ package catchup
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
@@ -119,7 +120,7 @@ func (j *jobJudge) askQuota(model string, c proto.Cell) warning.List {
 		Workload:  c.Workload.Name,
 		Params:    c.Workload.WithoutVersion().Params,
 		GPU:       model,
-		Driver:    answer.AllDrivers,
+		Driver:    strings.Join(j.drivers, ","),
 		ChunkSize: c.ChunkSize,
 		Env:       c.Env,
 	}
@@ -182,7 +183,7 @@ func (j *jobJudge) readFormula(model string, like proto.Cell) (pieces formula) {
 		}
 	}
 	slices.SortFunc(groups, func(a, b *lift.Group) int { return a.Key.Compare(b.Key) })
-	drivers := fleet.ListDrivers([]string{answer.AllDrivers}, j.origin, model)
+	drivers := fleet.ListDrivers(j.drivers, j.origin, model)
 	merged := lift.Merge(fleet, groups, drivers, true)
 	gaps := lift.NewGapFinder(fleet, merged.Groups, parts.Versions(drivers))
 	for _, piece := range merged.Set.Target(proto.TargetCap) {

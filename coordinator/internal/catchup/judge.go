@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -126,6 +127,8 @@ type jobJudge struct {
 	// isInWork has the GPU models with an unfinished cell, check run or fit, and isRunning the places with such a cell.
 	isInWork  map[string]bool
 	isRunning map[place]bool
+	// drivers are those that it asks about.
+	drivers []string
 }
 
 // judgeJob returns the wishes for a job, the oldest first.
@@ -135,6 +138,7 @@ func (j *judge) judgeJob(of *job) (wishes []*wish) {
 	})
 	jj := &jobJudge{judge: j, key: of.key, origin: records[0].Key.Origin, records: records}
 	jj.formulas = map[formulaKey]formula{}
+	jj.drivers = []string{answer.AllDrivers}
 	jj.sortRecords()
 	jj.noteWork(of.fitting)
 	all := j.listHosts(jj.origin, records[0].Cell.Workload)
