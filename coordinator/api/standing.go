@@ -43,6 +43,9 @@ func (s *server) registerStanding(h huma.API) {
 			const why = "this sweep only tests or supports other results, and so has no standing of its own"
 			return nil, problem(http.StatusNotFound, CodeNotFound, why)
 		}
+		if quota.Stamp(at).IsOld() {
+			standing = standing.WithoutDrivers()
+		}
 		if standing.Trusted && quota.Stamp(at).IsOld() {
 			standing.Trusted = false
 			standing.Unknown = "this coordinator has not heard from a leader; see fleetctl cluster status"

@@ -23,7 +23,7 @@ import (
 const earlierAllClear = "today's amounts may differ. No cap or reserve had to change."
 
 // atMostTheStanding matches what matrix diff prints if it has no report.
-var atMostTheStanding = regexp.MustCompile(`^(The simulated answers of nightly are .*\n(  .*\n)*\n?)?$`)
+var atMostTheStanding = regexp.MustCompile(`^(The simulated answers of nightly (are|hold) .*\n(  .*\n)*\n?)?$`)
 
 // comparison is the document that matrix diff prints.
 type comparison struct {

@@ -60,7 +60,8 @@ type wish struct {
 	// models are the GPU models that it has cells on.
 	models []string
 	// lags has an entry for each GPU model on which its answers are behind.
-	lags []*lag
+	lags  []*lag
+	cover driverCover
 	prospects
 }
 
@@ -127,8 +128,9 @@ type jobJudge struct {
 	// isInWork has the GPU models with an unfinished cell, check run or fit, and isRunning the places with such a cell.
 	isInWork  map[string]bool
 	isRunning map[place]bool
-	// drivers are those that it asks about.
-	drivers []string
+	// drivers are those that it asks about. narrowed has the judges that ask about fewer than all.
+	drivers  []string
+	narrowed map[string]*jobJudge
 }
 
 // judgeJob returns the wishes for a job, the oldest first.
@@ -139,6 +141,7 @@ func (j *judge) judgeJob(of *job) (wishes []*wish) {
 	jj := &jobJudge{judge: j, key: of.key, origin: records[0].Key.Origin, records: records}
 	jj.formulas = map[formulaKey]formula{}
 	jj.drivers = []string{answer.AllDrivers}
+	jj.narrowed = map[string]*jobJudge{}
 	jj.sortRecords()
 	jj.noteWork(of.fitting)
 	all := j.listHosts(jj.origin, records[0].Cell.Workload)
@@ -223,18 +226,21 @@ func (j *jobJudge) judgeModel(w *wish, cells []proto.Cell, onModel []*hosts, out
 	l.isInWork = j.isInWork[l.model]
 	l.doubts = j.listDoubts(expected, l)
 	w.hasHosts = true
-	if all := j.listAllDoubts(expected, l.model).With(l.doubts...); l.isInWork {
+	all := j.listAllDoubts(expected, l.model).With(l.doubts...)
+	if l.isInWork {
 		w.hasPassingDoubts = w.hasPassingDoubts || len(all) > 0
 	} else {
 		w.lastingDoubts = w.lastingDoubts.With(all...)
 	}
 	if len(l.doubts) == 0 {
+		w.cover.add(driverCover{holds: listDrivers(onModel), hasOtherDoubts: len(all) > 0})
 		return nil
 	}
 	for _, h := range onModel {
 		l.gaps = j.noteChangedCopy(l.gaps, h, w.request)
 		l.hasOddGPU = l.hasOddGPU || slices.ContainsFunc(h.agents, differs)
 	}
+	w.cover.add(j.coverDespite(l, expected, onModel))
 	return l
 }
 

@@ -94,10 +94,12 @@ func (g gap) waitsForOthers() bool {
 	return slices.ContainsFunc(g.lacking, func(c lackingCell) bool { return c.runsForOthers })
 }
 
+func (g gap) isOfChangedJob() bool { return g.copyState != done || g.replacesVersion }
+
 func (g gap) describe() string {
 	place := describePool(g.stack)
 	switch {
-	case g.copyState != done || g.replacesVersion:
+	case g.isOfChangedJob():
 		return "the job has changed on " + statustext.ListHosts(g.agents)
 	case g.namesTorch:
 		return fmt.Sprintf("not measured %s and torch %.64s", place, g.stack.Torch)

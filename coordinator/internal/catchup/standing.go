@@ -21,6 +21,9 @@ const (
 func (p *Plan) Standing(s *registry.Sweep) (_ health.Standing, hasMatrix bool) {
 	name := matrixName{s.Origin, s.Name}
 	standing, isAskedFor := p.standings[name]
+	if p.IsIncomplete {
+		standing = standing.WithoutDrivers()
+	}
 	switch {
 	case !isAskedFor && isHelper(s):
 		return standing, false
@@ -43,6 +46,7 @@ func describeStanding(wishes []*wish, behind []Reason, isDismissed bool) health.
 	some := func(test func(*wish) bool) bool { return slices.ContainsFunc(wishes, test) }
 	switch {
 	case len(behind) > 0:
+		s.HoldsFor, s.MissingDrivers = splitDrivers(wishes)
 		return describeBehind(s, behind, isDismissed)
 	case some(func(w *wish) bool { return w.awaitsFirstResult }):
 		s.Causes = []string{"some of its sizes have not been measured yet"}

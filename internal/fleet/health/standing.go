@@ -8,8 +8,11 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// mostCausesShown is how many causes a screen or a page names.
-const mostCausesShown = 4
+// mostCausesShown and mostDriversShown are how many of each a screen or a page names.
+const (
+	mostCausesShown  = 4
+	mostDriversShown = 4
+)
 
 // Standing says whether a matrix's answers are trusted on today's GPUs, and if not, why and what to do. Every screen
 // and page about a matrix starts with it.
@@ -24,6 +27,16 @@ type Standing struct {
 	Causes    []string `json:"causes,omitempty" doc:"why its answers are not trusted"`
 	Advice    string   `json:"advice,omitempty" doc:"what to do; the command, if there is one, ends the sentence"`
 	Command   string   `json:"command,omitempty" doc:"the command to give; absent if none would help"`
+	// HoldsFor and MissingDrivers are set together, if the matrix is behind only because it lacks some drivers.
+	HoldsFor       []string `json:"holds_for_drivers,omitempty" doc:"the drivers under which its answers are trusted"`
+	MissingDrivers []string `json:"missing_drivers,omitempty" doc:"set if it only lacks results under these drivers"`
+}
+
+// WithoutDrivers returns a standing that vouches for no driver, for when its source may have missed a change.
+func (s Standing) WithoutDrivers() Standing {
+	s.HoldsFor = nil
+	s.MissingDrivers = nil
+	return s
 }
 
 // Headline is the sentence that says whether the answers are trusted.
@@ -37,8 +50,22 @@ func (s Standing) Headline() string {
 		return fmt.Sprintf("It is not known whether the %s are trusted: %s.", answers, s.Unknown)
 	case s.Trusted:
 		return "The " + answers + " are trusted on today's GPUs."
+	case len(s.MissingDrivers) == 1:
+		return fmt.Sprintf("The %s hold for %s, but %s is missing.", answers, nameDrivers(s.HoldsFor),
+			nameDrivers(s.MissingDrivers))
+	case len(s.MissingDrivers) > 1:
+		return fmt.Sprintf("The %s hold for %s, but %s are missing.", answers, nameDrivers(s.HoldsFor),
+			nameDrivers(s.MissingDrivers))
 	}
 	return "The " + answers + " are not trusted on today's GPUs."
+}
+
+func nameDrivers(drivers []string) string {
+	names := lists.Map(drivers, func(driver string) string { return fmt.Sprintf("%.64s", driver) })
+	if len(names) == 1 {
+		return "driver " + names[0]
+	}
+	return "drivers " + lists.JoinFirst(names, mostDriversShown)
 }
 
 // FirstCauses returns as many causes as a reader takes in, and counts the rest.
