@@ -73,6 +73,15 @@ func (h Holder) Line() string {
 	return fmt.Sprintf("%s %s %s sha256:%s", h.Role, h.Name, end, hex.EncodeToString(h.Hash[:]))
 }
 
+// AppendTo adds the holder's line to a token file, which it creates if need be. It leaves a file alone that a
+// coordinator could not parse.
+func (h Holder) AppendTo(path string) error {
+	return plaintext.AppendLine(path, h.Line(), 0o600, func(text string) error {
+		_, err := parseHolders(text)
+		return err
+	})
+}
+
 // Tokens are the holders of one file, read again when it changes, so that a
 // token is taken back without a restart. Check is safe for concurrent use.
 type Tokens struct {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
@@ -66,8 +67,8 @@ func (a *app) makeToken(f newToken) error {
 		shown = ""
 	}
 	if f.add != "" {
-		if err := appendLine(f.add, holder.Line()); err != nil {
-			return fmt.Errorf("append to the token file: %w", err)
+		if err := holder.AppendTo(f.add); err != nil {
+			return errors.Join(explainFailedAdd(err), f.removeSecret())
 		}
 	}
 	fmt.Fprintln(a.Err, "Each coordinator reads its own api.tokens_file, so add the line to that file on every coordinator's machine.")
@@ -84,11 +85,17 @@ func (a *app) makeToken(f newToken) error {
 	return nil
 }
 
-func appendLine(path, line string) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err != nil {
-		return err
+func explainFailedAdd(err error) error {
+	if errors.Is(err, plaintext.ErrContent) {
+		return exitcode.Usagef("no token was created: %w, so correct it and try again", err)
 	}
-	_, err = fmt.Fprintln(f, line)
-	return errors.Join(err, f.Close())
+	return fmt.Errorf("no token was created: append to the token file: %w", err)
+}
+
+// removeSecret removes the file of a token that no coordinator will accept, so that the command can be repeated.
+func (f newToken) removeSecret() error {
+	if f.file == "" {
+		return nil
+	}
+	return os.Remove(f.file)
 }
