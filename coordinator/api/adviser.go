@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
+	"github.com/oomfleet/oomfleet/internal/advice/production"
 	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -122,13 +123,18 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 }
 
 // questionRoute returns the handler of a route that parses its parameters and asks one question.
-func questionRoute[In, Question, Out any](d *adviser, parse func(*In) (Question, error), ask func(quota.Adviser, Question, *In) (Out, error)) func(context.Context, *In) (*body[Out], error) {
-	return func(ctx context.Context, in *In) (*body[Out], error) {
+func questionRoute[In quotaQuery, Question any, Out production.Document](
+	d *adviser, parse func(In) (Question, error), ask func(quota.Adviser, Question, In) (Out, error),
+) func(context.Context, In) (*body[Out], error) {
+	return func(ctx context.Context, in In) (*body[Out], error) {
 		q, err := parse(in)
 		if err != nil {
 			return nil, err
 		}
 		out, err := answered(ctx, d, func(a quota.Adviser) (Out, error) { return ask(a, q, in) })
+		if in.isForProduction() {
+			out, err = passQuotas(out, err)
+		}
 		if err != nil {
 			d.reportMetrics.countUnanswered(in, err)
 		}

@@ -55,7 +55,7 @@ func (c *Client) With(a Access) (*Client, error) {
 	}
 	// A token is for the coordinators that were named, so no redirect is followed.
 	client := &http.Client{Transport: transport, CheckRedirect: noRedirect}
-	return &Client{bases: c.bases, http: client, token: token}, nil
+	return &Client{bases: c.bases, http: client, token: token, production: c.production}, nil
 }
 
 // noRedirect makes a redirect an answer like any other.

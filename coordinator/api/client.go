@@ -36,6 +36,7 @@ type Client struct {
 	// silentSince says, by place in bases, when a coordinator last kept the search for a fresh answer waiting.
 	silentSince sync.Map
 	warn        func(string) // may be nil
+	production  bool
 }
 
 // NewClient returns a client for base URLs like "http://127.0.0.1:7400",
@@ -93,7 +94,7 @@ func (c *Client) LeaderStatus(ctx context.Context) (Status, error) {
 
 // Coefficients reads coefficients; see CoefficientQuery for the filters.
 func (c *Client) Coefficients(ctx context.Context, filter url.Values) (CoefficientList, error) {
-	return ask[CoefficientList](ctx, c, http.MethodGet, "/v1/coefficients?"+filter.Encode(), nil)
+	return c.askForFormulas(ctx, filter)
 }
 
 // CoefficientHistory reads coefficients by revision; see historyQuery.

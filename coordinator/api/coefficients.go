@@ -74,6 +74,7 @@ type coefficientsRequest struct {
 	FormulaQuery
 	Revision    int    `query:"revision" minimum:"0" doc:"this revision of each group instead of the newest"`
 	AsOf        uint64 `query:"as_of" doc:"the formulas as they were at this applied_index"`
+	Production  bool   `query:"production"`
 	IfNoneMatch string `header:"If-None-Match" doc:"the ETag of an earlier answer; the status is 304 if nothing has changed"`
 }
 
@@ -132,12 +133,26 @@ func (d *adviser) registerCoefficients(h huma.API) {
 }
 
 func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) (*coefficientsResponse, error) {
-	found, err := d.collectFormulas(ctx, q)
+	collect := d.collectFormulas
+	if q.Production {
+		collect = d.collectForProduction
+	}
+	found, err := collect(ctx, q)
 	if err != nil {
 		return nil, err
 	}
 	list := found.asList()
 	list.Ambiguous = found.Ambiguous()
+	return q.respond(list)
+}
+
+// respond judges a list before it compares tags, so that no status 304 confirms what is not safe for production.
+func (q *coefficientsRequest) respond(list CoefficientList) (*coefficientsResponse, error) {
+	if q.Production {
+		if err := checkFormulas(list); err != nil {
+			return nil, err
+		}
+	}
 	return withETag(list, q.IfNoneMatch)
 }
 

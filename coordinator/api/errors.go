@@ -38,6 +38,7 @@ const (
 	CodeInternal    = "internal"
 
 	CodeMethodNotAllowed = "method_not_allowed"
+	CodeNotForProduction = "not_for_production"
 )
 
 // Problem is the body of every error answer.

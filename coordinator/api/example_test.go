@@ -16,16 +16,13 @@ func Example() {
 	if err != nil {
 		panic(err)
 	}
-	answer, err := client.Quota(ctx, url.Values{"seq_len": {"384"}, "driver": {"all"}, "origin": {"measured"}})
-	if err == nil && !answer.Trusted {
-		err = fmt.Errorf("not trusted: %v", answer.Reasons)
-	}
+	answer, err := client.Quota(ctx, url.Values{"seq_len": {"384"}, "driver": {"all"}, "production": {"true"}})
 	var no *api.Problem
 	switch {
 	case errors.As(err, &no):
-		fmt.Println(no.Code, no.Message) // unknown_driver, outside_domain, no_leader, ...
+		fmt.Println(no.Code, no.Message) // not_for_production, outside_domain, no_leader, ...
 	case err != nil:
-		fmt.Println(err) // nobody answers, or the answer is not trusted
+		fmt.Println(err) // nobody answers
 	default:
 		fmt.Println(answer.Reserve, answer.AllocatorCap, answer.Boundary)
 	}

@@ -2,6 +2,8 @@ package api_test
 
 import (
 	"encoding/json"
+	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -29,26 +31,74 @@ func TestEveryFieldHasADescription(t *testing.T) {
 	}
 }
 
-func TestOlderFieldsAreDeprecated(t *testing.T) {
+// schemaFields are the fields of each schema in the OpenAPI document.
+type schemaFields map[string]struct {
+	Description string
+	Properties  map[string]struct {
+		Deprecated  bool
+		Description string
+	}
+}
+
+func readSchemas(t *testing.T) schemaFields {
+	t.Helper()
 	c := newCluster(t)
 	var doc struct {
-		Components struct {
-			Schemas map[string]struct {
-				Properties map[string]struct{ Deprecated bool }
-			}
-		}
+		Components struct{ Schemas schemaFields }
 	}
 	answer := c.request("GET", c.serve("n1", nil).URL+"/openapi.json", "")
 	if err := json.Unmarshal([]byte(answer.body), &doc); err != nil {
 		t.Fatal(err)
 	}
+	return doc.Components.Schemas
+}
+
+func TestOlderFieldsAreDeprecated(t *testing.T) {
+	schemas := readSchemas(t)
 	for field, want := range map[[2]string]bool{
 		{"Recommendation", "card_bytes"}: true, {"Recommendation", "checked"}: true, {"Coefficients", "split"}: true,
+		{"Recommendation", "quota_bytes"}: true, {"Recommendation", "carried"}: true, {"Replicas", "each_bytes"}: true,
 		{"Recommendation", "reserve_bytes"}: false, {"Coefficients", "trusted"}: false, {"Coefficients", "fit"}: false,
 	} {
-		got, exists := doc.Components.Schemas[field[0]].Properties[field[1]]
+		got, exists := schemas[field[0]].Properties[field[1]]
 		if !exists || got.Deprecated != want {
 			t.Errorf("%v: got %+v, want %v", field, got, want)
+		}
+	}
+}
+
+func TestADeprecatedFieldNamesOneToUse(t *testing.T) {
+	advice := regexp.MustCompile(`^Deprecated: read (\w+)`)
+	for name, schema := range readSchemas(t) {
+		for field, about := range schema.Properties {
+			if !about.Deprecated && !strings.Contains(about.Description, "older name") {
+				continue
+			}
+			named := advice.FindStringSubmatch(about.Description)
+			if named == nil {
+				t.Errorf("%s.%s repeats a field, and does not say which to read", name, field)
+				continue
+			}
+			if other, exists := schema.Properties[named[1]]; !exists || other.Deprecated {
+				t.Errorf("%s.%s points to %s, which is missing or deprecated", name, field, named[1])
+			}
+		}
+	}
+}
+
+func TestAToolIsToldOfSixFields(t *testing.T) {
+	schemas := readSchemas(t)
+	for _, name := range []string{"Recommendation", "Coefficients"} {
+		_, rest, _ := strings.Cut(schemas[name].Description, "six fields: ")
+		list, _, _ := strings.Cut(rest, ".")
+		fields := regexp.MustCompile(`, | and `).Split(list, -1)
+		if len(fields) != 6 {
+			t.Errorf("%s names %q", name, fields)
+		}
+		for _, field := range fields {
+			if about, exists := schemas[name].Properties[field]; !exists || about.Deprecated {
+				t.Errorf("%s.%s is missing or deprecated", name, field)
+			}
 		}
 	}
 }

@@ -176,6 +176,17 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 		"Join":    func(ctx context.Context) error { return without(client.Join(ctx, api.NewMember{ID: "n3"})) },
 		"Remove":  func(ctx context.Context) error { return without(client.Remove(ctx, "n3")) },
 		"With":    func(context.Context) error { return only(client.With(api.Access{})) },
+		"RequireProduction": func(ctx context.Context) error {
+			own, err := client.With(api.Access{}) // the other calls go without it
+			if err != nil {
+				return err
+			}
+			own.RequireProduction()
+			if _, err := own.Coefficients(ctx, q("target=allocated")); !api.IsNotForProduction(err) {
+				t.Errorf("for production, a peak gives %v", err)
+			}
+			return nil
+		},
 		"WarnOfOldAnswers": func(context.Context) error {
 			client.WarnOfOldAnswers(func(warning string) { t.Error(warning) })
 			return nil

@@ -32,6 +32,7 @@ type oneFormulaRequest struct {
 	Target      string `query:"target" enum:"allocated,reserved,process,cap,reserve" default:"reserve"`
 	Revision    int    `query:"revision" minimum:"0"`
 	AsOf        uint64 `query:"as_of"`
+	Production  bool   `query:"production"`
 	IfNoneMatch string `header:"If-None-Match"`
 }
 
@@ -46,7 +47,7 @@ const formulaDescription = "Use this route to size jobs. It takes a job's parame
 	"not_covered, unknown_driver or outside_domain if none does.\n\n" +
 	"The items of coefficients are the pieces of that one formula. Take the piece whose domain holds the job's " +
 	"length and batch size; with seq_len, there is only that one. Add up each term's value times its variable, and " +
-	"round up to get bytes. Rely on a piece only if its field trusted is true; otherwise reasons says why not."
+	"round up to get bytes. For real jobs, add production=true."
 
 func (d *adviser) registerOneFormula(h huma.API) {
 	huma.Register(h, huma.Operation{
@@ -65,6 +66,8 @@ func (q *oneFormulaRequest) asList(book revision.Book) *coefficientsRequest {
 		CUDA: q.CUDA, Torch: q.Torch, Env: q.Env, Param: q.Params, ChunkSize: q.ChunkSize,
 		Target: []string{q.Target}, SeqLen: q.SeqLen, Batch: q.Batch, Compact: true,
 	}}
+	list.Production = q.Production
+	list.IfNoneMatch = q.IfNoneMatch
 	if isPlainEnv(q.Env) {
 		list.Env = []string{noEnv}
 	}
@@ -88,7 +91,8 @@ func bestOrigin(book revision.Book, workload string) proto.Origin {
 }
 
 func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*coefficientsResponse, error) {
-	found, err := d.collectFormulas(ctx, q.asList(revision.Open(d.Registry.View(), &d.subjects)))
+	asked := q.asList(revision.Open(d.Registry.View(), &d.subjects))
+	found, err := d.collectFormulas(ctx, asked)
 	if err != nil {
 		return nil, err
 	}
@@ -97,5 +101,5 @@ func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*co
 	}
 	list := found.asList()
 	list.Fit = list.Coefficients[0].Fit
-	return withETag(list, q.IfNoneMatch)
+	return asked.respond(list)
 }

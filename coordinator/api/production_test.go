@@ -34,8 +34,12 @@ const (
 // serveAnswer answers every question with the same quota, or with a formula that has such a piece for each of fields.
 func serveAnswer(t *testing.T, whole string, fields ...string) string {
 	t.Helper()
+	return serveAll(t, answerWith(whole, fields...))
+}
+
+func answerWith(whole string, fields ...string) http.HandlerFunc {
 	const piece = `"group": {"driver": "1-virtual"}, "target": "reserve", "revision": 1, "terms": [], `
-	return serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch r.URL.Path {
 		case "/v1/quota":
@@ -45,7 +49,7 @@ func serveAnswer(t *testing.T, whole string, fields ...string) string {
 		default:
 			fmt.Fprintf(w, `{%s, "coefficients": [{%s%s}]}`, whole, piece, strings.Join(fields, "}, {"+piece))
 		}
-	}))
+	}
 }
 
 func TestBothClientsPassOnlyTrustedMeasurementsForProduction(t *testing.T) {
@@ -84,6 +88,43 @@ func TestBothClientsPassOnlyTrustedMeasurementsForProduction(t *testing.T) {
 		calls := []string{"fleet.formula()", "fleet.quota(1)", "fleet.max_seq_len()"}
 		got, err := python(t, append([]string{"-c", askForProduction, server}, calls...)...).Output()
 		if err != nil || string(got) != strings.Repeat(want, len(calls)) {
+			t.Errorf("%s: Python gives %q and %v", name, got, err)
+		}
+	}
+}
+
+// Each answer that is given would pass the clients' own check, unless it is simulated.
+func TestBothClientsLeaveTheCheckToACoordinatorThatHasIt(t *testing.T) {
+	const unknown = `{"code": "bad_request", "message": "unknown query parameter"}`
+	for name, test := range map[string]struct {
+		status          int
+		refusal, origin string
+		want            string
+	}{
+		"refused":   {422, `{"code": "not_for_production", "message": "no"}`, "measured", "not_for_production"},
+		"no leader": {503, `{"code": "not_for_production", "message": "no"}`, "measured", "not_for_production"},
+		"older":     {422, unknown, "measured", "passes"},
+
+		"older and simulated": {422, unknown, "simulated", "not_for_production"},
+	} {
+		answer := answerWith(`"reasons": []`, `"origin": "`+test.origin+`", `+onlyANote)
+		server := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Get("production") != "true" {
+				answer(w, r)
+				return
+			}
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(test.status)
+			fmt.Fprint(w, test.refusal)
+		}))
+		client := formula.Client{Servers: server, Log: slog.New(slog.DiscardHandler)}
+		_, err := client.Fetch(t.Context(), formula.Query{Production: true})
+		passes := test.want == "passes"
+		if (err == nil) != passes || errors.Is(err, formula.ErrNotForProduction) == passes {
+			t.Errorf("%s: Go gives %v", name, err)
+		}
+		got, err := python(t, "-c", askForProduction, server, "fleet.formula()", "fleet.quota(1)").Output()
+		if err != nil || string(got) != strings.Repeat(test.want+"\n", 2) {
 			t.Errorf("%s: Python gives %q and %v", name, got, err)
 		}
 	}

@@ -29,6 +29,7 @@ type SubjectQuery struct {
 	Risk       float64  `query:"risk" minimum:"0.0001" maximum:"0.5" default:"0.01" doc:"how probable an out-of-memory may be where the answer is a fit's bound"`
 	Margin     int64    `query:"margin_bytes" minimum:"-1" default:"-1" doc:"what to ask for above the boundary; -1 is 1 % and what the evidence leaves open, 0 the bare boundary"`
 	CardMemory string   `query:"card_memory" doc:"the job's card, where gpu does not name it: a name, or 32GB for a card sold as 32 GB; GiB, MiB and bytes are exact"`
+	Production bool     `query:"production"`
 	AdviceQuery
 }
 
@@ -54,7 +55,8 @@ func (q *SubjectQuery) question() (quota.Question, error) {
 		out.Margin = &margin
 	}
 	var err error
-	if out.Advise = q.Advice; q.CardMemory != "" {
+	out.Advise = q.Advice && !q.Production // remedies are estimates, and some come from the built-in data
+	if q.CardMemory != "" {
 		card, err := cards.Resolve(q.GPU, q.CardMemory)
 		if err != nil {
 			return out, problem(http.StatusBadRequest, CodeBadRequest, "card_memory: "+err.Error())

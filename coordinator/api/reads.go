@@ -162,6 +162,9 @@ func (s *server) check(mux *http.ServeMux, known queries) http.Handler {
 			p = unknown(w, r, none)
 		}
 		if p == nil {
+			p = refuseEmptyProduction(given)
+		}
+		if p == nil {
 			r, p = inBytes(r, given)
 		}
 		if p != nil {

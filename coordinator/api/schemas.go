@@ -34,8 +34,8 @@ func listOpenSets() []openSet {
 		{"MissingReason", "MissingFormula.reason",
 			"running,fitting,upgrade,too_few_cells,not_covered,unknown_driver,outside_domain"},
 		{"ErrorCode", "Problem.code", "ambiguous,bad_backup,bad_matrix,bad_request,bad_token,forbidden,internal," +
-			"method_not_allowed,no_leader,no_token,not_covered,not_empty,not_found,nothing_fits,outside_domain," +
-			"refused,stale_token,too_many,too_old,unavailable,uncertain,unknown_driver"},
+			"method_not_allowed,no_leader,no_token,not_covered,not_empty,not_for_production,not_found,nothing_fits," +
+			"outside_domain,refused,stale_token,too_many,too_old,unavailable,uncertain,unknown_driver"},
 		{"ErrorCause", "Problem.cause", "busy,catching_up,nothing_outdated,too_slow,unknown_parameter,unknown_path"},
 		{"EventKind", "Event.kind", "hello,reset,dropped,end,coefficients,boundaries,sweeps,programs"},
 	}
@@ -47,27 +47,44 @@ const neverNull = "CoefficientList.coefficients,Coefficients.terms,Split.activat
 	"CoefficientHistory.history,BoundaryList.boundaries,ProgramList.programs," +
 	"Recommendation.notes,Recommendation.article"
 
-// listOlderFields returns the fields that repeat another one for tools of earlier releases, each under that other one.
-func listOlderFields() map[string]string {
+// listRepeatingFields returns the fields that only repeat another one, each under what to read instead. They stay for
+// the tools of earlier releases.
+func listRepeatingFields() map[string]string {
+	const quotaOfKind = "allocator_cap_bytes (or reserve_bytes, for the quota_kind process or device)"
 	return map[string]string{
-		"reserve_bytes":  "Recommendation.card_bytes,Alternative.card_bytes,DriverQuota.card_bytes",
-		"boundary_bytes": "Recommendation.survive_bytes,Alternative.survive_bytes",
-		"margins":        "Recommendation.margin_why",
-		"fit":            "Coefficients.split",
-		"trusted and reasons": "Recommendation.notes,Recommendation.not_covered,Recommendation.out_of_date," +
-			"Recommendation.unreliable,Recommendation.beyond_sweep,Recommendation.extrapolated," +
-			"Recommendation.at_most,Recommendation.bands_known,Recommendation.checked," +
-			"Coefficients.checked,CoefficientList.notes,CoefficientList.not_covered",
+		"reserve_bytes": "Recommendation.card_bytes,Alternative.card_bytes,DriverQuota.card_bytes," +
+			"DiffSize.card_bytes",
+		"at.reserve_bytes":   "Replicas.each_bytes",
+		quotaOfKind:          "Recommendation.quota_bytes",
+		"boundary_bytes":     "Recommendation.survive_bytes,Alternative.survive_bytes",
+		"margins":            "Recommendation.margin_why",
+		"fit":                "Coefficients.split",
+		"coefficients[].fit": "CoefficientList.fit",
+		"trusted":            "Recommendation.checked,Coefficients.checked",
+		"reasons":            "Recommendation.notes,CoefficientList.notes",
+
+		"reasons (code at_most)":       "Recommendation.at_most",
+		"reasons (code bands_unknown)": "Recommendation.bands_known",
+		"reasons (code beyond_sweep)":  "Recommendation.beyond_sweep",
+		"reasons (code built_in)":      "Recommendation.carried",
+		"reasons (code extrapolated)":  "Recommendation.extrapolated",
+		"reasons (code not_covered)":   "Recommendation.not_covered,CoefficientList.not_covered",
+		"reasons (code other_card)":    "Recommendation.borrowed_for",
+		"reasons (code out_of_date)":   "Recommendation.out_of_date",
+		"reasons (code unreliable)":    "Recommendation.unreliable",
 	}
 }
 
-// listMainFields says which few fields of an answer a scheduler needs.
+// listMainFields names the six fields of an answer that a tool needs.
 func listMainFields() map[string]string {
-	const rule = " For production, trusted must be true and origin must be measured; reasons says what is wrong. " +
-		"The other fields are details."
+	const rest = " With production=true, you get only answers where trusted is true and origin is measured. " +
+		"Without it, check both; reasons says what is wrong. The other fields are details."
 	return map[string]string{
-		"Recommendation": "A quota. Set aside reserve_bytes, and limit PyTorch to allocator_cap_bytes." + rule,
-		"Coefficients":   "One piece of a formula. Within its domain, add up its terms." + rule,
+		"Recommendation": "A quota. A tool needs six fields: reserve_bytes, allocator_cap_bytes, advice, trusted, " +
+			"origin and reasons. Set aside the reserve, limit PyTorch to the cap, and load the model as " +
+			"advice.loading says, if that is there." + rest,
+		"Coefficients": "One piece of a formula. A tool needs six fields: domain, terms, revision, trusted, origin " +
+			"and reasons. Within the domain, add up the terms." + rest,
 	}
 }
 
@@ -95,7 +112,7 @@ func refineSchemas(h huma.API) {
 	for _, field := range fieldsOf(neverNull) {
 		field.Nullable = false
 	}
-	for successor, names := range listOlderFields() {
+	for successor, names := range listRepeatingFields() {
 		for _, field := range fieldsOf(names) {
 			field.Deprecated = true
 			field.Description = "Deprecated: read " + successor + " instead. " + field.Description
@@ -148,8 +165,8 @@ func describeWatch(h huma.API) {
 // describeDocument says what holds for the whole API.
 func describeDocument(config *huma.Config) {
 	config.Info.Description = "How much GPU memory a PyTorch job needs. Ask /v1/quota for one size, and /v1/formula " +
-		"for a formula to evaluate yourself. Amounts are bytes, and lists have no paging. Later releases may add " +
-		"fields, and values to enumerations. On status 503, ask another coordinator."
+		"for a formula to evaluate yourself. For real jobs, add production=true. Amounts are bytes, and lists have " +
+		"no paging. Later releases may add fields, and values to enumerations. On status 503, ask another coordinator."
 	config.Info.License = &huma.License{Name: "Apache-2.0", Identifier: "Apache-2.0"}
 	config.Servers = []*huma.Server{{URL: "/", Description: "The coordinator that serves this document"}}
 }

@@ -14,14 +14,14 @@ const unknownWorkload = ""
 func reasonsForNoAnswer() []string {
 	return []string{
 		string(quota.NotCovered), string(quota.UnknownDriver), string(quota.OutsideDomain), string(quota.NothingFits),
-		string(quota.Ambiguous), string(quota.BadQuestion), CodeUnavailable,
+		string(quota.Ambiguous), string(quota.BadQuestion), CodeNotForProduction, CodeUnavailable,
 	}
 }
 
 func (q *SubjectQuery) askedWorkload() string { return q.Workload }
 
 // countUnanswered counts a question for a quota that ended in an error. query holds its parameters.
-func (m *reportMetrics) countUnanswered(query any, err error) {
+func (m *reportMetrics) countUnanswered(query quotaQuery, err error) {
 	reason := CodeUnavailable
 	refusal, ok := errors.AsType[*Problem](err)
 	if ok && slices.Contains(reasonsForNoAnswer(), refusal.Code) {
@@ -29,9 +29,8 @@ func (m *reportMetrics) countUnanswered(query any, err error) {
 	}
 	workload := unknownWorkload
 	known := m.server.index().Open(m.server.Registry.View()).ListWorkloads()
-	subject, ok := query.(interface{ askedWorkload() string })
-	if ok && known[subject.askedWorkload()] != nil {
-		workload = subject.askedWorkload()
+	if known[query.askedWorkload()] != nil {
+		workload = query.askedWorkload()
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -1,0 +1,107 @@
+// Package production decides whether an answer may size real jobs: it must be trusted, and a fleet must have measured
+// it on a real GPU. The API applies this rule wherever a request has the parameter production. It looks only at the
+// finished answer, so a new kind of warning needs no change here.
+//
+// Start reading at CheckQuotas.
+package production
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// mostObjections is how many a refusal names. Each piece of a formula can have its own.
+const mostObjections = 5
+
+const (
+	isBuiltIn   = "it comes from the built-in measurements, so ask a fleet that has swept the job"
+	hasNoMargin = "only the targets reserve and cap have a safety margin"
+)
+
+// Refusal says why an answer is not safe for production.
+type Refusal struct {
+	Objections []string
+	// IsStale means that the coordinator has lost touch with the leader, so another one may have a safe answer.
+	IsStale bool
+}
+
+func (r *Refusal) Error() string {
+	shown := r.Objections[:min(len(r.Objections), mostObjections)]
+	text := "the answer is not safe for production: " + strings.Join(shown, "; ")
+	if more := len(r.Objections) - len(shown); more > 0 {
+		text += "; and " + lists.Counted(more, "more reason")
+	}
+	return text
+}
+
+// Document is an answer with one quota or two.
+type Document interface {
+	answer.Recommendation | answer.Largest | answer.Replicas | answer.SideBySide
+}
+
+// CheckQuotas returns nil if every quota by which a document sizes a job is safe for production.
+func CheckQuotas[T Document](document T) *Refusal {
+	var objections []string
+	var warnings warning.List
+	for _, r := range listQuotas(document) {
+		if r.IsBuiltIn() {
+			objections = append(objections, isBuiltIn)
+		}
+		objections = append(objections, objectToOrigin(r.Origin)...)
+		warnings = warnings.With(r.WarningList()...)
+	}
+	return refuse(objections, warnings)
+}
+
+func listQuotas(document any) []answer.Recommendation {
+	switch d := document.(type) {
+	case answer.Recommendation:
+		return []answer.Recommendation{d}
+	case answer.Largest:
+		return []answer.Recommendation{d.At} // Next does not fit, so no job is sized by it
+	case answer.Replicas:
+		return []answer.Recommendation{d.At}
+	case answer.SideBySide:
+		return []answer.Recommendation{d.A, d.B}
+	}
+	panic(fmt.Sprintf("production: %T has no quota", document))
+}
+
+// CheckFormulas returns nil if all pieces are safe for production. warnings are those of the whole answer.
+func CheckFormulas(pieces []proto.Coefficients, warnings warning.List) *Refusal {
+	var objections []string
+	for _, piece := range pieces {
+		objections = append(objections, objectToOrigin(piece.Origin)...)
+		if !piece.IsLimit() {
+			objections = append(objections, hasNoMargin)
+		}
+		warnings = warnings.With(warning.FromReasons(piece.Reasons)...)
+	}
+	return refuse(objections, warnings)
+}
+
+func objectToOrigin(origin proto.Origin) []string {
+	if origin == proto.OriginMeasured {
+		return nil
+	}
+	return []string{fmt.Sprintf("it is %s, so sweep the job on a real GPU", origin)}
+}
+
+// refuse returns nil unless there is an objection, or a warning that is one.
+func refuse(objections []string, warnings warning.List) *Refusal {
+	doubts := warning.FromReasons(warnings.Doubts().Reasons()) // the gravest first
+	all := lists.AddNew(nil, slices.Concat(objections, doubts.Messages())...)
+	if len(all) == 0 {
+		all = warnings.Only(warning.Simulated).Messages() // a virtual GPU, whatever origin its agent has claimed
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return &Refusal{Objections: all, IsStale: warnings.Has(warning.Stale)}
+}
