@@ -46,6 +46,15 @@ func sweepJob(w *quotatest.World, origin proto.Origin, gpu, driver string, bound
 
 // startWebhook runs the webhook until the test ends, and returns a function that gets its answer for a pod.
 func startWebhook(t *testing.T) func(annotations string) string {
+	admit := startWebhookWith(t)
+	return func(annotations string) string {
+		patch := admit(`"oomfleet/workload": "job", "oomfleet/seq-len": "256"` + annotations)
+		return regexp.MustCompile(`gpumem","value":"\d+`).FindString(patch)
+	}
+}
+
+// startWebhookWith is startWebhook with more flags. Its function takes all annotations, and returns the whole patch.
+func startWebhookWith(t *testing.T, flags ...string) func(annotations string) string {
 	keys := t.TempDir()
 	fleetctl(t, "secure", "authority", "--dir", keys)
 	fleetctl(t, "secure", "certificate", "--dir", keys, "--name=hook", "--host=127.0.0.1")
@@ -57,7 +66,9 @@ func startWebhook(t *testing.T) func(annotations string) string {
 	log, logWriter := io.Pipe()
 	go func() {
 		defer logWriter.Close()
-		program().Run(ctx, []string{"webhook", "--format=hami", "--timeout=1m", "--listen=127.0.0.1:0", "--cert-file", keys + "/hook.pem", "--key-file", keys + "/hook.key"},
+		args := []string{"webhook", "--format=hami", "--timeout=1m", "--listen=127.0.0.1:0",
+			"--cert-file", keys + "/hook.pem", "--key-file", keys + "/hook.key"}
+		program().Run(ctx, append(args, flags...),
 			cli.Streams{In: strings.NewReader(""), Out: io.Discard, Err: logWriter})
 	}()
 	first, _ := bufio.NewReader(log).ReadString('\n')
@@ -68,7 +79,7 @@ func startWebhook(t *testing.T) func(annotations string) string {
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: trusted}}
 	return func(annotations string) string {
 		answer, err := client.Post("https://"+address+"/mutate", "application/json", strings.NewReader(fmt.Sprintf(`{"request": {"operation": "CREATE",
-			"kind": {"kind": "Pod"}, "object": {"metadata": {"annotations": {"oomfleet/workload": "job", "oomfleet/seq-len": "256"%s}},
+			"kind": {"kind": "Pod"}, "object": {"metadata": {"annotations": {%s}},
 			"spec": {"containers": [{"name": "a", "resources": {"limits": {"nvidia.com/gpu": "1"}}}]}}}}`, annotations)))
 		if err != nil {
 			t.Fatalf("%v; the webhook said %s", err, first)
@@ -78,7 +89,7 @@ func startWebhook(t *testing.T) func(annotations string) string {
 		if err := json.NewDecoder(answer.Body).Decode(&review); err != nil {
 			t.Fatal(err)
 		}
-		return regexp.MustCompile(`gpumem","value":"\d+`).FindString(string(review.Response.Patch))
+		return string(review.Response.Patch)
 	}
 }
 

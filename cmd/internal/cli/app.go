@@ -18,7 +18,9 @@ type App struct {
 	Version string
 	JSON    bool
 	Server  string
-	verbose bool
+	// Production is set by ProductionFlag.
+	Production bool
+	verbose    bool
 	// ca, tokenFile and insecure are a client's; see access.
 	ca, tokenFile string
 	insecure      bool

@@ -20,7 +20,7 @@ const Home = "127.0.0.1:7400"
 
 // QuotaClient asks the fleet that is named, or that of this machine. Where none is
 // named and none runs here, what the program carries answers. A fleet that is named
-// and cannot be reached stays an error.
+// and cannot be reached stays an error, and so does any fleet under --production.
 func (a *App) QuotaClient(ctx context.Context) (*api.Client, error) {
 	if !a.UsesBuiltIn(ctx) {
 		return a.Client()
@@ -35,6 +35,9 @@ func (a *App) namedServer() string { return cmp.Or(a.Server, os.Getenv("OOMFLEET
 
 // UsesBuiltIn reports whether QuotaClient asks the built-in measurements.
 func (a *App) UsesBuiltIn(ctx context.Context) bool {
+	if a.Production {
+		return false
+	}
 	return a.namedServer() == noServer || !a.NamesServer() && nobodyAt(ctx, Home)
 }
 

@@ -25,6 +25,10 @@ import (
 // Client returns a client for --server, $OOMFLEET_SERVER or this machine, with
 // this user's access.
 func (a *App) Client() (*api.Client, error) {
+	if a.namedServer() == noServer && a.Production {
+		return nil, exitcode.Usagef("--production needs a fleet, and never uses the built-in data (--server none): " +
+			"name your fleet with --server")
+	}
 	if a.namedServer() == noServer {
 		return nil, exitcode.Usagef("this command needs a fleet, because the built-in data (--server none) has " +
 			"only quotas, and no formulas or sweeps: name your fleet with --server, start the demo with " +
@@ -38,6 +42,9 @@ func (a *App) Client() (*api.Client, error) {
 	c, err = c.With(access)
 	if err != nil {
 		return nil, exitcode.WrongInput(err)
+	}
+	if a.Production {
+		c.RequireProduction()
 	}
 	var once sync.Once // a command may ask many times
 	c.WarnOfOldAnswers(func(warning string) { once.Do(func() { a.Warn(warning) }) })
@@ -70,6 +77,9 @@ func (a *App) Explain(err error) error {
 			return fmt.Errorf("%w; %s", err, hint)
 		}
 		return err
+	}
+	if api.IsNotForProduction(err) {
+		return exitcode.WrongInput(err)
 	}
 	switch p.Code {
 	case api.CodeBadMatrix:

@@ -31,14 +31,15 @@ func (w *World) Apply(cmd registry.Command) registry.Reply {
 	return reply
 }
 
-func key(c proto.Cell) registry.Key {
-	return registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}
+func (w *World) key(c proto.Cell) registry.Key {
+	return registry.Key{Origin: w.origin, Cell: c.ID()}
 }
 
 // Add adds cells that nothing is known of yet.
 func (w *World) Add(id proto.MatrixID, cells ...proto.Cell) {
 	w.Helper()
-	w.Apply(registry.Command{AddSweep: &registry.AddSweep{ID: id, Name: string(id), Origin: proto.OriginSimulated, Cells: cells, Source: "matrix",
+	w.Apply(registry.Command{AddSweep: &registry.AddSweep{ID: id, Name: string(id), Origin: w.origin,
+		Cells: cells, Source: "matrix",
 		Search: proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyEdges}}})
 }
 
@@ -46,7 +47,7 @@ func (w *World) Add(id proto.MatrixID, cells ...proto.Cell) {
 func (w *World) run(c proto.Cell, kind proto.TaskKind, quota proto.Bytes, fill func(*proto.Result)) {
 	w.Helper()
 	issued := w.Apply(registry.Command{Issue: &registry.Issue{Seen: w.View().AppliedIndex,
-		Requests: []registry.IssueRequest{{Key: key(c), Kind: kind, Quota: quota, TimeoutSeconds: 60}}}}).Issued
+		Requests: []registry.IssueRequest{{Key: w.key(c), Kind: kind, Quota: quota, TimeoutSeconds: 60}}}}).Issued
 	if len(issued) != 1 {
 		w.Fatalf("issued %d tasks of %s", len(issued), c)
 	}
@@ -91,16 +92,17 @@ func (w *World) sweepOf(c proto.Cell) allocator.SweepResult {
 func (w *World) predict(c proto.Cell) {
 	w.Helper()
 	result := w.sweepOf(c)
-	p := proto.Prediction{Trace: w.View().Records.Get(key(c)).Recording().Trace.Digest, PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated),
+	digest := w.View().Records.Get(w.key(c)).Recording().Trace.Digest
+	p := proto.Prediction{Trace: digest, PeakAllocated: proto.Bytes(result.Uncapped.PeakAllocated),
 		PeakReserved: proto.Bytes(result.Uncapped.PeakReserved), Boundary: replay.Boundary(result)}
-	w.Apply(registry.Command{SetPrediction: &registry.SetPrediction{Key: key(c), Prediction: p}})
+	w.Apply(registry.Command{SetPrediction: &registry.SetPrediction{Key: w.key(c), Prediction: p}})
 }
 
 // certify probes a cell at its predicted boundary and one step below, and
 // settles it; the outcomes are the recording's under those quotas.
 func (w *World) certify(c proto.Cell) {
 	w.Helper()
-	b := w.View().Records.Get(key(c)).Prediction.Boundary
+	b := w.View().Records.Get(w.key(c)).Prediction.Boundary
 	program := w.Recorded(c.SeqLen, c.Batch, c.ChunkSize)
 	for _, quota := range []proto.Bytes{b.Boundary, b.Boundary - c.Step} {
 		oom := program.Replay(allocator.Settings{}, allocator.ReplayOptions{Limit: allocator.Limit{Cap: int64(quota)}}).OOM
@@ -119,18 +121,19 @@ func (w *World) certify(c proto.Cell) {
 // Settle ends a cell's search.
 func (w *World) Settle(c proto.Cell, s registry.Settlement) {
 	w.Helper()
-	w.Apply(registry.Command{Settle: &registry.Settle{Key: key(c), Settlement: s, Runs: len(w.View().Records.Get(key(c)).Runs)}})
+	runs := len(w.View().Records.Get(w.key(c)).Runs)
+	w.Apply(registry.Command{Settle: &registry.Settle{Key: w.key(c), Settlement: s, Runs: runs}})
 }
 
 // program commits the program of some recorded cells.
 func (w *World) program(cells []proto.Cell) {
 	w.Helper()
-	set := registry.SetProgram{Family: registry.FamilyOf(proto.OriginSimulated, cells[0]), Tested: string(allocator.Untested)}
+	set := registry.SetProgram{Family: registry.FamilyOf(w.origin, cells[0]), Tested: string(allocator.Untested)}
 	var recordings []allocator.Recording
 	for _, c := range cells {
 		events := w.load(c.SeqLen, c.Batch, c.ChunkSize).events
 		recordings = append(recordings, allocator.Recording{SeqLen: c.SeqLen, Batch: c.Batch, Chunk: c.ChunkSize, Events: events})
-		set.Inputs = append(set.Inputs, w.View().Records.Get(key(c)).Recording().Trace.Digest)
+		set.Inputs = append(set.Inputs, w.View().Records.Get(w.key(c)).Recording().Trace.Digest)
 	}
 	slices.Sort(set.Inputs)
 	model, err := models.Load(fmt.Sprint(set.Inputs), cacheLimit, func() (memoryModel, int, error) {
@@ -157,7 +160,7 @@ func (w *World) fit(cells []proto.Cell) {
 	var points []fit.Point
 	var group proto.Group
 	for _, c := range cells {
-		r := w.View().Records.Get(key(c))
+		r := w.View().Records.Get(w.key(c))
 		m := r.Recording().Meters
 		set.Key, group = registry.GroupOf(r), r.Group()
 		set.Evidence = append(set.Evidence, r.Recording().Task)
@@ -169,7 +172,8 @@ func (w *World) fit(cells []proto.Cell) {
 	for _, m := range models {
 		text, err := json.Marshal(m)
 		w.check(err)
-		doc := proto.Coefficients{Group: group, QuotaKind: set.Key.QuotaKind, Origin: proto.OriginSimulated, Target: string(m.Target), Points: m.Points,
+		doc := proto.Coefficients{Group: group, QuotaKind: set.Key.QuotaKind, Origin: w.origin,
+			Target: string(m.Target), Points: m.Points,
 			ResidualMaxRel: m.ResidualMaxRel, Domain: proto.Domain{SeqLen: m.Domain.SeqLen, Batch: m.Domain.Batch}, Model: text}
 		for _, term := range m.Terms {
 			doc.Terms = append(doc.Terms, proto.Term(term))

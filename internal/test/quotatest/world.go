@@ -2,7 +2,7 @@
 // would know that had recorded a few lengths of the real ESMFold, built its
 // program, and probed three cells, with each probe's outcome replayed from the
 // recording. It refuses to invent a number: all of them come from the recordings
-// in a folder. Origin is simulated throughout.
+// in a folder. Origin is simulated, unless a test asks for NewMeasured.
 //
 // Start reading at New.
 package quotatest
@@ -44,6 +44,7 @@ type World struct {
 	// Last is the time of the newest entry.
 	Last time.Time
 
+	origin   proto.Origin
 	folder   string
 	index    uint64
 	files    map[proto.Digest][]byte
@@ -54,7 +55,18 @@ type World struct {
 // New makes the world from the traces in a folder, named L<seq_len>_B<batch>[_c<chunk>].parquet.
 func New(t testing.TB, folder string) *World {
 	t.Helper()
-	w := &World{TB: t, Machine: registry.New(), folder: folder, Last: epoch,
+	return newWorld(t, folder, proto.OriginSimulated)
+}
+
+// NewMeasured is New for a fleet whose agents say that their GPUs are real.
+func NewMeasured(t testing.TB, folder string) *World {
+	t.Helper()
+	return newWorld(t, folder, proto.OriginMeasured)
+}
+
+func newWorld(t testing.TB, folder string, origin proto.Origin) *World {
+	t.Helper()
+	w := &World{TB: t, Machine: registry.New(), origin: origin, folder: folder, Last: epoch,
 		files: map[proto.Digest][]byte{}, programs: map[proto.Digest][]byte{}, compiled: map[proto.Digest]*allocator.Program{}}
 	var row, chunked []proto.Cell
 	for _, l := range []int{128, 192, 256, 320, 384} {

@@ -30,7 +30,9 @@ func (a *app) exportCommand() *cobra.Command {
 		Long: `Export writes the newest coefficients. "fit predict" reads the JSON form, and
 "coefficients import" loads it into another fleet. The CSV form has one line for
 each term, for spreadsheets. Size jobs only by the lines whose last column, trusted,
-is true. It is false for the peaks (allocated, reserved and process), which have no margin.`,
+is true. It is false for the peaks (allocated, reserved and process), which have no margin.
+With --production it leaves those out, and writes nothing unless all other lines are
+trusted and measured on a real GPU.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			if format != "json" && format != "csv" {
 				return exitcode.Usagef("--format must be json or csv, not %q", format)
@@ -62,6 +64,7 @@ is true. It is false for the peaks (allocated, reserved and process), which have
 		})}
 	read.add(c)
 	read.addRevision(c)
+	a.ProductionFlag(c)
 	c.Flags().StringVar(&format, "format", "json", "json or csv")
 	c.Flags().StringVarP(&file, "output", "o", "-", "the file, - for stdout")
 	return c

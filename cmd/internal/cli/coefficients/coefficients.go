@@ -30,7 +30,8 @@ of weights, fixed overhead and activations. Warnings go to standard error.
 --target allocated, reserved or process prints that peak's terms
 instead. --driver all gives formulas that are safe under every driver in service.
 
-If no formula matches, it says why and exits with 0; with --strict, it exits with 3.`,
+If no formula matches, it says why and exits with 0. With --production it prints formulas
+only if all that match are trusted and measured on a real GPU, and otherwise exits with 2.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			read.compact = read.compact && a.JSON // the screen needs the fit, which is in the field model
 			answer, err := client.Coefficients(ctx, read.query())
@@ -50,6 +51,7 @@ If no formula matches, it says why and exits with 0; with --strict, it exits wit
 	read.add(get)
 	read.addRevision(get)
 	read.addSize(get)
+	a.ProductionFlag(get)
 	cli.ExplainFlag(get, &explain, "how generous each row is, the remarks, and each driver's own rows")
 	return get
 }

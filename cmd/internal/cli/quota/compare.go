@@ -45,6 +45,7 @@ To tell a real change from noise, use matrix diff.`,
 	f.addFlags(c, true, true)
 	c.Flags().StringArrayVar(&with, "with", nil, "FIELD=VALUE in which the second question differs, may be repeated (required)")
 	f.AddExtrapolate(c)
+	a.ProductionFlag(c)
 	return c
 }
 

@@ -32,6 +32,7 @@ func (a *app) quotaMaxCommand(axis string) *cobra.Command {
 		}}
 	q.addFlags(c, axis == "batch", axis != "batch")
 	cli.AmountFlag(c, &limit, "quota", "a cap for PyTorch (or a quota of --kind), in place of a whole card")
+	a.ProductionFlag(c)
 	return c
 }
 

@@ -26,6 +26,7 @@ give a range or a file: they need more than one input does.`,
 	q.addFlags(c, false, true)
 	q.AddExtrapolate(c)
 	q.inputs.Add(c)
+	a.ProductionFlag(c)
 	return c
 }
 

@@ -45,7 +45,12 @@ A table is for one card model, so a partition with several gets only the second
 kind. NAME is yours to choose: write a table for each way of loading the model, batch,
 chunk size or allocator setting that people use. sbatch names up to six other tables in
 the folder for the same workload, and so does a job that dies at its cap. It finds them
-in the file tables.txt, which is written beside them. On any error the old table stays.
+in the file tables.txt, which is written beside them. On an error the old table stays.
+
+With --production, a row has a quota only if that is trusted, and the fleet has measured it
+on a real GPU. The jobs of the other rows keep their whole GPU, and sbatch says why. If the
+fleet refuses every length, that table still replaces the old one, and the exit code is 2.
+If the fleet is down or has no leader, the old table stays.
 
 The plugin puts --hook-dir on the job's PYTHONPATH. The file there caps any PyTorch. A
 job that does not find it runs uncapped if its PyTorch is older than 2.10, or if the
@@ -109,16 +114,20 @@ type slurmTable struct {
 	step      int
 	valid     time.Duration
 	out       string
+
+	production bool
 }
 
 func (a *app) slurmTableCommand() *cobra.Command {
 	f := slurmTable{pluginFlags: pluginFlags{options: jobspec.Options{Format: jobspec.Slurm}}}
 	c := &cobra.Command{Use: "table", Short: "Write the quotas that the job_submit plugin reads", Args: cobra.NoArgs, Long: slurmTableHelp,
-		Example: "  fleetctl slurm table --workload esmfold --shards-per-gpu 140 --output /etc/slurm/oomfleet/gpu/esmfold.tsv",
+		Example: "  fleetctl slurm table --production --workload esmfold --shards-per-gpu 140 " +
+			"--output /etc/slurm/oomfleet/gpu/esmfold.tsv",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.check(); err != nil {
 				return err
 			}
+			f.production = a.Production
 			return a.writeSlurmTable(cmd.Context(), f)
 		}}
 	f.question.Add(c, false, true)
@@ -132,6 +141,7 @@ func (a *app) slurmTableCommand() *cobra.Command {
 	fl.IntVar(&f.rangeStep, "range-step", 128, "a job's range of lengths is rounded up to a multiple of this; 0 writes no ranges")
 	fl.StringVar(&f.hookDir, "hook-dir", "", "folder for the Python file that sets the cap, at the same path on all nodes (default: python beside the table)")
 	f.add(c)
+	a.ProductionFlag(c)
 	c.MarkFlagRequired("output")
 	return c
 }
@@ -186,15 +196,13 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	if old, _ := os.ReadFile(f.out); table.ReplacesFleetTable(string(old)) && !a.NamesServer() {
 		return fmt.Errorf("no coordinator answers on this machine, so %s stays as it is: name one with --server, or give --server none for built-in data", f.out)
 	}
-	for _, file := range append(files, [2]string{f.out, table.String()}) {
-		if err := cli.ReplaceFile(file[0], func(w io.Writer) error { _, err := io.WriteString(w, file[1]); return err }); err != nil {
-			return err
-		}
-	}
-	if err := writeSlurmIndex(filepath.Dir(f.out)); err != nil {
+	if err := f.writeFiles(files, table); err != nil {
 		return err
 	}
-	a.Warn(append(table.Warnings, cannotReport)...)
+	if answered == 0 {
+		return fmt.Errorf("%w; with the new %s, every job keeps its whole GPU", f.explainNoQuota(table), f.out)
+	}
+	a.Warn(append(table.Warnings, cannotReport, f.describeRefusals(table, answered))...)
 	drivers := slices.Sorted(maps.Keys(table.Drivers))
 	for _, name := range drivers {
 		if table.Drivers[name].Unmeasured {
@@ -214,6 +222,20 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 		}
 		fmt.Fprintf(w, "the compute nodes need %s too\n", header.HookDir)
 	})
+}
+
+// writeFiles writes the hook's files before the table that needs them, and then the folder's index.
+func (f slurmTable) writeFiles(ofHook [][2]string, table *jobspec.SlurmTable) error {
+	for _, file := range append(ofHook, [2]string{f.out, table.String()}) {
+		err := cli.ReplaceFile(file[0], func(w io.Writer) error {
+			_, err := io.WriteString(w, file[1])
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return writeSlurmIndex(filepath.Dir(f.out))
 }
 
 // prepareHook has the table's jobs report to a fleet, and returns the paths and texts of the files that they need.
@@ -251,7 +273,7 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 	for i := range f.countLengths() {
 		length := strconv.Itoa((first + i) * f.step)
 		switch r, err := f.ask(ctx, client, length); {
-		case cli.HasCode(err, quota.OutsideDomain, quota.NothingFits):
+		case f.isRefusalOfRow(err):
 			table.AddRefusal(length, err)
 		case err != nil:
 			return 0, err // of the fleet or of the question, not of this length
@@ -259,17 +281,40 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 			answered++
 		}
 	}
-	if answered == 0 {
-		return 0, exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, table.FirstRefusal)
+	// For production, the old table must not go on handing out quotas that the fleet no longer stands by.
+	if answered == 0 && !f.production {
+		return 0, f.explainNoQuota(table)
 	}
 	return answered, nil
+}
+
+// isRefusalOfRow reports whether an error belongs in the table, as the reason why a row has no quota.
+func (f slurmTable) isRefusalOfRow(err error) bool {
+	if f.production && cli.HasCode(err, quota.NotCovered, quota.UnknownDriver) { // as after a retraction
+		return true
+	}
+	return api.IsNotForProduction(err) || cli.HasCode(err, quota.OutsideDomain, quota.NothingFits)
+}
+
+func (f slurmTable) explainNoQuota(table *jobspec.SlurmTable) error {
+	return exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, table.FirstRefusal)
+}
+
+// describeRefusals returns the warning for a table for production that lacks some quotas, or "".
+func (f slurmTable) describeRefusals(table *jobspec.SlurmTable, answered int) string {
+	refused := f.countLengths() - answered
+	if !f.production || refused == 0 {
+		return ""
+	}
+	const form = "jobs keep their whole GPU at %s; at the first, %s"
+	return fmt.Sprintf(form, cli.Counted(refused, "length"), table.FirstRefusal)
 }
 
 // addRanges ends at the first range without a quota, since each holds those before it.
 func (f slurmTable) addRanges(ctx context.Context, client *api.Client, table *jobspec.SlurmTable, ranges []string) (answered int, err error) {
 	for i, lengths := range ranges {
 		r, err := f.ask(ctx, client, lengths)
-		if cli.HasCode(err, quota.OutsideDomain, quota.NothingFits, quota.NotCovered, quota.BadQuestion) || api.TookTooLong(err) {
+		if f.isRefusalOfRow(err) || cli.HasCode(err, quota.NotCovered, quota.BadQuestion) || api.TookTooLong(err) {
 			table.AddRefusal(ranges[len(ranges)-1], err)
 			return i, nil
 		}

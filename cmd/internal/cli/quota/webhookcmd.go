@@ -79,7 +79,8 @@ oomfleet/params ask for another way. oomfleet/note says that its cap was just to
 another job of that size.
 
 The webhook denies no pod. Without an answer its spec stays as it is, and a warning and
-the annotation oomfleet/skipped say why.
+the annotation oomfleet/skipped say why. With --production, that goes for every answer
+that is not trusted, or that the fleet has not measured on a real GPU.
 
 It serves /mutate, /healthz and /metrics (oomfleet_webhook_pods_total) over TLS, and
 reads a renewed certificate, token or authority without a restart. Whoever reaches it can
@@ -101,7 +102,7 @@ func (a *app) webhookCommand() *cobra.Command {
 	f.models = &fleetModels{}
 	f.usesBuiltIn = a.UsesBuiltIn
 	c := &cobra.Command{Use: "webhook", Short: "Fill in the GPU memory of Kubernetes pods", Args: cobra.NoArgs, Long: webhookHelp,
-		Example: "  fleetctl webhook --format hami --listen :8443 --cert-file tls.crt --key-file tls.key",
+		Example: "  fleetctl webhook --production --format hami --listen :8443 --cert-file tls.crt --key-file tls.key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch h := f.handler; {
 			case !slices.Contains([]string{jobspec.Kubernetes, jobspec.DRA, jobspec.HAMi, jobspec.MPS, webhook.KAI}, h.Format):
@@ -119,6 +120,7 @@ func (a *app) webhookCommand() *cobra.Command {
 			return a.runWebhook(cmd.Context(), f)
 		}}
 	a.ServerFlag(c)
+	a.ProductionFlag(c)
 	fl := c.Flags()
 	fl.StringVar(&f.handler.Format, "format", jobspec.Kubernetes, "kubernetes, dra, hami, mps or kai")
 	fl.Int64Var(&f.handler.MPSReplicas, "mps-replicas", 0, "replicas in the configuration of NVIDIA's device plugin")

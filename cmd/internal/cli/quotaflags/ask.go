@@ -28,7 +28,7 @@ type Call[T any] func(*api.Client, context.Context, url.Values) (T, error)
 
 // Ask asks the fleet, or the built-in measurements where there is none. They also answer
 // what a fleet has not swept if nobody named that fleet, as with a demo on this machine,
-// but are then not trusted. Pass the error to Explain.
+// but are then not trusted. Under --production they never answer. Pass the error to Explain.
 func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (found T, _ error) {
 	client, err := a.QuotaClient(ctx)
 	if err != nil {
@@ -51,6 +51,7 @@ func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (fo
 		q.Del("card_memory")
 		q.Del("torch")
 		return call(client, ctx, q)
+	case a.Production:
 	case cli.HasCode(err, quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
 		builtIn, errOpen := api.BuiltInClient()
 		if errOpen != nil {

@@ -43,13 +43,15 @@ With --seq-len or --lengths instead of --cap, it asks what fleetctl quota recomm
 would, for this machine's GPU and driver, and refuses a job that does not fit. Flags like
 --chunk-size and --empty-cache describe the script; they do not change it. If the cap
 may be too low, as after a change of the job, or if the GPU has too little memory free
-now, it warns; with --strict it exits with 2.
+now, it warns; with --strict it exits with 2. With --production it starts the job only
+if the cap is trusted, and a fleet has measured it on a real GPU.
 
 If PyTorch was refused memory, the job's last line says why. Under a cap from a fleet,
 each process that used a GPU also reports its peak and outcome there as it ends, which
 needs a token of the role job on a secured fleet. OOMFLEET_REPORT=0 turns that off.`,
-		Example: "  fleetctl run --cap 11126MiB -- python job.py\n  fleetctl run --seq-len 384 -- python fold.py",
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.runJob(cmd, &f, args) }}
+		Example: "  fleetctl run --cap 11126MiB -- python job.py\n" +
+			"  fleetctl run --production --seq-len 384 -- python fold.py",
+		RunE: func(cmd *cobra.Command, args []string) error { return a.runJob(cmd, &f, args) }}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
 	cli.AmountFlag(c, &f.cap, "cap", "cap for PyTorch's allocator, like 11126MiB")
 	c.Flags().BoolVar(&f.strict, "strict", false, "do not start the job if there is a warning")
@@ -61,6 +63,7 @@ needs a token of the role job on a secured fleet. OOMFLEET_REPORT=0 turns that o
 	c.Flags().Lookup("gpu").Usage = "GPU model (default: this machine's)"
 	c.Flags().Lookup("driver").Usage = "driver version (default: this machine's)"
 	a.ServerFlag(c)
+	a.ProductionFlag(c)
 	return c
 }
 
@@ -68,7 +71,7 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 	measure.KeepIgnoredSignals()
 	limit, err := cli.ParseAmountFlag("--cap", f.cap)
 	questionFlags := []string{"batch", "chunk-size", "param", "margin", "workload", "order", "max-tokens-per-batch",
-		"keep-results", "empty-cache", "extrapolate"}
+		"keep-results", "empty-cache", "extrapolate", "production"}
 	switch unused := slices.IndexFunc(questionFlags, c.Flags().Changed); {
 	case err != nil:
 	case (limit > 0) == f.inputs.Given():

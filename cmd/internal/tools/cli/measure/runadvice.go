@@ -50,7 +50,7 @@ func recommendCommand(flags *pflag.FlagSet, q *quotaflags.Question) string {
 			}
 		}
 	}
-	notCopied := []string{"strict", "cap", "gpu", "driver", "card-memory", "env", "param"}
+	notCopied := []string{"strict", "production", "cap", "gpu", "driver", "card-memory", "env", "param"}
 	flags.Visit(func(flag *pflag.Flag) {
 		switch {
 		case slices.Contains(notCopied, flag.Name):

@@ -1,0 +1,133 @@
+//go:build long
+
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/test/quotatest"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// situation is a fleet, and a size to ask it about.
+type situation struct {
+	name, server string
+	// length has run, or lies below the sweep. Under quota, it is about the largest that fits.
+	length int
+	quota  string
+	// why is in each refusal for production. It is empty if the answer is safe.
+	why string
+	// isDown says that nobody answers, and isLeaderless that only a coordinator without a leader does.
+	isDown, isLeaderless bool
+	// isOlder says that the coordinator does not know the parameter production.
+	isOlder bool
+}
+
+// fill puts the situation's size into a question.
+func (s situation) fill(question string) string {
+	return strings.NewReplacer("LENGTH", fmt.Sprint(s.length), "QUOTA", s.quota).Replace(question)
+}
+
+// The sizes of the situations. The world has swept the lengths 128 to 384.
+const (
+	sweptLength, sweptQuota     = 384, "11200MiB"
+	unsweptLength, unsweptQuota = 64, "8500MiB"
+)
+
+func listSituations(t *testing.T) []situation {
+	t.Helper()
+	swept := proto.Range{128, sweptLength}
+	measured := alone{withFormulas(quotatest.NewMeasured(t, traceDir), swept)}
+	simulated := alone{withFormulas(quotatest.New(t, traceDir), swept)}
+	wider := alone{withFormulas(quotatest.NewMeasured(t, traceDir), proto.Range{unsweptLength, 127}, swept)}
+	down := httptest.NewServer(http.NotFoundHandler())
+	down.Close()
+	start := func(handler http.Handler) string {
+		server := httptest.NewServer(handler)
+		t.Cleanup(server.Close)
+		return server.URL
+	}
+	onReal := newHandler(t, measured, measured)
+	onWider := newHandler(t, wider, wider)
+	onSimulated := newHandler(t, simulated, simulated)
+	const isSimulated = "it is simulated"
+	const isUnswept = "not safe for production"
+	all := []situation{
+		{name: "trusted and measured", server: start(onReal)},
+		{name: "simulated", server: start(onSimulated), why: isSimulated},
+		{name: "beyond the sweep", server: start(onWider), why: isUnswept, length: unsweptLength},
+		{name: "down", server: down.URL, why: "no coordinator answers", isDown: true},
+		{
+			name: "no leader", server: start(newHandler(t, measured, leaderless{measured})),
+			why: "leader", isLeaderless: true,
+		},
+		{name: "older and measured", server: start(asOlder(onReal)), isOlder: true},
+		{name: "older and simulated", server: start(asOlder(onSimulated)), why: "simulated", isOlder: true},
+		{
+			name: "older and beyond the sweep", server: start(asOlder(onWider)),
+			why: isUnswept, length: unsweptLength, isOlder: true,
+		},
+	}
+	for i, s := range all {
+		all[i].quota = unsweptQuota
+		if s.length == 0 {
+			all[i].length = sweptLength
+			all[i].quota = sweptQuota
+		}
+	}
+	return all
+}
+
+func newHandler(t *testing.T, node alone, replica api.Registry) http.Handler {
+	t.Helper()
+	handler, err := api.New(api.Deps{ID: "a", Sweeps: node, Registry: replica, Traces: node.World, Agents: node})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return handler
+}
+
+// leaderless has not heard from a leader for a minute.
+type leaderless struct{ alone }
+
+func (leaderless) LeaderID() string { return "" }
+
+func (leaderless) Standing() (time.Duration, bool) { return time.Minute, true }
+
+// asOlder has a coordinator refuse production as release 0.13.0 does, by giving that parameter an unknown name.
+func asOlder(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "production=", "unknown_production=", 1)
+		next.ServeHTTP(w, r)
+	})
+}
+
+// withFormulas adds a cap and a reserve to a world's peaks, each with a piece for each range of lengths.
+func withFormulas(w *quotatest.World, pieces ...proto.Range) *quotatest.World {
+	for _, key := range w.View().GroupKeys() {
+		set := w.View().Coefficients[key]
+		models := slices.Clone(set.Models)
+		for _, target := range []string{proto.TargetCap, proto.TargetReserve} {
+			for _, lengths := range pieces {
+				models = append(models, proto.Coefficients{
+					Group: models[0].Group, QuotaKind: key.QuotaKind, Origin: key.Origin, Target: target,
+					Terms:  []proto.Term{{Name: "fixed", Value: float64(13 * proto.GiB)}},
+					Domain: proto.Domain{SeqLen: lengths, Batch: proto.Range{1, 1}},
+					Model:  []byte(`{"checked": {"runs": 3}}`),
+				})
+			}
+		}
+		w.Apply(registry.Command{
+			SetCoefficients: &registry.SetCoefficients{Key: key, Evidence: set.Evidence, Models: models},
+		})
+	}
+	return w
+}
