@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -27,6 +28,8 @@ const (
 // Refusal says why an answer is not safe for production.
 type Refusal struct {
 	Objections []string
+	// Advice is set if a narrower question may have a safe answer.
+	Advice string
 	// IsStale means that the coordinator has lost touch with the leader, so another one may have a safe answer.
 	IsStale bool
 }
@@ -36,6 +39,9 @@ func (r *Refusal) Error() string {
 	text := "the answer is not safe for production: " + strings.Join(shown, "; ")
 	if more := len(r.Objections) - len(shown); more > 0 {
 		text += "; and " + lists.Counted(more, "more reason")
+	}
+	if r.Advice != "" {
+		text += "; " + r.Advice
 	}
 	return text
 }
@@ -75,6 +81,22 @@ func listQuotas(document any) []answer.Recommendation {
 
 // CheckFormulas returns nil if all pieces are safe for production. warnings are those of the whole answer.
 func CheckFormulas(pieces []proto.Coefficients, warnings warning.List) *Refusal {
+	refusal := checkPieces(pieces, warnings)
+	if refusal == nil {
+		return nil
+	}
+	isUnsafe := func(piece proto.Coefficients) bool { return checkPieces([]proto.Coefficients{piece}, nil) != nil }
+	unsafe := lists.Keep(pieces, isUnsafe)
+	if len(unsafe) > 0 && len(unsafe) < len(pieces) {
+		const form = "this concerns %d of %d pieces, such as that of %s for %s, so ask only for your job and size"
+		first := unsafe[0]
+		refusal.Advice = fmt.Sprintf(form, len(unsafe), len(pieces), first.Group.Workload.Name,
+			wording.Sizes(first.Domain))
+	}
+	return refusal
+}
+
+func checkPieces(pieces []proto.Coefficients, warnings warning.List) *Refusal {
 	var objections []string
 	for _, piece := range pieces {
 		objections = append(objections, objectToOrigin(piece.Origin)...)

@@ -75,3 +75,16 @@ func TestARefusalNamesTheGravestReasonsAndCountsTheRest(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestARefusalOfSomePiecesNamesOne(t *testing.T) {
+	untested := piece(proto.TargetCap, proto.OriginMeasured, warning.New(warning.Untested, "no run"))
+	untested[0].Group.Workload.Name = "job"
+	untested[0].Domain = proto.Domain{SeqLen: proto.Range{10, 20}, Batch: proto.Range{1, 1}}
+	if got := CheckFormulas(untested, nil).Advice; got != "" {
+		t.Errorf("no piece is safe, but the advice is %q", got)
+	}
+	got := CheckFormulas(append(piece(proto.TargetCap, proto.OriginMeasured), untested...), nil).Error()
+	if !strings.Contains(got, "no run; this concerns 1 of 2 pieces, such as that of job for lengths 10 to 20") {
+		t.Errorf("got %q", got)
+	}
+}
