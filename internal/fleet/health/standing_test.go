@@ -45,3 +45,13 @@ func TestManyAgentsWithOneIDAreFound(t *testing.T) {
 		t.Errorf("got %v", found)
 	}
 }
+
+func TestAHeadlineNamesDriversOnlyWhileItCanVouchForThem(t *testing.T) {
+	s := health.Standing{Matrix: "m", HoldsFor: []string{"1", "2"}, MissingDrivers: []string{"3", "4"}}
+	if got := s.Headline(); got != "The answers of m hold for drivers 1, 2, but drivers 3, 4 are missing." {
+		t.Error(got)
+	}
+	if got := s.WithoutDrivers().Headline(); got != "The answers of m are not trusted on today's GPUs." {
+		t.Error(got)
+	}
+}
