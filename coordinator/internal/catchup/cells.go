@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
@@ -262,7 +263,7 @@ func (j *jobJudge) findState(r *request, record *registry.Record) state {
 }
 
 // noteChangedCopy adds to a lag's gaps what is known of some hosts' copy of the job.
-func (j *jobJudge) noteChangedCopy(gaps []gap, h *hosts, r *request) []gap {
+func (j *jobJudge) noteChangedCopy(gaps []gap, h *hosts, r *request, cells []proto.Cell) []gap {
 	if h.Status == registry.JobUnreported && len(j.tables) < 2 {
 		return gaps
 	}
@@ -271,7 +272,8 @@ func (j *jobJudge) noteChangedCopy(gaps []gap, h *hosts, r *request) []gap {
 	d := j.survey().Find(&gpu, h.InstalledJob)
 	isChanged := h.Status == registry.JobChanged || len(d.Unchecked) > 0
 	at := slices.IndexFunc(gaps, func(g gap) bool { return g.hosts == h })
-	if at < 0 && !isChanged {
+	isHeldUpByCrash := at < 0 && len(d.Crashed) > 0 && !coversAll(d, cells)
+	if at < 0 && !isChanged && !isHeldUpByCrash {
 		return gaps
 	}
 	if at < 0 {
@@ -279,12 +281,28 @@ func (j *jobJudge) noteChangedCopy(gaps []gap, h *hosts, r *request) []gap {
 		gaps = append(gaps, gap{hosts: h, copyState: done})
 	}
 	g := &gaps[at]
-	g.holdsUpOthers = slices.ContainsFunc(d.Unswept, func(u jobchange.Unswept) bool { return u.Sweep.Name == r.name })
+	isOwnUnswept := func(u jobchange.Unswept) bool { return u.Sweep.Name == r.name }
+	isOwnCrash := func(crashed *registry.Record) bool { return slices.Contains(j.requestsOf(crashed), r) }
+	g.holdsUpOthers = slices.ContainsFunc(d.Unswept, isOwnUnswept) || slices.ContainsFunc(d.Crashed, isOwnCrash)
 	switch {
 	case isChanged && d.LastCheck(j.View).IsRunning():
 		g.copyState = running
 	case isChanged:
 		g.copyState = due
+	case isHeldUpByCrash: // in another matrix, which may have been dismissed
+		g.copyState = failed
 	}
 	return gaps
+}
+
+// coversAll reports whether the answers at some cells' sizes, and between them, hold for a deployment's copy.
+func coversAll(d jobchange.Deployment, cells []proto.Cell) bool {
+	for _, alike := range lists.Group(cells, func(c proto.Cell) settings { return placeOf(c).settings }) {
+		sizes := formulaset.Sizes(lists.Map(alike, func(c proto.Cell) proto.Domain { return placeOf(c).Domain() }))
+		question := jobchange.Question{ChunkSize: alike[0].ChunkSize, Env: alike[0].ProgramEnv(), Sizes: sizes.Span()}
+		if !d.Covers(question) {
+			return false
+		}
+	}
+	return true
 }

@@ -237,7 +237,7 @@ func (j *jobJudge) judgeModel(w *wish, cells []proto.Cell, onModel []*hosts, out
 		return nil
 	}
 	for _, h := range onModel {
-		l.gaps = j.noteChangedCopy(l.gaps, h, w.request)
+		l.gaps = j.noteChangedCopy(l.gaps, h, w.request, expected)
 		l.hasOddGPU = l.hasOddGPU || slices.ContainsFunc(h.agents, differs)
 	}
 	w.cover.add(j.coverDespite(l, expected, onModel))

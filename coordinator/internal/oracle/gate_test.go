@@ -56,21 +56,20 @@ func TestAQuotaIsAtLeastTheTestedFormulaWhileItsModelIsReplaced(t *testing.T) {
 func TestOneModelHasTheRunsOfMatricesThatNameTheirTorchAndOfOthers(t *testing.T) {
 	t.Parallel()
 	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.Rises, At: 48})
-	named := toyfleet.Matrix{Name: "named", Axes: "seq_len: [40, 56]", Search: "certify: none"}
-	r.SweepToy(named)
+	r.SweepToy(toyfleet.Matrix{Name: "named", Axes: "seq_len: [44, 80]", Search: "certify: none"})
 	r.ChangeAll(toyfleet.WithNewTorch)
 	r.Night()
 	r.ChangeAll(func(g *toyfleet.GPU) { g.Odd.Torch = "" })
-	r.SubmitToy(toyfleet.Matrix{Name: "unnamed", Axes: "seq_len: [64, 80]", Search: "certify: none"})
+	r.SubmitToy(toyfleet.Matrix{Name: "unnamed", Axes: "seq_len: [24, 36]", Search: "certify: none"})
 	r.ChangeAll(toyfleet.WithNewTorch)
 	r.RestLong()
 
 	for _, record := range r.Replica.View().Records.All() {
-		if record.Cell.SeqLen == 80 && (record.Cell.Torch != "" || record.Group().Torch != toyfleet.NewTorch) {
+		if record.Cell.SeqLen == 24 && (record.Cell.Torch != "" || record.Group().Torch != toyfleet.NewTorch) {
 			t.Fatalf("%s has run under torch %s", record.Cell, record.Group().Torch)
 		}
 	}
-	wantAnswers(r, 40, 80)
+	wantAnswers(r, 24, 80)
 }
 
 func TestEachTorchKeepsItsOwnModel(t *testing.T) {
