@@ -36,7 +36,7 @@
 //
 // # Who records
 //
-// Recordings of two versions of CUDA or torch give no program. A user's job has one
+// A program belongs to one version of CUDA and torch; see torches.go. A user's job has one
 // program for all batch sizes, and up to 32 lengths and batches are all recorded. For
 // ESMFold, batch 1 and larger batches are two families.
 //

@@ -48,7 +48,7 @@ type family struct {
 // rule is what holds for every point of a family. It changes a few times in a sweep,
 // and only then, or with the program, are all points looked at.
 type rule struct {
-	// trusted: all recordings were made with the same CUDA and torch.
+	// trusted: all recordings were made with the same CUDA and torch, so cells may be predicted from them.
 	trusted bool
 	// everyOpen, everyUncovered: each such point is recorded.
 	everyOpen, everyUncovered bool

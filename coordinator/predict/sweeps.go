@@ -34,8 +34,9 @@ func (pr *Predictor) sweepsOfCell(key registry.Key) func() []proto.MatrixID {
 
 func (pr *Predictor) sweepsOfFamily(key registry.FamilyKey) func() []proto.MatrixID {
 	return pr.sweepsWith(func(r *registry.Record) bool {
-		families := registry.FamiliesOf(r.Key.Origin, r.Cell)
-		return slices.Contains(families[:], key)
+		own := registry.FamiliesOf(r.Key.Origin, r.Cell)
+		ofTorch := registry.FamiliesOf(r.Key.Origin, r.CellAsRun())
+		return slices.Contains(own[:], key) || slices.Contains(ofTorch[:], key)
 	})
 }
 

@@ -30,6 +30,15 @@ func (r *Record) Group() proto.Group {
 	return group
 }
 
+// CellAsRun returns the record's cell as if it named the CUDA and torch of its group.
+func (r *Record) CellAsRun() proto.Cell {
+	group := r.Group()
+	cell := r.Cell
+	cell.CUDA = group.CUDA
+	cell.Torch = group.Torch
+	return cell
+}
+
 // stack is what the record's numbers were measured on; nil until something was.
 func (r *Record) stack() *proto.Stack {
 	if recording := r.Recording(); recording != nil {

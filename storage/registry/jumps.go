@@ -26,7 +26,7 @@ func (v View) listJumps(records []*Record) (found []proto.Jump) {
 	for _, job := range jobs {
 		lengths := lists.Distinct(job, func(r *Record) int { return r.Cell.SeqLen })
 		batches := lists.Distinct(job, func(r *Record) int { return r.Cell.Batch })
-		for _, jump := range v.JumpsOf(job[0].Key.Origin, job[0].Cell).List() {
+		for _, jump := range v.JumpsOf(job[0].Key.Origin, v.findModelledCell(job[0])).List() {
 			hasLengths := jump.SeqLen[0] < slices.Max(lengths) && jump.SeqLen[1] > lengths[0]
 			hasBatches := jump.Batch[0] <= slices.Max(batches) && jump.Batch[1] >= batches[0]
 			if len(jobs) > 1 {
@@ -38,6 +38,16 @@ func (v View) listJumps(records []*Record) (found []proto.Jump) {
 		}
 	}
 	return found
+}
+
+// findModelledCell returns a record's cell, naming the torch that it ran under if that version has a memory model of
+// its own.
+func (v View) findModelledCell(r *Record) proto.Cell {
+	named := r.CellAsRun()
+	if v.Programs[FamilyOf(r.Key.Origin, named)] == nil {
+		return r.Cell
+	}
+	return named
 }
 
 // hasJumps reports whether any memory model has some.
