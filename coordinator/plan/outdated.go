@@ -84,10 +84,14 @@ func (o *outdated) count(increases registry.Increases, rec *registry.Record, by 
 	}
 }
 
-// hasCells reports whether the answers under a version of torch rest on outdated cells. like is one of their cells. If
-// that names its torch, the predicted ones that name none are from before an upgrade, and do not count.
+// hasCells reports whether the answers under a version of torch rest on outdated cells. like is one of their cells. The
+// predicted ones that name no version belong to that of the oldest recording. They do not count if like names its own,
+// since they are then from before an upgrade.
 func (o *outdated) hasCells(torch string, like *proto.Cell) bool {
-	return o.cells[torch] > 0 || (like.Torch == "" && o.cells[""] > 0)
+	recorded := o.cohorts[0].recorded
+	isOldest := recorded.len() == 0 || recorded.first().Group().Torch == torch
+	hasPredicted := o.cells[""] > 0 && like.Torch == "" && isOldest
+	return o.cells[torch] > 0 || hasPredicted
 }
 
 // holdsBack reports whether a check run under a version of torch would be void from the start.

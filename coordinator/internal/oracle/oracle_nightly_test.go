@@ -22,7 +22,7 @@ func TestOracleWithSeedsThatOnceFailed(t *testing.T) {
 }
 
 func TestOracleWithShortHistoriesThatOnceFailed(t *testing.T) {
-	for _, seed := range []uint64{27, 34, 35, 39, 152, 4018} {
+	for _, seed := range []uint64{27, 34, 35, 39, 152, 4018, 4216} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { playScripts(t, drawShortScript, seed, 1) })
 	}
 }
