@@ -390,8 +390,8 @@ func (o *oracle) followOutOfDate(m *oracleMatrix) {
 	}
 }
 
-// checkAgainstFreshFleet checks property 8. For a job with noise or jumps it compares the swept sizes, since the
-// answers between them depend on where the check runs fell, and so differ between two fresh fleets too.
+// checkAgainstFreshFleet checks property 8. For a job with noise or jumps it compares the swept sizes that have run,
+// since the other answers depend on which sizes were recorded, and so differ between two fresh fleets too.
 func (o *oracle) checkAgainstFreshFleet() {
 	o.Toy.Noise = nil
 	fresh := newOracle(o.T, 0)
@@ -413,8 +413,9 @@ func (o *oracle) checkAgainstFreshFleet() {
 	for _, m := range o.matrices {
 		for _, q := range o.listQuestions(m) {
 			isSwept := slices.Contains(m.lengths, q.SeqLen) && slices.Contains(m.batches, q.Batch)
+			hasRun := isSwept && (!m.isDense() || o.hasAllRun(q.Domain()))
 			hasJumps := o.Toy.Hump > 0 || o.Toy.Jump != toyfleet.Jump{}
-			if !isSwept && (o.wasNoisy || hasJumps) {
+			if !hasRun && (o.wasNoisy || hasJumps) {
 				continue
 			}
 			got, errGot := o.openAdviser().Recommend(q.asQuota())

@@ -23,7 +23,7 @@
 //     again. A smooth job keeps it even while a new team's sweep runs. A piece of a formula whose sizes have all run
 //     is exempt, since a fit may join it with untested ones.
 //  8. After "--remeasure --again", answers lie at most 10 % above those of a fresh fleet. For a job with noise or
-//     jumps, that holds at the swept sizes.
+//     jumps, that holds at the swept sizes that have run.
 //  9. At rest, "cluster status" lists exactly the matrices whose answers are out of date or miss a GPU.
 //  10. "--remeasure" empties that list, and runs nothing on the next night.
 //  11. A listed matrix's screens and pages start with the same cause and command, and that command cures it.

@@ -28,7 +28,10 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 	if q.Margin() == nil && f.Basis != answer.BasisCoefficients {
 		highest, recordings := q.findHighestBoundary(f.Step)
 		why := fmt.Sprintf("the largest of %d recordings of this cell needs %s", recordings, highest)
-		if recordings == 1 {
+		switch recordings {
+		case 0:
+			why = fmt.Sprintf("this cell was predicted to need %s", highest)
+		case 1:
 			why = fmt.Sprintf("a replay of this cell's recording needs %s", highest)
 		}
 		more := highest - f.Boundary

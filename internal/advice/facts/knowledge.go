@@ -171,12 +171,13 @@ func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 		isRead = both(isRead, k.MatchesTorch)
 	}
 	isOwn := func(t *Traits) bool { return answer.IsVersion(t.TestedUnder(k.Torch), k.Torch) }
-	isOwnResult := func(f *Fact) bool {
-		isResult := f.Result != nil && f.Cell.QuotaKind == k.Kind
-		return isResult && isRead(f.Traits) && isOwn(f.Traits)
-	}
-	if slices.ContainsFunc(own, isOwnResult) {
-		return both(isRead, isOwn)
+	// A cell that was only predicted names no torch, and stands for the named one if that has other results.
+	mayBeOwn := func(t *Traits) bool { return isOwn(t) || (k.HasOwnTorch && t.Torch == "") }
+	for _, test := range []func(*Traits) bool{both(isRead, isOwn), both(isRead, mayBeOwn)} {
+		hasResult := func(f *Fact) bool { return f.Result != nil && f.Cell.QuotaKind == k.Kind && test(f.Traits) }
+		if slices.ContainsFunc(own, hasResult) {
+			return test
+		}
 	}
 	return isRead
 }

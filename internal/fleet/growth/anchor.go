@@ -13,7 +13,7 @@ import (
 
 // After each submission, a job's largest old cell is recorded again before any new size runs. The largest shows growth
 // best. This anchor is no sweep, and nothing is stored for it but its run, so a new leader finds it again by itself.
-// New sizes wait only while it has a task, which every agent that could run them can run too.
+// New sizes wait only while it is in work or has a task, which every agent that could run them can run too.
 
 // mostAnchorRuns is how many runs may come to nothing before the new sizes go ahead without an anchor.
 const mostAnchorRuns = 3
@@ -49,7 +49,7 @@ func (d *Detector) PutAnchorsFirst(
 		switch {
 		case anchor == nil || anchor.Key == request.Key:
 			others = append(others, request)
-		case len(anchor.Open) == 0 && !now.isPlanned[anchor.Key]:
+		case anchor.Settled != nil && len(anchor.Open) == 0 && !now.isPlanned[anchor.Key]:
 			now.isPlanned[anchor.Key] = true
 			anchors = append(anchors, registry.IssueRequest{
 				Key:            anchor.Key,
@@ -114,8 +114,8 @@ func (j *job) listOldCells(v registry.View, at place) []sample {
 	return old
 }
 
-// chooseAnchor returns the first of the old cells that is about to run anyway, or can be recorded again. It passes over
-// one that has failed in this sweep, and returns nil once one has passed.
+// chooseAnchor returns the first of the old cells that is in work anyway, or can be recorded again. It passes over one
+// that has failed in this sweep, and returns nil once one has passed.
 func (j *job) chooseAnchor(v registry.View, old []sample, now round) *registry.Record {
 	failures := 0
 	for _, s := range old {
@@ -126,7 +126,7 @@ func (j *job) chooseAnchor(v registry.View, old []sample, now round) *registry.R
 		case tried.hasPassed, failures >= mostAnchorRuns:
 			return nil
 		case tried.isToBlame:
-		case len(r.Open) > 0, now.isPlanned[r.Key], canRecordAgain(r):
+		case r.Settled == nil, len(r.Open) > 0, now.isPlanned[r.Key], canRecordAgain(r):
 			return r
 		}
 	}

@@ -28,6 +28,8 @@ type Cells struct {
 	// inWork counts those of Own that have not settled. sizes has a *sizes for each program that was asked about.
 	inWork int
 	sizes  sync.Map
+	// neverRan has the places at which other versions have only failed. No answer can lack those.
+	neverRan map[place]bool
 }
 
 // Unswept is the newest sweep of a matrix, with those of its cells that some version of the job lacks.
@@ -67,6 +69,9 @@ func sortCells(v registry.View, d Deployment, earlier proto.Workload, records []
 		cells.Unchecked = findUnchecked(v.Jobs.Known[d.JobID()], d.InstalledJob, cells.Own, own)
 	}
 	hadResult := findPlaces(others, HasResult)
+	cells.neverRan = findPlaces(others, func(r *registry.Record) bool {
+		return r.State() == proto.CellFailed && !hadResult[placeOf(r.Cell)]
+	})
 	for _, r := range cells.Own {
 		switch {
 		case HasResult(r):

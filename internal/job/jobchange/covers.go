@@ -61,8 +61,9 @@ func (d Deployment) findSizes(q Question) *sizes {
 	}
 	waiting := listCells(q, d.Unchecked, d.Unrecorded)
 	lacking := listCells(q, d.Crashed)
+	isLacking := func(c proto.Cell) bool { return q.isAbout(c) && !d.neverRan[placeOf(c)] }
 	for _, matrix := range d.Unswept {
-		lacking = append(lacking, lists.Keep(matrix.Cells, q.isAbout)...)
+		lacking = append(lacking, lists.Keep(matrix.Cells, isLacking)...)
 	}
 	found := &sizes{isWaiting: len(waiting) > 0, isLacking: len(lacking) > 0, sound: map[proto.Domain]bool{}}
 	for _, c := range listCells(q, lists.Keep(d.Own, d.wasMeasured)) {
