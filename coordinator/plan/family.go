@@ -143,7 +143,9 @@ func (f *family) choose() {
 	p := f.program
 	inputs := f.fewInputs()
 	recorded, open, uncovered := f.recorded.len(), f.open.len(), f.uncovered.len()
-	f.rule, f.picked, f.build = rule{trusted: f.hasOneVersion()}, nil, nil
+	f.rule = rule{trusted: f.hasOneVersion()}
+	f.picked = nil
+	f.build = nil
 	if recorded > 0 {
 		f.rule.card = f.recorded.last().donor.traits.card
 	}
@@ -172,12 +174,20 @@ func (f *family) choose() {
 	case wanted:
 		f.build = f.newBuild(inputs, f.estimated)
 	case hasAllRecordings && f.keepsModel():
-		f.build = f.finalBuild(inputs)
-		if hasLostInputs := p != f.stored; f.build == nil && hasLostInputs && recorded > 0 {
-			f.build = f.replacingBuild(inputs)
-		}
+		f.build = f.buildAtRest(inputs)
 	}
 	f.rule.building = f.build != nil
+}
+
+// buildAtRest returns the build that is due when no recording is outstanding, or nil.
+func (f *family) buildAtRest(few []Input) *Build {
+	if build := f.finalBuild(few); build != nil {
+		return build
+	}
+	if hasLostInputs := f.program != f.stored; hasLostInputs && f.recorded.len() > 0 {
+		return f.replacingBuild(few)
+	}
+	return nil
 }
 
 func (f *family) newBuild(inputs []Input, estimate bool) *Build {
@@ -224,7 +234,8 @@ func (f *family) replacingBuild(few []Input) *Build {
 
 // isChanging reports whether the family's memory model is about to be built, or waits for recordings.
 func (f *family) isChanging() bool {
-	return f.build != nil || f.checking > 0 || f.waitsForEstimate() || f.awaitsGuests()
+	awaitsRecordings := f.checking > 0 || f.waitsForEstimate() || f.awaitsGuests()
+	return f.build != nil || awaitsRecordings
 }
 
 // waitsForEstimate reports whether an estimate is going to be built once all open points are recorded.

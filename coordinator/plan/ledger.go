@@ -103,7 +103,8 @@ func (l ledger) exhausted() (reason string, ok bool) {
 			return fmt.Sprintf("no run of this cell can succeed; %s: %s", a, t.last), true
 		case l.verdict(a) != unknown:
 		case t.runs[proto.VerdictRepeat] >= maxRepeats:
-			return fmt.Sprintf("gave up after %d runs that neither passed nor ran out of GPU memory; %s: %s", t.runs[proto.VerdictRepeat], a, t.last), true
+			const reason = "gave up after %d runs that neither passed nor ran out of GPU memory; %s: %s"
+			return fmt.Sprintf(reason, t.runs[proto.VerdictRepeat], a, t.last), true
 		case t.runs[proto.VerdictElsewhere] >= maxElsewhere:
 			return fmt.Sprintf("gave up after %d runs that were disturbed by other processes or a faulty agent; %s: %s", t.runs[proto.VerdictElsewhere], a, t.last), true
 		}

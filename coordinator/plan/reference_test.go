@@ -78,7 +78,9 @@ func (f *wholeFamily) mayBuild() bool {
 func (f *wholeFamily) arrange() {
 	points := f.points()
 	var recorded, open, uncovered []*point
-	swept, checking, estimated := 0, false, mayEstimate(points[0].cell.Workload)
+	swept := 0
+	checking := false
+	estimated := mayEstimate(points[0].cell.Workload)
 	for _, pt := range points {
 		if slices.ContainsFunc(pt.members, func(m *memo) bool { return !m.traits.isCheck }) {
 			swept++
@@ -102,7 +104,8 @@ func (f *wholeFamily) arrange() {
 		fresh.count(pt, 1)
 	}
 	few := len(recorded)+len(open) <= mostInputs
-	p, trusted := f.program, oneStack(f.members)
+	p := f.program
+	trusted := oneStack(f.members)
 	var record []*point
 	f.build = nil
 	switch {
@@ -119,7 +122,8 @@ func (f *wholeFamily) arrange() {
 		record = fresh.pickNext()
 	}
 	wanted := len(open) > 0 && len(record) == 0 && (p == nil || len(uncovered) > 0)
-	finished := len(open) == 0 && !checking && trusted && f.mayBuild()
+	hasAllRecordings := len(open) == 0 && !checking
+	finished := hasAllRecordings && trusted && f.mayBuild()
 	asked := finished && unbuilt(p, digestsOf(inputs)) && lengthsOf(recorded) >= designLengths
 	asked = asked && !p.MadeFrom(digestsOf(spreadInputs(slices.Values(recorded))))
 	if finished && (estimated || p != nil && (p.Stale != "" || p.Refused != "" && !p.NeedMore)) {

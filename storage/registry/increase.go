@@ -19,8 +19,8 @@ type Increase struct {
 	// Index is the raft index from which runs include the increase.
 	Index uint64      `json:"index"`
 	Bytes proto.Bytes `json:"bytes"`
-	// Largest is the earlier boundary of the workload's largest cell that was compared. Above it, the increase follows a
-	// line that is 0 at Weights. Those are the job's own, or less if they have grown too.
+	// Largest is the earlier boundary of the workload's largest cell that was compared. Above it, the increase follows
+	// a line that is 0 at Weights. Those are the job's own, or less if they have grown too.
 	Largest proto.Bytes `json:"largest_bytes,omitempty"`
 	Weights proto.Bytes `json:"weights_bytes,omitempty"`
 	// Run is zero unless the run of a cell showed that the job has grown.

@@ -49,7 +49,8 @@ func TestAnAnswerThatIsOutOfDateGetsTheGrowthOnce(t *testing.T) {
 			growth += o.Toy.TensorsIn(largest)
 
 			o.AfterCommand = func(registry.Command, registry.View) {
-				for _, size := range []facts.Size{{SeqLen: 50, Batch: 1}, {SeqLen: 80, Batch: 2}, {SeqLen: 160, Batch: 4}} {
+				sizes := []facts.Size{{SeqLen: 50, Batch: 1}, {SeqLen: 80, Batch: 2}, {SeqLen: 160, Batch: 4}}
+				for _, size := range sizes {
 					was, _ := toyfleet.PieceAt(old, size)
 					o.wantAtMost(size, was.Bytes(size.SeqLen, size.Batch)+2*growth)
 				}

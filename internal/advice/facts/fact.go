@@ -101,8 +101,8 @@ type CheckRun struct {
 // Read returns what a record shows.
 func Read(newest *registry.Record) *Fact {
 	r := newest.InForce()
-	// A measurement that had finished stays in force when a sweep asks for more runs of it. InForce would go back to the
-	// one before it, and cannot change, since old logs depend on it.
+	// A measurement that had finished stays in force when a sweep asks for more runs of it. InForce would go back to
+	// the one before it, and cannot change, since old logs depend on it.
 	if wasReopened := newest.RunsBefore > 0; wasReopened {
 		r = newest
 	}
