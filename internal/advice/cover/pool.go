@@ -34,6 +34,11 @@ func (p Pool) HasTorch(torch string) bool {
 	return slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Torch == torch })
 }
 
+// HasOnlyTorch reports whether there are GPUs, and all their agents have a version of torch.
+func (p Pool) HasOnlyTorch(torch string) bool {
+	return p.HasTorch(torch) && !slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Torch != torch })
+}
+
 // HadTorch reports whether one of the GPUs' agents has a version of torch, or had it before its present one.
 func (p Pool) HadTorch(torch string) bool {
 	return p.HasTorch(torch) || slices.Contains(p.FormerTorches, torch)

@@ -19,6 +19,8 @@ type Settings struct {
 	Kind proto.QuotaKind
 	// Torch may be a shortened version. If it is empty, the job runs under that of the newest run.
 	Torch string
+	// BorrowsNoCells says that the cells of other versions never stand in once Torch has results of its own.
+	BorrowsNoCells bool
 }
 
 // Knowledge is what is known of one job: a table as one question sees it. It is safe for concurrent use.
@@ -167,7 +169,7 @@ func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 	if k.Torch == "" {
 		return isRead
 	}
-	if k.HasOwnTorch && k.hasSeveralTorches && k.Vouched().Between.Contains(size.SeqLen, size.Batch) {
+	if k.HasOwnTorch && k.hasSeveralTorches && !k.mayBorrowCellsAt(size) {
 		isRead = both(isRead, k.MatchesTorch)
 	}
 	isOwn := func(t *Traits) bool { return answer.IsVersion(t.TestedUnder(k.Torch), k.Torch) }
@@ -180,6 +182,10 @@ func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 		}
 	}
 	return isRead
+}
+
+func (k *Knowledge) mayBorrowCellsAt(size Size) bool {
+	return !k.BorrowsNoCells && !k.Vouched().Between.Contains(size.SeqLen, size.Batch)
 }
 
 // chooseInForce returns the test for the cells of a size whose boundaries count. A mixed cell's says nothing of the

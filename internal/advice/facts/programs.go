@@ -65,11 +65,7 @@ func (k *Knowledge) isOfMeasuredTorch(p *Program) bool {
 }
 
 // HasRecordedOtherTorch reports whether a cell was recorded under another version than MeasuredTorch.
-func (k *Knowledge) HasRecordedOtherTorch() bool {
-	return k.Cells.Overview().Any(func(t *Traits) bool {
-		return t.IsRecorded && t.Torch != "" && t.Torch != k.MeasuredTorch
-	})
-}
+func (k *Knowledge) HasRecordedOtherTorch() bool { return k.HasRecordedBesides(k.MeasuredTorch) }
 
 // findProgram returns that of a cell's family, or nil. One that serves all batch sizes is stored twice, and is stale
 // if a run has contradicted either copy. If it has jumps, the newer copy counts, so that all sizes have the same.

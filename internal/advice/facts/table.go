@@ -72,6 +72,13 @@ func (t *Table) Torches() []string {
 	return lists.Distinct(t.Stacks, func(s Stack) string { return s.Torch })
 }
 
+// HasRecordedBesides reports whether a cell was recorded under another version of torch, with or without a result.
+func (t *Table) HasRecordedBesides(torch string) bool {
+	return t.Cells.Overview().Any(func(cells *Traits) bool {
+		return cells.IsRecorded && cells.Torch != "" && cells.Torch != torch
+	})
+}
+
 // FullTorch returns the measured version that a shortened one stands for. For none, it is that of the newest run.
 func (t *Table) FullTorch(named string) string {
 	if named == "" {

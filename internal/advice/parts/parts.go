@@ -45,7 +45,7 @@ type Key struct {
 type Part struct {
 	Version proto.Workload
 	Driver  Driver
-	// Torch is empty unless the GPUs have several that were measured.
+	// Torch is empty unless the job has run under several.
 	Torch string
 	// From lists the results that may answer for the part: its own first, and then those that may stand in.
 	From []Key
@@ -79,11 +79,14 @@ func (f *Fleet) List(s Scope) (parts []Part) {
 
 // chooseTorches returns those of some results' versions that their GPUs have, or nil if there is no choice to make.
 func (f *Fleet) chooseTorches(r Results) []string {
-	if len(r.Torches) < 2 {
+	hasOneTorch := len(r.Torches) == 1
+	if len(r.Torches) == 0 || (hasOneTorch && !r.HasRecordedBesides(r.Torches[0])) {
 		return nil
 	}
 	gpus := f.pool(r.Table, r.Group.Driver)
-	if !followsAgentsTorch(r.Table, gpus) {
+	// The first runs under a version say all that is known of it, so they count for as long as a GPU may have it.
+	needsOtherRuns := hasOneTorch && !gpus.HasOnlyTorch(r.Torches[0])
+	if needsOtherRuns || !followsAgentsTorch(r.Table, gpus) {
 		return nil
 	}
 	return lists.Keep(r.Torches, func(torch string) bool { return torch != "" && gpus.HasTorch(torch) })

@@ -23,7 +23,7 @@ type Group struct{ *boundary.Finder }
 // false if the fleet has no results for it.
 func (s *Source) OpenGroup(origin proto.Origin, kind proto.QuotaKind, g proto.Group) (Group, bool) {
 	table := s.TableOf(origin, g)
-	settings := facts.Settings{Env: g.Env, Kind: kind, Torch: g.Torch}
+	settings := facts.Settings{Env: g.Env, Kind: kind, Torch: g.Torch, BorrowsNoCells: true}
 	situation := parts.Situation{Knowledge: s.OpenOwn(table, settings)}
 	subject := answer.Subject{Workload: g.Workload.Name, ChunkSize: g.ChunkSize, Env: g.Env}
 	q := answer.Question{Subject: subject, Origin: origin, Kind: kind}
