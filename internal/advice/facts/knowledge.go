@@ -188,16 +188,22 @@ func (k *Knowledge) mayBorrowCellsAt(size Size) bool {
 	return !k.BorrowsNoCells && !k.Vouched().Between.Contains(size.SeqLen, size.Batch)
 }
 
-// chooseInForce returns the test for the cells of a size whose boundaries count. A mixed cell's says nothing of the
-// torch that recorded it, so it gives way once that torch has a result of its own. own are those with the job's
-// variables.
+// chooseInForce returns the test for the cells of a size whose boundaries count. Two kinds give way once the job's
+// torch has a better result there. A mixed cell's boundary says nothing of the torch that recorded it. And a memory
+// model may have predicted a cell before it knew the job's jumps. own are those with the job's variables.
 func (k *Knowledge) chooseInForce(own []*Fact) func(*Traits) bool {
-	isUnmixedResult := func(f *Fact) bool {
+	unmixed := lists.Keep(own, func(f *Fact) bool {
 		isResult := f.Result != nil && f.Cell.QuotaKind == k.Kind
 		return isResult && k.UsesTorch(f.Torch) && !f.Traits.IsMixed()
+	})
+	isRecorded := slices.ContainsFunc(unmixed, func(f *Fact) bool { return f.Recording != nil && !f.IsCoarse() })
+	return func(t *Traits) bool {
+		if t.isOnlyModelled {
+			return !isRecorded || !k.MatchesTorch(t)
+		}
+		isOwnMixed := k.UsesTorch(t.Torch) && t.IsMixed()
+		return !isOwnMixed || len(unmixed) == 0
 	}
-	hasUnmixedResult := slices.ContainsFunc(own, isUnmixedResult)
-	return func(t *Traits) bool { return !(hasUnmixedResult && k.UsesTorch(t.Torch) && t.IsMixed()) }
 }
 
 // RanAt returns the cells of a size with the job's variables in which a run was made.

@@ -146,3 +146,22 @@ func TestAModelledCapSaysNothingOfAProcessQuotaUntilItIsTested(t *testing.T) {
 		}
 	}
 }
+
+func TestARecordingReplacesWhatAModelHasPredicted(t *testing.T) {
+	modelled := viewtest.Cell{Length: 100, Torch: "2.12.0", Boundary: 3000, Modelled: 3000, IsPredicted: true}
+	for _, row := range []struct {
+		name, torch string
+		want        int
+	}{
+		{"under the same torch", "2.12.0", 1000},
+		{"under another", "2.11.0", 3000},
+	} {
+		recorded := measured(100, 1000)
+		recorded.Torch = row.torch
+		recorded.NamesNoTorch = true
+		known := openWith(&facts.Index{}, cells{modelled, recorded}, "2.12.0")
+		if got := known.NeedAt(sizeOf(100, 1)).AtLeast(); got != viewtest.MiB(row.want) {
+			t.Errorf("%s: %s, want %d MiB", row.name, got, row.want)
+		}
+	}
+}

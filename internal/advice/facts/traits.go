@@ -50,6 +50,8 @@ type progress struct {
 	hasExcess bool
 	// varies says that its tensors have differed from run to run.
 	varies bool
+	// isOnlyModelled says that a memory model has predicted it, and that it has not run.
+	isOnlyModelled bool
 	// isCheck says that it is a finished check run.
 	isCheck, hasPassedCheck bool
 	isCancelled             bool
@@ -83,6 +85,7 @@ func (f *Fact) readTraits() *Traits {
 			isTooLarge:     f.IsTooLarge(),
 			hasExcess:      f.HasExcess(),
 			varies:         f.Varies(),
+			isOnlyModelled: !hasRun && f.isOnlyModelled(),
 			isCheck:        f.Check != nil,
 			hasPassedCheck: isPassedTest && hasRun,
 			isCancelled:    f.State == proto.CellCancelled,
