@@ -247,13 +247,16 @@ func (s samples) levelsOff() bool {
 	return scatter <= closeEnough
 }
 
-// explains reports whether some runs explain the peaks of the first and the last of them. What they leave open must be
-// less than a share of the smallest jump that counts.
+// explains reports whether some runs explain the peaks of the first, the last and the highest of them. The last has the
+// most tokens, but may be too short for a jump. What they leave open must be less than a share of the smallest jump
+// that counts.
 func (c *comparison) explains(sizes []jumps.Size, share float64) bool {
 	explainsPeak := func(size jumps.Size) bool {
 		return float64(c.findUnexplained(size, sizes)) < share*float64(jumps.Least(c.runs[size].peak))
 	}
-	return explainsPeak(sizes[0]) && explainsPeak(sizes[len(sizes)-1])
+	last := sizes[len(sizes)-1]
+	highest := slices.MaxFunc(sizes, func(a, b jumps.Size) int { return cmp.Compare(c.runs[a].peak, c.runs[b].peak) })
+	return explainsPeak(sizes[0]) && explainsPeak(last) && (highest == last || explainsPeak(highest))
 }
 
 // findPadding returns the padding that explains most of the largest run's peak. It is zero unless its steps are high

@@ -204,3 +204,14 @@ func TestANewSizeIsAJumpOnceTheLargestRecordedCellHasRunAgain(t *testing.T) {
 		t.Errorf("the job has never changed, and gets the increase %+v", increases[0])
 	}
 }
+
+func TestAJumpStaysKnownWhenTheRunWithMostTokensLiesBelowIt(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.Rises, At: 53})
+	const search = "certify: none, checks: 0"
+	id := r.SweepToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [32, 40, 53, 54, 56, 64], batch: 2", Search: search})
+	r.SweepToy(toyfleet.Matrix{Name: "b", Axes: "seq_len: [53], batch: 4", Search: search})
+	if found := r.DescribeJumps(id); len(found) != 1 {
+		t.Errorf("the job has the jumps %q, want one", found)
+	}
+}

@@ -132,13 +132,17 @@ func (s *Set) interpolate(row []*facts.Fact, length int) proto.Bytes {
 func (s *Set) recordedNeed(f *facts.Fact) proto.Bytes { return max(s.allocatorNeed(f), tensorsOf(f)) }
 
 // findNextLargerNeed returns the lowest need among the runs that are at least as long and as large as a size, or 0.
-// Only the next one of each batch size counts, and only on the size's own side of the known jumps.
+// Only the next one of each batch size counts, and only on the size's own side of the known jumps. If none was
+// recorded, the next larger result of a matrix takes its place.
 func (s *Set) findNextLargerNeed(size facts.Size, bends jumps.Bends) (lowest proto.Bytes) {
 	side := bends.SideOf(size)
 	larger := lists.Keep(s.recorded(), func(f *facts.Fact) bool {
 		isOnSide := bends.InBatch || bends.SideOf(f.Size) == side
 		return size.IsAtMost(f.Size) && isOnSide
 	})
+	if len(larger) == 0 {
+		return s.estimateWith(size, s.allocatorNeed, true).Boundary
+	}
 	for _, row := range lists.Group(larger, func(f *facts.Fact) int { return f.Batch }) {
 		lowest = facts.Lowest(lowest, s.withOutside(s.recordedNeed(row[0])))
 	}
