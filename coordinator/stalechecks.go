@@ -4,21 +4,19 @@ import (
 	"context"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// looseBy is how many times its need a check run's cap must be, for the run to count as loose.
-const looseBy = 1.15
-
 // discardStaleChecks deletes the check runs whose caps were wrong, in the groups of some cells that are measured
 // afresh. A check run that is repeated keeps its cap, which may date from a time when the job needed more or less. It
 // would count against every later memory model, and keep the answers high. The planner orders new ones instead.
 //
-// The runs of a group go all together or not at all, or the rest would vouch for a model that has forgotten what the
-// misses showed. They stay if one needed clearly more than a larger cell, since new ones might not come upon that size
-// again. A run that has only crashed goes in any case, since nothing says whether its cap was right.
+// A run that has missed goes only together with all of its group, or the rest would vouch for a model that has
+// forgotten what it showed. A run that needed clearly more than a larger cell stays, since new ones might not come upon
+// that size again. A run that has only crashed goes in any case, since nothing says whether its cap was right.
 func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origin, cells []proto.Cell) error {
 	view := c.registry.View()
 	torches := findMeasuredGroups(view, origin, cells)
@@ -44,7 +42,8 @@ func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origi
 		showsFall := func(r *registry.Record) bool { return r.IsCheck() && exceedsLargerCell(r, swept[group]) }
 		allGo := slices.ContainsFunc(ofGroup, hadWrongCap) && !slices.ContainsFunc(ofGroup, showsFall)
 		for _, r := range ofGroup {
-			if allGo || !r.HasShownNeed() {
+			onlyMisleads := hadLooseCap(r) && !showsFall(r)
+			if allGo || onlyMisleads || !r.HasShownNeed() {
 				stale = append(stale, r.Key)
 			}
 		}
@@ -85,9 +84,10 @@ func findMeasuredGroups(view registry.View, origin proto.Origin, cells []proto.C
 	return torches
 }
 
-func hadWrongCap(r *registry.Record) bool {
-	isLoose := r.Tested() && float64(r.Check.Cap) > looseBy*float64(r.LeastNeed())
-	return isLoose || r.Missed()
+func hadWrongCap(r *registry.Record) bool { return hadLooseCap(r) || r.Missed() }
+
+func hadLooseCap(r *registry.Record) bool {
+	return r.Tested() && models.IsLooseCap(r.Check.Cap, r.LeastNeed())
 }
 
 // exceedsLargerCell reports whether a check run needed more than a larger cell, by as much as counts for a jump.

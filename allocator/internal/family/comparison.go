@@ -255,8 +255,11 @@ func (c *comparison) explains(sizes []jumps.Size, share float64) bool {
 		return float64(c.findUnexplained(size, sizes)) < share*float64(jumps.Least(c.runs[size].peak))
 	}
 	last := sizes[len(sizes)-1]
+	if !explainsPeak(sizes[0]) || !explainsPeak(last) {
+		return false
+	}
 	highest := slices.MaxFunc(sizes, func(a, b jumps.Size) int { return cmp.Compare(c.runs[a].peak, c.runs[b].peak) })
-	return explainsPeak(sizes[0]) && explainsPeak(last) && (highest == last || explainsPeak(highest))
+	return highest == last || explainsPeak(highest)
 }
 
 // findPadding returns the padding that explains most of the largest run's peak. It is zero unless its steps are high

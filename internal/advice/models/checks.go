@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/tolerance"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -88,6 +89,11 @@ func (s *Set) RunsBySweep(checks []*facts.Fact) map[proto.MatrixID][]checkruns.R
 
 // CapAsPredicted returns the cap that a boundary gets if a trusted memory model predicted it.
 func CapAsPredicted(boundary proto.Bytes) proto.Bytes { return capOf(boundary, sizing.Predicted) }
+
+// IsLooseCap reports whether a check run's cap lay so far above its need that it may count against a memory model.
+func IsLooseCap(tested, need proto.Bytes) bool {
+	return tested > CapAsPredicted(need+need/tolerance.High)
+}
 
 func capOf(boundary proto.Bytes, kind sizing.Kind) proto.Bytes {
 	return sizing.Size(sizing.Evidence{Boundary: boundary, Kind: kind}, cards.Card{}).Quota
