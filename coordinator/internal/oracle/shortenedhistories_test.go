@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -213,5 +214,28 @@ func TestAJumpStaysKnownWhenTheRunWithMostTokensLiesBelowIt(t *testing.T) {
 	r.SweepToy(toyfleet.Matrix{Name: "b", Axes: "seq_len: [53], batch: 4", Search: search})
 	if found := r.DescribeJumps(id); len(found) != 1 {
 		t.Errorf("the job has the jumps %q, want one", found)
+	}
+}
+
+func TestARunAtAnotherMatrixsBatchSizeShowsThatASideHasNoStep(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.Rises, At: 48})
+	r.SweepToy(toyfleet.Matrix{
+		Name:   "a",
+		Axes:   "seq_len: [40, 80], batch: [2, 4]",
+		Search: "checks: 4",
+		More:   "quota: {kind: process}",
+	})
+	r.SweepToy(toyfleet.Matrix{Name: "b", Axes: "seq_len: [40, 56], batch: 1"})
+	r.SweepToy(toyfleet.Matrix{Name: "c", Axes: "seq_len: [32, 40, 56], batch: [1, 2]"})
+	a, err := r.FullAdviser().Recommend(quota.Question{
+		Subject: quota.Subject{Workload: toyfleet.Workload},
+		SeqLen:  41,
+		Batch:   4,
+		Kind:    proto.QuotaProcess,
+	})
+	r.Must(err)
+	if !a.Trusted {
+		t.Errorf("length 41 at batch 4 is not trusted: %q", a.Notes)
 	}
 }

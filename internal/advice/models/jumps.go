@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Jumps returns those of the job.
@@ -69,13 +70,24 @@ func ListUncheckedSides(m jumps.Map, known *facts.Knowledge, checks []*facts.Fac
 		isEnclosed := hasKnownStart && hasKnownEnd
 		hasNoOtherLength := isEnclosed && lengths[len(lengths)-1]-lengths[0] < len(lengths)
 		isChecked := len(passed) > 0 && (len(lengths) >= jumps.FewestLengths || hasNoOtherLength)
-		isChecked = isChecked && !mayHideStep(m, sizes.Within(swept), slices.Concat(recorded, passed), checks)
+		ran := slices.Concat(recorded, passed)
+		isChecked = isChecked && !mayHideStep(m, keepSweptLengths(sizes, swept), ran, checks)
 		needsNone := isEnclosed && len(lists.Keep(sizes, known.Vouched().HasAllRun)) == len(sizes)
 		if !isChecked && !needsNone {
 			unchecked = append(unchecked, side)
 		}
 	}
 	return unchecked
+}
+
+// keepSweptLengths returns the lengths that a side has among the swept sizes, at all of its batch sizes. A run at any
+// of those shows a step, even if only another matrix has that batch size.
+func keepSweptLengths(side formulaset.Sizes, swept proto.Domain) formulaset.Sizes {
+	inside := side.Within(swept)
+	if len(inside) == 0 {
+		return nil
+	}
+	return side.Within(proto.Domain{SeqLen: inside.Span().SeqLen, Batch: facts.From(1)})
 }
 
 // mayHideStep reports whether a side has not yet run just after any of its round lengths. Where the side begins after
