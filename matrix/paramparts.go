@@ -15,7 +15,10 @@ import (
 // hydraSweep is one of Hydra's ways to give several values.
 var hydraSweep = lazyregexp.New(`^(?:range|choice)\(.*\)$`)
 
-const quotedStyles = yaml.SingleQuotedStyle | yaml.DoubleQuotedStyle
+const (
+	quotedStyles = yaml.SingleQuotedStyle | yaml.DoubleQuotedStyle
+	blockStyles  = yaml.LiteralStyle | yaml.FoldedStyle
+)
 
 func isQuoted(n *yaml.Node) bool { return n.Style&quotedStyles != 0 }
 
@@ -46,10 +49,11 @@ func (r *reader) refuseQuotedSeveral(p parameter, n *yaml.Node) {
 	r.fail(n, "%s: %.80q %s. If you mean several values, %s", p.place, n.Value, problem, advice)
 }
 
-// noticeSplitQuotes says that a command's text in quotes, which is not in a list, stands for several values.
-func (r *reader) noticeSplitQuotes(p parameter, n *yaml.Node, count int) {
+// noticeSplit says that a command's text stands for several values, although it is written like one.
+func (r *reader) noticeSplit(p parameter, n *yaml.Node, count int) {
 	hasCommas := p.listRange(n.Value) == nil
-	if isQuoted(n) && hasCommas && p.isOfCommand() {
+	looksLikeOne := p.isListed || n.Style&(quotedStyles|blockStyles) != 0
+	if looksLikeOne && hasCommas && p.isOfCommand() {
 		r.notice(n, "%s: %.80q is split at its commas into %d values, each of which is a job of its own%s",
 			p.place, n.Value, count, p.explainParts())
 	}

@@ -17,6 +17,8 @@ func TestAValueWithPartsIsNeverTornInSilence(t *testing.T) {
 		{aCommand, `x: {values: ["96,48"]}`, "", join},
 		{aCommand, "x:\n    - \"query,value\"", "", join},
 		{aCommand, `["x=query,value"]`, "", join},
+		{aCommand, `[{x: "q,v"}, {x: "q,k"}]`, "", join},
+		{aCommand, `[{x: "2..8 step 2"}]`, "", "cannot be a range"},
 		{aCommand, `x: ["2..8 step 2"]`, "", "cannot be a range. If you mean several values, remove the quotes"},
 		{aCommand, "x: a\nexclude: [{params: {x: [\"a,b\"]}}]", "", join},
 		{aCommand, "x: [[96, 48], [768, 384]]", "", join},
@@ -35,13 +37,15 @@ func TestAValueWithPartsIsNeverTornInSilence(t *testing.T) {
 }
 
 func TestAStoredMatrixStillSplitsQuotedItems(t *testing.T) {
-	e, err := Expand(paramsMatrix(aCommand, `x: ["a,b", "2..4 step 2"]`), Options{Placeholder: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := lists.Map(e.Cells, func(cell proto.Cell) string { return cell.Workload.Params["x"] })
-	if fmt.Sprint(got) != "[2 4 a b]" {
-		t.Errorf("got %q", got)
+	for _, params := range []string{`x: ["a,b", "2..4 step 2"]`, `[{x: "a,b"}, {x: "2..4 step 2"}]`} {
+		e, err := Expand(paramsMatrix(aCommand, params), Options{Placeholder: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := lists.Map(e.Cells, func(cell proto.Cell) string { return cell.Workload.Params["x"] })
+		if fmt.Sprint(got) != "[2 4 a b]" {
+			t.Errorf("%s: got %q", params, got)
+		}
 	}
 }
 
@@ -51,10 +55,15 @@ func TestAParameterThatMayBeMisreadGetsANotice(t *testing.T) {
 		jobs                     int
 	}{
 		{aCommand, `x: "query,value"`, "is split at its commas into 2 values", 2},
-		{aCommand, `[{x: "a,b"}, {x: c}]`, "is split at its commas into 2 values", 3},
+		{aCommand, "x: >-\n      a,b", "is split at its commas into 2 values", 2},
+		{aCommand, "x:\n    - >-\n      a,b\n    - c", "is split at its commas into 2 values", 3},
+		{aCommand, "- x: a,b\n    - x: c", "is split at its commas into 2 values", 3},
+		{aCommand, "- x=a,b\n    - x=c", "is split at its commas into 2 values", 3},
+		{aCommand, "x: [2..4 step 2, 8]", "", 3},
+		{aFunction, `[{x: "q,v"}, {x: "q,k"}]`, "", 2},
 		{aCommand, "x: query,value", "", 2},
 		{aCommand, `x: "2..8 step 2"`, "", 4},
-		{aCommand, "x:\n    - a,b\n    - c", "", 3},
+		{aCommand, "x:\n    - a,b\n    - c", "is split at its commas into 2 values", 3},
 		{builtIn, `stem: "float16,float32"`, "", 2},
 		{aFunction, "heads: 4..16 step 4", "write the list [4, 8, 12, 16]", 1},
 		{aFunction, "heads=4..16 step 4", "write the list [4, 8, 12, 16]", 1},
@@ -79,6 +88,23 @@ func TestAParameterThatMayBeMisreadGetsANotice(t *testing.T) {
 		isRight := strings.Contains(notices, c.notice) && (c.notice != "" || len(spec.Notices) == 0)
 		if len(spec.Variants()) != c.jobs || !isRight {
 			t.Errorf("%+v: got %d jobs and the notices %q", c, len(spec.Variants()), notices)
+		}
+	}
+}
+
+func TestSettingOneParameterDoesNotChangeHowTheOthersAreRead(t *testing.T) {
+	for _, params := range []string{
+		`x: "a,b"`, `x: a,b`, `x: "2..4 step 2"`, `"x=a,b"`, `x=a,b`, `x: ["a,b"]`, `[{x: "a,b"}]`, "- x: a,b",
+	} {
+		describe := func(set ...string) string {
+			spec, err := Parse(paramsMatrix(aCommand, params), Options{New: true, Set: set})
+			if err != nil {
+				return "refused: " + err.Error()
+			}
+			return fmt.Sprintf("%d jobs and the notices %q", len(spec.Variants()), spec.Notices.Error())
+		}
+		if got, want := describe("axes.params.y=1"), describe(); got != want {
+			t.Errorf("%s: got %s, want %s", params, got, want)
 		}
 	}
 }

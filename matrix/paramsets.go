@@ -70,8 +70,7 @@ func (r *reader) failTooManyVariants(at *yaml.Node, path string) {
 // paramPairs reads one item: a mapping, or KEY=VALUE pairs separated by single spaces. It leaves out the parameters
 // that have a problem. isListed says that the item is one of a list.
 func (r *reader) paramPairs(item *yaml.Node, path string, w proto.Workload, isListed bool) (pairs []pair) {
-	isText := item.Kind == yaml.ScalarNode && strings.Contains(item.Value, "=")
-	if isText {
+	if item.Kind == yaml.ScalarNode && strings.Contains(item.Value, "=") {
 		item = r.splitPairs(item)
 	}
 	if item.Kind != yaml.MappingNode {
@@ -83,7 +82,7 @@ func (r *reader) paramPairs(item *yaml.Node, path string, w proto.Workload, isLi
 		return nil
 	}
 	for _, p := range r.paramKeys(item, path, w) {
-		param := parameter{workload: w, name: p.name, place: path + "." + p.name, isListed: isText && isListed}
+		param := parameter{workload: w, name: p.name, place: path + "." + p.name, isListed: isListed}
 		if choices := r.paramChoices(param, p.value); len(choices) > 0 {
 			pairs = append(pairs, pair{key: p.key, name: p.name, choices: choices})
 		}
@@ -144,7 +143,7 @@ func (r *reader) itemChoices(p parameter, item *yaml.Node) (choices []choice) {
 			r.refuseQuotedSeveral(p, item)
 			return nil
 		}
-		r.noticeSplitQuotes(p, item, len(texts))
+		r.noticeSplit(p, item, len(texts))
 		values = lists.Map(texts, func(text string) *yaml.Node { return r.like(item, text) })
 	}
 	for _, value := range values {

@@ -32,7 +32,7 @@ type parameter struct {
 	place string
 	// isFixed says that it stands in workload.params, which takes one value.
 	isFixed bool
-	// isListed says that its values stand in a list.
+	// isListed says that its values stand in a list, be it their own or one of combinations.
 	isListed bool
 }
 

@@ -69,10 +69,12 @@ func (r *reader) overrideParam(root *yaml.Node, name string, values *yaml.Node, 
 		return "the file has no mapping under axes to set a key in"
 	}
 	items := []*yaml.Node{r.made(yaml.MappingNode, "", set)}
-	if listed := lookup(axes, "params"); listed != nil && follow(listed).Kind == yaml.SequenceNode {
-		items = follow(listed).Content
-	} else if listed != nil && !isNull(listed) {
-		items = []*yaml.Node{listed}
+	written := lookup(axes, "params")
+	isList := written != nil && follow(written).Kind == yaml.SequenceNode
+	if isList {
+		items = follow(written).Content
+	} else if written != nil && !isNull(written) {
+		items = []*yaml.Node{written}
 	}
 	list := r.made(yaml.SequenceNode, "", set)
 	for _, item := range items {
@@ -89,7 +91,11 @@ func (r *reader) overrideParam(root *yaml.Node, name string, values *yaml.Node, 
 		}
 		list.Content = append(list.Content, changed)
 	}
-	r.put(axes, "params", list, set)
+	if isList {
+		r.put(axes, "params", list, set)
+	} else { // quotes mean something else in a list
+		r.put(axes, "params", list.Content[0], set)
+	}
 	return ""
 }
 
