@@ -1,12 +1,14 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
@@ -56,7 +58,8 @@ func TestAFailedAddLeavesNoSecret(t *testing.T) {
 		says string
 	}{
 		"broken":                        {exitcode.Usage, "broken: line 2: each line must have"},
-		"new":                           {exitcode.Usage, "new: line 1"}, // the secret's own file
+		"new":                           {exitcode.Usage, "name the same file"},
+		"./new":                         {exitcode.Usage, "name the same file"},
 		filepath.Join("none", "tokens"): {exitcode.Failed, "no such file"},
 		".":                             {exitcode.Failed, "is a directory"},
 	} {
@@ -70,5 +73,44 @@ func TestAFailedAddLeavesNoSecret(t *testing.T) {
 	}
 	if text, err := os.ReadFile("broken"); err != nil || string(text) != broken {
 		t.Errorf("the token file has become %q, %v", text, err)
+	}
+}
+
+func TestNobodyIsToldToRemoveTheTokenFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	addToken(t, "first", "tokens")
+	errs, code := addToken(t, "tokens", "./tokens")
+	text, err := os.ReadFile("tokens")
+	if code != exitcode.Usage || !strings.Contains(errs, "name the same file") {
+		t.Errorf("exit code %d: %s", code, errs)
+	}
+	if err != nil || strings.Count(string(text), "\n") != 1 {
+		t.Errorf("the token file has become %q, %v", text, err)
+	}
+}
+
+func TestATokenThatCannotBeShownIsNotCreated(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const old = "# ours\n"
+	if err := os.WriteFile("tokens", []byte(old), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, closed := io.Pipe()
+	if err := closed.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, flags := range []string{"--add=tokens", "--add=tokens --json", "--add=tokens --output=new", "--output=new"} {
+		var errs strings.Builder
+		args := strings.Fields("token new --role=read --name=a " + flags)
+		code := program().Execute(t.Context(), args, cli.Streams{Out: closed, Err: &errs})
+		if code != exitcode.Failed || !strings.Contains(errs.String(), "no token was created: write the output") {
+			t.Errorf("%s: exit code %d: %s", flags, code, &errs)
+		}
+		if text, err := os.ReadFile("tokens"); err != nil || string(text) != old {
+			t.Fatalf("%s: the token file has become %q, %v", flags, text, err)
+		}
+		if _, err := os.Stat("new"); err == nil {
+			t.Fatalf("%s: the secret is still there", flags)
+		}
 	}
 }

@@ -74,12 +74,13 @@ func (h Holder) Line() string {
 }
 
 // AppendTo adds the holder's line to a token file, which it creates if need be. It leaves a file alone that a
-// coordinator could not parse.
-func (h Holder) AppendTo(path string) error {
-	return plaintext.AppendLine(path, h.Line(), 0o600, func(text string) error {
+// coordinator could not parse. It calls handOver just before it writes, and adds no line if that fails.
+func (h Holder) AppendTo(path string, handOver func() error) error {
+	check := func(text string) error {
 		_, err := parseHolders(text)
 		return err
-	})
+	}
+	return plaintext.AppendLine(path, h.Line(), 0o600, check, handOver)
 }
 
 // Tokens are the holders of one file, read again when it changes, so that a

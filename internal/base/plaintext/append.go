@@ -15,8 +15,9 @@ var ErrContent = errors.New("it was left as it is")
 
 // AppendLine adds a line of ASCII to a file that people edit, in the file's own encoding and with its own line ends.
 // It writes in place, so the owner, the mode and all links stay; mode is for a file that does not exist yet.
-// check gets the text as it would be afterwards. If that or the write fails, the file keeps its content.
-func AppendLine(path, line string, mode fs.FileMode, check func(text string) error) error {
+// check gets the text as it would be afterwards, and confirm is called last, when only the write is left. If one of
+// those three fails, the file keeps its content.
+func AppendLine(path, line string, mode fs.FileMode, check func(text string) error, confirm func() error) error {
 	old, err := readIfRegular(path)
 	if err != nil {
 		return err
@@ -31,6 +32,9 @@ func AppendLine(path, line string, mode fs.FileMode, check func(text string) err
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, mode)
 	if err != nil {
 		return err
+	}
+	if err := confirm(); err != nil {
+		return errors.Join(err, file.Close())
 	}
 	written, err := file.Write(addition)
 	if err != nil && written > 0 { // the disk is full, and half a line would spoil the file

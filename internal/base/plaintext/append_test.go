@@ -43,7 +43,7 @@ func TestAnAppendedLineIsWrittenLikeTheOthers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := writeFile(t, test.old)
-			if err := AppendLine(path, "x", 0o600, acceptAll); err != nil {
+			if err := AppendLine(path, "x", 0o600, acceptAll, goOn); err != nil {
 				t.Fatal(err)
 			}
 			wantContent(t, path, test.old+test.added)
@@ -58,7 +58,7 @@ func TestAppendingKeepsTheFileItsModeAndItsLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, errBefore := os.Stat(path)
-	errAppend := AppendLine(link, "x", 0o600, acceptAll)
+	errAppend := AppendLine(link, "x", 0o600, acceptAll, goOn)
 	after, errAfter := os.Stat(path)
 	target, errLink := os.Readlink(link)
 	if err := errors.Join(errBefore, errAppend, errAfter, errLink); err != nil {
@@ -78,9 +78,11 @@ func TestAFileThatWouldNotPassStaysAsItIs(t *testing.T) {
 		"\xff\xfea":                     acceptAll, // half a character
 	} {
 		path := writeFile(t, old)
-		if err := AppendLine(path, "x", 0o600, check); !errors.Is(err, ErrContent) {
+		if err := AppendLine(path, "x", 0o600, check, goOn); !errors.Is(err, ErrContent) {
 			t.Errorf("%q gives %v", old, err)
 		}
 		wantContent(t, path, old)
 	}
 }
+
+func goOn() error { return nil }

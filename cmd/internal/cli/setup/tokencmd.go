@@ -59,37 +59,74 @@ func (a *app) makeToken(f newToken) error {
 	}
 	shown := token.Reveal()
 	if f.file != "" {
-		if err := secret.WriteNew(f.file, []byte(shown+"\n"), 0o600); errors.Is(err, fs.ErrExist) {
-			return exitcode.Usagef("%s already exists: choose another file, or remove it", f.file)
-		} else if err != nil {
-			return fmt.Errorf("write the secret: %w", err)
+		if err := f.writeSecret(shown); err != nil {
+			return err
 		}
 		shown = ""
 	}
-	if f.add != "" {
-		if err := holder.AppendTo(f.add); err != nil {
-			return errors.Join(explainFailedAdd(err), f.removeSecret())
-		}
+	// The line is added last, so that no coordinator accepts a token whose secret is lost.
+	show := func() error { return a.showToken(shown, holder) }
+	if f.add == "" {
+		err = show()
+	} else {
+		err = holder.AppendTo(f.add, show)
+	}
+	if err != nil {
+		return errors.Join(explainNoToken(err), f.removeSecret())
 	}
 	fmt.Fprintln(a.Err, "Each coordinator reads its own api.tokens_file, so add the line to that file on every coordinator's machine.")
-	if a.JSON {
-		return json.NewEncoder(a.Out).Encode(struct {
-			Token string `json:"token,omitempty"`
-			Line  string `json:"line"`
-		}{shown, holder.Line()})
-	}
-	if shown != "" {
-		fmt.Fprintf(a.Out, "token  %s\n", shown)
-	}
-	fmt.Fprintf(a.Out, "line   %s\n", holder.Line())
 	return nil
 }
 
-func explainFailedAdd(err error) error {
+func (f newToken) writeSecret(token string) error {
+	sameFile := exitcode.Usagef("--output and --add name the same file: " +
+		"the first is for the token's owner, and the second is the coordinators' api.tokens_file")
+	if f.namesOneFileTwice() {
+		return sameFile
+	}
+	err := secret.WriteNew(f.file, []byte(token+"\n"), 0o600)
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return exitcode.Usagef("%s already exists: choose another file, or remove it", f.file)
+	case err != nil:
+		return fmt.Errorf("write the secret: %w", err)
+	case f.namesOneFileTwice(): // it did not exist before
+		return errors.Join(sameFile, f.removeSecret())
+	}
+	return nil
+}
+
+// namesOneFileTwice reports whether --output and --add lead to the same existing file.
+func (f newToken) namesOneFileTwice() bool {
+	output, errOutput := os.Stat(f.file)
+	tokens, errTokens := os.Stat(f.add)
+	return errOutput == nil && errTokens == nil && os.SameFile(output, tokens)
+}
+
+// showToken prints the holder's line, and the token unless that is empty.
+func (a *app) showToken(token string, holder api.Holder) (err error) {
+	switch {
+	case a.JSON:
+		err = json.NewEncoder(a.Out).Encode(struct {
+			Token string `json:"token,omitempty"`
+			Line  string `json:"line"`
+		}{token, holder.Line()})
+	case token == "":
+		_, err = fmt.Fprintf(a.Out, "line   %s\n", holder.Line())
+	default:
+		_, err = fmt.Fprintf(a.Out, "token  %s\nline   %s\n", token, holder.Line())
+	}
+	if err != nil {
+		return fmt.Errorf("write the output: %w", err)
+	}
+	return nil
+}
+
+func explainNoToken(err error) error {
 	if errors.Is(err, plaintext.ErrContent) {
 		return exitcode.Usagef("no token was created: %w, so correct it and try again", err)
 	}
-	return fmt.Errorf("no token was created: append to the token file: %w", err)
+	return fmt.Errorf("no token was created: %w", err)
 }
 
 // removeSecret removes the file of a token that no coordinator will accept, so that the command can be repeated.
