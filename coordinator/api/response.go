@@ -99,7 +99,8 @@ func (w *response) Write(text []byte) (written int, err error) {
 func (s *server) notYet() *Problem {
 	why := "not found yet: this coordinator is catching up with the raft log; try again in a second, or ask another one"
 	if s.Registry.LeaderID() == "" {
-		why = "not found, but the cluster has no leader, so this coordinator may be out of date; fleetctl cluster status shows which coordinators are unreachable"
+		why = "the cluster has no leader, so this coordinator may be out of date and cannot answer; " +
+			"fleetctl cluster status shows which coordinators are unreachable"
 	}
 	return problem(http.StatusServiceUnavailable, CodeUnavailable, why)
 }
