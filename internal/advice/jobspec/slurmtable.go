@@ -23,13 +23,15 @@ type SlurmHeader struct {
 	Env     map[string]string
 	// HookDir is where compute nodes find recorder.CapHook.
 	HookDir string
+	// Question is what the fleet was asked for each row, without the length. Only a table for production has it.
+	Question string
 }
 
 // SlurmTable is the file that Slurm's job_submit plugin reads, in lines with tabs. The
 // first has the format's name and version, the time at which it expires, the lengths, the
 // allocator settings that were asked, the hook's folder, the workload, and what sets this
-// table apart from others for it. Each other line has a length or a range, its GRES or "-",
-// a sentence, and NAME=VALUE for each variable.
+// table apart from others for it. It may end with the question. Each other line has a length
+// or a range, its GRES or "-", a sentence, and NAME=VALUE for each variable.
 type SlurmTable struct {
 	// FirstRefusal is why the first row without a quota has none.
 	FirstRefusal error
@@ -125,6 +127,12 @@ func (t *SlurmTable) ReplacesFleetTable(old string) bool {
 	return t.builtin && strings.Count(header, "\t") >= 4 && !oldwording.HasBuiltInRows(old)
 }
 
+// HasQuestionOf reports whether an old table is known to have been written for the same question.
+func (t *SlurmTable) HasQuestionOf(old string) bool {
+	header, _, _ := strings.Cut(old, "\n")
+	return t.header.Question != "" && strings.HasSuffix(header, "\t"+OneLine(t.header.Question))
+}
+
 // String returns the file's content.
 func (t *SlurmTable) String() string {
 	h := t.header
@@ -134,8 +142,11 @@ func (t *SlurmTable) String() string {
 	}
 	settings := cmp.Or(h.Env[allocator.EnvConf], h.Env[allocator.EnvConfNew])
 	expires := fmt.Sprint(h.Expires.Unix())
-	first := formatLine("oomfleet-slurm-table/1", expires, lengths, settings, h.HookDir, t.workload, t.variant)
-	return first + t.rows.String()
+	first := []string{"oomfleet-slurm-table/1", expires, lengths, settings, h.HookDir, t.workload, t.variant}
+	if h.Question != "" {
+		first = append(first, h.Question)
+	}
+	return formatLine(first...) + t.rows.String()
 }
 
 func formatLine(fields ...string) string {

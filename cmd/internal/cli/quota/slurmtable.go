@@ -50,7 +50,9 @@ in the file tables.txt, which is written beside them. On an error the old table 
 With --production, a row has a quota only if that is trusted, and the fleet has measured it
 on a real GPU. The jobs of the other rows keep their whole GPU, and sbatch says why. If the
 fleet refuses every length, that table still replaces the old one, and the exit code is 2.
-If the fleet is down or has no leader, the old table stays.
+If it has no results for the job, which may be a typing error, that happens only to a table
+that was written with --production for the same job. If the fleet is down or has no leader,
+the old table stays.
 
 The plugin puts --hook-dir on the job's PYTHONPATH. The file there caps any PyTorch. A
 job that does not find it runs uncapped if its PyTorch is older than 2.10, or if the
@@ -256,6 +258,9 @@ func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {
 	h = jobspec.SlurmHeader{
 		From: f.from, To: f.to, Step: f.step, Expires: time.Now().Add(f.valid), Env: map[string]string{},
 	}
+	if f.production {
+		h.Question = f.question.Values().Encode()
+	}
 	if h.HookDir, err = filepath.Abs(cmp.Or(f.hookDir, filepath.Join(filepath.Dir(f.out), "python"))); err != nil {
 		return h, err
 	}
@@ -270,9 +275,12 @@ func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {
 
 func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *jobspec.SlurmTable) (answered int, err error) {
 	first := (f.from-1)/f.step + 1
+	isJobKnown := false
 	for i := range f.countLengths() {
 		length := strconv.Itoa((first + i) * f.step)
-		switch r, err := f.ask(ctx, client, length); {
+		r, err := f.ask(ctx, client, length)
+		isJobKnown = isJobKnown || !lacksResults(err)
+		switch {
 		case f.isRefusalOfRow(err):
 			table.AddRefusal(length, err)
 		case err != nil:
@@ -282,15 +290,33 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 		}
 	}
 	// For production, the old table must not go on handing out quotas that the fleet no longer stands by.
-	if answered == 0 && !f.production {
+	switch {
+	case answered == 0 && !f.production:
 		return 0, f.explainNoQuota(table)
+	case !isJobKnown:
+		return 0, f.refuseUnknownJob(table)
 	}
 	return answered, nil
 }
 
+// lacksResults reports whether the fleet has nothing to answer from, be it after a retraction or for a mistyped name.
+func lacksResults(err error) bool { return cli.HasCode(err, quota.NotCovered, quota.UnknownDriver) }
+
+// refuseUnknownJob returns an error unless the old table is for the same job, whose results must then be gone.
+func (f slurmTable) refuseUnknownJob(table *jobspec.SlurmTable) error {
+	old, err := os.ReadFile(f.out)
+	switch {
+	case err != nil:
+		return f.explainNoQuota(table)
+	case table.HasQuestionOf(string(old)):
+		return nil
+	}
+	return fmt.Errorf("%w; %s stays as it is, so remove it if its quotas no longer hold", f.explainNoQuota(table), f.out)
+}
+
 // isRefusalOfRow reports whether an error belongs in the table, as the reason why a row has no quota.
 func (f slurmTable) isRefusalOfRow(err error) bool {
-	if f.production && cli.HasCode(err, quota.NotCovered, quota.UnknownDriver) { // as after a retraction
+	if f.production && lacksResults(err) {
 		return true
 	}
 	return api.IsNotForProduction(err) || cli.HasCode(err, quota.OutsideDomain, quota.NothingFits)
