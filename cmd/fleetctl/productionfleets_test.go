@@ -50,11 +50,7 @@ func listSituations(t *testing.T) []situation {
 	wider := alone{withFormulas(quotatest.NewMeasured(t, traceDir), proto.Range{unsweptLength, 127}, swept)}
 	down := httptest.NewServer(http.NotFoundHandler())
 	down.Close()
-	start := func(handler http.Handler) string {
-		server := httptest.NewServer(handler)
-		t.Cleanup(server.Close)
-		return server.URL
-	}
+	start := func(handler http.Handler) string { return startServer(t, handler) }
 	onReal := newHandler(t, measured, measured)
 	onWider := newHandler(t, wider, wider)
 	onSimulated := newHandler(t, simulated, simulated)
@@ -84,6 +80,12 @@ func listSituations(t *testing.T) []situation {
 		}
 	}
 	return all
+}
+
+func startServer(t *testing.T, handler http.Handler) (address string) {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 func newHandler(t *testing.T, node alone, replica api.Registry) http.Handler {

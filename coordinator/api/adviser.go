@@ -131,10 +131,12 @@ func questionRoute[In quotaQuery, Question any, Out production.Document](
 		if err != nil {
 			return nil, err
 		}
-		out, err := answered(ctx, d, func(a quota.Adviser) (Out, error) { return ask(a, q, in) })
-		if in.isForProduction() {
-			out, err = passQuotas(out, err)
-		}
+		out, err := answered(ctx, d, func(a quota.Adviser) (Out, error) {
+			if in.isForProduction() {
+				return passQuotas(ask(a, q, in))
+			}
+			return ask(a, q, in)
+		})
 		if err != nil {
 			d.reportMetrics.countUnanswered(in, err)
 		}

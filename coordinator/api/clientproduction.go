@@ -38,7 +38,7 @@ func (c *Client) withProduction(question url.Values) (_ url.Values, isForProduct
 // to their answers itself.
 func askForQuotas[T production.Document](
 	ctx context.Context, c *Client, path string, question url.Values,
-) (none T, _ error) {
+) (T, error) {
 	query, isForProduction := c.withProduction(question)
 	send := func() (T, error) {
 		r := request{method: http.MethodGet, path: path + "?" + query.Encode(), isQuestion: true}
@@ -50,14 +50,7 @@ func askForQuotas[T production.Document](
 	}
 	query.Del(paramProduction)
 	query.Del("advice")
-	document, err = send()
-	if err == nil {
-		err = notForProduction(production.CheckQuotas(document))
-	}
-	if err != nil {
-		return none, err
-	}
-	return document, nil
+	return passQuotas(send())
 }
 
 // askForFormulas is askForQuotas for a list of coefficients.

@@ -92,11 +92,18 @@ func bestOrigin(book revision.Book, workload string) proto.Origin {
 
 func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*coefficientsResponse, error) {
 	asked := q.asList(revision.Open(d.Registry.View(), &d.subjects))
-	found, err := d.collectFormulas(ctx, asked)
+	collect := d.collectFormulas
+	if q.Production {
+		collect = d.collectForProduction
+	}
+	found, err := collect(ctx, asked)
 	if err != nil {
 		return nil, err
 	}
 	if refusal := found.RequireOne(q.Target); refusal != nil {
+		if q.Production {
+			return nil, passRefusal(refusal)
+		}
 		return nil, problem(statusOf(refusal.Code), string(refusal.Code), refusal.Why)
 	}
 	list := found.asList()

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"strings"
 
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/production"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -44,18 +44,34 @@ func notForProduction(refusal *production.Refusal) error {
 }
 
 // passQuotas returns a question's result if it is safe for production, and an error otherwise.
-func passQuotas[T production.Document](out *body[T], err error) (*body[T], error) {
-	if p, isRefused := errors.AsType[*Problem](err); isRefused { // these ways out would be refused too
-		p.Message = strings.TrimSuffix(p.Message, ", or ask to extrapolate")
-		p.Message = strings.TrimSuffix(p.Message, ", or use the built-in data (--server none)")
-	}
-	if err == nil {
-		err = notForProduction(production.CheckQuotas(out.Body))
-	}
+func passQuotas[T production.Document](document T, err error) (none T, _ error) {
 	if err != nil {
-		return nil, err
+		return none, passRefusal(err)
 	}
-	return out, nil
+	if refusal := production.CheckQuotas(document); refusal != nil {
+		return none, notForProduction(refusal)
+	}
+	return document, nil
+}
+
+// passRefusal returns what a question for production is told of an error. That may be this coordinator's own
+// *quota.Refusal, or an older one's *Problem.
+func passRefusal(err error) error {
+	verdict := err
+	p, isProblem := errors.AsType[*Problem](err)
+	if isProblem {
+		verdict = &quota.Refusal{Code: quota.Code(p.Code), Why: p.Message}
+	}
+	if refusal := production.CheckVerdict(verdict); refusal != nil {
+		return notForProduction(refusal)
+	}
+	if refused, ok := errors.AsType[*quota.Refusal](err); ok {
+		return problem(statusOf(refused.Code), string(refused.Code), production.DropWaysOut(refused.Why))
+	}
+	if isProblem {
+		p.Message = production.DropWaysOut(p.Message)
+	}
+	return err
 }
 
 // checkFormulas returns nil if a list has formulas, and all are safe for production.
@@ -65,7 +81,7 @@ func checkFormulas(list CoefficientList) error {
 	}
 	message := "no formula matches"
 	if len(list.Missing) > 0 {
-		message += ": " + list.Missing[len(list.Missing)-1].Message // the most specific
+		message += ": " + production.DropWaysOut(list.Missing[len(list.Missing)-1].Message) // the most specific
 	}
 	return problem(http.StatusNotFound, CodeNotFound, message)
 }
@@ -88,5 +104,23 @@ func (d *adviser) collectForProduction(ctx context.Context, in *coefficientsRequ
 			return found, nil
 		}
 	}
-	return d.collectFormulas(ctx, &limits)
+	found, err := d.collectFormulas(ctx, &limits)
+	if err == nil && len(found.Coefficients) == 0 {
+		err = d.refuseOtherOrigins(ctx, in)
+	}
+	return found, err
+}
+
+// refuseOtherOrigins is for a request that has found no formula. It fails if the job has some, but no measured one,
+// because another target or size would then be refused too.
+func (d *adviser) refuseOtherOrigins(ctx context.Context, in *coefficientsRequest) error {
+	wider := *in
+	wider.Target = nil
+	wider.SeqLen = 0
+	wider.Batch = 0
+	found, err := d.collectFormulas(ctx, &wider)
+	if err != nil {
+		return err
+	}
+	return notForProduction(production.CheckOrigins(found.Coefficients))
 }

@@ -130,6 +130,28 @@ func TestBothClientsLeaveTheCheckToACoordinatorThatHasIt(t *testing.T) {
 	}
 }
 
+func TestPythonDoesNotPassOnAnUnjudgedVerdictForProduction(t *testing.T) {
+	const verdict = `{"code": "nothing_fits", "message": "it needs 9 GiB"}`
+	for forProduction, want := range map[string]string{
+		verdict: "nothing_fits\n",
+		`{"code": "bad_request", "message": "unknown query parameter"}`: "not_for_production\n",
+	} {
+		server := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			w.WriteHeader(http.StatusUnprocessableEntity)
+			if r.URL.Query().Has("production") {
+				fmt.Fprint(w, forProduction)
+			} else {
+				fmt.Fprint(w, verdict)
+			}
+		}))
+		got, err := python(t, "-c", askForProduction, server, "fleet.max_seq_len()").Output()
+		if err != nil || string(got) != want {
+			t.Errorf("after %s, Python gives %q and %v", forProduction, got, err)
+		}
+	}
+}
+
 func TestOneUntrustedPieceFailsAFormulaForProduction(t *testing.T) {
 	const measured = `"origin": "measured", `
 	server := serveAnswer(t, `"reasons": []`, measured+onlyANote, measured+untestedReason)

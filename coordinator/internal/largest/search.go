@@ -81,8 +81,9 @@ func Find(source *recommend.Source, q answer.Question, axis recommend.Axis, quot
 	if q.Advise && !line.KnowsTensors() && q.LimitsProcess() {
 		larger = ", which fits " + smallest.DescribeFittingCards()
 	}
-	return answer.Largest{}, answer.Refusef(answer.NothingFits, "no %s fits %s: even length %d at batch %d needs %s%s", axis, quota,
-		smallest.SeqLen, smallest.Batch, smallest.Quota, larger)
+	return answer.Largest{}, answer.ProvenanceOf(*smallest).Refusef(answer.NothingFits,
+		"no %s fits %s: even length %d at batch %d needs %s%s",
+		axis, quota, smallest.SeqLen, smallest.Batch, smallest.Quota, larger)
 }
 
 // findFirst returns the size at which a search begins, with its recommendation or nil. That is the smallest swept size

@@ -89,6 +89,9 @@ const (
 type Refusal struct {
 	Code Code
 	Why  string
+
+	// provenance is set if the refusal is a verdict on the job's memory.
+	provenance *Provenance
 }
 
 // Error returns the reason for the refusal.

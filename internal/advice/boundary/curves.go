@@ -52,8 +52,9 @@ func (q *Query) evaluate(c Formula) (curve fit.Model, bound fit.Quota, err error
 	case err != nil && !isOutside:
 		return curve, bound, answer.Refusef(answer.BadQuestion, "the fitted formula cannot be used: %v", err)
 	case bound.Bytes >= MostBytes:
-		return curve, bound, answer.Refusef(answer.OutsideDomain, "at length %d and batch %d the estimate is more "+
-			"than any card has (over %s)", q.SeqLen, q.Batch, proto.Bytes(MostBytes))
+		provenance := answer.Provenance{Origin: q.Origin}
+		return curve, bound, provenance.Refusef(answer.OutsideDomain, "at length %d and batch %d the estimate is "+
+			"more than any card has (over %s)", q.SeqLen, q.Batch, proto.Bytes(MostBytes))
 	}
 	return curve, bound, nil
 }

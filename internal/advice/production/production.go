@@ -21,14 +21,15 @@ import (
 const mostObjections = 5
 
 const (
-	isBuiltIn   = "it comes from the built-in measurements, so ask a fleet that has swept the job"
-	hasNoMargin = "only the targets reserve and cap have a safety margin"
+	isBuiltIn       = "it comes from the built-in measurements, so ask a fleet that has swept the job"
+	hasNoMargin     = "only the targets reserve and cap have a safety margin"
+	hasNoProvenance = "it is that the job does not fit, but the coordinator does not say whether that was measured"
 )
 
 // Refusal says why an answer is not safe for production.
 type Refusal struct {
 	Objections []string
-	// Advice is set if a narrower question may have a safe answer.
+	// Advice is set if another question may have a safe answer.
 	Advice string
 	// IsStale means that the coordinator has lost touch with the leader, so another one may have a safe answer.
 	IsStale bool
@@ -53,14 +54,49 @@ type Document interface {
 
 // CheckQuotas returns nil if every quota by which a document sizes a job is safe for production.
 func CheckQuotas[T Document](document T) *Refusal {
+	return checkProvenance(lists.Map(listQuotas(document), answer.ProvenanceOf)...)
+}
+
+// CheckVerdict returns nil if the error that a question has ended in may be passed on. One like "nothing fits" names
+// amounts and turns jobs away, so it must be as safe as a quota.
+func CheckVerdict(err error) *Refusal {
+	provenance, isKnown := answer.FindProvenance(err)
+	nothingFits := answer.IsRefusal(err, answer.NothingFits)
+	switch {
+	case !isKnown && nothingFits:
+		return &Refusal{Objections: []string{hasNoProvenance}}
+	case !isKnown:
+		return nil
+	}
+	refusal := checkProvenance(provenance)
+	isMeasuredByFleet := provenance.Origin == proto.OriginMeasured && !provenance.IsBuiltIn
+	if refusal != nil && nothingFits && isMeasuredByFleet {
+		refusal.Advice = "by that answer the job does not fit, so try more memory first"
+	}
+	return refusal
+}
+
+// CheckOrigins returns nil unless there are formulas, and none of them was measured.
+func CheckOrigins(pieces []proto.Coefficients) *Refusal {
+	var objections []string
+	for _, piece := range pieces {
+		if piece.Origin == proto.OriginMeasured {
+			return nil
+		}
+		objections = append(objections, objectToOrigin(piece.Origin)...)
+	}
+	return refuse(objections, nil)
+}
+
+func checkProvenance(all ...answer.Provenance) *Refusal {
 	var objections []string
 	var warnings warning.List
-	for _, r := range listQuotas(document) {
-		if r.IsBuiltIn() {
+	for _, provenance := range all {
+		if provenance.IsBuiltIn {
 			objections = append(objections, isBuiltIn)
 		}
-		objections = append(objections, objectToOrigin(r.Origin)...)
-		warnings = warnings.With(r.WarningList()...)
+		objections = append(objections, objectToOrigin(provenance.Origin)...)
+		warnings = warnings.With(provenance.Warnings...)
 	}
 	return refuse(objections, warnings)
 }

@@ -88,3 +88,27 @@ func TestARefusalOfSomePiecesNamesOne(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestAVerdictIsJudgedLikeAQuota(t *testing.T) {
+	const verdict = "it needs 9 GiB"
+	doubt := warning.New(warning.Stale, "it is old")
+	on := func(provenance answer.Provenance) error { return provenance.Refusef(answer.NothingFits, verdict) }
+	for want, err := range map[string]error{
+		"it is simulated":   on(answer.Provenance{Origin: proto.OriginSimulated}),
+		"it is imported":    answer.Provenance{Origin: proto.OriginImported}.Refusef(answer.OutsideDomain, verdict),
+		"from the built-in": on(answer.Provenance{Origin: proto.OriginMeasured, IsBuiltIn: true}),
+		"does not say":      answer.Refusef(answer.NothingFits, verdict),
+
+		"it is old; by that answer the job does not fit": on(answer.ProvenanceOf(measured(doubt))),
+	} {
+		refusal := CheckVerdict(err)
+		if refusal == nil || !strings.Contains(refusal.Error(), want) || strings.Contains(refusal.Error(), verdict) {
+			t.Errorf("got %v, want %q", refusal, want)
+		}
+	}
+	for _, err := range []error{on(answer.ProvenanceOf(measured())), answer.Refusef(answer.NotCovered, "no sweep")} {
+		if refusal := CheckVerdict(err); refusal != nil {
+			t.Errorf("%v becomes %v", err, refusal)
+		}
+	}
+}

@@ -63,7 +63,7 @@ func (s *Source) CountReplicas(q answer.Question, r answer.Recommendation) (answ
 	out.WithoutContext = int(room / limit)
 	out.Left = room - proto.Bytes(out.Replicas)*out.Each
 	if out.Replicas == 0 {
-		return answer.Replicas{}, answer.Refusef(answer.NothingFits,
+		return answer.Replicas{}, answer.ProvenanceOf(r).Refusef(answer.NothingFits,
 			"no run fits: one takes %s, and the card has %s for it%s", r.DescribeNeed(), room, r.Advice.Hint())
 	}
 	return out, nil

@@ -153,8 +153,9 @@ func (l *Line) Refuse() error {
 	first := l.Next(1)
 	switch {
 	case first == NoSize && l.end != NoSize:
-		return answer.Refusef(answer.NothingFits, "no %s is known to fit the card: a run ran out of memory without a "+
-			"cap, and no smaller size has run", l.Axis)
+		provenance := answer.Provenance{Origin: l.asked.main.Origin}
+		return provenance.Refusef(answer.NothingFits, "no %s is known to fit the card: a run ran out of memory "+
+			"without a cap, and no smaller size has run", l.Axis)
 	case first == NoSize:
 		return answer.Refusef(answer.NotCovered, "these settings have not been measured yet, at any %s; %s",
 			l.Axis, l.asked.main.SuggestSweep())

@@ -1,0 +1,35 @@
+package answer
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Provenance is what a quota rests on, or a verdict on a job's memory such as "nothing fits".
+type Provenance struct {
+	Origin    proto.Origin
+	IsBuiltIn bool
+	Warnings  warning.List
+}
+
+// ProvenanceOf returns the provenance of a quota.
+func ProvenanceOf(r Recommendation) Provenance {
+	return Provenance{Origin: r.Origin, IsBuiltIn: r.IsBuiltIn(), Warnings: r.WarningList()}
+}
+
+// Refusef returns a *Refusal that is a verdict with this provenance.
+func (p Provenance) Refusef(code Code, format string, args ...any) error {
+	return &Refusal{Code: code, Why: fmt.Sprintf(format, args...), provenance: &p}
+}
+
+// FindProvenance returns the provenance of an error that is such a verdict.
+func FindProvenance(err error) (_ Provenance, isVerdict bool) {
+	refusal, ok := errors.AsType[*Refusal](err)
+	if !ok || refusal.provenance == nil {
+		return Provenance{}, false
+	}
+	return *refusal.provenance, true
+}
