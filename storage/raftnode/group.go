@@ -42,6 +42,8 @@ type group struct {
 	watching sync.WaitGroup
 	// isLeftOut is what noteMembership has found last.
 	isLeftOut atomic.Bool
+	// othersLeaders is nil until noteLeaders.
+	othersLeaders atomic.Pointer[[]string]
 
 	mu       sync.Mutex // guards all below
 	clocks   map[string]time.Duration

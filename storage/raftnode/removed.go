@@ -56,7 +56,8 @@ func (n *Node) refuseRemoved(request any) error {
 		return nil
 	}
 	members := r.GetConfiguration().Configuration().Servers
-	if slices.ContainsFunc(members, func(s raft.Server) bool { return s.ID == sender }) {
+	isMember := slices.ContainsFunc(members, func(s raft.Server) bool { return s.ID == sender })
+	if isMember || n.mayLeadWithoutRestore(sender) {
 		return nil
 	}
 	return errRemoved
@@ -90,6 +91,7 @@ func (n *Node) watchForRemoval(ctx context.Context) {
 		}
 		asking.Wait()
 		n.noteMembership(answers)
+		n.noteLeaders(answers)
 		select {
 		case <-ctx.Done():
 			return
