@@ -34,7 +34,10 @@ func CountChecks(workload string, sizes, limit int) int {
 
 // CountRuns returns a sweep's progress: the runs of its cells, and the check runs that follow them.
 func CountRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, now time.Time) proto.RunProgress {
-	runs := countKnownRuns(tally, v, sweep, now)
+	checks := countChecks(tally, v, sweep)
+	repeated := countRepeatedChecks(tally, v, sweep)
+	others := proto.RunProgress{Done: checks.Done + repeated.Done, Left: checks.Left + repeated.Left}
+	runs := tally.RunsWith(v, sweep, now, others)
 	counts := tally.Summary(v, sweep).Counts
 	isWorthReading := counts.Running == 0 || len(sweep.Cells) <= mostReadWhileRunning
 	if counts.Pending > 0 && isWorthReading {
@@ -80,44 +83,42 @@ func dropBorrowers(members []*registry.Record) []*registry.Record {
 	return recorders
 }
 
-func listUnfinished(v registry.View, sweep *registry.Sweep) []*registry.Record {
-	records := lists.Map(sweep.Cells, func(id proto.CellID) *registry.Record { return v.RecordOf(sweep, id) })
-	return lists.Keep(records, func(r *registry.Record) bool { return r.Settled == nil })
-}
-
-// countKnownRuns counts a recording only once that is issued.
-func countKnownRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, now time.Time) proto.RunProgress {
+// countChecks returns the check runs that a sweep pays for.
+func countChecks(tally *registry.Tally, v registry.View, sweep *registry.Sweep) proto.RunProgress {
 	planned := 0
 	for _, g := range tally.CheckedGroups(v, sweep) {
 		planned += min(CountChecks(g.Workload, g.Sizes, sweep.Search.Checks), g.Limit, g.Unswept)
 	}
 	checks, _ := v.CheckProgress(sweep)
-	left := max(checks.Left, planned-checks.Runs)
-	return tally.RunsWith(v, sweep, now, proto.RunProgress{Done: checks.Runs, Left: left})
+	return proto.RunProgress{Done: checks.Runs, Left: max(checks.Left, planned-checks.Runs)}
 }
 
-// EstimateRuns returns about how many runs a sweep takes that has just been submitted.
-func EstimateRuns(v registry.View, sweep *registry.Sweep, now time.Time) int {
-	runs := countKnownRuns(new(registry.Tally), v, sweep, now).Left
-	isInWork := map[registry.GroupKey]bool{}
-	for _, group := range lists.Group(listUnfinished(v, sweep), registry.AwaitedGroupOf) {
-		isInWork[registry.AwaitedGroupOf(group[0])] = true
-		runs += countRecordingsToIssue(group)
-	}
+// countRepeatedChecks returns the check runs that a sweep makes again. They stay with the sweeps that first made them.
+func countRepeatedChecks(tally *registry.Tally, v registry.View, sweep *registry.Sweep) (runs proto.RunProgress) {
 	if !sweep.Remeasured {
 		return runs
 	}
 	for _, r := range v.Records.All() {
-		// The check runs that it repeats stay with the sweeps that have made them.
-		isRepeated := r.IsCheck() && r.Settled == nil && isInWork[registry.AwaitedGroupOf(r)]
-		if isRepeated && !slices.Contains(sweep.Checks, r.Key.Cell) {
-			runs++
+		isRecent := r.Settled == nil || r.Settled.Index > sweep.Index
+		isOthersCheck := r.IsCheck() && isRecent && !slices.Contains(sweep.Checks, r.Key.Cell)
+		if !isOthersCheck || !tally.HasGroupOf(v, sweep, r) {
+			continue
+		}
+		if r.Settled == nil {
+			runs.Left++
+		} else {
+			runs.Done++
 		}
 	}
 	return runs
 }
 
-// countRecordingsToIssue takes cells of one group or family, each of which has a recording or waits for one.
+// EstimateRuns returns about how many runs a sweep takes that has just been submitted.
+func EstimateRuns(v registry.View, sweep *registry.Sweep, now time.Time) int {
+	return CountRuns(new(registry.Tally), v, sweep, now).Left
+}
+
+// countRecordingsToIssue takes cells of one family, each of which has a recording or waits for one.
 func countRecordingsToIssue(group []*registry.Record) int {
 	var alone, sharing, issued int
 	for _, r := range group {

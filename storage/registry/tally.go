@@ -27,6 +27,8 @@ type sweepTally struct {
 	gpus   []string
 	// checked are the groups whose check runs the sweep pays for; nil until they are asked for.
 	checked []CheckedGroup
+	// groups has the AwaitedGroupOf each cell; nil until it is asked for.
+	groups map[GroupKey]bool
 	// inWork are the cells that have not settled, or are to be recorded again, by GPU
 	// and driver; never 0.
 	inWork map[[2]string]int
@@ -62,6 +64,20 @@ func (t *Tally) InWork(v View, sweep *Sweep) (out []StackCells) {
 	}
 	slices.SortFunc(out, func(a, b StackCells) int { return cmp.Or(cmp.Compare(a.GPU, b.GPU), cmp.Compare(a.Driver, b.Driver)) })
 	return out
+}
+
+// HasGroupOf reports whether a record is in the same group as a cell of a sweep of the view, under any torch.
+func (t *Tally) HasGroupOf(v View, sweep *Sweep, r *Record) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	counted := t.ofLocked(v, sweep)
+	if counted.groups == nil {
+		counted.groups = map[GroupKey]bool{}
+		for _, id := range sweep.Cells {
+			counted.groups[AwaitedGroupOf(v.RecordOf(sweep, id))] = true
+		}
+	}
+	return counted.groups[AwaitedGroupOf(r)]
 }
 
 func (t *Tally) ofLocked(v View, sweep *Sweep) *sweepTally {
