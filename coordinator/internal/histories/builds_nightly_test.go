@@ -22,10 +22,10 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// The commit of release 0.12.0, and the newest stored format that it reads.
+// The commit of release 0.13.0, and the newest stored format that it reads.
 const (
-	lastRelease       = "43fcc01e"
-	lastReleaseFormat = 11
+	lastRelease       = "7e05a94e"
+	lastReleaseFormat = 12
 )
 
 // keepToLastRelease makes the fleet write only what the last release can read.
