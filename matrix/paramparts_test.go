@@ -103,7 +103,8 @@ func TestSettingOneParameterDoesNotChangeHowTheOthersAreRead(t *testing.T) {
 			}
 			return fmt.Sprintf("%d jobs and the notices %q", len(spec.Variants()), spec.Notices.Error())
 		}
-		if got, want := describe("axes.params.y=1"), describe(); got != want {
+		want := describe()
+		if got := describe("axes.params.y=1"); got != want {
 			t.Errorf("%s: got %s, want %s", params, got, want)
 		}
 	}

@@ -88,7 +88,8 @@ func (q *Query) refuseMisfit(f Finding) error {
 		provenance := answer.Provenance{Origin: q.Origin}
 		if h.Misfit.Size == q.Size {
 			return provenance.Refusef(answer.NothingFits, "length %d at batch %d does not fit %s: it ran out of "+
-				"memory there without a cap; use a smaller input, or sweep it on a larger card", q.SeqLen, q.Batch, card)
+				"memory there without a cap; use a smaller input, or sweep it on a larger card",
+				q.SeqLen, q.Batch, card)
 		}
 		return provenance.Refusef(answer.NothingFits, "length %d at batch %d may not fit %s: length %d at batch %d "+
 			"does not fit it, and no size in between has run; sweep this size to find out",

@@ -311,7 +311,8 @@ func (f slurmTable) refuseUnknownJob(table *jobspec.SlurmTable) error {
 	case table.HasQuestionOf(string(old)):
 		return nil
 	}
-	return fmt.Errorf("%w; %s stays as it is, so remove it if its quotas no longer hold", f.explainNoQuota(table), f.out)
+	const form = "%w; %s stays as it is, so remove it if its quotas no longer hold"
+	return fmt.Errorf(form, f.explainNoQuota(table), f.out)
 }
 
 // isRefusalOfRow reports whether an error belongs in the table, as the reason why a row has no quota.
