@@ -61,7 +61,7 @@ func CheckCommandName(name string) error {
 
 // Command is a program and its arguments, in which {seq_len}, {batch} and {chunk_size}
 // stand for a cell's values, and any other {name} for a parameter of its workload.
-// {--name} is a switch, which is there only if that parameter is true.
+// {--name} is a switch, which is there only if that parameter is true. For {scratch}, see WithScratch.
 type Command []string
 
 // maxCommandText bounds a command's text, which every cell carries.

@@ -67,8 +67,8 @@ func findMisspeltSize(name string) string {
 }
 
 // CheckCommandParams says why a command cannot run with the workload's parameters. Each parameter needs a placeholder
-// in an argument, and each placeholder that is not optional a valid value. It returns nil for a workload that is no
-// command.
+// in an argument, and each placeholder that is neither optional nor {scratch} a valid value. It returns nil for a
+// workload that is no command.
 func (w Workload) CheckCommandParams() error {
 	text, isCommand := w.Command()
 	if !isCommand {
@@ -86,7 +86,7 @@ func (w Workload) CheckCommandParams() error {
 		if err := p.Check(value); isGiven && err != nil {
 			return fmt.Errorf("parameter %s: %w", p.Name, err)
 		}
-		if !isGiven && !p.IsOptional() {
+		if !isGiven && !p.IsOptional() && !isScratch(p) {
 			missing[p.String()] = true
 		}
 	}
@@ -111,7 +111,9 @@ func describeMismatch(missing, unknown []string) string {
 
 // DescribeParamNames says which parameters the command with this text has.
 func DescribeParamNames(text string) string {
-	names := slices.DeleteFunc(Placeholders(text), IsReservedParam)
+	names := slices.DeleteFunc(Placeholders(text), func(name string) bool {
+		return IsReservedParam(name) || name == ScratchName
+	})
 	if len(names) == 0 {
 		return "it has no parameters"
 	}

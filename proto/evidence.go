@@ -99,6 +99,8 @@ type Evidence struct {
 	Manifest *Manifest `json:"manifest,omitempty"`
 	// Copy is the copy of the job that ran. An agent sets it if it can tell, and the coordinator from Manifest.
 	Copy CopyID `json:"copy,omitempty"`
+	// Habits is zero in the runs of agents before 0.14.0.
+	Habits Habits `json:"habits,omitzero"`
 }
 
 // Result carries a task's evidence and outcome back to the coordinator.

@@ -95,6 +95,9 @@ type Report struct {
 	// Checks counts the check runs, which follow the cells and are not among them.
 	Checks CheckProgress `json:"checks,omitzero"`
 	Jumps  []Jump        `json:"jumps,omitempty" doc:"Where the job's memory jumps, between the sweep's sizes."`
+	// CrashedChecks are sorted by their sizes.
+	CrashedChecks []CrashedCheck `json:"crashed_checks,omitempty" doc:"The test runs at other sizes that crashed."`
+	Habits        Habits         `json:"habits,omitzero" doc:"What makes the sweep's runs differ from real ones."`
 	// AppliedIndex is the log position that this answer was read at, Role the
 	// answering node's ("leader" or "follower").
 	AppliedIndex uint64 `json:"applied_index"`

@@ -111,7 +111,7 @@ func (m *Machine) takeResultLocked(cmd *TakeResult) Reply {
 			Task: result.Task, Kind: result.Kind, Quota: result.Quota, Outcome: result.Outcome, Why: result.Why,
 			Agent: result.Agent, Stack: result.Stack, Card: result.Card, Meters: result.Evidence.Meters,
 			Seconds: result.Evidence.Seconds, Trace: result.Evidence.Trace, AppliedTime: m.v.AppliedTime, Index: m.v.AppliedIndex,
-			Copy: result.Evidence.Copy, Allocations: result.Evidence.Allocations,
+			Copy: result.Evidence.Copy, Allocations: result.Evidence.Allocations, Habits: result.Evidence.Habits,
 		})
 	})
 	return Reply{Accepted: true}

@@ -77,9 +77,10 @@ type AddSweep struct {
 	RecordAll bool `json:"record_all,omitempty"`
 	// Reported is set for the sweep of a size at which jobs have reported trouble.
 	Reported *ReportedSize `json:"reported,omitempty"`
-	// CatchUp and OpensOnlyChanges are those of the Sweep.
+	// CatchUp, OpensOnlyChanges and ComparesSizes are those of the Sweep.
 	CatchUp          *CatchUp `json:"catch_up,omitempty"`
 	OpensOnlyChanges bool     `json:"opens_only_changes,omitempty"`
+	ComparesSizes    bool     `json:"compares_sizes,omitempty"`
 	// SparesOtherTorch keeps Remeasure from restarting check runs that name another torch than the cells do, or none.
 	SparesOtherTorch bool `json:"spares_other_torch,omitempty"`
 }

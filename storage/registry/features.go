@@ -2,7 +2,7 @@ package registry
 
 // features is the history of the stored formats, oldest first. An entry of a released format never changes.
 // CONTRIBUTING.md says how to add one, and the functions that are too long for a line are in feature_find.go and
-// feature_edit.go.
+// feature_edit.go, or beside their feature.
 var features = []feature{
 	// Release 0.3.0
 	{
@@ -322,5 +322,20 @@ var features = []feature{
 		inCommand: func(c Command) bool { return c.CarrySpread },
 		drop:      func(c *Command) { c.CarrySpread = false },
 		inRecord:  carriesPassedQuota,
+	},
+
+	// Release 0.14.0
+	{
+		name: "habits of jobs", format: 13,
+		inCommand: func(c Command) bool { return !c.evidence().Habits.IsZero() },
+		drop:      dropHabits,
+		inRun:     func(r *Run) bool { return !r.Habits.IsZero() },
+	},
+	{
+		name: "sweeps that compare their sizes", format: 13,
+		request:   requestComparesSizes,
+		inCommand: comparesSizes,
+		drop:      dropComparesSizes,
+		inSweep:   func(s *Sweep) bool { return s.ComparesSizes },
 	},
 }

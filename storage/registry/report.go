@@ -58,6 +58,7 @@ func (v View) Report(id proto.MatrixID) (proto.Report, bool) {
 	report.ExtraRuns = v.explainExtraRuns(records)
 	report.Jumps = v.listJumps(records)
 	report.Checks, _ = v.CheckProgress(sweep)
+	v.addHabits(&report, sweep, records)
 	return report, true
 }
 

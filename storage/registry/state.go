@@ -40,6 +40,9 @@ type Sweep struct {
 	// OpensOnlyChanges says that it opens no rollout as its job's first sweep, nor on an unchanged stack unless an
 	// amount must change. Sweeps from before release 0.12.0 lack it, and so keep their state.
 	OpensOnlyChanges bool `json:"opens_only_changes,omitempty"`
+	// ComparesSizes says that its job is not trusted if it allocates the same at all sizes. Sweeps from before release
+	// 0.14.0 lack it, and so keep their trust.
+	ComparesSizes bool `json:"compares_sizes,omitempty"`
 	// CatchUp is nil unless the fleet has chosen its cells, and Dismissed unless an operator has dismissed its matrix.
 	CatchUp   *CatchUp   `json:"catch_up,omitempty"`
 	Dismissed *Dismissal `json:"dismissed,omitempty"`
@@ -67,6 +70,7 @@ type Run struct {
 	// Copy names the files and packages that it ran; see View.Jobs. Allocations is that of proto.Evidence.
 	Copy        proto.CopyID `json:"copy,omitempty"`
 	Allocations string       `json:"allocations,omitempty"`
+	Habits      proto.Habits `json:"habits,omitzero"`
 }
 
 // OpenTask is a task that was issued and has no accepted result yet.

@@ -125,3 +125,14 @@ func (p Placeholder) spell(value string) string {
 	}
 	return ""
 }
+
+// FillText returns an argument with any text in the place of one placeholder. It is for texts that no matrix chooses.
+func FillText(argument, name, text string) string {
+	found := Find(argument)
+	for i := len(found) - 1; i >= 0; i-- {
+		if p := found[i]; p.Name == name && p.Switch == "" {
+			argument = p.before + text + argument[len(p.before)+len(p.String()):]
+		}
+	}
+	return argument
+}

@@ -54,7 +54,9 @@ func compareCell(r, old *registry.Record, by rules) (verdict, string) {
 	if r.AwaitsRecording() {
 		return awaited, ""
 	}
-	old = cmp.Or(old, &registry.Record{}).InForce()
+	old = cmp.Or(old, &registry.Record{})
+	hadLeftovers := len(old.Habits().Leftovers) > 0
+	old = old.InForce()
 	fills := r.CountRuns(proto.VerdictFail, proto.VerdictConfirm) > 0
 	switch {
 	case fills && old.FilledCard() != nil:
@@ -63,6 +65,10 @@ func compareCell(r, old *registry.Record, by rules) (verdict, string) {
 		return different, r.Cell.String() + " no longer fits the card"
 	case r.CountRuns(proto.VerdictPass) < r.Recheck.Recordings:
 		return failed, quote(r.Runs[len(r.Runs)-1])
+	case hadLeftovers && by.reason == registry.SpotCheckForCopy: // a mended job must not inherit that doubt
+		return different, "the old version was changed by its own output"
+	case !hadLeftovers && len(r.Habits().Leftovers) > 0:
+		return different, "it is changed by its own output"
 	case r.Recheck.Limit > 0:
 		return compareWithLimit(r)
 	case old.FilledCard() != nil:

@@ -1,0 +1,32 @@
+package jobchange
+
+import (
+	"strings"
+	"unicode"
+
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// UsableHabits returns what may be stored and shown of the habits that an agent has sent. It mends an odd name and does
+// not drop it, since the doubt would go with it.
+func UsableHabits(sent proto.Habits) (usable proto.Habits) {
+	for _, name := range sent.Leftovers[:min(len(sent.Leftovers), proto.MaxHabitNames)] {
+		usable.Leftovers = append(usable.Leftovers, usableName(name))
+	}
+	for _, variable := range sent.Withheld[:min(len(sent.Withheld), proto.MaxHabitNames)] {
+		variable.Name = usableName(variable.Name)
+		usable.Withheld = append(usable.Withheld, variable)
+	}
+	return usable
+}
+
+func usableName(name string) string {
+	name = strings.ToValidUTF8(name[:min(len(name), proto.MaxHabitNameBytes)], "?")
+	printable := func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return '?'
+	}
+	return strings.Map(printable, name)
+}

@@ -1,0 +1,30 @@
+package proto
+
+// MaxHabitNames is how many names each list of Habits holds, and MaxHabitNameBytes the length of one.
+const (
+	MaxHabitNames     = 8
+	MaxHabitNameBytes = 256
+)
+
+// Habits are what an agent has noticed of a job that makes its run differ from one in production.
+type Habits struct {
+	// Leftovers is set only if the agent has seen the job allocate differently once these existed.
+	Leftovers []string           `json:"leftovers,omitempty" doc:"The files or folders by which one run changes the next."`
+	Withheld  []WithheldVariable `json:"withheld_variables,omitempty" doc:"The agent's variables that it asked for in vain."`
+}
+
+// IsZero reports whether nothing was noticed.
+func (h Habits) IsZero() bool { return len(h.Leftovers) == 0 && len(h.Withheld) == 0 }
+
+// WithheldVariable is a variable that a job has looked up, and that its agent has and does not pass on.
+type WithheldVariable struct {
+	Name    string `json:"name" doc:"The variable's name. Its value never leaves the agent."`
+	Private bool   `json:"private,omitempty" doc:"It seems to be a secret, or a matrix may not set it."`
+}
+
+// CrashedCheck is a check run that ended with an error other than out-of-memory.
+type CrashedCheck struct {
+	SeqLen int    `json:"seq_len" doc:"The length at which it ran."`
+	Batch  int    `json:"batch" doc:"The batch size at which it ran."`
+	Why    string `json:"why" doc:"How it ended, with the job's own error."`
+}

@@ -1,0 +1,94 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Habits returns what agents have noticed in the cell's runs. The leftovers of earlier measurements count too: to
+// measure a job again does not mend it, and its new runs would find the files in place.
+func (r *Record) Habits() (habits proto.Habits) {
+	for i := range r.Runs {
+		habits = JoinHabits(habits, r.Runs[i].Habits)
+	}
+	for _, earlier := range r.Earlier {
+		if earlier.Replaced > 0 && !earlier.Wrong {
+			habits.Leftovers = lists.AddNew(habits.Leftovers, earlier.Habits().Leftovers...)
+		}
+	}
+	return habits
+}
+
+// JoinHabits returns the names that are in either of two, each once. It changes neither.
+func JoinHabits(a, b proto.Habits) proto.Habits {
+	return proto.Habits{
+		Leftovers: lists.AddNew(slices.Clip(a.Leftovers), b.Leftovers...),
+		Withheld:  lists.AddNew(slices.Clip(a.Withheld), b.Withheld...),
+	}
+}
+
+// CrashedCheck describes a check run that has crashed or hung, and so tested nothing. It is false for all else.
+func (r *Record) CrashedCheck() (proto.CrashedCheck, bool) {
+	if !r.IsCheck() || r.State() != proto.CellFailed || r.Tested() {
+		return proto.CrashedCheck{}, false
+	}
+	for _, run := range slices.Backward(r.Runs) {
+		if run.Outcome == proto.OutcomeCrash || run.Outcome == proto.OutcomeHang {
+			return proto.CrashedCheck{SeqLen: r.Cell.SeqLen, Batch: r.Cell.Batch, Why: run.Why}, true
+		}
+	}
+	return proto.CrashedCheck{}, false
+}
+
+// addHabits says in a sweep's report what its cells and check runs have shown of the job's habits.
+func (v View) addHabits(report *proto.Report, sweep *Sweep, cells []*Record) {
+	for _, r := range cells {
+		report.Habits = JoinHabits(report.Habits, r.Habits())
+	}
+	for _, id := range sweep.Checks {
+		r := v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
+		if r == nil { // retracted
+			continue
+		}
+		report.Habits = JoinHabits(report.Habits, r.Habits())
+		if crash, hasCrashed := r.CrashedCheck(); hasCrashed {
+			report.CrashedChecks = append(report.CrashedChecks, crash)
+		}
+	}
+	slices.SortStableFunc(report.CrashedChecks, func(a, b proto.CrashedCheck) int {
+		return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen)
+	})
+}
+
+// requestComparesSizes leaves out built-in workloads, which are known to use their sizes.
+func requestComparesSizes(c *Command, _ View) {
+	if c.AddSweep == nil || len(c.AddSweep.Cells) == 0 {
+		return
+	}
+	workload := c.AddSweep.Cells[0].Workload
+	_, isCommand := workload.Command()
+	isFunction := strings.Contains(workload.Name, ":")
+	if isCommand || isFunction {
+		edit(&c.AddSweep).ComparesSizes = true
+	}
+}
+
+func comparesSizes(c Command) bool {
+	isSet := func(add *AddSweep) bool { return add != nil && add.ComparesSizes }
+	return isSet(c.AddSweep) || isSet(c.jobs().Sweep)
+}
+
+func dropComparesSizes(c *Command) {
+	if c.AddSweep != nil {
+		edit(&c.AddSweep).ComparesSizes = false
+	}
+	if c.jobs().Sweep != nil {
+		edit(&edit(&c.UpdateJobs).Sweep).ComparesSizes = false
+	}
+}
+
+func dropHabits(c *Command) { edit(&c.TakeResult).Result.Evidence.Habits = proto.Habits{} }
