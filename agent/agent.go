@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/oomfleet/oomfleet/agent/internal/leftover"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
@@ -154,6 +155,8 @@ type loopState struct {
 	read     bool
 	baseline baselineState
 	edits    edits
+	// leftovers remembers which jobs are changed by their own output.
+	leftovers leftover.Judge
 	// announcedLists are the lists of left-out files that the log has named.
 	announcedLists []string
 	// idle drains an agent that has had no task for Config.IdleTimeout, so that a batch system gets its card back.

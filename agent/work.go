@@ -11,6 +11,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -198,7 +199,9 @@ func (a *Agent) observeJob(ctx context.Context, task proto.Task, on probe.Descri
 	seen, verdict, err := a.observeAndJudge(ctx, task, on, before)
 	if verdict.repeat {
 		a.log.Info("repeating a run that touched new files", "task", task.ID, "files", len(verdict.changed))
+		leftovers := seen.Evidence.Habits.Leftovers
 		seen, verdict, err = a.observeAndJudge(ctx, task, on, before)
+		seen.Evidence.Habits.Leftovers = lists.AddNew(leftovers, seen.Evidence.Habits.Leftovers...)
 	}
 	if err != nil || seen.Evidence.Manifest == nil {
 		return seen, err
@@ -229,7 +232,7 @@ func (a *Agent) observeAndJudge(
 	rewritten := a.edits.lastRun[id].rewritten
 	a.jobs.setUnsettled(id, rewritten)
 	start := a.widenLook(before, task.Cell.Workload, rewritten)
-	seen, err := a.observe(ctx, task, on)
+	seen, err := a.observeWithRepeats(ctx, task, on, before.state.Copy)
 	if err != nil || seen.Evidence.Manifest == nil {
 		a.jobs.setUnsettled(id, nil)
 		delete(a.edits.lastRun, id) // nobody knows what this run did to the files

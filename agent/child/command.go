@@ -67,7 +67,15 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task) (observed, err
 		return observed{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
 	}
 	defer os.RemoveAll(folder) //nolint:errcheck // the next run tries again, and tells
-	seen, err := p.run(ctx, task, &runner.Command{Args: command.Words.For(task.Cell), Dir: command.Dir, Env: order.Environ(runnerEnv(p.cfg.Environ, p.cfg.Extra))})
+	words := command.Words.For(task.Cell)
+	if task.Cell.Workload.NeedsScratch() {
+		defer p.removeScratch()
+		if words, err = p.fillScratch(words); err != nil {
+			return observed{}, err
+		}
+	}
+	env := order.Environ(runnerEnv(p.cfg.Environ, p.cfg.Extra))
+	seen, err := p.run(ctx, task, &runner.Command{Args: words, Dir: command.Dir, Env: env})
 	if err != nil || seen.Evidence.Exception != "" || seen.Evidence.TimedOut {
 		return seen, err
 	}

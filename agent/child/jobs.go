@@ -64,6 +64,7 @@ func (p *Prober) ownFolders() []string {
 	folders := []string{
 		filepath.Join(work, journalFolder),
 		filepath.Join(work, recordingFolder),
+		filepath.Join(work, scratchFolder),
 		filepath.Join(work, "runner.py"),
 		p.cfg.variable("OOMFLEET_VIRTUAL_CACHE"),
 		p.cfg.variable("OOMFLEET_VIRTUAL_FOLDER"),
@@ -109,6 +110,8 @@ func (p *Prober) addManifest(seen *probe.Observation, cell proto.Cell, journal j
 		return nil
 	}
 	run := jobwatch.Run{Journal: journal, Place: p.placeOf(cell.Workload), Ignored: p.ownFolders()}
+	withheld := p.cfg.findWithheld(cell)
+	run.Withheld = slices.Sorted(maps.Keys(withheld))
 	_, isCommand := cell.Workload.Command()
 	if isCommand {
 		run.Words = p.cfg.Commands[cell.Workload.Name].Words.For(cell)
@@ -136,6 +139,10 @@ func (p *Prober) addManifest(seen *probe.Observation, cell proto.Cell, journal j
 	seen.Rewritten = used.Rewritten
 	seen.Written = used.Written
 	seen.LeftOut = used.LeftOut
+	seen.Files = used.Files
+	for _, name := range used.Wanted {
+		seen.Evidence.Habits.Withheld = append(seen.Evidence.Habits.Withheld, withheld[name])
+	}
 	return nil
 }
 

@@ -95,6 +95,7 @@ func (p *Prober) Describe(ctx context.Context) (probe.Description, error) {
 		return probe.Description{}, err
 	}
 	defer p.release()
+	p.removeScratch() // an agent that was killed has left its own
 	p.read = false
 	if err := p.ensure(ctx); err != nil {
 		return probe.Description{}, err

@@ -3,12 +3,10 @@ package outcome
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/agent/internal/desktop"
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -177,25 +175,6 @@ func (run Run) classifyFailed() (proto.Outcome, string) {
 
 // hubKernelError is what the library kernels raises in offline mode.
 var hubKernelError = lazyregexp.New(`(?:^|Error: )Version [0-9]+ of '[^']+' is not available in the local cache`)
-
-// quoteLastWords returns the whole exception that ends a Python traceback, and of any other text the last line.
-func quoteLastWords(stderr string) string {
-	lines := strings.Split(strings.TrimSpace(stderr), "\n")
-	from := len(lines) - 1
-	for i, line := range lines[:from] {
-		if strings.HasPrefix(line, `  File "`) {
-			if next := slices.IndexFunc(lines[i:], func(line string) bool { return !strings.HasPrefix(line, " ") }); next > 0 {
-				from = i + next
-			}
-		}
-	}
-	// What follows a few lines later is the output of a program that went on.
-	const maxExceptionLines = 6
-	if len(lines)-from > maxExceptionLines {
-		from = len(lines) - 1
-	}
-	return strings.Join(lists.Map(lines[from:], excerpt), " ")
-}
 
 // classifyFault judges a text about the machine or a setting by whose it is.
 func (run Run) classifyFault(raw string) (proto.Outcome, string) {

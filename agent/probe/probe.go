@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/internal/desktop"
+	"github.com/oomfleet/oomfleet/agent/internal/leftover"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -69,6 +70,8 @@ type Observation struct {
 	Written []proto.Part
 	// LeftOut says of each file that the run used and that is not in the manifest why it is not.
 	LeftOut map[string]string
+	// Files is what a command has found of earlier runs, and left for the next.
+	Files leftover.Files
 }
 
 // On is what the run really ran on, where d is what its prober does.

@@ -209,8 +209,9 @@ def restore_working_directory() -> None:
 def keep_journal(journal: str) -> None:
     """Has the files that this process opens noted for the agent that started it."""
     try:
-        with open(journal + ".py", encoding="utf-8") as script:
-            exec(compile(script.read(), script.name, "exec"), {})  # noqa: S102  the agent wrote it
+        for ending in (".py", ".looks.py"):
+            with open(journal + ending, encoding="utf-8") as script:
+                exec(compile(script.read(), script.name, "exec"), {})  # noqa: S102  the agent wrote it
     except OSError as error:
         warn("this process's files are not watched", error)
 

@@ -82,7 +82,8 @@ func understand(req runner.Request) (environment, error) {
 	settings, err := allocator.SettingsFromEnv(conf)
 	switch {
 	case errors.Is(err, allocator.ErrBackend):
-		return e, unsupported("%v", err)
+		return e, unsupported("the simulator knows only PyTorch's own allocator, and not backend:cudaMallocAsync: " +
+			"measure this cell on a real GPU")
 	case err != nil:
 		return e, &rejection{exception: "ValueError", message: err.Error(), bad: true}
 	}

@@ -19,6 +19,8 @@ type host struct {
 	t      testing.TB
 	place  Place
 	reader Reader
+	// withheld are the variables that its agent has and does not pass on.
+	withheld []string
 }
 
 func newHost(t testing.TB, files map[string]string) *host {
@@ -55,7 +57,8 @@ func (h *host) run(words ...string) Usage {
 	work := h.t.TempDir()
 	journal, err := NewJournal(work, "run")
 	h.must(err)
-	h.must(os.WriteFile(filepath.Join(work, "sitecustomize.py"), script, 0o600))
+	const form = "for ending in ('.py', '.looks.py'): exec(compile(open(%q + ending).read(), __file__, 'exec'), {})"
+	h.must(os.WriteFile(filepath.Join(work, "sitecustomize.py"), fmt.Appendf(nil, form, journal.Path), 0o600))
 	command := exec.Command(words[0], words[1:]...)
 	command.Dir = h.place.Folder
 	command.Env = []string{
@@ -65,7 +68,8 @@ func (h *host) run(words ...string) Usage {
 	if output, err := command.CombinedOutput(); err != nil {
 		h.t.Fatalf("%v: %s", err, output)
 	}
-	used, err := h.reader.Manifest(Run{Journal: journal, Place: h.place, Words: words, Ignored: []string{work}})
+	run := Run{Journal: journal, Place: h.place, Words: words, Ignored: []string{work}, Withheld: h.withheld}
+	used, err := h.reader.Manifest(run)
 	h.must(err)
 	return used
 }

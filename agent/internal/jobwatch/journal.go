@@ -2,7 +2,8 @@
 // files and never runs Python or touches the GPU. It refuses to keep contents, and to decide what a change means.
 //
 // Every Python process of a run loads journal.py, which notes the paths that it uses. Reader.Manifest sorts them by the
-// rules that "fleetctl help workloads" states, and Reader.Values finds the present values of the parts.
+// rules that "fleetctl help workloads" states, and Reader.Values finds the present values of the parts. The processes
+// of a command also load looks.py, which shows what one run leaves for the next.
 //
 // Start reading at Journal, then Reader.Manifest.
 package jobwatch
@@ -36,7 +37,10 @@ type Journal struct {
 // NewJournal begins an empty journal in a folder that exists, in the place of any other of that name.
 func NewJournal(folder, name string) (Journal, error) {
 	path, err := filepath.Abs(filepath.Join(folder, name))
-	err = cmp.Or(err, os.WriteFile(path+".py", script, 0o600), os.WriteFile(path, nil, 0o600))
+	err = cmp.Or(err,
+		os.WriteFile(path+".py", script, 0o600),
+		os.WriteFile(path+".looks.py", looksScript, 0o600),
+		os.WriteFile(path, nil, 0o600))
 	if err != nil {
 		return Journal{}, fmt.Errorf("begin the list of a run's files: %w", err)
 	}
@@ -85,6 +89,10 @@ type entries struct {
 	missing []string
 	// missingSubmodules are those of packages, each as its package's folder and its name.
 	missingSubmodules []string
+	// variables are those that were looked up in vain, each as the file that asked and its name.
+	variables []string
+	// looks are the entries of looks.py.
+	looks []look
 }
 
 func parseJournal(text string) entries {
@@ -115,6 +123,10 @@ func parseJournal(text string) entries {
 			e.missingSubmodules = append(e.missingSubmodules, path)
 		case 'l':
 			e.routes = append(e.routes, path)
+		case 'e':
+			e.variables = append(e.variables, path)
+		case testedPath, gotContents, listedFolder, cacheFolder, randomPath:
+			e.looks = append(e.looks, parseLook(entry[0], path))
 		}
 	}
 	return e

@@ -11,14 +11,17 @@ import sys
 
 TYPE_CHECKING = False  # as in typing, which must not be imported here
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
 # The letters of the events whose first argument is a path.
 LETTERS = {"ctypes.dlopen": "r", "os.listdir": "d", "os.scandir": "d", "os.chdir": "l", "os.readlink": "l"}
-LETTERS.update({"missing module": "m", "missing submodule": "u"})
+LETTERS.update({"missing module": "m", "missing submodule": "u", "missing variable": "e"})
 EVENTS = {*LETTERS, "open", "exec", "import", "os.rename", "os.remove", "subprocess.Popen", "os.system"}
 # Cached bytecode has this in its name, wherever it lies. The event "exec" names its source.
 CACHE_TAG = f".{sys.implementation.cache_tag}."
+
+# These modules look up variables only for their callers.
+GO_BETWEENS = ("os", "posixpath", "collections.abc", "_collections_abc")
 
 
 class Journal:
@@ -92,6 +95,16 @@ class Journal:
         for folder in path or ():
             self.audit("missing submodule", (f"{folder}/{name.rpartition('.')[2]}",))
 
+    def note_variable(self, name: str) -> None:
+        """Notes a variable that is not set, below the file that has asked for it. * stands for all of them."""
+        is_compiling = getattr(sys.modules.get("torch.compiler"), "is_compiling", bool)
+        if is_compiling() or name.startswith("OOMFLEET_"):  # torch.compile follows this call, and must not stumble
+            return
+        frame = sys._getframe(1)
+        while frame.f_back and (frame.f_globals is globals() or frame.f_globals.get("__name__") in GO_BETWEENS):
+            frame = frame.f_back
+        self.audit("missing variable", (f"{frame.f_code.co_filename}/{name}",))
+
     def note(self, letter: str, name: str | bytes | int | None, dir_fd: int = -1) -> None:
         if name in (None, self.path) or isinstance(name, int):
             return
@@ -108,7 +121,25 @@ class Journal:
             os.close(descriptor)
 
 
+def get_variable(environment: os._Environ[str], name: str) -> str:
+    """Stands in for os.environ[name]. os.getenv, get and `in` all come here."""
+    try:
+        return plain_get_variable(environment, name)
+    except KeyError:
+        journal.note_variable(os.fsdecode(name))
+        raise
+
+
+def list_variables(environment: os._Environ[str]) -> Iterator[str]:
+    journal.note_variable("*")
+    return plain_list_variables(environment)
+
+
 journal = Journal()
+plain_get_variable = os._Environ.__getitem__
+plain_list_variables = os._Environ.__iter__
+os._Environ.__getitem__ = get_variable  # type: ignore[assignment]
+os._Environ.__iter__ = list_variables  # type: ignore[assignment]
 sys.addaudithook(journal.audit)
 sys.meta_path.append(journal)
 os.readlink = journal.readlink  # type: ignore[assignment]

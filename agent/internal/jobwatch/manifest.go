@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/agent/internal/leftover"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -28,6 +29,8 @@ type Run struct {
 	Words []string
 	// Ignored are the folders of the agent's own files.
 	Ignored []string
+	// Withheld are the names of the agent's variables that it did not get.
+	Withheld []string
 }
 
 // Usage is what a run has used.
@@ -42,6 +45,10 @@ type Usage struct {
 	LeftOut map[string]string
 	// SearchPath is the run's sys.path. It is empty if no Python process kept the journal.
 	SearchPath []string
+	// Files is zero unless the run has a command line.
+	Files leftover.Files
+	// Wanted are those of Run.Withheld that the job has asked for.
+	Wanted []string
 }
 
 // collector sorts the entries of one journal into parts.
@@ -54,6 +61,8 @@ type collector struct {
 	noted    entries
 	// namedFolders are those that the command line and its scripts name.
 	namedFolders []string
+	// shellTexts are the command line and its shell scripts.
+	shellTexts []string
 	// sources has the parts that were found so far, each with the files that its value comes from.
 	sources map[proto.Part][]string
 	outputs proto.Parts
@@ -75,6 +84,7 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 		used:    Usage{LeftOut: map[string]string{}, SearchPath: noted.searchPath},
 		sources: map[proto.Part][]string{}, outputs: proto.Parts{},
 	}
+	c.shellTexts = []string{strings.Join(run.Words, " ")}
 	c.readCommand(append(splitWords(strings.Join(run.Words, " ")), noted.scripts...), []string{run.Place.Folder})
 	c.followRoutes()
 	c.noteSearchPath()
@@ -88,6 +98,10 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	}
 	c.readValues()
 	c.used.Outputs = c.outputs.First(maxOutputs).Sorted()
+	c.used.Wanted = c.findWanted()
+	if len(run.Words) > 0 {
+		c.used.Files = c.readLooks()
+	}
 	return c.used, nil
 }
 

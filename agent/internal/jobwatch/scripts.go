@@ -58,6 +58,7 @@ func (c *collector) readScript(path string) {
 	isScript := strings.HasPrefix(text, "#!") || is(scripts, filepath.Base(path))
 	if isScript && !c.noted.files[path].ran && !is(system, c.namer.name(path)) {
 		c.noted.note(path, use{ran: true})
+		c.shellTexts = append(c.shellTexts, commentLine().ReplaceAllString(text, ""))
 		c.readCommand(splitWords(text), []string{c.Place.Folder, filepath.Dir(path), filepath.Dir(realPath(path))})
 	}
 }

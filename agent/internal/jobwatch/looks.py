@@ -1,0 +1,108 @@
+"""Notes in the run's journal which paths this process looks at, and what it finds there at its first look.
+
+An entry is a letter, a slash, the path's change time or 0 if it is missing, the path and a zero byte. looks.go explains
+the letters. As in journal.py, the program behaves as before, and nothing that goes wrong here reaches it.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+
+TYPE_CHECKING = False  # as in typing, which must not be imported here
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
+JOURNAL = os.environ["OOMFLEET_JOURNAL"]
+# The letters of the events whose first argument is a path.
+LETTERS = {"open": "g", "sqlite3.connect": "g", "os.listdir": "i", "os.scandir": "i"}
+LETTERS.update({"tempfile.mkdtemp": "z", "tempfile.mkstemp": "z"})
+# These name the folders of compilers' caches. A job or its compiler may set them at any time.
+CACHE_VARIABLES = (
+    "TORCHINDUCTOR_CACHE_DIR",
+    "TRITON_CACHE_DIR",
+    "TORCH_EXTENSIONS_DIR",
+    "CUDA_CACHE_PATH",
+    "NUMBA_CACHE_DIR",
+    "CUPY_CACHE_DIR",
+    "VLLM_CACHE_ROOT",
+)
+# These list the folders of the search path, to find modules.
+IMPORTERS = ("importlib", "pkgutil", "pkg_resources")
+BYTECODE_TAG = f".{sys.implementation.cache_tag}."
+
+plain_stat = os.stat
+noted: set[str] = set()
+
+
+def note(letter: str, name: Any) -> None:
+    if isinstance(name, int):
+        return
+    path = os.path.abspath(os.fsdecode(name or "."))
+    if letter + path in noted or BYTECODE_TAG in path:
+        return
+    noted.add(letter + path)
+    try:
+        changed = plain_stat(path).st_ctime_ns
+    except OSError:
+        changed = 0
+    descriptor = os.open(JOURNAL, os.O_WRONLY | os.O_APPEND)
+    try:
+        os.write(descriptor, os.fsencode(f"{letter}/{changed}{path}") + b"\0")
+    finally:
+        os.close(descriptor)
+    if not changed:  # a compiler looks for its result before it makes it
+        note_cache_folders()
+
+
+def note_cache_folders() -> None:
+    for variable in CACHE_VARIABLES:
+        if os.environ.get(variable):
+            note("k", os.environ[variable])
+
+
+def audit(event: str, args: tuple) -> None:
+    if event not in LETTERS:
+        return
+    try:
+        if event == "open" and args[2] & (os.O_WRONLY | os.O_TRUNC):
+            return
+        caller = sys._getframe(1).f_code.co_filename
+        if LETTERS[event] == "i" and any(name in caller for name in IMPORTERS):
+            return
+        note(LETTERS[event], args[0])
+    except Exception:  # noqa: BLE001  an error here would be one of the job's own call
+        return
+
+
+class Test:
+    """Stands in for a function of os that tests a path, and has no audit event. os.path.exists calls one of them."""
+
+    def __init__(self, plain: Callable[..., Any]) -> None:
+        self.plain = plain
+        self.__name__ = plain.__name__
+        self.__module__ = "os"
+        for able in (os.supports_dir_fd, os.supports_fd, os.supports_follow_symlinks, os.supports_effective_ids):
+            if plain in able:
+                able.add(self)
+
+    def __call__(self, path: Any, *args: Any, **options: Any) -> Any:
+        self.note_path(path, options.get("dir_fd"))
+        return self.plain(path, *args, **options)
+
+    def note_path(self, path: Any, folder: int | None) -> None:
+        try:
+            if folder is None:
+                note("t", path)
+        except Exception:  # noqa: BLE001  as in audit
+            return
+
+    def __reduce__(self) -> str:
+        """It is pickled by its name, like the function."""
+        return self.__name__
+
+
+sys.addaudithook(audit)
+for function in (os.stat, os.lstat, os.access):
+    setattr(os, function.__name__, Test(function))

@@ -1,0 +1,125 @@
+package leftover
+
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const (
+	// maxAcquittals is after how many trials files of one kind are taken for harmless results.
+	maxAcquittals = 2
+	// maxCulprits bounds the names that are remembered of one command.
+	maxCulprits = 256
+)
+
+// Judge remembers the trials of one agent. The zero value is ready. It serves one goroutine.
+type Judge struct {
+	jobs map[jobKey]*job
+	// culprits has, by a command's text, the files that are known to change its runs.
+	culprits map[string][]string
+}
+
+type jobKey struct {
+	id  proto.JobID
+	env string
+}
+
+type job struct {
+	// open is the trial that has not ended, or nil. One that was interrupted goes on with the job's next task.
+	open *Trial
+	// resuming is an ended trial whose runs have each gone on from the one before, or nil.
+	resuming *Trial
+	// acquittals counts the harmless trials of each kind of file. They hold for one copy of the job.
+	acquittals map[string]int
+	copy       proto.CopyID
+}
+
+func (j *Judge) jobOf(task proto.Task) *job {
+	key := jobKey{task.Cell.Workload.JobID(task.Origin), proto.EnvString(task.Cell.ProgramEnv())}
+	if j.jobs == nil {
+		j.jobs = map[jobKey]*job{}
+		j.culprits = map[string][]string{}
+	}
+	if j.jobs[key] == nil {
+		j.jobs[key] = &job{acquittals: map[string]int{}}
+	}
+	return j.jobs[key]
+}
+
+// Begin takes the run of a task, and returns the trial that is due, or nil. Call End once that needs no more runs.
+// copyID is the agent's copy of the job, and empty as long as the fleet does not know it.
+func (j *Judge) Begin(task proto.Task, copyID proto.CopyID, run Run) *Trial {
+	own := j.jobOf(task)
+	own.follow(copyID)
+	command, _ := task.Cell.Workload.Command()
+	isUntried := func(name string) bool { return own.acquittals[kindOf(name)] < maxAcquittals }
+	isCulprit := func(name string) bool { return slices.Contains(lists.Map(j.culprits[command], kindOf), kindOf(name)) }
+	switch {
+	case own.open != nil:
+	case own.hasStoppedResuming(run):
+		own.open = &Trial{Task: own.resuming.Task, first: own.resuming.first, patience: maxLaterRuns}
+		own.resuming = nil
+	case task.Kind != proto.TaskRecord || !run.HasPassed:
+	case slices.ContainsFunc(run.Left, isCulprit):
+		own.open = &Trial{Task: task, first: run, patience: 1}
+	case slices.ContainsFunc(run.Left, isUntried):
+		own.open = &Trial{Task: task, first: run, patience: maxLaterRuns}
+	}
+	return own.open
+}
+
+// follow forgets what was found of another copy, which an edit may have changed.
+func (own *job) follow(copyID proto.CopyID) {
+	if own.copy != "" && own.copy != copyID {
+		*own = job{acquittals: map[string]int{}}
+	}
+	own.copy = copyID
+}
+
+// hasStoppedResuming reports whether a run has read the job's progress, and added nothing. The job may have finished.
+func (own *job) hasStoppedResuming(run Run) bool {
+	if own.resuming == nil || len(run.Left) > 0 {
+		return false
+	}
+	isIdle := run.HasPassed || run.Peak == 0 // and not cut short by its cap
+	return isIdle && len(run.listRead(own.resuming.listProgress())) > 0
+}
+
+// End ends the trial of a task's job, if there is one. It returns the files by which the job's own output changes it,
+// as far as the trial or the task's run shows that.
+func (j *Judge) End(task proto.Task, run Run) []string {
+	own := j.jobOf(task)
+	command, _ := task.Cell.Workload.Command()
+	culprits := run.listRead(j.culprits[command])
+	trial := own.open
+	own.open = nil
+	switch {
+	case trial == nil:
+	case trial.isExplained():
+		own.acquit(trial)
+	default:
+		culprits = lists.AddNew(trial.listSuspects(), culprits...)
+	}
+	culprits = culprits[:min(len(culprits), proto.MaxHabitNames)]
+	if len(j.culprits[command]) < maxCulprits {
+		j.culprits[command] = lists.AddNew(j.culprits[command], culprits...)
+	}
+	return culprits
+}
+
+func (own *job) acquit(trial *Trial) {
+	for _, kind := range lists.Distinct(trial.first.Left, kindOf) {
+		own.acquittals[kind]++
+	}
+	if own.resuming == nil && len(trial.listProgress()) > 0 {
+		own.resuming = trial
+	}
+}
+
+var wordWithDigit = lazyregexp.New(`[[:alnum:]]*[0-9][[:alnum:]]*`)
+
+// kindOf returns what names have in common that differ only in a size, a time or an id.
+func kindOf(name string) string { return wordWithDigit().ReplaceAllString(name, "#") }
