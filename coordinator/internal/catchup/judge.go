@@ -70,6 +70,8 @@ type prospects struct {
 	// hasResult says that one of its cells has, and hasHosts that some GPU of its target can run the job.
 	hasResult, hasHosts bool
 	awaitsFirstResult   bool
+	// failed counts the cells of its newest sweep that have failed.
+	failed int
 	// lastingDoubts are the warnings of its answers on the GPU models where the job is at rest. On the others, they may
 	// pass by themselves.
 	lastingDoubts    warning.List
@@ -157,6 +159,7 @@ func (j *judge) judgeJob(of *job) (wishes []*wish) {
 			w.hasResult = w.hasResult || isExpected
 			w.awaitsFirstResult = w.awaitsFirstResult || (!isExpected && jj.isRunning[placeOf(c)])
 		}
+		w.failed = jj.countFailedCells(r.newest())
 		for i, onModel := range byModel {
 			if l := jj.judgeModel(w, cells, onModel, outdated[i]); l != nil {
 				w.lags = append(w.lags, l)
@@ -165,6 +168,13 @@ func (j *judge) judgeJob(of *job) (wishes []*wish) {
 		wishes = append(wishes, w)
 	}
 	return wishes
+}
+
+// countFailedCells counts those of the job in a sweep, unless they are too large for their card.
+func (j *jobJudge) countFailedCells(s *registry.Sweep) int {
+	return len(lists.Keep(j.records, func(r *registry.Record) bool {
+		return r.State() == proto.CellFailed && r.FilledCard() == nil && slices.Contains(r.Sweeps, s.ID)
+	}))
 }
 
 // noteWork takes the GPU models on which the job's formulas are being fitted.

@@ -31,6 +31,9 @@ func (p *Plan) Standing(s *registry.Sweep) (_ health.Standing, hasMatrix bool) {
 		return standing, true
 	}
 	standing = health.Standing{Matrix: s.Name, Origin: s.Origin, Unknown: "all its cells were cancelled or retracted"}
+	if s.Cancelled {
+		standing.Unknown = "its sweep was cancelled, so the fleet no longer keeps them up to date"
+	}
 	if p.IsIncomplete {
 		standing.Unknown = notLookedAtYet
 	}
@@ -124,6 +127,9 @@ func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 	case len(lasting) > 0:
 		s.Causes = warning.FromReasons(lasting.Reasons()).Messages()
 		s.Advice = "change the matrix as that says, and run"
+		if lasting.Has(warning.ChangedByOutput, warning.SameAtAllSizes) {
+			s.Advice = "do as that says, restart the agents if their command has changed, and run"
+		}
 		s.Command = submitAgainCommand
 	case isInWork:
 		s.Causes = []string{"some of its sizes have not been tested yet"}
@@ -132,6 +138,18 @@ func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 		s.Unknown = notLookedAtYet
 	default:
 		s.Trusted = true
+		s.Failed = countFailed(wishes)
 	}
 	return s
+}
+
+// countFailed counts the failed cells of a matrix as it was last submitted.
+func countFailed(wishes []*wish) (failed int) {
+	newest := slices.MaxFunc(wishes, func(a, b *wish) int { return compareIndexes(a.newest(), b.newest()) })
+	for _, w := range wishes {
+		if w.request == newest.request {
+			failed += w.failed
+		}
+	}
+	return failed
 }

@@ -55,6 +55,7 @@ type Fact struct {
 
 	record *registry.Record
 	runs   []registry.CountedRun
+	habits proto.Habits
 	// excess is the most by which one of the runs exceeds what the result comes from.
 	excess proto.Bytes
 	// spread is by how much the runs of either measurement differ, or 0. randomSpread is the part that is noise.
@@ -116,6 +117,7 @@ func Read(newest *registry.Record) *Fact {
 		Measurement: Measure(r),
 		record:      r,
 		runs:        newest.CountedRuns(),
+		habits:      newest.Habits(),
 		filing:      filing{env: KeyOf(r.Cell.Env), envText: proto.EnvString(r.Cell.Env)},
 	}
 	if s := r.Settled; s != nil && s.Boundary.Boundary > 0 {

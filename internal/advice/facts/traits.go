@@ -24,6 +24,7 @@ type Traits struct {
 
 	progress
 	method
+	habitTraits
 	// testedUnder has the torch of each run that passed at the boundary, between torchSeparators.
 	testedUnder string
 	// gpu is equal for the cells that package cover cannot tell apart, except by their age.
@@ -91,6 +92,7 @@ func (f *Fact) readTraits() *Traits {
 			isCancelled:    f.State == proto.CellCancelled,
 		},
 		method:      method{f.Cell.QuotaKind, f.Cell.Step},
+		habitTraits: f.readHabitTraits(),
 		testedUnder: strings.Join(f.listTestedTorches(), torchSeparator),
 	}
 }

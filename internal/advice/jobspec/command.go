@@ -1,6 +1,8 @@
 package jobspec
 
 import (
+	"fmt"
+
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/commandline"
 	"github.com/oomfleet/oomfleet/proto"
@@ -14,5 +16,27 @@ func commandOf(r answer.Recommendation) []string {
 	}
 	job := proto.Workload{Name: r.Workload, Params: r.Params}
 	words := proto.Command(commandline.Split(text))
-	return words.For(proto.Cell{Workload: job, SeqLen: r.SeqLen, Batch: r.Batch, ChunkSize: r.ChunkSize})
+	words = words.For(proto.Cell{Workload: job, SeqLen: r.SeqLen, Batch: r.Batch, ChunkSize: r.ChunkSize})
+	if folder := outputFolderOf(r); folder != "" {
+		return words.WithScratch(folder)
+	}
+	return words
+}
+
+// outputFolderOf returns the folder that takes the place of {scratch} in a real run, or "" if the command has none.
+// Each size has its own, so that one does not resume from another.
+func outputFolderOf(r answer.Recommendation) string {
+	if job := (proto.Workload{Name: r.Workload, Params: r.Params}); !job.NeedsScratch() {
+		return ""
+	}
+	return fmt.Sprintf("%s-output-L%d-B%d", r.Workload, r.SeqLen, r.Batch)
+}
+
+// PrepareRun returns what must stand before RunCommand in a shell's line. It is empty for most jobs.
+func PrepareRun(r answer.Recommendation) string {
+	folder := outputFolderOf(r)
+	if folder == "" {
+		return ""
+	}
+	return QuoteCommand("mkdir", "-p", folder) + " && "
 }

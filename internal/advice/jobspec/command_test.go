@@ -26,3 +26,21 @@ func TestRunCommandStartsTheSweptCommand(t *testing.T) {
 		}
 	}
 }
+
+func TestARealRunGetsAFolderThatStaysInThePlaceOfScratch(t *testing.T) {
+	var r answer.Recommendation
+	const text = "python train.py --out={scratch}/a {scratch}"
+	r.Subject = answer.Subject{Workload: "train", Params: map[string]string{proto.ParamCommand: text}}
+	r.SeqLen = 256
+	r.Batch = 8
+	r.AllocatorCap = 100 * proto.MiB
+	const run = "fleetctl run --cap 100MiB -- python train.py "
+	const want = "mkdir -p train-output-L256-B8 && " + run + "--out=train-output-L256-B8/a train-output-L256-B8"
+	if got := PrepareRun(r) + RunCommand(r); got != want {
+		t.Errorf("got %s", got)
+	}
+	r.Params[proto.ScratchName] = "large"
+	if got := PrepareRun(r) + RunCommand(r); got != run+"--out=large/a large" {
+		t.Errorf("with a parameter of that name: got %s", got)
+	}
+}

@@ -39,7 +39,7 @@ func (b *builder) setLimit() error {
 		b.addNote("the MPS control daemon enforces this for its clients; without the daemon it does nothing")
 	case b.o.Card.Usable == 0 && b.r.IsBuiltIn() && b.r.CardName == "":
 		b.addNote("NO CAP IS SET: PyTorch takes it as a fraction of one card, so name yours with --gpu or --card-memory,")
-		b.addNote("or, on %s (other cards need a larger cap), start the job with: %s", b.r.GPU, runWithCap(b.r, b.r.Quota))
+		b.addNote("or, on %s (other cards need a larger cap), start the job with: %s", b.r.GPU, b.describeRun())
 	default:
 		b.vars = maps.Collect(maps.All(b.r.Env))
 		return b.setFraction(b.vars)
@@ -67,7 +67,7 @@ func (b *builder) setFraction(vars map[string]string) error {
 			b.addNote("torch %s does not read %s, which is left out", torch, allocator.EnvConfNew)
 		}
 		vars[manualFraction] = share
-		b.addNote("torch %s has no variable for the cap: use %s", torch, runWithCap(b.r, b.r.Quota))
+		b.addNote("torch %s has no variable for the cap: use %s", torch, b.describeRun())
 		b.addNote("or, on %s only, call this before the first tensor:", card)
 		b.addNote(`torch.cuda.set_per_process_memory_fraction(float(os.environ["OOMFLEET_MEMORY_FRACTION"]), 0)`)
 		return nil
@@ -88,7 +88,7 @@ func (b *builder) setFraction(vars map[string]string) error {
 		vars[allocator.EnvConfNew] = vars[name] // versions of torch disagree on which one wins
 	}
 	b.addNote("the fraction is for %s only, and torch before 2.10 %s;", card, older)
-	b.addNote("with any torch, use instead: %s", runWithCap(b.r, b.r.Quota))
+	b.addNote("with any torch, use instead: %s", b.describeRun())
 	return nil
 }
 
@@ -135,6 +135,9 @@ func envForTorch(r answer.Recommendation, torch string) map[string]string {
 	}
 	return maps.Collect(maps.All(r.Env))
 }
+
+// describeRun returns the whole shell line that starts the job under its quota.
+func (b *builder) describeRun() string { return PrepareRun(b.r) + runWithCap(b.r, b.r.Quota) }
 
 // runWithCap returns the command that starts the answer's job under a cap. The cap holds
 // only with the answer's variables.

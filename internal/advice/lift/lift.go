@@ -161,6 +161,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 		warnings = warnings.With(wording.MissedRun())
 	}
 	warnings = warnings.With(g.findHighRun(c.Domain))
+	warnings = warnings.With(models.ListHabitNotes(g.situation().Knowledge)...)
 	c, change := g.raiseToGPUs(c)
 	c = formulaset.Add(c, "slack", float64(g.findNewNoise()))
 	warnings = warnings.With(change.Warning(c.Group.Driver, g.listIncreases()))

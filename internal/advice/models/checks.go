@@ -42,8 +42,10 @@ func hasLastRoundMissed(checks []*facts.Fact) bool {
 // ListDoubts says why a job's runs do not vouch for all sizes of a domain, if they do not. Quotas and formulas both
 // take their verdict from it. checks are those of Knowledge.Checks.
 func ListDoubts(known *facts.Knowledge, vouched facts.Vouched, checks []*facts.Fact, d proto.Domain) warning.List {
-	var doubts warning.List
+	doubts := doubtHabits(known, d)
 	switch {
+	case len(doubts) > 0:
+		return doubts
 	case known.Origin == proto.OriginImported:
 		return doubts.With(wording.UntestedImport())
 	case vouched.HasAllRun(d):
@@ -52,7 +54,7 @@ func ListDoubts(known *facts.Knowledge, vouched facts.Vouched, checks []*facts.F
 		doubts = doubts.With(wording.MissedChecks())
 	}
 	if !vouched.Covers(d) {
-		doubts = doubts.With(wording.Untested())
+		doubts = doubts.With(describeUntested(known))
 	}
 	return doubts
 }

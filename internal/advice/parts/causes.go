@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -43,8 +44,9 @@ func (f *Fleet) describeOtherOrigins(q answer.Question) string {
 		if slices.ContainsFunc(origins, hasResult) {
 			return ""
 		}
-		return fmt.Sprintf("the %s sweep of workload %s has no result yet: wait for it, or see in matrix status "+
-			"why its cells failed", slices.Min(origins), q.Workload)
+		origin := slices.Min(origins)
+		isInWork := slices.ContainsFunc(f.Tables(origin, q.Workload), func(t *facts.Table) bool { return t.IsInWork })
+		return wording.NoResult(origin, q.Workload, isInWork)
 	}
 	var names []string
 	hasOtherOrigin := false

@@ -38,7 +38,7 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if f.Torch != "" && !answer.IsVersion(f.Torch, q.Torch) {
 		doubts = doubts.With(wording.StandInTorch(q.Torch, f.Torch))
 	}
-	return f.Warn(doubts...)
+	return f.Warn(doubts.With(models.ListHabitNotes(q.Knowledge)...)...)
 }
 
 // findSweep returns the swept sizes, and whether a finding is a prediction for a size outside them.

@@ -22,6 +22,11 @@ const (
 	OtherCard    Code = "other_card"
 	Withdrawn    Code = "withdrawn"
 
+	ChangedByOutput  Code = "changed_by_output"
+	SameAtAllSizes   Code = "same_at_all_sizes"
+	UnusedSize       Code = "unused_size"
+	WithheldVariable Code = "withheld_variable"
+
 	HighRun         Code = "high_run"
 	AtMost          Code = "at_most"
 	BandsUnknown    Code = "bands_unknown"
@@ -66,6 +71,8 @@ func Definitions() []Definition {
 		{StandIn, unchecked, "the answer comes from another driver, torch, version of the job or built-in data"},
 		{OtherCard, unchecked, "the job was measured on another GPU model, or built-in data under another driver"},
 		{Withdrawn, unchecked, "the results behind a pinned formula were retracted or removed"},
+		{ChangedByOutput, unchecked, "a run of the job left files that changed what the next one allocated"},
+		{SameAtAllSizes, unchecked, "the job allocates the same at all of its swept sizes"},
 
 		{HighRun, note, "one run took more than the others, and the answer covers it"},
 		{AtMost, note, "the search did not reach the boundary, so the job may need less"},
@@ -79,6 +86,8 @@ func Definitions() []Definition {
 		{NoRevision, note, "the formula has no revision that could be pinned"},
 		{BuiltIn, note, "the answer comes from the built-in measurements, and not from a fleet"},
 		{Restored, note, "a backup was restored, and some GPUs have not reported since"},
+		{UnusedSize, note, "the length or the batch size has no effect on the job's allocations"},
+		{WithheldVariable, note, "the job looks up a variable that its agent has and does not pass on"},
 		{Remark, note, "anything else"},
 	}
 }

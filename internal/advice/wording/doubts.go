@@ -2,7 +2,7 @@
 // same thing in the same words. It decides nothing, and no code reads its sentences.
 //
 // doubts.go has the warnings that make an answer untrusted, gpus.go those about GPUs, and notes.go the rest.
-// remedies.go says what to do where results are lacking.
+// habits.go has those about what a job's script does, and remedies.go says what to do where results are lacking.
 // states.go has the words that the screens and the web UI share.
 package wording
 

@@ -45,3 +45,12 @@ func WithRemedy(w warning.Warning, remedy string) warning.Warning {
 	}
 	return w
 }
+
+// NoResult says why a workload that was swept has no answer. isInWork says that some of its cells have not finished.
+func NoResult(origin proto.Origin, workload string, isInWork bool) string {
+	sweep := fmt.Sprintf("the %s sweep of workload %s", origin, workload)
+	if isInWork {
+		return sweep + " has no result yet: wait for it, and follow it with matrix status"
+	}
+	return sweep + " has ended without a result, since its cells failed or were cancelled: matrix status says why"
+}

@@ -22,6 +22,8 @@ type Standing struct {
 	Trusted bool         `json:"trusted" doc:"whether its quotas and formulas for all drivers are trusted"`
 	Unknown string       `json:"unknown,omitempty" doc:"why that cannot be told; trusted is then false"`
 	Behind  bool         `json:"behind,omitempty" doc:"its answers are out of date or miss a GPU"`
+	// Failed is set only together with Trusted.
+	Failed int `json:"failed,omitempty" doc:"how many of its cells failed, other than by filling the card"`
 	// Dismissed is set only together with Behind.
 	Dismissed bool     `json:"dismissed,omitempty" doc:"it is behind, but cluster status does not list it"`
 	Causes    []string `json:"causes,omitempty" doc:"why its answers are not trusted"`
@@ -48,6 +50,8 @@ func (s Standing) Headline() string {
 	switch {
 	case s.Unknown != "":
 		return fmt.Sprintf("It is not known whether the %s are trusted: %s.", answers, s.Unknown)
+	case s.Trusted && s.Failed > 0:
+		return fmt.Sprintf("Only some %s hold on today's GPUs: %d of its cells failed.", answers, s.Failed)
 	case s.Trusted:
 		return "The " + answers + " are trusted on today's GPUs."
 	case len(s.MissingDrivers) == 1:

@@ -52,7 +52,7 @@ func (t cellTables) describeColumns() string {
 	}
 	hasMoved := func(c proto.CellReport) bool {
 		r, hasAnswer := t.quotas.byCell[c.ID]
-		return hasAnswer && r.Boundary != c.Boundary.Boundary
+		return hasAnswer && r.Boundary != t.boundaryOf(c)
 	}
 	if slices.ContainsFunc(t.report.Cells, hasMoved) {
 		text += " The boundaries are this sweep's, while the caps and reserves follow all that the fleet knows now."
@@ -75,7 +75,7 @@ func (t cellTables) writeTable(w io.Writer, cells []proto.CellReport) {
 	}
 	writeRows([]string{"BOUNDARY", "CAP", "RESERVE", "STATE"}, func(c proto.CellReport) []string {
 		r := t.quotas.byCell[c.ID]
-		return []string{describeBoundary(c), cli.MiB(r.AllocatorCap), cli.MiB(r.Reserve), t.describeState(c)}
+		return []string{t.describeBoundary(c), cli.MiB(r.AllocatorCap), cli.MiB(r.Reserve), t.describeState(c)}
 	})
 	if t.explain {
 		fmt.Fprintln(w)
@@ -83,11 +83,19 @@ func (t cellTables) writeTable(w io.Writer, cells []proto.CellReport) {
 	}
 }
 
-func describeBoundary(c proto.CellReport) string {
+func (t cellTables) describeBoundary(c proto.CellReport) string {
 	if c.AtMost {
-		return "at most " + cli.MiB(c.Boundary.Boundary)
+		return "at most " + cli.MiB(t.boundaryOf(c))
 	}
 	return cli.MiB(c.Boundary.Boundary)
+}
+
+// boundaryOf returns a cell's boundary. One that is only an upper bound gives way to a lower one behind its cap.
+func (t cellTables) boundaryOf(c proto.CellReport) proto.Bytes {
+	if ofQuota := t.quotas.byCell[c.ID].Boundary; c.AtMost && ofQuota > 0 {
+		return min(ofQuota, c.Boundary.Boundary)
+	}
+	return c.Boundary.Boundary
 }
 
 func listDetails(c proto.CellReport) []string {
@@ -145,7 +153,7 @@ func (t cellTables) compareReserves(shown, other []proto.CellReport) (more proto
 	more = t.quotas.byCell[other[0].ID].Reserve - t.quotas.byCell[shown[0].ID].Reserve
 	describe := func(c proto.CellReport, added proto.Bytes) string {
 		r := t.quotas.byCell[c.ID]
-		return fmt.Sprintln(c.SeqLen, c.Batch, t.names.name(c), describeBoundary(c),
+		return fmt.Sprintln(c.SeqLen, c.Batch, t.names.name(c), t.describeBoundary(c),
 			int64(r.AllocatorCap), int64(r.Reserve+added), t.describeState(c))
 	}
 	return more, slices.EqualFunc(shown, other, func(a, b proto.CellReport) bool {

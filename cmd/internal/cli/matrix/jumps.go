@@ -21,7 +21,8 @@ func describeJumps(r proto.Report) (lines []string) {
 		}
 		line += " " + joinPlaces(places) + "."
 		isOpen := func(j proto.Jump) bool { return !j.IsLocated() && !j.Repeats() }
-		if slices.ContainsFunc(ofJob, isOpen) && r.State == registry.SweepSettled && !r.IsFitting() {
+		hasFinished := r.State == registry.SweepSettled && !r.IsFitting()
+		if slices.ContainsFunc(ofJob, isOpen) && hasFinished && len(r.CrashedChecks) == 0 {
 			line += " Raise search.checks to find out where; until then, the lengths in between get the larger amount."
 		}
 		lines = append(lines, line)

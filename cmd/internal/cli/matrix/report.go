@@ -88,6 +88,7 @@ func (a *app) writeTrust(w io.Writer, status sweepStatus, quotas cellQuotas, for
 	r := status.Report
 	trust := quotas.collectTrust(r.Cells, a.explain)
 	formulas.AddTrust(&trust)
+	addHabits(&trust, r.Habits)
 	for _, driver := range drivers(r.Cells) {
 		trust.AddOrigin(r.Origin, driver)
 	}
@@ -140,6 +141,7 @@ func describeCells(r proto.Report, explain bool) []string {
 	if explain || r.State == registry.SweepRunning {
 		lines = append(lines, lists.Map(r.ExtraRuns, describeExtraRuns)...)
 	}
+	lines = append(lines, describeCrashedChecks(r, explain)...)
 	lines = append(lines, describeJumps(r)...)
 	if checks := r.Checks; explain && checks.Runs > 0 {
 		const form = "The formulas had %s at other sizes: %d needed more, and %d tested nothing."

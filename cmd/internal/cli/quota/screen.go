@@ -285,7 +285,7 @@ func (s *screen) writeRunCommand(command string) {
 		s.writeField("note", "the cap is not for this shell's "+name+"; to keep that setting, pass it with --env")
 		unset += "-u " + name + " "
 	}
-	s.writeRow("run", cli.Prefixed("env ", unset)+command)
+	s.writeRow("run", jobspec.PrepareRun(s.r)+cli.Prefixed("env ", unset)+command)
 }
 
 // finish writes the rows that every answer ends with.

@@ -1,0 +1,172 @@
+package toyfleet
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+var habitMatrix = Matrix{Name: "a", Axes: "seq_len: [32, 48], batch: [1, 2]", Search: "certify: none, checks: 4"}
+
+// listWarningsAt returns those of the quota and of the formula at a length.
+func listWarningsAt(r *Rig, length int) []warning.List {
+	r.T.Helper()
+	size := facts.Size{SeqLen: length, Batch: 1}
+	answers := r.ToyAnswers()
+	a, err := answers.Quota(quota.AllDrivers, size)
+	r.Must(err)
+	piece, hasPiece := PieceAt(answers.Caps(quota.AllDrivers), size)
+	if !hasPiece {
+		r.T.Fatalf("length %d has no formula", length)
+	}
+	return []warning.List{a.WarningList(), formulaset.Warnings(piece)}
+}
+
+func wantWarning(r *Rig, length int, code warning.Code, words string, isTrusted bool) {
+	r.T.Helper()
+	for _, list := range listWarningsAt(r, length) {
+		said := strings.Join(list.Only(code).Messages(), "\n")
+		if !strings.Contains(said, words) || list.Trusted() != isTrusted {
+			r.T.Errorf("length %d lacks %q, or has the wrong trust: %q", length, words, list.Messages())
+		}
+	}
+}
+
+func TestOneRunWithLeftoversEndsAllTrustAndOutlastsARemeasure(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) {
+		if len(r.Toy.Runs) == 0 {
+			result.Evidence.Habits.Leftovers = []string{"out/last\n.pt"}
+		}
+	}
+	again := habitMatrix
+	again.Remeasure = true
+	again.Again = true
+	for _, m := range []Matrix{habitMatrix, again} {
+		id := r.SweepToy(m)
+		for _, length := range []int{32, 40, 48} {
+			wantWarning(r, length, warning.ChangedByOutput, "out/last?.pt", false)
+		}
+		if report, _ := r.Replica.View().Report(id); len(report.Habits.Leftovers) != 1 {
+			t.Errorf("the status has %+v", report.Habits)
+		}
+	}
+}
+
+func TestAWithheldVariableIsANote(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) {
+		result.Evidence.Habits.Withheld = []proto.WithheldVariable{{Name: "DTYPE"}}
+	}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48]", Search: "certify: none"})
+	wantWarning(r, 40, warning.WithheldVariable, "DTYPE", true)
+}
+
+// newRigWithDigests returns a fleet whose recordings have a digest of their allocations.
+func newRigWithDigests(t *testing.T, pad func(facts.Size) facts.Size) *Rig {
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Shape = padding(pad)
+	r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
+		result.Evidence.Allocations = proto.ShortDigest(fmt.Append(nil, r.Toy.Allocations(task.Cell, 0)))
+	}
+	return r
+}
+
+type padding func(facts.Size) facts.Size
+
+func (pad padding) Reshape(size facts.Size) (facts.Size, proto.Bytes) { return pad(size), 0 }
+
+func toOneSize(facts.Size) facts.Size { return facts.Size{SeqLen: 64, Batch: 2} }
+
+func TestAJobThatIgnoresItsSizesIsTrustedOnlyAtOneThatIsSweptAlone(t *testing.T) {
+	t.Parallel()
+	r := newRigWithDigests(t, toOneSize)
+	r.SweepToy(habitMatrix)
+	wantWarning(r, 48, warning.SameAtAllSizes, "pads", false)
+
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: 48"})
+	wantWarning(r, 32, warning.SameAtAllSizes, "pads", false)
+	if alone := listWarningsAt(r, 48)[0]; !alone.Trusted() {
+		t.Errorf("the size that was swept alone has %q", alone.Messages())
+	}
+}
+
+func TestOneAxisWithoutEffectIsANote(t *testing.T) {
+	t.Parallel()
+	for words, pad := range map[string]padding{
+		"{seq_len}": func(s facts.Size) facts.Size { return facts.Size{SeqLen: 64, Batch: s.Batch} },
+		"{batch}":   func(s facts.Size) facts.Size { return facts.Size{SeqLen: s.SeqLen, Batch: 2} },
+	} {
+		r := newRigWithDigests(t, pad)
+		r.SweepToy(Matrix{Name: "a", Axes: habitMatrix.Axes, Search: "certify: none"})
+		wantWarning(r, 48, warning.UnusedSize, words, true)
+	}
+}
+
+func TestEqualPeaksAndOlderSweepsKeepTheirTrust(t *testing.T) {
+	t.Parallel()
+	equalPeaks := newRigWithDigests(t, toOneSize)
+	equalPeaks.Toy.Spoil = func(task proto.Task, result *proto.Result) {
+		result.Evidence.Allocations = string(task.CellID)
+	}
+	older := newRigWithDigests(t, toOneSize)
+	older.Must(older.SetMember("old", registry.NewestCommandVersion()-1))
+	for _, r := range []*Rig{equalPeaks, older} {
+		r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48]", Search: "certify: none"})
+		r.WantTrusted("after the sweep", LengthsBetween(32, 48, 8))
+	}
+}
+
+func TestCrashedCheckRunsAreListedAndNoMoreAreAdvised(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
+		if task.Cell.SeqLen%16 != 0 {
+			Crash(task, result)
+			result.Why = "the length must be a multiple of 16"
+		}
+	}
+	id := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48]", Search: "checks: 4"})
+	report, _ := r.Replica.View().Report(id)
+	if crashes := report.CrashedChecks; len(crashes) == 0 || !strings.Contains(crashes[0].Why, "multiple of 16") {
+		t.Errorf("the status has %+v", crashes)
+	}
+	wantWarning(r, 40, warning.Untested, "accepts only some sizes", false)
+	standing, _ := r.PlanBehind().Standing(r.Replica.View().Sweeps[id])
+	if said := fmt.Sprint(listWarningsAt(r, 40), standing); strings.Contains(said, "search.checks") {
+		t.Errorf("more check runs are advised: %s", said)
+	}
+}
+
+func TestTheStandingOfAFailedOrCancelledSweep(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	wantHeadline := func(id proto.MatrixID, words string) {
+		t.Helper()
+		standing, _ := r.PlanBehind().Standing(r.Replica.View().Sweeps[id])
+		if !strings.Contains(standing.Headline(), words) {
+			t.Errorf("%q lacks %q", standing.Headline(), words)
+		}
+	}
+	r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
+		if len(task.Cell.Env) > 0 {
+			Crash(task, result)
+		}
+	}
+	half := r.SweepToy(Matrix{Name: "half", Axes: "seq_len: [32, 48], env: [{}, " + ModeEnv + "]"})
+	wantHeadline(half, "Only some simulated answers of half hold on today's GPUs: 2 of its cells failed.")
+
+	cancelled := r.SubmitToy(Matrix{Name: "cancelled", Axes: "seq_len: [32, 64]"})
+	r.Must(r.Propose(registry.Command{CancelSweep: &registry.CancelSweep{ID: cancelled}}))
+	wantHeadline(cancelled, "its sweep was cancelled")
+}
