@@ -318,7 +318,7 @@ func TestWhatWasNotRecordedIsUnsupported(t *testing.T) {
 		"variable": {func(r *runner.Request) { r.Env = map[string]string{"CUBLAS_WORKSPACE_CONFIG": ":16:8"} }, "effect of CUBLAS_WORKSPACE_CONFIG=:16:8 was not recorded", false},
 		"backend": {func(r *runner.Request) {
 			r.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "backend:cudaMallocAsync"}
-		}, "cannot be replayed", false},
+		}, "the simulator knows only", false},
 		"bad key": {func(r *runner.Request) { r.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "bogus:1"} }, "bogus", true},
 		"two names": {func(r *runner.Request) {
 			r.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True", "PYTORCH_ALLOC_CONF": ""}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 func TestARefusalNamesItsRealCause(t *testing.T) {
@@ -22,6 +23,8 @@ func TestARefusalNamesItsRealCause(t *testing.T) {
 	c.addSweep("simulated", proto.OriginSimulated, tagger)
 	refuses("", "has not swept workload esmfold; submit a matrix for it, or name one that it has: tagger (simulated)")
 	refuses("&workload=tagger", "the simulated sweep of workload tagger has no result yet")
+	c.apply(registry.Command{CancelSweep: &registry.CancelSweep{ID: "simulated"}})
+	refuses("&workload=tagger", "has ended without a result")
 
 	c.certifySweep("measured", 64, 128)
 	refuses("&env=OMP_NUM_THREADS=4", "has run workload esmfold with OMP_NUM_THREADS=4; add that")

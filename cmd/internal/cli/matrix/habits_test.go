@@ -35,6 +35,14 @@ func TestTheStatusQuotesEachErrorOfTheTestRunsOnce(t *testing.T) {
 		"1 test run crashed (length 200 at batch 1): no such bucket", "accepts only some sizes")
 }
 
+func TestAJobThatItsOutputChangesHasNoJumpsToShow(t *testing.T) {
+	r := proto.Report{Jumps: []proto.Jump{{SeqLen: proto.Range{128, 256}}}}
+	r.Habits.Leftovers = []string{"last.pt"}
+	if lines := describeJumps(r); len(lines) > 0 {
+		t.Errorf("it says %q", lines)
+	}
+}
+
 func TestAnUpperBoundIsNotShownAboveItsCap(t *testing.T) {
 	f := newSweptFleet()
 	f.report.Cells[0].AtMost = true
