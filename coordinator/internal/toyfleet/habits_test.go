@@ -72,10 +72,9 @@ func TestAWithheldVariableIsANote(t *testing.T) {
 	wantWarning(r, 40, warning.WithheldVariable, "DTYPE", true)
 }
 
-// newRigWithDigests returns a fleet whose recordings have a digest of their allocations.
-func newRigWithDigests(t *testing.T, pad func(facts.Size) facts.Size) *Rig {
-	r := NewToyRig(t, sim.Driver)
-	r.Toy.Shape = padding(pad)
+// padWithDigests makes the job pad its sizes, and gives its runs a digest of their allocations.
+func padWithDigests(r *Rig, pad padding) *Rig {
+	r.Toy.Shape = pad
 	r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
 		result.Evidence.Allocations = proto.ShortDigest(fmt.Append(nil, r.Toy.Allocations(task.Cell, 0)))
 	}
@@ -88,9 +87,11 @@ func (pad padding) Reshape(size facts.Size) (facts.Size, proto.Bytes) { return p
 
 func toOneSize(facts.Size) facts.Size { return facts.Size{SeqLen: 64, Batch: 2} }
 
+func toOneBatch(s facts.Size) facts.Size { return facts.Size{SeqLen: s.SeqLen, Batch: 2} }
+
 func TestAJobThatIgnoresItsSizesIsTrustedOnlyAtOneThatIsSweptAlone(t *testing.T) {
 	t.Parallel()
-	r := newRigWithDigests(t, toOneSize)
+	r := padWithDigests(NewToyRig(t, sim.Driver), toOneSize)
 	r.SweepToy(habitMatrix)
 	wantWarning(r, 48, warning.SameAtAllSizes, "pads", false)
 
@@ -105,9 +106,9 @@ func TestOneAxisWithoutEffectIsANote(t *testing.T) {
 	t.Parallel()
 	for words, pad := range map[string]padding{
 		"{seq_len}": func(s facts.Size) facts.Size { return facts.Size{SeqLen: 64, Batch: s.Batch} },
-		"{batch}":   func(s facts.Size) facts.Size { return facts.Size{SeqLen: s.SeqLen, Batch: 2} },
+		"{batch}":   toOneBatch,
 	} {
-		r := newRigWithDigests(t, pad)
+		r := padWithDigests(NewToyRig(t, sim.Driver), pad)
 		r.SweepToy(Matrix{Name: "a", Axes: habitMatrix.Axes, Search: "certify: none"})
 		wantWarning(r, 48, warning.UnusedSize, words, true)
 	}
@@ -115,11 +116,11 @@ func TestOneAxisWithoutEffectIsANote(t *testing.T) {
 
 func TestEqualPeaksAndOlderSweepsKeepTheirTrust(t *testing.T) {
 	t.Parallel()
-	equalPeaks := newRigWithDigests(t, toOneSize)
+	equalPeaks := padWithDigests(NewToyRig(t, sim.Driver), toOneSize)
 	equalPeaks.Toy.Spoil = func(task proto.Task, result *proto.Result) {
 		result.Evidence.Allocations = string(task.CellID)
 	}
-	older := newRigWithDigests(t, toOneSize)
+	older := padWithDigests(NewToyRig(t, sim.Driver), toOneSize)
 	older.Must(older.SetMember("old", registry.NewestCommandVersion()-1))
 	for _, r := range []*Rig{equalPeaks, older} {
 		r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48]", Search: "certify: none"})

@@ -49,6 +49,11 @@ func (c *reasonCase) sweepWith(search string) {
 }
 func (c *reasonCase) sweepUsual() { c.SweepToy(usualMatrix) }
 
+func (c *reasonCase) sweepWithHabits(habits proto.Habits) {
+	c.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Habits = habits }
+	c.sweepUsual()
+}
+
 func (c *reasonCase) remeasureWith(more proto.Bytes) {
 	c.Toy.Weights += more
 	matrix := usualMatrix
@@ -170,6 +175,20 @@ var reasonCases = map[warning.Code]struct {
 	warning.OverCard: {InBoth, func(c *reasonCase) {
 		c.Toy.Weights = c.GPUs[0].Baseline().Usable - 1500*proto.MiB
 		c.SweepToy(Matrix{Name: "usual", Axes: "seq_len: [49, 50]"})
+	}},
+	warning.ChangedByOutput: {InBoth, func(c *reasonCase) {
+		c.sweepWithHabits(proto.Habits{Leftovers: []string{"last.pt"}})
+	}},
+	warning.WithheldVariable: {InBoth, func(c *reasonCase) {
+		c.sweepWithHabits(proto.Habits{Withheld: []proto.WithheldVariable{{Name: "DTYPE"}}})
+	}},
+	warning.SameAtAllSizes: {InBoth, func(c *reasonCase) {
+		padWithDigests(c.Rig, toOneSize)
+		c.sweepUsual()
+	}},
+	warning.UnusedSize: {InBoth, func(c *reasonCase) {
+		padWithDigests(c.Rig, toOneBatch)
+		c.SweepToy(Matrix{Name: "usual", Axes: usualMatrix.Axes + ", batch: [1, 2]"})
 	}},
 	warning.Simulated: {InBoth, (*reasonCase).sweepUsual},
 	warning.SeveralVersions: {InQuota, func(c *reasonCase) {
