@@ -56,6 +56,9 @@ type Task struct {
 	TimeoutSeconds int `json:"timeout_seconds"`
 	// SpotCheck is set in a direct run that tries a job as the agent has it now, whatever version the cell names.
 	SpotCheck bool `json:"spot_check,omitempty"`
+	// Leftovers has the files that have changed runs of any version of the workload, by the text of its command then.
+	// That is empty for a function. The leader adds them when it sends the task, and they are not stored.
+	Leftovers map[string][]string `json:"leftovers,omitempty"`
 }
 
 // Pool is the queue that this task belongs to.

@@ -28,6 +28,8 @@ func (t *Term) sendToHosts(ctx context.Context, tasks []proto.Task) (others []pr
 			others = append(others, task)
 			continue
 		}
+		t.windows.follow(view)
+		task = t.windows.leftovers.addTo(task)[0]
 		order := proto.Control{Runs: []proto.DirectRun{{Task: task, Agents: []proto.AgentID{agent}}}}
 		if err := t.Queue.Tell(ctx, task.Pool(), order); err != nil {
 			others = append(others, task)

@@ -55,6 +55,7 @@ func (t *Term) Refill(ctx context.Context) error {
 // publish hands tasks to the queue. A full queue, or disk of its, is no error: what is open and
 // not in the queue is published again by the audit when there is room.
 func (t *Term) publish(ctx context.Context, tasks []proto.Task) error {
+	tasks = t.windows.leftovers.addTo(tasks...)
 	for singly := 0; len(tasks) > 0; {
 		n := min(batch, len(tasks))
 		if n <= fewTasks || singly > 0 {

@@ -28,6 +28,8 @@ type windows struct {
 	// due are the open tasks that are not held back: the queue ought to have them.
 	due   map[proto.TaskID]*openTask
 	pools map[proto.Pool]*window
+	// leftovers follow the same records.
+	leftovers leftovers
 }
 
 // window is one pool's.
@@ -59,7 +61,7 @@ const (
 )
 
 func newWindows(limit, depth func(proto.Pool) int) *windows {
-	return &windows{limit: limit, depth: depth,
+	return &windows{limit: limit, depth: depth, leftovers: leftovers{},
 		open: map[proto.TaskID]*openTask{}, due: map[proto.TaskID]*openTask{}, pools: map[proto.Pool]*window{}}
 }
 
@@ -97,6 +99,7 @@ func (w *windows) move(t *openTask, to taskState) {
 // follow takes the tasks that were opened and closed since the last view.
 func (w *windows) follow(v registry.View) {
 	for before, after := range v.Records.Since(w.records) {
+		w.leftovers.note(before, after)
 		now := openOf(after)
 		for _, o := range openOf(before) {
 			stays := slices.ContainsFunc(now, func(n registry.OpenTask) bool { return n.Task.ID == o.Task.ID && n.Task.Fence == o.Task.Fence })

@@ -1,6 +1,8 @@
 package leftover
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
@@ -18,7 +20,7 @@ const (
 // Judge remembers the trials of one agent. The zero value is ready. It serves one goroutine.
 type Judge struct {
 	jobs map[jobKey]*job
-	// culprits has, by a command's text, the files that are known to change its runs.
+	// culprits has, by a command's text or a function's name, the files that are known to change its runs.
 	culprits map[string][]string
 }
 
@@ -54,9 +56,9 @@ func (j *Judge) jobOf(task proto.Task) *job {
 func (j *Judge) Begin(task proto.Task, copyID proto.CopyID, run Run) *Trial {
 	own := j.jobOf(task)
 	own.follow(copyID)
-	command, _ := task.Cell.Workload.Command()
 	isUntried := func(name string) bool { return own.acquittals[kindOf(name)] < maxAcquittals }
-	isCulprit := func(name string) bool { return slices.Contains(lists.Map(j.culprits[command], kindOf), kindOf(name)) }
+	culpritKinds := lists.Map(j.listCulprits(task), kindOf)
+	isCulprit := func(name string) bool { return slices.Contains(culpritKinds, kindOf(name)) }
 	switch {
 	case own.open != nil:
 	case own.hasStoppedResuming(run):
@@ -92,8 +94,7 @@ func (own *job) hasStoppedResuming(run Run) bool {
 // as far as the trial or the task's run shows that.
 func (j *Judge) End(task proto.Task, run Run) []string {
 	own := j.jobOf(task)
-	command, _ := task.Cell.Workload.Command()
-	culprits := run.listRead(j.culprits[command])
+	culprits := lists.AddNew(run.listRead(j.listCulprits(task)), listUnmended(task, run)...)
 	trial := own.open
 	own.open = nil
 	switch {
@@ -104,10 +105,34 @@ func (j *Judge) End(task proto.Task, run Run) []string {
 		culprits = lists.AddNew(trial.listSuspects(), culprits...)
 	}
 	culprits = culprits[:min(len(culprits), proto.MaxHabitNames)]
-	if len(j.culprits[command]) < maxCulprits {
-		j.culprits[command] = lists.AddNew(j.culprits[command], culprits...)
+	if program := programOf(task); len(j.culprits[program]) < maxCulprits {
+		j.culprits[program] = lists.AddNew(j.culprits[program], culprits...)
 	}
 	return culprits
+}
+
+func programOf(task proto.Task) string {
+	command, _ := task.Cell.Workload.Command()
+	return cmp.Or(command, task.Cell.Workload.Name)
+}
+
+// listCulprits returns the files that this agent or the fleet knows to change the runs of a task's command.
+func (j *Judge) listCulprits(task proto.Task) []string {
+	command, _ := task.Cell.Workload.Command()
+	return lists.AddNew(slices.Clone(j.culprits[programOf(task)]), task.Leftovers[command]...)
+}
+
+// listUnmended returns the files that have changed the runs of an earlier command, if a run still reads every kind of
+// them. Of several kinds some may be harmless, and a mended command goes on reading those.
+func listUnmended(task proto.Task, run Run) (names []string) {
+	for _, command := range slices.Sorted(maps.Keys(task.Leftovers)) {
+		blamed := task.Leftovers[command]
+		read := run.listRead(blamed)
+		if len(lists.Distinct(read, kindOf)) == len(lists.Distinct(blamed, kindOf)) {
+			names = append(names, read...)
+		}
+	}
+	return names
 }
 
 func (own *job) acquit(trial *Trial) {

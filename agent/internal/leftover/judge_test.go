@@ -147,6 +147,30 @@ func TestAnInterruptedTrialGoesOnWithTheNextTask(t *testing.T) {
 	}
 }
 
+func TestANewAgentBlamesTheFilesThatItsTaskNames(t *testing.T) {
+	const oldCommand = "python job.py --old {seq_len}"
+	command, _ := taskAt(100).Cell.Workload.Command()
+	readsBoth := Files{Found: map[string]bool{checkpoint: true, "tokens": true}}
+	for name, c := range map[string]struct {
+		command string
+		named   []string
+		files   Files
+		want    []string
+	}{
+		"the same command":      {command, []string{checkpoint, "tokens"}, reads(checkpoint), []string{checkpoint}},
+		"a cache for each size": {oldCommand, []string{"x_100", "x_200"}, reads("x_100"), []string{"x_100"}},
+		"an edit in vain":       {oldCommand, []string{checkpoint, "tokens"}, readsBoth, []string{checkpoint, "tokens"}},
+		"a mended command":      {oldCommand, []string{checkpoint, "tokens"}, reads("tokens"), nil},
+	} {
+		var judge Judge
+		task := taskAt(100)
+		task.Leftovers = map[string][]string{c.command: c.named}
+		if blamed := judge.End(task, passing(300, c.files)); !slices.Equal(blamed, c.want) {
+			t.Errorf("%s: %q are blamed, want %q", name, blamed, c.want)
+		}
+	}
+}
+
 func TestAnEditedJobIsBlamedAsLongAsItReadsTheFile(t *testing.T) {
 	var judge Judge
 	first := passing(1000, leaves(checkpoint))
