@@ -15,7 +15,7 @@ func (a *Agent) observeWithRepeats(
 	ctx context.Context, task proto.Task, on probe.Description, copyID proto.CopyID,
 ) (probe.Observation, error) {
 	seen, err := a.observe(ctx, task, on)
-	if _, isCommand := task.Cell.Workload.Command(); err != nil || !isCommand {
+	if err != nil || !task.Cell.Workload.IsUsersOwn() {
 		return seen, err
 	}
 	run, _ := a.describeRun(task, on, seen)

@@ -47,6 +47,15 @@ func (w Workload) without(param string) Workload {
 	return w
 }
 
+// IsFunction reports whether the workload is a user's Python function, named as module:function.
+func (w Workload) IsFunction() bool { return strings.Contains(w.Name, ":") }
+
+// IsUsersOwn reports whether the workload is a command or a function, and not built in.
+func (w Workload) IsUsersOwn() bool {
+	_, isCommand := w.Command()
+	return isCommand || w.IsFunction()
+}
+
 // UsesAgentsTorch reports whether a workload runs in the agent's Python environment. A command that names none of
 // its programs may bring a torch of its own.
 func (w Workload) UsesAgentsTorch() bool {

@@ -169,6 +169,5 @@ func (p *Prober) hasWorkload(w proto.Workload, folder string) bool {
 		command, known := p.cfg.Commands[w.Name]
 		return known && command.Words.String() == text
 	}
-	isFunction := strings.Contains(w.Name, ":")
-	return !isFunction || folder != ""
+	return !w.IsFunction() || folder != ""
 }

@@ -121,3 +121,25 @@ func TestAWorkloadFunctionsRunWatchesItsOwnFilesAndPackages(t *testing.T) {
 		t.Errorf("Python's own library is among %v", parts)
 	}
 }
+
+func TestAWorkloadFunctionsRunSaysWhatItLeavesAndFinds(t *testing.T) {
+	const function = `import pathlib
+def fold(run):
+    cache = pathlib.Path(__file__).with_name("cache.pt")
+    cache.read_text() if cache.exists() else cache.write_text("1")`
+	code := t.TempDir()
+	libraries := t.TempDir()
+	writeFiles(t, libraries, map[string]string{"torch.py": idleTorch})
+	writeFiles(t, code, map[string]string{"own.py": function})
+	p := newJobProber(t, code, code+":"+libraries)
+	for i, wantLeft := range []string{"cache.pt", ""} {
+		seen, err := p.Run(t.Context(), taskOf("own:fold"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		hasRead := seen.Files.Found["cache.pt"]
+		if strings.Join(seen.Files.Left, " ") != wantLeft || hasRead != (i > 0) {
+			t.Errorf("run %d has %+v", i+1, seen.Files)
+		}
+	}
+}

@@ -70,7 +70,7 @@ type Observation struct {
 	Written []proto.Part
 	// LeftOut says of each file that the run used and that is not in the manifest why it is not.
 	LeftOut map[string]string
-	// Files is what a command has found of earlier runs, and left for the next.
+	// Files is what a command or a function has found of earlier runs, and left for the next.
 	Files leftover.Files
 }
 

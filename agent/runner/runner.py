@@ -475,6 +475,7 @@ def workload_of(name):
         return run_check
     if name == "baseline":  # every run has measured its context by now
         return lambda _run, _torch: None
+    keep_journal(".looks.py")
     own = own_workload(name)
     return lambda run, _torch: own(run)
 
@@ -723,11 +724,11 @@ def needs_new_interpreter(env: dict[str, str]) -> bool:
     return any(name not in READ_AFTER_FORK or "backend:" in value for name, value in env.items())
 
 
-def keep_journal() -> None:
-    """Notes from now on which files this process and its children open, if the agent asks for that."""
+def keep_journal(ending: str = ".py") -> None:
+    """Loads one of the journal's scripts, if the agent asks for that. It notes which files are used from now on."""
     journal = os.environ.get("OOMFLEET_JOURNAL")
     if journal:
-        with open(journal + ".py", encoding="utf-8") as script:
+        with open(journal + ending, encoding="utf-8") as script:
             exec(compile(script.read(), script.name, "exec"), {})  # noqa: S102  the agent wrote it
 
 

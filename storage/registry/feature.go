@@ -39,6 +39,7 @@ const (
 	FeatureJumps            Feature = "jumps"
 	FeatureStrandedCells    Feature = "stranded cells"
 	FeatureStoppedAgents    Feature = "stopped agents"
+	FeatureHabits           Feature = "habits of jobs"
 )
 
 // feature is an entry of the table. Any of its functions may be nil.

@@ -326,7 +326,7 @@ var features = []feature{
 
 	// Release 0.14.0
 	{
-		name: "habits of jobs", format: 13,
+		name: FeatureHabits, format: 13,
 		inCommand: func(c Command) bool { return !c.evidence().Habits.IsZero() },
 		drop:      dropHabits,
 		inRun:     func(r *Run) bool { return !r.Habits.IsZero() },

@@ -3,7 +3,6 @@ package registry
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -69,10 +68,7 @@ func requestComparesSizes(c *Command, _ View) {
 	if c.AddSweep == nil || len(c.AddSweep.Cells) == 0 {
 		return
 	}
-	workload := c.AddSweep.Cells[0].Workload
-	_, isCommand := workload.Command()
-	isFunction := strings.Contains(workload.Name, ":")
-	if isCommand || isFunction {
+	if c.AddSweep.Cells[0].Workload.IsUsersOwn() {
 		edit(&c.AddSweep).ComparesSizes = true
 	}
 }

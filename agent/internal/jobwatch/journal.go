@@ -2,8 +2,8 @@
 // files and never runs Python or touches the GPU. It refuses to keep contents, and to decide what a change means.
 //
 // Every Python process of a run loads journal.py, which notes the paths that it uses. Reader.Manifest sorts them by the
-// rules that "fleetctl help workloads" states, and Reader.Values finds the present values of the parts. The processes
-// of a command also load looks.py, which shows what one run leaves for the next.
+// rules that "fleetctl help workloads" states, and Reader.Values finds the present values of the parts. Commands and
+// workload functions also load looks.py, which shows what one run leaves for the next.
 //
 // Start reading at Journal, then Reader.Manifest.
 package jobwatch

@@ -16,7 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
-// looksScript is loaded by the processes of commands, beside the journal's script.
+// looksScript is loaded by the processes of commands and workload functions, beside the journal's script.
 //
 //go:embed looks.py
 var looksScript []byte

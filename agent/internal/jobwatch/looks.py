@@ -106,3 +106,6 @@ class Test:
 sys.addaudithook(audit)
 for function in (os.stat, os.lstat, os.access):
     setattr(os, function.__name__, Test(function))
+# Up to Python 3.10, a pathlib that is loaded already has its own reference to os.stat.
+if hasattr(sys.modules.get("pathlib"), "_NormalAccessor"):
+    sys.modules["pathlib"]._NormalAccessor.stat = os.stat

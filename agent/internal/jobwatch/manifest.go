@@ -45,7 +45,7 @@ type Usage struct {
 	LeftOut map[string]string
 	// SearchPath is the run's sys.path. It is empty if no Python process kept the journal.
 	SearchPath []string
-	// Files is zero unless the run has a command line.
+	// Files is zero for a built-in workload.
 	Files leftover.Files
 	// Wanted are those of Run.Withheld that the job has asked for.
 	Wanted []string
@@ -99,7 +99,7 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	c.readValues()
 	c.used.Outputs = c.outputs.First(maxOutputs).Sorted()
 	c.used.Wanted = c.findWanted()
-	if len(run.Words) > 0 {
+	if len(run.Words) > 0 || len(noted.looks) > 0 {
 		c.used.Files = c.readLooks()
 	}
 	return c.used, nil

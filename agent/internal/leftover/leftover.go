@@ -24,7 +24,7 @@ type Files struct {
 	HasCompiled, UsedCompiled bool
 }
 
-// Run is one run of a command.
+// Run is one run of a command or a workload function.
 type Run struct {
 	Files
 	HasPassed bool

@@ -2,6 +2,7 @@ package toyfleet
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,6 +60,41 @@ func TestOneRunWithLeftoversEndsAllTrustAndOutlastsARemeasure(t *testing.T) {
 		if report, _ := r.Replica.View().Report(id); len(report.Habits.Leftovers) != 1 {
 			t.Errorf("the status has %+v", report.Habits)
 		}
+	}
+}
+
+func TestTasksNameTheLeftoversUntilTheyAreRetracted(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	var named []string
+	r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
+		named = task.Leftovers[""]
+		if task.Cell.SeqLen == 32 {
+			result.Evidence.Habits.Leftovers = []string{"cache.pt"}
+		}
+	}
+	const search = "certify: none, checks: 0"
+	first := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: 32", Search: search})
+	r.SweepToy(Matrix{Name: "b", Axes: "seq_len: 48, env: [" + ModeEnv + "]", Search: search})
+	if !slices.Equal(named, []string{"cache.pt"}) {
+		t.Errorf("a later task names %q", named)
+	}
+	r.RetractAll(first)
+	r.SweepToy(Matrix{Name: "c", Axes: "seq_len: 64", Search: search})
+	if len(named) > 0 {
+		t.Errorf("after the retraction, a task names %q", named)
+	}
+}
+
+func TestACellWithLeftoversFailsWhileTheyCannotBeStored(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Must(r.SetMember("old", registry.NewestCommandVersion()-1))
+	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Habits.Leftovers = []string{"last.pt"} }
+	id := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: 32"})
+	report, _ := r.Replica.View().Report(id)
+	if cell := report.Cells[0]; cell.State != proto.CellFailed || !strings.Contains(cell.Reason, "last.pt") {
+		t.Errorf("the cell is %s: %s", cell.State, cell.Reason)
 	}
 }
 

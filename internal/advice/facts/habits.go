@@ -33,13 +33,13 @@ func (t *Table) findHabits(test func(*Traits) bool) proto.Habits {
 }
 
 // Leftovers returns some of the files by which one run of the job changes the next, or nil. Whichever run came first
-// has shown them, so they count for all GPUs, variables and parameters of the same command and version.
+// has shown them, so they count for all GPUs, variables and parameters of the same command or function, in its version.
 func (k *Knowledge) Leftovers() []string {
 	hasLeftovers := func(t *Traits) bool { return t.hasLeftovers }
 	names := k.findHabits(hasLeftovers).Leftovers
 	own := k.Group.Workload
-	text, isCommand := own.Command()
-	if len(names) > 0 || !isCommand || k.reader.Index == nil {
+	text, _ := own.Command()
+	if len(names) > 0 || !own.IsUsersOwn() || k.reader.Index == nil {
 		return names
 	}
 	for _, t := range k.reader.Tables(k.Origin, own.Name) {

@@ -11,10 +11,10 @@ import (
 // doubtHabits says why even the sizes that have run may not show what the job needs, if there is a reason.
 func doubtHabits(known *facts.Knowledge, d proto.Domain) warning.List {
 	if names := known.Leftovers(); len(names) > 0 {
-		return warning.List{wording.ChangedByOutput(names)}
+		return warning.List{wording.ChangedByOutput(known.Group.Workload, names)}
 	}
 	if known.SizeEffects().IgnoresAll && !known.IsSweptAlone(d) {
-		return warning.List{wording.SameAtAllSizes()}
+		return warning.List{wording.SameAtAllSizes(known.Group.Workload)}
 	}
 	return nil
 }

@@ -17,18 +17,35 @@ const (
 )
 
 // ChangedByOutput is for a job whose runs differ because of files that an earlier run has left.
-func ChangedByOutput(names []string) warning.Warning {
-	return newf(warning.ChangedByOutput, "the job is changed by its own output, since one run left %s for the next; "+
-		"a run that starts afresh may need far more: in the agents' command, give the job {scratch} as the folder for "+
-		"its checkpoints, results and caches, and submit its matrix again", lists.JoinFirst(names, mostLeftoversNamed))
+func ChangedByOutput(job proto.Workload, names []string) warning.Warning {
+	remedy := "in the agents' command, give the job {scratch} as the folder"
+	if job.IsFunction() {
+		remedy = "have the function make a new temporary folder"
+	}
+	return newf(warning.ChangedByOutput, "%s; a run that starts afresh may need far more: %s for its checkpoints, "+
+		"results and caches, and submit its matrix again", describeLeftovers(names), remedy)
+}
+
+// FailedByOutput says why a cell of such a job fails while an older coordinator is left.
+func FailedByOutput(names []string) string {
+	return describeLeftovers(names) + "; rely on none of its answers: upgrade all coordinators, " +
+		"and give the job {scratch} as its folder"
+}
+
+func describeLeftovers(names []string) string {
+	const form = "the job is changed by its own output, since one run left %s for the next"
+	return fmt.Sprintf(form, lists.JoinFirst(names, mostLeftoversNamed))
 }
 
 // SameAtAllSizes is for a job on which no swept size has any effect.
-func SameAtAllSizes() warning.Warning {
-	return warning.New(warning.SameAtAllSizes, "the job allocates the same at every swept size, so it has probably "+
-		"finished before the sweep, or ignores the size: give it {scratch} as its output folder, and see that it uses "+
-		"the size in its command; if it really pads all inputs to one size, submit the matrix with only that size, "+
-		"and ask for that size")
+func SameAtAllSizes(job proto.Workload) warning.Warning {
+	remedy := "give it {scratch} as its output folder, and see that it uses the size in its command"
+	if job.IsFunction() {
+		remedy = "have it make a new temporary folder for its output, and see that it uses run.seq_len and run.batch"
+	}
+	return newf(warning.SameAtAllSizes, "the job allocates the same at every swept size, so it has probably "+
+		"finished before the sweep, or ignores the size: %s; if it really pads all inputs to one size, submit the "+
+		"matrix with only that size, and ask for that size", remedy)
 }
 
 // UnusedSize is for a job on which one of two swept axes has no effect.

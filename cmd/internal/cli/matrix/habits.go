@@ -15,11 +15,11 @@ import (
 const mostErrorsQuoted = 3
 
 // addHabits adds what a sweep's runs have shown of its job. Its quotas say the same, but cells that failed have none.
-func addHabits(trust *cli.Trust, habits proto.Habits) {
-	if len(habits.Leftovers) > 0 {
-		trust.Add(warning.List{wording.ChangedByOutput(habits.Leftovers)}, warning.ChangedByOutput)
+func addHabits(trust *cli.Trust, r proto.Report) {
+	if names := r.Habits.Leftovers; len(names) > 0 && len(r.Cells) > 0 {
+		trust.Add(warning.List{wording.ChangedByOutput(r.Cells[0].Workload, names)}, warning.ChangedByOutput)
 	}
-	trust.Add(lists.Map(habits.Withheld, wording.WithheldVariable))
+	trust.Add(lists.Map(r.Habits.Withheld, wording.WithheldVariable))
 }
 
 // describeCrashedChecks returns a line for each error that test runs have ended with, and then what to do.

@@ -88,7 +88,7 @@ func (a *app) writeTrust(w io.Writer, status sweepStatus, quotas cellQuotas, for
 	r := status.Report
 	trust := quotas.collectTrust(r.Cells, a.explain)
 	formulas.AddTrust(&trust)
-	addHabits(&trust, r.Habits)
+	addHabits(&trust, r)
 	for _, driver := range drivers(r.Cells) {
 		trust.AddOrigin(r.Origin, driver)
 	}
