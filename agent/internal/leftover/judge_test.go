@@ -150,6 +150,7 @@ func TestAnInterruptedTrialGoesOnWithTheNextTask(t *testing.T) {
 func TestANewAgentBlamesTheFilesThatItsTaskNames(t *testing.T) {
 	const oldCommand = "python job.py --old {seq_len}"
 	command, _ := taskAt(100).Cell.Workload.Command()
+	both := []string{checkpoint, "tokens"}
 	readsBoth := Files{Found: map[string]bool{checkpoint: true, "tokens": true}}
 	for name, c := range map[string]struct {
 		command string
@@ -157,10 +158,10 @@ func TestANewAgentBlamesTheFilesThatItsTaskNames(t *testing.T) {
 		files   Files
 		want    []string
 	}{
-		"the same command":      {command, []string{checkpoint, "tokens"}, reads(checkpoint), []string{checkpoint}},
+		"the same command":      {command, both, reads(checkpoint), []string{checkpoint}},
 		"a cache for each size": {oldCommand, []string{"x_100", "x_200"}, reads("x_100"), []string{"x_100"}},
-		"an edit in vain":       {oldCommand, []string{checkpoint, "tokens"}, readsBoth, []string{checkpoint, "tokens"}},
-		"a mended command":      {oldCommand, []string{checkpoint, "tokens"}, reads("tokens"), nil},
+		"an edit in vain":       {oldCommand, both, readsBoth, both},
+		"a mended command":      {oldCommand, both, reads("tokens"), nil},
 	} {
 		var judge Judge
 		task := taskAt(100)
