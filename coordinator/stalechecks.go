@@ -34,7 +34,7 @@ func (c *Coordinator) discardStaleChecks(ctx context.Context, origin proto.Origi
 			swept[group] = append(swept[group], r)
 		}
 		// One that a matrix has asked for since still vouches as a check run. It stays as an ordinary cell.
-		if r.Check != nil && r.Cell.Torch == torch {
+		if r.Check != nil && isOfTorch(r, torch) {
 			checks[group] = append(checks[group], r)
 		}
 	}
@@ -65,7 +65,7 @@ func (c *Coordinator) discardCrashedChecks(ctx context.Context, sweep registry.A
 		torch, isInGroup := torches[registry.AwaitedGroupOf(r)]
 		own := view.Sweeps[r.Check.Sweep]
 		allowsMore := own != nil && sweep.Search.Checks > own.Search.Checks
-		if isInGroup && r.Cell.Torch == torch && allowsMore {
+		if isInGroup && isOfTorch(r, torch) && allowsMore {
 			crashed = append(crashed, r.Key)
 		}
 	}
@@ -82,6 +82,11 @@ func findMeasuredGroups(view registry.View, origin proto.Origin, cells []proto.C
 		}
 	}
 	return torches
+}
+
+// isOfTorch reports whether a check run names the version that some cells name, or has run under it.
+func isOfTorch(r *registry.Record, named string) bool {
+	return r.Cell.Torch == named || (named != "" && r.Group().Torch == named)
 }
 
 func hadWrongCap(r *registry.Record) bool { return hadLooseCap(r) || r.Missed() }

@@ -247,7 +247,7 @@ func (o *oracle) hasDoubtBetween(sweeps []*registry.Sweep) bool {
 			if _, hasOwn := o.hasResults(c, model, sweeps); hasOwn {
 				continue
 			}
-			for _, size := range listSizesBelow(c, cells) {
+			for _, size := range listSizesAround(c, cells) {
 				if len(o.findDoubts(oracleQuestion{size, model, quota.AllDrivers, c.Env, c.QuotaKind})) > 0 {
 					return true
 				}
@@ -257,12 +257,19 @@ func (o *oracle) hasDoubtBetween(sweeps []*registry.Sweep) bool {
 	return false
 }
 
-// listSizesBelow returns the sizes from the smallest of some cells up to one of them.
-func listSizesBelow(c proto.Cell, cells []proto.Cell) (sizes []facts.Size) {
+// listSizesAround returns the sizes that depend on one of some cells: from the smallest up to the next longer one.
+func listSizesAround(c proto.Cell, cells []proto.Cell) (sizes []facts.Size) {
 	shortest := slices.Min(lists.Map(cells, func(other proto.Cell) int { return other.SeqLen }))
 	smallest := slices.Min(lists.Map(cells, func(other proto.Cell) int { return other.Batch }))
+	longest := c.SeqLen
+	for _, other := range cells {
+		isLonger := other.SeqLen > c.SeqLen && other.Batch == c.Batch
+		if isLonger && (longest == c.SeqLen || other.SeqLen < longest) {
+			longest = other.SeqLen
+		}
+	}
 	for batch := smallest; batch <= c.Batch; batch++ {
-		for length := shortest; length <= c.SeqLen; length++ {
+		for length := shortest; length <= longest; length++ {
 			sizes = append(sizes, facts.Size{SeqLen: length, Batch: batch})
 		}
 	}

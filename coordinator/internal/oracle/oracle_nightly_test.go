@@ -16,7 +16,7 @@ func TestOracleWithSeedsThatOnceFailed(t *testing.T) {
 		3017, 4023, 7094, 7095, 813039, 900157, 900187, 900193, 910019, 20270191,
 		20270154, 20270184, 20270225, 20270276, 20270449, 20270600,
 		31000051, 31000072, 31000139, 31000146, 31000184, 34000047, 42000102, 42000126,
-		71000098, 71000101, 71000163, 71000410, 75000129,
+		71000098, 71000101, 71000163, 71000410, 75000129, 77000043,
 	} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { playOracle(t, seed, 1) })
 	}
@@ -25,7 +25,7 @@ func TestOracleWithSeedsThatOnceFailed(t *testing.T) {
 func TestOracleWithShortHistoriesThatOnceFailed(t *testing.T) {
 	for _, seed := range []uint64{
 		27, 34, 35, 39, 152, 4018, 4216,
-		72000027, 72000104, 72000157, 72000265, 72000279, 72000398, 74000053, 74000153, 74000251,
+		72000027, 72000104, 72000157, 72000265, 72000279, 72000398, 74000053, 74000153, 74000251, 76000027,
 	} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { playScripts(t, drawShortScript, seed, 1) })
 	}
