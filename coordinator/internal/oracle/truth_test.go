@@ -260,11 +260,15 @@ func (t *truth) takeBackRunsSince(index uint64) {
 
 func (t *truth) backUpTruth() { t.backedUp = slices.Clone(t.runs) }
 
-// restoreTruth brings back the runs that were taken back since the backup, and loses those that were made since.
+// restoreTruth brings back the runs that were taken back since the backup, and loses those that were made since,
+// with all that they have shown of the older ones.
 func (t *truth) restoreTruth() {
 	t.disturb()
 	for i := range t.runs {
 		t.runs[i].isGone = i >= len(t.backedUp) || t.backedUp[i].isGone
 		t.runs[i].mayBeGone = t.runs[i].mayBeGone || t.runs[i].isGone
+		if i < len(t.backedUp) {
+			t.runs[i].isExposed = t.backedUp[i].isExposed
+		}
 	}
 }
