@@ -24,7 +24,7 @@ type Groups struct {
 	sweeps     map[proto.MatrixID]*registry.Sweep
 	cohorts    map[registry.GroupKey]*cohort // by registry.AwaitedGroupOf
 	cohortsOf  map[jobName][]registry.GroupKey
-	// recorded has the recorded cells of cohorts that differ only in allocator settings and quota kind, oldest first.
+	// recorded has the recorded cells of cohorts that differ only in allocator settings and quota kind.
 	recorded map[registry.FamilyKey]ordered[*registry.Record]
 	misfits  map[registry.GroupKey]*misfits // without the kind of quota
 	reruns   map[registry.FamilyKey]*reruns
@@ -94,9 +94,7 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 	cell.CUDA, cell.Torch = "", ""
 	family := registry.FamiliesOf(rec.Key.Origin, cell)[0]
 	if _, known := f.recorded[family]; !known {
-		f.recorded[family] = newOrdered(func(a, b *registry.Record) int {
-			return cmp.Or(cmp.Compare(a.Recording().Index, b.Recording().Index), a.Key.Compare(b.Key))
-		})
+		f.recorded[family] = newOrdered(compareRecordings)
 	}
 	c.recorded, f.cohorts[key] = f.recorded[family], c
 	name := jobName{cell.Workload.Name, proto.EnvString(cell.Env)}
@@ -105,6 +103,14 @@ func (f *Groups) cohortOf(rec *registry.Record) *cohort {
 	f.shareOutdated(c, family)
 	f.shareReruns(c, family)
 	return c
+}
+
+// compareRecordings puts the cells that name no torch first, since only those lend to the others that name none. Then
+// the oldest comes first.
+func compareRecordings(a, b *registry.Record) int {
+	byName := cmp.Compare(a.Cell.Torch, b.Cell.Torch)
+	byAge := cmp.Compare(a.Recording().Index, b.Recording().Index)
+	return cmp.Or(byName, byAge, a.Key.Compare(b.Key))
 }
 
 // see takes a record that has changed; before is nil for a new one.

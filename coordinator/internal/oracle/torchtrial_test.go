@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -85,4 +86,30 @@ func TestAFormulaStoresNoNeedOfAnotherTorch(t *testing.T) {
 
 func findNewBoundary(r *toyfleet.Rig, size facts.Size) proto.Bytes {
 	return r.FindBoundary(proto.Cell{SeqLen: size.SeqLen, Batch: size.Batch, Torch: toyfleet.NewTorch})
+}
+
+func TestPredictedCellsGetNoFormulaUnderATorchThatTheyDoNotComeFrom(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.PadsToPower, At: 1})
+	r.Add(sim.Driver)
+	first := toyfleet.Matrix{
+		Name:   "first",
+		Axes:   `seq_len: [64, 80], batch: [2, 4], env: [{PYTORCH_CUDA_ALLOC_CONF: "expandable_segments:True"}]`,
+		Search: "certify: none",
+	}
+	r.SweepToy(first)
+	toyfleet.WithNewTorch(r.GPUs[1])
+	r.RestLong()
+	r.StartRemeasure(coordinator.SubmitRequest{})
+	r.Step()
+	first.Remeasure = true
+	r.SubmitToy(first) // the oldest recording will be one of the new torch
+	r.Step()
+	r.SweepToy(toyfleet.Matrix{Name: "dense", Axes: "seq_len: 32..64 step 2, batch: [1, 2]", Search: "certify: none"})
+
+	for _, set := range r.Replica.View().Coefficients {
+		if group := set.Models[0].Group; len(group.Env) == 0 && group.Torch == toyfleet.NewTorch {
+			t.Errorf("the default settings have a formula under torch %s, which they never ran under", group.Torch)
+		}
+	}
 }

@@ -152,6 +152,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 			warnings = warnings.With(wording.Untested())
 		}
 	}
+	warnings = warnings.With(g.doubtTorch())
 	warnings = g.fleet.NameUnswept(g.situation(), c.Domain, warnings)
 	warnings = warnings.With(g.listMisfits(c.Domain)...).With(g.takenBack())
 	if found, isTooLow := lacks[c.Domain]; isTooLow {
@@ -168,6 +169,16 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	warnings = warnings.With(wording.Simulated(c.Origin, c.Group.Driver))
 	c = g.addDriverChange(c)
 	return formulaset.WithWarnings(c, g.advise(warnings.With(g.findOverCard(c))))
+}
+
+// doubtTorch warns of a fit whose version of torch has no result, so that all it knows comes from another.
+func (g *Group) doubtTorch() warning.Warning {
+	own := g.Group().Torch
+	measured := g.situation().MeasuredTorch
+	if own == "" || measured == "" || own == measured {
+		return warning.Warning{}
+	}
+	return wording.StandInTorch(own, measured)
 }
 
 // advise mends the remedies of some warnings, for the GPUs that the group answers for.
