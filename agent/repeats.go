@@ -3,6 +3,8 @@ package agent
 import (
 	"cmp"
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/agent/internal/leftover"
 	"github.com/oomfleet/oomfleet/agent/probe"
@@ -20,26 +22,68 @@ func (a *Agent) observeWithRepeats(
 	}
 	run, _ := a.describeRun(task, on, seen)
 	highest := run.Peak
+	first := seen
 	trial := a.leftovers.Begin(task, copyID, run)
-	for trial.NeedsRun() {
+	isEdited := wasEditedUnder(first)
+	for !isEdited && trial.NeedsRun() {
 		a.log.Info("repeating a recording that has left files", "task", task.ID, "cell", trial.Task.CellID)
 		again, err := a.observe(ctx, trial.Task, on)
 		later, verdict := a.describeRun(trial.Task, on, again)
 		if err != nil || verdict == proto.VerdictElsewhere { // the task comes again, and the trial goes on then
 			return again, err
 		}
+		isEdited = wasEditedUnder(again) || haveOtherVersions(first, again)
 		trial.Add(later)
 		isHigher := later.HasPassed && later.Peak > highest
-		if isHigher && trial.Task.ID == task.ID {
+		if isHigher && !isEdited && trial.Task.ID == task.ID {
 			seen = again
 			highest = later.Peak
 		}
+	}
+	if isEdited {
+		a.leftovers.Abandon(task)
 	}
 	seen.Evidence.Habits.Leftovers = a.leftovers.End(task, run)
 	if names := seen.Evidence.Habits.Leftovers; len(names) > 0 && trial != nil {
 		a.log.Warn("a job is changed by its own output", "workload", task.Cell.Workload.Name, "files", names)
 	}
 	return seen, nil
+}
+
+// wasEditedUnder reports whether somebody else has changed a part of the job after the run had read it.
+func wasEditedUnder(seen probe.Observation) bool {
+	return slices.ContainsFunc(seen.Touched, func(part proto.Part) bool {
+		kind, name := part.Split()
+		hasRead := kind != proto.PartFile || seen.Files.Found[name]
+		return hasRead && isInput(seen, part)
+	})
+}
+
+// haveOtherVersions reports whether two runs have found different contents in a part that neither has written.
+func haveOtherVersions(a, b probe.Observation) bool {
+	if a.Evidence.Manifest == nil {
+		return false
+	}
+	for part, value := range a.Evidence.Manifest.Parts {
+		if isInput(a, part) && isInput(b, part) && b.Evidence.Manifest.Parts[part] != value {
+			return true
+		}
+	}
+	return false
+}
+
+// isInput reports whether a run has used code, a package or a file of settings without writing it. Links and folders
+// do not count, since the job's own output may change those.
+func isInput(seen probe.Observation, part proto.Part) bool {
+	if seen.Evidence.Manifest == nil || slices.Contains(seen.Written, part) {
+		return false
+	}
+	kind, name := part.Split()
+	isModules := kind == proto.PartFiles && strings.HasSuffix(name, ".py")
+	isFileOrPackage := slices.Contains([]proto.PartKind{proto.PartFile, proto.PartPackage, proto.PartInstall}, kind)
+	value := seen.Evidence.Manifest.Parts[part]
+	exists := value != "" && value != proto.PartMissing
+	return exists && (isModules || isFileOrPackage)
 }
 
 func (a *Agent) describeRun(

@@ -45,3 +45,38 @@ func TestARecordingThatLeavesFilesIsRepeatedAndReportsItsHighestRun(t *testing.T
 		})
 	}
 }
+
+func TestAnEditDuringARecordingIsNotTakenForALeftover(t *testing.T) {
+	const script = proto.Part("file job.py")
+	for _, editedRun := range []int{1, 2} {
+		inFleet(t, func(f *fleet) {
+			f.card.run = func(_ context.Context, task proto.Task) (probe.Observation, error) {
+				seen := passed(task)
+				runs := len(f.ran())
+				seen.Evidence.Manifest = &proto.Manifest{Parts: proto.Parts{script: "old"}}
+				seen.Files.Found = map[string]bool{"job.py": true}
+				if runs >= editedRun {
+					seen.Evidence.Manifest.Parts[script] = "new"
+				}
+				if runs == 1 && editedRun == 1 {
+					seen.Touched = []proto.Part{script}
+					seen.Files.Left = []string{"job.py"}
+				} else if runs == 1 {
+					seen.Files.Left = []string{"logs"}
+				} else {
+					seen.Evidence.Meters.PeakAllocated = new(3 * proto.GiB)
+				}
+				return seen, nil
+			}
+			a := f.start(f.deps())
+			task := f.task(1, proto.TaskRecord)
+			task.Cell.Workload = proto.Workload{Name: "job"}.WithCommand("python job.py")
+			task.CellID = task.Cell.ID()
+			f.publish(task)
+			if blamed := f.report().Evidence.Habits.Leftovers; len(blamed) > 0 || len(f.ran()) != 2 {
+				t.Errorf("an edit in run %d costs %d runs, and %q are blamed", editedRun, len(f.ran()), blamed)
+			}
+			a.stop()
+		})
+	}
+}

@@ -90,6 +90,9 @@ func (own *job) hasStoppedResuming(run Run) bool {
 	return isIdle && len(run.listRead(own.resuming.listProgress())) > 0
 }
 
+// Abandon drops the trial of a task's job without a verdict, since an edit may be why its runs differ.
+func (j *Judge) Abandon(task proto.Task) { j.jobOf(task).open = nil }
+
 // End ends the trial of a task's job, if there is one. It returns the files by which the job's own output changes it,
 // as far as the trial or the task's run shows that.
 func (j *Judge) End(task proto.Task, run Run) []string {
