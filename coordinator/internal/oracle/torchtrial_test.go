@@ -113,3 +113,17 @@ func TestPredictedCellsGetNoFormulaUnderATorchThatTheyDoNotComeFrom(t *testing.T
 		}
 	}
 }
+
+func TestARecordingUnderATorchThatNoGPUHasTakesNoTrust(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	const policy = "quota: {kind: process}\nrollout: {on: new-stack}"
+	r.SweepToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [32, 56]", More: policy})
+	r.SweepToy(toyfleet.Matrix{Name: "b", Axes: "seq_len: [32, 80]", Search: "certify: none"})
+	toyfleet.WithNewTorch(r.GPUs[0])
+	stepUntilRun(r, func(record *registry.Record, run registry.Run) bool {
+		return record.Cell.SeqLen == 56 && run.Stack.Torch == toyfleet.NewTorch
+	})
+	r.ChangeAll(withOldTorch)
+	r.WantTrusted("after the trial", toyfleet.LengthsBetween(55, 57, 1))
+}

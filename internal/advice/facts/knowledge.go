@@ -169,7 +169,7 @@ func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 	if k.Torch == "" {
 		return isRead
 	}
-	if k.HasOwnTorch && k.hasSeveralTorches && !k.mayBorrowCellsAt(size) {
+	if k.HasOwnTorch && k.hasOtherTorch() && !k.mayBorrowCellsAt(size) {
 		isRead = both(isRead, k.MatchesTorch)
 	}
 	isOwn := func(t *Traits) bool { return answer.IsVersion(t.TestedUnder(k.Torch), k.Torch) }
@@ -183,6 +183,8 @@ func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 	}
 	return isRead
 }
+
+func (k *Knowledge) hasOtherTorch() bool { return k.hasSeveralTorches || k.HasRecordedOtherTorch() }
 
 func (k *Knowledge) mayBorrowCellsAt(size Size) bool {
 	return !k.BorrowsNoCells && !k.Vouched().Between.Contains(size.SeqLen, size.Batch)
