@@ -24,6 +24,8 @@ const (
 	peakEvents                     = 1 << 23
 	// mostPeakBatches is how many batch sizes those have. Memory grows in proportion to the batch, so few will do.
 	mostPeakBatches = 4
+	// lengthsOfSide is how many more lengths each side of a jump gets, its two ends included.
+	lengthsOfSide = 6
 	// unseenError is how many times the worst error of a sample is stated for the sizes outside it.
 	unseenError = 1.5
 )
@@ -43,6 +45,7 @@ type peakFit struct {
 	hasGaps bool
 	// samples are what the job's phases are fitted to.
 	samples []phasefit.Sample
+	sides   []proto.Domain
 }
 
 // fitPeaks fits a group's peaks over the whole range of its cells. Runs alone would not do: any sum of terms passes
@@ -55,6 +58,7 @@ func (pr *Predictor) fitPeaks(ctx context.Context, f plan.Fit) ([]proto.Coeffici
 	p.addCells()
 	answers, found := pr.openFleet(ctx, abort).OpenGroup(f.Key.Origin, f.Key.QuotaKind, f.Group)
 	if found && len(p.known) > 1 {
+		p.sides = listSides(answers.Models.Jumps())
 		p.addSizesBetween(answers)
 	}
 	if found {
@@ -116,8 +120,12 @@ func (p *peakFit) addSizesBetween(answers recommend.Group) {
 	} else {
 		batches = spreadOver(batches, sizes)
 	}
+	between := spreadOver(lengths, sizes/len(batches))
+	for _, side := range p.sides {
+		between = lists.AddNew(between, spreadOver(side.SeqLen[:], lengthsOfSide)...)
+	}
 	for _, batch := range batches {
-		for _, length := range spreadOver(lengths, sizes/len(batches)) {
+		for _, length := range between {
 			at := envelope.Size{SeqLen: length, Batch: batch}
 			if !p.known[at] {
 				allocated, reserved := answers.PredictPeaks(length, batch)

@@ -1,14 +1,18 @@
 package predict
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/phasefit"
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -41,6 +45,18 @@ func (p *peakFit) sample(point fit.Point, answers recommend.Group) phasefit.Samp
 	return sample
 }
 
+// listSides returns the largest box of sizes on each side of a job's jumps.
+func listSides(m jumps.Map) (sides []proto.Domain) {
+	if m.Count() == 0 {
+		return nil
+	}
+	byArea := func(a, b proto.Domain) int { return cmp.Compare(formulaset.Area(a), formulaset.Area(b)) }
+	for side := range m.Sides {
+		sides = append(sides, slices.MaxFunc(models.SizesOfSide(m.Regions(), side), byArea))
+	}
+	return sides
+}
+
 // fitPhases returns the fit as it is stored, and whether the single sum of the allocated peaks agrees with it.
 func (p *peakFit) fitPhases(allocated proto.Coefficients) formulaset.StoredFit {
 	job := phasefit.Job{Samples: p.samples, Weights: p.weights, Context: p.outside}
@@ -57,5 +73,6 @@ func (p *peakFit) fitPhases(allocated proto.Coefficients) formulaset.StoredFit {
 	overhead := float64(p.outside + max(0, fixed-p.weights))
 	agrees := math.Abs(float64(allocated.Bytes(0, 0)-fixed)) <= phasefit.OverheadTolerance*overhead
 	isOneSum := len(phases.Phases) == 1 && agrees
-	return formulaset.StoredFit{Fit: &phases, HasNoSplit: !tellsOverhead || !isOneSum}
+	sides := phasefit.FitSides(job, p.sides, phases)
+	return formulaset.StoredFit{Fit: &phases, Sides: sides, HasNoSplit: !tellsOverhead || !isOneSum}
 }

@@ -202,10 +202,17 @@ func (c candidate) describe() proto.Fit {
 	return fit
 }
 
-// listTerms returns the constant and then the terms that are not 0, by rising power.
+// listTerms returns the constant and then the terms that are not 0, by rising power. A single batch size cannot tell a
+// term in the batch size alone from the constant, which then includes it.
 func (c candidate) listTerms(phase int) (terms []proto.PhaseTerm) {
+	sum := slices.Clone(c.sums[phase])
+	if batches := c.batches(); len(batches) == 1 {
+		batchAlone := slices.Index(c.variables, proto.PhaseTerm{Bytes: 1, BatchPower: 1})
+		sum[0] += float64(sum[batchAlone] * float64(batches[0]))
+		sum[batchAlone] = 0
+	}
 	for i, term := range c.variables {
-		term.Bytes = c.sums[phase][i]
+		term.Bytes = sum[i]
 		switch {
 		case term.IsConstant():
 			term.Bytes = math.Round(term.Bytes)

@@ -105,9 +105,14 @@ func TestRandomJobsAreRecovered(t *testing.T) {
 		if !isSimpleAndClose || !tellsOverhead || fit.Weights != truth.Weights {
 			t.Errorf("seed %d: %+v gives %+v", seed, truth, fit)
 		}
+		most := truth.Phases[0].Fixed()
+		if len(batches) == 1 { // a term in the batch size alone is then part of the constant
+			atNoLength, _ := truth.Peak(0, batches[0])
+			most = proto.Bytes((1 + Tolerance) * atNoLength)
+		}
 		for _, phase := range fit.Phases {
 			least := truth.Phases[len(truth.Phases)-1].Fixed()
-			if phase.Fixed() < least || phase.Fixed() > truth.Phases[0].Fixed() {
+			if phase.Fixed() < least || phase.Fixed() > most {
 				t.Errorf("seed %d: no phase of %+v has %s of fixed memory", seed, truth, phase.Fixed())
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -18,6 +19,8 @@ const targetAllocated = "allocated"
 type StoredFit struct {
 	// Fit has no context. Releases up to 0.10.0 store none.
 	Fit *proto.Fit `json:"fit,omitempty"`
+	// Sides are closer fits for the sizes on each side of the job's jumps, if Fit cannot follow those.
+	Sides []proto.Fit `json:"sides,omitempty"`
 	// HasNoSplit says that the peak's single sum would misstate the fixed overhead. Where there is a Fit, only
 	// coordinators up to release 0.11.0 read it, which make their split from that sum.
 	HasNoSplit bool `json:"uncertain_overhead,omitempty"`
@@ -90,6 +93,18 @@ func readFit(peak proto.Coefficients) *proto.Fit {
 		fit.AddSize = ChooseSizeToAdd(peak.Domain)
 	}
 	return fit
+}
+
+// findSides returns those that were stored with a fit, if the set has its allocated peak.
+func (s Set) findSides(fit *proto.Fit) []proto.Fit {
+	for _, peak := range s.Target(targetAllocated) {
+		stored := readPeakModel(peak)
+		isSame := fit != nil && stored.Fit != nil && reflect.DeepEqual(stored.Fit.Phases, fit.Phases)
+		if isSame && !slices.ContainsFunc(stored.Sides, func(side proto.Fit) bool { return !isSound(side) }) {
+			return stored.Sides
+		}
+	}
+	return nil
 }
 
 // peakModel is what answers need of an allocated peak's Model.

@@ -128,6 +128,26 @@ func TestTheLinesOfAStoredFit(t *testing.T) {
 	}
 }
 
+func TestEachSideOfAJumpHasItsOwnLine(t *testing.T) {
+	short := trainingFit()
+	short.Phases = short.Phases[:1]
+	short.Domain.SeqLen[1] = 200
+	long := trainingFit()
+	long.Phases = long.Phases[1:]
+	long.Domain.SeqLen[0] = 201
+	stored := StoredFit{Fit: trainingFit(), Sides: []proto.Fit{*short, *long}}
+	served := Set{withStored(t, fitAllocated(t, "1", 8000<<20), stored), reserveFor("1", 500)}.WithFit(nil)
+	want := []string{
+		"200 MiB weights + 1500 MiB fixed overhead " +
+			"(worst error 0.30 % against the memory model at lengths 100-200, batches 1-8)",
+		"200 MiB weights + 1100 MiB fixed overhead + activations 1*B*L " +
+			"(worst error 0.30 % against the memory model at lengths 201-500, batches 1-8)",
+	}
+	if got := served.Breakdown().DescribeFit(nil); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestTheSplitOfAnOlderCoordinatorIsShown(t *testing.T) {
 	served := Set{fitAllocated(t, "1", 8000<<20), reserveFor("1", 500)}.WithFit(nil)
 	want := served.Breakdown().DescribeFit(nil)

@@ -17,12 +17,19 @@ const mostSearchedLengths, mostSearchedBatches = 4096, 128
 
 // DescribeFit returns the lines that describe the fit, or nothing if there is none. The first has the sum and its worst
 // error against the runs of some cells, which may be of any group. If there are several phases, each has a line of its
-// own. Factors are in MiB.
+// own. A job whose memory jumps has such lines for each side. Factors are in MiB.
 func (b Breakdown) DescribeFit(cells []proto.CellReport) []string {
 	if len(b.Rows) == 0 {
 		return nil
 	}
 	switch row := b.Rows[0]; {
+	case len(b.sides) > 0:
+		var lines []string
+		for _, side := range b.sides {
+			side.Context = row.Fit.Context
+			lines = append(lines, b.describe(side, cells)...)
+		}
+		return lines
 	case row.Fit != nil && isSound(*row.Fit):
 		return b.describe(*row.Fit, cells)
 	case row.Split != nil: // from a coordinator of release 0.10.0

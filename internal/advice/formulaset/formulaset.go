@@ -50,6 +50,9 @@ type Breakdown struct {
 	Rows    []Row
 	// Warnings say why the rows may be too low, and Notes what else there is to know about them.
 	Warnings, Notes []string
+
+	// sides take the place of the rows' fit, if there are any.
+	sides []proto.Fit
 }
 
 // Row is the formula for one domain.
@@ -65,6 +68,7 @@ func (s Set) Breakdown() (b Breakdown) {
 		return b
 	}
 	b.Target = items[0].Target
+	b.sides = s.findSides(items[0].Fit)
 	for _, c := range items {
 		b.Context = max(b.Context, wholeMiB(termValue(c, "context")))
 		b.Rows = append(b.Rows, Row{c})
