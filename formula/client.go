@@ -109,7 +109,6 @@ type answer struct {
 	Reasons      []Reason
 	Missing      []struct{ Message string }
 	Ambiguous    map[string]string
-	Code         string
 	Message      string
 	TooLow       []TooLow `json:"too_low"`
 	NotCovered   []string `json:"not_covered"`
@@ -149,14 +148,14 @@ func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 	for server := range strings.SplitSeq(c.Servers, ",") {
 		server = strings.TrimRight(strings.TrimSpace(server), "/")
 		var got reply
-		got.answer, got.err = c.list(ctx, server, q)
+		got.answer, got.err = c.get(ctx, server+"/v1/coefficients?"+q.encode())
 		if got.err == nil {
 			got.formula, got.err = got.pick(q)
 		}
 		if got.err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", server, got.err))
 		}
-		isFinal := got.err == nil || errors.Is(got.err, ErrAmbiguous) || errors.Is(got.err, ErrNotForProduction)
+		isFinal := got.err == nil || errors.Is(got.err, ErrAmbiguous)
 		if isFinal && !got.isOld() {
 			best = &got
 			break
@@ -252,20 +251,6 @@ func (c Client) send(request *http.Request) (*http.Response, error) {
 	return (&http.Client{Transport: c.Transport, Timeout: serverTimeout, CheckRedirect: noRedirect}).Do(request)
 }
 
-// list asks one coordinator. One that does not know the parameter production is asked without it, and warn then
-// applies the rule. So it does for a strict query, whose ErrTooLow comes first.
-func (c Client) list(ctx context.Context, server string, q Query) (answer, error) {
-	address := server + "/v1/coefficients?" + q.encode()
-	if !q.Production || q.Strict {
-		return c.get(ctx, address)
-	}
-	a, err := c.get(ctx, address+"&production=true")
-	if a.Code == "bad_request" {
-		return c.get(ctx, address)
-	}
-	return a, err
-}
-
 func (c Client) get(ctx context.Context, address string) (a answer, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -281,8 +266,6 @@ func (c Client) get(ctx context.Context, address string) (a answer, err error) {
 	switch {
 	case err != nil:
 		return a, fmt.Errorf("the answer (%s) is not a coordinator's: %w", response.Status, err)
-	case a.Code == "not_for_production":
-		return a, fmt.Errorf("%w: %s", ErrNotForProduction, strings.TrimPrefix(a.Message, refusalStart))
 	case response.StatusCode == http.StatusNotFound:
 		return a, fmt.Errorf("%w: %s", ErrNotFound, strings.TrimPrefix(a.Message, "no formula matches: "))
 	case response.StatusCode != http.StatusOK:

@@ -11,9 +11,6 @@ const (
 	simulated = "simulated"
 )
 
-// refusalStart begins a coordinator's message, and says what ErrNotForProduction does.
-const refusalStart = "the answer is not safe for production: "
-
 // Reason is one thing to know about a formula before relying on it.
 type Reason struct {
 	// Code is a name such as "untested"; `fleetctl help answers` lists them. Later releases may add codes.
