@@ -43,9 +43,11 @@ func (a *Agent) observeWithRepeats(
 	if isEdited {
 		a.leftovers.Abandon(task)
 	}
-	seen.Evidence.Habits.Leftovers = a.leftovers.End(task, run)
-	if names := seen.Evidence.Habits.Leftovers; len(names) > 0 && trial != nil {
-		a.log.Warn("a job is changed by its own output", "workload", task.Cell.Workload.Name, "files", names)
+	habits := &seen.Evidence.Habits
+	habits.Leftovers, habits.Removed = a.leftovers.End(task, run)
+	if habits.ChangesNextRun() && trial != nil {
+		a.log.Warn("a job is changed by its own output", "workload", task.Cell.Workload.Name,
+			"files", habits.Leftovers, "removed", habits.Removed)
 	}
 	return seen, nil
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/agent/probe"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -199,9 +198,9 @@ func (a *Agent) observeJob(ctx context.Context, task proto.Task, on probe.Descri
 	seen, verdict, err := a.observeAndJudge(ctx, task, on, before)
 	if verdict.repeat {
 		a.log.Info("repeating a run that touched new files", "task", task.ID, "files", len(verdict.changed))
-		leftovers := seen.Evidence.Habits.Leftovers
+		earlier := seen.Evidence.Habits
 		seen, verdict, err = a.observeAndJudge(ctx, task, on, before)
-		seen.Evidence.Habits.Leftovers = lists.AddNew(leftovers, seen.Evidence.Habits.Leftovers...)
+		seen.Evidence.Habits = seen.Evidence.Habits.WithFilesOf(earlier)
 	}
 	if err != nil || seen.Evidence.Manifest == nil {
 		return seen, err

@@ -1,5 +1,11 @@
 package proto
 
+import (
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+)
+
 // MaxHabitNames is how many names each list of Habits holds, and MaxHabitNameBytes the length of one.
 const (
 	MaxHabitNames     = 8
@@ -9,12 +15,24 @@ const (
 // Habits are what an agent has noticed of a job that makes its run differ from one in production.
 type Habits struct {
 	// Leftovers is set only if the agent has seen the job allocate differently once these existed.
-	Leftovers []string           `json:"leftovers,omitempty" doc:"The files or folders by which one run changes the next."`
-	Withheld  []WithheldVariable `json:"withheld_variables,omitempty" doc:"The agent's variables that it asked for in vain."`
+	Leftovers []string `json:"leftovers,omitempty" doc:"The files or folders by which one run changes the next."`
+	// Removed is set only if the agent has seen the job allocate differently once these were gone.
+	Removed  []string           `json:"removed,omitempty" doc:"The files that one run took away from the next, or their folders."`
+	Withheld []WithheldVariable `json:"withheld_variables,omitempty" doc:"The agent's variables that it asked for in vain."`
 }
 
 // IsZero reports whether nothing was noticed.
-func (h Habits) IsZero() bool { return len(h.Leftovers) == 0 && len(h.Withheld) == 0 }
+func (h Habits) IsZero() bool { return !h.ChangesNextRun() && len(h.Withheld) == 0 }
+
+// ChangesNextRun reports whether a run has left or removed files, so that the next one allocated differently.
+func (h Habits) ChangesNextRun() bool { return len(h.Leftovers) > 0 || len(h.Removed) > 0 }
+
+// WithFilesOf returns a copy that also has the left and the removed files of other, each once.
+func (h Habits) WithFilesOf(other Habits) Habits {
+	h.Leftovers = lists.AddNew(slices.Clip(h.Leftovers), other.Leftovers...)
+	h.Removed = lists.AddNew(slices.Clip(h.Removed), other.Removed...)
+	return h
+}
 
 // WithheldVariable is a variable that a job has looked up, and that its agent has and does not pass on.
 type WithheldVariable struct {

@@ -61,7 +61,7 @@ func certified(rec *registry.Record, l ledger, lim limits) registry.Settlement {
 	}
 	if s.State == proto.CellCertified && p.Lesson != nil && !varies(rec) {
 		s.Reason = sentences(s.Reason,
-			"the boundary was predicted again from that run and then tested, so there is nothing to do")
+			"the boundary was predicted again from that run and then tested")
 	}
 	if varies(rec) {
 		s.Reason = sentences(s.Reason, l.rangeSeen(p.Boundary.Boundary))

@@ -16,7 +16,7 @@ func (r *Record) Habits() (habits proto.Habits) {
 	}
 	for _, earlier := range r.Earlier {
 		if earlier.Replaced > 0 && !earlier.Wrong {
-			habits.Leftovers = lists.AddNew(habits.Leftovers, earlier.Habits().Leftovers...)
+			habits = habits.WithFilesOf(earlier.Habits())
 		}
 	}
 	return habits
@@ -24,10 +24,8 @@ func (r *Record) Habits() (habits proto.Habits) {
 
 // JoinHabits returns the names that are in either of two, each once. It changes neither.
 func JoinHabits(a, b proto.Habits) proto.Habits {
-	return proto.Habits{
-		Leftovers: lists.AddNew(slices.Clip(a.Leftovers), b.Leftovers...),
-		Withheld:  lists.AddNew(slices.Clip(a.Withheld), b.Withheld...),
-	}
+	a.Withheld = lists.AddNew(slices.Clip(a.Withheld), b.Withheld...)
+	return a.WithFilesOf(b)
 }
 
 // CrashedCheck describes a check run that has crashed or hung, and so tested nothing. It is false for all else.

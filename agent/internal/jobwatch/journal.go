@@ -125,7 +125,7 @@ func parseJournal(text string) entries {
 			e.routes = append(e.routes, path)
 		case 'e':
 			e.variables = append(e.variables, path)
-		case testedPath, gotContents, listedFolder, cacheFolder, randomPath:
+		case testedPath, gotContents, listedFolder, cacheFolder, randomPath, clearedPath:
 			e.looks = append(e.looks, parseLook(entry[0], path))
 		}
 	}

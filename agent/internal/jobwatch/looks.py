@@ -1,7 +1,7 @@
 """Notes in the run's journal which paths this process looks at, and what it finds there at its first look.
 
-An entry is a letter, a slash, the path's change time or 0 if it is missing, the path and a zero byte. looks.go explains
-the letters. As in journal.py, the program behaves as before, and nothing that goes wrong here reaches it.
+An entry is a letter, a slash, three numbers with commas between them, the path and a zero byte. looks.go explains the
+letters and numbers. As in journal.py, the program behaves as before, and nothing that goes wrong here reaches it.
 """
 
 from __future__ import annotations
@@ -12,12 +12,15 @@ import sys
 TYPE_CHECKING = False  # as in typing, which must not be imported here
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from types import FrameType
     from typing import Any
 
 JOURNAL = os.environ["OOMFLEET_JOURNAL"]
 # The letters of the events whose first argument is a path.
 LETTERS = {"open": "g", "sqlite3.connect": "g", "os.listdir": "i", "os.scandir": "i"}
-LETTERS.update({"tempfile.mkdtemp": "z", "tempfile.mkstemp": "z"})
+LETTERS.update({"tempfile.mkdtemp": "z", "tempfile.mkstemp": "z", "os.truncate": "g"})
+# These events take away their first argument. Each has the place of the descriptor of that path's folder.
+REMOVALS = {"os.remove": 1, "os.rmdir": 1, "os.rename": 2}
 # These name the folders of compilers' caches. A job or its compiler may set them at any time.
 CACHE_VARIABLES = (
     "TORCHINDUCTOR_CACHE_DIR",
@@ -30,26 +33,56 @@ CACHE_VARIABLES = (
 )
 # These list the folders of the search path, to find modules.
 IMPORTERS = ("importlib", "pkgutil", "pkg_resources")
+# The modules of the compilers and downloaders that keep the caches which looks.go knows begin like this.
+TOOLS = (
+    *("torch._", "torch.compiler.", "torch.cuda.", "torch.fx.", "torch.utils.cpp_extension.", "triton.", "numba."),
+    *("cupy.", "tilelang.", "flashinfer.", "vllm.", "deepspeed.", "pex.", "_bootstrap."),
+    *("huggingface_hub.", "transformers.", "diffusers.", "datasets.", "evaluate.", "kernels."),
+)
+STANDARD_LIBRARY = os.path.dirname(os.__file__) + "/"
 BYTECODE_TAG = f".{sys.implementation.cache_tag}."
 
 plain_stat = os.stat
+plain_readlink = sys.modules["posix"].readlink  # journal.py replaces the one in os
 noted: set[str] = set()
 
 
-def note(letter: str, name: Any) -> None:
+def is_tool_at_work() -> bool:
+    """Reports whether the present call comes from one of the tools, with none of the job's own code in between."""
+    frame: FrameType | None = sys._getframe()
+    while frame:
+        if f"{frame.f_globals.get('__name__')}.".startswith(TOOLS):
+            return True
+        file = frame.f_code.co_filename
+        is_installed = "-packages/" in file or file.startswith((STANDARD_LIBRARY, "<"))
+        if not is_installed and frame.f_globals is not globals():
+            return False
+        frame = frame.f_back
+    return False
+
+
+def describe(letter: str, path: str) -> tuple[int, int]:
+    """Returns the change time and the size of a path. The size of a folder that is being listed counts its entries."""
+    try:
+        status = plain_stat(path)
+        return status.st_ctime_ns, len(os.listdir(path)) if letter == "i" else status.st_size
+    except OSError:
+        return 0, 0
+
+
+def note(letter: str, name: Any, folder: int = -1) -> None:
     if isinstance(name, int):
         return
-    path = os.path.abspath(os.fsdecode(name or "."))
-    if letter + path in noted or BYTECODE_TAG in path:
+    start = plain_readlink(f"/proc/self/fd/{folder}") if folder >= 0 else ""
+    path = os.path.abspath(os.path.join(start, os.fsdecode(name or ".")))
+    is_bytecode = BYTECODE_TAG in path and ".pyc" in path
+    if letter + path in noted or is_bytecode:
         return
     noted.add(letter + path)
-    try:
-        changed = plain_stat(path).st_ctime_ns
-    except OSError:
-        changed = 0
+    changed, size = describe(letter, path)
     descriptor = os.open(JOURNAL, os.O_WRONLY | os.O_APPEND)
     try:
-        os.write(descriptor, os.fsencode(f"{letter}/{changed}{path}") + b"\0")
+        os.write(descriptor, os.fsencode(f"{letter}/{changed},{size},{is_tool_at_work():d}{path}") + b"\0")
     finally:
         os.close(descriptor)
     if not changed:  # a compiler looks for its result before it makes it
@@ -63,10 +96,16 @@ def note_cache_folders() -> None:
 
 
 def audit(event: str, args: tuple) -> None:
-    if event not in LETTERS:
+    if event not in LETTERS and event not in REMOVALS:
         return
     try:
-        if event == "open" and args[2] & (os.O_WRONLY | os.O_TRUNC):
+        if event in REMOVALS:
+            note("v", args[0], args[REMOVALS[event]])
+            return
+        if event == "open" and args[2] & os.O_TRUNC:
+            note("v", args[0])
+            return
+        if event == "open" and args[2] & os.O_WRONLY:
             return
         caller = sys._getframe(1).f_code.co_filename
         if LETTERS[event] == "i" and any(name in caller for name in IMPORTERS):

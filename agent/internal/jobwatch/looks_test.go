@@ -7,9 +7,11 @@ import (
 )
 
 // job has the names that these tests' scripts use. touch makes a file as native code would, without Python's help.
+// compiler runs some code as a module of Triton.
 func job(body string) string {
 	const touch = "def touch(name): os.system(f'mkdir -p $(dirname {name}); :>{name}')\n"
-	return "import glob, os, pathlib, shutil, tempfile\n" + touch + body
+	const compiler = "def compiler(code): exec(code, {**globals(), '__name__': 'triton.runtime'})\n"
+	return "import glob, os, pathlib, shutil, tempfile\n" + touch + compiler + body
 }
 
 func TestWhatARunLeavesForTheNext(t *testing.T) {
@@ -33,14 +35,57 @@ func TestWhatARunLeavesForTheNext(t *testing.T) {
 		"progress":            {files{"step": "1"}, "text = open('step').read(); open('step', 'w').write('2')", "step"},
 		"a consumed input":    {files{"in/1": "1"}, "open('in/1').read(); os.remove('in/1')", "in/1"},
 		"an unseen look":      {nil, "touch('cache.h5')", "cache.h5"},
-		"a compiler's cache":  {nil, "os.path.exists('.triton/k'); touch('.triton/k')", ""},
+		"a compiler's cache":  {nil, `compiler("os.path.exists('.triton/k')"); touch('.triton/k')`, ""},
 		"a named compiler's cache": {nil,
-			"os.environ['TORCHINDUCTOR_CACHE_DIR'] = 'made'; os.path.exists('made/k'); touch('made/k')", ""},
+			`os.environ['TORCHINDUCTOR_CACHE_DIR'] = 'made'; compiler("os.path.exists('made/k')"); touch('made/k')`, ""},
+		"a folder for a compiler": {nil, "os.path.exists('.triton'); touch('.triton/k')", ""},
+		"bytecode":                {files{"m.py": ""}, "os.listdir('.'); import m", ""},
 	} {
 		h := newHost(t, files{"job.py": job(c.body)})
 		h.write(c.before)
 		if left := h.run("python3", "job.py").Files.Left; strings.Join(left, " ") != c.want {
 			t.Errorf("%s: it leaves %q, want %q", name, left, c.want)
+		}
+	}
+}
+
+func TestWhatTheJobItselfKeepsInAToolsFolderIsItsOutput(t *testing.T) {
+	for _, folder := range []string{"__pycache__", ".triton", "made", "compile_cache", "models--a", "flashinfer"} {
+		name := folder + "/f.npy"
+		for _, look := range []string{"os.path.exists(name)", "glob.glob(os.path.dirname(name) + '/*')"} {
+			body := "os.environ['TRITON_CACHE_DIR'] = 'made'; name = '" + name + "'; " + look + "; touch(name)"
+			h := newHost(t, map[string]string{"job.py": job(body)})
+			if files := h.run("python3", "job.py").Files; !slices.Equal(files.Left, []string{name}) {
+				t.Errorf("after %s, it leaves %q, want %s", look, files.Left, name)
+			}
+		}
+	}
+}
+
+func TestWhatARunTakesFromTheNext(t *testing.T) {
+	for body, want := range map[string]string{
+		"os.listdir('in'); os.remove('in/1')":               "in/1",
+		"pathlib.Path('in/1').unlink()":                     "in/1",
+		"os.remove('1', dir_fd=os.open('in', os.O_RDONLY))": "in/1",
+		"os.rename('in/1', 'in/1.done')":                    "in/1",
+		"os.rename('in', 'done')":                           "in",
+		"os.truncate('in/1', 0)":                            "in/1",
+		"open('in/1', 'w').close()":                         "in/1",
+		"shutil.rmtree('in')":                               "in",
+		"shutil.rmtree('in'); os.mkdir('in')":               "in/1",
+		"os.listdir('in'); os.system('rm in/1')":            "in",
+
+		"open('in/1', 'w').write('2')":                                "",
+		"os.remove('in/1'); open('in/1', 'w').write('2')":             "",
+		"open('in/t', 'w').write('2'); os.replace('in/t', 'in/1')":    "",
+		"os.listdir('in'); touch('in/t'); os.remove('in/t')":          "",
+		"touch('in/t'); os.listdir('in'); os.remove('in/t')":          "",
+		"pathlib.Path('in/2').unlink(missing_ok=True); touch('in/2')": "",
+	} {
+		files := newHost(t, map[string]string{"job.py": job(body), "in/1": "1"}).run("python3", "job.py").Files
+		isFalseAlarm := want == "" && len(files.Left) > 0
+		if strings.Join(files.Removed, " ") != want || isFalseAlarm {
+			t.Errorf("%s: it removes %q of %q, want %q", body, files.Removed, files.Left, want)
 		}
 	}
 }
@@ -53,7 +98,9 @@ func TestAShellScriptLeavesTheFilesThatItNames(t *testing.T) {
 }
 
 func TestASecondRunFindsWhatTheFirstHasLeft(t *testing.T) {
-	const body = "for name in ('last.pt', '.triton/k'):\n  open(name) if os.path.exists(name) else touch(name)"
+	const body = `use = "open(%r) if os.path.exists(%r) else touch(%r)"
+exec(use.replace('%r', '"last.pt"'))
+compiler(use.replace('%r', '".triton/k"'))`
 	h := newHost(t, map[string]string{"job.py": job(body)})
 	if first := h.run("python3", "job.py").Files; !first.HasCompiled || first.UsedCompiled || first.Found["last.pt"] {
 		t.Errorf("the first run: %+v", first)

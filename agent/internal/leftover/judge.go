@@ -81,23 +81,28 @@ func (own *job) follow(copyID proto.CopyID) {
 	own.copy = copyID
 }
 
-// hasStoppedResuming reports whether a run has read the job's progress, and added nothing. The job may have finished.
+// hasStoppedResuming reports whether a run has read the job's progress, and added nothing, or has taken nothing from
+// its queue. The job may have finished.
 func (own *job) hasStoppedResuming(run Run) bool {
-	if own.resuming == nil || len(run.Left) > 0 {
+	isIdle := run.HasPassed || run.Peak == 0 // and not cut short by its cap
+	if own.resuming == nil || !isIdle {
 		return false
 	}
-	isIdle := run.HasPassed || run.Peak == 0 // and not cut short by its cap
-	return isIdle && len(run.listRead(own.resuming.listProgress())) > 0
+	if own.resuming.isUsingUp() && len(run.Removed) == 0 {
+		return true
+	}
+	return len(run.Left) == 0 && len(run.listRead(own.resuming.listProgress())) > 0
 }
 
 // Abandon drops the trial of a task's job without a verdict, since an edit may be why its runs differ.
 func (j *Judge) Abandon(task proto.Task) { j.jobOf(task).open = nil }
 
 // End ends the trial of a task's job, if there is one. It returns the files by which the job's own output changes it,
-// as far as the trial or the task's run shows that.
-func (j *Judge) End(task proto.Task, run Run) []string {
+// as far as the trial or the task's run shows that. Those that it has removed are not held against later runs, since
+// a mended job reads them again.
+func (j *Judge) End(task proto.Task, run Run) (culprits, removed []string) {
 	own := j.jobOf(task)
-	culprits := lists.AddNew(run.listRead(j.listCulprits(task)), listUnmended(task, run)...)
+	culprits = lists.AddNew(run.listRead(j.listCulprits(task)), listUnmended(task, run)...)
 	trial := own.open
 	own.open = nil
 	switch {
@@ -105,13 +110,16 @@ func (j *Judge) End(task proto.Task, run Run) []string {
 	case trial.isExplained():
 		own.acquit(trial)
 	default:
-		culprits = lists.AddNew(trial.listSuspects(), culprits...)
+		isStillThere := func(name string) bool { return !slices.Contains(trial.first.Removed, name) }
+		suspects := lists.Keep(trial.listSuspects(), isStillThere)
+		culprits = lists.AddNew(suspects, culprits...)
+		removed = trial.listRemoved(suspects)
 	}
 	culprits = culprits[:min(len(culprits), proto.MaxHabitNames)]
 	if program := programOf(task); len(j.culprits[program]) < maxCulprits {
 		j.culprits[program] = lists.AddNew(j.culprits[program], culprits...)
 	}
-	return culprits
+	return culprits, removed[:min(len(removed), proto.MaxHabitNames)]
 }
 
 func programOf(task proto.Task) string {
@@ -142,7 +150,8 @@ func (own *job) acquit(trial *Trial) {
 	for _, kind := range lists.Distinct(trial.first.Left, kindOf) {
 		own.acquittals[kind]++
 	}
-	if own.resuming == nil && len(trial.listProgress()) > 0 {
+	goesOn := len(trial.listProgress()) > 0 || trial.isUsingUp()
+	if own.resuming == nil && goesOn {
 		own.resuming = trial
 	}
 }

@@ -43,6 +43,7 @@ func taskAt(length int) proto.Task {
 }
 
 // sweep records ten lengths as an agent does, and returns the files that were blamed and the number of runs.
+// A removed file has "no" before its name.
 func sweep(job script) (blamed []string, runs int) {
 	var judge Judge
 	run := func(task proto.Task) Run {
@@ -55,7 +56,11 @@ func sweep(job script) (blamed []string, runs int) {
 		for trial := judge.Begin(task, "copy", first); trial.NeedsRun(); {
 			trial.Add(run(trial.Task))
 		}
-		blamed = append(blamed, judge.End(task, first)...)
+		left, removed := judge.End(task, first)
+		blamed = append(blamed, left...)
+		for _, name := range removed {
+			blamed = append(blamed, "no "+name)
+		}
 	}
 	return slices.Compact(blamed), runs
 }
@@ -87,6 +92,49 @@ func TestAJobThatItsOutputChangesIsFound(t *testing.T) {
 		if blamed, _ := sweep(job); !slices.Equal(blamed, []string{checkpoint}) {
 			t.Errorf("%s: %q are blamed", name, blamed)
 		}
+	}
+}
+
+func removes(name string, left ...string) Files {
+	return Files{Left: append(left, name), Removed: []string{name}}
+}
+
+func TestAJobThatTakesFilesAwayIsFound(t *testing.T) {
+	for name, c := range map[string]struct {
+		job  script
+		want []string
+	}{
+		"it deletes its input": {firstThen(passing(1000, removes("in/a")), passing(300, tests("in"))), []string{"no in/a"}},
+		"it moves its input": {
+			firstThen(passing(1000, removes("in/a", "done/a")), passing(300, tests("done/a"))),
+			[]string{"done/a", "no in/a"},
+		},
+		"it replaces its checkpoint": {
+			firstThen(passing(1000, removes("out/1", "out/2")), passing(300, reads("out/2"))), []string{"out/2"},
+		},
+		"it takes one input in each run": {func(runs, length int) Run {
+			if runs < 6 {
+				return passing(1000+length, removes(fmt.Sprint("in/", runs)))
+			}
+			return passing(300, tests("in"))
+		}, []string{"no in/0"}},
+		"it clears up": {firstThen(passing(1000, removes("old.log")), passing(1000, Files{})), nil},
+	} {
+		if blamed, _ := sweep(c.job); !slices.Equal(blamed, c.want) {
+			t.Errorf("%s: %q are blamed, want %q", name, blamed, c.want)
+		}
+	}
+}
+
+func TestAMendedJobMayReadWhatItOnceRemoved(t *testing.T) {
+	var judge Judge
+	first := passing(1000, removes("in/a"))
+	for trial := judge.Begin(taskAt(100), "copy", first); trial.NeedsRun(); {
+		trial.Add(passing(300, tests("in")))
+	}
+	judge.End(taskAt(100), first)
+	if left, removed := judge.End(taskAt(100), passing(1000, reads("in/a"))); len(left)+len(removed) > 0 {
+		t.Errorf("%q and %q are blamed", left, removed)
 	}
 }
 
@@ -142,7 +190,7 @@ func TestAnInterruptedTrialGoesOnWithTheNextTask(t *testing.T) {
 		}
 		trial.Add(idle)
 	}
-	if blamed := judge.End(taskAt(200), idle); !slices.Equal(blamed, []string{checkpoint}) {
+	if blamed, _ := judge.End(taskAt(200), idle); !slices.Equal(blamed, []string{checkpoint}) {
 		t.Errorf("%q are blamed", blamed)
 	}
 }
@@ -166,7 +214,7 @@ func TestANewAgentBlamesTheFilesThatItsTaskNames(t *testing.T) {
 		var judge Judge
 		task := taskAt(100)
 		task.Leftovers = map[string][]string{c.command: c.named}
-		if blamed := judge.End(task, passing(300, c.files)); !slices.Equal(blamed, c.want) {
+		if blamed, _ := judge.End(task, passing(300, c.files)); !slices.Equal(blamed, c.want) {
 			t.Errorf("%s: %q are blamed, want %q", name, blamed, c.want)
 		}
 	}
@@ -182,7 +230,7 @@ func TestAnEditedJobIsBlamedAsLongAsItReadsTheFile(t *testing.T) {
 	judge.End(taskAt(100), first)
 	for want, run := range []Run{passing(1000, tests(checkpoint)), resumed} {
 		trial := judge.Begin(taskAt(100), "edited", run)
-		if blamed := judge.End(taskAt(100), run); trial != nil || len(blamed) != want {
+		if blamed, _ := judge.End(taskAt(100), run); trial != nil || len(blamed) != want {
 			t.Errorf("%q are blamed, want %d", blamed, want)
 		}
 	}

@@ -1,5 +1,6 @@
 // Package leftover finds out whether a job is changed by its own output, as when it resumes from a checkpoint, skips
-// finished work or reads a cache. It is pure: package jobwatch finds the files, and the agent makes the runs.
+// finished work, reads a cache or uses up its inputs. It is pure: package jobwatch finds the files, and the agent makes
+// the runs.
 //
 // A recording that leaves files for the next run is repeated at once, and mostly the two allocate alike. Otherwise more
 // runs tell the files from noise. Nothing is ever moved or deleted, so the first run cannot be made again.
@@ -18,6 +19,8 @@ import (
 type Files struct {
 	// Left are the files and folders that the next run may find otherwise than this one did. They are sorted.
 	Left []string
+	// Removed are those of Left that were there before the run, and are now gone or have lost their contents.
+	Removed []string
 	// Found has the paths that were there before the run, and that it has looked at. It is true for those that it read.
 	Found map[string]bool
 	// HasCompiled says that it has added to a compiler's cache, and UsedCompiled that it has found something in one.

@@ -101,6 +101,23 @@ func (t *Trial) listSuspects() []string {
 	return t.first.Left
 }
 
+// listRemoved returns what the first run has taken away. An older checkpoint that has made room for a new one does not
+// count, if the new one is among the suspects.
+func (t *Trial) listRemoved(suspects []string) []string {
+	return lists.Keep(t.first.Removed, func(name string) bool {
+		isSuccessor := func(other string) bool {
+			return filepath.Dir(other) == filepath.Dir(name) && kindOf(other) == kindOf(name)
+		}
+		return !slices.ContainsFunc(suspects, isSuccessor)
+	})
+}
+
+// isUsingUp reports whether one run after another has taken files away, as from a queue that will be empty one day.
+func (t *Trial) isUsingUp() bool {
+	hasRemoved := func(run Run) bool { return len(run.Removed) > 0 }
+	return hasRemoved(t.first) && slices.ContainsFunc(t.later, hasRemoved)
+}
+
 func hasListed(run Run, name string) bool {
 	_, isFound := run.Found[filepath.Dir(name)]
 	return isFound

@@ -63,6 +63,20 @@ func TestOneRunWithLeftoversEndsAllTrustAndOutlastsARemeasure(t *testing.T) {
 	}
 }
 
+func TestOneRunThatRemovesFilesChangesTheAdvice(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) {
+		if len(r.Toy.Runs) == 0 {
+			result.Evidence.Habits.Leftovers = []string{"done/a"}
+		} else if len(r.Toy.Runs) == 1 {
+			result.Evidence.Habits.Removed = []string{"in/a"}
+		}
+	}
+	r.SweepToy(habitMatrix)
+	wantWarning(r, 40, warning.ChangedByOutput, "removed or emptied in/a", false)
+}
+
 func TestTasksNameTheLeftoversUntilTheyAreRetracted(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, sim.Driver)

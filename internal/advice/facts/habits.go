@@ -3,13 +3,12 @@ package facts
 import (
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // habitTraits say what a cell's runs have shown of the job's habits.
 type habitTraits struct {
-	hasLeftovers, hasWithheld bool
+	hasLeftovers, hasRemoved, hasWithheld bool
 	// hasAllocations says that its recording has a digest of them.
 	hasAllocations bool
 }
@@ -17,6 +16,7 @@ type habitTraits struct {
 func (f *Fact) readHabitTraits() habitTraits {
 	return habitTraits{
 		hasLeftovers:   len(f.habits.Leftovers) > 0,
+		hasRemoved:     len(f.habits.Removed) > 0,
 		hasWithheld:    len(f.habits.Withheld) > 0,
 		hasAllocations: f.readAllocations().digest != "",
 	}
@@ -32,24 +32,32 @@ func (t *Table) findHabits(test func(*Traits) bool) proto.Habits {
 	return proto.Habits{}
 }
 
-// Leftovers returns some of the files by which one run of the job changes the next, or nil. Whichever run came first
+// findChangedFiles returns some of the files that the table's runs have left, and some that they have removed.
+func (t *Table) findChangedFiles() proto.Habits {
+	return proto.Habits{
+		Leftovers: t.findHabits(func(t *Traits) bool { return t.hasLeftovers }).Leftovers,
+		Removed:   t.findHabits(func(t *Traits) bool { return t.hasRemoved }).Removed,
+	}
+}
+
+// ChangedFiles returns some of the files by which one run of the job changes the next, if any. Whichever run came first
 // has shown them, so they count for all GPUs, variables and parameters of the same command or function, in its version.
-func (k *Knowledge) Leftovers() []string {
-	hasLeftovers := func(t *Traits) bool { return t.hasLeftovers }
-	names := k.findHabits(hasLeftovers).Leftovers
+func (k *Knowledge) ChangedFiles() proto.Habits {
+	files := k.findChangedFiles()
 	own := k.Group.Workload
 	text, _ := own.Command()
-	if len(names) > 0 || !own.IsUsersOwn() || k.reader.Index == nil {
-		return names
+	if files.ChangesNextRun() || !own.IsUsersOwn() || k.reader.Index == nil {
+		return files
 	}
 	for _, t := range k.reader.Tables(k.Origin, own.Name) {
 		other := t.Group.Workload
 		if other.Params[proto.ParamCommand] == text && other.JobVersion() == own.JobVersion() {
-			names = lists.AddNew(names, t.findHabits(hasLeftovers).Leftovers...)
+			files = files.WithFilesOf(t.findChangedFiles())
 		}
 	}
-	slices.Sort(names)
-	return names
+	slices.Sort(files.Leftovers)
+	slices.Sort(files.Removed)
+	return files
 }
 
 // WithheldVariables returns the variables that the job has asked its agents for in vain.

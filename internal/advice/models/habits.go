@@ -10,8 +10,8 @@ import (
 
 // doubtHabits says why even the sizes that have run may not show what the job needs, if there is a reason.
 func doubtHabits(known *facts.Knowledge, d proto.Domain) warning.List {
-	if names := known.Leftovers(); len(names) > 0 {
-		return warning.List{wording.ChangedByOutput(known.Group.Workload, names)}
+	if files := known.ChangedFiles(); files.ChangesNextRun() {
+		return warning.List{wording.ChangedByOutput(known.Group.Workload, files)}
 	}
 	if known.SizeEffects().IgnoresAll && !known.IsSweptAlone(d) {
 		return warning.List{wording.SameAtAllSizes(known.Group.Workload)}
@@ -32,7 +32,7 @@ func ListHabitNotes(known *facts.Knowledge) warning.List {
 	notes := warning.List(lists.Map(known.WithheldVariables(), wording.WithheldVariable))
 	effects := known.SizeEffects()
 	switch {
-	case len(known.Leftovers()) > 0: // most of its runs have measured nothing
+	case known.ChangedFiles().ChangesNextRun(): // most of its runs have measured nothing
 	case effects.IgnoresLength:
 		notes = notes.With(wording.UnusedSize("length", "{seq_len}"))
 	case effects.IgnoresBatch:

@@ -2,6 +2,7 @@ package wording
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -12,34 +13,56 @@ const (
 	mostLeftoversNamed = 3
 	mostCrashesNamed   = 8
 
+	scratchIsDeleted = "(whatever is moved into {scratch} is deleted)"
+
 	// SweepAcceptedSizes is the remedy for test runs that crash.
 	SweepAcceptedSizes = "if the job accepts only some sizes, sweep each of those that you need"
 )
 
-// ChangedByOutput is for a job whose runs differ because of files that an earlier run has left.
-func ChangedByOutput(job proto.Workload, names []string) warning.Warning {
-	remedy := "in the agents' command, give the job {scratch} as the folder"
-	if job.IsFunction() {
-		remedy = "have the function make a new temporary folder"
+// ChangedByOutput is for a job whose runs differ because of files that an earlier run has left or removed.
+func ChangedByOutput(job proto.Workload, files proto.Habits) warning.Warning {
+	return newf(warning.ChangedByOutput, "%s; a run that starts afresh may need far more: %s, and submit its matrix "+
+		"again", describeChangedFiles(files), adviseOnChangedFiles(job, files))
+}
+
+// adviseOnChangedFiles never offers {scratch} as the output folder of a job that may move its inputs there.
+func adviseOnChangedFiles(job proto.Workload, files proto.Habits) string {
+	const putBack = "put back what it took, and either keep it from removing files, or "
+	hasRemoved := len(files.Removed) > 0
+	switch {
+	case hasRemoved && job.IsFunction():
+		return putBack + "have the function copy its inputs into a new temporary folder and work only on the copies"
+	case hasRemoved:
+		return putBack + "have the agents' command first copy its inputs into {scratch} and work only on the copies " +
+			scratchIsDeleted
+	case job.IsFunction():
+		return "have the function make a new temporary folder for its checkpoints, results and caches"
 	}
-	return newf(warning.ChangedByOutput, "%s; a run that starts afresh may need far more: %s for its checkpoints, "+
-		"results and caches, and submit its matrix again", describeLeftovers(names), remedy)
+	return "in the agents' command, give the job {scratch} as the folder for its checkpoints, results and caches " +
+		scratchIsDeleted
 }
 
 // FailedByOutput says why a cell of such a job fails while an older coordinator is left.
-func FailedByOutput(names []string) string {
-	return describeLeftovers(names) + "; rely on none of its answers: upgrade all coordinators, " +
-		"and give the job {scratch} as its folder"
+func FailedByOutput(files proto.Habits) string {
+	return describeChangedFiles(files) + "; rely on none of its answers: upgrade all coordinators, " +
+		"and submit its matrix again to see how to mend the job"
 }
 
-func describeLeftovers(names []string) string {
-	const form = "the job is changed by its own output, since one run left %s for the next"
-	return fmt.Sprintf(form, lists.JoinFirst(names, mostLeftoversNamed))
+func describeChangedFiles(files proto.Habits) string {
+	var deeds []string
+	if len(files.Removed) > 0 {
+		deeds = append(deeds, "removed or emptied "+lists.JoinFirst(files.Removed, mostLeftoversNamed))
+	}
+	if len(files.Leftovers) > 0 {
+		deeds = append(deeds, "left "+lists.JoinFirst(files.Leftovers, mostLeftoversNamed)+" for the next")
+	}
+	return "the job is changed by its own output, since one run " + strings.Join(deeds, ", and ")
 }
 
 // SameAtAllSizes is for a job on which no swept size has any effect.
 func SameAtAllSizes(job proto.Workload) warning.Warning {
-	remedy := "give it {scratch} as its output folder, and see that it uses the size in its command"
+	remedy := "give it {scratch} as its output folder " + scratchIsDeleted +
+		", and see that it uses the size in its command"
 	if job.IsFunction() {
 		remedy = "have it make a new temporary folder for its output, and see that it uses run.seq_len and run.batch"
 	}
@@ -68,7 +91,7 @@ func WithheldVariable(v proto.WithheldVariable) warning.Warning {
 // UntestedAfterCrashes takes the place of Untested if test runs have crashed, since more of them would not help.
 func UntestedAfterCrashes(crashes []proto.CrashedCheck) warning.Warning {
 	w := newf(warning.Untested, "no run has tested this range of sizes, so a job may need more: its test runs crashed "+
-		"at %s, as matrix status shows; %s", CrashedSizes(crashes), SweepAcceptedSizes)
+		"at %s, as the status of the sweep that made them shows; %s", CrashedSizes(crashes), SweepAcceptedSizes)
 	w.Explains = Untested().Reason
 	return w
 }

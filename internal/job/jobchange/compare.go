@@ -55,7 +55,7 @@ func compareCell(r, old *registry.Record, by rules) (verdict, string) {
 		return awaited, ""
 	}
 	old = cmp.Or(old, &registry.Record{})
-	hadLeftovers := len(old.Habits().Leftovers) > 0
+	hadLeftovers := old.Habits().ChangesNextRun()
 	old = old.InForce()
 	fills := r.CountRuns(proto.VerdictFail, proto.VerdictConfirm) > 0
 	switch {
@@ -67,7 +67,7 @@ func compareCell(r, old *registry.Record, by rules) (verdict, string) {
 		return failed, quote(r.Runs[len(r.Runs)-1])
 	case hadLeftovers && by.reason == registry.SpotCheckForCopy: // a mended job must not inherit that doubt
 		return different, "the old version was changed by its own output"
-	case !hadLeftovers && len(r.Habits().Leftovers) > 0:
+	case !hadLeftovers && r.Habits().ChangesNextRun():
 		return different, "it is changed by its own output"
 	case r.Recheck.Limit > 0:
 		return compareWithLimit(r)

@@ -13,6 +13,9 @@ func UsableHabits(sent proto.Habits) (usable proto.Habits) {
 	for _, name := range sent.Leftovers[:min(len(sent.Leftovers), proto.MaxHabitNames)] {
 		usable.Leftovers = append(usable.Leftovers, usableName(name))
 	}
+	for _, name := range sent.Removed[:min(len(sent.Removed), proto.MaxHabitNames)] {
+		usable.Removed = append(usable.Removed, usableName(name))
+	}
 	for _, variable := range sent.Withheld[:min(len(sent.Withheld), proto.MaxHabitNames)] {
 		variable.Name = usableName(variable.Name)
 		usable.Withheld = append(usable.Withheld, variable)

@@ -16,8 +16,8 @@ const mostErrorsQuoted = 3
 
 // addHabits adds what a sweep's runs have shown of its job. Its quotas say the same, but cells that failed have none.
 func addHabits(trust *cli.Trust, r proto.Report) {
-	if names := r.Habits.Leftovers; len(names) > 0 && len(r.Cells) > 0 {
-		trust.Add(warning.List{wording.ChangedByOutput(r.Cells[0].Workload, names)}, warning.ChangedByOutput)
+	if r.Habits.ChangesNextRun() && len(r.Cells) > 0 {
+		trust.Add(warning.List{wording.ChangedByOutput(r.Cells[0].Workload, r.Habits)}, warning.ChangedByOutput)
 	}
 	trust.Add(lists.Map(r.Habits.Withheld, wording.WithheldVariable))
 }
@@ -34,7 +34,7 @@ func describeCrashedChecks(r proto.Report, explain bool) (lines []string) {
 			cli.Counted(len(alike), "test run"), wording.CrashedSizes(alike), alike[0].Why))
 	}
 	// The warning about leftovers has the remedy for a job that crashes because of them.
-	if len(lines) > 0 && len(r.Habits.Leftovers) == 0 {
+	if len(lines) > 0 && !r.Habits.ChangesNextRun() {
 		lines = append(lines, "Note: "+wording.SweepAcceptedSizes+".")
 	}
 	return lines

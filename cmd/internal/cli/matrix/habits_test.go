@@ -16,7 +16,7 @@ func TestTheStatusNamesHabitsOnceWithOrWithoutQuotas(t *testing.T) {
 	clear(failed.quotas.byCell)
 	answered := newSweptFleet()
 	answered.addDriver("2", [2]proto.Bytes{1, 2},
-		wording.ChangedByOutput(proto.Workload{}, habits.Leftovers), wording.WithheldVariable(habits.Withheld[0]))
+		wording.ChangedByOutput(proto.Workload{}, habits), wording.WithheldVariable(habits.Withheld[0]))
 	for _, f := range []*sweptFleet{failed, answered} {
 		f.report.Habits = habits
 		f.check(t, "Warning: the job is changed", "last.pt", "{scratch}",

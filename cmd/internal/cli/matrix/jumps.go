@@ -12,7 +12,7 @@ import (
 
 // describeJumps says where the memory of a sweep's jobs jumps, in one line for each job.
 func describeJumps(r proto.Report) (lines []string) {
-	if len(r.Habits.Leftovers) > 0 { // its runs differ because of those, and not because of their sizes
+	if r.Habits.ChangesNextRun() { // its runs differ because of those, and not because of their sizes
 		return nil
 	}
 	batches := lists.Distinct(r.Cells, func(c proto.CellReport) int { return c.Batch })
