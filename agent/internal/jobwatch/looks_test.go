@@ -37,7 +37,7 @@ func TestWhatARunLeavesForTheNext(t *testing.T) {
 		"an unseen look":      {nil, "touch('cache.h5')", "cache.h5"},
 		"a compiler's cache":  {nil, `compiler("os.path.exists('.triton/k')"); touch('.triton/k')`, ""},
 		"a named compiler's cache": {nil,
-			`os.environ['TORCHINDUCTOR_CACHE_DIR'] = 'made'; compiler("os.path.exists('made/k')"); touch('made/k')`, ""},
+			`os.environ['TORCHINDUCTOR_CACHE_DIR'] = 'c'; compiler("os.path.exists('c/k')"); touch('c/k')`, ""},
 		"a folder for a compiler": {nil, "os.path.exists('.triton'); touch('.triton/k')", ""},
 		"bytecode":                {files{"m.py": ""}, "os.listdir('.'); import m", ""},
 	} {

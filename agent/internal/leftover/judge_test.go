@@ -104,7 +104,9 @@ func TestAJobThatTakesFilesAwayIsFound(t *testing.T) {
 		job  script
 		want []string
 	}{
-		"it deletes its input": {firstThen(passing(1000, removes("in/a")), passing(300, tests("in"))), []string{"no in/a"}},
+		"it deletes its input": {
+			firstThen(passing(1000, removes("in/a")), passing(300, tests("in"))), []string{"no in/a"},
+		},
 		"it moves its input": {
 			firstThen(passing(1000, removes("in/a", "done/a")), passing(300, tests("done/a"))),
 			[]string{"done/a", "no in/a"},

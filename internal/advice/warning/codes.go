@@ -71,7 +71,7 @@ func Definitions() []Definition {
 		{StandIn, unchecked, "the answer comes from another driver, torch, version of the job or built-in data"},
 		{OtherCard, unchecked, "the job was measured on another GPU model, or built-in data under another driver"},
 		{Withdrawn, unchecked, "the results behind a pinned formula were retracted or removed"},
-		{ChangedByOutput, unchecked, "a run of the job left or removed files, which changed what the next one allocated"},
+		{ChangedByOutput, unchecked, "files that one run left or removed changed what the next one allocated"},
 		{SameAtAllSizes, unchecked, "the job allocates the same at all of its swept sizes"},
 
 		{HighRun, note, "one run took more than the others, and the answer covers it"},
