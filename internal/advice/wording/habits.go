@@ -13,7 +13,7 @@ const (
 	mostLeftoversNamed = 3
 	mostCrashesNamed   = 8
 
-	scratchIsDeleted = "(whatever is moved into {scratch} is deleted)"
+	scratchIsDeleted = "(whatever is moved into that folder is deleted)"
 
 	// SweepAcceptedSizes is the remedy for test runs that crash.
 	SweepAcceptedSizes = "if the job accepts only some sizes, sweep each of those that you need"
