@@ -27,7 +27,7 @@ func TestATokenIsAddedToAFileWithoutItsLastNewline(t *testing.T) {
 	for _, name := range names {
 		errs, code := addToken(t, name, "tokens")
 		text, err := os.ReadFile("tokens")
-		if code != exitcode.OK || err != nil {
+		if code != exitcode.OK || err != nil || !strings.Contains(errs, "Added the line to tokens.") {
 			t.Fatalf("exit code %d, %s, %v", code, errs, err)
 		}
 		if err := os.WriteFile("tokens", []byte(strings.TrimSpace(string(text))), 0o600); err != nil {
