@@ -93,39 +93,25 @@ func TestBothClientsPassOnlyTrustedMeasurementsForProduction(t *testing.T) {
 	}
 }
 
-// Each answer that is given would pass the clients' own check, unless it is simulated.
-func TestBothClientsLeaveTheCheckToACoordinatorThatHasIt(t *testing.T) {
-	const unknown = `{"code": "bad_request", "message": "unknown query parameter"}`
-	for name, test := range map[string]struct {
-		status          int
-		refusal, origin string
-		want            string
-	}{
-		"refused":   {422, `{"code": "not_for_production", "message": "no"}`, "measured", "not_for_production"},
-		"no leader": {503, `{"code": "not_for_production", "message": "no"}`, "measured", "not_for_production"},
-		"older":     {422, unknown, "measured", "passes"},
-
-		"older and simulated": {422, unknown, "simulated", "not_for_production"},
-	} {
-		answer := answerWith(`"reasons": []`, `"origin": "`+test.origin+`", `+onlyANote)
+// Released clients sent no such parameter, and older coordinators and proxies refuse it.
+func TestBothClientsJudgeAnAnswerWithoutAskingForProduction(t *testing.T) {
+	for origin, want := range map[string]string{"measured": "passes", "simulated": "not_for_production"} {
+		answer := answerWith(`"reasons": []`, `"origin": "`+origin+`", `+onlyANote)
 		server := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Query().Get("production") != "true" {
-				answer(w, r)
-				return
+			if r.URL.Query().Has("production") {
+				t.Errorf("a client asks for %s", r.URL)
 			}
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(test.status)
-			fmt.Fprint(w, test.refusal)
+			answer(w, r)
 		}))
 		client := formula.Client{Servers: server, Log: slog.New(slog.DiscardHandler)}
 		_, err := client.Fetch(t.Context(), formula.Query{Production: true})
-		passes := test.want == "passes"
+		passes := want == "passes"
 		if (err == nil) != passes || errors.Is(err, formula.ErrNotForProduction) == passes {
-			t.Errorf("%s: Go gives %v", name, err)
+			t.Errorf("%s: Go gives %v", origin, err)
 		}
 		got, err := python(t, "-c", askForProduction, server, "fleet.formula()", "fleet.quota(1)").Output()
-		if err != nil || string(got) != strings.Repeat(test.want+"\n", 2) {
-			t.Errorf("%s: Python gives %q and %v", name, got, err)
+		if err != nil || string(got) != strings.Repeat(want+"\n", 2) {
+			t.Errorf("%s: Python gives %q and %v", origin, got, err)
 		}
 	}
 }

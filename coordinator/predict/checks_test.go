@@ -168,9 +168,19 @@ func TestPredictableJobCostsFewCheckRuns(t *testing.T) {
 
 func TestMissThatCannotBeRetestedRaisesTheMargin(t *testing.T) {
 	caps := fleetOf(t, padded).sweep("s", checks(2), 64, 96, 128, 192)
-	saysSo := slices.ContainsFunc(caps[0].Margins, func(m proto.Margin) bool { return m.Rule == "failed-run" })
-	if c, passed := countChecks(caps); passed || c.Runs != 2 || c.Misses == 0 || caps[0].LimitModel().MissShare < 0.1 || !saysSo {
-		t.Errorf("%+v, margins %+v", c, caps[0].Margins)
+	// The missed runs look like a jump, so the margin goes to the lengths around them.
+	near := caps[slices.IndexFunc(caps, func(c proto.Coefficients) bool { return c.Domain.Contains(140, 3) })]
+	saysSo := slices.ContainsFunc(near.Margins, func(m proto.Margin) bool { return m.Rule == "failed-run" })
+	c, passed := countChecks(caps)
+	if passed || c.Runs != 2 || c.Misses == 0 || near.LimitModel().MissShare < 0.1 || !saysSo {
+		t.Errorf("%+v, margins %+v", c, near.Margins)
+	}
+	for length := 64; length <= 192; length++ {
+		for batch := 2; batch <= 4; batch++ {
+			if formula, _ := capAt(caps, length, batch); !job(padded).fits(length, batch, formula) {
+				t.Errorf("length %d at batch %d does not fit under its formula of %s", length, batch, formula)
+			}
+		}
 	}
 }
 
