@@ -136,12 +136,14 @@ func (s *Set) recordedNeed(f *facts.Fact) proto.Bytes { return max(s.allocatorNe
 // recorded, the next larger result of a matrix takes its place.
 func (s *Set) findNextLargerNeed(size facts.Size, bends jumps.Bends) (lowest proto.Bytes) {
 	side := bends.SideOf(size)
-	larger := lists.Keep(s.recorded(), func(f *facts.Fact) bool {
-		isOnSide := bends.InBatch || bends.SideOf(f.Size) == side
-		return size.IsAtMost(f.Size) && isOnSide
-	})
+	isOnSide := func(f *facts.Fact) bool { return bends.InBatch || bends.SideOf(f.Size) == side }
+	larger := lists.Keep(s.recorded(), func(f *facts.Fact) bool { return size.IsAtMost(f.Size) && isOnSide(f) })
 	if len(larger) == 0 {
-		return s.estimateWith(size, s.allocatorNeed, true).Boundary
+		next := s.estimateWith(size, s.allocatorNeed, true)
+		if next.Above == nil || !isOnSide(next.Above) {
+			return 0
+		}
+		return next.Boundary
 	}
 	for _, row := range lists.Group(larger, func(f *facts.Fact) int { return f.Batch }) {
 		lowest = facts.Lowest(lowest, s.withOutside(s.recordedNeed(row[0])))
