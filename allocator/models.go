@@ -49,7 +49,10 @@ const (
 // Holdout is a test of a family: one recording was left out and predicted from the others.
 type Holdout = family.Holdout
 
-// Guesses says what the recordings of a job with a data set leave open at one input size.
+// Foresight says how well a model has predicted each of its recordings from the others.
+type Foresight = family.Foresight
+
+// Guesses says what the recordings of a job leave open at one input size.
 type Guesses = family.Guesses
 
 // GenerateFamily returns a family whose programs come from a generator. It cannot be stored.

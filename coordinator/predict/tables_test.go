@@ -83,6 +83,7 @@ func TestLengthsBelowASingleSweptOneFit(t *testing.T) {
 	j := job(func(l, b int) int { return int(tb.need(l, b)/proto.MiB) - 200 - (l*b+1)/2*2 })
 	for _, length := range []int{256, 384, 512, 640, 768, 896, 1024} {
 		f := fleetOf(t, j)
+		f.hasGuesses = true // its buffer comes from a table
 		f.sweep("s", checks(24), length)
 		for _, batch := range []int{2, 4} {
 			for l := 128; l < length; l++ {

@@ -32,7 +32,9 @@ func CutPass(whole *Program, first bool) (*Pass, bool) {
 		case OpAlloc:
 			keep = keep && (first || o.size < 0 || int(ends[i]) < len(whole.ops))
 			result := o.size < 0 && int(ends[i]) > last
-			if keepFree[o.slot] = keep && !result; result {
+			staysLoaded := i < loaded && int(ends[i]) > last
+			keepFree[o.slot] = keep && !result && !staysLoaded
+			if result {
 				out.results = append(out.results, o.slot)
 			}
 		case OpFree, OpFreeDeferred, OpComplete:

@@ -210,7 +210,7 @@ func (c *comparison) findUnexplained(size jumps.Size, others []jumps.Size) (byte
 		amounts = append(amounts, t.bytes-int64(float64(t.bytes)/scatter))
 	}
 	// Strides explain the steps of pictures. Along a single axis, some stride would also fit a few buckets by chance.
-	for i, shape := range fitStrided(irregular) {
+	for i, shape := range fitStrided(irregular, nil) {
 		if shape == nil || shape.Terms[0].Sides == 1 {
 			bytes += amounts[i]
 		}

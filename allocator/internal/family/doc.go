@@ -16,7 +16,8 @@
 // rounded up. One recording is held out as a test, if the others are enough.
 //
 // Variants ([Family.WithRecordings]). Each sequence of steps that was recorded becomes a variant, which reproduces its
-// recordings and covers the sizes near them.
+// recordings and covers the sizes near them. Its tensors get exact formulas where most recordings agree on one
+// (agreement.go), and a size gets the variants that the recordings around it allow (neighbours.go).
 //
 // Epochs (also Family.WithRecordings). A job that goes through a data set takes fewer training steps at a larger size,
 // and its last one is smaller. Its recordings are cut into these steps (findStepStarts), rules are found for their
@@ -27,6 +28,7 @@
 // Sides ([Family.WithJumps]). Where a job's memory jumps, package jumps divides the recordings by their peaks and by
 // the tensors that are alive there (comparison). Each side gets variants or epochs of its own, and a size in the gap
 // between two sides gets the scenarios of both. A padded length makes no sides, but becomes part of the formulas.
+// It also tests the model on each recording that others surround ([Foresight]).
 //
 // Generated ([GenerateFamily]). The caller knows the job's loops and writes the steps itself.
 //

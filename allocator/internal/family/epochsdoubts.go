@@ -39,7 +39,7 @@ func (e *epochs) countSurePlans(c cell) int {
 	return count
 }
 
-// Guesses says what the recordings of a job with a data set, or with jumps, leave open at one input size.
+// Guesses says what the recordings of a job leave open at one input size.
 type Guesses struct {
 	// Ending says that a pass over the data ends as in no recording, so the scenarios hold only a similar run.
 	Ending bool
@@ -48,6 +48,9 @@ type Guesses struct {
 	Round bool
 	// LargestTensor is the bytes of the largest tensor whose size is not known.
 	LargestTensor int64
+	// Doubt is the most by which the guesses of one tensor's size differ, in a job without a data set. It leaves out
+	// the workspaces of kernels, which are freed at once. WideDoubt also leaves out what nearly follows a formula.
+	Doubt, WideDoubt int64
 	// KnowsSteps says that the job goes through a data set, and its steps at this size are surely among the scenarios.
 	// They are not if steps were added, or if recordings of other batch sizes differ in their roles. A step of a single
 	// row or column makes fewer copies than the recorded ones, which matters unless it ends the run.
@@ -64,7 +67,7 @@ func (f *Family) GuessesAt(seqLen, batch int) (g Guesses) {
 		return f.sides.guessesAt(c)
 	}
 	if !f.epochs.covers(c) {
-		return g
+		return f.findDoubts(c)
 	}
 	runs, err := f.epochs.planRuns(c) // a size without a plan gets no prediction
 	g.KnowsSteps = err == nil && f.epochs.areSure(runs, c)
@@ -127,7 +130,7 @@ func (f *Family) SizesWithUnseenEndings() (sizes [][2]int) {
 func (e *epochs) findLargestGuess(c cell) (largest int64) {
 	for _, p := range e.pieces {
 		for i := range p.sizes {
-			if r := p.sizes[i].irregular; r != nil && r.strided == nil && slices.Max(r.sizes) > largest {
+			if r := p.sizes[i].irregular; r.isGuessed() && slices.Max(r.sizes) > largest {
 				guesses := r.guessAt(c, 0)
 				if slices.Min(guesses[:]) < slices.Max(guesses[:]) {
 					largest = max(largest, slices.Max(guesses[:]))

@@ -46,7 +46,8 @@ type Family struct {
 	// outliers are lengths and batch sizes; see WithOutliers. They are not stored.
 	outliers [][2]int
 	// noise is what WithNoise was given. It is not stored either.
-	noise int64
+	noise     int64
+	foresight Foresight
 }
 
 // TieRules returns the rules that the family's recordings follow.

@@ -41,6 +41,8 @@ type familyDoc struct {
 	Ties    TieRules   `json:"tie_rules,omitempty"`
 	Epochs  *epochsDoc `json:"epochs,omitempty"`
 	Jumps   *sidesDoc  `json:"jumps,omitempty"`
+	// Foresight is unknown to releases up to 0.13.0, which keep their allowances.
+	Foresight Foresight `json:"foresight,omitzero"`
 }
 
 // pieceDoc is one piece. Steps are packed: for each one a varint of kind and
@@ -83,6 +85,7 @@ type sizeDoc struct {
 	// Recorded has the length, batch size and bytes of each sample of an irregular size.
 	Recorded [][3]int64 `json:"recorded,omitempty"`
 	Strided  *strided   `json:"strided,omitempty"`
+	Product  *product   `json:"product,omitempty"`
 	Source   sizeSource `json:"source,omitempty"`
 	Limit    int64      `json:"limit,omitempty"`
 	PerToken int64      `json:"per_token,omitempty"`
@@ -106,7 +109,7 @@ func (m monomial) String() string {
 func (f *Family) MarshalJSON() ([]byte, error) { return json.Marshal(f.document()) }
 
 func (f *Family) document() familyDoc {
-	doc := familyDoc{Version: familyVersion, Ties: f.ties}
+	doc := familyDoc{Version: familyVersion, Ties: f.ties, Foresight: f.foresight}
 	for _, p := range slices.Concat(f.pieces, f.variants) {
 		doc.Pieces = append(doc.Pieces, p.document())
 		if slices.ContainsFunc(p.streams, lane.Private) {
@@ -170,6 +173,7 @@ func (p *polynomial) document() sizeDoc {
 	}
 	if r := p.irregular; r != nil {
 		s.Strided = r.strided
+		s.Product = r.product
 		for i, c := range r.cells {
 			s.Recorded = append(s.Recorded, [3]int64{int64(c.seqLen), int64(c.batch), r.sizes[i]})
 		}
@@ -238,6 +242,7 @@ func (f *Family) read(doc familyDoc, room *int) error {
 	f.pieces = pieces
 	f.variants = variants
 	f.ties = doc.Ties
+	f.foresight = doc.Foresight
 	if doc.Ties&^caching.AllTieRules != 0 { // a rule of a later build
 		f.ties = caching.AllTieRules
 	}
@@ -354,13 +359,15 @@ func (s *sizeDoc) polynomial() (polynomial, error) {
 	outOfRange := func(r [3]int64) bool { return slices.Min(r[:]) < 1 || r[2] >= caching.AddressEnd }
 	badRecorded := len(s.Recorded) > maxRecordings || slices.ContainsFunc(s.Recorded, outOfRange)
 	badStrided := s.Strided != nil && !s.Strided.isValid()
+	badShape := badStrided || (s.Product != nil && !s.Product.isValid())
 	badPadding := max(s.Length, s.Tokens, s.Patch) > maxPadding || !s.Job.IsValid() || s.PerToken < 0
-	if badPadding || badRecorded || badStrided {
+	if badPadding || badRecorded || badShape {
 		return out, errors.New("a size has an invalid padding or invalid recorded values")
 	}
 	if len(s.Recorded) > 0 {
 		out.irregular = newIrregular(recorded)
 		out.irregular.strided = s.Strided
+		out.irregular.product = s.Product
 	}
 	for _, m := range append(basis(3, true), pairwise()...) {
 		text, ok := s.Terms[m.String()]

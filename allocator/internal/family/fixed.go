@@ -64,6 +64,8 @@ func findGrowing(sizes []polynomial, scalable bool) (grows []bool, degree int) {
 		switch r := size.irregular; {
 		case r == nil:
 			degree = max(degree, size.leading().l)
+		case r.product != nil:
+			degree = max(degree, len(r.product.Dimensions))
 		case r.strided != nil:
 			degree = max(degree, r.strided.Terms[0].Sides)
 		case r.followsOrder():

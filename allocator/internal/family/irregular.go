@@ -59,17 +59,31 @@ func listPaddings() []padding {
 // pairwise lists the shapes of tensors with a value for each pair of inputs in a batch, as contrastive losses have.
 func pairwise() []monomial { return []monomial{{0, 2}, {1, 2}, {2, 2}} }
 
+// padWith returns one sample for each padded cell. It reports whether the sizes depend on nothing else.
+func (s samples) padWith(pad padding) (padded samples, isFunction bool) {
+	for i, c := range s.cells {
+		at := slices.Index(padded.cells, pad.apply(c))
+		if at >= 0 && padded.sizes[at] != s.sizes[i] {
+			return samples{}, false
+		}
+		if at < 0 {
+			padded.cells = append(padded.cells, pad.apply(c))
+			padded.sizes = append(padded.sizes, s.sizes[i])
+		}
+	}
+	return padded, true
+}
+
 // fitPadded finds an exact formula in a padded input, or one that is pairwise.
 func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 	for _, pad := range listPaddings() {
-		padded, distinct, terms := samples{sizes: s.sizes}, map[cell]bool{}, monomials
-		for _, c := range s.cells {
-			padded.cells, distinct[pad.apply(c)] = append(padded.cells, pad.apply(c)), true
-		}
-		unchanged := slices.Equal(padded.cells, s.cells)
-		if unchanged && pad != (padding{}) || len(distinct) < 4 {
+		padded, isFunction := s.padWith(pad)
+		unchanged := !slices.ContainsFunc(s.cells, func(c cell) bool { return pad.apply(c) != c })
+		isTried := unchanged && pad != padding{}
+		if !isFunction || isTried || len(padded.cells) < 4 {
 			continue
 		}
+		terms := monomials
 		if pad.Tokens > 0 {
 			terms = basis(1, false)
 		} else if p, scatter := padded.fitMonomial(pairwise()); scatter < exactScatter {
@@ -80,7 +94,7 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 			continue
 		}
 		// Two samples must confirm the formula, since many paddings are tried.
-		if p, quality := padded.fitFormula(terms); quality == fitExact && len(p.terms)+2 <= len(distinct) {
+		if p, quality := padded.fitFormula(terms); quality == fitExact && len(p.terms)+2 <= len(padded.cells) {
 			p.padding = pad
 			return p, true
 		}
@@ -116,7 +130,7 @@ func (s samples) fitLimited(monomials []monomial) (polynomial, bool) {
 // follow reports whether a formula gives every sample.
 func (s samples) follow(p *polynomial) bool {
 	for i, c := range s.cells {
-		if size, _ := p.at(c); size != s.sizes[i] {
+		if p.exactlyAt(c) != s.sizes[i] {
 			return false
 		}
 	}
@@ -128,10 +142,34 @@ type irregular struct {
 	samples
 	// strided, if set, gives the other sizes. Builds that do not know it guess them from the samples.
 	strided *strided
+	// product, if set, does the same. At most one of the two is set.
+	product *product
 	// order is the power of length and batch size with which the sizes rise most steadily.
 	order monomial
 	// scatter is the largest factor by which a size differs from the line between its two neighbours in that order.
 	scatter float64
+	// largestFall is the most by which a size exceeds one that comes no earlier in that order.
+	largestFall int64
+}
+
+// isGuessed reports whether there are recorded sizes, and no shape that gives the others.
+func (r *irregular) isGuessed() bool { return r != nil && r.strided == nil && r.product == nil }
+
+// exactlyAt returns a size that is not guessed, or 0 if the tensor would be empty.
+func (p *polynomial) exactlyAt(c cell) int64 {
+	if r := p.irregular; r != nil && !r.isGuessed() {
+		return r.shapeAt(c)
+	}
+	size, _ := p.at(c)
+	return size
+}
+
+// shapeAt returns a size that is not guessed.
+func (r *irregular) shapeAt(c cell) int64 {
+	if r.product != nil {
+		return r.product.at(c)
+	}
+	return r.strided.at(c)
 }
 
 func newIrregular(s samples) *irregular {
@@ -143,6 +181,7 @@ func newIrregular(s samples) *irregular {
 			for j, b := range s.cells {
 				if s.sizes[i] > s.sizes[j] && m.value(a) <= m.value(b) {
 					fall += float64(s.sizes[i] - s.sizes[j])
+					r.largestFall = max(r.largestFall, s.sizes[i]-s.sizes[j])
 				}
 				if m.value(a) == m.value(b) {
 					r.scatter = max(r.scatter, float64(s.sizes[i])/float64(s.sizes[j]))
@@ -231,8 +270,8 @@ func (r *irregular) guessAt(c cell, estimate int64) [3]int64 {
 			recorded = max(recorded, r.sizes[i])
 		}
 	}
-	if recorded == 0 && r.strided != nil {
-		size := r.strided.at(c)
+	if recorded == 0 && !r.isGuessed() {
+		size := r.shapeAt(c)
 		return [3]int64{size, size, size}
 	}
 	low, high, line := r.interpolate(r.order, c)
@@ -254,4 +293,19 @@ func (r *irregular) guessAt(c cell, estimate int64) [3]int64 {
 		largest = low * math.Pow(at/below, r.findPowerBelow(below, low))
 	}
 	return [3]int64{limit(low * at / below), limit(largest), limit(high * at / above)}
+}
+
+// findDoubt returns by how much the guesses of a size differ. Above the recordings, it may not have grown at all. If
+// it goes up and down, two neighbours that agree say little.
+func (r *irregular) findDoubt(c cell, estimate int64) int64 {
+	if slices.Contains(r.cells, c) {
+		return 0
+	}
+	guesses := r.guessAt(c, estimate)
+	least := min(slices.Min(guesses[:]), slices.Max(r.sizes))
+	doubt := slices.Max(guesses[:]) - least
+	if r.followsOrder() {
+		return doubt
+	}
+	return max(doubt, r.largestFall)
 }

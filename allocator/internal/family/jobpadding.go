@@ -2,7 +2,6 @@ package family
 
 import (
 	"math/big"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
@@ -25,16 +24,9 @@ func (s samples) fitWithPadding(job jumps.Padding) (polynomial, bool) {
 
 // fitWhollyPadded finds a formula that depends only on the padded input.
 func (s samples) fitWhollyPadded(pad padding) (polynomial, bool) {
-	var padded samples
-	for i, c := range s.cells {
-		at := slices.Index(padded.cells, pad.apply(c))
-		if at >= 0 && padded.sizes[at] != s.sizes[i] {
-			return polynomial{}, false
-		}
-		if at < 0 {
-			padded.cells = append(padded.cells, pad.apply(c))
-			padded.sizes = append(padded.sizes, s.sizes[i])
-		}
+	padded, isFunction := s.padWith(pad)
+	if !isFunction {
+		return polynomial{}, false
 	}
 	p, quality := padded.fitFormula(basis(3, true))
 	p.padding = pad

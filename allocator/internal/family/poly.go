@@ -159,9 +159,6 @@ func solve(monomials []monomial, cells []cell, y []*big.Rat) []term {
 func mayFit(monomials []monomial, cells []cell, y []*big.Rat) bool {
 	const prime = 1<<31 - 1
 	width := len(monomials) + 1
-	if len(cells) < width {
-		return true
-	}
 	rows, numbers := make([][]int64, len(cells)), make([]int64, width*len(cells))
 	for i, c := range cells {
 		if !y[i].Num().IsInt64() || !y[i].Denom().IsInt64() {
@@ -182,8 +179,11 @@ func mayFit(monomials []monomial, cells []cell, y []*big.Rat) bool {
 	}
 	for col := range width {
 		at := slices.IndexFunc(rows, func(row []int64) bool { return row[col] != 0 })
-		if at < 0 { // y depends on the monomials, or they depend on each other, which solve refuses
-			return col == width-1
+		if at < 0 && col == width-1 {
+			return true
+		}
+		if at < 0 { // the cells do not tell this monomial from those before it
+			continue
 		}
 		pivot := rows[at]
 		rows[at], rows = rows[0], rows[1:]

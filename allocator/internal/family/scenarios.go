@@ -129,20 +129,28 @@ func (f *Family) AtWorst(seqLen, batch, chunk int, o SweepOptions) (*Program, er
 // FindWorst returns the scenario with the highest boundary, and that boundary.
 // Quotas are sampled where an exact sweep is slow: a second for each scenario of a deep network.
 func (f *Family) FindWorst(seqLen, batch, chunk int, o SweepOptions) (worst *Program, boundary int64, err error) {
-	o.OneLayout, o.BoundaryOnly = true, true
-	o.SkipSafe = true
 	for program, err := range f.DistinctScenarios(seqLen, batch, chunk) {
 		if err != nil {
 			return nil, 0, err
 		}
-		result, err := program.Search(o, Budget{Ops: 1 << 20, Replays: 12})
+		found, err := searchBoundary(program, o)
 		if err != nil {
 			return nil, 0, err
 		}
-		if worst == nil || result.Boundary > boundary {
-			worst, boundary = program, result.Boundary
+		if worst == nil || found > boundary {
+			worst = program
+			boundary = found
 		}
 		o.Floor = max(o.Floor, boundary-caching.RoundLarge) // the others matter only if they fail above it
 	}
 	return caching.Unshared(worst), boundary, nil
+}
+
+// searchBoundary returns a program's boundary under one layout, from a sample of the caps if there are many.
+func searchBoundary(program *Program, o SweepOptions) (int64, error) {
+	o.OneLayout = true
+	o.BoundaryOnly = true
+	o.SkipSafe = true
+	result, err := program.Search(o, Budget{Ops: 1 << 20, Replays: 12})
+	return result.Boundary, err
 }

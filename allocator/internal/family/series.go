@@ -29,6 +29,7 @@ type Series struct {
 	batch, chunk int
 	passes       PassCache
 	sizes        map[cell][]int64
+	scenarios    map[cell]scenario
 	others       map[*Family]*Series
 	saved        map[seriesStyle]*savedState
 	savedBytes   int
@@ -76,7 +77,7 @@ type SeriesResult struct {
 // Series is the replay of inputs of any lengths at one batch and chunk size.
 func (f *Family) Series(batch, chunk int) *Series {
 	return &Series{family: f, batch: batch, chunk: chunk, sizes: map[cell][]int64{}, others: map[*Family]*Series{},
-		saved: map[seriesStyle]*savedState{}, passed: map[seriesRun]seriesOutcome{}}
+		scenarios: map[cell]scenario{}, saved: map[seriesStyle]*savedState{}, passed: map[seriesRun]seriesOutcome{}}
 }
 
 // Replay works through the lengths in their order. It fails with ErrOutOfDomain,
@@ -197,6 +198,7 @@ func (o *SeriesOptions) raiseLimit(refused ReplayResult) bool {
 type passKey struct {
 	chunks, batch int
 	outline       string // in their place, for a generated family
+	variant       *piece
 	first         bool
 	whole         bool // a whole run, and no part of a series
 }
@@ -225,6 +227,9 @@ func (c *PassCache) load(key passKey, build func() (*pass, error)) (*pass, error
 func (s *Series) pass(c cell, first bool) (*pass, []int64, error) {
 	if s.family.generate != nil {
 		return s.generatePass(c, first)
+	}
+	if s.family.sides.covers(c) || len(s.family.listOwned(c)) > 0 {
+		return s.variantPass(c, first)
 	}
 	of, err := s.family.piece(c)
 	if err != nil {

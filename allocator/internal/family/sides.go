@@ -106,7 +106,7 @@ func (s *sides) rank(c cell) (ranked []int) {
 		ranked = append(ranked, side)
 		for program, err := range s.scenariosOf(side, c) {
 			if err == nil {
-				peaks[side] = caching.InspectPeak(program, func(int) bool { return true }).Bytes
+				peaks[side] = findPeakBytes(program)
 			}
 			break
 		}
@@ -125,19 +125,29 @@ func (s *sides) scenariosOf(side int, c cell) iter.Seq2[*Program, error] {
 	if !s.reaches(side, c) {
 		return s.bound(side, c)
 	}
+	return s.models[side].sharedScenarios(s.standIn(side, c).seqLen, c.batch, 0)
+}
+
+// standIn returns the cell that the model of a side is asked about. If that model does not know the job's padding, a
+// cell gets what the end of its step needs.
+func (s *sides) standIn(side int, c cell) cell {
 	model := s.models[side]
+	domain, err := model.Domain(c.seqLen, c.batch, 0)
 	wasRecorded := slices.Contains(s.Sides[side], c.size())
-	if !wasRecorded && !model.hasFormulaWith(s.Padding) { // it gets what the end of its step needs
-		domain, _ := model.Domain(c.seqLen, c.batch, 0)
+	if err == nil && !wasRecorded && !model.hasFormulaWith(s.Padding) {
 		c.seqLen = min(s.Padding.EndOfStep(c.seqLen), domain.SeqLenTo)
 	}
-	return model.sharedScenarios(c.seqLen, c.batch, 0)
+	return c
 }
 
 // hasFormulaWith reports whether the model of a side knows which tensors a padding applies to. It cannot if the side
 // has too few recordings, or has them only at the ends of steps.
 func (f *Family) hasFormulaWith(job jumps.Padding) bool {
-	isPadded := func(size polynomial) bool { return size.padding.Job == job }
+	isPadded := func(size polynomial) bool {
+		r := size.irregular
+		isProduct := r != nil && r.product != nil
+		return size.padding.Job == job || (isProduct && r.product.stepsWith(job))
+	}
 	return slices.ContainsFunc(f.listRecordedPieces(), func(p *piece) bool {
 		return slices.ContainsFunc(p.sizes, isPadded)
 	})
@@ -193,10 +203,14 @@ func (s *sides) scaleUp(program *Program, factor float64) *Program {
 	run.steps, run.sizes = caching.ShapeOf(program)
 	for i, grows := range s.fixed.listGrowing(run.sizes) {
 		if grows {
-			run.sizes[i] = int64(min(math.Ceil(float64(run.sizes[i])*factor), caching.AddressEnd))
+			run.sizes[i] = scaleSize(run.sizes[i], factor)
 		}
 	}
 	return run.rebuild()
+}
+
+func scaleSize(size int64, factor float64) int64 {
+	return int64(min(math.Ceil(float64(size)*factor), caching.AddressEnd))
 }
 
 // guessesAt returns the guesses of all sides that a cell may be on.
@@ -204,11 +218,13 @@ func (s *sides) guessesAt(c cell) Guesses {
 	first, last := s.SidesAt(c.size())
 	all := Guesses{KnowsSteps: true}
 	for side := first; side <= last; side++ {
-		g := s.models[side].GuessesAt(c.seqLen, c.batch)
+		g := s.models[side].GuessesAt(s.standIn(side, c).seqLen, c.batch)
 		all = Guesses{
 			Ending:        all.Ending || g.Ending,
 			Round:         all.Round || g.Round,
 			LargestTensor: max(all.LargestTensor, g.LargestTensor),
+			Doubt:         max(all.Doubt, g.Doubt),
+			WideDoubt:     max(all.WideDoubt, g.WideDoubt),
 			KnowsSteps:    all.KnowsSteps && g.KnowsSteps,
 			Scaled:        all.Scaled || !s.reaches(side, c),
 		}

@@ -11,7 +11,8 @@ import (
 
 // WithJumps takes the result of WithRecordings, and the same recordings. If the job's memory jumps between them, it
 // returns a family with a model for each side, and with exact sizes for a padded length. A size that may be on several
-// sides gets the scenarios of them all. Otherwise it returns f. The only error is ErrStopped; stop may be nil.
+// sides gets the scenarios of them all. Either way it finds the Foresight. The only error is ErrStopped; stop may be
+// nil.
 func (f *Family) WithJumps(recordings []Recording, stop func() bool) (*Family, error) {
 	out, err := f.withJumps(recordings, stop)
 	switch {
@@ -51,28 +52,38 @@ func (f *Family) withJumps(recordings []Recording, stop func() bool) (*Family, e
 		comparison.peaks[i].Noise = f.noise
 	}
 	out := *f
-	out.sides = comparison.findJumps(hasLoop(runs))
-	if out.sides == nil {
-		return f, nil
-	}
-	out.sides.fixed = findFixedTensors(runs)
-	steps := out.countSteps()
-	for _, sizes := range out.sides.Sides {
-		model, err := out.fitSide(sizes, comparison, stop)
-		if err != nil {
+	rough := findRoughSlack(runs)
+	out.sides = comparison.findJumps(f, hasLoop(runs), rough)
+	if out.sides != nil {
+		if err := out.fitSides(runs, comparison, stop); err != nil {
 			return nil, err
 		}
-		steps += model.countSteps()
-		out.sides.models = append(out.sides.models, model)
 	}
-	if steps > maxVariantSteps {
-		return nil, caching.ErrTooMuchWork
-	}
+	out.foresight = out.findForesight(runs, rough, stop)
 	return &out, nil
 }
 
+// fitSides gives each side its model.
+func (f *Family) fitSides(runs []specimen, c *comparison, stop func() bool) error {
+	f.sides.fixed = findFixedTensors(runs)
+	steps := f.countSteps()
+	for _, sizes := range f.sides.Sides {
+		model, err := f.fitSide(sizes, c, stop)
+		if err != nil {
+			return err
+		}
+		steps += model.countSteps()
+		f.sides.models = append(f.sides.models, model)
+	}
+	if steps > maxVariantSteps {
+		return caching.ErrTooMuchWork
+	}
+	return nil
+}
+
 // findJumps returns sides without models, or nil if the job has no jumps. It tries the simplest explanation first.
-func (c *comparison) findJumps(hasLoop bool) *sides {
+// whole is the model of all runs together.
+func (c *comparison) findJumps(whole *Family, hasLoop bool, rough slack) *sides {
 	sizes := c.listSizes()
 	hasOneLength := !slices.ContainsFunc(sizes, func(s jumps.Size) bool { return s.SeqLen != sizes[0].SeqLen })
 	if hasOneLength || jumps.IsSmooth(c.peaks, jumps.Padding{}) {
@@ -80,7 +91,7 @@ func (c *comparison) findJumps(hasLoop bool) *sides {
 	}
 	c.padding = c.findPadding()
 	found := &sides{Map: jumps.Map{Sides: [][]jumps.Size{sizes}, Padding: c.padding}}
-	if !jumps.IsSmooth(c.peaks, c.padding) && !c.explains(sizes, 1) {
+	if !jumps.IsSmooth(c.peaks, c.padding) && !c.explains(sizes, 1) && !whole.leavesNoJump(c.peaks, halfOfJump) {
 		switch steps, areHigh := jumps.FindSteps(c.peaks); {
 		case areHigh:
 			found.Padding = steps
@@ -89,6 +100,9 @@ func (c *comparison) findJumps(hasLoop bool) *sides {
 			job := jumps.Job{Runs: c.peaks, Padding: c.padding, Unexplained: c.findUnexplained, HasLoop: hasLoop}
 			found.Sides = jumps.Split(job)
 		}
+	}
+	if found.Count() > 1 {
+		found.Sides = whole.simplifySides(found.Sides, c.peaks, rough)
 	}
 	if found.Count() == 0 && found.Padding.IsZero() {
 		return nil
@@ -118,6 +132,9 @@ func (f *Family) fitSide(sizes []jumps.Size, c *comparison, stop func() bool) (*
 		return model, err
 	}
 	model.variants, err = fitVariants(runs, cells, c.padding, stop)
+	for _, v := range model.variants {
+		v.borrowFormulas(f.variants)
+	}
 	whole := f.sides.domain()
 	if showsGrowth(box, whole, f.sides.Padding) && !hasLoop(runs) && c.explains(sizes, 0.5) {
 		whole.recorded = cells
@@ -125,6 +142,27 @@ func (f *Family) fitSide(sizes []jumps.Size, c *comparison, stop func() bool) (*
 	}
 	setDomains(model.variants, box)
 	return model, err
+}
+
+// borrowFormulas replaces the guesses of a side's variant by what the recordings of all sides have shown.
+func (p *piece) borrowFormulas(ofWholeJob []*piece) {
+	at := slices.IndexFunc(ofWholeJob, func(v *piece) bool {
+		return v.scalable == 0 && slices.Contains(v.own, p.base) && slices.Equal(v.steps, p.steps)
+	})
+	if at < 0 {
+		return
+	}
+	whole := ofWholeJob[at]
+	for k, s := range p.steps {
+		if s.Kind != caching.OpAlloc {
+			continue
+		}
+		size := &p.sizes[p.sizeOf[k]]
+		lent := &whole.sizes[whole.sizeOf[k]]
+		if size.irregular.isGuessed() && !lent.irregular.isGuessed() && p.keepOwn(size.irregular.samples).follow(lent) {
+			*size = *lent
+		}
+	}
 }
 
 // showsGrowth reports whether a side has enough lengths, and whether it varies in all that the job's recordings do.

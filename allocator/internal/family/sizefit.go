@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/big"
 	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // fitQuality says how well a formula describes an allocation's recorded sizes.
@@ -55,7 +57,8 @@ func (p *polynomial) leading() (top monomial) {
 func (s samples) values(perRow bool) []*big.Rat {
 	out := make([]*big.Rat, len(s.sizes))
 	for i, c := range s.cells {
-		if out[i] = big.NewRat(s.sizes[i], 1); perRow {
+		out[i] = new(big.Rat).SetInt64(s.sizes[i])
+		if perRow {
 			out[i].Mul(out[i], big.NewRat(int64(c.chunk), int64(c.lastRows())))
 		}
 	}
@@ -79,7 +82,10 @@ func (s samples) fitFormula(monomials []monomial) (polynomial, fitQuality) {
 	if scatter < exactScatter {
 		return single, fitExact
 	}
-	for terms := 2; terms <= min(len(s.cells), 4); terms++ {
+	mayBeSum := slices.ContainsFunc(s.rowModes(), func(perRow bool) bool {
+		return mayFit(monomials, s.cells, s.values(perRow))
+	})
+	for terms := 2; mayBeSum && terms <= min(len(s.cells), 4); terms++ {
 		if p, ok := s.fitTerms(monomials, terms, single.leading(), scatter <= closeEnough); ok {
 			return p, fitExact
 		}
@@ -98,11 +104,12 @@ func (s samples) fitFormula(monomials []monomial) (polynomial, fitQuality) {
 func (s samples) fitMonomial(monomials []monomial) (best polynomial, scatter float64) {
 	scatter = math.Inf(1)
 	for _, perRow := range s.rowModes() {
-		y, ratios := s.values(perRow), make([]float64, len(s.cells))
+		y := s.values(perRow)
+		sizes := lists.Map(y, approximate)
+		ratios := make([]float64, len(s.cells))
 		for _, m := range monomials {
 			for i, c := range s.cells {
-				size, _ := y[i].Float64()
-				ratios[i] = size / m.value(c)
+				ratios[i] = sizes[i] / m.value(c)
 			}
 			top := slices.Index(ratios, slices.Max(ratios))
 			if spread := ratios[top] / slices.Min(ratios); spread < scatter || spread == scatter && perRow == best.perRow {
@@ -112,6 +119,15 @@ func (s samples) fitMonomial(monomials []monomial) (best polynomial, scatter flo
 		}
 	}
 	return best, scatter
+}
+
+// approximate returns the nearest float. Most sizes are whole, which is far quicker.
+func approximate(size *big.Rat) float64 {
+	if size.IsInt() && size.Num().IsInt64() {
+		return float64(size.Num().Int64())
+	}
+	nearest, _ := size.Float64()
+	return nearest
 }
 
 // fitTerms finds a growing polynomial of n terms through all samples. Any n terms

@@ -79,7 +79,7 @@ func (f *epochsFitter) fitPiece(index int, pad jumps.Padding) error {
 		return nil
 	}
 	e := &estimator{piece: p, template: own[0].specimen, monomials: monomials}
-	if err := e.fitVariant(runs, pad); err != nil {
+	if err := e.fitVariant(runs, newKnownShapes(pad)); err != nil {
 		return err
 	}
 	for i := range p.sizes {
@@ -88,7 +88,7 @@ func (f *epochsFitter) fitPiece(index int, pad jumps.Padding) error {
 			*size = e.fits[i].scaleLast(findLinear(monomials))
 			size.irregular = newIrregular(e.fits[i].samples)
 		}
-		if r := p.sizes[i].irregular; r != nil && r.strided == nil {
+		if p.sizes[i].irregular.isGuessed() {
 			p.sizes[i] = e.refit(i, examples, index)
 		}
 	}
@@ -99,12 +99,6 @@ func (f *epochsFitter) fitPiece(index int, pad jumps.Padding) error {
 // What comes after a step counts as its part, and follows the size of the run or of the next step. And an
 // allocation may have been matched wrongly with those of other pieces, so that only the piece's own steps tell.
 func (e *estimator) refit(formula int, examples []recordedStep, piece int) polynomial {
-	if limited, ok := e.fits[formula].fitLimited(e.monomials); ok {
-		return limited
-	}
-	if buffer, ok := e.fits[formula].fitKernelBuffer(); ok {
-		return buffer
-	}
 	for _, onlyOwn := range []bool{false, true} {
 		for source := range sizeSources {
 			var s samples

@@ -64,8 +64,9 @@ func (s *strided) isValid() bool {
 	})
 }
 
-// fitStrided returns a formula for each size that is made of feature maps, and nil for the others.
-func fitStrided(fits []sizeFit) []*strided {
+// fitStrided returns a formula for each size that is made of feature maps, and nil for the others. known are
+// those of the job's other tensors.
+func fitStrided(fits []sizeFit, known []featureMap) []*strided {
 	found, options := make([]*strided, len(fits)), make([][]shapeRange, len(fits))
 	var tensors []int
 	for i, f := range fits {
@@ -75,7 +76,7 @@ func fitStrided(fits []sizeFit) []*strided {
 	}
 	// Short strides go first, since a few samples settle them.
 	slices.SortStableFunc(tensors, func(a, b int) int { return options[a][0].Stride - options[b][0].Stride })
-	var shapes []featureMap
+	shapes := slices.Clone(known)
 	for _, i := range tensors {
 		m := chooseShape(options[i], shapes)
 		if found[i] = fits[i].scaleShape(m); len(shapes) < mostShapes && !slices.Contains(shapes, m) {

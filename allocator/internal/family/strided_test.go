@@ -99,7 +99,7 @@ func TestFewRunsNeverGiveTooSmallAFeatureMap(t *testing.T) {
 					fits[i].cells, fits[i].sizes = append(fits[i].cells, cell{side, 4, 0}), append(fits[i].sizes, sizes[1+2*i])
 				}
 			}
-			for i, shape := range fitStrided(fits) {
+			for i, shape := range fitStrided(fits, nil) {
 				if shape == nil && fits[i].countPerInput() >= fewestSides {
 					t.Fatalf("%s, run at %v: layer %d has no shape", name, sides, i)
 				}
@@ -118,7 +118,7 @@ func TestSizesWithoutAPatternGetNoStride(t *testing.T) {
 	for i, side := range []int{128, 131, 166, 192, 229, 256, 300, 320} {
 		s.cells, s.sizes = append(s.cells, cell{side, 4, 0}), append(s.sizes, int64(4096*side+1<<16*(i*i%5)))
 	}
-	if found := fitStrided([]sizeFit{{samples: s, quality: fitGuessed}})[0]; found != nil {
+	if found := fitStrided([]sizeFit{{samples: s, quality: fitGuessed}}, nil)[0]; found != nil {
 		t.Errorf("found %+v", found)
 	}
 	if _, err := (&sizeDoc{Strided: &strided{Terms: []stridedTerm{{featureMap{Sides: 2}, 4}}}}).polynomial(); err == nil {

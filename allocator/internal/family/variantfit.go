@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
 )
 
@@ -89,19 +90,12 @@ func fitVariants(runs []specimen, cells []cell, pad jumps.Padding, stop func() b
 	for i := range runs {
 		sortFrees(runs[i].steps)
 	}
-	owner := make([]*piece, len(runs))
-	for i, template := range slices.Backward(runs) {
-		if owner[i] != nil {
-			continue
-		}
+	estimators, owner := listEstimators(runs, monomials)
+	known := newKnownShapes(pad)
+	byRecordings := func(a, b *estimator) int { return len(b.own) - len(a.own) }
+	for _, e := range slices.SortedStableFunc(slices.Values(estimators), byRecordings) {
 		if stop != nil && stop() {
 			return nil, caching.ErrStopped
-		}
-		e := &estimator{piece: &piece{base: template.cell, steps: template.steps, streams: template.streams, places: template.places}, template: template, monomials: monomials}
-		for j, r := range runs[:i+1] {
-			if slices.Equal(r.steps, template.steps) && slices.EqualFunc(r.streams, template.streams, equallyPrivate) {
-				owner[j], e.own = e.piece, append(e.own, r.cell)
-			}
 		}
 		var nearby []specimen
 		for j, r := range runs {
@@ -109,12 +103,31 @@ func fitVariants(runs []specimen, cells []cell, pad jumps.Padding, stop func() b
 				nearby = append(nearby, r)
 			}
 		}
-		if err := e.fitVariant(nearby, pad); err != nil {
+		if err := e.fitVariant(nearby, known); err != nil {
 			return nil, err
 		}
-		variants = append(variants, e.piece)
+		e.overlays = nil // they are large
 	}
-	return variants, nil
+	return lists.Map(estimators, func(e *estimator) *piece { return e.piece }), nil
+}
+
+// listEstimators returns one for each sequence of steps among some runs, and the piece that each run belongs to.
+func listEstimators(runs []specimen, monomials []monomial) (estimators []*estimator, owner []*piece) {
+	owner = make([]*piece, len(runs))
+	for i, template := range slices.Backward(runs) {
+		if owner[i] != nil {
+			continue
+		}
+		p := &piece{base: template.cell, steps: template.steps, streams: template.streams, places: template.places}
+		for j, r := range runs[:i+1] {
+			if slices.Equal(r.steps, template.steps) && slices.EqualFunc(r.streams, template.streams, equallyPrivate) {
+				owner[j] = p
+				p.own = append(p.own, r.cell)
+			}
+		}
+		estimators = append(estimators, &estimator{piece: p, template: template, monomials: monomials})
+	}
+	return estimators, owner
 }
 
 // hasLoop reports whether the number of operations follows the input, as in a loop over tokens. The runs are sorted by
@@ -122,7 +135,18 @@ func fitVariants(runs []specimen, cells []cell, pad jumps.Padding, stop func() b
 func hasLoop(runs []specimen) bool {
 	first := &runs[0]
 	last := &runs[len(runs)-1]
-	return first.chunk > 0 || 2*len(last.steps) > 3*len(first.steps) || addsSteps(first, last)
+	hasMoreSteps := 2*len(last.steps) > 3*len(first.steps) || addsSteps(first, last)
+	return first.chunk > 0 || (hasMoreSteps && !keepsItsSteps(runs))
+}
+
+// keepsItsSteps reports whether the largest run takes as many steps as one of half its length, and about as many as one
+// of its smallest batch size. If smaller runs take fewer, the job has switched to another algorithm, and has no loop.
+func keepsItsSteps(runs []specimen) bool {
+	last := runs[len(runs)-1]
+	smallest := slices.MinFunc(runs, func(a, b specimen) int { return a.batch - b.batch }).batch
+	isShorter := func(r specimen) bool { return 2*r.seqLen <= last.seqLen && len(r.steps) == len(last.steps) }
+	isSmaller := func(r specimen) bool { return r.batch == smallest && 21*len(r.steps) >= 20*len(last.steps) }
+	return slices.ContainsFunc(runs, isShorter) && slices.ContainsFunc(runs, isSmaller)
 }
 
 // addsSteps reports whether the larger run has further steps with sizes of their own, as in decoding with a growing cache.
@@ -148,35 +172,82 @@ func areFreesToSwap(first, second step) bool {
 }
 
 // fitVariant gives each allocation an exact formula if there is one. Otherwise it keeps the recorded sizes.
-func (e *estimator) fitVariant(runs []specimen, pad jumps.Padding) error {
+func (e *estimator) fitVariant(runs []specimen, known *knownShapes) error {
 	if err := e.fitRuns(runs); err != nil {
 		return err
 	}
-	shapes := fitStrided(e.fits)
-	for i, f := range e.fits {
-		// Of formulas that fit equally well, fitFormula takes the steepest, which is too low for smaller inputs.
-		top, oneLength := e.sizes[i].leading(), !slices.ContainsFunc(f.cells, func(c cell) bool { return c.seqLen != f.cells[0].seqLen })
-		ambiguous := top.degree() > 0 && slices.Min(f.sizes) == slices.Max(f.sizes) || top.l > 0 && oneLength
-		if f.quality == fitExact && !ambiguous {
-			continue
+	var open []int
+	for i := range e.fits {
+		f := &e.fits[i]
+		if f.quality == fitExact && e.mayFitByChance(&e.sizes[i], f.samples) {
+			f.quality = fitGuessed
+			e.sizes[i] = f.scaleLast(findLinear(e.monomials))
 		}
-		if padded, fits := f.fitWithPadding(pad); fits && f.quality != fitExact {
-			e.sizes[i] = padded
-			continue
-		}
-		if shapes[i] == nil && f.quality != fitExact {
-			if padded, ok := f.fitPadded(e.monomials); ok {
-				e.sizes[i] = padded
+		if f.quality != fitExact {
+			if formula, isKnown := known.recall(f.samples, e.keepOwn(f.samples)); isKnown {
+				e.sizes[i] = formula
 				continue
 			}
 		}
-		e.sizes[i].irregular = newIrregular(f.samples)
-		e.sizes[i].irregular.strided = shapes[i]
+		open = append(open, i)
+	}
+	shapes := fitStrided(lists.Map(open, func(i int) sizeFit { return e.fits[i] }), known.featureMaps)
+	for k, i := range open {
+		e.sizes[i] = e.fits[i].chooseFormula(e.sizes[i], shapes[k], e.monomials, known.padding)
+		if !e.sizes[i].irregular.isGuessed() {
+			known.learn(e.sizes[i], e.fits[i].samples)
+		}
 	}
 	for i, f := range e.fits {
+		if e.sizes[i].irregular.isGuessed() && f.quality != fitExact {
+			if formula, agreeing, isFound := e.fitAgreeing(f, known); isFound {
+				e.sizes[i] = formula
+				known.learn(formula, agreeing)
+			}
+		}
 		e.sizes[i].uncertain = f.role == roleWorkspace
 	}
 	return nil
+}
+
+// chooseFormula returns one that gives all samples, or else the estimate with the samples. shape may be nil.
+func (f sizeFit) chooseFormula(
+	estimate polynomial, shape *strided, monomials []monomial, job jumps.Padding,
+) polynomial {
+	// Of formulas that fit equally well, fitFormula takes the steepest, which is too low for smaller inputs.
+	top := estimate.leading()
+	mayBeConstant := top.degree() > 0 && slices.Min(f.sizes) == slices.Max(f.sizes)
+	isAmbiguous := mayBeConstant || (top.l > 0 && f.countLengths() == 1)
+	switch {
+	case f.quality == fitExact && !isAmbiguous:
+		return estimate
+	case f.quality == fitExact:
+	case shape == nil:
+		if rounded, isFound := f.fitRounded(monomials, job); isFound {
+			return rounded
+		}
+	default:
+		if padded, isFound := f.fitWithPadding(job); isFound {
+			return padded
+		}
+	}
+	estimate.irregular = newIrregular(f.samples)
+	estimate.irregular.strided = shape
+	return estimate
+}
+
+// fitRounded finds an exact formula in an input that the job or a kernel has rounded, or one that stops growing.
+func (f sizeFit) fitRounded(monomials []monomial, job jumps.Padding) (polynomial, bool) {
+	if padded, isFound := f.fitWithPadding(job); isFound {
+		return padded, true
+	}
+	if padded, isFound := f.fitPadded(monomials); isFound {
+		return padded, true
+	}
+	if limited, isFound := f.fitLimited(monomials); isFound {
+		return limited, true
+	}
+	return f.fitKernelBuffer()
 }
 
 // keepWhole makes a variant of each run, with the sizes that the run had. An allocation counts as fixed if it

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // scaledRuns is how many of the nearest recordings are scaled to a size, if the job's loops follow the input.
@@ -87,26 +88,36 @@ func (c cell) logFrom(origin cell) (length, batch float64) {
 
 // listVariantScenarios returns what a run of a cell may do, the likeliest first. runs come from listOwned.
 func listVariantScenarios(runs []owned, c cell) (scenarios []scenario) {
-	chosen, growing := keepRuns(runs, func(r owned) bool { return r.cell == c }), 0.0
-	switch {
-	case runs[0].cell == c:
-	case len(runs[0].variant.own) == len(runs) && runs[0].variant.scalable == 0: // it is the only variant
-	case runs[0].variant.scalable > 0:
-		chosen, growing = runs[:min(len(runs), scaledRuns)], estimateScalable(runs, c)
-	default:
-		chosen = findNeighbours(runs, c)
+	growing := 0.0
+	if runs[0].cell != c && runs[0].variant.scalable > 0 {
+		growing = estimateScalable(runs, c)
 	}
-	for _, r := range chosen {
-		if slices.ContainsFunc(scenarios, func(s scenario) bool { return s.piece == r.variant }) {
-			continue
-		}
-		for _, values := range r.variant.listSizes(c, growing) {
-			if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.piece == r.variant && slices.Equal(s.values, values) }) {
-				scenarios = append(scenarios, scenario{r.variant, values})
+	for _, v := range chooseVariants(runs, c) {
+		for _, values := range v.listSizes(c, growing) {
+			isSame := func(s scenario) bool { return s.piece == v && slices.Equal(s.values, values) }
+			if !slices.ContainsFunc(scenarios, isSame) {
+				scenarios = append(scenarios, scenario{v, values})
 			}
 		}
 	}
 	return scenarios
+}
+
+// chooseVariants returns those that a run of a cell may take, the likeliest first. runs come from listOwned.
+func chooseVariants(runs []owned, c cell) (variants []*piece) {
+	nearest := runs[0]
+	switch {
+	case nearest.cell == c:
+		runs = lists.Keep(runs, func(r owned) bool { return r.cell == c })
+	case nearest.variant.scalable > 0:
+		runs = runs[:min(len(runs), scaledRuns)]
+	case slices.ContainsFunc(runs, func(r owned) bool { return r.variant != nearest.variant }):
+		runs = findNeighbours(runs, c)
+	}
+	for _, r := range runs {
+		variants = lists.AddNew(variants, r.variant)
+	}
+	return variants
 }
 
 // keepRuns returns the runs that pass a test, or all runs if none does.
@@ -115,59 +126,6 @@ func keepRuns(runs []owned, test func(owned) bool) []owned {
 		return runs
 	}
 	return slices.DeleteFunc(slices.Clone(runs), func(r owned) bool { return !test(r) })
-}
-
-// findNeighbours returns the recordings whose kernels a run of this cell may choose: the next smaller and the next
-// larger one, by whichever of tokens, length and batch size separates the variants. It keeps the order of runs.
-func findNeighbours(runs []owned, c cell) []owned {
-	runs = keepRuns(runs, func(r owned) bool { return (r.batch == 1) == (c.batch == 1) }) // a batch of one needs fewer copies
-	chosen := map[cell]bool{}
-	add := func(from []owned, m monomial) {
-		var cells []cell
-		for _, r := range from {
-			cells = append(cells, r.cell)
-		}
-		below, above := m.bracket(cells, c)
-		for _, r := range cells {
-			chosen[r] = chosen[r] || m.value(r) == below || m.value(r) == above
-		}
-	}
-	tokens := monomial{1, 1}
-	for _, m := range []monomial{tokens, {1, 0}, {0, 1}} {
-		if separates(runs, m) {
-			add(runs, m)
-		}
-	}
-	if len(chosen) == 0 { // kernels also depend on whether the length is aligned
-		add(runs, tokens)
-		add(keepRuns(runs, func(r owned) bool { return (r.seqLen%8 == 0) == (c.seqLen%8 == 0) }), tokens)
-		chosen[runs[0].cell], chosen[runs[1].cell] = true, true
-	}
-	return keepRuns(runs, func(r owned) bool { return chosen[r.cell] })
-}
-
-// separates reports whether each variant has a range of m to itself.
-func separates(runs []owned, m monomial) bool {
-	type extent struct {
-		variant   *piece
-		low, high float64
-	}
-	var extents []extent
-	for _, r := range runs {
-		value := m.value(r.cell)
-		i := slices.IndexFunc(extents, func(e extent) bool { return e.variant == r.variant })
-		if i < 0 {
-			extents = append(extents, extent{r.variant, value, value})
-		} else {
-			extents[i] = extent{r.variant, min(extents[i].low, value), max(extents[i].high, value)}
-		}
-	}
-	for i, a := range extents {
-		if slices.ContainsFunc(extents[:i], func(b extent) bool { return a.low <= b.high && b.low <= a.high }) {
-			return false
-		}
-	}
-	return true
 }
 
 // listSizes returns four sets of values for a variant's sizes at a cell: one for each guess of the irregular sizes, and the
@@ -183,7 +141,7 @@ func (p *piece) listSizes(c cell, growing float64) (values [4][]int64) {
 	for i := range p.sizes {
 		formula := &p.sizes[i]
 		size := int64(0)
-		if formula.irregular == nil || formula.irregular.strided == nil { // a feature map needs no estimate, which is slow
+		if formula.irregular == nil || formula.irregular.isGuessed() { // a known shape needs no estimate, which is slow
 			if size, _ = formula.at(c); size == 0 { // the tensor would be empty here
 				size, _ = formula.at(p.base)
 			}
@@ -203,6 +161,29 @@ func (p *piece) listSizes(c cell, growing float64) (values [4][]int64) {
 		}
 	}
 	return values
+}
+
+// findDoubts returns the guesses of the variants that a cell may take.
+func (f *Family) findDoubts(c cell) (g Guesses) {
+	runs := f.listOwned(c)
+	if len(runs) == 0 {
+		return g
+	}
+	for _, v := range chooseVariants(runs, c) {
+		for i := range v.sizes {
+			size := &v.sizes[i]
+			if !size.irregular.isGuessed() || size.uncertain {
+				continue
+			}
+			estimate, _ := size.at(c) // 0 if the tensor would be empty
+			doubt := size.irregular.findDoubt(c, estimate)
+			g.Doubt = max(g.Doubt, doubt)
+			if !size.irregular.followsOrder() {
+				g.WideDoubt = max(g.WideDoubt, doubt)
+			}
+		}
+	}
+	return g
 }
 
 // estimateScalable returns the most that the scalable tensors hold at a cell. Interpolation assumes that memory grows

@@ -85,7 +85,12 @@ func (q *Query) usePrediction(p models.Prediction) Finding {
 		}
 	}
 	f.Allowances.Kind, f.UpperBound = q.Models.Judge(p, q.Request(), f.Allowances.Kind)
-	if bound := q.Models.BoundForModel(q.Size); bound.Boundary > f.Boundary {
+	bound := q.Models.BoundForModel(q.Size)
+	if doubted := q.Models.JudgeDoubts(p, q.Request(), bound); doubted > f.Allowances.Kind {
+		f.Allowances.Kind = doubted
+		f.Allowances.Fixed = q.Models.Growth().Fixed
+	}
+	if bound.Boundary > f.Boundary {
 		f.UpperBound = !bound.GoesUpAndDown
 		return f.raiseToBound(bound)
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/tolerance"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -24,7 +25,7 @@ type Bound struct {
 
 // BoundForModel returns the bound that a memory model's prediction is raised to.
 func (s *Set) BoundForModel(size facts.Size) Bound {
-	return s.findBound(size, s.modelBends(), s.BoundaryAt)
+	return s.findBound(size, s.modelBends().Bends, s.BoundaryAt)
 }
 
 // BoundForEstimate returns the bound that an estimate is raised to. An estimate explains no jump.
@@ -51,17 +52,37 @@ func (s *Set) findBends(found jumps.Map, wasSearched bool) jumps.Bends {
 	return jumps.FindBends(runs, found, wasSearched)
 }
 
-// findModelBends leaves out the lengths if check runs have found the model exact, and its peak never falls. It then
-// knows why they bend.
-func (s *Set) findModelBends() jumps.Bends {
+// modelBends are those that the memory model does not explain.
+type modelBends struct {
+	jumps.Bends
+	// needAllowance says that some are left out, although the model follows them only roughly.
+	needAllowance bool
+}
+
+// findModelBends leaves out the lengths if the model knows why they bend: check runs have found it exact, or it has
+// foreseen its recordings. Neither shows that it knows where the peak falls.
+func (s *Set) findModelBends() modelBends {
 	wasSearched := s.known.Group.ChunkSize == 0 // see allocator.Family.WithJumps
 	bends := s.findBends(s.jumps(), wasSearched)
-	isExact := !s.verdict().isInexact && !s.verdict().wasEverHigh
-	hasKeptJumps := bends.Known.Count() == s.jumps().Count()
-	if isExact && hasKeptJumps && len(bends.Falls) == 0 {
-		bends.InLength = false
+	if !bends.InLength || bends.Known.Count() != s.jumps().Count() {
+		return modelBends{Bends: bends}
 	}
-	return bends
+	alongBatches := jumps.Bends{InBatch: bends.InBatch, Known: bends.Known}
+	isExact := !s.verdict().isInexact && !s.verdict().wasEverHigh
+	foresight := s.foresight()
+	knowsFalls := len(bends.Falls) == 0 || foresight.Falls
+	switch {
+	case isExact && len(bends.Falls) == 0, foresight.Boundaries && knowsFalls:
+		return modelBends{Bends: alongBatches}
+	case foresight.Peaks && (knowsFalls || !slices.ContainsFunc(bends.Falls, s.isDeep)):
+		return modelBends{Bends: alongBatches, needAllowance: true}
+	}
+	return modelBends{Bends: bends}
+}
+
+// isDeep reports whether a fall is more than a rough model may be off by.
+func (s *Set) isDeep(fall jumps.Fall) bool {
+	return fall.Before.Peak-fall.After.Peak > (fall.Before.Peak-int64(s.growth().Fixed))/tolerance.Rough
 }
 
 // findBound gives a size what the next larger run needed. Before a fall no larger run says that, and where the runs go

@@ -80,11 +80,13 @@ type learned struct {
 	exploring func() map[*facts.Fact]bool
 	vouched   func() facts.Vouched
 	verdict   func() verdict
+	foresight func() allocator.Foresight
 	// isOutdone reports whether estimates from the swept cells have served the check runs better than the model.
 	isOutdone func() bool
 	recorded  func() []*facts.Fact
 	// These are what the memory model, and what an estimate, leaves unexplained of the recorded cells.
-	modelBends, estimateBends func() jumps.Bends
+	modelBends    func() modelBends
+	estimateBends func() jumps.Bends
 	// These raise predictions, those in the gap of a jump, and estimates, because check runs needed more.
 	modelShare, gapShare, estimateShare func() float64
 }
@@ -100,6 +102,7 @@ func Open(known *facts.Knowledge, settings Settings, tools Tools) *Set {
 		vouched:       sync.OnceValue(func() facts.Vouched { return Vouch(known, s.checks()) }),
 		exploring:     sync.OnceValue(s.findExploring),
 		verdict:       sync.OnceValue(s.findVerdict),
+		foresight:     sync.OnceValue(s.findForesight),
 		isOutdone:     sync.OnceValue(s.findIfOutdone),
 		recorded:      sync.OnceValue(s.listRecorded),
 		modelBends:    sync.OnceValue(s.findModelBends),

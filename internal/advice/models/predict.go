@@ -34,7 +34,7 @@ type Options struct {
 	Floor proto.Bytes
 	// Screen lets a Quick replay skip the less likely scenarios of a size that stays well below the floor.
 	Screen bool
-	// ForCheck leaves out the allowances for what a model of epochs only guesses. The check run is there to settle
+	// ForCheck leaves out the allowances for what a model only guesses. The check run is there to settle
 	// those guesses, and with the allowances it would find an exact model too high.
 	ForCheck bool
 	// Work, if set, is increased by what the replays of this size cost, whether or not they were cached.

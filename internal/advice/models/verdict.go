@@ -75,7 +75,9 @@ func listResults(checks []*facts.Fact) (results []checkResult) {
 }
 
 func (s *Set) findVerdict() verdict {
-	return judgeModel(lists.Map(splitRounds(s.listFairChecks()), listResults), s.known.Noise())
+	v := judgeModel(lists.Map(splitRounds(s.listFairChecks()), listResults), s.known.Noise())
+	v.isTooHigh = v.isTooHigh && !s.foresight().Boundaries
+	return v
 }
 
 func judgeModel(rounds [][]checkResult, noise proto.Bytes) (v verdict) {
@@ -134,10 +136,12 @@ func (s *Set) Judge(p Prediction, r Request, kind sizing.Kind) (_ sizing.Kind, i
 		guessed = sizing.Approximate
 	}
 	isBeyondChecks := !s.known.Summary.Domain.Contains(r.SeqLen, r.Batch)
+	// The tally expects its own margins in the caps of check runs.
+	isInexact := v.isInexact && (r.ForCheck || !s.foresight().Boundaries)
 	switch {
 	case guessed > sizing.Measured && !r.ForCheck:
 		kind = max(kind, guessed)
-	case v.isInexact || isBeyondChecks || s.IsInGap(r.Size):
+	case isInexact || isBeyondChecks || s.IsInGap(r.Size):
 		kind = sizing.Approximate
 	case v.isConfirmed && kind == sizing.Predicted && s.isSure(guesses):
 		kind = sizing.KindOfConfirmed(p.Boundary.Boundary)
@@ -145,7 +149,7 @@ func (s *Set) Judge(p Prediction, r Request, kind sizing.Kind) (_ sizing.Kind, i
 	return kind, v.isTooHigh
 }
 
-// findGuesses returns what a model of epochs leaves open at a size.
+// findGuesses returns what a model leaves open at a size.
 func (c candidate) findGuesses(size facts.Size) (allocator.Guesses, error) {
 	if c.Load == nil {
 		return allocator.Guesses{}, nil

@@ -38,7 +38,7 @@ type Allowance struct {
 // The shares come from replays of every size of a job: lengths of ESMFold needed up to 4.5 % more than their
 // neighbours, and a small GPT lost nearly half of its growing memory to fragmentation.
 func Kinds() []Allowance {
-	const sparseMeaning = "few sizes were replayed, single ones stand out, or no recorded epoch ends alike"
+	const sparseMeaning = "few sizes were replayed, single ones stand out, or tensors or an epoch's end are guessed"
 	return []Allowance{
 		Measured:  {"measured", true, false, 0, 0, "the size was run or recorded"},
 		Confirmed: {"confirmed", true, false, 0.02, 0, "test runs confirmed the model of a small job's epochs"},

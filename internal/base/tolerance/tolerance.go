@@ -7,4 +7,7 @@ const (
 	Low = 200
 	// High allows a prediction to be too high by one part in so many: 3 %.
 	High = 33
+	// Rough allows a model that gets an allowance to be off by one part in so many of the memory that grows with the
+	// input. That is half of the allowance.
+	Rough = 8
 )

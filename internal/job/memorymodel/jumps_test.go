@@ -3,6 +3,7 @@ package memorymodel
 import (
 	"encoding/json"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -203,6 +204,7 @@ func TestJobsWithoutJumpsKeepTheirModels(t *testing.T) {
 		"a workspace at some peaks":          dryRuns(t, "esm2").grid([]int{128, 256, 512, 1024}, 1, 4, 8),
 	} {
 		_, with := buildWithJumps(t, recordings)
+		with = regexp.MustCompile(`,"foresight":{.*?}`).ReplaceAll(with, nil)
 		if _, without := mustBuild(t, recordings); string(with) != string(without) {
 			t.Errorf("a job with %s gets jumps", name)
 		}

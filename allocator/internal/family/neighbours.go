@@ -1,0 +1,141 @@
+package family
+
+import (
+	"math"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/allocator/internal/caching"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/job/jumps"
+)
+
+// Which variant does a size take that has not run? Kernels are chosen by thresholds, and by whether the length is
+// aligned. The recordings mostly allow several such rules, so a size gets the variants that any of them gives it.
+
+// variantRule says that a job's variants follow each other in some order, among the multiples of a divisor and among
+// the other lengths.
+type variantRule struct {
+	divisor int
+	order   monomial
+}
+
+// listOrders returns what a threshold may be of: the length, the tokens or the batch size.
+func listOrders() []monomial { return []monomial{{1, 0}, {1, 1}, {0, 1}} }
+
+// listLike returns the runs whose length is a multiple of the divisor, or those whose length is not.
+func (r variantRule) listLike(runs []owned, isMultiple bool) []owned {
+	return lists.Keep(runs, func(run owned) bool { return (run.seqLen%r.divisor == 0) == isMultiple })
+}
+
+// listRules returns the rules that some runs allow. It tries divisors only if no order will do alone.
+func listRules(runs []owned) (rules []variantRule) {
+	try := func(divisor int) {
+		rule := variantRule{divisor: divisor}
+		multiples := rule.listLike(runs, true)
+		others := rule.listLike(runs, false)
+		for _, rule.order = range listOrders() {
+			if separates(multiples, rule.order) && separates(others, rule.order) {
+				rules = append(rules, rule)
+			}
+		}
+	}
+	try(1)
+	if len(rules) > 0 {
+		return rules
+	}
+	for _, divisor := range listSharedDivisors(runs) {
+		try(divisor)
+	}
+	return rules
+}
+
+// listSharedDivisors returns the numbers above 1 that divide the lengths of several runs, up to maxPadding.
+func listSharedDivisors(runs []owned) (divisors []int) {
+	var multiples [maxPadding + 1]int
+	for _, length := range lists.Distinct(runs, func(r owned) int { return r.seqLen }) {
+		for small := 1; small <= maxPadding && small*small <= length; small++ {
+			if length%small != 0 {
+				continue
+			}
+			multiples[small]++
+			if large := length / small; large != small && large <= maxPadding {
+				multiples[large]++
+			}
+		}
+	}
+	for divisor := 2; divisor <= maxPadding; divisor++ {
+		if multiples[divisor] > 1 {
+			divisors = append(divisors, divisor)
+		}
+	}
+	return divisors
+}
+
+// findNeighbours returns the recordings whose kernels a run of this cell may choose: the next smaller and the next
+// larger one under each rule. It keeps the order of runs.
+func findNeighbours(runs []owned, c cell) []owned {
+	runs = keepRuns(runs, func(r owned) bool { return (r.batch == 1) == (c.batch == 1) }) // it needs fewer copies
+	runs = keepRuns(runs, func(r owned) bool { return !r.variant.endsBefore(c, runs) })
+	chosen := map[cell]bool{}
+	add := func(from []owned, m monomial) (surrounds bool) {
+		cells := lists.Map(from, func(r owned) cell { return r.cell })
+		below, above := m.bracket(cells, c)
+		for _, r := range cells {
+			chosen[r] = chosen[r] || m.value(r) == below || m.value(r) == above
+		}
+		return below > 0 && above > 0
+	}
+	for _, rule := range listRules(runs) {
+		if !add(rule.listLike(runs, c.seqLen%rule.divisor == 0), rule.order) {
+			add(runs, rule.order)
+		}
+	}
+	if len(chosen) == 0 {
+		tokens := monomial{1, 1}
+		aligned := variantRule{divisor: jumps.SmallestStep}
+		add(runs, tokens)
+		add(aligned.listLike(runs, c.seqLen%aligned.divisor == 0), tokens)
+		chosen[runs[0].cell] = true
+		chosen[runs[1].cell] = true
+	}
+	return keepRuns(runs, func(r owned) bool { return chosen[r.cell] })
+}
+
+// endsBefore reports whether a variant has a large tensor that no longer run has shown, and the job has run without it
+// on the way from the variant's own recordings to a cell. Nothing then says how that tensor grows, or that it is there.
+func (p *piece) endsBefore(c cell, runs []owned) bool {
+	lastSeen := math.MaxInt
+	for i := range p.sizes {
+		if r := p.sizes[i].irregular; r.isGuessed() && slices.Max(r.sizes) > caching.SmallSize {
+			lastSeen = min(lastSeen, spanOf(r.cells).SeqLenTo)
+		}
+	}
+	return slices.ContainsFunc(runs, func(other owned) bool {
+		isBelow := func(own cell) bool { return own.size().IsAtMost(other.size()) }
+		return other.seqLen > lastSeen && other.size().IsAtMost(c.size()) && slices.ContainsFunc(p.own, isBelow)
+	})
+}
+
+// separates reports whether each variant has a range of m to itself.
+func separates(runs []owned, m monomial) bool {
+	type extent struct {
+		variant   *piece
+		low, high float64
+	}
+	var extents []extent
+	for _, r := range runs {
+		value := m.value(r.cell)
+		i := slices.IndexFunc(extents, func(e extent) bool { return e.variant == r.variant })
+		if i < 0 {
+			extents = append(extents, extent{r.variant, value, value})
+		} else {
+			extents[i] = extent{r.variant, min(extents[i].low, value), max(extents[i].high, value)}
+		}
+	}
+	for i, a := range extents {
+		if slices.ContainsFunc(extents[:i], func(b extent) bool { return a.low <= b.high && b.low <= a.high }) {
+			return false
+		}
+	}
+	return true
+}
