@@ -18,13 +18,15 @@ import (
 type zooHabit string
 
 const (
-	padsLength       zooHabit = "pads its length"
-	padsBatch        zooHabit = "pads its batch"
-	switchesByLength zooHabit = "switches by length"
-	switchesByBatch  zooHabit = "switches by batch"
-	switchesByTokens zooHabit = "switches by tokens"
-	followsDivisors  zooHabit = "follows divisors"
-	isNoisy          zooHabit = "is noisy"
+	padsLength        zooHabit = "pads its length"
+	padsBatch         zooHabit = "pads its batch"
+	switchesByLength  zooHabit = "switches by length"
+	switchesByBatch   zooHabit = "switches by batch"
+	switchesByTokens  zooHabit = "switches by tokens"
+	followsDivisors   zooHabit = "follows divisors"
+	isNoisy           zooHabit = "is noisy"
+	padsMask          zooHabit = "pads its mask"
+	differsAtShortest zooHabit = "differs at its shortest"
 )
 
 // zooHabits lists the more common ones twice.
@@ -119,7 +121,8 @@ func (z *zooJob) drawNoise(random *rand.Rand) proto.Bytes {
 
 func drawOneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
 
-// drawZooJob returns a smooth job for one seed in three. A third of the others have two habits.
+// drawZooJob gives two jobs in three a habit, and a third of those another. A fifth of the jobs that have fewer than
+// two also get one that is typical of transformers.
 func drawZooJob(seed uint64) *zooJob {
 	random := rand.New(rand.NewPCG(seed, 0))
 	unpadded := func(n int) int { return n }
@@ -129,6 +132,10 @@ func drawZooJob(seed uint64) *zooJob {
 		if random.IntN(3) == 0 {
 			z.habits = lists.AddNew(z.habits, drawOneOf(random, zooHabits...))
 		}
+	}
+	// These have a source of their own, so that the seeds of known misses keep their jobs.
+	if further := rand.New(rand.NewPCG(seed, 4)); len(z.habits) < 2 && further.IntN(5) == 0 {
+		z.habits = append(z.habits, drawOneOf(further, padsMask, differsAtShortest))
 	}
 	z.drawMatrix(random)
 	for _, habit := range z.habits {
@@ -169,6 +176,11 @@ func (z *zooJob) drawHabit(random *rand.Rand, habit zooHabit) (details string) {
 		return z.drawSwitch(random, func(s facts.Size) int { return s.SeqLen * s.Batch })
 	case followsDivisors:
 		return z.drawDivisor(random)
+	case padsMask:
+		return z.drawMask(random)
+	case differsAtShortest:
+		perToken := z.addBuffer(random, func(s facts.Size) bool { return s.SeqLen <= z.smallest().SeqLen })
+		return perToken.String() + " a token"
 	case isNoisy:
 		z.noise = proto.Bytes(20+random.IntN(41)) * proto.MiB
 		return "up to " + z.noise.InMiB()
@@ -216,6 +228,21 @@ func (z *zooJob) drawDivisor(random *rand.Rand) (details string) {
 		return fmt.Sprintf("%s a token at multiples of %d", perToken, divisor)
 	}
 	return fmt.Sprintf("%s a token except at multiples of %d", perToken, divisor)
+}
+
+// drawMask adds an attention's mask whose rows are padded to a multiple of 8, or the copy that pads them.
+func (z *zooJob) drawMask(random *rand.Rand) (details string) {
+	const alignment = 8
+	perPair := drawOneOf[proto.Bytes](random, 2<<10, 8<<10, 16<<10)
+	isCopy := random.IntN(2) == 0
+	z.buffers = append(z.buffers, func(s facts.Size) proto.Bytes {
+		row := (s.SeqLen + alignment - 1) / alignment * alignment
+		if isCopy && row == s.SeqLen {
+			return 0
+		}
+		return proto.Bytes(s.Batch*s.SeqLen*row) * perPair
+	})
+	return fmt.Sprintf("%s a pair of tokens, as a copy: %t", perPair, isCopy)
 }
 
 func (z *zooJob) addBuffer(random *rand.Rand, isHeldAt func(facts.Size) bool) (perToken proto.Bytes) {
