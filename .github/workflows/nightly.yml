@@ -17,7 +17,7 @@ jobs:
       matrix:
         include:
           - {name: tests, stages: tests}
-          - {name: others, stages: apidiff wheel systemd images properties fuzz openapi chaos race vulncheck}
+          - {name: others, stages: apidiff wheel systemd images properties models fuzz openapi chaos race vulncheck}
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:

@@ -143,14 +143,18 @@ def fetch(server: str, path: str, **query: object) -> dict[str, Any]:
         return {}
 
 
+def evaluate_formula(piece: dict[str, Any], length: int, batch: int) -> float:
+    factors = {"BL": batch * length, "BL2": batch * length**2, "BL3": batch * length**3}
+    return float(sum(term["value"] * factors.get(term["name"], 1) for term in piece["terms"]))
+
+
 def compare(server: str, job: str, size: list[int]) -> list[float]:
     """Returns the percentages of one size, in the order of the table. A missing cap counts as 0 bytes."""
     length, batch, boundary, reserved = size
     query = {"workload": job, "origin": "simulated", "seq_len": length, "batch": batch}
     quota = fetch(server, "quota", **query)
     piece = (fetch(server, "coefficients", target="cap", **query).get("coefficients") or [{"terms": []}])[0]
-    factors = {"BL": batch * length, "BL2": batch * length**2, "BL3": batch * length**3}
-    formula = sum(term["value"] * factors.get(term["name"], 1) for term in piece["terms"])
+    formula = evaluate_formula(piece, length, batch)
     cap = quota.get("allocator_cap_bytes", 0)
     margins = sum(margin["bytes"] for margin in quota.get("margins", []))
     predicted = cap - margins
