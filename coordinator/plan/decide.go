@@ -132,12 +132,12 @@ func (s source) stands(p proto.Prediction) bool {
 	return p.Program == "" || s.program != "" && unusable(p) == ""
 }
 
-// knowsBetter reports whether a cell was predicted by an earlier program, which may not have known the job's jumps.
+// knowsBetter reports whether a cell was predicted by an earlier program, which check runs may have corrected.
 // Its runs would then search for the boundary from far away.
 func (s source) knowsBetter(rec *registry.Record) bool {
 	isOfEarlierProgram := rec.Prediction.Program != "" && rec.Prediction.Program != s.program
 	hasBegun := len(rec.Runs) > 0 || len(rec.Open) > 0
-	return s.hasJumps && isOfEarlierProgram && !hasBegun
+	return isOfEarlierProgram && !hasBegun
 }
 
 // own reports whether the prediction was read off the cell's own recording, or

@@ -52,8 +52,6 @@ type source struct {
 	trace   proto.TraceRef
 	donor   *memo
 	program proto.Digest
-	// hasJumps says that the program does.
-	hasJumps bool
 }
 
 // read takes what the members show.
@@ -104,7 +102,7 @@ func (pt *point) assign(moved *pending[*memo]) {
 			next.source = source{trace: pt.donor.traits.trace, donor: pt.donor}
 			next.card = pt.donor.traits.card
 		case pt.covered:
-			next.source = source{program: f.program.Digest, hasJumps: !f.program.Jumps.IsZero()}
+			next.source = source{program: f.program.Digest}
 			next.card = f.rule.card
 		}
 		if own := m.traits.trace.Digest; own != "" && inDomain && !slices.Contains(f.program.Inputs, own) {

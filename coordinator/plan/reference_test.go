@@ -199,7 +199,7 @@ func (f *wholeFamily) assign(pt *point, record, trusted bool, on card) {
 			next.source = source{trace: pt.donor.traits.trace, donor: pt.donor}
 			next.card = pt.donor.traits.card
 		case f.covers(pt):
-			next.source = source{program: f.program.Digest, hasJumps: !f.program.Jumps.IsZero()}
+			next.source = source{program: f.program.Digest}
 			next.card = on
 		}
 		if own := m.traits.trace.Digest; own != "" && f.program.Covers(*pt.cell) && !slices.Contains(f.program.Inputs, own) {

@@ -3,6 +3,7 @@ package boundary
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
@@ -67,6 +68,11 @@ func prediction(q *Query) Finding {
 	if isRecordedSince { // under other allocator settings, which shows more than the memory model knew
 		return Finding{}
 	}
+	todays := q.ListModelDigests()
+	isModelReplaced := p.Program != "" && len(todays) > 0 && !slices.Contains(todays, p.Program)
+	if isModelReplaced { // check runs vouch only for its successor
+		return Finding{}
+	}
 	if isFromOtherSizes && !q.Models.Jumps().IsZero() { // the model that made it may not have known the jumps
 		return model(q)
 	}
@@ -80,6 +86,12 @@ func prediction(q *Query) Finding {
 	f.Allowances.Kind = kindOfReplay(p.Program != "", p.LayoutSensitive)
 	f.Peak = p.PeakReserved
 	f.PeakBasis = "predicted reserved peak"
+	mayRepeatOldModel := cell.PredictedFrom() == proto.FromProbe && cell.Recording == nil
+	if mayRepeatOldModel { // a test run that ends early shows little, and leaves the rest of the prediction as it was
+		if today := model(q); today.Boundary > f.Boundary {
+			return today
+		}
+	}
 	return f
 }
 
