@@ -94,7 +94,7 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 			continue
 		}
 		// Two samples must confirm the formula, since many paddings are tried.
-		if p, quality := padded.fitFormula(terms); quality == fitExact && len(p.terms)+2 <= len(padded.cells) {
+		if p, isFound := padded.fitConfirmed(terms, 2); isFound {
 			p.padding = pad
 			return p, true
 		}

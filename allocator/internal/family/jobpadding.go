@@ -28,9 +28,9 @@ func (s samples) fitWhollyPadded(pad padding) (polynomial, bool) {
 	if !isFunction {
 		return polynomial{}, false
 	}
-	p, quality := padded.fitFormula(basis(3, true))
+	p, isFound := padded.fitConfirmed(basis(3, true), sparePadded)
 	p.padding = pad
-	return p, quality == fitExact && len(p.terms)+sparePadded <= len(padded.cells)
+	return p, isFound
 }
 
 // fitPartlyPadded finds the formula of a buffer that holds a constant, the padded tokens and the tokens as they came.

@@ -75,6 +75,18 @@ func (s samples) rowModes() []bool {
 
 // fitFormula finds a formula that at least one sample confirms. With fitGuessed there is none.
 func (s samples) fitFormula(monomials []monomial) (polynomial, fitQuality) {
+	return s.fitFewTerms(monomials, len(s.cells))
+}
+
+// fitConfirmed finds an exact formula that has so many samples more than terms.
+func (s samples) fitConfirmed(monomials []monomial, spare int) (polynomial, bool) {
+	mostTerms := len(s.cells) - spare
+	p, quality := s.fitFewTerms(monomials, mostTerms)
+	return p, quality == fitExact && len(p.terms) <= mostTerms
+}
+
+// fitFewTerms is fitFormula with a limit on the terms of a sum. Long sums take most of the time.
+func (s samples) fitFewTerms(monomials []monomial, mostTerms int) (polynomial, fitQuality) {
 	if len(s.cells) < 2 {
 		return polynomial{}, fitGuessed
 	}
@@ -85,7 +97,7 @@ func (s samples) fitFormula(monomials []monomial) (polynomial, fitQuality) {
 	mayBeSum := slices.ContainsFunc(s.rowModes(), func(perRow bool) bool {
 		return mayFit(monomials, s.cells, s.values(perRow))
 	})
-	for terms := 2; mayBeSum && terms <= min(len(s.cells), 4); terms++ {
+	for terms := 2; mayBeSum && terms <= min(mostTerms, 4); terms++ {
 		if p, ok := s.fitTerms(monomials, terms, single.leading(), scatter <= closeEnough); ok {
 			return p, fitExact
 		}
