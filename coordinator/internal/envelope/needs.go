@@ -80,7 +80,10 @@ func compareRoom(a, b candidate) int {
 // formula. That moves the formulas, so it works in rounds. The first has the closest size of each, whatever it costs.
 func (s *survey) makeClosestExact(parts []part, shape fit.EnvelopeOptions) {
 	isInexact := func(c candidate) bool { return !c.exact }
-	left := max(len(parts), eventBudget/16/s.costOfSize())
+	left := len(parts)
+	if !s.Draft {
+		left = max(left, eventBudget/16/s.costOfSize())
+	}
 	for needed := len(parts); left > 0 && !s.stopped(); needed = 0 {
 		caps := lists.Map(parts, func(p part) Formula {
 			f, _ := s.fitCap(p, shape)

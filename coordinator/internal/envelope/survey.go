@@ -30,6 +30,8 @@ const (
 	eventsPerCap = 1 << 11
 	// firstSample is how many sizes of each box are replayed to see whether memory grows smoothly in it.
 	firstSample = 48
+	// Each round of check runs makes a draft, and jumps cut it into many boxes. Those share mostInDraft sizes.
+	fewestInDraft, mostInDraft = 8, 4 * firstSample
 	// climbs is how many rounds of neighbours are added to a sample.
 	climbs = 4
 	// estimatedSizes is the budget of a group without a memory model. Each final part without one gets as many more.
@@ -179,6 +181,11 @@ func (s *survey) isMostUsed(d proto.Domain) bool { return s.traits.MostlyBatchOn
 // and leaves the rest for the final parts.
 func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 	parts = s.sampleFirst(boxes)
+	isRough := hasOnlyRoughReplays(parts, s.ran)
+	if isRough { // more sizes would not lower their allowance
+		s.budget = min(s.budget, fullSample)
+		s.fillsSamples = false
+	}
 	sizes := 0
 	for i := range parts {
 		p, d := &parts[i], parts[i].domain
@@ -199,7 +206,7 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 		budgets /= 2
 	}
 	affordable := budgets * s.budget
-	if !s.Draft && s.Events > 0 {
+	if !s.Draft && s.Events > 0 && !isRough {
 		affordable = max(budgets*(eventBudget/s.costOfSize()), 2*s.budget)
 	}
 	if sizes > affordable {
@@ -207,6 +214,20 @@ func (s *survey) explore(boxes []proto.Domain) (parts []part) {
 	}
 	s.spend(parts, sizes)
 	return parts
+}
+
+// hasOnlyRoughReplays reports whether a memory model has predicted sizes of some parts, and each of those already has
+// the allowance of a small sample.
+func hasOnlyRoughReplays(parts []part, ran map[Size]point) bool {
+	var kinds []sizing.Kind
+	for _, p := range parts {
+		for _, pt := range p.points {
+			if _, wasRun := ran[pt.Size]; pt.replayed && !wasRun {
+				kinds = append(kinds, pt.evidence.Kind)
+			}
+		}
+	}
+	return len(kinds) > 0 && slices.Min(kinds) >= sizing.Sparse
 }
 
 // sampleFirst returns the boxes with a small sample of exact boundaries, and sets the floors from them.
@@ -225,6 +246,9 @@ func (s *survey) sampleFirst(boxes []proto.Domain) (parts []part) {
 		p, n := part{domain: d}, firstSample
 		if s.Draft || s.fillsSamples && !s.expectsSmooth(d) {
 			n = min(n, max(fewestPoints, firstEvents/s.costOfSize()))
+		}
+		if s.Draft {
+			n = min(n, max(fewestInDraft, mostInDraft/len(boxes)))
 		}
 		if s.sample(&p, n); len(p.points) > 0 {
 			_, scatter, _ := fit.EnvelopeOptions{MaxPower: 3, MeanWeight: 1}.Fit(p.bounds())

@@ -64,6 +64,23 @@ func TestHowManySizesAreReplayed(t *testing.T) {
 	}
 }
 
+func TestARoughModelGetsASmallSample(t *testing.T) {
+	rough := func(l, b int, floor proto.Bytes, screen bool) (sizing.Evidence, bool, int64) {
+		e, replayed, work := linear.replay(l, b, floor, screen)
+		e.Kind = sizing.Sparse
+		return e, replayed, work
+	}
+	formulas := fitCaps(Group{Swept: sweep([]int{100, 400}, []int{2, 16}), Find: rough, Events: 1 << 15, MaxPower: 1})
+	replays := 0
+	for _, f := range formulas {
+		replays += f.Replays
+	}
+	lowest, _, sizes := compare(t, formulas, linear)
+	if replays > 2*fullSample || lowest < 0.05 || sizes != 301*15 {
+		t.Errorf("%d replays give %d sizes a cap, at least %.3f above the boundary", replays, sizes, lowest)
+	}
+}
+
 func TestASampleHasBothEndsOfSeveralBatchSizes(t *testing.T) {
 	p := part{domain: proto.Domain{SeqLen: proto.Range{100, 900}, Batch: proto.Range{2, 14}}}
 	newSurvey(Group{Find: linear.replay, Events: 1}).sample(&p, 32)
