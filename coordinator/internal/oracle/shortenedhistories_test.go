@@ -239,3 +239,11 @@ func TestARunAtAnotherMatrixsBatchSizeShowsThatASideHasNoStep(t *testing.T) {
 		t.Errorf("length 41 at batch 4 is not trusted: %q", a.Notes)
 	}
 }
+
+func TestADenseSweepKeepsNoPredictionOfItsFirstModel(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.PadsToPower, At: 1})
+	const axes = "seq_len: 32..64 step 2, batch: [1, 2]"
+	r.SweepToy(toyfleet.Matrix{Name: "a", Axes: axes, Search: "certify: none"})
+	r.WantTrusted("after the sweep", toyfleet.Sizes{From: 34, To: 62, Step: 2, Batches: []int{1, 2}})
+}
