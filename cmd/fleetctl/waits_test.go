@@ -26,9 +26,7 @@ func TestStatusAsksOnlyForTheReportTheStandingAndQuotas(t *testing.T) {
 		report := aSweep()
 		report.Runs = proto.RunProgress{Done: 8, Left: 4, SecondsLeft: 3600}
 		w.Header().Set("Content-Type", "application/json")
-		if err := cli.WriteJSON(w, report); err != nil {
-			t.Error(err)
-		}
+		_ = cli.WriteJSON(w, report) // the command hangs up on its other quotas once one has failed
 	}))
 	defer server.Close()
 	stdout, stderr, code := fleetctl(t, "matrix", "status", "nightly-2794c5ed", "--server", server.URL)
