@@ -77,8 +77,8 @@ func (t *Table) Row(cells ...string) {
 // Flush writes the rows. Like all output of a command, it leaves errors to CheckedWriter.
 func (t *Table) Flush() { _ = t.w.Flush() }
 
-// fieldWidth is how much of a line a value beside its name may take.
-const fieldWidth = 104
+// fieldWidth is how much of a line a value may take. It leaves room for a name of twelve letters.
+const fieldWidth = TextWidth - 14
 
 // Field writes a value beside its name, in as many lines as it takes.
 func (t *Table) Field(name, text string) {
@@ -95,13 +95,13 @@ func (t *Table) Fields(name string, texts []string) {
 	}
 }
 
-// ScreenWidth is how many columns a table or a note may take.
+// ScreenWidth is how many columns a table may take.
 const ScreenWidth = 120
 
 // WriteNote writes a sentence in as many lines as it takes, what follows the
 // first one indented further.
 func WriteNote(w io.Writer, indent, text string) {
-	fmt.Fprintln(w, indent+strings.ReplaceAll(Wrap(text, ScreenWidth-len(indent)-2), "\n", "\n"+indent+"  "))
+	fmt.Fprintln(w, indent+strings.ReplaceAll(Wrap(text, TextWidth-len(indent)-2), "\n", "\n"+indent+"  "))
 }
 
 // WriteNotes writes each sentence as WriteNote does, after a label like "note: ".
@@ -125,7 +125,7 @@ func (a *App) Warn(warnings ...string) {
 
 // Wrapped is a sentence as writeNote writes it, without the end of the line.
 func Wrapped(text string) string {
-	return strings.ReplaceAll(Wrap(text, ScreenWidth-2), "\n", "\n  ")
+	return strings.ReplaceAll(Wrap(text, TextWidth-2), "\n", "\n  ")
 }
 
 // MiB shows an amount in MiB, or a dash where it is not known.

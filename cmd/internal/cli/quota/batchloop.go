@@ -18,11 +18,14 @@ const (
 	largestLoopBatch = 64
 )
 
+// loopAdvice is a sentence, and the command or the Python code that it ends with.
+type loopAdvice struct{ text, code string }
+
 // describeBatchLoop says how to run many batches in one process, which is what most people
 // want the largest batch size for. It is empty if the data cannot tell.
-func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Largest) string {
-	askAgain := "this may not fit; check with: " + q.commandFor("fleetctl quota recommend",
-		fmt.Sprintf("--seq-len 1..%d --batch %d --empty-cache", largest.At.SeqLen, largest.Value))
+func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Largest) loopAdvice {
+	flags := fmt.Sprintf("--seq-len 1..%d --batch %d --empty-cache", largest.At.SeqLen, largest.Value)
+	askAgain := loopAdvice{"this may not fit; check with:", q.commandFor("fleetctl quota recommend", flags)}
 	isSlowToTry := q.ChunkSize > 0 || largest.Value > largestLoopBatch
 	if isSlowToTry {
 		return askAgain
@@ -34,7 +37,7 @@ func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Lar
 	client, errOpen := open()
 	lengths, errLengths := quota.ParseLengths(fmt.Sprintf("1..%d", largest.At.SeqLen))
 	if errOpen != nil || errLengths != nil {
-		return ""
+		return loopAdvice{}
 	}
 	inputs, values := quotaflags.Inputs{Lengths: lengths, Loop: quota.Loop{EmptyCache: true}}, q.Values()
 	values.Set("skip_no_retry", "true")
@@ -48,11 +51,12 @@ func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Lar
 			loop, err = inputs.Ask(client, ctx, values)
 		}
 		if err != nil || loop.AllocatorCap == 0 {
-			return ""
+			return loopAdvice{}
 		}
 		if loop.Quota <= largest.Quota {
-			return fmt.Sprintf("for lengths up to %d, use batch %d and a cap of %s; after each batch: del output; torch.cuda.empty_cache()",
+			text := fmt.Sprintf("for lengths up to %d, use batch %d and a cap of %s; after each batch:",
 				largest.At.SeqLen, batch, cli.MiB(loop.AllocatorCap))
+			return loopAdvice{text, "del output; torch.cuda.empty_cache()"}
 		}
 		// Twice the excess, because the weights do not shrink with the batch.
 		batch -= 1 + int(2*int64(batch)*int64(loop.Quota-largest.Quota)/int64(loop.Quota))

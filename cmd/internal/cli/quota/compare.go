@@ -54,7 +54,8 @@ func writeComparison(w io.Writer, r api.QuotaComparison, explain bool) {
 	for i, side := range []api.Recommendation{r.A, r.B} {
 		sides.Field("AB"[i:i+1], fmt.Sprintf("%s (%s)", jobspec.DescribeJob(side), describeSource(side)))
 		if l := side.Advice.Loading; l != nil {
-			sides.Row(" ", "assumes "+l.Description+": "+l.Python)
+			sides.Field(" ", "assumes "+l.Description+":")
+			sides.Row(" ", "  "+l.Python)
 		}
 		if side.OverCard() {
 			sides.Field(" ", "does not fit "+side.DescribeCard()+"; quota recommend names remedies")

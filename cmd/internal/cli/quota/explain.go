@@ -74,11 +74,14 @@ func writeRulesOfThumb(w io.Writer, rules []quota.Rule) {
 		return
 	}
 	fmt.Fprintln(w)
-	t := cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE RESERVE", "FROM")
+	t := cli.NewTable(w, "RULE OF THUMB", "ASKS FOR", "AGAINST THE RESERVE")
 	for _, rule := range rules {
-		t.Row(rule.Rule, gib(rule.Asks), againstText(rule), rule.Basis)
+		t.Row(rule.Rule, gib(rule.Asks), againstText(rule))
 	}
 	t.Flush()
+	for _, rule := range rules {
+		cli.WriteText(w, "", rule.Rule+" uses: "+rule.Basis)
+	}
 }
 
 func evidenceText(e quota.Evidence) string {

@@ -108,7 +108,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	}
 	s.writeRemedies("for more", quota.Alternative.Describe)
 	if ofBatch && !r.At.IsCommand() { // a command has its own loop
-		s.loopCap = a.describeBatchLoop(ctx, q, r)
+		s.loop = a.describeBatchLoop(ctx, q, r)
 	}
 	if !ofBatch && limit == 0 && r.At.Workload == "esmfold" && len(q.Env) == 0 && len(r.At.Advice.Remedies) > 0 && q.ChunkSize == 0 {
 		s.writeField("", "fleetctl plan FILE combines such savings, and folds the longest proteins that fit")

@@ -27,8 +27,8 @@ type screen struct {
 	q       *request
 	r       api.Recommendation
 	tooLong string
-	// loopCap says what a loop over the answer's batches needs.
-	loopCap string
+	// loop says what a loop over the answer's batches needs.
+	loop loopAdvice
 	// variants is the answer on the same model of card with another size or ECC setting, if it differs.
 	variants string
 	// hidesSavings says that --explain would show ways to save memory.
@@ -215,8 +215,9 @@ func (s *screen) writeAssumptions() {
 	if settings, _ := allocator.SettingsFromEnv(proto.Cell{Env: r.Env}.AllocatorEnv()); settings.Expandable && r.IsBuiltIn() && s.q.Torch == "" {
 		s.writeRow("", "torch 2.1 or later, for expandable segments")
 	}
-	if s.loopCap != "" {
-		s.writeRow("in a loop", s.loopCap)
+	if s.loop.text != "" {
+		s.writeField("in a loop", s.loop.text)
+		s.writeRow("", "  "+s.loop.code)
 	}
 	s.writeOtherLoadings()
 }

@@ -110,7 +110,7 @@ func introduceTooFew(tooFew []string) []string {
 		tooFew = append(tooFew[:mostUnfitted], fmt.Sprintf("  and %s more", cli.Counted(n, "group")))
 	}
 	if len(tooFew) > 0 {
-		tooFew = slices.Insert(tooFew, 0, "not fitted, too few runs (a fit needs 3 combinations of length and batch, or 2 if the weights are known):")
+		tooFew = slices.Insert(tooFew, 0, "not fitted, too few runs (a fit needs 3 combinations of length and batch, or 2 with known weights):")
 	}
 	return tooFew
 }

@@ -37,7 +37,7 @@ func (s screen) writeLine(label, text string) { fmt.Fprintf(s.w, "%-10s %s\n", l
 
 // writeField writes a value, if there is one, in as many lines as it takes.
 func (s screen) writeField(label, text string) {
-	for line := range strings.Lines(cli.Wrap(text, cli.ScreenWidth-11)) {
+	for line := range strings.Lines(cli.Wrap(text, cli.TextWidth-11)) {
 		s.writeLine(label, strings.TrimSuffix(line, "\n"))
 		label = ""
 	}
