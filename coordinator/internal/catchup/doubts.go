@@ -125,7 +125,7 @@ func (j *jobJudge) askQuota(model string, c proto.Cell) warning.List {
 		Env:       c.Env,
 	}
 	q := answer.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: j.origin}
-	quota, err := j.answers.Recommend(q, models.Options{})
+	quota, err := j.answers.Recommend(q, models.Options{VerdictOnly: true})
 	if err != nil {
 		return warning.List{wording.Untested()}
 	}

@@ -13,10 +13,19 @@ import (
 // caching allocator, so a job that uses another backend gets no warning.
 func (q *Query) DoubtBisection(cell *facts.Fact) warning.Warning {
 	needsReplay := cell.Traits.IsOnlyBisected && q.BuiltIn == nil && q.Models.Settings.IsModelled
-	if !needsReplay || isAboveFailBands(cell) || q.replayAll(cell, cell.Cell.Step) > 0 {
+	if !needsReplay || isAboveFailBands(cell) || q.canReplay(cell) {
 		return warning.Warning{}
 	}
 	return wording.UnreplayedBisection(cell.SeqLen, cell.Batch)
+}
+
+func (q *Query) canReplay(cell *facts.Fact) bool {
+	if !q.Options.VerdictOnly {
+		return q.replayAll(cell, cell.Cell.Step) > 0
+	}
+	p := cell.Prediction
+	wasRecordingRefused := p != nil && p.Refused != "" && p.Lesson == nil
+	return len(cell.Traces()) > 0 && !wasRecordingRefused
 }
 
 // isAboveFailBands reports whether a cell's boundary is a cap of at least what its job reserves without one. Such a cap
