@@ -149,8 +149,8 @@ func (a AtSize) ListCells() []*Fact {
 	return sortFacts(slices.AppendSeq(slices.Concat(a.OwnHere, a.AllHere.Examples()), a.TracedHere))
 }
 
-// At returns the cells of one size. If the question names a torch, it leaves out the other versions where that one has
-// a boundary, or has run on both sides.
+// At returns the cells of one size. It leaves out the other versions of torch where the job's own has run on both
+// sides, and where one that the question names has a boundary.
 func (k *Knowledge) At(size Size) AtSize {
 	own := k.own.At(size)
 	isRead := k.chooseCells(size, own)
@@ -166,11 +166,15 @@ func (k *Knowledge) At(size Size) AtSize {
 func (k *Knowledge) chooseCells(size Size, own []*Fact) func(*Traits) bool {
 	isInForce := k.chooseInForce(own)
 	isRead := func(t *Traits) bool { return t.isListed && isInForce(t) }
-	if k.Torch == "" {
+	hasOwnResult := slices.ContainsFunc(own, func(f *Fact) bool { return f.Result != nil && k.HasTorch(f) })
+	if k.Torch == "" && hasOwnResult { // so that the highest version counts
 		return isRead
 	}
 	if k.HasOwnTorch && k.hasOtherTorch() && !k.mayBorrowCellsAt(size) {
 		isRead = both(isRead, k.MatchesTorch)
+	}
+	if k.Torch == "" {
+		return isRead
 	}
 	isOwn := func(t *Traits) bool { return answer.IsVersion(t.TestedUnder(k.Torch), k.Torch) }
 	// A cell that was only predicted names no torch, and stands for the named one if that has other results.
