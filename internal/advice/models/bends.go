@@ -166,7 +166,11 @@ func (s *Set) findNextLargerNeed(size facts.Size, bends jumps.Bends) (lowest pro
 		}
 		return next.Boundary
 	}
-	for _, row := range lists.Group(larger, func(f *facts.Fact) int { return f.Batch }) {
+	rows := lists.Group(larger, func(f *facts.Fact) int { return f.Batch })
+	if len(bends.Falls) > 0 { // a larger batch may lie beyond a fall that follows the number of tokens
+		rows = rows[:1]
+	}
+	for _, row := range rows {
 		lowest = facts.Lowest(lowest, s.withOutside(s.recordedNeed(row[0])))
 	}
 	return lowest

@@ -33,6 +33,13 @@ func TestWhatASizeGetsBetweenRunsThatBend(t *testing.T) {
 		viewtest.Measured(399, 3990),
 		viewtest.Measured(400, 5100),
 	)
+	// From some number of tokens on, the job needs less.
+	fallsByTokens := advicetest.Swept(
+		viewtest.Measured(100, 1000).AtBatch(2),
+		viewtest.Measured(200, 3000).AtBatch(2),
+		viewtest.Measured(300, 1200).AtBatch(2),
+		viewtest.Measured(200, 1400).AtBatch(4),
+	)
 	for _, row := range []struct {
 		name          string
 		fleet         advicetest.Fleet
@@ -49,6 +56,7 @@ func TestWhatASizeGetsBetweenRunsThatBend(t *testing.T) {
 		{"steps in the batch size", batchSteps, 100, 3, 4000},
 		// The last run had 1,600 MiB of tensors, and 250 is 1.25 times its length.
 		{"before a fall", sweepLengths(500, 1700, 1000, 1500), 250, 1, 2500},
+		{"below a larger batch that has fallen", fallsByTokens, 190, 2, 3000},
 		{"between two high runs", upAndDown, 360, 1, 4242},
 	} {
 		q := row.fleet.Ask(t, proto.QuotaAllocator, row.length, row.batch)

@@ -16,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/replay"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -254,6 +255,9 @@ func (s *Set) listSeen(c candidate, among *facts.Set) (seen seenCells) {
 			Batch:   f.Batch,
 			Noise:   s.known.Noise(),
 			AtLeast: f.IsBound() || f.State == proto.CellAdaptive,
+		}
+		if f.IsWholeProcess() && s.Settings.Expandable { // the model is replayed under a cap, which counts no last page
+			next.Noise += sizing.Pages.Fixed()
 		}
 		switch {
 		case !f.IsBound():
