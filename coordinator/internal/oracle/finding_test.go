@@ -285,6 +285,7 @@ func (o *oracle) followFinding() bool {
 	if slices.Contains(steps, health.NextOther) {
 		o.tell(o.checkAllGPUs())
 		o.work(untilAtRest)
+		o.followChecks()
 	}
 	if len(steps) > 0 {
 		again := slices.Contains(steps, health.NextRepair) || slices.Contains(steps, health.NextAgain)
@@ -293,6 +294,26 @@ func (o *oracle) followFinding() bool {
 		o.work(untilAtRest)
 	}
 	return len(steps) > 0
+}
+
+// followChecks does what the check of a GPU says if it has found no tested cell to run.
+func (o *oracle) followChecks() {
+	lacksCells := func(g *toyfleet.GPU) bool {
+		known := o.Replica.View().Inventory.GPUs[g.ID]
+		return known != nil && known.Check != nil && len(known.Check.Cells) == 0
+	}
+	if !slices.ContainsFunc(o.GPUs, lacksCells) {
+		return
+	}
+	tested := *o.matrices[0]
+	tested.name = "for-checks"
+	tested.certify = "edges"
+	tested.kind = proto.QuotaAllocator
+	tested.hasPolicy = false
+	o.submitFile(&tested, false, false)
+	o.work(untilAtRest)
+	o.tell(o.checkAllGPUs())
+	o.work(untilAtRest)
 }
 
 // checkCatchUp checks property 10. The command is needed once more if its own runs show that the job has grown, that

@@ -68,7 +68,8 @@ func NextRun(gpu *registry.GPU) (next *Probe, problem string) {
 	case !gpu.IsCurrent(check):
 		return nil, "its driver, torch or memory changed during the check"
 	case len(check.Cells) == 0:
-		return nil, "no cell that its agent can run is certified for this model and driver under an allocator quota: submit a matrix, and check again"
+		return nil, "no cell that its agent can run is certified for this model and driver under an allocator quota: " +
+			"submit a matrix that tests its cells, and check again"
 	}
 	var needed, extra []Probe
 	for _, c := range check.Cells {
