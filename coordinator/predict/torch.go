@@ -28,8 +28,19 @@ func wouldCheckOtherTorch(v registry.View, f plan.Fit) bool {
 		check := v.Records.Get(registry.Key{Origin: f.Key.Origin, Cell: id})
 		isAlike := check != nil && check.Cell.Torch == "" && registry.AwaitedGroupOf(check) == cohort
 		if isAlike && check.HasShownNeed() {
-			return f.Group.Torch != "" && check.Group().Torch != f.Group.Torch
+			hadOtherTorch := f.Group.Torch != "" && check.Group().Torch != f.Group.Torch
+			return hadOtherTorch && !hasRunUnderOwnTorchSince(f, check)
 		}
 	}
 	return false
+}
+
+// hasRunUnderOwnTorchSince reports whether a cell that names no torch has run under the group's after a check run has
+// ended, as it does when an upgrade is undone.
+func hasRunUnderOwnTorchSince(f plan.Fit, check *registry.Record) bool {
+	ended := check.Runs[len(check.Runs)-1].Index
+	isLater := func(run registry.Run) bool { return run.Index > ended && run.Stack.Torch == f.Group.Torch }
+	return slices.ContainsFunc(slices.Concat(f.Records, f.Related), func(rec *registry.Record) bool {
+		return rec.Cell.Torch == "" && slices.ContainsFunc(rec.Runs, isLater)
+	})
 }
