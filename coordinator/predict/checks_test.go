@@ -172,7 +172,8 @@ func TestMissThatCannotBeRetestedRaisesTheMargin(t *testing.T) {
 	near := caps[slices.IndexFunc(caps, func(c proto.Coefficients) bool { return c.Domain.Contains(140, 3) })]
 	saysSo := slices.ContainsFunc(near.Margins, func(m proto.Margin) bool { return m.Rule == "failed-run" })
 	c, passed := countChecks(caps)
-	if passed || c.Runs != 2 || c.Misses == 0 || near.LimitModel().MissShare < 0.1 || !saysSo {
+	endedWithMiss := !passed && c.Runs == 2 && c.Misses > 0
+	if !endedWithMiss || near.LimitModel().MissShare < 0.1 || !saysSo {
 		t.Errorf("%+v, margins %+v", c, near.Margins)
 	}
 	for length := 64; length <= 192; length++ {

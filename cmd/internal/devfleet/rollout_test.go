@@ -113,7 +113,7 @@ func TestRollout(t *testing.T) {
 		list := w.cli("matrix", "list")
 		hasSweeps := strings.Count(list.out, "rollout policy") == 1 && strings.Count(list.out, "new driver 5") == 2
 		hasRaise := strings.Contains(list.out, "Raise all 5 reserves by 40 MiB")
-		hasAdvice := hasRaise && strings.Contains(list.out, earlierAllClear)
+		hasAdvice := hasRaise && strings.Contains(strings.Join(strings.Fields(list.out), " "), earlierAllClear)
 		if list.code != 0 || !hasSweeps || !hasAdvice {
 			t.Errorf("exit code %d\n%s%s", list.code, list.out, list.errors)
 		}

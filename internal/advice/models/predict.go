@@ -37,8 +37,8 @@ type Options struct {
 	// ForCheck leaves out the allowances for what a model only guesses. The check run is there to settle
 	// those guesses, and with the allowances it would find an exact model too high.
 	ForCheck bool
-	// VerdictOnly is for a caller that reads no recordings, and wants only the warnings of an answer. A stored recording
-	// then counts as one that can be replayed, unless that has been tried in vain.
+	// VerdictOnly is for a caller that reads no recordings, and wants only the warnings of an answer. A stored
+	// recording then counts as one that can be replayed, unless that has been tried in vain.
 	VerdictOnly bool
 	// Work, if set, is increased by what the replays of this size cost, whether or not they were cached.
 	Work *int64

@@ -110,7 +110,8 @@ func introduceTooFew(tooFew []string) []string {
 		tooFew = append(tooFew[:mostUnfitted], fmt.Sprintf("  and %s more", cli.Counted(n, "group")))
 	}
 	if len(tooFew) > 0 {
-		tooFew = slices.Insert(tooFew, 0, "not fitted, too few runs (a fit needs 3 combinations of length and batch, or 2 with known weights):")
+		const why = "a fit needs 3 combinations of length and batch, or 2 with known weights"
+		tooFew = slices.Insert(tooFew, 0, "not fitted, too few runs ("+why+"):")
 	}
 	return tooFew
 }
