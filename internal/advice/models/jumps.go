@@ -43,11 +43,30 @@ func Vouch(known *facts.Knowledge, checks []*facts.Fact) facts.Vouched {
 	unchecked := ListUncheckedSides(m, known, checks)
 	for _, r := range m.Regions() {
 		mayBeOn := func(side int) bool { return r.First <= side && side <= r.Last }
-		if slices.ContainsFunc(unchecked, mayBeOn) || !m.IsPaddingConfirmed() {
-			vouched.Range = vouched.Range.Without(r.Domain)
+		if !slices.ContainsFunc(unchecked, mayBeOn) && m.IsPaddingConfirmed() {
+			continue
 		}
+		doubted := formulaset.Sizes{r.Domain}
+		if r.First == r.Last && m.IsPaddingConfirmed() {
+			doubted = doubted.Without(listCheckedStretches(m.Sides[r.First], checks)...)
+		}
+		vouched.Range = vouched.Range.Without(doubted...)
 	}
 	return vouched
+}
+
+// listCheckedStretches returns the parts of a side that would count as checked if they were all of it. Each lies
+// between two round lengths, and so hides no step. So a sweep that widens a side takes no trust from an earlier one.
+func listCheckedStretches(recorded []facts.Size, checks []*facts.Fact) (stretches formulaset.Sizes) {
+	stretchOf := func(s facts.Size) int { return (s.SeqLen - 1) / jumps.SmallestStep }
+	for _, ran := range lists.Group(recorded, stretchOf) {
+		hasPassed := func(f *facts.Fact) bool { return isTest(f) && !hasMissed(f) && slices.Contains(ran, f.Size) }
+		lengths := lists.Distinct(ran, func(s facts.Size) int { return s.SeqLen })
+		if len(lengths) >= jumps.FewestLengths && slices.ContainsFunc(checks, hasPassed) {
+			stretches = append(stretches, formulaset.Between(ran)...)
+		}
+	}
+	return stretches
 }
 
 // ListUncheckedSides returns the sides that lack a check run of their own. That run must have passed, and the side must
