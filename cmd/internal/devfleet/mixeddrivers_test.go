@@ -126,7 +126,8 @@ func TestQuotasThroughARollout(t *testing.T) {
 			w.gate.open()
 			await(t, "the verdict is in", func() bool {
 				askAll(0)
-				return strings.Contains(w.cli("matrix", "list").out, "reserves by 400 MiB")
+				list := strings.Join(strings.Fields(w.cli("matrix", "list").out), " ")
+				return strings.Contains(list, "reserves by 400 MiB")
 			})
 		}
 		askAll(growth)
