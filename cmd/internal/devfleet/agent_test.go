@@ -76,16 +76,28 @@ func TestACellThatKillsItsAgentIsGivenUp(t *testing.T) {
 	w := start(t, Config{Agents: 1, AgentArgs: []string{"--sim-arg", "--fault=fork=" + hanging}})
 	id := w.submitFile(matrix)
 	last := 0
-	for range tries {
-		await(t, "a new run has begun", func() bool {
-			runs := stubborn(w)
-			if len(runs) != 1 || runs[0].pid == last {
-				return false
-			}
-			last = runs[0].pid
-			return true
-		})
+	hasNewRun := func() bool {
+		runs := stubborn(w)
+		if len(runs) != 1 || runs[0].pid == last {
+			return false
+		}
+		last = runs[0].pid
+		return true
+	}
+	hasFailed := func() bool {
+		return w.cli("matrix", "status", string(id)).code == 3
+	}
+	// A task whose loss is known may be delivered once more before it leaves the queue. That death counts for nothing.
+	deaths := 0
+	for ; deaths <= 2*tries; deaths++ {
+		await(t, "a new run has begun, or the cell has failed", func() bool { return hasFailed() || hasNewRun() })
+		if hasFailed() {
+			break
+		}
 		w.kill(agentName(0))
+	}
+	if deaths < tries || deaths > 2*tries {
+		t.Fatalf("the agent has died %d times", deaths)
 	}
 	failed := w.cli("matrix", "status", string(id), "--wait")
 	t.Log(failed.out, failed.errors)
