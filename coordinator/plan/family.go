@@ -143,6 +143,9 @@ func (f *family) choose() {
 	p := f.program
 	inputs := f.fewInputs()
 	recorded, open, uncovered := f.recorded.len(), f.open.len(), f.uncovered.len()
+	if recorded == 0 { // its recordings were guests, whose points now wait for their own
+		p = nil
+	}
 	f.rule = rule{trusted: f.hasOneVersion()}
 	f.picked = nil
 	f.build = nil
