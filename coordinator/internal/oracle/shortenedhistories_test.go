@@ -247,3 +247,20 @@ func TestADenseSweepKeepsNoPredictionOfItsFirstModel(t *testing.T) {
 	r.SweepToy(toyfleet.Matrix{Name: "a", Axes: axes, Search: "certify: none"})
 	r.WantTrusted("after the sweep", toyfleet.Sizes{From: 34, To: 62, Step: 2, Batches: []int{1, 2}})
 }
+
+func TestADenseSweepKeepsNoHighPredictionOfItsFirstModelEither(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewJumpRig(t, toyfleet.Jump{Kind: toyfleet.Falls, At: 61})
+	r.SweepToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: 32..104 step 2", Search: "certify: none"})
+	answers := r.ToyAnswers()
+	for length := 64; length <= 104; length++ { // no check run can tell which side the swept length 62 is on
+		size := facts.Size{SeqLen: length, Batch: 1}
+		a, err := answers.Quota(quota.AllDrivers, size)
+		r.Must(err)
+		piece, _ := toyfleet.PieceAt(answers.Caps(quota.AllDrivers), size)
+		need := r.FindBoundary(proto.Cell{SeqLen: length, Batch: 1})
+		if most := max(a.AllocatorCap, piece.Bytes(length, 1)); most > need+need/3 {
+			t.Errorf("length %d needs %s, and gets %s", length, need.InMiB(), most.InMiB())
+		}
+	}
+}

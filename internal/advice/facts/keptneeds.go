@@ -36,6 +36,8 @@ type searchKey struct {
 	torch                          string
 	newestTorch                    string
 	hasOwnTorch, hasSeveralTorches bool
+	// models has the digests of the job's memory models.
+	models string
 	// The rest is zero unless the job has results for a whole process, from which that memory is taken away.
 	mostOutside  proto.Bytes
 	knowsOutside bool
@@ -98,6 +100,7 @@ func (k *Knowledge) keyOf(s search, tables []*Table) searchKey {
 		newestTorch:       k.runsUnder(),
 		hasOwnTorch:       k.HasOwnTorch,
 		hasSeveralTorches: k.hasSeveralTorches,
+		models:            fmt.Sprint(k.models()),
 	}
 	if k.own.Overview().Any(func(t *Traits) bool { return t.kind != proto.QuotaAllocator }) {
 		key.mostOutside = k.Summary.Outside.Most

@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -87,13 +88,19 @@ func (t cellTables) describeBoundary(c proto.CellReport) string {
 	if c.AtMost {
 		return "at most " + cli.MiB(t.boundaryOf(c))
 	}
-	return cli.MiB(c.Boundary.Boundary)
+	return cli.MiB(t.boundaryOf(c))
 }
 
-// boundaryOf returns a cell's boundary. One that is only an upper bound gives way to a lower one behind its cap.
+// boundaryOf returns a cell's boundary. One that is only an upper bound gives way to a lower one behind its cap,
+// and what a memory model has predicted to what today's says.
 func (t cellTables) boundaryOf(c proto.CellReport) proto.Bytes {
-	if ofQuota := t.quotas.byCell[c.ID].Boundary; c.AtMost && ofQuota > 0 {
-		return min(ofQuota, c.Boundary.Boundary)
+	r := t.quotas.byCell[c.ID]
+	isOnlyModelled := c.State == proto.CellPredicted && c.PredictedFrom == proto.FromProgram
+	switch {
+	case c.AtMost && r.Boundary > 0:
+		return min(r.Boundary, c.Boundary.Boundary)
+	case isOnlyModelled && r.Basis == answer.BasisProgram:
+		return r.Boundary
 	}
 	return c.Boundary.Boundary
 }
