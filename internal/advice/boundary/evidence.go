@@ -96,7 +96,7 @@ func (q *Query) findHighestBoundary(step proto.Bytes) (highest proto.Bytes, reco
 		if !q.Owns(cell) || cell.Cell.QuotaKind != q.Kind || cell.Cell.Step > step {
 			continue
 		}
-		if !cell.IsBound() {
+		if !cell.IsBound() && !q.IsOfReplacedModel(cell) {
 			highest = max(highest, cell.Predicted().Boundary.Boundary, cell.Boundary())
 		}
 		traces := cell.Traces()

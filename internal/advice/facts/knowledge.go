@@ -196,28 +196,27 @@ func (k *Knowledge) mayBorrowCellsAt(size Size) bool {
 	return !k.BorrowsNoCells && !k.Vouched().Between.Contains(size.SeqLen, size.Batch)
 }
 
-// chooseInForce returns the test for the cells of a size whose boundaries count. A mixed cell's says nothing of the
-// torch that recorded it, so it gives way once the job's torch has a result of its own. A memory model's prediction
-// gives way to a recording, and to the model's successor, since check runs vouch only for that. own are the cells with
-// the job's variables.
+// chooseInForce returns the test for the cells of a size whose boundaries count. Two kinds give way once the job's
+// torch has a better result there. A mixed cell's boundary says nothing of the torch that recorded it. And a memory
+// model may have predicted a cell before it knew the job's jumps. own are those with the job's variables.
 func (k *Knowledge) chooseInForce(own []*Fact) func(*Traits) bool {
 	unmixed := lists.Keep(own, func(f *Fact) bool {
 		isResult := f.Result != nil && f.Cell.QuotaKind == k.Kind
 		return isResult && k.UsesTorch(f.Torch) && !f.Traits.IsMixed()
 	})
 	isRecorded := slices.ContainsFunc(unmixed, func(f *Fact) bool { return f.Recording != nil && !f.IsCoarse() })
-	isSuperseded := isRecorded || slices.ContainsFunc(own, k.isOfReplacedModel)
 	return func(t *Traits) bool {
 		if t.isOnlyModelled {
-			return !isSuperseded || !k.MatchesTorch(t)
+			return !isRecorded || !k.MatchesTorch(t)
 		}
 		isOwnMixed := k.UsesTorch(t.Torch) && t.IsMixed()
 		return !isOwnMixed || len(unmixed) == 0
 	}
 }
 
-// isOfReplacedModel reports whether a cell has not run, and was predicted by another memory model than the job has now.
-func (k *Knowledge) isOfReplacedModel(f *Fact) bool {
+// IsOfReplacedModel reports whether a cell has not run, and was predicted by another memory model than the job has now.
+// Its size still counts as swept, but its boundary raises no answer.
+func (k *Knowledge) IsOfReplacedModel(f *Fact) bool {
 	if !f.Traits.isOnlyModelled || !k.HasTorch(f) {
 		return false
 	}

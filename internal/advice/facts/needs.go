@@ -82,7 +82,7 @@ func (k *Knowledge) NeedAt(size Size) Need {
 		isOwnMatch := slices.ContainsFunc(own, func(f *Fact) bool { return test(f.Traits) })
 		return isOwnMatch || k.Cells.Find(Filter{Domain: size.Domain(), Test: both(test, k.MatchesTorch)}) != nil
 	}
-	results := k.listResults(inForce)
+	results := slices.DeleteFunc(k.listResults(inForce), k.IsOfReplacedModel)
 	need := Need{
 		Size:      size,
 		Result:    k.findResult(results),

@@ -91,7 +91,8 @@ func (g Group) describe(q *boundary.Query, f boundary.Finding) sizing.Evidence {
 	for _, cell := range q.OwnHere { // a quota may lie below a fail band, but a formula may come to lie in it
 		isFinest := !cell.IsSuperseded(q.OwnHere) && !cell.IsCoarse()
 		isOwn := g.HasTorch(cell) && cell.Cell.QuotaKind == g.Kind
-		if isFinest && isOwn && cell.Prediction != nil {
+		hasPrediction := cell.Prediction != nil && !q.IsOfReplacedModel(cell)
+		if isFinest && isOwn && hasPrediction {
 			e = e.Cover(sizing.FailBand, cell.Prediction.Boundary.Boundary, "a replay found larger caps that fail")
 		}
 	}
