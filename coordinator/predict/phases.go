@@ -45,14 +45,19 @@ func (p *peakFit) sample(point fit.Point, answers recommend.Group) phasefit.Samp
 	return sample
 }
 
-// listSides returns the largest box of sizes on each side of a job's jumps.
+// listSides returns the largest box of sizes on each side of a job's jumps, or nil if a side has none to itself.
 func listSides(m jumps.Map) (sides []proto.Domain) {
 	if m.Count() == 0 {
 		return nil
 	}
 	byArea := func(a, b proto.Domain) int { return cmp.Compare(formulaset.Area(a), formulaset.Area(b)) }
+	regions := m.Regions()
 	for side := range m.Sides {
-		sides = append(sides, slices.MaxFunc(models.SizesOfSide(m.Regions(), side), byArea))
+		boxes := models.SizesOfSide(regions, side)
+		if len(boxes) == 0 {
+			return nil
+		}
+		sides = append(sides, slices.MaxFunc(boxes, byArea))
 	}
 	return sides
 }

@@ -3,7 +3,6 @@ package boundary
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
@@ -68,9 +67,7 @@ func prediction(q *Query) Finding {
 	if isRecordedSince { // under other allocator settings, which shows more than the memory model knew
 		return Finding{}
 	}
-	todays := q.ListModelDigests()
-	isModelReplaced := p.Program != "" && len(todays) > 0 && !slices.Contains(todays, p.Program)
-	if isModelReplaced { // check runs vouch only for its successor
+	if q.HasReplacedModel(p.Program) { // check runs vouch only for its successor
 		return Finding{}
 	}
 	if isFromOtherSizes && !q.Models.Jumps().IsZero() { // the model that made it may not have known the jumps

@@ -217,11 +217,16 @@ func (k *Knowledge) chooseInForce(own []*Fact) func(*Traits) bool {
 // IsOfReplacedModel reports whether a cell has not run, and was predicted by another memory model than the job has now.
 // Its size still counts as swept, but its boundary raises no answer.
 func (k *Knowledge) IsOfReplacedModel(f *Fact) bool {
-	if !f.Traits.isOnlyModelled || !k.HasTorch(f) {
+	return f.Traits.isOnlyModelled && k.HasTorch(f) && k.HasReplacedModel(f.Prediction.Program)
+}
+
+// HasReplacedModel reports whether the job has memory models, and the one with some digest is no longer among them.
+func (k *Knowledge) HasReplacedModel(digest proto.Digest) bool {
+	if digest == "" {
 		return false
 	}
 	todays := k.models()
-	return len(todays) > 0 && !slices.Contains(todays, f.Prediction.Program)
+	return len(todays) > 0 && !slices.Contains(todays, digest)
 }
 
 // RanAt returns the cells of a size with the job's variables in which a run was made.
