@@ -54,7 +54,8 @@ func TestPoisonedReplay(t *testing.T) {
 	c, stop := start()
 	f.agents(1, f.honest)
 	id := f.submit(c, "[64, 66]")
-	r := f.settled(id)
+	f.settled(id)
+	r := f.fitted(id)
 	stop()
 	for _, row := range r.Cells {
 		want, reason := proto.CellCertified, ""

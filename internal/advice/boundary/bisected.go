@@ -1,6 +1,8 @@
 package boundary
 
 import (
+	"slices"
+
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -20,12 +22,21 @@ func (q *Query) DoubtBisection(cell *facts.Fact) warning.Warning {
 }
 
 func (q *Query) canReplay(cell *facts.Fact) bool {
-	if !q.Options.VerdictOnly {
-		return q.replayAll(cell, cell.Cell.Step) > 0
+	if q.Options.VerdictOnly {
+		return len(listUnrefusedTraces(cell)) > 0
 	}
+	return q.replayAll(cell, cell.Cell.Step) > 0
+}
+
+// listUnrefusedTraces returns a cell's traces without the one that the leader has failed to replay. That one would
+// fail again, and if it caused a panic, it would end the fit or the request that replays it.
+func listUnrefusedTraces(cell *facts.Fact) []proto.Digest {
 	p := cell.Prediction
 	wasRecordingRefused := p != nil && p.Refused != "" && p.Lesson == nil
-	return len(cell.Traces()) > 0 && !wasRecordingRefused
+	if !wasRecordingRefused {
+		return cell.Traces()
+	}
+	return slices.DeleteFunc(cell.Traces(), func(trace proto.Digest) bool { return trace == p.Trace })
 }
 
 // isAboveFailBands reports whether a cell's boundary is a cap of at least what its job reserves without one. Such a cap
@@ -41,7 +52,7 @@ func (q *Query) replayAll(cell *facts.Fact, step proto.Bytes) (highest proto.Byt
 	if err != nil || q.Models.Recording == nil {
 		return 0
 	}
-	for _, trace := range cell.Traces() {
+	for _, trace := range listUnrefusedTraces(cell) {
 		p, _ := q.Models.ReplayRecording(q.Request(), trace, recorded, step) // zero after an error
 		highest = max(highest, p.Boundary.Boundary)
 	}
