@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
 )
 
@@ -43,6 +44,13 @@ func (p padding) apply(c cell) cell {
 	return c
 }
 
+// isShownBy reports whether some samples lie on enough of the steps. On fewer, a job that has a few buckets of its own
+// would look like one that pads.
+func (p padding) isShownBy(s samples) bool {
+	steps := lists.Distinct(s.cells, func(c cell) int { return p.apply(c).seqLen })
+	return p == padding{} || len(steps) >= jumps.FewestSteps
+}
+
 // listPaddings returns the paddings that are tried: none, and then those that give the largest sizes first.
 // Patches are powers of two, or 14 and 28 as in many vision models.
 func listPaddings() []padding {
@@ -80,7 +88,7 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 		padded, isFunction := s.padWith(pad)
 		unchanged := !slices.ContainsFunc(s.cells, func(c cell) bool { return pad.apply(c) != c })
 		isTried := unchanged && pad != padding{}
-		if !isFunction || isTried || len(padded.cells) < 4 {
+		if !isFunction || isTried || len(padded.cells) < 4 || !pad.isShownBy(s) {
 			continue
 		}
 		terms := monomials
@@ -120,7 +128,7 @@ func (s samples) fitLimited(monomials []monomial) (polynomial, bool) {
 		p, scatter := below.fitMonomial(monomials)
 		p.padding = pad
 		p.limit = limit
-		if scatter < exactScatter && s.follow(&p) {
+		if scatter < exactScatter && s.follow(&p) && pad.isShownBy(s) {
 			return p, true
 		}
 	}

@@ -12,14 +12,14 @@ const sparePadded = 3
 
 // fitWithPadding finds an exact formula in a length with the job's own padding, if it has one.
 func (s samples) fitWithPadding(job jumps.Padding) (polynomial, bool) {
-	steps := lists.Distinct(s.cells, func(c cell) int { return job.Apply(c.seqLen) })
-	if job.IsZero() || len(steps) < jumps.FewestSteps {
+	pad := padding{Job: job}
+	if job.IsZero() || !pad.isShownBy(s) {
 		return polynomial{}, false
 	}
-	if p, fits := s.fitWhollyPadded(padding{Job: job}); fits {
+	if p, fits := s.fitWhollyPadded(pad); fits {
 		return p, true
 	}
-	return s.fitPartlyPadded(padding{Job: job})
+	return s.fitPartlyPadded(pad)
 }
 
 // fitWhollyPadded finds a formula that depends only on the padded input.

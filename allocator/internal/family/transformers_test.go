@@ -259,3 +259,22 @@ func TestASeriesKeepsTheWeightsOfASideThatHasOneLength(t *testing.T) {
 		t.Errorf("the peak is %d bytes, want at least %d (%v, %v)", result.PeakAllocated, want, err, f.Jumps())
 	}
 }
+
+// The lengths below lie on three steps of a padding to 16, and a parabola passes through those of a padding to 32.
+func TestBucketsAreNotTakenForAPadding(t *testing.T) {
+	job := heldTensors(func(length, batch int) []int64 {
+		buckets := []int{32, 48, 80}
+		bucket, _ := slices.BinarySearch(buckets, length)
+		return []int64{int64(batch*buckets[bucket]) * 24 << 20}
+	})
+	f := job.fit(t, [][2]int{
+		{32, 1}, {33, 1}, {39, 1}, {40, 1}, {48, 1}, {67, 1}, {80, 1}, {32, 2}, {36, 2}, {38, 2}, {40, 2},
+	})
+	for length := 32; length <= 80; length++ {
+		need := job(length, 1)[0]
+		scenarios := listPredicted(t, f, length, 1)
+		if !slices.ContainsFunc(scenarios, func(sizes []int64) bool { return sizes[0] >= need }) {
+			t.Errorf("length %d: got %v, and the job takes %d", length, scenarios, need)
+		}
+	}
+}
