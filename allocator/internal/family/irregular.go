@@ -45,7 +45,7 @@ func (p padding) apply(c cell) cell {
 }
 
 // isShownBy reports whether some samples lie on enough of the steps. On fewer, a job that has a few buckets of its own
-// would look like one that pads.
+// would look like one that pads. A search ends at such a padding all the same, since those after it give less memory.
 func (p padding) isShownBy(s samples) bool {
 	steps := lists.Distinct(s.cells, func(c cell) int { return p.apply(c).seqLen })
 	return p == padding{} || len(steps) >= jumps.FewestSteps
@@ -88,7 +88,7 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 		padded, isFunction := s.padWith(pad)
 		unchanged := !slices.ContainsFunc(s.cells, func(c cell) bool { return pad.apply(c) != c })
 		isTried := unchanged && pad != padding{}
-		if !isFunction || isTried || len(padded.cells) < 4 || !pad.isShownBy(s) {
+		if !isFunction || isTried || len(padded.cells) < 4 {
 			continue
 		}
 		terms := monomials
@@ -96,7 +96,7 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 			terms = basis(1, false)
 		} else if p, scatter := padded.fitMonomial(pairwise()); scatter < exactScatter {
 			p.padding = pad
-			return p, true
+			return p, pad.isShownBy(s)
 		}
 		if unchanged {
 			continue
@@ -104,7 +104,7 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 		// Two samples must confirm the formula, since many paddings are tried.
 		if p, isFound := padded.fitConfirmed(terms, 2); isFound {
 			p.padding = pad
-			return p, true
+			return p, pad.isShownBy(s)
 		}
 	}
 	return polynomial{}, false
@@ -128,8 +128,8 @@ func (s samples) fitLimited(monomials []monomial) (polynomial, bool) {
 		p, scatter := below.fitMonomial(monomials)
 		p.padding = pad
 		p.limit = limit
-		if scatter < exactScatter && s.follow(&p) && pad.isShownBy(s) {
-			return p, true
+		if scatter < exactScatter && s.follow(&p) {
+			return p, pad.isShownBy(s)
 		}
 	}
 	return polynomial{}, false
