@@ -106,3 +106,12 @@ func TestEachSideRunsJustAfterItsRoundestLength(t *testing.T) {
 		t.Errorf("then it tries %v", picks)
 	}
 }
+
+func TestTheSearchRunsBetweenTheCellsOfADenseSweep(t *testing.T) {
+	g := withGap(33, 63)
+	g.Usable = func(s Size) bool { return s.SeqLen%2 == 1 }
+	tried := locate(&g, 48)
+	if !slices.Contains(tried, 47) || !slices.Contains(tried, 49) {
+		t.Errorf("for a jump after 48, it tries %v", tried)
+	}
+}
