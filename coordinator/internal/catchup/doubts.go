@@ -36,8 +36,10 @@ func (j *jobJudge) listDoubts(cells []proto.Cell, l *lag) (doubts warning.List) 
 		if len(alike) == 1 {
 			found = keepForSingleSize(found)
 		}
-		// The formula speaks for all its sizes, so a few quotas will do.
-		for _, c := range slices.Concat(firstOf(lacking), firstOf(outdated), firstOf(alike)) {
+		// The formula speaks for all its sizes, so a few quotas will do. But a cell that has run under two versions of
+		// torch answers for itself.
+		mixed := lists.Keep(lacking, func(c proto.Cell) bool { return j.hasTwin(placeOf(c), l.model, isMixed) })
+		for _, c := range slices.Concat(firstOf(lacking), firstOf(outdated), firstOf(alike), mixed) {
 			if len(found) == 0 {
 				found = keepBehind(j.askQuota(l.model, c), lacking)
 			}
