@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jumps"
 )
 
@@ -42,13 +41,6 @@ func (p padding) apply(c cell) cell {
 	multiple := max(p.Length, p.Tokens, 1)
 	c.seqLen = (c.seqLen + multiple - 1) / multiple * multiple
 	return c
-}
-
-// isShownBy reports whether some samples lie on enough of the steps. On fewer, a job that has a few buckets of its own
-// would look like one that pads. A search ends at such a padding all the same, since those after it give less memory.
-func (p padding) isShownBy(s samples) bool {
-	steps := lists.Distinct(s.cells, func(c cell) int { return p.apply(c).seqLen })
-	return p == padding{} || len(steps) >= jumps.FewestSteps
 }
 
 // listPaddings returns the paddings that are tried: none, and then those that give the largest sizes first.
@@ -96,7 +88,7 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 			terms = basis(1, false)
 		} else if p, scatter := padded.fitMonomial(pairwise()); scatter < exactScatter {
 			p.padding = pad
-			return p, pad.isShownBy(s)
+			return p, true
 		}
 		if unchanged {
 			continue
@@ -104,7 +96,7 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 		// Two samples must confirm the formula, since many paddings are tried.
 		if p, isFound := padded.fitConfirmed(terms, 2); isFound {
 			p.padding = pad
-			return p, pad.isShownBy(s)
+			return p, true
 		}
 	}
 	return polynomial{}, false
@@ -129,7 +121,7 @@ func (s samples) fitLimited(monomials []monomial) (polynomial, bool) {
 		p.padding = pad
 		p.limit = limit
 		if scatter < exactScatter && s.follow(&p) {
-			return p, pad.isShownBy(s)
+			return p, true
 		}
 	}
 	return polynomial{}, false

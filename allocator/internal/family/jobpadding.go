@@ -12,14 +12,14 @@ const sparePadded = 3
 
 // fitWithPadding finds an exact formula in a length with the job's own padding, if it has one.
 func (s samples) fitWithPadding(job jumps.Padding) (polynomial, bool) {
-	pad := padding{Job: job}
-	if job.IsZero() || !pad.isShownBy(s) {
+	steps := lists.Distinct(s.cells, func(c cell) int { return job.Apply(c.seqLen) })
+	if job.IsZero() || len(steps) < jumps.FewestSteps {
 		return polynomial{}, false
 	}
-	if p, fits := s.fitWhollyPadded(pad); fits {
+	if p, fits := s.fitWhollyPadded(padding{Job: job}); fits {
 		return p, true
 	}
-	return s.fitPartlyPadded(pad)
+	return s.fitPartlyPadded(padding{Job: job})
 }
 
 // fitWhollyPadded finds a formula that depends only on the padded input.

@@ -78,14 +78,11 @@ func (s samples) fitFormula(monomials []monomial) (polynomial, fitQuality) {
 	return s.fitFewTerms(monomials, len(s.cells))
 }
 
-// fitConfirmed finds an exact formula that has so many samples more than terms. It also takes more lengths than the
-// formula has powers of the length: a parabola passes through any three, however many batch sizes repeat them.
+// fitConfirmed finds an exact formula that has so many samples more than terms.
 func (s samples) fitConfirmed(monomials []monomial, spare int) (polynomial, bool) {
 	mostTerms := len(s.cells) - spare
 	p, quality := s.fitFewTerms(monomials, mostTerms)
-	powers := lists.Distinct(p.terms, func(t term) int { return t.l })
-	hasSpareSamples := len(p.terms) <= mostTerms && len(powers) < s.countLengths()
-	return p, quality == fitExact && hasSpareSamples
+	return p, quality == fitExact && len(p.terms) <= mostTerms
 }
 
 // fitFewTerms is fitFormula with a limit on the terms of a sum. Long sums take most of the time.

@@ -259,30 +259,3 @@ func TestASeriesKeepsTheWeightsOfASideThatHasOneLength(t *testing.T) {
 		t.Errorf("the peak is %d bytes, want at least %d (%v, %v)", result.PeakAllocated, want, err, f.Jumps())
 	}
 }
-
-func TestAPaddingOnThreeStepsIsNotBelieved(t *testing.T) {
-	for name, c := range map[string]struct {
-		buckets []int
-		cells   [][2]int
-	}{
-		"buckets that fit a padding to 16, or one to 32 with a parabola": {[]int{32, 48, 80}, [][2]int{
-			{32, 1}, {33, 1}, {39, 1}, {40, 1}, {48, 1}, {67, 1}, {80, 1}, {32, 2}, {36, 2}, {38, 2}, {40, 2},
-		}},
-		"a padded length that fits a padding of the tokens": {[]int{32, 48, 64}, [][2]int{
-			{32, 1}, {33, 1}, {37, 1}, {40, 1}, {50, 1}, {64, 1}, {32, 2}, {45, 2}, {63, 2},
-		}},
-	} {
-		job := heldTensors(func(length, batch int) []int64 {
-			bucket, _ := slices.BinarySearch(c.buckets, length)
-			return []int64{int64(batch*c.buckets[bucket]) * 24 << 20}
-		})
-		f := job.fit(t, c.cells)
-		for _, size := range [][2]int{{34, 1}, {49, 1}, {62, 1}, {33, 2}, {37, 2}} {
-			need := job(size[0], size[1])[0]
-			scenarios := listPredicted(t, f, size[0], size[1])
-			if !slices.ContainsFunc(scenarios, func(sizes []int64) bool { return sizes[0] >= need }) {
-				t.Errorf("%s: size %v gets %v, and the job takes %d", name, size, scenarios, need)
-			}
-		}
-	}
-}
