@@ -92,12 +92,13 @@ func prediction(q *Query) Finding {
 	return f
 }
 
-// mayBeOfOtherTorch reports whether a cell was predicted from the recordings of others, and those have several versions
-// of torch. Its prediction does not say which. The later sources replay the same recordings, and know their torch.
+// mayBeOfOtherTorch reports whether a cell was predicted from the recordings of others, and some of those have another
+// torch than the answer would name. Its prediction does not say which it comes from. The later sources replay the same
+// recordings, and know their torch.
 func (q *Query) mayBeOfOtherTorch(cell *facts.Fact) bool {
 	from := cell.PredictedFrom()
 	isBorrowed := from == proto.FromSettings || from == proto.FromProgram
-	return isBorrowed && cell.Cell.Torch == "" && q.HasRecordedOtherTorch()
+	return isBorrowed && cell.Cell.Torch == "" && q.HasRecordedBesides(q.findCitedTorch(cell))
 }
 
 func (q *Query) isRecordedAlike(t *facts.Traits) bool { return t.IsRecorded && q.MatchesTorch(t) }
@@ -191,11 +192,14 @@ func (q *Query) cite(cell *facts.Fact, basis answer.Basis, b proto.Boundary) Fin
 	f := NewFinding(basis, b)
 	f.CellID = cell.ID
 	f.CellState = cell.State
-	f.Torch = cmp.Or(cell.Torch, q.MeasuredTorch)
+	f.Torch = q.findCitedTorch(cell)
 	f.Step = cmp.Or(cell.Cell.Step, f.Step)
 	f.Evidence = []answer.Evidence{cell.Cite(q.Now)}
 	return f
 }
+
+// findCitedTorch returns the version that an answer from a cell is for.
+func (q *Query) findCitedTorch(cell *facts.Fact) string { return cmp.Or(cell.Torch, q.MeasuredTorch) }
 
 // citeTranslation says how a finding was converted from another kind of quota.
 func (q *Query) citeTranslation(f Finding, from proto.QuotaKind) Finding {
