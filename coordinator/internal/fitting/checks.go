@@ -67,7 +67,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 		return !isKnown[size] && f.fitsCard(size) && f.findRecord(f.cellAt(size)) == nil
 	}
 	vouched := f.answers.Vouched()
-	// A sweep that wants no check runs gets none, even if others do.
+	// No check runs are added to vouch for the sizes of a sweep that wants none.
 	wanted := proto.Domain{SeqLen: proto.Range{1, f.Largest.SeqLen}, Batch: proto.Range{1, f.Largest.Batch}}
 	sizes := f.group.Range().Within(wanted)
 	// A corner that could not run leaves the next size as the corner, which is unlikely to do better.
@@ -76,9 +76,7 @@ func (f *Fit) describeChecks() checkruns.Group {
 	}
 	g.Zones = append(g.Zones, checkruns.ListFarEnds(sizes, vouched.Between, vouched.Checked)...)
 	g.Jumps = f.describeJumps(wanted)
-	if !esmfold.TraitsOf(f.Group.Workload.Name).ExactModel {
-		g.Probed = wanted
-	}
+	g.MayHaveSteps = !esmfold.TraitsOf(f.Group.Workload.Name).ExactModel
 	return g
 }
 

@@ -28,6 +28,7 @@ func TestOracleWithShortHistoriesThatOnceFailed(t *testing.T) {
 		27, 34, 35, 39, 152, 4018, 4216,
 		72000027, 72000104, 72000157, 72000265, 72000279, 72000398, 74000053, 74000153, 74000251, 76000027, 78000084,
 		81000227, 88000035, 92000191, 92000210, 94000071, 98000026, 100000073, 100000199,
+		102000081, 102000112,
 	} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { playScripts(t, drawShortScript, seed, 1) })
 	}

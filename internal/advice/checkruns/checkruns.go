@@ -14,7 +14,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // FewestAfterMiss is how many check runs it takes to confirm a memory model that was corrected after a miss.
@@ -65,8 +64,9 @@ type Group struct {
 	Zones []Zone
 	// Jumps take all runs that the zones leave, until they are located and each side is checked.
 	Jumps Jumps
-	// Probed are the sizes among which runs go where a step would show. It is empty for a job known to have none.
-	Probed proto.Domain
+	// MayHaveSteps sends runs where a step would show. They go among all swept sizes, because the random runs do, and
+	// would otherwise vouch for sizes where nobody has looked for a step.
+	MayHaveSteps bool
 	// Runs are the job's earlier check runs. They count towards the planned and the maximum number of runs.
 	Runs []Run
 	// Planned is the number of check runs if all predictions hold, and Limit is the most that are allowed.
@@ -112,7 +112,7 @@ func (g Group) IsOver() bool { return max(countRuns(g), g.roomForZones(), g.room
 // roomForSteps returns how many runs of the next round may go where a step would show. The zones come first, since
 // nothing is trusted without them.
 func (g Group) roomForSteps() int {
-	if g.Probed == (proto.Domain{}) || g.rejectsTooMany() {
+	if !g.MayHaveSteps || g.rejectsTooMany() {
 		return 0
 	}
 	return g.Limit - len(g.Runs) - g.roomForZones()

@@ -19,11 +19,11 @@ const widestStretch = 1.5
 // pickAtSteps returns up to most runs for the whole job. A jump between the runs at a batch step hides that step. So
 // once the last jump is located, each of its two sides gets such runs of its own.
 func (c *chooser) pickAtSteps(most int) (picks []Pick) {
-	whole := formulaset.Sizes{c.span()}.Within(c.Probed)
+	whole := formulaset.Sizes{c.span()}
 	sizes := slices.Concat(c.listAtLengthStep(whole), c.listAtBatchStep(whole))
 	if last := c.Jumps.Count() - 1; last >= 0 && c.Jumps.IsLocated(last) {
 		for _, side := range c.Jumps.Ranges[max(0, len(c.Jumps.Ranges)-2):] {
-			sizes = append(sizes, c.listAtBatchStep(side.Within(c.span()).Within(c.Probed))...)
+			sizes = append(sizes, c.listAtBatchStep(side.Within(c.span()))...)
 		}
 	}
 	for _, s := range sizes {
@@ -69,10 +69,9 @@ func (c *chooser) listAtFurtherStep(side formulaset.Sizes) []Size {
 // listInWideStretches returns a size in the middle of each wide stretch between the runs of a side. A curve through the
 // runs at its ends can bend enough to hide a further step.
 func (c *chooser) listInWideStretches(side formulaset.Sizes) (found []Size) {
-	if !c.Jumps.Padding.IsZero() {
+	if !c.MayHaveSteps || !c.Jumps.Padding.IsZero() {
 		return nil
 	}
-	side = side.Within(c.Probed)
 	onSide := lists.Keep(c.known, func(s Size) bool { return side.Contains(s.SeqLen, s.Batch) })
 	lengths := lists.Distinct(onSide, func(s Size) int { return s.SeqLen })
 	for i := 1; i < len(lengths); i++ {

@@ -5,12 +5,11 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 func gridOf(lengths, batches []int) Group {
 	g := Group{Planned: 4, Limit: 24, Usable: func(Size) bool { return true }}
-	g.Probed = proto.Domain{SeqLen: proto.Range{1, slices.Max(lengths)}, Batch: proto.Range{1, slices.Max(batches)}}
+	g.MayHaveSteps = true
 	for _, batch := range batches {
 		for _, length := range lengths {
 			g.Swept = append(g.Swept, Size{SeqLen: length, Batch: batch})
