@@ -227,8 +227,8 @@ func listCandidates(gap jumps.Gap, stride int) []int {
 	}
 	isRound := func(length int) bool { return slices.Contains(listRound(length), length) }
 	lengths := slices.Concat(besideEnds(isPowerOfTwo), lists.Keep(round, isPowerOfTwo), round, besideEnds(isRound))
-	// The middle may not be usable, because the larger side's model does not fit the card there. And in a dense sweep it
-	// may be a cell that is only predicted, so the length after it is tried too.
+	// The middle may not be usable, because the larger side's model does not fit the card there. And in a dense sweep
+	// it may be a cell that is only predicted, so the length after it is tried too.
 	for distance := middle - gap.Below; distance > 0; distance /= 2 {
 		length := (gap.Below + distance) / stride * stride
 		lengths = append(lengths, length, length+stride)
