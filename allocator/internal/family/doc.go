@@ -28,7 +28,7 @@
 // Sides ([Family.WithJumps]). Where a job's memory jumps, package jumps divides the recordings by their peaks and by
 // the tensors that are alive there (comparison). Each side gets variants or epochs of its own, and a size in the gap
 // between two sides gets the scenarios of both. A padded length makes no sides, but becomes part of the formulas.
-// It also tests the model on each recording that others surround ([Foresight]).
+// WithJumps also tests the model on each recording that others surround ([Foresight]).
 //
 // Generated ([GenerateFamily]). The caller knows the job's loops and writes the steps itself.
 //

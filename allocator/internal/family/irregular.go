@@ -150,6 +150,8 @@ type irregular struct {
 	scatter float64
 	// largestFall is the most by which a size exceeds one that comes no earlier in that order.
 	largestFall int64
+	// perInput is set if the sizes are in proportion to the batch size.
+	perInput *perInput
 }
 
 // isGuessed reports whether there are recorded sizes, and no shape that gives the others.
@@ -173,6 +175,13 @@ func (r *irregular) shapeAt(c cell) int64 {
 }
 
 func newIrregular(s samples) *irregular {
+	r := chooseOrder(s)
+	r.perInput = s.findPerInput()
+	return r
+}
+
+// chooseOrder returns the samples with the order in which they rise most steadily.
+func chooseOrder(s samples) *irregular {
 	best, leastFall := &irregular{samples: s}, math.Inf(1)
 	for _, m := range []monomial{{1, 1}, {1, 0}, {0, 1}, {2, 1}, {2, 0}, {1, 2}} {
 		r, fall, inner := &irregular{samples: s, order: m, scatter: 1}, 0.0, map[float64]bool{}
@@ -259,11 +268,20 @@ func (r *irregular) findPowerBelow(point, size float64) float64 {
 	return min(max(power, 1), 2)
 }
 
-// guessAt returns three sizes that the allocation may have at a cell. The first is the next smaller recording's size scaled up,
-// which is right for a buffer with an upper limit. The second is the next larger recording's size. The third is that size scaled
-// down, which is right for a buffer with a lower limit. If all recordings lie near the lines between their neighbours, so do
-// the guesses. Above the recordings, estimate is used.
+// guessAt returns three sizes that the allocation may have at a cell.
 func (r *irregular) guessAt(c cell, estimate int64) [3]int64 {
+	guesses := r.guessInOrder(c, estimate)
+	if !r.isGuessed() || slices.Contains(r.cells, c) {
+		return guesses
+	}
+	return r.perInput.raise(guesses, c, estimate)
+}
+
+// guessInOrder goes by the recordings next to a cell in r.order. Its first guess is the next smaller recording's size
+// scaled up, which is right for a buffer with an upper limit. The second is the next larger recording's size. The third
+// is that size scaled down, which is right for a buffer with a lower limit. If all recordings lie near the lines
+// between their neighbours, so do the guesses. Above the recordings, estimate is used.
+func (r *irregular) guessInOrder(c cell, estimate int64) [3]int64 {
 	recorded := int64(0)
 	for i, other := range r.cells {
 		if other == c {

@@ -17,20 +17,23 @@ import (
 type variantRule struct {
 	divisor int
 	order   monomial
+	// padding is the job's, if the divisor is one of the padded length.
+	padding jumps.Padding
 }
+
+func (r variantRule) isMultiple(length int) bool { return r.padding.Apply(length)%r.divisor == 0 }
 
 // listOrders returns what a threshold may be of: the length, the tokens or the batch size.
 func listOrders() []monomial { return []monomial{{1, 0}, {1, 1}, {0, 1}} }
 
 // listLike returns the runs whose length is a multiple of the divisor, or those whose length is not.
 func (r variantRule) listLike(runs []owned, isMultiple bool) []owned {
-	return lists.Keep(runs, func(run owned) bool { return (run.seqLen%r.divisor == 0) == isMultiple })
+	return lists.Keep(runs, func(run owned) bool { return r.isMultiple(run.seqLen) == isMultiple })
 }
 
 // listRules returns the rules that some runs allow. It tries divisors only if no order will do alone.
 func listRules(runs []owned) (rules []variantRule) {
-	try := func(divisor int) {
-		rule := variantRule{divisor: divisor}
+	try := func(rule variantRule) {
 		multiples := rule.listLike(runs, true)
 		others := rule.listLike(runs, false)
 		for _, rule.order = range listOrders() {
@@ -39,20 +42,36 @@ func listRules(runs []owned) (rules []variantRule) {
 			}
 		}
 	}
-	try(1)
+	try(variantRule{divisor: 1})
 	if len(rules) > 0 {
 		return rules
 	}
-	for _, divisor := range listSharedDivisors(runs) {
-		try(divisor)
+	for _, padding := range slices.Compact([]jumps.Padding{{}, findJobPadding(runs)}) {
+		lengths := lists.Distinct(runs, func(r owned) int { return padding.Apply(r.seqLen) })
+		for _, divisor := range listSharedDivisors(lengths) {
+			try(variantRule{divisor: divisor, padding: padding})
+		}
 	}
 	return rules
 }
 
-// listSharedDivisors returns the numbers above 1 that divide the lengths of several runs, up to maxPadding.
-func listSharedDivisors(runs []owned) (divisors []int) {
+// findJobPadding returns the one that the formulas of some runs have, or zero.
+func findJobPadding(runs []owned) jumps.Padding {
+	if len(runs) == 0 {
+		return jumps.Padding{}
+	}
+	for _, size := range runs[0].variant.sizes {
+		if !size.padding.Job.IsZero() {
+			return size.padding.Job
+		}
+	}
+	return jumps.Padding{}
+}
+
+// listSharedDivisors returns the numbers above 1 that divide several of some lengths, up to maxPadding.
+func listSharedDivisors(lengths []int) (divisors []int) {
 	var multiples [maxPadding + 1]int
-	for _, length := range lists.Distinct(runs, func(r owned) int { return r.seqLen }) {
+	for _, length := range lengths {
 		for small := 1; small <= maxPadding && small*small <= length; small++ {
 			if length%small != 0 {
 				continue
@@ -86,7 +105,7 @@ func findNeighbours(runs []owned, c cell) []owned {
 		return below > 0 && above > 0
 	}
 	for _, rule := range listRules(runs) {
-		if !add(rule.listLike(runs, c.seqLen%rule.divisor == 0), rule.order) {
+		if !add(rule.listLike(runs, rule.isMultiple(c.seqLen)), rule.order) {
 			add(runs, rule.order)
 		}
 	}
@@ -94,7 +113,7 @@ func findNeighbours(runs []owned, c cell) []owned {
 		tokens := monomial{1, 1}
 		aligned := variantRule{divisor: jumps.SmallestStep}
 		add(runs, tokens)
-		add(aligned.listLike(runs, c.seqLen%aligned.divisor == 0), tokens)
+		add(aligned.listLike(runs, aligned.isMultiple(c.seqLen)), tokens)
 		chosen[runs[0].cell] = true
 		chosen[runs[1].cell] = true
 	}

@@ -125,7 +125,16 @@ func (s *sides) scenariosOf(side int, c cell) iter.Seq2[*Program, error] {
 	if !s.reaches(side, c) {
 		return s.bound(side, c)
 	}
-	return s.models[side].sharedScenarios(s.standIn(side, c).seqLen, c.batch, 0)
+	return func(yield func(*Program, error) bool) {
+		// The end of a step has the largest tensors, but a shorter input may split the segments less favourably.
+		for _, length := range lists.AddNew(nil, s.standIn(side, c).seqLen, c.seqLen) {
+			for program, err := range s.models[side].sharedScenarios(length, c.batch, 0) {
+				if !yield(program, err) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // standIn returns the cell that the model of a side is asked about. If that model does not know the job's padding, a

@@ -184,6 +184,26 @@ func TestALengthGetsTheVariantsOfEachDivisorThatTheRunsAllow(t *testing.T) {
 	}
 }
 
+func TestAVariantMayFollowTheDivisorsOfThePaddedLength(t *testing.T) {
+	job := heldTensors(func(length, batch int) []int64 {
+		padded := padTo(length, 8)
+		sizes := []int64{int64(batch * padded << 23)}
+		if padded%16 == 0 {
+			sizes = append(sizes, int64(batch*padded<<16))
+		}
+		return sizes
+	})
+	// The lengths as they came allow another rule: a switch after 152, and multiples of 32.
+	f := job.fit(t, [][2]int{
+		{64, 1}, {128, 1}, {129, 1}, {150, 1}, {151, 1}, {152, 1}, {153, 1}, {155, 1}, {160, 1}, {255, 1}, {256, 1},
+	})
+	want := job(139, 1)
+	scenarios := listPredicted(t, f, 139, 1)
+	if !slices.ContainsFunc(scenarios, func(got []int64) bool { return slices.Equal(got, want) }) {
+		t.Errorf("got %v, and none is %v", scenarios, want)
+	}
+}
+
 func TestAModelDoesNotForeseeACopyThatFollowsNoRule(t *testing.T) {
 	job := heldTensors(func(length, batch int) []int64 {
 		sizes := []int64{int64(batch * length << 14)}
@@ -224,6 +244,21 @@ func TestAGuessedTensorIsInDoubtOnlyWhereItWasNotRecorded(t *testing.T) {
 	}
 	if exact := heldTensors(copiesItsMask).fit(t, sweptAndTested()).GuessesAt(700, 3); exact.Doubt != 0 {
 		t.Errorf("for exact tensors: %+v", exact)
+	}
+}
+
+func TestAGuessedTensorWithABatchDimensionIsKnownFromOtherBatchSizes(t *testing.T) {
+	// By its tokens, length 66 at batch 2 lies beside length 128 at batch 1, which needs a third less.
+	job := heldTensors(func(length, batch int) []int64 {
+		return []int64{int64(batch * max(3*128, 4*length) << 16), int64(batch * length << 13)}
+	})
+	f := job.fit(t, [][2]int{{65, 1}, {80, 1}, {90, 1}, {127, 1}, {128, 1}, {128, 2}, {128, 3}, {128, 4}})
+	for _, size := range [][2]int{{66, 2}, {73, 4}, {90, 3}} {
+		want := job(size[0], size[1])
+		scenarios := listPredicted(t, f, size[0], size[1])
+		if !slices.ContainsFunc(scenarios, func(got []int64) bool { return slices.Equal(got, want) }) {
+			t.Errorf("%v gets %v, and none is %v", size, scenarios, want)
+		}
 	}
 }
 
