@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,4 +21,10 @@ func helpTopics() []*cobra.Command {
 		commands = append(commands, command)
 	}
 	return commands
+}
+
+// wrapFlagHelp makes the help of all commands break the descriptions of their flags at TextWidth.
+func wrapFlagHelp(root *cobra.Command) {
+	wrapped := fmt.Sprintf(".FlagUsagesWrapped %d", TextWidth)
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", wrapped))
 }

@@ -95,6 +95,7 @@ func (p Program) NewRoot(s Streams) *cobra.Command {
 		Long:         overview,
 		SilenceUsage: true, SilenceErrors: true,
 	}
+	wrapFlagHelp(root)
 	root.SetIn(s.In)
 	root.SetOut(s.Out)
 	root.SetErr(s.Err)

@@ -106,7 +106,8 @@ func (a *app) tellProvisioned(plan provision.Plan) error {
 	}
 	_, noStore := provision.FindStore()
 	if noStore != nil && plan.Traces == "" && len(plan.Hosts) == 0 {
-		fmt.Fprintf(t, "Warning: %v.\nOr keep the traces in a folder: run init again with --traces FOLDER.\n", noStore)
+		cli.WriteNote(t, "", fmt.Sprintf("Warning: %v.", noStore))
+		fmt.Fprintln(t, "Or keep the traces in a folder: run init again with --traces FOLDER.")
 	}
 	fmt.Fprintf(t, "The certificates expire on %s. Start NATS and S3, then run fleetctl config check.\n", time.Now().Add(provision.Validity).Format(time.DateOnly))
 	return t.Flush()

@@ -75,11 +75,11 @@ func (a *app) makeToken(f newToken) error {
 		return errors.Join(explainNoToken(err), f.removeSecret())
 	}
 	if f.add != "" {
-		fmt.Fprintf(a.Err, "Added the line to %s. Each coordinator reads its own api.tokens_file, "+
-			"so copy the line to those on other machines.\n", f.add)
+		fmt.Fprintf(a.Err, "Added the line to %s.\n", f.add)
+		fmt.Fprintln(a.Err, "Each coordinator reads its own api.tokens_file, so copy the line to those on other machines.")
 		return nil
 	}
-	fmt.Fprintln(a.Err, "Each coordinator reads its own api.tokens_file, so add the line to that file on every coordinator's machine.")
+	fmt.Fprintln(a.Err, "Each coordinator reads its own api.tokens_file, so add the line to that file on each of them.")
 	return nil
 }
 

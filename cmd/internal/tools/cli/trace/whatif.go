@@ -91,7 +91,8 @@ func writeComparisons(w io.Writer, file string, rows []recording.Comparison, bou
 	if bounds != nil {
 		cli.WriteNote(w, "", "next: "+bounds.RecordNext)
 	} else {
-		fmt.Fprintf(w, "next: `fleetctl trace boundary %s --env %s=%s` gives the cap to set\n", file, allocator.EnvConf, rows[0].Setting)
+		fmt.Fprintln(w, "next: this command gives the cap to set")
+		fmt.Fprintf(w, "  fleetctl trace boundary %s --env %s=%s\n", file, allocator.EnvConf, rows[0].Setting)
 	}
 }
 
