@@ -90,10 +90,22 @@ func listSharedDivisors(lengths []int) (divisors []int) {
 	return divisors
 }
 
-// findNeighbours returns the recordings whose kernels a run of this cell may choose: the next smaller and the next
-// larger one under each rule. It keeps the order of runs.
+// findNeighbours returns the recordings whose kernels a run of this cell may choose. A batch of one needs fewer copies,
+// so it is compared with its like. But where both kinds take the same variants, each also speaks for the other.
 func findNeighbours(runs []owned, c cell) []owned {
-	runs = keepRuns(runs, func(r owned) bool { return (r.batch == 1) == (c.batch == 1) }) // it needs fewer copies
+	alike := keepRuns(runs, func(r owned) bool { return (r.batch == 1) == (c.batch == 1) })
+	sharing := lists.Keep(runs, func(r owned) bool {
+		return slices.ContainsFunc(alike, func(other owned) bool { return other.variant == r.variant })
+	})
+	neighbours := findNextUnderRules(alike, c)
+	if len(sharing) > len(alike) {
+		neighbours = append(neighbours, findNextUnderRules(sharing, c)...)
+	}
+	return neighbours
+}
+
+// findNextUnderRules returns the next smaller and the next larger run under each rule. It keeps the order of runs.
+func findNextUnderRules(runs []owned, c cell) []owned {
 	runs = keepRuns(runs, func(r owned) bool { return !r.variant.endsBefore(c, runs) })
 	chosen := map[cell]bool{}
 	add := func(from []owned, m monomial) (surrounds bool) {

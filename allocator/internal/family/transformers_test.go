@@ -184,6 +184,16 @@ func TestALengthGetsTheVariantsOfEachDivisorThatTheRunsAllow(t *testing.T) {
 	}
 }
 
+func TestBatchesOfOneShowTheRuleOfVariantsThatLargerOnesShare(t *testing.T) {
+	job := heldTensors(copiesItsMask)
+	// The larger batches alone look like a switch between the lengths 88 and 100.
+	f := job.fit(t, [][2]int{{76, 1}, {77, 1}, {79, 1}, {80, 1}, {88, 7}, {97, 1}, {100, 1}, {100, 4}, {100, 16}})
+	hasCopy := func(tensors []int64) bool { return len(tensors) == len(job(82, 14)) }
+	if scenarios := listPredicted(t, f, 82, 14); !slices.ContainsFunc(scenarios, hasCopy) {
+		t.Errorf("none of %v has the copy", scenarios)
+	}
+}
+
 func TestAVariantMayFollowTheDivisorsOfThePaddedLength(t *testing.T) {
 	job := heldTensors(func(length, batch int) []int64 {
 		padded := padTo(length, 8)

@@ -120,6 +120,8 @@ func TestJobsThatOnceGotTooLittle(t *testing.T) {
 		"a switch hides the step of a padded batch":    10118,
 		"a side has run only at the ends of its steps": 40039,
 		"the model mixes up padded batch sizes":        50435,
+		"a side has copied its mask only at batch 1":   105000208,
+		"a variant follows the padded length":          103000048,
 		"a bucket has run only at batch 1":             103000096,
 		"a padded tensor also switches by length":      61000054,
 		"a padded tensor also switches by batch":       61000196,
