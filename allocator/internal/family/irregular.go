@@ -183,10 +183,12 @@ func newIrregular(s samples) *irregular {
 // chooseOrder returns the samples with the order in which they rise most steadily.
 func chooseOrder(s samples) *irregular {
 	best, leastFall := &irregular{samples: s}, math.Inf(1)
+	var others samples
 	for _, m := range []monomial{{1, 1}, {1, 0}, {0, 1}, {2, 1}, {2, 0}, {1, 2}} {
 		r, fall, inner := &irregular{samples: s, order: m, scatter: 1}, 0.0, map[float64]bool{}
 		for i, a := range s.cells {
-			var others samples
+			others.cells = others.cells[:0]
+			others.sizes = others.sizes[:0]
 			for j, b := range s.cells {
 				if s.sizes[i] > s.sizes[j] && m.value(a) <= m.value(b) {
 					fall += float64(s.sizes[i] - s.sizes[j])

@@ -65,6 +65,9 @@ func (p *polynomial) sum(c cell) (int64, error) {
 	if size, ok := p.sumWhole(c); ok {
 		return size, nil
 	}
+	if size, ok := p.roundUpOnlyTerm(c); ok {
+		return size, nil
+	}
 	sum := new(big.Rat)
 	for _, t := range p.terms {
 		sum.Add(sum, new(big.Rat).Mul(t.coef, t.monomial.at(c.seqLen, c.batch)))
@@ -95,6 +98,22 @@ func (p *polynomial) sumWhole(c cell) (size int64, ok bool) {
 		size += int64(value)
 	}
 	return size, size > 0
+}
+
+// roundUpOnlyTerm is the next most usual case of at: a fraction of one term, as a guessed size has.
+func (p *polynomial) roundUpOnlyTerm(c cell) (size int64, ok bool) {
+	if p.perRow || len(p.terms) != 1 {
+		return 0, false
+	}
+	t := p.terms[0]
+	if !t.coef.Num().IsInt64() || !t.coef.Denom().IsInt64() {
+		return 0, false
+	}
+	numerator := float64(t.coef.Num().Int64()) * t.value(c)
+	if numerator < 1 || numerator >= 1<<52 {
+		return 0, false
+	}
+	return (int64(numerator)-1)/t.coef.Denom().Int64() + 1, true
 }
 
 // basis lists the monomials that a size may hold: L to the given degree, affine

@@ -31,3 +31,18 @@ func TestQuickTestOfSolveRefusesNoPolynomialThatFits(t *testing.T) {
 		t.Error("a line may fit three squares")
 	}
 }
+
+func TestAFractionOfOneTermIsRoundedUp(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := rapid.SampledFrom(basis(3, true)).Draw(t, "monomial")
+		numerator := rapid.Int64Range(1, 1<<24).Draw(t, "numerator")
+		denominator := rapid.Int64Range(1, 1<<20).Draw(t, "denominator")
+		c := cell{seqLen: rapid.IntRange(1, 1000).Draw(t, "length"), batch: rapid.IntRange(1, 8).Draw(t, "batch")}
+		p := polynomial{terms: []term{{m, big.NewRat(numerator, denominator)}}}
+
+		want := (numerator*int64(m.value(c)) + denominator - 1) / denominator
+		if got, err := p.at(c); got != want || err != nil {
+			t.Fatalf("got %d and %v, want %d", got, err, want)
+		}
+	})
+}
