@@ -19,12 +19,33 @@ type variantRule struct {
 	order   monomial
 	// padding is the job's, if the divisor is one of the padded length.
 	padding jumps.Padding
+	// counted is what the job does to its length before it counts its tokens.
+	counted padding
 }
+
+// rank returns a cell's place in the order.
+func (r variantRule) rank(c cell) float64 { return r.order.value(r.counted.apply(c)) }
 
 func (r variantRule) isMultiple(length int) bool { return r.padding.Apply(length)%r.divisor == 0 }
 
 // listOrders returns what a threshold may be of: the length, the tokens or the batch size.
 func listOrders() []monomial { return []monomial{{1, 0}, {1, 1}, {0, 1}} }
+
+// listOrderRules returns a rule for each order. A job that pads its length may also count its tokens after that.
+func listOrderRules(runs []owned) []variantRule {
+	rules := lists.Map(listOrders(), func(order monomial) variantRule { return variantRule{order: order} })
+	if len(runs) == 0 {
+		return rules
+	}
+	for _, size := range runs[0].variant.sizes {
+		ofLength := padding{Length: size.padding.Length, Job: size.padding.Job}
+		isPadded := ofLength.Length > 0 || !ofLength.Job.IsZero()
+		if isPadded {
+			return append(rules, variantRule{order: monomial{1, 1}, counted: ofLength})
+		}
+	}
+	return rules
+}
 
 // listLike returns the runs whose length is a multiple of the divisor, or those whose length is not.
 func (r variantRule) listLike(runs []owned, isMultiple bool) []owned {
@@ -33,23 +54,27 @@ func (r variantRule) listLike(runs []owned, isMultiple bool) []owned {
 
 // listRules returns the rules that some runs allow. It tries divisors only if no order will do alone.
 func listRules(runs []owned) (rules []variantRule) {
-	try := func(rule variantRule) {
-		multiples := rule.listLike(runs, true)
-		others := rule.listLike(runs, false)
-		for _, rule.order = range listOrders() {
-			if separates(multiples, rule.order) && separates(others, rule.order) {
+	orders := listOrderRules(runs)
+	try := func(divisor int, padding jumps.Padding) {
+		sorter := variantRule{divisor: divisor, padding: padding}
+		multiples := sorter.listLike(runs, true)
+		others := sorter.listLike(runs, false)
+		for _, rule := range orders {
+			rule.divisor = divisor
+			rule.padding = padding
+			if rule.separates(multiples) && rule.separates(others) {
 				rules = append(rules, rule)
 			}
 		}
 	}
-	try(variantRule{divisor: 1})
+	try(1, jumps.Padding{})
 	if len(rules) > 0 {
 		return rules
 	}
 	for _, padding := range slices.Compact([]jumps.Padding{{}, findJobPadding(runs)}) {
 		lengths := lists.Distinct(runs, func(r owned) int { return padding.Apply(r.seqLen) })
 		for _, divisor := range listSharedDivisors(lengths) {
-			try(variantRule{divisor: divisor, padding: padding})
+			try(divisor, padding)
 		}
 	}
 	return rules
@@ -108,24 +133,24 @@ func findNeighbours(runs []owned, c cell) []owned {
 func findNextUnderRules(runs []owned, c cell) []owned {
 	runs = keepRuns(runs, func(r owned) bool { return !r.variant.endsBefore(c, runs) })
 	chosen := map[cell]bool{}
-	add := func(from []owned, m monomial) (surrounds bool) {
-		cells := lists.Map(from, func(r owned) cell { return r.cell })
-		below, above := m.bracket(cells, c)
-		for _, r := range cells {
-			chosen[r] = chosen[r] || m.value(r) == below || m.value(r) == above
+	add := func(from []owned, rule variantRule) (surrounds bool) {
+		cells := lists.Map(from, func(r owned) cell { return rule.counted.apply(r.cell) })
+		below, above := rule.order.bracket(cells, rule.counted.apply(c))
+		for _, r := range from {
+			rank := rule.rank(r.cell)
+			chosen[r.cell] = chosen[r.cell] || rank == below || rank == above
 		}
 		return below > 0 && above > 0
 	}
 	for _, rule := range listRules(runs) {
-		if !add(rule.listLike(runs, rule.isMultiple(c.seqLen)), rule.order) {
-			add(runs, rule.order)
+		if !add(rule.listLike(runs, rule.isMultiple(c.seqLen)), rule) {
+			add(runs, rule)
 		}
 	}
 	if len(chosen) == 0 {
-		tokens := monomial{1, 1}
-		aligned := variantRule{divisor: jumps.SmallestStep}
-		add(runs, tokens)
-		add(aligned.listLike(runs, aligned.isMultiple(c.seqLen)), tokens)
+		byTokens := variantRule{divisor: jumps.SmallestStep, order: monomial{1, 1}}
+		add(runs, byTokens)
+		add(byTokens.listLike(runs, byTokens.isMultiple(c.seqLen)), byTokens)
 		chosen[runs[0].cell] = true
 		chosen[runs[1].cell] = true
 	}
@@ -147,20 +172,20 @@ func (p *piece) endsBefore(c cell, runs []owned) bool {
 	})
 }
 
-// separates reports whether each variant has a range of m to itself.
-func separates(runs []owned, m monomial) bool {
+// separates reports whether each variant has a range of the order to itself.
+func (r variantRule) separates(runs []owned) bool {
 	type extent struct {
 		variant   *piece
 		low, high float64
 	}
 	var extents []extent
-	for _, r := range runs {
-		value := m.value(r.cell)
-		i := slices.IndexFunc(extents, func(e extent) bool { return e.variant == r.variant })
+	for _, run := range runs {
+		value := r.rank(run.cell)
+		i := slices.IndexFunc(extents, func(e extent) bool { return e.variant == run.variant })
 		if i < 0 {
-			extents = append(extents, extent{r.variant, value, value})
+			extents = append(extents, extent{run.variant, value, value})
 		} else {
-			extents[i] = extent{r.variant, min(extents[i].low, value), max(extents[i].high, value)}
+			extents[i] = extent{run.variant, min(extents[i].low, value), max(extents[i].high, value)}
 		}
 	}
 	for i, a := range extents {

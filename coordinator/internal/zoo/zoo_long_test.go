@@ -124,6 +124,7 @@ func TestJobsThatOnceGotTooLittle(t *testing.T) {
 		"a variant follows the padded length":          103000048,
 		"a bucket has run only at batch 1":             103000096,
 		"a padded tensor also switches by length":      61000054,
+		"a job counts its tokens after padding":        106000196,
 		"a padded tensor also switches by batch":       61000196,
 		"a step's end fragments less than its middle":  61000036,
 	} {
