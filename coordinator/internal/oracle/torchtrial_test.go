@@ -127,3 +127,23 @@ func TestARecordingUnderATorchThatNoGPUHasTakesNoTrust(t *testing.T) {
 	r.ChangeAll(withOldTorch)
 	r.WantTrusted("after the trial", toyfleet.LengthsBetween(55, 57, 1))
 }
+
+func TestABoundaryThatAnotherTorchTestedIsNotConvertedForTheOneThatRecordedIt(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	size := facts.Size{SeqLen: 64, Batch: 1}
+	r.ChangeAll(toyfleet.WithNewTorch)
+	r.SubmitToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [64]"})
+	stepUntilRun(r, func(_ *registry.Record, run registry.Run) bool { return run.Kind == proto.TaskRecord })
+	r.ChangeAll(withOldTorch)
+	r.Settle()
+
+	question := oracleQuestion{Size: size, model: modelOf(r.GPUs[0]), driver: sim.Driver, kind: proto.QuotaProcess}
+	asked := question.asQuota()
+	asked.Torch = toyfleet.NewTorch
+	a, err := r.FullAdviser().Recommend(asked)
+	r.Must(err)
+	if need := findNewBoundary(r, size); a.AllocatorCap < need {
+		t.Errorf("the cap for torch %s is %s, and the job needs %s", a.Torch, a.AllocatorCap, need)
+	}
+}
