@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator"
@@ -73,48 +72,6 @@ func questionAbout(c proto.CellReport) quota.Question {
 	}
 	return quota.Question{Subject: subject, SeqLen: c.SeqLen, Batch: c.Batch, Kind: c.QuotaKind, Origin: c.Origin,
 		ExactParams: true}
-}
-
-// viewBeforeRemeasuring returns the view with the results and formulas that some cells of a sweep had until a
-// later sweep measured them again. replaced is false if none did.
-func viewBeforeRemeasuring(v registry.View, sweep *registry.Sweep, cells []proto.CellReport) (earlier registry.View, replaced bool) {
-	earlier, until := v, uint64(math.MaxUint64)
-	for _, c := range cells {
-		if record := v.RecordOf(sweep, c.ID); record.Replaced > 0 {
-			until, replaced = min(until, record.Replaced), true
-		}
-	}
-	if !replaced {
-		return v, false
-	}
-	earlier.Records = recordsBeforeRemeasuring(v, sweep)
-	earlier.Coefficients = map[registry.GroupKey]*registry.CoefficientSet{}
-	for key := range v.Coefficients {
-		for _, set := range v.Revisions(key) {
-			if set.Index < until {
-				earlier.Coefficients[key] = set
-			}
-		}
-	}
-	return earlier, true
-}
-
-// recordsBeforeRemeasuring returns the records without what was measured since any cell of their GPU model and driver was
-// first measured again after a sweep. A cell without a recording would else borrow the new context, and seem not to have changed.
-func recordsBeforeRemeasuring(v registry.View, sweep *registry.Sweep) registry.Records {
-	poolOf := func(r *registry.Record) [3]string { return [3]string{string(r.Key.Origin), r.Cell.GPU, r.Cell.Driver} }
-	records, first := v.Records, map[[3]string]uint64{}
-	for key := range v.Records.All() {
-		if r := v.RecordOf(sweep, key.Cell); key.Origin == sweep.Origin && r.Replaced > 0 {
-			records, first[poolOf(r)] = records.With(r), min(r.Replaced, cmp.Or(first[poolOf(r)], r.Replaced))
-		}
-	}
-	for key, r := range records.All() {
-		if since := first[poolOf(r)]; since > 0 && len(r.Runs) > 0 && r.Runs[0].Index > since && !slices.Contains(r.Sweeps, sweep.ID) {
-			records = records.Without(key)
-		}
-	}
-	return records
 }
 
 // askFleet makes one side of a comparison use the same answers as /v1/quota.
