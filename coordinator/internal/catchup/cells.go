@@ -31,6 +31,8 @@ type table struct {
 	// ranUnder has the versions of torch under which its cells without a named one ran.
 	// named has those that cells name.
 	ranUnder, named []string
+	// namedResults has those among the named ones that have a result.
+	namedResults []string
 	// hasMixed says that one of its cells was recorded under one version and tested under another.
 	hasMixed bool
 }
@@ -69,6 +71,9 @@ func (t *table) add(r *registry.Record) {
 	t.twins[placeOf(r.Cell)] = append(t.twins[placeOf(r.Cell)], r)
 	if r.Cell.Torch != "" {
 		t.named = lists.AddNew(t.named, r.Cell.Torch)
+		if jobchange.HasResult(r) {
+			t.namedResults = lists.AddNew(t.namedResults, r.Cell.Torch)
+		}
 	} else if torch := findTorch(r); torch != "" {
 		t.ranUnder = lists.AddNew(t.ranUnder, torch)
 		t.hasMixed = t.hasMixed || isMixed(r)
@@ -93,6 +98,11 @@ func isMixed(r *registry.Record) bool {
 
 func (t *table) ranUnderOther(torch string) bool {
 	return t.hasMixed || slices.ContainsFunc(t.ranUnder, func(other string) bool { return other != torch })
+}
+
+// hasResultsBesides is ranUnderOther with the cells that name their torch.
+func (t *table) hasResultsBesides(torch string) bool {
+	return t.ranUnderOther(torch) || slices.ContainsFunc(t.namedResults, func(other string) bool { return other != torch })
 }
 
 // tableOf returns the records for some hosts. It is empty if they have none.
@@ -129,7 +139,7 @@ func (j *jobJudge) needsNamedTorch(h *hosts) bool {
 		return hasOtherTorch(a) && (!isSetAside || len(t.ranUnder) == 0)
 	}
 	wouldMix := slices.ContainsFunc(j.Agents, wouldTakeThem)
-	return wouldMix || t.ranUnderOther(h.stack.Torch) || slices.Contains(t.named, h.stack.Torch)
+	return wouldMix || t.hasResultsBesides(h.stack.Torch) || slices.Contains(t.named, h.stack.Torch)
 }
 
 // gap is what some hosts lack of a wish.
@@ -203,9 +213,12 @@ func (t *table) speaksFor(r *registry.Record, stack proto.Stack) bool {
 	return r.Settled == nil || !t.ranUnderOther(stack.Torch)
 }
 
-// isResultFor is speaksFor without the mixed cells. Answers rest on their recordings, but do not trust their results.
+// isResultFor is speaksFor without the cells whose results the answers do not count for a torch: the mixed ones, and
+// those that name none and were only predicted, once the table has results of another.
 func (t *table) isResultFor(r *registry.Record, stack proto.Stack) bool {
-	return t.speaksFor(r, stack) && !isMixed(r)
+	isOnlyPredicted := r.Cell.Torch == "" && findTorch(r) == "" && jobchange.HasResult(r)
+	isOfUnknownTorch := isOnlyPredicted && t.hasResultsBesides(stack.Torch)
+	return t.speaksFor(r, stack) && !isMixed(r) && !isOfUnknownTorch
 }
 
 // place returns a cell's twin for the gap's hosts.
