@@ -174,12 +174,10 @@ func (q *Query) findCell(kind proto.QuotaKind, keep func(*facts.Fact) bool) *fac
 }
 
 // findFinest returns the cell with the job's settings and a kind of quota that was searched in the smallest steps. Of
-// several, it takes the one with the highest boundary. A mixed cell is never converted to another kind: its boundary
-// says nothing of the torch that the answer would name.
+// several, it takes the one with the highest boundary.
 func (q *Query) findFinest(kind proto.QuotaKind, keep func(*facts.Fact) bool) (best *facts.Fact) {
 	for _, f := range q.Here {
-		isMixedOfOtherKind := kind != q.Kind && f.Traits.IsMixed()
-		if !q.HasSettings(f) || f.Cell.QuotaKind != kind || isMixedOfOtherKind || !keep(f) {
+		if !q.HasSettings(f) || f.Cell.QuotaKind != kind || q.IsMixedOfOtherKind(f) || !keep(f) {
 			continue
 		}
 		if best == nil || cmp.Or(best.Cell.Step-f.Cell.Step, f.Boundary()-best.Boundary()) > 0 {

@@ -214,6 +214,12 @@ func (k *Knowledge) chooseInForce(own []*Fact) func(*Traits) bool {
 	}
 }
 
+// IsMixedOfOtherKind reports whether a cell is mixed, and has another kind of quota than the job. Its boundary is not
+// converted, since it says nothing of the torch that recorded it. Its recording and its single runs still count.
+func (k *Knowledge) IsMixedOfOtherKind(f *Fact) bool {
+	return f.Cell.QuotaKind != k.Kind && f.Traits.IsMixed()
+}
+
 // IsOfReplacedModel reports whether a cell has not run, and was predicted by another memory model than the job has now.
 // Its size still counts as swept, but its boundary raises no answer.
 func (k *Knowledge) IsOfReplacedModel(f *Fact) bool {

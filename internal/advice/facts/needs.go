@@ -75,7 +75,7 @@ func (n Need) AtLeast() proto.Bytes {
 func (k *Knowledge) NeedAt(size Size) Need {
 	own := k.putListedFirst(k.own.At(size))
 	isInForce := k.chooseInForce(own)
-	inForce := lists.Keep(own, func(f *Fact) bool { return isInForce(f.Traits) })
+	inForce := lists.Keep(own, func(f *Fact) bool { return isInForce(f.Traits) && !k.IsMixedOfOtherKind(f) })
 	others := k.othersAt(size)
 	// anyHere is about the cells with any allocator settings.
 	anyHere := func(test func(*Traits) bool) bool {
