@@ -182,39 +182,50 @@ func newIrregular(s samples) *irregular {
 
 // chooseOrder returns the samples with the order in which they rise most steadily.
 func chooseOrder(s samples) *irregular {
-	best, leastFall := &irregular{samples: s}, math.Inf(1)
-	var others samples
+	best := &irregular{samples: s}
+	leastFall := math.Inf(1)
 	for _, m := range []monomial{{1, 1}, {1, 0}, {0, 1}, {2, 1}, {2, 0}, {1, 2}} {
-		r, fall, inner := &irregular{samples: s, order: m, scatter: 1}, 0.0, map[float64]bool{}
-		for i, a := range s.cells {
-			others.cells = others.cells[:0]
-			others.sizes = others.sizes[:0]
-			for j, b := range s.cells {
-				if s.sizes[i] > s.sizes[j] && m.value(a) <= m.value(b) {
-					fall += float64(s.sizes[i] - s.sizes[j])
-					r.largestFall = max(r.largestFall, s.sizes[i]-s.sizes[j])
-				}
-				if m.value(a) == m.value(b) {
-					r.scatter = max(r.scatter, float64(s.sizes[i])/float64(s.sizes[j]))
-				} else {
-					others.cells, others.sizes = append(others.cells, b), append(others.sizes, s.sizes[j])
-				}
-			}
-			if low, high, line := others.interpolate(m, a); low > 0 && high > 0 {
-				r.scatter, inner[m.value(a)] = max(r.scatter, line/float64(s.sizes[i]), float64(s.sizes[i])/line), true
-			}
-		}
-		if len(inner) < 2 { // too few to tell
-			r.scatter = math.Inf(1)
-		}
+		r, fall := putInOrder(s, m)
 		if r.followsOrder() {
 			fall = r.scatter - closeEnough // better than any order in which the sizes merely rise
 		}
 		if fall < leastFall {
-			best, leastFall = r, fall
+			best = r
+			leastFall = fall
 		}
 	}
 	return best
+}
+
+// putInOrder returns the samples with one order, and the sum of all the falls of their sizes in it.
+func putInOrder(s samples, m monomial) (r *irregular, fall float64) {
+	r = &irregular{samples: s, order: m, scatter: 1}
+	inner := map[float64]bool{}
+	var others samples
+	for i, a := range s.cells {
+		others.cells = others.cells[:0]
+		others.sizes = others.sizes[:0]
+		for j, b := range s.cells {
+			if s.sizes[i] > s.sizes[j] && m.value(a) <= m.value(b) {
+				fall += float64(s.sizes[i] - s.sizes[j])
+				r.largestFall = max(r.largestFall, s.sizes[i]-s.sizes[j])
+			}
+			if m.value(a) == m.value(b) {
+				r.scatter = max(r.scatter, float64(s.sizes[i])/float64(s.sizes[j]))
+			} else {
+				others.cells = append(others.cells, b)
+				others.sizes = append(others.sizes, s.sizes[j])
+			}
+		}
+		if low, high, line := others.interpolate(m, a); low > 0 && high > 0 {
+			r.scatter = max(r.scatter, line/float64(s.sizes[i]), float64(s.sizes[i])/line)
+			inner[m.value(a)] = true
+		}
+	}
+	if len(inner) < 2 { // too few to tell
+		r.scatter = math.Inf(1)
+	}
+	return r, fall
 }
 
 // followsOrder reports whether the sizes are nearly a constant plus a multiple of r.order that outweighs the constant.

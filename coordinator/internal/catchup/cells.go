@@ -102,7 +102,8 @@ func (t *table) ranUnderOther(torch string) bool {
 
 // hasResultsBesides is ranUnderOther with the cells that name their torch.
 func (t *table) hasResultsBesides(torch string) bool {
-	return t.ranUnderOther(torch) || slices.ContainsFunc(t.namedResults, func(other string) bool { return other != torch })
+	isOther := func(version string) bool { return version != torch }
+	return t.ranUnderOther(torch) || slices.ContainsFunc(t.namedResults, isOther)
 }
 
 // tableOf returns the records for some hosts. It is empty if they have none.

@@ -177,7 +177,8 @@ func (q *Query) findCell(kind proto.QuotaKind, keep func(*facts.Fact) bool) *fac
 // several, it takes the one with the highest boundary.
 func (q *Query) findFinest(kind proto.QuotaKind, keep func(*facts.Fact) bool) (best *facts.Fact) {
 	for _, f := range q.Here {
-		if !q.HasSettings(f) || f.Cell.QuotaKind != kind || q.IsMixedOfOtherKind(f) || !keep(f) {
+		isAlike := q.HasSettings(f) && f.Cell.QuotaKind == kind
+		if !isAlike || q.IsMixedOfOtherKind(f) || !keep(f) {
 			continue
 		}
 		if best == nil || cmp.Or(best.Cell.Step-f.Cell.Step, f.Boundary()-best.Boundary()) > 0 {

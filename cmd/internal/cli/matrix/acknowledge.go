@@ -86,7 +86,8 @@ func (a *app) acknowledge(ctx context.Context, client *api.Client, chosen chosen
 				return id == sweep.ID && slices.Contains(chosen.withoutRollout, id)
 			})
 			say("%s dismissed until the next change. It keeps its results, but its answers stay untrusted, and "+
-				"matrix submit --remeasure runs only those of its cells that other matrices need.", cli.OneLine(sweep.Name))
+				"matrix submit --remeasure runs only those of its cells that other matrices need.",
+				cli.OneLine(sweep.Name))
 		}
 	}
 	for _, id := range chosen.close {

@@ -76,7 +76,8 @@ func (a *app) makeToken(f newToken) error {
 	}
 	if f.add != "" {
 		fmt.Fprintf(a.Err, "Added the line to %s.\n", f.add)
-		fmt.Fprintln(a.Err, "Each coordinator reads its own api.tokens_file, so copy the line to those on other machines.")
+		fmt.Fprintln(a.Err,
+			"Each coordinator reads its own api.tokens_file, so copy the line to those on other machines.")
 		return nil
 	}
 	fmt.Fprintln(a.Err, "Each coordinator reads its own api.tokens_file, so add the line to that file on each of them.")
