@@ -93,8 +93,8 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 		if unchanged {
 			continue
 		}
-		// Two samples must confirm the formula, since many paddings are tried.
-		if p, isFound := padded.fitConfirmed(terms, 2); isFound {
+		// Two samples and a length must confirm the formula, since many paddings are tried.
+		if p, isFound := padded.fitConfirmed(terms, 2); isFound && !p.hasPowerForEachLength(padded.cells) {
 			p.padding = pad
 			return p, true
 		}

@@ -46,3 +46,16 @@ func TestAFractionOfOneTermIsRoundedUp(t *testing.T) {
 		}
 	})
 }
+
+func TestTwoBucketsAreNotTakenForPatches(t *testing.T) {
+	var s samples
+	for length, bucket := range map[int]int{40: 48, 45: 48, 64: 80, 80: 80} {
+		for _, batch := range []int{1, 2, 4} {
+			s.cells = append(s.cells, cell{seqLen: length, batch: batch})
+			s.sizes = append(s.sizes, int64(bucket*batch)<<20)
+		}
+	}
+	if p, isFound := s.fitPadded(basis(2, true)); isFound {
+		t.Errorf("two buckets give the padding %+v", p.padding)
+	}
+}

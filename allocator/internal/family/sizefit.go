@@ -167,6 +167,12 @@ func (s samples) fitTerms(monomials []monomial, n int, nearest monomial, near bo
 // fitsAnyLengths reports whether p has a power of the length for each recorded length, so that it would pass through any
 // values, and does not look like a tensor's shape. Recordings of the same lengths at other batch sizes do not confirm it.
 func (p *polynomial) fitsAnyLengths(cells []cell) bool {
+	isLikeShape := p.hasWholeCoefficients() && !slices.ContainsFunc(cells, p.cancelsAt)
+	return p.hasPowerForEachLength(cells) && !isLikeShape
+}
+
+// hasPowerForEachLength reports whether p has several powers of the length, and as many as some cells have lengths.
+func (p *polynomial) hasPowerForEachLength(cells []cell) bool {
 	lengths, powers := map[int]bool{}, map[int]bool{}
 	for _, c := range cells {
 		lengths[c.seqLen] = true
@@ -174,8 +180,7 @@ func (p *polynomial) fitsAnyLengths(cells []cell) bool {
 	for _, t := range p.terms {
 		powers[t.l] = true
 	}
-	isLikeShape := p.hasWholeCoefficients() && !slices.ContainsFunc(cells, p.cancelsAt)
-	return len(powers) > 1 && len(powers) >= len(lengths) && !isLikeShape
+	return len(powers) > 1 && len(powers) >= len(lengths)
 }
 
 // cancelsAt reports whether the negative terms take away more than half of the positive ones. A shape such as (L-2)²
