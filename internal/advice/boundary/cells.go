@@ -83,8 +83,7 @@ func prediction(q *Query) Finding {
 	f.Allowances.Kind = kindOfReplay(p.Program != "", p.LayoutSensitive)
 	f.Peak = p.PeakReserved
 	f.PeakBasis = "predicted reserved peak"
-	mayRepeatOldModel := cell.PredictedFrom() == proto.FromProbe && cell.Recording == nil
-	if mayRepeatOldModel { // a test run that ends early shows little, and leaves the rest of the prediction as it was
+	if mayRepeatOldPrediction(cell) {
 		if today := model(q); today.Boundary > f.Boundary {
 			return today
 		}
@@ -92,12 +91,18 @@ func prediction(q *Query) Finding {
 	return f
 }
 
+// mayRepeatOldPrediction reports whether a cell has no recording, and was predicted again from a test run. One that
+// ends early shows little, and leaves the rest of the prediction as it was.
+func mayRepeatOldPrediction(cell *facts.Fact) bool {
+	return cell.PredictedFrom() == proto.FromProbe && cell.Recording == nil
+}
+
 // mayBeOfOtherTorch reports whether a cell was predicted from the recordings of others, and some of those have another
 // torch than the answer would name. Its prediction does not say which it comes from. The later sources replay the same
 // recordings, and know their torch.
 func (q *Query) mayBeOfOtherTorch(cell *facts.Fact) bool {
 	from := cell.PredictedFrom()
-	isBorrowed := from == proto.FromSettings || from == proto.FromProgram
+	isBorrowed := from == proto.FromSettings || from == proto.FromProgram || mayRepeatOldPrediction(cell)
 	return isBorrowed && cell.Cell.Torch == "" && q.HasRecordedBesides(q.findCitedTorch(cell))
 }
 
