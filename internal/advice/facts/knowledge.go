@@ -226,6 +226,21 @@ func (k *Knowledge) IsOfReplacedModel(f *Fact) bool {
 	return f.Traits.isOnlyModelled && k.HasTorch(f) && k.HasReplacedModel(f.Prediction.Program)
 }
 
+// IsOfReplacedRecording reports whether a cell has not run, and was predicted from a recording that its size no longer
+// has. That may have been made under another torch, so it says nothing against a memory model.
+func (k *Knowledge) IsOfReplacedRecording(f *Fact) bool {
+	if f.Traits.hasRun || f.PredictedFrom() != proto.FromSettings {
+		return false
+	}
+	isTraced := func(t *Traits) bool { return t.hasTrace }
+	for other := range k.Cells.Select(Filter{Domain: f.Size.Domain(), Test: isTraced}) {
+		if other.Recording.Trace == f.Prediction.Trace {
+			return false
+		}
+	}
+	return true
+}
+
 // HasReplacedModel reports whether the job has memory models, and the one with some digest is no longer among them.
 func (k *Knowledge) HasReplacedModel(digest proto.Digest) bool {
 	if digest == "" {

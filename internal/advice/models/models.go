@@ -246,7 +246,8 @@ func (s seenCells) isEmpty() bool { return s.exact == nil && s.bounds == nil }
 func (s *Set) listSeen(c candidate, among *facts.Set) (seen seenCells) {
 	for f := range among.Backward() {
 		isIndependent := f.IsTested() || f.PredictedFrom() != proto.FromProgram
-		if !c.Covers(*f.Cell) || !s.known.HasTorch(f) || !isIndependent {
+		isComparable := c.Covers(*f.Cell) && s.known.HasTorch(f) && isIndependent
+		if !isComparable || s.known.IsOfReplacedRecording(f) {
 			continue
 		}
 		seen.cell = *f.Cell
