@@ -61,13 +61,13 @@ func findGrowthAfter(v registry.View, cells []*registry.Record) uint64 {
 func dropRunsSince(records registry.Records, index uint64) registry.Records {
 	isOlder := func(run registry.Run) bool { return run.Index < index }
 	for key, r := range records.All() {
-		older := lists.Keep(r.Runs, isOlder)
+		hasNewerRun := len(r.Runs) > 0 && !isOlder(r.Runs[len(r.Runs)-1])
 		switch {
 		case r.Settled != nil && r.Settled.Index >= index:
 			records = records.Without(key)
-		case len(older) < len(r.Runs):
+		case hasNewerRun:
 			earlier := *r
-			earlier.Runs = older
+			earlier.Runs = lists.Keep(r.Runs, isOlder)
 			records = records.With(&earlier)
 		}
 	}
