@@ -192,15 +192,17 @@ type trustKey struct {
 	model        proto.Digest
 	isForSingles bool
 	cells        [4]*facts.Set
-	torch        string
-	noise        proto.Bytes
+	// table has the recordings from which some of those cells were predicted.
+	table *facts.Set
+	torch string
+	noise proto.Bytes
 }
 
 // trusts reports whether a memory model agrees well enough with the fleet's measurements to be used. One that there
 // is nothing to compare with is trusted if it was made from the job's own recordings.
 func (s *Set) trusts(c candidate) (bool, error) {
 	torch := cmp.Or(s.known.Torch, s.known.Summary.Torch())
-	key := trustKey{c.Digest, c.isForSingles, s.known.References(), torch, s.known.Noise()}
+	key := trustKey{c.Digest, c.isForSingles, s.known.References(), s.known.Cells, torch, s.known.Noise()}
 	if isTrusted, isKnown := s.Cache.verdicts.Get(key); isKnown {
 		return isTrusted, nil
 	}
