@@ -31,6 +31,7 @@ type Groups struct {
 	changed  pending[*cohort]
 	due      ordered[*group]
 	outdatedRecords
+	fleetGPUs
 }
 
 // jobName is a workload's name with its variables.
@@ -72,6 +73,11 @@ type group struct {
 	inherited bool
 	// gaveNoFormula says that a fit of the present inputs has given no cap or reserve.
 	gaveNoFormula bool
+	// isProvisional says that the committed set is not the final one for the present inputs.
+	isProvisional bool
+	// lacksItsTorch says that its check runs would run under another version. It is kept up to date only as long as a
+	// fit may follow.
+	lacksItsTorch bool
 }
 
 func (f *Groups) reset(increases registry.Increases) {
@@ -231,6 +237,7 @@ func (f *Groups) update(v registry.View) {
 			}
 		}
 	}
+	f.followGPUs(v)
 	for c := range f.changed.take() {
 		for _, g := range c.groups {
 			f.due.keep(g, false)
@@ -239,6 +246,7 @@ func (f *Groups) update(v registry.View) {
 		c.sortIntoGroups()
 		for _, g := range c.groups {
 			g.fit.Records = dropSuperseded(g.fit.Records)
+			g.lacksItsTorch = f.wouldChangeTorch(g)
 			g.compareWith(v)
 		}
 		c.isWaiting = slices.ContainsFunc(c.groups, (*group).isAwaitingCells)

@@ -16,9 +16,7 @@ import (
 func (g *group) compareWith(v registry.View) {
 	set := v.Coefficients[g.fit.Key]
 	for _, records := range [][]*registry.Record{g.fit.Records, g.fit.Checks, g.fit.Failed} {
-		slices.SortFunc(records, func(a, b *registry.Record) int {
-			return cmp.Or(a.Cell.SeqLen-b.Cell.SeqLen, a.Cell.Batch-b.Cell.Batch, cmp.Compare(a.Key.Cell, b.Key.Cell))
-		})
+		slices.SortFunc(records, compareSizes)
 	}
 	like := g.fit.Records[0].Cell
 	g.families = registry.FamiliesOf(g.fit.Key.Origin, like)
@@ -86,6 +84,10 @@ func (g *group) compareWith(v registry.View) {
 	}
 }
 
+func compareSizes(a, b *registry.Record) int {
+	return cmp.Or(a.Cell.SeqLen-b.Cell.SeqLen, a.Cell.Batch-b.Cell.Batch, cmp.Compare(a.Key.Cell, b.Key.Cell))
+}
+
 // These are added to the inputs of a fit that may order no check runs, and of one that rests on outdated results. It
 // is then made again once that has ended.
 const (
@@ -93,10 +95,12 @@ const (
 	oldInputs       = "-old"
 )
 
-// setInputs holds the check runs back while the group's answers rest on outdated results. That alone calls for no fit.
+// setInputs holds the check runs back while they would not count: while the group's answers rest on outdated results,
+// and while its GPUs have another torch. That alone calls for no fit.
 func (g *group) setInputs(digest string) {
 	like := &g.fit.Records[0].Cell
-	isHeldBack := g.fit.Sweep != nil && g.cohort.outdated.holdsBack(g.fit.Group.Torch, like)
+	wouldNotCount := g.lacksItsTorch || g.cohort.outdated.holdsBack(g.fit.Group.Torch, like)
+	isHeldBack := g.fit.Sweep != nil && wouldNotCount
 	if isHeldBack {
 		g.fit.Sweep = nil
 	}
@@ -105,6 +109,7 @@ func (g *group) setInputs(digest string) {
 	if g.committed != nil && limitInputsOf(g.committed) == digest {
 		return
 	}
+	g.isProvisional = true
 	if isHeldBack {
 		g.fit.Inputs += uncheckedInputs
 	}

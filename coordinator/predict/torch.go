@@ -4,21 +4,17 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // wouldCheckOtherTorch reports whether a group's check runs would run under another torch than its results come from.
-// They would never count for it, so each fit would order more.
+// They would never count for it, so each fit would order more. The planner knows of the agents' torch. Of a job that
+// brings its own, only the last run tells.
 func wouldCheckOtherTorch(v registry.View, f plan.Fit) bool {
 	like := f.Records[0]
 	if f.Sweep == nil || like.Cell.Torch != "" {
 		return false
 	}
-	if inventory.Judge(v).WouldChangeTorch(f.Key.Origin, like.Cell, f.Group.Torch) {
-		return true
-	}
-	// Only its last run tells of a job that brings its own torch.
 	sponsor := v.Sweeps[f.Sweep.ID]
 	if sponsor == nil {
 		return false

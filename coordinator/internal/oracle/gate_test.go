@@ -101,6 +101,23 @@ func TestEachTorchKeepsItsOwnModel(t *testing.T) {
 	}
 }
 
+func TestCheckRunsFollowWhenTheTorchOfASweepIsBack(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, toyfleet.SameDriver(2)...)
+	r.SubmitToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [32, 80]", Search: "certify: none"})
+	for len(r.Toy.Runs) == 0 {
+		r.Step()
+	}
+	r.ChangeAll(toyfleet.WithNewTorch)
+	r.RestLong()
+	if len(r.Toy.Runs) != 2 {
+		t.Fatalf("the sweep has made %d runs, want only its two recordings", len(r.Toy.Runs))
+	}
+	r.ChangeAll(func(g *toyfleet.GPU) { g.Odd.Torch = "" })
+	r.RestLong()
+	r.WantTrusted("after the upgrade was undone", toyfleet.LengthsBetween(35, 75, 20))
+}
+
 // Deleting all check runs with the results that they have tested would be simpler, but would end this.
 func TestASteadyJobStaysTrustedWhileItIsMeasuredAgain(t *testing.T) {
 	t.Parallel()
