@@ -40,6 +40,5 @@ func (r *reader) matchGPU(at *yaml.Node, name string, models []string) string {
 // isShortName reports whether name is a known card without the brand that drivers put first.
 func isShortName(name string) bool {
 	_, known := cards.Lookup(name)
-	brand, _, _ := strings.Cut(name, " ")
-	return known && !slices.Contains([]string{"NVIDIA", "Tesla", "Quadro", "GeForce", "GRID"}, brand)
+	return known && !cards.HasBrand(name)
 }

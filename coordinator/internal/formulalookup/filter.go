@@ -51,12 +51,17 @@ func NewFilter(book revision.Book, q Request) Filter {
 	}
 	// 2.11.0 must not select 2.11.0+cu130 if a group has exactly 2.11.0.
 	exactDriver, exactTorch := book.HasFormulasFor(q.Driver, q.Torch)
+	// Likewise, a name that one of the fleet's GPUs reports means no other model.
+	exactGPU := book.ListOriginsOfModel(q.GPU)
 	type item = proto.Coefficients
 	all := []condition{
 		{"workload", q.Workload, func(c item) string { return c.Group.Workload.Name }, nil},
 		{"origin", string(q.Origin), func(c item) string { return string(c.Origin) }, nil},
 		{"gpu", q.GPU, func(c item) string { return c.Group.GPU },
-			func(c item) bool { return cards.SameGPU(q.GPU, c.Group.GPU) }},
+			func(c item) bool {
+				isShortName := !slices.Contains(exactGPU, c.Origin)
+				return c.Group.GPU == q.GPU || (isShortName && cards.SameGPU(q.GPU, c.Group.GPU))
+			}},
 		{"param", proto.EnvString(q.Params), describeParams,
 			func(c item) bool { return esmfold.HasParams(c.Group.Workload, q.Params) }},
 		{"cuda", q.CUDA, func(c item) string { return c.Group.CUDA }, nil},

@@ -125,6 +125,23 @@ func TestWithTotal(t *testing.T) {
 	}
 }
 
+func TestIsOtherModel(t *testing.T) {
+	for names, want := range map[[2]string]bool{
+		{"H200", "NVIDIA H200 NVL"}:                        true,
+		{"RTX 5090", "NVIDIA GeForce RTX 5090 Laptop GPU"}: true,
+		{"NVIDIA RTX 9999", "NVIDIA RTX 9999 Ti"}:          true,
+		{"A100", "NVIDIA A100-SXM4-80GB MIG 3g.40gb"}:      true,
+		{"A100", "NVIDIA A100-SXM4-80GB"}:                  false,
+		{"A100", "NVIDIA A100-PG509-200"}:                  false,
+		{"NVL", "NVIDIA H200 NVL"}:                         false,
+		{"NVIDIA", "NVIDIA H200"}:                          false,
+	} {
+		if IsOtherModel(names[0], names[1]) != want {
+			t.Errorf("%q: want %v", names, want)
+		}
+	}
+}
+
 func TestSameGPU(t *testing.T) {
 	for names, want := range map[[2]string]bool{
 		{"RTX 5090", "NVIDIA GeForce RTX 5090"}: true, {"h200", "NVIDIA H200"}: true, {"H100", "NVIDIA H100 PCIe"}: true, {"H100 SXM", "NVIDIA H100 80GB HBM3"}: true,

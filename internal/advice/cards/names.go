@@ -84,3 +84,22 @@ func SameGPU(typed, reported string) bool {
 	}
 	return want.gb == 0 || have.gb == 0 || want.gb == have.gb
 }
+
+// HasBrand reports whether a name begins with a brand, as those that drivers report do.
+func HasBrand(name string) bool {
+	brand, _, _ := strings.Cut(name, " ")
+	return slices.Contains([]string{"NVIDIA", "Tesla", "Quadro", "GeForce", "GRID"}, brand)
+}
+
+// IsOtherModel reports whether a typed name is known to mean another model than the one that a driver reports, as
+// "RTX 3090" does beside "NVIDIA GeForce RTX 3090 Ti". The size of the memory does not count.
+func IsOtherModel(typed, reported string) bool {
+	want := parseName(typed)
+	have := parseName(reported)
+	if want.model == "" {
+		return false
+	}
+	areBothKnown := len(cardsByModel()[want.model]) > 0 && len(cardsByModel()[have.model]) > 0
+	isWholeName := HasBrand(typed) || areBothKnown
+	return isWholeName && (want.model != have.model || want.isPartition() != have.isPartition())
+}

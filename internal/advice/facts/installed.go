@@ -48,6 +48,16 @@ func (r Reader) FindVersionOn(a proto.AgentInfo, w proto.Workload) (_ proto.Work
 	return has.Workload, hasJob
 }
 
+// ListOriginsOfModel returns those of the fleet's GPUs that report exactly some name, in no order.
+func (r Reader) ListOriginsOfModel(name string) (origins []proto.Origin) {
+	for _, gpu := range r.View.Inventory.GPUs {
+		if gpu.Stack.GPU == name {
+			origins = lists.AddNew(origins, gpu.Origin)
+		}
+	}
+	return origins
+}
+
 func isAmong(gpu *registry.GPU, origin proto.Origin, model string, drivers []string) bool {
 	return gpu.Origin == origin && gpu.Stack.GPU == model && slices.Contains(drivers, gpu.Stack.Driver)
 }

@@ -128,7 +128,7 @@ func (f *Fleet) narrow(tables []*facts.Table, q answer.Question) ([]*facts.Table
 	if len(underDriver) == 0 {
 		return nil, f.refuseDriver(q, withParams)
 	}
-	onGPU := keepGPU(underDriver, q.GPU)
+	onGPU := f.keepGPU(underDriver, q)
 	if len(onGPU) == 0 {
 		return nil, f.refuseGPU(q, underDriver)
 	}
@@ -164,22 +164,25 @@ func keepParams(tables []*facts.Table, q answer.Question) ([]*facts.Table, error
 	return tables, nil
 }
 
-// keepGPU returns the tables for the named GPU, or all if none is named. An exact match of the name is preferred.
-func keepGPU(tables []*facts.Table, name string) []*facts.Table {
-	exact := lists.Keep(tables, func(t *facts.Table) bool { return name == "" || gpuOf(t) == name })
-	if len(exact) > 0 {
+// keepGPU returns the tables for the named GPU, or all if none is named. An exact match of the name is preferred, and
+// a name that one of the fleet's GPUs reports means no other model.
+func (f *Fleet) keepGPU(tables []*facts.Table, q answer.Question) []*facts.Table {
+	exact := lists.Keep(tables, func(t *facts.Table) bool { return q.GPU == "" || gpuOf(t) == q.GPU })
+	if len(exact) > 0 || slices.Contains(f.ListOriginsOfModel(q.GPU), q.Origin) {
 		return exact
 	}
-	return lists.Keep(tables, func(t *facts.Table) bool { return NamesGPU(name, gpuOf(t)) })
+	return lists.Keep(tables, func(t *facts.Table) bool { return NamesGPU(q.GPU, gpuOf(t)) })
 }
 
 // NamesGPU reports whether a name that a user typed matches the one that the driver reports. It accepts all that
-// cards.SameGPU accepts, and also any words of the reported name, like "A100" for "NVIDIA A100-SXM4-80GB".
+// cards.SameGPU accepts, and also any words of the reported name, like "A100" for "NVIDIA A100-SXM4-80GB", unless
+// those are the name of another model.
 func NamesGPU(typed, reported string) bool {
 	words := strings.Fields(strings.ToLower(typed))
 	known := strings.FieldsFunc(strings.ToLower(reported), func(r rune) bool { return r == ' ' || r == '-' })
 	isUnknown := func(word string) bool { return !slices.Contains(known, word) }
-	return cards.SameGPU(typed, reported) || (len(words) > 0 && !slices.ContainsFunc(words, isUnknown))
+	hasAllWords := len(words) > 0 && !slices.ContainsFunc(words, isUnknown)
+	return cards.SameGPU(typed, reported) || (hasAllWords && !cards.IsOtherModel(typed, reported))
 }
 
 func workloadOf(t *facts.Table) proto.Workload { return t.Group.Workload }

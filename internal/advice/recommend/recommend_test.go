@@ -192,6 +192,7 @@ func TestWhichResultsAJobMeans(t *testing.T) {
 		return cell(100, 1, append(edits, recorded(700), certified(need))...)
 	}
 	gpus := fleetOf(at(1000), at(2000, onGPU("NVIDIA A100-SXM4-80GB")), at(3000, onGPU("NVIDIA A100")))
+	variantOfCard := fleetOf(at(1000, onGPU("NVIDIA GeForce RTX 3090 Ti")))
 	variants := fleetOf(at(1000, ofWorkload("toy", "size=small")), at(2000, ofWorkload("toy", "size=large")))
 	drivers, origins := fleetOf(at(1000), at(2000, underDriver("590.1"))), fleetOf(at(1000), at(2000, from(proto.OriginSimulated), underDriver("590.1")))
 	inSweep := func(id proto.MatrixID) recordEdit {
@@ -208,6 +209,9 @@ func TestWhichResultsAJobMeans(t *testing.T) {
 		{"a short name", gpus, job(100, 1, gpu("4090")), "boundary 1000 1010 1726"},
 		{"a word of a name", gpus, job(100, 1, gpu("sxm4")), "boundary 2000 2020 2736"},
 		{"an exact name", gpus, job(100, 1, gpu("NVIDIA A100")), "boundary 3000 3030 3746"},
+		{"words that name another card", variantOfCard, job(100, 1, gpu("RTX 3090")), "not_covered"},
+		{"the full name of another card", variantOfCard, job(100, 1, gpu("NVIDIA GeForce RTX 3090")), "not_covered"},
+		{"words that name this card", variantOfCard, job(100, 1, gpu("3090 Ti")), "boundary 1000 1010 1726"},
 		{"a blank name", one(certified(1000)), job(100, 1, gpu(" ")), "not_covered"},
 		{"another GPU", gpus, job(100, 1, gpu("T4")), "not_covered"},
 		{"several drivers", drivers, job(100, 1), "boundary 2000 2020 2736"},

@@ -1,0 +1,37 @@
+package oracle
+
+import (
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func TestTheNameOfOneOfTheFleetsGPUsMeansNoOtherModel(t *testing.T) {
+	t.Parallel()
+	const (
+		swept   = "NVIDIA RTX 4000 SFF Ada Generation"
+		unswept = "NVIDIA RTX 4000 Ada Generation"
+	)
+	o := newOracle(t, 1)
+	o.AfterCommand = nil
+	for _, g := range o.GPUs {
+		g.Model = swept
+	}
+	o.SweepToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [32, 80]", Search: "checks: 0"})
+	o.Add(sim.Driver).Model = unswept
+	o.Settle()
+
+	for name, wantsAnswer := range map[string]bool{swept: true, "RTX 4000 SFF Ada": true, unswept: false} {
+		q := oracleQuestion{facts.Size{SeqLen: 32, Batch: 1}, name, quota.AllDrivers, nil, proto.QuotaAllocator}
+		if _, err := o.openAdviser().Recommend(q.asQuota()); (err == nil) != wantsAnswer {
+			t.Errorf("the quota for the %s has the error %v", name, err)
+		}
+		if formula := o.readFormula(q, 0); (len(formula) > 0) != wantsAnswer {
+			t.Errorf("the formula for the %s has %d pieces", name, len(formula))
+		}
+	}
+}
