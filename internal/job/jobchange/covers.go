@@ -65,13 +65,18 @@ func (d Deployment) findSizes(q Question) *sizes {
 	for _, matrix := range d.Unswept {
 		lacking = append(lacking, lists.Keep(matrix.Cells, isLacking)...)
 	}
-	found := &sizes{isWaiting: len(waiting) > 0, isLacking: len(lacking) > 0, sound: map[proto.Domain]bool{}}
+	found := &sizes{isLacking: len(lacking) > 0, sound: map[proto.Domain]bool{}}
 	for _, c := range listCells(q, lists.Keep(d.Own, d.wasMeasured)) {
 		found.sound[spanOf(c)] = true
 	}
 	for _, c := range slices.Concat(waiting, lacking) {
 		delete(found.sound, spanOf(c))
 	}
+	// No spot check records the check runs. One that a matrix has asked for since gets its own, but tells no less
+	// than it did until then.
+	wasAlwaysSwept := func(r *registry.Record) bool { return r.Check == nil }
+	needed := listCells(q, lists.Keep(d.Unchecked, wasAlwaysSwept), d.Unrecorded)
+	found.isWaiting = len(needed) > 0 || (len(waiting) > 0 && len(found.sound) == 0)
 	swept := spanOf(listCells(q, lists.Keep(d.Own, HasResult))...)
 	if !slices.ContainsFunc(lacking, func(c proto.Cell) bool { return swept.Contains(c.SeqLen, c.Batch) }) {
 		found.apart = swept
