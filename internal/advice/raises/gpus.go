@@ -99,7 +99,8 @@ func FindGPUChange(gpus cover.Pool, claim cover.Claim, cells []*facts.Fact, kind
 	for _, cell := range cells {
 		change := gpus.Compare(claim, cell.Measurement)
 		isOfOtherTorch := claim.Torch != "" && cell.Torch != "" && cell.Torch != claim.Torch
-		c.isOutdated = c.isOutdated || (change.Outdated && !isOfOtherTorch)
+		givesAnswers := cell.OldestRun() > 0 && !isOfOtherTorch
+		c.isOutdated = c.isOutdated || (change.Outdated && givesAnswers)
 		if change.Outside > largest {
 			largest = change.Outside
 			c.host = change.Host
