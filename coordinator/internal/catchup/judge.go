@@ -60,8 +60,10 @@ type wish struct {
 	// models are the GPU models that it has cells on.
 	models []string
 	// lags has an entry for each GPU model on which its answers are behind.
-	lags  []*lag
-	cover driverCover
+	lags []*lag
+	// vouched are the gaps on the other models. The runs of other sweeps vouch for their sizes.
+	vouched []gap
+	cover   driverCover
 	prospects
 }
 
@@ -243,6 +245,7 @@ func (j *jobJudge) judgeModel(w *wish, cells []proto.Cell, onModel []*hosts, out
 		w.lastingDoubts = w.lastingDoubts.With(all...)
 	}
 	if len(l.doubts) == 0 {
+		w.vouched = append(w.vouched, l.gaps...)
 		w.cover.add(driverCover{holds: listDrivers(onModel), hasOtherDoubts: len(all) > 0})
 		return nil
 	}

@@ -83,7 +83,8 @@ type orderKey struct {
 	remeasure bool
 }
 
-// listOrders returns the outdated cells first, so that no missing one is predicted from them.
+// listOrders returns the outdated cells first, so that no missing one is predicted from them. isWanted has the wishes
+// that were not dismissed, and says whether each is behind.
 func (j *judge) listOrders(jobs []*job, isWanted map[*wish]bool, upTo state) []Order {
 	b := orderBook{judge: j, upTo: upTo, positions: map[orderKey]int{}}
 	for _, of := range jobs {
@@ -99,7 +100,29 @@ func (j *judge) listOrders(jobs []*job, isWanted map[*wish]bool, upTo state) []O
 			}
 		}
 	}
+	for _, of := range jobs {
+		b.addVouched(of.wishes, isWanted)
+	}
 	return b.orders
+}
+
+// addVouched orders the cells that others vouch for, if one of the job's wishes is behind on their GPU model. What that
+// one's runs show may end their trust, and the operator would have to ask a second time.
+func (b *orderBook) addVouched(wishes []*wish, isWanted map[*wish]bool) {
+	isBehindOn := map[string]bool{}
+	for _, w := range wishes {
+		for _, l := range w.lags {
+			isBehindOn[l.model] = isBehindOn[l.model] || isWanted[w]
+		}
+	}
+	for _, w := range wishes {
+		_, mayRun := isWanted[w]
+		for _, g := range w.vouched {
+			if mayRun && isBehindOn[g.stack.GPU] {
+				b.addMissing(w, g)
+			}
+		}
+	}
 }
 
 // addOutdated orders all cells that some wishes for one job rest on, also those of cancelled and dismissed sweeps.

@@ -122,14 +122,17 @@ func (j *judge) makePlan(jobs []*job) *Plan {
 		reasons := listReasons(wishes)
 		p.reasons[name] = reasons
 		p.standings[name] = describeStanding(wishes, reasons, p.dismissed[name])
-		if len(reasons) == 0 || p.dismissed[name] {
+		if p.dismissed[name] {
+			continue
+		}
+		for _, w := range wishes {
+			isWanted[w] = len(reasons) > 0 && len(w.lags) > 0
+		}
+		if len(reasons) == 0 {
 			continue
 		}
 		newest := proto.MatrixRef{Name: name.name, ID: slices.MaxFunc(listSweeps(wishes), compareIndexes).ID}
 		p.Behind = append(p.Behind, Matrix{name.origin, newest, reasons, j.listSetups(wishes)})
-		for _, w := range wishes {
-			isWanted[w] = len(w.lags) > 0
-		}
 	}
 	p.due = j.listOrders(jobs, isWanted, due)
 	p.retries = j.listOrders(jobs, isWanted, failed)

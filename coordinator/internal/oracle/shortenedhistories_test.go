@@ -264,3 +264,36 @@ func TestADenseSweepKeepsNoHighPredictionOfItsFirstModelEither(t *testing.T) {
 		}
 	}
 }
+
+func TestAMatrixThatAsksForACheckRunTakesNoTrustFromAnEditedJob(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.Install(toyfleet.SmallScript)
+	r.SweepToy(toyfleet.Matrix{Name: "a", Axes: "seq_len: [32, 80]", More: toyfleet.WithPolicy})
+	r.Install(toyfleet.SmallScript + "#1")
+	r.RestLong()
+	var checked int
+	for _, record := range r.Replica.View().Records.All() {
+		if record.IsCheck() {
+			checked = max(checked, record.Cell.SeqLen)
+		}
+	}
+	r.AfterCommand = func(registry.Command, registry.View) {
+		r.WantTrusted(fmt.Sprint("at raft index ", r.Replica.Index), toyfleet.LengthsBetween(35, 75, 20))
+	}
+	r.SweepToy(toyfleet.Matrix{Name: "b", Axes: fmt.Sprintf("seq_len: [%d]", checked), Search: "checks: 0"})
+}
+
+func TestRemeasureRunsTheCellsThatOthersVouchFor(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.SweepToy(toyfleet.Matrix{Name: "vouched", Axes: "seq_len: [44, 52]", Search: "certify: none"})
+	r.SweepToy(toyfleet.Matrix{Name: "listed", Axes: "seq_len: [96, 112]", Search: "certify: none"})
+	r.Upgrade(toyfleet.NextDriver)
+	r.SweepToy(toyfleet.Matrix{Name: "wide", Axes: "seq_len: [32, 80]", Search: "certify: none"})
+	r.WantBehind("not measured", "listed")
+	started := r.StartRemeasure(coordinator.SubmitRequest{})
+	if len(started) != 2 || started[1].Matrix.Name != "vouched" {
+		t.Errorf("started %+v", started)
+	}
+}
