@@ -250,8 +250,27 @@ func (o *oracle) listQuestions(m *oracleMatrix) (questions []oracleQuestion) {
 	return questions
 }
 
-// lastingTrust has the questions whose quotas must stay trusted, and those whose formulas must too.
-type lastingTrust struct{ quotas, formulas []oracleQuestion }
+// lastingTrust has the answers that must stay trusted, and how many jumps the fleet knew of when it gave them.
+type lastingTrust struct {
+	answers []lastingAnswer
+	jumps   int
+}
+
+type lastingAnswer struct {
+	oracleQuestion
+	// findDoubts asks for the quota, and mostly for the formula too.
+	findDoubts func(oracleQuestion) warning.List
+	// hasFewChecks says that its matrix allows fewer check runs than the default.
+	hasFewChecks bool
+}
+
+// countKnownJumps returns the most that one of the memory models has.
+func (o *oracle) countKnownJumps() (most int) {
+	for _, p := range o.Replica.View().Programs {
+		most = max(most, p.Jumps.Count())
+	}
+	return most
+}
 
 // listLastingTrust returns the questions whose answers are trusted, if the world gives no reason for that to end.
 func (o *oracle) listLastingTrust() (trusted lastingTrust) {
@@ -260,18 +279,19 @@ func (o *oracle) listLastingTrust() (trusted lastingTrust) {
 	if !o.isAtRest || !isCalm || o.Toy.Spoil != nil {
 		return trusted
 	}
+	trusted.jumps = o.countKnownJumps()
 	for _, m := range o.matrices {
 		for _, q := range o.listQuestions(m) {
 			if len(o.findDoubts(q)) > 0 {
 				continue
 			}
+			answer := lastingAnswer{q, o.findDoubts, m.checks < proto.DefaultChecks}
 			// Such a piece needs no check run, but the next fit may join it with sizes that lack one.
 			piece, _ := toyfleet.PieceAt(o.readFormula(q, 0).Target(proto.TargetCap), q.Size)
 			if o.hasAllRun(piece.Domain) {
-				trusted.quotas = append(trusted.quotas, q)
-			} else {
-				trusted.formulas = append(trusted.formulas, q)
+				answer.findDoubts = o.findQuotaDoubts
 			}
+			trusted.answers = append(trusted.answers, answer)
 		}
 	}
 	return trusted
@@ -302,15 +322,15 @@ func (o *oracle) hasAllRun(d proto.Domain) bool {
 
 // checkTrustLasts checks property 7.
 func (o *oracle) checkTrustLasts(trusted lastingTrust) {
-	check := func(questions []oracleQuestion, findDoubts func(oracleQuestion) warning.List) {
-		for _, q := range questions {
-			if doubts := findDoubts(q); len(doubts) > 0 {
-				o.reject(7, "%v is no longer trusted: %q", q, doubts.Messages())
-			}
+	hasShownJump := o.Toy.Jump != toyfleet.Jump{} && o.countKnownJumps() > trusted.jumps
+	for _, a := range trusted.answers {
+		if hasShownJump && a.hasFewChecks {
+			continue
+		}
+		if doubts := a.findDoubts(a.oracleQuestion); len(doubts) > 0 {
+			o.reject(7, "%v is no longer trusted: %q", a.oracleQuestion, doubts.Messages())
 		}
 	}
-	check(trusted.quotas, o.findQuotaDoubts)
-	check(trusted.formulas, o.findDoubts)
 }
 
 // checkRecovery checks properties 4, 5, 8 and 10, once the world has stopped changing.
