@@ -2,6 +2,7 @@ package lift
 
 import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -21,10 +22,12 @@ func (g *Group) doubtRoomForNoise(pinned proto.Coefficients) warning.Warning {
 		return warning.Warning{}
 	}
 	context := formulaset.Context(pinned)
+	// The allocator grows in pages or segments, so further tensors may take up to one more than their size.
+	wanted := spread + sizing.Pages.Fixed()
 	for _, n := range g.listNeedsOfPin(pinned, true) {
 		// What high runs have added to a need is a part of the noise.
 		room := pinned.Bytes(n.SeqLen, n.Batch) - context - (n.Bytes - n.Excess)
-		if pinned.Domain.Contains(n.SeqLen, n.Batch) && room < spread {
+		if pinned.Domain.Contains(n.SeqLen, n.Batch) && room < wanted {
 			return wording.NoRoomForNoise(spread)
 		}
 	}

@@ -156,9 +156,9 @@ func TestAFormulaGetsOnlyTheNoiseThatItsFitLacks(t *testing.T) {
 	}
 }
 
-func TestAPinNeedsRoomForTheSpreadOfTheRuns(t *testing.T) {
+func TestAPinNeedsRoomForTheSpreadOfTheRunsAndOnePage(t *testing.T) {
 	for _, target := range []string{proto.TargetCap, proto.TargetReserve} {
-		for above, want := range map[int]bool{20: false, 29: false, 30: true, 80: true} {
+		for above, want := range map[int]bool{20: false, 30: false, 49: false, 50: true, 80: true} {
 			doubts := open(t, varying(30)).ListPinDoubts(piece(target, above))
 			if doubts.Trusted() != want {
 				t.Errorf("a %s with %d MiB of room has the doubts %q", target, above, doubts.Messages())
