@@ -92,6 +92,7 @@ func harmsOlderBuilds(view registry.View, cmd registry.Command) bool {
 func (r RetractRequest) command(v registry.View) (*registry.Retract, error) {
 	cmd, sweep := &registry.Retract{Seen: cmp.Or(r.Seen, v.AppliedIndex), KeepResults: true}, v.Sweeps[r.Sweep]
 	cmd.WithLaterRuns = r.Sweep != ""
+	cmd.WithUnfinished = cmd.WithLaterRuns
 	switch hasImports, hasCells := len(r.Imports) > 0, len(r.Cells) > 0; {
 	case hasImports && r.Sweep == "" && !hasCells && !r.Remove:
 		for _, g := range r.Imports {

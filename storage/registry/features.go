@@ -338,4 +338,9 @@ var features = []feature{
 		drop:      dropComparesSizes,
 		inSweep:   func(s *Sweep) bool { return s.ComparesSizes },
 	},
+	{
+		name: "taking back unfinished reported sizes", format: 13,
+		inCommand: func(c Command) bool { return c.Retract != nil && c.Retract.WithUnfinished },
+		drop:      func(c *Command) { edit(&c.Retract).WithUnfinished = false },
+	},
 }

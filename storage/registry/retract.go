@@ -35,6 +35,8 @@ type Retract struct {
 	WithLaterRuns bool `json:"with_later_runs,omitempty"`
 	// Of is the sweep from which Cells are taken back.
 	Of proto.MatrixID `json:"of,omitempty"`
+	// WithUnfinished extends WithLaterRuns to the reported sizes that are still being measured.
+	WithUnfinished bool `json:"with_unfinished,omitempty"`
 }
 
 // After returns the view that a command would lead to, and changes nothing.

@@ -114,7 +114,8 @@ func (m *Machine) takeBackLaterRunsLocked(cmd *Retract, before View) {
 		r := m.v.ReportedRecord(sweep)
 		index, isTakenBack := since[AwaitedGroupOf(r)]
 		isLater := r.hasResult() && r.Settled.Index > index
-		if isTakenBack && isLater && m.v.IsOnlyReported(r) {
+		isUnfinished := cmd.WithUnfinished && r.Settled == nil
+		if isTakenBack && (isLater || isUnfinished) && m.v.IsOnlyReported(r) {
 			m.measureAnewLocked(r)
 		}
 	}
@@ -122,7 +123,9 @@ func (m *Machine) takeBackLaterRunsLocked(cmd *Retract, before View) {
 
 // measureAnewLocked empties a cell. Unlike after a restart, its result does not answer questions meanwhile.
 func (m *Machine) measureAnewLocked(record *Record) {
-	m.reopenLocked(record.Key, record.Settled)
+	if record.Settled != nil {
+		m.reopenLocked(record.Key, record.Settled)
+	}
 	m.updateLocked(record, func(r *Record) {
 		r.clearResults()
 		r.Carried = nil

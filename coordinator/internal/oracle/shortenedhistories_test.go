@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -296,4 +297,24 @@ func TestRemeasureRunsTheCellsThatOthersVouchFor(t *testing.T) {
 	if len(started) != 2 || started[1].Matrix.Name != "vouched" {
 		t.Errorf("started %+v", started)
 	}
+}
+
+func TestAReportedSizeGoesWithAWrongSweepEvenIfItHasNotFinished(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.SweepToy(toyfleet.Matrix{Name: "right", Axes: "seq_len: [40, 80]", Search: "certify: none",
+		More: toyfleet.WithPolicy})
+	r.Toy.Weights -= 400 * proto.MiB
+	wrong := r.SweepToy(toyfleet.Matrix{Name: "wrong", Axes: "seq_len: [32, 36]", Search: "certify: none"})
+	r.ReportOutOfMemory(facts.Size{SeqLen: 73, Batch: 1})
+	isReported := func(run *toyfleet.Run) bool { return run.Cell.SeqLen == 73 }
+	for !slices.ContainsFunc(r.Toy.Runs, isReported) {
+		if !r.Step() {
+			t.Fatal("the reported size was not measured")
+		}
+	}
+	r.Toy.Weights += 400 * proto.MiB
+	r.RetractAll(wrong)
+	r.RestLong()
+	r.WantTrusted("at rest", toyfleet.LengthsBetween(73, 73, 1))
 }
