@@ -56,6 +56,27 @@ func listPaddings() []padding {
 	return paddings
 }
 
+// mayBeOfEachInput reports whether a padding of the tokens gives at some cells just what a job would that pads each
+// input by itself. That job needs far more at other batch sizes, so these cells do not show the padding.
+func (p padding) mayBeOfEachInput(cells []cell) bool {
+	hasOtherBatch := func(c cell) bool { return c.batch != cells[0].batch }
+	if p.Tokens == 0 || !slices.ContainsFunc(cells, hasOtherBatch) {
+		return false
+	}
+	paddedLength := func(c cell) int { return p.apply(c).seqLen / c.batch }
+	for _, c := range cells {
+		hasOtherStep := func(longer cell) bool {
+			isOnStep := c.seqLen <= longer.seqLen && longer.seqLen <= paddedLength(c)
+			return isOnStep && paddedLength(longer) != paddedLength(c)
+		}
+		isWhole := p.apply(c).seqLen%(c.batch*jumps.SmallestStep) == 0
+		if !isWhole || slices.ContainsFunc(cells, hasOtherStep) {
+			return false
+		}
+	}
+	return true
+}
+
 // pairwise lists the shapes of tensors with a value for each pair of inputs in a batch, as contrastive losses have.
 func pairwise() []monomial { return []monomial{{0, 2}, {1, 2}, {2, 2}} }
 
@@ -81,6 +102,9 @@ func (s samples) fitPadded(monomials []monomial) (polynomial, bool) {
 		unchanged := !slices.ContainsFunc(s.cells, func(c cell) bool { return pad.apply(c) != c })
 		isTried := unchanged && pad != padding{}
 		if !isFunction || isTried || len(padded.cells) < 4 {
+			continue
+		}
+		if pad.mayBeOfEachInput(s.cells) {
 			continue
 		}
 		terms := monomials
@@ -120,7 +144,7 @@ func (s samples) fitLimited(monomials []monomial) (polynomial, bool) {
 		p, scatter := below.fitMonomial(monomials)
 		p.padding = pad
 		p.limit = limit
-		if scatter < exactScatter && s.follow(&p) {
+		if scatter < exactScatter && s.follow(&p) && !pad.mayBeOfEachInput(s.cells) {
 			return p, true
 		}
 	}

@@ -59,3 +59,23 @@ func TestTwoBucketsAreNotTakenForPatches(t *testing.T) {
 		t.Errorf("two buckets give the padding %+v", p.padding)
 	}
 }
+
+func TestPaddedTokensAreNotBelievedIfEachInputMayBePadded(t *testing.T) {
+	// Padding each input to 32 gives the same as padding the tokens to 64 here, but not at length 35 and batch 3.
+	ambiguous := []cell{{seqLen: 56, batch: 1}, {seqLen: 32, batch: 2}, {seqLen: 33, batch: 2}, {seqLen: 32, batch: 4},
+		{seqLen: 64, batch: 3}, {seqLen: 64, batch: 4}}
+	asked := cell{seqLen: 35, batch: 3}
+	for wantTokens, cells := range map[int64][]cell{
+		192: ambiguous,
+		128: append([]cell{{seqLen: 40, batch: 3}}, ambiguous...),
+	} {
+		s := samples{cells: cells}
+		for _, c := range cells {
+			s.sizes = append(s.sizes, 1024*int64(padding{Tokens: 64}.apply(c).seqLen))
+		}
+		p, isFound := s.fitPadded(basis(2, true))
+		if got := p.exactlyAt(asked); !isFound || got != 1024*wantTokens {
+			t.Errorf("%v give %d tokens with %+v, want %d", cells, got/1024, p.padding, wantTokens)
+		}
+	}
+}
