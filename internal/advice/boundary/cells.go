@@ -63,8 +63,9 @@ func prediction(q *Query) Finding {
 	}
 	p := cell.Predicted()
 	isFromOtherSizes := cell.PredictedFrom() != proto.FromRecording
-	isRecordedSince := cell.PredictedFrom() == proto.FromProgram && q.AllHere.Any(q.isRecordedAlike)
-	if isRecordedSince { // under other allocator settings, which shows more than the memory model knew
+	// A recording under other allocator settings shows more than a memory model knew, or than the one it has replaced.
+	hasOlderSource := cell.PredictedFrom() == proto.FromProgram || q.IsOfReplacedRecording(cell)
+	if hasOlderSource && q.AllHere.Any(q.isRecordedAlike) {
 		return Finding{}
 	}
 	if q.HasReplacedModel(p.Program) { // check runs vouch only for its successor

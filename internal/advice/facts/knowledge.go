@@ -227,7 +227,7 @@ func (k *Knowledge) IsOfReplacedModel(f *Fact) bool {
 }
 
 // IsOfReplacedRecording reports whether a cell has not run, and was predicted from a recording that its size no longer
-// has. That may have been made under another torch, so it says nothing against a memory model.
+// has. That may have been made under another torch, so it says nothing of today's job.
 func (k *Knowledge) IsOfReplacedRecording(f *Fact) bool {
 	if f.Traits.hasRun || f.PredictedFrom() != proto.FromSettings {
 		return false
