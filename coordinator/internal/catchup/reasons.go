@@ -45,7 +45,7 @@ func (l *lag) listReasons() (reasons []Reason) {
 		reasons = lists.AddNew(reasons, Reason{SweepReason: reason, GPU: h.stack.GPU, Driver: h.stack.Driver})
 	}
 	for _, g := range l.gaps {
-		add(g.hosts, g.findLowestState(), health.SweepReason{Message: g.describe()})
+		add(g.hosts, g.chooseState(), health.SweepReason{Message: g.describe()})
 	}
 	type cause struct {
 		hosts *hosts
@@ -53,8 +53,8 @@ func (l *lag) listReasons() (reasons []Reason) {
 	}
 	causeOf := func(c outdatedCell) cause { return cause{c.hosts, c.growth.Run.Task} }
 	for _, alike := range lists.Group(l.outdated, causeOf) {
-		lowest := slices.Min(lists.Map(alike, func(c outdatedCell) state { return c.state }))
-		add(alike[0].hosts, lowest, alike[0].describe())
+		states := lists.Map(alike, func(c outdatedCell) state { return c.state })
+		add(alike[0].hosts, chooseState(states), alike[0].describe())
 	}
 	if len(reasons) > 0 {
 		return reasons
@@ -83,11 +83,20 @@ func chooseNext(s state, h *hosts) health.Next {
 	return health.NextRemeasure
 }
 
-func (g gap) findLowestState() state {
+func (g gap) chooseState() state {
 	if g.copyState != done {
 		return g.copyState
 	}
-	return slices.Min(lists.Map(g.lacking, func(c lackingCell) state { return c.state }))
+	return chooseState(lists.Map(g.lacking, func(c lackingCell) state { return c.state }))
+}
+
+// chooseState returns the one that decides what to do about some cells. That is the lowest, except that the command for
+// cancelled cells runs the due ones too.
+func chooseState(states []state) state {
+	if slices.Contains(states, cancelled) {
+		return cancelled
+	}
+	return slices.Min(states)
 }
 
 func (g gap) waitsForOthers() bool {
