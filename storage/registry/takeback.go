@@ -115,7 +115,8 @@ func (m *Machine) takeBackLaterRunsLocked(cmd *Retract, before View) {
 		index, isTakenBack := since[AwaitedGroupOf(r)]
 		isLater := r.hasResult() && r.Settled.Index > index
 		isUnfinished := cmd.WithUnfinished && r.Settled == nil
-		if isTakenBack && (isLater || isUnfinished) && m.v.IsOnlyReported(r) {
+		mayHaveRunSince := isLater || isUnfinished
+		if isTakenBack && mayHaveRunSince && m.v.IsOnlyReported(r) {
 			m.measureAnewLocked(r)
 		}
 	}
