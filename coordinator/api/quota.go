@@ -62,7 +62,7 @@ func (q *SubjectQuery) question() (quota.Question, error) {
 			return out, problem(http.StatusBadRequest, CodeBadRequest, "card_memory: "+err.Error())
 		}
 		if out.CardMemory = card.Usable; card.Source != "" {
-			out.CardName = card.Name
+			out.CardName = card.NameWithForm(q.CardMemory)
 		}
 	}
 	if out.Env, err = parseEnv(q.Env); err != nil {

@@ -54,7 +54,7 @@ func TestPodIsAskedForTheCardsThatItSelects(t *testing.T) {
 		{selector(`"karpenter.k8s.aws/instance-category": "g"`), "", unclear},
 		{selector(`"instance-gpu-name": "l4", "instance-family": "g6f"`), "", unclear},
 		{selector(`"instance-type": "p5.48xlarge", "nvidia.com/mig.config": "all-2g.20gb"`), "", unclear},
-		{selector(`"instance-type": "p5.48xlarge", "nvidia.com/mig.config": "all-disabled"`), "", "H100"},
+		{selector(`"instance-type": "p5.48xlarge", "nvidia.com/mig.config": "all-disabled"`), "", "H100 SXM"},
 		{selector(`"kubernetes.io/hostname": "host4", "kubernetes.io/arch": "amd64", "gpu": "1"`), "", ""},
 		{selector(`"topology.kubernetes.io/zone": "us-east4-a"`), "", ""},
 		{affinity(expression("example.com/a100", "Exists", "")), "", unclear},

@@ -142,6 +142,21 @@ func TestIsOtherModel(t *testing.T) {
 	}
 }
 
+func TestFormFactors(t *testing.T) {
+	const pcie, sxm = "NVIDIA H100 PCIe", "NVIDIA H100 80GB HBM3"
+	for _, typed := range []string{"H100 SXM", sxm, "p5.48xlarge", "a3-highgpu-8g", "Standard_ND96isr_H100_v5"} {
+		card, _ := Lookup(typed)
+		for _, name := range []string{typed, card.NameWithForm(typed)} {
+			if !SameGPU(name, sxm) || SameGPU(name, pcie) || !HasOtherForm(name, pcie) {
+				t.Errorf("%q, from %q, does not mean only the %s", name, typed, sxm)
+			}
+		}
+	}
+	if !SameGPU(sxm, OfMachineFamily("p5")) {
+		t.Errorf("the %s is not the card of a p5", sxm)
+	}
+}
+
 func TestSameGPU(t *testing.T) {
 	for names, want := range map[[2]string]bool{
 		{"RTX 5090", "NVIDIA GeForce RTX 5090"}: true, {"h200", "NVIDIA H200"}: true, {"H100", "NVIDIA H100 PCIe"}: true, {"H100 SXM", "NVIDIA H100 80GB HBM3"}: true,

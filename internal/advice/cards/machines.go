@@ -19,9 +19,9 @@ var (
 func OfMachineFamily(family string) string {
 	return map[string]string{
 		"g4dn": "T4", "g5": "A10G", "g6": "L4", "gr6": "L4", "g6e": "L40S", "p3": "V100", "p3dn": "V100 32GB",
-		"p4d": "A100", "p4de": "A100 80GB", "p5": "H100", "p5e": "H200", "p5en": "H200", "p6-b200": "B200",
+		"p4d": "A100", "p4de": "A100 80GB", "p5": "H100 SXM", "p5e": "H200", "p5en": "H200", "p6-b200": "B200",
 		"g2": "L4", "g2-standard": "L4", "a2-highgpu": "A100", "a2-megagpu": "A100", "a2-ultragpu": "A100 80GB",
-		"a3-highgpu": "H100", "a3-megagpu": "H100", "a3-ultragpu": "H200", "a4-highgpu": "B200",
+		"a3-highgpu": "H100 SXM", "a3-megagpu": "H100 SXM", "a3-ultragpu": "H200", "a4-highgpu": "B200",
 	}[family]
 }
 
@@ -30,7 +30,7 @@ func OfMachineFamily(family string) string {
 func ofAzureSize(size string) string {
 	return map[string]string{
 		"cas_t4_v3": "T4", "cs_v3": "V100", "cads_a100_v4": "A100 80GB", "dasr_v4": "A100",
-		"damsr_a100_v4": "A100 80GB", "cads_h100_v5": "H100 NVL", "disr_h100_v5": "H100", "disr_h200_v5": "H200",
+		"damsr_a100_v4": "A100 80GB", "cads_h100_v5": "H100 NVL", "disr_h100_v5": "H100 SXM", "disr_h200_v5": "H200",
 	}[size]
 }
 

@@ -70,14 +70,8 @@ func SameGPU(typed, reported string) bool {
 	if want.model == "" || want.model != have.model || want.migSlices != have.migSlices || want.isVGPU != have.isVGPU {
 		return false
 	}
-	reportedForms := formFactor.FindAllString(strings.ToLower(reported), -1)
-	if want.model == "h100" && slices.Contains(reportedForms, "hbm") {
-		reportedForms = append(reportedForms, "sxm") // the driver does not name it
-	}
-	for _, form := range formFactor.FindAllString(strings.ToLower(typed), -1) {
-		if len(reportedForms) > 0 && !slices.Contains(reportedForms, form) {
-			return false
-		}
+	if HasOtherForm(typed, reported) {
+		return false
 	}
 	if usual, known := findModel(want); known {
 		want.gb = usual.GB
@@ -102,4 +96,34 @@ func IsOtherModel(typed, reported string) bool {
 	areBothKnown := len(cardsByModel()[want.model]) > 0 && len(cardsByModel()[have.model]) > 0
 	isWholeName := HasBrand(typed) || areBothKnown
 	return isWholeName && (want.model != have.model || want.isPartition() != have.isPartition())
+}
+
+// HasOtherForm reports whether two names state different form factors, such as SXM and PCIe.
+func HasOtherForm(typed, reported string) bool {
+	reportedForms := listForms(reported)
+	isLacking := func(form string) bool { return !slices.Contains(reportedForms, form) }
+	return len(reportedForms) > 0 && slices.ContainsFunc(listForms(typed), isLacking)
+}
+
+func listForms(name string) []string {
+	if card, isMachine := readMachine(name); isMachine {
+		name = card
+	}
+	name = strings.ToLower(name)
+	if parseName(name).model == "h100" { // its driver names only the memory of that form
+		name = strings.ReplaceAll(name, "hbm", "sxm")
+	}
+	return formFactor.FindAllString(name, -1)
+}
+
+// NameWithForm returns the name of the card that was looked up by some text. That is the text itself if it states a
+// form factor, since one card stands for all of those.
+func (c Card) NameWithForm(text string) string {
+	if len(listForms(text)) == 0 {
+		return c.Name
+	}
+	if card, isMachine := readMachine(text); isMachine {
+		return card
+	}
+	return strings.TrimSpace(text)
 }

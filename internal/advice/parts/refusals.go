@@ -56,7 +56,7 @@ func (f *Fleet) refuseDriver(q answer.Question, others []*facts.Table) error {
 func (f *Fleet) refuseGPU(q answer.Question, others []*facts.Table) error {
 	hint := f.Elsewhere(q)
 	if card, isKnown := cards.Lookup(q.GPU); isKnown {
-		hint += fmt.Sprintf("; for an estimate, name one of those and give card_memory %q", card.Name)
+		hint += fmt.Sprintf("; for an estimate, name one of those and give card_memory %q", card.NameWithForm(q.GPU))
 	}
 	return answer.Refusef(answer.NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s%s",
 		q.Origin, q.GPU, listSettled(others, gpuOf), hint)

@@ -20,7 +20,7 @@ func IsOtherGPU(measured, card cards.Card) bool {
 	own, _ := cards.Lookup(measured.Name)
 	if card.Name != "" && !strings.HasSuffix(card.Name, " GB card") {
 		asked, known := cards.Lookup(card.Name)
-		return !known || asked != own
+		return !known || asked != own || cards.HasOtherForm(card.Name, measured.Name)
 	}
 	size := cmp.Or(measured.Usable, own.Usable)
 	return card.Usable < size/10*9 || card.Usable > size/10*11

@@ -100,6 +100,15 @@ func TestBoundaryPlusMarginsIsTheQuota(t *testing.T) {
 	}
 }
 
+func TestAnotherFormFactorIsAnotherGPU(t *testing.T) {
+	measured := cards.Card{Name: "NVIDIA H100 PCIe"}
+	for name, want := range map[string]bool{"H100 SXM": true, "NVIDIA H100 80GB HBM3": true, "H100 PCIe": false} {
+		if IsOtherGPU(measured, cards.Card{Name: name}) != want {
+			t.Errorf("%s: want %v", name, want)
+		}
+	}
+}
+
 func TestIsOtherGPU(t *testing.T) {
 	for _, c := range []struct {
 		measured, gpu, memory string
