@@ -235,6 +235,7 @@ func TestMeasureRefuses(t *testing.T) {
 	for want, args := range map[string][]string{
 		"there is no program nosuch": {"nosuch"}, "must be 1s or more": {"--for", "1ms", "true"}, "must end in .parquet": {"-o", "x.csv", "true"},
 		"name another place with --output": {"-o", "nosuch/x.parquet", "true"}, "requires at least 1 arg": {},
+		`there is no virtual "nosuch"`: {"--no-gpu", "--gpu", "nosuch", "true"},
 	} {
 		var out, errs bytes.Buffer
 		if code := program().Run(t.Context(), append([]string{"measure"}, args...), cli.Streams{Out: &out, Err: &errs}); code != exitcode.Usage || !strings.Contains(errs.String(), want) {

@@ -107,17 +107,29 @@ func Cards() []Card {
 // FindCard returns the card with a name that --gpu takes.
 func FindCard(name string) (Card, error) {
 	wanted, _ := cards.Lookup(name)
-	var names []string
 	var found Card
 	for _, c := range slices.Backward(Cards()) {
 		known, _ := cards.Lookup(c.Name)
 		if known.Name == wanted.Name && (found.Name == "" || cards.SameGPU(name, c.Name)) { // the form factor may differ
 			found = c
 		}
-		names = slices.Insert(names, 0, known.Name)
 	}
 	if found.Name != "" {
 		return found, nil
 	}
-	return Card{}, fmt.Errorf("there is no virtual %.60q; choose the most similar of: %s", name, strings.Join(slices.Compact(names), ", "))
+	return Card{}, fmt.Errorf("there is no virtual %.60q; choose the most similar of: %s", name, strings.Join(listNames(), ", "))
+}
+
+// listNames returns a name for each card. Form factors share a short name, which means the first of them.
+func listNames() []string {
+	var names []string
+	for _, card := range Cards() {
+		known, _ := cards.Lookup(card.Name)
+		name := known.Name
+		if slices.Contains(names, name) {
+			name = strings.TrimPrefix(card.Name, "NVIDIA ")
+		}
+		names = append(names, name)
+	}
+	return names
 }

@@ -1,6 +1,7 @@
 package virtualgpu
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,5 +51,18 @@ func TestShortNames(t *testing.T) {
 		if c, err := FindCard(name); err == nil || !strings.Contains(err.Error(), "RTX 5090") {
 			t.Errorf("%q: found %q, %v", name, c.Name, err)
 		}
+	}
+}
+
+func TestTheErrorNamesEveryCard(t *testing.T) {
+	_, err := FindCard("no card")
+	_, list, _ := strings.Cut(err.Error(), "most similar of: ")
+	var named []Card
+	for name := range strings.SplitSeq(list, ", ") {
+		card, _ := FindCard(name)
+		named = append(named, card)
+	}
+	if !slices.Equal(named, Cards()) {
+		t.Errorf("these %d names do not stand for the %d cards: %s", len(named), len(Cards()), list)
 	}
 }

@@ -52,7 +52,6 @@ func (f *measureFlags) parseDryRun() (*measure.DryRun, error) {
 	if err != nil {
 		return nil, exitcode.Usagef("--gpu: %w", err)
 	}
-	card.Total = f.card.Usable // the safe total, or that of --card-memory
 	dry := &measure.DryRun{Card: card, Cards: f.dry.cards, FillsUp: f.dry.fillUp, NoSandbox: f.dry.noSandbox}
 	dry.Vouched, err = parseVouched(f.dry.vouched)
 	return dry, err

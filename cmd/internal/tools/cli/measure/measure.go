@@ -107,14 +107,19 @@ func (f *measureFlags) check(json bool) (budget proto.Bytes, err error) {
 }
 
 func (a *app) measure(ctx context.Context, f measureFlags, command []string) error {
+	dryRun, err := f.parseDryRun() // first, because fewer cards are virtual than check would suggest
+	if err != nil {
+		return err
+	}
 	budget, err := f.check(a.JSON)
 	if err != nil {
 		return err
 	}
-	job := a.newJob(command)
-	if job.DryRun, err = f.parseDryRun(); err != nil {
-		return err
+	if dryRun != nil {
+		dryRun.Card.Total = f.card.Usable // the safe total, or that of --card-memory
 	}
+	job := a.newJob(command)
+	job.DryRun = dryRun
 	if job.Limit = f.length; a.JSON || f.format != "" {
 		job.Stdout = a.Err
 	}
