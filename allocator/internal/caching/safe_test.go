@@ -41,36 +41,46 @@ func drawCostlySweep(t *rapid.T) SweepOptions {
 	return o
 }
 
+// compareWithFullSweep fails unless the sweeps that skip safe quotas find the same edges as one that skips none. It
+// reports whether skipping saved a replay.
+func compareWithFullSweep(t *rapid.T, p *Program, o SweepOptions) (isShorter bool) {
+	want, errAll := p.Sweep(o)
+	o.SkipSafe = true
+	got, errSafe := p.Sweep(o)
+	o.Step = RoundLarge
+	sampled, errSampled := sampleWithin(p, o, Budget{Replays: DefaultMaxReplays})
+	if err := errors.Join(errAll, errSafe, errSampled); err != nil {
+		t.Fatal(err)
+	}
+	if !o.Settings.Expandable { // a sample gives only an upper bound
+		sampled.NoRetry = min(sampled.NoRetry, want.NoRetry)
+	}
+	for _, r := range []SweepResult{got, sampled.SweepResult} {
+		if describeEdges(r) != describeEdges(want) {
+			t.Fatalf("got %s, want %s", describeEdges(r), describeEdges(want))
+		}
+	}
+	o.BoundaryOnly = true
+	if quick, err := p.Sweep(o); err != nil || quick.Boundary != want.Boundary {
+		t.Fatalf("the boundary alone is %d (%v), want %d", quick.Boundary, err, want.Boundary)
+	}
+	return got.Replays < want.Replays
+}
+
 func TestSkippingSafeQuotasChangesNoEdge(t *testing.T) {
+	// Only about one sweep in a hundred skips quotas under expandable segments, and every seed must have some.
+	const sweepsPerCheck = 20
 	shortened := map[bool]int{}
 	rapid.Check(t, func(t *rapid.T) {
-		p := drawLoopOrTrace(t)
-		if p.peakLive(&Settings{}) == 0 {
-			return
-		}
-		o := drawCostlySweep(t)
-		want, errAll := p.Sweep(o)
-		o.SkipSafe = true
-		got, errSafe := p.Sweep(o)
-		o.Step = RoundLarge
-		sampled, errSampled := sampleWithin(p, o, Budget{Replays: DefaultMaxReplays})
-		if err := errors.Join(errAll, errSafe, errSampled); err != nil {
-			t.Fatal(err)
-		}
-		if !o.Settings.Expandable { // a sample gives only an upper bound
-			sampled.NoRetry = min(sampled.NoRetry, want.NoRetry)
-		}
-		for _, r := range []SweepResult{got, sampled.SweepResult} {
-			if describeEdges(r) != describeEdges(want) {
-				t.Fatalf("got %s, want %s", describeEdges(r), describeEdges(want))
+		for range sweepsPerCheck {
+			p := drawLoopOrTrace(t)
+			if p.peakLive(&Settings{}) == 0 {
+				continue
 			}
-		}
-		o.BoundaryOnly = true
-		if quick, err := p.Sweep(o); err != nil || quick.Boundary != want.Boundary {
-			t.Fatalf("the boundary alone is %d (%v), want %d", quick.Boundary, err, want.Boundary)
-		}
-		if got.Replays < want.Replays {
-			shortened[o.Settings.Expandable]++
+			o := drawCostlySweep(t)
+			if compareWithFullSweep(t, p, o) {
+				shortened[o.Settings.Expandable]++
+			}
 		}
 	})
 	if len(shortened) < 2 {
