@@ -250,11 +250,12 @@ func (w *town) check() {
 			if rec.Search.Certify != proto.CertifyNone && rec.Search.Certify != proto.CertifySample {
 				w.t.Fatalf("%s settled without a probe", name)
 			}
-			if b <= 0 {
+			if b <= 0 || b > w.card.Total {
 				w.t.Fatalf("%s settled %+v", name, got)
 			}
 		case proto.CellFailed:
-			if !w.noise || got.Reason == "" {
+			hasCause := w.noise || w.isRuledOutUntested(rec)
+			if !hasCause || got.Reason == "" {
 				w.t.Fatalf("%s failed: %s", name, got.Reason)
 			}
 		}
@@ -264,6 +265,13 @@ func (w *town) check() {
 			w.t.Fatalf("%s was bisected without a recording of its own", name)
 		}
 	}
+}
+
+// isRuledOutUntested reports whether a cell that may go without probes was predicted to exceed the card, and says so.
+func (w *town) isRuledOutUntested(rec *registry.Record) bool {
+	mayGoUntested := rec.Search.Certify == proto.CertifyNone || rec.Search.Certify == proto.CertifySample
+	exceedsCard := rec.Prediction != nil && rec.Prediction.Boundary.Boundary > w.card.Total
+	return mayGoUntested && exceedsCard && rec.Settled.Reason == tooLarge+notTested
 }
 
 // edgesSeen is edgeHolds for any record.
