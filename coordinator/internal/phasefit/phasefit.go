@@ -88,7 +88,7 @@ func choosePhases(job Job, r rules) (best candidate) {
 		goal /= 2
 	}
 	best.err = math.Inf(1)
-	for _, r.holdsConstants = range []bool{true, false} {
+	for _, r.constants = range listConstantRules(job) {
 		for phases := 1; phases <= most && best.err > goal; phases++ {
 			if found := searchWithSteps(job, r, phases); found.isWorthMoreThan(best) {
 				best = found
@@ -202,17 +202,10 @@ func (c candidate) describe() proto.Fit {
 	return fit
 }
 
-// listTerms returns the constant and then the terms that are not 0, by rising power. A single batch size cannot tell a
-// term in the batch size alone from the constant, which then includes it.
+// listTerms returns the constant and then the terms that are not 0, by rising power.
 func (c candidate) listTerms(phase int) (terms []proto.PhaseTerm) {
-	sum := slices.Clone(c.sums[phase])
-	if batches := c.batches(); len(batches) == 1 {
-		batchAlone := slices.Index(c.variables, proto.PhaseTerm{Bytes: 1, BatchPower: 1})
-		sum[0] += float64(sum[batchAlone] * float64(batches[0]))
-		sum[batchAlone] = 0
-	}
 	for i, term := range c.variables {
-		term.Bytes = sum[i]
+		term.Bytes = c.sums[phase][i]
 		switch {
 		case term.IsConstant():
 			term.Bytes = math.Round(term.Bytes)

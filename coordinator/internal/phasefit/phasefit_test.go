@@ -275,3 +275,21 @@ func BenchmarkFit(b *testing.B) {
 		Fit(job)
 	}
 }
+
+// As in ESMFold at short lengths, one phase grows with the length and a later one with its cube. A single sum would be
+// closest with a much larger constant.
+func TestOneBatchSizeDoesNotRaiseTheFixedMemory(t *testing.T) {
+	const fixed = 12585
+	truth := proto.Fit{Weights: 12553 * proto.MiB, Phases: []proto.Phase{
+		sum(fixed, perToken(2.25, 1)),
+		sum(fixed, perToken(0.95, 1), perToken(30e-6, 3)),
+	}}
+	for _, batch := range []int{1, 3} {
+		fit, _ := Fit(sampleModel(truth, spread(122, 255, 100), []int{batch}))
+		for _, phase := range fit.Phases {
+			if phase.Fixed() != fixed*proto.MiB {
+				t.Errorf("batch %d: %s is fixed in %+v, want %d MiB", batch, phase.Fixed(), fit, fixed)
+			}
+		}
+	}
+}

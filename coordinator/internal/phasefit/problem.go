@@ -19,10 +19,27 @@ const (
 	leftOut = -1
 )
 
+// constantRule says how a sum's constant may compare with the fixed memory of its samples.
+type constantRule int
+
+const (
+	anyConstant constantRule = iota
+	atLeastFixed
+	withinFixed
+)
+
+// listConstantRules returns the rules in the order in which they are tried. In a sweep of one batch size, the constant
+// may have to include memory that grows with the batch size alone.
+func listConstantRules(job Job) []constantRule {
+	if len(job.batches()) == 1 {
+		return []constantRule{withinFixed, atLeastFixed, anyConstant}
+	}
+	return []constantRule{withinFixed, anyConstant}
+}
+
 // rules say how far the memory model is believed.
 type rules struct {
-	// holdsConstants keeps a sum's constant within the fixed memory of its samples.
-	holdsConstants bool
+	constants constantRule
 	// doubtsGuesses leaves out the guesses that agree least, so that they cannot pull the fit away from the runs.
 	doubtsGuesses bool
 }
@@ -58,13 +75,23 @@ func newProblem(job Job, r rules, step int) *problem {
 	return p
 }
 
+// listVariables returns the constant and the terms that differ between the samples. Any other, such as the batch size
+// in a sweep of only one, would be a second constant, which nothing holds to the fixed memory.
 func listVariables(job Job, step int) []proto.PhaseTerm {
+	first := job.Samples[0]
+	varies := func(term proto.PhaseTerm) bool {
+		atFirst := term.At(first.SeqLen, first.Batch)
+		return slices.ContainsFunc(job.Samples, func(s Sample) bool { return term.At(s.SeqLen, s.Batch) != atFirst })
+	}
 	constant := proto.PhaseTerm{Bytes: 1}
+	return append([]proto.PhaseTerm{constant}, lists.Keep(listGrowingTerms(job, step), varies)...)
+}
+
+func listGrowingTerms(job Job, step int) (variables []proto.PhaseTerm) {
 	batchAlone := proto.PhaseTerm{Bytes: 1, BatchPower: 1}
 	if len(job.lengths()) == 1 {
-		return []proto.PhaseTerm{constant, batchAlone}
+		return []proto.PhaseTerm{batchAlone}
 	}
-	variables := []proto.PhaseTerm{constant}
 	add := func(batchPower, highest, step int) {
 		for power := 1; power <= highest; power++ {
 			term := proto.PhaseTerm{Bytes: 1, BatchPower: batchPower, LengthPower: power, LengthStep: step}
@@ -95,12 +122,14 @@ func (p *problem) newSumFitter(members []int) sumFitter {
 	var fixed []float64
 	for _, i := range members {
 		f.add(p.rows[i])
-		if p.holdsConstants && p.Samples[i].Fixed > 0 {
+		if p.constants != anyConstant && p.Samples[i].Fixed > 0 {
 			fixed = append(fixed, float64(p.Samples[i].Fixed))
 		}
 	}
 	if len(fixed) > 0 {
 		f.least = max(f.least, slices.Min(fixed))
+	}
+	if len(fixed) > 0 && p.constants == withinFixed {
 		f.most = max(f.least, slices.Max(fixed))
 	}
 	return f

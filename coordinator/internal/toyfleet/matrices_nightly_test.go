@@ -15,9 +15,10 @@ import (
 // Seed 1798771645 built memory models without end, and 1798771663 had a formula below an estimate's quota. Seeds
 // 1798771653 and 1798771681 made unannounced runs: at the edges of fail bands, and up to another team's limit.
 // Seed 1321 also left out the runs that waited for an anchor. In 20270178, check runs under another kind of
-// quota raised the margin of quotas, but not that of their formula.
+// quota raised the margin of quotas, but not that of their formula. In 20270135, the fit of one batch size took
+// activations for fixed overhead.
 func TestMatricesThatOnceFailed(t *testing.T) {
-	seeds := []uint64{1, 16, 48, 79, 81, 94, 1254, 1321, 20270178,
+	seeds := []uint64{1, 16, 48, 79, 81, 94, 1254, 1321, 20270135, 20270178,
 		1798771645, 1798771653, 1798771663, 1798771669, 1798771681, 1798771705, 1798771734}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkRandomMatrices(t, seed) })
