@@ -15,8 +15,8 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
+	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -29,12 +29,12 @@ type reply struct {
 	Cap     proto.Bytes `json:"allocator_cap_bytes"`
 	Reserve proto.Bytes `json:"reserve_bytes"`
 	Card    proto.Bytes `json:"card_total_bytes"`
-	Basis   string
 	Trusted bool
 	Checked *proto.Checked
 
 	Coefficients []proto.Coefficients
 	TooLow       []struct{ Bytes proto.Bytes } `json:"too_low"`
+	Missing      []struct{ Reason string }
 
 	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus"`
 	OutOfDate      string               `json:"out_of_date"`
@@ -80,35 +80,28 @@ type pair struct {
 	oldText, nowText []byte
 }
 
-// explain returns the circumstance that may account for a difference, if there is one. isNoisy says that some quota
-// from the same data has a margin for noise. A formula does not name that margin, nor a quota that has it already.
-func (p pair) explain(isNoisy bool) string {
-	steps := wording.CoversSteps().Message
+// explain returns the circumstance that may account for a difference, if there is one.
+func (p pair) explain() string {
 	switch {
-	case p.now.hasMarginForNoise():
-		return ", with a margin for noise"
-	case p.now.says(wording.CoversSwings().Message):
-		return ", over swings"
-	case p.now.says(steps), p.old.says(steps):
-		return ", over steps"
-	case isNoisy:
-		return ", for a noisy job"
-	case p.old.Basis != p.now.Basis:
-		return ", from another source"
+	case p.old.has(warning.OutOfDate) && p.now.has(warning.OutOfDate):
+		return ", out of date"
+	case p.now.hasMargin(recommend.UntilModelIsTested):
+		return ", to reach the tested formula"
+	case p.now.awaitsNextFit():
+		return ", while the next is fitted"
 	}
 	return ""
 }
 
 func (r reply) has(code warning.Code) bool { return warning.FromReasons(r.Reasons).Has(code) }
 
-func (r reply) hasMarginForNoise() bool {
-	isForNoise := func(m struct{ Why string }) bool { return strings.Contains(m.Why, "in some runs than in others") }
-	return slices.ContainsFunc(r.Margins, isForNoise)
+func (r reply) hasMargin(why string) bool {
+	return slices.ContainsFunc(r.Margins, func(m struct{ Why string }) bool { return strings.Contains(m.Why, why) })
 }
 
-func (r reply) says(text string) bool {
-	hasText := func(reason proto.Reason) bool { return strings.Contains(reason.Message, text) }
-	return slices.ContainsFunc(r.Reasons, hasText)
+func (r reply) awaitsNextFit() bool {
+	isFitting := func(m struct{ Reason string }) bool { return m.Reason == proto.MissingFitting }
+	return slices.ContainsFunc(r.Missing, isFitting)
 }
 
 // question is one request to both builds.
@@ -162,9 +155,8 @@ func (c *differences) compare(r *toyfleet.Rig, questions []question) {
 // count takes the replies from one fleet's data.
 func (c *differences) count(history string, pairs []pair) {
 	c.answers += len(pairs)
-	isNoisy := slices.ContainsFunc(pairs, func(p pair) bool { return p.now.hasMarginForNoise() })
 	for _, p := range pairs {
-		for _, kind := range listDifferences(p, isNoisy) {
+		for _, kind := range listDifferences(p) {
 			c.kinds[kind]++
 			if c.examples[kind] == "" {
 				c.examples[kind] = fmt.Sprintf("%s, %s\n  was %s  is  %s", history, p.path, p.oldText, p.nowText)
@@ -173,7 +165,7 @@ func (c *differences) count(history string, pairs []pair) {
 	}
 }
 
-func listDifferences(p pair, isNoisy bool) (kinds []string) {
+func listDifferences(p pair) (kinds []string) {
 	q := p.question
 	old := p.old
 	now := p.now
@@ -184,11 +176,11 @@ func listDifferences(p pair, isNoisy bool) (kinds []string) {
 	if route == "quota" && strings.Contains(q.path, "590.44") {
 		route = "quota with an unmeasured driver"
 	}
-	if strings.HasPrefix(route, "quota") && !old.Trusted && !now.Trusted {
+	if !old.Trusted && !now.Trusted {
 		route = "untrusted " + route
 	}
 	add := func(format string, args ...any) {
-		kinds = lists.AddNew(kinds, route+": "+fmt.Sprintf(format, args...)+p.explain(isNoisy))
+		kinds = lists.AddNew(kinds, route+": "+fmt.Sprintf(format, args...)+p.explain())
 	}
 	if old.Code != now.Code {
 		add("the refusal %q became %q", old.Code, now.Code)
@@ -220,30 +212,24 @@ func listDifferences(p pair, isNoisy bool) (kinds []string) {
 	return kinds
 }
 
-// withNoise matches the circumstances in which the rule for noise applies.
-const withNoise = `, (with a margin for noise|for a noisy job)$`
-
-// intended has the ways in which this release is meant to differ from the last one, and the reason for each. No
-// formula, and no quota that either release trusts, may fall.
+// intended has the ways in which this release is meant to differ from the last one, and the reason for each. No pin,
+// and no amount that either release trusts, may fall.
 var intended = [][2]string{
-	{`^quota.*: an amount rose, with a margin for noise$`, "every cap of a noisy job has that margin"},
-	{`^formula: an amount rose` + withNoise, "a formula gets a job's noise as soon as runs show it"},
 	{
-		`^untrusted quota.*: an amount (rose|fell)` + withNoise,
-		"it gets the margin, and a memory model is used if it explains the runs to within the noise",
+		`^untrusted (quota|formula).*: an amount (rose|fell), out of date$`,
+		"a job's growth is added once, to the formula from before it",
 	},
 	{
-		`^untrusted quota.*: the refusal "outside_domain" became ""` + withNoise,
-		"that memory model also answers outside the formulas",
+		`^untrusted (quota|formula).*: a warning is (new|gone): (unchecked|beyond sweep)(, by a stand-in)?, out of date$`,
+		"that formula has other test runs and other sizes than what had answered",
 	},
 	{
-		`^untrusted quota.*: a warning is (new|gone): beyond sweep(, by a stand-in)?` + withNoise,
-		"that memory model covers other sizes than the cell or formula that had answered",
+		`^(untrusted )?quota.*: (an amount rose|a warning is gone: unchecked), to reach the tested formula$`,
+		"while a memory model is replaced, the tested formula vouches for the quotas that reach it",
 	},
-	{`^untrusted quota.*: a warning is new: beyond sweep, over swings$`, "the same, where swings are covered too"},
 	{
-		`^untrusted quota.*: an amount (rose|fell), over (steps|swings)$`,
-		"one rule replaces four for the sizes between runs that no memory model explains",
+		`^formula: a warning is gone: unchecked, while the next is fitted$`,
+		"a finished fit that has passed its own test runs keeps its trust during those of the next",
 	},
 }
 
