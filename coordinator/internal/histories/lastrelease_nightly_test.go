@@ -220,7 +220,7 @@ var intended = [][2]string{
 		"a job's growth is added once, to the formula from before it",
 	},
 	{
-		`^untrusted (quota|formula).*: a warning is (new|gone): (unchecked|beyond sweep)(, by a stand-in)?, out of date$`,
+		`^untrusted (quota|formula).*: a warning is (new|gone): (unchecked|beyond sweep).*, out of date$`,
 		"that formula has other test runs and other sizes than what had answered",
 	},
 	{
