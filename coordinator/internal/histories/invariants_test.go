@@ -61,6 +61,9 @@ func TestAnExcessNearbyKeepsTheMarginForNoise(t *testing.T) { playRunHistories(t
 // In this one, such an excess lifts a boundary to a run's tensors, but not to the cap that is known to be enough.
 func TestAnExcessNearbyKeepsTheCapOfASizesOwnRun(t *testing.T) { playRunHistories(t, 5006, 1) }
 
+// In this one, such an excess comes after the job has grown, and may replace its noise or its growth but not both.
+func TestAnExcessCountsOnlyOnce(t *testing.T) { playRunHistories(t, 1056, 1) }
+
 func playRunHistories(t *testing.T, first, count uint64) {
 	t.Parallel()
 	for seed := first; seed < first+count; seed++ {

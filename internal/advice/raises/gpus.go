@@ -18,10 +18,7 @@ func todaysGPUs(in Input, f boundary.Finding) boundary.Finding {
 	cells := listCellsBehind(in, f)
 	claim := describe(in, in.Situation, f)
 	increases := in.IncreasesSince(findOldestRun(in, f))
-	var included proto.Bytes
-	if parts.ShowsGrowth(f.Excess, increases) {
-		included = f.Excess.Bytes
-	}
+	included := findGrowthInExcess(in, f, increases)
 	claim.InsideIncrease = in.Fleet().GrowthAt(in.Knowledge, increases)(f.Boundary - included)
 	change := FindGPUChange(in.GPUs, claim, cells, in.Kind)
 	change.isOutdated = change.IsOutOfDate()
@@ -40,10 +37,16 @@ func FindIncludedGrowth(in Input, f boundary.Finding) proto.Bytes {
 	increases := in.Fleet().ListIncreases(in.Knowledge)
 	missing := increases.Since(findOldestRun(in, f))
 	included := increases.Inside(0) - missing.Inside(0)
-	if parts.ShowsGrowth(f.Excess, missing) {
-		included += min(missing.Inside(0), f.Excess.Bytes)
+	return included + min(missing.Inside(0), findGrowthInExcess(in, f, missing))
+}
+
+// findGrowthInExcess returns how much of some increases a finding has got already, for a run that came after them. The
+// part of that excess which has taken the place of the margin for noise does not count again.
+func findGrowthInExcess(in Input, f boundary.Finding, increases cover.IncreaseList) proto.Bytes {
+	if !parts.ShowsGrowth(f.Excess, increases) {
+		return 0
 	}
-	return included
+	return max(0, f.Excess.Bytes-in.Noise())
 }
 
 // describe returns what package cover needs to know of an answer.
