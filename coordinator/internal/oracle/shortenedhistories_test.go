@@ -53,6 +53,15 @@ func TestAWiderSweepVouchesOnlyOnceTheModelHasItsRuns(t *testing.T) {
 	r.WantTrusted("after both sweeps", lengths)
 }
 
+// The newer sweep pays for the check runs of both.
+func TestCheckRunsCoverAnEarlierAndWiderSweep(t *testing.T) {
+	t.Parallel()
+	r := toyfleet.NewToyRig(t, sim.Driver)
+	r.SubmitToy(toyfleet.Matrix{Name: "wide", Axes: "seq_len: [32, 64, 128], batch: [1, 4]", Search: "certify: none"})
+	r.SweepToy(toyfleet.Matrix{Name: "narrow", Axes: "seq_len: [24, 28]", Search: "certify: none"})
+	r.WantTrusted("after both sweeps", toyfleet.Sizes{From: 32, To: 128, Step: 12, Batches: []int{1, 3}})
+}
+
 func TestRemeasureStartsFailedCellsOnlyOnce(t *testing.T) {
 	t.Parallel()
 	r := toyfleet.NewToyRig(t, sim.Driver)

@@ -105,10 +105,6 @@ func TestTheOracleNeedsEachRule(t *testing.T) {
 			"if cmd.WithLaterRuns {\n\t\tm.takeBackLaterRunsLocked", "if false {\nm.takeBackLaterRunsLocked",
 		},
 		{
-			"check runs cover every sweep", "coordinator/plan/check.go",
-			"return own != g.fit.Largest ||", "g.fit.Largest = own\nreturn own != g.fit.Largest ||",
-		},
-		{
 			"no driver means all", "internal/advice/parts/match.go",
 			`if q.Driver == "" && hasDriver(tables[0]) {`, "if m.NamesSeveralDrivers && hasDriver(tables[0]) {",
 		},
@@ -123,6 +119,19 @@ func TestTheOracleNeedsEachRule(t *testing.T) {
 			}
 			t.Logf("%s", output)
 		})
+	}
+}
+
+// Random histories seldom need this rule, because the runs that look for steps reach most sizes anyway.
+func TestCheckRunsMustCoverEverySweep(t *testing.T) {
+	overlay := writeOverlay(t, sourceChange{
+		"coordinator/plan/check.go",
+		"return own != g.fit.Largest ||", "g.fit.Largest = own\nreturn own != g.fit.Largest ||",
+	})
+	output, _ := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-overlay", overlay,
+		"-run", "^TestCheckRunsCoverAnEarlierAndWiderSweep$", "../oracle").CombinedOutput()
+	if !strings.Contains(string(output), "these sizes are not trusted") {
+		t.Errorf("the test does not notice that check runs cover only the newest sweep:\n%.2000s", output)
 	}
 }
 
