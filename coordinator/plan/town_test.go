@@ -240,22 +240,15 @@ func (w *town) recordings() (n int) {
 func (w *town) check() {
 	for key, rec := range w.machine.View().Records.All() {
 		name, got, tr := nameOf(rec.Cell), rec.Settled, w.real[key]
-		b := got.Boundary.Boundary
 		switch got.State {
 		case proto.CellCertified, proto.CellBisected, proto.CellAdaptive:
 			if err := edgesSeen(rec, tr); err != nil {
 				w.t.Fatalf("%s settled %s: %v", name, got.State, err)
 			}
 		case proto.CellPredicted:
-			if rec.Search.Certify != proto.CertifyNone && rec.Search.Certify != proto.CertifySample {
-				w.t.Fatalf("%s settled without a probe", name)
-			}
-			if b <= 0 || b > w.card.Total {
-				w.t.Fatalf("%s settled %+v", name, got)
-			}
+			w.checkPredicted(rec)
 		case proto.CellFailed:
-			hasCause := w.noise || w.isRuledOutUntested(rec)
-			if !hasCause || got.Reason == "" {
+			if !w.mayFail(rec) {
 				w.t.Fatalf("%s failed: %s", name, got.Reason)
 			}
 		}
@@ -267,11 +260,27 @@ func (w *town) check() {
 	}
 }
 
-// isRuledOutUntested reports whether a cell that may go without probes was predicted to exceed the card, and says so.
-func (w *town) isRuledOutUntested(rec *registry.Record) bool {
-	mayGoUntested := rec.Search.Certify == proto.CertifyNone || rec.Search.Certify == proto.CertifySample
+func mayGoUntested(rec *registry.Record) bool {
+	return rec.Search.Certify == proto.CertifyNone || rec.Search.Certify == proto.CertifySample
+}
+
+func (w *town) checkPredicted(rec *registry.Record) {
+	if !mayGoUntested(rec) {
+		w.t.Fatalf("%s settled without a probe", nameOf(rec.Cell))
+	}
+	if b := rec.Settled.Boundary.Boundary; b <= 0 || b > w.card.Total {
+		w.t.Fatalf("%s settled %+v", nameOf(rec.Cell), rec.Settled)
+	}
+}
+
+// mayFail reports whether a failed cell gives a reason that holds. Without noise, the only one is that a cell which may
+// go untested was predicted to exceed the card.
+func (w *town) mayFail(rec *registry.Record) bool {
+	if w.noise {
+		return rec.Settled.Reason != ""
+	}
 	exceedsCard := rec.Prediction != nil && rec.Prediction.Boundary.Boundary > w.card.Total
-	return mayGoUntested && exceedsCard && rec.Settled.Reason == tooLarge+notTested
+	return mayGoUntested(rec) && exceedsCard && rec.Settled.Reason == tooLarge+notTested
 }
 
 // edgesSeen is edgeHolds for any record.

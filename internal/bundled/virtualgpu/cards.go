@@ -117,7 +117,8 @@ func FindCard(name string) (Card, error) {
 	if found.Name != "" {
 		return found, nil
 	}
-	return Card{}, fmt.Errorf("there is no virtual %.60q; choose the most similar of: %s", name, strings.Join(listNames(), ", "))
+	names := strings.Join(listNames(), ", ")
+	return Card{}, fmt.Errorf("there is no virtual %.60q; choose the most similar of: %s", name, names)
 }
 
 // listNames returns a name for each card. Form factors share a short name, which means the first of them.
