@@ -123,7 +123,7 @@ func (i *Inquiry) isExplainedBy(record *registry.Record) bool {
 	if i.Kind == registry.SuspectLargerTensors && !suspicion.IsLarger(i.Peak, suspicion.PeakOfTensors(record)) {
 		return true
 	}
-	return record.AllocatorNeed() > i.Cap
+	return needsMoreThan(record, i.Cap)
 }
 
 // hasFinished reports whether a cell has settled, and no sweep waits for another recording of it.

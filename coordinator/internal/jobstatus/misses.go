@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -18,11 +19,17 @@ func FindEnd(v registry.View, sweep *registry.Sweep) (registry.ReportedSize, boo
 	size := *sweep.Reported
 	record := v.ReportedRecord(sweep)
 	size.Ended = v.AppliedIndex
-	size.Missed = size.Limit > 0 && record.AllocatorNeed() > size.Limit
+	size.Missed = size.Limit > 0 && needsMoreThan(record, size.Limit)
 	if !size.Missed {
 		size.Answers = nil
 	}
 	return size, sweep.Cancelled || hasFinished(v, record)
+}
+
+// needsMoreThan reports whether a cell's runs show that a cap is too low. The test runs of a noisy job may have found a
+// boundary below the tensors of its recording, so a later recording can hold more than that boundary and its excess.
+func needsMoreThan(record *registry.Record, limit proto.Bytes) bool {
+	return max(record.AllocatorNeed(), facts.Read(record).MostTensors()) > limit
 }
 
 // FollowUp is what the fleet does after it has measured a reported size.

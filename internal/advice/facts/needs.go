@@ -234,6 +234,17 @@ func (f *Fact) RecordingExcess() (most proto.Bytes) {
 	return most
 }
 
+// MostTensors returns the most that any run of the cell had, or 0 if the job adapts to its cap.
+func (f *Fact) MostTensors() (most proto.Bytes) {
+	if f.adapts() {
+		return 0
+	}
+	for _, run := range f.runs {
+		most = max(most, run.Allocated)
+	}
+	return most
+}
+
 // HighestFailure returns the highest quota of the cell's own kind under which a run ran out of memory. If a torch is
 // named, only its runs count.
 func (f *Fact) HighestFailure(torch string) (highest Peak) {
