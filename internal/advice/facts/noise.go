@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -18,7 +19,7 @@ const (
 )
 
 // Noise returns by how much one run of the job may take more than another of the same size. It is a margin for all of
-// the job's sizes, and 0 unless the runs of two sizes have varied.
+// the job's sizes. It is 0 unless the runs of two sizes have varied, or those of the only size that has been tested.
 func (k *Knowledge) Noise() proto.Bytes { return k.noise() }
 
 // NoiseBeyond returns the part of the noise that a fit does not include. Runs can show it at any time, also under
@@ -30,7 +31,7 @@ func (k *Knowledge) NoiseBeyond(fit *Fit) proto.Bytes {
 	return max(0, k.Noise()-fit.survey().Noise)
 }
 
-// ShownSpread returns by how much the runs of two sizes have in fact differed. The rest of the noise is a precaution.
+// ShownSpread returns by how much runs have in fact differed. The rest of the noise is a precaution.
 func (k *Knowledge) ShownSpread() proto.Bytes { return k.Noise() / noiseOverSpread }
 
 // Varies reports whether the cell's tensors have differed from run to run.
@@ -42,14 +43,35 @@ func (k *Knowledge) findNoise() proto.Bytes {
 	}
 	// Other allocator settings split blocks in their own ways, so they count only if the job's own have no test runs.
 	cells := k.own
-	if !cells.Overview().Any(func(t *Traits) bool { return t.IsTested && k.MatchesTorch(t) }) {
+	isTested := func(t *Traits) bool { return t.IsTested && k.MatchesTorch(t) }
+	if !cells.Overview().Any(isTested) {
 		cells = k.Cells
 	}
 	varies := func(t *Traits) bool { return t.varies && k.MatchesTorch(t) }
-	return FindNoise(cells.Select(Filter{Domain: Everywhere(), Test: varies}))
+	noise := FindNoise(cells.Select(Filter{Domain: Everywhere(), Test: varies}))
+	return max(noise, findNoiseOfOnlySize(cells.Select(Filter{Domain: Everywhere(), Test: isTested})))
 }
 
-// FindNoise is Knowledge.Noise for some cells. It goes by the second largest spread among their sizes, so a
+// findNoiseOfOnlySize returns the noise that some tested cells show if all have the same size, and otherwise 0. No
+// other size can then tell that a high run was a rare one.
+func findNoiseOfOnlySize(tested iter.Seq[*Fact]) proto.Bytes {
+	var first *Fact
+	var spread proto.Bytes
+	for f := range tested {
+		first = cmp.Or(first, f)
+		if f.Size != first.Size {
+			return 0
+		}
+		spread = max(spread, f.randomSpread)
+	}
+	return convertToNoise(spread)
+}
+
+func convertToNoise(spread proto.Bytes) proto.Bytes {
+	return (noiseOverSpread * spread).RoundUp(proto.DefaultStep)
+}
+
+// FindNoise returns the noise that two of some cells show. It goes by the second largest spread among their sizes, so a
 // single high run is no noise. The cell of such a run covers it anyway. A cell that only seems to adapt may vary at
 // random too, by as much as another cell does.
 func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
@@ -75,7 +97,7 @@ func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 		return 0
 	}
 	secondLargest := slices.Sorted(maps.Values(spreads))[len(spreads)-2]
-	return (noiseOverSpread * secondLargest).RoundUp(proto.DefaultStep)
+	return convertToNoise(secondLargest)
 }
 
 // countAsSpread returns a difference between the tensors of two runs, or 0 if it is none of the job's. They take a

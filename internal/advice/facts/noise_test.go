@@ -38,6 +38,24 @@ func TestNoiseTakesTwoSizesThatVary(t *testing.T) {
 	}
 }
 
+func TestTheOnlyTestedSizeShowsNoiseByItself(t *testing.T) {
+	varying := measured(100, 1000).With(run{Tensors: 930})
+	for _, row := range []struct {
+		name  string
+		cells cells
+		want  int
+	}{
+		{"a single size", cells{varying}, 60},
+		{"a steady one", cells{measured(100, 1000)}, 0},
+		{"another that was only recorded", cells{varying, predicted(200, 1000).With(run{Tensors: 900})}, 60},
+		{"another that was tested", cells{varying, measured(200, 1000)}, 0},
+	} {
+		if got := open(row.cells).Noise(); got != viewtest.MiB(row.want) {
+			t.Errorf("%s: the noise is %s, want %d MiB", row.name, got, row.want)
+		}
+	}
+}
+
 func TestWhichSpreadsAreNoise(t *testing.T) {
 	// varying returns a cell whose runs differ by so many MiB.
 	varying := func(length, spread int) viewtest.Cell {

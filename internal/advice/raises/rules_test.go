@@ -43,7 +43,11 @@ func TestEachRaise(t *testing.T) {
 		{"only the margins", alone, own, "1010 1726"},
 		{
 			"a run of the size with 200 MiB more",
-			advicetest.Swept(cell.With(viewtest.Run{Tensors: 1100})), own, "1212 1928 high_run",
+			advicetest.Swept(cell.With(viewtest.Run{Tensors: 1100}), other), own, "1212 1928 high_run",
+		},
+		{
+			"twice as much if no other size shows that it is rare",
+			advicetest.Swept(cell.With(viewtest.Run{Tensors: 1100})), own, "1412 2128 high_run",
 		},
 		{
 			"but not one at another swept size",

@@ -62,7 +62,8 @@ func Rules() []Definition {
 			"The cap covers every recording of the job, the upper bound of one that cannot be replayed as a whole, " +
 				"and in measure --vary the factor by which the recorded runs varied. " +
 				"In a fleet, every size gets the job's noise: " +
-				"twice the second largest spread among the runs of one size."},
+				"twice the second largest spread among the runs of one size, " +
+				"or twice the spread of the only tested size."},
 		{OtherInputs, 0, found, "another input of this size, or a smaller one, needs more", measured,
 			"ESMFold is replayed with its default recycles and with padded batches. ESMFold2 gets 64 MiB plus about its pair representation, for other residues. Many inputs never get a lower cap than any of them alone."},
 		{InputOrders, 0, share{1, 2}, "the inputs may come in an order that was not replayed", chosen,
