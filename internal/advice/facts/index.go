@@ -191,7 +191,7 @@ func (x *Index) followLocked(view registry.View) {
 	x.followIncreasesLocked(view.Inventory.Increases)
 	for before, after := range view.Records.Since(x.records) {
 		r := cmp.Or(after, before)
-		x.changeLocked(r.Key.Origin, r.Group(), func(e *entry) { e.replace(r.Key.Cell, x.readLocked(after)) })
+		x.changeLocked(r.Key.Origin, r.Group(), func(e *entry) { e.replace(r.Key.Cell, x.readLocked(view, after)) })
 	}
 	x.followFitsLocked(view)
 	x.seen = seen{view.Records, view.Coefficients, view.History, view.Inventory.Increases}
@@ -216,12 +216,13 @@ func (x *Index) followIncreasesLocked(now registry.Increases) {
 }
 
 // readLocked returns nil for nil, and for the cell of a spot check. Reader.Open adds those.
-func (x *Index) readLocked(newest *registry.Record) *Fact {
+func (x *Index) readLocked(view registry.View, newest *registry.Record) *Fact {
 	if newest == nil || newest.Recheck != nil {
 		return nil
 	}
 	f := Read(newest)
 	f.Traits.gpu = f.Measurement.Likeness(x.eras)
+	f.Traits.lacksTestRuns = f.lacksTestRuns(view.Settlements[newest.Key])
 	f.visits = x.Visits
 	return f
 }

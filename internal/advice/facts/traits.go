@@ -56,6 +56,8 @@ type progress struct {
 	// isCheck says that it is a finished check run.
 	isCheck, hasPassedCheck bool
 	isCancelled             bool
+	// lacksTestRuns says that it has a recording, and has never come to a result since. An Index sets it.
+	lacksTestRuns bool
 }
 
 const torchSeparator = "\x00"
@@ -95,6 +97,15 @@ func (f *Fact) readTraits() *Traits {
 		habitTraits: f.readHabitTraits(),
 		testedUnder: strings.Join(f.listTestedTorches(), torchSeparator),
 	}
+}
+
+// lacksTestRuns returns that trait. earlier are the results that the cell had before later sweeps asked for more runs.
+func (f *Fact) lacksTestRuns(earlier []*registry.Settlement) bool {
+	if f.Recording == nil || f.Result != nil {
+		return false
+	}
+	isOfRecording := func(s *registry.Settlement) bool { return s.Boundary.Boundary > 0 && s.Index > f.Recording.Index }
+	return !slices.ContainsFunc(earlier, isOfRecording)
 }
 
 func (f *Fact) listTestedTorches() (torches []string) {

@@ -13,6 +13,9 @@ import (
 // A size is vouched for if it has run. Any other must lie between sizes that have run: one at least as long and as
 // large, and one at most. And check runs must have shown that predictions hold that far: one that has passed must have
 // three quarters of its length, and one half of its batch size.
+//
+// A recording cannot show that a job varies from run to run. So it vouches for its own size only once its cell has had
+// the test runs that its sweep wants.
 type Vouched struct {
 	// Range has the sizes that need not have run themselves.
 	Range formulaset.Sizes
@@ -75,11 +78,19 @@ func (f *Fit) Extend(v Vouched, piece proto.Coefficients) Vouched {
 	return v
 }
 
-// HasRun reports whether a size has run.
+// HasRun reports whether a size has run, and lacks no test runs.
 func (v Vouched) HasRun(size Size) bool {
+	isComplete := func(t *Traits) bool { return !t.lacksTestRuns }
 	return slices.ContainsFunc(v.ran, func(cells selection) bool {
-		return cells.Find(Filter{Domain: size.Domain(), Test: cells.test}) != nil
+		return cells.Find(Filter{Domain: size.Domain(), Test: both(cells.test, isComplete)}) != nil
 	})
+}
+
+// LacksTestRuns reports whether a domain is a single size, whose cell has been recorded but has no result.
+func (k *Knowledge) LacksTestRuns(d proto.Domain) bool {
+	isOneSize := d.SeqLen[0] == d.SeqLen[1] && d.Batch[0] == d.Batch[1]
+	isLacking := func(t *Traits) bool { return t.lacksTestRuns && k.MatchesTorch(t) }
+	return isOneSize && k.Cells.Find(Filter{Domain: d, Test: isLacking}) != nil
 }
 
 // Covers reports whether runs vouch for all sizes of a domain.

@@ -54,7 +54,7 @@ func ListDoubts(known *facts.Knowledge, vouched facts.Vouched, checks []*facts.F
 		doubts = doubts.With(wording.MissedChecks())
 	}
 	if !vouched.Covers(d) {
-		doubts = doubts.With(describeUntested(known))
+		doubts = doubts.With(DescribeUntested(known, d))
 	}
 	return doubts
 }

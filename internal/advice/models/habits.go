@@ -19,8 +19,11 @@ func doubtHabits(known *facts.Knowledge, d proto.Domain) warning.List {
 	return nil
 }
 
-// describeUntested returns the warning for sizes that no run vouches for, with the remedy that can help.
-func describeUntested(known *facts.Knowledge) warning.Warning {
+// DescribeUntested returns the warning for sizes that no run vouches for, with the remedy that can help.
+func DescribeUntested(known *facts.Knowledge, d proto.Domain) warning.Warning {
+	if known.LacksTestRuns(d) {
+		return wording.OnlyRecorded()
+	}
 	if crashes := known.CrashedChecks(); len(crashes) > 0 {
 		return wording.UntestedAfterCrashes(crashes)
 	}

@@ -29,7 +29,7 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 		if tested := listTestedFormulas(q, f.Torch); len(tested) > 0 {
 			f = coverTestedFormula(q, f, tested)
 		} else {
-			doubts = doubts.With(wording.Untested())
+			doubts = doubts.With(models.DescribeUntested(q.Knowledge, q.Size.Domain()))
 		}
 	}
 	if swept, isBeyond := findSweep(q, f); isBeyond {

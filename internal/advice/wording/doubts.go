@@ -98,6 +98,14 @@ func Untested() warning.Warning {
 		"sweep the sizes that you need with search.certify: edges, or submit the matrix with a higher search.checks")
 }
 
+// OnlyRecorded takes the place of Untested for a size whose cell has not had its test runs.
+func OnlyRecorded() warning.Warning {
+	w := warning.New(warning.Untested, "this size has been recorded but not tested, so a job may need more: "+
+		"wait for its sweep, or submit its matrix again if that was cancelled or has failed")
+	w.Explains = Untested().Reason
+	return w
+}
+
 // OfVerdict returns the warning that a stored verdict stands for. It has no message for one that has passed.
 func OfVerdict(checked *proto.Checked) warning.Warning {
 	switch {
