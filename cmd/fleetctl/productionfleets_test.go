@@ -112,8 +112,10 @@ func asOlder(next http.Handler) http.Handler {
 	})
 }
 
-// withFormulas adds a cap and a reserve to a world's peaks, each with a piece for each range of lengths.
+// withFormulas finishes a world's sweep. It adds a cap and a reserve to its peaks, each with a piece for each range of
+// lengths.
 func withFormulas(w *quotatest.World, pieces ...proto.Range) *quotatest.World {
+	w.SettlePredicted()
 	for _, key := range w.View().GroupKeys() {
 		set := w.View().Coefficients[key]
 		models := slices.Clone(set.Models)

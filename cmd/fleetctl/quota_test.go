@@ -52,6 +52,7 @@ func (alone) Cancel(context.Context, proto.MatrixID) (int, error) { return 0, er
 func serveWorld(t *testing.T, folder string) *quotatest.World {
 	t.Helper()
 	w := quotatest.New(t, folder)
+	w.SettlePredicted()
 	node := alone{w}
 	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node})
 	return w

@@ -125,6 +125,17 @@ func (w *World) Settle(c proto.Cell, s registry.Settlement) {
 	w.Apply(registry.Command{Settle: &registry.Settle{Key: w.key(c), Settlement: s, Runs: runs}})
 }
 
+// SettlePredicted gives each cell that is in work its prediction as the result, as a sweep does that tests only some.
+func (w *World) SettlePredicted() {
+	w.Helper()
+	for _, id := range w.View().Sweeps[sweepID].Cells {
+		record := w.View().Records.Get(registry.Key{Origin: w.origin, Cell: id})
+		if record.Settled == nil {
+			w.Settle(record.Cell, registry.Settlement{State: proto.CellPredicted, Boundary: record.Prediction.Boundary})
+		}
+	}
+}
+
 // program commits the program of some recorded cells.
 func (w *World) program(cells []proto.Cell) {
 	w.Helper()

@@ -64,6 +64,9 @@ func NewMeasured(t testing.TB, folder string) *World {
 	return newWorld(t, folder, proto.OriginMeasured)
 }
 
+// sweepID is that of the sweep which a new world has.
+const sweepID = "rollout"
+
 func newWorld(t testing.TB, folder string, origin proto.Origin) *World {
 	t.Helper()
 	w := &World{TB: t, Machine: registry.New(), origin: origin, folder: folder, Last: epoch,
@@ -79,7 +82,7 @@ func newWorld(t testing.TB, folder string, origin proto.Origin) *World {
 		c.Driver = Synthetic
 		synthetic = append(synthetic, c)
 	}
-	w.Add("rollout", append(append(append([]proto.Cell{pair}, row...), chunked...), synthetic...)...)
+	w.Add(sweepID, append(append(append([]proto.Cell{pair}, row...), chunked...), synthetic...)...)
 	for _, c := range append(append([]proto.Cell{pair}, row...), append(chunked, synthetic...)...) {
 		w.Record(c)
 		w.predict(c)
