@@ -84,3 +84,21 @@ func TestAResultKeepsItsTrustWhileAnotherSweepTestsIt(t *testing.T) {
 		}
 	}
 }
+
+func TestARecordedSizeIsNotSaidToBeSweptOnlyElsewhere(t *testing.T) {
+	r := NewToyRig(t, sim.Driver)
+	matrix := Matrix{Name: "rig", Axes: "seq_len: [64, 96]", Search: uncheckedSearch}
+	r.SweepToy(matrix)
+	r.Add(NextDriver)
+	matrix.Name = "next"
+	id := r.SubmitToy(matrix)
+	r.Step()
+	_, err := r.Leader.Cancel(t.Context(), id)
+	r.Must(err)
+
+	recorded := r.Toy.Runs[len(r.Toy.Runs)-1].Cell
+	said := r.askToy(NextDriver, recorded.SeqLen).WarningList().Doubts().Messages()
+	if !slices.Equal(said, []string{wording.OnlyRecorded().Message}) {
+		t.Errorf("%s has the warnings %q", recorded, said)
+	}
+}

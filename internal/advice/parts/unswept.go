@@ -15,7 +15,10 @@ import (
 // NameUnswept rewords the warnings that no run vouches for some sizes, if that is because they were swept only under
 // another driver, torch or version of the job. Their codes stay.
 func (f *Fleet) NameUnswept(situation Situation, sizes proto.Domain, warnings warning.List) warning.List {
-	isAboutSizes := func(w warning.Warning) bool { return w.Code == warning.Untested || w.Code == warning.BeyondSweep }
+	isAboutSizes := func(w warning.Warning) bool {
+		isSweptHere := w.Reason == wording.OnlyRecorded().Reason
+		return (w.Code == warning.Untested || w.Code == warning.BeyondSweep) && !isSweptHere
+	}
 	canBeMeasured := len(situation.GPUs.Groups) > 0
 	if !canBeMeasured || !slices.ContainsFunc(warnings, isAboutSizes) {
 		return warnings
