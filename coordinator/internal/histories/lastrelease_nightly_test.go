@@ -17,6 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/toyfleet"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -206,6 +207,9 @@ func listDifferences(p pair) (kinds []string) {
 	for _, text := range now.warnings() {
 		if !slices.Contains(old.warnings(), text) {
 			name, _, _ := strings.Cut(text, ":")
+			if slices.Contains(now.Reasons, wording.OnlyRecorded().Reason) {
+				name += ", only recorded"
+			}
 			add("a warning is new: %s", name)
 		}
 	}
@@ -230,6 +234,10 @@ var intended = [][2]string{
 	{
 		`^formula: a warning is gone: unchecked, while the next is fitted$`,
 		"a finished fit that has passed its own test runs keeps its trust during those of the next",
+	},
+	{
+		`^quota: a warning is new: unchecked, only recorded(, to reach the tested formula)?$`,
+		"a recording is trusted only once its cell has had its test runs",
 	},
 }
 
