@@ -94,6 +94,14 @@ func (p pair) explain() string {
 	return ""
 }
 
+// explainNewWarning returns what may account for a warning that the last release did not give, if anything.
+func (r reply) explainNewWarning() string {
+	if slices.Contains(r.Reasons, wording.OnlyRecorded().Reason) {
+		return ", only recorded"
+	}
+	return ""
+}
+
 func (r reply) has(code warning.Code) bool { return warning.FromReasons(r.Reasons).Has(code) }
 
 func (r reply) hasMargin(why string) bool {
@@ -207,10 +215,7 @@ func listDifferences(p pair) (kinds []string) {
 	for _, text := range now.warnings() {
 		if !slices.Contains(old.warnings(), text) {
 			name, _, _ := strings.Cut(text, ":")
-			if slices.Contains(now.Reasons, wording.OnlyRecorded().Reason) {
-				name += ", only recorded"
-			}
-			add("a warning is new: %s", name)
+			add("a warning is new: %s%s", name, now.explainNewWarning())
 		}
 	}
 	return kinds
