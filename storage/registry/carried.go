@@ -14,7 +14,8 @@ import (
 //
 //  1. It is retracted or found to be wrong, or its sweep is removed.
 //  2. A --remeasure --again of its cell ends with a result.
-//  3. Two later recordings agree, and lie below the earlier ones by more than those differed.
+//  3. Two later recordings agree, and lie below the earlier ones by more than those differed. Those that a measurement
+//     makes before its result, to show its noise, retire none of its own runs.
 //  4. It is a check run, and is deleted because the results that it tested no longer describe the job. Only an increase
 //     (Increases.Void), its own repetition (Record.TestsAnotherJob) or a --remeasure --again can say so.
 //
@@ -48,12 +49,30 @@ type CountedRun struct {
 
 // CountedRuns returns the runs of a cell that have not been retired, oldest first. While the cell is measured again,
 // they include those of the result that stands in meanwhile.
-func (r *Record) CountedRuns() []CountedRun {
+func (r *Record) CountedRuns() []CountedRun { return r.keepCounted(r.listRunsWithStandIn()) }
+
+func (r *Record) listRunsWithStandIn() []CountedRun {
 	runs := r.listRuns()
 	if standIn := r.InForce(); standIn != r {
 		runs = mergeRuns(runs, standIn.listRuns())
 	}
-	return dropRetired(runs)
+	return runs
+}
+
+// keepCounted returns those of some runs that the third rule leaves to a measurement.
+func (r *Record) keepCounted(runs []CountedRun) []CountedRun {
+	kept := dropRetired(runs)
+	if len(kept) == len(runs) {
+		return runs
+	}
+	isOwn := func(run CountedRun) bool {
+		return slices.ContainsFunc(r.Runs, func(own Run) bool { return own.Task == run.Task })
+	}
+	_, later := splitRecordings(runs)
+	if isAfterResult := r.Settled != nil && later[1].Index > r.firstSettled(); isAfterResult {
+		return kept
+	}
+	return mergeRuns(kept, lists.Keep(runs, isOwn))
 }
 
 // listRuns returns a measurement's own runs and those that were carried over to it, oldest first.
@@ -230,7 +249,7 @@ func (m *Machine) carryRunsLocked(before Records, withSpread bool) {
 		kept := now.listRuns()
 		had := old.listRuns()
 		if now.Settled != nil && now.State() == proto.CellFailed { // not even --again retires runs without a new result
-			had = old.CountedRuns()
+			had = dropRetired(old.listRunsWithStandIn())
 		}
 		lost := lists.Keep(had, func(run CountedRun) bool { return !slices.ContainsFunc(kept, run.isSame) })
 		if len(lost) == 0 {

@@ -12,7 +12,7 @@ func (r *Record) Excess() (most proto.Bytes) {
 	if len(r.Carried) == 0 && r.Recording() == nil {
 		return 0
 	}
-	for _, run := range dropRetired(r.listRuns()) {
+	for _, run := range r.keepCounted(r.listRuns()) {
 		most = max(most, r.ExcessOf(run))
 	}
 	return most

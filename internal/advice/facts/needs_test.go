@@ -1,6 +1,7 @@
 package facts_test
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
@@ -23,12 +24,17 @@ func TestWhenLaterRecordingsRetireEarlierOnes(t *testing.T) {
 		{"lower by more than the earlier ones differed", []int{1200, 1500, 800, 800}, 800},
 		{"lower by less than that", []int{1200, 1700, 800, 800}, 1700},
 	} {
-		cell := viewtest.Cell{Length: 100}
-		for _, tensors := range row.tensors {
-			cell = cell.With(run{Tensors: tensors})
-		}
-		if got := open(cells{cell}).NeedAt(sizeOf(100, 1)).AtLeast(); got != viewtest.MiB(row.want) {
+		ofOthers := viewtest.Cell{Length: 100, Cancelled: row.tensors}
+		if got := open(cells{ofOthers}).NeedAt(sizeOf(100, 1)).AtLeast(); got != viewtest.MiB(row.want) {
 			t.Errorf("%s: %s, want %d MiB", row.name, got, row.want)
+		}
+		ofItsOwn := viewtest.Cell{Length: 100}
+		for _, tensors := range row.tensors {
+			ofItsOwn = ofItsOwn.With(run{Tensors: tensors})
+		}
+		highest := viewtest.MiB(slices.Max(row.tensors))
+		if got := open(cells{ofItsOwn}).NeedAt(sizeOf(100, 1)).AtLeast(); got != highest {
+			t.Errorf("%s, before the result of one measurement: %s, want %s", row.name, got, highest)
 		}
 	}
 }
