@@ -132,7 +132,7 @@ func (f *Groups) see(c *cohort, before, rec *registry.Record) {
 	f.seeMisfit(c.misfits, rec)
 	f.seeOutdated(c.outdated, before, rec)
 	f.seeRerun(c.reruns, before, rec)
-	f.seeCheck(c, before, rec)
+	f.tellOtherKinds(c, before, rec)
 	delete(c.settled, rec.Key)
 	delete(c.checking, rec.Key)
 	switch {

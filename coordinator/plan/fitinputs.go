@@ -58,6 +58,9 @@ func (g *group) compareWith(v registry.View) {
 	for _, id := range slices.Concat(g.cohort.othersMisses, g.cohort.listOthersChecks()) {
 		fmt.Fprintln(inputs, id)
 	}
+	for _, excess := range g.cohort.listOthersExcesses() {
+		fmt.Fprintln(inputs, excess)
+	}
 	for _, key := range g.cohort.listOthersMisfits() {
 		fmt.Fprintln(inputs, key.Cell, "filled the card")
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // The check runs under all kinds of quota decide which margin an estimate gets. So a formula must be fitted again after
-// those of another kind, or quotas could come to lie above it.
+// those of another kind, or quotas could come to lie above it. The same goes for a high run under another kind.
 
 // listOtherKinds returns the cohorts whose check runs judge the same estimate as c's own.
 func (c *cohort) listOtherKinds() []*cohort {
@@ -36,6 +37,23 @@ func (c *cohort) listOthersChecks() (checks []proto.CellID) {
 	return checks
 }
 
+// listOthersExcesses describes the high runs of those cohorts' results, in order.
+func (c *cohort) listOthersExcesses() (excesses []string) {
+	for _, other := range c.listOtherKinds() {
+		for key, rec := range other.settled {
+			if hasHighRun(rec) {
+				excesses = append(excesses, fmt.Sprint(key.Cell, " ", int64(rec.Excess())))
+			}
+		}
+	}
+	slices.Sort(excesses)
+	return excesses
+}
+
+func hasHighRun(rec *registry.Record) bool {
+	return rec.Settled != nil && rec.Excess() > registry.Tolerance
+}
+
 // isInRound reports whether the round of a check run has others that have not finished.
 func (c *cohort) isInRound(check *proto.Check) bool {
 	for _, open := range c.checking {
@@ -46,10 +64,11 @@ func (c *cohort) isInRound(check *proto.Check) bool {
 	return false
 }
 
-// seeCheck has the other kinds of quota looked at again if a check run has changed. before is nil for a new record.
-func (f *Groups) seeCheck(c *cohort, before, rec *registry.Record) {
-	wasCheck := before != nil && before.IsCheck()
-	if !wasCheck && !rec.IsCheck() {
+// tellOtherKinds has the other kinds of quota looked at again if a check run has changed, or a result with a high run.
+// before is nil for a new record.
+func (f *Groups) tellOtherKinds(c *cohort, before, rec *registry.Record) {
+	matters := func(r *registry.Record) bool { return r != nil && (r.IsCheck() || hasHighRun(r)) }
+	if !matters(before) && !matters(rec) {
 		return
 	}
 	for _, other := range c.listOtherKinds() {
