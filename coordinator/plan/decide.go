@@ -18,25 +18,30 @@ type step struct {
 	wants []aim
 	// expects: the wants are held against the record's prediction.
 	expects bool
+	// repeats: they are for a cell that has settled.
+	repeats bool
 	replay  *Replay
 	settle  *registry.Settlement
 }
 
 // decide says what the record's cell needs next, from where its family puts it.
 func decide(rec *registry.Record, at place) step {
+	if rec.Settled != nil {
+		return recordAfterSettling(rec, at)
+	}
 	next := seekBoundary(rec, at)
 	hasResult := next.settle != nil && next.settle.Boundary.Boundary > 0
-	if hasResult && rec.AwaitsSecondRecording() {
-		return step{wants: []aim{{kind: proto.TaskRecord}}}
+	if !hasResult {
+		return next
+	}
+	if s, isWanted := recordBeforeSettling(rec, at); isWanted {
+		return s
 	}
 	return next
 }
 
 // seekBoundary takes the next step towards the cell's boundary.
 func seekBoundary(rec *registry.Record, at place) step {
-	if rec.Settled != nil {
-		return step{}
-	}
 	l := readLedger(rec)
 	if rec.Recheck != nil {
 		return decideRecheck(rec, l)

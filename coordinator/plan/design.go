@@ -28,11 +28,15 @@ type census struct {
 	checking int
 	// swept is how many points a matrix has asked for.
 	swept int
+	// noisy is how many points vary at random, and measuringNoise how many of them have not settled.
+	noisy, measuringNoise int
+	// answering are the points that have a result or may get one, by cost.
+	answering ordered[*point]
 }
 
 func newCensus() census {
 	return census{recorded: newOrdered(byCost), open: newOrdered(byCost), uncovered: newOrdered(byCost),
-		started: newOrdered(byCost), misfits: newOrdered(byCost)}
+		started: newOrdered(byCost), misfits: newOrdered(byCost), answering: newOrdered(byCost)}
 }
 
 // count adds a point (1) or takes it out (-1).
@@ -43,6 +47,13 @@ func (c *census) count(pt *point, by int) {
 	if pt.swept {
 		c.swept += by
 	}
+	if pt.noise.isKnown {
+		c.noisy += by
+	}
+	if pt.noise.isBeingMeasured {
+		c.measuringNoise += by
+	}
+	c.answering.keep(pt, by > 0 && pt.mayAnswer)
 	c.misfits.keep(pt, by > 0 && pt.misfit)
 	switch {
 	case pt.donor != nil:
@@ -57,6 +68,10 @@ func (c *census) count(pt *point, by int) {
 	}
 	c.lengths.add(pt.cell.SeqLen, by)
 	c.batches.add(pt.cell.Batch, by)
+}
+
+func (c *census) noise() noise {
+	return noise{isKnown: c.noisy > 0, isBeingMeasured: c.measuringNoise > 0}
 }
 
 // variesBatch reports whether batches take the place of lengths in the design:

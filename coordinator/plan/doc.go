@@ -88,7 +88,8 @@
 //
 // A cell whose workload passes after a refusal is adaptive, and its bands are unknown.
 // Where two runs of a cell free in another order, its boundary is one of a range: it takes two passes at
-// it and a fail at most 64 MiB below, and the reason says so.
+// it and a fail at most 64 MiB below, and the reason says so. A cell whose tensors differ from run to run is recorded
+// again before it settles; see recordagain.go.
 //
 // # What is given up
 //
@@ -98,7 +99,7 @@
 // A program of four recordings is untested until probes certify it. Coefficients end at
 // the longest length that was swept. A refusal always pays for the allocator's
 // history (0 to 10 % of a run), mostly for nothing. A workload that varies from run to
-// run may be settled by two probes that another day would see otherwise. Look at this
+// run is taken for a steady one if its recording and two probes agree by chance. Look at this
 // again when borrowed predictions miss so often that recording every cell would be
 // cheaper: oomfleet_tasks_issued_total of kind record, against the cells of a sweep.
 //

@@ -43,6 +43,8 @@ type family struct {
 	// picked are the points that are recorded beside those of the rule.
 	picked []*point
 	build  *Build
+	// largest is the last of the answering points if the job is noisy, and otherwise nil.
+	largest *point
 }
 
 // rule is what holds for every point of a family. It changes a few times in a sweep,
@@ -122,11 +124,24 @@ func (f *family) arrange(moved *pending[*memo]) int {
 	for _, pt := range slices.Concat(picked, f.picked) {
 		f.changed.add(pt)
 	}
+	f.findLargest()
 	changed := f.changed.take()
 	for pt := range changed {
 		pt.assign(moved)
 	}
 	return len(changed)
+}
+
+// findLargest sets that field. It marks the old point and the new one as changed, since their places may have.
+func (f *family) findLargest() {
+	if f.largest != nil {
+		f.changed.add(f.largest)
+	}
+	f.largest = nil
+	if f.noisy > 0 && f.answering.len() > 0 {
+		f.largest = f.answering.last()
+		f.changed.add(f.largest)
+	}
 }
 
 // choose sets the rule, the picked points and the build.

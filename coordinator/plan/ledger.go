@@ -40,6 +40,23 @@ type tally struct {
 	last string
 }
 
+func newTally() *tally { return &tally{runs: map[proto.Verdict]int{}} }
+
+func (t *tally) add(r registry.Run) {
+	t.runs[r.Outcome.Verdict()]++
+	t.last = string(r.Outcome)
+	if r.Why != "" {
+		t.last += ": " + r.Why
+	}
+}
+
+func (t *tally) total() (runs int) {
+	for _, count := range t.runs {
+		runs += count
+	}
+	return runs
+}
+
 // ledger is what a record's runs say.
 type ledger struct {
 	tallies map[aim]*tally
@@ -58,15 +75,11 @@ func readLedger(rec *registry.Record) ledger {
 		}
 		t := l.tallies[a]
 		if t == nil {
-			t = &tally{runs: map[proto.Verdict]int{}}
+			t = newTally()
 			l.tallies[a] = t
 			l.order = append(l.order, a)
 		}
-		t.runs[r.Outcome.Verdict()]++
-		t.last = string(r.Outcome)
-		if r.Why != "" {
-			t.last += ": " + r.Why
-		}
+		t.add(r)
 	}
 	l.open = lists.Map(rec.Open, func(o registry.OpenTask) aim { return aim{o.Task.Kind, o.Task.Quota} })
 	return l

@@ -140,6 +140,7 @@ func Next(v registry.View) Actions { return new(Planner).Next(v) }
 func (a *Agenda) add(rec *registry.Record, s step, seen uint64) {
 	for _, w := range s.wants {
 		r := registry.IssueRequest{Key: rec.Key, Kind: w.kind, Quota: w.quota, TimeoutSeconds: TimeoutSeconds(rec.Cell)}
+		r.Repeat = s.repeats
 		if s.expects {
 			r.Expect, r.ExpectPeak = expectation(rec, w.quota)
 		}

@@ -27,6 +27,9 @@ type point struct {
 	checking, swept bool
 	// started: its recording is under way. misfit: it ran out of memory on the whole card.
 	started, misfit bool
+	// noise and mayAnswer have what holds for any of its members.
+	noise     noise
+	mayAnswer bool
 }
 
 // place is what a family says of one of its cells.
@@ -44,6 +47,8 @@ type place struct {
 	checkSoon bool
 	// sampled: a sweep that tests a sample of its cells has drawn this one.
 	sampled bool
+	// noise is the family's if the cell has its largest size, and otherwise empty.
+	noise noise
 }
 
 // source is a recording of the same point, with its allocator's settings, or a
@@ -66,6 +71,9 @@ func (pt *point) read(program *registry.Program) {
 		pt.waits = pt.waits || m.traits.waits
 		pt.started = pt.started || m.traits.out
 		pt.misfit = pt.misfit || m.traits.misfit
+		pt.noise.isKnown = pt.noise.isKnown || m.traits.noise.isKnown
+		pt.noise.isBeingMeasured = pt.noise.isBeingMeasured || m.traits.noise.isBeingMeasured
+		pt.mayAnswer = pt.mayAnswer || m.traits.mayAnswer
 		pt.checking = pt.checking || m.traits.isCheck && m.traits.able || m.traits.again
 		pt.swept = pt.swept || !m.traits.isCheck
 		pt.covered = pt.covered && m.traits.refusedBy != program.Digest
@@ -109,6 +117,9 @@ func (pt *point) assign(moved *pending[*memo]) {
 			next.check = f.program.Digest
 		}
 		next.checkSoon = f.rule.building && m.traits.trace.Digest != ""
+		if pt == f.largest {
+			next.noise = f.noise()
+		}
 		if next != m.place {
 			m.place = next
 			moved.add(m)

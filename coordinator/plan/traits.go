@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -29,6 +30,9 @@ type traits struct {
 	card        card
 	// misfit: it ran out of memory on the whole card.
 	misfit bool
+	// noise is what its own runs show.
+	noise     noise
+	mayAnswer bool
 	// refusedBy is the program that would not predict the cell.
 	refusedBy proto.Digest
 }
@@ -65,10 +69,19 @@ func traitsOf(rec *registry.Record) traits {
 		f.card = cardOf(run)
 	}
 	f.misfit = rec.FilledCard() != nil
+	f.noise.isKnown = facts.CountWantedRecordings(rec) == facts.RecordingsOfNoise
+	f.noise.isBeingMeasured = f.noise.isKnown && rec.Settled == nil
+	f.mayAnswer = mayAnswer(rec)
 	if p := rec.Prediction; p != nil && p.Program != "" && unusable(*p) != "" {
 		f.refusedBy = p.Program
 	}
 	return f
+}
+
+// mayAnswer reports whether a matrix has asked for a cell, and it has a result or may still get one.
+func mayAnswer(rec *registry.Record) bool {
+	hasEndedWithout := rec.State() == proto.CellCancelled || rec.State() == proto.CellFailed
+	return rec.Recheck == nil && !rec.IsCheck() && !hasEndedWithout
 }
 
 // modelled reports whether replay knows the cell's allocator settings. Other

@@ -1,6 +1,7 @@
 package predict
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -108,6 +109,15 @@ func with(events []allocator.Event, n int, more script) []allocator.Event {
 	return slices.Concat(events[:at], more, events[at:])
 }
 
+func describeProbes(rec *registry.Record) (probes []string) {
+	for _, r := range rec.Runs {
+		if r.Kind == proto.TaskProbe {
+			probes = append(probes, fmt.Sprint(r.Quota, " ", r.Outcome))
+		}
+	}
+	return probes
+}
+
 // TestFewProbes counts the probes of cells whose recording does not say it all. The
 // recordings are an H200's; every run under a quota is simulated.
 func TestFewProbes(t *testing.T) {
@@ -123,6 +133,8 @@ func TestFewProbes(t *testing.T) {
 		tuning = tuning.alloc(1, 1+i%7).free(1, 1+i%7)
 	}
 	cached := replayed(t, with(gpt, 160, script{}.alloc(2, 46)), driver)
+	// These have other tensors in their test runs, which might be noise. All others are recorded once.
+	recordings := map[string]int{"kernels tuned in the recording only": 12, "tuning that leaves a block behind": 12}
 	for _, c := range []struct {
 		name   string
 		run    workload
@@ -141,9 +153,10 @@ func TestFewProbes(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			rec := c.run.settle(t)
 			b := rec.Settled.Boundary.Boundary
-			var probes []string
-			for _, r := range rec.Runs[1:] {
-				probes = append(probes, fmt.Sprint(r.Quota, " ", r.Outcome))
+			probes := describeProbes(rec)
+			want := cmp.Or(recordings[c.name], 1)
+			if got := len(rec.Runs) - len(probes); got != want {
+				t.Errorf("%d recordings, want %d", got, want)
 			}
 			t.Logf("simulated: %s after %q", b, probes)
 			if len(probes) > c.probes || rec.Settled.State != c.state || c.onCard != 0 && b != c.onCard {

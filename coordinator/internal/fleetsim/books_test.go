@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -43,7 +45,8 @@ func (c *checker) issues(t proto.Task, before registry.View) {
 	if _, known := c.books.issued[run{t.ID, t.Fence}]; known {
 		c.fail("reused", fmt.Sprintf("task %s is issued under fence %d a second time", t.ID, t.Fence))
 	}
-	isWanted := rec != nil && (rec.Settled == nil || repeated(before, rec, t))
+	isRepeat := rec != nil && (repeated(before, rec, t) || measuresNoise(before, rec, t))
+	isWanted := isRepeat || (rec != nil && rec.Settled == nil)
 	switch {
 	case !isWanted && !isAnchor(before, rec, t):
 		c.fail("vain", fmt.Sprintf("task %s is issued for a cell that is not in work", t.ID))
@@ -76,6 +79,24 @@ func isAnchor(v registry.View, rec *registry.Record, t proto.Task) bool {
 // repeated reports whether a task is a recording that a sweep wants to have repeated.
 func repeated(v registry.View, rec *registry.Record, t proto.Task) bool {
 	return t.Kind == proto.TaskRecord && slices.ContainsFunc(rec.Sweeps, func(id proto.MatrixID) bool { return v.Sweeps[id].Missing(rec) > 0 })
+}
+
+// measuresNoise reports whether a task records a finished cell while another of its job is found to differ from run to
+// run. The cell must not have had enough recordings for that.
+func measuresNoise(v registry.View, rec *registry.Record, t proto.Task) bool {
+	recordings := lists.Keep(rec.Runs, func(run registry.Run) bool {
+		return run.Kind == proto.TaskRecord && run.Outcome.Verdict() == proto.VerdictPass
+	})
+	if t.Kind != proto.TaskRecord || len(recordings) >= facts.RecordingsOfNoise {
+		return false
+	}
+	for _, other := range v.Records.All() {
+		isOfJob := other.Cell.Workload.Name == rec.Cell.Workload.Name
+		if isOfJob && other.Settled == nil && facts.CountWantedRecordings(other) == facts.RecordingsOfNoise {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *checker) asked(a aim) bool {

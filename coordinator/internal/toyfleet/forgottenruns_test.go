@@ -73,7 +73,7 @@ func TestAHighRunCountsUntilTwoLowerOnesAgree(t *testing.T) {
 	high := r.toyCap(64, 1)
 
 	r.Toy.Weights = 600 * proto.MiB
-	r.Toy.Noise = func() proto.Bytes { return proto.Bytes(len(r.Toy.Runs)) * 40 * proto.MiB }
+	r.Toy.Noise = func() proto.Bytes { return proto.Bytes(2+len(r.Toy.Runs)%7) * 40 * proto.MiB }
 	matrix.Remeasure = true
 	r.SweepToy(matrix)
 	r.wantRunsCovered()

@@ -216,8 +216,7 @@ func (f *Fact) PredictedFrom() proto.PredictedFrom { return f.record.PredictedFr
 // Traces returns those of all the measurement's recordings, each once.
 func (f *Fact) Traces() (traces []proto.Digest) {
 	for _, run := range f.record.Runs {
-		isRecording := run.Kind == proto.TaskRecord && run.Outcome.Verdict() == proto.VerdictPass
-		if isRecording && run.Trace != nil && !slices.Contains(traces, run.Trace.Digest) {
+		if isRecording(&run) && run.Trace != nil && !slices.Contains(traces, run.Trace.Digest) {
 			traces = append(traces, run.Trace.Digest)
 		}
 	}

@@ -134,10 +134,11 @@ func (f *Fact) adapts() bool {
 }
 
 func (f *Fact) hasCaughtOutOfMemory() bool {
-	hasCaught := func(run registry.Run) bool {
-		return run.Outcome.Verdict() == proto.VerdictPass && run.Meters.NumOOMs != nil && *run.Meters.NumOOMs > 0
-	}
-	return slices.ContainsFunc(f.record.Runs, hasCaught)
+	return slices.ContainsFunc(f.record.Runs, hasCaughtOutOfMemory)
+}
+
+func hasCaughtOutOfMemory(run registry.Run) bool {
+	return run.Outcome.Verdict() == proto.VerdictPass && run.Meters.NumOOMs != nil && *run.Meters.NumOOMs > 0
 }
 
 func (n *Need) add(f *Fact, run registry.CountedRun, adapts, isOwn bool) {

@@ -19,7 +19,7 @@ const (
 )
 
 // Noise returns by how much one run of the job may take more than another of the same size. It is a margin for all of
-// the job's sizes. It is 0 unless the runs of two sizes have varied, or those of the only size that has been tested.
+// the job's sizes. It is 0 unless FindNoise finds some, or the runs of the only size that has been tested have varied.
 func (k *Knowledge) Noise() proto.Bytes { return k.noise() }
 
 // NoiseBeyond returns the part of the noise that a fit does not include. Runs can show it at any time, also under
@@ -48,7 +48,7 @@ func (k *Knowledge) findNoise() proto.Bytes {
 		cells = k.Cells
 	}
 	varies := func(t *Traits) bool { return t.varies && k.MatchesTorch(t) }
-	noise := FindNoise(cells.Select(Filter{Domain: Everywhere(), Test: varies}))
+	noise := FindNoise(cells.Select(Filter{Domain: Everywhere(), Test: varies, Backward: true}))
 	return max(noise, findNoiseOfOnlySize(cells.Select(Filter{Domain: Everywhere(), Test: isTested})))
 }
 
@@ -71,17 +71,24 @@ func convertToNoise(spread proto.Bytes) proto.Bytes {
 	return (noiseOverSpread * spread).RoundUp(proto.DefaultStep)
 }
 
-// FindNoise returns the noise that two of some cells show. It goes by the second largest spread among their sizes, so a
-// single high run is no noise. The cell of such a run covers it anyway. A cell that only seems to adapt may vary at
-// random too, by as much as another cell does.
+// FindNoise returns the noise that some cells show. A single high run is none, and its cell covers it anyway. So it
+// takes two sizes that vary, or one that keeps varying. The noise then goes by the second largest spread among the
+// sizes or, if that is more, by the largest of a cell that was recorded again.
+//
+// A cell that only seems to adapt may vary at random too, by as much as another cell does.
 func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 	spreads := map[Size]proto.Bytes{}
-	var largest proto.Bytes
+	var largest, largestRepeated proto.Bytes
+	var anyKeepsVarying bool
 	var seemToAdapt []*Fact
 	for f := range cells {
 		if f.randomSpread > 0 {
 			spreads[f.Size] = max(spreads[f.Size], f.randomSpread)
 			largest = max(largest, f.randomSpread)
+		}
+		if wasRecordedAgain(f.record) {
+			largestRepeated = max(largestRepeated, f.randomSpread)
+			anyKeepsVarying = anyKeepsVarying || keepsVarying(f.record)
 		}
 		if f.randomSpread < f.spread && !f.hasCaughtOutOfMemory() {
 			seemToAdapt = append(seemToAdapt, f)
@@ -93,11 +100,14 @@ func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 	for _, f := range seemToAdapt {
 		spreads[f.Size] = max(spreads[f.Size], min(f.spread, largest))
 	}
-	if len(spreads) < 2 {
+	var secondLargest proto.Bytes
+	if len(spreads) >= 2 {
+		secondLargest = slices.Sorted(maps.Values(spreads))[len(spreads)-2]
+	}
+	if secondLargest == 0 && !anyKeepsVarying {
 		return 0
 	}
-	secondLargest := slices.Sorted(maps.Values(spreads))[len(spreads)-2]
-	return convertToNoise(secondLargest)
+	return convertToNoise(max(largestRepeated, secondLargest))
 }
 
 // countAsSpread returns a difference between the tensors of two runs, or 0 if it is none of the job's. They take a
@@ -133,7 +143,7 @@ func (f *Fact) findRandomSpread() proto.Bytes {
 	case !f.adapts():
 		return f.spread
 	case f.hasCaughtOutOfMemory():
-		return 0
+		return countAsSpread(findLargestDifference(f.record.Runs, areRecordings), false)
 	}
 	// The job is only thought to adapt, since it took less under a lower quota. Noise also makes it take more there.
 	return countAsSpread(findLargestDifference(f.record.Runs, hadNoMoreRoom), false)
