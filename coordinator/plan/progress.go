@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -38,12 +39,33 @@ func CountRuns(tally *registry.Tally, v registry.View, sweep *registry.Sweep, no
 	repeated := countRepeatedChecks(tally, v, sweep)
 	others := proto.RunProgress{Done: checks.Done + repeated.Done, Left: checks.Left + repeated.Left}
 	runs := tally.RunsWith(v, sweep, now, others)
-	counts := tally.Summary(v, sweep).Counts
+	summary := tally.Summary(v, sweep)
+	counts := summary.Counts
 	isWorthReading := counts.Running == 0 || len(sweep.Cells) <= mostReadWhileRunning
 	if counts.Pending > 0 && isWorthReading {
 		runs.Left += countHeldBack(v, sweep)
 	}
+	if summary.State == registry.SweepRunning && len(sweep.Cells) <= mostReadWhileRunning {
+		runs.Left += countRecordingsForNoise(v, sweep)
+	}
 	return runs
+}
+
+// countRecordingsForNoise returns how many recordings a sweep's cells want because their runs differ, besides those
+// that are out.
+func countRecordingsForNoise(v registry.View, sweep *registry.Sweep) (recordings int) {
+	for _, id := range sweep.Cells {
+		rec := v.RecordOf(sweep, id)
+		if rec.Settled != nil {
+			continue
+		}
+		made, _ := countRecordings(rec)
+		if isRecordingOut(rec) {
+			made++
+		}
+		recordings += max(0, facts.CountWantedRecordings(rec)-made)
+	}
+	return recordings
 }
 
 // countHeldBack returns how many recordings a sweep needs and has not issued, as when its new sizes wait for an anchor.

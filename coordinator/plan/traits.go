@@ -61,7 +61,7 @@ func traitsOf(rec *registry.Record) traits {
 	f.shares = f.shares && !rec.RecordsItself
 	f.again = f.able && (rec.MustRecord() || rec.RecordsItself)
 	f.waits = f.shares && rec.Settled == nil && run == nil
-	f.out = slices.ContainsFunc(rec.Open, func(o registry.OpenTask) bool { return o.Task.Kind == proto.TaskRecord })
+	f.out = isRecordingOut(rec)
 	if run != nil && run.Trace != nil && modelled {
 		f.trace, f.index = *run.Trace, run.Index
 		f.cuda = run.Stack.CUDA
@@ -76,6 +76,10 @@ func traitsOf(rec *registry.Record) traits {
 		f.refusedBy = p.Program
 	}
 	return f
+}
+
+func isRecordingOut(rec *registry.Record) bool {
+	return slices.ContainsFunc(rec.Open, func(o registry.OpenTask) bool { return o.Task.Kind == proto.TaskRecord })
 }
 
 // mayAnswer reports whether a matrix has asked for a cell, and it has a result or may still get one.
