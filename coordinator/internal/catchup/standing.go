@@ -131,6 +131,10 @@ func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 			s.Advice = "do as that says, restart the agents if their command has changed, and run"
 		}
 		s.Command = submitAgainCommand
+		if lasting.Has(warning.VariesWidely) {
+			s.Advice = "change the job as that says, and run"
+			s.Command = remeasureFileCommand
+		}
 	case isInWork:
 		s.Causes = []string{"some of its sizes have not been tested yet"}
 		s.Advice = waitAdvice

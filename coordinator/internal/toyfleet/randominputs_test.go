@@ -2,16 +2,21 @@ package toyfleet
 
 import (
 	"flag"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 var noisySweeps = flag.Int("noisy.n", 6, "how often each job with random inputs is swept with each matrix")
@@ -45,6 +50,14 @@ func cropInput(size facts.Size, choice int) (facts.Size, proto.Bytes) {
 	return size, 0
 }
 
+// padToLongest draws from a long tail: half of the runs reach less than a third of the length, and one in 25 all of it.
+func padToLongest(size facts.Size, choice int) (facts.Size, proto.Bytes) {
+	rarity := -math.Log(1 - float64(choice)/100)
+	share := min(1, 0.15+0.26*rarity)
+	size.SeqLen = max(1, int(share*float64(16*size.SeqLen)))
+	return size, 0
+}
+
 func holdBuffer(size facts.Size, choice int) (facts.Size, proto.Bytes) {
 	return size, proto.Bytes(choice) * 2 * proto.MiB
 }
@@ -52,6 +65,7 @@ func holdBuffer(size facts.Size, choice int) (facts.Size, proto.Bytes) {
 var randomInputs = []randomInput{
 	{name: "holds up to 200 MiB more", choices: 101, reshape: holdBuffer},
 	{name: "crops its input by up to 30 %", choices: 31, reshape: cropInput},
+	{name: "pads to its longest sample", choices: 100, reshape: padToLongest},
 	drawsBatch("draws a batch of 10 to 16", 6.0/343, 10, 11, 12, 13, 14, 15, 16),
 	drawsBatch("draws a batch of 10 or 16", 1.0/8, 10, 16),
 	drawsBatch("draws 16 in one run of four", 27.0/64, 10, 10, 10, 16),
@@ -106,19 +120,18 @@ func sweepRandomInput(t *testing.T, job randomInput, matrix Matrix, seed uint64)
 }
 
 // noisyTally adds up the sweeps of one job.
-type noisyTally struct {
-	sweeps, tooLow, runs int
-	waste                float64
-}
+type noisyTally struct{ sweeps, trusted, tooLow, runs int }
 
 func (n *noisyTally) add(r *Rig) {
-	caps := r.listTrustedCaps(40)
-	if len(caps) == 0 {
-		r.T.Fatalf("after sweep %d, the largest size is not trusted", n.sweeps)
+	a := r.askToy(sim.Driver, 40)
+	if !a.Trusted && !a.WarningList().Has(warning.VariesWidely) {
+		r.T.Fatalf("after sweep %d, the largest size has the warnings %q", n.sweeps, a.Warnings())
+	}
+	if a.Trusted {
+		n.trusted++
 	}
 	n.sweeps++
 	n.runs += len(r.Toy.Runs)
-	n.waste += float64(caps[0])/float64(r.FindBoundary(proto.Cell{SeqLen: 40, Batch: 1})) - 1
 	if r.hasTooLowCap() {
 		n.tooLow++
 	}
@@ -135,8 +148,8 @@ func TestTrustedCapsHoldTheLargestRandomInput(t *testing.T) {
 				n.add(sweepRandomInput(t, job, matrix, uint64(number<<32+n.sweeps)))
 			}
 			sweeps := float64(n.sweeps)
-			t.Logf("simulated: a job that %s: %d of %d sweeps too low, %.0f runs each, mean waste %.0f %%",
-				job.name, n.tooLow, n.sweeps, float64(n.runs)/sweeps, 100*n.waste/sweeps)
+			t.Logf("simulated: a job that %s: %d sweeps, %d trusted, %d too low, %.0f runs each",
+				job.name, n.sweeps, n.trusted, n.tooLow, float64(n.runs)/sweeps)
 			if float64(n.tooLow)/sweeps > job.unseen+mostOtherMisses {
 				t.Errorf("%d of %d sweeps gave a trusted cap that is too low", n.tooLow, n.sweeps)
 			}
@@ -228,5 +241,54 @@ func TestACellsFurtherRecordingsDoNotRetireItsFirst(t *testing.T) {
 	r.Must(err)
 	if a.Boundary < high.Tensors {
 		t.Errorf("the boundary is %s, but a run took %s", a.Boundary, high.Tensors)
+	}
+}
+
+func TestAJobThatVariesWidelyIsTrustedOnceItTakesItsLargestInput(t *testing.T) {
+	matrix := Matrix{Name: "rig", Axes: "seq_len: [32, 48, 64]"}
+	r := NewToyRig(t, sim.Driver)
+	random := rand.New(rand.NewPCG(1, 0))
+	const most = 800
+	r.Toy.Noise = func() proto.Bytes { return proto.Bytes(random.IntN(most)) * proto.MiB }
+	r.SweepToy(matrix)
+	r.RestLong()
+	for _, length := range []int{32, 50, 64} {
+		said := r.askToy(sim.Driver, length).WarningList()
+		if caps := r.listTrustedCaps(length); len(caps) > 0 || !said.Has(warning.VariesWidely) {
+			t.Errorf("length %d has the trusted caps %v, and the warnings %q", length, caps, said.Messages())
+		}
+	}
+
+	r.Toy.Noise = nil
+	r.Toy.Weights += most * proto.MiB
+	matrix.Remeasure = true
+	r.SweepToy(matrix)
+	r.RestLong()
+	r.WantTrusted("after the job was changed", LengthsBetween(32, 64, 8))
+}
+
+func TestTheAnswersOfANoisyJobSaySo(t *testing.T) {
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Noise = r.alternate(60 * proto.MiB)
+	r.SweepToy(Matrix{Name: "rig", Axes: "seq_len: 64", Search: "strategy: bisect, " + uncheckedSearch})
+	a := r.askToy(sim.Driver, 64)
+	said := strings.Join(a.WarningList().Messages(), "\n")
+	if !a.Trusted || !a.WarningList().Has(warning.Noisy) || strings.Contains(said, "or more is safe") {
+		t.Errorf("the quota is trusted: %v, and says:\n%s", a.Trusted, said)
+	}
+}
+
+func TestProgressCountsTheRecordingsOfANoisyCell(t *testing.T) {
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.Noise = r.alternate(60 * proto.MiB)
+	id := r.SubmitToy(Matrix{Name: "rig", Axes: "seq_len: 64", Search: uncheckedSearch})
+	for r.countRecordings(64) < 2 {
+		r.Step()
+	}
+	view := r.Replica.View()
+	progress := plan.CountRuns(new(registry.Tally), view, view.Sweeps[id], time.Time{})
+	r.Settle()
+	if expected := progress.Done + progress.Left; expected != len(r.Toy.Runs) {
+		t.Errorf("%d runs were expected, and %d made", expected, len(r.Toy.Runs))
 	}
 }

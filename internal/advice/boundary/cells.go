@@ -35,7 +35,10 @@ func tested(q *Query) Finding {
 		return f
 	}
 	f = f.Warn(wording.BandsUnknown())
-	if run := cell.Recording; run != nil && run.PeakReserved != nil && !q.LimitsProcess() {
+	isSteady := !cell.Varies() && q.Noise() == 0 && len(cell.Traces()) <= 1
+	hasPeak := cell.Recording != nil && cell.Recording.PeakReserved != nil
+	if isSteady && hasPeak && !q.LimitsProcess() {
+		run := cell.Recording
 		f = f.Remark("a cap of %s or more is safe: that is its reserved peak without a quota", *run.PeakReserved)
 	}
 	return f

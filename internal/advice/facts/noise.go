@@ -86,9 +86,10 @@ func FindNoise(cells iter.Seq[*Fact]) proto.Bytes {
 			spreads[f.Size] = max(spreads[f.Size], f.randomSpread)
 			largest = max(largest, f.randomSpread)
 		}
-		if wasRecordedAgain(f.record) {
-			largestRepeated = max(largestRepeated, f.randomSpread)
-			anyKeepsVarying = anyKeepsVarying || keepsVarying(f.record)
+		if runs := listRunsUpToResult(f.record); wasRecordedAgain(runs) {
+			spread := min(f.randomSpread, findLargestDifference(runs, isAnyPair))
+			largestRepeated = max(largestRepeated, spread)
+			anyKeepsVarying = anyKeepsVarying || keepsVarying(runs)
 		}
 		if f.randomSpread < f.spread && !f.hasCaughtOutOfMemory() {
 			seemToAdapt = append(seemToAdapt, f)

@@ -24,9 +24,10 @@ func CountWantedRecordings(r *registry.Record) int {
 	if esmfold.TraitsOf(r.Cell.Workload.Name).ExactModel {
 		return 0
 	}
-	runsDiffer := findLargestDifference(r.Runs, isAnyPair) > Tolerance
-	recordingsDiffer := findLargestDifference(r.Runs, areRecordings) > Tolerance
-	adapts := slices.ContainsFunc(r.Runs, hasCaughtOutOfMemory) && !recordingsDiffer
+	runs := listRunsUpToResult(r)
+	runsDiffer := findLargestDifference(runs, isAnyPair) > Tolerance
+	recordingsDiffer := findLargestDifference(runs, areRecordings) > Tolerance
+	adapts := slices.ContainsFunc(runs, hasCaughtOutOfMemory) && !recordingsDiffer
 	switch {
 	case adapts && runsDiffer:
 		return recordingsOfAdaptive
@@ -36,6 +37,15 @@ func CountWantedRecordings(r *registry.Record) int {
 		return RecordingsOfNoise
 	}
 	return 0
+}
+
+// listRunsUpToResult leaves out the runs that were added to a finished cell. The job may have been changed by then.
+func listRunsUpToResult(r *registry.Record) []registry.Run {
+	isLater := func(run registry.Run) bool { return r.Settled != nil && run.Index > r.Settled.Index }
+	if firstLater := slices.IndexFunc(r.Runs, isLater); firstLater >= 0 {
+		return r.Runs[:firstLater]
+	}
+	return r.Runs
 }
 
 // hasFailedAboveRecording reports whether a run has failed under a cap that the first recording would not have reached.
@@ -68,11 +78,11 @@ func isRecording(run *registry.Run) bool {
 
 func areRecordings(one, other *registry.Run) bool { return isRecording(one) && isRecording(other) }
 
-// wasRecordedAgain reports whether a measurement has more recordings than anything but noise asks for.
-func wasRecordedAgain(r *registry.Record) bool {
+// wasRecordedAgain reports whether some runs have more recordings than anything but noise asks for.
+func wasRecordedAgain(runs []registry.Run) bool {
 	recordings := 0
-	for i := range r.Runs {
-		if isRecording(&r.Runs[i]) {
+	for i := range runs {
+		if isRecording(&runs[i]) {
 			recordings++
 		}
 	}
@@ -81,10 +91,10 @@ func wasRecordedAgain(r *registry.Record) bool {
 
 // keepsVarying reports whether two runs have each had more tensors than a later one that passed. Neither a single high
 // run explains that, nor a job that has grown meanwhile.
-func keepsVarying(r *registry.Record) bool {
+func keepsVarying(runs []registry.Run) bool {
 	highRuns := 0
 	lowestLater := map[string]proto.Bytes{} // by the version of torch
-	for _, run := range slices.Backward(r.Runs) {
+	for _, run := range slices.Backward(runs) {
 		if run.Meters.PeakAllocated == nil || !run.Outcome.Known() {
 			continue
 		}

@@ -49,8 +49,8 @@ type progress struct {
 	hasPassed, isTooLarge bool
 	// hasExcess says that one of them exceeds what the result comes from.
 	hasExcess bool
-	// varies says that its tensors have differed from run to run.
-	varies bool
+	// varies says that its tensors have differed from run to run, and variesWidely that no margin can cover that.
+	varies, variesWidely bool
 	// isOnlyModelled says that a memory model has predicted it, and that it has not run.
 	isOnlyModelled bool
 	// isCheck says that it is a finished check run.
@@ -88,6 +88,7 @@ func (f *Fact) readTraits() *Traits {
 			isTooLarge:     f.IsTooLarge(),
 			hasExcess:      f.HasExcess(),
 			varies:         f.Varies(),
+			variesWidely:   f.Varies() && findSwing(f.record).isWide(),
 			isOnlyModelled: !hasRun && f.isOnlyModelled(),
 			isCheck:        f.Check != nil,
 			hasPassedCheck: isPassedTest && hasRun,

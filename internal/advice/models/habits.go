@@ -16,6 +16,9 @@ func doubtHabits(known *facts.Knowledge, d proto.Domain) warning.List {
 	if known.SizeEffects().IgnoresAll && !known.IsSweptAlone(d) {
 		return warning.List{wording.SameAtAllSizes(known.Group.Workload)}
 	}
+	if wide := known.WideNoise(); wide != nil {
+		return warning.List{wording.VariesWidely(wide.SeqLen, wide.Batch, wide.Lowest, wide.Highest)}
+	}
 	return nil
 }
 
@@ -33,6 +36,9 @@ func DescribeUntested(known *facts.Knowledge, d proto.Domain) warning.Warning {
 // ListHabitNotes returns what else the job's runs have shown of it. All are notes.
 func ListHabitNotes(known *facts.Knowledge) warning.List {
 	notes := warning.List(lists.Map(known.WithheldVariables(), wording.WithheldVariable))
+	if known.Noise() > 0 && known.WideNoise() == nil {
+		notes = notes.With(wording.Noisy(known.ShownSpread()))
+	}
 	effects := known.SizeEffects()
 	switch {
 	case known.ChangedFiles().ChangesNextRun(): // most of its runs have measured nothing

@@ -24,6 +24,8 @@ const (
 
 	ChangedByOutput  Code = "changed_by_output"
 	SameAtAllSizes   Code = "same_at_all_sizes"
+	VariesWidely     Code = "varies_widely"
+	Noisy            Code = "noisy"
 	UnusedSize       Code = "unused_size"
 	WithheldVariable Code = "withheld_variable"
 
@@ -73,8 +75,10 @@ func Definitions() []Definition {
 		{Withdrawn, unchecked, "the results behind a pinned formula were retracted or removed"},
 		{ChangedByOutput, unchecked, "files that one run left or removed changed what the next one allocated"},
 		{SameAtAllSizes, unchecked, "the job allocates the same at all of its swept sizes"},
+		{VariesWidely, unchecked, "the job's memory differs too much from run to run for any margin"},
 
 		{HighRun, note, "one run took more than the others, and the answer covers it"},
+		{Noisy, note, "the job's memory differs from run to run, and the answer has a margin for that"},
 		{AtMost, note, "the search did not reach the boundary, so the job may need less"},
 		{BandsUnknown, note, "only a few caps were tried, and a larger one may fail"},
 		{OverCard, note, "the amount is more than the card has"},

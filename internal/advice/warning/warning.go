@@ -109,7 +109,7 @@ func (l List) Verdict() string {
 		return proto.CheckDraft
 	case l.Has(Missed):
 		return proto.CheckMissed
-	case l.Has(Untested, BeyondSweep, StandIn, ChangedByOutput, SameAtAllSizes):
+	case l.Has(Untested, BeyondSweep, StandIn, ChangedByOutput, SameAtAllSizes, VariesWidely):
 		return proto.CheckUntested
 	}
 	return proto.CheckPassed

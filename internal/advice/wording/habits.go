@@ -71,6 +71,19 @@ func SameAtAllSizes(job proto.Workload) warning.Warning {
 		"matrix with only that size, and ask for that size", remedy)
 }
 
+// VariesWidely is for a job whose tensors took between two amounts at one size.
+func VariesWidely(length, batch int, lowest, highest proto.Bytes) warning.Warning {
+	return newf(warning.VariesWidely, "the job took between %s and %s at length %d and batch %d, so another run may "+
+		"take far more: have it use its largest input in every run of a sweep, and submit its matrix with --remeasure",
+		inMiB(lowest), inMiB(highest), length, batch)
+}
+
+// Noisy is for a job whose runs of one size have differed by so much.
+func Noisy(spread proto.Bytes) warning.Warning {
+	return newf(warning.Noisy, "runs of one size have differed by %s, and the margin allows for twice that; "+
+		"an input that is rarer than theirs may need more", inMiB(spread))
+}
+
 // UnusedSize is for a job on which one of two swept axes has no effect.
 func UnusedSize(axis, placeholder string) warning.Warning {
 	return newf(warning.UnusedSize, "the %s has no effect on what the job allocates; unless the job pads it to one "+
