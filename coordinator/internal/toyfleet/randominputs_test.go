@@ -267,6 +267,19 @@ func TestAJobThatVariesWidelyIsTrustedOnceItTakesItsLargestInput(t *testing.T) {
 	r.WantTrusted("after the job was changed", LengthsBetween(32, 64, 8))
 }
 
+func TestLargeWeightsDoNotHideThatAJobVariesWidely(t *testing.T) {
+	for noise, isWide := range map[proto.Bytes]bool{60 * proto.MiB: false, 160 * proto.MiB: true} {
+		r := NewToyRig(t, sim.Driver)
+		r.Toy.Weights = 8 * proto.GiB
+		r.Toy.CountWeights = func(meters *proto.Meters, weights proto.Bytes) { meters.Weights = &weights }
+		r.Toy.Noise = r.alternate(noise)
+		r.SweepToy(Matrix{Name: "rig", Axes: "seq_len: 64", Search: uncheckedSearch})
+		if a := r.askToy(sim.Driver, 64); a.WarningList().Has(warning.VariesWidely) != isWide {
+			t.Errorf("with %s of noise, the quota has the warnings %q", noise, a.Warnings())
+		}
+	}
+}
+
 func TestTheAnswersOfANoisyJobSaySo(t *testing.T) {
 	r := NewToyRig(t, sim.Driver)
 	r.Toy.Noise = r.alternate(60 * proto.MiB)

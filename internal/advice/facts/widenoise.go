@@ -9,7 +9,8 @@ import (
 // that, it is the data that decides, such as the longest text in a batch, and no few runs show how far that goes.
 
 const (
-	// A cell varies widely if its recordings differ by more than this part of the highest, and more than leastWide.
+	// A cell varies widely if its recordings differ by more than leastWide, and by more than this part of what the
+	// highest has besides the weights.
 	widePart  = 4
 	leastWide = 64 * proto.MiB
 )
@@ -36,13 +37,21 @@ type swing struct {
 	lowest, highest proto.Bytes
 	// rise and fall are the most by which one lies above or below an earlier one.
 	rise, fall proto.Bytes
+	// weights are those of the first, or 0 if it has not counted them.
+	weights proto.Bytes
 }
 
 // findSwing reads the recordings up to the result, under the first one's torch.
 func findSwing(r *registry.Record) (s swing) {
 	first := r.Recording()
+	if first == nil {
+		return s
+	}
+	if first.Meters.Weights != nil {
+		s.weights = *first.Meters.Weights
+	}
 	for _, run := range listRunsUpToResult(r) {
-		isComparable := first != nil && isRecording(&run) && run.Stack.Torch == first.Stack.Torch
+		isComparable := isRecording(&run) && run.Stack.Torch == first.Stack.Torch
 		if !isComparable || run.Meters.PeakAllocated == nil {
 			continue
 		}
@@ -63,5 +72,5 @@ func findSwing(r *registry.Record) (s swing) {
 func (s swing) isWide() bool {
 	spread := s.highest - s.lowest
 	goesBothWays := min(s.rise, s.fall) > spread/4
-	return goesBothWays && spread > max(leastWide, s.highest/widePart)
+	return goesBothWays && spread > max(leastWide, (s.highest-s.weights)/widePart)
 }
