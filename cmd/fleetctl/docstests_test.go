@@ -29,6 +29,9 @@ func namedTests() map[string][3]string {
 
 		"fleetctl dev --agent virtual":  {fleet, "TestSweepOnAVirtualRTX5090", `"dev", "--agent", "virtual"`},
 		"go test ./coordinator/predict": {"../../coordinator/predict", "TestCapCoversRealCellsLeftOut", "func "},
+		"go test ./coordinator/internal/toyfleet -v -run LargestRandomInput": {
+			"../../coordinator/internal/toyfleet", "TestTrustedCapsHoldTheLargestRandomInput", "func ",
+		},
 		"go test -tags long ./coordinator/internal/zoo -v -run '^TestZoo$'": {
 			"../../coordinator/internal/zoo", "TestZoo", "func ",
 		},
