@@ -39,8 +39,22 @@ func (f *Fit) Refreshed(served *registry.CoefficientSet) ([]proto.Coefficients, 
 	needs = append(needs, lists.Keep(stored, func(old formulaset.Need) bool { return !isSurveyed[old.Size] })...)
 	survey := f.describeSurvey(needs)
 	survey.IsNewerThanFit = true
-	survey.Noise = earlier.Noise
+	survey.Noise = min(earlier.Noise, findNoiseLeft(served.Models, survey))
 	return formulaset.Set(served.Models).WithNeeds(survey)
+}
+
+// findNoiseLeft returns how much of a survey's noise older formulas still have room for. Whatever a cap lacks of a size's
+// quota has come out of that room, as when the job has grown by less than its noise. Package lift adds the rest.
+func findNoiseLeft(formulas formulaset.Set, survey formulaset.Survey) proto.Bytes {
+	bySize := func(a, b formulaset.Need) int { return a.Compare(b.Size) }
+	needs := slices.SortedFunc(slices.Values(survey.Needs), bySize)
+	var shortfall proto.Bytes
+	for _, piece := range formulas.Target(proto.TargetCap) {
+		for _, need := range formulaset.ListNeedsIn(needs, piece.Domain) {
+			shortfall = max(shortfall, need.Cap-piece.Bytes(need.SeqLen, need.Batch))
+		}
+	}
+	return max(0, survey.Noise-shortfall)
 }
 
 func (f *Fit) describeSurvey(needs []formulaset.Need) formulaset.Survey {
