@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -84,14 +85,19 @@ func TestNoRunIsForgotten(t *testing.T) {
 }
 
 func testVaryingEdit(t *testing.T, memory *CardMemory) {
-	for _, byTurns := range [][2]proto.Bytes{{4 * proto.GiB, 0}, {2 * proto.GiB, 4 * proto.GiB}} {
+	for byTurns, isWide := range map[[2]proto.Bytes]bool{{4 * proto.GiB, 0}: true, {2 * proto.GiB, 4 * proto.GiB}: false} {
 		r := newPolicyRig(t, memory, 1, "seq_len: 64, driver: installed")
 		before := r.QuotaOf(64)
 		r.Install(SmallScript + "# now with random crops")
 		job := r.GPUs[0].Job
 		job.Noise = func() proto.Bytes { return byTurns[len(job.recordings)%2] }
 		r.RestLong()
-		r.wantReserve(64, before.Survive+4*proto.GiB)
+		after := r.QuotaOf(64)
+		isCovered := after.Card >= before.Survive+4*proto.GiB
+		warnsRightly := after.WarningList().Has(warning.VariesWidely) == isWide && after.Trusted != isWide
+		if !isCovered || !warnsRightly {
+			t.Errorf("with %v more by turns, the reserve is %s, and the warnings are %q", byTurns, after.Card, after.Warnings())
+		}
 		if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckNewVersion {
 			t.Errorf("with %v more by turns, the spot check says %q", byTurns, check.Outcome)
 		}

@@ -186,6 +186,14 @@ var reasonCases = map[warning.Code]struct {
 		padWithDigests(c.Rig, toOneSize)
 		c.sweepUsual()
 	}},
+	warning.VariesWidely: {InBoth, func(c *reasonCase) {
+		c.Toy.Noise = c.alternate(proto.GiB)
+		c.sweepUsual()
+	}},
+	warning.Noisy: {InBoth, func(c *reasonCase) {
+		c.Toy.Noise = c.alternate(60 * proto.MiB)
+		c.sweepUsual()
+	}},
 	warning.UnusedSize: {InBoth, func(c *reasonCase) {
 		padWithDigests(c.Rig, toOneBatch)
 		c.SweepToy(Matrix{Name: "usual", Axes: usualMatrix.Axes + ", batch: [1, 2]"})
