@@ -28,8 +28,8 @@ const untilAtRest = -1
 // oracleSteps is how many steps follow the first sweep of a history.
 const oracleSteps = 8
 
-// mostOracleCommands is far more than any history takes.
-const mostOracleCommands = 5000
+// mostOracleCommands is far more than any history takes, even with dense sweeps whose cells are all recorded for noise.
+const mostOracleCommands = 15000
 
 // script is a history before it is played. Each step draws its details from its own seed, so it still means much the
 // same when other steps are left out.

@@ -391,7 +391,11 @@ func (o *oracle) followMessages() {
 			m.checks += proto.DefaultChecks
 			m.certify = "edges"
 		}
-		if len(doubts.Without(warning.OutOfDate)) > 0 {
+		if doubts.Has(warning.VariesWidely) {
+			o.submitFile(m, true, false)
+			o.work(untilAtRest)
+		}
+		if len(doubts.Without(warning.OutOfDate, warning.VariesWidely)) > 0 {
 			o.submitFile(m, false, true)
 			o.work(untilAtRest)
 		}
