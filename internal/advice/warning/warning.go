@@ -90,6 +90,9 @@ func (l List) Has(codes ...Code) bool {
 	return slices.ContainsFunc(l, func(w Warning) bool { return slices.Contains(codes, w.Code) })
 }
 
+// SaysJobVaries reports whether the job's memory is known to differ from run to run.
+func (l List) SaysJobVaries() bool { return l.Has(Noisy, VariesWidely) }
+
 // Doubts returns the warnings that make an answer untrusted.
 func (l List) Doubts() List {
 	return lists.Keep(l, func(w Warning) bool { return !w.IsNote() })

@@ -44,13 +44,7 @@ func (t cellTables) write(w io.Writer) {
 }
 
 func (t cellTables) describeColumns() string {
-	text := "Ask your scheduler for the reserve, and limit PyTorch to the cap. The boundary is the smallest cap " +
-		"from which the job always fits; it has no safety margin."
-	limitsProcess := func(c proto.CellReport) bool { return c.QuotaKind != proto.QuotaAllocator }
-	if slices.ContainsFunc(t.report.Cells, limitsProcess) {
-		text = "Ask your scheduler for the reserve, and limit PyTorch to the cap. The boundary is the smallest limit " +
-			"on the whole process from which the job always fits; it has no safety margin."
-	}
+	text := "Ask your scheduler for the reserve, and limit PyTorch to the cap. " + t.defineBoundary()
 	hasMoved := func(c proto.CellReport) bool {
 		r, hasAnswer := t.quotas.byCell[c.ID]
 		return hasAnswer && r.Boundary != t.boundaryOf(c)
@@ -59,6 +53,19 @@ func (t cellTables) describeColumns() string {
 		text += " The boundaries are this sweep's, while the caps and reserves follow all that the fleet knows now."
 	}
 	return text
+}
+
+func (t cellTables) defineBoundary() string {
+	limit := "cap"
+	limitsProcess := func(c proto.CellReport) bool { return c.QuotaKind != proto.QuotaAllocator }
+	if slices.ContainsFunc(t.report.Cells, limitsProcess) {
+		limit = "limit on the whole process"
+	}
+	varies := func(c proto.CellReport) bool { return t.quotas.byCell[c.ID].WarningList().SaysJobVaries() }
+	if slices.ContainsFunc(t.report.Cells, varies) {
+		return "The boundary is a " + limit + " without a safety margin. The job varies, so some runs may need more."
+	}
+	return "The boundary is the smallest " + limit + " from which the job always fits; it has no safety margin."
 }
 
 func (t cellTables) writeTable(w io.Writer, cells []proto.CellReport) {

@@ -186,8 +186,8 @@ A matrix without target.gpu runs on every GPU model that has an agent.`,
 				return otherOrigin(ctx, client, o, a.Explain(err))
 			}
 			if reply.New+reply.Known == 0 && !remeasure {
-				fmt.Fprintln(a.Err, "note: every cell has finished already, so none runs; "+
-					"--remeasure runs them again, and --again only those without a result")
+				cli.WriteText(a.Err, "", "note: every cell has finished already, so only missing test runs are made; "+
+					"--remeasure runs the cells again, and --again only those without a result")
 			}
 			if wait {
 				a.submitted(a.Err, reply)

@@ -135,6 +135,8 @@ func (s *screen) writeBoundary() {
 		s.writeAmount("at most", amount, "The boundary is this much or less.")
 	case limitsProcess && r.Outside == 0:
 		s.writeAmount("minimum", amount, "For the whole process, with the CUDA context. It has no margin.")
+	case r.WarningList().SaysJobVaries():
+		s.writeAmount("boundary", amount, "It has no margin. The job varies, so some runs may need more.")
 	default:
 		s.writeAmount("boundary", amount, "The smallest cap from which the job always fits. It has no margin.")
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -31,6 +32,20 @@ func TestAJobThatLacksOnlyItsMarginIsNotCalledTooLarge(t *testing.T) {
 	for total, want := range map[proto.Bytes]string{10*proto.GiB - 1: "NO: it is too large", 10 * proto.GiB: "NO: its boundary fits"} {
 		if r.CardTotal = total; !strings.HasPrefix(describeFit(r), want) {
 			t.Errorf("on %s: %q, want %q", total, describeFit(r), want)
+		}
+	}
+}
+
+func TestTheBoundaryOfAVaryingJobIsNotSaidToAlwaysFit(t *testing.T) {
+	for _, code := range []warning.Code{warning.HighRun, warning.Noisy, warning.VariesWidely} {
+		alwaysFits := code == warning.HighRun
+		var r api.Recommendation
+		r.QuotaKind = proto.QuotaAllocator
+		r.Reasons = []proto.Reason{warning.New(code, "why").Reason}
+		var out strings.Builder
+		newScreen(&out, &request{}, r).writeBoundary()
+		if strings.Contains(out.String(), "always fits") != alwaysFits {
+			t.Errorf("with %s: %s", code, out.String())
 		}
 	}
 }
