@@ -90,6 +90,8 @@ func (p pair) explain() string {
 		return ", to reach the tested formula"
 	case p.now.awaitsNextFit():
 		return ", while the next is fitted"
+	case p.now.has(warning.HighRun) && !p.old.has(warning.HighRun):
+		return ", for a high run"
 	}
 	return ""
 }
@@ -98,6 +100,9 @@ func (p pair) explain() string {
 func (r reply) explainNewWarning() string {
 	if slices.Contains(r.Reasons, wording.OnlyRecorded().Reason) {
 		return ", only recorded"
+	}
+	if r.has(warning.VariesWidely) {
+		return ", varies widely"
 	}
 	return ""
 }
@@ -243,6 +248,14 @@ var intended = [][2]string{
 	{
 		`^quota: a warning is new: unchecked, only recorded(, to reach the tested formula)?$`,
 		"a recording is trusted only once its cell has had its test runs",
+	},
+	{
+		`^quota: a warning is new: unchecked, varies widely(, for a high run)?$`,
+		"no margin makes up for recordings that differ so much",
+	},
+	{
+		`^(untrusted )?quota.*: an amount rose, for a high run$`,
+		"the recordings that a cell makes before its result retire none of its own runs",
 	},
 }
 
