@@ -43,8 +43,8 @@ func (f *Fit) Refreshed(served *registry.CoefficientSet) ([]proto.Coefficients, 
 	return formulaset.Set(served.Models).WithNeeds(survey)
 }
 
-// findNoiseLeft returns how much of a survey's noise older formulas still have room for. Whatever a cap lacks of a size's
-// quota has come out of that room, as when the job has grown by less than its noise. Package lift adds the rest.
+// findNoiseLeft returns how much of a survey's noise older formulas still have room for. Whatever a cap lacks of a
+// size's quota has come out of that room, as when the job has grown by less than its noise. Package lift adds the rest.
 func findNoiseLeft(formulas formulaset.Set, survey formulaset.Survey) proto.Bytes {
 	bySize := func(a, b formulaset.Need) int { return a.Compare(b.Size) }
 	needs := slices.SortedFunc(slices.Values(survey.Needs), bySize)

@@ -85,7 +85,8 @@ func TestNoRunIsForgotten(t *testing.T) {
 }
 
 func testVaryingEdit(t *testing.T, memory *CardMemory) {
-	for byTurns, isWide := range map[[2]proto.Bytes]bool{{4 * proto.GiB, 0}: true, {2 * proto.GiB, 4 * proto.GiB}: false} {
+	cases := map[[2]proto.Bytes]bool{{4 * proto.GiB, 0}: true, {2 * proto.GiB, 4 * proto.GiB}: false}
+	for byTurns, isWide := range cases {
 		r := newPolicyRig(t, memory, 1, "seq_len: 64, driver: installed")
 		before := r.QuotaOf(64)
 		r.Install(SmallScript + "# now with random crops")
@@ -96,7 +97,7 @@ func testVaryingEdit(t *testing.T, memory *CardMemory) {
 		isCovered := after.Card >= before.Survive+4*proto.GiB
 		warnsRightly := after.WarningList().Has(warning.VariesWidely) == isWide && after.Trusted != isWide
 		if !isCovered || !warnsRightly {
-			t.Errorf("with %v more by turns, the reserve is %s, and the warnings are %q", byTurns, after.Card, after.Warnings())
+			t.Errorf("with %v more by turns, the reserve is %s, and warns %q", byTurns, after.Card, after.Warnings())
 		}
 		if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckNewVersion {
 			t.Errorf("with %v more by turns, the spot check says %q", byTurns, check.Outcome)
