@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/plan"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -127,11 +128,30 @@ func gaveUp(rec *registry.Record) bool {
 	return rec.Settled != nil && rec.Settled.State == proto.CellFailed && strings.HasPrefix(rec.Settled.Reason, "gave up after")
 }
 
+// countWithdrawnForNoise returns how many recordings the leader has withdrawn, if a cell was recorded again for its
+// noise. The job's largest size is recorded only until that cell has its result, so one may still be under way then.
+func countWithdrawnForNoise(e ending) (withdrawn int) {
+	hasNoisyCell := false
+	for _, rec := range e {
+		hasNoisyCell = hasNoisyCell || facts.CountWantedRecordings(rec) == facts.RecordingsOfNoise
+		for _, run := range rec.Runs {
+			if run.Kind == proto.TaskRecord && run.Outcome == proto.OutcomeWrongStack && run.Agent == "" {
+				withdrawn++
+			}
+		}
+	}
+	if !hasNoisyCell {
+		return 0
+	}
+	return withdrawn
+}
+
 // checkAlone holds an undisturbed history to the truth: where nothing deviates
 // and probes have certified the prediction, boundary and bands are exact. No run
-// is made in vain, but for those of cells that were cancelled meanwhile.
+// is made in vain, but for those of cells that were cancelled meanwhile, and the last for noise.
 func (t *town) checkAlone(e ending, late int) *Violation {
-	if late > 0 && !slices.ContainsFunc(t.sweeps, func(s sweep) bool { return s.cancelled > 0 }) {
+	wasCancelled := slices.ContainsFunc(t.sweeps, func(s sweep) bool { return s.cancelled > 0 })
+	if late > countWithdrawnForNoise(e) && !wasCancelled {
 		return &Violation{Kind: "waste", What: fmt.Sprintf("%d results came late and nothing came in between", late)}
 	}
 	for _, key := range t.keys {
