@@ -157,6 +157,29 @@ func TestTrustedCapsHoldTheLargestRandomInput(t *testing.T) {
 	}
 }
 
+// The swept lengths are multiples of 8, so only check runs can show the padding. It costs about as much as the margin
+// for noise.
+func TestAWrongModelDoesNotUseUpTheMarginForNoise(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(*noisySweeps) {
+		r := NewJumpRig(t, Jump{Kind: PadsToMultiple, At: 8})
+		random := rand.New(rand.NewPCG(seed, 0))
+		r.Toy.Noise = func() proto.Bytes { return proto.Bytes(random.IntN(31)) * MostNoise / 30 }
+		r.SweepToy(Matrix{Name: "rig", Axes: "seq_len: [32, 80]", Search: "checks: 4"})
+		r.RestLong()
+		for length := 33; length < 80; length += 8 {
+			for _, limit := range r.listTrustedCaps(length) {
+				under := allocator.Limit{Cap: int64(limit), Device: int64(r.GPUs[0].Total())}
+				passes, err := r.Toy.Passes(proto.Cell{SeqLen: length, Batch: 1}, MostNoise, under)
+				r.Must(err)
+				if !passes {
+					t.Errorf("with seed %d, length %d runs out of memory under %s", seed, length, limit)
+				}
+			}
+		}
+	}
+}
+
 func (r *Rig) countRecordings(length int) int {
 	isRecording := func(run *Run) bool { return run.Kind == proto.TaskRecord && run.Cell.SeqLen == length }
 	return len(lists.Keep(r.Toy.Runs, isRecording))

@@ -34,9 +34,17 @@ func (s *Source) OpenGroup(origin proto.Origin, kind proto.QuotaKind, g proto.Gr
 
 // QuotaForCheck returns the quota that a check run tests: the fleet's own for its size, without the allowances of
 // models.Options.ForCheck. The error is a *answer.Refusal.
+//
+// For a noisy job it is lower by as much as runs have differed. A lucky run could otherwise pass although the
+// prediction is too low by the whole margin for noise, and so leaves none for other runs.
 func (g Group) QuotaForCheck(size facts.Size) (proto.Bytes, answer.Basis, error) {
 	f, err := findSingle(g.Ask(size, models.Options{ForCheck: true}))
-	return f.Quota, f.Basis, err
+	if err != nil {
+		return 0, f.Basis, err
+	}
+	marginForNoise := max(0, g.Noise()-f.Excess.Bytes)
+	withheld := min(g.ShownSpread(), marginForNoise).RoundDown(proto.DefaultStep)
+	return f.Quota - withheld, f.Basis, nil
 }
 
 // Evidence returns a size's boundary with all that decides its margins, whether a memory model was replayed for it,
