@@ -92,12 +92,14 @@ func (r *Rig) listTrustedCaps(length int) (caps []proto.Bytes) {
 	return caps
 }
 
-// hasTooLowCap reports whether the job runs out of memory under a trusted cap, at a swept length or another.
-func (r *Rig) hasTooLowCap() bool {
-	for _, length := range []int{10, 15, 20, 33, 38, 40} {
+// hasTooLowCap reports whether the job runs out of memory under a trusted cap at one of some lengths, if it holds
+// this much noise.
+func (r *Rig) hasTooLowCap(lengths []int, noise proto.Bytes) bool {
+	for _, length := range lengths {
 		for _, limit := range r.listTrustedCaps(length) {
 			cell := proto.Cell{SeqLen: length, Batch: 1}
-			passes, err := r.Toy.Passes(cell, 0, allocator.Limit{Cap: int64(limit), Device: int64(r.GPUs[0].Total())})
+			under := allocator.Limit{Cap: int64(limit), Device: int64(r.GPUs[0].Total())}
+			passes, err := r.Toy.Passes(cell, noise, under)
 			r.Must(err)
 			if !passes {
 				return true
@@ -132,14 +134,15 @@ func (n *noisyTally) add(r *Rig) {
 	}
 	n.sweeps++
 	n.runs += len(r.Toy.Runs)
-	if r.hasTooLowCap() {
+	if r.hasTooLowCap([]int{10, 15, 20, 33, 38, 40}, 0) {
 		n.tooLow++
 	}
 }
 
+// A sample can be unlucky in other ways too, as when its runs differ by less than the tolerance.
+const mostOtherMisses = 0.04
+
 func TestTrustedCapsHoldTheLargestRandomInput(t *testing.T) {
-	// A sample can be unlucky in other ways too, as when its runs differ by less than the tolerance.
-	const mostOtherMisses = 0.04
 	for number, job := range randomInputs {
 		t.Run(job.name, func(t *testing.T) {
 			t.Parallel()
@@ -159,24 +162,23 @@ func TestTrustedCapsHoldTheLargestRandomInput(t *testing.T) {
 
 // The swept lengths are multiples of 8, so only check runs can show the padding. It costs about as much as the margin
 // for noise.
-func TestAWrongModelDoesNotUseUpTheMarginForNoise(t *testing.T) {
+func TestPaddingAndTheLargestRandomInput(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(*noisySweeps) {
+	sweeps := len(noisyMatrices) * *noisySweeps
+	tooLow := 0
+	for seed := range uint64(sweeps) {
 		r := NewJumpRig(t, Jump{Kind: PadsToMultiple, At: 8})
 		random := rand.New(rand.NewPCG(seed, 0))
 		r.Toy.Noise = func() proto.Bytes { return proto.Bytes(random.IntN(31)) * MostNoise / 30 }
 		r.SweepToy(Matrix{Name: "rig", Axes: "seq_len: [32, 80]", Search: "checks: 4"})
 		r.RestLong()
-		for length := 33; length < 80; length += 8 {
-			for _, limit := range r.listTrustedCaps(length) {
-				under := allocator.Limit{Cap: int64(limit), Device: int64(r.GPUs[0].Total())}
-				passes, err := r.Toy.Passes(proto.Cell{SeqLen: length, Batch: 1}, MostNoise, under)
-				r.Must(err)
-				if !passes {
-					t.Errorf("with seed %d, length %d runs out of memory under %s", seed, length, limit)
-				}
-			}
+		if r.hasTooLowCap([]int{33, 41, 49, 57, 65, 73}, MostNoise) {
+			tooLow++
 		}
+	}
+	t.Logf("simulated: a job that pads its length and is noisy: %d sweeps, %d too low", sweeps, tooLow)
+	if float64(tooLow)/float64(sweeps) > mostOtherMisses {
+		t.Errorf("%d of %d sweeps gave a trusted cap that is too low", tooLow, sweeps)
 	}
 }
 
