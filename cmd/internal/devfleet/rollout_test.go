@@ -186,7 +186,7 @@ func rolloutAcknowledge(t *testing.T, w *world, heavier proto.MatrixID) {
 func rolloutRemeasure(t *testing.T, w *world, first proto.MatrixID) {
 	submit := []string{"matrix", "submit", nightlyMatrix, "--origin", "simulated", "--set", "axes.driver=" + RecordedDriver, "--set", "axes.seq_len=128"}
 	s := w.cli(append(submit, "--json")...)
-	if !strings.Contains(s.errors, "--remeasure runs them again") {
+	if !strings.Contains(strings.Join(strings.Fields(s.errors), " "), "--remeasure runs the cells again") {
 		t.Errorf("a submission that runs nothing says %q", s.errors)
 	}
 	same := decode[coordinator.SubmitReply](t, s.out).Matrix.ID
