@@ -102,7 +102,13 @@ func TestQuotasThroughARollout(t *testing.T) {
 	awaitMoved(0)
 	w.finish(w.submitLengths(RecordedDriver, "512", "--set=axes.chunk_size=64")) // only ever under the old driver
 	w.finish(w.submitLengths("installed", "128,192,256,320,384"))
-	w.cli("agents", "forget", "--offline-for", "1ms") // or answers would cover the stopped agents' larger context already
+	// Answers cover the stopped agents' larger context until those are forgotten. Their time offline only starts to
+	// count at the leader's next audit.
+	await(t, "the stopped agents are forgotten", func() bool {
+		w.cli("agents", "forget", "--offline-for", "1ms")
+		list, err := w.client().AllAgents(t.Context())
+		return err == nil && len(list.Agents) == nodes
+	})
 	s := startSchedulers(w)
 	jobs, before := []rolloutJob{{"384", 0}, {"700", 0}, {"512", 64}, {"200..201", 0}}, map[rolloutJob]proto.Bytes{}
 	for _, job := range jobs {
