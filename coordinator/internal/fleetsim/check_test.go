@@ -240,6 +240,14 @@ func (t *truth) edgeAt(b proto.Bytes, in proto.Search) error {
 	return nil
 }
 
+// blamesLostRuns reports whether a cell has failed because too many of its runs taught nothing, either in the search or
+// while its noise was measured.
+func blamesLostRuns(reason string) bool {
+	wasSearching := strings.HasPrefix(reason, "gave up after")
+	wasMeasuringNoise := strings.Contains(reason, "runs in a row failed to show by how much")
+	return wasSearching || wasMeasuringNoise
+}
+
 // unjustified says why neither the disturbances nor the range of the search
 // explain that a cell was given up; empty when they do.
 func (c *checker) unjustified(rec *registry.Record, reason string) string {
@@ -260,7 +268,7 @@ func (c *checker) unjustified(rec *registry.Record, reason string) string {
 		return "" // the trace was lost
 	case rec.IsCheck():
 		least = 1
-	case !strings.HasPrefix(reason, "gave up after"):
+	case !blamesLostRuns(reason):
 		return "there is no such reason for it"
 	}
 	disturbed := 0

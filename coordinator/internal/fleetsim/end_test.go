@@ -125,7 +125,7 @@ func countBoundaries(v registry.View, key registry.GroupKey) (count int) {
 }
 
 func gaveUp(rec *registry.Record) bool {
-	return rec.Settled != nil && rec.Settled.State == proto.CellFailed && strings.HasPrefix(rec.Settled.Reason, "gave up after")
+	return rec.Settled != nil && rec.Settled.State == proto.CellFailed && blamesLostRuns(rec.Settled.Reason)
 }
 
 // countWithdrawnForNoise returns how many recordings the leader has withdrawn, if a cell was recorded again for its

@@ -57,6 +57,9 @@ func TestACancelledSweepsSizesMayStayUntested(t *testing.T) { playSeed(t, 1351) 
 // In this history, a run under cudaMallocAsync takes the length that other settings need to locate a jump.
 func TestARunThatCannotBeReplayedLeavesItsSizeToTheSearch(t *testing.T) { playSeed(t, 35000058) }
 
+// In this history, the recordings that should measure a cell's noise are disturbed until the cell is given up.
+func TestACellWhoseNoiseCannotBeMeasuredIsGivenUp(t *testing.T) { playSeed(t, 957) }
+
 // playSeed plays one history with all faults, whatever the flags say.
 func playSeed(t *testing.T, seed uint64) {
 	t.Helper()
