@@ -1,0 +1,70 @@
+package credential_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/internal/security/credential"
+)
+
+func TestNamesOfCredentials(t *testing.T) {
+	const names = `HF_TOKEN HUGGING_FACE_HUB_TOKEN HF_TOKEN_2 HF_TOKEN_READ hf_token hfToken hub-token TOKEN GITHUB_TOKEN
+		CI_JOB_TOKEN NEPTUNE_API_TOKEN AWS_SESSION_TOKEN AUTHTOKEN WANDB_API_KEY OPENAI_API_KEY_PROD APIKEY wandb.api_key
+		KAGGLE_KEY AZURE_STORAGE_KEY S3_ACCESS_KEY SSH_PRIVATE_KEY SECRET SECRET_KEY_BASE AZURE_CLIENT_SECRET PASSWORD
+		PGPASSWORD MLFLOW_TRACKING_PASSWORD DB_PASS MYSQL_PWD GPG_PASSPHRASE GITHUB_PAT SENTRY_DSN BASIC_AUTH SLURM_JWT
+		SESSION_COOKIE GOOGLE_APPLICATION_CREDENTIALS AZURE_STORAGE_CONNECTION_STRING`
+	for name := range strings.FieldsSeq(names) {
+		if !credential.IsName(name) || !credential.Is(name, "hunter2") {
+			t.Errorf("%s is not taken for a credential", name)
+		}
+	}
+}
+
+func TestNamesOfSettings(t *testing.T) {
+	const names = `MAX_NEW_TOKENS TOKENIZERS_PARALLELISM TOKENIZER MAX_TOKEN MAX_TOKEN_LENGTH TOKEN_LIMIT API_TOKEN_LIMIT
+		TOKEN_DROPOUT PAD_TOKEN eos_token pad_token_id END_OF_TEXT_TOKEN EXPERTS_PER_TOKEN TIKTOKEN_CACHE_DIR
+		VLLM_MAX_NUM_BATCHED_TOKENS NUM_KEY_VALUE_HEADS KEY_DIM KEY text_key CACHE_KEY KEYPOINTS MONKEY SECRETOME_DB
+		PASS FORWARD_PASS NUM_PASSES BYPASS_CACHE PWD OLDPWD PATH PATCH_SIZE AUTHOR DTYPE PYTORCH_CUDA_ALLOC_CONF`
+	for name := range strings.FieldsSeq(names) {
+		if credential.IsName(name) || credential.Is(name, "64") {
+			t.Errorf("%s is taken for a credential", name)
+		}
+	}
+}
+
+func TestValues(t *testing.T) {
+	random := strings.Repeat("MadeUp0", 5)
+	for _, c := range []struct {
+		name, value string
+		isSecret    bool
+	}{
+		{"HTTPS_PROXY", "http://user:hunter2@proxy.example:3128", true},
+		{"HTTPS_PROXY", "http://proxy.example:3128", false},
+		{"REPO", "ssh://git@host.example/model", false},
+		{"ARGS", "--login hf_" + random, true},
+		{"MODEL", "hf_bert_base", false},
+		{"SERVER_KEY", random, true},
+		{"text_key", "article_body", false},
+		{"REVISION", strings.Repeat("0123456789", 4), false},
+		{"residues", strings.Repeat("ACDEFGHIKL", 5), false},
+		{"use_auth_token", "True", false},
+		{"HF_HUB_DISABLE_IMPLICIT_TOKEN", "1", false},
+		{"HF_TOKEN", "", false},
+		{"HF_TOKEN_PATH", "keys/token", false},
+		{"HF_TOKEN_PATH", "hf_" + random, true},
+		{"GOOGLE_APPLICATION_CREDENTIALS", "/etc/Keys/job.json", false},
+		{"S3_SECRET", "/" + random, true},
+	} {
+		if got := credential.Is(c.name, c.value); got != c.isSecret {
+			t.Errorf("Is(%q, %q) = %v", c.name, c.value, got)
+		}
+	}
+}
+
+func TestTheFileOfACredentialHasItsName(t *testing.T) {
+	for _, name := range []string{"HF_TOKEN_PATH", "DB_PASSWORD_FILE", "SSH_AUTH_SOCK"} {
+		if !credential.IsName(name) {
+			t.Errorf("%s is taken for a setting", name)
+		}
+	}
+}
