@@ -20,7 +20,10 @@ class WrappedErrorWatch:
     def __init__(self, torch: "Any", on_error: "Callable[[BaseException | None], None]") -> None:
         self.core = torch._C
         self.on_error = on_error
-        self.core._cuda_attach_out_of_memory_observer(self.note_refusal)
+        try:
+            self.core._cuda_attach_out_of_memory_observer(self.note_refusal)
+        except RuntimeError:  # the cudaMallocAsync backend takes no observer
+            return
 
     def note_refusal(self, *_: int) -> None:
         try:
