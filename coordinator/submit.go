@@ -128,7 +128,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	sweep := registry.AddSweep{
 		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request, By: r.By, Remeasure: r.Remeasure,
 		Search: expansion.Search, Source: r.Source, Set: slices.Clone(r.Set), Cells: expansion.Cells,
-		KeepVariation: r.Remeasure && !r.Again,
+		KeepVariation: r.Remeasure && !r.Again, IgnoreEnv: spec.IgnoreEnv,
 	}
 	if expansion.Rollout != nil {
 		sweep.Rollout = &proto.Rollout{Policy: expansion.Rollout}
@@ -223,7 +223,7 @@ func freeID(v registry.View, add registry.AddSweep, again bool) proto.MatrixID {
 		if again || s.Cancelled || r != nil && r.Ended {
 			return true
 		}
-		if rollout.WasAbandoned(v, s) {
+		if rollout.WasAbandoned(v, s) || changesIgnoredVariables(v, s, add) {
 			return true
 		}
 		// On a fleet with one model, a policy for that model and one for all have the same cells.
@@ -234,6 +234,16 @@ func freeID(v registry.View, add registry.AddSweep, again bool) proto.MatrixID {
 		id = proto.MatrixID(fmt.Sprintf("%s-%d", add.ID, n))
 	}
 	return id
+}
+
+// changesIgnoredVariables reports whether a submission's workload.ignore_env would be lost if a known sweep stood for
+// it.
+func changesIgnoredVariables(v registry.View, known *registry.Sweep, add registry.AddSweep) bool {
+	if !known.IsByHand() {
+		return false
+	}
+	last := v.LastSubmitted(known.Origin, known.Name)
+	return !slices.Equal(known.IgnoreEnv, add.IgnoreEnv) || !slices.Equal(last.IgnoreEnv, add.IgnoreEnv)
 }
 
 // Cancel stops a sweep and takes the tasks of cells that nobody else wants out

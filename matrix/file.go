@@ -60,6 +60,8 @@ type FileWorkload struct {
 	Params map[string]string `json:"params,omitempty"`
 	// Instead of name: one of the commands in the agents' configuration, by its name.
 	Command string `json:"command,omitempty"`
+	// Variables that the job looks up and that have no effect on its memory. Its answers are trusted without them.
+	IgnoreEnv []string `json:"ignore_env,omitempty"`
 }
 
 // FileESMFold is the parameters of the workload esmfold.

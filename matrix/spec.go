@@ -40,6 +40,8 @@ type Spec struct {
 	Name string
 	// Workload has the parameters of workload.params. Variants lists those of the cells.
 	Workload proto.Workload
+	// IgnoreEnv are the variables that have no effect on the job's memory, sorted.
+	IgnoreEnv []string
 	// GPU is the target's model, or Installed. It is empty while the file has
 	// a problem that leaves it open.
 	GPU       string
@@ -118,7 +120,7 @@ func (r *reader) parse(source []byte, options Options) *Spec {
 	}
 	r.header(s, spec)
 	if at := s.value("workload"); at != nil {
-		spec.Workload = r.workload(at, &spec.layout)
+		spec.Workload = r.workload(at, spec)
 	} else {
 		r.fail(s.node, "workload is missing: the program to run, for example workload: {name: esmfold}")
 	}

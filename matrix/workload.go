@@ -42,11 +42,13 @@ const (
 // workload reads the program and its parameters. Parameters that are left out
 // get their defaults here, so that a file which spells a default out names the
 // same cells as one which does not.
-func (r *reader) workload(n *yaml.Node, l *layout) proto.Workload {
+func (r *reader) workload(n *yaml.Node, spec *Spec) proto.Workload {
 	s, ok := r.section(n, "workload", reflect.TypeFor[FileWorkload]())
 	if !ok {
 		return proto.Workload{}
 	}
+	spec.IgnoreEnv = r.ignoredVariables(s.value("ignore_env"))
+	l := &spec.layout
 	w := r.program(s, l)
 	before := len(r.problems)
 	l.given = r.workloadParams(s.value("params"), w)

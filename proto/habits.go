@@ -6,10 +6,12 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
-// MaxHabitNames is how many names each list of Habits holds, and MaxHabitNameBytes the length of one.
+// MaxHabitNames is how many names each list of files in Habits holds, and MaxHabitNameBytes the length of one. The list
+// of variables holds far more than any job looks up, since each that is left out would lose its doubt.
 const (
-	MaxHabitNames     = 8
-	MaxHabitNameBytes = 256
+	MaxHabitNames        = 8
+	MaxHabitNameBytes    = 256
+	MaxWithheldVariables = 256
 )
 
 // Habits are what an agent has noticed of a job that makes its run differ from one in production.
@@ -38,6 +40,19 @@ func (h Habits) WithFilesOf(other Habits) Habits {
 type WithheldVariable struct {
 	Name    string `json:"name" doc:"The variable's name. Its value never leaves the agent."`
 	Private bool   `json:"private,omitempty" doc:"It seems to be a secret, or a matrix may not set it."`
+	// Credential is never set by the agents of 0.14.0.
+	Credential bool `json:"credential,omitempty" doc:"It is a credential, and so has no effect on memory."`
+}
+
+// ListWithheldSettings returns the sorted names of the withheld variables that may change the job's memory.
+func (h Habits) ListWithheldSettings() (names []string) {
+	for _, v := range h.Withheld {
+		if !v.Credential {
+			names = append(names, v.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // CrashedCheck is a check run that ended with an error other than out-of-memory.

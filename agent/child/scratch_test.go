@@ -92,18 +92,41 @@ func TestAShellGetsNoFolderThatItWouldSplit(t *testing.T) {
 }
 
 func TestARunNamesTheVariablesThatItWasDenied(t *testing.T) {
-	job := newShellJob(t, "echo $DTYPE $HUB_TOKEN $STORE $CC $OF_THE_CELL $HOME $UNSET", func(cfg *Config) {
+	const script = "echo $DTYPE $HUB_TOKEN $STORE $CC $OF_THE_CELL $HOME $UNSET $MAX_NEW_TOKENS $REVISION"
+	job := newShellJob(t, script, func(cfg *Config) {
 		cfg.Environ = []string{
 			"PATH=" + os.Getenv("PATH"), "HOME=/home", "DTYPE=float32", "HUB_TOKEN=a", "STORE=s3://me:word@host",
-			"CC=cc", "OF_THE_CELL=0", "UNUSED=1",
+			"CC=cc", "OF_THE_CELL=0", "UNUSED=1", "MAX_NEW_TOKENS=64",
+			"REVISION=7c1b0f4e9d2a6b8c3e5f7a9b1d3c5e7f9a1b3c5d",
 		}
 	})
 	job.task.Cell.Env = map[string]string{"OF_THE_CELL": "1"}
 	want := []proto.WithheldVariable{
 		{Name: "CC", Private: true}, {Name: "DTYPE"},
-		{Name: "HUB_TOKEN", Private: true}, {Name: "STORE", Private: true},
+		{Name: "HUB_TOKEN", Private: true, Credential: true}, {Name: "MAX_NEW_TOKENS"}, {Name: "REVISION"},
+		{Name: "STORE", Private: true, Credential: true},
 	}
 	if got := job.mustRun(t).Evidence.Habits.Withheld; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestTheVariablesOfTheAgentsOwnSessionAreNotWithheld(t *testing.T) {
+	session := []string{
+		"SLURM_JOB_ID=7", "SLURM_PROCID=0", "SLURMD_NODENAME=gpu-01", "OMP_NUM_THREADS=8", "LOCAL_RANK=0",
+		"MASTER_ADDR=gpu-01", "HOSTNAME=gpu-01", "TERM=xterm", "https_proxy=http://proxy:3128",
+	}
+	script := "echo $ENVIRONMENT"
+	for _, entry := range session {
+		name, _, _ := strings.Cut(entry, "=")
+		script += " $" + name
+	}
+	for environment, want := range map[string]int{"BATCH": 0, "production": 1} {
+		job := newShellJob(t, script, func(cfg *Config) {
+			cfg.Environ = append([]string{"PATH=" + os.Getenv("PATH"), "ENVIRONMENT=" + environment}, session...)
+		})
+		if got := job.mustRun(t).Evidence.Habits.Withheld; len(got) != want {
+			t.Errorf("with ENVIRONMENT=%s, got %v", environment, got)
+		}
 	}
 }

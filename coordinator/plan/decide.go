@@ -37,6 +37,9 @@ func decide(rec *registry.Record, at place) step {
 	if s, isWanted := recordBeforeSettling(rec, at); isWanted {
 		return s
 	}
+	if s, isWanted := testCap(rec, *next.settle, at.card); isWanted {
+		return s
+	}
 	return next
 }
 

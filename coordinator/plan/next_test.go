@@ -8,7 +8,10 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // truth is a hidden map from quota to pass or fail, on the grid.
@@ -162,10 +165,34 @@ func TestBisect(t *testing.T) {
 			t.Fatalf("settled %+v", w.rec().Settled)
 		}
 		width := (*w.meters.PeakReserved - *w.meters.PeakAllocated + 22*proto.MiB) / s2
-		if n, most := w.probes(), log2(width)+2; n > most {
+		most := log2(width) + 2
+		if n := countProbesToFirstEdge(w.rec()); n > most {
 			t.Fatalf("%d probes in a bracket of %d steps, at most %d", n, width, most)
 		}
+		usual := sizing.Size(sizing.Evidence{Boundary: w.rec().Settled.Boundary.Boundary}, cards.Card{}).Cap
+		if usual < *w.meters.PeakReserved && !tr.passes(usual) {
+			t.Fatalf("the cap %s lies in a fail band of %+v", usual, tr)
+		}
 	})
+}
+
+// countProbesToFirstEdge leaves out the run under the cap, and the search that follows if that fails.
+func countProbesToFirstEdge(rec *registry.Record) (count int) {
+	passed := map[proto.Bytes]bool{}
+	failed := map[proto.Bytes]bool{}
+	for _, run := range rec.Runs {
+		if run.Kind != proto.TaskProbe {
+			continue
+		}
+		count++
+		passed[run.Quota] = run.Outcome.Verdict() == proto.VerdictPass
+		failed[run.Quota] = !passed[run.Quota]
+		isEdge := func(quota proto.Bytes) bool { return passed[quota] && failed[quota-s2] }
+		if isEdge(run.Quota) || isEdge(run.Quota+s2) {
+			break
+		}
+	}
+	return count
 }
 
 // TestBisectOutsideBracket: the recording's peaks say nothing true of the

@@ -26,7 +26,8 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 	submission := Submission{m.v.AppliedTime, m.v.AppliedIndex, cmd.Request, cmd.By, cmd.Remeasure, cmd.Reported}
 	own(m, &m.v.Sweeps)[cmd.ID] = &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
 		Set: cmd.Set, Cells: ids, Submission: submission, Rollout: cmd.Rollout,
-		OpensOnlyChanges: cmd.OpensOnlyChanges, ComparesSizes: cmd.ComparesSizes, CatchUp: cmd.CatchUp}
+		OpensOnlyChanges: cmd.OpensOnlyChanges, ComparesSizes: cmd.ComparesSizes, CatchUp: cmd.CatchUp,
+		IgnoreEnv: cmd.IgnoreEnv}
 	if cmd.Remeasure {
 		before := m.v.Records
 		restarted := cmd.CatchUp.withoutShared(ids)

@@ -77,10 +77,11 @@ type AddSweep struct {
 	RecordAll bool `json:"record_all,omitempty"`
 	// Reported is set for the sweep of a size at which jobs have reported trouble.
 	Reported *ReportedSize `json:"reported,omitempty"`
-	// CatchUp, OpensOnlyChanges and ComparesSizes are those of the Sweep.
+	// CatchUp, OpensOnlyChanges, ComparesSizes and IgnoreEnv are those of the Sweep.
 	CatchUp          *CatchUp `json:"catch_up,omitempty"`
 	OpensOnlyChanges bool     `json:"opens_only_changes,omitempty"`
 	ComparesSizes    bool     `json:"compares_sizes,omitempty"`
+	IgnoreEnv        []string `json:"ignore_env,omitempty"`
 	// SparesOtherTorch keeps Remeasure from restarting check runs that name another torch than the cells do, or none.
 	SparesOtherTorch bool `json:"spares_other_torch,omitempty"`
 }

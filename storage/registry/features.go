@@ -1,5 +1,7 @@
 package registry
 
+import "slices"
+
 // features is the history of the stored formats, oldest first. An entry of a released format never changes.
 // CONTRIBUTING.md says how to add one, and the functions that are too long for a line are in feature_find.go and
 // feature_edit.go, or beside their feature.
@@ -342,5 +344,18 @@ var features = []feature{
 		name: "taking back unfinished reported sizes", format: 13,
 		inCommand: func(c Command) bool { return c.Retract != nil && c.Retract.WithUnfinished },
 		drop:      func(c *Command) { edit(&c.Retract).WithUnfinished = false },
+	},
+
+	// Release 0.15.0
+	{
+		name: "matrices with workload.ignore_env", format: 14,
+		inCommand: ignoresVariables,
+		inSweep:   func(s *Sweep) bool { return len(s.IgnoreEnv) > 0 },
+	},
+	{
+		name: "withheld credentials", format: 14,
+		inCommand: func(c Command) bool { return slices.ContainsFunc(c.evidence().Habits.Withheld, isCredential) },
+		drop:      dropCredentials,
+		inRun:     func(r *Run) bool { return slices.ContainsFunc(r.Habits.Withheld, isCredential) },
 	},
 }

@@ -43,8 +43,13 @@ func (r *Record) CrashedCheck() (proto.CrashedCheck, bool) {
 
 // addHabits says in a sweep's report what its cells and check runs have shown of the job's habits.
 func (v View) addHabits(report *proto.Report, sweep *Sweep, cells []*Record) {
+	var sweeps []proto.MatrixID
 	for _, r := range cells {
-		report.Habits = JoinHabits(report.Habits, r.Habits())
+		habits := r.Habits()
+		report.Habits = JoinHabits(report.Habits, habits)
+		if len(habits.Withheld) > 0 {
+			sweeps = append(sweeps, r.Sweeps...)
+		}
 	}
 	for _, id := range sweep.Checks {
 		r := v.Records.Get(Key{Origin: sweep.Origin, Cell: id})
@@ -56,6 +61,7 @@ func (v View) addHabits(report *proto.Report, sweep *Sweep, cells []*Record) {
 			report.CrashedChecks = append(report.CrashedChecks, crash)
 		}
 	}
+	report.Habits.Withheld = v.WithoutIgnored(report.Habits.Withheld, append(sweeps, sweep.ID))
 	slices.SortStableFunc(report.CrashedChecks, func(a, b proto.CrashedCheck) int {
 		return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen)
 	})

@@ -43,6 +43,9 @@ type Sweep struct {
 	// ComparesSizes says that its job is not trusted if it allocates the same at all sizes. Sweeps from before release
 	// 0.14.0 lack it, and so keep their trust.
 	ComparesSizes bool `json:"compares_sizes,omitempty"`
+	// IgnoreEnv is the matrix's list of variables without an effect on memory. The fleet's own sweeps have none; see
+	// View.WithoutIgnored.
+	IgnoreEnv []string `json:"ignore_env,omitempty"`
 	// CatchUp is nil unless the fleet has chosen its cells, and Dismissed unless an operator has dismissed its matrix.
 	CatchUp   *CatchUp   `json:"catch_up,omitempty"`
 	Dismissed *Dismissal `json:"dismissed,omitempty"`

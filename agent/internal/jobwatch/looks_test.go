@@ -121,7 +121,8 @@ shutil.copystat("link", "link", follow_symlinks=False)`
 }
 
 func TestTheVariablesThatAJobAsksFor(t *testing.T) {
-	const library = "import os\ndef get(name): return os.environ.get(name)\nget('OF_LIBRARY')"
+	const library = "import os\ndef get(name): return os.environ.get(name)\nget('OF_LIBRARY')\n" +
+		"def pick(): return get('LAYERS_MIXED_PRECISION')"
 	for name, c := range map[string]struct{ file, text, want string }{
 		"get":               {"job.py", "os.environ.get('DTYPE')", "DTYPE"},
 		"a computed name":   {"job.py", "os.getenv('dtype'.upper())", "DTYPE"},
@@ -130,16 +131,17 @@ func TestTheVariablesThatAJobAsksFor(t *testing.T) {
 		"expandvars":        {"job.py", "os.path.expandvars('$DTYPE')", "DTYPE"},
 		"through a library": {"job.py", "import layers; layers.get('DTYPE')", "DTYPE"},
 		"a library's own":   {"job.py", "import layers\n# 'OF_LIBRARY'", ""},
+		"one about memory":  {"job.py", "import layers; layers.pick()", "LAYERS_MIXED_PRECISION"},
 		"Python's own":      {"job.py", "shutil.get_terminal_size()", ""},
 		"one that it sets":  {"job.py", "os.environ['DTYPE'] = 'half'; os.environ['DTYPE']", ""},
-		"a shell's default": {"job.sh", "DTYPE=${DTYPE:-half}\necho $DTYPE $PWD", "DTYPE"},
+		"a shell's default": {"job.sh", "DTYPE=${DTYPE:-half}\necho $DTYPE", "DTYPE"},
 		"a shell's own":     {"job.sh", "DTYPE=half\necho $DTYPE # no more\n# $OF_LIBRARY", ""},
 	} {
 		h := newHost(t, map[string]string{
 			"env/layers.py": library, "env/layers-1.dist-info/RECORD": "layers.py,,\n",
 			"job.py": job(c.text), "job.sh": c.text,
 		})
-		h.withheld = []string{"COLUMNS", "DTYPE", "OF_LIBRARY", "PWD", "UNUSED"}
+		h.withheld = []string{"COLUMNS", "DTYPE", "LAYERS_MIXED_PRECISION", "OF_LIBRARY", "UNUSED"}
 		program := map[string]string{"job.py": "python3", "job.sh": "sh"}[c.file]
 		if wanted := h.run(program, c.file).Wanted; strings.Join(wanted, " ") != c.want {
 			t.Errorf("%s: it wants %q, want %q", name, wanted, c.want)

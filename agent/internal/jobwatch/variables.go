@@ -6,20 +6,22 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-const (
-	// allVariables stands in the journal for a copy of the whole environment.
-	allVariables = "*"
-	// shellsOwn are the variables that a shell sets by itself.
-	shellsOwn = "_ PWD OLDPWD SHLVL SHELL HOSTNAME TERM"
-)
+// allVariables stands in the journal for a copy of the whole environment.
+const allVariables = "*"
+
+// memorySetting matches the names by which libraries choose a data type, a kind of attention, or where tensors lie.
+// Libraries look up hundreds of other variables, for their logs, caches and networks.
+var memorySetting = lazyregexp.New(
+	`(^|_)(PRECISION|DTYPE|FP8|FP16|BF16|ATTN|ATTENTION|OFFLOAD|CHECKPOINTING|USE_FSDP|USE_DEEPSPEED)($|_)`)
 
 // findWanted returns those of the run's withheld variables that the job has asked for. Its own code may have looked one
 // up, or a shell script may use it. If a library has looked, the job's files or its command must name the variable too,
-// as those of click and Hydra do.
+// as those of click and Hydra do, unless it is plainly about memory.
 func (c *collector) findWanted() []string {
 	askedByJob := map[string]bool{}
 	askedByLibrary := map[string]bool{}
@@ -42,7 +44,11 @@ func (c *collector) findWanted() []string {
 	return lists.Keep(c.Withheld, func(name string) bool {
 		mayBeAsked := askedByLibrary[name] || askedByJob[allVariables]
 		isAsked := askedByJob[name] || c.isUsedByShell(name)
-		return isAsked || (mayBeAsked && isNamed(name))
+		isLibrarySetting := askedByLibrary[name] && memorySetting().MatchString(name)
+		if isAsked || isLibrarySetting {
+			return true
+		}
+		return mayBeAsked && isNamed(name)
 	})
 }
 
@@ -69,7 +75,7 @@ func (c *collector) readOwnTexts() []string {
 // isUsedByShell reports whether the command or one of its shell scripts expands a variable that none of them has set.
 func (c *collector) isUsedByShell(name string) bool {
 	text := strings.Join(c.shellTexts, "\n")
-	if !strings.Contains(text, name) || slices.Contains(strings.Fields(shellsOwn), name) {
+	if !strings.Contains(text, name) {
 		return false
 	}
 	quoted := regexp.QuoteMeta(name)

@@ -270,7 +270,7 @@ func (j *jobJudge) findState(r *request, record *registry.Record) state {
 		return done
 	case isEnough && (record.Settled == nil || record.IsStranded()):
 		return running
-	case last.Cancelled && last.Name == r.name && !isByHand(last):
+	case last.Cancelled && last.Name == r.name && !last.IsByHand():
 		return cancelled
 	}
 	return due

@@ -20,7 +20,7 @@ func (j *judge) isDismissed(wishes []*wish) bool {
 		if s.Dismissed != nil && (dismissal == nil || s.Dismissed.Index > dismissal.Index) {
 			dismissal = s.Dismissed
 		}
-		if isByHand(s) {
+		if s.IsByHand() {
 			submitted = max(submitted, s.Index)
 		}
 	}

@@ -62,7 +62,7 @@ func (j *jobJudge) listAllDoubts(cells []proto.Cell, model string) (doubts warni
 			doubts = doubts.With(j.askFormula(model, fitting, fitting)...)
 		}
 	}
-	return doubts.Doubts()
+	return doubts.With(j.answers.DescribeUnreported(j.origin, model)).Doubts()
 }
 
 // groupBySettings leaves out the cells that fill the card of a GPU model.

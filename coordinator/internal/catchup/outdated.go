@@ -104,7 +104,7 @@ func (j *jobJudge) findLastTry(cell outdatedCell, hasOtherGPUs bool) state {
 		return due
 	case hasOtherGPUs && cell.MeasuredSince() > last.Index && !now.Include(last.CatchUp.Setups): // its GPUs are gone
 		return due
-	case last.Cancelled && isByHand(last):
+	case last.Cancelled && last.IsByHand():
 		return due
 	case last.Cancelled:
 		return cancelled

@@ -141,9 +141,6 @@ func triggerOf(s *registry.Sweep) proto.RolloutTrigger {
 	return *s.Rollout.Trigger
 }
 
-// isByHand reports whether somebody has submitted a sweep's matrix, and the fleet has not chosen its cells.
-func isByHand(s *registry.Sweep) bool { return s.CatchUp == nil && triggerOf(s).Kind == "" }
-
 // listOwnOverrides leaves out the two with which a rollout policy limits its matrix to one GPU model and driver.
 func listOwnOverrides(s *registry.Sweep) []string {
 	on := triggerOf(s).Stack

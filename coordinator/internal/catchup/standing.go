@@ -1,6 +1,7 @@
 package catchup
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -119,22 +120,19 @@ func adviseOn(r Reason) (advice, command string) {
 func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 	var lasting warning.List
 	isInWork := false
+	last := findLastRequest(wishes)
 	for _, w := range wishes {
-		lasting = lasting.With(w.lastingDoubts...)
+		// These doubts are ended by submitting another file, which leaves the answers of the old one as they were.
+		needsOtherFile := w.lastingDoubts.Has(warning.WithheldVariable, warning.UnusedSize, warning.SameAtAllSizes)
+		if w.request == last || !needsOtherFile {
+			lasting = lasting.With(w.lastingDoubts...)
+		}
 		isInWork = isInWork || w.hasPassingDoubts
 	}
 	switch {
 	case len(lasting) > 0:
 		s.Causes = warning.FromReasons(lasting.Reasons()).Messages()
-		s.Advice = "change the matrix as that says, and run"
-		if lasting.Has(warning.ChangedByOutput, warning.SameAtAllSizes) {
-			s.Advice = "do as that says, restart the agents if their command has changed, and run"
-		}
-		s.Command = submitAgainCommand
-		if lasting.Has(warning.VariesWidely) {
-			s.Advice = "change the job as that says, and run"
-			s.Command = remeasureFileCommand
-		}
+		s.Advice, s.Command = adviseOnDoubts(lasting)
 	case isInWork:
 		s.Causes = []string{"some of its sizes have not been tested yet"}
 		s.Advice = waitAdvice
@@ -145,6 +143,32 @@ func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 		s.Failed = countFailed(wishes)
 	}
 	return s
+}
+
+// adviseOnDoubts returns nothing if their messages say all that there is to do.
+func adviseOnDoubts(doubts warning.List) (advice, command string) {
+	switch {
+	case len(doubts.Without(warning.Restored, warning.BandsUnknown)) == 0:
+		return "", ""
+	case doubts.Has(warning.VariesWidely):
+		return "change the job as that says, and run", remeasureFileCommand
+	case doubts.Has(warning.ChangedByOutput, warning.SameAtAllSizes, warning.UnusedSize, warning.WithheldVariable):
+		return "do as that says, restart the agents if their command has changed, and run", submitAgainCommand
+	}
+	return "change the matrix as that says, and run", submitAgainCommand
+}
+
+// findLastRequest returns a matrix as somebody has last submitted it.
+func findLastRequest(wishes []*wish) *request {
+	lastByHand := func(w *wish) uint64 {
+		for _, s := range slices.Backward(w.sweeps) {
+			if s.IsByHand() {
+				return s.Index
+			}
+		}
+		return 0
+	}
+	return slices.MaxFunc(wishes, func(a, b *wish) int { return cmp.Compare(lastByHand(a), lastByHand(b)) }).request
 }
 
 // countFailed counts the failed cells of a matrix as it was last submitted.

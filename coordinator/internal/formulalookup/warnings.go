@@ -36,7 +36,7 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 			own := job.findGaps(c)
 			gaps = gaps.With(own)
 			restored := f.fleet.DescribeUnreported(c.Origin, c.Group.GPU)
-			ofPieces = ofPieces.With(restored) // not in the answer's own notes, which strict clients take for warnings
+			f.warnings = f.warnings.With(restored)
 			items[i] = withNotes(warn(c, own.WarningsInBrief().With(stale, restored)...))
 		}
 		f.Coefficients = append(f.Coefficients, items...)

@@ -15,18 +15,25 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
+// formatBeforeHabits is that of release 0.13.0.
+const formatBeforeHabits = 12
+
 var habitMatrix = Matrix{Name: "a", Axes: "seq_len: [32, 48], batch: [1, 2]", Search: "certify: none, checks: 4"}
 
 // listWarningsAt returns those of the quota and of the formula at a length.
 func listWarningsAt(r *Rig, length int) []warning.List {
 	r.T.Helper()
-	size := facts.Size{SeqLen: length, Batch: 1}
+	return listWarningsOf(r, facts.Size{SeqLen: length, Batch: 1})
+}
+
+func listWarningsOf(r *Rig, size facts.Size) []warning.List {
+	r.T.Helper()
 	answers := r.ToyAnswers()
 	a, err := answers.Quota(quota.AllDrivers, size)
 	r.Must(err)
 	piece, hasPiece := PieceAt(answers.Caps(quota.AllDrivers), size)
 	if !hasPiece {
-		r.T.Fatalf("length %d has no formula", length)
+		r.T.Fatalf("%v has no formula", size)
 	}
 	return []warning.List{a.WarningList(), formulaset.Warnings(piece)}
 }
@@ -38,6 +45,33 @@ func wantWarning(r *Rig, length int, code warning.Code, words string, isTrusted 
 		if !strings.Contains(said, words) || list.Trusted() != isTrusted {
 			r.T.Errorf("length %d lacks %q, or has the wrong trust: %q", length, words, list.Messages())
 		}
+	}
+}
+
+// wantDoubt expects that neither the quota nor the formula of a size is trusted.
+func wantDoubt(r *Rig, size facts.Size, code warning.Code, words string) {
+	r.T.Helper()
+	for _, list := range listWarningsOf(r, size) {
+		if said := strings.Join(list.Doubts().Only(code).Messages(), "\n"); !strings.Contains(said, words) {
+			r.T.Errorf("%v lacks the doubt %q: %q", size, words, list.Messages())
+		}
+	}
+}
+
+func wantTrust(r *Rig, size facts.Size) {
+	r.T.Helper()
+	for _, list := range listWarningsOf(r, size) {
+		if !list.Trusted() {
+			r.T.Errorf("%v is not trusted: %q", size, list.Messages())
+		}
+	}
+}
+
+func wantStanding(r *Rig, id proto.MatrixID, words string) {
+	r.T.Helper()
+	standing, _ := r.PlanBehind().Standing(r.Replica.View().Sweeps[id])
+	if said := fmt.Sprint(standing.Headline(), standing.Causes); !strings.Contains(said, words) {
+		r.T.Errorf("the standing lacks %q: %s", words, said)
 	}
 }
 
@@ -103,23 +137,13 @@ func TestTasksNameTheLeftoversUntilTheyAreRetracted(t *testing.T) {
 func TestACellWithLeftoversFailsWhileTheyCannotBeStored(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, sim.Driver)
-	r.Must(r.SetMember("old", registry.NewestCommandVersion()-1))
+	r.Must(r.SetMember("old", formatBeforeHabits))
 	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Habits.Leftovers = []string{"last.pt"} }
 	id := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: 32"})
 	report, _ := r.Replica.View().Report(id)
 	if cell := report.Cells[0]; cell.State != proto.CellFailed || !strings.Contains(cell.Reason, "last.pt") {
 		t.Errorf("the cell is %s: %s", cell.State, cell.Reason)
 	}
-}
-
-func TestAWithheldVariableIsANote(t *testing.T) {
-	t.Parallel()
-	r := NewToyRig(t, sim.Driver)
-	r.Toy.Spoil = func(_ proto.Task, result *proto.Result) {
-		result.Evidence.Habits.Withheld = []proto.WithheldVariable{{Name: "DTYPE"}}
-	}
-	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48]", Search: "certify: none"})
-	wantWarning(r, 40, warning.WithheldVariable, "DTYPE", true)
 }
 
 // padWithDigests makes the job pad its sizes, and gives its runs a digest of their allocations.
@@ -152,15 +176,28 @@ func TestAJobThatIgnoresItsSizesIsTrustedOnlyAtOneThatIsSweptAlone(t *testing.T)
 	}
 }
 
-func TestOneAxisWithoutEffectIsANote(t *testing.T) {
+func toOneLength(s facts.Size) facts.Size { return facts.Size{SeqLen: 64, Batch: s.Batch} }
+
+func TestAnAxisWithoutEffectIsTrustedOnlyAtAValueThatIsSweptAlone(t *testing.T) {
 	t.Parallel()
-	for words, pad := range map[string]padding{
-		"{seq_len}": func(s facts.Size) facts.Size { return facts.Size{SeqLen: 64, Batch: s.Batch} },
-		"{batch}":   toOneBatch,
+	at := func(length, batch int) facts.Size { return facts.Size{SeqLen: length, Batch: batch} }
+	for key, c := range map[string]struct {
+		pad            padding
+		alone          string
+		trusted, other facts.Size
+	}{
+		"seq_len": {toOneLength, "seq_len: 48, batch: [1, 4]", at(48, 2), at(32, 1)},
+		"batch":   {toOneBatch, "seq_len: [32, 48], batch: 4", at(40, 4), at(48, 1)},
 	} {
-		r := padWithDigests(NewToyRig(t, sim.Driver), pad)
-		r.SweepToy(Matrix{Name: "a", Axes: habitMatrix.Axes, Search: "certify: none"})
-		wantWarning(r, 48, warning.UnusedSize, words, true)
+		r := padWithDigests(NewToyRig(t, sim.Driver), c.pad)
+		id := r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48], batch: [1, 4]"})
+		wantDoubt(r, c.trusted, warning.UnusedSize, "axes."+key)
+		wantStanding(r, id, "has no effect")
+
+		id = r.SweepToy(Matrix{Name: "a", Axes: c.alone})
+		wantTrust(r, c.trusted)
+		wantDoubt(r, c.other, warning.UnusedSize, "axes."+key)
+		wantStanding(r, id, "are trusted")
 	}
 }
 
@@ -171,7 +208,7 @@ func TestEqualPeaksAndOlderSweepsKeepTheirTrust(t *testing.T) {
 		result.Evidence.Allocations = string(task.CellID)
 	}
 	older := padWithDigests(NewToyRig(t, sim.Driver), toOneSize)
-	older.Must(older.SetMember("old", registry.NewestCommandVersion()-1))
+	older.Must(older.SetMember("old", formatBeforeHabits))
 	for _, r := range []*Rig{equalPeaks, older} {
 		r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48]", Search: "certify: none"})
 		r.WantTrusted("after the sweep", LengthsBetween(32, 48, 8))

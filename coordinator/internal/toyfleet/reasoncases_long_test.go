@@ -168,9 +168,15 @@ var reasonCases = map[warning.Code]struct {
 		})
 		c.query.Set("seq_len", "60")
 	}},
-	warning.BandsUnknown: {InQuota, func(c *reasonCase) {
+	warning.BandsUnknown: {InBoth, func(c *reasonCase) {
+		leaveNothingToReplay(c.Rig)
+		c.Toy.Noise = c.alternate(60 * proto.MiB) // so that its cap is not the one that has passed
 		c.sweepWith("strategy: bisect")
 		c.query.Set("seq_len", "60")
+	}},
+	warning.WithheldCredential: {InBoth, func(c *reasonCase) {
+		token := proto.WithheldVariable{Name: "HF_TOKEN", Private: true, Credential: true}
+		c.sweepWithHabits(proto.Habits{Withheld: []proto.WithheldVariable{token}})
 	}},
 	warning.OverCard: {InBoth, func(c *reasonCase) {
 		c.Toy.Weights = c.GPUs[0].Baseline().Usable - 1500*proto.MiB

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
@@ -104,21 +105,26 @@ func (r *Rig) restoreWithout(silent *GPU) {
 	r.Settle()
 }
 
-func TestAnswersHaveANoteUntilEachGPUHasReportedSinceARestore(t *testing.T) {
+func TestNoAnswerIsTrustedUntilEachGPUHasReportedSinceARestore(t *testing.T) {
 	t.Parallel()
 	r := NewToyRig(t, SameDriver(2)...)
-	r.SweepToy(Matrix{Name: "usual", Axes: "seq_len: [40, 60]"})
-	expectNote := func(when string, want bool) {
-		t.Helper()
-		ofQuota := r.askToy(quota.AllDrivers, 40).WarningList()
-		if ofQuota.Has(warning.Restored) != want || r.pullToyCaps().Warnings().Has(warning.Restored) != want {
-			t.Errorf("%s: the quota has %+v, and the formula %+v", when, ofQuota, r.pullToyCaps().Warnings())
-		}
-	}
-	expectNote("before the restore", false)
+	id := r.SweepToy(Matrix{Name: "usual", Axes: "seq_len: [40, 60]"})
+	size := facts.Size{SeqLen: 40, Batch: 1}
+	wantTrust(r, size)
+
 	r.restoreWithout(r.GPUs[1])
-	expectNote("while a GPU is silent", true)
+	ofQuota := r.askToy(quota.AllDrivers, size.SeqLen).WarningList()
+	ofFormula := r.pullToyCaps().Warnings()
+	if !ofQuota.Doubts().Has(warning.Restored) || !ofFormula.Doubts().Has(warning.Restored) {
+		t.Errorf("the quota has %+v, and the formula %+v", ofQuota, ofFormula)
+	}
+	wantStanding(r, id, "a backup was restored")
+
 	r.GPUs[1].Offline = false
 	r.Settle()
-	expectNote("once it has reported", false)
+	wantTrust(r, size)
+	if !r.pullToyCaps().Warnings().Trusted() {
+		t.Errorf("the formula has %+v", r.pullToyCaps().Warnings())
+	}
+	wantStanding(r, id, "are trusted")
 }

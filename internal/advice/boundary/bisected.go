@@ -1,8 +1,6 @@
 package boundary
 
 import (
-	"slices"
-
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -10,40 +8,41 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// DoubtBisection returns a warning if nothing shows whether a cell of the query's size fails under a cap above its
-// boundary. A binary search can stop below such a fail band, and only a replay finds it. Fail bands come from the
-// caching allocator, so a job that uses another backend gets no warning.
-func (q *Query) DoubtBisection(cell *facts.Fact) warning.Warning {
-	needsReplay := cell.Traits.IsOnlyBisected && q.BuiltIn == nil && q.Models.Settings.IsModelled
-	if !needsReplay || isAboveFailBands(cell) || q.canReplay(cell) {
+// A binary search can stop below a fail band, so it says nothing about the caps that it has not tried.
+
+// mustPass reports whether an answer from a cell is trusted only with a quota that has passed there. A replay stands in
+// for that run where none could show anything: under another kind of quota, and for a job whose runs differ.
+func (q *Query) mustPass(cell *facts.Fact) bool {
+	if cell.State != proto.CellBisected || q.BuiltIn != nil {
+		return false
+	}
+	isSteady := !cell.Varies() && q.Noise() == 0
+	return (isSteady && cell.Cell.QuotaKind == q.Kind) || !q.HasReplay(cell)
+}
+
+// DoubtBands returns a warning if a finding rests on a binary search, and some quota is not known to pass.
+func (f Finding) DoubtBands(quota proto.Bytes) warning.Warning {
+	cell := f.bisected
+	if cell == nil || cell.HasPassedUnder(f.QuotaKind, quota) {
 		return warning.Warning{}
 	}
-	return wording.UnreplayedBisection(cell.SeqLen, cell.Batch)
+	search := wording.Bisection{SeqLen: cell.SeqLen, Batch: cell.Batch}
+	search.CanPredict = cell.Traits.IsOnlyBisected && cell.MayBeReplayed()
+	if safe := cell.UnhinderedQuota(f.QuotaKind); safe > 0 {
+		search.SafeMargin = max(0, safe-f.Boundary).RoundUp(proto.DefaultStep)
+	}
+	return wording.BandsUnknown(search)
 }
 
-func (q *Query) canReplay(cell *facts.Fact) bool {
-	if q.Options.VerdictOnly {
-		return len(listUnrefusedTraces(cell)) > 0
+// HasReplay reports whether a replay shows under which caps a bisected cell of the query's size fails.
+func (q *Query) HasReplay(cell *facts.Fact) bool {
+	switch {
+	case !cell.Traits.IsOnlyBisected:
+		return true
+	case q.Options.VerdictOnly:
+		return cell.MayBeReplayed()
 	}
 	return q.replayAll(cell, cell.Cell.Step) > 0
-}
-
-// listUnrefusedTraces returns a cell's traces without the one that the leader has failed to replay. That one would
-// fail again, and if it caused a panic, it would end the fit or the request that replays it.
-func listUnrefusedTraces(cell *facts.Fact) []proto.Digest {
-	p := cell.Prediction
-	wasRecordingRefused := p != nil && p.Refused != "" && p.Lesson == nil
-	if !wasRecordingRefused {
-		return cell.Traces()
-	}
-	return slices.DeleteFunc(cell.Traces(), func(trace proto.Digest) bool { return trace == p.Trace })
-}
-
-// isAboveFailBands reports whether a cell's boundary is a cap of at least what its job reserves without one. Such a cap
-// never holds the allocator back, and nor does any larger one.
-func isAboveFailBands(cell *facts.Fact) bool {
-	hasPeak := cell.Recording != nil && cell.Recording.PeakReserved != nil
-	return hasPeak && cell.Cell.QuotaKind == proto.QuotaAllocator && cell.Boundary() >= *cell.Recording.PeakReserved
 }
 
 // replayAll returns the highest boundary of those of a cell's traces that can be replayed, or 0 if none can.
@@ -52,7 +51,7 @@ func (q *Query) replayAll(cell *facts.Fact, step proto.Bytes) (highest proto.Byt
 	if err != nil || q.Models.Recording == nil {
 		return 0
 	}
-	for _, trace := range listUnrefusedTraces(cell) {
+	for _, trace := range cell.ListUnrefusedTraces() {
 		p, _ := q.Models.ReplayRecording(q.Request(), trace, recorded, step) // zero after an error
 		highest = max(highest, p.Boundary.Boundary)
 	}

@@ -36,8 +36,9 @@ func Find(q *Query) (Finding, error) {
 		return Finding{}, q.refuse(f.Warnings)
 	}
 	f.Boundary = f.Boundary.RoundUp(f.Step)
-	if cited := slices.IndexFunc(q.Here, func(cell *facts.Fact) bool { return cell.ID == f.CellID }); cited >= 0 {
-		f = f.Warn(q.DoubtBisection(q.Here[cited]))
+	cited := slices.IndexFunc(q.Here, func(cell *facts.Fact) bool { return cell.ID == f.CellID })
+	if cited >= 0 && q.mustPass(q.Here[cited]) {
+		f.bisected = q.Here[cited]
 	}
 	return f, nil
 }
@@ -71,6 +72,9 @@ type Finding struct {
 	PeakBasis string
 	// Covers says on which GPUs the answer is known to hold.
 	Covers []cover.Part
+
+	// bisected is the cell that DoubtBands asks, or nil.
+	bisected *facts.Fact
 }
 
 // NewFinding returns a finding without evidence.

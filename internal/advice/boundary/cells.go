@@ -31,16 +31,6 @@ func tested(q *Query) Finding {
 		return f.Remark("adaptive: this workload falls back to using less memory when an allocation fails, " +
 			"so it may be slower near the quota")
 	}
-	if cell.State != proto.CellBisected {
-		return f
-	}
-	f = f.Warn(wording.BandsUnknown())
-	isSteady := !cell.Varies() && q.Noise() == 0 && len(cell.Traces()) <= 1
-	hasPeak := cell.Recording != nil && cell.Recording.PeakReserved != nil
-	if isSteady && hasPeak && !q.LimitsProcess() {
-		run := cell.Recording
-		f = f.Remark("a cap of %s or more is safe: that is its reserved peak without a quota", *run.PeakReserved)
-	}
 	return f
 }
 

@@ -117,7 +117,7 @@ func Read(newest *registry.Record) *Fact {
 		Measurement: Measure(r),
 		record:      r,
 		runs:        newest.CountedRuns(),
-		habits:      newest.Habits(),
+		habits:      readHabits(newest, r),
 		filing:      filing{env: KeyOf(r.Cell.Env), envText: proto.EnvString(r.Cell.Env)},
 	}
 	if s := r.Settled; s != nil && s.Boundary.Boundary > 0 {

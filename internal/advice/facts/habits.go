@@ -1,14 +1,21 @@
 package facts
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // habitTraits say what a cell's runs have shown of the job's habits.
 type habitTraits struct {
-	hasLeftovers, hasRemoved, hasWithheld bool
+	hasLeftovers, hasRemoved bool
+	// withheld is equal for the cells that have looked up the same variables in vain.
+	withheld string
 	// hasAllocations says that its recording has a digest of them.
 	hasAllocations bool
 }
@@ -17,9 +24,19 @@ func (f *Fact) readHabitTraits() habitTraits {
 	return habitTraits{
 		hasLeftovers:   len(f.habits.Leftovers) > 0,
 		hasRemoved:     len(f.habits.Removed) > 0,
-		hasWithheld:    len(f.habits.Withheld) > 0,
+		withheld:       strings.Join(lists.Map(f.habits.Withheld, describeVariable), " "),
 		hasAllocations: f.readAllocations().digest != "",
 	}
+}
+
+func describeVariable(v proto.WithheldVariable) string { return fmt.Sprint(v) }
+
+// readHabits returns those of a cell's newest measurement. While an earlier one is in force, its variables count too.
+func readHabits(newest, inForce *registry.Record) proto.Habits {
+	if inForce == newest {
+		return newest.Habits()
+	}
+	return registry.JoinHabits(newest.Habits(), proto.Habits{Withheld: inForce.Habits().Withheld})
 }
 
 // findHabits returns those of the first of the table's cells that passes a test.
@@ -60,9 +77,17 @@ func (k *Knowledge) ChangedFiles() proto.Habits {
 	return files
 }
 
-// WithheldVariables returns the variables that the job has asked its agents for in vain.
-func (k *Knowledge) WithheldVariables() []proto.WithheldVariable {
-	return k.findHabits(func(t *Traits) bool { return t.hasWithheld }).Withheld
+// WithheldVariables returns the variables that any run of the job has asked its agent for in vain, sorted by name. It
+// leaves out those that one of its matrices lists as having no effect on memory.
+func (k *Knowledge) WithheldVariables() (withheld []proto.WithheldVariable) {
+	hasWithheld := func(t *Traits) bool { return t.withheld != "" }
+	for _, cells := range []*Set{k.Cells, k.unlisted} {
+		for _, f := range cells.Overview().Keep(hasWithheld).Examples() {
+			withheld = lists.AddNew(withheld, f.habits.Withheld...)
+		}
+	}
+	slices.SortStableFunc(withheld, func(a, b proto.WithheldVariable) int { return cmp.Compare(a.Name, b.Name) })
+	return k.reader.View.WithoutIgnored(withheld, k.sweeps)
 }
 
 // CrashedChecks returns the job's check runs that have crashed, in the order of Checks.

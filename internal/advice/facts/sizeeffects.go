@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -23,26 +25,32 @@ func (f *Fact) readAllocations() allocations {
 	return allocations{run.Allocations, *cmp.Or(run.Meters.PeakAllocated, new(proto.Bytes))}
 }
 
-// SizeEffects says which of the swept sizes make no difference to a job's allocations. Each takes several values that
-// were recorded, for sweeps that compare their sizes.
-type SizeEffects struct {
-	// IgnoresAll says that the job allocates the same at every size. The others are set only if it does not.
-	IgnoresAll                  bool
-	IgnoresLength, IgnoresBatch bool
-}
+// UnusedAxes says which of the swept axes make no difference to a job's allocations. That takes several sizes that were
+// recorded, for sweeps that compare their sizes. Both are set for a job that allocates the same at every swept size.
+type UnusedAxes struct{ Length, Batch bool }
 
-// SizeEffects compares the recordings of the job's swept cells. It stops at the first that show a difference.
-func (k *Knowledge) SizeEffects() SizeEffects {
-	batchOf := func(f *Fact) Size { return Size{Batch: f.Batch} }
-	lengthOf := func(f *Fact) Size { return Size{SeqLen: f.SeqLen} }
+// UnusedAxes compares the recordings of the job's swept cells. It stops at the first that show a difference.
+func (k *Knowledge) UnusedAxes() UnusedAxes {
 	if k.isSameWithin(func(*Fact) Size { return Size{} }) {
-		return SizeEffects{IgnoresAll: true}
+		return UnusedAxes{Length: true, Batch: true}
 	}
 	hasSeveralBatches := k.Summary.Domain.Batch[0] < k.Summary.Domain.Batch[1]
-	return SizeEffects{
-		IgnoresLength: k.isSameWithin(batchOf),
-		IgnoresBatch:  hasSeveralBatches && k.isSameWithin(lengthOf),
+	return UnusedAxes{
+		Length: k.isSameWithin(func(f *Fact) Size { return Size{Batch: f.Batch} }),
+		Batch:  hasSeveralBatches && k.isSameWithin(func(f *Fact) Size { return Size{SeqLen: f.SeqLen} }),
 	}
+}
+
+// through returns the sizes that have a cell's values on the unused axes, and any value on the other.
+func (u UnusedAxes) through(cell proto.Cell) proto.Domain {
+	d := Everywhere()
+	if u.Length {
+		d.SeqLen = proto.Range{cell.SeqLen, cell.SeqLen}
+	}
+	if u.Batch {
+		d.Batch = proto.Range{cell.Batch, cell.Batch}
+	}
+	return d
 }
 
 // isSameWithin reports whether the swept cells of each row allocate alike, and some row has several sizes.
@@ -69,36 +77,38 @@ func (k *Knowledge) isSameWithin(rowOf func(*Fact) Size) (hasSeveral bool) {
 	return hasSeveral
 }
 
-// listSweeps returns those that have asked for a cell, the oldest first. One for a job's report asks for nothing.
-func (k *Knowledge) listSweeps(f *Fact) (sweeps []*registry.Sweep) {
-	view := k.reader.View
-	newest := cmp.Or(view.Records.Get(f.record.Key), f.record)
-	for _, id := range newest.Sweeps {
-		if s := view.Sweeps[id]; s != nil && !s.IsForReport() && !s.IsSpotCheck() {
+// listSweeps returns those that have asked for a cell, the oldest first.
+func (k *Knowledge) listSweeps(f *Fact) []*registry.Sweep {
+	return k.keepAsking(cmp.Or(k.reader.View.Records.Get(f.record.Key), f.record).Sweeps)
+}
+
+// keepAsking returns those of some sweeps that ask for their cells. A spot check does not, nor one for a job's report.
+func (k *Knowledge) keepAsking(ids []proto.MatrixID) (sweeps []*registry.Sweep) {
+	for _, id := range ids {
+		if s := k.reader.View.Sweeps[id]; s != nil && !s.IsForReport() && !s.IsSpotCheck() {
 			sweeps = append(sweeps, s)
 		}
 	}
 	return sweeps
 }
 
-// IsSweptAlone reports whether a domain is one size, and the last matrix that somebody submitted with it has no other.
-// That is how an operator says that the job has just this size.
-func (k *Knowledge) IsSweptAlone(d proto.Domain) bool {
-	size := Size{SeqLen: d.SeqLen[0], Batch: d.Batch[0]}
-	if d != size.Domain() {
-		return false
-	}
-	var last *registry.Sweep
-	for _, f := range k.Cells.At(size) {
-		for _, s := range k.listSweeps(f) {
-			if s.CatchUp == nil && (last == nil || s.Index > last.Index) {
-				last = s
+// ListSweptAlone returns the sizes with a value on the unused axes that the last matrix with that value has alone. That
+// is how an operator says that the job has just this length or batch size.
+func (k *Knowledge) ListSweptAlone(unused UnusedAxes) (alone formulaset.Sizes) {
+	sweeps := lists.Keep(k.keepAsking(k.sweeps), func(s *registry.Sweep) bool { return s.CatchUp == nil })
+	slices.SortFunc(sweeps, func(a, b *registry.Sweep) int { return cmp.Compare(b.Index, a.Index) })
+	isInLater := map[proto.Domain]bool{}
+	for _, s := range sweeps {
+		values := map[proto.Domain]bool{}
+		for _, id := range s.Cells {
+			values[unused.through(k.reader.View.RecordOf(s, id).Cell)] = true
+		}
+		for d := range values {
+			if len(values) == 1 && !isInLater[d] {
+				alone = append(alone, d)
 			}
+			isInLater[d] = true
 		}
 	}
-	hasOtherSize := func(id proto.CellID) bool {
-		cell := k.reader.View.RecordOf(last, id).Cell
-		return cell.SeqLen != size.SeqLen || cell.Batch != size.Batch
-	}
-	return last != nil && !slices.ContainsFunc(last.Cells, hasOtherSize)
+	return alone
 }

@@ -124,7 +124,36 @@ func (g *Group) liftAll() formulaset.Set {
 			set[i] = g.lift(c, lacks)
 		}
 	}
-	return set
+	if g.isAsStored {
+		return set
+	}
+	return g.warnOfUnusedSize(set)
+}
+
+// warnOfUnusedSize gives the sizes that are not in doubt pieces of their own.
+func (g *Group) warnOfUnusedSize(set formulaset.Set) formulaset.Set {
+	unused := models.FindUnusedSize(g.situation().Knowledge)
+	return lists.Map(set.CutAt(unused.Except), func(c proto.Coefficients) proto.Coefficients {
+		if w := unused.In(c.Domain); w.Message != "" {
+			return formulaset.Warn(c, w)
+		}
+		return c
+	})
+}
+
+// doubtBands warns of a cell in a domain whose fail bands nothing has shown, unless the stored cap lies above them all.
+func (g *Group) doubtBands(d proto.Domain) warning.Warning {
+	known := g.situation().Knowledge
+	for cell := range known.SelectOnlyBisected(d) {
+		isTooClose := func(c proto.Coefficients) bool {
+			isOfCell := c.Domain.Contains(cell.SeqLen, cell.Batch)
+			return isOfCell && !cell.IsUnhinderedBy(proto.QuotaAllocator, c.Bytes(cell.SeqLen, cell.Batch))
+		}
+		if !cell.MayBeReplayed() && slices.ContainsFunc(g.Set.Target(proto.TargetCap), isTooClose) {
+			return wording.BandsUnknownInRange(cell.SeqLen, cell.Batch)
+		}
+	}
+	return warning.Warning{}
 }
 
 // findLacks returns the pieces of the fit that are too low, by their domain.
@@ -162,7 +191,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 		warnings = warnings.With(wording.MissedRun())
 	}
 	warnings = warnings.With(g.findHighRun(c.Domain))
-	warnings = warnings.With(models.ListHabitNotes(g.situation().Knowledge)...)
+	warnings = warnings.With(models.ListHabitWarnings(g.situation().Knowledge)...).With(g.doubtBands(c.Domain))
 	c, change := g.raiseToGPUs(c)
 	c = formulaset.Add(c, "slack", float64(g.findNewNoise()))
 	warnings = warnings.With(change.Warning(c.Group.Driver, g.listIncreases()))
@@ -207,6 +236,9 @@ func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	if !g.hasLostItsCells() {
 		doubts = doubts.With(models.ListDoubts(g.situation().Knowledge, vouched, nil, d)...)
 	}
+	known := g.situation().Knowledge
+	doubts = doubts.With(models.ListHabitWarnings(known).Doubts()...)
+	doubts = doubts.With(models.FindUnusedSize(known).In(d), g.doubtBands(d))
 	hasGrown := g.increaseAt()(0) > 0
 	if hasGrown || (!g.situation().GPUs.IsZero() && g.findContext().change.IsOutOfDate()) {
 		doubts = doubts.With(wording.OutOfDate(g.Group().Driver, 0, g.listIncreases().LastGrownRun()))

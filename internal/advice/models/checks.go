@@ -42,7 +42,7 @@ func hasLastRoundMissed(checks []*facts.Fact) bool {
 // ListDoubts says why a job's runs do not vouch for all sizes of a domain, if they do not. Quotas and formulas both
 // take their verdict from it. checks are those of Knowledge.Checks.
 func ListDoubts(known *facts.Knowledge, vouched facts.Vouched, checks []*facts.Fact, d proto.Domain) warning.List {
-	doubts := doubtHabits(known, d)
+	doubts := doubtHabits(known)
 	switch {
 	case len(doubts) > 0:
 		return doubts

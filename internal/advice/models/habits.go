@@ -2,19 +2,16 @@ package models
 
 import (
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // doubtHabits says why even the sizes that have run may not show what the job needs, if there is a reason.
-func doubtHabits(known *facts.Knowledge, d proto.Domain) warning.List {
+func doubtHabits(known *facts.Knowledge) warning.List {
 	if files := known.ChangedFiles(); files.ChangesNextRun() {
 		return warning.List{wording.ChangedByOutput(known.Group.Workload, files)}
-	}
-	if known.SizeEffects().IgnoresAll && !known.IsSweptAlone(d) {
-		return warning.List{wording.SameAtAllSizes(known.Group.Workload)}
 	}
 	if wide := known.WideNoise(); wide != nil {
 		return warning.List{wording.VariesWidely(wide.SeqLen, wide.Batch, wide.Lowest, wide.Highest)}
@@ -33,19 +30,45 @@ func DescribeUntested(known *facts.Knowledge, d proto.Domain) warning.Warning {
 	return wording.Untested()
 }
 
-// ListHabitNotes returns what else the job's runs have shown of it. All are notes.
-func ListHabitNotes(known *facts.Knowledge) warning.List {
-	notes := warning.List(lists.Map(known.WithheldVariables(), wording.WithheldVariable))
+// ListHabitWarnings returns what else the job's runs have shown of it. Its matrix can answer these doubts without any
+// new run, so they are no part of ListDoubts, whose verdict a fit stores.
+func ListHabitWarnings(known *facts.Knowledge) warning.List {
+	warnings := wording.WithheldVariables(known.Group.Workload, known.WithheldVariables())
 	if known.Noise() > 0 && known.WideNoise() == nil {
-		notes = notes.With(wording.Noisy(known.ShownSpread()))
+		warnings = warnings.With(wording.Noisy(known.ShownSpread()))
 	}
-	effects := known.SizeEffects()
-	switch {
-	case known.ChangedFiles().ChangesNextRun(): // most of its runs have measured nothing
-	case effects.IgnoresLength:
-		notes = notes.With(wording.UnusedSize("length", "{seq_len}"))
-	case effects.IgnoresBatch:
-		notes = notes.With(wording.UnusedSize("batch size", "{batch}"))
+	return warnings
+}
+
+// UnusedSize is the doubt about a job on which a swept axis has no effect. It is zero for any other job.
+type UnusedSize struct {
+	// Except has the sizes that the job is declared to have.
+	Except  formulaset.Sizes
+	warning warning.Warning
+}
+
+// FindUnusedSize returns that of a job. Like ListHabitWarnings, it is no part of ListDoubts.
+func FindUnusedSize(known *facts.Knowledge) (u UnusedSize) {
+	unused := known.UnusedAxes()
+	if unused == (facts.UnusedAxes{}) || known.ChangedFiles().ChangesNextRun() { // then most runs have measured nothing
+		return u
 	}
-	return notes
+	u.Except = known.ListSweptAlone(unused)
+	switch job := known.Group.Workload; {
+	case unused.Length && unused.Batch:
+		u.warning = wording.SameAtAllSizes(job)
+	case unused.Length:
+		u.warning = wording.UnusedSize(job, "length", "seq_len")
+	default:
+		u.warning = wording.UnusedSize(job, "batch size", "batch")
+	}
+	return u
+}
+
+// In returns the warning for some sizes. It has no message if they are not in doubt.
+func (u UnusedSize) In(d proto.Domain) warning.Warning {
+	if u.Except.Covers(d) {
+		return warning.Warning{}
+	}
+	return u.warning
 }

@@ -38,7 +38,8 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if f.Torch != "" && !answer.IsVersion(f.Torch, q.Torch) {
 		doubts = doubts.With(wording.StandInTorch(q.Torch, f.Torch))
 	}
-	return f.Warn(doubts.With(models.ListHabitNotes(q.Knowledge)...)...)
+	doubts = doubts.With(models.FindUnusedSize(q.Knowledge).In(q.Size.Domain()))
+	return f.Warn(doubts.With(models.ListHabitWarnings(q.Knowledge)...)...)
 }
 
 // findSweep returns the swept sizes, and whether a finding is a prediction for a size outside them.

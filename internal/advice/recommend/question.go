@@ -146,6 +146,9 @@ func isExact(q *boundary.Query, f boundary.Finding) bool {
 // complete combines the answers of all parts, and adds what holds for the whole.
 func (oq *openQuestion) complete(answers []parts.Answered[boundary.Finding]) boundary.Finding {
 	f := combine(answers)
+	for _, a := range answers {
+		f = f.Warn(a.Answer.DoubtBands(f.Quota))
+	}
 	if !oq.source.IsBuiltIn {
 		f = f.Warn(oq.findGaps(f).Warnings()...)
 		f = f.Warn(parts.DescribeVersions(oq.source.Fleet, answers), wording.Remark("%s", oq.match.OtherVariants))

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/parts"
 	"github.com/oomfleet/oomfleet/internal/advice/raises"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -114,9 +115,10 @@ func (s screen) findHighestCap(q *boundary.Query, d proto.Domain) boundary.Findi
 		}
 	}
 	// A formula reads no trace, so it cannot tell that one is lost.
-	isBisected := func(t *facts.Traits) bool { return t.IsOnlyBisected && q.MatchesTorch(t) }
-	for cell := range q.Measured.Select(facts.Filter{Domain: d, Test: isBisected}) {
-		f = f.Warn(q.Ask(cell.Size, q.Options).DoubtBisection(cell))
+	for cell := range q.SelectOnlyBisected(d) {
+		if !cell.IsUnhinderedBy(proto.QuotaAllocator, f.Boundary) && !q.Ask(cell.Size, q.Options).HasReplay(cell) {
+			f = f.Warn(wording.BandsUnknownInRange(cell.SeqLen, cell.Batch))
+		}
 	}
 	if q.LimitsProcess() {
 		f.Boundary = (q.UnderQuotaKind(f.Boundary, q.Outside) + sizing.OutsidePyTorch.Fixed()).RoundUp(f.Step)

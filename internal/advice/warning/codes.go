@@ -21,6 +21,8 @@ const (
 	StandIn      Code = "stand_in"
 	OtherCard    Code = "other_card"
 	Withdrawn    Code = "withdrawn"
+	BandsUnknown Code = "bands_unknown"
+	Restored     Code = "restored"
 
 	ChangedByOutput  Code = "changed_by_output"
 	SameAtAllSizes   Code = "same_at_all_sizes"
@@ -29,19 +31,18 @@ const (
 	UnusedSize       Code = "unused_size"
 	WithheldVariable Code = "withheld_variable"
 
-	HighRun         Code = "high_run"
-	AtMost          Code = "at_most"
-	BandsUnknown    Code = "bands_unknown"
-	OverCard        Code = "over_card"
-	Simulated       Code = "simulated"
-	SeveralVersions Code = "several_versions"
-	AgentStopped    Code = "agent_stopped"
-	JobReported     Code = "job_reported"
-	BelowNewest     Code = "below_newest"
-	NoRevision      Code = "no_revision"
-	BuiltIn         Code = "built_in"
-	Restored        Code = "restored"
-	Remark          Code = "remark"
+	HighRun            Code = "high_run"
+	AtMost             Code = "at_most"
+	OverCard           Code = "over_card"
+	Simulated          Code = "simulated"
+	SeveralVersions    Code = "several_versions"
+	AgentStopped       Code = "agent_stopped"
+	JobReported        Code = "job_reported"
+	BelowNewest        Code = "below_newest"
+	NoRevision         Code = "no_revision"
+	BuiltIn            Code = "built_in"
+	WithheldCredential Code = "withheld_credential"
+	Remark             Code = "remark"
 )
 
 // Definition is one row of the table of codes.
@@ -73,14 +74,17 @@ func Definitions() []Definition {
 		{StandIn, unchecked, "the answer comes from another driver, torch, version of the job or built-in data"},
 		{OtherCard, unchecked, "the job was measured on another GPU model, or built-in data under another driver"},
 		{Withdrawn, unchecked, "the results behind a pinned formula were retracted or removed"},
+		{BandsUnknown, unchecked, "only a few caps were tried, and this one was not among them"},
+		{Restored, unchecked, "a backup was restored, and some GPUs have not reported since"},
 		{ChangedByOutput, unchecked, "files that one run left or removed changed what the next one allocated"},
 		{SameAtAllSizes, unchecked, "the job allocates the same at all of its swept sizes"},
+		{UnusedSize, unchecked, "the length or the batch size has no effect on the job's allocations"},
+		{WithheldVariable, unchecked, "the job looks up a variable that its agent has and does not pass on"},
 		{VariesWidely, unchecked, "the job's memory differs too much from run to run for any margin"},
 
 		{HighRun, note, "one run took more than the others, and the answer covers it"},
 		{Noisy, note, "the job's memory differs from run to run, and the answer has a margin for that"},
 		{AtMost, note, "the search did not reach the boundary, so the job may need less"},
-		{BandsUnknown, note, "only a few caps were tried, and a larger one may fail"},
 		{OverCard, note, "the amount is more than the card has"},
 		{Simulated, note, "the results come from a simulated or virtual GPU"},
 		{SeveralVersions, note, "the hosts run several versions of the job, and the answer holds for each"},
@@ -89,9 +93,7 @@ func Definitions() []Definition {
 		{BelowNewest, note, "a pinned formula is lower than the newest one, but enough for all that is known"},
 		{NoRevision, note, "the formula has no revision that could be pinned"},
 		{BuiltIn, note, "the answer comes from the built-in measurements, and not from a fleet"},
-		{Restored, note, "a backup was restored, and some GPUs have not reported since"},
-		{UnusedSize, note, "the length or the batch size has no effect on the job's allocations"},
-		{WithheldVariable, note, "the job looks up a variable that its agent has and does not pass on"},
+		{WithheldCredential, note, "the job looks up a credential that its agent has and does not pass on"},
 		{Remark, note, "anything else"},
 	}
 }

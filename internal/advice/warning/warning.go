@@ -112,7 +112,7 @@ func (l List) Verdict() string {
 		return proto.CheckDraft
 	case l.Has(Missed):
 		return proto.CheckMissed
-	case l.Has(Untested, BeyondSweep, StandIn, ChangedByOutput, SameAtAllSizes, VariesWidely):
+	case l.Has(Untested, BeyondSweep, StandIn, BandsUnknown, ChangedByOutput, SameAtAllSizes, UnusedSize, VariesWidely):
 		return proto.CheckUntested
 	}
 	return proto.CheckPassed

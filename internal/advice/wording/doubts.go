@@ -131,12 +131,6 @@ func UntestedBound(tensors proto.Bytes) warning.Warning {
 		tensors.RoundDown(proto.MiB))
 }
 
-// UnreplayedBisection is for a cell whose boundary a binary search found, and whose recording cannot be replayed.
-func UnreplayedBisection(seqLen, batch int) warning.Warning {
-	return newf(warning.Untested, "only a few caps were tried at length %d and batch %d, and no recording of it can "+
-		"be replayed, so a larger cap may fail: submit its matrix with --remeasure --again", seqLen, batch)
-}
-
 // UnansweredMember is for an answer that stands for several sizes, of which one has no quota of its own.
 func UnansweredMember(seqLen, batch int) warning.Warning {
 	return newf(warning.Untested, "length %d at batch %d has no quota of its own, so it may need more: sweep it",

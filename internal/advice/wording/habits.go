@@ -12,6 +12,7 @@ import (
 const (
 	mostLeftoversNamed = 3
 	mostCrashesNamed   = 8
+	mostVariablesNamed = 16
 
 	scratchIsDeleted = "(whatever is moved into that folder is deleted)"
 
@@ -84,21 +85,60 @@ func Noisy(spread proto.Bytes) warning.Warning {
 		"an input that is rarer than theirs may need more", inMiB(spread))
 }
 
-// UnusedSize is for a job on which one of two swept axes has no effect.
-func UnusedSize(axis, placeholder string) warning.Warning {
-	return newf(warning.UnusedSize, "the %s has no effect on what the job allocates; unless the job pads it to one "+
-		"value, see that it uses %s", axis, placeholder)
+// UnusedSize is for a job on which one of two swept axes has no effect. key is the axis as a matrix spells it.
+func UnusedSize(job proto.Workload, axis, key string) warning.Warning {
+	remedy := "see that the agents' command passes {" + key + "} to it"
+	if job.IsFunction() {
+		remedy = "see that it uses run." + key
+	}
+	return newf(warning.UnusedSize, "the %[1]s has no effect on what the job allocates, so a real job may need far "+
+		"more: %[2]s; if it really has only one %[1]s, submit the matrix with only that value of axes.%[3]s, and ask "+
+		"for that %[1]s", axis, remedy, key)
 }
 
-// WithheldVariable is for a variable that the job has asked for, and that its agent has kept to itself.
-func WithheldVariable(v proto.WithheldVariable) warning.Warning {
-	remedy := "set it under axes.env in the matrix, unless it is a secret"
-	if v.Private {
-		remedy = "have the job or a script around it read it from a file on each node, since it seems to be secret " +
-			"or reserved"
+// WithheldVariables is for the variables that a job has asked for, and that its agent has kept to itself. Credentials
+// get only a note.
+func WithheldVariables(job proto.Workload, withheld []proto.WithheldVariable) (warnings warning.List) {
+	const setInMatrix = "set %s under axes.env in the matrix, and ask with the same --env"
+	setElsewhere := "set %s in the agents' command, as in env NAME=VALUE python job.py"
+	if job.IsFunction() {
+		setElsewhere = "have the function set %s in os.environ"
 	}
-	return newf(warning.WithheldVariable, "the job looks up the variable %s, which its agent has but does not pass "+
-		"on, so it was measured without it; if that changes its memory, %s", v.Name, remedy)
+	var settable, reserved []string
+	for _, v := range withheld {
+		switch {
+		case v.Credential:
+			warnings = warnings.With(noteCredential(v.Name))
+		case v.Private:
+			reserved = lists.AddNew(reserved, v.Name)
+		default:
+			settable = lists.AddNew(settable, v.Name)
+		}
+	}
+	return warnings.With(doubtVariables(settable, setInMatrix), doubtVariables(reserved, setElsewhere))
+}
+
+func noteCredential(name string) warning.Warning {
+	return newf(warning.WithheldCredential, "the job looks up the credential %s, which its agent has but does not "+
+		"pass on; if the job needs it, have it read it from a file on each node", name)
+}
+
+// doubtVariables has no message without names. howToSet has a verb for "it" or "them".
+func doubtVariables(names []string, howToSet string) warning.Warning {
+	if len(names) == 0 {
+		return warning.Warning{}
+	}
+	words := struct{ noun, object, verb string }{"variable", "it", "it has"}
+	if len(names) > 1 {
+		words.noun = "variables"
+		words.object = "them"
+		words.verb = "they have"
+	}
+	named := names[:min(len(names), mostVariablesNamed)]
+	return newf(warning.WithheldVariable, "the job looks up the %s %s, which its agent has but does not pass on, so "+
+		"a real job may need more: %s; if %s no effect on memory, submit the matrix with workload.ignore_env: [%s]",
+		words.noun, lists.JoinFirst(names, mostVariablesNamed), fmt.Sprintf(howToSet, words.object), words.verb,
+		strings.Join(named, ", "))
 }
 
 // UntestedAfterCrashes takes the place of Untested if test runs have crashed, since more of them would not help.

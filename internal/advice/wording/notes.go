@@ -49,12 +49,6 @@ func AtMost() warning.Warning {
 		"the search stopped at quota.min or took coarse steps; sweep without them for a lower cap")
 }
 
-// BandsUnknown is for a boundary that a binary search found.
-func BandsUnknown() warning.Warning {
-	return warning.New(warning.BandsUnknown,
-		"only a few caps were tried, so the job may still run out of memory under a larger one")
-}
-
 // OverCard is for a quota that exceeds the card.
 func OverCard(card proto.Bytes) warning.Warning {
 	return newf(warning.OverCard, "this is more than the card has (%s): the run does not fit on it", card)
@@ -89,7 +83,8 @@ func BuiltIn(gpu, driver, torch string) warning.Warning {
 func Restored(hosts []string) warning.Warning {
 	const mostNamed = 3
 	return newf(warning.Restored, "a backup was restored, and nothing has been heard from %s since; a newer driver or "+
-		"firmware there may need more, so start the agents", lists.JoinFirst(hosts, mostNamed))
+		"firmware there may need more: start the agents or, if a host is gone for good, run %s",
+		lists.JoinFirst(hosts, mostNamed), ForgetCommand)
 }
 
 // SeveralVersions is for a job whose hosts differ. whoHasWhich says how.

@@ -69,6 +69,8 @@ func compareCell(r, old *registry.Record, by rules) (verdict, string) {
 		return different, "the old version was changed by its own output"
 	case !hadLeftovers && r.Habits().ChangesNextRun():
 		return different, "it is changed by its own output"
+	case looksUpOtherVariables(r, old, by.reason):
+		return different, "it looks up other variables that its agent does not pass on"
 	case r.Recheck.Limit > 0:
 		return compareWithLimit(r)
 	case old.FilledCard() != nil:
@@ -82,6 +84,20 @@ func compareCell(r, old *registry.Record, by rules) (verdict, string) {
 	}
 	c.knownToVary = c.knownToVary || (old.Prediction != nil && old.Prediction.Varies)
 	return c.decide(), c.describe(r.Cell)
+}
+
+// looksUpOtherVariables reports whether the old results would hide a doubt about a variable, or hand one down to a job
+// that was mended. Equal allocations say nothing here, since both versions have run without the variable.
+func looksUpOtherVariables(r, old *registry.Record, reason registry.SpotCheckReason) bool {
+	if len(old.Runs) == 0 {
+		return false
+	}
+	before := old.Habits().ListWithheldSettings()
+	now := r.Habits().ListWithheldSettings()
+	if reason == registry.SpotCheckForCopy {
+		return !slices.Equal(before, now)
+	}
+	return slices.ContainsFunc(now, func(name string) bool { return !slices.Contains(before, name) })
 }
 
 // compareWithLimit decides a cell that has no earlier recording. Its result stands if it is enough for the new one.

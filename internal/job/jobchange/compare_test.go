@@ -80,3 +80,25 @@ func TestAJobWhoseAllocationsVary(t *testing.T) {
 		t.Errorf("%d of %d harmful edits passed", n, trials)
 	}
 }
+
+func TestAnEditThatLooksUpOtherVariablesIsAChange(t *testing.T) {
+	asking := func(variables ...proto.WithheldVariable) *registry.Record {
+		return &registry.Record{Runs: []registry.Run{{Habits: proto.Habits{Withheld: variables}}}}
+	}
+	dtype := proto.WithheldVariable{Name: "DTYPE"}
+	token := proto.WithheldVariable{Name: "HF_TOKEN", Private: true, Credential: true}
+	for name, c := range map[string]struct {
+		old, now *registry.Record
+		want     bool
+	}{
+		"a new variable":        {asking(), asking(dtype), true},
+		"one fewer":             {asking(dtype), asking(), true},
+		"the same":              {asking(dtype), asking(dtype), false},
+		"a new credential":      {asking(), asking(token), false},
+		"a cell that never ran": {&registry.Record{}, asking(dtype), false},
+	} {
+		if got := looksUpOtherVariables(c.now, c.old, registry.SpotCheckForCopy); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

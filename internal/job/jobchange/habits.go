@@ -16,7 +16,7 @@ func UsableHabits(sent proto.Habits) (usable proto.Habits) {
 	for _, name := range sent.Removed[:min(len(sent.Removed), proto.MaxHabitNames)] {
 		usable.Removed = append(usable.Removed, usableName(name))
 	}
-	for _, variable := range sent.Withheld[:min(len(sent.Withheld), proto.MaxHabitNames)] {
+	for _, variable := range sent.Withheld[:min(len(sent.Withheld), proto.MaxWithheldVariables)] {
 		variable.Name = usableName(variable.Name)
 		usable.Withheld = append(usable.Withheld, variable)
 	}

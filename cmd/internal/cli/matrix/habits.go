@@ -16,10 +16,15 @@ const mostErrorsQuoted = 3
 
 // addHabits adds what a sweep's runs have shown of its job. Its quotas say the same, but cells that failed have none.
 func addHabits(trust *cli.Trust, r proto.Report) {
-	if r.Habits.ChangesNextRun() && len(r.Cells) > 0 {
-		trust.Add(warning.List{wording.ChangedByOutput(r.Cells[0].Workload, r.Habits)}, warning.ChangedByOutput)
+	if len(r.Cells) == 0 {
+		return
 	}
-	trust.Add(lists.Map(r.Habits.Withheld, wording.WithheldVariable))
+	job := r.Cells[0].Workload
+	if r.Habits.ChangesNextRun() {
+		trust.Add(warning.List{wording.ChangedByOutput(job, r.Habits)}, warning.ChangedByOutput)
+	}
+	withheld := wording.WithheldVariables(job, r.Habits.Withheld)
+	trust.Add(withheld, warning.WithheldVariable)
 }
 
 // describeCrashedChecks returns a line for each error that test runs have ended with, and then what to do.

@@ -10,18 +10,20 @@ import (
 func TestTheStatusNamesHabitsOnceWithOrWithoutQuotas(t *testing.T) {
 	habits := proto.Habits{
 		Leftovers: []string{"last.pt"},
-		Withheld:  []proto.WithheldVariable{{Name: "DTYPE"}, {Name: "HUB_TOKEN", Private: true}},
+		Withheld:  []proto.WithheldVariable{{Name: "DTYPE"}, {Name: "HUB_TOKEN", Private: true, Credential: true}},
 	}
 	failed := newSweptFleet()
 	clear(failed.quotas.byCell)
 	answered := newSweptFleet()
 	answered.addDriver("2", [2]proto.Bytes{1, 2},
-		wording.ChangedByOutput(proto.Workload{}, habits), wording.WithheldVariable(habits.Withheld[0]))
+		wording.ChangedByOutput(proto.Workload{}, habits),
+		wording.WithheldVariables(proto.Workload{}, habits.Withheld[:1])[0])
 	for _, f := range []*sweptFleet{failed, answered} {
 		f.report.Habits = habits
 		f.check(t, "Warning: the job is changed", "last.pt", "{scratch}",
-			"DTYPE", "axes.env", "HUB_TOKEN", "from a file")
+			"Warning: the job looks up the variable DTYPE", "axes.env", "workload.ignore_env")
 	}
+	failed.check(t, "Note: the job looks up the credential HUB_TOKEN", "file")
 }
 
 func TestTheStatusQuotesEachErrorOfTheTestRunsOnce(t *testing.T) {
