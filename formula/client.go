@@ -27,10 +27,11 @@ var (
 	ErrNotFound = errors.New("no formula matches")
 	// ErrAmbiguous is returned when formulas of several groups match a query.
 	ErrAmbiguous = errors.New("several groups match")
-	// ErrTooLow is returned for a strict query if the pinned revision is too low, a GPU is not covered, or
-	// every coordinator's answer is old.
+	// ErrTooLow is returned for a strict query if the formula has an unsafe reason: the pinned revision is too low, a
+	// GPU is not covered, or every coordinator's answer is old.
 	ErrTooLow = errors.New("the formula may be too low")
-	// ErrNotForProduction is returned for a query with Production, unless the formula is trusted and measured.
+	// ErrNotForProduction is returned if the formula is not trusted, or has an origin that the query does not take.
+	// The error is then an *UntrustedError.
 	ErrNotForProduction = errors.New("the formula is not safe for production")
 )
 
@@ -53,17 +54,18 @@ type Query struct {
 	ChunkSize int
 	// QuotaKind is that of the sweep; "allocator" if empty.
 	QuotaKind string
-	// Origin or Driver must be set to get formulas from a virtual GPU. A simulated formula comes with a warning,
-	// unless Origin is "simulated".
+	// Origin must be "simulated" or "imported" to get such formulas. A fleet that fleetctl dev has started without a
+	// real GPU gives simulated ones anyway, with a warning; for those from a virtual GPU, set Origin or Driver.
 	Origin string
 	// Revision pins one of the group's revisions, and AsOf the whole fleet at an applied_index. 0 is the newest.
 	Revision int
 	AsOf     uint64
-	// Production makes Fetch fail with ErrNotForProduction, unless every piece of the formula is trusted and was
-	// measured on a real GPU. Set it wherever the formula sizes real jobs.
+	// AllowUntrusted gives the pieces that are not trusted too. They are estimates, and may be too low.
+	AllowUntrusted bool
+	// Production overrides that and Origin. Fetch then fails unless every piece of the formula is trusted, and was
+	// measured on a real GPU.
 	Production bool
-	// Strict is weaker. It makes Fetch fail with ErrTooLow instead of warning of that, and lets a formula pass that is
-	// untested or simulated.
+	// Strict makes Fetch fail with ErrTooLow if the formula has an unsafe reason, even beside AllowUntrusted.
 	Strict bool
 }
 
@@ -83,6 +85,12 @@ func (q Query) encode() string {
 	}
 	if len(q.Env) == 0 {
 		v.Set("env", "none")
+	}
+	if q.AllowUntrusted {
+		v.Set("allow_untrusted", "true")
+	}
+	if q.Production {
+		v.Set("production", "true")
 	}
 	return v.Encode()
 }
@@ -109,6 +117,8 @@ type answer struct {
 	Reasons      []Reason
 	Missing      []struct{ Message string }
 	Ambiguous    map[string]string
+	LeftOut      []leftOutItem `json:"left_out"`
+	Code, Cause  string
 	Message      string
 	TooLow       []TooLow `json:"too_low"`
 	NotCovered   []string `json:"not_covered"`
@@ -148,14 +158,14 @@ func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 	for server := range strings.SplitSeq(c.Servers, ",") {
 		server = strings.TrimRight(strings.TrimSpace(server), "/")
 		var got reply
-		got.answer, got.err = c.get(ctx, server+"/v1/coefficients?"+q.encode())
+		got.answer, got.err = c.ask(ctx, server, q)
 		if got.err == nil {
 			got.formula, got.err = got.pick(q)
 		}
 		if got.err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", server, got.err))
 		}
-		isFinal := got.err == nil || errors.Is(got.err, ErrAmbiguous)
+		isFinal := got.err == nil || errors.Is(got.err, ErrAmbiguous) || errors.Is(got.err, ErrNotForProduction)
 		if isFinal && !got.isOld() {
 			best = &got
 			break
@@ -171,29 +181,41 @@ func (c Client) Fetch(ctx context.Context, q Query) (Formula, error) {
 	case best.err != nil:
 		return Formula{}, best.err
 	}
-	return c.warn(ctx, best.formula, best.answer, q)
+	f := best.formula.withTrust(best.answer)
+	if err := f.check(best.answer, q); err != nil {
+		return Formula{}, err
+	}
+	return c.warn(ctx, f, best.answer, q), nil
 }
 
-// warn adds an answer's notes to its formula, and logs them or fails on them.
-func (c Client) warn(ctx context.Context, f Formula, a answer, q Query) (Formula, error) {
+// ask asks one coordinator.
+func (c Client) ask(ctx context.Context, server string, q Query) (answer, error) {
+	a, err := c.get(ctx, server+"/v1/coefficients?"+q.encode())
+	switch {
+	case a.Cause == "unknown_parameter" && q.AllowUntrusted: // release 0.14.0 sends estimates anyway
+		q.AllowUntrusted = false
+		return c.ask(ctx, server, q)
+	case a.Code == "not_for_production":
+		return a, newUntrustedError(a.Message, a.Reasons, a.TooLow, q)
+	}
+	return a, err
+}
+
+// warn adds an answer's notes to its formula, and logs them.
+func (c Client) warn(ctx context.Context, f Formula, a answer, q Query) Formula {
 	f.Warnings = a.Notes
 	f.AgeSeconds = a.AgeSeconds
-	isStale := func(reason Reason) bool { return reason.Code == "stale" } // the notes then say so already
-	if a.isOld() && !slices.ContainsFunc(a.Reasons, isStale) {
-		f.Warnings = append(f.Warnings, a.describeAge())
+	for _, doubt := range f.listAllDoubts() {
+		isSaid := func(warning string) bool { return strings.Contains(warning, doubt.Message) }
+		isSaidInFull := doubt.Code == "not_covered" && len(a.Notes) > 0 // a piece names its GPUs only in brief
+		if !slices.ContainsFunc(f.Warnings, isSaid) && !isSaidInFull {
+			f.Warnings = append(f.Warnings, doubt.Message)
+		}
 	}
 	f.NotCovered = a.NotCovered
 	f.NotCoveredGPUs = a.NotCoveredGPUs
 	if i := slices.IndexFunc(a.TooLow, func(low TooLow) bool { return slices.ContainsFunc(f.Pieces, low.isAbout) }); i >= 0 {
 		f.TooLow = &a.TooLow[i]
-	}
-	f = f.withTrust(a)
-	mayBeTooLow := f.TooLow != nil || len(f.NotCovered) > 0 || a.isOld()
-	if q.Strict && mayBeTooLow {
-		return Formula{}, fmt.Errorf("%w: %s", ErrTooLow, strings.Join(f.Warnings, "; "))
-	}
-	if objections := f.listObjections(a); q.Production && len(objections) > 0 {
-		return Formula{}, fmt.Errorf("%w: %s", ErrNotForProduction, strings.Join(objections, "; "))
 	}
 	if f.Origin == simulated && q.Origin != simulated {
 		f.Warnings = append(f.Warnings, "this formula is simulated, and not for production: "+
@@ -202,7 +224,7 @@ func (c Client) warn(ctx context.Context, f Formula, a answer, q Query) (Formula
 	for _, note := range f.Warnings {
 		cmp.Or(c.Log, slog.Default()).WarnContext(ctx, "memory formula", "note", note)
 	}
-	return f, nil
+	return f
 }
 
 func (low TooLow) isAbout(p Piece) bool { return slices.Contains(p.Notes, low.Message) }
@@ -297,15 +319,10 @@ func describeDifferences(a, b Formula) string {
 	return fmt.Sprintf("(%s) and (%s)", strings.Join(first, ", "), strings.Join(second, ", "))
 }
 
-// listCandidates leaves out the items that the query is not meant for. Under Production, simulated and imported ones
-// count only if there are no others, so that the refusal can name their origin.
+// listCandidates leaves out the items from a virtual GPU, unless the query is meant for them.
 func (a answer) listCandidates(q Query) []item {
 	isUnwanted := func(i item) bool {
 		return q.Origin == "" && q.Driver == "" && strings.HasSuffix(i.Group.Driver, "virtual")
-	}
-	if q.Production {
-		hasMeasured := slices.ContainsFunc(a.Coefficients, func(i item) bool { return i.Origin == measured })
-		isUnwanted = func(i item) bool { return hasMeasured && i.Origin != measured }
 	}
 	return slices.DeleteFunc(slices.Clone(a.Coefficients), isUnwanted)
 }

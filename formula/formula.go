@@ -84,11 +84,14 @@ type Formula struct {
 	Origin   string `json:"origin"`
 	Target   string `json:"target"`
 	Revision int    `json:"revision"`
-	// Trusted says whether every piece is, and Reasons has those of all pieces. A peak is never trusted.
+	// Trusted says whether every piece is, and Reasons has those of all pieces. A peak is never trusted, and nor is an
+	// estimate that was asked for.
 	Trusted bool     `json:"trusted"`
 	Reasons []Reason `json:"reasons,omitempty"`
 	// Pieces have domains that do not overlap.
 	Pieces []Piece `json:"pieces"`
+	// LeftOut names the pieces that it lacks, because they are not trusted.
+	LeftOut []LeftOut `json:"left_out,omitempty"`
 	// Fit says where the memory goes. It is nil for a sweep of one size, and from fleets of release 0.10.0 or earlier.
 	Fit *Fit `json:"fit,omitempty"`
 	// Split is the same as a single sum. It is nil if that misses a size by more than 2 %, or if the sizes cannot tell
@@ -144,7 +147,8 @@ func (c Checked) hasPassed() bool {
 	return c.Verdict == "passed"
 }
 
-// Bytes evaluates the formula, rounded up. It fails with ErrOutsideDomain, and never extrapolates.
+// Bytes evaluates the formula, rounded up. It fails with ErrNotForProduction where a piece was left out, and with
+// ErrOutsideDomain at other sizes that it lacks. It never extrapolates.
 func (f Formula) Bytes(seqLen, batch int) (int64, error) {
 	var covered []string
 	for _, p := range f.Pieces {
@@ -152,6 +156,11 @@ func (f Formula) Bytes(seqLen, batch int) (int64, error) {
 			return sumTerms(p.Terms, float64(seqLen), float64(batch)), nil
 		}
 		covered = append(covered, p.Domain.describe())
+	}
+	for _, p := range f.LeftOut {
+		if p.Domain.contains(seqLen, batch) {
+			return 0, &UntrustedError{Message: describeDoubts(p.Reasons), Reasons: p.Reasons}
+		}
 	}
 	return 0, fmt.Errorf("length %d at batch %d is %w (%s); sweep that size, or ask /v1/quota",
 		seqLen, batch, ErrOutsideDomain, strings.Join(covered, ", "))

@@ -1,14 +1,16 @@
 package formula
 
 import (
-	"cmp"
+	"reflect"
 	"slices"
+	"strings"
 )
 
 // The origins that a client treats in their own way.
 const (
 	measured  = "measured"
 	simulated = "simulated"
+	imported  = "imported"
 )
 
 // Reason is one thing to know about a formula before relying on it.
@@ -26,35 +28,70 @@ func (f Formula) IsTrustedAt(seqLen, batch int) bool {
 	return slices.ContainsFunc(f.Pieces, func(p Piece) bool { return p.Trusted && p.Domain.contains(seqLen, batch) })
 }
 
-// listObjections says why a formula is not safe for production. It is empty if the formula is.
-func (f Formula) listObjections(a answer) (objections []string) {
-	if f.Origin != measured {
-		objections = append(objections, "it is "+f.Origin+", so sweep the job on a real GPU")
-	}
-	for _, reason := range f.Reasons {
-		if reason.Level != "note" && !slices.Contains(objections, reason.Message) {
-			objections = append(objections, reason.Message)
-		}
-	}
-	if len(objections) == 0 && a.isOld() {
-		return []string{a.describeAge()}
-	}
-	if len(objections) == 0 && !f.Trusted {
-		return []string{"only the targets reserve and cap have a safety margin"}
-	}
-	return objections
+// LeftOut is a piece that a formula lacks, because it is not trusted.
+type LeftOut struct {
+	Domain  Domain   `json:"domain"`
+	Reasons []Reason `json:"reasons"`
 }
 
-// withTrust sets Trusted and Reasons, in the formula and in its pieces.
-func (f Formula) withTrust(a answer) Formula {
-	f.Trusted = true
-	f.Reasons = nil
-	for i := range f.Pieces {
-		p := &f.Pieces[i]
-		if a.Reasons == nil {
-			p.Reasons = f.readOlderFields(*p, a)
-			p.Trusted = len(p.Reasons) == 0
+// leftOutItem is a LeftOut in a list of several groups.
+type leftOutItem struct {
+	LeftOut
+	Group  Group
+	Origin string
+}
+
+// UntrustedError says why a formula was refused. It is ErrNotForProduction, ErrTooLow or both.
+type UntrustedError struct {
+	Message string
+	Reasons []Reason
+	// TooLow is set if the formula was pinned, and has the revision to switch to.
+	TooLow *TooLow
+
+	// isTooLow says that a strict query has met an unsafe reason, and isAllowed that nothing else speaks against it.
+	isTooLow, isAllowed bool
+}
+
+func newUntrustedError(message string, reasons []Reason, low []TooLow, q Query) *UntrustedError {
+	err := &UntrustedError{Message: message, Reasons: reasons}
+	err.isTooLow = q.Strict && slices.ContainsFunc(reasons, Reason.isUnsafe)
+	if len(low) > 0 {
+		err.TooLow = &low[0]
+	}
+	return err
+}
+
+func (e *UntrustedError) Error() string { return e.Message }
+
+// Is is for errors.Is.
+func (e *UntrustedError) Is(target error) bool {
+	return (target == ErrNotForProduction && !e.isAllowed) || (target == ErrTooLow && e.isTooLow)
+}
+
+func (r Reason) isUnsafe() bool { return r.Level == "unsafe" }
+
+func (r Reason) isNote() bool { return r.Level == "note" }
+
+func joinMessages(reasons []Reason) string {
+	var messages []string
+	for _, reason := range reasons {
+		if !slices.Contains(messages, reason.Message) {
+			messages = append(messages, reason.Message)
 		}
+	}
+	return strings.Join(messages, "; ")
+}
+
+func describeDoubts(doubts []Reason) string {
+	return "the formula is not trusted: " + joinMessages(doubts) +
+		"; to take the estimate anyway, set Query.AllowUntrusted (allow_untrusted)"
+}
+
+// withTrust sets Trusted, Reasons and LeftOut from an answer and the formula's own pieces.
+func (f Formula) withTrust(a answer) Formula {
+	f.Trusted = !a.isOld()
+	f.Reasons = nil
+	for _, p := range f.Pieces {
 		f.Trusted = f.Trusted && p.Trusted
 		for _, reason := range p.Reasons {
 			if !slices.Contains(f.Reasons, reason) {
@@ -62,23 +99,58 @@ func (f Formula) withTrust(a answer) Formula {
 			}
 		}
 	}
+	isStale := func(reason Reason) bool { return reason.Code == "stale" }
+	if a.isOld() && !slices.ContainsFunc(f.Reasons, isStale) {
+		f.Reasons = append(f.Reasons, Reason{"stale", "unsafe", a.describeAge()})
+	}
+	for _, other := range a.LeftOut {
+		if other.Origin == f.Origin && reflect.DeepEqual(other.Group, f.Group) {
+			f.LeftOut = append(f.LeftOut, other.LeftOut)
+		}
+	}
 	return f
 }
 
-// readOlderFields returns the reasons of a piece from a coordinator of release 0.10.0 or earlier.
-func (f Formula) readOlderFields(p Piece, a answer) (reasons []Reason) {
-	for _, message := range f.NotCovered {
-		reasons = append(reasons, Reason{"not_covered", "unsafe", message})
+// listDoubts returns the reasons for which the formula's pieces are not trusted. A peak is only a record, and has none.
+func (f Formula) listDoubts() []Reason {
+	doubts := slices.DeleteFunc(slices.Clone(f.Reasons), Reason.isNote)
+	if len(doubts) == 0 && !f.Trusted && f.isLimit() {
+		return []Reason{{"untested", "unchecked", "no run has tested it: sweep the job"}}
 	}
-	if f.TooLow != nil {
-		reasons = append(reasons, Reason{"too_low", "unsafe", f.TooLow.Message})
+	return doubts
+}
+
+// listAllDoubts adds those of the pieces that were left out.
+func (f Formula) listAllDoubts() []Reason {
+	doubts := f.listDoubts()
+	for _, piece := range f.LeftOut {
+		doubts = append(doubts, piece.Reasons...)
 	}
-	if a.isOld() {
-		reasons = append(reasons, Reason{"stale", "unsafe", a.describeAge()})
+	return doubts
+}
+
+func (f Formula) isLimit() bool { return f.Target == Cap || f.Target == Reserve }
+
+// check returns an error unless a query takes the formula. Coordinators apply the same rule, but one of release 0.14.0
+// sends what is not trusted without being asked.
+func (f Formula) check(a answer, q Query) error {
+	isLifted := func(doubt Reason) bool {
+		isOfImport := q.Origin == imported && doubt.Code == "untested"
+		return !f.isLimit() || (!q.Production && (q.AllowUntrusted || isOfImport))
 	}
-	if !p.Checked.hasPassed() {
-		code := cmp.Or(p.Checked.Verdict, "untested")
-		reasons = append(reasons, Reason{code, "unchecked", "check runs have not confirmed this formula"})
+	if doubts := slices.DeleteFunc(f.listDoubts(), isLifted); len(doubts) > 0 {
+		return newUntrustedError(describeDoubts(doubts), doubts, a.TooLow, q)
 	}
-	return reasons
+	if q.Production && (f.Origin != measured || !f.isLimit()) {
+		const why = "only a cap or reserve that was measured on a real GPU is"
+		return &UntrustedError{Message: ErrNotForProduction.Error() + ": " + why}
+	}
+	isSafe := func(reason Reason) bool { return !reason.isUnsafe() }
+	unsafe := slices.DeleteFunc(slices.Concat(a.Reasons, f.listAllDoubts()), isSafe)
+	if q.Strict && len(unsafe) > 0 {
+		err := newUntrustedError(ErrTooLow.Error()+": "+joinMessages(unsafe), unsafe, a.TooLow, q)
+		err.isAllowed = true
+		return err
+	}
+	return nil
 }

@@ -233,7 +233,7 @@ func TestEveryRouteWithAQuotaOrAFormulaIsInTheTable(t *testing.T) {
 
 func TestProductionNeverUsesTheBuiltInData(t *testing.T) {
 	t.Setenv("OOMFLEET_SERVER", "")
-	if (&cli.App{Production: true}).UsesBuiltIn(t.Context()) {
+	if (&cli.App{Production: true}).HasNoFleet(t.Context()) {
 		t.Error("the built-in data answers for a fleet on this machine that is down")
 	}
 	t.Setenv("OOMFLEET_SERVER", "none")

@@ -47,14 +47,14 @@ func (alone) Submit(context.Context, coordinator.SubmitRequest) (coordinator.Sub
 
 func (alone) Cancel(context.Context, proto.MatrixID) (int, error) { return 0, errors.New("not here") }
 
-// serveWorld is the API over what a small simulated fleet would know, at the
+// serveWorld is the API over what a small fleet of fleetctl dev would know, at the
 // address that commands take from the environment.
 func serveWorld(t *testing.T, folder string) *quotatest.World {
 	t.Helper()
 	w := quotatest.New(t, folder)
 	w.SettlePredicted()
 	node := alone{w}
-	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node})
+	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node, AllowSimulated: true})
 	return w
 }
 

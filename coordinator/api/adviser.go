@@ -10,7 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
-	"github.com/oomfleet/oomfleet/internal/advice/production"
+	"github.com/oomfleet/oomfleet/internal/advice/trust"
 	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -123,7 +123,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 }
 
 // questionRoute returns the handler of a route that parses its parameters and asks one question.
-func questionRoute[In quotaQuery, Question any, Out production.Document](
+func questionRoute[In quotaQuery, Question any, Out trust.Document](
 	d *adviser, parse func(In) (Question, error), ask func(quota.Adviser, Question, In) (Out, error),
 ) func(context.Context, In) (*body[Out], error) {
 	return func(ctx context.Context, in In) (*body[Out], error) {
@@ -132,10 +132,8 @@ func questionRoute[In quotaQuery, Question any, Out production.Document](
 			return nil, err
 		}
 		out, err := answered(ctx, d, func(a quota.Adviser) (Out, error) {
-			if in.isForProduction() {
-				return passQuotas(ask(a, q, in))
-			}
-			return ask(a, q, in)
+			document, err := ask(a, q, in)
+			return passQuotas(policyOf(ctx), document, err)
 		})
 		if err != nil {
 			d.reportMetrics.countUnanswered(in, err)

@@ -22,6 +22,8 @@ type CoefficientList struct {
 	// Trusted and Reasons sum up those of the caps and reserves. A list without any is not trusted.
 	Trusted bool           `json:"trusted" doc:"whether a job can rely on every piece; if not, reasons says why"`
 	Reasons []proto.Reason `json:"reasons"`
+	// LeftOut names the pieces that match, but are not trusted.
+	LeftOut []LeftOut `json:"left_out,omitempty"`
 	// Missing lists the groups that lack a formula, and says why an answer is empty.
 	Missing    []proto.MissingFormula `json:"missing,omitempty"`
 	TooLow     []TooLow               `json:"too_low,omitempty" doc:"the pinned caps and reserves that are lower than a size is known to need"`

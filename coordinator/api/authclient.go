@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/security/certs"
@@ -55,7 +56,7 @@ func (c *Client) With(a Access) (*Client, error) {
 	}
 	// A token is for the coordinators that were named, so no redirect is followed.
 	client := &http.Client{Transport: transport, CheckRedirect: noRedirect}
-	return &Client{bases: c.bases, http: client, token: token, production: c.production}, nil
+	return &Client{bases: c.bases, http: client, token: token, options: slices.Clone(c.options)}, nil
 }
 
 // noRedirect makes a redirect an answer like any other.

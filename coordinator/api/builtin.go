@@ -12,9 +12,15 @@ import (
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// BuiltInClient returns a client that answers from the built-in data. All callers in a process share
-// one, so that no replay is computed twice.
-func BuiltInClient() (*Client, error) { return builtInClient() }
+// BuiltInClient returns a client that answers from the built-in data. All of them in a process share
+// one handler, so that no replay is computed twice.
+func BuiltInClient() (*Client, error) {
+	shared, err := builtInClient()
+	if err != nil {
+		return nil, err
+	}
+	return &Client{bases: shared.bases, token: shared.token, http: shared.http}, nil
+}
 
 var builtInClient = sync.OnceValues(func() (*Client, error) {
 	view, err := builtin.Open()

@@ -36,7 +36,8 @@ type Client struct {
 	// silentSince says, by place in bases, when a coordinator last kept the search for a fresh answer waiting.
 	silentSince sync.Map
 	warn        func(string) // may be nil
-	production  bool
+	// options are the parameters that it sets to true in each question for an amount.
+	options []string
 }
 
 // NewClient returns a client for base URLs like "http://127.0.0.1:7400",
@@ -90,11 +91,6 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 // use it alone knows. It fails with CodeNoLeader where none leads a majority.
 func (c *Client) LeaderStatus(ctx context.Context) (Status, error) {
 	return ask[Status](ctx, c, http.MethodGet, "/v1/status?consistent=true&hashes=false", nil)
-}
-
-// Coefficients reads coefficients; see CoefficientQuery for the filters.
-func (c *Client) Coefficients(ctx context.Context, filter url.Values) (CoefficientList, error) {
-	return c.askForFormulas(ctx, filter)
 }
 
 // CoefficientHistory reads coefficients by revision; see historyQuery.

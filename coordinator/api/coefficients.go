@@ -72,9 +72,9 @@ func (q FormulaQuery) parse() (formulalookup.Request, error) {
 
 type coefficientsRequest struct {
 	FormulaQuery
+	TrustQuery
 	Revision    int    `query:"revision" minimum:"0" doc:"this revision of each group instead of the newest"`
 	AsOf        uint64 `query:"as_of" doc:"the formulas as they were at this applied_index"`
-	Production  bool   `query:"production"`
 	IfNoneMatch string `header:"If-None-Match" doc:"the ETag of an earlier answer; the status is 304 if nothing has changed"`
 }
 
@@ -127,31 +127,29 @@ func (d *adviser) registerCoefficients(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "coefficients", Method: http.MethodGet, Path: "/v1/coefficients",
 		Summary: "List the formulas for the cap, the reserve and the peaks",
 		Description: "A parameter that is left out matches everything, so this list mixes settings and targets, " +
-			"and is empty if nothing matches. To size a job, use /v1/formula.",
+			"and is empty if nothing matches. It leaves out the caps and reserves that are not trusted, and names " +
+			"them in left_out. To size a job, use /v1/formula.",
 		Responses: unchangedResponse()}, d.listCoefficients)
 	d.registerOneFormula(h)
 }
 
 func (d *adviser) listCoefficients(ctx context.Context, q *coefficientsRequest) (*coefficientsResponse, error) {
-	collect := d.collectFormulas
-	if q.Production {
-		collect = d.collectForProduction
-	}
-	found, err := collect(ctx, q)
+	found, err := d.collectForPolicy(ctx, q)
 	if err != nil {
 		return nil, err
 	}
 	list := found.asList()
 	list.Ambiguous = found.Ambiguous()
-	return q.respond(list)
+	return q.respond(ctx, list, found.IsForOneJob())
 }
 
-// respond judges a list before it compares tags, so that no status 304 confirms what is not safe for production.
-func (q *coefficientsRequest) respond(list CoefficientList) (*coefficientsResponse, error) {
-	if q.Production {
-		if err := checkFormulas(list); err != nil {
-			return nil, err
-		}
+// respond judges a list before it compares tags, so that no status 304 confirms what is no longer trusted.
+func (q *coefficientsRequest) respond(
+	ctx context.Context, list CoefficientList, isForOneJob bool,
+) (*coefficientsResponse, error) {
+	list, err := passFormulas(policyOf(ctx), list, isForOneJob)
+	if err != nil {
+		return nil, err
 	}
 	return withETag(list, q.IfNoneMatch)
 }
@@ -163,6 +161,7 @@ func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, 
 	tagged := CoefficientList{
 		Coefficients:   slices.Clone(list.Coefficients),
 		Reasons:        listCodes(list.Reasons),
+		LeftOut:        slices.Clone(list.LeftOut),
 		Missing:        list.Missing,
 		Ambiguous:      list.Ambiguous,
 		NotCovered:     list.NotCovered,
@@ -171,6 +170,9 @@ func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, 
 	for i, c := range tagged.Coefficients {
 		tagged.Coefficients[i].Notes = nil
 		tagged.Coefficients[i].Reasons = listCodes(c.Reasons)
+	}
+	for i, piece := range tagged.LeftOut {
+		tagged.LeftOut[i].Reasons = listCodes(piece.Reasons)
 	}
 	sum := sha256.New()
 	if err := json.NewEncoder(sum).Encode(tagged); err != nil {

@@ -49,7 +49,11 @@ type Problem struct {
 	Message string          `json:"message"`
 	Details matrix.Problems `json:"details,omitempty"`
 	// Cause is set for a few errors. The client fills it in for coordinators before 0.12.0.
-	Cause  proto.ProblemCause `json:"cause,omitempty" doc:"Tells apart some errors that share a code."`
+	Cause proto.ProblemCause `json:"cause,omitempty" doc:"Tells apart some errors that share a code."`
+	// Reasons and TooLow are those of an answer that was refused as not trusted.
+	Reasons []proto.Reason `json:"reasons,omitempty"`
+	TooLow  []TooLow       `json:"too_low,omitempty"`
+
 	status int
 	// stamp says how fresh the registry was from which a client got this.
 	stamp answer.Stamp

@@ -189,7 +189,8 @@ func (c *cluster) serve(id string, wrap func(http.Handler) http.Handler) *httpte
 	if err != nil {
 		c.Fatal(err)
 	}
-	handler, err := api.New(api.Deps{ID: id, Version: "v1", Sweeps: service, Registry: node, Traces: c.traces, Agents: c.queue, Imports: service, Watch: c.watch,
+	handler, err := api.New(api.Deps{AllowSimulated: true,
+		ID: id, Version: "v1", Sweeps: service, Registry: node, Traces: c.traces, Agents: c.queue, Imports: service, Watch: c.watch,
 		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "oomfleet_up 1\n") })})
 	if err != nil {
 		c.Fatal(err)

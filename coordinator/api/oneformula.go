@@ -32,8 +32,8 @@ type oneFormulaRequest struct {
 	Target      string `query:"target" enum:"allocated,reserved,process,cap,reserve" default:"reserve"`
 	Revision    int    `query:"revision" minimum:"0"`
 	AsOf        uint64 `query:"as_of"`
-	Production  bool   `query:"production"`
 	IfNoneMatch string `header:"If-None-Match"`
+	TrustQuery
 }
 
 // Resolve implements huma.Resolver.
@@ -47,7 +47,8 @@ const formulaDescription = "Use this route to size jobs. It takes a job's parame
 	"not_covered, unknown_driver or outside_domain if none does.\n\n" +
 	"The items of coefficients are the pieces of that one formula. Take the piece whose domain holds the job's " +
 	"length and batch size; with seq_len, there is only that one. Add up each term's value times its variable, and " +
-	"round up to get bytes. For real jobs, add production=true."
+	"round up to get bytes. Pieces that are not trusted are left out, and the request fails with the code " +
+	"not_for_production if none is left."
 
 func (d *adviser) registerOneFormula(h huma.API) {
 	huma.Register(h, huma.Operation{
@@ -66,7 +67,6 @@ func (q *oneFormulaRequest) asList(book revision.Book) *coefficientsRequest {
 		CUDA: q.CUDA, Torch: q.Torch, Env: q.Env, Param: q.Params, ChunkSize: q.ChunkSize,
 		Target: []string{q.Target}, SeqLen: q.SeqLen, Batch: q.Batch, Compact: true,
 	}}
-	list.Production = q.Production
 	list.IfNoneMatch = q.IfNoneMatch
 	if isPlainEnv(q.Env) {
 		list.Env = []string{noEnv}
@@ -92,21 +92,14 @@ func bestOrigin(book revision.Book, workload string) proto.Origin {
 
 func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*coefficientsResponse, error) {
 	asked := q.asList(revision.Open(d.Registry.View(), &d.subjects))
-	collect := d.collectFormulas
-	if q.Production {
-		collect = d.collectForProduction
-	}
-	found, err := collect(ctx, asked)
+	found, err := d.collectForPolicy(ctx, asked)
 	if err != nil {
 		return nil, err
 	}
 	if refusal := found.RequireOne(q.Target); refusal != nil {
-		if q.Production {
-			return nil, passRefusal(refusal)
-		}
-		return nil, problem(statusOf(refusal.Code), string(refusal.Code), refusal.Why)
+		return nil, passError(policyOf(ctx), refusal)
 	}
 	list := found.asList()
 	list.Fit = list.Coefficients[0].Fit
-	return asked.respond(list)
+	return asked.respond(ctx, list, found.IsForOneJob())
 }

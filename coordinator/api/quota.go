@@ -29,7 +29,7 @@ type SubjectQuery struct {
 	Risk       float64  `query:"risk" minimum:"0.0001" maximum:"0.5" default:"0.01" doc:"how probable an out-of-memory may be where the answer is a fit's bound"`
 	Margin     int64    `query:"margin_bytes" minimum:"-1" default:"-1" doc:"what to ask for above the boundary; -1 is 1 % and what the evidence leaves open, 0 the bare boundary"`
 	CardMemory string   `query:"card_memory" doc:"the job's card, where gpu does not name it: a name, or 32GB for a card sold as 32 GB; GiB, MiB and bytes are exact"`
-	Production bool     `query:"production"`
+	TrustQuery
 	AdviceQuery
 }
 
@@ -44,7 +44,7 @@ type PointQuery struct {
 	SubjectQuery
 	SeqLen      int  `query:"seq_len" required:"true" minimum:"1"`
 	Batch       int  `query:"batch" minimum:"1" default:"1"`
-	Extrapolate bool `query:"extrapolate" doc:"answer outside the fitted domain too, marked"`
+	Extrapolate bool `query:"extrapolate" doc:"answer outside the swept sizes too, with an estimate that is not trusted"`
 }
 
 // question reads the parameters; what is wrong with them is a *Problem.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/production"
+	"github.com/oomfleet/oomfleet/internal/advice/trust"
 )
 
 // Quota asks for a quota; see PointQuery for the parameters.
@@ -28,7 +28,7 @@ func (c *Client) StreamReplicas(ctx context.Context, lengths string, question ur
 
 // quotaDocument is an answer with a quota in it.
 type quotaDocument[T any] interface {
-	production.Document
+	trust.Document
 	answer.Document[T]
 }
 

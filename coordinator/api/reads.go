@@ -162,7 +162,7 @@ func (s *server) check(mux *http.ServeMux, known queries) http.Handler {
 			p = unknown(w, r, none)
 		}
 		if p == nil {
-			p = refuseEmptyProduction(given)
+			r, p = s.withPolicy(r, given)
 		}
 		if p == nil {
 			r, p = inBytes(r, given)

@@ -77,8 +77,8 @@ func listRepeatingFields() map[string]string {
 
 // listMainFields names the six fields of an answer that a tool needs.
 func listMainFields() map[string]string {
-	const rest = " With production=true, you get only answers where trusted is true and origin is measured. " +
-		"Without it, check both; reasons says what is wrong. The other fields are details."
+	const rest = " Unless you ask for an estimate or another origin, trusted is true and origin is measured. " +
+		"The other fields are details."
 	return map[string]string{
 		"Recommendation": "A quota. A tool needs six fields: reserve_bytes, allocator_cap_bytes, advice, trusted, " +
 			"origin and reasons. Set aside the reserve, limit PyTorch to the cap, and load the model as " +
@@ -165,7 +165,7 @@ func describeWatch(h huma.API) {
 // describeDocument says what holds for the whole API.
 func describeDocument(config *huma.Config) {
 	config.Info.Description = "How much GPU memory a PyTorch job needs. Ask /v1/quota for one size, and /v1/formula " +
-		"for a formula to evaluate yourself. For real jobs, add production=true. Amounts are bytes, and lists have " +
+		"for a formula to evaluate yourself. Both refuse what is not trusted. Amounts are bytes, and lists have " +
 		"no paging. Later releases may add fields, and values to enumerations. On status 503, ask another coordinator."
 	config.Info.License = &huma.License{Name: "Apache-2.0", Identifier: "Apache-2.0"}
 	config.Servers = []*huma.Server{{URL: "/", Description: "The coordinator that serves this document"}}

@@ -82,6 +82,9 @@ type Deps struct {
 	Agents   Agents
 	// Imports takes coefficients of other origins; nil refuses them.
 	Imports Imports
+	// AllowSimulated gives simulated amounts to those who do not ask for them too. It is for a fleet that is only there
+	// to be tried out.
+	AllowSimulated bool
 	// Watch bounds those who watch; the zero value is the default.
 	Watch WatchLimits
 	// Metrics is served at /metrics.

@@ -18,6 +18,9 @@ func reasonsForNoAnswer() []string {
 	}
 }
 
+// quotaQuery is the parameters of a question for a quota.
+type quotaQuery interface{ askedWorkload() string }
+
 func (q *SubjectQuery) askedWorkload() string { return q.Workload }
 
 // countUnanswered counts a question for a quota that ended in an error. query holds its parameters.

@@ -59,12 +59,11 @@ func (f fitted) IsTrusted() bool {
 }
 
 func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
-	list, err := client.Coefficients(r.Context(), nil)
+	all, missing, err := client.AllCoefficients(r.Context(), nil)
 	if err != nil {
 		return nil, err
 	}
-	d := coefficientsData{Groups: withAllDrivers(fittedOf(list.Coefficients))}
-	d.Missing = slices.DeleteFunc(list.Missing, func(m proto.MissingFormula) bool { return m.Group.Workload.Name == "" })
+	d := coefficientsData{Groups: withAllDrivers(fittedOf(all)), Missing: missing}
 	if len(d.Groups) == 0 {
 		return d, nil
 	}
@@ -85,7 +84,9 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	if d.Chosen.about.isForAllDrivers() {
 		pinned.Group = anyStack(pinned.Group)
 	}
-	d.Curl = formatCurl(r, pinned)
+	if !pinned.IsLimit() || slices.ContainsFunc(drawn, formulaset.IsTrusted) {
+		d.Curl = formatCurl(r, pinned)
+	}
 	d.Batches = drawn[0].Domain.Batch
 	for _, c := range drawn {
 		d.Batches = proto.Range{min(d.Batches[0], c.Domain.Batch[0]), max(d.Batches[1], c.Domain.Batch[1])}
@@ -199,6 +200,9 @@ func (d coefficientsData) table() [][]string {
 	all := d.Chosen.all.WithTermsOfFit()
 	trusted := all.ListTrusted(nil)
 	for i, c := range all {
+		if c.IsLimit() && !trusted[i] { // a program may read this
+			continue
+		}
 		lengths, batches, checked := c.Domain.SeqLen, c.Domain.Batch, cmp.Or(c.Checked, &proto.Checked{})
 		for _, t := range c.Terms {
 			out = append(out, []string{d.Chosen.Name, t.Name, fmt.Sprint(t.Value), t.Unit, fmt.Sprint(t.Lo), fmt.Sprint(t.Hi), c.Target,

@@ -98,7 +98,7 @@ func (p *planPage) uploadFASTA(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), planWithin)
 	defer cancel()
 	client, view := p.client(r), newPlanView()
-	swept, err := client.Coefficients(ctx, url.Values{"workload": {"esmfold"}})
+	swept, _, err := client.AllCoefficients(ctx, url.Values{"workload": {"esmfold"}})
 	if err != nil {
 		p.refuse(w, r, err)
 		return
@@ -108,8 +108,9 @@ func (p *planPage) uploadFASTA(w http.ResponseWriter, r *http.Request) {
 		defer func() { <-p.slots }()
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(planWithin)) // a recorder has none
 		r.Body = http.MaxBytesReader(w, r.Body, maxFASTA)
+		askQuota := func(q url.Values) (quota.Recommendation, error) { return client.Quota(ctx, q) }
 		err = p.makePlan(r, view, foldplan.Options{Stop: func() bool { return ctx.Err() != nil },
-			Fleet: foldplan.Fleet{Swept: swept.Coefficients, Quota: func(q url.Values) (quota.Recommendation, error) { return client.Quota(ctx, q) }}})
+			Fleet: foldplan.Fleet{Swept: swept, Quota: askQuota}})
 	case <-ctx.Done():
 		err = ctx.Err()
 	}

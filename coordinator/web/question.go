@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -146,7 +147,7 @@ func (s *site) fits(r *http.Request, client *api.Client, a asked) (answered, err
 		func() (api.Largest, error) { return ask(client, carryingOver(q)) },
 		func() (api.Largest, error) {
 			builtIn, err := askBuiltIn(s, q, ask)
-			return answer.InPlaceOfFleet(builtIn, "no sweep has lengths that fill this card"), err
+			return answer.InPlaceOfFleet(builtIn, wording.StandInBuiltIn("no sweep has lengths that fill this card")), err
 		},
 	}
 	if a.Subject.isForAllDrivers() { // that question has carried over already
@@ -191,7 +192,7 @@ func askWithFallback[T any](s *site, client *api.Client, q url.Values, ask func(
 			return estimate, nil
 		}
 		if builtIn, err := askBuiltIn(s, q, ask); err == nil {
-			return answer.InPlaceOfFleet(builtIn, p.Message), nil
+			return answer.InPlaceOfFleet(builtIn, wording.StandInBuiltIn(p.Message)), nil
 		}
 	}
 	return found, err
@@ -206,6 +207,7 @@ func askBuiltIn[T any](s *site, q url.Values, ask func(*api.Client, url.Values) 
 		s.log.Error("the built-in measurements cannot be read", "error", err)
 		return none, err
 	}
+	client.AllowUntrusted()
 	q = maps.Clone(q)
 	q.Del("origin")
 	if q.Has("card_memory") {

@@ -29,9 +29,11 @@ func tokenOf(r *http.Request) secret.Text {
 	return secret.Text{}
 }
 
-// client asks the API as the caller.
+// client asks the API as the caller. The pages are for people, so they show estimates too, under their warnings.
 func (s *site) client(r *http.Request) *api.Client {
-	return api.InProcess(s.api, tokenOf(r), r.RemoteAddr)
+	client := api.InProcess(s.api, tokenOf(r), r.RemoteAddr)
+	client.AllowUntrusted()
+	return client
 }
 
 // signInPath is the form that leads back to where the caller wanted to go.

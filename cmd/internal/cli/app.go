@@ -18,9 +18,10 @@ type App struct {
 	Version string
 	JSON    bool
 	Server  string
-	// Production is set by ProductionFlag.
-	Production bool
-	verbose    bool
+	// AllowUntrusted and Production are set by TrustFlags.
+	AllowUntrusted, Production bool
+
+	verbose bool
 	// ca, tokenFile and insecure are a client's; see access.
 	ca, tokenFile string
 	insecure      bool

@@ -18,14 +18,22 @@ const noServer = "none"
 // Home is where a fleet of this machine answers; see client.
 const Home = "127.0.0.1:7400"
 
-// QuotaClient asks the fleet that is named, or that of this machine. Where none is
-// named and none runs here, what the program carries answers. A fleet that is named
-// and cannot be reached stays an error, and so does any fleet under --production.
-func (a *App) QuotaClient(ctx context.Context) (*api.Client, error) {
-	if !a.UsesBuiltIn(ctx) {
+// QuotaClient is Client, or with --server none a client of the built-in measurements. A fleet that cannot be reached
+// stays an error.
+func (a *App) QuotaClient() (*api.Client, error) {
+	if !a.ChoosesBuiltIn() {
 		return a.Client()
 	}
-	return api.BuiltInClient()
+	return a.BuiltInClient()
+}
+
+// BuiltInClient returns a client of the built-in measurements.
+func (a *App) BuiltInClient() (*api.Client, error) {
+	client, err := api.BuiltInClient()
+	if err != nil {
+		return nil, err
+	}
+	return a.withTrustFlags(client), nil
 }
 
 // NamesServer reports whether a flag or the environment says whom to ask.
@@ -33,12 +41,16 @@ func (a *App) NamesServer() bool { return a.namedServer() != "" }
 
 func (a *App) namedServer() string { return cmp.Or(a.Server, os.Getenv("OOMFLEET_SERVER")) }
 
-// UsesBuiltIn reports whether QuotaClient asks the built-in measurements.
-func (a *App) UsesBuiltIn(ctx context.Context) bool {
-	if a.Production {
-		return false
+// ChoosesBuiltIn reports whether QuotaClient asks the built-in measurements.
+func (a *App) ChoosesBuiltIn() bool { return a.namedServer() == noServer && !a.Production }
+
+// HasNoFleet reports whether the built-in measurements are all that there is to go by: they were chosen, or no fleet is
+// named and none runs on this machine. Under --production they never are.
+func (a *App) HasNoFleet(ctx context.Context) bool {
+	if a.NamesServer() || a.Production {
+		return a.ChoosesBuiltIn()
 	}
-	return a.namedServer() == noServer || !a.NamesServer() && nobodyAt(ctx, Home)
+	return nobodyAt(ctx, Home)
 }
 
 // nobodyAt is whether an address of this machine refuses connections, or loopback is down.
@@ -47,5 +59,10 @@ func nobodyAt(ctx context.Context, address string) bool {
 	if err == nil {
 		conn.Close()
 	}
+	return IsNobodyThere(err)
+}
+
+// IsNobodyThere reports whether a connection failed for one of those reasons.
+func IsNobodyThere(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENETUNREACH)
 }

@@ -32,7 +32,7 @@ func (a *App) Client() (*api.Client, error) {
 	if a.namedServer() == noServer {
 		return nil, exitcode.Usagef("this command needs a fleet, because the built-in data (--server none) has " +
 			"only quotas, and no formulas or sweeps: name your fleet with --server, start the demo with " +
-			"fleetctl dev --submit esmfold-small --stay, or ask fleetctl quota recommend for one size")
+			"fleetctl dev --submit esmfold-small --stay, or ask fleetctl quota recommend --server none for one size")
 	}
 	c, err := api.NewClient(cmp.Or(a.namedServer(), "http://"+Home))
 	access, errAccess := a.access()
@@ -43,12 +43,9 @@ func (a *App) Client() (*api.Client, error) {
 	if err != nil {
 		return nil, exitcode.WrongInput(err)
 	}
-	if a.Production {
-		c.RequireProduction()
-	}
 	var once sync.Once // a command may ask many times
 	c.WarnOfOldAnswers(func(warning string) { once.Do(func() { a.Warn(warning) }) })
-	return c, nil
+	return a.withTrustFlags(c), nil
 }
 
 // WithClient returns the RunE of a command that talks to a fleet.

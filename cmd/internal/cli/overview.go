@@ -18,7 +18,7 @@ Start here:
                                               get the reserve and cap for a size
 
 Exit codes: 0 done (even if the answer is "does not fit"), 1 failed, 2 wrong input
-or no answer, 3 done, but something failed, changed, is over budget or was left out.
+or no answer, 3 done, but something failed, changed, is over budget, was left out or is not trusted.
 A list that is empty counts as done. That includes "coefficients get", unless you add --production.`
 
 // groupByTask sorts the commands in the help by what users want to do.

@@ -39,6 +39,10 @@ const (
 	SyntheticOffset = "48MiB"
 )
 
+// EnvNoRealGPU tells the coordinators of a fleet that all its agents are simulated or virtual. They then give simulated
+// amounts without being asked for them.
+const EnvNoRealGPU = "OOMFLEET_DEV_NO_REAL_GPU"
+
 // Config says what fleet to run.
 type Config struct {
 	// Binary is the fleetctl to execute. Required.
@@ -262,7 +266,11 @@ func (f *Fleet) serverSpec(name, sub string, env []string, flags ...string) spec
 func (f *Fleet) coordinatorSpec(id string) spec {
 	name := "coordinator-" + id
 	args := []string{"coordinator", "--verbose", "--config", f.cfg.ConfigOf(f, name), "--id", id, "--child"}
-	return spec{name: name, env: f.keys, args: func(string) []string { return args }}
+	env := append(slices.Clip(f.keys), EnvNoRealGPU+"=")
+	if f.cfg.Agent != AgentGPU {
+		env = append(env, EnvNoRealGPU+"=1")
+	}
+	return spec{name: name, env: env, args: func(string) []string { return args }}
 }
 
 func (f *Fleet) agentSpec(i int) spec {

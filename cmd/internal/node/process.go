@@ -14,6 +14,8 @@ type Process struct {
 	Version string
 	Log     *slog.Logger
 	Events  *slog.Logger // for the few lines that are written at every log level
+	// IsTrial says that fleetctl dev has started it in a fleet without a real GPU.
+	IsTrial bool
 
 	siblings *agent.Siblings // nil unless it serves several cards
 }

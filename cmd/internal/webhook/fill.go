@@ -31,6 +31,7 @@ func (h Handler) fill(ctx context.Context, p pod) (patch []operation, warnings, 
 		return nil, nil, nil, err
 	}
 	alreadyShared := p.hasKAIShare() || p.Spec.Containers[at].claimsGPU()
+	q.NamesTorch = q.Torch != ""
 	q.Format, q.Torch = h.Format, cmp.Or(q.Torch, h.Torch)
 	if h.Format == KAI || h.Format == jobspec.DRA || alreadyShared {
 		q.Format = jobspec.Kubernetes

@@ -41,7 +41,9 @@ type Question struct {
 	Batch, ChunkSize int
 	// Format is one of jobspec's. Hook is whether the cap can be set through PYTHONPATH.
 	Format, Torch string
-	Hook          bool
+	// NamesTorch says that the version is the pod's own word, and not the webhook's default.
+	NamesTorch bool
+	Hook       bool
 	// Params are the workload's and Env the container's allocator settings, as KEY=VALUE.
 	Params, Env []string
 }

@@ -140,6 +140,9 @@ func (f *Found) selectGroups(book revision.Book, q Request) (keys []registry.Gro
 	return keys
 }
 
+// IsForOneJob reports whether the request is that of a scheduler, which takes the one group that it gets.
+func (f *Found) IsForOneJob() bool { return f.filter.request.isForOneJob() }
+
 // IsDue reports whether the leader has yet to give one of the formulas its revision.
 func (f *Found) IsDue() bool {
 	return slices.ContainsFunc(f.jobs, func(job jobFormula) bool { return job.Due })

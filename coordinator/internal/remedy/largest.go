@@ -1,6 +1,8 @@
 package remedy
 
 import (
+	"fmt"
+
 	"github.com/oomfleet/oomfleet/coordinator/internal/largest"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/proto"
@@ -40,10 +42,11 @@ func (a Finder) FindLargest(q answer.Question, limit proto.Bytes) (out answer.La
 			axis = "batch"
 		}
 		for _, alt := range advice.Remedies {
-			err = answer.Refusef(answer.NothingFits, "%v; with a change, the largest %s is %s (%s)", err, axis, alt.Describe(), alt.Flags)
+			const form = "; with a change, the largest %s is %s (%s)"
+			err = answer.AddToRefusal(err, fmt.Sprintf(form, axis, alt.Describe(), alt.Flags))
 		}
 		if advice.Remedies == nil {
-			err = answer.Refusef(answer.NothingFits, "%v%s", err, a.suggestCard(j, asked))
+			err = answer.AddToRefusal(err, a.suggestCard(j, asked))
 		}
 		return answer.Largest{}, err
 	}

@@ -25,6 +25,17 @@ func (p Provenance) Refusef(code Code, format string, args ...any) error {
 	return &Refusal{Code: code, Why: fmt.Sprintf(format, args...), provenance: &p}
 }
 
+// AddToRefusal returns a *Refusal with more text at its end. It keeps the code and the provenance.
+func AddToRefusal(err error, text string) error {
+	refusal, ok := errors.AsType[*Refusal](err)
+	if !ok {
+		return err
+	}
+	longer := *refusal
+	longer.Why += text
+	return &longer
+}
+
 // FindProvenance returns the provenance of an error that is such a verdict.
 func FindProvenance(err error) (_ Provenance, isVerdict bool) {
 	refusal, ok := errors.AsType[*Refusal](err)

@@ -1,13 +1,10 @@
 package answer
 
-import (
-	"github.com/oomfleet/oomfleet/internal/advice/warning"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
-)
+import "github.com/oomfleet/oomfleet/internal/advice/warning"
 
-// InPlaceOfFleet returns a built-in answer as one that stands in for a fleet's, and is therefore not trusted. why is
-// the fleet's reason for having none. The document is a Recommendation, or one of the searches that have some.
-func InPlaceOfFleet[T any](document T, why string) T {
+// InPlaceOfFleet returns a built-in answer as one that stands in for a fleet's, and is therefore not trusted. why
+// says so. The document is a Recommendation, or one of the searches that have some.
+func InPlaceOfFleet[T any](document T, why warning.Warning) T {
 	var marked []*Recommendation
 	switch d := any(&document).(type) {
 	case *Recommendation:
@@ -26,7 +23,7 @@ func InPlaceOfFleet[T any](document T, why string) T {
 		panic("answer: this document has no recommendation")
 	}
 	for _, r := range marked {
-		*r = r.WithWarnings(warning.List{wording.StandInBuiltIn(why)})
+		*r = r.WithWarnings(warning.List{why})
 	}
 	return document
 }

@@ -1,7 +1,6 @@
 package answer
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
@@ -9,14 +8,14 @@ import (
 )
 
 func TestABuiltInAnswerInPlaceOfAFleetsIsNotTrusted(t *testing.T) {
-	const why = "no sweep covers chunk size 32"
+	why := wording.StandInBuiltIn("no sweep covers chunk size 32")
 	r := Recommendation{}.WithWarnings(warning.List{wording.BuiltIn("H200", "580", "2.11")})
 	largest := InPlaceOfFleet(Largest{At: r, Next: &r}, why)
 	both := InPlaceOfFleet(SideBySide{A: r, B: r}, why)
 	replicas := InPlaceOfFleet(Replicas{At: r}, why)
 	all := []Recommendation{InPlaceOfFleet(r, why), largest.At, *largest.Next, both.A, both.B, replicas.At}
 	for i, got := range all {
-		if got.Trusted || !got.WarningList().Has(warning.BuiltIn) || !strings.HasSuffix(got.Warnings()[0], why) {
+		if got.Trusted || !got.WarningList().Has(warning.BuiltIn) || got.Warnings()[0] != why.Message {
 			t.Errorf("answer %d: %+v", i, got.Reasons)
 		}
 	}

@@ -23,9 +23,14 @@ const wasteful = 0.10
 // Set is the formulas of one group, quota kind and origin. It is never empty.
 type Set []proto.Coefficients
 
+// GroupKey returns a text that is the same for all formulas of one Set.
+func GroupKey(c proto.Coefficients) string {
+	return fmt.Sprintf("%#v %s %s", c.Group, c.QuotaKind, c.Origin)
+}
+
 // Split returns one set for each group. Groups with default settings come first.
 func Split(all []proto.Coefficients) (sets []Set) {
-	for _, set := range lists.Group(all, func(c proto.Coefficients) string { return fmt.Sprintf("%#v %s %s", c.Group, c.QuotaKind, c.Origin) }) {
+	for _, set := range lists.Group(all, GroupKey) {
 		sets = append(sets, set)
 	}
 	slices.SortStableFunc(sets, func(a, b Set) int {

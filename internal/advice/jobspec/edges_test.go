@@ -156,7 +156,7 @@ func TestSlurmTableRowsAndRanges(t *testing.T) {
 	if got := [][]string{h.Ranges(100), h.Ranges(0)}; !reflect.DeepEqual(got, [][]string{{"30..100", "30..200", "30..250"}, nil}) {
 		t.Errorf("the ranges are %q", got)
 	}
-	fleets, builtIn, o := NewSlurmTable(h), NewSlurmTable(h), Options{Format: Slurm, Card: cards.Card{Usable: 4000 * proto.MiB}}
+	fleets, o := NewSlurmTable(h), Options{Format: Slurm, Card: cards.Card{Usable: 4000 * proto.MiB}}
 	for _, from := range []string{"", "1", ""} {
 		if !fleets.AddAnswer("30", ofCap(func(r *result) { r.Drivers = []answer.DriverQuota{{Driver: "2", CarriedFrom: from}} }), o) {
 			t.Fatal(fleets.FirstRefusal)
@@ -166,10 +166,6 @@ func TestSlurmTableRowsAndRanges(t *testing.T) {
 		r.Reserve = 4002 * proto.MiB
 	}), o) || !strings.Contains(fleets.String(), "\n31\t-\t") || fleets.Drivers["2"].CarriedFrom != "1" {
 		t.Errorf("drivers %v in\n%s", fleets.Drivers, fleets)
-	}
-	builtIn.AddAnswer("30", ofCap(func(r *result) { r.Carried = true }), o)
-	if !builtIn.ReplacesFleetTable(fleets.String()) || builtIn.ReplacesFleetTable(builtIn.String()) || builtIn.ReplacesFleetTable("a\tb\tc\td\n") {
-		t.Error("only built-in data in place of a fleet's is a replacement")
 	}
 }
 

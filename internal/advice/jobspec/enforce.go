@@ -32,7 +32,8 @@ func CheckTorch(version string) error {
 // 2.10 does not start with a fraction in PYTORCH_CUDA_ALLOC_CONF, so that is set only if
 // o.Torch declares a later one. Otherwise the fraction goes into PYTORCH_ALLOC_CONF, which
 // older versions ignore. With hook, recorder.CapHook will be on the job's PYTHONPATH and
-// caps every version.
+// caps every version. Without it, a job whose torch would ignore the fraction gets ErrNeedsHook.
+// That is o.Torch, or else the torch that was measured.
 func Enforce(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	s, err := limit(r, o, hook)
 	assumptions := describeAssumptions(r)
@@ -65,6 +66,9 @@ func limit(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	if fraction == "" && !hook {
 		return Spec{}, errors.New("the cap is a fraction of the card, and no card was named: give the webhook --gpu")
 	}
+	if jobs := cmp.Or(torch, r.Torch); !hook && (jobs == "" || answer.BeforeTorch210(jobs)) {
+		return Spec{}, ErrNeedsHook
+	}
 	if torch == "" || answer.BeforeTorch210(torch) {
 		if vars, err = varsForAnyTorch(r, fraction, torch != "", hook); err != nil {
 			return Spec{}, err
@@ -95,7 +99,7 @@ func varsForAnyTorch(r answer.Recommendation, fraction string, knownOld, hook bo
 	switch _, hidden := vars[allocator.EnvConf]; {
 	case !hidden && !knownOld && fraction != "":
 		vars[allocator.EnvConfNew] = strings.TrimPrefix(settings+",per_process_memory_fraction:"+fraction, ",")
-	case !hook && vars[manualFraction] == "":
+	case !hook:
 		return nil, ErrNeedsHook
 	}
 	return vars, nil

@@ -62,6 +62,35 @@ func TestEnforceStartsUnderEveryTorch(t *testing.T) {
 	}
 }
 
+func TestNoFractionIsSetThatTheMeasuredTorchWouldIgnore(t *testing.T) {
+	for _, test := range []struct {
+		measured, named string
+		isCapped        bool
+	}{
+		{"2.11.0", "", true},
+		{"2.6.0", "", false},
+		{"", "", false},
+		{"2.6.0", "2.6", false},
+		{"2.6.0", "2.10", true},
+		{"2.11.0", "2.6", false},
+	} {
+		var r answer.Recommendation
+		r.QuotaKind = proto.QuotaAllocator
+		r.Quota = proto.GiB
+		r.CardTotal = 4 * proto.GiB
+		r.Torch = test.measured
+		options := Options{Format: Kubernetes, Torch: test.named}
+		s, err := Enforce(r, options, false)
+		if (len(s.Vars) > 0) != test.isCapped || errors.Is(err, ErrNeedsHook) == test.isCapped {
+			t.Errorf("%+v: %v, %v", test, s.Vars, err)
+		}
+		s, err = Enforce(r, options, true)
+		if !slices.Contains(s.Vars, Pair{"OOMFLEET_CAP_BYTES", "1073741824"}) {
+			t.Errorf("%+v, with the hook: %v, %v", test, s.Vars, err)
+		}
+	}
+}
+
 func TestEnforceTakesSettingsOfALaterTorch(t *testing.T) {
 	r := recommendation(func(r *result) {
 		r.Torch, r.Env = "2.12.0", map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "throw_on_cudamalloc_oom:True"}

@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -23,14 +22,14 @@ type SlurmHeader struct {
 	Env     map[string]string
 	// HookDir is where compute nodes find recorder.CapHook.
 	HookDir string
-	// Question is what the fleet was asked for each row, without the length. Only a table for production has it.
+	// Question is what the fleet was asked for each row, without the length.
 	Question string
 }
 
 // SlurmTable is the file that Slurm's job_submit plugin reads, in lines with tabs. The
 // first has the format's name and version, the time at which it expires, the lengths, the
 // allocator settings that were asked, the hook's folder, the workload, and what sets this
-// table apart from others for it. It may end with the question. Each other line has a length
+// table apart from others for it. It ends with the question. Each other line has a length
 // or a range, its GRES or "-", a sentence, and NAME=VALUE for each variable.
 type SlurmTable struct {
 	// FirstRefusal is why the first row without a quota has none.
@@ -39,7 +38,6 @@ type SlurmTable struct {
 	Drivers map[string]answer.DriverQuota
 	// Warnings are those of all rows. Each row's sentence has its own too, so every version of the plugin prints them.
 	Warnings []string
-	builtin  bool
 	header   SlurmHeader
 	// workload and variant are those of the answers.
 	workload, variant string
@@ -81,8 +79,8 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 		return false
 	}
 	row := []string{lengths, s.Gres, Summary(r)}
-	if t.builtin = r.IsBuiltIn(); t.builtin {
-		row[2] += oldwording.FromBuiltInData
+	if r.IsBuiltIn() {
+		row[2] += "; from built-in data"
 	}
 	if assumptions := describeAssumptions(r); assumptions != "" {
 		row[2] += "; assumes " + assumptions
@@ -120,17 +118,10 @@ func (t *SlurmTable) AddRefusal(lengths string, why error) {
 	t.rows.WriteString(formatLine(lengths, "-", why.Error()))
 }
 
-// ReplacesFleetTable reports whether this table is of built-in data and the old one is known
-// to be a fleet's. A table without a hook's folder does not tell.
-func (t *SlurmTable) ReplacesFleetTable(old string) bool {
-	header, _, _ := strings.Cut(old, "\n")
-	return t.builtin && strings.Count(header, "\t") >= 4 && !oldwording.HasBuiltInRows(old)
-}
-
 // HasQuestionOf reports whether an old table is known to have been written for the same question.
 func (t *SlurmTable) HasQuestionOf(old string) bool {
 	header, _, _ := strings.Cut(old, "\n")
-	return t.header.Question != "" && strings.HasSuffix(header, "\t"+OneLine(t.header.Question))
+	return strings.HasSuffix(header, "\t"+OneLine(t.header.Question))
 }
 
 // String returns the file's content.
@@ -143,10 +134,7 @@ func (t *SlurmTable) String() string {
 	settings := cmp.Or(h.Env[allocator.EnvConf], h.Env[allocator.EnvConfNew])
 	expires := fmt.Sprint(h.Expires.Unix())
 	first := []string{"oomfleet-slurm-table/1", expires, lengths, settings, h.HookDir, t.workload, t.variant}
-	if h.Question != "" {
-		first = append(first, h.Question)
-	}
-	return formatLine(first...) + t.rows.String()
+	return formatLine(append(first, h.Question)...) + t.rows.String()
 }
 
 func formatLine(fields ...string) string {

@@ -52,7 +52,6 @@ func TestStoredWordsAreStillRead(t *testing.T) {
 		"a cell":  IsAbandoned("the job changed before this cell was measured (job.py); submit the matrix again"),
 		"a check": BlamesAgent("its agent went offline") && BlamesAgent("its agent is draining (no reason given)"),
 		"a fit":   ListsFailedRuns("did not fit the card: length 900"),
-		"a table": HasBuiltInRows("384\t12\tallocator quota 11126 MiB; from built-in data\n"),
 	} {
 		if !isRead {
 			t.Errorf("the words of %s have changed", name)

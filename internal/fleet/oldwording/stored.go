@@ -14,8 +14,6 @@ const (
 	AgentIs          = "its agent is "
 	// DidNotFit begins the note of a fitted table that lists the runs which ran out of memory.
 	DidNotFit = "did not fit the card: "
-	// FromBuiltInData ends the sentence in those rows of a Slurm table that no fleet has answered.
-	FromBuiltInData = "; from built-in data"
 )
 
 // IsAbandoned reports whether a cancelled cell's reason begins with Abandoned.
@@ -31,6 +29,3 @@ func BlamesAgent(problem string) bool {
 
 // ListsFailedRuns reports whether a fit's note begins with DidNotFit.
 func ListsFailedRuns(note string) bool { return strings.HasPrefix(note, DidNotFit) }
-
-// HasBuiltInRows reports whether a Slurm table has a row with FromBuiltInData.
-func HasBuiltInRows(table string) bool { return strings.Contains(table, FromBuiltInData) }

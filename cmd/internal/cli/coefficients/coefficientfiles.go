@@ -31,8 +31,10 @@ func (a *app) exportCommand() *cobra.Command {
 "coefficients import" loads it into another fleet. The CSV form has one line for
 each term, for spreadsheets. Size jobs only by the lines whose last column, trusted,
 is true. It is false for the peaks (allocated, reserved and process), which have no margin.
-With --production it leaves those out, and writes nothing unless all other lines are
-trusted and measured on a real GPU.`,
+
+Pieces of a cap or reserve that are not trusted are left out and named, and the exit code is
+then 3. If none is left, it writes nothing and exits with 2. --production leaves out the peaks,
+and writes nothing unless all other pieces are trusted and measured on a real GPU.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			if format != "json" && format != "csv" {
 				return exitcode.Usagef("--format must be json or csv, not %q", format)
@@ -43,7 +45,7 @@ trusted and measured on a real GPU.`,
 			read.compact = read.compact && format == "json" // the CSV needs the fit, which is in the field model
 			answer, err := client.Coefficients(ctx, read.query())
 			if err != nil {
-				return a.Explain(err)
+				return a.explainRefusal(err, &read)
 			}
 			a.tellMissing(answer)
 			cli.WriteEscapedNotes(a.Err, answer.Notes)
@@ -56,15 +58,14 @@ trusted and measured on a real GPU.`,
 				}
 				return cli.WriteJSON(w, tablefit.Document{Coefficients: answer.Coefficients})
 			})
-			if err != nil || file == "-" {
-				return err
+			if n := len(answer.Coefficients); err == nil && file != "-" {
+				err = a.Print(exported{File: file, Coefficients: n}, "%s: %d coefficients\n", file, n)
 			}
-			n := len(answer.Coefficients)
-			return a.Print(exported{File: file, Coefficients: n}, "%s: %d coefficients\n", file, n)
+			return cmp.Or(err, a.tellLeftOut(answer))
 		})}
 	read.add(c)
 	read.addRevision(c)
-	a.ProductionFlag(c)
+	a.TrustFlags(c)
 	c.Flags().StringVar(&format, "format", "json", "json or csv")
 	c.Flags().StringVarP(&file, "output", "o", "-", "the file, - for stdout")
 	return c

@@ -3,7 +3,6 @@ package coefficients
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -16,7 +15,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -30,30 +28,43 @@ of weights, fixed overhead and activations. Warnings go to standard error.
 --target allocated, reserved or process prints that peak's terms
 instead. --driver all gives formulas that are safe under every driver in service.
 
-If no formula matches, it says why and exits with 0. With --production it prints formulas
-only if all that match are trusted and measured on a real GPU, and otherwise exits with 2.`,
+The screen shows rows that are not trusted too, and then the exit code is 3. --json leaves
+them out, as "coefficients export" does. If no formula matches, it says why and exits with 0,
+or with 2 under --production.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
-			read.compact = read.compact && a.JSON // the screen needs the fit, which is in the field model
-			answer, err := client.Coefficients(ctx, read.query())
-			if err != nil {
-				return a.Explain(err)
-			}
 			if a.JSON {
-				cli.WriteEscapedNotes(a.Err, answer.Notes)
-				return cmp.Or(cli.WriteJSON(a.Out, answer), read.checkStrictly(answer))
+				return a.getDocument(ctx, client, &read)
 			}
-			a.writeFormulas(answer, listRuns(ctx, client, answer.Coefficients), explain)
-			if *read.filter["driver"] == quota.AllDrivers && len(answer.Coefficients) > 0 {
-				fmt.Fprintln(a.Out, "\nThe formulas for all drivers have revision numbers of their own, above 1000000.")
-			}
-			return read.checkStrictly(answer)
+			return a.getScreen(ctx, client, &read, explain)
 		})}
 	read.add(get)
 	read.addRevision(get)
 	read.addSize(get)
-	a.ProductionFlag(get)
+	a.TrustFlags(get)
 	cli.ExplainFlag(get, &explain, "how generous each row is, the remarks, and each driver's own rows")
 	return get
+}
+
+func (a *app) getDocument(ctx context.Context, client *api.Client, read *reading) error {
+	answer, err := client.Coefficients(ctx, read.query())
+	if err != nil {
+		return a.explainRefusal(err, read)
+	}
+	cli.WriteEscapedNotes(a.Err, answer.Notes)
+	return cmp.Or(cli.WriteJSON(a.Out, answer), a.tellLeftOut(answer), read.checkStrictly(answer))
+}
+
+func (a *app) getScreen(ctx context.Context, client *api.Client, read *reading, explain bool) error {
+	read.compact = false // the screen needs the fit, which is in the field model
+	answer, err := client.Coefficients(ctx, cli.WithEstimates(read.query()))
+	if err != nil {
+		return a.explainRefusal(err, read)
+	}
+	a.writeFormulas(answer, listRuns(ctx, client, answer.Coefficients), explain)
+	if *read.filter["driver"] == quota.AllDrivers && len(answer.Coefficients) > 0 {
+		fmt.Fprintln(a.Out, "\nThe formulas for all drivers have revision numbers of their own, above 1000000.")
+	}
+	return cmp.Or(read.checkStrictly(answer), a.judgeScreen(answer, read))
 }
 
 // listRuns returns the cells that some formulas rest on, among others. If the fleet does not give them in time, the
@@ -88,24 +99,6 @@ func (a *app) writeFormulas(answer api.CoefficientList, cells []proto.CellReport
 	}
 	formulas := cli.NewFormulas(formulaset.Split(answer.Coefficients), explain, writePeakTerms).WithRuns(cells)
 	formulas.WriteAnswer(a.Out, a.Err, answer.WarningList())
-}
-
-// checkStrictly fails under --strict if the answer is empty, or cannot be trusted.
-func (r *reading) checkStrictly(answer api.CoefficientList) error {
-	if !r.strict {
-		return nil
-	}
-	reasons := answer.WarningList().Strict().Messages()
-	if isPinned := *r.filter["revision"]+*r.filter["as_of"] != ""; isPinned && answer.Reasons == nil {
-		reasons = append(reasons, answer.Notes...) // up to release 0.10.0, only a note tells of a withdrawn pin
-	}
-	switch {
-	case len(answer.Coefficients) == 0:
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("no formula matches")}
-	case len(reasons) > 0:
-		return &exitcode.Error{Code: exitcode.Partial, Err: errors.New("not trusted: " + cli.OneLine(reasons[0]))}
-	}
-	return nil
 }
 
 // tellMissing says which formulas an answer lacks, or why it is empty.

@@ -33,7 +33,7 @@ fleetctl matrix retract.`,
 			return exitcode.Usagef("only imports can be retracted here; for the results of a sweep, use fleetctl matrix retract")
 		}
 		query.Set("origin", string(proto.OriginImported))
-		answer, err := client.Coefficients(ctx, query)
+		answer, err := client.Coefficients(ctx, cli.WithEstimates(query))
 		if err != nil {
 			return a.Explain(err)
 		}

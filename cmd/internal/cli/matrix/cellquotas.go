@@ -84,7 +84,7 @@ func askQuota(ctx context.Context, client *api.Client, c proto.CellReport) (api.
 	params := map[string]string{}
 	maps.Copy(params, c.Workload.WithoutVersion().Params)
 	for range mostVariantsTried {
-		r, err := client.Quota(ctx, url.Values{
+		r, err := client.Quota(ctx, cli.WithEstimates(url.Values{
 			"workload":   {c.Workload.Name},
 			"param":      listPairs(params),
 			"gpu":        {c.GPU},
@@ -95,7 +95,7 @@ func askQuota(ctx context.Context, client *api.Client, c proto.CellReport) (api.
 			"env":        listPairs(c.Env),
 			"quota_kind": {string(c.QuotaKind)},
 			"origin":     {string(c.Origin)},
-		})
+		}))
 		if err != nil {
 			return r, err
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 const (
@@ -30,9 +29,9 @@ func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Lar
 	if isSlowToTry {
 		return askAgain
 	}
-	open := func() (*api.Client, error) { return a.QuotaClient(ctx) }
+	open := a.QuotaClient
 	if largest.At.IsBuiltIn() {
-		open = api.BuiltInClient
+		open = a.BuiltInClient
 	}
 	client, errOpen := open()
 	lengths, errLengths := quota.ParseLengths(fmt.Sprintf("1..%d", largest.At.SeqLen))
@@ -46,9 +45,8 @@ func (a *app) describeBatchLoop(ctx context.Context, q *request, largest api.Lar
 	for batch, tries := largest.Value, 0; batch > 0 && tries < mostLoopTries; tries++ {
 		values.Set("batch", fmt.Sprint(batch))
 		loop, err := inputs.Ask(client, ctx, values)
-		if api.HasCause(err, proto.ProblemUnknownParameter) { // an older coordinator
-			values.Del("skip_no_retry")
-			loop, err = inputs.Ask(client, ctx, values)
+		if cli.HasCode(err, api.CodeNotForProduction) { // that command shows the estimate with its warning
+			return askAgain
 		}
 		if err != nil || loop.AllocatorCap == 0 {
 			return loopAdvice{}

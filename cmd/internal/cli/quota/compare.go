@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/advice/trust"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -32,7 +33,8 @@ To tell a real change from noise, use matrix diff.`,
 			}
 			q := f.Values()
 			q["with"] = with
-			r, err := quotaflags.Ask(cmd.Context(), a.App, q, (*api.Client).CompareQuotas)
+			f.setReader(!a.JSON)
+			r, err := quotaflags.Ask(cmd.Context(), a.App, f.reader, q, (*api.Client).CompareQuotas)
 			if err != nil {
 				return quotaflags.Explain(a.App, err)
 			}
@@ -40,12 +42,15 @@ To tell a real change from noise, use matrix diff.`,
 				return a.writeJSON(r, append(r.A.Warnings(), r.B.Warnings()...))
 			}
 			writeComparison(a.Out, r, f.explain)
+			if trust.CheckQuotas(a.Policy(q), r) != nil {
+				return exitcode.Silent(exitcode.Partial)
+			}
 			return nil
 		}}
 	f.addFlags(c, true, true)
 	c.Flags().StringArrayVar(&with, "with", nil, "FIELD=VALUE in which the second question differs, may be repeated (required)")
 	f.AddExtrapolate(c)
-	a.ProductionFlag(c)
+	a.TrustFlags(c)
 	return c
 }
 

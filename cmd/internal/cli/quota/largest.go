@@ -32,7 +32,7 @@ func (a *app) quotaMaxCommand(axis string) *cobra.Command {
 		}}
 	q.addFlags(c, axis == "batch", axis != "batch")
 	cli.AmountFlag(c, &limit, "quota", "a cap for PyTorch (or a quota of --kind), in place of a whole card")
-	a.ProductionFlag(c)
+	a.TrustFlags(c)
 	return c
 }
 
@@ -49,6 +49,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if err := errors.Join(err, q.Check(ofBatch, !ofBatch)); err != nil {
 		return err
 	}
+	q.setReader(!a.JSON)
 	values, call, axis := q.encode(!a.JSON), (*api.Client).MaxSeqLen, "length"
 	if card, _ := q.Card(); limit > 0 || card.Usable > 0 {
 		values.Set("quota_bytes", fmt.Sprint(int64(cmp.Or(limit, card.Usable))))
@@ -56,7 +57,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if ofBatch {
 		call, axis = (*api.Client).MaxBatch, "batch"
 	}
-	r, err := quotaflags.Ask(ctx, a.App, values, call)
+	r, err := quotaflags.Ask(ctx, a.App, q.reader, values, call)
 	answerOn := func(other cards.Card) string {
 		if limit > 0 {
 			return ""
@@ -64,7 +65,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 		values.Del("advice")
 		values.Set("card_memory", fmt.Sprint(int64(other.Usable)))
 		values.Set("quota_bytes", fmt.Sprint(int64(other.Usable)))
-		if on, err := quotaflags.Ask(ctx, a.App, values, call); err == nil && on.Value != r.Value {
+		if on, err := quotaflags.Ask(ctx, a.App, q.reader, values, call); err == nil && on.Value != r.Value {
 			return fmt.Sprintf("the largest %s is %d", axis, on.Value)
 		}
 		return ""
@@ -81,7 +82,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if a.JSON {
 		return a.writeJSON(r, r.At.Warnings())
 	}
-	s := newScreen(a.Out, q, r.At)
+	s := a.newScreen(q, r.At)
 	s.variants = q.CardOfAnswer(r.At).CompareVariants(answerOn)
 	if r.Next == nil {
 		const form = "%d, the largest that can be answered; %s are left, so a larger one may fit"
@@ -113,6 +114,5 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if !ofBatch && limit == 0 && r.At.Workload == "esmfold" && len(q.Env) == 0 && len(r.At.Advice.Remedies) > 0 && q.ChunkSize == 0 {
 		s.writeField("", "fleetctl plan FILE combines such savings, and folds the longest proteins that fit")
 	}
-	s.finish()
-	return nil
+	return s.finish()
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // pluginFlags are what the Slurm table and the webhook have in common.
@@ -64,13 +63,6 @@ func (f *pluginFlags) ask(ctx context.Context, client *api.Client, lengths strin
 	r, err := once(driver)
 	for tries := 0; api.IsBusy(err) && tries < 15; tries++ { // each has waited some seconds there
 		r, err = once(driver)
-	}
-	if api.HasCause(err, proto.ProblemUnknownParameter) { // an older coordinator
-		f.question.CardMemory = ""
-		r, err = once(driver)
-	}
-	if cli.HasCode(err, quota.UnknownDriver) && driver == quota.AllDrivers { // an older coordinator
-		r, err = once("")
 	}
 	if p, ok := errors.AsType[*api.Problem](err); ok { // a job cannot ask for that
 		p.Message = strings.TrimSuffix(p.Message, ", or ask to extrapolate")

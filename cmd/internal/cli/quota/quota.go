@@ -3,6 +3,7 @@ package quota
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 
@@ -21,6 +22,7 @@ type request struct {
 	quotaflags.Question
 	inputs  quotaflags.Inputs
 	explain bool
+	reader  quotaflags.Reader
 	command *cobra.Command
 }
 
@@ -41,13 +43,21 @@ func (q *request) encode(advice bool) url.Values {
 	return values
 }
 
+// setReader says whether the answer goes to a screen, or to a program.
+func (q *request) setReader(isScreen bool) {
+	q.reader = quotaflags.Program
+	if isScreen {
+		q.reader = quotaflags.Person
+	}
+}
+
 // prepare reads and checks the flags of a question about a job. Built-in answers are for
 // this machine's card, if the job is to run here.
 func (a *app) prepare(ctx context.Context, q *request, runsHere bool) error {
 	if err := q.inputs.Read(a.App, &q.Question); err != nil {
 		return err
 	}
-	if runsHere && a.UsesBuiltIn(ctx) {
+	if runsHere && a.HasNoFleet(ctx) {
 		q.UseLocalCard()
 	}
 	return q.Check(true, true)
@@ -62,9 +72,12 @@ func (a *app) quotaRecommendCommand() *cobra.Command {
 One length means one input per process. A job that works through many inputs needs
 more: give a range, a list or a file, and describe its loop with the flags below.
 
+An answer that is not trusted is shown only on the screen, as an estimate and with the exit
+code 3. With --json or --format it is refused, unless you add --allow-untrusted.
+
 --format prints lines for a shell or a scheduler. Without --driver, they hold under every driver:`,
 		Example: "  fleetctl quota recommend --seq-len 384 --gpu \"RTX 5090\"\n" +
-			"  fleetctl quota recommend --seq-len 384 --production --format slurm\n" +
+			"  fleetctl quota recommend --seq-len 384 --format slurm\n" +
 			"  fleetctl quota recommend --lengths proteins.fasta --max-tokens-per-batch 1024",
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.recommend(cmd.Context(), &q, &form) }}
 	q.addFlags(c, false, true)
@@ -72,7 +85,7 @@ more: give a range, a list or a file, and describe its loop with the flags below
 	q.inputs.Add(c)
 	c.Flags().Lookup("kind").Usage = "kind of quota: allocator, process or device (default allocator; process for --format hami and mps)"
 	form.add(c)
-	a.ProductionFlag(c)
+	a.TrustFlags(c)
 	return c
 }
 
@@ -80,21 +93,11 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	if err := form.check(&q.Question, a.JSON); err != nil {
 		return err
 	}
+	q.setReader(form.Format == formatTable)
 	if err := a.prepare(ctx, q, slices.Contains([]string{formatTable, formatJSON, jobspec.Env}, form.Format)); err != nil {
 		return err
 	}
-	r, err := quotaflags.Ask(ctx, a.App, q.encode(form.Format == formatTable), func(c *api.Client, ctx context.Context, values url.Values) (api.Recommendation, error) {
-		r, err := q.inputs.Ask(c, ctx, values)
-		if isLines := form.Format != formatTable && form.Format != formatJSON; isLines && q.Driver == "" && cli.HasCode(err, quota.Ambiguous) {
-			q.Driver = quota.AllDrivers // the job may start on any node
-			values = q.encode(false)
-			r, err = q.inputs.Ask(c, ctx, values)
-		}
-		if err == nil && r.OverCard() && r.CardName != "" && !values.Has("advice") {
-			return q.inputs.Ask(c, ctx, q.encode(true))
-		}
-		return r, err
-	})
+	r, err := quotaflags.Ask(ctx, a.App, q.reader, q.encode(form.Format == formatTable), q.askFor(form))
 	if err != nil {
 		return a.explainRefusal(ctx, q, err)
 	}
@@ -102,12 +105,11 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	case formatJSON:
 		return a.writeJSON(r, r.Warnings())
 	case formatTable:
-		s := newScreen(a.Out, q, r)
+		s := a.newScreen(q, r)
 		if s.r.OverCard() {
 			s.tooLong = a.describeTooLong(ctx, q, s.r.CardTotal, !r.Advice.HasFittingRemedy())
 		}
-		s.writeRecommendation()
-		return nil
+		return s.writeRecommendation()
 	}
 	a.Warn(r.Warnings()...) // eval and kubectl show no comments
 	a.Warn(q.WarnOfMemory(r))
@@ -120,6 +122,26 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 		err = q.addTooLong(err, a.describeTooLong(ctx, q, r.CardTotal, false))
 	}
 	return exitcode.WrongInput(err)
+}
+
+// askFor returns the call that gets the answer for a format. It asks again where the first answer does not serve it.
+func (q *request) askFor(form *formFlags) quotaflags.Call[api.Recommendation] {
+	isLines := form.Format != formatTable && form.Format != formatJSON
+	return func(c *api.Client, ctx context.Context, values url.Values) (api.Recommendation, error) {
+		values = maps.Clone(values)
+		r, err := q.inputs.Ask(c, ctx, values)
+		if isLines && q.Driver == "" && cli.HasCode(err, quota.Ambiguous) {
+			q.Driver = quota.AllDrivers // the job may start on any node
+			values.Set("driver", q.Driver)
+			r, err = q.inputs.Ask(c, ctx, values)
+		}
+		isTooLarge := err == nil && r.OverCard() && r.CardName != ""
+		if isTooLarge && !values.Has("advice") {
+			values.Set("advice", "true")
+			return q.inputs.Ask(c, ctx, values)
+		}
+		return r, err
+	}
 }
 
 // writeJSON writes an answer, and repeats its warnings on standard error for scripts that read only the amounts.

@@ -26,7 +26,7 @@ give a range or a file: they need more than one input does.`,
 	q.addFlags(c, false, true)
 	q.AddExtrapolate(c)
 	q.inputs.Add(c)
-	a.ProductionFlag(c)
+	a.TrustFlags(c)
 	return c
 }
 
@@ -34,7 +34,8 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 	if err := a.prepare(ctx, q, true); err != nil {
 		return err
 	}
-	r, err := quotaflags.Ask(ctx, a.App, q.encode(!a.JSON), func(c *api.Client, ctx context.Context, values url.Values) (api.Replicas, error) {
+	q.setReader(!a.JSON)
+	call := func(c *api.Client, ctx context.Context, values url.Values) (api.Replicas, error) {
 		if q.inputs.Lengths != nil {
 			lengths, values := q.inputs.Encode(values)
 			return c.StreamReplicas(ctx, lengths, values)
@@ -42,14 +43,15 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 		card, _ := q.Card()
 		values.Set("card_memory_bytes", fmt.Sprint(int64(card.Usable))) // older coordinators read only this
 		return c.Replicas(ctx, values)
-	})
+	}
+	r, err := quotaflags.Ask(ctx, a.App, q.reader, q.encode(!a.JSON), call)
 	if err != nil {
 		return a.explainRefusal(ctx, q, err)
 	}
 	if a.JSON {
 		return a.writeJSON(r, r.At.Warnings())
 	}
-	s := newScreen(a.Out, q, r.At)
+	s := a.newScreen(q, r.At)
 	s.variants = q.CardOfAnswer(r.At).CompareVariants(func(other cards.Card) string {
 		if n := int((other.Usable - r.Taken) / r.Each); n != r.Replicas {
 			return fmt.Sprintf("there is room for %d", n)
@@ -71,6 +73,5 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 		}
 		return describeSaving(remedy)
 	})
-	s.finish()
-	return nil
+	return s.finish()
 }

@@ -3,7 +3,6 @@ package quota
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -15,8 +14,10 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
+	"github.com/oomfleet/oomfleet/internal/advice/trust"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -33,16 +34,18 @@ type screen struct {
 	variants string
 	// hidesSavings says that --explain would show ways to save memory.
 	hidesSavings bool
+	// isEstimate says that a program would not get this answer.
+	isEstimate bool
 }
 
-func newScreen(w io.Writer, q *request, r api.Recommendation) *screen {
+func (a *app) newScreen(q *request, r api.Recommendation) *screen {
 	if card, _ := q.Card(); card.Usable > 0 && r.CardName == "" { // an older coordinator
 		r.CardName, r.CardTotal = "your card", card.Usable
 	}
-	return &screen{rows: rows{w}, q: q, r: r}
+	return &screen{rows: rows{a.Out}, q: q, r: r, isEstimate: trust.CheckQuotas(a.Policy(q.Values()), r) != nil}
 }
 
-func (s *screen) writeRecommendation() {
+func (s *screen) writeRecommendation() error {
 	s.writeField("job", jobspec.DescribeJob(s.r))
 	s.writeField("fits", describeFit(s.r))
 	if s.tooLong != "" {
@@ -58,24 +61,24 @@ func (s *screen) writeRecommendation() {
 	case s.tooLong == "" || s.r.Advice.HasFittingRemedy():
 		s.writeRemedies("remedy", quota.Alternative.Describe)
 	}
-	s.finish()
+	return s.finish()
 }
 
 // writeTrust writes whether the answer can be trusted, and each of its reasons. more are the command's own warnings.
 func (s *screen) writeTrust(more ...string) {
 	r := s.r
 	// The result says so if the job is too large for its card.
-	trust := cli.Trust{Reasons: r.WarningList().Without(warning.OverCard), Explain: s.q.explain}
-	trust.AddOrigin(r.Origin, r.Driver)
-	label, verdict := trust.Verdict()
+	said := cli.Trust{Reasons: r.WarningList().Without(warning.OverCard), Explain: s.q.explain}
+	said.AddOrigin(r.Origin, r.Driver)
+	label, verdict := said.Verdict()
 	s.writeField(strings.ToLower(label), verdict)
-	s.writeFields("warning", lists.AddNew(trust.Warnings(), append(more, s.listOwnWarnings()...)...))
-	notes := trust.AfterVerdict().Notes()
+	s.writeFields("warning", lists.AddNew(said.Warnings(), append(more, s.listOwnWarnings()...)...))
+	notes := said.AfterVerdict().Notes()
 	for _, d := range r.Drivers {
 		notes = lists.AddNew(notes, d.KeptBy)
 	}
 	if s.q.explain && r.Reasons == nil { // an older coordinator has its remarks only here
-		isNew := func(note string) bool { return !slices.Contains(trust.Warnings(), note) }
+		isNew := func(note string) bool { return !slices.Contains(said.Warnings(), note) }
 		notes = lists.AddNew(notes, lists.Keep(r.Notes, isNew)...)
 	}
 	s.writeFields("note", notes)
@@ -99,17 +102,22 @@ func (s *screen) listOwnWarnings() []string {
 // writeAmounts writes the numbers that a job is given. An older coordinator names only the quota.
 func (s *screen) writeAmounts() {
 	r := s.r
+	useOfReserve := "Ask your scheduler for this much GPU memory."
+	useOfCap := "Limit PyTorch to this much, or the job may use more than you reserved."
+	if s.isEstimate {
+		useOfReserve = "An estimate for the whole process. It may be too low."
+		useOfCap = "An estimate for PyTorch's part of that."
+	}
 	switch {
 	case r.Reserve > 0 && r.IsLowerBound():
 		s.writeField("reserve", r.DescribeNeed()+"; --gpu with a card that holds this gives the full amount")
 	case r.Reserve > 0:
-		s.writeAmount("reserve", cli.MiB(r.Reserve), "Ask your scheduler for this much GPU memory.")
+		s.writeAmount("reserve", cli.MiB(r.Reserve), useOfReserve)
 	case r.AllocatorCap == 0:
 		s.writeRow("quota", fmt.Sprintf("%s (%s)", cli.MiB(r.Quota), r.QuotaKind))
 	}
 	if r.AllocatorCap > 0 && !r.IsLowerBound() {
-		const use = "Limit PyTorch to this much, or the job may use more than you reserved."
-		s.writeAmount("cap", cli.MiB(r.AllocatorCap), use)
+		s.writeAmount("cap", cli.MiB(r.AllocatorCap), useOfCap)
 	}
 	if s.q.explain || s.q.Margin != "" {
 		s.writeBoundary()
@@ -291,8 +299,8 @@ func (s *screen) writeRunCommand(command string) {
 	s.writeRow("run", jobspec.PrepareRun(s.r)+cli.Prefixed("env ", unset)+command)
 }
 
-// finish writes the rows that every answer ends with.
-func (s *screen) finish() {
+// finish writes the rows that every answer ends with, and returns the exit code of an estimate.
+func (s *screen) finish() error {
 	basis := jobspec.DescribeBasis(s.r)
 	if s.r.UpperBound {
 		basis += "; the job may need much less"
@@ -309,10 +317,16 @@ func (s *screen) finish() {
 	default:
 		fmt.Fprintln(s.w, "\nAdd --explain for the boundary and the margins.")
 	}
+	if s.isEstimate {
+		return exitcode.Silent(exitcode.Partial)
+	}
+	return nil
 }
 
 func (s *screen) writeNextStep() {
 	switch command := jobspec.RunCommand(s.r); {
+	case command != "" && s.isEstimate:
+		s.writeField("next", "get a trusted answer as the warning says, or add --allow-untrusted to use this estimate")
 	case command != "":
 		s.writeRunCommand(command)
 	case s.r.OverCard() && s.r.Advice.HasFittingRemedy():

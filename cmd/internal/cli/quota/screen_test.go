@@ -1,9 +1,11 @@
 package quota
 
 import (
+	"io"
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
@@ -11,11 +13,18 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
+func newScreenOn(w io.Writer, r api.Recommendation) *screen {
+	a := app{&cli.App{Streams: cli.Streams{Out: w}}}
+	return a.newScreen(&request{}, r)
+}
+
 func TestTablesSayWhatDoesNotFit(t *testing.T) {
 	var both api.QuotaComparison
 	both.B.Quota, both.B.CardTotal = 2*proto.GiB, proto.GiB
 	var out strings.Builder
-	newScreen(&out, &request{}, both.B).writeRecommendation()
+	if newScreenOn(&out, both.B).writeRecommendation() == nil {
+		t.Error("an answer that is not trusted ends with the exit code 0")
+	}
 	writeComparison(&out, both, false)
 	if strings.Count(out.String(), "a card with 1024 MiB usable") != 2 {
 		t.Error(out.String())
@@ -43,7 +52,7 @@ func TestTheBoundaryOfAVaryingJobIsNotSaidToAlwaysFit(t *testing.T) {
 		r.QuotaKind = proto.QuotaAllocator
 		r.Reasons = []proto.Reason{warning.New(code, "why").Reason}
 		var out strings.Builder
-		newScreen(&out, &request{}, r).writeBoundary()
+		newScreenOn(&out, r).writeBoundary()
 		if strings.Contains(out.String(), "always fits") != alwaysFits {
 			t.Errorf("with %s: %s", code, out.String())
 		}
@@ -75,7 +84,9 @@ func TestAnswersNameTheGPUsThatTheyDoNotCover(t *testing.T) {
 	var both api.QuotaComparison
 	both.B.NotCovered, both.B.OutOfDate = []string{"gpu-04\x1b[2K needs more"}, "old results"
 	var out strings.Builder
-	newScreen(&out, &request{}, both.B).writeRecommendation()
+	if newScreenOn(&out, both.B).writeRecommendation() == nil {
+		t.Error("an answer that is not trusted ends with the exit code 0")
+	}
 	writeComparison(&out, both, false)
 	if strings.Count(out.String(), `gpu-04\x1b[2K needs more`) != 2 || strings.Count(out.String(), "old results") != 2 {
 		t.Error(out.String())

@@ -12,7 +12,7 @@ import (
 // get the addresses that the coordinators know for each other. Where those are no better, it returns a warning.
 func (a *app) fleetForNodes(ctx context.Context, client *api.Client) (fleet jobreport.Fleet, warning string) {
 	fleet = a.FleetForJobs()
-	if a.UsesBuiltIn(ctx) || fleet.ReachesOtherMachines() {
+	if a.ChoosesBuiltIn() || fleet.ReachesOtherMachines() {
 		return fleet, ""
 	}
 	cluster, _ := client.Cluster(ctx) // without its members, the warning says what to do

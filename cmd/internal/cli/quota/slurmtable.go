@@ -47,12 +47,11 @@ chunk size or allocator setting that people use. sbatch names up to six other ta
 the folder for the same workload, and so does a job that dies at its cap. It finds them
 in the file tables.txt, which is written beside them. On an error the old table stays.
 
-With --production, a row has a quota only if that is trusted, and the fleet has measured it
-on a real GPU. The jobs of the other rows keep their whole GPU, and sbatch says why. If the
-fleet refuses every length, that table still replaces the old one, and the exit code is 2.
-If it has no results for the job, which may be a typing error, that happens only to a table
-that was written with --production for the same job. If the fleet is down or has no leader,
-the old table stays.
+A row has a quota only if that is trusted. The jobs of the other rows keep their whole GPU,
+and sbatch says why. If the fleet refuses every length, that table still replaces the old
+one, and the exit code is 2. If it has no results for the job, which may be a typing error,
+that happens only to a table that was written for the same job. If the fleet is down or has
+no leader, the old table stays.
 
 The plugin puts --hook-dir on the job's PYTHONPATH. The file there caps any PyTorch. A
 job that does not find it runs uncapped if its PyTorch is older than 2.10, or if the
@@ -116,20 +115,17 @@ type slurmTable struct {
 	step      int
 	valid     time.Duration
 	out       string
-
-	production bool
 }
 
 func (a *app) slurmTableCommand() *cobra.Command {
 	f := slurmTable{pluginFlags: pluginFlags{options: jobspec.Options{Format: jobspec.Slurm}}}
 	c := &cobra.Command{Use: "table", Short: "Write the quotas that the job_submit plugin reads", Args: cobra.NoArgs, Long: slurmTableHelp,
-		Example: "  fleetctl slurm table --production --workload esmfold --shards-per-gpu 140 " +
+		Example: "  fleetctl slurm table --workload esmfold --shards-per-gpu 140 " +
 			"--output /etc/slurm/oomfleet/gpu/esmfold.tsv",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.check(); err != nil {
 				return err
 			}
-			f.production = a.Production
 			return a.writeSlurmTable(cmd.Context(), f)
 		}}
 	f.question.Add(c, false, true)
@@ -143,7 +139,7 @@ func (a *app) slurmTableCommand() *cobra.Command {
 	fl.IntVar(&f.rangeStep, "range-step", 128, "a job's range of lengths is rounded up to a multiple of this; 0 writes no ranges")
 	fl.StringVar(&f.hookDir, "hook-dir", "", "folder for the Python file that sets the cap, at the same path on all nodes (default: python beside the table)")
 	f.add(c)
-	a.ProductionFlag(c)
+	a.TrustFlags(c)
 	c.MarkFlagRequired("output")
 	return c
 }
@@ -171,7 +167,7 @@ func (f *slurmTable) check() error {
 func (f slurmTable) countLengths() int { return max(0, f.to)/f.step - (f.from-1)/f.step }
 
 func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
-	client, err := a.QuotaClient(ctx)
+	client, err := a.QuotaClient()
 	if err != nil {
 		return err
 	}
@@ -194,9 +190,6 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	}
 	if err != nil {
 		return quotaflags.Explain(a.App, err)
-	}
-	if old, _ := os.ReadFile(f.out); table.ReplacesFleetTable(string(old)) && !a.NamesServer() {
-		return fmt.Errorf("no coordinator answers on this machine, so %s stays as it is: name one with --server, or give --server none for built-in data", f.out)
 	}
 	if err := f.writeFiles(files, table); err != nil {
 		return err
@@ -257,9 +250,7 @@ func (f *slurmTable) prepareHook(folder string, fleet jobreport.Fleet) ([][2]str
 func (f slurmTable) header() (h jobspec.SlurmHeader, err error) {
 	h = jobspec.SlurmHeader{
 		From: f.from, To: f.to, Step: f.step, Expires: time.Now().Add(f.valid), Env: map[string]string{},
-	}
-	if f.production {
-		h.Question = f.question.Values().Encode()
+		Question: f.question.Values().Encode(),
 	}
 	if h.HookDir, err = filepath.Abs(cmp.Or(f.hookDir, filepath.Join(filepath.Dir(f.out), "python"))); err != nil {
 		return h, err
@@ -281,7 +272,7 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 		r, err := f.ask(ctx, client, length)
 		isJobKnown = isJobKnown || !lacksResults(err)
 		switch {
-		case f.isRefusalOfRow(err):
+		case isRefusalOfRow(err):
 			table.AddRefusal(length, err)
 		case err != nil:
 			return 0, err // of the fleet or of the question, not of this length
@@ -289,13 +280,10 @@ func (f slurmTable) addLengths(ctx context.Context, client *api.Client, table *j
 			answered++
 		}
 	}
-	// For production, the old table must not go on handing out quotas that the fleet no longer stands by.
-	switch {
-	case answered == 0 && !f.production:
-		return 0, f.explainNoQuota(table)
-	case !isJobKnown:
+	if !isJobKnown {
 		return 0, f.refuseUnknownJob(table)
 	}
+	// Even if that is 0: the old table must not go on handing out quotas that the fleet no longer stands by.
 	return answered, nil
 }
 
@@ -316,21 +304,18 @@ func (f slurmTable) refuseUnknownJob(table *jobspec.SlurmTable) error {
 }
 
 // isRefusalOfRow reports whether an error belongs in the table, as the reason why a row has no quota.
-func (f slurmTable) isRefusalOfRow(err error) bool {
-	if f.production && lacksResults(err) {
-		return true
-	}
-	return api.IsNotForProduction(err) || cli.HasCode(err, quota.OutsideDomain, quota.NothingFits)
+func isRefusalOfRow(err error) bool {
+	return lacksResults(err) || api.IsNotForProduction(err) || cli.HasCode(err, quota.OutsideDomain, quota.NothingFits)
 }
 
 func (f slurmTable) explainNoQuota(table *jobspec.SlurmTable) error {
 	return exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, table.FirstRefusal)
 }
 
-// describeRefusals returns the warning for a table for production that lacks some quotas, or "".
+// describeRefusals returns the warning for a table that lacks some quotas, or "".
 func (f slurmTable) describeRefusals(table *jobspec.SlurmTable, answered int) string {
 	refused := f.countLengths() - answered
-	if !f.production || refused == 0 {
+	if refused == 0 {
 		return ""
 	}
 	const form = "jobs keep their whole GPU at %s; at the first, %s"
@@ -341,7 +326,7 @@ func (f slurmTable) describeRefusals(table *jobspec.SlurmTable, answered int) st
 func (f slurmTable) addRanges(ctx context.Context, client *api.Client, table *jobspec.SlurmTable, ranges []string) (answered int, err error) {
 	for i, lengths := range ranges {
 		r, err := f.ask(ctx, client, lengths)
-		if f.isRefusalOfRow(err) || cli.HasCode(err, quota.NotCovered, quota.BadQuestion) || api.TookTooLong(err) {
+		if isRefusalOfRow(err) || cli.HasCode(err, quota.BadQuestion) || api.TookTooLong(err) {
 			table.AddRefusal(ranges[len(ranges)-1], err)
 			return i, nil
 		}

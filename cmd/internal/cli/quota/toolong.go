@@ -27,7 +27,7 @@ func (a *app) describeTooLong(ctx context.Context, q *request, memory proto.Byte
 	if values.Set("quota_kind", string(proto.QuotaDevice)); memory > 0 {
 		values.Set("quota_bytes", fmt.Sprint(int64(memory)))
 	}
-	longest, err := quotaflags.Ask(ctx, a.App, values, (*api.Client).MaxSeqLen)
+	longest, err := quotaflags.Ask(ctx, a.App, q.reader, values, (*api.Client).MaxSeqLen)
 	n := file.CountLonger(longest.Value)
 	if err != nil || n == 0 {
 		return ""

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/webhook"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -71,7 +72,7 @@ func (f webhookFlags) possibleCards(ctx context.Context, client *api.Client, pod
 		return append([]string{pod.GPU}, pod.OtherGPUs...), nil
 	}
 	usual := f.question.GPU
-	if pod.CardMemory != "" || f.usesBuiltIn(ctx) {
+	if pod.CardMemory != "" || f.usesBuiltIn {
 		return []string{usual}, nil
 	}
 	models, err := f.models.list(ctx, client, cmp.Or(proto.Origin(f.question.Origin), proto.OriginMeasured))
@@ -126,6 +127,9 @@ func (f webhookFlags) answer(
 			return jobspec.Spec{}, explainChoice(models, err)
 		}
 		answers = append(answers, r)
+		if !pod.NamesTorch && quota.BeforeTorch210(r.Torch) { // whatever --torch says of pods in general
+			f.options.Torch = r.Torch
+		}
 		notes = append(notes, r.ReportNotesWith("the annotation "+webhook.MarginAnnotation)...)
 	}
 	spec, err := jobspec.EnforceOnEach(answers, f.options, pod.Hook)

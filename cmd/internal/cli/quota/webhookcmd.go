@@ -52,11 +52,12 @@ A container with a resource claim (DRA) in place of that limit gets PyTorch's ca
 every format. So does a pod with its own gpu-memory or gpu-fraction. The webhook cannot
 read claims: it warns unless the pod names a large enough template from --format dra.
 
-By default the cap is a fraction of the card, which PyTorch before 2.10 ignores. If the
-container's env has PYTHONPATH (empty, or the image's value), the webhook adds a file
-there that sets the cap in bytes under any PyTorch. Pods under KAI's resource isolator
-need that, since they see only their part of the card. If --kai-account shows that the
-isolator is on, a pod without PYTHONPATH keeps its whole GPU.
+If the container's env has PYTHONPATH (empty, or the image's value), the webhook adds a
+file there that sets the cap in bytes under any PyTorch. Otherwise the cap is a fraction of
+the card. PyTorch before 2.10 ignores that, so such a pod then stays as it is. Its version
+is that in oomfleet/torch, or else the one that was measured, or --torch if that is older.
+Pods under KAI's resource isolator need the file, since they see only their part of the card.
+If --kai-account shows that the isolator is on, a pod without PYTHONPATH keeps its whole GPU.
 
 That file also explains an out-of-memory error, and reports to the addresses in --server.
 The pod is given those and the certificates of --ca, but must bring its own token.
@@ -79,8 +80,7 @@ oomfleet/params ask for another way. oomfleet/note says that its cap was just to
 another job of that size.
 
 The webhook denies no pod. Without an answer its spec stays as it is, and a warning and
-the annotation oomfleet/skipped say why. With --production, that goes for every answer
-that is not trusted, or that the fleet has not measured on a real GPU.
+the annotation oomfleet/skipped say why. That goes for every answer that is not trusted too.
 
 It serves /mutate, /healthz and /metrics (oomfleet_webhook_pods_total) over TLS, and
 reads a renewed certificate, token or authority without a restart. Whoever reaches it can
@@ -91,7 +91,7 @@ type webhookFlags struct {
 	pluginFlags
 	handler                   webhook.Handler
 	models                    *fleetModels
-	usesBuiltIn               func(context.Context) bool
+	usesBuiltIn               bool
 	listen                    string
 	files                     certs.Files
 	kaiAccount, kubernetesAPI string
@@ -100,9 +100,8 @@ type webhookFlags struct {
 func (a *app) webhookCommand() *cobra.Command {
 	f := webhookFlags{pluginFlags: pluginFlags{question: quotaflags.Question{Risk: 0.01}}}
 	f.models = &fleetModels{}
-	f.usesBuiltIn = a.UsesBuiltIn
 	c := &cobra.Command{Use: "webhook", Short: "Fill in the GPU memory of Kubernetes pods", Args: cobra.NoArgs, Long: webhookHelp,
-		Example: "  fleetctl webhook --production --format hami --listen :8443 --cert-file tls.crt --key-file tls.key",
+		Example: "  fleetctl webhook --format hami --listen :8443 --cert-file tls.crt --key-file tls.key",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch h := f.handler; {
 			case !slices.Contains([]string{jobspec.Kubernetes, jobspec.DRA, jobspec.HAMi, jobspec.MPS, webhook.KAI}, h.Format):
@@ -120,7 +119,7 @@ func (a *app) webhookCommand() *cobra.Command {
 			return a.runWebhook(cmd.Context(), f)
 		}}
 	a.ServerFlag(c)
-	a.ProductionFlag(c)
+	a.TrustFlags(c)
 	fl := c.Flags()
 	fl.StringVar(&f.handler.Format, "format", jobspec.Kubernetes, "kubernetes, dra, hami, mps or kai")
 	fl.Int64Var(&f.handler.MPSReplicas, "mps-replicas", 0, "replicas in the configuration of NVIDIA's device plugin")
@@ -132,7 +131,7 @@ func (a *app) webhookCommand() *cobra.Command {
 	fl.DurationVar(&f.handler.Timeout, "timeout", 3*time.Second, "timeout for getting a pod's quota; ranges of lengths get five times this, which must stay below the webhook's timeoutSeconds")
 	fl.StringVar(&f.question.GPU, "gpu", "", "GPU model of pods that select none, beside those in the fleet")
 	fl.StringVar(&f.question.Driver, "driver", "", "driver version (default: all that the GPUs have)")
-	fl.StringVar(&f.question.Origin, "origin", "", "measured, imported or simulated; simulated numbers limit no pod unless named here")
+	fl.StringVar(&f.question.Origin, "origin", "", "measured, imported or simulated; imported and simulated numbers limit no pod unless named here")
 	fl.StringVar(&f.question.Margin, "margin", "", "memory to add to the boundary, like 64MiB (default: as quota recommend)")
 	f.add(c)
 	c.MarkFlagRequired("cert-file")
@@ -153,8 +152,9 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 		client := &http.Client{Transport: certs.NewTransport(&http.Transport{}, trusted.Client)}
 		f.handler.KAI = &webhook.KAIConfig{Client: client, Server: f.kubernetesAPI, TokenFile: filepath.Join(f.kaiAccount, "token")}
 	}
-	source := quotaSource{usesBuiltIn: a.UsesBuiltIn, openFleet: a.Client}
-	if _, err := source.client(ctx); err != nil {
+	f.usesBuiltIn = a.ChoosesBuiltIn()
+	client, err := a.QuotaClient()
+	if err != nil {
 		return err
 	}
 	log, reg := a.Logger().With("component", "webhook"), node.NewMetrics()
@@ -167,10 +167,6 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	h.Log, h.Torch = log, f.options.Torch
 	h.Count = func(result string) { pods.WithLabelValues(result).Inc() }
 	h.Answer = func(ctx context.Context, q webhook.Question) (jobspec.Spec, error) {
-		client, err := source.client(ctx)
-		if err != nil {
-			return jobspec.Spec{}, err
-		}
 		return f.answer(ctx, client, q, a.fleetForPods())
 	}
 	mux.Handle("POST /mutate", h)
@@ -182,7 +178,7 @@ func (a *app) runWebhook(ctx context.Context, f webhookFlags) error {
 	if h.Format == webhook.KAI && h.KAI == nil {
 		log.Warn("KAI denies the patched pods unless it was installed with global.gpuSharing=true; give --kai-account to have that checked")
 	}
-	if !a.UsesBuiltIn(ctx) && !a.FleetForJobs().ReachesOtherMachines() {
+	if !f.usesBuiltIn && !a.FleetForJobs().ReachesOtherMachines() {
 		log.Warn("pods cannot report; give --server an address that they reach")
 	}
 	return node.ServeHTTP(ctx, tls.NewListener(listener, certificate.Server()), mux)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -26,63 +26,80 @@ import (
 // Call is a question to the API, like (*api.Client).Quota.
 type Call[T any] func(*api.Client, context.Context, url.Values) (T, error)
 
-// Ask asks the fleet, or the built-in measurements where there is none. They also answer
-// what a fleet has not swept if nobody named that fleet, as with a demo on this machine,
-// but are then not trusted. Under --production they never answer. Pass the error to Explain.
-func Ask[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (found T, _ error) {
-	client, err := a.QuotaClient(ctx)
+// Reader is whom an answer is for.
+type Reader int
+
+const (
+	// Program gets only what the flags' policy takes, and the built-in measurements only with --server none.
+	Program Reader = iota
+	// Person gets estimates too. The built-in measurements are one if nobody has named a fleet, and none runs on this
+	// machine or that one has not swept the job.
+	Person
+)
+
+// Ask asks the fleet, or the built-in measurements. Pass the error to Explain.
+func Ask[T any](ctx context.Context, a *cli.App, reader Reader, q url.Values, call Call[T]) (found T, _ error) {
+	if reader == Person {
+		q = cli.WithEstimates(q)
+	}
+	isStandIn := reader == Person && !a.NamesServer() && a.HasNoFleet(ctx)
+	open := a.QuotaClient
+	if isStandIn {
+		open = a.BuiltInClient
+	}
+	client, err := open()
 	if err != nil {
 		return found, err
-	}
-	if q.Get("driver") == quota.AllDrivers && !a.NamesServer() && a.UsesBuiltIn(ctx) {
-		fmt.Fprintln(a.Err, "warning: no coordinator answers on this machine, so this covers only the built-in driver; name your fleet with --server")
 	}
 	_, stop := cli.ShowProgress(a.Err, "replaying the job's allocations")
 	found, err = call(client, ctx, q)
 	stop()
-	p, refused := errors.AsType[*api.Problem](err)
 	switch {
-	case !refused:
-	case p.Code == api.CodeNotFound:
-		err = errors.New("this coordinator is too old for this question: upgrade it, or ask with --server none")
-	case p.Cause == proto.ProblemUnknownParameter: // an older coordinator
-		q = maps.Clone(q)
-		q.Del("advice")
-		q.Del("card_memory")
-		q.Del("torch")
-		return call(client, ctx, q)
-	case a.Production:
-	case cli.HasCode(err, quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver) && !q.Has("origin") && !a.UsesBuiltIn(ctx):
-		builtIn, errOpen := api.BuiltInClient()
-		if errOpen != nil {
-			break
-		}
-		other, errOther := call(builtIn, ctx, q)
-		if errOther != nil {
-			break
-		}
-		p.Message = strings.TrimSuffix(p.Message, ", or use the built-in data (--server none)")
-		if !a.NamesServer() && !asksForFleetDrivers(q, p) {
-			workload := cmp.Or(q.Get("workload"), workloads.ESMFold)
-			fmt.Fprintln(a.Err, cli.OneLine(describeFallback(workload, listJobs(ctx, client))))
-			return answer.InPlaceOfFleet(other, p.Message), nil
-		}
-		p.Message += "; --server none answers from the built-in measurements"
-		if q.Get("driver") != "" {
-			p.Message += ", without what your drivers add"
-		}
+	case isStandIn && err == nil:
+		return answer.InPlaceOfFleet(found, wording.NoFleet()), nil
+	case isStandIn, a.ChoosesBuiltIn(), a.Production, q.Has("origin"):
+		return found, err
+	}
+	p, isRefused := errors.AsType[*api.Problem](err)
+	if !isRefused || !cli.HasCode(p, quota.NotCovered, quota.OutsideDomain, quota.UnknownDriver) {
+		return found, err
+	}
+	other, hasOther := askBuiltIn(ctx, a, q, call)
+	if !hasOther {
+		return found, err
+	}
+	p.Message = strings.TrimSuffix(p.Message, ", or use the built-in data (--server none)")
+	if reader == Person && !a.NamesServer() && !asksForFleetDrivers(q, p) {
+		workload := cmp.Or(q.Get("workload"), workloads.ESMFold)
+		fmt.Fprintln(a.Err, cli.OneLine(describeFallback(workload, listJobs(ctx, client))))
+		return answer.InPlaceOfFleet(other, wording.StandInBuiltIn(p.Message)), nil
+	}
+	p.Message += "; --server none answers from the built-in measurements"
+	if q.Get("driver") != "" {
+		p.Message += ", without what your drivers add"
 	}
 	return found, err
 }
 
+func askBuiltIn[T any](ctx context.Context, a *cli.App, q url.Values, call Call[T]) (found T, isFound bool) {
+	client, err := a.BuiltInClient()
+	if err == nil {
+		found, err = call(client, ctx, q)
+	}
+	return found, err == nil
+}
+
 // listJobs returns the workloads for which a fleet has formulas, or is going to. It is empty if the fleet does not say.
 func listJobs(ctx context.Context, client *api.Client) []string {
-	list, _ := client.Coefficients(ctx, url.Values{"compact": {"true"}})
+	formulas, lacking, err := client.AllCoefficients(ctx, url.Values{"compact": {"true"}})
+	if err != nil {
+		return nil
+	}
 	var names []string
-	for _, c := range list.Coefficients {
+	for _, c := range formulas {
 		names = lists.AddNew(names, c.Group.Workload.Name)
 	}
-	for _, missing := range list.Missing {
+	for _, missing := range lacking {
 		names = lists.AddNew(names, missing.Group.Workload.Name)
 	}
 	slices.Sort(names)

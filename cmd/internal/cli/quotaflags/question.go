@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -58,7 +59,7 @@ func (f *Question) Add(c *cobra.Command, length, batch bool) {
 	fl.StringVar(&f.Workload, "workload", "esmfold", "workload")
 	fl.StringArrayVar(&f.Params, "param", nil, "KEY=VALUE of the workload, like stem=float32, may be repeated")
 	fl.StringVar(&f.Kind, "kind", "", "kind of quota: allocator, process or device (default allocator)")
-	fl.StringVar(&f.Origin, "origin", "", "measured, simulated or imported (default: measured where there are such numbers)")
+	fl.StringVar(&f.Origin, "origin", "", "measured, simulated or imported (default: measured, or what fleetctl dev has)")
 	fl.StringArrayVar(&f.Env, "env", nil, "KEY=VALUE of the job's environment, may be repeated")
 	fl.StringVar(&f.Margin, "margin", "", "memory to add to the boundary, like 64MiB or 0 (default: 1 %, and more for an estimate)")
 	fl.Float64Var(&f.Risk, "risk", 0.01, "accepted probability of running out of memory, for answers from a fitted curve")
@@ -67,7 +68,7 @@ func (f *Question) Add(c *cobra.Command, length, batch bool) {
 // AddExtrapolate adds --extrapolate, which Explain may suggest.
 func (f *Question) AddExtrapolate(c *cobra.Command) {
 	c.Flags().BoolVar(&f.Extrapolate, "extrapolate", false,
-		"estimate beyond the measured lengths and batch sizes, at an unknown risk")
+		"take an estimate beyond the swept lengths and batch sizes, at an unknown risk")
 }
 
 // Check refuses what is wrong in itself, before anybody is asked.
@@ -144,6 +145,13 @@ func (f *Question) Values() url.Values {
 func Explain(a *cli.App, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted")
+	}
+	if cli.IsNobodyThere(err) && !a.NamesServer() {
+		advice := "name yours with --server or OOMFLEET_SERVER, or start one with fleetctl dev"
+		if !a.Production {
+			advice += "; --server none answers from the built-in measurements"
+		}
+		return fmt.Errorf("no fleet answered: no coordinator answers at %s, the default address; %s", cli.Home, advice)
 	}
 	p, refused := errors.AsType[*api.Problem](err)
 	if refused && slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusUnprocessableEntity}, p.GetStatus()) {

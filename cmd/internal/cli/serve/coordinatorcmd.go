@@ -2,9 +2,11 @@ package serve
 
 import (
 	"context"
+	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/devfleet"
 	"github.com/oomfleet/oomfleet/cmd/internal/node"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
@@ -56,7 +58,9 @@ func (a *app) runCoordinator(ctx context.Context, file, id string, child bool) e
 	if child {
 		ctx = untilParentEnds(ctx)
 	}
-	return a.process().RunCoordinator(ctx, file, fleet, me, func() {
+	process := a.process()
+	process.IsTrial = child && os.Getenv(devfleet.EnvNoRealGPU) != ""
+	return process.RunCoordinator(ctx, file, fleet, me, func() {
 		if child {
 			a.ready(me.API)
 		}

@@ -40,17 +40,16 @@ The cap needs Python 3.7 and torch 1.12 or later, and arrives through PYTHONPATH
 script may add to that variable, but must not replace it or use Python's -I, -E or -S.
 
 With --seq-len or --lengths instead of --cap, it asks what fleetctl quota recommend
-would, for this machine's GPU and driver, and refuses a job that does not fit. Flags like
---chunk-size and --empty-cache describe the script; they do not change it. If the cap
-may be too low, as after a change of the job, or if the GPU has too little memory free
-now, it warns; with --strict it exits with 2. With --production it starts the job only
-if the cap is trusted, and a fleet has measured it on a real GPU.
+would, for this machine's GPU and driver. It exits with 2, and does not start the job, if that
+does not fit or its cap is not trusted. Flags like --chunk-size and --empty-cache describe the
+script; they do not change it. If the GPU has too little memory free now, it warns; with
+--strict it exits with 2.
 
 If PyTorch was refused memory, the job's last line says why. Under a cap from a fleet,
 each process that used a GPU also reports its peak and outcome there as it ends, which
 needs a token of the role job on a secured fleet. OOMFLEET_REPORT=0 turns that off.`,
 		Example: "  fleetctl run --cap 11126MiB -- python job.py\n" +
-			"  fleetctl run --production --seq-len 384 -- python fold.py",
+			"  fleetctl run --seq-len 384 -- python fold.py",
 		RunE: func(cmd *cobra.Command, args []string) error { return a.runJob(cmd, &f, args) }}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
 	cli.AmountFlag(c, &f.cap, "cap", "cap for PyTorch's allocator, like 11126MiB")
@@ -63,7 +62,7 @@ needs a token of the role job on a secured fleet. OOMFLEET_REPORT=0 turns that o
 	c.Flags().Lookup("gpu").Usage = "GPU model (default: this machine's)"
 	c.Flags().Lookup("driver").Usage = "driver version (default: this machine's)"
 	a.ServerFlag(c)
-	a.ProductionFlag(c)
+	a.TrustFlags(c)
 	return c
 }
 
@@ -71,7 +70,7 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 	measure.KeepIgnoredSignals()
 	limit, err := cli.ParseAmountFlag("--cap", f.cap)
 	questionFlags := []string{"batch", "chunk-size", "param", "margin", "workload", "order", "max-tokens-per-batch",
-		"keep-results", "empty-cache", "extrapolate", "production"}
+		"keep-results", "empty-cache", "extrapolate", "allow-untrusted", "production"}
 	switch unused := slices.IndexFunc(questionFlags, c.Flags().Changed); {
 	case err != nil:
 	case (limit > 0) == f.inputs.Given():
@@ -154,7 +153,7 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 	if !q.UseLocalCard() && q.GPU == "" && q.CardMemory == "" {
 		fmt.Fprintln(a.Err, "fleetctl: no GPU was found here, so the cap is for the GPU that was measured; --gpu names another")
 	}
-	r, err := quotaflags.Ask(ctx, a.App, q.Values(), f.inputs.Ask)
+	r, err := quotaflags.Ask(ctx, a.App, quotaflags.Program, q.Values(), f.inputs.Ask)
 	if err != nil {
 		return 0, explainRefusal(a.App, err)
 	}
@@ -165,7 +164,8 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 	if r.OverCard() {
 		values := q.Values()
 		values.Set("advice", "true")
-		advised, _ := quotaflags.Ask(ctx, a.App, values, f.inputs.Ask) // without it, the refusal names no remedy
+		// Without it, the refusal names no remedy.
+		advised, _ := quotaflags.Ask(ctx, a.App, quotaflags.Program, values, f.inputs.Ask) //nolint:errcheck // see above
 		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. "+
 			"To see what to change in the script, run: %s",
 			r.DescribeNeed(), card, cli.MiB(r.CardTotal), advised.Advice.Hint(), recommendCommand(c.Flags(), q))

@@ -124,13 +124,15 @@ func (o *options) parseFlags() (settings foldplan.Options, err error) {
 }
 
 func (o *options) findFleet(ctx context.Context) (foldplan.Fleet, error) {
-	if o.UsesBuiltIn(ctx) {
+	if o.HasNoFleet(ctx) {
 		return foldplan.Fleet{}, nil
 	}
 	client, err := o.Client()
 	if err != nil {
 		return foldplan.Fleet{}, err
 	}
-	swept, err := client.Coefficients(ctx, url.Values{"workload": {"esmfold"}})
-	return foldplan.Fleet{Swept: swept.Coefficients, Quota: func(q url.Values) (quota.Recommendation, error) { return client.Quota(ctx, q) }}, err
+	client.AllowUntrusted() // a plan is an estimate itself
+	swept, _, err := client.AllCoefficients(ctx, url.Values{"workload": {"esmfold"}})
+	askQuota := func(q url.Values) (quota.Recommendation, error) { return client.Quota(ctx, q) }
+	return foldplan.Fleet{Swept: swept, Quota: askQuota}, err
 }

@@ -1,8 +1,7 @@
-package production
+package trust
 
 import "github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 
-// The patterns work on a refusal's text, since that is all that a client gets from an older coordinator.
 var (
 	toAnEstimate = lazyregexp.New(`(, or ask to extrapolate|, or use the built-in data \(--server none\)|` +
 		`; for an estimate, name one of those and give card_memory "[^"]*")$`)
