@@ -43,9 +43,13 @@ func listCommandsWithAmounts() []string {
 		"quota recommend --seq-len=LENGTH --json",
 		"quota recommend --seq-len=LENGTH --format=env",
 		"quota recommend --seq-len=LENGTH --format=slurm",
+		"quota recommend --seq-len=LENGTH --format=kubernetes",
 		"quota max-seq-len --quota=QUOTA",
+		"quota max-seq-len --quota=QUOTA --json",
 		"quota max-batch --seq-len=LENGTH --quota=QUOTA",
+		"quota max-batch --seq-len=LENGTH --quota=QUOTA --json",
 		"quota replicas --seq-len=LENGTH",
+		"quota replicas --seq-len=LENGTH --json",
 		"quota compare --seq-len=384 --with=seq_len=LENGTH",
 		"coefficients get --seq-len=LENGTH",
 		"coefficients get --seq-len=LENGTH --json",
@@ -55,16 +59,17 @@ func listCommandsWithAmounts() []string {
 
 // reply is what somebody gets who asks.
 type reply struct {
-	hasAmount bool
+	// isEstimate says that a screen shows an amount which is not for use.
+	hasAmount, isEstimate bool
 	// said has the reasons.
 	said string
 }
 
-// wayToAsk asks once, for production or not.
-type wayToAsk func(t *testing.T, s situation, forProduction bool) reply
+// wayToAsk asks once.
+type wayToAsk func(t *testing.T, s situation, o option) reply
 
-// TestOnlyTrustedMeasurementsGiveAnAmountForProduction holds each way of asking against each situation.
-func TestOnlyTrustedMeasurementsGiveAnAmountForProduction(t *testing.T) {
+// TestWhoGetsAnAmount holds each way of asking against each situation, under each option.
+func TestWhoGetsAnAmount(t *testing.T) {
 	ways := map[string]wayToAsk{"slurm table": askSlurm, "webhook": askWebhook}
 	for _, route := range listRoutesWithAmounts() {
 		ways[route] = askRoute(route)
@@ -75,37 +80,52 @@ func TestOnlyTrustedMeasurementsGiveAnAmountForProduction(t *testing.T) {
 	for _, s := range listSituations(t) {
 		for name, ask := range ways {
 			if s.isOlder && strings.HasPrefix(name, "/") {
-				continue // curl gets "unknown query parameter"
+				continue // curl gets what that release gives
 			}
 			t.Run(s.name+"/"+name, func(t *testing.T) {
 				t.Setenv("OOMFLEET_SERVER", s.server)
-				got := ask(t, s, true)
-				if got.hasAmount != (s.why == "") || !strings.Contains(got.said, s.why) {
-					t.Errorf("for production, got %+v, want the refusal %q", got, s.why)
-				}
-				if plain := ask(t, s, false); plain.hasAmount == s.isDown {
-					t.Errorf("without production, got %+v", plain)
+				for _, o := range []option{byDefault, allowUntrusted, production} {
+					s.wantReply(t, o, isScreen(name), ask(t, s, o))
 				}
 			})
 		}
 	}
 }
 
+func (s situation) wantReply(t *testing.T, o option, isOnScreen bool, got reply) {
+	t.Helper()
+	why := s.refusalUnder(o)
+	hasOnlyAnEstimate := why != "" && s.ifAllowed == ""
+	wantsEstimate := isOnScreen && o == byDefault && hasOnlyAnEstimate
+	isSaid := wantsEstimate || strings.Contains(got.said, why)
+	if got.hasAmount != (why == "") || got.isEstimate != wantsEstimate || !isSaid {
+		t.Errorf("with the option %q, got %+v, want the refusal %q", o, got, why)
+	}
+}
+
+func isScreen(way string) bool {
+	isCommand := strings.HasPrefix(way, "quota ") || strings.HasPrefix(way, "coefficients ")
+	return isCommand && !strings.Contains(way, "--json") && !strings.Contains(way, "--format")
+}
+
 func askRoute(route string) wayToAsk {
-	return func(t *testing.T, s situation, forProduction bool) reply {
+	return func(t *testing.T, s situation, o option) reply {
 		address := s.server + s.fill(route) + "&driver=" + quotatest.Driver
-		if forProduction {
-			address += "&production=true"
+		if s.origin != "" {
+			address += "&origin=" + s.origin
+		}
+		if o != byDefault {
+			address += "&" + string(o) + "=true"
 		}
 		status, body := getText(t, address)
 		hasAmount := regexp.MustCompile(`"reserve_bytes"|"terms"`).MatchString(body)
 		if hasAmount != (status == http.StatusOK) {
 			t.Errorf("the status is %d for %.300s", status, body)
 		}
-		if isRetried := status == http.StatusServiceUnavailable; isRetried != (s.isLeaderless && forProduction) {
+		if isRetried := status == http.StatusServiceUnavailable; isRetried != (s.isLeaderless && o != allowUntrusted) {
 			t.Errorf("the status is %d, and only a coordinator without a leader sends clients to the next", status)
 		}
-		return reply{hasAmount, body}
+		return reply{hasAmount: hasAmount, said: body}
 	}
 }
 
@@ -128,14 +148,13 @@ func getText(t *testing.T, address string) (status int, body string) {
 	return response.StatusCode, string(text)
 }
 
-// listFlags names the origin where production is not asked for, since simulated numbers limit no job otherwise.
-func listFlags(s situation, forProduction bool) []string {
+func listFlags(s situation, o option) []string {
 	flags := []string{"--driver=" + quotatest.Driver}
-	switch {
-	case forProduction:
-		return append(flags, "--production")
-	case strings.Contains(s.why, "simulated"):
-		return append(flags, "--origin=simulated")
+	if s.origin != "" {
+		flags = append(flags, "--origin="+s.origin)
+	}
+	if o != byDefault {
+		flags = append(flags, "--"+strings.ReplaceAll(string(o), "_", "-"))
 	}
 	return flags
 }
@@ -155,28 +174,35 @@ func (s situation) wantExitCode(t *testing.T, got int, hasAmount bool) {
 }
 
 func askCommand(line string) wayToAsk {
-	return func(t *testing.T, s situation, forProduction bool) reply {
+	return func(t *testing.T, s situation, o option) reply {
 		command, job, _ := strings.Cut(s.fill(line), " -- ")
-		args := slices.Concat(strings.Fields(command), listFlags(s, forProduction), strings.Fields(job))
+		args := slices.Concat(strings.Fields(command), listFlags(s, o), strings.Fields(job))
 		out, errs, code := fleetctl(t, args...)
 		hasAmount := regexp.MustCompile(`\d{4}`).MatchString(out)
+		if hasAmount && code == exitcode.Partial {
+			if strings.Contains(out, "fleetctl run") || !strings.Contains(strings.ToLower(out+errs), "warning") {
+				t.Errorf("an estimate has a line to paste, or no warning: %s%s", out, errs)
+			}
+			return reply{isEstimate: true}
+		}
 		if !hasAmount && out != "" {
 			t.Errorf("a refusal prints %q", out)
 		}
+		s.isLeaderless = s.isLeaderless && o != allowUntrusted // which takes its word
 		s.wantExitCode(t, code, hasAmount)
-		return reply{hasAmount, errs}
+		return reply{hasAmount: hasAmount, said: errs}
 	}
 }
 
 // askSlurm writes a table over an old one, which only a fleet that is down or has no leader may leave in place.
-func askSlurm(t *testing.T, s situation, forProduction bool) reply {
+func askSlurm(t *testing.T, s situation, o option) reply {
 	const old = "the old table\n"
 	file := filepath.Join(t.TempDir(), "esmfold.tsv")
 	if err := os.WriteFile(file, []byte(old), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	args := strings.Fields(s.fill("slurm table --from=LENGTH --to=LENGTH --shards-per-gpu=140 --output"))
-	out, errs, code := fleetctl(t, slices.Concat(args, []string{file}, listFlags(s, forProduction))...)
+	out, errs, code := fleetctl(t, slices.Concat(args, []string{file}, listFlags(s, o))...)
 	table, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -187,19 +213,19 @@ func askSlurm(t *testing.T, s situation, forProduction bool) reply {
 		t.Errorf("after the exit code %d and %q, the table is %q", code, out, table)
 	}
 	if _, why, isRefused := strings.Cut(string(table), s.fill("\nLENGTH\t-\t")); isRefused {
-		return reply{hasAmount, why}
+		return reply{hasAmount: hasAmount, said: why}
 	}
-	return reply{hasAmount, errs}
+	return reply{hasAmount: hasAmount, said: errs}
 }
 
-func askWebhook(t *testing.T, s situation, forProduction bool) reply {
-	admit := startWebhookWith(t, listFlags(s, forProduction)...)
+func askWebhook(t *testing.T, s situation, o option) reply {
+	admit := startWebhookWith(t, listFlags(s, o)...)
 	patch := admit(s.fill(`"oomfleet/workload": "esmfold", "oomfleet/seq-len": "LENGTH"`))
 	hasAmount := strings.Contains(patch, "/spec/")
 	if hasAmount == strings.Contains(patch, "skipped") {
 		t.Errorf("the pod gets %s", patch)
 	}
-	return reply{hasAmount, patch}
+	return reply{hasAmount: hasAmount, said: patch}
 }
 
 func TestEveryRouteWithAQuotaOrAFormulaIsInTheTable(t *testing.T) {
@@ -239,9 +265,31 @@ func TestProductionNeverUsesTheBuiltInData(t *testing.T) {
 	t.Setenv("OOMFLEET_SERVER", "none")
 	s := situation{length: sweptLength, quota: sweptQuota}
 	for _, command := range append(listCommandsWithAmounts(), "coefficients export") {
-		if got := askCommand(command)(t, s, true); got.hasAmount || !strings.Contains(got.said, "needs a fleet") {
+		if got := askCommand(command)(t, s, production); got.hasAmount || !strings.Contains(got.said, "needs a fleet") {
 			t.Errorf("%s gives %+v", command, got)
 		}
+	}
+}
+
+func TestTheBuiltInDataAnswersAProgramOnlyIfItIsNamed(t *testing.T) {
+	t.Setenv("OOMFLEET_SERVER", "none")
+	s := situation{length: sweptLength, quota: sweptQuota}
+	for _, command := range listCommandsWithAmounts() {
+		if strings.HasPrefix(command, "coefficients") { // it has no formulas
+			continue
+		}
+		onOtherCard := strings.Replace(command, "--gpu=H200", "", 1)
+		onOtherCard = strings.Replace(onOtherCard, " --", " --gpu=L40S --", 1)
+		if got := askCommand(onOtherCard)(t, s, byDefault); !got.hasAmount {
+			t.Errorf("%s gives %+v", onOtherCard, got)
+		}
+	}
+
+	t.Setenv("OOMFLEET_SERVER", listSituations(t)[0].server)
+	unswept := []string{"quota", "recommend", "--seq-len=384", "--param=stem=float32", "--json", "--allow-untrusted"}
+	out, errs, code := fleetctl(t, unswept...)
+	if out != "" || code != exitcode.Usage || !strings.Contains(errs, "--server none") {
+		t.Errorf("exit code %d: %s%s", code, out, errs)
 	}
 }
 
@@ -256,9 +304,9 @@ func TestProductionOffersNoEstimates(t *testing.T) {
 	}
 }
 
-func TestProductionWithoutAValueIsRefused(t *testing.T) {
+func TestAnOptionWithoutAValueIsRefused(t *testing.T) {
 	serveWorld(t, traceDir)
-	for _, parameter := range []string{"production", "production=", "production=yes"} {
+	for _, parameter := range []string{"production", "production=", "production=yes", "allow_untrusted="} {
 		status, body := getText(t, os.Getenv("OOMFLEET_SERVER")+"/v1/quota?seq_len=384&"+parameter)
 		if status != http.StatusUnprocessableEntity || !strings.Contains(body, "bad_request") {
 			t.Errorf("%s gives %d and %.200s", parameter, status, body)
@@ -273,16 +321,16 @@ func TestRunHasNoProductionForAGivenCap(t *testing.T) {
 	}
 }
 
-func TestASlurmTableForProductionHasOnlyItsTrustedRows(t *testing.T) {
+func TestASlurmTableHasOnlyItsTrustedRows(t *testing.T) {
 	t.Setenv("OOMFLEET_SERVER", listSituations(t)[0].server)
 	file := filepath.Join(t.TempDir(), "esmfold.tsv")
-	_, errs, code := fleetctl(t, "slurm", "table", "--production", "--driver="+quotatest.Driver, "--output", file,
+	_, errs, code := fleetctl(t, "slurm", "table", "--driver="+quotatest.Driver, "--output", file,
 		"--from=64", "--to=128", "--step=64")
 	table, err := os.ReadFile(file)
 	if code != exitcode.OK || err != nil {
 		t.Fatalf("exit code %d, %s, %v", code, errs, err)
 	}
-	const refusal = "\t-\tthe answer is not safe"
+	const refusal = "\t-\tthe answer is not trusted"
 	for _, row := range []string{"64" + refusal, "128\tgpu:1\t", "64..128" + refusal} {
 		if !strings.Contains(string(table), "\n"+row) {
 			t.Errorf("no row begins with %q:\n%s", row, table)
@@ -294,10 +342,10 @@ func TestASlurmTableForProductionHasOnlyItsTrustedRows(t *testing.T) {
 }
 
 // Beyond the sweep, only one of the formula's two pieces is not trusted.
-func TestAWholeFormulaIsPulledOnlyIfEachPieceIsSafe(t *testing.T) {
+func TestAWholeFormulaIsPulledForProductionOnlyIfEachPieceIsSafe(t *testing.T) {
 	for _, s := range listSituations(t) {
 		t.Setenv("OOMFLEET_SERVER", s.server)
-		isSafe := s.why == ""
+		isSafe := s.forProduction == ""
 		file := filepath.Join(t.TempDir(), "formulas.csv")
 		_, errs, code := fleetctl(t, "coefficients", "export", "--production", "--format=csv", "--output", file)
 		s.wantExitCode(t, code, isSafe)

@@ -23,12 +23,27 @@ type situation struct {
 	// length has run, or lies below the sweep. Under quota, it is about the largest that fits.
 	length int
 	quota  string
-	// why is in each refusal for production. It is empty if the answer is safe.
-	why string
+	// origin is the one that the question names, if any.
+	origin string
+	// byDefault, ifAllowed and forProduction are in each refusal under that option, or empty if there is none.
+	byDefault, ifAllowed, forProduction string
 	// isDown says that nobody answers, and isLeaderless that only a coordinator without a leader does.
 	isDown, isLeaderless bool
-	// isOlder says that the coordinator does not know the parameter production.
+	// isOlder says that the coordinator is one of release 0.14.0.
 	isOlder bool
+}
+
+// option is what a question asks for: nothing, allow_untrusted or production.
+type option string
+
+const (
+	byDefault      option = ""
+	allowUntrusted option = "allow_untrusted"
+	production     option = "production"
+)
+
+func (s situation) refusalUnder(o option) string {
+	return map[option]string{byDefault: s.byDefault, allowUntrusted: s.ifAllowed, production: s.forProduction}[o]
 }
 
 // fill puts the situation's size into a question.
@@ -54,22 +69,32 @@ func listSituations(t *testing.T) []situation {
 	onReal := newHandler(t, measured, measured)
 	onWider := newHandler(t, wider, wider)
 	onSimulated := newHandler(t, simulated, simulated)
-	const isSimulated = "it is simulated"
-	const isUnswept = "not safe for production"
+	const (
+		isSimulated  = "is simulated"
+		isNotTrusted = "allow_untrusted=true (--allow-untrusted)"
+		isNotSafe    = "not safe for production"
+		isDown       = "no coordinator answers"
+	)
 	all := []situation{
 		{name: "trusted and measured", server: start(onReal)},
-		{name: "simulated", server: start(onSimulated), why: isSimulated},
-		{name: "beyond the sweep", server: start(onWider), why: isUnswept, length: unsweptLength},
-		{name: "down", server: down.URL, why: "no coordinator answers", isDown: true},
 		{
-			name: "no leader", server: start(newHandler(t, measured, leaderless{measured})),
-			why: "leader", isLeaderless: true,
+			name: "simulated", server: start(onSimulated),
+			byDefault: isSimulated, ifAllowed: isSimulated, forProduction: isSimulated,
+		},
+		{name: "simulated by name", server: start(onSimulated), origin: "simulated", forProduction: isSimulated},
+		{
+			name: "beyond the sweep", server: start(onWider), length: unsweptLength,
+			byDefault: isNotTrusted, forProduction: isNotSafe,
+		},
+		{name: "down", server: down.URL, isDown: true, byDefault: isDown, ifAllowed: isDown, forProduction: isDown},
+		{
+			name: "no leader", server: start(newHandler(t, measured, leaderless{measured})), isLeaderless: true,
+			byDefault: "leader", forProduction: "leader",
 		},
 		{name: "older and measured", server: start(asOlder(onReal)), isOlder: true},
-		{name: "older and simulated", server: start(asOlder(onSimulated)), why: "simulated", isOlder: true},
 		{
-			name: "older and beyond the sweep", server: start(asOlder(onWider)),
-			why: isUnswept, length: unsweptLength, isOlder: true,
+			name: "older and beyond the sweep", server: start(asOlder(onWider)), length: unsweptLength, isOlder: true,
+			byDefault: isNotTrusted, forProduction: isNotSafe,
 		},
 	}
 	for i, s := range all {
@@ -104,10 +129,13 @@ func (leaderless) LeaderID() string { return "" }
 
 func (leaderless) Standing() (time.Duration, bool) { return time.Minute, true }
 
-// asOlder has a coordinator refuse production as release 0.13.0 does, by giving that parameter an unknown name.
+// asOlder has a coordinator answer as release 0.14.0 does. That does not know allow_untrusted, and always acts on it.
 func asOlder(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "production=", "unknown_production=", 1)
+		r.URL.RawQuery = strings.Replace(r.URL.RawQuery, "allow_untrusted=", "unknown=", 1)
+		if strings.HasPrefix(r.URL.Path, "/v1/quota") || r.URL.Path == "/v1/coefficients" {
+			r.URL.RawQuery += "&allow_untrusted=true"
+		}
 		next.ServeHTTP(w, r)
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-func TestThatNothingFitsIsSaidForProductionOnlyIfItWasMeasured(t *testing.T) {
+func TestThatNothingFitsIsSaidOnlyIfItIsTrusted(t *testing.T) {
 	ways := map[string]wayToAsk{}
 	for _, route := range []string{
 		"/v1/quota/max-batch?seq_len=LENGTH&quota_bytes=1GiB",
@@ -23,19 +23,21 @@ func TestThatNothingFitsIsSaidForProductionOnlyIfItWasMeasured(t *testing.T) {
 	} {
 		ways[route] = askRoute(route)
 	}
-	const command = "quota max-batch --seq-len=LENGTH --quota=1GiB"
+	const command = "quota max-batch --seq-len=LENGTH --quota=1GiB --json"
 	ways[command] = askCommand(command)
 	for _, s := range listSituations(t) {
 		for name, ask := range ways {
-			if s.isDown || (s.isOlder && name != command) {
+			if s.isDown || s.isOlder {
 				continue
 			}
 			t.Run(s.name+"/"+name, func(t *testing.T) {
 				t.Setenv("OOMFLEET_SERVER", s.server)
-				said := ask(t, s, true).said
-				isSafe := s.why == "" && !s.isOlder // an older coordinator does not say what its verdict rests on
-				if strings.Contains(said, "MiB") != isSafe || strings.Contains(said, "not safe for") == isSafe {
-					t.Errorf("got %s", said)
+				for _, o := range []option{byDefault, allowUntrusted, production} {
+					why := s.refusalUnder(o)
+					said := ask(t, s, o).said
+					if strings.Contains(said, "MiB") != (why == "") || !strings.Contains(said, why) {
+						t.Errorf("with the option %q, got %s", o, said)
+					}
 				}
 			})
 		}
@@ -45,20 +47,17 @@ func TestThatNothingFitsIsSaidForProductionOnlyIfItWasMeasured(t *testing.T) {
 func TestARefusalForProductionOffersNoWayOutThatIsRefusedToo(t *testing.T) {
 	w := withFormulas(quotatest.NewMeasured(t, traceDir), proto.Range{128, sweptLength})
 	sweepJob(w, proto.OriginSimulated, quotatest.GPU, quotatest.Driver, 4*proto.GiB)
-	handler := newHandler(t, alone{w}, alone{w})
-	for _, server := range []string{startServer(t, handler), startServer(t, asOlder(handler))} {
-		t.Setenv("OOMFLEET_SERVER", server)
-		for command, wayOut := range map[string]string{
-			"quota recommend --seq-len=384 --gpu=T4":                         "--card-memory",
-			"quota recommend --seq-len=384 --param=stem=float32":             "--server none",
-			"quota recommend --seq-len=256 --workload=job --origin=measured": "--origin simulated",
-			"coefficients get --workload=job --origin=measured":              "origin to one of these",
-		} {
-			for flag, want := range map[string]bool{"--production=false": true, "--production": false} {
-				out, errs, _ := fleetctl(t, append(strings.Fields(command), flag)...)
-				if strings.Contains(out+errs, wayOut) != want {
-					t.Errorf("%s %s says %s%s", command, flag, out, errs)
-				}
+	t.Setenv("OOMFLEET_SERVER", startServer(t, newHandler(t, alone{w}, alone{w})))
+	for command, wayOut := range map[string]string{
+		"quota recommend --seq-len=384 --gpu=T4":                         "--card-memory",
+		"quota recommend --seq-len=384 --param=stem=float32":             "--server none",
+		"quota recommend --seq-len=256 --workload=job --origin=measured": "--origin simulated",
+		"coefficients get --workload=job --origin=measured":              "origin to one of these",
+	} {
+		for flag, want := range map[string]bool{"--production=false": true, "--production": false} {
+			out, errs, _ := fleetctl(t, append(strings.Fields(command), flag)...)
+			if strings.Contains(out+errs, wayOut) != want {
+				t.Errorf("%s %s says %s%s", command, flag, out, errs)
 			}
 		}
 	}
@@ -80,11 +79,11 @@ func TestAFormulaForProductionIsRefusedForItsOriginBeforeItsTarget(t *testing.T)
 	}
 }
 
-func TestASlurmTableForProductionOutlivesATypingErrorButNotItsResults(t *testing.T) {
+func TestASlurmTableOutlivesATypingErrorButNotItsResults(t *testing.T) {
 	t.Setenv("OOMFLEET_SERVER", listSituations(t)[0].server)
 	file := filepath.Join(t.TempDir(), "esmfold.tsv")
 	write := func(flags ...string) (table, errs string, code int) {
-		args := []string{"slurm", "table", "--production", "--from=128", "--to=128", "--shards-per-gpu=140", "-o", file}
+		args := []string{"slurm", "table", "--from=128", "--to=128", "--shards-per-gpu=140", "-o", file}
 		_, errs, code = fleetctl(t, slices.Concat(args, flags)...)
 		text, err := os.ReadFile(file)
 		if err != nil {
