@@ -13,7 +13,7 @@ import (
 
 // printReserve has the lines that docs/coefficients.md shows, so that they must compile.
 func printReserve(ctx context.Context) error {
-	query := formula.Query{Workload: "esmfold", GPU: "H200", Driver: "all", Target: formula.Reserve, Production: true}
+	query := formula.Query{Workload: "esmfold", GPU: "H200", Driver: "all", Target: formula.Reserve}
 	f, err := formula.Client{}.Fetch(ctx, query)
 	if err != nil {
 		return err

@@ -53,7 +53,12 @@ type UntrustedError struct {
 }
 
 func newUntrustedError(message string, reasons []Reason, low []TooLow, q Query) *UntrustedError {
-	err := &UntrustedError{Message: message, Reasons: reasons}
+	err := &UntrustedError{Message: message}
+	for _, reason := range reasons {
+		if !reason.isNote() && !slices.Contains(err.Reasons, reason) {
+			err.Reasons = append(err.Reasons, reason)
+		}
+	}
 	err.isTooLow = q.Strict && slices.ContainsFunc(reasons, Reason.isUnsafe)
 	if len(low) > 0 {
 		err.TooLow = &low[0]
@@ -65,7 +70,10 @@ func (e *UntrustedError) Error() string { return e.Message }
 
 // Is is for errors.Is.
 func (e *UntrustedError) Is(target error) bool {
-	return (target == ErrNotForProduction && !e.isAllowed) || (target == ErrTooLow && e.isTooLow)
+	if target == ErrTooLow {
+		return e.isTooLow
+	}
+	return target == ErrNotForProduction && !e.isAllowed
 }
 
 func (r Reason) isUnsafe() bool { return r.Level == "unsafe" }
@@ -136,7 +144,8 @@ func (f Formula) isLimit() bool { return f.Target == Cap || f.Target == Reserve 
 func (f Formula) check(a answer, q Query) error {
 	isLifted := func(doubt Reason) bool {
 		isOfImport := q.Origin == imported && doubt.Code == "untested"
-		return !f.isLimit() || (!q.Production && (q.AllowUntrusted || isOfImport))
+		isAskedFor := !q.Production && (q.AllowUntrusted || isOfImport)
+		return isAskedFor || !f.isLimit()
 	}
 	if doubts := slices.DeleteFunc(f.listDoubts(), isLifted); len(doubts) > 0 {
 		return newUntrustedError(describeDoubts(doubts), doubts, a.TooLow, q)
@@ -146,9 +155,10 @@ func (f Formula) check(a answer, q Query) error {
 		return &UntrustedError{Message: ErrNotForProduction.Error() + ": " + why}
 	}
 	isSafe := func(reason Reason) bool { return !reason.isUnsafe() }
-	unsafe := slices.DeleteFunc(slices.Concat(a.Reasons, f.listAllDoubts()), isSafe)
+	all := slices.Concat(f.listAllDoubts(), a.Reasons)
+	unsafe := slices.DeleteFunc(slices.Clone(all), isSafe)
 	if q.Strict && len(unsafe) > 0 {
-		err := newUntrustedError(ErrTooLow.Error()+": "+joinMessages(unsafe), unsafe, a.TooLow, q)
+		err := newUntrustedError(ErrTooLow.Error()+": "+joinMessages(unsafe), all, a.TooLow, q)
 		err.isAllowed = true
 		return err
 	}
