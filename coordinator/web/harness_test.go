@@ -180,12 +180,14 @@ func (n *node) apply(cmd registry.Command) {
 	}
 }
 
+// client takes estimates too, as the pages do.
 func (n *node) client() *api.Client {
 	n.Helper()
 	client, err := api.NewClient(n.server.URL)
 	if err != nil {
 		n.Fatal(err)
 	}
+	client.AllowUntrusted()
 	return client
 }
 

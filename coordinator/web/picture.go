@@ -33,6 +33,8 @@ type picture struct {
 	Why   string
 	Edges proto.Boundary
 	Cap   proto.Bytes // recommended; known for the recorded setting only
+	// CapWarnings say why Cap may be too low, if it is the fleet's.
+	CapWarnings []string
 	// Bounds replace Edges where the recording does not show the boundary.
 	Bounds *recording.Bounds
 }

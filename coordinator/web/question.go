@@ -147,7 +147,8 @@ func (s *site) fits(r *http.Request, client *api.Client, a asked) (answered, err
 		func() (api.Largest, error) { return ask(client, carryingOver(q)) },
 		func() (api.Largest, error) {
 			builtIn, err := askBuiltIn(s, q, ask)
-			return answer.InPlaceOfFleet(builtIn, wording.StandInBuiltIn("no sweep has lengths that fill this card")), err
+			why := wording.StandInBuiltIn("no sweep has lengths that fill this card")
+			return answer.InPlaceOfFleet(builtIn, why), err
 		},
 	}
 	if a.Subject.isForAllDrivers() { // that question has carried over already

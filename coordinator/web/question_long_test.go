@@ -22,6 +22,7 @@ func TestLongestKnownIsNotToldAsLongestThatFits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	client.AllowUntrusted()
 	want, err := client.MaxSeqLen(t.Context(), url.Values{"card_memory": {"16GB"}})
 	if err != nil {
 		t.Fatal(err)

@@ -60,7 +60,10 @@ func TestQuestionsWithoutAnAnswer(t *testing.T) {
 	n.sweep("one", cell(128))
 	n.settle(cell(128), proto.GiB)
 	n.shows("/saves", "Cap for PyTorch", "expandable_segments", "Its figures come from")
-	n.shows("/stream?answer&lengths=100,120&empty_cache=true", "built-in measurements", "fleetctl run --cap", "empty_cache()")
+	standIn := n.shows("/stream?answer&lengths=100,120&empty_cache=true", "built-in measurements", "empty_cache()")
+	if strings.Contains(standIn, "fleetctl run") {
+		t.Error("the built-in measurements stand in with a line to paste")
+	}
 	n.shows("/stream?answer&lengths=%3Cb%3E", `class="refused"`, "&lt;b&gt;")
 	n.shows("/?subject=workload%3Dother", "does not know the workload")
 }

@@ -121,29 +121,35 @@ func (s *site) runData(r *http.Request, client *api.Client) (runData, error) {
 	})
 	if err == nil && p.Cap > 0 {
 		// The fleet answers for the job as it is today, which may need less than this run did.
-		fleetsCap := s.askFleetsCap(r, client, found)
-		if fleetsCap > 0 && fleetsCap >= p.Edges.Boundary {
-			p.Cap = fleetsCap
+		fleets := s.askFleetsQuota(r, client, found)
+		if fleets.AllocatorCap > 0 && fleets.AllocatorCap >= p.Edges.Boundary {
+			p.Cap = fleets.AllocatorCap
+			p.CapWarnings = fleets.WarningList().Doubts().Messages()
 		}
 	}
 	return runData{Run: found, Menu: menuOf(found.Conf(), conf), Picture: p}, err
 }
 
-// askFleetsCap returns the cap that Home gives for the job of one of the fleet's runs, or 0. Its margin rests on
+// askFleetsQuota returns what Home gives for the job of one of the fleet's runs, or nothing. Its margin rests on
 // test runs, which the recording alone does not show. A run whose steps vary explains a cap of its own.
-func (s *site) askFleetsCap(r *http.Request, client *api.Client, found *run) proto.Bytes {
+func (s *site) askFleetsQuota(r *http.Request, client *api.Client, found *run) api.Recommendation {
 	if s.api == nil || found.File != "" || found.Result.Spread != nil {
-		return 0
+		return api.Recommendation{}
+	}
+	origins := []proto.Origin{found.Meta.Origin}
+	if found.Meta.Origin == "" { // a simulated quota goes only to those who name its origin
+		origins = []proto.Origin{proto.OriginMeasured, proto.OriginSimulated}
 	}
 	c := found.Meta.Cell
-	job := newSubject(proto.CellReport{Workload: c.Workload, GPU: c.GPU, Driver: c.Driver,
-		ChunkSize: c.ChunkSize, Env: c.Env, Origin: found.Meta.Origin})
-	question := asked{Subject: *job.forAllDrivers(), SeqLen: c.SeqLen, Batch: c.Batch}
-	answer, err := client.Quota(r.Context(), question.point())
-	if err != nil {
-		return 0
+	for _, origin := range origins {
+		job := newSubject(proto.CellReport{Workload: c.Workload, GPU: c.GPU, Driver: c.Driver,
+			ChunkSize: c.ChunkSize, Env: c.Env, Origin: origin})
+		question := asked{Subject: *job.forAllDrivers(), SeqLen: c.SeqLen, Batch: c.Batch}
+		if answer, err := client.Quota(r.Context(), question.point()); err == nil {
+			return answer
+		}
 	}
-	return answer.AllocatorCap
+	return api.Recommendation{}
 }
 
 // saving is what one setting does to the memory that a run needs.

@@ -114,6 +114,7 @@ func TestCoefficientsOpenOnAllDrivers(t *testing.T) {
 			Group:  proto.Group{Workload: proto.Workload{Name: "job"}, GPU: "NVIDIA H200", Driver: driver},
 			Domain: proto.Domain{SeqLen: proto.Range{1, 100}, Batch: proto.Range{1, 1}},
 			Target: proto.TargetCap, Terms: []proto.Term{{Name: "fixed", Value: float64(proto.GiB)}}}
+		capped.Model = []byte(`{"checked": {"runs": 1, "verdict": "passed"}}`) // only then can it be pulled
 		reserve := capped
 		reserve.Target = proto.TargetReserve
 		reserve.Terms = []proto.Term{capped.Terms[0], {Name: "context", Value: float64(context)}}

@@ -13,7 +13,6 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -75,10 +74,7 @@ func testViews(b *browser, n *node, w *quotatest.World) {
 // testAnswers: with the keyboard alone somebody asks for another length,
 // and reads what the API says; the address then asks the same.
 func testAnswers(b *browser, n *node) {
-	client, err := api.NewClient(n.server.URL)
-	if err != nil {
-		b.Fatal(err)
-	}
+	client := n.client()
 	b.do(chromedp.Navigate(n.server.URL+"/?card=RTX+5090&seq_len=300"+oldDriver),
 		chromedp.Focus("#seq_len"), chromedp.KeyEvent(kb.ArrowRight), chromedp.KeyEvent(kb.ArrowRight))
 	b.until("two steps to the right", `location.search.includes("seq_len=302")`)
