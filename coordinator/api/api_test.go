@@ -236,7 +236,7 @@ func TestNoNulls(t *testing.T) {
 	check("/v1/traces?sweep=s", `"traces":[{`)
 	check("/v1/coefficients", `"coefficients":[{`, `"terms":[{`)
 	check("/v1/quota?seq_len=64", `"basis":"boundary"`)
-	check("/v1/quota?seq_len=200", `"basis":"coefficients"`)
+	check("/v1/quota?seq_len=200&allow_untrusted=true", `"basis":"coefficients"`)
 }
 
 func TestOpenAPI(t *testing.T) {

@@ -32,8 +32,9 @@ func (s standIn) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	case s.index < 0:
 		http.Error(w, `{"code": "not_found", "message": "none"}`, http.StatusNotFound)
 	default:
-		fmt.Fprintf(w, `{"applied_index": %d, "age_seconds": %d, "card_bytes": %[1]d, "coefficients": [
-			{"revision": %[1]d, "group": {"driver": "1"}, "origin": "measured", "target": "reserve"}]}`, s.index, s.age)
+		fmt.Fprintf(w, `{"applied_index": %d, "age_seconds": %d, "card_bytes": %[1]d, "trusted": true,
+			"coefficients": [{"revision": %[1]d, "group": {"driver": "1"}, "origin": "measured", "target": "reserve",
+			"trusted": true}]}`, s.index, s.age)
 	}
 }
 
@@ -60,7 +61,7 @@ for servers in sys.argv[1:]:
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         try:
-            index = Fleet(servers).formula().revision
+            index = Fleet(servers, allow_untrusted=True).formula().revision
         except Refused:
             index = 0
     try:
@@ -76,6 +77,7 @@ func pullWithClient(t *testing.T, servers string) (quota, list pulled) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	client.AllowUntrusted()
 	answer, _ := client.Quota(t.Context(), url.Values{})
 	quota = pulled{int(answer.Reserve), strings.Join(answer.Warnings(), "")}
 	client.WarnOfOldAnswers(func(warning string) { list.Warning += warning })
@@ -86,7 +88,7 @@ func pullWithClient(t *testing.T, servers string) (quota, list pulled) {
 
 func pullFormula(t *testing.T, servers string) pulled {
 	client := formula.Client{Servers: servers, Log: slog.New(slog.DiscardHandler)}
-	f, _ := client.Fetch(t.Context(), formula.Query{})
+	f, _ := client.Fetch(t.Context(), formula.Query{AllowUntrusted: true})
 	_, err := client.Fetch(t.Context(), formula.Query{Strict: true})
 	if errors.Is(err, formula.ErrTooLow) != (len(f.Warnings) > 0) {
 		t.Errorf("the warnings are %q, and a strict query gave %v", f.Warnings, err)
@@ -149,6 +151,7 @@ func TestHungCoordinatorDoesNotCostAnOldAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	client.AllowUntrusted()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 	defer cancel()
 	for range 3 {

@@ -178,7 +178,10 @@ func TestAnswersSayWhereTheyStand(t *testing.T) {
 			}
 		}
 	}
-	for _, path := range []string{"/v1/quota?seq_len=64", "/v1/quota/max-seq-len?quota_bytes=8589934592", "/v1/compare?after=new", "/v1/sweeps/all", "/v1/boundaries"} {
+	for _, path := range []string{
+		"/v1/quota?seq_len=64&driver=580.1", "/v1/quota/max-seq-len?quota_bytes=8589934592&allow_untrusted=true",
+		"/v1/compare?after=new", "/v1/sweeps/all", "/v1/boundaries",
+	} {
 		var at map[string]any
 		if got := c.request("GET", follower.URL+path, ""); json.Unmarshal([]byte(got.body), &at) != nil || at["role"] != "follower" || at["applied_index"] == nil || at["age_seconds"] == nil {
 			t.Errorf("%s: %s", path, got.body)

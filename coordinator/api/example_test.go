@@ -16,7 +16,7 @@ func Example() {
 	if err != nil {
 		panic(err)
 	}
-	answer, err := client.Quota(ctx, url.Values{"seq_len": {"384"}, "driver": {"all"}, "production": {"true"}})
+	answer, err := client.Quota(ctx, url.Values{"seq_len": {"384"}, "driver": {"all"}})
 	var no *api.Problem
 	switch {
 	case errors.As(err, &no):

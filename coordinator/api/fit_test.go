@@ -28,6 +28,7 @@ func serveTwoPhases(t *testing.T) string {
 		QuotaKind: proto.QuotaAllocator, Origin: proto.OriginMeasured, Target: proto.TargetReserve,
 		Terms:  []proto.Term{{Name: "fixed", Value: 5000}, {Name: "context", Value: float64(proto.MiB)}},
 		Domain: proto.Domain{SeqLen: proto.Range{10, 100}, Batch: proto.Range{1, 2}},
+		Model:  []byte(passedModel),
 	}
 	peak := reserve
 	peak.Target = "allocated"

@@ -81,7 +81,7 @@ func TestFormulasForSeveralDrivers(t *testing.T) {
 	query := url.Values{}
 	describe := func(driver string) (text string) {
 		query.Set("driver", driver)
-		list, err := c.client(server).Coefficients(t.Context(), query)
+		list, err := c.clientForEstimates(server).Coefficients(t.Context(), query)
 		if err != nil {
 			t.Fatal(err)
 		}

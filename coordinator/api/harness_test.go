@@ -50,6 +50,8 @@ type cluster struct {
 	behind   map[string]bool
 	starting string          // the node that cannot answer yet
 	watch    api.WatchLimits // of servers that are started
+	// allowsSimulated makes the servers that are started those of a demo.
+	allowsSimulated bool
 	// changed is closed at the next entry.
 	changed chan struct{}
 }
@@ -189,9 +191,9 @@ func (c *cluster) serve(id string, wrap func(http.Handler) http.Handler) *httpte
 	if err != nil {
 		c.Fatal(err)
 	}
-	handler, err := api.New(api.Deps{AllowSimulated: true,
-		ID: id, Version: "v1", Sweeps: service, Registry: node, Traces: c.traces, Agents: c.queue, Imports: service, Watch: c.watch,
-		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "oomfleet_up 1\n") })})
+	handler, err := api.New(api.Deps{ID: id, Version: "v1", Sweeps: service, Registry: node, Traces: c.traces, Agents: c.queue, Imports: service, Watch: c.watch,
+		AllowSimulated: c.allowsSimulated,
+		Metrics:        http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "oomfleet_up 1\n") })})
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -214,6 +216,14 @@ func (c *cluster) client(servers ...*httptest.Server) *api.Client {
 	if err != nil {
 		c.Fatal(err)
 	}
+	return client
+}
+
+// clientForEstimates returns a client that also takes what is not trusted, as most made-up results are.
+func (c *cluster) clientForEstimates(servers ...*httptest.Server) *api.Client {
+	c.Helper()
+	client := c.client(servers...)
+	client.AllowUntrusted()
 	return client
 }
 
@@ -259,6 +269,8 @@ func (a answer) wantProblem(t *testing.T, status int, code, words string) {
 		Message string
 		Cause   string
 		Details json.RawMessage
+		Reasons json.RawMessage
+		TooLow  json.RawMessage `json:"too_low"`
 	}
 	dec := json.NewDecoder(strings.NewReader(a.body))
 	dec.DisallowUnknownFields()

@@ -43,7 +43,7 @@ func without[T any](_ T, err error) error {
 // a running server; what the answers say is tested elsewhere.
 func TestEveryMethodOfTheClient(t *testing.T) {
 	c, leader, follower, digest := rolledOut(t)
-	client := c.client(follower, leader)
+	client := c.clientForEstimates(follower, leader)
 	var backup bytes.Buffer
 	sub := submission()
 	reply, err := client.Submit(t.Context(), sub)
@@ -186,6 +186,18 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 				t.Errorf("for production, a peak gives %v", err)
 			}
 			return nil
+		},
+		"AllowUntrusted": func(ctx context.Context) error {
+			own := c.client(follower)
+			if _, err := own.Quota(ctx, q("seq_len=160")); !api.IsNotForProduction(err) {
+				t.Errorf("without it, an estimate gives %v", err)
+			}
+			own.AllowUntrusted()
+			return only(own.Quota(ctx, q("seq_len=160")))
+		},
+		"AllCoefficients": func(ctx context.Context) error {
+			_, _, err := client.AllCoefficients(ctx, nil)
+			return err
 		},
 		"WarnOfOldAnswers": func(context.Context) error {
 			client.WarnOfOldAnswers(func(warning string) { t.Error(warning) })

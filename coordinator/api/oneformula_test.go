@@ -18,7 +18,7 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// commitLike commits a reserve of one term for ESMFold on an H200, at lengths 10 to 100 and batches 1 and 2.
+// commitLike commits a tested reserve of one term for ESMFold on an H200, at lengths 10 to 100 and batches 1 and 2.
 func (c *cluster) commitLike(bytes float64, change func(*proto.Coefficients)) {
 	var pieces []proto.Coefficients
 	for _, batch := range []int{1, 2} {
@@ -27,6 +27,7 @@ func (c *cluster) commitLike(bytes float64, change func(*proto.Coefficients)) {
 			QuotaKind: proto.QuotaAllocator, Origin: proto.OriginMeasured, Target: proto.TargetReserve,
 			Terms:  []proto.Term{{Name: "fixed", Value: bytes}},
 			Domain: proto.Domain{SeqLen: proto.Range{10, 100}, Batch: proto.Range{batch, batch}},
+			Model:  []byte(passedModel),
 		}
 		change(&piece)
 		pieces = append(pieces, piece)
@@ -92,14 +93,17 @@ func TestCacheKeepsNoOldFormula(t *testing.T) {
 			t.Errorf("%s has Cache-Control %q", path, got)
 		}
 	}
-	fresh := head("/v1/formula").Get("ETag")
+	const estimate = "/v1/formula?allow_untrusted=true"
+	fresh := head(estimate).Get("ETag")
 	c.mu.Lock()
 	c.ages["n2"] = time.Minute
 	c.mu.Unlock()
-	old := c.request("GET", follower.URL+"/v1/formula", "")
-	if head("/v1/formula").Get("ETag") == fresh || !strings.Contains(old.body, "60 seconds old") {
+	old := c.request("GET", follower.URL+estimate, "")
+	if head(estimate).Get("ETag") == fresh || !strings.Contains(old.body, "60 seconds old") {
 		t.Errorf("a tool that polls is not told that its coordinator is cut off: %+v", old)
 	}
+	polled := c.requestWith(http.Header{"If-None-Match": {fresh}}, "GET", follower.URL+"/v1/formula", "")
+	polled.wantProblem(t, 503, api.CodeNotForProduction, "60 seconds old")
 }
 
 // openAPI is the part of the document that tells a generated client what to send and what to expect.
@@ -145,7 +149,7 @@ func TestQuotasAndFormulasNameAJobAlike(t *testing.T) {
 	}
 	_, _, follower, _ := rolledOut(t)
 	for _, env := range []string{"none", ""} {
-		response, err := http.Get(follower.URL + "/v1/quota?seq_len=64&env=" + env)
+		response, err := http.Get(follower.URL + "/v1/quota?seq_len=64&driver=580.1&env=" + env)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -248,7 +252,7 @@ func TestSmallCardWithAdviceIsRefused(t *testing.T) {
 }
 
 const oneSplit = `{"coefficients": [{"group": {"driver": "1"}, "origin": "measured", "target": "cap", "revision": 1,
-	"domain": {"seq_len": [1, 10], "batch": [1, 2]}, "checked": {"verdict": "passed"},
+	"domain": {"seq_len": [1, 10], "batch": [1, 2]}, "checked": {"verdict": "passed"}, "trusted": true,
 	"split": {"weights_bytes": 1000, "weights_measured": true, "overhead_bytes": 70, "context_bytes": 60,
 		"workspaces_bytes": 10, "activations": [{"name": "BL2", "value": 0.25}], "residual_max_rel": 0,
 		"domain": {"seq_len": [1, 10], "batch": [1, 2]}}},
@@ -261,7 +265,7 @@ func TestBothClientsEvaluateTheSplit(t *testing.T) {
 		w.Header().Set("Content-Type", "application/json")
 		fmt.Fprint(w, oneSplit)
 	}))
-	f, err := formula.Client{Servers: servers}.Fetch(t.Context(), formula.Query{})
+	f, err := formula.Client{Servers: servers}.Fetch(t.Context(), formula.Query{AllowUntrusted: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,7 +277,7 @@ func TestBothClientsEvaluateTheSplit(t *testing.T) {
 	inPython, err := python(t, "-c", `
 import sys
 from oomfleet import Fleet, Refused
-f = Fleet(sys.argv[1]).formula()
+f = Fleet(sys.argv[1], allow_untrusted=True).formula()
 try:
     f.split.bytes(11)
 except Refused as e:

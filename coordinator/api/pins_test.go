@@ -19,7 +19,7 @@ func TestAPinThatIsTooLowSaysSo(t *testing.T) {
 	c := newCluster(t)
 	server := c.serve("n1", nil)
 	c.commitReserve(1<<30, map[string]string{})
-	pin := server.URL + "/v1/coefficients?revision=1"
+	pin := server.URL + "/v1/coefficients?revision=1&allow_untrusted=true"
 	tagOf := func() string {
 		response, err := http.Get(pin)
 		if err != nil {
@@ -31,15 +31,19 @@ func TestAPinThatIsTooLowSaysSo(t *testing.T) {
 	good := tagOf()
 	c.commitReserve(1<<30+300<<20, map[string]string{})
 	const note = "is up to 300 MiB too low: take revision 2"
-	list, err := c.client(server).Coefficients(t.Context(), url.Values{"revision": {"1"}})
+	list, err := c.clientForEstimates(server).Coefficients(t.Context(), url.Values{"revision": {"1"}})
 	if err != nil || len(list.TooLow) != 1 || !strings.HasSuffix(list.Coefficients[0].Notes[0], note) || list.Coefficients[0].Terms[0].Value != 1<<30 || tagOf() == good {
 		t.Fatalf("%+v, %v", list, err)
 	}
 
 	var logged bytes.Buffer
 	client := formula.Client{Servers: server.URL, Log: slog.New(slog.NewTextHandler(&logged, nil))}
-	if f, err := client.Fetch(t.Context(), formula.Query{Revision: 1}); err != nil || f.TooLow.Bytes != 300<<20 || f.TooLow.Take != 2 || !strings.Contains(logged.String(), note) {
-		t.Errorf("Go got %+v, %v, and logged %q", f, err, &logged)
+	f, err := client.Fetch(t.Context(), formula.Query{Revision: 1, AllowUntrusted: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if f.TooLow.Bytes != 300<<20 || f.TooLow.Take != 2 || !strings.Contains(logged.String(), note) {
+		t.Errorf("Go got %+v, and logged %q", f, &logged)
 	}
 	if _, err := client.Fetch(t.Context(), formula.Query{Revision: 1, Strict: true}); !errors.Is(err, formula.ErrTooLow) || !strings.Contains(err.Error(), note) {
 		t.Errorf("a strict query: %v", err)
@@ -47,7 +51,7 @@ func TestAPinThatIsTooLowSaysSo(t *testing.T) {
 	out, _ := python(t, "-c", `
 import sys, oomfleet
 sys.stderr = sys.stdout
-print("lacks", oomfleet.Fleet(sys.argv[1]).formula(revision=1).too_low["bytes"] >> 20)
+print("lacks", oomfleet.Fleet(sys.argv[1], allow_untrusted=True).formula(revision=1).too_low["bytes"] >> 20)
 strict = oomfleet.Fleet(sys.argv[1], strict=True)
 try:
     strict.formula(revision=1)
@@ -73,7 +77,7 @@ func joinFindings(h api.Health) (text string) {
 
 func TestAPinForOneDriverNamesTheGPUsWithAnotherTorch(t *testing.T) {
 	c := newCluster(t)
-	client := c.client(c.serve("n1", nil))
+	client := c.clientForEstimates(c.serve("n1", nil))
 	old := proto.Stack{GPU: card, Driver: "580", Torch: "2.11.0"}
 	c.sweepOn("old-torch", false, swept{card, old.Driver, 7 * proto.GiB})
 	item := proto.Coefficients{Origin: proto.OriginMeasured, QuotaKind: proto.QuotaAllocator, Target: proto.TargetCap,

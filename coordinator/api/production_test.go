@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/formula"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // askForProduction prints what a call gives with the option production.
@@ -38,7 +39,8 @@ func serveAnswer(t *testing.T, whole string, fields ...string) string {
 }
 
 func answerWith(whole string, fields ...string) http.HandlerFunc {
-	const piece = `"group": {"driver": "1-virtual"}, "target": "reserve", "revision": 1, "terms": [], `
+	const piece = `"group": {"driver": "1"}, "target": "reserve", "revision": 1, ` +
+		`"terms": [{"name": "fixed", "value": 900}], "domain": {"seq_len": [1, 100], "batch": [1, 2]}, `
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch r.URL.Path {
@@ -55,7 +57,6 @@ func answerWith(whole string, fields ...string) http.HandlerFunc {
 func TestBothClientsPassOnlyTrustedMeasurementsForProduction(t *testing.T) {
 	const (
 		present   = `"reasons": []`
-		older     = `"age_seconds": 0`
 		measured  = `"origin": "measured", `
 		simulated = `"origin": "simulated", `
 	)
@@ -64,16 +65,13 @@ func TestBothClientsPassOnlyTrustedMeasurementsForProduction(t *testing.T) {
 		fields []string
 		passes bool
 	}{
-		"trusted and measured":    {present, []string{measured + onlyANote}, true},
-		"beside a simulation":     {present, []string{measured + onlyANote, simulated + untestedReason}, true},
-		"simulated":               {present, []string{simulated + onlyANote}, false},
-		"imported":                {present, []string{`"origin": "imported", ` + onlyANote}, false},
-		"untested":                {present, []string{measured + untestedReason}, false},
-		"from another card":       {present, []string{measured + otherCard}, false},
-		"old":                     {present + `, "age_seconds": 60`, []string{measured + onlyANote}, false},
-		"a peak":                  {present, []string{measured + `"trusted": false`}, false},
-		"an older release's pass": {older, []string{measured + `"checked": {"verdict": "passed"}`}, true},
-		"an older release's miss": {older, []string{measured + `"checked": {"verdict": "missed"}`}, false},
+		"trusted and measured": {present, []string{measured + onlyANote}, true},
+		"simulated":            {present, []string{simulated + onlyANote}, false},
+		"imported":             {present, []string{`"origin": "imported", ` + onlyANote}, false},
+		"untested":             {present, []string{measured + untestedReason}, false},
+		"from another card":    {present, []string{measured + otherCard}, false},
+		"old":                  {present + `, "age_seconds": 60`, []string{measured + onlyANote}, false},
+		"without a reason":     {present, []string{measured + `"trusted": false`}, false},
 	} {
 		server := serveAnswer(t, test.whole, test.fields...)
 		client := formula.Client{Servers: server, Log: slog.New(slog.DiscardHandler)}
@@ -93,47 +91,80 @@ func TestBothClientsPassOnlyTrustedMeasurementsForProduction(t *testing.T) {
 	}
 }
 
-// Released clients sent no such parameter, and older coordinators and proxies refuse it.
-func TestBothClientsJudgeAnAnswerWithoutAskingForProduction(t *testing.T) {
-	for origin, want := range map[string]string{"measured": "passes", "simulated": "not_for_production"} {
-		answer := answerWith(`"reasons": []`, `"origin": "`+origin+`", `+onlyANote)
-		server := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Query().Has("production") {
-				t.Errorf("a client asks for %s", r.URL)
-			}
-			answer(w, r)
-		}))
-		client := formula.Client{Servers: server, Log: slog.New(slog.DiscardHandler)}
-		_, err := client.Fetch(t.Context(), formula.Query{Production: true})
-		passes := want == "passes"
-		if (err == nil) != passes || errors.Is(err, formula.ErrNotForProduction) == passes {
-			t.Errorf("%s: Go gives %v", origin, err)
-		}
-		got, err := python(t, "-c", askForProduction, server, "fleet.formula()", "fleet.quota(1)").Output()
-		if err != nil || string(got) != strings.Repeat(want+"\n", 2) {
-			t.Errorf("%s: Python gives %q and %v", origin, got, err)
+func TestProductionPassesOverOtherOriginsBesideAMeasurement(t *testing.T) {
+	c := newCluster(t)
+	c.commitLike(400, withOrigin(proto.OriginSimulated))
+	c.commitLike(500, withOrigin(proto.OriginImported))
+	c.commitLike(900, withOrigin(proto.OriginMeasured))
+	server := c.serve("n1", nil).URL
+	checkBothClients(t, server, []formulaCase{
+		{formula.Query{Production: true}, "900 900"},
+		{formula.Query{}, "900 900"},
+	})
+}
+
+func TestBothClientsRefuseAPeakForProduction(t *testing.T) {
+	server := serveTwoPhases(t)
+	client := formula.Client{Servers: server, Log: slog.New(slog.DiscardHandler)}
+	if _, err := client.Fetch(t.Context(), formula.Query{Target: "allocated"}); err != nil {
+		t.Errorf("without production, Go gives %v", err)
+	}
+	_, err := client.Fetch(t.Context(), formula.Query{Target: "allocated", Production: true})
+	if !errors.Is(err, formula.ErrNotForProduction) {
+		t.Errorf("Go gives %v", err)
+	}
+	calls := []string{"oomfleet.Fleet(sys.argv[1]).formula('allocated')", "fleet.formula('allocated')"}
+	if got := runForEach(t, askForProduction, server, calls); got[0] != "passes" || got[1] != "not_for_production" {
+		t.Errorf("Python gives %q", got)
+	}
+}
+
+// A verdict that nothing fits turns jobs away, and only the coordinator knows what it rests on.
+func TestPythonDoesNotPassOnAnUntrustedVerdictForProduction(t *testing.T) {
+	c, _ := measuredFleet(t)
+	calls := []string{
+		"fleet.max_seq_len(2 << 20)",
+		"oomfleet.Fleet(sys.argv[1], allow_untrusted=True).max_seq_len(2 << 20)",
+	}
+	for name, wrap := range listReleases() {
+		got := runForEach(t, askForProduction, c.serve("n1", wrap).URL, calls)
+		if got[0] != "not_for_production" || got[1] != "nothing_fits" {
+			t.Errorf("%s: Python gives %q", name, got)
 		}
 	}
 }
 
-func TestPythonDoesNotPassOnAnUnjudgedVerdictForProduction(t *testing.T) {
-	const verdict = `{"code": "nothing_fits", "message": "it needs 9 GiB"}`
-	for forProduction, want := range map[string]string{
-		verdict: "nothing_fits\n",
-		`{"code": "bad_request", "message": "unknown query parameter"}`: "not_for_production\n",
-	} {
-		server := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			w.WriteHeader(http.StatusUnprocessableEntity)
-			if r.URL.Query().Has("production") {
-				fmt.Fprint(w, forProduction)
-			} else {
-				fmt.Fprint(w, verdict)
+// The answers lack the deprecated fields not_covered and too_low, and have a code that no release knows.
+func TestStrictGoesByTheLevelsOfTheReasons(t *testing.T) {
+	const (
+		measured = `"origin": "measured", `
+		unsafe   = `"reasons": [{"code": "melted", "level": "unsafe", "message": "it has melted"}]`
+	)
+	refusing := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"code": "not_for_production", "message": "no", `+unsafe+`}`, http.StatusUnprocessableEntity)
+	}))
+	unsafeAnswer := serveAnswer(t, `"reasons": []`, measured+`"trusted": false, `+unsafe)
+	untested := serveAnswer(t, `"reasons": []`, measured+untestedReason)
+	strict := formula.Query{Strict: true}
+	both := formula.Query{Strict: true, AllowUntrusted: true}
+	checkBothClients(t, refusing, []formulaCase{
+		{strict, "too_low melted"},
+		{formula.Query{}, "not_for_production melted"},
+	})
+	checkBothClients(t, unsafeAnswer, []formulaCase{
+		{strict, "too_low melted"},
+		{both, "too_low melted"},
+		{formula.Query{AllowUntrusted: true}, "900 900 untrusted"},
+	})
+	checkBothClients(t, untested, []formulaCase{{strict, "not_for_production untested"}, {both, "900 900 untrusted"}})
+
+	const fleet = "oomfleet.Fleet(sys.argv[1], strict=True, allow_untrusted=True)."
+	calls := []string{fleet + "quota(1)", fleet + "max_seq_len()", fleet + "coefficients()"}
+	for server, want := range map[string]string{refusing: "too_low", unsafeAnswer: "too_low", untested: "passes"} {
+		for i, got := range runForEach(t, askForProduction, server, calls) {
+			if got != want {
+				t.Errorf("%s gives %s, want %s", calls[i], got, want)
 			}
-		}))
-		got, err := python(t, "-c", askForProduction, server, "fleet.max_seq_len()").Output()
-		if err != nil || string(got) != want {
-			t.Errorf("after %s, Python gives %q and %v", forProduction, got, err)
 		}
 	}
 }

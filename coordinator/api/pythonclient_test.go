@@ -28,8 +28,10 @@ import (
 // pythonDriver calls the client as it is told, a line a call, and tells what came
 // of it.
 const pythonDriver = `
-import base64, json, sys
-from oomfleet import Fleet, Refused
+import base64, json, sys, warnings
+from oomfleet import Fleet, FleetWarning, Refused
+
+warnings.simplefilter("ignore", FleetWarning)
 
 def out(**what):
     print(json.dumps(what), flush=True)
@@ -220,7 +222,7 @@ func rolledOut(t *testing.T) (c *cluster, leader, follower *httptest.Server, dig
 // address where nobody listens, and holds the answers to the API's own.
 func TestPythonClient(t *testing.T) {
 	c, leader, follower, digest := rolledOut(t)
-	access := with("servers", "http://127.0.0.1:1,"+follower.URL+","+leader.URL)
+	access := with("servers", "http://127.0.0.1:1,"+follower.URL+","+leader.URL, "allow_untrusted", true)
 	reads := pyReads(digest)
 	var calls []pyCall
 	for _, r := range reads {
@@ -230,6 +232,9 @@ func TestPythonClient(t *testing.T) {
 	called := []string{"watch", "report"} // TestPythonWatch, TestClientsReport
 	for i, r := range reads {
 		called = append(called, r.call.Method)
+		if strings.HasPrefix(r.path, "/v1/quota") {
+			r.path += "&allow_untrusted=true"
+		}
 		raw := c.request("GET", follower.URL+r.path, "")
 		switch a := answers[i]; {
 		case raw.status != 200 || a.Refused != nil:
@@ -439,8 +444,11 @@ func TestPythonCommand(t *testing.T) {
 		code  int
 		words string
 	}{
-		{"quota --seq-len 64 --margin-bytes 0", 0, `"quota_bytes": 104857600`},
-		{"quota --seq-len 64 --env EMPTY= --env PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:64,expandable_segments:True", 0, `"survive_bytes": 209715200`},
+		{"quota --seq-len 64 --driver 580.1 --margin-bytes 0", 0, `"quota_bytes": 104857600`},
+		{"quota --seq-len 160 --driver 580.1", 2, "(not_for_production)"},
+		{"quota --seq-len 64 --allow-untrusted --env EMPTY= " +
+			"--env PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:64,expandable_segments:True",
+			0, `"survive_bytes": 209715200`},
 		{"sweep all", 0, `"id": "all"`},
 		{"trace " + string(digest), 0, "PAR1"},
 		{"quota --seq-len 64 --batch -1", 2, "query.batch"},

@@ -12,10 +12,10 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// measuredFleet has cells of several drivers, environments and workloads.
+// measuredFleet has cells of several drivers, environments and workloads. Its client takes estimates.
 func measuredFleet(t *testing.T) (*cluster, *api.Client) {
 	c := newCluster(t)
-	client := c.client(c.serve("n1", nil))
+	client := c.clientForEstimates(c.serve("n1", nil))
 	const m = proto.OriginMeasured
 	var row []proto.Cell
 	for _, n := range []int{64, 128, 192, 256} {
@@ -143,7 +143,7 @@ func TestQuotaRefuses(t *testing.T) {
 // TestQuotaOfAProcess: a process quota has to hold context and libraries too.
 func TestQuotaOfAProcess(t *testing.T) {
 	c := newCluster(t)
-	client := c.client(c.serve("n1", nil))
+	client := c.clientForEstimates(c.serve("n1", nil))
 	var row []proto.Cell
 	for _, n := range []int{64, 128, 192, 256} {
 		row = append(row, cell(n, func(c *proto.Cell) { c.QuotaKind = proto.QuotaProcess }))

@@ -23,10 +23,14 @@ import (
 func TestUnknownParametersAreNamed(t *testing.T) {
 	c := newCluster(t)
 	server := c.serve("n1", nil)
+	const (
+		ofCoefficients = "known here: allow_untrusted, as_of, batch, chunk_size, compact, consistent,"
+		ofQuota        = "known here: advice, allow_untrusted, batch,"
+	)
 	for path, words := range map[string]string{
-		"/v1/coefficients?drvier=580.1":                  `unknown query parameter "drvier"; known here: as_of, batch, chunk_size, compact, consistent,`,
+		"/v1/coefficients?drvier=580.1":                  `unknown query parameter "drvier"; ` + ofCoefficients,
 		"/v1/sweeps?limit=3":                             `"limit"; known here: consistent, max_age`,
-		"/v1/quota?seq_len=1&seqlen=2&bach=1":            `"bach", "seqlen"; known here: advice, batch,`,
+		"/v1/quota?seq_len=1&seqlen=2&bach=1":            `"bach", "seqlen"; ` + ofQuota,
 		"/v1/agents?origin=measured":                     `"origin"; known here: all, consistent, max_age`,
 		"/v1/status?verbose=1":                           `"verbose"`,
 		"/v1/watch?form=3":                               `"form"; known here: follow, kinds, since`,

@@ -15,7 +15,7 @@ import (
 const printWarnings = `
 import sys, warnings, oomfleet
 warnings.showwarning = lambda message, *_: print(message)
-fleet = oomfleet.Fleet(sys.argv[1], strict=True)
+fleet = oomfleet.Fleet(sys.argv[1], strict=True, allow_untrusted=True)
 eval(sys.argv[2])
 `
 
@@ -53,15 +53,24 @@ func TestFormulaThatHasNotPassedComesWithAWarning(t *testing.T) {
 				f.Checked = &test.checked
 			}
 		})
-		f, err := client.Fetch(t.Context(), formula.Query{Strict: true})
+		f, err := client.Fetch(t.Context(), formula.Query{Strict: true, AllowUntrusted: true})
 		if err != nil || !hasOnlyIfWanted(strings.Join(f.Warnings, ""), test.want) {
 			t.Errorf("Go got the warnings %q and %v, want %q", f.Warnings, err, test.want)
 		}
 		if got := warningsInPython(t, server, "fleet.formula()"); !hasOnlyIfWanted(got, test.want) {
 			t.Errorf("Python got the warnings %q, want %q", got, test.want)
 		}
-		if got := c.request("GET", server+"/v1/formula", "").body; !strings.Contains(got, test.want) {
+		got := c.request("GET", server+"/v1/formula?allow_untrusted=true", "").body
+		if !strings.Contains(got, test.want) {
 			t.Errorf("/v1/formula lacks %q: %s", test.want, got)
+		}
+		f, err = client.Fetch(t.Context(), formula.Query{})
+		if err != nil || !hasOnlyIfWanted(strings.Join(f.Warnings, ""), test.want) {
+			t.Errorf("without the estimate, Go got the warnings %q and %v, want %q", f.Warnings, err, test.want)
+		}
+		got = warningsInPython(t, server, "oomfleet.Fleet(sys.argv[1]).formula()")
+		if !hasOnlyIfWanted(got, test.want) {
+			t.Errorf("without the estimate, Python got the warnings %q, want %q", got, test.want)
 		}
 		if got := c.request("GET", server+"/v1/formula?batch=1", "").body; strings.Contains(got, "notes") {
 			t.Errorf("a checked size has a warning: %s", got)
@@ -71,11 +80,11 @@ func TestFormulaThatHasNotPassedComesWithAWarning(t *testing.T) {
 
 func TestPythonClientPassesOnAQuotasWarnings(t *testing.T) {
 	for _, test := range []struct{ call, answer, want string }{
-		{"fleet.quota(1)", `{"checked": {"verdict": "passed"}}`, ""},
-		{"fleet.quota(1)", `{"checked": {"verdict": "untested"}}`, "is unchecked"},
-		{"fleet.quota(1)", `{"out_of_date": "new firmware"}`, "new firmware"},
-		{"fleet.stream_quota([1])", `{"unreliable": "a poor fit"}`, "a poor fit"},
-		{"fleet.max_seq_len()", `{"at": {"beyond_sweep": {"seq_len": [1, 2], "batch": [1, 1]}}}`, "beyond the sweep"},
+		{"fleet.quota(1)", "{" + onlyANote + "}", ""},
+		{"fleet.quota(1)", "{" + untestedReason + "}", "no run"},
+		{"fleet.stream_quota([1])", "{" + otherCard + "}", "a T4"},
+		{"fleet.max_seq_len()", `{"at": {` + otherCard + "}}", "a T4"},
+		{"fleet.max_seq_len()", `{"at": {` + onlyANote + `}, "next": {` + untestedReason + "}}", ""},
 	} {
 		server := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")

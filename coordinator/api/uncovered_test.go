@@ -48,8 +48,8 @@ func TestSchedulersGetTheUncoveredGPUsAsFields(t *testing.T) {
 	want := []formula.UncoveredGPU{{Host: "node-1", UUID: "GPU-1234", Agent: "gpu-1", Reason: "context_not_measured"}}
 	client := formula.Client{Servers: server.URL, Log: slog.New(slog.DiscardHandler)}
 	for _, q := range []formula.Query{
-		{Target: formula.Cap, Driver: "all"},
-		{Target: formula.Cap, Driver: "580", Torch: item.Group.Torch, Revision: 1},
+		{Target: formula.Cap, Driver: "all", AllowUntrusted: true},
+		{Target: formula.Cap, Driver: "580", Torch: item.Group.Torch, Revision: 1, AllowUntrusted: true},
 	} {
 		if f, err := client.Fetch(t.Context(), q); err != nil || !slices.Equal(f.NotCoveredGPUs, want) {
 			t.Errorf("Go got %+v for %+v: %v", f.NotCoveredGPUs, q, err)
@@ -57,7 +57,7 @@ func TestSchedulersGetTheUncoveredGPUsAsFields(t *testing.T) {
 	}
 	out, _ := python(t, "-W", "ignore", "-c", `
 import sys, oomfleet
-fleet = oomfleet.Fleet(sys.argv[1])
+fleet = oomfleet.Fleet(sys.argv[1], allow_untrusted=True)
 for gpus in fleet.formula("cap").not_covered_gpus, fleet.quota(seq_len=64, workload="mine:run")["not_covered_gpus"]:
     print(*(gpus[0][field] for field in ("host", "uuid", "agent", "reason")))`, server.URL).Output()
 	if string(out) != strings.Repeat("node-1 GPU-1234 gpu-1 context_not_measured\n", 2) {

@@ -36,13 +36,13 @@ func TestClientsMustNameAVariant(t *testing.T) {
 	client := formula.Client{Servers: server.URL}
 	wantRefusals := func(inGo, inPython string) {
 		t.Helper()
-		_, err := client.Fetch(t.Context(), formula.Query{})
+		_, err := client.Fetch(t.Context(), formula.Query{AllowUntrusted: true})
 		if !errors.Is(err, formula.ErrAmbiguous) || !strings.Contains(err.Error(), inGo) {
 			t.Errorf("Go says %v", err)
 		}
-		out, _ := python(t, "-c", `
+		out, _ := python(t, "-W", "ignore", "-c", `
 import sys, oomfleet
-fleet = oomfleet.Fleet(sys.argv[1])
+fleet = oomfleet.Fleet(sys.argv[1], allow_untrusted=True)
 fleet.formula(param={"stem": "bfloat16"})
 try:
     fleet.formula()
@@ -52,7 +52,7 @@ except oomfleet.Refused as e:
 			t.Errorf("Python says %s", out)
 		}
 		if _, err := client.Fetch(t.Context(),
-			formula.Query{Params: map[string]string{"stem": "bfloat16"}}); err != nil {
+			formula.Query{Params: map[string]string{"stem": "bfloat16"}, AllowUntrusted: true}); err != nil {
 			t.Error(err)
 		}
 	}

@@ -28,7 +28,7 @@ func newJobFleet(t *testing.T) jobFleet {
 	server := c.serve("n1", nil)
 	member := registry.Member{ID: "n1", API: server.URL, CommandVersion: registry.NewestCommandVersion()}
 	c.apply(registry.Command{SetMember: &registry.SetMember{Member: member}})
-	return jobFleet{c, server.URL, c.client(server)}
+	return jobFleet{c, server.URL, c.clientForEstimates(server)}
 }
 
 // jobVersion is a workload whose boundary is fixed + perToken * length.
@@ -130,7 +130,8 @@ type quotaAnswer struct {
 
 func (f jobFleet) quota(driver string, length int) (a quotaAnswer) {
 	f.Helper()
-	got := f.request("GET", fmt.Sprintf("%s/v1/quota?workload=fold&driver=%s&seq_len=%d", f.url, driver, length), "")
+	const form = "%s/v1/quota?workload=fold&driver=%s&seq_len=%d&allow_untrusted=true"
+	got := f.request("GET", fmt.Sprintf(form, f.url, driver, length), "")
 	if err := json.Unmarshal([]byte(got.body), &a); err != nil || a.Cap == 0 {
 		f.Fatalf("the quota is %s", got.body)
 	}
