@@ -25,6 +25,8 @@ type fleet struct {
 	url                string
 	client             *api.Client
 	agents             *agents
+	// refusesEstimates is false for builds up to 0.14.0, which do not know allow_untrusted.
+	refusesEstimates bool
 }
 
 func startFleet(b *testing.B, program string, play job) *fleet {
@@ -42,12 +44,14 @@ coordinators: [{id: a, raft: %q, api: %q, data_dir: %q}]
 	var err error
 	f.client, err = api.NewClient(f.url)
 	must(b, err)
+	f.client.AllowUntrusted()
 	if !within(time.Minute, 100*time.Millisecond, func() bool {
 		list, err := f.client.Sweeps(b.Context())
 		return err == nil && list.Role == "leader"
 	}) {
 		b.Fatal("the coordinator does not lead")
 	}
+	f.refusesEstimates = strings.Contains(f.get("/openapi.json"), "allow_untrusted")
 	f.agents = startAgents(b, queue, traces, play)
 	return f
 }

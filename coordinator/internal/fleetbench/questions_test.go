@@ -75,7 +75,7 @@ func compareCommands(b *testing.B, command string, files ...string) string {
 		if err == nil {
 			screens[i], err = cmd.Output()
 		}
-		if err != nil {
+		if err != nil && cmd.ProcessState.ExitCode() != 3 { // 3: the screen shows an estimate
 			b.Fatalf("%s: %v", cmd, err)
 		}
 		state := cmd.ProcessState

@@ -119,7 +119,8 @@ func (f *reportFleet) send(token, method, path, body string) error {
 }
 
 func askQuota(i int) (method, path, body string) {
-	return "GET", fmt.Sprintf("/v1/quota?workload=block:run&driver=%s&seq_len=%d", drivers()[0], 128+i%20), ""
+	const form = "/v1/quota?workload=block:run&origin=simulated&allow_untrusted=true&driver=%s&seq_len=%d"
+	return "GET", fmt.Sprintf(form, drivers()[0], 128+i%20), ""
 }
 
 // reportPass is a passing job on a host of its own, so that nothing stays small by repeating.

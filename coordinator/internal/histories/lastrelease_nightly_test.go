@@ -129,7 +129,7 @@ func listQuestions(job string, lengths, batches []int) (questions []question) {
 	for _, driver := range []string{"all", sim.Driver, "all,590.44"} {
 		for _, length := range lengths {
 			for _, batch := range batches {
-				query := fmt.Sprintf("?%s&driver=%s&seq_len=%d&batch=%d", job, driver, length, batch)
+				query := fmt.Sprintf("?%s&origin=simulated&driver=%s&seq_len=%d&batch=%d", job, driver, length, batch)
 				for _, path := range []string{
 					"/v1/quota" + query,
 					"/v1/formula" + query,
@@ -158,10 +158,16 @@ func (c *differences) compare(r *toyfleet.Rig, questions []question) {
 	for _, q := range questions {
 		p := pair{question: q}
 		p.oldText = c.builds.get(c.builds.old, folder, q.path)
-		p.nowText = c.builds.get(c.builds.now, folder, q.path)
+		p.nowText = c.builds.get(c.builds.now, folder, q.path+withEstimates)
 		r.Must(json.Unmarshal(p.oldText, &p.old))
 		r.Must(json.Unmarshal(p.nowText, &p.now))
 		pairs = append(pairs, p)
+
+		var usual reply
+		r.Must(json.Unmarshal(c.builds.get(c.builds.now, folder, q.path), &usual))
+		if hasAmount := usual.Code == ""; hasAmount != p.now.Trusted {
+			r.T.Errorf("%s has the code %q, and with estimates it is %s", q.path, usual.Code, p.nowText)
+		}
 	}
 	c.count(r.T.Name(), pairs)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
+	"github.com/oomfleet/oomfleet/internal/advice/trust"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -99,7 +100,7 @@ const (
 	thoroughly = 6
 )
 
-// checkSafety checks properties 1 to 3.
+// checkSafety checks properties 1 to 3, and 13.
 func (o *oracle) checkSafety(questions int) {
 	if o.isUnannounced || len(o.matrices) == 0 {
 		return
@@ -123,9 +124,18 @@ func (o *oracle) checkSafety(questions int) {
 	}
 }
 
+// usualPolicy is what the API applies to a program that names only the origin of the toy fleet.
+func usualPolicy() trust.Policy { return trust.Policy{AllowSimulated: true} }
+
 func (o *oracle) checkQuota(q oracleQuestion) {
 	a, err := o.openAdviser().Recommend(q.asQuota())
-	if err != nil || !a.Trusted {
+	if err != nil {
+		return
+	}
+	if refusal := trust.CheckQuotas(usualPolicy(), a); (refusal == nil) != a.Trusted {
+		o.reject(13, "the quota for %v has the reasons %v, and its refusal is %v", q, a.Reasons, refusal)
+	}
+	if !a.Trusted {
 		return
 	}
 	answer := oracleAnswer{
@@ -149,6 +159,12 @@ type oracleAnswer struct {
 // checkFormula tries the corners of each trusted piece, and one size within it.
 func (o *oracle) checkFormula(q oracleQuestion, revision int) {
 	formula := o.readFormula(q, revision)
+	sorted, _ := usualPolicy().SortFormulas(formula, true)
+	trusted := lists.Keep(formula, func(piece proto.Coefficients) bool { return *piece.Trusted })
+	isSame := func(a, b proto.Coefficients) bool { return a.Target == b.Target && a.Domain == b.Domain }
+	if !slices.EqualFunc(sorted.Kept, trusted, isSame) {
+		o.reject(13, "the formula for %v has %d trusted pieces, and %d are given", q, len(trusted), len(sorted.Kept))
+	}
 	answer := oracleAnswer{what: "the trusted formula"}
 	if revision > 0 {
 		answer = oracleAnswer{what: fmt.Sprintf("the trusted pin of revision %d", revision), isPin: true}

@@ -29,6 +29,7 @@
 //  10. "--remeasure" empties that list, and runs nothing on the next night.
 //  11. A listed matrix's screens and pages start with the same cause and command, and that command cures it.
 //  12. At rest, no quota is raised for a memory model that has yet to be tested.
+//  13. A program that asks for no estimates gets a quota, or a piece of a formula, exactly if that is trusted.
 //
 // An increase is the leader's record that a job has grown; see package growth. A sweep is taken back when an
 // operator removes it as wrong.

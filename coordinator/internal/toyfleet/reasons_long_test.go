@@ -63,7 +63,7 @@ func TestOlderClientsHearOfAPinThatDoesNotFit(t *testing.T) {
 	t.Parallel()
 	fleet := NewFleetWithOversizedPin(t)
 	var answer struct{ Notes []string }
-	readers{t: t, server: serve(t, fleet)}.get("/v1/formula", fleet.Query, &answer)
+	readers{t: t, server: serve(t, fleet)}.get("/v1/formula", withEstimates(fleet.Query), &answer)
 	if !strings.Contains(strings.Join(answer.Notes, "\n"), "does not fit the card") {
 		t.Errorf("the answer has only the notes %q", answer.Notes)
 	}
@@ -120,9 +120,33 @@ func (r readers) checkBuiltIn() {
 	}
 }
 
-func (r readers) readQuota(query url.Values) verdict {
+func withEstimates(query url.Values) url.Values {
+	query = maps.Clone(query)
+	query.Set("allow_untrusted", "true")
+	return query
+}
+
+// checkUsualAnswer checks that whoever asks for no estimate gets an amount exactly if it is trusted.
+func (r readers) checkUsualAnswer(served verdict, path string, query url.Values, command ...any) {
+	query = maps.Clone(query)
+	query.Del("extrapolate")
+	var answer struct{ Code string }
+	r.get(path, query, &answer)
+	if (answer.Code == "") != served.Trusted {
+		r.t.Errorf("%s has the code %q for %+v", path, answer.Code, served)
+	}
+	cmd := r.command(r.fleetctl, append(command, query)...)
+	output, err := cmd.Output()
+	if hasAmount := len(output) > 0; hasAmount != served.Trusted || (!hasAmount && err == nil) {
+		r.t.Errorf("%s ends with %v for %+v\n%s%s", cmd, err, served, output, cmd.Stderr)
+	}
+}
+
+func (r readers) readQuota(usual url.Values) verdict {
+	query := withEstimates(usual)
 	var served verdict
 	r.get("/v1/quota", query, &served)
+	r.checkUsualAnswer(served, "/v1/quota", usual, "quota", "recommend", "--json")
 	r.compare("quota recommend", served, r.decode(r.fleetctl, "quota", "recommend", "--json", query))
 	r.compare("Python's quota", served, r.askPython("quota", query))
 	if !served.warnings().Has(warning.OverCard) { // no job is started that cannot fit
@@ -131,7 +155,8 @@ func (r readers) readQuota(query url.Values) verdict {
 	return served
 }
 
-func (r readers) readPiece(query url.Values) (served verdict, hasPiece bool) {
+func (r readers) readPiece(usual url.Values) (served verdict, hasPiece bool) {
+	query := withEstimates(usual)
 	length, _ := strconv.Atoi(query.Get("seq_len"))
 	whole := maps.Clone(query)
 	whole.Del("seq_len")
@@ -148,6 +173,8 @@ func (r readers) readPiece(query url.Values) (served verdict, hasPiece bool) {
 		Driver:   query.Get("driver"),
 		Origin:   query.Get("origin"),
 		Revision: revision,
+
+		AllowUntrusted: true,
 	})
 	if err != nil && hasPiece {
 		r.t.Fatal(err)
@@ -160,6 +187,10 @@ func (r readers) readPiece(query url.Values) (served verdict, hasPiece bool) {
 	r.compare("Go's formula", served, inGo)
 	r.compare("Python's formula", served, r.askPython("formula", query))
 	r.compareExit(served, 3, "coefficients", "get", "--strict", "--target=cap", "--batch=1", query)
+	ofPiece := maps.Clone(usual)
+	ofPiece.Set("target", "cap")
+	ofPiece.Set("batch", "1")
+	r.checkUsualAnswer(served, "/v1/formula", ofPiece, "coefficients", "get", "--json")
 	return served, true
 }
 
@@ -197,10 +228,11 @@ import oomfleet
 warnings.simplefilter("ignore")
 query = {key: values[0] for key, values in json.loads(sys.argv[2]).items()}
 length = int(query.pop("seq_len"))
+fleet = oomfleet.Fleet(allow_untrusted=bool(query.pop("allow_untrusted")))
 if sys.argv[1] == "quota":
-    json.dump(oomfleet.Fleet().quota(length, **query), sys.stdout)
+    json.dump(fleet.quota(length, **query), sys.stdout)
 else:
-    formula = oomfleet.Fleet().formula("cap", **query)
+    formula = fleet.formula("cap", **query)
     piece = next(p for p in formula.pieces if oomfleet._contains(p["domain"], length, 1))
     json.dump({"trusted": formula.is_trusted_at(length), "reasons": piece["reasons"]}, sys.stdout)
 `
