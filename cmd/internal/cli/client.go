@@ -75,6 +75,9 @@ func (a *App) Explain(err error) error {
 		}
 		return err
 	}
+	if p.Code == api.CodeNotForProduction { // its reasons quote agents and matrices
+		p.Message = OneLine(p.Message)
+	}
 	if api.IsNotForProduction(err) {
 		return exitcode.WrongInput(err)
 	}

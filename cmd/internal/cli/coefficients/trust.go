@@ -19,7 +19,7 @@ const mostRangesNamed = 4
 // explainRefusal is Explain. Under --strict, formulas that are not trusted give the exit code 3.
 func (a *app) explainRefusal(err error, read *reading) error {
 	if read.strict && !a.Production && cli.HasCode(err, api.CodeNotForProduction) {
-		return &exitcode.Error{Code: exitcode.Partial, Err: err}
+		return &exitcode.Error{Code: exitcode.Partial, Err: a.Explain(err)}
 	}
 	return a.Explain(err)
 }

@@ -309,7 +309,8 @@ func isRefusalOfRow(err error) bool {
 }
 
 func (f slurmTable) explainNoQuota(table *jobspec.SlurmTable) error {
-	return exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, table.FirstRefusal)
+	why := cli.OneLine(table.FirstRefusal.Error())
+	return exitcode.Usagef("no length from %d to %d has a quota: %s", f.from, f.to, why)
 }
 
 // describeRefusals returns the warning for a table that lacks some quotas, or "".

@@ -131,7 +131,8 @@ func (a *app) webhookCommand() *cobra.Command {
 	fl.DurationVar(&f.handler.Timeout, "timeout", 3*time.Second, "timeout for getting a pod's quota; ranges of lengths get five times this, which must stay below the webhook's timeoutSeconds")
 	fl.StringVar(&f.question.GPU, "gpu", "", "GPU model of pods that select none, beside those in the fleet")
 	fl.StringVar(&f.question.Driver, "driver", "", "driver version (default: all that the GPUs have)")
-	fl.StringVar(&f.question.Origin, "origin", "", "measured, imported or simulated; imported and simulated numbers limit no pod unless named here")
+	fl.StringVar(&f.question.Origin, "origin", "",
+		"measured, imported or simulated; imported and simulated numbers limit no pod unless named here")
 	fl.StringVar(&f.question.Margin, "margin", "", "memory to add to the boundary, like 64MiB (default: as quota recommend)")
 	f.add(c)
 	c.MarkFlagRequired("cert-file")

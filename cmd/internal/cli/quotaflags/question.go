@@ -59,7 +59,8 @@ func (f *Question) Add(c *cobra.Command, length, batch bool) {
 	fl.StringVar(&f.Workload, "workload", "esmfold", "workload")
 	fl.StringArrayVar(&f.Params, "param", nil, "KEY=VALUE of the workload, like stem=float32, may be repeated")
 	fl.StringVar(&f.Kind, "kind", "", "kind of quota: allocator, process or device (default allocator)")
-	fl.StringVar(&f.Origin, "origin", "", "measured, simulated or imported (default: measured, or what fleetctl dev has)")
+	fl.StringVar(&f.Origin, "origin", "",
+		"measured, simulated or imported (default: measured, or what fleetctl dev has)")
 	fl.StringArrayVar(&f.Env, "env", nil, "KEY=VALUE of the job's environment, may be repeated")
 	fl.StringVar(&f.Margin, "margin", "", "memory to add to the boundary, like 64MiB or 0 (default: 1 %, and more for an estimate)")
 	fl.Float64Var(&f.Risk, "risk", 0.01, "accepted probability of running out of memory, for answers from a fitted curve")
@@ -155,6 +156,7 @@ func Explain(a *cli.App, err error) error {
 	}
 	p, refused := errors.AsType[*api.Problem](err)
 	if refused && slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusUnprocessableEntity}, p.GetStatus()) {
+		p.Message = cli.OneLine(p.Message) // a refusal's reasons quote agents and matrices
 		// The API speaks of parameters; here they are flags.
 		return exitcode.Usagef("%s", strings.NewReplacer(": ask with origin ", ": --origin ", "or ask to extrapolate", "or --extrapolate",
 			"name one with gpu and driver", "name one with --gpu and --driver", "name one with gpu", "name one with --gpu", "name one with param", "name one with --param",

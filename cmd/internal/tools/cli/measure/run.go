@@ -164,8 +164,8 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 	if r.OverCard() {
 		values := q.Values()
 		values.Set("advice", "true")
-		// Without it, the refusal names no remedy.
-		advised, _ := quotaflags.Ask(ctx, a.App, quotaflags.Program, values, f.inputs.Ask) //nolint:errcheck // see above
+		//nolint:errcheck // without an answer, the refusal names no remedy
+		advised, _ := quotaflags.Ask(ctx, a.App, quotaflags.Program, values, f.inputs.Ask)
 		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. "+
 			"To see what to change in the script, run: %s",
 			r.DescribeNeed(), card, cli.MiB(r.CardTotal), advised.Advice.Hint(), recommendCommand(c.Flags(), q))
