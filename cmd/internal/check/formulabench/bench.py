@@ -129,7 +129,7 @@ def follow(program: str, server: str, job: str, axes: dict[str, list[int]]) -> f
             time.sleep(0.25)
             if fetch(server, f"sweeps/{sweep}/progress")["state"] != "running":
                 last_cell = min(last_cell, time.monotonic())
-                if fetch(server, "coefficients", workload=job, origin="simulated", target="cap", **largest).get("coefficients"):
+                if list_caps(server, workload=job, origin="simulated", **largest):
                     first_formula = time.monotonic()
     return first_formula - last_cell
 
@@ -139,8 +139,16 @@ def fetch(server: str, path: str, **query: object) -> dict[str, Any]:
     try:
         with urllib.request.urlopen(f"{server}/v1/{path}?{urllib.parse.urlencode(query)}", timeout=600) as response:
             return json.load(response)
-    except urllib.error.HTTPError:
+    except urllib.error.HTTPError as refusal:
+        # Release 0.14.0 does not know that parameter, and gives untrusted answers without it.
+        if query.pop("allow_untrusted", None) and json.load(refusal).get("cause") == "unknown_parameter":
+            return fetch(server, path, **query)
         return {}
+
+
+def list_caps(server: str, **query: object) -> list[dict[str, Any]]:
+    """Returns the pieces of the cap's formula, trusted or not."""
+    return fetch(server, "coefficients", target="cap", allow_untrusted="true", **query).get("coefficients") or []
 
 
 def evaluate_formula(piece: dict[str, Any], length: int, batch: int) -> float:
@@ -152,8 +160,8 @@ def compare(server: str, job: str, size: list[int]) -> list[float]:
     """Returns the percentages of one size, in the order of the table. A missing cap counts as 0 bytes."""
     length, batch, boundary, reserved = size
     query = {"workload": job, "origin": "simulated", "seq_len": length, "batch": batch}
-    quota = fetch(server, "quota", **query)
-    piece = (fetch(server, "coefficients", target="cap", **query).get("coefficients") or [{"terms": []}])[0]
+    quota = fetch(server, "quota", allow_untrusted="true", **query)
+    piece = (list_caps(server, **query) or [{"terms": []}])[0]
     formula = evaluate_formula(piece, length, batch)
     cap = quota.get("allocator_cap_bytes", 0)
     margins = sum(margin["bytes"] for margin in quota.get("margins", []))
@@ -176,7 +184,7 @@ def run_job(
         wait = follow(program, server, job, facts["axes"])
         seconds, peak = read_coordinator_usage(pid)
         rows = [compare(server, job, size) for size in facts[MEASURED]]
-        pieces = fetch(server, "coefficients", workload=job, origin="simulated", target="cap").get("coefficients")
+        pieces = list_caps(server, workload=job, origin="simulated")
     checked = pieces[0].get("checked", {}) if pieces else {}
     low = [size for size, row in zip(facts[MEASURED], rows) if min(row[:2]) < 0]
     medians = [f"{statistics.median(column):.1f}" for column in zip(*rows)]
