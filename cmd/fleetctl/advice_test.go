@@ -144,9 +144,10 @@ func TestQuotaHalvedOnTheGPU(t *testing.T) {
 func TestQuotaOfAFleetNamesRemediesThatItHasNotSwept(t *testing.T) {
 	serveWorld(t, "../../agent/sim/traces")
 	const job = "recommend --seq-len 900 --card-memory 24GB"
+	const ask = job + " --allow-untrusted"
 	for args, want := range map[string]string{
 		job:                              `remedy .*chunks of 128 \(from the built-in data\).*next .*--chunk-size 128 --server none`,
-		job + " --format env":            `does not fit.*--chunk-size 128 --server none`,
+		ask + " --format env":            `does not fit.*--chunk-size 128 --server none`,
 		"max-seq-len --card-memory 8GB":  `fits cards of 10 GB`,
 		"max-seq-len --card-memory 32GB": `for more +about 15\d\d with chunks of 128 \(from the built-in data\).*--server none`,
 		"replicas --card-memory 32GB --seq-len 560":                 `replicas +1\n.*2 replicas of about 12\d{3} MiB with chunks of 128 \(from the built-in data\)`,
@@ -154,7 +155,7 @@ func TestQuotaOfAFleetNamesRemediesThatItHasNotSwept(t *testing.T) {
 		"replicas --card-memory T4 --seq-len 610":                   `no run fits.*12\d{3} MiB with chunks of 128 \(from the built-in data\)`,
 		"max-batch --card-memory 24GB --seq-len 210":                `largest batch +1,.*about 2\d with the built-in data, as the fleet has not swept this \(--server none\)`,
 		"replicas --card-memory 32GB --seq-len 150 --chunk-size 64": `replicas +3\n.*this size never ran`,
-		job + " --json":                               `"change": "chunks of 128 \(from the built-in data\)"`,
+		ask + " --json":                               `"change": "chunks of 128 \(from the built-in data\)"`,
 		job + " --origin simulated":                   `next .*--card-memory 24GB --driver \S+ --seq-len 900 --chunk-size 128 --server none --origin measured`,
 		"recommend --seq-len 1000 --card-memory 16GB": `remedy +about 1\d{4} MiB \(does not fit\).*from the built-in data.*fits cards of 24 GB`,
 		"max-seq-len --gpu 4080":                      `give --card-memory "RTX 4080"`,

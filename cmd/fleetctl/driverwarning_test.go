@@ -13,13 +13,14 @@ import (
 // checkOneWarningPerDriver is part of TestTour, whose demo has never run under driver 590.44.
 func checkOneWarningPerDriver(t *testing.T) {
 	table := filepath.Join(t.TempDir(), "esmfold.tsv")
+	estimate := []string{"--origin=simulated", "--driver=all,590.44", "--allow-untrusted"}
 	for name, args := range map[string][]string{
 		"quota":  {"quota", "recommend", "--seq-len=300"},
 		"get":    {"coefficients", "get", "--env=none", "--chunk-size=0"},
 		"export": {"coefficients", "export", "--env=none", "--chunk-size=0", "--format=csv"},
 		"table":  {"slurm", "table", "--from=300", "--to=301", "--output", table},
 	} {
-		out, errs, code := fleetctl(t, append(args, "--origin=simulated", "--driver=all,590.44")...)
+		out, errs, code := fleetctl(t, append(args, estimate...)...)
 		if code != exitcode.OK {
 			t.Fatalf("%s: exit code %d: %s", name, code, errs)
 		}
@@ -32,7 +33,7 @@ func checkOneWarningPerDriver(t *testing.T) {
 		}
 	}
 
-	_, errs, _ := fleetctl(t, "coefficients", "export", "--origin=simulated", "--driver=all,590.44")
+	_, errs, _ := fleetctl(t, append([]string{"coefficients", "export"}, estimate...)...)
 	if !strings.Contains(errs, "driver 590.44: this may not hold") {
 		t.Errorf("an answer for several settings does not say which lack the driver: %s", errs)
 	}

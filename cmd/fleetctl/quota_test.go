@@ -145,7 +145,7 @@ func TestQuotaDocuments(t *testing.T) {
 	serveWorld(t, traceDir)
 	for _, args := range [][]string{
 		{"recommend", "--seq-len=384"}, {"recommend", "--seq-len=384", "--quota-kind=process"},
-		{"max-seq-len", "--quota=10GiB"},
+		{"max-seq-len", "--quota=10GiB", "--allow-untrusted"},
 		{"max-batch", "--quota=11GiB", "--seq-len=256"}, {"replicas", "--seq-len=384"},
 		{"compare", "--seq-len=384", "--with=driver=" + quotatest.Synthetic},
 	} {

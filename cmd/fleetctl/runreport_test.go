@@ -24,6 +24,7 @@ func foldAnswer() (r api.Recommendation) {
 	r.Batch = 1
 	r.QuotaKind = proto.QuotaAllocator
 	r.Quota = 564 * proto.MiB
+	r.Trusted = true
 	return r
 }
 
@@ -31,17 +32,21 @@ func TestRunPassesOnWarnings(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	changed := foldAnswer()
 	changed.NotCovered = []string{"the job has changed on \x1b[2Jgpu-01"}
+	changed.Trusted = false
 	outdated := foldAnswer()
 	outdated.OutOfDate = "the firmware has changed"
+	outdated.Trusted = false
 	for _, c := range []struct {
 		answer      api.Recommendation
-		flag, warns string
+		flags, says string
 		starts      bool
 	}{
 		{foldAnswer(), "--strict", "", true},
-		{changed, "", "fleetctl: warning: the job has changed on", true},
-		{changed, "--strict", "fleetctl: warning: the job has changed on", false},
-		{outdated, "--strict", "fleetctl: warning: the firmware has changed", false},
+		{changed, "", "fleetctl: the answer is not trusted: the job has changed on", false},
+		{outdated, "--strict", "fleetctl: the answer is not trusted: the firmware has changed", false},
+		{changed, "--allow-untrusted", "fleetctl: warning: the job has changed on", true},
+		{changed, "--allow-untrusted --strict", "fleetctl: warning: the job has changed on", false},
+		{outdated, "--allow-untrusted --strict", "fleetctl: warning: the firmware has changed", false},
 	} {
 		fleet := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
@@ -49,15 +54,15 @@ func TestRunPassesOnWarnings(t *testing.T) {
 				t.Error(err)
 			}
 		}))
-		args := "run --workload fold --seq-len 512 --server " + fleet.URL + " " + c.flag + " echo started"
+		args := "run --workload fold --seq-len 512 --server " + fleet.URL + " " + c.flags + " echo started"
 		out, errs, code := fleetctl(t, strings.Fields(args)...)
 		fleet.Close()
 		if (out == "started\n") != c.starts || (code == 2) == c.starts {
 			t.Errorf("%s: exit %d\n%s%s", args, code, out, errs)
 		}
-		warnsRightly := strings.Contains(errs, c.warns) && strings.Contains(errs, "warning") == (c.warns != "")
-		if !warnsRightly || strings.Contains(errs, "\x1b") {
-			t.Errorf("%s: want the warning %q, got %q", args, c.warns, errs)
+		warnsRightly := strings.Contains(errs, "warning") == strings.Contains(c.says, "warning")
+		if !strings.Contains(errs, c.says) || !warnsRightly || strings.Contains(errs, "\x1b") {
+			t.Errorf("%s: want %q, got %q", args, c.says, errs)
 		}
 	}
 }

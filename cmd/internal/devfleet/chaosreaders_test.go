@@ -62,13 +62,15 @@ type readers struct {
 	endAgent func(syscall.Signal)
 	growths  int
 	clients  map[string]*api.Client // of pullQuota alone
+	// knowsAllowUntrusted is false for release 0.14.0, which gives estimates unasked.
+	knowsAllowUntrusted bool
 
 	mu    sync.Mutex // guards pulls
 	pulls map[string][]pull
 }
 
 // TestReadersInChaos pulls quotas and formulas from each of three coordinators, directly and through each client,
-// while the job grows and the coordinators are harmed.
+// while the job grows and the coordinators are harmed. All take estimates, since a raised amount is one.
 //
 // Fault: coordinators are restarted, emptied, cut off, paused and restored. Then: none answers from further back than
 // it has been, and no client gives an amount that is out of date without a warning.
@@ -81,6 +83,7 @@ func TestReadersInChaos(t *testing.T) {
 	config.ConfigOf = routed(t, net.via)
 	r := &readers{world: start(t, config), net: net, pulls: map[string][]pull{}, endAgent: func(syscall.Signal) {}}
 	r.clients = map[string]*api.Client{}
+	r.knowsAllowUntrusted = strings.Contains(r.cli("quota", "recommend", "--help").out, "--allow-untrusted")
 	r.finish(r.submitJob("job", "[128, 256]"))
 	r.putFirst(0)
 	stop := r.startReaders()
@@ -270,6 +273,9 @@ func (r *readers) startReaders() (stop func()) {
 			"quota":   "/v1/quota?seq_len=256",
 			"formula": "/v1/coefficients?target=reserve&env=none&seq_len=256&batch=1&compact=true",
 		} {
+			if r.knowsAllowUntrusted {
+				path += "&allow_untrusted=true"
+			}
 			ask := func(ctx context.Context, _ string) (pull, error) { return pullDirectly(ctx, c.API+path) }
 			r.all = append(r.all, reader{"coordinator " + c.ID + ", " + kind, kind, true, often / 2, ask})
 		}
@@ -325,6 +331,7 @@ func (r *readers) pullQuota(ctx context.Context, servers string) (pull, error) {
 		if err != nil {
 			return pull{}, err
 		}
+		client.AllowUntrusted()
 		r.clients[servers] = client
 	}
 	answer, err := r.clients[servers].Quota(ctx, url.Values{"seq_len": {"256"}})
@@ -332,7 +339,8 @@ func (r *readers) pullQuota(ctx context.Context, servers string) (pull, error) {
 }
 
 func pullFormula(ctx context.Context, servers string) (pull, error) {
-	f, err := formula.Client{Servers: servers, Log: slog.New(slog.DiscardHandler)}.Fetch(ctx, formula.Query{})
+	client := formula.Client{Servers: servers, Log: slog.New(slog.DiscardHandler)}
+	f, err := client.Fetch(ctx, formula.Query{AllowUntrusted: true})
 	if err != nil {
 		return pull{}, err
 	}
@@ -345,12 +353,15 @@ func warnsOfAge(text string) bool { return strings.Contains(text, "seconds old")
 
 func (r *readers) pullWithFleetctl(ctx context.Context, servers string) (pull, error) {
 	arguments := []string{"quota", "recommend", "--seq-len", "256", "--json", "--server", servers}
+	if r.knowsAllowUntrusted {
+		arguments = append(arguments, "--allow-untrusted")
+	}
 	return pullWithCommand(exec.CommandContext(ctx, r.program, arguments...))
 }
 
 func pullWithPython(ctx context.Context, servers string) (pull, error) {
 	const script = `import oomfleet, sys
-print('{"reserve_bytes": %d}' % oomfleet.Fleet(sys.argv[1]).formula().bytes(256))`
+print('{"reserve_bytes": %d}' % oomfleet.Fleet(sys.argv[1], allow_untrusted=True).formula().bytes(256))`
 	cmd := exec.CommandContext(ctx, "python3", "-B", "-c", script, servers)
 	cmd.Dir = "../../../deploy/python"
 	return pullWithCommand(cmd)

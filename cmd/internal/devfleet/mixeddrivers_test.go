@@ -27,7 +27,7 @@ type rolloutJob struct {
 	chunk   int
 }
 
-// schedulers asks the Slurm table and the webhook, each without naming a driver.
+// schedulers asks the Slurm table and the webhook, each without naming a driver. Both take estimates.
 type schedulers struct {
 	*world
 	hook   string
@@ -43,7 +43,7 @@ func startSchedulers(w *world) schedulers {
 		w.t.Fatal(err)
 	}
 	begin(w.t, w.program, "webhook", "--server", w.API(), "--format=hami", "--origin=simulated", "--timeout=1m", "--listen", address,
-		"--cert-file", keys+"/hook.pem", "--key-file", keys+"/hook.key")
+		"--allow-untrusted", "--cert-file", keys+"/hook.pem", "--key-file", keys+"/hook.key")
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(readText(w.t, keys+"/ca.pem")))
 	s := schedulers{w, "https://" + address, &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}}}
@@ -68,7 +68,7 @@ func (s schedulers) findNumber(pattern, text string) proto.Bytes {
 func (s schedulers) reserves(job rolloutJob) (slurm, pod proto.Bytes) {
 	file, ends := filepath.Join(s.t.TempDir(), "t.tsv"), strings.Split(job.lengths, "..")
 	ask[map[string]any](s.world, "slurm", "table", "--origin=simulated", "--card-memory=32GiB", "--shards-per-gpu=1024", "--out", file,
-		"--from", ends[0], "--to", ends[len(ends)-1], "--chunk-size", strconv.Itoa(job.chunk))
+		"--allow-untrusted", "--from", ends[0], "--to", ends[len(ends)-1], "--chunk-size", strconv.Itoa(job.chunk))
 	answer, err := s.client.Post(s.hook+"/mutate", "application/json", strings.NewReader(fmt.Sprintf(`{"request": {"operation": "CREATE", "kind": {"kind": "Pod"}, "object": {
 		"metadata": {"annotations": {"oomfleet/workload": "esmfold", "oomfleet/seq-len": %q, "oomfleet/chunk-size": "%d"}},
 		"spec": {"containers": [{"name": "a", "resources": {"limits": {"nvidia.com/gpu": "1"}}}]}}}}`, job.lengths, job.chunk)))

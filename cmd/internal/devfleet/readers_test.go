@@ -81,7 +81,8 @@ func TestHeavyReaders(t *testing.T) {
 	statuses := make([]int, 32)
 	var wg sync.WaitGroup
 	for i := range statuses {
-		r, err := http.NewRequest(http.MethodGet, fmt.Sprintf("%s/v1/quota/stream/40..%d", leader.API, 900-i), nil)
+		question := fmt.Sprintf("%s/v1/quota/stream/40..%d?allow_untrusted=true", leader.API, 900-i)
+		r, err := http.NewRequest(http.MethodGet, question, nil)
 		if i < 8 {
 			r, err = uploadRequest(leader.API, file, i)
 		}

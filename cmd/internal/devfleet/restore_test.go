@@ -107,6 +107,7 @@ func (h *restoreHistory) startFleet(t *testing.T, natsServers int) *startingFlee
 	if err := errors.Join(err, f.conf.Write(f.file)); err != nil {
 		t.Fatal(err)
 	}
+	f.client.AllowUntrusted() // the sweeps have no check runs
 	for _, card := range []string{"0", "1"} {
 		f.start("agent "+card, "agent", "--sim", "--sim-card", card, "--work-dir", t.TempDir(),
 			"--metrics-addr", "127.0.0.1:0")

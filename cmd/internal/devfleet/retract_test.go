@@ -18,11 +18,11 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// quotas returns what the fleet answers to some questions, without the age and position of each answer.
+// quotas returns what the fleet answers to some questions, trusted or not, without the age and position of each answer.
 func (w *world) quotas(questions ...string) (text string) {
 	w.t.Helper()
 	for _, question := range questions {
-		s := w.cli(append([]string{"quota", "recommend", "--json"}, strings.Fields(question)...)...)
+		s := w.cli(strings.Fields("quota recommend --json --allow-untrusted " + question)...)
 		var r api.Recommendation
 		if s.code != 0 || json.Unmarshal([]byte(s.out), &r) != nil {
 			text += fmt.Sprintf("%s: exit code %d: %s", question, s.code, s.errors)
@@ -37,7 +37,8 @@ func (w *world) quotas(questions ...string) (text string) {
 func (w *world) formulas(flags ...string) (text string) {
 	w.t.Helper()
 	var list struct{ Coefficients []proto.Coefficients }
-	if s := w.cli(append([]string{"coefficients", "get", "--json"}, flags...)...); json.Unmarshal([]byte(s.out), &list) != nil {
+	s := w.cli(append([]string{"coefficients", "get", "--json", "--allow-untrusted"}, flags...)...)
+	if json.Unmarshal([]byte(s.out), &list) != nil {
 		return s.errors
 	}
 	for _, c := range list.Coefficients {

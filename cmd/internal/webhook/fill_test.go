@@ -21,6 +21,7 @@ func quarterCard(_ context.Context, q Question) (jobspec.Spec, error) {
 	r.Reserve = 1000 * proto.MiB
 	r.CardTotal = 4000 * proto.MiB
 	r.GPU = "card"
+	r.Torch = "2.11.0"
 	if jobspec.LimitsProcess(q.Format) {
 		r.QuotaKind = proto.QuotaProcess
 		r.Quota = r.Reserve

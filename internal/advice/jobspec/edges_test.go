@@ -104,8 +104,9 @@ func TestABuiltInAnswerSetsACapOnlyForANamedCard(t *testing.T) {
 			t.Errorf("torch %q: %v, want %v: %v", torch, s.Vars, want, err)
 		}
 	}
-	s, err := Enforce(ofCap(func(r *result) { r.Torch = "2.6.0" }), Options{Format: Env, Torch: "2.6"}, false)
-	if want := []Pair{{manualFraction, "0.25"}}; err != nil || !slices.Equal(s.Vars, want) {
+	s, err := Enforce(ofCap(func(r *result) { r.Torch = "2.6.0" }), Options{Format: Env, Torch: "2.6"}, true)
+	want := []Pair{{"OOMFLEET_CAP_BYTES", "1048576000"}, {manualFraction, "0.25"}}
+	if err != nil || !slices.Equal(s.Vars, want) {
 		t.Errorf("with an old torch: %v: %v", s.Vars, err)
 	}
 }

@@ -198,7 +198,7 @@ func awaitSweep(t *testing.T, m *machine, driver string) {
 	began := time.Now()
 	defer func() { t.Logf("the sweep under driver %s took %v", driver, time.Since(began)) }()
 	m.await(t, `"basis": "boundary"`, "fleetctl", "quota", "recommend", "--workload=job", "--seq-len=400",
-		"--driver="+driver, "--json")
+		"--driver="+driver, "--allow-untrusted", "--json")
 	awaitAgents(t, m, `"state": "idle"`, nodeCards)
 }
 

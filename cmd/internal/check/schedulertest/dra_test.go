@@ -79,7 +79,8 @@ func claimsShareAGPU(t *testing.T, m *machine) {
 	m.run(t, "kubectl", "create", "-f", "neighbour.yaml")
 	m.await(t, "gpu-node", "kubectl", "get", "pod", "neighbour", "-o=jsonpath={.spec.nodeName}{.status.conditions}")
 
-	printed, err := m.command(t.Context(), t, "fleetctl", "quota", "recommend", "--seq-len=384", "--format=dra").Output()
+	const question = "fleetctl quota recommend --origin=simulated --seq-len=384 --format=dra"
+	printed, err := m.command(t.Context(), t, strings.Fields(question)...).Output()
 	check(t, err)
 	m.write(t, "claim.yaml", string(printed), 0o644)
 	m.run(t, "kubectl", "apply", "-f", "claim.yaml")

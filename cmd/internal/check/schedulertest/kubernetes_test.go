@@ -133,7 +133,7 @@ func testKubernetes(t *testing.T, m *machine) {
 	all := strings.TrimPrefix(m.env[0], "OOMFLEET_SERVER=")
 	first, _, _ := strings.Cut(m.env[0], ",")
 	m.env[0] = first
-	m.await(t, `"basis": "boundary"`, "fleetctl", "quota", "recommend", "--seq-len=384", "--json")
+	m.await(t, `"basis": "boundary"`, "fleetctl", "quota", "recommend", "--origin=simulated", "--seq-len=384", "--json")
 
 	for _, format := range []string{"kubernetes", "hami", "mps"} {
 		t.Run("a pod gets the form "+format, func(t *testing.T) { podGetsForm(t, m, format) })
@@ -161,7 +161,7 @@ func testKubernetes(t *testing.T, m *machine) {
 			t.Log(podIn(t, out).Metadata.Annotations)
 		}
 		webhook := startPod(t, m, "deployment/webhook", "webhook", "--timeout=500ms")
-		unchanged("Warning: oomfleet left this pod's GPU memory unchanged: the fleet has only simulated numbers")
+		unchanged("Warning: oomfleet left this pod's GPU memory unchanged: the answer is simulated")
 		for _, c := range coordinators {
 			check(t, c.Signal(syscall.SIGSTOP))
 		}
@@ -179,7 +179,8 @@ func podGetsForm(t *testing.T, m *machine, format string) {
 	startPod(t, m, "deployment/webhook", "webhook-"+format, "--format="+format, "--origin=simulated", "--timeout=25s", "--torch=2.11")
 	for file, flag := range map[string]string{"pod.yaml": "", "settings.yaml": "--env=" + expandable} {
 		got := podIn(t, m.await(t, "oomfleet/quota-bytes", create(file)...))
-		want := podIn(t, m.await(t, "", strings.Fields("fleetctl quota recommend --seq-len=384 --format="+format+" "+flag)...))
+		question := "fleetctl quota recommend --origin=simulated --seq-len=384 --format=" + format + " " + flag
+		want := podIn(t, m.await(t, "", strings.Fields(question)...))
 		t.Logf("%s: %+v", file, got.Spec.Containers[1])
 		proxy, filled, form := got.Spec.Containers[0], got.Spec.Containers[1], want.Spec.Containers[0]
 		if !reflect.ValueOf(proxy).IsZero() || !reflect.DeepEqual(filled.Resources, form.Resources) || len(filled.Env) != len(form.Env) {

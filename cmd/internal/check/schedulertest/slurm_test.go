@@ -129,7 +129,8 @@ func testSlurm(t *testing.T, m *machine) {
 	head, _, _ := strings.Cut(m.read("oomfleet/gpu/esmfold.tsv"), "\n")
 	m.write(t, "oomfleet/gpu/large.tsv", head+"\n384\t-\t100 %s: it does not fit\n", 0o644)
 	m.write(t, "oomfleet/gpu/empty.tsv", "", 0o644)
-	form := m.run(t, strings.Fields("fleetctl quota recommend --seq-len=384 --format=slurm --shards-per-gpu=140")...)
+	const question = "fleetctl quota recommend --origin=simulated --seq-len=384 --format=slurm --shards-per-gpu=140"
+	form := m.run(t, strings.Fields(question)...)
 	contains(t, form, "--gres=shard:12\n")
 	limit := fmt.Sprint("OOMFLEET_CAP_BYTES=", 11126<<20)
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/clitest"
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -19,6 +20,9 @@ import (
 func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 	formula, note := make([]proto.Coefficients, 1), []string{"it has been withdrawn"}
 	tooLow := api.CoefficientList{Coefficients: formula, TooLow: []api.TooLow{{Message: "take revision 3"}}}
+	withdrawn := api.CoefficientList{
+		Coefficients: formula, Reasons: warning.List{warning.New(warning.Withdrawn, note[0])}.Reasons(),
+	}
 	old := api.Position{AgeSeconds: 60}
 	for name, c := range map[string]struct {
 		flags  []string
@@ -27,8 +31,8 @@ func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 	}{
 		"good pin":           {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula}, false},
 		"too low":            {[]string{"--strict", "--revision=2"}, tooLow, true},
-		"withdrawn revision": {[]string{"--strict", "--revision=2"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
-		"withdrawn index":    {[]string{"--strict", "--as-of=70"}, api.CoefficientList{Coefficients: formula, Notes: note}, true},
+		"withdrawn revision": {[]string{"--strict", "--revision=2"}, withdrawn, true},
+		"withdrawn index":    {[]string{"--strict", "--as-of=70"}, withdrawn, true},
 		"note without a pin": {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Notes: note}, false},
 		"old":                {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Position: old}, true},
 		"no formula":         {[]string{"--strict"}, api.CoefficientList{}, true},

@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -37,7 +36,7 @@ func TestPodThatSelectsNoCardMayLandOnAnyOfTheFleet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := webhookFlags{models: &fleetModels{}, usesBuiltIn: func(context.Context) bool { return false }}
+	f := webhookFlags{models: &fleetModels{}}
 	for _, c := range []struct{ flag, selected, want string }{
 		{"", "", "NVIDIA H200|NVIDIA L4"},
 		{"H200", "", "NVIDIA H200|NVIDIA L4"},
@@ -65,6 +64,7 @@ func TestPodIsToldOfAnotherJobAndCanAskForMore(t *testing.T) {
 		r.Quota = 500*proto.MiB + proto.Bytes(margin)
 		r.Reserve = r.Quota + 500*proto.MiB
 		r.CardTotal = 4000 * proto.MiB
+		r.Trusted = true
 		note := "this cap " + wording.TooLowForAnother + "; give it more with " + wording.MoreWithMargin
 		r.Reasons = warning.List{warning.New(warning.JobReported, note)}.Reasons()
 		w.Header().Set("Content-Type", "application/json")
