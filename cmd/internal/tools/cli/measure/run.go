@@ -164,7 +164,7 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 	if r.OverCard() {
 		values := q.Values()
 		values.Set("advice", "true")
-		//nolint:errcheck // without an answer, the refusal names no remedy
+		// Without an answer, the refusal names no remedy.
 		advised, _ := quotaflags.Ask(ctx, a.App, quotaflags.Program, values, f.inputs.Ask)
 		return 0, exitcode.Usagef("the job was not started: it needs %s, and %s has %s%s. "+
 			"To see what to change in the script, run: %s",
