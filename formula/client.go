@@ -206,9 +206,8 @@ func (c Client) warn(ctx context.Context, f Formula, a answer, q Query) Formula 
 	f.Warnings = a.Notes
 	f.AgeSeconds = a.AgeSeconds
 	for _, doubt := range f.listAllDoubts() {
-		isSaid := func(warning string) bool { return strings.Contains(warning, doubt.Message) }
 		isSaidInFull := doubt.Code == "not_covered" && len(a.Notes) > 0 // a piece names its GPUs only in brief
-		if !slices.ContainsFunc(f.Warnings, isSaid) && !isSaidInFull {
+		if !slices.Contains(f.Warnings, doubt.Message) && !isSaidInFull {
 			f.Warnings = append(f.Warnings, doubt.Message)
 		}
 	}

@@ -120,6 +120,9 @@ func (f *Found) explainEmpty(q Request) {
 	var message string
 	if len(items) > 0 {
 		reason, message = f.filter.explainNoItem(items)
+		if reason == quota.OutsideDomain {
+			message = cmp.Or(f.describeFailure(q), message)
+		}
 	} else {
 		reason, message = f.filter.explainNoGroup(listOffered(f.fleet.View, q))
 	}
@@ -131,6 +134,21 @@ func (f *Found) explainEmpty(q Request) {
 		f.Missing = append(f.Missing, proto.MissingFormula{Group: proto.Group{Env: map[string]string{}},
 			Targets: append([]string{}, q.Targets...), Reason: string(reason), Message: message})
 	}
+}
+
+// describeFailure says that the request's size was swept in vain, or returns "". To sweep it again would not help.
+func (f *Found) describeFailure(q Request) string {
+	if q.SeqLen == 0 {
+		return ""
+	}
+	for _, job := range f.jobs {
+		for _, group := range job.Groups {
+			if failure := group.DescribeFailure(q.SeqLen, max(1, q.Batch)); failure.Message != "" {
+				return "this size is outside every formula's domain, because " + failure.Message
+			}
+		}
+	}
+	return ""
 }
 
 // listOffered returns one formula of every group in the fleet.

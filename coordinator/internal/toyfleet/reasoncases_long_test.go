@@ -131,6 +131,11 @@ var reasonCases = map[warning.Code]struct {
 		c.sweepUsual()
 		c.query.Set("seq_len", "20")
 	}},
+	warning.SweepFailed: {InQuota, func(c *reasonCase) {
+		c.failAt(20, Crash)
+		c.SweepToy(Matrix{Name: "usual", Axes: "seq_len: [20, 40, 60, 80]"})
+		c.query.Set("seq_len", "20")
+	}},
 	warning.Extrapolated: {OnQuota, func(c *reasonCase) {
 		c.importRuns(1010, 1040, 1090, 1160)
 		c.quotaOnly.Set("extrapolate", "true")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -168,6 +169,9 @@ func (r Recommendation) DescribeChecks() string {
 		return "an upper bound from the cap formula"
 	case BasisNeighbour:
 		return "estimated from the swept cells"
+	}
+	if r.WarningList().Has(warning.SweepFailed) {
+		return "predicted; the sweep of this size has failed"
 	}
 	if len(r.Drivers) > 1 { // it may have run under the others
 		return "predicted; this size never ran under driver " + r.Driver

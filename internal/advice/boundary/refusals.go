@@ -6,6 +6,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -19,11 +20,14 @@ func (q *Query) refuse(remarks warning.List) error {
 	} else if q.Origin == proto.OriginImported {
 		reason = q.refuseImport()
 	}
+	failure := models.DescribeFailure(q.Knowledge, q.Size)
 	switch {
 	case answer.IsRefusal(reason, answer.BadQuestion):
 		return reason
 	case q.BuiltIn != nil:
 		return q.refuseBuiltIn()
+	case reason != nil && failure.Message != "":
+		return answer.Refusef(answer.OutsideDomain, "%v, and %s", reason, failure.Message)
 	case answer.IsRefusal(reason, answer.OutsideDomain, answer.NotCovered):
 		return reason
 	case reason != nil:

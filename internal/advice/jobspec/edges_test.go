@@ -157,7 +157,8 @@ func TestSlurmTableRowsAndRanges(t *testing.T) {
 	if got := [][]string{h.Ranges(100), h.Ranges(0)}; !reflect.DeepEqual(got, [][]string{{"30..100", "30..200", "30..250"}, nil}) {
 		t.Errorf("the ranges are %q", got)
 	}
-	fleets, o := NewSlurmTable(h), Options{Format: Slurm, Card: cards.Card{Usable: 4000 * proto.MiB}}
+	fleets := NewSlurmTable(h)
+	o := Options{Format: Slurm, Card: cards.Card{Usable: 4000 * proto.MiB}}
 	for _, from := range []string{"", "1", ""} {
 		if !fleets.AddAnswer("30", ofCap(func(r *result) { r.Drivers = []answer.DriverQuota{{Driver: "2", CarriedFrom: from}} }), o) {
 			t.Fatal(fleets.FirstRefusal)

@@ -35,6 +35,11 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if swept, isBeyond := findSweep(q, f); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
 	}
+	if doubts.Has(warning.Untested, warning.BeyondSweep) { // these advise a sweep, which may have been tried
+		if failure := models.DescribeFailure(q.Knowledge, q.Size); failure.Message != "" {
+			doubts = doubts.Without(warning.Untested, warning.BeyondSweep).With(failure)
+		}
+	}
 	if f.Torch != "" && !answer.IsVersion(f.Torch, q.Torch) {
 		doubts = doubts.With(wording.StandInTorch(q.Torch, f.Torch))
 	}

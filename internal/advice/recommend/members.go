@@ -182,7 +182,7 @@ func (s *shortfall) addDoubts(doubts warning.List) {
 // warn returns the raised answer for the set with the warnings of its members.
 func (s *shortfall) warn(raised boundary.Finding) answer.Recommendation {
 	doubts := s.doubts
-	if raised.Warnings.With(doubts...).Has(warning.BeyondSweep) { // that already says to sweep
+	if raised.Warnings.With(doubts...).Has(warning.BeyondSweep, warning.SweepFailed) { // those say what to do
 		doubts = lists.Keep(doubts, func(w warning.Warning) bool { return w.Reason != wording.Untested().Reason })
 	}
 	return raised.Warn(doubts...).Warn(s.highRuns...).Finish()

@@ -39,9 +39,7 @@ func attachModels(
 		input.Family = families[isBatched]
 		covered, err := findStandIn(input, q.Group.ChunkSize)
 		if err != nil {
-			why := strings.TrimPrefix(err.Error(), allocator.ErrOutOfDomain.Error()+": ")
-			return nil, answer.Refusef(answer.OutsideDomain,
-				"an input is not covered (%s): leave such inputs out, try chunks, or sweep them", why)
+			return nil, refuseUncovered(q, asked, err)
 		}
 		inputs = append(inputs, covered)
 		if covered != input {
@@ -53,6 +51,19 @@ func attachModels(
 			"it does cover", f.Stream.StandIns)
 	}
 	return inputs, nil
+}
+
+// refuseUncovered is for inputs of which the memory model lacks one. It does not advise a sweep if one of them was
+// swept in vain already.
+func refuseUncovered(q *boundary.Query, asked []allocator.SeriesInput, cause error) error {
+	why := strings.TrimPrefix(cause.Error(), allocator.ErrOutOfDomain.Error()+": ")
+	for _, input := range asked {
+		if failure := models.DescribeFailure(q.Knowledge, sizeOf(input)); failure.Message != "" {
+			return answer.Refusef(answer.OutsideDomain, "an input is not covered (%s), and %s", why, failure.Message)
+		}
+	}
+	return answer.Refusef(answer.OutsideDomain,
+		"an input is not covered (%s): leave such inputs out, try chunks, or sweep them", why)
 }
 
 func loadModel(q *boundary.Query, batch int) (*allocator.Family, answer.Evidence, error) {

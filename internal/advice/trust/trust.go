@@ -56,11 +56,17 @@ type Document interface {
 
 // CheckQuotas returns nil if a policy takes every quota by which a document sizes a job.
 func CheckQuotas[T Document](p Policy, document T) *Refusal {
-	return p.check(lists.Map(listQuotas(document), func(r answer.Recommendation) answer.Provenance {
+	refusal := p.check(lists.Map(listQuotas(document), func(r answer.Recommendation) answer.Provenance {
 		provenance := answer.ProvenanceOf(r)
 		provenance.Warnings = withMark(provenance.Warnings, !r.Trusted)
 		return provenance
 	})...)
+	largest, isSearch := any(document).(answer.Largest)
+	if isSearch && refusal != nil { // the reasons speak of "this size", which the question does not name
+		const form = "the search has ended at length %d and batch %d"
+		refusal.advice = fmt.Sprintf(form, largest.At.SeqLen, largest.At.Batch)
+	}
+	return refusal
 }
 
 // withMark makes sure that an answer which is marked as not trusted has a doubt, even if it names none.

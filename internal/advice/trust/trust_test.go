@@ -115,7 +115,8 @@ func TestAnAnswerThatIsNotMarkedAsTrustedNeedsNoReasonToBeRefused(t *testing.T) 
 }
 
 func TestEveryQuotaThatSizesAJobIsJudged(t *testing.T) {
-	good, bad := quotaOf(proto.OriginMeasured), quotaOf(proto.OriginMeasured, warning.BeyondSweep)
+	good := quotaOf(proto.OriginMeasured)
+	bad := quotaOf(proto.OriginMeasured, warning.BeyondSweep)
 	for name, refusal := range map[string]*Refusal{
 		"the largest size": CheckQuotas(Policy{}, answer.Largest{At: bad}),
 		"replicas":         CheckQuotas(Policy{}, answer.Replicas{At: bad}),
@@ -156,9 +157,9 @@ func TestAVerdictIsJudgedLikeAQuota(t *testing.T) {
 		"stale; by that answer the job does not fit": stale,
 	} {
 		for _, policy := range []Policy{{}, {Production: true}} {
-			refusal := policy.CheckVerdict(err)
-			if refusal == nil || !strings.Contains(refusal.Error(), want) || strings.Contains(refusal.Error(), verdict) {
-				t.Errorf("%+v: got %v, want %q", policy, refusal, want)
+			said := fmt.Sprint(policy.CheckVerdict(err))
+			if !strings.Contains(said, want) || strings.Contains(said, verdict) {
+				t.Errorf("%+v: got %s, want %q", policy, said, want)
 			}
 		}
 	}

@@ -112,7 +112,8 @@ func (l List) Verdict() string {
 		return proto.CheckDraft
 	case l.Has(Missed):
 		return proto.CheckMissed
-	case l.Has(Untested, BeyondSweep, StandIn, BandsUnknown, ChangedByOutput, SameAtAllSizes, UnusedSize, VariesWidely):
+	case l.Has(Untested, BeyondSweep, SweepFailed, StandIn),
+		l.Has(BandsUnknown, ChangedByOutput, SameAtAllSizes, UnusedSize, VariesWidely):
 		return proto.CheckUntested
 	}
 	return proto.CheckPassed

@@ -1,0 +1,80 @@
+package toyfleet
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+func (r *Rig) failAt(length int, spoil func(proto.Task, *proto.Result)) {
+	r.Toy.Spoil = func(task proto.Task, result *proto.Result) {
+		if task.Cell.SeqLen == length {
+			spoil(task, result)
+		}
+	}
+}
+
+// listAdviceAt returns all that the quota and the formula of a length say.
+func (r *Rig) listAdviceAt(length int) []string {
+	recommended, err := r.ToyAnswers().Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
+	ofQuota := fmt.Sprint(err)
+	if err == nil {
+		ofQuota = fmt.Sprint(recommended.Reasons, recommended.DescribeChecks())
+	}
+	request := formulalookup.Request{Workload: Workload, Targets: []string{proto.TargetCap}, SeqLen: length, Batch: 1}
+	found, err := formulalookup.Find(r.FullAdviser(), request, nil)
+	r.Must(err)
+	return []string{ofQuota, fmt.Sprint(found.Missing)}
+}
+
+func TestNobodyIsToldToSweepASizeThatWasSweptInVain(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		length int
+		// room is how much of the card the weights leave, if the job is to fill it.
+		room proto.Bytes
+		want string
+	}{
+		"too large, as predicted": {length: 160, room: 1050 * proto.MiB, want: "does not fit the"},
+		"too large by far":        {length: 9000, want: "does not fit the"},
+		"a crash":                 {length: 120, want: "its cell has failed"},
+		"a crash far away":        {length: 1200, want: "its cell has failed"},
+	} {
+		r := NewToyRig(t, sim.Driver)
+		if test.room > 0 {
+			r.Toy.Weights = r.GPUs[0].Baseline().Usable - test.room
+		}
+		if strings.Contains(name, "crash") {
+			r.failAt(test.length, Crash)
+		}
+		axes := fmt.Sprintf("seq_len: [40, 60, 80, %d]", test.length)
+		r.SweepToy(Matrix{Name: "a", Axes: axes, Search: "checks: 2"})
+		for _, said := range r.listAdviceAt(test.length) {
+			for _, circle := range []string{"never ran", "sweep it to be sure", "add it to", "matrix that covers it"} {
+				if strings.Contains(said, circle) || !strings.Contains(said, test.want) {
+					t.Fatalf("%s: %s", name, said)
+				}
+			}
+		}
+	}
+}
+
+func TestARangeIsNotToldToSweepASizeThatDidNotFit(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 60, 80, 9000]", Search: "checks: 2"})
+	lengths, err := quota.ParseLengths("40,9000")
+	r.Must(err)
+	question := quota.Question{Subject: quota.Subject{Workload: Workload}, Batch: 1, Kind: proto.QuotaAllocator}
+	_, err = r.FullAdviser().Answer(answer.Job{Question: question, Lengths: lengths})
+	if said := fmt.Sprint(err); !strings.Contains(said, "does not fit the") || strings.Contains(said, "sweep them") {
+		t.Errorf("got %s", said)
+	}
+}

@@ -1,0 +1,19 @@
+package models
+
+import (
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
+)
+
+// DescribeFailure says that a size was swept in vain, so that nobody is told to sweep it. It has no message for any
+// other size.
+func DescribeFailure(known *facts.Knowledge, size facts.Size) warning.Warning {
+	switch {
+	case known.IsMisfit(size):
+		return wording.DidNotFit(size.SeqLen, size.Batch, known.Group.GPU)
+	case known.HasFailed(size):
+		return wording.CellFailed(size.SeqLen, size.Batch)
+	}
+	return warning.Warning{}
+}

@@ -1,0 +1,15 @@
+package wording
+
+import "github.com/oomfleet/oomfleet/internal/advice/warning"
+
+// DidNotFit is for a size that has filled the card.
+func DidNotFit(seqLen, batch int, gpu string) warning.Warning {
+	return newf(warning.SweepFailed, "length %d at batch %d does not fit the %s: it ran out of memory there without a "+
+		"cap; use a smaller input, or a larger card", seqLen, batch, gpu)
+}
+
+// CellFailed is for a size whose cell has failed for another reason.
+func CellFailed(seqLen, batch int) warning.Warning {
+	return newf(warning.SweepFailed, "length %d at batch %d was swept, but its cell has failed: fix what fleetctl "+
+		"matrix status says, and submit the matrix with --again", seqLen, batch)
+}
