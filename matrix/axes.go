@@ -110,12 +110,8 @@ func (r *reader) selection(s section, before int) selection {
 // axisValues reads the values of an axis other than params, in any form that they may be written in.
 func (r *reader) axisValues(n *yaml.Node, name string, axis int) []entry {
 	switch axis {
-	case seqLenAxis:
-		n = r.spread(unwrapValues(n), bounds{MaxSeqLen, usualLength})
-	case batchAxis:
-		n = r.spread(unwrapValues(n), bounds{MaxBatch, usualBatch})
-	case chunkAxis:
-		n = r.spread(unwrapValues(n), bounds{MaxChunkSize, usualLength})
+	case seqLenAxis, batchAxis, chunkAxis:
+		n = r.spread(unwrapValues(n), boundsOf(axis))
 	case driverAxis:
 		n = unwrapValues(n)
 	case envAxis:
@@ -231,15 +227,3 @@ func (s *Spec) productOn(t target, params entry, sel selection, yield func(proto
 
 // combination is the entry.text of a cell's value on each axis.
 type combination [axisCount]string
-
-// filter is an exclusion that is quick to ask. A nil set holds every value.
-type filter [axisCount]map[string]bool
-
-func (f *filter) matches(c *combination) bool {
-	for axis := range f {
-		if f[axis] != nil && !f[axis][c[axis]] {
-			return false
-		}
-	}
-	return true
-}

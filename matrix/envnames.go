@@ -38,22 +38,22 @@ func (r *reader) warnOfMisspeltName(p pair, path string) {
 			`write %s: "%s:%s"`, path, p.name, allocator.EnvConf, strings.ToLower(p.name), p.choices[0].text)
 		return
 	}
-	if meant := guessVariable(p); meant != "" {
+	if meant := r.guessVariable(p); meant != "" {
 		r.notice(p.key, "%s: %s is passed on as it is, but torch and CUDA do not read it; did you mean %s?",
 			path, p.name, meant)
 	}
 }
 
 // guessVariable returns the known variable that another one resembles by its name or its value, or "".
-func guessVariable(p pair) string {
-	known := knownVariables()
-	if slices.Contains(known, p.name) {
+func (r *reader) guessVariable(p pair) string {
+	if slices.Contains(knownVariables(), p.name) {
 		return ""
 	}
-	upper := strings.ToUpper(p.name)
-	nearest := slices.MinFunc(known, func(a, b string) int { return distance(upper, a) - distance(upper, b) })
-	if distance(upper, nearest) <= maxTypos {
-		return nearest
+	if _, isKnown := r.resembled[p.name]; !isKnown {
+		r.resembled[p.name] = findResembled(p.name)
+	}
+	if meant := r.resembled[p.name]; meant != "" {
+		return meant
 	}
 	for _, c := range p.choices {
 		if isTail(c.text) {
@@ -64,4 +64,18 @@ func guessVariable(p pair) string {
 		}
 	}
 	return ""
+}
+
+// findResembled returns the known variable that a name may be a misspelling of, or "".
+func findResembled(name string) string {
+	upper := strings.ToUpper(name)
+	best := ""
+	least := maxTypos + 1
+	for _, known := range knownVariables() {
+		if d := distance(upper, known); d < least {
+			best = known
+			least = d
+		}
+	}
+	return best
 }

@@ -29,6 +29,9 @@ type Expansion struct {
 func Expand(source []byte, options Options) (*Expansion, error) {
 	r := &reader{}
 	spec := r.parse(source, options)
+	if r.hasCredential {
+		return nil, r.finish(r.problems)
+	}
 	if spec.axes.at != nil {
 		if options.Placeholder && options.Installed == nil {
 			r.leave(spec)
@@ -105,9 +108,7 @@ func sortedTexts(texts iter.Seq[string]) []string {
 // judge checks the rules against the axes, and the size of every product before
 // it is made: a typing mistake costs an error, not the machine's memory.
 func (r *reader) judge(spec *Spec) {
-	for _, rule := range spec.exclude {
-		r.judgeExclude(rule, spec.axes)
-	}
+	r.judgeExcludes(spec.exclude, spec.axes)
 	if slices.Contains(spec.axes.broken[:], true) {
 		return // the number of values is not known
 	}
@@ -125,21 +126,16 @@ func (r *reader) judge(spec *Spec) {
 
 // combine makes the cells of a spec without problems.
 func (r *reader) combine(spec *Spec) []proto.Cell {
-	filters := make([]filter, len(spec.exclude))
-	for i, rule := range spec.exclude {
-		for axis, values := range rule.values {
-			filters[i][axis] = setOf(values)
-		}
-	}
+	excluded := newExclusion(spec.exclude)
 	known := map[proto.CellID]bool{}
 	var cells []proto.Cell
 	spec.product(spec.axes, func(c proto.Cell, texts combination) {
-		for i := range filters {
-			if filters[i].matches(&texts) {
-				return
-			}
+		if excluded.matches(&texts) {
+			return
 		}
-		known[c.ID()] = true
+		if len(spec.include) > 0 {
+			known[c.ID()] = true
+		}
 		cells = append(cells, c)
 	})
 	for _, rule := range spec.include {

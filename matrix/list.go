@@ -28,6 +28,10 @@ func (r *reader) list(n *yaml.Node, name string, axis int) []entry {
 			r.fail(item, "%s %s", name, describeAxisForms(item, isList, axis))
 			continue
 		}
+		if _, isRange := readRange(item, boundsOf(axis).most); isRange && axis != driverAxis {
+			entries = r.appendRange(entries, item, name, axis)
+			continue
+		}
 		if e, ok := r.entry(item, name, axis); ok {
 			entries = append(entries, e)
 		}
@@ -83,17 +87,24 @@ func explainAxisForms(axis int) string {
 	return "write one value, " + forms[axis]
 }
 
-// distinct drops repeated values, with a notice for each.
+// distinct drops repeated values, with a notice for each place that has some.
 func (r *reader) distinct(name string, entries []entry) []entry {
-	seen := map[string]*yaml.Node{}
+	seen := make(map[string]*yaml.Node, len(entries))
 	kept := entries[:0:0]
+	if len(entries) > 0 {
+		kept = make([]entry, 0, len(entries))
+	}
+	var noticed *yaml.Node
 	for _, e := range entries {
-		if first, ok := seen[e.text]; ok {
+		first, isRepeat := seen[e.text]
+		switch {
+		case !isRepeat:
+			seen[e.text] = e.at
+			kept = append(kept, e)
+		case e.at != noticed:
+			noticed = e.at
 			r.notice(e.at, "%s: this value is listed twice%s and counts once", name, onLine(first))
-			continue
 		}
-		seen[e.text] = e.at
-		kept = append(kept, e)
 	}
 	return kept
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/security/credential"
 )
 
 // Problem is one thing that is wrong in a matrix file, or a notice about it.
@@ -74,6 +75,9 @@ func (r *reader) finish(ps Problems) Problems {
 		if len(p.Message) > maxMessage {
 			ps[i].Message = strings.ToValidUTF8(p.Message[:maxMessage], "") + "..."
 		}
+		// In a file with other mistakes, a credential may not have been read as one.
+		ps[i].Excerpt = credential.Hide(ps[i].Excerpt)
+		ps[i].Message = credential.Hide(ps[i].Message)
 	}
 	return ps
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/bits"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,16 +30,58 @@ type bounds struct{ most, usual int }
 // Up to these sizes, a text like 1,024 is more likely one number than two. Beyond them it is a list, like 128,256.
 const usualLength, usualBatch = 65_536, 4_096
 
-// maxSpread bounds the values of all ranges in a file, which its rules could otherwise multiply by a thousand.
-const maxSpread = 10 * HardMaxCells
-
-// spread puts numbers in the place of ranges and of lists without brackets, so that
-// each is judged as one. What can be one number as well stays, and is refused. It
-// returns nil if there are too many.
-func (r *reader) spread(n *yaml.Node, limits bounds) *yaml.Node {
-	if r.spreadValues > maxSpread { // that has been reported
-		return nil
+// boundsOf returns those of an axis of numbers, and the zero value for any other.
+func boundsOf(axis int) bounds {
+	switch axis {
+	case seqLenAxis:
+		return bounds{MaxSeqLen, usualLength}
+	case batchAxis:
+		return bounds{MaxBatch, usualBatch}
+	case chunkAxis:
+		return bounds{MaxChunkSize, usualLength}
 	}
+	return bounds{}
+}
+
+// numberRange is a range such as 128..512 step 64.
+type numberRange struct{ from, to, step int }
+
+func (s numberRange) count() int { return (s.to-s.from)/s.step + 1 }
+
+// readRange returns false for a node that is no range, or one that does not go up or ends above most.
+func readRange(n *yaml.Node, most int) (numberRange, bool) {
+	m := stepped.FindStringSubmatch(untaggedText(n))
+	if m == nil {
+		return numberRange{}, false
+	}
+	s := numberRange{from: small(m[1]), to: small(m[2]), step: small(m[3])}
+	return s, s.step > 0 && s.from <= s.to && s.to <= most
+}
+
+// untaggedText returns a plain value with single spaces between its words, and "" for any other node.
+func untaggedText(n *yaml.Node) string {
+	if n.Kind != yaml.ScalarNode || n.Style&yaml.TaggedStyle != 0 {
+		return ""
+	}
+	return strings.Join(strings.Fields(n.Value), " ")
+}
+
+// appendRange adds the values of the range at n. Only the first can be out of bounds, so only that is judged.
+func (r *reader) appendRange(entries []entry, n *yaml.Node, name string, axis int) []entry {
+	s, _ := readRange(n, boundsOf(axis).most)
+	if _, ok := r.entry(r.like(n, strconv.Itoa(s.from)), name, axis); !ok {
+		s.from += s.step
+	}
+	entries = slices.Grow(entries, s.count())
+	for v := s.from; v <= s.to; v += s.step {
+		entries = append(entries, entry{at: n, text: strconv.Itoa(v), number: v})
+	}
+	return entries
+}
+
+// spread puts numbers in the place of lists without brackets, so that each is judged as one. What can be one number
+// as well stays, and is refused. It returns nil if they are too many, with those of the ranges.
+func (r *reader) spread(n *yaml.Node, limits bounds) *yaml.Node {
 	n = follow(n)
 	items := []*yaml.Node{n}
 	if n.Kind == yaml.SequenceNode {
@@ -46,20 +89,26 @@ func (r *reader) spread(n *yaml.Node, limits bounds) *yaml.Node {
 	}
 	var out []*yaml.Node
 	changed := false
+	count := 0
 	for i, item := range items {
 		if i > 0 && cutAtThousands(items[i-1], item) {
 			r.failCutAtThousands(items[i-1], item)
 		}
 		texts := numbersIn(follow(item), limits)
-		if texts == nil {
-			out = append(out, item)
-			continue
+		s, isRange := readRange(follow(item), limits.most)
+		if isRange {
+			count += s.count()
+		} else {
+			count += max(len(texts), 1)
 		}
-		r.spreadValues += len(texts)
-		if r.spreadValues > maxSpread || len(out)+len(texts) > HardMaxCells {
+		if count > HardMaxCells && (isRange || texts != nil) {
 			r.fail(item, "%s makes too many values, since a matrix has at most %d cells: use a larger step",
 				kindOf(follow(item)), HardMaxCells)
 			return nil
+		}
+		if texts == nil {
+			out = append(out, item)
+			continue
 		}
 		changed = true
 		for _, text := range texts {
@@ -99,31 +148,19 @@ func (r *reader) like(n *yaml.Node, text string) *yaml.Node {
 	return made
 }
 
-// numbersIn are the numbers that a value stands for, nil where it is a single one.
+// numbersIn are the numbers of a list without brackets, and nil for any other value.
 func numbersIn(n *yaml.Node, limits bounds) []string {
-	if n.Kind != yaml.ScalarNode || n.Style&yaml.TaggedStyle != 0 {
-		return nil
-	}
-	text := strings.Join(strings.Fields(n.Value), " ")
-	if m := stepped.FindStringSubmatch(text); m != nil {
-		from, to, step := small(m[1]), small(m[2]), small(m[3])
-		if step == 0 || from > to || to > limits.most {
-			return nil
-		}
-		var out []string
-		for v := from; v <= to && len(out) <= HardMaxCells; v += step { // the caller refuses more
-			out = append(out, strconv.Itoa(v))
-		}
-		return out
-	}
+	text := untaggedText(n)
 	if !several.MatchString(text) {
 		return nil
 	}
 	if grouped.MatchString(text) && !strings.Contains(text, ", ") && mayBeOneNumber(text, limits) {
 		return nil
 	}
-	return strings.FieldsFunc(text, func(c rune) bool { return c == ',' || c == ' ' })
+	return strings.FieldsFunc(text, isSeparator)
 }
+
+func isSeparator(c rune) bool { return c == ',' || c == ' ' }
 
 // mayBeOneNumber reports whether digits in groups of three are a usual size, a power of two such as 262,144, or have
 // a group that begins with 0.

@@ -25,8 +25,10 @@ type reader struct {
 	readings Problems
 	// listed counts the environments that lists of values have made so far, and listedBytes their text.
 	listed, listedBytes int
-	// spreadValues counts the numbers that ranges have made so far.
-	spreadValues int
+	// resembled has the result of findResembled for each variable so far, since aliases can repeat one very often.
+	resembled map[string]string
+	// hasCredential says that the problems are those of refuseCredentials, and that no other may be added.
+	hasCredential bool
 	// isNew is Options.New.
 	isNew bool
 }

@@ -3,7 +3,6 @@ package matrix
 import (
 	"fmt"
 	"reflect"
-	"slices"
 
 	"go.yaml.in/yaml/v4"
 
@@ -49,23 +48,41 @@ func (r *reader) rules(s section, key string) []selection {
 	return rules
 }
 
-// judgeExclude reports a rule that matches nothing, and gives notice of values
+// judgeExcludes reports each rule that matches nothing, and gives notice of values
 // in it that no cell has: both are most likely typing mistakes. A rule matches
 // exactly when it has a value of every axis that it names.
-func (r *reader) judgeExclude(rule, axes selection) {
+func (r *reader) judgeExcludes(rules []selection, axes selection) {
 	for axis, name := range axisNames() {
-		have, known := axes.values[axis], setOf(axes.values[axis])
-		unknown := slices.DeleteFunc(slices.Clone(rule.values[axis]), func(e entry) bool { return known[e.text] })
-		switch {
-		case rule.broken[axis], axes.broken[axis], len(unknown) == 0:
-		case len(unknown) == len(rule.values[axis]):
-			r.fail(unknown[0].at, "this rule matches no cell: %s has %s", name, values(have))
-		default:
-			for _, e := range unknown {
-				r.notice(e.at, "no cell has this %s: the axis has %s", name, values(have))
+		if len(rules) == 0 || axes.broken[axis] {
+			continue
+		}
+		known := setOf(axes.values[axis])
+		have := values(axes.values[axis])
+		for _, rule := range rules {
+			places, isAnyKnown := findUnknown(rule.values[axis], known)
+			switch {
+			case rule.broken[axis], len(places) == 0:
+			case !isAnyKnown:
+				r.fail(places[0], "this rule matches no cell: %s has %s", name, have)
+			default:
+				for _, at := range places {
+					r.notice(at, "no cell has this %s: the axis has %s", name, have)
+				}
 			}
 		}
 	}
+}
+
+// findUnknown returns the places of the values that are not known. A range is one place.
+func findUnknown(entries []entry, known map[string]bool) (places []*yaml.Node, isAnyKnown bool) {
+	for _, e := range entries {
+		if known[e.text] {
+			isAnyKnown = true
+		} else if len(places) == 0 || places[len(places)-1] != e.at {
+			places = append(places, e.at)
+		}
+	}
+	return places, isAnyKnown
 }
 
 // values lists an axis for a message, in the order of the file.

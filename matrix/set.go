@@ -9,11 +9,19 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
+// maxOverrides is far above any real use. Each may copy what those before it have set.
+const maxOverrides = 1000
+
 // override puts the values of --set into the tree, before anything is checked:
 // what comes out is read like any file. Problems with a value carry the
 // override's text in the place of a line.
 func (r *reader) override(root *yaml.Node, sets []string) {
 	if len(sets) == 0 || root.Kind != yaml.MappingNode {
+		return
+	}
+	if r.isNew && (len(sets) > maxOverrides || len(strings.Join(sets, "")) > MaxSource) {
+		r.report(0, 0, fmt.Sprintf("there may be at most %d overrides, with %d bytes in all: put them into the file",
+			maxOverrides, MaxSource))
 		return
 	}
 	r.origin = map[*yaml.Node]string{}

@@ -30,7 +30,7 @@ type Options struct {
 	// drivers that this model lacks, and the agents must be able to enforce the quota.
 	Automatic bool
 	// New is set for a matrix that a user hands in, and not for a stored one. A parameter's value that looks like
-	// several, such as 2..5, is then an error unless it stands in quotes.
+	// several, such as 2..5, is then an error unless it stands in quotes, and so is a credential.
 	New bool
 }
 
@@ -87,6 +87,9 @@ func (s *Spec) saysInstalled() bool {
 func Parse(source []byte, options Options) (*Spec, error) {
 	r := &reader{}
 	spec := r.parse(source, options)
+	if r.hasCredential {
+		return nil, r.finish(r.problems)
+	}
 	if len(r.problems) > 0 {
 		// Rules are checked too, or their errors would show only once the others are mended.
 		// They depend on the axes, so they wait until every axis has a known name.
@@ -105,11 +108,15 @@ func Parse(source []byte, options Options) (*Spec, error) {
 func (r *reader) parse(source []byte, options Options) *Spec {
 	spec := &Spec{GPU: Installed, MaxCells: DefaultMaxCells}
 	r.isNew = options.New
+	r.resembled = map[string]string{}
 	root := r.load(source)
 	if root == nil {
 		return spec
 	}
 	r.override(root, options.Set)
+	if !r.checkSize(root) {
+		return spec
+	}
 	before := len(r.problems)
 	s, ok := r.section(root, "", reflect.TypeFor[File]())
 	if !ok {
@@ -139,6 +146,9 @@ func (r *reader) parse(source []byte, options Options) *Spec {
 	limits, _ := r.section(s.value("limits"), "limits", reflect.TypeFor[FileLimits]())
 	r.setNumber(&spec.MaxCells, limits, "max_cells", proto.Range{1, HardMaxCells})
 	r.rollout(s.value("rollout"), spec)
+	if r.isNew {
+		r.refuseCredentials(spec)
+	}
 	return spec
 }
 

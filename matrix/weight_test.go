@@ -45,7 +45,7 @@ func TestBombs(t *testing.T) {
 		"itself": {file(esmfold, "batch: [1], seq_len: &s [1, *s]", ""), "has a list"},
 		"ranges": {file(esmfold, "seq_len: "+list(5000, "1..4194304 step 1"), ""), "use a larger step"},
 		"ranges in rules": {file(esmfold, "seq_len: 1", "exclude: "+list(1000, "{seq_len: 1..99999 step 1}")),
-			"use a larger step"},
+			"exclude: the ranges of this file"},
 		"combinations": {file("{name: 'a:b'}", "seq_len: 1, params: {a: &v "+list(3000, "%d")+", b: *v, c: *v}", ""),
 			"combinations of parameters"},
 		"combinations in rules": {file("{name: 'a:b'}", "seq_len: 1, params: {a: "+list(200, "%d")+"}",

@@ -70,3 +70,19 @@ func TestTheFileOfACredentialHasItsName(t *testing.T) {
 		}
 	}
 }
+
+func TestHide(t *testing.T) {
+	for text, want := range map[string]string{
+		`env: {HF_TOKEN: hunter2, DTYPE: half}`:    `env: {HF_TOKEN: [secret], DTYPE: half}`,
+		`--set axes.env=A=1 DB_PASSWORD=hunter2`:   `--set axes.env=A=1 DB_PASSWORD=[secret]`,
+		`--set env.HF_TOKEN=hunter2`:               `--set env.HF_TOKEN=[secret]`,
+		`{"API_KEY": "hunter2"}`:                   `{"API_KEY": "[secret]"}`,
+		`PROXY=http://user:hunter2@proxy.example/`: `PROXY=[secret]`,
+		`HF_TOKEN: [one, two]`:                     `HF_TOKEN: [secret]`,
+		`MAX_NEW_TOKENS: 64`:                       `MAX_NEW_TOKENS: 64`,
+	} {
+		if got := credential.Hide(text); got != want {
+			t.Errorf("%s becomes %s, want %s", text, got, want)
+		}
+	}
+}
