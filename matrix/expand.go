@@ -128,7 +128,7 @@ func (r *reader) judge(spec *Spec) {
 func (r *reader) combine(spec *Spec) []proto.Cell {
 	excluded := newExclusion(spec.exclude)
 	known := map[proto.CellID]bool{}
-	var cells []proto.Cell
+	cells := make([]proto.Cell, 0, spec.countCells(spec.axes))
 	spec.product(spec.axes, func(c proto.Cell, texts combination) {
 		if excluded.matches(&texts) {
 			return
@@ -157,11 +157,10 @@ func (r *reader) combine(spec *Spec) []proto.Cell {
 	return cells
 }
 
-// within returns total plus the size of a product, and reports the step over
-// the limit.
-func (r *reader) within(spec *Spec, sel selection, total int, what string) int {
-	size := spec.countStacks(sel)
-	if len(spec.targets) == 0 { // that is an error already, and the size may be another
+// countCells returns the size of a product, or some number above HardMaxCells.
+func (s *Spec) countCells(sel selection) int {
+	size := s.countStacks(sel)
+	if len(s.targets) == 0 { // that is an error already, and the size may be another
 		size = len(sel.values[driverAxis])
 	}
 	for axis, values := range sel.values {
@@ -172,6 +171,13 @@ func (r *reader) within(spec *Spec, sel selection, total int, what string) int {
 			size *= max(len(values), 1)
 		}
 	}
+	return size
+}
+
+// within returns total plus the size of a product, and reports the step over
+// the limit.
+func (r *reader) within(spec *Spec, sel selection, total int, what string) int {
+	size := spec.countCells(sel)
 	if total += size; total > spec.MaxCells {
 		if total > HardMaxCells {
 			r.fail(sel.at, "%s comes to more than %d cells, the most that limits.max_cells allows: split the matrix into several files, or list fewer values", what, HardMaxCells)

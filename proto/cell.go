@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/base/jsontext"
+	"github.com/oomfleet/oomfleet/internal/security/credential"
 )
 
 // CellID identifies a cell: 32 lower-case hexadecimal digits of the SHA-256 of
@@ -88,22 +90,19 @@ func (c Cell) IsLarge() bool { return c.SeqLen > earlierMaxSeqLen || c.Batch > e
 // ID is the hash of workload and parameters, GPU model, axes, quota kind, step
 // and protocol version. It depends on no map order.
 func (c Cell) ID() CellID {
-	if c.Env == nil {
-		c.Env = map[string]string{}
-	}
-	text, err := json.Marshal(struct { // encoding/json sorts map keys
-		Protocol int  `json:"protocol"`
-		Cell     Cell `json:"cell"`
-	}{Version, c})
-	if err != nil {
-		panic(fmt.Sprintf("proto: a cell is plain data and always marshals: %v", err))
-	}
+	text := jsontext.Begin(make([]byte, 0, 512)).Number("protocol", Version).Open("cell").
+		Open("workload").Text("name", c.Workload.Name).MapIfAny("params", c.Workload.Params).End().
+		Text("gpu", c.GPU).Text("driver", c.Driver).
+		Number("seq_len", int64(c.SeqLen)).Number("batch", int64(c.Batch)).Number("chunk_size", int64(c.ChunkSize)).
+		Map("env", c.Env).Text("quota_kind", string(c.QuotaKind)).Number("step_bytes", int64(c.Step)).
+		TextIfAny("torch", c.Torch).TextIfAny("cuda", c.CUDA).End().End()
 	sum := sha256.Sum256(text)
 	return CellID(hex.EncodeToString(sum[:16]))
 }
 
-// String is the cell for people: "L384 B1 c64 580.10 KEY=VALUE".
+// String is the cell for people: "L384 B1 c64 580.10 KEY=VALUE". It hides the value of a credential.
 func (c Cell) String() string {
+	c.Workload.Params = credential.HideValues(c.Workload.Params)
 	var b strings.Builder
 	fmt.Fprintf(&b, "L%d B%d", c.SeqLen, c.Batch)
 	if c.ChunkSize > 0 {
@@ -116,7 +115,7 @@ func (c Cell) String() string {
 	if params := c.Workload.DescribeCommandParams(); params != "" {
 		b.WriteString(" " + params)
 	}
-	if env := EnvString(c.Env); env != "" {
+	if env := EnvString(credential.HideValues(c.Env)); env != "" {
 		b.WriteString(" " + env)
 	}
 	return b.String()
@@ -125,6 +124,9 @@ func (c Cell) String() string {
 // EnvString is an environment as KEY=VALUE pairs, sorted by key and separated
 // by single spaces; the empty string for none.
 func EnvString(env map[string]string) string {
+	if len(env) == 0 {
+		return ""
+	}
 	pairs := make([]string, 0, len(env))
 	for _, key := range slices.Sorted(maps.Keys(env)) {
 		pairs = append(pairs, key+"="+env[key])
@@ -160,17 +162,20 @@ func (c Cell) selectEnv(ofAllocator bool) map[string]string {
 // Compare orders cells for tables and canonical lists: workload and parameters, GPU, driver,
 // chunk size, batch, sequence length, environment, quota kind.
 func (c Cell) Compare(o Cell) int {
-	if r := cmp.Or(
+	order := cmp.Or(
 		c.Workload.CompareVariants(o.Workload),
 		strings.Compare(c.GPU, o.GPU),
 		strings.Compare(c.Driver, o.Driver),
 		c.ChunkSize-o.ChunkSize,
 		c.Batch-o.Batch,
 		c.SeqLen-o.SeqLen,
-		strings.Compare(EnvString(c.Env), EnvString(o.Env)),
-		strings.Compare(string(c.QuotaKind), string(o.QuotaKind)),
-	); r != 0 {
-		return r
+	)
+	if order != 0 { // the rest takes much longer
+		return order
+	}
+	order = cmp.Or(strings.Compare(EnvString(c.Env), EnvString(o.Env)), cmp.Compare(c.QuotaKind, o.QuotaKind))
+	if order != 0 {
+		return order
 	}
 	return strings.Compare(string(c.ID()), string(o.ID()))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/security/credential"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -73,7 +74,7 @@ func understand(req runner.Request) (environment, error) {
 		i := slices.IndexFunc(effects, func(k effect) bool { return k.name == name && k.value == value })
 		if i < 0 {
 			return e, unsupported("the effect of %s=%s was not recorded: a simulated agent supports only the allocator's own variables, and %s",
-				name, value, knownEffects())
+				name, credential.HideValues(req.Env)[name], knownEffects())
 		}
 		e.effect.context += effects[i].context
 		e.effect.outside += effects[i].outside

@@ -34,16 +34,10 @@ func FamilyOf(origin proto.Origin, c proto.Cell) FamilyKey {
 	if c.Batch == 1 {
 		class = singleBatch
 	}
-	return FamilyKey{Origin: origin, Family: canonical(struct {
-		Workload  proto.Workload    `json:"workload"`
-		GPU       string            `json:"gpu"`
-		Driver    string            `json:"driver"`
-		ChunkSize int               `json:"chunk_size"`
-		Env       map[string]string `json:"env"`
-		Batch     string            `json:"batch"`
-		Torch     string            `json:"torch,omitempty"`
-		CUDA      string            `json:"cuda,omitempty"`
-	}{c.Workload, c.GPU, c.Driver, c.ChunkSize, c.ProgramEnv(), class, c.Torch, c.CUDA})}
+	text := beginKey(make([]byte, 0, keyRoom), c.Workload).Text("gpu", c.GPU).Text("driver", c.Driver).
+		Number("chunk_size", int64(c.ChunkSize)).Map("env", c.ProgramEnv()).Text("batch", class).
+		TextIfAny("torch", c.Torch).TextIfAny("cuda", c.CUDA).End()
+	return FamilyKey{Origin: origin, Family: string(text)}
 }
 
 // FamiliesOf returns a cell's families at batch 1 and above. A user's job has one memory model for both.

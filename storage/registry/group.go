@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/oomfleet/oomfleet/internal/base/jsontext"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -75,10 +76,18 @@ func KeyOf(c proto.Coefficients) GroupKey { return groupKey(c.Origin, c.QuotaKin
 
 // groupKey is the key for coefficients of a group.
 func groupKey(origin proto.Origin, kind proto.QuotaKind, group proto.Group) GroupKey {
-	if group.Env == nil {
-		group.Env = map[string]string{}
-	}
-	return GroupKey{Origin: origin, QuotaKind: kind, Group: canonical(group)}
+	text := beginKey(make([]byte, 0, keyRoom), group.Workload).Text("gpu", group.GPU).Text("driver", group.Driver).
+		TextIfAny("cuda", group.CUDA).TextIfAny("torch", group.Torch).
+		Number("chunk_size", int64(group.ChunkSize)).Map("env", group.Env).End()
+	return GroupKey{Origin: origin, QuotaKind: kind, Group: string(text)}
+}
+
+// keyRoom is enough for the JSON of a usual key, which is then written on the stack.
+const keyRoom = 512
+
+// beginKey starts the JSON of a group or a family.
+func beginKey(buffer []byte, w proto.Workload) jsontext.Object {
+	return jsontext.Begin(buffer).Open("workload").Text("name", w.Name).MapIfAny("params", w.Params).End()
 }
 
 // canonical is plain data as JSON: encoding/json sorts map keys, so equal

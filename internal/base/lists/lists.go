@@ -12,13 +12,24 @@ import (
 
 // Group puts the items with equal keys together. The groups are in the order of their first items, and none is empty.
 func Group[T any, K comparable](items []T, key func(T) K) (groups [][]T) {
+	// The groups are counted first: growing a long one copies it several times.
 	places := map[K]int{}
-	for _, item := range items {
+	placeOf := make([]int, len(items))
+	var sizes []int
+	for i, item := range items {
 		k := key(item)
-		if _, seen := places[k]; !seen {
-			places[k], groups = len(groups), append(groups, nil)
+		place, isSeen := places[k]
+		if !isSeen {
+			place = len(sizes)
+			places[k] = place
+			sizes = append(sizes, 0)
 		}
-		groups[places[k]] = append(groups[places[k]], item)
+		placeOf[i] = place
+		sizes[place]++
+	}
+	groups = Map(sizes, func(size int) []T { return make([]T, 0, size) })
+	for i, place := range placeOf {
+		groups[place] = append(groups[place], items[i])
 	}
 	return groups
 }

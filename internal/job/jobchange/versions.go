@@ -63,7 +63,15 @@ func WithVersion(cells []proto.Cell, version string) []proto.Cell {
 // GroupByJob puts together the cells of each job on each GPU model and driver.
 func GroupByJob(cells []proto.Cell) [][]proto.Cell {
 	type poolJob struct{ gpu, driver, job string }
-	return lists.Group(cells, func(c proto.Cell) poolJob { return poolJob{c.GPU, c.Driver, jobKey(c.Workload)} })
+	var last proto.Workload
+	job := jobKey(last)
+	return lists.Group(cells, func(c proto.Cell) poolJob {
+		if !c.Workload.Equal(last) { // a key for each cell would take most of the time
+			last = c.Workload
+			job = jobKey(last)
+		}
+		return poolJob{c.GPU, c.Driver, job}
+	})
 }
 
 // ForInstalledVersions returns the cells of a matrix for the versions of its jobs that the agents have. A sweep has one

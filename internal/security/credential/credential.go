@@ -6,6 +6,7 @@
 package credential
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -79,4 +80,16 @@ func Is(name, value string) bool {
 func isSwitch(value string) bool {
 	switches := []string{"", "0", "1", "true", "false", "yes", "no", "on", "off", "none"}
 	return slices.Contains(switches, strings.ToLower(value))
+}
+
+// Find returns the name of a credential among some variables and parameters, or "".
+func Find(settings ...map[string]string) string {
+	for _, values := range settings {
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			if Is(name, values[name]) {
+				return name
+			}
+		}
+	}
+	return ""
 }

@@ -1,6 +1,7 @@
 package credential
 
 import (
+	"maps"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
@@ -31,4 +32,15 @@ func Hide(text string) string {
 		}
 	}
 	return b.String() + text[done:]
+}
+
+// HideValues returns a copy of some variables or parameters without the values of their credentials.
+func HideValues(values map[string]string) map[string]string {
+	values = maps.Clone(values)
+	for name, value := range values {
+		if Is(name, value) {
+			values[name] = Hidden
+		}
+	}
+	return values
 }

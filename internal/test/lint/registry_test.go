@@ -50,7 +50,7 @@ func TestRegistryImportsNoAlgorithm(t *testing.T) {
 		// Package variant only labels the cells of a report, which is not stored.
 		registryFolder: {
 			"proto", "internal/base/lists", "internal/fleet/oldwording", "internal/job/jumpmap",
-			"internal/advice/variant",
+			"internal/advice/variant", "internal/base/jsontext",
 		},
 		"internal/job/jumpmap":      {"proto", "internal/base/lists"},
 		"internal/fleet/oldwording": {"proto", "internal/base/lazyregexp"},
