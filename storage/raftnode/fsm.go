@@ -38,7 +38,11 @@ type fsm struct {
 	// handed is the last entry that raft has handed over. replay may be ahead of it.
 	handed uint64
 
-	mu sync.Mutex // guards waiters
+	// applied is the machine's view as of the last wake. Readers take it from here: the machine is locked for as long as
+	// an entry is applied, and a heartbeat that waited for a large sweep would cost the leader its office.
+	applied atomic.Pointer[registry.View]
+
+	mu sync.Mutex // guards waiters, and the order of the writes to applied
 	// waiters are closed once the applied index is above their key.
 	waiters map[uint64]chan struct{}
 }
@@ -115,7 +119,7 @@ func (f *fsm) changed(after uint64) <-chan struct{} {
 		waiter = make(chan struct{})
 	}
 	// Asked under the lock: an entry applied after this wakes the waiter.
-	if f.machine.View().AppliedIndex > after {
+	if f.applied.Load().AppliedIndex > after {
 		close(waiter)
 		delete(f.waiters, after)
 	} else {
@@ -124,12 +128,14 @@ func (f *fsm) changed(after uint64) <-chan struct{} {
 	return waiter
 }
 
+// wake shows readers what has been applied. It comes before any reply, so that they find what was acknowledged.
 func (f *fsm) wake() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	applied := f.machine.View().AppliedIndex
+	view := f.machine.View()
+	f.applied.Store(&view)
 	for after, waiter := range f.waiters {
-		if applied > after {
+		if view.AppliedIndex > after {
 			close(waiter)
 			delete(f.waiters, after)
 		}

@@ -11,6 +11,19 @@ import (
 // hashTimeout is how long an answer waits for the hash of its node's state.
 const hashTimeout = statusTimeout / 4
 
+// A state with more records than quickToHash takes longer than hashTimeout to hash, at 20 µs or more for each. It is at
+// rest once it has not changed for restsAfter.
+const (
+	quickToHash = 25_000
+	restsAfter  = 5 * time.Second
+)
+
+// isWorthHashing is false for a hash that would come too late for this answer, and be outdated by the next. In a large
+// sweep, each cluster status would otherwise keep every coordinator busy for seconds.
+func isWorthHashing(records int, changed, now time.Time) bool {
+	return records <= quickToHash || now.Sub(changed).Abs() > restsAfter
+}
+
 // hashCache keeps the hashes of a node's newest state, which take seconds where that
 // has a hundred thousand cells: longer than whoever asks how the node stands can
 // wait. One state is hashed at a time, and what came too late is there for the next

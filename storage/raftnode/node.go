@@ -75,6 +75,7 @@ func Open(cfg Config) (_ *Node, err error) {
 	}
 	n.fsm = &fsm{machine: registry.New(), packer: packer, waiters: map[uint64]chan struct{}{},
 		snapshotted: func(err error) { n.group.unwritten.note("a snapshot", err) }}
+	n.fsm.wake()
 	n.fsm.served = newServedFile(cfg.DataDir)
 	n.past = readPast(n.store.log, n.fsm.served)
 	if err := n.start(logger); err != nil {
@@ -236,8 +237,8 @@ func (n *Node) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 func (n *Node) Addr() string { return n.stream.Listener.Addr().String() }
 
 // View is what this node has applied. On a follower it may be behind; View's
-// AppliedIndex and AppliedTime say how far.
-func (n *Node) View() registry.View { return n.fsm.machine.View() }
+// AppliedIndex and AppliedTime say how far. It never waits.
+func (n *Node) View() registry.View { return *n.fsm.applied.Load() }
 
 // Changed returns a channel that is closed once the applied index of View is
 // above after. It stays open when the node is closed.

@@ -91,7 +91,7 @@ func (n *Node) status(ctx context.Context, q statusRequest) nodeStatus {
 		out.Abilities = n.testAbilities(ctx)
 	}
 	view := n.View()
-	if !q.Brief {
+	if !q.Brief && isWorthHashing(view.Records.Len(), view.AppliedTime, time.Now()) {
 		hashCtx, cancel := context.WithTimeout(ctx, hashTimeout)
 		defer cancel()
 		out.Hash, _ = n.Hashes(hashCtx, view)
