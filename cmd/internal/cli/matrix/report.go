@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
@@ -30,14 +31,51 @@ type sweepStatus struct {
 func (a *app) printStatus(ctx context.Context, client *api.Client, r proto.Report) error {
 	status := sweepStatus{r, askStanding(ctx, client, r)}
 	err := a.Show(status, func(w io.Writer) {
-		hasBoundary := func(c proto.CellReport) bool { return c.Boundary.Boundary > 0 }
-		a.writeStatus(w, status, askQuotas(ctx, client, lists.Keep(r.Cells, hasBoundary)))
+		a.writeStatus(w, status, askQuotas(ctx, client, lists.Keep(a.chooseCells(r.Cells), hasBoundary)))
 	})
 	if err != nil || r.State == registry.SweepRunning || r.Counts.Failed == 0 {
 		return err
 	}
 	err = fmt.Errorf("%d of %d cells failed; the reasons are in the status", r.Counts.Failed, r.Counts.Total)
 	return &exitcode.Error{Code: exitcode.Partial, Err: err}
+}
+
+func hasBoundary(c proto.CellReport) bool { return c.Boundary.Boundary > 0 }
+
+// Nobody reads a table of more than mostRows cells, and each row takes a question. Such a sweep shows sampleRows.
+const (
+	mostRows   = 500
+	sampleRows = 50
+)
+
+// chooseCells returns the cells that the table shows. Of a large sweep they are evenly spread, among those with a
+// boundary if there are any.
+func (a *app) chooseCells(cells []proto.CellReport) (sample []proto.CellReport) {
+	if a.explain || len(cells) <= mostRows {
+		return cells
+	}
+	if slices.ContainsFunc(cells, hasBoundary) {
+		cells = lists.Keep(cells, hasBoundary)
+	}
+	if len(cells) <= sampleRows {
+		return cells
+	}
+	for i := range sampleRows {
+		sample = append(sample, cells[i*(len(cells)-1)/(sampleRows-1)])
+	}
+	return sample
+}
+
+// writeCells writes the table, and says if it leaves cells out.
+func (a *app) writeCells(w io.Writer, r proto.Report, quotas cellQuotas) {
+	all := r.Cells
+	r.Cells = a.chooseCells(all)
+	cellTables{report: r, quotas: quotas, names: nameSettings(all), explain: a.explain}.write(w)
+	if len(r.Cells) < len(all) {
+		const form = "The table, and what is said above of its trust, covers %d of the %d cells. " +
+			"--explain or --json shows them all."
+		cli.WriteText(w, "", fmt.Sprintf(form, len(r.Cells), len(all)))
+	}
 }
 
 // writeStatus shows first where the matrix stands, how far the sweep is and whether it can be trusted, as the cells of
@@ -54,7 +92,7 @@ func (a *app) writeStatus(w io.Writer, status sweepStatus, quotas cellQuotas) {
 	writeLines(w, describeCells(r, a.explain))
 	writeLines(w, describeRolloutState(r, a.explain))
 	if len(r.Cells) > 0 {
-		cellTables{report: r, quotas: quotas, names: nameSettings(r.Cells), explain: a.explain}.write(w)
+		a.writeCells(w, r, quotas)
 	}
 	if len(r.Missing) > 0 && r.State != registry.SweepRunning {
 		fmt.Fprintln(w)
