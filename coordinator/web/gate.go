@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// pageMemory is what open runs and their replays may take of the heap together. With
-	// the rest of a coordinator it stays within the 1 GiB that the manifests request.
+	// pageMemory is what open runs and their replays may take of the heap together. A coordinator with a small
+	// registry then stays within 1 GiB.
 	pageMemory = 576 << 20
 	// bytesPerEvent is about what an open run keeps.
 	bytesPerEvent = 64

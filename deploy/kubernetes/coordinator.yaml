@@ -28,12 +28,14 @@ spec:
           args: [coordinator, --config=/etc/oomfleet/fleet.yaml, --id=$(POD_NAME)]
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            # Without this, the leader's replays may take half of the node's memory. Keep it below the request.
+            - {name: GOMEMLIMIT, value: 2600MiB}
           envFrom: [{secretRef: {name: coordinator-s3}}]
           ports:
             - {name: api, containerPort: 7400}
             - {name: raft, containerPort: 7300}
           readinessProbe: {httpGet: {path: /readyz, port: api, scheme: HTTPS}, periodSeconds: 2}
-          resources: {requests: {cpu: 500m, memory: 1Gi}}
+          resources: {requests: {cpu: 500m, memory: 3Gi}}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
