@@ -8,9 +8,11 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/security/credential"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -36,12 +38,21 @@ type ImportedGroup struct {
 // Import commits coefficients that were made elsewhere, one set for each of
 // their groups. They are of origin imported, and so never meet those of this
 // fleet. It fails with a RefusedError, before anything was written, when one of
-// them cannot be used, and as Registry.Propose does; only the leader can do it.
+// them cannot be used, and likewise if another team has imported its workload.
+// It also fails as Registry.Propose does; only the leader can do it.
 func (c *Coordinator) Import(ctx context.Context, models []proto.Coefficients) (ImportReply, error) {
 	sets := make(map[registry.GroupKey][]proto.Coefficients)
+	teams := map[string]string{}
 	for i, m := range models {
 		if why := refuseImport(m); why != "" {
 			return ImportReply{}, &RefusedError{Why: fmt.Sprintf("coefficients %d of %d: %s", i+1, len(models), why)}
+		}
+		if name := m.Group.Workload.Name; teams[name] == "" {
+			team, err := ownership.CallerOf(ctx).ClaimImport(c.registry.View(), name)
+			if err != nil {
+				return ImportReply{}, err
+			}
+			teams[name] = team
 		}
 		key := registry.KeyOf(m)
 		m.Revision, m.Margins, m.Checked = 0, nil, nil // of the other fleet's answer; margins and checks are in the model too
@@ -59,7 +70,9 @@ func (c *Coordinator) Import(ctx context.Context, models []proto.Coefficients) (
 	}
 	var out ImportReply
 	for _, key := range slices.SortedFunc(maps.Keys(sets), registry.GroupKey.Compare) {
-		reply, err := c.request(ctx, registry.Command{SetCoefficients: &registry.SetCoefficients{Key: key, Models: sets[key], Evidence: []proto.TaskID{}}})
+		team := teams[sets[key][0].Group.Workload.Name]
+		set := registry.SetCoefficients{Key: key, Models: sets[key], Evidence: []proto.TaskID{}, Team: team}
+		reply, err := c.request(ctx, registry.Command{SetCoefficients: &set})
 		if err != nil {
 			return ImportReply{}, fmt.Errorf("import coefficients: %w", err)
 		}
@@ -109,7 +122,10 @@ func refuseImport(c proto.Coefficients) string {
 	if _, err := proto.ParseQuotaKind(string(c.QuotaKind)); err != nil {
 		return err.Error()
 	}
+	secret := credential.Find(c.Group.Env, c.Group.Workload.Params)
 	switch {
+	case secret != "":
+		return fmt.Sprintf("%.80q in their group looks like a credential, which every token could read: remove it", secret)
 	case c.Origin != proto.OriginImported:
 		return fmt.Sprintf("their origin must be imported, not %.80q", c.Origin)
 	case c.Group.Workload.Name == "":

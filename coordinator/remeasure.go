@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/jobstatus"
+	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
@@ -28,11 +29,32 @@ type catchUpWatch struct {
 	index   recommend.Index
 }
 
-// planCatchUp says which sweeps are behind on today's GPUs.
-func (c *Coordinator) planCatchUp(online []proto.AgentInfo) *catchup.Plan {
+// planCatchUp says which of the caller's sweeps are behind on today's GPUs.
+func (c *Coordinator) planCatchUp(ctx context.Context, online []proto.AgentInfo) *catchup.Plan {
 	view := c.registry.View()
 	agents := inventory.List(view, online, inventory.SignedOff(c.queue.Queue), c.now())
-	return c.catchUp.tracker.Plan(catchup.Fleet{View: view, Agents: agents, Index: &c.catchUp.index})
+	fleet := catchup.Fleet{View: view, Agents: agents, Index: &c.catchUp.index}
+	if caller := ownership.CallerOf(ctx); !caller.MayChangeAll() {
+		fleet.IsOthers = func(origin proto.Origin, name string) bool {
+			_, err := caller.ClaimMatrix(view, origin, name)
+			return err != nil
+		}
+	}
+	return c.catchUp.tracker.Plan(fleet)
+}
+
+// describeLeftToOthers names the matrices that stay behind because they are not the caller's, or returns "".
+func (c *Coordinator) describeLeftToOthers(ctx context.Context, online []proto.AgentInfo) string {
+	const mostNamed = 5
+	if ownership.CallerOf(ctx).MayChangeAll() {
+		return ""
+	}
+	names := c.planCatchUp(ctx, online).LeftToOthers
+	if len(names) == 0 {
+		return ""
+	}
+	const form = "this token measures only the matrices of the team %s again; %s must wait for their own teams, or an admin"
+	return fmt.Sprintf(form, ownership.CallerOf(ctx).Team, lists.JoinFirst(names, mostNamed))
 }
 
 // takesOrigin reports whether a request without a matrix is for the sweeps of an origin.
@@ -57,9 +79,9 @@ func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (S
 	if err != nil {
 		return SubmitReply{}, err
 	}
-	orders := c.listOrders(r, online)
+	orders := c.listOrders(ctx, r, online)
 	if len(orders) == 0 {
-		return c.measureWaitingSize(ctx, r)
+		return c.measureWaitingSize(ctx, r, c.describeLeftToOthers(ctx, online))
 	}
 	reply, err := c.startOrder(ctx, r, orders[0], online)
 	if err != nil {
@@ -67,19 +89,27 @@ func (c *Coordinator) remeasureOutdated(ctx context.Context, r SubmitRequest) (S
 	}
 	reply.Notices = notices
 	// With Again, cells that have failed in the meantime would be due once more.
-	isLastOrder := len(orders) == 1 || len(c.listOrders(r, online)) == 0
+	isLastOrder := len(orders) == 1 || len(c.listOrders(ctx, r, online)) == 0
 	reply.Last = isLastOrder && len(c.listWaitingSizesFor(ctx, r)) == 0
+	if !reply.Last {
+		return reply, nil
+	}
+	if left := c.describeLeftToOthers(ctx, online); left != "" {
+		reply.Notices = append(reply.Notices, matrix.Problem{Message: left})
+	}
 	return reply, nil
 }
 
-func (c *Coordinator) listOrders(r SubmitRequest, online []proto.AgentInfo) []catchup.Order {
-	orders := c.planCatchUp(online).Orders(r.Again)
+func (c *Coordinator) listOrders(ctx context.Context, r SubmitRequest, online []proto.AgentInfo) []catchup.Order {
+	orders := c.planCatchUp(ctx, online).Orders(r.Again)
 	return lists.Keep(orders, func(o catchup.Order) bool { return r.takesOrigin(o.Of.Origin) })
 }
 
 func (c *Coordinator) listWaitingSizesFor(ctx context.Context, r SubmitRequest) []jobstatus.Inquiry {
-	waiting := c.newReportTerm().listWaitingSizes(ctx, c.registry.View())
-	return lists.Keep(waiting, func(i jobstatus.Inquiry) bool { return r.takesOrigin(i.Origin) })
+	view := c.registry.View()
+	return lists.Keep(c.newReportTerm().listWaitingSizes(ctx, view), func(i jobstatus.Inquiry) bool {
+		return r.takesOrigin(i.Origin) && ownership.CallerOf(ctx).HasJob(view, i.Origin, i.Size.Cell.Workload)
+	})
 }
 
 // addChangedCopies makes a version of each changed job that is behind, as the submission of its matrix would. It
@@ -87,7 +117,7 @@ func (c *Coordinator) listWaitingSizesFor(ctx context.Context, r SubmitRequest) 
 func (c *Coordinator) addChangedCopies(
 	ctx context.Context, r SubmitRequest, online []proto.AgentInfo,
 ) (_ []proto.AgentInfo, notices matrix.Problems, err error) {
-	changed := lists.Keep(c.planCatchUp(online).Changed(), func(job catchup.Copy) bool {
+	changed := lists.Keep(c.planCatchUp(ctx, online).Changed(), func(job catchup.Copy) bool {
 		return r.takesOrigin(job.Origin)
 	})
 	for _, jobs := range lists.Group(changed, func(job catchup.Copy) proto.Origin { return job.Origin }) {
@@ -127,7 +157,7 @@ func (c *Coordinator) catchUpAfter(ctx context.Context, reported *registry.Sweep
 	record := c.registry.View().ReportedRecord(reported)
 	request := SubmitRequest{Origin: reported.Origin, OnlyOrigin: true, By: reported.By}
 	isOfWorkload := func(o catchup.Order) bool { return o.Cells[0].Workload.Name == record.Cell.Workload.Name }
-	listDue := func() []catchup.Order { return lists.Keep(c.listOrders(request, online), isOfWorkload) }
+	listDue := func() []catchup.Order { return lists.Keep(c.listOrders(ctx, request, online), isOfWorkload) }
 	for range listDue() {
 		orders := listDue() // starting one may change the others
 		if len(orders) == 0 {
@@ -199,7 +229,7 @@ func (c *Coordinator) Dismiss(ctx context.Context, id proto.MatrixID, by string)
 	if err != nil {
 		online = inventory.LastOnline(c.registry.View())
 	}
-	behind := c.planCatchUp(online)
+	behind := c.planCatchUp(ctx, online)
 	listed, isListed := behind.Find(sweep.Origin, sweep.Name)
 	if !isListed {
 		return behind.IsDismissed(sweep.Origin, sweep.Name), nil

@@ -175,12 +175,16 @@ func (t *reportTerm) listWaitingSizes(ctx context.Context, view registry.View) [
 }
 
 // measureWaitingSize starts the sweep of one reported size for an operator, and refuses if none is waiting.
-func (c *Coordinator) measureWaitingSize(ctx context.Context, r SubmitRequest) (SubmitReply, error) {
+// The refusal says leftToOthers, unless that is empty.
+func (c *Coordinator) measureWaitingSize(
+	ctx context.Context, r SubmitRequest, leftToOthers string,
+) (SubmitReply, error) {
 	t := c.newReportTerm()
 	view := c.registry.View()
 	waiting := c.listWaitingSizesFor(ctx, r)
 	if len(waiting) == 0 {
-		return SubmitReply{}, &RefusedError{Why: NothingOutdated, Cause: proto.ProblemNothingOutdated}
+		why := cmp.Or(leftToOthers, NothingOutdated)
+		return SubmitReply{}, &RefusedError{Why: why, Cause: proto.ProblemNothingOutdated}
 	}
 	sweep := t.planSweep(ctx, view, waiting[0], false)
 	sweep.Request = r.Request

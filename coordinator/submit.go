@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/matrix"
@@ -104,6 +105,10 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	if err != nil {
 		return SubmitReply{}, err
 	}
+	team, err := ownership.CallerOf(ctx).ClaimMatrix(c.registry.View(), r.Origin, spec.Name)
+	if err != nil {
+		return SubmitReply{}, err
+	}
 	expansion, agents, err := c.expand(ctx, r, spec)
 	if err != nil {
 		return SubmitReply{}, err
@@ -111,6 +116,11 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	versions, err := c.forInstalledJob(ctx, r.Origin, expansion, agents)
 	if err != nil {
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", expansion.Name, err)
+	}
+	if r.Remeasure && r.Again {
+		if err := ownership.CallerOf(ctx).CheckForgetting(c.registry.View(), r.Origin, versions); err != nil {
+			return SubmitReply{}, err
+		}
 	}
 	expansion.Cells = versions[0]
 	previous := rollout.PolicyNamed(c.registry.View(), r.Origin, expansion.Name)
@@ -128,7 +138,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	sweep := registry.AddSweep{
 		ID: rollout.SweepID(r.Origin, expansion), Name: expansion.Name, Origin: r.Origin, Request: r.Request, By: r.By, Remeasure: r.Remeasure,
 		Search: expansion.Search, Source: r.Source, Set: slices.Clone(r.Set), Cells: expansion.Cells,
-		KeepVariation: r.Remeasure && !r.Again, IgnoreEnv: spec.IgnoreEnv,
+		KeepVariation: r.Remeasure && !r.Again, Team: team, IgnoreEnv: spec.IgnoreEnv,
 	}
 	if expansion.Rollout != nil {
 		sweep.Rollout = &proto.Rollout{Policy: expansion.Rollout}

@@ -279,7 +279,7 @@ func (r *interrupted) Propose(ctx context.Context, cmd registry.Command) (regist
 
 func TestALeaderKeepsItsPlanForRemeasuring(t *testing.T) {
 	c := newFleet(t).term().c
-	if first := c.planCatchUp(nil); c.planCatchUp(nil) != first {
+	if first := c.planCatchUp(t.Context(), nil); c.planCatchUp(t.Context(), nil) != first {
 		t.Error("the plan was made again")
 	}
 }

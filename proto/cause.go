@@ -44,4 +44,6 @@ const (
 	ProblemUnknownPath      ProblemCause = "unknown_path"
 	// ProblemNothingOutdated means that a request to measure again has no matrix, and that no sweep needs it.
 	ProblemNothingOutdated ProblemCause = "nothing_outdated"
+	// ProblemOtherTeam means that the token's role is enough, but that the matrix or import belongs to another team.
+	ProblemOtherTeam ProblemCause = "other_team"
 )

@@ -3,28 +3,28 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
-// Role is what the bearer of a token may do; each role may all that the ones
-// before it may.
+// Role is what the bearer of a token may do; see listNeeds.
 type Role string
 
 const (
-	// RoleRead asks: every GET.
+	// RoleRead asks: every GET but that of a backup.
 	RoleRead Role = "read"
-	// RoleJob also reports how a job fared.
+	// RoleJob only asks for quotas and formulas, and reports how a job fared.
 	RoleJob Role = "job"
-	// RoleWrite submits and cancels too.
+	// RoleWrite may all that those two may, and changes the matrices and imports of its team.
 	RoleWrite Role = "write"
-	// RoleAdmin changes the cluster itself and restores its state.
+	// RoleAdmin may everything.
 	RoleAdmin Role = "admin"
 )
 
@@ -37,41 +37,12 @@ func ParseRole(name string) (Role, error) {
 	return "", errors.New(`the role must be "read", "job", "write" or "admin"`)
 }
 
-// may reports whether r includes other.
-func (r Role) may(other Role) bool {
-	roles := []Role{RoleRead, RoleJob, RoleWrite, RoleAdmin} // any other may nothing that needs a role
-	return slices.Index(roles, r) >= slices.Index(roles, other)
-}
-
-// roleFor is what a request needs; "" for what everybody may ask: whether the
-// process lives, and what the API looks like. Unknown paths need a token too.
-func roleFor(method, path string) Role {
-	read := method == http.MethodGet || method == http.MethodHead
-	switch {
-	case read && (path == "/healthz" || path == "/readyz" || strings.HasPrefix(path, "/openapi")):
-		return ""
-	case read && path == backupPath: // all there is, in one file
-		return RoleAdmin
-	case read:
-		return RoleRead
-	case path == reportsPath:
-		return RoleJob
-	}
-	// Writes below these paths change the cluster itself, or delete data.
-	for _, prefix := range []string{"/v1/cluster", "/v1/backup", "/v1/restore", "/v1/registry", "/v1/retract", collectPath} {
-		if path == prefix || strings.HasPrefix(path, prefix+"/") {
-			return RoleAdmin
-		}
-	}
-	return RoleWrite
-}
-
 // describeTokens says in the OpenAPI document how a token is shown. A coordinator
 // on the loopback interface may want none, so none is an alternative.
 func describeTokens(config *huma.Config) {
 	config.Components.SecuritySchemes = map[string]*huma.SecurityScheme{"token": {Type: "http", Scheme: "bearer",
-		Description: "Create one with fleetctl token new. Roles: read can query, job can also report, " +
-			"write can also submit and cancel, admin can also change the cluster and take backups."}}
+		Description: "Create one with fleetctl token new. Roles: job can ask for quotas and formulas and report, " +
+			"read can query, write can also change its team's matrices and imports, admin can do everything."}}
 	config.Security = []map[string][]string{{"token": {}}, {}}
 }
 
@@ -79,8 +50,8 @@ func describeTokens(config *huma.Config) {
 // enough. Each coordinator asks for itself: what a follower passes on
 // carries the caller's own token, and the leader judges it again.
 func (s *server) authenticate(r *http.Request) (Holder, *Problem) {
-	need := roleFor(r.Method, r.URL.Path)
-	if s.Tokens == nil || need == "" {
+	need := s.rules.needOf(r)
+	if s.Tokens == nil || need == needsNothing {
 		return Holder{}, nil
 	}
 	token, ok := bearer(r.Header)
@@ -94,10 +65,19 @@ func (s *server) authenticate(r *http.Request) (Holder, *Problem) {
 		p = problem(http.StatusUnauthorized, CodeStaleToken, "this token has expired; make a new one with fleetctl token new")
 	case err != nil:
 		p = problem(http.StatusUnauthorized, CodeBadToken, "this token is unknown to coordinator "+s.ID+": it was revoked, or its line is missing from this coordinator's api.tokens_file")
-	case !holder.Role.may(need):
-		p = problem(http.StatusForbidden, CodeForbidden, "a token with the role "+string(holder.Role)+" may not do this; it needs the role "+string(need))
+	case !holder.Role.meets(need):
+		p = forbidden(fmt.Sprintf("a token with the role %s may not do this; it needs the role %s", holder.Role, need.role()))
 	}
 	return holder, p
+}
+
+// withHolder returns the context of a request that has shown a holder's token.
+func (s *server) withHolder(r *http.Request, holder Holder) context.Context {
+	caller := ownership.Caller{Team: holder.TeamName(), IsAdmin: holder.Role == RoleAdmin}
+	if !reads(r) && !isReport(r) {
+		caller.Teams = s.Tokens.listTeams()
+	}
+	return ownership.WithCaller(context.WithValue(r.Context(), tokenNameKey{}, holder.Name), caller)
 }
 
 // tokenNameKey is the key under which a request's context holds the name of its token.

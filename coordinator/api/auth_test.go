@@ -138,7 +138,7 @@ func TestRoles(t *testing.T) {
 	}
 	open := func(read, write, admin int) map[string]int {
 		return map[string]int{"health": 200, "openapi": 200, "read": read, "metrics": read, "write": write, "cluster": admin, "unknown": read,
-			"backup": admin, "restore": admin, "import": write, "collect": admin, "drain": write}
+			"backup": admin, "restore": admin, "import": write, "collect": admin, "drain": admin}
 	}
 	const in = -1 // let in: whatever the operation itself answers
 	for _, tt := range []row{

@@ -45,6 +45,23 @@ type Holder struct {
 	Hash [sha256.Size]byte
 	// Expires is the zero time for a token without an end.
 	Expires time.Time
+	// Team owns what the token submits or imports. If it is empty, Name does.
+	Team string
+}
+
+// teamPrefix begins the last field of a line. A line whose token is a team by itself lacks that field.
+const teamPrefix = "team="
+
+// TeamName returns the holder's team.
+func (h Holder) TeamName() string { return cmp.Or(h.Team, h.Name) }
+
+// InTeam returns the holder as a member of a team. "" leaves it a team by itself.
+func (h Holder) InTeam(team string) (Holder, error) {
+	if team != "" && !holderName.MatchString(team) {
+		return h, errors.New("a team's name must be 1 to 64 letters, digits, dots, _ or -")
+	}
+	h.Team = team
+	return h, nil
 }
 
 var holderName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
@@ -61,16 +78,21 @@ func NewToken(name string, role Role, expires time.Time) (secret.Text, Holder, e
 	var raw [32]byte
 	rand.Read(raw[:]) // never fails, see crypto/rand
 	token := secret.Of(tokenPrefix + base64.RawURLEncoding.EncodeToString(raw[:]))
-	return token, Holder{name, role, sha256.Sum256([]byte(token.Reveal())), expires.UTC().Truncate(time.Second)}, nil
+	hash := sha256.Sum256([]byte(token.Reveal()))
+	return token, Holder{Name: name, Role: role, Hash: hash, Expires: expires.UTC().Truncate(time.Second)}, nil
 }
 
-// Line is the holder as a token file has it: role, name, end, hash.
+// Line is the holder as a token file has it: role, name, end, hash, and perhaps the team.
 func (h Holder) Line() string {
 	end := never
 	if !h.Expires.IsZero() {
 		end = h.Expires.UTC().Format(time.RFC3339)
 	}
-	return fmt.Sprintf("%s %s %s sha256:%s", h.Role, h.Name, end, hex.EncodeToString(h.Hash[:]))
+	line := fmt.Sprintf("%s %s %s sha256:%s", h.Role, h.Name, end, hex.EncodeToString(h.Hash[:]))
+	if h.TeamName() != h.Name {
+		line += " " + teamPrefix + h.Team
+	}
+	return line
 }
 
 // AppendTo adds the holder's line to a token file, which it creates if need be. It leaves a file alone that a
@@ -132,7 +154,8 @@ func (t *Tokens) Check(token secret.Text, now time.Time) (Holder, error) {
 	return *found, nil
 }
 
-// Fingerprint is the same for all coordinators that accept the same tokens in the same roles. t may be nil.
+// Fingerprint is the same for all coordinators that accept the same tokens in the same roles and teams.
+// t may be nil.
 func (t *Tokens) Fingerprint() string {
 	if t == nil {
 		return "everybody"
@@ -141,6 +164,18 @@ func (t *Tokens) Fingerprint() string {
 	slices.Sort(lines)
 	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(lines), "\n")))
 	return hex.EncodeToString(sum[:])
+}
+
+// listTeams returns the team of each token by its name. t may be nil.
+func (t *Tokens) listTeams() map[string]string {
+	if t == nil {
+		return nil
+	}
+	teams := map[string]string{}
+	for _, h := range t.current() {
+		teams[h.Name] = h.TeamName()
+	}
+	return teams
 }
 
 // Refusal reads the file again, and returns why the previous tokens stay in use, or nil. t may be nil.
@@ -210,8 +245,14 @@ func parseHolders(text string) ([]Holder, error) {
 }
 
 func parseHolder(fields []string) (Holder, error) {
+	team := ""
+	if len(fields) == 5 && len(fields[4]) > len(teamPrefix) && strings.HasPrefix(fields[4], teamPrefix) {
+		team = fields[4][len(teamPrefix):]
+		fields = fields[:4]
+	}
 	if len(fields) != 4 {
-		return Holder{}, errors.New("each line must have a role, name, expiry and hash, as printed by fleetctl token new")
+		return Holder{}, errors.New("each line must have a role, name, expiry and hash, and may end with team=NAME, " +
+			"as printed by fleetctl token new")
 	}
 	role, err := ParseRole(fields[0])
 	if err != nil {
@@ -232,5 +273,5 @@ func parseHolder(fields []string) (Holder, error) {
 		return Holder{}, errors.New("the hash must be sha256: and 64 hexadecimal digits; do not put the token itself in this file")
 	}
 	copy(h.Hash[:], raw)
-	return h, nil
+	return h.InTeam(team)
 }

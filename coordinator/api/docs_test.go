@@ -54,6 +54,8 @@ func TestDocumentListsEverything(t *testing.T) {
 		t.Errorf("docs/api.md lists\n%s\nand the API has\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	ranks := []string{"none", "read", "job", "write", "admin"}
+	admitted := map[string][]string{"none": ranks, "any": ranks[1:], "read": {"read", "write", "admin"},
+		"job": ranks[2:], "write": ranks[3:], "admin": ranks[4:]}
 	for op, role := range roles {
 		method, path, _ := strings.Cut(op, " ")
 		path = strings.NewReplacer("{id}", "none", "{cell}", "none", "{lengths}", "32..64", "{digest}", strings.Repeat("0", 64)).Replace(path)
@@ -61,7 +63,7 @@ func TestDocumentListsEverything(t *testing.T) {
 			path += "?kinds=none" // else it has no end
 		}
 		for rank, token := range []secret.Text{{}, k.read, k.job, k.write, k.admin} {
-			if may := c.may(method, server.URL+path, token); may != (rank >= slices.Index(ranks, role)) {
+			if may := c.may(method, server.URL+path, token); may != slices.Contains(admitted[role], ranks[rank]) {
 				t.Errorf("%s: a token of role %s may: %v; docs/api.md says it needs %s", op, ranks[rank], may, role)
 			}
 		}

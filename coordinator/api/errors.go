@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/matrix"
@@ -104,6 +105,7 @@ func (s *server) problemAt(part string, err error) *Problem {
 	var known *Problem
 	var bad matrix.Problems
 	var refused *coordinator.RefusedError
+	var notOwned *ownership.Error
 	switch {
 	case errors.As(err, &known):
 		return known
@@ -111,6 +113,8 @@ func (s *server) problemAt(part string, err error) *Problem {
 		p := problem(http.StatusUnprocessableEntity, CodeBadMatrix, "the matrix file has errors")
 		p.Details = bad
 		return p
+	case errors.As(err, &notOwned):
+		return forbidden(notOwned.Error()).causedBy(proto.ProblemOtherTeam)
 	case errors.As(err, &refused):
 		return problem(http.StatusConflict, CodeRefused, refused.Why).causedBy(refused.Cause)
 	case errors.Is(err, coordinator.ErrUnknownSweep):

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"runtime/debug"
@@ -31,7 +30,7 @@ func (s *server) handler(next http.Handler) http.Handler {
 		if refusal == nil {
 			refusal = s.limitReports(r, holder)
 		}
-		r = r.WithContext(context.WithValue(r.Context(), tokenNameKey{}, holder.Name))
+		r = r.WithContext(s.withHolder(r, holder))
 		// Strangers are audited only as often as their refusals are logged, so that they cannot fill the disk.
 		mayLog := refusal == nil || s.denialsOf(r).note(r, refusal, holder) || refusal.Code == CodeForbidden
 		if needsAudit(r) && mayLog {
@@ -55,10 +54,14 @@ func (s *server) handler(next http.Handler) http.Handler {
 				refusing(s.toLeader)(w, r)
 				return
 			}
+			if p := s.refuseOtherTeam(r); p != nil {
+				writeProblem(w, p)
+				return
+			}
 			w.written = true
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxSize(r))
-		next.ServeHTTP(w, r)
+		next.ServeHTTP(w, s.revealSecrets(r))
 	})
 }
 

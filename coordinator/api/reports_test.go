@@ -124,8 +124,8 @@ func TestRolesOfReports(t *testing.T) {
 		f.ask("jobs", "POST", f.follower+path, string(matrix)).
 			wantProblem(t, 403, api.CodeForbidden, "role job may not")
 	}
-	if got := f.ask("jobs", "GET", f.follower+"/v1/sweeps", ""); got.status != 200 {
-		t.Errorf("a job token cannot read: %+v", got)
+	if got := f.ask("jobs", "GET", f.follower+"/v1/coefficients", ""); got.status != 200 {
+		t.Errorf("a job token cannot read formulas: %+v", got)
 	}
 }
 
@@ -161,7 +161,7 @@ func TestAFloodOfReportsIsRefused(t *testing.T) {
 		got = f.ask("jobs", "POST", f.leader+"/v1/reports", "")
 	}
 	got.wantProblem(t, http.StatusTooManyRequests, api.CodeTooMany, "too many reports")
-	if got := f.ask("jobs", "GET", f.leader+"/v1/sweeps", ""); got.status != 200 {
+	if got := f.ask("jobs", "GET", f.leader+"/v1/coefficients", ""); got.status != 200 {
 		t.Errorf("the token can no longer read: %+v", got)
 	}
 }

@@ -69,10 +69,17 @@ func (w *response) WriteHeader(status int) {
 }
 
 // Write implements http.ResponseWriter.
-func (w *response) Write(text []byte) (written int, err error) {
+func (w *response) Write(text []byte) (int, error) {
 	if w.replaced {
 		return len(text), nil
 	}
+	if written, err := w.write(w.server.hideSecrets(w.Header(), text)); err != nil {
+		return min(written, len(text)), err
+	}
+	return len(text), nil
+}
+
+func (w *response) write(text []byte) (written int, err error) {
 	if !w.begun {
 		w.WriteHeader(http.StatusOK)
 	}

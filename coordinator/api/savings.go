@@ -91,7 +91,7 @@ func (s *server) reportingTokens() []string {
 	}
 	var names []string
 	for _, holder := range s.Tokens.current() {
-		if holder.Role.may(RoleJob) {
+		if holder.Role.meets(needsJob) {
 			names = append(names, holder.Name)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
+	"github.com/oomfleet/oomfleet/coordinator/internal/hidden"
 	"github.com/oomfleet/oomfleet/coordinator/internal/suspicion"
 	"github.com/oomfleet/oomfleet/coordinator/internal/sweepstate"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
@@ -106,6 +107,8 @@ type Deps struct {
 type server struct {
 	Deps
 	proxy        *http.Client
+	rules        rules
+	secrets      hidden.Tracker
 	watchers     chan struct{} // a slot for each
 	tally        registry.Tally
 	subjects     quota.Index
@@ -139,6 +142,7 @@ func New(deps Deps) (http.Handler, error) {
 	s.lowPinReads = metric.Counter("low_pin_reads_total",
 		"Answers with a pinned formula that is lower than the newest one; fleetctl cluster status names the tokens.")
 	s.deniedReports.log = deps.Log
+	s.rules = newRules()
 	s.reportMetrics = newReportMetrics(s)
 	if err := metric.Register(deps.Counters, s.lowPinReads, s.reportMetrics); err != nil {
 		return nil, fmt.Errorf("register the API's metrics: %w", err)

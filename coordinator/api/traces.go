@@ -90,6 +90,9 @@ func (s *server) registerTraces(h huma.API, mux *http.ServeMux) {
 				return nil, s.problemOf(trace.ErrNoLink)
 			}
 			digest, expires := proto.Digest(in.Digest), time.Now().Add(linkFor).UTC().Truncate(time.Second)
+			if p := s.refuseSecretTrace(ctx, digest); p != nil {
+				return nil, p
+			}
 			link, size, err := linker.Link(ctx, digest, linkFor)
 			if err != nil {
 				return nil, s.problemAt(partTraces, err)
@@ -130,6 +133,9 @@ func (s *server) download(w http.ResponseWriter, r *http.Request) *Problem {
 	digest := proto.Digest(r.PathValue("digest"))
 	if !trace.ValidDigest(digest) {
 		return problem(http.StatusBadRequest, CodeBadRequest, "a trace digest must be 64 lower-case hexadecimal digits")
+	}
+	if p := s.refuseSecretTrace(r.Context(), digest); p != nil {
+		return p
 	}
 	content, size, err := s.Traces.Open(r.Context(), digest)
 	if err != nil {

@@ -43,7 +43,7 @@ type Event struct {
 	// Kind is coefficients, boundaries, sweeps or programs; or hello (the
 	// stream begins), reset (a backup was restored, or something was removed: forget what you know, all
 	// that is there follows), dropped (you were too slow) or end (this
-	// coordinator stops, or the watcher asked only for the changes so far).
+	// coordinator stops, the token is no longer good, or the watcher asked only for the changes so far).
 	Kind string `json:"kind"`
 	// Index is the log position since which this is so. Everything up to it was
 	// sent once an event came that has it as its id.
@@ -74,7 +74,7 @@ func (s *server) registerWatch(h huma.API, mux *http.ServeMux) {
 	describeWatch(h)
 }
 
-// watch sends changes until the watcher goes, is too slow, or the process ends.
+// watch sends changes until the watcher goes, is too slow or loses its token, or the process ends.
 func (s *server) watch(w http.ResponseWriter, r *http.Request) *Problem {
 	since, kinds, p := watched(r)
 	if p != nil {
@@ -99,6 +99,10 @@ func (s *server) watch(w http.ResponseWriter, r *http.Request) *Problem {
 	w.Header().Set("X-Accel-Buffering", "no") // proxies that gather would hold events back
 	since = cmp.Or(since, new(s.Registry.View().AppliedIndex))
 	stream := &stream{w: w, control: http.NewResponseController(w), limits: s.Watch, tally: &s.tally}
+	stream.checkToken = func() *Problem {
+		_, refusal := s.authenticate(r)
+		return refusal
+	}
 	wanted := subscription{since: *since, kinds: kinds, isUnknown: isUnknown, follows: follows}
 	if err := s.follow(r.Context(), stream, wanted); err != nil {
 		s.Log.Debug("watch ended", "why", err)
@@ -243,8 +247,13 @@ func addAllDrivers(changes []registry.Change, view registry.View, since uint64) 
 // await shows that the stream lives until something has changed or ctx ends, and then lets more changes gather.
 func (t *stream) await(ctx context.Context, changed <-chan struct{}, beat <-chan time.Time) error {
 	var gathered <-chan time.Time
+	tokenChecks := time.Tick(tokenCheckEvery)
 	for {
 		select {
+		case <-tokenChecks:
+			if err := t.endIfRefused(); err != nil {
+				return err
+			}
 		case <-ctx.Done():
 			return nil
 		case <-gathered:
@@ -260,6 +269,9 @@ func (t *stream) await(ctx context.Context, changed <-chan struct{}, beat <-chan
 	}
 }
 
+// tokenCheckEvery is how soon an idle stream ends after its token was revoked or has expired.
+const tokenCheckEvery = time.Second
+
 // errDropped ends a watch whose watcher does not keep up.
 var errDropped = errors.New("the watcher is too slow")
 
@@ -269,6 +281,18 @@ type stream struct {
 	control *http.ResponseController
 	limits  WatchLimits
 	tally   *registry.Tally
+	// checkToken returns what a new request with the watcher's token would be refused with.
+	checkToken func() *Problem
+}
+
+// endIfRefused tells a watcher whose token is no longer good, and then fails.
+func (t *stream) endIfRefused() error {
+	refusal := t.checkToken()
+	if refusal == nil {
+		return nil
+	}
+	last, err := Event{Kind: EventEnd, Message: refusal.Message}.encode()
+	return errors.Join(refusal, err, t.put(last))
 }
 
 // changes sends those of some kinds. All of one entry have gone before its index
@@ -315,8 +339,11 @@ func (e Event) encode() (string, error) {
 	return fmt.Sprintf("%sevent: %s\ndata: %s\n\n", id, e.Kind, data), nil
 }
 
-// write sends text, and drops a watcher that took too long for it.
+// write sends text if the watcher's token is still good, and drops a watcher that took too long for it.
 func (t *stream) write(text string) error {
+	if err := t.endIfRefused(); err != nil {
+		return err
+	}
 	begin := time.Now()
 	if err := t.put(text); err != nil || time.Since(begin) <= t.limits.Patience {
 		return err

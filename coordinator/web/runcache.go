@@ -16,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator/timeline"
 	"github.com/oomfleet/oomfleet/internal/base/cache"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/internal/security/credential"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -178,6 +179,9 @@ func (s *runCache) take(ctx context.Context, from io.Reader, name string) (*run,
 		return nil, err
 	}
 	r.File, r.Digest = name, digest
+	// An admin may have opened it, and others get it from the cache.
+	r.Meta.Cell.Env = credential.HideValues(r.Meta.Cell.Env)
+	r.Meta.Cell.Workload.Params = credential.HideValues(r.Meta.Cell.Workload.Params)
 	s.add(r)
 	return r, nil
 }

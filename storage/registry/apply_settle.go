@@ -86,6 +86,10 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 	if why := refuseCoefficients(cmd); why != "" {
 		return Reply{Refused: why}
 	}
+	if why := m.v.refuseTeamOfImport(cmd); why != "" {
+		return Reply{Refused: why}
+	}
+	m.claimImportLocked(cmd)
 	evidence := slices.Clone(cmd.Evidence)
 	slices.Sort(evidence)
 	evidence = slices.Compact(evidence)
@@ -112,13 +116,14 @@ func (m *Machine) setCoefficientsLocked(cmd *SetCoefficients) Reply {
 // addFitLocked stores a fit as a group's next revision.
 func (m *Machine) addFitLocked(cmd *SetCoefficients, evidence []proto.TaskID) {
 	set := &CoefficientSet{Key: cmd.Key, Models: cmd.Models, Evidence: evidence, Revision: m.v.nextRevision(cmd.Key),
-		Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
+		Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime, Team: cmd.Team}
 	if cmd.OneSeries {
 		set.Revision = max(set.Revision, m.v.lastOfSeries(cmd.Key, cmd.Models[0].Group)+1)
 		set.Asked = m.firstAskedLocked(cmd)
 	}
 	if before := m.v.Coefficients[cmd.Key]; before != nil {
 		set.Asked = before.Asked
+		set.Team = before.Team
 		earlier := append(slices.Clip(m.v.History[cmd.Key]), before)
 		if !cmd.KeepAll && len(m.v.Served) == 0 { // revisions refer to earlier fits
 			earlier = slices.Clone(earlier[max(0, len(earlier)-HistoryLimit):])

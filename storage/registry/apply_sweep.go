@@ -1,7 +1,9 @@
 package registry
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -9,7 +11,7 @@ import (
 )
 
 func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
-	if why := refuseSweep(cmd); why != "" {
+	if why := cmp.Or(refuseSweep(cmd), m.v.refuseTeamOfSweep(cmd)); why != "" {
 		return Reply{Refused: why}
 	}
 	cells, ids := canonicalCells(cmd.Cells)
@@ -21,11 +23,12 @@ func (m *Machine) addSweepLocked(cmd *AddSweep) Reply {
 		return Reply{Refused: why}
 	}
 	if known := m.v.Sweeps[cmd.ID]; known != nil {
+		m.claimSweepLocked(known, cmd)
 		return m.answerAgainLocked(known, cmd.Origin, ids, fmt.Sprintf("sweep %s exists with other cells: submit under another id", cmd.ID))
 	}
 	submission := Submission{m.v.AppliedTime, m.v.AppliedIndex, cmd.Request, cmd.By, cmd.Remeasure, cmd.Reported}
 	own(m, &m.v.Sweeps)[cmd.ID] = &Sweep{ID: cmd.ID, Name: cmd.Name, Origin: cmd.Origin, Search: cmd.Search, Source: cmd.Source,
-		Set: cmd.Set, Cells: ids, Submission: submission, Rollout: cmd.Rollout,
+		Set: cmd.Set, Cells: ids, Submission: submission, Team: cmd.Team, Rollout: cmd.Rollout,
 		OpensOnlyChanges: cmd.OpensOnlyChanges, ComparesSizes: cmd.ComparesSizes, CatchUp: cmd.CatchUp,
 		IgnoreEnv: cmd.IgnoreEnv}
 	if cmd.Remeasure {
@@ -81,9 +84,20 @@ func canonicalCells(cells []proto.Cell) ([]proto.Cell, []proto.CellID) {
 	}
 	kept := make([]proto.Cell, 0, len(cells))
 	ids := make([]proto.CellID, 0, len(cells))
+	// Each cell comes out of the log with maps of its own. Sharing equal ones saves memory, and time for
+	// whoever goes through a large sweep.
+	envs := map[string]map[string]string{}
 	for _, cell := range cells {
 		if cell.Env == nil {
 			cell.Env = map[string]string{}
+		}
+		if text := proto.EnvString(cell.Env); envs[text] != nil && maps.Equal(envs[text], cell.Env) {
+			cell.Env = envs[text]
+		} else {
+			envs[text] = cell.Env
+		}
+		if n := len(kept); n > 0 && len(cell.Workload.Params) > 0 && cell.Workload.Equal(kept[n-1].Workload) {
+			cell.Workload = kept[n-1].Workload
 		}
 		id := cell.ID()
 		if n := len(ids); n > 0 && ids[n-1] == id {

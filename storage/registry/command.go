@@ -66,6 +66,8 @@ type AddSweep struct {
 	Request string `json:"request,omitempty"`
 	// By is the name of the submitter's token, if there is one.
 	By string `json:"by,omitempty"`
+	// Team is that of the Sweep. The command is refused if the matrix has another.
+	Team string `json:"team,omitempty"`
 	// Remeasure runs finished cells again from the start. Earlier sweeps keep the results that they had.
 	Remeasure bool `json:"remeasure,omitempty"`
 	// MergeEqual stores a long row of equal results of a cell only once, so that nightly sweeps do not fill the
@@ -179,6 +181,8 @@ type SetCoefficients struct {
 	// OneSeries asks for the rules of version 7. A fit with the same terms keeps its revision. Any other gets a
 	// number above those of all groups that differ only in the workload's parameters.
 	OneSeries bool `json:"one_series,omitempty"`
+	// Team owns an import. The command is refused if its workload has another.
+	Team string `json:"team,omitempty"`
 }
 
 // SetMember makes a coordinator's API address known to all; a member without one

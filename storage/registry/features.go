@@ -358,4 +358,11 @@ var features = []feature{
 		drop:      dropCredentials,
 		inRun:     func(r *Run) bool { return slices.ContainsFunc(r.Habits.Withheld, isCredential) },
 	},
+	{
+		name: "teams", format: 14,
+		inCommand: hasTeam,
+		drop:      dropTeam,
+		inSweep:   func(s *Sweep) bool { return s.Team != "" },
+		inView:    View.hasImportWithTeam,
+	},
 }

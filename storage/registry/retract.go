@@ -268,6 +268,7 @@ func (m *Machine) retractImportLocked(key GroupKey) {
 	if m.v.Coefficients[key] == nil {
 		return // it was named twice
 	}
+	team := m.v.Coefficients[key].Team
 	m.withdrawLocked(key)
 	history, wrong := m.v.History[key], map[string]bool{}
 	for _, set := range slices.Backward(history) {
@@ -277,7 +278,7 @@ func (m *Machine) retractImportLocked(key GroupKey) {
 		}
 		if !wrong[models] {
 			own(m, &m.v.Coefficients)[key] = &CoefficientSet{Key: key, Models: set.Models, Evidence: set.Evidence,
-				Revision: m.v.nextRevision(key), Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime}
+				Revision: m.v.nextRevision(key), Index: m.v.AppliedIndex, Fitted: m.v.AppliedTime, Team: team}
 			return
 		}
 	}

@@ -35,6 +35,8 @@ type Sweep struct {
 	CancelledIndex uint64 `json:"cancelled_index,omitempty"`
 	// Submission is when and by what request the sweep was made.
 	Submission
+	// Team owns the matrix. Only a submitted sweep has one, and only in a fleet with tokens.
+	Team string `json:"team,omitempty"`
 	// Rollout is what the sweep has to do with a new stack; nil for nothing.
 	Rollout *proto.Rollout `json:"rollout,omitempty"`
 	// OpensOnlyChanges says that it opens no rollout as its job's first sweep, nor on an unchanged stack unless an
@@ -170,6 +172,8 @@ type CoefficientSet struct {
 	Refitted uint64 `json:"refitted_index,omitempty"`
 	// Asked is the raft index of the job's first sweep. It is 0 for an import, and if 0.7.0 or earlier fitted the job.
 	Asked uint64 `json:"asked_index,omitempty"`
+	// Team owns an import.
+	Team string `json:"team,omitempty"`
 	// Retracted is the raft index at which the set was withdrawn, or 0.
 	Retracted uint64 `json:"retracted_index,omitempty"`
 	// Why and OnlyTorch are those of the Revision that this was made from. A stored fit has neither.

@@ -31,6 +31,11 @@ func TestSecurityProcedures(t *testing.T) {
 		s.expect(s.sh("cat ../machines/*/oomfleet-coordinator@*.log"),
 			`msg=audit .*token=ci method=POST path=/v1/sweeps from=.* status=200 result=ok`)
 	})
+	s.procedure("teams", func() {
+		s.follow("security.md", "Teams")
+		s.expect(s.sh("! fleetctl matrix submit nightly.yaml --origin simulated --token-file proteins-ci.token"),
+			"belongs to the team")
+	})
 	s.procedure("replacing a token", func() {
 		s.sh("cp scheduler.token old.token")
 		s.follow("security.md", "Replacing a token", s.awaitPoller)

@@ -15,6 +15,8 @@ import (
 type Plan struct {
 	// Behind is sorted by name. It leaves out the dismissed ones.
 	Behind []Matrix
+	// LeftToOthers names the matrices that are behind, and that Fleet.IsOthers has kept out of the plan.
+	LeftToOthers []string
 	// IsIncomplete says that the work was stopped before every job had been looked at once.
 	IsIncomplete bool
 
@@ -123,6 +125,12 @@ func (j *judge) makePlan(jobs []*job) *Plan {
 		p.reasons[name] = reasons
 		p.standings[name] = describeStanding(wishes, reasons, p.dismissed[name])
 		if p.dismissed[name] {
+			continue
+		}
+		if j.IsOthers != nil && j.IsOthers(name.origin, name.name) {
+			if len(reasons) > 0 {
+				p.LeftToOthers = lists.AddNew(p.LeftToOthers, name.name)
+			}
 			continue
 		}
 		for _, w := range wishes {

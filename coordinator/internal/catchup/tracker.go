@@ -36,6 +36,9 @@ type Fleet struct {
 	Missing func(registry.View) []proto.MissingFormula
 	// Stop, if set, ends the work early once it returns true. The next plan goes on with it.
 	Stop func() bool
+	// IsOthers, if set, picks the matrices of other teams than the one that asks. As with dismissed ones, the plan has
+	// only those of their cells that the rest need.
+	IsOthers func(origin proto.Origin, name string) bool
 }
 
 // Tracker judges each job again only if its cells or formulas, or the GPUs, have changed. So a plan costs next to
@@ -70,6 +73,12 @@ func jobKeyOf(origin proto.Origin, g proto.Group) jobKey {
 	return jobKey{g.Workload.WithoutVersion().JobID(origin), g.ChunkSize, env}
 }
 
+// haveOneJob is true only for records with the same jobKey.
+func haveOneJob(a, b *registry.Record) bool {
+	isSameWorkload := a.Key.Origin == b.Key.Origin && a.Cell.Workload.Equal(b.Cell.Workload)
+	return isSameWorkload && a.Cell.ChunkSize == b.Cell.ChunkSize && maps.Equal(a.Cell.Env, b.Cell.Env)
+}
+
 func (k jobKey) compare(other jobKey) int {
 	return cmp.Or(cmp.Compare(k.id, other.id), k.chunkSize-other.chunkSize, cmp.Compare(k.programEnv, other.programEnv))
 }
@@ -89,7 +98,10 @@ type job struct {
 func (t *Tracker) Plan(f Fleet) *Plan {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if hasChanged := t.followLocked(f); !hasChanged && t.plan != nil {
+	if t.followLocked(f) {
+		t.plan = nil
+	}
+	if t.plan != nil && f.IsOthers == nil {
 		return t.plan
 	}
 	jobs := slices.SortedFunc(maps.Values(t.jobs), func(a, b *job) int { return a.key.compare(b.key) })
@@ -106,8 +118,7 @@ func (t *Tracker) Plan(f Fleet) *Plan {
 		}
 	}
 	plan := judge.makePlan(jobs)
-	t.plan = nil
-	if !judge.isStopped() {
+	if !judge.isStopped() && f.IsOthers == nil {
 		t.plan = plan
 	}
 	return plan
@@ -132,8 +143,15 @@ func (t *Tracker) followLocked(f Fleet) (hasChanged bool) {
 		}
 		hasChanged = true
 	}
+	var last *registry.Record
+	var key jobKey
 	for before, after := range view.Records.Since(t.view.Records) {
-		t.replaceLocked(cmp.Or(after, before), after)
+		r := cmp.Or(after, before)
+		if last == nil || !haveOneJob(r, last) { // a key for each cell would take most of the time
+			last = r
+			key = jobKeyOf(r.Key.Origin, r.Group())
+		}
+		t.replaceLocked(key, r, after)
 		hasChanged = true
 	}
 	if !registry.Same(view.Coefficients, t.view.Coefficients) {
@@ -168,8 +186,7 @@ func (t *Tracker) followFitsLocked(missing []proto.MissingFormula) (hasChanged b
 }
 
 // replaceLocked files the new state of a record, which is nil if it is gone.
-func (t *Tracker) replaceLocked(r, now *registry.Record) {
-	key := jobKeyOf(r.Key.Origin, r.Group())
+func (t *Tracker) replaceLocked(key jobKey, r, now *registry.Record) {
 	j := t.jobs[key]
 	if j == nil {
 		j = &job{key: key, records: map[registry.Key]*registry.Record{}}

@@ -33,7 +33,9 @@ A correction after a job report counts for each matrix of that job.
 If cluster status lists the matrix as out of date or missing a GPU, naming it also
 dismisses it until the next change: it keeps its results, but leaves that list and
 matrix submit --remeasure. --all dismisses nothing. Nor does the id of a sweep that has
-a rollout, or closing the rollout of a policy.`,
+a rollout, or closing the rollout of a policy.
+
+Only a matrix's own team or an admin may do either.`,
 		Example: "  fleetctl matrix acknowledge nightly-e6c205f8\n  fleetctl matrix acknowledge nightly --all",
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, args []string) error {
 			if len(args) == 0 && !all {
@@ -45,7 +47,7 @@ a rollout, or closing the rollout of a policy.`,
 			}
 			return a.acknowledge(ctx, client, chosen)
 		})}
-	c.Flags().BoolVar(&all, "all", false, "acknowledge every open rollout of the named matrices, or of the whole fleet")
+	c.Flags().BoolVar(&all, "all", false, "acknowledge every open rollout of the named matrices, or of all that are yours")
 	return c
 }
 
@@ -56,6 +58,8 @@ type chosenSweeps struct {
 	dismiss []proto.MatrixRef
 	// withoutRollout are in both lists. Unless they are dismissed, the fleet's refusal to close them is the error.
 	withoutRollout []proto.MatrixID
+	// isWholeFleet says that none was named, so those of other teams are passed over.
+	isWholeFleet bool
 }
 
 // acknowledgeDocument is what `matrix acknowledge --json` prints.
@@ -94,6 +98,10 @@ func (a *app) acknowledge(ctx context.Context, client *api.Client, chosen chosen
 		reply, err := cli.UntilLeader(ctx, func(ctx context.Context) (api.Acknowledged, error) {
 			return client.Acknowledge(ctx, id)
 		})
+		if chosen.isWholeFleet && api.HasCause(err, proto.ProblemOtherTeam) {
+			fmt.Fprintf(a.Err, "note: %s stays open, since it is another team's\n", id)
+			continue
+		}
 		if err != nil {
 			return a.Explain(cmp.Or(notDismissed, err))
 		}
@@ -158,7 +166,7 @@ func (a *app) sweepsToAcknowledge(
 		chosen.addDismissal(report, list, isID, len(found) > 0)
 	}
 	if all {
-		return chosenSweeps{close: chosen.close}, nil
+		return chosenSweeps{close: chosen.close, isWholeFleet: len(names) == 0}, nil
 	}
 	return chosen, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -25,7 +26,7 @@ type remeasureOptions struct {
 
 // remeasureOutdated starts the sweeps for all answers that are out of date or miss a GPU.
 func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, o remeasureOptions) (failed error) {
-	started, err := a.startOutdated(ctx, client, o)
+	started, whyNoMore, err := a.startOutdated(ctx, client, o)
 	if err != nil {
 		return a.Explain(err)
 	}
@@ -34,11 +35,14 @@ func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, o remea
 		left = []string{"some answers may still be out of date, since the fleet's findings could not be read (" +
 			statustext.OneLine(err.Error()) + "); run fleetctl cluster status"}
 	}
+	if whyNoMore != coordinator.NothingOutdated && len(started)+len(left) > 0 {
+		left = append(left, whyNoMore)
+	}
 	switch {
 	case len(started) > 0:
 		fmt.Fprintln(a.Err, describeEffort(started))
 	case len(left) == 0:
-		fmt.Fprintln(a.Err, coordinator.NothingOutdated)
+		fmt.Fprintln(a.Err, whyNoMore)
 	default:
 		fmt.Fprintln(a.Err, "nothing was started")
 	}
@@ -102,10 +106,10 @@ func (a *app) awaitFollowUp(ctx context.Context, client *api.Client, id proto.Ma
 	return nil, fmt.Errorf("stopped waiting for what follows %s: %w; the fleet goes on", id, context.Cause(ctx))
 }
 
-// startOutdated asks for one sweep after another, until none is left.
+// startOutdated asks for one sweep after another, until none is left. whyNoMore may name those of other teams.
 func (a *app) startOutdated(
 	ctx context.Context, client *api.Client, o remeasureOptions,
-) (started []coordinator.SubmitReply, err error) {
+) (started []coordinator.SubmitReply, whyNoMore string, err error) {
 	for isLast := false; !isLast; {
 		s := api.Submission{
 			Origin:     cmp.Or(o.origin, proto.OriginMeasured),
@@ -115,21 +119,22 @@ func (a *app) startOutdated(
 			Request:    rand.Text(),
 		}
 		reply, err := submit(ctx, client, s, o.wait, a.Err)
+		refusal, _ := errors.AsType[*api.Problem](err)
 		if api.HasCause(err, proto.ProblemNothingOutdated) {
-			break
+			return started, refusal.Message, nil
 		}
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
 		if o.wait {
 			a.submitted(a.Err, reply)
 		} else if err := a.printStarted(ctx, client, reply); err != nil {
-			return nil, err
+			return nil, "", err
 		}
 		started = append(started, reply)
 		isLast = reply.Last
 	}
-	return started, nil
+	return started, coordinator.NothingOutdated, nil
 }
 
 func describeEffort(started []coordinator.SubmitReply) string {

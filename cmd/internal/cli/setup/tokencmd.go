@@ -18,8 +18,8 @@ import (
 
 // newToken are the flags of one new token.
 type newToken struct {
-	role, name, file, add string
-	expires               time.Duration
+	role, name, team, file, add string
+	expires                     time.Duration
 }
 
 func (a *app) tokenNewCommand() *cobra.Command {
@@ -27,12 +27,17 @@ func (a *app) tokenNewCommand() *cobra.Command {
 	c := &cobra.Command{Use: "new", Short: "Create an API token", Args: cobra.NoArgs,
 		Long: `Create an API token. It is shown once, or written to a file with --output.
 Coordinators store only its hash: add the hash line to api.tokens_file on every
-coordinator. No restart is needed. To revoke the token, remove the line.`,
+coordinator. No restart is needed. To revoke the token, remove the line.
+
+Only the team that has submitted a matrix or imported a table may change it, or an
+admin. A token is a team by itself unless you give --team. So when you replace a token
+that writes, give the new one the team of the old.`,
 		Example: "  fleetctl token new --role read --name scheduler --expires 2160h --output scheduler.token --add /etc/oomfleet/tokens",
 		RunE:    func(*cobra.Command, []string) error { return a.makeToken(f) }}
 	fl := c.Flags()
 	fl.StringVar(&f.role, "role", "", "read, job, write or admin (required)")
 	fl.StringVar(&f.name, "name", "", "name of the token's owner, shown in logs (required)")
+	fl.StringVar(&f.team, "team", "", "team that owns the token's matrices and imports (default: its name)")
 	fl.DurationVar(&f.expires, "expires", 0, "validity period, like 2160h (default: never expires)")
 	fl.StringVar(&f.file, "output", "", "write the token to this new file (mode 600) instead of showing it")
 	fl.StringVar(&f.add, "add", "", "append the token's hash line to this file (api.tokens_file)")
@@ -54,6 +59,10 @@ func (a *app) makeToken(f newToken) error {
 		end = time.Now().Add(f.expires)
 	}
 	token, holder, err := api.NewToken(f.name, role, end)
+	if err != nil {
+		return exitcode.WrongInput(err)
+	}
+	holder, err = holder.InTeam(f.team)
 	if err != nil {
 		return exitcode.WrongInput(err)
 	}
