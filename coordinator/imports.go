@@ -125,7 +125,7 @@ func refuseImport(c proto.Coefficients) string {
 	secret := credential.Find(c.Group.Env, c.Group.Workload.Params)
 	switch {
 	case secret != "":
-		return fmt.Sprintf("%.80q in their group looks like a credential, which every token could read: remove it", secret)
+		return fmt.Sprintf("%.80q in their group looks like a credential, which others could read: remove it", secret)
 	case c.Origin != proto.OriginImported:
 		return fmt.Sprintf("their origin must be imported, not %.80q", c.Origin)
 	case c.Group.Workload.Name == "":

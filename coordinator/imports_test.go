@@ -41,7 +41,7 @@ func TestImportsThatCannotBeAsked(t *testing.T) {
 		"model's domain": {model(`[1,9]`, `[1,8]`), "disagree with their model"},
 		"no model":       {func(c *proto.Coefficients) { c.Model = []byte("null") }, "no model"},
 		"negative":       {func(c *proto.Coefficients) { c.Terms[0].Lo = -1; model(`"lo":4`, `"lo":-1`)(c) }, "0 <= lo"},
-		"credential":     {func(c *proto.Coefficients) { c.Group.Env = map[string]string{"HF_TOKEN": "x"} }, "HF_TOKEN"},
+		"credential":     {func(c *proto.Coefficients) { c.Group.Env = map[string]string{"TOKEN": "x"} }, "TOKEN"},
 		"workload":       {func(c *proto.Coefficients) { c.Group.Workload.Name = line }, "control character in workload"},
 		"params":         {func(c *proto.Coefficients) { c.Group.Workload.Params["stem"] = line }, "control character in params"},
 		"gpu":            {func(c *proto.Coefficients) { c.Group.GPU = line }, "control character in gpu"},

@@ -53,7 +53,8 @@ func (c *Coordinator) describeLeftToOthers(ctx context.Context, online []proto.A
 	if len(names) == 0 {
 		return ""
 	}
-	const form = "this token measures only the matrices of the team %s again; %s must wait for their own teams, or an admin"
+	const form = "this token measures only the matrices of the team %s again; " +
+		"%s must wait for their own teams, or an admin"
 	return fmt.Sprintf(form, ownership.CallerOf(ctx).Team, lists.JoinFirst(names, mostNamed))
 }
 

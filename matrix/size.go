@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// maxRangeValues bounds the numbers in all ranges of a file, which its rules could otherwise multiply by a thousand.
+	// maxRangeValues bounds the numbers in all ranges of a file, which its rules could multiply by a thousand.
 	maxRangeValues = 10 * HardMaxCells
 	// maxNodes bounds the keys and values of a new file with its aliases written out. No file has more without them.
 	maxNodes = MaxSource

@@ -58,7 +58,7 @@ func TestRulesAndAliasesTakeLittleWork(t *testing.T) {
 			case err != nil:
 				t.Fatal(err)
 			case len(expansion.Cells) != c.cells || len(expansion.Notices) > 1:
-				t.Errorf("%d cells and %d notices, want %d cells", len(expansion.Cells), len(expansion.Notices), c.cells)
+				t.Errorf("%d cells and %d notices, want %d", len(expansion.Cells), len(expansion.Notices), c.cells)
 			}
 		})
 	}

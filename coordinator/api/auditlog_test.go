@@ -109,7 +109,9 @@ func TestFollowerAuditsWhatItsLeaderMayHaveDone(t *testing.T) {
 
 func TestRolesOfMaintenanceRoutes(t *testing.T) {
 	c := newAuditedCluster(t)
-	for path, forbidden := range map[string]bool{"/v1/agents/forget": true, "/v1/checks": false, "/v1/traces/heal": false, "/v1/retract": true} {
+	for path, forbidden := range map[string]bool{
+		"/v1/agents/forget": true, "/v1/checks": false, "/v1/traces/heal": false, "/v1/retract": true,
+	} {
 		if got := c.send(c.keys.write, "POST", c.leader.URL+path, "{}"); (got.status == http.StatusForbidden) != forbidden {
 			t.Errorf("%s with a write token: %d", path, got.status)
 		}

@@ -66,7 +66,8 @@ func (s *server) authenticate(r *http.Request) (Holder, *Problem) {
 	case err != nil:
 		p = problem(http.StatusUnauthorized, CodeBadToken, "this token is unknown to coordinator "+s.ID+": it was revoked, or its line is missing from this coordinator's api.tokens_file")
 	case !holder.Role.meets(need):
-		p = forbidden(fmt.Sprintf("a token with the role %s may not do this; it needs the role %s", holder.Role, need.role()))
+		const form = "a token with the role %s may not do this; it needs the role %s"
+		p = forbidden(fmt.Sprintf(form, holder.Role, need.role()))
 	}
 	return holder, p
 }

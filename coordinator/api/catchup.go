@@ -52,7 +52,8 @@ func (s *server) registerDismiss(h huma.API) {
 }
 
 const (
-	// planWithin bounds the work on one plan, so that a check of the fleet's health ends in time. The next goes on with it.
+	// planWithin bounds the work on one plan, so that a check of the fleet's health ends in time.
+	// The next goes on with it.
 	planWithin = health.CheckTimeout / 2
 	// planWait bounds the wait for one. Reading the cells of a very large sweep cannot be stopped halfway.
 	planWait = health.CheckTimeout * 4 / 5

@@ -54,14 +54,10 @@ func (s *server) handler(next http.Handler) http.Handler {
 				refusing(s.toLeader)(w, r)
 				return
 			}
-			if p := s.refuseOtherTeam(r); p != nil {
-				writeProblem(w, p)
-				return
-			}
 			w.written = true
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, maxSize(r))
-		next.ServeHTTP(w, s.revealSecrets(r))
+		s.ifOwn(next)(w, s.revealSecrets(r))
 	})
 }
 

@@ -99,10 +99,21 @@ func (n need) role() Role {
 	return map[need]Role{needsRead: RoleRead, needsJob: RoleJob, needsWrite: RoleWrite, needsAdmin: RoleAdmin}[n]
 }
 
-// refuseOtherTeam refuses a write to a sweep that is not the caller's. It runs on the leader.
+// ifOwn passes on all but the writes to another team's sweep.
+func (s *server) ifOwn(next http.Handler) http.HandlerFunc {
+	return refusing(func(w http.ResponseWriter, r *http.Request) *Problem {
+		refusal := s.refuseOtherTeam(r)
+		if refusal == nil {
+			next.ServeHTTP(w, r)
+		}
+		return refusal
+	})
+}
+
+// refuseOtherTeam goes by the leader's view, since only the leader takes writes.
 func (s *server) refuseOtherTeam(r *http.Request) *Problem {
 	rest, isOfSweep := strings.CutPrefix(r.URL.Path, "/v1/sweeps/")
-	if !isOfSweep {
+	if !isOfSweep || reads(r) {
 		return nil
 	}
 	id, _, _ := strings.Cut(rest, "/")

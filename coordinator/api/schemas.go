@@ -36,7 +36,8 @@ func listOpenSets() []openSet {
 		{"ErrorCode", "Problem.code", "ambiguous,bad_backup,bad_matrix,bad_request,bad_token,forbidden,internal," +
 			"method_not_allowed,no_leader,no_token,not_covered,not_empty,not_for_production,not_found,nothing_fits," +
 			"outside_domain,refused,stale_token,too_many,too_old,unavailable,uncertain,unknown_driver"},
-		{"ErrorCause", "Problem.cause", "busy,catching_up,nothing_outdated,other_team,too_slow,unknown_parameter,unknown_path"},
+		{"ErrorCause", "Problem.cause",
+			"busy,catching_up,nothing_outdated,other_team,too_slow,unknown_parameter,unknown_path"},
 		{"EventKind", "Event.kind", "hello,reset,dropped,end,coefficients,boundaries,sweeps,programs"},
 	}
 }

@@ -116,7 +116,8 @@ func TestAWatchEndsWithItsToken(t *testing.T) {
 				f.addSweep("afterwards", proto.OriginMeasured, cell(128))
 			}
 			rest, err := io.ReadAll(stream)
-			if err != nil || strings.Contains(string(rest), "afterwards") || !strings.Contains(string(rest), "event: end") {
+			hasEnded := err == nil && strings.Contains(string(rest), "event: end")
+			if !hasEnded || strings.Contains(string(rest), "afterwards") {
 				t.Errorf("the stream goes on with %s (%v)", rest, err)
 			}
 		})

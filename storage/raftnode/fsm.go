@@ -38,8 +38,8 @@ type fsm struct {
 	// handed is the last entry that raft has handed over. replay may be ahead of it.
 	handed uint64
 
-	// applied is the machine's view as of the last wake. Readers take it from here: the machine is locked for as long as
-	// an entry is applied, and a heartbeat that waited for a large sweep would cost the leader its office.
+	// applied is the machine's view as of the last wake. Readers take it from here: the machine is locked while
+	// an entry is applied, and a heartbeat that waited for a large sweep would make the leader step down.
 	applied atomic.Pointer[registry.View]
 
 	mu sync.Mutex // guards waiters, and the order of the writes to applied

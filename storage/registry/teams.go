@@ -64,8 +64,9 @@ func (m *Machine) claimImportLocked(cmd *SetCoefficients) {
 }
 
 func hasTeam(c Command) bool {
-	return (c.AddSweep != nil && c.AddSweep.Team != "") || (c.jobs().Sweep != nil && c.jobs().Sweep.Team != "") ||
-		(c.SetCoefficients != nil && c.SetCoefficients.Team != "")
+	isOwned := func(add *AddSweep) bool { return add != nil && add.Team != "" }
+	isOwnedImport := c.SetCoefficients != nil && c.SetCoefficients.Team != ""
+	return isOwned(c.AddSweep) || isOwned(c.jobs().Sweep) || isOwnedImport
 }
 
 func dropTeam(c *Command) {

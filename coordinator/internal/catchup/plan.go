@@ -128,9 +128,7 @@ func (j *judge) makePlan(jobs []*job) *Plan {
 			continue
 		}
 		if j.IsOthers != nil && j.IsOthers(name.origin, name.name) {
-			if len(reasons) > 0 {
-				p.LeftToOthers = lists.AddNew(p.LeftToOthers, name.name)
-			}
+			p.leaveToOthers(name)
 			continue
 		}
 		for _, w := range wishes {
@@ -146,6 +144,12 @@ func (j *judge) makePlan(jobs []*job) *Plan {
 	p.retries = j.listOrders(jobs, isWanted, failed)
 	p.changed = listChangedCopies(jobs, isWanted)
 	return p
+}
+
+func (p *Plan) leaveToOthers(name matrixName) {
+	if len(p.reasons[name]) > 0 {
+		p.LeftToOthers = lists.AddNew(p.LeftToOthers, name.name)
+	}
 }
 
 func compareIndexes(a, b *registry.Sweep) int { return cmp.Compare(a.Index, b.Index) }

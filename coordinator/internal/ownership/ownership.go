@@ -96,7 +96,10 @@ func (c Caller) findOwner(view registry.View, origin proto.Origin, name string) 
 	for _, s := range view.Sweeps {
 		isOfMatrix := s.Origin == origin && s.Name == name
 		isSubmitted := s.By != "" && s.IsByHand() // anybody could start those whose cells the fleet has chosen
-		if isOfMatrix && isSubmitted && (deciding == nil || compareClaims(s, deciding) > 0) {
+		if !isOfMatrix || !isSubmitted {
+			continue
+		}
+		if deciding == nil || compareClaims(s, deciding) > 0 {
 			deciding = s
 		}
 	}

@@ -47,7 +47,7 @@ Only a matrix's own team or an admin may do either.`,
 			}
 			return a.acknowledge(ctx, client, chosen)
 		})}
-	c.Flags().BoolVar(&all, "all", false, "acknowledge every open rollout of the named matrices, or of all that are yours")
+	c.Flags().BoolVar(&all, "all", false, "acknowledge every open rollout of the named matrices, or of all yours")
 	return c
 }
 

@@ -12,7 +12,8 @@ func TestTheStatusOfALargeSweepFitsAScreen(t *testing.T) {
 	const size = 2000
 	r := proto.Report{State: "running", Origin: proto.OriginMeasured}
 	for i := range size {
-		r.Cells = append(r.Cells, proto.CellReport{GPU: "H200", Driver: "1", SeqLen: i + 1, Batch: 1, State: proto.CellPending})
+		c := proto.CellReport{GPU: "H200", Driver: "1", SeqLen: i + 1, Batch: 1, State: proto.CellPending}
+		r.Cells = append(r.Cells, c)
 	}
 	var short, whole strings.Builder
 	new(app).writeStatus(&short, sweepStatus{Report: r}, cellQuotas{})

@@ -40,7 +40,8 @@ func TestAcknowledgingAllPassesOverOtherTeams(t *testing.T) {
 	}
 	chosen.isWholeFleet = true
 	err = a.acknowledge(t.Context(), client, chosen)
-	if err != nil || !strings.Contains(said.String(), "theirs stays open") || !strings.Contains(said.String(), "ours ack") {
+	text := said.String()
+	if err != nil || !strings.Contains(text, "theirs stays open") || !strings.Contains(text, "ours acknowledged") {
 		t.Errorf("it says %q: %v", said.String(), err)
 	}
 }

@@ -20,7 +20,8 @@ func TestRemeasureCallsNothingOutdatedOnlyIfItHasReadTheFindings(t *testing.T) {
 			var reply any = api.Health{}
 			if r.Method == http.MethodPost {
 				w.WriteHeader(http.StatusConflict)
-				reply = api.Problem{Code: "refused", Message: coordinator.NothingOutdated, Cause: proto.ProblemNothingOutdated}
+				reply = api.Problem{Code: "refused", Message: coordinator.NothingOutdated,
+					Cause: proto.ProblemNothingOutdated}
 			} else {
 				w.WriteHeader(status)
 			}
