@@ -218,7 +218,7 @@ func (c Client) warn(ctx context.Context, f Formula, a answer, q Query) Formula 
 	}
 	if f.Origin == simulated && q.Origin != simulated {
 		f.Warnings = append(f.Warnings, "this formula is simulated, and not for production: "+
-			`set Query.Production to refuse it, or Query.Origin to "simulated" to accept it`)
+			`set Query.Origin to "simulated" if that is what you want`)
 	}
 	for _, note := range f.Warnings {
 		cmp.Or(c.Log, slog.Default()).WarnContext(ctx, "memory formula", "note", note)

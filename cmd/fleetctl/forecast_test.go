@@ -27,6 +27,13 @@ import (
 func sweepJob(w *quotatest.World, origin proto.Origin, gpu, driver string, boundary proto.Bytes) {
 	cell := quotatest.Cell(256, 1, 0)
 	cell.Workload, cell.GPU, cell.Driver = proto.Workload{Name: "job"}, gpu, driver
+	sweepCell(w, origin, cell, boundary)
+}
+
+// sweepCell gives a cell a tested boundary and a formula.
+func sweepCell(w *quotatest.World, origin proto.Origin, cell proto.Cell, boundary proto.Bytes) {
+	gpu := cell.GPU
+	driver := cell.Driver
 	key, process := registry.Key{Origin: origin, Cell: cell.ID()}, boundary+600*proto.MiB
 	w.Apply(registry.Command{AddSweep: &registry.AddSweep{ID: proto.MatrixID("job-" + cell.ID()), Name: "job", Origin: origin, Cells: []proto.Cell{cell},
 		Source: "matrix", Search: proto.Search{Strategy: proto.StrategyPredict, Certify: proto.CertifyEdges}}})
@@ -55,6 +62,12 @@ func startWebhook(t *testing.T) func(annotations string) string {
 
 // startWebhookWith is startWebhook with more flags. Its function takes all annotations, and returns the whole patch.
 func startWebhookWith(t *testing.T, flags ...string) func(annotations string) string {
+	admit := startWebhookForEnv(t, flags...)
+	return func(annotations string) string { return admit(annotations, "") }
+}
+
+// startWebhookForEnv is startWebhookWith for pods that also have items in their container's env.
+func startWebhookForEnv(t *testing.T, flags ...string) func(annotations, env string) string {
 	keys := t.TempDir()
 	fleetctl(t, "secure", "authority", "--dir", keys)
 	fleetctl(t, "secure", "certificate", "--dir", keys, "--name=hook", "--host=127.0.0.1")
@@ -77,10 +90,11 @@ func startWebhookWith(t *testing.T, flags ...string) func(annotations string) st
 	t.Cleanup(func() { stop(); <-ended })
 	address := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(first)
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: trusted}}
-	return func(annotations string) string {
+	return func(annotations, env string) string {
 		answer, err := client.Post("https://"+address+"/mutate", "application/json", strings.NewReader(fmt.Sprintf(`{"request": {"operation": "CREATE",
 			"kind": {"kind": "Pod"}, "object": {"metadata": {"annotations": {%s}},
-			"spec": {"containers": [{"name": "a", "resources": {"limits": {"nvidia.com/gpu": "1"}}}]}}}}`, annotations)))
+			"spec": {"containers": [{"name": "a", "env": [%s],
+			"resources": {"limits": {"nvidia.com/gpu": "1"}}}]}}}}`, annotations, env)))
 		if err != nil {
 			t.Fatalf("%v; the webhook said %s", err, first)
 		}

@@ -133,7 +133,11 @@ func questionRoute[In quotaQuery, Question any, Out trust.Document](
 		}
 		out, err := answered(ctx, d, func(a quota.Adviser) (Out, error) {
 			document, err := ask(a, q, in)
-			return passQuotas(policyOf(ctx), document, err)
+			document, err = passQuotas(policyOf(ctx), document, err)
+			if p, isRefused := errors.AsType[*Problem](err); isRefused { // the job's own values may have an answer
+				p.SweptVariables = a.ListSweptVariables(in.askedJob())
+			}
+			return document, err
 		})
 		if err != nil {
 			d.reportMetrics.countUnanswered(in, err)

@@ -54,6 +54,8 @@ type Problem struct {
 	// Reasons and TooLow are those of an answer that was refused as not trusted.
 	Reasons []proto.Reason `json:"reasons,omitempty"`
 	TooLow  []TooLow       `json:"too_low,omitempty"`
+	// SweptVariables are as in a Recommendation, if this is the refusal of one.
+	SweptVariables []string `json:"swept_variables,omitempty"`
 
 	status int
 	// stamp says how fresh the registry was from which a client got this.

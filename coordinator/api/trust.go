@@ -45,8 +45,11 @@ func policyOf(ctx context.Context) trust.Policy {
 func refuse(refusal *trust.Refusal) *Problem {
 	p := problem(http.StatusUnprocessableEntity, CodeNotForProduction, refusal.Error())
 	p.Reasons = refusal.Doubts.Reasons()
-	if refusal.IsStale() {
+	switch {
+	case refusal.IsStale():
 		p.status = http.StatusServiceUnavailable
+	case refusal.DoesNotFit():
+		p.Code = string(quota.NothingFits)
 	}
 	return p
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // unknownWorkload is the label of every workload that the fleet does not know, since anybody can make up a name.
@@ -19,9 +20,12 @@ func reasonsForNoAnswer() []string {
 }
 
 // quotaQuery is the parameters of a question for a quota.
-type quotaQuery interface{ askedWorkload() string }
+type quotaQuery interface{ askedJob() quota.Question }
 
-func (q *SubjectQuery) askedWorkload() string { return q.Workload }
+// askedJob returns a question with only the workload and the origin.
+func (q *SubjectQuery) askedJob() quota.Question {
+	return quota.Question{Subject: quota.Subject{Workload: q.Workload}, Origin: proto.Origin(q.Origin)}
+}
 
 // countUnanswered counts a question for a quota that ended in an error. query holds its parameters.
 func (m *reportMetrics) countUnanswered(query quotaQuery, err error) {
@@ -32,8 +36,8 @@ func (m *reportMetrics) countUnanswered(query quotaQuery, err error) {
 	}
 	workload := unknownWorkload
 	known := m.server.index().Open(m.server.Registry.View()).ListWorkloads()
-	if known[query.askedWorkload()] != nil {
-		workload = query.askedWorkload()
+	if asked := query.askedJob().Workload; known[asked] != nil {
+		workload = asked
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -110,8 +110,13 @@ func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommenda
 
 // Answer is Recommend or ForLoop, with remedies if the question asks for advice.
 func (a Adviser) Answer(j Job) (Recommendation, error) {
-	return answer.Finish(a.finder().Answer(j))
+	r, err := a.finder().Answer(j)
+	r.SweptVariables = a.ListSweptVariables(j.Question)
+	return answer.Finish(r, err)
 }
+
+// ListSweptVariables returns what Recommendation.SweptVariables has, also for a question without an answer.
+func (a Adviser) ListSweptVariables(q Question) []string { return a.source().ListSweptVariables(q) }
 
 // MaxSeqLen returns the largest length whose quota, margins included, is at most the given one.
 func (a Adviser) MaxSeqLen(q Question, quota proto.Bytes) (Largest, error) {

@@ -170,8 +170,8 @@ local function apply(job, asked, partitions, site)
 	local gpu = request.find_gpu(job)
 	local plan = choose_plan(job, question, gpu, partitions, site)
 	check_plugin_options(job)
-	variables.check_environment(env, plan.settings)
-	local script = batch_script.read(job, gpu.tasks, plan.settings)
+	variables.check_environment(env, plan)
+	local script = batch_script.read(job, gpu.tasks, plan)
 	if environment.loads_profile(env) and not script.is_shell then
 		skip("the plugin would hide the PYTHONPATH of your profile: use --export=ALL, or start Python from bash")
 	end

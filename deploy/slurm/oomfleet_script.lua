@@ -82,13 +82,13 @@ end
 --   inline_path          the variable, if any, with which it changes PYTHONPATH where the plugin cannot follow
 --   assigned             the set of the variables that it sets
 --   snakemake            what oomfleet_workflows.lua has found in a job of Snakemake's
-function batch_script.read(job, tasks, settings)
+function batch_script.read(job, tasks, plan)
 	local text = job.script
 	local env = job.environment
 	if #text > MAX_BYTES then
 		skip("the plugin reads scripts of up to %d bytes: move this one's data to a file", MAX_BYTES)
 	end
-	local script = { tasks = tasks, settings = settings, assigned = {} }
+	local script = { tasks = tasks, settings = plan.settings, swept = plan.swept, assigned = {} }
 	script.code = text:gsub("\n[ \t]*#[^\n]*", "")
 	workflows.check_array(job, script.code)
 	script.is_shell = read_interpreter(text, script, env)

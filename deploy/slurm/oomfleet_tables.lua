@@ -9,14 +9,23 @@ local FORMAT = "oomfleet-slurm-table/1"
 local INDEX = "tables.txt"
 -- A job is told of no more other tables than this.
 local MAX_OTHERS = 6
+-- The first line names variables from this field on.
+local FIRST_SWEPT = 9
 
--- Returns what a table's first line says, or nil if it is no table. Older tables lack the last three fields.
+-- Returns what a table's first line says, or nil if it is no table. Older tables lack the later fields.
 local function read_head(text)
 	local fields = split(text:match("^[^\n]*"), "\t")
 	if fields[1] ~= FORMAT or #fields < 4 or not tonumber(fields[2]) then
 		return nil
 	end
+	-- Each variable that the job was swept under has the table's value, or false if the table is for jobs without it.
+	local swept = {}
+	for i = FIRST_SWEPT, #fields do
+		local name, value = fields[i]:match("^([^=]*)=(.*)$")
+		swept[name or fields[i]] = value or false
+	end
 	return {
+		swept = swept,
 		has_expired = os.time() >= tonumber(fields[2]),
 		lengths = fields[3],
 		settings = fields[4],

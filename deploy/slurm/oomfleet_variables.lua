@@ -30,9 +30,11 @@ local function refuse_settings(name)
 	skip("the table does not hold under your %s: unset it, or ask for a table with it", name)
 end
 
--- Refuses a value that the table does not hold under. settings are the allocator's, as the table has them.
-local function check_allocator(name, value, settings)
-	if ALLOCATOR_SETTINGS[name] and value ~= settings then
+-- Refuses a value that a table does not hold under. head has the allocator's settings and the swept variables.
+local function check_value(name, value, head)
+	if ALLOCATOR_SETTINGS[name] and value ~= head.settings then
+		refuse_settings(name)
+	elseif head.swept[name] ~= nil and value ~= head.swept[name] then
 		refuse_settings(name)
 	elseif name == NO_CACHING and value ~= "" then
 		skip("no cap holds under %s: unset it", name)
@@ -51,7 +53,7 @@ function variables.check_export(where, list)
 end
 
 -- Refuses a job for a variable that it was submitted with.
-function variables.check_environment(env, settings)
+function variables.check_environment(env, head)
 	for name in pairs(harmless.OTHER_VARIABLES) do
 		if given(env[name], "") then
 			refuse_configuration(name)
@@ -60,11 +62,11 @@ function variables.check_environment(env, settings)
 	if env.SRUN_EXPORT_ENV then
 		variables.check_export("SRUN_EXPORT_ENV", env.SRUN_EXPORT_ENV)
 	end
-	for _, names in ipairs({ ALLOCATOR_SETTINGS, { [NO_CACHING] = true }, variables.LIMITS }) do
+	for _, names in ipairs({ ALLOCATOR_SETTINGS, { [NO_CACHING] = true }, variables.LIMITS, head.swept }) do
 		for name in pairs(names) do
 			for _, prefix in ipairs(variables.PREFIXES) do
 				if given(env[prefix .. name], "") then
-					check_allocator(name, env[prefix .. name], settings)
+					check_value(name, env[prefix .. name], head)
 				end
 			end
 		end
@@ -82,11 +84,11 @@ local function keeps_python_path(value)
 	return false
 end
 
--- Refuses a script for an assignment. script has the table's settings, and the set of the variables that it reads.
--- option is the one that makes the assignment, if any.
+-- Refuses a script for an assignment. script has the table's settings and swept variables, and the set of the
+-- variables that it reads. option is the one that makes the assignment, if any.
 function variables.check_assignment(name, value, script, option)
 	local plain_name = without_prefix(name)
-	check_allocator(plain_name, value, script.settings)
+	check_value(plain_name, value, script)
 	if plain_name == "PYTHONPATH" and not keeps_python_path(value) then
 		local instead = string.format("write export %s=yours:$%s instead", name, name)
 		skip("%s replaces %s, which loads the cap: %s", option or "the script", option and plain_name or name, instead)
@@ -117,7 +119,7 @@ function variables.check_removal(name, script)
 		skip("the script removes %s, which may carry the cap: name each variable", expand.show(name))
 	elseif CARRIES_CAP[plain_name] then
 		skip("the script removes %s, which carries the cap: leave it as it is", name)
-	elseif ALLOCATOR_SETTINGS[plain_name] and script.settings ~= "" then
+	elseif script.swept[plain_name] or ALLOCATOR_SETTINGS[plain_name] and script.settings ~= "" then
 		skip("the table holds only under the settings in %s: do not unset it", name)
 	end
 end

@@ -46,6 +46,24 @@ type Question struct {
 	Hook       bool
 	// Params are the workload's and Env the container's allocator settings, as KEY=VALUE.
 	Params, Env []string
+	// LookUp returns another variable of the container. It fails if the value is not written out there.
+	LookUp func(name string) (value string, isSet bool, err error)
+}
+
+func (c container) lookUp(name string) (value string, isSet bool, err error) {
+	for _, v := range slices.Backward(c.Env) { // of two with one name, the later counts
+		if v.Name == name {
+			return v.Value, true, v.checkWrittenOut()
+		}
+	}
+	return "", false, nil
+}
+
+func (v variable) checkWrittenOut() error {
+	if v.ValueFrom != nil || strings.Contains(v.Value, "$(") {
+		return fmt.Errorf("the quota depends on %s, whose value is not in the pod: write it out", v.Name)
+	}
+	return nil
 }
 
 // capIsFraction reports whether all that limits the job is a fraction among the allocator's settings.
@@ -175,6 +193,7 @@ func (p pod) question(at int) (q Question, err error) {
 	if err := p.Spec.chooseCards(&q); err != nil {
 		return q, err
 	}
+	q.LookUp = p.Spec.Containers[at].lookUp
 	q.Env, err = p.Spec.Containers[at].settings()
 	return q, err
 }
@@ -194,7 +213,7 @@ func (p pod) misspelt() error {
 	return nil
 }
 
-// settings are the allocator's variables; no other leaves the pod. A limit that the
+// settings are the allocator's variables, which are part of every question. A limit that the
 // container has already is its author's choice, and an error here.
 func (c container) settings() (env []string, err error) {
 	for _, name := range []string{"nvidia.com/gpumem", "nvidia.com/gpumem-percentage"} {
@@ -213,8 +232,8 @@ func (c container) settings() (env []string, err error) {
 	}
 	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} {
 		switch v := last[name]; {
-		case v.ValueFrom != nil || strings.Contains(v.Value, "$("):
-			return nil, fmt.Errorf("the quota depends on %s, whose value is not in the pod: write it out", name)
+		case v.checkWrittenOut() != nil:
+			return nil, v.checkWrittenOut()
 		case strings.Contains(v.Value, "per_process_memory_fraction"):
 			return nil, fmt.Errorf("the container has its own limit in %s", name)
 		case v.Name != "": // an empty one hides the other name from torch

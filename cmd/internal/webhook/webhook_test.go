@@ -52,6 +52,7 @@ func TestQuestion(t *testing.T) {
 	_, got := post(t, reviewOf(asking+`, "oomfleet/batch": " 2", "oomfleet/chunk-size": "64", "oomfleet/params": "a=1, b=2,", "oomfleet/gpu": "L4"`,
 		withEnv(`{"name": "PASSWORD", "value": "p"}, {"name": "PYTORCH_ALLOC_CONF", "value": "early"}, {"name": "PYTORCH_ALLOC_CONF", "value": "late"}`)))
 	want := Question{Workload: "esmfold", GPU: "L4", Lengths: "384", Format: jobspec.Kubernetes, Batch: 2, ChunkSize: 64, Params: []string{"a=1", "b=2"}, Env: []string{"PYTORCH_ALLOC_CONF=late"}}
+	got.LookUp = nil // functions cannot be compared
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
 	}

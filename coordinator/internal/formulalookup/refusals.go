@@ -185,6 +185,12 @@ func (f Filter) explainNoGroup(groups []proto.Coefficients) (quota.Code, string)
 // explainNoItem says why none of the matching groups' formulas has the wanted target and size.
 func (f Filter) explainNoItem(items []proto.Coefficients) (quota.Code, string) {
 	left := lists.Keep(items, func(c proto.Coefficients) bool { return f.matchesTarget(c.Target) })
+	wantsLimit := f.matchesTarget(proto.TargetCap) || f.matchesTarget(proto.TargetReserve)
+	if len(left) == 0 && wantsLimit && !slices.ContainsFunc(items, proto.Coefficients.IsLimit) {
+		const form = "there is no formula for target=%s with these settings, but only for the peaks, which have no " +
+			"safety margin; ask for a quota, or sweep the job"
+		return quota.NotCovered, fmt.Sprintf(form, strings.Join(f.request.Targets, ","))
+	}
 	if len(left) == 0 {
 		targets := listChoices(items, func(c proto.Coefficients) string { return c.Target })
 		return quota.NotCovered, fmt.Sprintf(

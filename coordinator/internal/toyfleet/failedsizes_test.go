@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
@@ -76,5 +77,21 @@ func TestARangeIsNotToldToSweepASizeThatDidNotFit(t *testing.T) {
 	_, err = r.FullAdviser().Answer(answer.Job{Question: question, Lengths: lengths})
 	if said := fmt.Sprint(err); !strings.Contains(said, "does not fit the") || strings.Contains(said, "sweep them") {
 		t.Errorf("got %s", said)
+	}
+}
+
+func TestTheAdviceForUnsweptSettingsLeadsToTrust(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 60, 80]"})
+	job := quota.Subject{Workload: Workload, Env: map[string]string{allocator.EnvConf: "expandable_segments:True"}}
+	question := quota.Question{Subject: job, SeqLen: 53, Batch: 1, Kind: proto.QuotaAllocator}
+	if before := r.recommend(question); !strings.Contains(fmt.Sprint(before.Warnings()), "add them to axes.env") {
+		t.Errorf("got %v", before.Reasons)
+	}
+	const env = `env: [{}, {PYTORCH_CUDA_ALLOC_CONF: "expandable_segments:True"}]`
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [40, 60, 80], " + env})
+	if after := r.recommend(question); !after.Trusted {
+		t.Errorf("got %v", after.Reasons)
 	}
 }

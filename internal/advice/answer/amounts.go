@@ -171,7 +171,7 @@ func (r Recommendation) DescribeChecks() string {
 		return "estimated from the swept cells"
 	}
 	if r.WarningList().Has(warning.SweepFailed) {
-		return "predicted; the sweep of this size has failed"
+		return "predicted; no run of this size has finished"
 	}
 	if len(r.Drivers) > 1 { // it may have run under the others
 		return "predicted; this size never ran under driver " + r.Driver

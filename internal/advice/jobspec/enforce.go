@@ -69,6 +69,10 @@ func limit(r answer.Recommendation, o Options, hook bool) (Spec, error) {
 	if jobs := cmp.Or(torch, r.Torch); !hook && (jobs == "" || answer.BeforeTorch210(jobs)) {
 		return Spec{}, ErrNeedsHook
 	}
+	// The job's own settings hide the new name, so only the torch that a fleet has measured can decide.
+	if _, isHidden := r.Env[allocator.EnvConf]; isHidden && !hook && !r.IsBuiltIn() {
+		torch = cmp.Or(torch, r.Torch)
+	}
 	if torch == "" || answer.BeforeTorch210(torch) {
 		if vars, err = varsForAnyTorch(r, fraction, torch != "", hook); err != nil {
 			return Spec{}, err

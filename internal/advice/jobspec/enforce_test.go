@@ -37,7 +37,7 @@ func TestEnforceStartsUnderEveryTorch(t *testing.T) {
 		{"", newer, false, newer + "=" + settings + "," + fraction},
 		{"", newer, true, bytes + " " + newer + "=" + settings + " " + older + "=" + settings},
 		{"", older, true, bytes + " " + older + "=" + settings},
-		{"", older, false, ""},
+		{"", older, false, older + "=" + settings + "," + fraction},
 		{"1.12.1", "", true, bytes},
 		{"2.9", "", false, ""},
 		{"2.10", older, false, older + "=" + settings + "," + fraction},
@@ -56,7 +56,11 @@ func TestEnforceStartsUnderEveryTorch(t *testing.T) {
 		if strings.Join(got, " ") != c.want || errors.Is(err, ErrNeedsHook) != (c.want == "") {
 			t.Errorf("%+v: %q, %v", c, got, err)
 		}
-		if _, err := allocator.ReadEnv(proto.Cell{Env: env}.AllocatorEnv(), cmp.Or(c.torch, "2.6")); err != nil {
+		oldest := "2.6"
+		if c.settingsIn == older && !c.hook { // there is no other way to cap it, so the measured torch counts
+			oldest = r.Torch
+		}
+		if _, err := allocator.ReadEnv(proto.Cell{Env: env}.AllocatorEnv(), cmp.Or(c.torch, oldest)); err != nil {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

@@ -3,6 +3,7 @@ package jobspec
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,7 +30,8 @@ type SlurmHeader struct {
 // SlurmTable is the file that Slurm's job_submit plugin reads, in lines with tabs. The
 // first has the format's name and version, the time at which it expires, the lengths, the
 // allocator settings that were asked, the hook's folder, the workload, and what sets this
-// table apart from others for it. It ends with the question. Each other line has a length
+// table apart from others for it. It ends with the question, and a field for each variable that the job was
+// swept under: NAME=VALUE, or NAME if the table is for jobs without it. Each other line has a length
 // or a range, its GRES or "-", a sentence, and NAME=VALUE for each variable.
 type SlurmTable struct {
 	// FirstRefusal is why the first row without a quota has none.
@@ -41,6 +43,7 @@ type SlurmTable struct {
 	header   SlurmHeader
 	// workload and variant are those of the answers.
 	workload, variant string
+	swept             []string
 	rows              strings.Builder
 }
 
@@ -102,6 +105,12 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 		row = append(row, hookPrefix+jobreport.EnvShare+"="+slurmShare)
 	}
 	t.workload = r.Workload
+	t.swept = lists.Map(r.SweptVariables, func(name string) string {
+		if value, isSet := r.Env[name]; isSet {
+			return name + "=" + value
+		}
+		return name
+	})
 	t.variant = describeVariant(r, o)
 	for _, d := range r.Drivers {
 		if t.Drivers[d.Driver].CarriedFrom == "" {
@@ -121,7 +130,7 @@ func (t *SlurmTable) AddRefusal(lengths string, why error) {
 // HasQuestionOf reports whether an old table is known to have been written for the same question.
 func (t *SlurmTable) HasQuestionOf(old string) bool {
 	header, _, _ := strings.Cut(old, "\n")
-	return strings.HasSuffix(header, "\t"+OneLine(t.header.Question))
+	return slices.Contains(strings.Split(header, "\t"), OneLine(t.header.Question))
 }
 
 // String returns the file's content.
@@ -134,7 +143,7 @@ func (t *SlurmTable) String() string {
 	settings := cmp.Or(h.Env[allocator.EnvConf], h.Env[allocator.EnvConfNew])
 	expires := fmt.Sprint(h.Expires.Unix())
 	first := []string{"oomfleet-slurm-table/1", expires, lengths, settings, h.HookDir, t.workload, t.variant}
-	return formatLine(append(first, h.Question)...) + t.rows.String()
+	return formatLine(slices.Concat(first, []string{h.Question}, t.swept)...) + t.rows.String()
 }
 
 func formatLine(fields ...string) string {

@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -35,16 +36,29 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if swept, isBeyond := findSweep(q, f); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
 	}
-	if doubts.Has(warning.Untested, warning.BeyondSweep) { // these advise a sweep, which may have been tried
-		if failure := models.DescribeFailure(q.Knowledge, q.Size); failure.Message != "" {
-			doubts = doubts.Without(warning.Untested, warning.BeyondSweep).With(failure)
-		}
-	}
+	doubts = correctAdvice(q, doubts)
 	if f.Torch != "" && !answer.IsVersion(f.Torch, q.Torch) {
 		doubts = doubts.With(wording.StandInTorch(q.Torch, f.Torch))
 	}
 	doubts = doubts.With(models.FindUnusedSize(q.Knowledge).In(q.Size.Domain()))
 	return f.Warn(doubts.With(models.ListHabitWarnings(q.Knowledge)...)...)
+}
+
+// correctAdvice replaces the usual advice for an untested size where to follow it would change nothing.
+func correctAdvice(q *boundary.Query, doubts warning.List) warning.List {
+	if !doubts.Has(warning.Untested, warning.BeyondSweep) {
+		return doubts
+	}
+	if failure := models.DescribeFailure(q.Knowledge, q.Size); failure.Message != "" {
+		return doubts.Without(warning.Untested, warning.BeyondSweep).With(failure)
+	}
+	hasUnsweptSettings := q.Measured.Summary().Count == 0 && !q.IsInWork && q.Origin != proto.OriginImported
+	return lists.Map(doubts, func(doubt warning.Warning) warning.Warning {
+		if hasUnsweptSettings && doubt.Reason == wording.Untested().Reason {
+			return wording.UnsweptSettings()
+		}
+		return doubt
+	})
 }
 
 // findSweep returns the swept sizes, and whether a finding is a prediction for a size outside them.

@@ -28,6 +28,8 @@ type Refusal struct {
 	objections []string
 	// isSimulated and isImported say that the answer has that origin, and that nobody asked for it.
 	isSimulated, isImported bool
+	// isOverCard says that the amount is more than the card has.
+	isOverCard bool
 	// advice is set if another question may have an answer.
 	advice string
 }
@@ -35,9 +37,17 @@ type Refusal struct {
 // IsStale reports whether the coordinator has lost touch with the leader, so that another one may have an answer.
 func (r *Refusal) IsStale() bool { return r.Doubts.Has(warning.Stale) }
 
+// DoesNotFit reports whether the only doubt is that the job has filled its card, which runs have shown.
+func (r *Refusal) DoesNotFit() bool {
+	isOnlyReason := len(r.objections) == 0 && !r.isSimulated && len(r.Doubts.Without(warning.SweepFailed)) == 0
+	return isOnlyReason && r.isOverCard
+}
+
 // Error gives the reasons, each of which says how to get a trusted answer, and then the way to the estimate.
 func (r *Refusal) Error() string {
 	switch {
+	case r.DoesNotFit():
+		return r.joinReasons()
 	case r.isForProduction:
 		return "the answer is not safe for production: " + r.joinReasons()
 	case r.isSimulated && len(r.Doubts) == 0:

@@ -113,6 +113,7 @@ func (p Policy) check(all ...answer.Provenance) *Refusal {
 	refusal := &Refusal{isForProduction: p.Production}
 	for _, provenance := range all {
 		refusal.Doubts = refusal.Doubts.With(p.listDoubts(provenance)...)
+		refusal.isOverCard = refusal.isOverCard || provenance.Warnings.Has(warning.OverCard)
 		if p.Production {
 			refusal.objections = lists.AddNew(refusal.objections, objectToSource(provenance)...)
 			continue
@@ -153,9 +154,10 @@ func (p Policy) listDoubts(provenance answer.Provenance) warning.List {
 	return doubts
 }
 
-// isSimulated also knows a virtual GPU whose agent has claimed another origin.
+// isSimulated also knows a virtual GPU whose agent has claimed to measure. An import is asked for as such.
 func isSimulated(provenance answer.Provenance) bool {
-	return provenance.Origin == proto.OriginSimulated || provenance.Warnings.Has(warning.Simulated)
+	isClaimed := provenance.Origin == proto.OriginMeasured && provenance.Warnings.Has(warning.Simulated)
+	return provenance.Origin == proto.OriginSimulated || isClaimed
 }
 
 // objectToSource says why a source is not for production, however trusted its answer is.

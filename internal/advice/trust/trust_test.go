@@ -83,6 +83,7 @@ func TestANamedSourceLiftsOnlyItsOwnDoubt(t *testing.T) {
 		{"", quotaOf(imported), "imported runs"},
 		{"allow_untrusted=true", quotaOf(imported, warning.Untested), ""},
 		{"origin=imported", quotaOf(imported, warning.Untested), ""},
+		{"origin=imported", quotaOf(imported, warning.Untested, warning.Simulated), ""},
 		{"origin=imported", quotaOf(imported, warning.Untested, warning.Unreliable), "unreliable"},
 		{"origin=imported", quotaOf(imported, warning.Untested, warning.Extrapolated), "extrapolated"},
 		{"origin=imported", quotaOf(imported, warning.Untested, warning.NotCovered), "not_covered"},
@@ -111,6 +112,25 @@ func TestAnAnswerThatIsNotMarkedAsTrustedNeedsNoReasonToBeRefused(t *testing.T) 
 	r.Trusted = false
 	if CheckQuotas(Policy{}, r) == nil {
 		t.Error("it passes")
+	}
+}
+
+func TestAJobDoesNotFitOnlyIfNothingElseIsInDoubt(t *testing.T) {
+	filledCard := []warning.Code{warning.SweepFailed, warning.OverCard}
+	for want, quotas := range map[bool][]answer.Recommendation{
+		true: {quotaOf(proto.OriginMeasured, filledCard...)},
+		false: {
+			quotaOf(proto.OriginSimulated, filledCard...),
+			quotaOf(proto.OriginMeasured, append(filledCard, warning.OutOfDate)...),
+			quotaOf(proto.OriginMeasured, warning.SweepFailed),
+			quotaOf(proto.OriginMeasured, warning.BeyondSweep, warning.OverCard),
+		},
+	} {
+		for _, r := range quotas {
+			if refusal := CheckQuotas(Policy{}, r); refusal.DoesNotFit() != want {
+				t.Errorf("%s with %v: %v", r.Origin, r.Reasons, refusal)
+			}
+		}
 	}
 }
 

@@ -69,7 +69,7 @@ func Definitions() []Definition {
 		{Missed, unchecked, "a run needed more than was predicted, and the correction is not tested yet"},
 		{Untested, unchecked, "no run vouches for this size"},
 		{BeyondSweep, unchecked, "the size lies outside the swept ones"},
-		{SweepFailed, unchecked, "the size was swept, but did not fit the card or failed otherwise"},
+		{SweepFailed, unchecked, "the size was swept and has failed, or a smaller one did not fit the card"},
 		{Extrapolated, unchecked, "a curve was followed beyond the runs that it was fitted to"},
 		{Unreliable, unchecked, "imported runs do not bear out the curve that was fitted to them"},
 		{OutOfDate, unchecked, "the firmware or software has changed, or the job has grown, since it was measured"},

@@ -13,3 +13,11 @@ func CellFailed(seqLen, batch int) warning.Warning {
 	return newf(warning.SweepFailed, "length %d at batch %d was swept, but its cell has failed: fix what fleetctl "+
 		"matrix status says, and submit the matrix with --again", seqLen, batch)
 }
+
+// UnsweptSettings takes the place of Untested for a job that was swept only under other allocator settings.
+func UnsweptSettings() warning.Warning {
+	w := warning.New(warning.Untested, "no run has tested these allocator settings, so a job may need more: "+
+		"add them to axes.env of its matrix, and submit that again")
+	w.Explains = Untested().Reason
+	return w
+}

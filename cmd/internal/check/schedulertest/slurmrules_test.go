@@ -34,6 +34,25 @@ func submitHeld(t *testing.T, m *machine, args ...string) string {
 	return told
 }
 
+// sweptVariablesAreRead uses a table for jobs that have DTYPE=half, and no WIDTH.
+func sweptVariablesAreRead(t *testing.T, m *machine) {
+	const share = "--gres=shard:12"
+	head, rows, _ := strings.Cut(m.read("oomfleet/gpu/esmfold.tsv"), "\n")
+	m.write(t, "oomfleet/gpu/swept.tsv", head+"\tDTYPE=half\tWIDTH\n"+rows, 0o644)
+	for _, test := range []struct{ variable, script, want string }{
+		{"OTHER=1", "python a.py", share},
+		{"DTYPE=half", "python a.py", share},
+		{"DTYPE=float", "python a.py", "does not hold under your DTYPE"},
+		{"WIDTH=1024", "python a.py", "does not hold under your WIDTH"},
+		{"OTHER=1", "export WIDTH=1024; python a.py", "does not hold under your WIDTH"},
+		{"OTHER=1", "WIDTH=1024 python a.py", "does not hold under your WIDTH"},
+		{"OTHER=1", "unset DTYPE; python a.py", "do not unset it"},
+	} {
+		told := submitHeld(t, m, "--comment=oomfleet:swept:384", "--export=ALL,"+test.variable, "--wrap="+test.script)
+		contains(t, told, test.want)
+	}
+}
+
 func variablesAreRead(t *testing.T, m *machine) {
 	const share = "--gres=shard:12"
 	for variable, want := range map[string]string{
@@ -54,6 +73,7 @@ func variablesAreRead(t *testing.T, m *machine) {
 			t.Errorf("%s: got %s\nwant %q", variable, told, want)
 		}
 	}
+	sweptVariablesAreRead(t, m)
 	m.write(t, "wrapper.sh", "#!/bin/sh\nexec \"$@\"\n", 0o644)
 	contains(t, submitHeld(t, m, "wrapper.sh", "python", "a.py"), share)
 	contains(t, submitHeld(t, m, "wrapper.sh", "python", "-I", "a.py"), "python -I")

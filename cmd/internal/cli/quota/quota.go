@@ -97,7 +97,16 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	if err := a.prepare(ctx, q, slices.Contains([]string{formatTable, formatJSON, jobspec.Env}, form.Format)); err != nil {
 		return err
 	}
-	r, err := quotaflags.Ask(ctx, a.App, q.reader, q.encode(form.Format == formatTable), q.askFor(form))
+	ask := func() (api.Recommendation, error) {
+		return quotaflags.Ask(ctx, a.App, q.reader, q.encode(form.Format == formatTable), q.askFor(form))
+	}
+	inheritsVariables := form.Format == jobspec.Env || form.Format == jobspec.Slurm
+	var r api.Recommendation
+	if inheritsVariables {
+		r, err = q.AskUnder(quotaflags.OwnEnvironment, ask)
+	} else {
+		r, err = ask()
+	}
 	if err != nil {
 		return a.explainRefusal(ctx, q, err)
 	}
@@ -113,7 +122,7 @@ func (a *app) recommend(ctx context.Context, q *request, form *formFlags) (err e
 	}
 	a.Warn(r.Warnings()...) // eval and kubectl show no comments
 	a.Warn(q.WarnOfMemory(r))
-	if form.Format == jobspec.Env || form.Format == jobspec.Slurm { // such jobs inherit the shell's variables
+	if inheritsVariables {
 		for _, name := range listUncoveredSettings(r) {
 			fmt.Fprintf(a.Err, "warning: the cap is not for this shell's %s: unset it before you use these lines, or pass it with --env\n", name)
 		}

@@ -280,16 +280,17 @@ func (s *screen) mayFitShorter() bool {
 	return err != nil || !s.r.IsBuiltIn() || model.Weights()+model.Outside() < s.r.CardTotal
 }
 
-// listUncoveredSettings names this shell's allocator variables that differ from the answer's.
+// listUncoveredSettings names this shell's allocator settings and swept variables that differ from the answer's.
 func listUncoveredSettings(r api.Recommendation) []string {
-	return slices.DeleteFunc([]string{allocator.EnvConf, allocator.EnvConfNew}, func(name string) bool {
+	names := append([]string{allocator.EnvConf, allocator.EnvConfNew}, r.SweptVariables...)
+	return slices.DeleteFunc(names, func(name string) bool {
 		value := os.Getenv(name)
 		return value == "" || value == r.Env[name]
 	})
 }
 
 // writeRunCommand writes the command that starts the job. The job would inherit this shell's
-// allocator settings, so the command unsets those that the cap was not computed for.
+// variables, so the command unsets those that the cap was not computed for.
 func (s *screen) writeRunCommand(command string) {
 	var unset string
 	for _, name := range listUncoveredSettings(s.r) {

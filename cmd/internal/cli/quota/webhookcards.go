@@ -21,8 +21,9 @@ import (
 )
 
 const (
-	// inventoryAge is for how long the webhook goes by one list of the fleet's GPUs.
-	inventoryAge = time.Minute
+	// inventoryAge is for how long the webhook goes by one list of the fleet's GPUs. A pod may land on a new model as
+	// soon as that has joined, so it only saves questions when many pods come at once.
+	inventoryAge = 2 * time.Second
 	// inventoryWait leaves most of a pod's time for its question.
 	inventoryWait = time.Second
 )
@@ -102,6 +103,9 @@ func (f webhookFlags) answer(
 	q.Margin = cmp.Or(pod.Margin, q.Margin)
 	f.options.Format = pod.Format
 	f.options.Torch = pod.Torch
+	if pod.NamesTorch {
+		q.Torch = pod.Torch
+	}
 	if jobspec.LimitsProcess(pod.Format) {
 		q.Kind = string(proto.QuotaProcess)
 	}
@@ -122,7 +126,7 @@ func (f webhookFlags) answer(
 		if err := f.resolve(); err != nil {
 			return jobspec.Spec{}, errors.New(strings.Replace(err.Error(), "--", "oomfleet/", 1))
 		}
-		r, err := f.ask(ctx, client, pod.Lengths)
+		r, err := q.AskUnder(pod.LookUp, func() (api.Recommendation, error) { return f.ask(ctx, client, pod.Lengths) })
 		if err != nil {
 			return jobspec.Spec{}, explainChoice(models, err)
 		}

@@ -62,11 +62,12 @@ If --kai-account shows that the isolator is on, a pod without PYTHONPATH keeps i
 That file also explains an out-of-memory error, and reports to the addresses in --server.
 The pod is given those and the certificates of --ca, but must bring its own token.
 
-Allocator settings in env are part of the question. Those in the image or in envFrom
-cannot be seen: repeat them in env. A pod whose command changes them, or drops the
-PYTHONPATH that loads its cap, stays as it is. So does one whose command starts several
-processes: with &, in a pipeline, or with a count other than 1 for torchrun, mpirun and
-the like. The file notices others when they run.
+Allocator settings in env are part of the question, and so are the variables that the job
+was swept under. Those in the image or in envFrom cannot be seen: repeat them in env.
+A pod whose command changes the allocator's settings, or drops the PYTHONPATH that loads
+its cap, stays as it is. So does one whose command starts several processes: with &, in a
+pipeline, or with a count other than 1 for torchrun, mpirun and the like. The file notices
+others when they run.
 
 The quota is for the card that the pod selects, by nodeSelector or a required affinity:
 with nvidia.com/gpu.product, a cloud's label for the model, or its machine type. If the

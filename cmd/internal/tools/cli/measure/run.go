@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli/quotaflags"
 	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
+	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -153,7 +154,9 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 	if !q.UseLocalCard() && q.GPU == "" && q.CardMemory == "" {
 		fmt.Fprintln(a.Err, "fleetctl: no GPU was found here, so the cap is for the GPU that was measured; --gpu names another")
 	}
-	r, err := quotaflags.Ask(ctx, a.App, quotaflags.Program, q.Values(), f.inputs.Ask)
+	r, err := q.AskUnder(quotaflags.OwnEnvironment, func() (api.Recommendation, error) {
+		return quotaflags.Ask(ctx, a.App, quotaflags.Program, q.Values(), f.inputs.Ask)
+	})
 	if err != nil {
 		return 0, explainRefusal(a.App, err)
 	}
