@@ -84,7 +84,7 @@ func Check(t *testing.T, documents []Document) {
 					t.Errorf("%s cannot be read: %v", v, err)
 					continue
 				}
-				if lost := missing(value(t, text), value(t, got), ""); len(lost) > 0 {
+				if lost := ListLost(t, text, got); len(lost) > 0 {
 					t.Errorf("a reader of %s would miss %v in\n%s", v, lost, got)
 				}
 			}
@@ -106,7 +106,7 @@ func (d Document) unknown(t *testing.T) {
 	}
 	if err != nil {
 		t.Errorf("a field of a version to come: %v", err)
-	} else if lost := missing(value(t, d.Full), value(t, got), ""); len(lost) > 0 {
+	} else if lost := ListLost(t, d.Full, got); len(lost) > 0 {
 		t.Errorf("with a field of a version to come, %v is lost", lost)
 	}
 }
@@ -124,6 +124,12 @@ func Golden(t *testing.T, path string, text []byte) {
 		t.Errorf("today's document is not %s any more. If that version is released, add the next one (see package wiretest); "+
 			"if not, run this test with -rewrite and read the difference.\ngot  %s\nwant %s", path, text, want)
 	}
+}
+
+// ListLost returns the paths to the values of an old JSON document that a newer one lacks, or has otherwise.
+func ListLost(t *testing.T, old, now []byte) []string {
+	t.Helper()
+	return slices.Compact(missing(value(t, old), value(t, now), ""))
 }
 
 func value(t *testing.T, text []byte) any {
