@@ -86,14 +86,14 @@ linters:
             - $all
             - "!${base-path}/{agent/gpu,coordinator/api,fit,queue/natsq,storage/raftnode,storage/trace,storage/trace/s3x}/*.go"
             - "!${base-path}/internal/{base/atomicfile,base/table,bundled/natsserver,bundled/s3server}/*.go"
-            - "!${base-path}/{cmd/internal/check,cmd/internal/tools/sandbox,coordinator/internal/coordinatortest,internal/test}/**"
+            - "!${base-path}/{cmd/internal/check,internal/security/sandbox,coordinator/internal/coordinatortest,internal/test}/**"
             - "!$test"
           deny:
             - {pkg: github.com/danielgtaylor/huma, desc: use coordinator/api}
             - {pkg: github.com/ebitengine/purego, desc: use agent/gpu}
             - {pkg: github.com/google/renameio, desc: use internal/base/atomicfile}
             - {pkg: github.com/hashicorp/, desc: use storage/raftnode}
-            - {pkg: github.com/landlock-lsm/, desc: use cmd/internal/tools/sandbox}
+            - {pkg: github.com/landlock-lsm/, desc: use internal/security/sandbox}
             - {pkg: github.com/minio/, desc: use storage/trace/s3x}
             - {pkg: github.com/nats-io/nats-server, desc: use internal/bundled/natsserver}
             - {pkg: github.com/nats-io/nats.go, desc: use queue/natsq}
@@ -161,7 +161,7 @@ linters:
       - {linters: [revive], text: should be of the form} # one comment may describe a group of names
 
       # These files bind to NVML and to seccomp, for which x/sys has no wrappers.
-      - {linters: [depguard], path: ^(agent/gpu/gpu_test|cmd/internal/tools/sandbox/seccomp)\.go, text: "'unsafe'"}
+      - {linters: [depguard], path: ^(agent/gpu/gpu_test|internal/security/sandbox/seccomp)\.go, text: "'unsafe'"}
       # The NVML structs need all fields of the C ones.
       - {linters: [unused], path: ^agent/gpu/nvml\.go, text: field}
       # net/http takes no other logger for its server's errors.
@@ -173,7 +173,7 @@ linters:
       # It hands on the raft library's own messages.
       - {linters: [sloglint], path: ^storage/raftnode/logger\.go}
       # Every program that makes a sandbox must also be its helper, on the main thread.
-      - {linters: [gochecknoinits], path: ^cmd/internal/tools/sandbox/helper\.go}
+      - {linters: [gochecknoinits], path: ^internal/security/sandbox/helper\.go}
       # The S3 server prints a banner that no option turns off.
       - {linters: [reassign], path: ^internal/bundled/s3server/, text: Stdout}
 

@@ -6,7 +6,6 @@
 //	cli/plan     the command plan
 //	cli/trace    the command trace, also with the subcommands that list and repair a fleet's traces
 //	measure      runs a user's job on this machine
-//	sandbox      keeps a dry run from changing the user's files
 //	vary         finds the largest size that fits
 //
 // They may import the fleet's packages, but only cmd/fleetctl may import them, as .golangci.yml checks.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/tools/sandbox"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/security/sandbox"
 	"github.com/oomfleet/oomfleet/proto"
 )
 

@@ -21,9 +21,9 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
-	"github.com/oomfleet/oomfleet/cmd/internal/tools/sandbox"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/security/sandbox"
 )
 
 // Job is a user's command line.

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/tools/sandbox"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
+	"github.com/oomfleet/oomfleet/internal/security/sandbox"
 )
 
 // maxBranches is the most branches that each get a chain. Beyond it, one line has usually put all later ones in
