@@ -44,7 +44,8 @@ func (a *Agent) observeWithRepeats(
 		a.leftovers.Abandon(task)
 	}
 	habits := &seen.Evidence.Habits
-	habits.Leftovers, habits.Removed = a.leftovers.End(task, run)
+	culprits, removed := a.leftovers.End(task, run)
+	*habits = habits.WithFilesOf(proto.Habits{Leftovers: culprits, Removed: removed})
 	if habits.ChangesNextRun() && trial != nil {
 		a.log.Warn("a job is changed by its own output", "workload", task.Cell.Workload.Name,
 			"files", habits.Leftovers, "removed", habits.Removed)

@@ -61,21 +61,26 @@ func (p *Prober) runCommand(ctx context.Context, task proto.Task) (observed, err
 		seen.Evidence = proto.Evidence{Exception: "Unsupported", Phase: "start", Message: why}
 		return seen, nil
 	}
+	if holdsFiles(p.keptPath(name)) {
+		return p.refuseForKeptFiles(name), nil
+	}
+	run := func(words proto.Command) (observed, error) { return p.record(ctx, task, words, command.Dir) }
+	if task.Cell.Workload.NeedsScratch() {
+		return p.runWithScratch(task.Cell, command.Words.For(task.Cell), run)
+	}
+	return run(command.Words.For(task.Cell))
+}
+
+// record runs a command line under the recorder.
+func (p *Prober) record(ctx context.Context, task proto.Task, words proto.Command, dir string) (observed, error) {
 	folder := filepath.Join(p.cfg.WorkDir, recordingFolder)
 	order, err := newOrder(folder, task)
 	if err != nil {
 		return observed{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
 	}
 	defer os.RemoveAll(folder) //nolint:errcheck // the next run tries again, and tells
-	words := command.Words.For(task.Cell)
-	if task.Cell.Workload.NeedsScratch() {
-		defer p.removeScratch()
-		if words, err = p.fillScratch(words); err != nil {
-			return observed{}, err
-		}
-	}
 	env := order.Environ(runnerEnv(p.cfg.Environ, p.cfg.Extra))
-	seen, err := p.run(ctx, task, &runner.Command{Args: words, Dir: command.Dir, Env: env})
+	seen, err := p.run(ctx, task, &runner.Command{Args: words, Dir: dir, Env: env})
 	if err != nil || seen.Evidence.Exception != "" || seen.Evidence.TimedOut {
 		return seen, err
 	}

@@ -41,6 +41,8 @@ type Config struct {
 	// Virtual says that Extra and Meter are those of a virtual GPU. Results are then
 	// simulated and have no timings, and the runner checks no values.
 	Virtual bool
+	// Sandbox is nil if commands and workload functions run on the real files. It needs WorkDir.
+	Sandbox *Sandbox
 	// Shared prepares for Prober.Others, which needs Meter and WorkDir. The runner then keeps
 	// nothing on the card between runs.
 	Shared bool
@@ -59,6 +61,9 @@ func (c Config) Validate() error {
 	}
 	if len(c.Commands) > 0 && c.WorkDir == "" {
 		errs = append(errs, errors.New("commands, and no work folder"))
+	}
+	if c.Sandbox != nil && c.WorkDir == "" {
+		errs = append(errs, errors.New("a sandbox, and no work folder"))
 	}
 	if c.Shared && (c.Meter == nil || c.WorkDir == "") {
 		errs = append(errs, errors.New("a shared card needs a meter and a work folder"))

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/security/sandbox"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -28,6 +29,8 @@ const (
 	roleRun        = "role-run"        // the run's own process
 	roleGrandchild = "role-grandchild" // holds memory, leads its own session, ignores SIGTERM
 	roleAgent      = "role-agent"      // an agent with a run that never ends
+	roleSandbox    = "role-sandbox"
+	roleLeftovers  = "role-leftovers"
 )
 
 // pidsName is the variable that names a FIFO; every process writes its id there.
@@ -50,6 +53,13 @@ func TestMain(m *testing.M) {
 			grandchild()
 		case roleAgent:
 			fakeAgent()
+		case roleSandbox:
+			os.Exit(sandbox.Launch(args))
+		case roleLeftovers:
+			if err := ServeLeftovers(os.Stdin, os.Stdout); err != nil {
+				panic(err)
+			}
+			os.Exit(0)
 		}
 	}
 	goleak.VerifyTestMain(m)

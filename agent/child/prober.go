@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/oomfleet/oomfleet/agent/internal/jobwatch"
+	"github.com/oomfleet/oomfleet/agent/internal/scratch"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
 	"github.com/oomfleet/oomfleet/internal/base/stall"
@@ -46,9 +47,14 @@ type Prober struct {
 	imported atomic.Pointer[jobwatch.Usage]
 	// knownContext is the bytes of the last baseline's CUDA context, or 0.
 	knownContext atomic.Int64
+	// memories are those of commands and workload functions, by their names.
+	memories map[string]*jobMemory
+	// weakerSandbox and namedFolders are what has been logged, so that it is not logged again.
+	weakerSandbox string
+	namedFolders  map[scratch.Folder]bool
 }
 
-// New returns a prober. It starts nothing: the first call does.
+// New returns a prober. It starts no runner: the first call does.
 func New(cfg Config) (*Prober, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("prober: %w", err)
@@ -60,7 +66,8 @@ func New(cfg Config) (*Prober, error) {
 	}
 	var shared *sharedCard
 	if cfg.Shared {
-		report, err := filepath.Abs(filepath.Join(cfg.WorkDir, "outside-allocator")) // a command runs elsewhere
+		// A command runs elsewhere, and may be able to write only where the journals are.
+		report, err := filepath.Abs(filepath.Join(cfg.WorkDir, journalFolder, "outside-allocator"))
 		if err != nil {
 			return nil, fmt.Errorf("prober: %w", err)
 		}
@@ -70,7 +77,12 @@ func New(cfg Config) (*Prober, error) {
 	if cfg.Virtual {
 		cfg.Extra = append(slices.Clip(cfg.Extra), runner.VirtualOption)
 	}
-	return &Prober{cfg: cfg, shared: shared, busy: make(chan struct{}, 1)}, nil
+	p := &Prober{cfg: cfg, shared: shared, busy: make(chan struct{}, 1),
+		memories: map[string]*jobMemory{}, namedFolders: map[scratch.Folder]bool{}}
+	if err := p.checkSandbox(); err != nil {
+		return nil, err
+	}
+	return p, nil
 }
 
 func (p *Prober) acquire(ctx context.Context) error {
@@ -95,7 +107,8 @@ func (p *Prober) Describe(ctx context.Context) (probe.Description, error) {
 		return probe.Description{}, err
 	}
 	defer p.release()
-	p.removeScratch() // an agent that was killed has left its own
+	p.tidyScratch("", nil)
+	p.removeAbandonedSandboxes()
 	p.read = false
 	if err := p.ensure(ctx); err != nil {
 		return probe.Description{}, err
@@ -263,7 +276,11 @@ func (p *Prober) Close() error {
 	p.busy <- struct{}{}
 	defer p.release()
 	p.closed = true
-	return p.stopRunner()
+	err := p.stopRunner()
+	for workload := range p.memories {
+		p.forget(workload)
+	}
+	return err
 }
 
 // stopRunner ends the runner, if there is one, in good order.

@@ -35,6 +35,7 @@ func (p *Prober) observe(ctx context.Context, task proto.Task) (observed, error)
 		return observed{}, err
 	}
 	defer p.release()
+	p.forgetIfEdited(task.Cell.Workload)
 	var seen observed
 	var err error
 	if isCommand {
@@ -77,6 +78,13 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	if err != nil {
 		return observed{}, err
 	}
+	box, err := p.enterSandbox(ctx, task.Cell, command)
+	if err != nil {
+		return observed{}, err
+	}
+	if box != nil {
+		defer box.kept.End()
+	}
 	journal, err := p.newJournal("run")
 	if err != nil {
 		return observed{}, fmt.Errorf("%w: make room in the agent's --work-dir", err)
@@ -84,6 +92,7 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	p.runs++
 	r := &run{task: task, command: command, tree: p.tree, timing: p.cfg.Timing, id: fmt.Sprintf("%s.%d.%d", task.ID, task.Attempt, p.runs)}
 	r.journal = journal.Path
+	r.sandbox = box
 	r.tree.stdout.begin()
 	r.tree.stderr.begin()
 	killsBefore, killsErr := oomKills()
@@ -121,7 +130,12 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	}
 	r.seen.Evidence.StderrTail = printable(r.tree.stderr.bytes())
 	r.seen.sampler = r.sampler
-	err = p.addManifest(&r.seen.Observation, task.Cell, journal)
+	if box != nil {
+		err = p.addSandboxedManifest(ctx, r, journal)
+	} else {
+		err = p.addManifest(&r.seen.Observation, task.Cell, journal)
+	}
+	p.remember(task.Cell.Workload, r.seen.Observation)
 	return r.seen, err
 }
 
@@ -155,6 +169,7 @@ type run struct {
 	command *runner.Command
 	id      string
 	journal string
+	sandbox *sandboxedRun // nil for none
 	tree    *tree
 	timing  Timing
 	sampler *sampler
@@ -174,12 +189,16 @@ type run struct {
 func (r *run) request() runner.Request {
 	c := r.task.Cell
 	c.Workload = c.Workload.WithJobVersion("") // it is no parameter of the job's own
-	return runner.Request{
+	request := runner.Request{
 		Op: runner.OpRun, ID: r.id, Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params},
 		SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env,
 		QuotaKind: string(c.QuotaKind), QuotaBytes: int64(r.task.Quota), Record: r.task.Watched(), Command: r.command,
 		Journal: r.journal,
 	}
+	if r.sandbox != nil {
+		request.Launcher = r.sandbox.launcher
+	}
+	return request
 }
 
 // ask hands the request over, which may be more than a pipe holds. A runner that

@@ -12,7 +12,7 @@
 // An agent writes one Request a line to the runner's stdin, as JSON:
 //
 //	run   id, workload, seq_len, batch, chunk_size, env, quota_kind, quota_bytes (0 = none), record,
-//	      command (args, dir, env; see Command), journal
+//	      command (args, dir, env; see Command), journal, launcher
 //	kill  id: end this run's whole process group with SIGKILL
 //	exit  end of work; closing stdin means the same
 //
@@ -47,7 +47,8 @@
 // The Python runner imports torch once, never touches CUDA itself, and forks a child for
 // each run. PYTORCH_CUDA_ALLOC_CONF, CUBLAS_WORKSPACE_CONFIG and CUDA_MODULE_LOADING are
 // read when CUDA starts, so they are set in the child. Any other variable may be read when a
-// library is imported, as backend:cudaMallocAsync is: such a run gets a new interpreter. The process's
+// library is imported, as backend:cudaMallocAsync is: such a run gets a new interpreter, as does
+// one with a launcher. The process's
 // fraction is one that torch truncates to the quota's exact bytes; of a quota
 // above what torch counts it is 1, since NVML shows more memory than torch does.
 //

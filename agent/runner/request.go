@@ -64,6 +64,8 @@ type Request struct {
 	Command *Command `json:"command,omitempty"`
 	// Journal is the file in which the run's Python processes note what they open; see package jobwatch.
 	Journal string `json:"journal,omitempty"`
+	// Launcher is a command line that is put before the run's own, such as that of a sandbox.
+	Launcher []string `json:"launcher,omitempty"`
 }
 
 // Command is a program that the run's process becomes, without a shell. It sends no

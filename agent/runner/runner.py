@@ -34,6 +34,8 @@ from oomfleet_gpu import SHARED_GPU_REPORT, Card, LargestFall, RaisedOOMs, cap_f
 
 PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
+# A launcher uses the low descriptors for itself, and hands on this one.
+PASSED_EVENTS_FD = 100
 ROWS_PER_EVENT = 20_000
 MAX_TRACE_ENTRIES = 8_000_000
 # The first forward pass of a process also loads kernels, for a second or more. A pass shorter than this is timed again.
@@ -640,10 +642,20 @@ def become_command(request: dict) -> None:
         os.set_inheritable(EVENTS_FD, False)
         for number in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them, and exec would hand that on
             signal.signal(number, signal.SIG_DFL)
-        os.execvpe(program, [program, *args], env)
+        words = [*request.get("launcher", ()), program, *args]
+        os.execvpe(words[0], words, env)
     except (OSError, ValueError) as error:
         emit("failed", id=request["id"], phase="start", exception=type(error).__name__, message=f"{program} cannot be started in {command['dir']}: {error}")
     os._exit(127)
+
+
+def become_new_interpreter(request: dict, used_before: "int | None") -> None:
+    """Replaces this process by a runner for just this run. Never returns."""
+    os.environ.update(request.get("env") or {})
+    os.environ["OOMFLEET_EVENTS_FD"] = str(os.dup2(EVENTS_FD, PASSED_EVENTS_FD))
+    os.set_inheritable(EVENTS_FD, False)
+    words = [*request.pop("launcher", ()), sys.executable, os.path.abspath(__file__), "--once"]
+    os.execv(words[0], [*words, json.dumps([request, used_before])])
 
 
 # --- the quotas that need another process ------------------------------------------------------------------------
@@ -787,10 +799,8 @@ class Parent:
                 os.environ["OOMFLEET_JOURNAL"] = request["journal"]
             if request.get("command"):
                 become_command(request)
-            if needs_new_interpreter(request.get("env") or {}):
-                os.environ.update(request["env"])
-                os.set_inheritable(EVENTS_FD, True)
-                os.execv(sys.executable, [sys.executable, os.path.abspath(__file__), "--once", json.dumps([request, before])])
+            if request.get("launcher") or needs_new_interpreter(request.get("env") or {}):
+                become_new_interpreter(request, before)
             child(request, before)
         self.pid = pid
 

@@ -32,6 +32,8 @@ const EnvJournal = "OOMFLEET_JOURNAL"
 type Journal struct {
 	Path  string
 	began time.Time
+	// isRealFolder is set inside a sandbox, which makes a folder of the user's anew when the job first writes below it.
+	isRealFolder func(path string) bool
 }
 
 // NewJournal begins an empty journal in a folder that exists, in the place of any other of that name.

@@ -198,7 +198,7 @@ func (r *lookReader) addIfThinned(l look) {
 
 // addIfNew takes a new path in a tool's folder for the tool's, unless the job itself has listed that folder.
 func (r *lookReader) addIfNew(path string, isListedByJob bool) {
-	if r.Journal.covers(findBirth(path)) {
+	if r.Journal.covers(findBirth(path)) && !r.Journal.isStandIn(path) {
 		r.add(look{path: path, isByTool: !isListedByJob})
 	}
 }

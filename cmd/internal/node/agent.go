@@ -38,6 +38,8 @@ type AgentOptions struct {
 	AllCards bool
 	// Virtual is the model of a virtual card; zero for a real one.
 	Virtual virtualgpu.Card
+	// NoSandbox lets the jobs on a virtual card write the real files.
+	NoSandbox bool
 
 	// A simulated card:
 	Sim       bool

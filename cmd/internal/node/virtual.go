@@ -38,7 +38,7 @@ func FindVirtualCard(name, option string, wanted bool) (virtualgpu.Card, error) 
 // useVirtualGPU completes cfg for the Python runner on a virtual card of the agent's own.
 // The function that it returns removes the card.
 func useVirtualGPU(ctx context.Context, cfg *child.Config, f AgentOptions) (remove func(), err error) {
-	// A command's results are rubbish here, and it may save them. So only those run that were
+	// A command's results are rubbish here. So only those run that were
 	// named for this agent, and none of the fleet's configuration.
 	if cfg.Commands, err = agentCommands(&config.Fleet{}, f); err != nil {
 		return nil, err
@@ -61,7 +61,24 @@ func useVirtualGPU(ctx context.Context, cfg *child.Config, f AgentOptions) (remo
 	cfg.Extra = append(gpu.Environ(own), "CUDA_VISIBLE_DEVICES=0")
 	cfg.Meter = &virtualMeter{gpu: gpu, card: f.Virtual, uuid: virtualUUID(f.WorkDir), log: cfg.Log}
 	cfg.Virtual = true
+	hasUsersJobs := len(cfg.Commands) > 0 || f.PythonPath != ""
+	if hasUsersJobs && !f.NoSandbox {
+		useSandbox(cfg, folder, gpu.Cache())
+	}
 	return remove, nil
+}
+
+// NoSandboxUsage is the help of --no-sandbox, which `dev` hands on to its agents.
+const NoSandboxUsage = "let jobs on a virtual GPU write your real files and use the network; what they save is rubbish"
+
+// useSandbox has commands and workload functions run in a sandbox, in which only the shared folders are real.
+func useSandbox(cfg *child.Config, shared ...string) {
+	self := cfg.Guard[0]
+	cfg.Sandbox = &child.Sandbox{
+		Launch:    []string{self, "internal", "sandbox"},
+		Leftovers: []string{self, "internal", "leftovers"},
+		Shared:    shared,
+	}
 }
 
 // virtualUUID names an agent's card by its host and work folder, so that it keeps its id

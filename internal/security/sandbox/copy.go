@@ -140,20 +140,24 @@ func (c fileCopy) replace(path, original string, needsContent bool) error {
 func (c fileCopy) linkEntries(to, original string) error {
 	err := os.Mkdir(to, 0o755)
 	for _, entry := range readAtMost(original, -1) {
-		from, place := filepath.Join(original, entry.Name()), filepath.Join(to, entry.Name())
-		target := c.originals + from
-		if entry.Type() == fs.ModeSymlink {
-			if target, _ = os.Readlink(from); filepath.IsAbs(target) {
-				target = c.linkRoot + target
-			}
-		} else if entry.Type().IsRegular() && filepath.Ext(from) == ".py" && copyFile(place, from, true) == nil {
-			continue // Python resolves the link to a script, and scripts write beside themselves
-		}
 		if err == nil {
-			err = os.Symlink(target, place)
+			err = c.linkEntry(filepath.Join(to, entry.Name()), filepath.Join(original, entry.Name()), entry.Type())
 		}
 	}
 	return err
+}
+
+// linkEntry puts a stand-in for one of the user's files or folders at a place in the copy.
+func (c fileCopy) linkEntry(place, from string, kind fs.FileMode) error {
+	target := c.originals + from
+	if kind == fs.ModeSymlink {
+		if target, _ = os.Readlink(from); filepath.IsAbs(target) {
+			target = c.linkRoot + target
+		}
+	} else if kind.IsRegular() && filepath.Ext(from) == ".py" && copyFile(place, from, true) == nil {
+		return nil // Python resolves the link to a script, and scripts write beside themselves
+	}
+	return os.Symlink(target, place)
 }
 
 func copyFile(to, original string, needsContent bool) error {

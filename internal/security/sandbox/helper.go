@@ -45,13 +45,19 @@ func init() {
 // start enters the sandbox and becomes the command. Without a command, it only enters.
 func (p plan) start(command []string) error {
 	here, err := syscall.Getwd()
-	if err = errors.Join(err, os.Mkdir(p.Scratch+"/tmp", 0o700), os.Setenv("TMPDIR", cmp.Or(p.Temporary, p.Scratch+"/tmp"))); err != nil {
+	temporary := cmp.Or(p.Temporary, p.Scratch+"/tmp")
+	err = errors.Join(err, os.MkdirAll(p.Scratch+"/tmp", 0o700), os.Setenv("TMPDIR", temporary))
+	if err != nil {
 		return err
 	}
 	if p.Mode != landlockOnly {
 		err = p.setUpNamespaces()
-	} else if len(command) > 0 {
-		here, err = p.moveToCopy(here, command[1:])
+	} else if len(p.Folders) > 0 {
+		here, err = p.moveToCopy(here, command[min(1, len(command)):])
+	}
+	if err == nil && p.IsKept && exists(p.fileCopy().root) {
+		// Saving bytecode would turn the links to modules into copies, which look like files that the run has left.
+		err = os.Setenv("PYTHONDONTWRITEBYTECODE", "1")
 	}
 	if err != nil {
 		return err
@@ -100,33 +106,43 @@ func (p plan) startSupervision() error {
 // the copy of the current folder.
 func (p plan) moveToCopy(here string, arguments []string) (string, error) {
 	c := p.fileCopy()
-	err := errors.Join(os.Symlink("/", c.originals), c.makeFolder(here))
+	var err error
+	if !exists(c.originals) {
+		err = os.Symlink("/", c.originals)
+	}
+	err = errors.Join(err, c.makeFolder(here))
 	for _, f := range p.Folders {
 		if f.Named {
 			err = errors.Join(err, c.add(f))
 		}
 	}
-	move := func(path string) string {
-		if nearest := findNearestFolder(path); nearest == "/" || isSystem(nearest) || isInside(nearest, p.Shared...) {
-			return path
-		}
-		return c.root + path
-	}
 	for i, word := range arguments {
-		prefix, path := splitPath(word)
-		arguments[i] = prefix + move(path)
+		arguments[i] = p.moveArgument(word)
 	}
 	// Packages stay where they are, and torchrun must not need a name server.
 	values := map[string]string{"PYTHONUSERBASE": cmp.Or(os.Getenv("PYTHONUSERBASE"), os.Getenv("HOME")+"/.local"), "PET_LOCAL_ADDR": "127.0.0.1"}
 	for _, name := range folderVariables {
 		if path := os.Getenv(name); path != "" {
-			values[name] = move(path)
+			values[name] = p.movePath(path)
 		}
 	}
 	for name, value := range values {
 		err = errors.Join(err, os.Setenv(name, value))
 	}
 	return filepath.Join(c.root, here), err
+}
+
+func (p plan) moveArgument(word string) string {
+	prefix, path := splitPath(word)
+	return prefix + p.movePath(path)
+}
+
+// movePath returns the place of a path in the copy, or the path itself if the job uses the original.
+func (p plan) movePath(path string) string {
+	if nearest := findNearestFolder(path); nearest == "/" || isSystem(nearest) || isInside(nearest, p.Shared...) {
+		return path
+	}
+	return p.fileCopy().root + path
 }
 
 // restrictWrites lets Landlock refuse writes outside the sandbox's own folders. In namespaces it

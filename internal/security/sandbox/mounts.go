@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -30,7 +31,7 @@ func (p plan) setUpNamespaces() error {
 	if err != nil {
 		return fmt.Errorf("set up the namespaces: %w", err)
 	}
-	if err := errors.Join(os.Mkdir(c.originals, 0o700), makeReadOnly(mounts)); err != nil {
+	if err := errors.Join(os.MkdirAll(c.originals, 0o700), makeReadOnly(mounts)); err != nil {
 		return fmt.Errorf("make the files read-only: %w", err)
 	}
 	for _, path := range writable {
@@ -64,7 +65,7 @@ func (p plan) setUpNamespaces() error {
 // makeCovers prepares an overlay or a copy for each folder that the cover of an outer one does not serve.
 func (p plan) makeCovers(mounts []string) (covers []cover, err error) {
 	c := p.fileCopy()
-	for i, f := range p.Folders {
+	for _, f := range p.Folders {
 		var outer *cover
 		for j := range covers {
 			if isInside(f.Path, covers[j].target) {
@@ -76,7 +77,9 @@ func (p plan) makeCovers(mounts []string) (covers []cover, err error) {
 		if outer != nil && !outer.isCopy && !f.OtherGroup && len(f.Foreign) <= len(outer.target) && (!f.Named || canRemoveFolders(outer.source)) {
 			continue
 		}
-		if place := p.Scratch + "/" + strconv.Itoa(i); fitsOverlay && mountOverlay(f.Path, place) && (!f.Named || canRemoveFolders(place)) {
+		place := p.placeOfOverlay(f.Path)
+		hasOverlay := fitsOverlay && p.mountOverlay(f.Path, place)
+		if hasOverlay && (!f.Named || canRemoveFolders(place)) {
 			covers = append(covers, cover{source: place, target: f.Path})
 			continue
 		}
@@ -90,18 +93,37 @@ func (p plan) makeCovers(mounts []string) (covers []cover, err error) {
 	return covers, nil
 }
 
-// mountOverlay mounts an overlay of a folder at a new place. Changes go to the disk if possible,
+// The place of an overlay has a name that begins with overlayPrefix. It holds the job's changes, and a file with the
+// path of the folder that it covers.
+const (
+	overlayPrefix = "/overlay-"
+	changesFolder = "/changes"
+	coveredFile   = "/covers"
+)
+
+// placeOfOverlay is the same for a folder in every run.
+func (p plan) placeOfOverlay(folder string) string {
+	return fmt.Sprintf("%s%s%.8x", p.Scratch, overlayPrefix, sha256.Sum256([]byte(folder)))
+}
+
+// mountOverlay mounts an overlay of a folder at its place. Changes go to the disk if possible,
 // since checkpoints are large, and else to memory. The kernel refuses Lustre and GPFS.
-func mountOverlay(folder, place string) bool {
+func (p plan) mountOverlay(folder, place string) bool {
 	mount := func() bool {
-		err := errors.Join(os.MkdirAll(place+"/changes", 0o755), os.MkdirAll(place+"/work", 0o700))
+		err := errors.Join(os.MkdirAll(place+changesFolder, 0o755), os.MkdirAll(place+"/work", 0o700),
+			os.WriteFile(place+coveredFile, []byte(folder), 0o600))
 		lower, noLower := pin(folder)
 		upper, noUpper := pin(place)
-		options := fmt.Sprintf("lowerdir=%s,upperdir=%[2]s/changes,workdir=%[2]s/work,userxattr", lower, upper)
+		// With an index, the folder must not change between two mounts.
+		options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s,userxattr,index=off",
+			lower, upper+changesFolder, upper+"/work")
 		return errors.Join(err, noLower, noUpper) == nil && unix.Mount("overlay", place, "overlay", 0, options) == nil
 	}
-	if os.Mkdir(place, 0o700) != nil {
+	if os.MkdirAll(place, 0o700) != nil {
 		return false
+	}
+	if p.IsKept && folder != sharedMemory {
+		return mount() // from Linux 5.12 on, the place may lie inside the folder
 	}
 	return folder != sharedMemory && !isInside(place, folder) && mount() || unix.Mount("tmpfs", place, "tmpfs", 0, "") == nil && mount()
 }

@@ -8,7 +8,9 @@
 // relies on Landlock alone (helper.go). A folder that cannot have an overlay is replaced by a copy
 // made of links (copy.go). The starting process checks some of the job's system calls (supervisor.go).
 //
-// Start reading at New.
+// A Sandbox holds one run. A Kept one holds all runs of a job, each of which sees what the earlier ones have changed.
+//
+// Start reading at New, then Keep.
 package sandbox
 
 import (
@@ -52,6 +54,8 @@ type plan struct {
 	Folders            []folder
 	// Temporary is a short name for the job's temporary folder, if its own is long.
 	Temporary string
+	// IsKept says that later runs use the same Scratch, so that no change may be held in memory.
+	IsKept bool
 }
 
 func (p plan) sharesNetwork() bool { return p.Mode == landlockOnly || p.NoNetworkNamespace }
@@ -68,26 +72,43 @@ type Sandbox struct {
 // New prepares the strongest sandbox that this machine allows for a command. The caller closes
 // it when the job has ended.
 func New(command []string, o Options) (*Sandbox, error) {
-	var folders []string
-	for _, path := range append([]string{o.Scratch}, o.Shared...) {
+	p, err := choosePlan(o)
+	if err != nil {
+		return nil, err
+	}
+	return p.open(command)
+}
+
+// resolveFolders returns the absolute paths of some folders, without links.
+func resolveFolders(paths []string) (folders []string, _ error) {
+	for _, path := range paths {
 		path, _ = filepath.Abs(path) // if it fails, so does the next check
 		if folders = append(folders, findNearestFolder(path)); !exists(path) {
 			return nil, fmt.Errorf("the folder %q is missing", path)
 		}
+	}
+	return folders, nil
+}
+
+// choosePlan finds the strongest mode that this machine allows.
+func choosePlan(o Options) (plan, error) {
+	folders, err := resolveFolders(append([]string{o.Scratch}, o.Shared...))
+	if err != nil {
+		return plan{}, err
 	}
 	p := plan{Options: Options{folders[0], folders[1:]}}
 	var noNamespaces error
 	for _, p.NoNetworkNamespace = range []bool{false, true} {
 		for _, m := range []mode{rootNamespaces, userNamespaces} {
 			if noNamespaces = p.try(m); noNamespaces == nil {
-				return p.open(command)
+				return p, nil
 			}
 		}
 	}
 	if err := p.try(landlockOnly); err != nil {
-		return nil, fmt.Errorf("this machine allows neither namespaces (%w) nor Landlock (%w)", noNamespaces, err)
+		return p, fmt.Errorf("this machine allows neither namespaces (%w) nor Landlock (%w)", noNamespaces, err)
 	}
-	return p.open(command)
+	return p, nil
 }
 
 func (p plan) open(command []string) (*Sandbox, error) {
@@ -116,6 +137,12 @@ func (p *plan) shortenTemporary() (err error) {
 		}
 	}
 	return fmt.Errorf("TMPDIR is too long for the sockets that Python makes below it, and no shorter link to it can be made (%w)", err)
+}
+
+func (p plan) removeTemporary() {
+	if p.Temporary != "" {
+		os.Remove(p.Temporary) //nolint:errcheck // it is only a link
+	}
 }
 
 // try sets the mode, and tests it by a helper that has no job to start, and makes one supervised call.
@@ -168,8 +195,8 @@ func (s *Sandbox) Apply(cmd *exec.Cmd) {
 // Close stops the supervision, and returns a sentence on what was weaker than in the full
 // sandbox, or "". Processes that are still running can no longer connect to anything.
 func (s *Sandbox) Close() (weaker string) {
-	if s.plan.Temporary != "" {
-		os.Remove(s.plan.Temporary) //nolint:errcheck // it is only a link
+	if !s.plan.IsKept {
+		s.plan.removeTemporary()
 	}
 	hasCopy := exists(s.plan.fileCopy().root)
 	switch gap := s.supervisor.stop(); {

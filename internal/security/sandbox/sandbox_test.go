@@ -21,6 +21,9 @@ func TestMain(m *testing.M) {
 	if os.Args[0] == helperName { // it would run the tests, which start helpers, without end
 		panic("this process should have become the helper")
 	}
+	if len(os.Args) > 1 && os.Args[1] == roleLaunch {
+		os.Exit(Launch(os.Args[2:]))
+	}
 	goleak.VerifyTestMain(m)
 }
 

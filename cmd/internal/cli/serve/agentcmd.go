@@ -29,7 +29,8 @@ command with env NAME=VALUE.
 
 With --virtual --gpu NAME it needs no GPU, but a C compiler and a CUDA build of torch.
 Jobs allocate as on that card and compute nothing. Results are marked simulated and have
-no timings. It runs only the commands of --command; what they save is rubbish.
+no timings. It runs only the commands of --command. What they save is rubbish, so they run in
+a sandbox without network, as do workload functions: later runs see it, but your files stay.
 
 With --only-when-idle it shares the GPU. When another process appears, the agent ends its
 run and frees its memory within 2 s, and the task goes back without costing an attempt.
@@ -57,6 +58,9 @@ func (a *app) agentCommand() *cobra.Command {
 			}
 			if f.Virtual, err = node.FindVirtualCard(model, "--virtual", virtual); err != nil {
 				return err
+			}
+			if f.NoSandbox && !virtual {
+				return exitcode.Usagef("--no-sandbox is only for a virtual GPU: add --virtual, or leave it out")
 			}
 			if err := cmp.Or(checkHost(f.Host), readSimFlags(cmd, &f, oddities)); err != nil {
 				return err
@@ -87,6 +91,7 @@ func (a *app) agentCommand() *cobra.Command {
 	fl.BoolVar(&f.AllCards, "all-cards", false, "run an agent for each GPU of this machine")
 	fl.BoolVar(&virtual, "virtual", false, "run the real jobs on a virtual GPU; all results are marked simulated")
 	fl.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
+	fl.BoolVar(&f.NoSandbox, "no-sandbox", false, node.NoSandboxUsage)
 	fl.BoolVar(&f.Sim, "sim", false, "simulate the GPU; all results are marked simulated")
 	fl.StringVar(&f.SimDriver, "sim-driver", "", "driver to simulate, from the configuration's simulated list (default: the first)")
 	fl.IntVar(&f.SimCard, "sim-card", 0, "index of the simulated GPU; with the same --work-dir, it keeps its id under another driver")

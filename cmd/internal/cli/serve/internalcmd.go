@@ -12,13 +12,15 @@ import (
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
+	"github.com/oomfleet/oomfleet/internal/security/sandbox"
 )
 
 // internalCommand holds the hidden subcommands: this binary executed again as a
-// server of `fleetctl dev`, as the guard of a runner or as a simulated GPU.
+// server of `fleetctl dev`, as the guard of a runner, as a job's sandbox or as a simulated GPU.
 func (a *app) internalCommand() *cobra.Command {
 	c := &cobra.Command{Use: "internal", Short: "Processes that fleetctl starts itself", Hidden: true}
 	c.AddCommand(a.natsCommand(), a.s3Command(), a.guardCommand(), a.simRunnerCommand(), a.simRunCommand(), a.virtualCommand(), a.ManCommand())
+	c.AddCommand(a.sandboxCommand(), a.leftoversCommand())
 	return c
 }
 
@@ -49,6 +51,18 @@ func (a *app) s3Command() *cobra.Command {
 func (a *app) guardCommand() *cobra.Command {
 	return &cobra.Command{Use: "guard", DisableFlagParsing: true, RunE: func(_ *cobra.Command, args []string) error {
 		return exitcode.Silent(child.Guard(args))
+	}}
+}
+
+func (a *app) sandboxCommand() *cobra.Command {
+	return &cobra.Command{Use: "sandbox", DisableFlagParsing: true, RunE: func(_ *cobra.Command, args []string) error {
+		return exitcode.Silent(sandbox.Launch(args))
+	}}
+}
+
+func (a *app) leftoversCommand() *cobra.Command {
+	return &cobra.Command{Use: "leftovers", Args: cobra.NoArgs, RunE: func(*cobra.Command, []string) error {
+		return child.ServeLeftovers(a.In, a.Out)
 	}}
 }
 

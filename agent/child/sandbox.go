@@ -1,0 +1,205 @@
+package child
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/agent/internal/jobwatch"
+	"github.com/oomfleet/oomfleet/agent/internal/leftover"
+	"github.com/oomfleet/oomfleet/agent/probe"
+	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/security/sandbox"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Sandbox says how to keep commands and workload functions from the user's files and from the network. Each job gets a
+// sandbox of its own, in which a run finds what the earlier ones have written.
+type Sandbox struct {
+	// Launch is the command that calls sandbox.Launch, and Leftovers the one that calls ServeLeftovers.
+	Launch, Leftovers []string
+	// Shared are further folders in which a job's writes must be real.
+	Shared []string
+}
+
+// ServeLeftovers is the whole of a hidden subcommand, which tells from inside a sandbox what a run has left there.
+func ServeLeftovers(in io.Reader, out io.Writer) error { return jobwatch.ServeLeftovers(in, out) }
+
+// sandboxPrefix begins the names of this agent's sandboxes. They lie outside its work folder, which may be within the
+// job's own, where the job would come across them.
+func (p *Prober) sandboxPrefix() string {
+	work, _ := filepath.Abs(p.cfg.WorkDir) // as in placeOf
+	return fmt.Sprintf("fleetctl-agent-%.4x-", sha256.Sum256([]byte(work)))
+}
+
+func (p *Prober) newSandbox() (*sandbox.Kept, error) {
+	kept, err := sandbox.Keep(p.sandboxPrefix())
+	if err != nil {
+		return nil, fmt.Errorf("jobs on a virtual GPU compute rubbish, so they need a sandbox, but %w. "+
+			"With --no-sandbox they run anyway, and may overwrite your checkpoints and upload false results", err)
+	}
+	return kept, nil
+}
+
+// checkSandbox fails if jobs need a sandbox, and this machine allows none.
+func (p *Prober) checkSandbox() error {
+	if p.cfg.Sandbox == nil {
+		return nil
+	}
+	kept, err := p.newSandbox()
+	if err != nil {
+		return err
+	}
+	return kept.Close()
+}
+
+// removeAbandonedSandboxes removes those of an agent that was killed.
+func (p *Prober) removeAbandonedSandboxes() {
+	if p.cfg.Sandbox == nil || len(p.memories) > 0 {
+		return
+	}
+	if err := sandbox.RemoveAbandoned(p.sandboxPrefix()); err != nil {
+		p.cfg.Log.Warn("cannot remove the sandbox of an earlier agent", "error", err)
+	}
+}
+
+// sandboxedRun is a run in its job's sandbox.
+type sandboxedRun struct {
+	sandbox.Run
+	kept *sandbox.Kept
+	// launcher is put before a command to run it there, in the folder dir and with the environment env.
+	launcher []string
+	dir      string
+	env      []string
+}
+
+// enterSandbox prepares the sandbox for a run, or returns nil if the run needs none.
+func (p *Prober) enterSandbox(ctx context.Context, cell proto.Cell, command *runner.Command) (*sandboxedRun, error) {
+	if p.cfg.Sandbox == nil || !cell.Workload.IsUsersOwn() {
+		return nil, nil
+	}
+	box, err := p.layOutSandbox(ctx, cell, command)
+	if err != nil && ctx.Err() == nil {
+		p.cfg.Log.Warn("a job starts afresh in a new sandbox", "workload", cell.Workload.Name, "error", err)
+		p.forget(cell.Workload.Name)
+		box, err = p.layOutSandbox(ctx, cell, command)
+	}
+	return box, cmp.Or(context.Cause(ctx), err)
+}
+
+// layOutSandbox must come before the run's journal begins, or the layout would look like the run's own work.
+func (p *Prober) layOutSandbox(ctx context.Context, cell proto.Cell, command *runner.Command) (*sandboxedRun, error) {
+	known := p.memoryOf(cell.Workload)
+	var err error
+	if known.sandbox == nil {
+		if known.sandbox, err = p.newSandbox(); err != nil {
+			return nil, err
+		}
+	}
+	box := &sandboxedRun{kept: known.sandbox, env: runnerEnv(p.cfg.Environ, p.cfg.Extra)}
+	for name, value := range cell.Env {
+		box.env = append(box.env, name+"="+value)
+	}
+	arguments := []string{p.placeOf(cell.Workload).Folder}
+	if command != nil {
+		box.dir = command.Dir
+		arguments = command.Args[1:]
+	}
+	box.Run, err = known.sandbox.Begin(p.listSharedFolders(), arguments)
+	if err != nil {
+		return nil, fmt.Errorf("prepare the job's sandbox: %w", err)
+	}
+	box.launcher = append(slices.Clone(p.cfg.Sandbox.Launch), box.Argument())
+	weaker, err := box.execute(ctx, nil, nil)
+	if err != nil {
+		return nil, fmt.Errorf("prepare the job's sandbox: %w", err)
+	}
+	if len(weaker) > 0 && string(weaker) != p.weakerSandbox {
+		p.weakerSandbox = string(weaker)
+		p.cfg.Log.Warn("the sandbox is limited on this machine", "limit", p.weakerSandbox)
+	}
+	return box, nil
+}
+
+// listSharedFolders returns the folders through which a run talks to the agent.
+func (p *Prober) listSharedFolders() []string {
+	shared := slices.Clone(p.cfg.Sandbox.Shared)
+	for _, name := range []string{journalFolder, recordingFolder, scratchFolder} {
+		folder := filepath.Join(p.cfg.WorkDir, name)
+		os.MkdirAll(folder, 0o700) //nolint:errcheck // the sandbox says that it is missing
+		shared = append(shared, folder)
+	}
+	return shared
+}
+
+// execute runs one of the agent's own commands in the sandbox, and returns its output.
+func (box *sandboxedRun) execute(ctx context.Context, command []string, input []byte) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, box.launcher[0], slices.Concat(box.launcher[1:], command)...)
+	cmd.Dir = box.dir
+	cmd.Env = box.env
+	cmd.Stdin = bytes.NewReader(input)
+	cmd.WaitDelay = pipeTimeout
+	output, err := cmd.Output()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("%w: %.200s", err, strings.TrimSpace(string(exit.Stderr)))
+	}
+	return output, err
+}
+
+// addSandboxedManifest is addManifest for a run whose changes to files only its sandbox shows.
+func (p *Prober) addSandboxedManifest(ctx context.Context, r *run, journal jobwatch.Journal) error {
+	left, err := p.readLeftovers(ctx, r, journal)
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), fmt.Errorf("look at what the job has left in its sandbox: %w", err))
+	}
+	if err := journal.RenamePaths(r.sandbox.Outside); err != nil {
+		return err
+	}
+	seen := &r.seen.Observation
+	if err := p.addManifest(seen, r.task.Cell, journal); err != nil {
+		return err
+	}
+	seen.Files = left
+	leaveOutOverwritten(seen)
+	return nil
+}
+
+func (p *Prober) readLeftovers(ctx context.Context, r *run, journal jobwatch.Journal) (leftover.Files, error) {
+	box := r.sandbox
+	inside := jobwatch.Run{Journal: journal, Place: p.placeOf(r.task.Cell.Workload), Ignored: p.ownFolders()}
+	inside.Place.Home = box.Inside(inside.Place.Home)
+	if r.command != nil {
+		inside.Place.Folder = box.Inside(inside.Place.Folder)
+		inside.Words = lists.Map(r.command.Args, box.Inside)
+	}
+	var left leftover.Files
+	answer, err := box.execute(ctx, p.cfg.Sandbox.Leftovers, jobwatch.EncodeRun(inside, box.RealRoot()))
+	if err == nil {
+		err = json.Unmarshal([]byte(box.Outside(string(answer))), &left)
+	}
+	return left, err
+}
+
+// leaveOutOverwritten stops watching the files that a run has written without reading what they held. The real ones
+// have stayed the same, but they are outputs all the same.
+func leaveOutOverwritten(seen *probe.Observation) {
+	for _, part := range seen.Written {
+		_, name := part.Split()
+		isWatched := seen.Evidence.Manifest.Parts[part] != ""
+		if isWatched && !part.IsCode() && !seen.Files.Found[name] {
+			delete(seen.Evidence.Manifest.Parts, part)
+			seen.LeftOut[name] = "output"
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package child
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func inSandbox(cfg *Config) {
+	cfg.Sandbox = &Sandbox{Launch: []string{os.Args[0], roleSandbox}, Leftovers: []string{os.Args[0], roleLeftovers}}
+}
+
+func (job shellJob) write(t *testing.T, name, text string) {
+	t.Helper()
+	path := filepath.Join(job.folder, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (job shellJob) read(name string) string {
+	text, _ := os.ReadFile(filepath.Join(job.folder, name)) // a missing file has no text
+	return string(text)
+}
+
+const resumingScript = `import os, sys
+print(os.path.exists("out/last.pt") and open("out/last.pt").read(), open("best.json").read(), file=sys.stderr)
+for name in ("out/last.pt", "best.json", "results.json"):
+    with open(name, "w") as file:
+        file.write("rubbish")
+`
+
+func TestASandboxedJobResumesWithoutTouchingARealFile(t *testing.T) {
+	job := newShellJob(t, "python3 job.py out", inSandbox)
+	job.write(t, "out/other", "real")
+	job.write(t, "job.py", resumingScript)
+	job.write(t, "best.json", "real")
+	job.write(t, "results.json", "real")
+
+	first := job.mustRun(t)
+	if said := first.Evidence.StderrTail; said != "False real\n" {
+		t.Errorf("the first run says %q", said)
+	}
+	if want := []string{"best.json", "out/last.pt"}; !slices.Equal(first.Files.Left, want) {
+		t.Errorf("the first run has left %q, want %q", first.Files.Left, want)
+	}
+	second := job.mustRun(t)
+	if said := second.Evidence.StderrTail; said != "rubbish rubbish\n" || !second.Files.Found["out/last.pt"] {
+		t.Errorf("the second run says %q, and has found %v", said, second.Files.Found)
+	}
+	parts := second.Evidence.Manifest.Parts
+	if parts["file job.py"] == "" || parts["file best.json"] == "" || parts["file results.json"] != "" {
+		t.Errorf("the script and its input must be watched, and not its output: %v", parts)
+	}
+	if real := job.read("best.json") + job.read("results.json") + job.read("out/last.pt"); real != "realreal" {
+		t.Errorf("the real files hold %q", real)
+	}
+
+	job.write(t, "job.py", resumingScript+"# mended\n")
+	if said := job.mustRun(t).Evidence.StderrTail; said != "False real\n" {
+		t.Errorf("an edited job must start afresh, and says %q", said)
+	}
+}
+
+func TestASandboxedJobMovesNoRealInputIntoScratch(t *testing.T) {
+	job := newShellJob(t, "mv inbox/one {scratch} && rm -r {scratch} && mkdir {scratch} && echo moved >&2", inSandbox)
+	job.write(t, "inbox/one", "real")
+	if said := job.mustRun(t).Evidence.StderrTail; said != "moved\n" {
+		t.Errorf("the job says %q", said)
+	}
+	if job.read("inbox/one") != "real" || HoldsUsersFiles(job.cfg.WorkDir) {
+		t.Error("the input must stay where it is")
+	}
+}
+
+func TestSandboxesGoWithTheirAgent(t *testing.T) {
+	temporary := t.TempDir()
+	job := newShellJob(t, "touch made", inSandbox)
+	t.Setenv("TMPDIR", temporary)
+	if err := os.Mkdir(filepath.Join(temporary, job.sandboxPrefix()+"killed"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := job.Describe(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	job.mustRun(t)
+	if left, _ := filepath.Glob(temporary + "/*"); len(left) != 1 || strings.HasSuffix(left[0], "killed") {
+		t.Errorf("after a run: %q", left)
+	}
+	if err := job.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if left, _ := filepath.Glob(temporary + "/*"); len(left) != 0 {
+		t.Errorf("after the end: %q", left)
+	}
+}

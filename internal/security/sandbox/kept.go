@@ -1,0 +1,112 @@
+package sandbox
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// Kept is the sandbox of a job that runs many times, one run after the other. Each run sees what the earlier ones have
+// changed, except where the user has changed the same file since. Other processes start the runs, through Launch.
+type Kept struct {
+	plan plan
+	// began is when the last run began, and originals what it has left of the user's files, by their paths in Scratch.
+	began     time.Time
+	originals map[string]original
+}
+
+// Keep makes a sandbox in a new temporary folder, whose name begins with a prefix. The caller closes it.
+func Keep(prefix string) (*Kept, error) {
+	scratch, err := os.MkdirTemp("", prefix)
+	if err != nil {
+		return nil, fmt.Errorf("it has no folder: %w", err)
+	}
+	p, err := choosePlan(Options{Scratch: scratch})
+	if err == nil {
+		err = p.shortenTemporary()
+	}
+	if err != nil {
+		return nil, errors.Join(err, Remove(scratch))
+	}
+	p.IsKept = true
+	return &Kept{plan: p}, nil
+}
+
+// Close throws away all that the job has changed.
+func (k *Kept) Close() error {
+	k.plan.removeTemporary()
+	return Remove(k.plan.Scratch)
+}
+
+// RemoveAbandoned removes this user's sandboxes whose folders have a prefix. A process that is killed leaves them.
+func RemoveAbandoned(prefix string) (err error) {
+	for _, entry := range readAtMost(os.TempDir(), -1) {
+		if !strings.HasPrefix(entry.Name(), prefix) || !entry.IsDir() {
+			continue
+		}
+		info, noInfo := entry.Info()
+		if noInfo == nil && int(info.Sys().(*syscall.Stat_t).Uid) == os.Geteuid() {
+			err = errors.Join(err, Remove(filepath.Join(os.TempDir(), entry.Name())))
+		}
+	}
+	return err
+}
+
+// Run is one run in a Kept sandbox. Its folders may differ from those of the others.
+type Run struct {
+	plan  plan
+	named []string
+}
+
+// Begin takes in what the user has changed since the last run. The job's writes will be real in the shared folders.
+// It may also write in the usual places, and in those that some arguments name. Call End after the run.
+// After an error, only Close is of use.
+func (k *Kept) Begin(shared, arguments []string) (run Run, err error) {
+	run = Run{plan: k.plan, named: arguments}
+	run.plan.Shared, err = resolveFolders(shared)
+	if err != nil {
+		return run, err
+	}
+	if !exists(k.plan.Scratch) {
+		return run, errors.New("something has removed the folder " + k.plan.Scratch)
+	}
+	now := time.Now()
+	err = k.takeEdits()
+	k.began = now
+	return run, err
+}
+
+// End notes which of the user's files the job's changes hide. No process of the run may be left.
+func (k *Kept) End() { k.noteOriginals() }
+
+// Argument is what Launch needs before a command.
+func (r Run) Argument() string {
+	text, _ := json.Marshal(launch{r.plan, r.named}) // strings and numbers always encode
+	return string(text)
+}
+
+// RealRoot returns the folder in which the job's processes can read the user's files, as they are outside the sandbox.
+func (r Run) RealRoot() string { return r.plan.fileCopy().originals }
+
+// Inside returns a path, or an argument that holds one, as the job gets it.
+func (r Run) Inside(word string) string {
+	if r.plan.Mode != landlockOnly {
+		return word
+	}
+	return r.plan.moveArgument(word)
+}
+
+// Outside gives the paths in a text the names that they have outside the sandbox.
+func (r Run) Outside(text string) string {
+	c := r.plan.fileCopy()
+	names := []string{c.root + "/", "/", c.originals + "/", "/", r.plan.Scratch + "/tmp", filepath.Clean(os.TempDir())}
+	if r.plan.Temporary != "" {
+		names = append(names, r.plan.Temporary, filepath.Clean(os.TempDir()))
+	}
+	return strings.NewReplacer(names...).Replace(text)
+}
