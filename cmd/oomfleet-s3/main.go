@@ -2,7 +2,9 @@
 // service. `fleetctl store` starts it. It is a program of its own because the
 // server's libraries would be a third of the time that fleetctl takes to build.
 //
-// Its keys are $OOMFLEET_S3_ACCESS_KEY and $OOMFLEET_S3_SECRET_KEY.
+// Its keys are $OOMFLEET_S3_ACCESS_KEY and $OOMFLEET_S3_SECRET_KEY. Agents
+// get weaker ones through $OOMFLEET_S3_AGENT_ACCESS_KEY and
+// $OOMFLEET_S3_AGENT_SECRET_KEY, for the bucket in $OOMFLEET_S3_AGENT_BUCKET.
 package main
 
 import (
@@ -30,6 +32,11 @@ func thisVersion() string { return cmp.Or(version, deploy.Version) }
 
 func main() {
 	cfg := s3server.Config{AccessKey: os.Getenv("OOMFLEET_S3_ACCESS_KEY"), SecretKey: os.Getenv("OOMFLEET_S3_SECRET_KEY")}
+	cfg.Agent = s3server.Agent{
+		AccessKey: os.Getenv("OOMFLEET_S3_AGENT_ACCESS_KEY"),
+		SecretKey: os.Getenv("OOMFLEET_S3_AGENT_SECRET_KEY"),
+		Bucket:    os.Getenv("OOMFLEET_S3_AGENT_BUCKET"),
+	}
 	flag.StringVar(&cfg.Dir, "dir", "", "data folder (required)")
 	flag.StringVar(&cfg.Addr, "addr", "", "host:port (default: a free port of 127.0.0.1)")
 	flag.StringVar(&cfg.Region, "region", "", "S3 region (default us-east-1)")

@@ -55,3 +55,23 @@ func TestAgentsMayNotGetTheCoordinatorsKey(t *testing.T) {
 		}
 	}
 }
+
+func TestGPUNodesGetAKeyOfTheirOwnToTheBundledStore(t *testing.T) {
+	p := provision.Plan{Dir: t.TempDir(), Hosts: []string{"one.example"}, Bucket: "fleet"}
+	if err := p.Write(); err != nil {
+		t.Fatal(err)
+	}
+	read := func(folder, path string) string {
+		text, err := os.ReadFile(filepath.Join(p.Dir, folder, filepath.Base(path)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	traces := p.Fleet().Traces
+	weak := read("agent", traces.ForAgent().KeysFile)
+	_, strongSecret, _ := strings.Cut(read("a", traces.KeysFile), ":")
+	if strings.Contains(weak, strongSecret) || weak != read("a", traces.AgentKeysFile) {
+		t.Error("the agents need a key of their own, which the store's machine knows")
+	}
+}

@@ -121,6 +121,9 @@ func (p Plan) Fleet() *config.Fleet {
 	switch {
 	case p.Traces == "":
 		f.Traces = config.Traces{URL: "https://" + at(hosts[0], storePort), Bucket: p.Bucket, Region: "us-east-1", CAFile: own.CAFile, KeysFile: in(s3KeysFile)}
+		if !p.local() {
+			f.Traces.AgentKeysFile = in(agentKeysFile)
+		}
 	case filepath.IsAbs(p.Traces):
 		f.Traces.Dir = p.Traces
 	default:

@@ -20,7 +20,8 @@ func TestEachMachineGetsItsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	const coordinator = "ca.pem fleet.yaml host.key host.pem queue.nk s3.keys tokens"
-	for i, want := range []string{coordinator + " users.conf", coordinator, coordinator, "agent.nk ca.pem fleet.yaml s3.keys"} {
+	const first = "agent-s3.keys " + coordinator + " users.conf"
+	for i, want := range []string{first, coordinator, coordinator, "agent-s3.keys agent.nk ca.pem fleet.yaml"} {
 		m := p.Machines()[i]
 		entries, err := os.ReadDir(m.Folder)
 		var names []string

@@ -27,16 +27,19 @@ type shared struct {
 	ca, tokens string
 	// files are the texts of those for NATS and S3, by name.
 	files map[string]string
+	// storeHost is the machine that runs the bundled store, which needs both S3 keys. It is empty if there is none.
+	storeHost string
 }
 
 // filesFor returns the files for NATS and S3 that one machine gets.
 func (s shared) filesFor(m Machine) map[string]string {
 	files := maps.Clone(s.files)
 	_, hasAgentKeys := files[agentKeysFile]
-	if m.Host != "" {
-		delete(files, agentKeysFile)
-	} else if hasAgentKeys {
+	switch {
+	case m.Host == "" && hasAgentKeys:
 		delete(files, s3KeysFile)
+	case m.Host != s.storeHost:
+		delete(files, agentKeysFile)
 	}
 	return files
 }
@@ -61,6 +64,10 @@ func (p Plan) Write() error {
 		return err
 	}
 	common.files = files
+	if p.Traces == "" && !p.local() {
+		files[agentKeysFile] = "oomfleet-agent:" + rand.Text() + "\n"
+		common.storeHost = p.Hosts[0]
+	}
 	var users []natsq.User
 	machines := p.Machines()
 	for _, m := range machines {

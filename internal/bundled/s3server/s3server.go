@@ -4,8 +4,8 @@
 // and writes to standard output. So Run belongs in a process of its own:
 // oomfleet-s3, or a test's child.
 //
-// It refuses to be a production store. Files are written without fsync: a
-// killed server loses nothing that it acknowledged, a power cut may.
+// It has no replica. An object that comes in one request, as all of a fleet's
+// do, is on the disk before it is acknowledged.
 //
 // Start reading at Config, then Run.
 package s3server
@@ -32,6 +32,12 @@ import (
 // refuses every copy when it is not told.
 const maxCopy = 5 << 30
 
+// These are the folders in Config.Dir.
+const (
+	bucketsFolder  = "buckets"
+	metadataFolder = "metadata"
+)
+
 // portTries is how often another free port is tried when one was taken between
 // choosing and listening.
 const portTries = 20
@@ -42,9 +48,11 @@ type Config struct {
 	Dir string
 	// Addr is host:port. Port 0 takes a free one; empty is 127.0.0.1:0.
 	Addr string
-	// AccessKey and SecretKey are the only credentials that are accepted.
+	// AccessKey and SecretKey are the credentials that may do everything.
 	AccessKey string
 	SecretKey string
+	// Agent is a weaker account. It takes the place of those in AccountsDir.
+	Agent Agent
 	// CertFile and KeyFile are PEM files; with them only TLS is spoken.
 	CertFile, KeyFile string
 	// Reload makes the server read those files again for each value that it receives.
@@ -66,6 +74,9 @@ type Config struct {
 func Run(ctx context.Context, config Config) error {
 	if config.AccessKey == "" || config.SecretKey == "" {
 		return errors.New("run s3 server: it needs an access key and a secret key")
+	}
+	if config.Agent.AccessKey != "" && config.Agent.SecretKey == "" {
+		return errors.New("run s3 server: the agents' access key needs a secret key")
 	}
 	dir, err := filepath.Abs(config.Dir)
 	if err != nil {
@@ -106,6 +117,7 @@ func serve(ctx context.Context, config Config, dir string) error {
 	if err != nil {
 		return err
 	}
+	backend.agent = config.Agent
 	server := &embedgw.Config{
 		RootUserAccess:    config.AccessKey,
 		RootUserSecret:    config.SecretKey,
@@ -122,17 +134,25 @@ func serve(ctx context.Context, config Config, dir string) error {
 		KeepAlive:         true,
 		IAMCacheDisable:   true,
 	}
+	if config.Agent.AccessKey != "" {
+		server.IAMService = newAccounts(config)
+	}
 	if config.Ready != nil {
 		server.S3Options = []s3api.Option{s3api.WithOnListen(func() { config.Ready(addr) })}
 	}
 	return embedgw.RunVersityGW(ctx, backend, server)
 }
 
-// open returns the server's view of dir. Objects' metadata lies in extended
+func open(dir string) (*folderBackend, error) {
+	files, err := openFiles(dir)
+	return &folderBackend{Posix: files, dir: dir, sync: (*os.File).Sync}, err
+}
+
+// openFiles returns the server's view of dir. Objects' metadata lies in extended
 // attributes where the file system has them, else in a folder beside the
 // buckets; a store that began one way stays that way.
-func open(dir string) (*posix.Posix, error) {
-	buckets, sidecar := filepath.Join(dir, "buckets"), filepath.Join(dir, "metadata")
+func openFiles(dir string) (*posix.Posix, error) {
+	buckets, sidecar := filepath.Join(dir, bucketsFolder), filepath.Join(dir, metadataFolder)
 	if err := os.MkdirAll(buckets, 0o755); err != nil {
 		return nil, err
 	}

@@ -42,6 +42,8 @@ type Options struct {
 	Addr string
 	// AccountsDir keeps further accounts; empty for none.
 	AccountsDir string
+	// Agent is the weaker account of agents; zero for none.
+	Agent s3server.Agent
 	// DiskBytes, when not 0, mounts an empty disk of that size on Dir, seen by
 	// the child alone.
 	DiskBytes int64
@@ -80,6 +82,7 @@ func child(options Options) error {
 	}()
 	return s3server.Run(ctx, s3server.Config{
 		Dir: options.Dir, Addr: options.Addr, AccessKey: AccessKey, SecretKey: SecretKey, AccountsDir: options.AccountsDir,
+		Agent: options.Agent,
 		Ready: func(addr string) { fmt.Fprintln(report, addr) },
 	})
 }

@@ -2,7 +2,9 @@ package serve
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net/url"
 	"os"
@@ -20,6 +22,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/bundled/natsserver"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 // execS3 replaces this process by the S3 server. It returns only with an error.
@@ -115,9 +118,10 @@ func (a *app) storeCommand() *cobra.Command {
 	var f serverFlags
 	c := &cobra.Command{Use: "store", Short: "Run an S3 server, for a fleet that has none", Args: cobra.NoArgs,
 		Long: `Run an S3 server (oomfleet-s3, which is versitygw serving a folder) at the
-configuration's traces.url. Agents and coordinators share its one key pair, and a
-power cut can lose the newest recordings. Results are safe: the coordinators store
-them. Prefer your own S3 service if you have one.`,
+configuration's traces.url. The key in traces.keys_file may do everything. The one in
+traces.agent_keys_file may store and read recordings, but not change or delete them.
+A recording is on the disk before it counts as stored, but there is no second copy,
+so prefer your own S3 service if you have one.`,
 		RunE: func(*cobra.Command, []string) error {
 			fleet, err := cli.ReadProtected(f.config)
 			if err != nil {
@@ -138,9 +142,39 @@ them. Prefer your own S3 service if you have one.`,
 				return exitcode.Usagef("the S3 server has no keys: set traces.keys_file, or $%s and $%s", config.EnvAccessKey, config.EnvSecretKey)
 			}
 			env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "OOMFLEET_S3_") })
+			ofAgents, err := describeAgentsAccount(t, access, a.EventLog())
+			if err != nil {
+				return exitcode.WrongInput(err)
+			}
+			env = append(env, ofAgents...)
 			return execS3([]string{"--dir", f.dir, "--addr", f.listen, "--region", t.Region, "--cert", f.cert, "--key", f.key, "--ca", f.ca, "--host", node.HostOf(t.URL)},
 				append(env, config.EnvAccessKey+"="+access, config.EnvSecretKey+"="+key.Reveal()))
 		}}
 	f.add(c)
 	return c
+}
+
+// describeAgentsAccount returns the variables that give the S3 server the agents' key, if they have one of their own.
+func describeAgentsAccount(t config.Traces, coordinatorsAccess string, log *slog.Logger) ([]string, error) {
+	if t.AgentKeysFile == "" {
+		return nil, nil
+	}
+	line, err := secret.ReadFile(t.AgentKeysFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		log.Warn("this machine lacks traces.agent_keys_file, so the store accepts only the coordinators' key",
+			"file", t.AgentKeysFile)
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("traces.agent_keys_file: %w", err)
+	}
+	access, key, err := config.ParseKeys(t.AgentKeysFile, line.Reveal())
+	if err != nil {
+		return nil, fmt.Errorf("traces.agent_keys_file: %w", err)
+	}
+	if access == coordinatorsAccess {
+		return nil, nil
+	}
+	const prefix = "OOMFLEET_S3_AGENT_"
+	return []string{prefix + "ACCESS_KEY=" + access, prefix + "SECRET_KEY=" + key.Reveal(), prefix + "BUCKET=" + t.Bucket}, nil
 }

@@ -26,8 +26,9 @@ for all GPU nodes. Without it, three coordinators run on this machine.
 
 For your own NATS and S3, give --queue and --traces with the flags that begin like them.
 Their files are copied into each folder. NATS must be nats-server 2.12 or later.
-Jobs can read the S3 keys of a GPU node, so give those nodes weaker ones with
---traces-agent-keys-file; fleetctl help services lists what they need.
+Jobs can read the S3 keys of a GPU node, so those nodes get a weaker key to the bundled
+store. For your own, give them one with --traces-agent-keys-file; fleetctl help services
+lists what it needs.
 
 All agents share one NATS user, which may report results for any GPU. If GPU nodes
 should not trust one another, give each its own with fleetctl secure nkey.
