@@ -100,6 +100,13 @@ func (f *File) Write(w io.Writer, stop func() bool) error {
 	return err
 }
 
+// IsWrittenFile reports whether File.Write has written a page.
+func IsWrittenFile(r io.Reader) bool {
+	const mostBeforeBody = 1 << 20
+	start, err := io.ReadAll(io.LimitReader(r, mostBeforeBody))
+	return err == nil && bytes.Contains(start, []byte(`</style></head><body class="alone">`))
+}
+
 // inlineHash is how a policy names a text within the page.
 func inlineHash(text []byte) string {
 	sum := sha256.Sum256(text)

@@ -47,6 +47,17 @@ func WritePprof(r *trace.Recording, w io.Writer) error {
 	return nil
 }
 
+// IsPprof reports whether WritePprof has written a file. Other programs' profiles look much the same.
+func IsPprof(r io.Reader) bool {
+	const most = 256 << 20 // far more than any of ours, and less than a model's graph may have
+	read, err := profile.Parse(io.LimitReader(r, most))
+	return err == nil && read.DefaultSampleType == "inuse_space" && hasOnlyPython(read.Mapping)
+}
+
+func hasOnlyPython(mappings []*profile.Mapping) bool {
+	return len(mappings) == 1 && mappings[0].File == "python"
+}
+
 type pprofBuilder struct {
 	*analysis
 	out       *profile.Profile

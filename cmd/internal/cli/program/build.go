@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -67,7 +68,7 @@ func (a *app) build(ctx context.Context, o buildOptions, paths []string) error {
 	if err != nil {
 		return cmp.Or(ctx.Err(), exitcode.WrongInput(err))
 	}
-	if err := cli.ReplaceFile(o.output, m.Write); err != nil {
+	if err := outfile.MemoryModel.Write(o.output, m.Write); err != nil {
 		return err
 	}
 	doc := map[string]any{"file": o.output, "domains": m.DescribeRanges(), "recordings": len(paths), "left_out": append([]memorymodel.LeftOut{}, m.LeftOut...)}
@@ -127,7 +128,7 @@ func (o *buildOptions) validate(paths []string) error {
 			return exitcode.Usagef("%s must be at least %d and at most %d", flag.name, flag.least, memorymodel.MaxValue)
 		}
 	}
-	return nil
+	return outfile.MemoryModel.Check(o.output)
 }
 
 // sizeOf returns the size of recording i. The flags must not contradict what it says itself.

@@ -12,10 +12,10 @@ import (
 	"github.com/oomfleet/oomfleet/agent/child"
 	"github.com/oomfleet/oomfleet/agent/recorder"
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
-	"github.com/oomfleet/oomfleet/internal/base/atomicfile"
 	"github.com/oomfleet/oomfleet/internal/bundled/virtualgpu"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -195,9 +195,7 @@ func (n *Need) sizeFor(card cards.Card, others proto.Bytes) recording.Result {
 
 func (m *Measurement) save() (err error) {
 	for _, f := range m.unsaved {
-		if failed := atomicfile.Write(f.path, 0o644, f.Encode); failed != nil {
-			err = errors.Join(err, fmt.Errorf("write %s: %w", f.path, failed))
-		}
+		err = errors.Join(err, outfile.Trace.Write(f.path, f.Encode))
 	}
 	m.unsaved = nil
 	return err

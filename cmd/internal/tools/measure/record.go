@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/recorder"
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
@@ -115,6 +116,9 @@ func checkInput(j Job, o Options) error {
 	}
 	if info, err := os.Stat(o.Output); err == nil && info.IsDir() {
 		return exitcode.Usagef("--output is %s, which is a folder", o.Output)
+	}
+	if err := outfile.Trace.Check(o.Output); err != nil {
+		return err
 	}
 	file, err := os.CreateTemp(filepath.Dir(o.Output), ".trace-*")
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
@@ -53,6 +54,9 @@ func Record(ctx context.Context, job measure.Job, v Variable, o measure.Options)
 	stem, ok := strings.CutSuffix(cmp.Or(o.Output, strings.TrimSuffix(job.Name(), ".py")+".memory.parquet"), ".parquet")
 	if !ok {
 		return nil, exitcode.Usagef("--output is %s, and must end in .parquet", o.Output)
+	}
+	if err := outfile.MemoryModel.Check(stem + ".program"); err != nil {
+		return nil, err
 	}
 	s := &Study{Variable: v, Stem: stem, job: job, gpus: map[string]gpuUse{}}
 	for i, value := range v.Values {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/cmd/internal/tools/measure"
 	"github.com/oomfleet/oomfleet/cmd/internal/tools/vary"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
@@ -59,7 +60,7 @@ func (a *app) measureVarying(ctx context.Context, f measureFlags, job measure.Jo
 		return err
 	}
 	s := varyScreen{Model: study.Stem + ".program", variable: v, job: job}
-	if err := cli.ReplaceFile(s.Model, study.Model().Write); err != nil {
+	if err := outfile.MemoryModel.Write(s.Model, study.Model().Write); err != nil {
 		return err
 	}
 	if s.Answer, err = study.Answer(ctx, q); err != nil {

@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -25,7 +25,7 @@ func (a *app) fetchTrace(ctx context.Context, client *api.Client, digest proto.D
 		return 0, a.Explain(err)
 	}
 	defer content.Close()
-	err = cli.ReplaceFile(out, func(w io.Writer) error {
+	err = outfile.Trace.Write(out, func(w io.Writer) error {
 		hash := sha256.New()
 		if size, err = io.Copy(io.MultiWriter(w, hash), content); err != nil {
 			return fmt.Errorf("fetch trace %s: %w", digest, err)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -29,7 +30,7 @@ func (a *app) traceConvertCommand() *cobra.Command {
                     shows (-tags lists its kinds), alloc_space all allocations`,
 		Example: "  fleetctl trace convert run.pickle -o run.parquet\n  fleetctl trace convert run.parquet -o run.pprof",
 		RunE: func(_ *cobra.Command, args []string) error {
-			write, err := writerFor(out)
+			kind, write, err := writerFor(out)
 			if err != nil {
 				return err
 			}
@@ -40,7 +41,7 @@ func (a *app) traceConvertCommand() *cobra.Command {
 			if err := cell.Set(args[0], &rec.Meta); err != nil {
 				return err
 			}
-			if err := cli.ReplaceFile(out, func(w io.Writer) error { return write(rec, w) }); err != nil {
+			if err := kind.Write(out, func(w io.Writer) error { return write(rec, w) }); err != nil {
 				return err
 			}
 			events := len(rec.Events) - rec.Missing.Before
@@ -70,15 +71,15 @@ func writePprof(r *trace.Recording, w io.Writer) error {
 }
 
 // writerFor tells the form by the name of the file that is to be written.
-func writerFor(path string) (func(*trace.Recording, io.Writer) error, error) {
+func writerFor(path string) (outfile.Kind, func(*trace.Recording, io.Writer) error, error) {
 	if isPprof(path) {
-		return writePprof, nil
+		return profileFile, writePprof, nil
 	}
 	switch strings.ToLower(filepath.Ext(path)) {
 	case ".parquet":
-		return (*trace.Recording).Encode, nil
+		return outfile.Trace, (*trace.Recording).Encode, nil
 	case ".pickle", ".pkl":
-		return func(r *trace.Recording, w io.Writer) error {
+		return snapshotFile, func(r *trace.Recording, w io.Writer) error {
 			s, err := r.Snapshot()
 			if err != nil {
 				return exitcode.WrongInput(err)
@@ -86,5 +87,5 @@ func writerFor(path string) (func(*trace.Recording, io.Writer) error, error) {
 			return snapshot.Write(w, s)
 		}, nil
 	}
-	return nil, exitcode.Usagef("name the file to write with -o, ending in .parquet, .pickle or .pprof")
+	return outfile.Kind{}, nil, exitcode.Usagef("name the file to write with -o, ending in .parquet, .pickle or .pprof")
 }

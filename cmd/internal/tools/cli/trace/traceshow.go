@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/cmd/internal/node"
 	"github.com/oomfleet/oomfleet/coordinator/web"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
@@ -19,14 +20,19 @@ import (
 
 func (a *app) traceShowCommand() *cobra.Command {
 	var out, listen string
+	var insecure bool
 	c := &cobra.Command{Use: "show TRACE", Short: "Explore a recording in the browser, under any cap", Args: cobra.ExactArgs(1),
 		Long: `Show draws a trace or PyTorch snapshot in your browser. Drag the cap to see whether
 the job fits, and at which line it fails. No fleet is needed.
 
 It serves the page on this machine until Ctrl-C. With --output it writes one HTML
-file instead, which works offline.`,
+file instead, which works offline. The page has no login, so any other address than
+this machine's loopback needs --insecure.`,
 		Example: "  fleetctl trace show L512_B1_c64.parquet\n  fleetctl trace show snapshot.pickle --output run.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkShowTarget(out, listen, insecure); err != nil {
+				return err
+			}
 			progress, stop := cli.ShowProgress(a.Err, "analyzing "+args[0])
 			defer stop()
 			file, err := web.OpenFile(args[0], a.Logger(), endsWith(cmd.Context()))
@@ -55,12 +61,25 @@ file instead, which works offline.`,
 		}}
 	c.Flags().StringVarP(&out, "output", "o", "", "write one HTML file instead of serving the page")
 	c.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "address to serve on")
+	c.Flags().BoolVar(&insecure, "insecure", false, "allow a --listen that other machines can reach, without TLS or login")
 	return c
+}
+
+// checkShowTarget refuses, before the slow analysis, a file or an address that the page must not go to.
+func checkShowTarget(out, listen string, insecure bool) error {
+	switch {
+	case out != "":
+		return pageFile.Check(out)
+	case !insecure && !config.IsLoopback(listen):
+		return exitcode.Usagef("--listen %s would show the recording, with its file names and stacks, to the network "+
+			"without TLS or login: listen on 127.0.0.1 and forward the port with ssh -L, or add --insecure", listen)
+	}
+	return nil
 }
 
 // writeRun writes the file whole, or leaves what was there.
 func (a *app) writeRun(ctx context.Context, file *web.File, out string, stopProgress func()) error {
-	if err := cli.ReplaceFile(out, func(w io.Writer) error { return file.Write(w, endsWith(ctx)) }); err != nil {
+	if err := pageFile.Write(out, func(w io.Writer) error { return file.Write(w, endsWith(ctx)) }); err != nil {
 		return err
 	}
 	stopProgress()

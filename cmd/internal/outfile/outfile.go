@@ -1,0 +1,96 @@
+// Package outfile writes the files that commands are told to write, as with -o. A file that is there already is
+// replaced only if it is of the same kind, so that a slip of the hand costs nothing. Its contents tell the kind, and
+// never its name.
+//
+// Start reading at Kind.Write.
+package outfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/oomfleet/oomfleet/internal/base/atomicfile"
+	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// Kind is a kind of file that a command writes.
+type Kind struct {
+	// Name has its article, as in "a memory model".
+	Name string
+	// Is reports whether some contents are of this kind. They are never empty.
+	Is func(contents *io.SectionReader) bool
+	// IsPrivate keeps other users from reading such a file.
+	IsPrivate bool
+}
+
+// Check fails if writing to a path would destroy a file of another kind. Call it before work that takes long.
+func (k Kind) Check(path string) error {
+	return Inspect(path, func(contents *io.SectionReader) error {
+		if k.Is(contents) {
+			return nil
+		}
+		return exitcode.Usagef("%s exists and is not %s, so it stays as it is: remove it, or name another file", path, k.Name)
+	})
+}
+
+// Write replaces a file of this kind, or makes a new one. After any error, the path is as it was.
+func (k Kind) Write(path string, write func(io.Writer) error) error {
+	if err := k.Check(path); err != nil {
+		return err
+	}
+	mode := fs.FileMode(0o644)
+	if k.IsPrivate {
+		mode = 0o600
+	}
+	if err := atomicfile.Write(path, mode, write); err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return nil
+}
+
+// Inspect calls look with the contents that writing to a path would destroy, if there are any.
+func Inspect(path string, look func(contents *io.SectionReader) error) error {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) || path == os.Stdout.Name() { // the standard output is appended to
+		return nil
+	}
+	if err == nil && (!info.Mode().IsRegular() || info.Size() == 0) {
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return exitcode.Usagef("cannot tell what %s holds: %w; name another file", path, errors.Unwrap(err))
+	}
+	defer file.Close() //nolint:errcheck // nothing was written
+	if info, err = file.Stat(); err != nil {
+		return err
+	}
+	return look(io.NewSectionReader(file, 0, info.Size()))
+}
+
+// BeginsWith returns the test of a kind whose files all begin with some text.
+func BeginsWith(text string) func(*io.SectionReader) bool {
+	return func(contents *io.SectionReader) bool {
+		start := make([]byte, len(text))
+		_, err := contents.ReadAt(start, 0)
+		return err == nil && bytes.Equal(start, []byte(text))
+	}
+}
+
+// Trace is the kind of a recording in Parquet.
+var Trace = Kind{Name: "a trace file", Is: func(contents *io.SectionReader) bool {
+	_, _, err := trace.Decode(contents, contents.Size()) // any Parquet file would pass DecodeMeta
+	return err == nil
+}}
+
+// MemoryModel is the kind of the files that `program predict` reads.
+var MemoryModel = Kind{Name: "a memory model", Is: func(contents *io.SectionReader) bool {
+	_, err := memorymodel.Read(contents, "")
+	return err == nil
+}}

@@ -1,0 +1,24 @@
+package trace
+
+import (
+	"io"
+
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
+	"github.com/oomfleet/oomfleet/coordinator/web"
+	"github.com/oomfleet/oomfleet/internal/job/memprofile"
+	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
+)
+
+// These are the kinds of files that the trace commands write, beside outfile.Trace.
+var (
+	snapshotFile = outfile.Kind{Name: "a memory snapshot of PyTorch", Is: func(contents *io.SectionReader) bool {
+		_, err := snapshot.Read(contents)
+		return err == nil
+	}}
+	profileFile = outfile.Kind{Name: "a profile from trace convert", Is: func(contents *io.SectionReader) bool {
+		return memprofile.IsPprof(contents)
+	}}
+	pageFile = outfile.Kind{Name: "a page from trace show", Is: func(contents *io.SectionReader) bool {
+		return web.IsWrittenFile(contents)
+	}}
+)
