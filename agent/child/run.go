@@ -43,6 +43,9 @@ func (p *Prober) observe(ctx context.Context, task proto.Task) (observed, error)
 	} else if seen, err = p.run(ctx, task, nil); seen.Evidence.Exception == proto.ExceptionCaughtOOM {
 		cutAtRefusal(&seen.Observation)
 	}
+	if p.cfg.Sandbox != nil && task.Cell.Workload.IsUsersOwn() {
+		blameSandbox(&seen.Evidence)
+	}
 	if seen.mayIncludeOthers() {
 		addMissingContext(&seen.Evidence.Meters, proto.Bytes(p.knownContext.Load()))
 	}

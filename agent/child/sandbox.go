@@ -19,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/internal/leftover"
 	"github.com/oomfleet/oomfleet/agent/probe"
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/security/sandbox"
 	"github.com/oomfleet/oomfleet/proto"
@@ -201,5 +202,25 @@ func leaveOutOverwritten(seen *probe.Observation) {
 			delete(seen.Evidence.Manifest.Parts, part)
 			seen.LeftOut[name] = "output"
 		}
+	}
+}
+
+// These are parts of the errors that a job gets from its sandbox.
+var (
+	refusedWrite = lazyregexp.New(`Read-only file system`)
+	refusedCall  = lazyregexp.New(`Network is unreachable|failure in name resolution|couldn't connect to|` +
+		`HF_HUB_OFFLINE|outgoing traffic has been disabled`)
+)
+
+// blameSandbox puts what to do in front of the error of a run that its sandbox has probably ended.
+func blameSandbox(e *proto.Evidence) {
+	lines := strings.Split(strings.TrimSpace(e.StderrTail), "\n")
+	failure := cmp.Or(e.Message, lines[len(lines)-1])
+	switch {
+	case e.Phase == "done":
+	case refusedWrite().MatchString(failure):
+		e.Message = "the sandbox refused a write, so name that folder in the command, or use --no-sandbox: " + failure
+	case refusedCall().MatchString(failure):
+		e.Message = "the sandbox has no network, so download first, or use --no-sandbox: " + failure
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 func inSandbox(cfg *Config) {
@@ -97,5 +99,18 @@ func TestSandboxesGoWithTheirAgent(t *testing.T) {
 	}
 	if left, _ := filepath.Glob(temporary + "/*"); len(left) != 0 {
 		t.Errorf("after the end: %q", left)
+	}
+}
+
+func TestARunSaysThatItsSandboxHasEndedIt(t *testing.T) {
+	for said, want := range map[string]string{
+		"sh: cannot create /data/out: Read-only file system":    "the sandbox refused a write",
+		"socket.gaierror: Temporary failure in name resolution": "the sandbox has no network",
+		"a warning: Read-only file system\nout of memory":       "",
+	} {
+		e := proto.Evidence{StderrTail: said + "\n"}
+		if blameSandbox(&e); !strings.HasPrefix(e.Message, want) || (want == "") != (e.Message == "") {
+			t.Errorf("%q gives %q", said, e.Message)
+		}
 	}
 }

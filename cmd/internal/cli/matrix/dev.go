@@ -18,6 +18,7 @@ func (a *app) devCommand() *cobra.Command {
 	var submit, pythonPath, model string
 	var commands []string
 	var what submission
+	var noSandbox bool
 	c := &cobra.Command{Use: "dev", Short: "Run a whole fleet on this machine", Args: cobra.NoArgs,
 		Long: `Run NATS, a coordinator and agents as separate processes on this machine, with
 temporary data. The API listens on 127.0.0.1:7400, the other commands' default, unless
@@ -32,7 +33,8 @@ stops if that torch cannot drive the card.
 
 Virtual agents (--agent virtual --gpu NAME) need no GPU either. They run the real jobs
 under real caps, with a C compiler and a CUDA build of torch, but compute nothing. Their
-results are marked simulated and have no timings; what a --command saves is rubbish.
+results are marked simulated and have no timings. What your jobs save is rubbish, so they
+run in a sandbox without network, which leaves your files as they are.
 
 On a busy machine the start can take long. Dev waits while a process uses the processor,
 for half an hour or a little more, and says every 30 seconds what the process is doing.`,
@@ -48,6 +50,12 @@ for half an hour or a little more, and says every 30 seconds what the process is
 			}
 			if card.Name != "" {
 				cfg.AgentArgs = []string{"--gpu", card.Name}
+			}
+			if noSandbox && card.Name == "" {
+				return exitcode.Usagef("--no-sandbox is only for a virtual GPU: add --agent virtual, or leave it out")
+			}
+			if noSandbox {
+				cfg.AgentArgs = append(cfg.AgentArgs, "--no-sandbox")
 			}
 			if cfg.Agent != devfleet.AgentSim {
 				for _, command := range commands {
@@ -80,6 +88,7 @@ for half an hour or a little more, and says every 30 seconds what the process is
 	f.StringArrayVar(&what.set, "set", nil, "override a key of the matrix, like axes.seq_len=128,256; may be repeated")
 	f.StringVar((*string)(&cfg.Agent), "agent", "sim", "sim: simulated GPUs with two driver versions; gpu: this machine's GPU; virtual: real jobs on a virtual --gpu")
 	f.StringVar(&model, "gpu", "", node.VirtualGPUUsage)
+	f.BoolVar(&noSandbox, "no-sandbox", false, node.NoSandboxUsage)
 	f.IntVar(&cfg.Agents, "agents", 0, "number of agents (default 2 simulated, or 1 on the first GPU; more GPU agents take one card each)")
 	f.IntVar(&cfg.Coordinators, "coordinators", 1, "number of coordinators: 1 or 3")
 	f.BoolVar(&cfg.Secure, "secure", false, "require API tokens, and use TLS everywhere")
