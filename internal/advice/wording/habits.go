@@ -14,8 +14,6 @@ const (
 	mostCrashesNamed   = 8
 	mostVariablesNamed = 16
 
-	scratchIsDeleted = "(whatever is moved into that folder is deleted)"
-
 	// SweepAcceptedSizes is the remedy for test runs that crash.
 	SweepAcceptedSizes = "if the job accepts only some sizes, sweep each of those that you need"
 )
@@ -34,13 +32,11 @@ func adviseOnChangedFiles(job proto.Workload, files proto.Habits) string {
 	case hasRemoved && job.IsFunction():
 		return putBack + "have the function copy its inputs into a new temporary folder and work only on the copies"
 	case hasRemoved:
-		return putBack + "have the agents' command first copy its inputs into {scratch} and work only on the copies " +
-			scratchIsDeleted
+		return putBack + "have the agents' command first copy its inputs into {scratch} and work only on the copies"
 	case job.IsFunction():
 		return "have the function make a new temporary folder for its checkpoints, results and caches"
 	}
-	return "in the agents' command, give the job {scratch} as the folder for its checkpoints, results and caches " +
-		scratchIsDeleted
+	return "in the agents' command, give the job {scratch} as the folder for its checkpoints, results and caches"
 }
 
 // FailedByOutput says why a cell of such a job fails while an older coordinator is left.
@@ -62,8 +58,7 @@ func describeChangedFiles(files proto.Habits) string {
 
 // SameAtAllSizes is for a job on which no swept size has any effect.
 func SameAtAllSizes(job proto.Workload) warning.Warning {
-	remedy := "give it {scratch} as its output folder " + scratchIsDeleted +
-		", and see that it uses the size in its command"
+	remedy := "give it {scratch} as its output folder, and see that it uses the size in its command"
 	if job.IsFunction() {
 		remedy = "have it make a new temporary folder for its output, and see that it uses run.seq_len and run.batch"
 	}
