@@ -161,7 +161,7 @@ func (f *Fleet) Run(ctx context.Context) (err error) {
 			err = errors.Join(cause.error, err)
 		}
 		if f.cfg.DataDir == "" {
-			err = errors.Join(err, os.RemoveAll(f.dir))
+			err = errors.Join(err, f.removeData())
 		}
 	}()
 	if err := f.startAll(ctx); err != nil {
@@ -274,7 +274,7 @@ func (f *Fleet) coordinatorSpec(id string) spec {
 }
 
 func (f *Fleet) agentSpec(i int) spec {
-	args := []string{"agent", "--verbose", "--config", f.cfg.ConfigOf(f, agentName(i)), "--child", "--work-dir", filepath.Join(f.dir, fmt.Sprintf("agent-%d", i))}
+	args := []string{"agent", "--verbose", "--config", f.cfg.ConfigOf(f, agentName(i)), "--child", "--work-dir", f.workDir(i)}
 	if f.cfg.Agent == AgentSim {
 		driver := f.conf.Simulated[i%len(f.conf.Simulated)].Driver
 		args = append(args, "--sim", "--sim-driver", driver, "--sim-card", fmt.Sprint(i))
