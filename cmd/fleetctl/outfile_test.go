@@ -93,3 +93,28 @@ func TestTraceShowNeedsInsecureForTheNetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestSlurmTableReplacesOnlyItsOwnFiles(t *testing.T) {
+	for _, name := range []string{"h200.tsv", "tables.txt"} {
+		folder := t.TempDir()
+		path := filepath.Join(folder, name)
+		command := []string{"slurm", "table", "--server", "none", "--gpu", "H200", "--from", "256", "--to", "256",
+			"--range-step", "0", "--allow-untrusted", "-o", filepath.Join(folder, "h200.tsv")}
+		const mine = "length\tpeak\n"
+		if err := os.WriteFile(path, []byte(mine), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		_, stderr, code := fleetctl(t, command...)
+		if now, _ := os.ReadFile(path); string(now) != mine || code != exitcode.Usage || !strings.Contains(stderr, name) {
+			t.Errorf("over the user's %s: exit %d, %s", name, code, stderr)
+		}
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			if _, stderr, code := fleetctl(t, command...); code != exitcode.OK {
+				t.Errorf("exit %d, %s", code, stderr)
+			}
+		}
+	}
+}

@@ -9,7 +9,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
-// ToFile writes to a file that is there only if all of it is, or to stdout.
+// ToFile writes to a file that is there only if all of it is, or to stdout. The caller has seen to it that
+// the file may be replaced; see package outfile.
 func (a *App) ToFile(name string, write func(io.Writer) error) error {
 	if name == "-" {
 		return write(a.Out)
@@ -32,13 +33,4 @@ func ReadProtected(file string) (*config.Fleet, error) {
 		err = fleet.Exposed()
 	}
 	return fleet, exitcode.WrongInput(err)
-}
-
-// ReplaceFile writes a file under another name first, so that no half of one takes
-// the place of what was there.
-func ReplaceFile(path string, write func(io.Writer) error) error {
-	if err := atomicfile.Write(path, 0o644, write); err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
-	}
-	return nil
 }

@@ -25,8 +25,6 @@ type Kind struct {
 	Name string
 	// Is reports whether some contents are of this kind. They are never empty.
 	Is func(contents *io.SectionReader) bool
-	// IsPrivate keeps other users from reading such a file.
-	IsPrivate bool
 }
 
 // Check fails if writing to a path would destroy a file of another kind. Call it before work that takes long.
@@ -44,14 +42,18 @@ func (k Kind) Write(path string, write func(io.Writer) error) error {
 	if err := k.Check(path); err != nil {
 		return err
 	}
-	mode := fs.FileMode(0o644)
-	if k.IsPrivate {
-		mode = 0o600
-	}
-	if err := atomicfile.Write(path, mode, write); err != nil {
+	if err := atomicfile.Write(path, 0o644, write); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return nil
+}
+
+// WriteText is Write for contents that are at hand.
+func (k Kind) WriteText(path, text string) error {
+	return k.Write(path, func(w io.Writer) error {
+		_, err := io.WriteString(w, text)
+		return err
+	})
 }
 
 // Inspect calls look with the contents that writing to a path would destroy, if there are any.

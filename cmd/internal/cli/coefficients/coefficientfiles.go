@@ -52,6 +52,9 @@ and writes nothing unless all other pieces are trusted and measured on a real GP
 			if err := read.checkStrictly(answer); err != nil {
 				return err
 			}
+			if err := exportFile.Check(file); err != nil && file != "-" {
+				return err
+			}
 			err = a.ToFile(file, func(w io.Writer) error {
 				if format == "csv" {
 					return writeCoefficientCSV(w, answer)

@@ -1,12 +1,10 @@
 package quota
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 )
 
@@ -19,11 +17,7 @@ func writeSlurmIndex(folder string) error {
 		if err != nil || names == written {
 			return err
 		}
-		err = cli.ReplaceFile(path, func(w io.Writer) error {
-			_, err := io.WriteString(w, names)
-			return err
-		})
-		if err != nil {
+		if err := indexFileIn(folder).WriteText(path, names); err != nil {
 			return err
 		}
 		written = names

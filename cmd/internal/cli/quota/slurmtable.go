@@ -160,7 +160,7 @@ func (f *slurmTable) check() error {
 	case filepath.Ext(f.out) != ".tsv":
 		return exitcode.Usagef("--output is %q, and the plugin reads files that end in .tsv", f.out)
 	}
-	return errors.Join(f.question.Check(false, true), f.resolve())
+	return errors.Join(f.question.Check(false, true), f.resolve(), tableFile.Check(f.out), checkSlurmIndex(f.out))
 }
 
 // countLengths returns how many multiples of the step lie between the shortest and the longest length.
@@ -221,14 +221,13 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 
 // writeFiles writes the hook's files before the table that needs them, and then the folder's index.
 func (f slurmTable) writeFiles(ofHook [][2]string, table *jobspec.SlurmTable) error {
-	for _, file := range append(ofHook, [2]string{f.out, table.String()}) {
-		err := cli.ReplaceFile(file[0], func(w io.Writer) error {
-			_, err := io.WriteString(w, file[1])
-			return err
-		})
-		if err != nil {
+	for _, file := range ofHook {
+		if err := hookFile.WriteText(file[0], file[1]); err != nil {
 			return err
 		}
+	}
+	if err := tableFile.WriteText(f.out, table.String()); err != nil {
+		return err
 	}
 	return writeSlurmIndex(filepath.Dir(f.out))
 }
