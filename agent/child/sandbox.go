@@ -28,8 +28,8 @@ import (
 // Sandbox says how to keep commands and workload functions from the user's files and from the network. Each job gets a
 // sandbox of its own, in which a run finds what the earlier ones have written.
 type Sandbox struct {
-	// Launch is the command that calls sandbox.Launch, and Leftovers the one that calls ServeLeftovers.
-	Launch, Leftovers []string
+	// Launch is the command that calls sandbox.Launch, and Inspect the one that calls ServeLeftovers.
+	Launch, Inspect []string
 	// Shared are further folders in which a job's writes must be real.
 	Shared []string
 }
@@ -185,7 +185,7 @@ func (p *Prober) readLeftovers(ctx context.Context, r *run, journal jobwatch.Jou
 		inside.Words = lists.Map(r.command.Args, box.Inside)
 	}
 	var left leftover.Files
-	answer, err := box.execute(ctx, p.cfg.Sandbox.Leftovers, jobwatch.EncodeRun(inside, box.RealRoot()))
+	answer, err := box.execute(ctx, p.cfg.Sandbox.Inspect, jobwatch.EncodeRun(inside, box.RealRoot()))
 	if err == nil {
 		err = json.Unmarshal([]byte(box.Outside(string(answer))), &left)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func inSandbox(cfg *Config) {
-	cfg.Sandbox = &Sandbox{Launch: []string{os.Args[0], roleSandbox}, Leftovers: []string{os.Args[0], roleLeftovers}}
+	cfg.Sandbox = &Sandbox{Launch: []string{os.Args[0], roleSandbox}, Inspect: []string{os.Args[0], roleLeftovers}}
 }
 
 func (job shellJob) write(t *testing.T, name, text string) {

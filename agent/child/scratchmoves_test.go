@@ -57,32 +57,34 @@ func TestInputsThatAreMovedIntoScratchAreKept(t *testing.T) {
 		"from another file system": "cp -a inbox {scratch} && rm -r inbox",
 		"one in each run":          `set -- inbox/*; cp -p "$1" {scratch} && rm "$1"`,
 	} {
-		t.Run(name, func(t *testing.T) {
-			job := newInboxJob(t, script)
-			seen := job.mustRun(t)
-			kept := job.keptPath("job")
-			if names := listFiles(t, kept); !slices.Equal(names, []string{"one", "two"}) {
-				t.Errorf("kept %q", names)
-			}
-			e := seen.Evidence
-			if e.Exception != "Unsupported" || !strings.Contains(e.Message, kept) || !e.Habits.ChangesNextRun() {
-				t.Errorf("the run must fail, and say where the files are: %+v", e)
-			}
+		t.Run(name, func(t *testing.T) { checkInputsAreKept(t, script) })
+	}
+}
 
-			runs := job.read("runs")
-			if e := job.mustRun(t).Evidence; !strings.Contains(e.Message, kept) || job.read("runs") != runs {
-				t.Errorf("the job must not run without its inputs: %+v", e)
-			}
-			if !HoldsUsersFiles(job.cfg.WorkDir) {
-				t.Error("the work folder seems to hold nothing of the user's")
-			}
-			if err := os.Rename(kept, filepath.Join(job.folder, "back")); err != nil {
-				t.Fatal(err)
-			}
-			if job.mustRun(t); job.read("runs") == runs {
-				t.Error("the job must run once the files are taken back")
-			}
-		})
+func checkInputsAreKept(t *testing.T, script string) {
+	job := newInboxJob(t, script)
+	seen := job.mustRun(t)
+	kept := job.keptPath("job")
+	if names := listFiles(t, kept); !slices.Equal(names, []string{"one", "two"}) {
+		t.Errorf("kept %q", names)
+	}
+	e := seen.Evidence
+	if e.Exception != "Unsupported" || !strings.Contains(e.Message, kept) || !e.Habits.ChangesNextRun() {
+		t.Errorf("the run must fail, and say where the files are: %+v", e)
+	}
+
+	runs := job.read("runs")
+	if e := job.mustRun(t).Evidence; !strings.Contains(e.Message, kept) || job.read("runs") != runs {
+		t.Errorf("the job must not run without its inputs: %+v", e)
+	}
+	if !HoldsUsersFiles(job.cfg.WorkDir) {
+		t.Error("the work folder seems to hold nothing of the user's")
+	}
+	if err := os.Rename(kept, filepath.Join(job.folder, "back")); err != nil {
+		t.Fatal(err)
+	}
+	if job.mustRun(t); job.read("runs") == runs {
+		t.Error("the job must run once the files are taken back")
 	}
 }
 

@@ -31,6 +31,21 @@ func listUsersFiles(t *testing.T) map[string][]byte {
 	}
 }
 
+// checkFileStays writes a file, and expects a command to refuse it.
+func checkFileStays(t *testing.T, path string, contents []byte, command ...string) {
+	t.Helper()
+	if err := os.WriteFile(path, contents, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, stderr, code := fleetctl(t, command...)
+	if now, err := os.ReadFile(path); err != nil || !bytes.Equal(now, contents) {
+		t.Errorf("%s was replaced (%v)", path, err)
+	}
+	if code != exitcode.Usage || !strings.Contains(stderr, path+" exists") {
+		t.Errorf("exit %d, %s", code, stderr)
+	}
+}
+
 func TestACommandReplacesOnlyAFileOfItsOwnKind(t *testing.T) {
 	recording := linesData + "leak.pickle.gz"
 	for name, command := range map[string][]string{
@@ -43,17 +58,7 @@ func TestACommandReplacesOnlyAFileOfItsOwnKind(t *testing.T) {
 		path := filepath.Join(t.TempDir(), name)
 		command = append(command, "-o", path)
 		for what, contents := range listUsersFiles(t) {
-			if err := os.WriteFile(path, contents, 0o600); err != nil {
-				t.Fatal(err)
-			}
-			_, stderr, code := fleetctl(t, command...)
-			now, err := os.ReadFile(path)
-			if err != nil || !bytes.Equal(now, contents) {
-				t.Errorf("%q has replaced %s (%v)", command, what, err)
-			}
-			if code != exitcode.Usage || !strings.Contains(stderr, "stays as it is") {
-				t.Errorf("%q over %s: exit %d, %s", command, what, code, stderr)
-			}
+			t.Run(name+" over "+what, func(t *testing.T) { checkFileStays(t, path, contents, command...) })
 		}
 		if err := os.Truncate(path, 0); err != nil { // as mktemp leaves it
 			t.Fatal(err)
@@ -69,12 +74,9 @@ func TestACommandReplacesOnlyAFileOfItsOwnKind(t *testing.T) {
 func TestMeasureKeepsADataSetAndDoesNotStartTheJob(t *testing.T) {
 	folder := t.TempDir()
 	path := filepath.Join(folder, "train.parquet")
-	if err := os.WriteFile(path, listUsersFiles(t)["a data set"], 0o600); err != nil {
-		t.Fatal(err)
-	}
-	_, stderr, code := fleetctl(t, "measure", "-o", path, "--", "touch", folder+"/ran")
-	if _, err := os.Stat(folder + "/ran"); code != exitcode.Usage || !strings.Contains(stderr, "not a trace file") || err == nil {
-		t.Errorf("exit %d, %s", code, stderr)
+	checkFileStays(t, path, listUsersFiles(t)["a data set"], "measure", "-o", path, "--", "touch", folder+"/ran")
+	if _, err := os.Stat(folder + "/ran"); err == nil {
+		t.Error("the job has run")
 	}
 }
 
@@ -88,7 +90,8 @@ func TestTraceShowNeedsInsecureForTheNetwork(t *testing.T) {
 		if code != exitcode.Usage || strings.Contains(stderr, "--insecure") != isOpen {
 			t.Errorf("%s: exit %d, %s", address, code, stderr)
 		}
-		if _, stderr, _ = fleetctl(t, "trace", "show", "missing.parquet", "--listen", address, "--insecure"); !strings.Contains(stderr, "missing.parquet") {
+		_, stderr, _ = fleetctl(t, "trace", "show", "missing.parquet", "--listen", address, "--insecure")
+		if !strings.Contains(stderr, "missing.parquet") {
 			t.Errorf("%s with --insecure: %s", address, stderr)
 		}
 	}
@@ -100,14 +103,7 @@ func TestSlurmTableReplacesOnlyItsOwnFiles(t *testing.T) {
 		path := filepath.Join(folder, name)
 		command := []string{"slurm", "table", "--server", "none", "--gpu", "H200", "--from", "256", "--to", "256",
 			"--range-step", "0", "--allow-untrusted", "-o", filepath.Join(folder, "h200.tsv")}
-		const mine = "length\tpeak\n"
-		if err := os.WriteFile(path, []byte(mine), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		_, stderr, code := fleetctl(t, command...)
-		if now, _ := os.ReadFile(path); string(now) != mine || code != exitcode.Usage || !strings.Contains(stderr, name) {
-			t.Errorf("over the user's %s: exit %d, %s", name, code, stderr)
-		}
+		checkFileStays(t, path, []byte("length\tpeak\n"), command...)
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}

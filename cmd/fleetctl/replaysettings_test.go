@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -33,7 +33,7 @@ func TestSettingsFollowTheRecordedTorch(t *testing.T) {
 		}
 		rec.Meta.Stack.Torch = c.torch
 		path := filepath.Join(t.TempDir(), "run.parquet")
-		if err := cli.ReplaceFile(path, rec.Encode); err != nil {
+		if err := outfile.Trace.Write(path, rec.Encode); err != nil {
 			t.Fatal(err)
 		}
 		stdout, stderr, code := fleetctl(t, append(strings.Fields("trace "+c.args), path)...)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -200,7 +200,7 @@ func TestPoolsThatTheFileDoesNotName(t *testing.T) {
 		rec.Events[i].Pool = 0
 	}
 	path := filepath.Join(t.TempDir(), "run.parquet")
-	if err := cli.ReplaceFile(path, rec.Encode); err != nil {
+	if err := outfile.Trace.Write(path, rec.Encode); err != nil {
 		t.Fatal(err)
 	}
 	stdout, stderr, code := fleetctl(t, "trace", "boundary", path)

@@ -40,7 +40,8 @@ func New(parent, job string) (Folder, error) {
 	if err != nil {
 		return "", err
 	}
-	return Folder(folder), errors.Join(os.WriteFile(folder+jobFile, []byte(job), 0o600), os.Mkdir(folder+givenFolder, 0o700))
+	err = errors.Join(os.WriteFile(folder+jobFile, []byte(job), 0o600), os.Mkdir(folder+givenFolder, 0o700))
+	return Folder(folder), err
 }
 
 // Given returns the empty folder that the job gets.
@@ -148,7 +149,8 @@ type file struct {
 
 func readFile(path string) (file, error) {
 	found := file{path: path}
-	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &found.Statx_t)
+	const fields = unix.STATX_BASIC_STATS | unix.STATX_BTIME
+	err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, fields, &found.Statx_t)
 	return found, err
 }
 

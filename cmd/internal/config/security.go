@@ -94,7 +94,7 @@ func (f *Fleet) ExposedUnless(accept string) error {
 	var errs validate.Problems
 	for _, c := range f.Coordinators {
 		u, err := url.Parse(c.API)
-		if err != nil || IsLoopback(u.Host) {
+		if err != nil || loopback(u.Host) {
 			continue
 		}
 		errs.AddIf(u.Scheme != "https",
@@ -102,14 +102,14 @@ func (f *Fleet) ExposedUnless(accept string) error {
 		errs.AddIf(f.API.TokensFile == "", "the API of coordinator %s has no authentication: set api.tokens_file", c.ID)
 	}
 	for _, c := range f.Coordinators {
-		errs.AddIf(!IsLoopback(c.Raft) && f.Raft.CertFile == "",
+		errs.AddIf(!loopback(c.Raft) && f.Raft.CertFile == "",
 			"raft of coordinator %s has no authentication: set raft.ca_file, raft.cert_file and raft.key_file", c.ID)
 	}
 	f.Queue.checkExposure(&errs)
-	if u, err := url.Parse(f.Traces.URL); err == nil && f.Traces.URL != "" && u.Scheme != "https" && !IsLoopback(u.Host) {
+	if u, err := url.Parse(f.Traces.URL); err == nil && f.Traces.URL != "" && u.Scheme != "https" && !loopback(u.Host) {
 		errs.Add("the trace store is plain http: write https")
 	}
-	if u, err := url.Parse(f.Traces.PublicURL); err == nil && f.Traces.PublicURL != "" && u.Scheme != "https" && !IsLoopback(u.Host) {
+	if u, err := url.Parse(f.Traces.PublicURL); err == nil && f.Traces.PublicURL != "" && u.Scheme != "https" && !loopback(u.Host) {
 		errs.Add("traces.public_url is plain http, so download links could be intercepted: write https")
 	}
 	if len(errs) == 0 {
@@ -121,7 +121,7 @@ func (f *Fleet) ExposedUnless(accept string) error {
 func (q Queue) checkExposure(errs *validate.Problems) {
 	for _, one := range strings.Split(q.URL, ",") {
 		u, err := url.Parse(strings.TrimSpace(one))
-		if err != nil || IsLoopback(u.Host) {
+		if err != nil || loopback(u.Host) {
 			continue
 		}
 		errs.AddIf(u.Scheme != "tls" && u.Scheme != "wss" && q.CAFile == "",
@@ -131,9 +131,12 @@ func (q Queue) checkExposure(errs *validate.Problems) {
 	}
 }
 
-// IsLoopback reports whether an address stays on this machine. A name other than
+// IsLoopback reports whether a server at host:port can be reached only from this machine.
+func IsLoopback(hostPort string) bool { return loopback(hostPort) }
+
+// loopback reports whether an address stays on this machine. A name other than
 // localhost may be anywhere.
-func IsLoopback(hostPort string) bool {
+func loopback(hostPort string) bool {
 	host, _, err := net.SplitHostPort(hostPort)
 	if err != nil {
 		host = hostPort

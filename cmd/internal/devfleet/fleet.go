@@ -274,7 +274,8 @@ func (f *Fleet) coordinatorSpec(id string) spec {
 }
 
 func (f *Fleet) agentSpec(i int) spec {
-	args := []string{"agent", "--verbose", "--config", f.cfg.ConfigOf(f, agentName(i)), "--child", "--work-dir", f.workDir(i)}
+	args := []string{"agent", "--verbose", "--config", f.cfg.ConfigOf(f, agentName(i)), "--child"}
+	args = append(args, "--work-dir", f.workDir(i))
 	if f.cfg.Agent == AgentSim {
 		driver := f.conf.Simulated[i%len(f.conf.Simulated)].Driver
 		args = append(args, "--sim", "--sim-driver", driver, "--sim-card", fmt.Sprint(i))

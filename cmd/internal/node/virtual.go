@@ -75,9 +75,9 @@ const NoSandboxUsage = "let jobs on a virtual GPU write your real files and use 
 func useSandbox(cfg *child.Config, shared ...string) {
 	self := cfg.Guard[0]
 	cfg.Sandbox = &child.Sandbox{
-		Launch:    []string{self, "internal", "sandbox"},
-		Leftovers: []string{self, "internal", "leftovers"},
-		Shared:    shared,
+		Launch:  []string{self, "internal", "sandbox"},
+		Inspect: []string{self, "internal", "leftovers"},
+		Shared:  shared,
 	}
 }
 

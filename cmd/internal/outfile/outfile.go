@@ -33,7 +33,8 @@ func (k Kind) Check(path string) error {
 		if k.Is(contents) {
 			return nil
 		}
-		return exitcode.Usagef("%s exists and is not %s, so it stays as it is: remove it, or name another file", path, k.Name)
+		const form = "%s exists and is not %s, so it stays as it is: remove it, or name another file"
+		return exitcode.Usagef(form, path, k.Name)
 	})
 }
 

@@ -31,7 +31,8 @@ func TestTheAgentsKeyStoresRecordingsAndDestroysNothing(t *testing.T) {
 	agent := connect("fleet", account.AccessKey, account.SecretKey)
 	ctx := t.Context()
 	events, meta := tracetest.Sample(1)
-	err := errors.Join(owner.EnsureBucket(ctx), connect("other", s3servertest.AccessKey, s3servertest.SecretKey).EnsureBucket(ctx))
+	ownerOfOther := connect("other", s3servertest.AccessKey, s3servertest.SecretKey)
+	err := errors.Join(owner.EnsureBucket(ctx), ownerOfOther.EnsureBucket(ctx))
 	ref, errTrace := trace.NewStore(agent).PutTrace(ctx, events, meta)
 	_, errAgain := trace.NewStore(agent).PutTrace(ctx, events, meta)
 	_, errEvidence := trace.NewStore(agent).PutEvidence(ctx, proto.Result{})
@@ -47,7 +48,8 @@ func TestTheAgentsKeyStoresRecordingsAndDestroysNothing(t *testing.T) {
 	put := func(driver *s3x.Driver, key string) error {
 		return driver.Put(ctx, key, bytes.NewReader(other), trace.Info{Size: proto.Bytes(len(other))})
 	}
-	core, err := minio.NewCore(server.Addr, &minio.Options{Creds: credentials.NewStaticV4(account.AccessKey, account.SecretKey, ""), Region: "us-east-1"})
+	keys := credentials.NewStaticV4(account.AccessKey, account.SecretKey, "")
+	core, err := minio.NewCore(server.Addr, &minio.Options{Creds: keys, Region: "us-east-1"})
 	if err = errors.Join(err, put(agent, "canary/"+ownName+".txt")); err != nil {
 		t.Fatal(err)
 	}
@@ -55,6 +57,7 @@ func TestTheAgentsKeyStoresRecordingsAndDestroysNothing(t *testing.T) {
 		minio.CopySrcOptions{Bucket: "fleet", Object: "canary/" + ownName + ".txt"})
 	_, errParts := core.NewMultipartUpload(ctx, "fleet", key, minio.PutObjectOptions{})
 	_, errRead := trace.NewStore(agent).GetProgram(ctx, program)
+	agentInOther := connect("other", account.AccessKey, account.SecretKey)
 	for what, err := range map[string]error{
 		"overwrite a trace":     put(agent, key),
 		"copy over a trace":     errCopy,
@@ -63,7 +66,7 @@ func TestTheAgentsKeyStoresRecordingsAndDestroysNothing(t *testing.T) {
 		"store a memory model":  put(agent, "programs/"+ownName+".json"),
 		"read a memory model":   errRead,
 		"mark the store":        put(agent, "fleets/"+ownName+".txt"),
-		"write another bucket":  put(connect("other", account.AccessKey, account.SecretKey), "traces/"+ownName+".parquet"),
+		"write another bucket":  put(agentInOther, "traces/"+ownName+".parquet"),
 		"make a bucket":         connect("new", account.AccessKey, account.SecretKey).EnsureBucket(ctx),
 	} {
 		if answer, _ := errors.AsType[minio.ErrorResponse](err); answer.Code != minio.AccessDenied {

@@ -35,7 +35,8 @@ func (b *folderBackend) PutObject(
 	isForged := false
 	// The contents come first: an object that is put again must not lose them to a cut between name and contents.
 	out, err = b.PutObjectWithPostFunc(ctx, in, func(staged *os.File) error {
-		if isForged = isAgent && !hasDigest(staged, digestIn(*in.Key)); isForged {
+		isForged = isAgent && !hasDigest(staged, digestIn(*in.Key))
+		if isForged {
 			return errDenied()
 		}
 		return b.sync(staged)

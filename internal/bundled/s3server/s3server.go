@@ -152,7 +152,8 @@ func open(dir string) (*folderBackend, error) {
 // attributes where the file system has them, else in a folder beside the
 // buckets; a store that began one way stays that way.
 func openFiles(dir string) (*posix.Posix, error) {
-	buckets, sidecar := filepath.Join(dir, bucketsFolder), filepath.Join(dir, metadataFolder)
+	buckets := filepath.Join(dir, bucketsFolder)
+	sidecar := filepath.Join(dir, metadataFolder)
 	if err := os.MkdirAll(buckets, 0o755); err != nil {
 		return nil, err
 	}

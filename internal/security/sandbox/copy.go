@@ -151,7 +151,8 @@ func (c fileCopy) linkEntries(to, original string) error {
 func (c fileCopy) linkEntry(place, from string, kind fs.FileMode) error {
 	target := c.originals + from
 	if kind == fs.ModeSymlink {
-		if target, _ = os.Readlink(from); filepath.IsAbs(target) {
+		target, _ = os.Readlink(from)
+		if filepath.IsAbs(target) {
 			target = c.linkRoot + target
 		}
 	} else if kind.IsRegular() && filepath.Ext(from) == ".py" && copyFile(place, from, true) == nil {

@@ -80,7 +80,8 @@ func TestARunSeesWhatEarlierOnesHaveChanged(t *testing.T) {
 		j.expect(`echo rubbish >best.pt; echo one >>log; rm inbox/1; rm -r old; mkdir old new; echo 1 >new/step; `+
 			`echo cached >"$TMPDIR/c"; echo home >"$HOME/h"`, "")
 		for range 2 {
-			j.expect(`cat best.pt log new/step "$TMPDIR/c" "$HOME/h"; ls inbox old`, "rubbish real one 1 cached home inbox: old:")
+			j.expect(`cat best.pt log new/step "$TMPDIR/c" "$HOME/h"; ls inbox old`,
+				"rubbish real one 1 cached home inbox: old:")
 		}
 		if after := describeFiles(j.T, j.folder); !maps.Equal(before, after) {
 			j.Errorf("the real files were\n%v\nand are\n%v", before, after)
@@ -93,7 +94,8 @@ func TestTheUsersEditsReachTheNextRun(t *testing.T) {
 		for _, name := range []string{"job.py", "run.sh", "settings", "dropped", "unused", "inbox/1", "out/deep/a"} {
 			j.write(name, "old")
 		}
-		j.expect(`chmod +x run.sh; echo job | tee -a settings dropped progress same; rm inbox/1; rm -r out; mkdir out`, "job")
+		j.expect(`chmod +x run.sh; echo job | tee -a settings dropped progress same; rm inbox/1; rm -r out; mkdir out`,
+			"job")
 		for _, name := range []string{"job.py", "run.sh", "settings", "same", "added", "inbox/1", "out/deep/a"} {
 			j.write(name, "new")
 		}

@@ -74,12 +74,11 @@ func (p plan) makeCovers(mounts []string) (covers []cover, err error) {
 		}
 		// An overlay would hide the mounts below it.
 		fitsOverlay := !f.OtherGroup && !slices.ContainsFunc(mounts, func(m string) bool { return strings.HasPrefix(m, f.Path+"/") })
-		if outer != nil && !outer.isCopy && !f.OtherGroup && len(f.Foreign) <= len(outer.target) && (!f.Named || canRemoveFolders(outer.source)) {
+		if outer != nil && f.fitsInto(*outer) && f.isServedBy(outer.source) {
 			continue
 		}
 		place := p.placeOfOverlay(f.Path)
-		hasOverlay := fitsOverlay && p.mountOverlay(f.Path, place)
-		if hasOverlay && (!f.Named || canRemoveFolders(place)) {
+		if fitsOverlay && p.mountOverlay(f.Path, place) && f.isServedBy(place) {
 			covers = append(covers, cover{source: place, target: f.Path})
 			continue
 		}
@@ -92,6 +91,14 @@ func (p plan) makeCovers(mounts []string) (covers []cover, err error) {
 	}
 	return covers, nil
 }
+
+// fitsInto reports whether a cover is an overlay that can write in the folder.
+func (f folder) fitsInto(outer cover) bool {
+	return !outer.isCopy && !f.OtherGroup && len(f.Foreign) <= len(outer.target)
+}
+
+// isServedBy reports whether an overlay can do all that a job is likely to do in the folder.
+func (f folder) isServedBy(overlay string) bool { return !f.Named || canRemoveFolders(overlay) }
 
 // The place of an overlay has a name that begins with overlayPrefix. It holds the job's changes, and a file with the
 // path of the folder that it covers.

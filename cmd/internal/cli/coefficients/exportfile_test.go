@@ -17,7 +17,8 @@ func TestExportKnowsItsOwnFiles(t *testing.T) {
 	pieces := []proto.Coefficients{{Target: proto.TargetCap, Terms: []proto.Term{{Name: "fixed", Value: 1}}}}
 	var asJSON, ofNothing, asCSV bytes.Buffer
 	err := errors.Join(cli.WriteJSON(&asJSON, tablefit.Document{Coefficients: pieces}),
-		cli.WriteJSON(&ofNothing, tablefit.Document{}), writeCoefficientCSV(&asCSV, api.CoefficientList{Coefficients: pieces}))
+		cli.WriteJSON(&ofNothing, tablefit.Document{}),
+		writeCoefficientCSV(&asCSV, api.CoefficientList{Coefficients: pieces}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,8 @@ func indexFileIn(folder string) outfile.Kind {
 		text, err := io.ReadAll(io.LimitReader(contents, most))
 		for line := range strings.Lines(string(text)) {
 			name := strings.TrimSuffix(line, "\n")
-			if _, missing := os.Stat(filepath.Join(folder, name+".tsv")); missing != nil && strings.ContainsAny(name, " \t,/") {
+			_, missing := os.Stat(filepath.Join(folder, name+".tsv"))
+			if missing != nil && strings.ContainsAny(name, " \t,/") {
 				return false
 			}
 		}

@@ -176,5 +176,6 @@ func describeAgentsAccount(t config.Traces, coordinatorsAccess string, log *slog
 		return nil, nil
 	}
 	const prefix = "OOMFLEET_S3_AGENT_"
-	return []string{prefix + "ACCESS_KEY=" + access, prefix + "SECRET_KEY=" + key.Reveal(), prefix + "BUCKET=" + t.Bucket}, nil
+	keys := []string{prefix + "ACCESS_KEY=" + access, prefix + "SECRET_KEY=" + key.Reveal()}
+	return append(keys, prefix+"BUCKET="+t.Bucket), nil
 }

@@ -61,7 +61,7 @@ this machine's loopback needs --insecure.`,
 		}}
 	c.Flags().StringVarP(&out, "output", "o", "", "write one HTML file instead of serving the page")
 	c.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "address to serve on")
-	c.Flags().BoolVar(&insecure, "insecure", false, "allow a --listen that other machines can reach, without TLS or login")
+	c.Flags().BoolVar(&insecure, "insecure", false, "allow --listen on the network, without TLS or login")
 	return c
 }
 
