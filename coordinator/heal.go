@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -36,11 +37,27 @@ type HealedCell struct {
 	Rerun   bool             `json:"rerun" doc:"whether it is measured again; if not, no online agent can run it"`
 }
 
-// Heal finds the traces and memory models that the store has lost. Unless dryRun is set, it makes a lost folder
-// or bucket anew, and has their cells measured again where an online agent can run them;
-// until then, their present results answer questions. It fails as the store,
-// the queue and Registry.Propose do.
+// Heal finds the traces and memory models that the store has lost. Unless dryRun is set, it makes a lost
+// bucket anew, and has their cells measured again where an online agent can run them;
+// until then, their present results answer questions. It refuses a folder that holds no store, which may only be
+// unmounted. It fails as the store, the queue and Registry.Propose do.
 func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
+	if store, ok := c.retention.garbage.(markedStore); ok {
+		if _, err := store.Fleets(ctx); errors.Is(err, trace.ErrNoFolder) {
+			const why = "the folder in traces.dir is missing or empty on the leader's machine: " +
+				"mount it, and all goes on by itself. If it is lost for good, add --new-store"
+			return Healing{}, &RefusedError{Why: why}
+		}
+	}
+	return c.heal(ctx, dryRun, false)
+}
+
+// HealInNewStore is Heal for a store whose folder may be lost for good. It makes that anew too.
+func (c *Coordinator) HealInNewStore(ctx context.Context, dryRun bool) (Healing, error) {
+	return c.heal(ctx, dryRun, true)
+}
+
+func (c *Coordinator) heal(ctx context.Context, dryRun, isFolderLost bool) (Healing, error) {
 	var madeFolder string
 	if store, ok := c.retention.garbage.(trace.Preparer); ok && !dryRun {
 		var err error
@@ -51,7 +68,7 @@ func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
 		}
 	}
 	view, stored, err := c.listStore(ctx)
-	if err != nil {
+	if err != nil && !(isFolderLost && errors.Is(err, trace.ErrNoFolder)) {
 		return Healing{}, err
 	}
 	agents, err := c.queue.Agents(ctx)
@@ -94,7 +111,7 @@ func (c *Coordinator) listStore(ctx context.Context) (registry.View, map[proto.D
 		if errors.Is(err, trace.ErrNoBucket) {
 			break
 		} else if err != nil {
-			return view, nil, fmt.Errorf("look for missing traces: %w", err)
+			return view, stored, fmt.Errorf("look for missing traces: %w", err)
 		}
 		stored[o.Digest] = true
 	}
@@ -102,6 +119,7 @@ func (c *Coordinator) listStore(ctx context.Context) (registry.View, map[proto.D
 }
 
 // findMissing returns the finished cells that need an object which is not stored, and the families whose memory model is not.
+// A recording that could not be read when its cell or family needed it counts as missing, even if it is there now.
 // Earlier measurements and late results are left out, since no answer needs their traces.
 func findMissing(v registry.View, stored map[proto.Digest]bool) (out Healing, programs []registry.FamilyKey) {
 	missing := map[proto.Digest]bool{}
@@ -110,7 +128,9 @@ func findMissing(v registry.View, stored map[proto.Digest]bool) (out Healing, pr
 		if record.Settled == nil || record.Settled.State == proto.CellCancelled {
 			continue
 		}
-		if lost := slices.DeleteFunc(objectsOf(record), func(d proto.Digest) bool { return stored[d] }); len(lost) > 0 {
+		lost := slices.DeleteFunc(objectsOf(record), func(d proto.Digest) bool { return stored[d] })
+		lost = append(lost, listUnread(record)...)
+		if len(lost) > 0 {
 			slices.Sort(lost)
 			sweeps := record.Sweeps
 			if record.IsCheck() {
@@ -122,14 +142,27 @@ func findMissing(v registry.View, stored map[proto.Digest]bool) (out Healing, pr
 			}
 		}
 	}
+	unbuilt := 0
 	for _, key := range slices.SortedFunc(maps.Keys(v.Programs), registry.FamilyKey.Compare) {
 		if p := v.Programs[key]; !stored[p.Digest] {
 			programs, missing[p.Digest] = append(programs, key), true
+		} else if oldwording.IsForUnreadRecording(p.Refused) {
+			programs = append(programs, key)
+			unbuilt++
 		}
 	}
 	slices.SortFunc(out.Cells, func(a, b HealedCell) int { return cmp.Or(cmp.Compare(a.Origin, b.Origin), a.Cell.Compare(b.Cell)) })
-	out.Missing = len(missing)
+	out.Missing = len(missing) + unbuilt
 	return out, programs
+}
+
+// listUnread returns the recording for want of which a cell's boundary was only bisected, if there is one.
+func listUnread(record *registry.Record) []proto.Digest {
+	p := record.Prediction
+	if record.Settled.State != proto.CellBisected || p == nil || !oldwording.IsForUnreadRecording(p.Refused) {
+		return nil
+	}
+	return []proto.Digest{p.Trace}
 }
 
 func (c *Coordinator) countMissing(ctx context.Context) error {

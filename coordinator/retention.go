@@ -30,8 +30,7 @@ type Garbage interface {
 // removes nothing by itself.
 type Retention struct {
 	// Keep is for how long an object stays that the registry does not refer to;
-	// 0 is for ever. The store must be this fleet's alone: what another one
-	// keeps there looks like garbage.
+	// 0 is for ever. Nothing is removed from a store that another fleet has marked.
 	Keep time.Duration
 	// Every is how often the leader looks; 0 is 6 h.
 	Every time.Duration
@@ -55,6 +54,9 @@ type CollectRequest struct {
 	DryRun bool
 	// Force removes even if most of the store would go.
 	Force bool
+	// ForgetFleet has the ids of other fleets that no longer use the store, with commas between them. Their marks are
+	// removed, and with them the protection of their objects.
+	ForgetFleet string
 }
 
 // Collection is what a look for garbage found and did.
@@ -90,6 +92,8 @@ type retention struct {
 	mu       sync.Mutex   // guards the rest
 	restored uint64       // View.Restored as it was seen last
 	since    time.Time    // when it was first seen like that, if it was restored
+
+	otherFleets atomic.Pointer[[]string] // see OtherFleets
 }
 
 // restoredFor is for how long this node has known the restore that the view
@@ -178,6 +182,9 @@ func (c *Coordinator) collect(ctx context.Context, r CollectRequest) (Collection
 			return Collection{}, fmt.Errorf("look for unused objects: %w", err)
 		}
 		all = append(all, o)
+	}
+	if err := c.claimStore(ctx, r); err != nil { // after the listing, so that a fleet with objects in it has its mark
+		return Collection{}, err
 	}
 	view := c.registry.View() // after the listing
 	got.sort(all, view)

@@ -41,6 +41,8 @@ type Collect struct {
 	KeepSeconds int  `json:"keep_seconds" minimum:"86400" doc:"minimum age of the unused objects to delete; at least one day"`
 	DryRun      bool `json:"dry_run,omitempty" doc:"only list what would be deleted"`
 	Force       bool `json:"force,omitempty" doc:"proceed even if most objects would be deleted"`
+
+	ForgetFleet string `json:"forget_fleet,omitempty" doc:"ids of other fleets that no longer use the store, with commas between them"`
 }
 
 func unsupported() *Problem {
@@ -59,7 +61,9 @@ func (s *server) registerLifecycle(h huma.API) {
 		}))
 	huma.Register(h, huma.Operation{OperationID: "collect", Method: http.MethodPost, Path: collectPath, Summary: "Delete or list unused objects in the trace store"},
 		ifSupported(s, partTraces, func(ctx context.Context, keeper Keeper, in *struct{ Body Collect }) (coordinator.Collection, error) {
-			return keeper.Collect(ctx, coordinator.CollectRequest{Keep: time.Duration(in.Body.KeepSeconds) * time.Second, DryRun: in.Body.DryRun, Force: in.Body.Force})
+			keep := time.Duration(in.Body.KeepSeconds) * time.Second
+			return keeper.Collect(ctx, coordinator.CollectRequest{Keep: keep,
+				DryRun: in.Body.DryRun, Force: in.Body.Force, ForgetFleet: in.Body.ForgetFleet})
 		}))
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/base/cache"
+	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -53,7 +54,7 @@ func stopOf(ctx context.Context) func() bool { return func() bool { return ctx.E
 func (pr *Predictor) readTrace(ctx context.Context, digest proto.Digest) (rec trace.Recording, err error) {
 	switch rec.Events, rec.Meta, err = pr.Traces.GetTrace(ctx, digest); {
 	case isLasting(err):
-		return rec, unusableError("the recording cannot be read: " + err.Error())
+		return rec, unusableError(oldwording.UnreadRecording + err.Error())
 	case err != nil:
 		return rec, fmt.Errorf("read trace %s: %w", digest, err)
 	case rec.Meta.Truncated:

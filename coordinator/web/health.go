@@ -147,6 +147,7 @@ func headline(kind health.Kind) string {
 		health.QueueWeak:          "It may not survive a failure",
 		health.StoreDown:          "It cannot be used",
 		health.TracesMissing:      "Missing traces: #",
+		health.StoreShared:        "Other fleets in the trace store: #",
 		health.AgentsMissing:      "Vanished: #",
 		health.AgentsQuarantined:  "Quarantined: #",
 		health.GPUsDiffer:         "GPUs that differ: #",

@@ -130,6 +130,13 @@ groups:
         annotations:
           summary: 'Traces are missing from the store: {{ $value }}'
           do: restore the bucket, or record them again with fleetctl trace heal
+      - alert: OOMFleetStoreShared
+        expr: max(oomfleet_findings{kind="store_shared"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: Another fleet has marked the trace store, so nothing is deleted from it
+          do: fleetctl trace gc --dry-run names that fleet, and says what to do
       - alert: OOMFleetAgentsMissing
         expr: max(oomfleet_findings{kind="agents_missing"}) > 0
         for: 15m

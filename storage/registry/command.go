@@ -30,6 +30,7 @@ type Command struct {
 	UpdateSuspicions *UpdateSuspicions `json:"update_suspicions,omitempty"`
 	NoteNoFormula    *NoFormula        `json:"note_no_formula,omitempty"`
 	Dismiss          *Dismiss          `json:"dismiss,omitempty"`
+	NameFleet        *NameFleet        `json:"name_fleet,omitempty"`
 
 	// CarryRuns asks for the rules of version 10: the runs of a measurement that the operation replaces or discards go
 	// on counting, and a rerun replaces a result with "too large" only if that is confirmed.

@@ -365,4 +365,9 @@ var features = []feature{
 		inSweep:   func(s *Sweep) bool { return s.Team != "" },
 		inView:    View.hasImportWithTeam,
 	},
+	{
+		name: FeatureFleetID, format: 14,
+		inCommand: func(c Command) bool { return c.NameFleet != nil },
+		inView:    func(v View) bool { return v.FleetID != "" },
+	},
 }

@@ -95,6 +95,7 @@ func (c Command) operations() []func(*Machine) Reply {
 		operation(c.NoteNoFormula, (*Machine).noteNoFormulaLocked),
 		operation(c.Dismiss, (*Machine).dismissLocked),
 		operation(c.NoteBackup, (*Machine).noteBackupLocked),
+		operation(c.NameFleet, (*Machine).nameFleetLocked),
 	)
 }
 

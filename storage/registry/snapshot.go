@@ -39,6 +39,7 @@ type snapshotHeader struct {
 	Increases    Increases `json:"increases,omitempty"`
 	Restores     Restores  `json:"restores,omitzero"`
 	RunsCompared bool      `json:"runs_compared,omitempty"`
+	FleetID      string    `json:"fleet_id,omitempty"`
 }
 
 // earlierSettled is one settlement of before a cell was reopened.
@@ -89,7 +90,7 @@ func (v View) Hashes() (hash, content string) {
 func (v View) header() snapshotHeader {
 	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
 		Restored: v.Restored, Removed: v.Removed, Inventory: v.Inventory.Index, Forgot: v.Inventory.Forgot, LastBackup: v.LastBackup, Increases: v.Inventory.Increases,
-		Restores: v.Restores, Jobs: v.Jobs.Index, RunsCompared: v.Inventory.RunsCompared}
+		Restores: v.Restores, Jobs: v.Jobs.Index, RunsCompared: v.Inventory.RunsCompared, FleetID: v.FleetID}
 }
 
 // writeLines writes all but the end line. content, unless it is nil, also gets the lines of the results.
@@ -268,5 +269,6 @@ func (m *Machine) readHeader(text []byte) error {
 	v.Inventory.Index, v.Inventory.Forgot, v.Inventory.Increases = header.Inventory, header.Forgot, header.Increases
 	v.Inventory.RunsCompared = header.RunsCompared
 	v.Jobs.Index = header.Jobs
+	v.FleetID = header.FleetID
 	return nil
 }

@@ -239,4 +239,7 @@ type View struct {
 	Suspicions map[SuspicionID]*Suspicion
 	// LastBackup is when the newest backup was taken, or zero. Backups do not hold it.
 	LastBackup time.Time
+	// FleetID tells this fleet's backups and its mark in the trace store from those of others. A restore takes it from
+	// the backup. It is empty until the leader has chosen one.
+	FleetID string
 }

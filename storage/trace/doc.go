@@ -18,6 +18,8 @@
 // programs/<digest>.json. A put returns only after the stored bytes were read back and hashed; a read never
 // hands out bytes of another hash as good.
 //
+// Beside those, each fleet that uses a store leaves a mark there; see Store.Fleets.
+//
 // The package refuses to know where objects lie: that is a Driver (s3x for S3,
 // dir for a folder), held to its contract by the suite in
 // internal/test/tracetest. It also refuses to replay or to interpret events: that

@@ -21,6 +21,8 @@ var (
 	ErrRefused = errors.New("trace store cannot be used")
 	// ErrNoBucket is returned, together with ErrRefused, when the store's bucket is gone. Store.Prepare makes it again.
 	ErrNoBucket = errors.New("does not exist")
+	// ErrNoFolder is returned, together with ErrRefused, when the store's folder is gone or empty. It may come back.
+	ErrNoFolder = errors.New("holds no trace store, as when it is not mounted")
 	// ErrNoLink is returned by Link when others cannot fetch from the store by
 	// themselves. The message says why.
 	ErrNoLink = errors.New("the trace store cannot be reached from other machines")

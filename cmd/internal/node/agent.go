@@ -142,7 +142,7 @@ func (a *Process) runCard(
 	defer func() { err = errors.Join(err, prober.Close()) }()
 	host, _ := os.Hostname() // shown only; an agent without a name is one all the same
 	store, err := awaitService(ctx, log, func() (*trace.Store, error) {
-		return OpenTraces(ctx, fleet.Traces, "agent "+host+" "+f.WorkDir, log)
+		return ReopenTraces(ctx, fleet.Traces, "agent "+host+" "+f.WorkDir, log)
 	})
 	if err != nil {
 		return err

@@ -53,7 +53,7 @@ func tryService[T any](ctx context.Context, b *backends, open func(context.Conte
 
 func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Store, error) {
 	store, failure := tryService(ctx, b, func(ctx context.Context) (*trace.Store, error) {
-		return unlessStuck(ctx, func() (*trace.Store, error) { return OpenTraces(ctx, t, "", b.log) })
+		return unlessStuck(ctx, func() (*trace.Store, error) { return openTraces(ctx, t, "", !b.hasRegistry, b.log) })
 	})
 	isRefusal := errors.Is(failure, trace.ErrRefused) || errors.Is(failure, trace.ErrClockSkew)
 	canWait := b.hasData || (b.hasRegistry && !isRefusal)
@@ -67,7 +67,7 @@ func (b *backends) openTraces(ctx context.Context, t config.Traces) (*trace.Stor
 	b.log.Warn("starting without the trace store; requests that need it fail until it is back", "error", failure)
 	store = trace.NewStore(driver).WithClock(time.Now)
 	b.postponed = append(b.postponed, func(ctx context.Context) error {
-		_, err := unlessStuck(ctx, func() (string, error) { return store.Prepare(ctx) })
+		_, err := unlessStuck(ctx, func() (struct{}, error) { return struct{}{}, store.Canary(ctx) })
 		return err
 	})
 	return store, nil

@@ -36,8 +36,9 @@ func TestOnlyACoordinatorWithDataStartsWithoutItsTraceFolder(t *testing.T) {
 	if err := b.postponed[0](t.Context()); err == nil {
 		t.Error("the test passes without the folder")
 	}
-	if err := errors.Join(os.Remove(folder), b.postponed[0](t.Context()), store.Canary(t.Context())); err != nil {
-		t.Errorf("once the folder can be made: %v", err)
+	err = errors.Join(os.Remove(folder), os.MkdirAll(filepath.Join(folder, "traces"), 0o700))
+	if err := errors.Join(err, b.postponed[0](t.Context()), store.Canary(t.Context())); err != nil {
+		t.Errorf("once the folder is back: %v", err)
 	}
 }
 

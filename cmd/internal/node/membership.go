@@ -71,6 +71,7 @@ func (r *replica) syncMembers(ctx context.Context) error {
 			return nil
 		case <-tick:
 		}
+		r.noteFleetID() //nolint:errcheck // the next look tries again, and a disk that fails has its own finding
 		if leading, _ := r.Leadership(); !leading {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/queue/natsq"
+	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 const (
@@ -38,11 +39,14 @@ func awaitService[T any](ctx context.Context, log *slog.Logger, open func() (T, 
 	}
 }
 
-// mayBeStarting reports whether an error is that of a server which does not listen yet, or of a NATS cluster that
-// has no leader yet.
+// mayBeStarting reports whether an error is that of a server which does not listen yet, of a NATS cluster that
+// has no leader yet, or of a trace store that no coordinator has made yet.
 func mayBeStarting(err error) bool {
 	network, isNetwork := errors.AsType[*net.OpError](err)
 	if isNetwork && network.Op == "dial" {
+		return true
+	}
+	if errors.Is(err, trace.ErrNoFolder) || errors.Is(err, trace.ErrNoBucket) {
 		return true
 	}
 	return errors.Is(err, natsq.ErrNoAnswer) || errors.Is(err, queue.ErrNoLeader)

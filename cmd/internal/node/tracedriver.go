@@ -55,22 +55,37 @@ func BucketKeepsDeleted(ctx context.Context, t config.Traces) bool {
 	return driver.KeepsDeleted(ctx)
 }
 
+// folderDriver opens a store in a folder.
+func folderDriver(folder string, mayMake bool, log *slog.Logger) (trace.Driver, error) {
+	driver, err := dir.Open(folder)
+	isAbsent := errors.Is(err, trace.ErrNoFolder)
+	if isAbsent && !mayMake {
+		const advice = "mount it, or if it is lost, run fleetctl trace heal --new-store"
+		return nil, fmt.Errorf("open the trace store: %w: %s", err, advice)
+	}
+	if isAbsent {
+		driver, err = dir.New(folder)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open the trace store: %w: check traces.dir in the configuration", err)
+	}
+	if isAbsent { // nothing tells a new fleet's folder from an empty mount point
+		log.Warn("made a new trace store; if its folder is a network folder that is not mounted, mount it now, "+
+			"or traces go to this machine's own disk", "dir", folder)
+	}
+	return driver, nil
+}
+
 // traceDriver opens the store itself.
-func traceDriver(ctx context.Context, t config.Traces, log *slog.Logger) (trace.Driver, error) {
+func traceDriver(ctx context.Context, t config.Traces, mayMake bool, log *slog.Logger) (trace.Driver, error) {
 	if t.Dir != "" {
-		before, _ := os.ReadDir(t.Dir) // New reports what is wrong with the folder
-		driver, err := dir.New(t.Dir)
-		if err != nil {
-			return nil, fmt.Errorf("open the trace store: %w: check traces.dir in the configuration", err)
-		}
-		if len(before) == 0 { // nothing tells a new fleet's folder from an empty mount point
-			log.Warn("made a new trace store; if its folder is a network folder that is not mounted, mount it now, or traces go to this machine's own disk", "dir", t.Dir)
-		}
-		return driver, nil
+		return folderDriver(t.Dir, mayMake, log)
 	}
 	driver, err := newS3Driver(t)
-	if err == nil {
+	if err == nil && mayMake {
 		_, err = driver.Prepare(ctx)
+	} else if err == nil {
+		err = driver.FindKeys()
 	}
 	switch {
 	case errors.Is(err, s3x.ErrNoKeys):
@@ -88,6 +103,8 @@ func traceDriver(ctx context.Context, t config.Traces, log *slog.Logger) (trace.
 func storeAdvice(t config.Traces, err error) string {
 	const look = "check the traces section of the configuration"
 	switch {
+	case errors.Is(err, trace.ErrNoBucket):
+		return "a new fleet's coordinators make it, and fleetctl trace heal makes one that is lost; or " + look
 	case !errors.Is(err, trace.ErrRefused) && !errors.Is(err, trace.ErrClockSkew):
 		return "make sure that it is running, or " + look
 	case errors.As(err, new(x509.UnknownAuthorityError)):
@@ -102,12 +119,24 @@ func storeAdvice(t config.Traces, err error) string {
 
 // OpenTraces opens the trace store of a configuration and tries it. agent, if
 // not empty, is the name of one: its keys may do no more than put and read
-// traces, so it lists and deletes nothing.
+// traces, so it lists and deletes nothing. It makes the folder or the bucket if that is missing.
 func OpenTraces(ctx context.Context, t config.Traces, agent string, log *slog.Logger) (*trace.Store, error) {
+	return openTraces(ctx, t, agent, true, log)
+}
+
+// ReopenTraces is OpenTraces for a fleet that has had a store. It makes none: in the place of one that is only away,
+// a new one would lack all traces, and hide those that it takes.
+func ReopenTraces(ctx context.Context, t config.Traces, agent string, log *slog.Logger) (*trace.Store, error) {
+	return openTraces(ctx, t, agent, false, log)
+}
+
+func openTraces(
+	ctx context.Context, t config.Traces, agent string, mayMake bool, log *slog.Logger,
+) (*trace.Store, error) {
 	if agent != "" {
 		t = t.ForAgent()
 	}
-	driver, err := traceDriver(ctx, t, log)
+	driver, err := traceDriver(ctx, t, mayMake, log)
 	if err != nil {
 		return nil, err
 	}

@@ -79,7 +79,7 @@ func TestStoreCheckSaysTheSameEachTime(t *testing.T) {
 	}
 	first := fmt.Sprintf("%#v", check(t.Context()).Findings) // with the detail
 	second := fmt.Sprintf("%#v", check(t.Context()).Findings)
-	if first != second || !strings.Contains(first, "no longer exists") {
+	if first != second || !strings.Contains(first, "holds no trace store") {
 		t.Errorf("a lost folder:\n%s\n%s", first, second)
 	}
 }

@@ -44,13 +44,25 @@ func (s watchedStore) unlessSilent(ctx context.Context, read func(context.Contex
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	watcher.Go(func() { cancel(s.awaitSilence(ctx)) })
-	err := read(ctx)
+	err := s.readUnlessAway(ctx, read)
 	cancel(nil)
 	watcher.Wait()
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errStoreSilent) {
 		return fmt.Errorf("read the trace store: %w", cause)
 	}
 	return err
+}
+
+// readUnlessAway takes an object for missing only if the store can be listed, and then still lacks it. A proxy in front
+// of an S3 service that is down may answer every request with 404, and a folder may be back a moment later.
+func (s watchedStore) readUnlessAway(ctx context.Context, read func(context.Context) error) error {
+	if err := read(ctx); !errors.Is(err, trace.ErrNotFound) {
+		return err
+	}
+	if _, err := s.Fleets(ctx); err != nil {
+		return fmt.Errorf("%w: an object seems to be missing, and then: %s", trace.ErrRefused, err.Error())
+	}
+	return read(ctx)
 }
 
 // awaitSilence returns errStoreSilent once the watch finds the store silent, or nil when ctx ends.

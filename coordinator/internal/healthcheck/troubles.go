@@ -14,6 +14,9 @@ func (c Coordinator) checkTroubles(context.Context) (report health.Report) {
 	if store, ok := c.Sweeps.(interface{ MissingTraces() int }); ok {
 		report.Findings = health.MissingTraces(store.MissingTraces())
 	}
+	if store, ok := c.Sweeps.(interface{ OtherFleets() []string }); ok {
+		report.Findings = append(report.Findings, health.SharedStore(store.OtherFleets())...)
+	}
 	troubled, ok := c.Sweeps.(interface{ Troubles() []coordinator.Trouble })
 	if !ok {
 		return report

@@ -56,6 +56,7 @@ const (
 	CoordinatorsMissing Kind = "coordinators_missing"
 	ClockDiffers        Kind = "clock_differs"
 	StoreSlow           Kind = "store_slow"
+	StoreShared         Kind = "store_shared"
 	AgentsShareID       Kind = "agents_share_id"
 	AgentsOffline       Kind = "agents_offline"
 	TokensDiffer        Kind = "tokens_differ"
@@ -120,6 +121,7 @@ func kinds() []kindInfo {
 		{StoreDown, PartTraces, Failing},
 		{StoreSlow, PartTraces, Warning},
 		{TracesMissing, PartTraces, Warning},
+		{StoreShared, PartTraces, Warning},
 		{GPUsUnreported, PartAgents, Warning},
 		{AgentsMissing, PartAgents, Warning},
 		{AgentsOffline, PartAgents, Warning},

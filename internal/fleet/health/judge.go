@@ -79,6 +79,17 @@ func MissingTraces(n int) []Finding {
 	return []Finding{New(TracesMissing, "", message, "restore the bucket, or record them again with fleetctl trace heal").Of(n)}
 }
 
+// SharedStore reports the other fleets that have marked the trace store.
+func SharedStore(fleets []string) []Finding {
+	if len(fleets) == 0 {
+		return nil
+	}
+	const mostNamed = 2
+	message := "the trace store has the mark of another fleet (" + lists.JoinFirst(fleets, mostNamed) + ")"
+	advice := "restore this fleet's backup if it has lost its data, or else see fleetctl trace gc --dry-run"
+	return []Finding{New(StoreShared, "", message, advice).Of(len(fleets))}
+}
+
 // UnmeasuredDriver reports the GPUs of a model whose driver no sweep covers, on these hosts.
 func UnmeasuredDriver(subject, gpu, driver string, hosts []string) Finding {
 	message := fmt.Sprintf("no sweep covers driver %s of the %s on %s, so answers may be too low",
@@ -113,7 +124,7 @@ func LowPins(token string, pins int, workload string, lacks proto.Bytes, warning
 func StoreFailure(place, chain string, how proto.Failure) Finding {
 	advice := statustext.StoreAdvice(how)
 	if !strings.Contains(place, "://") {
-		advice = "check its disk"
+		advice = "check its disk, and that it is mounted"
 	}
 	message := "cannot use the trace store at " + place + ", so sweeps wait"
 	return New(StoreDown, "", message, advice).Because(chain).WithFailure(how)

@@ -9,6 +9,7 @@
 package dir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -82,7 +83,7 @@ func NewUnprepared(root string) (*Driver, error) {
 // Prepare makes the folder again after it was lost or emptied; see trace.Store.Prepare. Put does not, because
 // it would fill the local disk while a network folder is not mounted.
 func (d *Driver) Prepare(context.Context) (madeFolder string, err error) {
-	if _, err := os.Stat(d.path(tempDir)); err != nil { // the root itself may be an empty mount point
+	if d.checkPresent() != nil {
 		madeFolder = d.root
 	}
 	_, err = New(d.root)
@@ -109,8 +110,8 @@ func (d *Driver) Put(ctx context.Context, key string, body io.ReadSeeker, info t
 		err = d.write(path, body, info.Size)
 	}
 	if errors.Is(err, fs.ErrNotExist) { // nothing that was asked for is missing
-		err = fmt.Errorf("%w: folder %s no longer exists: %w", trace.ErrRefused, d.root, err)
-		return fmt.Errorf("put %s: %w", key, err)
+		gone := fmt.Errorf("%w: folder %s has changed during the write: %w", trace.ErrRefused, d.root, err)
+		return fmt.Errorf("put %s: %w", key, cmp.Or(d.checkPresent(), gone))
 	}
 	if err != nil {
 		return fmt.Errorf("put %s: %w", key, classify(err))
@@ -121,6 +122,9 @@ func (d *Driver) Put(ctx context.Context, key string, body io.ReadSeeker, info t
 // write makes the object in three steps: temporary file, flush, rename. The
 // folder is flushed last, so that the new name survives a power cut.
 func (d *Driver) write(path string, body io.Reader, size proto.Bytes) error {
+	if d.checkPresent() == nil {
+		os.Mkdir(d.path(tempDir), 0o755) //nolint:errcheck // only a copy of a store lacks it
+	}
 	err := atomicfile.WriteVia(d.path(tempDir), path, 0o644, func(w io.Writer) error {
 		// One byte more than announced tells a body that is too long.
 		n, err := io.Copy(w, io.LimitReader(body, int64(size)+1))
@@ -129,6 +133,10 @@ func (d *Driver) write(path string, body io.Reader, size proto.Bytes) error {
 		}
 		if n != int64(size) {
 			return fmt.Errorf("the body does not have the expected %d bytes", int64(size))
+		}
+		// The store may have gone meanwhile, and its place must not begin to look like one.
+		if _, err := os.Stat(d.path(tempDir)); err != nil {
+			return err
 		}
 		return os.MkdirAll(filepath.Dir(path), 0o755)
 	})
@@ -154,7 +162,7 @@ func (d *Driver) Open(ctx context.Context, key string) (io.ReadCloser, trace.Inf
 		f, err = os.Open(path)
 	}
 	if err != nil {
-		return nil, trace.Info{}, fmt.Errorf("open %s: %w", key, classify(err))
+		return nil, trace.Info{}, fmt.Errorf("open %s: %w", key, d.explain(err))
 	}
 	st, err := f.Stat()
 	if err == nil && !st.Mode().IsRegular() {
@@ -181,8 +189,8 @@ func (d *Driver) Delete(ctx context.Context, key string) error {
 	if err == nil {
 		err = os.Remove(path)
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("delete %s: %w", key, classify(err))
+	if err = d.explain(err); err != nil && !errors.Is(err, trace.ErrNotFound) {
+		return fmt.Errorf("delete %s: %w", key, err)
 	}
 	return nil
 }
@@ -198,7 +206,7 @@ func (d *Driver) List(ctx context.Context, prefix string) iter.Seq2[trace.Object
 				err = ctx.Err()
 			}
 			if errors.Is(err, fs.ErrNotExist) {
-				return nil
+				return d.checkPresent()
 			}
 			if err != nil || entry.IsDir() {
 				return err
@@ -210,7 +218,7 @@ func (d *Driver) List(ctx context.Context, prefix string) iter.Seq2[trace.Object
 			}
 			st, err := entry.Info()
 			if errors.Is(err, fs.ErrNotExist) {
-				return nil
+				return d.checkPresent()
 			}
 			if err != nil {
 				return err
@@ -233,6 +241,8 @@ func infoOf(st fs.FileInfo) trace.Info {
 // classify puts the sentinel in front of a file system's error.
 func classify(err error) error {
 	switch {
+	case errors.Is(err, trace.ErrRefused):
+		return err
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w: %w", trace.ErrNotFound, err)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT), errors.Is(err, syscall.EFBIG):

@@ -121,14 +121,55 @@ func TestFull(t *testing.T) {
 	}
 }
 
-func TestLostFolderListsAsEmptyAndIsPreparedAgain(t *testing.T) {
+// Fault: the trace folder is not mounted for a while. Then: no trace counts as missing, and no new store is begun.
+func TestAFolderThatIsAwayHasLostNothing(t *testing.T) {
+	for name, leavesMountPoint := range map[string]bool{"missing": false, "empty mount point": true} {
+		root := filepath.Join(t.TempDir(), "traces")
+		store := trace.NewStore(open(t, root))
+		digest, err := store.PutProgram(t.Context(), []byte("{}"))
+		if err = errors.Join(err, os.Rename(root, root+".away")); err == nil && leavesMountPoint {
+			err = os.Mkdir(root, 0o755)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, errRead := store.GetProgram(t.Context(), digest)
+		_, errWrite := store.PutProgram(t.Context(), []byte("[]"))
+		_, errList := store.Fleets(t.Context())
+		_, errOpen := dir.Open(root)
+		errDelete := store.DeleteTrace(t.Context(), digest)
+		for i, err := range []error{errRead, errWrite, errList, errOpen, errDelete, store.Canary(t.Context())} {
+			isAway := errors.Is(err, trace.ErrNoFolder) && errors.Is(err, trace.ErrRefused)
+			if !isAway || errors.Is(err, trace.ErrNotFound) {
+				t.Errorf("%s, call %d: %v", name, i, err)
+			}
+		}
+		if err := syscall.Rename(root+".away", root); err != nil { // it fails if anything was written there
+			t.Fatal(err)
+		}
+		if _, err := store.GetProgram(t.Context(), digest); err != nil {
+			t.Errorf("%s, once it is back: %v", name, err)
+		}
+	}
+}
+
+func TestACopyWithoutTheHiddenFolderIsAStore(t *testing.T) {
+	root := t.TempDir()
+	store := trace.NewStore(open(t, root))
+	if err := errors.Join(store.Mark(t.Context(), "a"), os.Remove(filepath.Join(root, ".tmp"))); err != nil {
+		t.Fatal(err)
+	}
+	_, err := store.GetProgram(t.Context(), trace.DigestOf(nil))
+	if errWrite := store.Canary(t.Context()); !errors.Is(err, trace.ErrNotFound) || errWrite != nil {
+		t.Errorf("reading what is missing: %v; writing: %v", err, errWrite)
+	}
+}
+
+func TestALostFolderIsPreparedAgain(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "traces")
 	store := trace.NewStore(open(t, root))
 	if err := os.RemoveAll(root); err != nil {
 		t.Fatal(err)
-	}
-	for o, err := range store.Objects(t.Context()) {
-		t.Errorf("the lost folder lists %v, %v", o, err)
 	}
 	for _, want := range []string{root, ""} {
 		if made, err := store.Prepare(t.Context()); made != want || err != nil {

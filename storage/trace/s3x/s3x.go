@@ -64,11 +64,19 @@ func Open(ctx context.Context, config Config) (*Driver, error) {
 	return d, nil
 }
 
+// FindKeys fails with trace.ErrRefused if there are no keys to sign a request with.
+func (d *Driver) FindKeys() error {
+	if _, err := d.core.GetCreds(); err != nil {
+		return fmt.Errorf("%w: %w", trace.ErrRefused, err)
+	}
+	return nil
+}
+
 // EnsureBucket makes the bucket unless it is there. It fails with
 // trace.ErrRefused or trace.ErrClockSkew; any other error may pass.
 func (d *Driver) EnsureBucket(ctx context.Context) error {
-	if _, err := d.core.GetCreds(); err != nil {
-		return fmt.Errorf("%w: %w", trace.ErrRefused, err)
+	if err := d.FindKeys(); err != nil {
+		return err
 	}
 	there, err := d.core.BucketExists(ctx, d.config.Bucket)
 	if there {

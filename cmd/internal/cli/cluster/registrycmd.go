@@ -19,25 +19,34 @@ import (
 
 func (a *app) backupCommand() *cobra.Command {
 	var file string
-	var stale bool
+	var stale, force bool
 	c := &cobra.Command{Use: "backup -o FILE", Short: "Back up the fleet's database to one file", Args: cobra.NoArgs,
 		Long: `Backup writes the coordinators' database to one file: sweeps, runs, boundaries,
 coefficients with their history, and the list of memory models. The file has a version
 and a checksum, and the fleet counts the backup only once the file is stored and verified.
-Back up the trace store (S3 or a folder) separately: its files are not included.`,
+Back up the trace store (S3 or a folder) separately: its files are not included.
+
+A file that exists is replaced only if it is an earlier backup of the same fleet, unless
+you pass --force. Coordinators that start empty are a new fleet until they are restored.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			content, mustConfirm, err := client.BeginBackup(ctx, !stale)
 			if err != nil {
 				return a.Explain(err)
 			}
 			defer content.Close()
-			var text bytes.Buffer
-			var view registry.View
+			text, err := io.ReadAll(content)
+			if err != nil {
+				return fmt.Errorf("read the backup: %w", err)
+			}
+			view, err := readBackup(text)
+			if err == nil && !force && file != "-" {
+				err = checkReplaceable(file, view)
+			}
+			if err != nil {
+				return err
+			}
 			err = a.ToFile(file, func(w io.Writer) error {
-				if _, err := io.Copy(io.MultiWriter(w, &text), content); err != nil {
-					return fmt.Errorf("read the backup: %w", err)
-				}
-				view, err = readBackup(text.Bytes())
+				_, err := w.Write(text)
 				return err
 			})
 			if err != nil {
@@ -47,16 +56,17 @@ Back up the trace store (S3 or a folder) separately: its files are not included.
 				a.confirmBackup(ctx, client, view.AppliedIndex, stale)
 			}
 			if a.JSON && file == "-" { // stdout has the backup itself
-				return cli.WriteJSON(a.Err, backedUp(view, text.Len()))
+				return cli.WriteJSON(a.Err, backedUp(view, len(text)))
 			} else if a.JSON {
-				return cli.WriteJSON(a.Out, backedUp(view, text.Len()))
+				return cli.WriteJSON(a.Out, backedUp(view, len(text)))
 			}
 			_, err = fmt.Fprintf(a.Err, "%s: %s and %s at entry %d, %d bytes\n", file, cli.Counted(view.CountCells(), "cell"),
-				cli.Counted(len(view.Coefficients), "group"), view.AppliedIndex, text.Len())
+				cli.Counted(len(view.Coefficients), "group"), view.AppliedIndex, len(text))
 			return err
 		})}
 	c.Flags().StringVarP(&file, "output", "o", "", "file to write, - for stdout (required)")
 	c.Flags().BoolVar(&stale, "any-replica", false, "back up any coordinator's copy, which may be stale; works without a leader")
+	c.Flags().BoolVar(&force, "force", false, "replace the file whatever it holds")
 	c.MarkFlagRequired("output")
 	return c
 }

@@ -46,6 +46,8 @@ the agents' S3 key, the data folder and the connection to each peer; a peer that
 started yet is not an error. Any other machine is checked for an agent. A folder from
 config init can be checked before it is copied to /etc/oomfleet.
 
+It says which fleets have marked the trace store, and fails if another one was there first.
+
 A coordinator must be able to read what agents store. If its machine lacks their S3 key,
 run the check on a GPU node first: the coordinator's check then reads that test object.
 
@@ -157,7 +159,7 @@ func (a *app) servicePreflights(fleet *config.Fleet, own []config.Coordinator, q
 			if agent {
 				return tryAsAgent(ctx, fleet.Traces, name)
 			}
-			return tryBothKeys(ctx, fleet.Traces, name)
+			return tryBothKeys(ctx, fleet.Traces, name, readOwnFleet(own))
 		}},
 	}
 }

@@ -45,7 +45,7 @@ func TestCheckOfACoordinatorTriesTheAgentsKey(t *testing.T) {
 			URL: server.URL(), Bucket: "traces",
 			KeysFile: filepath.Join(folder, "right"), AgentKeysFile: filepath.Join(folder, c.file),
 		}
-		found, err := tryBothKeys(t.Context(), traces, "agent")
+		found, err := tryBothKeys(t.Context(), traces, "agent", ownFleet{})
 		if (err == nil) != c.passes || !strings.Contains(fmt.Sprint(found, err), c.want) {
 			t.Errorf("%s: got %q and %v, want %q", c.file, found, err, c.want)
 		}
@@ -100,7 +100,7 @@ func TestCheckFindsThatCoordinatorsCannotReadWhatAgentsStore(t *testing.T) {
 	withOwnKey.AgentKeysFile = ""
 	check := func(traces config.Traces, wantsRefusal bool) {
 		t.Helper()
-		found, err := tryBothKeys(t.Context(), traces, "check")
+		found, err := tryBothKeys(t.Context(), traces, "check", ownFleet{})
 		isRefused := err != nil && strings.Contains(err.Error(), "the coordinators' key cannot read what agents store")
 		if isRefused != wantsRefusal || (err != nil) != wantsRefusal {
 			t.Errorf("got %q and %v", found, err)

@@ -24,6 +24,9 @@ results that never came or are kept no longer, superseded programs, abandoned up
 With --dry-run it is only listed. A coordinator whose configuration has traces.keep
 does the same by itself every six hours.
 
+Each fleet leaves a mark in its store. While another fleet's mark is there, nothing is
+removed, not even with --force. If that fleet is gone, name it with --forget-fleet.
+
 A bucket with versioning keeps what is deleted, and frees no space until a lifecycle rule
 with NoncurrentVersionExpiration ends the old versions. "config check" warns of that.`,
 		Example: "  fleetctl trace gc --dry-run\n  fleetctl trace gc --keep 336h",
@@ -54,5 +57,7 @@ with NoncurrentVersionExpiration ends the old versions. "config check" warns of 
 	c.Flags().DurationVar(&keep, "keep", 7*24*time.Hour, "delete only unused objects that are older than this")
 	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "list what would be deleted, and delete nothing")
 	c.Flags().BoolVar(&r.Force, "force", false, "proceed even if most of the store would be deleted")
+	c.Flags().StringVar(&r.ForgetFleet, "forget-fleet", "",
+		"id of another fleet that no longer uses this store; its recordings then count as unused")
 	return c
 }

@@ -20,13 +20,13 @@ func (a *app) traceHealCommand() *cobra.Command {
 	var r api.Heal
 	c := &cobra.Command{Use: "heal", Short: "Record the traces again that the trace store has lost", Args: cobra.NoArgs,
 		Long: `Heal lists the cells whose traces or memory models are missing from the trace store, and
-measures them again, after making a lost folder or bucket anew. Their present results go on
+measures them again, after making a lost bucket anew. Their present results go on
 answering questions, and stay if the new runs crash. A cell needs an online agent with its
 GPU model and driver; if that driver is gone for good, remove its sweep instead. The exit
 code is 3 if a cell is left.
 
-If the store is a network folder, first check that it is mounted on the coordinators.
-Otherwise heal takes it for lost, and makes a new one on the leader's own disk.`,
+A folder that is missing or empty may only be unmounted, so heal refuses it. If it is
+lost for good, add --new-store, which needs an admin token.`,
 		Example: "  fleetctl trace heal --dry-run\n  fleetctl trace heal",
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
 			got, err := cli.UntilLeader(ctx, func(ctx context.Context) (coordinator.Healing, error) { return client.Heal(ctx, r) })
@@ -41,12 +41,13 @@ Otherwise heal takes it for lost, and makes a new one on the leader's own disk.`
 			return err
 		})}
 	c.Flags().BoolVar(&r.DryRun, "dry-run", false, "only list what is missing")
+	c.Flags().BoolVar(&r.NewStore, "new-store", false, "make the store's folder anew if it is missing or empty")
 	return c
 }
 
 func writeHealing(w io.Writer, got coordinator.Healing, rerun int) {
 	if got.MadeFolder != "" {
-		fmt.Fprintf(w, "made the folder %q anew; if it is a network folder that is not mounted, mount it now, or traces go to the leader's own disk\n", got.MadeFolder)
+		fmt.Fprintf(w, "made a new trace store in the folder %q\n", got.MadeFolder)
 	}
 	if got.Missing == 0 {
 		fmt.Fprintln(w, "the trace store has every trace and memory model that the answers need")

@@ -23,7 +23,8 @@ func TestHealSaysThatItMadeTheFolder(t *testing.T) {
 	for _, folder := range []string{"", "/srv/traces"} {
 		var out strings.Builder
 		writeHealing(&out, coordinator.Healing{MadeFolder: folder}, 0)
-		if text := out.String(); !strings.Contains(text, folder) || strings.Contains(text, "not mounted") != (folder != "") {
+		text := out.String()
+		if !strings.Contains(text, folder) || strings.Contains(text, "new trace store") != (folder != "") {
 			t.Error(text)
 		}
 	}

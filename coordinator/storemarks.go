@@ -1,0 +1,149 @@
+package coordinator
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// markedStore is a Garbage that knows which fleets use it; see trace.Store for how each method fails.
+type markedStore interface {
+	Fleets(ctx context.Context) ([]string, error)
+	Mark(ctx context.Context, fleet string) error
+	Unmark(ctx context.Context, fleet string) error
+}
+
+const (
+	// auditsBetweenMarks is how often the leader looks at the marks while nothing changes: by default once a minute.
+	auditsBetweenMarks = 12
+	// markPause keeps a busy registry from waking the leader for each of its changes.
+	markPause = 100 * time.Millisecond
+)
+
+// identity is what decides a fleet's mark. One without cells leaves none, since it may be about to be restored.
+type identity struct {
+	id       string
+	hasCells bool
+}
+
+func identityOf(v registry.View) identity { return identity{v.FleetID, v.Records.Len() > 0} }
+
+// keepStoreMarked gives the fleet an id, keeps its mark in the trace store, and looks for those of others, until ctx
+// ends.
+func (c *Coordinator) keepStoreMarked(ctx context.Context) error {
+	store, hasMarks := c.retention.garbage.(markedStore)
+	if !hasMarks {
+		return nil
+	}
+	defer c.retention.otherFleets.Store(nil)
+	began := time.Now()
+	var marked identity
+	var due time.Time
+	for ctx.Err() == nil {
+		view := c.registry.View()
+		// A new cluster first has to learn who its members are, and what they can store.
+		if len(view.Sweeps) > 0 || time.Since(began) > c.cfg.AuditEvery {
+			c.nameFleet(ctx, view)
+		}
+		if now := identityOf(view); now.isNews(marked) || time.Now().After(due) {
+			if err := c.markStore(ctx, store, now, marked); err != nil {
+				c.log.Debug("cannot mark the trace store, will retry", "error", err) // its health has its own alert
+				pause(ctx, c.cfg.AuditEvery, nil)
+				continue
+			}
+			if now.id != "" {
+				marked = now
+			}
+			due = time.Now().Add(auditsBetweenMarks * c.cfg.AuditEvery)
+		}
+		pause(ctx, c.cfg.AuditEvery, c.registry.Changed(view.AppliedIndex))
+		pause(ctx, min(markPause, c.cfg.AuditEvery), nil)
+	}
+	return nil
+}
+
+func (i identity) isNews(last identity) bool { return i.id != "" && i != last }
+
+func (c *Coordinator) nameFleet(ctx context.Context, view registry.View) {
+	if view.FleetID != "" || len(view.Members) == 0 || !view.CanStore(registry.FeatureFleetID) {
+		return
+	}
+	name := &registry.NameFleet{ID: view.SuggestFleetID(rand.Text())}
+	if _, err := c.registry.Propose(ctx, registry.Command{NameFleet: name}); err != nil {
+		c.log.Debug("cannot give the fleet an id, will retry", "error", err)
+	}
+}
+
+// markStore leaves the fleet's mark. If a restore has replaced the fleet that was there before, its mark goes.
+func (c *Coordinator) markStore(ctx context.Context, store markedStore, now, before identity) error {
+	if now.id != "" && before.hasCells && before.id != now.id {
+		if err := store.Unmark(ctx, before.id); err != nil {
+			return err
+		}
+	}
+	fleets, err := store.Fleets(ctx)
+	if err != nil {
+		return err
+	}
+	isMarked := slices.Contains(fleets, now.id)
+	c.noteOtherFleets(fleets, now.id)
+	if isMarked || now.id == "" || !now.hasCells {
+		return nil
+	}
+	return store.Mark(ctx, now.id)
+}
+
+func (c *Coordinator) noteOtherFleets(fleets []string, own string) {
+	others := slices.DeleteFunc(slices.Clone(fleets), func(id string) bool { return id == own })
+	c.retention.otherFleets.Store(&others)
+}
+
+// OtherFleets returns the other fleets whose marks the leader has last found in its trace store. A follower has none.
+func (c *Coordinator) OtherFleets() []string {
+	if others := c.retention.otherFleets.Load(); others != nil {
+		return *others
+	}
+	return nil
+}
+
+// claimStore refuses a collection in a store that another fleet has marked, since all its objects would look unused.
+func (c *Coordinator) claimStore(ctx context.Context, r CollectRequest) error {
+	store, hasMarks := c.retention.garbage.(markedStore)
+	if !hasMarks {
+		return nil
+	}
+	fleets, err := store.Fleets(ctx)
+	if err != nil {
+		return err
+	}
+	own := c.registry.View().FleetID
+	gone := strings.FieldsFunc(r.ForgetFleet, func(r rune) bool { return r == ',' })
+	for _, id := range gone {
+		if id == own || !slices.Contains(fleets, id) {
+			return &RefusedError{Why: fmt.Sprintf("no other fleet with the id %.40q has marked the trace store", id)}
+		}
+	}
+	c.noteOtherFleets(fleets, own)
+	others := slices.DeleteFunc(fleets, func(id string) bool { return id == own || slices.Contains(gone, id) })
+	if len(others) > 0 {
+		const form = "the trace store is also used by the fleet %s, whose recordings would be deleted: " +
+			"give each fleet a store of its own, or restore this one's backup if it has lost its data. " +
+			"If that fleet no longer uses this store, add --forget-fleet %s"
+		return &RefusedError{Why: fmt.Sprintf(form, strings.Join(others, " and "), strings.Join(others, ","))}
+	}
+	if r.DryRun {
+		return nil
+	}
+	for _, id := range gone {
+		if err := store.Unmark(ctx, id); err != nil {
+			return err
+		}
+	}
+	c.retention.otherFleets.Store(nil)
+	return nil
+}
