@@ -61,8 +61,24 @@ func (j *jobJudge) listAllDoubts(cells []proto.Cell, model string) (doubts warni
 		if len(fitting) > 1 {
 			doubts = doubts.With(j.askFormula(model, fitting, fitting)...)
 		}
+		doubts = doubts.With(j.askBisected(model, fitting)...)
 	}
 	return doubts.With(j.answers.DescribeUnreported(j.origin, model)).Doubts()
+}
+
+// askBisected returns the doubts of the first bisected cell that has any. Its quota rests on its own runs, and may be
+// in doubt although the formula, which lies higher, is not.
+func (j *jobJudge) askBisected(model string, cells []proto.Cell) warning.List {
+	isBisected := func(r *registry.Record) bool { return r.InForce().State() == proto.CellBisected }
+	for _, c := range cells {
+		if !j.hasTwin(placeOf(c), model, isBisected) {
+			continue
+		}
+		if doubts := j.askQuota(model, c).Doubts(); len(doubts) > 0 {
+			return doubts
+		}
+	}
+	return nil
 }
 
 // groupBySettings leaves out the cells that fill the card of a GPU model.
