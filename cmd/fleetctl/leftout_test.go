@@ -73,7 +73,7 @@ func TestAListNamesThePiecesThatItLeavesOut(t *testing.T) {
 }
 
 func TestAnExportReplacesItsFileUnlessItIsRefused(t *testing.T) {
-	const old = "the old export\n"
+	const old = `{"coefficients": [{"target": "cap", "terms": [{"name": "fixed", "value": 1}]}]}`
 	file := filepath.Join(t.TempDir(), "caps.json")
 	export := func() (written string, code int) {
 		if err := os.WriteFile(file, []byte(old), 0o600); err != nil {

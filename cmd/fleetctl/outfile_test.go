@@ -114,3 +114,15 @@ func TestSlurmTableReplacesOnlyItsOwnFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestExportKeepsAFileOfAnotherKind(t *testing.T) {
+	serveCaps(t)
+	path := filepath.Join(t.TempDir(), "notes.txt")
+	if err := os.WriteFile(path, []byte("my only copy"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, stderr, code := pullCaps(t, "export -o "+path)
+	if now, _ := os.ReadFile(path); string(now) != "my only copy" || code != exitcode.Usage {
+		t.Errorf("exit %d, %s", code, stderr)
+	}
+}
