@@ -117,11 +117,6 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	if err != nil {
 		return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", expansion.Name, err)
 	}
-	if r.Remeasure && r.Again {
-		if err := ownership.CallerOf(ctx).CheckForgetting(c.registry.View(), r.Origin, versions); err != nil {
-			return SubmitReply{}, err
-		}
-	}
 	expansion.Cells = versions[0]
 	previous := rollout.PolicyNamed(c.registry.View(), r.Origin, expansion.Name)
 	if r.Remeasure && previous != nil && expansion.Rollout != nil {
@@ -145,7 +140,7 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	}
 	c.awaitVersions(ctx)
 	if r.Remeasure && r.Again {
-		if err := c.discardStaleChecks(ctx, r.Origin, sweep.Cells); err != nil {
+		if err := c.prepareToForget(ctx, r.Origin, versions); err != nil {
 			return SubmitReply{}, fmt.Errorf("submit matrix %s: %w", sweep.Name, err)
 		}
 	}
@@ -173,6 +168,14 @@ func (c *Coordinator) Submit(ctx context.Context, r SubmitRequest) (SubmitReply,
 	}
 	c.log.Info("matrix submitted", "sweep", reply.Matrix.ID, "origin", sweep.Origin, "new", reply.New, "known", reply.Known, "settled", reply.Settled)
 	return reply, nil
+}
+
+// prepareToForget comes before a sweep whose cells forget their earlier runs. It fails if another team shares them.
+func (c *Coordinator) prepareToForget(ctx context.Context, origin proto.Origin, versions [][]proto.Cell) error {
+	if err := ownership.CallerOf(ctx).CheckForgetting(c.registry.View(), origin, versions); err != nil {
+		return err
+	}
+	return c.discardStaleChecks(ctx, origin, versions[0])
 }
 
 // versionWait is how long a submission waits for a new cluster's leader to learn its members' versions, which takes about a second.

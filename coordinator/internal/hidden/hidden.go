@@ -112,7 +112,7 @@ func inJSON(text string, escapesHTML bool) string {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(escapesHTML)
-	_ = encoder.Encode(text) //nolint:errcheck // a string always marshals, and a buffer takes it
+	_ = encoder.Encode(text) // a string always marshals, and a buffer takes it
 	return strings.TrimSuffix(strings.TrimPrefix(b.String(), `"`), "\"\n")
 }
 

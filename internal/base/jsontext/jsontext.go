@@ -73,7 +73,7 @@ func (o Object) name(name string) Object {
 func (o Object) quote(text string) Object {
 	for i := range len(text) {
 		if mayNeedEscape(text[i]) {
-			quoted, _ := json.Marshal(text) //nolint:errcheck // a string always marshals
+			quoted, _ := json.Marshal(text) // a string always marshals
 			return append(o, quoted...)
 		}
 	}
