@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -92,16 +91,30 @@ func (k *Knowledge) keepAsking(ids []proto.MatrixID) (sweeps []*registry.Sweep) 
 	return sweeps
 }
 
+// listSubmissions returns the sweeps with which people have submitted the job's matrices, the newest first. They are
+// those of all its versions, since the fleet sweeps a changed job by what was submitted for an earlier one.
+func (k *Knowledge) listSubmissions() (sweeps []*registry.Sweep) {
+	own := k.keepAsking(k.sweeps)
+	for _, s := range k.reader.View.Sweeps {
+		isSameMatrix := func(other *registry.Sweep) bool { return other.Origin == s.Origin && other.Name == s.Name }
+		if s.IsByHand() && slices.ContainsFunc(own, isSameMatrix) {
+			sweeps = append(sweeps, s)
+		}
+	}
+	slices.SortFunc(sweeps, func(a, b *registry.Sweep) int { return cmp.Compare(b.Index, a.Index) })
+	return sweeps
+}
+
 // ListSweptAlone returns the sizes with a value on the unused axes that the last matrix with that value has alone. That
 // is how an operator says that the job has just this length or batch size.
 func (k *Knowledge) ListSweptAlone(unused UnusedAxes) (alone formulaset.Sizes) {
-	sweeps := lists.Keep(k.keepAsking(k.sweeps), func(s *registry.Sweep) bool { return s.CatchUp == nil })
-	slices.SortFunc(sweeps, func(a, b *registry.Sweep) int { return cmp.Compare(b.Index, a.Index) })
 	isInLater := map[proto.Domain]bool{}
-	for _, s := range sweeps {
+	for _, s := range k.listSubmissions() {
 		values := map[proto.Domain]bool{}
 		for _, id := range s.Cells {
-			values[unused.through(k.reader.View.RecordOf(s, id).Cell)] = true
+			if cell := k.reader.View.RecordOf(s, id).Cell; cell.Workload.Name == k.Group.Workload.Name {
+				values[unused.through(cell)] = true
+			}
 		}
 		for d := range values {
 			if len(values) == 1 && !isInLater[d] {
