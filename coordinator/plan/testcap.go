@@ -37,3 +37,12 @@ func testCap(rec *registry.Record, result registry.Settlement, on card) (_ step,
 	}
 	return l.wanting(run), true
 }
+
+// LacksTestOfCap reports whether a cell was bisected without that run, as releases up to 0.14.0 did it.
+func LacksTestOfCap(rec *registry.Record) bool {
+	if rec.Settled == nil || rec.Recording() == nil {
+		return false
+	}
+	_, isWanted := testCap(rec, *rec.Settled, card{})
+	return isWanted
+}

@@ -78,6 +78,8 @@ type prospects struct {
 	// pass by themselves.
 	lastingDoubts    warning.List
 	hasPassingDoubts bool
+	// refusals are those of the lasting doubts that hold at one of its own sizes.
+	refusals warning.List
 	// isOutdated says that its job has changed since, and that there was no time to judge it again.
 	isOutdated bool
 }
@@ -236,13 +238,14 @@ func (j *jobJudge) judgeModel(w *wish, cells []proto.Cell, onModel []*hosts, out
 		}
 	}
 	l.isInWork = j.isInWork[l.model]
-	l.doubts = j.listDoubts(expected, l)
+	l.doubts = j.listDoubts(expected, l).With(j.doubtUntestedCaps(expected, l)...)
 	w.hasHosts = true
 	all := j.listAllDoubts(expected, l.model).With(l.doubts...)
 	if l.isInWork {
 		w.hasPassingDoubts = w.hasPassingDoubts || len(all) > 0
 	} else {
 		w.lastingDoubts = w.lastingDoubts.With(all...)
+		w.refusals = w.refusals.With(j.findRefusals(expected, l.model, all)...)
 	}
 	if len(l.doubts) == 0 {
 		w.vouched = append(w.vouched, l.gaps...)

@@ -3,6 +3,7 @@ package catchup
 import (
 	"slices"
 
+	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/internal/advice/cover"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -10,7 +11,8 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// outdatedCell is one whose result is from before its job grew or its GPUs changed, or has nothing left to rest on.
+// outdatedCell is one whose result is from before its job grew or its GPUs changed, has nothing left to rest on, or
+// lacks a run that this release would make.
 type outdatedCell struct {
 	*registry.Record
 	hosts *hosts
@@ -19,6 +21,8 @@ type outdatedCell struct {
 	growth registry.Increase
 	// hasLostSource says that it was predicted from recordings, all of which have been taken back.
 	hasLostSource bool
+	// hasUntestedCap says that it was bisected, and has never run under the cap that its answers have.
+	hasUntestedCap bool
 }
 
 // listOutdated returns the job's cells that the answers on one GPU model rest on, whichever sweeps have them.
@@ -68,7 +72,9 @@ func (j *jobJudge) listOutdatedOn(h *hosts) (outdated []outdatedCell) {
 			cell.growth = increases.NewestOf(j.origin, &r.Cell)
 		}
 		hasOtherGPUs := haveChanged && (hasBorrowedContext || isOfOtherGPUs(r, gpus))
-		if cell.growth.Index > 0 || hasOtherGPUs || cell.hasLostSource {
+		cell.hasUntestedCap = plan.LacksTestOfCap(r.InForce())
+		lacksRun := cell.hasLostSource || cell.hasUntestedCap
+		if cell.growth.Index > 0 || hasOtherGPUs || lacksRun {
 			cell.state = j.findLastTry(cell, hasOtherGPUs)
 			outdated = append(outdated, cell)
 		}

@@ -20,6 +20,8 @@ type Plan struct {
 	// IsIncomplete says that the work was stopped before every job had been looked at once.
 	IsIncomplete bool
 
+	// refused are the other matrices that have no trusted answer for some of their own sizes.
+	refused []Matrix
 	// due are the sweeps to start, and retries the same with the cells that have been tried since the last change.
 	due, retries []Order
 	// changed are the copies of jobs that have to become versions first.
@@ -30,7 +32,7 @@ type Plan struct {
 	reasons map[matrixName][]Reason
 }
 
-// Matrix is all sweeps of one name, if the answers of some are out of date or miss a GPU.
+// Matrix is all sweeps of one name, if the answers of some are out of date, miss a GPU or are refused.
 type Matrix struct {
 	Origin proto.Origin
 	// Newest has the name, and the last sweep that asked for answers.
@@ -59,13 +61,14 @@ func (p *Plan) Orders(again bool) []Order {
 // Changed returns the copies of jobs that cannot be swept until they have become versions.
 func (p *Plan) Changed() []Copy { return p.changed }
 
-// Find returns a matrix that is behind.
+// Find returns a matrix that is behind or refused.
 func (p *Plan) Find(origin proto.Origin, name string) (Matrix, bool) {
-	at := slices.IndexFunc(p.Behind, func(m Matrix) bool { return m.Origin == origin && m.Newest.Name == name })
-	if at < 0 {
-		return Matrix{}, false
+	for _, m := range slices.Concat(p.Behind, p.refused) {
+		if m.Origin == origin && m.Newest.Name == name {
+			return m, true
+		}
 	}
-	return p.Behind[at], true
+	return Matrix{}, false
 }
 
 // IsDismissed reports whether an operator has dismissed a matrix, and nothing has changed for it since.
@@ -134,16 +137,22 @@ func (j *judge) makePlan(jobs []*job) *Plan {
 		for _, w := range wishes {
 			isWanted[w] = len(reasons) > 0 && len(w.lags) > 0
 		}
-		if len(reasons) == 0 {
-			continue
+		if len(reasons) > 0 {
+			p.Behind = append(p.Behind, j.describeMatrix(wishes, reasons))
+		} else if refusals := listRefusals(wishes); len(refusals) > 0 {
+			p.refused = append(p.refused, j.describeMatrix(wishes, refusals))
 		}
-		newest := proto.MatrixRef{Name: name.name, ID: slices.MaxFunc(listSweeps(wishes), compareIndexes).ID}
-		p.Behind = append(p.Behind, Matrix{name.origin, newest, reasons, j.listSetups(wishes)})
 	}
 	p.due = j.listOrders(jobs, isWanted, due)
 	p.retries = j.listOrders(jobs, isWanted, failed)
 	p.changed = listChangedCopies(jobs, isWanted)
 	return p
+}
+
+// describeMatrix takes all wishes of one name.
+func (j *judge) describeMatrix(wishes []*wish, reasons []Reason) Matrix {
+	newest := proto.MatrixRef{Name: wishes[0].name, ID: slices.MaxFunc(listSweeps(wishes), compareIndexes).ID}
+	return Matrix{wishes[0].origin, newest, reasons, j.listSetups(wishes)}
 }
 
 func (p *Plan) leaveToOthers(name matrixName) {

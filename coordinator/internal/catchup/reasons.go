@@ -120,6 +120,9 @@ func (c outdatedCell) describe() health.SweepReason {
 	if c.hasLostSource {
 		return health.SweepReason{Message: "predicted from retracted runs " + describePool(c.hosts.stack)}
 	}
+	if c.hasUntestedCap {
+		return health.SweepReason{Message: "bisected without a run under its caps " + describePool(c.hosts.stack)}
+	}
 	if !c.growth.HasRun() {
 		text := "measured before the firmware or software changed " + describePool(c.hosts.stack)
 		return health.SweepReason{Message: text}
@@ -137,12 +140,15 @@ func describePool(s proto.Stack) string {
 	return fmt.Sprintf("on the %.64s with driver %.64s", diff.ShortGPU(s.GPU), s.Driver)
 }
 
-// Findings reports the matrices that are behind.
+func (m Matrix) describe() health.Sweep {
+	reasons := lists.Map(m.Reasons, func(r Reason) health.SweepReason { return r.SweepReason })
+	return health.Sweep{Matrix: m.Newest, Origin: m.Origin, Reasons: lists.AddNew(nil, reasons...)}
+}
+
+// Findings reports the matrices that are behind, and then those that are refused.
 func (p *Plan) Findings() []health.Finding {
-	found := health.OutdatedSweeps(lists.Map(p.Behind, func(m Matrix) health.Sweep {
-		reasons := lists.Map(m.Reasons, func(r Reason) health.SweepReason { return r.SweepReason })
-		return health.Sweep{Matrix: m.Newest, Origin: m.Origin, Reasons: lists.AddNew(nil, reasons...)}
-	}))
+	found := health.OutdatedSweeps(lists.Map(p.Behind, Matrix.describe))
+	found = append(found, health.RefusedSweeps(lists.Map(p.refused, Matrix.describe))...)
 	if p.IsIncomplete {
 		found = append(found, health.UncheckedSweeps())
 	}

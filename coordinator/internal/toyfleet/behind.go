@@ -25,9 +25,16 @@ func (r *Rig) PlanBehind() *catchup.Plan {
 }
 
 // ListBehind returns the matrices of the finding, which are out of date or miss a GPU.
-func (r *Rig) ListBehind() []health.Sweep {
+func (r *Rig) ListBehind() []health.Sweep { return r.listFound("") }
+
+// ListRefused returns those of the finding for refused sizes.
+func (r *Rig) ListRefused() []health.Sweep { return r.listFound("refused") }
+
+func (r *Rig) listFound(subject string) []health.Sweep {
 	for _, f := range r.PlanBehind().Findings() {
-		return *f.Sweeps
+		if f.Subject == subject {
+			return *f.Sweeps
+		}
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Sweep is a matrix whose answers are out of date, or miss a GPU of its target.
+// Sweep is a matrix whose answers are out of date, miss a GPU of its target, or are refused at its own sizes.
 type Sweep struct {
 	Matrix  proto.MatrixRef `json:"matrix" doc:"its name, and its newest sweep"`
 	Origin  proto.Origin    `json:"origin" doc:"measured or simulated"`
@@ -79,10 +79,22 @@ func OutdatedSweeps(sweeps []Sweep) []Finding {
 	if len(sweeps) == 0 {
 		return nil
 	}
+	return reportSweeps(sweeps, "", "are out of date or miss a GPU", adviseOn(sweeps))
+}
+
+// RefusedSweeps reports the matrices that are up to date, and have no trusted answer for some of their own sizes.
+func RefusedSweeps(sweeps []Sweep) []Finding {
+	if len(sweeps) == 0 {
+		return nil
+	}
+	return reportSweeps(sweeps, "refused", "are refused at swept sizes", "see fleetctl matrix status NAME")
+}
+
+func reportSweeps(sweeps []Sweep, subject, what, advice string) []Finding {
 	names := lists.Map(sweeps, func(s Sweep) string { return s.Matrix.Name })
-	message := fmt.Sprintf("the answers of %s are out of date or miss a GPU (%s)",
-		lists.Counted(len(sweeps), "sweep"), statustext.ListNames(names))
-	f := New(ResultsOutdated, "", message, adviseOn(sweeps)).Of(len(sweeps))
+	message := fmt.Sprintf("the answers of %s %s (%s)", lists.Counted(len(sweeps), "sweep"), what,
+		statustext.ListNames(names))
+	f := New(ResultsOutdated, subject, message, advice).Of(len(sweeps))
 	f.Sweeps = &sweeps
 	detail := append([]string{strings.Join(f.Lines(), ". ") + "."}, f.Details()...)
 	return []Finding{f.WithDetail(strings.Join(detail, " "))}

@@ -30,7 +30,7 @@ It also opens again if all its GPUs are rolled back, and one is upgraded once mo
 SWEEP is an id, or the name of a matrix that has one sweep with an open rollout.
 A correction after a job report counts for each matrix of that job.
 
-If cluster status lists the matrix as out of date or missing a GPU, naming it also
+If cluster status lists the matrix as out of date, missing a GPU or refused, naming it
 dismisses it until the next change: it keeps its results, but leaves that list and
 matrix submit --remeasure. --all dismisses nothing. Nor does the id of a sweep that has
 a rollout, or closing the rollout of a policy.

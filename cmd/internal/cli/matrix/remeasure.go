@@ -157,13 +157,14 @@ func listLeftBehind(ctx context.Context, client *api.Client, origin proto.Origin
 	if err != nil {
 		return nil, err
 	}
-	at := slices.IndexFunc(found.Findings, func(f api.Finding) bool { return f.Sweeps != nil })
-	if at < 0 {
-		return nil, nil
+	var listed, left []health.Sweep
+	for _, f := range found.Findings {
+		if f.Sweeps != nil {
+			listed = append(listed, *f.Sweeps...)
+		}
 	}
 	isLeft := func(r health.SweepReason) bool { return r.Next != health.NextRemeasure }
-	var left []health.Sweep
-	for _, sweep := range *found.Findings[at].Sweeps {
+	for _, sweep := range listed {
 		// The findings may be a second old, and so not know of the sweeps that have just been started.
 		sweep.Reasons = lists.Keep(sweep.Reasons, isLeft)
 		if origin == "" || sweep.Origin == origin {
