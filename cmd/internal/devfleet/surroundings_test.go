@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace/dir"
 )
 
 // TestBadSurroundings: each is one sentence that says what to do, and an exit
@@ -67,6 +68,8 @@ func TestBadSurroundings(t *testing.T) {
 			args: []string{"coordinator", "--config", "CONFIG"}, code: 1, advice: "must be writable by this user"},
 		"no queue": {spoil: func(f *config.Fleet) { f.Queue.URL = "nats://127.0.0.1:1" },
 			args: []string{"coordinator", "--config", "CONFIG"}, code: 1, advice: "start it, or correct queue.url in the configuration"},
+		"trace folder not mounted": {spoil: func(f *config.Fleet) { f.Traces.Dir += "-away" },
+			args: []string{"agent", "--config", "CONFIG", "--sim"}, code: 1, advice: "mount it"},
 		"no queue for an agent": {spoil: func(f *config.Fleet) { f.Queue.URL = "nats://127.0.0.1:1" },
 			args: []string{"agent", "--config", "CONFIG", "--sim"}, code: 1, advice: "start it, or correct queue.url in the configuration"},
 		"no keys of the trace store": {spoil: func(f *config.Fleet) { f.Traces = config.Traces{URL: "http://127.0.0.1:1", Bucket: "oomfleet"} },
@@ -220,6 +223,9 @@ func lonely(t *testing.T, change func(*config.Fleet)) (program, file string) {
 	fleet := config.Fleet{APIVersion: config.APIVersion, Queue: config.Queue{URL: queue}, Traces: config.Traces{Dir: filepath.Join(folder, "traces")},
 		Coordinators: []config.Coordinator{{ID: "a", Raft: raft, API: "http://" + api, DataDir: filepath.Join(folder, "a")}},
 		Simulated:    []config.SimulatedDriver{{Driver: RecordedDriver}}}
+	if _, err := dir.New(fleet.Traces.Dir); err != nil { // an agent makes none
+		t.Fatal(err)
+	}
 	change(&fleet)
 	file = filepath.Join(folder, "fleet.yaml")
 	if err := fleet.Write(file); err != nil {

@@ -60,7 +60,8 @@ func folderDriver(folder string, mayMake bool, log *slog.Logger) (trace.Driver, 
 	driver, err := dir.Open(folder)
 	isAbsent := errors.Is(err, trace.ErrNoFolder)
 	if isAbsent && !mayMake {
-		const advice = "mount it, or if it is lost, run fleetctl trace heal --new-store"
+		const advice = "mount it, start a new fleet's coordinators first, " +
+			"or if it is lost, run fleetctl trace heal --new-store"
 		return nil, fmt.Errorf("open the trace store: %w: %s", err, advice)
 	}
 	if isAbsent {

@@ -41,16 +41,15 @@ func TestCheckFailsForTheStoreOfAnotherFleet(t *testing.T) {
 			t.Errorf("%+v: got %q and %v, want %q", own, found, err, want)
 		}
 	}
-	yesterday := time.Now().Add(-24 * time.Hour)
-	err = errors.Join(store.Mark(t.Context(), "staging"),
-		os.Chtimes(traces.Dir+"/fleets/staging.txt", yesterday, yesterday))
-	if err != nil {
+	if err := store.Mark(t.Context(), "staging"); err != nil {
 		t.Fatal(err)
 	}
 	expect(ownFleet{id: "staging"}, true, "marked by the fleet staging")
 	expect(ownFleet{isNew: true}, true, "staging uses this store already")
 	expect(ownFleet{id: "production"}, false, "belongs to the fleet staging")
-	if err := store.Mark(t.Context(), "production"); err != nil {
+	later := time.Now().Add(time.Hour) // as in a copy of the store
+	err = errors.Join(store.Mark(t.Context(), "production"), os.Chtimes(traces.Dir+"/fleets/staging.txt", later, later))
+	if err != nil {
 		t.Fatal(err)
 	}
 	expect(ownFleet{id: "staging"}, true, "shared by the fleets staging and production")
