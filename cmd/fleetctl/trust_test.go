@@ -196,7 +196,7 @@ func askCommand(line string) wayToAsk {
 
 // askSlurm writes a table over an old one, which only a fleet that is down or has no leader may leave in place.
 func askSlurm(t *testing.T, s situation, o option) reply {
-	const old = "the old table\n"
+	const old = "oomfleet-slurm-table/1\tthe old table\n"
 	file := filepath.Join(t.TempDir(), "esmfold.tsv")
 	if err := os.WriteFile(file, []byte(old), 0o600); err != nil {
 		t.Fatal(err)

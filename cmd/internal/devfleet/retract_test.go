@@ -160,7 +160,13 @@ func TestResultsAreMeasuredAgainRetractedAndRemoved(t *testing.T) {
 	old := time.Now().Add(-30 * 24 * time.Hour)
 	stored := w.eachObject(func(path string) error { return os.Chtimes(path, old, old) })
 	collected := ask[coordinator.Collection](w, "trace", "gc")
-	if left := w.eachObject(func(string) error { return nil }); stored < 6 || collected.Removed != stored || left > 0 {
-		t.Errorf("gc removed %d of %d objects, and %d are left", collected.Removed, stored, left)
+	var left []string
+	w.eachObject(func(path string) error {
+		left = append(left, path)
+		return nil
+	})
+	isOnlyMarkLeft := len(left) == 1 && filepath.Dir(left[0]) == filepath.Join(w.bucket(), "fleets")
+	if stored < 7 || collected.Removed != stored-1 || !isOnlyMarkLeft {
+		t.Errorf("gc removed %d of %d objects and left %q, want only the fleet's mark left", collected.Removed, stored, left)
 	}
 }

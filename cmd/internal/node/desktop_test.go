@@ -87,6 +87,7 @@ func startWorkstation(t *testing.T) workstation {
 	w.card, err = virtualgpu.FindCard("RTX 5090")
 	w.must(err)
 	options := AgentOptions{WorkDir: t.TempDir(), Python: torchtest.CUDAPython(t), PythonPath: jobs, Virtual: w.card}
+	options.NoSandbox = true // as on the real card that this one stands in for
 	cfg, remove, err := proberConfig(t.Context(), &config.Fleet{}, options, slog.New(slog.DiscardHandler))
 	w.must(err)
 	t.Cleanup(remove)
