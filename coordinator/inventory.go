@@ -36,13 +36,14 @@ func (t *gpuTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 	if !hasInventory(t.registry.View()) {
 		return nil
 	}
-	if err := t.noteMissedGrowth(ctx); err != nil {
-		return err
-	}
+	// This comes first: inventory.List looks for GPUs in the runs only until the inventory is first written.
 	err := t.noteAgents(ctx, online)
 	if errors.Is(err, registry.ErrTooLarge) { // sweeps must go on
 		t.log.Error("cannot store the inventory: too many GPUs have changed at once", "error", err)
 		return nil
+	}
+	if err == nil {
+		err = t.noteMissedGrowth(ctx)
 	}
 	if err == nil {
 		err = t.advanceChecks(ctx, online, true)

@@ -33,9 +33,13 @@ func agentOf(s registry.Sighting, state proto.AgentState) proto.AgentInfo {
 }
 
 // List returns the online agents and the known GPUs that have none, each with its verdict, sorted by id.
-// It includes the sign-offs that the leader has yet to store, so that no GPU is out of the list for a moment.
+// It includes what the leader has yet to store, so that no GPU is out of the list for a moment: sign-offs, and the GPUs
+// in the runs of a registry from before the inventory.
 func List(v registry.View, online, signedOff []proto.AgentInfo, now time.Time) []proto.AgentInfo {
 	offline := make(map[proto.AgentID]registry.Sighting, len(v.Inventory.GPUs))
+	if v.Inventory.Index == 0 {
+		offline = findInRuns(v)
+	}
 	for id, gpu := range v.Inventory.GPUs {
 		s := gpu.Sighting
 		if s.Online {

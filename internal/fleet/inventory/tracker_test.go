@@ -128,3 +128,22 @@ func TestOldRunsFillTheInventoryAsOfTheNewest(t *testing.T) {
 		}
 	}
 }
+
+func TestGPUsOfOldRunsAreListedBeforeTheyAreStored(t *testing.T) {
+	old := newFleet(t, 7, card{torch: "2.10"}).View
+	old.Inventory = registry.Inventory{}
+	now := time.Unix(100, 0)
+	for _, r := range old.Records.All() {
+		for i := range r.Runs {
+			r.Runs[i].AppliedTime = now
+		}
+	}
+	listed := List(old, nil, nil, now)
+	if len(listed) != 1 || listed[0].ID != idOf(7) || listed[0].State != proto.AgentOffline {
+		t.Fatalf("without an agent: %+v", listed)
+	}
+	listed = List(old, agentsOf(proto.OriginMeasured, "590", 7, 8), nil, now)
+	if len(listed) != 1 || listed[0].Stack.Driver != "590" {
+		t.Errorf("with its agent online: %+v", listed)
+	}
+}
