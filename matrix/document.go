@@ -29,6 +29,10 @@ func (r *reader) load(source []byte) *yaml.Node {
 		return nil
 	}
 	r.lines = strings.Split(text, "\n")
+	if line := plaintext.FindUndecodedLine(text); r.isNew && line > 0 {
+		r.report(line, 1, plaintext.ErrLetters.Error())
+		return nil
+	}
 	if !r.readable() {
 		return nil
 	}

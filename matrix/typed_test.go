@@ -54,6 +54,17 @@ func TestAsTyped(t *testing.T) {
 	}
 }
 
+// A stored matrix may have such a value, since older releases took it.
+func TestANewMatrixHasNoUndecodedValue(t *testing.T) {
+	source := []byte(strings.Replace(typedPlain, "NVIDIA H200", "NVIDIA H200 \ufffd", 1))
+	if _, err := Parse(source, Options{New: true}); err == nil || !strings.Contains(err.Error(), "Windows-1252") {
+		t.Errorf("a new matrix: %v", err)
+	}
+	if _, err := Parse(source, Options{}); err != nil {
+		t.Errorf("a stored matrix: %v", err)
+	}
+}
+
 // TestPlaceholder: without a fleet the smallest file has cells that name the word.
 func TestPlaceholder(t *testing.T) {
 	source := []byte("apiVersion: oomfleet/v1\nname: m\nworkload: {name: esmfold}\naxes: {seq_len: [128, 256]}\nexclude: [{driver: 580.1, seq_len: 128}]\n")

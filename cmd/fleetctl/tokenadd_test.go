@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
@@ -111,6 +113,19 @@ func TestATokenThatCannotBeShownIsNotCreated(t *testing.T) {
 		}
 		if _, err := os.Stat("new"); err == nil {
 			t.Fatalf("%s: the secret is still there", flags)
+		}
+	}
+}
+
+func TestOnlyTheCommentsOfATokenFileMayBeInWindows1252(t *testing.T) {
+	t.Chdir(t.TempDir())
+	line := "read j\xf6rg never sha256:" + strings.Repeat("0", 64) + "\n"
+	for text, isRefused := range map[string]bool{line: true, "# " + line: false} {
+		if err := os.WriteFile("tokens", []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := api.OpenTokens("tokens", nil); errors.Is(err, plaintext.ErrLetters) != isRefused {
+			t.Errorf("%q: %v", text, err)
 		}
 	}
 }

@@ -236,7 +236,7 @@ func parseHolders(text string) ([]Holder, error) {
 			continue
 		}
 		h, err := parseHolder(strings.Fields(line))
-		if err != nil {
+		if err = cmp.Or(plaintext.CheckLetters(line), err); err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 		holders = append(holders, h)

@@ -10,7 +10,7 @@ import (
 )
 
 // jsonStart matches an object or a list of objects, also below comments or a code fence.
-var jsonStart = regexp.MustCompile("^\ufeff?(?:\\s*(?:#|//|```).*\n)*\\s*(?:\\[\\s*)?\\{")
+var jsonStart = regexp.MustCompile("^(?:\\s*(?:#|//|```).*\n)*\\s*(?:\\[\\s*)?\\{")
 
 // readJSON reads objects that have a field of lengths or of sequences.
 func (s *scan) readJSON(in io.Reader) error {

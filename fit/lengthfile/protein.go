@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
@@ -20,12 +21,18 @@ func EachProtein(in io.Reader, visit func(r Record, problem string) error) (File
 	if err != nil {
 		return File{}, err
 	}
-	s := scan{seen: map[int]bool{}, skipping: skipping{skip: visit}}
+	visitDecoded := func(r Record, problem string) error {
+		if plaintext.CheckLetters(r.Name+problem) != nil { // results are saved under the name
+			return fmt.Errorf("%.40q: %s", r.Name, cmp.Or(problem, "the name cannot be read"))
+		}
+		return visit(r, problem)
+	}
+	s := scan{seen: map[int]bool{}, skipping: skipping{skip: visitDecoded}}
 	s.visit = func(r Record) error {
 		if s.fasta != nil {
-			return visit(r, findNucleotides(r.Sequence, s.fasta.header))
+			return visitDecoded(r, findNucleotides(r.Sequence, s.fasta.header))
 		}
-		return visit(r, findNucleotides(r.Sequence, r.Name))
+		return visitDecoded(r, findNucleotides(r.Sequence, r.Name))
 	}
 	return s.read(in)
 }

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/base/table"
 )
 
@@ -83,10 +84,10 @@ func (s *scan) read(in io.Reader) (File, error) {
 		read = s.readJSON
 	}
 	if err := read(text); err != nil {
-		return File{}, err
+		return File{}, plaintext.Explain(err)
 	}
 	if err := cmp.Or(s.release(), s.endRecord()); err != nil {
-		return File{}, err
+		return File{}, plaintext.Explain(err)
 	}
 	if !s.hasRecords() && !s.skipped {
 		return File{}, errors.New("it has no lengths or sequences: give a FASTA file, or one length on each line")

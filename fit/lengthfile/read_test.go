@@ -3,12 +3,15 @@ package lengthfile
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/xuri/excelize/v2"
+
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 )
 
 func packed(text string) string {
@@ -63,7 +66,7 @@ func TestRead(t *testing.T) {
 		{"numbers for names", "1\t1200\n2\t90\n", "second column"},
 		{"names with bars", "sp|P1|A 1200\nsp|P2|B 90\n", ""},
 		{"pasted FASTA", "```\n>a\n" + long + "\u00a0\u200b\n>b\n" + short + "\n```\n", ""},
-		{"packed UTF-16 without a mark", packed("1\x002\x000\x000\x00\n\x009\x000\x00"), ""},
+		{"packed UTF-16", packed("\xff\xfe1\x002\x000\x000\x00\n\x009\x000\x00"), ""},
 		{"a column L", "L,B,peak_gib\n1200,1,20\n90,1,9\n", `"L"`},
 		{"a name that tables of runs use", "Prompt Tokens;VRAM\n1200;20,5\n90;9,1\n", "Prompt Tokens"},
 		{"JSON lines", "{\"seq_len\": 1200.0}\n{\"seq_len\": 90, \"batch\": 1}\n", "seq_len"},
@@ -114,6 +117,9 @@ func TestReadRefuses(t *testing.T) {
 		{">protein|name=heavy\nMKV\n", "complex"},
 		{">a\nMKV>b\nMK\n", "line break"},
 		{"\x00\x00\x00\x00", "not a text file"},
+		{"9\x000\x00\n\x00", "UTF-16 without a byte order mark"},
+		{"90\n1\xa0200\n", "Windows-1252"},
+		{">a\nMK\xa0VL\n", "Windows-1252"},
 		{workbook(t, "May", "June"), `"June"`},
 	} {
 		if got, err := Read(strings.NewReader(c[0])); err == nil || !strings.Contains(err.Error(), c[1]) {
@@ -124,13 +130,27 @@ func TestReadRefuses(t *testing.T) {
 
 func TestEach(t *testing.T) {
 	for text, want := range map[string][]Record{
-		">sp|P1|\xe4 heavy chain\nmk/\nV*\n>\nMK\n": {{"sp|P1|ä", 1, 28, "MK:V"}, {"", 4, 2, "MK"}},
+		">sp|P1|ä heavy ch\xe4in\nmk/\nV*\n>\nMK\n": {{"sp|P1|ä", 1, 28, "MK:V"}, {"", 4, 2, "MK"}},
 		"Entry\tLength\tSequence\nP1\t3\tMKV\n":     {{"P1", 2, 3, "MKV"}},
 		"a 90\na 90\n":                              {{"a", 1, 90, ""}, {"a", 2, 90, ""}},
 	} {
 		var got []Record
 		if _, err := Each(strings.NewReader(text), func(r Record) error { got = append(got, r); return nil }); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%q: %v, %v", text, got, err)
+		}
+	}
+}
+
+func TestAProteinThatIsToBeFoldedNeedsAReadableName(t *testing.T) {
+	for text, want := range map[string]error{
+		">a gr\xf6\xdfer\nMKVL\n":        nil,
+		">gr\xf6\xdfer\nMKVL\n":          plaintext.ErrLetters,
+		">a\nMK\xa0VL\n>b\nMKVL\n":       plaintext.ErrLetters,
+		"id,sequence\ngr\xf6\xdfer,MKVL": plaintext.ErrLetters,
+	} {
+		_, err := EachProtein(strings.NewReader(text), func(Record, string) error { return nil })
+		if !errors.Is(err, want) {
+			t.Errorf("%q: %v, want %v", text, err, want)
 		}
 	}
 }

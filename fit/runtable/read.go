@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/base/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -89,6 +90,11 @@ func Read(data []byte, o Options) (Table, error) {
 	if err != nil {
 		return Table{}, err
 	}
+	runs, err := readGrid(g, names, o)
+	return runs, plaintext.Explain(err)
+}
+
+func readGrid(g *table.Grid, names named, o Options) (Table, error) {
 	h, err := findHeader(g, names)
 	if err == nil {
 		return readRuns(g, h, o)
@@ -185,7 +191,7 @@ type Problems struct{ lines table.Problems }
 // Error lists the lines, each on one of its own.
 func (p *Problems) Error() string { return p.lines.Error() }
 
-// Text returns a file's content as UTF-8, decompressed.
+// Text returns a file's content as table.Text does.
 func Text(data []byte) (string, error) { return table.Text(data) }
 
 // EachSheet calls do with every filled sheet of an .xlsx file, as CSV with tabs.

@@ -89,11 +89,10 @@ func TestFormsAreOneTable(t *testing.T) {
 		"mark":            "\ufeff" + plainTable,
 		"UTF-16 LE":       inUTF16("\ufeff"+strings.ReplaceAll(plainTable, ",", "\t"), binary.LittleEndian),
 		"UTF-16 BE":       inUTF16("\ufeff"+plainTable, binary.BigEndian),
-		"UTF-16 unmarked": inUTF16(plainTable, binary.LittleEndian),
 		"gzip":            packed(t, plainTable),
 		"old Mac":         strings.ReplaceAll(plainTable, "\n", "\r"),
 		"German Excel":    semicolons,
-		"Windows-1252":    strings.ReplaceAll(semicolons, "ä", "\xe4"),
+		"in Windows-1252": strings.ReplaceAll(semicolons, "ä", "\xe4"),
 		"sep=":            "sep=;\r\n" + semicolons,
 		"title":           "Runs of May\n\n" + plainTable + "\n,,,\nmeasured at night\n",
 		"numpy":           "# " + plainTable,
@@ -117,6 +116,21 @@ func TestFormsAreOneTable(t *testing.T) {
 				t.Errorf("%v\nwant %v", got, want)
 			}
 		})
+	}
+}
+
+func TestAnEncodingIsNamedWhereItMatters(t *testing.T) {
+	for text, want := range map[string]string{
+		inUTF16(plainTable, binary.LittleEndian):                           "UTF-16 without a byte order mark",
+		"model,seq_len,peak_mib\ngr\xf6\xdfer,96,1900\n":                   "line 2: column 1: it has characters that are not UTF-8",
+		"seq_len;peak_mib\n96;900\n1\xa0536;12\xa0800\n":                   "Windows-1252",
+		"seq_len,peak_mib,status\n96,900,r\xe9ussi\n":                      "Windows-1252",
+		"seq_len,Mem gr\xf6\xdfer (MiB),Mem kleiner (MiB)\n96,1900,1800\n": "Windows-1252",
+		"L\xe4nge,peak_mib\n96,1900\n":                                     "Windows-1252",
+	} {
+		if _, err := Read([]byte(text), Options{}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v", text, err)
+		}
 	}
 }
 

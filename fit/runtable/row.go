@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/base/table"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -60,6 +61,9 @@ func (r *rowReader) row(cells []string) (row Row, problem string) {
 	r.problems = r.problems[:0]
 	r.fillDown(cells)
 	for _, c := range r.columns {
+		if err := cmp.Or(plaintext.CheckLetters(c.name), plaintext.CheckLetters(cells[c.at])); err != nil {
+			return Row{}, fmt.Sprintf("column %d: %v", c.at+1, err)
+		}
 		r.text[c.field] = cells[c.at]
 	}
 	p := &row.Point

@@ -192,6 +192,9 @@ func Parse(source []byte) (*Fleet, error) {
 	if err != nil {
 		return nil, err
 	}
+	if line := plaintext.FindUndecodedLine(text); line > 0 {
+		return nil, fmt.Errorf("line %d: %w", line, plaintext.ErrLetters)
+	}
 	f := &Fleet{}
 	d := yaml.NewDecoder(strings.NewReader(text))
 	d.KnownFields(true)

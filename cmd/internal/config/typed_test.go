@@ -38,6 +38,13 @@ func TestAsTyped(t *testing.T) {
 	}
 }
 
+func TestAPathInWindows1252IsRefused(t *testing.T) {
+	_, err := Parse([]byte(strings.Replace(typedFleet, "/srv/a", "/srv/k\xf6ln", 1)))
+	if err == nil || !strings.Contains(err.Error(), "line 8: it has characters that are not UTF-8") {
+		t.Errorf("%v", err)
+	}
+}
+
 // TestSecondDocument: what a parser passes over is told.
 func TestSecondDocument(t *testing.T) {
 	if _, err := Parse([]byte(typedFleet + "---\nqueue: {lease: 5m}\n")); err == nil || !strings.Contains(err.Error(), "line 9: a second document") {

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -73,6 +74,7 @@ func (s Services) readFiles() (map[string]string, error) {
 		case err != nil:
 		case f.name == s3KeysFile || f.name == agentKeysFile:
 			_, _, err = config.ParseKeys(f.path, text)
+			err = cmp.Or(plaintext.CheckLetters(text), err)
 		case filepath.Ext(f.name) == ".pem" && !x509.NewCertPool().AppendCertsFromPEM([]byte(text)):
 			err = fmt.Errorf("%s holds no PEM certificate", f.path)
 		}

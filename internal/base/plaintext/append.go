@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"golang.org/x/text/encoding/unicode"
 )
 
 // ErrContent is returned when AppendLine leaves a file alone because of what is in it.
@@ -68,8 +70,11 @@ func encodeLine(file []byte, line string) ([]byte, error) {
 	if text != "" && !strings.HasSuffix(text, "\n") {
 		line = end + line
 	}
-	if encoding := wide(file); encoding != nil {
-		return encoding.NewEncoder().Bytes([]byte(line))
+	switch {
+	case bytes.HasPrefix(file, []byte("\xff\xfe")):
+		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM).NewEncoder().Bytes([]byte(line))
+	case bytes.HasPrefix(file, []byte("\xfe\xff")):
+		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewEncoder().Bytes([]byte(line))
 	}
 	return []byte(line), nil
 }
@@ -89,6 +94,9 @@ func checkText(file []byte, check func(text string) error) error {
 	text, err := Decode(file)
 	if err != nil {
 		return err
+	}
+	if !strings.HasSuffix(text, "\n") {
+		return errors.New("it is encoded in UTF-16 and cut off in the middle of a character")
 	}
 	return check(text)
 }

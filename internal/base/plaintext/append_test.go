@@ -39,7 +39,6 @@ func TestAnAppendedLineIsWrittenLikeTheOthers(t *testing.T) {
 		"Windows-1252":           {"# J\xf6rg", "\nx\n"},
 		"UTF-16":                 {"\xff\xfea\x00\r\x00\n\x00", "x\x00\r\x00\n\x00"},
 		"UTF-16 big-endian open": {"\xfe\xff\x00a", "\x00\n\x00x\x00\n"},
-		"UTF-16 without a mark":  {"a\x00b\x00\n\x00", "x\x00\n\x00"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := writeFile(t, test.old)
@@ -76,6 +75,7 @@ func TestAFileThatWouldNotPassStaysAsItIs(t *testing.T) {
 		"a":                             refuse,
 		"\xff\xfe\x00\x00a\x00\x00\x00": acceptAll, // UTF-32
 		"\xff\xfea":                     acceptAll, // half a character
+		"a\x00b\x00\n\x00":              acceptAll, // UTF-16 without a mark
 	} {
 		path := writeFile(t, old)
 		if err := AppendLine(path, "x", 0o600, check, goOn); !errors.Is(err, ErrContent) {

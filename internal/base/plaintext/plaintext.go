@@ -1,45 +1,42 @@
-// Package plaintext owns what a text file of a person is as plain UTF-8, whatever
-// program saved it or wherever it was copied from. It refuses to know what the text
-// says.
+// Package plaintext turns the text files that people save, or paste together, into plain UTF-8.
 //
-// Start reading at Decode.
+// It reads UTF-8, and UTF-16 with a byte order mark, and guesses no other encoding. A letter of another one, such as
+// Windows-1252, becomes U+FFFD. That does no harm in a comment, so readers call CheckLetters on the text that they use.
 package plaintext
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
-// Decode turns a text of any usual encoding into UTF-8 with line feeds, without a
-// mark. What is no UTF-8 is taken for the encoding of Windows in the West.
+// ErrLetters is returned for a text with letters that could not be decoded.
+var ErrLetters = errors.New("it has characters that are not UTF-8, as in Windows-1252: save the file as UTF-8")
+
+// ErrZeros is returned for a file with zero bytes, which no text has.
+var ErrZeros = errors.New("it is not a text file, or is UTF-32 or UTF-16 without a byte order mark: save it as UTF-8")
+
+func newDecoder() transform.Transformer { return unicode.BOMOverride(unicode.UTF8.NewDecoder()) }
+
+// NewReader decodes a stream.
+func NewReader(in io.Reader) io.Reader { return transform.NewReader(in, newDecoder()) }
+
+// Decode returns a file's text. Lines that end in a carriage return alone get a line feed instead.
 func Decode(data []byte) (string, error) {
-	from := wide(data)
+	text, _, err := transform.String(newDecoder(), string(data))
 	switch {
-	case bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")):
-		return "", errors.New("it is encoded in UTF-32; save it as UTF-8")
-	case from != nil && len(data)%2 != 0:
-		return "", errors.New("it is encoded in UTF-16 and cut off in the middle of a character")
-	case from == nil && !utf8.Valid(data):
-		from = charmap.Windows1252
-	}
-	if from != nil {
-		var err error
-		if data, err = from.NewDecoder().Bytes(data); err != nil {
-			return "", fmt.Errorf("decode %v: %w", from, err)
-		}
-	}
-	text := strings.TrimPrefix(string(data), "\ufeff")
-	if strings.Contains(text, "\r") && !strings.Contains(text, "\n") {
-		text = strings.ReplaceAll(text, "\r", "\n")
+	case err != nil:
+		return "", err
+	case strings.Contains(text, "\x00"):
+		return "", ErrZeros
+	case !strings.Contains(text, "\n"):
+		return strings.ReplaceAll(text, "\r", "\n"), nil
 	}
 	return text, nil
 }
@@ -57,63 +54,18 @@ func ReadFile(path string) (string, error) {
 	return text, nil
 }
 
-// wide is UTF-16 in the data's byte order, nil for another encoding. Without a mark, it is
-// told by the zeros that every second byte of a table has.
-func wide(data []byte) encoding.Encoding {
-	head := data[:min(len(data), 256)]
-	zeros := [2]int{}
-	for i, b := range head {
-		if b == 0 {
-			zeros[i%2]++
-		}
-	}
-	switch {
-	case bytes.HasPrefix(data, []byte("\xff\xfe")), zeros[1] > len(head)/3 && zeros[0] == 0:
-		return unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
-	case bytes.HasPrefix(data, []byte("\xfe\xff")), zeros[0] > len(head)/3 && zeros[1] == 0:
-		return unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
+// CheckLetters fails with ErrLetters if some of a text could not be decoded.
+func CheckLetters(text string) error {
+	if strings.ContainsRune(text, utf8.RuneError) {
+		return ErrLetters
 	}
 	return nil
 }
 
-// spaces are characters that look like a space, or like nothing, and are neither to
-// a parser: web pages, chats and word processors leave them in what is copied.
-var spaces = strings.NewReplacer("\u00a0", " ", "\u2007", " ", "\u202f", " ", "\u3000", " ", "\u2003", " ", "\u2002", " ", "\u200b", "", "\ufeff", "")
-
-// Pasted is a text without what copying adds: unusual spaces, and the fence around
-// a block of code, in whose place a line stays empty.
-func Pasted(text string) string {
-	text = spaces.Replace(text)
-	lines := strings.Split(text, "\n")
-	first, last := 0, len(lines)-1
-	for first < last && strings.TrimSpace(lines[first]) == "" {
-		first++
+// Explain adds ErrLetters to an error that quotes text which could not be decoded. err may be nil.
+func Explain(err error) error {
+	if err == nil || CheckLetters(err.Error()) == nil {
+		return err
 	}
-	for last > first && strings.TrimSpace(lines[last]) == "" {
-		last--
-	}
-	const fence = "```"
-	if first == last || !strings.HasPrefix(lines[first], fence) || strings.TrimSpace(lines[last]) != fence {
-		return text
-	}
-	lines[first], lines[last] = "", ""
-	return strings.Join(lines, "\n")
-}
-
-// directive is the first line of a YAML file that names its version; 1.1 and 1.2 read
-// the same here.
-var directive = regexp.MustCompile(`^\s*%YAML 1\.[0-9]+[ \t]*(?:#.*)?\n`)
-
-// YAML is a YAML file as its parser takes it: Decode, then Pasted, and without the
-// line that names YAML's version. Every line keeps its number.
-func YAML(data []byte) (string, error) {
-	text, err := Decode(data)
-	if err != nil {
-		return "", err
-	}
-	text = Pasted(text)
-	if head := directive.FindString(text); head != "" {
-		text = strings.Repeat("\n", strings.Count(head, "\n")) + text[len(head):]
-	}
-	return text, nil
+	return fmt.Errorf("%w\n%w", err, ErrLetters)
 }

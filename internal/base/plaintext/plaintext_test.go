@@ -1,7 +1,9 @@
 package plaintext_test
 
 import (
+	"cmp"
 	"encoding/binary"
+	"errors"
 	"testing"
 	"unicode/utf16"
 
@@ -21,15 +23,43 @@ func TestDecode(t *testing.T) {
 	const text = "name: größe\nsize: 3\n"
 	for name, data := range map[string]string{
 		"UTF-8": text, "with a mark": "\ufeff" + text, "Notepad's Unicode": wide(binary.LittleEndian, "\ufeff"+text), "the other order": wide(binary.BigEndian, "\ufeff"+text),
-		"without a mark": wide(binary.LittleEndian, text), "Windows in the West": "name: gr\xf6\xdfe\nsize: 3\n", "an old Mac's lines": "name: größe\rsize: 3\r",
+		"an old Mac's lines": "name: größe\rsize: 3\r",
 	} {
 		if got, err := plaintext.Decode([]byte(data)); err != nil || got != text {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
-	for name, data := range map[string]string{"UTF-32": "\xff\xfe\x00\x00n\x00\x00\x00", "half a character": "\xff\xfen\x00a"} {
-		if got, err := plaintext.Decode([]byte(data)); err == nil {
-			t.Errorf("%s: %q", name, got)
+}
+
+func TestOtherEncodingsAreNamed(t *testing.T) {
+	for data, want := range map[string]error{
+		"\xff\xfe\x00\x00n\x00\x00\x00":   plaintext.ErrZeros,
+		wide(binary.LittleEndian, "name"): plaintext.ErrZeros,
+		wide(binary.BigEndian, "name"):    plaintext.ErrZeros,
+		"gr\xf6\xdfe":                     plaintext.ErrLetters,
+		"\ufeffgr\xf6\xdfe":               plaintext.ErrLetters,
+		"\xff\xfen\x00a":                  plaintext.ErrLetters,
+	} {
+		text, err := plaintext.Decode([]byte(data))
+		if err = cmp.Or(err, plaintext.CheckLetters(text)); !errors.Is(err, want) {
+			t.Errorf("%q gives %q and %v", data, text, err)
+		}
+	}
+}
+
+func TestOnlyCommentsInYAMLMayBeUndecoded(t *testing.T) {
+	for source, want := range map[string]int{
+		"a: größe\n":                       0,
+		"# gr\xf6\xdfe\na: 1 # K\xf6ln\n":  0,
+		"# gr\xf6\xdfe\na: [\n":            0,
+		"# gr\xf6\xdfe\na: K\xf6ln\n":      2,
+		"a: 1\nb:\xa02\nc: 3\n":            2,
+		"a: 1\nb: [x, 'No. #1 K\xf6ln']\n": 2,
+		"a: |\n  # K\xf6ln\n":              1,
+	} {
+		text, err := plaintext.YAML([]byte(source))
+		if got := plaintext.FindUndecodedLine(text); err != nil || got != want {
+			t.Errorf("%q: line %d and %v, want line %d", source, got, err, want)
 		}
 	}
 }

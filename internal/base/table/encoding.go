@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 )
@@ -64,14 +65,18 @@ func Read(data []byte, schema Schema) (*Grid, error) {
 	return delimitedGrid(text, schema)
 }
 
-// Text is what a file holds as UTF-8: unpacked, without a mark, whatever the
-// program that saved it wrote.
+// Text returns a file that is used whole, such as a JSON document, unpacked and as UTF-8. With plaintext.ErrLetters,
+// it still returns the text.
 func Text(data []byte) (string, error) {
 	data, err := Decompress(data)
 	if err != nil {
 		return "", err
 	}
-	return plaintext.Decode(data)
+	text, err := plaintext.Decode(data)
+	if err != nil || utf8.Valid(data) {
+		return text, err
+	}
+	return text, plaintext.CheckLetters(text)
 }
 
 // Decompress undoes gzip, up to Limit. Other data is returned as it is.

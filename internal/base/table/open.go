@@ -9,7 +9,6 @@ import (
 	"io"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 )
@@ -28,18 +27,13 @@ func Open(in io.Reader, sheetText func([]byte) (string, error)) (io.Reader, erro
 	if err := checkFormat(head); err != nil {
 		return nil, err
 	}
-	switch {
-	case bytes.HasPrefix(head, []byte(zipMagic)):
-		return converted(r, sheetText)
-	case !bytes.Contains(head, []byte{0}):
-		return r, nil
+	if bytes.HasPrefix(head, []byte(zipMagic)) {
+		return openSheet(r, sheetText)
 	}
-	if text, err := plaintext.Decode(head); err != nil {
+	if _, err := plaintext.Decode(head); err != nil {
 		return nil, err
-	} else if strings.Contains(text, "\x00") {
-		return nil, errors.New("it is not a text file: decompress it, or save it as FASTA, CSV or .xlsx")
 	}
-	return converted(r, plaintext.Decode)
+	return plaintext.NewReader(r), nil
 }
 
 // ReadAll reads a file of at most Limit bytes.
@@ -49,18 +43,17 @@ func ReadAll(in io.Reader) ([]byte, error) {
 		return nil, ReadError(err)
 	}
 	if len(data) > Limit {
-		return nil, fmt.Errorf("it has more than %d MiB: save it as FASTA or CSV in UTF-8, which may be of any size", Limit>>20)
+		return nil, fmt.Errorf("it has more than %d MiB: save it as FASTA or CSV, which may be of any size", Limit>>20)
 	}
 	return data, nil
 }
 
-// converted reads all of a file and makes a text of it.
-func converted(in io.Reader, convert func([]byte) (string, error)) (io.Reader, error) {
+func openSheet(in io.Reader, sheetText func([]byte) (string, error)) (io.Reader, error) {
 	data, err := ReadAll(in)
 	if err != nil {
 		return nil, err
 	}
-	text, err := convert(data)
+	text, err := sheetText(data)
 	return strings.NewReader(text), err
 }
 
@@ -90,12 +83,5 @@ func plainRune(r rune) rune {
 	return r
 }
 
-// PlainLine returns a line of a streamed file as UTF-8, without what copying adds.
-func PlainLine(line string) string {
-	if !utf8.ValidString(line) {
-		if text, err := plaintext.Decode([]byte(line)); err == nil {
-			line = text
-		}
-	}
-	return strings.Map(plainRune, line)
-}
+// PlainLine returns a line of a streamed file without what copying adds.
+func PlainLine(line string) string { return strings.Map(plainRune, line) }

@@ -1,5 +1,5 @@
 // Package table turns a file into rows of cells: CSV with any separator, Markdown,
-// aligned columns, JSON or .xlsx, in any usual encoding, with or without gzip. It
+// aligned columns, JSON or .xlsx, in UTF-8 or UTF-16, with or without gzip. It
 // does not know what the columns mean; the caller says that with a Schema.
 //
 // Start reading at Read. Open and SplitRow serve readers that stream a file.

@@ -58,7 +58,7 @@ func (t Text) LogValue() slog.Value { return slog.StringValue(t.String()) }
 // MarshalText is String, so that JSON and YAML show nothing.
 func (t Text) MarshalText() ([]byte, error) { return []byte(t.String()), nil }
 
-// ReadFile reads a secret out of a file in any usual encoding, without the white space around it. It
+// ReadFile reads a secret out of a file in UTF-8 or UTF-16, without the white space around it. It
 // refuses a file that others than its owner may read or write, an empty one,
 // and one too large to be a secret. Its errors never repeat the content.
 func ReadFile(path string) (Text, error) {
@@ -88,6 +88,10 @@ func ReadFile(path string) (Text, error) {
 	value := strings.TrimSpace(decoded)
 	if value == "" {
 		return Text{}, fmt.Errorf("read the secret: %s is empty", path)
+	}
+	// A secret of several lines, such as a NATS credentials file, is ASCII apart from its comments.
+	if err := plaintext.CheckLetters(value); err != nil && !strings.Contains(value, "\n") {
+		return Text{}, fmt.Errorf("read the secret: %s: %w", path, err)
 	}
 	return Text{value}, nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
@@ -96,6 +97,18 @@ func TestASecretIsReadAsEditorsSaveIt(t *testing.T) {
 		}
 		if got, err := secret.ReadFile(path); err != nil || got.Reveal() != "ab" {
 			t.Errorf("%q: got %q, %v", text, got.Reveal(), err)
+		}
+	}
+}
+
+func TestASecretInWindows1252IsRefused(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key")
+	for text, want := range map[string]error{"fleet:gr\xf6\xdfe\n": plaintext.ErrLetters, "# K\xf6ln\nSUAB\n": nil} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := secret.ReadFile(path); !errors.Is(err, want) {
+			t.Errorf("%q: got %v, want %v", text, err, want)
 		}
 	}
 }

@@ -87,7 +87,7 @@ var dependencies = []dependency{
 	{module: "github.com/xuri/excelize/v2", licence: "BSD-3", mb: "4.9",
 		use: "tables of runs in .xlsx", instead: "xlsxreader: no release since 2024, and a damaged file ends the process; tealeg/xlsx: holds the whole sheet as objects"},
 	{module: "golang.org/x/text", licence: "BSD-3", mb: "with excelize",
-		use: "decodes UTF-16 and Windows-1252", instead: "tables of our own"},
+		use: "decodes UTF-8 and UTF-16", instead: "tables of our own"},
 	{module: "go.uber.org/goleak", licence: "MIT", mb: "tests",
 		use: "leaked goroutines", instead: "counting by hand"},
 	{module: "go.yaml.in/yaml/v4", licence: "Apache-2.0", mb: "1.1",

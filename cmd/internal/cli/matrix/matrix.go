@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -26,13 +28,20 @@ import (
 // maxMatrix is more than package matrix takes, so that it is the one to name the limit.
 const maxMatrix = 4 << 20
 
-// readSource reads a matrix file, or stdin for "-".
+// readSource reads a matrix file, or stdin for "-". It returns UTF-8, since JSON carries nothing else to the fleet.
 func (a *app) readSource(path string) ([]byte, error) {
 	source, _, err := a.ReadInput(path, "the matrix file", maxMatrix)
 	if _, isFile := errors.AsType[*fs.PathError](err); isFile {
 		return nil, fmt.Errorf("%w: name one that can be read, or - for stdin", err)
 	}
-	return source, err
+	if err != nil || utf8.Valid(source) {
+		return source, err
+	}
+	text, err := plaintext.Decode(source)
+	if err != nil {
+		return nil, exitcode.Usagef("%s: %v", path, err)
+	}
+	return []byte(text), nil
 }
 
 // readMatrix reads a matrix file and checks it under the overrides.
