@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/base/backoff"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/base/silence"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -190,9 +190,7 @@ func trimmed(r proto.Result) proto.Result {
 	e.Traceback, e.Settings, e.Dtypes, e.Meters.Missing = "", nil, nil, nil
 	e.StderrTail = "(left out, with traceback, settings and dtypes: the result was larger than NATS allows)"
 	for _, text := range []*string{&e.Exception, &e.Message, &e.Fault, &r.Why} {
-		if len(*text) > most {
-			*text = strings.ToValidUTF8((*text)[:most], "") + " (cut)"
-		}
+		*text = prose.Cut(*text, most)
 	}
 	return r
 }

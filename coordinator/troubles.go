@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/fleet/failure"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
@@ -95,10 +95,7 @@ func (t *troubles) note(ctx context.Context, p Part, err error) {
 	case ctx.Err() != nil:
 		return
 	}
-	text := err.Error()
-	if len(text) > troubleLimit {
-		text = strings.ToValidUTF8(text[:troubleLimit], "") + "..."
-	}
+	text := prose.Cut(err.Error(), troubleLimit)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.at[p] = Trouble{Part: p, Since: cmp.Or(t.at[p].Since, t.now()), Last: t.now(), Message: text,

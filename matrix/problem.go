@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/security/credential"
 )
 
@@ -72,9 +73,7 @@ func (r *reader) finish(ps Problems) Problems {
 		if p.Line >= 1 && p.Line <= len(r.lines) {
 			ps[i].Excerpt = excerpt(r.lines[p.Line-1], p.Line, p.Column)
 		}
-		if len(p.Message) > maxMessage {
-			ps[i].Message = strings.ToValidUTF8(p.Message[:maxMessage], "") + "..."
-		}
+		ps[i].Message = prose.Cut(p.Message, maxMessage)
 		// In a file with other mistakes, a credential may not have been read as one.
 		ps[i].Excerpt = credential.Hide(ps[i].Excerpt)
 		ps[i].Message = credential.Hide(ps[i].Message)

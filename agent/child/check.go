@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -59,10 +60,7 @@ func failing(e proto.Evidence) string {
 		return "the test computation timed out in phase " + phase
 	case e.Exception != "" || e.Message != "":
 		text, _, _ := strings.Cut(strings.TrimPrefix(e.Exception+": "+e.Message, ": "), "\n")
-		if text = printable([]byte(text)); len(text) > most {
-			text = strings.ToValidUTF8(text[:most], "") + "..."
-		}
-		return text
+		return prose.Cut(printable([]byte(text)), most)
 	case e.OutputFinite != nil && *e.OutputFinite:
 		return ""
 	case e.OutputFinite != nil:

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 )
 
 // clientHeader holds the address of the client whose request a follower forwards.
@@ -157,12 +159,7 @@ func mayHoldSecrets(field string) bool {
 	return slices.Contains([]string{"source", "set", "env", "params", "notices"}, strings.ToLower(field))
 }
 
-func shorten(text string) string {
-	if len(text) <= auditTextLimit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:auditTextLimit], "") + "..."
-}
+func shorten(text string) string { return prose.Cut(text, auditTextLimit) }
 
 func remoteHost(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/fleet/metric"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -106,10 +107,7 @@ func (c *Catcher) DoFor(listSweeps func() []proto.MatrixID, work Work, about str
 			args = append(args, "stack", string(debug.Stack()))
 		}
 		c.log.Error("a background task of the leader panicked and was abandoned: please report this", args...)
-		message := strings.Join(strings.Fields(fmt.Sprint(p)), " ")
-		if len(message) > maxMessage {
-			message = strings.ToValidUTF8(message[:maxMessage], "") + "..."
-		}
+		message := prose.Cut(strings.Join(strings.Fields(fmt.Sprint(p)), " "), maxMessage)
 		err = &PanicError{fmt.Sprintf("internal error: %s; please report with %s", message, about)}
 		caught := Panic{Work: work, Message: err.Error(), Last: time.Now()}
 		if listSweeps != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 )
@@ -107,9 +108,6 @@ func (d *delivery) Retry(ctx context.Context, delay time.Duration) error {
 }
 
 func (d *delivery) Drop(ctx context.Context, reason string) error {
-	reason = strings.Join(strings.Fields(reason), " ")
-	if len(reason) > reasonLimit {
-		reason = strings.ToValidUTF8(reason[:reasonLimit], "")
-	}
+	reason = prose.Cut(strings.Join(strings.Fields(reason), " "), reasonLimit)
 	return d.q.tell(ctx, "drop task "+d.id(), d.msg, strings.TrimSpace(wordTerm+" "+reason))
 }

@@ -7,11 +7,11 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/parquet-go/parquet-go"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 )
 
 // MaxFileSize is the largest trace file that is read, in bytes.
@@ -102,7 +102,7 @@ func refuse(err *error, clear func()) {
 		return
 	}
 	if text := (*err).Error(); len(text) > maxText {
-		*err = fmt.Errorf("%s...%.0w", strings.ToValidUTF8(text[:maxText], ""), *err) // wraps it without showing it
+		*err = fmt.Errorf("%s%.0w", prose.Cut(text, maxText), *err) // wraps it without showing it
 	}
 	if !errors.Is(*err, ErrFormat) {
 		*err = fmt.Errorf("%w: %w", ErrFormat, *err)

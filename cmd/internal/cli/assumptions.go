@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/esmfold"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -38,7 +39,7 @@ func WriteAssumptions(w io.Writer, groups []proto.Group, origin proto.Origin, ha
 			continue
 		}
 		const form = "%s hold if %s run one input per process. They assume %s:"
-		fmt.Fprintln(w, Wrap(OneLine(fmt.Sprintf(form, subject, condition, loading.Description)), TextWidth))
+		fmt.Fprintln(w, prose.Wrap(OneLine(fmt.Sprintf(form, subject, condition, loading.Description)), TextWidth))
 		fmt.Fprintln(w, "  "+OneLine(loading.Python))
 		for _, chunk := range lists.Distinct(ofJob, func(g proto.Group) int { return g.ChunkSize }) {
 			if chunk > 0 {

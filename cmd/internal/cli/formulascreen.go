@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -122,7 +123,7 @@ func (f Formulas) writeSections(w io.Writer, withHeadings bool) {
 		legend = "B is the batch size and L the length. These are the peaks of runs without a cap. They have no " +
 			"safety margin, so do not size jobs by them."
 	}
-	fmt.Fprintf(w, "\n%s\n", Wrap(legend, TextWidth))
+	fmt.Fprintf(w, "\n%s\n", prose.Wrap(legend, TextWidth))
 }
 
 func describeHeading(family []formulaset.Set) string {

@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -82,7 +83,7 @@ const fieldWidth = TextWidth - 14
 
 // Field writes a value beside its name, in as many lines as it takes.
 func (t *Table) Field(name, text string) {
-	for line := range strings.SplitSeq(Wrap(text, fieldWidth), "\n") {
+	for line := range strings.SplitSeq(prose.Wrap(text, fieldWidth), "\n") {
 		t.Row(name, line)
 		name = " "
 	}
@@ -101,7 +102,7 @@ const ScreenWidth = 120
 // WriteNote writes a sentence in as many lines as it takes, what follows the
 // first one indented further.
 func WriteNote(w io.Writer, indent, text string) {
-	fmt.Fprintln(w, indent+strings.ReplaceAll(Wrap(text, TextWidth-len(indent)-2), "\n", "\n"+indent+"  "))
+	fmt.Fprintln(w, indent+strings.ReplaceAll(prose.Wrap(text, TextWidth-len(indent)-2), "\n", "\n"+indent+"  "))
 }
 
 // WriteNotes writes each sentence as WriteNote does, after a label like "note: ".
@@ -125,7 +126,7 @@ func (a *App) Warn(warnings ...string) {
 
 // Wrapped is a sentence as writeNote writes it, without the end of the line.
 func Wrapped(text string) string {
-	return strings.ReplaceAll(Wrap(text, TextWidth-2), "\n", "\n  ")
+	return strings.ReplaceAll(prose.Wrap(text, TextWidth-2), "\n", "\n  ")
 }
 
 // MiB shows an amount in MiB, or a dash where it is not known.

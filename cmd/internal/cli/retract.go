@@ -59,7 +59,7 @@ func describeRetraction(r coordinator.Retraction) []string {
 		{r.Kept, "keep the recordings of %s for as long as other sweeps are predicted from them; if they are wrong, use fleetctl matrix retract instead"},
 	} {
 		if count.n > 0 {
-			lines = append(lines, fmt.Sprintf(count.format, Counted(count.n, "cell")))
+			lines = append(lines, fmt.Sprintf(count.format, lists.Counted(count.n, "cell")))
 		}
 	}
 	for _, list := range []struct {
@@ -78,7 +78,8 @@ func describeRetraction(r coordinator.Retraction) []string {
 			"service until an agent on one has run the matrix again; if they are gone for good, run fleetctl agents forget", OneLine(driver)))
 	}
 	if r.Traces > 0 {
-		lines = append(lines, fmt.Sprintf("leave %s in the trace store unused, for fleetctl trace gc to delete", Counted(r.Traces, "object")))
+		lines = append(lines, fmt.Sprintf("leave %s in the trace store unused, for fleetctl trace gc to delete",
+			lists.Counted(r.Traces, "object")))
 	}
 	return append(lines, DescribePreview(r.Preview)...)
 }
@@ -107,14 +108,15 @@ func DescribePreview(p *coordinator.Preview) (lines []string) {
 	}
 	lines = append(lines, lists.Map(p.Formulas, describeFormulaChange)...)
 	if p.FormulasSkipped > 0 {
-		jobs := Counted(p.FormulasSkipped, "job")
+		jobs := lists.Counted(p.FormulasSkipped, "job")
 		lines = append(lines, fmt.Sprintf("the formulas of %s could not be fitted ahead, and may change", jobs))
 	}
 	switch {
 	case p.NoAnswerChanges:
 		lines = []string{"no answer changes for the cards, drivers and torch versions that the fleet has now"}
 	case p.Skipped > 0:
-		lines = append(lines, fmt.Sprintf("the amounts of %s were not compared, and may change too", Counted(p.Skipped, "more job")))
+		lines = append(lines, fmt.Sprintf("the amounts of %s were not compared, and may change too",
+			lists.Counted(p.Skipped, "more job")))
 	case len(lines) == 0:
 		lines = []string{"no cap or reserve changes for driver=all, at the largest sizes of the jobs concerned"}
 	}

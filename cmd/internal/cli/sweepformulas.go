@@ -55,7 +55,7 @@ func DescribeMissing(r proto.Report) (lines []string) {
 	for _, group := range lists.Group(r.Missing, describe) {
 		name := GroupTitle(group[0].Group)
 		if len(group) > 1 {
-			name += fmt.Sprintf(" (and %s)", Counted(len(group)-1, "other group"))
+			name += fmt.Sprintf(" (and %s)", lists.Counted(len(group)-1, "other group"))
 		}
 		lines = append(lines, name+describe(group[0]))
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -27,7 +28,7 @@ func ExplainFlag(c *cobra.Command, explain *bool, what string) {
 // WriteText writes a text within TextWidth. It escapes what could steer a terminal, and indents continued lines.
 func WriteText(w io.Writer, indent, text string) {
 	const hanging = "  "
-	wrapped := Wrap(OneLine(text), TextWidth-len(indent)-len(hanging))
+	wrapped := prose.Wrap(OneLine(text), TextWidth-len(indent)-len(hanging))
 	fmt.Fprintln(w, indent+strings.ReplaceAll(wrapped, "\n", "\n"+indent+hanging))
 }
 

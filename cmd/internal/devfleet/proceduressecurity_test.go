@@ -22,7 +22,8 @@ func TestSecurityProcedures(t *testing.T) {
 	askWebhook := s.startWebhook()
 
 	s.procedure("token files that differ", func() {
-		s.sh("fleetctl token new --role write --name ci --team admin --output ci.token --add a/tokens") // nightly's team
+		// It gets nightly's team.
+		s.sh("fleetctl token new --role write --name ci --team admin --output ci.token --add a/tokens")
 		s.sh("put a/tokens host-a host-b")
 		s.awaitStatus("warning: the token file of c differs from that of a and b")
 		s.sh("put a/tokens $coordinators")

@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/russross/blackfriday/v2"
+
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 )
 
 const (
@@ -142,18 +144,9 @@ func describeTarget(link string) string {
 
 // wrap breaks a text into lines. The first begins with start, and the others are indented as far.
 func wrap(start, text string) string {
-	var lines strings.Builder
-	line := start
-	for i, word := range strings.Fields(text) {
-		if i > 0 && columns(line)+1+columns(word) > width {
-			lines.WriteString(line + "\n")
-			line = strings.Repeat(" ", columns(start))
-		} else if i > 0 {
-			line += " "
-		}
-		line += word
-	}
-	return lines.String() + strings.TrimRight(line, " ") + "\n"
+	indent := strings.Repeat(" ", columns(start))
+	wrapped := strings.ReplaceAll(prose.Wrap(text, width-len(indent)), "\n", "\n"+indent)
+	return strings.TrimRight(start+wrapped, " ") + "\n"
 }
 
 func indentLines(text, indent string) string {

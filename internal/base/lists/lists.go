@@ -80,11 +80,14 @@ func JoinFirst(texts []string, most int) string {
 }
 
 // Counted returns a number of items in words: "1 cell", "2 cells".
-func Counted(n int, noun string) string {
+func Counted(n int, noun string) string { return CountedAs(n, noun, noun+"s") }
+
+// CountedAs is Counted with another plural: "1 cell has", "3 cells have".
+func CountedAs(n int, one, several string) string {
 	if n == 1 {
-		return "1 " + noun
+		return "1 " + one
 	}
-	return fmt.Sprintf("%d %ss", n, noun)
+	return fmt.Sprintf("%d %s", n, several)
 }
 
 // CompareNatural orders texts with their numbers by value: gpu-9 comes before gpu-10, and 580.95 before 580.159.

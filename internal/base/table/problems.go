@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 )
 
 // Problems are sentences about wrong lines.
@@ -32,10 +33,7 @@ func (p *Problems) Add(line int, format string, args ...any) {
 		p.more++
 		return
 	}
-	text := fmt.Sprintf(format, args...)
-	if len(text) > maxProblem {
-		text = strings.ToValidUTF8(text[:maxProblem], "") + "..."
-	}
+	text := prose.Cut(fmt.Sprintf(format, args...), maxProblem)
 	p.lines = append(p.lines, problem{line, text})
 }
 

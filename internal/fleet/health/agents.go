@@ -67,7 +67,7 @@ func (l Limits) StoppedAgents(agents []proto.AgentInfo, now time.Time) []Finding
 		return nil
 	}
 	message := fmt.Sprintf("%s stayed offline on %s, so answers miss any new driver or firmware there",
-		counted(len(stopped), "agent has", "agents have"), statustext.ListHosts(stopped))
+		lists.CountedAs(len(stopped), "agent has", "agents have"), statustext.ListHosts(stopped))
 	last := slices.MaxFunc(stopped, func(a, b proto.AgentInfo) int { return cmp.Compare(a.SeenUnixMS, b.SeenUnixMS) })
 	detail := "The last of these agents was stopped at " + time.UnixMilli(last.SeenUnixMS).UTC().Format(minuteLayout) +
 		", without a drain. Answers take each GPU as it was then, and those for all drivers still cover its driver. " +
@@ -86,7 +86,7 @@ func UnreportedGPUs(agents []proto.AgentInfo) []Finding {
 		return nil
 	}
 	message := fmt.Sprintf("%s not reported since the restore (%s), so answers may be too low",
-		counted(len(agents), "GPU has", "GPUs have"), statustext.ListHosts(agents))
+		lists.CountedAs(len(agents), "GPU has", "GPUs have"), statustext.ListHosts(agents))
 	advice := "start each agent, or run fleetctl agents forget " + hostArgument(agents)
 	hosts := lists.Distinct(agents, func(a proto.AgentInfo) string { return cmp.Or(a.Host, string(a.ID)) })
 	detail := "Answers take each GPU as the backup has it. A driver or firmware that came later is unknown until " +
@@ -129,7 +129,7 @@ func reportDiffering(odd []proto.AgentInfo) []Finding {
 		if len(amounts) > 1 {
 			amount = "up to " + amount
 		}
-		message := counted(len(same), "GPU differs", "GPUs differ") + " on " + statustext.ListHosts(same) +
+		message := lists.CountedAs(len(same), "GPU differs", "GPUs differ") + " on " + statustext.ListHosts(same) +
 			describeDifference(firstDifference(same[0]), amount)
 		f := New(GPUsDiffer, causeOf(same[0]), message, adviseOnDifference(same[0], hostArgument(same)))
 		return f.WithDetail(same[0].Check.Why).Of(len(same))

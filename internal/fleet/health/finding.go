@@ -7,11 +7,10 @@ package health
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/fleet/failure"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
@@ -275,16 +274,5 @@ const messageLimit = 1000
 
 // oneLine makes foreign text safe to print as one line of a terminal.
 func oneLine(text string) string {
-	if len(text) > messageLimit {
-		text = strings.ToValidUTF8(text[:messageLimit], "") + "..."
-	}
-	return statustext.OneLine(text)
-}
-
-// counted returns "1 cell has" or "3 cells have".
-func counted(n int, one, several string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, several)
+	return statustext.OneLine(prose.Cut(text, messageLimit))
 }

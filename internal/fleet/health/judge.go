@@ -75,7 +75,7 @@ func MissingTraces(n int) []Finding {
 	if n == 0 {
 		return nil
 	}
-	message := counted(n, "trace or memory model is", "traces or memory models are") + " missing from the store"
+	message := lists.CountedAs(n, "trace or memory model is", "traces or memory models are") + " missing from the store"
 	return []Finding{New(TracesMissing, "", message, "restore the bucket, or record them again with fleetctl trace heal").Of(n)}
 }
 
@@ -115,7 +115,7 @@ func LowPins(token string, pins int, workload string, lacks proto.Bytes, warning
 		who = "the token " + token
 	}
 	message := fmt.Sprintf("%s has read %s too low, by up to %s for %s",
-		who, counted(pins, "pin that is", "pins that are"), lacks.InMiB(), workload)
+		who, lists.CountedAs(pins, "pin that is", "pins that are"), lacks.InMiB(), workload)
 	links := strings.Split(warning, ": ")
 	return New(PinsTooLow, token, message, "tell its owner: "+links[len(links)-1]).WithDetail(warning).Of(pins)
 }
@@ -196,7 +196,7 @@ func StalledTasks(tasks int, waited, sinceResult time.Duration) []Finding {
 	if waited < 30*time.Minute || sinceResult < time.Hour {
 		return nil
 	}
-	message := counted(tasks, "task is", "tasks are") + " waiting, but none has finished for an hour"
+	message := lists.CountedAs(tasks, "task is", "tasks are") + " waiting, but none has finished for an hour"
 	return []Finding{New(TasksStalled, "", message, "fleetctl matrix status NAME says why").Of(tasks)}
 }
 

@@ -104,10 +104,11 @@ func agentTable(w io.Writer, agents []proto.AgentInfo, everyVerdict bool) {
 	}
 	count := func(state string) string { return fmt.Sprintf("%d %s", states[state], state) }
 	counts := lists.Map(slices.Sorted(maps.Keys(states)), count)
-	fmt.Fprintf(w, "%s: %s\n", cli.Counted(len(agents), "agent"), strings.Join(counts, ", "))
+	fmt.Fprintf(w, "%s: %s\n", lists.Counted(len(agents), "agent"), strings.Join(counts, ", "))
 	for _, g := range api.GroupAgents(agents) {
 		if g.Driver != "" {
-			notes = append(notes, fmt.Sprintf("driver %s on %s (%s): %s on %s", g.Driver, g.GPU, g.Origin, cli.Counted(len(g.Agents), "agent"), cli.Counted(g.Hosts, "host")))
+			notes = append(notes, fmt.Sprintf("driver %s on %s (%s): %s on %s", g.Driver, g.GPU, g.Origin,
+				lists.Counted(len(g.Agents), "agent"), lists.Counted(g.Hosts, "host")))
 		}
 	}
 	cli.WriteEscapedNotes(w, notes)

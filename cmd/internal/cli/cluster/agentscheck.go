@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -93,7 +94,7 @@ func (a *app) checkGPUs(ctx context.Context, client *api.Client, names []string,
 		return a.Explain(err)
 	}
 	if o.wait {
-		fmt.Fprintf(a.Err, "checking %s\n", cli.Counted(len(ids), "GPU"))
+		fmt.Fprintf(a.Err, "checking %s\n", lists.Counted(len(ids), "GPU"))
 		if err := a.awaitChecks(ctx, client, gpus, o.timeout); err != nil {
 			return err
 		}
@@ -111,7 +112,8 @@ func (a *app) selectForCheck(known []proto.AgentInfo, names []string) (gpus []pr
 			return nil, exitcode.Usagef("no agent is online; start one with fleetctl agent --config FILE")
 		}
 		if n := len(known) - len(gpus); n > 0 {
-			fmt.Fprintf(a.Err, "leaving out %s; fleetctl agents list --all has the last verdicts\n", cli.Counted(n, "offline GPU"))
+			fmt.Fprintf(a.Err, "leaving out %s; fleetctl agents list --all has the last verdicts\n",
+				lists.Counted(n, "offline GPU"))
 		}
 	}
 	for _, name := range names {
@@ -178,7 +180,8 @@ func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 		}
 	}
 	if running > 0 {
-		notes = append(notes, fmt.Sprintf("still checking %s; fleetctl agents list shows the verdicts", cli.Counted(running, "GPU")))
+		notes = append(notes, fmt.Sprintf("still checking %s; fleetctl agents list shows the verdicts",
+			lists.Counted(running, "GPU")))
 	}
 	err = a.Show(map[string]any{"gpus": doc}, func(w io.Writer) {
 		t := cli.NewTable(w, "HOST", "AGENT", "GPU", "DRIVER", "RUNS", "VERDICT")
@@ -186,7 +189,8 @@ func (a *app) printVerdicts(gpus []proto.AgentInfo) (err error) {
 			t.Row(g.Host, string(g.ID), g.GPU, g.Driver, strconv.Itoa(g.Runs), string(g.Verdict))
 		}
 		t.Flush()
-		fmt.Fprintf(w, "\n%s: %d good, %d different, %d unknown\n", cli.Counted(len(gpus), "GPU"), counts[proto.GPUGood], counts[proto.GPUDiffers], counts[proto.GPUUnknown])
+		fmt.Fprintf(w, "\n%s: %d good, %d different, %d unknown\n", lists.Counted(len(gpus), "GPU"),
+			counts[proto.GPUGood], counts[proto.GPUDiffers], counts[proto.GPUUnknown])
 		cli.WriteEscapedNotes(w, notes)
 	})
 	if err == nil && (counts[proto.GPUGood] < len(gpus) || incomplete) {

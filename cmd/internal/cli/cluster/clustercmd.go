@@ -16,6 +16,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/node"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/storage/raftnode"
@@ -166,7 +167,7 @@ func answerText(s api.ClusterStatus) string {
 	if short := s.Voters/2 + 1 - s.Answering; short > 0 {
 		return fmt.Sprintf("%d of %s answer, so there is no quorum and nothing can be written. "+
 			"Start %d more, or see fleetctl cluster recover --help if their disks are lost",
-			s.Answering, cli.Counted(s.Voters, "voter"), short)
+			s.Answering, lists.Counted(s.Voters, "voter"), short)
 	}
 	if s.Voters == 1 {
 		return "one coordinator, with no failover"

@@ -14,6 +14,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -60,8 +61,9 @@ you pass --force. Coordinators that start empty are a new fleet until they are r
 			} else if a.JSON {
 				return cli.WriteJSON(a.Out, backedUp(view, len(text)))
 			}
-			_, err = fmt.Fprintf(a.Err, "%s: %s and %s at entry %d, %d bytes\n", file, cli.Counted(view.CountCells(), "cell"),
-				cli.Counted(len(view.Coefficients), "group"), view.AppliedIndex, len(text))
+			_, err = fmt.Fprintf(a.Err, "%s: %s and %s at entry %d, %d bytes\n", file,
+				lists.Counted(view.CountCells(), "cell"),
+				lists.Counted(len(view.Coefficients), "group"), view.AppliedIndex, len(text))
 			return err
 		})}
 	c.Flags().StringVarP(&file, "output", "o", "", "file to write, - for stdout (required)")
@@ -150,8 +152,9 @@ reported again, cluster status names it, and the answers for its model have a no
 				return fmt.Errorf("the restored database has hash %s, but the backup has %s: the coordinators run a different version", done.Content, view.Content())
 			}
 			defer fmt.Fprintln(a.Err, cli.Wrapped(describeBackupAge(view.AppliedTime, time.Now())))
-			return a.Print(done, "restored %s in %s, %s of coefficients and %s, at raft index %d\n", cli.Counted(done.Cells, "cell"),
-				cli.Counted(done.Sweeps, "sweep"), cli.Counted(done.Coefficients, "group"), cli.Counted(done.Programs, "memory model"), done.Index)
+			return a.Print(done, "restored %s in %s, %s of coefficients and %s, at raft index %d\n",
+				lists.Counted(done.Cells, "cell"), lists.Counted(done.Sweeps, "sweep"),
+				lists.Counted(done.Coefficients, "group"), lists.Counted(done.Programs, "memory model"), done.Index)
 		})}
 	c.Flags().BoolVar(&force, "force", false, "overwrite a database that is not empty")
 	return c

@@ -70,7 +70,7 @@ func warnOfRemoval(status api.ClusterStatus, id string) string {
 		advice = "wait until fleetctl cluster status shows that the new member votes"
 	}
 	return fmt.Sprintf("without %s, the cluster can lose no other coordinator (%d of %s would answer); %s",
-		id, len(answering), cli.Counted(len(voters), "voter"), advice)
+		id, len(answering), lists.Counted(len(voters), "voter"), advice)
 }
 
 // awaitObjection gives a person time to press Ctrl-C, and fails if they do.

@@ -4,9 +4,9 @@ import (
 	"compress/gzip"
 	"io"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/cmd/internal/outfile"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -32,7 +32,7 @@ func checkReplaceable(path string, view registry.View) error {
 
 // explainKeeping says why a new backup must not replace an old one, or returns "".
 func explainKeeping(old, now registry.View) string {
-	cells := cli.Counted(old.CountCells(), "cell")
+	cells := lists.Counted(old.CountCells(), "cell")
 	switch {
 	case old.FleetID == "" && (now.CountCells() > 0 || old.Empty()): // releases up to 0.14.0 named no fleet
 		return ""

@@ -156,7 +156,11 @@ func (a *app) readImport(path string, labels tablefit.Labels) ([]proto.Coefficie
 		return nil, err
 	}
 	var document tablefit.Document
-	if text, err := runtable.Text(data); err == nil && json.Unmarshal([]byte(text), &document) == nil && document.Coefficients != nil {
+	text, err := runtable.Text(data)
+	if json.Unmarshal([]byte(text), &document) == nil && document.Coefficients != nil {
+		if err != nil {
+			return nil, exitcode.Usagef("%s: %v", name, err)
+		}
 		origins := map[string]proto.Origin{}
 		for i := range document.Coefficients {
 			c := &document.Coefficients[i]

@@ -70,7 +70,7 @@ func writeHistory(w io.Writer, history []api.CoefficientRevision, all bool) {
 	}
 	t.Flush()
 	if more := len(history) - len(shown); more > 0 {
-		fmt.Fprintf(w, "... and %s; add --all to see them.\n", cli.Counted(more, "older revision"))
+		fmt.Fprintf(w, "... and %s; add --all to see them.\n", lists.Counted(more, "older revision"))
 	}
 }
 

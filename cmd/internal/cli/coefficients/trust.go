@@ -60,7 +60,7 @@ func (a *app) tellLeftOut(answer api.CoefficientList) error {
 			lists.JoinFirst(sizes, mostRangesNamed), strings.Join(doubts.Messages(), "; ")))
 	}
 	const form = "left out %s that cannot be trusted; --allow-untrusted gives them as estimates"
-	return &exitcode.Error{Code: exitcode.Partial, Err: fmt.Errorf(form, cli.Counted(len(answer.LeftOut), "piece"))}
+	return &exitcode.Error{Code: exitcode.Partial, Err: fmt.Errorf(form, lists.Counted(len(answer.LeftOut), "piece"))}
 }
 
 // judgeScreen returns the exit code 3 if a screen shows a formula that a program would not get. Its warnings say why.

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -40,7 +41,7 @@ func (t cellTables) write(w io.Writer) {
 	for _, params := range t.names.longVariants {
 		cli.WriteText(w, "", fmt.Sprintf("%s stands for %s.", t.names.nameVariant(params), params))
 	}
-	fmt.Fprintln(w, cli.Wrap(t.describeColumns(), cli.TextWidth))
+	fmt.Fprintln(w, prose.Wrap(t.describeColumns(), cli.TextWidth))
 }
 
 func (t cellTables) describeColumns() string {

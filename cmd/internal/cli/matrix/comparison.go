@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/fleet/comparison"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -29,7 +30,7 @@ func writeComparisons(w io.Writer, r proto.Report) {
 			text = formatTable(table)
 		}
 		fmt.Fprintf(w, "\nThe settings compared, on %s (%s):\n%s", c.GPU, r.Origin, text)
-		fmt.Fprintf(w, "%s\n\n%s\n", cli.Wrap(table.Note, cli.TextWidth), cli.Wrap(c.Summary, cli.TextWidth))
+		fmt.Fprintf(w, "%s\n\n%s\n", prose.Wrap(table.Note, cli.TextWidth), prose.Wrap(c.Summary, cli.TextWidth))
 	}
 }
 

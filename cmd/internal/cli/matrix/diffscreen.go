@@ -123,7 +123,7 @@ func writeLimits(w io.Writer, d diff.Document, explain bool) {
 		fmt.Fprintln(w)
 		writeRows(w, shown, envs)
 		if more := len(rows) - len(shown); more > 0 {
-			fmt.Fprintf(w, "... and %s; --explain lists all.\n", cli.Counted(more, "more cell"))
+			fmt.Fprintf(w, "... and %s; --explain lists all.\n", lists.Counted(more, "more cell"))
 		}
 	}
 	for i, env := range envs {
@@ -145,7 +145,7 @@ func writeSection(w io.Writer, section diff.Section) {
 func listFirstCaveats(d diff.Document) []string {
 	caveats := d.Caveats()
 	if more := len(caveats) - mostCaveats; more > 0 {
-		caveats = append(caveats[:mostCaveats], "and "+cli.Counted(more, "more note"))
+		caveats = append(caveats[:mostCaveats], "and "+lists.Counted(more, "more note"))
 	}
 	if d.Verdict == proto.VerdictNeedMore {
 		caveats = slices.Insert(caveats, 0, "The comparison is inconclusive.")

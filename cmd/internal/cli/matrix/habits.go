@@ -36,7 +36,7 @@ func describeCrashedChecks(r proto.Report, explain bool) (lines []string) {
 			break
 		}
 		lines = append(lines, fmt.Sprintf("%s crashed (%s): %s",
-			cli.Counted(len(alike), "test run"), wording.CrashedSizes(alike), alike[0].Why))
+			lists.Counted(len(alike), "test run"), wording.CrashedSizes(alike), alike[0].Why))
 	}
 	// The warning about leftovers has the remedy for a job that crashes because of them.
 	if len(lines) > 0 && !r.Habits.ChangesNextRun() {

@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -53,7 +54,7 @@ func (a *app) matrixListCommand() *cobra.Command {
 			return a.Show(doc, func(w io.Writer) {
 				writeSweepList(w, shown, list, onlyOpen)
 				if more := len(answer.Sweeps) - len(shown); more > 0 {
-					older := cli.Counted(more, "older sweep")
+					older := lists.Counted(more, "older sweep")
 					fmt.Fprintf(w, "... and %s; fleetctl matrix list --all shows all.\n", older)
 				}
 			})
@@ -123,7 +124,7 @@ func writeSweepList(w io.Writer, sweeps []registry.Summary, list api.RolloutList
 	for _, s := range sweeps {
 		gpu := diff.ShortGPU(s.GPU)
 		if n := len(modelsOf(s)); n > 1 {
-			gpu = cli.Counted(n, "model")
+			gpu = lists.Counted(n, "model")
 		}
 		state := wording.SweepState(s.State, s.Fitting)
 		settled := fmt.Sprintf("%d/%d", s.Counts.Settled()-s.Counts.Cancelled-s.SettledLater, s.Counts.Total)
@@ -153,7 +154,8 @@ func describeConclusions(rollouts []api.RolloutSummary, all bool) (lines []strin
 		lines = append(lines, fmt.Sprintf("%s (fleetctl matrix diff %s)", describeRollout(r), r.Sweep.ID), r.Conclusion, "")
 	}
 	if more := open - len(shown); more > 0 {
-		lines = append(lines, fmt.Sprintf("... and %s; fleetctl matrix list --open shows all.", cli.Counted(more, "more open rollout")), "")
+		lines = append(lines, fmt.Sprintf("... and %s; fleetctl matrix list --open shows all.",
+			lists.Counted(more, "more open rollout")), "")
 	}
 	return lines
 }

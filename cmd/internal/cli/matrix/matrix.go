@@ -20,6 +20,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/base/plaintext"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
@@ -234,7 +235,7 @@ func (a *app) printStarted(ctx context.Context, client *api.Client, reply coordi
 func (a *app) submitted(w io.Writer, r coordinator.SubmitReply) {
 	a.notices(r.Notices)
 	const form = "%s: %s new, %d in progress, %d finished already\n"
-	fmt.Fprintf(w, form, r.Matrix.ID, cli.Counted(r.New, "cell"), r.Known, r.Settled)
+	fmt.Fprintf(w, form, r.Matrix.ID, lists.Counted(r.New, "cell"), r.Known, r.Settled)
 }
 
 func (a *app) matrixStatusCommand() *cobra.Command {
@@ -293,7 +294,7 @@ no longer start sweeps. SWEEP is an id, or the name of a matrix that has one act
 			if err != nil {
 				return err
 			}
-			return a.Print(answer, "%s cancelled; %s withdrawn\n", answer.ID, cli.Counted(answer.Closed, "task"))
+			return a.Print(answer, "%s cancelled; %s withdrawn\n", answer.ID, lists.Counted(answer.Closed, "task"))
 		})}
 }
 

@@ -15,7 +15,7 @@ import (
 func describeStep(r proto.Report) string {
 	switch {
 	case r.State == registry.SweepRunning:
-		return fmt.Sprintf("Step 1 of 3: Testing %s.", cli.Counted(r.Counts.Total, "cell"))
+		return fmt.Sprintf("Step 1 of 3: Testing %s.", lists.Counted(r.Counts.Total, "cell"))
 	case !r.IsFitting():
 		return ""
 	case r.Checks.Left > 0:
@@ -34,12 +34,12 @@ func describeProgress(r proto.Report, explain bool) string {
 	switch {
 	case isRunning && r.Runs.Left > 0:
 		runs := r.Runs.Done + r.Runs.Left
-		sentences = append(sentences, fmt.Sprintf("%d of about %s done.", r.Runs.Done, cli.Counted(runs, "run")))
+		sentences = append(sentences, fmt.Sprintf("%d of about %s done.", r.Runs.Done, lists.Counted(runs, "run")))
 	case isRunning && r.Backlog.Jobs() > 0 && !explain:
 		sentences = append(sentences, "It is waiting for the coordinator.")
 	case !isRunning && r.Checks.Left > 0:
 		runs := r.Checks.Runs + r.Checks.Left
-		sentences = append(sentences, fmt.Sprintf("%d of %s done.", r.Checks.Runs, cli.Counted(runs, "run")))
+		sentences = append(sentences, fmt.Sprintf("%d of %s done.", r.Checks.Runs, lists.Counted(runs, "run")))
 	}
 	if explain {
 		sentences = lists.AddNew(sentences, describeBacklog(r.Backlog))
@@ -84,12 +84,12 @@ func describeBacklog(b proto.Backlog) string {
 		if n == 0 {
 			return ""
 		}
-		return cli.Counted(n, noun)
+		return lists.Counted(n, noun)
 	}
 	jobs := lists.AddNew(nil, count(b.Replays, "replay"), count(b.MemoryModels, "memory model"), count(b.Fits, "fit"))
 	text := "It is waiting for the coordinator: " + strings.Join(jobs, ", ")
 	if b.OtherSweeps > 0 {
-		text += fmt.Sprintf(" (taking turns with %s)", cli.Counted(b.OtherSweeps, "other sweep"))
+		text += fmt.Sprintf(" (taking turns with %s)", lists.Counted(b.OtherSweeps, "other sweep"))
 	}
 	return text + "."
 }

@@ -82,7 +82,7 @@ func (p *progress) show(r proto.Report) {
 	}
 	line := fmt.Sprintf("[%s] %s", describeElapsed(time.Since(p.began)), describeProgress(r, p.explain))
 	if r.State == "running" && r.Counts.Failed > 0 {
-		line += fmt.Sprintf(" %s failed.", cli.Counted(r.Counts.Failed, "cell"))
+		line += fmt.Sprintf(" %s failed.", lists.Counted(r.Counts.Failed, "cell"))
 	}
 	if !p.terminal {
 		p.log(r, line)
@@ -204,7 +204,7 @@ func inWork(r proto.Report) (open []string) {
 			continue
 		}
 		state := wording.CellProgress(c)
-		open = append(open, fmt.Sprintf("  %-9s  %-12s  %s", state, cli.Counted(c.Probes, "test run"), name(c)))
+		open = append(open, fmt.Sprintf("  %-9s  %-12s  %s", state, lists.Counted(c.Probes, "test run"), name(c)))
 	}
 	return open
 }

@@ -159,7 +159,7 @@ func describeResult(r proto.Report) string {
 		state = "has " + wording.SweepState(r.State, false)
 	}
 	c := r.Counts
-	counts := []string{fmt.Sprintf("%d of %s tested", wording.CountTested(c), cli.Counted(c.Total, "cell"))}
+	counts := []string{fmt.Sprintf("%d of %s tested", wording.CountTested(c), lists.Counted(c.Total, "cell"))}
 	addCount := func(n int, what string) {
 		if n > 0 {
 			counts = append(counts, fmt.Sprint(n, " ", what))
@@ -183,16 +183,16 @@ func describeCells(r proto.Report, explain bool) []string {
 	lines = append(lines, describeJumps(r)...)
 	if checks := r.Checks; explain && checks.Runs > 0 {
 		const form = "The formulas had %s at other sizes: %d needed more, and %d tested nothing."
-		lines = append(lines, fmt.Sprintf(form, cli.Counted(checks.Runs, "test run"), checks.Misses, checks.Unusable))
+		lines = append(lines, fmt.Sprintf(form, lists.Counted(checks.Runs, "test run"), checks.Misses, checks.Unusable))
 	}
 	return lines
 }
 
 // describeExtraRuns says why some cells need more recordings than usual, and how many.
 func describeExtraRuns(extra proto.ExtraRuns) string {
-	count := "took " + cli.Counted(extra.Recordings, "recording")
+	count := "took " + lists.Counted(extra.Recordings, "recording")
 	if extra.Left > 0 {
-		count = "need up to " + cli.Counted(extra.Left, "more recording")
+		count = "need up to " + lists.Counted(extra.Left, "more recording")
 	}
 	return fmt.Sprintf("Note: %s %s: %s", extra.Cells, count, extra.Reason)
 }
@@ -204,9 +204,9 @@ func describeCellReasons(cells []proto.CellReport) (lines []string) {
 	withReason := lists.Keep(cells, func(c proto.CellReport) bool { return c.Reason != "" })
 	stateAndReason := func(c proto.CellReport) string { return string(c.State) + c.Reason }
 	for _, same := range lists.Group(withReason, stateAndReason) {
-		label := "Note on " + cli.Counted(len(same), "cell")
+		label := "Note on " + lists.Counted(len(same), "cell")
 		if same[0].State == proto.CellFailed {
-			label = cli.Counted(len(same), "cell") + " failed"
+			label = lists.Counted(len(same), "cell") + " failed"
 		}
 		names := lists.JoinFirst(lists.Map(same, name), mostNamed)
 		reason := strings.Join(strings.Fields(same[0].Reason), " ")

@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -24,7 +25,8 @@ func (a *app) quotaMaxCommand(axis string) *cobra.Command {
 	var limit string
 	what := map[string]string{"seq-len": "length", "batch": "batch size"}[axis]
 	c := &cobra.Command{Use: "max-" + axis, Short: "The largest " + what + " that fits a card or a quota", Args: cobra.NoArgs,
-		Long: "Find the largest " + what + " that fits, margin included. Name the card with --gpu or\n--card-memory; the default is this machine's. Known cards:\n\n" + cli.Wrap(cards.Names(), 84),
+		Long: "Find the largest " + what + " that fits, margin included. Name the card with --gpu or\n" +
+			"--card-memory; the default is this machine's. Known cards:\n\n" + prose.Wrap(cards.Names(), 84),
 		Example: map[string]string{"seq-len": `  fleetctl quota max-seq-len --gpu "RTX 5090"`,
 			"batch": "  fleetctl quota max-batch --card-memory 24GB --seq-len 256"}[axis],
 		RunE: func(cmd *cobra.Command, _ []string) error {

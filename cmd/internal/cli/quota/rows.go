@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 )
 
 const (
@@ -24,7 +25,7 @@ func (r rows) writeRow(label, text string) { fmt.Fprintf(r.w, "%-*s  %s\n", labe
 
 // writeField writes a text on as many lines as it takes.
 func (r rows) writeField(label, text string) {
-	for line := range strings.SplitSeq(cli.Wrap(cli.OneLine(text), lineWidth), "\n") {
+	for line := range strings.SplitSeq(prose.Wrap(cli.OneLine(text), lineWidth), "\n") {
 		r.writeRow(label, line)
 		label = ""
 	}

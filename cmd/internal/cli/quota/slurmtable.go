@@ -23,6 +23,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/internal/security/certs"
 )
@@ -208,7 +209,8 @@ func (a *app) writeSlurmTable(ctx context.Context, f slurmTable) error {
 	doc := map[string]any{"file": f.out, "from": f.from, "to": f.to, "answered": answered, "ranges": ranges, "hook_dir": header.HookDir,
 		"warnings": append([]string{}, table.Warnings...)}
 	return a.Show(doc, func(w io.Writer) {
-		fmt.Fprintf(w, "%s: quotas for %d of the lengths %d to %d, and for %s\n", f.out, answered, f.from, f.to, cli.Counted(ranges, "range"))
+		fmt.Fprintf(w, "%s: quotas for %d of the lengths %d to %d, and for %s\n", f.out, answered, f.from, f.to,
+			lists.Counted(ranges, "range"))
 		for _, name := range drivers {
 			fmt.Fprintln(w, "for driver", jobspec.OneLine(table.Drivers[name].String()))
 		}
@@ -319,7 +321,7 @@ func (f slurmTable) describeRefusals(table *jobspec.SlurmTable, answered int) st
 		return ""
 	}
 	const form = "jobs keep their whole GPU at %s; at the first, %s"
-	return fmt.Sprintf(form, cli.Counted(refused, "length"), table.FirstRefusal)
+	return fmt.Sprintf(form, lists.Counted(refused, "length"), table.FirstRefusal)
 }
 
 // addRanges ends at the first range without a quota, since each holds those before it.

@@ -78,7 +78,7 @@ func Fit(stderr io.Writer, data []byte, name string, labels Labels) ([]GroupFit,
 			continue
 		case errors.Is(err, fit.ErrTooFewPoints):
 			leftOut["in groups that are too small"] += len(rows)
-			tooFew = append(tooFew, fmt.Sprintf("  %s (%s)", GroupLabel(g.Group), cli.Counted(len(rows), "run")))
+			tooFew = append(tooFew, fmt.Sprintf("  %s (%s)", GroupLabel(g.Group), lists.Counted(len(rows), "run")))
 			continue
 		case err != nil:
 			return nil, exitcode.WrongInput(fmt.Errorf("fit %s: %w", GroupLabel(g.Group), err))
@@ -97,7 +97,7 @@ func Fit(stderr io.Writer, data []byte, name string, labels Labels) ([]GroupFit,
 	if len(all) == 0 {
 		return nil, exitcode.Usagef("%s: too few usable runs to derive a memory formula\n%s", name, strings.Join(append([]string{whatIsLeftOut(leftOut)}, tooFew...), "\n"))
 	}
-	fmt.Fprintf(stderr, "%d of %s fitted; %s\n", fitted, cli.Counted(runs, "run"), whatIsLeftOut(leftOut))
+	fmt.Fprintf(stderr, "%d of %s fitted; %s\n", fitted, lists.Counted(runs, "run"), whatIsLeftOut(leftOut))
 	for _, text := range tooFew {
 		fmt.Fprintln(stderr, text)
 	}
@@ -107,7 +107,7 @@ func Fit(stderr io.Writer, data []byte, name string, labels Labels) ([]GroupFit,
 // introduceTooFew shortens the lines about groups with too few runs, and gives them a heading.
 func introduceTooFew(tooFew []string) []string {
 	if n := len(tooFew) - mostUnfitted; n > 0 {
-		tooFew = append(tooFew[:mostUnfitted], fmt.Sprintf("  and %s more", cli.Counted(n, "group")))
+		tooFew = append(tooFew[:mostUnfitted], fmt.Sprintf("  and %s more", lists.Counted(n, "group")))
 	}
 	if len(tooFew) > 0 {
 		const why = "a fit needs 3 combinations of length and batch, or 2 with known weights"

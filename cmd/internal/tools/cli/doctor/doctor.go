@@ -17,6 +17,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/outcome"
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -234,7 +235,7 @@ func (d diagnosis) write(w io.Writer) {
 	}
 	t.Flush()
 	next := cli.Prefixed("\n\nNext: ", strings.Join(d.next, "\n      "))
-	fmt.Fprintf(w, "\n%s%s\n", cli.Wrap(d.Advice, 100), next)
+	fmt.Fprintf(w, "\n%s%s\n", prose.Wrap(d.Advice, 100), next)
 }
 
 // kindMeanings has a sentence for each kind, without its full stop.

@@ -15,6 +15,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/jobspec"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/base/prose"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -37,7 +38,7 @@ func (s screen) writeLine(label, text string) { fmt.Fprintf(s.w, "%-10s %s\n", l
 
 // writeField writes a value, if there is one, in as many lines as it takes.
 func (s screen) writeField(label, text string) {
-	for line := range strings.Lines(cli.Wrap(text, cli.TextWidth-11)) {
+	for line := range strings.Lines(prose.Wrap(text, cli.TextWidth-11)) {
 		s.writeLine(label, strings.TrimSuffix(line, "\n"))
 		label = ""
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/foldplan"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -21,7 +22,8 @@ func (o *options) print(p *foldplan.Plan) error {
 		return cli.WriteJSON(o.Out, p)
 	}
 	t := cli.NewTable(o.Out)
-	t.Field("fits", fmt.Sprintf("%d of %s on %s", p.Planned(), cli.Counted(p.Total(), "protein"), cli.OneLine(p.Card().String())))
+	t.Field("fits", fmt.Sprintf("%d of %s on %s", p.Planned(), lists.Counted(p.Total(), "protein"),
+		cli.OneLine(p.Card().String())))
 	if p.Planned() > 0 {
 		var methods []string
 		for _, m := range p.Methods() {
@@ -60,7 +62,7 @@ func describeTime(p *foldplan.Plan) string {
 		return fmt.Sprintf("not known for your card; %d x %s would take about %s, and other cards can be several times slower",
 			p.Cards, p.TimedOn, seconds)
 	}
-	return fmt.Sprintf("about %s on %s (%s)", seconds, cli.Counted(p.Cards, "card"), p.DescribeTime())
+	return fmt.Sprintf("about %s on %s (%s)", seconds, lists.Counted(p.Cards, "card"), p.DescribeTime())
 }
 
 func (o *options) addSkipped(t *cli.Table, p *foldplan.Plan) {

@@ -75,7 +75,7 @@ func (d *diffDocument) rows(limit int, quote func(string) string) (rows [][]stri
 		others += c.Bytes
 	}
 	if len(rest) > 0 {
-		rows = append(rows, []string{formatChange(others), "", "", cli.Counted(len(rest), "more line")})
+		rows = append(rows, []string{formatChange(others), "", "", lists.Counted(len(rest), "more line")})
 	}
 	if unexplained -= others; d.Exact && max(unexplained, -unexplained) >= proto.DefaultStep {
 		rows = append(rows, []string{formatChange(unexplained), "", "", "fragmentation and rounding in the allocator"})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/memprofile"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -132,6 +133,7 @@ func (o topOptions) writeLines(w io.Writer, p memprofile.Profile) {
 		}
 	}
 	if len(rest) > 0 {
-		fmt.Fprintf(w, "%10s       %s (--limit 0 lists all)\n", memprofile.Size(left), cli.Counted(len(rest), "more line"))
+		fmt.Fprintf(w, "%10s       %s (--limit 0 lists all)\n", memprofile.Size(left),
+			lists.Counted(len(rest), "more line"))
 	}
 }

@@ -58,15 +58,17 @@ func writeHealing(w io.Writer, got coordinator.Healing, rerun int) {
 		t.Row(c.Cell.Workload.String(), c.Cell.GPU, c.Cell.String(), fmt.Sprintf("%.12s", c.Missing[0]), map[bool]string{true: "online", false: "none"}[c.Rerun])
 	}
 	t.Flush()
-	fmt.Fprintf(w, "\nmissing from the trace store: %s, for %s\n", cli.Counted(got.Missing, "object"), cli.Counted(len(got.Cells), "cell"))
+	fmt.Fprintf(w, "\nmissing from the trace store: %s, for %s\n",
+		lists.Counted(got.Missing, "object"), lists.Counted(len(got.Cells), "cell"))
 	switch {
 	case got.DryRun && (rerun > 0 || len(got.Cells) == 0):
 		fmt.Fprintln(w, "to record them again, run fleetctl trace heal")
 	case rerun > 0:
-		fmt.Fprintf(w, "measuring %s again; fleetctl matrix list shows the progress\n", cli.Counted(rerun, "cell"))
+		fmt.Fprintf(w, "measuring %s again; fleetctl matrix list shows the progress\n", lists.Counted(rerun, "cell"))
 	}
 	if left := len(got.Cells) - rerun; left > 0 {
-		fmt.Fprintf(w, "no online agent can run %s: start one and heal again. If none will come back, see what it takes to remove them:\n", cli.Counted(left, "cell"))
+		fmt.Fprintf(w, "no online agent can run %s: start one and heal again. "+
+			"If none will come back, see what it takes to remove them:\n", lists.Counted(left, "cell"))
 		var sweeps []proto.MatrixID
 		for _, c := range got.Cells {
 			if !c.Rerun {
