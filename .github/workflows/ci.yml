@@ -18,7 +18,6 @@ jobs:
       matrix:
         include:
           - {name: linters, stages: linters}
-          - {name: apidiff, stages: apidiff}
           - {name: test, stages: build test openapi}
           - {name: long-fleets, stages: install build long, only: cmd/internal/devfleet/}
           - {name: long-others, stages: install build long, except: cmd/internal/devfleet/}
@@ -30,7 +29,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # .ci/apidiff and `make lint` compare with earlier releases
+          fetch-depth: 0 # `make lint` compares with the last release
           persist-credentials: false
       - uses: ./.github/actions/setup
         with:

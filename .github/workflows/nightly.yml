@@ -17,7 +17,7 @@ jobs:
       matrix:
         include:
           - {name: tests, stages: tests}
-          - {name: others, stages: apidiff wheel systemd images properties models fuzz openapi chaos race vulncheck}
+          - {name: others, stages: wheel systemd images properties models fuzz openapi chaos race vulncheck}
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     container:
@@ -27,7 +27,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-          fetch-depth: 0 # .ci/apidiff compares with earlier releases
+          fetch-depth: 0 # some tests build the last release
       - uses: ./.github/actions/setup
         with:
           cache: nightly-${{ matrix.name }}

@@ -27,3 +27,20 @@ func Example() {
 		fmt.Println(answer.Reserve, answer.AllocatorCap, answer.Boundary)
 	}
 }
+
+// ExampleWatchToken sends the token that a file holds at the time of each request, as docs/api.md describes.
+func ExampleWatchToken() {
+	token, err := api.WatchToken("/etc/oomfleet/read.token", nil)
+	if err != nil {
+		panic(err)
+	}
+	client, err := api.NewClient("https://host-a:7400")
+	if err != nil {
+		panic(err)
+	}
+	client, err = client.With(api.Access{CurrentToken: token})
+	if err != nil {
+		panic(err)
+	}
+	fmt.Println(client.Agents(context.Background()))
+}

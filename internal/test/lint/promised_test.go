@@ -37,8 +37,8 @@ func TestEnumeratedValuesStay(t *testing.T) {
 			continue
 		}
 		if listed[line] = true; found[line] == "" {
-			t.Errorf("the value %q is gone from the source, but programs compare our JSON with it: restore it. "+
-				"Change its line in %s only if it was never released, or if only its Go type was renamed", line, valuesFile)
+			t.Errorf("the value %q is gone from the source: restore it if the last release's manual shows it, "+
+				"or if any release has stored it. Otherwise delete its line in %s", line, valuesFile)
 		}
 	}
 	var missing []string

@@ -4,11 +4,14 @@
 // know any document: a test names them.
 //
 // Today's code reads the files of every version, and what it writes is held to them: all
-// that an old reader knows is still there. A new field fails the test until the newest
-// version's files have it. To change a document after a release, copy each v1 to v2,
-// change the code, run go test ./proto ./storage/registry ./coordinator/api ./agent
-// -rewrite, and read the difference: v1 must not have changed. A change of what the log
-// means also needs an entry in the table of storage/registry/features.go.
+// that an old reader knows is still there. A document that is stored keeps its files of all
+// releases, and one that only passes between processes keeps that of the last release.
+//
+// A new field fails the test until the newest version's files have it. To change a document
+// after a release, copy the newest folder to the next number, change the code, run go test
+// ./proto ./storage/registry ./coordinator/api ./agent -rewrite, and read the difference: the
+// older folders must not have changed. A change of what the log means also needs an entry in
+// the table of storage/registry/features.go.
 //
 // Start reading at Check.
 package wiretest
@@ -76,7 +79,7 @@ func Check(t *testing.T, documents []Document) {
 			for _, v := range versions {
 				text, err := os.ReadFile(filepath.Join(v, d.Name))
 				if os.IsNotExist(err) && v != newest {
-					continue // that version had none
+					continue // that version had none, or it is no longer kept
 				}
 				must(t, err)
 				got, err := d.Again(text)
