@@ -31,7 +31,7 @@ GOBUILD ?= $(FASTGC) go build
 # With this tag and -checklinkname=0, `fleetctl run` can read which signals were ignored when it started.
 LINK    := -tags linkname -ldflags "-s -w -checklinkname=0 -X main.version=$(VERSION)"
 
-.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-reports bench-formulas bench-programs test-gpu demo builtin-record builtin-models gpu gpu-check gpu-margin lint lint-new sim chaos clean
+.PHONY: help allocators card-margins build store dist wheel test test-long nightly mutants vulncheck check linters race fuzz bench bench-test bench-fleet bench-plan bench-trace bench-questions bench-reports bench-formulas bench-programs test-gpu demo builtin-record builtin-models gpu gpu-check lint lint-new sim chaos clean
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -141,8 +141,6 @@ allocators: ## compare the allocator model with each release of torch, without a
 
 card-margins: ## derive each card's margin for the built-in workloads from dry runs; PYTHONS are whole paths, each with a CUDA build of torch and transformers
 	go test -tags long -run '^$$' -bench . -benchtime 1x -timeout 0 ./cmd/internal/check/cardmargins -args $(or $(PYTHONS),$(PYTHON))
-
-gpu-margin: gpu-check ## the earlier name of gpu-check
 
 builtin-record: ## record and time the built-in workloads on this machine's GPU (an H200), and rebuild their models
 	rm -rf bin/builtin-runs

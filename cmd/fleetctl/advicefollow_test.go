@@ -76,7 +76,6 @@ func TestRemediesSuitTheJobsTorch(t *testing.T) {
 	for _, name := range []string{allocator.EnvConf, allocator.EnvConfNew} {
 		checkAnswer(t, job+" --torch 1.12 --env "+name+"=expandable_segments:True", "", 2, "needs torch 2.1 or later", "fleetctl run")
 	}
-	checkAnswer(t, "quota compare --server none --seq-len 300 --torch 1.13 --with env="+allocator.EnvConf+"=expandable_segments:True", "", 2, "needs torch 2.1 or later", "reserve")
 	checkAnswer(t, "quota replicas --server none --gpu 3090 --seq-len 200 --torch 1.10", "", 0, "fleetctl run needs torch 1.12", "expandable")
 	checkAnswer(t, job+" --torch latest", "", 2, "not a version of torch", "reserve")
 }

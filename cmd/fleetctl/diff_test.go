@@ -44,7 +44,7 @@ func TestDiffFormats(t *testing.T) {
 		"changed.json": {[]string{before, after, "--format", "json"}, exitcode.Partial},
 		"changed.md":   {[]string{before, after, "--format", "markdown"}, exitcode.Partial},
 		"changed.csv":  {[]string{before, after, "--format", "csv"}, exitcode.Partial},
-		"card.txt":     {[]string{before, after, "--card", "10633MiB"}, exitcode.Partial},
+		"card.txt":     {[]string{before, after, "--card-memory", "10633MiB"}, exitcode.Partial},
 		"margin.txt":   {[]string{before, after, "--margin", "64MiB", "--confidence", "0.99", "--format", "table"}, exitcode.OK},
 		"needmore.txt": {[]string{rolloutFile("contract.json"), before, "--explain"}, exitcode.OK},
 		"summary.txt":  {[]string{rolloutFile("contract.json"), before}, exitcode.OK},
@@ -84,13 +84,12 @@ func TestUsersTextStaysTextInMarkdown(t *testing.T) {
 	}
 }
 
-func TestDiffReadsCardSizesUnderBothFlagNames(t *testing.T) {
-	for _, flag := range []string{"--card-memory", "--card"} {
-		_, out, errs := diffed(t, "", rolloutFile("before.json"), rolloutFile("after.json"), flag, "32GB", "--json")
-		var d diff.Document
-		if err := json.Unmarshal([]byte(out), &d); err != nil || d.Jobs.Card < 30<<30 || d.Jobs.Card >= 32<<30 {
-			t.Errorf("%s 32GB is %v, want the usable part of a 32 GB card: %v %s", flag, d.Jobs.Card, err, errs)
-		}
+func TestDiffReadsCardSizes(t *testing.T) {
+	before := rolloutFile("before.json")
+	_, out, errs := diffed(t, "", before, rolloutFile("after.json"), "--card-memory", "32GB", "--json")
+	var d diff.Document
+	if err := json.Unmarshal([]byte(out), &d); err != nil || d.Jobs.Card < 30<<30 || d.Jobs.Card >= 32<<30 {
+		t.Errorf("32GB is %v, want the usable part of a 32 GB card: %v %s", d.Jobs.Card, err, errs)
 	}
 }
 

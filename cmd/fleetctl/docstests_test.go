@@ -24,6 +24,7 @@ func namedTests() map[string][3]string {
 		"fleetctl plan":               {".", "TestPlan", `"plan"`},
 		"fleetctl cluster status":     {fleet, "TestClusterCommands", `"cluster", "status"`},
 		"fleetctl token new":          {".", "TestTokenIsShownOnce", `"token", "new", "--role"`},
+		"fleetctl program":            {".", "TestAModelOfSmallBatchesPredictsALargeOne", `"program", "build"`},
 		"fleetctl run":                {".", "TestRunUnderACap", `"run", "--cap"`},
 		"fleetctl measure":            {".", "TestMeasure", `"measure"`},
 

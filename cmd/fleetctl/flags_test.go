@@ -8,19 +8,12 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
 )
 
-// TestFlagNames: a quota's kind and amount have one name everywhere, the older
-// ones still work, and say nothing on stderr.
 func TestFlagNames(t *testing.T) {
 	file := traceDir + "/L128_B1.parquet"
-	for _, c := range []struct{ now, older []string }{
-		{[]string{"trace", "replay", file, "--quota=9000MiB", "--kind=device", "--json"}, []string{"trace", "replay", file, "--cap=9000MiB", "--cap-kind=device", "--json"}},
-		{[]string{"trace", "boundary", file, "--kind", "process"}, []string{"trace", "boundary", file, "--cap_kind", "process"}},
-	} {
-		now, said, code := fleetctl(t, c.now...)
-		older, olderSaid, olderCode := fleetctl(t, c.older...)
-		if code != exitcode.OK || olderCode != exitcode.OK || now != older || said+olderSaid != "" {
-			t.Errorf("%v: exit %d, %q\n%s\n%v: exit %d, %q\n%s", c.now, code, said, now, c.older, olderCode, olderSaid, older)
-		}
+	want, _, _ := fleetctl(t, "trace", "replay", file, "--quota=9000MiB", "--json")
+	got, said, code := fleetctl(t, "trace", "replay", file, "--cap=9000MiB", "--json")
+	if code != exitcode.OK || got != want || said != "" {
+		t.Errorf("--cap: exit %d, %q\n%s\nwant as for --quota:\n%s", code, said, got, want)
 	}
 	for _, args := range []string{"fit predict", "quota recommend", "quota replicas", "trace replay", "program predict"} {
 		help, _, _ := fleetctl(t, append(strings.Fields(args), "--help")...)

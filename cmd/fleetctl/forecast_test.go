@@ -113,7 +113,8 @@ func TestAForecastLimitsNoRealJob(t *testing.T) {
 	sweepJob(w, proto.OriginMeasured, owned, "580.1", 2*proto.GiB)
 	admit, file := startWebhook(t), filepath.Join(t.TempDir(), "job.tsv")
 	limits := func() string {
-		_, errs, code := fleetctl(t, "slurm", "table", "--workload=job", "--out", file, "--from=256", "--to=256", "--shards-per-gpu=96")
+		_, errs, code := fleetctl(t, "slurm", "table", "--workload=job", "--output", file, "--from=256", "--to=256",
+			"--shards-per-gpu=96")
 		table, errTable := os.ReadFile(file)
 		_, rows, _ := strings.Cut(string(table), "\n")
 		reserve, errFormula := formula.Client{}.Fetch(t.Context(), formula.Query{Workload: "job"})

@@ -107,9 +107,6 @@ func TestWrongQuotaQuestions(t *testing.T) {
 		{[]string{"max-seq-len", "--quota=1GiB", sim, d}, "no seq_len fits 1024 MiB"},
 		{[]string{"max-batch", "--seq-len=256", "--quota=12 cards", sim, d}, "--quota"},
 		{[]string{"replicas", "--card-memory=2GiB", "--seq-len=384", sim, d}, "no run fits"},
-		{[]string{"compare", "--seq-len=384", sim, d}, "--with"},
-		{[]string{"compare", "--seq-len=384", "--with=colour=red", sim, d}, "with takes FIELD=VALUE"},
-		{[]string{"compare", "--seq-len=384", "--with=origin=measured", sim, d}, "cannot be compared"},
 		{[]string{"recommend", "--seq-len=384", "--format=slurm", "--shards-per-gpu=1025", sim, d}, "--shards-per-gpu is 1025"},
 		{[]string{"recommend", "--seq-len=384", "--env=PYTORCH_CUDA_ALLOC_CONF=per_process_memory_fraction:0.5", sim, d}, "leave it out"},
 		{[]string{"recommend", "--seq-len=384", "--env=PYTORCH_CUDA_ALLOC_CONF=garbage:1", sim, d}, "garbage"},
@@ -144,10 +141,9 @@ func TestSchedulerLinesWithoutADriverHoldUnderEach(t *testing.T) {
 func TestQuotaDocuments(t *testing.T) {
 	serveWorld(t, traceDir)
 	for _, args := range [][]string{
-		{"recommend", "--seq-len=384"}, {"recommend", "--seq-len=384", "--quota-kind=process"},
+		{"recommend", "--seq-len=384"}, {"recommend", "--seq-len=384", "--kind=process"},
 		{"max-seq-len", "--quota=10GiB", "--allow-untrusted"},
 		{"max-batch", "--quota=11GiB", "--seq-len=256"}, {"replicas", "--seq-len=384"},
-		{"compare", "--seq-len=384", "--with=driver=" + quotatest.Synthetic},
 	} {
 		out, errs, code := fleetctl(t, append(append([]string{"quota"}, args...), "--origin=simulated", "--driver="+quotatest.Driver, "--json")...)
 		var d map[string]any

@@ -99,7 +99,7 @@ func (r realRun) leftOut() string {
 func (r realRun) args() []string {
 	args := []string{"trace", "replay", r.trace(), "--json"}
 	if r.CapKind != "none" {
-		args = append(args, "--cap", fmt.Sprint(r.CapBytes), "--cap-kind", r.CapKind)
+		args = append(args, "--cap", fmt.Sprint(r.CapBytes), "--kind", r.CapKind)
 	}
 	for name, value := range r.Env {
 		args = append(args, "--env", name+"="+value)
@@ -127,7 +127,7 @@ func TestReplayRefusesWhatItCannotKnow(t *testing.T) {
 		"no unit":            {[]string{l384, "--cap", "11 gigs"}, "MiB or GiB"},
 		"no cap":             {[]string{l384, "--cap", "0"}, "more than 0"},
 		"cap without a unit": {[]string{l384, "--cap", "11012"}, "11012 bytes, too small for any job: add a unit such as MiB or GiB"},
-		"unknown kind":       {[]string{l384, "--cap-kind", "gpu"}, "allocator, process, device"},
+		"unknown kind":       {[]string{l384, "--kind", "gpu"}, "allocator, process, device"},
 		"no such file":       {[]string{"nowhere.parquet"}, "nowhere.parquet"},
 		"a digest":           {[]string{strings.Repeat("a", 64)}, "fleetctl trace get"},
 		"setting first":      {[]string{"nowhere.parquet", "--env", "PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:12"}, "at least 20"},

@@ -219,7 +219,7 @@ func TestCompletion(t *testing.T) {
 		"quota recommend --kind ":   "allocator\nprocess\ndevice\n",
 		"quota recommend --format ": "table\njson\nslurm\nkubernetes\ndra\nhami\nmps\ndmem\necs\nenv\n",
 		"matrix diff --format ":     "table\njson\nmarkdown\ncsv\n",
-		"trace replay --cap-kind ":  "allocator\nprocess\ndevice\n",
+		"trace replay --kind ":      "allocator\nprocess\ndevice\n",
 		"matrix status ":            ":4\n",
 	} {
 		t.Setenv("OOMFLEET_SERVER", "http://127.0.0.1:1")

@@ -39,9 +39,11 @@ func TestSecureSetsUpAQueue(t *testing.T) {
 	}
 	must("secure", "authority", "--dir", dir)
 	must("secure", "certificate", "--dir", dir, "--name", "queue", "--host", "127.0.0.1", "--server-only")
-	agent := []string{"secure", "nkey", "--role", "agent", "--gpu", "NVIDIA H200", "--driver", "580.1", "--card", "GPU-Ab", "--out", at("agent.nk")}
+	agent := []string{"secure", "nkey", "--role", "agent", "--gpu", "NVIDIA H200", "--driver", "580.1",
+		"--card", "GPU-Ab", "--output", at("agent.nk")}
 	first := must(agent...)
-	entries := must("secure", "nkey", "--role", "coordinator", "--out", at("coordinator.nk")) + must(append(agent, "--driver", "580.2")...)
+	entries := must("secure", "nkey", "--role", "coordinator", "--output", at("coordinator.nk")) +
+		must(append(agent, "--driver", "580.2")...)
 	key := strings.Fields(first)[2]
 	if !strings.Contains(entries, key) {
 		t.Errorf("a second driver made another key:\n%s\n%s", first, entries)
@@ -116,20 +118,25 @@ func TestSecureRefuses(t *testing.T) {
 		code int
 		says string
 	}{
-		"authority twice":      {[]string{"secure", "authority", "--dir", dir}, exitcode.Usage, "exists"},
-		"agent of every stack": {[]string{"secure", "nkey", "--role", "agent", "--out", "x"}, exitcode.Usage, "requires --gpu and --driver"},
-		"shared, yet restricted": {[]string{"secure", "nkey", "--role", "agent", "--shared", "--gpu=x", "--out=x"},
+		"authority twice": {[]string{"secure", "authority", "--dir", dir}, exitcode.Usage, "exists"},
+		"agent of every stack": {[]string{"secure", "nkey", "--role", "agent", "--output", "x"}, exitcode.Usage,
+			"requires --gpu and --driver"},
+		"shared, yet restricted": {[]string{"secure", "nkey", "--role", "agent", "--shared", "--gpu=x", "--output=x"},
 			exitcode.Usage, "shared"},
-		"coordinator of one":     {[]string{"secure", "nkey", "--role", "coordinator", "--gpu", "x", "--out", "x"}, exitcode.Usage, "apply only to --role agent"},
-		"another role":           {[]string{"secure", "nkey", "--role", "root", "--out", "x"}, exitcode.Usage, "coordinator or agent"},
-		"no seed in the file":    {[]string{"secure", "nkey", "--role", "coordinator", "--out", taken}, exitcode.Usage, "no seed"},
+		"coordinator of one": {[]string{"secure", "nkey", "--role", "coordinator", "--gpu", "x", "--output", "x"},
+			exitcode.Usage, "apply only to --role agent"},
+		"another role": {[]string{"secure", "nkey", "--role", "root", "--output", "x"}, exitcode.Usage,
+			"coordinator or agent"},
+		"no seed in the file": {[]string{"secure", "nkey", "--role", "coordinator", "--output", taken},
+			exitcode.Usage, "no seed"},
 		"certificate outside":    {[]string{"secure", "certificate", "--dir", dir, "--name", "../x", "--host", "h"}, exitcode.Usage, "without a folder"},
 		"certificate for nobody": {[]string{"secure", "certificate", "--dir", dir, "--name", "x"}, exitcode.Usage, "host"},
 		"no authority":           {[]string{"secure", "certificate", "--dir", filepath.Join(dir, "none"), "--name", "x", "--host", "h"}, exitcode.Usage, "authority"},
 		"token of no role": {[]string{"token", "new", "--role", "root", "--name", "x"}, exitcode.Usage,
 			`"read", "job", "write" or "admin"`},
-		"token of yesterday":   {[]string{"token", "new", "--role", "read", "--name", "x", "--expires", "-1h"}, exitcode.Usage, "must not be negative"},
-		"token over a file":    {[]string{"token", "new", "--role", "read", "--name", "x", "--out", taken}, exitcode.Usage, "already exists"},
+		"token of yesterday": {[]string{"token", "new", "--role", "read", "--name", "x", "--expires", "-1h"}, exitcode.Usage, "must not be negative"},
+		"token over a file": {[]string{"token", "new", "--role", "read", "--name", "x", "--output", taken},
+			exitcode.Usage, "already exists"},
 		"token for a bad name": {[]string{"token", "new", "--role", "read", "--name", "a b"}, exitcode.Usage, "letters"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -142,7 +149,7 @@ func TestSecureRefuses(t *testing.T) {
 }
 
 // TestTokenIsShownOnce: one document, the line without the token in it, and with
-// --out not even once.
+// --output not even once.
 func TestTokenIsShownOnce(t *testing.T) {
 	dir := t.TempDir()
 	code, out, _ := secureCommand(t, "token", "new", "--role", "write", "--name", "ci", "--expires", (24 * time.Hour).String(), "--json")
@@ -151,7 +158,8 @@ func TestTokenIsShownOnce(t *testing.T) {
 	}
 	file, tokens := filepath.Join(dir, "token"), filepath.Join(dir, "tokens")
 	for range 2 {
-		code, out, errs := secureCommand(t, "token", "new", "--role", "read", "--name", "ci", "--out", file, "--add", tokens)
+		code, out, errs := secureCommand(t, "token", "new", "--role", "read", "--name", "ci",
+			"--output", file, "--add", tokens)
 		if code != exitcode.OK || strings.Contains(out, "oomfleet_") || !strings.HasPrefix(out, "line   read ci never sha256:") {
 			t.Errorf("exit code %d: %s %s", code, out, errs)
 		}

@@ -64,7 +64,7 @@ func TestOneDocument(t *testing.T) {
 	for _, line := range []string{
 		"secure authority --dir " + dir,
 		"secure certificate --name host-a --host host-a.example --host ::1 --dir " + dir,
-		"secure nkey --role coordinator --out " + filepath.Join(dir, "c.nk"),
+		"secure nkey --role coordinator --output " + filepath.Join(dir, "c.nk"),
 		"coefficients export --server " + server + " -o " + filepath.Join(dir, "c.json"),
 	} {
 		stdout, stderr, code := fleetctl(t, append(strings.Fields(line), "--json")...)
@@ -115,8 +115,8 @@ func TestFlagErrors(t *testing.T) {
 		"quota max-batch --seq-len 1e3":                  `--seq-len "1e3" must be an integer`,
 		"quota max-batch --seq-len 99999999999999999999": `--seq-len "99999999999999999999" is out of range`,
 		"quota recommend":                                "name the input with --seq-len 384, or many with",
-		"matrix diff a b --card 24":                      `--card-memory "24" is 24 bytes, less than any card has`,
-		"registry backup":                                "fleetctl registry backup requires --output; see",
+		"matrix diff a b --card-memory 24":               `--card-memory "24" is 24 bytes, less than any card has`,
+		"cluster backup":                                 "fleetctl cluster backup requires --output; see",
 		"matrix list --server":                           "flag needs an argument: --server; see fleetctl matrix list --help",
 		"token new --role read --name a --expires 1":     `missing unit in duration "1"`,
 	} {

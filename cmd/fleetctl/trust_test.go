@@ -50,7 +50,6 @@ func listCommandsWithAmounts() []string {
 		"quota max-batch --seq-len=LENGTH --quota=QUOTA --json",
 		"quota replicas --seq-len=LENGTH",
 		"quota replicas --seq-len=LENGTH --json",
-		"quota compare --seq-len=384 --with=seq_len=LENGTH",
 		"coefficients get --seq-len=LENGTH",
 		"coefficients get --seq-len=LENGTH --json",
 		"run --seq-len=LENGTH --gpu=H200 -- printenv OOMFLEET_CAP_BYTES",

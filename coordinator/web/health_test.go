@@ -21,15 +21,15 @@ func nodeWithFindings(t *testing.T, findings ...health.Finding) *node {
 }
 
 func TestHealthOfAHealthyFleet(t *testing.T) {
-	nodeWithFindings(t).shows("/fleet", "no results",
+	nodeWithFindings(t).shows("/health", "no results",
 		`Queue (NATS) <span class="badge good">`, "wait or run: 0")
 }
 
 func TestHealthListsEachFindingOnce(t *testing.T) {
 	dead := health.New(health.QueueServerDown, "b", "queue at <b> does not answer", "start it")
 	n := nodeWithFindings(t, dead, dead, health.New(health.StoreDown, "", "the store is full", ""))
-	n.shows("/fleet", `Queue (NATS) <span class="badge warning">`, `Trace store <span class="badge failing">`)
-	page := n.ask("GET", "/fleet", "", nil).body
+	n.shows("/health", `Queue (NATS) <span class="badge warning">`, `Trace store <span class="badge failing">`)
+	page := n.ask("GET", "/health", "", nil).body
 	if strings.Count(page, "queue at &lt;b&gt; does not answer") != 1 || strings.Index(page, "the store is full") > strings.Index(page, "queue at") {
 		t.Errorf("want the failure first, and the dead server once:\n%s", page)
 	}
@@ -44,14 +44,15 @@ func TestHealthHasDetailsOnlyWhereTheySayMore(t *testing.T) {
 }
 
 func TestHealthDoesNotCallAgentsGoodWithoutNATS(t *testing.T) {
-	nodeWithFindings(t, health.New(health.QueueDown, "", "NATS is down", "")).shows("/fleet", `Agents <span class="badge unknown">`)
+	nodeWithFindings(t, health.New(health.QueueDown, "", "NATS is down", "")).shows("/health",
+		`Agents <span class="badge unknown">`)
 }
 
 func TestBackupsAreGoodOnlyOnceThereIsOne(t *testing.T) {
 	n := nodeWithFindings(t)
-	n.shows("/fleet", `Backups <span class="badge unknown">`, "fleetctl cluster backup")
+	n.shows("/health", `Backups <span class="badge unknown">`, "fleetctl cluster backup")
 	n.apply(registry.Command{NoteBackup: &registry.NoteBackup{}})
-	n.shows("/fleet", `Backups <span class="badge good">`, "The last is from")
+	n.shows("/health", `Backups <span class="badge good">`, "The last is from")
 }
 
 type deadQueue struct{}

@@ -54,7 +54,6 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	pages.HandleFunc("GET /nodes", s.page("nodes", s.nodes))
 	pages.HandleFunc("GET /jobs", s.page("jobs", s.jobs))
 	pages.HandleFunc("GET /health", s.page("health", s.health))
-	pages.HandleFunc("GET /fleet", s.page("health", s.health)) // its address until release 0.7.0
 	pages.HandleFunc("GET /rollouts", s.page("rollouts", s.rollouts))
 	pages.HandleFunc("GET /compare", s.page("compare", s.compare))
 	pages.HandleFunc("GET /coefficients", s.page("coefficients", s.coefficients))

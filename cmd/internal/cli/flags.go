@@ -12,25 +12,16 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// flagNames makes every command take the older names of a flag, and names typed as
-// the API and the documents write them: --seq_len is --seq-len.
+// flagNames makes every command take names typed as the API and the documents write them: --seq_len is --seq-len.
+// The manual calls the allocator's quota its cap, so --cap and --quota stand for each other.
 func flagNames(flags *pflag.FlagSet, name string) pflag.NormalizedName {
-	name = strings.ReplaceAll(name, "_", "-")
-	switch name {
-	case "cap", "quota":
-		if name = "quota"; flags.Name() == "run" || flags.Name() == "measure" { // which set no other kind of quota
-			name = "cap"
-		}
-	case "out":
-		name = "output"
-	case "card":
-		if flags.Name() == "diff" { // elsewhere it selects a GPU
-			name = "card-memory"
-		}
-	case "cap-kind", "quota-kind":
-		name = "kind"
+	switch {
+	case name != "cap" && name != "quota":
+		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-"))
+	case flags.Name() == "run" || flags.Name() == "measure": // which set no other kind of quota
+		return "cap"
 	}
-	return pflag.NormalizedName(name)
+	return "quota"
 }
 
 // decimal is a whole number whose leading zeros mean nothing, as in 0512; pflag

@@ -211,7 +211,8 @@ func TestCardIsNotOurs(t *testing.T) {
 	})
 	card.set(func(c *sharedCard) { c.lost = nil })
 	report := w.finish(id)
-	s = command(t, w.program, nil, "trace", "boundary", "../../../agent/sim/traces/L128_B1.parquet", "--cap-kind", "device", "--json")
+	s = command(t, w.program, nil, "trace", "boundary", "../../../agent/sim/traces/L128_B1.parquet", "--kind", "device",
+		"--json")
 	var want proto.Boundary
 	if err := json.Unmarshal([]byte(s.out), &want); err != nil || want.Boundary == 0 {
 		t.Fatal(err, s.errors)

@@ -67,7 +67,8 @@ func (s schedulers) findNumber(pattern, text string) proto.Bytes {
 // reserves returns the GPU memory that Slurm and Kubernetes give a job.
 func (s schedulers) reserves(job rolloutJob) (slurm, pod proto.Bytes) {
 	file, ends := filepath.Join(s.t.TempDir(), "t.tsv"), strings.Split(job.lengths, "..")
-	ask[map[string]any](s.world, "slurm", "table", "--origin=simulated", "--card-memory=32GiB", "--shards-per-gpu=1024", "--out", file,
+	ask[map[string]any](s.world, "slurm", "table", "--origin=simulated", "--card-memory=32GiB", "--shards-per-gpu=1024",
+		"--output", file,
 		"--allow-untrusted", "--from", ends[0], "--to", ends[len(ends)-1], "--chunk-size", strconv.Itoa(job.chunk))
 	answer, err := s.client.Post(s.hook+"/mutate", "application/json", strings.NewReader(fmt.Sprintf(`{"request": {"operation": "CREATE", "kind": {"kind": "Pod"}, "object": {
 		"metadata": {"annotations": {"oomfleet/workload": "esmfold", "oomfleet/seq-len": %q, "oomfleet/chunk-size": "%d"}},

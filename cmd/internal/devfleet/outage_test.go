@@ -55,7 +55,8 @@ func TestOutage(t *testing.T) {
 	w.finish(w.submitLengths(RecordedDriver, "128,192,256,320,640"))
 	settled, replayed := w.awaitQuota("seq_len=640"), w.awaitQuota("seq_len=400")
 	file := filepath.Join(t.TempDir(), "t.tsv")
-	table := []string{"slurm", "table", "--origin=simulated", "--from=639", "--to=642", "--range-step=0", "--out=" + file}
+	table := []string{"slurm", "table", "--origin=simulated", "--from=639", "--to=642", "--range-step=0",
+		"--output=" + file}
 	ask[map[string]any](w, table...)
 	good := readText(t, file)
 

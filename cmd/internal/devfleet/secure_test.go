@@ -218,11 +218,13 @@ func TestWrongPartiesAtAFleet(t *testing.T) {
 	ca := "OOMFLEET_CA=" + w.CAFile()
 	server := "OOMFLEET_SERVER=" + w.API()
 	reader := filepath.Join(t.TempDir(), "reader.token")
-	if s := commands(nil, "token", "new", "--role", "read", "--name", "reader", "--out", reader, "--add", w.keyFile("tokens")); s.code != 0 || strings.Contains(s.out, "oomfleet_") {
+	if s := commands(nil, "token", "new", "--role", "read", "--name", "reader", "--output", reader,
+		"--add", w.keyFile("tokens")); s.code != 0 || strings.Contains(s.out, "oomfleet_") {
 		t.Fatalf("%+v", s)
 	}
 	stale := filepath.Join(t.TempDir(), "stale.token")
-	if s := commands(nil, "token", "new", "--role", "admin", "--name", "stale", "--expires", "1ns", "--out", stale, "--add", w.keyFile("tokens")); s.code != 0 {
+	if s := commands(nil, "token", "new", "--role", "admin", "--name", "stale", "--expires", "1ns", "--output", stale,
+		"--add", w.keyFile("tokens")); s.code != 0 {
 		t.Fatalf("%+v", s)
 	}
 	open := filepath.Join(t.TempDir(), "open.token")

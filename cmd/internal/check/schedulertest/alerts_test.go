@@ -123,7 +123,8 @@ func (f *monitoredFleet) fires(t *testing.T, alert, kind string) {
 		message := health.Findings[i].Message
 		status, _ := f.try(t, "fleetctl", "cluster", "status")
 		checked, _ := f.try(t, "fleetctl", "config", "check", "--config=fleet.yaml")
-		screens := map[string]string{"cluster status": status, "config check": checked, "the Health page": html.UnescapeString(string(f.get(t, f.servers[1]+"/fleet")))}
+		screens := map[string]string{"cluster status": status, "config check": checked,
+			"the Health page": html.UnescapeString(string(f.get(t, f.servers[1]+"/health")))}
 		if kind == "store_down" { // config check's own test fails, and says it in place of the finding
 			screens["config check"] = strings.Replace(checked, "FAILED   traces", message, 1)
 		}

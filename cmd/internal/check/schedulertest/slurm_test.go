@@ -119,9 +119,11 @@ func testSlurm(t *testing.T, m *machine) {
 		return
 	}
 	for file, flags := range map[string]string{"esmfold": "", "h200/esmfold": "", "old": "--valid=1ns", "new": "--torch=2.11", "whole": "--shards-per-gpu=0", "expandable": "--env=" + expandable} {
-		m.run(t, strings.Fields("fleetctl slurm table --origin=simulated --from=384 --to=384 --shards-per-gpu=140 --out=oomfleet/gpu/"+file+".tsv "+flags)...)
+		m.run(t, strings.Fields("fleetctl slurm table --origin=simulated --from=384 --to=384 "+
+			"--shards-per-gpu=140 --output=oomfleet/gpu/"+file+".tsv "+flags)...)
 	}
-	m.run(t, strings.Fields("fleetctl slurm table --server=none --from=383 --to=385 --card-memory=24GiB --shards-per-gpu=140 --out=oomfleet/gpu/carried.tsv")...)
+	m.run(t, strings.Fields("fleetctl slurm table --server=none --from=383 --to=385 --card-memory=24GiB "+
+		"--shards-per-gpu=140 --output=oomfleet/gpu/carried.tsv")...)
 	for _, folder := range []string{"pergpu", "pergpu/h200", "twin"} {
 		m.write(t, "oomfleet/"+folder+"/esmfold.tsv", m.read("oomfleet/gpu/esmfold.tsv"), 0o644)
 	}

@@ -18,7 +18,5 @@ func Commands(shared *cli.App) []*cobra.Command {
 		a.agentsListCommand(), a.agentsCheckCommand(), a.agentsDrainCommand(), a.agentsForgetCommand())
 	cluster := a.NewFleetGroup("cluster", "Manage the coordinators: status, membership, backup and restore",
 		a.clusterStatusCommand(), a.clusterJoinCommand(), a.clusterRemoveCommand(), a.clusterRecoverCommand(), a.backupCommand(), a.restoreCommand())
-	registry := a.NewFleetGroup("registry", "Aliases of cluster backup and cluster restore", a.backupCommand(), a.restoreCommand())
-	registry.Hidden = true
-	return []*cobra.Command{registry, agents, cluster}
+	return []*cobra.Command{agents, cluster}
 }

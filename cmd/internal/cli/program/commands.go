@@ -14,7 +14,7 @@ type app struct{ *cli.App }
 // Commands returns this package's top-level commands.
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
-	c := &cobra.Command{Use: "program", Short: "Build a memory model from small runs, and predict larger ones", Hidden: true}
+	c := &cobra.Command{Use: "program", Short: "Build a memory model from small runs, and predict larger ones"}
 	c.AddCommand(a.buildCommand(), a.predictCommand())
 	return []*cobra.Command{c}
 }

@@ -15,7 +15,7 @@ type app struct{ *cli.App }
 func Commands(shared *cli.App) []*cobra.Command {
 	a := &app{shared}
 	quota := a.NewFleetGroup("quota", "What a job needs, and what fits a card",
-		a.quotaRecommendCommand(), a.quotaMaxCommand("seq-len"), a.quotaMaxCommand("batch"), a.quotaReplicasCommand(), a.quotaCompareCommand())
+		a.quotaRecommendCommand(), a.quotaMaxCommand("seq-len"), a.quotaMaxCommand("batch"), a.quotaReplicasCommand())
 	slurm := a.NewFleetGroup("slurm", "Let Slurm give jobs their share of a GPU", a.slurmTableCommand())
 	return []*cobra.Command{quota, slurm, a.webhookCommand()}
 }

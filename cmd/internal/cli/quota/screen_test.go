@@ -19,14 +19,14 @@ func newScreenOn(w io.Writer, r api.Recommendation) *screen {
 }
 
 func TestTablesSayWhatDoesNotFit(t *testing.T) {
-	var both api.QuotaComparison
-	both.B.Quota, both.B.CardTotal = 2*proto.GiB, proto.GiB
+	var r api.Recommendation
+	r.Quota = 2 * proto.GiB
+	r.CardTotal = proto.GiB
 	var out strings.Builder
-	if newScreenOn(&out, both.B).writeRecommendation() == nil {
+	if newScreenOn(&out, r).writeRecommendation() == nil {
 		t.Error("an answer that is not trusted ends with the exit code 0")
 	}
-	writeComparison(&out, both, false)
-	if strings.Count(out.String(), "a card with 1024 MiB usable") != 2 {
+	if strings.Count(out.String(), "a card with 1024 MiB usable") != 1 {
 		t.Error(out.String())
 	}
 }
@@ -81,14 +81,14 @@ func TestSuggestedPlanIsForTheSameJob(t *testing.T) {
 }
 
 func TestAnswersNameTheGPUsThatTheyDoNotCover(t *testing.T) {
-	var both api.QuotaComparison
-	both.B.NotCovered, both.B.OutOfDate = []string{"gpu-04\x1b[2K needs more"}, "old results"
+	var r api.Recommendation
+	r.NotCovered = []string{"gpu-04\x1b[2K needs more"}
+	r.OutOfDate = "old results"
 	var out strings.Builder
-	if newScreenOn(&out, both.B).writeRecommendation() == nil {
+	if newScreenOn(&out, r).writeRecommendation() == nil {
 		t.Error("an answer that is not trusted ends with the exit code 0")
 	}
-	writeComparison(&out, both, false)
-	if strings.Count(out.String(), `gpu-04\x1b[2K needs more`) != 2 || strings.Count(out.String(), "old results") != 2 {
+	if strings.Count(out.String(), `gpu-04\x1b[2K needs more`) != 1 || strings.Count(out.String(), "old results") != 1 {
 		t.Error(out.String())
 	}
 }
