@@ -251,7 +251,7 @@ func TestFitRunsRefuses(t *testing.T) {
 			"line 8: seq_len is missing", `env is "{\"A\":2}"`, "peak_reserved_bytes is 18, too little for a GPU run", `cap_kind is "foo"`}},
 		"too few":     {header + "128,1,8\n256,1,9\n", []string{"too few usable runs", "(2 runs)", "3 combinations of length and batch"}},
 		"only capped": {`{"seq_len":1,"batch":1,"cap_kind":"allocator","cap_bytes":5,"peak_reserved_bytes":null}`, []string{"too few usable runs", "1 under a quota"}},
-		"garbage":     {"\x00\x01\"\xff\n\"", []string{"line 1"}},
+		"garbage":     {"\x00\x01\"\xff\n\"", []string{"not a text file"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stdout, stderr, code := fleetctl(t, "fit", "runs", writeFile(t, "runs", c.text), "--json")
