@@ -47,6 +47,8 @@ func measuredFleet(t *testing.T) (*cluster, *api.Client) {
 	settle(newer, proto.CellCertified, proto.Boundary{Boundary: 500 * proto.MiB})
 	settle(small, proto.CellCertified, proto.Boundary{Boundary: 600 * proto.MiB})
 	settle(large, proto.CellCertified, proto.Boundary{Boundary: 700 * proto.MiB})
+	// An inventory without GPUs: the drivers in use are then those of the cells, and not only those of the runs.
+	c.apply(registry.Command{UpdateInventory: &registry.UpdateInventory{RunsCompared: true}})
 	return c, client
 }
 
