@@ -167,6 +167,7 @@ func TestResultsAreMeasuredAgainRetractedAndRemoved(t *testing.T) {
 	})
 	isOnlyMarkLeft := len(left) == 1 && filepath.Dir(left[0]) == filepath.Join(w.bucket(), "fleets")
 	if stored < 7 || collected.Removed != stored-1 || !isOnlyMarkLeft {
-		t.Errorf("gc removed %d of %d objects and left %q, want only the fleet's mark left", collected.Removed, stored, left)
+		t.Errorf("gc removed %d of %d objects and left %q, want only the fleet's mark left",
+			collected.Removed, stored, left)
 	}
 }
