@@ -101,6 +101,9 @@ func (a *app) writeStatus(w io.Writer, status sweepStatus, quotas cellQuotas) {
 	formulas.Write(w)
 	if more > 0 {
 		how := "run fleetctl coefficients get"
+		if r.Origin == proto.OriginSimulated {
+			how += " --origin simulated"
+		}
 		if a.fleetStops {
 			how = "repeat the command with --explain or --stay"
 		}
