@@ -13,7 +13,8 @@ func TestNamesOfCredentials(t *testing.T) {
 		CI_JOB_TOKEN NEPTUNE_API_TOKEN AWS_SESSION_TOKEN AUTHTOKEN WANDB_API_KEY OPENAI_API_KEY_PROD APIKEY wandb.api_key
 		KAGGLE_KEY AZURE_STORAGE_KEY S3_ACCESS_KEY SSH_PRIVATE_KEY SECRET SECRET_KEY_BASE AZURE_CLIENT_SECRET PASSWORD
 		PGPASSWORD MLFLOW_TRACKING_PASSWORD DB_PASS MYSQL_PWD GPG_PASSPHRASE GITHUB_PAT SENTRY_DSN BASIC_AUTH SLURM_JWT
-		SESSION_COOKIE GOOGLE_APPLICATION_CREDENTIALS AZURE_STORAGE_CONNECTION_STRING`
+		SESSION_COOKIE GOOGLE_APPLICATION_CREDENTIALS AZURE_STORAGE_CONNECTION_STRING
+		DBPASS SSHPASS AZURE_STORAGE_SAS BEARER`
 	for name := range strings.FieldsSeq(names) {
 		if !credential.IsName(name) || !credential.Is(name, "hunter2") {
 			t.Errorf("%s is not taken for a credential", name)
@@ -56,9 +57,52 @@ func TestValues(t *testing.T) {
 		{"HF_TOKEN_PATH", "hf_" + random, true},
 		{"GOOGLE_APPLICATION_CREDENTIALS", "/etc/Keys/job.json", false},
 		{"S3_SECRET", "/" + random, true},
+		{"SECRET_NAME", "prod-db", false},
+		{"n_token", "512", false},
+		{"pool_token", "cls", false},
+		{"concept_token", "<cat-toy>", false},
+		{"hf_token", "abc", true},
+		{"GITHUB_TOKEN", "abc", true},
 	} {
 		if got := credential.Is(c.name, c.value); got != c.isSecret {
 			t.Errorf("Is(%q, %q) = %v", c.name, c.value, got)
+		}
+	}
+}
+
+func TestCredentialsWithinAValue(t *testing.T) {
+	random := strings.Repeat("MadeUp0", 5)
+	for _, value := range []string{
+		"postgresql://db/x?user=u&password=hunter2",
+		"host=db password=hunter2",
+		"Server=db;Pwd=hunter2",
+		"https://store.example/x?sv=2020&sig=hunter2",
+		"https://store.example/x?X-Amz-Signature=hunter2",
+		"https://store.example/x?token=hunter2",
+		"https://" + random + "@git.example/x",
+		"https://user:hunt/er2@git.example/x",
+		"user:hunter2@proxy.example:3128",
+		"https://hooks.slack.com/services/T0/B0/" + random,
+		"Authorization: Bearer " + random,
+		"--lr 0.1 --password=hunter2",
+		"--fp16 --api-key hunter2",
+		`{"api_key": "hunter2"}`,
+	} {
+		if !credential.Is("OPTIONS", value) {
+			t.Errorf("%s is taken for a setting", value)
+		}
+	}
+	for _, value := range []string{
+		"max_split_size_mb:128,expandable_segments:True",
+		"https://store.example:8443/models/bert@main?design=2&max_tokens=64",
+		"git@host.example:team/model.git",
+		"registry.example/team/job:1.2@sha256:" + strings.Repeat("0a", 32),
+		"--pad_token <pad> --max_new_tokens 64 --use_auth_token --hub_token_path keys/token",
+		"--token $HF_TOKEN --api-key={key} --pat 5",
+		`{"eos_token": "</s>", "key_dim": 64}`,
+	} {
+		if credential.Is("OPTIONS", value) {
+			t.Errorf("%s is taken for a credential", value)
 		}
 	}
 }
