@@ -14,16 +14,45 @@ import (
 )
 
 // Write replaces path with what write produces. On an error the old file stays. A
-// device or pipe, such as /dev/stdout, is written to and never replaced.
+// device or pipe, such as /dev/stdout, is written to and never replaced. A symbolic
+// link stays, and the file behind it is replaced. mode is for a new file only.
 func Write(path string, mode fs.FileMode, write func(io.Writer) error) error {
-	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || path == os.Stdout.Name()) {
+	info, err := os.Stat(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // such as links that form a circle
+		return err
+	}
+	if err == nil && (!info.Mode().IsRegular() || path == os.Stdout.Name()) {
 		file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 		if err != nil {
 			return err
 		}
 		return errors.Join(write(file), file.Close())
 	}
+	if err == nil {
+		mode = info.Mode().Perm()
+	}
+	if path, err = followLinks(path); err != nil {
+		return err
+	}
 	return WriteVia(filepath.Dir(path), path, mode, write)
+}
+
+// followLinks returns the file that a path stands for. Unlike with filepath.EvalSymlinks, only its folder must exist.
+func followLinks(path string) (string, error) {
+	folder, name := filepath.Split(path)
+	folder, err := filepath.EvalSymlinks(folder + ".")
+	if err != nil {
+		return "", err
+	}
+	path = filepath.Join(folder, name)
+	target, err := os.Readlink(path)
+	switch {
+	case err != nil: // it is no link
+		return path, nil
+	case filepath.IsAbs(target):
+		return followLinks(target)
+	}
+	return followLinks(folder + "/" + target)
 }
 
 // WriteVia is Write with the temporary file in tempDir, on the same file system.

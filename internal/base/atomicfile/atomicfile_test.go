@@ -46,3 +46,31 @@ func TestFailedWriteKeepsTheOldFile(t *testing.T) {
 		}
 	}
 }
+
+func TestALinkStaysAndItsFileIsReplaced(t *testing.T) {
+	t.Chdir(t.TempDir())
+	err := errors.Join(os.Mkdir("disk", 0o700), os.Mkdir("links", 0o700),
+		os.Symlink("../disk/file", "links/current"), os.Symlink("../unmounted/file", "links/away"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	save := func(path, text string) error {
+		return Write(path, 0o600, func(w io.Writer) error {
+			_, err := io.WriteString(w, text)
+			return err
+		})
+	}
+	err = errors.Join(save("links/current", "first"), os.Chmod("disk/file", 0o640), save("links/current", "second"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile("disk/file"); string(text) != "second" {
+		t.Errorf("the file behind the link holds %q (%v)", text, err)
+	}
+	if info, err := os.Stat("disk/file"); err != nil || info.Mode().Perm() != 0o640 {
+		t.Errorf("the file has not kept its mode: %v, %v", info, err)
+	}
+	if err := save("links/away", "lost"); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a link into a missing folder gives %v", err)
+	}
+}
