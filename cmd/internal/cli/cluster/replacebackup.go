@@ -38,6 +38,8 @@ func explainKeeping(old, now registry.View) string {
 		return ""
 	case old.FleetID == "" && old.CountCells() == 0 && !now.Empty(): // both have only imported tables
 		return ""
+	case old.FleetID != "" && old.FleetID == now.FleetID && now.Restores.HasLost(old.AppliedIndex):
+		return "is newer than the backup from which this fleet was restored, and has " + cells
 	case old.FleetID != "" && old.FleetID == now.FleetID && old.AppliedIndex <= now.AppliedIndex:
 		return ""
 	case old.FleetID != "" && old.FleetID == now.FleetID:

@@ -35,6 +35,18 @@ func backupOf(t *testing.T, id string, cells int, index uint64) []byte {
 	}
 	view.FleetID = id
 	view.AppliedIndex = index
+	return pack(t, view)
+}
+
+// backupAfterRestore returns one of the fleet "ours", once that has been restored from a backup of some index.
+func backupAfterRestore(t *testing.T, index uint64) []byte {
+	restored := registry.New().View()
+	restored.FleetID = "ours"
+	restored.AppliedIndex = index
+	return pack(t, restored.Replacing(registry.New().View(), 1000))
+}
+
+func pack(t *testing.T, view registry.View) []byte {
 	var file bytes.Buffer
 	packer := gzip.NewWriter(&file)
 	if err := errors.Join(view.WriteBackup(packer), packer.Close()); err != nil {
@@ -58,6 +70,8 @@ func TestABackupReplacesOnlyAnEarlierOneOfItsFleet(t *testing.T) {
 		"notes":                             {[]byte("my only copy"), weekly, "not a backup"},
 		"a damaged backup":                  {weekly[:len(weekly)/2], weekly, "not a backup"},
 		"from a stale replica":              {weekly, backupOf(t, "ours", 1, 9), "newer backup"},
+		"after a restore from it":           {weekly, backupAfterRestore(t, 10), ""},
+		"after a restore from an older one": {weekly, backupAfterRestore(t, 9), "newer than the backup from which"},
 		"from another fleet":                {weekly, backupOf(t, "theirs", 3, 99), "another fleet"},
 		"from another fleet without an id":  {weekly, backupOf(t, "", 3, 99), "another fleet"},
 		"from an emptied fleet":             {weekly, backupOf(t, "new", 0, 99), "this fleet is empty"},
