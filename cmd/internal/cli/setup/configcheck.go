@@ -56,8 +56,8 @@ certificates that expire soon. With $OOMFLEET_SERVER and a token it also lists t
 fleet's other weaknesses, as cluster status does. It cannot see whether an S3 service
 on other machines is replicated.
 
-It creates missing NATS streams and the bucket, applies queue.replicas, and sends a test
-message and a test object. It is safe while the fleet runs. Exit code 1: a check failed;
+It creates missing NATS streams and a new fleet's bucket, applies queue.replicas, and sends
+a test message and a test object. It is safe while the fleet runs. Exit code 1: a check failed;
 2: the file is invalid. Warnings do not change the exit code.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			fleet, err := cli.ReadProtected(file)

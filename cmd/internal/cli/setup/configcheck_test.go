@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/cmd/internal/config"
 	"github.com/oomfleet/oomfleet/internal/test/s3servertest"
+	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 func TestMain(m *testing.M) {
@@ -45,10 +47,22 @@ func TestCheckOfACoordinatorTriesTheAgentsKey(t *testing.T) {
 			URL: server.URL(), Bucket: "traces",
 			KeysFile: filepath.Join(folder, "right"), AgentKeysFile: filepath.Join(folder, c.file),
 		}
-		found, err := tryBothKeys(t.Context(), traces, "agent", ownFleet{})
+		found, err := tryBothKeys(t.Context(), traces, "agent", ownFleet{isNew: true})
 		if (err == nil) != c.passes || !strings.Contains(fmt.Sprint(found, err), c.want) {
 			t.Errorf("%s: got %q and %v, want %q", c.file, found, err, c.want)
 		}
+	}
+}
+
+func TestCheckMakesNoBucketInPlaceOfOneThatIsAway(t *testing.T) {
+	t.Setenv(config.EnvAccessKey, s3servertest.AccessKey)
+	t.Setenv(config.EnvSecretKey, s3servertest.SecretKey)
+	traces := config.Traces{URL: s3servertest.Start(t, s3servertest.Options{}).URL(), Bucket: "traces"}
+	if found, err := tryAsAgent(t.Context(), traces, "agent"); err != nil || !strings.Contains(found, "not tested") {
+		t.Errorf("an agent's check: got %q and %v", found, err)
+	}
+	if _, err := tryBothKeys(t.Context(), traces, "agent", ownFleet{}); !errors.Is(err, trace.ErrNoBucket) {
+		t.Errorf("the check of a fleet that has data: got %v", err)
 	}
 }
 
@@ -100,7 +114,7 @@ func TestCheckFindsThatCoordinatorsCannotReadWhatAgentsStore(t *testing.T) {
 	withOwnKey.AgentKeysFile = ""
 	check := func(traces config.Traces, wantsRefusal bool) {
 		t.Helper()
-		found, err := tryBothKeys(t.Context(), traces, "check", ownFleet{})
+		found, err := tryBothKeys(t.Context(), traces, "check", ownFleet{isNew: true})
 		isRefused := err != nil && strings.Contains(err.Error(), "the coordinators' key cannot read what agents store")
 		if isRefused != wantsRefusal || (err != nil) != wantsRefusal {
 			t.Errorf("got %q and %v", found, err)

@@ -22,11 +22,15 @@ func tryAsAgent(ctx context.Context, traces config.Traces, agent string) (string
 		return "not tested, since the folder holds no store yet: a new fleet's coordinators make it; " +
 			"if they have, mount it here", nil
 	}
+	if errors.Is(err, trace.ErrNoBucket) {
+		return "not tested, since there is no such bucket yet: a new fleet's coordinators make it; " +
+			"if they have, check traces.bucket", nil
+	}
 	return "stores and reads", err
 }
 
 // tryBothKeys tries the trace store as a coordinator, and then with the key of the agents that may run beside it.
-// They come second because they may not create the bucket. Last, the coordinator reads what agents have stored: in
+// They come second because they create no bucket. Last, the coordinator reads what agents have stored: in
 // some services an object belongs to the key that stored it, and not to the bucket's owner.
 func tryBothKeys(ctx context.Context, traces config.Traces, agent string, own ownFleet) (string, error) {
 	works := "stores, reads, lists and deletes" + describeNewFolder(traces)
@@ -122,9 +126,9 @@ func describeNewFolder(traces config.Traces) string {
 }
 
 // openTraces opens the trace store as an agent with this name does or, without a name, as a coordinator does.
-// It makes a missing bucket, but a folder only if asked to: one that is not mounted looks the same.
-func openTraces(ctx context.Context, traces config.Traces, agent string, makesFolder bool) (*trace.Store, error) {
-	if traces.Dir != "" && !makesFolder {
+// It makes a missing folder or bucket only if asked to, since one on a disk that is not mounted looks the same.
+func openTraces(ctx context.Context, traces config.Traces, agent string, mayMake bool) (*trace.Store, error) {
+	if !mayMake {
 		return node.ReopenTraces(ctx, traces, agent, slog.New(slog.DiscardHandler))
 	}
 	return node.OpenTraces(ctx, traces, agent, slog.New(slog.DiscardHandler))
