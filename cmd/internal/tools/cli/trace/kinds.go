@@ -11,7 +11,12 @@ import (
 
 // These are the kinds of files that the trace commands write, beside outfile.Trace.
 var (
-	snapshotFile = outfile.Kind{Name: "a memory snapshot of PyTorch", Is: func(contents *io.SectionReader) bool {
+	// PyTorch's own snapshots hold more than a conversion keeps. Python's pickle begins them with a frame.
+	snapshotFile = outfile.Kind{Name: "a snapshot from trace convert", Is: func(contents *io.SectionReader) bool {
+		const protocolAndDict = "\x80\x04}"
+		if !outfile.BeginsWith(protocolAndDict)(contents) {
+			return false
+		}
 		_, err := snapshot.Read(contents)
 		return err == nil
 	}}
