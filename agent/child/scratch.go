@@ -128,7 +128,7 @@ func (p *Prober) removeOwn(r scratchRun, job proto.Workload, copies map[scratch.
 		return scratch.Rest{}
 	}
 	originals := newOriginals(p.placeOf(job), r.Files, r.folder)
-	rest, err := r.folder.RemoveOwn(func(path string) bool {
+	rest, err := r.folder.RemoveOwn(r.Files.Removed, func(path string) bool {
 		id, err := scratch.Identify(path)
 		return err == nil && (copies[id] || originals.have(id))
 	})
@@ -160,7 +160,7 @@ func (p *Prober) tidyScratch(command string, copies map[scratch.Identity]bool) {
 	entries, _ := os.ReadDir(p.scratchPath()) // mostly there is no such folder
 	for _, entry := range entries {
 		folder := scratch.Folder(filepath.Join(p.scratchPath(), entry.Name()))
-		rest, err := folder.RemoveOwn(func(path string) bool {
+		rest, err := folder.RemoveOwn(nil, func(path string) bool {
 			if len(copies) == 0 || folder.Job() != command {
 				return false
 			}

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -64,8 +65,15 @@ func (r Rest) IsEmpty() bool { return len(r.Moved)+len(r.Doubtful) == 0 }
 
 // RemoveOwn removes what the run has made, and the doubtful files that isCopy knows to have an original. If nothing
 // else is left, the folder goes too. It follows no link. After an error, more may be left than the rest names.
-func (f Folder) RemoveOwn(isCopy func(path string) bool) (rest Rest, err error) {
+//
+// gone are the paths of older files and folders that the run is known to have removed elsewhere. What has the name of
+// one was moved here, even if the job has changed it since.
+func (f Folder) RemoveOwn(gone []string, isCopy func(path string) bool) (rest Rest, err error) {
 	began := f.findBeginning()
+	goneNames := map[string]bool{}
+	for _, path := range gone {
+		goneNames[filepath.Base(path)] = true
+	}
 	files, err := f.list()
 	links := map[uint64]uint32{}
 	for _, file := range files {
@@ -74,7 +82,7 @@ func (f Folder) RemoveOwn(isCopy func(path string) bool) (rest Rest, err error) 
 	for _, file := range slices.Backward(files) {
 		switch {
 		case !file.isFolder() && file.Nlink > links[file.Ino]: // it has another name elsewhere
-		case file.isOlderThan(began):
+		case file.isOlderThan(began), !file.isFolder() && f.leadsThrough(file.path, goneNames):
 			rest.Moved = append(rest.Moved, file.path)
 			continue
 		case file.isDoubtful(began) && !isCopy(file.path):
@@ -91,6 +99,12 @@ func (f Folder) RemoveOwn(isCopy func(path string) bool) (rest Rest, err error) 
 		err = os.RemoveAll(string(f))
 	}
 	return rest, err
+}
+
+// leadsThrough reports whether a file, or a folder that the job has put it in, has one of some names.
+func (f Folder) leadsThrough(path string, names map[string]bool) bool {
+	parts := strings.Split(strings.TrimPrefix(strings.TrimPrefix(path, f.Given()), string(f)), "/")
+	return slices.ContainsFunc(parts, func(name string) bool { return names[name] })
 }
 
 // RemoveAll removes the folder whatever it holds.

@@ -78,7 +78,7 @@ func (a *app) runDev(ctx context.Context, cfg devfleet.Config, what submission) 
 		if hasResults && stopped == nil && !a.JSON {
 			fmt.Fprintln(a.Err, describeStop(cfg.DataDir))
 		}
-		return cmp.Or(err, stopped)
+		return errors.Join(err, stopped) // the second may say where files of the user's are
 	}
 }
 
