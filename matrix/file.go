@@ -172,7 +172,7 @@ type FileRollout struct {
 	Confidence Confidence `json:"confidence,omitempty"`
 	// How many more recordings a cell gets that a comparison cannot decide; default 0, none.
 	Repeat Repeats `json:"repeat,omitempty"`
-	// The time between spot checks for changes that no file shows, such as new weights; default never.
+	// The time between spot checks for changes that no file shows, such as an edit inside a package; default never.
 	SpotCheck Interval `json:"spot_check,omitempty"`
 }
 

@@ -21,6 +21,8 @@ const (
 	PartFile PartKind = "file"
 	// PartFiles is a pattern, like conf/*.yaml. Its value is a digest of the names and contents of its files.
 	PartFiles PartKind = "files"
+	// PartSize is a large binary file, such as one of weights, and is named like a PartFile. Its value is its size.
+	PartSize PartKind = "size"
 	// PartLink is a path that leads through a symbolic link. Its value is a digest of where it leads.
 	PartLink PartKind = "link"
 	// PartFolder is one that the job has listed. Its value is a digest of the names of the settings files in it.
@@ -70,7 +72,7 @@ func (p Part) rank() int {
 	switch {
 	case p.IsCode():
 		return len(first)
-	case kind == PartFile || kind == PartFolder:
+	case kind == PartFile || kind == PartFolder || kind == PartSize:
 		return len(first) + 1
 	case kind == PartModules:
 		return len(first) + 2
@@ -156,7 +158,15 @@ func DescribeChange(before, after Parts, more int) string {
 	if rest := len(changed) - len(names) + more; rest > 0 {
 		text += fmt.Sprintf(" and %d more", rest)
 	}
+	if slices.ContainsFunc(changed.First(describedParts).Sorted(), Part.isSize) {
+		text += " (if a large file holds no weights, list it in the agents' files.ignore)"
+	}
 	return text
+}
+
+func (p Part) isSize() bool {
+	kind, _ := p.Split()
+	return kind == PartSize
 }
 
 func describePart(part Part, before, after string) string {
@@ -167,6 +177,8 @@ func describePart(part Part, before, after string) string {
 	switch {
 	case after == PartMissing:
 		return name + " (missing)"
+	case kind == PartSize && before != PartMissing:
+		return fmt.Sprintf("%s from %s to %s", name, before, after)
 	case kind == PartPackage:
 		return fmt.Sprintf("%s %s to %s", name, before, after)
 	case kind == PartInstall:

@@ -21,7 +21,7 @@ func isCode(name string, u use) bool { return u.ran || (filePart(name).IsCode() 
 
 // addFiles decides on each of the files that no package owns.
 func (c *collector) addFiles(files map[string]use) {
-	var code, others []string
+	var code, weights, others []string
 	for name, use := range files {
 		// What lies in a folder that the job has renamed is written too.
 		use.generated = slices.ContainsFunc(upwards(name), func(name string) bool { return files[name].generated })
@@ -32,6 +32,8 @@ func (c *collector) addFiles(files map[string]use) {
 			c.used.LeftOut[name] = "ignored"
 		case isCode(name, use):
 			code = append(code, name)
+		case c.isNamedLikeWeights(name): // however many shards there are
+			weights = append(weights, name)
 		default:
 			others = append(others, name)
 			c.used.LeftOut[name] = "one of many alike"
@@ -42,7 +44,7 @@ func (c *collector) addFiles(files map[string]use) {
 	}
 	// Many outputs do not make a data set of the settings beside them.
 	kinds := lists.Group(others, func(name string) bool { return files[name].wrote })
-	for _, name := range append(code, slices.Concat(lists.Map(kinds, withoutDataSets)...)...) {
+	for _, name := range slices.Concat(code, weights, slices.Concat(lists.Map(kinds, withoutDataSets)...)) {
 		c.used.LeftOut[name] = c.addFile(name, files[name])
 	}
 	maps.DeleteFunc(c.used.LeftOut, func(_, why string) bool { return why == "" })
@@ -59,6 +61,8 @@ func (c *collector) addFile(name string, u use) (why string) {
 		return ""
 	case is(compiled, name):
 		return "made by a tool"
+	case !isCode && mayHoldWeights(name, path):
+		return c.addWeights(name, u, hasChanged)
 	case !isCode && whyNoSettings(name) != "":
 		return whyNoSettings(name)
 	case isCode && u.generated && hasChanged:

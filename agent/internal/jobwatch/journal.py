@@ -73,10 +73,28 @@ class Journal:
         if name is None or name.startswith("<"):
             return
         self.note("x", name)
+        if name.endswith("/safetensors/__init__.py"):
+            self.watch_safetensors()
         if sys.path != self.search_path:
             self.search_path = list(sys.path)
             for folder in self.search_path:
                 self.note("p", folder)
+
+    def watch_safetensors(self) -> None:
+        """Stands in for safe_open, which reads in native code, just before its package imports it."""
+        native = __import__("safetensors._safetensors_rust", fromlist=["safe_open"])
+        plain = native.safe_open
+        audit = self.audit
+
+        class Opener(type):
+            def __call__(cls, filename: str, *args: object, **options: object) -> object:
+                audit("open", (filename, "r", os.O_RDONLY))
+                return plain(filename, *args, **options)
+
+            def __instancecheck__(cls, instance: object) -> bool:
+                return isinstance(instance, plain)
+
+        vars(native)["safe_open"] = Opener("safe_open", (), {"__module__": plain.__module__, "__doc__": plain.__doc__})
 
     def note_shell_scripts(self, command: list | tuple) -> None:
         for word in " ".join(map(os.fsdecode, command)).split():

@@ -86,6 +86,7 @@ func (r *Reader) Manifest(run Run) (Usage, error) {
 	}
 	c.shellTexts = []string{strings.Join(run.Words, " ")}
 	c.readCommand(append(splitWords(strings.Join(run.Words, " ")), noted.scripts...), []string{run.Place.Folder})
+	c.noteTestedWeights()
 	c.followRoutes()
 	c.noteSearchPath()
 	own := c.addPackages()

@@ -98,6 +98,8 @@ func (r *Reader) Values(place Place, parts []proto.Part) proto.Parts {
 		case place.Ignores(name):
 		case kind == proto.PartFile:
 			values[part] = r.files.get(place.resolve(name), digestFile) + markHidden(place.resolve(name))
+		case kind == proto.PartSize:
+			values[part] = describeSize(place.resolve(name))
 		case kind == proto.PartModules:
 			values[part] = packages.findModules(name)
 		case kind == proto.PartFiles:
