@@ -51,7 +51,7 @@ linters:
             - "${base-path}/{proto,allocator,fit,matrix,storage/registry,storage/trace/snapshot}/**"
             - "${base-path}/agent/{outcome,probe,recorder,runner}/**"
             - "${base-path}/coordinator/{plan,quota,rollout/diff,internal/envelope,internal/largest,internal/remedy}/*.go"
-            - "${base-path}/internal/{advice,fleet/growth,fleet/inventory,job/jumpmap,job/memorymodel,job/memprofile,job/recording}/**"
+            - "${base-path}/internal/{advice,fleet/growth,fleet/inventory,job/jumpmap,job/memorymodel,job/memprofile,job/reach,job/recording}/**"
             - "!$test"
           deny:
             - {pkg: context, desc: &io "a pure package does no I/O; take the data as an argument"}

@@ -149,7 +149,8 @@ func TestAnnouncement(t *testing.T) {
 		<-a.Ready()
 		f.wait()
 		want := proto.AgentInfo{ID: "gpu-4f2a", Origin: proto.OriginSimulated, Stack: f.card.says.Stack, Card: f.card.says.Card, Host: "host", TakesChecks: true,
-			PID: 7, Version: "v1", QuotaKinds: f.card.says.QuotaKinds, State: proto.AgentIdle, MeantToRun: true}
+			PID: 7, Version: "v1", QuotaKinds: f.card.says.QuotaKinds, State: proto.AgentIdle, MeantToRun: true,
+			FindsSteps: true}
 		got := f.says()
 		if now := time.Now().UnixMilli(); now-got.SeenUnixMS > 10_000 {
 			t.Errorf("seen at %d, now it is %d", got.SeenUnixMS, now)

@@ -97,7 +97,7 @@ func (a *Agent) info(d probe.Description) proto.AgentInfo {
 	meantToRun := a.cfg.IdleTimeout == noIdleTimeout && !a.cfg.OnDemand
 	return proto.AgentInfo{ID: IDOf(d.Card.UUID), Origin: d.Origin(), Stack: d.Stack, Card: d.Card, Host: a.cfg.Host, PID: a.cfg.PID,
 		Version: a.cfg.Version, QuotaKinds: kinds, Commands: d.Commands, TakesChecks: true, State: proto.AgentIdle,
-		WatchesJobs: d.WatchesJobs, WatchRules: rules, MeantToRun: meantToRun}
+		WatchesJobs: d.WatchesJobs, WatchRules: rules, FindsSteps: true, MeantToRun: meantToRun}
 }
 
 // quarantine stops taking work for a while and says why; the agent describes

@@ -33,6 +33,8 @@ type jobTerm struct {
 	// inWork has the unfinished cells of these records, and suspect those that may have ignored a variable.
 	records         registry.Records
 	inWork, suspect map[registry.Key]bool
+	// stepless has the cells with a recording that does not show its steps, and that may not be out of date yet.
+	stepless map[registry.Key]bool
 	// repeating has the finished cells that are being recorded again.
 	repeating map[registry.Key]bool
 	// waiting has the unfinished cells again, and stranded those whose driver or torch is gone.
@@ -62,6 +64,7 @@ func (c *Coordinator) newJobTerm() *jobTerm {
 		Coordinator: c,
 		inWork:      map[registry.Key]bool{},
 		suspect:     map[registry.Key]bool{},
+		stepless:    map[registry.Key]bool{},
 		repeating:   map[registry.Key]bool{},
 		waiting:     cellsByNeed{},
 		stranded:    cellsByNeed{},
@@ -104,6 +107,9 @@ func (t *jobTerm) audit(ctx context.Context, online []proto.AgentInfo) error {
 		return err
 	}
 	if err := t.closeUnwantedAnchors(ctx); err != nil {
+		return err
+	}
+	if err := t.outdateStepless(ctx, byPool); err != nil {
 		return err
 	}
 	return t.rerunWithVariables(ctx, byPool)
@@ -187,8 +193,12 @@ func (t *jobTerm) followRecords() {
 			delete(t.inWork, before.Key)
 			delete(t.suspect, before.Key)
 			delete(t.repeating, before.Key)
+			delete(t.stepless, before.Key)
 			t.waiting.remove(before)
 			t.stranded.remove(before)
+		}
+		if after != nil && after.Recheck == nil && after.FindRecordingWithoutSteps() != nil {
+			t.stepless[after.Key] = true
 		}
 		if after != nil && len(after.Runs) > 0 {
 			t.lastRuns[poolOfRecord(after)] = now

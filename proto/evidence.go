@@ -101,6 +101,8 @@ type Evidence struct {
 	Copy CopyID `json:"copy,omitempty"`
 	// Habits is zero in the runs of agents before 0.14.0.
 	Habits Habits `json:"habits,omitzero"`
+	// Steps is set in the recordings of users' jobs that have passed, by agents that have AgentInfo.FindsSteps.
+	Steps *Steps `json:"steps,omitempty"`
 }
 
 // Result carries a task's evidence and outcome back to the coordinator.

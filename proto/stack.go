@@ -72,6 +72,8 @@ type AgentInfo struct {
 	Jobs        map[JobID]JobState `json:"jobs,omitempty" doc:"Which copy it has of each job, by the job's id."`
 	// WatchRules is the constant of that name in the agent's build, and 0 up to 0.8.0.
 	WatchRules int `json:"watch_rules,omitempty" doc:"The number of the rules by which it chooses those files."`
+	// FindsSteps says that its recordings of users' jobs have Evidence.Steps. Those of agents up to 0.14.0 do not.
+	FindsSteps bool `json:"finds_steps,omitempty" doc:"Whether its recordings show which sizes a job's steps reach."`
 	// Looked is the last Control.Look that Jobs answers.
 	Looked int64 `json:"looked,omitempty" doc:"The last request to look at those files that it has answered."`
 	// MeantToRun says that it is to be started again whenever it ends. That is not so once an operator has drained

@@ -113,6 +113,8 @@ func newOrder(folder string, task proto.Task) (order recorder.Order, err error) 
 	}
 	order.Answers, order.NoSnapshot = filepath.Dir(order.Hook), !task.Watched()
 	order.Weights = task.Watched()
+	order.Stacks = wantsSteps(task)
+	order.Inputs = wantsSteps(task)
 	if task.Cell.QuotaKind == proto.QuotaAllocator {
 		order.Quota = int64(task.Quota)
 	}
@@ -143,8 +145,12 @@ func takeRecording(seen *observed, order recorder.Order) error {
 	}
 	r := users[0]
 	takeReport(seen, r, well)
+	hasSteps := order.Inputs && e.Phase == "done"
 	if r.Snapshot == "" {
-		return nil
+		if hasSteps {
+			e.Steps, err = describeSteps(nil, r.Calls)
+		}
+		return err
 	}
 	recording, err := trace.Open(filepath.Join(order.Answers, r.Snapshot), r.Devices[0].Index)
 	if err != nil {
@@ -155,7 +161,10 @@ func takeRecording(seen *observed, order recorder.Order) error {
 	if e.Exception != "" {
 		cutAtRefusal(&seen.Observation)
 	}
-	return nil
+	if hasSteps {
+		e.Steps, err = describeSteps(recording, r.Calls)
+	}
+	return err
 }
 
 // cutAtRefusal drops the events after the first refusal of a run that caught an

@@ -95,6 +95,10 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	p.runs++
 	r := &run{task: task, command: command, tree: p.tree, timing: p.cfg.Timing, id: fmt.Sprintf("%s.%d.%d", task.ID, task.Attempt, p.runs)}
 	r.journal = journal.Path
+	if command == nil && journal.Path != "" && wantsSteps(task) {
+		r.steps = newStepFiles(journal.Path)
+		defer r.steps.remove()
+	}
 	r.sandbox = box
 	r.tree.stdout.begin()
 	r.tree.stderr.begin()
@@ -133,6 +137,7 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	}
 	r.seen.Evidence.StderrTail = printable(r.tree.stderr.bytes())
 	r.seen.sampler = r.sampler
+	r.steps.addTo(&r.seen.Evidence)
 	if box != nil {
 		err = p.addSandboxedManifest(ctx, r, journal)
 	} else {
@@ -172,6 +177,7 @@ type run struct {
 	command *runner.Command
 	id      string
 	journal string
+	steps   stepFiles
 	sandbox *sandboxedRun // nil for none
 	tree    *tree
 	timing  Timing
@@ -196,7 +202,7 @@ func (r *run) request() runner.Request {
 		Op: runner.OpRun, ID: r.id, Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params},
 		SeqLen: c.SeqLen, Batch: c.Batch, ChunkSize: c.ChunkSize, Env: c.Env,
 		QuotaKind: string(c.QuotaKind), QuotaBytes: int64(r.task.Quota), Record: r.task.Watched(), Command: r.command,
-		Journal: r.journal,
+		Journal: r.journal, Steps: string(r.steps),
 	}
 	if r.sandbox != nil {
 		request.Launcher = r.sandbox.launcher

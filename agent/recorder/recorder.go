@@ -54,6 +54,8 @@ type Order struct {
 	// Weights asks for the memory of the program's parameters and buffers.
 	// Without a snapshot, fewer counts are certain.
 	Weights bool
+	// Inputs asks for the calls of the program's outermost modules, on the first GPU.
+	Inputs bool
 }
 
 // The variables that an Order travels in.
@@ -65,16 +67,21 @@ const (
 	envTrace   = "OOMFLEET_RECORD_TRACE"
 	envStacks  = "OOMFLEET_RECORD_STACKS"
 	envWeights = "OOMFLEET_RECORD_WEIGHTS"
+	envInputs  = "OOMFLEET_RECORD_INPUTS"
 	pythonPath = "PYTHONPATH"
 )
 
 // Environ is an environment with the order in it, for the program and all that it
 // starts.
 func (o Order) Environ(environ []string) []string {
-	env := withHook(environ, o.Hook, envAnswers, envQuota, envDevices, envUntil, envTrace, envStacks, envWeights)
+	env := withHook(environ, o.Hook, envAnswers, envQuota, envDevices, envUntil, envTrace, envStacks, envWeights,
+		envInputs)
 	env = append(env, envAnswers+"="+o.Answers)
 	if o.Weights {
 		env = append(env, envWeights+"=1")
+	}
+	if o.Inputs {
+		env = append(env, envInputs+"=1")
 	}
 	if o.Quota > 0 {
 		env = append(env, envQuota+"="+strconv.FormatInt(o.Quota, 10))
@@ -133,6 +140,8 @@ type Report struct {
 	// Snapshot is the file beside the report; empty for none.
 	Snapshot string   `json:"snapshot"`
 	Devices  []Device `json:"devices"`
+	// Calls are those of its outermost modules, if the order asked for them. Package recording reads them.
+	Calls json.RawMessage `json:"calls"`
 }
 
 // Activity is what a process did that its allocator's history does not show.

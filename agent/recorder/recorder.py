@@ -28,6 +28,7 @@ from typing import Any
 
 # isort: off
 from oomfleet_gpu import Card, LargestFall, RaisedOOMs, driver_version, list_cards, read_counters, report_to_agent
+from oomfleet_inputs import InputWatch, snapshot_allocator
 from oomfleet_weights import WeightsMeter
 
 # isort: on
@@ -204,6 +205,7 @@ class Recorder:
         self.raised = RaisedOOMs(torch)
         self.outside = OutsideMeter(torch.cuda)
         self.weights = WeightsMeter(torch) if os.environ.get("OOMFLEET_RECORD_WEIGHTS") else None
+        self.inputs = InputWatch(torch)
         # By device: the most that its counters have shown, and the same when the beginning of a long run was written.
         self.most: dict[int, dict[str, int]] = {}
         self.most_at_beginning: dict[int, dict[str, int]] | None = None
@@ -230,6 +232,9 @@ class Recorder:
         if self.weights:
             with contextlib.suppress(Exception):  # the weights then stay unknown
                 self.weights.prepare()
+        if os.environ.get("OOMFLEET_RECORD_INPUTS"):
+            with contextlib.suppress(AttributeError):  # the job's steps are then read from its stacks alone
+                self.inputs.start()
         self.torch.cuda._lazy_call(self.start)
         threading.Thread(target=self.outside.sample_early, daemon=True).start()
 
@@ -388,6 +393,7 @@ class Recorder:
         if error is not None and traceback is not None and traceback.tb_frame is self.outermost_frame:
             self.report["exception"], self.report["message"] = type(error).__name__, str(error)[:16000]
         self.report.update(convolutions=self.convolutions, cold_compile=compiled_cold(), ended=time.time())
+        self.report["calls"] = list(self.inputs.calls)
         self.count_all()
         self.report["devices"] = [self.device(i) for i in sorted(self.most)]
         if any(most["peak_allocated_bytes"] > self.cap + CAP_SLACK for most in self.most.values()):
@@ -405,15 +411,7 @@ class Recorder:
 
     def snapshot(self) -> list[list[dict[str, Any]]]:
         """Writes the recording, and returns the events of each device."""
-        # A snapshot asks torch._inductor for the stacks of compiled code. In a job that compiled
-        # nothing, that would import it, which takes seconds.
-        attributes, stand_in = vars(self.torch), object()
-        attributes.setdefault("_inductor", stand_in)
-        try:
-            snapshot = self.torch.cuda.memory._snapshot()
-        finally:
-            if attributes["_inductor"] is stand_in:
-                del attributes["_inductor"]
+        snapshot = snapshot_allocator(self.torch)
         settings = snapshot.get("allocator_settings") or {}
         self.report["settings"] = {key: value if isinstance(value, str) else json.dumps(value) for key, value in settings.items()}
         if self.traced:

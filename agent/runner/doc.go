@@ -11,7 +11,7 @@
 //
 // An agent writes one Request a line to the runner's stdin, as JSON:
 //
-//	run   id, workload, seq_len, batch, chunk_size, env, quota_kind, quota_bytes (0 = none), record,
+//	run   id, workload, seq_len, batch, chunk_size, env, quota_kind, quota_bytes (0 = none), record, steps,
 //	      command (args, dir, env; see Command), journal, launcher
 //	kill  id: end this run's whole process group with SIGKILL
 //	exit  end of work; closing stdin means the same
@@ -96,15 +96,19 @@ var script string
 //go:embed oomfleet_gpu.py
 var shared string
 
+//go:embed oomfleet_inputs.py
+var inputWatch string
+
 //go:embed oomfleet_errors.py
 var errorWatch string
 
 // Script returns the Python runner's source text, which needs no other file.
 func Script() string { return InlineShared(script) }
 
-// InlineShared replaces a Python script's one-line import from oomfleet_gpu with
-// the text of that module.
+// InlineShared replaces a Python script's one-line imports from oomfleet_gpu and
+// oomfleet_inputs with the texts of those modules.
 func InlineShared(script string) string {
+	script = inlineModule(script, "oomfleet_inputs", inputWatch)
 	return InlineErrorWatch(inlineModule(script, "oomfleet_gpu", shared))
 }
 

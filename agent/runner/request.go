@@ -43,6 +43,12 @@ type Workload struct {
 	Params map[string]string `json:"params,omitempty"`
 }
 
+// The endings of the files that Request.Steps asks for.
+const (
+	StepsSnapshot = ".pickle"
+	StepsCalls    = ".json"
+)
+
 // Request is one line from agent to runner. ID names the run for OpRun and
 // OpKill; the other fields belong to OpRun alone.
 type Request struct {
@@ -60,6 +66,9 @@ type Request struct {
 	QuotaBytes int64 `json:"quota_bytes"`
 	// Record asks for the allocator's trace.
 	Record bool `json:"record"`
+	// Steps, if set, asks a function's recording for two files: this path plus StepsSnapshot, which has the trace with
+	// its Python stacks, and plus StepsCalls, which has the calls of its outermost modules.
+	Steps string `json:"steps,omitempty"`
 	// Command takes the workload's place; nil for none.
 	Command *Command `json:"command,omitempty"`
 	// Journal is the file in which the run's Python processes note what they open; see package jobwatch.

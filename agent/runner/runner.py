@@ -3,7 +3,7 @@
 The parent imports torch once and never touches CUDA, so that every child starts
 with a fresh CUDA context in a second or two. Requests come as JSON lines on
 stdin; events go out as lines on file descriptor 3 (doc.go has the
-protocol). Nothing is ever pickled.
+protocol). Nothing is ever unpickled.
 """
 
 import base64
@@ -17,6 +17,7 @@ import itertools
 import json
 import math
 import os
+import pickle
 import select
 import shutil
 import signal
@@ -31,6 +32,7 @@ import warnings
 from typing import Any
 
 from oomfleet_gpu import SHARED_GPU_REPORT, Card, LargestFall, RaisedOOMs, cap_fraction, read_counters, report_to_agent
+from oomfleet_inputs import InputWatch, snapshot_allocator
 
 PROTOCOL = 1
 EVENTS_FD = int(os.environ.get("OOMFLEET_EVENTS_FD", "3"))
@@ -548,11 +550,16 @@ def guarded_run(request, run, torch, began):
         report_to_agent(torch.cuda, run._card.used)
         run.watch_neighbours()
     if request.get("record") and torch.cuda.get_allocator_backend() == "native":  # any other raises an error here
-        torch.cuda.memory._record_memory_history(enabled="all", context=None, stacks="python", max_entries=MAX_TRACE_ENTRIES)
+        context = "alloc" if request.get("steps") else None
+        torch.cuda.memory._record_memory_history(enabled="all", context=context, stacks="python", max_entries=MAX_TRACE_ENTRIES)
     if request.get("quota_kind") == "allocator" and request.get("quota_bytes"):
         total = torch.cuda.get_device_properties(0).total_memory
         torch.cuda.set_per_process_memory_fraction(cap_fraction(request["quota_bytes"], total), 0)
     raised = RaisedOOMs(torch)
+    inputs = InputWatch(torch)
+    if request.get("steps"):
+        with contextlib.suppress(AttributeError):  # the job's steps are then read from its stacks alone
+            inputs.start()
     output = workload_of(request["workload"]["name"])(run, torch)
     torch.cuda.synchronize()
     if raised.count(torch.cuda.memory_stats().get("num_ooms", 0)):
@@ -570,6 +577,8 @@ def guarded_run(request, run, torch, began):
         emit("phase", id=run.id, phase=run.now, meters=meters)
     snapshot = take_snapshot(torch)
     truncated = send_trace(torch, run.id, snapshot) if request.get("record") else False
+    if request.get("steps"):
+        write_steps(request["steps"], snapshot, inputs.calls)
     # Only now may the check itself allocate: peaks and trace are taken.
     finite = None if VIRTUAL else all(bool(torch.isfinite(t.detach().cpu()).all()) for t in tensors_of(output) if t.is_floating_point())
     compared = ""
@@ -583,6 +592,15 @@ def guarded_run(request, run, torch, began):
     emit("done", id=run.id, compared=compared, meters=meters, output_finite=finite, dtypes=run.dtypes, seconds=seconds,
          settings=settings_of(snapshot), trace_truncated=truncated)
     return 0
+
+
+def write_steps(path: str, snapshot: dict, calls: list) -> None:
+    """Writes the files from which the agent reads a function's steps. Without a history there is no snapshot."""
+    if any(snapshot.get("device_traces") or ()):
+        with open(path + ".pickle", "wb") as binary:
+            pickle.dump(snapshot, binary, protocol=4)
+    with open(path + ".json", "w", encoding="utf-8") as text:
+        json.dump(calls, text)
 
 
 def time_second_pass(run: Run, torch: Any) -> "float | None":
@@ -602,7 +620,7 @@ def take_snapshot(torch):
     """The allocator's snapshot; the cudaMallocAsync backend has none and keeps no trace."""
     if torch.cuda.get_allocator_backend() != "native":
         return {"allocator_settings": {"backend": torch.cuda.get_allocator_backend()}}
-    return torch.cuda.memory._snapshot()
+    return snapshot_allocator(torch)
 
 
 def settings_of(snapshot):

@@ -37,7 +37,7 @@ type growth struct {
 // earlier growth is left out, or a job that keeps growing would be measured for ever.
 func listGrowth(v registry.View, agents []proto.AgentInfo) (list []growth) {
 	increases := v.Inventory.Increases.Keep(func(i registry.Increase) bool {
-		return i.HasRun() && !isForGrowth(v.Sweeps[i.Run.Sweep])
+		return i.ForSteps || (i.HasRun() && !isForGrowth(v.Sweeps[i.Run.Sweep]))
 	})
 	if len(increases) == 0 {
 		return nil
@@ -47,7 +47,8 @@ func listGrowth(v registry.View, agents []proto.AgentInfo) (list []growth) {
 		workload := proto.Workload{Name: policy.Workload}
 		for _, n := range newStacks(order.Origin, agents) {
 			like := proto.Cell{GPU: n.stack.GPU, Driver: n.stack.Driver, Workload: workload}
-			if last := increases.NewestOf(order.Origin, &like); last.HasRun() && policy.Covers(order.Origin, like.GPU) {
+			last := increases.NewestOf(order.Origin, &like)
+			if last.Index > 0 && policy.Covers(order.Origin, like.GPU) {
 				list = append(list, growth{last, order, n.stack})
 			}
 		}

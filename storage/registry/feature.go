@@ -40,6 +40,7 @@ const (
 	FeatureStrandedCells    Feature = "stranded cells"
 	FeatureStoppedAgents    Feature = "stopped agents"
 	FeatureHabits           Feature = "habits of jobs"
+	FeatureSteps            Feature = "steps of jobs"
 )
 
 // feature is an entry of the table. Any of its functions may be nil.

@@ -353,6 +353,17 @@ var features = []feature{
 		inSweep:   func(s *Sweep) bool { return len(s.IgnoreEnv) > 0 },
 	},
 	{
+		name: FeatureSteps, format: 14,
+		inCommand: func(c Command) bool { return c.evidence().Steps != nil },
+		drop:      func(c *Command) { edit(&c.TakeResult).Result.Evidence.Steps = nil },
+		inRun:     func(r *Run) bool { return r.Steps != nil },
+	},
+	{
+		name: "results that are out of date for lack of steps", format: 14,
+		inCommand: func(c Command) bool { return slices.ContainsFunc(c.inventory().Increases, isForSteps) },
+		inView:    func(v View) bool { return slices.ContainsFunc(v.Inventory.Increases, isForSteps) },
+	},
+	{
 		name: "withheld credentials", format: 14,
 		inCommand: func(c Command) bool { return slices.ContainsFunc(c.evidence().Habits.Withheld, isCredential) },
 		drop:      dropCredentials,

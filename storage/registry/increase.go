@@ -25,6 +25,9 @@ type Increase struct {
 	Weights proto.Bytes `json:"weights_bytes,omitempty"`
 	// Run is zero unless the run of a cell showed that the job has grown.
 	Run GrownRun `json:"run,omitzero"`
+	// ForSteps says that the workload may need more by an unknown amount, since its older recordings do not show which
+	// sizes its steps have reached. Bytes is 0 then.
+	ForSteps bool `json:"for_steps,omitempty"`
 }
 
 // GrownRun is a run that contradicted earlier ones of its job.

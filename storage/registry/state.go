@@ -76,6 +76,7 @@ type Run struct {
 	Copy        proto.CopyID `json:"copy,omitempty"`
 	Allocations string       `json:"allocations,omitempty"`
 	Habits      proto.Habits `json:"habits,omitzero"`
+	Steps       *proto.Steps `json:"steps,omitempty"`
 }
 
 // OpenTask is a task that was issued and has no accepted result yet.

@@ -123,6 +123,9 @@ func (c outdatedCell) describe() health.SweepReason {
 	if c.hasUntestedCap {
 		return health.SweepReason{Message: "bisected without a run under its caps " + describePool(c.hosts.stack)}
 	}
+	if c.growth.ForSteps {
+		return health.SweepReason{Message: "measured by a release that did not see which sizes the job reaches"}
+	}
 	if !c.growth.HasRun() {
 		text := "measured before the firmware or software changed " + describePool(c.hosts.stack)
 		return health.SweepReason{Message: text}

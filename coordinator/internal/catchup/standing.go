@@ -123,7 +123,7 @@ func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 	last := findLastRequest(wishes)
 	for _, w := range wishes {
 		// These doubts are ended by submitting another file, which leaves the answers of the old one as they were.
-		needsOtherFile := w.lastingDoubts.Has(warning.WithheldVariable, warning.UnusedSize, warning.SameAtAllSizes)
+		needsOtherFile := w.lastingDoubts.Has(listDoubtsAboutJob()...)
 		if w.request == last || !needsOtherFile {
 			lasting = lasting.With(w.lastingDoubts...)
 		}
@@ -145,6 +145,11 @@ func describeOtherDoubts(s health.Standing, wishes []*wish) health.Standing {
 	return s
 }
 
+// listDoubtsAboutJob returns those that end when either the job or its matrix is changed.
+func listDoubtsAboutJob() []warning.Code {
+	return []warning.Code{warning.WithheldVariable, warning.UnusedSize, warning.SameAtAllSizes, warning.FellShort}
+}
+
 // adviseOnDoubts returns nothing if their messages say all that there is to do.
 func adviseOnDoubts(doubts warning.List) (advice, command string) {
 	switch {
@@ -152,7 +157,7 @@ func adviseOnDoubts(doubts warning.List) (advice, command string) {
 		return "", ""
 	case doubts.Has(warning.VariesWidely):
 		return "change the job as that says, and run", remeasureFileCommand
-	case doubts.Has(warning.ChangedByOutput, warning.SameAtAllSizes, warning.UnusedSize, warning.WithheldVariable):
+	case doubts.Has(warning.ChangedByOutput), doubts.Has(listDoubtsAboutJob()...):
 		return "do as that says, restart the agents if their command has changed, and run", submitAgainCommand
 	}
 	return "change the matrix as that says, and run", submitAgainCommand

@@ -30,6 +30,8 @@ func SameDriver(n int) []string { return slices.Repeat([]string{sim.Driver}, n) 
 
 // GPU is a simulated card with its agent.
 type GPU struct {
+	// FindsNoSteps says that its agent is of release 0.14.0 or earlier.
+	FindsNoSteps bool
 	sim.Config
 	ID proto.AgentID
 	// Model replaces the simulated card's name.
@@ -62,7 +64,7 @@ func (g *GPU) Info() proto.AgentInfo {
 	}
 	host := cmp.Or(g.host, "host-"+string(g.ID))
 	info := proto.AgentInfo{ID: g.ID, Baseline: baseline, Origin: proto.OriginSimulated, Host: host,
-		State: proto.AgentIdle, TakesChecks: !g.old,
+		State: proto.AgentIdle, TakesChecks: !g.old, FindsSteps: !g.FindsNoSteps,
 		QuotaKinds: proto.QuotaKinds(), Card: proto.Card{UUID: string(g.ID), Total: g.Total()},
 		Stack: proto.Stack{GPU: cmp.Or(g.Model, sim.GPU), Driver: g.Driver, CUDA: sim.CUDA,
 			Torch: g.Torch(), Transformers: sim.Transformers}}

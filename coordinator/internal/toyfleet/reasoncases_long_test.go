@@ -193,6 +193,14 @@ var reasonCases = map[warning.Code]struct {
 	warning.WithheldVariable: {InBoth, func(c *reasonCase) {
 		c.sweepWithHabits(proto.Habits{Withheld: []proto.WithheldVariable{{Name: "DTYPE"}}})
 	}},
+	warning.FellShort: {InBoth, func(c *reasonCase) {
+		reachUpTo(c.Rig, 10)
+		c.sweepUsual()
+	}},
+	warning.RisesWithSteps: {InBoth, func(c *reasonCase) {
+		c.Toy.Spoil = func(_ proto.Task, result *proto.Result) { result.Evidence.Steps = &proto.Steps{Rises: true} }
+		c.sweepUsual()
+	}},
 	warning.SameAtAllSizes: {InBoth, func(c *reasonCase) {
 		padWithDigests(c.Rig, toOneSize)
 		c.sweepUsual()

@@ -61,6 +61,7 @@ func (e *entry) snapshot() *Table {
 		contents: e.contents,
 		sweeps:   slices.Collect(maps.Keys(e.sweeps)),
 		version:  e.changes.version(),
+		reach:    &lazyReach{},
 	}
 	t.unlisted.seal()
 	t.tried.seal()

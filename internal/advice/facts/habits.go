@@ -18,6 +18,7 @@ type habitTraits struct {
 	withheld string
 	// hasAllocations says that its recording has a digest of them.
 	hasAllocations bool
+	stepTraits
 }
 
 func (f *Fact) readHabitTraits() habitTraits {
@@ -26,6 +27,7 @@ func (f *Fact) readHabitTraits() habitTraits {
 		hasRemoved:     len(f.habits.Removed) > 0,
 		withheld:       strings.Join(lists.Map(f.habits.Withheld, describeVariable), " "),
 		hasAllocations: f.readAllocations().digest != "",
+		stepTraits:     f.readStepTraits(),
 	}
 }
 

@@ -24,6 +24,8 @@ type Table struct {
 	contents
 
 	sweeps []proto.MatrixID
+	// reach is worked out when it is first needed.
+	reach *lazyReach
 	// hasSeveralTorches says that its results come from more than one version.
 	hasSeveralTorches bool
 	// version is its place in its changes.

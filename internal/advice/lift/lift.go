@@ -127,18 +127,21 @@ func (g *Group) liftAll() formulaset.Set {
 	if g.isAsStored {
 		return set
 	}
-	return g.warnOfUnusedSize(set)
+	return g.addSizeDoubts(set)
 }
 
-// warnOfUnusedSize gives the sizes that are not in doubt pieces of their own.
-func (g *Group) warnOfUnusedSize(set formulaset.Set) formulaset.Set {
-	unused := models.FindUnusedSize(g.situation().Knowledge)
-	return lists.Map(set.CutAt(unused.Except), func(c proto.Coefficients) proto.Coefficients {
-		if w := unused.In(c.Domain); w.Message != "" {
-			return formulaset.Warn(c, w)
+// addSizeDoubts gives the sizes that are not in doubt pieces of their own.
+func (g *Group) addSizeDoubts(set formulaset.Set) formulaset.Set {
+	doubts := models.FindSizeDoubts(g.situation().Knowledge)
+	for _, doubt := range doubts {
+		set = set.CutAt(doubt.Except)
+	}
+	for i, c := range set {
+		if warnings := doubts.In(c.Domain); len(warnings) > 0 {
+			set[i] = formulaset.Warn(c, warnings...)
 		}
-		return c
-	})
+	}
+	return set
 }
 
 // doubtBands warns of a cell in a domain whose fail bands nothing has shown, unless the stored cap lies above them all.
@@ -192,7 +195,7 @@ func (g *Group) lift(c proto.Coefficients, lacks map[proto.Domain]lack) proto.Co
 	}
 	warnings = warnings.With(g.findHighRun(c.Domain))
 	warnings = warnings.With(models.ListHabitWarnings(g.situation().Knowledge)...).With(g.doubtBands(c.Domain))
-	c, change := g.raiseToGPUs(c)
+	c, change := g.raiseToGPUs(g.allowForUnevenSteps(c))
 	c = formulaset.Add(c, "slack", float64(g.findNewNoise()))
 	warnings = warnings.With(change.Warning(c.Group.Driver, g.listIncreases()))
 	warnings = warnings.With(wording.Simulated(c.Origin, c.Group.Driver))
@@ -238,7 +241,7 @@ func (g *Group) ListPinDoubts(pinned proto.Coefficients) warning.List {
 	}
 	known := g.situation().Knowledge
 	doubts = doubts.With(models.ListHabitWarnings(known).Doubts()...)
-	doubts = doubts.With(models.FindUnusedSize(known).In(d), g.doubtBands(d))
+	doubts = doubts.With(models.FindSizeDoubts(known).In(d)...).With(g.doubtBands(d))
 	hasGrown := g.increaseAt()(0) > 0
 	if hasGrown || (!g.situation().GPUs.IsZero() && g.findContext().change.IsOutOfDate()) {
 		doubts = doubts.With(wording.OutOfDate(g.Group().Driver, 0, g.listIncreases().LastGrownRun()))

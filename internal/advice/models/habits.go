@@ -2,7 +2,6 @@ package models
 
 import (
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -30,45 +29,18 @@ func DescribeUntested(known *facts.Knowledge, d proto.Domain) warning.Warning {
 	return wording.Untested()
 }
 
-// ListHabitWarnings returns what else the job's runs have shown of it. Its matrix can answer these doubts without any
-// new run, so they are no part of ListDoubts, whose verdict a fit stores.
+// ListHabitWarnings returns what else the job's runs have shown of it. These say nothing about how far the job
+// was tested, and may end without a new fit. So they are no part of ListDoubts, whose verdict a fit stores.
 func ListHabitWarnings(known *facts.Knowledge) warning.List {
 	warnings := wording.WithheldVariables(known.Group.Workload, known.WithheldVariables())
 	if known.Noise() > 0 && known.WideNoise() == nil {
 		warnings = warnings.With(wording.Noisy(known.ShownSpread()))
 	}
+	if known.LacksSteps() {
+		warnings = warnings.With(wording.LacksSteps())
+	}
+	if known.RisesWithSteps() {
+		warnings = warnings.With(wording.RisesWithSteps(known.Group.Workload))
+	}
 	return warnings
-}
-
-// UnusedSize is the doubt about a job on which a swept axis has no effect. It is zero for any other job.
-type UnusedSize struct {
-	// Except has the sizes that the job is declared to have.
-	Except  formulaset.Sizes
-	warning warning.Warning
-}
-
-// FindUnusedSize returns that of a job. Like ListHabitWarnings, it is no part of ListDoubts.
-func FindUnusedSize(known *facts.Knowledge) (u UnusedSize) {
-	unused := known.UnusedAxes()
-	if unused == (facts.UnusedAxes{}) || known.ChangedFiles().ChangesNextRun() { // then most runs have measured nothing
-		return u
-	}
-	u.Except = known.ListSweptAlone(unused)
-	switch job := known.Group.Workload; {
-	case unused.Length && unused.Batch:
-		u.warning = wording.SameAtAllSizes(job)
-	case unused.Length:
-		u.warning = wording.UnusedSize(job, "length", "seq_len")
-	default:
-		u.warning = wording.UnusedSize(job, "batch size", "batch")
-	}
-	return u
-}
-
-// In returns the warning for some sizes. It has no message if they are not in doubt.
-func (u UnusedSize) In(d proto.Domain) warning.Warning {
-	if u.Except.Covers(d) {
-		return warning.Warning{}
-	}
-	return u.warning
 }

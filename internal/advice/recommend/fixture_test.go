@@ -97,6 +97,7 @@ func recorded(outside int) recordEdit {
 	return func(r *registry.Record) {
 		ran(proto.TaskRecord, 0, proto.OutcomePass)(r)
 		run := &r.Runs[len(r.Runs)-1]
+		run.Steps = &proto.Steps{}
 		run.Card.Total, run.Meters = 24500*mib, proto.Meters{PeakReserved: new(1200 * mib), ProcessPeak: new(bytesOf(1200 + outside)), Weights: new(300 * mib),
 			Context: new(500 * mib), DeviceTotal: new(24000 * mib), DeviceFreeBefore: new(23900 * mib)}
 	}

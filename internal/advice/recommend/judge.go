@@ -33,6 +33,7 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 			doubts = doubts.With(models.DescribeUntested(q.Knowledge, q.Size.Domain()))
 		}
 	}
+	f = q.AllowForUnevenSteps(f)
 	if swept, isBeyond := findSweep(q, f); isBeyond {
 		doubts = doubts.Without(warning.Untested).With(wording.BeyondSweep(swept))
 	}
@@ -40,7 +41,7 @@ func judge(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	if f.Torch != "" && !answer.IsVersion(f.Torch, q.Torch) {
 		doubts = doubts.With(wording.StandInTorch(q.Torch, f.Torch))
 	}
-	doubts = doubts.With(models.FindUnusedSize(q.Knowledge).In(q.Size.Domain()))
+	doubts = doubts.With(models.FindSizeDoubts(q.Knowledge).In(q.Size.Domain())...)
 	return f.Warn(doubts.With(models.ListHabitWarnings(q.Knowledge)...)...)
 }
 

@@ -27,6 +27,8 @@ const (
 
 	ChangedByOutput  Code = "changed_by_output"
 	SameAtAllSizes   Code = "same_at_all_sizes"
+	FellShort        Code = "fell_short"
+	RisesWithSteps   Code = "rises_with_steps"
 	VariesWidely     Code = "varies_widely"
 	Noisy            Code = "noisy"
 	UnusedSize       Code = "unused_size"
@@ -72,7 +74,7 @@ func Definitions() []Definition {
 		{SweepFailed, unchecked, "the size was swept and has failed, or a smaller one did not fit the card"},
 		{Extrapolated, unchecked, "a curve was followed beyond the runs that it was fitted to"},
 		{Unreliable, unchecked, "imported runs do not bear out the curve that was fitted to them"},
-		{OutOfDate, unchecked, "the firmware or software has changed, or the job has grown, since it was measured"},
+		{OutOfDate, unchecked, "the firmware or software has changed, the job has grown, or an old release measured it"},
 		{StandIn, unchecked, "the answer comes from another driver, torch, version of the job or built-in data"},
 		{OtherCard, unchecked, "the job was measured on another GPU model, or built-in data under another driver"},
 		{Withdrawn, unchecked, "the results behind a pinned formula were retracted or removed"},
@@ -81,11 +83,13 @@ func Definitions() []Definition {
 		{ChangedByOutput, unchecked, "files that one run left or removed changed what the next one allocated"},
 		{SameAtAllSizes, unchecked, "the job allocates the same at all of its swept sizes"},
 		{UnusedSize, unchecked, "the length or the batch size has no effect on the job's allocations"},
+		{FellShort, unchecked, "in a recording of this size or one around it, the job's inputs did not reach the size"},
 		{WithheldVariable, unchecked, "the job looks up a variable that its agent has and does not pass on"},
 		{VariesWidely, unchecked, "the job's memory differs too much from run to run for any margin"},
 
 		{HighRun, note, "one run took more than the others, and the answer covers it"},
 		{Noisy, note, "the job's memory differs from run to run, and the answer has a margin for that"},
+		{RisesWithSteps, note, "the job's memory rises with each step, so the answer holds only for the swept command"},
 		{AtMost, note, "the search did not reach the boundary, so the job may need less"},
 		{OverCard, note, "the amount is more than the card has"},
 		{Simulated, note, "the results come from a simulated or virtual GPU"},

@@ -113,7 +113,7 @@ func (l List) Verdict() string {
 	case l.Has(Missed):
 		return proto.CheckMissed
 	case l.Has(Untested, BeyondSweep, SweepFailed, StandIn),
-		l.Has(BandsUnknown, ChangedByOutput, SameAtAllSizes, UnusedSize, VariesWidely):
+		l.Has(BandsUnknown, ChangedByOutput, SameAtAllSizes, UnusedSize, FellShort, VariesWidely):
 		return proto.CheckUntested
 	}
 	return proto.CheckPassed

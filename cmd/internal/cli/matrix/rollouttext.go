@@ -38,7 +38,7 @@ func describeRolloutState(report proto.Report, explain bool) (lines []string) {
 		case t.Kind == registry.TriggerReport:
 			say("it measures a size at which jobs have reported that they need more")
 		case t.Kind == proto.TriggerGrowth:
-			say("started automatically: a run has shown that the job has grown, for the rollout policy of %s", t.Of)
+			say("started automatically: the job's results were out of date, for the rollout policy of %s", t.Of)
 		case r.Job != nil:
 			say("started automatically: agent %s has a changed job, for the rollout policy of %s", t.Agent, t.Of)
 		case t.Kind == proto.TriggerNewStack && t.Stack != nil && (t.NewTorch || t.Repeats > 0):

@@ -1,0 +1,74 @@
+package child
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/oomfleet/oomfleet/agent/runner"
+	"github.com/oomfleet/oomfleet/internal/job/recording"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/trace"
+)
+
+// wantsSteps reports whether a run must show which sizes its steps reach. Built-in workloads are known to reach theirs.
+func wantsSteps(task proto.Task) bool {
+	return task.Kind == proto.TaskRecord && task.Cell.Workload.IsUsersOwn()
+}
+
+// describeSteps takes a recording with its stacks, which may be nil, and the calls of its modules as JSON.
+func describeSteps(rec *trace.Recording, callsText []byte) (*proto.Steps, error) {
+	var calls []recording.Call
+	if err := json.Unmarshal(callsText, &calls); err != nil {
+		return nil, fmt.Errorf("read the calls of the job's modules: %w", err)
+	}
+	return recording.DescribeSteps(rec, calls), nil
+}
+
+// stepFiles is runner.Request.Steps. It is empty for a run that writes none.
+type stepFiles string
+
+// newStepFiles puts them beside a journal, where every run may write.
+func newStepFiles(journal string) stepFiles {
+	files := stepFiles(journal + ".steps")
+	files.remove() // those of an agent that was killed
+	return files
+}
+
+func (f stepFiles) remove() {
+	for _, ending := range []string{runner.StepsSnapshot, runner.StepsCalls} {
+		os.Remove(string(f) + ending) //nolint:errcheck // it may not exist, and the next run overwrites it
+	}
+}
+
+// addTo gives the evidence of a run that has ended well its steps. If they cannot be read, the run does not count.
+func (f stepFiles) addTo(e *proto.Evidence) {
+	if f == "" || e.Phase != "done" || e.Exception != "" {
+		return
+	}
+	var err error
+	if e.Steps, err = f.read(); err != nil {
+		e.Exception = "NotRecorded"
+		e.Message = err.Error()
+	}
+}
+
+// read returns nil if the runner is one that writes no such files.
+func (f stepFiles) read() (*proto.Steps, error) {
+	calls, err := os.ReadFile(string(f) + runner.StepsCalls)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the calls of the job's modules: %w", err)
+	}
+	var rec *trace.Recording
+	if _, err := os.Stat(string(f) + runner.StepsSnapshot); err == nil {
+		if rec, err = trace.Open(string(f)+runner.StepsSnapshot, 0); err != nil {
+			return nil, err
+		}
+	}
+	return describeSteps(rec, calls)
+}

@@ -1,0 +1,105 @@
+// Package reach decides whether a job's recordings have reached the sizes that they are filed under. A job that pads
+// each batch to its longest text, and is swept for a few steps, may never meet a batch of the swept length.
+//
+// Each kind of step is judged by itself, by the shapes of its inputs. It has reached the length if an axis has that
+// size. If none has, the length may be counted in another unit, so the package compares the job's recordings:
+//
+//   - Steps whose inputs differ have fallen short, unless their largest keeps one relation to the length.
+//   - Steps that are all alike have fallen short only if they followed the length in shorter cells, and no longer do.
+//
+// The package is pure. Start reading at FindShortfalls.
+package reach
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// Cell is a size, with the steps of each of its recordings.
+type Cell struct {
+	SeqLen, Batch int
+	Recordings    []*proto.Steps
+}
+
+// Shortfall is a cell in which one kind of step has not reached the size.
+type Shortfall struct {
+	SeqLen, Batch int
+	Trains        bool
+	// IsOfBatch says that it lacks rows, and not length.
+	IsOfBatch bool
+	// Reached is the length or batch size that it came to, or 0 if that is not known.
+	Reached int
+}
+
+// FindShortfalls returns one for each cell of a job in which no recording has reached the size, sorted by size.
+// takesLength says that the job is told the length. Otherwise that is only a name for its one size.
+func FindShortfalls(cells []Cell, takesLength bool) (shortfalls []Shortfall) {
+	j := newJob(cells, takesLength)
+	for _, cell := range cells {
+		var found []Shortfall
+		for _, steps := range cell.Recordings {
+			if short, isShort := j.judge(cell, steps); isShort {
+				found = append(found, short)
+			}
+		}
+		if len(found) > 0 && len(found) == len(cell.Recordings) {
+			furthest := slices.MaxFunc(found, func(a, b Shortfall) int { return a.Reached - b.Reached })
+			shortfalls = append(shortfalls, furthest)
+		}
+	}
+	slices.SortStableFunc(shortfalls, func(a, b Shortfall) int { return cmp.Or(a.SeqLen-b.SeqLen, a.Batch-b.Batch) })
+	return shortfalls
+}
+
+// judge returns the first shortfall of one recording.
+func (j *job) judge(cell Cell, steps *proto.Steps) (_ Shortfall, isShort bool) {
+	kinds := lists.Map(steps.Kinds, func(k proto.StepKind) kind { return j.open(cell, k) })
+	trains := slices.ContainsFunc(kinds, func(k kind) bool { return k.Trains })
+	lengthIsOfReply := slices.ContainsFunc(kinds, kind.writesLength)
+	for _, k := range kinds {
+		short := Shortfall{SeqLen: cell.SeqLen, Batch: cell.Batch, Trains: k.Trains}
+		isMain := k.Trains == trains
+		hasOwnLength := !k.Trains && (lengthIsOfReply || isSmallSample(kinds, k))
+		staysBelow := isMain && j.takesLength && neverComesClose(kinds, k)
+		if !hasOwnLength && (staysBelow || k.fallsShort()) {
+			short.Reached = k.measureLongest()
+			return short, true
+		}
+		// An evaluation may well have less data than one batch.
+		short.Reached = k.countMissingRows()
+		if isMain && short.Reached > 0 {
+			short.IsOfBatch = true
+			return short, true
+		}
+	}
+	return Shortfall{}, false
+}
+
+// neverComesClose reports whether a kind's tokens are fewer than the length, and nothing shows that any steps like its
+// own follow the length. That is all there is to see of a single step, in a sweep of one length.
+func neverComesClose(kinds []kind, k kind) bool {
+	mayFollow := func(other kind) bool {
+		isAlike := other.Trains == k.Trains
+		return other.Tokens > 0 || (isAlike && other.mayFollowLength())
+	}
+	return k.measureTokens() > 0 && !slices.ContainsFunc(kinds, mayFollow)
+}
+
+// sampleRoom is how many times a sample must fit into a training step, since attention grows faster than the length.
+const sampleRoom = 4
+
+// isSmallSample reports whether a kind generates from prompts that are the same in all cells, and would stay far below
+// the job's training even if they had the full length.
+func isSmallSample(kinds []kind, k kind) bool {
+	isKnown := k.Bytes > 0 && k.measureTokens() > 0
+	if k.Tokens == 0 || !isKnown || k.bytes.byLength != nil {
+		return false
+	}
+	atFullLength := k.Bytes / proto.Bytes(k.measureTokens()) * proto.Bytes(k.length)
+	return slices.ContainsFunc(kinds, func(other kind) bool {
+		return other.Trains && other.Bytes >= sampleRoom*atFullLength
+	})
+}
