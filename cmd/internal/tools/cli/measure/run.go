@@ -46,6 +46,9 @@ does not fit or its cap is not trusted. Flags like --chunk-size and --empty-cach
 script; they do not change it. If the GPU has too little memory free now, it warns; with
 --strict it exits with 2.
 
+Nor does it start a swept command with larger sizes than you asked about. If the job's memory
+rises with each step, as in text generation, it starts only the command that was swept.
+
 If PyTorch was refused memory, the job's last line says why. Under a cap from a fleet,
 each process that used a GPU also reports its peak and outcome there as it ends, which
 needs a token of the role job on a secured fleet. OOMFLEET_REPORT=0 turns that off.`,
@@ -85,7 +88,7 @@ func (a *app) runJob(c *cobra.Command, f *runFlags, command []string) error {
 			err = a.checkGivenCap(f, limit)
 		}
 	default:
-		limit, err = a.askCap(c, f)
+		limit, err = a.askCap(c, f, command)
 	}
 	if err != nil {
 		return err
@@ -139,7 +142,7 @@ func (a *app) warnOfInheritedSettings(given []string) (warned bool) {
 
 // askCap asks for the cap of the job as it will run here, and says what that assumes. It
 // adds the variables that the cap counts on to the question's.
-func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
+func (a *app) askCap(c *cobra.Command, f *runFlags, command []string) (proto.Bytes, error) {
 	ctx := c.Context()
 	q := &f.question
 	for name, value := range findInheritedSettings(q.Env) {
@@ -162,6 +165,9 @@ func (a *app) askCap(c *cobra.Command, f *runFlags) (proto.Bytes, error) {
 	}
 	if err := jobspec.CheckEnforceable(r, q.Origin); err != nil {
 		return 0, exitcode.Usagef("%w; --server none uses the built-in measurements", err)
+	}
+	if err := checkCommand(r, command, !c.Flags().Changed("max-tokens-per-batch")); err != nil {
+		return 0, err
 	}
 	card := cmp.Or(r.CardName, r.GPU)
 	if r.OverCard() {
