@@ -61,7 +61,10 @@ func (v View) addHabits(report *proto.Report, sweep *Sweep, cells []*Record) {
 			report.CrashedChecks = append(report.CrashedChecks, crash)
 		}
 	}
-	report.Habits.Withheld = v.WithoutIgnored(report.Habits.Withheld, append(sweeps, sweep.ID))
+	sweeps = append(sweeps, sweep.ID)
+	report.Habits.Withheld = lists.Keep(report.Habits.Withheld, func(w proto.WithheldVariable) bool {
+		return !v.FindIgnoring(w.Name, sweeps).IsAgreed()
+	})
 	slices.SortStableFunc(report.CrashedChecks, func(a, b proto.CrashedCheck) int {
 		return cmp.Or(a.Batch-b.Batch, a.SeqLen-b.SeqLen)
 	})

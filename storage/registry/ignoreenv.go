@@ -1,9 +1,9 @@
 package registry
 
 import (
+	"maps"
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -24,31 +24,34 @@ func (v View) LastSubmitted(origin proto.Origin, name string) (last *Sweep) {
 	return last
 }
 
-// listIgnoredVariables returns the variables that have no effect on a job's memory, by the word of some sweeps'
-// matrices. Each matrix counts as it was last submitted, so it can take a variable off its list, but not off that of
-// another.
-func (v View) listIgnoredVariables(sweeps []proto.MatrixID) (names []string) {
-	isRead := map[string]bool{}
-	for _, id := range sweeps {
-		s := v.Sweeps[id]
-		if s == nil || isRead[s.Name] {
-			continue
-		}
-		isRead[s.Name] = true
-		if last := v.LastSubmitted(s.Origin, s.Name); last != nil {
-			names = lists.AddNew(names, last.IgnoreEnv...)
-		}
-	}
-	return names
+// Ignoring says which matrices list a variable under workload.ignore_env, each in the form that was last submitted.
+type Ignoring struct {
+	// Listing and NotListing are their sorted names.
+	Listing, NotListing []string
 }
 
-// WithoutIgnored returns those of some withheld variables that the matrices of some sweeps do not list.
-func (v View) WithoutIgnored(withheld []proto.WithheldVariable, sweeps []proto.MatrixID) []proto.WithheldVariable {
-	if len(withheld) == 0 {
-		return nil
+// IsAgreed reports whether the variable counts as having no effect on memory. That takes the word of all matrices,
+// since teams share cells, and one of them must not end a doubt for another.
+func (i Ignoring) IsAgreed() bool { return len(i.Listing) > 0 && len(i.NotListing) == 0 }
+
+// FindIgnoring returns what the matrices of some sweeps say of a variable.
+func (v View) FindIgnoring(variable string, sweeps []proto.MatrixID) (ignoring Ignoring) {
+	byName := map[string]*Sweep{}
+	for _, id := range sweeps {
+		if s := v.Sweeps[id]; s != nil {
+			byName[s.Name] = s
+		}
 	}
-	ignored := v.listIgnoredVariables(sweeps)
-	return lists.Keep(withheld, func(w proto.WithheldVariable) bool { return !slices.Contains(ignored, w.Name) })
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		switch last := v.LastSubmitted(byName[name].Origin, name); {
+		case last == nil: // the fleet has made up this sweep
+		case slices.Contains(last.IgnoreEnv, variable):
+			ignoring.Listing = append(ignoring.Listing, name)
+		default:
+			ignoring.NotListing = append(ignoring.NotListing, name)
+		}
+	}
+	return ignoring
 }
 
 func ignoresVariables(c Command) bool {

@@ -46,7 +46,7 @@ type Sweep struct {
 	// 0.14.0 lack it, and so keep their trust.
 	ComparesSizes bool `json:"compares_sizes,omitempty"`
 	// IgnoreEnv is the matrix's list of variables without an effect on memory. The fleet's own sweeps have none; see
-	// View.WithoutIgnored.
+	// View.FindIgnoring.
 	IgnoreEnv []string `json:"ignore_env,omitempty"`
 	// CatchUp is nil unless the fleet has chosen its cells, and Dismissed unless an operator has dismissed its matrix.
 	CatchUp   *CatchUp   `json:"catch_up,omitempty"`

@@ -89,6 +89,8 @@ type job struct {
 	records map[registry.Key]*registry.Record
 	// fitting has the GPU models on which its formulas are being fitted.
 	fitting []string
+	// hasWithheld says that one of its runs has looked up a variable in vain.
+	hasWithheld bool
 	// wishes are those of the last judgement. isJudged says that there was one, and isCurrent that it still holds.
 	wishes              []*wish
 	isJudged, isCurrent bool
@@ -134,6 +136,7 @@ func (t *Tracker) followLocked(f Fleet) (hasChanged bool) {
 	}
 	if !registry.Same(view.Sweeps, t.view.Sweeps) {
 		t.requests.follow(view)
+		t.markWithheldLocked()
 		hasChanged = true
 	}
 	if state := describeState(f, t.requests.cancelled); state != t.state {
@@ -196,9 +199,20 @@ func (t *Tracker) replaceLocked(key jobKey, r, now *registry.Record) {
 	j.records[r.Key] = now
 	if now == nil {
 		delete(j.records, r.Key)
+	} else if !j.hasWithheld && len(now.Habits().ListWithheldSettings()) > 0 {
+		j.hasWithheld = true
+		t.markWithheldLocked()
 	}
 	if len(j.records) == 0 {
 		delete(t.jobs, key)
+	}
+}
+
+// markWithheldLocked marks the jobs that have looked up variables in vain. Whether those are ignored also depends on
+// matrices with other parameters or variables, which have other keys.
+func (t *Tracker) markWithheldLocked() {
+	for _, j := range t.jobs {
+		j.isCurrent = j.isCurrent && !j.hasWithheld
 	}
 }
 

@@ -65,13 +65,37 @@ func TestAWithheldVariableIsADoubtWhileItsMatrixDoesNotListIt(t *testing.T) {
 		t.Errorf("the status has %v, after %d more runs", report.Habits, len(r.Toy.Runs)-runs)
 	}
 
-	otherTeam := plainMatrix
-	otherTeam.Name = "b"
-	r.SweepToy(otherTeam)
-	wantTrust(r, betweenSizes)
-
 	r.SweepToy(plainMatrix)
 	wantDoubt(r, betweenSizes, warning.WithheldVariable, "DTYPE")
+}
+
+func TestOneMatrixCannotIgnoreAVariableForAnother(t *testing.T) {
+	t.Parallel()
+	for name, axes := range map[string]string{
+		"with the same cells": plainMatrix.Axes,
+		"with other settings": plainMatrix.Axes + ", env: {COLOUR: red}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := lookUp(NewToyRig(t, sim.Driver), map[proto.WithheldVariable]int{{Name: "DTYPE"}: 1})
+			other := Matrix{Name: "b", Axes: axes, Search: plainMatrix.Search}
+			r.SweepToy(other)
+			id := sweepIgnoring(r, plainMatrix, "DTYPE")
+			wantDoubt(r, betweenSizes, warning.WithheldVariable, "every matrix of the job, including b,")
+			wantStanding(r, id, "including b,")
+
+			sweepIgnoring(r, other, "DTYPE")
+			wantTrust(r, betweenSizes)
+			wantStanding(r, id, "are trusted")
+		})
+	}
+}
+
+func TestAMatrixThatSetsTheVariableNeedNotIgnoreIt(t *testing.T) {
+	t.Parallel()
+	r := lookUp(NewToyRig(t, sim.Driver), map[proto.WithheldVariable]int{{Name: "DTYPE"}: 1})
+	r.SweepToy(Matrix{Name: "b", Axes: plainMatrix.Axes + ", env: {DTYPE: half}", Search: plainMatrix.Search})
+	sweepIgnoring(r, plainMatrix, "DTYPE")
+	wantTrust(r, betweenSizes)
 }
 
 func TestAMatrixThatSetsTheVariableIsTrustedButNotTheOldAnswers(t *testing.T) {

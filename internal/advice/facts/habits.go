@@ -79,17 +79,56 @@ func (k *Knowledge) ChangedFiles() proto.Habits {
 	return files
 }
 
-// WithheldVariables returns the variables that any run of the job has asked its agent for in vain, sorted by name. It
-// leaves out those that one of its matrices lists as having no effect on memory.
-func (k *Knowledge) WithheldVariables() (withheld []proto.WithheldVariable) {
+// listWithheld returns the variables that any of the table's runs has asked its agent for in vain, sorted by name.
+func (t *Table) listWithheld() (withheld []proto.WithheldVariable) {
 	hasWithheld := func(t *Traits) bool { return t.withheld != "" }
-	for _, cells := range []*Set{k.Cells, k.unlisted} {
+	for _, cells := range []*Set{t.Cells, t.unlisted} {
 		for _, f := range cells.Overview().Keep(hasWithheld).Examples() {
 			withheld = lists.AddNew(withheld, f.habits.Withheld...)
 		}
 	}
 	slices.SortStableFunc(withheld, func(a, b proto.WithheldVariable) int { return cmp.Compare(a.Name, b.Name) })
-	return k.reader.View.WithoutIgnored(withheld, k.sweeps)
+	return withheld
+}
+
+// WithheldVariables returns the variables that the job has asked for in vain, sorted by name. It leaves out those that
+// all of its matrices list as having no effect on memory. Where only some do, it also returns the names of the others.
+func (k *Knowledge) WithheldVariables() (withheld []proto.WithheldVariable, notListing []string) {
+	own := k.listWithheld()
+	if len(own) == 0 {
+		return nil, nil
+	}
+	sweeps := k.groupSweepsByWithheld()
+	for _, v := range own {
+		ignoring := k.reader.View.FindIgnoring(v.Name, sweeps[v.Name])
+		if !ignoring.IsAgreed() {
+			withheld = append(withheld, v)
+		}
+		if len(ignoring.Listing) > 0 && !v.Credential {
+			notListing = lists.AddNew(notListing, ignoring.NotListing...)
+		}
+	}
+	return withheld, notListing
+}
+
+// groupSweepsByWithheld returns for each variable the sweeps in which the same command or function has asked for it in
+// vain. Those of other GPUs, drivers and versions count too, or the first team to measure one would speak for all.
+func (k *Knowledge) groupSweepsByWithheld() map[string][]proto.MatrixID {
+	tables := []*Table{k.Table}
+	if k.reader.Index != nil {
+		tables = append(tables, k.reader.Tables(k.Origin, k.Group.Workload.Name)...)
+	}
+	command, _ := k.Group.Workload.Command()
+	sweeps := map[string][]proto.MatrixID{}
+	for _, t := range tables {
+		if t.Group.Workload.Params[proto.ParamCommand] != command {
+			continue
+		}
+		for _, v := range t.listWithheld() {
+			sweeps[v.Name] = append(sweeps[v.Name], t.sweeps...)
+		}
+	}
+	return sweeps
 }
 
 // CrashedChecks returns the job's check runs that have crashed, in the order of Checks.

@@ -32,7 +32,8 @@ func DescribeUntested(known *facts.Knowledge, d proto.Domain) warning.Warning {
 // ListHabitWarnings returns what else the job's runs have shown of it. These say nothing about how far the job
 // was tested, and may end without a new fit. So they are no part of ListDoubts, whose verdict a fit stores.
 func ListHabitWarnings(known *facts.Knowledge) warning.List {
-	warnings := wording.WithheldVariables(known.Group.Workload, known.WithheldVariables())
+	withheld, notListing := known.WithheldVariables()
+	warnings := wording.WithheldVariables(known.Group.Workload, withheld, notListing...)
 	if known.Noise() > 0 && known.WideNoise() == nil {
 		warnings = warnings.With(wording.Noisy(known.ShownSpread()))
 	}

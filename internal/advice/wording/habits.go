@@ -91,14 +91,18 @@ func UnusedSize(job proto.Workload, axis, key string) warning.Warning {
 		"for that %[1]s", axis, remedy, key)
 }
 
+// mostMatricesNamed keeps a warning short for a job that many teams sweep.
+const mostMatricesNamed = 5
+
 // WithheldVariables is for the variables that a job has asked for, and that its agent has kept to itself. Credentials
-// get only a note.
-func WithheldVariables(job proto.Workload, withheld []proto.WithheldVariable) (warnings warning.List) {
+// get only a note. notListing are the matrices that lack one which others list under workload.ignore_env.
+func WithheldVariables(job proto.Workload, withheld []proto.WithheldVariable, notListing ...string) warning.List {
 	const setInMatrix = "set %s under axes.env in the matrix, and ask with the same --env"
 	setElsewhere := "set %s in the agents' command, as in env NAME=VALUE python job.py"
 	if job.IsFunction() {
 		setElsewhere = "have the function set %s in os.environ"
 	}
+	var warnings warning.List
 	var settable, reserved []string
 	for _, v := range withheld {
 		switch {
@@ -110,7 +114,12 @@ func WithheldVariables(job proto.Workload, withheld []proto.WithheldVariable) (w
 			settable = lists.AddNew(settable, v.Name)
 		}
 	}
-	return warnings.With(doubtVariables(settable, setInMatrix), doubtVariables(reserved, setElsewhere))
+	matrices := "every matrix of the job"
+	if len(notListing) > 0 {
+		matrices += ", including " + lists.JoinFirst(notListing, mostMatricesNamed) + ","
+	}
+	warnings = warnings.With(doubtVariables(settable, setInMatrix, matrices))
+	return warnings.With(doubtVariables(reserved, setElsewhere, matrices))
 }
 
 func noteCredential(name string) warning.Warning {
@@ -119,7 +128,7 @@ func noteCredential(name string) warning.Warning {
 }
 
 // doubtVariables has no message without names. howToSet has a verb for "it" or "them".
-func doubtVariables(names []string, howToSet string) warning.Warning {
+func doubtVariables(names []string, howToSet, matrices string) warning.Warning {
 	if len(names) == 0 {
 		return warning.Warning{}
 	}
@@ -131,9 +140,9 @@ func doubtVariables(names []string, howToSet string) warning.Warning {
 	}
 	named := names[:min(len(names), mostVariablesNamed)]
 	return newf(warning.WithheldVariable, "the job looks up the %s %s, which its agent has but does not pass on, so "+
-		"a real job may need more: %s; if %s no effect on memory, submit the matrix with workload.ignore_env: [%s]",
+		"a real job may need more: %s; if %s no effect on memory, submit %s with workload.ignore_env: [%s]",
 		words.noun, lists.JoinFirst(names, mostVariablesNamed), fmt.Sprintf(howToSet, words.object), words.verb,
-		strings.Join(named, ", "))
+		matrices, strings.Join(named, ", "))
 }
 
 // UntestedAfterCrashes takes the place of Untested if test runs have crashed, since more of them would not help.
