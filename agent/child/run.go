@@ -95,10 +95,8 @@ func (p *Prober) run(ctx context.Context, task proto.Task, command *runner.Comma
 	p.runs++
 	r := &run{task: task, command: command, tree: p.tree, timing: p.cfg.Timing, id: fmt.Sprintf("%s.%d.%d", task.ID, task.Attempt, p.runs)}
 	r.journal = journal.Path
-	if command == nil && journal.Path != "" && wantsSteps(task) {
-		r.steps = newStepFiles(journal.Path)
-		defer r.steps.remove()
-	}
+	r.steps = r.newStepFiles()
+	defer r.steps.remove()
 	r.sandbox = box
 	r.tree.stdout.begin()
 	r.tree.stderr.begin()

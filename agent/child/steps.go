@@ -30,14 +30,20 @@ func describeSteps(rec *trace.Recording, callsText []byte) (*proto.Steps, error)
 // stepFiles is runner.Request.Steps. It is empty for a run that writes none.
 type stepFiles string
 
-// newStepFiles puts them beside a journal, where every run may write.
-func newStepFiles(journal string) stepFiles {
-	files := stepFiles(journal + ".steps")
+// newStepFiles puts them beside the journal, where every run may write. A command's recorder reports its steps itself.
+func (r *run) newStepFiles() stepFiles {
+	if r.command != nil || r.journal == "" || !wantsSteps(r.task) {
+		return ""
+	}
+	files := stepFiles(r.journal + ".steps")
 	files.remove() // those of an agent that was killed
 	return files
 }
 
 func (f stepFiles) remove() {
+	if f == "" {
+		return
+	}
 	for _, ending := range []string{runner.StepsSnapshot, runner.StepsCalls} {
 		os.Remove(string(f) + ending) //nolint:errcheck // it may not exist, and the next run overwrites it
 	}

@@ -551,7 +551,9 @@ def guarded_run(request, run, torch, began):
         run.watch_neighbours()
     if request.get("record") and torch.cuda.get_allocator_backend() == "native":  # any other raises an error here
         context = "alloc" if request.get("steps") else None
-        torch.cuda.memory._record_memory_history(enabled="all", context=context, stacks="python", max_entries=MAX_TRACE_ENTRIES)
+        torch.cuda.memory._record_memory_history(
+            enabled="all", context=context, stacks="python", max_entries=MAX_TRACE_ENTRIES
+        )
     if request.get("quota_kind") == "allocator" and request.get("quota_bytes"):
         total = torch.cuda.get_device_properties(0).total_memory
         torch.cuda.set_per_process_memory_fraction(cap_fraction(request["quota_bytes"], total), 0)

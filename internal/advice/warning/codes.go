@@ -74,7 +74,7 @@ func Definitions() []Definition {
 		{SweepFailed, unchecked, "the size was swept and has failed, or a smaller one did not fit the card"},
 		{Extrapolated, unchecked, "a curve was followed beyond the runs that it was fitted to"},
 		{Unreliable, unchecked, "imported runs do not bear out the curve that was fitted to them"},
-		{OutOfDate, unchecked, "the firmware or software has changed, the job has grown, or an old release measured it"},
+		{OutOfDate, unchecked, "firmware or software has changed, the job has grown, or an old release measured it"},
 		{StandIn, unchecked, "the answer comes from another driver, torch, version of the job or built-in data"},
 		{OtherCard, unchecked, "the job was measured on another GPU model, or built-in data under another driver"},
 		{Withdrawn, unchecked, "the results behind a pinned formula were retracted or removed"},
