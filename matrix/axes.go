@@ -77,7 +77,8 @@ func (r *reader) axes(n *yaml.Node) selection {
 	}
 	axes := r.selection(s, before)
 	if s.value("seq_len") == nil {
-		r.fail(s.node, "axes.seq_len is missing: the sequence lengths to try, for example [128, 256]")
+		r.fail(s.node, "axes.seq_len is missing: the sizes of the input to try, such as its length or resolution, "+
+			"for example [128, 256]; if the job has no such size, write one fixed value, as in seq_len: 1")
 		axes.broken[seqLenAxis] = true
 	}
 	defaults := map[int]entry{batchAxis: {text: "1", number: 1}, chunkAxis: {text: "0"}, driverAxis: {text: Installed}, envAxis: {vars: map[string]string{}}}
@@ -122,6 +123,10 @@ func (r *reader) axisValues(n *yaml.Node, name string, axis int) []entry {
 
 // entry reads one value of an axis other than env and params.
 func (r *reader) entry(n *yaml.Node, name string, axis int) (e entry, ok bool) {
+	if axis == seqLenAxis && imageSize().MatchString(n.Value) {
+		r.fail(n, "%s: %.80q is not one whole number; %s", name, n.Value, oneSideHint)
+		return e, false
+	}
 	if axis != driverAxis && hasUnknownNotation(n.Value) {
 		r.fail(n, "%s: %.80q is not a whole number; %s", name, n.Value, explainAxisForms(axis))
 		return e, false
@@ -172,6 +177,10 @@ var driverVersion = regexp.MustCompile(`^[0-9][A-Za-z0-9._+-]{0,63}$`)
 // driver reads a version as text: 580.10 and 580.1 are two versions.
 func (r *reader) driver(n *yaml.Node, name string) (string, bool) {
 	text, ok := r.word(n, name)
+	if mistake := explainNoDriver(text); r.isNew && mistake != "" {
+		r.fail(n, "%s: %.80q %s", name, text, mistake)
+		return "", false
+	}
 	text = driverWildcard.ReplaceAllString(text, "$1")
 	if !ok || text == Installed || driverVersion.MatchString(text) {
 		return text, ok

@@ -73,7 +73,11 @@ func describeAxisForms(n *yaml.Node, isItem bool, axis int) string {
 	if isItem {
 		what = "has " + kindOf(n) + " among its values"
 	}
-	return what + "; " + explainAxisForms(axis)
+	what += "; " + explainAxisForms(axis)
+	if isItem && axis == seqLenAxis {
+		what += "; for a size with several sides, " + oneSideHint
+	}
+	return what
 }
 
 // explainAxisForms says how the values of an axis are written.

@@ -22,19 +22,35 @@ func explainMisplacedKey(section, key string) string {
 			"other interpreter, and read the result with fleetctl matrix diff"
 	case section == "" && isAnyOf("param parameter"):
 		return "the values to try go under axes, and the workload's own settings under axes.params"
-	case section != "axes":
+	case !isAnyOf("gpu card device gpu_type gpu_model accelerator target target.gpu"):
 		return ""
-	case isAnyOf("gpu card device"):
-		return "name one GPU model in target.gpu, or leave that out to sweep every model that an agent has"
+	case section == "axes":
+		return severalCardsHint
+	case strings.HasPrefix(section, "exclude"), strings.HasPrefix(section, "include"):
+		return "a rule holds for every GPU model; to give them different cells, write a matrix for each, " +
+			"with its model in target.gpu"
 	}
 	return ""
 }
 
-// These are the names that scripts give to a length and a batch size, in lower case and without separators.
+// severalCardsHint says what to write in place of a list of GPU models.
+const severalCardsHint = "name one GPU model in target.gpu and write a matrix for each, " +
+	"or leave target.gpu out to sweep every model that an agent has"
+
+// imageSize matches a size with several sides, such as 640x360 or 3x224x224, and 720p.
+var imageSize = lazyregexp.New(`^(?i)[1-9][0-9]*(?:(?: ?[x×*] ?[0-9]+)+|p)$`)
+
+// oneSideHint says how to sweep sizes with several sides.
+const oneSideHint = "sweep one side, such as the height, and have the job compute the other, " +
+	"put that into the command, or list it under axes.params"
+
+// These are the names that scripts give to their input's size and to a batch size, in lower case and without separators.
 var (
 	lengthName = lazyregexp.New(
 		`(?:seq|sequence|context|ctx|max|source|target|input|prompt|cutoff|model)len(?:gth)?s?$` +
-			`|^(?:len|length|seq|nctx|blocksize|contextsize|contextwindow|ntoken|numtoken)s?$`)
+			`|^(?:len|length|seq|nctx|blocksize|contextsize|contextwindow|ntoken|numtoken)s?$` +
+			`|resolutions?$|(?:image|img|crop|frame|input|video|audio)(?:size|sz|res|len|length|height|width)s?$` +
+			`|^(?:n|num|max|video)?(?:frame|residue|token|point|atom|pixel)s$|^(?:res|height|duration)s?$`)
 	batchName = lazyregexp.New(`batchsizes?(?:per[a-z]+)?$|(?:micro|mini|train|eval|device|gpu)(?:batch|bs|bsz)$` +
 		`|^(?:batches|bsz?)$`)
 )

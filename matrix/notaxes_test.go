@@ -28,8 +28,10 @@ func TestScriptsNamesForSizesLeadToTheirAxes(t *testing.T) {
 	for axis, keys := range map[string]string{
 		"batch": "batch_size batchSizes bs bsz per_device_train_batch_size micro_batch " +
 			"train_micro_batch_size_per_gpu data.batch_size",
-		"seq_len": "length max_length max_seq_len model_max_length max_source_length cutoff_len block_size n_ctx",
-		"":        "batch_norm batch_first length_penalty hop_length hidden_size jobs gradient_accumulation_steps",
+		"seq_len": "length max_length max_seq_len model_max_length max_source_length cutoff_len block_size n_ctx " +
+			"resolution train_resolution image_size imgsz img-size crop_size num_frames frames height duration",
+		"": "batch_norm batch_first length_penalty hop_length hidden_size jobs gradient_accumulation_steps " +
+			"width patch_size frame_rate num_nodes",
 	} {
 		for key := range strings.FieldsSeq(keys) {
 			if got := findSizeAxis(key); got != axis {
@@ -49,5 +51,36 @@ func TestAnotherToolsRangeShowsOurs(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "or a range like") {
 			t.Errorf("%s: got %v", axes, err)
 		}
+	}
+}
+
+func TestMistakesAboutSizesCardsAndDriversGetAWayOn(t *testing.T) {
+	for want, bodies := range map[string][]string{
+		"write one fixed value": {"axes: {batch: [16, 48]}"},
+		"sweep one side": {"axes: {seq_len: [640x360, 960x540]}", "axes: {seq_len: 3X224X224}",
+			"axes: {seq_len: 640 × 360}", "axes: {seq_len: 640*360}", "axes: {seq_len: [720p]}",
+			"axes: {seq_len: [[640, 360], [960, 540]]}"},
+		"leave target.gpu out": {"target: {gpu: [L4, H100]}\naxes: {seq_len: 1}",
+			"target: {gpu: 'L4, H100'}\naxes: {seq_len: 1}", "axes: {seq_len: 1, gpu_type: [L4, H100]}"},
+		"write a matrix for each": {"axes: {seq_len: 1}\nexclude: [{gpu: L4}]",
+			"axes: {seq_len: 1}\ninclude: [{target: {gpu: L4}}]"},
+		"names a package; write 580,": {"axes: {seq_len: 1, driver: 580-open}",
+			"axes: {seq_len: 1, driver: nvidia-driver-580-server}", "axes: {seq_len: 1, driver: cuda-drivers-580}"},
+		"names a package; write 580.95.05,": {"axes: {seq_len: 1, driver: 580.95.05-0ubuntu1}"},
+		"looks like a version of CUDA": {"axes: {seq_len: 1, driver: 13.0}", "axes: {seq_len: 1, driver: 12.x}",
+			"axes: {seq_len: 1, driver: cu128}", "axes: {seq_len: 1}\ninclude: [{driver: 12.8.1}]"},
+	} {
+		for _, body := range bodies {
+			_, err := Parse([]byte(head+body), Options{New: true})
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%s: got %v, want %q", body, err, want)
+			}
+		}
+	}
+}
+
+func TestAStoredMatrixMayStillNameAPackage(t *testing.T) {
+	if _, err := Parse([]byte(head+"axes: {seq_len: 1, driver: [580-open, 13.0]}"), Options{}); err != nil {
+		t.Error(err)
 	}
 }

@@ -194,6 +194,10 @@ func (r *reader) target(n *yaml.Node, spec *Spec) {
 	}
 	at := follow(s.value("gpu"))
 	spec.GPU = ""
+	if at.Kind == yaml.SequenceNode || (r.isNew && strings.Contains(at.Value, ",")) {
+		r.fail(at, "target.gpu is a list; %s", severalCardsHint)
+		return
+	}
 	text, ok := r.word(at, "target.gpu")
 	if !ok {
 		return
