@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,23 @@ type RolloutSummary struct {
 	// Margin and Confidence are 0 for the defaults.
 	Margin     proto.Bytes `json:"margin_bytes,omitempty" doc:"The margin with which /v1/compare comes to this conclusion; absent for the default."`
 	Confidence float64     `json:"confidence,omitempty" doc:"The confidence with which /v1/compare comes to this conclusion; absent for the default."`
+}
+
+// IsForInformation reports whether the two sides differ, or may, although nobody has to act or ever had to. That is so
+// for the drivers of a matrix's first sweep.
+func (r RolloutSummary) IsForInformation() bool {
+	isClosedOtherwise := r.Acknowledged != nil || r.RolledBack || cmp.Or(r.SameAs, r.SupersededBy) != ""
+	return r.Action != diff.ActionNone && !r.Forecast && !(r.Open || isClosedOtherwise)
+}
+
+// DescribeAction says in a few words what the conclusion asks of an operator.
+func (r RolloutSummary) DescribeAction() string {
+	if r.IsForInformation() {
+		return "for information"
+	}
+	return map[string]string{
+		diff.ActionNone: "nothing to do", diff.ActionChange: "action needed", diff.ActionUnknown: "not sure yet",
+	}[r.Action]
 }
 
 // Rollouts lists the conclusions of all rollouts, the newest first, the policies, and the sweeps that they cannot start.

@@ -151,7 +151,11 @@ func describeConclusions(rollouts []api.RolloutSummary, all bool) (lines []strin
 		}
 	}
 	for _, r := range shown {
-		lines = append(lines, fmt.Sprintf("%s (fleetctl matrix diff %s)", describeRollout(r), r.Sweep.ID), r.Conclusion, "")
+		title := describeRollout(r)
+		if r.IsForInformation() {
+			title += ", for information"
+		}
+		lines = append(lines, fmt.Sprintf("%s (fleetctl matrix diff %s)", title, r.Sweep.ID), r.Conclusion, "")
 	}
 	if more := open - len(shown); more > 0 {
 		lines = append(lines, fmt.Sprintf("... and %s; fleetctl matrix list --open shows all.",
@@ -177,7 +181,7 @@ func describeVerdict(s registry.Summary, rollouts []api.RolloutSummary) string {
 		return ""
 	}
 	r := slices.MaxFunc(rollouts, func(a, b api.RolloutSummary) int { return cmp.Compare(rank(a), rank(b)) })
-	text := map[string]string{diff.ActionNone: "nothing to do", diff.ActionChange: "action needed", diff.ActionUnknown: "not sure yet"}[r.Action]
+	text := r.DescribeAction()
 	switch {
 	case r.Forecast:
 		return "forecast: " + text

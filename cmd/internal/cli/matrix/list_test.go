@@ -2,10 +2,12 @@ package matrix
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -24,5 +26,17 @@ func TestTheListKeepsTheOldSweepsThatMatter(t *testing.T) {
 	ids := lists.Map(chooseSweeps(sweeps, list), func(s registry.Summary) proto.MatrixID { return s.Matrix.ID })
 	if got := fmt.Sprint(ids[newestListed-1:]); got != "[14 50 70 199]" {
 		t.Errorf("the list ends with %s", got)
+	}
+}
+
+func TestOnlyAnOpenRolloutNeedsAction(t *testing.T) {
+	for isOpen, want := range map[bool]string{true: "action needed", false: "for information"} {
+		rollouts := []api.RolloutSummary{{Lead: diff.Lead{Action: diff.ActionChange}, Open: isOpen}}
+		if got := describeVerdict(registry.Summary{}, rollouts); got != want {
+			t.Errorf("open is %t, and the verdict %q", isOpen, got)
+		}
+		if title := describeConclusions(rollouts, false)[0]; strings.Contains(title, "for information") == isOpen {
+			t.Errorf("open is %t, and the title %q", isOpen, title)
+		}
 	}
 }
