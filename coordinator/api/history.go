@@ -65,6 +65,8 @@ type BoundaryHistory struct {
 	Cell    proto.CellID          `json:"cell"`
 	Origin  proto.Origin          `json:"origin"`
 	History []registry.Settlement `json:"history"`
+	Runs    []CellRun             `json:"runs" doc:"The runs of the cell's measurement, oldest first."`
+	Sources []proto.Digest        `json:"sources" doc:"The traces behind its prediction: the one that was replayed, or those of the job's memory model."` //nolint:lll // a tag cannot be broken
 	Position
 }
 
@@ -92,6 +94,7 @@ type cellQuery struct {
 	Cell     string `path:"cell"`
 	Origin   string `query:"origin" enum:"measured,simulated" default:"measured"`
 	Revision int    `query:"revision" minimum:"0" doc:"only this revision; 0 is all"`
+	Sweep    string `query:"sweep" doc:"list the runs of this sweep's measurement, and not of the one in force"`
 }
 
 // programQuery filters programs.
@@ -124,7 +127,12 @@ func (s *server) registerHistory(h huma.API) {
 			if view.Records.Get(key) == nil {
 				return nil, problem(http.StatusNotFound, CodeNotFound, "there is no such "+q.Origin+" cell; matrix status shows the cells of a sweep")
 			}
-			return &body[BoundaryHistory]{BoundaryHistory{key.Cell, key.Origin, settlements(view, key, q.Revision), at}}, nil
+			record, err := findMeasurement(view, key, proto.MatrixID(q.Sweep))
+			if err != nil {
+				return nil, s.problemOf(err)
+			}
+			return &body[BoundaryHistory]{BoundaryHistory{key.Cell, key.Origin, settlements(view, key, q.Revision),
+				listRuns(record), listSources(view, record), at}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "programs", Method: http.MethodGet, Path: "/v1/programs", Summary: "Memory models and their earlier versions"},
 		func(_ context.Context, q *programQuery) (*body[ProgramList], error) {

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"slices"
+	"time"
+
+	"github.com/oomfleet/oomfleet/coordinator"
+	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/storage/registry"
+)
+
+// CellRun is one run of a cell, with or without a trace.
+type CellRun struct {
+	Quota    proto.Bytes     `json:"quota_bytes" doc:"The quota of a test run; 0 for a recording, which has none."`
+	Outcome  proto.Outcome   `json:"outcome"`
+	Why      string          `json:"why,omitempty" doc:"What the agent says about the outcome."`
+	Agent    proto.AgentID   `json:"agent" doc:"The agent that ran it."`
+	Finished time.Time       `json:"finished" doc:"When its result was stored."`
+	Seconds  float64         `json:"seconds" doc:"How long it took."`
+	Trace    *proto.TraceRef `json:"trace,omitempty"`
+}
+
+// findMeasurement returns a known cell's measurement in a sweep. Without a sweep, it returns the one in force.
+func findMeasurement(view registry.View, key registry.Key, id proto.MatrixID) (*registry.Record, error) {
+	if id == "" {
+		return view.Records.Get(key).InForce(), nil
+	}
+	sweep := view.Sweeps[id]
+	if sweep == nil || sweep.Origin != key.Origin {
+		return nil, coordinator.ErrUnknownSweep
+	}
+	return view.WithoutAnchorRuns(view.RecordOf(sweep, key.Cell)), nil
+}
+
+func listRuns(r *registry.Record) []CellRun {
+	runs := []CellRun{}
+	for _, run := range r.Runs {
+		runs = append(runs, CellRun{run.Quota, run.Outcome, run.Why, run.Agent, run.AppliedTime, run.Seconds, run.Trace})
+	}
+	return runs
+}
+
+// listSources returns the traces behind a cell's prediction. Only the newest version of a memory model keeps its
+// inputs, so they also stand for the earlier versions.
+func listSources(view registry.View, r *registry.Record) []proto.Digest {
+	sources, p := []proto.Digest{}, r.Prediction
+	if p != nil && p.Trace != "" {
+		return append(sources, p.Trace)
+	}
+	if p == nil || p.Program == "" {
+		return sources
+	}
+	for family, model := range view.Programs {
+		if family.Origin == r.Key.Origin && (model.Digest == p.Program || slices.Contains(model.Earlier, p.Program)) {
+			sources = append(sources, model.Inputs...)
+		}
+	}
+	slices.Sort(sources)
+	return slices.Compact(sources)
+}
