@@ -3,9 +3,13 @@ package web
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
@@ -21,7 +25,45 @@ type cellData struct {
 	Cell    proto.CellReport
 	Sweep   proto.MatrixID // by which one came here; may be empty
 	History []registry.Settlement
-	Runs    []api.TraceEntry
+	Runs    []api.CellRun
+	// Sources are the recordings of other cells that its prediction comes from.
+	Sources []source
+	// replayed is the recording that shows the cell's own size. It is empty if there is none.
+	replayed proto.Digest
+}
+
+// source is a recording. Its Cell is nil if a later measurement has replaced it.
+type source struct {
+	Address string
+	Cell    *proto.Cell
+}
+
+// Chart returns the address of the cell's run under its own allocator settings, or "".
+func (d cellData) Chart() string {
+	switch {
+	case d.Cell.Trace != nil:
+		return "/runs/" + string(d.Cell.Trace.Digest)
+	case d.replayed != "":
+		return "/runs/" + string(d.replayed) + "?" + d.settings().Encode()
+	}
+	return ""
+}
+
+// ReplayOf returns the address of the chart under the cap of a test run, or "".
+func (d cellData) ReplayOf(run api.CellRun) string {
+	if d.replayed == "" || run.Quota == 0 || d.Cell.QuotaKind != proto.QuotaAllocator {
+		return ""
+	}
+	query := d.settings()
+	query.Set("quota", fmt.Sprint(int64(run.Quota/proto.MiB)))
+	return "/runs/" + string(d.replayed) + "?" + query.Encode()
+}
+
+func (d cellData) settings() url.Values {
+	if d.Cell.PredictedFrom != proto.FromSettings { // the recording has them
+		return url.Values{}
+	}
+	return url.Values{"conf": {cmp.Or(d.Cell.Env[allocator.EnvConf], d.Cell.Env[allocator.EnvConfNew])}}
 }
 
 func (s *site) cell(r *http.Request, client *api.Client) (any, error) {
@@ -49,14 +91,47 @@ func (s *site) cell(r *http.Request, client *api.Client) (any, error) {
 	if d.Cell.ID == "" {
 		return nil, errNoCell
 	}
-	history, err := client.BoundaryHistory(r.Context(), id, url.Values{"origin": {string(d.Cell.Origin)}})
+	query := url.Values{"origin": {string(d.Cell.Origin)}, "sweep": {string(d.Sweep)}}
+	history, err := client.BoundaryHistory(r.Context(), id, query)
 	if err != nil {
 		return nil, err
 	}
 	d.History = history.History
-	traces, err := client.Traces(r.Context(), d.Sweep)
-	d.Runs = lists.Keep(traces.Traces, func(t api.TraceEntry) bool { return t.CellID == id && t.Origin == d.Cell.Origin })
+	d.Runs = history.Runs
+	if d.Cell.Program == "" && len(history.Sources) > 0 {
+		d.replayed = history.Sources[0]
+	}
+	if d.Cell.PredictedFrom == proto.FromSettings || d.Cell.PredictedFrom == proto.FromProgram {
+		d.Sources, err = nameSources(r, client, d.Cell, history.Sources)
+	}
 	return d, err
+}
+
+// nameSources finds the cells of the recordings behind a prediction.
+func nameSources(r *http.Request, client *api.Client, c proto.CellReport, digests []proto.Digest) ([]source, error) {
+	all, err := client.Traces(r.Context(), "")
+	cells := map[proto.Digest]*proto.Cell{}
+	for _, t := range all.Traces {
+		if t.Origin == c.Origin {
+			cells[t.Ref.Digest] = &t.Cell
+		}
+	}
+	sources := lists.Map(digests, func(d proto.Digest) source { return source{"/runs/" + string(d), cells[d]} })
+	slices.SortStableFunc(sources, func(a, b source) int {
+		return cmp.Or(a.Cell, &proto.Cell{}).Compare(*cmp.Or(b.Cell, &proto.Cell{}))
+	})
+	return sources, err
+}
+
+// describeRunOutcome is how a run ended, for people.
+func describeRunOutcome(o proto.Outcome) string {
+	return cmp.Or(map[proto.Outcome]string{
+		proto.OutcomePass:        "fitted",
+		proto.OutcomePassRetried: "fitted after allocator retries",
+		proto.OutcomeOOMQuota:    "ran out of memory",
+		proto.OutcomeOOMDevice:   "ran out of memory on the card",
+		proto.OutcomeOOMOutside:  "ran out of memory outside the allocator",
+	}[o], strings.ReplaceAll(string(o), "_", " "))
 }
 
 // stateName is a state for people, where it is not known whether an agent has the cell.

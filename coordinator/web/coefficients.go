@@ -21,11 +21,14 @@ import (
 type coefficientsData struct {
 	Groups []fitted
 	Chosen *fitted
+	// Picked is the key that the menu shows. Chosen has another if no formula holds under all drivers.
+	Picked string
 	// Batch is the batch size that is drawn, out of Batches.
-	Batch     int
-	Batches   proto.Range
-	Chart     formulaChart
-	Breakdown formulaset.Breakdown
+	Batch      int
+	TypedBatch typed
+	Batches    proto.Range
+	Chart      formulaChart
+	Breakdown  formulaset.Breakdown
 	// Fit has the lines that say where the memory goes.
 	Fit []string
 	// Loading says how the model must be loaded. It is nil except for built-in workloads.
@@ -73,6 +76,7 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 		return nil, errNoSubject
 	}
 	d.Chosen = &d.Groups[i]
+	d.Picked = key
 	if err := d.askAboutChosen(r, client); err != nil {
 		return nil, err
 	}
@@ -91,7 +95,7 @@ func (s *site) coefficients(r *http.Request, client *api.Client) (any, error) {
 	for _, c := range drawn {
 		d.Batches = proto.Range{min(d.Batches[0], c.Domain.Batch[0]), max(d.Batches[1], c.Domain.Batch[1])}
 	}
-	d.Batch = max(d.Batches[0], min(number(r.URL.Query().Get("batch"), d.Batches[0]), d.Batches[1]))
+	d.Batch, d.TypedBatch = batchField().read(r.URL.Query(), d.Batches[0])
 
 	g := d.Chosen.Group
 	filter := url.Values{"origin": {string(d.Chosen.Origin)}, "gpu": {g.GPU}, "workload": {g.Workload.Name}}
@@ -193,7 +197,7 @@ func formatCurl(r *http.Request, c proto.Coefficients) string {
 
 func (d coefficientsData) table() [][]string {
 	out := [][]string{{"group", "term", "value", "unit", "lo", "hi", "target", "seq_len_from", "seq_len_to",
-		"batch_from", "batch_to", "check_runs", "check_verdict", "trusted"}}
+		"batch_from", "batch_to", "check_runs", "check_verdict", "trusted", "revision"}}
 	if d.Chosen == nil {
 		return out
 	}
@@ -207,8 +211,16 @@ func (d coefficientsData) table() [][]string {
 		for _, t := range c.Terms {
 			out = append(out, []string{d.Chosen.Name, t.Name, fmt.Sprint(t.Value), t.Unit, fmt.Sprint(t.Lo), fmt.Sprint(t.Hi), c.Target,
 				fmt.Sprint(lengths[0]), fmt.Sprint(lengths[1]), fmt.Sprint(batches[0]), fmt.Sprint(batches[1]),
-				fmt.Sprint(checked.Runs), checked.Verdict, fmt.Sprint(trusted[i])})
+				fmt.Sprint(checked.Runs), checked.Verdict, fmt.Sprint(trusted[i]), revisionText(c)})
 		}
 	}
 	return out
+}
+
+// revisionText is empty for a formula that has no revision yet.
+func revisionText(c proto.Coefficients) string {
+	if c.Revision == 0 {
+		return ""
+	}
+	return strconv.Itoa(c.Revision)
 }

@@ -27,19 +27,54 @@ func TestConsole(t *testing.T) {
 	t.Run("pages", func(t *testing.T) { testPagesFit(b.in(t), f) })
 	t.Run("home", func(t *testing.T) { testFromHome(b.in(t), f) })
 	t.Run("list", func(t *testing.T) { testListByKeyboard(b.in(t), f) })
+	t.Run("phone", func(t *testing.T) { testPagesOnAPhone(b.in(t), f) })
+	b.do(chromedp.EmulateViewport(1366, 768))
 	t.Run("odd", func(t *testing.T) { testOddPagesFit(b.in(t), f) })
-	t.Run("phone", func(t *testing.T) { testListsOnAPhone(b.in(t), f) })
+	b.do(chromedp.EmulateViewport(390, 800))
+	t.Run("odd on a phone", func(t *testing.T) {
+		for _, name := range []string{"nodes", "sweeps", "rollouts", "health", "jobs"} {
+			b.in(t).fits("odd-phone-"+name, f.server.URL+"/"+name)
+		}
+	})
 	if *screenshots != "" {
 		t.Run("pictures", savePictures)
 	}
 }
 
-// testListsOnAPhone: a list has nothing off to the right, where its verdicts would be.
-func testListsOnAPhone(b *browser, f *largeFleet) {
-	b.do(chromedp.EmulateViewport(400, 800))
-	for _, name := range []string{"nodes", "sweeps", "rollouts", "health", "jobs"} {
-		b.fits("phone-"+name, f.server.URL+"/"+name)
+// brokenNumbers is a script that lists the numbers which are broken over two lines. Ids may be.
+const brokenNumbers = `(() => {
+	const broken = [], texts = document.createTreeWalker(document.querySelector("main"), NodeFilter.SHOW_TEXT);
+	while (texts.nextNode()) for (const m of texts.currentNode.data.matchAll(/(?<=^|[ (+])[0-9][0-9.*^BL]+(?=$|[ )])/g)) {
+		const range = new Range();
+		range.setStart(texts.currentNode, m.index);
+		range.setEnd(texts.currentNode, m.index + m[0].length);
+		if (new Set([...range.getClientRects()].map(box => box.top)).size > 1) broken.push(m[0]);
 	}
+	return broken;
+})()`
+
+// testPagesOnAPhone: no page has anything off to the right, where its verdicts and amounts would be.
+func testPagesOnAPhone(b *browser, f *largeFleet) {
+	f.commitLongFormula()
+	b.do(chromedp.EmulateViewport(390, 800))
+	pages := pagesOf(f)
+	pages["long-formula"] = f.followOption("/coefficients", "group", "long ·")
+	for name, path := range pages {
+		b.fits("phone-"+name, f.server.URL+path)
+		if broken := b.text(brokenNumbers); broken != "" {
+			b.Errorf("%s breaks the numbers %s", name, broken)
+		}
+	}
+}
+
+// commitLongFormula stores a cap with many terms, for the workload "long".
+func (n *node) commitLongFormula() {
+	c := proto.Coefficients{Origin: proto.OriginSimulated, QuotaKind: proto.QuotaAllocator, Target: proto.TargetCap,
+		Group:  proto.Group{Workload: proto.Workload{Name: "long"}, GPU: "NVIDIA H200", Driver: "580.1"},
+		Domain: proto.Domain{SeqLen: proto.Range{128, 384}, Batch: proto.Range{1, 2}},
+		Terms:  []proto.Term{{Name: "fixed", Value: 9.7e9}, {Name: "BL2", Value: 6912}, {Name: "BL3", Value: 32.45}}}
+	set := registry.SetCoefficients{Key: registry.KeyOf(c), Models: []proto.Coefficients{c}}
+	n.apply(registry.Command{SetCoefficients: &set})
 }
 
 // savePictures takes every page at two widths, of a healthy fleet and of one in trouble.
@@ -48,7 +83,7 @@ func savePictures(t *testing.T) {
 	troubled.breakStore()
 	for state, f := range map[string]*largeFleet{"healthy": newHealthyFleet(t), "trouble": troubled} {
 		b := newBrowser(t, f.server.URL)
-		for _, width := range []int64{1280, 400} {
+		for _, width := range []int64{1280, 390} {
 			b.do(chromedp.EmulateViewport(width, 1100))
 			for name, path := range pagesOf(f) {
 				b.do(chromedp.Navigate(f.server.URL + path))

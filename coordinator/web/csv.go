@@ -4,30 +4,76 @@ import (
 	"encoding/csv"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
+
+	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
-// tabled is what a view shows that can be had as a table too: a heading, then
-// rows.
-type tabled interface{ table() [][]string }
+// tabled is what a view shows that can be had as a table too.
+type tabled interface {
+	// table returns a heading, then rows.
+	table() [][]string
+	// fileName returns the words that tell this table's file from others of its view.
+	fileName() []string
+}
 
-// writeCSV writes a table for spreadsheets. A text that one would run as a formula
-// gets a quote in front, by which they know it for text.
-func writeCSV(w http.ResponseWriter, rows [][]string) {
+var (
+	plainNumber = regexp.MustCompile(`^-?[0-9]+(\.[0-9]+)?(e[+-][0-9]+)?$`)
+	notInNames  = regexp.MustCompile(`[^A-Za-z0-9._]+`)
+)
+
+// writeCSV writes a table for spreadsheets, as a file whose name has some words.
+func writeCSV(w http.ResponseWriter, words []string, rows [][]string) {
+	name := strings.Trim(notInNames.ReplaceAllString(strings.Join(words, "-"), "-"), "-")
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
-	w.Header().Set("Content-Disposition", `attachment; filename="oomfleet.csv"`)
+	w.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="oomfleet-%.200s.csv"`, name))
 	out := csv.NewWriter(w)
 	for _, row := range rows {
-		safe := make([]string, len(row))
-		for i, text := range row {
-			if strings.HasPrefix(strings.TrimLeft(text, " \t\r\n"), "=") || strings.ContainsAny(text[:min(1, len(text))], "+-@\t\r") {
-				text = "'" + text
-			}
-			safe[i] = text
-		}
-		_ = out.Write(safe) // the reader has gone
+		_ = out.Write(lists.Map(row, keepAsText)) //nolint:errcheck // the reader has gone
 	}
 	out.Flush()
+}
+
+// keepAsText puts a quote before a text that a spreadsheet would run as a formula, by which it knows it for text.
+func keepAsText(text string) string {
+	isFormula := strings.HasPrefix(strings.TrimLeft(text, " \t\r\n"), "=") ||
+		strings.ContainsAny(text[:min(1, len(text))], "+-@\t\r")
+	if isFormula && !plainNumber.MatchString(text) {
+		return "'" + text
+	}
+	return text
+}
+
+func (list[T]) fileName() []string { return nil }
+
+func (d sweepData) fileName() []string { return []string{string(d.Report.Matrix.ID)} }
+
+func (d compareData) fileName() []string {
+	if d.Found == nil {
+		return nil
+	}
+	before, after := d.Found.Before, d.Found.After
+	return []string{string(after.Sweep.ID), diff.ShortGPU(after.GPU), before.Driver, "to", after.Driver}
+}
+
+func (d coefficientsData) fileName() []string {
+	if d.Chosen == nil {
+		return nil
+	}
+	if d.Chosen.Revision == 0 {
+		return []string{d.Chosen.Name}
+	}
+	return []string{d.Chosen.Name, fmt.Sprint("revision ", d.Chosen.Revision)}
+}
+
+func (d runData) fileName() []string {
+	name := d.Run.File
+	if c := d.Run.Meta.Cell; name == "" {
+		name = fmt.Sprintf("%s L%d B%d %.8s", c.Workload, c.SeqLen, c.Batch, d.Run.Digest)
+	}
+	return []string{name, d.Picture.Conf}
 }
 
 func (d runData) table() [][]string {

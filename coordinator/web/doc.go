@@ -10,5 +10,6 @@
 //
 // Start reading at New, then the view that you look for: each has a file and a
 // template of its name. The lists of nodes, sweeps and rollouts share list.go and
-// templates/parts.html.
+// templates/parts.html. The top of assets/page.js says how a template marks the
+// regions that follow the fleet, and those that answer a question.
 package web

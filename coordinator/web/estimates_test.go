@@ -60,13 +60,18 @@ func TestOnlyTrustedPiecesOfAFormulaCanBePulled(t *testing.T) {
 	}
 
 	n.commitCaps(proto.CheckPassed, proto.CheckUntested)
-	n.shows("/coefficients", warning, "<code>1024</code>", "<code>2048</code>", "curl -s", "origin=simulated")
-	if rows := readRows(); len(rows) != 1 || !strings.HasSuffix(rows[0], ",cap,1,100,1,1,1,passed,true") {
+	n.shows("/coefficients", warning, `"sum own">1024<`, `"sum">2048<`, "curl -s", "origin=simulated")
+	if rows := readRows(); len(rows) != 1 || !strings.HasSuffix(rows[0], ",cap,1,100,1,1,1,passed,true,") {
 		t.Errorf("the CSV has the rows %q", rows)
+	}
+	table := n.ask("GET", n.followOption("/coefficients", "group", "job · NVIDIA H200 · driver")+"&format=csv", "", nil)
+	name := table.header.Get("Content-Disposition")
+	if !strings.HasSuffix(table.body, ",true,1\n") || !strings.HasSuffix(name, `-revision-1.csv"`) {
+		t.Errorf("one driver's CSV is %s: %s", name, table.body)
 	}
 
 	n.commitCaps(proto.CheckUntested, proto.CheckUntested)
-	page := n.shows("/coefficients", warning, "<code>1024</code>", "<code>2048</code>")
+	page := n.shows("/coefficients", warning, `"sum">1024<`, `"sum">2048<`)
 	if strings.Contains(page, "curl") {
 		t.Error("an estimate comes with a line for curl")
 	}

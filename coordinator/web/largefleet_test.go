@@ -174,8 +174,14 @@ func (f *largeFleet) submit(add registry.AddSweep, on stack) {
 		add.Source = "matrix"
 	}
 	f.apply(registry.Command{AddSweep: &add})
-	for _, c := range add.Cells {
-		key := registry.Key{Origin: add.Origin, Cell: c.ID()}
+	f.measure(add.Cells, on)
+}
+
+// measure is the part of submit that runs the cells.
+func (f *largeFleet) measure(cells []proto.Cell, on stack) {
+	f.Helper()
+	for _, c := range cells {
+		key := registry.Key{Origin: proto.OriginSimulated, Cell: c.ID()}
 		if c.GPU != on.gpu || f.View().Records.Get(key).Settled != nil {
 			continue
 		}

@@ -38,7 +38,7 @@ func TestAParameterStaysTextInPagesTablesAndFileNames(t *testing.T) {
 		if got := rows[1][slices.Index(rows[0], "params")]; got != "model="+value {
 			t.Fatalf("the parameters are %q", got)
 		}
-		if got := table.header.Get("Content-Disposition"); got != `attachment; filename="oomfleet.csv"` {
+		if got := table.header.Get("Content-Disposition"); got != `attachment; filename="oomfleet-sweep-`+id+`.csv"` {
 			t.Fatalf("the file is %s", got)
 		}
 		if name := string(c.ID()); !trace.ValidKey(name) || strings.Contains(name, "/") {

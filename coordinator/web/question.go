@@ -24,6 +24,8 @@ type asked struct {
 	Subject subject
 	SeqLen  int
 	Batch   int
+	// TypedSeqLen and TypedBatch are what the boxes hold.
+	TypedSeqLen, TypedBatch typed
 	// Card is the name or size of a card, Driver the other one to compare with.
 	Card   string
 	Driver string
@@ -47,17 +49,18 @@ func cardOf(gpu string) string {
 
 // askedIn reads the form; what is missing gets a value that makes sense for the
 // subject.
-func askedIn(q url.Values, s subject, others []string) asked {
-	a := asked{Subject: s, SeqLen: number(q.Get("seq_len"), s.Lengths[1]), Batch: number(q.Get("batch"), max(1, s.Batches[0])),
-		Card: cmp.Or(q.Get("card"), cardOf(s.Query.Get("gpu"))), Driver: q.Get("other")}
+func askedIn(q url.Values, s subject) asked {
+	a := asked{Subject: s, Card: cmp.Or(q.Get("card"), cardOf(s.Query.Get("gpu"))), Driver: q.Get("other")}
+	a.SeqLen, a.TypedSeqLen = lengthField().read(q, s.Lengths[1])
+	a.Batch, a.TypedBatch = batchField().read(q, max(1, s.Batches[0]))
 	if number(a.Card, 0) > 0 {
 		a.Card += "GB"
 	}
-	if a.Driver == "" && len(others) > 0 {
-		a.Driver = others[0]
-	}
 	return a
 }
+
+// Mistake says what is wrong with the length or the batch, or is empty.
+func (a asked) Mistake() string { return cmp.Or(a.TypedSeqLen.Mistake, a.TypedBatch.Mistake) }
 
 // askedOf reads a request's question, and lists all that it could have asked about.
 func askedOf(r *http.Request, client *api.Client) (asked, []subject, error) {
@@ -71,7 +74,7 @@ func askedOf(r *http.Request, client *api.Client) (asked, []subject, error) {
 	}
 	all := subjectsOf(boundaries.Boundaries, imported.Coefficients)
 	own, err := chosen(all, r.URL.Query().Get("subject"))
-	return askedIn(r.URL.Query(), own, otherDrivers(own, all)), all, err
+	return askedIn(r.URL.Query(), own), all, err
 }
 
 // Address is the view at a path for the same run.
@@ -237,6 +240,13 @@ func (s *site) answer(r *http.Request, client *api.Client, name string, a asked)
 	if a.Subject.Query == nil {
 		return answered{asked: a, Refused: nothingKnown}, nil
 	}
+	mistake := a.Mistake()
+	if name == "fits" { // it asks for the length
+		mistake = a.TypedBatch.Mistake
+	}
+	if mistake != "" {
+		return answered{asked: a, Refused: mistake}, nil
+	}
 	out, err := s.answers()[name](r, client, a)
 	if err != nil {
 		out.Refused, err = refusal(err)
@@ -269,7 +279,7 @@ func (s *site) fragment(w http.ResponseWriter, r *http.Request) {
 		about = nil
 	}
 	own := subject{Query: about, Swept: q.Get("swept"), Kind: proto.QuotaKind(q.Get("kind"))}
-	out, err := s.answer(r, s.client(r), name, askedIn(q, own, nil))
+	out, err := s.answer(r, s.client(r), name, askedIn(q, own))
 	if err != nil {
 		s.refuse(w, r, err)
 		return

@@ -112,3 +112,28 @@ func TestUnlikeEvidenceIsNotBlamedOnTheDriver(t *testing.T) {
 		t.Error("a cell that both drivers ran is doubted")
 	}
 }
+
+func TestAMistypedNumberGetsNoAnswer(t *testing.T) {
+	f := newEmptyFleet(t)
+	f.submit(registry.AddSweep{ID: "embed", Cells: cellsOn(rtx6000, "embed", 100, 200)}, rtx6000)
+	f.commitCaps(proto.CheckPassed)
+	f.shows("/?seq_len=+200+", "data-bytes")
+	for _, text := range []string{"", "0", "-5", "abc", "1.5", "1e3", "99999999999999999999"} {
+		for _, path := range []string{"/?seq_len=", "/?answer&batch=", "/saves?seq_len=", "/saves?batch=",
+			"/stream?answer&batch=", "/answer/need?subject=workload%3Dembed&seq_len=", "/coefficients?batch="} {
+			page := f.shows(path+text, "must be a whole number from 1 to")
+			if strings.Contains(page, "data-bytes") || strings.Contains(page, "by this formula") {
+				t.Errorf("%s%s has an answer:\n%s", path, text, page)
+			}
+		}
+	}
+	f.shows("/stream?answer&max_tokens_per_batch=1k", "Tokens per batch must be a whole number")
+	f.shows("/stream?answer&keep_results=-1", "results must be a whole number")
+	f.shows("/stream?answer&lengths=", "Type the lengths")
+}
+
+func TestTheComparisonIsForTheDriverThatItsMenuShows(t *testing.T) {
+	f := newEmptyFleet(t)
+	f.rollOut("job", oldL40S, newL40S, 128)
+	f.shows("/?other="+newL40S.driver, "<option selected>"+oldL40S.driver, "Reserve before: "+oldL40S.driver)
+}

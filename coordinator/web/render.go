@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"time"
 )
 
 //go:embed assets/* templates/*
@@ -36,6 +37,7 @@ type frame struct {
 	View     string
 	SignedIn bool
 	Alone    bool // no fleet stands behind the page
+	Now      time.Time
 	Data     any
 }
 
@@ -49,7 +51,7 @@ type shown struct {
 // render writes a view inside the frame of all pages.
 func (s *site) render(w http.ResponseWriter, r *http.Request, v shown) {
 	_, err := r.Cookie(cookie)
-	v.data = frame{View: v.name, SignedIn: err == nil, Alone: s.api == nil, Data: v.data}
+	v.data = frame{View: v.name, SignedIn: err == nil, Alone: s.api == nil, Now: time.Now().UTC(), Data: v.data}
 	s.renderPart(w, "frame.html", v)
 }
 

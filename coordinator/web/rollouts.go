@@ -24,17 +24,18 @@ type rolloutRow struct {
 // NeedsAction implements listed.
 func (r rolloutRow) NeedsAction() bool { return r.Open }
 
-// Title says what changed, and on which GPU model.
+// Title says what changed for which matrix, and on which GPU model.
 func (r rolloutRow) Title() string {
+	title := r.Sweep.Name + ": " + r.Change
 	if r.GPU != r.BeforeGPU {
-		return r.Change
+		return title
 	}
-	return r.Change + " on the " + diff.ShortGPU(r.GPU)
+	return title + " on the " + diff.ShortGPU(r.GPU)
 }
 
 // Status says in the words of `matrix list` where the rollout stands.
 func (r rolloutRow) Status() string {
-	text := map[string]string{diff.ActionNone: "nothing to do", diff.ActionChange: "action needed", diff.ActionUnknown: "not sure yet"}[r.Action]
+	text := r.DescribeAction()
 	switch {
 	case r.Forecast:
 		return "forecast"

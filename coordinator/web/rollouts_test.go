@@ -36,7 +36,7 @@ func TestHomeHasABannerForEachOpenRollout(t *testing.T) {
 		f.acknowledge("job2-new")
 	}
 	f.shows("/compare?after=job2-new", "It was acknowledged")
-	f.shows(f.follow("/sweeps/job3-new", "Driver 570.86.15 to 590.1"), "fleetctl matrix acknowledge job3-new", "margin 64 MiB, confidence 0.9")
+	f.shows(f.follow("/sweeps/job3-new", "job3: Driver 570.86.15 to 590.1"), "fleetctl matrix acknowledge job3-new", "margin 64 MiB, confidence 0.9")
 }
 
 func TestHomeOpensOnAllDriversOfARealCard(t *testing.T) {
@@ -100,4 +100,36 @@ func TestSweepKeepsItsCardsApart(t *testing.T) {
 	f.submit(registry.AddSweep{ID: "both", By: "ci", Cells: cells}, newL40S)
 	f.shows("/sweeps/both", "by ci", "L40S, driver 580.95.05", string(cells[0].ID()), "RTX A6000, driver 580.95.05", string(cells[1].ID()))
 	f.shows("/sweeps?gpu=L40S", "L40S, RTX A6000")
+}
+
+func TestOnlyAnOpenRolloutSaysThatActionIsNeeded(t *testing.T) {
+	f := newEmptyFleet(t)
+	after := upgraded(oldL40S, "590.1", 100)
+	for _, name := range []string{"one", "two"} {
+		add := registry.AddSweep{ID: proto.MatrixID(name), OpensOnlyChanges: true,
+			Cells: slices.Concat(cellsOn(oldL40S, name, 128), cellsOn(after, name, 128))}
+		f.submit(add, stack{})
+		f.measure(cellsOn(oldL40S, name, 128), oldL40S)
+		f.measure(cellsOn(after, name, 128), after)
+	}
+	f.shows("/rollouts?action=needed", "0 rows, out of 2")
+	f.shows("/", ">two: Driver 570.86.15 to 590.1", ">one: Driver 570.86.15 to 590.1")
+	for _, path := range []string{"/", "/rollouts", "/sweeps", "/sweeps/one", "/compare?after=one"} {
+		if page := f.shows(path, "for information"); strings.Contains(page, "action needed") {
+			t.Errorf("%s asks for action:\n%s", path, page)
+		}
+	}
+}
+
+func TestARolloutsTableHasNegativeNumbersAndItsOwnName(t *testing.T) {
+	f := newEmptyFleet(t)
+	f.rollOut("job", oldL40S, upgraded(oldL40S, "590.1", -100), 128)
+	got := f.ask("GET", "/compare?format=csv", "", nil)
+	if !strings.Contains(got.body, ",-104857600,") || strings.Contains(got.body, "'") {
+		t.Errorf("the table is:\n%s", got.body)
+	}
+	const want = `attachment; filename="oomfleet-compare-job-new-L40S-570.86.15-to-590.1.csv"`
+	if name := got.header.Get("Content-Disposition"); name != want {
+		t.Errorf("the file is %s", name)
+	}
 }

@@ -208,17 +208,19 @@ type runsData struct {
 	Traces []api.TraceEntry
 	More   int
 	Filter string
+	Sweep  proto.MatrixID // empty for the runs of all
 }
 
 // longList is how many rows a list has that grows with the fleet.
 const longList = 500
 
 func (s *site) runs(r *http.Request, client *api.Client) (any, error) {
-	list, err := client.Traces(r.Context(), proto.MatrixID(r.URL.Query().Get("sweep")))
+	sweep := proto.MatrixID(r.URL.Query().Get("sweep"))
+	list, err := client.Traces(r.Context(), sweep)
 	filter := r.URL.Query().Get("filter")
 	list.Traces = slices.DeleteFunc(list.Traces, func(t api.TraceEntry) bool { return !matchesFilter(t, filter) })
 	shown := list.Traces[:min(len(list.Traces), longList)]
-	return runsData{Traces: shown, More: len(list.Traces) - len(shown), Filter: filter}, err
+	return runsData{Traces: shown, More: len(list.Traces) - len(shown), Filter: filter, Sweep: sweep}, err
 }
 
 // sizeInFilter is a length, batch or chunk size like "L384" or "chunk 64".
@@ -227,9 +229,9 @@ var sizeInFilter = regexp.MustCompile(`\b(l|b|chunk )\d+\b`)
 // matchesFilter reports whether every word of the filter occurs in a run's row. Sizes must match in full: B1 is not B16.
 func matchesFilter(t api.TraceEntry, filter string) bool {
 	c := t.Cell
-	row := strings.ToLower(fmt.Sprintf("%s L%d B%d chunk %d %s %s %s %s %s", nameJob(c.Workload), c.SeqLen, c.Batch,
+	row := strings.ToLower(fmt.Sprintf("%s L%d B%d chunk %d %s %s %s %s %s %s", nameJob(c.Workload), c.SeqLen, c.Batch,
 		c.ChunkSize, proto.EnvString(c.Env),
-		c.GPU, c.Driver, t.Origin, t.Outcome))
+		c.GPU, c.Driver, t.Origin, t.Outcome, describeRunOutcome(t.Outcome)))
 	filter = strings.ToLower(filter)
 	words := strings.Fields(sizeInFilter.ReplaceAllString(filter, ""))
 	for _, size := range sizeInFilter.FindAllString(filter, -1) {

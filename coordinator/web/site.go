@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net/http"
 	"runtime/debug"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -31,8 +33,8 @@ type site struct {
 }
 
 // New returns a handler that serves the page, and hands every other request to
-// the API's handler as it is. It starts nothing. Carried is called once, when the
-// measurements that come with the program are first needed.
+// the API's handler as it is, except a browser's mistyped address. It starts nothing.
+// Carried is called once, when the measurements that come with the program are first needed.
 func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Logger) (http.Handler, error) {
 	if handler == nil || carried == nil || log == nil {
 		return nil, errors.New("the page needs the API's handler, the program's measurements and a log")
@@ -63,13 +65,27 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	pages.HandleFunc("GET /runs/{digest}/savings", s.page("run", s.savings))
 	s.addPlanPages(pages)
 	guarded := http.NewCrossOriginProtection().Handler(headed(log, pages))
+	notFound := headed(log, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.render(w, r, shown{"problem", http.StatusNotFound, "there is no page at this address; choose one from the menu"})
+	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, pattern := pages.Handler(r); pattern == "" {
+		switch _, pattern := pages.Handler(r); {
+		case pattern != "":
+			guarded.ServeHTTP(w, r)
+		case wantsPage(r):
+			notFound.ServeHTTP(w, r)
+		default:
 			handler.ServeHTTP(w, r)
-			return
 		}
-		guarded.ServeHTTP(w, r)
 	}), nil
+}
+
+// wantsPage reports whether a browser asks for an address that is not the API's.
+func wantsPage(r *http.Request) bool {
+	isOfAPI := slices.ContainsFunc([]string{"/v1/", "/openapi", "/healthz", "/readyz", "/metrics"}, func(start string) bool {
+		return strings.HasPrefix(r.URL.Path, start)
+	})
+	return !isOfAPI && r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
 }
 
 // headed sets what every answer of the page has, and answers for a view that
@@ -110,7 +126,7 @@ func (s *site) page(name string, make content) http.HandlerFunc {
 			return
 		}
 		if t, ok := data.(tabled); ok && r.URL.Query().Get("format") == "csv" {
-			writeCSV(w, t.table())
+			writeCSV(w, append([]string{name}, t.fileName()...), t.table())
 			return
 		}
 		s.render(w, r, shown{name, http.StatusOK, data})
@@ -125,7 +141,7 @@ func (s *site) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		status, message = p.GetStatus(), p.Message
 	case errors.Is(err, errTooLarge), errors.As(err, new(*http.MaxBytesError)):
 		status, message = http.StatusRequestEntityTooLarge, errTooLarge.Error()
-	case errors.Is(err, errSetting):
+	case errors.Is(err, errSetting), errors.Is(err, errMistyped):
 		status = http.StatusBadRequest
 	case errors.Is(err, errNoCell), errors.Is(err, errNoRun), errors.Is(err, errNoSubject):
 		status = http.StatusNotFound

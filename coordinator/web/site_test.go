@@ -27,6 +27,23 @@ func TestPageBesideTheAPI(t *testing.T) {
 	}
 }
 
+func TestABrowserGetsAPageForAMistypedAddress(t *testing.T) {
+	browser := http.Header{"Accept": {"text/html,application/xhtml+xml,*/*;q=0.8"}}
+	for _, n := range []*node{newNode(t, false), newNode(t, true)} {
+		for _, path := range []string{"/nodez", "/nodes/", "/sweeps/a/b", "/sign-out"} {
+			got := n.ask("GET", path, "", browser)
+			if got.status != http.StatusNotFound || !strings.Contains(got.body, "no page at this address") {
+				t.Errorf("%s is %d %.200s", path, got.status, got.body)
+			}
+		}
+		for _, path := range []string{"/v1/sweeps", "/v1/nothing", "/openapi.json", "/healthz", "/readyz", "/metrics"} {
+			if got := n.ask("GET", path, "", browser); strings.Contains(got.body, "<main") {
+				t.Errorf("%s does not reach the API", path)
+			}
+		}
+	}
+}
+
 func TestNamesStayText(t *testing.T) {
 	n := newNode(t, false)
 	n.sweep(`<script>alert(1)</script>`, cell(128))

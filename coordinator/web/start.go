@@ -2,7 +2,6 @@ package web
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"sync"
 
@@ -15,14 +14,14 @@ import (
 // startData is what the start page shows: whether the fleet is fine, questions with their answers,
 // and what the fleet does.
 type startData struct {
-	Asked              asked
-	Subjects           []subject
-	Drivers            []string
-	Need, Fits, Update answered
-	// FitsLater leaves Fits to the page's script. On a large card that search takes seconds, which must not
-	// hold up the verdict.
-	FitsLater     bool
-	Running, Done []registry.Summary
+	// Index is the position in the fleet's log. When it has moved, an open page asks its questions again.
+	Index    uint64
+	Asked    asked
+	Subjects []subject
+	Drivers  []string
+	// An answer that is nil is left to the page's script.
+	Need, Fits, Update *answered
+	Running, Done      []registry.Summary
 	// Rollouts has every open rollout, and the newest others.
 	Rollouts rolloutList
 	Fleet    fleet
@@ -36,7 +35,7 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var d startData
+	d := startData{Index: sweeps.AppliedIndex}
 	for _, one := range sweeps.Sweeps {
 		isSpotCheck := one.Matrix.Name == jobchange.SweepName && one.Rollout != nil && one.Rollout.Trigger != nil
 		switch {
@@ -64,27 +63,30 @@ func (s *site) start(r *http.Request, client *api.Client) (any, error) {
 }
 
 func (s *site) addAnswers(r *http.Request, client *api.Client, d *startData) (err error) {
-	// An open page that follows the fleet needs no answers, which cost a look at every cell.
-	if r.URL.Query().Has("live") {
-		d.Asked.Subject.Query, _ = url.ParseQuery(r.URL.Query().Get("subject"))
-		return nil
-	}
 	d.Asked, d.Subjects, err = askedOf(r, client)
 	if err != nil {
 		return err
 	}
 	d.Drivers = otherDrivers(d.Asked.Subject, d.Subjects)
-	answers := map[string]*answered{"need": &d.Need, "update": &d.Update}
-	if r.URL.Query().Has("answer") {
+	if !slices.Contains(d.Drivers, d.Asked.Driver) { // the answer is for the driver that the menu shows
+		d.Asked.Driver = ""
+		if len(d.Drivers) > 0 {
+			d.Asked.Driver = d.Drivers[0]
+		}
+	}
+	if r.URL.Query().Has("live") { // an open page asks each question by itself
+		return nil
+	}
+	answers := map[string]**answered{"need": &d.Need, "update": &d.Update}
+	if r.URL.Query().Has("answer") { // on a large card this search takes seconds, which must not hold up the verdict
 		answers["fits"] = &d.Fits
-	} else {
-		d.FitsLater = true
 	}
 	for name, into := range answers {
-		*into, err = s.answer(r, client, name, d.Asked)
+		found, err := s.answer(r, client, name, d.Asked)
 		if err != nil {
 			return err
 		}
+		*into = &found
 	}
 	return nil
 }

@@ -3,11 +3,14 @@ package web
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // streamData is the question for many inputs in one process.
@@ -15,6 +18,7 @@ type streamData struct {
 	answered
 	Lengths, Order string
 	quota.LoopStyle
+	TypedTokens, TypedKept typed
 	// Later is the address of this view with its answer, where it has none yet.
 	Later string
 }
@@ -28,12 +32,22 @@ func (s *site) stream(r *http.Request, client *api.Client) (any, error) {
 	if form.Get("card") == "" {
 		a.Card = "" // the fleet's own
 	}
-	d := streamData{answered: answered{asked: a}, Lengths: cmp.Or(form.Get("lengths"), fmt.Sprintf("1..%d", a.SeqLen)),
-		Order:     cmp.Or(form.Get("order"), string(quota.AnyOrder)),
-		LoopStyle: quota.LoopStyle{MaxTokens: number(form.Get("max_tokens_per_batch"), 0), KeepResults: number(form.Get("keep_results"), 0), EmptyCache: form.Get("empty_cache") == "true"}}
-	switch {
+	d := streamData{answered: answered{asked: a}, Lengths: fmt.Sprintf("1..%d", a.SeqLen),
+		Order: cmp.Or(form.Get("order"), string(quota.AnyOrder))}
+	if form.Has("lengths") {
+		d.Lengths = strings.TrimSpace(form.Get("lengths"))
+	}
+	anyCount := proto.Range{0, math.MaxInt32}
+	d.MaxTokens, d.TypedTokens = numberField{"max_tokens_per_batch", "Tokens per batch", anyCount}.read(form, 0)
+	d.KeepResults, d.TypedKept = numberField{"keep_results", "The number of results", anyCount}.read(form, 0)
+	d.EmptyCache = form.Get("empty_cache") == "true"
+	switch mistake := cmp.Or(a.Mistake(), d.TypedTokens.Mistake, d.TypedKept.Mistake); {
 	case a.Subject.Query == nil:
 		d.Refused = nothingKnown
+	case mistake != "":
+		d.Refused = mistake
+	case d.Lengths == "":
+		d.Refused = "Type the lengths of the inputs."
 	case !form.Has("answer"): // the replays take seconds, so the form comes first
 		form.Set("answer", "")
 		d.Later = "/stream?" + form.Encode()

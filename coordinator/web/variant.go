@@ -2,6 +2,7 @@ package web
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -67,6 +68,9 @@ func (s *site) variants(r *http.Request, client *api.Client) (any, error) {
 	d := variantsData{asked: a}
 	if err != nil || len(all) == 0 {
 		return d, err
+	}
+	if a.Mistake() != "" {
+		return nil, fmt.Errorf("%w. %s", errMistyped, a.Mistake())
 	}
 	others := variantsOf(a.Subject, all)
 	d.More = max(0, len(others)-mostVariants)

@@ -122,7 +122,7 @@ func TestCoefficientsOpenOnAllDrivers(t *testing.T) {
 		n.apply(registry.Command{SetCoefficients: &set})
 	}
 	n.shows("/coefficients", "selected>job · NVIDIA H200 · all drivers", "driver 590.1", "driver 580.1",
-		"reserve less 900 MiB", "reserve by this formula", "driver=all")
+		"reserve less 900 MiB", "driver=all", "reserve by this formula")
 }
 
 func TestHomeDoesNotWaitForTheLongestInput(t *testing.T) {

@@ -47,7 +47,7 @@ func words() template.FuncMap {
 
 		"shortError": shortError, "distinctWaits": statustext.DistinctWaits, "firstSentence": statustext.FirstSentence,
 		"isCarriedOver": isCarriedOver, "uncovered": describeUncovered, "finishedCells": countFinishedCells,
-		"contains": strings.Contains,
+		"contains": strings.Contains, "outcome": describeRunOutcome,
 	}
 }
 

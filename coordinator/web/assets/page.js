@@ -1,25 +1,54 @@
 'use strict';
-// Without this script every form still works; with it, answers come while a
-// slider moves.
+// Without this script every form still works. With it, answers come while a slider moves, and pages follow the fleet.
+//
+// The templates mark regions, which the script finds again by their id in what it fetches:
+//   data-live        is renewed as the fleet changes
+//   data-for         on a field of the form with data-asks, names the regions that depend on it
+//   data-source      has an address of its own, because its answer may take a while
+//   data-unanswered  has no answer to the question on the screen yet
 
-// latest runs one request at a time, and after it the newest that came meanwhile.
+// All times are in milliseconds.
+const pollEvery = 10000, staleAfter = 30000, longestPause = 15000, longestWait = 120000;
+
+const form = document.querySelector('form[data-asks]');
+const all = selector => [...document.querySelectorAll(selector)];
+const paragraph = (className, textContent) => Object.assign(document.createElement('p'), { className, textContent });
+
+// latest runs work once at a time, and once more if it was called meanwhile.
 function latest(work) {
-  let busy = false, next = null;
-  return async function run(...args) {
-    if (busy) { next = args; return; }
-    busy = true;
-    try { await work(...args); } catch (_) { /* the next move asks again */ }
-    busy = false;
-    if (next) { const args = next; next = null; run(...args); }
+  let isBusy = false, isWanted = false;
+  return async () => {
+    isWanted = true;
+    if (isBusy) return;
+    isBusy = true;
+    try {
+      while (isWanted) {
+        isWanted = false;
+        await work();
+      }
+    } finally {
+      isBusy = false;
+    }
   };
 }
 
-// remember puts a question into the address. Browsers stop obeying a page that does
-// so at every move of a slider, so after many moves it waits until the slider rests.
-let remembering;
-let allowance = 20;
-function remember(url) {
-  const write = () => history.replaceState(null, '', url);
+// pauseAfter keeps a page to about a tenth of a core, however fast cells settle. A request that took very long has
+// more likely waited for a stalled coordinator than worked, so the pause has a limit.
+const pauseAfter = began => Math.min(longestPause, Math.max(1000, 10 * (Date.now() - began)));
+
+// The address.
+
+// chosen is what the reader has chosen. The address can lag behind it, see remember.
+let chosen = new URLSearchParams(location.search);
+let written = location.search, remembering, allowance = 20;
+
+// remember puts the choice into the address. Browsers stop obeying a page that does so at every move of a slider, so
+// after many moves it waits until the slider rests.
+function remember(how = 'replaceState') {
+  const write = () => {
+    history[how](null, '', location.pathname + (chosen.size > 0 ? '?' + chosen : ''));
+    written = location.search;
+  };
   clearTimeout(remembering);
   if (allowance > 0) {
     allowance--;
@@ -30,86 +59,162 @@ function remember(url) {
   }
 }
 
-async function text(url) {
-  const answer = await fetch(url, { headers: { Accept: 'text/html' } });
-  if (answer.redirected) { location.reload(); throw new Error('signed out'); }
-  return answer.text();
+// Back and Forward load the page of their address. The forms have autocomplete="off", or the browser would put the
+// last choice back into them, above the answer to another.
+addEventListener('popstate', () => { if (location.search !== written) location.reload(); });
+addEventListener('pageshow', event => { if (event.persisted && form) location.reload(); });
+
+// question returns the choice with all that the form shows, so that no default can change under it.
+function question() {
+  const query = new URLSearchParams(chosen);
+  for (const field of form?.elements ?? []) {
+    // A box for numbers hides a text like "1e", and calls itself empty.
+    if (field.name && field.localName !== 'button') query.set(field.name, field.validity.badInput ? 'NaN' : field.value);
+  }
+  return query.toString();
 }
 
-function parsed(html) { return new DOMParser().parseFromString(html, 'text/html'); }
+// Fetching and showing.
 
-for (const form of document.querySelectorAll('form[data-asks]')) {
-  const ask = {};
-  for (const region of form.querySelectorAll('.answer')) {
-    ask[region.id] = latest(async query => {
-      // The answer to an earlier question must not stay beside this one.
-      const page = parsed(await text('/answer/' + region.id + '?' + query).catch(() => '<p class="refused">The coordinator does not answer. Move a slider to ask again.</p>'));
-      region.replaceChildren(...(page.querySelector('main') || page.body).childNodes);
-    });
-    if ('unanswered' in region.dataset) ask[region.id](new URLSearchParams(new FormData(form)).toString());
+// fetchPage returns {page}, or {problem} with the reason why there is none.
+async function fetchPage(url, patience) {
+  try {
+    const answer = await fetch(url, { headers: { Accept: 'text/html' }, signal: AbortSignal.timeout(patience) });
+    if (answer.redirected) {
+      location.reload();
+      return { problem: 'you are signed out' };
+    }
+    const page = new DOMParser().parseFromString(await answer.text(), 'text/html');
+    if (answer.ok) return { page };
+    return { problem: page.querySelector('[role=alert]')?.textContent ?? 'the coordinator answers with the status ' + answer.status };
+  } catch (_) {
+    return { problem: 'the coordinator does not answer' };
   }
-  for (const typed of form.querySelectorAll('[data-typed]')) typed.readOnly = false;
-  form.addEventListener('input', event => {
-    let field = event.target;
-    if (field.dataset.typed) { // a typed number moves its slider, beyond the end too
-      if (!field.value || !field.validity.valid) return;
-      const slider = form.elements[field.dataset.typed];
-      slider.max = Math.max(slider.max, field.value);
-      slider.value = field.value;
-      field = slider;
-    } else {
-      for (const typed of form.querySelectorAll('[data-typed="' + field.id + '"]')) typed.value = field.value;
-    }
-    const query = new URLSearchParams(new FormData(form)).toString();
-    if ('reload' in field.dataset) { // another subject keeps the numbers that somebody chose
-      const kept = new URLSearchParams(location.search);
-      kept.set('subject', field.value);
-      kept.delete('other');
-      location.search = kept;
-      return;
-    }
-    remember('?' + query);
-    for (const name of (field.dataset.for || '').split(' ')) if (ask[name]) ask[name](query);
-  });
+}
+
+// fetchAnswer is fetchPage for the question that is on the screen when it returns.
+async function fetchAnswer(address, patience = longestWait) {
+  for (;;) {
+    const asked = question();
+    const result = await fetchPage(address + (address.includes('?') ? '&' : '?') + asked, patience);
+    if (asked === question()) return result;
+  }
+}
+
+// blank takes an answer away, and keeps its room so that the page does not jump.
+function blank(region) {
+  region.style.minHeight = region.offsetHeight + 'px';
+  region.toggleAttribute('data-unanswered', true);
+  region.replaceChildren(paragraph('soft after', 'Asking the coordinator …'));
+}
+
+function refuse(region, problem) {
+  region.style.minHeight = '';
+  region.toggleAttribute('data-unanswered', true);
+  region.replaceChildren(paragraph('refused', 'No answer: ' + problem + '. Reload the page to ask again.'));
+}
+
+// locate returns a function that finds the like of an element in another version of its region.
+function locate(element, region) {
+  const nameOf = e => e.id || e.getAttribute('href') || e.textContent;
+  const name = nameOf(element), alike = root => [...root.querySelectorAll(element.localName)].filter(e => nameOf(e) === name);
+  const nth = alike(region).indexOf(element);
+  return root => alike(root)[nth];
 }
 
 // renew gives a region new content, and keeps the reader's place in it.
 function renew(region, now) {
-  const same = href => [...region.querySelectorAll('a')].filter(a => a.href === href);
-  const href = document.activeElement.href, nth = same(href).indexOf(document.activeElement);
+  region.style.minHeight = '';
+  region.removeAttribute('data-unanswered');
+  region.toggleAttribute('data-live', now.hasAttribute('data-live'));
+  for (const summary of region.querySelectorAll('details[open] > summary')) {
+    locate(summary, region)(now)?.parentElement.toggleAttribute('open', true);
+  }
+  if (region.innerHTML === now.innerHTML) return;
+  const findFocus = locate(document.activeElement, region);
   const scrolled = [...region.querySelectorAll('.wide')].map(table => table.scrollLeft);
-  region.replaceChildren(...now.childNodes);
+  region.innerHTML = now.innerHTML;
   region.querySelectorAll('.wide').forEach((table, n) => { table.scrollLeft = scrolled[n] || 0; });
-  same(href)[nth]?.focus({ preventScroll: true });
+  findFocus(region)?.focus({ preventScroll: true });
+  region.dispatchEvent(new Event('renewed', { bubbles: true }));
 }
 
-// Regions that show what the fleet does follow its stream of changes, and a list's form.
-const live = [...document.querySelectorAll('[data-live]')];
-let shown = location.search; // the address can lag behind, see remember
-const stale = Object.assign(document.createElement('p'), { id: 'stale', className: 'notice', role: 'alert' });
+// Answers with an address of their own.
+
+// fleetIndex is the position in the fleet's log that the page has seen, on a page whose answers follow it.
+let fleetIndex = document.querySelector('[data-index]')?.dataset.index;
+// lastAsked has the fleetIndex of each region's answer, and the time until which it is not asked again.
+const lastAsked = new WeakMap(all('[data-source]').map(region => [region, { index: fleetIndex, restsUntil: 0 }]));
+
+async function ask(region) {
+  if (region.ariaBusy) return;
+  region.ariaBusy = 'true';
+  const index = fleetIndex, began = Date.now();
+  const { page, problem } = await fetchAnswer(region.dataset.source);
+  lastAsked.set(region, { index, restsUntil: Date.now() + pauseAfter(began) });
+  region.ariaBusy = null;
+  if (page) renew(region, page.getElementById(region.id) ?? page.body);
+  else refuse(region, problem);
+}
+
+// askDue asks for the answers that are missing, or older than the fleet's last change.
+function askDue() {
+  for (const region of all('[data-source]')) {
+    const { index, restsUntil = 0 } = lastAsked.get(region) ?? {};
+    if (('unanswered' in region.dataset || index !== fleetIndex) && Date.now() >= restsUntil) ask(region);
+  }
+}
+askDue();
+
+// The rest of the page.
+
+const isLive = all('[data-live]').length > 0;
+const stale = Object.assign(paragraph('notice', ''), { id: 'stale', role: 'alert' });
+let renewedAt = Date.now(), lastProblem;
+
+function sayIfStale() {
+  const why = lastProblem ?? (Date.now() - renewedAt > staleAfter ? 'the coordinator has not answered since' : '');
+  if (!isLive || !why) return stale.remove();
+  const text = `This page is from ${document.getElementById('as-of').textContent} and may be out of date: ${why}.`;
+  if (stale.textContent !== text) stale.textContent = text;
+  if (!stale.isConnected) document.querySelector('main').prepend(stale);
+}
+
 const update = latest(async () => {
-  const query = new URLSearchParams(shown), subject = document.getElementById('subject');
-  query.set('live', '');
-  if (subject) query.set('subject', subject.value);
-  const fresh = parsed(await text(location.pathname + '?' + query).catch(() => ''));
-  if (!fresh.getElementById(live[0].id)) {
-    const why = 'This page may be out of date: ' + (fresh.querySelector('[role=alert]')?.textContent || 'the coordinator does not answer.');
-    if (stale.textContent !== why) stale.textContent = why;
-    if (!stale.isConnected) document.querySelector('main').prepend(stale);
-    return;
+  const { page, problem } = await fetchAnswer(location.pathname + '?live', isLive ? staleAfter : longestWait);
+  const unanswered = all('[id][data-unanswered]:not([data-source])');
+  lastProblem = problem;
+  if (!page) {
+    for (const region of unanswered) refuse(region, problem);
+    return sayIfStale();
   }
-  stale.remove();
-  for (const region of live) {
-    const now = fresh.getElementById(region.id);
-    if (now && !now.isEqualNode(region)) renew(region, now);
+  renewedAt = Date.now();
+  sayIfStale();
+  document.body.classList.remove('filtering');
+  const asked = question();
+  for (const region of new Set([...unanswered, ...isLive ? all('[data-live], #as-of') : []])) {
+    const now = page.getElementById(region.id);
+    if (!now) return location.reload(); // the page has another shape now
+    renew(region, now);
   }
+  fleetIndex = page.querySelector('[data-index]')?.dataset.index;
+  if (asked !== question()) { // the form has other fields or menus now
+    for (const region of all('[data-source]:not([data-unanswered])')) askAnew(region);
+  }
+  askDue();
 });
-if (live.length > 0) {
+
+function askAnew(region) {
+  blank(region);
+  if (region.dataset.source) ask(region);
+  else update();
+}
+
+if (isLive) {
   const refresh = latest(async () => {
-    const began = performance.now();
+    const began = Date.now();
     await update();
-    // However fast cells settle and however many there are, a page takes a tenth of a core at most.
-    await new Promise(done => setTimeout(done, Math.max(1000, 10 * (performance.now() - began))));
+    await new Promise(done => setTimeout(done, pauseAfter(began)));
   });
   let stream;
   const follow = () => { // only while it is seen, because a browser has just six connections for all its tabs
@@ -120,69 +225,45 @@ if (live.length > 0) {
   };
   follow();
   document.addEventListener('visibilitychange', follow);
-  setInterval(() => document.hidden || refresh(), 15000); // agents come and go without an event
+  setInterval(() => document.hidden || refresh(), pollEvery); // agents and formulas change without such an event
+  setInterval(sayIfStale, 1000);
 }
 
-for (const form of document.querySelectorAll('form.filters')) {
-  for (const kind of ['input', 'submit']) form.addEventListener(kind, event => {
+// Forms.
+
+// A slider has no name. It types into its box, and the box moves it, beyond its end too.
+function matchDial(field) {
+  const box = field.closest('.dial')?.querySelector('[data-typed]');
+  if (!box) return field;
+  const slider = document.getElementById(box.dataset.typed);
+  if (field === slider) {
+    box.value = slider.value;
+  } else if (box.validity.valid) {
+    slider.max = Math.max(slider.max, box.value);
+    slider.value = box.value;
+  }
+  return box;
+}
+
+form?.addEventListener('input', event => {
+  const field = matchDial(event.target);
+  if (!field.dataset.for) return;
+  if ('subject' in field.dataset) { // another subject keeps only the numbers that somebody chose, and Back undoes it
+    chosen.set(field.name, field.value);
+    remember('pushState');
+  } else {
+    chosen = new URLSearchParams(question());
+    remember();
+  }
+  for (const id of field.dataset.for.split(' ')) askAnew(document.getElementById(id));
+});
+
+for (const filters of all('form.filters')) {
+  for (const kind of ['input', 'submit']) filters.addEventListener(kind, event => {
     event.preventDefault();
-    const query = new URLSearchParams([...new FormData(form)].filter(([, value]) => value)).toString();
-    shown = query && '?' + query;
-    remember(location.pathname + shown);
+    chosen = new URLSearchParams([...new FormData(filters)].filter(([, value]) => value));
+    remember();
+    document.body.classList.add('filtering');
     update();
   });
-}
-
-// Parts that take a while come after the page.
-for (const region of document.querySelectorAll('[data-later]')) {
-  text(region.dataset.later).catch(() => '<p class="refused">The coordinator does not answer. Reload the page to ask again.</p>').then(html => {
-    const page = parsed(html);
-    region.replaceChildren(...(page.getElementById(region.id) || page.querySelector('[role=alert]') || page.body).childNodes);
-  });
-}
-
-for (const form of document.querySelectorAll('form[data-pick]')) form.addEventListener('change', () => form.requestSubmit());
-
-// A run under a quota: the page holds the answer for every quota, so a move only
-// shows another one. Where it holds one alone, each move asks for the next.
-function course(section) {
-  const picture = section.querySelector('.course'), slider = section.querySelector('input[type=range]'), out = section.querySelector('output');
-  const bottom = +section.dataset.bottom, top = +section.dataset.top, whole = section.dataset.whole === 'true';
-  const cases = [...section.querySelectorAll('.case')].map(e => ({ e, from: +e.dataset.from, to: +e.dataset.to }));
-  const ask = latest(async url => {
-    const fresh = parsed(await text(url)).querySelector('section.run');
-    for (const part of ['.said', '.cases']) section.querySelector(part).replaceWith(fresh.querySelector(part));
-  });
-  function move(quota) {
-    slider.value = quota;
-    quota = +slider.value;
-    out.textContent = quota + ' MiB';
-    const y = 100 * (top - quota) / (top - bottom) + '%';
-    for (const line of picture.querySelectorAll('.line')) { line.setAttribute('y1', y); line.setAttribute('y2', y); }
-    if (whole) for (const c of cases) c.e.toggleAttribute('hidden', quota < c.from || quota > c.to);
-    const url = new URL(location);
-    url.searchParams.set('quota', quota);
-    if (url.protocol !== 'file:') remember(url);
-    if (!whole) ask(url.href);
-  }
-  slider.addEventListener('input', () => move(slider.value));
-  let dragged = false;
-  const drag = event => {
-    const box = picture.getBoundingClientRect();
-    move(Math.round((top - (event.clientY - box.top) / box.height * (top - bottom)) / 2) * 2);
-  };
-  picture.addEventListener('pointerdown', event => { dragged = true; picture.setPointerCapture(event.pointerId); drag(event); event.preventDefault(); });
-  picture.addEventListener('pointermove', event => { if (dragged) drag(event); });
-  for (const end of ['pointerup', 'pointercancel']) picture.addEventListener(end, () => { dragged = false; });
-}
-document.querySelectorAll('section.run').forEach(course);
-
-// A file that holds several settings shows one of them.
-for (const menu of document.querySelectorAll('select[data-sections]')) {
-  const show = () => document.querySelectorAll('section.run').forEach(s => s.toggleAttribute('hidden', s.dataset.conf !== menu.value));
-  menu.addEventListener('change', show);
-  for (const link of document.querySelectorAll('a[href^="?conf="]')) {
-    link.addEventListener('click', event => { event.preventDefault(); menu.value = new URLSearchParams(link.search).get('conf'); show(); menu.scrollIntoView(); });
-  }
-  show();
 }

@@ -1,5 +1,44 @@
 'use strict';
-// Zoom and hover values for the chart of a run. page.js moves the cap.
+// The chart of a run: its cap, zoom and hover values. It needs page.js.
+
+// The page holds the answer for every cap, so a move only shows another one. Where it holds one alone, each move
+// asks for the next.
+function followCap(section) {
+  const find = selector => section.querySelector(selector);
+  const picture = find('.course'), slider = find('input[type=range]'), said = find('.said');
+  const bottom = +section.dataset.bottom, top = +section.dataset.top, whole = section.dataset.whole === 'true';
+  const cases = [...section.querySelectorAll('.case')].map(e => ({ e, from: +e.dataset.from, to: +e.dataset.to }));
+  const replay = latest(async () => {
+    if (!('unanswered' in said.dataset)) return;
+    const { page, problem } = await fetchAnswer(location.pathname);
+    if (!page) return refuse(said, problem);
+    for (const part of ['.said', '.cases']) renew(find(part), page.querySelector(part));
+  });
+  function move(quota) {
+    slider.value = quota;
+    quota = +slider.value;
+    find('output').textContent = quota + ' MiB';
+    const y = 100 * (top - quota) / (top - bottom) + '%';
+    for (const line of picture.querySelectorAll('.line')) { line.setAttribute('y1', y); line.setAttribute('y2', y); }
+    if (whole) for (const c of cases) c.e.toggleAttribute('hidden', quota < c.from || quota > c.to);
+    if (document.body.classList.contains('alone')) return; // a file has nobody to ask
+    chosen.set('quota', quota);
+    remember();
+    if (whole) return;
+    blank(said);
+    find('.cases').replaceChildren();
+    replay();
+  }
+  slider.addEventListener('input', () => move(slider.value));
+  let dragged = false;
+  const drag = event => {
+    const box = picture.getBoundingClientRect();
+    move(Math.round((top - (event.clientY - box.top) / box.height * (top - bottom)) / 2) * 2);
+  };
+  picture.addEventListener('pointerdown', event => { dragged = true; picture.setPointerCapture(event.pointerId); drag(event); event.preventDefault(); });
+  picture.addEventListener('pointermove', event => { if (dragged) drag(event); });
+  for (const end of ['pointerup', 'pointercancel']) picture.addEventListener(end, () => { dragged = false; });
+}
 
 // levels reads a path of stepPath back as [op, MiB].
 function levels(path) {
@@ -69,4 +108,21 @@ function explore(section, [lineNames, lineChanges]) {
   chart.addEventListener('pointerleave', hideTip);
 }
 
-for (const section of document.querySelectorAll('section.run')) explore(section, JSON.parse(document.querySelector('[data-lines]').dataset.lines));
+function setUpCharts(root) {
+  for (const section of root.querySelectorAll('section.run')) {
+    followCap(section);
+    explore(section, JSON.parse(document.querySelector('[data-lines]').dataset.lines));
+  }
+}
+setUpCharts(document);
+document.addEventListener('renewed', event => setUpCharts(event.target));
+
+// A file that holds several settings shows one of them.
+for (const menu of all('select[data-sections]')) {
+  const show = () => all('section.run').forEach(s => s.toggleAttribute('hidden', s.dataset.conf !== menu.value));
+  menu.addEventListener('change', show);
+  for (const link of all('a[href^="?conf="]')) {
+    link.addEventListener('click', event => { event.preventDefault(); menu.value = new URLSearchParams(link.search).get('conf'); show(); menu.scrollIntoView(); });
+  }
+  show();
+}

@@ -1,0 +1,56 @@
+package web
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+// errMistyped is returned by a view that has no form in which to show a typed number's mistake.
+var errMistyped = errors.New("this address is mistyped")
+
+// typed is a number of a question, as its box shows it. A text that is no such number never stands for another one:
+// it gets no answer.
+type typed struct {
+	Text string
+	Most int
+	// Mistake says what is wrong with the text, and is empty for a good one.
+	Mistake string
+}
+
+// numberField is a box for a whole number. If its range begins with 0, it may stay empty.
+type numberField struct {
+	key, title string
+	allowed    proto.Range
+}
+
+func lengthField() numberField {
+	return numberField{"seq_len", "The length", proto.Range{1, answer.MaxSeqLen}}
+}
+
+func batchField() numberField {
+	return numberField{"batch", "The batch", proto.Range{1, answer.MaxBatch}}
+}
+
+// read returns the number in an address. It returns the usual one if the address has none, and with a mistake.
+func (f numberField) read(q url.Values, usual int) (int, typed) {
+	t := typed{Text: strings.TrimSpace(q.Get(f.key)), Most: f.allowed[1]}
+	if t.Text == "" && f.allowed[0] == 0 {
+		return 0, t
+	}
+	if !q.Has(f.key) {
+		t.Text = strconv.Itoa(usual)
+		return usual, t
+	}
+	n, err := strconv.Atoi(t.Text)
+	if err != nil || n < f.allowed[0] || n > f.allowed[1] {
+		t.Mistake = fmt.Sprintf("%s must be a whole number from %d to %d.", f.title, f.allowed[0], f.allowed[1])
+		return usual, t
+	}
+	return n, t
+}
