@@ -44,7 +44,7 @@ var imageSize = lazyregexp.New(`^(?i)[1-9][0-9]*(?:(?: ?[x×*] ?[0-9]+)+|p)$`)
 const oneSideHint = "sweep one side, such as the height, and have the job compute the other, " +
 	"put that into the command, or list it under axes.params"
 
-// These are the names that scripts give to their input's size and to a batch size, in lower case and without separators.
+// These are the names that scripts give to an input's size and a batch size, in lower case and without separators.
 var (
 	lengthName = lazyregexp.New(
 		`(?:seq|sequence|context|ctx|max|source|target|input|prompt|cutoff|model)len(?:gth)?s?$` +

@@ -35,7 +35,8 @@ func findMeasurement(view registry.View, key registry.Key, id proto.MatrixID) (*
 func listRuns(r *registry.Record) []CellRun {
 	runs := []CellRun{}
 	for _, run := range r.Runs {
-		runs = append(runs, CellRun{run.Quota, run.Outcome, run.Why, run.Agent, run.AppliedTime, run.Seconds, run.Trace})
+		runs = append(runs, CellRun{run.Quota, run.Outcome, run.Why, run.Agent,
+			run.AppliedTime, run.Seconds, run.Trace})
 	}
 	return runs
 }
@@ -43,7 +44,8 @@ func listRuns(r *registry.Record) []CellRun {
 // listSources returns the traces behind a cell's prediction. Only the newest version of a memory model keeps its
 // inputs, so they also stand for the earlier versions.
 func listSources(view registry.View, r *registry.Record) []proto.Digest {
-	sources, p := []proto.Digest{}, r.Prediction
+	sources := []proto.Digest{}
+	p := r.Prediction
 	if p != nil && p.Trace != "" {
 		return append(sources, p.Trace)
 	}

@@ -29,7 +29,8 @@ func TestACellListsItsTestRuns(t *testing.T) {
 func TestACellWithoutARecordingLeadsToThoseOfItsPrediction(t *testing.T) {
 	n, _ := newFleet(t)
 	recorded := recordOf(n, quotatest.Cell(128, 1, 0)).Recording().Trace.Digest
-	expandable, between := quotatest.Cell(128, 1, 0), quotatest.Cell(200, 1, 0)
+	expandable := quotatest.Cell(128, 1, 0)
+	between := quotatest.Cell(200, 1, 0)
 	expandable.Env = map[string]string{allocator.EnvConf: "expandable_segments:True"}
 	n.add("more", "more", expandable, between)
 	predict := func(c proto.Cell, p proto.Prediction) string {

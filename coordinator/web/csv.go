@@ -54,8 +54,8 @@ func (d compareData) fileName() []string {
 	if d.Found == nil {
 		return nil
 	}
-	before, after := d.Found.Before, d.Found.After
-	return []string{string(after.Sweep.ID), diff.ShortGPU(after.GPU), before.Driver, "to", after.Driver}
+	after := d.Found.After
+	return []string{string(after.Sweep.ID), diff.ShortGPU(after.GPU), d.Found.Before.Driver, "to", after.Driver}
 }
 
 func (d coefficientsData) fileName() []string {

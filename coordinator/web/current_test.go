@@ -81,7 +81,8 @@ func (b *browser) untilQuota(n *node) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.until("the answer to "+q.Encode(), fmt.Sprintf(`%s === "%d,%d"`, amounts("#need"), want.Reserve, want.AllocatorCap))
+	b.until("the answer to "+q.Encode(),
+		fmt.Sprintf(`%s === "%d,%d"`, amounts("#need"), want.Reserve, want.AllocatorCap))
 }
 
 // typeInto replaces the text of a box by keyboard.
@@ -251,8 +252,8 @@ func testHomeFollows(b *browser, f *largeFleet) {
 	b.until("the new amounts", fmt.Sprintf(`!["", %q].includes(%s)`, before, amounts("#need")))
 	b.until("the new workload", says("#subject", "dock"))
 	b.untilQuota(f.node)
-	const place = `[document.querySelector("#subject").selectedOptions[0].text.slice(0, 5), document.activeElement.value,
-		document.querySelector("#need details").open]`
+	const place = `[document.querySelector("#subject").selectedOptions[0].text.slice(0, 5),
+		document.activeElement.value, document.querySelector("#need details").open]`
 	if got := b.text(place); got != "embed,200,true" {
 		b.Errorf("the reader's place is %s", got)
 	}
@@ -282,7 +283,8 @@ func testOtherPagesFollow(b *browser, f *largeFleet) {
 	follows("/compare", "No matrix was swept", "Raise the reserve", func() {
 		f.rollOut("job", oldL40S, upgraded(oldL40S, "590.1", 100), 128)
 	})
-	f.agents.add(proto.AgentInfo{ID: "a", Origin: proto.OriginSimulated, Stack: rtx6000.versions(), State: proto.AgentIdle})
+	f.agents.add(proto.AgentInfo{ID: "a", Origin: proto.OriginSimulated, Stack: rtx6000.versions(),
+		State: proto.AgentIdle})
 	follows("/health", "1 online", "None is online", func() {
 		f.agents.mu.Lock()
 		defer f.agents.mu.Unlock()
@@ -301,7 +303,10 @@ func testStall(b *browser, f *largeFleet, p *pausable) {
 	case <-time.After(patience):
 		b.Fatal("the page does not ask for news")
 	}
-	b.text(`[Date, performance].forEach(clock => { const now = clock.now.bind(clock); clock.now = () => now() + 35000; })`)
+	b.text(`[Date, performance].forEach(clock => {
+		const now = clock.now.bind(clock);
+		clock.now = () => now() + 35000;
+	})`)
 	b.until("the page's age", says("[role=alert]", "This page is from"))
 	resume()
 	b.until("the end of the warning", `document.querySelector("[role=alert]") === null`)

@@ -46,7 +46,8 @@ func TestChartHasTheFormulaAndTheRunsOfOneBatch(t *testing.T) {
 	}
 	for text, want := range map[string]int{"<circle": 2, `class="check missed"`: 1, `activations</th><td class="number">400 MiB`: 1,
 		"600 &#43; 1*B*L": 1, "reserve less 80 MiB": 1, `warning">no, never`: 1, ">1000 MiB</text>": 1,
-		`context</th><td class="number">80 MiB`: 1, ">0 MiB</text>": 1, `100–200</td><td data-label="Batches B">2<`: 1} {
+		`context</th><td class="number">80 MiB`: 1, ">0 MiB</text>": 1,
+		`100–200</td><td data-label="Batches B">2<`: 1} {
 		if got := strings.Count(page.String(), text); got != want {
 			t.Errorf("%q occurs %d times, want %d", text, got, want)
 		}

@@ -40,7 +40,8 @@ func (n *node) follow(path, text string) string {
 // followOption returns the address of a page with a menu's first option that begins with a text.
 func (n *node) followOption(path, menu, text string) string {
 	n.Helper()
-	match := regexp.MustCompile(`value="([^"]*)"[^>]*>` + regexp.QuoteMeta(text)).FindStringSubmatch(n.shows(path, text))
+	option := regexp.MustCompile(`value="([^"]*)"[^>]*>` + regexp.QuoteMeta(text))
+	match := option.FindStringSubmatch(n.shows(path, text))
 	return path + "?" + url.Values{menu: {html.UnescapeString(match[1])}}.Encode()
 }
 

@@ -36,7 +36,8 @@ func TestHomeHasABannerForEachOpenRollout(t *testing.T) {
 		f.acknowledge("job2-new")
 	}
 	f.shows("/compare?after=job2-new", "It was acknowledged")
-	f.shows(f.follow("/sweeps/job3-new", "job3: Driver 570.86.15 to 590.1"), "fleetctl matrix acknowledge job3-new", "margin 64 MiB, confidence 0.9")
+	f.shows(f.follow("/sweeps/job3-new", "job3: Driver 570.86.15 to 590.1"),
+		"fleetctl matrix acknowledge job3-new", "margin 64 MiB, confidence 0.9")
 }
 
 func TestHomeOpensOnAllDriversOfARealCard(t *testing.T) {

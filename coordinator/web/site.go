@@ -66,7 +66,8 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 	s.addPlanPages(pages)
 	guarded := http.NewCrossOriginProtection().Handler(headed(log, pages))
 	notFound := headed(log, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.render(w, r, shown{"problem", http.StatusNotFound, "there is no page at this address; choose one from the menu"})
+		const message = "there is no page at this address; choose one from the menu"
+		s.render(w, r, shown{"problem", http.StatusNotFound, message})
 	}))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch _, pattern := pages.Handler(r); {
@@ -82,9 +83,8 @@ func New(handler http.Handler, carried func() (*api.Client, error), log *slog.Lo
 
 // wantsPage reports whether a browser asks for an address that is not the API's.
 func wantsPage(r *http.Request) bool {
-	isOfAPI := slices.ContainsFunc([]string{"/v1/", "/openapi", "/healthz", "/readyz", "/metrics"}, func(start string) bool {
-		return strings.HasPrefix(r.URL.Path, start)
-	})
+	ofAPI := []string{"/v1/", "/openapi", "/healthz", "/readyz", "/metrics"}
+	isOfAPI := slices.ContainsFunc(ofAPI, func(start string) bool { return strings.HasPrefix(r.URL.Path, start) })
 	return !isOfAPI && r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html")
 }
 
