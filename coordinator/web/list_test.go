@@ -116,3 +116,7 @@ func TestWhatAgentsAnnounceStaysText(t *testing.T) {
 	}
 	f.shows("/nodes?format=csv", fmt.Sprintf("\n\"'%s", text[:4]))
 }
+
+func TestNodesSaysWhenThereAreNone(t *testing.T) {
+	newNode(t, false).shows("/nodes", "knows no GPU")
+}

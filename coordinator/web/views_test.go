@@ -44,7 +44,7 @@ func testViews(b *browser, n *node, w *quotatest.World) {
 	for path, words := range map[string]string{
 		"/":                   "How much memory does this run need?",
 		"/sweeps":             "rollout",
-		"/nodes":              "knows no GPU",
+		"/nodes":              "1 GPU on 1 node",
 		"/rollouts":           "action needed",
 		"/sweeps/rollout":     "The boundary of each cell",
 		"/sweeps/large":       "2000–2002",
