@@ -91,6 +91,21 @@ static void add_reduction(Descriptor* operation, const Descriptor* output) {
   }
 }
 
+// Tests set this variable to a number, which is the seed of made-up leaps. A job may set it itself.
+static const char* read_leap_seed(void) { return getenv("OOMFLEET_VIRTUAL_LEAPS"); }
+
+// Real cuDNN prefers other plans from one shape to the next, and their workspaces can differ by far. Here the first
+// plan takes a twentieth of the operands for 4 shapes in 16, and four times them for one. The second always takes less
+// than they do, and the third nothing.
+static int64_t leaping_workspace_of(Need need, uint64_t seed) {
+  if (need.engine > 1) return 0;
+  uint64_t hash = ((uint64_t)need.operand_bytes + seed * 1000003) * 0x9E3779B97F4A7C15ULL;
+  hash = (hash ^ (hash >> 29)) * 0xBF58476D1CE4E5B9ULL;
+  uint64_t draw = (hash >> 40) % 16;
+  double first_share = draw == 0 ? 4 : draw < 5 ? 0.05 : 1;
+  return (int64_t)((need.engine == 0 ? first_share : 0.4) * (double)need.operand_bytes) | 1;
+}
+
 // Tensor cores want channels last, so a channels-first convolution is taken to copy its input, filter and output.
 // Its second engine needs no workspace, and PyTorch falls back to it. A workspace that can be refused in this way has
 // an odd size, by which package recording knows it.
@@ -99,7 +114,10 @@ static int64_t workspace_of(Need need) {
   int copies = card.major == 10 && need.engine != 0 ? 3 : 1;
   if (!need.is_convolution) return ATTENTION_WORKSPACE + copies * need.summed_bytes;
   report("optional", "cuDNN's convolutions");
-  return need.channels_first && need.engine == 0 ? need.operand_bytes + 1 : 0;
+  if (!need.channels_first) return 0;
+  const char* seed = read_leap_seed();
+  if (seed) return leaping_workspace_of(need, strtoull(seed, NULL, 10));
+  return need.engine == 0 ? need.operand_bytes + 1 : 0;
 }
 
 API int cudnnBackendSetAttribute(Descriptor* d, int name, int type, int64_t count, const void* values) {
@@ -123,11 +141,12 @@ API int cudnnBackendSetAttribute(Descriptor* d, int name, int type, int64_t coun
   return SUCCESS;
 }
 
-// A convolution has two engines. Any other graph has many equal ones, since cuDNN's frontend asks for some by
-// their number, and its heuristics propose one. They have no knobs or notes.
+// A convolution has two engines, or three if its workspaces leap. Any other graph has many equal ones, since cuDNN's
+// frontend asks for some by their number, and its heuristics propose one. They have no knobs or notes.
 API int cudnnBackendGetAttribute(const Descriptor* d, int name, int type, int64_t room, int64_t* count, void* values) {
   bool is_empty = name == CONFIG_KNOBS || (name >= FIRST_ENGINE_LIST && name <= LAST_ENGINE_LIST);
-  int64_t engines = d->need.is_convolution ? 2 : 1, found = is_empty ? 0 : name == HEURISTIC_RESULTS ? engines : 1;
+  int64_t engines = !d->need.is_convolution ? 1 : read_leap_seed() ? 3 : 2;
+  int64_t found = is_empty ? 0 : name == HEURISTIC_RESULTS ? engines : 1;
   if (values && room > 0 && room < found) found = room;
   if (count) *count = found;
   if (is_empty || !values || room == 0) return SUCCESS;

@@ -43,7 +43,16 @@ void report_solver(int rows, int columns, int batch, bool is_divide_and_conquer)
   REPORT_WORKSPACE("cuSOLVER", batch * (8 * 16 * side * side + is_divide_and_conquer * 2 * MIB));
 }
 
-API int cufftCreate(int* plan) { return ANSWER(plan, 1); }
+// A plan holds memory of its own for as long as PyTorch caches it. This much was measured in pytorch/pytorch#94893.
+enum { FFT_PLAN_BYTES = 500 * 1024 };
+
+// A plan's handle is its device plus one. cuFFT's status for a lack of memory is the runtime's.
+API int cufftCreate(int* plan) {
+  int device = current_device();
+  return cudaSetDevice(device) ?: add_usage(device, FFT_PLAN_BYTES) ?: ANSWER(plan, device + 1);
+}
+
+API int cufftDestroy(int plan) { return add_usage(plan - 1, -FFT_PLAN_BYTES); }
 
 // The workspace is taken to be one copy of the signals as complex floats.
 API int cufftXtMakePlanMany(UNUSED int plan, int rank, const int64_t* sizes, UNUSED void* in_layout,

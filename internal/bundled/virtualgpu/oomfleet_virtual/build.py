@@ -44,7 +44,7 @@ DOES_NOTHING = re.compile(r"""
     | cuTensorMapEncode\w+ | cuLogs\w+
     | cublas(Set\w+|Destroy_v2|[A-Z](?!et[A-Z])[a-z]\w+) | cublasLt(Matmul|\w*(SetAttribute|Destroy))
     | cudnn(Set\w+|Destroy\w*|RestoreDropoutDescriptor|BackendFinalize|(BatchNormalization|RNN|SpatialTf|Pooling|CTC)\w+)
-    | cusolverDn(?!\w+_bufferSize$)\w+ | cufft(Destroy|Set\w+|XtExec)
+    | cusolverDn(?!\w+_bufferSize$)\w+ | cufft(Set\w+|XtExec)
     | ncclComm(Destroy|Finalize|Register|Deregister) | ncclRedOpDestroy
 """, re.VERBOSE)
 
