@@ -63,7 +63,7 @@ func (p *polynomial) listDimensions() []dimension {
 	case r == nil:
 		return nil
 	case r.product != nil:
-		return lists.Keep(r.product.Dimensions, func(d dimension) bool { return !d.IsFiller })
+		return lists.Keep(r.product.Dimensions, func(d dimension) bool { return !d.IsFiller && d.Window == 0 })
 	case r.strided != nil:
 		return lists.Map(r.strided.Terms, func(t stridedTerm) dimension {
 			return dimension{Stride: t.Stride, Offset: t.Offset}
@@ -165,10 +165,21 @@ func (e *estimator) fitAgreeing(f sizeFit, known *knownShapes) (polynomial, samp
 	if shape == nil || agreeing.countLengths() < fewestLengthsForProduct || !shape.isShownBy(agreeing) {
 		return polynomial{}, agreeing, false
 	}
-	formula := agreeing.scaleLast(monomial{l: len(shape.Dimensions), b: shape.BatchPower})
-	formula.irregular = newIrregular(agreeing)
-	formula.irregular.product = shape
-	return formula, agreeing, true
+	return agreeing.asProduct(shape), agreeing, true
+}
+
+// fitAttention finds the shape of an attention's cache or mask. Their rules are known, so a few samples settle them.
+// Those of other variants may be wrong matches, and are left out if it takes that.
+func (e *estimator) fitAttention(all samples) (polynomial, bool) {
+	for _, s := range []samples{all, e.keepOwn(all)} {
+		if shape, isFound := s.fitWindow(); isFound {
+			return s.asProduct(shape), true
+		}
+		if shape, isFound := s.fitAlignedMask(); isFound {
+			return s.asProduct(shape), true
+		}
+	}
+	return polynomial{}, false
 }
 
 // mayFitByChance reports whether a sum of terms may pass through wrong matches. Runs that lie close together confirm

@@ -307,6 +307,9 @@ func (r *irregular) findPowerBelow(point, size float64) float64 {
 
 // guessAt returns three sizes that the allocation may have at a cell.
 func (r *irregular) guessAt(c cell, estimate int64) [3]int64 {
+	if size, isLevel := r.findLevel(c); isLevel {
+		return [3]int64{size, size, size}
+	}
 	guesses := r.guessInOrder(c, estimate)
 	if !r.isGuessed() || slices.Contains(r.cells, c) {
 		return guesses
@@ -353,7 +356,7 @@ func (r *irregular) guessInOrder(c cell, estimate int64) [3]int64 {
 // findDoubt returns by how much the guesses of a size differ. Above the recordings, it may not have grown at all. If
 // it goes up and down, two neighbours that agree say little.
 func (r *irregular) findDoubt(c cell, estimate int64) int64 {
-	if slices.Contains(r.cells, c) {
+	if _, isLevel := r.findLevel(c); isLevel || slices.Contains(r.cells, c) {
 		return 0
 	}
 	guesses := r.guessAt(c, estimate)

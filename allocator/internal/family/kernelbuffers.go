@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Two of PyTorch's kernels take buffers whose sizes follow no polynomial, and nearly every language model uses both.
+// Three of PyTorch's kernels take buffers whose sizes follow no polynomial, and nearly every language model uses them.
 // Since their rules are known, a few samples settle them. A guess would be a few MiB off, and that is enough to
 // change the fragmentation of a small job by a tenth.
 
@@ -19,6 +19,9 @@ const (
 	tokensPerPartialSum = 10
 	// largeVocabulary stands for one that has more words than any recorded step has tokens.
 	largeVocabulary = math.MaxInt32
+	// maskAlignment is the multiple to which memory-efficient attention pads each row of its mask, in a copy. See
+	// preprocess_mask in ATen/native/transformers/attention.cpp.
+	maskAlignment = 8
 )
 
 // fitKernelBuffer finds the formula of one of these buffers.
@@ -91,4 +94,23 @@ func (s samples) fitPartialSums() (polynomial, bool) {
 func (s samples) countTokensAt(size int64) int {
 	c := s.cells[slices.Index(s.sizes, size)]
 	return c.seqLen * c.batch
+}
+
+// fitAlignedMask finds the padded copy of a square mask. It is made only at uneven lengths, so a sweep may have just
+// one recording of it. That will do, since its element size is all that is not known.
+func (s samples) fitAlignedMask() (*product, bool) {
+	isUneven := func(c cell) bool { return c.seqLen%maskAlignment != 0 }
+	if !slices.ContainsFunc(s.cells, isUneven) {
+		return nil, false
+	}
+	dimensions := []dimension{{Stride: 1}, countBlocks(maskAlignment)}
+	for _, batchPower := range []int{1, 0} {
+		for _, elementSize := range []int64{2, 4} {
+			shape := &product{Bytes: elementSize * maskAlignment, BatchPower: batchPower, Dimensions: dimensions}
+			if s.haveShape(shape) {
+				return shape, true
+			}
+		}
+	}
+	return nil, false
 }

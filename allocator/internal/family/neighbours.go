@@ -52,7 +52,8 @@ func (r variantRule) listLike(runs []owned, isMultiple bool) []owned {
 	return lists.Keep(runs, func(run owned) bool { return r.isMultiple(run.seqLen) == isMultiple })
 }
 
-// listRules returns the rules that some runs allow. It tries divisors only if no order will do alone.
+// listRules returns the rules that some runs allow. If an order will do alone, the only divisor that it tries is that
+// of aligned kernels: the swept lengths are mostly round and the largest, so their variant can seem to follow the size.
 func listRules(runs []owned) (rules []variantRule) {
 	orders := listOrderRules(runs)
 	try := func(divisor int, padding jumps.Padding) {
@@ -69,6 +70,9 @@ func listRules(runs []owned) (rules []variantRule) {
 	}
 	try(1, jumps.Padding{})
 	if len(rules) > 0 {
+		if mayFollowAlignment(runs) {
+			try(jumps.SmallestStep, jumps.Padding{})
+		}
 		return rules
 	}
 	for _, padding := range slices.Compact([]jumps.Padding{{}, findJobPadding(runs)}) {
@@ -78,6 +82,15 @@ func listRules(runs []owned) (rules []variantRule) {
 		}
 	}
 	return rules
+}
+
+// mayFollowAlignment reports whether one variant has run only at round lengths, and another only at uneven ones.
+func mayFollowAlignment(runs []owned) bool {
+	isRound := func(c cell) bool { return c.seqLen%jumps.SmallestStep == 0 }
+	isUneven := func(c cell) bool { return !isRound(c) }
+	hasOnlyRound := func(r owned) bool { return !slices.ContainsFunc(r.variant.own, isUneven) }
+	hasOnlyUneven := func(r owned) bool { return !slices.ContainsFunc(r.variant.own, isRound) }
+	return slices.ContainsFunc(runs, hasOnlyRound) && slices.ContainsFunc(runs, hasOnlyUneven)
 }
 
 // findJobPadding returns the one that the formulas of some runs have, or zero.

@@ -61,3 +61,17 @@ func (p *perInput) raise(guesses [3]int64, c cell, estimate int64) [3]int64 {
 	}
 	return guesses
 }
+
+// findLevel returns a guessed size between two lengths at which it is the same for each input, if it never falls as the
+// length grows. A cache is like that once it fills its window, even if too few runs lie below that to show its shape.
+func (r *irregular) findLevel(c cell) (size int64, isLevel bool) {
+	p := r.perInput
+	if p == nil || c.batch < p.smallestBatch || !r.isGuessed() {
+		return 0, false
+	}
+	byLength := monomial{l: 1}
+	low, high, _ := p.interpolate(byLength, c)
+	onlyRises := p.order.l > 0 && p.largestFall == 0
+	hasTwoLengths := countEqual(p.sizes)[int64(low)] > 1
+	return int64(low) * int64(c.batch), low == high && onlyRises && hasTwoLengths
+}

@@ -32,6 +32,8 @@ type dimension struct {
 	Offset int `json:"offset,omitempty"`
 	// IsFiller makes it the padding itself instead: what the length lacks of a multiple of Stride.
 	IsFiller bool `json:"filler,omitempty"`
+	// Window, if not 0, is the value at which it stops growing.
+	Window int `json:"window,omitempty"`
 }
 
 // countBlocks returns the dimension of a length that is padded to a multiple of some block.
@@ -41,7 +43,11 @@ func (d dimension) at(seqLen int) int {
 	if d.IsFiller {
 		return max(1, d.Stride-1-(seqLen+d.Offset)%d.Stride)
 	}
-	return max(1, (seqLen+d.Offset)/d.Stride)
+	count := max(1, (seqLen+d.Offset)/d.Stride)
+	if d.Window > 0 {
+		return min(count, d.Window)
+	}
+	return count
 }
 
 func (p *product) countElements(c cell) float64 {
@@ -54,6 +60,24 @@ func (p *product) countElements(c cell) float64 {
 
 func (p *product) at(c cell) int64 {
 	return int64(min(float64(p.Bytes)*p.countElements(c), caching.AddressEnd))
+}
+
+// haveShape reports whether a product gives every sample.
+func (s samples) haveShape(p *product) bool {
+	for i, c := range s.cells {
+		if p.at(c) != s.sizes[i] {
+			return false
+		}
+	}
+	return true
+}
+
+// asProduct returns the formula of samples that have a shape.
+func (s samples) asProduct(shape *product) polynomial {
+	formula := s.scaleLast(monomial{l: len(shape.Dimensions), b: shape.BatchPower})
+	formula.irregular = newIrregular(s)
+	formula.irregular.product = shape
+	return formula
 }
 
 func (p *product) isValid() bool {

@@ -90,14 +90,27 @@ func (f *Family) splitInOrder(runs []jumps.Run, order monomial, allowed slack) (
 		if endsSingles || slices.ContainsFunc(f.variants, goesOn) {
 			continue
 		}
-		isLikeBelow := func(r jumps.Run) bool { return (r.Batch == 1) == (below.Batch == 1) }
-		above = runs[i+max(0, slices.IndexFunc(runs[i:], isLikeBelow))]
+		below, above = findAlikeAround(runs, i)
 		if !f.predicts(below, above, allowed) || !f.predicts(above, below, allowed) {
 			sides = append(sides, runs[first:i])
 			first = i
 		}
 	}
 	return append(sides, runs[first:])
+}
+
+// findAlikeAround returns the last run before a place and the first from there on. If only one of them is a batch of
+// one, it takes the nearest pair of which both or neither are, as far as there is one.
+func findAlikeAround(runs []jumps.Run, place int) (below, above jumps.Run) {
+	areAlike := func(a, b jumps.Run) bool { return (a.Batch == 1) == (b.Batch == 1) }
+	for _, below := range slices.Backward(runs[:place]) {
+		for _, above := range runs[place:] {
+			if areAlike(below, above) {
+				return below, above
+			}
+		}
+	}
+	return runs[place-1], runs[place]
 }
 
 // predicts reports whether the variant of one run has the peak of another.

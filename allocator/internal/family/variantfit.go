@@ -205,6 +205,11 @@ func (e *estimator) fitVariant(runs []specimen, known *knownShapes) error {
 				known.learn(formula, agreeing)
 			}
 		}
+		if e.sizes[i].irregular.isGuessed() && f.quality != fitExact {
+			if formula, isFound := e.fitAttention(f.samples); isFound {
+				e.sizes[i] = formula
+			}
+		}
 		e.sizes[i].uncertain = f.role == roleWorkspace
 	}
 	return nil
