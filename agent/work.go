@@ -139,6 +139,7 @@ func (a *Agent) attempt(ctx context.Context, task proto.Task, on probe.Descripti
 	}
 	a.addBaseline(ctx, task.Cell, &seen.Evidence.Meters)
 	on = seen.On(on)
+	seen.Evidence.Meters.OwnSettings = findOwnSettings(task.Cell, on.Stack.Torch, seen.Evidence.Settings)
 	p := entry{Result: a.result(task, on, seen)}
 	if verdict := p.Result.Outcome.Verdict(); ended != nil && verdict != proto.VerdictPass && verdict != proto.VerdictFail {
 		// Whatever ended the agent, or the task, may have ended the run too.

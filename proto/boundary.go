@@ -51,6 +51,8 @@ type Prediction struct {
 	// under the cell's settings; 0 = not known. They are no measurement.
 	PeakAllocated Bytes `json:"predicted_peak_allocated_bytes,omitempty"`
 	PeakReserved  Bytes `json:"predicted_peak_reserved_bytes,omitempty"`
+	// LargestWorkspace is the largest block that is freed at once. It is set only for the recording of a check run.
+	LargestWorkspace Bytes `json:"largest_workspace_bytes,omitempty"`
 	// RefusedPeak is what the replay has allocated at most when it is refused under
 	// the quota one step below the boundary; 0 = not known. A run that is refused
 	// there with another peak does something else than was replayed.

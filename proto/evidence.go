@@ -40,8 +40,19 @@ type Meters struct {
 	// ForwardSeconds is the time from the start of the forward pass to its end, without
 	// start-up, loading or the reference run; 0 for a workload that marks no such phase.
 	ForwardSeconds float64 `json:"forward_seconds,omitempty"`
+	// OwnSettings is the value of PYTORCH_CUDA_ALLOC_CONF under which the counters were read, if the job has chosen
+	// other settings than its cell's.
+	OwnSettings string   `json:"own_settings,omitempty"`
+	FFTPlans    FFTPlans `json:"fft_plans,omitzero"`
 	// Missing says for a meter name why it could not be read.
 	Missing map[string]string `json:"missing,omitempty"`
+}
+
+// FFTPlans describes PyTorch's cache of cuFFT's plans at the end of a run. It is zero if that was empty.
+type FFTPlans struct {
+	Cached int `json:"cached"`
+	// Limit is how many the cache may hold.
+	Limit int `json:"limit"`
 }
 
 // OutsideAllocator returns the GPU memory that the run held outside PyTorch's allocator. It returns 0 and false

@@ -191,6 +191,8 @@ func takeReport(seen *observed, r recorder.Report, well bool) {
 		delete(e.Meters.Missing, "process_peak_bytes")
 	}
 	meters.OutsideFell = d.OutsideFell
+	meters.FFTPlans = d.FFTPlans
+	meters.FFTPlanLimit = d.FFTPlanLimit
 	if well && Failure(r) == "" { // a run that stops early may not have loaded all its weights
 		meters.Weights = d.Weights
 	}

@@ -29,6 +29,7 @@ func mergeMeters(into *proto.Meters, from runner.Meters) {
 	into.NumAllocRetries = cmp.Or(from.NumAllocRetries, into.NumAllocRetries)
 	into.NumOOMs = cmp.Or(from.NumOOMs, into.NumOOMs)
 	into.ForwardSeconds = cmp.Or(from.ForwardSeconds, into.ForwardSeconds)
+	into.FFTPlans = cmp.Or(proto.FFTPlans{Cached: from.FFTPlans, Limit: from.FFTPlanLimit}, into.FFTPlans)
 	if len(from.Missing) > 0 {
 		into.Missing = maps.Clone(from.Missing)
 	}

@@ -201,6 +201,9 @@ type Device struct {
 	ByDifference bool `json:"outside_by_difference"`
 	// OutsideFell is as in runner.Meters.
 	OutsideFell *int64 `json:"outside_fell_bytes"`
+	// FFTPlans and FFTPlanLimit are as in runner.Meters too.
+	FFTPlans     int `json:"fft_plans"`
+	FFTPlanLimit int `json:"fft_plan_limit"`
 }
 
 // ParseReport reads a report.

@@ -271,7 +271,8 @@ class Recorder:
         """Takes note of a device's counters."""
         stats = self.torch.cuda.memory_stats(i)
         if stats.get("reserved_bytes.all.peak") or stats.get("num_ooms"):
-            self.most[i] = {name: max(n, self.most.get(i, {}).get(name, 0)) for name, n in read_counters(stats).items()}
+            counters = read_counters(self.torch, i, stats)
+            self.most[i] = {name: max(n, self.most.get(i, {}).get(name, 0)) for name, n in counters.items()}
 
     def count_all(self) -> None:
         for i in range(self.torch.cuda.device_count()):

@@ -59,6 +59,9 @@ type Meters struct {
 	NumOOMs          *int64            `json:"num_ooms,omitempty"`
 	ForwardSeconds   float64           `json:"forward_seconds,omitempty"`
 	Missing          map[string]string `json:"missing,omitempty"`
+	// FFTPlans is how many plans of cuFFT PyTorch has cached, and FFTPlanLimit how many it may. Both are 0 without any.
+	FFTPlans     int `json:"fft_plans,omitempty"`
+	FFTPlanLimit int `json:"fft_plan_limit,omitempty"`
 	// OutsideFell is set if ProcessPeak and Context were taken from the whole card's use. It is the most that the use
 	// outside the run's allocator fell during the run, which shows that another process has moved.
 	OutsideFell *int64 `json:"outside_fell_bytes,omitempty"`

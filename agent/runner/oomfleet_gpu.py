@@ -18,8 +18,18 @@ COUNTERS = {
 }  # fmt: skip
 
 
-def read_counters(stats: "dict[str, int]") -> "dict[str, int]":
-    return {name: stats.get(key, 0) for name, key in COUNTERS.items()}
+def read_counters(torch: Any, device: int, stats: "dict[str, int]") -> "dict[str, int]":
+    """Returns those of a device's allocator, whose statistics are given, and of its cache of cuFFT's plans."""
+    return {**{name: stats.get(key, 0) for name, key in COUNTERS.items()}, **read_fft_plans(torch, device)}
+
+
+def read_fft_plans(torch: Any, device: int) -> "dict[str, int]":
+    """The plans lie outside the allocator. An empty cache has no counters."""
+    with contextlib.suppress(AttributeError, RuntimeError):  # this torch has no cuFFT
+        cache = torch.backends.cuda.cufft_plan_cache[device]
+        if cache.size:
+            return {"fft_plans": cache.size, "fft_plan_limit": cache.max_size}
+    return {}
 
 
 def cap_fraction(cap: int, total: int) -> float:

@@ -331,7 +331,7 @@ class Run:
         """The allocator's counters, and what the card holds more than before this process began."""
         stats = self._torch.cuda.memory_stats()
         meters = self._meters
-        meters.update(read_counters(stats))
+        meters.update(read_counters(self._torch, 0, stats))
         if self.weights is not None:
             meters["weights_bytes"] = self.weights
         used = self._card.used()

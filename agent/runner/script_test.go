@@ -214,6 +214,7 @@ torch = MagicMock()
 torch.cuda.memory_stats.return_value = torch.cuda.memory._snapshot.return_value = {}
 torch.cuda.get_device_properties().total_memory = 1 << 34
 torch.cuda.get_allocator_backend.return_value = "native"
+torch.backends.cuda.cufft_plan_cache[0].size = 0
 torch.isfinite().all.return_value = False
 def workload(run, _):
     run.repeat = run.reference = lambda: sys.exit("a second pass")

@@ -41,6 +41,7 @@ const (
 	FeatureStoppedAgents    Feature = "stopped agents"
 	FeatureHabits           Feature = "habits of jobs"
 	FeatureSteps            Feature = "steps of jobs"
+	FeatureLeaps            Feature = "workspaces that leap"
 )
 
 // feature is an entry of the table. Any of its functions may be nil.

@@ -1,0 +1,16 @@
+package registry
+
+import "github.com/oomfleet/oomfleet/proto"
+
+// OwnSettings returns the allocator settings that the job has chosen itself in the cell's recording, or "".
+func (r *Record) OwnSettings() string {
+	if run := r.Recording(); run != nil {
+		return run.Meters.OwnSettings
+	}
+	return ""
+}
+
+// ReplayedCell returns the cell with the allocator settings that were in force. It is for replays, and has another id.
+func (r *Record) ReplayedCell() proto.Cell { return r.Cell.WithOwnSettings(r.OwnSettings()) }
+
+func dropOwnSettings(c *Command) { edit(&c.TakeResult).Result.Evidence.Meters.OwnSettings = "" }
