@@ -55,6 +55,12 @@ type Foresight = family.Foresight
 // Guesses says what the recordings of a job leave open at one input size.
 type Guesses = family.Guesses
 
+// Leaps describes the workspaces that a family leaves out, because they leap from one size to the next.
+type Leaps = family.Leaps
+
+// RemoveLeaps returns some recordings without such workspaces, for a job that can do without them.
+func RemoveLeaps(recordings []Recording) ([]Recording, Leaps) { return family.RemoveLeaps(recordings) }
+
 // GenerateFamily returns a family whose programs come from a generator. It cannot be stored.
 func GenerateFamily(g Generator) *Family { return family.GenerateFamily(g) }
 

@@ -44,6 +44,16 @@ func (p *Program) brief(i int) bool {
 	return p.ops[i+1].kind == OpFree && p.ops[i+1].slot == p.ops[i].slot
 }
 
+// LargestWorkspace returns the bytes of the largest block that is freed before anything else happens, or 0.
+func (p *Program) LargestWorkspace() (largest int64) {
+	for i := range p.ops {
+		if p.brief(i) {
+			largest = max(largest, p.sizeOf(&p.ops[i]))
+		}
+	}
+	return largest
+}
+
 // Adaptive is the program of a workload that takes smaller workspaces where memory is
 // short, for replays under these settings. It is learned from runs under a quota, the newest
 // last. False says that none of them went on after a refused workspace, or that one differs

@@ -32,6 +32,8 @@
 //
 // Generated ([GenerateFamily]). The caller knows the job's loops and writes the steps itself.
 //
+// A job that can do without its workspaces is modelled without those that leap between sizes ([RemoveLeaps]).
+//
 // A [Series] cuts a family's programs into loading and the work on one input, to replay a process with many inputs.
 //
 // # Invariants

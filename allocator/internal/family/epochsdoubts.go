@@ -48,9 +48,11 @@ type Guesses struct {
 	Round bool
 	// LargestTensor is the bytes of the largest tensor whose size is not known.
 	LargestTensor int64
-	// Doubt is the most by which the guesses of one tensor's size differ, in a job without a data set. It leaves out
-	// the workspaces of kernels, which are freed at once. WideDoubt also leaves out what nearly follows a formula.
+	// Doubt is by how much the guesses of a tensor's size differ, summed over the different tensors of a job without a
+	// data set. WideDoubt leaves out those that nearly follow a formula.
 	Doubt, WideDoubt int64
+	// WorkspaceDoubt is Doubt for the workspaces of kernels, which are freed at once.
+	WorkspaceDoubt int64
 	// KnowsSteps says that the job goes through a data set, and its steps at this size are surely among the scenarios.
 	// They are not if steps were added, or if recordings of other batch sizes differ in their roles. A step of a single
 	// row or column makes fewer copies than the recorded ones, which matters unless it ends the run.

@@ -48,6 +48,7 @@ type Family struct {
 	// noise is what WithNoise was given. It is not stored either.
 	noise     int64
 	foresight Foresight
+	leaps     Leaps
 }
 
 // TieRules returns the rules that the family's recordings follow.

@@ -17,14 +17,15 @@ import (
 )
 
 // The versions of the JSON form; another is refused. Only a family with private pools
-// has the second, only one with variants the third, only one with epochs the fourth, and only one
-// with jumps the fifth, so that a build which would overlook them refuses it.
+// has the second, only one with variants the third, only one with epochs the fourth, only one
+// with jumps the fifth, and only one with leaps the sixth, so that a build which would overlook them refuses it.
 const (
 	familyVersion   = 1
 	pooledVersion   = 2
 	variantsVersion = 3
 	epochsVersion   = 4
 	jumpsVersion    = 5
+	leapsVersion    = 6
 )
 
 // Bounds on what a file may make this process hold: deflated, a few kilobytes can
@@ -43,6 +44,7 @@ type familyDoc struct {
 	Jumps   *sidesDoc  `json:"jumps,omitempty"`
 	// Foresight is unknown to releases up to 0.13.0, which keep their allowances.
 	Foresight Foresight `json:"foresight,omitzero"`
+	Leaps     Leaps     `json:"leaps,omitzero"`
 }
 
 // pieceDoc is one piece. Steps are packed: for each one a varint of kind and
@@ -109,7 +111,7 @@ func (m monomial) String() string {
 func (f *Family) MarshalJSON() ([]byte, error) { return json.Marshal(f.document()) }
 
 func (f *Family) document() familyDoc {
-	doc := familyDoc{Version: familyVersion, Ties: f.ties, Foresight: f.foresight}
+	doc := familyDoc{Version: familyVersion, Ties: f.ties, Foresight: f.foresight, Leaps: f.leaps}
 	for _, p := range slices.Concat(f.pieces, f.variants) {
 		doc.Pieces = append(doc.Pieces, p.document())
 		if slices.ContainsFunc(p.streams, lane.Private) {
@@ -126,6 +128,9 @@ func (f *Family) document() familyDoc {
 	if f.sides != nil {
 		doc.Version = jumpsVersion
 		doc.Jumps = f.sides.document()
+	}
+	if !f.leaps.IsZero() {
+		doc.Version = leapsVersion
 	}
 	return doc
 }
@@ -211,8 +216,11 @@ func (f *Family) UnmarshalJSON(text []byte) error {
 
 // read fills a family from its stored form. room is how many bytes of steps it may have.
 func (f *Family) read(doc familyDoc, room *int) error {
-	if doc.Version < familyVersion || doc.Version > jumpsVersion {
-		return fmt.Errorf("version %d, this build reads versions %d to %d", doc.Version, familyVersion, jumpsVersion)
+	if doc.Version < familyVersion || doc.Version > leapsVersion {
+		return fmt.Errorf("version %d, this build reads versions %d to %d", doc.Version, familyVersion, leapsVersion)
+	}
+	if !doc.Leaps.isValid() {
+		return errors.New("the size of its workspaces is negative")
 	}
 	var pieces, variants []*piece
 	recordings := 0
@@ -243,6 +251,7 @@ func (f *Family) read(doc familyDoc, room *int) error {
 	f.variants = variants
 	f.ties = doc.Ties
 	f.foresight = doc.Foresight
+	f.leaps = doc.Leaps
 	if doc.Ties&^caching.AllTieRules != 0 { // a rule of a later build
 		f.ties = caching.AllTieRules
 	}

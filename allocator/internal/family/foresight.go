@@ -23,6 +23,8 @@ type Foresight struct {
 	// Boundaries says that besides, one scenario had the very peak, and one was enough for the run's boundary. It takes
 	// both, since wrong tensors can add up to the right peak.
 	Boundaries bool `json:"boundaries,omitempty"`
+	// MostBoundaries is Boundaries for all runs but one, which may have done what no other has.
+	MostBoundaries bool `json:"most_boundaries,omitempty"`
 	// Falls says that the model also knows where the peak falls: a rule gives each size its variant, and no tensor that
 	// could make a fall is guessed.
 	Falls bool `json:"falls,omitempty"`
@@ -31,9 +33,10 @@ type Foresight struct {
 // And returns what holds for two models.
 func (s Foresight) And(other Foresight) Foresight {
 	return Foresight{
-		Peaks:      s.Peaks && other.Peaks,
-		Boundaries: s.Boundaries && other.Boundaries,
-		Falls:      s.Falls && other.Falls,
+		Peaks:          s.Peaks && other.Peaks,
+		Boundaries:     s.Boundaries && other.Boundaries,
+		MostBoundaries: s.MostBoundaries && other.MostBoundaries,
+		Falls:          s.Falls && other.Falls,
 	}
 }
 
@@ -50,9 +53,9 @@ func (f *Family) listModels() []*Family {
 
 // findForesight takes the runs that the family was built from.
 func (f *Family) findForesight(runs []specimen, rough slack, stop func() bool) Foresight {
-	found := Foresight{Peaks: true, Boundaries: true, Falls: true}
+	found := Foresight{Peaks: true, Falls: true}
 	options := SweepOptions{Settings: Settings{Ties: f.ties}, Stop: stop}
-	tested := 0
+	var tested, missed int
 	for _, model := range f.listModels() {
 		if !model.hasFormulas() {
 			return Foresight{}
@@ -68,13 +71,17 @@ func (f *Family) findForesight(runs []specimen, rough slack, stop func() bool) F
 			if !coverPeak(scenarios, findPeakBytes(recorded), rough) {
 				return Foresight{}
 			}
-			found.Boundaries = found.Boundaries && coverBoundary(scenarios, recorded, options)
+			if missed <= 1 && !coverBoundary(scenarios, recorded, options) {
+				missed++
+			}
 			tested++
 		}
 	}
 	if tested < fewestForeseen {
 		return Foresight{}
 	}
+	found.Boundaries = missed == 0
+	found.MostBoundaries = missed <= 1 && tested-missed >= fewestForeseen
 	return found
 }
 

@@ -155,7 +155,11 @@ func (m *matcher) findAnchor(from, to, j int) (ourIndex, theirIndex int, ok bool
 
 func hashPatterns(tensors []allocation) (hash uint64) {
 	for _, t := range tensors[:anchorLength] {
-		hash = (hash + uint64(t.pattern) + 1) * 0x9e3779b97f4a7c15
+		hash = addToHash(hash, t)
 	}
 	return hash
+}
+
+func addToHash(hash uint64, t allocation) uint64 {
+	return (hash + uint64(t.pattern) + 1) * 0x9e3779b97f4a7c15
 }

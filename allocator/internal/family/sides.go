@@ -229,13 +229,14 @@ func (s *sides) guessesAt(c cell) Guesses {
 	for side := first; side <= last; side++ {
 		g := s.models[side].GuessesAt(s.standIn(side, c).seqLen, c.batch)
 		all = Guesses{
-			Ending:        all.Ending || g.Ending,
-			Round:         all.Round || g.Round,
-			LargestTensor: max(all.LargestTensor, g.LargestTensor),
-			Doubt:         max(all.Doubt, g.Doubt),
-			WideDoubt:     max(all.WideDoubt, g.WideDoubt),
-			KnowsSteps:    all.KnowsSteps && g.KnowsSteps,
-			Scaled:        all.Scaled || !s.reaches(side, c),
+			Ending:         all.Ending || g.Ending,
+			Round:          all.Round || g.Round,
+			LargestTensor:  max(all.LargestTensor, g.LargestTensor),
+			Doubt:          max(all.Doubt, g.Doubt),
+			WideDoubt:      max(all.WideDoubt, g.WideDoubt),
+			WorkspaceDoubt: max(all.WorkspaceDoubt, g.WorkspaceDoubt),
+			KnowsSteps:     all.KnowsSteps && g.KnowsSteps,
+			Scaled:         all.Scaled || !s.reaches(side, c),
 		}
 	}
 	return all

@@ -170,7 +170,7 @@ func TestALengthGetsTheVariantsOfEachDivisorThatTheRunsAllow(t *testing.T) {
 	for _, length := range []int{1001, 1002, 1004, 1008, 3000} {
 		job.wantOnlyScenario(t, f, length, 4)
 	}
-	if want := (Foresight{Peaks: true, Boundaries: true, Falls: true}); f.Foresight() != want {
+	if want := (Foresight{Peaks: true, Boundaries: true, MostBoundaries: true, Falls: true}); f.Foresight() != want {
 		t.Errorf("its foresight is %+v", f.Foresight())
 	}
 

@@ -200,19 +200,21 @@ func (e *estimator) fitVariant(runs []specimen, known *knownShapes) error {
 	}
 	for i, f := range e.fits {
 		if e.sizes[i].irregular.isGuessed() && f.quality != fitExact {
-			if formula, agreeing, isFound := e.fitAgreeing(f, known); isFound {
-				e.sizes[i] = formula
-				known.learn(formula, agreeing)
-			}
-		}
-		if e.sizes[i].irregular.isGuessed() && f.quality != fitExact {
-			if formula, isFound := e.fitAttention(f.samples); isFound {
-				e.sizes[i] = formula
-			}
+			e.replaceGuess(i, known)
 		}
 		e.sizes[i].uncertain = f.role == roleWorkspace
 	}
 	return nil
+}
+
+// replaceGuess gives an allocation whose samples follow no formula as a whole one that enough of them show, if any.
+func (e *estimator) replaceGuess(i int, known *knownShapes) {
+	if formula, agreeing, isFound := e.fitAgreeing(e.fits[i], known); isFound {
+		e.sizes[i] = formula
+		known.learn(formula, agreeing)
+	} else if formula, isFound := e.fitAttention(e.fits[i].samples); isFound {
+		e.sizes[i] = formula
+	}
 }
 
 // chooseFormula returns one that gives all samples, or else the estimate with the samples. shape may be nil.

@@ -170,17 +170,32 @@ func (f *Family) findDoubts(c cell) (g Guesses) {
 		return g
 	}
 	for _, v := range chooseVariants(runs, c) {
-		for i := range v.sizes {
-			size := &v.sizes[i]
-			if !size.irregular.isGuessed() || size.uncertain {
-				continue
-			}
-			estimate, _ := size.at(c) // 0 if the tensor would be empty
-			doubt := size.irregular.findDoubt(c, estimate)
-			g.Doubt = max(g.Doubt, doubt)
-			if !size.irregular.followsOrder() {
-				g.WideDoubt = max(g.WideDoubt, doubt)
-			}
+		own := v.sumDoubts(c)
+		g.Doubt = max(g.Doubt, own.Doubt)
+		g.WideDoubt = max(g.WideDoubt, own.WideDoubt)
+		g.WorkspaceDoubt = max(g.WorkspaceDoubt, own.WorkspaceDoubt)
+	}
+	return g
+}
+
+// sumDoubts returns the doubts of one variant at a cell.
+func (p *piece) sumDoubts(c cell) (g Guesses) {
+	for i := range p.sizes {
+		size := &p.sizes[i]
+		if !size.irregular.isGuessed() {
+			continue
+		}
+		estimate, _ := size.at(c) // 0 if the tensor would be empty
+		doubt := size.irregular.findDoubt(c, estimate)
+		switch {
+		case doubt <= caching.SmallSize: // which seldom changes where a large block goes
+		case size.uncertain:
+			g.WorkspaceDoubt += doubt
+		case size.irregular.followsOrder():
+			g.Doubt += doubt
+		default:
+			g.Doubt += doubt
+			g.WideDoubt += doubt
 		}
 	}
 	return g

@@ -72,3 +72,16 @@ func TestAnUnevenLengthGetsItsVariantThoughTheLargestRunsAreRound(t *testing.T) 
 	}
 	t.Error("no scenario has the copy of the mask")
 }
+
+func TestOneRunThatIsLikeNoOtherLeavesMostBoundariesForeseen(t *testing.T) {
+	job := heldTensors(func(length, batch int) []int64 {
+		sizes := []int64{int64(batch * length << 14), 1024, 2048}
+		if length == 4095 {
+			sizes = append([]int64{12 << 20}, sizes...)
+		}
+		return sizes
+	})
+	if got := job.fit(t, sweptAndTested()).Foresight(); got.Boundaries || !got.MostBoundaries {
+		t.Errorf("its foresight is %+v", got)
+	}
+}

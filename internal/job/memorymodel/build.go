@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 )
 
 // Recording holds the allocations of a run without a memory limit, and the rules by which its PyTorch version chooses
@@ -16,6 +17,8 @@ type Recording struct {
 	Ties allocator.TieRules
 	// Noise is by how many bytes the job's runs of one size are known to differ.
 	Noise int64
+	// Adapts says that the job has gone on with a smaller workspace where one was refused.
+	Adapts bool
 }
 
 // Built is a newly built memory model, with information on how far its predictions can be relied on.
@@ -51,8 +54,9 @@ func Build(recordings []Recording, stop func() bool) (Built, error) {
 }
 
 // BuildWithJumps is Build for a fleet, whose check runs can locate a job's jumps. Each side of a jump gets a model of
-// its own; see allocator.Family.WithJumps.
+// its own; see allocator.Family.WithJumps. The model of a job that adapts leaves out the workspaces that leap.
 func BuildWithJumps(recordings []Recording, stop func() bool) (Built, error) {
+	recordings, leaps := removeLeaps(recordings)
 	built, err := Build(recordings, stop)
 	if err != nil {
 		return Built{}, err
@@ -62,8 +66,21 @@ func BuildWithJumps(recordings []Recording, stop func() bool) (Built, error) {
 	for _, r := range recordings {
 		noise = max(noise, r.Noise)
 	}
-	built.Family, err = built.Family.WithNoise(noise).WithJumps(runs, stop)
+	built.Family, err = built.Family.WithNoise(noise).WithLeaps(leaps).WithJumps(runs, stop)
 	return built, err
+}
+
+func removeLeaps(recordings []Recording) ([]Recording, allocator.Leaps) {
+	if !slices.ContainsFunc(recordings, func(r Recording) bool { return r.Adapts }) {
+		return recordings, allocator.Leaps{}
+	}
+	whole := lists.Map(recordings, func(r Recording) allocator.Recording { return r.Recording })
+	runs, leaps := allocator.RemoveLeaps(whole)
+	rest := slices.Clone(recordings)
+	for i, run := range runs {
+		rest[i].Recording = run
+	}
+	return rest, leaps
 }
 
 // sortRecordings sorts recorded runs in a reproducible order, smallest input first. It also returns the rules for
