@@ -36,6 +36,9 @@ func namedTests() map[string][3]string {
 		"go test -tags long ./coordinator/internal/zoo -v -run '^TestZoo$'": {
 			"../../coordinator/internal/zoo", "TestZoo", "func ",
 		},
+		"go test -tags long ./coordinator/internal/zoo -v -run '^TestLeapingWorkspaces$'": {
+			"../../coordinator/internal/zoo", "TestLeapingWorkspaces", "func ",
+		},
 		"go test ./coordinator/internal/envelope": {
 			"../../coordinator/internal/envelope", "TestCapCoversEverySizeOfESMFold", "func ",
 		},

@@ -11,11 +11,11 @@ import (
 )
 
 // decideCheck says what a check run needs next. As a rule it is a single run: a recording, whose replay gives the
-// boundary, or, where that cannot be replayed, a run under the cap that is being tested. It returns false once a run
+// boundary. Where that cannot tell, a run under the cap that is being tested follows. It returns false once a run
 // has failed. The size then goes on as any cell, whose boundary is searched for.
 func decideCheck(rec *registry.Record, l ledger, at place) (step, bool) {
 	run, recording := aim{kind: proto.TaskRecord}, rec.Recording()
-	if rec.Search.Strategy == proto.StrategyBisect || recording != nil && unpredictable(rec, recording) != "" {
+	if rec.Search.Strategy == proto.StrategyBisect || (recording != nil && needsRunUnderCap(rec, recording)) {
 		run = aim{kind: proto.TaskProbe, quota: rec.Check.Cap}
 	}
 	crashed := func(r registry.Run) bool {
@@ -29,12 +29,47 @@ func decideCheck(rec *registry.Record, l ledger, at place) (step, bool) {
 	case verdict == unknown:
 		return l.wanting(run), true
 	case run.kind == proto.TaskProbe:
-		return l.settled(registry.Settlement{State: proto.CellPredicted, Boundary: proto.Boundary{FailBands: []proto.Band{}},
-			Reason: fmt.Sprintf("the job fits under %s; its boundary was not searched for", run.quota)}), true
+		return l.settled(settleUnderCap(rec)), true
 	case !own(rec, recording):
 		return step{replay: replayOf(rec, recording, at.check)}, true
 	}
 	return l.settled(predicted(*rec.Prediction)), true
+}
+
+// needsRunUnderCap reports whether a check run's recording cannot tell if its cap is enough. It cannot be replayed, or
+// it lacks no more than its workspaces may take, which a convolution would do without.
+func needsRunUnderCap(rec *registry.Record, recording *registry.Run) bool {
+	if unpredictable(rec, recording) != "" {
+		return true
+	}
+	if !own(rec, recording) {
+		return false
+	}
+	lack := rec.Prediction.Boundary.Boundary - rec.Check.Cap
+	return lack > 0 && lack <= workspacesAtOnce*rec.Prediction.LargestWorkspace
+}
+
+// workspacesAtOnce allows for the segment of an earlier workspace, which a tensor may keep from being released.
+const workspacesAtOnce = 2
+
+// settleUnderCap returns the result of a check run that has passed under its cap.
+func settleUnderCap(rec *registry.Record) registry.Settlement {
+	s := registry.Settlement{
+		State:    proto.CellPredicted,
+		Boundary: proto.Boundary{FailBands: []proto.Band{}},
+		Reason:   fmt.Sprintf("the job fits under %s; its boundary was not searched for", rec.Check.Cap),
+	}
+	recording := rec.Recording()
+	switch {
+	case recording == nil || unpredictable(rec, recording) != "":
+		return s
+	case !caught(rec): // the cap lay below a fail band
+		return predicted(*rec.Prediction)
+	}
+	s.State = proto.CellAdaptive
+	s.Boundary.Boundary = rec.Check.Cap
+	s.Reason = sentences("it fell back to smaller workspaces, as convolutions do", s.Reason)
+	return s
 }
 
 // chooseSponsor sets the sweep that pays for the group's check runs: the newest of those that were the first to ask for

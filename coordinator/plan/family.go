@@ -35,6 +35,8 @@ type family struct {
 	stored, program *registry.Program
 	// traces counts the recordings of the family's cells and guests.
 	traces multiset[proto.Digest]
+	// withOwnSettings counts those of its own cells in which the job set the allocator up itself.
+	withOwnSettings int
 	versions
 	census
 	// changed are the points that arrange has to read again.
@@ -50,7 +52,8 @@ type family struct {
 // rule is what holds for every point of a family. It changes a few times in a sweep,
 // and only then, or with the program, are all points looked at.
 type rule struct {
-	// trusted: all recordings were made with the same CUDA and torch, so cells may be predicted from them.
+	// trusted: all recordings were made with the same CUDA and torch, and under their cells' allocator settings, so
+	// cells may be predicted from them.
 	trusted bool
 	// everyOpen, everyUncovered: each such point is recorded.
 	everyOpen, everyUncovered bool
@@ -161,7 +164,7 @@ func (f *family) choose() {
 	if recorded == 0 { // its recordings were guests, whose points now wait for their own
 		p = nil
 	}
-	f.rule = rule{trusted: f.hasOneVersion()}
+	f.rule = rule{trusted: f.hasOneVersion() && f.withOwnSettings == 0}
 	f.picked = nil
 	f.build = nil
 	if recorded > 0 {
@@ -303,7 +306,7 @@ func (pt *point) input() Input {
 		Trace:  pt.donor.traits.trace,
 		SeqLen: pt.cell.SeqLen,
 		Batch:  pt.cell.Batch,
-		Env:    pt.donor.record.Cell.AllocatorEnv(),
+		Env:    pt.donor.record.ReplayedCell().AllocatorEnv(),
 		Cell:   pt.donor.record.Key,
 	}
 }

@@ -104,7 +104,7 @@ func (pt *point) assign(moved *pending[*memo]) {
 		next := place{record: !m.traits.shares || record && m == pt.recorder}
 		switch {
 		case !m.traits.waits:
-		case !f.rule.trusted: // nothing says which version the cell would run under
+		case !f.rule.trusted: // nothing says which version or settings the cell would run under
 			next.record = true
 		case pt.donor != nil:
 			next.source = source{trace: pt.donor.traits.trace, donor: pt.donor}

@@ -27,6 +27,9 @@ func (p *Planner) countRecording(m *memo, by int) {
 	own := m.point.family
 	named := p.familyOf(m.key.Origin, cell)
 	own.traces.add(digest, by)
+	if m.traits.hasOwnSettings {
+		own.withOwnSettings += by
+	}
 	own.recordedUnder.add(named, by)
 	if named == own {
 		return

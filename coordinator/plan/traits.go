@@ -30,6 +30,8 @@ type traits struct {
 	card        card
 	// misfit: it ran out of memory on the whole card.
 	misfit bool
+	// hasOwnSettings: the job set the allocator up itself in that recording.
+	hasOwnSettings bool
 	// noise is what its own runs show.
 	noise     noise
 	mayAnswer bool
@@ -67,6 +69,7 @@ func traitsOf(rec *registry.Record) traits {
 		f.cuda = run.Stack.CUDA
 		f.torch = run.Stack.Torch
 		f.card = cardOf(run)
+		f.hasOwnSettings = rec.OwnSettings() != ""
 	}
 	f.misfit = rec.FilledCard() != nil
 	f.noise.isKnown = facts.CountWantedRecordings(rec) == facts.RecordingsOfNoise

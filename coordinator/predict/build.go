@@ -67,7 +67,9 @@ func (pr *Predictor) Build(ctx context.Context, b plan.Build) error {
 func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.SetProgram) (registry.SetProgram, error) {
 	var recordings []memorymodel.Recording
 	held, leftOut := 0, 0
-	noise := pr.findNoise(b.Inputs)
+	cells := pr.readCells(b.Inputs)
+	noise := facts.FindNoise(slices.Values(cells))
+	adapts := mayLeaveOutWorkspaces(cells) && pr.Registry.View().CanStore(registry.FeatureLeaps)
 	for _, in := range b.Inputs {
 		rec, err := pr.readInput(ctx, in, held)
 		switch {
@@ -76,6 +78,7 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 		case err == nil:
 			held, rec.Chunk = held+len(rec.Events), b.ChunkSize
 			rec.Noise = int64(noise)
+			rec.Adapts = adapts
 			recordings = append(recordings, rec)
 			continue
 		}
@@ -115,16 +118,21 @@ func (pr *Predictor) program(ctx context.Context, b plan.Build, set registry.Set
 	return set, err
 }
 
-// findNoise returns by how much the runs of the recorded cells have differed so far.
-func (pr *Predictor) findNoise(inputs []plan.Input) proto.Bytes {
-	var cells []*facts.Fact
+// mayLeaveOutWorkspaces reports whether a job can do without the workspaces that leap. Those of cuFFT may leap too, and
+// no run does without them.
+func mayLeaveOutWorkspaces(cells []*facts.Fact) bool {
+	return slices.ContainsFunc(cells, (*facts.Fact).MayAdapt) && !slices.ContainsFunc(cells, (*facts.Fact).UsesFFT)
+}
+
+// readCells returns what the runs of the recorded cells have shown so far.
+func (pr *Predictor) readCells(inputs []plan.Input) (cells []*facts.Fact) {
 	view := pr.Registry.View()
 	for _, in := range inputs {
 		if record := view.Records.Get(in.Cell); record != nil {
 			cells = append(cells, facts.Read(record))
 		}
 	}
-	return facts.FindNoise(slices.Values(cells))
+	return cells
 }
 
 // mostHeld is how many events are held decoded for one program, 40 bytes each:

@@ -22,6 +22,9 @@ func (pr *Predictor) compare(ctx context.Context, r plan.Replay, events []alloca
 	} else if err != nil {
 		return nil, false, err
 	}
+	if !m.Family.Leaps().IsZero() { // it lacks workspaces that every recording has
+		return nil, false, nil
+	}
 	said, err := m.Trace(memorymodel.SizeOf(r.Cell))
 	if err != nil {
 		return nil, false, nil // outside its domain

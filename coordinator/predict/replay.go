@@ -22,6 +22,7 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	begin := time.Now()
 	before := pr.Registry.View()
 	borrowedAt := findBorrowedAt(before, r)
+	r = applyOwnSettings(before, r)
 	var a answer
 	err := pr.Panics.DoFor(pr.sweepsOfCell(r.Key), recovery.Replay, aboutReplay(r), func() (err error) {
 		a, err = pr.predict(ctx, r)
@@ -61,6 +62,16 @@ func (pr *Predictor) Replay(ctx context.Context, r plan.Replay) error {
 	}
 	pr.metrics.replaySeconds.Observe(time.Since(begin).Seconds())
 	return err
+}
+
+// applyOwnSettings returns a replay under the allocator settings that the job has chosen itself, if it has. Such a cell
+// is predicted only from its own runs.
+func applyOwnSettings(v registry.View, r plan.Replay) plan.Replay {
+	if record := v.Records.Get(r.Key); record != nil && record.OwnSettings() != "" {
+		r.Cell = record.ReplayedCell()
+		r.Recorded = r.Cell.AllocatorEnv()
+	}
+	return r
 }
 
 // findBorrowedAt returns the registry.Record.BorrowedAt of a cell that is about to be replayed.
@@ -129,6 +140,9 @@ func (pr *Predictor) predictByRecording(ctx context.Context, r plan.Replay) (a a
 	}
 	a.Prediction, err = replay.Predict(program, question(recorded, r), stopOf(ctx))
 	a.Varies, a.BandsKnown = varies, a.BandsKnown && !varies
+	if record := pr.Registry.View().Records.Get(r.Key); record != nil && record.IsCheck() {
+		a.LargestWorkspace = proto.Bytes(program.LargestWorkspace())
+	}
 	return a, err
 }
 

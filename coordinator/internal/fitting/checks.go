@@ -75,6 +75,10 @@ func (f *Fit) describeChecks() checkruns.Group {
 		g.Zones = checkruns.ListCorners(sizes.Without(vouched.Between...), vouched.Between)
 	}
 	g.Zones = append(g.Zones, checkruns.ListFarEnds(sizes, vouched.Between, vouched.Checked)...)
+	if len(sizes) > 0 {
+		span := sizes.Span()
+		g.Zones = append(g.Zones, g.ListGuessZone(f.answers.Models.FindWidestGuess(span.Batch[1]), span)...)
+	}
 	g.Jumps = f.describeJumps(wanted)
 	g.MayHaveSteps = !esmfold.TraitsOf(f.Group.Workload.Name).ExactModel
 	return g

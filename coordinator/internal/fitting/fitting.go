@@ -48,7 +48,7 @@ func Open(source *recommend.Source, planned plan.Fit) (*Fit, bool) {
 	f := &Fit{Fit: planned, view: source.View, reader: source.Reader, answers: answers}
 	growth := answers.Models.Growth()
 	f.group = envelope.Group{
-		Cell:     planned.Records[0].Cell,
+		Cell:     planned.Records[0].ReplayedCell(),
 		Swept:    lists.Map(f.listSwept(), sizeOf),
 		Holes:    answers.ListHoles(),
 		Find:     answers.Evidence,

@@ -27,6 +27,8 @@ type Model struct {
 	Jump Jump
 	// Shape, if set, takes the place of the plain way from a size to its tensors.
 	Shape Shape
+	// Convolutions, if they have a network, take the place of the layers.
+	Convolutions Convolutions
 }
 
 // Shape is what a job does with its input besides running the layers on it.
@@ -51,6 +53,8 @@ type Job struct {
 	Noise func() proto.Bytes
 	// kernels, if set, gives what a run of a length holds outside the allocator, besides the CUDA context.
 	kernels func(length int) proto.Bytes
+	// OwnSettings, if set, gives the allocator settings that the job chooses itself in a cell, or "".
+	OwnSettings func(proto.Cell) string
 	// Spoil, if set, changes a result as an agent in trouble would report it.
 	Spoil func(proto.Task, *proto.Result)
 	// Runs are all that it has made.
@@ -66,19 +70,8 @@ type Run struct {
 }
 
 // Allocations returns those of one run: the weights, and two layers whose tensors fragment the cache.
-func (m Model) Allocations(cell proto.Cell, noise proto.Bytes) (events []allocator.Event) {
-	var nextAddress uint64
-	allocate := func(size int) allocator.Event {
-		nextAddress++
-		event := allocator.Event{Action: allocator.Alloc, Addr: nextAddress, Size: int64(size)}
-		events = append(events, event)
-		return event
-	}
-	free := func(event allocator.Event) {
-		for _, event.Action = range []allocator.Action{allocator.FreeRequested, allocator.FreeCompleted} {
-			events = append(events, event)
-		}
-	}
+func (m Model) Allocations(cell proto.Cell, noise proto.Bytes) []allocator.Event {
+	t := new(tape)
 	extras := m.listExtras(cell)
 	if m.Shape != nil {
 		padded, more := m.Shape.Reshape(facts.Size{SeqLen: cell.SeqLen, Batch: cell.Batch})
@@ -87,22 +80,26 @@ func (m Model) Allocations(cell proto.Cell, noise proto.Bytes) (events []allocat
 		extras = append(extras, more)
 	}
 	tokens := cell.SeqLen * cell.Batch
-	allocate(int(m.Weights + noise))
+	t.allocate(int(m.Weights + noise))
 	for _, size := range extras {
 		if size > 0 {
-			allocate(int(size))
+			t.allocate(int(size))
 		}
 	}
-	for range 2 {
-		scores := allocate(tokens * cell.SeqLen << 13)
-		hidden := allocate(tokens << 19)
-		free(scores)
-		wide := allocate(tokens << 21)
-		free(hidden)
-		allocate(tokens << 17)
-		free(wide)
+	if m.Convolutions.Network != 0 {
+		m.Convolutions.run(t, cell)
+		return t.events
 	}
-	return events
+	for range 2 {
+		scores := t.allocate(tokens * cell.SeqLen << 13)
+		hidden := t.allocate(tokens << 19)
+		t.free(scores)
+		wide := t.allocate(tokens << 21)
+		t.free(hidden)
+		t.allocate(tokens << 17)
+		t.free(wide)
+	}
+	return t.events
 }
 
 // listExtras returns what a run holds from start to end, besides the weights. The cell must name its torch.
@@ -126,6 +123,13 @@ func (m Model) weightsAt(length int) proto.Bytes {
 	return m.Weights + m.Buffers*proto.Bytes(length)
 }
 
+func (j *Job) chooseSettings(cell proto.Cell) string {
+	if j.OwnSettings == nil {
+		return ""
+	}
+	return j.OwnSettings(cell)
+}
+
 // runToy fills in the result of a task of the toy job.
 func (r *Rig) runToy(g *GPU, task proto.Task, result proto.Result) proto.Result {
 	job := r.Toy
@@ -140,9 +144,10 @@ func (r *Rig) runToy(g *GPU, task proto.Task, result proto.Result) proto.Result 
 	}
 	cell := task.Cell
 	cell.Torch = g.Torch()
-	program, err := allocator.Compile(job.Allocations(cell, noise))
+	program, err := job.Compile(cell, noise)
 	r.Must(err)
-	settings, err := allocator.SettingsFromEnv(task.Cell.AllocatorEnv())
+	ownSettings := job.chooseSettings(cell)
+	settings, err := allocator.SettingsFromEnv(cell.WithOwnSettings(ownSettings).AllocatorEnv())
 	r.Must(err)
 	limit := allocator.Limit{Cap: int64(task.Quota), Device: int64(baseline.Usable - outside)}
 	if cell.QuotaKind != proto.QuotaAllocator && task.Quota > 0 {
@@ -164,6 +169,7 @@ func (r *Rig) runToy(g *GPU, task proto.Task, result proto.Result) proto.Result 
 		BaselineContext:  baseline.Context,
 		DeviceTotal:      &baseline.Usable,
 		DeviceFreeBefore: &baseline.Usable,
+		OwnSettings:      ownSettings,
 	}
 	if job.CountWeights != nil && task.Kind == proto.TaskRecord && !run.OOM {
 		job.CountWeights(&result.Evidence.Meters, job.weightsAt(cell.SeqLen))

@@ -9,7 +9,7 @@ import (
 
 // Passes reports whether a run stays within some limits. The cell must name its torch.
 func (m Model) Passes(cell proto.Cell, noise proto.Bytes, limit allocator.Limit) (bool, error) {
-	program, err := allocator.Compile(m.Allocations(cell, noise))
+	program, err := m.Compile(cell, noise)
 	if err != nil {
 		return false, err
 	}

@@ -47,7 +47,7 @@ func (q *Query) HasReplay(cell *facts.Fact) bool {
 
 // replayAll returns the highest boundary of those of a cell's traces that can be replayed, or 0 if none can.
 func (q *Query) replayAll(cell *facts.Fact, step proto.Bytes) (highest proto.Bytes) {
-	recorded, err := allocator.SettingsFromEnv(cell.Cell.AllocatorEnv())
+	recorded, err := allocator.SettingsFromEnv(cell.ReplayedCell().AllocatorEnv())
 	if err != nil || q.Models.Recording == nil {
 		return 0
 	}

@@ -26,8 +26,11 @@ func tested(q *Query) Finding {
 	f := q.cite(cell, answer.BasisBoundary, cell.Result.Boundary)
 	f.Torch = torch
 	if cell.State == proto.CellAdaptive {
-		const why = "room for the usual workspaces of convolutions, since only a virtual GPU did with less"
+		const why = "room for the usual workspaces of convolutions, which are slower without them"
 		f.Allowances = f.Allowances.Add(sizing.Workspaces, cell.SavedWorkspaces(), why)
+		if cell.HasAdapted() && cell.Recording != nil {
+			return f
+		}
 		return f.Remark("adaptive: this workload falls back to using less memory when an allocation fails, " +
 			"so it may be slower near the quota")
 	}

@@ -25,6 +25,7 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 	case e.Kind != sizing.Bound && (f.Stream != nil || !wasRun):
 		e.Missed = q.Models.ModelShare(q.Size)
 	}
+	e.ForGuesses = max(e.ForGuesses, q.allowForLeaps(f))
 	if q.Margin() == nil && f.Basis != answer.BasisCoefficients {
 		highest, recordings := q.findHighestBoundary(f.Step)
 		why := fmt.Sprintf("the largest of %d recordings of this cell needs %s", recordings, highest)
@@ -66,6 +67,17 @@ func (q *Query) Describe(f Finding) sizing.Evidence {
 		e.Compared = findAllowance(q.Group.Workload.Name, q.Card.Asked, f.Boundary)
 	}
 	return e
+}
+
+// allowForLeaps returns a finding's margin for workspaces that leap. A recording of its own size shows those, and a
+// formula has the margin already.
+func (q *Query) allowForLeaps(f Finding) proto.Bytes {
+	fromOtherSizes := []answer.Basis{answer.BasisProgram, answer.BasisNeighbour, answer.BasisStream}
+	isRecorded := slices.ContainsFunc(q.Here, func(cell *facts.Fact) bool { return cell.Recording != nil })
+	if f.Allowances.Kind == sizing.Bound || (isRecorded && !slices.Contains(fromOtherSizes, f.Basis)) {
+		return 0
+	}
+	return q.Models.AllowForLeaps(f.Boundary)
 }
 
 // hasDeviated reports whether a cell's test run did otherwise than predicted, and no run has confirmed that yet.

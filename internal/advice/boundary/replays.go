@@ -28,7 +28,7 @@ func recording(q *Query) Finding {
 
 func (q *Query) replayTrace(cell *facts.Fact) Finding {
 	run := cell.Recording
-	recorded, err := allocator.SettingsFromEnv(cell.Cell.AllocatorEnv())
+	recorded, err := allocator.SettingsFromEnv(cell.ReplayedCell().AllocatorEnv())
 	if err != nil || !q.Models.CanReplay(q.Request()) {
 		return Finding{}.Warn(q.Models.ExplainNoReplay(q.Request()))
 	}
@@ -86,10 +86,7 @@ func (q *Query) usePrediction(p models.Prediction) Finding {
 	}
 	f.Allowances.Kind, f.UpperBound = q.Models.Judge(p, q.Request(), f.Allowances.Kind)
 	bound := q.Models.BoundForModel(q.Size)
-	if doubted := q.Models.JudgeDoubts(p, q.Request(), bound); doubted > f.Allowances.Kind {
-		f.Allowances.Kind = doubted
-		f.Allowances.Fixed = q.Models.Growth().Fixed
-	}
+	f.Allowances = q.Models.JudgeDoubts(p, q.Request(), bound, f.Allowances)
 	if bound.Boundary > f.Boundary {
 		f.UpperBound = !bound.GoesUpAndDown
 		return f.raiseToBound(bound)

@@ -76,6 +76,24 @@ func ListFarEnds(sizes, between formulaset.Sizes, checked Size) (zones []Zone) {
 	return zones
 }
 
+// guessShare is the part of the swept lengths from which on a stretch with guessed tensors is worth a further run.
+const guessShare = 16
+
+// ListGuessZone returns a zone that halves some lengths at which a memory model guesses much. Its run settles the
+// guess, or shows that it concerns only one half. There is none before the planned runs are done, or if it would leave
+// too few for two rounds after a miss.
+func (g Group) ListGuessZone(guessed proto.Range, sizes proto.Domain) []Zone {
+	isWide := guessShare*(guessed[1]-guessed[0]) > sizes.SeqLen[1]-sizes.SeqLen[0]
+	hasRoom := len(g.Runs) >= g.Planned && len(g.Runs)+2*FewestAfterMiss < g.Limit
+	if !isWide || !hasRoom {
+		return nil
+	}
+	upperHalf := proto.Range{(guessed[0]+guessed[1])/2 | 1, guessed[1]}
+	batch := min(max(sizes.Batch[0], 2), sizes.Batch[1]) // a batch of one has variants of its own
+	zone := proto.Domain{SeqLen: upperHalf, Batch: proto.Range{batch, batch}}
+	return []Zone{{formulaset.Sizes{zone}, "where tensors are guessed", smallest}}
+}
+
 // addInZones adds up to room sizes to a round, so that it has one for each zone. One size may serve several.
 func (c *chooser) addInZones(picks []Pick, room int) []Pick {
 	most := len(picks) + room

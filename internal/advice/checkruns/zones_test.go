@@ -1,6 +1,7 @@
 package checkruns
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
@@ -50,5 +51,34 @@ func TestTheOnlyUsableSizeOfAZoneIsFound(t *testing.T) {
 	g.Usable = func(s Size) bool { return s == Size{SeqLen: 999, Batch: 7} }
 	if picks := NextRound(g); len(picks) != 1 {
 		t.Errorf("got %v", picks)
+	}
+}
+
+func TestAWideGuessIsHalvedOnceThePlannedRunsAreDone(t *testing.T) {
+	sizes := proto.Domain{SeqLen: proto.Range{512, 4096}, Batch: proto.Range{1, 8}}
+	for name, c := range map[string]struct {
+		guessed proto.Range
+		runs    int
+		want    []Size
+	}{
+		"a wide one":              {proto.Range{2897, 4095}, 9, []Size{{SeqLen: 3497, Batch: 2}}},
+		"a narrow one":            {proto.Range{3947, 4095}, 9, nil},
+		"none":                    {proto.Range{}, 9, nil},
+		"before the planned runs": {proto.Range{2897, 4095}, 8, nil},
+		"with few runs left":      {proto.Range{2897, 4095}, 12, nil},
+	} {
+		g := Group{Swept: []Size{{SeqLen: 512, Batch: 1}, {SeqLen: 4096, Batch: 8}}, Limit: 24, Planned: 9}
+		g.Runs = make([]Run, c.runs)
+		g.Usable = func(Size) bool { return true }
+		g.Zones = g.ListGuessZone(c.guessed, sizes)
+		var got []Size
+		for _, pick := range NextRound(g) {
+			if pick.Why == "where tensors are guessed" {
+				got = append(got, pick.Size)
+			}
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
 	}
 }

@@ -230,14 +230,16 @@ func isProbe(run *registry.Run, quota proto.Bytes, verdict proto.Verdict) bool {
 	return run.Kind == proto.TaskProbe && run.Quota == quota && run.Outcome.Verdict() == verdict
 }
 
-// SavedWorkspaces returns what a virtual GPU saved by falling back to smaller workspaces, which a real one may lack.
+// SavedWorkspaces returns by how much the cell's boundary is lower because its job falls back to smaller workspaces.
 func (f *Fact) SavedWorkspaces() proto.Bytes {
 	p := f.Prediction
-	hasFallenBack := p != nil && p.Lesson != nil && p.Lesson.Kind == proto.LessonWorkspace
-	if !hasFallenBack || proto.GPUKindOf(f.Cell.Driver) != proto.GPUVirtual {
+	if p == nil || !f.HasAdapted() {
 		return 0
 	}
-	usual := p.Lesson.Said.Boundary
+	usual := p.Boundary.Boundary
+	if p.Lesson != nil {
+		usual = p.Lesson.Said.Boundary
+	}
 	// The first test runs were made at the first prediction, which a second lesson does not name.
 	for _, run := range f.record.Runs {
 		usual = max(usual, run.Quota)

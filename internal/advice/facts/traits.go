@@ -25,6 +25,8 @@ type Traits struct {
 	progress
 	method
 	habitTraits
+	// ownSettings are those that the job gave the allocator in the recording, if any.
+	ownSettings string
 	// testedUnder has the torch of each run that passed at the boundary, between torchSeparators.
 	testedUnder string
 	// gpu is equal for the cells that package cover cannot tell apart, except by their age.
@@ -51,6 +53,8 @@ type progress struct {
 	hasExcess bool
 	// varies says that its tensors have differed from run to run, and variesWidely that no margin can cover that.
 	varies, variesWidely bool
+	// hasAdapted says that one of its runs has done without a workspace.
+	hasAdapted bool
 	// isOnlyModelled says that a memory model has predicted it, and that it has not run.
 	isOnlyModelled bool
 	// isCheck says that it is a finished check run.
@@ -89,6 +93,7 @@ func (f *Fact) readTraits() *Traits {
 			hasExcess:      f.HasExcess(),
 			varies:         f.Varies(),
 			variesWidely:   f.Varies() && findSwing(f.record).isWide(),
+			hasAdapted:     f.HasAdapted(),
 			isOnlyModelled: !hasRun && f.isOnlyModelled(),
 			isCheck:        f.Check != nil,
 			hasPassedCheck: isPassedTest && hasRun,
@@ -96,6 +101,7 @@ func (f *Fact) readTraits() *Traits {
 		},
 		method:      method{f.Cell.QuotaKind, f.Cell.Step},
 		habitTraits: f.readHabitTraits(),
+		ownSettings: f.record.OwnSettings(),
 		testedUnder: strings.Join(f.listTestedTorches(), torchSeparator),
 	}
 }

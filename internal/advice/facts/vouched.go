@@ -40,7 +40,8 @@ func (k *Knowledge) findVouched() Vouched {
 	isOwnRun := func(t *Traits) bool { return (t.hasFinishedRun() || t.hasPassedCheck) && k.MatchesTorch(t) }
 	v := Vouched{ran: []selection{{k.own, isOwnRun}}}
 	// A recording is replayed under any allocator settings that can be simulated.
-	if _, err := allocator.SettingsFromEnv(proto.Cell{Env: k.Env}.AllocatorEnv()); err == nil {
+	env, isKnown := k.AllocatorEnv()
+	if _, err := allocator.SettingsFromEnv(env); err == nil && isKnown {
 		isReplayed := func(t *Traits) bool { return t.IsRecorded && k.MatchesTorch(t) }
 		v.ran = append(v.ran, selection{k.Cells, isReplayed})
 	}

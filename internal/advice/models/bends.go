@@ -47,7 +47,7 @@ func (s *Set) findBends(found jumps.Map, wasSearched bool) jumps.Bends {
 		return jumps.Bends{}
 	}
 	runs := lists.Map(s.recorded(), func(f *facts.Fact) jumps.Run {
-		return jumps.Run{Size: f.Size, Peak: int64(tensorsOf(f)), Noise: int64(s.known.Noise())}
+		return jumps.Run{Size: f.Size, Peak: int64(s.findPeakWithoutLeaps(f)), Noise: int64(s.known.Noise())}
 	})
 	return jumps.FindBends(runs, found, wasSearched)
 }

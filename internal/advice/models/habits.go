@@ -43,5 +43,5 @@ func ListHabitWarnings(known *facts.Knowledge) warning.List {
 	if known.RisesWithSteps() {
 		warnings = warnings.With(wording.RisesWithSteps(known.Group.Workload))
 	}
-	return warnings
+	return warnings.With(describeAllocatorHabits(known)...)
 }

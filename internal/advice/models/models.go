@@ -246,19 +246,21 @@ func (s seenCells) isEmpty() bool { return s.exact == nil && s.bounds == nil }
 
 // listSeen takes of a cell with an upper bound only what that is known to need.
 func (s *Set) listSeen(c candidate, among *facts.Set) (seen seenCells) {
+	leaps := c.findLeaps()
 	for f := range among.Backward() {
 		isIndependent := f.IsTested() || f.PredictedFrom() != proto.FromProgram
 		isComparable := c.Covers(*f.Cell) && s.known.HasTorch(f) && isIndependent
-		if !isComparable || s.known.IsOfReplacedRecording(f) {
+		if !isComparable || !showsNeed(f, leaps) || s.known.IsOfReplacedRecording(f) {
 			continue
 		}
-		seen.cell = *f.Cell
+		seen.cell = f.ReplayedCell()
 		next := memorymodel.Seen{
 			SeqLen:  f.SeqLen,
 			Batch:   f.Batch,
 			Noise:   s.known.Noise(),
 			AtLeast: f.IsBound() || f.State == proto.CellAdaptive,
 		}
+		next.Noise += sizing.AllowForLeaps(leaps, s.allocatorNeed(f))
 		if f.IsWholeProcess() && s.Settings.Expandable { // the model is replayed under a cap, which counts no last page
 			next.Noise += sizing.Pages.Fixed()
 		}

@@ -68,8 +68,12 @@ func (s *Set) CanReplay(r Request) bool {
 	return s.Settings.IsModelled && (!s.known.LimitsProcess() || r.Outside.IsKnown())
 }
 
-// ExplainNoReplay returns a remark if a job cannot be simulated because the memory outside the allocator is not known.
+// ExplainNoReplay returns a remark if a job cannot be simulated because its own settings or the memory outside the
+// allocator are not known.
 func (s *Set) ExplainNoReplay(r Request) warning.Warning {
+	if _, isKnown := s.known.OwnSettings(); !isKnown {
+		return wording.UnknownSettings()
+	}
 	if !s.Settings.IsModelled || s.CanReplay(r) {
 		return warning.Warning{}
 	}

@@ -6,21 +6,22 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
-	"github.com/oomfleet/oomfleet/proto"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 )
 
 // Settings are a job's allocator settings, with remarks on them for the user.
 type Settings struct {
 	allocator.Settings
 	Remarks []string
-	// IsModelled is false if the settings cannot be simulated. They then hold the defaults.
+	// IsModelled is false if the settings cannot be simulated, or if it is not known which the job chooses itself.
 	IsModelled bool
 }
 
 // ReadSettings parses a job's allocator settings as its torch would. If the question names no version, that is the one
 // of the newest run, or any version if anyTorch is set. After an error the settings are usable, but not modelled.
 func ReadSettings(known *facts.Knowledge, anyTorch bool) (Settings, error) {
-	env := proto.Cell{Env: known.Env}.AllocatorEnv()
+	env, isKnown := known.AllocatorEnv()
 	measured := known.Summary.Torch()
 	torch := cmp.Or(known.Torch, measured)
 	anyTorch = anyTorch && known.Torch == ""
@@ -37,7 +38,7 @@ func ReadSettings(known *facts.Knowledge, anyTorch bool) (Settings, error) {
 	}
 	settings := read.Settings.WithTies(allocator.TieRulesOf(torch))
 	settings.NoRetry = read.Throws && known.LimitsProcess()
-	return Settings{Settings: settings, Remarks: read.Notes, IsModelled: err == nil}, err
+	return Settings{Settings: settings, Remarks: read.Notes, IsModelled: err == nil && isKnown}, err
 }
 
 // FillsAnyCap reports whether the settings let reserved memory grow to whatever limit there is.
@@ -46,3 +47,14 @@ func (s Settings) FillsAnyCap() bool { return s.Expandable && s.MaxSplit > 0 }
 // TreatsCapAsCard reports whether the allocator acts under its own cap as it does on a full GPU. With expandable
 // segments or garbage collection it does not.
 func (s Settings) TreatsCapAsCard() bool { return !s.Expandable && s.GCThreshold == 0 }
+
+// describeAllocatorHabits returns the notes on a job that does without workspaces, or sets the allocator up itself.
+func describeAllocatorHabits(known *facts.Knowledge) (notes warning.List) {
+	if known.HasAdapted() {
+		notes = notes.With(wording.Adaptive())
+	}
+	if conf, _ := known.OwnSettings(); conf != "" {
+		notes = notes.With(wording.OwnSettings(conf))
+	}
+	return notes
+}

@@ -137,16 +137,23 @@ func (s *Set) Judge(p Prediction, r Request, kind sizing.Kind) (_ sizing.Kind, i
 	}
 	isBeyondChecks := !s.known.Summary.Domain.Contains(r.SeqLen, r.Batch)
 	// The tally expects its own margins in the caps of check runs.
-	isInexact := v.isInexact && (r.ForCheck || !s.foresight().Boundaries)
+	isInexact := v.isInexact && (r.ForCheck || !s.hasProvedExact())
 	switch {
 	case guessed > sizing.Measured && !r.ForCheck:
 		kind = max(kind, guessed)
 	case isInexact || isBeyondChecks || s.IsInGap(r.Size):
 		kind = sizing.Approximate
-	case v.isConfirmed && kind == sizing.Predicted && s.isSure(guesses):
+	case kind == sizing.Predicted && s.isConfirmed(guesses, r):
 		kind = sizing.KindOfConfirmed(p.Boundary.Boundary)
 	}
 	return kind, v.isTooHigh
+}
+
+// hasProvedExact reports whether today's model has outgrown the verdict on the earlier ones, from which the check runs
+// got their caps. Unless one of those was too low, it may have failed to foresee a single recording.
+func (s *Set) hasProvedExact() bool {
+	foresight := s.foresight()
+	return foresight.Boundaries || (foresight.MostBoundaries && !slices.ContainsFunc(s.checks(), hasMissed))
 }
 
 // findGuesses returns what a model leaves open at a size.
@@ -174,10 +181,17 @@ func kindOfGuesses(guesses allocator.Guesses, boundary proto.Bytes) sizing.Kind 
 	return sizing.Measured
 }
 
-// isSure reports whether the model knows each step of the job's epochs, and the allocator has its default settings and
-// chooses among equal blocks by age, not by address. Only there was the smaller margin tested.
-func (s *Set) isSure(guesses allocator.Guesses) bool {
-	return guesses.KnowsSteps && s.Settings.Settings == allocator.Settings{Ties: allocator.TiesBySegmentAge}
+// isConfirmed reports whether a prediction needs no room for other addresses. The allocator must have its default
+// settings, and choose among equal blocks by age: only there was the smaller margin tested. And the model must know
+// each step of the job's epochs or, having foreseen its recordings, each of its blocks.
+func (s *Set) isConfirmed(guesses allocator.Guesses, r Request) bool {
+	if s.Settings.Settings != (allocator.Settings{Ties: allocator.TiesBySegmentAge}) {
+		return false
+	}
+	if guesses.KnowsSteps {
+		return s.verdict().isConfirmed
+	}
+	return guesses == allocator.Guesses{} && !r.ForCheck && s.foresight().Boundaries
 }
 
 // IsOutdone reports whether the estimates from the swept cells would have held in all check runs, with far lower caps

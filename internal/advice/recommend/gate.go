@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/boundary"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // Check runs test one prediction, but an answer comes from whichever memory model is stored now. This file ties the two
@@ -29,8 +30,8 @@ func listTestedFormulas(q *boundary.Query, torch string) []boundary.Formula {
 // memory models. So a size keeps its trust while its model is replaced, as during another team's sweep.
 func coverTestedFormula(q *boundary.Query, f boundary.Finding, tested []boundary.Formula) boundary.Finding {
 	hasTodaysModels := func(c boundary.Formula) bool { return q.HasModelsOf(c.Fit) }
-	if slices.ContainsFunc(tested, hasTodaysModels) {
-		return f
+	if at := slices.IndexFunc(tested, hasTodaysModels); at >= 0 {
+		return coverGuessedWorkspaces(q, f, tested[at])
 	}
 	lack := q.QuotaFrom(tested[0]) - f.Quota
 	if lack <= 0 {
@@ -39,5 +40,20 @@ func coverTestedFormula(q *boundary.Query, f boundary.Finding, tested []boundary
 	return f.WithMargin(sizing.Margin{Rule: sizing.Fragmentation, Bytes: lack, Why: UntilModelIsTested})
 }
 
-// UntilModelIsTested is the reason of that margin.
+// coverGuessedWorkspaces adds the margin for those to a prediction, as far as a formula from the same model goes.
+func coverGuessedWorkspaces(q *boundary.Query, f boundary.Finding, tested boundary.Formula) boundary.Finding {
+	if f.Basis != answer.BasisProgram {
+		return f
+	}
+	given := sizing.Margins(f.Margins).Total(sizing.Fragmentation)
+	wanted := q.Models.AllowForWorkspaces(q.Size, f.Boundary) - given
+	lack := min(wanted, q.QuotaFrom(tested)-f.Quota).RoundDown(proto.DefaultStep)
+	if lack <= 0 {
+		return f
+	}
+	const why = "fragmentation may take as much as at other sizes, since the sizes of some workspaces are guessed"
+	return f.WithMargin(sizing.Margin{Rule: sizing.Fragmentation, Bytes: lack, Why: why})
+}
+
+// UntilModelIsTested is the reason of the margin that coverTestedFormula adds.
 const UntilModelIsTested = "to reach the tested formula, until the new memory model has been tested too"

@@ -25,7 +25,7 @@ func TestMeasuredAndPredictedSizes(t *testing.T) {
 		settled(proto.CellAdaptive, 1000)(r)
 	}
 	checkAnswers(t, []question{
-		{"smaller workspaces on a real GPU", one(passedAt(1148), fellBack), here, "boundary 1000 1010 1726"},
+		{"smaller workspaces on a real GPU", one(passedAt(1148), fellBack), here, "boundary 1000 1160 1876"},
 		{"smaller workspaces on a virtual GPU", one(underDriver("0.0.0-virtual"), passedAt(1148), fellBack), here, "boundary 1000 1160 1876"},
 		{"smaller workspaces twice", one(underDriver("0.0.0-virtual"), passedAt(1190), passedAt(1148), fellBack), here, "boundary 1000 1200 1916"},
 		{"certified", one(traced(100), passedAt(1000), passedAt(1000), passedAt(998), failedAt(998), failedAt(996), certified(1000), noRetryFrom(1200)), here, "boundary 1000 1010 1726"},

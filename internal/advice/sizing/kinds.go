@@ -38,10 +38,11 @@ type Allowance struct {
 // The shares come from replays of every size of a job: lengths of ESMFold needed up to 4.5 % more than their
 // neighbours, and a small GPT lost nearly half of its growing memory to fragmentation.
 func Kinds() []Allowance {
-	const sparseMeaning = "few sizes were replayed, single ones stand out, or tensors or an epoch's end are guessed"
+	const confirmedMeaning = "test runs confirmed a small job's model, and addresses do not matter to its torch"
+	const sparseMeaning = "few sizes were replayed, single ones stand out, or a jump or an epoch's end is guessed"
 	return []Allowance{
 		Measured:  {"measured", true, false, 0, 0, "the size was run or recorded"},
-		Confirmed: {"confirmed", true, false, 0.02, 0, "test runs confirmed the model of a small job's epochs"},
+		Confirmed: {"confirmed", true, false, 0.02, 0, confirmedMeaning},
 		Predicted: {"predicted", true, true, 0, 0, "a trusted memory model was replayed at the size"},
 		Smooth:    {"smooth", true, true, 0.007, 0, "nearby sizes were replayed, and memory grows smoothly"},
 		Sampled:   {"sampled", true, true, 0.025, 0, "the formula covers the worst of hundreds of sizes, and none of them stands out"},
@@ -74,7 +75,12 @@ func (e Evidence) listKindMargins(own proto.Bytes) (margins Margins) {
 		margins = margins.With(Addresses, Addresses.Fixed(), "")
 	}
 	fragmentation := max(share(a.OfBoundary, own), share(a.OfGrowing, max(0, own-e.Fixed)))
-	margins = margins.With(Fragmentation, fragmentation, "fragmentation may take more: "+a.Meaning)
+	meaning := a.Meaning
+	if e.ForGuesses > fragmentation {
+		fragmentation = e.ForGuesses.RoundUp(e.step())
+		meaning = "the sizes of some tensors or workspaces are guessed"
+	}
+	margins = margins.With(Fragmentation, fragmentation, "fragmentation may take more: "+meaning)
 	return margins.With(FailedRun, share(e.Missed, own+fragmentation),
 		"test runs of this job needed more than was predicted")
 }

@@ -50,7 +50,7 @@ func Rules() []Definition {
 		{Addresses, 24 * mib, found, "the boundary depends on the addresses that the driver assigns", measured,
 			"It is added to a boundary that was predicted and not tested. On an H200, the worst prediction was 22 MiB off."},
 		{Fragmentation, 0, found, "a size that was not replayed exactly may lose more to fragmentation", measured,
-			"Its amount depends on the kind of evidence."},
+			"Its amount depends on the kind of evidence, and on the size of what a memory model guesses."},
 		{FailedRun, 0, share{1, 20}, "real runs needed more than was predicted", chosen,
 			"The percentage is added above a quota that failed at the same size; " +
 				"measure --certify doubles it with each failure. " +
@@ -70,6 +70,7 @@ func Rules() []Definition {
 			"The cap is raised until all replayed orders fit. The percentage is of what those lose to fragmentation; a recording with many steps gets half of it."},
 		{Workspaces, 0, share{1, 20}, "kernels may take other workspaces", chosen,
 			"The job is replayed with the workspaces of another GPU or size. " +
+				"A size that has run gets room for its own, even if it did without them. " +
 				"A dry run adds those of convolutions, an upper bound for small cuSOLVER and cuFFT problems " +
 				"while they are solved, and this percentage of its need for other guesses, " +
 				"as far as the card has room."},

@@ -56,6 +56,8 @@ type Evidence struct {
 	Kind         Kind
 	// Fixed is the part of the allocator's need that does not grow with the input, or 0 if it is not known.
 	Fixed proto.Bytes
+	// ForGuesses is the least margin for fragmentation, for sizes that a memory model only guesses.
+	ForGuesses proto.Bytes
 	// Missed is the share by which check runs of the job needed more than evidence of this kind said.
 	Missed float64
 	// Step is the grid of caps; 0 is the default.

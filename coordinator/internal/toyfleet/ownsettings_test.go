@@ -1,0 +1,96 @@
+package toyfleet
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oomfleet/oomfleet/agent/sim"
+	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/facts"
+	"github.com/oomfleet/oomfleet/proto"
+)
+
+const expandableSegments = "expandable_segments:True"
+
+func askAboutToy(length int, conf string) quota.Question {
+	env := proto.Cell{}.WithOwnSettings(conf).Env
+	return quota.Question{
+		Subject: quota.Subject{Workload: Workload, Driver: quota.AllDrivers, Env: env},
+		SeqLen:  length,
+		Batch:   1,
+		Kind:    proto.QuotaAllocator,
+		Origin:  proto.OriginSimulated,
+	}
+}
+
+func TestAJobThatSetsUpTheAllocatorGetsWhatItsSettingsWouldInTheMatrix(t *testing.T) {
+	t.Parallel()
+	const axes = "seq_len: [32, 48, 64]"
+	for _, conf := range []string{expandableSegments, "max_split_size_mb:32,roundup_power2_divisions:4"} {
+		own := NewToyRig(t, sim.Driver)
+		own.Toy.OwnSettings = func(proto.Cell) string { return conf }
+		own.SweepToy(Matrix{Name: "a", Axes: axes})
+		given := NewToyRig(t, sim.Driver)
+		given.SweepToy(Matrix{Name: "a", Axes: axes + ", env: [{" + allocator.EnvConf + ": '" + conf + "'}]"})
+
+		for length := 32; length <= 64; length++ {
+			got, err := own.FullAdviser().Recommend(askAboutToy(length, ""))
+			own.Must(err)
+			want, err := given.FullAdviser().Recommend(askAboutToy(length, conf))
+			given.Must(err)
+			if !got.Trusted || got.Boundary != want.Boundary {
+				t.Fatalf("%s, length %d: got %s, want %s: %v", conf, length, got.Boundary, want.Boundary, got.Reasons)
+			}
+		}
+		many, err := own.FullAdviser().ForStream(askAboutToy(0, ""), []int{32, 40, 64}, "")
+		if err != nil || !many.Trusted {
+			t.Errorf("%s, many inputs: %v, %v", conf, many.Reasons, err)
+		}
+		_, err = own.FullAdviser().Recommend(askAboutToy(48, "max_split_size_mb:64"))
+		if err == nil || !strings.Contains(err.Error(), "sets PYTORCH_CUDA_ALLOC_CONF itself") {
+			t.Errorf("%s: settings that the job would replace are not refused for that: %v", conf, err)
+		}
+	}
+}
+
+func TestEachCellOfAJobWithItsOwnDefaultSettingsIsRecorded(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.OwnSettings = func(c proto.Cell) string {
+		if c.Env[allocator.EnvConf] != "" {
+			return ""
+		}
+		return expandableSegments
+	}
+	const env = "env: [{}, {" + allocator.EnvConf + ": 'max_split_size_mb:32'}]"
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48, 64], " + env, Search: "checks: 0"})
+	for _, record := range r.Replica.View().Records.All() {
+		if record.Recording() == nil || record.State() != proto.CellCertified {
+			t.Errorf("%s is %s, and its recording is %v", record.Cell, record.State(), record.Recording())
+		}
+	}
+}
+
+func TestSettingsThatDependOnTheSizeAreNotReplayedAtOthers(t *testing.T) {
+	t.Parallel()
+	r := NewToyRig(t, sim.Driver)
+	r.Toy.OwnSettings = func(c proto.Cell) string {
+		if c.SeqLen < 40 {
+			return expandableSegments
+		}
+		return ""
+	}
+	r.SweepToy(Matrix{Name: "a", Axes: "seq_len: [32, 48, 64]"})
+	answers := r.ToyAnswers()
+	for length := 32; length <= 64; length++ {
+		a, err := answers.Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
+		r.Must(err)
+		cell := proto.Cell{SeqLen: length, Batch: 1}
+		limit := allocator.Limit{Cap: int64(a.AllocatorCap)}
+		passes, err := r.Toy.Passes(cell.WithOwnSettings(r.Toy.OwnSettings(cell)), 0, limit)
+		if err != nil || a.Basis == quota.BasisProgram || !passes {
+			t.Errorf("length %d gets %s from a %s: %v", length, a.AllocatorCap, a.Basis, err)
+		}
+	}
+}
