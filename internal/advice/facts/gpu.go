@@ -61,6 +61,8 @@ type Outside struct {
 	Most, Least proto.Bytes
 	// Context is the most that a process held before its first tensor.
 	Context proto.Bytes
+	// FFTPlans has the most that any of them made, and may keep.
+	FFTPlans proto.FFTPlans
 	// Recordings counts those that showed it, and Newest is the last of them.
 	Recordings int
 	Newest     *Recording
@@ -80,6 +82,7 @@ func (f *Fact) Outside() Outside {
 		return Outside{}
 	}
 	o := Outside{Most: max(bytes, f.findLaterOutside()), Least: bytes, Recordings: 1, Newest: f.Recording}
+	o.FFTPlans = f.Recording.FFTPlans
 	if context := f.Recording.Context; context != nil {
 		o.Context = max(0, *context)
 	}
@@ -106,9 +109,13 @@ func (o Outside) join(other Outside) Outside {
 		return cmp.Or(o, other)
 	}
 	return Outside{
-		Most:       max(o.Most, other.Most),
-		Least:      min(o.Least, other.Least),
-		Context:    max(o.Context, other.Context),
+		Most:    max(o.Most, other.Most),
+		Least:   min(o.Least, other.Least),
+		Context: max(o.Context, other.Context),
+		FFTPlans: proto.FFTPlans{
+			Cached: max(o.FFTPlans.Cached, other.FFTPlans.Cached),
+			Limit:  max(o.FFTPlans.Limit, other.FFTPlans.Limit),
+		},
 		Recordings: o.Recordings + other.Recordings,
 		Newest:     newerRecording(o.Newest, other.Newest),
 	}

@@ -50,7 +50,11 @@ func Find(q *boundary.Query, asked Inputs, kept *Cache) (boundary.Finding, error
 	f := boundary.NewFinding(answer.BasisStream, proto.Boundary{})
 	f.Torch = q.MeasuredTorch
 	f.Stream = asked.describe()
-	inputs, err := attachModels(q, &f, listInputs(asked.Loop, asked.Lengths, q.Batch))
+	inputs := listInputs(asked.Loop, asked.Lengths, q.Batch)
+	forPlans, remark := findRoomForPlans(q.Outside.FFTPlans, asked.Loop, inputs)
+	q.Outside.Most += forPlans
+	f = f.Warn(remark)
+	inputs, err := attachModels(q, &f, inputs)
 	if err != nil {
 		return boundary.Finding{}, err
 	}
