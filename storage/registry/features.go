@@ -381,22 +381,7 @@ var features = []feature{
 		inCommand: func(c Command) bool { return c.NameFleet != nil },
 		inView:    func(v View) bool { return v.FleetID != "" },
 	},
-	{
-		name: "allocator settings of a job's own", format: 14,
-		inCommand: func(c Command) bool { return c.evidence().Meters.OwnSettings != "" },
-		drop:      dropOwnSettings,
-		inRun:     func(r *Run) bool { return r.Meters.OwnSettings != "" },
-	},
-	{
-		name: "plans of cuFFT", format: 14,
-		inCommand: func(c Command) bool { return hasFFTPlans(c.evidence().Meters) },
-		drop:      dropFFTPlans,
-		inRun:     func(r *Run) bool { return hasFFTPlans(r.Meters) },
-	},
-	{
-		name: FeatureLeaps, format: 14,
-		inCommand: setsLargestWorkspace,
-		drop:      func(c *Command) { edit(&c.SetPrediction).Prediction.LargestWorkspace = 0 },
-		inRecord:  func(r *Record) bool { return r.Prediction != nil && r.Prediction.LargestWorkspace > 0 },
-	},
+	ownSettingsFeature,
+	fftPlansFeature,
+	leapsFeature,
 }
