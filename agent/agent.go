@@ -43,6 +43,7 @@ type Prober interface {
 	// out right; it ends in bounded time. Under a cancelled context it returns
 	// the cause.
 	Check(ctx context.Context) error
+	JobFiles
 }
 
 // Traces stores traces, whole and verified when it returns.

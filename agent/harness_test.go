@@ -426,3 +426,7 @@ func (f *fleet) traces() int {
 	}
 	return n
 }
+
+func (*card) ReadParts(proto.Workload, []proto.Part) (proto.Parts, bool) { return nil, false }
+
+func (*card) ConfiguredParts(proto.Workload) []proto.Part { return nil }

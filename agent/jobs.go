@@ -13,15 +13,12 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// JobFiles reads the files and packages of jobs. A Prober whose runs have manifests is one too.
+// JobFiles reads the files and packages of jobs.
 type JobFiles interface {
 	// ReadParts returns the present values of a workload's parts, or false if the agent does not have the workload.
 	// It may be called at any time, also during a run.
 	ReadParts(w proto.Workload, parts []proto.Part) (proto.Parts, bool)
-}
-
-// configuredFiles is a JobFiles whose configuration names files to watch.
-type configuredFiles interface {
+	// ConfiguredParts returns the parts that the agent's configuration adds to a workload.
 	ConfiguredParts(w proto.Workload) []proto.Part
 }
 
@@ -152,8 +149,8 @@ func (j *jobs) setUnsettled(id proto.JobID, parts []proto.Part) {
 
 func (a *Agent) identify(watch proto.JobWatch) jobLook {
 	look := jobLook{watch: watch, state: proto.JobState{Revision: watch.Revision}}
-	files, canRead := a.deps.Prober.(JobFiles)
-	if !canRead || watch.Job == "" {
+	files := a.deps.Prober
+	if watch.Job == "" {
 		return look
 	}
 	complete := watch.Requiring(findRequiredParts(files, watch))
@@ -181,9 +178,9 @@ func (a *Agent) identify(watch proto.JobWatch) jobLook {
 
 // widenLook adds the values of parts that the last run has used, since its copy may not have reached the agent yet.
 func (a *Agent) widenLook(look jobLook, w proto.Workload, parts []proto.Part) jobLook {
-	if files, canRead := a.deps.Prober.(JobFiles); canRead && len(parts) > 0 {
+	if len(parts) > 0 {
 		values := proto.Parts{}
-		more, _ := files.ReadParts(w, parts)
+		more, _ := a.deps.Prober.ReadParts(w, parts)
 		maps.Copy(values, more)
 		maps.Copy(values, look.values)
 		look.values = values
@@ -195,9 +192,7 @@ func (a *Agent) widenLook(look jobLook, w proto.Workload, parts []proto.Part) jo
 // configuration names, and the files that an agent of 0.8.0 may wrongly have taken for outputs. That happened to code,
 // and to settings in the job's folder whose name the job had deleted elsewhere.
 func findRequiredParts(files JobFiles, watch proto.JobWatch) (required []proto.Part) {
-	if configured, ok := files.(configuredFiles); ok {
-		required = configured.ConfiguredParts(watch.Workload)
-	}
+	required = files.ConfiguredParts(watch.Workload)
 	if watch.HasCurrentRules() {
 		return required
 	}

@@ -75,6 +75,9 @@ type Queue interface {
 	NextReport(ctx context.Context) (queue.Report, error)
 	ReportsPending(ctx context.Context) (int, error)
 	Agents(ctx context.Context) ([]proto.AgentInfo, error)
+	SignedOff() []proto.AgentInfo
+	Room(ctx context.Context) error
+	Unserved() error
 	Tell(ctx context.Context, pool proto.Pool, c proto.Control) error
 }
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/oomfleet/oomfleet/coordinator/predict"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -42,7 +42,7 @@ type HealedCell struct {
 // until then, their present results answer questions. It refuses a folder that holds no store, which may only be
 // unmounted. It fails as the store, the queue and Registry.Propose do.
 func (c *Coordinator) Heal(ctx context.Context, dryRun bool) (Healing, error) {
-	if store, ok := c.retention.garbage.(markedStore); ok {
+	if store := c.retention.garbage; store != nil {
 		if _, err := store.Fleets(ctx); errors.Is(err, trace.ErrNoFolder) {
 			const why = "the folder in traces.dir is missing or empty on the leader's machine: " +
 				"mount it, and all goes on by itself. If it is lost for good, add --new-store"
@@ -59,7 +59,7 @@ func (c *Coordinator) HealInNewStore(ctx context.Context, dryRun bool) (Healing,
 
 func (c *Coordinator) heal(ctx context.Context, dryRun, isFolderLost bool) (Healing, error) {
 	var madeFolder string
-	if store, ok := c.retention.garbage.(trace.Preparer); ok && !dryRun {
+	if store := c.retention.garbage; store != nil && !dryRun {
 		var err error
 		if madeFolder, err = store.Prepare(ctx); errors.Is(err, trace.ErrNoBucket) {
 			return Healing{}, &RefusedError{Why: "the trace store's bucket is gone, and the coordinator's keys may not make it: make it, and heal again"}
@@ -146,7 +146,7 @@ func findMissing(v registry.View, stored map[proto.Digest]bool) (out Healing, pr
 	for _, key := range slices.SortedFunc(maps.Keys(v.Programs), registry.FamilyKey.Compare) {
 		if p := v.Programs[key]; !stored[p.Digest] {
 			programs, missing[p.Digest] = append(programs, key), true
-		} else if oldwording.IsForUnreadRecording(p.Refused) {
+		} else if predict.IsForUnreadRecording(p.Refused) {
 			programs = append(programs, key)
 			unbuilt++
 		}
@@ -159,7 +159,7 @@ func findMissing(v registry.View, stored map[proto.Digest]bool) (out Healing, pr
 // listUnread returns the recording for want of which a cell's boundary was only bisected, if there is one.
 func listUnread(record *registry.Record) []proto.Digest {
 	p := record.Prediction
-	if record.Settled.State != proto.CellBisected || p == nil || !oldwording.IsForUnreadRecording(p.Refused) {
+	if record.Settled.State != proto.CellBisected || p == nil || !predict.IsForUnreadRecording(p.Refused) {
 		return nil
 	}
 	return []proto.Digest{p.Trace}

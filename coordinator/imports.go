@@ -58,7 +58,6 @@ func (c *Coordinator) Import(ctx context.Context, models []proto.Coefficients) (
 		m.Revision, m.Margins, m.Checked = 0, nil, nil // of the other fleet's answer; margins and checks are in the model too
 		m.Trusted = nil
 		m.Reasons = nil
-		m.Split = nil // it is worked out from the peaks
 		m.Fit = nil
 		if slices.ContainsFunc(sets[key], func(o proto.Coefficients) bool { return conflicts(o, m) }) {
 			return ImportReply{}, &RefusedError{Why: fmt.Sprintf("coefficients %d of %d: the same group has two formulas for %s memory", i+1, len(models), m.Target)}

@@ -60,7 +60,7 @@ func hasInventory(v registry.View) bool {
 }
 
 func (t *gpuTerm) noteAgents(ctx context.Context, online []proto.AgentInfo) error {
-	update := t.tracker.Changes(t.registry.View(), online, inventory.SignedOff(t.queue.Queue), t.now().UTC())
+	update := t.tracker.Changes(t.registry.View(), online, t.queue.SignedOff(), t.now().UTC())
 	if len(update.Seen) == 0 && len(update.Forget) == 0 {
 		return nil
 	}
@@ -167,7 +167,7 @@ func (c *Coordinator) Forget(ctx context.Context, ids []proto.AgentID) ([]proto.
 		return nil, err
 	}
 	view, known := c.registry.View(), []proto.AgentID{}
-	unstored := inventory.SignOffs(view, inventory.SignedOff(c.queue.Queue))
+	unstored := inventory.SignOffs(view, c.queue.SignedOff())
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		if _, ok := online[id]; ok {
 			return nil, &RefusedError{Why: fmt.Sprintf("agent %s is online: stop it first, for example with fleetctl agents drain", id)}
@@ -200,7 +200,7 @@ func indexAgents(agents []proto.AgentInfo) map[proto.AgentID]proto.AgentInfo {
 
 // knownAgents returns the agents that the last audit saw, and the GPUs that the inventory has beside them.
 func (c *Coordinator) knownAgents() []proto.AgentInfo {
-	return inventory.List(c.registry.View(), c.dispatch.Online(), inventory.SignedOff(c.queue.Queue), c.now())
+	return inventory.List(c.registry.View(), c.dispatch.Online(), c.queue.SignedOff(), c.now())
 }
 
 // HasWrongClock reports whether this node, as the leader, has found that an agent's clock differs from its own.

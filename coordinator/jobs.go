@@ -10,7 +10,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -156,7 +155,7 @@ func (t *jobTerm) forgetUnusedJobs(ctx context.Context) error {
 // noteAgentsJobs stores the commands and copies that agents have announced.
 func (c *Coordinator) noteAgentsJobs(ctx context.Context, online []proto.AgentInfo) error {
 	view := c.registry.View()
-	signedOff := lists.Keep(inventory.SignedOff(c.queue.Queue), func(a proto.AgentInfo) bool {
+	signedOff := lists.Keep(c.queue.SignedOff(), func(a proto.AgentInfo) bool {
 		gpu := view.Inventory.GPUs[a.ID]
 		return gpu != nil && !gpu.Online
 	})

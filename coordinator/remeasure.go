@@ -13,7 +13,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/matrix"
 	"github.com/oomfleet/oomfleet/proto"
@@ -21,7 +20,8 @@ import (
 )
 
 // NothingOutdated is why a request to measure again is refused if it has no matrix, and no sweep needs it.
-const NothingOutdated = oldwording.NothingOutdated
+const NothingOutdated = "no result is known to be out of date: name a matrix file to measure its cells again, or " +
+	"look for a change with fleetctl agents check --all"
 
 // catchUpWatch keeps what saves work from one plan to the next. It stays empty until somebody asks for one.
 type catchUpWatch struct {
@@ -32,7 +32,7 @@ type catchUpWatch struct {
 // planCatchUp says which of the caller's sweeps are behind on today's GPUs.
 func (c *Coordinator) planCatchUp(ctx context.Context, online []proto.AgentInfo) *catchup.Plan {
 	view := c.registry.View()
-	agents := inventory.List(view, online, inventory.SignedOff(c.queue.Queue), c.now())
+	agents := inventory.List(view, online, c.queue.SignedOff(), c.now())
 	fleet := catchup.Fleet{View: view, Agents: agents, Index: &c.catchUp.index}
 	if caller := ownership.CallerOf(ctx); !caller.MayChangeAll() {
 		fleet.IsOthers = func(origin proto.Origin, name string) bool {

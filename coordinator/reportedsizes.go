@@ -184,7 +184,8 @@ func (c *Coordinator) measureWaitingSize(
 	waiting := c.listWaitingSizesFor(ctx, r)
 	if len(waiting) == 0 {
 		why := cmp.Or(leftToOthers, NothingOutdated)
-		return SubmitReply{}, &RefusedError{Why: why, Cause: proto.ProblemNothingOutdated}
+		refusal := &RefusedError{Why: why, Cause: proto.ProblemNothingOutdated, LeftToOthers: leftToOthers != ""}
+		return SubmitReply{}, refusal
 	}
 	sweep := t.planSweep(ctx, view, waiting[0], false)
 	sweep.Request = r.Request

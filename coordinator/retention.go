@@ -24,6 +24,11 @@ const LeastKeep = 24 * time.Hour
 type Garbage interface {
 	Objects(ctx context.Context) iter.Seq2[trace.StoredObject, error]
 	Remove(ctx context.Context, o trace.StoredObject) error
+	DeleteTrace(ctx context.Context, digest proto.Digest) error
+	Prepare(ctx context.Context) (madeFolder string, err error)
+	Fleets(ctx context.Context) ([]string, error)
+	Mark(ctx context.Context, fleet string) error
+	Unmark(ctx context.Context, fleet string) error
 }
 
 // Retention is how the leader keeps the trace store from growing. The zero value

@@ -22,6 +22,7 @@ import (
 
 // store is a trace store of names and times.
 type store struct {
+	coordinatortest.UnsharedStore
 	mu      sync.Mutex // guards the rest
 	objects []trace.StoredObject
 	fail    error

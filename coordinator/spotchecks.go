@@ -180,16 +180,11 @@ func (t *jobTerm) clearSweep(ctx context.Context, check *registry.SpotCheck) err
 // deleteTime bounds how long the leader's loop spends on deleting the traces of one spot check.
 const deleteTime = 5 * time.Second
 
-// traceDeleter is a trace store that can delete by digest; see trace.Store.
-type traceDeleter interface {
-	DeleteTrace(ctx context.Context, digest proto.Digest) error
-}
-
 // deleteTraces deletes the recordings that went with a spot check's sweep. Nothing else has them, since a trace names
 // its cell. They would soon outnumber all others, which keeps the garbage collection from running.
 func (t *jobTerm) deleteTraces(ctx context.Context, before registry.View, sweep *registry.Sweep) {
-	store, canDelete := t.traces.(traceDeleter)
-	if !canDelete {
+	store := t.retention.garbage
+	if store == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, deleteTime)

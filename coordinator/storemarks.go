@@ -11,13 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// markedStore is a Garbage that knows which fleets use it; see trace.Store for how each method fails.
-type markedStore interface {
-	Fleets(ctx context.Context) ([]string, error)
-	Mark(ctx context.Context, fleet string) error
-	Unmark(ctx context.Context, fleet string) error
-}
-
 const (
 	// auditsBetweenMarks is how often the leader looks at the marks while nothing changes: by default once a minute.
 	auditsBetweenMarks = 12
@@ -36,8 +29,8 @@ func identityOf(v registry.View) identity { return identity{v.FleetID, v.Records
 // keepStoreMarked gives the fleet an id, keeps its mark in the trace store, and looks for those of others, until ctx
 // ends.
 func (c *Coordinator) keepStoreMarked(ctx context.Context) error {
-	store, hasMarks := c.retention.garbage.(markedStore)
-	if !hasMarks {
+	store := c.retention.garbage
+	if store == nil {
 		return nil
 	}
 	defer c.retention.otherFleets.Store(nil)
@@ -80,7 +73,7 @@ func (c *Coordinator) nameFleet(ctx context.Context, view registry.View) {
 }
 
 // markStore leaves the fleet's mark. If a restore has replaced the fleet that was there before, its mark goes.
-func (c *Coordinator) markStore(ctx context.Context, store markedStore, now, before identity) error {
+func (c *Coordinator) markStore(ctx context.Context, store Garbage, now, before identity) error {
 	if now.id != "" && before.hasCells && before.id != now.id {
 		if err := store.Unmark(ctx, before.id); err != nil {
 			return err
@@ -113,10 +106,7 @@ func (c *Coordinator) OtherFleets() []string {
 
 // claimStore refuses a collection in a store that another fleet has marked, since all its objects would look unused.
 func (c *Coordinator) claimStore(ctx context.Context, r CollectRequest) error {
-	store, hasMarks := c.retention.garbage.(markedStore)
-	if !hasMarks {
-		return nil
-	}
+	store := c.retention.garbage
 	fleets, err := store.Fleets(ctx)
 	if err != nil {
 		return err

@@ -26,6 +26,8 @@ type RefusedError struct {
 	Why string
 	// Cause is set where a client acts on it.
 	Cause proto.ProblemCause
+	// LeftToOthers says that Why names outdated matrices of other teams.
+	LeftToOthers bool
 }
 
 // Error is the registry's sentence.

@@ -47,9 +47,9 @@ type Trouble struct {
 	Message string `json:"message"`
 	// Silent is whether the queue gave no answer, rather than a refusal.
 	Silent bool `json:"silent,omitempty" doc:"true if NATS did not respond, false if it returned an error"`
-	// Code is empty if the cause is not known, and from leaders before 0.12.0.
+	// Code is empty if the cause is not known.
 	Code TroubleCode `json:"code,omitempty" doc:"no_leader or out_of_storage, if NATS has said so"`
-	// Failure is the code of Message. Leaders before 0.12.0 send none.
+	// Failure is the code of Message.
 	Failure proto.Failure `json:"failure,omitempty"`
 }
 
@@ -177,28 +177,20 @@ func (q watchedQueue) failed(ctx context.Context, err error) error {
 	return err
 }
 
-// prober is a queue that can try whether it would take a task.
-type prober interface {
-	Room(ctx context.Context) error
-}
-
 // Probe finds out whether the queue takes anything while nothing is published:
 // with all tasks handed out, what agents report is all that it refuses. Where no
 // task is open there is nothing that could be refused.
 func (q watchedQueue) Probe(ctx context.Context, waiting bool) {
 	var err error
-	if p, ok := q.Queue.(prober); ok && waiting {
-		err = p.Room(ctx)
+	if waiting {
+		err = q.Room(ctx)
 	}
 	q.note(ctx, err)
 }
 
-// deliverer is a queue that takes tasks and knows that it cannot hand them out.
-type deliverer interface{ Unserved() error }
-
 func (q watchedQueue) note(ctx context.Context, err error) {
-	if d, ok := q.Queue.(deliverer); ok && err == nil {
-		err = d.Unserved()
+	if err == nil {
+		err = q.Unserved()
 	}
 	if errors.Is(err, queue.ErrFull) || errors.Is(err, queue.ErrTooLarge) {
 		q.troubles.over(PartQueue)

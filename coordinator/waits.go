@@ -9,7 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
@@ -162,11 +161,11 @@ func (t Trouble) Wait() proto.Wait {
 	case PartTraces:
 		w.Message = statustext.StoreName + " cannot be read, so cells get no boundaries"
 		w.Cause = proto.StopStore
-		w.Advice = statustext.StoreAdvice(oldwording.Failure(t.Failure, t.Message))
+		w.Advice = statustext.StoreAdvice(t.Failure)
 	case PartPrograms:
 		w.Message = statustext.StoreName + " takes no memory models, so sweeps need more GPU runs"
 		w.Cause = proto.StopStore
-		w.Advice = statustext.StoreAdvice(oldwording.Failure(t.Failure, t.Message))
+		w.Advice = statustext.StoreAdvice(t.Failure)
 	}
 	return w
 }

@@ -120,9 +120,7 @@ type answer struct {
 	LeftOut      []leftOutItem `json:"left_out"`
 	Code, Cause  string
 	Message      string
-	TooLow       []TooLow `json:"too_low"`
-	NotCovered   []string `json:"not_covered"`
-	Notes        []string
+	TooLow       []tooLowItem `json:"too_low"`
 
 	NotCoveredGPUs []UncoveredGPU `json:"not_covered_gpus"`
 }
@@ -201,20 +199,22 @@ func (c Client) ask(ctx context.Context, server string, q Query) (answer, error)
 	return a, err
 }
 
-// warn adds an answer's notes to its formula, and logs them.
+// notFoundError is ErrNotFound in a coordinator's words.
+type notFoundError string
+
+func (e notFoundError) Error() string { return string(e) }
+
+func (notFoundError) Unwrap() error { return ErrNotFound }
+
+// warn adds an answer's warnings to its formula, and logs them.
 func (c Client) warn(ctx context.Context, f Formula, a answer, q Query) Formula {
-	f.Warnings = a.Notes
+	f.Warnings = f.listWarnings(a)
 	f.AgeSeconds = a.AgeSeconds
-	for _, doubt := range f.listAllDoubts() {
-		isSaidInFull := doubt.Code == "not_covered" && len(a.Notes) > 0 // a piece names its GPUs only in brief
-		if !slices.Contains(f.Warnings, doubt.Message) && !isSaidInFull {
-			f.Warnings = append(f.Warnings, doubt.Message)
-		}
-	}
-	f.NotCovered = a.NotCovered
 	f.NotCoveredGPUs = a.NotCoveredGPUs
-	if i := slices.IndexFunc(a.TooLow, func(low TooLow) bool { return slices.ContainsFunc(f.Pieces, low.isAbout) }); i >= 0 {
-		f.TooLow = &a.TooLow[i]
+	for _, low := range a.TooLow {
+		if low.Target == f.Target && reflect.DeepEqual(low.Group, f.Group) {
+			f.TooLow = &low.TooLow
+		}
 	}
 	if f.Origin == simulated && q.Origin != simulated {
 		f.Warnings = append(f.Warnings, "this formula is simulated, and not for production: "+
@@ -225,8 +225,6 @@ func (c Client) warn(ctx context.Context, f Formula, a answer, q Query) Formula 
 	}
 	return f
 }
-
-func (low TooLow) isAbout(p Piece) bool { return slices.Contains(p.Notes, low.Message) }
 
 func (c Client) withDefaults() (Client, error) {
 	c.Servers = cmp.Or(c.Servers, os.Getenv("OOMFLEET_SERVER"), "http://127.0.0.1:7400")
@@ -288,7 +286,7 @@ func (c Client) get(ctx context.Context, address string) (a answer, err error) {
 	case err != nil:
 		return a, fmt.Errorf("the answer (%s) is not a coordinator's: %w", response.Status, err)
 	case response.StatusCode == http.StatusNotFound:
-		return a, fmt.Errorf("%w: %s", ErrNotFound, strings.TrimPrefix(a.Message, "no formula matches: "))
+		return a, notFoundError(a.Message)
 	case response.StatusCode != http.StatusOK:
 		return a, fmt.Errorf("%s: %s", response.Status, a.Message)
 	}

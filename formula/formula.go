@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 )
 
@@ -50,28 +49,11 @@ type Domain struct {
 	Batch  [2]int `json:"batch"`
 }
 
-// Checked says how the fleet tested a piece at sizes that it was not fitted to.
-type Checked struct {
-	// Runs counts the check runs of the whole formula.
-	Runs int `json:"runs"`
-	// Misses counts those of them that needed more than the fleet had said.
-	Misses int `json:"misses"`
-	// RunsInDomain and MissesInDomain count those in the piece's own domain. Fleets before 0.6.0 give neither.
-	RunsInDomain   int `json:"runs_in_domain,omitempty"`
-	MissesInDomain int `json:"misses_in_domain,omitempty"`
-	// Replays counts the sizes that were checked by replaying a memory model.
-	Replays int `json:"replays"`
-	// Verdict is "passed" or "missed" for the last round of check runs, "untested", or "draft" while a sweep is still
-	// fitting this piece. Later releases may add others, and those before 0.6.0 give none.
-	Verdict string `json:"verdict,omitempty"`
-}
-
 // Piece is a sum of terms and the domain in which it holds.
 type Piece struct {
-	Terms   []Term   `json:"terms"`
-	Domain  Domain   `json:"domain"`
-	Checked Checked  `json:"checked"`
-	Notes   []string `json:"notes,omitempty"`
+	Terms  []Term   `json:"terms"`
+	Domain Domain   `json:"domain"`
+	Notes  []string `json:"notes,omitempty"`
 	// Trusted says whether a job in the domain can rely on the piece. If not, Reasons says why.
 	Trusted bool     `json:"trusted"`
 	Reasons []Reason `json:"reasons,omitempty"`
@@ -92,21 +74,16 @@ type Formula struct {
 	Pieces []Piece `json:"pieces"`
 	// LeftOut names the pieces that it lacks, because they are not trusted.
 	LeftOut []LeftOut `json:"left_out,omitempty"`
-	// Fit says where the memory goes. It is nil for a sweep of one size, and from fleets of release 0.10.0 or earlier.
+	// Fit says where the memory goes. It is nil for a sweep of one size.
 	Fit *Fit `json:"fit,omitempty"`
-	// Split is the same as a single sum. It is nil if that misses a size by more than 2 %, or if the sizes cannot tell
-	// overhead from activations.
-	Split *Split `json:"split,omitempty"`
 	// AgeSeconds is how far the coordinator may have been behind its leader when the formula was fetched.
 	AgeSeconds float64 `json:"age_seconds,omitempty"`
 	// TooLow is set if the formula was pinned, and one of its sizes is known to need more.
 	TooLow *TooLow `json:"too_low,omitempty"`
-	// NotCovered has sentences that name the GPUs on which the formula may be too low.
-	NotCovered []string `json:"not_covered,omitempty"`
-	// NotCoveredGPUs lists the same GPUs, so that a scheduler can keep the job off them. Fleets before 0.8.0 omit it.
+	// NotCoveredGPUs lists the GPUs on which it may be too low, so that a scheduler can keep the job off them.
 	NotCoveredGPUs []UncoveredGPU `json:"not_covered_gpus,omitempty"`
-	// Warnings are all the notes that came with the formula, including those of TooLow, NotCovered, its age and
-	// a simulation that nobody asked for.
+	// Warnings say why it or a piece that it lacks is not trusted, what else the fleet notes about the whole answer,
+	// and whether it is a simulation that nobody asked for.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -125,26 +102,6 @@ type TooLow struct {
 	// Take is 0, which asks for the newest formula, if that has no number yet.
 	Take    int    `json:"take_revision"`
 	Message string `json:"message"`
-}
-
-// IsChecked reports whether the last round of check runs had no miss, in every piece. If not, a job between the swept
-// sizes may need more. A formula without a verdict must have runs, and no miss in any round.
-func (f Formula) IsChecked() bool {
-	return len(f.Pieces) > 0 && !slices.ContainsFunc(f.Pieces, func(p Piece) bool { return !p.Checked.hasPassed() })
-}
-
-// IsCheckedAt is IsChecked for one size. A formula that has grown stays checked at its earlier sizes.
-func (f Formula) IsCheckedAt(seqLen, batch int) bool {
-	return slices.ContainsFunc(f.Pieces, func(p Piece) bool {
-		return p.Domain.contains(seqLen, batch) && p.Checked.hasPassed()
-	})
-}
-
-func (c Checked) hasPassed() bool {
-	if c.Verdict == "" {
-		return c.Runs > 0 && c.Misses == 0
-	}
-	return c.Verdict == "passed"
 }
 
 // Bytes evaluates the formula, rounded up. It fails with ErrNotForProduction where a piece was left out, and with

@@ -32,21 +32,3 @@ func TestVectors(t *testing.T) {
 		}
 	}
 }
-
-// The server's and the Python client's tests read this file too.
-func TestAFormulaIsCheckedIfItsLastRoundHadNoMiss(t *testing.T) {
-	text, err := os.ReadFile("testdata/checked.json")
-	var cases []struct {
-		Name    string
-		Checked Checked
-		Want    bool
-	}
-	if err := errors.Join(err, json.Unmarshal(text, &cases)); err != nil || len(cases) == 0 || (Formula{}).IsChecked() {
-		t.Fatalf("no cases, or an empty formula is checked: %v", err)
-	}
-	for _, c := range cases {
-		if got := (Formula{Pieces: []Piece{{Checked: Checked{Verdict: "passed"}}, {Checked: c.Checked}}}).IsChecked(); got != c.Want {
-			t.Errorf("%s: got %t", c.Name, got)
-		}
-	}
-}

@@ -41,6 +41,13 @@ type leftOutItem struct {
 	Origin string
 }
 
+// tooLowItem is a TooLow in a list of several groups.
+type tooLowItem struct {
+	TooLow
+	Group  Group
+	Target string
+}
+
 // UntrustedError says why a formula was refused. It is ErrNotForProduction, ErrTooLow or both.
 type UntrustedError struct {
 	Message string
@@ -52,7 +59,7 @@ type UntrustedError struct {
 	isTooLow, isAllowed bool
 }
 
-func newUntrustedError(message string, reasons []Reason, low []TooLow, q Query) *UntrustedError {
+func newUntrustedError(message string, reasons []Reason, low []tooLowItem, q Query) *UntrustedError {
 	err := &UntrustedError{Message: message}
 	for _, reason := range reasons {
 		if !reason.isNote() && !slices.Contains(err.Reasons, reason) {
@@ -61,7 +68,7 @@ func newUntrustedError(message string, reasons []Reason, low []TooLow, q Query) 
 	}
 	err.isTooLow = q.Strict && slices.ContainsFunc(reasons, Reason.isUnsafe)
 	if len(low) > 0 {
-		err.TooLow = &low[0]
+		err.TooLow = &low[0].TooLow
 	}
 	return err
 }
@@ -80,14 +87,15 @@ func (r Reason) isUnsafe() bool { return r.Level == "unsafe" }
 
 func (r Reason) isNote() bool { return r.Level == "note" }
 
-func joinMessages(reasons []Reason) string {
-	var messages []string
+func joinMessages(reasons []Reason) string { return strings.Join(listMessages(reasons), "; ") }
+
+func listMessages(reasons []Reason) (messages []string) {
 	for _, reason := range reasons {
 		if !slices.Contains(messages, reason.Message) {
 			messages = append(messages, reason.Message)
 		}
 	}
-	return strings.Join(messages, "; ")
+	return messages
 }
 
 func describeDoubts(doubts []Reason) string {
@@ -135,6 +143,28 @@ func (f Formula) listAllDoubts() []Reason {
 		doubts = append(doubts, piece.Reasons...)
 	}
 	return doubts
+}
+
+// listWarnings returns the reasons of an answer that belong to none of its pieces, then the formula's doubts, and then
+// why each piece was left out.
+func (f Formula) listWarnings(a answer) []string {
+	ofPieces := f.listAllDoubts()
+	for _, item := range a.Coefficients {
+		ofPieces = append(ofPieces, item.piece.Reasons...)
+	}
+	own := slices.DeleteFunc(slices.Clone(a.Reasons), func(r Reason) bool { return slices.Contains(ofPieces, r) })
+	// A piece names its GPUs only in brief, and the answer in full.
+	namesGPUs := func(reason Reason) bool { return reason.Code == "not_covered" }
+	doubts := f.listDoubts()
+	if slices.ContainsFunc(own, namesGPUs) {
+		isBrief := func(reason Reason) bool { return namesGPUs(reason) && !slices.Contains(a.Reasons, reason) }
+		doubts = slices.DeleteFunc(doubts, isBrief)
+	}
+	warnings := listMessages(append(own, doubts...))
+	for _, piece := range f.LeftOut {
+		warnings = append(warnings, "the formula leaves out "+piece.Domain.describe()+": "+joinMessages(piece.Reasons))
+	}
+	return warnings
 }
 
 func (f Formula) isLimit() bool { return f.Target == Cap || f.Target == Reserve }

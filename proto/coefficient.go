@@ -137,9 +137,7 @@ type Coefficients struct {
 	// Trusted and Reasons are filled in for answers too, in a cap or reserve.
 	Trusted *bool    `json:"trusted,omitempty" doc:"whether a job can rely on this piece; if not, reasons says why"`
 	Reasons []Reason `json:"reasons,omitempty"`
-	// Split is filled in for answers too, beside a cap or reserve. It is nil if no single sum fits the group's peaks.
-	Split *Split `json:"split,omitempty"`
-	// Fit is filled in like Split, but also where no single sum fits.
+	// Fit is filled in for answers too, beside a cap or reserve.
 	Fit *Fit `json:"fit,omitempty"`
 }
 

@@ -34,8 +34,8 @@ func TestWire(t *testing.T) {
 		wiretest.Lenient[proto.Result]("result.json", words()),
 		wiretest.Lenient[proto.AgentInfo]("presence.json", words()),
 		wiretest.Lenient[proto.Control]("control.json", words()),
-		wiretest.Lenient[proto.Report]("report.json", words()),
-		wiretest.Lenient[proto.Coefficients]("coefficients.json", words()),
+		wiretest.Lenient[proto.Report]("report.json", words()).Without(".coefficients[].split"),
+		wiretest.Lenient[proto.Coefficients]("coefficients.json", words()).Without(".split"),
 	})
 }
 

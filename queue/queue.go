@@ -121,6 +121,15 @@ type Queue interface {
 	Retire(ctx context.Context, id proto.AgentID) error
 	// Agents lists the agents that are announced now, sorted by id.
 	Agents(ctx context.Context) ([]proto.AgentInfo, error)
+	// SignedOff lists the agents that had lately retired when Agents was last called.
+	SignedOff() []proto.AgentInfo
+
+	// Room fails with ErrNoRoom or ErrFull where a task would, and publishes none.
+	Room(ctx context.Context) error
+	// Unserved is why agents get none of the tasks that wait for them; nil if all do.
+	Unserved() error
+	// Warnings says which of the queue's servers are down or too old, and what makes it depend on one.
+	Warnings(ctx context.Context) []string
 
 	// Tell says something to the agents of a pool that listen now. Nothing is
 	// kept of it: nil means that it was said, not that anybody heard it.

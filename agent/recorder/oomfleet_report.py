@@ -9,9 +9,6 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
 
-# A coordinator refuses a report with a field that it does not know. These came with 0.11.0, and with 0.10.0.
-NEWER_FIELDS = (("several_processes",), ("duration_seconds", "reserve_bytes", "card_bytes"))
-REFUSED = 422
 # Loading certificates takes milliseconds, unless the machine is overloaded or their file system hangs.
 LOADING_SECONDS = 5
 
@@ -75,12 +72,7 @@ class Origin:
         report = {"question": self.job["question"], "cap_bytes": self.job["cap_bytes"], "host": self.host, **result}
         report["duration_seconds"] = round(time.monotonic() - self.began, 3)
         report["reserve_bytes"] = self.job.get("reserve_bytes", 0)
-        status = self.post(report, deadline)
-        for fields in NEWER_FIELDS:
-            older = {name: value for name, value in report.items() if name not in fields}
-            if status == REFUSED and older != report:
-                report = older
-                status = self.post(report, deadline)
+        self.post(report, deadline)
 
     def give_up(self) -> None:
         """Lets the process exit during a report. OpenSSL frees its data at exit, which crashes a thread that loads
@@ -89,15 +81,13 @@ class Origin:
             self.has_given_up = True
             self.loading.acquire(timeout=LOADING_SECONDS)
 
-    def post(self, report: dict[str, Any], deadline: float) -> int:
-        """Tries the coordinators in turn, but never after one may have counted the report. Returns its status, or 0.
-        During an upgrade, one may take what another has refused."""
+    def post(self, report: dict[str, Any], deadline: float) -> None:
+        """Tries the coordinators in turn, but never after one may have counted the report."""
         import json
         import time
 
         body = json.dumps(report).encode()
         servers = self.job["servers"]
-        status = 0
         for i, server in enumerate(servers):
             try:
                 connection, path, headers = self.connect(server, (deadline - time.monotonic()) / (len(servers) - i))
@@ -107,13 +97,10 @@ class Origin:
                 continue
             try:
                 answer = connection.getresponse()
-                if answer.status == REFUSED:
-                    status = REFUSED
-                elif answer.status != 503 or b'"uncertain"' in answer.read(4096):
-                    return int(answer.status)
+                if answer.status != 503 or b'"uncertain"' in answer.read(4096):
+                    return
             finally:
                 connection.close()
-        return status
 
     def connect(self, server: str, timeout: float) -> tuple[Any, str, dict[str, str]]:
         """Connects directly: a job's proxy is there for the internet, and must not see the token."""

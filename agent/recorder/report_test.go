@@ -1,7 +1,6 @@
 package recorder_test
 
 import (
-	"bytes"
 	"encoding/pem"
 	"io"
 	"net/http"
@@ -9,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -163,22 +161,5 @@ func TestLoopbackAddressOfAnotherMachineIsNotUsed(t *testing.T) {
 		if _, tokens := listener.taken(); len(tokens) != want {
 			t.Errorf("with an address from %s, the listener on %s got %q", host, here, tokens)
 		}
-	}
-}
-
-func TestOlderCoordinatorGetsTheReportWithoutNewerFields(t *testing.T) {
-	fleet := &inbox{}
-	older := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		if regexp.MustCompile(`duration_seconds|reserve_bytes|card_bytes`).Match(body) {
-			w.WriteHeader(http.StatusUnprocessableEntity)
-			return
-		}
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		fleet.ServeHTTP(w, r)
-	})
-	job{python: "python3", script: use}.underCap(t, jobreport.Fleet{Servers: []string{serve(t, older)}}).run(t)
-	if reports, _ := fleet.taken(); len(reports) != 1 {
-		t.Errorf("the fleet got %+v", reports)
 	}
 }

@@ -1,9 +1,6 @@
 package recorder_test
 
 import (
-	"bytes"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -58,34 +55,6 @@ another()
 		if got.status != "exit status 0" || warnings != c.warnings || together != c.together {
 			t.Errorf("%s: got %d reports of several processes and %+v; want %d, and %d warnings",
 				name, together, got, c.together, c.warnings)
-		}
-	}
-}
-
-// refuseSeveralProcesses stands in for a coordinator of 0.10.0.
-func refuseSeveralProcesses(fleet http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		if bytes.Contains(body, []byte("several_processes")) {
-			w.WriteHeader(http.StatusUnprocessableEntity)
-			return
-		}
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		fleet.ServeHTTP(w, r)
-	})
-}
-
-func TestReportOfSeveralProcessesDuringAnUpgrade(t *testing.T) {
-	for _, hasNewer := range []bool{false, true} {
-		fleet := &inbox{}
-		told := jobreport.Fleet{Servers: []string{serve(t, refuseSeveralProcesses(fleet))}}
-		if hasNewer {
-			told.Servers = append(told.Servers, serve(t, fleet))
-		}
-		job{python: "python3", script: another + use + "another()"}.underCap(t, told).run(t)
-		reports, _ := fleet.taken()
-		if len(reports) != 2 || reports[0].Reserve != jobReserve || reports[0].SeveralProcesses != hasNewer {
-			t.Errorf("got %+v, want 2 whole reports with several_processes %t", reports, hasNewer)
 		}
 	}
 }

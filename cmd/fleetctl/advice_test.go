@@ -127,7 +127,7 @@ func TestQuotaHalvedOnTheGPU(t *testing.T) {
 		t.Errorf("length 574 gets a cap of %s", r.AllocatorCap)
 	}
 	if r := ask("--seq-len 460..500 --chunk-size 128 --empty-cache --gpu T4" + halved); r.OverCard() {
-		t.Errorf("short proteins need no more than loading does, but get %s", r.Card)
+		t.Errorf("short proteins need no more than loading does, but get %s", r.Reserve)
 	}
 	const loop = "--seq-len 300,419 --order shortest-first "
 	others := ask(loop + "--explain" + halved).Advice.OtherLoadings

@@ -23,7 +23,7 @@ func TestWhoWaitsBearsSilence(t *testing.T) {
 		switch {
 		case asked.Add(1) <= 3:
 			panic(http.ErrAbortHandler) // the connection ends without an answer
-		case strings.HasSuffix(r.URL.Path, "/"+string(report.Matrix.ID)):
+		case strings.HasSuffix(strings.TrimSuffix(r.URL.Path, "/progress"), "/"+string(report.Matrix.ID)):
 			w.Header().Set("Content-Type", "application/json")
 			if err := json.NewEncoder(w).Encode(report); err != nil {
 				t.Error(err)

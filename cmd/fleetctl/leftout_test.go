@@ -41,7 +41,7 @@ func serveCaps(t *testing.T) {
 			SetCoefficients: &registry.SetCoefficients{Key: key, Evidence: set.Evidence, Models: models},
 		})
 	}
-	node := alone{w}
+	node := alone{World: w}
 	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node})
 }
 

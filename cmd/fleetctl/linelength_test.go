@@ -53,10 +53,14 @@ func storeError(n int) string {
 
 const natsError = "queue at tls://nats-1.example:4222 does not answer: nats: no servers available for connection"
 
-func stopped(state proto.AgentState, reason func(n int) string) func(int, *proto.AgentInfo) {
+func stopped(state proto.AgentState, cause proto.StopCause, reason func(n int) string) func(int, *proto.AgentInfo) {
 	return func(n int, a *proto.AgentInfo) {
 		a.State = state
 		a.Reason = reason(n)
+		a.Cause = cause
+		if cause == proto.StopStore || cause == proto.StopQueue {
+			a.Failure = proto.FailureNotRunning
+		}
 	}
 }
 
@@ -70,26 +74,29 @@ func odd(check proto.GPUCheck, state proto.AgentState) func(int, *proto.AgentInf
 		a.State = state
 		if check.SetAside {
 			a.Reason = inventory.SetAsideReason
+			a.Cause = proto.StopSetAside
 		}
 	}
 }
 
 func scenesOfServices() map[string]faultScene {
-	undelivered := func(step string, chain func(int) string) func(int, *proto.AgentInfo) {
-		return stopped(proto.AgentQuarantined, func(n int) string {
-			return "a finished run waits to be delivered: " + step + ": " + chain(n)
+	undelivered := func(cause proto.StopCause, chain func(int) string) func(int, *proto.AgentInfo) {
+		return stopped(proto.AgentQuarantined, cause, func(n int) string {
+			return "a finished run waits to be delivered: " + chain(n)
 		})
 	}
 	since := time.Now().Add(-time.Minute)
+	const down = proto.FailureNotRunning
 	return map[string]faultScene{
-		"the store is down": {agent: undelivered("store the trace", storeError), says: "refused; start it", lines: 1,
-			troubles: []coordinator.Trouble{{Part: coordinator.PartTraces, Message: storeError(0), Since: since},
-				{Part: coordinator.PartPrograms, Message: storeError(0), Since: since}},
-			findings: []health.Finding{health.StoreFailure("https://127.0.0.1:9000", storeError(0), "")}},
+		"the store is down": {agent: undelivered(proto.StopStore, storeError), says: "refused; start it", lines: 1,
+			troubles: []coordinator.Trouble{
+				{Part: coordinator.PartTraces, Message: storeError(0), Failure: down, Since: since},
+				{Part: coordinator.PartPrograms, Message: storeError(0), Failure: down, Since: since}},
+			findings: []health.Finding{health.StoreFailure("https://127.0.0.1:9000", storeError(0), down)}},
 		"only agents miss the store": {says: "trace store", lines: 1,
-			agent: undelivered("store the trace", storeError)},
+			agent: undelivered(proto.StopStore, storeError)},
 		"only agents miss NATS": {says: "NATS fails", lines: 1,
-			agent: undelivered("report the result", func(int) string { return natsError })},
+			agent: undelivered(proto.StopQueue, func(int) string { return natsError })},
 		"NATS is down": {says: "NATS is down", lines: 1,
 			findings: []health.Finding{health.QueueFailure(errors.New(natsError))},
 			troubles: []coordinator.Trouble{{Part: coordinator.PartQueue, Message: natsError, Silent: true}}},
@@ -121,10 +128,14 @@ func scenesOfAgents() map[string]faultScene {
 	ownFault := func(n int) string { return strings.Repeat("x", n) + ": " + storeError(n) }
 	otherJob := func(n int) string { return fmt.Sprintf(`process %d ("python") holds %d MiB of the GPU`, n, n) }
 	return map[string]faultScene{
-		"cards are lost":    {agent: stopped(proto.AgentQuarantined, lostCard), says: "reset it", lines: 1},
-		"each has its own":  {agent: stopped(proto.AgentQuarantined, ownFault), says: "other reasons", lines: 4},
-		"production runs":   {agent: stopped(proto.AgentWaiting, otherJob), says: "other jobs", lines: 1},
-		"all are drained":   {agent: stopped(proto.AgentDraining, lostCard), says: "draining", lines: 1},
+		"cards are lost": {agent: stopped(proto.AgentQuarantined, proto.StopFault, lostCard), says: "reset it",
+			lines: 1},
+		"each has its own": {agent: stopped(proto.AgentQuarantined, proto.StopFault, ownFault), says: "other reasons",
+			lines: 4},
+		"production runs": {agent: stopped(proto.AgentWaiting, proto.StopOtherJobs, otherJob), says: "other jobs",
+			lines: 1},
+		"all are drained": {agent: stopped(proto.AgentDraining, proto.StopFault, lostCard), says: "draining",
+			lines: 1},
 		"all are set aside": {agent: odd(proto.GPUCheck{SetAside: true}, proto.AgentWaiting), says: "odd", lines: 1},
 		"spot nodes disagree": {agent: odd(proto.GPUCheck{NoMajority: true}, proto.AgentIdle),
 			says: "--all", lines: 1},

@@ -136,7 +136,7 @@ func TestFewVaryingBatchesAreNotSafe(t *testing.T) {
 	_, out, _ := measureScript(t, script, "--json")
 	whole, quota := readSized(t, out, "needs.0"), readSized(t, out, "needs.0.quota")
 	if orders := whole.Margins.Total(sizing.InputOrders); orders == 0 || quota.Boundary != whole.Boundary+orders {
-		t.Errorf("survive_bytes must cover other orders: %+v, %+v", whole, quota)
+		t.Errorf("boundary_bytes must cover other orders: %+v, %+v", whole, quota)
 	}
 }
 

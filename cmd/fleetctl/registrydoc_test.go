@@ -18,6 +18,11 @@ import (
 // would have it.
 type restorable struct{ alone }
 
+// Propose takes the note of a backup.
+func (restorable) Propose(context.Context, registry.Command) (registry.Reply, error) {
+	return registry.Reply{}, nil
+}
+
 func (r restorable) Restore(_ context.Context, from io.Reader, force bool) (registry.Restored, error) {
 	backup, err := registry.ReadBackup(from)
 	if err != nil {
@@ -43,7 +48,7 @@ func (r restorable) Restore(_ context.Context, from io.Reader, force bool) (regi
 func TestRegistryTranscripts(t *testing.T) {
 	blocks := blocksOf(t, "testdata/transcripts/registry.txt", "console fleet")
 	t.Chdir("../..")
-	node := restorable{alone{quotatest.New(t, "agent/sim/traces")}}
+	node := restorable{alone{World: quotatest.New(t, "agent/sim/traces")}}
 	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: node, Agents: node})
 	sh := &shell{files: map[string]string{}, dir: t.TempDir()}
 	sh.files["oomfleet.backup"] = sh.dir + "/oomfleet.backup"

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -30,12 +31,10 @@ func foldAnswer() (r api.Recommendation) {
 
 func TestRunPassesOnWarnings(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	changed := foldAnswer()
-	changed.NotCovered = []string{"the job has changed on \x1b[2Jgpu-01"}
-	changed.Trusted = false
-	outdated := foldAnswer()
-	outdated.OutOfDate = "the firmware has changed"
-	outdated.Trusted = false
+	changed := foldAnswer().WithWarnings(warning.List{
+		warning.New(warning.NotCovered, "the job has changed on \x1b[2Jgpu-01"),
+	})
+	outdated := foldAnswer().WithWarnings(warning.List{warning.New(warning.OutOfDate, "the firmware has changed")})
 	for _, c := range []struct {
 		answer      api.Recommendation
 		flags, says string

@@ -26,8 +26,8 @@ func TestSlurmTable(t *testing.T) {
 	if !strings.Contains(string(table), "\n384\tshard:12\t") || !strings.Contains(string(table), "\n385\t-\tlength 385 at batch 1 is outside") {
 		t.Errorf("%s", table)
 	}
-	if row := strings.Split(strings.Split(string(table), "\n")[1], "\t"); !strings.HasPrefix(row[3], "PYTORCH_CUDA_ALLOC_CONF=per_process_memory_fraction:") {
-		t.Errorf("an older plugin finds no cap in %q", row)
+	if !strings.Contains(string(table), "\tOOMFLEET_HOOK_") {
+		t.Errorf("the plugin finds no variables in %s", table)
 	}
 	if strings.Contains(string(table), "extrapolate") {
 		t.Errorf("a job cannot ask to extrapolate: %s", table)

@@ -33,7 +33,7 @@ func TestTraceGetURL(t *testing.T) {
 	if code, out, errs := get("--url"); code != 1 || out != "" || !strings.Contains(errs, "traces.public_url") {
 		t.Errorf("a folder: %d %q %q", code, out, errs)
 	}
-	node := alone{w}
+	node := alone{World: w}
 	handler, err := api.New(api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: linking{w}, Agents: node})
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/proto"
 )
 
 // TestTroublesAreSaid: what the leader cannot use is on every screen that somebody
@@ -19,8 +20,11 @@ import (
 // are refused so are announcements: no screen asks for agents then.
 func TestTroublesAreSaid(t *testing.T) {
 	since := time.Now().Add(-3 * time.Minute).UTC().Format(time.RFC3339)
+	failures := map[string]proto.Failure{"connection refused": proto.FailureNotRunning,
+		"store is full": proto.FailureFull}
 	trouble := func(part coordinator.Part, said string) string {
-		return fmt.Sprintf(`{"part":%q,"since":%q,"last":%q,"message":%q}`, part, since, since, said)
+		const form = `{"part":%q,"since":%q,"last":%q,"message":%q,"failure":%q}`
+		return fmt.Sprintf(form, part, since, since, said, failures[said])
 	}
 	for name, tt := range map[string]struct {
 		troubles string

@@ -363,7 +363,7 @@ func TestAWholeFormulaIsPulledForProductionOnlyIfEachPieceIsSafe(t *testing.T) {
 func TestASimulationBesideAMeasurementDoesNotKeepItFromProduction(t *testing.T) {
 	w := withFormulas(quotatest.NewMeasured(t, traceDir), proto.Range{128, sweptLength})
 	sweepJob(w, proto.OriginSimulated, quotatest.GPU, "0.0.0-virtual", 4*proto.GiB)
-	node := alone{w}
+	node := alone{World: w}
 	serve(t, api.Deps{ID: "a", Sweeps: node, Registry: node, Traces: w, Agents: node})
 	out, errs, code := fleetctl(t, "coefficients", "get", "--production", "--json")
 	if code != exitcode.OK || !strings.Contains(out, `"measured"`) || strings.Contains(out, "simulated") {

@@ -60,9 +60,9 @@ const (
 func listSituations(t *testing.T) []situation {
 	t.Helper()
 	swept := proto.Range{128, sweptLength}
-	measured := alone{withFormulas(quotatest.NewMeasured(t, traceDir), swept)}
-	simulated := alone{withFormulas(quotatest.New(t, traceDir), swept)}
-	wider := alone{withFormulas(quotatest.NewMeasured(t, traceDir), proto.Range{unsweptLength, 127}, swept)}
+	measured := alone{World: withFormulas(quotatest.NewMeasured(t, traceDir), swept)}
+	simulated := alone{World: withFormulas(quotatest.New(t, traceDir), swept)}
+	wider := alone{World: withFormulas(quotatest.NewMeasured(t, traceDir), proto.Range{unsweptLength, 127}, swept)}
 	down := httptest.NewServer(http.NotFoundHandler())
 	down.Close()
 	start := func(handler http.Handler) string { return startServer(t, handler) }

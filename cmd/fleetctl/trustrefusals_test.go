@@ -47,7 +47,7 @@ func TestThatNothingFitsIsSaidOnlyIfItIsTrusted(t *testing.T) {
 func TestARefusalForProductionOffersNoWayOutThatIsRefusedToo(t *testing.T) {
 	w := withFormulas(quotatest.NewMeasured(t, traceDir), proto.Range{128, sweptLength})
 	sweepJob(w, proto.OriginSimulated, quotatest.GPU, quotatest.Driver, 4*proto.GiB)
-	t.Setenv("OOMFLEET_SERVER", startServer(t, newHandler(t, alone{w}, alone{w})))
+	t.Setenv("OOMFLEET_SERVER", startServer(t, newHandler(t, alone{World: w}, alone{World: w})))
 	for command, wayOut := range map[string]string{
 		"quota recommend --seq-len=384 --gpu=T4":                         "--card-memory",
 		"quota recommend --seq-len=384 --param=stem=float32":             "--server none",
@@ -69,7 +69,7 @@ func TestAFormulaForProductionIsRefusedForItsOriginBeforeItsTarget(t *testing.T)
 		"it is simulated":              quotatest.New(t, traceDir),
 		"the formulas are fitted when": quotatest.NewMeasured(t, traceDir),
 	} {
-		server := startServer(t, newHandler(t, alone{w}, alone{w}))
+		server := startServer(t, newHandler(t, alone{World: w}, alone{World: w}))
 		for _, route := range []string{"/v1/formula?", "/v1/coefficients?", "/v1/coefficients?target=cap&seq_len=9&"} {
 			_, body := getText(t, server+route+"production=true")
 			if !strings.Contains(body, want) {
@@ -102,7 +102,7 @@ func TestASlurmTableOutlivesATypingErrorButNotItsResults(t *testing.T) {
 		}
 	}
 
-	emptied := alone{quotatest.NewMeasured(t, traceDir)}
+	emptied := alone{World: quotatest.NewMeasured(t, traceDir)}
 	emptied.Machine = registry.New()
 	t.Setenv("OOMFLEET_SERVER", startServer(t, newHandler(t, emptied, emptied)))
 	if table, errs, code := write(); code != exitcode.Usage || !strings.Contains(table, "\n128\t-\t") {

@@ -11,7 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/advice/trust"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -21,6 +20,13 @@ const (
 	// maxReplays is how many questions replay at once, however many cores there are: each takes memory, and with
 	// fewer a slow one would hold up the others. Half as many may be about many inputs.
 	maxReplays = 4
+)
+
+// The messages of a question that was given up.
+const (
+	busy        = "this coordinator is busy with other requests: try another one, or retry in a few seconds"
+	tookTooLong = "the coordinator gave up after a minute, because its machine is busy or the job has many " +
+		"allocations to replay: try again when it is less busy"
 )
 
 // adviser answers questions for quotas.
@@ -36,17 +42,13 @@ type adviser struct {
 }
 
 func newAdviser(s *server) *adviser {
-	return &adviser{server: s, programs: programsOf(s.Sweeps), slots: make(chan struct{}, maxReplays),
+	return &adviser{server: s, programs: s.Sweeps.Programs(), slots: make(chan struct{}, maxReplays),
 		slotWait: 20 * time.Second, builtIn: sync.OnceValues(openBuiltIn)}
 }
 
 // useSlot makes the sweeps leave a processor to a question that has taken a slot. release gives both back.
 func (d *adviser) useSlot() (release func()) {
-	done := func() {}
-	sweeps, ok := d.Sweeps.(interface{ BeginQuestion() (done func()) })
-	if ok {
-		done = sweeps.BeginQuestion()
-	}
+	done := d.Sweeps.BeginQuestion()
 	return func() {
 		done()
 		<-d.slots
@@ -82,7 +84,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	// A command that answers from built-in data has no fleet to protect.
 	limited := !builtin || ctx.Value(http.ServerContextKey) != nil
 	if limited {
-		tooSlow := unavailable(oldwording.TooSlow).causedBy(proto.ProblemTooSlow)
+		tooSlow := unavailable(tookTooLong).causedBy(proto.ProblemTooSlow)
 		defer time.AfterFunc(questionWithin, func() { abort(tooSlow) }).Stop()
 	}
 	release := func() {}
@@ -94,7 +96,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 		case d.slots <- struct{}{}:
 			release = d.useSlot()
 		case <-time.After(d.slotWait):
-			abort(unavailable(oldwording.Busy).causedBy(proto.ProblemBusy))
+			abort(unavailable(busy).causedBy(proto.ProblemBusy))
 		case <-ctx.Done():
 		}
 	})
@@ -115,7 +117,7 @@ func answered[T any](ctx context.Context, d *adviser, ask func(quota.Adviser) (T
 	case ctx.Err() != nil:
 		return nil, unavailable("the request was cancelled before it was answered")
 	case errors.As(err, &refused):
-		return nil, problem(statusOf(refused.Code), string(refused.Code), refused.Why)
+		return nil, problemOfRefusal(refused)
 	case err != nil:
 		return nil, d.problemOf(err)
 	}

@@ -14,7 +14,9 @@ import (
 
 func TestCachedAnswersNeedNoSlot(t *testing.T) {
 	w := quotatest.New(t, "../../agent/sim/traces")
-	points := newAdviser(&server{Deps: Deps{Registry: struct{ carried }{carried{w.View()}}, Traces: w, Log: slog.New(slog.DiscardHandler)}})
+	fleet := struct{ carried }{carried{view: w.View()}}
+	points := newAdviser(
+		&server{Deps: Deps{Sweeps: fleet, Registry: fleet, Traces: w, Log: slog.New(slog.DiscardHandler)}})
 	for _, d := range []*adviser{points, points.forStreams()} {
 		ask := func(length int) error {
 			q := quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: quotatest.Driver}, SeqLen: length, Batch: 1, Kind: proto.QuotaAllocator}

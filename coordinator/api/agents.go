@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 	"sync"
@@ -40,16 +39,6 @@ type Forgotten struct {
 	Preview *coordinator.Preview `json:"preview,omitempty" doc:"how the amounts would change; only in a dry run"`
 }
 
-type forgetPreviewer interface {
-	PreviewForget(ctx context.Context, ids []proto.AgentID) (coordinator.Preview, error)
-}
-
-// Inventory changes what the fleet knows of its GPUs; only the leader can. Sweeps that have these methods are asked.
-type Inventory interface {
-	CheckGPUs(ctx context.Context, ids []proto.AgentID) error
-	Forget(ctx context.Context, ids []proto.AgentID) ([]proto.AgentID, error)
-}
-
 func (s *server) registerAgents(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "agents", Method: http.MethodGet, Path: "/v1/agents", Summary: "List the agents, with the verdicts of their GPUs"},
 		func(ctx context.Context, in *struct {
@@ -74,25 +63,21 @@ func (s *server) registerAgents(h huma.API) {
 			return &body[AgentList]{AgentList{s.describeAgents(inventory.LastOnline(view), true), warning}}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "check-gpus", Method: http.MethodPost, Path: "/v1/checks", Summary: "Start a check on the GPUs of some agents"},
-		ifSupported(s, "", func(ctx context.Context, gpus Inventory, in *struct{ Body AgentIDs }) (AgentIDs, error) {
+		func(ctx context.Context, in *body[AgentIDs]) (*body[AgentIDs], error) {
 			if len(in.Body.Agents) == 0 {
-				return in.Body, problem(http.StatusUnprocessableEntity, CodeBadRequest, "name at least one agent")
+				return nil, problem(http.StatusUnprocessableEntity, CodeBadRequest, "name at least one agent")
 			}
-			return in.Body, gpus.CheckGPUs(ctx, in.Body.Agents)
-		}))
+			return respond(s, in.Body, s.Sweeps.CheckGPUs(ctx, in.Body.Agents))
+		})
 	huma.Register(h, huma.Operation{OperationID: "forget", Method: http.MethodPost, Path: "/v1/agents/forget", Summary: "Remove offline GPUs from the inventory"},
-		ifSupported(s, "", func(ctx context.Context, gpus Inventory, in *struct{ Body ForgetRequest }) (out Forgotten, err error) {
-			if !in.Body.DryRun {
-				out.Agents, err = gpus.Forget(ctx, in.Body.Agents)
-				return out, err
+		func(ctx context.Context, in *body[ForgetRequest]) (*body[Forgotten], error) {
+			if in.Body.DryRun {
+				preview, err := s.Sweeps.PreviewForget(ctx, in.Body.Agents)
+				return respond(s, Forgotten{in.Body, &preview}, err)
 			}
-			previewer, ok := gpus.(forgetPreviewer)
-			if !ok {
-				return out, unsupported()
-			}
-			preview, err := previewer.PreviewForget(ctx, in.Body.Agents)
-			return Forgotten{in.Body, &preview}, err
-		}))
+			forgotten, err := s.Sweeps.Forget(ctx, in.Body.Agents)
+			return respond(s, Forgotten{ForgetRequest: ForgetRequest{AgentIDs: AgentIDs{forgotten}}}, err)
+		})
 }
 
 const agentsPath = "/v1/agents"
@@ -110,7 +95,7 @@ func (s *server) listOnline(ctx context.Context, canUseInventory bool) ([]proto.
 // describeAgents adds the verdicts to a list of online agents, and with all the GPUs whose agent is offline.
 func (s *server) describeAgents(online []proto.AgentInfo, all bool) []proto.AgentInfo {
 	now := time.Now()
-	agents := inventory.List(s.Registry.View(), online, inventory.SignedOff(s.Agents), now)
+	agents := inventory.List(s.Registry.View(), online, s.Agents.SignedOff(), now)
 	agents = slices.DeleteFunc(agents, func(a proto.AgentInfo) bool { return !all && a.State == proto.AgentOffline })
 	for i, agent := range agents {
 		agents[i].QuotaKinds = append([]proto.QuotaKind{}, agent.QuotaKinds...) // never null
@@ -141,36 +126,29 @@ func (s *server) knownAgents(ctx context.Context) []proto.AgentInfo {
 		if err != nil {
 			online = inventory.LastOnline(view)
 		}
-		k.list, k.index, k.until = inventory.List(view, online, inventory.SignedOff(s.Agents), now), view.Inventory.Index, now.Add(fleetAge)
+		k.list = inventory.List(view, online, s.Agents.SignedOff(), now)
+		k.index = view.Inventory.Index
+		k.until = now.Add(fleetAge)
 	}
 	return k.list
 }
 
 // AllAgents lists the online agents and the GPUs whose agent is offline.
 func (c *Client) AllAgents(ctx context.Context) (AgentList, error) {
-	return askNewRoute[AgentList](ctx, c, http.MethodGet, "/v1/agents?all=true", nil)
+	return ask[AgentList](ctx, c, http.MethodGet, "/v1/agents?all=true", nil)
 }
 
 // CheckGPUs starts a check on the GPUs of some online agents. The list of agents shows how it goes.
 func (c *Client) CheckGPUs(ctx context.Context, ids []proto.AgentID) (AgentIDs, error) {
-	return askNewRoute[AgentIDs](ctx, c, http.MethodPost, "/v1/checks", AgentIDs{ids})
+	return ask[AgentIDs](ctx, c, http.MethodPost, "/v1/checks", AgentIDs{ids})
 }
 
 // Forget removes offline GPUs from the inventory, and returns those that it had.
 func (c *Client) Forget(ctx context.Context, ids []proto.AgentID) (AgentIDs, error) {
-	return askNewRoute[AgentIDs](ctx, c, http.MethodPost, "/v1/agents/forget", AgentIDs{ids})
+	return ask[AgentIDs](ctx, c, http.MethodPost, "/v1/agents/forget", AgentIDs{ids})
 }
 
-// PreviewForget says how forgetting some GPUs would change the amounts. Coordinators before 0.7.0 refuse it with CodeBadRequest.
+// PreviewForget says how forgetting some GPUs would change the amounts.
 func (c *Client) PreviewForget(ctx context.Context, ids []proto.AgentID) (Forgotten, error) {
-	return askNewRoute[Forgotten](ctx, c, http.MethodPost, "/v1/agents/forget", ForgetRequest{AgentIDs{ids}, true})
-}
-
-// askNewRoute is ask for a request that coordinators before 0.6.0 do not know, and says so if one of them answers.
-func askNewRoute[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {
-	answer, err := ask[T](ctx, c, method, path, body)
-	if HasCause(err, proto.ProblemUnknownPath, proto.ProblemUnknownParameter) {
-		err = errors.New("a coordinator runs a version before 0.6.0, which cannot do this: upgrade all of them; fleetctl cluster status shows their versions")
-	}
-	return answer, err
+	return ask[Forgotten](ctx, c, http.MethodPost, "/v1/agents/forget", ForgetRequest{AgentIDs{ids}, true})
 }

@@ -17,22 +17,16 @@ import (
 // CoefficientList is the answer of the coefficients.
 type CoefficientList struct {
 	Coefficients []proto.Coefficients `json:"coefficients"`
-	// Fit is that of the one job which /v1/formula answers for. Other routes leave it out.
-	Fit *proto.Fit `json:"fit,omitempty"`
 	// Trusted and Reasons sum up those of the caps and reserves. A list without any is not trusted.
 	Trusted bool           `json:"trusted" doc:"whether a job can rely on every piece; if not, reasons says why"`
 	Reasons []proto.Reason `json:"reasons"`
 	// LeftOut names the pieces that match, but are not trusted.
 	LeftOut []LeftOut `json:"left_out,omitempty"`
 	// Missing lists the groups that lack a formula, and says why an answer is empty.
-	Missing    []proto.MissingFormula `json:"missing,omitempty"`
-	TooLow     []TooLow               `json:"too_low,omitempty" doc:"the pinned caps and reserves that are lower than a size is known to need"`
-	NotCovered []string               `json:"not_covered,omitempty" doc:"sentences that name the GPUs on which these formulas may be too low"`
-	// NotCoveredGPUs lists the same GPUs for programs.
+	Missing []proto.MissingFormula `json:"missing,omitempty"`
+	TooLow  []TooLow               `json:"too_low,omitempty" doc:"the pinned caps and reserves that are lower than a size is known to need"`
+	// NotCoveredGPUs lists the GPUs on which these formulas may be too low.
 	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus,omitempty"`
-	// Notes repeat both lists, and say which offline GPUs keep a driver in an answer for all drivers, and at which
-	// sizes one job's formula is unchecked.
-	Notes []string `json:"notes,omitempty"`
 	// Ambiguous says, by origin, that the one listed job is not the only variant that the request matches.
 	Ambiguous map[proto.Origin]string `json:"ambiguous,omitempty"`
 	Position
@@ -55,23 +49,21 @@ func (l CoefficientList) MarshalJSON() ([]byte, error) {
 	}{items, plain(l)})
 }
 
-// WarningList returns all the warnings of an answer, also if it comes from a coordinator that sends no reasons.
+// WarningList returns all the warnings of an answer.
 func (l CoefficientList) WarningList() warning.List {
-	stale := quota.Stamp(l.Position).Staleness()
-	if l.Reasons != nil {
-		return warning.FromReasons(l.Reasons).With(stale)
-	}
-	// A piece of one size is a swept cell, which older releases called untested all the same.
-	hasManySizes := func(c proto.Coefficients) bool { return formulaset.Sizes{c.Domain}.Count() > 1 }
-	ranges := lists.Keep(l.Coefficients, hasManySizes)
-	all := formulaset.Set(ranges).Warnings().With(stale)
-	for _, message := range l.NotCovered {
-		all = all.With(warning.New(warning.NotCovered, message))
-	}
-	for _, low := range l.TooLow {
-		all = all.With(warning.New(warning.TooLow, low.Message))
-	}
-	return all
+	return warning.FromReasons(l.Reasons).With(quota.Stamp(l.Position).Staleness())
+}
+
+// NotCovered returns the sentences that name the GPUs on which the formulas may be too low.
+func (l CoefficientList) NotCovered() []string {
+	return l.WarningList().Only(warning.NotCovered).Messages()
+}
+
+// Messages returns what to show beside an answer: its doubts, and the notes that belong to none of its pieces.
+func (l CoefficientList) Messages() []string {
+	ofPieces := formulaset.Set(l.Coefficients).Warnings().Reasons()
+	isShown := func(w warning.Warning) bool { return !w.IsNote() || !slices.Contains(ofPieces, w.Reason) }
+	return warning.List(lists.Keep(l.WarningList(), isShown)).Messages()
 }
 
 // CoefficientQuery filters coefficients; an empty field matches all. It is

@@ -9,7 +9,7 @@ import (
 )
 
 func TestAnItemWithoutANumberSaysRevision0(t *testing.T) {
-	text, err := json.Marshal(CoefficientList{Coefficients: []proto.Coefficients{{}}, Notes: []string{"n"}})
+	text, err := json.Marshal(CoefficientList{Coefficients: []proto.Coefficients{{}}})
 	if err != nil || !strings.Contains(string(text), `"revision":0}],`) {
 		t.Errorf("%s, %v", text, err)
 	}

@@ -138,7 +138,10 @@ func TestProblems(t *testing.T) {
 }
 
 // down is a part of the fleet that cannot be reached.
-type down struct{ api.Deps }
+type down struct {
+	api.ReadOnly
+	api.Traces
+}
 
 func (down) Agents(context.Context) ([]proto.AgentInfo, error) {
 	return nil, errors.New("dial tcp 10.1.2.3:4222: secret detail")
@@ -158,7 +161,8 @@ func (down) GetProgram(context.Context, proto.Digest) ([]byte, error) {
 
 func TestInternalsStayInside(t *testing.T) {
 	c := newCluster(t)
-	handler, err := api.New(api.Deps{ID: "n1", Sweeps: nothing{}, Registry: replica{c, "n1"}, Traces: down{}, Agents: down{}})
+	handler, err := api.New(api.Deps{ID: "n1",
+		Sweeps: api.ReadOnly{}, Registry: replica{c, "n1"}, Traces: down{}, Agents: down{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -329,7 +333,7 @@ func TestStatus(t *testing.T) {
 
 // troubled is a service that cannot use the queue.
 type troubled struct {
-	api.Sweeps
+	api.ReadOnly
 	now []coordinator.Trouble
 }
 
@@ -495,7 +499,7 @@ func TestNewRefuses(t *testing.T) {
 	c := newCluster(t)
 	for _, deps := range []api.Deps{
 		{}, {ID: "n1", Registry: replica{c, "n1"}, Traces: c.traces, Agents: c.queue},
-		{Sweeps: nothing{}, Registry: replica{c, "n1"}, Traces: c.traces, Agents: c.queue},
+		{Sweeps: api.ReadOnly{}, Registry: replica{c, "n1"}, Traces: c.traces, Agents: c.queue},
 	} {
 		if _, err := api.New(deps); err == nil {
 			t.Errorf("no error for %+v", deps)

@@ -4,29 +4,14 @@ import (
 	"context"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator/internal/healthcheck"
 	"github.com/oomfleet/oomfleet/coordinator/plan"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// backlogged knows what each sweep waits for a leader to compute. Sweeps that have this method are asked.
-type backlogged interface {
-	Backlogs() map[proto.MatrixID]proto.Backlog
-}
-
 // describeWork returns the part of a status that only a leader has.
-func (s *server) describeWork() (status Status) {
-	troubled, ok := s.Sweeps.(Troubled)
-	if ok {
-		status.Troubles = troubled.Troubles()
-	}
-	busy, ok := s.Sweeps.(backlogged)
-	if ok {
-		status.Backlogs = busy.Backlogs()
-	}
-	status.Panics = healthcheck.ListPanics(s.Sweeps)
-	return status
+func (s *server) describeWork() Status {
+	return Status{Troubles: s.Sweeps.Troubles(), Backlogs: s.Sweeps.Backlogs(), Panics: s.Sweeps.Panics()}
 }
 
 // leaderWork returns the leader's troubles, backlogs and panics; none if it does not say.

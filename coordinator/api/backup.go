@@ -21,8 +21,7 @@ import (
 const (
 	backupPath  = "/v1/backup"
 	restorePath = "/v1/restore"
-	// paramWillConfirm is sent by clients since 0.7.0. Older ones never confirm. Their backups count once they are sent,
-	// but only until all coordinators are upgraded: from then on they cannot verify the file, and throw it away.
+	// paramWillConfirm has no effect. fleetctl 0.14.0 sends it, and confirms no backup if it is refused.
 	paramWillConfirm = "will_confirm"
 	// backupType is the media type of a backup: gzip around a registry
 	// snapshot (registry.View.WriteBackup).
@@ -44,7 +43,7 @@ func (s *server) registerBackup(h huma.API, mux *http.ServeMux) {
 	document(h, plain{"backup", backupPath, "Download a backup of the fleet's database", backupType, nil})
 	download := h.OpenAPI().Paths[backupPath].Get
 	download.Parameters = append(download.Parameters, &huma.Param{Name: paramWillConfirm, In: "query", Schema: &huma.Schema{Type: huma.TypeBoolean},
-		Description: "promise to confirm the backup with a POST; it counts only then"})
+		Description: "has no effect: a backup counts only once a POST has confirmed it"})
 	huma.Register(h, huma.Operation{OperationID: "confirm-backup", Method: http.MethodPost, Path: backupPath, Summary: "Confirm that a backup was stored and verified"},
 		func(ctx context.Context, in *struct{ Body StoredBackup }) (*body[StoredBackup], error) {
 			return respond(s, in.Body, s.noteBackup(ctx))
@@ -67,28 +66,18 @@ func (s *server) backup(w http.ResponseWriter, r *http.Request) {
 	packed := gzip.NewWriter(w)
 	if err := errors.Join(view.WriteBackup(packed), packed.Close()); err != nil {
 		s.Log.Warn("backup was interrupted", "error", err)
-		return
-	}
-	willConfirm, _ := strconv.ParseBool(r.URL.Query().Get(paramWillConfirm))
-	if willConfirm || view.CanStore(registry.FeatureConfirmedBackups) {
-		return
-	}
-	if err := s.noteBackup(r.Context()); err != nil {
-		s.Log.Warn("cannot store the time of this backup", "error", err)
 	}
 }
 
 // noteBackup stores the time of a backup for the health check. Only the leader can, and only once all members are upgraded.
 func (s *server) noteBackup(ctx context.Context) error {
-	log, ok := s.Registry.(interface {
-		Propose(context.Context, registry.Command) (registry.Reply, error)
-	})
-	if !ok || !s.leads() {
+	if !s.leads() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, consistentWithin)
 	defer cancel()
-	if _, err := log.Propose(ctx, registry.Command{NoteBackup: &registry.NoteBackup{}}); !errors.Is(err, registry.ErrOldMember) {
+	_, err := s.Registry.Propose(ctx, registry.Command{NoteBackup: &registry.NoteBackup{}})
+	if !errors.Is(err, registry.ErrOldMember) {
 		return err
 	}
 	return nil

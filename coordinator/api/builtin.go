@@ -44,3 +44,7 @@ func (noTraces) Open(context.Context, proto.Digest) (io.ReadCloser, proto.Bytes,
 func (noTraces) GetTrace(context.Context, proto.Digest) ([]allocator.Event, trace.Meta, error) {
 	return nil, trace.Meta{}, trace.ErrNotFound
 }
+
+func (noTraces) Describe(context.Context, proto.Digest) (proto.TraceRef, trace.Meta, error) {
+	return proto.TraceRef{}, trace.Meta{}, trace.ErrNotFound
+}

@@ -23,14 +23,8 @@ type Dismissal struct {
 }
 
 // Dismiss takes a sweep's matrix off the list of those that are out of date or miss a GPU, until the next change.
-// Coordinators before 0.12.0 answer with CodeNotFound.
 func (c *Client) Dismiss(ctx context.Context, id proto.MatrixID) (Dismissal, error) {
 	return ask[Dismissal](ctx, c, http.MethodPost, "/v1/sweeps/"+url.PathEscape(string(id))+"/dismiss", nil)
-}
-
-// dismisser stores dismissals; see coordinator.Coordinator.
-type dismisser interface {
-	Dismiss(ctx context.Context, id proto.MatrixID, by string) (isDismissed bool, err error)
 }
 
 func (s *server) registerDismiss(h huma.API) {
@@ -43,12 +37,11 @@ func (s *server) registerDismiss(h huma.API) {
 	type input struct {
 		ID string `path:"id"`
 	}
-	dismiss := func(ctx context.Context, d dismisser, in *input) (Dismissal, error) {
-		isDismissed, err := d.Dismiss(ctx, proto.MatrixID(in.ID), tokenName(ctx))
+	huma.Register(h, operation, func(ctx context.Context, in *input) (*body[Dismissal], error) {
+		isDismissed, err := s.Sweeps.Dismiss(ctx, proto.MatrixID(in.ID), tokenName(ctx))
 		s.Monitor.Expire()
-		return Dismissal{isDismissed}, err
-	}
-	huma.Register(h, operation, ifSupported(s, "", dismiss))
+		return respond(s, Dismissal{isDismissed}, err)
+	})
 }
 
 const (

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -11,20 +10,10 @@ import (
 )
 
 // Backup streams the registry as one file; the caller closes it, and looks at it
-// with ReadBackup before trusting it. With consistent it is the leader's.
+// with ReadBackup before trusting it. With consistent it is the leader's. The fleet
+// counts it only after ConfirmBackup.
 func (c *Client) Backup(ctx context.Context, consistent bool) (io.ReadCloser, error) {
 	return c.download(ctx, backupPath+"?"+paramConsistent+"="+strconv.FormatBool(consistent), backupType)
-}
-
-// BeginBackup is Backup for a caller that stores and verifies the file, and then calls ConfirmBackup. Until then the
-// fleet does not count it. A coordinator before 0.7.0 counts it at once, and mustConfirm is false.
-func (c *Client) BeginBackup(ctx context.Context, consistent bool) (content io.ReadCloser, mustConfirm bool, err error) {
-	content, err = c.download(ctx, backupPath+"?"+paramWillConfirm+"=true&"+paramConsistent+"="+strconv.FormatBool(consistent), backupType)
-	if p, ok := errors.AsType[*Problem](err); ok && p.Code == CodeBadRequest {
-		content, err = c.Backup(ctx, consistent)
-		return content, false, err
-	}
-	return content, true, err
 }
 
 // ConfirmBackup tells the fleet that the backup of a raft index is stored and verified.

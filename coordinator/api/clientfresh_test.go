@@ -32,7 +32,7 @@ func (s standIn) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	case s.index < 0:
 		http.Error(w, `{"code": "not_found", "message": "none"}`, http.StatusNotFound)
 	default:
-		fmt.Fprintf(w, `{"applied_index": %d, "age_seconds": %d, "card_bytes": %[1]d, "trusted": true,
+		fmt.Fprintf(w, `{"applied_index": %d, "age_seconds": %d, "reserve_bytes": %[1]d, "trusted": true,
 			"coefficients": [{"revision": %[1]d, "group": {"driver": "1"}, "origin": "measured", "target": "reserve",
 			"trusted": true}]}`, s.index, s.age)
 	}

@@ -14,8 +14,6 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
-	"github.com/oomfleet/oomfleet/proto"
 )
 
 // documentType is the media type of documents.
@@ -177,11 +175,6 @@ func refusal(answer *http.Response, base string) error {
 	text, _ := io.ReadAll(io.LimitReader(answer.Body, 1<<20))
 	p := &Problem{status: answer.StatusCode, stamp: readStamp(answer.Header)}
 	if answer.StatusCode >= 300 && json.Unmarshal(text, p) == nil && p.Code != "" && p.Message != "" {
-		p.Cause = cmp.Or(p.Cause, oldwording.ProblemCause(p.Message))
-		if p.Cause == proto.ProblemTooSlow { // released clients need its sentence, whose advice seldom applies
-			p.Message = "the coordinator gave up after a minute, because its machine is busy or the job has many " +
-				"allocations to replay: try again when it is less busy"
-		}
 		return p
 	}
 	// Not one of ours: something stands in between, or in its place.

@@ -18,8 +18,7 @@ const clusterPath = "/v1/cluster"
 // changeWithin bounds a change of the cluster's members.
 const changeWithin = 30 * time.Second
 
-// Cluster is the coordinators' own list of themselves. A Registry that has these
-// methods too lets administrators change it; one that has not refuses.
+// Cluster is the coordinators' own list of themselves.
 type Cluster interface {
 	// ClusterMembers asks all members how they stand, this one included.
 	ClusterMembers(ctx context.Context) []ClusterMember
@@ -28,6 +27,8 @@ type Cluster interface {
 	// asked for is a *ClusterRefusal.
 	AddMember(ctx context.Context, m NewMember) error
 	RemoveMember(ctx context.Context, id string) error
+	// WasRemoved reports whether this coordinator is no member any more.
+	WasRemoved() bool
 }
 
 // ClusterRefusal is returned for a change that the cluster cannot take.
@@ -163,8 +164,8 @@ func (s *server) registerCluster(h huma.API) {
 }
 
 func (s *server) cluster() (Cluster, error) {
-	if cluster, ok := s.Registry.(Cluster); ok {
-		return cluster, nil
+	if s.Cluster != nil {
+		return s.Cluster, nil
 	}
 	return nil, problem(http.StatusServiceUnavailable, CodeUnavailable, "this coordinator has no cluster")
 }
@@ -172,8 +173,7 @@ func (s *server) cluster() (Cluster, error) {
 // refuseIfRemoved keeps a coordinator that is no member any more from describing the cluster as it once was.
 // Clients then ask the next one.
 func (s *server) refuseIfRemoved() error {
-	node, ok := s.Registry.(interface{ WasRemoved() bool })
-	if !ok || !node.WasRemoved() {
+	if s.Cluster == nil || !s.Cluster.WasRemoved() {
 		return nil
 	}
 	message := "coordinator " + s.ID + " was removed from the cluster; stop it, and ask one of the others"

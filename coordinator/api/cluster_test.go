@@ -49,7 +49,8 @@ func tend(t *testing.T, c *cluster, id string) (*tended, *httptest.Server) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	handler, err := api.New(api.Deps{ID: id, Sweeps: service, Registry: node, Traces: c.traces, Agents: c.queue})
+	handler, err := api.New(api.Deps{ID: id, Sweeps: service, Registry: node, Cluster: node,
+		Traces: c.traces, Agents: c.queue})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -164,7 +164,6 @@ func withETag(list CoefficientList, ifNoneMatch string) (*coefficientsResponse, 
 		LeftOut:        slices.Clone(list.LeftOut),
 		Missing:        list.Missing,
 		Ambiguous:      list.Ambiguous,
-		NotCovered:     list.NotCovered,
 		NotCoveredGPUs: list.NotCoveredGPUs,
 	}
 	for i, c := range tagged.Coefficients {

@@ -137,7 +137,7 @@ func TestLightClients(t *testing.T) {
 	}
 	one, _ := f.Bytes(11, 1)
 	three, _ := f.Bytes(11, 3)
-	if _, err := f.Bytes(101, 1); !f.IsChecked() || one != 1061 || three != 1363 || !errors.Is(err, formula.ErrOutsideDomain) {
+	if _, err := f.Bytes(101, 1); one != 1061 || three != 1363 || !errors.Is(err, formula.ErrOutsideDomain) {
 		t.Errorf("%d and %d bytes, and outside: %v", one, three, err)
 	}
 	if _, err := client.Fetch(t.Context(), formula.Query{ChunkSize: 64}); !errors.Is(err, formula.ErrNotFound) {
@@ -148,13 +148,14 @@ import sys
 from oomfleet import Fleet, Refused
 fleet = Fleet(sys.argv[1])
 f = Fleet(sys.argv[1], allow_untrusted=True).formula(gpu="H200", revision=1)
-print(f.is_checked, f.bytes(11), f.bytes(11, 3), fleet.formula(env={"A": "b,c"}).bytes(11))
+print(f.bytes(11), f.bytes(11, 3), fleet.formula(env={"A": "b,c"}).bytes(11))
 for wrong in (lambda: f.bytes(101), lambda: fleet.formula(chunk_size=64)):
     try:
         wrong()
     except Refused as e:
         print(e.code)`, client.Servers).Output()
-	if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != "True 1061 1363 5061 outside_domain not_found" {
+	if got := strings.Join(strings.Fields(string(out)), " "); err != nil ||
+		got != "1061 1363 5061 outside_domain not_found" {
 		t.Errorf("Python says %q: %v", got, err)
 	}
 }

@@ -170,8 +170,9 @@ func TestAnswersSayWhereTheyStand(t *testing.T) {
 		t.Errorf("only %d reads", reads)
 	}
 	for schema, fields := range map[string]string{
-		"Recommendation": "applied_index age_seconds role origin domain extrapolated", "Largest": "applied_index age_seconds role at",
-		"Replicas": "applied_index age_seconds role at", "SweepComparison": "applied_index age_seconds role basis",
+		"Recommendation": "applied_index age_seconds role origin domain reasons",
+		"Largest":        "applied_index age_seconds role at",
+		"Replicas":       "applied_index age_seconds role at", "SweepComparison": "applied_index age_seconds role basis",
 		"SweepReport": "applied_index age_seconds role origin", "Coefficients": "origin domain", "BoundaryEntry": "origin",
 	} {
 		for field := range strings.FieldsSeq(fields) {

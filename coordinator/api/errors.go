@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -49,8 +48,12 @@ type Problem struct {
 	Code    string          `json:"code"`
 	Message string          `json:"message"`
 	Details matrix.Problems `json:"details,omitempty"`
-	// Cause is set for a few errors. The client fills it in for coordinators before 0.12.0.
-	Cause proto.ProblemCause `json:"cause,omitempty" doc:"Tells apart some errors that share a code."`
+	// Cause is set for a few errors.
+	Cause        proto.ProblemCause `json:"cause,omitempty" doc:"Tells apart some errors that share a code."`
+	LeftToOthers bool               `json:"left_to_others,omitempty" doc:"with nothing_outdated: other teams have outdated matrices"`
+	// Why and WaysOut are the parts of Message, if that ends with advice about parameters.
+	Why     string   `json:"why,omitempty" doc:"the message without its ways out, if it has any"`
+	WaysOut []WayOut `json:"ways_out,omitempty" doc:"the advice that the message ends with"`
 	// Reasons and TooLow are those of an answer that was refused as not trusted.
 	Reasons []proto.Reason `json:"reasons,omitempty"`
 	TooLow  []TooLow       `json:"too_low,omitempty"`
@@ -118,7 +121,9 @@ func (s *server) problemAt(part string, err error) *Problem {
 	case errors.As(err, &notOwned):
 		return forbidden(notOwned.Error()).causedBy(proto.ProblemOtherTeam)
 	case errors.As(err, &refused):
-		return problem(http.StatusConflict, CodeRefused, refused.Why).causedBy(refused.Cause)
+		p := problem(http.StatusConflict, CodeRefused, refused.Why).causedBy(refused.Cause)
+		p.LeftToOthers = refused.LeftToOthers
+		return p
 	case errors.Is(err, coordinator.ErrUnknownSweep):
 		return problem(http.StatusNotFound, CodeNotFound, "there is no such sweep; matrix list shows them")
 	case errors.Is(err, coordinator.ErrUnknownAgent):
@@ -151,25 +156,15 @@ func (s *server) problemAt(part string, err error) *Problem {
 
 // respond is an operation's answer: the document, or the Problem of err.
 func respond[T any](s *server, document T, err error) (*body[T], error) {
-	if err != nil {
-		return nil, s.problemOf(err)
-	}
-	return &body[T]{document}, nil
+	return respondAt(s, "", document, err)
 }
 
-// ifSupported returns the handler of a route that needs more methods than Sweeps has. part is as for problemAt.
-func ifSupported[Service, In, Out any](s *server, part string, serve func(context.Context, Service, *In) (Out, error)) func(context.Context, *In) (*body[Out], error) {
-	return func(ctx context.Context, in *In) (*body[Out], error) {
-		service, ok := s.Sweeps.(Service)
-		if !ok {
-			return nil, unsupported()
-		}
-		out, err := serve(ctx, service, in)
-		if err != nil {
-			return nil, s.problemAt(part, err)
-		}
-		return &body[Out]{out}, nil
+// respondAt is respond for a request that needs one part of the fleet; see problemAt.
+func respondAt[T any](s *server, part string, document T, err error) (*body[T], error) {
+	if err != nil {
+		return nil, s.problemAt(part, err)
 	}
+	return &body[T]{document}, nil
 }
 
 // The parts that a request may need besides the registry.

@@ -53,39 +53,6 @@ func readSchemas(t *testing.T) schemaFields {
 	return doc.Components.Schemas
 }
 
-func TestOlderFieldsAreDeprecated(t *testing.T) {
-	schemas := readSchemas(t)
-	for field, want := range map[[2]string]bool{
-		{"Recommendation", "card_bytes"}: true, {"Recommendation", "checked"}: true, {"Coefficients", "split"}: true,
-		{"Recommendation", "quota_bytes"}: true, {"Recommendation", "carried"}: true, {"Replicas", "each_bytes"}: true,
-		{"Recommendation", "reserve_bytes"}: false, {"Coefficients", "trusted"}: false, {"Coefficients", "fit"}: false,
-	} {
-		got, exists := schemas[field[0]].Properties[field[1]]
-		if !exists || got.Deprecated != want {
-			t.Errorf("%v: got %+v, want %v", field, got, want)
-		}
-	}
-}
-
-func TestADeprecatedFieldNamesOneToUse(t *testing.T) {
-	advice := regexp.MustCompile(`^Deprecated: read (\w+)`)
-	for name, schema := range readSchemas(t) {
-		for field, about := range schema.Properties {
-			if !about.Deprecated && !strings.Contains(about.Description, "older name") {
-				continue
-			}
-			named := advice.FindStringSubmatch(about.Description)
-			if named == nil {
-				t.Errorf("%s.%s repeats a field, and does not say which to read", name, field)
-				continue
-			}
-			if other, exists := schema.Properties[named[1]]; !exists || other.Deprecated {
-				t.Errorf("%s.%s points to %s, which is missing or deprecated", name, field, named[1])
-			}
-		}
-	}
-}
-
 func TestAToolIsToldOfSixFields(t *testing.T) {
 	schemas := readSchemas(t)
 	for _, name := range []string{"Recommendation", "Coefficients"} {

@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"reflect"
 	"strings"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/formula"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -39,22 +37,6 @@ func serveTwoPhases(t *testing.T) string {
 	c.apply(registry.Command{SetCoefficients: set})
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	return c.serve("n1", nil).URL
-}
-
-func TestOneFormulaHasItsFitAtTheTopLevel(t *testing.T) {
-	answer, err := http.Get(serveTwoPhases(t) + "/v1/formula")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer answer.Body.Close()
-	var list api.CoefficientList
-	if err := json.NewDecoder(answer.Body).Decode(&list); err != nil || list.Fit == nil {
-		t.Fatalf("got %+v, %v", list, err)
-	}
-	piece := list.Coefficients[0]
-	if !reflect.DeepEqual(list.Fit, piece.Fit) || len(list.Fit.Phases) != 2 || piece.Split != nil {
-		t.Errorf("the fit is %+v, and the piece %+v", list.Fit, piece)
-	}
 }
 
 func TestBothClientsEvaluateTheFit(t *testing.T) {

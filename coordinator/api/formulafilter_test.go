@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -138,7 +137,6 @@ import json, sys, oomfleet
 for v in json.load(open(sys.argv[1])):
     domain = {"seq_len": [v["seq_len"]] * 2, "batch": [v["batch"]] * 2}
     f = oomfleet.Formula([{"group": {}, "origin": "", "target": "", "revision": 1, "terms": v["terms"], "domain": domain}])
-    assert not f.is_checked
     print(f.bytes(v["seq_len"], v["batch"]))`, file).Output()
 	fromPython := strings.Fields(string(out))
 	if err != nil || len(fromPython) != len(vectors) {
@@ -154,9 +152,8 @@ for v in json.load(open(sys.argv[1])):
 	}
 }
 
-func TestServerAndPythonAgreeOnWhatIsChecked(t *testing.T) {
-	file, err := filepath.Abs("../../formula/testdata/checked.json")
-	text, _ := os.ReadFile(file)
+func TestAStoredFormulaIsCheckedIfItsLastRoundHadNoMiss(t *testing.T) {
+	text, err := os.ReadFile("testdata/checked.json")
 	var cases []struct {
 		Name    string
 		Checked proto.Checked
@@ -165,18 +162,9 @@ func TestServerAndPythonAgreeOnWhatIsChecked(t *testing.T) {
 	if err := errors.Join(err, json.Unmarshal(text, &cases)); err != nil {
 		t.Fatal(err)
 	}
-	out, err := python(t, "-c", `
-import json, sys, oomfleet
-for c in json.load(open(sys.argv[1])):
-    piece = {"group": {}, "origin": "", "target": "", "revision": 1, "checked": {"verdict": "passed"}}
-    print(json.dumps(oomfleet.Formula([piece, {**piece, "checked": c["checked"]}]).is_checked))`, file).Output()
-	fromPython := strings.Fields(string(out))
-	if err != nil || len(fromPython) != len(cases) {
-		t.Fatalf("Python says %q: %v", out, err)
-	}
-	for i, c := range cases {
-		if c.Checked.Passed() != c.Want || fromPython[i] != fmt.Sprint(c.Want) {
-			t.Errorf("%s: the server says %t, and Python %s", c.Name, c.Checked.Passed(), fromPython[i])
+	for _, c := range cases {
+		if c.Checked.Passed() != c.Want {
+			t.Errorf("%s: got %t", c.Name, c.Checked.Passed())
 		}
 	}
 }

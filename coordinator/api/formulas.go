@@ -41,9 +41,7 @@ func (f foundFormulas) asList() CoefficientList {
 		Reasons:        f.Reasons,
 		Missing:        f.Missing,
 		TooLow:         lists.Map(f.TooLow, func(low formulalookup.TooLow) TooLow { return TooLow(low) }),
-		NotCovered:     f.NotCovered,
 		NotCoveredGPUs: f.NotCoveredGPUs,
-		Notes:          f.Notes,
 		Position:       f.at,
 	}
 }
@@ -61,6 +59,7 @@ func (d *adviser) collectFormulas(ctx context.Context, in *coefficientsRequest) 
 	}
 	q.Revision = in.Revision
 	q.AsOf = in.AsOf
+	q.IsForProduction = policyOf(ctx).Production
 	found, err := d.awaitFormulas(ctx, q)
 	if err != nil {
 		return found, err

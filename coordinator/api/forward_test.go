@@ -13,21 +13,9 @@ import (
 	"testing/iotest"
 	"time"
 
-	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/proto"
 )
-
-// nothing takes no sweeps.
-type nothing struct{}
-
-func (nothing) Submit(context.Context, coordinator.SubmitRequest) (coordinator.SubmitReply, error) {
-	return coordinator.SubmitReply{}, errors.New("not this one")
-}
-
-func (nothing) Cancel(context.Context, proto.MatrixID) (int, error) {
-	return 0, errors.New("not this one")
-}
 
 // counted counts the requests that reach a server, but for the status: a follower
 // asks for that by itself, to say what a sweep waits for.

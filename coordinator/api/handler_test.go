@@ -15,7 +15,7 @@ import (
 )
 
 // broken takes a sweep badly.
-type broken struct{ nothing }
+type broken struct{ api.ReadOnly }
 
 func (broken) Submit(context.Context, coordinator.SubmitRequest) (coordinator.SubmitReply, error) {
 	panic("a broken invariant")

@@ -135,6 +135,8 @@ func (r replica) Standing() (time.Duration, bool) {
 	return r.ages[r.id], !r.behind[r.id]
 }
 
+func (replica) Hashes(_ context.Context, v registry.View) (hash, content string) { return v.Hashes() }
+
 func (r replica) CanAnswer() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

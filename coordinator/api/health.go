@@ -52,7 +52,7 @@ func (s *server) registerHealth(h huma.API) {
 		View:         s.currentView,
 		OnlineAgents: s.recentAgents,
 		KnownAgents:  s.knownAgents,
-		Sweeps:       s.Sweeps,
+		Work:         s.Sweeps,
 		CatchUp:      s.planCatchUp,
 	}.Checks()...)
 	huma.Register(h, huma.Operation{OperationID: "findings", Method: http.MethodGet, Path: healthPath, Summary: "What is wrong with the fleet"},
@@ -80,11 +80,11 @@ func (s *server) currentView() (registry.View, bool) {
 }
 
 func (s *server) checkCluster(ctx context.Context) health.Report {
-	cluster, ok := s.Registry.(Cluster)
-	if !ok || s.refuseIfRemoved() != nil {
+	if s.Cluster == nil || s.Cluster.WasRemoved() {
 		return health.Report{}
 	}
-	return health.Report{Findings: clusterStatus(s.ID, s.Registry.LeaderID(), cluster.ClusterMembers(ctx)).Findings()}
+	status := clusterStatus(s.ID, s.Registry.LeaderID(), s.Cluster.ClusterMembers(ctx))
+	return health.Report{Findings: status.Findings()}
 }
 
 // fleetHealth merges what all coordinators see. The leader's words come first, so the list is
@@ -166,7 +166,7 @@ func (c ClusterStatus) Findings() (found []Finding) {
 	return found
 }
 
-// Health asks what is wrong with the fleet. Coordinators before 0.6.0 answer with CodeNotFound.
+// Health asks what is wrong with the fleet.
 func (c *Client) Health(ctx context.Context) (Health, error) {
 	return ask[Health](ctx, c, http.MethodGet, healthPath, nil)
 }

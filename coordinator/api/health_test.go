@@ -11,7 +11,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
-	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -93,7 +92,7 @@ func TestBackupIsRemembered(t *testing.T) {
 	if _, messages := c.health(follower); !strings.Contains(messages, "no backup is known") {
 		t.Errorf("before a backup: %q", messages)
 	}
-	if err := closing(c.client(follower).Backup(t.Context(), true)); err != nil {
+	if _, err := c.client(follower).ConfirmBackup(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	if _, messages := c.health(c.serveSeeing("n1")); !strings.Contains(messages, "the last backup is from 1970-01-01") {
@@ -118,15 +117,16 @@ func TestFindingsOfTheCluster(t *testing.T) {
 }
 
 func TestCellsWaitWhileEveryGPUIsSetAside(t *testing.T) {
-	for reason, reported := range map[string]bool{inventory.SetAsideReason: true, "another process uses the GPU": false} {
+	for cause, reported := range map[proto.StopCause]bool{proto.StopSetAside: true, proto.StopOtherJobs: false} {
 		c := newCluster(t)
 		c.addSweep("s1", proto.OriginMeasured, cell(64))
-		a := proto.AgentInfo{ID: "gpu-1", Origin: proto.OriginMeasured, Stack: proto.Stack{GPU: cell(64).GPU, Driver: cell(64).Driver}, State: proto.AgentWaiting, Reason: reason}
+		a := proto.AgentInfo{ID: "gpu-1", Origin: proto.OriginMeasured,
+			Stack: proto.Stack{GPU: cell(64).GPU, Driver: cell(64).Driver}, State: proto.AgentWaiting, Cause: cause}
 		if err := c.queue.Announce(t.Context(), a, time.Minute); err != nil {
 			t.Fatal(err)
 		}
 		if _, messages := c.health(c.serveSeeing("n1")); strings.Contains(messages, "1 cell waits") != reported {
-			t.Errorf("%s: %q", reason, messages)
+			t.Errorf("%s: %q", cause, messages)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"reflect"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -25,4 +26,14 @@ func (s *server) registerImport(h huma.API) {
 			reply, err := s.Imports.Import(ctx, in.Body.Coefficients)
 			return respond(s, reply, err)
 		})
+	allowSplit(h.OpenAPI().Components.Schemas)
+}
+
+// allowSplit lets an import have the field split, as the exports of releases up to 0.14.0 do. It is not read, since it
+// follows from the peaks.
+func allowSplit(schemas huma.Registry) {
+	split := reflect.StructField{Name: "Split", Type: reflect.TypeFor[map[string]any](), Tag: `hidden:"true"`}
+	piece := schemas.Map()["Coefficients"]
+	piece.Properties["split"] = huma.SchemaFromField(schemas, split, "")
+	piece.PrecomputeMessages()
 }

@@ -17,13 +17,6 @@ const collectPath = "/v1/traces/collect"
 // longestDrain bounds how long an agent may be given to finish its run.
 const longestDrain = 24 * time.Hour
 
-// Keeper takes agents away and keeps the trace store clean. Sweeps that have
-// these methods too can be asked for it; others refuse.
-type Keeper interface {
-	Drain(ctx context.Context, id proto.AgentID, within time.Duration) (proto.AgentInfo, error)
-	Collect(ctx context.Context, r coordinator.CollectRequest) (coordinator.Collection, error)
-}
-
 // Drain is the body of a drain.
 type Drain struct {
 	// WithinSeconds is for how long the agent's run may go on.
@@ -45,26 +38,24 @@ type Collect struct {
 	ForgetFleet string `json:"forget_fleet,omitempty" doc:"ids of other fleets that no longer use the store, with commas between them"`
 }
 
-func unsupported() *Problem {
-	return problem(http.StatusConflict, CodeRefused, "this coordinator does not support this operation")
-}
-
 func (s *server) registerLifecycle(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "drain", Method: http.MethodPost, Path: "/v1/agents/{id}/drain", Summary: "Drain an agent: it finishes its run and exits"},
-		ifSupported(s, partQueue, func(ctx context.Context, keeper Keeper, in *struct {
+		func(ctx context.Context, in *struct {
 			ID   string `path:"id"`
 			Body Drain
-		}) (Drained, error) {
-			agent, err := keeper.Drain(ctx, proto.AgentID(in.ID), min(time.Duration(in.Body.WithinSeconds)*time.Second, longestDrain))
+		}) (*body[Drained], error) {
+			within := min(time.Duration(in.Body.WithinSeconds)*time.Second, longestDrain)
+			agent, err := s.Sweeps.Drain(ctx, proto.AgentID(in.ID), within)
 			agent.QuotaKinds = append([]proto.QuotaKind{}, agent.QuotaKinds...) // never null
-			return Drained{agent}, err
-		}))
+			return respondAt(s, partQueue, Drained{agent}, err)
+		})
 	huma.Register(h, huma.Operation{OperationID: "collect", Method: http.MethodPost, Path: collectPath, Summary: "Delete or list unused objects in the trace store"},
-		ifSupported(s, partTraces, func(ctx context.Context, keeper Keeper, in *struct{ Body Collect }) (coordinator.Collection, error) {
+		func(ctx context.Context, in *body[Collect]) (*body[coordinator.Collection], error) {
 			keep := time.Duration(in.Body.KeepSeconds) * time.Second
-			return keeper.Collect(ctx, coordinator.CollectRequest{Keep: keep,
+			collection, err := s.Sweeps.Collect(ctx, coordinator.CollectRequest{Keep: keep,
 				DryRun: in.Body.DryRun, Force: in.Body.Force, ForgetFleet: in.Body.ForgetFleet})
-		}))
+			return respondAt(s, partTraces, collection, err)
+		})
 }
 
 // Drain tells an agent to take no more work; see coordinator.Coordinator.Drain.

@@ -136,5 +136,3 @@ func TestDrain(t *testing.T) {
 		t.Error("no time at all is taken")
 	}
 }
-
-var _ api.Keeper = (*coordinator.Coordinator)(nil)

@@ -246,6 +246,9 @@ func (n current) Standing() (time.Duration, bool)      { return n.c.node(n.id).S
 func (n current) CanAnswer() bool                      { return n.c.node(n.id).CanAnswer() }
 func (n current) Consistent(ctx context.Context) error { return n.c.node(n.id).Consistent(ctx) }
 func (n current) Leadership() (bool, <-chan struct{})  { return n.c.node(n.id).Leading() }
+func (n current) Hashes(ctx context.Context, v registry.View) (hash, content string) {
+	return n.c.node(n.id).Hashes(ctx, v)
+}
 func (n current) Propose(ctx context.Context, cmd registry.Command) (registry.Reply, error) {
 	return n.c.node(n.id).Propose(ctx, cmd)
 }

@@ -72,13 +72,6 @@ func TestEveryMethodOfTheClient(t *testing.T) {
 		"Forget":        func(ctx context.Context) error { return only(client.Forget(ctx, []proto.AgentID{"gpu-9"})) },
 		"PreviewForget": func(ctx context.Context) error { return only(client.PreviewForget(ctx, []proto.AgentID{"gpu-9"})) },
 		"ConfirmBackup": func(ctx context.Context) error { return only(client.ConfirmBackup(ctx, 1)) },
-		"BeginBackup": func(ctx context.Context) error {
-			content, _, err := client.BeginBackup(ctx, true)
-			if err != nil {
-				return err
-			}
-			return content.Close()
-		},
 		"Heal": func(ctx context.Context) error {
 			return refusedWith(api.CodeRefused, only(client.Heal(ctx, api.Heal{DryRun: true})))
 		},

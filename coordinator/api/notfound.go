@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -16,7 +15,7 @@ func unknown(w http.ResponseWriter, r *http.Request, mux http.Handler) *Problem 
 	mux.ServeHTTP(&said, r)
 	switch said.status {
 	case http.StatusNotFound:
-		return problem(said.status, CodeNotFound, oldwording.UnknownPath+"; /openapi.json lists all paths").
+		return problem(said.status, CodeNotFound, "no such path; /openapi.json lists all paths").
 			causedBy(proto.ProblemUnknownPath)
 	case http.StatusMethodNotAllowed:
 		allow := said.header.Get("Allow")

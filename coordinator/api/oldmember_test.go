@@ -12,7 +12,7 @@ import (
 )
 
 // outgrown takes sweeps that another coordinator could not apply.
-type outgrown struct{ nothing }
+type outgrown struct{ api.ReadOnly }
 
 func (outgrown) Submit(context.Context, coordinator.SubmitRequest) (coordinator.SubmitReply, error) {
 	return coordinator.SubmitReply{}, fmt.Errorf("submit: %w", &registry.OldMemberError{ID: "c", Needs: 2, Has: 1})

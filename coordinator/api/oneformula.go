@@ -99,7 +99,5 @@ func (d *adviser) findOneFormula(ctx context.Context, q *oneFormulaRequest) (*co
 	if refusal := found.RequireOne(q.Target); refusal != nil {
 		return nil, passError(policyOf(ctx), refusal)
 	}
-	list := found.asList()
-	list.Fit = list.Coefficients[0].Fit
-	return asked.respond(ctx, list, found.IsForOneJob())
+	return asked.respond(ctx, found.asList(), found.IsForOneJob())
 }

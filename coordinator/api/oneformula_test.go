@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/formula"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -248,44 +247,5 @@ func TestSmallCardWithAdviceIsRefused(t *testing.T) {
 	_, err = client.MaxSeqLen(t.Context(), question)
 	if refusal, isProblem := errors.AsType[*api.Problem](err); !isProblem || refusal.Code != "nothing_fits" {
 		t.Errorf("got %v", err)
-	}
-}
-
-const oneSplit = `{"coefficients": [{"group": {"driver": "1"}, "origin": "measured", "target": "cap", "revision": 1,
-	"domain": {"seq_len": [1, 10], "batch": [1, 2]}, "checked": {"verdict": "passed"}, "trusted": true,
-	"split": {"weights_bytes": 1000, "weights_measured": true, "overhead_bytes": 70, "context_bytes": 60,
-		"workspaces_bytes": 10, "activations": [{"name": "BL2", "value": 0.25}], "residual_max_rel": 0,
-		"domain": {"seq_len": [1, 10], "batch": [1, 2]}}},
-	{"group": {"driver": "1"}, "origin": "measured", "target": "cap", "revision": 1,
-	"domain": {"seq_len": [11, 20], "batch": [1, 2]}, "checked": {"verdict": "draft"}}]}`
-
-func TestBothClientsEvaluateTheSplit(t *testing.T) {
-	t.Cleanup(http.DefaultClient.CloseIdleConnections)
-	servers := serveAll(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprint(w, oneSplit)
-	}))
-	f, err := formula.Client{Servers: servers}.Fetch(t.Context(), formula.Query{AllowUntrusted: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	activations, _ := f.Split.ActivationBytes(9, 2)
-	all, _ := f.Split.Bytes(9, 2)
-	_, err = f.Split.Bytes(11, 1)
-	inGo := fmt.Sprintln(f.Split.Weights, f.Split.Overhead, activations, all, errors.Is(err, formula.ErrOutsideDomain),
-		f.IsChecked(), f.IsCheckedAt(10, 1), f.IsCheckedAt(11, 1), f.IsCheckedAt(21, 1))
-	inPython, err := python(t, "-c", `
-import sys
-from oomfleet import Fleet, Refused
-f = Fleet(sys.argv[1], allow_untrusted=True).formula()
-try:
-    f.split.bytes(11)
-except Refused as e:
-    print(f.split.weights_bytes, f.split.overhead_bytes, f.split.activation_bytes(9, 2), f.split.bytes(9, 2),
-          e.code == "outside_domain", f.is_checked, f.is_checked_at(10), f.is_checked_at(11), f.is_checked_at(21))
-`, servers).Output()
-	const want = "1000 70 41 1111 true false true false false\n"
-	if inGo != want || strings.ToLower(string(inPython)) != want {
-		t.Errorf("Go says %q and Python %q (%v), want %q", inGo, inPython, err, want)
 	}
 }

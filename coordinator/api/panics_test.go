@@ -15,7 +15,7 @@ import (
 )
 
 type panicked struct {
-	api.Sweeps
+	api.ReadOnly
 	list []recovery.Panic
 }
 

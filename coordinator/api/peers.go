@@ -30,9 +30,6 @@ func (s *server) askPeer(ctx context.Context, base, path, authorization string, 
 	if answer.StatusCode == http.StatusOK {
 		return json.NewDecoder(answer.Body).Decode(document)
 	}
-	if answer.StatusCode == http.StatusNotFound {
-		return &Problem{Message: "it runs an older version"}
-	}
 	refusal := &Problem{Message: answer.Status}
 	_ = json.NewDecoder(answer.Body).Decode(refusal) // else the status says it
 	return refusal

@@ -107,7 +107,8 @@ func TestSweepNamesTheCellOfAnAgentThatCannotDeliver(t *testing.T) {
 	for _, agent := range []proto.AgentInfo{
 		{ID: "idle", Origin: proto.OriginMeasured, Stack: stack, State: proto.AgentIdle},
 		{ID: "stuck", Origin: proto.OriginMeasured, Stack: stack, State: proto.AgentQuarantined, Host: "gpu1",
-			Task: task.ID, Reason: "a finished run waits to be delivered: store the trace: no answer"},
+			Task: task.ID, Cause: proto.StopStore,
+			Reason: "a finished run waits to be delivered: store the trace: no answer"},
 	} {
 		if err := c.queue.Announce(t.Context(), agent, time.Minute); err != nil {
 			t.Fatal(err)

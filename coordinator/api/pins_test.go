@@ -95,7 +95,8 @@ func TestAPinForOneDriverNamesTheGPUsWithAnotherTorch(t *testing.T) {
 		if err != nil || len(list.Coefficients) != 1 {
 			t.Fatalf("%+v, %v", list, err)
 		}
-		if got := strings.Join(list.NotCovered, "\n"); named != strings.Contains(got, "node-1, because it was not measured under torch "+torch) {
+		got := strings.Join(list.NotCovered(), "\n")
+		if named != strings.Contains(got, "node-1, because it was not measured under torch "+torch) {
 			t.Errorf("a GPU with torch %s: %q", torch, got)
 		}
 	}

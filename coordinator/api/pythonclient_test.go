@@ -448,7 +448,7 @@ func TestPythonCommand(t *testing.T) {
 		{"quota --seq-len 160 --driver 580.1", 2, "(not_for_production)"},
 		{"quota --seq-len 64 --allow-untrusted --env EMPTY= " +
 			"--env PYTORCH_CUDA_ALLOC_CONF=max_split_size_mb:64,expandable_segments:True",
-			0, `"survive_bytes": 209715200`},
+			0, `"boundary_bytes": 209715200`},
 		{"sweep all", 0, `"id": "all"`},
 		{"trace " + string(digest), 0, "PAR1"},
 		{"quota --seq-len 64 --batch -1", 2, "query.batch"},

@@ -10,20 +10,6 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Predictor has decoded programs. Sweeps that have this method share theirs with
-// whoever asks questions.
-type Predictor interface {
-	Programs() *predict.Programs
-}
-
-// programsOf are those that the coordinator's replays have, or an empty cache.
-func programsOf(sweeps Sweeps) *predict.Programs {
-	if p, ok := sweeps.(Predictor); ok {
-		return p.Programs()
-	}
-	return &predict.Programs{}
-}
-
 // readWithin bounds one read from S3, so that a silent store gives an error soon.
 const readWithin = 15 * time.Second
 

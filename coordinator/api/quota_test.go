@@ -58,14 +58,14 @@ func TestQuotaOfACell(t *testing.T) {
 		query string
 		want  proto.Bytes // in MiB
 		state proto.CellState
-		bands bool
 	}{
-		{"seq_len=64", 100, proto.CellCertified, true},
-		{"seq_len=64&batch=1&chunk_size=0&gpu=&driver=&workload=esmfold&quota_kind=allocator&origin=measured", 100, proto.CellCertified, true},
-		{"seq_len=64&chunk_size=64", 300, proto.CellBisected, false},
-		{"seq_len=64&chunk_size=32&driver=550.1", 400, proto.CellCertified, false},
-		{"seq_len=64&chunk_size=32&driver=590.1", 500, proto.CellCertified, false},
-		{"seq_len=64&workload=esm&param=model%3Db", 700, proto.CellCertified, false},
+		{"seq_len=64", 100, proto.CellCertified},
+		{"seq_len=64&batch=1&chunk_size=0&gpu=&driver=&workload=esmfold&quota_kind=allocator&origin=measured",
+			100, proto.CellCertified},
+		{"seq_len=64&chunk_size=64", 300, proto.CellBisected},
+		{"seq_len=64&chunk_size=32&driver=550.1", 400, proto.CellCertified},
+		{"seq_len=64&chunk_size=32&driver=590.1", 500, proto.CellCertified},
+		{"seq_len=64&workload=esm&param=model%3Db", 700, proto.CellCertified},
 	} {
 		q, err := url.ParseQuery(tt.query)
 		if err != nil {
@@ -73,9 +73,13 @@ func TestQuotaOfACell(t *testing.T) {
 		}
 		q.Set("margin_bytes", "0")
 		got, err := client.Quota(t.Context(), q)
-		if err != nil || got.Survive != tt.want*proto.MiB || got.Basis != quota.BasisBoundary || got.Quota != got.Survive || got.Margin != 0 || got.CellState != tt.state || got.BandsKnown != tt.bands ||
-			got.CellID == "" || got.GPU != card || got.Driver == "" || got.Origin != proto.OriginMeasured || got.QuotaKind != proto.QuotaAllocator ||
-			got.Role != "leader" || got.AppliedIndex == 0 {
+		isBare := got.Boundary == tt.want*proto.MiB && got.Quota == got.Boundary && got.Margin == 0
+		isOfCell := got.Basis == quota.BasisBoundary && got.CellState == tt.state && got.CellID != ""
+		isOfStack := got.GPU == card && got.Driver != "" && got.Origin == proto.OriginMeasured
+		isOfLeader := got.Role == "leader" && got.AppliedIndex != 0
+		hasAmount := isBare && isOfCell && got.QuotaKind == proto.QuotaAllocator
+		isMarked := isOfStack && isOfLeader
+		if err != nil || !hasAmount || !isMarked {
 			t.Errorf("%s: %+v, %v", tt.query, got, err)
 		}
 		if known := got.NoRetry != nil; known != (tt.want == 100) || known && *got.NoRetry != 120*proto.MiB {
@@ -91,9 +95,12 @@ func TestQuotaFromCoefficients(t *testing.T) {
 		t.Fatal(err)
 	}
 	truth := reserved(160, 1)
-	if got.Basis != quota.BasisCoefficients || got.Survive < truth || got.Survive > truth+truth/20 || got.Survive%proto.DefaultStep != 0 ||
-		got.Predicted < truth-truth/50 || got.Predicted > got.Survive || got.Domain == nil || got.Domain.SeqLen != (proto.Range{64, 256}) ||
-		got.CellID != "" || got.CellState != "" {
+	isBound := got.Boundary >= truth && got.Boundary <= truth+truth/20 && got.Boundary%proto.DefaultStep == 0
+	isNear := got.Predicted >= truth-truth/50 && got.Predicted <= got.Boundary
+	hasDomain := got.Domain != nil && got.Domain.SeqLen == proto.Range{64, 256}
+	isFitted := got.Basis == quota.BasisCoefficients && isBound && isNear
+	hasCell := got.CellID != "" || got.CellState != ""
+	if !isFitted || !hasDomain || hasCell {
 		t.Errorf("peak is %s, got %+v", truth, got)
 	}
 	// A cell of the matrix that has not settled is answered likewise.
@@ -115,7 +122,10 @@ func TestQuotaRefuses(t *testing.T) {
 		{"seq_len=64&workload=esm&param=model%3Dc", "no measured sweep covers workload esm", 404, quota.NotCovered},
 		{"seq_len=64&driver=1.2", "driver 1.2 is not known to any measured sweep of esmfold; drivers covered: 550.1, 580.1, 590.1", 404, quota.UnknownDriver},
 		{"seq_len=64&gpu=Voodoo", "GPUs covered: NVIDIA H200", 404, quota.NotCovered},
-		{"seq_len=64&origin=simulated", "no simulated sweep has run: submit a matrix first; measured has drivers 550.1, 580.1, 590.1: ask with origin measured", 404, quota.NotCovered},
+		{"seq_len=64&origin=simulated",
+			"no simulated sweep has run: submit a matrix first; " +
+				"measured has drivers 550.1, 580.1, 590.1: ask with origin=measured",
+			404, quota.NotCovered},
 		{"seq_len=64&chunk_size=7", "no measured sweep covers chunk size 7; covered: ", 404, quota.NotCovered},
 		{"seq_len=64&env=EMPTY%3D", "too few other runs for an estimate", 404, quota.NotCovered},
 		{"seq_len=65&chunk_size=64", "too few other runs for an estimate", 404, quota.NotCovered},
@@ -156,7 +166,7 @@ func TestQuotaOfAProcess(t *testing.T) {
 	}
 	c.fit(proto.OriginMeasured, row...)
 	got, err := client.Quota(t.Context(), url.Values{"seq_len": {"160"}, "quota_kind": {"process"}})
-	if truth := reserved(160, 1) + proto.GiB; err != nil || got.Survive < truth || got.Survive > truth+truth/20 {
+	if truth := reserved(160, 1) + proto.GiB; err != nil || got.Boundary < truth || got.Boundary > truth+truth/20 {
 		t.Errorf("process peak is %s, got %+v, %v", truth, got, err)
 	}
 }

@@ -6,13 +6,12 @@ import (
 	"net/url"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/trust"
 )
 
 // Quota asks for a quota; see PointQuery for the parameters.
 func (c *Client) Quota(ctx context.Context, question url.Values) (Recommendation, error) {
-	return askQuestion[Recommendation](ctx, c, "/v1/quota", question)
+	return askForQuotas[Recommendation](ctx, c, "/v1/quota", question)
 }
 
 // StreamQuota asks for the quota of many inputs in one process, with lengths like
@@ -26,43 +25,33 @@ func (c *Client) StreamReplicas(ctx context.Context, lengths string, question ur
 	return askForLengths[Replicas](ctx, c, "replicas", lengths, question)
 }
 
-// quotaDocument is an answer with a quota in it.
-type quotaDocument[T any] interface {
-	trust.Document
-	answer.Document[T]
-}
-
-func askQuestion[T quotaDocument[T]](ctx context.Context, c *Client, path string, question url.Values) (T, error) {
-	return answer.Finish(askForQuotas[T](ctx, c, path, question))
-}
-
 // askForLengths asks at a path below /v1/quota that ends with lengths.
-func askForLengths[T quotaDocument[T]](
+func askForLengths[T trust.Document](
 	ctx context.Context, c *Client, route, lengths string, question url.Values,
 ) (none T, _ error) {
 	parsed, counts, err := quota.ParseCounts(lengths) // so that nothing but numbers goes into the path
 	if err != nil {
 		return none, problem(http.StatusBadRequest, CodeBadRequest, "lengths: "+err.Error())
 	}
-	return askQuestion[T](ctx, c, "/v1/quota/"+route+"/"+parsed.WithCounts(counts), question)
+	return askForQuotas[T](ctx, c, "/v1/quota/"+route+"/"+parsed.WithCounts(counts), question)
 }
 
 // MaxSeqLen asks for the largest length that fits a quota; see lengthQuery.
 func (c *Client) MaxSeqLen(ctx context.Context, question url.Values) (Largest, error) {
-	return askQuestion[Largest](ctx, c, "/v1/quota/max-seq-len", question)
+	return askForQuotas[Largest](ctx, c, "/v1/quota/max-seq-len", question)
 }
 
 // MaxBatch asks for the largest batch that fits a quota; see batchQuery.
 func (c *Client) MaxBatch(ctx context.Context, question url.Values) (Largest, error) {
-	return askQuestion[Largest](ctx, c, "/v1/quota/max-batch", question)
+	return askForQuotas[Largest](ctx, c, "/v1/quota/max-batch", question)
 }
 
 // Replicas asks how many runs one card holds at once; see replicaQuery.
 func (c *Client) Replicas(ctx context.Context, question url.Values) (Replicas, error) {
-	return askQuestion[Replicas](ctx, c, "/v1/quota/replicas", question)
+	return askForQuotas[Replicas](ctx, c, "/v1/quota/replicas", question)
 }
 
 // CompareQuotas asks for two quotas side by side; see compareQuery.
 func (c *Client) CompareQuotas(ctx context.Context, question url.Values) (QuotaComparison, error) {
-	return askQuestion[QuotaComparison](ctx, c, "/v1/quota/compare", question)
+	return askForQuotas[QuotaComparison](ctx, c, "/v1/quota/compare", question)
 }

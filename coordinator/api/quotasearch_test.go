@@ -36,7 +36,9 @@ func TestBackwardQuestions(t *testing.T) {
 		t.Errorf("%+v, %v", batch, err)
 	}
 	replicas, err := client.Replicas(ctx, query(t, "seq_len=64&card_memory_bytes=85899345920&margin_bytes=0"))
-	if each := 1140 * proto.MiB; err != nil || replicas.Each != each || replicas.Replicas != int(80*proto.GiB/each) || replicas.Role != "leader" {
+	const each = 1140 * proto.MiB
+	isCounted := replicas.At.Reserve == each && replicas.Replicas == int(80*proto.GiB/each)
+	if err != nil || !isCounted || replicas.Role != "leader" {
 		t.Errorf("100 MiB, 1 GiB outside the allocator and 16 MiB of margin: %+v, %v", replicas, err)
 	}
 	two, err := client.CompareQuotas(ctx, query(t, "seq_len=64&chunk_size=32&driver=550.1&margin_bytes=0&with=driver%3D590.1"))

@@ -14,7 +14,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -139,8 +138,8 @@ func (q queries) refuse(pattern string, given url.Values) *Problem {
 	}
 	switch slices.Sort(names); {
 	case len(names) > 0:
-		message := fmt.Sprintf("%s %s; known here: %s",
-			oldwording.UnknownParameter, strings.Join(names, ", "), cmp.Or(strings.Join(known.names, ", "), "none"))
+		message := fmt.Sprintf("unknown query parameter %s; known here: %s",
+			strings.Join(names, ", "), cmp.Or(strings.Join(known.names, ", "), "none"))
 		return problem(http.StatusUnprocessableEntity, CodeBadRequest, message).causedBy(proto.ProblemUnknownParameter)
 	case len(twice) > 0:
 		return problem(http.StatusUnprocessableEntity, CodeBadRequest, fmt.Sprintf("query parameter %s is given more than once, and takes one value", slices.Min(twice)))
@@ -222,20 +221,13 @@ func (s *server) serveRead(w http.ResponseWriter, r *http.Request, mux http.Hand
 	return nil
 }
 
-// CatchingUp is a Registry that may hold an earlier state after its start than it has served before.
-type CatchingUp interface {
-	// CanAnswer reports whether View may be served. Once true, it stays so.
-	CanAnswer() bool
-}
-
 // IsCatchingUp reports whether a coordinator refused a request because it has not caught up since its start.
 func IsCatchingUp(err error) bool { return HasCause(err, proto.ProblemCatchingUp) }
 
 // refuseWhileCatchingUp keeps a coordinator from answering from its past. It lets only those requests through
 // that ask how the coordinator or its cluster stands.
 func (s *server) refuseWhileCatchingUp(pattern string) *Problem {
-	node, catchesUp := s.Registry.(CatchingUp)
-	if !catchesUp || node.CanAnswer() {
+	if s.Registry.CanAnswer() {
 		return nil
 	}
 	method, path, _ := strings.Cut(pattern, " ")
@@ -246,7 +238,9 @@ func (s *server) refuseWhileCatchingUp(pattern string) *Problem {
 	case method != http.MethodGet: // only a leader gets these, and clients wait for one
 		return noLeader()
 	}
-	return unavailable(oldwording.CatchingUp).causedBy(proto.ProblemCatchingUp)
+	const message = "this coordinator has just started and is catching up with the raft log; " +
+		"ask another one, or see fleetctl cluster status if this lasts"
+	return unavailable(message).causedBy(proto.ProblemCatchingUp)
 }
 
 // freshness reads the two parameters; a limit below 0 is none.

@@ -27,15 +27,16 @@ func TestTheNextJobGetsANoteAndNoWarning(t *testing.T) {
 		Cell: cell(128), Cap: before.AllocatorCap, Reports: 1, First: time.Now(), Last: time.Now()}
 	c.apply(registry.Command{UpdateSuspicions: &registry.UpdateSuspicions{Put: []registry.Suspicion{failed}}})
 	after, err := client.Quota(t.Context(), question)
-	if notes := after.ReportNotes(); err != nil || len(notes) != 1 || !strings.Contains(notes[0], "--margin") {
-		t.Errorf("the notes are %q (%v)", after.Notes, err)
+	if notes := after.ReportNotes("--margin"); err != nil || len(notes) != 1 ||
+		!strings.Contains(notes[0], "--margin") {
+		t.Errorf("the notes are %q (%v)", after.Messages(), err)
 	}
 	if len(after.Warnings()) != len(before.Warnings()) {
 		t.Errorf("the warnings are %q", after.Warnings())
 	}
 	question.Set("margin_bytes", "1073741824")
-	if larger, err := client.Quota(t.Context(), question); err != nil || larger.ReportNotes() != nil {
-		t.Errorf("with a larger margin, the notes are %q (%v)", larger.Notes, err)
+	if larger, err := client.Quota(t.Context(), question); err != nil || larger.ReportNotes("--margin") != nil {
+		t.Errorf("with a larger margin, the notes are %q (%v)", larger.Messages(), err)
 	}
 }
 

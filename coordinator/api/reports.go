@@ -33,11 +33,6 @@ type ReportReceipt struct {
 	Counted bool `json:"counted" doc:"true: a report that is not counted gets an error"`
 }
 
-// reportTaker acts on reports; see coordinator.Coordinator.
-type reportTaker interface {
-	TakeJobReport(report jobreport.Report, token string)
-}
-
 // reportLimits has a rate limit for each name of a token. A fleet without tokens has one for all.
 type reportLimits struct {
 	mu      sync.Mutex // guards byToken
@@ -95,9 +90,7 @@ func (s *server) takeReport(ctx context.Context, report JobReport) error {
 	q.Origin = origin
 	s.reportMetrics.count(report, tokenName(ctx))
 	s.recentReports.Add(report, time.Now())
-	if leader, ok := s.Sweeps.(reportTaker); ok {
-		leader.TakeJobReport(report, tokenName(ctx))
-	}
+	s.Sweeps.TakeJobReport(report, tokenName(ctx))
 	if report.Outcome == jobreport.OutOfMemory || report.Outcome == jobreport.CardFull {
 		keepAuditLine(ctx)
 	}
@@ -107,7 +100,6 @@ func (s *server) takeReport(ctx context.Context, report JobReport) error {
 func (s *server) index() *recommend.Index { return (*recommend.Index)(&s.subjects) }
 
 // Report tells the fleet how a job fared. It needs the role job, and does nothing if $OOMFLEET_REPORT is 0.
-// Coordinators before 0.9.0 answer with CodeNotFound or CodeForbidden.
 func (c *Client) Report(ctx context.Context, report JobReport) error {
 	if jobreport.IsOff() {
 		return nil

@@ -2,11 +2,9 @@ package api_test
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -144,56 +142,6 @@ func TestForwardKeepsKeys(t *testing.T) {
 	}
 	if n := len(c.machine.View().Sweeps); n != 1 {
 		t.Errorf("%d sweeps of one request", n)
-	}
-}
-
-// TestClientsOfOlderCoordinators: one that knows no keys, and refuses bodies with
-// what it does not know, takes what the clients send.
-func TestClientsOfOlderCoordinators(t *testing.T) {
-	var seen []map[string]json.RawMessage
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		if r.URL.Path == "/v1/agents" { // Python asks, to choose the origin
-			io.WriteString(w, `{"agents":[]}`)
-			return
-		}
-		var body map[string]json.RawMessage
-		if err := json.NewDecoder(r.Body).Decode(&body); err != nil {
-			t.Error(err)
-		}
-		knows := []string{"source", "set", "origin", "again"}
-		if strings.HasSuffix(r.URL.Path, "/repeat") {
-			knows = []string{"cells", "repeats"}
-		}
-		for name := range body {
-			if !slices.Contains(knows, name) {
-				w.WriteHeader(http.StatusUnprocessableEntity)
-				fmt.Fprintf(w, `{"code":"bad_request","message":"validation failed; body.%s: unexpected property"}`, name)
-				return
-			}
-		}
-		seen = append(seen, body)
-		io.WriteString(w, `{"matrix":{"id":"sweep-1"}}`)
-	}))
-	defer server.Close()
-	client, err := api.NewClient(server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if reply, err := client.Submit(t.Context(), submission()); err != nil || reply.Matrix.ID != "sweep-1" {
-		t.Errorf("submit: %+v, %v", reply, err)
-	}
-	if reply, err := client.Repeat(t.Context(), "all", api.Repetition{Cells: []proto.CellID{"x"}, Repeats: 2}); err != nil || reply.Matrix.ID != "sweep-1" {
-		t.Errorf("repeat: %+v, %v", reply, err)
-	}
-	_, answers := pyAsk(t, with("servers", server.URL), pyCall{"submit", with("source", "x", "again", true)}, pyCall{"repeat", with("id", "all", "cells", []string{"x"}, "repeats", 2)})
-	for _, a := range answers {
-		if a.Refused != nil {
-			t.Errorf("in Python: %+v", a.Refused)
-		}
-	}
-	if len(seen) != 4 {
-		t.Errorf("%d of 4 requests were taken", len(seen))
 	}
 }
 

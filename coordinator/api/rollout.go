@@ -20,11 +20,6 @@ import (
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
-// Repeater records settled cells again; only the leader can.
-type Repeater interface {
-	Repeat(ctx context.Context, r coordinator.RepeatRequest) (coordinator.SubmitReply, error)
-}
-
 // Repetition is the body of a repeat.
 type Repetition struct {
 	Cells   []proto.CellID `json:"cells" minItems:"1"`
@@ -55,9 +50,7 @@ type compareSweepsQuery struct {
 func (s *server) registerRollout(h huma.API, quotas *adviser) {
 	r := &rollouts{adviser: quotas, conclusions: map[rolloutKey]conclusion{}}
 	s.Monitor.Add(r.checkOpen)
-	if keeper, ok := s.Sweeps.(rolloutKeeper); ok {
-		keeper.CountOpenRolloutsWith(r.countOpen)
-	}
+	s.Sweeps.CountOpenRolloutsWith(r.countOpen)
 	huma.Register(h, huma.Operation{OperationID: "compare-sweeps", Method: http.MethodGet, Path: "/v1/compare", Summary: "Compare the memory use of two sweeps"},
 		func(ctx context.Context, q *compareSweepsQuery) (*body[SweepComparison], error) {
 			found, err := r.compare(ctx, *q)
@@ -72,21 +65,25 @@ func (s *server) registerRollout(h huma.API, quotas *adviser) {
 			return &body[RolloutList]{r.list(ctx)}, nil
 		})
 	huma.Register(h, huma.Operation{OperationID: "acknowledge", Method: http.MethodPost, Path: "/v1/sweeps/{id}/acknowledge", Summary: "Close a sweep's rollout until its conclusion gets worse"},
-		ifAvailable(s, func(ctx context.Context, keeper rolloutKeeper, in *struct {
+		func(ctx context.Context, in *struct {
 			ID string `path:"id"`
-		}) (Acknowledged, error) {
+		}) (*body[Acknowledged], error) {
 			defer s.Monitor.Expire()
-			return r.acknowledge(ctx, keeper, proto.MatrixID(in.ID))
-		}))
+			acknowledged, err := r.acknowledge(ctx, proto.MatrixID(in.ID))
+			return respond(s, acknowledged, err)
+		})
 	s.registerDismiss(h)
 	huma.Register(h, huma.Operation{OperationID: "repeat", Method: http.MethodPost, Path: "/v1/sweeps/{id}/repeat", Summary: "Record finished cells again"},
-		ifAvailable(s, func(ctx context.Context, again Repeater, in *struct {
+		func(ctx context.Context, in *struct {
 			ID   string `path:"id"`
 			Key  string `header:"Idempotency-Key" maxLength:"64" pattern:"^[A-Za-z0-9_-]+$" doc:"unique key chosen by the client; retries with the same key take effect once"`
 			Body Repetition
-		}) (coordinator.SubmitReply, error) {
-			return again.Repeat(ctx, coordinator.RepeatRequest{Of: proto.MatrixID(in.ID), Cells: in.Body.Cells, Repeats: in.Body.Repeats, Request: in.Key})
-		}))
+		}) (*body[coordinator.SubmitReply], error) {
+			reply, err := s.Sweeps.Repeat(ctx, coordinator.RepeatRequest{
+				Of: proto.MatrixID(in.ID), Cells: in.Body.Cells, Repeats: in.Body.Repeats, Request: in.Key,
+			})
+			return respond(s, reply, err)
+		})
 }
 
 // compare compares two sweeps.
@@ -195,12 +192,4 @@ func (c *Client) CompareSweeps(ctx context.Context, question url.Values) (SweepC
 // Repeat records settled cells again. It counts once: see Submit.
 func (c *Client) Repeat(ctx context.Context, of proto.MatrixID, r Repetition) (coordinator.SubmitReply, error) {
 	return askOnce[coordinator.SubmitReply](ctx, c, r.Request, "/v1/sweeps/"+url.PathEscape(string(of))+"/repeat", r)
-}
-
-// ifAvailable is ifSupported for the two routes that were released with status 503 for a missing service.
-func ifAvailable[Service, In, Out any](s *server, serve func(context.Context, Service, *In) (Out, error)) func(context.Context, *In) (*body[Out], error) {
-	if _, ok := s.Sweeps.(Service); ok {
-		return ifSupported(s, "", serve)
-	}
-	return func(context.Context, *In) (*body[Out], error) { return nil, unavailable(unsupported().Message) }
 }

@@ -140,8 +140,10 @@ func TestAForecastHasTheFleetsAmountsAndLimitsNoRealJob(t *testing.T) {
 	}
 	before, errBefore := client.Quota(t.Context(), url.Values{"seq_len": {"64"}})
 	after, errAfter := client.Quota(t.Context(), url.Values{"seq_len": {"64"}, "origin": {"simulated"}})
-	if l := report.Limits[0]; errors.Join(errBefore, errAfter) != nil || l.Before.Cap != before.AllocatorCap || l.Before.Reserve != before.Card ||
-		l.After.Cap != after.AllocatorCap || l.After.Reserve != after.Card {
+	l := report.Limits[0]
+	hasBefore := l.Before.Cap == before.AllocatorCap && l.Before.Reserve == before.Reserve
+	hasAfter := l.After.Cap == after.AllocatorCap && l.After.Reserve == after.Reserve
+	if errors.Join(errBefore, errAfter) != nil || !hasBefore || !hasAfter {
 		t.Errorf("the report has %+v, and /v1/quota %+v and %+v: %v %v", l, before.Needs, after.Needs, errBefore, errAfter)
 	}
 	list, err := client.Rollouts(t.Context())

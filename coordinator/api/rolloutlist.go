@@ -81,12 +81,6 @@ func (c *Client) Acknowledge(ctx context.Context, id proto.MatrixID) (Acknowledg
 	return ask[Acknowledged](ctx, c, http.MethodPost, "/v1/sweeps/"+url.PathEscape(string(id))+"/acknowledge", nil)
 }
 
-// rolloutKeeper stores acknowledgements and serves the metric of open rollouts; see coordinator.Coordinator.
-type rolloutKeeper interface {
-	Acknowledge(ctx context.Context, id proto.MatrixID, by string, seen []proto.Severity) error
-	CountOpenRolloutsWith(count rollout.CountOpen)
-}
-
 // rollouts keeps what the list of rollouts needs between requests.
 type rollouts struct {
 	*adviser
@@ -355,7 +349,7 @@ func (r *rollouts) checkOpen(ctx context.Context) (report health.Report) {
 }
 
 // acknowledge closes the rollouts of a sweep, and returns them.
-func (r *rollouts) acknowledge(ctx context.Context, keeper rolloutKeeper, id proto.MatrixID) (Acknowledged, error) {
+func (r *rollouts) acknowledge(ctx context.Context, id proto.MatrixID) (Acknowledged, error) {
 	view, _ := r.look()
 	if view.Sweeps[id] == nil {
 		return Acknowledged{}, coordinator.ErrUnknownSweep
@@ -374,7 +368,7 @@ func (r *rollouts) acknowledge(ctx context.Context, keeper rolloutKeeper, id pro
 	if len(seen) == 0 {
 		return Acknowledged{}, &coordinator.RefusedError{Why: fmt.Sprintf("sweep %s has no rollout of its own to acknowledge; fleetctl matrix list --open shows those that do", id)}
 	}
-	if err := keeper.Acknowledge(ctx, id, tokenName(ctx), seen); err != nil {
+	if err := r.Sweeps.Acknowledge(ctx, id, tokenName(ctx), seen); err != nil {
 		return Acknowledged{}, err
 	}
 	view, _ = r.look()

@@ -56,7 +56,7 @@ func findUncovered(a quota.Adviser, cells []proto.CellReport) (warnings []string
 		maps.Copy(q.Params, ofJob[0].Workload.WithoutVersion().Params)
 		q.ExactParams = false
 		answer, _ := a.Recommend(q) // the report says so if a cell no longer fits
-		warnings = lists.AddNew(warnings, answer.NotCovered...)
+		warnings = lists.AddNew(warnings, answer.NotCovered()...)
 	}
 	return warnings
 }

@@ -43,38 +43,10 @@ func listOpenSets() []openSet {
 }
 
 // neverNull are the required lists that are empty at worst. huma takes every list for nullable.
-const neverNull = "CoefficientList.coefficients,Coefficients.terms,Split.activations,Domain.seq_len,Domain.batch," +
+const neverNull = "CoefficientList.coefficients,Coefficients.terms,Domain.seq_len,Domain.batch," +
 	"Fit.phases,Phase.terms," +
 	"CoefficientHistory.history,BoundaryList.boundaries,ProgramList.programs," +
-	"Recommendation.notes,Recommendation.article"
-
-// listRepeatingFields returns the fields that only repeat another one, each under what to read instead. They stay for
-// the tools of earlier releases.
-func listRepeatingFields() map[string]string {
-	const quotaOfKind = "allocator_cap_bytes (or reserve_bytes, for the quota_kind process or device)"
-	return map[string]string{
-		"reserve_bytes": "Recommendation.card_bytes,Alternative.card_bytes,DriverQuota.card_bytes," +
-			"DiffSize.card_bytes",
-		"at.reserve_bytes":   "Replicas.each_bytes",
-		quotaOfKind:          "Recommendation.quota_bytes",
-		"boundary_bytes":     "Recommendation.survive_bytes,Alternative.survive_bytes",
-		"margins":            "Recommendation.margin_why",
-		"fit":                "Coefficients.split",
-		"coefficients[].fit": "CoefficientList.fit",
-		"trusted":            "Recommendation.checked,Coefficients.checked",
-		"reasons":            "Recommendation.notes,CoefficientList.notes",
-
-		"reasons (code at_most)":       "Recommendation.at_most",
-		"reasons (code bands_unknown)": "Recommendation.bands_known",
-		"reasons (code beyond_sweep)":  "Recommendation.beyond_sweep",
-		"reasons (code built_in)":      "Recommendation.carried",
-		"reasons (code extrapolated)":  "Recommendation.extrapolated",
-		"reasons (code not_covered)":   "Recommendation.not_covered,CoefficientList.not_covered",
-		"reasons (code other_card)":    "Recommendation.borrowed_for",
-		"reasons (code out_of_date)":   "Recommendation.out_of_date",
-		"reasons (code unreliable)":    "Recommendation.unreliable",
-	}
-}
+	"Recommendation.article"
 
 // listMainFields names the six fields of an answer that a tool needs.
 func listMainFields() map[string]string {
@@ -113,12 +85,7 @@ func refineSchemas(h huma.API) {
 	for _, field := range fieldsOf(neverNull) {
 		field.Nullable = false
 	}
-	for successor, names := range listRepeatingFields() {
-		for _, field := range fieldsOf(names) {
-			field.Deprecated = true
-			field.Description = "Deprecated: read " + successor + " instead. " + field.Description
-		}
-	}
+	schemas["DiffSize"].Properties["card_bytes"].Deprecated = true
 	for name, description := range listMainFields() {
 		schemas[name].Description = description
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/internal/ownership"
 	"github.com/oomfleet/oomfleet/internal/security/credential"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 // hideSecrets takes the stored credentials out of a piece of an answer. A document or an event is written in one
@@ -32,21 +31,12 @@ func (s *server) revealSecrets(r *http.Request) *http.Request {
 	return r
 }
 
-// describer reads the metadata of a trace; see trace.Store.
-type describer interface {
-	Describe(ctx context.Context, digest proto.Digest) (proto.TraceRef, trace.Meta, error)
-}
-
 // refuseSecretTrace keeps a trace whose cell has a credential for admins. Its digest rules out hiding that in the file.
 func (s *server) refuseSecretTrace(ctx context.Context, digest proto.Digest) *Problem {
 	if ownership.CallerOf(ctx).MayChangeAll() || s.secrets.Follow(s.Registry.View()) == nil {
 		return nil
 	}
-	store, canDescribe := s.Traces.(describer)
-	if !canDescribe {
-		return unsupported()
-	}
-	_, meta, err := store.Describe(ctx, digest)
+	_, meta, err := s.Traces.Describe(ctx, digest)
 	if err != nil {
 		return s.problemAt(partTraces, err)
 	}

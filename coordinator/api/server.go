@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +13,6 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/formulalookup"
 	"github.com/oomfleet/oomfleet/coordinator/internal/hidden"
@@ -27,50 +24,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
-
-// Sweeps takes submissions; only the leader's can.
-type Sweeps interface {
-	Submit(ctx context.Context, r coordinator.SubmitRequest) (coordinator.SubmitReply, error)
-	Cancel(ctx context.Context, id proto.MatrixID) (closed int, err error)
-}
-
-// Registry is this node's view of the replicated state.
-type Registry interface {
-	View() registry.View
-	// LeaderID is the leader's id, empty while none is known.
-	LeaderID() string
-	// Changed returns a channel that is closed once the applied index of View
-	// is above after.
-	Changed(after uint64) <-chan struct{}
-	// Consistent returns once View holds everything that was acknowledged
-	// before; only the leader can, and it fails with registry.ErrNotLeader or
-	// what else keeps it from a majority.
-	Consistent(ctx context.Context) error
-	// Standing is how old View may be, and whether this node has applied what
-	// it had to when it began to lead or to follow.
-	Standing() (age time.Duration, ready bool)
-	// Restore replaces everything by a backup; see raftnode.Node.
-	Restore(ctx context.Context, from io.Reader, force bool) (registry.Restored, error)
-}
-
-// Imports takes coefficients that were made elsewhere; only the leader's can.
-type Imports interface {
-	Import(ctx context.Context, models []proto.Coefficients) (coordinator.ImportReply, error)
-}
-
-// Traces reads the trace store; see trace.Store for how it fails.
-type Traces interface {
-	Open(ctx context.Context, digest proto.Digest) (io.ReadCloser, proto.Bytes, error)
-	GetTrace(ctx context.Context, digest proto.Digest) ([]allocator.Event, trace.Meta, error)
-	GetProgram(ctx context.Context, digest proto.Digest) ([]byte, error)
-}
-
-// Agents lists the agents that are announced now.
-type Agents interface {
-	Agents(ctx context.Context) ([]proto.AgentInfo, error)
-}
 
 // Deps are what the API answers from; all down to Agents are required.
 type Deps struct {
@@ -78,9 +32,11 @@ type Deps struct {
 	ID       string
 	Version  string
 	Sweeps   Sweeps
-	Registry Registry // and Cluster, where members can be changed
+	Registry Registry
 	Traces   Traces
 	Agents   Agents
+	// Cluster is nil where the registry has no members.
+	Cluster Cluster
 	// Imports takes coefficients of other origins; nil refuses them.
 	Imports Imports
 	// AllowSimulated gives simulated amounts to those who do not ask for them too. It is for a fleet that is only there

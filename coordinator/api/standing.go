@@ -17,7 +17,7 @@ import (
 type Standing = health.Standing
 
 // Standing reads that of a sweep's matrix. It fails with CodeNotFound if the sweep belongs to none, as a spot check
-// does, and on coordinators up to release 0.12.0.
+// does.
 func (c *Client) Standing(ctx context.Context, id proto.MatrixID) (Standing, error) {
 	return ask[Standing](ctx, c, http.MethodGet, "/v1/sweeps/"+url.PathEscape(string(id))+"/standing", nil)
 }

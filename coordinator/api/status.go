@@ -39,19 +39,6 @@ type Status struct {
 	QueueWarnings []string `json:"queue_warnings,omitempty" doc:"with queue=true: the NATS servers that are down or too old, and what makes the queue depend on one server"`
 }
 
-// Troubled knows what a leader cannot use. Sweeps that have this method are asked.
-type Troubled interface {
-	Troubles() []coordinator.Trouble
-}
-
-// Hasher keeps the hashes of its newest state: of a large one they take seconds, and
-// whoever looks at a coordinator looks again and again. A Registry that has this
-// method too is asked; of any other's state they are taken each time.
-type Hasher interface {
-	// Hashes are View.Hashes, empty when ctx ends first.
-	Hashes(ctx context.Context, v registry.View) (hash, content string)
-}
-
 func (s *server) registerStatus(h huma.API) {
 	huma.Register(h, huma.Operation{OperationID: "status", Method: http.MethodGet, Path: "/v1/status", Summary: "Status of this coordinator and its cluster"},
 		func(ctx context.Context, in *struct {
@@ -61,10 +48,8 @@ func (s *server) registerStatus(h huma.API) {
 			view, at := s.look()
 			out := Status{ID: s.ID, Position: at, Leader: s.Registry.LeaderID(), Version: s.Version,
 				AppliedTime: view.AppliedTime, Members: []registry.Member{}}
-			if hasher, ok := s.Registry.(Hasher); ok && in.Hashes {
-				out.Hash, out.Content = hasher.Hashes(ctx, view)
-			} else if in.Hashes {
-				out.Hash, out.Content = view.Hashes()
+			if in.Hashes {
+				out.Hash, out.Content = s.Registry.Hashes(ctx, view)
 			}
 			work := s.describeWork()
 			out.Troubles = work.Troubles
@@ -82,19 +67,13 @@ func (s *server) registerStatus(h huma.API) {
 // queueCheckWithin allows for two NATS servers that do not answer at all.
 const queueCheckWithin = 10 * time.Second
 
-// queueWarnings asks a queue that can check its servers.
+// queueWarnings has the queue check its servers.
 func (s *server) queueWarnings(ctx context.Context) []string {
-	queue, ok := s.Agents.(interface {
-		Warnings(context.Context) []string
-	})
-	if !ok {
-		return nil
-	}
 	warnings, _ := s.warnings.get(func() ([]string, error) {
 		// Other requests share the answer, so it does not end with this one.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), queueCheckWithin)
 		defer cancel()
-		return queue.Warnings(ctx), nil
+		return s.Agents.Warnings(ctx), nil
 	})
 	return warnings
 }

@@ -29,13 +29,12 @@ type Submission struct {
 	// have varied forget the earlier ones. Without a Source, those that have failed since the last change run too.
 	Again bool `json:"again,omitempty"`
 	// Remeasure makes a sweep of its own that runs finished cells again.
-	Remeasure bool `json:"remeasure,omitempty" doc:"run finished cells again; earlier sweeps keep their results. With an empty source, each request starts one sweep for answers that are out of date or miss a GPU"`
-	// OnlyOrigin needs a coordinator of 0.12.0 or later.
+	Remeasure  bool `json:"remeasure,omitempty" doc:"run finished cells again; earlier sweeps keep their results. With an empty source, each request starts one sweep for answers that are out of date or miss a GPU"`
 	OnlyOrigin bool `json:"only_origin,omitempty" doc:"with an empty source, take only the sweeps of this origin"`
 	// ReplacePolicy confirms that the matrix's rollout policy may replace one for another workload or other parameters.
 	ReplacePolicy bool `json:"replace_policy,omitempty" doc:"replace a rollout policy of the same name even if it has another workload or other parameters"`
 	// Request makes the same again harmless also with Again. It travels as the
-	// header Idempotency-Key, which a coordinator that does not know it passes over.
+	// header Idempotency-Key.
 	Request string `json:"-"`
 }
 

@@ -65,13 +65,17 @@ func TestASweepIsFittingUntilItHasHadItsFormulas(t *testing.T) {
 	c.wantFitting(client, "later", true)
 }
 
-type listedAgents []proto.AgentInfo
+type listedAgents struct {
+	api.ReadOnly
+	online []proto.AgentInfo
+}
 
-func (l listedAgents) Agents(context.Context) ([]proto.AgentInfo, error) { return l, nil }
+func (l listedAgents) Agents(context.Context) ([]proto.AgentInfo, error) { return l.online, nil }
 
 func (c *cluster) clientSeeing(agents ...proto.AgentInfo) *api.Client {
 	handler, err := api.New(api.Deps{
-		ID: "n1", Sweeps: troubled{}, Registry: replica{c, "n1"}, Traces: c.traces, Agents: listedAgents(agents),
+		ID: "n1", Sweeps: troubled{}, Registry: replica{c, "n1"}, Traces: c.traces,
+		Agents: listedAgents{online: agents},
 	})
 	if err != nil {
 		c.Fatal(err)

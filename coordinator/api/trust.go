@@ -74,9 +74,8 @@ func passError(policy trust.Policy, err error) error {
 	if !isRefusal {
 		return err
 	}
-	why := refused.Why
 	if policy.Production {
-		why = trust.DropWaysOut(why)
+		refused = refused.ForProduction()
 	}
-	return problem(statusOf(refused.Code), string(refused.Code), why)
+	return problemOfRefusal(refused)
 }

@@ -71,7 +71,7 @@ func listWarningsOfRest(whole warning.List, sorted trust.Sorted) warning.List {
 func refuseEmptyList(list CoefficientList) error {
 	message := "no formula matches"
 	if len(list.Missing) > 0 {
-		message += ": " + trust.DropWaysOut(list.Missing[len(list.Missing)-1].Message) // the most specific
+		message += ": " + list.Missing[len(list.Missing)-1].Message // the most specific
 	}
 	return problem(http.StatusNotFound, CodeNotFound, message)
 }

@@ -37,14 +37,13 @@ func TestFormulaThatHasNotPassedComesWithAWarning(t *testing.T) {
 	c := newCluster(t)
 	server := c.serve("n1", nil).URL
 	client := formula.Client{Servers: server, Log: slog.New(slog.DiscardHandler)}
-	const sizes = " for lengths 10 to 100 at batches 2 to 2: "
 	for _, test := range []struct {
 		checked proto.Checked
 		want    string
 	}{
-		{proto.Checked{Verdict: proto.CheckDraft}, "is a draft" + sizes},
-		{proto.Checked{Verdict: proto.CheckUntested}, "is unchecked" + sizes},
-		{proto.Checked{Verdict: proto.CheckMissed, Runs: 1, Misses: 1}, "is unchecked" + sizes},
+		{proto.Checked{Verdict: proto.CheckDraft}, "is a draft"},
+		{proto.Checked{Verdict: proto.CheckUntested}, "no run has tested"},
+		{proto.Checked{Verdict: proto.CheckMissed, Runs: 1, Misses: 1}, "needed more than was predicted"},
 		{proto.Checked{Verdict: proto.CheckPassed, Runs: 1}, ""},
 	} {
 		c.commitLike(900, func(f *proto.Coefficients) {
@@ -64,6 +63,9 @@ func TestFormulaThatHasNotPassedComesWithAWarning(t *testing.T) {
 		if !strings.Contains(got, test.want) {
 			t.Errorf("/v1/formula lacks %q: %s", test.want, got)
 		}
+		if test.want != "" {
+			test.want = "the formula leaves out lengths 10 to 100 at batches 2 to 2: "
+		}
 		f, err = client.Fetch(t.Context(), formula.Query{})
 		if err != nil || !hasOnlyIfWanted(strings.Join(f.Warnings, ""), test.want) {
 			t.Errorf("without the estimate, Go got the warnings %q and %v, want %q", f.Warnings, err, test.want)
@@ -72,7 +74,7 @@ func TestFormulaThatHasNotPassedComesWithAWarning(t *testing.T) {
 		if !hasOnlyIfWanted(got, test.want) {
 			t.Errorf("without the estimate, Python got the warnings %q, want %q", got, test.want)
 		}
-		if got := c.request("GET", server+"/v1/formula?batch=1", "").body; strings.Contains(got, "notes") {
+		if got := c.request("GET", server+"/v1/formula?batch=1", "").body; strings.Contains(got, `"level"`) {
 			t.Errorf("a checked size has a warning: %s", got)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/internal/revision"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -123,9 +124,12 @@ func (f jobFleet) reserve(query url.Values) (proto.Coefficients, api.Coefficient
 }
 
 type quotaAnswer struct {
-	Cap        proto.Bytes `json:"allocator_cap_bytes"`
-	NotCovered []string    `json:"not_covered"`
-	Notes      []string
+	Cap     proto.Bytes `json:"allocator_cap_bytes"`
+	Reasons []proto.Reason
+}
+
+func (a quotaAnswer) notCovered() []string {
+	return warning.FromReasons(a.Reasons).Only(warning.NotCovered).Messages()
 }
 
 func (f jobFleet) quota(driver string, length int) (a quotaAnswer) {
@@ -180,8 +184,8 @@ func (f jobFleet) checkPins(old servedFormula, inUse []jobVersion) {
 func (f jobFleet) checkCovers(driver string, inUse []jobVersion) servedFormula {
 	f.Helper()
 	formula, list := f.reserve(url.Values{"workload": {"fold"}, "driver": {driver}})
-	if formula.Revision == 0 || len(list.NotCovered) > 0 {
-		f.Fatalf("driver %s has revision %d, and warns: %v", driver, formula.Revision, list.NotCovered)
+	if formula.Revision == 0 || len(list.NotCovered()) > 0 {
+		f.Fatalf("driver %s has revision %d, and warns: %v", driver, formula.Revision, list.NotCovered())
 	}
 	for _, length := range []int{shortest, longest} {
 		var need proto.Bytes
@@ -189,7 +193,7 @@ func (f jobFleet) checkCovers(driver string, inUse []jobVersion) servedFormula {
 			need = max(need, v.need(length))
 		}
 		quota := f.quota(driver, length)
-		if quota.Cap < need || quota.Cap > need+need/10 || len(quota.NotCovered) > 0 {
+		if quota.Cap < need || quota.Cap > need+need/10 || len(quota.notCovered()) > 0 {
 			f.Fatalf("driver %s needs %s at %d, and the quota is %+v", driver, need, length, quota)
 		}
 		isTight := formula.Bytes(length, 1) == need
@@ -287,13 +291,14 @@ func TestARequestForOneJobKeepsItsParameters(t *testing.T) {
 	for _, driver := range []string{"all", oldDriver} {
 		query := url.Values{"driver": {driver}}
 		got, list := f.reserve(query)
-		if got.Bytes(longest, 1) != first.need(longest) || !strings.Contains(fmt.Sprint(list.Notes), "width=2") {
-			t.Errorf("driver %s has %v, and says %v", driver, got.Terms, list.Notes)
+		if got.Bytes(longest, 1) != first.need(longest) || !strings.Contains(fmt.Sprint(list.Messages()), "width=2") {
+			t.Errorf("driver %s has %v, and says %v", driver, got.Terms, list.Messages())
 		}
 		byNumber := withPin(query, "revision", uint64(before.Revision))
 		for _, pin := range []url.Values{byNumber, withPin(query, "as_of", list.AppliedIndex)} {
-			if got, list := f.reserve(pin); got.Bytes(longest, 1) != first.need(longest) || len(list.Notes) > 0 {
-				t.Errorf("%s gives %v, and says %v", pin.Encode(), got.Terms, list.Notes)
+			if got, list := f.reserve(pin); got.Bytes(longest, 1) != first.need(longest) ||
+				strings.Contains(fmt.Sprint(list.Messages()), "width=2") {
+				t.Errorf("%s gives %v, and says %v", pin.Encode(), got.Terms, list.Messages())
 			}
 		}
 		query.Set("param", "width=")
@@ -348,24 +353,24 @@ func TestAHostIsNamedAtTheSizesThatItsVersionLacks(t *testing.T) {
 	f.measure(wide, oldDriver, shortest, longest)
 	f.install("node-1", oldDriver, narrow)
 	f.measure(narrow, oldDriver, shortest, 2*shortest)
-	if short := f.quota("all", shortest); short.Cap < narrow.need(shortest) || len(short.NotCovered) > 0 {
+	if short := f.quota("all", shortest); short.Cap < narrow.need(shortest) || len(short.notCovered()) > 0 {
 		t.Errorf("at a size that both have: %+v", short)
 	}
 	namesOnlyNode1 := func(warnings []string) bool {
 		text := strings.Join(warnings, "\n")
 		return strings.Contains(text, "node-1") && !strings.Contains(text, "node-0")
 	}
-	if long := f.quota("all", longest); !namesOnlyNode1(long.NotCovered) {
+	if long := f.quota("all", longest); !namesOnlyNode1(long.notCovered()) {
 		t.Errorf("at a size that only the old version has: %+v", long)
 	}
 	for _, driver := range []string{"all", oldDriver} {
 		short, list := f.reserve(url.Values{"driver": {driver}, "seq_len": {fmt.Sprint(shortest)}})
-		if short.Bytes(shortest, 1) < narrow.need(shortest) || len(list.NotCovered) > 0 {
-			t.Errorf("driver %s has %v, and warns: %v", driver, short.Terms, list.NotCovered)
+		if short.Bytes(shortest, 1) < narrow.need(shortest) || len(list.NotCovered()) > 0 {
+			t.Errorf("driver %s has %v, and warns: %v", driver, short.Terms, list.NotCovered())
 		}
 		_, list = f.reserve(url.Values{"driver": {driver}, "seq_len": {fmt.Sprint(longest)}})
-		if !namesOnlyNode1(list.NotCovered) {
-			t.Errorf("at a size that only the old version has, driver %s warns: %v", driver, list.NotCovered)
+		if !namesOnlyNode1(list.NotCovered()) {
+			t.Errorf("at a size that only the old version has, driver %s warns: %v", driver, list.NotCovered())
 		}
 	}
 }

@@ -118,7 +118,7 @@ func TestLeadersPathIsNotBlamedForAnOldFailure(t *testing.T) {
 }
 
 // silentAgents are those of a queue that does not answer.
-type silentAgents struct{}
+type silentAgents struct{ api.ReadOnly }
 
 func (silentAgents) Agents(context.Context) ([]proto.AgentInfo, error) {
 	return nil, errors.New("nats: timeout")

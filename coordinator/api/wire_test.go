@@ -21,12 +21,13 @@ func TestWire(t *testing.T) {
 	wiretest.Word(w, proto.QuotaAllocator)
 	wiretest.Word(w, proto.CellCertified)
 	wiretest.Word(w, proto.AgentBusy)
+	const split = ".coefficients[].split"
 	wiretest.Check(t, []wiretest.Document{
 		wiretest.Lenient[api.Submission]("submission.json", w),
 		wiretest.Lenient[coordinator.SubmitReply]("submit_reply.json", w),
 		wiretest.Lenient[api.Repetition]("repetition.json", w),
 		wiretest.Lenient[api.SweepList]("sweeps.json", w),
-		wiretest.Lenient[api.SweepReport]("sweep.json", w),
+		wiretest.Lenient[api.SweepReport]("sweep.json", w).Without(split),
 		wiretest.Lenient[api.Cancelled]("cancelled.json", w),
 		wiretest.Lenient[api.Status]("status.json", w),
 		wiretest.Lenient[api.AgentList]("agents.json", w),
@@ -35,10 +36,10 @@ func TestWire(t *testing.T) {
 		wiretest.Lenient[api.Collect]("collect.json", w),
 		wiretest.Lenient[coordinator.Collection]("collection.json", w),
 		wiretest.Lenient[api.TraceList]("traces.json", w),
-		wiretest.Lenient[api.CoefficientList]("coefficients.json", w),
+		wiretest.Lenient[api.CoefficientList]("coefficients.json", w).Without(split, ".fit", ".not_covered", ".notes"),
 		wiretest.Lenient[api.BoundaryList]("boundaries.json", w),
 		wiretest.Lenient[api.ProgramList]("programs.json", w),
-		wiretest.Lenient[api.Import]("import.json", w),
+		wiretest.Lenient[api.Import]("import.json", w).Without(split),
 		wiretest.Lenient[coordinator.ImportReply]("import_reply.json", w),
 		wiretest.Lenient[registry.Restored]("restored.json", w),
 		wiretest.Lenient[api.Problem]("problem.json", w),

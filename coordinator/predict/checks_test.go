@@ -268,7 +268,11 @@ func TestSizesThatFillTheCardLeaveTheDomainAndRaiseNoOther(t *testing.T) {
 			_, covered := capAt(caps, l, b)
 			r, err := f.ask(l, b)
 			refusal, _ := errors.AsType[*quota.Refusal](err)
-			if tooLarge(l) && (covered || refusal == nil || refusal.Code != quota.NothingFits) || (l <= 128 || l == 192) && (!covered || r.Quota > r.Survive*11/10) {
+			isRefused := !covered && refusal != nil && refusal.Code == quota.NothingFits
+			isTight := covered && r.Quota <= r.Boundary*11/10
+			mustFit := l <= 128 || l == 192
+			mustBeRefused := tooLarge(l) && !isRefused
+			if mustBeRefused || (mustFit && !isTight) {
 				t.Fatalf("length %d at batch %d: a formula %t, a quota of %s, %v", l, b, covered, r.Quota, err)
 			}
 		}
@@ -291,8 +295,8 @@ func TestFormulaCoversThePredictedBoundaryOfABisectedCell(t *testing.T) {
 		t.Errorf("the cap is %s: %v", limit, err)
 	}
 	r, err := fleet.Recommend(quota.Question{Subject: quota.Subject{Workload: "my:job"}, SeqLen: 99, Batch: 1, Kind: proto.QuotaAllocator})
-	if err != nil || r.Survive < 2*proto.GiB {
-		t.Errorf("the estimate for a shorter length is %s: %v", r.Survive, err)
+	if err != nil || r.Boundary < 2*proto.GiB {
+		t.Errorf("the estimate for a shorter length is %s: %v", r.Boundary, err)
 	}
 }
 

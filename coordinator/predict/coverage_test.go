@@ -46,9 +46,9 @@ func TestSizesBeyondTheReachOfCheckRunsNeedTheirOwn(t *testing.T) {
 				t.Errorf("a size that was checked had the verdicts %q", old)
 			}
 			answer, err := f.ask(length, batch)
-			if err != nil || answer.Checked.Passed() || verdictAt(f.served(), length, batch) != proto.CheckUntested {
+			if err != nil || answer.Trusted || verdictAt(f.served(), length, batch) != proto.CheckUntested {
 				t.Fatalf("a new size is %q, and its quota has %+v: %v", verdictAt(f.served(), length, batch),
-					answer.Checked, err)
+					answer.Reasons, err)
 			}
 			f.submit("checked", checks(24), c.more)
 			f.finish()

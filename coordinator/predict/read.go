@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/cache"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/job/memorymodel"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -54,7 +54,7 @@ func stopOf(ctx context.Context) func() bool { return func() bool { return ctx.E
 func (pr *Predictor) readTrace(ctx context.Context, digest proto.Digest) (rec trace.Recording, err error) {
 	switch rec.Events, rec.Meta, err = pr.Traces.GetTrace(ctx, digest); {
 	case isLasting(err):
-		return rec, unusableError(oldwording.UnreadRecording + err.Error())
+		return rec, unusableError(unreadRecording + err.Error())
 	case err != nil:
 		return rec, fmt.Errorf("read trace %s: %w", digest, err)
 	case rec.Meta.Truncated:
@@ -97,3 +97,10 @@ func (pr *Predictor) readModel(ctx context.Context, digest proto.Digest) (m memo
 	}
 	return memorymodel.Model{Digest: digest, Family: family}, nil
 }
+
+// unreadRecording begins the stored reason why a missing or damaged recording gave no prediction or memory model, so
+// the words can never change. Release 0.14.0 also stored it while the trace store's folder was only away.
+const unreadRecording = "the recording cannot be read: "
+
+// IsForUnreadRecording reports whether that is why a prediction or a memory model was refused.
+func IsForUnreadRecording(refused string) bool { return strings.Contains(refused, unreadRecording) }

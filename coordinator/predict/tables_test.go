@@ -72,8 +72,9 @@ func TestBuiltInModelAnswersBelowTheSweptRange(t *testing.T) {
 	cell := proto.Cell{Workload: proto.Workload{Name: workloads.ESMFold, Params: workloads.Defaults(workloads.ESMFold)}, ChunkSize: 64}
 	_, fleet := fitBoundaries(t, newBench(t).predictor(), cell, swept, 0)
 	r, err := fleet.Recommend(quota.Question{Subject: quota.Subject{Workload: workloads.ESMFold, ChunkSize: 64}, SeqLen: 320, Batch: 8, Kind: proto.QuotaAllocator})
-	if err != nil || r.Survive != tb.need(320, 8) || r.Survive < tb.need(321, 8)*105/100 || r.UpperBound {
-		t.Errorf("a boundary of %s from %s, want %s: %v", r.Survive, r.Basis, tb.need(320, 8), err)
+	isOwn := r.Boundary == tb.need(320, 8) && r.Boundary >= tb.need(321, 8)*105/100
+	if err != nil || !isOwn || r.UpperBound {
+		t.Errorf("a boundary of %s from %s, want %s: %v", r.Boundary, r.Basis, tb.need(320, 8), err)
 	}
 }
 

@@ -93,14 +93,14 @@ func (a Adviser) Formulas(set *registry.CoefficientSet) []proto.Coefficients {
 
 // Recommend returns the quota for one run, from the best evidence that there is.
 func (a Adviser) Recommend(q Question) (Recommendation, error) {
-	return answer.Finish(a.source().Recommend(q, models.Options{}))
+	return a.source().Recommend(q, models.Options{})
 }
 
 // ForLoop returns the quota for a process that loads its model once and works through inputs of these lengths.
 // It ignores the question's own length.
 func (a Adviser) ForLoop(q Question, lengths Lengths, loop Loop) (Recommendation, error) {
 	job := Job{Question: q, Lengths: lengths, Loop: loop}
-	return answer.Finish(a.source().RecommendLoop(job, models.Options{}))
+	return a.source().RecommendLoop(job, models.Options{})
 }
 
 // ForStream is ForLoop for a plain loop in some order.
@@ -112,7 +112,7 @@ func (a Adviser) ForStream(q Question, lengths Lengths, order Order) (Recommenda
 func (a Adviser) Answer(j Job) (Recommendation, error) {
 	r, err := a.finder().Answer(j)
 	r.SweptVariables = a.ListSweptVariables(j.Question)
-	return answer.Finish(r, err)
+	return r, err
 }
 
 // ListSweptVariables returns what Recommendation.SweptVariables has, also for a question without an answer.
@@ -120,18 +120,18 @@ func (a Adviser) ListSweptVariables(q Question) []string { return a.source().Lis
 
 // MaxSeqLen returns the largest length whose quota, margins included, is at most the given one.
 func (a Adviser) MaxSeqLen(q Question, quota proto.Bytes) (Largest, error) {
-	return answer.Finish(largest.Find(a.source(), q, recommend.SeqLen, quota))
+	return largest.Find(a.source(), q, recommend.SeqLen, quota)
 }
 
 // MaxBatch returns the largest batch size whose quota, margins included, is at most the given one.
 func (a Adviser) MaxBatch(q Question, quota proto.Bytes) (Largest, error) {
-	return answer.Finish(largest.Find(a.source(), q, recommend.Batch, quota))
+	return largest.Find(a.source(), q, recommend.Batch, quota)
 }
 
 // FindLargest is MaxSeqLen or, for a question without a batch size, MaxBatch. It adds remedies if the
 // question asks for advice. A limit of 0 means the question's card.
 func (a Adviser) FindLargest(q Question, limit proto.Bytes) (Largest, error) {
-	return answer.Finish(a.finder().FindLargest(q, limit))
+	return a.finder().FindLargest(q, limit)
 }
 
 // UsableMemory returns the memory of the card that a question names, or of the fleet's card.
@@ -156,12 +156,12 @@ func (a Adviser) CountReplicas(j Job) (Replicas, error) {
 	if err != nil {
 		return Replicas{}, err
 	}
-	return answer.Finish(f.Source.CountReplicas(j.Question, r))
+	return f.Source.CountReplicas(j.Question, r)
 }
 
 // Compare answers two questions side by side. Both must have the same kind of quota and the same origin.
 func (a Adviser) Compare(one, other Question) (SideBySide, error) {
-	return answer.Finish(a.source().Compare(one, other))
+	return a.source().Compare(one, other)
 }
 
 // Remark fills in the reason of each predicted cell that needs more memory than its card has or its matrix allows.

@@ -20,15 +20,16 @@ func TestOnlyComparedCardsGetASmallerMargin(t *testing.T) {
 	if _, r := marginOn(workloads.ESMFold, "RTX 5090"); r.AllocatorCap < 11004*proto.MiB || r.AllocatorCap > 11230*proto.MiB {
 		t.Errorf("the cap on an RTX 5090 is %v", r.AllocatorCap)
 	}
-	if margin, r := marginOn(workloads.ESMFold, "V100"); margin != sizing.BorrowedMargin(r.Survive) {
-		t.Errorf("a card that was not compared gets %v for a process of %v", margin, r.Survive)
+	if margin, r := marginOn(workloads.ESMFold, "V100"); margin != sizing.BorrowedMargin(r.Boundary) {
+		t.Errorf("a card that was not compared gets %v for a process of %v", margin, r.Boundary)
 	}
-	if margin, r := marginOn(workloads.ESMFold2, "L40S"); margin == 0 || margin > r.Survive/100 {
+	if margin, r := marginOn(workloads.ESMFold2, "L40S"); margin == 0 || margin > r.Boundary/100 {
 		t.Errorf("ESMFold2 gets %v on an L40S, whose smaller workspace moves its tensors", margin)
 	}
 	b200, _ := virtualgpu.FindCard("B200")
-	if _, r := marginOn(workloads.ESMFold, "B200"); r.Card < r.AllocatorCap+b200.Context {
-		t.Errorf("a reserve of %v has no room for a cap of %v and a context of %v", r.Card, r.AllocatorCap, b200.Context)
+	if _, r := marginOn(workloads.ESMFold, "B200"); r.Reserve < r.AllocatorCap+b200.Context {
+		t.Errorf("a reserve of %v has no room for a cap of %v and a context of %v",
+			r.Reserve, r.AllocatorCap, b200.Context)
 	}
 	for _, card := range virtualgpu.Cards() {
 		if model, _ := cards.Lookup(card.Name); len(workloads.Allowances()[model.Name].PerMille) != 2 {

@@ -49,7 +49,8 @@ func TestQuotaForSeveralDrivers(t *testing.T) {
 	} {
 		online = c.online
 		old, got := must(a.Recommend(question(older, c.length, c.chunk))), must(a.Recommend(question(c.asked, c.length, c.chunk)))
-		if got.AllocatorCap != old.AllocatorCap || got.Card != old.Card+c.more || !strings.HasSuffix(got.DriverSummary(), c.summary) {
+		if got.AllocatorCap != old.AllocatorCap || got.Reserve != old.Reserve+c.more ||
+			!strings.HasSuffix(got.DriverSummary(), c.summary) {
 			t.Errorf("%s: %+v for %s, and %+v under the old driver", c.name, got.Needs, got.DriverSummary(), old.Needs)
 		}
 	}
@@ -58,7 +59,7 @@ func TestQuotaForSeveralDrivers(t *testing.T) {
 		t.Error("an answer was carried over for a question that names one driver")
 	}
 	stream := func(driver string) proto.Bytes {
-		return must(a.ForStream(question(driver, 0, 0), quota.Lengths{200}, quota.AnyOrder)).Card
+		return must(a.ForStream(question(driver, 0, 0), quota.Lengths{200}, quota.AnyOrder)).Reserve
 	}
 	if all, old := stream("all"), stream(older); all != old+quotatest.Offset {
 		t.Errorf("many inputs: %s, and %s under the old driver", all, old)
@@ -102,7 +103,7 @@ func TestACarriedOverAnswerNamesTheGPUsOfADriverThatTheJobHasNotRunUnder(t *test
 		a.View.Inventory.GPUs = map[proto.AgentID]*registry.GPU{gpu.ID: {Sighting: gpu}}
 		r := mustRecommend(t, a, q)
 		if r.Drivers[0].CarriedFrom == "" || r.Drivers[0].Unmeasured || !hasNote(r, "node-1, because") {
-			t.Errorf("a GPU with torch %q: %+v, %q", torch, r.Drivers, r.Notes)
+			t.Errorf("a GPU with torch %q: %+v, %q", torch, r.Drivers, r.Messages())
 		}
 	}
 }

@@ -38,14 +38,14 @@ func withRecord(a quota.Adviser, c proto.Cell, r registry.Record) quota.Adviser 
 func mustRecommend(t *testing.T, a quota.Adviser, q quota.Question) quota.Recommendation {
 	t.Helper()
 	r, err := a.Recommend(q)
-	if err != nil || r.Survive+sizing.Margins(r.Margins).Total() != r.Quota {
+	if err != nil || r.Boundary+sizing.Margins(r.Margins).Total() != r.Quota {
 		t.Fatalf("%v: %+v", err, r)
 	}
 	return r
 }
 
 func hasNote(r quota.Recommendation, text string) bool {
-	return slices.ContainsFunc(r.Notes, func(note string) bool { return strings.Contains(note, text) })
+	return slices.ContainsFunc(r.Messages(), func(note string) bool { return strings.Contains(note, text) })
 }
 
 // A formula is made from the quotas, so no quota depends on one.
@@ -53,10 +53,10 @@ func TestAQuotaOnlyWarnsOfAFormulaBelowItsBoundary(t *testing.T) {
 	a := adviser(quotatest.New(t, traces))
 	a.Library.Answers = &answers.Answers{}
 	plain := mustRecommend(t, a, question(300, 1))
-	for _, limit := range []proto.Bytes{plain.Quota + proto.GiB, plain.Survive, plain.Survive - proto.MiB} {
+	for _, limit := range []proto.Bytes{plain.Quota + proto.GiB, plain.Boundary, plain.Boundary - proto.MiB} {
 		r := mustRecommend(t, withFormula(a, limit, proto.LimitModel{Checked: &proto.Checked{Replays: 7}, MissShare: 277}), question(300, 1))
-		if r.Quota != plain.Quota || hasNote(r, "may be too low") != (limit < plain.Survive) || r.Checked.Replays != 7 {
-			t.Errorf("with a formula of %s: %s, want %s; %q", limit, r.Quota, plain.Quota, r.Notes)
+		if r.Quota != plain.Quota || hasNote(r, "may be too low") != (limit < plain.Boundary) {
+			t.Errorf("with a formula of %s: %s, want %s; %q", limit, r.Quota, plain.Quota, r.Messages())
 		}
 	}
 	// The fleet has no memory model of its own for batches.
@@ -67,10 +67,10 @@ func TestAQuotaOnlyWarnsOfAFormulaBelowItsBoundary(t *testing.T) {
 
 func TestAModelThatMissesATestedCellIsNotUsed(t *testing.T) {
 	a := adviser(quotatest.New(t, traces))
-	higher := mustRecommend(t, a, question(300, 1)).Survive * 11 / 10
+	higher := mustRecommend(t, a, question(300, 1)).Boundary * 11 / 10
 	a = withRecord(a, quotatest.Cell(300, 1, 0), registry.Record{Settled: &registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: higher}}})
 	if r := mustRecommend(t, a, question(302, 1)); r.Basis == quota.BasisProgram || !hasNote(r, "was not used") {
-		t.Errorf("%s from %s; %q", r.Quota, r.Basis, r.Notes)
+		t.Errorf("%s from %s; %q", r.Quota, r.Basis, r.Messages())
 	}
 	_, err := a.ForLoop(question(1, 1), quota.Lengths{200, 302}, quota.Loop{})
 	wantRefusal(t, err, quota.NotCovered, "does not predict")
@@ -90,6 +90,6 @@ func TestAFailedRunRaisesTheAnswer(t *testing.T) {
 		}
 	}
 	if r := mustRecommend(t, failed, question(300, 1, expandable)); hasNote(r, "ran out of memory") {
-		t.Errorf("the failure raised the answer for other settings: %q", r.Notes)
+		t.Errorf("the failure raised the answer for other settings: %q", r.Messages())
 	}
 }

@@ -30,7 +30,11 @@ func TestIndexChangesNoAnswer(t *testing.T) {
 				q, given := question(1+random.IntN(42), 1+random.IntN(3)), proto.Bytes(1000+random.IntN(9000))*proto.MiB
 				got, err := kept.Recommend(q)
 				own, larger := scanned(view, q)
-				if want, wantErr := fresh.Recommend(q); !reflect.DeepEqual(got, want) || !reflect.DeepEqual(err, wantErr) || own > 0 && got.Survive != own || larger && err != nil {
+				want, wantErr := fresh.Recommend(q)
+				isSame := reflect.DeepEqual(got, want) && reflect.DeepEqual(err, wantErr)
+				missesOwn := own > 0 && got.Boundary != own
+				missesLarger := larger && err != nil
+				if !isSame || missesOwn || missesLarger {
 					t.Errorf("%+v: %+v, %v; want %+v, %v, a boundary of %s", q, got, err, want, wantErr, own)
 				}
 				longest, err := kept.MaxSeqLen(q, given)

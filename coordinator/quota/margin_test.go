@@ -21,11 +21,13 @@ func TestMargin(t *testing.T) {
 		}
 		bare(&q)
 		b, err := a.Recommend(q)
-		if err != nil || b.Quota != b.Survive || b.Survive != r.Survive || b.Margin != 0 {
-			t.Errorf("%s: the bare boundary is %s of %s, with a margin %s: %v", name, b.Quota, b.Survive, r.Survive, err)
+		isBare := b.Quota == b.Boundary && b.Margin == 0
+		if err != nil || !isBare || b.Boundary != r.Boundary {
+			t.Errorf("%s: the bare boundary is %s of %s, with a margin %s: %v",
+				name, b.Quota, b.Boundary, r.Boundary, err)
 		}
-		if r.Quota <= r.Survive || (r.Quota-r.Survive)*100 > 2*r.Survive || r.MarginWhy == "" {
-			t.Errorf("%s: %s of %s: %s", name, r.Quota, r.Survive, r.MarginWhy)
+		if r.Quota <= r.Boundary || (r.Quota-r.Boundary)*100 > 2*r.Boundary || r.DescribeMargins() == "" {
+			t.Errorf("%s: %s of %s: %s", name, r.Quota, r.Boundary, r.DescribeMargins())
 		}
 		for _, band := range r.FailBands {
 			if r.Quota <= band.To+r.Step {
@@ -36,7 +38,7 @@ func TestMargin(t *testing.T) {
 	q := question(384, 1)
 	wanted := 64 * proto.MiB
 	q.Margin = &wanted
-	if r, err := a.Recommend(q); err != nil || r.Quota != r.Survive+wanted {
+	if r, err := a.Recommend(q); err != nil || r.Quota != r.Boundary+wanted {
 		t.Errorf("%s, %v", r.Quota, err)
 	}
 	wanted = -1
@@ -55,8 +57,9 @@ func TestBandOfABisectedCell(t *testing.T) {
 		Prediction: proto.Prediction{Boundary: proto.Boundary{Boundary: 10104 * proto.MiB, BandsKnown: true, FailBands: []proto.Band{band}}, Trace: "00"}}})
 	w.Settle(cell, registry.Settlement{State: proto.CellBisected, Boundary: proto.Boundary{Boundary: 10000 * proto.MiB, FailBands: []proto.Band{}}})
 	r, err := adviser(w).Recommend(question(700, 1))
-	if err != nil || r.Survive != 10000*proto.MiB || r.Quota <= band.To+r.Step || r.Quota > band.To+4*r.Step {
-		t.Errorf("%s, %s: %v", r.Quota, r.MarginWhy, err)
+	isJustAbove := r.Quota > band.To+r.Step && r.Quota <= band.To+4*r.Step
+	if err != nil || r.Boundary != 10000*proto.MiB || !isJustAbove {
+		t.Errorf("%s, %s: %v", r.Quota, r.DescribeMargins(), err)
 	}
 }
 
@@ -78,10 +81,10 @@ func TestPlainBisectionGetsWhatItsRecordingNeeds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Survive != found {
-		t.Errorf("the boundary is %s, and the runs found %s", r.Survive, found)
+	if r.Boundary != found {
+		t.Errorf("the boundary is %s, and the runs found %s", r.Boundary, found)
 	}
 	if r.Quota <= fails {
-		t.Errorf("the cap is %s, with %s", r.Quota, r.MarginWhy)
+		t.Errorf("the cap is %s, with %s", r.Quota, r.DescribeMargins())
 	}
 }

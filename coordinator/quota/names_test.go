@@ -16,7 +16,7 @@ func TestNamesThatSelectAFormulaGetAQuota(t *testing.T) {
 	want := mustRecommend(t, a, question(384, 1))
 	for _, name := range []string{"H200", "h200", "H200 SXM", "H200 141GB", "NVIDIA_H200"} {
 		r := mustRecommend(t, a, question(384, 1, func(q *quota.Question) { q.GPU = name }))
-		if !cards.SameGPU(name, quotatest.GPU) || r.Needs != want.Needs || r.BorrowedFor != "" {
+		if !cards.SameGPU(name, quotatest.GPU) || r.Needs != want.Needs || r.IsBorrowed() {
 			t.Errorf("%s: %+v, want %+v", name, r.Needs, want.Needs)
 		}
 	}
@@ -36,7 +36,8 @@ func TestTwoGPUModelsNeedAName(t *testing.T) {
 	if _, err := a.Recommend(q); err == nil || !strings.HasSuffix(err.Error(), "name one with gpu") || !strings.Contains(err.Error(), other.GPU) {
 		t.Errorf("the refusal is %v", err)
 	}
-	if q.GPU = "RTX 5090"; mustRecommend(t, a, q).Survive != proto.GiB {
+	q.GPU = "RTX 5090"
+	if mustRecommend(t, a, q).Boundary != proto.GiB {
 		t.Error("the answer is not that of the named GPU")
 	}
 }
@@ -58,8 +59,8 @@ func TestEstimatedLoadingsCanBeAskedAbout(t *testing.T) {
 		t.Fatalf("%+v, %v", r.Advice, err)
 	}
 	for _, other := range r.Advice.OtherLoadings {
-		if other.Card < r.Card || !strings.Contains(other.Flags, "--server none") {
-			t.Errorf("%s (%s), where the default needs %s", other.Describe(), other.Flags, r.Card)
+		if other.Reserve < r.Reserve || !strings.Contains(other.Flags, "--server none") {
+			t.Errorf("%s (%s), where the default needs %s", other.Describe(), other.Flags, r.Reserve)
 		}
 	}
 }

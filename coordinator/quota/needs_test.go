@@ -23,8 +23,9 @@ func TestBothNumbers(t *testing.T) {
 		if !replay(t, w, question(384, 1), r.AllocatorCap) {
 			t.Errorf("%s: the run fails under the cap of %s", name, r.AllocatorCap)
 		}
-		if beside := r.Card - r.AllocatorCap; beside < outside || beside > outside+20*proto.MiB {
-			t.Errorf("%s: %s of the card leave %s beside the cap of %s, and the run held %s there", name, r.Card, beside, r.AllocatorCap, outside)
+		if beside := r.Reserve - r.AllocatorCap; beside < outside || beside > outside+20*proto.MiB {
+			t.Errorf("%s: %s of the card leave %s beside the cap of %s, and the run held %s there",
+				name, r.Reserve, beside, r.AllocatorCap, outside)
 		}
 	}
 }

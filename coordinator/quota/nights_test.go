@@ -37,7 +37,8 @@ func TestNightsAtTheStreamsQuota(t *testing.T) {
 		}
 		if *lower {
 			t.Logf("%s, %s, chunk %d, %v: of %d replayed nights %d fail at the longest input's %s, %d without a margin at %s, %d at %s", c.lengths, c.order, q.ChunkSize, q.Env,
-				nights, failingNights(t, family, r, one.Quota, nights), one.Quota, failingNights(t, family, r, r.Survive, nights), r.Survive, failed, r.Quota)
+				nights, failingNights(t, family, r, one.Quota, nights), one.Quota,
+				failingNights(t, family, r, r.Boundary, nights), r.Boundary, failed, r.Quota)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestImportedRunsOfAModelThatPads(t *testing.T) {
 		t.Errorf("the runs grow in steps, but %s is less than the next one took", r.Quota)
 	}
 	r = recommendFromRuns(t, "256,10.51\n384,11.45\n512,12.70\n768,15.95\n1024,20.23\n")
-	if notes := fmt.Sprint(r.Notes); !strings.Contains(notes, "ask for length 768") {
+	if notes := fmt.Sprint(r.Messages()); !strings.Contains(notes, "ask for length 768") {
 		t.Errorf("runs at the steps alone cannot show them, but the notes are %s", notes)
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/formulaset"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -165,7 +164,7 @@ func (r *randomRegistry) measure(cell proto.Cell) *registry.Record {
 	settle := func(state proto.CellState, b proto.Boundary) *registry.Record {
 		record.Settled = &registry.Settlement{State: state, Boundary: b, Index: r.nextIndex()}
 		if state == proto.CellCancelled {
-			record.Settled.Reason = anyOf(r, "", oldwording.Abandoned)
+			record.Settled.Reason = anyOf(r, "", registry.AbandonedPrefix)
 		}
 		return record
 	}

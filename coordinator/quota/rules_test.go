@@ -41,7 +41,8 @@ func TestMarginsCoverOtherScripts(t *testing.T) {
 		}
 		swept, err := program.Sweep(allocator.SweepOptions{Settings: allocator.Settings{}.WithTies(allocator.TieRulesOf(c.torch)), OneLayout: true,
 			Kind: allocator.SweepDevice, Overhead: int64(r.Outside)})
-		if covered := r.Survive + sizing.Margins(r.Margins).Total(c.rule); err != nil || proto.Bytes(swept.Boundary) > covered {
+		if covered := r.Boundary + sizing.Margins(r.Margins).Total(c.rule); err != nil ||
+			proto.Bytes(swept.Boundary) > covered {
 			t.Errorf("%s covers %s, but its script needs %s (%v)", c.rule, covered, proto.Bytes(swept.Boundary), err)
 		}
 	}
@@ -57,22 +58,25 @@ func TestReplayedAnswerCoversRealRuns(t *testing.T) {
 		t.Fatal(err, errMeasured)
 	}
 	const worstPrediction = 22 * proto.MiB // on an H200
-	if margins := sizing.Margins(r.Margins); r.Survive+margins.Total(sizing.OtherRuns) < measured.Survive || margins.Total(sizing.Addresses) < worstPrediction {
-		t.Errorf("real runs needed %s; the boundary is %s, with %s", measured.Survive, r.Survive, margins)
+	if margins := sizing.Margins(r.Margins); r.Boundary+margins.Total(sizing.OtherRuns) < measured.Boundary ||
+		margins.Total(sizing.Addresses) < worstPrediction {
+		t.Errorf("real runs needed %s; the boundary is %s, with %s", measured.Boundary, r.Boundary, margins)
 	}
 }
 
 func TestLoopsAllowForOrdersThatWereNotReplayed(t *testing.T) {
 	r := wholeJob{question: quota.Question{Torch: "2.11"}, lengths: []int{100, 150, 384}}.ask(t)
-	if stranded := r.Survive - r.Stream.Alone; stranded == 0 || sizing.Margins(r.Margins).Total(sizing.InputOrders) < stranded/2 {
-		t.Errorf("replayed orders need %s more than the longest input, and the margins are %s", stranded, r.MarginWhy)
+	if stranded := r.Boundary - r.Stream.Alone; stranded == 0 ||
+		sizing.Margins(r.Margins).Total(sizing.InputOrders) < stranded/2 {
+		t.Errorf("replayed orders need %s more than the longest input, and the margins are %s",
+			stranded, r.DescribeMargins())
 	}
 }
 
 func TestHopperGPUsGetNoMarginForASmallerWorkspace(t *testing.T) {
 	r := askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold, GPU: "H100", ChunkSize: 64}, 554, "2.11")
-	if margins := sizing.Margins(r.Margins); margins.Total(sizing.Workspaces) > 0 || r.BorrowedFor == "" {
-		t.Errorf("borrowed for %q, with margins %s", r.BorrowedFor, margins)
+	if margins := sizing.Margins(r.Margins); margins.Total(sizing.Workspaces) > 0 || !r.IsBorrowed() {
+		t.Errorf("the warnings are %q, and the margins %s", r.Messages(), margins)
 	}
 }
 
@@ -84,8 +88,8 @@ func TestUpperBoundsLeaveRoom(t *testing.T) {
 	}
 	model, _ := workloads.Open(workloads.ESMFold, nil)
 	r = askBuiltIn(t, quota.Subject{Workload: workloads.ESMFold}, 5000, "2.11")
-	if tensors := model.PeakAllocated(5000, 1, 0); r.Survive < tensors/4*5 {
-		t.Errorf("a run that is too large to replay gets %s for %s of tensors", r.Survive, tensors)
+	if tensors := model.PeakAllocated(5000, 1, 0); r.Boundary < tensors/4*5 {
+		t.Errorf("a run that is too large to replay gets %s for %s of tensors", r.Boundary, tensors)
 	}
 }
 
@@ -105,7 +109,7 @@ func TestConvertedBoundaryCoversTheLastPage(t *testing.T) {
 		t.Fatalf("%+v, %v", r, err)
 	}
 	if covered := r.Quota - sizing.Margins(r.Margins).Total(sizing.Script, sizing.OutsidePyTorch, sizing.Addresses); covered < boundary+page+r.Outside {
-		t.Errorf("the quota is %s, with %s", r.Quota, r.MarginWhy)
+		t.Errorf("the quota is %s, with %s", r.Quota, r.DescribeMargins())
 	}
 }
 

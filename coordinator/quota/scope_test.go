@@ -28,13 +28,13 @@ func TestNewestTextOfACommandAnswers(t *testing.T) {
 	q := question(100, 1, func(q *quota.Question) { q.Workload = "fold" })
 	for i, id := range []proto.MatrixID{"first", "edited", "reverted"} {
 		a.View.Sweeps[id] = &registry.Sweep{Submission: registry.Submission{Index: uint64(1 + i)}}
-		if r, err := a.Recommend(q); err != nil || r.Survive != proto.Bytes(1+i%2)*proto.GiB {
-			t.Errorf("after sweep %s: %s, %v", id, r.Survive, err)
+		if r, err := a.Recommend(q); err != nil || r.Boundary != proto.Bytes(1+i%2)*proto.GiB {
+			t.Errorf("after sweep %s: %s, %v", id, r.Boundary, err)
 		}
 	}
 	q.Params = map[string]string{proto.ParamCommand: "new.py"}
-	if r, err := a.Recommend(q); err != nil || r.Survive != 2*proto.GiB {
-		t.Errorf("by its text: %s, %v", r.Survive, err)
+	if r, err := a.Recommend(q); err != nil || r.Boundary != 2*proto.GiB {
+		t.Errorf("by its text: %s, %v", r.Boundary, err)
 	}
 }
 
@@ -74,7 +74,8 @@ func TestSettingsByVersionOfTorch(t *testing.T) {
 	_, err := adviserOf(record).Recommend(q)
 	wantRefusal(t, err, quota.BadQuestion, "needs torch 2.12")
 	record.Runs[0].Stack.Torch = "2.12.1"
-	if r, err := adviserOf(record).Recommend(q); err != nil || r.Survive != proto.GiB || !has(r.Notes, "under a cap it retries") {
+	if r, err := adviserOf(record).Recommend(q); err != nil || r.Boundary != proto.GiB ||
+		!has(r.Messages(), "under a cap it retries") {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -85,9 +86,9 @@ func TestBorrowedAnswerLendsNoMemory(t *testing.T) {
 	q := question(384, 1, anyOrigin)
 	q.GPU = "Unlisted 9000"
 	_, err := a.ReplicasOn(q, 0)
-	wantRefusal(t, err, quota.BadQuestion, "give card_memory")
+	wantRefusal(t, err, quota.BadQuestion, "with card_memory")
 	q.GPU, q.Driver = "H200", "999.1"
-	if r, err := a.ReplicasOn(q, 0); err != nil || r.Replicas != 12 || r.At.BorrowedFor == "" {
+	if r, err := a.ReplicasOn(q, 0); err != nil || r.Replicas != 12 || !r.At.IsBorrowed() {
 		t.Errorf("the same card under another driver holds %d: %v", r.Replicas, err)
 	}
 }

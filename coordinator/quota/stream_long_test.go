@@ -19,8 +19,12 @@ func TestStream(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s := r.Stream; r.Basis != quota.BasisStream || s.Alone != 9214*proto.MiB || s.StandIns != 36 || s.Flushes == 0 || r.Survive <= s.Alone ||
-		r.Quota != r.Survive+r.Margin || r.AllocatorCap != r.Quota || r.Card <= r.Quota || r.BandsKnown || !has(r.Notes, "not run on a GPU") {
+	s := r.Stream
+	isReplayed := r.Basis == quota.BasisStream && s.StandIns == 36 && s.Flushes != 0
+	needsMore := s.Alone == 9214*proto.MiB && r.Boundary > s.Alone
+	addsUp := r.Quota == r.Boundary+r.Margin && r.AllocatorCap == r.Quota && r.Reserve > r.Quota
+	isRight := isReplayed && needsMore && addsUp
+	if !isRight || !has(r.Messages(), "not run on a GPU") {
 		t.Errorf("%+v, %+v", r, s)
 	}
 	if failed := failingNights(t, family, r, r.Quota, 5); failed > 0 {
@@ -41,7 +45,10 @@ func TestStream(t *testing.T) {
 	}
 	a.Stop = nil
 	sorted, err := a.ForStream(question(0, 1, anyOrigin, bare, device), lengths, quota.LongestFirst)
-	if err != nil || sorted.Quota != sorted.Survive || sorted.Card >= r.Card || *sorted.NoRetry >= *r.NoRetry {
+	if err != nil {
+		t.Fatal(err)
+	}
+	if sorted.Quota != sorted.Boundary || sorted.Reserve >= r.Reserve || *sorted.NoRetry >= *r.NoRetry {
 		t.Errorf("%+v, %v", sorted, err)
 	}
 	_, err = a.ForStream(question(0, 1, anyOrigin), quota.Lengths{100, 9000}, quota.AnyOrder)

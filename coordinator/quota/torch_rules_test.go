@@ -15,10 +15,11 @@ func TestBuiltInAnswerWithoutTorchHoldsForAll(t *testing.T) {
 		}
 		for _, q.Torch = range []string{"2.11", "2.12", "2.15"} {
 			r, err := a.Recommend(q)
-			if err != nil || r.Survive > general.AllocatorCap {
-				t.Errorf("length %d needs %s on torch %s, but the cap for any torch is %s: %v", length, r.Survive, q.Torch, general.AllocatorCap, err)
+			if err != nil || r.Boundary > general.AllocatorCap {
+				t.Errorf("length %d needs %s on torch %s, but the cap for any torch is %s: %v",
+					length, r.Boundary, q.Torch, general.AllocatorCap, err)
 			}
-			boundaries[int64(r.Survive)] = true
+			boundaries[int64(r.Boundary)] = true
 		}
 	}
 	if len(boundaries) <= 2 {

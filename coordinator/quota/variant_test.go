@@ -33,8 +33,9 @@ func testWaysOfLoading(t *testing.T, half string) {
 	}
 	for i, spellings := range [][]params{{nil, {"stem": half}, {"convert": "cpu"}}, {{"convert": "gpu"}}, {{"stem": "float32"}, {"stem": "float32", "convert": "gpu"}}} {
 		for _, p := range spellings {
-			if r, err := ask(p); err != nil || r.Survive != proto.Bytes(i+1)*proto.GiB || r.Timing != (Timing{ForwardSeconds: float64(i + 1), TimedOn: "NVIDIA L4"}) {
-				t.Errorf("%v: %v, %+v, %v; want variant %d", p, r.Survive, r.Timing, err, i+1)
+			if r, err := ask(p); err != nil || r.Boundary != proto.Bytes(i+1)*proto.GiB ||
+				r.Timing != (Timing{ForwardSeconds: float64(i + 1), TimedOn: "NVIDIA L4"}) {
+				t.Errorf("%v: %v, %+v, %v; want variant %d", p, r.Boundary, r.Timing, err, i+1)
 			}
 		}
 	}

@@ -18,10 +18,10 @@ func TestABoundaryIsVerifiedOnlyForTheTorchThatRanIt(t *testing.T) {
 		r, err := a.Recommend(question(384, 1, func(q *quota.Question) { q.Torch = named }))
 		warned := r.WarningList().Has(warning.StandIn)
 		if err != nil || (r.Basis == quota.BasisBoundary) != verified || warned == verified || r.Quota < least {
-			t.Errorf("torch %q: %s of %v, notes %q, %v", named, r.Basis, r.Quota, r.Notes, err)
+			t.Errorf("torch %q: %s of %v, notes %q, %v", named, r.Basis, r.Quota, r.Messages(), err)
 		}
-		if verified && (r.Torch != ranOn || r.Survive != least) {
-			t.Errorf("torch %q: %v verified on %s, want %v on %s", named, r.Survive, r.Torch, least, ranOn)
+		if verified && (r.Torch != ranOn || r.Boundary != least) {
+			t.Errorf("torch %q: %v verified on %s, want %v on %s", named, r.Boundary, r.Torch, least, ranOn)
 		}
 	}
 	for _, named := range []string{"", "2.11", "2.11.0", "2.11.0+cu130"} {

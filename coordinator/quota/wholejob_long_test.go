@@ -13,8 +13,8 @@ import (
 func TestKeptResultsGetNoMarginForOtherOrders(t *testing.T) {
 	j := wholeJob{loop: quota.Loop{KeepResults: 39}, lengths: slices.Repeat([]int{300}, 40)}
 	r := j.ask(t)
-	if r.AllocatorCap > r.Survive*104/100 || j.replay(t, r.AllocatorCap, 0).OOM {
-		t.Errorf("a cap of %s for a boundary of %s", r.AllocatorCap, r.Survive)
+	if r.AllocatorCap > r.Boundary*104/100 || j.replay(t, r.AllocatorCap, 0).OOM {
+		t.Errorf("a cap of %s for a boundary of %s", r.AllocatorCap, r.Boundary)
 	}
 }
 

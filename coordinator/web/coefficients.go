@@ -133,11 +133,11 @@ func (d *coefficientsData) askAboutChosen(r *http.Request, client *api.Client) e
 	if err != nil {
 		return err
 	}
-	d.Uncovered = describeUncovered(list.NotCovered, list.NotCoveredGPUs)
+	d.Uncovered = describeUncovered(list.WarningList(), list.NotCoveredGPUs)
 	for _, m := range list.Missing {
 		switch m.Reason {
 		case string(quota.UnknownDriver):
-			if !slices.Contains(list.NotCovered, m.Message) {
+			if !slices.Contains(d.Uncovered.Sentences, m.Message) {
 				d.Warnings = lists.AddNew(d.Warnings, m.Message)
 			}
 		case proto.MissingRunning, proto.MissingFitting:
@@ -202,7 +202,7 @@ func (d coefficientsData) table() [][]string {
 		return out
 	}
 	all := d.Chosen.all.WithTermsOfFit()
-	trusted := all.ListTrusted(nil)
+	trusted := all.ListTrusted()
 	for i, c := range all {
 		if c.IsLimit() && !trusted[i] { // a program may read this
 			continue

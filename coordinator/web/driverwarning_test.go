@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -17,8 +18,8 @@ func TestFormulasWarnOnceOfEachUnmeasuredDriver(t *testing.T) {
 		return proto.MissingFormula{Group: group, Reason: string(quota.UnknownDriver), Message: driver}
 	}
 	list := api.CoefficientList{
-		Missing:    []proto.MissingFormula{lacks("590.44"), lacks("591.1")},
-		NotCovered: []string{"590.44"},
+		Missing: []proto.MissingFormula{lacks("590.44"), lacks("591.1")},
+		Reasons: warning.List{warning.New(warning.NotCovered, "590.44")}.Reasons(),
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

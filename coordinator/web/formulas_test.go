@@ -86,7 +86,7 @@ func TestSimulatedBoundaryIsCalledSimulated(t *testing.T) {
 		var r quota.Recommendation
 		r.Basis = quota.BasisBoundary
 		r.Origin = origin
-		r.BandsKnown = true
+		r.CellState = proto.CellCertified
 		if text := basisText(r); strings.Contains(text, "simulated") != want {
 			t.Errorf("%s: %s", origin, text)
 		}

@@ -47,6 +47,7 @@ func TestMain(m *testing.M) {
 
 // node is a registry that always leads, under one coordinator's real API.
 type node struct {
+	api.ReadOnly
 	testing.TB
 	machine *registry.Machine
 	server  *httptest.Server
@@ -120,11 +121,9 @@ func serve(t testing.TB, machine *registry.Machine, traces store, guarded bool, 
 	return n
 }
 
-func (n *node) View() registry.View                          { return n.machine.View() }
-func (n *node) LeaderID() string                             { return "n1" }
-func (n *node) Leadership() (bool, <-chan struct{})          { return true, nil }
-func (n *node) Consistent(context.Context) error             { return nil }
-func (n *node) Standing() (age time.Duration, caughtUp bool) { return 0, true }
+func (n *node) View() registry.View                 { return n.machine.View() }
+func (n *node) LeaderID() string                    { return "n1" }
+func (n *node) Leadership() (bool, <-chan struct{}) { return true, nil }
 
 func (n *node) Changed(after uint64) <-chan struct{} {
 	n.mu.Lock()

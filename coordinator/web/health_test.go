@@ -55,7 +55,7 @@ func TestBackupsAreGoodOnlyOnceThereIsOne(t *testing.T) {
 	n.shows("/health", `Backups <span class="badge good">`, "The last is from")
 }
 
-type deadQueue struct{}
+type deadQueue struct{ api.ReadOnly }
 
 func (deadQueue) Agents(context.Context) ([]proto.AgentInfo, error) {
 	return nil, errors.New("no answer")

@@ -61,6 +61,7 @@ type largeFleet struct {
 
 // announced is the list of the agents that are online.
 type announced struct {
+	api.ReadOnly
 	mu   sync.Mutex // guards list
 	list []proto.AgentInfo
 }

@@ -48,7 +48,8 @@ func TestSettingsAreComparedAtAnyLength(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.shows("/?seq_len=401", `href="/saves?batch=1&amp;seq_len=401`)
-	n.shows("/saves?seq_len=512"+oldDriver, "chunk 64", want.B.Card.String(), "Saves", (want.A.Card - want.B.Card).String(), "as you asked", want.A.Card.String())
+	n.shows("/saves?seq_len=512"+oldDriver, "chunk 64", want.B.Reserve.String(), "Saves",
+		(want.A.Reserve - want.B.Reserve).String(), "as you asked", want.A.Reserve.String())
 	n.shows("/saves?seq_len=2000", "built-in measurements", "does not fit")
 	n.shows("/saves?seq_len=60000", "expandable_segments", `class="refused"`)
 }

@@ -65,7 +65,8 @@ func TestNewDriverAddsItsIncreaseWhereItWasNotSwept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.shows("/?seq_len=600", "reserves by 40 MiB", "Reserve on the card", (old.Card + quotatest.Offset).String(), "carried over from "+quotatest.Driver)
+	n.shows("/?seq_len=600", "reserves by 40 MiB", "Reserve on the card",
+		(old.Reserve + quotatest.Offset).String(), "carried over from "+quotatest.Driver)
 }
 
 func TestChartOfARolloutIsToScale(t *testing.T) {

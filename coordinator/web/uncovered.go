@@ -1,6 +1,7 @@
 package web
 
 import (
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
@@ -17,11 +18,12 @@ type uncovered struct {
 	Summary string
 }
 
-func describeUncovered(sentences []string, gpus []proto.UncoveredGPU) uncovered {
-	warning := uncovered{Sentences: sentences}
+func describeUncovered(all warning.List, gpus []proto.UncoveredGPU) uncovered {
+	sentences := all.Only(warning.NotCovered).Messages()
+	shown := uncovered{Sentences: sentences}
 	if len(sentences) > mostWarnings && len(gpus) > 0 {
 		hosts := statustext.ListNames(lists.Map(gpus, func(g proto.UncoveredGPU) string { return g.Host }))
-		warning.Summary = "this may not hold on the GPUs of " + hosts
+		shown.Summary = "this may not hold on the GPUs of " + hosts
 	}
-	return warning
+	return shown
 }

@@ -24,6 +24,7 @@ func (f *largeFleet) breakStore() {
 	for i, a := range f.agents.list {
 		if a.State == proto.AgentBusy {
 			f.agents.list[i].State = proto.AgentQuarantined
+			f.agents.list[i].Cause = proto.StopStore
 			f.agents.list[i].Reason = "a finished run waits to be delivered: store the trace: store trace " +
 				strings.Repeat("5a", 32) + ": connection refused"
 		}
@@ -70,7 +71,7 @@ func TestOneJobHasOneCap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.shows("/?seq_len=384", "all drivers", want.Card.String(), "Cap for PyTorch", want.AllocatorCap.String())
+	f.shows("/?seq_len=384", "all drivers", want.Reserve.String(), "Cap for PyTorch", want.AllocatorCap.String())
 	key := registry.Key{Origin: proto.OriginSimulated, Cell: quotatest.Cell(384, 1, 0).ID()}
 	run := f.View().Records.Get(key).Recording().Trace.Digest
 	f.shows("/runs/"+string(run), "Recommended cap</dt><dd>"+want.AllocatorCap.String())

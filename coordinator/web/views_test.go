@@ -83,11 +83,14 @@ func testAnswers(b *browser, n *node) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	b.until("the answer for 302", fmt.Sprintf(`[...document.querySelectorAll("#need [data-bytes]")].map(e => e.dataset.bytes).join() === "%d,%d"`, want.Card, want.AllocatorCap))
+	b.until("the answer for 302",
+		fmt.Sprintf(`[...document.querySelectorAll("#need [data-bytes]")].map(e => e.dataset.bytes).join() === "%d,%d"`,
+			want.Reserve, want.AllocatorCap))
 	address := b.text("location.href")
 	b.do(chromedp.Navigate(address))
-	if got := b.text(`document.querySelector("#need [data-bytes]").dataset.bytes`); got != strconv.FormatInt(int64(want.Card), 10) {
-		b.Errorf("the shared address shows %s, the API says %d", got, want.Card)
+	got := b.text(`document.querySelector("#need [data-bytes]").dataset.bytes`)
+	if got != strconv.FormatInt(int64(want.Reserve), 10) {
+		b.Errorf("the shared address shows %s, the API says %d", got, want.Reserve)
 	}
 	question.Del("seq_len")
 	question.Set("card_memory", "RTX 5090")
@@ -117,7 +120,10 @@ func testStream(b *browser, n *node) {
 		b.Errorf("the answer does not say what it is for: %s", said)
 	}
 	b.do(chromedp.Focus(`#need a[href^="/stream"]`), chromedp.KeyEvent(kb.Enter))
-	b.until("the answer for many", fmt.Sprintf(`[...document.querySelectorAll("#stream [data-bytes]")].map(e => e.dataset.bytes).join() === "%d,%d"`, want.Card, want.AllocatorCap))
+	b.until("the answer for many",
+		fmt.Sprintf(
+			`[...document.querySelectorAll("#stream [data-bytes]")].map(e => e.dataset.bytes).join() === "%d,%d"`,
+			want.Reserve, want.AllocatorCap))
 	b.noErrors("asking for a stream")
 }
 

@@ -6,11 +6,14 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestAnswersNameTheGPUsThatTheyDoNotCover(t *testing.T) {
-	r := api.Recommendation{NotCovered: []string{"<b>gpu-04</b> needs more"}, OutOfDate: "old results"}
+	r := api.Recommendation{}.WithWarnings(warning.List{
+		warning.New(warning.NotCovered, "<b>gpu-04</b> needs more"), warning.New(warning.OutOfDate, "old results"),
+	})
 	out := answered{Need: &r, Largest: &api.Largest{At: r}, Both: &api.QuotaComparison{B: r}}
 	start := parseViews()["start"]
 	for _, part := range []string{"need", "fits", "update"} {
@@ -26,7 +29,7 @@ func TestManyUncoveredGPUsAreOneWarning(t *testing.T) {
 	var r api.Recommendation
 	for i := range 20 {
 		host := fmt.Sprintf("<b>-%d", i)
-		r.NotCovered = append(r.NotCovered, host+" needs more")
+		r = r.WithWarnings(warning.List{warning.New(warning.NotCovered, host+" needs more")})
 		r.NotCoveredGPUs = append(r.NotCoveredGPUs, proto.UncoveredGPU{Host: host})
 	}
 	var page strings.Builder

@@ -45,8 +45,8 @@ local function find_range(text, first, last)
 	skip("the table has no range that holds %s..%s: ask your administrator for one", first, last)
 end
 
--- Returns the variables of a row that are marked for use with the import hook. The others are for older plugins, and an
--- older table has no marked ones.
+-- Returns the variables of a row that are marked for use with the import hook. A saved table may have others too, or
+-- only those.
 local function select_variables(fields)
 	local marked = {}
 	local all = {}

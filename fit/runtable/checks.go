@@ -8,7 +8,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/fit"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -133,10 +132,13 @@ func outOfCard(rows []Row, models []fit.Model) []string {
 	if len(places) == 0 {
 		return nil
 	}
-	return []string{oldwording.DidNotFit + lists.JoinFirst(places, maxExamples) + odd}
+	return []string{didNotFit + lists.JoinFirst(places, maxExamples) + odd}
 }
 
+// didNotFit begins the note that lists the runs which ran out of memory. Saved fits have it, so it can never change.
+const didNotFit = "did not fit the card: "
+
 // IsOutOfMemoryNote reports whether a note of a fit lists the runs that ran out of memory.
-func IsOutOfMemoryNote(note string) bool { return oldwording.ListsFailedRuns(note) }
+func IsOutOfMemoryNote(note string) bool { return strings.HasPrefix(note, didNotFit) }
 
 func inGiB(b int64) float64 { return float64(b) / float64(proto.GiB) }

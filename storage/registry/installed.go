@@ -2,8 +2,8 @@ package registry
 
 import (
 	"cmp"
+	"strings"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -143,7 +143,7 @@ func (j Jobs) DescribeChange(origin proto.Origin, from proto.Workload, to Instal
 
 // IsAbandoned reports whether a cell was cancelled because no agent had its version of the job any more.
 func (r *Record) IsAbandoned() bool {
-	return r.State() == proto.CellCancelled && oldwording.IsAbandoned(r.Settled.Reason)
+	return r.State() == proto.CellCancelled && strings.HasPrefix(r.Settled.Reason, AbandonedPrefix)
 }
 
 // copiesOf returns the copies of its job that a sweep's runs ran, as far as they are still known.

@@ -20,7 +20,6 @@ var _ = wiretest.Flag()
 
 func wireWords() wiretest.Words {
 	w := wiretest.Words{}
-	wiretest.LeaveOut[*proto.Split](w) // only answers have it
 	wiretest.LeaveOut[*proto.Fit](w)
 	wiretest.LeaveOut[[]proto.Reason](w)
 	wiretest.Word(w, proto.OutcomeOOMQuota)

@@ -149,9 +149,11 @@ func Bands(b proto.Boundary) string {
 	if !b.BandsKnown {
 		return "unknown"
 	}
-	if len(b.FailBands) == 0 {
-		return "none"
-	}
+	return cmp.Or(ListBands(b.FailBands), "none")
+}
+
+// ListBands lists some fail bands.
+func ListBands(bands []proto.Band) string {
 	describe := func(band proto.Band) string { return fmt.Sprintf("%d-%d MiB", band.From/proto.MiB, band.To/proto.MiB) }
-	return strings.Join(lists.Map(b.FailBands, describe), ", ")
+	return strings.Join(lists.Map(bands, describe), ", ")
 }

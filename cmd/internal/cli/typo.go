@@ -130,7 +130,7 @@ func noSuchSweep(name string, sweeps []registry.Summary) error {
 	return exitcode.Usagef("%q is neither the id nor the name of a sweep; %s", name, hint)
 }
 
-// hasCheckRunsLeft reports whether a sweep waits for check runs. An older coordinator has none, and may refuse the question.
+// hasCheckRunsLeft reports whether a sweep waits for check runs.
 func hasCheckRunsLeft(ctx context.Context, client *api.Client, id proto.MatrixID) bool {
 	progress, err := client.Progress(ctx, id)
 	return err == nil && progress.Checks.Left > 0

@@ -21,6 +21,7 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/coordinator/rollout"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -154,17 +155,20 @@ func (w *world) wantBoundary(file string, cell proto.Cell, boundary proto.Bytes)
 
 func quotaRecommend(t *testing.T, w *world) {
 	known := ask[api.Recommendation](w, "quota", "recommend", "--seq-len", "384", "--origin", "simulated", "--driver", RecordedDriver)
-	if known.Basis != "boundary" || known.Survive != 11_549_016_064 || known.NoRetry == nil || *known.NoRetry < known.Survive || known.Origin != proto.OriginSimulated {
+	isCertified := known.Basis == "boundary" && known.Boundary == 11_549_016_064
+	hasNoRetry := known.NoRetry != nil && *known.NoRetry >= known.Boundary
+	if !isCertified || !hasNoRetry || known.Origin != proto.OriginSimulated {
 		t.Errorf("a cell that was certified: %+v", known)
 	}
 	other := ask[api.Recommendation](w, "quota", "recommend", "--seq-len", "300", "--origin", "simulated", "--driver", RecordedDriver)
-	if other.Survive <= 0 || other.Quota < other.Survive || len(other.Evidence) == 0 || other.Extrapolated || other.Basis == "boundary" {
+	hasAmounts := other.Boundary > 0 && other.Quota >= other.Boundary && len(other.Evidence) > 0
+	if !hasAmounts || other.HasReason(warning.Extrapolated) || other.Basis == "boundary" {
 		t.Errorf("a length between those that were: %+v", other)
 	}
 	question := []string{"quota", "recommend", "--seq-len", "384", "--origin", "simulated"}
 	unnamed := ask[api.Recommendation](w, question...)
 	all := ask[api.Recommendation](w, append(question, "--driver", "all")...)
-	if unnamed.Quota != all.Quota || unnamed.Card != all.Card || unnamed.Card < known.Card {
+	if unnamed.Quota != all.Quota || unnamed.Reserve != all.Reserve || unnamed.Reserve < known.Reserve {
 		t.Errorf("without a driver: %+v, and for all drivers: %+v", unnamed, all)
 	}
 	for _, args := range [][]string{

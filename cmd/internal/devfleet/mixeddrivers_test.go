@@ -146,7 +146,8 @@ func TestQuotasThroughARollout(t *testing.T) {
 	}
 	slurm, pod := s.reserves(jobs[2])
 	w.finish(w.submitLengths(heavierDriver, "512", "--set=axes.chunk_size=64"))
-	if need := w.awaitQuota("seq_len=512&chunk_size=64&margin_bytes=0&driver=" + heavierDriver).Card; min(slurm, pod) < need {
+	need := w.awaitQuota("seq_len=512&chunk_size=64&margin_bytes=0&driver=" + heavierDriver).Reserve
+	if min(slurm, pod) < need {
 		t.Errorf("%s and %s were carried over, and runs under the new driver need %s", slurm, pod, need)
 	}
 }

@@ -28,7 +28,8 @@ func (w *world) quotas(questions ...string) (text string) {
 			text += fmt.Sprintf("%s: exit code %d: %s", question, s.code, s.errors)
 			continue
 		}
-		text += fmt.Sprintf("%s: %s, quota %s, cap %s, reserve %s\n", question, r.Basis, r.Quota, r.AllocatorCap, r.Card)
+		text += fmt.Sprintf("%s: %s, quota %s, cap %s, reserve %s\n",
+			question, r.Basis, r.Quota, r.AllocatorCap, r.Reserve)
 	}
 	return text
 }

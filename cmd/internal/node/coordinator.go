@@ -88,8 +88,8 @@ func (a *Process) RunCoordinator(
 	able := abilities{queue: q, store: store.watch, backends: backends, troubles: service.Troubles}
 	node.OfferAbilities(able.proven)
 	handler, err := api.New(api.Deps{ID: me.ID, Version: a.Version, Sweeps: service, Registry: local, Traces: store, Agents: q, Imports: service,
-		AllowSimulated: a.IsTrial,
-		Metrics:        promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Counters: reg, Monitor: monitor, Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
+		Cluster: local, AllowSimulated: a.IsTrial,
+		Metrics: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}), Counters: reg, Monitor: monitor, Tokens: tokens, Peers: certificates.peerAccess(fleet.Insecure), Log: log})
 	if err != nil {
 		return err
 	}

@@ -128,5 +128,3 @@ func clusterError(err error) error {
 	}
 	return err
 }
-
-var _ api.Cluster = (*replica)(nil)

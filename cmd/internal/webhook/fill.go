@@ -89,20 +89,12 @@ func (h Handler) ask(ctx context.Context, q Question) (jobspec.Spec, error) {
 		err = fmt.Errorf("%w; for a cap in bytes, %s", err, howToHook)
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
 		err = fmt.Errorf("the fleet did not answer within %s", timeout)
-	case err != nil:
-		err = podError{err}
+	case errors.Is(err, jobspec.ErrNoCardMemory):
+		err = errors.New("the card's memory is needed to compute the fraction: " +
+			"give the annotation oomfleet/card-memory")
 	}
 	return spec, err
 }
-
-// podError is an error for a pod's author, who has annotations instead of flags.
-type podError struct{ error }
-
-func (e podError) Error() string {
-	return strings.ReplaceAll(e.error.Error(), "--card-memory", "the annotation oomfleet/card-memory")
-}
-
-func (e podError) Unwrap() error { return e.error }
 
 // checkSharing refuses or warns where the cluster would not give the job what the patch says.
 func (h Handler) checkSharing(p pod, c container, q Question, spec jobspec.Spec) (warning string, err error) {

@@ -165,7 +165,7 @@ func (f *Fit) describe(formulas []envelope.Formula) (items []proto.Coefficients,
 	return formulaset.Set(items).WithNeeds(f.describeSurvey(needs))
 }
 
-// describeModel stores a verdict for the clients and coordinators of older releases, and for pins.
+// describeModel stores a verdict, which pins and exports keep.
 func (f *Fit) describeModel(formula envelope.Formula) proto.LimitModel {
 	model := proto.LimitModel{
 		Margins:   formula.Margins,

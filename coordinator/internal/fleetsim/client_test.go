@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/coordinator/internal/coordinatortest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/queue"
 	"github.com/oomfleet/oomfleet/storage/trace"
@@ -152,7 +153,10 @@ func newStore() *store {
 var errNoStore = errors.New("the trace store does not answer")
 
 // storeClient is the trace store in a coordinator's hands.
-type storeClient struct{ *sim }
+type storeClient struct {
+	coordinatortest.UnsharedStore
+	*sim
+}
 
 func (c storeClient) call(do func()) error {
 	var failed bool
@@ -197,3 +201,9 @@ func (c storeClient) PutProgram(_ context.Context, text []byte) (digest proto.Di
 		c.put(digest)
 	})
 }
+
+func (queueClient) SignedOff() []proto.AgentInfo { return nil }
+
+func (queueClient) Room(context.Context) error { return nil }
+
+func (queueClient) Unserved() error { return nil }

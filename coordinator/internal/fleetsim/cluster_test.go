@@ -83,8 +83,9 @@ func newCluster(s *sim, nodes int) (*cluster, error) {
 
 // boot starts the node's process: what only its memory held is gone.
 func (n *node) boot() error {
+	store := storeClient{sim: n.sim}
 	service, err := coordinator.New(coordinator.Config{Pause: 1, ReplayWorkers: 2, TasksPerPool: n.window},
-		coordinator.Deps{Registry: n, Queue: queueClient{n}, Traces: storeClient{n.sim}, Garbage: storeClient{n.sim}, Now: n.today})
+		coordinator.Deps{Registry: n, Queue: queueClient{n}, Traces: store, Garbage: store, Now: n.today})
 	n.service = service
 	return err
 }

@@ -51,6 +51,7 @@ func (a *agent) info() proto.AgentInfo {
 		i.State, i.Task = proto.AgentBusy, a.running.ID
 	case a.asideUntil > a.now:
 		i.State, i.Reason = proto.AgentWaiting, inventory.SetAsideReason
+		i.Cause = proto.StopSetAside
 	}
 	return i
 }

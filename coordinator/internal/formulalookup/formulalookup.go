@@ -36,6 +36,8 @@ type Request struct {
 	// Revision and AsOf pin the formulas.
 	Revision int
 	AsOf     uint64
+	// IsForProduction keeps a refusal from advising another origin than measured.
+	IsForProduction bool
 }
 
 // IsPinned reports whether the request is for stored terms, and not for the newest ones.
@@ -62,9 +64,7 @@ type Result struct {
 	Reasons        []proto.Reason
 	Missing        []proto.MissingFormula
 	TooLow         []TooLow
-	NotCovered     []string
 	NotCoveredGPUs []proto.UncoveredGPU
-	Notes          []string
 }
 
 // TooLow says that a pinned cap or reserve lacks Bytes at one of its sizes. Take is the revision to pin instead.

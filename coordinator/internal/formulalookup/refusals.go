@@ -61,7 +61,7 @@ func (f *Found) Ambiguous() map[proto.Origin]string {
 	reasons := map[proto.Origin]string{}
 	for origin, jobs := range byOrigin {
 		if refusal := f.refuseSiblings(jobs); refusal != nil {
-			reasons[origin] = refusal.Why
+			reasons[origin] = refusal.Error()
 		}
 	}
 	return reasons
@@ -172,14 +172,22 @@ func (f Filter) explainNoGroup(groups []proto.Coefficients) (quota.Code, string)
 			if c.name == "driver" {
 				code = quota.UnknownDriver
 			}
-			return code, fmt.Sprintf(
-				"there is no formula for %s; submit a matrix that covers it, or set %s to one of these: %s",
-				strings.Join(asked, ", "), c.name, listChoices(groups, c.value))
+			return code, fmt.Sprintf("there is no formula for %s; submit a matrix that covers it, %s: %s",
+				strings.Join(asked, ", "), f.introduceChoices(c, groups), listChoices(groups, c.value))
 		}
 		groups = left
 	}
 	return quota.NotCovered, "no formula has been fitted yet: submit a matrix with at least two lengths, " +
 		"and wait until it has finished"
+}
+
+// introduceChoices returns the words before the values that some groups have for a parameter.
+func (f Filter) introduceChoices(c condition, groups []proto.Coefficients) string {
+	isMeasured := func(group proto.Coefficients) bool { return group.Origin == proto.OriginMeasured }
+	if c.name == "origin" && f.request.IsForProduction && !slices.ContainsFunc(groups, isMeasured) {
+		return "since the other origins are not for production"
+	}
+	return "or set " + c.name + " to one of these"
 }
 
 // explainNoItem says why none of the matching groups' formulas has the wanted target and size.

@@ -17,7 +17,7 @@ import (
 )
 
 // A formula's pieces come with the warnings of package lift. This file adds those that depend on the request: its pin,
-// its drivers and the coordinator's age. It then derives the older fields from them.
+// its drivers and the coordinator's age.
 
 // selectItems fills the list with the formulas for the wanted targets and sizes, and with their warnings.
 func (f *Found) selectItems(q Request, stale warning.Warning) {
@@ -48,12 +48,7 @@ func (f *Found) selectItems(q Request, stale warning.Warning) {
 	all := f.warnings.With(ofPieces.Without(warning.NotCovered)...)
 	f.Trusted = all.Trusted() && slices.ContainsFunc(pieces, proto.Coefficients.IsLimit)
 	f.Reasons = all.Reasons()
-	f.NotCovered = all.Only(warning.NotCovered).Messages()
 	f.NotCoveredGPUs = all.GPUs()
-	f.Notes = f.warnings.Messages()
-	if q.isForOneJob() && !q.IsPinned() { // whoever pins a revision was told when choosing it
-		f.Notes = append(f.Notes, describeUnchecked(pieces)...)
-	}
 }
 
 // shareSentences gives an unmeasured driver's entry the sentence of its warning, so that screens can say it once.
@@ -88,29 +83,21 @@ func (f *Found) warnOfPin(a revision.Answer, items []proto.Coefficients, isPinne
 	f.TooLow = append(f.TooLow, low...)
 	for i, c := range items {
 		var w warning.Warning
-		at := slices.IndexFunc(low, func(l TooLow) bool { return l.Target == c.Target })
-		if at >= 0 { // clients before release 0.7.0 look for it in the notes of any piece
-			c.Notes = lists.AddNew(c.Notes, low[at].Message)
-		}
 		switch {
 		case lacks[i] > 0:
+			at := slices.IndexFunc(low, func(l TooLow) bool { return l.Target == c.Target })
 			w = warning.New(warning.TooLow, low[at].Message)
 		case isPinned && len(a.Newest) == 0:
 			w = wording.Withdrawn(nameFormula(c, "formula"), c.Revision)
 		case c.Revision == 0:
 			w = wording.NoRevision()
 		case isPinned && formulaset.Lack(c, a.Newest) >= proto.MiB:
-			// Not in the answer's own notes, which strict clients take for warnings on a pin.
 			c = formulaset.WarnPin(c, wording.BelowNewest())
 		}
 		if w.Message != "" && !c.IsLimit() {
 			c.Notes = lists.AddNew(c.Notes, w.Message)
 		}
 		f.warnings = f.warnings.With(w)
-		if isPinned && formulaset.IsChecked(c) { // older clients cannot tell these from its verdict
-			unchecked := formulaset.Warnings(c).Only(warning.Missed, warning.Untested, warning.StandIn)
-			f.warnings = f.warnings.With(unchecked...)
-		}
 		items[i] = formulaset.WarnPin(c, w)
 	}
 }
@@ -137,33 +124,6 @@ func findTooLow(a revision.Answer, items []proto.Coefficients, lacks []proto.Byt
 		}
 	}
 	return low
-}
-
-// describeUnchecked returns a note for each group with a piece whose verdict is not passed. Clients of all releases
-// pass an answer's notes on as warnings, whereas a caller can overlook a piece's verdict.
-func describeUnchecked(pieces formulaset.Set) (notes []string) {
-	isUnchecked := func(c proto.Coefficients) bool {
-		return c.IsLimit() && !formulaset.IsChecked(c) && len(explainVerdict(formulaset.Warnings(c))) > 0
-	}
-	for _, set := range formulaset.Split(lists.Keep(pieces, isUnchecked)) {
-		state := "is unchecked"
-		if formulaset.IsDraft(set[0]) {
-			state = "is a draft"
-		}
-		sizes := listChoices(set, func(c proto.Coefficients) string { return wording.Sizes(c.Domain) })
-		why := explainVerdict(set.Warnings())
-		notes = append(notes,
-			fmt.Sprintf("%s %s for %s: %s", nameFormula(set[0], "formula"), state, sizes, cmp.Or(why...)))
-	}
-	return notes
-}
-
-// explainVerdict says why some pieces are unchecked. It leaves out what the answer's notes say of GPUs that are not
-// covered.
-func explainVerdict(warnings warning.List) []string {
-	notCovered := warnings.Only(warning.NotCovered).Messages()
-	why := warnings.Only(warning.Draft, warning.Missed, warning.Untested, warning.StandIn).Messages()
-	return lists.Keep(why, func(message string) bool { return !slices.Contains(notCovered, message) })
 }
 
 func nameFormula(c proto.Coefficients, what string) string {

@@ -8,7 +8,9 @@ package healthcheck
 import (
 	"context"
 
+	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/internal/catchup"
+	"github.com/oomfleet/oomfleet/coordinator/recovery"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -28,8 +30,16 @@ type Coordinator struct {
 	KnownAgents func(context.Context) []proto.AgentInfo
 	// CatchUp says which sweeps are out of date or miss a GPU.
 	CatchUp func(context.Context, registry.View) *catchup.Plan
-	// Sweeps is asked for its troubles, its panics, its missing traces and wrong clocks, if it has those methods.
-	Sweeps any
+	Work    Work
+}
+
+// Work is what a coordinator has run into; see coordinator.Coordinator.
+type Work interface {
+	Troubles() []coordinator.Trouble
+	Panics() []recovery.Panic
+	MissingTraces() int
+	OtherFleets() []string
+	HasWrongClock(id proto.AgentID) bool
 }
 
 // Checks returns the checks, for a health.Monitor.

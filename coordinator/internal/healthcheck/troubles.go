@@ -2,6 +2,7 @@ package healthcheck
 
 import (
 	"context"
+	"slices"
 
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/recovery"
@@ -10,19 +11,12 @@ import (
 )
 
 // checkTroubles reports what the leader learned from its work, such as a service that answers but is full.
-func (c Coordinator) checkTroubles(context.Context) (report health.Report) {
-	if store, ok := c.Sweeps.(interface{ MissingTraces() int }); ok {
-		report.Findings = health.MissingTraces(store.MissingTraces())
-	}
-	if store, ok := c.Sweeps.(interface{ OtherFleets() []string }); ok {
-		report.Findings = append(report.Findings, health.SharedStore(store.OtherFleets())...)
-	}
-	troubled, ok := c.Sweeps.(interface{ Troubles() []coordinator.Trouble })
-	if !ok {
-		return report
-	}
-	report.Findings = append(report.Findings, lists.Map(troubled.Troubles(), reportTrouble)...)
-	return report
+func (c Coordinator) checkTroubles(context.Context) health.Report {
+	return health.Report{Findings: slices.Concat(
+		health.MissingTraces(c.Work.MissingTraces()),
+		health.SharedStore(c.Work.OtherFleets()),
+		lists.Map(c.Work.Troubles(), reportTrouble),
+	)}
 }
 
 // reportTrouble words one trouble. If a coordinator's own test of the same service fails too, the monitor keeps the
@@ -40,17 +34,9 @@ func reportTrouble(t coordinator.Trouble) health.Finding {
 	return health.New(health.QueueRefuses, "", wait.Message, wait.Advice).Because(wait.Detail).WithFailure(t.Failure)
 }
 
-// ListPanics returns the background tasks that have panicked, if sweeps has that method.
-func ListPanics(sweeps any) []recovery.Panic {
-	if catcher, ok := sweeps.(interface{ Panics() []recovery.Panic }); ok {
-		return catcher.Panics()
-	}
-	return nil
-}
-
 // checkPanics reports each kind of background task that has panicked on this coordinator.
 func (c Coordinator) checkPanics(context.Context) (report health.Report) {
-	for _, same := range lists.Group(ListPanics(c.Sweeps), func(p recovery.Panic) recovery.Work { return p.Work }) {
+	for _, same := range lists.Group(c.Work.Panics(), func(p recovery.Panic) recovery.Work { return p.Work }) {
 		last := same[len(same)-1]
 		message := last.Describe() + " on coordinator " + c.ID
 		finding := health.Panicked(c.ID+" "+string(last.Work), message, last.Message, len(same))

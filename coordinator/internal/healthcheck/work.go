@@ -59,11 +59,7 @@ func reportUnreported(view registry.View, known []proto.AgentInfo) []health.Find
 // reportClocks reports the agents whose clock the leader has found to be off. One list of agents cannot tell a slow
 // clock from an old announcement.
 func (c Coordinator) reportClocks(online []proto.AgentInfo) []health.Finding {
-	leader, ok := c.Sweeps.(interface{ HasWrongClock(proto.AgentID) bool })
-	if !ok {
-		return nil
-	}
-	wrong := lists.Keep(online, func(a proto.AgentInfo) bool { return leader.HasWrongClock(a.ID) })
+	wrong := lists.Keep(online, func(a proto.AgentInfo) bool { return c.Work.HasWrongClock(a.ID) })
 	return health.AgentClocks(wrong, c.ID, time.Now())
 }
 

@@ -68,7 +68,7 @@ func measureNeeds(t *testing.T, memory *toyfleet.CardMemory, script string) map[
 		needs[torch] = map[int]proto.Bytes{}
 		r.SweepMatrix("all", "seq_len: [64, 65, 66, 67], driver: installed")
 		for length := 64; length <= 67; length++ {
-			needs[torch][length] = r.QuotaOf(length).Survive + r.QuotaOf(length).Outside
+			needs[torch][length] = r.QuotaOf(length).Boundary + r.QuotaOf(length).Outside
 		}
 	}
 	return needs
@@ -159,7 +159,9 @@ func ask(a quota.Adviser, model string, length int) (s sized) {
 	q := toyfleet.QuestionAbout(length)
 	q.GPU = model
 	if r, err := a.ReplicasOn(q, 0); err == nil {
-		s.quota, s.replicas, s.quotaNames = r.At.Card, r.Replicas, strings.Join(r.At.NotCovered, "\n")
+		s.quota = r.At.Reserve
+		s.replicas = r.Replicas
+		s.quotaNames = strings.Join(r.At.NotCovered(), "\n")
 	}
 	book := revision.Open(a.View, a.Index)
 	query := revision.Query{Drivers: a.ListDrivers([]string{quota.AllDrivers}, proto.OriginSimulated, model)}

@@ -102,8 +102,8 @@ func (h *history) wantNamedTorchCovered() {
 		for _, g := range h.GPUs {
 			need := needs[length] + g.ContextOffset + g.Odd.Context
 			isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.ID })
-			if g.Model == "" && a.Card < need && !isNamed {
-				h.failf("under torch %s, %s needs %s and gets %s: %q", q.Torch, g.ID, need, a.Card, a.NotCovered)
+			if g.Model == "" && a.Reserve < need && !isNamed {
+				h.failf("under torch %s, %s needs %s and gets %s: %q", q.Torch, g.ID, need, a.Reserve, a.NotCovered())
 			}
 		}
 	}

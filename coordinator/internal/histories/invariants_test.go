@@ -261,7 +261,7 @@ func (in *invariants) checkParts(a toyfleet.Answers, sizes []facts.Size) {
 				isLower := all.AllocatorCap < part.AllocatorCap || all.Reserve < part.Reserve
 				if isLower || lacksDoubt(all.WarningList(), part.WarningList()) {
 					in.breakf(6, "%+v gets %+v and %q for all drivers, and %+v and %q for %s",
-						size, all.Needs, all.Notes, part.Needs, part.Notes, driver)
+						size, all.Needs, all.Messages(), part.Needs, part.Messages(), driver)
 				}
 			}
 			own, hasOwn := toyfleet.PieceAt(caps, size)
@@ -429,7 +429,7 @@ func (in *invariants) checkNothingFell(before, after toyfleet.Answers) {
 			is, errAfter := after.Quota(driver, size)
 			if errBefore == nil && errAfter == nil && is.AllocatorCap < was.AllocatorCap {
 				in.breakf(2, "the cap of %+v under %s fell from %s (%s: %q) to %s (%s: %q)",
-					size, driver, was.AllocatorCap, was.Basis, was.Notes, is.AllocatorCap, is.Basis, is.Notes)
+					size, driver, was.AllocatorCap, was.Basis, was.Messages(), is.AllocatorCap, is.Basis, is.Messages())
 			}
 			old, hadPiece := toyfleet.PieceAt(capsBefore, size)
 			piece, _ := toyfleet.PieceAt(capsAfter, size)
@@ -469,7 +469,7 @@ func (in *invariants) checkFreshFits() {
 			r, err := a.Quota(driver, size)
 			if gives := piece.Bytes(size.SeqLen, size.Batch); hasPiece && err == nil && gives < r.AllocatorCap {
 				in.breakf(3, "%+v under %s has the cap %s (%s: %q), and a fresh fit gives %s",
-					size, driver, r.AllocatorCap, r.Basis, r.Notes, gives)
+					size, driver, r.AllocatorCap, r.Basis, r.Messages(), gives)
 			}
 		}
 	}

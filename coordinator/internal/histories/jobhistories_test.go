@@ -67,8 +67,8 @@ func (h *history) wantEnoughForEach(cell proto.Cell, a quota.Recommendation) {
 		}
 		need := needs[g.Odd.Torch][cell.SeqLen] + g.ContextOffset + g.Odd.Context
 		isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.ID })
-		if g.Info().Stack.GPU == cell.GPU && a.Card < need && !isNamed {
-			h.failf("%s needs %s of %s with %q, and gets %s", cell, need.InMiB(), g.ID, g.Job.Script, a.Card.InMiB())
+		if g.Info().Stack.GPU == cell.GPU && a.Reserve < need && !isNamed {
+			h.failf("%s needs %s of %s with %q, and gets %s", cell, need.InMiB(), g.ID, g.Job.Script, a.Reserve.InMiB())
 		}
 	}
 }
@@ -81,7 +81,8 @@ func (h *history) wantWarningsExplained() {
 		h.Must(err)
 		isChanged := func(u proto.UncoveredGPU) bool { return u.Reason == proto.UncoveredJobChanged }
 		if slices.ContainsFunc(a.NotCoveredGPUs, isChanged) && jobstatus.Findings(h.JobStatuses()) == nil {
-			h.failf("no finding explains %q; under way is %q", a.NotCovered, jobstatus.ListActivities(h.JobStatuses()))
+			h.failf("no finding explains %q; under way is %q",
+				a.NotCovered(), jobstatus.ListActivities(h.JobStatuses()))
 		}
 	}
 }
@@ -169,7 +170,7 @@ func (h *history) wantAllCoveredOnceSubmitted() {
 		h.Must(err)
 		for _, named := range a.NotCoveredGPUs {
 			if named.Reason == proto.UncoveredJobChanged {
-				h.failf("after the matrix was submitted again: %q", a.NotCovered)
+				h.failf("after the matrix was submitted again: %q", a.NotCovered())
 			}
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/fleet/health"
 	"github.com/oomfleet/oomfleet/internal/fleet/inventory"
@@ -203,8 +202,8 @@ func (i Inquiry) Note() string {
 		return ""
 	}
 	state, _ := i.describeStage()
-	return fmt.Sprintf("a cap of %s %s at %s, %s; if this job is like it, give it more with %s",
-		inMiB(i.Cap), wording.TooLowForAnother, i.Last.UTC().Format(minuteLayout), state, wording.MoreWithMargin)
+	return fmt.Sprintf("a cap of %s was too low for another job of this size at %s, %s",
+		inMiB(i.Cap), i.Last.UTC().Format(minuteLayout), state)
 }
 
 func inMiB(b proto.Bytes) string { return b.RoundUp(proto.MiB).InMiB() }

@@ -265,7 +265,7 @@ func (s *search) describe(n int) (answer.Largest, error) {
 	}
 	out := answer.Largest{Axis: string(s.line.Axis), Value: n, Quota: s.quota, LimitedBy: "quota", At: at, Stamp: at.Stamp}
 	excess := esmfold.BoundExcess(at.Asked, s.line.Settings())
-	hasUnsweptMembers := s.line.KnowsTensors() || at.BeyondSweep != nil
+	hasUnsweptMembers := s.line.KnowsTensors() || at.HasReason(warning.BeyondSweep)
 	if excess != nil && s.line.Axis == recommend.SeqLen && hasUnsweptMembers {
 		out.CoversUpTo = new(sort.Search(n, func(i int) bool { return excess(i+1, at.Batch) > 0 }))
 	}

@@ -30,7 +30,7 @@ func TestAQuotaIsAtLeastTheTestedFormulaWhileItsModelIsReplaced(t *testing.T) {
 		a, err := r.ToyAnswers().Quota(sim.Driver, size)
 		r.Must(err)
 		if !a.Trusted {
-			t.Fatalf("at raft index %d, the quota is not trusted: %q", r.Replica.Index, a.Notes)
+			t.Fatalf("at raft index %d, the quota is not trusted: %q", r.Replica.Index, a.Messages())
 		}
 		return a
 	}

@@ -463,7 +463,7 @@ func (o *oracle) checkAgainstFreshFleet() {
 			isComparable := errGot == nil && errWant == nil && want.Trusted
 			if isComparable && float64(got.Quota) > 1.1*float64(want.Quota) {
 				o.reject(8, "%v gets %s (from a %s: %q), and in a fresh fleet %s (from a %s)",
-					q, got.Quota.InMiB(), got.Basis, got.Notes, want.Quota.InMiB(), want.Basis)
+					q, got.Quota.InMiB(), got.Basis, got.Messages(), want.Quota.InMiB(), want.Basis)
 			}
 		}
 	}

@@ -336,7 +336,7 @@ func TestAnUnmeasuredDriverIsOneSentenceWithBothCodes(t *testing.T) {
 		r.Must(err)
 		doubts := a.WarningList().Doubts()
 		hasBothCodes := doubts.Has(warning.StandIn) && doubts.Has(warning.NotCovered)
-		if !hasBothCodes || len(a.Warnings()) != 1 || !slices.Equal(a.NotCovered, a.Warnings()) {
+		if !hasBothCodes || len(a.Warnings()) != 1 || !slices.Equal(a.NotCovered(), a.Warnings()) {
 			t.Errorf("for %s the reasons are %+v", drivers, a.Reasons)
 		}
 	}

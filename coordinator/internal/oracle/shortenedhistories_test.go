@@ -246,7 +246,7 @@ func TestARunAtAnotherMatrixsBatchSizeShowsThatASideHasNoStep(t *testing.T) {
 	})
 	r.Must(err)
 	if !a.Trusted {
-		t.Errorf("length 41 at batch 4 is not trusted: %q", a.Notes)
+		t.Errorf("length 41 at batch 4 is not trusted: %q", a.Messages())
 	}
 }
 

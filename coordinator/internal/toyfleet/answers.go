@@ -27,7 +27,8 @@ func (r *Rig) answers(driver string) (text string) {
 		r.Must(err)
 		replicas, err := adviser.ReplicasOn(q, 0)
 		r.Must(err)
-		text += fmt.Sprintf("L%d: cap %s, reserve %s, card %s, taken %s\n", length, a.AllocatorCap.InMiB(), a.Card.InMiB(), a.CardTotal.InMiB(), replicas.Taken.InMiB())
+		text += fmt.Sprintf("L%d: cap %s, reserve %s, card %s, taken %s\n",
+			length, a.AllocatorCap.InMiB(), a.Reserve.InMiB(), a.CardTotal.InMiB(), replicas.Taken.InMiB())
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(view.Coefficients), registry.GroupKey.Compare) {
 		for _, c := range view.Coefficients[key].Models {

@@ -54,7 +54,7 @@ func (r *Rig) StartRemeasure(request coordinator.SubmitRequest) (started []coord
 	for range mostSweeps {
 		reply, err := r.Leader.Submit(r.T.Context(), request)
 		refused, isRefused := errors.AsType[*coordinator.RefusedError](err)
-		if isRefused && refused.Why == coordinator.NothingOutdated {
+		if isRefused && refused.Cause == proto.ProblemNothingOutdated {
 			return started
 		}
 		r.Must(err)

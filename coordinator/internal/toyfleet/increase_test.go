@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -32,7 +33,8 @@ func (r *Rig) reserves(view registry.View) (amounts []proto.Bytes, warnings int)
 		for _, kind := range []proto.QuotaKind{proto.QuotaAllocator, proto.QuotaProcess} {
 			a, err := adviser.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: length, Batch: 1, Kind: kind})
 			r.Must(err)
-			if amounts = append(amounts, a.Card); a.OutOfDate != "" {
+			amounts = append(amounts, a.Reserve)
+			if a.HasReason(warning.OutOfDate) {
 				warnings++
 			}
 		}
@@ -100,7 +102,7 @@ func TestACarriedOverReserveFollowsAFirmwareUpdate(t *testing.T) {
 		adviser := quota.Adviser{View: r.Replica.View(), Now: r.Now, Agents: r.known}
 		a, err := adviser.Recommend(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all", ChunkSize: 64}, SeqLen: 384, Batch: 1, Kind: proto.QuotaAllocator})
 		r.Must(err)
-		return a.Card
+		return a.Reserve
 	}
 	before := reserve()
 	r.GPUs[0].Odd.Context = Firmware
@@ -123,18 +125,19 @@ func TestAnswersFollowTheUsualCard(t *testing.T) {
 		adviser := quota.Adviser{View: r.Replica.View(), Now: r.Now, Agents: r.known}
 		replicas, err := adviser.ReplicasOn(quota.Question{Subject: quota.Subject{Workload: "esmfold", Driver: "all"}, SeqLen: 64, Batch: 1, Kind: proto.QuotaAllocator}, 0)
 		r.Must(err)
-		return replicas, strings.Join(replicas.At.Notes, "\n")
+		return replicas, strings.Join(replicas.At.Messages(), "\n")
 	}
-	const ecc, warning = 9 * proto.GiB, "this may not hold on the GPU of"
+	const ecc, notCovered = 9 * proto.GiB, "this may not hold on the GPU of"
 	before, _ := ask()
 	r.GPUs[2].Odd.ECC = ecc
-	if now, notes := ask(); now.Card != before.Card || !strings.Contains(notes, warning) {
+	if now, notes := ask(); now.Card != before.Card || !strings.Contains(notes, notCovered) {
 		t.Errorf("with one odd GPU the card has %s, want %s, and the notes are:\n%s", now.Card, before.Card, notes)
 	}
 	r.GPUs[0].Odd.ECC = ecc
 	r.GPUs[1].Odd.ECC = ecc
 	now, notes := ask()
-	if now.Card != before.Card-ecc || now.At.CardTotal != before.At.CardTotal-ecc || now.Replicas >= before.Replicas || strings.Contains(notes, warning) {
+	hasShrunk := now.Card == before.Card-ecc && now.At.CardTotal == before.At.CardTotal-ecc
+	if !hasShrunk || now.Replicas >= before.Replicas || strings.Contains(notes, notCovered) {
 		t.Errorf("with ECC everywhere %d jobs fit in %s, and before %d in %s; the notes are:\n%s", now.Replicas, now.Card, before.Replicas, before.Card, notes)
 	}
 }

@@ -92,8 +92,8 @@ func testNewWeights(t *testing.T, memory *CardMemory) {
 			t.Errorf("after a report at %d, no rollout says that all 3 cells have changed: %+v", length, all)
 		}
 		for _, other := range []int{64, 67, 68} {
-			if a := r.QuotaOf(other); a.Card < largeReserve || a.Card > 2*largeReserve {
-				t.Errorf("after a report at %d, length %d gets %s", length, other, a.Card)
+			if a := r.QuotaOf(other); a.Reserve < largeReserve || a.Reserve > 2*largeReserve {
+				t.Errorf("after a report at %d, length %d gets %s", length, other, a.Reserve)
 			}
 		}
 		r.wantReported()
@@ -114,8 +114,8 @@ func testRollbackAfterNewWeights(t *testing.T, memory *CardMemory) {
 	r.RestLong()
 	r.Install(other)
 	r.follow(AtLengths(64, 66, 68)...)
-	if a := r.QuotaOf(68); a.Card < largeReserve {
-		t.Errorf("the release that was measured with the old weights gets %s", a.Card)
+	if a := r.QuotaOf(68); a.Reserve < largeReserve {
+		t.Errorf("the release that was measured with the old weights gets %s", a.Reserve)
 	}
 }
 
@@ -153,17 +153,17 @@ func testReportedMiss(t *testing.T, memory *CardMemory) {
 		r.wantWarning(65, "")
 		r.Step()
 	}
-	if a := r.QuotaOf(67); a.Card < largeReserve {
-		t.Errorf("right after its run, length 67 gets %s", a.Card)
+	if a := r.QuotaOf(67); a.Reserve < largeReserve {
+		t.Errorf("right after its run, length 67 gets %s", a.Reserve)
 	}
 	r.RestLong()
 	r.wantWarning(67, "")
 	a := r.QuotaOf(67)
-	if a.Card < largeReserve || r.formulaReserve(67) < largeReserve || a.Params[proto.ParamJobVersion] != "" {
-		t.Errorf("length 67 gets %s of %v, and %s by the formula", a.Card, a.Params, r.formulaReserve(67))
+	if a.Reserve < largeReserve || r.formulaReserve(67) < largeReserve || a.Params[proto.ParamJobVersion] != "" {
+		t.Errorf("length 67 gets %s of %v, and %s by the formula", a.Reserve, a.Params, r.formulaReserve(67))
 	}
-	if after := r.QuotaOf(65); after.Card > before.Card+before.Card/10 {
-		t.Errorf("length 65, between two swept sizes, got %s and now gets %s", before.Card, after.Card)
+	if after := r.QuotaOf(65); after.Reserve > before.Reserve+before.Reserve/10 {
+		t.Errorf("length 65, between two swept sizes, got %s and now gets %s", before.Reserve, after.Reserve)
 	}
 	// Length 67 has exceeded length 68, but the spot check shows that the job has not grown.
 	if ran := r.takeRuns(); len(ran) != 1+4 || r.CountIncreases() > 0 {
@@ -171,8 +171,8 @@ func testReportedMiss(t *testing.T, memory *CardMemory) {
 	}
 	all := r.rollouts()
 	sweeps := r.Replica.View().Sweeps
-	if len(all) != 1 || sweeps[all[0].After].Reported.Answers[0].After.Reserve != a.Card {
-		t.Fatalf("no rollout has the new reserve of %s: %+v", a.Card, all)
+	if len(all) != 1 || sweeps[all[0].After].Reported.Answers[0].After.Reserve != a.Reserve {
+		t.Fatalf("no rollout has the new reserve of %s: %+v", a.Reserve, all)
 	}
 	r.wantReported()
 }
@@ -202,8 +202,9 @@ func testFalseReports(t *testing.T, memory *CardMemory) {
 	for length, old := range before {
 		a := r.QuotaOf(length)
 		isNew := func(warning string) bool { return !slices.Contains(old.Warnings(), warning) }
-		if a.Card > old.Card || slices.ContainsFunc(a.Warnings(), isNew) {
-			t.Errorf("length %d got %s, and now gets %s with the warnings %q", length, old.Card, a.Card, a.Warnings())
+		if a.Reserve > old.Reserve || slices.ContainsFunc(a.Warnings(), isNew) {
+			t.Errorf("length %d got %s, and now gets %s with the warnings %q",
+				length, old.Reserve, a.Reserve, a.Warnings())
 		}
 	}
 	if all := r.rollouts(); len(all) > 0 {
@@ -219,7 +220,7 @@ func testPassingReports(t *testing.T, memory *CardMemory) {
 	index := r.Replica.Index
 	for length := 64; length <= 68; length++ {
 		report := r.ReportAt(length, jobreport.Passed)
-		report.Peak = r.QuotaOf(length).Survive - 64*proto.MiB
+		report.Peak = r.QuotaOf(length).Boundary - 64*proto.MiB
 		outside := r.ReportAt(length, jobreport.Passed)
 		outside.Question.SeqLen = 5000
 		r.Send(report, r.ReportAt(length, jobreport.Failed), outside)

@@ -22,15 +22,15 @@ func newJobRig(t *testing.T, memory *CardMemory, policy string) (*Rig, proto.Byt
 	r.Install(SmallScript)
 	r.Sweep(policy)
 	r.takeRuns()
-	return r, r.QuotaOf(64).Card
+	return r, r.QuotaOf(64).Reserve
 }
 
 // wantChangedOn fails unless the answer names exactly these GPUs, for a changed job.py.
 func (r *Rig) wantChangedOn(gpus ...*GPU) {
 	r.T.Helper()
 	a := r.QuotaOf(64)
-	if len(a.NotCoveredGPUs) != len(gpus) || !strings.Contains(strings.Join(a.NotCovered, ""), "(job.py)") {
-		r.T.Fatalf("the answer names %+v: %q", a.NotCoveredGPUs, a.NotCovered)
+	if len(a.NotCoveredGPUs) != len(gpus) || !strings.Contains(strings.Join(a.NotCovered(), ""), "(job.py)") {
+		r.T.Fatalf("the answer names %+v: %q", a.NotCoveredGPUs, a.NotCovered())
 	}
 	for i, g := range gpus {
 		if named := a.NotCoveredGPUs[i]; named.Agent != g.ID || named.Reason != proto.UncoveredJobChanged {
@@ -43,10 +43,10 @@ func (r *Rig) wantChangedOn(gpus ...*GPU) {
 func (r *Rig) wantLarger(small proto.Bytes) proto.Bytes {
 	r.T.Helper()
 	a := r.QuotaOf(64)
-	if a.Card < small+proto.GiB || a.NotCovered != nil {
-		r.T.Fatalf("the reserve is %s, and was %s; not covered are %q", a.Card, small, a.NotCovered)
+	if a.Reserve < small+proto.GiB || a.NotCovered() != nil {
+		r.T.Fatalf("the reserve is %s, and was %s; not covered are %q", a.Reserve, small, a.NotCovered())
 	}
-	return a.Card
+	return a.Reserve
 }
 
 func (r *Rig) wantSweeps(want int) {
@@ -294,7 +294,7 @@ func testInterval(t *testing.T, memory *CardMemory) {
 func testUpgrade(t *testing.T, memory *CardMemory) {
 	r := NewRig(t, memory, SameDriver(2)...)
 	r.Sweep(WithPolicy)
-	small := r.QuotaOf(64).Card
+	small := r.QuotaOf(64).Reserve
 	r.Install(SmallScript, r.GPUs[0])
 	for range 10 {
 		r.Step()
@@ -308,8 +308,8 @@ func testUpgrade(t *testing.T, memory *CardMemory) {
 	r.wantChangedOn(r.GPUs[0])
 	r.RestLong()
 	r.wantUnmixed()
-	if a := r.QuotaOf(64); a.Card < small+proto.GiB || len(a.NotCoveredGPUs) != 1 {
-		t.Errorf("beside an agent of 0.7.0, the reserve is %s: %q", a.Card, a.NotCovered)
+	if a := r.QuotaOf(64); a.Reserve < small+proto.GiB || len(a.NotCoveredGPUs) != 1 {
+		t.Errorf("beside an agent of 0.7.0, the reserve is %s: %q", a.Reserve, a.NotCovered())
 	}
 }
 
@@ -322,7 +322,7 @@ func testMixedCoordinators(t *testing.T, memory *CardMemory) {
 	setVersion(6)
 	r.Install(SmallScript)
 	r.Sweep(WithPolicy)
-	small := r.QuotaOf(64).Card
+	small := r.QuotaOf(64).Reserve
 	r.Must(r.Replica.View().ReadableByMembers())
 	source := "apiVersion: oomfleet/v1\nname: b\nworkload: {name: esmfold}\naxes: {seq_len: 64}\n" +
 		"rollout: {on: new-stack, spot_check: 1d}"
@@ -346,8 +346,8 @@ func testIgnoredVariable(t *testing.T, memory *CardMemory) {
 		q := QuestionAbout(64)
 		q.Env = map[string]string{"TORCH_COMPILE_DISABLE": "1"}
 		a, err := r.FullAdviser().Recommend(q)
-		if err != nil || len(a.NotCoveredGPUs) != gpus || r.QuotaOf(64).NotCovered != nil {
-			t.Fatalf("%s: %q, %v", when, a.NotCovered, err)
+		if err != nil || len(a.NotCoveredGPUs) != gpus || r.QuotaOf(64).NotCovered() != nil {
+			t.Fatalf("%s: %q, %v", when, a.NotCovered(), err)
 		}
 	}
 	r.Install(SmallScript, r.GPUs[0])

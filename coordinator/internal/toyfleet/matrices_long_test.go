@@ -4,7 +4,6 @@ package toyfleet
 
 import (
 	"fmt"
-	"math"
 	"testing"
 
 	"github.com/oomfleet/oomfleet/agent/sim"
@@ -36,7 +35,7 @@ func TestUntestedBoundsOfAnotherTeamLeaveTheBuiltInModelTrusted(t *testing.T) {
 	}
 }
 
-func TestAWiderSweepGivesTheSplitThatCloseLengthsLack(t *testing.T) {
+func TestAWiderSweepGivesTheOverheadThatCloseLengthsLack(t *testing.T) {
 	r := newMatrixRig(t, sim.Driver)
 	for i, lengths := range [][]int{{100, 101, 102}, {100, 170, 250, 300}} {
 		report := r.sweepMatrix(document{"apiVersion": "oomfleet/v1", "name": fmt.Sprint("sweep-", i),
@@ -44,14 +43,8 @@ func TestAWiderSweepGivesTheSplitThatCloseLengthsLack(t *testing.T) {
 			"search": document{"certify": "none", "checks": 0}})
 		cell := proto.Cell{Driver: sim.Driver, QuotaKind: proto.QuotaAllocator, SeqLen: 100, Batch: 1}
 		piece, _ := findFormula(r.adviser(), cell)
-		if isWide := i == 1; (piece.Split != nil) != isWide {
-			t.Fatalf("after lengths %v the split is %+v", lengths, piece.Split)
-		}
 		if isWide := i == 1; piece.Fit == nil || (piece.Fit.AddSize == nil) != isWide {
 			t.Fatalf("after lengths %v the fit is %+v", lengths, piece.Fit)
-		}
-		if piece.Split != nil {
-			checkFitMatchesSplit(t, *piece.Fit, *piece.Split)
 		}
 		r.checkAnswers(report)
 	}
@@ -66,8 +59,8 @@ func TestAJobThatPeaksWhileLoadingIsSweptFurtherAndGetsNoSplit(t *testing.T) {
 			"search":   document{"certify": "none", "checks": 0}})
 		cell := proto.Cell{Driver: sim.Driver, QuotaKind: proto.QuotaAllocator, SeqLen: lengths[0], Batch: 1}
 		piece, _ := findFormula(r.adviser(), cell)
-		if piece.Fit == nil || piece.Split != nil {
-			t.Fatalf("after lengths %v the fit is %+v, and the split %+v", lengths, piece.Fit, piece.Split)
+		if piece.Fit == nil || isOneUsefulSum(*piece.Fit) {
+			t.Fatalf("after lengths %v the fit is %+v", lengths, piece.Fit)
 		}
 		return piece
 	}
@@ -77,14 +70,5 @@ func TestAJobThatPeaksWhileLoadingIsSweptFurtherAndGetsNoSplit(t *testing.T) {
 	}
 	if fit := sweep("advised", advice.SeqLen).Fit; len(fit.Phases) != 2 || fit.AddSize != nil {
 		t.Errorf("with the advised size, the fit is %+v", fit)
-	}
-}
-
-// checkFitMatchesSplit checks that a job which one sum describes keeps that sum's weights, overhead and precision.
-func checkFitMatchesSplit(t *testing.T, fit proto.Fit, split proto.Split) {
-	overhead := fit.Phases[0].Fixed() - fit.Weights + fit.Context
-	hasSameAmounts := fit.Weights == split.Weights && math.Abs(float64(overhead)/float64(split.Overhead)-1) < 0.01
-	if len(fit.Phases) != 1 || !hasSameAmounts || fit.MaxError > split.ResidualMaxRel {
-		t.Errorf("the fit is %+v, and the split %+v", fit, split)
 	}
 }

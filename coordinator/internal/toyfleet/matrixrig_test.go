@@ -3,6 +3,7 @@
 package toyfleet
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -196,7 +197,8 @@ func (r *matrixRig) checkAnswers(report proto.Report) {
 		}
 		passes, _ := truth.Passes(answer.Quota)
 		// As the answer warns, a bisection can miss a fail band. A replay of the cell's recording cannot.
-		isBelowBand := passes && !answer.BandsKnown && !r.hasRecorded(c)
+		isBisected := answer.Basis == quota.BasisBoundary && answer.CellState != proto.CellCertified
+		isBelowBand := passes && isBisected && !r.hasRecorded(c)
 		if answer.Quota < truth.Boundary() && !isBelowBand {
 			r.T.Errorf("%s needs %s, and gets %s from a %s", c, truth.Boundary(), answer.Quota, answer.Basis)
 		}
@@ -206,47 +208,71 @@ func (r *matrixRig) checkAnswers(report proto.Report) {
 		if formula := piece.Bytes(c.SeqLen, c.Batch); formula < answer.Quota {
 			r.T.Errorf("%s gets %s from a %s, above its formula's %s", c, answer.Quota, answer.Basis, formula)
 		}
-		if piece.Split != nil {
-			r.checkSplit(*piece.Split, piece.Fit.RunsOnly, c)
+		if piece.Fit != nil && isOneUsefulSum(*piece.Fit) {
+			r.checkFit(*piece.Fit, findPeakError(adviser, c), c)
 		}
 	}
 }
 
-// checkSplit compares a fit with a run at one size, and its fixed overhead with that of the simulated job.
-func (r *matrixRig) checkSplit(split proto.Split, isRunsOnly bool, c proto.Cell) {
+// isOneUsefulSum reports whether a fit of one phase tells the fixed overhead from the activations.
+func isOneUsefulSum(fit proto.Fit) bool {
+	const worstUsefulError = 0.02
+	tellsOverhead := fit.AddSize == nil && fit.Context > 0
+	return tellsOverhead && len(fit.Phases) == 1 && fit.MaxError <= worstUsefulError
+}
+
+// findPeakError returns the error that a table states for the allocated peak of a cell's group.
+func findPeakError(adviser quota.Adviser, c proto.Cell) float64 {
+	for key, set := range adviser.View.Coefficients {
+		if key.QuotaKind != c.QuotaKind || set.Models[0].Group.Driver != c.Driver {
+			continue
+		}
+		for _, peak := range formulaset.Set(set.Models).WithTermsOfFit() {
+			if peak.Target == "allocated" {
+				return peak.ResidualMaxRel
+			}
+		}
+	}
+	return 0
+}
+
+// checkFit compares a fit with a run at one size, and its fixed overhead with that of the simulated job.
+func (r *matrixRig) checkFit(fit proto.Fit, statedError float64, c proto.Cell) {
 	const printedPrecision, overheadTolerance = 0.0001, 0.05
-	if !split.Domain.Contains(c.SeqLen, c.Batch) {
-		r.T.Errorf("the fit for %v leaves out %s", split.Domain, c)
+	if !fit.Domain.Contains(c.SeqLen, c.Batch) {
+		r.T.Errorf("the fit for %v leaves out %s", fit.Domain, c)
 		return
 	}
 	run, err := sim.Try(r.GPUs[0].Config, runner.Request{Op: runner.OpRun, ID: "run", SeqLen: c.SeqLen, Batch: c.Batch,
 		Workload: runner.Workload{Name: c.Workload.Name, Params: c.Workload.Params}, ChunkSize: c.ChunkSize, Env: c.Env,
 		QuotaKind: string(proto.QuotaAllocator)})
 	r.Must(err)
-	fitted := split.Weights + split.Workspaces + proto.Coefficients{Terms: split.Activations}.Bytes(c.SeqLen, c.Batch)
-	off := math.Abs(float64(fitted)/float64(*run.Meters.PeakAllocated) - 1)
-	allowed := split.ResidualMaxRel + printedPrecision
-	if isRunsOnly && !r.hasRecorded(c) { // the fit states no error here, but must still be of use
+	fitted := fit.Phases[0].At(c.SeqLen, c.Batch)
+	off := math.Abs(fitted/float64(*run.Meters.PeakAllocated) - 1)
+	allowed := statedError + printedPrecision
+	if fit.RunsOnly && !r.hasRecorded(c) { // the fit states no error here, but must still be of use
 		allowed = max(allowed, phasefit.Tolerance)
 	}
 	if off > allowed {
-		r.T.Errorf("the fit is %.2f %% off at %s, and states %.2f %%", 100*off, c, 100*split.ResidualMaxRel)
+		r.T.Errorf("the fit is %.2f %% off at %s, and states %.2f %%", 100*off, c, 100*statedError)
 	}
 	job, err := workloads.Open(c.Workload.Name, c.Workload.Params)
 	r.Must(err)
 	requested, err := job.Family().Peak(c.SeqLen, c.Batch, c.ChunkSize)
 	r.Must(err)
-	// A split's context is that of the reserve, which has a fixed margin.
+	// A fit's context is that of the reserve, which has a fixed margin.
 	context := proto.Bytes(*run.Meters.ProcessPeak-*run.Meters.PeakReserved) + sizing.OutsidePyTorch.Fixed()
-	overhead := proto.Bytes(requested.Fixed) - split.Weights + context
-	isNear := func(b proto.Bytes) bool { return math.Abs(float64(split.Overhead)/float64(b)-1) <= overheadTolerance }
+	weights := cmp.Or(fit.Weights, fit.Phases[0].Fixed())
+	fittedOverhead := fit.Phases[0].Fixed() - weights + fit.Context
+	overhead := proto.Bytes(requested.Fixed) - weights + context
+	isNear := func(b proto.Bytes) bool { return math.Abs(float64(fittedOverhead)/float64(b)-1) <= overheadTolerance }
 	// Without a memory model, the fit is one of whole blocks, and most of those hold weights. A job that has no stored
 	// model may still have been fitted with the built-in one.
 	hasStoredModel := r.Replica.View().Programs[registry.FamilyOf(proto.OriginSimulated, c)].Usable()
 	rounding := proto.Bytes(*run.Meters.PeakAllocated - requested.Bytes)
-	countsWholeBlocks := isRunsOnly && !hasStoredModel && isNear(overhead+rounding)
+	countsWholeBlocks := fit.RunsOnly && !hasStoredModel && isNear(overhead+rounding)
 	if !isNear(overhead) && !countsWholeBlocks {
-		r.T.Errorf("the fixed overhead at %s is %s, and the fit gives %s", c, overhead, split.Overhead)
+		r.T.Errorf("the fixed overhead at %s is %s, and the fit gives %s", c, overhead, fittedOverhead)
 	}
 }
 
@@ -263,5 +289,5 @@ func (r *matrixRig) hasRecorded(c proto.Cell) bool {
 }
 
 func describeQuota(answer quota.Recommendation) string {
-	return fmt.Sprintf("%s (%s from %+v, and %+v)", answer.Quota, answer.Survive, answer.Evidence, answer.Margins)
+	return fmt.Sprintf("%s (%s from %+v, and %+v)", answer.Quota, answer.Boundary, answer.Evidence, answer.Margins)
 }

@@ -38,9 +38,9 @@ func (r *Rig) remeasureWhatIsDue() {
 // wantReserve fails unless a length gets at least some amount, without a warning.
 func (r *Rig) wantReserve(length int, least proto.Bytes) {
 	r.T.Helper()
-	if a := r.QuotaOf(length); a.Card < least || a.Warnings() != nil {
+	if a := r.QuotaOf(length); a.Reserve < least || a.Warnings() != nil {
 		r.T.Fatalf("length %d gets %s, want %s; its warnings are %q, and the findings %q",
-			length, a.Card, least, a.Warnings(), r.listReported())
+			length, a.Reserve, least, a.Warnings(), r.listReported())
 	}
 }
 
@@ -94,10 +94,10 @@ func testVaryingEdit(t *testing.T, memory *CardMemory) {
 		job.Noise = func() proto.Bytes { return byTurns[len(job.recordings)%2] }
 		r.RestLong()
 		after := r.QuotaOf(64)
-		isCovered := after.Card >= before.Survive+4*proto.GiB
+		isCovered := after.Reserve >= before.Boundary+4*proto.GiB
 		warnsRightly := after.WarningList().Has(warning.VariesWidely) == isWide && after.Trusted != isWide
 		if !isCovered || !warnsRightly {
-			t.Errorf("with %v more by turns, the reserve is %s, and warns %q", byTurns, after.Card, after.Warnings())
+			t.Errorf("with %v more by turns, the reserve is %s, and warns %q", byTurns, after.Reserve, after.Warnings())
 		}
 		if check := r.lastSpotCheck(); check.Outcome != registry.SpotCheckNewVersion {
 			t.Errorf("with %v more by turns, the spot check says %q", byTurns, check.Outcome)
@@ -128,8 +128,8 @@ func testHigherRunAtInterval(t *testing.T, memory *CardMemory) {
 		}
 	}
 	r.wantSweeps(1)
-	if largest := max(r.QuotaOf(64).Survive, r.QuotaOf(65).Survive); largest < before.Survive+proto.GiB/2 {
-		t.Errorf("the boundary was %s, and is %s", before.Survive, largest)
+	if largest := max(r.QuotaOf(64).Boundary, r.QuotaOf(65).Boundary); largest < before.Boundary+proto.GiB/2 {
+		t.Errorf("the boundary was %s, and is %s", before.Boundary, largest)
 	}
 }
 
@@ -142,8 +142,8 @@ func testRunOfUnsweptVersion(t *testing.T, memory *CardMemory) {
 	r.Wait(time.Hour)
 	r.RestLong()
 	r.wantFinding("max_per_day")
-	if a := r.QuotaOf(65); a.Card < largeReserve {
-		t.Errorf("length 65 gets %s", a.Card)
+	if a := r.QuotaOf(65); a.Reserve < largeReserve {
+		t.Errorf("length 65 gets %s", a.Reserve)
 	}
 }
 
@@ -295,8 +295,8 @@ func testReportsSettings(t *testing.T, memory *CardMemory) {
 		t.Errorf("the fleet ran %s", first)
 	}
 	after, err := r.FullAdviser().Recommend(q)
-	if err != nil || after.Card < largeReserve {
-		t.Errorf("with these settings it gets %s (%v)", after.Card, err)
+	if err != nil || after.Reserve < largeReserve {
+		t.Errorf("with these settings it gets %s (%v)", after.Reserve, err)
 	}
 	r.wantReserve(67, largeReserve)
 	if formula := r.formulaReserve(67); formula < largeReserve {

@@ -77,8 +77,8 @@ func testFormulaCoversEdit(t *testing.T, memory *CardMemory) {
 	}
 	r.Must(r.FindAnswerBelowRun())
 	ran := r.GPUs[0].Job.recordings[0].cell.SeqLen
-	if a := r.QuotaOf(min(ran+1, 67)); a.Card < largeReserve {
-		t.Errorf("beside length %d, which has run, the reserve is %s", ran, a.Card.InMiB())
+	if a := r.QuotaOf(min(ran+1, 67)); a.Reserve < largeReserve {
+		t.Errorf("beside length %d, which has run, the reserve is %s", ran, a.Reserve.InMiB())
 	}
 	r.settleAboveRuns()
 	r.wantReserve(64, largeReserve)
@@ -119,7 +119,7 @@ func testWeightsGrowDuringCheck(t *testing.T, memory *CardMemory) {
 	r.GPUs[0].Job.recordings = nil
 	r.holdMore(600 * proto.MiB)
 	r.Step()
-	between := map[int]proto.Bytes{66: r.QuotaOf(66).Survive, 69: r.QuotaOf(69).Survive}
+	between := map[int]proto.Bytes{66: r.QuotaOf(66).Boundary, 69: r.QuotaOf(69).Boundary}
 	r.Elect()
 	r.stepUntilRunsOf(64, 68, 71, 72)
 	r.wantGrown(between)
@@ -128,8 +128,8 @@ func testWeightsGrowDuringCheck(t *testing.T, memory *CardMemory) {
 	}
 	r.Must(r.FindAnswerBelowRun()) // the new version does not have the reported size yet
 	job := quota.Job{Question: QuestionAbout(72), Lengths: []int{64, 71, 72}}
-	if a, err := r.FullAdviser().Answer(job); err == nil && a.Card < largeReserve {
-		t.Errorf("a job with many inputs gets %s", a.Card.InMiB())
+	if a, err := r.FullAdviser().Answer(job); err == nil && a.Reserve < largeReserve {
+		t.Errorf("a job with many inputs gets %s", a.Reserve.InMiB())
 	}
 	r.Step()
 	r.Must(r.FindAnswerBelowRun())
@@ -143,7 +143,7 @@ func testCheckRunRisesWithCells(t *testing.T, memory *CardMemory) {
 	if !slices.ContainsFunc(r.takeRuns(), func(c proto.Cell) bool { return c.SeqLen == 65 }) {
 		t.Fatal("length 65 has had no check run")
 	}
-	between := map[int]proto.Bytes{65: r.QuotaOf(65).Survive}
+	between := map[int]proto.Bytes{65: r.QuotaOf(65).Boundary}
 	r.Install(SmallScript + "# with larger weights")
 	r.holdMore(600 * proto.MiB)
 	r.stepUntilRunsOf(64, 66)
@@ -309,8 +309,8 @@ func testRangeCoversRuns(t *testing.T, memory *CardMemory) {
 	job := quota.Job{Question: QuestionAbout(72), Lengths: []int{64, 66, 72}}
 	r.stepUntilRunsOf(66)
 	for range 3 { // the spot check has the run at first, and then the new version
-		if a, err := r.FullAdviser().Answer(job); err != nil || a.Card < largeReserve {
-			t.Fatalf("the reserve is %s (%v)", a.Card.InMiB(), err)
+		if a, err := r.FullAdviser().Answer(job); err != nil || a.Reserve < largeReserve {
+			t.Fatalf("the reserve is %s (%v)", a.Reserve.InMiB(), err)
 		}
 		r.Step()
 		r.Step()
@@ -331,7 +331,7 @@ const oneLength = "seq_len: 64, driver: installed"
 
 func testRemeasureKeepsRuns(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, oneLength)
-	before := r.QuotaOf(64).Survive
+	before := r.QuotaOf(64).Boundary
 	r.Install(SmallScript + "# now with random crops")
 	r.holdMore(600 * proto.MiB)
 	r.stepUntilRun()
@@ -343,19 +343,19 @@ func testRemeasureKeepsRuns(t *testing.T, memory *CardMemory) {
 	}
 	r.remeasure(true)
 	r.Settle()
-	if got := r.QuotaOf(64).Survive; got != before {
+	if got := r.QuotaOf(64).Boundary; got != before {
 		t.Errorf("with --again the boundary is %s, want %s", got.InMiB(), before.InMiB())
 	}
 }
 
 func testRemeasureFollowsJob(t *testing.T, memory *CardMemory) {
 	r := newPolicyRig(t, memory, 1, oneLength)
-	light := r.QuotaOf(64).Survive
+	light := r.QuotaOf(64).Boundary
 	measure := func(isHeavy, again bool) proto.Bytes {
 		r.GPUs[0].Job.Heavy = isHeavy
 		r.remeasure(again)
 		r.Settle()
-		return r.QuotaOf(64).Survive
+		return r.QuotaOf(64).Boundary
 	}
 	heavy := measure(true, false)
 	if got := measure(false, false); got < heavy || heavy <= light {

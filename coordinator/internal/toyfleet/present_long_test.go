@@ -91,10 +91,10 @@ func (h *updateHistory) findSilentlyLow(updated *Rig) string {
 		if err != nil || a.Basis != quota.BasisBoundary || warningsOf(a) != "" {
 			continue
 		}
-		need := updated.QuotaOf(length).Card
-		if formula := h.formulaReserve(length); a.Card < need || (formula > 0 && formula < need) {
+		need := updated.QuotaOf(length).Reserve
+		if formula := h.formulaReserve(length); a.Reserve < need || (formula > 0 && formula < need) {
 			return fmt.Sprintf("length %d needs %s, and gets %s (formula: %s) without a warning",
-				length, need.InMiB(), a.Card.InMiB(), formula.InMiB())
+				length, need.InMiB(), a.Reserve.InMiB(), formula.InMiB())
 		}
 	}
 	return ""

@@ -7,6 +7,7 @@ import (
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -25,7 +26,7 @@ func (r *Rig) formulaReserve(length int) (reserve proto.Bytes) {
 
 // warningsOf returns what an answer says against itself.
 func warningsOf(a quota.Recommendation) string {
-	return strings.Join(a.NotCovered, "") + a.OutOfDate
+	return strings.Join(a.WarningList().Only(warning.NotCovered, warning.OutOfDate).Messages(), "")
 }
 
 func updateFirmware(gpus ...*GPU) {
@@ -40,7 +41,7 @@ func TestASweepDuringAStagedUpdateCoversTheUpdatedGPUs(t *testing.T) {
 	updated := NewRig(t, memory, sim.Driver)
 	updateFirmware(updated.GPUs...)
 	updated.SweepMatrix("long", "seq_len: [384], driver: installed")
-	want := updated.QuotaOf(384).Card
+	want := updated.QuotaOf(384).Reserve
 
 	r := NewRig(t, memory, SameDriver(3)...)
 	r.Sweep("")
@@ -54,8 +55,9 @@ func TestASweepDuringAStagedUpdateCoversTheUpdatedGPUs(t *testing.T) {
 	first[0].Busy = false
 	first[1].Busy = false
 	look := func(when string) {
-		if a := r.QuotaOf(384); a.Card < want {
-			t.Errorf("%s, length 384 gets a reserve of %s; the updated GPUs need %s", when, a.Card.InMiB(), want.InMiB())
+		if a := r.QuotaOf(384); a.Reserve < want {
+			t.Errorf("%s, length 384 gets a reserve of %s; the updated GPUs need %s",
+				when, a.Reserve.InMiB(), want.InMiB())
 		}
 	}
 	look("with two of three GPUs updated")
@@ -101,8 +103,9 @@ func TestRemovingASweepLowersNoOtherMatrix(t *testing.T) {
 	before := r.QuotaOf(96)
 	formula := r.formulaReserve(96)
 	r.RemoveSweep(again)
-	if after := r.QuotaOf(96); after.Card < before.Card {
-		t.Errorf("the GPUs have not changed, but the reserve of length 96 fell from %s to %s", before.Card.InMiB(), after.Card.InMiB())
+	if after := r.QuotaOf(96); after.Reserve < before.Reserve {
+		t.Errorf("the GPUs have not changed, but the reserve of length 96 fell from %s to %s",
+			before.Reserve.InMiB(), after.Reserve.InMiB())
 	}
 	if after := r.formulaReserve(96); after < formula-4*proto.MiB {
 		t.Errorf("its formula fell from %s to %s", formula.InMiB(), after.InMiB())
@@ -126,9 +129,9 @@ func TestANewDriverKeepsTheFirmwareIncrease(t *testing.T) {
 	r.check()
 	before := r.QuotaOf(384)
 	install("590.44.01")
-	if after := r.QuotaOf(384); after.Card < before.Card {
+	if after := r.QuotaOf(384); after.Reserve < before.Reserve {
 		t.Errorf("the same cards needed a reserve of %s for length 384; under a new driver they get %s (%s; warning %q)",
-			before.Card.InMiB(), after.Card.InMiB(), after.DriverSummary(), warningsOf(after))
+			before.Reserve.InMiB(), after.Reserve.InMiB(), after.DriverSummary(), warningsOf(after))
 	}
 }
 
@@ -159,8 +162,9 @@ func TestAnswersReturnAfterARollbackAndANewSweep(t *testing.T) {
 	formula := r.formulaReserve(64)
 	updateFirmware(r.GPUs...)
 	r.Settle()
-	if got := r.QuotaOf(64); got.Card != before.Card+Firmware || r.formulaReserve(64) != formula+Firmware {
-		t.Fatalf("without a check the reserve went from %s to %s, and the formula from %s to %s", before.Card, got.Card, formula, r.formulaReserve(64))
+	if got := r.QuotaOf(64); got.Reserve != before.Reserve+Firmware || r.formulaReserve(64) != formula+Firmware {
+		t.Fatalf("without a check the reserve went from %s to %s, and the formula from %s to %s",
+			before.Reserve, got.Reserve, formula, r.formulaReserve(64))
 	}
 	r.Submit(true, "")
 	r.Settle()
@@ -168,14 +172,15 @@ func TestAnswersReturnAfterARollbackAndANewSweep(t *testing.T) {
 		g.Odd.Context = 0
 	}
 	r.Settle()
-	if r.QuotaOf(64).OutOfDate == "" || len(r.Outdated()) != 1 {
+	if !r.QuotaOf(64).HasReason(warning.OutOfDate) || len(r.Outdated()) != 1 {
 		t.Fatalf("after the rollback nothing says that the results are too high: %v", r.Outdated())
 	}
 	_, err := r.Leader.Submit(t.Context(), coordinator.SubmitRequest{Origin: proto.OriginSimulated, Remeasure: true})
 	r.Must(err)
 	r.Settle()
-	if got := r.QuotaOf(64); got.Card != before.Card || r.formulaReserve(64) != formula || warningsOf(got) != "" {
-		t.Errorf("the reserve is %s and was %s; the formula gives %s and gave %s; warnings: %q", got.Card, before.Card, r.formulaReserve(64), formula, warningsOf(got))
+	if got := r.QuotaOf(64); got.Reserve != before.Reserve || r.formulaReserve(64) != formula || warningsOf(got) != "" {
+		t.Errorf("the reserve is %s and was %s; the formula gives %s and gave %s; warnings: %q",
+			got.Reserve, before.Reserve, r.formulaReserve(64), formula, warningsOf(got))
 	}
 }
 
@@ -193,14 +198,15 @@ func TestAGPUThatCannotMeasureItselfKeepsItsContextAndIsNamed(t *testing.T) {
 	g.Busy = true
 	r.Settle()
 	got := r.QuotaOf(64)
-	if got.Card != before.Card || !strings.Contains(strings.Join(got.NotCovered, ""), g.Info().Host) {
-		t.Errorf("the reserve went from %s to %s, and not covered are %q", before.Card, got.Card, got.NotCovered)
+	if got.Reserve != before.Reserve || !strings.Contains(strings.Join(got.NotCovered(), ""), g.Info().Host) {
+		t.Errorf("the reserve went from %s to %s, and not covered are %q",
+			before.Reserve, got.Reserve, got.NotCovered())
 	}
 	g.NoBaseline = false
 	g.Busy = false
 	r.Settle()
-	if got := r.QuotaOf(64); got.NotCovered != nil {
-		t.Errorf("once it has measured itself: %q", got.NotCovered)
+	if got := r.QuotaOf(64); got.NotCovered() != nil {
+		t.Errorf("once it has measured itself: %q", got.NotCovered())
 	}
 }
 
@@ -208,15 +214,15 @@ func TestOfflineGPUsDoNotOutvoteAllOnlineOnes(t *testing.T) {
 	r := NewRig(t, NewCardMemory(), SameDriver(3)...)
 	r.Sweep("")
 	r.check()
-	before := r.QuotaOf(64).Card
+	before := r.QuotaOf(64).Reserve
 	for _, g := range r.GPUs {
 		r.SignOff(g)
 	}
 	updateFirmware(r.Add(sim.Driver), r.Add(sim.Driver))
 	r.Settle()
 	r.check()
-	if got := r.QuotaOf(64); got.Card != before+Firmware || r.Verdict(r.GPUs[3]).SetAside {
-		t.Errorf("the reserve went from %s to %s, and the verdict is %+v", before, got.Card, r.Verdict(r.GPUs[3]))
+	if got := r.QuotaOf(64); got.Reserve != before+Firmware || r.Verdict(r.GPUs[3]).SetAside {
+		t.Errorf("the reserve went from %s to %s, and the verdict is %+v", before, got.Reserve, r.Verdict(r.GPUs[3]))
 	}
 	id := r.Submit(true, "")
 	r.Settle()
@@ -232,13 +238,13 @@ func TestANewDriverDoesNotClearAnOddGPU(t *testing.T) {
 		r.Sweep("")
 		r.check()
 	}
-	before := r.QuotaOf(64).Card
+	before := r.QuotaOf(64).Reserve
 	upgrade(odd)
 	r.want(odd, proto.GPUDiffers, "no normal GPU has its new ones yet")
 	upgrade(r.GPUs[1])
 	r.want(odd, proto.GPUDiffers, "64 MiB larger")
-	if got := r.QuotaOf(64); got.Card != before+48*proto.MiB || !strings.Contains(warningsOf(got), odd.Info().Host) {
-		t.Errorf("the reserve went from %s to %s, with the warnings %q", before, got.Card, warningsOf(got))
+	if got := r.QuotaOf(64); got.Reserve != before+48*proto.MiB || !strings.Contains(warningsOf(got), odd.Info().Host) {
+		t.Errorf("the reserve went from %s to %s, with the warnings %q", before, got.Reserve, warningsOf(got))
 	}
 	odd.Odd.Context = 0
 	r.Settle()
@@ -249,7 +255,7 @@ func TestANewDriverDoesNotClearAnOddGPU(t *testing.T) {
 func TestContextsOfTheOldDriverDoNotOutvoteTheNewOne(t *testing.T) {
 	r := NewRig(t, NewCardMemory(), SameDriver(3)...)
 	r.Sweep("")
-	before := r.QuotaOf(64).Card
+	before := r.QuotaOf(64).Reserve
 	idle := r.GPUs[0]
 	for _, g := range r.GPUs {
 		g.Driver = NextDriver
@@ -262,14 +268,14 @@ func TestContextsOfTheOldDriverDoNotOutvoteTheNewOne(t *testing.T) {
 		t.Fatalf("the only GPU that has measured the new driver differs: %s", got.Why)
 	}
 	r.Sweep("")
-	if got := r.QuotaOf(64).Card; got != before+48*proto.MiB {
+	if got := r.QuotaOf(64).Reserve; got != before+48*proto.MiB {
 		t.Errorf("the reserve went from %s to %s", before.InMiB(), got.InMiB())
 	}
 }
 
 func TestAnOddGPUIsCoveredUntilANormalOneHasMeasuredTheNewDriver(t *testing.T) {
 	r, odd := oddFleet(t, NewCardMemory())
-	before := r.QuotaOf(64).Card
+	before := r.QuotaOf(64).Reserve
 	for _, g := range r.GPUs {
 		g.Driver = NextDriver
 		g.ContextOffset = 48 * proto.MiB
@@ -279,7 +285,7 @@ func TestAnOddGPUIsCoveredUntilANormalOneHasMeasuredTheNewDriver(t *testing.T) {
 	r.Settle()
 	r.Sweep("")
 	need := before + 48*proto.MiB + odd.Odd.Context
-	if got := r.QuotaOf(64).Card; got < need {
+	if got := r.QuotaOf(64).Reserve; got < need {
 		t.Errorf("the reserve is %s, and the GPU that ran the cells needs %s", got.InMiB(), need.InMiB())
 	}
 	for _, g := range r.GPUs {
@@ -324,19 +330,22 @@ func TestAnswersFollowATorchRolloutAndItsRollback(t *testing.T) {
 	g.Odd.Torch = "2.12.0"
 	r.Settle()
 	r.want(g, proto.GPUGood, "")
-	if got := r.QuotaOf(64); got.Card <= before.Card || got.NotCovered != nil {
-		t.Errorf("under both versions the reserve is %s, and was %s; not covered are %q", got.Card, before.Card, got.NotCovered)
+	if got := r.QuotaOf(64); got.Reserve <= before.Reserve || got.NotCovered() != nil {
+		t.Errorf("under both versions the reserve is %s, and was %s; not covered are %q",
+			got.Reserve, before.Reserve, got.NotCovered())
 	}
-	if got := r.QuotaOf(96); !strings.Contains(strings.Join(got.NotCovered, ""), g.Info().Host) {
-		t.Errorf("a size that only the old torch has run does not name the upgraded GPU: %q", got.NotCovered)
+	if got := r.QuotaOf(96); !strings.Contains(strings.Join(got.NotCovered(), ""), g.Info().Host) {
+		t.Errorf("a size that only the old torch has run does not name the upgraded GPU: %q", got.NotCovered())
 	}
 	g.Odd.Torch = ""
 	r.Settle()
-	if got := r.QuotaOf(64); got.Card != before.Card || warningsOf(got) != "" {
-		t.Errorf("after the rollback the reserve is %s, want %s; warnings: %q", got.Card, before.Card, warningsOf(got))
+	if got := r.QuotaOf(64); got.Reserve != before.Reserve || warningsOf(got) != "" {
+		t.Errorf("after the rollback the reserve is %s, want %s; warnings: %q",
+			got.Reserve, before.Reserve, warningsOf(got))
 	}
-	if got := r.QuotaOf(80); got.NotCovered != nil || got.Torch != g.Torch() {
-		t.Errorf("after the rollback a size between the cells is for torch %q, with the warnings %q", got.Torch, got.NotCovered)
+	if got := r.QuotaOf(80); got.NotCovered() != nil || got.Torch != g.Torch() {
+		t.Errorf("after the rollback a size between the cells is for torch %q, with the warnings %q",
+			got.Torch, got.NotCovered())
 	}
 }
 
@@ -366,7 +375,7 @@ func TestAFractionForASmallerCardNamesTheLargerOnes(t *testing.T) {
 	r.Sweep("")
 	r.GPUs[0].Odd.ECC = 9 * proto.GiB
 	r.Settle()
-	got := strings.Join(r.QuotaOf(64).NotCovered, "")
+	got := strings.Join(r.QuotaOf(64).NotCovered(), "")
 	if !strings.Contains(got, r.GPUs[1].Info().Host) || strings.Contains(got, r.GPUs[0].Info().Host) {
 		t.Errorf("not covered are %q", got)
 	}

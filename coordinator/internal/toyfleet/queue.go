@@ -31,6 +31,10 @@ func (r *Rig) NextReport(context.Context) (queue.Report, error) { return nil, qu
 
 func (r *Rig) ReportsPending(context.Context) (int, error) { return 0, nil }
 
+func (r *Rig) Room(context.Context) error { return nil }
+
+func (r *Rig) Unserved() error { return nil }
+
 func (r *Rig) SignedOff() []proto.AgentInfo { return r.Departed }
 
 func (r *Rig) Agents(context.Context) (online []proto.AgentInfo, _ error) {
@@ -38,9 +42,11 @@ func (r *Rig) Agents(context.Context) (online []proto.AgentInfo, _ error) {
 		a := g.Info()
 		if r.Now.Before(g.asideUntil) && !g.aside.OwnTorch {
 			a.State, a.Reason = proto.AgentWaiting, g.aside.Reason
+			a.Cause = proto.StopSetAside
 		}
 		if g.Busy {
 			a.State, a.Reason = proto.AgentWaiting, "another process uses the GPU"
+			a.Cause = proto.StopOtherJobs
 		}
 		if !g.Offline {
 			online = append(online, a)

@@ -5,6 +5,7 @@ package toyfleet
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -58,14 +59,13 @@ func TestEveryReaderAgreesAboutEveryReason(t *testing.T) {
 	}
 }
 
-// Clients of 0.10.0 read no reasons, and log only the notes of the whole answer.
-func TestOlderClientsHearOfAPinThatDoesNotFit(t *testing.T) {
+func TestAPinSaysThatItDoesNotFit(t *testing.T) {
 	t.Parallel()
 	fleet := NewFleetWithOversizedPin(t)
-	var answer struct{ Notes []string }
+	var answer struct{ Reasons []proto.Reason }
 	readers{t: t, server: serve(t, fleet)}.get("/v1/formula", withEstimates(fleet.Query), &answer)
-	if !strings.Contains(strings.Join(answer.Notes, "\n"), "does not fit the card") {
-		t.Errorf("the answer has only the notes %q", answer.Notes)
+	if !strings.Contains(fmt.Sprint(answer.Reasons), "does not fit the card") {
+		t.Errorf("the answer has only the reasons %q", answer.Reasons)
 	}
 }
 

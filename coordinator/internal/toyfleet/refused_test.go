@@ -84,6 +84,6 @@ func TestABisectionWithoutARunUnderItsCapIsMeasuredAgain(t *testing.T) {
 	r.StartRemeasure(coordinator.SubmitRequest{Origin: proto.OriginSimulated})
 	r.RestLong()
 	if found := r.askToy(sim.Driver, 48); !found.Trusted || len(r.ListBehind()) > 0 {
-		t.Errorf("afterwards, the quota has %q, and the list %v", found.Notes, r.ListBehind())
+		t.Errorf("afterwards, the quota has %q, and the list %v", found.Messages(), r.ListBehind())
 	}
 }

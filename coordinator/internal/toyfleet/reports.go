@@ -11,7 +11,7 @@ func (r *Rig) ReportAt(length int, outcome jobreport.Outcome) jobreport.Report {
 	a := r.QuotaOf(length)
 	question := jobreport.Question{Workload: a.Workload, GPU: a.GPU, Driver: a.Driver, Origin: a.Origin,
 		SeqLen: length, Batch: 1}
-	return jobreport.Report{Question: question, Cap: a.Quota, Peak: a.Survive / 2, Outcome: outcome, Host: "node-7"}
+	return jobreport.Report{Question: question, Cap: a.Quota, Peak: a.Boundary / 2, Outcome: outcome, Host: "node-7"}
 }
 
 // Send has the leader take reports, and look at them as at its next audit.

@@ -83,7 +83,7 @@ func (r *Rig) Elect() {
 	now := func() time.Time { return r.Now }
 	log := slog.New(slog.NewTextHandler(&r.ErrorLog, &slog.HandlerOptions{Level: slog.LevelError}))
 	deps := coordinator.Deps{Registry: watchedReplica{r.Replica, r}, Queue: r, Traces: r.Memory, Now: now, Log: log}
-	deps.Garbage = listedStore{r}
+	deps.Garbage = listedStore{rig: r}
 	r.config.ReplayWorkers = 2 // the order of the leader's jobs, and so a seed's history, depends on it
 	r.Leader, err = coordinator.New(r.config, deps)
 	r.Must(err)

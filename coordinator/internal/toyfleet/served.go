@@ -38,6 +38,18 @@ func (f Served) Agents(ctx context.Context) ([]proto.AgentInfo, error) {
 	return f.fleet.Agents(ctx)
 }
 
+func (f Served) SignedOff() []proto.AgentInfo { return f.fleet.SignedOff() }
+
+func (Served) Warnings(context.Context) []string { return nil }
+
+func (Served) CanAnswer() bool { return true }
+
+func (Served) Hashes(_ context.Context, v registry.View) (hash, content string) { return v.Hashes() }
+
+func (Served) Describe(context.Context, proto.Digest) (proto.TraceRef, trace.Meta, error) {
+	return proto.TraceRef{}, trace.Meta{}, trace.ErrNotFound
+}
+
 func (Served) Open(context.Context, proto.Digest) (io.ReadCloser, proto.Bytes, error) {
 	return nil, 0, trace.ErrNotFound
 }

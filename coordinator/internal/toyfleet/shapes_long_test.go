@@ -76,7 +76,7 @@ func TestAnswersCoverTheNoiseThatASweepHasSeen(t *testing.T) {
 				a, err := answers.Quota(quota.AllDrivers, facts.Size{SeqLen: length, Batch: 1})
 				r.Must(err)
 				if a.Basis == answer.BasisNeighbour {
-					t.Fatalf("the memory model is not used at length %d: %v", length, a.Notes)
+					t.Fatalf("the memory model is not used at length %d: %v", length, a.Messages())
 				}
 			}
 		})

@@ -40,10 +40,10 @@ func (r *Rig) wantEnoughOrNamed(cells ...proto.Cell) (warns bool) {
 			a, err := adviser.Recommend(q)
 			r.Must(err)
 			isNamed := slices.ContainsFunc(a.NotCoveredGPUs, func(u proto.UncoveredGPU) bool { return u.Agent == g.ID })
-			if g.Job.IsLarge(cell) && a.Card < largeReserve && !isNamed {
-				r.T.Fatalf("%s gets %s on %s, which has %q", cell, a.Card, g.ID, g.Job.Script)
+			if g.Job.IsLarge(cell) && a.Reserve < largeReserve && !isNamed {
+				r.T.Fatalf("%s gets %s on %s, which has %q", cell, a.Reserve, g.ID, g.Job.Script)
 			}
-			warns = warns || a.NotCovered != nil
+			warns = warns || a.NotCovered() != nil
 		}
 	}
 	return warns
@@ -67,7 +67,7 @@ func (r *Rig) follow(cells ...proto.Cell) {
 
 func (r *Rig) wantWarning(length int, text string) {
 	r.T.Helper()
-	warnings := strings.Join(r.QuotaOf(length).NotCovered, "\n")
+	warnings := strings.Join(r.QuotaOf(length).NotCovered(), "\n")
 	if !strings.Contains(warnings, text) || (text == "") != (warnings == "") {
 		r.T.Fatalf("length %d has the warnings %q, want %q", length, warnings, text)
 	}
@@ -470,7 +470,7 @@ func testOlderCoordinator(t *testing.T, memory *CardMemory) {
 	r.Must(r.Replica.View().ReadableByMembers())
 	r.Must(r.SetMember("b", registry.NewestCommandVersion()))
 	r.follow(AtLengths(64, 66, 68)...)
-	if reserve := r.QuotaOf(64).Card; reserve > largeReserve {
+	if reserve := r.QuotaOf(64).Reserve; reserve > largeReserve {
 		t.Errorf("after the upgrade the reserve is still %s", reserve)
 	}
 }

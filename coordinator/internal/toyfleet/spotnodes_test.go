@@ -26,15 +26,15 @@ func updatedPair(t *testing.T) (r *Rig, remeasured proto.MatrixID) {
 
 func (r *Rig) wantCovered(when string, reserve proto.Bytes) {
 	r.T.Helper()
-	if got := r.QuotaOf(64); got.Card != reserve || got.NotCovered != nil {
-		r.T.Fatalf("%s the reserve is %s, want %s; not covered are %q", when, got.Card, reserve, got.NotCovered)
+	if got := r.QuotaOf(64); got.Reserve != reserve || got.NotCovered() != nil {
+		r.T.Fatalf("%s the reserve is %s, want %s; not covered are %q", when, got.Reserve, reserve, got.NotCovered())
 	}
 }
 
 func TestSpotNodesThatAreGoneOutvoteNobody(t *testing.T) {
 	r, _ := updatedPair(t)
 	permanent := slices.Clone(r.GPUs)
-	need := r.QuotaOf(64).Card
+	need := r.QuotaOf(64).Reserve
 	for range 5 {
 		spot := r.Add(sim.Driver)
 		r.Settle()
@@ -60,7 +60,7 @@ func TestSpotNodesThatAreGoneOutvoteNobody(t *testing.T) {
 func TestOutnumberedGPUsKeepTheResultsOfTheirRollout(t *testing.T) {
 	r, remeasured := updatedPair(t)
 	permanent := r.GPUs[0]
-	need := r.QuotaOf(64).Card
+	need := r.QuotaOf(64).Reserve
 	want, _ := r.Replica.View().Report(remeasured)
 	for range 3 {
 		r.Add(sim.Driver)
@@ -78,16 +78,16 @@ func TestOutnumberedGPUsKeepTheResultsOfTheirRollout(t *testing.T) {
 func TestAnOddGPUStaysSetAsideWhileTheOthersGoOffline(t *testing.T) {
 	for _, order := range [][]int{{0, 1, 2}, {1, 0, 2}, {1, 2, 0}} {
 		r, odd := oddFleet(t, NewCardMemory())
-		want := r.QuotaOf(64).Card
+		want := r.QuotaOf(64).Reserve
 		for _, at := range order {
 			r.Leave(r.GPUs[at])
 			r.want(odd, proto.GPUDiffers, "64 MiB larger")
 			isAlone := !odd.Offline && r.GPUs[1].Offline && r.GPUs[2].Offline
 			if isAlone { // it is all that jobs and sweeps have
 				r.wantCovered("while it is alone", want+64*proto.MiB)
-			} else if got := r.QuotaOf(64); got.Card != want || len(got.NotCoveredGPUs) != 1 {
+			} else if got := r.QuotaOf(64); got.Reserve != want || len(got.NotCoveredGPUs) != 1 {
 				t.Errorf("%v, after %d: the reserve is %s, want %s; not covered: %q",
-					order, at, got.Card, want, got.NotCovered)
+					order, at, got.Reserve, want, got.NotCovered())
 			}
 		}
 	}
@@ -105,7 +105,7 @@ func TestASwappedCardIsNoticed(t *testing.T) {
 	a := r.QuotaOf(64)
 	want := []proto.UncoveredGPU{{Host: odd.Info().Host, UUID: string(odd.ID), Agent: odd.ID, Reason: "gpu_differs"}}
 	if !slices.Equal(a.NotCoveredGPUs, want) || !strings.Contains(warningsOf(a), "if the card was swapped") {
-		t.Errorf("not covered are %+v: %q", a.NotCoveredGPUs, a.NotCovered)
+		t.Errorf("not covered are %+v: %q", a.NotCoveredGPUs, a.NotCovered())
 	}
 }
 

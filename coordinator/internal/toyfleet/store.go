@@ -47,7 +47,10 @@ func (m *CardMemory) Objects(context.Context) iter.Seq2[trace.StoredObject, erro
 }
 
 // listedStore is the trace store as a rig's coordinator heals and cleans it.
-type listedStore struct{ rig *Rig }
+type listedStore struct {
+	coordinatortest.UnsharedStore
+	rig *Rig
+}
 
 func (s listedStore) Objects(ctx context.Context) iter.Seq2[trace.StoredObject, error] {
 	if s.rig.isStoreLost {

@@ -99,7 +99,8 @@ func (r *Rig) takeBackAsk(length int, conf string) (answer takeBackAnswer) {
 		q.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": conf}
 	}
 	if a, err := adviser.Recommend(q); err == nil {
-		answer.boundary, answer.reserve = a.Survive, a.Card
+		answer.boundary = a.Boundary
+		answer.reserve = a.Reserve
 	}
 	for _, set := range view.Coefficients {
 		for _, c := range set.Models {

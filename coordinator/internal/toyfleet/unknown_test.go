@@ -36,11 +36,12 @@ func TestResultsWithoutABaselineDoNotHideAFirmwareUpdate(t *testing.T) {
 	r.Sweep("")
 	q := QuestionAbout(96)
 	q.Env = map[string]string{"OMP_NUM_THREADS": "4"}
-	need := r.recommend(q).Card + Firmware
+	need := r.recommend(q).Reserve + Firmware
 	wantEnoughOrWarned := func(when string) {
 		t.Helper()
-		if a := r.recommend(q); a.Card < need && warningsOf(a) == "" {
-			t.Errorf("%s the reserve is %s without a warning, and the job needs %s", when, a.Card.InMiB(), need.InMiB())
+		if a := r.recommend(q); a.Reserve < need && warningsOf(a) == "" {
+			t.Errorf("%s the reserve is %s without a warning, and the job needs %s",
+				when, a.Reserve.InMiB(), need.InMiB())
 		}
 	}
 
@@ -50,8 +51,8 @@ func TestResultsWithoutABaselineDoNotHideAFirmwareUpdate(t *testing.T) {
 	r.check()
 	wantEnoughOrWarned("after a check of all GPUs")
 	r.remeasureOutdated()
-	if a := r.recommend(q); a.Card != need || warningsOf(a) != "" {
-		t.Errorf("after --remeasure the reserve is %s, want %s; warnings: %q", a.Card, need, warningsOf(a))
+	if a := r.recommend(q); a.Reserve != need || warningsOf(a) != "" {
+		t.Errorf("after --remeasure the reserve is %s, want %s; warnings: %q", a.Reserve, need, warningsOf(a))
 	}
 }
 
@@ -75,7 +76,7 @@ func TestNamingATorchHidesNoFirmwareUpdate(t *testing.T) {
 	r.Sweep("")
 	q := QuestionAbout(64)
 	q.Torch = r.GPUs[0].Torch()
-	need := r.recommend(q).Card + Firmware
+	need := r.recommend(q).Reserve + Firmware
 	for _, g := range r.GPUs[1:] {
 		g.Odd.Context = Firmware
 		g.Odd.Torch = NewTorch
@@ -83,7 +84,7 @@ func TestNamingATorchHidesNoFirmwareUpdate(t *testing.T) {
 	r.Settle()
 	r.check()
 	a := r.recommend(q)
-	if a.Card < need && !strings.Contains(warningsOf(a), r.GPUs[1].Info().Host) {
-		t.Errorf("the reserve is %s, two GPUs need %s, and the warnings are %q", a.Card, need, warningsOf(a))
+	if a.Reserve < need && !strings.Contains(warningsOf(a), r.GPUs[1].Info().Host) {
+		t.Errorf("the reserve is %s, two GPUs need %s, and the warnings are %q", a.Reserve, need, warningsOf(a))
 	}
 }

@@ -65,14 +65,14 @@ func TestASizeThatOnlyAnotherDriverHasSweptNamesTheDriverAndTheCure(t *testing.T
 			t.Errorf("the formula: %s", message)
 		}
 	}
-	if notes := strings.Join(r.askToy(quota.AllDrivers, 110).Notes, "\n"); strings.Contains(notes, "--remeasure") {
+	if notes := strings.Join(r.askToy(quota.AllDrivers, 110).Messages(), "\n"); strings.Contains(notes, "--remeasure") {
 		t.Errorf("no driver has swept this size, so measuring again would not help:\n%s", notes)
 	}
 
 	r.StartRemeasure(coordinator.SubmitRequest{Origin: proto.OriginSimulated})
 	r.Settle()
 	if found := r.askToy(quota.AllDrivers, 90); !found.Trusted {
-		t.Errorf("after the cure: %q", found.Notes)
+		t.Errorf("after the cure: %q", found.Messages())
 	}
 }
 

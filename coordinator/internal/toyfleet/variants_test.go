@@ -19,7 +19,7 @@ func newVariantRig(t *testing.T, memory *CardMemory, policy string) (*Rig, proto
 	r.SubmitVariants(TwoRecycles, policy)
 	r.Settle()
 	r.takeRuns()
-	return r, r.quotaWith("recycles", "1").Card
+	return r, r.quotaWith("recycles", "1").Reserve
 }
 
 func (r *Rig) askWith(params map[string]string) (quota.Recommendation, error) {
@@ -41,13 +41,13 @@ func (r *Rig) wantVariants(small proto.Bytes, want ...string) {
 	for i, recycles := range []string{"0", "1"} {
 		a := r.quotaWith("recycles", recycles)
 		got := "small"
-		if a.NotCovered != nil {
+		if a.NotCovered() != nil {
 			got = "warns"
-		} else if a.Card > small+proto.GiB {
+		} else if a.Reserve > small+proto.GiB {
 			got = "large"
 		}
 		if got != want[i] {
-			r.T.Fatalf("recycles=%s: %s (%s, %q), want %s", recycles, got, a.Card, a.NotCovered, want[i])
+			r.T.Fatalf("recycles=%s: %s (%s, %q), want %s", recycles, got, a.Reserve, a.NotCovered(), want[i])
 		}
 	}
 }
@@ -81,8 +81,8 @@ func testOwnQuotas(t *testing.T, memory *CardMemory) {
 	r := NewRig(t, memory, SameDriver(1)...)
 	id := r.SubmitVariants("{stem: [float32, bfloat16]}", "").Matrix.ID
 	r.Settle()
-	half := r.quotaWith("stem", "bfloat16").Card
-	full := r.quotaWith("stem", "float32").Card
+	half := r.quotaWith("stem", "bfloat16").Reserve
+	full := r.quotaWith("stem", "float32").Reserve
 	if full < half+4*proto.GiB {
 		t.Errorf("the reserves are %s and %s", half, full)
 	}

@@ -78,11 +78,11 @@ func (c Correction) report() Report {
 		", and those between two rows may have moved too."}
 	why := fmt.Sprintf("Jobs of %s reported that they need more at %s, and so did the fleet's run under driver %s.",
 		c.Cell.Workload.Name, own, c.Cell.Driver)
-	r.Sections = []Section{{"Why", []string{why}}}
+	r.Sections = []Section{{Title: "Why", Lines: []string{why}}}
 	if len(refused) > 0 {
 		advice := "Add the sizes that jobs use to the matrix, and submit it again."
 		lost := "The fleet no longer answers for " + strings.Join(refused, ", ") + "."
-		r.Sections = append(r.Sections, Section{"Sizes without an answer", []string{lost, advice}})
+		r.Sections = append(r.Sections, Section{Title: "Sizes without an answer", Lines: []string{lost, advice}})
 	}
 	return r
 }

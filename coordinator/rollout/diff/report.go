@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -67,14 +66,18 @@ type Report struct {
 
 // Section is a heading with some sentences.
 type Section struct {
-	Title string   `json:"title"`
-	Lines []string `json:"lines"`
+	Title string      `json:"title"`
+	Lines []string    `json:"lines"`
+	Kind  SectionKind `json:"kind,omitempty" doc:"not_covered or hosts, for the sections that a screen may leave out"`
 }
 
-// The titles of the sections that a screen may leave out.
+// SectionKind tells programs what a section is about.
+type SectionKind string
+
+// The sections that a screen may leave out.
 const (
-	SectionNotCovered = oldwording.SectionNotCovered
-	SectionHosts      = oldwording.SectionHosts
+	SectionNotCovered SectionKind = "not_covered"
+	SectionHosts      SectionKind = "hosts"
 )
 
 // findings are what the conclusion needs beside the report's limits.
@@ -124,14 +127,15 @@ func (d *Document) writeReport(before, after side, groups [][]pair) {
 		capacity.gains = append(capacity.gains, "These failed before, and run now: "+listNames(found.gained)+".")
 	}
 	d.Jobs.Sentences = slices.Concat(describeLosses(r, found.whyLost), capacity.losses, d.Jobs.Sentences)
+	hosts := []string{before.describe("Before"), after.describe("After")}
 	r.Sections = slices.DeleteFunc([]Section{
-		{"Nodes", r.Nodes.describe(to.GPU)},
-		{SectionNotCovered, lists.Map(after.NotCovered, asSentence)},
-		{nameLosses(r, len(found.whyLost)+len(d.Jobs.CardTooSmall) > 0), d.Jobs.Sentences},
-		{"Pinned formulas", describeFormulas(r.Formulas)},
-		{"Slurm", r.adviseOnSlurm()},
-		{"What you gain", capacity.gains},
-		{SectionHosts, []string{before.describe("Before"), after.describe("After")}},
+		{Title: "Nodes", Lines: r.Nodes.describe(to.GPU)},
+		{Title: "GPUs that are not covered", Lines: lists.Map(after.NotCovered, asSentence), Kind: SectionNotCovered},
+		{Title: nameLosses(r, len(found.whyLost)+len(d.Jobs.CardTooSmall) > 0), Lines: d.Jobs.Sentences},
+		{Title: "Pinned formulas", Lines: describeFormulas(r.Formulas)},
+		{Title: "Slurm", Lines: r.adviseOnSlurm()},
+		{Title: "What you gain", Lines: capacity.gains},
+		{Title: "Hosts and dates", Lines: hosts, Kind: SectionHosts},
 	}, func(s Section) bool { return len(s.Lines) == 0 })
 	d.Report = r
 }

@@ -31,10 +31,9 @@ type Alternative struct {
 	Python string `json:"python,omitempty"`
 	Flags  string `json:"flags"`
 	Needs
-	// Boundary is the memory that the changed job needs, and Survive its older name. Margins are the safety margins
+	// Boundary is the memory that the changed job needs. Margins are the safety margins
 	// added to that amount, behind a pointer so that an Alternative can be compared with ==.
 	Boundary proto.Bytes `json:"boundary_bytes,omitempty"`
-	Survive  proto.Bytes `json:"survive_bytes,omitempty"`
 	Margins  *[]Margin   `json:"margins,omitempty"`
 	// Estimated is true if the memory was estimated from the job's longest input or from the built-in measurements, or if
 	// Value may be a little below the largest size that fits.
@@ -59,7 +58,7 @@ func describeAmount(alt Alternative) string {
 	if alt.Needs == (Needs{}) {
 		return "nothing fits"
 	}
-	text := fmt.Sprintf("%d MiB", max(alt.reserve(), alt.AllocatorCap)/proto.MiB)
+	text := fmt.Sprintf("%d MiB", max(alt.Reserve, alt.AllocatorCap)/proto.MiB)
 	if alt.Value > 0 {
 		text = fmt.Sprint(alt.Value)
 	}

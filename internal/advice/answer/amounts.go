@@ -3,7 +3,6 @@ package answer
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
@@ -12,7 +11,18 @@ import (
 )
 
 // IsBuiltIn reports whether the answer comes from the built-in measurements, and not from a fleet.
-func (r Recommendation) IsBuiltIn() bool { return r.Carried }
+func (r Recommendation) IsBuiltIn() bool { return r.HasReason(warning.BuiltIn) }
+
+// IsBorrowed reports whether the measurements were made on another GPU or driver than the job's.
+func (r Recommendation) IsBorrowed() bool { return r.HasReason(warning.OtherCard) }
+
+// DescribeBorrower says what a borrowed answer is for, in contrast to its measurements.
+func (r Recommendation) DescribeBorrower() string {
+	if r.CardName == "" || r.CardName == r.GPU {
+		return "another card or driver"
+	}
+	return r.CardName
+}
 
 // Command returns the text of the job's command, with its placeholders, if the workload is a command.
 func (r Recommendation) Command() (text string, isCommand bool) {
@@ -26,7 +36,7 @@ func (r Recommendation) IsCommand() bool {
 }
 
 // Total returns the GPU memory to set aside for the whole process or, if that is unknown, the recommended limit.
-func (r Recommendation) Total() proto.Bytes { return max(r.reserve(), r.Quota) }
+func (r Recommendation) Total() proto.Bytes { return max(r.Reserve, r.Quota) }
 
 // OverCard reports whether the job needs more memory than its card has.
 func (r Recommendation) OverCard() bool { return r.CardTotal > 0 && r.Total() > r.CardTotal }
@@ -38,36 +48,43 @@ func (r Recommendation) IsFromFittedCurve() bool {
 
 // IsFromCapFormula reports whether the boundary is the value of a stored formula, which includes its margins.
 func (r Recommendation) IsFromCapFormula() bool {
-	return r.Basis == BasisCoefficients && r.Predicted == 0 && r.Checked != nil
+	return r.Basis == BasisCoefficients && r.Predicted == 0
 }
 
 // IsLoose reports whether the recommendation is rough: it is only an estimate from other cells or from a fitted
 // curve, or the GPU memory of the whole process is unknown.
 func (r Recommendation) IsLoose() bool {
-	return r.Basis == BasisNeighbour || r.IsFromFittedCurve() || r.reserve() == 0
+	return r.Basis == BasisNeighbour || r.IsFromFittedCurve() || r.Reserve == 0
 }
 
 // SetSize stores the allocator limit, the memory of the whole process and the safety margins in the recommendation.
 func (r *Recommendation) SetSize(size sizing.Result) {
 	r.Needs = Needs{Reserve: size.Reserve, AllocatorCap: size.Cap}
 	r.Quota = size.Quota
-	r.Margins, r.Margin, r.MarginWhy = append([]Margin{}, size.Margins...), size.Margins.Total(), size.Margins.String()
-	if len(r.Margins) == 0 && r.IsFromCapFormula() {
-		r.MarginWhy = "none beyond the cap formula, which includes its own margins"
-	} else if len(r.Margins) == 0 {
-		r.MarginWhy = "none: the upper bound already includes the risk"
+	r.Margins = append([]Margin{}, size.Margins...)
+	r.Margin = size.Margins.Total()
+}
+
+// DescribeMargins lists the margins in a line, or says why there are none.
+func (r Recommendation) DescribeMargins() string {
+	switch {
+	case len(r.Margins) > 0:
+		return sizing.Margins(r.Margins).String()
+	case r.IsFromCapFormula():
+		return "none beyond the cap formula, which includes its own margins"
 	}
+	return "none: the upper bound already includes the risk"
 }
 
 // SizingEvidence returns the job's memory need before safety margins, as input for package sizing, which adds them.
 func (r Recommendation) SizingEvidence() sizing.Evidence {
 	e := sizing.Evidence{
-		Boundary:     r.boundary(),
+		Boundary:     r.Boundary,
 		Step:         r.Step,
 		WholeProcess: r.QuotaKind != proto.QuotaAllocator,
 		MeasuredOn:   cards.Card{Name: r.GPU},
 	}
-	if r.reserve() > 0 && r.AllocatorCap > 0 {
+	if r.Reserve > 0 && r.AllocatorCap > 0 {
 		e.Outside = &r.Outside
 	}
 	return e
@@ -77,14 +94,14 @@ func (r Recommendation) SizingEvidence() sizing.Evidence {
 func (r Recommendation) DescribeFittingCards() string {
 	e := r.SizingEvidence()
 	e.Boundary = cmp.Or(e.Boundary, r.Total()) // a suggested change has only its final amounts, with margins
-	included := sizing.Margins(r.Margins).Total(sizing.OtherGPU) > 0 || r.Margins == nil && r.BorrowedFor != ""
-	sizes, _, _ := strings.Cut(sizing.FittingCards(func(card cards.Card) proto.Bytes {
+	included := sizing.Margins(r.Margins).Total(sizing.OtherGPU) > 0 || (r.Margins == nil && r.IsBorrowed())
+	fitting, _ := sizing.SortCards(func(card cards.Card) proto.Bytes {
 		if included {
 			return r.Total()
 		}
 		return r.Total() + sizing.Size(e, card).Margins.Total(sizing.OtherGPU) + sizing.ExtraContext(e.MeasuredOn, card)
-	}), ", not of")
-	return sizes
+	})
+	return fitting
 }
 
 // IsLowerBound reports whether the job may need more memory than recommended. That happens when the largest of many
@@ -140,16 +157,15 @@ func ForRecorded(r Recorded) Recommendation {
 	}
 	out.Subject, out.QuotaKind, out.Origin = r.Subject, proto.QuotaAllocator, proto.OriginMeasured
 	out.SetSize(sizing.Size(e, cards.Card{}))
-	return out.WithWarnings(nil).WithBothNames()
+	return out.WithWarnings(nil)
 }
 
 // AmountsOf converts a measured or predicted memory need into Amounts, without adding safety margins.
 func AmountsOf(b proto.Boundary) Amounts {
 	a := Amounts{
-		Boundary:   b.Boundary,
-		BandsKnown: b.BandsKnown,
-		Step:       proto.DefaultStep,
-		FailBands:  append([]proto.Band{}, b.FailBands...),
+		Boundary:  b.Boundary,
+		Step:      proto.DefaultStep,
+		FailBands: append([]proto.Band{}, b.FailBands...),
 	}
 	if b.NoRetry > 0 {
 		a.NoRetry = &b.NoRetry

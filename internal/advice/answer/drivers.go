@@ -36,9 +36,8 @@ func IsVersion(installed, named string) bool {
 type DriverQuota struct {
 	Driver string      `json:"driver"`
 	Quota  proto.Bytes `json:"quota_bytes"`
-	// Reserve is for the whole process, and Card is its older name.
+	// Reserve is for the whole process.
 	Reserve proto.Bytes `json:"reserve_bytes,omitempty"`
-	Card    proto.Bytes `json:"card_bytes,omitempty"`
 	// CarriedFrom names the other driver from whose results Quota was estimated, if any. Change is the memory that the
 	// estimate adds. Unmeasured means that no job has run under both drivers yet.
 	CarriedFrom string      `json:"carried_from,omitempty"`

@@ -7,6 +7,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -44,7 +45,7 @@ func TestLengthsAreReadAndWrittenBack(t *testing.T) {
 }
 
 func TestDescriptionsSayWhatTheAnswerAssumes(t *testing.T) {
-	needs := Needs{Card: 900 * proto.MiB}
+	needs := Needs{Reserve: 900 * proto.MiB}
 	with := func(edit func(*Recommendation)) (r Recommendation) {
 		r.Needs, r.Driver = needs, "580"
 		edit(&r)
@@ -72,7 +73,7 @@ func TestDescriptionsSayWhatTheAnswerAssumes(t *testing.T) {
 		{with(func(r *Recommendation) { r.Stream = &Stream{Orders: 1} }).DescribeNeed(), "900 MiB"},
 		{with(func(r *Recommendation) { r.Basis = BasisCoefficients }).DescribeChecks(),
 			"an upper bound from the cap formula"},
-		{with(func(r *Recommendation) { r.Checked = &proto.Checked{Runs: 1} }).DescribeChecks(),
+		{with(func(r *Recommendation) { r.Basis = BasisProgram }).DescribeChecks(),
 			"predicted; this size never ran"},
 	} {
 		if c[0] != c[1] {
@@ -83,24 +84,38 @@ func TestDescriptionsSayWhatTheAnswerAssumes(t *testing.T) {
 
 func TestAnAnswerWithoutMarginsSaysWhy(t *testing.T) {
 	for want, r := range map[string]Recommendation{
-		"cap formula":       {Grounds: Grounds{Basis: BasisCoefficients, Checked: &proto.Checked{}}},
+		"cap formula":       {Grounds: Grounds{Basis: BasisCoefficients}},
 		"includes the risk": {},
 	} {
-		if r.SetSize(sizing.Result{}); !strings.Contains(r.MarginWhy, want) {
-			t.Errorf("%q lacks %q", r.MarginWhy, want)
+		if r.SetSize(sizing.Result{}); !strings.Contains(r.DescribeMargins(), want) {
+			t.Errorf("%q lacks %q", r.DescribeMargins(), want)
 		}
-		if r.SetSize(sizing.Result{Margins: sizing.Margins{{Bytes: proto.MiB, Why: "a reason"}}}); r.MarginWhy != "1 MiB: a reason" {
-			t.Errorf("with a margin: %q", r.MarginWhy)
+		r.SetSize(sizing.Result{Margins: sizing.Margins{{Bytes: proto.MiB, Why: "a reason"}}})
+		if r.DescribeMargins() != "1 MiB: a reason" {
+			t.Errorf("with a margin: %q", r.DescribeMargins())
 		}
 	}
 }
 
 func TestOnlyBoundsAndUnknownReservesAreLoose(t *testing.T) {
-	for want, all := range map[bool][]Grounds{true: {{Basis: BasisNeighbour}, {Basis: BasisCoefficients}}, false: {{Basis: BasisBoundary}, {Basis: BasisCoefficients, Checked: &proto.Checked{}}}} {
-		for _, g := range all {
-			if (Recommendation{Needs: Needs{Card: 1}, Grounds: g}).IsLoose() != want || !(Recommendation{Grounds: g}).IsLoose() {
-				t.Errorf("%s, checked %v: want loose %v", g.Basis, g.Checked, want)
-			}
+	for _, c := range []struct {
+		basis              Basis
+		predicted, reserve proto.Bytes
+		want               bool
+	}{
+		{BasisNeighbour, 0, 1, true},
+		{BasisCoefficients, 1, 1, true}, // a fitted curve
+		{BasisCoefficients, 0, 1, false},
+		{BasisCoefficients, 0, 0, true},
+		{BasisBoundary, 0, 1, false},
+		{BasisBoundary, 0, 0, true},
+	} {
+		var r Recommendation
+		r.Basis = c.basis
+		r.Predicted = c.predicted
+		r.Reserve = c.reserve
+		if r.IsLoose() != c.want {
+			t.Errorf("%+v: got %t", c, r.IsLoose())
 		}
 	}
 }
@@ -108,12 +123,20 @@ func TestOnlyBoundsAndUnknownReservesAreLoose(t *testing.T) {
 // A T4 has 14908 MiB, and another GPU model costs 2.8 % unless the answer has that margin already.
 func TestFittingCardsCountTheMarginForAnotherGPUOnce(t *testing.T) {
 	for want, edits := range map[string][]func(*Recommendation){
-		"24 GB": {func(*Recommendation) {}, func(r *Recommendation) { r.Margins, r.BorrowedFor = []Margin{}, "a driver" }},
-		"16 GB": {func(r *Recommendation) { r.BorrowedFor = "T4" }, func(r *Recommendation) { r.Margins = []Margin{{Rule: sizing.OtherGPU, Bytes: 1}} }},
+		"24 GB": {func(*Recommendation) {},
+			func(r *Recommendation) {
+				warnOf(warning.OtherCard)(r)
+				r.Margins = []Margin{}
+			}},
+		"16 GB": {warnOf(warning.OtherCard),
+			func(r *Recommendation) { r.Margins = []Margin{{Rule: sizing.OtherGPU, Bytes: 1}} }},
 	} {
 		for i, edit := range edits {
 			var r Recommendation
-			r.GPU, r.QuotaKind, r.Survive, r.Card = "NVIDIA H200", proto.QuotaProcess, 14700*proto.MiB, 14900*proto.MiB
+			r.GPU = "NVIDIA H200"
+			r.QuotaKind = proto.QuotaProcess
+			r.Boundary = 14700 * proto.MiB
+			r.Reserve = 14900 * proto.MiB
 			if edit(&r); !strings.Contains(r.DescribeFittingCards(), want) {
 				t.Errorf("case %d: %q, want %s", i, r.DescribeFittingCards(), want)
 			}

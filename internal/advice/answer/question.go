@@ -87,15 +87,16 @@ const (
 
 // Refusal is the error for a question that has no answer. Code is for programs, and Why tells people what to do.
 type Refusal struct {
-	Code Code
-	Why  string
+	Code    Code
+	Why     string
+	WaysOut []WayOut
 
 	// provenance is set if the refusal is a verdict on the job's memory.
 	provenance *Provenance
 }
 
-// Error returns the reason for the refusal.
-func (r *Refusal) Error() string { return r.Why }
+// Error returns the reason for the refusal, and its ways out.
+func (r *Refusal) Error() string { return DescribeRefusal(r.Why, r.WaysOut, WayOut.WithParameter) }
 
 // Refusef returns a *Refusal with a formatted reason.
 func Refusef(code Code, format string, args ...any) error {

@@ -51,18 +51,10 @@ type Recommendation struct {
 	// Article lists the quotas that common rules of thumb give for this job, for comparison.
 	Article []Rule `json:"article"`
 	// Trusted says whether a job can rely on the answer, and Reasons has all that there is to know before it does.
-	// The four fields below, and the warnings in Grounds, repeat some of the reasons.
 	Trusted bool           `json:"trusted" doc:"whether a job can rely on this answer; if not, reasons says why"`
 	Reasons []proto.Reason `json:"reasons"`
-	// OutOfDate is a warning if the firmware or software has changed since the evidence was measured. The amounts then
-	// include what the GPUs need more now, and may be too high after a rollback.
-	OutOfDate string `json:"out_of_date,omitempty"`
-	// NotCovered names the GPUs that the answer is for but may be too low on, and says why. Notes has these warnings too.
-	NotCovered []string `json:"not_covered,omitempty"`
-	// NotCoveredGPUs lists the same GPUs for programs.
+	// NotCoveredGPUs lists the GPUs that the answer is for, but may be too low on.
 	NotCoveredGPUs []proto.UncoveredGPU `json:"not_covered_gpus,omitempty"`
-	// Notes are the messages of all the reasons.
-	Notes []string `json:"notes"`
 	Stamp
 }
 
@@ -83,17 +75,12 @@ type Amounts struct {
 	// Boundary is the lowest memory limit at and above which the job always fits. With BasisCoefficients it is only an
 	// upper bound.
 	Boundary proto.Bytes `json:"boundary_bytes"`
-	// Survive is the older name of Boundary.
-	Survive   proto.Bytes `json:"survive_bytes"`
-	Margin    proto.Bytes `json:"margin_bytes"`
-	MarginWhy string      `json:"margin_why"`
+	Margin   proto.Bytes `json:"margin_bytes"`
 	// NoRetry is the lowest memory limit at which PyTorch's allocator never has to empty its cache and retry an
 	// allocation. It is nil if unknown.
 	NoRetry *proto.Bytes `json:"no_retry_bytes,omitempty"`
-	// BandsKnown is false if the job may still run out of memory under some limits above Boundary. A binary search
-	// finds one limit that works, but does not try all larger limits.
-	BandsKnown bool         `json:"bands_known"`
-	FailBands  []proto.Band `json:"fail_bands"`
+	// FailBands are the limits below Boundary that are known to fail, although lower ones pass.
+	FailBands []proto.Band `json:"fail_bands"`
 	// Predicted is a fitted curve's best estimate of the memory need. Boundary then holds the curve's upper bound.
 	Predicted proto.Bytes `json:"predicted_bytes,omitempty"`
 	// Outside is the most GPU memory that the process held outside PyTorch's allocator, such as the CUDA context.
@@ -114,28 +101,13 @@ type Grounds struct {
 	// Domain is the range of lengths and batch sizes that the prediction is valid for. It is nil if the evidence is for a
 	// single input size.
 	Domain *proto.Domain `json:"domain,omitempty"`
-	// Extrapolated is true if the job's length or batch size lies outside the range that the prediction is valid for.
-	Extrapolated bool `json:"extrapolated"`
-	// BeyondSweep is set if the job's size is predicted, and lies outside the sizes that were swept. It holds those.
-	BeyondSweep *proto.Domain `json:"beyond_sweep,omitempty"`
 	// UpperBound is true if the job could be neither run nor simulated exactly, so it may need much less memory.
 	UpperBound bool `json:"upper_bound,omitempty"`
-	// AtMost is true if the boundary is that of a search which did not reach it.
-	AtMost bool `json:"at_most,omitempty" doc:"The search stopped at quota.min or took coarse steps: it may need less."`
-	// Unreliable is a warning if the answer comes from a fitted curve that the measured runs do not bear out.
-	Unreliable string `json:"unreliable,omitempty"`
 	// Risk is the probability that the job needs more than a fitted curve's upper bound. Other kinds of evidence have no
 	// such probability.
 	Risk *float64 `json:"risk,omitempty"`
-	// Checked counts the real runs that tested the fleet's predictions at input sizes that were not measured before. It is
-	// set if the recommendation comes from such a prediction, or if its verdict is another than passed.
-	Checked *proto.Checked `json:"checked,omitempty"`
 	// Translation is set if a limit on PyTorch's allocator, on the process or on the GPU was converted to another kind.
 	Translation *Translation `json:"translation,omitempty"`
-	// Carried is true if the answer comes from the built-in measurements, and not from a fleet.
-	Carried bool `json:"carried,omitempty"`
-	// BorrowedFor names the job's GPU and driver if the measurements were made on a different GPU or driver.
-	BorrowedFor string `json:"borrowed_for,omitempty"`
 	// Torch is the version of PyTorch with which the evidence was measured.
 	Torch string `json:"torch,omitempty"`
 }
@@ -214,8 +186,6 @@ type Needs struct {
 	// AllocatorCap is the limit to set for PyTorch's allocator. It is 0 if it would have to be derived from a limit on the
 	// whole process, and the memory outside the allocator is unknown.
 	AllocatorCap proto.Bytes `json:"allocator_cap_bytes,omitempty"`
-	// Card is the older name of Reserve.
-	Card proto.Bytes `json:"card_bytes,omitempty"`
 }
 
 // Timing is how long one forward pass takes, without start-up and loading. It is empty where

@@ -12,11 +12,12 @@ func TestForRecorded(t *testing.T) {
 	outside := 500 * proto.MiB
 	run := Recorded{Boundary: proto.Boundary{Boundary: 1000 * proto.MiB, BandsKnown: true}, Outside: &outside, CardTotal: 24 * proto.GiB}
 	got := ForRecorded(run)
-	if got.AllocatorCap != 1010*proto.MiB || got.Card != (1010+500+16)*proto.MiB || got.Basis != BasisRecording || !strings.HasPrefix(got.MarginWhy, "10 MiB: 1 %") {
+	hasAmounts := got.AllocatorCap == 1010*proto.MiB && got.Reserve == (1010+500+16)*proto.MiB
+	if !hasAmounts || got.Basis != BasisRecording || !strings.HasPrefix(got.DescribeMargins(), "10 MiB: 1 %") {
 		t.Errorf("%+v", got)
 	}
 	run.Boundary.LayoutSensitive, run.Outside = true, nil
-	if got := ForRecorded(run); got.AllocatorCap != 1034*proto.MiB || got.Card != 0 {
+	if got := ForRecorded(run); got.AllocatorCap != 1034*proto.MiB || got.Reserve != 0 {
 		t.Errorf("a boundary that moves with addresses: %+v", got)
 	}
 	run.Probed = true

@@ -30,8 +30,7 @@ type Replicas struct {
 	// Card is the card's memory, and Taken is the part that was in use before any job started.
 	Card  proto.Bytes `json:"card_memory_bytes"`
 	Taken proto.Bytes `json:"taken_bytes"`
-	// Each is the GPU memory set aside for one copy of the job, and Left is what stays free when all copies run.
-	Each proto.Bytes `json:"each_bytes"`
+	// Left is what stays free when all copies run.
 	Left proto.Bytes `json:"left_bytes"`
 	// WithoutContext is how many copies would seem to fit if their CUDA contexts were ignored.
 	WithoutContext int `json:"without_context"`

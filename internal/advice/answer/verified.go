@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -15,7 +16,7 @@ func (r Recommendation) DescribeTestRuns() string {
 		runs = "simulated runs"
 	}
 	torch, _, _ := strings.Cut(r.Torch, "+")
-	namesCard := r.IsBuiltIn() || r.BorrowedFor != ""
+	namesCard := r.IsBuiltIn() || r.IsBorrowed()
 	switch {
 	case namesCard && torch != "":
 		runs += " on " + r.GPU + ", torch " + torch
@@ -26,11 +27,11 @@ func (r Recommendation) DescribeTestRuns() string {
 	}
 	isCarriedOver := slices.ContainsFunc(r.Drivers, func(d DriverQuota) bool { return d.CarriedFrom != "" })
 	switch {
-	case r.BorrowedFor != "":
+	case r.IsBorrowed():
 		return "estimated from " + runs
-	case isCarriedOver || r.BeyondSweep != nil:
+	case isCarriedOver || r.HasReason(warning.BeyondSweep):
 		return "estimated from " + runs + ", made under driver " + r.Driver
-	case r.OutOfDate != "":
+	case r.HasReason(warning.OutOfDate):
 		return "estimated from " + runs + ", made before the GPUs changed"
 	}
 	return "tested by " + runs

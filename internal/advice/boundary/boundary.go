@@ -61,6 +61,14 @@ func findFirst(q *Query, sources ...source) (f Finding) {
 type Finding struct {
 	answer.Recommendation
 	Warnings warning.List
+	// BandsKnown is false if the job may still run out of memory under some limits above Boundary. A binary search
+	// finds one limit that works, but does not try all larger limits.
+	BandsKnown bool
+	// AtMost says that the boundary is that of a search which did not reach it, and Extrapolated that it comes from
+	// beyond a curve's domain.
+	AtMost, Extrapolated bool
+	// Checked counts the runs at other sizes that have tested a prediction, or is nil.
+	Checked *proto.Checked
 	// Allowances has the kind of evidence, and the margins whose amounts are known already.
 	Allowances sizing.Evidence
 	// Excess is what the boundary was raised by for runs that took more than others.
@@ -80,6 +88,7 @@ type Finding struct {
 // NewFinding returns a finding without evidence.
 func NewFinding(basis answer.Basis, b proto.Boundary) (f Finding) {
 	f.Amounts = answer.AmountsOf(b)
+	f.BandsKnown = b.BandsKnown
 	f.Basis = basis
 	return f
 }

@@ -123,7 +123,7 @@ func (q *Query) useFormula(c Formula) Finding {
 	f := q.citeFormula(c, c.Bytes(q.SeqLen, q.Batch)+q.NoiseBeyond(c.Fit))
 	f.UpperBound = true
 	f.Allowances.Kind = sizing.Bound
-	f.Checked = new(*cmp.Or(c.Checked, &proto.Checked{}))
+	f.Checked = c.Checked
 	f.Evidence[0].Detail = fmt.Sprintf("revision %d of the cap formula, which includes its margins",
 		c.Fit.Revision)
 	if q.LimitsProcess() {

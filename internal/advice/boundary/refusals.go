@@ -31,16 +31,17 @@ func (q *Query) refuse(remarks warning.List) error {
 	case answer.IsRefusal(reason, answer.OutsideDomain, answer.NotCovered):
 		return reason
 	case reason != nil:
-		return answer.Refusef(answer.OutsideDomain,
-			"%v, and cannot be predicted%s; add it to the matrix, or ask to extrapolate",
+		refusal := answer.Refusef(answer.OutsideDomain, "%v, and cannot be predicted%s; add it to the matrix",
 			reason, q.describeKnown(remarks))
+		way := answer.WayOut{Advice: "for an estimate, add", Parameter: "extrapolate", Value: "true", IsEstimate: true}
+		return answer.WithWaysOut(refusal, way)
 	}
 	known := q.describeKnown(remarks)
 	if measured := q.Results.Summary(); measured.Count > 0 {
 		known = "; the measured cells have " + wording.Sizes(measured.Domain) + known
 	}
-	return answer.Refusef(answer.NotCovered, "this length and batch have not been measured, and there are too few "+
-		"other runs for an estimate%s; %s", known, q.SuggestSweep())
+	return q.RefuseUnswept("this length and batch have not been measured, and there are too few other runs for an " +
+		"estimate" + known)
 }
 
 // refuseImport returns an error if runs were imported, but without the peak that the job's kind of quota needs.
@@ -50,8 +51,10 @@ func (q *Query) refuseImport() error {
 		return answer.Refusef(answer.NotCovered, "the imported runs show only PyTorch's memory, not that of the whole "+
 			"process: import process peaks too, or ask for an allocator quota and leave room for the CUDA context")
 	case len(q.rankFormulas(string(fit.Process))) > 0:
-		return answer.Refusef(answer.NotCovered, "the imported runs show only the memory of the whole "+
-			"process, not PyTorch's: ask with --kind process (quota_kind in the API), or import reserved peaks too")
+		refusal := answer.Refusef(answer.NotCovered, "the imported runs show only the memory of the whole "+
+			"process, not PyTorch's: import reserved peaks too")
+		way := answer.WayOut{Advice: "for that process, ask with", Parameter: "quota_kind", Value: "process"}
+		return answer.WithWaysOut(refusal, way)
 	case len(q.rankFormulas(string(fit.Allocated))) > 0:
 		return answer.Refusef(answer.NotCovered, "the imported runs show only the memory of tensors, "+
 			"which is less than a job needs: import reserved peaks too (torch.cuda.max_memory_reserved)")
@@ -84,8 +87,8 @@ func (q *Query) describeKnown(remarks warning.List) (text string) {
 	return text
 }
 
-// SuggestSweep tells the user how to get results for a job that lacks some.
-func (finder *Finder) SuggestSweep() string {
+// RefuseUnswept returns the error for a job that lacks some results. It adds how to get them.
+func (finder *Finder) RefuseUnswept(why string) error {
 	advice := "no sweep is working on it: submit a matrix that has it, or see in matrix status why its cells failed"
 	switch {
 	case finder.Origin == proto.OriginImported:
@@ -93,5 +96,5 @@ func (finder *Finder) SuggestSweep() string {
 	case finder.IsInWork:
 		advice = "wait until the sweep has finished, or add lengths to the matrix"
 	}
-	return advice + finder.fleet.Elsewhere(finder.question)
+	return finder.fleet.RefuseOrigin(finder.question, answer.NotCovered, "%s; %s", why, advice)
 }

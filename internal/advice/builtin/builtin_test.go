@@ -8,6 +8,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/builtin"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -38,10 +39,13 @@ func TestAnswersMatchRealRuns(t *testing.T) {
 		13110: question(769, 1, 64), 12110: question(640, 1, 128), 14322: question(257, 1, 128, "stem=float32", "recycles=3"),
 	} {
 		r, err := a.Recommend(q)
-		if want := mib * proto.MiB; err != nil || max(r.Survive-want, want-r.Survive) > 24*proto.MiB || r.AllocatorCap > want/100*103 || r.UpperBound {
-			t.Errorf("%+v: boundary %v, cap %v, %v; want a boundary of %v", q, r.Survive, r.AllocatorCap, err, want)
+		want := mib * proto.MiB
+		isNear := max(r.Boundary-want, want-r.Boundary) <= 24*proto.MiB && r.AllocatorCap <= want/100*103
+		if err != nil || !isNear || r.UpperBound {
+			t.Errorf("%+v: boundary %v, cap %v, %v; want a boundary of %v", q, r.Boundary, r.AllocatorCap, err, want)
 		}
-		if r.Card < r.AllocatorCap+690*proto.MiB || r.ForwardSeconds <= 0 || !r.TimeEstimated || r.TimedOn != workloads.GPU {
+		isTimed := r.ForwardSeconds > 0 && r.TimeEstimated && r.TimedOn == workloads.GPU
+		if r.Reserve < r.AllocatorCap+690*proto.MiB || !isTimed {
 			t.Errorf("%+v: %+v, %+v", q, r.Needs, r.Timing)
 		}
 	}
@@ -60,8 +64,8 @@ func TestNoHoles(t *testing.T) {
 		t.Errorf("the largest batch is %d, %v", r.Value, err)
 	}
 	r, err := a.ForStream(question(1, 2, 32, "stem=float32"), quota.Lengths{1, 17, 90}, quota.AnyOrder)
-	if err != nil || r.Stream.StandIns != 0 || r.Survive < 13*proto.GiB {
-		t.Errorf("many inputs: %v, %+v, %v", r.Survive, r.Stream, err)
+	if err != nil || r.Stream.StandIns != 0 || r.Boundary < 13*proto.GiB {
+		t.Errorf("many inputs: %v, %+v, %v", r.Boundary, r.Stream, err)
 	}
 }
 
@@ -78,8 +82,9 @@ func TestCapCoversWhatTheQuestionLeavesOpen(t *testing.T) {
 		variant, _ := program.Sweep(allocator.SweepOptions{})
 		c.q.Torch = "2.11"
 		r, err := newAdviser(t).Recommend(c.q)
-		if need := proto.Bytes(variant.Boundary); err != nil || need < r.Survive+proto.GiB || r.AllocatorCap < need {
-			t.Errorf("length %d: boundary %v, cap %v, %v; the variant needs %v", c.q.SeqLen, r.Survive, r.AllocatorCap, err, need)
+		if need := proto.Bytes(variant.Boundary); err != nil || need < r.Boundary+proto.GiB || r.AllocatorCap < need {
+			t.Errorf("length %d: boundary %v, cap %v, %v; the variant needs %v",
+				c.q.SeqLen, r.Boundary, r.AllocatorCap, err, need)
 		}
 	}
 }
@@ -89,7 +94,9 @@ func TestESMFold2CoversEveryProtein(t *testing.T) {
 	unknown.Workload, named.Workload = workloads.ESMFold2, workloads.ESMFold2
 	bound, err := a.Recommend(unknown)
 	exact, _ := a.Recommend(named)
-	if err != nil || !bound.UpperBound || exact.UpperBound || exact.Survive <= bound.Survive || bound.AllocatorCap < exact.AllocatorCap {
+	isMarked := bound.UpperBound && !exact.UpperBound
+	isCovered := exact.Boundary > bound.Boundary && bound.AllocatorCap >= exact.AllocatorCap
+	if err != nil || !isMarked || !isCovered {
 		t.Errorf("any protein: %+v, %v\nphenylalanines: %+v", bound.Amounts, err, exact.Amounts)
 	}
 }
@@ -99,10 +106,10 @@ func TestSettingsThatTakeAnyQuota(t *testing.T) {
 	q := question(384, 1, 0, "stem=float16")
 	q.Env = map[string]string{"PYTORCH_CUDA_ALLOC_CONF": "expandable_segments:True,max_split_size_mb:128"}
 	r, err := newAdviser(t).Recommend(q)
-	if err != nil || r.Survive < 10514*proto.MiB || r.Survive > 11*proto.GiB {
+	if err != nil || r.Boundary < 10514*proto.MiB || r.Boundary > 11*proto.GiB {
 		t.Fatalf("%+v, %v", r.Amounts, err)
 	}
-	if !r.BandsKnown || r.NoRetry != nil {
+	if r.HasReason(warning.BandsUnknown) || r.NoRetry != nil {
 		t.Errorf("every quota can be checked, and all of them retry: %+v", r.Amounts)
 	}
 	if rule := r.Article[0]; rule.Asks > r.CardTotal/10*11 {
@@ -134,11 +141,12 @@ func TestLongestInChunksNamesTheLengthsThatNeedMore(t *testing.T) {
 	needMore := 0
 	for _, length := range []int{1509, 1563, 1590} { // each has a fail band two pair tensors above its neighbours' boundary
 		r, err := a.Recommend(onCard(length, 64))
-		if r.Card > longest.At.Card {
+		if r.Reserve > longest.At.Reserve {
 			needMore++
 		}
-		if err != nil || r.Card > longest.At.Card && length <= *longest.CoversUpTo {
-			t.Errorf("length %d needs %s (%v); %s covers up to %d", length, r.Card, err, longest.At.Card, *longest.CoversUpTo)
+		if err != nil || (r.Reserve > longest.At.Reserve && length <= *longest.CoversUpTo) {
+			t.Errorf("length %d needs %s (%v); %s covers up to %d",
+				length, r.Reserve, err, longest.At.Reserve, *longest.CoversUpTo)
 		}
 	}
 	if needMore == 0 || longest.Value < 1590 || *longest.CoversUpTo < 1509 {

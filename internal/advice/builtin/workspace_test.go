@@ -32,8 +32,8 @@ func TestWorkspaceConfigMatchesRealRuns(t *testing.T) {
 		if reserved < run.reserved || reserved > run.reserved+run.slack {
 			t.Errorf("%s: the reserved peak is %s, want %s", run.value, reserved, run.reserved)
 		}
-		if r.Card < run.process || r.Card > run.process/100*103 {
-			t.Errorf("%s: the reserve is %s for a process that took %s", run.value, r.Card, run.process)
+		if r.Reserve < run.process || r.Reserve > run.process/100*103 {
+			t.Errorf("%s: the reserve is %s for a process that took %s", run.value, r.Reserve, run.process)
 		}
 		if r.Env[workloads.WorkspaceVariable] != run.value {
 			t.Errorf("%s: the answer is for %v", run.value, r.Env)

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/models"
 	"github.com/oomfleet/oomfleet/internal/advice/recommend"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
@@ -61,7 +62,7 @@ type need struct {
 	boundary proto.Bytes
 	margins  sizing.Margins
 	// warnings are those of the fleet's answers.
-	warnings []string
+	warnings warning.List
 }
 
 func (n need) reserve() proto.Bytes { return n.cap + n.outside }
@@ -77,7 +78,7 @@ func (n *need) cover(r answer.Recommendation) {
 		n.boundary = r.Boundary
 		n.margins = size.Margins
 	}
-	n.warnings = answer.MergeWarnings(n.warnings, r.Warnings())
+	n.warnings = answer.MergeWarnings(n.warnings, r.WarningList().Strict())
 	n.outside = max(n.outside, r.Reserve-r.AllocatorCap)
 	if r.NoRetry != nil {
 		n.noRetry = max(n.noRetry, *r.NoRetry+pageRoom)
@@ -152,7 +153,6 @@ func (s *sizer) sizeGroup(g *Group, longest need) {
 	g.Boundary = (longest.boundary - smaller).RoundUp(proto.DefaultStep)
 	size := sizing.Sum(sizing.Evidence{Boundary: g.Boundary}, longest.margins).RaiseTo(sizing.Retries, limit, "")
 	g.Cap, g.Reserve, g.Margins = size.Cap, size.Cap+longest.outside, size.Margins
-	g.CardBytes = g.Reserve
 }
 
 // listUnfit finds the smallest known card for each of the proteins, which come longest first.

@@ -19,6 +19,7 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -69,17 +70,16 @@ type Settings struct {
 type Group struct {
 	Card int `json:"card"`
 	Settings
-	SeqLen    proto.Range       `json:"seq_len"`
-	Env       map[string]string `json:"env"`
-	Reserve   proto.Bytes       `json:"reserve_bytes"`
-	CardBytes proto.Bytes       `json:"card_bytes"` // the older name of Reserve
-	Cap       proto.Bytes       `json:"allocator_cap_bytes"`
-	Boundary  proto.Bytes       `json:"boundary_bytes,omitempty"` // estimated from the longest batch with these settings
-	Margins   sizing.Margins    `json:"margins,omitempty"`
-	Seconds   float64           `json:"seconds"`
-	File      string            `json:"file"`
-	Names     []string          `json:"names"`
-	proteins  []*protein
+	SeqLen   proto.Range       `json:"seq_len"`
+	Env      map[string]string `json:"env"`
+	Reserve  proto.Bytes       `json:"reserve_bytes"`
+	Cap      proto.Bytes       `json:"allocator_cap_bytes"`
+	Boundary proto.Bytes       `json:"boundary_bytes,omitempty"` // estimated from the longest batch with these settings
+	Margins  sizing.Margins    `json:"margins,omitempty"`
+	Seconds  float64           `json:"seconds"`
+	File     string            `json:"file"`
+	Names    []string          `json:"names"`
+	proteins []*protein
 }
 
 // Unfit is a protein that does not fit the card with any settings.
@@ -121,12 +121,14 @@ func New(in *Input, o Options) (*Plan, error) {
 		Notes: in.unknown.addNote(append([]string{}, in.notes...)), input: in}
 	p.Seconds = assignCards(batches, p.Cards)
 	p.addGroups(batches)
+	var warnings warning.List
 	for i := range p.Groups {
 		g := &p.Groups[i]
 		s.sizeGroup(g, needs[g.Settings])
 		p.FleetChecked = p.FleetChecked || needs[g.Settings].fleetChecked
-		p.Warnings = answer.MergeWarnings(p.Warnings, needs[g.Settings].warnings)
+		warnings = answer.MergeWarnings(warnings, needs[g.Settings].warnings)
 	}
+	p.Warnings = warnings.Messages()
 	if p.Unfit, err = s.listUnfit(sorted[:len(sorted)-p.Planned()]); err != nil {
 		return p, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -113,8 +114,8 @@ func TestLargerNeedOfAFleetCounts(t *testing.T) {
 	var failure error
 	o.Fleet = Fleet{Swept: []proto.Coefficients{swept}, Quota: func(url.Values) (quota.Recommendation, error) {
 		return quota.Recommendation{
-			Needs:      quota.Needs{Reserve: 21 * proto.GiB, AllocatorCap: 20 * proto.GiB},
-			NotCovered: []string{"gpu-04"},
+			Needs:   quota.Needs{Reserve: 21 * proto.GiB, AllocatorCap: 20 * proto.GiB},
+			Reasons: warning.List{warning.New(warning.NotCovered, "gpu-04")}.Reasons(),
 		}, failure
 	}}
 	p := planOf(fastaOf(200), o)

@@ -26,8 +26,8 @@ type StoredFit struct {
 	HasNoSplit bool `json:"uncertain_overhead,omitempty"`
 }
 
-// WithFit returns the set with the fit of its memory beside each cap and reserve, and with the split where one sum
-// holds. A set that was merged from several drivers has no peaks of its own, and takes the largest of its family.
+// WithFit returns the set with the fit of its memory beside each cap and reserve. A set that was merged from
+// several drivers has no peaks of its own, and takes the largest of its family.
 func (s Set) WithFit(family []Set) Set {
 	if !slices.ContainsFunc(s, proto.Coefficients.IsLimit) {
 		return s
@@ -42,12 +42,10 @@ func (s Set) WithFit(family []Set) Set {
 	peak := slices.MaxFunc(peaks, compareAtLargestSize)
 	fit := readFit(peak)
 	fit.Context = s.Breakdown().Context
-	split := splitFit(*fit, peak)
 	s = slices.Clone(s)
 	for i := range s {
 		if s[i].IsLimit() {
 			s[i].Fit = fit
-			s[i].Split = split
 		}
 	}
 	return s

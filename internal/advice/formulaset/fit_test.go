@@ -122,9 +122,6 @@ func TestTheLinesOfAStoredFit(t *testing.T) {
 		if got := served.Breakdown().DescribeFit(nil); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
-		if served[1].Split != nil {
-			t.Errorf("%s: older clients get %+v", name, served[1].Split)
-		}
 	}
 }
 
@@ -144,15 +141,6 @@ func TestEachSideOfAJumpHasItsOwnLine(t *testing.T) {
 			"(worst error 0.30 % against the memory model at lengths 201-500, batches 1-8)",
 	}
 	if got := served.Breakdown().DescribeFit(nil); !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestTheSplitOfAnOlderCoordinatorIsShown(t *testing.T) {
-	served := Set{fitAllocated(t, "1", 8000<<20), reserveFor("1", 500)}.WithFit(nil)
-	want := served.Breakdown().DescribeFit(nil)
-	served[1].Fit = nil
-	if got := served.Breakdown().DescribeFit(nil); len(got) == 0 || !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -198,11 +186,8 @@ func TestTheSumOfAnOlderReleaseIsOnePhase(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 		last := len(served) - 1
-		if hasSplit := strings.Contains(c.want, "error 0.00"); (served[last].Split != nil) != hasSplit {
-			t.Errorf("%s: the split is %+v", name, served[last].Split)
-		}
-		if served[last].Bytes(300, 1) != c.set[last].Bytes(300, 1) || c.set[last].Split != nil {
-			t.Errorf("%s: the split has changed the formula", name)
+		if served[last].Bytes(300, 1) != c.set[last].Bytes(300, 1) || c.set[last].Fit != nil {
+			t.Errorf("%s: the fit has changed the formula", name)
 		}
 	}
 }

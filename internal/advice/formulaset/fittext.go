@@ -32,8 +32,6 @@ func (b Breakdown) DescribeFit(cells []proto.CellReport) []string {
 		return lines
 	case row.Fit != nil && isSound(*row.Fit):
 		return b.describe(*row.Fit, cells)
-	case row.Split != nil: // from a coordinator of release 0.10.0
-		return b.describe(*convertSplit(*row.Split), cells)
 	case len(b.Rows) == 1 && Area(row.Domain) == 1 && row.Domain.SeqLen[0] > 0:
 		return []string{"one size " + adviseSize(ChooseSizeToAdd(row.Domain))}
 	}

@@ -20,11 +20,9 @@ const (
 // IsTrusted reports whether a job can rely on a cap or reserve.
 func IsTrusted(c proto.Coefficients) bool { return Warnings(c).Trusted() }
 
-// ListTrusted says for each formula of an answer whether a job can rely on it, which it never can on a peak. whole are
-// the answer's warnings. Older coordinators give some of them to no piece, and those then hold for all.
-func (s Set) ListTrusted(whole warning.List) []bool {
-	isAllInDoubt := !whole.Trusted() && s.Warnings().Trusted()
-	return lists.Map(s, func(c proto.Coefficients) bool { return c.IsLimit() && IsTrusted(c) && !isAllInDoubt })
+// ListTrusted says for each formula whether a job can rely on it, which it never can on a peak.
+func (s Set) ListTrusted() []bool {
+	return lists.Map(s, func(c proto.Coefficients) bool { return c.IsLimit() && IsTrusted(c) })
 }
 
 // DescribeTrust says whether a cap or reserve can be trusted, and in a few words why.

@@ -6,8 +6,8 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Warnings returns those of a cap or reserve. If it has no reasons, because it is stored or comes from a coordinator of
-// release 0.10.0 or earlier, its verdict stands for them.
+// Warnings returns those of a cap or reserve. If it has no reasons, because it is stored or comes from an old export,
+// its verdict stands for them.
 func Warnings(c proto.Coefficients) warning.List {
 	if c.Trusted == nil {
 		return warning.List{}.With(wording.OfVerdict(c.Checked))

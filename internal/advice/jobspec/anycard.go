@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -36,7 +37,7 @@ func EnforceOnEach(answers []answer.Recommendation, o Options, hook bool) (Spec,
 		if r.CardTotal < smallest.CardTotal {
 			smallest = r
 		}
-		warnings = answer.MergeWarnings(warnings, r.Warnings())
+		warnings = lists.AddNew(warnings, r.Warnings()...)
 	}
 	o.Card = cards.Card{Name: nameCard(smallest), Usable: smallest.CardTotal}
 	s, err := Enforce(largest, o, hook)

@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -19,8 +20,8 @@ func describeAnswer(r answer.Recommendation) (out []string) {
 			r.Reserve.InMiB(), r.AllocatorCap.InMiB()))
 	}
 	out = append(append(out, Summary(r)), ListAssumptions(r)...)
-	for _, warning := range r.Warnings() {
-		out = append(out, "warning: "+warning)
+	for _, message := range r.Warnings() {
+		out = append(out, "warning: "+message)
 	}
 	return out
 }
@@ -49,7 +50,7 @@ func Summary(r answer.Recommendation) string {
 	if drivers := r.DriverSummary(); drivers != r.Driver {
 		text += " for drivers " + drivers
 	}
-	if r.BorrowedFor != "" {
+	if r.IsBorrowed() {
 		text += " BORROWED from " + r.GPU
 	}
 	return text
@@ -64,11 +65,11 @@ func DescribeBasis(r answer.Recommendation) string {
 		return "from a replay of 1 input order"
 	case r.Stream != nil:
 		return fmt.Sprintf("from replays of %d input orders", r.Stream.Orders)
-	case r.Extrapolated:
+	case r.HasReason(warning.Extrapolated):
 		return "EXTRAPOLATED beyond the measured runs"
 	case r.Basis == answer.BasisProgram, r.Basis == answer.BasisNeighbour, r.IsFromCapFormula():
 		return r.DescribeChecks()
-	case r.Basis == answer.BasisBoundary && r.BandsKnown:
+	case r.Basis == answer.BasisBoundary && isCertified(r):
 		return r.DescribeTestRuns()
 	case r.Basis == answer.BasisBoundary:
 		return "tested under a few caps only"
@@ -137,3 +138,8 @@ func QuoteShell(word string) string {
 
 // wholeMiBUp never rounds down: a limit below the quota would fail.
 func wholeMiBUp(b proto.Bytes) int64 { return int64(b.RoundUp(proto.MiB) / proto.MiB) }
+
+// isCertified reports whether an answer has the boundary that a replay of every cap gave, and that runs confirmed.
+func isCertified(r answer.Recommendation) bool {
+	return r.CellState == proto.CellCertified && !r.WarningList().Has(warning.BandsUnknown, warning.HighRun)
+}

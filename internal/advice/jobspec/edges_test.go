@@ -9,6 +9,7 @@ import (
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -19,8 +20,13 @@ func ofCap(edit ...func(*result)) result {
 		r.AllocatorCap = 1000 * proto.MiB
 		r.Reserve = 1700 * proto.MiB
 		r.CardTotal = 4000 * proto.MiB
-		r.BandsKnown = true
+		r.CellState = proto.CellCertified
 	}}, edit...)...)
+}
+
+// warnOf returns an edit that gives an answer a warning.
+func warnOf(code warning.Code, message string) func(*result) {
+	return func(r *result) { *r = r.WithWarnings(warning.List{warning.New(code, message)}) }
 }
 
 func TestSummarySaysHowSureTheQuotaIs(t *testing.T) {
@@ -31,12 +37,17 @@ func TestSummarySaysHowSureTheQuotaIs(t *testing.T) {
 		}
 	}
 	for want, edit := range map[string]func(*result){
-		job + " (measured data; EXTRAPOLATED beyond the measured runs) for drivers 1, 2":                               func(r *result) { r.Extrapolated, r.Drivers = true, []answer.DriverQuota{{Driver: "1"}, {Driver: "2"}} },
+		job + " (measured data; EXTRAPOLATED beyond the measured runs) for drivers 1, 2": func(r *result) {
+			warnOf(warning.Extrapolated, "too far")(r)
+			r.Drivers = []answer.DriverQuota{{Driver: "1"}, {Driver: "2"}}
+		},
 		"many inputs of length 9 in one process, batch 1 (measured data; from a replay of 1 input order)":              loop(1, 0),
 		"many inputs of length 9 in one process, 512 tokens per batch (measured data; from replays of 2 input orders)": loop(2, 512),
 
 		job + " (measured data; tested by real runs on torch 2.11.0)": func(*result) {},
-		job + " (measured data; tested under a few caps only)":        func(r *result) { r.BandsKnown = false },
+		job + " (measured data; tested under a few caps only)": func(r *result) {
+			r.CellState = proto.CellBisected
+		},
 		job + " (simulated data; tested by simulated runs)": func(r *result) {
 			r.Origin = proto.OriginSimulated
 			r.Torch = ""
@@ -71,7 +82,7 @@ func TestOnlyAKnownReserveIsStated(t *testing.T) {
 }
 
 func TestTheFractionIsOfTheTotalThatTorchSees(t *testing.T) {
-	onT4 := func(r *result) { r.BorrowedFor = "T4" }
+	onT4 := warnOf(warning.OtherCard, "for a T4")
 	for i, c := range []struct {
 		r                result
 		given, want      proto.Bytes
@@ -94,7 +105,7 @@ func TestTheFractionIsOfTheTotalThatTorchSees(t *testing.T) {
 }
 
 func TestABuiltInAnswerSetsACapOnlyForANamedCard(t *testing.T) {
-	builtIn := ofCap(func(r *result) { r.Carried = true })
+	builtIn := ofCap(warnOf(warning.BuiltIn, "built in"))
 	if s, err := New(builtIn, Options{Format: Env}); err != nil || len(s.Vars) > 0 || !strings.HasPrefix(s.VarNotes[0], "NO CAP IS SET") {
 		t.Errorf("without a card: %v, %q: %v", s.Vars, s.VarNotes, err)
 	}

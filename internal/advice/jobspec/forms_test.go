@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -122,7 +123,7 @@ func TestUntriedForms(t *testing.T) {
 // card that an answer was borrowed from.
 func TestFormsForAnotherCard(t *testing.T) {
 	r := recommendation(func(r *result) {
-		r.BorrowedFor = "RTX 4090"
+		warnOf(warning.OtherCard, "for an RTX 4090")(r)
 		r.Reserve = 11720 * proto.MiB
 	})
 	for total, want := range map[proto.Bytes]string{0: "give --card-memory", 11 * proto.GiB: "it does not fit", 24 * proto.GiB: "BORROWED from NVIDIA H200"} {

@@ -23,7 +23,7 @@ func chooseCard(r answer.Recommendation, given cards.Card) cards.Card {
 	switch {
 	case given.Usable > 0:
 		return given
-	case r.CardName == "" && (r.IsBuiltIn() || r.BorrowedFor != ""):
+	case r.CardName == "" && (r.IsBuiltIn() || r.IsBorrowed()):
 		return cards.Card{}
 	}
 	return cards.Card{Name: cmp.Or(r.CardName, r.GPU), Usable: r.CardTotal, Source: "the answer"}
@@ -97,7 +97,7 @@ func (b *builder) setFraction(vars map[string]string) error {
 func (b *builder) correctTotal() cards.Card {
 	card := b.o.Card
 	total := b.r.CardTotal
-	if b.r.BorrowedFor != "" {
+	if b.r.IsBorrowed() {
 		named, _ := cards.Lookup(card.Name)
 		if card.Usable < named.Usable { // a MIG slice, or what a desktop leaves free: the higher cap is the safe one
 			b.addNote("WARNING: the fraction takes %s as the GPU's total; on a whole %s it sets a higher cap than the reserve allows for", card.Usable.InMiB(), named.Name)
@@ -169,11 +169,14 @@ func RunCommand(r answer.Recommendation) string {
 	return runWithCap(r, r.AllocatorCap)
 }
 
+// ErrNoCardMemory is returned for a cap that must be a fraction of a card whose memory is not known.
+var ErrNoCardMemory = errors.New("the card's memory is needed to compute the fraction: give --card-memory")
+
 // Fraction returns the share of the card whose bytes, cut off as torch does, are at
 // least the quota: the smallest such double, in digits that read back to it.
 func Fraction(quota, total proto.Bytes) (string, error) {
 	if total == 0 {
-		return "", errors.New("the card's memory is needed to compute the fraction: give --card-memory")
+		return "", ErrNoCardMemory
 	}
 	x := float64(quota) / float64(total)
 	for proto.Bytes(x*float64(total)) < quota {

@@ -59,8 +59,8 @@ func newPod(r answer.Recommendation, o Options) Pod {
 	if r.MixesDrivers() {
 		p.Annotations = append(p.Annotations, Pair{"drivers", r.DriverSummary()})
 	}
-	if r.BorrowedFor != "" {
-		p.Annotations = append(p.Annotations, Pair{"borrowed-for", r.BorrowedFor})
+	if r.IsBorrowed() {
+		p.Annotations = append(p.Annotations, Pair{"borrowed-for", r.DescribeBorrower()})
 	}
 	return p
 }

@@ -43,7 +43,7 @@ func reserveOf(r answer.Recommendation) (proto.Bytes, error) {
 	if r.Reserve > 0 {
 		return r.Reserve, nil
 	}
-	if r.QuotaKind != proto.QuotaAllocator { // an older coordinator names no card_bytes
+	if r.QuotaKind != proto.QuotaAllocator {
 		return r.Quota, nil
 	}
 	if r.Outside == 0 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
@@ -38,8 +39,9 @@ type SlurmTable struct {
 	FirstRefusal error
 	// Drivers are those that the quotas are for, each marked if any row was carried over.
 	Drivers map[string]answer.DriverQuota
-	// Warnings are those of all rows. Each row's sentence has its own too, so every version of the plugin prints them.
+	// Warnings are those of all rows. Each row's sentence has its own too, which the plugin prints.
 	Warnings []string
+	doubts   warning.List // what Warnings says
 	header   SlurmHeader
 	// workload and variant are those of the answers.
 	workload, variant string
@@ -54,8 +56,7 @@ const SlurmIndex = "tables.txt"
 // slurmShare is the value of jobreport.EnvShare for a job with shards.
 const slurmShare = "slurm-%j"
 
-// hookPrefix marks the variables for a plugin that loads the import hook: it sets only
-// these, without the prefix. An older plugin caps the job with the unmarked ones.
+// hookPrefix marks a row's variables. The plugin sets them without it.
 const hookPrefix = "OOMFLEET_HOOK_"
 
 // NewSlurmTable begins a table.
@@ -88,16 +89,14 @@ func (t *SlurmTable) AddAnswer(lengths string, r answer.Recommendation, o Option
 	if assumptions := describeAssumptions(r); assumptions != "" {
 		row[2] += "; assumes " + assumptions
 	}
-	for _, warning := range s.Warnings {
-		row[2] += "; warning: " + warning
+	for _, message := range s.Warnings {
+		row[2] += "; warning: " + message
 	}
-	for _, note := range r.ReportNotesWith("a longer length") {
+	for _, note := range r.ReportNotes("a longer length") {
 		row[2] += "; note from when this table was written: " + note
 	}
-	t.Warnings = answer.MergeWarnings(t.Warnings, s.Warnings)
-	for _, v := range s.Vars {
-		row = append(row, v.Name+"="+v.Value)
-	}
+	t.doubts = answer.MergeWarnings(t.doubts, r.WarningList().Strict())
+	t.Warnings = t.doubts.Messages()
 	for _, v := range withHook.Vars {
 		row = append(row, hookPrefix+v.Name+"="+v.Value)
 	}

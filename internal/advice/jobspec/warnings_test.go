@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -15,7 +14,7 @@ const oddHost = "gpu-04\nexport A=b\tB=c needs more"
 
 func TestEveryFormatWithCommentsNamesTheGPUsThatItDoesNotCover(t *testing.T) {
 	for _, format := range slices.DeleteFunc(Formats(), func(f string) bool { return f == ECS }) {
-		r := ofCap(func(r *result) { r.NotCovered, r.OutOfDate = []string{oddHost}, "old results" })
+		r := ofCap(warnOf(warning.NotCovered, oddHost), warnOf(warning.OutOfDate, "old results"))
 		if LimitsProcess(format) {
 			r.QuotaKind = proto.QuotaProcess
 		}
@@ -33,7 +32,7 @@ func TestEveryFormatWithCommentsNamesTheGPUsThatItDoesNotCover(t *testing.T) {
 func TestSlurmTableWarnsInEachRowAndOnceInAll(t *testing.T) {
 	table, plain := NewSlurmTable(SlurmHeader{}), NewSlurmTable(SlurmHeader{})
 	for i := range 3 {
-		r := ofCap(func(r *result) { r.NotCovered, r.OutOfDate = []string{oddHost}, fmt.Sprintf("includes %d MiB", i) })
+		r := ofCap(warnOf(warning.NotCovered, oddHost), warnOf(warning.OutOfDate, fmt.Sprintf("includes %d MiB", i)))
 		table.AddAnswer(fmt.Sprint(i), r, Options{Format: Slurm})
 		plain.AddAnswer(fmt.Sprint(i), ofCap(), Options{Format: Slurm})
 	}
@@ -52,7 +51,7 @@ func TestSlurmTableWarnsInEachRowAndOnceInAll(t *testing.T) {
 
 func TestSlurmTableSaysThatACapWasTooLow(t *testing.T) {
 	table := NewSlurmTable(SlurmHeader{})
-	note := "this cap " + wording.TooLowForAnother + "; give it more with " + wording.MoreWithMargin
+	note := "this cap was too low for another job"
 	reported := warning.List{warning.New(warning.JobReported, note)}
 	table.AddAnswer("64", ofCap(func(r *result) { *r = r.WithWarnings(reported) }), Options{Format: Slurm})
 	if !strings.Contains(table.String(), "give it more with a longer length\t") || table.Warnings != nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/facts"
 	"github.com/oomfleet/oomfleet/internal/advice/variant"
-	"github.com/oomfleet/oomfleet/internal/advice/workloads"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -20,19 +19,14 @@ import (
 func (f *Fleet) refuseWorkload(q answer.Question) error {
 	others := lists.Keep(f.AllTables(q.Origin), (*facts.Table).CanAnswer)
 	if len(others) == 0 {
-		return answer.Refusef(answer.NotCovered, "no %s sweep has run: submit a matrix first%s",
-			q.Origin, f.Elsewhere(q))
+		return f.RefuseOrigin(q, answer.NotCovered, "no %s sweep has run: submit a matrix first", q.Origin)
 	}
 	names := listSettled(others, func(t *facts.Table) string { return t.Group.Workload.Name })
-	return answer.Refusef(answer.NotCovered, "no %s sweep covers workload %s; workloads covered: %s%s",
-		q.Origin, q.Workload, names, f.Elsewhere(q))
+	return f.RefuseOrigin(q, answer.NotCovered, "no %s sweep covers workload %s; workloads covered: %s",
+		q.Origin, q.Workload, names)
 }
 
 func refuseParam(q answer.Question, name string, others []*facts.Table) error {
-	hint := ""
-	if _, err := workloads.Open(q.Workload, q.Params); err == nil {
-		hint = ", or use the built-in data (--server none)"
-	}
 	if text, isCommand := workloadOf(others[0]).Command(); isCommand && !proto.IsReservedParam(name) {
 		hasParam := func(t *facts.Table) bool { return workloadOf(t).Params[name] != "" }
 		if !slices.ContainsFunc(others, hasParam) {
@@ -44,22 +38,26 @@ func refuseParam(q answer.Question, name string, others []*facts.Table) error {
 		return cmp.Or(workloadOf(t).Params[name], "(not set)")
 	})
 	return answer.Refusef(answer.NotCovered,
-		"no %s sweep covers workload %s with %s=%s; values of %s covered: %s. Add it to a matrix%s",
-		q.Origin, q.Workload, name, q.Params[name], name, values, hint)
+		"no %s sweep covers workload %s with %s=%s; values of %s covered: %s. Add it to a matrix",
+		q.Origin, q.Workload, name, q.Params[name], name, values)
 }
 
 func (f *Fleet) refuseDriver(q answer.Question, others []*facts.Table) error {
-	return answer.Refusef(answer.UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s%s",
-		q.Driver, q.Origin, q.Workload, listSettled(others, driverOf), f.Elsewhere(q))
+	return f.RefuseOrigin(q, answer.UnknownDriver, "driver %s is not known to any %s sweep of %s; drivers covered: %s",
+		q.Driver, q.Origin, q.Workload, listSettled(others, driverOf))
 }
 
 func (f *Fleet) refuseGPU(q answer.Question, others []*facts.Table) error {
-	hint := f.Elsewhere(q)
-	if card, isKnown := cards.Lookup(q.GPU); isKnown {
-		hint += fmt.Sprintf("; for an estimate, name one of those and give card_memory %q", card.NameWithForm(q.GPU))
+	refusal := f.RefuseOrigin(q, answer.NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s",
+		q.Origin, q.GPU, listSettled(others, gpuOf))
+	card, isKnown := cards.Lookup(q.GPU)
+	if !isKnown {
+		return refusal
 	}
-	return answer.Refusef(answer.NotCovered, "no %s sweep covers GPU %q; GPUs covered: %s%s",
-		q.Origin, q.GPU, listSettled(others, gpuOf), hint)
+	return answer.WithWaysOut(refusal, answer.WayOut{
+		Advice:    "for an estimate, name one of those and give",
+		Parameter: "card_memory", Value: card.NameWithForm(q.GPU), IsEstimate: true,
+	})
 }
 
 func (f *Fleet) refuseSettings(q answer.Question, others []*facts.Table) error {
@@ -67,8 +65,7 @@ func (f *Fleet) refuseSettings(q answer.Question, others []*facts.Table) error {
 	covered := listSettled(others, func(t *facts.Table) string {
 		return describeSettings(t.Group.ChunkSize, t.Group.Env)
 	})
-	return answer.Refusef(answer.NotCovered, "no %s sweep covers %s; covered: %s%s",
-		q.Origin, asked, covered, f.Elsewhere(q))
+	return f.RefuseOrigin(q, answer.NotCovered, "no %s sweep covers %s; covered: %s", q.Origin, asked, covered)
 }
 
 func describeSettings(chunkSize int, env map[string]string) string {
@@ -83,9 +80,9 @@ func refuseSeveralModels(tables []*facts.Table) error {
 	if len(models) == 1 {
 		return nil
 	}
-	return answer.Refusef(answer.Ambiguous,
-		"several GPU models are known (%s), and a quota is for one model: name one with gpu", strings.Join(models,
-			"; "))
+	refusal := answer.Refusef(answer.Ambiguous, "several GPU models are known (%s), and a quota is for one model",
+		strings.Join(models, "; "))
+	return answer.WithWaysOut(refusal, answer.WayOut{Advice: "name one with", Parameter: "gpu"})
 }
 
 // refuseSeveralVariants fails unless some tables are versions of one job. An import has no versions, since no agent
@@ -114,16 +111,22 @@ func listSettled(tables []*facts.Table, property func(*facts.Table) string) stri
 	return strings.Join(lists.Distinct(tables, property), ", ")
 }
 
-// Elsewhere returns the end of a refusal if the workload has results of another origin than the question's, or "".
-func (f *Fleet) Elsewhere(q answer.Question) (hint string) {
+// RefuseOrigin is answer.Refusef for a question that lacks results of its origin. Each other origin that has some for
+// the workload is a way out.
+func (f *Fleet) RefuseOrigin(q answer.Question, code answer.Code, format string, args ...any) error {
+	var ways []answer.WayOut
 	for _, origin := range Origins() {
 		swept := lists.Keep(f.Tables(origin, q.Workload), func(t *facts.Table) bool {
 			isAsked := q.Driver == "" || driverOf(t) == q.Driver
 			return t.IsSettled() && hasDriver(t) && isAsked
 		})
 		if origin != q.Origin && len(swept) > 0 {
-			hint += fmt.Sprintf("; %s has drivers %s: ask with origin %s", origin, listSettled(swept, driverOf), origin)
+			ways = append(ways, answer.WayOut{
+				Finding: fmt.Sprintf("%s has drivers %s", origin, listSettled(swept, driverOf)),
+				Advice:  "ask with", Parameter: "origin", Value: string(origin),
+				IsEstimate: origin != proto.OriginMeasured,
+			})
 		}
 	}
-	return hint
+	return answer.WithWaysOut(answer.Refusef(code, format, args...), ways...)
 }

@@ -45,6 +45,7 @@ func refuseVariants(workload string, names []string) error {
 	if len(names) > mostNamed {
 		names = append(names[:mostNamed:mostNamed], "and more")
 	}
-	return answer.Refusef(answer.Ambiguous, "several variants of workload %s are known (%s): name one with param",
+	refusal := answer.Refusef(answer.Ambiguous, "several variants of workload %s are known (%s)",
 		workload, strings.Join(names, "; "))
+	return answer.WithWaysOut(refusal, answer.WayOut{Advice: "name one with", Parameter: "param"})
 }

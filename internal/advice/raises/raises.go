@@ -96,12 +96,12 @@ func margins(in Input, f boundary.Finding) boundary.Finding {
 
 // otherCard leaves the cap as it is.
 func otherCard(in Input, f boundary.Finding) boundary.Finding {
-	f.BorrowedFor = in.Borrowed
+	borrower := in.Borrowed
 	if in.Card.IsBorrowed && !in.IsOtherModel {
-		f.BorrowedFor = strings.TrimSpace(in.Card.Name + " " + in.Borrowed)
+		borrower = strings.TrimSpace(in.Card.Name + " " + in.Borrowed)
 	}
-	if f.BorrowedFor != "" {
-		f = f.Warn(wording.OtherCard(f.BorrowedFor))
+	if borrower != "" {
+		f = f.Warn(wording.OtherCard(borrower))
 	}
 	extra := sizing.ExtraContext(in.MeasuredCard(), in.Card.Asked).RoundUp(f.Step)
 	if in.Outside.IsKnown() {

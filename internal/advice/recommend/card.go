@@ -25,11 +25,13 @@ func (s *Source) UsableMemory(q answer.Question) (proto.Bytes, error) {
 }
 
 func refuseUnknownCard(gpu string) error {
+	giveMemory := answer.WayOut{Advice: "or give its size, like 16GB, with", Parameter: "card_memory"}
 	if gpu == "" {
-		return answer.Refusef(answer.BadQuestion, "no card is named: give gpu or card_memory")
+		giveName := answer.WayOut{Advice: "name one with", Parameter: "gpu"}
+		return answer.WithWaysOut(answer.Refusef(answer.BadQuestion, "no card is named"), giveName, giveMemory)
 	}
-	return answer.Refusef(answer.BadQuestion,
-		"the memory of GPU %.60q is not known: give card_memory (like 16GB), or name one of %s", gpu, cards.Names())
+	const form = "the memory of GPU %.60q is not known: name one of %s"
+	return answer.WithWaysOut(answer.Refusef(answer.BadQuestion, form, gpu, cards.Names()), giveMemory)
 }
 
 // CountReplicas returns how many copies of a job fit on its GPU at once, given the answer for one copy. The error is a
@@ -50,8 +52,8 @@ func (s *Source) CountReplicas(q answer.Question, r answer.Recommendation) (answ
 	if err != nil {
 		return answer.Replicas{}, err
 	}
-	out := answer.Replicas{Card: r.CardTotal, Each: r.Reserve, At: r, Stamp: r.Stamp}
-	if idle := oq.main.Summary.Card.NewestIdle; idle != nil && r.BorrowedFor == "" {
+	out := answer.Replicas{Card: r.CardTotal, At: r, Stamp: r.Stamp}
+	if idle := oq.main.Summary.Card.NewestIdle; idle != nil && !r.IsBorrowed() {
 		total := *idle.Recording.DeviceTotal
 		if out.Card == oq.main.MeasuredCard().Usable && oq.main.UsableNow(idle) == total {
 			out.Card = total // the memory that was in use is taken from this same total
@@ -59,9 +61,9 @@ func (s *Source) CountReplicas(q answer.Question, r answer.Recommendation) (answ
 		out.Taken = max(0, total-*idle.Recording.DeviceFreeBefore)
 	}
 	room := max(0, out.Card-out.Taken)
-	out.Replicas = int(room / out.Each)
+	out.Replicas = int(room / r.Reserve)
 	out.WithoutContext = int(room / limit)
-	out.Left = room - proto.Bytes(out.Replicas)*out.Each
+	out.Left = room - proto.Bytes(out.Replicas)*r.Reserve
 	if out.Replicas == 0 {
 		return answer.Replicas{}, answer.ProvenanceOf(r).Refusef(answer.NothingFits,
 			"no run fits: one takes %s, and the card has %s for it%s", r.DescribeNeed(), room, r.Advice.Hint())

@@ -93,8 +93,9 @@ func TestAnswersForALargerCardHoldItsLargerContext(t *testing.T) {
 		own, _ := q.fleet.Answer(q.job)
 		on("H100")(&q.job)
 		lent, err := q.fleet.Answer(q.job)
-		more := lent.Card - own.Card
-		if err != nil || more != 532*mib || lent.Outside-own.Outside != more || lent.AllocatorCap != own.AllocatorCap || lent.Quota != lent.Survive+lent.Margin {
+		more := lent.Reserve - own.Reserve
+		isOnlyOutside := more == 532*mib && lent.Outside-own.Outside == more && lent.AllocatorCap == own.AllocatorCap
+		if err != nil || !isOnlyOutside || lent.Quota != lent.Boundary+lent.Margin {
 			t.Errorf("%s: %+v on its own card, and %+v on the other: %v", name, own.Amounts, lent.Amounts, err)
 		}
 	}

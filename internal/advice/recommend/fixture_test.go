@@ -310,7 +310,7 @@ func checkLines(t *testing.T, lines []string) {
 
 func describeAnswer(r quota.Recommendation, err error) (amounts, details string) {
 	if refusal, ok := errors.AsType[*quota.Refusal](err); ok {
-		return string(refusal.Code), refusal.Why
+		return string(refusal.Code), refusal.Error()
 	}
 	var parts []string
 	add := func(present bool, format string, args ...any) {
@@ -326,12 +326,9 @@ func describeAnswer(r quota.Recommendation, err error) (amounts, details string)
 	}
 	add(r.CardTotal != 24000*mib || r.CardName != ownGPU, "card %q %d", r.CardName, r.CardTotal/mib)
 	add(r.UpperBound, "upper bound")
-	add(!r.BandsKnown, "bands unknown")
 	add(len(r.FailBands) > 0, "bands %v", r.FailBands)
 	add(r.Torch != "2.11.0", "torch %q", r.Torch)
-	add(r.BorrowedFor != "", "borrowed for %s", r.BorrowedFor)
 	add(r.Domain != nil, "domain %v", r.Domain)
-	add(r.Checked != nil, "checked %v", r.Checked)
 	add(r.ForwardSeconds != 0, "time %v", r.Timing)
 	add(r.Stream != nil, "stream %v", r.Stream)
 	add(r.Drivers != nil, "drivers %s", r.DriverSummary())
@@ -349,7 +346,8 @@ func describeAnswer(r quota.Recommendation, err error) (amounts, details string)
 		add(reason.Code != warning.Remark, "[%s]", reason.Code)
 	}
 	for _, alt := range append(r.Advice.Remedies, r.Advice.OtherLoadings...) {
-		add(true, "%s [%s] need %d cap %d", alt.Describe(), alt.Flags, alt.Survive/mib, alt.AllocatorCap/mib)
+		add(true, "%s [%s] need %d cap %d", alt.Describe(), alt.Flags, alt.Boundary/mib, alt.AllocatorCap/mib)
 	}
-	return fmt.Sprintf("%s %d %d %d", r.Basis, r.Survive/mib, r.AllocatorCap/mib, r.Card/mib), strings.Join(parts, "; ")
+	return fmt.Sprintf("%s %d %d %d",
+		r.Basis, r.Boundary/mib, r.AllocatorCap/mib, r.Reserve/mib), strings.Join(parts, "; ")
 }

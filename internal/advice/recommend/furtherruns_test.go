@@ -3,6 +3,7 @@ package recommend_test
 import (
 	"testing"
 
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -19,7 +20,7 @@ func TestAnotherVersionStandsInOnlyWhereItWasSwept(t *testing.T) {
 		"first":  {Submission: registry.Submission{Index: 1}},
 		"second": {Submission: registry.Submission{Index: 2}},
 	}
-	if a, err := before.Answer(job(400, 1)); err != nil || a.BeyondSweep == nil {
+	if a, err := before.Answer(job(400, 1)); err != nil || !a.HasReason(warning.BeyondSweep) {
 		t.Fatalf("before the edit, length 400 is not predicted beyond the sweep: %v", err)
 	}
 	if a, err := after.Answer(job(400, 1)); err == nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/coordinator/quota"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -69,8 +70,8 @@ func TestQuotasAndFormulasFollowTheGPUs(t *testing.T) {
 		for _, gpu := range r.NotCoveredGPUs {
 			reasons = append(reasons, gpu.Reason)
 		}
-		got := fmt.Sprintf("%+d %+d %v", r.Card/mib-1010-context, served[0].Bytes(100, 1)/mib-context, reasons)
-		if r.OutOfDate != "" {
+		got := fmt.Sprintf("%+d %+d %v", r.Reserve/mib-1010-context, served[0].Bytes(100, 1)/mib-context, reasons)
+		if r.HasReason(warning.OutOfDate) {
 			got += " out of date"
 		}
 		if got != c.want {

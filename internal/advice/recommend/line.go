@@ -157,8 +157,7 @@ func (l *Line) Refuse() error {
 		return provenance.Refusef(answer.NothingFits, "no %s is known to fit the card: a run ran out of memory "+
 			"without a cap, and no smaller size has run", l.Axis)
 	case first == NoSize:
-		return answer.Refusef(answer.NotCovered, "these settings have not been measured yet, at any %s; %s",
-			l.Axis, l.asked.main.SuggestSweep())
+		return l.asked.main.RefuseUnswept("these settings have not been measured yet, at any " + string(l.Axis))
 	}
 	if _, err := l.Recommend(first, models.Options{}); err != nil {
 		return err

@@ -168,7 +168,7 @@ func (oq *openQuestion) complete(answers []parts.Answered[boundary.Finding]) bou
 		f = f.Warn(wording.OverCard(f.CardTotal))
 	}
 	for i, rule := range f.Article {
-		f.Article[i] = judgeRule(f.Recommendation, rule)
+		f.Article[i] = judgeRule(f, rule)
 	}
 	f.Stamp = oq.source.At
 	return f

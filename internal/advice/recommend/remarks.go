@@ -9,13 +9,13 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/advice/workloads"
+	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // addRemarks adds what an answer tells beside its amounts, whatever its evidence.
 func addRemarks(q *boundary.Query, f boundary.Finding) boundary.Finding {
 	f.Advice.Loading = esmfold.LoadingOf(f.Asked)
-	f.Carried = q.BuiltIn != nil
 	f.Article = []answer.Rule{}
 	f = f.Warn(listRemarks(q, f)...)
 	if f.Stream == nil { // forward times and rules of thumb apply only to a single input
@@ -32,6 +32,9 @@ func listRemarks(q *boundary.Query, f boundary.Finding) (remarks warning.List) {
 	if hasCurve && usesOtherData && !curve.Domain.Contains(q.SeqLen, q.Batch) {
 		remark("%s; the answer uses other data instead (%s)",
 			wording.OutsideFit(q.SeqLen, q.Batch, curve.Domain), f.Basis)
+	}
+	if c := f.Checked; c != nil && c.Runs > 0 {
+		remark("of %s at other sizes, %d needed more than predicted", lists.Counted(c.Runs, "test run"), c.Misses)
 	}
 	if f.Reserve == 0 {
 		remark("the reserve is not known: no recording shows how much memory the process uses outside PyTorch")

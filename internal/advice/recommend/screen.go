@@ -104,7 +104,6 @@ func (oq *openQuestion) boundByFormulas(d proto.Domain) (boundary.Finding, cover
 func (s screen) findHighestCap(q *boundary.Query, d proto.Domain) boundary.Finding {
 	f := boundary.NewFinding(answer.BasisCoefficients, proto.Boundary{})
 	f.Allowances.Kind = sizing.Bound
-	f.Checked = &proto.Checked{}
 	f.Stream = &answer.Stream{Shortest: d.SeqLen[0], Longest: d.SeqLen[1]} // so that it rests on no single cell
 	for _, c := range s.caps {
 		for _, shared := range (formulaset.Sizes{d}).Within(c.Domain) {

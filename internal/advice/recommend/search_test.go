@@ -26,7 +26,7 @@ func checkSearches(t *testing.T, searches []search) {
 		l, err := s.fleet.FindLargest(s.job.Question, bytesOf(s.limit))
 		got, details := fmt.Sprint(l.Value, " ", l.LimitedBy), fmt.Sprintf("takes %d of %d, %d tried", l.At.Quota/mib, l.Quota/mib, l.Asked)
 		if refusal, ok := errors.AsType[*quota.Refusal](err); ok {
-			got, details = string(refusal.Code), refusal.Why
+			got, details = string(refusal.Code), refusal.Error()
 		}
 		if l.Next != nil {
 			details += fmt.Sprintf("; %d x %d takes %d", l.Next.SeqLen, l.Next.Batch, l.Next.Quota/mib)

@@ -50,7 +50,7 @@ func addRulesOfThumb(q *boundary.Query, f boundary.Finding) boundary.Finding {
 
 // judgeRule holds a rule of thumb against the reserve, since both are for the whole process. If only the cap
 // is known, the waste is an upper bound, and the rule never passes.
-func judgeRule(r answer.Recommendation, rule answer.Rule) answer.Rule {
+func judgeRule(r boundary.Finding, rule answer.Rule) answer.Rule {
 	rule.Waste = rule.Asks - cmp.Or(r.Reserve, r.Quota)
 	knowsProcess := r.Reserve > 0 || r.QuotaKind != proto.QuotaAllocator
 	isAssured := knowsProcess && !r.Extrapolated && r.BandsKnown

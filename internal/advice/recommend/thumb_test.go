@@ -4,11 +4,12 @@ import (
 	"testing"
 
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
+	"github.com/oomfleet/oomfleet/internal/advice/boundary"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 func TestARuleOfThumbIsHeldAgainstTheWholeProcess(t *testing.T) {
-	var r answer.Recommendation
+	var r boundary.Finding
 	r.QuotaKind = proto.QuotaAllocator
 	r.Basis = answer.BasisBoundary
 	r.BandsKnown = true

@@ -27,7 +27,7 @@ func TestCheckRunsJudgeAModelThatIsTooHigh(t *testing.T) {
 		}
 		for _, length := range []int{96, 128, 160, 192, 224, 240}[:c.runs] {
 			toy, _ := withModels(fleetOf(records[:2]...)).Answer(job(length, 1))
-			need := int(toy.Survive / mib)
+			need := int(toy.Boundary / mib)
 			records = append(records, cell(length, 1, recorded(700), predicted(need),
 				settled(proto.CellPredicted, need), checked(1, need*c.capPercent/100)))
 		}

@@ -74,9 +74,10 @@ func TestBuiltInMarginsForOtherScripts(t *testing.T) {
 // With real proteins, this job runs out of memory under caps from 69,390 to 75,030 MiB.
 func TestOneBatchSizeGetsACapBelowAFailBand(t *testing.T) {
 	r, err := builtIn(t).Answer(fold(128, 363, chunks(64), params()))
-	warns := slices.ContainsFunc(r.Notes, func(note string) bool { return strings.HasPrefix(note, "set exactly this cap") })
+	warns := slices.ContainsFunc(r.Messages(),
+		func(note string) bool { return strings.HasPrefix(note, "set exactly this cap") })
 	if err != nil || r.Quota >= 69390*mib || !warns {
-		t.Errorf("one batch size gets %s, and the notes %q: %v", r.Quota, r.Notes, err)
+		t.Errorf("one batch size gets %s, and the notes %q: %v", r.Quota, r.Messages(), err)
 	}
 }
 
@@ -139,7 +140,8 @@ func TestOtherLoadingsAreEstimatedOnlyFromAKnownReserve(t *testing.T) {
 	for tested, want := range map[*registry.Record]int{cell(20, 1, esmfold, recorded(700), certified(14000)): 2, cell(20, 1, esmfold, certified(14000)): 0} {
 		r, err := fleetOf(tested).Answer(fold(20, 1, torch(""), advise))
 		if err != nil || len(r.Advice.OtherLoadings) != want {
-			t.Errorf("with a reserve of %s: %+v, want %d other loadings: %v", r.Card, r.Advice.OtherLoadings, want, err)
+			t.Errorf("with a reserve of %s: %+v, want %d other loadings: %v",
+				r.Reserve, r.Advice.OtherLoadings, want, err)
 		}
 	}
 }

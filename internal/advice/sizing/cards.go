@@ -58,20 +58,24 @@ func findGPUMargin(e Evidence, card cards.Card) func(process proto.Bytes) Margin
 // FittingCards names the smallest size of card that holds a job, given the job's reserve on any card, and the usual
 // sizes that do not.
 func FittingCards(reserveOn func(cards.Card) proto.Bytes) string {
-	var small []string
+	fitting, tooSmall := SortCards(reserveOn)
+	if len(tooSmall) == 0 {
+		return fitting
+	}
+	return fitting + ", not of " + strings.Join(tooSmall, ", ")
+}
+
+// SortCards names the smallest cards that hold a job and, if there are any, the common sizes below them.
+func SortCards(reserveOn func(cards.Card) proto.Bytes) (fitting string, tooSmall []string) {
 	for _, c := range slices.CompactFunc(cards.All(), func(a, b cards.Card) bool { return a.GB == b.GB }) {
 		if reserveOn(c) <= c.Usable {
-			text := fmt.Sprintf("cards of %d GB (%s) and more", c.GB, c.Name)
-			if len(small) > 0 {
-				text += ", not of " + strings.Join(small, ", ")
-			}
-			return text
+			return fmt.Sprintf("cards of %d GB (%s) and more", c.GB, c.Name), tooSmall
 		}
 		if slices.Contains(cards.Common(), c) {
-			small = append(small, fmt.Sprintf("%d GB", c.GB))
+			tooSmall = append(tooSmall, fmt.Sprintf("%d GB", c.GB))
 		}
 	}
-	return "none of the known cards"
+	return "none of the known cards", nil
 }
 
 // LargestBoundary is the inverse of Size: the largest boundary whose quota on a card is at most the given one.

@@ -137,8 +137,6 @@ type Result struct {
 	// known, the one that is not of the boundary's kind is 0.
 	Reserve proto.Bytes `json:"reserve_bytes,omitempty"`
 	Cap     proto.Bytes `json:"allocator_cap_bytes,omitempty"`
-	// CardBytes repeats Reserve under its older name in JSON.
-	CardBytes proto.Bytes `json:"card_bytes,omitempty"`
 	// Quota is the boundary plus Margins, rounded up to the step: Cap, or Reserve for a whole process.
 	Quota   proto.Bytes `json:"-"`
 	Margins Margins     `json:"margins,omitempty"`
@@ -194,7 +192,6 @@ func Sum(e Evidence, margins Margins) Result {
 			r.Reserve = (r.Quota + beside).RoundUp(e.step())
 		}
 	}
-	r.CardBytes = r.Reserve
 	return r
 }
 

@@ -15,11 +15,14 @@ func normalizeLoop(l answer.Loop, batch int) (answer.Loop, error) {
 	case !slices.Contains([]answer.Order{answer.AnyOrder, answer.LongestFirst, answer.ShortestFirst}, l.Order):
 		return l, answer.Refusef(answer.BadQuestion, "order is %.40q, and must be %s, %s or %s", l.Order, answer.AnyOrder, answer.LongestFirst, answer.ShortestFirst)
 	case l.KeepResults < 0 || l.KeepResults > answer.MaxKeptResults:
-		return l, answer.Refusef(answer.BadQuestion, "keep_results is %d, and must be between 0 and %d: move results off the GPU with .cpu()", l.KeepResults, answer.MaxKeptResults)
+		return l, answer.Refusef(answer.BadQuestion, "the number of kept results is %d, and must be between 0 and "+
+			"%d: move results off the GPU with .cpu()", l.KeepResults, answer.MaxKeptResults)
 	case l.MaxTokens < 0 || l.MaxTokens > answer.MaxBatch:
-		return l, answer.Refusef(answer.BadQuestion, "max_tokens_per_batch is %d, and must be between 0 and %d", l.MaxTokens, answer.MaxBatch)
+		return l, answer.Refusef(answer.BadQuestion,
+			"the limit on tokens per batch is %d, and must be between 0 and %d", l.MaxTokens, answer.MaxBatch)
 	case l.MaxTokens > 0 && (batch > 1 || l.Order == answer.LongestFirst):
-		return l, answer.Refusef(answer.BadQuestion, "max_tokens_per_batch sorts shortest first and chooses the batch sizes, as esm-fold does: leave out the order and the batch size")
+		return l, answer.Refusef(answer.BadQuestion, "a limit on tokens per batch sorts shortest first and chooses "+
+			"the batch sizes, as esm-fold does: leave out the order and the batch size")
 	case l.MaxTokens > 0:
 		l.Order = answer.ShortestFirst
 	}

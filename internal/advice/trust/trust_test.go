@@ -3,7 +3,6 @@ package trust
 import (
 	"fmt"
 	"net/url"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +14,6 @@ import (
 func quotaOf(origin proto.Origin, codes ...warning.Code) answer.Recommendation {
 	var r answer.Recommendation
 	r.Origin = origin
-	r.Carried = slices.Contains(codes, warning.BuiltIn)
 	return r.WithWarnings(listWarnings(codes...))
 }
 

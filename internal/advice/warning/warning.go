@@ -1,5 +1,5 @@
 // Package warning decides whether an answer can be trusted. Every quota and every piece of a formula has one List of
-// warnings. The fields trusted, reasons, notes and checked.verdict all follow from it, and so does --strict.
+// warnings. The fields trusted, reasons and checked.verdict all follow from it, and so does --strict.
 //
 // Only a warning's code and level decide anything. Its message is for people, and comes from package wording.
 //
@@ -15,13 +15,11 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Warning is one reason, with the details that the older fields of an answer need.
+// Warning is one reason, with its details.
 type Warning struct {
 	proto.Reason
 	// GPUs are those that a NotCovered warning is about.
 	GPUs []proto.UncoveredGPU
-	// Swept are the sizes that a BeyondSweep warning's size lies outside of.
-	Swept *proto.Domain
 	// Explains is another warning with the same cause, or zero. In a list with both, that one keeps its code and takes
 	// this one's message, so that a reader gets one sentence.
 	Explains proto.Reason
@@ -105,7 +103,7 @@ func (l List) Trusted() bool { return len(l.Doubts()) == 0 }
 // built-in answers have.
 func (l List) Strict() List { return l.Doubts().Without(OtherCard) }
 
-// Verdict returns the value of the older field checked.verdict.
+// Verdict returns the value of a formula's field checked.verdict.
 func (l List) Verdict() string {
 	switch {
 	case l.Has(Draft):

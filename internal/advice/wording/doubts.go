@@ -152,11 +152,9 @@ func UnexplainedInput(seqLen, batch int) warning.Warning {
 
 // BeyondSweep is for a predicted size outside the swept ones.
 func BeyondSweep(swept proto.Domain) warning.Warning {
-	w := newf(warning.BeyondSweep, "this size is beyond the sweep (lengths %d to %d, batches %d to %d), where the job "+
-		"may need more or not run at all: sweep it to be sure",
+	return newf(warning.BeyondSweep, "this size is beyond the sweep (lengths %d to %d, batches %d to %d), where the "+
+		"job may need more or not run at all: sweep it to be sure",
 		swept.SeqLen[0], swept.SeqLen[1], swept.Batch[0], swept.Batch[1])
-	w.Swept = &swept
-	return w
 }
 
 // OutsideFit says that a size lies outside the domain of a fitted curve.

@@ -9,16 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// Clients of 0.10.0 find four kinds of notes by these phrases, so their messages must keep them.
-const (
-	holdsForEachVersion = "this holds for each"
-	notLookedAtFiles    = "not looked at the job's files"
-	// TooLowForAnother is in the note that a job of the same size has just run out of memory under this cap.
-	TooLowForAnother = "was too low for another job of this size"
-	// MoreWithMargin ends that note.
-	MoreWithMargin = "--margin"
-)
-
 // Remark is a note without a code of its own. It is written where it arises.
 func Remark(format string, args ...any) warning.Warning {
 	return newf(warning.Remark, format, args...)
@@ -89,18 +79,19 @@ func Restored(hosts []string) warning.Warning {
 
 // SeveralVersions is for a job whose hosts differ. whoHasWhich says how.
 func SeveralVersions(whoHasWhich string) warning.Warning {
-	return warning.New(warning.SeveralVersions, whoHasWhich+"; "+holdsForEachVersion)
+	return warning.New(warning.SeveralVersions, whoHasWhich+"; this holds for each")
 }
 
 // AgentsStopped is for some hosts whose agents stopped up to so long ago.
 func AgentsStopped(hosts []string, longest time.Duration) warning.Warning {
 	const mostNamed = 3
 	if len(hosts) == 1 {
-		return newf(warning.AgentStopped, "the agent of %s is stopped, and has %s for %s",
-			hosts[0], notLookedAtFiles, describeAge(longest))
+		return newf(warning.AgentStopped, "the agent of %s is stopped, and has not looked at the job's files for %s",
+			hosts[0], describeAge(longest))
 	}
-	return newf(warning.AgentStopped, "the agents of %s are stopped, and have %s for up to %s",
-		lists.JoinFirst(hosts, mostNamed), notLookedAtFiles, describeAge(longest))
+	return newf(warning.AgentStopped,
+		"the agents of %s are stopped, and have not looked at the job's files for up to %s",
+		lists.JoinFirst(hosts, mostNamed), describeAge(longest))
 }
 
 func describeAge(age time.Duration) string {

@@ -33,7 +33,7 @@ func TestVanishedGPUWhoseHostHasANewOneIsToBeForgotten(t *testing.T) {
 
 func TestAgentsThatWaitForTheStoreAreNoSecondFinding(t *testing.T) {
 	waiting := health.Agents([]proto.AgentInfo{{Host: "n8", State: proto.AgentQuarantined,
-		Reason: "a finished run waits to be delivered: store the trace: connection refused"}})
+		Cause: proto.StopStore, Reason: "a finished run waits to be delivered: store the trace: connection refused"}})
 	expect(t, health.Merge(waiting), "the trace store takes no recordings from n8")
 	down := []health.Finding{health.StoreFailure("https://s3", "connection refused", proto.FailureNotRunning)}
 	expect(t, health.Merge(waiting, down), "failing: cannot use the trace store at https://s3")

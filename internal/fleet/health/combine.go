@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -58,7 +57,7 @@ func findWitnesses(views []View, f Finding) []string {
 		case QueueServerDown:
 			return !v.has(f.Kind, f.Subject) && !v.has(QueueDown, "")
 		case StoreDown, StoreSlow:
-			isFull := oldwording.Failure(f.Failure, f.Detail) == proto.FailureFull
+			isFull := f.Failure == proto.FailureFull
 			return !v.has(StoreDown, "") && !v.has(StoreSlow, "") && !isFull
 		}
 		return false
@@ -91,7 +90,7 @@ func blameServicePath(f Finding, id string, witnesses []string, leads bool) Find
 	}
 	message := fmt.Sprintf("coordinator %s %s, unlike %s", id, problem, joinIDs(witnesses))
 	subject := strings.TrimSpace("coordinator " + id + " " + f.Subject)
-	advice := statustext.PathAdvice(oldwording.Failure(f.Failure, f.Detail))
+	advice := statustext.PathAdvice(f.Failure)
 	path := New(f.Kind, subject, message, advice).CausedBy(f.Cause).WithFailure(f.Failure)
 	if f.Cause == CauseQueueCluster { // it has reached its server
 		path.Advice = f.Advice

@@ -25,11 +25,8 @@ func TestPathIsBlamedIfOthersReachTheService(t *testing.T) {
 		"failing: coordinator a cannot use NATS, unlike b and c: connection refused; check the network path")
 	expect(t, combine(map[string][]health.Finding{"c": noQueue}), "warning: coordinator c cannot use NATS")
 
-	store := func(chain string) []health.Finding { // as an older coordinator sends it
-		return []health.Finding{health.StoreFailure("https://s3", chain, "")}
-	}
-	expect(t, combine(map[string][]health.Finding{"b": store("the S3 access key is unknown")}), "check the key")
-	expect(t, combine(map[string][]health.Finding{"b": store("clock differs from the trace store's")}), "check NTP")
+	clock := health.StoreFailure("https://s3", "any words", proto.FailureClock)
+	expect(t, combine(map[string][]health.Finding{"b": {clock}}), "check NTP")
 	full := health.StoreFailure("https://s3", "any words", proto.FailureFull)
 	expect(t, combine(map[string][]health.Finding{"a": {full}}), "free some space")
 	refused := health.StoreFailure("https://s3", "any words", proto.FailureKey)
@@ -60,7 +57,7 @@ func TestCoordinatorThatOthersReachIsNotDown(t *testing.T) {
 
 func TestAgentsAreReportedBesideOneCutOffCoordinator(t *testing.T) {
 	agents := health.Agents([]proto.AgentInfo{{Host: "gpu1", State: proto.AgentQuarantined,
-		Reason: "a finished run waits to be delivered: store the trace: refused"}})
+		Cause: proto.StopStore, Reason: "a finished run waits to be delivered: store the trace: refused"}})
 	found := combine(map[string][]health.Finding{"a": agents, "b": {health.StoreFailure("https://s3", "refused", "")}})
 	if len(found) != 2 {
 		t.Errorf("got %v", found)

@@ -161,7 +161,7 @@ type Finding struct {
 	Advice   string `json:"advice,omitempty" doc:"what to do"`
 	Detail   string `json:"detail,omitempty" doc:"the whole error or explanation, of which the message has a part"`
 	Cause    Cause  `json:"cause,omitempty" doc:"queue_cluster or leaders_work, if a service fails although it answers"`
-	// Failure is set if Detail is an error of the trace store or NATS. Coordinators before 0.12.0 send none.
+	// Failure is set if Detail is an error of the trace store or NATS.
 	Failure proto.Failure `json:"failure,omitempty"`
 	// Sweeps is set for ResultsOutdated. It is a pointer so that findings can be compared, as in earlier releases.
 	Sweeps *[]Sweep `json:"sweeps,omitempty" doc:"for results_outdated, each matrix with its reasons"`

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/advice/wording"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -37,7 +36,7 @@ func (m *Verdict) conclude() {
 	if m.restsOnEarlierCheck() {
 		m.Why += " A newer check could not be completed: " + check.Problem + "."
 	}
-	if m.Incomplete && oldwording.BlamesAgent(check.Problem) {
+	if m.Incomplete && blamesAgent(check.Problem) {
 		m.Why += " It is tried again as soon as the agent takes work."
 	}
 	if m.Replaced {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -32,7 +31,7 @@ func (m *Verdict) IsDue(covered bool, now time.Time) bool {
 		return false
 	case c == nil || len(c.Cells) == 0 && m.gpu.Previous == nil:
 		return covered
-	case !m.gpu.IsCurrent(c), m.readings == nil && c.Problem == "", oldwording.BlamesAgent(c.Problem):
+	case !m.gpu.IsCurrent(c), m.readings == nil && c.Problem == "", blamesAgent(c.Problem):
 		return true
 	case c.Problem != "":
 		return covered && now.Sub(c.Ended) > retryAfter
@@ -40,18 +39,29 @@ func (m *Verdict) IsDue(covered bool, now time.Time) bool {
 	return covered && m.has(proto.ReadingOccupied) && now.Sub(c.Ended) > retryOccupiedAfter
 }
 
+// A stored check has only these words to say that its agent took no work, so they can never change.
+const (
+	agentWentOffline = "its agent went offline"
+	agentIs          = "its agent is "
+)
+
+// blamesAgent reports whether a check was given up only because its agent took no work.
+func blamesAgent(problem string) bool {
+	return problem == agentWentOffline || strings.HasPrefix(problem, agentIs)
+}
+
 // WhyNotRunning says why an agent would not run a check's task now, or returns "".
 func WhyNotRunning(a proto.AgentInfo) string {
-	isSetAside := a.State == proto.AgentWaiting && oldwording.StopCause(a) == proto.StopSetAside
+	isSetAside := a.State == proto.AgentWaiting && a.Cause == proto.StopSetAside
 	switch {
 	case a.ID == "":
-		return oldwording.AgentWentOffline
+		return agentWentOffline
 	case !a.TakesChecks:
-		return oldwording.AgentIs + "older than 0.6.0, so upgrade it"
+		return agentIs + "older than 0.6.0, so upgrade it"
 	case a.State == proto.AgentIdle || a.State == proto.AgentBusy || isSetAside:
 		return ""
 	}
-	return oldwording.AgentIs + fmt.Sprintf("%s (%.300s)", a.State, cmp.Or(a.Reason, "no reason given"))
+	return agentIs + fmt.Sprintf("%s (%.300s)", a.State, cmp.Or(a.Reason, "no reason given"))
 }
 
 // Probe is a run that a check asks for.

@@ -3,12 +3,11 @@ package inventory
 import (
 	"slices"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
 // SetAsideReason is what an agent announces while it is set aside.
-const SetAsideReason = oldwording.SetAside
+const SetAsideReason = "its GPU differs from the others of its model, so it runs no cells; see fleetctl agents list"
 
 // SetAsideAdvice says what ends the wait when every online GPU of a model and driver is set aside.
 const SetAsideAdvice = "start the offline agents of this model, or repair these GPUs"

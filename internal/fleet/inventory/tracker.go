@@ -149,15 +149,6 @@ func SignOffs(v registry.View, signedOff []proto.AgentInfo) []registry.Sighting 
 	return findNews(v, signedOff, newObserver(v).signOff)
 }
 
-// SignedOff returns the agents that had lately ended in good order when a queue last listed the online ones, if it
-// knows.
-func SignedOff(queue any) []proto.AgentInfo {
-	if q, ok := queue.(interface{ SignedOff() []proto.AgentInfo }); ok {
-		return q.SignedOff()
-	}
-	return nil
-}
-
 func findNews(
 	v registry.View, agents []proto.AgentInfo, sight func(proto.AgentInfo) registry.Sighting,
 ) (news []registry.Sighting) {

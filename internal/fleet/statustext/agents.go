@@ -7,7 +7,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/internal/base/lazyregexp"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -84,7 +83,7 @@ func kindOf(a proto.AgentInfo) Kind {
 	if a.State == proto.AgentDraining {
 		return Draining
 	}
-	switch oldwording.StopCause(a) {
+	switch a.Cause {
 	case proto.StopSetAside:
 		return SetAside
 	case proto.StopOtherJobs:
@@ -102,7 +101,7 @@ func (g Group) Cause() proto.StopCause {
 	if g.Kind == Draining {
 		return ""
 	}
-	return oldwording.StopCause(g.Agents[0])
+	return cmp.Or(g.Agents[0].Cause, proto.StopFault)
 }
 
 func keyOf(a proto.AgentInfo) string {
@@ -157,7 +156,7 @@ func (g Group) Detail() string {
 func (g Group) Advice() string {
 	switch g.Kind {
 	case Store:
-		how := oldwording.Failure(g.Agents[0].Failure, g.Detail())
+		how := g.Agents[0].Failure
 		if how == proto.FailureFull {
 			return StoreAdvice(how)
 		}
@@ -212,7 +211,7 @@ func PathAdvice(how proto.Failure) string {
 // several GPU models is one cause.
 func DistinctWaits(waits []proto.Wait) []proto.Wait {
 	causeOf := func(w proto.Wait) string {
-		if oldwording.WaitsForStore(w) {
+		if w.Cause == proto.StopStore {
 			return StoreName
 		}
 		return w.Message

@@ -9,10 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
-	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
 func storeIsDown(n int) string {
@@ -62,17 +60,20 @@ func TestAnyTextFits(t *testing.T) {
 
 func TestAgentsAreGroupedByCause(t *testing.T) {
 	var agents []proto.AgentInfo
-	add := func(count int, state proto.AgentState, reason func(int) string) {
+	add := func(count int, state proto.AgentState, cause proto.StopCause, reason func(int) string) {
 		for range count {
 			n := len(agents) + 1
-			agents = append(agents, proto.AgentInfo{Host: fmt.Sprint("n", n), State: state, Reason: reason(n)})
+			agents = append(agents,
+				proto.AgentInfo{Host: fmt.Sprint("n", n), State: state, Cause: cause, Reason: reason(n)})
 		}
 	}
-	add(100, proto.AgentQuarantined, storeIsDown)
-	add(50, proto.AgentWaiting, func(n int) string { return fmt.Sprintf(`process %d ("job") uses the GPU`, n) })
-	add(20, proto.AgentQuarantined, func(n int) string { return fmt.Sprintf("the card GPU-%d is lost", n) })
-	add(10, proto.AgentIdle, func(int) string { return "" })
-	add(6, proto.AgentQuarantined, func(n int) string { return strings.Repeat("x", n) })
+	add(100, proto.AgentQuarantined, proto.StopStore, storeIsDown)
+	add(50, proto.AgentWaiting, proto.StopOtherJobs,
+		func(n int) string { return fmt.Sprintf(`process %d ("job") uses the GPU`, n) })
+	add(20, proto.AgentQuarantined, proto.StopFault,
+		func(n int) string { return fmt.Sprintf("the card GPU-%d is lost", n) })
+	add(10, proto.AgentIdle, "", func(int) string { return "" })
+	add(6, proto.AgentQuarantined, proto.StopFault, func(n int) string { return strings.Repeat("x", n) })
 	want := []string{
 		"the trace store takes no recordings from n1, n2, n3, n4, n5 and 95 more",
 		"other jobs use the GPUs of n101, n102, n103, n104 and 46 more",
@@ -87,13 +88,13 @@ func TestAgentsAreGroupedByCause(t *testing.T) {
 }
 
 func TestAdviceFitsWhatTheStoreSaid(t *testing.T) {
-	for chain, want := range map[string]string{
-		storeIsDown(1):                     "start it",
-		"put: " + trace.ErrFull.Error():    "free some space in it",
-		"put: " + trace.ErrRefused.Error(): statustext.CheckCoordinator,
+	for failure, want := range map[proto.Failure]string{
+		proto.FailureNotRunning: "start it",
+		proto.FailureFull:       "free some space in it",
+		proto.FailureOther:      statustext.CheckCoordinator,
 	} {
-		if got := statustext.StoreAdvice(oldwording.Failure("", chain)); got != want {
-			t.Errorf("%s: got %q, want %q", chain, got, want)
+		if got := statustext.StoreAdvice(failure); got != want {
+			t.Errorf("%s: got %q, want %q", failure, got, want)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
@@ -73,7 +72,7 @@ func (j *changingJob) change() {
 	case "failed":
 		r.Settled = &registry.Settlement{State: proto.CellFailed}
 	case "abandoned":
-		r.Settled = &registry.Settlement{State: proto.CellCancelled, Reason: oldwording.Abandoned}
+		r.Settled = &registry.Settlement{State: proto.CellCancelled, Reason: registry.AbandonedPrefix}
 	}
 	j.view.Records = j.view.Records.With(r)
 }

@@ -58,7 +58,7 @@ type Report struct {
 	Peak    proto.Bytes `json:"peak_allocated_bytes,omitempty" minimum:"0" maximum:"17592186044416"`
 	Outcome Outcome     `json:"outcome" enum:"passed,out_of_memory,card_full,failed"`
 	// Seconds is for how long the process used the GPU. Reserve is what was to be set aside for it, and Card the GPU's
-	// whole memory. Coordinators before 0.10.0 refuse a report with any of the three.
+	// whole memory.
 	Seconds float64     `json:"duration_seconds,omitempty" minimum:"0" maximum:"100000000"`
 	Reserve proto.Bytes `json:"reserve_bytes,omitempty" minimum:"0" maximum:"17592186044416"`
 	Card    proto.Bytes `json:"card_bytes,omitempty" minimum:"0" maximum:"17592186044416"`

@@ -49,11 +49,10 @@ func TestRegistryImportsNoAlgorithm(t *testing.T) {
 	allowed := map[string][]string{
 		// Package variant only labels the cells of a report, which is not stored.
 		registryFolder: {
-			"proto", "internal/base/lists", "internal/fleet/oldwording", "internal/job/jumpmap",
+			"proto", "internal/base/lists", "internal/job/jumpmap",
 			"internal/advice/variant", "internal/base/jsontext",
 		},
-		"internal/job/jumpmap":      {"proto", "internal/base/lists"},
-		"internal/fleet/oldwording": {"proto", "internal/base/lazyregexp"},
+		"internal/job/jumpmap": {"proto", "internal/base/lists"},
 	}
 	ownImport := regexp.MustCompile(`"github\.com/oomfleet/oomfleet/([^"]+)"`)
 	for file, text := range load(t).product() {

@@ -13,8 +13,14 @@ import (
 	"testing"
 )
 
-// oldWording is the one package that may search our own sentences: those that older releases sent or stored.
-const oldWording = "internal/fleet/oldwording"
+// storedWords names the functions that search our own words, because stored data has nothing else, and says where.
+var storedWords = map[string]string{
+	"coordinator/predict IsForUnreadRecording": "a refused prediction",
+	"fit/runtable IsOutOfMemoryNote":           "the notes of a saved fit",
+	"internal/fleet/inventory blamesAgent":     "the problem of a GPU's check",
+	"storage/registry IsAbandoned":             "the reason of a cancelled cell",
+	"storage/registry IsStranded":              "the reason of a cancelled cell",
+}
 
 // mayRead names the folders and functions that search a text which is no message of ours, and says what it is.
 var mayRead = map[string]string{
@@ -42,22 +48,22 @@ var mayRead = map[string]string{
 // may still edit a message for display, as when it turns a parameter's name into a flag.
 func TestNoDecisionSearchesOurOwnWords(t *testing.T) {
 	texts := load(t).filter(func(file string) bool {
-		isProduct := path.Ext(file) == ".go" && !strings.HasSuffix(file, "_test.go") && !testSupport.MatchString(file)
-		return isProduct && path.Dir(file) != oldWording
+		return path.Ext(file) == ".go" && !strings.HasSuffix(file, "_test.go") && !testSupport.MatchString(file)
 	})
-	unused := maps.Clone(mayRead)
+	allowed := maps.Clone(mayRead)
+	maps.Copy(allowed, storedWords)
+	unused := maps.Clone(allowed)
 	for _, found := range findWordSearches(t, texts) {
 		function := path.Dir(found.file) + " " + found.function
 		delete(unused, function)
 		delete(unused, path.Dir(found.file))
-		if mayRead[function] == "" && mayRead[path.Dir(found.file)] == "" {
-			t.Errorf("%s:%d: %s searches a message. Decide by a code or a type, or read an older release's sentence "+
-				"in %s. If the text is another program's, list it in mayRead",
-				found.file, found.line, found.function, oldWording)
+		if allowed[function] == "" && allowed[path.Dir(found.file)] == "" {
+			t.Errorf("%s:%d: %s searches a message. Decide by a code or a type. If the text is another program's, "+
+				"list it in mayRead", found.file, found.line, found.function)
 		}
 	}
 	for name := range unused {
-		t.Errorf("%s searches no message any more: take it out of mayRead", name)
+		t.Errorf("%s searches no message any more: take it off its list", name)
 	}
 }
 

@@ -111,3 +111,15 @@ func (q *Queue) Agents(ctx context.Context) (agents []proto.AgentInfo, err error
 	})
 	return agents, err
 }
+
+// SignedOff implements queue.Queue. This queue forgets a retired agent at once.
+func (*Queue) SignedOff() []proto.AgentInfo { return nil }
+
+// Room implements queue.Queue. Only Publish finds this queue full.
+func (*Queue) Room(context.Context) error { return nil }
+
+// Unserved implements queue.Queue.
+func (*Queue) Unserved() error { return nil }
+
+// Warnings implements queue.Queue. This queue has no servers.
+func (*Queue) Warnings(context.Context) []string { return nil }

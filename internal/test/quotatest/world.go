@@ -184,3 +184,9 @@ func (w *World) store(seqLen, batch, chunk int) (proto.TraceRef, trace.Meta) {
 	w.files[r.digest], w.compiled[r.digest] = r.text, r.program
 	return proto.TraceRef{Digest: r.digest, Size: proto.Bytes(len(r.text)), Events: int64(len(r.events))}, r.meta
 }
+
+// Describe returns a recording's metadata, without a reference.
+func (w *World) Describe(ctx context.Context, digest proto.Digest) (proto.TraceRef, trace.Meta, error) {
+	_, meta, err := w.GetTrace(ctx, digest)
+	return proto.TraceRef{}, meta, err
+}

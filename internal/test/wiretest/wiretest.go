@@ -52,7 +52,17 @@ type Document struct {
 	Again func(text []byte) ([]byte, error)
 	// Strict documents refuse a field that they do not know; others pass over it.
 	Strict bool
+	// removed are the paths of the fields that older files may have, and today's code passes over.
+	removed []string
 }
+
+// Without returns the document with leave to lose some fields, named by paths like .coefficients[].split.
+func (d Document) Without(paths ...string) Document {
+	d.removed = paths
+	return d
+}
+
+func (d Document) isRemoved(path string) bool { return slices.Contains(d.removed, path) }
 
 // Versions are the folders, oldest first.
 func Versions(t *testing.T) []string {
@@ -87,7 +97,7 @@ func Check(t *testing.T, documents []Document) {
 					t.Errorf("%s cannot be read: %v", v, err)
 					continue
 				}
-				if lost := ListLost(t, text, got); len(lost) > 0 {
+				if lost := slices.DeleteFunc(ListLost(t, text, got), d.isRemoved); len(lost) > 0 {
 					t.Errorf("a reader of %s would miss %v in\n%s", v, lost, got)
 				}
 			}

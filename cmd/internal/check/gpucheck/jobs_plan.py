@@ -62,7 +62,8 @@ def kill_and_resume(ctx: Context, name: str, folder: pathlib.Path, proteins: int
     need = ctx.ask_json("quota", "recommend", "--seq-len", largest["seq_len"][1], "--batch", largest["batch"], "--chunk-size", largest["chunk_size"],
                         "--param=stem=float16", "--param=recycles=0", "--allow-untrusted",
                         *(f"--env={key}={value}" for key, value in largest["env"].items()))
-    result = Result.of(name, subprocess.CompletedProcess("run.sh", code, first, second), largest["allocator_cap_bytes"] // MIB, need["survive_bytes"] // MIB)
+    result = Result.of(name, subprocess.CompletedProcess("run.sh", code, first, second),
+                       largest["allocator_cap_bytes"] // MIB, need["boundary_bytes"] // MIB)
     folded, redone = len(list(folder.glob("pdb/*.pdb"))), sum(path.stat().st_mtime_ns != then for path, then in finished.items())
     result.details.update(proteins=proteins, folded=folded, folded_before_kill=len(finished), redone=redone,
                           forward_seconds=round(sum(before[-1:] + after[-1:]), 2), estimated_seconds=round(plan["seconds"], 2))

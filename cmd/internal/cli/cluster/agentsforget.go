@@ -76,10 +76,7 @@ func (a *app) forget(ctx context.Context, client *api.Client, gone []proto.Agent
 		}
 	}
 	result, err := cli.UntilLeader(ctx, func(ctx context.Context) (api.Forgotten, error) { return client.PreviewForget(ctx, ids) })
-	switch tooOld := cli.HasCode(err, api.CodeBadRequest); {
-	case tooOld && dryRun:
-		return fmt.Errorf("the leader cannot preview this, which needs version 0.7.0: %w", err)
-	case err != nil && !tooOld:
+	if err != nil {
 		return a.Explain(err)
 	}
 	if !dryRun {

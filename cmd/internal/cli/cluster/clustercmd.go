@@ -40,7 +40,7 @@ each state's hash.`,
 			}
 			report := clusterReport{status, askHealth(ctx, client, status)}
 			err = a.Show(report, func(w io.Writer) { report.write(w, a.Verbose()) })
-			if err == nil && status.Leader != "" && len(report.Notes) > 0 { // all that a leader before 0.6.0 can tell
+			if err == nil && status.Leader != "" && len(report.Notes) > 0 { // the findings may lack them
 				a.TellTroubles(ctx, client)
 			}
 			if i := slices.IndexFunc(report.Health.Findings, isAlarm); err == nil && i >= 0 {
@@ -66,9 +66,6 @@ func askHealth(ctx context.Context, client *api.Client, status api.ClusterStatus
 	ctx, cancel := context.WithTimeout(ctx, api.HealthTimeout)
 	defer cancel()
 	found, err := client.Health(ctx)
-	if cli.HasCode(err, api.CodeNotFound) {
-		err = errors.New("coordinator " + status.Asked + " runs an older version")
-	}
 	if err != nil {
 		note := statustext.Explain("only the coordinators were checked", err.Error(), statustext.NoteLimit)
 		found.Notes = []string{note}

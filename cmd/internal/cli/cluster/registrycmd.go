@@ -30,7 +30,7 @@ Back up the trace store (S3 or a folder) separately: its files are not included.
 A file that exists is replaced only if it is an earlier backup of the same fleet, unless
 you pass --force. Coordinators that start empty are a new fleet until they are restored.`,
 		RunE: a.WithClient(func(ctx context.Context, client *api.Client, _ []string) error {
-			content, mustConfirm, err := client.BeginBackup(ctx, !stale)
+			content, err := client.Backup(ctx, !stale)
 			if err != nil {
 				return a.Explain(err)
 			}
@@ -53,9 +53,7 @@ you pass --force. Coordinators that start empty are a new fleet until they are r
 			if err != nil {
 				return err
 			}
-			if mustConfirm {
-				a.confirmBackup(ctx, client, view.AppliedIndex, stale)
-			}
+			a.confirmBackup(ctx, client, view.AppliedIndex, stale)
 			if a.JSON && file == "-" { // stdout has the backup itself
 				return cli.WriteJSON(a.Err, backedUp(view, len(text)))
 			} else if a.JSON {

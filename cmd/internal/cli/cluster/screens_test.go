@@ -38,7 +38,7 @@ func TestAgentsThatWaitForTheStoreShareOneNote(t *testing.T) {
 	var agents []proto.AgentInfo
 	for _, id := range []proto.AgentID{"gpu-1", "gpu-2"} {
 		agents = append(agents, proto.AgentInfo{ID: id, State: proto.AgentQuarantined,
-			Reason: "a finished run waits to be delivered: store the trace: refused"})
+			Cause: proto.StopStore, Reason: "a finished run waits to be delivered: store the trace: refused"})
 	}
 	for verbose, want := range map[bool]int{false: 1, true: 2} {
 		var out bytes.Buffer

@@ -48,7 +48,7 @@ and writes nothing unless all other pieces are trusted and measured on a real GP
 				return a.explainRefusal(err, &read)
 			}
 			a.tellMissing(answer)
-			cli.WriteEscapedNotes(a.Err, answer.Notes)
+			cli.WriteEscapedNotes(a.Err, answer.Messages())
 			if err := read.checkStrictly(answer); err != nil {
 				return err
 			}
@@ -83,7 +83,7 @@ type exported struct {
 // writeCoefficientCSV writes one line for each term of each group and target.
 func writeCoefficientCSV(w io.Writer, answer api.CoefficientList) error {
 	all := formulaset.Set(answer.Coefficients).WithTermsOfFit()
-	trusted := all.ListTrusted(answer.WarningList())
+	trusted := all.ListTrusted()
 	out := csv.NewWriter(w)
 	out.Write([]string{"origin", "workload", "params", "gpu", "driver", "cuda", "torch", "chunk_size", "env", "quota_kind", "target", "term",
 		"value", "unit", "lo", "hi", "residual_max_rel", "seq_len_from", "seq_len_to", "batch_from", "batch_to", "points", "revision",
@@ -170,10 +170,6 @@ func (a *app) readImport(path string, labels tablefit.Labels) ([]proto.Coefficie
 					name, tablefit.GroupLabel(c.Group), o, c.Origin)
 			}
 			origins[key] = c.Origin
-			c.Split = nil // older coordinators refuse these fields
-			c.Fit = nil
-			c.Trusted = nil
-			c.Reasons = nil
 			if c.Origin != proto.OriginImported {
 				c.Notes = append(slices.Clone(c.Notes), fmt.Sprintf("%s by another fleet, imported here", c.Origin))
 				c.Origin = proto.OriginImported

@@ -50,7 +50,7 @@ func (a *app) getDocument(ctx context.Context, client *api.Client, read *reading
 	if err != nil {
 		return a.explainRefusal(err, read)
 	}
-	cli.WriteEscapedNotes(a.Err, answer.Notes)
+	cli.WriteEscapedNotes(a.Err, answer.Messages())
 	return cmp.Or(cli.WriteJSON(a.Out, answer), a.tellLeftOut(answer), read.checkStrictly(answer))
 }
 
@@ -89,8 +89,8 @@ func listRuns(ctx context.Context, client *api.Client, formulas []proto.Coeffici
 
 // writeFormulas writes an answer for people. Its warnings go to standard error, where scripts look for them.
 func (a *app) writeFormulas(answer api.CoefficientList, cells []proto.CellReport, explain bool) {
-	if answer.Reasons == nil || len(answer.Coefficients) == 0 { // otherwise the notes only repeat the reasons
-		cli.WriteEscapedNotes(a.Err, answer.Notes)
+	if len(answer.Coefficients) == 0 { // otherwise the screen has them
+		cli.WriteEscapedNotes(a.Err, answer.Messages())
 	}
 	a.tellMissing(answer)
 	if len(answer.Coefficients) == 0 {
@@ -105,8 +105,9 @@ func (a *app) writeFormulas(answer api.CoefficientList, cells []proto.CellReport
 func (a *app) tellMissing(answer api.CoefficientList) {
 	// The warning for an unmeasured driver names no job, so it is enough only if the answer has just one.
 	hasOneFormula := len(formulaset.Split(answer.Coefficients)) == 1
+	notCovered := answer.NotCovered()
 	for _, m := range answer.Missing {
-		if hasOneFormula && slices.Contains(answer.NotCovered, m.Message) {
+		if hasOneFormula && slices.Contains(notCovered, m.Message) {
 			continue
 		}
 		if m.Group.Workload.Name != "" {

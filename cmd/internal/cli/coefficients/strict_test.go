@@ -19,9 +19,14 @@ import (
 
 func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 	formula, note := make([]proto.Coefficients, 1), []string{"it has been withdrawn"}
-	tooLow := api.CoefficientList{Coefficients: formula, TooLow: []api.TooLow{{Message: "take revision 3"}}}
+	tooLow := api.CoefficientList{
+		Coefficients: formula, Reasons: warning.List{warning.New(warning.TooLow, "take revision 3")}.Reasons(),
+	}
 	withdrawn := api.CoefficientList{
 		Coefficients: formula, Reasons: warning.List{warning.New(warning.Withdrawn, note[0])}.Reasons(),
+	}
+	noted := api.CoefficientList{
+		Coefficients: formula, Reasons: warning.List{warning.New(warning.Remark, note[0])}.Reasons(),
 	}
 	old := api.Position{AgeSeconds: 60}
 	for name, c := range map[string]struct {
@@ -33,10 +38,10 @@ func TestStrictFailsUnlessTheFormulaCanBeUsed(t *testing.T) {
 		"too low":            {[]string{"--strict", "--revision=2"}, tooLow, true},
 		"withdrawn revision": {[]string{"--strict", "--revision=2"}, withdrawn, true},
 		"withdrawn index":    {[]string{"--strict", "--as-of=70"}, withdrawn, true},
-		"note without a pin": {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Notes: note}, false},
+		"note without a pin": {[]string{"--strict"}, noted, false},
 		"old":                {[]string{"--strict"}, api.CoefficientList{Coefficients: formula, Position: old}, true},
 		"no formula":         {[]string{"--strict"}, api.CoefficientList{}, true},
-		"not strict":         {[]string{"--revision=2"}, api.CoefficientList{Notes: note}, false},
+		"not strict":         {[]string{"--revision=2"}, withdrawn, false},
 	} {
 		var read reading
 		command := &cobra.Command{}
@@ -57,16 +62,13 @@ func TestStrictAcceptsOnlyCheckedFormulas(t *testing.T) {
 	read.add(command)
 	read.addRevision(command)
 	read.strict = true
-	many := proto.Domain{SeqLen: proto.Range{64, 128}, Batch: proto.Range{1, 1}}
-	for _, verdict := range []string{proto.CheckPassed, proto.CheckMissed, proto.CheckUntested} {
-		items := []proto.Coefficients{
-			{Target: "allocated", Domain: many},
-			{Target: proto.TargetCap, Domain: proto.Domain{SeqLen: proto.Range{64, 64}, Batch: proto.Range{1, 1}}},
-			{Target: proto.TargetCap, Domain: many, Checked: &proto.Checked{Verdict: verdict}},
-		}
-		err := read.checkStrictly(api.CoefficientList{Coefficients: items})
-		if accepted := err == nil; accepted != (verdict == proto.CheckPassed) {
-			t.Errorf("verdict %s: got error %v", verdict, err)
+	for code, isTaken := range map[warning.Code]bool{
+		warning.Remark: true, warning.Missed: false, warning.Untested: false,
+	} {
+		reasons := warning.List{warning.New(code, "a reason")}.Reasons()
+		err := read.checkStrictly(api.CoefficientList{Coefficients: make([]proto.Coefficients, 1), Reasons: reasons})
+		if (err == nil) != isTaken {
+			t.Errorf("%s: got error %v", code, err)
 		}
 	}
 }

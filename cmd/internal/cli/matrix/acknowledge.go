@@ -81,9 +81,7 @@ func (a *app) acknowledge(ctx context.Context, client *api.Client, chosen chosen
 		reply, err := cli.UntilLeader(ctx, func(ctx context.Context) (api.Dismissal, error) {
 			return client.Dismiss(ctx, sweep.ID)
 		})
-		if !cli.HasCode(err, api.CodeNotFound) { // which a coordinator before 0.12.0 answers
-			notDismissed = cmp.Or(notDismissed, err)
-		}
+		notDismissed = cmp.Or(notDismissed, err)
 		if reply.Dismissed {
 			done.Dismissed = append(done.Dismissed, sweep)
 			chosen.close = slices.DeleteFunc(chosen.close, func(id proto.MatrixID) bool {

@@ -210,16 +210,10 @@ func (a *app) defaultSides(ctx context.Context, client *api.Client, id proto.Mat
 		question.Set("after_gpu", gpu)
 	}
 	found, err := client.CompareSweeps(ctx, question)
-	if err == nil {
-		return a.fleetSides(ctx, client, found.Before, found.After)
+	if err != nil {
+		return [2]diffSide{}, err
 	}
-	// A coordinator before 0.6.0 does not look for two drivers within one sweep.
-	if side, failed := a.fleetSide(ctx, client, string(id)); failed == nil && side.Report.State != registry.SweepRunning {
-		if pairs := pairDrivers(side, gpu); len(pairs) > 0 {
-			return pairs[0], nil
-		}
-	}
-	return [2]diffSide{}, err
+	return a.fleetSides(ctx, client, found.Before, found.After)
 }
 
 func (a *app) fleetSides(ctx context.Context, client *api.Client, before, after diff.Stack) (sides [2]diffSide, err error) {

@@ -40,7 +40,7 @@ func (a *app) compareSides(ctx context.Context, sides [2]diffSide, options diff.
 }
 
 // askFleet returns the fleet's version of a comparison of its own sweeps, which has the caps and reserves that it
-// hands out. In all other cases, and from an older coordinator, it returns doc.
+// hands out. In all other cases it returns doc.
 func (a *app) askFleet(ctx context.Context, sides [2]diffSide, doc diff.Document) diff.Document {
 	if sides[0].client == nil || sides[1].client == nil || doc.Basis.RecordingsOnly {
 		return doc
@@ -50,15 +50,11 @@ func (a *app) askFleet(ctx context.Context, sides [2]diffSide, doc diff.Document
 		"after": {string(doc.After.Sweep.ID)}, "after_driver": {doc.After.Driver},
 		"margin_bytes": {fmt.Sprint(int64(doc.Basis.Margin))}, "confidence": {fmt.Sprint(doc.Basis.Confidence)},
 		"card_bytes": {fmt.Sprint(int64(doc.Jobs.Card))},
-	}
-	if len(diff.GPUs(sides[0].Report)) > 1 || len(diff.GPUs(sides[1].Report)) > 1 { // an older coordinator refuses these parameters
-		question["before_gpu"], question["after_gpu"] = []string{doc.Before.GPU}, []string{doc.After.GPU}
+		"before_gpu": {doc.Before.GPU}, "after_gpu": {doc.After.GPU},
 	}
 	found, err := sides[1].client.CompareSweeps(ctx, question)
 	if err != nil {
 		fmt.Fprintf(a.Err, "warning: the fleet did not give its caps and reserves: %v\n", err)
-	}
-	if err != nil || found.Report.Conclusion == "" {
 		return doc
 	}
 	return found.Document

@@ -12,7 +12,6 @@ import (
 	"github.com/oomfleet/oomfleet/coordinator/rollout/diff"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
-	"github.com/oomfleet/oomfleet/internal/fleet/oldwording"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -38,8 +37,8 @@ func (a *app) writeDiffScreen(ctx context.Context, d diff.Document, plan diffPla
 	reasons := writeDiffTrust(ctx, w, d, plan, explain)
 	writeLimits(w, d, explain)
 	for _, section := range d.Report.Sections {
-		isDetail := oldwording.IsHostsSection(section.Title) && !explain
-		isSaid := oldwording.IsNotCoveredSection(section.Title) && reasons.Has(warning.NotCovered)
+		isDetail := section.Kind == diff.SectionHosts && !explain
+		isSaid := section.Kind == diff.SectionNotCovered && reasons.Has(warning.NotCovered)
 		if !isDetail && !isSaid {
 			writeSection(w, section)
 		}

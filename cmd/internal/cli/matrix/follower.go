@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/oomfleet/oomfleet/cmd/internal/cli"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/fleet/statustext"
 	"github.com/oomfleet/oomfleet/proto"
@@ -40,8 +39,6 @@ const staleFor = 5 * time.Millisecond
 func (f *follower) look(ctx context.Context, now time.Time) (proto.Report, error) {
 	at, err := f.client.Progress(ctx, f.id)
 	switch {
-	case cli.HasCode(err, api.CodeNotFound): // a coordinator without that route
-		return f.readWhole(ctx, now)
 	case err != nil:
 		return proto.Report{}, err
 	case slices.ContainsFunc(at.Waits, isPanic):

@@ -18,15 +18,11 @@ import (
 
 // countedSweep counts how often its whole report is read.
 type countedSweep struct {
-	report  proto.Report
-	noRoute bool
-	reads   int
+	report proto.Report
+	reads  int
 }
 
 func (s *countedSweep) Progress(context.Context, proto.MatrixID) (p api.SweepProgress, err error) {
-	if s.noRoute {
-		return p, &api.Problem{Code: api.CodeNotFound}
-	}
 	p.State, p.Counts, p.AppliedIndex = s.report.State, s.report.Counts, s.report.AppliedIndex
 	return p, nil
 }
@@ -39,10 +35,11 @@ func (s *countedSweep) Sweep(context.Context, proto.MatrixID) (proto.Report, err
 // 10,000 cells settle in 500 looks, and are looked at ten times more.
 func TestWaitingReadsFewReports(t *testing.T) {
 	for name, c := range map[string]struct {
-		watch, noRoute bool
-		reads          int
-	}{"wait": {reads: 1}, "watch": {watch: true, reads: 3}, "an older coordinator": {noRoute: true, reads: 510}} {
-		s := &countedSweep{noRoute: c.noRoute, report: proto.Report{State: "running", Counts: proto.Counts{Total: 10_000}, Cells: make([]proto.CellReport, 1)}}
+		watch bool
+		reads int
+	}{"wait": {reads: 1}, "watch": {watch: true, reads: 3}} {
+		s := &countedSweep{report: proto.Report{State: "running", Counts: proto.Counts{Total: 10_000},
+			Cells: make([]proto.CellReport, 1)}}
 		f, now := follower{client: s, cells: c.watch}, time.Now()
 		for look := 1; look <= 510; look++ {
 			s.report.AppliedIndex, s.report.Counts.Certified = uint64(min(look, 500)), 20*min(look, 500)

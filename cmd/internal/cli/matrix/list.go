@@ -92,13 +92,8 @@ func (a *app) sweepsAndRollouts(ctx context.Context, client *api.Client) (api.Sw
 		return sweeps, api.RolloutList{}, a.Explain(err)
 	}
 	list, err := client.Rollouts(ctx)
-	if err != nil && !cli.HasCode(err, api.CodeNotFound) { // an older coordinator lacks the route
+	if err != nil {
 		return sweeps, list, a.Explain(err)
-	}
-	for i, r := range list.Rollouts {
-		if r.GPU == "" { // a coordinator before 0.6.0 does not say which are open
-			list.Rollouts[i].Open = r.Action != diff.ActionNone && !r.Forecast
-		}
 	}
 	return sweeps, list, nil
 }

@@ -26,7 +26,7 @@ type remeasureOptions struct {
 
 // remeasureOutdated starts the sweeps for all answers that are out of date or miss a GPU.
 func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, o remeasureOptions) (failed error) {
-	started, whyNoMore, err := a.startOutdated(ctx, client, o)
+	started, leftToOthers, err := a.startOutdated(ctx, client, o)
 	if err != nil {
 		return a.Explain(err)
 	}
@@ -35,14 +35,14 @@ func (a *app) remeasureOutdated(ctx context.Context, client *api.Client, o remea
 		left = []string{"some answers may still be out of date, since the fleet's findings could not be read (" +
 			statustext.OneLine(err.Error()) + "); run fleetctl cluster status"}
 	}
-	if whyNoMore != coordinator.NothingOutdated && len(started)+len(left) > 0 {
-		left = append(left, whyNoMore)
+	if leftToOthers != "" && len(started)+len(left) > 0 {
+		left = append(left, leftToOthers)
 	}
 	switch {
 	case len(started) > 0:
 		fmt.Fprintln(a.Err, describeEffort(started))
 	case len(left) == 0:
-		fmt.Fprintln(a.Err, whyNoMore)
+		fmt.Fprintln(a.Err, cmp.Or(leftToOthers, coordinator.NothingOutdated))
 	default:
 		fmt.Fprintln(a.Err, "nothing was started")
 	}
@@ -89,7 +89,7 @@ func (a *app) awaitFollowUp(ctx context.Context, client *api.Client, id proto.Ma
 	for range cli.Poll(ctx, followEvery) {
 		progress, err := client.Progress(ctx, id)
 		switch {
-		case cli.HasCode(err, api.CodeNotFound): // it was removed, or the coordinator is too old to say
+		case cli.HasCode(err, api.CodeNotFound): // it was removed
 			return nil, nil
 		case err != nil && time.Since(lastAnswer) > silenceLimit:
 			return nil, err
@@ -106,10 +106,10 @@ func (a *app) awaitFollowUp(ctx context.Context, client *api.Client, id proto.Ma
 	return nil, fmt.Errorf("stopped waiting for what follows %s: %w; the fleet goes on", id, context.Cause(ctx))
 }
 
-// startOutdated asks for one sweep after another, until none is left. whyNoMore may name those of other teams.
+// startOutdated asks for one sweep after another, until none is left. leftToOthers names those of other teams.
 func (a *app) startOutdated(
 	ctx context.Context, client *api.Client, o remeasureOptions,
-) (started []coordinator.SubmitReply, whyNoMore string, err error) {
+) (started []coordinator.SubmitReply, leftToOthers string, err error) {
 	for isLast := false; !isLast; {
 		s := api.Submission{
 			Origin:     cmp.Or(o.origin, proto.OriginMeasured),
@@ -121,7 +121,10 @@ func (a *app) startOutdated(
 		reply, err := submit(ctx, client, s, o.wait, a.Err)
 		refusal, _ := errors.AsType[*api.Problem](err)
 		if api.HasCause(err, proto.ProblemNothingOutdated) {
-			return started, refusal.Message, nil
+			if refusal.LeftToOthers {
+				leftToOthers = refusal.Message
+			}
+			return started, leftToOthers, nil
 		}
 		if err != nil {
 			return nil, "", err
@@ -134,7 +137,7 @@ func (a *app) startOutdated(
 		started = append(started, reply)
 		isLast = reply.Last
 	}
-	return started, coordinator.NothingOutdated, nil
+	return started, "", nil
 }
 
 func describeEffort(started []coordinator.SubmitReply) string {
@@ -142,11 +145,7 @@ func describeEffort(started []coordinator.SubmitReply) string {
 	for _, reply := range started {
 		runs += reply.Runs
 	}
-	text := "started " + cli.Counted(len(started), "sweep")
-	if runs == 0 { // a coordinator before 0.12.0 does not say
-		return text
-	}
-	return text + "; that takes about " + cli.Counted(runs, "run")
+	return "started " + cli.Counted(len(started), "sweep") + "; that takes about " + cli.Counted(runs, "run")
 }
 
 // listLeftBehind returns a line for each reason for which sweeps stay behind although all has been started that can be.

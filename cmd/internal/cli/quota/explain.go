@@ -22,8 +22,8 @@ func writeExplanation(w io.Writer, r api.Recommendation) {
 		t.Field(label, fmt.Sprintf("%s: %s (%s)", m.Bytes, m.Why, m.Rule))
 		label = " "
 	}
-	if len(r.Margins) == 0 { // a fitted bound, or an older coordinator
-		t.Field(label, r.MarginWhy)
+	if len(r.Margins) == 0 { // a fitted bound
+		t.Field(label, r.DescribeMargins())
 	}
 	if r.Predicted > 0 {
 		t.Row("estimate", cli.MiB(r.Predicted))
@@ -39,14 +39,11 @@ func writeExplanation(w io.Writer, r api.Recommendation) {
 		t.Field("alone", cli.MiB(alone)+" is the boundary of the largest input by itself")
 		t.Field("retries", fmt.Sprintf("%d in %d replayed inputs; each costs time", s.Flushes, s.Inputs))
 	} else {
-		t.Field("fail bands", cli.Bands(proto.Boundary{FailBands: r.FailBands, BandsKnown: r.BandsKnown}))
+		t.Field("fail bands", cmp.Or(cli.ListBands(r.FailBands), "none known"))
 	}
 	if r.ForwardSeconds > 0 && !r.OverCard() {
 		recycles := cli.Prefixed(" with recycles=", r.Params["recycles"])
 		t.Field("time", fmt.Sprintf("about %.1f s on %s%s", r.ForwardSeconds, r.TimedOn, recycles))
-	}
-	if c := r.Checked; c != nil && c.Runs > 0 {
-		t.Field("test runs", fmt.Sprintf("%d at other sizes, of which %d needed more than predicted", c.Runs, c.Misses))
 	}
 	t.Field("parameters", proto.EnvString(r.Params))
 	t.Field("torch", cli.NameOr(r.Torch))

@@ -75,7 +75,7 @@ func (a *app) findLargest(ctx context.Context, q *request, quotaFlag string, ofB
 	if p, refused := errors.AsType[*api.Problem](err); refused && p.Code == string(quota.NothingFits) {
 		card, _ := cards.Resolve(q.GPU, q.CardMemory) // the question was accepted
 		if variants := card.CompareVariants(answerOn); variants != "" {
-			p.Message += "; " + variants
+			p.AddWayOut(api.WayOut{Advice: variants})
 		}
 	}
 	if err != nil {

@@ -65,7 +65,7 @@ func (f *pluginFlags) ask(ctx context.Context, client *api.Client, lengths strin
 		r, err = once(driver)
 	}
 	if p, ok := errors.AsType[*api.Problem](err); ok { // a job cannot ask for that
-		p.Message = strings.TrimSuffix(p.Message, ", or ask to extrapolate")
+		p.DropWayOut("extrapolate")
 	}
 	if err != nil {
 		return r, err

@@ -40,8 +40,6 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 			lengths, values := q.inputs.Encode(values)
 			return c.StreamReplicas(ctx, lengths, values)
 		}
-		card, _ := q.Card()
-		values.Set("card_memory_bytes", fmt.Sprint(int64(card.Usable))) // older coordinators read only this
 		return c.Replicas(ctx, values)
 	}
 	r, err := quotaflags.Ask(ctx, a.App, q.reader, q.encode(!a.JSON), call)
@@ -53,7 +51,7 @@ func (a *app) countReplicas(ctx context.Context, q *request) error {
 	}
 	s := a.newScreen(q, r.At)
 	s.variants = q.CardOfAnswer(r.At).CompareVariants(func(other cards.Card) string {
-		if n := int((other.Usable - r.Taken) / r.Each); n != r.Replicas {
+		if n := int((other.Usable - r.Taken) / r.At.Reserve); n != r.Replicas {
 			return fmt.Sprintf("there is room for %d", n)
 		}
 		return ""

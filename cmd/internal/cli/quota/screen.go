@@ -39,9 +39,6 @@ type screen struct {
 }
 
 func (a *app) newScreen(q *request, r api.Recommendation) *screen {
-	if card, _ := q.Card(); card.Usable > 0 && r.CardName == "" { // an older coordinator
-		r.CardName, r.CardTotal = "your card", card.Usable
-	}
 	return &screen{rows: rows{a.Out}, q: q, r: r, isEstimate: trust.CheckQuotas(a.Policy(q.Values()), r) != nil}
 }
 
@@ -68,18 +65,14 @@ func (s *screen) writeRecommendation() error {
 func (s *screen) writeTrust(more ...string) {
 	r := s.r
 	// The result says so if the job is too large for its card.
-	said := cli.Trust{Reasons: r.WarningList().Without(warning.OverCard), Explain: s.q.explain}
+	said := cli.Trust{Reasons: r.WarningList().Without(warning.OverCard, warning.JobReported), Explain: s.q.explain}
 	said.AddOrigin(r.Origin, r.Driver)
 	label, verdict := said.Verdict()
 	s.writeField(strings.ToLower(label), verdict)
 	s.writeFields("warning", lists.AddNew(said.Warnings(), append(more, s.listOwnWarnings()...)...))
-	notes := said.AfterVerdict().Notes()
+	notes := append(said.AfterVerdict().Notes(), r.ReportNotes("--margin")...)
 	for _, d := range r.Drivers {
 		notes = lists.AddNew(notes, d.KeptBy)
-	}
-	if s.q.explain && r.Reasons == nil { // an older coordinator has its remarks only here
-		isNew := func(note string) bool { return !slices.Contains(said.Warnings(), note) }
-		notes = lists.AddNew(notes, lists.Keep(r.Notes, isNew)...)
 	}
 	s.writeFields("note", notes)
 	fmt.Fprintln(s.w)
@@ -99,7 +92,7 @@ func (s *screen) listOwnWarnings() []string {
 	return warnings
 }
 
-// writeAmounts writes the numbers that a job is given. An older coordinator names only the quota.
+// writeAmounts writes the numbers that a job is given.
 func (s *screen) writeAmounts() {
 	r := s.r
 	useOfReserve := "Ask your scheduler for this much GPU memory."
@@ -123,7 +116,7 @@ func (s *screen) writeAmounts() {
 		s.writeBoundary()
 	}
 	if s.q.Margin != "" && !s.q.explain {
-		s.writeField("margin", r.MarginWhy)
+		s.writeField("margin", r.DescribeMargins())
 	}
 	fmt.Fprintln(s.w)
 }
@@ -139,7 +132,7 @@ func (s *screen) writeBoundary() {
 	switch {
 	case r.Basis == quota.BasisCoefficients || r.Basis == quota.BasisNeighbour:
 		s.writeAmount("estimate", amount, "This may be far from the boundary.")
-	case isModelTooHigh || r.AtMost:
+	case isModelTooHigh || (r.UpperBound && r.HasReason(warning.AtMost)):
 		s.writeAmount("at most", amount, "The boundary is this much or less.")
 	case limitsProcess && r.Outside == 0:
 		s.writeAmount("minimum", amount, "For the whole process, with the CUDA context. It has no margin.")
@@ -155,10 +148,11 @@ func describeFit(r api.Recommendation) string {
 	if r.QuotaKind == proto.QuotaAllocator {
 		need += r.Outside
 	}
+	isMeasuredHere := r.Basis == quota.BasisBoundary && !r.IsBorrowed()
 	switch card, _ := cards.Lookup(r.CardName); {
 	case r.OverCard() && card.Usable == r.CardTotal && card.MayHold(r.Total()):
 		return "not known: it needs more than the cautious estimate for " + r.DescribeCard()
-	case r.OverCard() && r.Basis == quota.BasisBoundary && r.BorrowedFor == "" && need <= r.CardTotal:
+	case r.OverCard() && isMeasuredHere && need <= r.CardTotal:
 		return "NO: its boundary fits " + r.DescribeCard() + ", but its safety margin does not"
 	case r.OverCard():
 		return "NO: it is too large for " + r.DescribeCard()
@@ -166,14 +160,14 @@ func describeFit(r api.Recommendation) string {
 		return "unknown: the memory outside PyTorch was not measured"
 	case r.CardTotal > 0 && (r.CardName != "" || !r.IsBuiltIn()):
 		return describeYes(r) + ": " + r.DescribeCard() + "; assumes an empty GPU"
-	case r.BorrowedFor != "" && r.CardTotal == 0:
-		return "unknown: give --card-memory for " + cli.OneLine(r.BorrowedFor)
+	case r.IsBorrowed() && r.CardTotal == 0:
+		return "unknown: give --card-memory for " + cli.OneLine(r.DescribeBorrower())
 	}
 	return r.DescribeFittingCards() + "; name yours with --gpu, as other cards need a larger margin"
 }
 
 func describeYes(r api.Recommendation) string {
-	if r.BeyondSweep != nil {
+	if r.HasReason(warning.BeyondSweep) {
 		return "yes, if the prediction holds"
 	}
 	return "yes"
@@ -261,7 +255,10 @@ func describeSource(r api.Recommendation) string {
 	if r.IsBuiltIn() {
 		text = "built-in, " + text
 	}
-	return text + cli.Prefixed("; an estimate for ", cli.OneLine(r.BorrowedFor))
+	if r.IsBorrowed() {
+		text += "; an estimate for " + cli.OneLine(r.DescribeBorrower())
+	}
+	return text
 }
 
 // suggestLargerCard is for a job that no remedy fits on its card.
@@ -269,8 +266,7 @@ func (s *screen) suggestLargerCard() string {
 	if len(s.r.Advice.Remedies) == 0 {
 		return "the job fits " + s.r.DescribeFittingCards()
 	}
-	changed := api.Recommendation{Needs: s.r.Advice.Remedies[0].Needs}
-	changed.BorrowedFor = s.r.BorrowedFor
+	changed := api.Recommendation{Needs: s.r.Advice.Remedies[0].Needs, Reasons: s.r.Reasons}
 	return "with the remedy, the job fits " + changed.DescribeFittingCards()
 }
 

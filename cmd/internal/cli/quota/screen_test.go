@@ -81,9 +81,9 @@ func TestSuggestedPlanIsForTheSameJob(t *testing.T) {
 }
 
 func TestAnswersNameTheGPUsThatTheyDoNotCover(t *testing.T) {
-	var r api.Recommendation
-	r.NotCovered = []string{"gpu-04\x1b[2K needs more"}
-	r.OutOfDate = "old results"
+	r := api.Recommendation{}.WithWarnings(warning.List{
+		warning.New(warning.NotCovered, "gpu-04\x1b[2K needs more"), warning.New(warning.OutOfDate, "old results"),
+	})
 	var out strings.Builder
 	if newScreenOn(&out, r).writeRecommendation() == nil {
 		t.Error("an answer that is not trusted ends with the exit code 0")

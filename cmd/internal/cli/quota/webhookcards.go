@@ -3,7 +3,6 @@ package quota
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -123,8 +122,8 @@ func (f webhookFlags) answer(
 		if isUsual && q.CardMemory == "" { // the flag's total is of the flag's card
 			q.CardMemory = usual.CardMemory
 		}
-		if err := f.resolve(); err != nil {
-			return jobspec.Spec{}, errors.New(strings.Replace(err.Error(), "--", "oomfleet/", 1))
+		if err := f.resolveAnnotations(); err != nil {
+			return jobspec.Spec{}, err
 		}
 		r, err := q.AskUnder(pod.LookUp, func() (api.Recommendation, error) { return f.ask(ctx, client, pod.Lengths) })
 		if err != nil {
@@ -134,11 +133,26 @@ func (f webhookFlags) answer(
 		if !pod.NamesTorch && quota.BeforeTorch210(r.Torch) { // whatever --torch says of pods in general
 			f.options.Torch = r.Torch
 		}
-		notes = append(notes, r.ReportNotesWith("the annotation "+webhook.MarginAnnotation)...)
+		notes = append(notes, r.ReportNotes("the annotation "+webhook.MarginAnnotation)...)
 	}
 	spec, err := jobspec.EnforceOnEach(answers, f.options, pod.Hook)
 	spec.ReportNotes = notes
 	return spec, explainChoice(models, err)
+}
+
+// resolveAnnotations is resolve for a pod's author, who has annotations instead of flags.
+func (f *pluginFlags) resolveAnnotations() (err error) {
+	f.options.Card = cards.Card{}
+	if q := f.question; q.CardMemory != "" {
+		f.options.Card, err = cards.Resolve(q.GPU, q.CardMemory)
+	}
+	if err != nil {
+		return fmt.Errorf("oomfleet/card-memory %w", err)
+	}
+	if err := jobspec.CheckTorch(f.options.Torch); err != nil {
+		return fmt.Errorf("oomfleet/torch: %w", err)
+	}
+	return nil
 }
 
 // explainChoice adds to an error that the pod's card is not certain.

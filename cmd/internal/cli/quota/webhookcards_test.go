@@ -12,7 +12,6 @@ import (
 	"github.com/oomfleet/oomfleet/cmd/internal/webhook"
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/advice/warning"
-	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/job/jobreport"
 	"github.com/oomfleet/oomfleet/proto"
 )
@@ -65,7 +64,7 @@ func TestPodIsToldOfAnotherJobAndCanAskForMore(t *testing.T) {
 		r.Reserve = r.Quota + 500*proto.MiB
 		r.CardTotal = 4000 * proto.MiB
 		r.Trusted = true
-		note := "this cap " + wording.TooLowForAnother + "; give it more with " + wording.MoreWithMargin
+		note := "this cap was too low for another job"
 		r.Reasons = warning.List{warning.New(warning.JobReported, note)}.Reasons()
 		w.Header().Set("Content-Type", "application/json")
 		if err := json.NewEncoder(w).Encode(r); err != nil {

@@ -68,16 +68,16 @@ func Ask[T any](ctx context.Context, a *cli.App, reader Reader, q url.Values, ca
 	if !hasOther {
 		return found, err
 	}
-	p.Message = strings.TrimSuffix(p.Message, ", or use the built-in data (--server none)")
 	if reader == Person && !a.NamesServer() && !asksForFleetDrivers(q, p) {
 		workload := cmp.Or(q.Get("workload"), workloads.ESMFold)
 		fmt.Fprintln(a.Err, cli.OneLine(describeFallback(workload, listJobs(ctx, client))))
-		return answer.InPlaceOfFleet(other, wording.StandInBuiltIn(p.Message)), nil
+		return answer.InPlaceOfFleet(other, wording.StandInBuiltIn(p.Describe(api.WayOut.WithFlag))), nil
 	}
-	p.Message += "; --server none answers from the built-in measurements"
+	advice := "--server none answers from the built-in measurements"
 	if q.Get("driver") != "" {
-		p.Message += ", without what your drivers add"
+		advice += ", without what your drivers add"
 	}
+	p.AddWayOut(api.WayOut{Advice: advice})
 	return found, err
 }
 

@@ -122,7 +122,7 @@ func (in *Inputs) Encode(question url.Values) (string, url.Values) {
 	q := maps.Clone(question)
 	q.Del("seq_len")
 	for name, value := range map[string]any{"order": in.Loop.Order, "max_tokens_per_batch": in.Loop.MaxTokens, "keep_results": in.Loop.KeepResults, "empty_cache": in.Loop.EmptyCache} {
-		if text := fmt.Sprint(value); text != "" && text != "0" && text != "false" { // older coordinators lack them
+		if text := fmt.Sprint(value); text != "" && text != "0" && text != "false" {
 			q.Set(name, text)
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -156,12 +155,8 @@ func Explain(a *cli.App, err error) error {
 	}
 	p, refused := errors.AsType[*api.Problem](err)
 	if refused && slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusUnprocessableEntity}, p.GetStatus()) {
-		p.Message = cli.OneLine(p.Message) // a refusal's reasons quote agents and matrices
-		// The API speaks of parameters; here they are flags.
-		return exitcode.Usagef("%s", strings.NewReplacer(": ask with origin ", ": --origin ", "or ask to extrapolate", "or --extrapolate",
-			"name one with gpu and driver", "name one with --gpu and --driver", "name one with gpu", "name one with --gpu", "name one with param", "name one with --param",
-			"give card_memory_bytes", "give --card-memory", "give gpu or card_memory", "give --gpu or --card-memory", "give card_memory", "give --card-memory",
-			"keep_results", "--keep-results", "max_tokens_per_batch", "--max-tokens-per-batch", "with takes FIELD=VALUE", "--with takes FIELD=VALUE").Replace(p.Message))
+		// A refusal's reasons quote agents and matrices.
+		return exitcode.Usagef("%s", cli.OneLine(p.Describe(api.WayOut.WithFlag)))
 	}
 	return a.Explain(err)
 }

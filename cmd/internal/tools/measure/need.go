@@ -161,7 +161,7 @@ func (n *Need) Evidence() sizing.Evidence {
 	return e.Cover(sizing.FailedRun, toCover, "a real run ran out of memory under a lower cap")
 }
 
-// recommendOn returns the answer for this process alone on a card. Its Survive is what later
+// recommendOn returns the answer for this process alone on a card. Its Boundary is what later
 // runs need without a margin, so it includes other orders of the job's steps.
 func (n *Need) recommendOn(card cards.Card) answer.Recommendation {
 	r, e := answer.ForRecorded(n.recorded), recording.OnCard(n.Evidence(), card).AtNeed()
@@ -169,9 +169,10 @@ func (n *Need) recommendOn(card cards.Card) answer.Recommendation {
 	r.Needs = answer.Needs{Reserve: size.Reserve, AllocatorCap: size.Cap}
 	r.Quota = size.Quota
 	r.Boundary = e.Boundary
-	r.Margins, r.Margin, r.MarginWhy = size.Margins, size.Margins.Total(), size.Margins.String()
+	r.Margins = size.Margins
+	r.Margin = size.Margins.Total()
 	r.Origin = n.Run.Meta.Origin
-	return r.WithBothNames()
+	return r
 }
 
 // recommend sets cap and reserve from the boundary to cover, or clears them if that is 0.

@@ -24,7 +24,8 @@ func TestRealFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := m.Needs[0]
-		if m.Outcome != Passed || !n.Result.Exact() || n.Result.Least() != want.boundary*proto.MiB || n.Card != want.reserve*proto.MiB || n.Quota.Driver != "580.178.04" {
+		hasBoundary := m.Outcome == Passed && n.Result.Exact() && n.Result.Least() == want.boundary*proto.MiB
+		if !hasBoundary || n.Reserve != want.reserve*proto.MiB || n.Quota.Driver != "580.178.04" {
 			t.Errorf("%s: %s, boundary %v, %+v", folder, m.Outcome, n.Result.Least(), n.Quota)
 		}
 	}

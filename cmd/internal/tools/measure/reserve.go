@@ -7,6 +7,8 @@ import (
 	"github.com/oomfleet/oomfleet/internal/advice/answer"
 	"github.com/oomfleet/oomfleet/internal/advice/cards"
 	"github.com/oomfleet/oomfleet/internal/advice/sizing"
+	"github.com/oomfleet/oomfleet/internal/advice/warning"
+	"github.com/oomfleet/oomfleet/internal/advice/wording"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/recording"
 	"github.com/oomfleet/oomfleet/proto"
@@ -59,7 +61,8 @@ func (m *Measurement) Recommend(card cards.Card) answer.Recommendation {
 	r := m.Needs[0].recommendOn(card)
 	reserve, known := m.reserveOn(card)
 	if sizing.IsOtherGPU(m.Needs[0].Evidence().MeasuredOn, card) {
-		r.BorrowedFor, r.CardTotal = card.String(), card.Usable
+		r = r.WithWarnings(warning.List{wording.OtherCard(card.String())})
+		r.CardTotal = card.Usable
 	} else if card.Usable > 0 {
 		r.CardTotal = min(cmp.Or(r.CardTotal, card.Usable), card.Usable)
 	}
@@ -67,7 +70,7 @@ func (m *Measurement) Recommend(card cards.Card) answer.Recommendation {
 	if known {
 		r.Reserve = reserve
 	}
-	return r.WithBothNames()
+	return r
 }
 
 // SizeFor changes each process's cap and reserve to those for a card, as Recommend does for the whole job.

@@ -46,7 +46,8 @@ func TestOtherCards(t *testing.T) {
 		t.Error("reading the GPU's total went unnoticed")
 	}
 	here, other := m.Recommend(cards.Card{}), m.Recommend(cards.Card{Usable: 9000 * proto.MiB})
-	if here.Card != 8890*proto.MiB || here.OverCard() || !other.OverCard() || other.AllocatorCap <= here.AllocatorCap {
+	fitsHere := here.Reserve == 8890*proto.MiB && !here.OverCard()
+	if !fitsHere || !other.OverCard() || other.AllocatorCap <= here.AllocatorCap {
 		t.Errorf("here %+v, on another card %+v", here.Needs, other.Needs)
 	}
 }

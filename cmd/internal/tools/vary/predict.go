@@ -155,5 +155,5 @@ func (s *Study) needsOf(limit proto.Bytes) answer.Needs {
 	for _, use := range s.gpus {
 		needs.Reserve = max(needs.Reserve, (limit+s.overhead())*proto.Bytes(use.growing)+use.fixed)
 	}
-	return needs.WithBothNames()
+	return needs
 }

@@ -141,7 +141,8 @@ def skip_padding_mask(_: Any, args: Any, kwargs: dict[str, Any]) -> Any:
 
 
 def find_largest_cap() -> int:
-    return PLAN["card_memory_bytes"] - max(group["card_bytes"] - group["allocator_cap_bytes"] for group in PLAN["groups"])
+    outside = max(group["reserve_bytes"] - group["allocator_cap_bytes"] for group in PLAN["groups"])
+    return PLAN["card_memory_bytes"] - outside
 
 
 def set_cap(cap: int, device: str) -> None:

@@ -29,7 +29,6 @@ type ForecastDocument struct {
 	// Cap and Reserve are given only inside the domain of their formulas.
 	Cap       proto.Bytes    `json:"allocator_cap_bytes,omitempty"`
 	Reserve   proto.Bytes    `json:"reserve_bytes,omitempty"`
-	CardBytes proto.Bytes    `json:"card_bytes,omitempty"` // the older name of Reserve
 	Margins   []proto.Margin `json:"margins,omitempty"`
 	Checked   *proto.Checked `json:"checked,omitempty"`
 }
@@ -192,7 +191,6 @@ func (d *ForecastDocument) addLimit(c proto.Coefficients, seqLen, batch int) {
 		d.Cap, d.Margins, d.Checked = c.Bytes(seqLen, batch), c.Margins, c.Checked
 	default:
 		d.Reserve, d.Checked = c.Bytes(seqLen, batch), c.Checked
-		d.CardBytes = d.Reserve
 	}
 }
 

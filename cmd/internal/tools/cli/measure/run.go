@@ -202,7 +202,7 @@ func (a *app) askCap(c *cobra.Command, f *runFlags, command []string) (proto.Byt
 		fmt.Fprintln(a.Err, "fleetctl:", assumption)
 	}
 	a.printWarnings(lists.AddNew(warnings, q.WarnOfMemory(r)))
-	for _, note := range r.ReportNotes() {
+	for _, note := range r.ReportNotes("--margin") {
 		fmt.Fprintln(a.Err, "fleetctl: note:", cli.OneLine(note))
 	}
 	return r.Quota, ctx.Err()

@@ -3,7 +3,6 @@ package measure
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -33,8 +32,7 @@ func (a *app) checkFreeMemory(f *runFlags, limit, reserve proto.Bytes) error {
 func explainRefusal(a *cli.App, err error) error {
 	problem, refused := errors.AsType[*api.Problem](err)
 	if refused {
-		const otherKind = "ask with --kind process (quota_kind in the API), or "
-		problem.Message = strings.Replace(problem.Message, otherKind, "", 1)
+		problem.DropWayOut("quota_kind")
 	}
 	return quotaflags.Explain(a, err)
 }

@@ -33,6 +33,7 @@ var errReadOnly = errors.New("the data folder is read-only")
 
 // folder is one saved fleet.
 type folder struct {
+	readOnly
 	view   registry.View
 	agents []proto.AgentInfo
 	traces struct {
@@ -79,6 +80,10 @@ func (*folder) Restore(context.Context, io.Reader, bool) (registry.Restored, err
 
 func (*folder) Open(context.Context, proto.Digest) (io.ReadCloser, proto.Bytes, error) {
 	return nil, 0, trace.ErrNotFound
+}
+
+func (*folder) Describe(context.Context, proto.Digest) (proto.TraceRef, trace.Meta, error) {
+	return proto.TraceRef{}, trace.Meta{}, trace.ErrNotFound
 }
 
 func (f *folder) GetTrace(_ context.Context, digest proto.Digest) ([]allocator.Event, trace.Meta, error) {

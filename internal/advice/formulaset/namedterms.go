@@ -2,20 +2,19 @@ package formulaset
 
 import (
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
-// This file writes a fit of one phase in the older forms, whose terms have names instead of powers.
+// This file writes a fit of one phase as a peak's formula, whose terms have names instead of powers.
 
 // worstUsefulError is the error of a fit beyond which its terms no longer explain a job's memory. The peak then
 // usually lies in another operation at some sizes, so that no single sum describes it.
 const worstUsefulError = 0.02
 
-// namedTerm is a term that grows with the input, and that all released clients can evaluate.
+// namedTerm is a term that grows with the input, and that has a name.
 type namedTerm struct {
 	name, unit              string
 	batchPower, lengthPower int
@@ -72,39 +71,20 @@ func listActivations(fit proto.Fit) []proto.Term {
 	return activations
 }
 
-// splitFit returns the split for clients that know only one sum of named terms. It is nil unless the fit is such a sum.
-func splitFit(fit proto.Fit, peak proto.Coefficients) *proto.Split {
-	isUseful := fit.AddSize == nil && fit.MaxError <= worstUsefulError && fit.Context > 0
-	if !isUseful || len(fit.Phases) > 1 {
-		return nil
-	}
-	split := sortTerms(fit, peak)
-	if slices.ContainsFunc(split.Activations, func(t proto.Term) bool { return Symbol(t.Name) == "" }) {
-		return nil // those clients would take it for a constant
-	}
-	return &split
-}
-
-// sortTerms sorts the terms of a fit's only phase. peak is the allocated peak that the fit was stored with.
-func sortTerms(fit proto.Fit, peak proto.Coefficients) proto.Split {
+// listFixedTerms returns the constant of a fit's only phase. Unless the weights were measured, it is all called so.
+func listFixedTerms(fit proto.Fit) []proto.Term {
 	fixed := fit.Phases[0].Fixed()
-	split := proto.Split{
-		Weights:        fixed,
-		Context:        fit.Context,
-		Activations:    listActivations(fit),
-		ResidualMaxRel: boundError(fit, peak),
-		Domain:         fit.Domain,
+	weights := findSharedWeights(fit)
+	if weights <= 0 {
+		return []proto.Term{newTerm("weights", "bytes", float64(fixed))}
 	}
-	if weights := findSharedWeights(fit); weights > 0 {
-		split.Weights = weights
-		split.WeightsMeasured = true
-		split.Workspaces = fixed - weights
+	return []proto.Term{
+		newTerm("weights", "bytes", float64(weights)),
+		newTerm("workspaces", "bytes", float64(fixed-weights)),
 	}
-	split.Overhead = split.Context + split.Workspaces
-	return split
 }
 
-// boundError returns the most by which a fit can miss the allocated peak, which is what the older forms state. That is
+// boundError returns the most by which a fit can miss the allocated peak, which is what such a formula states. That is
 // more than its own error, because it leaves out the rounding of blocks.
 func boundError(fit proto.Fit, peak proto.Coefficients) float64 {
 	const mostLengths, mostBatches = 32, 4 // both sums are smooth
@@ -130,30 +110,9 @@ func (s Set) WithTermsOfFit() Set {
 		if fit == nil || !isSound(*fit) || len(fit.Phases) > 1 {
 			return c
 		}
-		split := sortTerms(*fit, c)
-		c.Terms = []proto.Term{newTerm("weights", "bytes", float64(split.Weights))}
-		if split.WeightsMeasured {
-			c.Terms = append(c.Terms, newTerm("workspaces", "bytes", float64(split.Workspaces)))
-		}
-		c.Terms = append(c.Terms, split.Activations...)
-		c.ResidualMaxRel = split.ResidualMaxRel
-		c.Domain = split.Domain
+		c.ResidualMaxRel = boundError(*fit, c)
+		c.Terms = append(listFixedTerms(*fit), listActivations(*fit)...)
+		c.Domain = fit.Domain
 		return c
 	})
-}
-
-// convertSplit returns a split as a fit of one phase.
-func convertSplit(split proto.Split) *proto.Fit {
-	constant := proto.PhaseTerm{Bytes: float64(split.Weights + split.Workspaces)}
-	terms := append([]proto.PhaseTerm{constant}, lists.Map(split.Activations, asPhaseTerm)...)
-	fit := &proto.Fit{
-		Context:  split.Context,
-		MaxError: split.ResidualMaxRel,
-		Domain:   split.Domain,
-		Phases:   []proto.Phase{{Terms: terms}},
-	}
-	if split.WeightsMeasured {
-		fit.Weights = split.Weights
-	}
-	return fit
 }

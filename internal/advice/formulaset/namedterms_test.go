@@ -20,7 +20,7 @@ func serveOnePhase(t *testing.T, lengths proto.Range, activations ...proto.Phase
 	return Set{peak, reserveFor("1", 500)}.WithFit(nil)
 }
 
-func TestTheSplitAndTheTablesHaveTheTermsOfTheFit(t *testing.T) {
+func TestTablesHaveTheTermsOfTheFit(t *testing.T) {
 	served := serveOnePhase(t, proto.Range{100, 500},
 		proto.PhaseTerm{Bytes: 55353, BatchPower: 1, LengthPower: 1}, proto.PhaseTerm{Bytes: 32, LengthPower: 2})
 	want := []proto.Term{
@@ -28,11 +28,6 @@ func TestTheSplitAndTheTablesHaveTheTermsOfTheFit(t *testing.T) {
 		newTerm("workspaces", "bytes", 30*mib),
 		newTerm("BL", "bytes/(batch*seq_len)", 55353),
 		newTerm("CL2", "bytes/seq_len^2", 32),
-	}
-	split := served[1].Split
-	hasFixed := split.Weights == 8000*proto.MiB && split.Overhead == 730*proto.MiB
-	if !hasFixed || !slices.Equal(split.Activations, want[2:]) {
-		t.Errorf("the split is %+v", split)
 	}
 	shown := served.WithTermsOfFit()
 	if !slices.Equal(shown[0].Terms, want) || !slices.Equal(shown[1].Terms, reserveFor("1", 500).Terms) {
@@ -43,19 +38,19 @@ func TestTheSplitAndTheTablesHaveTheTermsOfTheFit(t *testing.T) {
 	}
 }
 
-func TestATermWithoutANameIsInTablesButGivesNoSplit(t *testing.T) {
+func TestATermWithoutANameIsInTables(t *testing.T) {
 	served := serveOnePhase(t, proto.Range{100, 500},
 		proto.PhaseTerm{Bytes: 7, BatchPower: 1, LengthPower: 2, LengthStep: 16})
 	want := newTerm("B*floor(L/16)^2", "bytes/(batch*floor(seq_len/16)^2)", 7)
-	if got := served.WithTermsOfFit()[0].Terms[2]; got != want || served[1].Split != nil {
-		t.Errorf("a table has %+v, and the split is %+v", got, served[1].Split)
+	if got := served.WithTermsOfFit()[0].Terms[2]; got != want {
+		t.Errorf("a table has %+v", got)
 	}
 }
 
-func TestASweepOfOneLengthHasASplit(t *testing.T) {
+func TestASweepOfOneLengthHasNamedTerms(t *testing.T) {
 	served := serveOnePhase(t, proto.Range{200, 200}, proto.PhaseTerm{Bytes: 1000, BatchPower: 1})
 	want := []proto.Term{newTerm("BL", "bytes/(batch*seq_len)", 5)}
-	if got := served[1].Split.Activations; !slices.Equal(got, want) {
+	if got := served.WithTermsOfFit()[0].Terms[2:]; !slices.Equal(got, want) {
 		t.Errorf("got %+v", got)
 	}
 }
@@ -64,19 +59,16 @@ func TestOnlyLimitsAreListedAsTrusted(t *testing.T) {
 	good := WithWarnings(reserveFor("1", 500), nil)
 	untested := warning.List{warning.New(warning.Untested, "no run")}
 	peak := proto.Coefficients{Target: targetAllocated, Checked: &proto.Checked{Verdict: proto.CheckPassed}}
-	got := Set{peak, good, WithWarnings(good, untested)}.ListTrusted(untested)
+	got := Set{peak, good, WithWarnings(good, untested)}.ListTrusted()
 	if !slices.Equal(got, []bool{false, true, false}) {
 		t.Errorf("got %v", got)
 	}
-	if (Set{good}).ListTrusted(warning.List{warning.New(warning.Stale, "old")})[0] {
-		t.Error("a piece of a stale answer is trusted")
-	}
 }
 
-func TestASplitStatesItsErrorAgainstTheAllocatedPeak(t *testing.T) {
+func TestATableStatesItsErrorAgainstTheAllocatedPeak(t *testing.T) {
 	served := serveOnePhase(t, proto.Range{100, 500}, proto.PhaseTerm{Bytes: mib / 2, BatchPower: 1, LengthPower: 1})
 	const want = 2.0 / 8082 // the peak has 2 MiB more than the fit, which counts most at the smallest size
-	if got := served[1].Split.ResidualMaxRel; got < 0.99*want || got > 1.1*want {
+	if got := served.WithTermsOfFit()[0].ResidualMaxRel; got < 0.99*want || got > 1.1*want {
 		t.Errorf("got %g, want %g", got, want)
 	}
 }

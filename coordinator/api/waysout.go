@@ -1,0 +1,38 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/oomfleet/oomfleet/internal/advice/answer"
+)
+
+// WayOut is advice at the end of a refusal that names a parameter.
+type WayOut = answer.WayOut
+
+// problemOfRefusal returns the answer to a question that has none.
+func problemOfRefusal(refusal *answer.Refusal) *Problem {
+	p := problem(statusOf(refusal.Code), string(refusal.Code), refusal.Why)
+	for _, way := range refusal.WaysOut {
+		p.AddWayOut(way)
+	}
+	return p
+}
+
+// AddWayOut ends the message with more advice.
+func (p *Problem) AddWayOut(way WayOut) {
+	p.Why = cmp.Or(p.Why, p.Message)
+	p.WaysOut = append(p.WaysOut, way)
+	p.Message = p.Describe(WayOut.WithParameter)
+}
+
+// DropWayOut takes the advice about a parameter out of the message, for readers who cannot set it.
+func (p *Problem) DropWayOut(parameter string) {
+	p.WaysOut = slices.DeleteFunc(p.WaysOut, func(way WayOut) bool { return way.Parameter == parameter })
+	p.Message = p.Describe(WayOut.WithParameter)
+}
+
+// Describe returns the message with its ways out in other words.
+func (p *Problem) Describe(describe func(WayOut) string) string {
+	return answer.DescribeRefusal(cmp.Or(p.Why, p.Message), p.WaysOut, describe)
+}
