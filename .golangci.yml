@@ -71,7 +71,7 @@ linters:
           deny:
             - {pkg: github.com/oomfleet/oomfleet/storage/registry, desc: the steps after facts take plain values; add what you need to package facts}
         product:
-          files: [$all, "!${base-path}/{cmd/internal/check,internal/test}/**", "!${base-path}/**test/*.go", "!${base-path}/{coordinator/internal/toyfleet,queue/memq}/*.go", "!$test"]
+          files: [$all, "!${base-path}/{cmd/internal/check,internal/test}/**", "!${base-path}/**test/*.go", "!${base-path}/coordinator/internal/toyfleet/*.go", "!$test"]
           deny:
             - {pkg: testing, desc: &tests only tests import this}
             - {pkg: github.com/oomfleet/oomfleet/internal/test/, desc: *tests}

@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/oomfleet/oomfleet/internal/base/commandline"
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/test/paramtest"
 	"github.com/oomfleet/oomfleet/proto"
@@ -158,7 +159,7 @@ func TestOnlyAFunctionGetsAnyText(t *testing.T) {
 			return
 		}
 		for _, c := range e.Cells {
-			if err := proto.CheckCommandValue(c.Workload.Params["x"]); err != nil {
+			if err := commandline.CheckValue(c.Workload.Params["x"]); err != nil {
 				t.Fatal(err)
 			}
 		}

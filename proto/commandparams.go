@@ -9,11 +9,6 @@ import (
 	"github.com/oomfleet/oomfleet/internal/base/commandline"
 )
 
-// CommandValuePattern is the form of the values that agents of 0.12.0 give to a command.
-//
-// Deprecated: use CheckCommandValue, which also takes negative numbers and names with slashes.
-const CommandValuePattern = `^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$`
-
 // sizeNames are the placeholders that stand for a cell's sizes.
 func sizeNames() []string { return []string{"seq_len", "batch", "chunk_size"} }
 
@@ -21,9 +16,6 @@ func sizeNames() []string { return []string{"seq_len", "batch", "chunk_size"} }
 func IsReservedParam(name string) bool {
 	return name == ParamCommand || name == ParamJobVersion || slices.Contains(sizeNames(), name)
 }
-
-// CheckCommandValue says why a command's parameter cannot have this value.
-func CheckCommandValue(value string) error { return commandline.CheckValue(value) }
 
 // Placeholders returns the names that stand in braces in a command's text, sorted and each once. That of the switch
 // {--fp16} is fp16.

@@ -24,7 +24,7 @@ const (
 // cells stand still.
 type Wait struct {
 	Reason WaitReason `json:"reason"`
-	// Cause is set if agents take no work, or the trace store fails the leader. Coordinators before 0.12.0 send none.
+	// Cause is set if agents take no work, or the trace store fails the leader.
 	Cause StopCause `json:"cause,omitempty" doc:"What stops the work: store, queue, other_jobs, set_aside or fault."`
 	// Message is a sentence for people that stays the same as long as the wait
 	// lasts, but for the number of cells; Detail is what a part of the fleet said

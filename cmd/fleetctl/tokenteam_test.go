@@ -8,6 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/coordinator/api"
 	"github.com/oomfleet/oomfleet/internal/base/exitcode"
+	"github.com/oomfleet/oomfleet/internal/security/secret"
 )
 
 func TestATokensTeamIsItsNameUnlessOneIsGiven(t *testing.T) {
@@ -19,7 +20,7 @@ func TestATokensTeamIsItsNameUnlessOneIsGiven(t *testing.T) {
 		if code != exitcode.OK || err != nil {
 			t.Fatalf("exit code %d, %s, %v", code, errs, err)
 		}
-		token, err := api.ReadToken(name)
+		token, err := secret.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,15 +13,12 @@ type Token = secret.Text
 // TokenOf is the token with this text, as `fleetctl token new` shows it.
 func TokenOf(text string) Token { return secret.Of(text) }
 
-// ReadToken reads a token's file. It refuses one that others than its owner may read.
-func ReadToken(path string) (Token, error) { return secret.ReadFile(path) }
-
 // TokenSource has the token that a client shows now.
 type TokenSource interface{ Current() Token }
 
-// WatchToken is ReadToken for a program that keeps its client: the file is read again before each request. While it
-// is missing, empty or refused, the previous token stays in use. log is told of that and of each change.
-// It may be nil.
+// WatchToken reads a token's file, and refuses one that others than its owner may read. The file is read again before
+// each request. While it is missing, empty or refused, the previous token stays in use. log is told of that and of
+// each change. It may be nil.
 func WatchToken(path string, log *slog.Logger) (TokenSource, error) {
 	file, err := secret.Watch(path, log)
 	if err != nil {

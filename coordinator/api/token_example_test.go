@@ -17,7 +17,7 @@ func ExampleTokenOf() {
 	}))
 	defer coordinator.Close()
 
-	access := api.Access{Token: api.TokenOf("my-token")} // or api.ReadToken(path)
+	access := api.Access{Token: api.TokenOf("my-token")}
 	client, err := api.NewClient(coordinator.URL)
 	if err == nil {
 		client, err = client.With(access)

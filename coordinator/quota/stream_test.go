@@ -8,7 +8,7 @@ import (
 
 	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/coordinator/quota"
-	"github.com/oomfleet/oomfleet/internal/advice/builtin"
+	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -19,7 +19,7 @@ func carried(t *testing.T) (quota.Adviser, *allocator.Family) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	view, err := builtin.OpenWithModels(text)
+	view, err := quotatest.OpenBuiltIn(text)
 	family := &allocator.Family{}
 	if err != nil || family.UnmarshalJSON(text) != nil {
 		t.Fatal("the carried numbers cannot be read:", err)

@@ -56,22 +56,19 @@ func (b *bases) cells(v registry.View, s *registry.Sweep) map[proto.Stack]map[pr
 	return b.known[s.ID]
 }
 
-// BaseOf is the sweep that s is compared with, and its driver: of those before it
+// BaseInService is the sweep that s is compared with, and its driver: of those before it
 // that have settled with a cell in common on another stack, one that differs in torch
 // alone goes first, then a real one if s is virtual (a forecast), one of the same GPU before another, one of the same name before
 // another, then the newest driver, then the newest sweep.
 //
-// A driver is held against a newer one only if GPUs have that one or came from it, which
-// BaseInService knows. Where its card has no other drivers than such unused newer ones, there
+// A driver is held against a newer one only if GPUs have that one or came from it.
+// Where its card has no other drivers than such unused newer ones, there
 // is nothing to compare with, and newer says so. A card is held only against one that was swept before it.
 //
 // A sweep that measured its cells again is compared with their previous measurement, and the first sweep of a changed
 // job with the version before.
-func BaseOf(v registry.View, s *registry.Sweep) (base *registry.Sweep, driver string, newer bool) {
-	return BaseInService(v, s, nil)
-}
-
-// BaseInService is BaseOf, but it prefers the stack that the GPUs came from, older or
+//
+// Given the agents, it prefers the stack that the GPUs came from, older or
 // newer, and then the one that most still have: that is the change which most nodes face.
 func BaseInService(v registry.View, s *registry.Sweep, agents []proto.AgentInfo) (base *registry.Sweep, driver string, newer bool) {
 	b := bases{gpus: countMoves(v, agents)}
@@ -131,7 +128,7 @@ func (b *bases) previousMeasurement(v registry.View, s *registry.Sweep, on proto
 	return best
 }
 
-// earlierStack returns the stack that one stack of s replaces; see BaseOf.
+// earlierStack returns the stack that one stack of s replaces; see BaseInService.
 func (b *bases) earlierStack(v registry.View, s *registry.Sweep, on proto.Stack) (best candidate, newer bool) {
 	firstSwept := map[string]uint64{}
 	to, verdict := sweptWith(v, s, on), cmp.Or(s.Rollout, &proto.Rollout{}).Verdict

@@ -1,7 +1,7 @@
 // Package rollout owns what happens by itself when a new stack appears: it sweeps
 // standing orders on it, compares each sweep that has settled with the one that it
 // replaces, and has undecided cells recorded again. Package diff, below, compares;
-// BaseOf says with what.
+// BaseInService says with what.
 //
 // Start reading at Term.StartSweeps (standing.go says what is due), then Term.Judge.
 package rollout

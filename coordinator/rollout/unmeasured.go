@@ -2,46 +2,12 @@ package rollout
 
 import (
 	"slices"
-	"time"
 
 	"github.com/oomfleet/oomfleet/internal/base/lists"
 	"github.com/oomfleet/oomfleet/internal/job/jobchange"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
-
-// ChangedJob is a job that some hosts have in a version which no sweep is for.
-type ChangedJob struct {
-	// Sweep is the job's newest on those hosts' GPU model and driver.
-	Sweep    *registry.Sweep
-	Workload string
-	// Changed says what is new on the first of the hosts.
-	Changed string
-	Hosts   []string
-}
-
-// FindChangedJobs returns the changed jobs that no spot check or sweep is measuring. The findings of /v1/health
-// also say why.
-func FindChangedJobs(v registry.View, _ time.Time) (changed []ChangedJob) {
-	survey := jobchange.NewSurvey(v)
-	for _, d := range survey.List() {
-		var sweep *registry.Sweep
-		switch {
-		case d.LastCheck(v).IsRunning():
-			continue
-		case len(d.Unchecked) > 0:
-			sweep = v.Sweeps[d.Unchecked[0].Sweeps[len(d.Unchecked[0].Sweeps)-1]]
-		case len(d.Unswept) > 0:
-			sweep = d.Unswept[0].Sweep
-		default:
-			continue
-		}
-		swept, _ := jobchange.Versions(v.JobsOf(sweep)).Find(d.Workload)
-		what := survey.DescribeChange(d, swept)
-		changed = append(changed, ChangedJob{Sweep: sweep, Workload: d.Workload.Name, Changed: what, Hosts: d.Hosts()})
-	}
-	return changed
-}
 
 // WorkloadOf returns a version of a sweep's first job.
 func WorkloadOf(v registry.View, s *registry.Sweep) proto.Workload {

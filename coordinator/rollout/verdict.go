@@ -133,7 +133,7 @@ func (t *Term) repeatUndecided(ctx context.Context, v registry.View, s *registry
 }
 
 // difference compares a sweep with one before it that has settled on the stack
-// before its own (BaseOf); ok is false where there is none, or where the sweep itself is
+// before its own (BaseInService); ok is false where there is none, or where the sweep itself is
 // of several stacks. It is a function of the view alone. The error satisfies
 // diff.ErrInput.
 func (b *bases) difference(v registry.View, s *registry.Sweep) (doc diff.Document, ok bool, err error) {

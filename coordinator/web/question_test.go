@@ -10,7 +10,6 @@ import (
 
 	"github.com/oomfleet/oomfleet/agent/sim"
 	"github.com/oomfleet/oomfleet/coordinator/api"
-	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/internal/test/quotatest"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
@@ -18,7 +17,7 @@ import (
 
 // carried asks the measurements that come with the program.
 func carried() (*api.Client, error) {
-	view, err := builtin.OpenWithModels(sim.ProgramText())
+	view, err := quotatest.OpenBuiltIn(sim.ProgramText())
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -46,11 +47,11 @@ func TestFollowerNamesTheLeader(t *testing.T) {
 		if !errors.Is(err, registry.ErrNotLeader) || !errors.As(err, &not) || not.Leader != l.cfg.ID {
 			t.Fatalf("got %v, want the leader %s", err, l.cfg.ID)
 		}
-		if err := n.VerifyLeader(patient(t)); !errors.Is(err, registry.ErrNotLeader) {
+		if err := n.Consistent(patient(t)); !errors.Is(err, registry.ErrNotLeader) {
 			t.Fatalf("verify: %v", err)
 		}
 	}
-	if err := l.VerifyLeader(patient(t)); err != nil {
+	if err := l.Consistent(patient(t)); err != nil {
 		t.Fatal(err)
 	}
 }

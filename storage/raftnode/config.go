@@ -62,14 +62,8 @@ type Config struct {
 	// an election; 0 is 250 ms, at which a crashed leader is replaced within
 	// about half a second. Slow disks or far machines want more.
 	Heartbeat time.Duration
-	// Keep tunes how a leader checks its members.
-	//
-	// Deprecated: Use RemoveDeadAfter.
-	Keep Keep
-	// SnapshotEvery fixes after how many entries a snapshot is taken.
-	//
-	// Deprecated: Leave it 0, so that the interval grows with the registry.
-	SnapshotEvery uint64
+	// keep replaces how often a leader checks its members; only tests set it.
+	keep keep
 	// build is the newest command version that this node applies; only tests set it, to play an older build.
 	build int
 	// lagAfter replaces lagLimit; only tests set it.
@@ -150,16 +144,19 @@ func (c Config) cluster(addr string) raft.Configuration {
 	return out
 }
 
+// keep says how often a leader looks at its members, and how often it compares their states.
+type keep struct{ every, compareEvery time.Duration }
+
 func (c Config) applies() int { return cmp.Or(c.build, registry.NewestCommandVersion()) }
 
-func (c Config) lookEvery() time.Duration { return cmp.Or(c.Keep.Every, 4*c.heartbeat()) }
+func (c Config) lookEvery() time.Duration { return cmp.Or(c.keep.every, 4*c.heartbeat()) }
 
-func (c Config) compareEvery() time.Duration { return cmp.Or(c.Keep.CompareEvery, 15*time.Second) }
+func (c Config) compareEvery() time.Duration { return cmp.Or(c.keep.compareEvery, 15*time.Second) }
 
 func (c Config) lagLimit() time.Duration { return cmp.Or(c.lagAfter, lagLimit) }
 
 func (c Config) removeDeadAfter() time.Duration {
-	return cmp.Or(c.RemoveDeadAfter, c.Keep.RemoveDeadAfter, 30*time.Minute)
+	return cmp.Or(c.RemoveDeadAfter, 30*time.Minute)
 }
 
 // minVoters is the size that the cluster is meant to have. Of an even number of servers, one replaces another.
@@ -172,7 +169,7 @@ func (c Config) minVoters() int {
 	case size%2 == 0 && size < len(c.Servers):
 		size++
 	}
-	return cmp.Or(c.Keep.MinVoters, size)
+	return size
 }
 
 func (c Config) heartbeat() time.Duration { return cmp.Or(c.Heartbeat, 250*time.Millisecond) }
@@ -184,7 +181,7 @@ func (c Config) raft(logger hclog.Logger) *raft.Config {
 	out.HeartbeatTimeout, out.ElectionTimeout, out.LeaderLeaseTimeout = heartbeat, heartbeat, heartbeat
 	out.CommitTimeout = min(out.CommitTimeout, heartbeat/5)
 	out.BatchApplyCh = true
-	out.SnapshotThreshold = cmp.Or(c.SnapshotEvery, snapshotEvery)
+	out.SnapshotThreshold = snapshotEvery
 	out.SnapshotInterval = 30 * time.Second
 	out.TrailingLogs = trailing
 	out.NoLegacyTelemetry = true

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -94,7 +95,7 @@ func TestUnwrittenIsSeen(t *testing.T) {
 	t.Parallel()
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].Keep = hasty
+		cfgs[i].keep = hasty
 	}
 	nodes := cluster(t, cfgs, nil)
 	l := leader(t, nodes...)

@@ -196,7 +196,7 @@ func TestEmptiedMemberIgnoresADeposedLeader(t *testing.T) {
 func TestEmptiedFounderFormsNoSecondCluster(t *testing.T) {
 	t.Parallel()
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
-	cfgs[0].Keep.Every = 100 * time.Millisecond
+	cfgs[0].keep.every = 100 * time.Millisecond
 	servers := cfgs[0].Servers // all three share the list
 	servers[1].Join = true
 	servers[2].Join = true

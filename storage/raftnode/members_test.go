@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/oomfleet/oomfleet/internal/base/freeport"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
 // hasty looks at its members all the time.
-var hasty = Keep{Every: 20 * time.Millisecond, CompareEvery: 50 * time.Millisecond}
+var hasty = keep{every: 20 * time.Millisecond, compareEvery: 50 * time.Millisecond}
 
 // joiner is a server that waits to be added to a cluster.
 func joiner(t *testing.T, id string, servers []Server) (*Node, Server) {
@@ -25,7 +26,8 @@ func joiner(t *testing.T, id string, servers []Server) (*Node, Server) {
 		t.Fatal(err)
 	}
 	own := Server{ID: id, RaftAddr: listener.Addr().String(), Join: true}
-	n := open(t, Config{ID: id, DataDir: t.TempDir(), Listener: listener, Heartbeat: 2 * time.Second, Keep: hasty, Servers: append(append([]Server{}, servers...), own)})
+	n := open(t, Config{ID: id, DataDir: t.TempDir(), Listener: listener, Heartbeat: 2 * time.Second, keep: hasty,
+		Servers: append(append([]Server{}, servers...), own)})
 	return n, Server{ID: own.ID, RaftAddr: own.RaftAddr}
 }
 
@@ -71,7 +73,7 @@ func member(n *Node, id string) bool {
 func hastyThree(t *testing.T) ([]*Node, []Server) {
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].Keep = hasty
+		cfgs[i].keep = hasty
 	}
 	return cluster(t, cfgs, nil), cfgs[0].Servers
 }
@@ -234,7 +236,7 @@ func TestDeadMemberIsReplaced(t *testing.T) {
 	t.Parallel()
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].Keep = hasty
+		cfgs[i].keep = hasty
 		cfgs[i].RemoveDeadAfter = 6 * time.Second // longer than a busy machine keeps a member silent
 	}
 	nodes := cluster(t, cfgs, nil)
@@ -279,7 +281,8 @@ func TestSilentWithoutALeader(t *testing.T) {
 	t.Parallel()
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].Keep, cfgs[i].Heartbeat = hasty, 250*time.Millisecond
+		cfgs[i].keep = hasty
+		cfgs[i].Heartbeat = 250 * time.Millisecond
 	}
 	nodes := cluster(t, cfgs, nil)
 	l := leader(t, nodes...)
@@ -376,7 +379,7 @@ func TestRecover(t *testing.T) {
 	} else if err := s.close(); err != nil {
 		t.Error(err)
 	}
-	cfg.Keep = hasty
+	cfg.keep = hasty
 	alone := open(t, cfg)
 	ready(t, leader(t, alone))
 	if alone.View().Sweeps["a"] == nil || len(alone.Stats().Servers) != 1 {

@@ -1,7 +1,6 @@
 package raftnode
 
 import (
-	"cmp"
 	"time"
 )
 
@@ -17,7 +16,8 @@ func (c Config) compareAfter(records int) time.Duration {
 // records, where that is more than snapshotEvery. The log is kept long enough to meet
 // the older snapshot.
 func (n *Node) paceSnapshots(records int) {
-	cfg, every := n.raft.ReloadableConfig(), cmp.Or(n.cfg.SnapshotEvery, uint64(max(snapshotEvery, records)))
+	cfg := n.raft.ReloadableConfig()
+	every := uint64(max(snapshotEvery, records))
 	if cfg.SnapshotThreshold == every {
 		return
 	}

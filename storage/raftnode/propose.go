@@ -175,12 +175,6 @@ func (n *Node) callAsLeader(ctx context.Context, op string, begin func() raft.Fu
 	return nil
 }
 
-// VerifyLeader asks a majority whether this node still leads. An answer that was
-// under way already counts; a read that must be of now needs Consistent.
-func (n *Node) VerifyLeader(ctx context.Context) error {
-	return n.callAsLeader(ctx, "verify leader", n.raft.VerifyLeader)
-}
-
 // Transfer hands leadership to the most current of the other servers and returns
 // when that one leads. It is an error when this node does not lead or is alone.
 func (n *Node) Transfer(ctx context.Context) error {

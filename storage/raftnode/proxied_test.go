@@ -54,7 +54,7 @@ func newProxiedCluster(t *testing.T, joining int, change func(*Config)) *proxied
 		m := &proxiedMember{port: port}
 		// The heartbeat is slow, so that a busy machine does not change the leader in the middle of a scene.
 		m.cfg = Config{ID: fmt.Sprintf("n%d", i+1), DataDir: t.TempDir(), Heartbeat: 2 * time.Second}
-		m.cfg.Keep.Every = 100 * time.Millisecond
+		m.cfg.keep.every = 100 * time.Millisecond
 		if change != nil {
 			change(&m.cfg)
 		}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
 	"github.com/oomfleet/oomfleet/storage/registry"
 )
 
@@ -18,7 +19,7 @@ func TestVersionsAreTheMembersOwn(t *testing.T) {
 	t.Parallel()
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].Keep = hasty
+		cfgs[i].keep = hasty
 		cfgs[i].build = registry.CommandVersion + i
 	}
 	nodes := cluster(t, cfgs, nil)

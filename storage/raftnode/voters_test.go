@@ -31,7 +31,8 @@ func TestTwoVotersAreWarnedOf(t *testing.T) {
 	said := &counter{text: "two voters"}
 	cfgs := configs(t, t.TempDir(), t.TempDir(), t.TempDir())
 	for i := range cfgs {
-		cfgs[i].Keep, cfgs[i].Logger = hasty, slog.New(said)
+		cfgs[i].keep = hasty
+		cfgs[i].Logger = slog.New(said)
 	}
 	nodes := cluster(t, cfgs, nil)
 	l := leader(t, nodes...)

@@ -44,17 +44,6 @@ func TestAFeatureWaitsForAllMembers(t *testing.T) {
 	}
 }
 
-func TestAllApplyVersionKeepsItsMeaning(t *testing.T) {
-	for format, allApply := range map[int]func(map[string]Member) bool{
-		6: AllApplyVersion6, 7: AllApplyVersion7, 8: AllApplyVersion8,
-		9: AllApplyVersion9, 10: AllApplyVersion10, 11: AllApplyVersion11,
-	} {
-		if allApply(viewWithMember(format-1).Members) || !allApply(viewWithMember(format).Members) {
-			t.Errorf("AllApplyVersion%d does not begin to hold at that version", format)
-		}
-	}
-}
-
 func TestPrepareRequestsTheRulesThatAllMembersKnow(t *testing.T) {
 	full := GroupKey{Group: "full"}
 	imported := GroupKey{Origin: proto.OriginImported}

@@ -1,11 +1,9 @@
 package trace
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/oomfleet/oomfleet/allocator"
-	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace/snapshot"
 )
 
@@ -49,38 +47,4 @@ func sitesOfBlocks(way []allocator.Event, start []snapshot.Segment) []*snapshot.
 		}
 	}
 	return sites
-}
-
-// SiteUse is what one place of the program holds.
-type SiteUse struct {
-	// Site is nil for blocks without a line of Python: those of the backward pass,
-	// and those from before the recording.
-	Site   *snapshot.Site
-	Blocks int
-	Bytes  proto.Bytes
-}
-
-// SitesAtPeak says which lines had allocated what tensors held at their peak,
-// largest first. It is empty for a recording without stacks.
-func (r *Recording) SitesAtPeak() []SiteUse {
-	if len(r.sites) == 0 {
-		return nil
-	}
-	peak, _ := allocator.FindPeak(r.Events, 0)
-	var out []SiteUse
-	rows := map[[2]snapshot.Frame]int{}
-	for _, i := range allocator.FindLive(r.Events[:peak]) {
-		var key [2]snapshot.Frame
-		site := r.SiteAt(i)
-		if site != nil {
-			key = [2]snapshot.Frame{site.At, site.From}
-		}
-		if _, ok := rows[key]; !ok {
-			rows[key], out = len(out), append(out, SiteUse{Site: site})
-		}
-		out[rows[key]].Blocks++
-		out[rows[key]].Bytes += proto.Bytes(r.Events[i].Size)
-	}
-	slices.SortStableFunc(out, func(a, b SiteUse) int { return cmp.Compare(b.Bytes, a.Bytes) })
-	return out
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/oomfleet/oomfleet/allocator"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
@@ -21,12 +22,15 @@ func TestSitesAtPeak(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := map[string]proto.Bytes{}
-		for _, use := range r.SitesAtPeak() {
+		peak, _ := allocator.FindPeak(r.Events, 0)
+		for _, i := range allocator.FindLive(r.Events[:peak]) {
 			line := "none"
-			if use.Site != nil {
-				line = fmt.Sprintf("%s:%d", use.Site.From.Function, use.Site.From.Line)
+			if site := r.SiteAt(i); site != nil {
+				line = fmt.Sprintf("%s:%d", site.From.Function, site.From.Line)
 			}
-			got[line] += use.Bytes
+			if r.HasStacks() {
+				got[line] += proto.Bytes(r.Events[i].Size)
+			}
 		}
 		if !maps.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", name, got, want)

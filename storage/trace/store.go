@@ -47,8 +47,8 @@ func (s *Store) PutTrace(ctx context.Context, events []allocator.Event, meta Met
 	return proto.TraceRef{Digest: digest, Size: proto.Bytes(file.Len()), Events: int64(len(events))}, nil
 }
 
-// PutEvidence stores a result, whole, and returns its digest; otherwise it
-// behaves as PutTrace.
+// PutEvidence stores a result, whole, and returns its digest; otherwise it behaves as PutTrace. Only tests call it,
+// since the stores of older releases have such objects, which a collection must know.
 func (s *Store) PutEvidence(ctx context.Context, result proto.Result) (proto.Digest, error) {
 	text, err := json.Marshal(result)
 	if err != nil {
@@ -91,12 +91,6 @@ func (s *Store) Describe(ctx context.Context, digest proto.Digest) (ref proto.Tr
 		return err
 	})
 	return ref, meta, err
-}
-
-// GetEvidence reads a result.
-func (s *Store) GetEvidence(ctx context.Context, digest proto.Digest) (result proto.Result, err error) {
-	err = s.get(ctx, KindEvidence, digest, func(content []byte) error { return json.Unmarshal(content, &result) })
-	return result, err
 }
 
 // Open streams a trace file as it is stored, for downloads. The content is

@@ -108,9 +108,6 @@ func testPlainSubmission(t *testing.T, memory *CardMemory) {
 	r.Install(LargeScript)
 	r.RestLong()
 	r.wantChangedOn(r.GPUs...)
-	if found := rollout.FindChangedJobs(r.Replica.View(), r.Now); len(found) != 1 || found[0].Changed != "job.py" {
-		t.Errorf("the changed jobs are %+v", found)
-	}
 	r.wantFinding("job_changed", "(job.py)", "submit the matrix rig again")
 	if ran := r.takeRuns(); ran != nil {
 		t.Errorf("without a policy, the fleet ran %v", ran)
@@ -124,9 +121,6 @@ func testPlainSubmission(t *testing.T, memory *CardMemory) {
 	}
 	if rollouts := r.rollouts(); len(rollouts) != 1 || rollouts[0].After != id {
 		t.Errorf("the rollouts are %+v", rollouts)
-	}
-	if found := rollout.FindChangedJobs(r.Replica.View(), r.Now); found != nil {
-		t.Errorf("after the sweep, the changed jobs are %+v", found)
 	}
 }
 

@@ -12,12 +12,12 @@ const registryFolder = "storage/registry"
 
 // formatNumber matches the ways in which code can depend on the number of a stored format. It leaves out passing a
 // member's version on, and asking whether there is one.
-var formatNumber = regexp.MustCompile(`AllApplyVersion\d|` +
+var formatNumber = regexp.MustCompile(
 	`(CommandVersion|snapshotVersion|\.Needs)(\(\))? ?([<>]|[=!]= [1-9]|[-+] ?\d)|` +
-	`[<>]=? [\w.\[\]]*CommandVersion\b|\b(allApply|gate|formatOf)\((\d|Feature)`)
+		`[<>]=? [\w.\[\]]*CommandVersion\b|\b(allApply|gate|formatOf)\((\d|Feature)`)
 
 // mayKnowFormats are the registry's files that have the table of features, or refuse a format that is too new.
-var mayKnowFormats = []string{"feature.go", "features.go", "deprecated.go", "codec.go", "machine.go", "snapshot.go"}
+var mayKnowFormats = []string{"feature.go", "features.go", "codec.go", "machine.go", "snapshot.go"}
 
 func TestOnlyTheTableOfFeaturesKnowsTheirFormats(t *testing.T) {
 	for file, text := range load(t).product() {

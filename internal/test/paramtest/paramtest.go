@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/oomfleet/oomfleet/internal/base/commandline"
 	"github.com/oomfleet/oomfleet/proto"
 )
 
@@ -26,7 +27,7 @@ func Text() *rapid.Generator[string] {
 func Workload() *rapid.Generator[proto.Workload] {
 	return rapid.Map(Text(), func(value string) proto.Workload {
 		w := proto.Workload{Name: "mine:train", Params: map[string]string{"model": value}}
-		if proto.CheckCommandValue(value) == nil {
+		if commandline.CheckValue(value) == nil {
 			w.Name = "train"
 			return w.WithCommand("python train.py {model}")
 		}

@@ -70,10 +70,6 @@ func storeEvidence(t *testing.T, d trace.Driver) {
 	result := proto.Result{Task: "s-0-1", Outcome: proto.OutcomeOOMQuota, Evidence: proto.Evidence{Message: "CUDA out of memory. <&>"}}
 	digest, err := store.PutEvidence(t.Context(), result)
 	must(t, err)
-	got, err := store.GetEvidence(t.Context(), digest)
-	if err != nil || got.Task != result.Task || got.Outcome != result.Outcome || got.Evidence.Message != result.Evidence.Message {
-		t.Errorf("%+v, %v", got, err)
-	}
 	if _, err := d.Stat(t.Context(), "evidence/"+string(digest)+".json"); err != nil {
 		t.Error(err)
 	}
@@ -159,8 +155,6 @@ func storeMissing(t *testing.T, d trace.Driver) {
 		fails(t, "get "+string(digest), err, trace.ErrNotFound)
 		_, _, err = store.Open(t.Context(), digest)
 		fails(t, "open "+string(digest), err, trace.ErrNotFound)
-		_, err = store.GetEvidence(t.Context(), digest)
-		fails(t, "evidence "+string(digest), err, trace.ErrNotFound)
 		_, err = store.GetProgram(t.Context(), digest)
 		fails(t, "program "+string(digest), err, trace.ErrNotFound)
 	}

@@ -1,20 +1,21 @@
-package builtin
+package quotatest
 
 import (
 	"encoding/json"
 	"fmt"
 
 	"github.com/oomfleet/oomfleet/allocator"
+	"github.com/oomfleet/oomfleet/internal/advice/builtin"
 	"github.com/oomfleet/oomfleet/proto"
 	"github.com/oomfleet/oomfleet/storage/registry"
 	"github.com/oomfleet/oomfleet/storage/trace"
 )
 
-// OpenWithModels is Open for a caller with memory models of its own. programs is the text of a family that holds
-// for the same card, which the view names by its digest. It may be nil.
-func OpenWithModels(programs []byte) (registry.View, error) {
-	view, err := Open()
-	if err != nil || programs == nil {
+// OpenBuiltIn is builtin.Open for a test with memory models of its own. programs is the text of a family that holds
+// for the same card, which the view names by its digest.
+func OpenBuiltIn(programs []byte) (registry.View, error) {
+	view, err := builtin.Open()
+	if err != nil {
 		return view, err
 	}
 	var family allocator.Family
