@@ -15,8 +15,7 @@ import (
 	"time"
 )
 
-// SnapshotVersion is the version of the snapshot form that every build reads. A later one
-// is written only for a state that needs it.
+// SnapshotVersion is the first version of snapshots and backups. Every build reads it.
 const SnapshotVersion = 1
 
 const snapshotFormat = "oomfleet-registry"
@@ -60,6 +59,9 @@ func (m *Machine) Snapshot(w io.Writer) error { return m.View().WriteSnapshot(w)
 // the machine goes on.
 func (v View) WriteSnapshot(w io.Writer) error {
 	s := newSnapshotWriter(w)
+	header := v.header()
+	header.Version = v.snapshotVersion()
+	s.line(header)
 	v.writeLines(s, nil)
 	sum := hex.EncodeToString(s.sum.Sum(nil))
 	s.line(snapshotLine{End: &snapshotEnd{SHA256: sum, Lines: s.lines}})
@@ -69,8 +71,8 @@ func (v View) WriteSnapshot(w io.Writer) error {
 	return nil
 }
 
-// Hash is the SHA-256 of the view's snapshot, without the end line, in
-// hexadecimal: equal states have equal hashes.
+// Hash returns the SHA-256 of the view's snapshot in hexadecimal: equal states have equal hashes. It leaves out the end
+// line and the format's number, which two releases may choose differently for the same state.
 func (v View) Hash() string {
 	hash, _ := v.Hashes()
 	return hash
@@ -79,6 +81,7 @@ func (v View) Hash() string {
 // Hashes are Hash and Content, at the cost of one.
 func (v View) Hashes() (hash, content string) {
 	all, backup := newSnapshotWriter(io.Discard), newSnapshotWriter(io.Discard)
+	all.line(v.header())
 	backup.line(View{Late: v.Late}.header())
 	v.writeLines(all, backup.sum)
 	if err := cmp.Or(all.err, backup.err); err != nil {
@@ -87,15 +90,16 @@ func (v View) Hashes() (hash, content string) {
 	return hex.EncodeToString(all.sum.Sum(nil)), hex.EncodeToString(backup.sum.Sum(nil))
 }
 
+// header returns the first line as it is hashed, with a version that is always the same.
 func (v View) header() snapshotHeader {
-	return snapshotHeader{Format: snapshotFormat, Version: v.snapshotVersion(), AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
+	return snapshotHeader{Format: snapshotFormat, Version: SnapshotVersion,
+		AppliedIndex: v.AppliedIndex, AppliedTime: v.AppliedTime, Late: v.Late,
 		Restored: v.Restored, Removed: v.Removed, Inventory: v.Inventory.Index, Forgot: v.Inventory.Forgot, LastBackup: v.LastBackup, Increases: v.Inventory.Increases,
 		Restores: v.Restores, Jobs: v.Jobs.Index, RunsCompared: v.Inventory.RunsCompared, FleetID: v.FleetID}
 }
 
-// writeLines writes all but the end line. content, unless it is nil, also gets the lines of the results.
+// writeLines writes all but the header and the end line. content, unless it is nil, also gets the lines of the results.
 func (v View) writeLines(s *snapshotWriter, content io.Writer) {
-	s.line(v.header())
 	s.also = content
 	v.writeItems(s)
 	s.also = nil
