@@ -16,8 +16,8 @@ formatters:
 
 linters:
   default: none
-  # errcheck and ineffassign count only in code that is new since 0.7.0: .ci/golangci-lint drops their other findings.
-  enable: [depguard, errcheck, forbidigo, funlen, gochecknoinits, govet, ineffassign, nolintlint, reassign, revive, sloglint, staticcheck, unused]
+  # .golangci-new.yml has more for new code.
+  enable: [depguard, forbidigo, funlen, gochecknoinits, govet, nolintlint, reassign, revive, sloglint, staticcheck, unused]
 
   settings:
     # Every rule whose `files` match a file applies to it. A `pkg` is a prefix, unless it ends in $.
@@ -109,14 +109,6 @@ linters:
             - {pkg: log$, desc: use the slog.Logger that is passed in}
             - {pkg: plugin, desc: it needs cgo}
             - {pkg: unsafe, desc: only bindings to C and to the kernel need it}
-
-    errcheck:
-      exclude-functions:
-        # cli.CheckedWriter notices when a command's output is lost. Do check a write to a file.
-        - fmt.Fprint
-        - fmt.Fprintf
-        - fmt.Fprintln
-        - (io.ReadCloser).Close # such as the body of a response
 
     forbidigo:
       analyze-types: true

@@ -168,11 +168,12 @@ chaos: ## 200 cells while processes are killed, paused and cut off at random; fa
 		-args -chaos $(if $(filter-out file,$(origin SEED)),-seed $(SEED)) | \
 		awk '/^--- PASS: / { passed++ } !/^=== / { print } END { if (passed != 3) { print "not all three tests ran and passed"; exit 1 } }'
 
-lint: lint-new ## `lint-new`, and golangci-lint, which includes gofmt, vet, staticcheck and, for new code, errcheck; also PKG=./dir/...
+lint: ## golangci-lint, which includes gofmt, vet, staticcheck and, for new code, `lint-new` and errcheck; also PKG=./dir/...
 	@.ci/golangci-lint $(PKG)
+	@.ci/golangci-lint --config .golangci-new.yml $(PKG)
 
-lint-new: ## in seconds: line length, complexity and dense habits in new Go and Python; also PKG=./dir/...
-	@go run ./internal/test/lint/newcode $(PKG)
+lint-new: ## in seconds: line length and complexity in new Go code; also PKG=./dir/...
+	@.ci/golangci-lint --config .golangci-new.yml --fast-only $(PKG)
 
 linters: ## `lint`, ruff, mypy, C warnings, clang-format and actionlint, in the versions that .ci/linters installs; promtool
 	@.ci/linters

@@ -153,7 +153,8 @@ func TestGivable(t *testing.T) {
 		"fleetctl matrix list": true, "fleetctl matrix lists": false, "fleetctl matrix": false, "fleetctl matrix list --no-such": false,
 		"fleetctl matrix list x": false, "fleetctl matrix submit deploy/examples/none.yaml": false,
 		"fleetctl cluster backup": false,
-		"make sim N=1":            true, "fleetctl matrix submit deploy/fleet.yaml": false, "make simulate": false, "make sim NO_SUCH=1": false, "go test ./none": false,
+		"make sim N=1":            true, "fleetctl matrix submit deploy/fleet.yaml": false,
+		"make simulate": false, "make sim NO_SUCH=1": false, "go test ./none": false,
 	} {
 		if err := givable(command); (err == nil) != good {
 			t.Errorf("%s: %v", command, err)

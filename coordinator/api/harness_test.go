@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -195,7 +196,9 @@ func (c *cluster) serve(id string, wrap func(http.Handler) http.Handler) *httpte
 	}
 	handler, err := api.New(api.Deps{ID: id, Version: "v1", Sweeps: service, Registry: node, Traces: c.traces, Agents: c.queue, Imports: service, Watch: c.watch,
 		AllowSimulated: c.allowsSimulated,
-		Metrics:        http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "oomfleet_up 1\n") })})
+		Metrics: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintln(w, "oomfleet_up 1")
+		})})
 	if err != nil {
 		c.Fatal(err)
 	}

@@ -9,7 +9,8 @@ import (
 
 // spaces are characters that look like a space, or like nothing, and are neither to
 // a parser: web pages, chats and word processors leave them in what is copied.
-var spaces = strings.NewReplacer("\u00a0", " ", "\u2007", " ", "\u202f", " ", "\u3000", " ", "\u2003", " ", "\u2002", " ", "\u200b", "", "\ufeff", "")
+var spaces = strings.NewReplacer("\u00a0", " ", "\u2007", " ", "\u202f", " ", "\u3000", " ",
+	"\u2003", " ", "\u2002", " ", "\u200b", "", "\ufeff", "")
 
 // Pasted is a text without what copying adds: unusual spaces, and the fence around
 // a block of code, in whose place a line stays empty.
